@@ -12,10 +12,12 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"weir/config"
+	"weir/internal/textfile"
 )
 
 func policiesApplyCommand() *cobra.Command {
@@ -23,9 +25,10 @@ func policiesApplyCommand() *cobra.Command {
 	var paths []string
 	c := &cobra.Command{
 		Use: "apply -f FILE|DIR|-", Short: "Create or change policies from files", Args: args(cobra.NoArgs),
-		Long: `Create or change policies from files: one policy a file, as JSON or YAML; of a directory all .yaml, .yml and .json in it. The
-same again changes nothing. Parents may stand in any file. If one file can't be applied, the others still are, every fault is
-shown with file, line and column, and the exit code is 1. Nothing is deleted.`,
+		Long: `Create or change policies from files: one policy a file, as JSON or YAML; of a directory all .yaml, .yml and .json in it,
+in upper or lower case. The same again changes nothing. Parents may stand in any file.
+If one file can't be applied, the others still are, every fault is shown with file, line and column, and the exit code is 1.
+Nothing is deleted.`,
 		Example: `  weir policies apply -f policies/
   weir policies apply -f plan.yaml -f users.yaml --admin http://10.0.0.1:8080 --admin http://10.0.0.2:8080
   echo '{"name": "per-user", "dimensions": ["user_id"], "limit": 100, "window": "1m"}' | weir policies apply -f -`,
@@ -73,11 +76,14 @@ func readPolicies(paths []string, stdin io.Reader) (sources []policySource, fail
 		}
 		defer f.Close() //nolint:errcheck // it is only read
 		text, err := io.ReadAll(io.LimitReader(f, maxSource))
+		if err == nil {
+			text, err = textfile.Decode(text)
+		}
 		s := policySource{name, config.ExtraName(text), text}
 		twin := slices.IndexFunc(sources, func(o policySource) bool { return s.policy != "" && o.policy == s.policy })
 		switch {
 		case err != nil:
-			failed = append(failed, err)
+			failed = append(failed, fmt.Errorf("%s: %w", name, err))
 		case twin >= 0:
 			failed = append(failed, fmt.Errorf("%s: the policy %s is in %s too: each needs a name of its own", name, s.policy, sources[twin].file))
 		default:
@@ -115,7 +121,10 @@ func policyFiles(name string) ([]string, error) {
 	}
 	var files []string
 	for _, e := range entries {
-		if !e.IsDir() && slices.Contains([]string{".yaml", ".yml", ".json"}, filepath.Ext(e.Name())) {
+		if strings.HasPrefix(e.Name(), "._") || strings.HasPrefix(e.Name(), ".#") {
+			continue // metadata from macOS, a lock from Emacs
+		}
+		if !e.IsDir() && slices.Contains([]string{".yaml", ".yml", ".json"}, strings.ToLower(filepath.Ext(e.Name()))) {
 			files = append(files, filepath.Join(name, e.Name()))
 		}
 	}

@@ -10,6 +10,8 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+
+	"weir/internal/textfile"
 )
 
 const (
@@ -17,7 +19,7 @@ const (
 	maxYAML = 16 << 20 // bytes of a config file: about 50,000 routes
 )
 
-// read returns r's body. If it is longer than limit or not of one of the media types, it answers and ok is false. Media
+// read returns r's body as UTF-8. If it is longer than limit or not of one of the media types, it answers and ok is false. Media
 // types that start with "" let a body without one pass.
 func read(w http.ResponseWriter, r *http.Request, limit int64, media ...string) (body []byte, ok bool) {
 	got, _, err := mime.ParseMediaType(r.Header.Get("Content-Type"))
@@ -35,6 +37,9 @@ func readAny(w http.ResponseWriter, r *http.Request, limit int64) (body []byte, 
 	if tooLarge := (*http.MaxBytesError)(nil); errors.As(err, &tooLarge) {
 		answerProblem(w, problem{Status: http.StatusRequestEntityTooLarge, Detail: fmt.Sprintf("The body may have %d bytes.", limit)})
 		return nil, false
+	}
+	if err == nil {
+		body, err = textfile.Decode(body)
 	}
 	if err != nil {
 		answerProblem(w, problem{Status: http.StatusBadRequest, Detail: "The body could not be read: " + err.Error() + "."})

@@ -43,7 +43,7 @@ func TestExplainRefuses(t *testing.T) {
 	f(`{"url":"/x","headers":{"a":`+strings.Repeat("[", 30_000)+strings.Repeat("]", 30_000)+`}}`, 400, "")
 	f(strings.Repeat("[", 60_000), 400, "")
 	f(`{"url":"/`+strings.Repeat("x", maxJSON)+`"}`, 413, "65536 bytes")
-	f("\xff\xfe", 400, "invalid character")
+	f("\xff\xfd", 400, "invalid character")
 }
 
 func TestMediaTypes(t *testing.T) {

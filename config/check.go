@@ -28,6 +28,7 @@ func check(c *Config, root *yaml.Node, faults *faultList) {
 	c.known = k.known
 	k.pools = namesOf(c.Pools, func(p *Pool) string { return p.Name })
 	k.known.routes = namesOf(c.Routes, func(r *Route) string { return r.Name })
+	k.findFiles()
 	k.checkDimensions()
 	k.checkJWT()
 	k.checkAdmin()

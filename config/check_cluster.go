@@ -49,7 +49,9 @@ func (k *checker) checkCluster() {
 			k.fault(fmt.Sprintf("redis.addresses[%d]", i), "%s", problem)
 		}
 	}
-	if r.CA != "" {
+	if r.TLS && len(r.Addresses) > 0 {
+		k.checkRoots("redis.ca", r.CA)
+	} else if r.CA != "" {
 		if _, problem := readBounded(r.CA, maxPEM); problem != "" {
 			k.fault("redis.ca", "%s", problem)
 		}

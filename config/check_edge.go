@@ -2,13 +2,13 @@ package config
 
 import (
 	stdtls "crypto/tls"
-	"crypto/x509"
 	"fmt"
 	"net/netip"
 	"net/url"
 	"strings"
 
 	"weir/gateway/route"
+	"weir/internal/pemfile"
 )
 
 // minToken is the least length of an admin token, in bytes.
@@ -178,12 +178,13 @@ func (k *checker) checkPair(certPath, cert, keyPath, key string) *stdtls.Certifi
 	if certProblem != "" || keyProblem != "" {
 		return nil
 	}
-	pair, err := stdtls.X509KeyPair(certPEM, keyPEM)
+	pair, bundle, err := pemfile.KeyPair(pemfile.File{Name: cert, Data: certPEM}, pemfile.File{Name: key, Data: keyPEM})
 	if err != nil {
-		k.fault(certPath, "%s and %s are no pair: %s: both must be PEM and belong together", cert, key, strings.TrimPrefix(err.Error(), "tls: "))
+		k.fault(certPath, "%v", err)
 		return nil
 	}
-	return &pair
+	k.c.source.bundles[certPath] = bundle
+	return pair
 }
 
 // checkRoots checks a PEM file of certificates.
@@ -192,10 +193,14 @@ func (k *checker) checkRoots(path, file string) {
 		return
 	}
 	data, problem := readBounded(file, maxPEM)
-	if problem == "" && !x509.NewCertPool().AppendCertsFromPEM(data) {
-		problem = fmt.Sprintf("the file %s holds no certificate: it must be PEM, -----BEGIN CERTIFICATE-----", file)
-	}
 	if problem != "" {
 		k.fault(path, "%s", problem)
+		return
 	}
+	bundle, err := pemfile.Certificates(pemfile.File{Name: file, Data: data})
+	if err != nil {
+		k.fault(path, "%v", err)
+		return
+	}
+	k.c.source.bundles[path] = bundle
 }

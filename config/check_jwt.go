@@ -6,6 +6,8 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+
+	"weir/internal/textfile"
 )
 
 // minSecret is the least length of a key shared with who issues tokens, in bytes: that of a SHA-256.
@@ -42,6 +44,13 @@ func keySetProblem(path string) string {
 	data, problem := readBounded(path, maxKeys)
 	if problem != "" {
 		return problem
+	}
+	data, err := textfile.Decode(data)
+	if err != nil {
+		return fmt.Sprintf("the file %s: %v", path, err)
+	}
+	if !json.Valid(data) && strings.Contains(string(data), "-----BEGIN") {
+		return fmt.Sprintf("the file %s is PEM: convert the public key to a JSON Web Key Set, {\"keys\": […]}", path)
 	}
 	var set struct{ Keys []json.RawMessage }
 	if err := json.Unmarshal(data, &set); err != nil || len(set.Keys) == 0 {

@@ -16,6 +16,7 @@ const maxAliased = 1_000_000
 type decoder struct {
 	env      func(string) (string, bool)
 	expanded map[string]string // text of the file by what variables made of it
+	source   *source           // nil if verbatim
 	faults   *faultList
 	verbatim bool     // the text comes from the network: variables are text, and no files are read
 	path     []string // of the value being decoded: routes, [2], match
@@ -288,11 +289,16 @@ func (d *decoder) scalar(n *yaml.Node, v reflect.Value, f *field) {
 
 // resolve returns text with its variables expanded, or what is in the file that a secret names.
 func (d *decoder) resolve(text string, secret bool, f *field) (string, string) {
-	text, problem := expand(text, d.env, f.template)
-	if path, isFile := strings.CutPrefix(text, "file:"); problem == "" && isFile && secret {
-		return readSecret(path)
+	switch {
+	case secret:
+		return d.secret(text, f)
+	case f.template == "text":
+		return expand(text, d.env, f.template)
 	}
-	return text, problem
+	return expand(text, func(name string) (string, bool) {
+		value, set := d.env(name)
+		return strings.TrimSuffix(strings.TrimPrefix(value, "\ufeff"), "\r"), set // left by files saved on Windows
+	}, f.template)
 }
 
 // describe says what a node is, in words.

@@ -3,7 +3,7 @@
 //
 // # From bytes to a Config
 //
-// Parse goes four steps. (1) The bytes are checked (size, UTF-8, control bytes) and read into a tree of YAML nodes, each of
+// Parse goes four steps. (1) The bytes are decoded, checked and read, as JSON or YAML, into a tree of nodes, each of
 // which knows its line and column. A fault of syntax ends here: what follows a syntax error is a guess. (2) The tree is
 // decoded over the structs of this package, whose tags are the schema. Every unknown or repeated key, wrong type, missing
 // unit, value out of range and unset variable becomes a [Fault], and decoding goes on. (3) What needs more than one value is

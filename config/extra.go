@@ -2,12 +2,7 @@ package config
 
 import (
 	"bytes"
-	"encoding/json"
-	"fmt"
 	"reflect"
-	"regexp"
-	"strconv"
-	"unicode/utf16"
 
 	"go.yaml.in/yaml/v3"
 )
@@ -101,7 +96,7 @@ func readExtra(text []byte, faults *faultList) *yaml.Node {
 		faults.add(start, "", "%s", faults.empty())
 		return nil
 	}
-	root := readTree(plainJSON(text), faults)
+	root := readTree(text, faults)
 	if root == nil {
 		return nil
 	}
@@ -114,26 +109,6 @@ func readExtra(text []byte, faults *faultList) *yaml.Node {
 		return nil
 	}
 	return root
-}
-
-// surrogates matches two escapes that stand for one character in JSON, and the escaped backslashes that may precede them.
-var surrogates = regexp.MustCompile(`\\\\|\\u[dD][89abAB][0-9a-fA-F]{2}\\u[dD][c-fC-F][0-9a-fA-F]{2}`)
-
-// plainJSON returns JSON without what YAML does not have: tabs between values, and characters escaped as two. Places stay,
-// but for what follows such a character on its line. A text that is not JSON stays as it is.
-func plainJSON(text []byte) []byte {
-	if !json.Valid(text) {
-		return text
-	}
-	text = bytes.ReplaceAll(text, []byte("\t"), []byte(" ")) // none are inside strings
-	return surrogates.ReplaceAllFunc(text, func(pair []byte) []byte {
-		if len(pair) != len(`\ud83d\ude00`) {
-			return pair
-		}
-		high, _ := strconv.ParseUint(string(pair[2:6]), 16, 32)
-		low, _ := strconv.ParseUint(string(pair[8:]), 16, 32)
-		return fmt.Appendf(nil, `\U%08X`, utf16.DecodeRune(rune(high), rune(low)))
-	})
 }
 
 // firstAlias returns an alias at or below n, or nil.

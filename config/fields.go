@@ -25,19 +25,20 @@ func isKeys(t reflect.Type) bool {
 
 // field is what the tags of a struct's field say.
 type field struct {
-	index    int
-	typ      reflect.Type
-	key      string   // yaml: the key in the file
-	doc      string   // doc: one line for people
-	def      string   // default: as it would be written in the file; a list is written a,b
-	enum     []string // enum: the only values
-	later    string   // later: why any value but the default is refused
-	min, max string   // min, max: as they would be written in the file
-	required bool     // required: must be given, and not empty; required: unless KEY: if that key is empty
-	unless   string   // required: unless KEY
-	words    []word   // words: names of values
-	write    string   // write: what a value that cannot be read should be
-	template string   // template: text or dimensions; ${names} that are no environment variables are left as they are
+	index     int
+	typ       reflect.Type
+	key       string   // yaml: the key in the file
+	doc       string   // doc: one line for people
+	def       string   // default: as it would be written in the file; a list is written a,b
+	enum      []string // enum: the only values
+	later     string   // later: why any value but the default is refused
+	min, max  string   // min, max: as they would be written in the file
+	required  bool     // required: must be given, and not empty; required: unless KEY: if that key is empty
+	unless    string   // required: unless KEY
+	words     []word   // words: names of values
+	write     string   // write: what a value that cannot be read should be
+	untrimmed bool     // untrimmed: a secret that is passed on as it was saved, because its user tries both forms
+	template  string   // template: text or dimensions; ${names} that are no environment variables are left as they are
 }
 
 // word is a name of a value: off.
@@ -71,7 +72,7 @@ func layoutOf(t reflect.Type) *layout {
 		}
 		f := field{
 			index: i, typ: sf.Type, key: key, doc: sf.Tag.Get("doc"), def: sf.Tag.Get("default"), later: sf.Tag.Get("later"),
-			min: sf.Tag.Get("min"), max: sf.Tag.Get("max"),
+			min: sf.Tag.Get("min"), max: sf.Tag.Get("max"), untrimmed: sf.Tag.Get("untrimmed") == "true",
 			required: sf.Tag.Get("required") == "true", write: sf.Tag.Get("write"), template: sf.Tag.Get("template"),
 		}
 		if other, ok := strings.CutPrefix(sf.Tag.Get("required"), "unless "); ok {

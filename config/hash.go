@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"crypto/pbkdf2"
 	"crypto/sha256"
 	"encoding/hex"
@@ -17,7 +18,7 @@ const hashRounds = 10_000
 // it. Secrets and the content of the files of fixed answers count. A secret cannot be read from it, and guessing one is slow.
 // Linear in the size of the configuration.
 func (c *Config) Hash() string {
-	var d digester
+	d := digester{written: c.source.written}
 	d.add(reflect.ValueOf(c).Elem())
 	key, err := pbkdf2.Key(sha256.New, d.secrets.String(), []byte("weir configuration"), hashRounds, sha256.Size)
 	if err != nil {
@@ -31,6 +32,7 @@ func (c *Config) Hash() string {
 type digester struct {
 	open    []byte
 	secrets strings.Builder
+	written map[string]string // see source: where a file was found does not count
 }
 
 func (d *digester) add(v reflect.Value) {
@@ -65,8 +67,9 @@ func (d *digester) add(v reflect.Value) {
 		d.open = append(d.open, '*')
 		d.add(v.Elem())
 	case reflect.String:
-		d.number(v.Len())
-		d.open = append(d.open, v.String()...)
+		s := cmp.Or(d.written[v.String()], v.String())
+		d.number(len(s))
+		d.open = append(d.open, s...)
 	case reflect.Bool:
 		d.open = strconv.AppendBool(d.open, v.Bool())
 	case reflect.Float64:

@@ -6,6 +6,8 @@ import (
 	"log/slog"
 	"os"
 	"strings"
+
+	"weir/internal/textfile"
 )
 
 const redacted = "[redacted]"
@@ -45,17 +47,42 @@ func (s Secret) Format(w fmt.State, verb rune) {
 // maxSecret bounds a secret's file.
 const maxSecret = 64 << 10
 
-// readSecret reads a secret's file. The newline that editors leave at its end is not part of it.
-func readSecret(path string) (string, string) {
-	data, problem := readBounded(path, maxSecret)
+// secret returns the value of a secret, or what is wrong. What comes from a variable or a file is decoded and trimmed; what
+// the configuration itself spells out is taken literally.
+func (d *decoder) secret(text string, f *field) (value, problem string) {
+	saved, problem := expand(text, d.env, "")
 	if problem != "" {
 		return "", problem
 	}
-	text := strings.TrimRight(string(data), "\r\n")
-	if text == "" {
-		return "", fmt.Sprintf("the file %s is empty", path)
+	value, _ = expand(text, func(name string) (string, bool) {
+		raw, set := d.env(name)
+		clean, err := textfile.Secret(raw)
+		if err != nil {
+			problem = fmt.Sprintf("the environment variable %s: %v", name, err)
+		}
+		return clean, set
+	}, "")
+	if path, isFile := strings.CutPrefix(value, "file:"); isFile {
+		if path, problem = d.source.findFile(path); problem != "" {
+			return "", problem
+		}
+		var data []byte
+		if data, problem = readBounded(path, maxSecret); problem != "" {
+			return "", problem
+		}
+		saved = strings.TrimRight(string(data), "\r\n")
+		var err error
+		if value, err = textfile.Secret(string(data)); err != nil {
+			problem = fmt.Sprintf("the file %s: %v", path, err)
+		} else if value == "" {
+			return "", fmt.Sprintf("the file %s is empty", path)
+		}
 	}
-	return text, ""
+	if f.untrimmed {
+		return saved, "" // random bytes may look like damaged text
+	}
+	d.source.trimmed[d.where()] = value != saved
+	return value, problem
 }
 
 // readBounded reads a regular file of at most limit bytes. It returns what is wrong, or "".

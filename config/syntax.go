@@ -2,6 +2,7 @@ package config
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +12,8 @@ import (
 	"unicode/utf8"
 
 	"go.yaml.in/yaml/v3"
+
+	"weir/internal/textfile"
 )
 
 // maxFile bounds a configuration file.
@@ -24,11 +27,24 @@ var start = place{1, 1}
 func placeOf(n *yaml.Node) place { return place{max(n.Line, 1), max(n.Column, 1)} }
 
 // readTree reads data into the root node of its only document. It returns nil, and records why, if data is not one YAML
-// document in UTF-8.
+// or JSON document in a Unicode encoding.
 func readTree(data []byte, faults *faultList) *yaml.Node {
 	if len(data) > maxFile {
 		faults.add(start, "", "the file has %s: at most %s are read", Size(len(data)), Size(maxFile))
 		return nil
+	}
+	data, err := textfile.Decode(data)
+	if err != nil {
+		faults.add(start, "", "%v", err)
+		return nil
+	}
+	if bytes.IndexByte(data, '\r') >= 0 {
+		data = bytes.ReplaceAll(bytes.ReplaceAll(data, []byte("\r\n"), []byte("\n")), []byte("\r"), []byte("\n"))
+	}
+	if json.Valid(data) && utf8.Valid(data) {
+		if root := (&jsonReader{data, start}).next(); !isNull(root) {
+			return root
+		}
 	}
 	if !checkBytes(data, faults) {
 		return nil
@@ -74,9 +90,9 @@ func decodeNext(dec *yaml.Decoder) (doc *yaml.Node, err error) {
 
 // countLines returns how many lines YAML 1.1 sees in data: it knows more line breaks than most editors.
 func countLines(data []byte) int {
-	n := -bytes.Count(data, []byte("\r\n"))
+	n := 0
 	ended := false
-	for _, br := range []string{"\n", "\r", "\u0085", "\u2028", "\u2029"} {
+	for _, br := range []string{"\n", "\u0085", "\u2028", "\u2029"} {
 		n += bytes.Count(data, []byte(br))
 		ended = ended || bytes.HasSuffix(data, []byte(br))
 	}
@@ -100,7 +116,7 @@ func checkBytes(data []byte, faults *faultList) bool {
 				faults.add(place{line, col}, "", "the byte 0x%02x is not UTF-8: save the file as UTF-8", text[0])
 				return false
 			}
-			if (r < ' ' && r != '\t' && r != '\r') || r == 0x7f {
+			if (r < ' ' && r != '\t') || r == 0x7f {
 				faults.add(place{line, col}, "", "the control character %U is not allowed: remove it", r)
 				ok = false
 				break
@@ -130,13 +146,14 @@ var plain = []struct{ says, means string }{
 	{"could not find expected ':'", "a key without a value: write key: value"},
 	{"unexpected end of stream", "the quote that opens here is not closed"},
 	{"unknown escape character", "an unknown \\ sequence in double quotes: use single quotes, or write \\\\"},
+	{"invalid Unicode character escape", "YAML has no surrogate pairs: write the character itself, or one escape such as \\U0001F600"},
 	{"found a tab character", "a tab in the indentation: use spaces"},
 	{"exceeded max depth", "brackets are nested too deep"},
 }
 
 // addSyntax records an error of the YAML library with the place it means.
 func addSyntax(data []byte, err error, faults *faultList) {
-	if addTabs(data, faults) {
+	if addJSONSyntax(data, faults) || addTabs(data, faults) {
 		return
 	}
 	m := lineOf.FindStringSubmatch(err.Error())
@@ -172,7 +189,7 @@ func addTabs(data []byte, faults *faultList) bool {
 	found := false
 	for i, text := range bytes.Split(data, []byte("\n")) {
 		indent := len(text) - len(bytes.TrimLeft(text, " \t"))
-		if tab := bytes.IndexByte(text[:indent], '\t'); tab >= 0 && indent < len(text) && text[indent] != '#' && text[indent] != '\r' {
+		if tab := bytes.IndexByte(text[:indent], '\t'); tab >= 0 && indent < len(text) && text[indent] != '#' {
 			faults.add(place{i + 1, tab + 1}, "", "a tab in the indentation: use spaces")
 			found = true
 		}

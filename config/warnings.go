@@ -2,23 +2,56 @@ package config
 
 import (
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"weir/gateway/route"
+	"weir/internal/textfile"
 )
 
-// Warnings returns what is allowed in c but hardly meant, in file order: certificates that have ended or soon will, routes
-// that no request can reach. It reads the certificates again. now is what they are compared with.
+// Warnings returns what is allowed in c but hardly meant, in file order: certificates that are unreadable, not valid at now or
+// about to expire, secrets that may not work, and routes that no request can reach. It reads no file.
 func (c *Config) Warnings(now time.Time) Faults {
 	w := &faultList{file: c.source.name}
 	warn := func(path, format string, args ...any) {
 		line, col := c.Pos(path)
 		w.add(place{line, col}, path, format, args...)
 	}
+	for _, path := range slices.Sorted(maps.Keys(c.source.bundles)) {
+		for _, text := range c.source.bundles[path].Warnings(now) {
+			warn(path, "%s", text)
+		}
+	}
+	if c.Redis.CA != "" && !c.Redis.TLS {
+		warn("redis.ca", "the certificates are not used, and the connection is in clear text: write tls: true too")
+	}
+	c.warnOfSecrets(warn)
 	c.warnOfRoutes(warn)
 	_ = w.err()
 	return w.list
+}
+
+// warnOfSecrets finds secrets that the other side probably spells differently.
+func (c *Config) warnOfSecrets(warn func(path, format string, args ...any)) {
+	for i, t := range c.Admin.Tokens {
+		if s := string(t.Token); strings.ContainsAny(s, "\x00\r\n") || strings.HasSuffix(s, " ") {
+			warn(fmt.Sprintf("admin.tokens[%d].token", i), "no client can send this token: remove its line break, zero byte or trailing blank")
+		}
+	}
+	if c.source.trimmed["redis.password"] {
+		warn("redis.password", "a byte order mark, blanks or line ends around the password are ignored: "+
+			"remove them, or spell the password out in double quotes if they are part of it")
+	}
+	if c.JWT.Secret != "" {
+		if text, err := textfile.Secret(string(c.JWT.Secret)); err != nil {
+			warn("jwt.secret", "the secret is used as binary data: %v", err)
+		} else if len(text) < minSecret {
+			warn("jwt.secret", "as text the secret has only %d characters, so its byte order mark, encoding and blanks count as part of it: "+
+				"use at least %d, for example from openssl rand -hex 32", len(text), minSecret)
+		}
+	}
 }
 
 // warnOfRoutes finds routes that never match, and what only they would use.

@@ -54,7 +54,7 @@ func openAuthority(o ACMEOptions, log *slog.Logger, former *authority) (*authori
 		if err != nil {
 			return nil, err
 		}
-		roots, err := parseRoots("acme CA", o.CAFile, text)
+		roots, err := ParseRoots("acme CA", o.CAFile, text)
 		if err != nil {
 			return nil, err
 		}

@@ -42,7 +42,7 @@ func ClientConfig(o ClientOptions) (*stdtls.Config, error) {
 		if err != nil {
 			return nil, err
 		}
-		if c.RootCAs, err = parseRoots("CA", o.CA, text); err != nil {
+		if c.RootCAs, err = ParseRoots("CA", o.CA, text); err != nil {
 			return nil, err
 		}
 	}
@@ -51,7 +51,7 @@ func ClientConfig(o ClientOptions) (*stdtls.Config, error) {
 	}
 	if o.Cert != "" {
 		k := &keeper{files: Pair{Cert: o.Cert, Key: o.Key}, log: o.Log}
-		if err := k.load(); err != nil {
+		if _, err := k.load(); err != nil {
 			return nil, err
 		}
 		c.GetClientCertificate = k.certificate
@@ -87,40 +87,43 @@ func stampOf(path string) fileStamp {
 }
 
 // load reads the files. A client certificate needs no subject alternative name, unlike a server's.
-func (k *keeper) load() error {
+func (k *keeper) load() (warnings []string, err error) {
 	k.checked = time.Now()
 	k.stamp = stamp{stampOf(k.files.Cert), stampOf(k.files.Key)} // before reading: a change in between is seen next time
 	certPEM, keyPEM, _, err := readPair(k.files)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	cert, err := keyPair(k.files, certPEM, keyPEM)
+	cert, warnings, err := keyPair(k.files, certPEM, keyPEM)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	k.cert = cert
-	return nil
+	return warnings, nil
 }
 
 // certificate is GetClientCertificate.
 func (k *keeper) certificate(*stdtls.CertificateRequestInfo) (*stdtls.Certificate, error) {
 	k.mu.Lock()
-	cert, err := k.currentLocked()
+	warnings, err := k.refreshLocked()
+	cert := k.cert
 	k.mu.Unlock()
 	if err != nil {
 		k.log.Error("changed client certificate is not used, the former one stays", "error", err)
 	}
+	for _, w := range warnings {
+		k.log.Warn(changedFileWarning, "warning", w)
+	}
 	return cert, nil
 }
 
-func (k *keeper) currentLocked() (*stdtls.Certificate, error) {
+func (k *keeper) refreshLocked() (warnings []string, err error) {
 	if time.Since(k.checked) < clientFileCheck {
-		return k.cert, nil
+		return nil, nil
 	}
 	k.checked = time.Now()
 	if k.stamp == (stamp{stampOf(k.files.Cert), stampOf(k.files.Key)}) {
-		return k.cert, nil
+		return nil, nil
 	}
-	err := k.load()
-	return k.cert, err
+	return k.load()
 }

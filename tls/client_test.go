@@ -54,7 +54,7 @@ func TestClientConfigErrors(t *testing.T) {
 		}
 	}
 	f(ClientOptions{CA: "gone.pem"}, "CA file gone.pem does not exist")
-	f(ClientOptions{CA: junk}, "holds no PEM certificate")
+	f(ClientOptions{CA: junk}, "holds no certificate")
 	f(ClientOptions{Cert: a.Cert}, "both the certificate and the key")
 	f(ClientOptions{Key: a.Key}, "both the certificate and the key")
 	f(ClientOptions{Cert: a.Cert, Key: b.Key}, "belong together")
@@ -65,7 +65,9 @@ func TestClientCertificateFollowsItsFiles(t *testing.T) {
 	c, log := newCA(t, "clients"), newJournal()
 	files := c.files("weir", ask{cn: "first"})
 	k := &keeper{files: files, log: log.logger()}
-	must(t, k.load())
+	if _, err := k.load(); err != nil {
+		t.Fatal(err)
+	}
 	current := func() string {
 		k.checked = time.Time{} // as if the last look were long ago
 		cert, err := k.certificate(nil)

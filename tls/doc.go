@@ -20,6 +20,11 @@
 // fallback certificate. A client that sends no name (as for https://192.0.2.1/) is refused in the same way, with one
 // exception: when all certificates are for the same set of names there is nothing to choose, and that one is presented.
 //
+// # Warnings
+//
+// config.Config.Warnings reports expired and unreadable certificates for every file that a configuration names. This package
+// logs the same warnings only for files that change while it runs.
+//
 // # Sessions
 //
 // Session tickets are encrypted under keys from crypto/rand that change every 12 hours; the current and the previous key

@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"weir/internal/pemfile"
 )
 
 // digest tells two contents of files apart without keeping a private key's text in memory.
@@ -24,6 +26,8 @@ type pair struct {
 	sum   digest
 	cert  *stdtls.Certificate
 	names []string // DNS names in lower case, sorted
+
+	warnings []string
 }
 
 // readPair reads both files; a certificate and a key that belong to different moments differ in the digest.
@@ -49,16 +53,26 @@ func loadPair(p Pair) (*pair, error) {
 	return parsePair(p, cert, key, sum)
 }
 
-func keyPair(p Pair, certPEM, keyPEM []byte) (*stdtls.Certificate, error) {
-	cert, err := stdtls.X509KeyPair(certPEM, keyPEM)
+// LoadKeyPair reads a certificate chain and its key, in every form that listeners accept. Errors name the file and the cause.
+func LoadKeyPair(p Pair) (*stdtls.Certificate, error) {
+	certPEM, keyPEM, _, err := readPair(p)
 	if err != nil {
-		return nil, fmt.Errorf("certificate %s, key %s: %w: both must be PEM files, complete, and belong together", p.Cert, p.Key, err)
+		return nil, err
 	}
-	return &cert, nil
+	cert, _, err := keyPair(p, certPEM, keyPEM)
+	return cert, err
+}
+
+func keyPair(p Pair, certPEM, keyPEM []byte) (cert *stdtls.Certificate, warnings []string, err error) {
+	cert, bundle, err := pemfile.KeyPair(pemfile.File{Name: p.Cert, Data: certPEM}, pemfile.File{Name: p.Key, Data: keyPEM})
+	if err != nil {
+		return nil, nil, err
+	}
+	return cert, bundle.Warnings(time.Now()), nil
 }
 
 func parsePair(p Pair, certPEM, keyPEM []byte, sum digest) (*pair, error) {
-	cert, err := keyPair(p, certPEM, keyPEM)
+	cert, warnings, err := keyPair(p, certPEM, keyPEM)
 	if err != nil {
 		return nil, err
 	}
@@ -72,7 +86,7 @@ func parsePair(p Pair, certPEM, keyPEM []byte, sum digest) (*pair, error) {
 		names = append(names, strings.ToLower(strings.TrimSuffix(n, ".")))
 	}
 	slices.Sort(names)
-	return &pair{files: p, sum: sum, cert: cert, names: slices.Compact(names)}, nil
+	return &pair{files: p, sum: sum, cert: cert, names: slices.Compact(names), warnings: warnings}, nil
 }
 
 // info describes the pair for operators.
@@ -118,11 +132,11 @@ func readFile(what, path string) ([]byte, error) {
 	return b, nil
 }
 
-// parseRoots makes a pool of the certificates in the text of a PEM file.
-func parseRoots(what, path string, text []byte) (*x509.CertPool, error) {
-	pool := x509.NewCertPool()
-	if !pool.AppendCertsFromPEM(text) {
-		return nil, fmt.Errorf("%s file %s holds no PEM certificate", what, path)
+// ParseRoots makes a pool of the certificates in the text of a CA file. what and path name the file in errors.
+func ParseRoots(what, path string, text []byte) (*x509.CertPool, error) {
+	bundle, err := pemfile.Certificates(pemfile.File{Name: path, Data: text})
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", what, err)
 	}
-	return pool, nil
+	return bundle.Pool(), nil
 }

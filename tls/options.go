@@ -23,7 +23,7 @@ const (
 	Require
 )
 
-// Pair names the two PEM files of a certificate: the chain, leaf first, and its private key.
+// Pair names the two PEM files of a certificate: the chain, in any order, and its private key.
 type Pair struct{ Cert, Key string }
 
 // ACMEOptions says where certificates for Domains come from. Enabled accepts the authority's terms of service.

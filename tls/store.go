@@ -117,7 +117,7 @@ func (v *view) loadClientCA() error {
 		return err
 	}
 	v.clientSum = sha256.Sum256(text)
-	v.clientRoots, err = parseRoots("client CA", v.o.ClientCA, text)
+	v.clientRoots, err = ParseRoots("client CA", v.o.ClientCA, text)
 	return err
 }
 

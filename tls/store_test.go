@@ -257,7 +257,7 @@ func TestErrorsOfOptions(t *testing.T) {
 	f(Options{Certificates: []Pair{a, ip}}, ip.Cert, "no DNS name")
 	f(Options{Certificates: []Pair{a}, ClientAuth: Require}, "needs a CA file")
 	f(Options{Certificates: []Pair{a}, ClientAuth: 9, ClientCA: c.file}, "mode 9")
-	f(Options{Certificates: []Pair{a}, ClientAuth: Request, ClientCA: junk}, junk, "no PEM certificate")
+	f(Options{Certificates: []Pair{a}, ClientAuth: Request, ClientCA: junk}, junk, "holds no certificate")
 	f(Options{Certificates: []Pair{a}, ClientAuth: Request, ClientCA: "gone.pem"}, "client CA file gone.pem does not exist")
 	f(on(ACMEOptions{}), "no domains")
 	f(on(ACMEOptions{Domains: []string{"*.example.org"}}), `"*.example.org"`, "DNS-01")

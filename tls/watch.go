@@ -3,7 +3,6 @@ package tls
 import (
 	"context"
 	"crypto/sha256"
-	"crypto/x509"
 	"log/slog"
 	"path/filepath"
 	"slices"
@@ -12,6 +11,8 @@ import (
 	"time"
 
 	"github.com/fsnotify/fsnotify"
+
+	"weir/internal/pemfile"
 )
 
 // timing is how often the Store does what it does by itself.
@@ -164,6 +165,15 @@ type report struct {
 	args  []any
 }
 
+const changedFileWarning = "changed certificate file needs attention"
+
+func warningReports(warnings []string) (reports []report) {
+	for _, w := range warnings {
+		reports = append(reports, report{slog.LevelWarn, changedFileWarning, []any{"warning", w}})
+	}
+	return reports
+}
+
 // refresh puts in force what changed on disk and is good; the rest stays as it is.
 func (s *Store) refresh() {
 	s.mu.Lock()
@@ -216,8 +226,8 @@ func (s *Store) refreshPairLocked(p *pair) (*pair, []report) {
 			[]any{"error", err, "not_after", p.cert.Leaf.NotAfter}}}
 	}
 	delete(s.bad, p.files)
-	return next, []report{{slog.LevelInfo, "certificate picked up",
-		[]any{"file", p.files.Cert, "names", next.names, "not_after", next.cert.Leaf.NotAfter}}}
+	return next, append(warningReports(next.warnings), report{slog.LevelInfo, "certificate picked up",
+		[]any{"file", p.files.Cert, "names", next.names, "not_after", next.cert.Leaf.NotAfter}})
 }
 
 // refreshClientCALocked puts the client CA file as it is on disk into v and reports whether it differs and is good.
@@ -234,16 +244,17 @@ func (s *Store) refreshClientCALocked(v *view) (changed bool, reports []report) 
 	if sum == s.badClientCA {
 		return false, nil
 	}
-	var roots *x509.CertPool
+	var roots *pemfile.Bundle
 	if err == nil {
-		roots, err = parseRoots("client CA", v.o.ClientCA, text)
+		roots, err = pemfile.Certificates(pemfile.File{Name: v.o.ClientCA, Data: text})
 	}
 	if err != nil {
 		s.badClientCA = sum
 		return false, []report{{slog.LevelError, "changed client CA is not used, the former one stays", []any{"error", err}}}
 	}
-	v.clientSum, v.clientRoots, s.badClientCA = sum, roots, digest{}
-	return true, []report{{slog.LevelInfo, "client CA picked up, session tickets dropped", []any{"file", v.o.ClientCA}}}
+	v.clientSum, v.clientRoots, s.badClientCA = sum, roots.Pool(), digest{}
+	return true, append(warningReports(roots.Warnings(time.Now())),
+		report{slog.LevelInfo, "client CA picked up, session tickets dropped", []any{"file", v.o.ClientCA}})
 }
 
 // sleep waits for d or for ctx.

@@ -33,6 +33,8 @@ var floors = map[string][]string{
 	"internal/arch":      {},
 	"internal/websocket": {},
 	"internal/fleetsim":  {},
+	"internal/textfile":  {},
+	"internal/pemfile":   {},
 	"internal/h2":        {"internal/mono", "internal/socket", "golang.org/x/net"},
 
 	"limiter":          {"internal/...", "golang.org/x", "github.com/dchest/siphash"},

@@ -85,6 +85,7 @@ type Breaker struct {
 	word        atomic.Uint64
 	until       atomic.Int64 // mono.Time at which open ends; stored before the word says open
 	transitions atomic.Uint64
+	unreachable atomic.Bool                               // it is open, and a failed connection opened it
 	changed     func(to BreakerState, wait time.Duration) // not under mu; may be nil
 
 	mu        sync.Mutex // guards writes to all of the above, and:
@@ -94,6 +95,7 @@ type Breaker struct {
 	wait      time.Duration // of the present or last opening; 0 after closing
 	warned    mono.Time     // until then fewer failures open it
 	early     bool          // the last opening was by fewer
+	brief     bool          // the last opening lasts trialEvery at most
 }
 
 // NewBreaker returns a closed breaker. changed, unless nil, is called after each transition, on the goroutine that caused it,
@@ -149,39 +151,76 @@ func (b *Breaker) Ready(now mono.Time) bool {
 
 // Report tells how a permitted request went. A gen older than the present one changes nothing.
 func (b *Breaker) Report(gen uint32, success bool, now mono.Time) {
-	// Fast path: closed, nothing failed, nothing fails.
+	if !success {
+		b.fail(gen, failure{}, now)
+		return
+	}
+	// Fast path: closed, and nothing has failed.
 	g, s, n := unpackBreaker(b.word.Load())
-	if g != gen || success && s == BreakerStateClosed && n == 0 {
+	if g != gen || s == BreakerStateClosed && n == 0 {
 		return
 	}
 	b.mu.Lock()
 	g, s, n = unpackBreaker(b.word.Load())
-	if g != gen || s == BreakerStateOpen || b.cfg.FailureThreshold == 0 {
-		b.mu.Unlock()
-		return
-	}
-	to := s
+	closed := false
 	switch {
-	case s == BreakerStateClosed && success:
+	case g != gen || s == BreakerStateOpen:
+	case s == BreakerStateClosed:
 		b.word.Store(packBreaker(g, s, 0))
-	case s == BreakerStateClosed && n+1 < b.thresholdLocked(now):
-		b.word.Store(packBreaker(g, s, n+1))
-	case !success:
-		to = BreakerStateOpen
-		b.early = s == BreakerStateClosed && n+1 < b.cfg.FailureThreshold
-		b.openLocked(now)
 	default:
 		b.successes++
 		b.word.Store(packBreaker(g, s, max(n-1, 0)))
-		if b.successes >= b.cfg.RecoveryThreshold {
-			to = BreakerStateClosed
+		if closed = b.successes >= b.cfg.RecoveryThreshold; closed {
 			b.closeLocked()
 		}
 	}
+	b.mu.Unlock()
+	if closed {
+		b.announce(BreakerStateClosed, 0)
+	}
+}
+
+// failure says what a failed request may do to a breaker. The zero value opens it as configured.
+type failure struct {
+	unreachable bool // no connection was made
+	spare       bool // it must not open
+	brief       bool // it opens for trialEvery at most
+}
+
+// fail counts a failed request and reports whether that opened the breaker, or would have without f.spare.
+func (b *Breaker) fail(gen uint32, f failure, now mono.Time) (tripped bool) {
+	b.mu.Lock()
+	g, s, n := unpackBreaker(b.word.Load())
+	switch {
+	case g != gen || s == BreakerStateOpen || b.cfg.FailureThreshold == 0:
+	case s == BreakerStateClosed && n+1 < b.thresholdLocked(now):
+		b.word.Store(packBreaker(g, s, n+1))
+	case f.spare:
+		tripped = true
+		if s == BreakerStateHalfOpen {
+			b.successes = 0
+			b.word.Store(packBreaker(g, s, max(n-1, 0)))
+		}
+	default:
+		tripped = true
+		b.early = s == BreakerStateClosed && n+1 < b.cfg.FailureThreshold
+		b.openLocked(f, now)
+	}
 	wait := b.wait
 	b.mu.Unlock()
-	if to != s {
-		b.announce(to, wait)
+	if tripped && !f.spare {
+		b.announce(BreakerStateOpen, wait)
+	}
+	return tripped
+}
+
+// shorten makes the present opening, if there is one, end trialEvery after it began at the latest.
+func (b *Breaker) shorten() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.State() == BreakerStateOpen {
+		b.brief = true
+		b.retimeLocked()
 	}
 }
 
@@ -256,9 +295,7 @@ func (b *Breaker) configure(c BreakerConfig) (closed bool) {
 		b.closeLocked()
 		return true
 	case s == BreakerStateOpen:
-		wait := c.wait(b.openings)
-		b.until.Add(int64(wait - b.wait))
-		b.wait = wait
+		b.retimeLocked()
 	}
 	return false
 }
@@ -272,11 +309,30 @@ func (b *Breaker) State() BreakerState {
 // Transitions returns how often the state has changed.
 func (b *Breaker) Transitions() uint64 { return b.transitions.Load() }
 
-func (b *Breaker) openLocked(now mono.Time) {
+func (b *Breaker) openLocked(f failure, now mono.Time) {
+	if b.brief && !f.brief {
+		b.openings = 0 // the trials of an outage don't double the timeout
+	}
 	b.openings++
-	b.wait = b.cfg.wait(b.openings)
+	b.brief = f.brief
+	b.wait = b.waitLocked()
 	b.until.Store(int64(now.Add(b.wait)))
+	b.unreachable.Store(f.unreachable)
 	b.moveLocked(BreakerStateOpen, 0)
+}
+
+// waitLocked returns how long the present opening should last.
+func (b *Breaker) waitLocked() time.Duration {
+	if b.brief {
+		return min(b.cfg.wait(b.openings), trialEvery)
+	}
+	return b.cfg.wait(b.openings)
+}
+
+func (b *Breaker) retimeLocked() {
+	wait := b.waitLocked()
+	b.until.Add(int64(wait - b.wait))
+	b.wait = wait
 }
 
 func (b *Breaker) closeLocked() {
@@ -287,6 +343,9 @@ func (b *Breaker) closeLocked() {
 func (b *Breaker) moveLocked(to BreakerState, count int) (gen uint32) {
 	gen, _, _ = unpackBreaker(b.word.Load())
 	gen++
+	if to != BreakerStateOpen {
+		b.unreachable.Store(false)
+	}
 	b.successes = 0
 	b.word.Store(packBreaker(gen, to, count))
 	b.transitions.Add(1)

@@ -248,7 +248,7 @@ func TestBreakerReshapedInPlace(t *testing.T) {
 	permits := func(at float64, want int) (l []Lease) {
 		t.Helper()
 		for {
-			one, miss := p.Lease(0, nil, second(at))
+			one, miss := p.LeaseWithFallback(0, nil, second(at))
 			if miss != OK {
 				break
 			}

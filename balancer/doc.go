@@ -28,7 +28,7 @@
 //
 // Passive health ejects after ConsecutiveFailures, or when ErrorRate of at least MinRequests reports of the last 10 s are
 // bad. Ejections in a row (back for less time than the last one lasted) last Eject × 1, 2, 4, 8, 10. At most MaxEject of the
-// pool is out at once, but always one may be, and never the last healthy one: a pool of one endpoint is left to its breaker.
+// pool is out at once, but always one may be, and never the last healthy one.
 // If probes or an operator take the rest away, the ejected are used.
 //
 // An endpoint that asks for a rest (an answer with Retry-After) is not ill: it is left alone for as long as it asks, 10 s at most,
@@ -42,6 +42,19 @@
 // A failed probe followed by Rise good ones is a recovery: it ends an ejection and half opens an open breaker, so that a long
 // breaker timeout does not outlast a short fault. Good probes alone do not: what fails requests but not probes keeps its
 // timeout.
+//
+// # The last endpoint
+//
+// Shutting an endpoint out helps only if another can take its requests. An endpoint is the last when each of the others is out
+// of use, has a breaker that is not closed, or is suspect: in the last 2 s it refused a connection or failed as the last itself.
+// The last endpoint is not ejected. Only failed connections open its breaker, and for a second at most. An endpoint that becomes
+// the last while its breaker is open is used all the same, or tried each second if it was unreachable.
+// [Pool.LeaseWithFallback] is the exception, for requests that have a better answer than a failing endpoint's.
+//
+// When the last endpoint refuses a connection or fails often enough to be shut out, the pool has an outage. Ejections and rests
+// end. For the next 10 s, breakers open for a second at most and host names are resolved each second.
+//
+// Probes can take the last endpoint out. They then come twice a second at least.
 //
 // # What peers say
 //

@@ -27,6 +27,7 @@ type Endpoint struct {
 	latency  ewma
 	ramping  atomic.Int64 // mono.Time at which slow start began, +1; 0 is full weight
 	failing  atomic.Int64 // failures in a row, for passive health
+	suspect  atomic.Int64 // mono.Time before which it is not relied on to stand in for others
 	failures atomic.Uint64
 	faults   atomic.Uint64
 	reports  window       // a: all, b: bad ones; only if an error rate is configured
@@ -111,20 +112,27 @@ func (e *Endpoint) breakerChanged(to BreakerState, wait time.Duration) {
 	}
 }
 
-// take counts a lease in, if there is room and the breaker permits.
-func (e *Endpoint) take(limit int64, now mono.Time) (gen uint32, ok bool) {
+// reserve counts a request in flight, if there is room.
+func (e *Endpoint) reserve(limit int64) bool {
 	if limit == 0 {
 		e.inflight.Add(1)
-	} else {
-		for {
-			n := e.inflight.Load()
-			if n >= limit {
-				return 0, false
-			}
-			if e.inflight.CompareAndSwap(n, n+1) {
-				break
-			}
+		return true
+	}
+	for {
+		n := e.inflight.Load()
+		if n >= limit {
+			return false
 		}
+		if e.inflight.CompareAndSwap(n, n+1) {
+			return true
+		}
+	}
+}
+
+// take counts a lease in, if there is room and the breaker permits.
+func (e *Endpoint) take(limit int64, now mono.Time) (gen uint32, ok bool) {
+	if !e.reserve(limit) {
+		return 0, false
 	}
 	if gen, ok = e.breaker.Permit(now); !ok {
 		e.inflight.Add(-1)

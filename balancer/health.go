@@ -12,6 +12,9 @@ import (
 const (
 	hurryFraction = 10 // probes of an endpoint whose state is in doubt come at this fraction of the interval
 	hurryPeriod   = 5  // and for so many intervals after it went down
+
+	// downProbeEvery is the longest pause between probes while no endpoint is healthy. The Rise takes less than as long again.
+	downProbeEvery = trialEvery / 2
 )
 
 // runner owns the goroutines of a pool.
@@ -107,7 +110,12 @@ func (p *Pool) probe(ctx context.Context, e *Endpoint) {
 			return
 		case <-timer.C:
 		case <-e.kick:
-			gap := hurried(p.view.Load().active.Interval) - p.hooks.Now().Sub(last)
+			v := p.view.Load()
+			gap := hurried(v.active.Interval)
+			if v.down {
+				gap = min(gap, downProbeEvery)
+			}
+			gap -= p.hooks.Now().Sub(last)
 			if begun && gap > 0 {
 				timer.Reset(gap)
 				continue
@@ -163,14 +171,21 @@ func (p *Pool) probed(e *Endpoint, key string, err error, now mono.Time) time.Du
 		p.recoverLocked(e, now)
 	}
 	inDoubt := !e.unhealthy && e.dipped || e.unhealthy && (e.good > 0 || now.Sub(e.downSince) < hurryPeriod*c.Interval)
+	next := time.Duration((0.7 + 0.2*rand.Float64()) * float64(c.Interval))
+	if inDoubt {
+		next = hurried(c.Interval)
+	}
+	if e.unhealthy && p.view.Load().down {
+		next = min(next, downProbeEvery)
+		if e.good > 0 {
+			next = min(next, downProbeEvery/time.Duration(c.Rise))
+		}
+	}
 	p.unlock()
 	if recovered {
 		e.breaker.HalfOpen()
 	}
-	if inDoubt {
-		return hurried(c.Interval)
-	}
-	return max(time.Duration((0.7+0.2*rand.Float64())*float64(c.Interval)), time.Millisecond)
+	return max(next, time.Millisecond)
 }
 
 // recoverLocked takes e back into use.

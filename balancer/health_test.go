@@ -152,10 +152,10 @@ func TestRecoveryHalfOpensTheBreaker(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		w.set(true, c.Endpoints[0].Address)
 		for range 10 {
-			exchange(t, p, Fault, w.now())
+			attempt(p, true, Late, w.now())
 		}
 		time.Sleep(300 * time.Millisecond)
-		if _, miss := p.Lease(0, nil, w.now()); miss != BreakerOpen {
+		if _, miss := p.LeaseWithFallback(0, nil, w.now()); miss != BreakerOpen {
 			t.Errorf("miss %v, want breaker_open", miss)
 		}
 		w.set(false, c.Endpoints[0].Address)
@@ -169,10 +169,10 @@ func TestRecoveryHalfOpensTheBreaker(t *testing.T) {
 		}
 		// What fails requests but not probes keeps its timeout.
 		for range 10 {
-			exchange(t, p, Failure, w.now())
+			attempt(p, true, Failure, w.now())
 		}
 		time.Sleep(29 * time.Second)
-		if _, miss := p.Lease(0, nil, w.now()); miss != BreakerOpen {
+		if _, miss := p.LeaseWithFallback(0, nil, w.now()); miss != BreakerOpen {
 			t.Errorf("miss %v, want breaker_open", miss)
 		}
 	})

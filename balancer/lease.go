@@ -10,10 +10,12 @@ import (
 type Outcome uint8
 
 const (
-	Success Outcome = iota
-	Failure         // it answered, badly (5xx)
-	Fault           // it did not answer: connect, reset, timeout
-	Ignore          // nothing can be said about the endpoint: the client went away
+	Success     Outcome = iota
+	Failure             // it answered that it is unwell
+	Fault               // the connection broke before an answer, or the answer was malformed
+	Ignore              // nothing can be said about the endpoint: the client went away
+	Late                // it did not answer in time
+	Unreachable         // no connection was made
 )
 
 // Miss is why there is no lease.
@@ -36,6 +38,8 @@ func (m Miss) String() string {
 type Lease struct {
 	e        *Endpoint
 	gen      uint32
+	fallback bool // from LeaseWithFallback
+	forced   bool // taken in spite of the breaker, so without a permit
 	reported bool
 	good     bool // as a Success that did not break yet
 	tunnel   bool
@@ -47,7 +51,7 @@ func (l *Lease) Endpoint() *Endpoint { return l.e }
 
 // Report tells how the attempt went, when the response header is there or it is clear that it won't be. ttfb is the time from
 // sending to the first byte, or to the fault. It moves the breaker, latency and passive health. A second call, or one after
-// Done, does nothing. It does not allocate unless it ejects.
+// Done, does nothing. It does not allocate unless an ejection is due.
 func (l *Lease) Report(o Outcome, ttfb time.Duration, now mono.Time) {
 	if l.e == nil || l.reported || l.done {
 		return
@@ -55,19 +59,34 @@ func (l *Lease) Report(o Outcome, ttfb time.Duration, now mono.Time) {
 	l.reported = true
 	e := l.e
 	if o == Ignore {
-		e.breaker.Cancel(l.gen)
+		l.cancel()
 		return
 	}
-	l.good = o == Success
-	e.breaker.Report(l.gen, l.good, now)
-	e.latency.observe(ttfb, !l.good, now)
-	if o == Failure {
+	switch l.good = o == Success; o {
+	case Success:
+		if !l.forced {
+			e.breaker.Report(l.gen, true, now)
+		}
+		if e.suspect.Load() != 0 {
+			e.suspect.Store(0)
+		}
+		e.judge(true, now)
+	case Failure:
 		e.failures.Add(1)
-	} else if o == Fault {
+		l.fail(o, now)
+	default:
 		e.faults.Add(1)
 		e.hurry()
+		l.fail(o, now)
 	}
-	e.judge(l.good, now)
+	e.latency.observe(ttfb, !l.good, now)
+}
+
+// cancel gives the breaker its permit back without a verdict.
+func (l *Lease) cancel() {
+	if !l.forced {
+		l.e.breaker.Cancel(l.gen)
+	}
 }
 
 // Broke tells that an attempt that was reported as a Success came to a bad end, as some protocols say with their last words only. It
@@ -78,9 +97,8 @@ func (l *Lease) Broke(now mono.Time) {
 		return
 	}
 	l.good = false
-	l.e.breaker.Report(l.gen, false, now)
 	l.e.failures.Add(1)
-	l.e.judge(false, now)
+	l.fail(Failure, now)
 }
 
 // Tunnel tells that the attempt has become a tunnel, which may last for days: until Done it counts as one of the endpoint's tunnels, for
@@ -102,7 +120,7 @@ func (l *Lease) Done(now mono.Time) {
 	}
 	l.done = true
 	if !l.reported {
-		l.e.breaker.Cancel(l.gen)
+		l.cancel()
 	}
 	if l.tunnel {
 		l.e.tunnels.Add(-1)

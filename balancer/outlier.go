@@ -10,9 +10,9 @@ import (
 // maxEjectFactor bounds the growth of ejections in a row.
 const maxEjectFactor = 10
 
-// judge counts a report for passive health and ejects e if it is due. A good report costs a load, and a CAS if an error rate
-// is configured.
-func (e *Endpoint) judge(good bool, now mono.Time) {
+// judge counts a report for passive health and returns why e should be ejected, or "". A good report costs a load, and a CAS
+// if an error rate is configured.
+func (e *Endpoint) judge(good bool, now mono.Time) (why string) {
 	v := e.pool.view.Load()
 	c := &v.passive
 	if c.ErrorRate > 0 {
@@ -26,22 +26,24 @@ func (e *Endpoint) judge(good bool, now mono.Time) {
 		if e.failing.Load() != 0 {
 			e.failing.Store(0)
 		}
-		return
+		return ""
 	}
 	if !c.enabled() {
-		return
+		return ""
 	}
 	n := e.failing.Add(1)
 	if c.ConsecutiveFailures > 0 && n >= int64(c.ConsecutiveFailures) {
-		e.pool.eject(e, fmt.Sprintf("%d failures in a row", n), now)
-		return
+		e.failing.Store(0)
+		return fmt.Sprintf("%d failures in a row", n)
 	}
 	if c.ErrorRate > 0 && v.healthy > 1 {
 		all, bad := e.reports.sum(now)
 		if all >= uint64(max(c.MinRequests, 1)) && float64(bad) >= c.ErrorRate*float64(all) {
-			e.pool.eject(e, fmt.Sprintf("%d of %d requests failed", bad, all), now)
+			e.failing.Store(0)
+			return fmt.Sprintf("%d of %d requests failed", bad, all)
 		}
 	}
+	return ""
 }
 
 // eject takes e out for a while, if that leaves enough. An ejection is in a row with the one before if e was back for less
@@ -49,7 +51,6 @@ func (e *Endpoint) judge(good bool, now mono.Time) {
 func (p *Pool) eject(e *Endpoint, why string, now mono.Time) {
 	p.mu.Lock()
 	defer p.unlock()
-	e.failing.Store(0)
 	if e.ejected || !p.canEjectLocked(e) {
 		return
 	}

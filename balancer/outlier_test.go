@@ -10,12 +10,12 @@ import (
 	"weir/internal/mono"
 )
 
-// fail reports n bad outcomes of e at now, without asking the pool for leases.
+// fail reports n bad outcomes of e at now, without asking the pool for leases. They can open the last endpoint's breaker too.
 func fail(e *Endpoint, n int, now mono.Time) {
 	for range n {
 		e.inflight.Add(1)
-		l := Lease{e: e}
-		l.Report(Fault, 0, now)
+		l := Lease{e: e, fallback: true}
+		l.Report(Late, 0, now)
 		l.Done(now)
 	}
 }
@@ -116,7 +116,7 @@ func TestMaxEject(t *testing.T) {
 func TestOnlyOneStaysAndItsBreakerAnswers(t *testing.T) {
 	p := newPool(t, Config{Endpoints: hosts(1), Passive: testPassive(), Breaker: testBreaker()}, Hooks{})
 	for range 10 {
-		exchange(t, p, Fault, second(0))
+		exchange(t, p, Unreachable, second(0))
 	}
 	if _, miss := p.Lease(0, nil, second(0)); miss != BreakerOpen || states(p) != "h" {
 		t.Errorf("%v, state %s; want breaker_open, h", miss, states(p))

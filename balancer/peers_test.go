@@ -187,9 +187,9 @@ func TestEarlyOpeningIsTold(t *testing.T) {
 	e := member(t, p, 0)
 	p.Hear(e.address, 1, BreakerStateOpen, second(0))
 	fail(e, 2, second(0))
-	l := lease(t, p, 0, nil, second(30)) // half open
+	l, _ := p.LeaseWithFallback(0, nil, second(30)) // half open
 	p.Hear(e.address, 1, BreakerStateOpen, second(30))
-	l.Report(Fault, 0, second(30))
+	l.Report(Failure, 0, second(30))
 	if want := []string{"for 30s, early since a peer's is open", "for 1m0s"}; !slices.Equal(details, want) {
 		t.Errorf("told %q, want %q", details, want)
 	}

@@ -21,6 +21,8 @@ type Pool struct {
 	seq    turns
 	wake   chan struct{} // tells Run that there may be something to start or stop
 
+	outageEnd atomic.Int64 // mono.Time; see noteOutage
+
 	update  sync.Mutex // one change of membership at a time; taken before mu. It guards:
 	sites   []site
 	answers map[string]*answer // by host
@@ -199,8 +201,20 @@ func (p *Pool) nudge() {
 // for RingHash and Maglev; others don't read it. tried may be nil; if all that are well are in it, one of them is returned
 // again. Unless Miss is OK the lease is empty.
 //
+// If all breakers are open, it still returns an endpoint, unless failed connections opened them.
+//
 // It reads one pointer, takes no lock while breakers are closed, and does not allocate.
 func (p *Pool) Lease(hint uint64, tried *Set, now mono.Time) (Lease, Miss) {
+	return p.lease(hint, tried, false, now)
+}
+
+// LeaseWithFallback is Lease for a request that has another answer for BreakerOpen. It obeys the breaker of the last endpoint
+// too, and any failure that it reports can open that breaker.
+func (p *Pool) LeaseWithFallback(hint uint64, tried *Set, now mono.Time) (Lease, Miss) {
+	return p.lease(hint, tried, true, now)
+}
+
+func (p *Pool) lease(hint uint64, tried *Set, fallback bool, now mono.Time) (Lease, Miss) {
 	v := p.view.Load()
 	if now >= v.next {
 		v = p.refresh(now)
@@ -209,20 +223,21 @@ func (p *Pool) Lease(hint uint64, tried *Set, now mono.Time) (Lease, Miss) {
 		a := ask{v: v, seq: &p.seq, hint: hint, tried: tried, now: now}
 		e := a.pick()
 		if e == nil {
-			return v.last(now)
+			break
 		}
 		if gen, ok := e.take(v.limit, now); ok {
-			return Lease{e: e, gen: gen}, OK
+			return Lease{e: e, gen: gen, fallback: fallback}, OK
 		}
 	}
 	for r := range v.tiers { // Slow path: whatever can be had.
 		for _, e := range v.tiers[r].ends {
 			if gen, ok := e.take(v.limit, now); ok {
-				return Lease{e: e, gen: gen}, OK
+				return Lease{e: e, gen: gen, fallback: fallback}, OK
 			}
 		}
 	}
-	return v.last(now)
+	a := ask{v: v, seq: &p.seq, hint: hint, tried: tried, now: now}
+	return a.lastResort(fallback)
 }
 
 // refresh renews the view because an ejection or a rest has ended. Whoever comes while that is done uses the old one.

@@ -55,7 +55,7 @@ func TestMisses(t *testing.T) {
 		p := newPool(t, Config{Balance: b, Breaker: BreakerConfig{FailureThreshold: 1, RecoveryThreshold: 1, Timeout: time.Second, MaxTimeout: time.Second, HalfOpen: 1}}, Hooks{})
 		f := func(want Miss, now mono.Time) Lease {
 			t.Helper()
-			l, miss := p.Lease(1, nil, now)
+			l, miss := p.LeaseWithFallback(1, nil, now)
 			if miss != want || (miss == OK) != (l.Endpoint() != nil) {
 				t.Errorf("%v: %v with %v, want %v", b, miss, l.Endpoint(), want)
 			}

@@ -16,15 +16,21 @@ const (
 	resolveTimeout = 5 * time.Second
 )
 
-// resolve keeps a up to date until ctx ends.
+// resolve keeps a up to date until ctx ends. During an outage it asks each second: a restarted server may have a new address.
 func (p *Pool) resolve(ctx context.Context, a *answer) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
+	var left time.Duration // of the last answer's time to live
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-timer.C:
+		}
+		if left > 0 && !p.inOutage(p.hooks.Now()) && !p.view.Load().down {
+			timer.Reset(min(left, minTTL))
+			left -= minTTL
+			continue
 		}
 		asking, cancel := context.WithTimeout(ctx, resolveTimeout)
 		addrs, ttl, err := p.hooks.Resolve(asking, a.host)
@@ -38,7 +44,8 @@ func (p *Pool) resolve(ctx context.Context, a *answer) {
 		if !p.resolved(a, addrs, err, p.hooks.Now()) {
 			ttl = minTTL
 		}
-		timer.Reset(min(max(ttl, minTTL), maxTTL))
+		left = min(ttl, maxTTL) - minTTL
+		timer.Reset(minTTL)
 	}
 }
 

@@ -2,7 +2,6 @@ package balancer
 
 import (
 	"cmp"
-	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -95,20 +94,4 @@ func (p *Pool) restsLocked(v *view, now mono.Time) mono.Time {
 		}
 	}
 	return resting[0].restEnd
-}
-
-// last is what a lease gets when no tier has anything to take: one that rests if the breakers of all others are open, else a miss.
-func (v *view) last(now mono.Time) (Lease, Miss) {
-	m := v.miss(now)
-	if m != BreakerOpen || len(v.resting) == 0 {
-		return Lease{}, m
-	}
-	start := rand.IntN(len(v.resting))
-	for i := range v.resting {
-		e := v.resting[(start+i)%len(v.resting)]
-		if gen, ok := e.take(v.limit, now); ok {
-			return Lease{e: e, gen: gen}, OK
-		}
-	}
-	return Lease{}, m
 }

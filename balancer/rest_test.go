@@ -141,7 +141,7 @@ func TestRestOfTheIll(t *testing.T) {
 	for i := range 3 {
 		fail(member(t, p, i+1), 10, second(1))
 	}
-	if l, miss := p.Lease(0, nil, second(1)); miss != BreakerOpen {
+	if l, miss := p.LeaseWithFallback(0, nil, second(1)); miss != BreakerOpen {
 		t.Errorf("%v with %v: leased one that rests and is unhealthy", miss, l.Endpoint())
 	}
 
@@ -179,7 +179,8 @@ func TestRestIsLastResort(t *testing.T) {
 			t.Errorf("%v: %v with %v, want no_room", b, miss, l.Endpoint())
 		}
 		for i := range held {
-			held[i].Report(Fault, 0, second(0))
+			held[i].fallback = true
+			held[i].Report(Failure, 0, second(0))
 			held[i].Done(second(0))
 		}
 		if l := lease(t, p, 1, nil, second(0)); l.Endpoint() != resting {

@@ -28,12 +28,13 @@ type EndpointStats struct {
 	BreakerState        string    // closed, open, half_open
 	BreakerTransitions  uint64
 	PeersEnd            mono.Time // until then few failures open the breaker, since that of a peer is open; 0 if none was heard of
+	FailingEnd          mono.Time // until then it counts as failing, even if it is kept in use as the last endpoint
 	InFlight            int64
 	Tunnels             int64         // not in InFlight
 	EWMA                time.Duration // as of the last report; 0 is unknown
 	Leases              uint64
 	Failures            uint64 // reports of Failure
-	Faults              uint64 // reports of Fault
+	Faults              uint64 // reports of Fault, Late and Unreachable
 }
 
 // Stats returns what the pool is like. It allocates and takes the pool's lock for a moment: for scrapes and people.
@@ -64,6 +65,6 @@ func (e *Endpoint) statsLocked() EndpointStats {
 	return EndpointStats{ID: e.id, Name: e.Name(), Address: e.address, Zone: e.Zone(), Weight: int(e.weight.Load()),
 		Healthy: state == "healthy" || state == "resting", State: state, Since: e.since, RestEnd: restEnd,
 		BreakerState: e.breaker.State().String(), BreakerTransitions: e.breaker.Transitions(), PeersEnd: e.heardUntilLocked(),
-		InFlight: e.inflight.Load(), Tunnels: e.tunnels.Load(), EWMA: e.latency.last(),
+		FailingEnd: mono.Time(e.suspect.Load()), InFlight: e.inflight.Load(), Tunnels: e.tunnels.Load(), EWMA: e.latency.last(),
 		Leases: e.leases.Load(), Failures: e.failures.Load(), Faults: e.faults.Load()}
 }

@@ -32,6 +32,7 @@ type view struct {
 	resting []*Endpoint // well, but in no tier
 	healthy int
 	panics  bool
+	down    bool // probes find no endpoint healthy
 }
 
 // tier is a set of endpoints that are picked from as one.
@@ -78,7 +79,7 @@ func (p *Pool) rebuildLocked(now mono.Time) *view {
 			}
 		}
 	}
-	v.healthy = healthy
+	v.healthy, v.down = healthy, in > 0 && well == 0
 	v.panics = well > 0 && float64(healthy) < p.cfg.Panic*float64(in)
 	usable := func(e *Endpoint) bool {
 		switch {
@@ -96,7 +97,11 @@ func (p *Pool) rebuildLocked(now mono.Time) *view {
 	} else if !v.panics && old != nil && old.panics {
 		p.noteLocked(PanicEnded, nil, "")
 	}
-	p.view.Store(v)
+	if old := p.view.Swap(v); v.down && old != nil && !old.down {
+		for _, e := range p.members {
+			e.hurry()
+		}
+	}
 	return v
 }
 
@@ -136,6 +141,7 @@ type ask struct {
 	hint  uint64
 	tried *Set // may be nil
 	now   mono.Time
+	force bool // only breakers that a failed connection opened count
 }
 
 // pick returns an endpoint that could be taken at this moment, or nil: untried before tried, preferred before other.
@@ -178,7 +184,7 @@ func (a *ask) pickFrom(t *tier) *Endpoint {
 func (a *ask) only(e *Endpoint) *Endpoint {
 	if a.tried != nil && a.tried.Has(e) ||
 		a.v.limit != 0 && e.inflight.Load() >= a.v.limit ||
-		!e.breaker.Ready(a.now) {
+		!e.breaker.Ready(a.now) && (!a.force || e.breaker.unreachable.Load()) {
 		return nil
 	}
 	return e

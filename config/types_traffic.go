@@ -67,14 +67,14 @@ type PassiveHealth struct {
 	ErrorRate           Percent  `yaml:"error_rate" default:"50%" doc:"of the requests of the last 10 s; 0% is off"`
 	MinRequests         int      `yaml:"min_requests" default:"20" min:"1" max:"1000000" doc:"fewer say nothing about a rate"`
 	Eject               Duration `yaml:"eject" default:"5s" min:"1ms" max:"24h" doc:"how long; doubles with each ejection in a row, to 10 times"`
-	MaxEject            Percent  `yaml:"max_eject" default:"50%" doc:"never more of the pool than this, but always at least one"`
+	MaxEject            Percent  `yaml:"max_eject" default:"50%" doc:"never more of the pool than this, but always at least one, and never the last endpoint"`
 }
 
 // Breaker stops asking an endpoint that fails, for a while. A pool's has the values in force.
 type Breaker struct {
-	FailureThreshold  int      `yaml:"failure_threshold" default:"10" min:"0" max:"1000000" doc:"failures in a row that open it; 0 is off"`
+	FailureThreshold  int      `yaml:"failure_threshold" default:"10" min:"0" max:"1000000" doc:"failures in a row that open it: failed or broken connections, time-outs, status 502, 503 and 504 (not 500), gRPC's unavailable and deadline exceeded. Only failed connections open that of a pool's last endpoint, unless the route has a breaker_open fallback; 0 is off"`
 	RecoveryThreshold int      `yaml:"recovery_threshold" default:"5" min:"1" max:"1000000" doc:"successes in a row, half open, that close it"`
-	Timeout           Duration `yaml:"timeout" default:"30s" min:"1ms" max:"24h" doc:"open this long before it half opens; doubles each time it opens again"`
+	Timeout           Duration `yaml:"timeout" default:"30s" min:"1ms" max:"24h" doc:"open this long before it half opens; doubles each time it opens again. A pool's last endpoint is tried each second after failed connections"`
 	MaxTimeout        Duration `yaml:"max_timeout" default:"5m" min:"1ms" max:"24h" doc:"the doubling ends here"`
 	HalfOpen          int      `yaml:"half_open" default:"3" min:"1" max:"1000000" doc:"requests at once while half open"`
 }

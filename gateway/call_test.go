@@ -134,7 +134,7 @@ func TestCallsOpenBreaker(t *testing.T) {
 		t.Helper()
 		g, p := calls(t, "    retry: {attempts: 1}\n", "", callee)
 		reload(t, g, strings.Replace(poolYAML("    protocol: h2c\n    retry: {attempts: 1}\n", g.snap.Load().pools[0].conf.Endpoints[0].Address), "failure_threshold: 0", "failure_threshold: 3", 1)+
-			"routes: [{name: all, pool: api}]\n")
+			"routes: [{name: all, pool: api, fallback: {on: [breaker_open], respond: {status: 503}}}]\n")
 		for range 3 {
 			p.call(t, path, strings.NewReader(message(2)))
 			settled(t, g)

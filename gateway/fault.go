@@ -48,6 +48,10 @@ func (r *Result) outcome() balancer.Outcome {
 	switch {
 	case r.Fault == FaultClient || r.Fault == FaultAborted || r.Fault == FaultTunnel:
 		return balancer.Ignore
+	case r.Fault == FaultConnect || r.Fault == FaultHandshake:
+		return balancer.Unreachable
+	case r.Fault == FaultTimeout:
+		return balancer.Late
 	case r.Fault != NoFault:
 		return balancer.Fault
 	case r.Status >= 502 && r.Status <= 504 || r.code.unwell():

@@ -94,7 +94,7 @@ func (g *Gateway) attempt(x *Exchange) (again bool) {
 	} else {
 		x.pool.balancer.Budget().Request(x.begun) // refused ones earn no retries
 		var miss balancer.Miss
-		if x.lease, miss = x.pool.balancer.Lease(x.hint, &x.tried, x.begun); miss != balancer.OK {
+		if x.lease, miss = x.leaseEndpoint(x.begun); miss != balancer.OK {
 			return g.fail(x, missVerdict(miss))
 		}
 	}
@@ -127,6 +127,20 @@ func (g *Gateway) attempt(x *Exchange) (again bool) {
 		return g.fail(x, r.verdict())
 	}
 	return g.passOn(x)
+}
+
+// leaseEndpoint picks the endpoint of an attempt.
+func (x *Exchange) leaseEndpoint(now mono.Time) (balancer.Lease, balancer.Miss) {
+	if x.hasBreakerFallback() {
+		return x.pool.balancer.LeaseWithFallback(x.hint, &x.tried, now)
+	}
+	return x.pool.balancer.Lease(x.hint, &x.tried, now)
+}
+
+// hasBreakerFallback reports whether the route's fallback would answer if all breakers were open.
+func (x *Exchange) hasBreakerFallback() bool {
+	f := x.route.fallback
+	return f != nil && f.on[BreakerOpen] && !x.fellBack
 }
 
 // passOn sends the answer that the last attempt brought to the client.
@@ -163,7 +177,7 @@ func (g *Gateway) again(x *Exchange, wait time.Duration) bool {
 		}
 		now = mono.Now()
 	}
-	next, miss := x.pool.balancer.Lease(x.hint, &x.tried, now)
+	next, miss := x.leaseEndpoint(now)
 	if miss != balancer.OK {
 		if wait > 0 { // its seat was taken for this attempt, and what the one before says of load is told
 			x.seat.Leave(shaping.Ignore, 0, now)

@@ -180,7 +180,7 @@ func TestPeers(t *testing.T) {
 		if miss != balancer.OK {
 			t.Fatal(miss)
 		}
-		lease.Report(balancer.Fault, time.Millisecond, now)
+		lease.Report(balancer.Unreachable, time.Millisecond, now)
 		lease.Done(now)
 	}
 	frame := other.AppendPressure(nil, 7)

@@ -67,7 +67,7 @@ func TestPoolsOutliveReloads(t *testing.T) {
 	g := newGateway(t, pool("", one)+routes)
 	before := g.snap.Load().pools[0].pool
 	broken := request("GET", "/")
-	broken.script = []Result{{Fault: FaultReset, Sent: true}}
+	broken.script = []Result{{Fault: FaultConnect}}
 	for range 3 {
 		g.serve(g.exchange(broken))
 	}

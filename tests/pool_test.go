@@ -75,7 +75,7 @@ func TestAllKilled(t *testing.T) {
 	}
 }
 
-// TestNeverAnswers checks the route's timeout, and that the breaker answers at once afterwards.
+// TestNeverAnswers checks the route's timeout, and that the breaker then answers only for a route with a fallback.
 func TestNeverAnswers(t *testing.T) {
 	t.Parallel()
 	u := newUpstream(t)
@@ -87,7 +87,9 @@ pools:
     endpoints: [{address: "@up"}]
     health: {passive: {consecutive_failures: 0, error_rate: 0%}}
     breaker: {failure_threshold: 3, timeout: 30s}
-routes: [{name: all, pool: up, timeout: 300ms}]
+routes:
+  - {name: plain, match: {path: /plain}, pool: up, timeout: 300ms}
+  - {name: all, pool: up, timeout: 300ms, fallback: {on: [breaker_open], respond: {status: 203}}}
 `, map[string]string{"up": u.addr})
 	for i := range 3 {
 		start := time.Now()
@@ -98,11 +100,11 @@ routes: [{name: all, pool: up, timeout: 300ms}]
 	}
 	start := time.Now()
 	resp, _ := fetch(t, "GET", w.url("/"), "")
-	if took := time.Since(start); resp.StatusCode != 503 || reasonOf(resp) != "breaker_open" || took > 200*time.Millisecond {
+	if took := time.Since(start); resp.StatusCode != 203 || took > 200*time.Millisecond {
 		t.Errorf("the breaker: %d %q after %v", resp.StatusCode, reasonOf(resp), took)
 	}
-	if resp.Header.Get("Retry-After") == "" {
-		t.Error("no Retry-After on the breaker's refusal")
+	if resp, _ := fetch(t, "GET", w.url("/plain"), ""); resp.StatusCode != 504 {
+		t.Errorf("the route without a fallback: %d %q", resp.StatusCode, reasonOf(resp))
 	}
 	if v := w.metric("weir_breaker_state"); v == 0 {
 		t.Error("weir_breaker_state is 0")

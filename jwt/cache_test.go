@@ -77,7 +77,7 @@ func TestKeyChangeForgets(t *testing.T) {
 	f(oldToken, true)
 	f(nextToken, false)
 	keys, _, _ := parseSet(set(jwk(next, "d")))
-	if !v.install(&v.file, keys) || v.install(&v.file, keys) {
+	if !v.install(v.file, keys) || v.install(v.file, keys) {
 		t.Error("change not seen, or seen twice")
 	}
 	f(oldToken, false)

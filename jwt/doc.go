@@ -14,9 +14,11 @@
 //
 // # Refresh
 //
-// [Verifier.Run] reads the file when it changes and fetches the URL every [Options.Refresh], and at most once per 10 s when
-// a token names a key that is not known. A request never waits for a fetch: the first tokens of a new key are refused until
-// it is there, so publish a key before signing with it. A source that is unreachable, broken, or empty of usable keys changes
+// [Verifier.Run] reads the file when it changes and fetches the URL every [Options.Refresh]. A token that is good except that
+// no known public key verifies it waits, 4 s at most, until the URL and a changed file have been read again. All waiting tokens
+// share one fetch, and fetches start at least a second apart. Tokens of known keys never wait.
+//
+// A source that is unreachable, broken, or empty of usable keys changes
 // nothing: an issuer's outage is not ours. Each set that is good replaces the one before as a whole, so a key that was taken
 // out is refused from then on.
 //
@@ -29,8 +31,8 @@
 //
 // # Not done here
 //
-// The package does not look into HTTP and knows nothing of the Authorization header. It does not fetch keys on the request
-// path, does not discover JWK Sets (OpenID configuration), does not ask whether a single token was revoked, does not decrypt
+// The package does not look into HTTP and knows nothing of the Authorization header. It
+// does not discover JWK Sets (OpenID configuration), does not ask whether a single token was revoked, does not decrypt
 // (JWE), does not follow x5u or check x5c chains, does not look at jti, sub or typ, and knows no other algorithms: no PS256,
 // no ES384, no HS512. An ECDSA signature has a twin by its mathematics, (r, n-s), which is accepted: a token's bytes are no
 // identity, its claims are.

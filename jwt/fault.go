@@ -35,11 +35,12 @@ const (
 // ErrNoKeys is what Verify returns as long as no public key was ever obtained: the token may well be good.
 var ErrNoKeys error = noKeys
 
-// curable reports whether fetching the keys again may help.
-func (f fault) curable() bool { return f == unknownKey || f == noKeys }
+// curable reports whether fetching the keys again may help. A new key without a kid, or with a reused one, shows as a bad
+// signature.
+func (f fault) curable() bool { return f == unknownKey || f == noKeys || f == badSignature }
 
 // lasts reports whether the same token will be refused for the same reason as long as the keys stay the same.
-func (f fault) lasts() bool { return !f.curable() && f != notYet }
+func (f fault) lasts() bool { return f != unknownKey && f != noKeys && f != notYet }
 
 // explain turns an error of the library into a fault. looked says whether a key was looked for, which is after the library
 // accepted the algorithm.

@@ -15,6 +15,8 @@ import (
 
 	"github.com/MicahParks/jwkset"
 	gojwt "github.com/golang-jwt/jwt/v5"
+
+	"weir/internal/textfile"
 )
 
 const (
@@ -45,17 +47,30 @@ type key struct {
 // keyring is what tokens are checked with. Immutable.
 type keyring struct {
 	generation uint64
-	secret     []byte
+	secrets    []gojwt.VerificationKey // see secretForms
 	keys       []key
+	replaced   chan struct{} // closed when another keyring is in force
+}
+
+// secretForms returns the HS256 keys that a secret stands for: its text without byte order mark and blanks, and its bytes as
+// they were saved. An issuer that reads the same file or variable may use either.
+func secretForms(saved string) []gojwt.VerificationKey {
+	if saved == "" {
+		return nil
+	}
+	if text, err := textfile.Secret(saved); err == nil && text != saved && checkSecret(text) == nil {
+		return []gojwt.VerificationKey{[]byte(text), []byte(saved)}
+	}
+	return []gojwt.VerificationKey{[]byte(saved)}
 }
 
 // choose returns the key or keys that may have signed a token with this header, or a fault.
 func (r *keyring) choose(alg string, header map[string]any) (any, error) {
 	if alg == hs256 {
-		if len(r.secret) == 0 {
+		if len(r.secrets) == 0 {
 			return nil, badAlgorithm
 		}
-		return r.secret, nil
+		return gojwt.VerificationKeySet{Keys: r.secrets}, nil
 	}
 	kid, _ := header["kid"].(string)
 	if _, named := header["kid"]; named && kid == "" {
@@ -97,6 +112,9 @@ var errPrivate = errors.New("it is private: whoever could read it can sign token
 // parseSet returns the usable keys of a JWK Set, sorted, and why each other one was left out. A set without usable keys is
 // an error.
 func parseSet(text []byte) (keys []key, skipped []error, err error) {
+	if text, err = textfile.Decode(text); err != nil {
+		return nil, nil, err
+	}
 	var set struct{ Keys *[]json.RawMessage }
 	if err := json.Unmarshal(text, &set); err != nil {
 		return nil, nil, fmt.Errorf("not a JWK Set: %w", err)

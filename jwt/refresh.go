@@ -13,14 +13,15 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
 const (
 	fetchTimeout = 10 * time.Second
-	firstRetry   = time.Second      // after a failed fetch; doubles
-	lastRetry    = time.Minute      // up to this, or the refresh interval if that is shorter
-	earlyGap     = 10 * time.Second // between two fetches, if tokens name unknown keys
+	firstRetry   = time.Second // after a failed fetch; doubles
+	lastRetry    = time.Minute // up to this, or the refresh interval if that is shorter
+	earlyGap     = time.Second // least time between the starts of two fetches
 	maxRedirects = 3
 )
 
@@ -31,10 +32,21 @@ type source struct {
 	sum     digest // of the text in force
 	failing bool
 	keys    []key // guarded by Verifier.mu
+
+	asked chan struct{}                 // a token waits for a refresh; capacity 1
+	next  atomic.Pointer[chan struct{}] // closed at the end of the refresh that starts next
+}
+
+func newSource(name string, read func(context.Context) ([]byte, error)) *source {
+	s := &source{name: name, read: read, asked: make(chan struct{}, 1)}
+	s.next.Store(new(make(chan struct{})))
+	return s
 }
 
 // Run keeps the keys up to date until ctx ends; it leaves no goroutine behind. Start it once.
 func (v *Verifier) Run(ctx context.Context) {
+	close(v.started)
+	defer close(v.stopped)
 	var wg sync.WaitGroup
 	if v.o.JWKSFile != "" {
 		wg.Go(func() { v.followFile(ctx) })
@@ -46,12 +58,12 @@ func (v *Verifier) Run(ctx context.Context) {
 	wg.Wait()
 }
 
-// followURL fetches the URL at once, then every refresh interval, after a failure sooner, and when an unknown key was named.
+// followURL fetches the URL at once, then every refresh interval, after a failure sooner, and when a token waits for a key.
 func (v *Verifier) followURL(ctx context.Context) {
 	due := time.Now()
 	var last time.Time
 	retry := firstRetry
-	asked := v.unknown // nil once asked for the next fetch, so that a flood of such tokens costs nothing here
+	asked := v.url.asked // nil once asked for the next fetch, so that a flood of such tokens costs nothing here
 	for {
 		select {
 		case <-ctx.Done():
@@ -64,17 +76,13 @@ func (v *Verifier) followURL(ctx context.Context) {
 			continue
 		case <-time.After(time.Until(due)):
 		}
-		select {
-		case <-v.unknown: // this fetch is for it
-		default:
-		}
-		last, asked = time.Now(), v.unknown
-		if v.refresh(ctx, &v.url) {
+		last, asked = time.Now(), v.url.asked
+		if v.refresh(ctx, v.url) {
 			due, retry = last.Add(v.o.Refresh), firstRetry
 			continue
 		}
 		wait := min(retry, v.o.Refresh)
-		due = time.Now().Add(wait/2 + rand.N(wait/2)) // so that a fleet does not come all at once
+		due = time.Now().Add(max(earlyGap, wait/2+rand.N(wait/2))) // so that a fleet does not come all at once
 		retry = min(2*retry, lastRetry)
 	}
 }
@@ -82,6 +90,11 @@ func (v *Verifier) followURL(ctx context.Context) {
 // refresh reads a source and puts its keys in force if they are good and changed; otherwise all stays as it is. It logs what
 // changed: the keys, or that the source began or ceased to fail.
 func (v *Verifier) refresh(ctx context.Context, s *source) (ok bool) {
+	select {
+	case <-s.asked: // this refresh answers it
+	default:
+	}
+	defer close(*s.next.Swap(new(make(chan struct{}))))
 	err := v.reload(ctx, s)
 	switch {
 	case err != nil && ctx.Err() != nil:
@@ -130,7 +143,9 @@ func (v *Verifier) install(s *source, keys []key) (changed bool) {
 	}
 	s.keys = keys
 	old := v.ring.Load()
-	v.ring.Store(&keyring{generation: old.generation + 1, secret: old.secret, keys: slices.Concat(v.file.keys, v.url.keys)})
+	v.ring.Store(&keyring{generation: old.generation + 1, secrets: old.secrets, keys: slices.Concat(v.file.keys, v.url.keys),
+		replaced: make(chan struct{})})
+	close(old.replaced)
 	return true
 }
 

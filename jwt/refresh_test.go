@@ -165,41 +165,6 @@ func TestSlowURL(t *testing.T) {
 	})
 }
 
-func TestUnknownKeyRefreshes(t *testing.T) {
-	two := newEd()
-	known, unknown := sign(ed, edKey(), named("d"), object{}), sign(ed, two, named("2"), object{})
-	synctest.Test(t, func(t *testing.T) {
-		i := &issuer{text: set(jwk(edKey(), "d"))}
-		v := must(New(Options{JWKSURL: "https://issuer/keys", Client: &http.Client{Transport: i}, Refresh: time.Hour}))
-		expect(t, v, unknown, noKeys) // before Run: the first fetch is for it
-		stop := running(v)
-		defer stop()
-		f := func(after time.Duration, want int) {
-			t.Helper()
-			pass(after)
-			if n := i.times(); n != want {
-				t.Errorf("%d fetches, want %d", n, want)
-			}
-		}
-		f(30*time.Second, 1)
-		expect(t, v, known, "")
-		f(time.Second, 1)
-		for range 100 {
-			expect(t, v, unknown, unknownKey)
-		}
-		f(0, 2) // one for all of them
-		for range 100 {
-			expect(t, v, unknown, unknownKey)
-		}
-		f(9*time.Second, 2)
-		i.set(set(jwk(edKey(), "d"), jwk(two, "2")))
-		f(time.Second, 3) // 10 s after the one before
-		expect(t, v, unknown, "")
-		f(30*time.Minute, 3)
-		f(30*time.Minute, 4) // and then as always
-	})
-}
-
 func TestFile(t *testing.T) {
 	one, two := newEd(), newEd()
 	first, second := sign(ed, one, named("1"), object{}), sign(ed, two, named("2"), object{})

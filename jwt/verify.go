@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/json"
+	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -27,15 +28,18 @@ const (
 type Verifier struct {
 	o      Options
 	parser *gojwt.Parser
+	claims *gojwt.Validator
 	ring   atomic.Pointer[keyring]
 	good   *cache
 	bad    *cache
 
-	unknown  chan struct{} // a token named a key that is not known; of capacity 1
-	noEvents bool          // do not watch the file, look at it now and then only
+	started, stopped chan struct{}               // closed by Run
+	waiting          atomic.Int64                // calls in awaitKeys
+	fileSeen         atomic.Pointer[os.FileInfo] // the key file when it was last read; points to nil if it was missing
+	noEvents         bool                        // do not watch the file, look at it now and then only
 
 	mu        sync.Mutex // orders changes of ring and guards the keys of
-	file, url source
+	file, url *source
 
 	hits, badHits, misses, failures atomic.Uint64
 	refreshed                       atomic.Int64 // wall clock, ns
@@ -71,13 +75,15 @@ func New(o Options) (*Verifier, error) {
 	if o.Audience != "" {
 		options = append(options, gojwt.WithAudience(o.Audience))
 	}
-	v := &Verifier{o: o, parser: gojwt.NewParser(options...), unknown: make(chan struct{}, 1),
+	v := &Verifier{o: o, parser: gojwt.NewParser(options...), claims: gojwt.NewValidator(options...),
+		started: make(chan struct{}), stopped: make(chan struct{}),
 		good: newCache(goodEntries, goodBytes), bad: newCache(badEntries, badBytes)}
-	v.ring.Store(&keyring{secret: []byte(o.Secret)})
-	v.file = source{name: o.JWKSFile, read: v.readFile}
-	v.url = source{name: "JWKS URL", read: v.fetch}
+	v.ring.Store(&keyring{secrets: secretForms(o.Secret), replaced: make(chan struct{})})
+	v.file, v.url = newSource(o.JWKSFile, v.readFile), newSource("JWKS URL", v.fetch)
 	if o.JWKSFile != "" {
-		if err := v.reload(context.Background(), &v.file); err != nil {
+		info, _ := os.Stat(o.JWKSFile)
+		v.fileSeen.Store(&info)
+		if err := v.reload(context.Background(), v.file); err != nil {
 			return nil, err
 		}
 	}
@@ -86,7 +92,8 @@ func New(o Options) (*Verifier, error) {
 
 // Verify returns the token if it is good now. The error is one line for people that says why it is not, and holds nothing
 // of the token; it is ErrNoKeys if that cannot be told yet. A token that was good or bad a moment ago is looked up, in a
-// fraction of a microsecond and without allocation; see the package comment.
+// fraction of a microsecond and without allocation; see the package comment. A token that a newly published key may have
+// signed waits for that key, 4 s at most.
 func (v *Verifier) Verify(token string) (*Token, error) {
 	if len(token) > maxToken {
 		return nil, tooLong
@@ -108,16 +115,17 @@ func (v *Verifier) Verify(token string) (*Token, error) {
 	v.misses.Add(1)
 	e := &entry{sum: sum, generation: ring.generation, from: now, until: now + int64(badFor)}
 	t, expires, f := v.check(token, ring)
+	if f.curable() && v.lacksOnlyKey(token) {
+		v.awaitKeys(ring, func(latest *keyring) bool {
+			e.generation = latest.generation
+			t, expires, f = v.check(token, latest)
+			return !f.curable()
+		})
+	}
 	if f != "" {
 		e.err = f
 		if f.lasts() {
 			v.bad.put(e)
-		}
-		if f.curable() {
-			select {
-			case v.unknown <- struct{}{}:
-			default: // somebody asked already
-			}
 		}
 		return nil, e.err
 	}
@@ -161,6 +169,12 @@ func (v *Verifier) check(token string, ring *keyring) (*Token, *gojwt.NumericDat
 		return nil, nil, tooManyClaim
 	}
 	return t, expires, ""
+}
+
+// lacksOnlyKey reports whether a new public key could make the token good. An expired or foreign token is not worth a fetch.
+func (v *Verifier) lacksOnlyKey(token string) bool {
+	t, _, err := v.parser.ParseUnverified(token, gojwt.MapClaims{})
+	return err == nil && t.Method.Alg() != hs256 && v.claims.Validate(t.Claims) == nil
 }
 
 // compact looks at the outer form of a token. Line ends matter: Go's base64 skips them, so they would make another token of
@@ -226,7 +240,7 @@ func (v *Verifier) Stats() Stats {
 		Entries: v.good.entries() + v.bad.entries(), Bytes: v.good.bytes.Load() + v.bad.bytes.Load(),
 		RefreshFailures: v.failures.Load(),
 	}
-	if len(ring.secret) > 0 {
+	if len(ring.secrets) > 0 {
 		s.Keys++
 	}
 	if at := v.refreshed.Load(); at != 0 {

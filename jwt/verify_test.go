@@ -291,7 +291,7 @@ func TestConcurrent(t *testing.T) {
 		})
 	}
 	for i := range 50 {
-		v.install(&v.file, rings[i%2])
+		v.install(v.file, rings[i%2])
 		v.Stats()
 	}
 	wg.Wait()

@@ -2,6 +2,7 @@ package jwt
 
 import (
 	"context"
+	"os"
 	"path/filepath"
 	"strings"
 	"time"
@@ -48,12 +49,15 @@ func (v *Verifier) followFile(ctx context.Context) {
 		case <-failures:
 			due = time.After(settle)
 			continue
+		case <-v.file.asked:
 		case <-due:
 			due = nil
 		case <-look.C:
 			watch()
 		}
-		v.refresh(ctx, &v.file)
+		info, _ := os.Stat(v.o.JWKSFile) // before reading, so that no change is missed
+		v.refresh(ctx, v.file)
+		v.fileSeen.Store(&info)
 	}
 }
 

@@ -2,6 +2,7 @@ package tls
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	stdtls "crypto/tls"
@@ -23,9 +24,10 @@ import (
 
 const (
 	challengePath = "/.well-known/acme-challenge/"
-	maxAnswer     = 1 << 20          // bytes of an ACME answer
-	maxPoll       = 5 * time.Second  // between two looks at an order; an authority may ask for more
-	callTimeout   = 30 * time.Second // of one call to the authority
+	maxAnswer     = 1 << 20                // bytes of an ACME answer
+	maxPoll       = 5 * time.Second        // between two looks at an order; an authority may ask for more
+	minPause      = 500 * time.Millisecond // between two looks at a certificate that is about to expire
+	callTimeout   = 30 * time.Second       // of one call to the authority
 )
 
 // authority obtains and renews the certificates of its domains. Methods that only read are fine on nil: no ACME.
@@ -66,16 +68,7 @@ func openAuthority(o ACMEOptions, log *slog.Logger, former *authority) (*authori
 	}
 	life, end := context.WithCancel(context.Background())
 	a := &authority{o: o, ca: sum, log: log, net: &lifeTransport{base: transport, life: life}, end: end}
-	client := &acme.Client{
-		DirectoryURL: o.Directory,
-		HTTPClient:   &http.Client{Transport: a.net, Timeout: callTimeout},
-		UserAgent:    "weir",
-		RetryBackoff: a.backoff,
-	}
-	if client.DirectoryURL == "" {
-		client.DirectoryURL = autocert.DefaultACMEDirectory
-	}
-	a.manager = &autocert.Manager{Prompt: autocert.AcceptTOS, Email: o.Email, HostPolicy: autocert.HostWhitelist(o.Domains...), Client: client}
+	a.manager = a.newManager(a.net)
 	if o.CacheDir != "" {
 		if err := checkCacheDir(o.CacheDir); err != nil {
 			end()
@@ -154,32 +147,90 @@ func (a *authority) run(ctx context.Context, t timing) {
 	a.net.base.CloseIdleConnections()
 }
 
-// keep publishes the domain's certificate, now and whenever autocert has renewed it.
+// keep publishes the domain's certificate, now and whenever it has been renewed. The less time the certificate has left, the
+// more often keep looks and retries.
 func (a *authority) keep(ctx context.Context, domain string, places chan struct{}, t timing) {
 	wait := t.acmeRetry
-	for ctx.Err() == nil {
+	for first := true; ctx.Err() == nil; first = false {
 		places <- struct{}{}
-		cert, err := a.obtain(domain)
+		cert, err := obtain(a.manager, domain)
+		if err == nil {
+			a.publish(domain, cert)
+			// The first look has only just started autocert's own renewal.
+			if !first && a.manager.Cache != nil && overdue(a.certificate(domain), time.Now()) {
+				err = a.reorder(domain)
+			}
+		}
 		<-places
-		pause := t.acmePoll
+		var left time.Duration
+		if cert := a.certificate(domain); cert != nil {
+			left = time.Until(cert.Leaf.NotAfter)
+		}
+		pause := min(t.acmePoll, max(left/20, minPause))
 		switch {
 		case ctx.Err() != nil:
 			return
 		case err != nil:
+			if left > 0 {
+				wait = min(wait, max(left/4, minPause))
+			}
 			a.log.Error("no certificate from the acme authority: check that the domain's DNS leads here and ports 80 or 443 are reachable",
 				"domain", domain, "error", err, "retry", wait)
 			pause, wait = wait, min(2*wait, time.Hour)
 		default:
 			wait = t.acmeRetry
-			a.publish(domain, cert)
 		}
 		sleep(ctx, pause)
 	}
 }
 
-// obtain asks the Manager, which answers from memory or cache or orders a certificate.
-func (a *authority) obtain(domain string) (*stdtls.Certificate, error) {
-	return a.manager.GetCertificate(&stdtls.ClientHelloInfo{
+// overdue reports whether half of the renewal period has passed. autocert renews with a third of the lifetime left, or 30 days
+// if that is less.
+func overdue(c *stdtls.Certificate, now time.Time) bool {
+	return c.Leaf.NotAfter.Sub(now) < min(c.Leaf.NotAfter.Sub(c.Leaf.NotBefore)/6, 15*24*time.Hour)
+}
+
+// reorder orders and publishes a certificate now. After a failed renewal autocert waits 30 to 60 minutes, however little time is
+// left, and cannot be hurried. So a second Manager makes the order; the first finds its challenges and its result in the cache.
+func (a *authority) reorder(domain string) error {
+	life, end := context.WithCancel(a.net.life)
+	defer end()
+	m := a.newManager(&lifeTransport{base: a.net.base, life: life})
+	m.Cache = cacheWithout{a.manager.Cache, domain}
+	m.HTTPHandler(nil) // enables HTTP-01
+	cert, err := obtain(m, domain)
+	if err == nil {
+		a.publish(domain, cert)
+	}
+	return err
+}
+
+// cacheWithout hides one domain's certificate, so that a Manager orders a new one.
+type cacheWithout struct {
+	autocert.Cache
+	domain string
+}
+
+func (c cacheWithout) Get(ctx context.Context, key string) ([]byte, error) {
+	if key == c.domain {
+		return nil, autocert.ErrCacheMiss
+	}
+	return c.Cache.Get(ctx, key)
+}
+
+func (a *authority) newManager(transport *lifeTransport) *autocert.Manager {
+	client := &acme.Client{
+		DirectoryURL: cmp.Or(a.o.Directory, autocert.DefaultACMEDirectory),
+		HTTPClient:   &http.Client{Transport: transport, Timeout: callTimeout},
+		UserAgent:    "weir",
+		RetryBackoff: a.backoff,
+	}
+	return &autocert.Manager{Prompt: autocert.AcceptTOS, Email: a.o.Email, HostPolicy: autocert.HostWhitelist(a.o.Domains...), Client: client}
+}
+
+// obtain asks a Manager, which answers from memory or cache or orders a certificate.
+func obtain(m *autocert.Manager, domain string) (*stdtls.Certificate, error) {
+	return m.GetCertificate(&stdtls.ClientHelloInfo{
 		ServerName:       domain,
 		CipherSuites:     []uint16{stdtls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256}, // asks for an ECDSA certificate
 		SignatureSchemes: []stdtls.SignatureScheme{stdtls.ECDSAWithP256AndSHA256},
@@ -189,9 +240,11 @@ func (a *authority) obtain(domain string) (*stdtls.Certificate, error) {
 
 func (a *authority) publish(domain string, cert *stdtls.Certificate) {
 	old := a.certs[domain].Load()
+	if old != nil && cert.Leaf.NotAfter.Before(old.Leaf.NotAfter) && !cert.Leaf.NotBefore.After(old.Leaf.NotBefore) {
+		cert = old // the Manager has not yet seen what reorder obtained
+	}
 	if old != nil && bytes.Equal(old.Certificate[0], cert.Certificate[0]) {
-		life := cert.Leaf.NotAfter.Sub(cert.Leaf.NotBefore)
-		if time.Until(cert.Leaf.NotAfter) < life/6 { // autocert renews with a third left
+		if overdue(cert, time.Now()) {
 			a.log.Warn("acme certificate is overdue for renewal", "domain", domain, "not_after", cert.Leaf.NotAfter)
 			return
 		}

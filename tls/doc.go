@@ -17,8 +17,11 @@
 // Ed25519 before RSA, then the one that lasts longest.
 //
 // A name that is not ours is refused with the alert unrecognized_name, also when the client resumes a session: there is no
-// fallback certificate. A client that sends no name (as for https://192.0.2.1/) is refused in the same way, with one
-// exception: when all certificates are for the same set of names there is nothing to choose, and that one is presented.
+// fallback certificate.
+//
+// A client that sends no name (as for https://192.0.2.1/) gets a certificate that names the address it connected to. Failing
+// that, it gets the only choice if all certificates have the same DNS names, or else the first that names any address, since
+// NAT may have changed it. If there is none, it is refused.
 //
 // # Warnings
 //

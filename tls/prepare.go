@@ -1,6 +1,7 @@
 package tls
 
 import (
+	"context"
 	stdtls "crypto/tls"
 	"errors"
 	"io"
@@ -77,7 +78,7 @@ func (m *Mux) shake(c *Conn, o *MuxOptions) bool {
 		conf = o.TLS.view.Load().serverH2
 	}
 	t := stdtls.Server(c.Conn, conf)
-	if err := t.Handshake(); err != nil {
+	if err := t.HandshakeContext(context.WithValue(context.Background(), connKey{}, c)); err != nil {
 		m.handshake.Add(1)
 		o.Log.Debug("connection refused", "peer", c.Remote, "reason", "handshake", "error", err)
 		var record stdtls.RecordHeaderError

@@ -3,6 +3,7 @@ package tls
 import (
 	stdtls "crypto/tls"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -12,14 +13,16 @@ import (
 
 // names maps what clients ask for to certificates. It is immutable once built.
 type names struct {
-	exact map[string][]*stdtls.Certificate
-	wild  map[string][]*stdtls.Certificate // "*.example.com" stands under ".example.com"
-	only  []*stdtls.Certificate            // for a client that names nobody; nil if there is a choice
+	exact     map[string][]*stdtls.Certificate
+	wild      map[string][]*stdtls.Certificate // "*.example.com" stands under ".example.com"
+	byAddress map[netip.Addr][]*stdtls.Certificate
+	unnamed   []*stdtls.Certificate // for a client without SNI at an address that no certificate names
 }
 
-// indexNames builds the index. A certificate without a DNS name can only be the only one: nobody could ask for it.
-func indexNames(pairs []*pair, domains int) (*names, error) {
-	n := &names{exact: map[string][]*stdtls.Certificate{}, wild: map[string][]*stdtls.Certificate{}}
+// indexNames builds the index.
+func indexNames(pairs []*pair, domains int) *names {
+	n := &names{exact: map[string][]*stdtls.Certificate{}, wild: map[string][]*stdtls.Certificate{},
+		byAddress: map[netip.Addr][]*stdtls.Certificate{}}
 	uniform := domains == 0 && len(pairs) > 0
 	for _, p := range pairs {
 		uniform = uniform && slices.Equal(p.names, pairs[0].names)
@@ -31,31 +34,53 @@ func indexNames(pairs []*pair, domains int) (*names, error) {
 			}
 		}
 	}
+	var first netip.Addr // of all addresses in certificates
 	for _, p := range pairs {
-		if len(p.names) == 0 && !uniform {
-			return nil, fmt.Errorf("certificate %s has no DNS name, so no client can ask for it beside others: "+
-				"give it a DNS name, or configure it alone", p.files.Cert)
+		for _, ip := range p.cert.Leaf.IPAddresses {
+			addr, _ := netip.AddrFromSlice(ip)
+			addr = addr.Unmap()
+			n.byAddress[addr] = append(n.byAddress[addr], p.cert)
+			if !first.IsValid() {
+				first = addr
+			}
 		}
 		if uniform {
-			n.only = append(n.only, p.cert)
+			n.unnamed = append(n.unnamed, p.cert)
 		}
 	}
-	slices.SortStableFunc(n.only, byPreference)
+	slices.SortStableFunc(n.unnamed, byPreference)
+	for _, certs := range n.byAddress {
+		slices.SortStableFunc(certs, byPreference)
+	}
+	if !uniform {
+		n.unnamed = n.byAddress[first] // behind NAT, the address that the client dialed is not the local one
+	}
 	for _, m := range []map[string][]*stdtls.Certificate{n.exact, n.wild} {
 		for _, certs := range m {
 			slices.SortStableFunc(certs, byPreference)
 		}
 	}
-	return n, nil
+	return n
 }
 
-// find returns the certificates for a name in lower case, preferred first; none if the name is not ours.
-func (n *names) find(name string) []*stdtls.Certificate {
+// connKey is the context key of the *Conn that a handshake is for.
+type connKey struct{}
+
+// find returns the certificates for what a client asks for, preferred first; none if the name is not ours.
+func (n *names) find(hello *stdtls.ClientHelloInfo) []*stdtls.Certificate {
+	name := strings.ToLower(hello.ServerName)
 	if name == "" {
-		return n.only
+		c := hello.Context().Value(connKey{}).(*Conn)
+		if certs := n.byAddress[c.Local.Addr().Unmap().WithZone("")]; certs != nil {
+			return certs
+		}
+		return n.unnamed
 	}
 	if certs := n.exact[name]; certs != nil {
 		return certs
+	}
+	if addr, err := netip.ParseAddr(strings.Trim(name, "[]")); err == nil { // RFC 6066 forbids it, but some clients do it
+		return n.byAddress[addr.Unmap()]
 	}
 	if dot := strings.IndexByte(name, '.'); dot > 0 {
 		return n.wild[name[dot:]]
@@ -97,9 +122,10 @@ var suites = []uint16{
 	stdtls.TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256,
 }
 
-// configure makes the configurations a handshake may meet: the usual one, with and without h2, the one that refuses a name that is
-// not ours, and the one that answers TLS-ALPN-01.
+// configure indexes the certificates and makes the configurations a handshake may meet: the usual one, with and without h2,
+// the one that refuses a name that is not ours, and the one that answers TLS-ALPN-01.
 func (v *view) configure() {
+	v.names = indexNames(v.pairs, len(v.o.ACME.Domains))
 	v.server = &stdtls.Config{
 		MinVersion:         v.o.MinVersion,
 		CipherSuites:       suites,
@@ -140,7 +166,7 @@ func (v *view) choose(hello *stdtls.ClientHelloInfo) (*stdtls.Config, error) {
 		}
 		return v.refusal, nil
 	}
-	if ours || len(v.names.find(name)) > 0 || (name == "" && v.acme.only() != "" && len(v.pairs) == 0) {
+	if ours || len(v.names.find(hello)) > 0 || (name == "" && v.acme.only() != "" && len(v.pairs) == 0) {
 		return nil, nil
 	}
 	return v.refusal, nil
@@ -149,7 +175,7 @@ func (v *view) choose(hello *stdtls.ClientHelloInfo) (*stdtls.Config, error) {
 // certificate is GetCertificate of the usual configuration, for names that choose let through.
 func (v *view) certificate(hello *stdtls.ClientHelloInfo) (*stdtls.Certificate, error) {
 	name := strings.ToLower(hello.ServerName)
-	if certs := v.names.find(name); len(certs) > 0 {
+	if certs := v.names.find(hello); len(certs) > 0 {
 		return pick(certs, hello, time.Now()), nil
 	}
 	if name == "" {

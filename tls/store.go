@@ -92,9 +92,6 @@ func load(o Options, old *view) (*view, error) {
 	if err := v.loadClientCA(); err != nil {
 		return nil, err
 	}
-	if err := v.index(); err != nil {
-		return nil, err
-	}
 	if o.ACME.Enabled {
 		var former *authority
 		if old != nil {
@@ -118,11 +115,6 @@ func (v *view) loadClientCA() error {
 	}
 	v.clientSum = sha256.Sum256(text)
 	v.clientRoots, err = ParseRoots("client CA", v.o.ClientCA, text)
-	return err
-}
-
-func (v *view) index() (err error) {
-	v.names, err = indexNames(v.pairs, len(v.o.ACME.Domains))
 	return err
 }
 

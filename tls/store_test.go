@@ -230,7 +230,6 @@ func TestErrorsOfOptions(t *testing.T) {
 	c := newCA(t, "root")
 	a, b := c.files("a", ask{names: []string{"a.example"}}), c.files("b", ask{names: []string{"b.example"}})
 	cn := c.files("cn", ask{cn: "cn.example"})
-	ip := c.files("ip", ask{ips: []net.IP{net.IPv4(127, 0, 0, 1)}})
 	junk := filepath.Join(c.dir, "junk.pem")
 	must(t, os.WriteFile(junk, []byte("junk"), 0o600))
 	on := func(o ACMEOptions) Options { o.Enabled = true; return Options{ACME: o} }
@@ -254,7 +253,6 @@ func TestErrorsOfOptions(t *testing.T) {
 	f(Options{Certificates: []Pair{{a.Cert, b.Key}}}, a.Cert, b.Key, "belong together")
 	f(Options{Certificates: []Pair{{junk, a.Key}}}, junk, "PEM")
 	f(Options{Certificates: []Pair{cn}}, cn.Cert, "no subject alternative names")
-	f(Options{Certificates: []Pair{a, ip}}, ip.Cert, "no DNS name")
 	f(Options{Certificates: []Pair{a}, ClientAuth: Require}, "needs a CA file")
 	f(Options{Certificates: []Pair{a}, ClientAuth: 9, ClientCA: c.file}, "mode 9")
 	f(Options{Certificates: []Pair{a}, ClientAuth: Request, ClientCA: junk}, junk, "holds no certificate")

@@ -20,7 +20,7 @@ type timing struct {
 	settle    time.Duration // from a file's event to reading it, so that a writer can finish
 	check     time.Duration // between two looks at all files, for file systems without events
 	rotate    time.Duration // between two ticket keys
-	acmePoll  time.Duration // between two looks at what autocert renewed
+	acmePoll  time.Duration // longest time between two looks at what autocert renewed
 	acmeRetry time.Duration // after the first failed order; doubles up to an hour. autocert remembers a failure for a minute
 }
 
@@ -197,9 +197,6 @@ func (s *Store) refreshLocked() []report {
 	}
 	if !changed {
 		return reports
-	}
-	if err := v.index(); err != nil {
-		return []report{{slog.LevelError, "changed certificate files are not used", []any{"error", err}}}
 	}
 	v.configure()
 	s.installLocked(v)

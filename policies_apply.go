@@ -31,7 +31,7 @@ If one file can't be applied, the others still are, every fault is shown with fi
 Nothing is deleted.`,
 		Example: `  weir policies apply -f policies/
   weir policies apply -f plan.yaml -f users.yaml --admin http://10.0.0.1:8080 --admin http://10.0.0.2:8080
-  echo '{"name": "per-user", "dimensions": ["user_id"], "limit": 100, "window": "1m"}' | weir policies apply -f -`,
+  echo '{"name": "per-client", "dimensions": ["ip"], "limit": 100, "window": "1m"}' | weir policies apply -f -`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if len(paths) == 0 {
 				return usageError{errors.New("policies apply: which? Write -f FILE, -f DIR or -f - for stdin")}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"net/url"
 	"regexp"
 	"strconv"
 	"strings"
@@ -115,28 +116,25 @@ type address struct {
 
 // parseAddress reads host:port. It returns what is wrong, or "".
 func parseAddress(text string, needHost bool) (address, string) {
-	example := ":8000 or 127.0.0.1:8000"
-	if needHost {
-		example = "10.0.0.5:8080 or api.internal:8080"
-	}
-	if scheme, rest, ok := strings.Cut(text, "://"); ok {
-		rest = strings.TrimRight(rest, "/")
+	if scheme, _, ok := strings.Cut(text, "://"); ok {
+		advice := pastable(meantAddress(text, needHost))
 		if scheme == "https" && needHost {
-			return address{}, fmt.Sprintf("%s is a URL: write host:port, for example %s, and tls: {enabled: true} in the pool", quote(text), withPort(rest, "443"))
+			advice += ", and tls: {enabled: true} in the pool"
 		}
-		return address{}, fmt.Sprintf("%s is a URL: write host:port, for example %s", quote(text), withPort(rest, "80"))
+		if u, err := url.Parse(text); err == nil && u.User != nil {
+			text = u.Redacted()
+		}
+		return address{}, fmt.Sprintf("%s is a URL: write host:port, for example %s", quote(text), advice)
 	}
 	host, port, err := net.SplitHostPort(text)
 	if err != nil {
 		switch {
-		case isDigits(text):
-			return address{}, fmt.Sprintf("%s is not an address: write %s", quote(text), strconv.Quote(":"+text))
 		case strings.Count(text, ":") > 1 && !strings.Contains(text, "["):
-			return address{}, fmt.Sprintf("%s is not an address: write IPv6 in brackets: [::1]:8000", quote(text))
-		case !strings.Contains(text, ":") && text != "":
-			return address{}, fmt.Sprintf("%s has no port: write %s", quote(text), quote(text+":80"))
+			return address{}, fmt.Sprintf(`%s is not an address: write IPv6 in brackets: "[::1]:8000"`, quote(text))
+		case isHost(strings.Trim(text, "[]")):
+			return address{}, fmt.Sprintf("%s has no port: write %q", quote(text), meantAddress(text, needHost))
 		}
-		return address{}, fmt.Sprintf("%s is not an address: write %s", quote(text), example)
+		return address{}, fmt.Sprintf("%s is not an address: write %q", quote(text), meantAddress(text, needHost))
 	}
 	n, err := strconv.Atoi(port)
 	if err != nil || n < 0 || n > 65535 || !isDigits(port) || (needHost && n == 0) {
@@ -146,17 +144,9 @@ func parseAddress(text string, needHost bool) (address, string) {
 		return address{}, fmt.Sprintf("%s has no host: write for example 127.0.0.1:%d", quote(text), n)
 	}
 	if host != "" && !isHost(host) {
-		return address{}, fmt.Sprintf("%s is neither an IP address nor a host name: write %s", quote(host), example)
+		return address{}, fmt.Sprintf("%s is neither an IP address nor a host name: write for example %q", quote(host), meantAddress(text, needHost))
 	}
 	return address{host, n}, ""
-}
-
-func withPort(host, port string) string {
-	host, _, _ = strings.Cut(host, "/")
-	if strings.Contains(host, ":") || host == "" {
-		return host
-	}
-	return host + ":" + port
 }
 
 // isHost says whether s is an IP address or has the form of a host name.

@@ -46,6 +46,9 @@ func (k *checker) checkCluster() {
 	r := &k.c.Redis
 	for i, a := range r.Addresses {
 		if _, problem := parseAddress(a, true); problem != "" {
+			if isHost(a) && !strings.Contains(a, ":") {
+				problem = fmt.Sprintf("%s has no port: write %q", quote(a), a+":6379")
+			}
 			k.fault(fmt.Sprintf("redis.addresses[%d]", i), "%s", problem)
 		}
 	}

@@ -100,14 +100,15 @@ func (k *checker) checkCIDR(path, text string) {
 	prefix, err := netip.ParsePrefix(text)
 	if err != nil {
 		if ip, ipErr := netip.ParseAddr(text); ipErr == nil && ip.Zone() == "" {
-			k.fault(path, "%s is an address: write the range %s/%d", quote(text), text, ip.BitLen())
+			k.fault(path, "%s is an address: write the range %s", quote(text), pastable(netip.PrefixFrom(ip, ip.BitLen()).String()))
 			return
 		}
 		k.fault(path, "%s is not a range of addresses: write for example 10.0.0.0/8 or 2001:db8::/32", quote(text))
 		return
 	}
 	if prefix.Masked() != prefix {
-		k.fault(path, "%s has bits set after the prefix: write %s, or %s/%d for the one address", quote(text), prefix.Masked(), prefix.Addr(), prefix.Addr().BitLen())
+		k.fault(path, "%s has bits set after the prefix: write %s, or %s for the one address", quote(text),
+			pastable(prefix.Masked().String()), pastable(netip.PrefixFrom(prefix.Addr(), prefix.Addr().BitLen()).String()))
 	}
 }
 

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -136,7 +137,7 @@ var (
 	sourcesOf    = []string{"header", "cookie", "query", "cert", "expr", "jwt"}
 )
 
-const fromForms = "client_ip, header:NAME, cookie:NAME, query:NAME, jwt:CLAIM, cert:cn, host, path, method, route or expr: CEL"
+const fromForms = "client_ip, header:NAME, cookie:NAME, query:NAME, jwt:CLAIM, cert:cn, host, path, method, route or \"expr: CEL\""
 
 // checkFrom checks the source of a dimension. Expressions may name the dimensions above them.
 func (k *checker) checkFrom(path string, d *Dimension) {
@@ -148,14 +149,20 @@ func (k *checker) checkFrom(path string, d *Dimension) {
 	switch {
 	case hasArg && kind == "client_ip":
 		if _, _, ok := ClientIPPrefix(arg); !ok {
-			k.fault(path, "%s is no source of a dimension: write client_ip:24,56, how many bits of an IPv4 (0 to 32) and IPv6 address (0 to 128) count as one client", quote(d.From))
+			k.fault(path, "%s is no source of a dimension: write \"client_ip:24,56\", how many bits of an IPv4 (0 to 32) and IPv6 address (0 to 128) count as one client", quote(d.From))
 		}
 	case hasArg && slices.Contains(sourcesAlone, kind):
 		k.fault(path, "%s takes no name: write %s", kind, kind)
 	case !slices.Contains(sourcesOf, kind):
 		advice := ": write " + fromForms
 		if meant := nearest(kind, append(sourcesAlone, sourcesOf...)); meant != "" {
-			advice = fmt.Sprintf(": did you mean %s?", strings.Replace(d.From, kind, meant, 1))
+			switch {
+			case meant == "cert":
+				meant = "cert:cn"
+			case slices.Contains(sourcesOf, meant) || meant == "client_ip" && arg != "":
+				meant += ":" + cmp.Or(arg, "NAME")
+			}
+			advice = fmt.Sprintf(": did you mean %s?", pastable(meant))
 		}
 		k.fault(path, "%s is no source of a dimension%s", quote(d.From), advice)
 	case kind == "cert" && arg != "cn":

@@ -222,7 +222,7 @@ func (b *policyBook) checkAlgorithm(i int) {
 		b.fault(i, "granularity", "%s has no sub-windows: leave granularity out, or write algorithm: sliding_window", p.Algorithm)
 	}
 	if p.Algorithm != "quota" && p.Timezone != usual.Timezone {
-		b.fault(i, "timezone", "%s does not follow a calendar: leave timezone out, or write algorithm: quota", p.Algorithm)
+		b.fault(i, "timezone", "%s does not follow a calendar: leave timezone out, or write algorithm: quota, window: day", p.Algorithm)
 	}
 	if t.has("timezone") {
 		b.checkZone(i)

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -12,13 +13,17 @@ import (
 
 // checkSentMethod checks a method that is sent in place of the client's.
 func (k *checker) checkSentMethod(path, method string) {
+	meant := method
+	if !slices.Contains(methods, method) {
+		meant = cmp.Or(nearest(method, methods), method)
+	}
 	switch up := strings.ToUpper(method); {
 	case method == "":
 	case !isToken(method):
 		k.fault(path, "%s is not a method: write for example POST", quote(method))
-	case method == "CONNECT" || method == "TRACE":
-		k.fault(path, "%s is not served: write for example POST", method)
-	case method == "HEAD":
+	case meant == "CONNECT" || meant == "TRACE":
+		k.fault(path, "%s is not served: write for example POST", meant)
+	case meant == "HEAD":
 		k.fault(path, "an answer to HEAD has no body, and clients that asked otherwise wait for one: write for example GET")
 	case method != up && slices.Contains(methods, up):
 		k.fault(path, "%s is not a method: they are told apart by case: write %s", quote(method), up)

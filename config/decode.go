@@ -86,7 +86,11 @@ func (d *decoder) structure(n *yaml.Node, v reflect.Value, f *field) {
 		return
 	}
 	if n.Kind != yaml.MappingNode {
-		d.fault(n, "%s where keys are wanted: write %s", describe(n), exampleOf(f, l))
+		example := exampleOf(f, l)
+		if strings.HasSuffix(d.where(), "]") { // an item of a list has no key of its own
+			example = strings.TrimPrefix(example, f.key+": ")
+		}
+		d.fault(n, "%s where keys are wanted: write %s", describe(n), example)
 		return
 	}
 	given := make(map[string]bool, len(n.Content)/2)
@@ -228,7 +232,11 @@ func (d *decoder) list(n *yaml.Node, v reflect.Value, f *field) {
 	if n.Kind != yaml.SequenceNode {
 		example := "[a, b]"
 		if n.Kind == yaml.ScalarNode {
-			example = "[" + n.Value + "]"
+			items := strings.Split(n.Value, ",")
+			for i, item := range items {
+				items[i] = pastable(strings.TrimSpace(item))
+			}
+			example = "[" + strings.Join(items, ", ") + "]"
 		}
 		if f.typ.Elem().Kind() == reflect.Struct {
 			example = "a list whose items start with -"

@@ -13,7 +13,7 @@ const maxExtra = 64 << 10
 // body is what a text of the API is to hold.
 type body struct{ one, example string }
 
-var policyBody = &body{"policy", `write for example {"name": "per-user", "dimensions": ["user_id"], "limit": 1000, "window": "1m"}`}
+var policyBody = &body{"policy", `write for example {"name": "per-client", "dimensions": ["ip"], "limit": 1000, "window": "1m"}`}
 
 // Extra is a policy that came by the API.
 type Extra struct {

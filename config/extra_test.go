@@ -102,7 +102,7 @@ func TestWithFaults(t *testing.T) {
 			t.Errorf("%q: got\n%s\nwant\n%s", texts, got, want)
 		}
 	}
-	const write = `write for example {"name": "per-user", "dimensions": ["user_id"], "limit": 1000, "window": "1m"}`
+	const write = `write for example {"name": "per-client", "dimensions": ["ip"], "limit": 1000, "window": "1m"}`
 	f("body:1:1: the text is empty: "+write, "")
 	f("body:1:1: the text is empty: "+write, " \n\t")
 	f("body:1:1: the text is empty: "+write, "# nothing")

@@ -68,7 +68,7 @@ func (l *faultList) empty() string {
 	if l.body != nil {
 		return "the text is empty: " + l.body.example
 	}
-	return "the file is empty: start from config.example.yaml"
+	return "the file is empty: write listeners: [{name: web, address: \":8000\"}], or start from config.example.yaml"
 }
 
 // one says what one text holds.

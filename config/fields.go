@@ -140,8 +140,8 @@ func (f *field) set(v reflect.Value, text string) string {
 		return ""
 	}
 	problem := setScalar(v, text)
-	if i := strings.LastIndex(problem, ": write "); i >= 0 && f.write != "" {
-		problem = problem[:i] + ": write " + f.write
+	if i := strings.LastIndex(problem, ": write "); i >= 0 {
+		problem = problem[:i] + ": write " + f.fitAdvice(v.Type(), problem[i+len(": write "):])
 	}
 	if problem == "" {
 		problem = f.check(v, text)

@@ -85,13 +85,7 @@ func (f *field) check(v reflect.Value, text string) string {
 		v = v.Field(0)
 	}
 	if (f.min != "" && less(v, f.limit(f.min))) || (f.max != "" && less(f.limit(f.max), v)) {
-		switch {
-		case f.max == "":
-			return quote(text) + " is out of range: write " + f.min + " or more"
-		case f.min == "":
-			return quote(text) + " is out of range: write " + f.max + " or less"
-		}
-		return quote(text) + " is out of range: write " + f.min + " to " + f.max
+		return quote(text) + " is out of range: write " + f.bounds()
 	}
 	return ""
 }

@@ -1,9 +1,11 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -108,19 +110,33 @@ func parseDuration(text string) (time.Duration, string) {
 		days, _ := strconv.Atoi(text[:len(text)-1])
 		return 0, fmt.Sprintf("%s is not a duration: days are written in hours: write %dh", quote(text), 24*days)
 	}
-	if n, unit := splitUnit(text); n != "" {
-		for _, u := range []struct{ short, long string }{
-			{"ms", "ms msec msecs millis millisecond milliseconds"}, {"s", "s sec secs second seconds"}, {"m", "m min mins minute minutes"},
-			{"h", "h hr hrs hour hours"},
-		} {
-			for long := range strings.FieldsSeq(u.long) {
-				if strings.EqualFold(unit, long) {
-					return 0, fmt.Sprintf("%s is not a duration: write %s%s", quote(text), n, u.short)
-				}
-			}
-		}
+	if meant := meantDuration(text); meant > 0 {
+		return 0, fmt.Sprintf("%s is not a duration: write %s", quote(text), formatDuration(meant))
 	}
 	return 0, fmt.Sprintf("%s is not a duration: write for example 250ms, 5s, 1m or 24h", quote(text))
+}
+
+// unitWords are the names that people give to units of time.
+var unitWords = map[time.Duration]string{
+	time.Millisecond:    "ms msec msecs millis millisecond milliseconds",
+	time.Second:         "s sec secs second seconds",
+	time.Minute:         "m min mins minute minutes",
+	time.Hour:           "h hr hrs hour hours hourly",
+	24 * time.Hour:      "d day days daily",
+	7 * 24 * time.Hour:  "w week weeks weekly",
+	30 * 24 * time.Hour: "mo month months monthly",
+}
+
+// meantDuration reads "10 sec", "minute" or "daily", for advice. It returns 0 for anything else.
+func meantDuration(text string) time.Duration {
+	number, word := splitUnit(strings.ToLower(text))
+	n, _ := strconv.ParseInt(cmp.Or(number, "1"), 10, 64)
+	for unit, words := range unitWords {
+		if slices.Contains(strings.Fields(words), word) && n < math.MaxInt64/int64(unit) {
+			return time.Duration(n) * unit
+		}
+	}
+	return 0
 }
 
 // splitUnit splits "10 sec" into "10" and "sec"; the number is empty if text does not start with one.
@@ -142,20 +158,20 @@ var sizeUnits = []struct {
 func parseSize(text string) (Size, string) {
 	number, unit := splitUnit(text)
 	n, err := strconv.ParseInt(number, 10, 64)
-	if err != nil || strings.Contains(text, " ") {
-		if number != "" && err == nil && unit != "" {
-			return 0, fmt.Sprintf("%s is not a size: write %s%s, without a space", quote(text), number, unit)
-		}
+	if err != nil || unit == "" && strings.Contains(text, " ") {
 		return 0, fmt.Sprintf("%s is not a size: write a whole number and a unit, for example 512, 16KiB, 10MiB or 1GiB", quote(text))
 	}
 	if unit == "" {
 		return Size(n), ""
 	}
-	if unit[0] == '.' {
+	if unit[0] == '.' || unit[0] == ',' {
 		return 0, fmt.Sprintf("%s is not a size: write a whole number, in a smaller unit if need be", quote(text))
 	}
 	for _, u := range sizeUnits {
 		if unit == u.name {
+			if strings.Contains(text, " ") {
+				return 0, fmt.Sprintf("%s is not a size: write %s%s, without a space", quote(text), number, unit)
+			}
 			if n > math.MaxInt64>>u.shift {
 				return 0, fmt.Sprintf("%s is too large", quote(text))
 			}
@@ -196,7 +212,7 @@ func parseRatio(text string) (Ratio, string) {
 	case err != nil || strings.Trim(text, "0123456789.-+eE") != "":
 		return 0, fmt.Sprintf("%s is not a number from 0 to 1: write for example 0.8", quote(text))
 	case f >= 10 && f <= 100 && isNumber(text):
-		return 0, fmt.Sprintf("%s is out of range: write 0 to 1, or %s%%", quote(text), text)
+		return 0, fmt.Sprintf("%s is more than 1: write %s%%", quote(text), text)
 	case f < 0 || f > 1:
 		return 0, fmt.Sprintf("%s is out of range: write 0 to 1", quote(text))
 	}

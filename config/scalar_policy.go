@@ -1,11 +1,13 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // calendar are the periods that a Window can be.
@@ -35,8 +37,11 @@ func badAmount(text string) string {
 	if number := strings.TrimSuffix(text, "percent"); number != text && isNumber(strings.TrimSpace(number)) {
 		return fmt.Sprintf("%s is neither a number nor a share: write %s%%", quote(text), strings.TrimSpace(number))
 	}
-	if n, per, ok := strings.Cut(text, "/"); ok && isDigits(n) {
-		return fmt.Sprintf("%s is not a whole number: write limit: %s and window: 1%s", quote(text), n, strings.TrimPrefix(per, "1"))
+	if count, per, ok := strings.Cut(text, "/"); ok {
+		if n, err := strconv.ParseInt(strings.TrimRight(count, " req"), 10, 64); err == nil { // nginx writes 10r/s
+			return fmt.Sprintf("%s is not a whole number: write limit: %d and window: %s", quote(text), min(max(n, 1), maxUnits),
+				windowAdvice(cmp.Or(meantDuration(per), time.Second)))
+		}
 	}
 	problem := badInteger(text)
 	if strings.HasSuffix(problem, "write digits only") {
@@ -54,19 +59,20 @@ func parseWindow(text string) (Window, string) {
 	if problem == "" {
 		return Window{Every: d}, ""
 	}
-	low := strings.ToLower(text)
-	for period, words := range map[string]string{
-		"hour": "hour hours hourly 1hour", "day": "day days daily 1day 1d 24hours", "week": "week weeks weekly 1week 1w",
-		"month": "month months monthly 1month",
-	} {
-		if slices.Contains(strings.Fields(words), strings.ReplaceAll(low, " ", "")) && low != "1d" {
-			return Window{}, fmt.Sprintf("%s is no window: write %s, or a duration such as 24h", quote(text), period)
-		}
-	}
-	if meant := nearest(text, calendar); meant != "" {
-		return Window{}, fmt.Sprintf("%s is no window: did you mean %s?", quote(text), meant)
+	if meant := cmp.Or(meantDuration(text), meantDuration(nearest(text, calendar))); meant > 0 {
+		problem = fmt.Sprintf("%s is no window: write %s", quote(text), windowAdvice(meant))
 	}
 	return Window{}, problem
+}
+
+// windowAdvice says how to write a window of length d. Quotas take only calendar periods, other algorithms only durations.
+func windowAdvice(d time.Duration) string {
+	for _, period := range calendar {
+		if meantDuration(period) == d {
+			return fmt.Sprintf("%s, or %s with algorithm: quota", formatDuration(d), period)
+		}
+	}
+	return formatDuration(d)
 }
 
 // String returns the amount as people write it: 1000 or 5%.

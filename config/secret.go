@@ -52,6 +52,7 @@ const maxSecret = 64 << 10
 func (d *decoder) secret(text string, f *field) (value, problem string) {
 	saved, problem := expand(text, d.env, "")
 	if problem != "" {
+		problem, _, _ = strings.Cut(problem, ", or write ${") // a default is no advice for a secret
 		return "", problem
 	}
 	value, _ = expand(text, func(name string) (string, bool) {

@@ -147,6 +147,7 @@ var plain = []struct{ says, means string }{
 	{"unexpected end of stream", "the quote that opens here is not closed"},
 	{"unknown escape character", "an unknown \\ sequence in double quotes: use single quotes, or write \\\\"},
 	{"invalid Unicode character escape", "YAML has no surrogate pairs: write the character itself, or one escape such as \\U0001F600"},
+	{"expected alphabetic or numeric", "a value that starts with * or &: put it in quotes"},
 	{"found a tab character", "a tab in the indentation: use spaces"},
 	{"exceeded max depth", "brackets are nested too deep"},
 }

@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"encoding/binary"
 	"encoding/hex"
+	"math"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"weir/internal/mono"
@@ -17,7 +19,11 @@ const (
 	maxCallers   = 1024 // that are watched at a time
 	maxAsked     = 256  // of them, those who stay however little they spend, as they were asked about
 	askedFor     = 10 * time.Minute
-	sampleShift  = 6 // of 2^6 charged requests one is looked at
+	exactPerTick = 256             // requests that are all counted before sampling begins
+	sampleShift  = 6               // after those, one request in 2^6 is counted
+	heavyPerTick = 4096            // from this many requests on, samples are enough and the next tick has only those
+	halfLife     = 3 * time.Second // of a request's weight in the ranking
+	listedFor    = time.Minute     // after a caller's last request
 	rateEvery    = time.Second
 	rateSamples  = 61 // for rates over a minute
 	maxNameBytes = 256
@@ -25,17 +31,23 @@ const (
 
 // callers watches those who spend most and those who were asked about: what each bucket of theirs has counted over the last minute.
 // All else about a key is in its buckets. The busiest are found by sampling with Space-Saving (Metwally, Agrawal, El Abbadi, 2005):
-// whoever makes more than one in maxCallers of the requests is watched, in the long run.
+// whoever makes more than one in maxCallers of the requests is watched. Weights decay, so the ranking follows current traffic.
 type callers struct {
 	mu     sync.Mutex
 	all    map[string]*caller
 	ticked mono.Time
+	serial uint64       // of the request being noted
+	total  uint64       // requests since the last tick
+	exact  atomic.Int32 // what is left of exactPerTick
 }
 
 type caller struct {
 	name    string
-	count   uint64    // requests, estimated from the samples; too high by what the one had whose place it took
-	asked   mono.Time // when somebody asked about it last; 0: never
+	count   uint64        // requests since it has been watched, estimated from the samples
+	weight  float64       // the same with decay, plus the weight of the caller it replaced
+	idle    time.Duration // since its last request
+	serial  uint64        // of its last request
+	asked   mono.Time     // when somebody asked about it last; 0: never
 	buckets []*watched
 }
 
@@ -52,11 +64,17 @@ type sample struct {
 	allowed, refused uint32
 }
 
-func newCallers() *callers { return &callers{all: map[string]*caller{}} }
+func newCallers() *callers {
+	c := &callers{all: map[string]*caller{}, ticked: mono.Now()}
+	c.exact.Store(exactPerTick)
+	return c
+}
 
-// sample looks at one in 2^sampleShift of the requests that policies were charged for.
+// sample counts a request that policies were charged for: every one in light traffic, otherwise one in 2^sampleShift.
 func (c *callers) sample(x *Exchange) {
-	if uint64(x.start)*0x9e3779b97f4a7c15>>(64-sampleShift) == 0 {
+	if c.exact.Load() > 0 && c.exact.Add(-1) >= 0 {
+		c.note(x, 1)
+	} else if uint64(x.start)*0x9e3779b97f4a7c15>>(64-sampleShift) == 0 {
 		c.note(x, 1<<sampleShift)
 	}
 }
@@ -65,27 +83,34 @@ func (c *callers) sample(x *Exchange) {
 func (c *callers) note(x *Exchange, n uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.serial++
+	c.total += n
 	for i := range x.uses {
 		u := &x.uses[i]
 		name := x.caller(u)
 		if len(name) == 0 {
 			continue
 		}
-		c.watchLocked(name, n, x.start).see(u.p, u.v, u.key, x.start)
+		w := c.watchLocked(name, x.start)
+		if w.serial != c.serial { // several policies may know the sender by the same name
+			w.serial, w.idle = c.serial, 0
+			w.count += n
+			w.weight += float64(n)
+		}
+		w.see(u.p, u.v, u.key, x.start)
 	}
 }
 
 // watchLocked returns the caller of that name, in the place of another if it is new and there are many.
-func (c *callers) watchLocked(name []byte, n uint64, now mono.Time) *caller {
+func (c *callers) watchLocked(name []byte, now mono.Time) *caller {
 	if w := c.all[string(name)]; w != nil {
-		w.count += n
 		return w
 	}
-	w := &caller{name: string(name), count: n}
+	w := &caller{name: string(name)}
 	if len(c.all) >= maxCallers {
 		gone := c.leastLocked(now)
 		delete(c.all, gone.name)
-		w.count += gone.count
+		w.weight = gone.weight
 	}
 	c.all[w.name] = w
 	return w
@@ -102,7 +127,7 @@ func (c *callers) leastLocked(now mono.Time) *caller {
 			if asked++; old == nil || w.asked < old.asked {
 				old = w
 			}
-		case idle == nil || w.count < idle.count:
+		case idle == nil || w.weight < idle.weight:
 			idle = w
 		}
 	}
@@ -167,15 +192,22 @@ func (b *watched) over(n int) *Rates {
 	return &Rates{float64(z.allowed-a.allowed) / s, float64(z.refused-a.refused) / s}
 }
 
-// tick takes a sample of every bucket that is watched, once a second.
+// tick ages the ranking and takes a sample of every bucket that is watched, once a second.
 func (c *callers) tick(now mono.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if now.Sub(c.ticked) < rateEvery-rateEvery/10 {
 		return
 	}
-	c.ticked = now
+	if c.total < heavyPerTick {
+		c.exact.Store(exactPerTick)
+	}
+	passed := now.Sub(c.ticked)
+	decay := math.Exp2(-float64(passed) / float64(halfLife))
+	c.ticked, c.total = now, 0
 	for _, w := range c.all {
+		w.weight *= decay
+		w.idle += passed
 		for _, b := range w.buckets {
 			b.look(now)
 		}
@@ -208,18 +240,18 @@ func (c *callers) retain(s *Snapshot) {
 	}
 }
 
-// busiest returns the n busiest callers, the first first.
+// busiest returns the n callers with the most recent requests, the busiest first.
 func (c *callers) busiest(n int) []caller {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	all := make([]caller, 0, len(c.all))
 	for _, w := range c.all {
-		if w.count > 0 {
-			all = append(all, caller{name: w.name, count: w.count})
+		if w.count > 0 && w.idle <= listedFor {
+			all = append(all, caller{name: w.name, count: w.count, weight: w.weight})
 		}
 	}
 	slices.SortFunc(all, func(a, b caller) int {
-		return cmp.Or(cmp.Compare(b.count, a.count), strings.Compare(a.name, b.name))
+		return cmp.Or(cmp.Compare(b.weight, a.weight), strings.Compare(a.name, b.name))
 	})
 	return all[:min(n, len(all))]
 }

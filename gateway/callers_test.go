@@ -117,13 +117,13 @@ func TestAskedAboutAreKept(t *testing.T) {
 	}
 	now := mono.Now()
 	for i := range 3 * maxCallers {
-		g.callers.watchLocked(fmt.Appendf(nil, "busy-%d", i), 1000, now)
+		g.callers.watchLocked(fmt.Appendf(nil, "busy-%d", i), now).weight += 1000
 	}
 	if g.callers.all["a"] == nil || len(g.callers.all) != maxCallers {
 		t.Errorf("forgotten, among %d", len(g.callers.all))
 	}
 	for i := range 2 * maxCallers {
-		g.callers.watchLocked(fmt.Appendf(nil, "asked-%d", i), 0, now).asked = now.Add(time.Duration(i))
+		g.callers.watchLocked(fmt.Appendf(nil, "asked-%d", i), now).asked = now.Add(time.Duration(i))
 	}
 	if g.callers.all["a"] != nil || len(g.callers.all) != maxCallers {
 		t.Errorf("kept for ever, among %d", len(g.callers.all))
@@ -255,4 +255,35 @@ func TestRates(t *testing.T) {
 	if len(g.callers.all) != 0 {
 		t.Errorf("%d callers without a policy", len(g.callers.all))
 	}
+}
+
+func TestBusiestFollowTheTraffic(t *testing.T) {
+	g := newGateway(t, callersYAML)
+	at := mono.Now()
+	pass := func(seconds int) {
+		for range seconds {
+			at = at.Add(time.Second)
+			g.callers.tick(at)
+		}
+	}
+	expect := func(want string) {
+		t.Helper()
+		var got []string
+		for _, b := range g.Summary(g.Snapshot()).Busiest {
+			got = append(got, fmt.Sprint(b.Key, "=", b.Requests))
+		}
+		if strings.Join(got, " ") != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+	spend(g, 200, map[string]string{"x-tenant": "early"}) // two policies apply, and half are refused
+	spend(g, 1, map[string]string{"x-tenant": "once"})
+	expect("early=200 once=1")
+	pass(15)
+	spend(g, 100, map[string]string{"x-tenant": "late"})
+	expect("late=100 early=200 once=1")
+	pass(50)
+	expect("late=100")
+	pass(15)
+	expect("")
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 
 	"weir/internal/mono"
@@ -65,8 +66,9 @@ type PolicySummary struct {
 
 // BusyKey is a key and about how many requests it made. Usage of the key has exact figures.
 type BusyKey struct {
-	Key      string `json:"key"`
-	Requests uint64 `json:"requests_estimated"`
+	Key      string  `json:"key"`
+	Requests uint64  `json:"requests_estimated"`
+	Rate     float64 `json:"rate_estimated"` // requests a second, a moving average; keys are ranked by it
 }
 
 // Usage says what a key has spent: one that was used in a check, or the values of a policy's dimensions joined by colons. The key is
@@ -141,7 +143,7 @@ func (g *Gateway) find(s *Snapshot, key string, now mono.Time, each func(*watche
 				if len(seen) == 0 {
 					name = string(called)
 				}
-				w := c.watchLocked(called[:min(len(called), maxNameBytes)], 0, now)
+				w := c.watchLocked(called[:min(len(called), maxNameBytes)], now)
 				w.asked = now
 				see(w.see(p, v, k, now))
 			}
@@ -222,7 +224,8 @@ func (g *Gateway) Summary(s *Snapshot) NodeSummary {
 		sum.Policies = append(sum.Policies, ps)
 	}
 	for _, c := range g.callers.busiest(20) {
-		sum.Busiest = append(sum.Busiest, BusyKey{c.name, c.count})
+		rate := c.weight * math.Ln2 / halfLife.Seconds()
+		sum.Busiest = append(sum.Busiest, BusyKey{c.name, c.count, math.Round(rate*100) / 100})
 	}
 	return sum
 }

@@ -129,9 +129,6 @@ const (
 	refusing                // nobody is there, or it says that it cannot serve
 )
 
-// states are the first words of replies that say that the server cannot serve now, whatever is asked.
-var states = []string{"LOADING", "READONLY", "MASTERDOWN", "CLUSTERDOWN", "NOAUTH", "WRONGPASS", "NOPERM", "MISCONF", "OOM", "NOREPLICAS", "BUSY"}
-
 // judge says what err means for the server.
 func judge(err error) verdict {
 	if err == nil {
@@ -139,12 +136,7 @@ func judge(err error) verdict {
 	}
 	var answer redis.Error
 	if errors.As(err, &answer) {
-		for _, s := range states {
-			if strings.HasPrefix(answer.Error(), s) {
-				return refusing
-			}
-		}
-		if strings.HasPrefix(answer.Error(), "ERR AUTH") || strings.HasPrefix(answer.Error(), "ERR invalid password") {
+		if refusal(err) != "" {
 			return refusing
 		}
 		return fine

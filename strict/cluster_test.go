@@ -173,7 +173,7 @@ func failover(t *testing.T, s *Store, nodes []*server) {
 // TestSentinel: three sentinels, a master and a replica; the master dies.
 func TestSentinel(t *testing.T) {
 	master := newServer(t)
-	replica := newServer(t, "--replicaof", "127.0.0.1 "+strconv.Itoa(master.port), "--repl-diskless-sync-delay", "0")
+	replica := newServer(t, "--replicaof", "127.0.0.1", strconv.Itoa(master.port), "--repl-diskless-sync-delay", "0")
 	until(t, 10*time.Second, "the replica follows", func() bool {
 		return strings.Contains(replica.client().Info(context.Background(), "replication").Val(), "master_link_status:up")
 	})

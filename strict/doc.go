@@ -79,14 +79,16 @@
 //
 // A breaker per server opens at three failures of batches in a row, or at the first if nobody listens or the server says that it cannot
 // serve (LOADING, READONLY, OOM, NOAUTH, …). From then on calls fail without touching the network, and those in the queue too. One
-// probe at a time, every 100 to 500 ms, runs the script for a write that changes nothing; when it succeeds the breaker closes. So an outage
+// probe at a time, every 100 to 500 ms, runs the commands that the policies in force need on scratch keys; when it succeeds the breaker
+// closes. A server that is up is probed once a second. So an outage
 // costs who is on the way one timeout at most, where few are on the way three in a row, and nobody else anything.
 //
 // ErrAway does not say that nothing was spent: the answer may be what got lost. At most the chain was, once. Seats of an answer that came too late
 // are given back, and other units are not: the request may have been let in.
 //
-// What the user of the server needs: +evalsha +script|load +info +cluster|slots +del +get +set +time +hmget +hincrby +hset +hdel +pexpire
+// What the user of the server needs: +evalsha +script|load +info +cluster|slots +asking +del +get +set +time +hmget +hincrby +hset +hdel +pexpire
 // +zscore +zrangebyscore +zadd +zrem on prefix:*, with sentinels +sentinel|masters there. Redis is 5 or newer, or Valkey.
+// From Redis 6 on, +info is needed only to report the eviction policy.
 //
 // # What this package deliberately does not do
 //

@@ -1,13 +1,12 @@
 package strict
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net"
-	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -20,7 +19,7 @@ const (
 	maxNodes  = 512              // of a cluster
 )
 
-// keep is the goroutine that finds the servers, probes those that are down, and follows a cluster that changes.
+// keep is the goroutine that finds the servers, probes them, and follows a cluster that changes.
 func (s *Store) keep() {
 	pause, last := time.Duration(0), time.Time{}
 	timer := time.NewTimer(0)
@@ -64,10 +63,6 @@ func (s *Store) kick() {
 
 // look asks the servers what they are, and makes the view of it. Without an answer the old one stays.
 func (s *Store) look() {
-	if s.config.Master != "" || s.config.SentinelUsername != "" || s.config.SentinelPassword != "" {
-		s.sentinels(s.config.Master)
-		return
-	}
 	var addrs []string
 	if v := s.view.Load(); v != nil && v.cluster() {
 		for _, n := range v.nodes {
@@ -78,6 +73,7 @@ func (s *Store) look() {
 	}
 	addrs = append(addrs, s.config.Addresses...)
 	var troubles []string
+	var errs []error
 	for _, addr := range addrs {
 		if s.stopping() {
 			return
@@ -88,10 +84,11 @@ func (s *Store) look() {
 			return
 		}
 		troubles = append(troubles, addr+": "+err.Error())
+		errs = append(errs, err)
 	}
 	text := strings.Join(troubles, "; ")
-	if old := s.trouble.Load(); s.view.Load() == nil && (old == nil || *old != text) {
-		s.log.Warn("redis is away: strict limits go by on_outage", "error", text)
+	if s.view.Load() == nil {
+		s.outages.warn(s.log, strings.Join(addrs, ","), errors.Join(errs...))
 	}
 	s.trouble.Store(&text)
 }
@@ -105,19 +102,38 @@ func (s *Store) stopping() bool {
 	}
 }
 
-// lookAt asks one server.
-func (s *Store) lookAt(addr string) error {
+// scout returns a patient client for finding out what a server is. The caller closes it.
+func (s *Store) scout(addr string, login bool) *redis.Client {
 	o := s.options(addr)
 	o.ReadTimeout, o.WriteTimeout, o.PoolTimeout = s.patience(), s.patience(), s.patience()
-	client := redis.NewClient(o)
+	if !login {
+		o.Username, o.Password = "", ""
+	}
+	return redis.NewClient(o)
+}
+
+// lookAt asks one server.
+func (s *Store) lookAt(addr string) error {
+	if s.config.Master != "" {
+		return s.sentinels(addr, s.config.Master)
+	}
+	client := s.scout(addr, true)
 	defer func() { _ = client.Close() }() // nothing is lost by it
 	ctx, cancel := context.WithTimeout(context.Background(), s.patience())
 	defer cancel()
 	info, err := client.Info(ctx, "server").Result()
+	mode := modeIn(info)
+	if refusal(err) == noPermission { // INFO is in @dangerous, which many ACLs exclude; HELLO is always allowed
+		hello := redis.NewMapStringInterfaceCmd(ctx, "hello", 2)
+		if client.Process(ctx, hello) == nil {
+			mode, _ = hello.Val()["mode"].(string)
+			err = nil
+		}
+	}
 	if err != nil {
 		return err
 	}
-	switch mode := field(info, "redis_mode"); mode {
+	switch mode {
 	case "cluster":
 		parts := redis.NewClusterSlotsCmd(ctx, "cluster", "slots") // CLUSTER SHARDS is of Redis 7
 		if err := client.Process(ctx, parts); err != nil {
@@ -133,8 +149,7 @@ func (s *Store) lookAt(addr string) error {
 		if err != nil {
 			return err
 		}
-		s.sentinels(name)
-		return nil
+		return s.sentinels(addr, name)
 	case "standalone", "":
 		if len(s.config.Addresses) > 1 {
 			return errors.New("there are several addresses, and this is no node of a cluster and no sentinel: leave one address")
@@ -142,9 +157,12 @@ func (s *Store) lookAt(addr string) error {
 		s.single("standalone", addr, func() *redis.Client { return redis.NewClient(s.options(addr)) })
 		return nil
 	default:
-		return fmt.Errorf("a redis_mode of %q is unknown", mode)
+		return fmt.Errorf("unknown server mode %q", mode)
 	}
 }
+
+// modeIn reads the mode from INFO. Valkey 8 and later call it server_mode.
+func modeIn(info string) string { return cmp.Or(field(info, "redis_mode"), field(info, "server_mode")) }
 
 // field reads a line of INFO.
 func field(info, name string) string {
@@ -171,29 +189,37 @@ func onlyMaster(masters []any) (string, error) {
 		}
 	}
 	if len(names) != 1 {
-		return "", fmt.Errorf("the sentinel knows %d masters %q: name one", len(names), names)
+		return "", fmt.Errorf("the sentinel knows %d masters %q: name one in redis.master", len(names), names)
 	}
 	return names[0], nil
 }
 
-// sentinels makes the view of a server that sentinels know.
-func (s *Store) sentinels(master string) {
-	if master == "" {
-		text := "sentinels with credentials of their own: name the master"
-		s.trouble.Store(&text)
-		return
+// sentinels makes the view of a server that sentinels know. They get the servers' credentials only if the one at addr asks for a login.
+func (s *Store) sentinels(addr, master string) error {
+	var username, password string
+	if s.config.Password != "" {
+		client := s.scout(addr, false)
+		defer func() { _ = client.Close() }() // nothing is lost by it
+		ctx, cancel := context.WithTimeout(context.Background(), s.patience())
+		defer cancel()
+		if err := client.Do(ctx, "sentinel", "get-master-addr-by-name", master).Err(); refusal(err) != "" {
+			username, password = s.config.Username, s.config.Password
+		} else if judge(err) != fine {
+			return err
+		}
 	}
 	s.single("sentinel", "sentinel:"+master, func() *redis.Client {
 		c := &s.config
 		o := s.options("")
 		return redis.NewFailoverClient(&redis.FailoverOptions{
-			MasterName: master, SentinelAddrs: c.Addresses, SentinelUsername: c.SentinelUsername, SentinelPassword: c.SentinelPassword,
+			MasterName: master, SentinelAddrs: c.Addresses, SentinelUsername: username, SentinelPassword: password,
 			Protocol: o.Protocol, Username: c.Username, Password: c.Password, TLSConfig: c.TLS,
 			MaxRetries: o.MaxRetries, DialerRetries: o.DialerRetries, DialTimeout: o.DialTimeout, ReadTimeout: o.ReadTimeout,
 			WriteTimeout: o.WriteTimeout, PoolTimeout: o.PoolTimeout, ContextTimeoutEnabled: true, PoolSize: o.PoolSize,
 			DisableIdentity: true, Dialer: o.Dialer,
 		})
 	})
+	return nil
 }
 
 // single makes the view of one server.
@@ -293,54 +319,4 @@ func (s *Store) moved(addr string, forGood bool) *node {
 		return nil
 	}
 	return s.nodeAt(addr, true)
-}
-
-// probe asks those that are down for a write that changes nothing, with the script it takes; all at once, one each. Those that nobody
-// asked since the last time are asked too, so that an idle gateway knows as well.
-func (s *Store) probe() {
-	v := s.view.Load()
-	if v == nil {
-		return
-	}
-	var wg sync.WaitGroup
-	for _, n := range v.nodes {
-		down := n.down.Load()
-		if !down && n.asked.Swap(false) {
-			continue
-		}
-		wg.Go(func() {
-			switch err := n.probe(v); {
-			case err == nil:
-				n.up()
-			case down:
-				text := err.Error()
-				n.trouble.Store(&text)
-			default:
-				n.report(judge(err), err)
-			}
-		})
-	}
-	wg.Wait()
-}
-
-func (n *node) probe(v *view) error {
-	ctx, cancel := context.WithTimeout(context.Background(), n.store.patience())
-	defer cancel()
-	if err := n.client.ScriptLoad(ctx, script).Err(); err != nil {
-		return err
-	}
-	key := n.store.config.Prefix + ":{probe}"
-	for i := 0; v.cluster() && v.owner[slotOf(key)] != n && i < 8*slots; i++ {
-		key = n.store.config.Prefix + ":{probe" + strconv.Itoa(i) + "}"
-	}
-	cmd := redis.NewCmd(ctx, "evalsha", scriptSHA, 1, key, modeRenew, n.store.at(), n.store.config.Lease.Microseconds())
-	if err := n.client.Process(ctx, cmd); err != nil {
-		return err
-	}
-	var r reply
-	if !r.parse(cmd.Val(), 0) {
-		return errNonsense
-	}
-	n.offset.Store(r.now - time.Now().UnixMicro())
-	return nil
 }

@@ -30,10 +30,13 @@ type node struct {
 
 	offset atomic.Int64 // the server's clock less ours, in microseconds
 
-	asked   atomic.Bool // since the last probe
 	down    atomic.Bool // the breaker is open
 	fails   atomic.Int32
 	trouble atomic.Pointer[string] // the last failure
+	outages outageLog
+
+	eviction atomic.Pointer[string] // its maxmemory-policy
+	noInfo   atomic.Bool            // INFO is not permitted, so probes stop asking
 }
 
 // newNode starts the senders. The breaker is open until the keeper has seen that the server is there.
@@ -176,7 +179,6 @@ func (n *node) judge(err error, cmds []*redis.Cmd) {
 // report counts a failure, and opens the breaker with the last that is tolerated.
 func (n *node) report(v verdict, err error) {
 	if v == fine {
-		n.asked.Store(true)
 		n.fails.Store(0)
 		return
 	}
@@ -185,19 +187,10 @@ func (n *node) report(v verdict, err error) {
 	n.trouble.Store(&text)
 	if fails := n.fails.Add(1); v == refusing || fails >= tolerated {
 		if n.down.CompareAndSwap(false, true) {
-			n.store.log.Warn("redis is away: strict limits go by on_outage", "address", n.addr, "error", text)
+			n.outages.warn(n.store.log, n.addr, err)
 			n.store.kick()
 		}
 		n.drain(errOpen)
-	}
-}
-
-// up closes the breaker.
-func (n *node) up() {
-	n.fails.Store(0)
-	n.trouble.Store(nil)
-	if n.down.CompareAndSwap(true, false) {
-		n.store.log.Info("redis answers", "address", n.addr)
 	}
 }
 

@@ -29,6 +29,7 @@ type Stats struct {
 	Held      int    // seats' holders in this process
 
 	Up      bool
+	Trouble string // why it is not up
 	Mode    string // standalone | sentinel | cluster; empty if not known yet
 	Servers []Server
 
@@ -38,10 +39,11 @@ type Stats struct {
 
 // Server is one that takes writes.
 type Server struct {
-	Address string
-	Up      bool   // its breaker is closed
-	Trouble string // the last failure since it was up
-	Queued  int    // calls that wait
+	Address  string
+	Up       bool   // its breaker is closed
+	Trouble  string // the last failure since it was up
+	Queued   int    // calls that wait
+	Eviction string // its maxmemory-policy; empty if it does not say
 }
 
 type counters struct {
@@ -68,6 +70,7 @@ func (s *Store) Stats() Stats {
 		Redirects: c.redirects.Load(), Undone: c.undone.Load(), Late: c.late.Load(), Settled: c.settled.Load(), Dropped: c.dropped.Load(),
 		LatencySum: time.Duration(c.latencySum.Load()),
 		Up:         s.Up(),
+		Trouble:    s.Trouble(),
 	}
 	for i := range c.latency {
 		st.Latency[i] = c.latency[i].Load()
@@ -81,6 +84,9 @@ func (s *Store) Stats() Stats {
 			srv := Server{Address: n.addr, Up: !n.down.Load(), Queued: len(n.queue)}
 			if t := n.trouble.Load(); t != nil {
 				srv.Trouble = *t
+			}
+			if policy := n.eviction.Load(); policy != nil {
+				srv.Eviction = *policy
 			}
 			st.Servers = append(st.Servers, srv)
 		}

@@ -21,7 +21,7 @@ import (
 type Config struct {
 	// Addresses, host:port: of one server; or of some nodes of a cluster; or of sentinels. What it is the servers say themselves.
 	Addresses []string
-	// Username and Password of the servers. Both may be empty.
+	// Username and Password of the servers, and of sentinels that ask for a login. Both may be empty.
 	Username, Password string
 	// TLS is for every connection; nil is none. Without a ServerName the host of each address is what its certificate must be for.
 	TLS *tls.Config
@@ -31,8 +31,6 @@ type Config struct {
 	Prefix string
 	// Master is the name by which sentinels know the servers; empty if they know only one.
 	Master string
-	// SentinelUsername and SentinelPassword are of the sentinels themselves; with them Addresses are taken for sentinels'.
-	SentinelUsername, SentinelPassword string
 	// Lease is how long seats stay in use that nobody gives back. They are renewed three times as often. Longer: those of a gateway
 	// that crashed come back later; shorter: more writes, and an outage of that length frees seats that are in use. 0 is 1 m.
 	Lease time.Duration
@@ -62,6 +60,8 @@ type Store struct {
 	view    atomic.Pointer[view]
 	trouble atomic.Pointer[string] // why there is no view
 	stale   atomic.Bool            // somebody was sent elsewhere
+	kinds   atomic.Pointer[string] // of the policies in force, for probes
+	outages outageLog              // while there is no view
 
 	mu     sync.Mutex
 	closed bool
@@ -92,6 +92,7 @@ func open(c Config, log *slog.Logger, clock func() int64) (*Store, error) {
 	}
 	s := &Store{config: c, log: log, clock: clock, nodes: map[string]*node{}, kicks: make(chan struct{}, 1), stop: make(chan struct{})}
 	s.held.seats = map[uint64]holder{}
+	s.Expect(nil)
 	quiet()
 	s.wg.Go(s.keep)
 	return s, nil

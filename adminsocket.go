@@ -14,6 +14,7 @@ import (
 
 	"weir/admin"
 	"weir/config"
+	"weir/tls"
 )
 
 // adminSocket is the admin API, which outlives changes of its address, and where it is served now.
@@ -22,6 +23,7 @@ type adminSocket struct {
 	address string
 	cert    atomic.Pointer[cryptotls.Certificate]
 	now     atomic.Pointer[adminServing]
+	local   *adminServing // of --local-admin, or nil
 }
 
 // adminServing is the admin API at one address.
@@ -48,11 +50,11 @@ func (c adminChange) discard() {
 
 func (a *app) prepareAdmin(conf *config.Config) (c adminChange, err error) {
 	if conf.Admin.Cert != "" {
-		pair, err := cryptotls.LoadX509KeyPair(conf.Admin.Cert, conf.Admin.Key)
+		pair, err := tls.LoadKeyPair(tls.Pair{Cert: conf.Admin.Cert, Key: conf.Admin.Key})
 		if err != nil {
 			return c, fmt.Errorf("admin: %w", err)
 		}
-		c.cert = &pair
+		c.cert = pair
 	}
 	if conf.Admin.Address == a.admin.address && (c.cert == nil) == (a.admin.cert.Load() == nil) {
 		return c, nil
@@ -63,7 +65,7 @@ func (a *app) prepareAdmin(conf *config.Config) (c adminChange, err error) {
 	ln, err := net.Listen("tcp", conf.Admin.Address)
 	if err != nil {
 		line, col := conf.Pos("admin.address")
-		return c, fmt.Errorf("%s:%d:%d: admin: %w", a.path, max(line, 1), max(col, 1), err)
+		return c, fmt.Errorf("%s:%d:%d: admin: %w", a.source.name, max(line, 1), max(col, 1), err)
 	}
 	c.ln = netutil.LimitListener(ln, adminConnections)
 	return c, nil
@@ -79,19 +81,33 @@ func (a *app) useAdmin(conf *config.Config, c adminChange) {
 	if old := s.now.Load(); old != nil {
 		a.tasks.Go(func() { old.close(time.Second) }) // a reload that came by API is still to be answered there
 	}
-	now := &adminServing{ln: c.ln, http: s.server.HTTPServer(), done: make(chan struct{})}
-	s.now.Store(now)
 	s.address = conf.Admin.Address
 	ln := c.ln
 	if c.cert != nil {
 		ln = cryptotls.NewListener(ln, &cryptotls.Config{MinVersion: cryptotls.VersionTLS12, GetCertificate: func(*cryptotls.ClientHelloInfo) (*cryptotls.Certificate, error) { return s.cert.Load(), nil }})
 	}
+	s.now.Store(a.serveAdmin(ln))
+}
+
+// serveLocalAdmin serves the admin API at a second address, in clear text. Call it after useAdmin, which sets the tokens.
+func (a *app) serveLocalAdmin(address string) error {
+	ln, err := net.Listen("tcp", address)
+	if err != nil {
+		return fmt.Errorf("--local-admin: %w", err)
+	}
+	a.admin.local = a.serveAdmin(netutil.LimitListener(ln, adminConnections))
+	return nil
+}
+
+func (a *app) serveAdmin(ln net.Listener) *adminServing {
+	now := &adminServing{ln: ln, http: a.admin.server.HTTPServer(), done: make(chan struct{})}
 	go func() {
 		defer close(now.done)
 		if err := now.http.Serve(ln); err != nil && !errors.Is(err, http.ErrServerClosed) {
 			a.log.Error("admin server ended", "error", err)
 		}
 	}()
+	return now
 }
 
 // close ends the server; answers under way get so long to finish.

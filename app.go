@@ -25,14 +25,14 @@ import (
 
 // app is a running gateway: it owns the sockets, the admin server and everything that watches.
 type app struct {
-	path  string
-	log   *slog.Logger
-	level *slog.LevelVar
-	hub   *telemetry.Hub
-	gw    *gateway.Gateway
-	store atomic.Pointer[tls.Store]
-	tasks sync.WaitGroup
-	ctx   context.Context // ends when the gateway does
+	source configSource
+	log    *slog.Logger
+	level  *slog.LevelVar
+	hub    *telemetry.Hub
+	gw     *gateway.Gateway
+	store  atomic.Pointer[tls.Store]
+	tasks  sync.WaitGroup
+	ctx    context.Context // ends when the gateway does
 
 	secret [16]byte // of the gateway's hashes
 	fleet  *fleet   // nil: this gateway is alone
@@ -63,9 +63,9 @@ type accessLog struct {
 }
 
 // run is the life of a gateway, until ctx ends or a signal asks it to stop.
-func run(ctx context.Context, path string) error {
-	known, _ := os.Stat(path) // a file that is not there fails to load
-	conf, err := config.Load(path, os.LookupEnv)
+func run(ctx context.Context, source configSource, localAdmin string) error {
+	known, _ := os.Stat(source.name) // a file that is not there fails to load
+	conf, err := source.load()
 	if err != nil {
 		return err
 	}
@@ -76,7 +76,7 @@ func run(ctx context.Context, path string) error {
 	defer stopProfile()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	a := &app{path: path, hub: telemetry.NewHub(), sockets: map[string]*socket{}, ctx: ctx}
+	a := &app{source: source, hub: telemetry.NewHub(), sockets: map[string]*socket{}, ctx: ctx}
 	a.reloaded.Store(new(telemetry.ConfigInfo))
 	a.log, a.level = telemetry.NewLogger(conf.Telemetry.Log.Level, conf.Telemetry.Log.Format, os.Stderr)
 	if err := a.chooseSecret(conf); err != nil {
@@ -102,6 +102,12 @@ func run(ctx context.Context, path string) error {
 	for {
 		select {
 		case err := <-started:
+			if source.example && errors.Is(err, syscall.EADDRINUSE) {
+				err = fmt.Errorf("%w\nrun weir init, then choose a free port in the config.yaml that it writes", err)
+			}
+			if err == nil && localAdmin != "" {
+				err = a.serveLocalAdmin(localAdmin)
+			}
 			if err != nil {
 				return errors.Join(err, a.stop(0))
 			}
@@ -126,7 +132,9 @@ func run(ctx context.Context, path string) error {
 func (a *app) attend(conf *config.Config, known os.FileInfo, hangups chan struct{}) {
 	a.greet(conf)
 	a.tasks.Go(func() { a.gw.Run(a.ctx) })
-	a.tasks.Go(func() { config.Watch(a.ctx, a.path, known, a.fileChanged) })
+	if a.source.text == nil {
+		a.tasks.Go(func() { config.Watch(a.ctx, a.source.name, known, a.fileChanged) })
+	}
 	a.tasks.Go(func() { a.onHangups(hangups) })
 }
 
@@ -134,7 +142,17 @@ func (a *app) attend(conf *config.Config, known os.FileInfo, hangups chan struct
 func (a *app) begin(conf *config.Config) error {
 	a.loading.Lock()
 	defer a.loading.Unlock()
+	a.warn(conf)
 	return a.apply(conf, nil)
+}
+
+// warn logs the warnings of a configuration and returns them.
+func (a *app) warn(conf *config.Config) config.Faults {
+	warnings := conf.Warnings(time.Now())
+	for _, w := range warnings {
+		a.log.Warn("check the configuration", "warning", w.Error())
+	}
+	return warnings
 }
 
 // onHangups does what SIGHUP asks for, until ctx ends.
@@ -154,12 +172,15 @@ func (a *app) greet(conf *config.Config) {
 	for _, l := range conf.Listeners {
 		a.log.Info("listening", "listener", l.Name, "address", a.sockets[l.Address].ln.Addr().String(), "tls", l.TLS)
 	}
-	a.log.Info("ready", "version", buildVersion(), "admin", a.admin.now.Load().ln.Addr().String(), "config", a.reloaded.Load().Hash, "routes", len(conf.Routes), "pools", len(conf.Pools), "policies", len(conf.Policies))
+	a.log.Info("ready", "version", buildVersion(), "admin", a.admin.now.Load().ln.Addr().String(), "config", a.reloaded.Load().Hash, "routes", len(conf.Routes), "pools", len(conf.Pools), "policies", len(conf.Policies), "file", a.source.name)
+	if a.source.example {
+		printNextSteps(os.Stderr, a.admin.now.Load().ln.Addr().String())
+	}
 }
 
 // fileChanged reloads, unless the bytes are those that were loaded last: a reload by API or signal often comes first.
 func (a *app) fileChanged() {
-	b, err := os.ReadFile(a.path)
+	b, err := os.ReadFile(a.source.name)
 	a.mu.Lock()
 	same := err == nil && a.sum == sha256.Sum256(b)
 	a.mu.Unlock()
@@ -169,22 +190,22 @@ func (a *app) fileChanged() {
 }
 
 // reload loads the file again and puts it in force, or says why not and changes nothing.
-func (a *app) reload(who string) (*config.Config, error) {
+func (a *app) reload(who string) (*reloaded, error) {
 	a.loading.Lock() // else an older file could come in force last
 	defer a.loading.Unlock()
-	if b, err := os.ReadFile(a.path); err == nil {
+	if b, err := os.ReadFile(a.source.name); err == nil {
 		a.mu.Lock()
 		a.sum = sha256.Sum256(b)
 		a.mu.Unlock()
 	}
-	conf, err := config.Load(a.path, os.LookupEnv)
+	conf, err := a.source.load()
 	if err == nil {
 		err = a.apply(conf, a.extras)
-	}
-	if err != nil {
-		if len(a.overlay) > 0 {
+		if _, clash := withOverlay(conf, a.overlay); err != nil && clash != nil {
 			err = fmt.Errorf("%w (with the backpressure that came by the API: DELETE /api/v1/backpressure takes that back)", err)
 		}
+	}
+	if err != nil {
 		a.log.Error("reload failed, the configuration in force stays", "by", who, "error", err)
 		old := *a.reloaded.Load()
 		old.ReloadOK, old.ReloadedAt = false, time.Now()
@@ -192,7 +213,11 @@ func (a *app) reload(who string) (*config.Config, error) {
 		return nil, err
 	}
 	a.log.Info("reloaded", "by", who, "config", a.reloaded.Load().Hash, "routes", len(conf.Routes), "pools", len(conf.Pools), "policies", len(conf.Policies))
-	return conf, nil
+	warnings := faultsOf(a.warn(conf))
+	if a.source.text != nil {
+		warnings = append(warnings, fault{Message: "the configuration came from " + a.source.name + " and is unchanged: restart the gateway to use another"})
+	}
+	return &reloaded{a.reloaded.Load().Hash, len(conf.Routes), len(conf.Pools), len(conf.Policies), warnings}, nil
 }
 
 var errStopping = fmt.Errorf("%w: the gateway is stopping", admin.ErrUnavailable)

@@ -32,7 +32,7 @@ func mustAddr(t *testing.T, s string) netip.Addr {
 func startApp(t *testing.T, file string) *app {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
-	a := &app{path: file, hub: telemetry.NewHub(), sockets: map[string]*socket{}, ctx: ctx, log: slog.New(slog.DiscardHandler), level: new(slog.LevelVar)}
+	a := &app{source: configSource{name: file}, hub: telemetry.NewHub(), sockets: map[string]*socket{}, ctx: ctx, log: slog.New(slog.DiscardHandler), level: new(slog.LevelVar)}
 	a.gw = gateway.New(gateway.Options{Hub: a.hub, Log: a.log, HTTP01: a.http01})
 	a.hub.SetSources(a.sources())
 	a.admin.server = admin.New(controller{a}, admin.Options{})
@@ -199,7 +199,7 @@ func TestRunStopsWithItsContext(t *testing.T) {
 	path := write(t, file(web, free(t), hello))
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
-	go func() { done <- run(ctx, path) }()
+	go func() { done <- run(ctx, configSource{name: path}, "") }()
 	for { // until it listens
 		if status, _ := get(t, web, "/"); status == 200 {
 			break

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 
 	"weir/admin"
@@ -101,7 +100,7 @@ func (c controller) DropBackpressure(string) (any, error) {
 	a.loading.Lock()
 	old, base := a.overlay, a.base
 	a.overlay = nil
-	if conf, err := config.Load(a.path, os.LookupEnv); err == nil { // it may be there in vain since it was changed under the overlay
+	if conf, err := a.source.load(); err == nil { // it may be there in vain since it was changed under the overlay
 		base = conf
 	}
 	err := a.apply(base, a.extras)

@@ -16,10 +16,11 @@ type controller struct{ a *app }
 
 // reloaded is the answer to a reload.
 type reloaded struct {
-	Hash     string `json:"hash"`
-	Routes   int    `json:"routes"`
-	Pools    int    `json:"pools"`
-	Policies int    `json:"policies"`
+	Hash     string  `json:"hash"`
+	Routes   int     `json:"routes"`
+	Pools    int     `json:"pools"`
+	Policies int     `json:"policies"`
+	Warnings []fault `json:"warnings,omitempty"`
 }
 
 func (c controller) Routes() any { return c.a.gw.Snapshot().Routes() }
@@ -56,23 +57,36 @@ func notFound(err error) error {
 	return err
 }
 
-func (c controller) Validate(name string, body []byte) error {
-	conf, err := config.Parse(name, body, os.LookupEnv)
-	if err != nil {
-		return err
-	}
-	snap, _, err := compile(conf)
-	if err != nil {
-		return err
-	}
-	snap.Discard()
-	return nil
-}
-
-func (c controller) Reload(who string) (any, error) {
-	conf, err := c.a.reload(who)
+func (c controller) Validate(name string, body []byte) (config.Faults, error) {
+	conf, err := config.ParseAt(c.a.source.name, name, body, os.LookupEnv)
 	if err != nil {
 		return nil, err
 	}
-	return reloaded{c.a.reloaded.Load().Hash, len(conf.Routes), len(conf.Pools), len(conf.Policies)}, nil
+	return validate(conf)
+}
+
+func (c controller) Reload(who string) (any, error) { return c.a.reload(who) }
+
+// redisView is what GET /api/v1/redis shows.
+type redisView struct {
+	Enabled bool              `json:"enabled"`
+	Up      bool              `json:"up"`
+	Mode    string            `json:"mode,omitempty"`
+	Error   string            `json:"error,omitempty"`
+	Servers []redisServerView `json:"servers"`
+}
+
+type redisServerView struct {
+	Address  string `json:"address"`
+	Up       bool   `json:"up"`
+	Eviction string `json:"maxmemory_policy,omitempty"`
+}
+
+func (c controller) Redis() any {
+	stats, enabled := c.a.gw.StoreStats()
+	v := redisView{enabled, stats.Up, stats.Mode, stats.Trouble, []redisServerView{}}
+	for _, s := range stats.Servers {
+		v.Servers = append(v.Servers, redisServerView{s.Address, s.Up, s.Eviction})
+	}
+	return v
 }

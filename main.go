@@ -48,7 +48,8 @@ func rootCommand() *cobra.Command {
 		Short: "An API gateway with limits that hold",
 		Long: `Weir stands in front of upstream APIs: it terminates TLS, routes requests to health-checked pools, and limits
 what clients may spend. One binary, one configuration file.`,
-		Example: `  weir run -c config.yaml
+		Example: `  weir init
+  weir run -c config.yaml
   weir validate -c config.yaml
   weir explain -c config.yaml GET http://localhost:8000/v1/items -H 'X-Api-Key: demo'`,
 		SilenceErrors: true,
@@ -63,7 +64,7 @@ what clients may spend. One binary, one configuration file.`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return usageError{err} })
-	root.AddCommand(runCommand(), validateCommand(), explainCommand(), checkCommand(), policiesCommand(), purgeCommand(), statusCommand(), reloadCommand(), versionCommand(), schemaCommand(), keygenCommand())
+	root.AddCommand(runCommand(), initCommand(), validateCommand(), explainCommand(), checkCommand(), policiesCommand(), purgeCommand(), statusCommand(), reloadCommand(), versionCommand(), schemaCommand(), keygenCommand())
 	return root
 }
 

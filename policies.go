@@ -133,7 +133,10 @@ func fromFile(name string) error {
 func (c controller) CreatePolicy(_ string, body []byte) (name string, view any, etag string, err error) {
 	name = config.ExtraName(body)
 	err = c.a.change(func(extras []config.Extra) ([]config.Extra, error) {
-		if name != "" && policy(c.a.conf.Load(), name) != nil {
+		if p := policy(c.a.conf.Load(), name); p != nil {
+			if !p.FromAPI() {
+				return nil, fmt.Errorf("%w: the name %s is taken by a policy of the configuration file: change it there, or choose another name", admin.ErrConflict, name)
+			}
 			return nil, fmt.Errorf("%w: the name %s is taken: PUT /api/v1/policies/%s changes the policy", admin.ErrConflict, name, name)
 		}
 		if len(extras) >= maxExtras {

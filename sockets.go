@@ -38,7 +38,7 @@ func (a *app) bind(conf *config.Config) (added map[string]*socket, err error) {
 		if err != nil {
 			closeAll(added)
 			line, col := conf.Pos(fmt.Sprintf("listeners[%d].address", i))
-			return nil, fmt.Errorf("%s:%d:%d: listener %s: %w", a.path, line, col, l.Name, err)
+			return nil, fmt.Errorf("%s:%d:%d: listener %s: %w", a.source.name, line, col, l.Name, err)
 		}
 		added[l.Address] = &socket{ln: ln, mux: tls.NewMux(ln, tls.MuxOptions{})}
 	}

@@ -77,6 +77,7 @@ func (a *app) stop(timeout time.Duration) error {
 	}
 	left := a.drain(ctx, sockets)
 	a.admin.now.Load().close(max(min(time.Until(end), time.Second), adminGrace)) // what it would grant from now on would be forgotten
+	a.admin.local.close(adminGrace)
 	gone := a.leaveFleet(max(min(time.Until(end), time.Second), fleetGrace))
 	last, cancelLast := context.WithTimeout(context.Background(), max(time.Until(end), diskGrace))
 	defer cancelLast()

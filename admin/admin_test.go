@@ -38,6 +38,7 @@ type gateway struct {
 
 func (g *gateway) Routes() any  { return []string{"v1"} }
 func (g *gateway) Pools() any   { return map[string]int{"api": 2} }
+func (g *gateway) Redis() any   { return map[string]bool{"up": true} }
 func (g *gateway) Cluster() any { return map[string]int{"nodes": 3} }
 func (g *gateway) Config() any {
 	return struct {
@@ -76,19 +77,19 @@ func (g *gateway) change(what, pool, endpoint string) error {
 func (g *gateway) Drain(pool, endpoint string) error   { return g.change("drain", pool, endpoint) }
 func (g *gateway) Undrain(pool, endpoint string) error { return g.change("ready", pool, endpoint) }
 
-func (g *gateway) Validate(name string, body []byte) error {
+func (g *gateway) Validate(name string, body []byte) (config.Faults, error) {
 	if g.hold != nil {
 		g.entered <- struct{}{}
 		<-g.hold
 	}
 	if bytes.Contains(body, []byte("bad")) {
-		return fmt.Errorf("load: %w", config.Faults{
+		return nil, fmt.Errorf("load: %w", config.Faults{
 			{File: name, Line: 1, Col: 3, Path: "routes[0]", Message: "routes[0]: first"}, {File: name, Line: 2, Col: 1, Message: "second"}})
 	}
 	if bytes.Contains(body, []byte("odd")) {
-		return errors.New("not text")
+		return nil, errors.New("not text")
 	}
-	return nil
+	return nil, nil
 }
 
 func (g *gateway) Backpressure() any { return map[string]bool{"enabled": true} }

@@ -69,13 +69,17 @@ func (s *Server) validate(w http.ResponseWriter, r *http.Request) {
 	if name == "" {
 		name = "config.yaml"
 	}
-	if err := s.controller.Validate(name, body); err != nil {
+	warnings, err := s.controller.Validate(name, body)
+	if err != nil {
 		p := problemOf(err)
 		p.Status = http.StatusUnprocessableEntity
 		answerProblem(w, p)
 		return
 	}
-	answerJSON(w, map[string]bool{"valid": true})
+	answerJSON(w, struct {
+		Valid    bool    `json:"valid"`
+		Warnings []fault `json:"warnings,omitempty"`
+	}{true, faultsOf(warnings)})
 }
 
 // audit logs a change: who, what, from where, and what became of it.
@@ -109,8 +113,13 @@ func problemOf(err error) problem {
 	case errors.As(err, &faults):
 		p.Status, p.Detail = http.StatusUnprocessableEntity, brief(err)
 	}
-	for _, f := range faults {
-		p.Faults = append(p.Faults, fault{File: f.File, Line: f.Line, Col: f.Col, Path: f.Path, Message: f.Message})
-	}
+	p.Faults = faultsOf(faults)
 	return p
+}
+
+func faultsOf(faults config.Faults) (list []fault) {
+	for _, f := range faults {
+		list = append(list, fault(f))
+	}
+	return list
 }

@@ -16,6 +16,7 @@ type Controller interface {
 	Routes() any
 	Pools() any
 	Cluster() any
+	Redis() any
 	Config() any
 	// Ready reports whether the gateway takes requests and, if not, why.
 	Ready() (ok bool, why string)
@@ -26,7 +27,7 @@ type Controller interface {
 	Drain(pool, endpoint string) error
 	Undrain(pool, endpoint string) error
 	// Validate checks a config file's text; name stands for the file in messages. Faults of the text are config.Faults.
-	Validate(name string, body []byte) error
+	Validate(name string, body []byte) (warnings config.Faults, err error)
 	// Reload loads the config file again on behalf of who. After an error the old configuration is in force.
 	Reload(who string) (any, error)
 

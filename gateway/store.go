@@ -2,15 +2,14 @@ package gateway
 
 import (
 	"context"
-	"crypto/tls"
-	"crypto/x509"
-	"errors"
+	cryptotls "crypto/tls"
 	"fmt"
 	"os"
 	"time"
 
 	"weir/config"
 	"weir/strict"
+	"weir/tls"
 )
 
 // storeOf returns the store of policies of scope: strict that c asks for: the one in force if it is that, or a new one, or nil.
@@ -34,11 +33,11 @@ func (l *live) storeOf(c *config.Redis) (*keptStore, error) {
 	}
 	conf := strict.Config{Addresses: c.Addresses, Master: c.Master, Username: c.Username, Password: string(c.Password), Timeout: c.Timeout, Prefix: c.Prefix}
 	if c.TLS {
-		conf.TLS = &tls.Config{MinVersion: tls.VersionTLS12}
+		conf.TLS = &cryptotls.Config{MinVersion: cryptotls.VersionTLS12}
 		if ca != nil {
-			conf.TLS.RootCAs = x509.NewCertPool()
-			if !conf.TLS.RootCAs.AppendCertsFromPEM(ca) {
-				return nil, errors.New("redis.ca: the file has no certificate")
+			var err error
+			if conf.TLS.RootCAs, err = tls.ParseRoots("redis.ca", c.CA, ca); err != nil {
+				return nil, err
 			}
 		}
 	}
@@ -72,9 +71,19 @@ func (s *keptStore) open(l *live) {
 
 // useStore makes k, which is open, what decides policies of scope: strict.
 func (s *Snapshot) useStore(k *keptStore) {
-	if k != nil {
-		s.store = k.Store
+	if k == nil || k.Store == nil {
+		return
 	}
+	s.store = k.Store
+	var policies []*strict.Policy
+	for _, p := range s.policies {
+		for _, v := range p.each {
+			if v.strict != nil {
+				policies = append(policies, v.strict)
+			}
+		}
+	}
+	k.Expect(policies)
 }
 
 // storePatience is how long a new store may take to answer before requests are let at it.

@@ -4,6 +4,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 weir=bin/weir
 state=.weir
+api_port=${WEIR_API_PORT:-8080} # gateway-1 also serves its admin API here, where the docs and the weir commands expect it
 
 # name, port, admin port, cluster port
 gateways=("gateway-1 8001 8081 7941" "gateway-2 8002 8082 7942" "gateway-3 8003 8083 7943")
@@ -12,26 +13,36 @@ gateways=("gateway-1 8001 8081 7941" "gateway-2 8002 8082 7942" "gateway-3 8003 
 running() {
   local pid
   pid=$(cat "$state/$1.pid" 2>/dev/null) || return 1
-  tr '\0' ' ' <"/proc/$pid/cmdline" 2>/dev/null | grep -q "run -c examples/local/"
+  tr '\0' ' ' 2>/dev/null <"/proc/$pid/cmdline" | grep -q "run -c examples/local/"
 }
 
-# launch NAME CONFIG ADMIN_PORT: starts weir and waits until its admin address says that it is ready.
+# launch NAME CONFIG [FLAG...]: starts weir and waits until it logs that it is ready. Asking its port could reach another program.
 launch() {
-  local name=$1 config=$2 admin=$3
-  nohup "$weir" run -c "$config" >"$state/$name.log" 2>&1 </dev/null &
-  echo $! >"$state/$name.pid"
-  for _ in $(seq 100); do
-    curl -fsS -o /dev/null "http://127.0.0.1:$admin/readyz" 2>/dev/null && return
-    running "$name" || break
+  local name=$1 log=$state/$1.log pid why="was not ready after 20 s"
+  shift
+  : >"$log"
+  nohup "$weir" run -c "$@" >>"$log" 2>&1 </dev/null &
+  pid=$!
+  echo "$pid" >"$state/$name.pid"
+  for _ in $(seq 200); do
+    grep -Eq 'msg=ready|"msg":"ready"' "$log" && return
+    kill -0 "$pid" 2>/dev/null || { why="did not start"; break; }
     sleep 0.1
   done
-  echo "$name did not become ready; $state/$name.log ends with:" >&2
-  tail -5 "$state/$name.log" >&2
+  echo "$name $why; $log ends with:" >&2
+  tail -5 "$log" >&2
+  if grep -q '^--local-admin.*in use' "$log"; then
+    echo "port $api_port is in use: free it, or choose another with WEIR_API_PORT=$((api_port + 10)) make start-rate-limiter" >&2
+  fi
   stop >/dev/null
   exit 1
 }
 
 start() {
+  if [ ! -x "$weir" ]; then
+    echo "$weir is missing; make build builds it" >&2
+    exit 1
+  fi
   for name in upstream gateway-1 gateway-2 gateway-3; do
     if running "$name"; then
       echo "$name runs already; make stop-rate-limiter ends it" >&2
@@ -39,22 +50,25 @@ start() {
     fi
   done
   mkdir -p "$state"
-  launch upstream examples/local/upstream.yaml 9081
+  launch upstream examples/local/upstream.yaml
+  local also=127.0.0.1:$api_port
   for line in "${gateways[@]}"; do
     read -r name port admin cluster <<<"$line"
-    WEIR_NODE=$name WEIR_PORT=$port WEIR_ADMIN_PORT=$admin WEIR_CLUSTER_PORT=$cluster launch "$name" examples/local/gateway.yaml "$admin"
+    WEIR_NODE=$name WEIR_PORT=$port WEIR_ADMIN_PORT=$admin WEIR_CLUSTER_PORT=$cluster launch "$name" examples/local/gateway.yaml --local-admin "$also"
+    also=
   done
   cat <<TEXT
 Three gateways that share one limit, 50 requests/s per user with bursts of 100, in front of a demo upstream (127.0.0.1:9001):
 
   gateway     requests                admin
-  gateway-1   http://127.0.0.1:8001   http://127.0.0.1:8081
+  gateway-1   http://127.0.0.1:8001   http://127.0.0.1:8081 and http://127.0.0.1:$api_port
   gateway-2   http://127.0.0.1:8002   http://127.0.0.1:8082
   gateway-3   http://127.0.0.1:8003   http://127.0.0.1:8083
 
 Try:   curl -i -H 'x-user-id: ann' http://127.0.0.1:8001/hello
-       curl -s http://127.0.0.1:8081/metrics | grep weir_limiter
-       curl -s http://127.0.0.1:8081/api/v1/cluster
+       curl -s http://127.0.0.1:$api_port/api/v1/metrics
+       curl -s http://127.0.0.1:$api_port/api/v1/policies
+       curl -s http://127.0.0.1:$api_port/api/v1/cluster
        make deploy-policies
        make load-test
 Stop:  make stop-rate-limiter

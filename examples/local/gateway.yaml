@@ -7,6 +7,7 @@ listeners:
 
 dimensions:
   - {name: user_id, from: "header:x-user-id", default: anonymous}
+  - {name: api_key, from: "header:x-api-key", secret: true}
   # For the policies of examples/policies (make deploy-policies). Who sends no x-tenant has no tenant, and none of its limits.
   - {name: tenant, from: "header:x-tenant"}
   - {name: plan, from: "header:x-plan", default: free}
@@ -15,7 +16,7 @@ pools:
   - name: demo
     endpoints: [{address: "127.0.0.1:9001"}]
     health:
-      active: {path: /healthz, interval: 1s, timeout: 500ms}
+      active: {path: /healthz, interval: 1s}
 
 routes:
   - {name: all, match: {path: "/*"}, pool: demo}
@@ -30,4 +31,5 @@ policies:
   - {name: per-user, dimensions: [user_id], algorithm: token_bucket, limit: 50, window: 1s, burst: 100, scope: cluster}
 
 telemetry:
+  log: {level: info}   # scripts/local.sh waits for the "ready" line
   access_log: {output: stdout, sample: 100%}

@@ -1,0 +1,182 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	cryptotls "crypto/tls"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"weir/internal/textfile"
+)
+
+// apiFlags say how to reach a running gateway's admin API.
+type apiFlags struct {
+	admin, token string
+	unverified   bool // accept any certificate, and therefore send no token
+}
+
+func (f *apiFlags) add(c *cobra.Command) {
+	c.Flags().StringVar(&f.admin, "admin", "http://"+defaultAdmin, "admin address of a running gateway")
+	c.Flags().StringVar(&f.token, "token", "", "admin token (default $WEIR_TOKEN)")
+}
+
+// call asks the admin API. A problem it answers with becomes the error.
+func (f *apiFlags) call(ctx context.Context, method, path string, in, out any) error {
+	_, err := f.ask(ctx, method, path, in, out)
+	return err
+}
+
+// ask is call, and returns the answer too.
+func (f *apiFlags) ask(ctx context.Context, method, path string, in, out any) (*apiAnswer, error) {
+	var body []byte
+	if in != nil {
+		b, err := json.Marshal(in)
+		if err != nil {
+			return nil, err
+		}
+		body = b
+	}
+	a, err := f.send(ctx, method, path, body, nil)
+	if err != nil {
+		return nil, err
+	}
+	if a.status >= 300 {
+		return nil, a.problem()
+	}
+	return a, a.decode(out)
+}
+
+// apiAnswer is what the admin API at url answered.
+type apiAnswer struct {
+	url, path string
+	status    int
+	header    http.Header
+	body      []byte
+	anonymous bool // the request had no token
+}
+
+// errUnreachable is an error that whatever else is asked of the gateway would meet too.
+type errUnreachable struct{ error }
+
+func (e errUnreachable) Unwrap() error { return e.error }
+
+// send asks the admin API. A body is JSON, unless header says otherwise.
+func (f *apiFlags) send(ctx context.Context, method, path string, body []byte, header http.Header) (*apiAnswer, error) {
+	if !strings.Contains(f.admin, "://") {
+		f.admin = "http://" + f.admin
+	}
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, method, strings.TrimSuffix(f.admin, "/")+path, bytes.NewReader(body))
+	if err != nil {
+		return nil, usageError{err}
+	}
+	if body != nil {
+		req.Header.Set("Content-Type", "application/json")
+	}
+	maps.Copy(req.Header, header)
+	token, err := textfile.Secret(cmp.Or(f.token, os.Getenv("WEIR_TOKEN")))
+	if err != nil || strings.ContainsAny(token, "\r\n") {
+		return nil, errUnreachable{errors.New("the admin token must be one line of text: check --token or WEIR_TOKEN, and save its file as UTF-8")}
+	}
+	client := http.DefaultClient
+	if f.unverified {
+		client = &http.Client{Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: &cryptotls.Config{InsecureSkipVerify: true}}}
+	} else if token != "" {
+		req.Header.Set("Authorization", "Bearer "+token)
+	}
+	resp, err := client.Do(req)
+	if err != nil {
+		return nil, errUnreachable{fmt.Errorf("no gateway answers at %s: %w", f.admin, err)}
+	}
+	defer resp.Body.Close()
+	b, err := io.ReadAll(io.LimitReader(resp.Body, 64<<20))
+	if err != nil {
+		return nil, err
+	}
+	return &apiAnswer{f.admin, path, resp.StatusCode, resp.Header, b, token == ""}, nil
+}
+
+// decode reads the answer into out, unless that is nil.
+func (a *apiAnswer) decode(out any) error {
+	if out == nil || json.Unmarshal(a.body, out) == nil {
+		return nil
+	}
+	return a.foreign()
+}
+
+// wantsTLS reports whether this is net/http's answer to clear text at a TLS address.
+func (a *apiAnswer) wantsTLS() bool {
+	return a.status == http.StatusBadRequest && bytes.HasPrefix(a.body, []byte("Client sent an HTTP request to an HTTPS server"))
+}
+
+// foreign is the error for an answer that no gateway gives.
+func (a *apiAnswer) foreign() error {
+	return fmt.Errorf("%s is not the admin address of a weir gateway: it answers %s with something else", a.url, a.path)
+}
+
+// fault is a config.Fault in JSON.
+type fault struct {
+	File    string `json:"file,omitempty"`
+	Line    int    `json:"line,omitempty"`
+	Col     int    `json:"col,omitempty"`
+	Path    string `json:"path,omitempty"`
+	Message string `json:"message"`
+}
+
+// faults returns those of a problem, if it has any.
+func (a *apiAnswer) faults() []fault {
+	var p struct {
+		Faults []fault `json:"faults"`
+	}
+	if json.Unmarshal(a.body, &p) != nil {
+		return nil
+	}
+	return p.Faults
+}
+
+// problem returns what the answer says is wrong, a line for every fault.
+func (a *apiAnswer) problem() error {
+	switch {
+	case a.status == http.StatusUnauthorized && a.anonymous:
+		return errors.New("this gateway needs a token: pass one of its admin.tokens with --token, or set WEIR_TOKEN")
+	case a.wantsTLS():
+		return fmt.Errorf("this gateway speaks TLS: use --admin %s", strings.Replace(a.url, "http://", "https://", 1))
+	}
+	var lines []string
+	for _, f := range a.faults() {
+		lines = append(lines, f.String())
+	}
+	if len(lines) > 0 {
+		return errors.New(strings.Join(lines, "\n"))
+	}
+	var p struct {
+		Detail string `json:"detail"`
+	}
+	if json.Unmarshal(a.body, &p) == nil && p.Detail != "" {
+		return errors.New(p.Detail)
+	}
+	return fmt.Errorf("status %d %s", a.status, http.StatusText(a.status))
+}
+
+// String returns where the fault is and what it is. A fault of a JSON body has no file.
+func (f fault) String() string {
+	switch {
+	case f.File != "":
+		return fmt.Sprintf("%s:%d:%d: %s", f.File, f.Line, f.Col, f.Message)
+	case f.Path != "":
+		return f.Path + ": " + f.Message
+	}
+	return f.Message
+}

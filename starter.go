@@ -1,0 +1,87 @@
+package main
+
+import (
+	_ "embed"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+)
+
+// starter is the built-in example, and what weir init writes.
+//
+//go:embed starter.yaml
+var starter string
+
+const defaultAdmin = "127.0.0.1:8080"
+
+// exampleSource returns the built-in example. Port 8080 is often taken on a developer's machine; then the admin API gets a free one.
+func exampleSource() configSource {
+	text := starter
+	if ln, err := net.Listen("tcp", defaultAdmin); err == nil {
+		ln.Close() //nolint:errcheck // it served nobody
+	} else {
+		text = strings.Replace(text, defaultAdmin, "127.0.0.1:0", 1)
+	}
+	return configSource{name: "<built-in example>", text: []byte(text), example: true}
+}
+
+// printNextSteps says what to type once the built-in example is running.
+func printNextSteps(w io.Writer, admin string) {
+	flag := ""
+	if admin != defaultAdmin {
+		flag = " --admin " + admin
+	}
+	fmt.Fprintf(w, `
+There is no config.yaml here or in /etc/weir, so the built-in example is running. In another terminal, try:
+
+  curl -i http://127.0.0.1:8000/hello        # echoes your request
+  curl -i http://127.0.0.1:8000/limited/x    # repeat it: over 5 requests in 10 s get 429
+  %[1]s status%[2]s
+
+To put your own API behind it, stop it with Ctrl-C, then:
+
+  %[1]s init    # writes this example to config.yaml for you to edit
+  %[1]s run
+
+`, os.Args[0], flag)
+	if _, err := os.Stat("config.yml"); err == nil {
+		fmt.Fprintf(w, "config.yml was not read. To use it: %s run -c config.yml\n\n", os.Args[0])
+	}
+}
+
+func initCommand() *cobra.Command {
+	return &cobra.Command{
+		Use: "init [FILE]", Short: "Write a first configuration file", Args: args(cobra.MaximumNArgs(1)),
+		Long:    "Write a short, commented configuration to config.yaml, to FILE, or with - to standard output. It never overwrites a file.",
+		Example: "  weir init\n  weir init gateway.yaml",
+		RunE: func(cmd *cobra.Command, a []string) error {
+			path, next := defaultFiles[0], "run"
+			if len(a) > 0 {
+				path, next = a[0], fmt.Sprintf("run -c %q", a[0])
+			}
+			if path == "-" {
+				_, err := io.WriteString(cmd.OutOrStdout(), starter)
+				return err
+			}
+			f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
+			if errors.Is(err, fs.ErrExist) {
+				return fmt.Errorf("%s already exists and was left alone: weir init FILE writes to another file", path)
+			}
+			if err != nil {
+				return err
+			}
+			_, err = f.WriteString(starter)
+			if err = errors.Join(err, f.Close()); err != nil {
+				return errors.Join(err, os.Remove(path))
+			}
+			fmt.Fprintf(cmd.OutOrStdout(), "wrote %s; start the gateway with: %s %s\n", path, os.Args[0], next)
+			return nil
+		},
+	}
+}

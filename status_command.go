@@ -1,0 +1,144 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	cryptotls "crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+
+	"weir/gateway"
+)
+
+// statusReport is what weir status finds out.
+type statusReport struct {
+	Ready    bool               `json:"ready"`
+	Error    string             `json:"error,omitempty"`
+	Note     string             `json:"note,omitempty"` // why only readiness is known
+	Pools    []gateway.PoolView `json:"pools,omitzero"`
+	Redis    *redisView         `json:"redis,omitempty"`
+	Warnings []string           `json:"warnings"`
+}
+
+func statusCommand() *cobra.Command {
+	var api apiFlags
+	var asJSON bool
+	c := &cobra.Command{
+		Use: "status", Short: "Show whether a running gateway is well", Args: args(cobra.NoArgs),
+		Long: `Show whether a running gateway is ready, and the state of its pools and Redis. Exits 0 if it is ready, else 1.
+Readiness needs no token; the rest does if the gateway has admin.tokens.`,
+		Example: "  weir status --admin http://127.0.0.1:8080\n  weir status --json",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			report := statusReport{Warnings: []string{}}
+			err := report.fetch(cmd.Context(), &api)
+			if err != nil {
+				report.Error = err.Error()
+			}
+			if asJSON {
+				return errors.Join(err, writeJSON(cmd.OutOrStdout(), report))
+			}
+			if err != nil {
+				return err
+			}
+			return report.print(cmd.OutOrStdout())
+		},
+	}
+	api.add(c)
+	c.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	return c
+}
+
+// fetch fills in as much as the gateway tells this caller.
+func (r *statusReport) fetch(ctx context.Context, api *apiFlags) error {
+	a, err := api.send(ctx, http.MethodGet, "/readyz", nil, nil)
+	var unverified *cryptotls.CertificateVerificationError
+	if errors.As(err, &unverified) || err == nil && a.wantsTLS() {
+		// A health check knows neither that the admin address speaks TLS nor the name in its certificate.
+		// On loopback, ask again without verifying. That request carries no token.
+		if u, bad := url.Parse(api.admin); bad == nil && isLoopback(u.Hostname()) {
+			u.Scheme = "https"
+			a, err = (&apiFlags{admin: u.String(), unverified: true}).send(ctx, http.MethodGet, "/readyz", nil, nil)
+			r.Note = "pools and Redis need a verified connection: use --admin https://NAME:PORT with a name in the certificate, and SSL_CERT_FILE for a private CA"
+		}
+	}
+	switch {
+	case err != nil:
+		return err
+	case a.status != http.StatusOK:
+		return a.problem()
+	case string(a.body) != "ready\n":
+		return a.foreign()
+	}
+	if r.Ready = true; r.Note != "" {
+		return nil
+	}
+
+	switch a, err = api.send(ctx, http.MethodGet, "/api/v1/pools", nil, nil); {
+	case err != nil:
+		return err
+	case a.status == http.StatusUnauthorized && a.anonymous:
+		r.Note = "pools and Redis need a token: pass --token or set WEIR_TOKEN"
+		return nil
+	case a.status != http.StatusOK:
+		return a.problem()
+	}
+	if err := a.decode(&r.Pools); err != nil {
+		return err
+	}
+
+	switch a, err = api.send(ctx, http.MethodGet, "/api/v1/redis", nil, nil); {
+	case err != nil:
+		return err
+	case a.status == http.StatusNotFound: // an older gateway
+		return nil
+	case a.status != http.StatusOK:
+		return a.problem()
+	}
+	var redis redisView
+	if err := a.decode(&redis); err != nil || !redis.Enabled {
+		return err
+	}
+	r.Redis = &redis
+	if !redis.Up {
+		r.Warnings = append(r.Warnings, "redis is down, so strict limits go by on_outage: "+redis.Error)
+	}
+	for _, s := range redis.Servers {
+		switch {
+		case s.Eviction == "" && s.Up:
+			r.Warnings = append(r.Warnings, fmt.Sprintf("redis %s does not report its maxmemory-policy in INFO: make sure it is noeviction", s.Address))
+		case s.Eviction != "" && s.Eviction != "noeviction":
+			r.Warnings = append(r.Warnings, fmt.Sprintf("redis %s has maxmemory-policy %s, and an evicted key resets its limit: set maxmemory-policy noeviction", s.Address, s.Eviction))
+		}
+	}
+	return nil
+}
+
+func (r *statusReport) print(out io.Writer) error {
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(w, "ready")
+	fmt.Fprintln(w, cmp.Or(r.Note, "POOL\tENDPOINT\tSTATE\tBREAKER\tIN FLIGHT\tTUNNELS\tREQUESTS\tFAILURES"))
+	for _, p := range r.Pools {
+		for _, e := range p.Endpoints {
+			fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%d\t%d\t%d\t%d\n", p.Name, e.Name, e.State, e.Breaker, e.InFlight, e.Tunnels, e.Requests, e.Failures)
+		}
+	}
+	if r.Redis != nil && r.Redis.Up {
+		fmt.Fprintf(w, "redis is up (%s)\n", r.Redis.Mode)
+	}
+	for _, warning := range r.Warnings {
+		fmt.Fprintln(w, "warning:", warning)
+	}
+	return w.Flush()
+}
+
+func isLoopback(host string) bool {
+	addr, err := netip.ParseAddr(host)
+	return host == "localhost" || err == nil && addr.IsLoopback()
+}

@@ -138,3 +138,16 @@ func TestFilesBesideTheConfiguration(t *testing.T) {
 		t.Errorf("a missing file: %v", err)
 	}
 }
+
+func TestPastedTextIsRefusedWithTheCause(t *testing.T) {
+	for text, want := range map[string]string{
+		"```yaml\n" + oneListener + "```\n":  "gw:1:1: a Markdown fence",
+		"node:\n  name:\u00a0a\n  zone: b\n": "gw:2:8: a no-break space",
+		"// exported\n{\"node\":{}}":         "gw:1:1: a // comment",
+		"{\n  // mine\n  \"node\": {}}":      "gw:2:3: a // comment",
+	} {
+		if got := faultsIn(text).Error(); !strings.HasPrefix(got, want) {
+			t.Errorf("%q: %s", text, got)
+		}
+	}
+}

@@ -76,8 +76,7 @@ func addJSONSyntax(data []byte, faults *faultList) bool {
 	if !startsAsJSON.Match(data) || !errors.As(json.Unmarshal(data, new(json.RawMessage)), &syntax) {
 		return false
 	}
-	r := jsonReader{data, start}
-	r.advance(max(int(syntax.Offset)-1, 0))
-	faults.add(r.at, "", "the text is not JSON: %s", strings.Replace(syntax.Error(), "unexpected end of JSON input", "a {, [ or quote is not closed", 1))
+	at := placeAt(data, max(int(syntax.Offset)-1, 0))
+	faults.add(at, "", "the text is not JSON: %s", strings.Replace(syntax.Error(), "unexpected end of JSON input", "a {, [ or quote is not closed", 1))
 	return true
 }

@@ -73,6 +73,9 @@ func readTree(data []byte, faults *faultList) *yaml.Node {
 		faults.add(start, "", "%s", faults.empty())
 		return nil
 	}
+	if doc.Content[0].Kind == yaml.ScalarNode && addPasted(data, faults) {
+		return nil
+	}
 	return doc.Content[0]
 }
 
@@ -154,7 +157,7 @@ var plain = []struct{ says, means string }{
 
 // addSyntax records an error of the YAML library with the place it means.
 func addSyntax(data []byte, err error, faults *faultList) {
-	if addJSONSyntax(data, faults) || addTabs(data, faults) {
+	if addPasted(data, faults) || addJSONSyntax(data, faults) || addTabs(data, faults) {
 		return
 	}
 	m := lineOf.FindStringSubmatch(err.Error())
@@ -184,6 +187,27 @@ func addSyntax(data []byte, err error, faults *faultList) {
 	faults.add(lineStart(data, line), "", "the text is not YAML: %s", said)
 }
 
+// pasted is what comes along when a text is copied from a web page or a program. The group is the culprit.
+var pasted = []struct {
+	pattern *regexp.Regexp
+	problem string
+}{
+	{regexp.MustCompile("(?m)^(```)"), "a Markdown fence: remove the lines that start with ```"},
+	{regexp.MustCompile(`(?m)^[ -]*(?:\w+:)?(\x{a0})`), "a no-break space (U+00A0): replace it with a plain space"},
+	{regexp.MustCompile(`\A[\s{]*(//)`), "a // comment, which neither JSON nor YAML has: remove it"},
+}
+
+// addPasted records the first such leftover in a text that could not be read, and reports whether there was one.
+func addPasted(data []byte, faults *faultList) bool {
+	for _, p := range pasted {
+		if m := p.pattern.FindSubmatchIndex(data); m != nil {
+			faults.add(placeAt(data, m[2]), "", "%s", p.problem)
+			return true
+		}
+	}
+	return false
+}
+
 // addTabs records every line indented with a tab, and says whether there was one. It is asked only about a text that is not
 // YAML: inside block scalars tabs are fine.
 func addTabs(data []byte, faults *faultList) bool {
@@ -209,7 +233,11 @@ func lineStart(data []byte, line int) place {
 
 // find returns the place where text first stands.
 func find(data []byte, text string) place {
-	i := max(bytes.Index(data, []byte(text)), 0)
+	return placeAt(data, max(bytes.Index(data, []byte(text)), 0))
+}
+
+// placeAt returns the place of the byte at offset i.
+func placeAt(data []byte, i int) place {
 	line := bytes.Count(data[:i], []byte("\n")) + 1
 	begin := bytes.LastIndexByte(data[:i], '\n') + 1
 	return place{line, utf8.RuneCount(data[begin:i]) + 1}

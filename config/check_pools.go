@@ -90,6 +90,36 @@ func (k *checker) checkHealth(a *ActiveHealth, protocol, path string) {
 	if _, err := ParseStatuses(a.Expect); err != nil {
 		k.fault(path+".expect", "%v", err)
 	}
+	k.checkProbeFields(a, path)
+}
+
+// checkProbeFields checks the Host and the header fields of probes.
+func (k *checker) checkProbeFields(a *ActiveHealth, path string) {
+	if a.Path == "" && a.GRPC == nil && (a.Host != "" || len(a.Headers) > 0) && !k.given(path+".path") {
+		k.fault(path+".path", "is missing, so no probes are sent: write for example path: /healthz")
+	}
+	if a.Host != "" {
+		_, withPort := parseAddress(a.Host, true)
+		_, without := parseAddress(a.Host+":80", true)
+		if withPort != "" && without != "" {
+			k.fault(path+".host", "%s is not a host: write for example api.internal or api.internal:8080", quote(a.Host))
+		}
+	}
+	for i, h := range a.Headers {
+		at := fmt.Sprintf("%s.headers[%d]", path, i)
+		switch name := strings.ToLower(h.Name); {
+		case name == "host" || name == ":authority":
+			k.fault(at+".name", "the Host of probes has its own key: remove this field and write host: %s beside headers", quote(h.Value))
+		case name == "content-type" && a.GRPC != nil:
+			k.fault(at+".name", "a gRPC probe is always application/grpc: remove this field")
+		default:
+			k.checkHeaderName(at+".name", h.Name, "")
+		}
+		k.checkText(at+".value", h.Value)
+		if strings.Contains(strings.ReplaceAll(h.Value, "$${", ""), "${") {
+			k.fault(at+".value", "a probe has no request to take dimensions from: write ${NAME} in capitals for an environment variable, or $${ for the text itself")
+		}
+	}
 }
 
 // checkURLPath checks a path that goes into a request line.

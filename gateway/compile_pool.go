@@ -82,6 +82,7 @@ func (p *compiler) balance(c *config.Pool, live *pool) balancer.Config {
 	if a.GRPC != nil {
 		active.Enabled, active.Key = true, "grpc "+a.GRPC.Service
 	}
+	active.Key = identity(active.Key, a.Host, a.Headers)
 	b := balancer.Config{
 		Balance: policy, Zone: p.conf.Node.Zone, SlowStart: c.SlowStart, Panic: float64(c.Health.Panic), MaxConnections: c.Connections.Max,
 		Active:  active,

@@ -1,12 +1,14 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	cryptotls "crypto/tls"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
+	"strings"
 
 	"weir/balancer"
 	"weir/config"
@@ -17,6 +19,8 @@ type probeConf struct {
 	path   string
 	expect []config.StatusRange
 	grpc   *config.GRPCHealth // instead
+	host   string             // "": the endpoint's address
+	header http.Header
 }
 
 // setProbe takes over the pool's health check.
@@ -25,8 +29,26 @@ func (p *pool) setProbe(c *config.Pool) error {
 	if err != nil {
 		return fmt.Errorf("health.active.expect: %w", err)
 	}
-	p.probe.Store(&probeConf{path: c.Health.Active.Path, expect: expect, grpc: c.Health.Active.GRPC})
+	a := &c.Health.Active
+	header := http.Header{}
+	for _, h := range a.Headers {
+		header.Add(h.Name, strings.Trim(strings.ReplaceAll(h.Value, "$${", "${"), " \t"))
+	}
+	if header["User-Agent"] == nil {
+		header.Set("User-Agent", "weir-health")
+	}
+	p.probe.Store(&probeConf{path: a.Path, expect: expect, grpc: a.GRPC, host: a.Host, header: header})
 	return nil
+}
+
+// request makes a probe with the configured Host and header fields.
+func (pc *probeConf) request(ctx context.Context, method, url string, body io.Reader) (*http.Request, error) {
+	req, err := http.NewRequestWithContext(ctx, method, url, body)
+	if err != nil {
+		return nil, err
+	}
+	req.Host, req.Header = cmp.Or(pc.host, req.Host), pc.header.Clone()
+	return req, nil
 }
 
 // probeEndpoint asks once, over a connection of its own: a health check that shares a connection with requests would
@@ -35,13 +57,12 @@ func (p *pool) probeEndpoint(ctx context.Context, e *balancer.Endpoint) error {
 	pc := p.probe.Load()
 	t, base := p.probeTransport(e)
 	if pc.grpc != nil {
-		return askHealth(ctx, t, base, pc.grpc.Service)
+		return pc.askHealth(ctx, t, base)
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, base+pc.path, nil)
+	req, err := pc.request(ctx, http.MethodGet, base+pc.path, nil)
 	if err != nil {
 		return err
 	}
-	req.Header.Set("User-Agent", "weir-health")
 	resp, err := t.RoundTrip(req)
 	if err != nil {
 		return err

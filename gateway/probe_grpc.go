@@ -24,12 +24,14 @@ const (
 var servingNames = [...]string{"UNKNOWN", "SERVING", "NOT_SERVING", "SERVICE_UNKNOWN"}
 
 // askHealth asks the health service at base about a service, and returns why it is not well.
-func askHealth(ctx context.Context, t http.RoundTripper, base, service string) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, base+healthCheck, bytes.NewReader(appendHealthRequest(nil, service)))
+func (pc *probeConf) askHealth(ctx context.Context, t http.RoundTripper, base string) error {
+	service := pc.grpc.Service
+	req, err := pc.request(ctx, http.MethodPost, base+healthCheck, bytes.NewReader(appendHealthRequest(nil, service)))
 	if err != nil {
 		return err
 	}
-	req.Header = http.Header{"User-Agent": {"weir-health"}, "Content-Type": {"application/grpc"}, "Te": {"trailers"}}
+	req.Header.Set("Content-Type", "application/grpc")
+	req.Header.Set("Te", "trailers")
 	resp, err := t.RoundTrip(req)
 	if err != nil {
 		return err

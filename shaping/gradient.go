@@ -43,14 +43,16 @@ type gradient struct {
 	limit int
 	knee  float64
 
-	low     bool // level of the round
-	settle  int  // answers to leave out yet: they were admitted before the limit changed
-	round   round
-	high    measure   // the last round at the high level, if low
-	paired  mono.Time // when the last pair ended
-	backoff int       // answers until the next Drop may count
-	before  float64   // the knee before the first Drop since all was well; 0: there was none
-	calm    int       // answers in a row, since, that were as fast as ever
+	low      bool // level of the round
+	settle   int  // answers to leave out yet: they were admitted before the limit changed
+	round    round
+	high     measure   // the last round at the high level, if low
+	paired   mono.Time // when the last pair ended
+	backoff  int       // answers until the next Drop may count
+	comeback comeback
+	perSeat  float64 // knee / limit when Drops began
+	former   float64 // the knee before the upstream was congested; 0: it was not
+	ceiling  float64 // answers a second that it managed then
 
 	baseline   float64 // ns: latency without a queue
 	anchor     float64 // ns: the baseline in the long run
@@ -89,13 +91,13 @@ const (
 	fullShare   = 0.8                   // of its answers must have found no seat free for the limit to be what binds
 
 	// The knee.
-	stride      = 0.25 // share of the way to its aim that a pair goes
-	longStride  = 0.5  // if the last pair went the same way
-	loss        = 0.15 // of throughput at the low level: it is lost. With more in flight less, down to a third
-	queueing    = 1.5  // times the baseline: a search ends
-	roundUp     = 0.7  // of a seat is enough for the low level to have it
-	multiplier  = 0.9  // of the knee is left after a Drop
-	calmAnswers = 8    // without a Drop, and trouble is over
+	stride     = 0.25 // share of the way to its aim that a pair goes
+	longStride = 0.5  // if the last pair went the same way
+	loss       = 0.15 // of throughput at the low level: it is lost. With more in flight less, down to a third
+	queueing   = 1.5  // times the baseline: a search ends
+	congested  = 2    // times the baseline at the low level
+	roundUp    = 0.7  // of a seat is enough for the low level to have it
+	multiplier = 0.9  // of the knee is left after a Drop
 
 	// Trials.
 	descent   = 0.25 // is taken away at the start, in every pair
@@ -181,13 +183,15 @@ func (g *gradient) Observe(o Observation) int {
 	if g.backoff > 0 {
 		g.backoff--
 	}
-	if o.Sample == Drop {
-		g.drop(o.InFlight)
+	if o.Sample == Drop && g.comeback.begins(g.limit) {
+		g.perSeat = g.knee / float64(g.limit)
+	}
+	if back := g.comeback.observe(o, g.limit); back > 0 {
+		g.restore(back, o.InFlight)
 		return g.limit
 	}
-	if g.before > 0 && g.recover(float64(o.RTT)) {
-		g.low = false
-		g.begin(o.InFlight)
+	if o.Sample == Drop {
+		g.drop(o.InFlight)
 		return g.limit
 	}
 	if g.early < earlyAnswers {
@@ -219,21 +223,21 @@ func (g *gradient) Observe(o Observation) int {
 	return g.limit
 }
 
-// drop takes a tenth away, once per round trip: until as much as is now in flight has ended. So does a lone fault in light load;
-// what is then too little grows back as soon as it binds.
+// drop takes a tenth away, once per round trip: until as much as is now in flight has ended.
 func (g *gradient) drop(inFlight int) {
-	g.calm = 0
 	if g.backoff > 0 {
 		return
 	}
-	if g.before == 0 {
-		g.before = g.knee
-	}
 	g.backoff = min(max(inFlight, 1), 2*g.max)
+	if g.fresh { // no levels yet
+		g.knee = g.within(g.knee * multiplier)
+		g.limit = int(g.knee)
+		return
+	}
 	if g.searching && !g.low {
 		g.knee = (float64(g.limit) - room) / gain // the same limit without the search
 	}
-	g.searching, g.fresh = false, false
+	g.searching = false
 	g.knee = g.within(g.knee * multiplier)
 	g.limit = g.level()
 }
@@ -248,8 +252,15 @@ func (g *gradient) end(o Observation) {
 		g.begin(o.InFlight)
 		return
 	}
+	rate := n / max(o.Now.Sub(g.round.start), 1).Seconds()
 	switch {
+	case !binds && g.former > 0 && rate > gain*g.ceiling && m.rtt < queueing*g.baseline:
+		// The upstream does more than it could, and a limit that does not bind would never grow back.
+		g.knee, g.former, g.searching = g.within(max(g.knee, g.former)), 0, false
 	case binds && g.low:
+		if m.rtt > congested*g.baseline {
+			g.former, g.ceiling = max(g.former, g.knee), rate
+		}
 		g.compare(g.high, m, o.Now)
 	case binds:
 		g.high = m

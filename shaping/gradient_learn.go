@@ -33,20 +33,17 @@ func (g *gradient) compare(high, low measure, now mono.Time) {
 	g.search(low.rtt, lost)
 }
 
-// recover takes the knee back to nine tenths of what it was before Drops took of it, once some answers in a row are as fast as before them.
-// Trouble that is over tells nothing about the capacity; and if it did, each spell of Drops begins a tenth lower.
-func (g *gradient) recover(rtt float64) bool {
-	if rtt >= queueing*g.baseline {
-		g.calm = 0
-		return false
+// restore goes back to the knee that belonged to limit before the trouble, and begins a round. Before the first
+// comparison there are no levels yet.
+func (g *gradient) restore(limit, inFlight int) {
+	g.low = false
+	if g.fresh, g.searching = g.begun == 0, g.begun == 0; g.fresh {
+		g.knee = g.within(float64(limit))
+		g.limit = int(g.knee)
+	} else {
+		g.knee = g.within(max(g.knee, float64(limit)*g.perSeat))
 	}
-	if g.calm++; g.calm < calmAnswers {
-		return false
-	}
-	was := g.knee
-	g.knee = g.within(max(g.knee, multiplier*g.before))
-	g.before, g.calm = 0, 0
-	return g.knee > was
+	g.begin(inFlight)
 }
 
 // rebase moves the baseline towards a latency of the low level: down always, up as far as that latency is believed to be without a

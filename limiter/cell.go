@@ -1,6 +1,7 @@
 package limiter
 
 import (
+	"math"
 	"time"
 
 	"weir/internal/mono"
@@ -189,7 +190,7 @@ func (c *cell) limit(now mono.Time) float64 {
 // decide sets d to the answer for n units and changes nothing.
 func (c *cell) decide(n int64, now mono.Time, d *Decision) {
 	m, f, lim, left := c.of, float64(n), c.limit(now), c.left(now)
-	*d = Decision{OK: n == 0 || c.used+f <= lim || f <= c.whole && c.used <= lim-c.slack}
+	*d = Decision{OK: n == 0 || c.used+f <= lim || f <= c.whole && c.used <= lim-c.slack || c.grantsLarge(f, left)}
 	if m.spec.MaxWait > 0 && n > 0 && f <= m.size && (!d.OK || m.smooth()) {
 		wait := c.ahead(f, lim, now)
 		if d.OK = wait <= m.spec.MaxWait; d.OK {
@@ -211,10 +212,24 @@ func (c *cell) decide(n int64, now mono.Time, d *Decision) {
 	d.Reset = c.reset(left, now)
 }
 
+// unspent is the share of a limit that must be left for grantsLarge.
+const unspent = 0.75
+
+// grantsLarge reports whether a request that no node's part could hold may take f units of what is left for all.
+func (c *cell) grantsLarge(f, left float64) bool {
+	m := c.of
+	if f <= float64(max(1, m.part)) || f > left+grain || left < unspent*m.size {
+		return false
+	}
+	v := m.fleet.view()
+	meanwhile := math.Floor(c.sumD * sec(2*v.delay+minGap)) // asked of the others before they hear of it
+	return v.fresh == v.n && v.keep == 1 && c.frozen == 0 && f+meanwhile <= left+grain
+}
+
 // ahead is how long a request must wait that is let in ahead of time: until the line reaches it, and where requests go one by one, until
 // what came before has leaked out.
 func (c *cell) ahead(f, lim float64, now mono.Time) (wait time.Duration) {
-	if c.used+f > lim && !(f <= c.whole && c.used <= lim-c.slack) {
+	if c.used+f > lim && !(f <= c.whole && c.used <= lim-c.slack) && !c.grantsLarge(f, c.left(now)) {
 		wait = roundUp((c.used + f - lim) / max(c.slope, c.pace()))
 	}
 	if c.of.smooth() {
@@ -237,8 +252,12 @@ func (c *cell) spend(n int64, now mono.Time) mark {
 		return mark{at: c.win.number, from: now}
 	}
 	goes := now.Add(max(0, c.ahead(f, c.limit(now), now)))
+	pace := c.pace()
+	if c.grantsLarge(f, c.left(now)) {
+		pace = c.of.refill // it takes the shares of all, and leaks at the rate of all
+	}
 	c.used += f
-	c.next = goes.Add(roundUp(f / c.pace()))
+	c.next = goes.Add(roundUp(f / pace))
 	return mark{at: int64(c.next), frac: uint64(c.next.Sub(goes)), from: now, left: n}
 }
 

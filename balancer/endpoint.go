@@ -25,9 +25,10 @@ type Endpoint struct {
 	tunnels  atomic.Int64 // leases that are of tunnels: not in inflight
 	leases   atomic.Uint64
 	latency  ewma
-	ramping  atomic.Int64 // mono.Time at which slow start began, +1; 0 is full weight
-	failing  atomic.Int64 // failures in a row, for passive health
-	suspect  atomic.Int64 // mono.Time before which it is not relied on to stand in for others
+	waits    atomic.Uint64 // a Waits
+	ramping  atomic.Int64  // mono.Time at which slow start began, +1; 0 is full weight
+	failing  atomic.Int64  // failures in a row, for passive health
+	suspect  atomic.Int64  // mono.Time before which it is not relied on to stand in for others
 	failures atomic.Uint64
 	faults   atomic.Uint64
 	reports  window       // a: all, b: bad ones; only if an error rate is configured

@@ -80,6 +80,7 @@ func (l *Lease) Report(o Outcome, ttfb time.Duration, now mono.Time) {
 		l.fail(o, now)
 	}
 	e.latency.observe(ttfb, !l.good, now)
+	e.waits.Add(uint64(max(0, ttfb.Microseconds()))<<waitsCountBits | 1)
 }
 
 // cancel gives the breaker its permit back without a verdict.

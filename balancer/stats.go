@@ -26,15 +26,29 @@ type EndpointStats struct {
 	Since               mono.Time
 	RestEnd             mono.Time // of State "resting"; 0 for others
 	BreakerState        string    // closed, open, half_open
+	BreakerEnd          mono.Time // of BreakerState "open": from then on the next request half opens it
 	BreakerTransitions  uint64
 	PeersEnd            mono.Time // until then few failures open the breaker, since that of a peer is open; 0 if none was heard of
 	FailingEnd          mono.Time // until then it counts as failing, even if it is kept in use as the last endpoint
 	InFlight            int64
 	Tunnels             int64         // not in InFlight
 	EWMA                time.Duration // as of the last report; 0 is unknown
+	Waits               Waits
 	Leases              uint64
 	Failures            uint64 // reports of Failure
 	Faults              uint64 // reports of Fault, Late and Unreachable
+}
+
+// Waits is a running count of attempts and of the microseconds that they waited for an answer, in one word so that both agree.
+// It wraps around: only sums of differences between readings mean something, up to 16 million attempts and 12 days of waiting.
+type Waits uint64
+
+const waitsCountBits = 24
+
+// Mean returns the mean wait, or false if there was no attempt.
+func (w Waits) Mean() (time.Duration, bool) {
+	n := w & (1<<waitsCountBits - 1)
+	return time.Duration(w>>waitsCountBits/max(n, 1)) * time.Microsecond, n > 0
 }
 
 // Stats returns what the pool is like. It allocates and takes the pool's lock for a moment: for scrapes and people.
@@ -66,5 +80,6 @@ func (e *Endpoint) statsLocked() EndpointStats {
 		Healthy: state == "healthy" || state == "resting", State: state, Since: e.since, RestEnd: restEnd,
 		BreakerState: e.breaker.State().String(), BreakerTransitions: e.breaker.Transitions(), PeersEnd: e.heardUntilLocked(),
 		FailingEnd: mono.Time(e.suspect.Load()), InFlight: e.inflight.Load(), Tunnels: e.tunnels.Load(), EWMA: e.latency.last(),
+		BreakerEnd: mono.Time(e.breaker.until.Load()), Waits: Waits(e.waits.Load()),
 		Leases: e.leases.Load(), Failures: e.failures.Load(), Faults: e.faults.Load()}
 }

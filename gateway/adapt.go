@@ -1,10 +1,12 @@
 package gateway
 
 import (
+	"cmp"
 	"math"
 	"sync"
 	"time"
 
+	"weir/balancer"
 	"weir/internal/mono"
 	"weir/limiter"
 )
@@ -71,7 +73,7 @@ func (g *Gateway) adapt(now mono.Time) {
 		if p.conf.Algorithm != "adaptive" {
 			continue
 		}
-		pressure := p.pressure()
+		pressure := p.pressure(now)
 		pressure = max(pressure, min(1, g.pressure.node.own()))
 		for _, v := range p.each {
 			st := a.states[v.identity]
@@ -80,7 +82,7 @@ func (g *Gateway) adapt(now mono.Time) {
 			}
 			states[v.identity] = st
 			st.step(v, pressure, every)
-			if math.Abs(st.Factor-st.applied) > 0.01*st.applied || st.Factor == limiter.MinFactor || st.Factor == limiter.MaxFactor {
+			if math.Abs(st.Factor-st.applied) > 0.01*st.applied || st.Factor == 1 || st.Factor == limiter.MinFactor || st.Factor == limiter.MaxFactor {
 				spec := v.spec
 				spec.Rate = spec.Rate.Scaled(st.Factor)
 				if err := v.limiter.SetSpec(spec, now); err == nil { // a rate too extreme to be scaled stays as it is
@@ -106,9 +108,9 @@ func (a *adaptation) step(v *variant, pressure float64, every time.Duration) {
 }
 
 // pressure is that of the pool under most pressure of those that the policy's requests go to.
-func (p *policy) pressure() (worst float64) {
+func (p *policy) pressure(now mono.Time) (worst float64) {
 	for _, pool := range p.pools {
-		worst = max(worst, pool.pressure())
+		worst = max(worst, pool.pressure(now))
 	}
 	return worst
 }
@@ -121,20 +123,20 @@ const (
 
 // pressure is how loaded the pool is, from 0 to 1: the worst of its seats in use (1 if anybody waits for one), of its endpoints that
 // cannot be used, and of how much longer than usual its endpoints take to answer.
-func (p *pool) pressure() float64 {
+func (p *pool) pressure(now mono.Time) float64 {
 	gate := p.gate.Stats()
-	if gate.Waiting > 0 {
-		return 1
-	}
 	worst := float64(gate.InFlight) / float64(max(gate.Limit, 1))
+	if gate.Waiting > 0 {
+		worst = 1
+	}
 	s := p.balancer.Stats()
 	usable, ewma, told := 0, time.Duration(0), 0
 	for i := range s.Endpoints {
 		e := &s.Endpoints[i]
-		if e.Healthy && e.BreakerState != "open" {
+		if e.Healthy && (e.BreakerState != "open" || now >= e.BreakerEnd) && now >= e.FailingEnd {
 			usable++
 		}
-		if e.Leases > 0 {
+		if e.EWMA > 0 {
 			ewma += e.EWMA
 			told++
 		}
@@ -143,7 +145,8 @@ func (p *pool) pressure() float64 {
 		worst = max(worst, float64(n-usable)/float64(n))
 	}
 	if told > 0 {
-		worst = max(worst, p.latency.slower(ewma/time.Duration(told)))
+		peaks := p.latency.slower(ewma / time.Duration(told))
+		worst = max(worst, min(peaks, p.recent.slower(s.Endpoints, peaks, p.latency.least, now)))
 	}
 	return min(worst, 1)
 }
@@ -159,5 +162,50 @@ func (u *usual) slower(d time.Duration) float64 {
 	} else {
 		u.least += u.least / 1000 // a pool that has become slower for good is as usual again after some ten minutes
 	}
-	return min(max(0, float64(d)/float64(u.least)-1)/(fullLatency-1), 1)
+	return latencyPressure(d, u.least)
+}
+
+func latencyPressure(d, usual time.Duration) float64 {
+	return min(max(0, float64(d)/float64(max(usual, leastTold))-1)/(fullLatency-1), 1)
+}
+
+// recentLatency follows the mean latency of a pool's latest answers. The balancer's average of peaks is steady enough to tell
+// when pressure begins, but takes half a minute to forget it. This tells when it ends. It belongs to one goroutine.
+type recentLatency struct {
+	waits map[uint64]balancer.Waits // at the last look, by endpoint
+	mean  time.Duration             // of the last interval that had answers
+	at    mono.Time                 // its end
+	calm  time.Duration             // moving average of mean while there was no pressure
+}
+
+const (
+	calmPeaks   = 0.2             // pressure by peaks up to which latency counts as usual
+	calmMemory  = 16              // intervals in recentLatency.calm
+	recentLasts = 3 * time.Second // without answers, a mean counts for this long plus itself
+)
+
+// slower returns the pressure by the latest answers. peaks is the pressure by the balancer's average, and usual that
+// average without load, which stands in until a calm interval has been seen.
+func (r *recentLatency) slower(endpoints []balancer.EndpointStats, peaks float64, usual time.Duration, now mono.Time) float64 {
+	var since balancer.Waits
+	waits := make(map[uint64]balancer.Waits, len(endpoints))
+	for i := range endpoints {
+		e := &endpoints[i]
+		if last, ok := r.waits[e.ID]; ok {
+			since += e.Waits - last
+		}
+		waits[e.ID] = e.Waits
+	}
+	r.waits = waits
+	if mean, ok := since.Mean(); ok {
+		r.mean, r.at = mean, now
+		if peaks <= calmPeaks {
+			r.calm = cmp.Or(r.calm, mean)
+			r.calm += (mean - r.calm) / calmMemory
+		}
+	}
+	if now.Sub(r.at) > recentLasts+r.mean {
+		return 0
+	}
+	return latencyPressure(r.mean, cmp.Or(r.calm, usual))
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"weir/balancer"
 	"weir/internal/mono"
 	"weir/limiter"
 	"weir/shaping"
@@ -90,4 +91,40 @@ func TestUsualLatency(t *testing.T) {
 		u.slower(10 * ms)
 	}
 	f(10*ms, 0)
+}
+
+// TestAdaptiveComesBack checks that the whole limit is back soon after the trouble, with traffic or without.
+func TestAdaptiveComesBack(t *testing.T) {
+	f := func(trouble balancer.Outcome, latency time.Duration, requestsAfter, seconds int) {
+		t.Helper()
+		g := newGateway(t, `pools: [{name: api, endpoints: [{address: '127.0.0.1:1'}]}]
+routes: [{name: all, pool: api}]
+policies: [{name: first, algorithm: adaptive, limit: 10}, {name: second, algorithm: adaptive, limit: 10}]
+`)
+		at := mono.Now().Add(time.Hour)
+		run := func(seconds, requests int, o balancer.Outcome, d time.Duration) float64 {
+			for range 2 * seconds {
+				for range requests {
+					l, _ := g.Snapshot().pools[0].balancer.Lease(0, nil, at)
+					l.Report(o, d, at)
+					l.Done(at)
+				}
+				at = at.Add(adaptEvery)
+				g.adapt(at)
+			}
+			return g.factor(g.Snapshot().policies[1].variants[0].identity)
+		}
+		const quick = 50 * time.Millisecond
+		run(5, 5, balancer.Success, quick)
+		during := run(30, 5, trouble, latency)
+		if after := run(seconds, requestsAfter, balancer.Success, quick); during > 0.3 || after != 1 {
+			t.Errorf("factor %v in trouble, %v after %d s", during, after, seconds)
+		}
+	}
+	f(balancer.Success, 3*time.Second, 5, 6)
+	f(balancer.Success, 3*time.Second, 0, 12)
+	f(balancer.Late, 30*time.Second, 1, 6)
+	f(balancer.Failure, time.Millisecond, 5, 6)
+	f(balancer.Unreachable, time.Millisecond, 5, 7)
+	f(balancer.Unreachable, time.Millisecond, 0, 8)
 }

@@ -53,8 +53,9 @@ type pool struct {
 	shed     [shaping.Bands]atomic.Uint64 // requests
 	retries  *telemetry.Counter
 	queue    *telemetry.Queue
-	latency  usual        // of adaptive limits
-	tunnels  atomic.Int64 // open, or asked for
+	latency  usual         // of adaptive limits
+	recent   recentLatency // of adaptive limits
+	tunnels  atomic.Int64  // open, or asked for
 	dial     atomic.Pointer[dialConf]
 	probe    atomic.Pointer[probeConf]
 	demo     *demo

@@ -33,13 +33,15 @@ const (
 	evenPressure  = 0.7             // here the configured limit is right; beyond it shrinks
 	adaptTime     = 4 * time.Second // time constant of the limit
 	maxAdaptation = 0.1             // share of the way to its aim that the limit goes in one interval at most; more: faster, unstable from 0.14
+	nearOne       = 0.01            // a factor this close to an aim of 1 is 1
 	levelShare    = 0.5             // of Holt's linear smoothing: how much the last interval counts
 	trendShare    = 0.3             // as above, for the trend
 )
 
 // Next returns the state after an interval. The aim lies between MinFactor and MaxFactor: at low pressure as high as the forecast
 // demand needs, at least 1; as pressure rises to evenPressure it comes down to 1, and from there to 1 down to MinFactor. The factor goes
-// towards the aim exponentially, in its logarithm, with the time constant adaptTime. Nonsense (a NaN, no time, what is out of range) counts as nothing seen.
+// towards the aim exponentially, in its logarithm, with the time constant adaptTime. At low pressure a factor below 1 rises
+// as fast as it can fall, all the way to 1. Nonsense (a NaN, no time, what is out of range) counts as nothing seen.
 func (a Adaptation) Next(o Observation) Adaptation {
 	if a.Factor == 0 {
 		a.Factor = 1
@@ -72,7 +74,14 @@ func (a Adaptation) Next(o Observation) Adaptation {
 	}
 	share := min(1-math.Exp(-float64(o.Every)/float64(adaptTime)), maxAdaptation)
 	x := math.Log(a.Factor)
-	a.Factor = min(max(math.Exp(x+share*(aim-x)), MinFactor), MaxFactor)
+	next := x + share*(aim-x)
+	if x < 0 && o.Pressure <= calmPressure {
+		next = max(next, min(0, x-share*math.Log(MinFactor)))
+	}
+	if aim == 0 && math.Abs(next) < nearOne {
+		next = 0
+	}
+	a.Factor = min(max(math.Exp(next), MinFactor), MaxFactor)
 	return a
 }
 

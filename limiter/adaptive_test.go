@@ -159,3 +159,15 @@ func TestScaled(t *testing.T) {
 	f(Rate{1 << 62, s, 1 << 62}, 2, Rate{math.MaxInt64, s, math.MaxInt64})
 	f(Rate{1 << 62, s, 1}, 0.5, Rate{1 << 61, s, 1})
 }
+
+func TestFactorComesBackWhole(t *testing.T) {
+	for pressure, steps := range map[float64]int{0: 10, calmPressure: 10, 0.6: 50} {
+		a := Adaptation{Factor: MinFactor}
+		for range steps {
+			a = a.Next(Observation{Every: 500 * time.Millisecond, Pressure: pressure})
+		}
+		if a.Factor != 1 {
+			t.Errorf("factor %v after %d steps at pressure %v", a.Factor, steps, pressure)
+		}
+	}
+}

@@ -66,7 +66,7 @@
 // limit, dp/dx = p ≤ 1. The steepest part of aim is ln 4/0.3 per unit of p, so the loop's gain is k ≤ 4.62. A fixed point is stable
 // if |1 − g(1+k)| < 1, that is g < 0.35; if p is seen one interval late (z² − (1−g)z + gk), if g·k < 1, that is g < 0.21; if two
 // late (z³ − (1−g)z² + gk), if gk·(1−g+gk) < 1, that is g < 0.14. With 0.1 noise is damped too, at the price of 10 intervals
-// to go ⅔ of the way.
+// to go ⅔ of the way. While p ≤ ½ a negative x rises by g·ln 4 a step instead. No fixed point lies there: those with x < 0 have p > 0.7.
 //
 // # Sliding window
 //
@@ -123,6 +123,10 @@
 // The first term is the largest where many nodes share few units, and more than B if there are fewer than 2½ for each (docs/bench, zipf with
 // 30 nodes). With half the slack, two to three times as much would be refused of a demand just below the limit: what is left is parts of
 // units at all nodes.
+//
+// Large requests. The bound is for requests of one unit. A request for more than a node's part passes if the limit is nearly unspent,
+// all nodes are heard, and what is left covers it. Other nodes can do the same until the frame arrives, so the excess can be one
+// such request for each of them. A bucket owes that afterwards, down to its least level.
 //
 // Loss. A full bucket overflows until the others hear who needs it: a burst at one node loses (1 − w)·R a second until half of its share is
 // spent and a frame has come (docs/bench, coldburst).

@@ -59,6 +59,8 @@ func (g *Gateway) logLine(x *Exchange, end mono.Time, log *telemetry.AccessLog) 
 	e.MessagesIn, e.MessagesOut, e.CloseCode, e.Ended = x.messagesIn, x.messagesOut, x.closeCode, x.ended.String()
 	if x.responseFailed != "" {
 		e.Error = x.responseFailed
+	} else if x.verdict.Reason == RequestTimeout {
+		e.Error = x.verdict.endedBy()
 	}
 	e.UserAgent, _ = x.car.Field("user-agent")
 	e.Referer, _ = x.car.Field("referer")

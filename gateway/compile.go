@@ -74,7 +74,8 @@ func (p *compiler) listeners() error {
 			Resets: l.Limits.Resets, ControlFrames: l.Limits.ControlFrames,
 			Limits:        http1.Limits{Bytes: int(l.Limits.HeaderBytes), Fields: l.Limits.Headers},
 			HeaderTimeout: l.Limits.HeaderTimeout, IdleTimeout: l.Limits.IdleTimeout,
-			Body: int64(l.Limits.Body), MinRate: int64(l.Limits.BodyMinRate),
+			Body:    int64(l.Limits.Body),
+			slowest: bodyLimits{minRate: int64(l.Limits.BodyMinRate), grace: l.Limits.BodyGrace, timeout: l.Limits.BodyTimeout},
 		}
 		for k := range c.floods {
 			if h2.Flood(k) != h2.NoFlood {

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"bytes"
 	"errors"
 	"os"
 	"sync"
@@ -131,11 +132,7 @@ func (c *h1conn) configure() bool {
 	if l := c.snap.listeners[c.listener]; l != nil {
 		c.conf = l
 	}
-	if c.conf == nil {
-		return false
-	}
-	c.least = c.conf.MinRate * int64(rateGrace/time.Second)
-	return true
+	return c.conf != nil
 }
 
 func (c *h1conn) firstBytes() (int, error) {
@@ -198,7 +195,11 @@ func (x *h1) run() bool {
 	x.upgrade = x.req.UpgradeOpt && x.wantsTunnel()
 	x.addresses()
 	x.identify()
-	if v := x.parseTarget(); v.Reason != Pass {
+	v := x.parseTarget()
+	if v.Reason == Pass && c.stream != nil {
+		v = x.awaitEmptyBody()
+	}
+	if v.Reason != Pass {
 		x.persist = false
 		c.gw.refuseEarly(&x.Exchange, v)
 		return x.end()
@@ -216,12 +217,12 @@ func (x *h1) run() bool {
 // end closes what must be closed after an exchange, and reports whether the connection goes on.
 func (x *h1) end() bool {
 	c := x.conn
-	if x.persist && x.body.Done() {
+	if x.persist && (x.body.Done() || x.drainBody(lingerTime)) {
 		c.rd.Unpin()
 		return true
 	}
-	if x.linger {
-		c.lingerAndClose()
+	if x.linger || x.persist {
+		x.lingerAndClose()
 	}
 	return false
 }
@@ -248,6 +249,7 @@ func (x *h1) badHead(err error) bool {
 		return false // the client is gone
 	}
 	x.persist = false
+	x.brokenHEAD = bytes.HasPrefix(bytes.TrimLeft(x.conn.rd.Bytes(), "\r\n"), []byte("HEAD "))
 	x.req.Reset() // nothing of it is to be trusted
 	x.addresses()
 	x.identify()

@@ -19,6 +19,10 @@ type session struct {
 	conn     *h2.Conn
 }
 
+// sessionStall is the longest body_timeout. A client that stops reading loses each stream by the limits of its route, and then the
+// connection by idle_timeout.
+const sessionStall = 24 * time.Hour
+
 // serveH2 serves the streams of nc until its end, and closes it. already is what was read of it.
 func (g *Gateway) serveH2(nc *tls.Conn, listener string, already []byte) {
 	conf := g.snap.Load().listeners[listener]
@@ -30,7 +34,7 @@ func (g *Gateway) serveH2(nc *tls.Conn, listener string, already []byte) {
 	s.conn = h2.New(nc.Conn, already, &h2.Options{
 		Handle: s.serve, Gone: func(o *h2.Stream) { o.Owner.(*stream).carrier.endWait() }, Acquire: acquireStream, Release: releaseStream,
 		Streams: conf.Streams, HeadBytes: conf.Limits.Bytes, HeadList: conf.Limits.Bytes + 32*conf.Limits.Fields, // the codec says 431, as it does to HTTP/1
-		HeadTimeout: conf.HeaderTimeout, IdleTimeout: conf.IdleTimeout, Stall: clientStall, Resets: conf.Resets, ControlFrames: conf.ControlFrames,
+		HeadTimeout: conf.HeaderTimeout, IdleTimeout: conf.IdleTimeout, Stall: sessionStall, Resets: conf.Resets, ControlFrames: conf.ControlFrames,
 	})
 	g.enrollSession(s)
 	defer g.leaveSession(s)

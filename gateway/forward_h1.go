@@ -54,9 +54,13 @@ func (x *h1) Prepare(*Exchange) Verdict {
 		return Verdict{Reason: ClientGone, Close: true}
 	}
 	c := x.conn
-	c.readBy(mono.Now().Add(c.slack(left)))
-	for !x.body.Here() {
-		if err := c.rd.Fill(); err != nil {
+	for a := x.uploadAllowance(); !x.body.Here(); {
+		had := c.rd.Buffered()
+		err := c.readWithin(&a, func() (int, error) {
+			err := c.rd.Fill()
+			return c.rd.Buffered() - had, err
+		})
+		if err != nil {
 			return x.clientFault(err)
 		}
 	}
@@ -93,9 +97,7 @@ func (x *h1) proceed() bool {
 		return true
 	}
 	x.expect = false
-	x.conn.writeSoon()
-	_, err := x.conn.Write([]byte("HTTP/1.1 100 Continue\r\n\r\n"))
-	return err == nil
+	return x.writeShort([]byte("HTTP/1.1 100 Continue\r\n\r\n"), mono.Now()) == nil
 }
 
 func (x *h1) bodyLimit() int64 {
@@ -113,8 +115,8 @@ func (x *h1) clientFault(err error) Verdict {
 		return Verdict{Reason: TooLarge, Detail: f.Error(), Close: true}
 	case errors.As(err, &f):
 		return Verdict{Reason: BadRequest, Detail: f.Error(), Close: true}
-	case errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, errTooSlow):
-		return Verdict{Reason: RequestTimeout, Detail: "the body arrived too slowly", Close: true}
+	case err == errSilent, err == errTooSlow:
+		return Verdict{Reason: RequestTimeout, Detail: err.Error(), Close: true}
 	}
 	return Verdict{Reason: ClientGone, Detail: faultDetail[FaultClient], Close: true}
 }
@@ -223,12 +225,16 @@ func (x *h1) exchange(u *upconn) Result {
 			x.up.awaitRest()
 		}
 		x.up.answered()
+		if r.code == codeAwaited {
+			x.up.duplex.Store(true)
+			x.conn.readBy(0)
+		}
 	case r.Fault != NoFault:
 		if x.up != nil && !r.Sent {
 			x.up.awaitRest()
 		}
 		if v := x.stopUpload(); v.Reason != Pass {
-			r.Fault, r.Client = FaultClient, v
+			r.Fault, r.Client, r.Error = FaultClient, v, v.endedBy()
 		}
 	}
 	return r
@@ -282,8 +288,7 @@ func (x *h1) readAnswer(u *upconn) Result {
 			return r
 		case s != 100 && x.req.Minor == 1:
 			x.out = x.appendInterim(x.out[:0])
-			x.conn.writeSoon()
-			if _, err := x.conn.Write(x.out); err != nil {
+			if err := x.writeShort(x.out, mono.Now()); err != nil {
 				return Result{Fault: FaultClient, Sent: true, Error: err.Error()}
 			}
 		}

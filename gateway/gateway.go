@@ -57,6 +57,7 @@ type Gateway struct {
 	install  sync.Mutex // one Install at a time
 	live     *live
 	draining atomic.Bool
+	cutting  atomic.Bool  // the time for draining is over
 	feedsEnd atomic.Int64 // mono.Time; when draining: when the last event stream ends
 
 	mu       sync.Mutex
@@ -189,6 +190,7 @@ func (g *Gateway) Drain(ctx context.Context) (left int) {
 		case <-g.idle:
 		}
 	}
+	g.cutting.Store(true)
 	g.mu.Lock()
 	for c := range g.conns {
 		c.cut()

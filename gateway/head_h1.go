@@ -30,6 +30,9 @@ type h1 struct {
 	swapped bool     // the body that was sent is in early, in place of the one that came
 	early   []byte   // what was decoded of a chunked body before an endpoint was asked
 
+	brokenHEAD bool // a HEAD request that could not be parsed
+	reader     readerWatch
+
 	re   *recoding // nil: no body is changed
 	u    *upconn   // the attempt's connection
 	up   *upload   // a body that streams while the answer is waited for
@@ -44,6 +47,7 @@ func (x *h1) release() {
 	if x.feed != nil { // a panic came before the endpoint's connection was given up
 		x.endFeed()
 	}
+	x.reader.forget()
 	x.Exchange.reset()
 	x.conn = nil
 	x.req.Reset()
@@ -51,7 +55,7 @@ func (x *h1) release() {
 	x.host, x.authority, x.path, x.query = "", "", "", ""
 	x.scratch = x.scratch[:0]
 	x.persist, x.linger, x.expect, x.upgrade, x.hasQuery = false, false, false, false, false
-	x.stored, x.touched, x.spoiled, x.swapped = false, false, false, false
+	x.stored, x.touched, x.spoiled, x.swapped, x.brokenHEAD = false, false, false, false, false
 	if x.re != nil {
 		x.re.release()
 		x.re = nil

@@ -64,16 +64,15 @@ func (x *h1) changeRequest(d *document) Verdict {
 // readDocument reads the body to its end. A client may not dawdle over it.
 func (x *h1) readDocument(re *recoding, bound int64) Verdict {
 	c := x.conn
-	watch := rateWatch{rate: c.conf.MinRate, idle: c.conf.IdleTimeout}
+	a := x.uploadAllowance()
 	for waited := false; ; {
 		piece, err := x.body.NextHere()
 		if err == http1.ErrMore {
 			waited = true
-			watch.begin(&c.wire)
-			piece, err = x.body.Next()
-			if slow := watch.end(x.body.Read()); slow != nil && err == nil {
-				err = slow
-			}
+			err = c.readWithin(&a, func() (n int, err error) {
+				piece, err = x.body.Next()
+				return len(piece), err
+			})
 		}
 		if err == io.EOF {
 			c.readBy(0)

@@ -65,7 +65,7 @@ type Listener struct {
 	HeaderTimeout time.Duration
 	IdleTimeout   time.Duration
 	Body          int64 // bytes; 0 is unlimited
-	MinRate       int64 // bytes per second; 0 is no minimum
+	slowest       bodyLimits
 	floods        [len(floodNames)]*telemetry.Counter
 }
 

@@ -3,6 +3,8 @@ package gateway
 import (
 	"syscall"
 
+	"golang.org/x/sys/unix"
+
 	"weir/internal/socket"
 )
 
@@ -74,3 +76,17 @@ func (p *peeker) gone() bool {
 
 // stale reports whether an idle upstream connection is of no more use: ended, broken, or holding bytes nobody asked for.
 func (p *peeker) stale() bool { return p.raw.Control(p.look) != nil || p.err != syscall.EAGAIN }
+
+// bytesAcked returns how many bytes the peer of a TCP connection has acknowledged, or 0 if the kernel doesn't say.
+func bytesAcked(c syscall.Conn) (n int64) {
+	raw, err := c.SyscallConn()
+	if err != nil {
+		return 0
+	}
+	raw.Control(func(fd uintptr) { //nolint:errcheck // a closed connection has no count
+		if info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
+			n = int64(info.Bytes_acked)
+		}
+	})
+	return n
+}

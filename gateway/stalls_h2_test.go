@@ -121,7 +121,7 @@ func TestDrip(t *testing.T) {
 		}
 	})
 	g := newGateway(t, poolYAML("", up)+"routes: [{name: all, match: {path: /*}, pool: api}]\n")
-	g.snap.Load().listeners["web"].MinRate = 1 << 20
+	g.snap.Load().listeners["web"].slowest.minRate = 1 << 20
 	k := dialH2(t, g)
 	k.WriteSettings(http2.Setting{ID: http2.SettingInitialWindowSize, Val: 0}) //nolint:errcheck // the read tells
 	for id := uint32(1); id < 20; id += 2 {
@@ -151,7 +151,7 @@ func TestDrip(t *testing.T) {
 			resets++
 		}
 	}
-	if took := time.Since(start); took < rateGrace {
+	if took := time.Since(start); took < shortGrace {
 		t.Errorf("cut after %v", took)
 	}
 }

@@ -13,12 +13,8 @@ import (
 	"weir/internal/mono"
 )
 
-// clientStall is how long a client may take none of a response when no minimum rate is set.
-const clientStall = 60 * time.Second
-
 // Deliver sends the answer that the last attempt brought to the client, to its last byte.
 func (x *h1) Deliver(*Exchange) {
-	x.conn.writeBy(x.headAt.Add(x.conn.writeGrace()))
 	if x.resp.Status == 101 {
 		x.tunnel()
 		return
@@ -95,7 +91,9 @@ func (x *h1) deliverWhole() {
 	x.keep()
 	x.settleLimits()
 	x.finishUpstream()
-	if _, err := x.conn.Write(x.out); err != nil {
+	x.lease.Done(x.headAt) // the endpoint has done its part, however long the client takes
+	x.leaveSeat(x.headAt)
+	if err := x.writeShort(x.out, x.headAt); err != nil {
 		x.bytesOut = 0
 		x.clientLost(err)
 	}
@@ -159,9 +157,7 @@ func (x *h1) deliverStream(chunked bool) {
 
 // flush writes what has gathered. A client that takes less than the minimum rate is cut.
 func (x *h1) flush() bool {
-	c := x.conn
-	c.writeSoon()
-	_, err := c.Write(x.out)
+	err := x.writeWatched(x.out)
 	x.out = x.out[:0]
 	if err != nil {
 		x.clientLost(err)
@@ -192,6 +188,12 @@ func (x *h1) clientLost(err error) {
 	x.persist, x.linger = false, false
 	x.verdict = Verdict{Reason: ClientGone}
 	x.responseFailed = "client: " + err.Error()
+	switch {
+	case err == errSilent, err == errTooSlow:
+		x.verdict.Reason, x.responseFailed = RequestTimeout, "gateway: "+err.Error()
+	case x.gw.cutting.Load():
+		x.responseFailed = "gateway: shutdown_timeout is over"
+	}
 	if x.capture.on && x.u != nil && x.readOn() {
 		x.settleCost()
 	} else {
@@ -207,20 +209,22 @@ func (x *h1) cutAnswer(err error) {
 	x.persist, x.linger = false, false
 	x.verdict = Verdict{Reason: UpstreamError}
 	x.responseFailed = "upstream: " + err.Error()
-	x.watchCut(err)
-	x.settleCut()
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		x.verdict.Reason = UpstreamTimeout
 	}
+	if v := x.stopUpload(); errors.Is(err, errAborted) && v.Reason != Pass { // the request's body broke off, not the endpoint
+		x.verdict, x.responseFailed = v, v.endedBy()
+	} else {
+		x.watchCut(err)
+	}
+	x.settleCut()
 	if len(x.out) > 0 {
-		x.conn.Write(x.out) //nolint:errcheck // it is being cut anyway
+		x.writeShort(x.out, mono.Now()) //nolint:errcheck // it is being cut anyway
 		x.out = x.out[:0]
 	}
 	if !x.chunksAnswer() && x.answer.Left() < 0 {
-		x.conn.nc.Raw.SetLinger(0) //nolint:errcheck // a plain close is what is left then
-		x.conn.kill()
+		x.conn.reset()
 	}
-	x.stopUpload()
 	x.dropUpstream()
 }
 
@@ -295,8 +299,8 @@ func appendStatus[T []byte | string](b []byte, status int, reason T) []byte {
 func (x *h1) Answer(_ *Exchange, r *Reply) {
 	x.stopUpload()
 	x.dropUpstream()
-	if x.conn.stream != nil && x.verdict.Reason == Pass && x.body.Left() <= drainBytes {
-		x.drainBody() // no refusal: a client that sends what it must not is told so instead
+	if x.conn.stream != nil && x.verdict.Reason == Pass && !x.body.Done() && x.body.Left() <= drainBytes {
+		x.drainBody(lingerPause) // no refusal: a client that sends what it must not is told so instead
 	}
 	drain := x.planUnread(r)
 	b := appendStatus(x.out[:0], r.Status, http.StatusText(r.Status))
@@ -304,13 +308,13 @@ func (x *h1) Answer(_ *Exchange, r *Reply) {
 	b = appendDate(b)
 	b = append(b, "\r\n"...)
 	b = append(b, r.Head...)
-	if !http1.NoBody(r.Status) {
+	if !http1.NoBody(r.Status) && !x.brokenHEAD {
 		b = append(b, "Content-Length: "...)
 		b = strconv.AppendInt(b, int64(len(r.Body)), 10)
 		b = append(b, "\r\n"...)
 	}
 	b = append(x.appendConnection(b), "\r\n"...)
-	if !http1.NoBody(r.Status) && x.Method() != "HEAD" {
+	if !http1.NoBody(r.Status) && x.Method() != "HEAD" && !x.brokenHEAD {
 		b = append(b, r.Body...)
 		x.bytesOut = int64(len(r.Body))
 	}
@@ -327,49 +331,13 @@ func (x *h1) Answer(_ *Exchange, r *Reply) {
 	if x.verdict.Reason == Pass {
 		x.leaveSeats()
 	}
-	c := x.conn
-	c.writeSoon()
-	if _, err := c.Write(b); err != nil {
+	if err := x.writeShort(b, mono.Now()); err != nil {
 		x.persist, x.linger = false, false
 		return
 	}
-	if drain && !x.drainBody() {
-		x.persist, x.linger = false, true
+	if drain && x.body.Here() {
+		x.takeStored()
 	}
-}
-
-// planUnread decides, before the reply is written, what becomes of an unread body, and reports whether it is to be read
-// and dropped after.
-func (x *h1) planUnread(r *Reply) (drain bool) {
-	if r.Close {
-		x.persist, x.linger = false, true
-	}
-	if x.conn.closing() {
-		x.persist = false
-	}
-	if x.body.Done() || !x.persist {
-		x.linger = x.linger || !x.persist
-		return false
-	}
-	if x.body.Left() <= drainBytes && !x.expect { // a chunked one is at least tried
-		return true
-	}
-	x.persist, x.linger = false, true
-	return false
-}
-
-// drainBody reads and drops what is left of the body, if that is little.
-func (x *h1) drainBody() bool {
-	c := x.conn
-	c.readBy(mono.Now().Add(lingerTime))
-	for !x.body.Done() {
-		if _, err := x.body.Next(); err != nil && err != io.EOF || x.body.Read() > drainBytes {
-			return false
-		}
-	}
-	x.bytesIn = x.body.Read()
-	c.readBy(0)
-	return true
 }
 
 type dateText struct {

@@ -11,6 +11,7 @@ import (
 
 	"weir/internal/h2"
 	"weir/internal/http1"
+	"weir/internal/mono"
 )
 
 // stream is a client's stream of HTTP/2 as a connection of HTTP/1 that brings one request: reads give its head and its body as HTTP/1
@@ -80,7 +81,7 @@ func (c *h1conn) renew(s *session) {
 	c.readBy(0)
 	c.writeBy(0)
 	c.rarmed.Store(0)
-	c.warmed, c.least = 0, 0
+	c.warmed = 0
 	c.aborted.Store(false)
 	c.roused.Store(false)
 	c.leaving.Store(false)
@@ -118,6 +119,22 @@ func (s *stream) appendHead(b []byte) []byte {
 		b = appendLength(b, o.Length())
 	}
 	return append(b, '\r', '\n')
+}
+
+// awaitEmptyBody waits for the end of a stream that declared content-length 0 and is still open. DATA would make the request
+// malformed (RFC 9113, section 8.1.1), and then no endpoint may have seen it.
+func (x *h1) awaitEmptyBody() Verdict {
+	c, s := x.conn, x.conn.stream
+	if !s.own.HasBody() || s.own.Length() != 0 || s.connects() {
+		return Verdict{}
+	}
+	a := x.uploadAllowance()
+	if err := c.readWithin(&a, func() (int, error) { return c.Read(x.out[:1]) }); err != io.EOF {
+		return x.clientFault(err)
+	}
+	c.readBy(0)
+	x.start = mono.Now()
+	return Verdict{}
 }
 
 // appendTrailers writes the request's trailers.

@@ -55,7 +55,7 @@ func (x *h1) tunnel() {
 	x.lease.Tunnel()
 	x.leaveSeat(x.headAt)
 	x.out = x.appendSwitch(x.out[:0])
-	if _, err := c.Write(x.out); err != nil {
+	if err := x.writeShort(x.out, x.headAt); err != nil {
 		x.clientLost(err)
 		return
 	}

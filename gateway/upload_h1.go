@@ -1,7 +1,6 @@
 package gateway
 
 import (
-	"errors"
 	"io"
 	"sync/atomic"
 	"time"
@@ -20,6 +19,7 @@ type upload struct {
 
 	lost    bool          // some of it is not in x.early
 	allRead atomic.Bool   // from the client; what is left to write is little
+	duplex  atomic.Bool   // a gRPC call that is being answered: its client may be silent for as long as the response lasts
 	timing  atomic.Uint32 // who sets the deadline of the answer
 }
 
@@ -86,16 +86,16 @@ func (p *upload) copy(x *h1, u *upconn) (wrong Verdict, failed error) {
 			return Verdict{}, failed
 		}
 	}
-	c := x.conn
-	watch := rateWatch{rate: c.conf.MinRate, idle: c.conf.IdleTimeout}
-	for {
+	for a := x.uploadAllowance(); ; {
 		piece, err := x.body.NextHere()
 		if err == http1.ErrMore {
-			watch.begin(&c.wire)
-			piece, err = x.body.Next()
-			if slow := watch.end(x.body.Read()); slow != nil && err == nil {
-				err = slow
-			}
+			err = x.conn.readWithin(&a, func() (n int, err error) {
+				if p.duplex.Load() {
+					x.conn.readBy(0)
+				}
+				piece, err = x.body.Next()
+				return len(piece), err
+			})
 		}
 		if err == io.EOF {
 			break
@@ -119,7 +119,7 @@ func (p *upload) copy(x *h1, u *upconn) (wrong Verdict, failed error) {
 	}
 	p.allRead.Store(true)
 	if failed == nil && x.body.Chunked() {
-		_, failed = u.Write(appendLastChunk(p.buf[:0], &x.body.Trailers))
+		failed = p.send(x, u, appendLastChunk(p.buf[:0], &x.body.Trailers), false)
 	}
 	return Verdict{}, failed
 }
@@ -166,39 +166,16 @@ func (x *h1) takeStored() {
 	x.bytesIn = x.body.Read()
 }
 
-var errTooSlow = errors.New("slower than the minimum rate")
+func (x *h1) uploadAllowance() allowance { return x.bodyLimits().forUpload(x.conn.conf.IdleTimeout) }
 
-// rateWatch holds a client to a minimum rate. Only the time counts in which its bytes are waited for: not that in which an
-// endpoint takes none.
-type rateWatch struct {
-	rate   int64 // bytes per second; 0: some byte within idle is enough
-	idle   time.Duration
-	bytes  int64 // at the start of the window
-	waited time.Duration
-	began  mono.Time // of the wait under way
-}
-
-// begin sets the read deadline of w before a wait for more bytes.
-func (r *rateWatch) begin(w *wire) {
-	r.began = mono.Now()
-	if r.rate <= 0 {
-		w.readBy(r.began.Add(r.idle))
-		return
-	}
-	w.readBy(r.began.Add(2*rateGrace - r.waited))
-}
-
-// end ends the wait, n bytes having come in all, and reports whether the client was too slow over the last window.
-func (r *rateWatch) end(n int64) error {
-	r.waited += mono.Now().Sub(r.began)
-	if r.rate <= 0 || r.waited < rateGrace {
-		return nil
-	}
-	if n-r.bytes < int64(r.waited.Seconds()*float64(r.rate)) {
-		return errTooSlow
-	}
-	r.bytes, r.waited = n, 0
-	return nil
+// readWithin calls read, which waits for the client and returns how many bytes came, and charges the wait to a.
+func (c *h1conn) readWithin(a *allowance, read func() (int, error)) error {
+	began := mono.Now()
+	wait, why := a.left()
+	c.readBy(began.Add(wait))
+	n, err := read()
+	a.spend(mono.Now().Sub(began), int64(n))
+	return timeoutAs(why, err)
 }
 
 // stopUpload ends the upload if it still runs, and returns what the client did wrong, if it did. A connection whose

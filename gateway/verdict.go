@@ -78,3 +78,11 @@ func (v *Verdict) status() int {
 	}
 	return reasonTable[v.Reason].status
 }
+
+// endedBy says, for the log, who ended a request that did not arrive whole.
+func (v *Verdict) endedBy() string {
+	if v.Reason == ClientGone {
+		return "client: closed before the end of the request"
+	}
+	return "gateway: " + v.Detail
+}

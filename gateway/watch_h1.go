@@ -71,6 +71,14 @@ func (c *h1conn) kill() {
 	c.nc.Raw.Close() //nolint:errcheck // nothing to be done about it
 }
 
+// reset is kill, and also drops what the kernel still holds for the client, which sees an error instead of an end.
+func (c *h1conn) reset() {
+	if c.stream == nil {
+		c.nc.Raw.SetLinger(0) //nolint:errcheck // a plain close is what is left then
+	}
+	c.kill()
+}
+
 // gone reports whether the client has closed its side.
 func (c *h1conn) gone() (gone bool) {
 	if c.stream != nil {

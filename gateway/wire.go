@@ -30,7 +30,6 @@ type wire struct {
 	rdue, wdue atomic.Int64 // mono.Time; 0 is none
 	warmed     mono.Time    // what the socket has; owned by the writing goroutine
 	reads      int          // calls of Read; owned by the reading goroutine
-	least      int64        // bytes that a write must make in rateGrace to go on; 0: it ends at its due instant
 	final      bool         // TLS, or a stream of HTTP/2: a write that timed out cannot be resumed
 
 	arming sync.Mutex   // arms the socket's read deadline; taken only when that is due
@@ -143,35 +142,31 @@ func (w *wire) Read(p []byte) (int, error) {
 	}
 }
 
-// Write writes all of p until the due instant. In clear text, if at least w.least bytes went in the time there was, there
-// is rateGrace more.
+// finalSlack is how much earlier than its due instant a write may time out where it can't be resumed.
+const finalSlack = time.Second
+
+// Write writes all of p until the due instant.
 func (w *wire) Write(p []byte) (int, error) {
-	done, counted := 0, 0
-	for {
+	for done := 0; ; {
 		due := mono.Time(w.wdue.Load())
-		if due != 0 && (w.warmed == 0 || w.warmed > due || w.final && due.Sub(w.warmed) > time.Second) {
+		switch {
+		case due != 0 && (w.warmed == 0 || w.warmed > due || w.final && due.Sub(w.warmed) > finalSlack):
 			w.warmed = due
 			w.Conn.SetWriteDeadline(due.Wall()) //nolint:errcheck // the write reports it
+		case due == 0 && w.final && w.warmed != 0:
+			w.warmed = 0
+			w.Conn.SetWriteDeadline(time.Time{}) //nolint:errcheck // as above
 		}
 		n, err := w.put(p[done:])
 		done += n
-		if err == nil {
-			return done, nil
-		}
-		if !errors.Is(err, os.ErrDeadlineExceeded) || w.final {
+		if err == nil || !errors.Is(err, os.ErrDeadlineExceeded) || w.final {
 			return done, err
 		}
 		w.warmed = 0
 		w.Conn.SetWriteDeadline(time.Time{}) //nolint:errcheck // as above
-		now := mono.Now()
-		if due == 0 || now < due {
-			continue // armed for an earlier write
-		}
-		if w.least == 0 || int64(done-counted) < w.least {
+		if due != 0 && mono.Now() >= due {   // else it was armed for an earlier write
 			return done, err
 		}
-		counted = done
-		w.writeBy(now.Add(rateGrace))
 	}
 }
 

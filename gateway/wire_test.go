@@ -238,34 +238,16 @@ func TestWriteEndsAtTheDueInstant(t *testing.T) {
 	})
 }
 
-func TestWriteGoesOnWithEnoughProgress(t *testing.T) {
-	const grace = rateGrace
-	hundred := bytes.Repeat([]byte("x"), 100)
-	inBubble(t, func(t *testing.T, w *wire, peer net.Conn) { // ten bytes a second, and five are enough
-		w.least = 5 * int64(grace/time.Second)
-		w.writeBy(in(grace))
-		got := take(peer, 100, 100*ms)
-		wantWrite(t, w, hundred, 100, 10*time.Second, nil)
-		if b := <-got; !bytes.Equal(b, hundred) {
-			t.Errorf("peer got %d bytes", len(b))
-		}
-	})
-	inBubble(t, func(t *testing.T, w *wire, peer net.Conn) { // it began well, then stopped
-		w.least = 5 * int64(grace/time.Second)
-		w.writeBy(in(grace))
-		take(peer, 60, 100*ms)
-		wantWrite(t, w, hundred, 60, 2*grace, late)
-	})
-	inBubble(t, func(t *testing.T, w *wire, peer net.Conn) { // one byte too few
-		w.least = 11
-		w.writeBy(in(grace))
-		take(peer, 10, 100*ms)
-		wantWrite(t, w, hundred, 10, grace, late)
-	})
-	inBubble(t, func(t *testing.T, w *wire, peer net.Conn) { // TLS cannot go on after a write that timed out
-		w.least, w.final = 1, true
-		w.writeBy(in(grace))
-		take(peer, 10, 100*ms)
-		wantWrite(t, w, hundred, 10, grace, late)
+// A write over TLS can't go on after a timeout, so the deadline of an earlier write must be off the socket.
+func TestFinalWriteWithoutDeadline(t *testing.T) {
+	inBubble(t, func(t *testing.T, w *wire, peer net.Conn) {
+		w.final = true
+		got := take(peer, 1, 0)
+		w.writeBy(in(10 * ms))
+		wantWrite(t, w, []byte("a"), 1, 0, nil)
+		<-got
+		w.writeBy(0)
+		take(peer, 2, time.Hour)
+		wantWrite(t, w, []byte("bc"), 2, 2*time.Hour, nil)
 	})
 }

@@ -25,7 +25,7 @@ func TestSlowClients(t *testing.T) {
 listeners:
   - name: web
     address: "@web"
-    limits: {header_timeout: 1s, idle_timeout: 2s, body_min_rate: 1KiB}
+    limits: {header_timeout: 1s, idle_timeout: 2s, body_min_rate: 1KiB, body_grace: 5s}
 pools: [{name: up, endpoints: [{address: "@up"}]}]
 routes: [{name: all, pool: up}]
 `, map[string]string{"up": up.addr})
@@ -87,7 +87,7 @@ func TestSteadyClients(t *testing.T) {
 		w.Write(b)
 	})
 	w := startWeir(t, base+`
-listeners: [{name: web, address: "@web", limits: {body_min_rate: 1KiB, header_timeout: 2s}}]
+listeners: [{name: web, address: "@web", limits: {body_min_rate: 1KiB, body_grace: 5s, header_timeout: 2s}}]
 pools: [{name: up, endpoints: [{address: "@up"}]}]
 routes: [{name: all, pool: up, timeout: 60s}]
 `, map[string]string{"up": up.addr})

@@ -32,6 +32,7 @@ type stream struct {
 	recvWindow  int64
 	owed        int64 // bytes that were read, and that the peer may not know of
 	sendWindow  int64
+	sent        int64 // bytes of the body that were put into frames
 	body        bool  // the request has one
 	headed      bool  // the peer's head has come
 	remoteEnd   bool  // the peer has sent all
@@ -88,7 +89,7 @@ func (s *stream) begin(c *base) {
 	}
 	s.c = c
 	s.in, s.r, s.trailers = s.in[:0], 0, s.trailers[:0]
-	s.recvWindow, s.owed = streamWindow, 0
+	s.recvWindow, s.owed, s.sent = streamWindow, 0, 0
 	s.body, s.headed, s.remoteEnd, s.localEnd, s.whole, s.needsWindow = false, false, false, false, false, false
 	s.readErr, s.err = nil, nil
 	s.readable.L, s.writable.L = &c.mu, &c.mu
@@ -100,17 +101,30 @@ func (s *Stream) HasBody() bool { return s.body }
 // IsGone reports whether the client has left the stream: it has reset it, or had it reset, or the connection has ended.
 func (s *Stream) IsGone() bool { return s.gone.Load() }
 
+// Progress returns how many bytes of the response body were put into frames, and whether flow control allows no more. Any goroutine
+// may call it.
+func (s *Stream) Progress() (sent int64, starved bool) {
+	s.c.mu.Lock()
+	defer s.c.mu.Unlock()
+	return s.sent, s.sendWindow <= 0 || s.c.sendWindow <= 0
+}
+
 // Read waits for bytes of the body. The peer may send more as they are read. io.EOF is the end; it may come with the last bytes.
+// The last byte of a request with a content-length is held back until the stream ends, as more data would make it malformed.
 func (s *stream) Read(p []byte) (int, error) {
 	c := s.c
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for {
+		ready := len(s.in)
+		if s.left == 0 && !s.remoteEnd && !c.client {
+			ready--
+		}
 		switch {
 		case s.readErr != nil:
 			return 0, s.readErr
-		case s.r < len(s.in): // not if err is to end it at once: nothing is left then
-			n := copy(p, s.in[s.r:])
+		case s.r < ready: // not if err is to end it at once: nothing is left then
+			n := copy(p, s.in[s.r:ready])
 			if s.r += n; s.r == len(s.in) {
 				s.in, s.r = s.in[:0], 0
 			}
@@ -246,6 +260,7 @@ func (s *stream) addLocked(p []byte, end bool) {
 	}
 	c.growLocked(frameHeader + len(p))
 	c.out = append(appendHeader(c.out, len(p), frameData, flags, s.id), p...)
+	s.sent += int64(len(p))
 	s.sendWindow -= int64(len(p))
 	c.sendWindow -= int64(len(p))
 	c.gate.said(len(p))

@@ -1,0 +1,135 @@
+package tests
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+)
+
+const largeFile = 24 << 20 // more than the sockets on the way can hold
+
+// transfers answers a GET of a path with "file" in it with largeFile bytes, and all else with the length of the request body.
+func transfers(w http.ResponseWriter, r *http.Request) {
+	if strings.Contains(r.URL.Path, "file") {
+		io.Copy(w, &zeros{largeFile})
+		return
+	}
+	n, _ := io.Copy(io.Discard, r.Body)
+	fmt.Fprint(w, n)
+}
+
+// silence is an empty reader that takes its time.
+type silence time.Duration
+
+func (s silence) Read([]byte) (int, error) {
+	time.Sleep(time.Duration(s))
+	return 0, io.EOF
+}
+
+// post sends a body of that length, -1 for chunks, and returns status and response body, or the error.
+func (v visitor) post(path string, length int64, parts ...io.Reader) string {
+	req, _ := http.NewRequest("POST", v.origin+path, io.MultiReader(parts...))
+	req.ContentLength = length
+	resp, err := v.http.Do(req)
+	if err != nil {
+		return err.Error()
+	}
+	defer resp.Body.Close()
+	b, _ := io.ReadAll(resp.Body)
+	return fmt.Sprintf("%d %s", resp.StatusCode, b)
+}
+
+// download reads a file, first by slowly and then at full speed.
+func (v visitor) download(path string, slowly func(body io.Reader)) error {
+	resp, err := v.http.Get(v.origin + path)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	slowly(resp.Body)
+	_, err = io.Copy(io.Discard, resp.Body)
+	return err
+}
+
+func TestPausesInTransfers(t *testing.T) {
+	eachProtocol(t, `
+pools: [{name: up, endpoints: [{address: "@up"}], timeout: {idle: 5s}}]
+routes:
+  - {name: brief, match: {path: /brief/*}, pool: up, body_timeout: 3s}
+  - {name: brisk, match: {path: /brisk/*}, pool: up, body_grace: 2s}
+  - {name: all, pool: up, body_min_rate: 1KiB}
+`, transfers, func(t *testing.T, v visitor) {
+		const pause = 11 * time.Second
+		var wg sync.WaitGroup
+		upload := func(want, path string, length int64, parts ...io.Reader) {
+			wg.Go(func() {
+				if got := v.post(path, length, parts...); !strings.HasPrefix(got, want) {
+					t.Errorf("%s: %s, want %s", path, got, want)
+				}
+			})
+		}
+		upload("200 4", "/small", 4, silence(pause), &zeros{4})
+		upload("200 100000", "/large", 100000, &zeros{50000}, silence(pause), &zeros{50000})
+		upload("200 4", "/late-end", -1, &zeros{4}, silence(pause))
+		upload("408", "/brief/up", -1, &zeros{4}, silence(pause))
+		upload("408", "/brisk/up", 4, silence(pause), &zeros{4})
+		download := func(whole bool, path string, slowly func(io.Reader)) {
+			wg.Go(func() {
+				if err := v.download(path, slowly); (err == nil) != whole {
+					t.Errorf("%s: %v", path, err)
+				}
+			})
+		}
+		rest := func(io.Reader) { time.Sleep(pause) }
+		download(true, "/file", rest)
+		download(false, "/brief/file", rest)
+		download(false, "/brisk/file", rest)
+		download(true, "/brief/file-steadily", func(body io.Reader) { // one write blocks for longer than body_timeout
+			for range 100 {
+				io.CopyN(io.Discard, body, 20000)
+				time.Sleep(pause / 100)
+			}
+		})
+		download(false, "/file-left", func(body io.Reader) { body.(io.Closer).Close() })
+		wg.Wait()
+		for _, end := range []string{"up", "file"} {
+			v.logged("/brief/"+end, "gateway: the client was silent for longer than body_timeout")
+			v.logged("/brisk/"+end, "gateway: the client was slower than body_min_rate")
+		}
+		v.logged("/file-left", `"client: `)
+	})
+}
+
+func TestSlowReadersHoldNoSeats(t *testing.T) {
+	eachProtocol(t, `
+pools:
+  - {name: up, endpoints: [{address: "@up"}], connections: {max: 2, queue_timeout: 4s}}
+  - {name: bounded, endpoints: [{address: "@up"}], connections: {max: 1, tunnels: 0}}
+routes: [{name: bounded, match: {path: /bounded/*}, pool: bounded}, {name: all, pool: up}]
+`, transfers, func(t *testing.T, v visitor) {
+		var bodies []io.ReadCloser
+		for _, path := range []string{"/bounded/file", "/file", "/file", "/file"} {
+			resp, err := v.http.Get(v.origin + path)
+			if err != nil || resp.StatusCode != 200 {
+				t.Fatalf("%s beside %d slow readers: %v, %v", path, len(bodies), resp, err)
+			}
+			defer resp.Body.Close()
+			bodies = append(bodies, resp.Body)
+		}
+		for path, want := range map[string]int{"/small": 200, "/bounded/small": 503} {
+			if resp, _ := v.ask("GET", path); resp.StatusCode != want {
+				t.Errorf("%s: %d, want %d", path, resp.StatusCode, want)
+			}
+		}
+		for _, b := range bodies {
+			if n, err := io.Copy(io.Discard, b); n != largeFile {
+				t.Errorf("a slow reader got %d bytes: %v", n, err)
+			}
+		}
+		eventually(t, 5*time.Second, "all slots are back", func() bool { return v.metric("weir_upstream_tunnels") == 0 })
+	})
+}

@@ -1,0 +1,111 @@
+package tests
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"golang.org/x/net/http2"
+	"golang.org/x/net/http2/hpack"
+)
+
+const refusing = base + `
+listeners: [{name: web, address: "@web"}]
+pools: [{name: up, endpoints: [{address: "@up"}]}]
+routes:
+  - {name: small, match: {path: /413}, pool: up, body: 1MiB}
+  - {name: closed, match: {path: /403}, respond: {status: 403}}
+  - {name: limited, match: {path: /429}, pool: up}
+  - {name: all, pool: up}
+policies: [{name: none, routes: [limited], limit: 1, window: 1h, cost: "2"}]
+`
+
+// TestRefusedUploadSeesItsRefusal is a client that sends the whole body before it reads, as Python's http.client does.
+func TestRefusedUploadSeesItsRefusal(t *testing.T) {
+	t.Parallel()
+	up := serve(t, func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Connection", "close")
+		w.WriteHeader(401)
+	})
+	w := startWeir(t, refusing, map[string]string{"up": up.addr})
+	body := strings.Repeat("a", 9e6)
+	for _, status := range []int{413, 403, 429, 401} {
+		for name, rest := range map[string]string{
+			"length": fmt.Sprintf("Content-Length: %d\r\n\r\n%s", len(body), body),
+			"chunks": fmt.Sprintf("Transfer-Encoding: chunked\r\n\r\n%x\r\n%s\r\n0\r\n\r\n", len(body), body),
+		} {
+			c := dial(t, w.addr("web"))
+			if err := c.send(fmt.Sprintf("POST /%d HTTP/1.1\r\nHost: a.test\r\n%s", status, rest)); err != nil {
+				t.Fatalf("%d, %s: %v", status, name, err)
+			}
+			r := c.read(5*time.Second, false)
+			if r.status != status {
+				t.Errorf("%d, %s: got %d, %v", status, name, r.status, r.err)
+			}
+			if r.get("connection") != "close" && c.ask("GET /403 HTTP/1.1\r\nHost: a.test\r\n\r\n").status != 403 {
+				t.Errorf("%d, %s: the connection was closed without a word", status, name)
+			}
+		}
+	}
+	// Those clients have not closed their connections, which must not hold up a stop.
+	w.signal(syscall.SIGTERM)
+	if code := w.wait(10 * time.Second); code != 0 {
+		t.Errorf("exit code %d", code)
+	}
+}
+
+func TestMalformedHEADGetsNoBody(t *testing.T) {
+	t.Parallel()
+	w := startWeir(t, refusing, nil)
+	long := strings.Repeat("a", 17000)
+	for _, head := range []string{"/ HTTP/1.1\r\nX: " + long, "/" + long + " HTTP/1.1", "/ HTTP/1.1", "/ HTTP/1.1\r\nno name", "/ HTTP/7.0"} {
+		c := dial(t, w.addr("web"))
+		c.send("HEAD " + head + "\r\n\r\n")
+		c.c.SetReadDeadline(time.Now().Add(10 * time.Second))
+		if got, _ := io.ReadAll(c.c); !strings.HasPrefix(string(got), "HTTP/1.1 4") || !strings.HasSuffix(string(got), "\r\n\r\n") {
+			t.Errorf("%.30q: %q", head, got)
+		}
+	}
+}
+
+// TestH2DataBeyondContentLength sends the declared bytes and, a moment later, the end of the stream with or without one more.
+func TestH2DataBeyondContentLength(t *testing.T) {
+	t.Parallel()
+	whole := make(chan string, 6)
+	up := serve(t, func(_ http.ResponseWriter, r *http.Request) {
+		if _, err := io.ReadAll(r.Body); err == nil {
+			whole <- r.URL.Path
+		}
+	})
+	w := startWeir(t, refusing, map[string]string{"up": up.addr})
+	for _, length := range []int{0, 1, 30000} {
+		for _, extra := range []string{"x", ""} {
+			c := dial(t, w.addr("web"))
+			c.send(http2.ClientPreface)
+			var head strings.Builder
+			enc := hpack.NewEncoder(&head)
+			for _, f := range [][2]string{{":method", "POST"}, {":scheme", "http"}, {":authority", "a.test"}, {":path", "/" + extra}, {"content-length", fmt.Sprint(length)}} {
+				enc.WriteField(hpack.HeaderField{Name: f[0], Value: f[1]})
+			}
+			f := http2.NewFramer(c.c, c.c)
+			f.WriteSettings()
+			f.WriteHeaders(http2.HeadersFrameParam{StreamID: 1, BlockFragment: []byte(head.String()), EndHeaders: true})
+			f.WriteData(1, false, make([]byte, length/2))
+			f.WriteData(1, false, make([]byte, length-length/2))
+			time.Sleep(100 * time.Millisecond)
+			f.WriteData(1, true, []byte(extra))
+		}
+		select {
+		case path := <-whole:
+			if path != "/" {
+				t.Fatalf("length %d: the endpoint got the malformed request whole", length)
+			}
+		case <-time.After(10 * time.Second):
+			t.Fatalf("length %d: the endpoint did not get the good request", length)
+		}
+	}
+}

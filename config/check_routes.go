@@ -27,6 +27,7 @@ func (k *checker) checkRoute(r *Route, path string) {
 	k.checkCompress(r, path+".compress")
 	k.checkCoding(r, path+".response")
 	k.checkJSON(r, path)
+	k.checkCORS(r, path+".cors")
 }
 
 // checkTarget checks that a route goes exactly one way, and that the way exists.

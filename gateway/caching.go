@@ -66,14 +66,10 @@ func (x *Exchange) openCache() *caching {
 // setCacheKey makes k the key of the URL that was asked for. Proxies that are trusted say by which scheme and for which host.
 func (x *Exchange) setCacheKey(k *cache.Key) {
 	scheme, authority := "http", x.car.Authority()
-	if x.secure {
+	if x.https {
 		scheme = "https"
 	}
 	if x.trusted {
-		switch v, _ := x.car.Field("x-forwarded-proto"); v {
-		case "http", "https":
-			scheme = v
-		}
 		if v, ok := x.car.Field("x-forwarded-host"); ok && v != "" {
 			authority = v
 		}
@@ -86,10 +82,16 @@ func (x *Exchange) setCacheKey(k *cache.Key) {
 	k.SetURL(scheme, authority, x.car.Path(), query)
 }
 
-// appendSpelling appends what an endpoint is told of host and scheme in other words than the URL in the key, whose authority that is: a
+// appendSpelling appends what an endpoint is told of path, host and scheme in other words than the URL in the key, whose authority that is: a
 // port or a dot too many, capitals, or hosts and schemes of which a proxy that is trusted gives several. Some endpoints make much of
 // it, and what they answer then is for those who ask so. A purge of the URL forgets it too.
 func (x *Exchange) appendSpelling(dst, authority []byte) []byte {
+	if p := x.car.SentPath(); p != x.car.Path() {
+		dst = append(append(dst, p...), 0)
+	}
+	if x.hops > 0 { // a request in a loop would wait for its own response
+		dst = append(dst, x.hops)
+	}
 	if a := x.car.Authority(); a != string(authority) {
 		dst = append(append(dst, a...), 0)
 	}

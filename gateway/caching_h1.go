@@ -98,7 +98,7 @@ func (x *h1) SentField(name string, i int) (value string, n int) {
 	}
 	own := false
 	switch name {
-	case "host", "x-forwarded-for", "x-forwarded-proto", "x-forwarded-host", "x-request-id", "traceparent", grpcTimeout, requestTimeout, tagHeader, degradedHeader:
+	case "host", "x-forwarded-for", "x-forwarded-proto", "x-forwarded-host", "x-request-id", "traceparent", grpcTimeout, requestTimeout, tagHeader, degradedHeader, hopsField, "via":
 		own = true
 	case "accept-encoding":
 		own = x.wantsJSON
@@ -159,6 +159,9 @@ func (x *h1) appendStoredHead(b []byte, a *cache.Answer) []byte {
 	}
 	b = append(b, a.Head...)
 	b = a.AppendFields(b)
+	if x.Exchange.route.conf.Via {
+		b = appendVia(b, false, 1)
+	}
 	b = x.appendLimits(b)
 	b = x.Exchange.route.response.append(b, &x.Exchange)
 	if a.Length >= 0 {

@@ -70,7 +70,7 @@ func (p *compiler) listeners() error {
 	for i := range p.conf.Listeners {
 		l := &p.conf.Listeners[i]
 		c := &Listener{
-			Name: l.Name, RedirectHTTPS: l.RedirectHTTPS, HTTP2: l.HTTP2, Streams: l.Limits.Streams,
+			Name: l.Name, RedirectHTTPS: l.RedirectHTTPS, RedirectPort: l.RedirectPort, HTTP2: l.HTTP2, Streams: l.Limits.Streams,
 			Resets: l.Limits.Resets, ControlFrames: l.Limits.ControlFrames,
 			Limits:        http1.Limits{Bytes: int(l.Limits.HeaderBytes), Fields: l.Limits.Headers},
 			HeaderTimeout: l.Limits.HeaderTimeout, IdleTimeout: l.Limits.IdleTimeout,
@@ -227,7 +227,7 @@ func (p *compiler) compileRoutes() error {
 		rules = append(rules, rule)
 	}
 	t, err := route.Compile(rules)
-	p.snap.table = t
+	p.snap.table, p.snap.comparesEscapes = t, comparesEscapes(p.conf)
 	return err
 }
 
@@ -237,6 +237,11 @@ func (p *compiler) compileRoute(c *config.Route) (*entry, route.Rule, error) {
 	if c.Body != nil {
 		e.body = int64(*c.Body)
 	}
+	if c.CORS != nil {
+		e.response.cors = compileCORS(c.CORS)
+		e.response.drop = append(e.response.drop, corsFields...)
+	}
+	e.refusal = e.response.forRefusals()
 	rule, err := p.rule(c)
 	if err != nil {
 		return nil, rule, err

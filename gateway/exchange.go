@@ -36,7 +36,14 @@ type Exchange struct {
 	peerText *peerText
 	peer     netip.Addr // who speaks, after the trusted-proxy rules
 	trusted  bool       // the connection comes from a trusted proxy
-	secure   bool
+	secure   bool       // TLS ends here
+	https    bool       // the client speaks TLS, with the gateway or with a trusted proxy
+
+	limitPath string // see findRoute; "": the normalised path
+	announced string // the method of the request to come, while the route of a preflight is looked for
+	preflight bool   // a CORS preflight that the gateway answers
+	lastHop   bool   // Max-Forwards has run out
+	hops      uint8  // weir gateways that the request has passed
 
 	dims dimValues
 	hint uint64
@@ -108,6 +115,7 @@ type carrier interface {
 
 	// Field returns the first header field of that lower-case name as a view; of cookie all, as one list.
 	Field(name string) (string, bool)
+	SentPath() string // as it came, without dot segments
 	RawQuery() string
 	Authority() string // Host as it came
 	ClientCN() string  // common name of the verified client certificate
@@ -183,6 +191,7 @@ func (x *Exchange) reset() {
 	x.verdict, x.result = Verdict{}, Result{}
 	x.endpoint, x.responseFailed = "", ""
 	x.idLen, x.flags = 0, 0
+	x.limitPath, x.announced, x.preflight, x.lastHop, x.hops = "", "", false, false, 0
 	x.reply.Body = nil
 	x.answered, x.bytesIn, x.bytesOut = 0, 0, 0
 	x.messagesIn, x.messagesOut, x.closeCode, x.ended = 0, 0, 0, notEnded
@@ -197,7 +206,7 @@ func (x *Exchange) Dimension(i int) (string, bool) {
 	}
 	dim := &x.snap.dims[i]
 	v, ok := dim.value(x)
-	if x.route == nil && (dim.from == fromRoute || dim.from == fromExpr) {
+	if x.route == nil && (dim.from == fromRoute || dim.from == fromExpr || dim.from == fromPath || dim.from == fromMethod) {
 		return v, ok
 	}
 	d.known |= 1 << i
@@ -234,13 +243,23 @@ func (d *dimValues) reset() {
 // The methods that route.Head and expr.Request ask for.
 
 // Method returns the request's method.
-func (x *Exchange) Method() string { return x.car.Method() }
+func (x *Exchange) Method() string {
+	if x.announced != "" {
+		return x.announced
+	}
+	return x.car.Method()
+}
 
 // Host returns the request's host in lower case without port.
 func (x *Exchange) Host() string { return x.car.Host() }
 
-// Path returns the normalised path.
-func (x *Exchange) Path() string { return x.car.Path() }
+// Path returns the path that limits go by.
+func (x *Exchange) Path() string {
+	if x.limitPath != "" {
+		return x.limitPath
+	}
+	return x.car.Path()
+}
 
 // Header returns the first header field of that lower-case name.
 func (x *Exchange) Header(name string) (string, bool) { return x.car.Field(name) }

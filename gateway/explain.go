@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -83,6 +84,7 @@ type question struct {
 	host      string
 	authority string
 	path      string
+	sentPath  string // "": as path
 	query     string
 	bare      bool // the URL ends in a question mark
 	header    http.Header
@@ -94,6 +96,7 @@ func (q *question) Method() string    { return q.method }
 func (q *question) Host() string      { return q.host }
 func (q *question) Authority() string { return q.authority }
 func (q *question) Path() string      { return q.path }
+func (q *question) SentPath() string  { return cmp.Or(q.sentPath, q.path) }
 func (q *question) RawQuery() string  { return q.query }
 func (q *question) ClientCN() string  { return "" }
 func (q *question) Field(name string) (string, bool) {
@@ -116,7 +119,7 @@ func (g *Gateway) Explain(s *Snapshot, in Question) (*Explanation, error) {
 	if err != nil {
 		return nil, err
 	}
-	x := &Exchange{gw: g, snap: s, car: q, start: mono.Now(), secure: secure, off: g.pressure.off.Load(), peerText: new(peerText)}
+	x := &Exchange{gw: g, snap: s, car: q, start: mono.Now(), secure: secure, https: secure, hops: parseHops(q.header.Get(hopsField)), off: g.pressure.off.Load(), peerText: new(peerText)}
 	if in.Remote == "" {
 		in.Remote = "127.0.0.1"
 	}
@@ -126,14 +129,7 @@ func (g *Gateway) Explain(s *Snapshot, in Question) (*Explanation, error) {
 	}
 	x.peer = peer
 	if x.trusted = s.isTrusted(peer); x.trusted {
-		list := q.header.Values("X-Forwarded-For")
-		x.peer = s.clientAddr(peer, func(yield func(string) bool) {
-			for i := len(list) - 1; i >= 0; i-- {
-				if !yield(list[i]) {
-					return
-				}
-			}
-		})
+		x.believeProxy(q.header.Values("X-Forwarded-For"), q.header.Values("Forwarded"))
 	}
 	e := &Explanation{Verdict: "pass", Method: q.method, Host: q.host, Client: x.peer.String()}
 	e.explain(x, q)
@@ -153,24 +149,26 @@ func (e *Explanation) explain(x *Exchange, q *question) {
 		e.refuse(BadRequest, err.Error())
 		return
 	}
-	q.path = string(p)
+	q.path, q.sentPath = string(p), string(route.ResolveDots(nil, []byte(q.path)))
 	e.Path = q.path
-	if why := x.ambiguous(); why != "" {
-		e.refuse(BadRequest, why)
-		return
-	}
 	for _, step := range x.snap.table.Explain(x) {
 		e.Considered = append(e.Considered, ExplainedRule{x.snap.routes[step.Rule].name, step.Matched, step.Why})
 	}
-	n := x.snap.table.Match(x)
-	if n < 0 {
-		e.refuse(NoRoute, "no route matches this host, path and method")
+	v := x.direct()
+	if e.Route = x.routeName(); v.Reason != Pass {
+		e.refuse(v.Reason, v.Detail)
+		e.Status = v.status()
 		return
 	}
-	x.route = x.snap.routes[n]
-	e.Route = x.route.name
+	if x.preflight {
+		e.Answer = "204 to a CORS preflight, which counts at no limit"
+		return
+	}
 	e.dimensions(x)
-	e.policies(x)
+	if e.policies(x); x.lastHop {
+		e.Answer = "204, as Max-Forwards is 0"
+		return
+	}
 	e.answer(x)
 	e.cache(x, q)
 	e.stream(x)
@@ -184,6 +182,9 @@ func ask(in Question) (*question, bool, error) {
 		return nil, false, err
 	}
 	q := &question{method: in.Method, path: u.EscapedPath(), query: u.RawQuery, bare: u.ForceQuery, header: in.Header, authority: u.Host}
+	if _, err := route.Normalize(nil, []byte(u.RawPath)); err == nil { // net/url would escape | and ^
+		q.path = u.RawPath
+	}
 	if q.header == nil {
 		q.header = http.Header{}
 	}
@@ -300,7 +301,7 @@ func (e *Explanation) pools(x *Exchange) {
 		if host == "" {
 			host = x.car.Authority()
 		}
-		line := x.route.rewrite.appendPath([]byte(x.sentMethod()+" "), x.car.Path())
+		line := x.route.rewrite.appendSentPath([]byte(x.sentMethod()+" "), x.car.Path(), x.car.SentPath())
 		if w := x.route.rewrite.query; w != nil {
 			line = w.append(line, x)
 		} else if q := x.car.RawQuery(); q != "" {

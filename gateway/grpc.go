@@ -4,6 +4,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"strconv"
+	"strings"
 	"time"
 
 	"weir/internal/mono"
@@ -16,7 +17,7 @@ var refusalCodes = [reasons]code{
 	QueueFull: codeUnavailable, QueueTimeout: codeUnavailable, Shed: codeUnavailable, NoStore: codeUnavailable,
 	BreakerOpen: codeUnavailable, NoEndpoint: codeUnavailable, UpstreamError: codeUnavailable,
 	UpstreamTimeout: codeDeadlineExceeded, RequestTimeout: codeDeadlineExceeded,
-	NoRoute: codeUnimplemented, BadRequest: codeInternal, Internal: codeInternal,
+	NoRoute: codeUnimplemented, BadRequest: codeInternal, Internal: codeInternal, Loop: codeInternal,
 	ClientGone: codeCancelled, Unauthenticated: codeUnauthenticated,
 }
 
@@ -41,13 +42,19 @@ func (x *Exchange) calls() bool {
 	return isGRPC(v)
 }
 
-// speaksGRPC reports whether the client reads grpc-status rather than the status of HTTP.
-func (x *Exchange) speaksGRPC() bool { return x.car.Proto() == "HTTP/2.0" && x.calls() }
+// speaksGRPC reports whether the client reads grpc-status rather than the HTTP status: gRPC over HTTP/2, or gRPC-Web.
+func (x *Exchange) speaksGRPC() bool {
+	v, _ := x.car.Field("content-type")
+	return strings.HasPrefix(v, "application/grpc-web") || isGRPC(v) && x.car.Proto() == "HTTP/2.0"
+}
 
 // refuseGRPC makes r, whose header fields are those of any refusal but for the type of a body, an answer of trailers alone.
 func (x *Exchange) refuseGRPC(r *Reply, v *Verdict) {
 	x.code = v.code()
-	h := append(r.Head, "Content-Type: application/grpc\r\nGrpc-Status: "...)
+	asked, _ := x.car.Field("content-type")
+	asked, _, _ = strings.Cut(asked, ";")
+	h := append(append(r.Head, "Content-Type: "...), asked...)
+	h = append(h, "\r\nGrpc-Status: "...)
 	h = strconv.AppendInt(h, int64(x.code.number()), 10)
 	if ms, ok := x.pushback(v); ok {
 		h = append(h, "\r\nGrpc-Retry-Pushback-Ms: "...)
@@ -116,7 +123,7 @@ func retryWait(v *Verdict) (wait, spread time.Duration, ok bool) {
 			return time.Second, 2 * time.Second, true
 		}
 		return never, 0, true
-	case NoRoute, BadRequest, TooLarge, Internal:
+	case NoRoute, BadRequest, TooLarge, Internal, Loop:
 		return never, 0, true
 	}
 	return 0, 0, false

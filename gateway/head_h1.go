@@ -15,6 +15,7 @@ type h1 struct {
 	host      string     // lower case, without port
 	authority string     // Host as it came
 	path      string     // normalised
+	sentPath  string     // as it came, without dot segments
 	query     string     // as it came, without the question mark
 	hasQuery  bool       // there is a question mark
 	scratch   []byte     // host and path where they had to be rewritten
@@ -52,7 +53,7 @@ func (x *h1) release() {
 	x.conn = nil
 	x.req.Reset()
 	x.resp.Reset()
-	x.host, x.authority, x.path, x.query = "", "", "", ""
+	x.host, x.authority, x.path, x.sentPath, x.query = "", "", "", "", ""
 	x.scratch = x.scratch[:0]
 	x.persist, x.linger, x.expect, x.upgrade, x.hasQuery = false, false, false, false, false
 	x.stored, x.touched, x.spoiled, x.swapped, x.brokenHEAD = false, false, false, false, false
@@ -84,6 +85,9 @@ func (x *h1) Host() string { return x.host }
 
 // Path returns the normalised path.
 func (x *h1) Path() string { return x.path }
+
+// SentPath returns the path as it came, without dot segments.
+func (x *h1) SentPath() string { return x.sentPath }
 
 // Authority returns Host as it came.
 func (x *h1) Authority() string { return x.authority }

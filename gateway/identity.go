@@ -112,9 +112,9 @@ func (d *dimension) value(x *Exchange) (string, bool) {
 	case fromHost:
 		v = x.car.Host()
 	case fromPath:
-		v = x.car.Path()
+		v = x.Path()
 	case fromMethod:
-		v = x.car.Method()
+		v = x.Method()
 	case fromRoute:
 		if x.route != nil {
 			v = x.route.name
@@ -218,54 +218,4 @@ func (t *peerText) of(a netip.Addr) *peerText {
 		}
 	}
 	return t
-}
-
-// clientAddr walks the addresses that proxies reported from right to left and returns the first that is not trusted.
-// Nobody's report is believed unless it comes over a trusted connection.
-func (s *Snapshot) clientAddr(peer netip.Addr, forwardedFor func(yield func(list string) bool)) netip.Addr {
-	addr := peer
-	for list := range forwardedFor {
-		for list != "" {
-			var last string
-			if i := strings.LastIndexByte(list, ','); i >= 0 {
-				list, last = list[:i], list[i+1:]
-			} else {
-				list, last = "", list
-			}
-			a, ok := parseAddr(strings.TrimSpace(last))
-			if !ok {
-				return addr // what stands left of nonsense is worth nothing
-			}
-			addr = a
-			if !s.isTrusted(a) {
-				return addr
-			}
-		}
-	}
-	return addr
-}
-
-// parseAddr reads an address as proxies write it: with or without port, IPv6 in brackets or not.
-func parseAddr(s string) (netip.Addr, bool) {
-	if a, err := netip.ParseAddr(s); err == nil {
-		return a.Unmap().WithZone(""), true
-	}
-	if ap, err := netip.ParseAddrPort(s); err == nil {
-		return ap.Addr().Unmap().WithZone(""), true
-	}
-	if len(s) > 2 && s[0] == '[' && s[len(s)-1] == ']' {
-		if a, err := netip.ParseAddr(s[1 : len(s)-1]); err == nil {
-			return a.Unmap().WithZone(""), true
-		}
-	}
-	return netip.Addr{}, false
-}
-
-func (s *Snapshot) isTrusted(a netip.Addr) bool {
-	for _, p := range s.trusted {
-		if p.Contains(a) {
-			return true
-		}
-	}
-	return false
 }

@@ -70,23 +70,12 @@ func trusting(prefixes ...string) *Snapshot {
 	return s
 }
 
-// lists yields fields as an edge does: the last first.
-func lists(fields []string) func(func(string) bool) {
-	return func(yield func(string) bool) {
-		for _, f := range slices.Backward(fields) {
-			if !yield(f) {
-				return
-			}
-		}
-	}
-}
-
 func TestClientAddr(t *testing.T) {
 	s := trusting("10.0.0.0/8", "2001:db8:1::/48")
 	const peer = "10.0.0.1" // a trusted proxy: what it reports last is what it saw itself
 	f := func(want string, fields ...string) {
 		t.Helper()
-		if got := s.clientAddr(netip.MustParseAddr(peer), lists(fields)).String(); got != want {
+		if got := s.clientAddr(netip.MustParseAddr(peer), fields).String(); got != want {
 			t.Errorf("%q: client is %s, want %s", fields, got, want)
 		}
 	}
@@ -124,7 +113,7 @@ func TestClientAddrModel(t *testing.T) {
 				break
 			}
 		}
-		if got := s.clientAddr(netip.MustParseAddr("10.0.0.1"), lists(fields)).String(); got != want {
+		if got := s.clientAddr(netip.MustParseAddr("10.0.0.1"), fields).String(); got != want {
 			t.Fatalf("client of %q is %s, want %s", fields, got, want)
 		}
 	})

@@ -18,7 +18,7 @@ func (g *Gateway) serve(x *Exchange) {
 	defer g.guard(x)
 	if v := g.admit(x); v.Reason != Pass {
 		g.answer(x, v)
-	} else if x.route.targets == nil {
+	} else if x.route.targets == nil || x.preflight || x.lastHop {
 		g.answerFixed(x)
 	} else if x.route.cache == nil || !g.fromCache(x) {
 		for g.attempt(x) {
@@ -61,14 +61,9 @@ func (g *Gateway) shield(what string, then func()) {
 // attempt, when it is known in which pool.
 func (g *Gateway) admit(x *Exchange) Verdict {
 	x.off = g.pressure.off.Load()
-	if why := x.ambiguous(); why != "" {
-		return Verdict{Reason: BadRequest, Detail: why}
+	if v := x.direct(); v.Reason != Pass || x.preflight {
+		return v
 	}
-	n := x.snap.table.Match(x)
-	if n < 0 {
-		return Verdict{Reason: NoRoute, Detail: "no route matches this host, path and method"}
-	}
-	x.route = x.snap.routes[n]
 	if x.route.wantsToken && !x.authentic() {
 		return x.unauthenticated()
 	}
@@ -327,7 +322,9 @@ func (x *Exchange) owesNothing() bool {
 // answerFixed answers with what the route says itself.
 func (g *Gateway) answerFixed(x *Exchange) {
 	r := x.blankReply()
-	if x.route.respond != nil {
+	if x.preflight || x.lastHop {
+		r.Status, r.Head = http.StatusNoContent, x.route.refusal.append(x.appendLimits(r.Head), x)
+	} else if x.route.respond != nil {
 		x.fixedReply(r, x.route.respond, true)
 	} else {
 		x.redirectReply(r, x.route.status, x.route.redirect.append(nil, x))

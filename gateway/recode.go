@@ -28,7 +28,7 @@ type recode struct {
 type document struct {
 	program *jsonbody.Program
 	limit   int64
-	names   map[string]int // of templates: dimensions, partURI, partQuery
+	names   map[string]int // of templates: dimensions, partURI, partPath, partQuery
 	ops     int
 }
 
@@ -93,6 +93,8 @@ func (p *compiler) document(c *config.JSONTransform) (*document, error) {
 			switch part.dim {
 			case partURI:
 				d.names["uri"] = partURI
+			case partPath:
+				d.names["path"] = partPath
 			case partQuery:
 				d.names["query"] = partQuery
 			}
@@ -122,7 +124,7 @@ func (p *compiler) compressing(c *config.Route) (*compressing, error) {
 func (d *document) apply(dst, src []byte, x *Exchange, r *recoding) ([]byte, error) {
 	return d.program.Apply(dst, src, func(name string) (string, bool) {
 		switch dim := d.names[name]; dim {
-		case partURI, partQuery:
+		case partURI, partPath, partQuery:
 			return view(template{{dim: dim}}.append(nil, x)), true
 		default:
 			return x.Dimension(dim)

@@ -47,7 +47,7 @@ func (x *Exchange) refuse(r *Reply, v *Verdict) {
 		h = strconv.AppendInt(h, retry, 10)
 		h = append(h, "\r\n"...)
 	}
-	if v.Reason == Unauthenticated && r.Status == http.StatusUnauthorized {
+	if v.Reason == Unauthenticated && r.Status == http.StatusUnauthorized && (x.route == nil || !x.route.refusal.drops([]byte("www-authenticate"))) {
 		h = append(h, "WWW-Authenticate: Bearer error=\"invalid_token\"\r\n"...)
 	}
 	if x.snap == nil || x.snap.headers.Reason {
@@ -58,6 +58,9 @@ func (x *Exchange) refuse(r *Reply, v *Verdict) {
 			h = append(h, v.Policy.quoted...)
 		}
 		h = append(h, "\r\n"...)
+	}
+	if x.route != nil {
+		h = x.route.refusal.append(h, x)
 	}
 	switch r.Head = h; {
 	case grpc:

@@ -15,7 +15,7 @@ func (x *h1) appendRequest(b []byte) []byte {
 	if x.path == "*" {
 		b = append(b, '*')
 	} else {
-		b = r.rewrite.appendPath(b, x.path)
+		b = r.rewrite.appendSentPath(b, x.path, x.sentPath)
 	}
 	if r.rewrite.query != nil {
 		b = r.rewrite.query.append(b, &x.Exchange)
@@ -59,6 +59,14 @@ func (x *h1) appendOwn(b []byte) []byte {
 	if x.patience.field != http1.Other {
 		b = x.appendPatience(b)
 	}
+	if x.req.First(http1.MaxForwards) >= 0 && !x.Exchange.route.request.drops([]byte("max-forwards")) {
+		if n, counts := x.maxForwards(); counts {
+			b = append(strconv.AppendUint(append(b, "Max-Forwards: "...), n-1, 10), "\r\n"...)
+		}
+	}
+	if x.Exchange.route.conf.Via {
+		b = appendVia(b, x.conn.stream != nil, x.req.Minor)
+	}
 	if x.tagged {
 		b = x.appendTags(b)
 	}
@@ -95,8 +103,16 @@ func (x *h1) forwards(i int) bool {
 		return f.Known == http1.Trailer && x.body.Chunked()
 	}
 	switch f.Known {
-	case http1.Host, http1.ContentLength, http1.Expect, http1.XRequestID, http1.XForwardedFor, http1.Traceparent, http1.WeirLimited, http1.WeirDegraded:
+	case http1.Host, http1.ContentLength, http1.Expect, http1.XRequestID, http1.XForwardedFor, http1.Traceparent, http1.WeirLimited, http1.WeirDegraded, http1.WeirHops:
 		return false
+	case http1.Tracestate:
+		if !x.traced || x.Exchange.route.unwanted[4] { // the endpoint gets another trace, or none
+			return false
+		}
+	case http1.MaxForwards:
+		if _, counts := x.maxForwards(); counts {
+			return false
+		}
 	case http1.GRPCTimeout, http1.XRequestTimeout:
 		if f.Known == x.patience.field {
 			return false
@@ -155,7 +171,7 @@ func (x *h1) spoofs(name []byte) bool {
 }
 
 // ours are the fields that the gateway vouches for, in the order of entry.unwanted.
-var ours = [...]string{"x-forwarded-for", "x-forwarded-proto", "x-forwarded-host", "x-request-id", "traceparent"}
+var ours = [...]string{"x-forwarded-for", "x-forwarded-proto", "x-forwarded-host", "x-request-id", "traceparent", hopsField}
 
 // appendOurs appends what the gateway vouches for, but for what the route sets or removes itself.
 func (x *h1) appendOurs(b []byte) []byte {
@@ -163,6 +179,9 @@ func (x *h1) appendOurs(b []byte) []byte {
 	if !unwanted[0] {
 		b = append(b, "X-Forwarded-For: "...)
 		if x.trusted {
+			if x.req.First(http1.XForwardedFor) < 0 && x.peer != x.conn.nc.Remote.Addr().Unmap() { // Forwarded named the client
+				b = append(x.peer.AppendTo(b), ", "...)
+			}
 			for i := range x.req.Fields {
 				if x.req.Fields[i].Known == http1.XForwardedFor && len(x.req.Value(i)) > 0 {
 					b = append(b, x.req.Value(i)...)
@@ -174,7 +193,7 @@ func (x *h1) appendOurs(b []byte) []byte {
 		b = append(b, "\r\n"...)
 	}
 	if !unwanted[1] && (!x.trusted || x.req.First(http1.XForwardedProto) < 0) {
-		if x.secure {
+		if x.https {
 			b = append(b, "X-Forwarded-Proto: https\r\n"...)
 		} else {
 			b = append(b, "X-Forwarded-Proto: http\r\n"...)
@@ -189,6 +208,9 @@ func (x *h1) appendOurs(b []byte) []byte {
 		b = append(b, "X-Request-Id: "...)
 		b = append(b, x.requestID[:x.idLen]...)
 		b = append(b, "\r\n"...)
+	}
+	if !unwanted[5] {
+		b = append(append(b, "Weir-Hops: "...), '1'+x.hops, '\r', '\n')
 	}
 	if !unwanted[4] {
 		b = append(b, "traceparent: "...)

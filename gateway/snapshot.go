@@ -45,6 +45,8 @@ type Snapshot struct {
 	single     []string // lower-case names of header fields that dimensions are read from
 	noRoute    *telemetry.Route
 
+	comparesEscapes bool // limits see the path with its escapes
+
 	fixed int64 // bytes of limiters before their first bucket
 
 	plan *plan // what Install has to do
@@ -57,6 +59,7 @@ func (s *Snapshot) Config() *config.Config { return s.conf }
 type Listener struct {
 	Name          string
 	RedirectHTTPS bool
+	RedirectPort  int
 	HTTP2         bool
 	Streams       int // of HTTP/2, open at once on a connection
 	Resets        int // requests of HTTP/2 given up, at once on a connection
@@ -86,6 +89,7 @@ type entry struct {
 	request    transform
 	unwanted   [len(ours)]bool // of what the gateway vouches for: set or removed by request
 	response   transform
+	refusal    transform // the part of response that the gateway's refusals get
 	priority   priority
 	urgency    *dimension    // says the priority of a request; nil: all have that of the route
 	hold       bool          // the seat, until the answer is sent

@@ -251,6 +251,9 @@ func (x *h1) appendResponse(b []byte, chunked bool) []byte {
 	if c := x.cached; c != nil {
 		b = c.answer.AppendForwarded(b, x.resp.Status, c.fate)
 	}
+	if r.conf.Via {
+		b = appendVia(b, x.u.round != nil, x.resp.Minor)
+	}
 	b = x.appendLimits(b)
 	b = r.response.append(b, &x.Exchange)
 	switch {

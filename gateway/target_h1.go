@@ -10,8 +10,7 @@ import (
 	"weir/internal/http1"
 )
 
-// parseTarget splits the request target (RFC 9112, section 3.2), checks Host, and normalises the path. What it leaves
-// behind is what is matched, logged, and sent on.
+// parseTarget splits the request target (RFC 9112, section 3.2), checks Host, and normalises the path.
 func (x *h1) parseTarget() Verdict {
 	target, method := x.req.Target(), x.Method()
 	if method == "CONNECT" || method == "TRACE" {
@@ -28,7 +27,7 @@ func (x *h1) parseTarget() Verdict {
 	switch {
 	case target[0] == '/':
 	case len(target) == 1 && target[0] == '*' && method == "OPTIONS":
-		x.path = "*"
+		x.path, x.sentPath = "*", "*"
 		return Verdict{}
 	default:
 		var v Verdict
@@ -44,7 +43,9 @@ func (x *h1) parseTarget() Verdict {
 	if err != nil {
 		return Verdict{Reason: BadRequest, Detail: err.Error()}
 	}
-	x.path = view(p)
+	if x.path, x.sentPath = view(p), view(p); !bytes.Equal(p, target) {
+		x.sentPath = view(route.ResolveDots(p[len(p):], target)) // p is a copy, with room behind it
+	}
 	return Verdict{}
 }
 

@@ -1,9 +1,12 @@
 package gateway
 
 import (
+	"bytes"
+	"slices"
 	"strings"
 
 	"weir/config"
+	"weir/gateway/route"
 	"weir/internal/http1"
 )
 
@@ -19,6 +22,7 @@ const (
 	partText  = -1
 	partURI   = -2 // path and query as they came
 	partQuery = -3
+	partPath  = -4 // normalised
 )
 
 // compileTemplate splits s at its ${names}. $${ stands for ${. Unknown names were refused by config.
@@ -54,6 +58,8 @@ func compileTemplate(s string, dim func(name string) int) template {
 		switch name {
 		case "uri":
 			t = append(t, part{dim: partURI})
+		case "path":
+			t = append(t, part{dim: partPath})
 		case "query":
 			t = append(t, part{dim: partQuery})
 		default:
@@ -69,8 +75,14 @@ func (t template) append(dst []byte, x *Exchange) []byte {
 		switch p := &t[i]; p.dim {
 		case partText:
 			dst = append(dst, p.text...)
-		case partURI:
+		case partPath:
 			dst = append(dst, x.car.Path()...)
+		case partURI:
+			path := x.car.SentPath()
+			for strings.HasPrefix(path, "//") { // a Location that begins so names another host
+				path = path[1:]
+			}
+			dst = append(dst, path...)
 			if q := x.car.RawQuery(); q != "" {
 				dst = append(dst, '?')
 				dst = append(dst, q...)
@@ -99,6 +111,7 @@ func appendClean(dst []byte, v string) []byte {
 type transform struct {
 	drop []string // lower case
 	add  []headerTemplate
+	cors *cors // of responses; nil: none
 }
 
 type headerTemplate struct {
@@ -139,18 +152,59 @@ func (t *transform) append(dst []byte, x *Exchange) []byte {
 		dst = t.add[i].value.append(dst, x)
 		dst = append(dst, "\r\n"...)
 	}
+	if t.cors != nil {
+		dst = t.cors.appendFields(dst, x)
+	}
 	return dst
 }
 
-// appendPath appends the path that the upstream sees: what was matched, with the route's rewriting. It always starts with
+// forRefusals returns the part of a response transform that applies to the gateway's refusals: what it sets and adds, except
+// fields that would make a refusal untrue or cacheable.
+func (t *transform) forRefusals() transform {
+	r := transform{cors: t.cors}
+	var shared, exposed bool
+	for _, h := range t.add {
+		name := strings.ToLower(h.name)
+		if slices.ContainsFunc(refusalsOwn, func(prefix string) bool { return strings.HasPrefix(name, prefix) }) {
+			continue
+		}
+		if r.add = append(r.add, h); slices.Contains(t.drop, name) {
+			r.drop = append(r.drop, name)
+		}
+		shared = shared || name == "access-control-allow-origin"
+		exposed = exposed || name == "access-control-expose-headers"
+	}
+	if shared && !exposed { // else a script would see the 429, but not when to come back
+		r.add = append(r.add, headerTemplate{"Access-Control-Expose-Headers", template{{exposedFields, partText}}})
+	}
+	return r
+}
+
+// refusalsOwn are the beginnings of the names of those fields.
+var refusalsOwn = []string{"cache-control", "cdn-cache-control", "surrogate-control", "content-", "retry-after", "ratelimit", "x-ratelimit-",
+	"weir-reason", "grpc-status", "grpc-message"}
+
+// appendSentPath appends the path that the endpoint gets. The normalised path decides what a rewrite does, and the client's
+// spelling is kept wherever rewriting it leads to the same.
+func (r *rewrite) appendSentPath(dst []byte, normal, sent string) []byte {
+	if !r.path() || sent == normal {
+		return r.appendPath(dst, sent)
+	}
+	rewritten, spelled := r.appendPath(nil, normal), r.appendPath(nil, sent)
+	want, _ := route.Normalize(nil, rewritten)
+	if got, err := route.Normalize(nil, spelled); err == nil && bytes.Equal(got, want) {
+		return append(dst, spelled...)
+	}
+	return append(dst, rewritten...)
+}
+
+// appendPath appends a path with the route's rewriting. It always starts with
 // a slash, and what a regex makes of it is escaped where it must be.
 func (r *rewrite) appendPath(dst []byte, path string) []byte {
 	if !r.path() {
 		return append(dst, path...)
 	}
-	if r.strip != "" && strings.HasPrefix(path, r.strip) {
-		path = path[len(r.strip):]
-	}
+	path = route.TrimPrefix(path, r.strip)
 	if r.prefix != "" {
 		path = strings.TrimSuffix(r.prefix, "/") + "/" + strings.TrimPrefix(path, "/")
 	}

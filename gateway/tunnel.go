@@ -151,7 +151,7 @@ func (x *h1) compact() {
 	}
 	old := x.req.Buf
 	x.req.Buf = bytes.Clone(old)
-	for _, s := range [...]*string{&x.host, &x.authority, &x.path, &x.query} {
+	for _, s := range [...]*string{&x.host, &x.authority, &x.path, &x.sentPath, &x.limitPath, &x.query} {
 		*s = rebase(*s, old, x.req.Buf)
 	}
 	x.dims.reset()

@@ -240,7 +240,7 @@ func appendTrailers(b []byte, t *http1.Head) []byte {
 }
 
 var sensitiveTrailers = [...]string{"authorization", "cookie", "set-cookie", "content-type", "content-encoding", "content-range",
-	"cache-control", "max-forwards", "range", "age", "expires", "location", "retry-after", "vary", "www-authenticate", "if-match", "if-none-match",
+	"cache-control", "range", "age", "expires", "location", "retry-after", "vary", "www-authenticate", "if-match", "if-none-match",
 	"if-modified-since", "if-unmodified-since", "if-range"}
 
 func sensitiveTrailer(name []byte) bool {

@@ -28,6 +28,7 @@ const (
 	Unauthenticated
 	NoStore
 	Shed
+	Loop
 	reasons
 )
 
@@ -52,6 +53,7 @@ var reasonTable = [reasons]reasonInfo{
 	ClientGone:      {"client_gone", "The client went away", 499},
 	Internal:        {"internal", "Internal error", 500},
 	Shed:            {"shed", "Too much to do", 503},
+	Loop:            {"loop", "The request is going round in a loop", 508},
 	NoStore:         {"no_store", "The store of a limit does not answer", 503},
 	Unauthenticated: {"unauthenticated", "The token is not valid", 401},
 }

@@ -12,7 +12,7 @@
 //
 // Paths are case-sensitive, and normalised before they are matched (see [Normalize]); a pattern that no normalised path
 // can match is refused, with the one to write. Normalisation keeps the escapes of reserved characters (%40 is not @, RFC
-// 3986, 2.2), and so does what is forwarded; but many servers read both as one. Therefore they are one to a [Table]:
+// 3986, 2.2), but many servers read both as one. Therefore they are one to a [Table]:
 // patterns, regular expressions among them, see reserved characters (!$&'()*+,;=:@[]) decoded. Neither form dodges a route.
 // A host may end in a dot, which changes nothing.
 //

@@ -18,7 +18,7 @@ type Step struct {
 // it is for people.
 func (t *Table) Explain(h Head) []Step {
 	var steps []Step
-	host, path := strings.TrimSuffix(h.Host(), "."), fold(h.Path())
+	host, path := strings.TrimSuffix(h.Host(), "."), Fold(h.Path())
 	for i := range t.rules {
 		r := &t.rules[i]
 		if !r.hasHost(host) || !r.path.matches(path) {

@@ -9,7 +9,7 @@ import (
 var (
 	ErrNotAbsolute  = errors.New("path does not begin with a slash")
 	ErrAboveRoot    = errors.New("path climbs above the root")
-	ErrEncodedSlash = errors.New("path has an encoded slash (%2F)")
+	ErrHiddenDots   = errors.New("path has a dot segment beside an encoded slash (%2F)")
 	ErrBackslash    = errors.New(`path has a backslash (\ or %5C)`)
 	ErrNUL          = errors.New("path has a NUL byte")
 	ErrControl      = errors.New("path has a control byte")
@@ -17,6 +17,9 @@ var (
 	ErrBadByte      = errors.New("path has a byte that must be percent-encoded")
 	ErrDotParameter = errors.New("path has a dot segment with parameters (..;)")
 )
+
+// EncodedSlash is how a normalised path spells a slash inside a segment.
+const EncodedSlash = "%2F"
 
 // What a byte of a raw path is.
 const (
@@ -26,6 +29,7 @@ const (
 	byteBackslash
 	byteReserved   // stands for itself; its escape is another spelling that is kept
 	byteUnreserved // stands for itself, and so does its escape
+	byteLoose      // no URI character, but clients send it as it is; its escape is the normal form
 	byteSlash
 	bytePercent
 )
@@ -44,21 +48,24 @@ func classify() (c [256]uint8) {
 	for _, b := range []byte("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-._~") {
 		c[b] = byteUnreserved
 	}
+	for _, b := range []byte("|^{}`") {
+		c[b] = byteLoose
+	}
 	return c
 }
 
 // reserved are the characters that may stand for themselves in a path segment although they are reserved.
 const reserved = "!$&'()*+,;=:@[]"
 
-// Normalize returns the normalised form of a raw request path (origin-form, without query), which is what routes match
-// and what is forwarded: dot segments removed, runs of "/" merged, escapes of unreserved characters decoded, the other
-// escapes in upper case (RFC 3986, 6.2.2; "//" is merged first, as nginx does). The form is never longer than raw, and
-// normalising it again changes nothing.
+// Normalize returns the normalised form of a raw request path (origin-form, without query), which is what routes match: dot segments
+// removed, runs of "/" merged, escapes of unreserved characters decoded, the other escapes in upper case, and |^{}` escaped
+// (RFC 3986, 6.2.2; "//" is merged first, as nginx does). Normalising it again changes nothing. It may hold [EncodedSlash], which
+// the caller must decide about.
 //
 // A path that is normal already is returned as it is: no copy, no allocation. Otherwise the form overwrites dst[:0],
-// which grows if it has to; dst may be raw[:0]. After an error dst holds garbage.
+// which grows if it has to. After an error dst holds garbage.
 //
-// Refused is what servers are known to read in more than one way: an encoded "/", "\" plain or encoded, NUL and control
+// Refused is what servers are known to read in more than one way: "..%2F", "\" plain or encoded, NUL and control
 // bytes plain or encoded, broken escapes, bytes that are no URI characters, "..;" and ".;" segments (some servers cut
 // the parameter off and climb). A ".." above the root is refused as well, as nginx does, where RFC 3986 would drop it:
 // honest clients resolve dot segments before they send, and what remains is a probe.
@@ -108,11 +115,10 @@ func normalEscape(s []byte) bool {
 		return false
 	}
 	b, ok := unescape(s)
-	return ok && (classes[b] == byteBad || classes[b] == byteReserved || classes[b] == bytePercent)
+	return ok && (classes[b] == byteBad || classes[b] == byteLoose || classes[b] == byteReserved || classes[b] == bytePercent)
 }
 
-// rewrite appends the normalised form of raw to dst, one segment after the other. It never writes past what it has
-// read, so dst may share raw's memory.
+// rewrite appends the normalised form of raw to dst, one segment after the other.
 func rewrite(dst, raw []byte) ([]byte, error) {
 	var err error
 	for i := 0; i < len(raw); {
@@ -131,9 +137,16 @@ func rewrite(dst, raw []byte) ([]byte, error) {
 				return nil, ErrAboveRoot
 			}
 			dst = dst[:bytes.LastIndexByte(dst[:start-1], '/')+1]
-		case bytes.HasPrefix(segment, []byte(".;")) || bytes.HasPrefix(segment, []byte("..;")):
-			return nil, ErrDotParameter
 		default:
+			for part := range bytes.SplitSeq(segment, []byte(EncodedSlash)) {
+				switch name, _, parameters := bytes.Cut(part, []byte(";")); {
+				case string(name) != "." && string(name) != "..":
+				case parameters:
+					return nil, ErrDotParameter
+				default:
+					return nil, ErrHiddenDots
+				}
+			}
 			continue
 		}
 		if !last { // the next segment brings its own slash
@@ -149,10 +162,14 @@ func appendSegment(dst, raw []byte, i int) ([]byte, int, error) {
 		b := raw[i]
 		class := classes[b]
 		if class != bytePercent {
-			if class != byteUnreserved && class != byteReserved {
+			switch class {
+			case byteUnreserved, byteReserved:
+				dst = append(dst, b)
+			case byteLoose:
+				dst = append(dst, '%', upperHex[b>>4], upperHex[b&15])
+			default:
 				return nil, 0, refusal(class)
 			}
-			dst = append(dst, b)
 			i++
 			continue
 		}
@@ -163,10 +180,8 @@ func appendSegment(dst, raw []byte, i int) ([]byte, int, error) {
 		switch classes[b] {
 		case byteUnreserved:
 			dst = append(dst, b)
-		case byteReserved, byteBad, bytePercent:
+		case byteReserved, byteBad, byteLoose, bytePercent, byteSlash:
 			dst = append(dst, '%', upperHex[b>>4], upperHex[b&15])
-		case byteSlash:
-			return nil, 0, ErrEncodedSlash
 		default:
 			return nil, 0, refusal(classes[b])
 		}

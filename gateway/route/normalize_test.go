@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -17,10 +18,6 @@ func TestNormalize(t *testing.T) {
 		got, err := Normalize(nil, []byte(raw))
 		if err != nil || string(got) != want {
 			t.Errorf("%s: got %q, %v, want %q", raw, got, err, want)
-		}
-		inPlace := []byte(raw)
-		if got, err := Normalize(inPlace[:0], inPlace); err != nil || string(got) != want {
-			t.Errorf("%s in place: got %q, %v, want %q", raw, got, err, want)
 		}
 	}
 	f("/", "/")
@@ -56,6 +53,7 @@ func TestNormalize(t *testing.T) {
 	f("/a%3ab%c3%a9", "/a%3Ab%C3%A9")
 	f("/%20%22%3C%3F%23%25", "/%20%22%3C%3F%23%25")
 	f("/%252f%2561", "/%252f%2561") // one decoding is one decoding
+	f("/a%2fb|^%7c", "/a%2Fb%7C%5E%7C")
 	f("/a%2Db", "/a-b")
 	f("/!$&'()*+,;=:@[]", "/!$&'()*+,;=:@[]")
 	f("/a;b=c/..x;d", "/a;b=c/..x;d")
@@ -80,9 +78,9 @@ func TestNormalizeRefuses(t *testing.T) {
 	f("/%2e%2e/a", ErrAboveRoot)
 	f("/./..", ErrAboveRoot)
 	f("//../a", ErrAboveRoot)
-	f("/a%2fb", ErrEncodedSlash)
-	f("/a%2Fb", ErrEncodedSlash)
-	f("/..%2f..%2fetc", ErrEncodedSlash)
+	f("/..%2f..%2fetc", ErrHiddenDots)
+	f("/a%2F%2e", ErrHiddenDots)
+	f("/a%2F..;/b", ErrDotParameter)
 	f(`/a\b`, ErrBackslash)
 	f("/a%5cb", ErrBackslash)
 	f("/a%5Cb", ErrBackslash)
@@ -102,12 +100,14 @@ func TestNormalizeRefuses(t *testing.T) {
 	f("/a?b", ErrBadByte)
 	f("/a#b", ErrBadByte)
 	f("/caf\xc3\xa9", ErrBadByte)
-	f("/a|b", ErrBadByte)
+	f("/a<b", ErrBadByte)
 	f("/..;/a", ErrDotParameter)
 	f("/a/..;x=1/b", ErrDotParameter)
 	f("/.;/a", ErrDotParameter)
 	f("/%2e%2e;/a", ErrDotParameter)
 }
+
+var climbs = regexp.MustCompile(`(^|%2F)\.\.?(;|%2F|$)`)
 
 // slowNormalize is the same in several passes over strings, with the standard library's unescaping.
 func slowNormalize(raw string) (string, error) {
@@ -133,8 +133,8 @@ func slowNormalize(raw string) (string, error) {
 				return "", ErrControl
 			case one == `\`:
 				return "", ErrBackslash
-			case one == "/":
-				return "", ErrEncodedSlash
+			case strings.Contains("|^{}`", one):
+				decoded += url.PathEscape(one)
 			case strings.Contains(unreserved, one):
 				decoded += one
 			case n == 3:
@@ -158,7 +158,7 @@ func slowNormalize(raw string) (string, error) {
 				return "", ErrAboveRoot
 			}
 			out = out[:len(out)-1]
-		case strings.HasPrefix(s, "..;") || strings.HasPrefix(s, ".;"):
+		case climbs.MatchString(s):
 			return "", ErrDotParameter
 		default:
 			out = append(out, s)
@@ -171,6 +171,8 @@ func slowNormalize(raw string) (string, error) {
 	return "/" + strings.Join(out, "/"), nil
 }
 
+var dotSegment = regexp.MustCompile(`/(\.|%2[eE]){1,2}(/|$)`)
+
 // checkNormalize holds Normalize against its slow twin, and its promises against themselves.
 func checkNormalize(t interface{ Fatalf(string, ...any) }, raw string) {
 	want, wantErr := slowNormalize(raw)
@@ -178,20 +180,17 @@ func checkNormalize(t interface{ Fatalf(string, ...any) }, raw string) {
 	if (err == nil) != (wantErr == nil) || string(got) != want {
 		t.Fatalf("%q: got %q, %v, want %q, %v", raw, got, err, want, wantErr)
 	}
-	buf := []byte(raw)
-	if inPlace, inPlaceErr := Normalize(buf[:0], buf); inPlaceErr != err || !bytes.Equal(inPlace, got) {
-		t.Fatalf("%q in place: got %q, %v, want %q, %v", raw, inPlace, inPlaceErr, got, err)
-	}
 	if err != nil {
 		return
 	}
 	if again, err := Normalize(nil, got); err != nil || !bytes.Equal(again, got) {
 		t.Fatalf("%q: %q again gives %q, %v", raw, got, again, err)
 	}
-	if len(got) > len(raw) {
-		t.Fatalf("%q: %q is longer", raw, got)
+	sent := ResolveDots(nil, []byte(raw))
+	if again, err := Normalize(nil, sent); err != nil || !bytes.Equal(again, got) || dotSegment.Match(sent) || !dotSegment.MatchString(raw) && string(sent) != raw {
+		t.Fatalf("%q is sent on as %q, which is %q, %v", raw, sent, again, err)
 	}
-	if string(got) == raw && !normal(got) && len(raw) > 0 && !strings.Contains(raw, "/.") {
+	if string(got) == raw && !normal(got) && len(raw) > 0 && !strings.Contains(raw, "/.") && !strings.Contains(raw, EncodedSlash) {
 		t.Fatalf("%q is normal, but took the slow path", raw)
 	}
 }

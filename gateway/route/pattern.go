@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// A pattern is a compiled path pattern. Its segments are folded (see fold) and compare byte by byte; a segment that
+// A pattern is a compiled path pattern. Its segments are folded (see Fold) and compare byte by byte; a segment that
 // begins with ":" is a parameter, unless it is marked literal.
 type pattern struct {
 	segments []segment
@@ -54,7 +54,7 @@ func parsePath(s string) (pattern, error) {
 				return pattern{}, err
 			}
 		default:
-			p.segments = append(p.segments, segment{text: fold(text)})
+			p.segments = append(p.segments, segment{text: Fold(text)})
 		}
 	}
 	return p, checkNormal(s)
@@ -79,6 +79,8 @@ func checkNormal(s string) error {
 	switch {
 	case errors.Is(err, ErrBadByte):
 		return fmt.Errorf("path %q can never match: percent-encode what is not a character of a URI, as in %q", s, encode(s))
+	case bytes.Contains(norm, []byte(EncodedSlash)):
+		return fmt.Errorf("path %q has an encoded slash: write %q, which matches it on a route with encoded_slash: true", s, DecodeSlashes(string(norm)))
 	case err != nil:
 		return fmt.Errorf("path %q can never match: such a request is refused: %w", s, err)
 	case !bytes.Equal(norm, []byte(s)):
@@ -91,7 +93,7 @@ func checkNormal(s string) error {
 func encode(s string) string {
 	var b strings.Builder
 	for i := range len(s) {
-		if classes[s[i]] == byteBad {
+		if classes[s[i]] == byteBad || classes[s[i]] == byteLoose {
 			fmt.Fprintf(&b, "%%%02X", s[i])
 		} else {
 			b.WriteByte(s[i])
@@ -192,16 +194,16 @@ func checkLabel(host, label string) error {
 	return nil
 }
 
-// fold decodes the escapes of reserved characters in a normalised path, so that %40 and @ compare equal: a server may
+// Fold decodes the escapes of reserved characters in a normalised path, so that %40 and @ compare equal: a server may
 // read both as one, and a route must not be dodged by writing the other. The result is only compared, never forwarded.
-func fold(path string) string {
+func Fold(path string) string {
 	if foldable(path) < 0 {
 		return path
 	}
 	return string(appendFold(nil, path))
 }
 
-// foldable returns where the first escape is that fold decodes, or -1.
+// foldable returns where the first escape is that Fold decodes, or -1.
 func foldable(path string) int {
 	for i := 0; ; i++ {
 		next := strings.IndexByte(path[i:], '%')

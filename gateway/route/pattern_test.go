@@ -35,7 +35,7 @@ func TestParsePath(t *testing.T) {
 	f("/%c3%a9", `write "/%C3%A9"`)
 	f("/café au lait", `as in "/caf%C3%A9%20au%20lait"`)
 	f("/a?b=c", `as in "/a%3Fb=c"`)
-	f("/a%2Fb", "such a request is refused: path has an encoded slash")
+	f("/a%2Fb", "which matches it on a route with encoded_slash: true")
 	f("/../a", "such a request is refused: path climbs above the root")
 }
 

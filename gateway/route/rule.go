@@ -17,6 +17,11 @@ type Head interface {
 	Query(name string) (string, bool)  // first value, percent-decoded
 }
 
+// A Preflight is a Head that stands for a request to come. A header field that it announces meets every condition on that field.
+type Preflight interface {
+	Announces(name string) bool
+}
+
 // A FieldMatch asks for a header field or a query parameter: present, or with exactly Value if Exact, or with a match of
 // Regex (RE2, anywhere in the value) if that is not empty. Header names are taken in any case, query names exactly.
 type FieldMatch struct {
@@ -157,7 +162,9 @@ func (r *rule) accepts(h Head, path string) bool {
 	}
 	for i := range r.headers {
 		if v, ok := h.Header(r.headers[i].name); !ok || !r.headers[i].accepts(v) {
-			return false
+			if p, ok := h.(Preflight); !ok || !p.Announces(r.headers[i].name) {
+				return false
+			}
 		}
 	}
 	for i := range r.query {

@@ -126,6 +126,12 @@ func (t *Table) Match(h Head) (rule int) {
 	return rule
 }
 
+// Matches reports whether rule n matches h, whatever the rules before it do.
+func (t *Table) Matches(n int, h Head) bool {
+	r, path := &t.rules[n], Fold(h.Path())
+	return r.hasHost(strings.TrimSuffix(h.Host(), ".")) && r.path.matches(path) && r.accepts(h, path)
+}
+
 // folds holds buffers of folded paths; nothing keeps a view of them past Match.
 var folds = sync.Pool{New: func() any { return new([]byte) }}
 

@@ -21,6 +21,9 @@ const (
 	Forwarded
 	XRequestID
 	Traceparent
+	Tracestate
+	MaxForwards
+	WeirHops
 	GRPCTimeout
 	XRequestTimeout
 	WeirLimited
@@ -65,7 +68,7 @@ var names = [...]struct {
 	{"x-forwarded-for", XForwardedFor}, {"x-forwarded-host", XForwardedHost}, {"proxy-connection", ProxyConnection},
 	{"transfer-encoding", TransferEncoding}, {"x-forwarded-proto", XForwardedProto}, {"proxy-authenticate", ProxyAuthenticate},
 	{"proxy-authorization", ProxyAuthorization}, {"grpc-timeout", GRPCTimeout}, {"x-request-timeout", XRequestTimeout},
-	{"weir-limited", WeirLimited}, {"weir-degraded", WeirDegraded},
+	{"weir-limited", WeirLimited}, {"weir-degraded", WeirDegraded}, {"tracestate", Tracestate}, {"max-forwards", MaxForwards}, {"weir-hops", WeirHops},
 }
 
 const longestName = len("proxy-authorization")

@@ -10,9 +10,10 @@ import (
 // What becomes of a request body that was answered before it was read. Many clients send all of it before they look at the
 // response, and closing a socket with unread bytes resets it. So the gateway reads on and drops the bytes.
 const (
-	drainBytes  = 64 << 10        // a body up to this length is dropped and the connection kept
-	lingerTime  = 2 * time.Minute // for all that is dropped
-	lingerPause = 2 * time.Second // between two reads, if no well-formed body is expected
+	drainBytes   = 64 << 10        // a body up to this length is dropped and the connection kept
+	lingerTime   = 2 * time.Minute // for all that is dropped
+	lingerStream = time.Second     // between the response and the reset of an HTTP/2 stream
+	lingerPause  = 2 * time.Second // between two reads, on an HTTP/2 stream or if no well-formed body is expected
 )
 
 // planUnread decides, before the reply is written, what becomes of an unread body, and reports whether it is to be read
@@ -46,18 +47,22 @@ func (x *h1) drainBody(within time.Duration) bool {
 // lingerAndClose ends the sending side, and drops what the client sends until it closes too.
 func (x *h1) lingerAndClose() {
 	c := x.conn
-	if c.stream != nil {
-		return // frames for a stream that has ended do no harm
-	}
 	c.resume()
-	if err := c.nc.Raw.CloseWrite(); err != nil {
+	if s := c.stream; s != nil {
+		// RFC 9113 allows a reset right behind the response, and gRPC clients expect it. But curl 7.88 then loses the response.
+		if x.calls() || s.connects() || !s.own.Reopen() {
+			return
+		}
+		s.reading.renew()
+		c.rarmed.Store(0)
+	} else if c.nc.Raw.CloseWrite() != nil {
 		return
 	}
 	a, within := x.uploadAllowance(), lingerTime
 	switch {
 	case x.verdict.Reason == RequestTimeout:
 		within = lingerPause
-	case x.verdict.Reason == BadRequest, x.body.Done(), len(x.req.Buf) == 0:
+	case x.verdict.Reason == BadRequest, x.body.Done(), len(x.req.Buf) == 0, c.stream != nil:
 		a = bodyLimits{minRate: usualRate, grace: lingerPause, timeout: lingerPause}.allow(0)
 	}
 	c.rd.Unpin()

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
+	"os/exec"
 	"strings"
 	"syscall"
 	"testing"
@@ -49,6 +51,14 @@ func TestRefusedUploadSeesItsRefusal(t *testing.T) {
 			if r.get("connection") != "close" && c.ask("GET /403 HTTP/1.1\r\nHost: a.test\r\n\r\n").status != 403 {
 				t.Errorf("%d, %s: the connection was closed without a word", status, name)
 			}
+		}
+	}
+	// curl 7.88 loses a response over HTTP/2 if the stream is reset right behind it.
+	for _, status := range []string{"413", "403", "429", "401"} {
+		curl := exec.Command("curl", "-sS", "-m", "20", "--http2-prior-knowledge", "-o", os.DevNull, "-w", "%{http_code}", "--data-binary", "@-", w.url("/"+status))
+		curl.Stdin = strings.NewReader(body)
+		if got, err := curl.CombinedOutput(); string(got) != status {
+			t.Errorf("curl over HTTP/2: %s, %v; want %s", got, err, status)
 		}
 	}
 	// Those clients have not closed their connections, which must not hold up a stop.

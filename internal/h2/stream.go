@@ -156,6 +156,25 @@ func (s *Stream) CloseRead() {
 	s.c.kickLocked()
 }
 
+// Reopen takes CloseRead back after a whole response, so that the handler can read and drop the rest of the request. The client may
+// now stop short of its content-length. It reports whether there is a rest.
+func (s *Stream) Reopen() bool {
+	c := s.c
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !s.localEnd || s.remoteEnd || s.err != nil {
+		return false
+	}
+	s.readErr, s.left = nil, noLength
+	s.dropLocked()
+	if used := streamWindow - s.recvWindow; used > 0 {
+		c.out = appendWindowUpdate(c.roomLocked(), s.id, used)
+	}
+	s.recvWindow, s.owed = streamWindow, 0
+	c.kickLocked()
+	return true
+}
+
 // Reset ends the stream at once, in both directions, and tells the client that the server is to blame.
 func (s *Stream) Reset() {
 	s.c.mu.Lock()

@@ -49,7 +49,7 @@ listeners:                      # addresses that take requests
       body: 10MiB               # request body; more is 413; 0 is unlimited
       body_min_rate: 1KiB       # bytes a second, either way, on average over body_grace; 0 is no minimum
       body_grace: auto          # 1s to 1h; auto: 2m, or 5s if body_min_rate is over 1KiB. Shorter ends slow attackers sooner, and slow links too
-      body_timeout: 60s         # longest silence of a client between two pieces of a body, either way
+      body_timeout: auto        # longest silence of a client between two pieces of a body, either way
       streams: 100              # HTTP/2 requests at once per connection; more suits gRPC clients that share one
       resets: 500               # HTTP/2 requests that a connection may give up unanswered at once, a tenth each second; more suits a proxy in front that cancels a lot
       control_frames: 2000      # HTTP/2 pings, settings, resets and the like on a connection at once, half each second; fewer save CPU under attack

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"weir/config"
+	"weir/internal/textfile"
 )
 
 // role is what somebody may do. A higher one includes the lower.
@@ -77,7 +78,8 @@ func bearer(r *http.Request) string {
 	if !strings.EqualFold(scheme, "Bearer") {
 		return ""
 	}
-	return strings.TrimSpace(token)
+	token, _ = textfile.Secret(token)
+	return token
 }
 
 // challenge answers 401.

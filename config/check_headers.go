@@ -39,9 +39,9 @@ func (k *checker) checkHeaderName(path, name, value string) {
 		k.fault(path, "%s is no name of a header field: letters, digits and !#$%%&'*+-.^_`|~", quote(name))
 	case low == "host":
 		if value == "" {
-			value = "…"
+			value = "api.internal"
 		}
-		k.fault(path, "Host is not a field to change: write rewrite: {host: %s}", value)
+		k.fault(path, "Host is not a field to change: write rewrite: {host: %s}", pastable(value))
 	case slices.Contains(wireHeaders, low):
 		k.fault(path, "%s is the gateway's own, as it frames the message or speaks of one connection: remove it here", quote(name))
 	}

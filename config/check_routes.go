@@ -87,7 +87,7 @@ func (k *checker) checkRedirect(to, path string) {
 	k.checkTemplate(path, to)
 	k.checkText(path, to)
 	if !strings.HasPrefix(to, "/") && !strings.HasPrefix(to, "http://") && !strings.HasPrefix(to, "https://") && !strings.HasPrefix(to, "${") {
-		k.fault(path, "%s is neither a URL nor a path: write for example https://${host}${uri} or /new", quote(to))
+		k.fault(path, "%s is neither a URL nor a path: write for example \"https://${host}${uri}\" or /new", quote(to))
 	}
 }
 

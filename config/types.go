@@ -97,9 +97,9 @@ type ListenerLimits struct {
 	HeaderTimeout    Duration `yaml:"header_timeout" default:"5s" min:"10ms" max:"1h" doc:"from the first byte of a request (or of a handshake) to the end of its header"`
 	IdleTimeout      Duration `yaml:"idle_timeout" default:"60s" min:"10ms" max:"24h" doc:"between requests"`
 	Body             Size     `yaml:"body" default:"10MiB" doc:"request body; more is 413; 0 is unlimited"`
-	BodyMinRate      Size     `yaml:"body_min_rate" default:"1KiB" doc:"bytes per second, either way, that a client must send or take on average over body_grace; 0 is no minimum"`
-	BodyGrace        Duration `yaml:"body_grace" default:"auto" min:"1s" max:"1h" words:"auto=0" doc:"time over which body_min_rate is measured; only time spent waiting for the client counts. auto: 2m, or 5s if body_min_rate is over 1KiB"`
-	BodyTimeout      Duration `yaml:"body_timeout" default:"60s" min:"10ms" max:"24h" doc:"longest silence of a client between two pieces of a body, either way. A body_grace of 5s ends it sooner"`
+	BodyMinRate      Size     `yaml:"body_min_rate" default:"1KiB" doc:"bytes per second that a client must send or read on average; 0 is no minimum"`
+	BodyGrace        Duration `yaml:"body_grace" default:"auto" min:"1s" max:"1h" words:"auto=0" doc:"how far a client may fall behind body_min_rate. auto: twice body_timeout, or 5s if that is auto and the rate is over 1KiB"`
+	BodyTimeout      Duration `yaml:"body_timeout" default:"auto" min:"10ms" max:"24h" words:"auto=0" doc:"longest silence of a client while it sends or reads a body. auto: 60s, in some cases longer (docs/proxying.md)"`
 	Streams          int      `yaml:"streams" default:"100" min:"1" max:"10000" doc:"HTTP/2 requests in progress at once per connection; further ones are refused, to be sent again"`
 	Resets           int      `yaml:"resets" default:"500" min:"10" max:"10000000" doc:"HTTP/2 requests that a connection may give up at once before they are answered; a tenth comes back each second, and one with each request that is answered. More end it"`
 	ControlFrames    int      `yaml:"control_frames" default:"2000" min:"100" max:"10000000" doc:"HTTP/2 frames that ask for nothing (pings, settings, resets and the like) on a connection at once; half comes back each second. More end it"`

@@ -90,7 +90,7 @@ type Retry struct {
 // Connections bounds the connections to each endpoint.
 type Connections struct {
 	Max          int       `yaml:"max" default:"1024" min:"1" max:"1000000" doc:"open at once, and requests in progress; more wait in the queue"`
-	Tunnels      int       `yaml:"tunnels" default:"10000" min:"0" max:"1000000" doc:"WebSockets and other tunnels open at once beside these, which hold no seat; more are refused with 503; 0: none"`
+	Tunnels      int       `yaml:"tunnels" default:"10000" min:"0" max:"1000000" doc:"connections beside these that hold no seat: WebSockets, other tunnels, and responses that wait for a slow reader. Further tunnels get 503; 0: none"`
 	Queue        *int      `yaml:"queue" min:"0" max:"1000000" doc:"requests that may wait for the pool, instead of backpressure.queue.max_length (without backpressure: 1024); 0: none, refused at once"`
 	QueueTimeout *Duration `yaml:"queue_timeout" max:"10m" doc:"how long one of them waits, instead of backpressure.queue.max_wait (without backpressure: 500ms)"`
 	Idle         int       `yaml:"idle" default:"512" min:"0" max:"1000000" doc:"kept open when not in use"`
@@ -128,7 +128,7 @@ type Route struct {
 
 	BodyMinRate *Size     `yaml:"body_min_rate" min:"0" doc:"instead of the listener's limits.body_min_rate"`
 	BodyGrace   *Duration `yaml:"body_grace" min:"1s" max:"1h" words:"auto=0" doc:"instead of the listener's limits.body_grace"`
-	BodyTimeout *Duration `yaml:"body_timeout" min:"10ms" max:"24h" doc:"instead of the listener's limits.body_timeout"`
+	BodyTimeout *Duration `yaml:"body_timeout" min:"10ms" max:"24h" words:"auto=0" doc:"instead of the listener's limits.body_timeout"`
 
 	EncodedSlash bool  `yaml:"encoded_slash" doc:"true: %2F inside a path segment is allowed, and the endpoint gets it as it was sent (npm's scoped packages, GitLab, RabbitMQ, object stores). Otherwise such a path is 400"`
 	CORS         *CORS `yaml:"cors" doc:"lets scripts of other origins use the route. The gateway answers preflights itself, and they count at no limit"`

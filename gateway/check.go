@@ -64,9 +64,7 @@ func (g *Gateway) Check(s *Snapshot, in CheckQuestion) CheckAnswer {
 		x.dims.set(s.keyDim, in.Key)
 	}
 	if q.path != "" {
-		if n := s.table.Match(x); n >= 0 {
-			x.route = s.routes[n]
-		}
+		x.findRoute()
 	}
 	x.plan()
 	unknown := s.unknown(in.Metadata)

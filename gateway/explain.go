@@ -291,7 +291,7 @@ func (e *Explanation) pools(x *Exchange) {
 		if len(x.route.targets) > 1 {
 			continue
 		}
-		if miss := missOf(&s); miss != balancer.OK {
+		if miss := t.pool.balancer.Peek(x.hasBreakerFallback(), x.start); miss != balancer.OK {
 			v := missVerdict(miss)
 			e.refuse(v.Reason, v.Detail)
 		}
@@ -309,18 +309,4 @@ func (e *Explanation) pools(x *Exchange) {
 		}
 		e.Upstream = string(line) + " (Host: " + host + ")"
 	}
-}
-
-// missOf says what a lease would meet, without taking one, which could move a breaker on.
-func missOf(s *balancer.PoolStats) balancer.Miss {
-	if s.Healthy == 0 && !s.Panic {
-		return balancer.NoEndpoint
-	}
-	for i := range s.Endpoints {
-		e := &s.Endpoints[i]
-		if e.BreakerState != "open" && (e.Healthy || s.Panic && e.State != "draining") {
-			return balancer.OK
-		}
-	}
-	return balancer.BreakerOpen
 }

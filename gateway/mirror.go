@@ -75,7 +75,7 @@ func (p *pool) send(s *shadow) {
 	up := lease.Endpoint().Value.(*upstream)
 	u, err := up.get(now, false, true)
 	if err != nil {
-		lease.Report(balancer.Fault, 0, mono.Now())
+		lease.Report(balancer.Unreachable, 0, mono.Now())
 		return
 	}
 	if timeout <= 0 {

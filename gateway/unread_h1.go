@@ -10,10 +10,9 @@ import (
 // What becomes of a request body that was answered before it was read. Many clients send all of it before they look at the
 // response, and closing a socket with unread bytes resets it. So the gateway reads on and drops the bytes.
 const (
-	drainBytes   = 64 << 10        // a body up to this length is dropped and the connection kept
-	lingerTime   = 2 * time.Minute // for all that is dropped
-	lingerStream = time.Second     // between the response and the reset of an HTTP/2 stream
-	lingerPause  = 2 * time.Second // between two reads, on an HTTP/2 stream or if no well-formed body is expected
+	drainBytes  = 64 << 10        // a body up to this length is dropped and the connection kept
+	lingerTime  = 2 * time.Minute // for all that is dropped
+	lingerPause = 2 * time.Second // between two reads, on an HTTP/2 stream or if no well-formed body is expected
 )
 
 // planUnread decides, before the reply is written, what becomes of an unread body, and reports whether it is to be read

@@ -12,7 +12,7 @@ type farewell struct {
 	timer        *time.Timer
 }
 
-// goAwayPing is what a ping says that asks whether the client has read the GOAWAY before it. There is no other ping of ours.
+// goAwayPing is what a ping says that asks whether the client has read the GOAWAY before it.
 const goAwayPing = "weirgone"
 
 const (

@@ -27,6 +27,8 @@ func (c *Conn) finish(s *Stream) (waits bool) {
 			c.tellResetLocked(&s.stream, InternalError)
 		case !s.whole:
 			c.tellResetLocked(&s.stream, NoError)
+		case s.reopened: // curl 7.88 notices that its own last frame closed the stream only when it has something to read
+			c.out = append(appendHeader(c.roomLocked(), 8, framePing, 0, 0), "weirdone"...)
 		}
 		c.closeLocked(&s.stream, errCut, false)
 	}

@@ -16,7 +16,8 @@ type Stream struct {
 
 	head
 	stream
-	gone atomic.Bool
+	gone     atomic.Bool
+	reopened bool
 }
 
 // stream is what both ends of one have in common: what has come and was not read, and how much may be sent. All of it is under the connection's lock.
@@ -77,7 +78,7 @@ func (o *Options) release(s *Stream) {
 // begin makes s the stream of that number.
 func (s *Stream) begin(c *Conn, id uint32) {
 	s.gone.Store(false)
-	s.served = s
+	s.served, s.reopened = s, false
 	s.stream.begin(&c.base)
 	s.id, s.headed = id, true
 }
@@ -165,7 +166,7 @@ func (s *Stream) Reopen() bool {
 	if !s.localEnd || s.remoteEnd || s.err != nil {
 		return false
 	}
-	s.readErr, s.left = nil, noLength
+	s.readErr, s.left, s.reopened = nil, noLength, true
 	s.dropLocked()
 	if used := streamWindow - s.recvWindow; used > 0 {
 		c.out = appendWindowUpdate(c.roomLocked(), s.id, used)

@@ -29,11 +29,14 @@ launch() {
     kill -0 "$pid" 2>/dev/null || { why="did not start"; break; }
     sleep 0.1
   done
+  if [ -z "${WEIR_API_PORT:-}" ] && grep -q '^--local-admin.*in use' "$log"; then
+    echo "port $api_port is in use: write 8081 where the docs say $api_port, and give weir commands --admin http://127.0.0.1:8081" >&2
+    api_port=
+    launch "$name" "$1"
+    return
+  fi
   echo "$name $why; $log ends with:" >&2
   tail -5 "$log" >&2
-  if grep -q '^--local-admin.*in use' "$log"; then
-    echo "port $api_port is in use: free it, or choose another with WEIR_API_PORT=$((api_port + 10)) make start-rate-limiter" >&2
-  fi
   stop >/dev/null
   exit 1
 }
@@ -61,14 +64,14 @@ start() {
 Three gateways that share one limit, 50 requests/s per user with bursts of 100, in front of a demo upstream (127.0.0.1:9001):
 
   gateway     requests                admin
-  gateway-1   http://127.0.0.1:8001   http://127.0.0.1:8081 and http://127.0.0.1:$api_port
+  gateway-1   http://127.0.0.1:8001   http://127.0.0.1:8081${api_port:+ and http://127.0.0.1:$api_port}
   gateway-2   http://127.0.0.1:8002   http://127.0.0.1:8082
   gateway-3   http://127.0.0.1:8003   http://127.0.0.1:8083
 
 Try:   curl -i -H 'x-user-id: ann' http://127.0.0.1:8001/hello
-       curl -s http://127.0.0.1:$api_port/api/v1/metrics
-       curl -s http://127.0.0.1:$api_port/api/v1/policies
-       curl -s http://127.0.0.1:$api_port/api/v1/cluster
+       curl -s http://127.0.0.1:${api_port:-8081}/api/v1/metrics
+       curl -s http://127.0.0.1:${api_port:-8081}/api/v1/policies
+       curl -s http://127.0.0.1:${api_port:-8081}/api/v1/cluster
        make deploy-policies
        make load-test
 Stop:  make stop-rate-limiter

@@ -139,14 +139,14 @@ func TestLocalFleet(t *testing.T) {
 	t.Cleanup(func() { term.run("scripts/local.sh stop", 0) })
 	term.run("scripts/local.sh start", 1, "make build")
 	term.run(`mkdir bin && ln -s "$(command -v weir)" bin/weir`, 0)
-	for _, port := range []string{"8080", "8082"} {
-		ln := term.occupy("127.0.0.1:" + port)
-		term.run("scripts/local.sh start", 1, "did not start", port, "in use")
-		if port == "8080" {
-			term.run("WEIR_API_PORT=8090 scripts/local.sh start && weir status --admin localhost:8090 && scripts/local.sh stop", 0)
-		}
-		ln.Close()
-	}
+	ln := term.occupy("127.0.0.1:8080")
+	term.run("scripts/local.sh start && scripts/local.sh stop", 0, "8080 is in use", "8081/api/v1/policies")
+	term.run("WEIR_API_PORT=8080 scripts/local.sh start", 1, "did not start", "8080", "in use")
+	term.run("WEIR_API_PORT=8090 scripts/local.sh start && weir status --admin localhost:8090 && scripts/local.sh stop", 0)
+	ln.Close()
+	ln = term.occupy("127.0.0.1:8082")
+	term.run("scripts/local.sh start", 1, "did not start", "8082", "in use")
+	ln.Close()
 	term.run("scripts/local.sh start", 0)
 	term.runDocumentedCalls()
 	term.run("scripts/local.sh deploy", 0, "8081", "8082", "8083")

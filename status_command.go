@@ -107,7 +107,7 @@ func (r *statusReport) fetch(ctx context.Context, api *apiFlags) error {
 	}
 	r.Redis = &redis
 	if !redis.Up {
-		r.Warnings = append(r.Warnings, "redis is down, so strict limits go by on_outage: "+redis.Error)
+		r.Warnings = append(r.Warnings, "redis is down, so the strict limits that it cannot serve go by on_outage: "+redis.Error)
 	}
 	for _, s := range redis.Servers {
 		switch {

@@ -136,7 +136,7 @@ func judge(err error) verdict {
 	}
 	var answer redis.Error
 	if errors.As(err, &answer) {
-		if refusal(err) != "" {
+		if cause := refusal(err); cause != "" && cause != commandDenied {
 			return refusing
 		}
 		return fine

@@ -31,6 +31,7 @@ type node struct {
 	offset atomic.Int64 // the server's clock less ours, in microseconds
 
 	down    atomic.Bool // the breaker is open
+	denied  atomic.Bool // the last probe was denied a command, which leaves the breaker closed
 	fails   atomic.Int32
 	trouble atomic.Pointer[string] // the last failure
 	outages outageLog
@@ -60,6 +61,9 @@ func (n *node) close() {
 		n.store.log.Debug("closing redis", "address", n.addr, "error", err)
 	}
 }
+
+// up reports whether the server can serve every policy.
+func (n *node) up() bool { return !n.down.Load() && !n.denied.Load() }
 
 // submit queues c, or reports why not; then c is still the caller's.
 func (n *node) submit(c *call) error {

@@ -11,8 +11,9 @@ import (
 )
 
 const (
-	noPermission = "no permission"
-	noLogin      = "wrong or missing password"
+	noPermission  = "no permission"
+	commandDenied = "no permission for a command" // policies that do not need it still work
+	noLogin       = "wrong or missing password"
 )
 
 // refusals are the replies with which a server says that it cannot serve. They may stand anywhere in the text, because Redis 6 wraps
@@ -21,8 +22,8 @@ var refusals = []struct{ text, cause string }{
 	{"OOM ", "out of memory"},
 	{"READONLY ", "read-only"},
 	{"NOPERM ", noPermission},
-	{"The user executing the script ", noPermission}, // up to Redis 7.0
-	{"ACL failure in script", noPermission},
+	{"The user executing the script ", commandDenied}, // up to Redis 7.0
+	{"ACL failure in script", commandDenied},
 	{"ERR unknown command", noPermission}, // rename-command
 	{"NOAUTH ", noLogin},
 	{"WRONGPASS ", noLogin},
@@ -69,6 +70,8 @@ func (o *outageLog) warn(log *slog.Logger, addr string, err error) {
 	case !o.began(cause, time.Now()):
 	case cause == "":
 		log.Warn("redis is away: strict limits go by on_outage", "address", addr, "error", err.Error())
+	case cause == commandDenied:
+		log.Warn("redis refuses a command: strict limits that need it go by on_outage", "address", addr, "cause", cause, "error", err.Error())
 	default:
 		log.Warn("redis refuses: strict limits go by on_outage", "address", addr, "cause", cause, "error", err.Error())
 	}

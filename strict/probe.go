@@ -41,6 +41,9 @@ func (s *Store) probe() {
 			_, _, elsewhere := redirect(err, n.addr)
 			switch {
 			case err == nil:
+				if n.denied.Swap(false) {
+					n.trouble.Store(nil)
+				}
 				if down { // otherwise a call may have opened the breaker since the probe was answered
 					n.trouble.Store(nil)
 					n.down.Store(false)
@@ -49,6 +52,13 @@ func (s *Store) probe() {
 				if !n.down.Load() && n.outages.ended(time.Now()) {
 					s.log.Info("redis answers", "address", n.addr)
 				}
+			case refusal(err) == commandDenied:
+				n.trouble.Store(new(err.Error()))
+				n.denied.Store(true)
+				if down {
+					n.down.Store(false)
+				}
+				n.outages.warn(s.log, n.addr, err)
 			case elsewhere:
 				s.stale.Store(true)
 			case down:

@@ -22,5 +22,9 @@ if kinds:find('c') then
   redis.call('ZRANGEBYSCORE', set, 0, 1)
   redis.call('ZREM', set, 'n')
 end
-redis.call('DEL', text)
+if kinds:find('[sc]') then
+  redis.call('DEL', text)
+else
+  redis.pcall('DEL', text) -- the other kinds work without DEL
+end
 return t[1] * 1000000 + t[2]

@@ -99,7 +99,7 @@ func TestRefusingServer(t *testing.T) {
 // A user needs neither INFO nor the commands of algorithms that no policy uses.
 func TestLeastPermissions(t *testing.T) {
 	r := newServer(t)
-	r.do("acl setuser weir on >sesame ~weir:* +evalsha +script|load +time +get +set +del")
+	r.do("acl setuser weir on >sesame ~weir:* +evalsha +script|load +time +get +set")
 	s := opened(t, Config{Addresses: []string{r.addr()}, Username: "weir", Password: "sesame"}, nil)
 	take(t, s, Ask{Policy: policy(t, 1, bucketOf(1, time.Second, 1)), Key: key(1), N: 1})
 }
@@ -163,7 +163,7 @@ func TestOtherVersions(t *testing.T) {
 		redis6 + "-OOM command not allowed when used memory > 'maxmemory'.":                   "out of memory",
 		redis6 + "-READONLY You can't write against a read only replica.":                     "read-only",
 		redis6 + "WRONGTYPE Operation against a key holding the wrong kind of value":          "",
-		"ERR ACL failure in script: User default has no permissions to run the 'set' command": noPermission,
+		"ERR ACL failure in script: User default has no permissions to run the 'set' command": commandDenied,
 	} {
 		if got := refusal(errorReply(text)); got != want {
 			t.Errorf("%s: %q, want %q", text, got, want)
@@ -173,5 +173,24 @@ func TestOtherVersions(t *testing.T) {
 		if got := modeIn("# Server\r\n" + line + "\r\nos:Linux\r\n"); got != "cluster" {
 			t.Errorf("%s: mode %q", line, got)
 		}
+	}
+}
+
+// A denied command is reported, and fails only the policies that need it.
+func TestDeniedCommandSparesOtherPolicies(t *testing.T) {
+	r := newServer(t)
+	r.do("acl setuser default -hset")
+	bucket, sliding := policy(t, 1, bucketOf(100, time.Second, 100)), policy(t, 2, windowOf(limiter.SlidingWindow, 100, time.Hour))
+	s, log := logged(t, Config{Addresses: []string{r.addr()}})
+	s.Expect([]*Policy{bucket, sliding})
+	until(t, 10*time.Second, "the cause is logged", func() bool { return strings.Contains(log(), noPermission) })
+	for range 2 * tolerated {
+		if _, err := s.Take(t.Context(), []Ask{{Policy: sliding, Key: key(1), N: 1}}, make([]Answer, 1)); err == nil {
+			t.Error("a sliding window works without HSET")
+		}
+		take(t, s, Ask{Policy: bucket, Key: key(1), N: 1})
+	}
+	if st := s.Stats(); st.Up || st.Servers[0].Up || st.Trouble == "" {
+		t.Errorf("%+v", st)
 	}
 }

@@ -40,7 +40,7 @@ type Stats struct {
 // Server is one that takes writes.
 type Server struct {
 	Address  string
-	Up       bool   // its breaker is closed
+	Up       bool   // it can serve every policy
 	Trouble  string // the last failure since it was up
 	Queued   int    // calls that wait
 	Eviction string // its maxmemory-policy; empty if it does not say
@@ -81,7 +81,7 @@ func (s *Store) Stats() Stats {
 	if v := s.view.Load(); v != nil {
 		st.Mode = v.mode
 		for _, n := range v.nodes {
-			srv := Server{Address: n.addr, Up: !n.down.Load(), Queued: len(n.queue)}
+			srv := Server{Address: n.addr, Up: n.up(), Queued: len(n.queue)}
 			if t := n.trouble.Load(); t != nil {
 				srv.Trouble = *t
 			}

@@ -163,14 +163,14 @@ func (s *Store) nodeOf(v *view, key string) *node {
 	return v.nodes[0]
 }
 
-// Up reports whether every server that is needed answers.
+// Up reports whether every server that is needed can serve every policy.
 func (s *Store) Up() bool {
 	v := s.view.Load()
 	if v == nil {
 		return false
 	}
 	for _, n := range v.nodes {
-		if n.down.Load() {
+		if !n.up() {
 			return false
 		}
 	}
@@ -201,7 +201,7 @@ func (s *Store) Trouble() string {
 		return "no answer yet"
 	}
 	for _, n := range v.nodes {
-		if n.down.Load() {
+		if !n.up() {
 			if t := n.trouble.Load(); t != nil {
 				return n.addr + ": " + *t
 			}

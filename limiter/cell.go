@@ -244,6 +244,9 @@ func (c *cell) pace() float64 { return max(c.due, c.of.refill*floorShare/float64
 // spend charges n units. To a cold bucket, the mark means nothing.
 func (c *cell) spend(n int64, now mono.Time) mark {
 	f := float64(n)
+	if n > 1 {
+		raise(&c.limiter.large, f)
+	}
 	if !c.of.smooth() {
 		c.used += f
 		if c.of.kind == kindBucket {

@@ -124,9 +124,10 @@
 // 30 nodes). With half the slack, two to three times as much would be refused of a demand just below the limit: what is left is parts of
 // units at all nodes.
 //
-// Large requests. The bound is for requests of one unit. A request for more than a node's part passes if the limit is nearly unspent,
+// Large requests. That sum is for requests of one unit. A request for more than a node's part passes if the limit is nearly unspent,
 // all nodes are heard, and what is left covers it. Other nodes can do the same until the frame arrives, so the excess can be one
-// such request for each of them. A bucket owes that afterwards, down to its least level.
+// such request for each of them. Excess adds N − 1 times the largest request that this node has granted. A bucket owes that
+// afterwards, even below its least level. Windows and seats carry no debt forward, so there it can happen again each time.
 //
 // Loss. A full bucket overflows until the others hear who needs it: a burst at one node loses (1 − w)·R a second until half of its share is
 // spent and a frame has come (docs/bench, coldburst).

@@ -90,7 +90,7 @@ func (w *writer) add(c *cell, now mono.Time) {
 	after := c.level - (c.told.on(now) - c.self.on(now)) // when this is known to all
 	w.records = append(w.records, record{
 		limit: c.of.id, key: c.key, count: uint64(max(0, c.told.c) * 256), slope: c.wroteS, demand: c.wroteD,
-		level: int16(max(-32000, min(32000, after/c.of.size*8192))),
+		level: int16(max(-levelRange, min(levelRange, after/c.of.size*8192))),
 		age:   uint16(min(32767, now.Sub(c.born)/(10*time.Millisecond))),
 		life:  c.life, window: c.of.epoch(c),
 	})
@@ -197,6 +197,9 @@ func (f *Fleet) Receive(frame []byte, now mono.Time) error {
 	return nil
 }
 
+// levelRange bounds a record's level. A deeper debt is cut off there, and cannot be compared.
+const levelRange = 32000
+
 // hear takes in a record of peer i.
 func (l *Limiter) hear(f *Fleet, i int, r *record, incarnation, seq uint32, now mono.Time) {
 	s, _ := l.shard(r.key)
@@ -229,7 +232,7 @@ func (l *Limiter) hear(f *Fleet, i int, r *record, incarnation, seq uint32, now 
 	if !same || q.rebase {
 		apart, compared = 0, now
 	}
-	if c.of.kind == kindBucket && r.age&calmBit != 0 && c.calm(now) {
+	if c.of.kind == kindBucket && r.age&calmBit != 0 && r.level != -levelRange && c.calm(now) {
 		apart += min(0.3, sec(now.Sub(compared))) * (float64(r.level)/8192*m.size - c.level - apart)
 		compared = now
 	}

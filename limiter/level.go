@@ -98,7 +98,11 @@ func (c *cell) stepTo(now mono.Time, used float64) {
 		}
 		c.lost = 0
 	}
-	if least := c.of.least(); c.level < least {
+	least := c.of.least()
+	if c.level < least && c.of.kind == kindBucket {
+		least -= c.limiter.overlap(c.of) // forgiving it would let a client gain it again and again
+	}
+	if c.level < least {
 		c.lost += least - c.level
 		c.level = least
 	}

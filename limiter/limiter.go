@@ -52,6 +52,7 @@ type Limiter struct {
 	share uint64
 	peak  atomic.Int64 // 1/256 units a second: the most that a key of a shared limit was asked for
 	over  atomic.Int64 // 1/256 units: the most that a shared limit was seen to be exceeded by
+	large atomic.Int64 // 1/256 units: the largest request of several units that a hot key was granted here
 
 	mu      sync.Mutex // one SetSpec at a time
 	retired bool

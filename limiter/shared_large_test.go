@@ -2,6 +2,7 @@ package limiter
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -53,5 +54,43 @@ func TestSharedLargeRequestInASplit(t *testing.T) {
 	}
 	if d := c.limiters[0].Take(simKey(1), 58, now); d.OK {
 		t.Errorf("%+v", d)
+	}
+}
+
+// TestSharedLargeRequestsAtOnce sends a large request to all nodes in the same instant, whenever all would grant it. The excess stays
+// within the bound: for a bucket over the whole time, for the others in each round.
+func TestSharedLargeRequestsAtOnce(t *testing.T) {
+	for i, s := range sharedSpecs {
+		for _, nodes := range []int{3, 10} {
+			for _, percent := range []int64{30, 60, 90} {
+				t.Run(fmt.Sprintf("%d-%v/%d/%d", i, s.Algorithm, nodes, percent), func(t *testing.T) {
+					c, k, n := newCrew(t, nodes, s, Options{}), simKey(1), s.units()*percent/100
+					start := mono.Time(time.Second)
+					c.run(0, start)
+					var granted, worst float64
+					for now := start; now < start.Add(30*time.Second); now = now.Add(20 * time.Millisecond) {
+						c.talk(now)
+						if slices.ContainsFunc(c.limiters, func(l *Limiter) bool { return !l.Peek(k, n, now).OK }) {
+							continue
+						}
+						allowed := float64(s.units())
+						if s.Rate.Burst > 0 {
+							allowed += float64(s.Rate.N) * sec(now.Sub(start)+s.MaxWait)
+						} else {
+							granted = 0
+						}
+						for _, l := range c.limiters {
+							if l.Take(k, n, now).OK {
+								granted += float64(n)
+							}
+						}
+						worst = max(worst, granted-allowed)
+					}
+					if bound, _ := c.limiters[0].Excess(); worst > bound {
+						t.Errorf("exceeded by %.0f, the bound is %.0f", worst, bound)
+					}
+				})
+			}
+		}
 	}
 }

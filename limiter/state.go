@@ -266,7 +266,8 @@ func raise(most *atomic.Int64, v float64) {
 }
 
 // Excess says how far a shared limit may be exceeded, in units: by derivation (doc.go, Shared limits) at worst, with all nodes in touch and
-// the busiest key asked for as much as it was at most so far; and the most that this node has seen.
+// the busiest key asked for as much as it was at most so far, in requests no larger than this node has granted; and
+// the most that this node has seen.
 func (l *Limiter) Excess() (bound, seen float64) {
 	if l.fleet == nil {
 		return 0, 0
@@ -275,7 +276,12 @@ func (l *Limiter) Excess() (bound, seen float64) {
 	s.mu.Lock()
 	m := s.meter.(*shares)
 	s.mu.Unlock()
-	return m.bound(float64(l.peak.Load()) / 256), float64(l.over.Load()) / 256
+	return m.bound(float64(l.peak.Load())/256) + l.overlap(m), float64(l.over.Load()) / 256
+}
+
+// overlap is what the other nodes grant if each gets this node's largest request before it hears of the rest.
+func (l *Limiter) overlap(m *shares) float64 {
+	return float64(m.n-1) * min(float64(l.large.Load())/256, m.size)
 }
 
 // bound is the most by which the limit can be exceeded while all nodes are in touch and no key is asked for more than peak units a second.

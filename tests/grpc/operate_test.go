@@ -92,7 +92,9 @@ node: {name: gateway, data_dir: ""}
 admin: {address: "127.0.0.1:%d"}
 listeners: [{name: web, address: "127.0.0.1:%d"}]
 pools: [{name: calls, protocol: h2c, endpoints: [%s], %s}]
-routes: [{name: all, pool: calls}]
+routes:
+  - {name: guarded, match: {headers: [{name: x-guarded}]}, pool: calls, fallback: {on: [breaker_open], respond: {status: 503}}}
+  - {name: all, pool: calls}
 telemetry: {access_log: {output: access.log}}
 %s`, ports[0], ports[1], strings.Join(endpoints, ", "), pool, rest)
 	if err := os.WriteFile(conf, []byte(text), 0o600); err != nil {
@@ -234,9 +236,9 @@ func TestRetry(t *testing.T) {
 	if bad.calls.Load() == 0 {
 		t.Error("nothing went to the bad one")
 	}
-	if m := get(t, admin+"/metrics"); !strings.Contains(m, `weir_grpc_responses_total{code="OK",route="all"} 20`) {
-		t.Error("20 calls are not counted as OK")
-	}
+	until(t, "20 calls are counted as OK", func() bool { // a call is counted after its client has the response
+		return strings.Contains(get(t, admin+"/metrics"), `weir_grpc_responses_total{code="OK",route="all"} 20`)
+	})
 	never := metadata.Pairs("grpc-retry-pushback-ms", "-1")
 	bad.trailer.Store(&never)
 	f("with a pushback of -1", 10)
@@ -246,7 +248,7 @@ func TestRetry(t *testing.T) {
 	f("whose answer had begun", 10)
 }
 
-// TestBreaker: calls that fail by grpc-status open the breaker, and later ones are refused at once.
+// TestBreaker: calls that fail by grpc-status open the breaker of a route with a fallback, and later ones are refused at once.
 func TestBreaker(t *testing.T) {
 	for _, early := range []bool{false, true} {
 		p := serve(t)
@@ -256,15 +258,20 @@ func TestBreaker(t *testing.T) {
 			p.header.Store(&md)
 		}
 		c, admin := through(t, "breaker: {failure_threshold: 3, timeout: 10s}, retry: {attempts: 1}, health: {passive: {consecutive_failures: 0, error_rate: 0%}}", "", "", p)
+		guarded := metadata.AppendToOutgoingContext(t.Context(), "x-guarded", "1")
 		for range 3 {
-			c.UnaryCall(t.Context(), &testgrpc.SimpleRequest{}) //nolint:errcheck // it fails
+			c.UnaryCall(guarded, &testgrpc.SimpleRequest{}) //nolint:errcheck // it fails
 		}
 		until(t, "the breaker is open", func() bool {
 			return strings.Contains(get(t, admin+"/metrics"), fmt.Sprintf("weir_breaker_state{endpoint=%q,pool=\"calls\"} 2\n", p.address))
 		})
-		_, err := c.UnaryCall(t.Context(), &testgrpc.SimpleRequest{})
-		if status.Code(err) != codes.Unavailable || !strings.Contains(status.Convert(err).Message(), "circuit breaker") || p.calls.Load() != 3 {
+		_, err := c.UnaryCall(guarded, &testgrpc.SimpleRequest{})
+		if status.Code(err) != codes.Unavailable || p.calls.Load() != 3 {
 			t.Errorf("%v after %d calls", err, p.calls.Load())
+		}
+		p.code.Store(uint32(codes.OK))
+		if _, err := c.UnaryCall(t.Context(), &testgrpc.SimpleRequest{}); err != nil {
+			t.Errorf("a route without a fallback must still reach the last endpoint: %v", err)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package tests
 
 import (
+	"bytes"
 	"fmt"
 	"io"
 	"net/http"
@@ -96,14 +97,9 @@ func TestH2DataBeyondContentLength(t *testing.T) {
 		for _, extra := range []string{"x", ""} {
 			c := dial(t, w.addr("web"))
 			c.send(http2.ClientPreface)
-			var head strings.Builder
-			enc := hpack.NewEncoder(&head)
-			for _, f := range [][2]string{{":method", "POST"}, {":scheme", "http"}, {":authority", "a.test"}, {":path", "/" + extra}, {"content-length", fmt.Sprint(length)}} {
-				enc.WriteField(hpack.HeaderField{Name: f[0], Value: f[1]})
-			}
 			f := http2.NewFramer(c.c, c.c)
 			f.WriteSettings()
-			f.WriteHeaders(http2.HeadersFrameParam{StreamID: 1, BlockFragment: []byte(head.String()), EndHeaders: true})
+			f.WriteHeaders(http2.HeadersFrameParam{StreamID: 1, BlockFragment: postHead("/"+extra, length), EndHeaders: true})
 			f.WriteData(1, false, make([]byte, length/2))
 			f.WriteData(1, false, make([]byte, length-length/2))
 			time.Sleep(100 * time.Millisecond)
@@ -118,4 +114,47 @@ func TestH2DataBeyondContentLength(t *testing.T) {
 			t.Fatalf("length %d: the endpoint did not get the good request", length)
 		}
 	}
+}
+
+// TestRefusedUploadsAreNoFlood ends each refused HTTP/2 upload as clients do: by a reset, or by ending the body.
+func TestRefusedUploadsAreNoFlood(t *testing.T) {
+	t.Parallel()
+	w := startWeir(t, strings.Replace(refusing, `"@web"`, `"@web", limits: {control_frames: 100}`, 1), nil)
+	for _, reset := range []bool{true, false} {
+		c := dial(t, w.addr("web"))
+		c.send(http2.ClientPreface)
+		c.c.SetDeadline(time.Now().Add(20 * time.Second))
+		f := http2.NewFramer(c.c, c.c)
+		f.WriteSettings()
+		f.WriteWindowUpdate(0, 1<<20)
+		for id := uint32(1); id < 1000; id += 2 {
+			f.WriteHeaders(http2.HeadersFrameParam{StreamID: id, BlockFragment: postHead("/429", 1), EndHeaders: true})
+			for answered := false; !answered; {
+				frame, err := f.ReadFrame()
+				switch frame := frame.(type) {
+				case nil, *http2.GoAwayFrame:
+					t.Fatalf("reset %v: the connection ended after %d uploads: %v", reset, id/2, err)
+				case *http2.PingFrame:
+					f.WritePing(true, frame.Data)
+				case *http2.DataFrame:
+					answered = frame.StreamEnded()
+				}
+			}
+			if reset {
+				f.WriteRSTStream(id, http2.ErrCodeCancel)
+			} else {
+				f.WriteData(id, true, []byte("a"))
+			}
+		}
+	}
+}
+
+// postHead returns the HPACK block of a POST.
+func postHead(path string, length int) []byte {
+	var head bytes.Buffer
+	enc := hpack.NewEncoder(&head)
+	for _, f := range [][2]string{{":method", "POST"}, {":scheme", "http"}, {":authority", "a.test"}, {":path", path}, {"content-length", fmt.Sprint(length)}} {
+		enc.WriteField(hpack.HeaderField{Name: f[0], Value: f[1]})
+	}
+	return head.Bytes()
 }

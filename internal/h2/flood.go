@@ -136,6 +136,7 @@ func (g *floodgate) cancelledOf(window int64) { g.late = min(g.late+int(window)+
 func (g *floodgate) served(unread bool) {
 	if g.givenUp.give(1); unread {
 		g.cancelled()
+		g.frames.give(2) // the client may reset its upload, and acknowledge the ping of Conn.finish
 	}
 }
 

@@ -115,7 +115,7 @@ func (x *h1) chargeReaderLocked(n int64) time.Duration {
 	w.charged = now
 	w.spend(waited, n)
 	// A response that only waits for its client is no work for the endpoint. Like a tunnel it holds a connection and no seat.
-	if w.lag += waited; w.lag >= slowReader && x.u != nil && x.slot == nil && x.openSlot().Reason == Pass {
+	if w.lag += waited; w.lag >= slowReader && x.u != nil && x.slot == nil && x.takeSlot(&x.conf.pool.readers) {
 		x.lease.Tunnel()
 		x.leaveSeat(now)
 	}

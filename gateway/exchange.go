@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"net/netip"
+	"sync/atomic"
 	"time"
 
 	"weir/balancer"
@@ -104,7 +105,7 @@ type Exchange struct {
 	messagesOut    int64 // to it; also the events of an event stream
 	closeCode      int   // of a WebSocket
 	ended          ending
-	slot           *pool // whose tunnels this is one of; nil: it is none
+	slot           *atomic.Int64 // the pool's count of tunnels or of slow readers that includes this; nil: neither
 	responseFailed string
 }
 

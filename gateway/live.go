@@ -56,6 +56,7 @@ type pool struct {
 	latency  usual         // of adaptive limits
 	recent   recentLatency // of adaptive limits
 	tunnels  atomic.Int64  // open, or asked for
+	readers  atomic.Int64  // responses that gave up their seats to wait for slow readers
 	dial     atomic.Pointer[dialConf]
 	probe    atomic.Pointer[probeConf]
 	demo     *demo

@@ -199,7 +199,9 @@ func (x *h1) clientLost(err error) {
 	} else {
 		x.settleCut()
 	}
-	x.stopUpload()
+	if v := x.stopUpload(); err == errAborted && v.Reason != Pass { // the request's body broke off first
+		x.verdict, x.responseFailed = v, v.endedBy()
+	}
 	x.dropUpstream()
 }
 

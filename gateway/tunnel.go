@@ -164,18 +164,25 @@ func (x *h1) compact() {
 // openSlot takes one of the tunnels that the pool may have.
 func (x *Exchange) openSlot() Verdict {
 	x.closeSlot()
-	p := x.conf
-	if n := p.maxTunnels; p.pool.tunnels.Add(1) > int64(n) {
-		p.pool.tunnels.Add(-1)
+	if !x.takeSlot(&x.conf.pool.tunnels) {
 		return Verdict{Reason: QueueFull, Detail: "the pool has all the tunnels that it may (connections.tunnels)"}
 	}
-	x.slot = p.pool
 	return Verdict{}
 }
 
+// takeSlot adds x to count, unless that has reached connections.tunnels.
+func (x *Exchange) takeSlot(count *atomic.Int64) bool {
+	if count.Add(1) > int64(x.conf.maxTunnels) {
+		count.Add(-1)
+		return false
+	}
+	x.slot = count
+	return true
+}
+
 func (x *Exchange) closeSlot() {
-	if p := x.slot; p != nil {
-		p.tunnels.Add(-1)
+	if x.slot != nil {
+		x.slot.Add(-1)
 		x.slot = nil
 	}
 }

@@ -133,3 +133,41 @@ routes: [{name: bounded, match: {path: /bounded/*}, pool: bounded}, {name: all, 
 		eventually(t, 5*time.Second, "all slots are back", func() bool { return v.metric("weir_upstream_tunnels") == 0 })
 	})
 }
+
+func TestSlowReadersLeaveTunnelsFree(t *testing.T) {
+	t.Parallel()
+	w := startWeir(t, base+`
+listeners: [{name: web, address: "@web"}]
+pools: [{name: up, endpoints: [{address: "@up"}], connections: {tunnels: 1}}]
+routes: [{name: all, pool: up}]
+`, map[string]string{"up": serve(t, transfers).addr})
+	reader := dial(t, w.addr("web"))
+	defer reader.c.Close()
+	reader.send("GET /file HTTP/1.1\r\nHost: a.test\r\n\r\n")
+	eventually(t, 10*time.Second, "the reader has left its seat", func() bool { return w.metric("weir_upstream_tunnels") == 1 })
+	r := dial(t, w.addr("web")).ask("GET / HTTP/1.1\r\nHost: a.test\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n" +
+		"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n")
+	if r.status != 200 {
+		t.Errorf("a WebSocket handshake did not reach the endpoint: %d %s", r.status, r.body)
+	}
+}
+
+// TestSilentUploadDuringResponse checks who the log blames when an upload stalls after its response has begun.
+func TestSilentUploadDuringResponse(t *testing.T) {
+	t.Parallel()
+	up := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		http.NewResponseController(w).EnableFullDuplex()
+		fmt.Fprint(w, "begun")
+		w.(http.Flusher).Flush()
+		io.Copy(io.Discard, r.Body)
+	})
+	w := startWeir(t, strings.Replace(base, `"off"`, `"@dir/access.log"`, 1)+`
+listeners: [{name: web, address: "@web", limits: {body_timeout: 1s}}]
+pools: [{name: up, endpoints: [{address: "@up"}]}]
+routes: [{name: all, pool: up, compress: {enabled: true}}]
+`, map[string]string{"up": up.addr})
+	for _, coding := range []string{"identity", "gzip"} {
+		dial(t, w.addr("web")).send("POST /" + coding + " HTTP/1.1\r\nHost: a.test\r\nAccept-Encoding: " + coding + "\r\nContent-Length: 99999\r\n\r\na")
+		visitor{weir: w}.logged("/"+coding, "gateway: the client was silent")
+	}
+}

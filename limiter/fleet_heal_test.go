@@ -1,13 +1,11 @@
 package limiter
 
 import (
-	"fmt"
 	"math"
 	"slices"
 	"testing"
 	"time"
 
-	"weir/internal/fleetsim"
 	"weir/internal/mono"
 )
 
@@ -149,29 +147,5 @@ func TestFleetMeanwhile(t *testing.T) {
 		if math.Abs(x.whole-want) > 0.01 {
 			t.Errorf("with a demand of %v elsewhere, requests of %.2f may pass, want %.2f", demand, x.whole, want)
 		}
-	}
-}
-
-// TestFleetHeals: cuts cost no more than the table says, whatever chance has in store.
-func TestFleetHeals(t *testing.T) {
-	if raceEnabled || testing.Short() {
-		t.Skip("one goroutine")
-	}
-	for _, x := range []struct {
-		name         string
-		n            int
-		excess, over float64
-	}{
-		{"partition", 3, 8, 1}, {"partition-shift", 3, 5, 5}, {"partition", 10, 6, 1},
-	} {
-		t.Run(fmt.Sprintf("%d/%s", x.n, x.name), func(t *testing.T) {
-			t.Parallel()
-			for seed := int64(1); seed <= 4; seed++ {
-				m := fleetsim.Run(fleetsim.Make(x.name, simParams(x.n)), simFactory(t, nil), seed)
-				if m.Env > x.excess || m.Over1s > x.over {
-					t.Errorf("seed %d: excess %.1f %%, in a second %.1f %% over; at most %v and %v", seed, m.Env, m.Over1s, x.excess, x.over)
-				}
-			}
-		})
 	}
 }

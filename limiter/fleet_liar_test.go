@@ -8,8 +8,8 @@ import (
 
 	"pgregory.net/rapid"
 
-	"weir/internal/fleetsim"
 	"weir/internal/mono"
+	"weir/tests/fleetsim"
 )
 
 // liar is the last node of a crew. It says what it likes, of itself and, in states, of others.

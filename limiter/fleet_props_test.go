@@ -2,15 +2,14 @@ package limiter
 
 import (
 	"math"
-	"math/rand"
 	"slices"
 	"testing"
 	"time"
 
 	"pgregory.net/rapid"
 
-	"weir/internal/fleetsim"
 	"weir/internal/mono"
+	"weir/tests/fleetsim"
 )
 
 // bookkeeper is a node of which every request is booked with the ideal bucket.
@@ -57,11 +56,12 @@ func (l *ledgerBook) check(at fleetsim.Time) {
 // TestFleetLedger: at every request, what all nodes may spend adds up to what one bucket has left, told or not.
 func TestFleetLedger(t *testing.T) {
 	for _, n := range []int{3, 10, 20} {
-		p := simParams(n)
+		p := fleetsim.Defaults(fleetsim.TokenBucket)
+		p.N = n
 		p.Duration, p.Skew, p.Drift = 6*fleetsim.Second, 0, 0
 		sc := fleetsim.Make("balanced", p)
 		book := &ledgerBook{oracle: fleetsim.NewOracle(sc.Limit()), size: n}
-		f := simFactory(t, nil)
+		f := simFactory(t)
 		fleetsim.Run(sc, func(env fleetsim.Env) fleetsim.Node {
 			b := &bookkeeper{f(env).(*simNode), env.Now, book}
 			book.nodes = append(book.nodes, b)
@@ -70,62 +70,6 @@ func TestFleetLedger(t *testing.T) {
 		if book.checks < 100 || book.worst > 0.12*p.Burst {
 			t.Errorf("%d nodes: the sum is off by up to %.1f of %v, in %d checks", n, book.worst, p.Burst, book.checks)
 		}
-	}
-}
-
-// TestFleetMembership: whoever crashes, leaves, joins or is cut off when, no second is far over.
-func TestFleetMembership(t *testing.T) {
-	runs := int64(12)
-	if raceEnabled {
-		runs = 4
-	}
-	for seed := int64(1); seed <= runs; seed++ {
-		rnd := rand.New(rand.NewSource(seed))
-		p := simParams(3 + rnd.Intn(5))
-		p.Duration, p.Loss = 24*fleetsim.Second, float64(rnd.Intn(3))*0.02
-		sc := fleetsim.Make("balanced", p)
-		next := comings(rnd, p.N)
-		if seed%2 == 0 { // not both: who starts in a split knows no others
-			next = splits(rnd, p.N)
-		}
-		for at := 2.0; at < 16; at += 0.3 + 2*rnd.Float64() {
-			e := next()
-			e.At = fleetsim.Time(at * 1e9)
-			sc.Events = append(sc.Events, e)
-		}
-		sc.Events = append(sc.Events, fleetsim.Event{At: 17 * fleetsim.Second, What: fleetsim.Heal})
-		m := fleetsim.Run(sc, simFactory(t, nil), seed)
-		if m.Over1s > 10 || m.Err > 5 {
-			t.Errorf("seed %d: in a second %.1f %% over, error %+.1f %%", seed, m.Over1s, m.Err)
-		}
-	}
-}
-
-// comings returns a source of crashes, leaves and joins of n nodes, of which most are there at any time.
-func comings(rnd *rand.Rand, n int) func() fleetsim.Event {
-	away := map[int]bool{}
-	return func() fleetsim.Event {
-		i := rnd.Intn(n)
-		for !away[i] && 2*len(away)+2 >= n {
-			i = rnd.Intn(n)
-		}
-		if away[i] {
-			delete(away, i)
-			return fleetsim.Event{What: fleetsim.Join, Nodes: []int{i}}
-		}
-		away[i] = true
-		return fleetsim.Event{What: []fleetsim.What{fleetsim.Crash, fleetsim.Leave}[rnd.Intn(2)], Nodes: []int{i}}
-	}
-}
-
-// splits returns a source of cuts, two ways and one way, and of their ends.
-func splits(rnd *rand.Rand, n int) func() fleetsim.Event {
-	cut := false
-	return func() fleetsim.Event {
-		if cut = !cut; !cut {
-			return fleetsim.Event{What: fleetsim.Heal}
-		}
-		return fleetsim.Event{What: []fleetsim.What{fleetsim.Cut, fleetsim.CutTo}[rnd.Intn(2)], Nodes: rnd.Perm(n)[:1+rnd.Intn(n-1)]}
 	}
 }
 

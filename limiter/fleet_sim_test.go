@@ -4,46 +4,29 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/fleetsim"
 	"weir/internal/mono"
+	"weir/tests/fleetsim"
 )
 
-// simNode is the real limiter as a node of the simulator.
+// simNode is a simulated node with one token bucket, for tests that look inside cells. The long simulations are in tests/fleetsim.
 type simNode struct {
 	t       testing.TB
 	fleet   *Fleet
 	limiter *Limiter
-	held    map[uint64][]Charge
-	seats   bool
 	next    mono.Time
 }
 
-func specOf(l fleetsim.Limit) Spec {
-	switch l.Kind {
-	case fleetsim.SlidingWindow:
-		return Spec{Algorithm: SlidingWindow, Rate: Rate{N: int64(l.Max), Per: time.Duration(l.Window)}, Parts: 60}
-	case fleetsim.FixedWindow:
-		return Spec{Algorithm: FixedWindow, Rate: Rate{N: int64(l.Max), Per: time.Duration(l.Window)}}
-	case fleetsim.Concurrency:
-		return Spec{Algorithm: Concurrency, Rate: Rate{N: int64(l.Max)}}
-	}
-	return Spec{Rate: Rate{N: int64(l.Rate), Per: time.Second, Burst: int64(l.Burst)}}
-}
-
-func simFactory(t testing.TB, nodes *[]*simNode) fleetsim.Factory {
+func simFactory(t testing.TB) fleetsim.Factory {
 	return func(env fleetsim.Env) fleetsim.Node {
 		f := NewFleet(FleetOptions{Self: nodeID(env.ID), Incarnation: env.Incarnation, Interval: time.Duration(env.Delta), Delay: time.Duration(env.Delay),
 			Start: mono.Time(env.Now) + mono.Time(env.Rand.Int63n(int64(env.Delta)))})
-		l, err := New("sim", specOf(env.Limit), Options{Fleet: f, Share: 7})
+		l, err := New("sim", Spec{Rate: Rate{N: int64(env.Limit.Rate), Per: time.Second, Burst: int64(env.Limit.Burst)}}, Options{Fleet: f, Share: 7})
 		if err != nil {
 			t.Fatal(err)
 		}
 		l.Join(mono.Time(env.Now))
-		n := &simNode{t: t, fleet: f, limiter: l, held: map[uint64][]Charge{}, seats: env.Limit.Kind == fleetsim.Concurrency}
+		n := &simNode{t: t, fleet: f, limiter: l}
 		n.SetMembers(env.Now, env.Alive, nil)
-		if nodes != nil {
-			*nodes = append(*nodes, n)
-		}
 		return n
 	}
 }
@@ -53,24 +36,7 @@ func nodeID(i int) uint64 { return uint64(i) + 100 }
 func simKey(k uint64) Key { return Key{Hi: k * 0x9e3779b97f4a7c15, Lo: (k + 1) * 0xbf58476d1ce4e5b9} }
 
 func (n *simNode) Allow(now fleetsim.Time, key uint64, cost int) bool {
-	var c Charge
-	c.Add(n.limiter, simKey(key), int64(cost))
-	ok := c.Take(mono.Time(now)) < 0
-	if ok && n.seats {
-		n.held[key] = append(n.held[key], c)
-	}
-	return ok
-}
-
-func (n *simNode) Done(now fleetsim.Time, key uint64, cost int) {
-	for i := range n.held[key] {
-		if c := &n.held[key][i]; c.steps[0].n == int64(cost) {
-			c.Settle(mono.Time(now))
-			n.held[key] = append(n.held[key][:i], n.held[key][i+1:]...)
-			return
-		}
-	}
-	n.t.Error("done without a charge")
+	return n.limiter.Take(simKey(key), int64(cost), mono.Time(now)).OK
 }
 
 func (n *simNode) Tick(now fleetsim.Time) (list []fleetsim.Message) {
@@ -111,19 +77,4 @@ func (n *simNode) SetMembers(now fleetsim.Time, alive, left []int) {
 		return ids
 	}
 	n.fleet.Members(ids(alive), ids(left), mono.Time(now))
-}
-
-func (n *simNode) Snapshot(now fleetsim.Time) []byte { return n.fleet.State(1<<20, mono.Time(now)) }
-
-func (n *simNode) Restore(now fleetsim.Time, b []byte) {
-	if err := n.fleet.Merge(b, mono.Time(now)); err != nil && n.fleet.stats.Strangers == 0 {
-		n.t.Error(err)
-	}
-}
-
-func (n *simNode) Leave(now fleetsim.Time) (list []fleetsim.Message) {
-	for _, b := range n.fleet.Leave(mono.Time(now)) {
-		list = append(list, fleetsim.Message{To: fleetsim.Broadcast, Data: b})
-	}
-	return list
 }

@@ -1,14 +1,15 @@
-package limiter
+package fleetsim_test
 
 import (
 	"flag"
 	"fmt"
 	"math"
+	"math/rand"
 	"os"
 	"strings"
 	"testing"
 
-	"weir/internal/fleetsim"
+	"weir/tests/fleetsim"
 )
 
 // ceiling is how far a scenario may be off: the error in percent of what one limiter would admit, either way, and the excess in percent of
@@ -49,10 +50,10 @@ var fairness = map[string][2]float64{
 // apart are those in which nodes are not in touch.
 var apart = map[string]bool{"partition": true, "partition-shift": true, "minority": true, "split21": true, "oneway": true}
 
-// simBound is the bound that doc.go derives.
+// simBound is the bound that limiter/doc.go derives.
 func simBound(p fleetsim.Params) float64 {
 	n, r, gap := float64(p.N), p.Rate, minGap.Seconds()
-	slack := max(1, slackShare*(p.Burst+p.Rate)/n, float64(p.MaxCost))
+	slack := max(1, 0.01*(p.Burst+p.Rate)/n, float64(p.MaxCost))
 	if p.Burst/n < 4 && p.Burst >= 40 {
 		slack = max(2, slack)
 	}
@@ -76,7 +77,7 @@ func TestFleetScenarios(t *testing.T) {
 			t.Run(fmt.Sprintf("%d/%s", n, name), func(t *testing.T) {
 				t.Parallel()
 				sc := fleetsim.Make(name, simParams(n))
-				m := fleetsim.Run(sc, simFactory(t, nil), 1)
+				m := fleetsim.Run(sc, simFactory(t), 1)
 				if c := limits[i]; math.Abs(m.Err) > c.err || m.Env > c.excess {
 					t.Errorf("error %+.2f %%, excess %.1f %%; at most %v", m.Err, m.Env, c)
 				}
@@ -101,7 +102,7 @@ func TestFleetBound(t *testing.T) {
 		p := simParams(n)
 		p.Duration = 8 * fleetsim.Second
 		change(&p)
-		m := fleetsim.Run(fleetsim.Make(name, p), simFactory(t, nil), 3)
+		m := fleetsim.Run(fleetsim.Make(name, p), simFactory(t), 3)
 		b := simBound(p)
 		worst = max(worst, m.Excess/b)
 		if m.Excess > b {
@@ -132,7 +133,7 @@ func TestFleetManyKeys(t *testing.T) {
 		t.Skip("one goroutine")
 	}
 	for _, sticky := range []bool{false, true} {
-		m := fleetsim.Run(fleetsim.Make("zipf", zipfParams(10, sticky, 5)), simFactory(t, nil), 1)
+		m := fleetsim.Run(fleetsim.Make("zipf", zipfParams(10, sticky, 5)), simFactory(t), 1)
 		if math.Abs(m.Err) > 0.5 || m.Env > 5 || m.KeyErrMax > 8 {
 			t.Errorf("sticky %v: error %+.2f %%, worst key %.1f %%, excess %.1f %%", sticky, m.Err, m.KeyErrMax, m.Env)
 		}
@@ -164,9 +165,9 @@ func TestFleetTable(t *testing.T) {
 			if name == "zipf" {
 				p, seeds = zipfParams(n, false, 10), 1
 			}
-			row(&b, name, fleetsim.RunSeeds(fleetsim.Make(name, p), simFactory(t, nil), seeds))
+			row(&b, name, fleetsim.RunSeeds(fleetsim.Make(name, p), simFactory(t), seeds))
 			if name == "zipf" {
-				row(&b, "zipf, sticky", fleetsim.RunSeeds(fleetsim.Make(name, zipfParams(n, true, 10)), simFactory(t, nil), 1))
+				row(&b, "zipf, sticky", fleetsim.RunSeeds(fleetsim.Make(name, zipfParams(n, true, 10)), simFactory(t), 1))
 			}
 		}
 	}
@@ -181,7 +182,7 @@ func row(b *strings.Builder, name string, m fleetsim.Metrics) {
 
 const tableHead = `# One limit, many nodes: figures from simulation
 
-Written by ` + "`make fleet-table`" + `: the limiter itself in the simulator of internal/fleetsim, seeds 1 to 3 (zipf: 1), R = 1,000 per second, B = 100, frames
+Written by ` + "`make fleet-table`" + `: the limiter itself in the simulator of tests/fleetsim, seeds 1 to 3 (zipf: 1), R = 1,000 per second, B = 100, frames
 every 100 ms, 0.5 ms of network one way. Of excess the worst of the seeds is shown, of the rest the mean. zipf: 10,000 keys of 50 per
 second, 20,000 requests per second.
 
@@ -191,3 +192,83 @@ second, 20,000 requests per second.
 - fairness: Jain's index of what nodes admit of what they are offered, second by second
 - ms to follow: until a node that becomes the busy one has 80 % of its due; 0: no such scenario
 `
+
+// TestFleetHeals: cuts cost no more than the table says, whatever chance has in store.
+func TestFleetHeals(t *testing.T) {
+	if raceEnabled || testing.Short() {
+		t.Skip("one goroutine")
+	}
+	for _, x := range []struct {
+		name         string
+		n            int
+		excess, over float64
+	}{
+		{"partition", 3, 8, 1}, {"partition-shift", 3, 5, 5}, {"partition", 10, 6, 1},
+	} {
+		t.Run(fmt.Sprintf("%d/%s", x.n, x.name), func(t *testing.T) {
+			t.Parallel()
+			for seed := int64(1); seed <= 4; seed++ {
+				m := fleetsim.Run(fleetsim.Make(x.name, simParams(x.n)), simFactory(t), seed)
+				if m.Env > x.excess || m.Over1s > x.over {
+					t.Errorf("seed %d: excess %.1f %%, in a second %.1f %% over; at most %v and %v", seed, m.Env, m.Over1s, x.excess, x.over)
+				}
+			}
+		})
+	}
+}
+
+// TestFleetMembership: whoever crashes, leaves, joins or is cut off when, no second is far over.
+func TestFleetMembership(t *testing.T) {
+	runs := int64(12)
+	if raceEnabled {
+		runs = 4
+	}
+	for seed := int64(1); seed <= runs; seed++ {
+		rnd := rand.New(rand.NewSource(seed))
+		p := simParams(3 + rnd.Intn(5))
+		p.Duration, p.Loss = 24*fleetsim.Second, float64(rnd.Intn(3))*0.02
+		sc := fleetsim.Make("balanced", p)
+		next := comings(rnd, p.N)
+		if seed%2 == 0 { // not both: who starts in a split knows no others
+			next = splits(rnd, p.N)
+		}
+		for at := 2.0; at < 16; at += 0.3 + 2*rnd.Float64() {
+			e := next()
+			e.At = fleetsim.Time(at * 1e9)
+			sc.Events = append(sc.Events, e)
+		}
+		sc.Events = append(sc.Events, fleetsim.Event{At: 17 * fleetsim.Second, What: fleetsim.Heal})
+		m := fleetsim.Run(sc, simFactory(t), seed)
+		if m.Over1s > 10 || m.Err > 5 {
+			t.Errorf("seed %d: in a second %.1f %% over, error %+.1f %%", seed, m.Over1s, m.Err)
+		}
+	}
+}
+
+// comings returns a source of crashes, leaves and joins of n nodes, of which most are there at any time.
+func comings(rnd *rand.Rand, n int) func() fleetsim.Event {
+	away := map[int]bool{}
+	return func() fleetsim.Event {
+		i := rnd.Intn(n)
+		for !away[i] && 2*len(away)+2 >= n {
+			i = rnd.Intn(n)
+		}
+		if away[i] {
+			delete(away, i)
+			return fleetsim.Event{What: fleetsim.Join, Nodes: []int{i}}
+		}
+		away[i] = true
+		return fleetsim.Event{What: []fleetsim.What{fleetsim.Crash, fleetsim.Leave}[rnd.Intn(2)], Nodes: []int{i}}
+	}
+}
+
+// splits returns a source of cuts, two ways and one way, and of their ends.
+func splits(rnd *rand.Rand, n int) func() fleetsim.Event {
+	cut := false
+	return func() fleetsim.Event {
+		if cut = !cut; !cut {
+			return fleetsim.Event{What: fleetsim.Heal}
+		}
+		return fleetsim.Event{What: []fleetsim.What{fleetsim.Cut, fleetsim.CutTo}[rnd.Intn(2)], Nodes: rnd.Perm(n)[:1+rnd.Intn(n-1)]}
+	}
+}

@@ -1,10 +1,12 @@
-package limiter
+package fleetsim_test
 
 import (
 	"testing"
 	"time"
 
-	"weir/internal/fleetsim"
+	"weir/internal/mono"
+	"weir/limiter"
+	"weir/tests/fleetsim"
 )
 
 // sharedScenarios are what limits other than buckets are judged by.
@@ -31,7 +33,7 @@ func judge(t *testing.T, build func() fleetsim.Params, figures func(n int) map[s
 		for _, sc := range sharedScenarios {
 			p := build()
 			p.N = n
-			m := fleetsim.RunSeeds(fleetsim.Make(sc, p), simFactory(t, nil), 1)
+			m := fleetsim.RunSeeds(fleetsim.Make(sc, p), simFactory(t), 1)
 			f, ok := want[sc]
 			if !ok {
 				f = want[""]
@@ -72,8 +74,8 @@ func TestSharedQuotaClocks(t *testing.T) {
 				break
 			}
 			s := fleetsim.Make(sc, p)
-			m := fleetsim.Run(s, simFactory(t, nil), 1)
-			early := s.MaxLoad * sec(2*time.Duration(p.Skew))
+			m := fleetsim.Run(s, simFactory(t), 1)
+			early := s.MaxLoad * (2*time.Duration(p.Skew)).Seconds()
 			if allowed := float64(n) + 6 + early; m.Excess > allowed || m.Err < -0.05 || m.Err > 0.2 {
 				t.Errorf("%s, %d nodes: excess %.1f of %.1f, error %+.2f %%", sc, n, m.Excess, allowed, m.Err)
 			}
@@ -105,4 +107,101 @@ func TestSharedSeatsSim(t *testing.T) {
 			"rolling":  {bound, -8, 1},
 		}
 	})
+}
+
+// slidingRun is a run of a sliding window judged by what a sliding window promises, with the plain limiter for an ideal: the simulator's
+// own oracle knows two slots only.
+type slidingRun struct {
+	t        testing.TB
+	spec     limiter.Spec
+	ideal    *limiter.Limiter
+	admitted []mono.Time
+	ideally  int
+	bound    float64
+}
+
+// slidingNode has all nodes' requests, which come in true order, seen by the ideal. Clocks agree.
+type slidingNode struct {
+	*simNode
+	run *slidingRun
+}
+
+func (n slidingNode) Allow(now fleetsim.Time, key uint64, cost int) bool {
+	r := n.run
+	if r.ideal.Take(simKey(key), int64(cost), mono.Time(now)).OK {
+		r.ideally++
+	}
+	ok := n.simNode.Allow(now, key, cost)
+	if ok {
+		r.admitted = append(r.admitted, mono.Time(now))
+	}
+	b, _ := n.limiter.Excess()
+	r.bound = max(r.bound, b)
+	return ok
+}
+
+func runSliding(t testing.TB, scenario string, p fleetsim.Params) *slidingRun {
+	p.Skew, p.Drift = 0, 0
+	r := &slidingRun{t: t, spec: specOf(p.Limit())}
+	r.ideal, _ = limiter.New("ideal", r.spec, limiter.Options{})
+	f := simFactory(t)
+	fleetsim.Run(fleetsim.Make(scenario, p), func(e fleetsim.Env) fleetsim.Node { return slidingNode{f(e).(*simNode), r} }, 1)
+	return r
+}
+
+// worst is the most admitted in any interval of the window's length.
+func (r *slidingRun) worst() (most int) {
+	from := 0
+	for i, t := range r.admitted {
+		for t-r.admitted[from] >= mono.Time(r.spec.Rate.Per) {
+			from++
+		}
+		most = max(most, i-from+1)
+	}
+	return most
+}
+
+// err is by how many percent more was admitted than ideally.
+func (r *slidingRun) err() float64 {
+	return 100 * float64(len(r.admitted)-r.ideally) / float64(r.ideally)
+}
+
+// allowed is the most that an interval of the window's length may have.
+func (r *slidingRun) allowed() float64 { return float64(r.spec.Rate.N) + r.bound }
+
+// slidingError is the error in percent that a scenario may have, from and to; the limit is exceeded in cuts only.
+var slidingError = map[string][2]float64{
+	"":          {-2.8, 1.5},
+	"crash":     {-7, 1.5}, // what the dead node may have spent
+	"rolling":   {-6.5, 1.5},
+	"partition": {-1, 4},
+	"split21":   {-1, 4},
+}
+
+func TestSharedSliding(t *testing.T) {
+	short := fleetsim.Defaults(fleetsim.SlidingWindow)
+	long := fleetsim.Defaults(fleetsim.SlidingWindow)
+	long.Rate, long.Window, long.Duration = 100, 20*fleetsim.Second, 70*fleetsim.Second
+	for _, sc := range sharedScenarios {
+		for i, p := range []fleetsim.Params{short, long, short, long} {
+			if p.N = 3; i > 1 {
+				p.N = 10
+			}
+			if i > 1 && raceEnabled {
+				break
+			}
+			r := runSliding(t, sc, p)
+			e, ok := slidingError[sc]
+			allowed := r.allowed()
+			if !ok {
+				e = slidingError[""]
+			} else if e[1] > 2 {
+				allowed += float64(r.spec.Rate.N) / 2 // what is spent between a cut and its notice is spent twice
+			}
+			if w := r.worst(); float64(w) > allowed || r.err() < e[0] || r.err() > e[1] {
+				t.Errorf("%s, %d nodes, window %v: %d in one, %.0f allowed; error %+.2f %%, %v", sc, p.N, r.spec.Rate.Per, w, allowed, r.err(), e)
+			}
+			t.Logf("%-10s N=%d window %v: worst %d, allowed %.0f, error %+.2f %%", sc, p.N, r.spec.Rate.Per, r.worst(), allowed, r.err())
+		}
+	}
 }

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,18 +13,21 @@ const maxFaults = 1000
 // maxExtraFaults is maxFaults for a text of the API.
 const maxExtraFaults = 100
 
-// Fault is one thing wrong with a file.
+// Fault is one mistake in a configuration.
 type Fault struct {
-	File    string
-	Line    int    // from 1
-	Col     int    // from 1, in characters
-	Path    string // routes[2].match.path; empty for the file as a whole
-	Message string // starts with the path, says what is wrong and what to write
+	File    string `json:"file,omitempty"` // or the flag or variable that gave the value
+	Line    int    `json:"line,omitempty"` // from 1; 0 if the value is not in a file
+	Col     int    `json:"col,omitempty"`  // from 1, in characters
+	Path    string `json:"path,omitempty"` // routes[2].match.path; empty for the file as a whole
+	Message string `json:"message"`        // says what is wrong and what to write; starts with the path if File is set
 }
 
-// Error returns file:line:col: message.
+// Error returns file:line:col: message, with as much of the position as is known.
 func (f Fault) Error() string {
-	return fmt.Sprintf("%s:%d:%d: %s", f.File, f.Line, f.Col, f.Message)
+	if f.File != "" && f.Line > 0 {
+		return fmt.Sprintf("%s:%d:%d: %s", f.File, f.Line, f.Col, f.Message)
+	}
+	return strings.TrimPrefix(cmp.Or(f.File, f.Path)+": "+f.Message, ": ")
 }
 
 // Faults is everything wrong with a file, in file order.

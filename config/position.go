@@ -1,6 +1,7 @@
 package config
 
 import (
+	"fmt"
 	"strconv"
 	"strings"
 
@@ -101,4 +102,10 @@ func (c *Config) Pos(path string) (line, col int) {
 	n, _ := locate(c.source.root, path)
 	p := placeOf(n)
 	return p.line, p.col
+}
+
+// Where returns the position of the value at path as file:line:col, for messages.
+func (c *Config) Where(path string) string {
+	line, col := c.Pos(path)
+	return fmt.Sprintf("%s:%d:%d", c.source.name, line, col)
 }

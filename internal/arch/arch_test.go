@@ -19,12 +19,7 @@ const module = "weir"
 
 // floors says what each package may import beside the standard library. A name of ours stands for that package alone,
 // internal/... for all of floor 0, and any other name for the module of that path and what is below it.
-//
-//	0  internal/...
-//	1  limiter  shaping  balancer  gateway/{body,cache,compress,route}    floor 0 only, nothing sideways
-//	2  cluster  config  jwt  store  strict  tls  telemetry    lower floors, and a library each
-//	3  gateway  admin
-//	4  the command
+// CONTRIBUTING.md has the picture.
 var floors = map[string][]string{
 	"internal/mono":      {},
 	"internal/socket":    {},
@@ -56,7 +51,10 @@ var floors = map[string][]string{
 	"gateway": {"internal/...", "limiter", "shaping", "balancer", "gateway/body", "gateway/cache", "gateway/compress", "gateway/route", "config", "jwt", "store", "strict", "tls", "telemetry", "golang.org/x"},
 	"admin":   {"internal/...", "config", "telemetry", "golang.org/x"},
 
-	"": {"internal/...", "limiter", "admin", "cluster", "config", "gateway", "store", "strict", "telemetry", "tls", "golang.org/x", "github.com/spf13/cobra"},
+	"fleet": {"internal/...", "limiter", "cluster", "config", "gateway", "telemetry"},
+	"app":   {"internal/...", "admin", "config", "fleet", "gateway", "store", "strict", "telemetry", "tls", "golang.org/x"},
+	"cli":   {"internal/...", "admin", "app", "cluster", "config", "gateway", "github.com/spf13/cobra"},
+	"":      {"cli"},
 }
 
 // owners says which package is the only one to import a big dependency.
@@ -69,7 +67,7 @@ var owners = map[string]string{
 	"github.com/andybalholm/brotli":       "gateway/compress",
 	"github.com/maypok86/otter/v2":        "gateway/cache",
 	"go.yaml.in/yaml/v3":                  "config",
-	"github.com/spf13/cobra":              "",
+	"github.com/spf13/cobra":              "cli",
 	"github.com/dchest/siphash":           "limiter",
 	"go.etcd.io/bbolt":                    "store",
 	"github.com/redis/go-redis/v9":        "strict",
@@ -224,7 +222,7 @@ func TestBreachesAreSeen(t *testing.T) {
 	f("weir/gateway", "cel.dev/cel-go/cel", 2)
 	f("weir/tls", "golang.org/x/crypto/acme/autocert", 0)
 	f("weir/gateway", "golang.org/x/crypto/acme", 1)
-	f("weir", "github.com/spf13/cobra", 0)
+	f("weir/cli", "github.com/spf13/cobra", 0)
 	f("weir/admin", "github.com/spf13/cobra", 2)
 	f("weir/cluster", "weir/limiter", 1) // it never decodes what it carries
 	f("weir/gateway", "github.com/hashicorp/memberlist", 2)

@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"bytes"
@@ -9,6 +9,7 @@ import (
 	"io"
 	"io/fs"
 	"net/http"
+	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
@@ -38,7 +39,7 @@ Nothing is deleted.`,
 			}
 			sources, failed := readPolicies(paths, cmd.InOrStdin())
 			err := fleet.each(func(api *apiFlags, prefix string) []error {
-				b := applying{api, cmd.OutOrStdout(), prefix}
+				b := applier{api, cmd.OutOrStdout(), prefix}
 				return b.run(cmd.Context(), sources)
 			})
 			var usage usageError
@@ -134,38 +135,38 @@ func policyFiles(name string) ([]string, error) {
 	return files, nil
 }
 
-// applying brings policies to one gateway.
-type applying struct {
+// applier brings policies to one gateway.
+type applier struct {
 	api    *apiFlags
 	out    io.Writer
 	prefix string
 }
 
-// errRefused is the faults that a gateway found in a text.
-type errRefused struct{ error }
+// rejectedError is the faults that a gateway found in a text.
+type rejectedError struct{ error }
 
 // run applies all.
-func (b *applying) run(ctx context.Context, sources []policySource) []error {
+func (b *applier) run(ctx context.Context, sources []policySource) []error {
 	return inTurn(sources, func(s policySource) (again bool, err error) {
 		what, err := b.apply(ctx, &s)
 		if err == nil {
 			fmt.Fprintf(b.out, "%s%-10s %s\n", b.prefix, what, s.policy)
 		}
-		var refused errRefused
+		var refused rejectedError
 		return errors.As(err, &refused), err
 	})
 }
 
 // apply brings one policy in force. It is tried again when somebody else changes that at the same moment.
-func (b *applying) apply(ctx context.Context, s *policySource) (what string, err error) {
+func (b *applier) apply(ctx context.Context, s *policySource) (what string, err error) {
 	for tries := 1; ; tries++ {
-		before := &apiAnswer{status: http.StatusNotFound}
+		before := &apiResponse{status: http.StatusNotFound}
 		if s.policy != "" {
 			if before, err = b.send(ctx, nil, http.MethodGet, policyPath(s.policy), nil); err != nil {
 				return "", err
 			}
 		}
-		var after *apiAnswer
+		var after *apiResponse
 		switch before.status {
 		case http.StatusOK:
 			after, err = b.send(ctx, s, http.MethodPut, policyPath(s.policy), before.header.Values("ETag"))
@@ -192,7 +193,7 @@ func (b *applying) apply(ctx context.Context, s *policySource) (what string, err
 }
 
 // send sends the text of s, nil: none. match is If-Match.
-func (b *applying) send(ctx context.Context, s *policySource, method, at string, match []string) (*apiAnswer, error) {
+func (b *applier) send(ctx context.Context, s *policySource, method, at string, match []string) (*apiResponse, error) {
 	var body []byte
 	var header http.Header
 	if s != nil {
@@ -204,13 +205,13 @@ func (b *applying) send(ctx context.Context, s *policySource, method, at string,
 		return nil, err
 	}
 	if a.status == http.StatusUnauthorized || a.status == http.StatusForbidden || a.status == http.StatusNotFound && method == http.MethodPost {
-		return nil, errUnreachable{a.problem()}
+		return nil, unreachableError{a.problem()}
 	}
 	return a, nil
 }
 
 // problem returns what an answer says is wrong with s, in its file.
-func (b *applying) problem(a *apiAnswer, s *policySource) error {
+func (b *applier) problem(a *apiResponse, s *policySource) error {
 	faults := a.faults()
 	if len(faults) == 0 {
 		return fmt.Errorf("%s: %w", s.file, a.problem())
@@ -220,7 +221,35 @@ func (b *applying) problem(a *apiAnswer, s *policySource) error {
 		if f.File == "body" || f.File == "" {
 			f.File, f.Line, f.Col = s.file, cmp.Or(f.Line, 1), cmp.Or(f.Col, 1)
 		}
-		lines = append(lines, errors.New(f.String()))
+		lines = append(lines, errors.New(f.Error()))
 	}
-	return errRefused{errors.Join(lines...)}
+	return rejectedError{errors.Join(lines...)}
 }
+
+// inTurn does all, and once more those that may go better after others, for as long as that is so: children stand before their
+// parents, or behind. What is unreachable ends it.
+func inTurn[T any](all []T, do func(T) (again bool, err error)) (failed []error) {
+	for {
+		var left []T
+		var why []error
+		for _, v := range all {
+			again, err := do(v)
+			var unreachable unreachableError
+			switch {
+			case err == nil:
+			case errors.As(err, &unreachable):
+				return append(failed, err)
+			case again:
+				left, why = append(left, v), append(why, err)
+			default:
+				failed = append(failed, err)
+			}
+		}
+		if len(left) == 0 || len(left) == len(all) {
+			return append(failed, why...)
+		}
+		all = left
+	}
+}
+
+func policyPath(name string) string { return "/api/v1/policies/" + url.PathEscape(name) }

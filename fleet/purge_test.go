@@ -1,4 +1,4 @@
-package main
+package fleet
 
 import (
 	"fmt"
@@ -9,9 +9,9 @@ import (
 	"weir/internal/mono"
 )
 
-// TestPurgeTeller is a table of time: what is taken when, and told when. Everything is told three times, 20 ms apart, and nothing more often.
-func TestPurgeTeller(t *testing.T) {
-	var teller purgeTeller
+// TestPurgeSender is a table of time: what is taken when, and told when. Everything is told three times, 20 ms apart, and nothing more often.
+func TestPurgeSender(t *testing.T) {
+	var teller purgeSender
 	var gathered, told []string
 	start := mono.Time(time.Hour)
 	step := func(ms int, want, next string, gathers ...string) {

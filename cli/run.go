@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	_ "embed"
@@ -9,8 +9,11 @@ import (
 	"net"
 	"os"
 	"strings"
+	"syscall"
 
 	"github.com/spf13/cobra"
+
+	"weir/app"
 )
 
 // starter is the built-in example, and what weir init writes.
@@ -18,26 +21,24 @@ import (
 //go:embed starter.yaml
 var starter string
 
-const defaultAdmin = "127.0.0.1:8080"
-
-// exampleSource returns the built-in example. Port 8080 is often taken on a developer's machine; then the admin API gets a free one.
-func exampleSource() configSource {
+// exampleText returns the built-in example. Port 8080 is often taken on a developer's machine; then the admin API gets a free one.
+func exampleText() []byte {
 	text := starter
 	if ln, err := net.Listen("tcp", defaultAdmin); err == nil {
 		ln.Close() //nolint:errcheck // it served nobody
 	} else {
 		text = strings.Replace(text, defaultAdmin, "127.0.0.1:0", 1)
 	}
-	return configSource{name: "<built-in example>", text: []byte(text), example: true}
+	return []byte(text)
 }
 
 // printNextSteps says what to type once the built-in example is running.
-func printNextSteps(w io.Writer, admin string) {
+func printNextSteps(admin string) {
 	flag := ""
 	if admin != defaultAdmin {
 		flag = " --admin " + admin
 	}
-	fmt.Fprintf(w, `
+	fmt.Fprintf(os.Stderr, `
 There is no config.yaml here or in /etc/weir, so the built-in example is running. In another terminal, try:
 
   curl -i http://127.0.0.1:8000/hello        # echoes your request
@@ -51,7 +52,7 @@ To put your own API behind it, stop it with Ctrl-C, then:
 
 `, os.Args[0], flag)
 	if _, err := os.Stat("config.yml"); err == nil {
-		fmt.Fprintf(w, "config.yml was not read. To use it: %s run -c config.yml\n\n", os.Args[0])
+		fmt.Fprintf(os.Stderr, "config.yml was not read. To use it: %s run -c config.yml\n\n", os.Args[0])
 	}
 }
 
@@ -84,4 +85,43 @@ func initCommand() *cobra.Command {
 			return nil
 		},
 	}
+}
+
+func runCommand() *cobra.Command {
+	var localAdmin string
+	c := &cobra.Command{
+		Use: "run", Short: "Start the gateway",
+		Args: args(func(_ *cobra.Command, a []string) error {
+			if len(a) > 0 {
+				return fmt.Errorf("unexpected argument %q: name the configuration with -c FILE", a[0])
+			}
+			return nil
+		}),
+		Long: `Start the gateway. Without -c it reads config.yaml, here or in /etc/weir. If there is none, it runs a built-in example
+on 127.0.0.1:8000.
+
+It reloads when the file changes, on SIGHUP, and by POST /api/v1/config/reload; a file with faults changes nothing.
+SIGTERM and SIGINT finish what is in flight and exit.`,
+		Example: "  weir run\n  weir run -c config.yaml",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if host, _, _ := net.SplitHostPort(localAdmin); localAdmin != "" && !isLoopback(host) {
+				return usageError{fmt.Errorf("run: --local-admin %q is not a loopback address with a port, such as 127.0.0.1:8090", localAdmin)}
+			}
+			source, err := findConfig(cmd)
+			example := errors.Is(err, errNoConfig)
+			o := app.Options{Source: source, Version: cmd.Root().Version, LocalAdmin: localAdmin}
+			if example {
+				o.Source.Name, o.Source.Text, o.Ready = "<built-in example>", exampleText(), printNextSteps
+			} else if err != nil {
+				return err
+			}
+			if err = app.Run(cmd.Context(), o); example && errors.Is(err, syscall.EADDRINUSE) {
+				err = fmt.Errorf("%w\nrun weir init, then choose a free port in the config.yaml that it writes", err)
+			}
+			return err
+		},
+	}
+	configFlag(c)
+	c.Flags().StringVar(&localAdmin, "local-admin", "", "also serve the admin API at this loopback address, without TLS")
+	return c
 }

@@ -1,6 +1,7 @@
-package main
+package app
 
 import (
+	"context"
 	cryptotls "crypto/tls"
 	"errors"
 	"fmt"
@@ -11,10 +12,12 @@ import (
 	"net/netip"
 	"path/filepath"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"syscall"
 
 	"weir/config"
+	"weir/gateway"
 	"weir/telemetry"
 	"weir/tls"
 )
@@ -26,19 +29,28 @@ type socket struct {
 	name atomic.Pointer[string]
 }
 
+// listeners owns the client-facing sockets and their certificates.
+type listeners struct {
+	gw      *gateway.Gateway
+	log     *slog.Logger
+	tasks   *sync.WaitGroup
+	sockets map[string]*socket        // by address; guarded by app.mu
+	serving atomic.Pointer[[]*socket] // the same sockets, for readers that must not wait for the lock
+	store   atomic.Pointer[tls.Store]
+}
+
 // bind opens the addresses that conf has and that are not open yet. It undoes itself if one cannot be had.
-func (a *app) bind(conf *config.Config) (added map[string]*socket, err error) {
+func (ls *listeners) bind(conf *config.Config) (added map[string]*socket, err error) {
 	added = map[string]*socket{}
 	for i := range conf.Listeners {
 		l := &conf.Listeners[i]
-		if a.sockets[l.Address] != nil {
+		if ls.sockets[l.Address] != nil {
 			continue
 		}
 		ln, err := net.Listen("tcp", l.Address)
 		if err != nil {
 			closeAll(added)
-			line, col := conf.Pos(fmt.Sprintf("listeners[%d].address", i))
-			return nil, fmt.Errorf("%s:%d:%d: listener %s: %w", a.source.name, line, col, l.Name, err)
+			return nil, fmt.Errorf("%s: listener %s: %w", conf.Where(fmt.Sprintf("listeners[%d].address", i)), l.Name, err)
 		}
 		added[l.Address] = &socket{ln: ln, mux: tls.NewMux(ln, tls.MuxOptions{})}
 	}
@@ -51,53 +63,53 @@ func closeAll(sockets map[string]*socket) {
 	}
 }
 
-// useSockets serves new addresses, changes those that stay, and closes those that are gone.
-func (a *app) useSockets(conf *config.Config, added map[string]*socket) {
+// use serves new addresses, changes those that stay, and closes those that are gone.
+func (ls *listeners) use(conf *config.Config, added map[string]*socket) {
 	wanted, names := map[string]bool{}, map[string]bool{}
 	for i := range conf.Listeners {
 		l := &conf.Listeners[i]
 		wanted[l.Address], names[l.Name] = true, true
-		s := a.sockets[l.Address]
+		s := ls.sockets[l.Address]
 		if s == nil {
 			s = added[l.Address]
-			a.sockets[l.Address] = s
+			ls.sockets[l.Address] = s
 		}
 		s.name.Store(&l.Name)
-		s.mux.Reconfigure(a.muxOptions(conf, l, added[l.Address] != nil))
+		s.mux.Reconfigure(ls.muxOptions(conf, l, added[l.Address] != nil))
 		if added[l.Address] != nil {
-			a.tasks.Go(func() {
-				err := s.mux.Serve(func(c *tls.Conn) { a.gw.ServeConn(c, *s.name.Load()) })
+			ls.tasks.Go(func() {
+				err := s.mux.Serve(func(c *tls.Conn) { ls.gw.ServeConn(c, *s.name.Load()) })
 				if err != nil && !errors.Is(err, net.ErrClosed) {
-					a.log.Error("listener ended", "address", s.ln.Addr().String(), "error", err)
+					ls.log.Error("listener ended", "address", s.ln.Addr().String(), "error", err)
 				}
 			})
 		}
 	}
-	for addr, s := range a.sockets {
+	for addr, s := range ls.sockets {
 		if wanted[addr] {
 			continue
 		}
-		delete(a.sockets, addr)
+		delete(ls.sockets, addr)
 		s.mux.Close() //nolint:errcheck // it is going away
 		if name := *s.name.Load(); !names[name] {
-			a.gw.DrainListener(name)
+			ls.gw.DrainListener(name)
 		}
 	}
-	serving := slices.Collect(maps.Values(a.sockets))
-	a.serving.Store(&serving)
+	serving := slices.Collect(maps.Values(ls.sockets))
+	ls.serving.Store(&serving)
 }
 
-func (a *app) muxOptions(conf *config.Config, l *config.Listener, fresh bool) tls.MuxOptions {
+func (ls *listeners) muxOptions(conf *config.Config, l *config.Listener, fresh bool) tls.MuxOptions {
 	connections := min(l.Limits.Connections, descriptorRoom()/len(conf.Listeners))
 	if connections < l.Limits.Connections && fresh {
-		a.log.Info("fewer connections than configured: the limit of open files is too low (ulimit -n)", "listener", l.Name, "configured", l.Limits.Connections, "connections", connections)
+		ls.log.Info("fewer connections than configured: the limit of open files is too low (ulimit -n)", "listener", l.Name, "configured", l.Limits.Connections, "connections", connections)
 	}
 	o := tls.MuxOptions{
 		ProxyProtocol: l.ProxyProtocol, Trusted: trusted(conf), HandshakeTimeout: l.Limits.HeaderTimeout,
-		Connections: connections, PerIP: l.Limits.ConnectionsPerIP, IPv6Prefix: l.Limits.IPv6Prefix, Log: a.log,
+		Connections: connections, PerIP: l.Limits.ConnectionsPerIP, IPv6Prefix: l.Limits.IPv6Prefix, Log: ls.log,
 	}
 	if l.TLS {
-		o.TLS, o.HTTP2 = a.store.Load(), l.HTTP2
+		o.TLS, o.HTTP2 = ls.store.Load(), l.HTTP2
 	}
 	return o
 }
@@ -123,9 +135,9 @@ func trusted(conf *config.Config) func(netip.Addr) bool {
 	}
 }
 
-func (a *app) listenerStats() []telemetry.ListenerStats {
+func (ls *listeners) stats() []telemetry.ListenerStats {
 	var all []telemetry.ListenerStats
-	for _, s := range *a.serving.Load() {
+	for _, s := range *ls.serving.Load() {
 		m := s.mux.Stats()
 		all = append(all, telemetry.ListenerStats{Name: *s.name.Load(), Open: m.Open, Accepted: m.Accepted, Refused: map[string]uint64{
 			"limit": m.RefusedLimit, "per_ip": m.RefusedPerIP, "handshake": m.RefusedHandshake, "proxy_protocol": m.RefusedProxyProtocol}})
@@ -134,12 +146,7 @@ func (a *app) listenerStats() []telemetry.ListenerStats {
 }
 
 func servesTLS(conf *config.Config) bool {
-	for i := range conf.Listeners {
-		if conf.Listeners[i].TLS {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(conf.Listeners, func(l config.Listener) bool { return l.TLS })
 }
 
 func tlsOptions(conf *config.Config, log *slog.Logger) tls.Options {
@@ -166,25 +173,25 @@ func tlsOptions(conf *config.Config, log *slog.Logger) tls.Options {
 }
 
 // applyTLS loads certificates, all or nothing.
-func (a *app) applyTLS(conf *config.Config) error {
+func (ls *listeners) applyTLS(life context.Context, conf *config.Config) error {
 	if !servesTLS(conf) {
 		return nil
 	}
-	o := tlsOptions(conf, a.log)
-	if s := a.store.Load(); s != nil {
+	o := tlsOptions(conf, ls.log)
+	if s := ls.store.Load(); s != nil {
 		return s.Reload(o)
 	}
 	s, err := tls.NewStore(o)
 	if err != nil {
 		return err
 	}
-	a.store.Store(s)
-	a.tasks.Go(func() { s.Run(a.ctx) })
+	ls.store.Store(s)
+	ls.tasks.Go(func() { s.Run(life) })
 	return nil
 }
 
-func (a *app) certificates() []telemetry.CertExpiry {
-	s := a.store.Load()
+func (ls *listeners) certificates() []telemetry.CertExpiry {
+	s := ls.store.Load()
 	if s == nil {
 		return nil
 	}
@@ -197,4 +204,23 @@ func (a *app) certificates() []telemetry.CertExpiry {
 		all = append(all, telemetry.CertExpiry{Name: name, NotAfter: c.NotAfter})
 	}
 	return all
+}
+
+func (ls *listeners) http01(path, host string) ([]byte, bool) {
+	if s := ls.store.Load(); s != nil {
+		return s.HTTP01(path, host)
+	}
+	return nil, false
+}
+
+// drain takes no more connections and ends those there are, until ctx ends. It returns how many that has cut.
+func (ls *listeners) drain(ctx context.Context, sockets []*socket) (left int) {
+	for _, s := range sockets {
+		s.mux.Close() //nolint:errcheck // it is going away
+	}
+	left = ls.gw.Drain(ctx)
+	for _, s := range sockets {
+		s.mux.Wait(ctx) //nolint:errcheck // Drain has said what is left
+	}
+	return left
 }

@@ -1,9 +1,8 @@
-package main
+package app
 
 import (
 	"context"
 	"io"
-	"log/slog"
 	"net"
 	"net/http"
 	"net/netip"
@@ -13,10 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"weir/admin"
+	"go.uber.org/goleak"
+
 	"weir/config"
-	"weir/gateway"
-	"weir/telemetry"
 )
 
 func mustAddr(t *testing.T, s string) netip.Addr {
@@ -32,11 +30,11 @@ func mustAddr(t *testing.T, s string) netip.Addr {
 func startApp(t *testing.T, file string) *app {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
-	a := &app{source: configSource{name: file}, hub: telemetry.NewHub(), sockets: map[string]*socket{}, ctx: ctx, log: slog.New(slog.DiscardHandler), level: new(slog.LevelVar)}
-	a.gw = gateway.New(gateway.Options{Hub: a.hub, Log: a.log, HTTP01: a.http01})
-	a.hub.SetSources(a.sources())
-	a.admin.server = admin.New(controller{a}, admin.Options{})
 	conf, err := config.Load(file, os.LookupEnv)
+	if err != nil {
+		t.Fatal(err)
+	}
+	a, err := newApp(ctx, conf, Options{Source: config.Source{Name: file}}, io.Discard)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -115,7 +113,7 @@ func TestReloadIsATransaction(t *testing.T) {
 		if _, err := a.reload("test"); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", name, err, want)
 		}
-		if a.conf.Load() != conf || a.gw.Snapshot() != snap || len(a.sockets) != 1 || a.admin.address != adm {
+		if a.conf.Load() != conf || a.gw.Snapshot() != snap || len(a.listeners.sockets) != 1 || a.admin.address != adm {
 			t.Errorf("%s: something changed", name)
 		}
 		if status, body := get(t, web, "/"); status != 200 || body != "hello" {
@@ -199,7 +197,7 @@ func TestRunStopsWithItsContext(t *testing.T) {
 	path := write(t, file(web, free(t), hello))
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
-	go func() { done <- run(ctx, configSource{name: path}, "") }()
+	go func() { done <- Run(ctx, Options{Source: config.Source{Name: path}}) }()
 	for { // until it listens
 		if status, _ := get(t, web, "/"); status == 200 {
 			break
@@ -217,4 +215,32 @@ func TestRunStopsWithItsContext(t *testing.T) {
 	if status, _ := get(t, web, "/"); status != 0 {
 		t.Errorf("it still answers %d", status)
 	}
+}
+
+func TestTrustedPrefixes(t *testing.T) {
+	is := trusted(&config.Config{TrustedProxies: []string{"10.0.0.0/8", "192.0.2.1/32", "2001:db8::/32"}})
+	f := func(addr string, want bool) {
+		t.Helper()
+		if got := is(mustAddr(t, addr)); got != want {
+			t.Errorf("%s: %v", addr, got)
+		}
+	}
+	f("10.1.2.3", true)
+	f("11.1.2.3", false)
+	f("192.0.2.1", true)
+	f("192.0.2.2", false)
+	f("2001:db8::1", true)
+	f("2001:db9::1", false)
+}
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+// write makes a file with that content and returns its path.
+func write(t *testing.T, content string) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "config.yaml")
+	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
 }

@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"bytes"
@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
 	"strings"
 	"text/tabwriter"
 
@@ -22,76 +21,11 @@ func policiesCommand() *cobra.Command {
 With several --admin, each gateway gets the same.`,
 		Example: `  weir policies ls
   weir policies apply -f policies/ --admin http://10.0.0.1:8080 --admin http://10.0.0.2:8080`,
-		Args: func(cmd *cobra.Command, args []string) error {
-			if len(args) > 0 {
-				return usageError{fmt.Errorf("policies: unknown command %q%s", args[0], suggest(cmd, args[0]))}
-			}
-			return nil
-		},
+		Args: args(unknownCommand),
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	c.AddCommand(policiesLsCommand(), policiesGetCommand(), policiesApplyCommand(), policiesDeleteCommand())
 	return c
-}
-
-// fleetFlags say how to reach the admin APIs of several gateways.
-type fleetFlags struct {
-	admins []string
-	token  string
-}
-
-func (f *fleetFlags) add(c *cobra.Command) {
-	c.Flags().StringArrayVar(&f.admins, "admin", []string{"http://127.0.0.1:8080"}, "admin address of a running gateway; may be given several times")
-	c.Flags().StringVar(&f.token, "token", "", "admin token of all of them (default $WEIR_TOKEN)")
-}
-
-// each calls do for every gateway in turn, with what its lines of output begin with, and returns everything that went wrong.
-func (f *fleetFlags) each(do func(api *apiFlags, prefix string) []error) error {
-	var all failures
-	for _, admin := range f.admins {
-		prefix := ""
-		if len(f.admins) > 1 {
-			prefix = admin + "  "
-		}
-		for _, err := range do(&apiFlags{admin: admin, token: f.token}, prefix) {
-			var usage usageError
-			if errors.As(err, &usage) {
-				return err
-			}
-			all.add(admin, err)
-		}
-	}
-	return all.err(len(f.admins))
-}
-
-// failures are lines of errors, with the gateways that said it.
-type failures struct {
-	texts []string
-	at    map[string][]string
-}
-
-func (f *failures) add(gateway string, err error) {
-	if f.at == nil {
-		f.at = map[string][]string{}
-	}
-	for _, text := range strings.Split(err.Error(), "\n") {
-		if f.at[text] == nil {
-			f.texts = append(f.texts, text)
-		}
-		f.at[text] = append(f.at[text], gateway)
-	}
-}
-
-// err returns all failures. What not all of n gateways said is followed by who did.
-func (f *failures) err(n int) error {
-	var all []error
-	for _, text := range f.texts {
-		if at := f.at[text]; len(at) < n && !strings.Contains(text, at[0]) {
-			text += " (" + strings.Join(at, ", ") + ")"
-		}
-		all = append(all, errors.New(text))
-	}
-	return errors.Join(all...)
 }
 
 // policyRow is what `policies ls` shows of a policy. Limit and Burst are numbers or shares.
@@ -245,39 +179,4 @@ are, and the exit code is 1.`,
 	}
 	fleet.add(c)
 	return c
-}
-
-// inTurn does all, and once more those that may go better after others, for as long as that is so: children stand before their
-// parents, or behind. What is unreachable ends it.
-func inTurn[T any](all []T, do func(T) (again bool, err error)) (failed []error) {
-	for {
-		var left []T
-		var why []error
-		for _, v := range all {
-			again, err := do(v)
-			var unreachable errUnreachable
-			switch {
-			case err == nil:
-			case errors.As(err, &unreachable):
-				return append(failed, err)
-			case again:
-				left, why = append(left, v), append(why, err)
-			default:
-				failed = append(failed, err)
-			}
-		}
-		if len(left) == 0 || len(left) == len(all) {
-			return append(failed, why...)
-		}
-		all = left
-	}
-}
-
-func policyPath(name string) string { return "/api/v1/policies/" + url.PathEscape(name) }
-
-func only(err error) []error {
-	if err == nil {
-		return nil
-	}
-	return []error{err}
 }

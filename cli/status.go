@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"cmp"
@@ -8,12 +8,12 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/netip"
 	"net/url"
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
+	"weir/app"
 	"weir/gateway"
 )
 
@@ -23,7 +23,7 @@ type statusReport struct {
 	Error    string             `json:"error,omitempty"`
 	Note     string             `json:"note,omitempty"` // why only readiness is known
 	Pools    []gateway.PoolView `json:"pools,omitzero"`
-	Redis    *redisView         `json:"redis,omitempty"`
+	Redis    *app.RedisView     `json:"redis,omitempty"`
 	Warnings []string           `json:"warnings"`
 }
 
@@ -101,7 +101,7 @@ func (r *statusReport) fetch(ctx context.Context, api *apiFlags) error {
 	case a.status != http.StatusOK:
 		return a.problem()
 	}
-	var redis redisView
+	var redis app.RedisView
 	if err := a.decode(&redis); err != nil || !redis.Enabled {
 		return err
 	}
@@ -136,9 +136,4 @@ func (r *statusReport) print(out io.Writer) error {
 		fmt.Fprintln(w, "warning:", warning)
 	}
 	return w.Flush()
-}
-
-func isLoopback(host string) bool {
-	addr, err := netip.ParseAddr(host)
-	return host == "localhost" || err == nil && addr.IsLoopback()
 }

@@ -1,4 +1,4 @@
-package main
+package app
 
 import (
 	"errors"
@@ -14,18 +14,10 @@ import (
 // controller is what the admin API sees of the gateway.
 type controller struct{ a *app }
 
-// reloaded is the answer to a reload.
-type reloaded struct {
-	Hash     string  `json:"hash"`
-	Routes   int     `json:"routes"`
-	Pools    int     `json:"pools"`
-	Policies int     `json:"policies"`
-	Warnings []fault `json:"warnings,omitempty"`
-}
-
-func (c controller) Routes() any { return c.a.gw.Snapshot().Routes() }
-func (c controller) Pools() any  { return c.a.gw.Pools() }
-func (c controller) Config() any { return c.a.conf.Load().Redacted() }
+func (c controller) Routes() any  { return c.a.gw.Snapshot().Routes() }
+func (c controller) Cluster() any { return c.a.fleet.View() }
+func (c controller) Pools() any   { return c.a.gw.Pools() }
+func (c controller) Config() any  { return c.a.conf.Load().Redacted() }
 
 func (c controller) Ready() (bool, string) {
 	why := c.a.gw.Unready()
@@ -58,25 +50,25 @@ func notFound(err error) error {
 }
 
 func (c controller) Validate(name string, body []byte) (config.Faults, error) {
-	conf, err := config.ParseAt(c.a.source.name, name, body, os.LookupEnv)
+	conf, err := config.ParseAt(c.a.source.Name, name, body, os.LookupEnv)
 	if err != nil {
 		return nil, err
 	}
-	return validate(conf)
+	return Validate(conf)
 }
 
 func (c controller) Reload(who string) (any, error) { return c.a.reload(who) }
 
-// redisView is what GET /api/v1/redis shows.
-type redisView struct {
+// RedisView is what GET /api/v1/redis shows.
+type RedisView struct {
 	Enabled bool              `json:"enabled"`
 	Up      bool              `json:"up"`
 	Mode    string            `json:"mode,omitempty"`
 	Error   string            `json:"error,omitempty"`
-	Servers []redisServerView `json:"servers"`
+	Servers []RedisServerView `json:"servers"`
 }
 
-type redisServerView struct {
+type RedisServerView struct {
 	Address  string `json:"address"`
 	Up       bool   `json:"up"`
 	Eviction string `json:"maxmemory_policy,omitempty"`
@@ -84,9 +76,27 @@ type redisServerView struct {
 
 func (c controller) Redis() any {
 	stats, enabled := c.a.gw.StoreStats()
-	v := redisView{enabled, stats.Up, stats.Mode, stats.Trouble, []redisServerView{}}
+	v := RedisView{enabled, stats.Up, stats.Mode, stats.Trouble, []RedisServerView{}}
 	for _, s := range stats.Servers {
-		v.Servers = append(v.Servers, redisServerView{s.Address, s.Up, s.Eviction})
+		v.Servers = append(v.Servers, RedisServerView{s.Address, s.Up, s.Eviction})
 	}
 	return v
+}
+
+// Purged is the answer to a purge.
+type Purged struct {
+	Purged int `json:"purged"` // answers that this gateway forgot
+}
+
+// Purge forgets answers, and has the other gateways do so.
+func (c controller) Purge(_, by, value string) (any, error) {
+	n, frame, err := c.a.gw.Purge(by, value)
+	if err != nil {
+		if errors.Is(err, gateway.ErrPurge) {
+			err = fmt.Errorf("%w: %w", admin.ErrInvalid, err)
+		}
+		return nil, err
+	}
+	c.a.fleet.Purge(frame)
+	return Purged{n}, nil
 }

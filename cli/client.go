@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"bytes"
@@ -17,6 +17,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"weir/config"
 	"weir/internal/textfile"
 )
 
@@ -38,7 +39,7 @@ func (f *apiFlags) call(ctx context.Context, method, path string, in, out any) e
 }
 
 // ask is call, and returns the answer too.
-func (f *apiFlags) ask(ctx context.Context, method, path string, in, out any) (*apiAnswer, error) {
+func (f *apiFlags) ask(ctx context.Context, method, path string, in, out any) (*apiResponse, error) {
 	var body []byte
 	if in != nil {
 		b, err := json.Marshal(in)
@@ -57,8 +58,8 @@ func (f *apiFlags) ask(ctx context.Context, method, path string, in, out any) (*
 	return a, a.decode(out)
 }
 
-// apiAnswer is what the admin API at url answered.
-type apiAnswer struct {
+// apiResponse is what the admin API at url answered.
+type apiResponse struct {
 	url, path string
 	status    int
 	header    http.Header
@@ -66,13 +67,13 @@ type apiAnswer struct {
 	anonymous bool // the request had no token
 }
 
-// errUnreachable is an error that whatever else is asked of the gateway would meet too.
-type errUnreachable struct{ error }
+// unreachableError is an error that whatever else is asked of the gateway would meet too.
+type unreachableError struct{ error }
 
-func (e errUnreachable) Unwrap() error { return e.error }
+func (e unreachableError) Unwrap() error { return e.error }
 
 // send asks the admin API. A body is JSON, unless header says otherwise.
-func (f *apiFlags) send(ctx context.Context, method, path string, body []byte, header http.Header) (*apiAnswer, error) {
+func (f *apiFlags) send(ctx context.Context, method, path string, body []byte, header http.Header) (*apiResponse, error) {
 	if !strings.Contains(f.admin, "://") {
 		f.admin = "http://" + f.admin
 	}
@@ -88,7 +89,7 @@ func (f *apiFlags) send(ctx context.Context, method, path string, body []byte, h
 	maps.Copy(req.Header, header)
 	token, err := textfile.Secret(cmp.Or(f.token, os.Getenv("WEIR_TOKEN")))
 	if err != nil || strings.ContainsAny(token, "\r\n") {
-		return nil, errUnreachable{errors.New("the admin token must be one line of text: check --token or WEIR_TOKEN, and save its file as UTF-8")}
+		return nil, unreachableError{errors.New("the admin token must be one line of text: check --token or WEIR_TOKEN, and save its file as UTF-8")}
 	}
 	client := http.DefaultClient
 	if f.unverified {
@@ -98,18 +99,18 @@ func (f *apiFlags) send(ctx context.Context, method, path string, body []byte, h
 	}
 	resp, err := client.Do(req)
 	if err != nil {
-		return nil, errUnreachable{fmt.Errorf("no gateway answers at %s: %w", f.admin, err)}
+		return nil, unreachableError{fmt.Errorf("no gateway answers at %s: %w", f.admin, err)}
 	}
 	defer resp.Body.Close()
 	b, err := io.ReadAll(io.LimitReader(resp.Body, 64<<20))
 	if err != nil {
 		return nil, err
 	}
-	return &apiAnswer{f.admin, path, resp.StatusCode, resp.Header, b, token == ""}, nil
+	return &apiResponse{f.admin, path, resp.StatusCode, resp.Header, b, token == ""}, nil
 }
 
 // decode reads the answer into out, unless that is nil.
-func (a *apiAnswer) decode(out any) error {
+func (a *apiResponse) decode(out any) error {
 	if out == nil || json.Unmarshal(a.body, out) == nil {
 		return nil
 	}
@@ -117,28 +118,19 @@ func (a *apiAnswer) decode(out any) error {
 }
 
 // wantsTLS reports whether this is net/http's answer to clear text at a TLS address.
-func (a *apiAnswer) wantsTLS() bool {
+func (a *apiResponse) wantsTLS() bool {
 	return a.status == http.StatusBadRequest && bytes.HasPrefix(a.body, []byte("Client sent an HTTP request to an HTTPS server"))
 }
 
 // foreign is the error for an answer that no gateway gives.
-func (a *apiAnswer) foreign() error {
+func (a *apiResponse) foreign() error {
 	return fmt.Errorf("%s is not the admin address of a weir gateway: it answers %s with something else", a.url, a.path)
 }
 
-// fault is a config.Fault in JSON.
-type fault struct {
-	File    string `json:"file,omitempty"`
-	Line    int    `json:"line,omitempty"`
-	Col     int    `json:"col,omitempty"`
-	Path    string `json:"path,omitempty"`
-	Message string `json:"message"`
-}
-
 // faults returns those of a problem, if it has any.
-func (a *apiAnswer) faults() []fault {
+func (a *apiResponse) faults() config.Faults {
 	var p struct {
-		Faults []fault `json:"faults"`
+		Faults config.Faults `json:"faults"`
 	}
 	if json.Unmarshal(a.body, &p) != nil {
 		return nil
@@ -147,7 +139,7 @@ func (a *apiAnswer) faults() []fault {
 }
 
 // problem returns what the answer says is wrong, a line for every fault.
-func (a *apiAnswer) problem() error {
+func (a *apiResponse) problem() error {
 	switch {
 	case a.status == http.StatusUnauthorized && a.anonymous:
 		return errors.New("this gateway needs a token: pass one of its admin.tokens with --token, or set WEIR_TOKEN")
@@ -156,7 +148,7 @@ func (a *apiAnswer) problem() error {
 	}
 	var lines []string
 	for _, f := range a.faults() {
-		lines = append(lines, f.String())
+		lines = append(lines, f.Error())
 	}
 	if len(lines) > 0 {
 		return errors.New(strings.Join(lines, "\n"))
@@ -170,13 +162,71 @@ func (a *apiAnswer) problem() error {
 	return fmt.Errorf("status %d %s", a.status, http.StatusText(a.status))
 }
 
-// String returns where the fault is and what it is. A fault of a JSON body has no file.
-func (f fault) String() string {
-	switch {
-	case f.File != "":
-		return fmt.Sprintf("%s:%d:%d: %s", f.File, f.Line, f.Col, f.Message)
-	case f.Path != "":
-		return f.Path + ": " + f.Message
+const defaultAdmin = "127.0.0.1:8080"
+
+// fleetFlags say how to reach the admin APIs of several gateways.
+type fleetFlags struct {
+	admins []string
+	token  string
+}
+
+func (f *fleetFlags) add(c *cobra.Command) {
+	c.Flags().StringArrayVar(&f.admins, "admin", []string{"http://127.0.0.1:8080"}, "admin address of a running gateway; may be given several times")
+	c.Flags().StringVar(&f.token, "token", "", "admin token of all of them (default $WEIR_TOKEN)")
+}
+
+// each calls do for every gateway in turn, with what its lines of output begin with, and returns everything that went wrong.
+func (f *fleetFlags) each(do func(api *apiFlags, prefix string) []error) error {
+	var all failures
+	for _, admin := range f.admins {
+		prefix := ""
+		if len(f.admins) > 1 {
+			prefix = admin + "  "
+		}
+		for _, err := range do(&apiFlags{admin: admin, token: f.token}, prefix) {
+			var usage usageError
+			if errors.As(err, &usage) {
+				return err
+			}
+			all.add(admin, err)
+		}
 	}
-	return f.Message
+	return all.err(len(f.admins))
+}
+
+// failures are lines of errors, with the gateways that said it.
+type failures struct {
+	texts []string
+	at    map[string][]string
+}
+
+func (f *failures) add(gateway string, err error) {
+	if f.at == nil {
+		f.at = map[string][]string{}
+	}
+	for _, text := range strings.Split(err.Error(), "\n") {
+		if f.at[text] == nil {
+			f.texts = append(f.texts, text)
+		}
+		f.at[text] = append(f.at[text], gateway)
+	}
+}
+
+// err returns all failures. What not all of n gateways said is followed by who did.
+func (f *failures) err(n int) error {
+	var all []error
+	for _, text := range f.texts {
+		if at := f.at[text]; len(at) < n && !strings.Contains(text, at[0]) {
+			text += " (" + strings.Join(at, ", ") + ")"
+		}
+		all = append(all, errors.New(text))
+	}
+	return errors.Join(all...)
+}
+
+func only(err error) []error {
+	if err == nil {
+		return nil
+	}
+	return []error{err}
 }

@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"errors"
@@ -7,6 +7,8 @@ import (
 	"net/url"
 
 	"github.com/spf13/cobra"
+
+	"weir/app"
 )
 
 func purgeCommand() *cobra.Command {
@@ -39,7 +41,7 @@ host, port if it is not the usual one, and query. The other gateways of a cluste
 		},
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return fleet.each(func(api *apiFlags, prefix string) []error {
-				var done purged
+				var done app.Purged
 				if err := api.call(cmd.Context(), http.MethodDelete, "/api/v1/cache?"+what.Encode(), nil, &done); err != nil {
 					return []error{err}
 				}

@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"bytes"
@@ -11,8 +11,6 @@ import (
 	"testing"
 
 	"go.uber.org/goleak"
-
-	"weir/config"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -40,7 +38,7 @@ policies: [{name: by-key, dimensions: [key], limit: 5, window: 1m}]
 // weir runs a command in this process.
 func weir(args ...string) (out string, err error) {
 	var b bytes.Buffer
-	root := rootCommand()
+	root := rootCommand("1.2.3")
 	root.SetOut(&b)
 	root.SetErr(&b)
 	root.SetArgs(args)
@@ -60,7 +58,9 @@ func TestCommandsThatWork(t *testing.T) {
 	f("weir validate -c config.yaml")
 	f("Usage:", "--help")
 	f("Examples:", "run", "--help")
-	f("weir ", "version")
+	f("weir 1.2.3 ", "version")
+	f(`.TH WEIR 1 "" "weir 1.2.3"`, "man")
+	f(`.SS weir policies apply \-f`, "man")
 	f("weir ", "--version")
 	f("fine (1 listeners, 2 routes, 0 pools, 1 policies)", "validate", "-c", path)
 	f("route      hello: matches", "explain", "-c", path, "GET", "http://a/hello")
@@ -125,7 +125,7 @@ func TestExitCodes(t *testing.T) {
 	}()
 	f := func(want int, args ...string) {
 		t.Helper()
-		if got := execute(args); got != want {
+		if got := Execute("", args); got != want {
 			t.Errorf("%q exits %d, want %d", args, got, want)
 		}
 	}
@@ -147,20 +147,4 @@ func TestParseHeaders(t *testing.T) {
 	if h, err := parseHeaders(nil); err != nil || h == nil || len(h) != 0 {
 		t.Errorf("%v, %v", h, err)
 	}
-}
-
-func TestTrustedPrefixes(t *testing.T) {
-	is := trusted(&config.Config{TrustedProxies: []string{"10.0.0.0/8", "192.0.2.1/32", "2001:db8::/32"}})
-	f := func(addr string, want bool) {
-		t.Helper()
-		if got := is(mustAddr(t, addr)); got != want {
-			t.Errorf("%s: %v", addr, got)
-		}
-	}
-	f("10.1.2.3", true)
-	f("11.1.2.3", false)
-	f("192.0.2.1", true)
-	f("192.0.2.2", false)
-	f("2001:db8::1", true)
-	f("2001:db9::1", false)
 }

@@ -1,12 +1,19 @@
-package main
+package cli
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"maps"
+	"net/http"
 	"slices"
+	"strings"
 	"text/tabwriter"
 
+	"github.com/spf13/cobra"
+
+	"weir/app"
+	"weir/config"
 	"weir/gateway"
 )
 
@@ -122,4 +129,63 @@ func policyLine(p *gateway.ExplainedPolicy) string {
 		return fmt.Sprintf("%s (%s): refuses, as more is asked for than it ever allows (%s)", p.Policy, how, of)
 	}
 	return fmt.Sprintf("%s (%s): refuses, next in %d ms (%s)", p.Policy, how, p.RetryAfterMS, of)
+}
+
+func explainCommand() *cobra.Command {
+	var remote string
+	var headers []string
+	var asJSON bool
+	var api apiFlags
+	c := &cobra.Command{
+		Use: "explain METHOD URL", Short: "Say what would become of a request", Args: args(cobra.ExactArgs(2)),
+		Long: `Say what would become of a request: which route takes it and why, its dimensions, every policy with what remains, and the
+state of the pools. Nothing is sent and nothing is spent. With -c the file is asked, with --admin a running gateway. What
+belongs to a listener (redirect_https, size and connection limits) is not looked at.`,
+		Example: `  weir explain -c config.yaml GET http://localhost:8000/limited/a -H 'X-Api-Key: demo'
+  weir explain --admin http://127.0.0.1:8080 GET http://localhost:8000/limited/a`,
+		RunE: func(cmd *cobra.Command, a []string) error {
+			header, err := parseHeaders(headers)
+			if err != nil {
+				return err
+			}
+			var e *gateway.Explanation
+			if cmd.Flags().Changed("admin") && cmd.Flags().Changed("config") {
+				return usageError{errors.New("explain: -c asks a file and --admin a running gateway: give one of them")}
+			}
+			if cmd.Flags().Changed("admin") {
+				e = new(gateway.Explanation)
+				err = api.call(cmd.Context(), http.MethodPost, "/api/v1/explain", map[string]any{"method": a[0], "url": a[1], "headers": header, "remote": remote}, e)
+			} else {
+				var conf *config.Config
+				if conf, _, err = loadConfig(cmd); err == nil {
+					e, err = app.Explain(conf, gateway.Question{Method: a[0], URL: a[1], Header: header, Remote: remote})
+				}
+			}
+			if err != nil {
+				return err
+			}
+			if asJSON {
+				return writeJSON(cmd.OutOrStdout(), e)
+			}
+			return printExplanation(cmd.OutOrStdout(), e)
+		},
+	}
+	configFlag(c)
+	api.add(c)
+	c.Flags().StringArrayVarP(&headers, "header", "H", nil, "header field, as curl takes it")
+	c.Flags().StringVar(&remote, "remote", "", "address of the client (default 127.0.0.1)")
+	c.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	return c
+}
+
+func parseHeaders(lines []string) (http.Header, error) {
+	h := http.Header{}
+	for _, l := range lines {
+		name, value, ok := strings.Cut(l, ":")
+		if !ok || strings.TrimSpace(name) == "" {
+			return nil, usageError{fmt.Errorf("header %q: write 'Name: value'", l)}
+		}
+		h.Add(strings.TrimSpace(name), strings.TrimSpace(value))
+	}
+	return h, nil
 }

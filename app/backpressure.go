@@ -1,4 +1,4 @@
-package main
+package app
 
 import (
 	"encoding/json"
@@ -13,23 +13,6 @@ import (
 
 // Backpressure that came by the API stands in app.overlay, key by key over what the file says. It is kept in memory: it outlives a
 // reload, not a restart.
-
-// overlayText is the section that a set of keys makes, or nothing.
-func overlayText(keys map[string]json.RawMessage) ([]byte, error) {
-	if len(keys) == 0 {
-		return nil, nil
-	}
-	return json.Marshal(keys)
-}
-
-// withOverlay returns conf with the keys of the API.
-func withOverlay(conf *config.Config, keys map[string]json.RawMessage) (*config.Config, error) {
-	text, err := overlayText(keys)
-	if err != nil || text == nil {
-		return conf, err
-	}
-	return conf.WithBackpressure(text)
-}
 
 // Backpressure is what is in force, with the load at the moment.
 func (c controller) Backpressure() any {
@@ -100,7 +83,7 @@ func (c controller) DropBackpressure(string) (any, error) {
 	a.loading.Lock()
 	old, base := a.overlay, a.base
 	a.overlay = nil
-	if conf, err := a.source.load(); err == nil { // it may be there in vain since it was changed under the overlay
+	if conf, err := a.source.Load(); err == nil { // it may be there in vain since it was changed under the overlay
 		base = conf
 	}
 	err := a.apply(base, a.extras)

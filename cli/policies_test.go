@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"encoding/json"
@@ -17,11 +17,11 @@ import (
 // TestPolicySamples: those of examples/policies fit the gateways of examples/local, show every algorithm, each says what it
 // is for, and what is shown of a policy in force can be applied again.
 func TestPolicySamples(t *testing.T) {
-	conf, err := config.Load("examples/local/gateway.yaml", os.LookupEnv)
+	conf, err := config.Load("../examples/local/gateway.yaml", os.LookupEnv)
 	if err != nil {
 		t.Fatal(err)
 	}
-	sources, failed := readPolicies([]string{"examples/policies"}, nil)
+	sources, failed := readPolicies([]string{"../examples/policies"}, nil)
 	if len(failed) > 0 || len(sources) == 0 {
 		t.Fatal(len(sources), failed)
 	}
@@ -190,7 +190,7 @@ func TestInTurn(t *testing.T) {
 		failed := inTurn(strings.Split(all, ""), func(v string) (bool, error) {
 			switch {
 			case unreachable && len(done) > 0:
-				return true, errUnreachable{errors.New("gone")}
+				return true, unreachableError{errors.New("gone")}
 			case v == "x":
 				return false, errors.New(v)
 			case v != "a" && !slices.Contains(done, string(v[0]-1)): // b needs a, c needs b

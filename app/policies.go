@@ -1,4 +1,4 @@
-package main
+package app
 
 import (
 	"crypto/sha256"
@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 
 	"weir/admin"
 	"weir/config"
@@ -28,29 +27,6 @@ func (a *app) change(edit func([]config.Extra) ([]config.Extra, error)) error {
 		return err
 	}
 	return a.apply(a.base, extras)
-}
-
-// merge returns base with extras, and gives each extra the name that its policy turned out to have. One more than there are is the
-// common case, and quick.
-func (a *app) merge(base *config.Config, extras []config.Extra) (conf *config.Config, err error) {
-	same := func(a, b config.Extra) bool { return a.Name == b.Name && string(a.Text) == string(b.Text) }
-	n := len(a.extras)
-	switch now := a.conf.Load(); {
-	case len(extras) == 0:
-		return base, nil
-	case now != nil && base == a.base && len(extras) == n+1 && slices.EqualFunc(extras[:n], a.extras, same):
-		conf, err = now.With(extras[n:])
-	default:
-		conf, err = base.With(extras)
-	}
-	if err != nil {
-		return nil, err
-	}
-	first := len(conf.Policies) - len(extras)
-	for i := range extras {
-		extras[i].Name = strings.Clone(conf.Policies[first+i].Name)
-	}
-	return conf, nil
 }
 
 // policy returns the policy of that name in conf, or nil.

@@ -1,0 +1,279 @@
+// Package app wires a running gateway together: sockets, certificates, the quota store, the fleet and the admin API.
+//
+// [Run] starts it, reloads it and shuts it down. A reload is a transaction: if any step fails, the previous configuration stays active.
+package app
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"weir/admin"
+	"weir/config"
+	"weir/fleet"
+	"weir/gateway"
+	"weir/telemetry"
+)
+
+// app is a running gateway with its sockets, admin server and watchers.
+type app struct {
+	source config.Source
+	log    *slog.Logger
+	level  *slog.LevelVar
+	gw     *gateway.Gateway
+	fleet  *fleet.Fleet
+	tasks  sync.WaitGroup
+	ctx    context.Context // ends when the gateway does
+
+	conf      atomic.Pointer[config.Config] // the active configuration
+	reloaded  atomic.Pointer[telemetry.ConfigInfo]
+	stopped   atomic.Bool
+	impatient atomic.Pointer[context.CancelFunc] // ends a wait for the disk
+
+	// loading allows one reload or API change at a time. API changes survive a reload, but not a restart.
+	loading sync.Mutex
+	base    *config.Config             // without API changes
+	extras  []config.Extra             // policies created through the API
+	overlay map[string]json.RawMessage // backpressure keys set through the API
+	quotas  quotaDir
+
+	// mu may be held while waiting for a file, but never while waiting for quotas.
+	mu            sync.Mutex
+	sum           [sha256.Size]byte // of the file when it was last read
+	listeners     listeners
+	admin         adminSocket
+	access        *telemetry.AccessLog
+	accessOptions telemetry.AccessLogOptions
+}
+
+// warn logs the warnings of a configuration and returns them.
+func (a *app) warn(conf *config.Config) config.Faults {
+	warnings := conf.Warnings(time.Now())
+	for _, w := range warnings {
+		a.log.Warn("check the configuration", "warning", w.Error())
+	}
+	return warnings
+}
+
+// fileChanged reloads, unless the bytes are those that were loaded last: a reload by API or signal often comes first.
+func (a *app) fileChanged() {
+	b, err := os.ReadFile(a.source.Name)
+	a.mu.Lock()
+	same := err == nil && a.sum == sha256.Sum256(b)
+	a.mu.Unlock()
+	if !same {
+		a.reload("file change") //nolint:errcheck // it has logged why
+	}
+}
+
+// reload loads the file again and puts it in force, or says why not and changes nothing.
+func (a *app) reload(who string) (*Reloaded, error) {
+	a.loading.Lock() // else an older file could come in force last
+	defer a.loading.Unlock()
+	if b, err := os.ReadFile(a.source.Name); err == nil {
+		a.mu.Lock()
+		a.sum = sha256.Sum256(b)
+		a.mu.Unlock()
+	}
+	conf, err := a.source.Load()
+	if err == nil {
+		err = a.apply(conf, a.extras)
+		if _, clash := withOverlay(conf, a.overlay); err != nil && clash != nil {
+			err = fmt.Errorf("%w (with the backpressure that came by the API: DELETE /api/v1/backpressure takes that back)", err)
+		}
+	}
+	if err != nil {
+		a.log.Error("reload failed, the configuration in force stays", "by", who, "error", err)
+		old := *a.reloaded.Load()
+		old.ReloadOK, old.ReloadedAt = false, time.Now()
+		a.reloaded.Store(&old)
+		return nil, err
+	}
+	a.log.Info("reloaded", "by", who, "config", a.reloaded.Load().Hash, "routes", len(conf.Routes), "pools", len(conf.Pools), "policies", len(conf.Policies))
+	warnings := a.warn(conf)
+	if a.source.Text != nil {
+		warnings = append(warnings, config.Fault{Message: "the configuration came from " + a.source.Name + " and is unchanged: restart the gateway to use another"})
+	}
+	return &Reloaded{a.reloaded.Load().Hash, len(conf.Routes), len(conf.Pools), len(conf.Policies), warnings}, nil
+}
+
+var errStopping = fmt.Errorf("%w: the gateway is stopping", admin.ErrUnavailable)
+
+// apply activates base plus the API's changes, as a transaction. The caller holds loading.
+func (a *app) apply(base *config.Config, extras []config.Extra) (err error) {
+	if a.stopped.Load() {
+		return errStopping
+	}
+	conf, err := a.merge(base, extras)
+	if err == nil {
+		conf, err = withOverlay(conf, a.overlay)
+	}
+	if err != nil {
+		return err
+	}
+	var undo []func()
+	defer func() {
+		if err != nil {
+			for _, f := range undo {
+				f()
+			}
+		}
+	}()
+
+	// Compile, and load the quotas. This may wait for the disk, so mu is not held yet.
+	applyFleet, err := a.fleet.Prepare(conf)
+	if err != nil {
+		return err
+	}
+	snap, err := a.gw.Compile(conf)
+	if err != nil {
+		return err
+	}
+	undo = append(undo, snap.Discard)
+	ctx, cancel := a.patience()
+	unload, err := a.quotas.prepare(ctx, a.gw, conf, snap)
+	cancel()
+	if err != nil {
+		return err
+	}
+	undo = append(undo, unload)
+
+	// Open new sockets, the access log and the certificates.
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.stopped.Load() {
+		return errStopping
+	}
+	added, err := a.listeners.bind(conf)
+	if err != nil {
+		return err
+	}
+	undo = append(undo, func() { closeAll(added) })
+	adminChange, err := a.admin.prepare(conf)
+	if err != nil {
+		return err
+	}
+	if adminChange.ln != nil {
+		undo = append(undo, func() { _ = adminChange.ln.Close() })
+	}
+	access, o := a.access, accessOptions(conf, a.log)
+	if old := a.accessOptions; access == nil || o.Output != old.Output || o.Sample != old.Sample || !slices.Equal(o.SecretQuery, old.SecretQuery) {
+		if access, err = telemetry.OpenAccessLog(o); err != nil {
+			return err
+		}
+		undo = append(undo, func() { _ = access.Close() })
+	}
+	if err = a.listeners.applyTLS(a.ctx, conf); err != nil {
+		return err
+	}
+
+	// Install. At startup, join the fleet now: the limits exist to receive what others have spent, and no request has arrived.
+	a.gw.Install(snap)
+	undo = undo[1:] // the gateway owns the snapshot now
+	ctx, cancel = a.patience()
+	defer cancel()
+	if err = a.fleet.Join(ctx, a.ctx, a.gw); err != nil {
+		return err
+	}
+
+	// Nothing below can fail.
+	applyFleet()
+	a.base, a.extras = base, extras
+	_ = a.level.UnmarshalText([]byte(conf.Telemetry.Log.Level)) // config has checked it
+	a.reloaded.Store(&telemetry.ConfigInfo{Hash: conf.Hash(), ReloadOK: true, ReloadedAt: time.Now()})
+	a.conf.Store(conf)
+	if access != a.access {
+		a.access, a.accessOptions = access, o
+		if old := a.gw.SetAccessLog(access); old != nil {
+			old.Close() //nolint:errcheck // its writer has logged why
+		}
+	}
+	a.listeners.use(conf, added)
+	a.admin.use(conf, adminChange)
+	return nil
+}
+
+// withOverlay returns conf with the backpressure keys that were set through the API.
+func withOverlay(conf *config.Config, keys map[string]json.RawMessage) (*config.Config, error) {
+	if len(keys) == 0 {
+		return conf, nil
+	}
+	text, err := json.Marshal(keys)
+	if err != nil {
+		return nil, err
+	}
+	return conf.WithBackpressure(text)
+}
+
+func accessOptions(conf *config.Config, log *slog.Logger) telemetry.AccessLogOptions {
+	o := telemetry.AccessLogOptions{Output: conf.Telemetry.AccessLog.Output, Sample: float64(conf.Telemetry.AccessLog.Sample), Log: log}
+	for _, d := range conf.Dimensions {
+		if name, ok := strings.CutPrefix(d.From, "query:"); ok && d.Secret {
+			o.SecretQuery = append(o.SecretQuery, name)
+		}
+	}
+	return o
+}
+
+// reopenAccessLog lets a rotated log go.
+func (a *app) reopenAccessLog() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if err := a.access.Reopen(); err != nil {
+		a.log.Error("access log", "error", err)
+	}
+}
+
+// patience is how long the configuration that is being put in force waits for the disk: not at all once the gateway stops.
+func (a *app) patience() (context.Context, context.CancelFunc) {
+	d := reloadPatience
+	if a.base == nil {
+		d = startPatience
+	}
+	ctx, cancel := context.WithTimeout(a.ctx, d)
+	a.impatient.Store(&cancel)
+	if a.stopped.Load() {
+		cancel()
+	}
+	return ctx, cancel
+}
+
+// merge returns base with extras, and gives each extra the name that its policy turned out to have. One more than there are is the
+// common case, and quick.
+func (a *app) merge(base *config.Config, extras []config.Extra) (conf *config.Config, err error) {
+	same := func(a, b config.Extra) bool { return a.Name == b.Name && string(a.Text) == string(b.Text) }
+	n := len(a.extras)
+	switch now := a.conf.Load(); {
+	case len(extras) == 0:
+		return base, nil
+	case now != nil && base == a.base && len(extras) == n+1 && slices.EqualFunc(extras[:n], a.extras, same):
+		conf, err = now.With(extras[n:])
+	default:
+		conf, err = base.With(extras)
+	}
+	if err != nil {
+		return nil, err
+	}
+	first := len(conf.Policies) - len(extras)
+	for i := range extras {
+		extras[i].Name = strings.Clone(conf.Policies[first+i].Name)
+	}
+	return conf, nil
+}
+
+// reloaded is the answer to a reload.
+type Reloaded struct {
+	Hash     string        `json:"hash"`
+	Routes   int           `json:"routes"`
+	Pools    int           `json:"pools"`
+	Policies int           `json:"policies"`
+	Warnings config.Faults `json:"warnings,omitempty"`
+}

@@ -1,0 +1,61 @@
+package app
+
+import (
+	"log/slog"
+	"time"
+
+	"weir/config"
+	"weir/fleet"
+	"weir/gateway"
+	"weir/telemetry"
+	"weir/tls"
+)
+
+// validate returns the warnings of a configuration, or why a gateway cannot run it.
+func Validate(conf *config.Config) (warnings config.Faults, err error) {
+	snap, _, err := compile(conf)
+	if err != nil {
+		return nil, err
+	}
+	snap.Discard()
+	return conf.Warnings(time.Now()), nil
+}
+
+// compile checks what config cannot: it builds everything and starts nothing.
+func compile(conf *config.Config) (*gateway.Snapshot, *gateway.Gateway, error) {
+	if err := fleet.Check(conf); err != nil {
+		return nil, nil, err
+	}
+	log := slog.New(slog.DiscardHandler)
+	gw := gateway.New(gateway.Options{Hub: telemetry.NewHub(), Log: log})
+	snap, err := gw.Compile(conf)
+	if err != nil {
+		return nil, nil, err
+	}
+	if servesTLS(conf) {
+		if _, err := tls.NewStore(tlsOptions(conf, log)); err != nil {
+			snap.Discard()
+			return nil, nil, err
+		}
+	}
+	return snap, gw, nil
+}
+
+// Explain reports what a freshly started gateway would do with a request.
+func Explain(conf *config.Config, q gateway.Question) (*gateway.Explanation, error) {
+	snap, gw, err := compile(conf)
+	if err != nil {
+		return nil, err
+	}
+	defer snap.Discard()
+	e, err := gw.Explain(snap, q)
+	if err != nil {
+		return nil, err
+	}
+	for _, p := range e.Pools {
+		for i := range p.Endpoints {
+			p.Endpoints[i].State = "not probed"
+		}
+	}
+	return e, nil
+}

@@ -1,0 +1,129 @@
+package app
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"weir/admin"
+	"weir/config"
+	"weir/gateway"
+	"weir/store"
+)
+
+// How long a configuration waits for the disk that quotas are kept on, before it fails.
+const (
+	startPatience  = time.Minute // nothing is in memory yet, and a large file is read twice
+	reloadPatience = 5 * time.Second
+)
+
+// quotaDir is the directory that keeps quotas across restarts.
+type quotaDir struct {
+	life   context.Context
+	log    *slog.Logger
+	secret [16]byte // keys the gateway's hashes
+	path   string   // empty until a quota needs the store
+}
+
+// chooseSecret takes the node's secret from its directory if it has one there, else a new one. Without quotas nothing needs to
+// outlive the process, so nothing is written and nothing about the directory is an error: openQuotas sees to that when one appears.
+func (q *quotaDir) chooseSecret(conf *config.Config) error {
+	rand.Read(q.secret[:]) //nolint:errcheck // it never fails
+	dir, quota := conf.Node.DataDir, hasQuota(conf)
+	if dir == "" {
+		return nil
+	}
+	type answer struct {
+		secret [16]byte
+		err    error
+	}
+	read := make(chan answer, 1)
+	fresh := q.secret
+	go func() { // who waits for it gives up on a disk that hangs
+		if _, err := os.Stat(filepath.Join(dir, "secret")); err != nil && !quota {
+			if errors.Is(err, fs.ErrNotExist) {
+				err = nil
+			}
+			read <- answer{fresh, err}
+			return
+		}
+		secret, err := store.Secret(dir, fresh)
+		read <- answer{secret, err}
+	}()
+	got := answer{err: fmt.Errorf("read the node's secret: %s does not answer", dir)}
+	select {
+	case got = <-read:
+	case <-time.After(reloadPatience):
+	}
+	switch {
+	case got.err == nil:
+		q.secret = got.secret
+	case quota:
+		return got.err
+	default:
+		q.log.Warn("node.data_dir cannot be read: a quota would need it", "error", got.err)
+	}
+	return nil
+}
+
+func hasQuota(conf *config.Config) bool {
+	return slices.ContainsFunc(conf.Policies, func(p config.Policy) bool { return p.Algorithm == "quota" && p.Mode != "off" })
+}
+
+// prepare loads a snapshot's quotas from disk before ctx ends. The first configuration with a quota opens the store.
+// Call undo if the snapshot is not installed.
+func (q *quotaDir) prepare(ctx context.Context, gw *gateway.Gateway, conf *config.Config, snap *gateway.Snapshot) (undo func(), err error) {
+	release := func() {}
+	dir := conf.Node.DataDir
+	switch {
+	case q.path != "" && (dir == "" || filepath.Clean(dir) != q.path):
+		return nil, fmt.Errorf("node.data_dir cannot change while quotas are kept in %s: restart the gateway", q.path)
+	case q.path != "" || !hasQuota(conf):
+	case dir == "":
+		q.log.Warn("quotas are forgotten at a restart: node.data_dir is empty")
+	default:
+		if err := gw.KeepQuotas(ctx, func() (gateway.QuotaStore, error) { return openStore(dir, q.secret) }); err != nil {
+			return nil, fmt.Errorf("%w: quotas cannot be kept in %s: %w", admin.ErrUnavailable, dir, err)
+		}
+		q.path = filepath.Clean(dir)
+		release = func() {
+			ctx, cancel := context.WithTimeout(q.life, reloadPatience)
+			defer cancel()
+			if err := gw.ReleaseQuotas(ctx); err != nil {
+				q.log.Error("cannot close the quota store", "error", err)
+			}
+			q.path = ""
+		}
+	}
+	unload, err := gw.LoadQuotas(ctx, snap)
+	if err != nil {
+		release()
+		return nil, fmt.Errorf("%w: quotas in %s: %w", admin.ErrUnavailable, filepath.Clean(dir), err)
+	}
+	return func() {
+		unload()
+		release()
+	}, nil
+}
+
+func openStore(dir string, secret [16]byte) (gateway.QuotaStore, error) {
+	kept, err := store.Secret(dir, secret)
+	if err != nil {
+		return nil, err
+	}
+	if kept != secret {
+		return nil, errors.New("they are there under another secret than this process has had since it began: restart it")
+	}
+	s, err := store.Open(dir)
+	if err != nil {
+		return nil, err // and not s, which would be an interface that is not nil
+	}
+	return s, nil
+}

@@ -1,0 +1,243 @@
+package app
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"runtime/pprof"
+	"sync"
+	"syscall"
+	"time"
+
+	"weir/admin"
+	"weir/config"
+	"weir/fleet"
+	"weir/gateway"
+	"weir/strict"
+	"weir/telemetry"
+)
+
+// Options configures Run.
+type Options struct {
+	Source     config.Source
+	Version    string
+	LocalAdmin string             // a second address for the admin API, without TLS; optional
+	Ready      func(admin string) // called with the admin address once requests are served; optional
+}
+
+// Run serves until ctx ends or a signal stops it.
+func Run(ctx context.Context, o Options) error {
+	known, _ := os.Stat(o.Source.Name) // Load reports a missing file
+	conf, err := o.Source.Load()
+	if err != nil {
+		return err
+	}
+	if path := os.Getenv("WEIR_CPUPROFILE"); path != "" { // default.pgo is made this way
+		f, err := os.Create(path)
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		if err := pprof.StartCPUProfile(f); err != nil {
+			return err
+		}
+		defer pprof.StopCPUProfile()
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	a, err := newApp(ctx, conf, o, os.Stderr)
+	if err != nil {
+		return err
+	}
+
+	signals := make(chan os.Signal, 4)
+	signal.Notify(signals, syscall.SIGHUP, syscall.SIGTERM, syscall.SIGINT)
+	defer signal.Stop(signals)
+	hangups := make(chan struct{}, 1)
+	started := make(chan error, 1)
+	a.tasks.Go(func() { // startup may wait for a disk, and signals must not
+		a.loading.Lock()
+		defer a.loading.Unlock()
+		a.warn(conf)
+		started <- a.apply(conf, nil)
+	})
+	timeout := func() time.Duration { return cmp.Or(a.conf.Load(), conf).ShutdownTimeout }
+	for {
+		select {
+		case err := <-started:
+			if err == nil && o.LocalAdmin != "" {
+				err = a.admin.serveLocal(o.LocalAdmin)
+			}
+			if err != nil {
+				return errors.Join(err, a.stop(0))
+			}
+			a.announce(conf, o)
+			a.tasks.Go(func() { a.gw.Run(ctx) })
+			a.tasks.Go(func() { a.onHangups(hangups) })
+			if o.Source.Text == nil {
+				a.tasks.Go(func() { config.Watch(ctx, o.Source.Name, known, a.fileChanged) })
+			}
+		case <-ctx.Done():
+			return a.stopOn(signals, cancel, timeout())
+		case s := <-signals:
+			if s != syscall.SIGHUP {
+				a.log.Info("stopping", "signal", s.String(), "timeout", timeout())
+				return a.stopOn(signals, cancel, timeout())
+			}
+			select {
+			case hangups <- struct{}{}:
+			default: // the pending reload will see this change too
+			}
+		}
+	}
+}
+
+// newApp connects the parts. It opens no socket.
+func newApp(ctx context.Context, conf *config.Config, o Options, logTo io.Writer) (*app, error) {
+	a, hub := &app{source: o.Source, ctx: ctx}, telemetry.NewHub()
+	a.reloaded.Store(new(telemetry.ConfigInfo))
+	a.log, a.level = telemetry.NewLogger(conf.Telemetry.Log.Level, conf.Telemetry.Log.Format, logTo)
+	a.quotas = quotaDir{life: ctx, log: a.log}
+	if err := a.quotas.chooseSecret(conf); err != nil {
+		return nil, err
+	}
+	options := gateway.Options{Hub: hub, Log: a.log, HTTP01: a.listeners.http01, Secret: a.quotas.secret}
+	if a.fleet = fleet.New(conf, o.Version, a.log); a.fleet != nil {
+		options.Fleet = a.fleet.Limits
+	}
+	a.gw = gateway.New(options)
+	a.listeners = listeners{gw: a.gw, log: a.log, tasks: &a.tasks, sockets: map[string]*socket{}}
+	a.listeners.serving.Store(new([]*socket))
+	hub.SetSources(telemetry.Sources{
+		Pools: a.gw.PoolStats, Gates: a.gw.GateStats, Load: a.gw.LoadStats, Pacings: a.gw.PacingStats, Cache: a.gw.CacheStats,
+		Limiters: a.gw.LimiterStats, LimiterMemory: a.gw.LimiterMemory, Tokens: a.gw.TokenStats, AccessLogDropped: a.gw.AccessLogDropped,
+		Cluster: a.fleet.Stats, Connections: a.listeners.stats, Certificates: a.listeners.certificates,
+		Config: func() telemetry.ConfigInfo { return *a.reloaded.Load() },
+		Store: func() (telemetry.StoreStats, bool) {
+			st, ok := a.gw.StoreStats()
+			return telemetry.StoreStats{Up: st.Up, Calls: st.Calls, Failed: st.Errors, Dropped: st.Dropped,
+				Bounds: strict.Bounds[:], Latency: st.Latency[:], LatencySum: st.LatencySum}, ok
+		},
+	})
+	a.admin = adminSocket{server: admin.New(controller{a}, admin.Options{}), tasks: &a.tasks,
+		options: admin.Options{Log: a.log, Metrics: hub.Handler(), Version: o.Version}}
+	return a, nil
+}
+
+func (a *app) announce(conf *config.Config, o Options) {
+	for _, l := range conf.Listeners {
+		a.log.Info("listening", "listener", l.Name, "address", a.listeners.sockets[l.Address].ln.Addr().String(), "tls", l.TLS)
+	}
+	address := a.admin.now.Load().ln.Addr().String()
+	a.log.Info("ready", "version", o.Version, "admin", address, "config", a.reloaded.Load().Hash,
+		"routes", len(conf.Routes), "pools", len(conf.Pools), "policies", len(conf.Policies), "file", a.source.Name)
+	if o.Ready != nil {
+		o.Ready(address)
+	}
+}
+
+// onHangups handles SIGHUP until the gateway stops.
+func (a *app) onHangups(hangups <-chan struct{}) {
+	for {
+		select {
+		case <-a.ctx.Done():
+			return
+		case <-hangups:
+			a.reopenAccessLog() // log rotation must work even if the reload fails
+			a.reload("SIGHUP")  //nolint:errcheck // it has logged why
+		}
+	}
+}
+
+// What the end may take beyond shutdown_timeout: when that has passed, what it has cut is still to be put in order.
+const (
+	stopGrace  = time.Second            // in all; the first 300 ms are Drain's
+	adminGrace = 100 * time.Millisecond // for answers of the admin API
+	fleetGrace = 500 * time.Millisecond // to say goodbye to the other gateways, meanwhile
+	diskGrace  = 500 * time.Millisecond // for the last write
+)
+
+// stopOn ends the gateway; an interrupt meanwhile (a second Ctrl-C) ends it at once. It does not wait for ever for what does not end.
+func (a *app) stopOn(signals <-chan os.Signal, cancel func(), timeout time.Duration) error {
+	done := make(chan error, 1)
+	go func() {
+		err := a.stop(timeout)
+		cancel()
+		a.tasks.Wait()
+		done <- err
+	}()
+	late := time.After(timeout + stopGrace)
+	for {
+		select {
+		case err := <-done:
+			return err
+		case <-late:
+			err := errors.New("stopped after shutdown_timeout, before everything had ended: a disk or a peer does not answer")
+			a.log.Error("stopped too early", "error", err)
+			return err
+		case s := <-signals:
+			if s == syscall.SIGINT {
+				return errors.New("stopped before requests in flight had finished")
+			}
+		}
+	}
+}
+
+// stop drains: unready, no new connections, what is in flight finishes within timeout. All that comes before it takes a lock which a
+// reload may hold, and nothing waits much longer than timeout.
+func (a *app) stop(timeout time.Duration) error {
+	end := time.Now().Add(timeout)
+	ctx, cancel := context.WithDeadline(context.Background(), end)
+	defer cancel()
+	a.stopped.Store(true)
+	if f := a.impatient.Load(); f != nil {
+		(*f)() // a reload that waits for the disk fails
+	}
+	left := a.listeners.drain(ctx, *a.listeners.serving.Load())
+	a.admin.now.Load().close(max(min(time.Until(end), time.Second), adminGrace)) // what it would grant from now on would be forgotten
+	a.admin.local.close(adminGrace)
+	gone := make(chan error, 1)
+	go func() { gone <- a.fleet.Leave(max(min(time.Until(end), time.Second), fleetGrace)) }()
+	last, cancelLast := context.WithTimeout(context.Background(), max(time.Until(end), diskGrace))
+	defer cancelLast()
+	unsaved := a.gw.ReleaseQuotas(last)
+	if err := <-gone; err != nil {
+		a.log.Warn("some gateways were not told that this one is leaving; they will mark it dead in a few seconds", "error", err)
+	}
+	if unsaved != nil {
+		a.log.Error("not all that was spent is on disk", "error", unsaved)
+	}
+	if !lockBefore(last, &a.mu) {
+		return errors.Join(unsaved, errors.New("a reload was under way and did not end within shutdown_timeout"))
+	}
+	defer a.mu.Unlock()
+	a.listeners.drain(last, *a.listeners.serving.Load()) // those that a last reload has added
+	a.gw.Close()
+	a.admin.now.Load().close(adminGrace) // one that a last reload has opened
+	if a.access != nil {
+		a.access.Close() //nolint:errcheck // its writer has logged why
+	}
+	if left > 0 {
+		return errors.Join(unsaved, fmt.Errorf("%d connections were cut after shutdown_timeout", left))
+	}
+	if a.conf.Load() != nil && unsaved == nil {
+		a.log.Info("stopped")
+	}
+	return unsaved
+}
+
+// lockBefore locks mu, unless ctx ends before it can.
+func lockBefore(ctx context.Context, mu *sync.Mutex) bool {
+	for !mu.TryLock() {
+		select {
+		case <-ctx.Done():
+			return false
+		case <-time.After(5 * time.Millisecond):
+		}
+	}
+	return true
+}

@@ -1,0 +1,106 @@
+package cli
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/netip"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"weir/config"
+)
+
+// defaultFiles are tried in order when the command line names no configuration.
+var defaultFiles = []string{"config.yaml", "/etc/weir/config.yaml"}
+
+var errNoConfig = errors.New("there is no file config.yaml here or in /etc/weir: name one with -c FILE, or create one with weir init")
+
+// maxStdin bounds a configuration on standard input.
+const maxStdin = 64 << 20
+
+func configFlag(c *cobra.Command) {
+	c.Flags().StringP("config", "c", "", "configuration file, or - for standard input (default config.yaml, here or in /etc/weir)")
+}
+
+// findConfig returns the configuration that -c or an argument names, or else the first default file, or errNoConfig.
+func findConfig(cmd *cobra.Command, named ...string) (config.Source, error) {
+	if flag := cmd.Flag("config"); flag.Changed {
+		named = append(named, flag.Value.String())
+	}
+	switch {
+	case len(named) == 0:
+		for _, path := range defaultFiles {
+			// A broken link or an unreadable file counts as found: falling back would hide the mistake.
+			if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
+				return config.Source{Name: path}, nil
+			}
+		}
+		return config.Source{}, errNoConfig
+	case len(named) > 1:
+		return config.Source{}, usageError{fmt.Errorf("%s: name the file as an argument or with -c, not both", cmd.Name())}
+	case named[0] == "":
+		return config.Source{}, errors.New("the name of the configuration file is empty")
+	case named[0] != "-":
+		return config.Source{Name: named[0]}, nil
+	}
+	text, err := io.ReadAll(io.LimitReader(cmd.InOrStdin(), maxStdin+1))
+	switch {
+	case err != nil:
+		return config.Source{}, fmt.Errorf("read standard input: %w", err)
+	case len(text) == 0:
+		return config.Source{}, errors.New("standard input is empty: pipe a configuration into it")
+	case len(text) > maxStdin:
+		return config.Source{}, fmt.Errorf("standard input has more than %d MiB", maxStdin>>20)
+	}
+	return config.Source{Name: "<stdin>", Text: text}, nil
+}
+
+func writeJSON(w io.Writer, v any) error {
+	e := json.NewEncoder(w)
+	e.SetIndent("", "  ")
+	return e.Encode(v)
+}
+
+// usageError is an error of whoever typed the command.
+type usageError struct{ error }
+
+// args wraps a check of arguments so that its errors count as usage errors.
+func args(check cobra.PositionalArgs) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, args []string) error {
+		if err := check(cmd, args); err != nil {
+			return usageError{fmt.Errorf("%s: %w", cmd.Name(), err)}
+		}
+		return nil
+	}
+}
+
+func isLoopback(host string) bool {
+	addr, err := netip.ParseAddr(host)
+	return host == "localhost" || err == nil && addr.IsLoopback()
+}
+
+// unknownCommand rejects the arguments of a command that only groups others.
+func unknownCommand(cmd *cobra.Command, args []string) error {
+	if len(args) == 0 {
+		return nil
+	}
+	err := fmt.Errorf("unknown command %q", args[0])
+	cmd.SuggestionsMinimumDistance = 2
+	if s := cmd.SuggestionsFor(args[0]); len(s) > 0 {
+		err = fmt.Errorf("%w; did you mean %q?", err, s[0])
+	}
+	return usageError{err}
+}
+
+// loadConfig loads the configuration that findConfig finds.
+func loadConfig(cmd *cobra.Command, named ...string) (conf *config.Config, name string, err error) {
+	source, err := findConfig(cmd, named...)
+	if err == nil {
+		conf, err = source.Load()
+	}
+	return conf, source.Name, err
+}

@@ -1,0 +1,72 @@
+// Package cli implements the weir command line. Commands either work on a configuration, through package app, or call the admin API
+// of a running gateway.
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"runtime"
+	"runtime/debug"
+
+	"github.com/spf13/cobra"
+)
+
+// Exit codes.
+const (
+	exitFine   = 0
+	exitFailed = 1
+	exitUsage  = 2
+)
+
+// Execute runs a command line and returns the exit code. An empty version is taken from the build information.
+func Execute(version string, args []string) int {
+	if info, ok := debug.ReadBuildInfo(); ok && version == "" && info.Main.Version != "(devel)" {
+		version = info.Main.Version
+	}
+	root := rootCommand(cmp.Or(version, "devel"))
+	root.SetArgs(args)
+	err := root.Execute()
+	if err == nil {
+		return exitFine
+	}
+	fmt.Fprintln(os.Stderr, err)
+	var usage usageError
+	if errors.As(err, &usage) {
+		fmt.Fprintln(os.Stderr, "see weir --help")
+		return exitUsage
+	}
+	return exitFailed
+}
+
+func rootCommand(version string) *cobra.Command {
+	root := &cobra.Command{
+		Use:   "weir",
+		Short: "An API gateway with limits that hold",
+		Long: `Weir stands in front of upstream APIs: it terminates TLS, routes requests to health-checked pools, and limits
+what clients may spend. One binary, one configuration file.`,
+		Example: `  weir init
+  weir run -c config.yaml
+  weir validate -c config.yaml
+  weir explain -c config.yaml GET http://localhost:8000/v1/items -H 'X-Api-Key: demo'`,
+		SilenceErrors: true,
+		SilenceUsage:  true,
+		Version:       version,
+		Args:          unknownCommand,
+		RunE:          func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+	}
+	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return usageError{err} })
+	root.AddCommand(runCommand(), initCommand(), validateCommand(), explainCommand(), checkCommand(), policiesCommand(),
+		purgeCommand(), statusCommand(), reloadCommand(), versionCommand(), schemaCommand(), keygenCommand(), manCommand())
+	return root
+}
+
+func versionCommand() *cobra.Command {
+	return &cobra.Command{
+		Use: "version", Short: "Show the version", Args: args(cobra.NoArgs), Example: "  weir version",
+		Run: func(cmd *cobra.Command, _ []string) {
+			fmt.Fprintf(cmd.OutOrStdout(), "weir %s %s %s/%s\n", cmd.Root().Version, runtime.Version(), runtime.GOOS, runtime.GOARCH)
+		},
+	}
+}

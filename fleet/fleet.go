@@ -1,0 +1,206 @@
+// Package fleet connects a gateway to the others of its cluster. It passes spending, pressure and cache purges between the gateway
+// and package cluster, which carries frames without reading them.
+package fleet
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"time"
+
+	"weir/cluster"
+	"weir/config"
+	"weir/gateway"
+	"weir/internal/mono"
+	"weir/limiter"
+)
+
+// Fleet is this gateway's membership in a cluster. A nil Fleet stands for a gateway that runs alone.
+type Fleet struct {
+	Limits *limiter.Fleet // to be passed to the gateway
+
+	conf     cluster.Config // as at startup
+	interval time.Duration
+	node     *cluster.Cluster // nil until Join
+}
+
+// New returns a fleet that has not joined yet, or nil if conf has no cluster.
+func New(conf *config.Config, version string, log *slog.Logger) *Fleet {
+	if !conf.Cluster.Enabled {
+		return nil
+	}
+	// Tenths of a second since 2024: higher after every restart, for 13 years.
+	incarnation := uint32((time.Now().UnixMilli() - 1_704_067_200_000) / 100)
+	limits := limiter.NewFleet(limiter.FleetOptions{
+		Self: cluster.ID(conf.Node.Name), Incarnation: incarnation, Interval: conf.Cluster.Interval, Delay: firstDelay, Start: mono.Now(),
+	})
+	return &Fleet{Limits: limits, conf: clusterConfig(conf, version, log.With("part", "cluster")), interval: conf.Cluster.Interval}
+}
+
+// firstDelay is what a frame is taken to need until a round trip was measured.
+const firstDelay = 500 * time.Microsecond
+
+func clusterConfig(conf *config.Config, version string, log *slog.Logger) cluster.Config {
+	c := &conf.Cluster
+	return cluster.Config{Name: conf.Node.Name, Zone: conf.Node.Zone, Version: version, Cluster: c.Name, Bind: c.Bind, Advertise: c.Advertise,
+		Join: c.Join, Keys: c.ClusterKeys(), Log: log}
+}
+
+// Join waits for the other gateways until ctx ends, then keeps them informed until life ends. Later calls do nothing.
+func (f *Fleet) Join(ctx, life context.Context, gw *gateway.Gateway) (err error) {
+	if f == nil || f.node != nil {
+		return nil
+	}
+	if f.node, err = cluster.Start(ctx, f.conf, replica{f.Limits, gw}); err == nil {
+		go f.broadcast(life, gw)
+	}
+	return err
+}
+
+// Purge sends a cache purge to the other gateways.
+func (f *Fleet) Purge(frame []byte) {
+	if f == nil || f.node == nil {
+		return
+	}
+	for range purgeSends {
+		f.node.Broadcast(cluster.KindPurge, frame)
+		time.Sleep(purgeGap)
+	}
+}
+
+// broadcast sends what Step has to say, when it is due, until ctx ends.
+func (f *Fleet) broadcast(ctx context.Context, gw *gateway.Gateway) {
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	measured, pressed := mono.Now(), mono.Time(0)
+	outdated, purges := gw.Outdated(), purgeSender{}
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-f.Limits.Wake():
+		case <-outdated:
+			purges.more = true
+		case <-timer.C:
+		}
+		now := mono.Now()
+		frames, next := f.Limits.Step(now)
+		for _, b := range frames {
+			f.node.Broadcast(cluster.KindSpending, b)
+		}
+		if now.Sub(pressed) >= gateway.PressureEvery {
+			pressed = now
+			f.node.Broadcast(cluster.KindPressure, gw.AppendPressure(nil, cluster.ID(f.conf.Name)))
+		}
+		next = min(next, purges.step(now, gw.TakeOutdated, func(frame []byte) { f.node.Broadcast(cluster.KindPurge, frame) }))
+		if now.Sub(measured) > time.Second {
+			measured = now
+			f.Limits.SetDelay(f.delay(), now)
+		}
+		timer.Reset(max(0, min(next, pressed.Add(gateway.PressureEvery)).Sub(mono.Now())))
+	}
+}
+
+// delay is half the mean round trip to the others, as it is measured.
+func (f *Fleet) delay() time.Duration {
+	var sum time.Duration
+	n := 0
+	for _, m := range f.node.Members() {
+		if m.RTT > 0 && m.State == cluster.Alive {
+			sum += m.RTT / 2
+			n++
+		}
+	}
+	if n == 0 {
+		return firstDelay
+	}
+	return min(max(sum/time.Duration(n), firstDelay/5), 250*time.Millisecond)
+}
+
+// leave says goodbye. What was spent last is told before. ctx ends broadcast when it is done.
+func (f *Fleet) Leave(timeout time.Duration) error {
+	if f == nil || f.node == nil {
+		return nil
+	}
+	for _, b := range f.Limits.Leave(mono.Now()) {
+		f.node.Broadcast(cluster.KindSpending, b)
+	}
+	return f.node.Leave(timeout)
+}
+
+// Check reports mistakes in the cluster settings that package config cannot see.
+func Check(conf *config.Config) error {
+	if !conf.Cluster.Enabled {
+		return nil
+	}
+	if conf.Node.Name == "" {
+		return errors.New("cluster: this machine has no host name: set node.name")
+	}
+	c := clusterConfig(conf, "", slog.New(slog.DiscardHandler))
+	if err := c.Check(); err != nil {
+		return fmt.Errorf("cluster: %w", err)
+	}
+	return nil
+}
+
+// prepareFleet says whether conf can be put in force without a restart; apply does so.
+func (f *Fleet) Prepare(conf *config.Config) (apply func(), err error) {
+	if err := Check(conf); err != nil {
+		return nil, err
+	}
+	switch {
+	case conf.Cluster.Enabled != (f != nil):
+		return nil, errors.New("cluster.enabled needs a restart of the gateway to change")
+	case f == nil || f.node == nil:
+		return func() {}, nil
+	}
+	was, is := f.conf, clusterConfig(conf, f.conf.Version, f.conf.Log)
+	var restart []string
+	for _, s := range []struct {
+		key     string
+		differs bool
+	}{
+		{"node.name", was.Name != is.Name}, {"cluster.name", was.Cluster != is.Cluster}, {"cluster.bind", was.Bind != is.Bind},
+		{"cluster.advertise", was.Advertise != is.Advertise}, {"cluster.interval", f.interval != conf.Cluster.Interval},
+		{"cluster.key (from none, or to none)", (len(was.Keys) == 0) != (len(is.Keys) == 0)},
+	} {
+		if s.differs {
+			restart = append(restart, s.key)
+		}
+	}
+	if len(restart) > 0 {
+		return nil, fmt.Errorf("%s: a change needs a restart of the gateway", strings.Join(restart, ", "))
+	}
+	return func() {
+		if _, err := f.node.Update(is); err != nil {
+			is.Log.Error("BUG: the cluster's configuration passed validation and cannot be changed", "error", err)
+		}
+	}, nil
+}
+
+// replica lets the cluster carry what the limits have to say, and how loaded the gateways are.
+type replica struct {
+	limits *limiter.Fleet
+	gw     *gateway.Gateway
+}
+
+func (r replica) Receive(k cluster.Kind, frame []byte) {
+	switch k {
+	case cluster.KindSpending:
+		r.limits.Receive(frame, mono.Now()) //nolint:errcheck // Stats counts what was not understood
+	case cluster.KindPressure:
+		r.gw.HearPressure(frame, mono.Now()) //nolint:errcheck // what a later version says otherwise is not for this one
+	case cluster.KindPurge:
+		r.gw.HearPurge(frame) //nolint:errcheck // as above
+	}
+}
+
+func (r replica) State() []byte { return r.limits.State(cluster.MaxState, mono.Now()) }
+
+func (r replica) Merge(state []byte) {
+	r.limits.Merge(state, mono.Now()) //nolint:errcheck // as above
+}
+
+func (r replica) Members(alive, left []uint64) { r.limits.Members(alive, left, mono.Now()) }

@@ -180,6 +180,9 @@ func (b *Breaker) Report(gen uint32, success bool, now mono.Time) {
 	}
 }
 
+// trialEvery is the longest that a breaker stays open during an outage.
+const trialEvery = time.Second
+
 // failure says what a failed request may do to a breaker. The zero value opens it as configured.
 type failure struct {
 	unreachable bool // no connection was made

@@ -1,15 +1,11 @@
 package balancer
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"net"
 	"net/netip"
 	"strconv"
 	"time"
-
-	"weir/internal/mono"
 )
 
 // Balance is how an endpoint is picked among those that are well.
@@ -85,18 +81,6 @@ type PassiveConfig struct {
 
 func (c *PassiveConfig) enabled() bool { return c.ConsecutiveFailures > 0 || c.ErrorRate > 0 }
 
-// Hooks are how a pool reaches the world. All but Probe and Resolve may be nil; these are needed only if Config asks for
-// probes or has host names. None is called under a lock that guards health or leases; Attach must not call Reconfigure,
-// Drain or Ready.
-type Hooks struct {
-	Probe   func(ctx context.Context, e *Endpoint) error                                // nil is a good probe
-	Resolve func(ctx context.Context, host string) ([]netip.Addr, time.Duration, error) // addresses and their time to live; 0 is 5 s
-	Attach  func(e *Endpoint) any                                                       // once, before the first lease: becomes e.Value
-	Detach  func(e *Endpoint)                                                           // once, after it left; leases may still hold it
-	Event   func(Event)                                                                 // on the goroutine that caused it, so it must be quick
-	Now     func() mono.Time                                                            // for Run only; nil is mono.Now
-}
-
 // site is a checked EndpointConfig.
 type site struct {
 	EndpointConfig
@@ -129,47 +113,5 @@ func parseSite(c EndpointConfig) (site, error) {
 	return s, nil
 }
 
-// check validates c and returns its endpoints parsed. All faults are reported at once.
-func (c *Config) check(h *Hooks) ([]site, error) {
-	var errs []error
-	bad := func(broken bool, format string, args ...any) {
-		if broken {
-			errs = append(errs, fmt.Errorf(format, args...))
-		}
-	}
-	sites := make([]site, 0, len(c.Endpoints))
-	seen := make(map[string]bool, len(c.Endpoints))
-	names := false
-	for _, ec := range c.Endpoints {
-		s, err := parseSite(ec)
-		if err != nil {
-			errs = append(errs, err)
-			continue
-		}
-		bad(seen[ec.Address], "endpoint %q is given twice", ec.Address)
-		seen[ec.Address] = true
-		names = names || s.host != ""
-		sites = append(sites, s)
-	}
-	bad(names && h.Resolve == nil, "host names need a Resolve hook")
-	bad(int(c.Balance) >= len(balanceNames), "unknown %v", c.Balance)
-	bad(c.SlowStart < 0, "slow start %v is negative", c.SlowStart)
-	if a := &c.Active; a.Enabled {
-		bad(h.Probe == nil, "active health needs a Probe hook")
-		bad(a.Interval <= 0 || a.Timeout <= 0, "active health: interval %v and timeout %v must be positive", a.Interval, a.Timeout)
-		bad(a.Rise < 1 || a.Fall < 1, "active health: rise %d and fall %d must be at least 1", a.Rise, a.Fall)
-	}
-	p := &c.Passive
-	bad(p.ConsecutiveFailures < 0 || p.MinRequests < 0, "passive health: negative counts")
-	bad(!share(p.ErrorRate) || !share(p.MaxEject), "passive health: error rate %v and max eject %v must be within 0 to 1", p.ErrorRate, p.MaxEject)
-	bad(p.enabled() && p.Eject <= 0, "passive health: eject %v must be positive", p.Eject)
-	bad(!share(c.Panic), "panic %v is not within 0 to 1", c.Panic)
-	bad(c.MaxConnections < 0, "max connections %d is negative", c.MaxConnections)
-	bad(!(c.Budget.Ratio >= 0) || !(c.Budget.MinPerSecond >= 0), "retry budget: ratio %v and minimum %v must not be negative", c.Budget.Ratio, c.Budget.MinPerSecond)
-	if err := c.Breaker.check(); err != nil {
-		errs = append(errs, err)
-	}
-	return sites, errors.Join(errs...)
-}
-
-func share(f float64) bool { return f >= 0 && f <= 1 }
+// mostOut returns how many of n may be out at once.
+func (c *PassiveConfig) mostOut(n int) int { return max(1, int(c.MaxEject*float64(n)+1e-9)) }

@@ -173,3 +173,57 @@ func (s *Set) Has(e *Endpoint) bool {
 	}
 	return false
 }
+
+// hurry makes e's next probe come soon. It never blocks.
+func (e *Endpoint) hurry() {
+	select {
+	case e.kick <- struct{}{}:
+	default:
+	}
+}
+
+// startSlowly begins e's ramp. It costs nothing if slow start is off.
+func (e *Endpoint) startSlowly(now mono.Time) { e.ramping.Store(int64(now) + 1) }
+
+// forgive makes e start afresh: its latency is unknown, its errors are forgotten, and it starts slowly.
+func (e *Endpoint) forgive(now mono.Time) {
+	e.failing.Store(0)
+	e.reports.reset()
+	e.latency.reset()
+	e.startSlowly(now)
+}
+
+// hearing is a peer that said that its breaker is open, and how long that counts.
+type hearing struct {
+	node  uint64
+	until mono.Time
+}
+
+// Waits is a running count of attempts and of the microseconds that they waited for an answer, in one word so that both agree.
+// It wraps around: only sums of differences between readings mean something, up to 16 million attempts and 12 days of waiting.
+type Waits uint64
+
+const waitsCountBits = 24
+
+// Mean returns the mean wait, or false if there was no attempt.
+func (w Waits) Mean() (time.Duration, bool) {
+	n := w & (1<<waitsCountBits - 1)
+	return time.Duration(w>>waitsCountBits/max(n, 1)) * time.Microsecond, n > 0
+}
+
+// mix is the finalizer of splitmix64: each bit of the result depends on each of x.
+func mix(x uint64) uint64 {
+	x += 0x9e3779b97f4a7c15
+	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9
+	x = (x ^ x>>27) * 0x94d049bb133111eb
+	return x ^ x>>31
+}
+
+// hashString is FNV-1a, mixed: the same in every process, so that gateways agree on rings.
+func hashString(s string) uint64 {
+	h := uint64(14695981039346656037)
+	for i := range len(s) {
+		h = (h ^ uint64(s[i])) * 1099511628211
+	}
+	return mix(h)
+}

@@ -34,31 +34,3 @@ type Event struct {
 	Kind    EventKind
 	Detail  string
 }
-
-// noteLocked keeps an event until the lock is given back.
-func (p *Pool) noteLocked(k EventKind, e *Endpoint, detail string) {
-	if p.hooks.Event == nil {
-		return
-	}
-	ev := Event{Pool: p.name, Kind: k, Detail: detail}
-	if e != nil {
-		ev.Name, ev.Address = e.Name(), e.address
-	}
-	p.notes = append(p.notes, ev)
-}
-
-// unlock gives the lock back and tells what was noted under it.
-func (p *Pool) unlock() {
-	notes := p.notes
-	p.notes = nil
-	p.mu.Unlock()
-	for _, ev := range notes {
-		p.hooks.Event(ev)
-	}
-}
-
-func (p *Pool) tell(k EventKind, name, address, detail string) {
-	if p.hooks.Event != nil {
-		p.hooks.Event(Event{Pool: p.name, Name: name, Address: address, Kind: k, Detail: detail})
-	}
-}

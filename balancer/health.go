@@ -2,8 +2,8 @@ package balancer
 
 import (
 	"context"
+	"fmt"
 	"math/rand/v2"
-	"sync"
 	"time"
 
 	"weir/internal/mono"
@@ -16,88 +16,6 @@ const (
 	// downProbeEvery is the longest pause between probes while no endpoint is healthy. The Rise takes less than as long again.
 	downProbeEvery = trialEvery / 2
 )
-
-// runner owns the goroutines of a pool.
-type runner struct {
-	p         *Pool
-	wg        sync.WaitGroup
-	probers   map[uint64]context.CancelFunc // by Endpoint.id
-	resolvers map[*answer]context.CancelFunc
-}
-
-func (r *runner) run(ctx context.Context) {
-	defer r.wg.Wait()
-	timer := time.NewTimer(0)
-	defer timer.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-r.p.wake:
-		case <-timer.C:
-		}
-		r.reconcile(ctx)
-		now := r.p.hooks.Now()
-		v := r.p.view.Load()
-		if now >= v.next {
-			v = r.p.refresh(now)
-		}
-		if wait := v.next.Sub(now); v.next != mono.Never {
-			timer.Reset(max(wait, time.Millisecond))
-		}
-	}
-}
-
-// reconcile starts and stops probers and resolvers as the present configuration wants them.
-func (r *runner) reconcile(ctx context.Context) {
-	p := r.p
-	p.update.Lock()
-	members, answers, active := p.members, make(map[*answer]bool, len(p.answers)), p.cfg.Active.Enabled
-	for _, a := range p.answers {
-		answers[a] = true
-	}
-	p.update.Unlock()
-	wanted := make(map[uint64]bool, len(members))
-	for _, e := range members {
-		if !active {
-			break
-		}
-		wanted[e.id] = true
-		if r.probers[e.id] == nil {
-			r.probers[e.id] = r.start(ctx, func(ctx context.Context) { p.probe(ctx, e) })
-		}
-	}
-	for a := range answers {
-		if r.resolvers[a] == nil {
-			r.resolvers[a] = r.start(ctx, func(ctx context.Context) { p.resolve(ctx, a) })
-		}
-	}
-	retire(r.probers, wanted)
-	retire(r.resolvers, answers)
-}
-
-func (r *runner) start(ctx context.Context, f func(context.Context)) context.CancelFunc {
-	ctx, cancel := context.WithCancel(ctx)
-	r.wg.Go(func() { defer cancel(); f(ctx) })
-	return cancel
-}
-
-func retire[K comparable](running map[K]context.CancelFunc, wanted map[K]bool) {
-	for k, cancel := range running {
-		if !wanted[k] {
-			cancel()
-			delete(running, k)
-		}
-	}
-}
-
-// hurry makes e's next probe come soon. It never blocks.
-func (e *Endpoint) hurry() {
-	select {
-	case e.kick <- struct{}{}:
-	default:
-	}
-}
 
 // probe probes e until ctx ends: at once, then at the interval, jittered to 70 to 90 % of it.
 func (p *Pool) probe(ctx context.Context, e *Endpoint) {
@@ -217,4 +135,84 @@ func (p *Pool) rejudgeLocked(e *Endpoint, old *Config, now mono.Time) {
 	if !p.cfg.Passive.enabled() && e.ejected {
 		p.returnLocked(e, now)
 	}
+}
+
+// maxEjectFactor bounds the growth of ejections in a row.
+const maxEjectFactor = 10
+
+// judge counts a report for passive health and returns why e should be ejected, or "". A good report costs a load, and a CAS
+// if an error rate is configured.
+func (e *Endpoint) judge(good bool, now mono.Time) (why string) {
+	v := e.pool.view.Load()
+	c := &v.passive
+	if c.ErrorRate > 0 {
+		bad := uint64(1)
+		if good {
+			bad = 0
+		}
+		e.reports.add(1, bad, now)
+	}
+	if good {
+		if e.failing.Load() != 0 {
+			e.failing.Store(0)
+		}
+		return ""
+	}
+	if !c.enabled() {
+		return ""
+	}
+	n := e.failing.Add(1)
+	if c.ConsecutiveFailures > 0 && n >= int64(c.ConsecutiveFailures) {
+		e.failing.Store(0)
+		return fmt.Sprintf("%d failures in a row", n)
+	}
+	if c.ErrorRate > 0 && v.healthy > 1 {
+		all, bad := e.reports.sum(now)
+		if all >= uint64(max(c.MinRequests, 1)) && float64(bad) >= c.ErrorRate*float64(all) {
+			e.failing.Store(0)
+			return fmt.Sprintf("%d of %d requests failed", bad, all)
+		}
+	}
+	return ""
+}
+
+// eject takes e out for a while, if that leaves enough. An ejection is in a row with the one before if e was back for less
+// time than that one lasted.
+func (p *Pool) eject(e *Endpoint, why string, now mono.Time) {
+	p.mu.Lock()
+	defer p.unlock()
+	if e.ejected || !p.canEjectLocked(e) {
+		return
+	}
+	if e.inARow > 0 && now.Sub(e.ejectEnd) >= e.ejectFor {
+		e.inARow = 0
+	}
+	c := &p.cfg.Passive
+	e.ejectFor = c.Eject * time.Duration(min(int64(1)<<min(e.inARow, 8), maxEjectFactor))
+	e.inARow++
+	e.ejected, e.ejectEnd, e.since = true, now.Add(e.ejectFor), now
+	e.resting = false // one or the other
+	p.noteLocked(Ejected, e, fmt.Sprintf("%s; for %v", why, e.ejectFor))
+	p.rebuildLocked(now)
+	p.nudge() // Run must know when it ends
+}
+
+// canEjectLocked reports whether e may go: it is a member in use, MaxEject (at least one) is not reached, and another is left.
+func (p *Pool) canEjectLocked(e *Endpoint) bool {
+	in, ejected, left, member := 0, 0, 0, false
+	for _, m := range p.members {
+		if m.draining {
+			continue
+		}
+		in++
+		if m.ejected {
+			ejected++
+		}
+		if m == e {
+			member = true
+		} else if !m.ejected && !m.unhealthy {
+			left++
+		}
+	}
+	return member && left > 0 && ejected < p.cfg.Passive.mostOut(in)
 }

@@ -1,6 +1,7 @@
 package balancer
 
 import (
+	"math/rand/v2"
 	"time"
 
 	"weir/internal/mono"
@@ -128,4 +129,213 @@ func (l *Lease) Done(now mono.Time) {
 	} else {
 		l.e.inflight.Add(-1)
 	}
+}
+
+// Lease picks an endpoint that is well, is not in tried and has room, and takes a permit of its breaker. hint is the key's hash
+// for RingHash and Maglev; others don't read it. tried may be nil; if all that are well are in it, one of them is returned
+// again. Unless Miss is OK the lease is empty.
+//
+// If all breakers are open, it still returns an endpoint, unless failed connections opened them.
+//
+// It reads one pointer, takes no lock while breakers are closed, and does not allocate.
+func (p *Pool) Lease(hint uint64, tried *Set, now mono.Time) (Lease, Miss) {
+	return p.lease(hint, tried, false, now)
+}
+
+// LeaseWithFallback is Lease for a request that has another answer for BreakerOpen. It obeys the breaker of the last endpoint
+// too, and any failure that it reports can open that breaker.
+func (p *Pool) LeaseWithFallback(hint uint64, tried *Set, now mono.Time) (Lease, Miss) {
+	return p.lease(hint, tried, true, now)
+}
+
+func (p *Pool) lease(hint uint64, tried *Set, fallback bool, now mono.Time) (Lease, Miss) {
+	v := p.view.Load()
+	if now >= v.next {
+		v = p.refresh(now)
+	}
+	for range 3 { // all rounds but the last were lost to somebody who took the last room or permit
+		a := ask{v: v, seq: &p.seq, hint: hint, tried: tried, now: now}
+		e := a.pick()
+		if e == nil {
+			break
+		}
+		if gen, ok := e.take(v.limit, now); ok {
+			return Lease{e: e, gen: gen, fallback: fallback}, OK
+		}
+	}
+	for r := range v.tiers { // Slow path: whatever can be had.
+		for _, e := range v.tiers[r].ends {
+			if gen, ok := e.take(v.limit, now); ok {
+				return Lease{e: e, gen: gen, fallback: fallback}, OK
+			}
+		}
+	}
+	a := ask{v: v, seq: &p.seq, hint: hint, tried: tried, now: now}
+	return a.lastResort(fallback)
+}
+
+// miss says why nothing could be taken.
+func (v *view) miss(now mono.Time) Miss {
+	m := NoEndpoint
+	for r := range v.tiers {
+		for _, e := range v.tiers[r].ends {
+			if e.breaker.Ready(now) {
+				return NoRoom
+			}
+			m = BreakerOpen
+		}
+	}
+	return m
+}
+
+const (
+	// outageTail is how long an outage counts after its last failure. Endpoints that restart together don't return together.
+	outageTail = 10 * time.Second
+	// suspectFor is how long an endpoint that is in use but failing is not relied on, unless it answers well before.
+	suspectFor = 2 * time.Second
+)
+
+// fail counts a failed attempt for the breaker and for passive health, and keeps both from shutting out the last endpoint.
+func (l *Lease) fail(o Outcome, now mono.Time) {
+	e, p := l.e, l.e.pool
+	f := failure{unreachable: o == Unreachable}
+	last := false
+	if !l.fallback || o == Fault || o == Unreachable { // else the route prefers its fallback to such answers
+		last = p.view.Load().isLast(e, now)
+		f.spare = last && !l.fallback && !f.unreachable
+		f.brief = last || p.inOutage(now)
+	}
+	tripped := !l.forced && e.breaker.fail(l.gen, f, now)
+	if why := e.judge(false, now); why != "" && !last {
+		p.eject(e, why, now)
+	} else if why != "" && !l.forced {
+		tripped = true
+	}
+	if f.unreachable || last && tripped {
+		e.suspect.Store(int64(now.Add(suspectFor)))
+		if last {
+			p.noteOutage(now)
+		}
+	}
+}
+
+// noteOutage gives the endpoints that were shut out another chance, since the last one is no better.
+func (p *Pool) noteOutage(now mono.Time) {
+	p.outageEnd.Store(int64(now.Add(outageTail)))
+	v := p.view.Load()
+	for _, e := range v.all {
+		e.breaker.shorten()
+	}
+	if v.next == mono.Never { // none is ejected or resting
+		return
+	}
+	p.mu.Lock()
+	defer p.unlock()
+	for _, e := range p.members {
+		if e.ejected {
+			e.inARow = 0
+			p.returnLocked(e, now)
+		}
+		e.restEnd = min(e.restEnd, now)
+	}
+	p.rebuildLocked(now)
+}
+
+// lastResort is what a request gets when no tier has an endpoint to take. If open breakers are the cause, it tries in order: a
+// resting endpoint, an unreachable one whose trial is due, and, without a fallback, a reachable one in spite of its breaker.
+func (a *ask) lastResort(fallback bool) (Lease, Miss) {
+	v := a.v
+	if m := v.miss(a.now); m != BreakerOpen {
+		return Lease{}, m
+	}
+	start := rand.IntN(max(1, len(v.resting)))
+	for i := range v.resting {
+		e := v.resting[(start+i)%len(v.resting)]
+		if gen, ok := e.take(v.limit, a.now); ok {
+			return Lease{e: e, gen: gen, fallback: fallback}, OK
+		}
+	}
+	reachable := false
+	for r := range v.tiers {
+		for _, e := range v.tiers[r].ends {
+			if !e.breaker.unreachable.Load() {
+				reachable = true
+				continue
+			}
+			e.breaker.shorten() // it may have opened while the pool had others
+			if gen, ok := e.take(v.limit, a.now); ok {
+				return Lease{e: e, gen: gen, fallback: fallback}, OK
+			}
+		}
+	}
+	if fallback || !reachable {
+		return Lease{}, BreakerOpen
+	}
+	a.force = true
+	for range 3 { // another request may take the last room first
+		if e := a.pick(); e != nil && e.reserve(v.limit) {
+			e.leases.Add(1)
+			return Lease{e: e, forced: true}, OK
+		}
+	}
+	return Lease{}, NoRoom
+}
+
+// Peek returns the Miss of Lease at now, or of LeaseWithFallback, supposing that there is room. It changes nothing.
+func (p *Pool) Peek(fallback bool, now mono.Time) Miss {
+	v, m := p.view.Load(), NoEndpoint
+	for _, ends := range [...][]*Endpoint{v.tiers[preferred].ends, v.tiers[other].ends, v.resting} {
+		for _, e := range ends {
+			if e.breaker.Ready(now) || !fallback && !e.breaker.unreachable.Load() {
+				return OK
+			}
+			m = BreakerOpen
+		}
+	}
+	return m
+}
+
+const (
+	// maxRest is the longest rest: an endpoint that asks for an hour is asked again after this.
+	maxRest = 10 * time.Second
+	// restGap is how long a wish for a rest, granted or not, makes the pool deaf to others of the endpoint: it bounds the cost of a
+	// pool whose every answer is such a wish.
+	restGap = 100 * time.Millisecond
+)
+
+// Rest tells that the endpoint asked to be left alone for d, as with Retry-After. It is not picked for so long, 10 s at most, and
+// then has all its weight at once. Asking again during a rest makes it longer, no shorter.
+//
+// The wish is granted within the bound of ejections: at most PassiveConfig.MaxEject of the pool, but always one, is ejected or
+// resting, and never the last that is well. A rest ends early if the endpoint is ejected or the ejection of another takes its
+// room, when panic begins, or when no other endpoint is well; if the breakers of all others are open, one that rests is leased.
+//
+// Rest moves neither breaker nor passive health: that is Report's. Call it before or after that; d ≤ 0 is no wish. It takes
+// the pool's lock at most ten times a second for an endpoint, and allocates only if it grants.
+func (l *Lease) Rest(d time.Duration, now mono.Time) {
+	if l.e == nil || d <= 0 || now < mono.Time(l.e.deaf.Load()) {
+		return
+	}
+	l.e.pool.rest(l.e, min(d, maxRest), now)
+}
+
+func (p *Pool) rest(e *Endpoint, d time.Duration, now mono.Time) {
+	p.mu.Lock()
+	defer p.unlock()
+	e.deaf.Store(int64(now.Add(restGap)))
+	if e.draining || e.unhealthy || e.ejected || p.index[e.address] != e || p.view.Load().panics {
+		return
+	}
+	if e.resting {
+		e.restEnd = max(e.restEnd, now.Add(d)) // the view is renewed at the old end, and sees the new one
+		return
+	}
+	// e is awake itself: another must be, and there must be room.
+	if resting, awake, room := p.rollLocked(); awake < 2 || len(resting) >= room {
+		return
+	}
+	e.resting, e.restEnd, e.since = true, now.Add(d), now
+	p.noteLocked(RestBegan, e, "for "+d.String())
+	p.rebuildLocked(now)
+	p.nudge() // Run must know when it ends
 }

@@ -23,12 +23,6 @@ type PeerBreaker struct {
 	State   BreakerState
 }
 
-// hearing is a peer that said that its breaker is open, and how long that counts.
-type hearing struct {
-	node  uint64
-	until mono.Time
-}
-
 // Hear takes what the peer node says of its breaker of the endpoint at address, an ip:port. A word counts for 3 s. While one
 // says open or half open, a quarter of FailureThreshold, but at least one failure, opens our breaker if it is closed. It is a hint:
 // whatever peers say, no breaker opens without failures seen here, and one that is open or half open heeds nobody. Closed takes

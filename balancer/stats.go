@@ -39,18 +39,6 @@ type EndpointStats struct {
 	Faults              uint64 // reports of Fault, Late and Unreachable
 }
 
-// Waits is a running count of attempts and of the microseconds that they waited for an answer, in one word so that both agree.
-// It wraps around: only sums of differences between readings mean something, up to 16 million attempts and 12 days of waiting.
-type Waits uint64
-
-const waitsCountBits = 24
-
-// Mean returns the mean wait, or false if there was no attempt.
-func (w Waits) Mean() (time.Duration, bool) {
-	n := w & (1<<waitsCountBits - 1)
-	return time.Duration(w>>waitsCountBits/max(n, 1)) * time.Microsecond, n > 0
-}
-
 // Stats returns what the pool is like. It allocates and takes the pool's lock for a moment: for scrapes and people.
 func (p *Pool) Stats() PoolStats {
 	p.mu.Lock()

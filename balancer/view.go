@@ -1,8 +1,8 @@
 package balancer
 
 import (
-	"math/bits"
-	"math/rand/v2"
+	"cmp"
+	"slices"
 
 	"weir/internal/mono"
 )
@@ -134,113 +134,85 @@ func (v *view) fillTiers(zone string, usable func(*Endpoint) bool) {
 	}
 }
 
-// ask is one search for an endpoint.
-type ask struct {
-	v     *view
-	seq   *turns
-	hint  uint64
-	tried *Set // may be nil
-	now   mono.Time
-	force bool // only breakers that a failed connection opened count
+// lookup is a consistent-hashing structure over all members of a pool, well or not. Health is a filter on top, so when an
+// endpoint falls ill only its keys move, and when it is back they are where they were. It is made anew only when
+// membership or weights change.
+type lookup struct {
+	points []uint64 // ring: sorted places
+	table  []uint32 // ring: the member at each point; maglev: the member of each slot
 }
 
-// pick returns an endpoint that could be taken at this moment, or nil: untried before tried, preferred before other.
-func (a *ask) pick() *Endpoint {
-	for {
-		for r := range a.v.tiers {
-			if t := &a.v.tiers[r]; len(t.ends) > 0 {
-				if e := a.pickFrom(t); e != nil {
-					return e
-				}
+func (t *tier) weight(i int) int64 {
+	if i == 0 {
+		return t.sums[0]
+	}
+	return t.sums[i] - t.sums[i-1]
+}
+
+// isLast reports whether no endpoint but e can be relied on.
+func (v *view) isLast(e *Endpoint, now mono.Time) bool {
+	for r := range v.tiers {
+		for _, o := range v.tiers[r].ends {
+			if o != e && o.breaker.State() == BreakerStateClosed && now >= mono.Time(o.suspect.Load()) {
+				return false
 			}
 		}
-		if a.tried == nil || a.tried.n == 0 {
-			return nil
-		}
-		a.tried = nil
 	}
+	return true
 }
 
-func (a *ask) pickFrom(t *tier) *Endpoint {
-	switch a.v.balance {
-	case RoundRobin:
-		return a.roundRobin(t)
-	case Weighted:
-		return a.weighted(t)
-	case LeastRequests:
-		return a.least(t)
-	case P2C:
-		return a.p2c(t)
-	case Random:
-		return a.random(t)
-	case RingHash:
-		return a.ring(t)
-	default:
-		return a.maglev(t)
+// refresh renews the view because an ejection or a rest has ended. Whoever comes while that is done uses the old one.
+func (p *Pool) refresh(now mono.Time) *view {
+	if !p.mu.TryLock() {
+		return p.view.Load()
 	}
+	v := p.view.Load()
+	if now >= v.next {
+		v = p.rebuildLocked(now)
+	}
+	p.unlock()
+	return v
 }
 
-// only returns e if it could be taken at this moment, else nil.
-func (a *ask) only(e *Endpoint) *Endpoint {
-	if a.tried != nil && a.tried.Has(e) ||
-		a.v.limit != 0 && e.inflight.Load() >= a.v.limit ||
-		!e.breaker.Ready(a.now) && (!a.force || e.breaker.unreachable.Load()) {
-		return nil
-	}
-	return e
-}
-
-// sweep takes one of t by weight among all that could be taken, or returns nil: what the policies fall back on when chance
-// showed them none. Reservoir sampling; O(n).
-func (a *ask) sweep(t *tier) *Endpoint {
-	var chosen *Endpoint
-	total := 0.0
-	for _, e := range t.ends {
-		if a.only(e) == nil {
+// rollLocked returns who rests, how many are well and neither rest nor are ejected, and how many may rest.
+func (p *Pool) rollLocked() (resting []*Endpoint, awake, room int) {
+	in, ejected := 0, 0
+	for _, e := range p.members {
+		if e.draining {
 			continue
 		}
-		w := float64(e.weight.Load()) * a.ramp(e)
-		total += w
-		if rand.Float64()*total < w {
-			chosen = e
+		in++
+		switch {
+		case e.ejected:
+			ejected++
+		case e.resting:
+			resting = append(resting, e)
+		case !e.unhealthy:
+			awake++
 		}
 	}
-	return chosen
+	return resting, awake, max(0, p.cfg.Passive.mostOut(in)-ejected)
 }
 
-// miss says why nothing could be taken.
-func (v *view) miss(now mono.Time) Miss {
-	m := NoEndpoint
-	for r := range v.tiers {
-		for _, e := range v.tiers[r].ends {
-			if e.breaker.Ready(now) {
-				return NoRoom
-			}
-			m = BreakerOpen
+// restsLocked ends the rests that are over or have no room any more, of these the ones that would have ended first. It lists
+// the others in v and returns when the next ends.
+func (p *Pool) restsLocked(v *view, now mono.Time) mono.Time {
+	resting, awake, room := p.rollLocked()
+	if v.panics || awake == 0 {
+		room = 0
+	}
+	slices.SortFunc(resting, func(x, y *Endpoint) int { return cmp.Compare(x.restEnd, y.restEnd) })
+	for len(resting) > 0 && (now >= resting[0].restEnd || len(resting) > room) {
+		resting[0].resting, resting[0].since = false, now
+		resting = resting[1:]
+	}
+	if len(resting) == 0 {
+		return mono.Never
+	}
+	for _, e := range resting {
+		if !e.unhealthy {
+			v.resting = append(v.resting, e)
 		}
 	}
-	return m
-}
-
-// mix is the finalizer of splitmix64: each bit of the result depends on each of x.
-func mix(x uint64) uint64 {
-	x += 0x9e3779b97f4a7c15
-	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9
-	x = (x ^ x>>27) * 0x94d049bb133111eb
-	return x ^ x>>31
-}
-
-// hashString is FNV-1a, mixed: the same in every process, so that gateways agree on rings.
-func hashString(s string) uint64 {
-	h := uint64(14695981039346656037)
-	for i := range len(s) {
-		h = (h ^ uint64(s[i])) * 1099511628211
-	}
-	return mix(h)
-}
-
-// scale returns r/2^64 × n for a random r: uniform below n.
-func scale(r uint64, n uint64) uint64 {
-	hi, _ := bits.Mul64(r, n)
-	return hi
+	return resting[0].restEnd
 }

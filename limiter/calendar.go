@@ -142,10 +142,6 @@ type calendarPeriods struct {
 	current  atomic.Pointer[period]
 }
 
-func newCalendarPeriods(c Calendar, epoch int64) *calendarPeriods {
-	return &calendarPeriods{calendar: c, epoch: epoch}
-}
-
 func (c *calendarPeriods) at(now mono.Time) period {
 	if p := c.current.Load(); p != nil && p.start <= now && now < p.end {
 		return *p

@@ -91,7 +91,7 @@ func TestPeriodsTile(t *testing.T) {
 		f(end.Add(-1), start, end)
 		f(end, end, time.Time{})
 		f(start.Add(-1), time.Time{}, start)
-		p := newCalendarPeriods(c, 0)
+		p := &calendarPeriods{calendar: c, epoch: 0}
 		if got := p.of(start.Unix()); got != p.around(at) {
 			t.Fatalf("%+v is not %+v", got, p.around(at))
 		}

@@ -2,6 +2,7 @@ package limiter
 
 import (
 	"math"
+	"sync/atomic"
 	"time"
 
 	"weir/internal/mono"
@@ -191,7 +192,7 @@ func (c *cell) limit(now mono.Time) float64 {
 func (c *cell) decide(n int64, now mono.Time, d *Decision) {
 	m, f, lim, left := c.of, float64(n), c.limit(now), c.left(now)
 	*d = Decision{OK: n == 0 || c.used+f <= lim || f <= c.whole && c.used <= lim-c.slack || c.grantsLarge(f, left)}
-	if m.spec.MaxWait > 0 && n > 0 && f <= m.size && (!d.OK || m.smooth()) {
+	if m.spec.MaxWait > 0 && n > 0 && f <= m.size && (!d.OK || m.smooth) {
 		wait := c.ahead(f, lim, now)
 		if d.OK = wait <= m.spec.MaxWait; d.OK {
 			d.Wait = wait
@@ -232,7 +233,7 @@ func (c *cell) ahead(f, lim float64, now mono.Time) (wait time.Duration) {
 	if c.used+f > lim && !(f <= c.whole && c.used <= lim-c.slack) && !c.grantsLarge(f, c.left(now)) {
 		wait = roundUp((c.used + f - lim) / max(c.slope, c.pace()))
 	}
-	if c.of.smooth() {
+	if c.of.smooth {
 		wait = max(wait, c.next.Sub(now))
 	}
 	return wait
@@ -247,7 +248,7 @@ func (c *cell) spend(n int64, now mono.Time) mark {
 	if n > 1 {
 		raise(&c.limiter.large, f)
 	}
-	if !c.of.smooth() {
+	if !c.of.smooth {
 		c.used += f
 		if c.of.kind == kindBucket {
 			return mark{at: int64(past), from: now}
@@ -345,6 +346,9 @@ func (c *cell) call() {
 
 // give takes back n units that were spent under of: not what has refilled since, and no more than is missing.
 func (c *cell) give(n int64, of *mark, now mono.Time) {
+	if c.of.kind == kindFixed && of.at != c.win.number || c.of.kind == kindSliding && of.at < c.win.number-int64(c.of.spec.Parts) {
+		return // that window is over
+	}
 	f := float64(n)
 	if c.of.kind == kindBucket {
 		f = min(f-c.of.refill*max(0, sec(now.Sub(of.from))), c.of.size-c.left(now))
@@ -352,7 +356,7 @@ func (c *cell) give(n int64, of *mark, now mono.Time) {
 	if f <= 0 {
 		return
 	}
-	if c.of.smooth() && int64(c.next) == of.at { // nobody is behind
+	if c.of.smooth && int64(c.next) == of.at { // nobody is behind
 		c.next = c.next.Add(-time.Duration(float64(of.frac) * f / max(1, float64(of.left))))
 	}
 	if c.of.kind == kindSliding { // what was told is not taken back, and so comes back in its time
@@ -366,5 +370,15 @@ func (c *cell) give(n int64, of *mark, now mono.Time) {
 	}
 	if c.of.kind == kindSeats && c.scarce() && c.told.c-c.used >= c.surplus() {
 		c.call()
+	}
+}
+
+// raise makes v, in 1/256 units, the highest so far.
+func raise(most *atomic.Int64, v float64) {
+	n := int64(min(v, 1<<50) * 256)
+	for {
+		if old := most.Load(); n <= old || most.CompareAndSwap(old, n) {
+			return
+		}
 	}
 }

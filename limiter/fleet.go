@@ -19,17 +19,16 @@ const (
 	stepBack    = 4500 * time.Millisecond
 	tieHold     = 10 * time.Second // an exact half takes over after this
 	abandon     = time.Minute      // without a quorum for so long, everything is taken over
-	oneSecond   = time.Second
-	slackShare  = 0.01          // of the size and a second's refill: what all nodes together may overdraw
-	idleShare   = 0.01          // of the size, by which levels may differ for good
-	askedShare  = 0.125         // of the size: what others may be asked for before they hear something, at most
-	floorShare  = 0.02          // of the rate, for nodes that show no demand
-	minority    = 0.1           // of its share, for a side that hears less than half
-	lastWord    = oneSecond / 2 // after the last request, what was not told is told
-	lookAhead   = 0.05          // s of demand for which a node keeps stock
-	lateShare   = 40            // of a sliding window, how late a spending is told at most, one by this
-	stockTime   = 0.5           // s in which the stock of a window may be spent
-	debtTime    = 0.5           // s of refill that a bucket may owe beyond its size
+	slackShare  = 0.01             // of the size and a second's refill: what all nodes together may overdraw
+	idleShare   = 0.01             // of the size, by which levels may differ for good
+	askedShare  = 0.125            // of the size: what others may be asked for before they hear something, at most
+	floorShare  = 0.02             // of the rate, for nodes that show no demand
+	minority    = 0.1              // of its share, for a side that hears less than half
+	lastWord    = time.Second / 2  // after the last request, what was not told is told
+	lookAhead   = 0.05             // s of demand for which a node keeps stock
+	lateShare   = 40               // of a sliding window, how late a spending is told at most, one by this
+	stockTime   = 0.5              // s in which the stock of a window may be spent
+	debtTime    = 0.5              // s of refill that a bucket may owe beyond its size
 	maxPatience = 8
 )
 
@@ -126,8 +125,6 @@ func (f *Fleet) SetDelay(d time.Duration, now mono.Time) {
 	}
 }
 
-func (f *Fleet) newLife() uint16 { return uint16(f.life.Add(1)) }
-
 // call has Step look at c. c's shard is locked.
 func (f *Fleet) call(c *cell) {
 	f.calls.Lock()
@@ -198,117 +195,67 @@ func (f *Fleet) retire(l *Limiter) {
 	}
 }
 
-// Step does what is due at now, and returns the frames to send to every other node and when to call it next at the latest. The frames
-// are the caller's.
-func (f *Fleet) Step(now mono.Time) (frames [][]byte, next mono.Time) {
+// An agenda is when Step looks at which cells: at those that called and at those whose time has come. A key about which nothing changes
+// costs a look every few regular steps, and a glance where its foretold spending may fail to come. The cells' marks (dirty, round, tick)
+// are guarded by their shards, the rest by the fleet's mutex.
+type agenda struct {
+	called []*cell // dirty ones
+	round  int64   // regular steps so far
+	rounds [128][]*cell
+	tick   int64 // ticks of midGap that are over
+	ticks  [128][]*cell
+}
+
+// note has Step look at c when it is called next. c's shard is locked, and so is the fleet.
+func (a *agenda) note(c *cell) {
+	if !c.dirty && c.listed {
+		c.dirty = true
+		a.called = append(a.called, c)
+	}
+}
+
+// recount shows cells the fleet as it is. The limiters' numbers for cold keys follow.
+func (f *Fleet) recount(now mono.Time) {
+	v := &view{n: 1, fresh: 1, keep: f.keep, delay: f.delay, others: make([]uint64, len(f.peers))}
+	for i, p := range f.peers {
+		if !p.member || p.removed {
+			continue
+		}
+		v.n++
+		if !p.stale {
+			v.fresh++
+			v.others[i] = p.id
+		}
+	}
+	old := f.seen.Swap(v)
+	if old != nil && old.n != v.n {
+		for _, l := range f.limiters {
+			l.reshare(now)
+		}
+	}
+}
+
+// silence is how long a peer may say nothing and still count.
+func (f *Fleet) silence() time.Duration { return 4 * (f.interval + f.delay) }
+
+func (f *Fleet) silent(now mono.Time, p *peer) bool { return now.Sub(p.heard) > f.silence() }
+
+// FleetStats are a fleet's counters and its size now.
+type FleetStats struct {
+	Nodes, Heard int     // members that count, and of these heard lately; this node included
+	Share        float64 // of its share that this node uses: less than 1 while it hears less than half
+	Cells        int     // keys that are told of
+	Frames       uint64  // sent, to every node
+	Records      uint64  // sent
+	Strangers    uint64  // frames of nodes that are no members
+	NoRoom       uint64  // records of keys that there was no room for
+}
+
+// Stats returns the counters.
+func (f *Fleet) Stats() FleetStats {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.admit()
-	if f.started == 0 {
-		f.started = now
-	}
-	regular := now >= f.next.Add(-f.interval/50)
-	if regular {
-		f.next = now.Add(f.interval)
-		f.liveness(now)
-	}
-	if f.gainAt != 0 && now >= f.gainAt {
-		f.applyGains(now)
-	}
-	if !regular && now < f.last.Add(minGap-100*time.Microsecond) {
-		return nil, f.nextStep(f.last.Add(minGap))
-	}
-	w := f.unsent
-	f.unsent = writer{}
-	f.agenda.due(now, regular, func(c *cell, why reason) {
-		if f.stepCell(c, now, regular, why, &w) {
-			f.unlist(c)
-		}
-	})
-	next = f.nextStep(mono.Time(f.agenda.tick+1) * mono.Time(midGap))
-	if len(w.records) == 0 && !regular {
-		return nil, next
-	}
-	f.last = now
-	return f.frames(now, regular, &w), next
-}
-
-// unlist forgets a cell that is gone.
-func (f *Fleet) unlist(c *cell) {
-	last := len(f.cells) - 1
-	f.cells[c.place] = f.cells[last]
-	f.cells[c.place].place = c.place
-	f.cells[last] = nil
-	f.cells = f.cells[:last]
-	c.listed = false
-}
-
-func (f *Fleet) nextStep(t mono.Time) mono.Time {
-	if f.gainAt != 0 {
-		t = min(t, f.gainAt)
-	}
-	return min(t, f.next)
-}
-
-// stepCell looks at one cell, and reports whether it is cold again.
-func (f *Fleet) stepCell(c *cell, now mono.Time, regular bool, why reason, w *writer) (cooled bool) {
-	c.shard.mu.Lock()
-	defer c.shard.mu.Unlock()
-	if !f.agenda.is(c, why) {
-		return false
-	}
-	f.looks++
-	if why == forTick && c.steady(now) {
-		f.agenda.planTick(c, now)
-		return false
-	}
-	c.dirty = false
-	if c.wants(now, regular) {
-		f.tell(c, now, w)
-	}
-	if regular {
-		c.measure(now)
-		if c.quiet(now) {
-			c.shard.coolLocked(c)
-			return true
-		}
-	}
-	f.agenda.plan(c, f.next, now)
-	return false
-}
-
-// quiet reports whether nothing is left to tell or to remember: the key is as good as one never seen.
-func (c *cell) quiet(now mono.Time) bool {
-	if c.slow != 0 || c.fast >= 1e-3 || c.attempts != 0 || c.toldD != 0 || c.told.s != 0 || len(c.gains) != 0 || c.frozen != 0 ||
-		c.sumS > grain || c.sumD > grain || now.Sub(c.born) < oneSecond {
-		return false
-	}
-	drift := c.used - c.self.on(now)
-	if math.Abs(drift) >= 0.01 && (c.of.kind != kindBucket || drift > 0) {
-		return false
-	}
-	if c.of.kind == kindSeats && c.used != 0 {
-		return false
-	}
-	return c.level > c.of.size-0.01
-}
-
-func (f *Fleet) applyGains(now mono.Time) {
-	f.gainAt = 0
-	waiting := f.gaining[:0]
-	for _, c := range f.gaining {
-		c.shard.mu.Lock()
-		if !c.gone && len(c.gains) > 0 {
-			c.draw(now)
-		}
-		if !c.gone && len(c.gains) > 0 {
-			waiting = append(waiting, c)
-			if f.gainAt == 0 || c.gains[0].from < f.gainAt {
-				f.gainAt = c.gains[0].from
-			}
-		}
-		c.shard.mu.Unlock()
-	}
-	clear(f.gaining[len(waiting):])
-	f.gaining = waiting
+	s, v := f.stats, f.view()
+	s.Nodes, s.Heard, s.Share, s.Cells = v.n, v.fresh, v.keep, len(f.cells)
+	return s
 }

@@ -3,101 +3,12 @@ package limiter
 import (
 	"cmp"
 	"encoding/binary"
-	"errors"
 	"math"
 	"slices"
 	"time"
 
 	"weir/internal/mono"
 )
-
-// A frame is what a node tells the others, little endian:
-//
-//	version 1 · flags 1 · node 8 · incarnation 4 · sequence 4 · how many members it does not hear 1 · their nodes 8 each
-//	then sections: limit 8 · how many records 1 · records of 35 bytes:
-//	key 16 · count in 1/256 units 8 · slope 2 · demand 2 · level in 1/8192 of the size 2 · age in 10 ms 2 · life 2 · window 1
-//
-// Slope and demand are 2^(x/2048)/256, in steps of 0.03 %; 0 is none. The sender goes by what it wrote, so that all compute alike.
-const (
-	frameVersion = 1
-	frameHead    = 19
-	sectionHead  = 9
-	recordLen    = 35
-	// MaxFrame is the most bytes of a frame.
-	MaxFrame = 1280
-	maxDeaf  = 64
-	maxPeers = 1024
-	calmBit  = 1 << 15 // of the age
-)
-
-var errFrame = errors.New("limiter: a frame is malformed")
-
-func packLog(v float64) uint16 {
-	if !(v > 1.0/256) {
-		return 0
-	}
-	return uint16(min(65535, max(1, math.Round(math.Log2(v*256)*2048))))
-}
-
-func unpack(q uint16) float64 {
-	if q == 0 {
-		return 0
-	}
-	return steps[q%2048] * math.Float64frombits(uint64(1023-8+q/2048)<<52)
-}
-
-// steps are 2^(x/2048).
-var steps = func() (s [2048]float64) {
-	for x := range s {
-		s[x] = math.Exp2(float64(x) / 2048)
-	}
-	return s
-}()
-
-// record is what a frame says of a key.
-type record struct {
-	limit  uint64
-	key    Key
-	count  uint64
-	slope  uint16
-	demand uint16
-	level  int16
-	age    uint16
-	life   uint16
-	window uint8
-}
-
-func (r *record) append(b []byte) []byte {
-	le := binary.LittleEndian
-	b = le.AppendUint64(le.AppendUint64(b, r.key.Hi), r.key.Lo)
-	b = le.AppendUint16(le.AppendUint64(b, r.count), r.slope)
-	b = le.AppendUint16(le.AppendUint16(b, r.demand), uint16(r.level))
-	b = le.AppendUint16(le.AppendUint16(b, r.age), r.life)
-	return append(b, r.window)
-}
-
-func (r *record) read(b []byte) {
-	le := binary.LittleEndian
-	r.key = Key{Hi: le.Uint64(b), Lo: le.Uint64(b[8:])}
-	r.count, r.slope, r.demand = le.Uint64(b[16:]), le.Uint16(b[24:]), le.Uint16(b[26:])
-	r.level, r.age, r.life, r.window = int16(le.Uint16(b[28:])), le.Uint16(b[30:]), le.Uint16(b[32:]), b[34]
-}
-
-// writer collects records.
-type writer struct{ records []record }
-
-func (w *writer) add(c *cell, now mono.Time) {
-	after := c.level - (c.told.on(now) - c.self.on(now)) // when this is known to all
-	w.records = append(w.records, record{
-		limit: c.of.id, key: c.key, count: uint64(max(0, c.told.c) * 256), slope: c.wroteS, demand: c.wroteD,
-		level: int16(max(-levelRange, min(levelRange, after/c.of.size*8192))),
-		age:   uint16(min(32767, now.Sub(c.born)/(10*time.Millisecond))),
-		life:  c.life, window: c.of.epoch(c),
-	})
-	if c.calm(now) {
-		w.records[len(w.records)-1].age |= calmBit
-	}
-}
 
 // frames packs what w has; a regular step has one even if there is nothing, to be heard.
 func (f *Fleet) frames(now mono.Time, regular bool, w *writer) (frames [][]byte) {
@@ -169,7 +80,7 @@ func (f *Fleet) Receive(frame []byte, now mono.Time) error {
 		return errFrame
 	}
 	p := f.peers[i]
-	if incarnation < p.incarnation && now.Sub(p.heard) < oneSecond {
+	if incarnation < p.incarnation && now.Sub(p.heard) < time.Second {
 		return nil // of an earlier life; but a clock may have been set back before this one
 	}
 	if incarnation != p.incarnation {
@@ -196,9 +107,6 @@ func (f *Fleet) Receive(frame []byte, now mono.Time) error {
 	}
 	return nil
 }
-
-// levelRange bounds a record's level. A deeper debt is cut off there, and cannot be compared.
-const levelRange = 32000
 
 // hear takes in a record of peer i.
 func (l *Limiter) hear(f *Fleet, i int, r *record, incarnation, seq uint32, now mono.Time) {
@@ -298,14 +206,6 @@ func (c *cell) foretold(q *peerLine, now mono.Time) float64 {
 	return q.s * max(0, sec(now.Sub(max(q.t, c.full))))
 }
 
-// steepest bounds the rate a peer can foretell: more than all there is comes of no honest one.
-func (m *shares) steepest() float64 {
-	if m.kind == kindSeats {
-		return 0
-	}
-	return 2 * (m.refill + m.size/stockTime)
-}
-
 // followWindow has c follow a clock that is a little ahead. It reports whether the record was written before c's window began.
 func (c *cell) followWindow(window uint8, now mono.Time) (late bool) {
 	if c.of.kind != kindFixed {
@@ -313,7 +213,7 @@ func (c *cell) followWindow(window uint8, now mono.Time) (late bool) {
 	}
 	switch window - c.of.epoch(c) {
 	case 1:
-		if c.win.end.Sub(now) < oneSecond {
+		if c.win.end.Sub(now) < time.Second {
 			c.rollover(now)
 		}
 	case 255:

@@ -3,6 +3,7 @@ package limiter
 import (
 	"math"
 	"slices"
+	"time"
 	"unsafe"
 
 	"weir/internal/mono"
@@ -49,7 +50,7 @@ func (s *shard) takeShared(m *shares, k Key, h uint64, n int64, now mono.Time, d
 		b = &e.bucket
 	}
 	if b.last == hot {
-		s.takeHot(s.rings.cells.get(int(b.x)), e, n, now, d, sp)
+		s.takeHot(s.cells.get(int(b.x)), e, n, now, d, sp)
 		return
 	}
 	*d = m.cold.decide(&s.rings, b, n, now)
@@ -124,10 +125,10 @@ func (s *shard) heatLocked(m *shares, e *entry, now mono.Time) *cell {
 	if !s.roomFor(bytes) {
 		return nil
 	}
-	c := &cell{bytes: bytes, key: e.key, shard: s, of: m, limiter: s.owner, life: m.fleet.newLife(), patience: 1}
+	c := &cell{bytes: bytes, key: e.key, shard: s, of: m, limiter: s.owner, life: uint16(m.fleet.life.Add(1)), patience: 1}
 	c.level, c.at, c.born, c.counted, c.full = m.size, now, now, now, now
 	c.self.t, c.told.t = now, now
-	c.sent, c.looked, c.upset = now.Add(-oneSecond), longAgo, longAgo
+	c.sent, c.looked, c.upset = now.Add(-time.Second), longAgo, longAgo
 	c.startWindow(now)
 	c.used = m.owed(&s.rings, &e.bucket, now)
 	c.mark = c.used
@@ -136,7 +137,7 @@ func (s *shard) heatLocked(m *shares, e *entry, now mono.Time) *cell {
 	}
 	c.changed = s.tracked && e.last != 0
 	m.cold.drop(&s.rings, &e.bucket)
-	e.bucket = bucket{last: hot, x: int64(s.rings.cells.add(c))}
+	e.bucket = bucket{last: hot, x: int64(s.cells.add(c))}
 	c.draw(now)
 	c.call()
 	return c
@@ -161,8 +162,8 @@ func (c *cell) startWindow(now mono.Time) {
 // coolLocked makes a key cold again of which there is nothing to tell. Its cell must be listed nowhere any more.
 func (s *shard) coolLocked(c *cell) {
 	m := c.of
-	if e := s.findLocked(c.key, mix(c.key)); e != nil && m.cell(&s.rings, &e.bucket) == c {
-		s.rings.cells.remove(int(e.x))
+	if e := s.findLocked(c.key, mix(c.key)); e != nil && s.cell(&e.bucket) == c {
+		s.cells.remove(int(e.x))
 		e.bucket = m.fresh()
 		if s.tracked {
 			e.last, e.x, e.y = 0, c.win.number, uint64(math.Ceil(c.ownInWindow()))
@@ -195,7 +196,7 @@ func (s *shard) hotLocked(m *shares, k Key, now mono.Time) *cell {
 			return nil
 		}
 	}
-	if c := m.cell(&s.rings, &e.bucket); c != nil {
+	if c := s.cell(&e.bucket); c != nil {
 		return c
 	}
 	return s.heatLocked(m, e, now)
@@ -209,12 +210,6 @@ func (c *cell) peer(i int) *peerLine {
 	return &c.peers[i]
 }
 
-// coldAnswer is what a cold bucket's decision says of the whole limit.
-func (m *shares) coldAnswer(d Decision) Decision {
-	d.Left += m.others
-	return d
-}
-
 // heat makes those cold keys hot that which says so of, by what they owe.
 func (s *shard) heat(now mono.Time, which func(owed float64, m *shares) bool) {
 	s.mu.Lock()
@@ -225,4 +220,30 @@ func (s *shard) heat(now mono.Time, which func(owed float64, m *shares) bool) {
 			s.heatLocked(m, e, now)
 		}
 	}
+}
+
+// cell returns the cell that b stands for, or nil if the key is cold.
+func (s *shard) cell(b *bucket) *cell {
+	if s.common == nil || b.last != hot {
+		return nil
+	}
+	return s.cells.get(int(b.x))
+}
+
+// convert switches c to the limits of m.
+func (c *cell) convert(m *shares, now mono.Time) {
+	old := c.of
+	c.advance(now)
+	c.of = m
+	c.account(m.cellBytes())
+	if old.spec != m.spec {
+		c.level = min(m.size, max(c.level+m.size-old.size, m.least()))
+		if renumbered(old.whole, m.whole) {
+			c.startWindow(now)
+			for i := range c.peers {
+				c.peers[i].window = m.epoch(c)
+			}
+		}
+	}
+	c.draw(now)
 }

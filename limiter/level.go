@@ -2,6 +2,7 @@ package limiter
 
 import (
 	"math"
+	"slices"
 	"time"
 
 	"weir/internal/mono"
@@ -357,7 +358,7 @@ func (c *cell) free(now mono.Time) float64 {
 	for i := range c.peers {
 		q := &c.peers[i]
 		left -= q.spent(now)
-		if q.rebase && now.Sub(q.since) < oneSecond {
+		if q.rebase && now.Sub(q.since) < time.Second {
 			left = min(left, 0)
 		}
 	}
@@ -388,4 +389,69 @@ func (c *cell) yield(drift float64) {
 	if c.outcast = v.keep < 1 || c.outcast && v.fresh < v.n; c.outcast {
 		c.e = min(c.e, minority*c.of.size/float64(v.n)-c.used)
 	}
+}
+
+// correct sets the level without anybody having said so: no higher than by what nodes did say.
+func (c *cell) correct(level float64) {
+	level = min(level, c.level+c.presumed, c.of.size)
+	c.presumed -= level - c.level
+	c.setLevel(level)
+}
+
+// agree draws the level towards the median of the peers' (of two in the middle, the nearer one) where they differ for long, as after joins
+// and healed splits. While most peers are honest, the median is no higher than some honest node's level, so that nobody's word
+// makes anything that was not there; a single peer's word raises the level by no more than correct allows.
+func (c *cell) agree() {
+	list := make([]float64, 0, 32)
+	for i := range c.peers {
+		if q := &c.peers[i]; q.known && !q.stale && q.d > 0 {
+			list = append(list, q.apart)
+		}
+	}
+	if len(list) == 0 {
+		return
+	}
+	slices.Sort(list)
+	low, high := list[(len(list)-1)/2], list[len(list)/2]
+	idle, by := c.of.tolerance(), 0.0
+	switch {
+	case high < -idle:
+		by = (high + idle) / 4
+	case low > idle:
+		by = (low - idle) / 4
+	default:
+		return
+	}
+	old := c.level
+	if len(list) > 1 {
+		c.presumed = max(c.presumed, by)
+	}
+	c.correct(c.level + by)
+	for i := range c.peers {
+		if q := &c.peers[i]; q.known && !q.stale && q.d > 0 {
+			q.apart -= c.level - old
+		}
+	}
+}
+
+// calm reports that the level has not jumped lately, so that it may be compared with others'.
+func (c *cell) calm(now mono.Time) bool { return now.Sub(c.jumped) > 2*c.of.fleet.interval }
+
+// jumps reports that a recent demand is another than that of a longer time, and not by chance.
+func (c *cell) jumps(recent float64) bool {
+	m := max(c.cost, 1)
+	return math.Abs(recent-c.slow) > 4*math.Sqrt(max(c.slow*m, m*m/fastTime)/(2*fastTime))
+}
+
+// restart lets the key start anew here. What the others were told stays.
+func (c *cell) restart(now mono.Time) bool {
+	c.advance(now)
+	if c.left(now) >= c.of.size {
+		return false
+	}
+	c.setLevel(c.of.size)
+	c.credit(max(0, c.used-c.self.on(now)))
+	c.lost, c.win.before = 0, 0
+	c.draw(now)
+	return true
 }

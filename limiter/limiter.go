@@ -284,9 +284,9 @@ func (l *Limiter) Reset(k Key, now mono.Time) bool {
 	if e == nil || s.seats || s.idle(&e.bucket, now) {
 		return false
 	}
-	if m, ok := s.meter.(*shares); ok && e.last == hot {
+	if c := s.cell(&e.bucket); c != nil {
 		s.touchLocked(e)
-		return m.cell(&s.rings, &e.bucket).restart(now)
+		return c.restart(now)
 	}
 	s.drop(&s.rings, &e.bucket)
 	last := e.last
@@ -348,7 +348,7 @@ func (l *Limiter) Restore(k Key, window, used int64, now mono.Time) bool {
 		}
 	}
 	if e.last == hot {
-		c := s.rings.cells.get(int(e.x))
+		c := s.cells.get(int(e.x))
 		c.used += max(0, float64(used)-c.ownInWindow())
 		c.draw(now)
 		return true
@@ -367,4 +367,73 @@ func checkUnits(n int64) {
 	if n < 0 {
 		panic("BUG: limiter: negative number of units")
 	}
+}
+
+// Stats are a limiter's counters since New and its size now.
+type Stats struct {
+	Allowed   uint64 // decisions to spend. A step of a chain that another step refused is not counted
+	Refused   uint64 // decisions not to, those of shadow steps among them
+	Refunded  uint64 // allowed ones that were given back
+	Overflow  uint64 // times a shared bucket paid, for want of room
+	Evictions uint64 // buckets that were full again and made room for another key
+	Keys      int64  // buckets in memory, those that are full again among them
+	Bytes     int64  // memory of the buckets; what a grown table left to the garbage collector is not counted
+	MaxBytes  int64  // bound of Bytes
+}
+
+// Stats adds up the shards, about 20 ns each.
+func (l *Limiter) Stats() Stats {
+	st := Stats{MaxBytes: l.max.Load()}
+	for i := range l.shards {
+		s := &l.shards[i]
+		st.Allowed += s.allowed.Load()
+		st.Refused += s.refused.Load()
+		st.Refunded += s.refunded.Load()
+		s.mu.Lock()
+		st.Overflow += s.overflow
+		st.Evictions += s.evictions
+		st.Keys += int64(s.used)
+		st.Bytes += int64(unsafe.Sizeof(*s)) + s.bytes
+		s.mu.Unlock()
+	}
+	return st
+}
+
+// Await returns a channel that is sent to when seats of k may have come back, in the order in which callers asked, one caller each
+// time; and what the caller must call when it waits no longer. Await first, then Take again: what comes back in between is not
+// missed. Who was sent to takes, or plans a Charge that takes, or else the next one is not told before seats come back again. Who
+// has been refused once more is behind all others. Only Concurrency gives anything back in this way.
+func (l *Limiter) Await(k Key) (back <-chan struct{}, leave func()) {
+	w := &l.waiters
+	c := make(chan struct{}, 1)
+	w.mu.Lock()
+	if w.keys == nil {
+		w.keys = map[Key][]chan struct{}{}
+	}
+	w.keys[k] = append(w.keys[k], c)
+	w.n.Add(1)
+	w.mu.Unlock()
+	return c, func() { w.leave(k, c) }
+}
+
+// Waiting is how many wait for seats: those of Await that were neither sent to nor have left.
+func (l *Limiter) Waiting() int64 { return l.waiters.n.Load() }
+
+// Excess says how far a shared limit may be exceeded, in units: by derivation (doc.go, Shared limits) at worst, with all nodes in touch and
+// the busiest key asked for as much as it was at most so far, in requests no larger than this node has granted; and
+// the most that this node has seen.
+func (l *Limiter) Excess() (bound, seen float64) {
+	if l.fleet == nil {
+		return 0, 0
+	}
+	s := &l.shards[0]
+	s.mu.Lock()
+	m := s.meter.(*shares)
+	s.mu.Unlock()
+	return m.bound(float64(l.peak.Load())/256) + l.overlap(m), float64(l.over.Load()) / 256
+}
+
+// overlap is what the other nodes grant if each gets this node's largest request before it hears of the rest.
+func (l *Limiter) overlap(m *shares) float64 {
+	return float64(m.n-1) * min(float64(l.large.Load())/256, m.size)
 }

@@ -92,32 +92,6 @@ func (f *Fleet) live() int {
 	return n
 }
 
-// recount shows cells the fleet as it is. The limiters' numbers for cold keys follow.
-func (f *Fleet) recount(now mono.Time) {
-	v := &view{n: 1, fresh: 1, keep: f.keep, delay: f.delay, others: make([]uint64, len(f.peers))}
-	for i, p := range f.peers {
-		if !p.member || p.removed {
-			continue
-		}
-		v.n++
-		if !p.stale {
-			v.fresh++
-			v.others[i] = p.id
-		}
-	}
-	old := f.seen.Swap(v)
-	if old != nil && old.n != v.n {
-		for _, l := range f.limiters {
-			l.reshare(now)
-		}
-	}
-}
-
-// silence is how long a peer may say nothing and still count.
-func (f *Fleet) silence() time.Duration { return 4 * (f.interval + f.delay) }
-
-func (f *Fleet) silent(now mono.Time, p *peer) bool { return now.Sub(p.heard) > f.silence() }
-
 // cutOff reserves the shares of a peer with which there is no exchange since it was last heard, or last heard this node.
 func (f *Fleet) cutOff(now mono.Time, i int, since mono.Time) {
 	p := f.peers[i]
@@ -293,7 +267,7 @@ func (f *Fleet) remove(now mono.Time, i int, failed bool) {
 			c.forget(now, &c.peers[i], failed)
 		}
 		c.patience, c.upset = 1, now
-		c.sent = now.Add(-oneSecond)
+		c.sent = now.Add(-time.Second)
 		c.draw(now)
 		f.agenda.note(c)
 	})
@@ -344,7 +318,7 @@ func (f *Fleet) meet(now mono.Time, i int, mutual bool) bool {
 	if p.stale {
 		p.stale = false
 		f.recount(now)
-		long := now.Sub(p.staleAt) > oneSecond
+		long := now.Sub(p.staleAt) > time.Second
 		f.each(func(c *cell) {
 			c.heal(now, i, long)
 			f.agenda.note(c)
@@ -364,7 +338,7 @@ func (c *cell) heal(now mono.Time, i int, long bool) {
 		c.thaw(now, i, !long && !over)
 		c.peers[i].rebase = c.peers[i].rebase || over
 		if long {
-			if now.Sub(c.healed) > oneSecond || c.healed == 0 {
+			if now.Sub(c.healed) > time.Second || c.healed == 0 {
 				c.correct(0)
 				c.healed = now
 			} else {
@@ -374,6 +348,6 @@ func (c *cell) heal(now mono.Time, i int, long bool) {
 		}
 	}
 	c.patience, c.upset = 1, now
-	c.sent = now.Add(-oneSecond)
+	c.sent = now.Add(-time.Second)
 	c.draw(now)
 }

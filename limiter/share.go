@@ -30,7 +30,7 @@ type shares struct {
 	part   int64 // units of a cold key's full bucket
 	others int64 // units of the whole limit that part has not
 	enough int64 // what is left of part while a key is sure to stay cold
-	flow   bool  // requests go on one by one
+	smooth bool  // requests go on one by one
 	whole  meter // of the whole limit, for its windows
 	fleet  *Fleet
 	id     uint64
@@ -69,7 +69,7 @@ func newShares(s Spec, epoch int64, f *Fleet, id uint64) *shares {
 	if m.kind == kindSliding {
 		m.enough = m.part - m.part/8
 	}
-	m.flow = s.Algorithm == LeakyBucket && s.MaxWait > 0
+	m.smooth = s.Algorithm == LeakyBucket && s.MaxWait > 0
 	return m
 }
 
@@ -88,9 +88,6 @@ func coldBucket(s Spec, part int64, n int) meter {
 
 // exact reports whether shares are whole units: of what does not come back by itself soon, none may be spent twice.
 func (m *shares) exact() bool { return m.kind == kindFixed || m.kind == kindSeats }
-
-// smooth reports whether requests go on one by one.
-func (m *shares) smooth() bool { return m.flow }
 
 // slack is the units by which each of n nodes may overdraw its share.
 func (m *shares) slack(n int) float64 {
@@ -172,62 +169,6 @@ func (m *shares) epoch(c *cell) uint8 {
 	return uint8(c.win.number)
 }
 
-func (m *shares) cell(r *rings, b *bucket) *cell {
-	if b.last != hot {
-		return nil
-	}
-	return r.cells.get(int(b.x))
-}
-
-func (m *shares) decide(r *rings, b *bucket, n int64, now mono.Time) Decision {
-	if c := m.cell(r, b); c != nil {
-		if c.win.end != 0 && now >= c.win.end {
-			c.draw(now) // what it may spend ends with the window
-		}
-		var d Decision
-		c.decide(n, now, &d)
-		return d
-	}
-	d := m.coldAnswer(m.cold.decide(r, b, n, now))
-	if !d.OK && m.n > 1 && n <= d.Left { // it would become hot, and the others' shares be used
-		d.OK, d.Retry = true, 0
-		d.Left -= n
-	}
-	return d
-}
-
-// units is the most that can be left.
-func (s *Spec) units() int64 {
-	switch s.Algorithm {
-	case SlidingWindow, FixedWindow, Quota, Concurrency:
-		return s.Rate.N
-	}
-	return s.Rate.Burst
-}
-
-func (m *shares) spend(r *rings, b *bucket, n int64, now mono.Time) mark {
-	if c := m.cell(r, b); c != nil {
-		return c.spend(n, now)
-	}
-	k := m.cold.spend(r, b, n, now)
-	k.from = max(k.from, now)
-	return k
-}
-
-func (m *shares) give(r *rings, b *bucket, n int64, of *mark, now mono.Time) (void bool) {
-	c := m.cell(r, b)
-	if c == nil {
-		return m.cold.give(r, b, n, of, now)
-	}
-	switch {
-	case m.kind == kindFixed && of.at != c.win.number:
-	case m.kind == kindSliding && of.at < c.win.number-int64(m.spec.Parts):
-	default:
-		c.give(n, of, now)
-	}
-	return false
-}
-
 func (m *shares) idle(b *bucket, now mono.Time) bool {
 	return b.last != hot && m.cold.idle(b, now)
 }
@@ -236,28 +177,6 @@ func (m *shares) forward(r *rings, b *bucket, now mono.Time) {
 	if b.last != hot {
 		m.cold.forward(r, b, now)
 	}
-}
-
-func (m *shares) convert(r *rings, from meter, b *bucket, now mono.Time) {
-	old := from.(*shares)
-	c := m.cell(r, b)
-	if c == nil {
-		m.cold.convert(r, old.cold, b, now)
-		return
-	}
-	c.advance(now)
-	c.of = m
-	c.account(m.cellBytes())
-	if old.spec != m.spec {
-		c.level = min(m.size, max(c.level+m.size-old.size, m.least()))
-		if renumbered(old.whole, m.whole) {
-			c.startWindow(now)
-			for i := range c.peers {
-				c.peers[i].window = m.epoch(c)
-			}
-		}
-	}
-	c.draw(now)
 }
 
 func (m *shares) inherit(b, gone *bucket) {
@@ -300,4 +219,53 @@ func (m *shares) cool(r *rings, b *bucket, now mono.Time) bool {
 		part /= 4 // what is told late comes back late
 	}
 	return m.n == 1 || m.owed(r, b, now) <= part
+}
+
+func (m *shares) decide(r *rings, b *bucket, n int64, now mono.Time) Decision {
+	d := m.cold.decide(r, b, n, now)
+	d.Left += m.others
+	if !d.OK && m.n > 1 && n <= d.Left { // the key would become hot and use the other nodes' shares
+		d.OK, d.Retry = true, 0
+		d.Left -= n
+	}
+	return d
+}
+
+func (m *shares) spend(r *rings, b *bucket, n int64, now mono.Time) mark {
+	k := m.cold.spend(r, b, n, now)
+	k.from = max(k.from, now)
+	return k
+}
+
+func (m *shares) give(r *rings, b *bucket, n int64, of *mark, now mono.Time) (void bool) {
+	return m.cold.give(r, b, n, of, now)
+}
+
+func (m *shares) convert(r *rings, from meter, b *bucket, now mono.Time) {
+	m.cold.convert(r, from.(*shares).cold, b, now)
+}
+
+// steepest bounds the rate a peer can foretell: more than all there is comes of no honest one.
+func (m *shares) steepest() float64 {
+	if m.kind == kindSeats {
+		return 0
+	}
+	return 2 * (m.refill + m.size/stockTime)
+}
+
+// tolerance is by how much levels may differ for good.
+func (m *shares) tolerance() float64 { return max(3, idleShare*m.size) }
+
+// bound is the most by which the limit can be exceeded while all nodes are in touch and no key is asked for more than peak units a second.
+func (m *shares) bound(peak float64) float64 {
+	v := m.fleet.view()
+	if v.n == 1 {
+		return 0
+	}
+	n := float64(v.n)
+	flight := min(2*max(m.nominal(), peak)*sec(2*v.delay+minGap), m.size)
+	if m.exact() {
+		return n + flight
+	}
+	return n*(m.slack(v.n)+0.5) + flight + m.nominal()*sec(m.fleet.interval)/2 + m.tolerance()
 }

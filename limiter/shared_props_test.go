@@ -69,7 +69,7 @@ func (c *crew) hotCell(i int, k Key) *cell {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if e := s.findLocked(k, h); e != nil {
-		return s.meter.(*shares).cell(&s.rings, &e.bucket)
+		return s.cell(&e.bucket)
 	}
 	return nil
 }

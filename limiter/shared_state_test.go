@@ -110,7 +110,7 @@ func TestSharedChanged(t *testing.T) {
 				s, n := &l.shards[j], 0
 				for slot := range s.used {
 					switch e := s.at(slot); {
-					case e.last == hot && s.rings.cells.get(int(e.x)).changed, e.last != hot && e.last != 0:
+					case e.last == hot && s.cells.get(int(e.x)).changed, e.last != hot && e.last != 0:
 						n++
 					}
 				}

@@ -3,8 +3,6 @@ package limiter
 import (
 	"fmt"
 	"time"
-
-	"weir/internal/mono"
 )
 
 // Algorithm is how a policy counts. doc.go defines each and derives its bound.
@@ -95,54 +93,6 @@ func (s Spec) Validate() error {
 // maxWait keeps what is spent ahead of time in the range of the arithmetic.
 const maxWait = time.Hour
 
-// A meter is an algorithm with its numbers. It is immutable; the state of one key is in a bucket, and what does not fit there in
-// the shard's rings. Its caller holds the shard's mutex.
-type meter interface {
-	// decide answers for n ≥ 0 units at now and changes nothing.
-	decide(m *rings, b *bucket, n int64, now mono.Time) Decision
-	// spend charges n > 0 units, whatever is left, and returns the mark under which they can be given back.
-	spend(m *rings, b *bucket, n int64, now mono.Time) mark
-	// give gives back n > 0 units that were spent under of, which then stands for the rest of them. What came back by itself since is
-	// not given twice. It reports whether every mark made so far, of whatever bucket, is void from now on.
-	give(m *rings, b *bucket, n int64, of *mark, now mono.Time) (void bool)
-	// idle reports whether b is at now as good as the bucket of a key never seen.
-	idle(b *bucket, now mono.Time) bool
-	// forward makes b count every instant before now as now.
-	forward(m *rings, b *bucket, now mono.Time)
-	// convert carries b over from old, a meter of the same algorithm: what was spent stays spent, or more.
-	convert(m *rings, old meter, b *bucket, now mono.Time)
-	// inherit has marks of gone, which is idle, give nothing where they are taken for marks of b.
-	inherit(b, gone *bucket)
-	// fresh is the bucket of a key never seen.
-	fresh() bucket
-	// clone is a bucket of its own that owes what b does, or a little longer.
-	clone(b *bucket) bucket
-	// drop frees what b has of the rings.
-	drop(m *rings, b *bucket)
-}
-
-// plain is what meters do that need no rings.
-type plain struct{}
-
-func (plain) clone(b *bucket) bucket   { return *b }
-func (plain) drop(*rings, *bucket)     {}
-func (plain) inherit(*bucket, *bucket) {}
-
-// mark tells a spending from others of its bucket.
-type mark struct {
-	at          int64     // the window or sub-window it was spent in; of a gcra, with frac, the bucket's arrival time after it
-	frac, given uint64    // of a gcra; given is the bucket's count then
-	from        mono.Time // of a gcra: the instant that counted
-	left        int64     // of a gcra: units not given back
-}
-
-// bucket is the state of one key: three words whose meaning is the meter's.
-type bucket struct {
-	last mono.Time
-	x    int64
-	y    uint64
-}
-
 // newMeter prepares s, which must be valid. epoch is the wall clock at mono.Time(0), in nanoseconds since 1970.
 func newMeter(s Spec, epoch int64) meter {
 	switch s.Algorithm {
@@ -151,11 +101,20 @@ func newMeter(s Spec, epoch int64) meter {
 	case FixedWindow:
 		return &windows{limit: s.Rate.N, periods: fixedPeriods{int64(s.Rate.Per), epoch}}
 	case Quota:
-		return &windows{limit: s.Rate.N, periods: newCalendarPeriods(s.Calendar, epoch)}
+		return &windows{limit: s.Rate.N, periods: &calendarPeriods{calendar: s.Calendar, epoch: epoch}}
 	case Concurrency:
 		return seats{limit: s.Rate.N}
 	}
 	g := newGCRA(s.Rate)
 	g.wait, g.smooth = int64(s.MaxWait), s.Algorithm == LeakyBucket && s.MaxWait > 0
 	return g
+}
+
+// units is the most that can be left.
+func (s *Spec) units() int64 {
+	switch s.Algorithm {
+	case SlidingWindow, FixedWindow, Quota, Concurrency:
+		return s.Rate.N
+	}
+	return s.Rate.Burst
 }

@@ -3,7 +3,6 @@ package limiter
 import (
 	"encoding/binary"
 	"math"
-	"sync/atomic"
 	"time"
 
 	"weir/internal/mono"
@@ -132,7 +131,7 @@ func (l *Limiter) learn(f *Fleet, b []byte, now mono.Time) {
 		return // of another window, or nothing that is not known
 	}
 	age, mine := time.Duration(le.Uint64(b[56:])), now.Sub(c.born)
-	if m.kind != kindBucket && age <= mine+mine/10+oneSecond/10 && c.heard() {
+	if m.kind != kindBucket && age <= mine+mine/10+time.Second/10 && c.heard() {
 		return // counts say it all
 	}
 	if m.kind != kindSeats { // whose counts say it all
@@ -209,91 +208,4 @@ func (f *Fleet) Leave(now mono.Time) [][]byte {
 		f.tell(c, now, &w)
 	})
 	return f.frames(now, false, &w)
-}
-
-// restart lets the key start anew here. What the others were told stays.
-func (c *cell) restart(now mono.Time) bool {
-	c.advance(now)
-	if c.left(now) >= c.of.size {
-		return false
-	}
-	c.setLevel(c.of.size)
-	c.credit(max(0, c.used-c.self.on(now)))
-	c.lost, c.win.before = 0, 0
-	c.draw(now)
-	return true
-}
-
-// FleetStats are a fleet's counters and its size now.
-type FleetStats struct {
-	Nodes, Heard int     // members that count, and of these heard lately; this node included
-	Share        float64 // of its share that this node uses: less than 1 while it hears less than half
-	Cells        int     // keys that are told of
-	Frames       uint64  // sent, to every node
-	Records      uint64  // sent
-	Strangers    uint64  // frames of nodes that are no members
-	NoRoom       uint64  // records of keys that there was no room for
-}
-
-// Stats returns the counters.
-func (f *Fleet) Stats() FleetStats {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	s, v := f.stats, f.view()
-	s.Nodes, s.Heard, s.Share, s.Cells = v.n, v.fresh, v.keep, len(f.cells)
-	return s
-}
-
-// measure notes by how much the limit is exceeded, as far as this node knows.
-func (c *cell) measure(now mono.Time) {
-	raise(&c.limiter.peak, c.sumD+c.demand)
-	if c.of.kind == kindSeats || c.frozen > 0 {
-		return
-	}
-	if over := -(c.level - max(0, c.used-c.self.on(now))) - c.sumS*sec(c.of.fleet.interval); over > 0 {
-		raise(&c.limiter.over, over)
-	}
-}
-
-// raise makes v, in 1/256 units, the highest so far.
-func raise(most *atomic.Int64, v float64) {
-	n := int64(min(v, 1<<50) * 256)
-	for {
-		if old := most.Load(); n <= old || most.CompareAndSwap(old, n) {
-			return
-		}
-	}
-}
-
-// Excess says how far a shared limit may be exceeded, in units: by derivation (doc.go, Shared limits) at worst, with all nodes in touch and
-// the busiest key asked for as much as it was at most so far, in requests no larger than this node has granted; and
-// the most that this node has seen.
-func (l *Limiter) Excess() (bound, seen float64) {
-	if l.fleet == nil {
-		return 0, 0
-	}
-	s := &l.shards[0]
-	s.mu.Lock()
-	m := s.meter.(*shares)
-	s.mu.Unlock()
-	return m.bound(float64(l.peak.Load())/256) + l.overlap(m), float64(l.over.Load()) / 256
-}
-
-// overlap is what the other nodes grant if each gets this node's largest request before it hears of the rest.
-func (l *Limiter) overlap(m *shares) float64 {
-	return float64(m.n-1) * min(float64(l.large.Load())/256, m.size)
-}
-
-// bound is the most by which the limit can be exceeded while all nodes are in touch and no key is asked for more than peak units a second.
-func (m *shares) bound(peak float64) float64 {
-	v := m.fleet.view()
-	if v.n == 1 {
-		return 0
-	}
-	n := float64(v.n)
-	flight := min(2*max(m.nominal(), peak)*sec(2*v.delay+minGap), m.size)
-	if m.exact() {
-		return n + flight
-	}
-	return n*(m.slack(v.n)+0.5) + flight + m.nominal()*sec(m.fleet.interval)/2 + m.tolerance()
 }

@@ -37,7 +37,8 @@ type shard struct {
 	used   int // entries in use
 	hand   int // next entry to look at for reclaiming
 	rings  rings
-	seats  bool // the meter is one of seats
+	cells  cells // hot keys of a shared limit
+	seats  bool  // the meter is one of seats
 	owner  *Limiter
 
 	bytes, limit int64 // of chunks, index and rings: there are, there may be
@@ -260,7 +261,7 @@ func (s *shard) touchLocked(e *entry) {
 	switch {
 	case !s.tracked:
 	case e.last == hot:
-		if c := s.rings.cells.get(int(e.x)); !c.changed {
+		if c := s.cells.get(int(e.x)); !c.changed {
 			c.changed = true
 			s.changed++
 		}
@@ -288,7 +289,7 @@ func (s *shard) changedLocked(list []entry) []entry {
 		e := s.at(slot)
 		switch {
 		case e.last == hot:
-			if c := s.rings.cells.get(int(e.x)); c.changed {
+			if c := s.cells.get(int(e.x)); c.changed {
 				c.changed = false
 				s.changed--
 				list = append(list, entry{key: e.key, bucket: bucket{x: c.win.number, y: uint64(math.Ceil(c.ownInWindow()))}})
@@ -302,28 +303,35 @@ func (s *shard) changedLocked(list []entry) []entry {
 	return list
 }
 
-// stands is the answer of take but for Left and Reset, which are those of now, with nothing spent.
+// stands is peek, except that Left and Reset describe the bucket with nothing spent.
 func (s *shard) stands(k Key, h uint64, n int64, now mono.Time) Decision {
 	s.mu.Lock()
-	b := &s.unknown
-	if e := s.findLocked(k, h); e != nil {
-		b = &e.bucket
-	}
-	d, rest := s.decide(&s.rings, b, n, now), s.decide(&s.rings, b, 0, now)
-	s.mu.Unlock()
+	defer s.mu.Unlock()
+	e := s.findLocked(k, h)
+	d, rest := s.peekLocked(e, n, now), s.peekLocked(e, 0, now)
 	d.Left, d.Reset = rest.Left, rest.Reset
 	return d
 }
 
-// peek is the answer of take.
+// peek returns the decision that take would make.
 func (s *shard) peek(k Key, h uint64, n int64, now mono.Time) Decision {
 	s.mu.Lock()
-	b := &s.unknown
-	if e := s.findLocked(k, h); e != nil {
-		b = &e.bucket
+	defer s.mu.Unlock()
+	return s.peekLocked(s.findLocked(k, h), n, now)
+}
+
+func (s *shard) peekLocked(e *entry, n int64, now mono.Time) (d Decision) {
+	if e == nil {
+		return s.decide(&s.rings, &s.unknown, n, now)
 	}
-	d := s.decide(&s.rings, b, n, now)
-	s.mu.Unlock()
+	c := s.cell(&e.bucket)
+	if c == nil {
+		return s.decide(&s.rings, &e.bucket, n, now)
+	}
+	if c.win.end != 0 && now >= c.win.end {
+		c.draw(now) // the entitlement ends with the window
+	}
+	c.decide(n, now, &d)
 	return d
 }
 
@@ -338,7 +346,11 @@ func (s *shard) give(k Key, h uint64, n int64, sp *spending, undo bool, now mono
 	} else if sp.shared {
 		void = s.meter.give(&s.rings, &s.unknown, n, &sp.mark, now)
 	} else if e := s.findLocked(k, h); e != nil {
-		void = s.meter.give(&s.rings, &e.bucket, n, &sp.mark, now)
+		if c := s.cell(&e.bucket); c != nil {
+			c.give(n, &sp.mark, now)
+		} else {
+			void = s.meter.give(&s.rings, &e.bucket, n, &sp.mark, now)
+		}
 		if undo && e.allowed > 0 && e.allowed < math.MaxUint32 {
 			e.allowed--
 		}
@@ -361,6 +373,9 @@ func (s *shard) debit(k Key, h uint64, n int64, shared bool, now mono.Time) spen
 		}
 		if e != nil {
 			s.touchLocked(e)
+			if c := s.cell(&e.bucket); c != nil {
+				return spending{mark: c.spend(n, now), gen: s.gen}
+			}
 			return spending{mark: s.spend(&s.rings, &e.bucket, n, now), gen: s.gen}
 		}
 		s.overflow++
@@ -376,5 +391,68 @@ func tableBytes(chunks int) int64 {
 	return int64(chunks)*int64(unsafe.Sizeof(chunk{})) + 8<<bits.Len(uint(chunks)) + 4*int64(indexLen(chunks))
 }
 
-// bytesLocked is what the shard occupies.
-func (s *shard) bytesLocked() int64 { return int64(unsafe.Sizeof(*s)) + s.bytes }
+// count counts a decision that is final. It is apart from take because a chain's are final only at its end, and a counter
+// that went back at every turn would look like a restart to whoever scrapes it.
+func (s *shard) count(ok bool) {
+	if ok {
+		s.allowed.Add(1)
+	} else {
+		s.refused.Add(1)
+	}
+}
+
+// uncount takes back that a refusal of k was counted.
+func (s *shard) uncount(k Key, h uint64) {
+	s.refused.Add(^uint64(0))
+	s.mu.Lock()
+	if e := s.findLocked(k, h); e != nil && e.refused > 0 && e.refused < math.MaxUint32 {
+		e.refused--
+	}
+	s.mu.Unlock()
+}
+
+// change converts every bucket to the numbers of m.
+func (s *shard) change(m meter, now mono.Time) {
+	s.mu.Lock()
+	for slot := range s.used {
+		e := s.at(slot)
+		if c := s.cell(&e.bucket); c != nil {
+			c.convert(m.(*shares), now)
+		} else {
+			m.convert(&s.rings, s.meter, &e.bucket, now)
+		}
+		s.touchLocked(e)
+	}
+	m.convert(&s.rings, s.meter, &s.unknown, now)
+	if old, ok := s.meter.(*sliding); ok && old.parts != m.(*sliding).parts {
+		freed := s.rings.reset() // convert left none in use
+		s.bytes -= freed
+		s.budget.give(freed)
+	}
+	if renumbered(s.meter, m) {
+		s.gen++
+	}
+	s.setMeter(m)
+	s.mu.Unlock()
+}
+
+func (s *shard) setMeter(m meter) {
+	s.meter = m
+	s.common, _ = m.(*shares)
+}
+
+// renumbered reports whether marks of old mean something else to m, a meter of the same algorithm.
+func renumbered(old, m meter) bool {
+	switch m := m.(type) {
+	case *shares:
+		return renumbered(old.(*shares).cold, m.cold)
+	case *gcra:
+		return true
+	case *sliding:
+		o := old.(*sliding)
+		return o.per != m.per || o.parts != m.parts
+	case *windows:
+		return !m.periods.same(old.(*windows).periods)
+	}
+	return false
+}

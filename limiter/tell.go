@@ -97,13 +97,7 @@ func (c *cell) steady(now mono.Time) bool {
 // troubled reports that nodes were not in touch lately: levels may differ, and only what is told often brings them together.
 func (c *cell) troubled(now mono.Time) bool {
 	v := c.of.fleet.view()
-	return c.frozen != 0 || v.fresh < v.n || v.keep < 1 || now.Sub(c.upset) < 5*oneSecond
-}
-
-// jumps reports that a recent demand is another than that of a longer time, and not by chance.
-func (c *cell) jumps(recent float64) bool {
-	m := max(c.cost, 1)
-	return math.Abs(recent-c.slow) > 4*math.Sqrt(max(c.slow*m, m*m/fastTime)/(2*fastTime))
+	return c.frozen != 0 || v.fresh < v.n || v.keep < 1 || now.Sub(c.upset) < 5*time.Second
 }
 
 // far says that a long window cannot be exhausted soon: nothing is worth telling but that a share is half gone.
@@ -178,4 +172,33 @@ func (c *cell) mostPatience() int {
 		return int(maxPatience * min(10, max(1, sec(c.of.length())/10)))
 	}
 	return maxPatience
+}
+
+// unusedAt is how much of what was foretold may be unused before the others hear of it.
+func (c *cell) unusedAt() float64 {
+	if c.shrank() {
+		return 1
+	}
+	return max(2+c.refusedCost, c.stock*max(c.level, c.of.size/5)/2)
+}
+
+// shrank reports that I foretold more than I may spend.
+func (c *cell) shrank() bool { return c.told.s > 1.25*c.due && c.level < c.of.size/2 }
+
+// active reports that the others should hear of c from time to time.
+func (c *cell) active(d float64) bool {
+	return (c.level < 0.9*c.of.size || c.told.s > 0 || c.of.kind == kindSeats && c.used != c.told.c) && !c.far(d)
+}
+
+func (w *writer) add(c *cell, now mono.Time) {
+	after := c.level - (c.told.on(now) - c.self.on(now)) // when this is known to all
+	w.records = append(w.records, record{
+		limit: c.of.id, key: c.key, count: uint64(max(0, c.told.c) * 256), slope: c.wroteS, demand: c.wroteD,
+		level: int16(max(-levelRange, min(levelRange, after/c.of.size*8192))),
+		age:   uint16(min(32767, now.Sub(c.born)/(10*time.Millisecond))),
+		life:  c.life, window: c.of.epoch(c),
+	})
+	if c.calm(now) {
+		w.records[len(w.records)-1].age |= calmBit
+	}
 }

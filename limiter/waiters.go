@@ -13,26 +13,6 @@ type waiters struct {
 	keys map[Key][]chan struct{}
 }
 
-// Await returns a channel that is sent to when seats of k may have come back, in the order in which callers asked, one caller each
-// time; and what the caller must call when it waits no longer. Await first, then Take again: what comes back in between is not
-// missed. Who was sent to takes, or plans a Charge that takes, or else the next one is not told before seats come back again. Who
-// has been refused once more is behind all others. Only Concurrency gives anything back in this way.
-func (l *Limiter) Await(k Key) (back <-chan struct{}, leave func()) {
-	w := &l.waiters
-	c := make(chan struct{}, 1)
-	w.mu.Lock()
-	if w.keys == nil {
-		w.keys = map[Key][]chan struct{}{}
-	}
-	w.keys[k] = append(w.keys[k], c)
-	w.n.Add(1)
-	w.mu.Unlock()
-	return c, func() { w.leave(k, c) }
-}
-
-// Waiting is how many wait for seats: those of Await that were neither sent to nor have left.
-func (l *Limiter) Waiting() int64 { return l.waiters.n.Load() }
-
 // leave takes c off the list. If it was woken meanwhile, the next one is.
 func (w *waiters) leave(k Key, c chan struct{}) {
 	w.mu.Lock()

@@ -2,7 +2,6 @@ package balancer
 
 import (
 	"math"
-	"math/rand/v2"
 	"sync/atomic"
 	"time"
 
@@ -75,90 +74,3 @@ func (m *ewma) last() time.Duration {
 }
 
 func (m *ewma) reset() { m.word.Store(0) }
-
-// load is what P2C compares: expected latency of the queue at e, per weight.
-func (a *ask) load(e *Endpoint) float64 {
-	busy := float64(e.busy())
-	latency := e.latency.value(a.now)
-	load := latency * (busy + 1)
-	if latency == 0 && busy > 0 {
-		load = unknownLoad + busy
-	}
-	return load / (float64(e.weight.Load()) * a.ramp(e))
-}
-
-// p2c takes the better of two at random (Mitzenmacher, "The Power of Two Choices in Randomized Load Balancing"), by load. O(1).
-func (a *ask) p2c(t *tier) *Endpoint {
-	n := uint64(len(t.ends))
-	if n == 1 {
-		return a.only(t.ends[0])
-	}
-	for range 3 {
-		r := rand.Uint64()
-		i := r >> 32 * n >> 32
-		j := r & math.MaxUint32 * (n - 1) >> 32
-		if j >= i {
-			j++
-		}
-		x, y := a.only(t.ends[i]), a.only(t.ends[j])
-		switch {
-		case x == nil && y == nil:
-		case x == nil:
-			return y
-		case y == nil || a.load(x) <= a.load(y):
-			return x
-		default:
-			return y
-		}
-	}
-	return a.sweep(t)
-}
-
-const (
-	leastScan   = 32 // up to this many endpoints, all are compared
-	leastSample = 8  // of more, so many at random
-)
-
-// least takes the lowest (in flight + 1) / weight; equals share by chance.
-func (a *ask) least(t *tier) *Endpoint {
-	n := uint64(len(t.ends))
-	if n > leastScan {
-		return a.leastOfSome(t)
-	}
-	start := scale(rand.Uint64(), n)
-	var best *Endpoint
-	lowest := math.Inf(1)
-	for k := range n {
-		i := start + k
-		if i >= n {
-			i -= n
-		}
-		if e := a.only(t.ends[i]); e != nil {
-			if l := a.queue(e); l < lowest {
-				best, lowest = e, l
-			}
-		}
-	}
-	return best
-}
-
-func (a *ask) leastOfSome(t *tier) *Endpoint {
-	var best *Endpoint
-	lowest := math.Inf(1)
-	for range leastSample {
-		if e := a.only(t.ends[scale(rand.Uint64(), uint64(len(t.ends)))]); e != nil {
-			if l := a.queue(e); l < lowest {
-				best, lowest = e, l
-			}
-		}
-	}
-	if best == nil {
-		return a.sweep(t)
-	}
-	return best
-}
-
-// queue is what LeastRequests compares.
-func (a *ask) queue(e *Endpoint) float64 {
-	return float64(e.busy()+1) / (float64(e.weight.Load()) * a.ramp(e))
-}

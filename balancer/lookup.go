@@ -2,8 +2,48 @@ package balancer
 
 import (
 	"cmp"
+	"math"
 	"slices"
 )
+
+func newLookup(b Balance, members []*Endpoint) *lookup {
+	switch b {
+	case RingHash:
+		return newRing(members)
+	case Maglev:
+		return newMaglev(members)
+	}
+	return nil
+}
+
+// ringPoints is how many places an endpoint of average weight has on the ring: shares are within about 1/√ringPoints of fair.
+const ringPoints = 128
+
+func newRing(members []*Endpoint) *lookup {
+	total := int64(0)
+	for _, e := range members {
+		total += e.weight.Load()
+	}
+	type point struct {
+		at uint64
+		of uint32
+	}
+	var points []point
+	for i, e := range members {
+		n := int(math.Round(ringPoints * float64(e.weight.Load()) * float64(len(members)) / float64(total)))
+		for k := range max(n, 1) {
+			points = append(points, point{mix(e.hash ^ mix(uint64(k))), uint32(i)})
+		}
+	}
+	slices.SortFunc(points, func(x, y point) int {
+		return cmp.Or(cmp.Compare(x.at, y.at), cmp.Compare(members[x.of].address, members[y.of].address))
+	})
+	l := &lookup{points: make([]uint64, len(points)), table: make([]uint32, len(points))}
+	for i, pt := range points {
+		l.points[i], l.table[i] = pt.at, pt.of
+	}
+	return l
+}
 
 // maglevSize is the number of slots, a prime: at 100 endpoints of one weight, shares differ by about 1 %.
 const maglevSize = 65537
@@ -48,24 +88,4 @@ func newMaglev(members []*Endpoint) *lookup {
 			}
 		}
 	}
-}
-
-// maglevProbes is how many further slots are looked at when the owner of the hint's slot can't be taken. Neighbours in the
-// table are unrelated, so the keys of one that is ill spread over all.
-const maglevProbes = 16
-
-// maglev takes the owner of the hint's slot, or of the next one whose owner can be taken. O(1).
-func (a *ask) maglev(t *tier) *Endpoint {
-	l := a.v.lookup
-	slot := scale(mix(a.hint), maglevSize)
-	for k := range uint64(maglevProbes) {
-		m := l.table[(slot+k)%maglevSize]
-		if a.v.rank[m] != t.rank {
-			continue
-		}
-		if e := a.only(a.v.all[m]); e != nil {
-			return e
-		}
-	}
-	return a.rendezvous(t)
 }

@@ -1,0 +1,258 @@
+package balancer
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"weir/internal/mono"
+)
+
+// New makes a pool. Literal addresses can be leased at once; host names are resolved by Run. It starts nothing: a pool without
+// Run works, but for probes and host names.
+func New(name string, c Config, h Hooks, now mono.Time) (*Pool, error) {
+	if h.Now == nil {
+		h.Now = mono.Now
+	}
+	p := &Pool{name: name, hooks: h, wake: make(chan struct{}, 1), answers: map[string]*answer{}, drained: map[string]bool{}}
+	if err := p.configure(c, true, now); err != nil {
+		return nil, err
+	}
+	return p, nil
+}
+
+// Reconfigure puts c in force without disturbing what is the same: an endpoint of the same ip:port keeps its health, breaker,
+// latency, leases and Value. Zones and weights change in place. After an error nothing has changed.
+func (p *Pool) Reconfigure(c Config, now mono.Time) error { return p.configure(c, false, now) }
+
+// Validate returns the faults that New and Reconfigure would find in c with these hooks, joined, or nil.
+func (c *Config) Validate(h Hooks) error {
+	_, err := c.check(&h)
+	return err
+}
+
+// check validates c and returns its endpoints parsed. All faults are reported at once.
+func (c *Config) check(h *Hooks) ([]site, error) {
+	var errs []error
+	bad := func(broken bool, format string, args ...any) {
+		if broken {
+			errs = append(errs, fmt.Errorf(format, args...))
+		}
+	}
+	sites := make([]site, 0, len(c.Endpoints))
+	seen := make(map[string]bool, len(c.Endpoints))
+	names := false
+	for _, ec := range c.Endpoints {
+		s, err := parseSite(ec)
+		if err != nil {
+			errs = append(errs, err)
+			continue
+		}
+		bad(seen[ec.Address], "endpoint %q is given twice", ec.Address)
+		seen[ec.Address] = true
+		names = names || s.host != ""
+		sites = append(sites, s)
+	}
+	bad(names && h.Resolve == nil, "host names need a Resolve hook")
+	bad(int(c.Balance) >= len(balanceNames), "unknown %v", c.Balance)
+	bad(c.SlowStart < 0, "slow start %v is negative", c.SlowStart)
+	if a := &c.Active; a.Enabled {
+		bad(h.Probe == nil, "active health needs a Probe hook")
+		bad(a.Interval <= 0 || a.Timeout <= 0, "active health: interval %v and timeout %v must be positive", a.Interval, a.Timeout)
+		bad(a.Rise < 1 || a.Fall < 1, "active health: rise %d and fall %d must be at least 1", a.Rise, a.Fall)
+	}
+	p := &c.Passive
+	bad(p.ConsecutiveFailures < 0 || p.MinRequests < 0, "passive health: negative counts")
+	bad(!share(p.ErrorRate) || !share(p.MaxEject), "passive health: error rate %v and max eject %v must be within 0 to 1", p.ErrorRate, p.MaxEject)
+	bad(p.enabled() && p.Eject <= 0, "passive health: eject %v must be positive", p.Eject)
+	bad(!share(c.Panic), "panic %v is not within 0 to 1", c.Panic)
+	bad(c.MaxConnections < 0, "max connections %d is negative", c.MaxConnections)
+	bad(!(c.Budget.Ratio >= 0) || !(c.Budget.MinPerSecond >= 0), "retry budget: ratio %v and minimum %v must not be negative", c.Budget.Ratio, c.Budget.MinPerSecond)
+	if err := c.Breaker.check(); err != nil {
+		errs = append(errs, err)
+	}
+	return sites, errors.Join(errs...)
+}
+
+func share(f float64) bool { return f >= 0 && f <= 1 }
+
+func (p *Pool) configure(c Config, first bool, now mono.Time) error {
+	sites, err := c.check(&p.hooks)
+	if err != nil {
+		return fmt.Errorf("pool %s: %w", p.name, err)
+	}
+	c.Endpoints = slices.Clone(c.Endpoints)
+	p.update.Lock()
+	answers := make(map[string]*answer)
+	drained := make(map[string]bool, len(sites))
+	for _, s := range sites {
+		drained[s.Address] = p.drained[s.Address]
+		if s.host == "" || answers[s.host] != nil {
+			continue
+		}
+		if answers[s.host] = p.answers[s.host]; answers[s.host] == nil {
+			answers[s.host] = &answer{host: s.host, first: first}
+		}
+	}
+	p.sites, p.answers = sites, answers
+	m := p.gather(&c, drained, !first, now)
+	p.mu.Lock()
+	old := p.cfg
+	p.cfg, p.drained = c, drained
+	p.budget.cfg.Store(&c.Budget)
+	p.joinLocked(&m)
+	var closed []*Endpoint
+	for _, e := range m.members {
+		p.rejudgeLocked(e, &old, now)
+		if e.breaker.configure(c.Breaker) {
+			closed = append(closed, e)
+		}
+	}
+	p.rebuildLocked(now)
+	p.mu.Unlock()
+	p.update.Unlock()
+	for _, e := range closed {
+		e.breakerChanged(BreakerStateClosed, 0)
+	}
+	p.settle(m.gone)
+	return nil
+}
+
+// membership is who is in a pool, and who no longer is.
+type membership struct {
+	members, gone []*Endpoint
+	lookup        *lookup
+	index         map[string]*Endpoint
+}
+
+// joinLocked makes m the membership in force.
+func (p *Pool) joinLocked(m *membership) {
+	p.members, p.lookup, p.index = m.members, m.lookup, m.index
+}
+
+// gather makes the membership that follows from sites and answers under c. The caller holds update, not mu.
+func (p *Pool) gather(c *Config, drained map[string]bool, slowly bool, now mono.Time) (m membership) {
+	have := make(map[string]*Endpoint, len(p.members))
+	for _, e := range p.members {
+		have[e.address] = e
+	}
+	changed := c.Balance != p.cfg.Balance || p.lookup == nil
+	m.index = make(map[string]*Endpoint, len(p.members))
+	add := func(s *site, a netip.Addr) {
+		address := netip.AddrPortFrom(a, s.port).String()
+		e, known := have[address]
+		switch {
+		case known && e == nil: // two names for one address: the first counts
+			return
+		case known:
+			changed = e.describe(s) || changed
+		default:
+			e = p.newEndpoint(address, s, c, now)
+			e.draining = drained[s.Address]
+			if slowly {
+				e.startSlowly(now)
+			}
+			if p.hooks.Attach != nil {
+				e.Value = p.hooks.Attach(e)
+			}
+		}
+		have[address] = nil
+		m.members = append(m.members, e)
+		m.index[address] = e
+	}
+	for i := range p.sites {
+		s := &p.sites[i]
+		if s.host == "" {
+			add(s, s.addr)
+			continue
+		}
+		for _, a := range p.answers[s.host].addrs {
+			add(s, a)
+		}
+	}
+	for _, e := range p.members {
+		if have[e.address] != nil {
+			m.gone = append(m.gone, e)
+		}
+	}
+	m.lookup = p.lookup
+	if changed || !slices.Equal(m.members, p.members) {
+		m.lookup = newLookup(c.Balance, m.members)
+	}
+	return m
+}
+
+// settle does what a change of membership leaves to do when no lock is held.
+func (p *Pool) settle(gone []*Endpoint) {
+	p.mu.Lock()
+	p.unlock()
+	if p.hooks.Detach != nil {
+		for _, e := range gone {
+			p.hooks.Detach(e)
+		}
+	}
+	p.nudge()
+}
+
+// Drain gives an endpoint no new leases. address is a configured name, and then all it stands for now and later, or an
+// ip:port. It lasts until Ready or until the name leaves the configuration. An unknown address is an error.
+func (p *Pool) Drain(address string) error { return p.setDraining(address, true) }
+
+// Ready ends a Drain. The endpoint starts slowly.
+func (p *Pool) Ready(address string) error { return p.setDraining(address, false) }
+
+func (p *Pool) setDraining(address string, draining bool) error {
+	now := p.hooks.Now()
+	p.update.Lock()
+	p.mu.Lock()
+	_, found := p.drained[address]
+	if found {
+		p.drained[address] = draining
+	}
+	for _, e := range p.members {
+		if e.Name() == address || e.address == address {
+			found = true
+			p.drainLocked(e, draining, now)
+		}
+	}
+	known := p.knownLocked()
+	p.rebuildLocked(now)
+	p.mu.Unlock()
+	p.update.Unlock()
+	p.settle(nil)
+	if !found {
+		return fmt.Errorf("pool %s has no endpoint %q; it has %s", p.name, address, known)
+	}
+	return nil
+}
+
+func (p *Pool) drainLocked(e *Endpoint, draining bool, now mono.Time) {
+	switch {
+	case e.draining == draining:
+		return
+	case draining:
+		p.noteLocked(DrainBegan, e, fmt.Sprintf("%d requests and %d tunnels are in progress", e.inflight.Load(), e.tunnels.Load()))
+	default:
+		e.startSlowly(now)
+		p.noteLocked(DrainEnded, e, "")
+	}
+	e.draining, e.since = draining, now
+}
+
+func (p *Pool) knownLocked() string {
+	var known []string
+	for name := range p.drained {
+		known = append(known, name)
+	}
+	for _, e := range p.members {
+		known = append(known, e.address)
+	}
+	slices.Sort(known)
+	known = slices.Compact(known)
+	if len(known) == 0 {
+		return "none"
+	}
+	return strings.Join(known, ", ")
+}

@@ -1,0 +1,323 @@
+package balancer
+
+import (
+	"math"
+	"math/bits"
+	"math/rand/v2"
+	"sort"
+
+	"weir/internal/mono"
+)
+
+// ask is one search for an endpoint.
+type ask struct {
+	v     *view
+	seq   *turns
+	hint  uint64
+	tried *Set // may be nil
+	now   mono.Time
+	force bool // only breakers that a failed connection opened count
+}
+
+// pick returns an endpoint that could be taken at this moment, or nil: untried before tried, preferred before other.
+func (a *ask) pick() *Endpoint {
+	for {
+		for r := range a.v.tiers {
+			if t := &a.v.tiers[r]; len(t.ends) > 0 {
+				if e := a.pickFrom(t); e != nil {
+					return e
+				}
+			}
+		}
+		if a.tried == nil || a.tried.n == 0 {
+			return nil
+		}
+		a.tried = nil
+	}
+}
+
+func (a *ask) pickFrom(t *tier) *Endpoint {
+	switch a.v.balance {
+	case RoundRobin:
+		return a.roundRobin(t)
+	case Weighted:
+		return a.weighted(t)
+	case LeastRequests:
+		return a.least(t)
+	case P2C:
+		return a.p2c(t)
+	case Random:
+		return a.random(t)
+	case RingHash:
+		return a.ring(t)
+	default:
+		return a.maglev(t)
+	}
+}
+
+// only returns e if it could be taken at this moment, else nil.
+func (a *ask) only(e *Endpoint) *Endpoint {
+	if a.tried != nil && a.tried.Has(e) ||
+		a.v.limit != 0 && e.inflight.Load() >= a.v.limit ||
+		!e.breaker.Ready(a.now) && (!a.force || e.breaker.unreachable.Load()) {
+		return nil
+	}
+	return e
+}
+
+// sweep takes one of t by weight among all that could be taken, or returns nil: what the policies fall back on when chance
+// showed them none. Reservoir sampling; O(n).
+func (a *ask) sweep(t *tier) *Endpoint {
+	var chosen *Endpoint
+	total := 0.0
+	for _, e := range t.ends {
+		if a.only(e) == nil {
+			continue
+		}
+		w := float64(e.weight.Load()) * a.ramp(e)
+		total += w
+		if rand.Float64()*total < w {
+			chosen = e
+		}
+	}
+	return chosen
+}
+
+// scale returns r/2^64 × n for a random r: uniform below n.
+func scale(r uint64, n uint64) uint64 {
+	hi, _ := bits.Mul64(r, n)
+	return hi
+}
+
+// roundRobin takes each in turn. One that can't be taken costs a turn, so its share goes to all and not to its neighbour.
+func (a *ask) roundRobin(t *tier) *Endpoint {
+	n := uint64(len(t.ends))
+	for range n {
+		if e := a.only(t.ends[a.seq.next()%n]); e != nil && a.ramped(e) {
+			return e
+		}
+	}
+	return a.sweep(t)
+}
+
+// weighted is smooth weighted round robin without a lock: the static stride scheduler of gRPC's weighted_round_robin. The
+// counter walks the endpoints generation after generation; one of weight w is taken in those generations g where
+// ⌊(w·g + offset) / highest⌋ steps up. Of `highest` generations in a row, that is w: exact per cycle; of any k, it is within
+// one of k·w/highest: smooth. Expected steps per lease: n·highest/Σw.
+func (a *ask) weighted(t *tier) *Endpoint {
+	n, highest := uint64(len(t.ends)), uint64(t.highest)
+	for skipped := 0; skipped < 4; {
+		turn := a.seq.next()
+		i, g := turn%n, turn/n
+		e := t.ends[i]
+		w := uint64(t.weight(int(i)))
+		offset := highest / 2 * i
+		if (w*g+offset)%highest < highest-w {
+			continue
+		}
+		if a.only(e) != nil && a.ramped(e) {
+			return e
+		}
+		skipped++
+	}
+	return a.sweep(t)
+}
+
+// random takes one by weight. O(log n).
+func (a *ask) random(t *tier) *Endpoint {
+	for range 3 {
+		r := int64(scale(rand.Uint64(), uint64(t.sums[len(t.sums)-1])))
+		lo, hi := 0, len(t.sums)-1
+		for lo < hi {
+			if mid := (lo + hi) / 2; t.sums[mid] > r {
+				hi = mid
+			} else {
+				lo = mid + 1
+			}
+		}
+		if e := a.only(t.ends[lo]); e != nil && a.ramped(e) {
+			return e
+		}
+	}
+	return a.sweep(t)
+}
+
+// load is what P2C compares: expected latency of the queue at e, per weight.
+func (a *ask) load(e *Endpoint) float64 {
+	busy := float64(e.busy())
+	latency := e.latency.value(a.now)
+	load := latency * (busy + 1)
+	if latency == 0 && busy > 0 {
+		load = unknownLoad + busy
+	}
+	return load / (float64(e.weight.Load()) * a.ramp(e))
+}
+
+// p2c takes the better of two at random (Mitzenmacher, "The Power of Two Choices in Randomized Load Balancing"), by load. O(1).
+func (a *ask) p2c(t *tier) *Endpoint {
+	n := uint64(len(t.ends))
+	if n == 1 {
+		return a.only(t.ends[0])
+	}
+	for range 3 {
+		r := rand.Uint64()
+		i := r >> 32 * n >> 32
+		j := r & math.MaxUint32 * (n - 1) >> 32
+		if j >= i {
+			j++
+		}
+		x, y := a.only(t.ends[i]), a.only(t.ends[j])
+		switch {
+		case x == nil && y == nil:
+		case x == nil:
+			return y
+		case y == nil || a.load(x) <= a.load(y):
+			return x
+		default:
+			return y
+		}
+	}
+	return a.sweep(t)
+}
+
+const (
+	leastScan   = 32 // up to this many endpoints, all are compared
+	leastSample = 8  // of more, so many at random
+)
+
+// least takes the lowest (in flight + 1) / weight; equals share by chance.
+func (a *ask) least(t *tier) *Endpoint {
+	n := uint64(len(t.ends))
+	if n > leastScan {
+		return a.leastOfSome(t)
+	}
+	start := scale(rand.Uint64(), n)
+	var best *Endpoint
+	lowest := math.Inf(1)
+	for k := range n {
+		i := start + k
+		if i >= n {
+			i -= n
+		}
+		if e := a.only(t.ends[i]); e != nil {
+			if l := a.queue(e); l < lowest {
+				best, lowest = e, l
+			}
+		}
+	}
+	return best
+}
+
+func (a *ask) leastOfSome(t *tier) *Endpoint {
+	var best *Endpoint
+	lowest := math.Inf(1)
+	for range leastSample {
+		if e := a.only(t.ends[scale(rand.Uint64(), uint64(len(t.ends)))]); e != nil {
+			if l := a.queue(e); l < lowest {
+				best, lowest = e, l
+			}
+		}
+	}
+	if best == nil {
+		return a.sweep(t)
+	}
+	return best
+}
+
+// queue is what LeastRequests compares.
+func (a *ask) queue(e *Endpoint) float64 {
+	return float64(e.busy()+1) / (float64(e.weight.Load()) * a.ramp(e))
+}
+
+// rampFloor is where slow start begins.
+const rampFloor = 0.1
+
+// ramp returns the share of its weight that e has at this moment: 1, or in slow start from 0.1 up, linear in time.
+func (a *ask) ramp(e *Endpoint) float64 {
+	if a.v.slow == 0 {
+		return 1
+	}
+	began := e.ramping.Load()
+	if began == 0 {
+		return 1
+	}
+	done := float64(int64(a.now)-(began-1)) / float64(a.v.slow)
+	if done >= 1 {
+		e.ramping.CompareAndSwap(began, 0)
+		return 1
+	}
+	return max(rampFloor, rampFloor+(1-rampFloor)*done)
+}
+
+// ramped says yes with the probability that is e's ramp: how policies without a notion of cost honour slow start.
+func (a *ask) ramped(e *Endpoint) bool {
+	if a.v.slow == 0 || e.ramping.Load() == 0 {
+		return true
+	}
+	return rand.Float64() < a.ramp(e)
+}
+
+// loadBoundNum / loadBoundDen is how far over its fair share an endpoint may be: consistent hashing with bounded loads (Mirrokni, Thorup and
+// Zadimoghaddam, 2016) with c = 1.25.
+const loadBoundNum, loadBoundDen = 5, 4
+
+// ring walks clockwise from the hint's place to the first endpoint that can be taken and has, with this lease, no more than
+// ⌈1.25 × its share⌉ of what is in flight in its tier.
+func (a *ask) ring(t *tier) *Endpoint {
+	busy := int64(1)
+	for _, e := range t.ends {
+		busy += e.busy()
+	}
+	sum := t.sums[len(t.sums)-1]
+	l := a.v.lookup
+	key := mix(a.hint)
+	start := sort.Search(len(l.points), func(i int) bool { return l.points[i] >= key })
+	for k := range min(len(l.points), 8*len(a.v.all)+64) {
+		i := start + k
+		if i >= len(l.points) {
+			i -= len(l.points)
+		}
+		m := l.table[i]
+		if a.v.rank[m] != t.rank {
+			continue
+		}
+		e := a.v.all[m]
+		if loadBoundDen*sum*e.busy() < loadBoundNum*busy*e.weight.Load() && a.only(e) != nil {
+			return e
+		}
+	}
+	return a.rendezvous(t)
+}
+
+// maglevProbes is how many further slots are looked at when the owner of the hint's slot can't be taken. Neighbours in the
+// table are unrelated, so the keys of one that is ill spread over all.
+const maglevProbes = 16
+
+// maglev takes the owner of the hint's slot, or of the next one whose owner can be taken. O(1).
+func (a *ask) maglev(t *tier) *Endpoint {
+	l := a.v.lookup
+	slot := scale(mix(a.hint), maglevSize)
+	for k := range uint64(maglevProbes) {
+		m := l.table[(slot+k)%maglevSize]
+		if a.v.rank[m] != t.rank {
+			continue
+		}
+		if e := a.only(a.v.all[m]); e != nil {
+			return e
+		}
+	}
+	return a.rendezvous(t)
+}
+
+// rendezvous takes the endpoint that hashes highest with the hint among all that can be taken (Thaler and Ravishankar): as
+// consistent as a ring, but O(n), for the rare case that the first places are all taken.
+func (a *ask) rendezvous(t *tier) *Endpoint {
+	var best *Endpoint
+	highest := uint64(0)
+	for _, e := range t.ends {
+		if h := mix(a.hint ^ e.hash); (best == nil || h > highest) && a.only(e) != nil {
+			best, highest = e, h
+		}
+	}
+	return best
+}

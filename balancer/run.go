@@ -1,0 +1,171 @@
+package balancer
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"weir/internal/mono"
+)
+
+// Run probes endpoints and resolves host names until ctx ends, and follows each Reconfigure. It owns every goroutine of the
+// pool and returns when all have ended. Call it once.
+func (p *Pool) Run(ctx context.Context) {
+	r := runner{p: p, probers: map[uint64]context.CancelFunc{}, resolvers: map[*answer]context.CancelFunc{}}
+	r.run(ctx)
+}
+
+// runner owns the goroutines of a pool.
+type runner struct {
+	p         *Pool
+	wg        sync.WaitGroup
+	probers   map[uint64]context.CancelFunc // by Endpoint.id
+	resolvers map[*answer]context.CancelFunc
+}
+
+func (r *runner) run(ctx context.Context) {
+	defer r.wg.Wait()
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-r.p.wake:
+		case <-timer.C:
+		}
+		r.reconcile(ctx)
+		now := r.p.hooks.Now()
+		v := r.p.view.Load()
+		if now >= v.next {
+			v = r.p.refresh(now)
+		}
+		if wait := v.next.Sub(now); v.next != mono.Never {
+			timer.Reset(max(wait, time.Millisecond))
+		}
+	}
+}
+
+// reconcile starts and stops probers and resolvers as the present configuration wants them.
+func (r *runner) reconcile(ctx context.Context) {
+	p := r.p
+	p.update.Lock()
+	members, answers, active := p.members, make(map[*answer]bool, len(p.answers)), p.cfg.Active.Enabled
+	for _, a := range p.answers {
+		answers[a] = true
+	}
+	p.update.Unlock()
+	wanted := make(map[uint64]bool, len(members))
+	for _, e := range members {
+		if !active {
+			break
+		}
+		wanted[e.id] = true
+		if r.probers[e.id] == nil {
+			r.probers[e.id] = r.start(ctx, func(ctx context.Context) { p.probe(ctx, e) })
+		}
+	}
+	for a := range answers {
+		if r.resolvers[a] == nil {
+			r.resolvers[a] = r.start(ctx, func(ctx context.Context) { p.resolve(ctx, a) })
+		}
+	}
+	retire(r.probers, wanted)
+	retire(r.resolvers, answers)
+}
+
+func (r *runner) start(ctx context.Context, f func(context.Context)) context.CancelFunc {
+	ctx, cancel := context.WithCancel(ctx)
+	r.wg.Go(func() { defer cancel(); f(ctx) })
+	return cancel
+}
+
+func retire[K comparable](running map[K]context.CancelFunc, wanted map[K]bool) {
+	for k, cancel := range running {
+		if !wanted[k] {
+			cancel()
+			delete(running, k)
+		}
+	}
+}
+
+const (
+	defaultTTL     = 5 * time.Second
+	minTTL         = time.Second // also how soon a failed resolution is tried again
+	maxTTL         = 5 * time.Minute
+	resolveTimeout = 5 * time.Second
+)
+
+// resolve keeps a up to date until ctx ends. During an outage it asks each second: a restarted server may have a new address.
+func (p *Pool) resolve(ctx context.Context, a *answer) {
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	var left time.Duration // of the last answer's time to live
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-timer.C:
+		}
+		if left > 0 && !p.inOutage(p.hooks.Now()) && !p.view.Load().down {
+			timer.Reset(min(left, minTTL))
+			left -= minTTL
+			continue
+		}
+		asking, cancel := context.WithTimeout(ctx, resolveTimeout)
+		addrs, ttl, err := p.hooks.Resolve(asking, a.host)
+		cancel()
+		if ctx.Err() != nil {
+			return
+		}
+		if ttl <= 0 {
+			ttl = defaultTTL
+		}
+		if !p.resolved(a, addrs, err, p.hooks.Now()) {
+			ttl = minTTL
+		}
+		left = min(ttl, maxTTL) - minTTL
+		timer.Reset(minTTL)
+	}
+}
+
+// resolved takes an answer. A failed or empty one keeps the last.
+func (p *Pool) resolved(a *answer, addrs []netip.Addr, err error, now mono.Time) (ok bool) {
+	ok = err == nil && len(addrs) > 0
+	next := make([]netip.Addr, len(addrs))
+	for i := range addrs {
+		next[i] = addrs[i].Unmap()
+	}
+	slices.SortFunc(next, netip.Addr.Compare)
+	next = slices.Compact(next)
+	p.update.Lock()
+	if p.answers[a.host] != a { // no longer configured
+		p.update.Unlock()
+		return ok
+	}
+	turned := a.failing == ok
+	a.failing = !ok
+	var m membership
+	if ok && !slices.Equal(next, a.addrs) {
+		slowly := !a.first
+		a.addrs, a.first = next, false
+		m = p.gather(&p.cfg, p.drained, slowly, now)
+		p.mu.Lock()
+		p.joinLocked(&m)
+		p.rebuildLocked(now)
+		p.mu.Unlock()
+	}
+	p.update.Unlock()
+	p.settle(m.gone)
+	switch {
+	case turned && ok:
+		p.tell(ResolveRecovered, a.host, "", "")
+	case turned && err != nil:
+		p.tell(ResolveFailed, a.host, "", err.Error())
+	case turned:
+		p.tell(ResolveFailed, a.host, "", "no addresses")
+	}
+	return ok
+}

@@ -13,9 +13,9 @@ import (
 type BreakerConfig struct {
 	FailureThreshold  int           // failures in a row that open it; 0 is off
 	RecoveryThreshold int           // successes in a row, half open, that close it
-	Timeout           time.Duration // open this long before it half opens; doubles each time it opens from half open
-	MaxTimeout        time.Duration // the doubling ends here
-	HalfOpen          int           // permits out at once while half open
+	Timeout           time.Duration // time until half-open; doubles after each failed trial
+	MaxTimeout        time.Duration // limit on the doubling
+	HalfOpen          int           // concurrent trials while half-open
 }
 
 func (c *BreakerConfig) check() error {
@@ -44,13 +44,13 @@ func (c *BreakerConfig) wait(n int) time.Duration {
 	return w
 }
 
-// BreakerState is what a breaker does with requests.
+// BreakerState is the state of a circuit breaker.
 type BreakerState uint8
 
 const (
-	BreakerStateClosed   BreakerState = iota // lets all pass
-	BreakerStateOpen                         // lets none pass, until its timeout
-	BreakerStateHalfOpen                     // lets a few pass, to see
+	BreakerStateClosed   BreakerState = iota // passes all requests
+	BreakerStateOpen                         // passes none until its timeout
+	BreakerStateHalfOpen                     // passes a few trials
 )
 
 // String returns closed, open or half_open.
@@ -70,17 +70,11 @@ func unpackBreaker(w uint64) (gen uint32, s BreakerState, count int) {
 	return uint32(w >> 32), BreakerState(w >> countBits & 3), int(w & countMask)
 }
 
-// Breaker stops requests to an endpoint that fails, for a while.
+// Breaker is a circuit breaker for one endpoint. Create it with NewBreaker. Safe for concurrent use.
 //
-// Closed, it opens after FailureThreshold failures in a row. Open, it refuses until its timeout, then half opens at the next
-// Permit. Half open, it has at most HalfOpen permits out; RecoveryThreshold successes in a row close it, one failure opens it
-// again for twice as long, to MaxTimeout; closing resets that. Each transition begins a new generation, and what belongs to an
-// older one changes nothing: a slow answer from before the fault can neither close nor open it.
-//
-// While it is warned (see Warn) a quarter of FailureThreshold opens it, but at least one failure of its own.
-//
-// Permit and a reported success read one word while the breaker is closed and nothing has failed; the rest takes a mutex.
-// Safe for concurrent use. Make one with NewBreaker.
+// It opens after FailureThreshold failures in a row, or fewer after Warn. The first Permit after the timeout half-opens it.
+// RecoveryThreshold successes in a row then close it; one failure reopens it for twice as long. Each transition starts a new
+// generation, so a slow response from before it has no effect. A closed breaker without failures takes no lock.
 type Breaker struct {
 	word        atomic.Uint64
 	until       atomic.Int64 // mono.Time at which open ends; stored before the word says open
@@ -98,13 +92,13 @@ type Breaker struct {
 	brief     bool          // the last opening lasts trialEvery at most
 }
 
-// NewBreaker returns a closed breaker. changed, unless nil, is called after each transition, on the goroutine that caused it,
-// with how long it stays open.
+// NewBreaker returns a closed breaker. changed may be nil. It runs after each transition, on the goroutine that caused it; wait is
+// how long the breaker stays open.
 func NewBreaker(c BreakerConfig, changed func(to BreakerState, wait time.Duration)) *Breaker {
 	return &Breaker{cfg: c, changed: changed}
 }
 
-// Permit asks to send one request. If ok, gen must go back once, in Report or Cancel.
+// Permit asks to send one request. If ok, pass gen to Report or Cancel exactly once.
 func (b *Breaker) Permit(now mono.Time) (gen uint32, ok bool) {
 	// Fast path: closed.
 	gen, s, _ := unpackBreaker(b.word.Load())
@@ -135,7 +129,7 @@ func (b *Breaker) Permit(now mono.Time) (gen uint32, ok bool) {
 	return gen, ok
 }
 
-// Ready reports whether a Permit at now would be given, if nobody else takes it first. It changes nothing.
+// Ready reports whether Permit would succeed at now. It changes nothing.
 func (b *Breaker) Ready(now mono.Time) bool {
 	_, s, n := unpackBreaker(b.word.Load())
 	switch s {
@@ -149,7 +143,7 @@ func (b *Breaker) Ready(now mono.Time) bool {
 	return n < b.cfg.HalfOpen
 }
 
-// Report tells how a permitted request went. A gen older than the present one changes nothing.
+// Report records the outcome of a permitted request. It ignores older generations.
 func (b *Breaker) Report(gen uint32, success bool, now mono.Time) {
 	if !success {
 		b.fail(gen, failure{}, now)
@@ -227,7 +221,7 @@ func (b *Breaker) shorten() {
 	}
 }
 
-// Cancel gives a permit back without a verdict.
+// Cancel returns a permit without an outcome.
 func (b *Breaker) Cancel(gen uint32) {
 	g, s, _ := unpackBreaker(b.word.Load())
 	if g != gen || s != BreakerStateHalfOpen {
@@ -240,7 +234,7 @@ func (b *Breaker) Cancel(gen uint32) {
 	}
 }
 
-// HalfOpen ends the waiting of an open breaker, because something else saw the endpoint recover.
+// HalfOpen ends an open breaker's timeout early, for an endpoint that is known to have recovered.
 func (b *Breaker) HalfOpen() {
 	b.mu.Lock()
 	_, s, _ := unpackBreaker(b.word.Load())
@@ -256,8 +250,7 @@ func (b *Breaker) HalfOpen() {
 // warnedPart is the part of FailureThreshold that opens a warned breaker.
 const warnedPart = 4
 
-// Warn says that others see the endpoint fail: before until, a quarter of FailureThreshold opens the breaker, if it is closed.
-// It opens nothing by itself. The last call counts, so 0 takes a warning back.
+// Warn lowers FailureThreshold to a quarter, but at least 1, until the given time. The last call wins, so 0 cancels it.
 func (b *Breaker) Warn(until mono.Time) {
 	b.mu.Lock()
 	b.warned = until
@@ -286,7 +279,8 @@ func (b *Breaker) Reconfigure(c BreakerConfig) {
 	}
 }
 
-// configure is Reconfigure, but leaves it to the caller to announce that it closed.
+// configure applies c and keeps state, counts and permits. An open breaker gets the new timeout. If c disables the breaker it
+// closes, which the caller must announce.
 func (b *Breaker) configure(c BreakerConfig) (closed bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -13,18 +13,14 @@ type BudgetConfig struct {
 	MinPerSecond float64 // retries for a pool with little traffic, averaged over the last 10 s and shared by the fleet
 }
 
-// Budget keeps retries from multiplying the load of a pool that is failing. With r = Ratio × the first attempts of the last 10 s and
-// m = 10 × MinPerSecond / nodes, a retry is given if with it the last 10 s have at most
+// Budget keeps retries from multiplying the load on a failing pool. Let r = Ratio × first attempts in the last 10 s, and m = 10 ×
+// MinPerSecond / nodes. The last 10 s may contain this many retries:
 //
 //	r + max(0, m − r/2)
 //
-// of them: m for a pool without traffic, never more than r + m, and r alone once r reaches 2 m, so that a few seconds of trouble
-// of a busy pool send it no more than (1 + Ratio) × its requests, from a cold start too. Nodes that agree on their number have
-// together, in any 10 s, at most Ratio × all first attempts of the last 20 s + 10 × MinPerSecond, since a retry may be earned by
-// what came up to 10 s before it; and in the long run Ratio × all first attempts + MinPerSecond. It is Finagle's RetryBudget with
-// a window in place of its bucket, and a minimum that fades.
-//
-// Request is one CAS, Retry takes a mutex. Safe for concurrent use.
+// An idle pool gets m. From r = 2m on only r counts, so a busy pool sees at most (1 + Ratio) × its requests. In any 10 s a fleet
+// retries at most Ratio × the first attempts of 20 s, plus 10 × MinPerSecond. This is Finagle's RetryBudget with a window instead
+// of a bucket, and a fading minimum. Request is one CAS; Retry takes a mutex. Safe for concurrent use.
 type Budget struct {
 	seen    window // a: first attempts, b: retries
 	cfg     atomic.Pointer[BudgetConfig]
@@ -36,7 +32,7 @@ type Budget struct {
 // Request counts a first attempt.
 func (b *Budget) Request(now mono.Time) { b.seen.add(1, 0, now) }
 
-// Retry takes one retry, or reports that there is none.
+// Retry takes one retry from the budget, or returns false.
 func (b *Budget) Retry(now mono.Time) bool {
 	c := b.cfg.Load()
 	b.mu.Lock()
@@ -52,9 +48,8 @@ func (b *Budget) Retry(now mono.Time) bool {
 	return true
 }
 
-// Share divides the minimum by n gateways, this one included, of which each has the same pool; n < 1 is 1. It holds through
-// Reconfigure. A share is a fraction: where it is less than one retry, first attempts must earn the rest. While nodes do not agree on n,
-// and for 10 s after, the fleet's sum can be over by what they disagree on.
+// Share divides the minimum among n gateways, including this one; n < 1 means 1. It survives Reconfigure. If the share is less than
+// one retry, first attempts must earn the rest. The fleet may overshoot while nodes disagree on n, and for 10 s after.
 func (b *Budget) Share(n int) { b.nodes.Store(int64(n)) }
 
 // window counts two kinds of things over the last 10 seconds: the present second and the nine before it, so what it covers

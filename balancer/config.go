@@ -8,12 +8,12 @@ import (
 	"time"
 )
 
-// Balance is how an endpoint is picked among those that are well.
+// Balance is a load-balancing algorithm.
 type Balance uint8
 
 const (
 	RoundRobin    Balance = iota // each in turn; weights are ignored
-	Weighted                     // each in turn, as often as its weight says, evenly spread
+	Weighted                     // smooth weighted round robin
 	LeastRequests                // lowest (in flight + 1) / weight
 	P2C                          // two at random, the one of lower peak-EWMA latency × in flight / weight
 	Random                       // by weight
@@ -41,42 +41,42 @@ func ParseBalance(name string) (Balance, error) {
 	return 0, fmt.Errorf("unknown balance %q", name)
 }
 
-// Config is a pool as its owner wants it. New and Reconfigure refuse one that makes no sense and repair nothing.
+// Config describes a pool. New and Reconfigure reject invalid values and fill in no defaults.
 type Config struct {
 	Balance        Balance
 	Endpoints      []EndpointConfig
-	Zone           string        // ours; endpoints of the same zone are preferred while 70 % of them are healthy. "" prefers none
+	Zone           string        // local zone, preferred while 70 % of its endpoints are healthy; "" prefers none
 	SlowStart      time.Duration // new or returning endpoints ramp from 10 % to 100 % of their weight over this; 0 is off
 	Active         ActiveConfig
 	Passive        PassiveConfig
-	Panic          float64 // fewer healthy than this share, but some: use all that are not draining; 0 is never
+	Panic          float64 // healthy share below which panic mode begins; 0 is never
 	Breaker        BreakerConfig
 	Budget         BudgetConfig
 	MaxConnections int // leases in flight per endpoint; 0 is unlimited
 }
 
-// EndpointConfig is one line of a pool: an IP address, or a host name that stands for as many endpoints as it has addresses.
+// EndpointConfig is an IP address, or a host name that expands to one endpoint per address.
 type EndpointConfig struct {
 	Address string // host:port
 	Weight  int    // 1 to 1000; every address of a host name has it
 	Zone    string
 }
 
-// ActiveConfig is about probes.
+// ActiveConfig configures health probes.
 type ActiveConfig struct {
 	Enabled           bool
 	Interval, Timeout time.Duration
-	Rise, Fall        int    // good probes in a row that make healthy, bad ones that make unhealthy
+	Rise, Fall        int    // consecutive successes to become healthy, and failures to become unhealthy
 	Key               string // what a probe asks and expects; when it changes, the next probe alone decides
 }
 
-// PassiveConfig is about ejection by what leases report.
+// PassiveConfig configures ejection after failed requests.
 type PassiveConfig struct {
 	ConsecutiveFailures int           // in a row; 0 is off
 	ErrorRate           float64       // share of the reports of the last 10 s; 0 is off
-	MinRequests         int           // fewer reports say nothing about a rate
-	Eject               time.Duration // how long; doubles with each in a row, to 10 times
-	MaxEject            float64       // never more of the pool than this share, the resting included, but always one, and never the last
+	MinRequests         int           // reports needed before ErrorRate applies
+	Eject               time.Duration // duration; doubles when repeated, up to 10 times
+	MaxEject            float64       // largest share that may be ejected or resting; one endpoint always may, the last never
 }
 
 func (c *PassiveConfig) enabled() bool { return c.ConsecutiveFailures > 0 || c.ErrorRate > 0 }

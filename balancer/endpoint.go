@@ -7,7 +7,7 @@ import (
 	"weir/internal/mono"
 )
 
-// Endpoint is one address of a pool. It is made and kept by the pool; all methods are safe for concurrent use.
+// Endpoint is one address in a pool, which owns it. Safe for concurrent use.
 type Endpoint struct {
 	Value any // what Hooks.Attach returned; the pool does not touch it
 
@@ -70,7 +70,7 @@ func (e *Endpoint) Zone() string { return e.attrs.Load().zone }
 // ID returns a number that no other endpoint of this process has.
 func (e *Endpoint) ID() uint64 { return e.id }
 
-// InFlight returns how many leases are out, but for those of tunnels.
+// InFlight returns the number of active leases, excluding tunnels.
 func (e *Endpoint) InFlight() int64 { return e.inflight.Load() }
 
 // busy is what balancing by load goes by: a tunnel counts like a request, as with nginx's least_conn and Envoy's LEAST_REQUEST. It does not
@@ -143,8 +143,7 @@ func (e *Endpoint) take(limit int64, now mono.Time) (gen uint32, ok bool) {
 	return gen, true
 }
 
-// Set is the endpoints that one exchange has tried. The zero value is empty. It holds eight; more forget the oldest. It is a
-// value: copy it freely, share it with nobody.
+// Set holds the last eight endpoints that a request has tried. The zero value is empty. Not safe for concurrent use.
 type Set struct {
 	ids [8]uint64
 	n   uint8
@@ -153,7 +152,7 @@ type Set struct {
 // Reset empties the set.
 func (s *Set) Reset() { *s = Set{} }
 
-// Add puts e in. A nil e is ignored.
+// Add adds e, unless it is nil.
 func (s *Set) Add(e *Endpoint) {
 	if e == nil || s.Has(e) {
 		return
@@ -164,7 +163,7 @@ func (s *Set) Add(e *Endpoint) {
 	}
 }
 
-// Has reports whether e is in.
+// Has reports whether the set contains e.
 func (s *Set) Has(e *Endpoint) bool {
 	for _, id := range s.ids[:min(int(s.n), len(s.ids))] {
 		if id == e.id {

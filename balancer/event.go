@@ -6,18 +6,18 @@ type EventKind uint8
 const (
 	BecameHealthy     EventKind = iota // by probes
 	BecameUnhealthy                    // by probes; Detail has the last probe's error
-	Ejected                            // by what requests met; Detail has the reason and for how long
+	Ejected                            // by failed requests; Detail has the reason and duration
 	Returned                           // the ejection is over
-	BreakerOpened                      // Detail has for how long, and whether a peer's hastened it
+	BreakerOpened                      // Detail has the duration, and whether a peer's report hastened it
 	BreakerHalfOpened                  //
 	BreakerClosed                      //
 	PanicBegan                         // too few are healthy: all are used. No endpoint
 	PanicEnded                         // no endpoint
 	DrainBegan                         // by the operator
 	DrainEnded                         // by the operator
-	ResolveFailed                      // Name is the host; the last answer is kept. Once until it is well again
+	ResolveFailed                      // once per outage; Name is the host, and its last addresses are kept
 	ResolveRecovered                   // Name is the host
-	RestBegan                          // the endpoint asked for it; Detail has for how long
+	RestBegan                          // at the endpoint's request; Detail has the duration
 )
 
 var eventNames = [...]string{"healthy", "unhealthy", "ejected", "returned", "breaker_open", "breaker_half_open",
@@ -29,7 +29,7 @@ func (k EventKind) String() string { return eventNames[k] }
 // Event is a transition worth a log line.
 type Event struct {
 	Pool    string
-	Name    string // the endpoint as configured; "" for the pool's own
+	Name    string // the endpoint as configured; "" for pool-wide events
 	Address string // ip:port
 	Kind    EventKind
 	Detail  string

@@ -12,14 +12,14 @@ type Outcome uint8
 
 const (
 	Success     Outcome = iota
-	Failure             // it answered that it is unwell
+	Failure             // the endpoint responded with an error
 	Fault               // the connection broke before an answer, or the answer was malformed
 	Ignore              // nothing can be said about the endpoint: the client went away
 	Late                // it did not answer in time
 	Unreachable         // no connection was made
 )
 
-// Miss is why there is no lease.
+// Miss is the reason why no endpoint was leased.
 type Miss uint8
 
 const (
@@ -34,8 +34,8 @@ func (m Miss) String() string {
 	return [...]string{"ok", "no_endpoint", "breaker_open", "no_room"}[m]
 }
 
-// Lease is an endpoint held for one attempt. The zero value holds none, and all its methods do nothing. It belongs to one
-// exchange: not safe for concurrent use, and a copy is the same lease, of which only one may be Done.
+// Lease is an endpoint held for one attempt. Methods on the zero value do nothing. It is not safe for concurrent use, and only one
+// copy may call Done.
 type Lease struct {
 	e        *Endpoint
 	gen      uint32
@@ -47,12 +47,11 @@ type Lease struct {
 	done     bool
 }
 
-// Endpoint returns what is leased, also after Done; nil for none.
+// Endpoint returns the leased endpoint, even after Done, or nil.
 func (l *Lease) Endpoint() *Endpoint { return l.e }
 
-// Report tells how the attempt went, when the response header is there or it is clear that it won't be. ttfb is the time from
-// sending to the first byte, or to the fault. It moves the breaker, latency and passive health. A second call, or one after
-// Done, does nothing. It does not allocate unless an ejection is due.
+// Report records the outcome when the response header arrives or the attempt fails. ttfb is the time from sending until then. Only
+// the first call before Done counts. It allocates only to eject.
 func (l *Lease) Report(o Outcome, ttfb time.Duration, now mono.Time) {
 	if l.e == nil || l.reported || l.done {
 		return
@@ -91,9 +90,8 @@ func (l *Lease) cancel() {
 	}
 }
 
-// Broke tells that an attempt that was reported as a Success came to a bad end, as some protocols say with their last words only. It
-// counts as a Failure beside that success: it moves the breaker, if that is still in the lease's generation, and passive health, but not
-// latency. A second call, or one after Done or any other report, does nothing.
+// Broke records a Failure after a reported Success, such as an error in gRPC trailers. It affects the breaker and passive health,
+// but not latency. Only the first call before Done counts.
 func (l *Lease) Broke(now mono.Time) {
 	if l.e == nil || !l.good || l.done {
 		return
@@ -103,8 +101,8 @@ func (l *Lease) Broke(now mono.Time) {
 	l.fail(Failure, now)
 }
 
-// Tunnel tells that the attempt has become a tunnel, which may last for days: until Done it counts as one of the endpoint's tunnels, for
-// balancing by load too, and no more as in flight. A second call, or one after Done, does nothing.
+// Tunnel marks the attempt as a long-lived tunnel. It still counts for load balancing, but no longer as in flight. Only the first
+// call before Done counts.
 func (l *Lease) Tunnel() {
 	if l.e == nil || l.tunnel || l.done {
 		return
@@ -114,8 +112,7 @@ func (l *Lease) Tunnel() {
 	l.e.inflight.Add(-1)
 }
 
-// Done gives the lease back, at the last byte. Without a Report the breaker gets its permit back with no verdict. A second
-// call does nothing.
+// Done releases the lease after the last byte. Without a Report, the breaker records no outcome. Further calls do nothing.
 func (l *Lease) Done(now mono.Time) {
 	if l.e == nil || l.done {
 		return
@@ -131,13 +128,9 @@ func (l *Lease) Done(now mono.Time) {
 	}
 }
 
-// Lease picks an endpoint that is well, is not in tried and has room, and takes a permit of its breaker. hint is the key's hash
-// for RingHash and Maglev; others don't read it. tried may be nil; if all that are well are in it, one of them is returned
-// again. Unless Miss is OK the lease is empty.
-//
-// If all breakers are open, it still returns an endpoint, unless failed connections opened them.
-//
-// It reads one pointer, takes no lock while breakers are closed, and does not allocate.
+// Lease picks a healthy endpoint that has room, and takes a breaker permit. It prefers endpoints not in tried, which may be nil.
+// hint is the key's hash for RingHash and Maglev. The lease is empty unless Miss is OK. If all breakers are open it still returns
+// an endpoint, unless failed connections opened them. It does not allocate, and takes no lock while breakers are closed.
 func (p *Pool) Lease(hint uint64, tried *Set, now mono.Time) (Lease, Miss) {
 	return p.lease(hint, tried, false, now)
 }
@@ -281,7 +274,7 @@ func (a *ask) lastResort(fallback bool) (Lease, Miss) {
 	return Lease{}, NoRoom
 }
 
-// Peek returns the Miss of Lease at now, or of LeaseWithFallback, supposing that there is room. It changes nothing.
+// Peek returns the Miss that Lease or LeaseWithFallback would, ignoring MaxConnections. It changes nothing.
 func (p *Pool) Peek(fallback bool, now mono.Time) Miss {
 	v, m := p.view.Load(), NoEndpoint
 	for _, ends := range [...][]*Endpoint{v.tiers[preferred].ends, v.tiers[other].ends, v.resting} {
@@ -303,15 +296,12 @@ const (
 	restGap = 100 * time.Millisecond
 )
 
-// Rest tells that the endpoint asked to be left alone for d, as with Retry-After. It is not picked for so long, 10 s at most, and
-// then has all its weight at once. Asking again during a rest makes it longer, no shorter.
+// Rest takes the endpoint out of rotation for d, at most 10 s, as Retry-After asks. It then returns at full weight. Another call
+// can only extend the rest; d ≤ 0 does nothing.
 //
-// The wish is granted within the bound of ejections: at most PassiveConfig.MaxEject of the pool, but always one, is ejected or
-// resting, and never the last that is well. A rest ends early if the endpoint is ejected or the ejection of another takes its
-// room, when panic begins, or when no other endpoint is well; if the breakers of all others are open, one that rests is leased.
-//
-// Rest moves neither breaker nor passive health: that is Report's. Call it before or after that; d ≤ 0 is no wish. It takes
-// the pool's lock at most ten times a second for an endpoint, and allocates only if it grants.
+// Rests count against MaxEject, and the last healthy endpoint never rests. A rest ends early in panic mode, if an ejection needs
+// its place, or if no other endpoint is healthy. A resting endpoint is leased if all other breakers are open. Rest is independent
+// of Report, and locks the pool at most ten times a second per endpoint.
 func (l *Lease) Rest(d time.Duration, now mono.Time) {
 	if l.e == nil || d <= 0 || now < mono.Time(l.e.deaf.Load()) {
 		return

@@ -10,8 +10,7 @@ import (
 	"weir/internal/mono"
 )
 
-// New makes a pool. Literal addresses can be leased at once; host names are resolved by Run. It starts nothing: a pool without
-// Run works, but for probes and host names.
+// New returns a pool whose IP addresses can be leased at once. Probes and host names need Run.
 func New(name string, c Config, h Hooks, now mono.Time) (*Pool, error) {
 	if h.Now == nil {
 		h.Now = mono.Now
@@ -23,11 +22,11 @@ func New(name string, c Config, h Hooks, now mono.Time) (*Pool, error) {
 	return p, nil
 }
 
-// Reconfigure puts c in force without disturbing what is the same: an endpoint of the same ip:port keeps its health, breaker,
-// latency, leases and Value. Zones and weights change in place. After an error nothing has changed.
+// Reconfigure applies c, or changes nothing on error. An endpoint with the same ip:port keeps its health, breaker, latency, leases
+// and Value.
 func (p *Pool) Reconfigure(c Config, now mono.Time) error { return p.configure(c, false, now) }
 
-// Validate returns the faults that New and Reconfigure would find in c with these hooks, joined, or nil.
+// Validate returns all errors that New and Reconfigure would find in c with these hooks.
 func (c *Config) Validate(h Hooks) error {
 	_, err := c.check(&h)
 	return err
@@ -196,8 +195,8 @@ func (p *Pool) settle(gone []*Endpoint) {
 	p.nudge()
 }
 
-// Drain gives an endpoint no new leases. address is a configured name, and then all it stands for now and later, or an
-// ip:port. It lasts until Ready or until the name leaves the configuration. An unknown address is an error.
+// Drain stops new leases of an ip:port, or of all present and future addresses of a configured name. It lasts until Ready, or until
+// the name leaves the configuration. An unknown address is an error.
 func (p *Pool) Drain(address string) error { return p.setDraining(address, true) }
 
 // Ready ends a Drain. The endpoint starts slowly.

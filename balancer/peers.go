@@ -17,16 +17,15 @@ const (
 	maxTold = 64
 )
 
-// PeerBreaker is what one gateway tells others of an endpoint.
+// PeerBreaker is the state of an endpoint's breaker, as shared between gateways.
 type PeerBreaker struct {
 	Address string // ip:port
 	State   BreakerState
 }
 
-// Hear takes what the peer node says of its breaker of the endpoint at address, an ip:port. A word counts for 3 s. While one
-// says open or half open, a quarter of FailureThreshold, but at least one failure, opens our breaker if it is closed. It is a hint:
-// whatever peers say, no breaker opens without failures seen here, and one that is open or half open heeds nobody. Closed takes
-// back the node's own word. What names no member or no state is ignored. Of more than eight nodes, the oldest word is forgotten.
+// Hear records a peer's breaker state for the endpoint at ip:port. Open or half-open warns our breaker for 3 s (see
+// [Breaker.Warn]). Closed withdraws that peer's warning. Unknown addresses and states are ignored. An endpoint remembers the latest
+// eight peers.
 func (p *Pool) Hear(address string, node uint64, state BreakerState, now mono.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -52,8 +51,7 @@ func (e *Endpoint) heardUntilLocked() (until mono.Time) {
 	return until
 }
 
-// AppendBreakers appends what this gateway has to tell its peers: the endpoints whose breaker is open or half open, by address, in
-// the order of addresses, 64 at most. What it does not name is closed. It takes no lock.
+// AppendBreakers appends up to 64 breakers that are not closed, sorted by address. It takes no lock.
 func (p *Pool) AppendBreakers(dst []PeerBreaker) []PeerBreaker {
 	had := len(dst)
 	for _, e := range p.view.Load().all {

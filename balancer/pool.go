@@ -53,9 +53,8 @@ func (p *Pool) nudge() {
 // Budget returns the pool's retry budget. It stays the same through Reconfigure.
 func (p *Pool) Budget() *Budget { return &p.budget }
 
-// Hooks are how a pool reaches the world. All but Probe and Resolve may be nil; these are needed only if Config asks for
-// probes or has host names. None is called under a lock that guards health or leases; Attach must not call Reconfigure,
-// Drain or Ready.
+// Hooks connect a pool to the outside. Probe is required for active health and Resolve for host names; the rest may be nil. None
+// runs under a lock that guards health or leases. Attach must not call Reconfigure, Drain or Ready.
 type Hooks struct {
 	Probe   func(ctx context.Context, e *Endpoint) error                                // nil is a good probe
 	Resolve func(ctx context.Context, host string) ([]netip.Addr, time.Duration, error) // addresses and their time to live; 0 is 5 s

@@ -6,7 +6,7 @@ import (
 	"weir/internal/mono"
 )
 
-// PoolStats is a pool at one moment.
+// PoolStats is a snapshot of a pool.
 type PoolStats struct {
 	Name           string
 	Balance        Balance
@@ -16,7 +16,7 @@ type PoolStats struct {
 	Endpoints      []EndpointStats // in the order of the configuration
 }
 
-// EndpointStats is an endpoint at one moment. Counters count from when it joined the pool.
+// EndpointStats is a snapshot of an endpoint. Counters start when it joins the pool.
 type EndpointStats struct {
 	ID                  uint64
 	Name, Address, Zone string
@@ -24,11 +24,11 @@ type EndpointStats struct {
 	Healthy             bool   // State is "healthy" or "resting"
 	State               string // healthy, unhealthy, ejected, draining, resting
 	Since               mono.Time
-	RestEnd             mono.Time // of State "resting"; 0 for others
+	RestEnd             mono.Time // 0 unless resting
 	BreakerState        string    // closed, open, half_open
-	BreakerEnd          mono.Time // of BreakerState "open": from then on the next request half opens it
+	BreakerEnd          mono.Time // when an open breaker allows its next trial
 	BreakerTransitions  uint64
-	PeersEnd            mono.Time // until then few failures open the breaker, since that of a peer is open; 0 if none was heard of
+	PeersEnd            mono.Time // when the peers' warnings expire; 0 if there are none
 	FailingEnd          mono.Time // until then it counts as failing, even if it is kept in use as the last endpoint
 	InFlight            int64
 	Tunnels             int64         // not in InFlight
@@ -39,7 +39,7 @@ type EndpointStats struct {
 	Faults              uint64 // reports of Fault, Late and Unreachable
 }
 
-// Stats returns what the pool is like. It allocates and takes the pool's lock for a moment: for scrapes and people.
+// Stats returns a snapshot. It locks and allocates, so keep it off the request path.
 func (p *Pool) Stats() PoolStats {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -18,20 +18,17 @@ import (
 	"weir/internal/mono"
 )
 
-// Replica is what the nodes keep alike. Its methods may be called concurrently with each other, each but State and Merge by one
-// goroutine at a time; none is called after Leave or Close has returned. They must not call Leave or Close.
+// Replica is the state that nodes keep in sync. Different methods may run concurrently; only State and Merge may overlap with
+// themselves. None runs after Leave or Close returns, and none may call them.
 type Replica interface {
-	// Receive takes a frame that a member sent with Broadcast. The slice is only for the call. Frames come mostly in the order
-	// in which they arrived, but memberlist may turn a burst around, lose some, and the network may double one.
+	// Receive handles a broadcast frame, which is valid only during the call. Frames may be lost, duplicated or reordered.
 	Receive(k Kind, frame []byte)
-	// State returns all there is, at most MaxState bytes. It goes to a node that joins or is joined, and to a random member
-	// about every 30 s. More than MaxState is not sent, and logged.
+	// State returns the full state. One larger than MaxState is logged and not sent.
 	State() []byte
-	// Merge takes what another member's State returned. The slice is only for the call.
+	// Merge applies another member's State, which is valid only during the call.
 	Merge(state []byte)
-	// Members tells who is there, at Start and at every change: the ids of all members, this node included, in order; and of
-	// those that left gracefully since the last call. A node that is missing without having left crashed, or is cut off. One
-	// that came back since is in both. Changes in quick succession may come as one, and a call may come without any.
+	// Members gets the sorted ids of all members, including this node, and of those that left gracefully since the last call. A node
+	// that left and returned is in both. It runs at Start and after changes, which may be batched or empty.
 	Members(alive, left []uint64)
 }
 
@@ -74,8 +71,8 @@ const (
 	updateBudget = time.Second     // to tell the members what changed about this node
 )
 
-// Start joins the cluster. It tries the seeds once before it returns, so that what they know is merged; that none can be
-// reached is no error, for it goes on trying. ctx bounds only this first attempt.
+// Start joins the cluster. It tries the seeds once and merges their state before it returns; ctx limits only that attempt.
+// Unreachable seeds are not an error, and are retried.
 func Start(ctx context.Context, cfg Config, r Replica) (*Cluster, error) {
 	if err := cfg.Check(); err != nil {
 		return nil, fmt.Errorf("cluster: %w", err)
@@ -131,12 +128,11 @@ func (c *Cluster) memberlist() *memberlist.Config {
 	return m
 }
 
-// Address returns what the other nodes reach this one at.
+// Address returns this node's advertised address.
 func (c *Cluster) Address() netip.AddrPort { return c.transport.advertise }
 
-// Broadcast sends a frame to every other member, one datagram each, and does not wait: best effort, some may be lost. More than
-// MaxFrame bytes, or a kind that does not exist, is a mistake in the program: nothing is sent, it is counted, and logged once.
-// The frame may be used again when Broadcast has returned.
+// Broadcast sends frame to every other member, best effort. It neither waits nor keeps frame. An oversized frame or unknown kind is
+// a bug: it is dropped, counted and logged once.
 func (c *Cluster) Broadcast(k Kind, frame []byte) {
 	if len(frame) > MaxFrame || !k.known() {
 		c.count.oversized.Add(1)
@@ -159,7 +155,7 @@ func (c *Cluster) Broadcast(k Kind, frame []byte) {
 	}
 }
 
-// Members lists all nodes that are known, this one first and the others by name. Those that are gone are listed for ten minutes.
+// Members lists this node, then the others by name. Departed nodes stay listed for ten minutes.
 func (c *Cluster) Members() []Member {
 	cfg := c.config()
 	self := Member{Name: cfg.Name, ID: ID(cfg.Name), Self: true, Address: c.transport.advertise, Zone: cfg.Zone, Version: cfg.Version,
@@ -167,11 +163,10 @@ func (c *Cluster) Members() []Member {
 	return slices.Insert(c.table.members(mono.Now()), 0, self)
 }
 
-// Update applies a configuration to a running node: the seeds, the keys, zone, version and the rejoin interval. Name, Cluster,
-// Bind, Advertise and Log, and a change between keys and none, need a restart: it returns the names of those that differ and does
-// not apply them. On an error nothing is changed.
+// Update applies new seeds, keys, zone, version and rejoin interval, or nothing on error. It returns the changed fields that need a
+// restart: Name, Cluster, Bind, Advertise, and Keys if encryption is switched on or off. Log is ignored.
 //
-// To rotate a key without losing a frame, give all nodes first [old, new], then [new, old], then [new].
+// To rotate a key without losing frames, give all nodes [old, new], then [new, old], then [new].
 func (c *Cluster) Update(cfg Config) (restart []string, err error) {
 	if err := cfg.Check(); err != nil {
 		return nil, fmt.Errorf("cluster: %w", err)
@@ -211,9 +206,8 @@ func (c *Cluster) Update(cfg Config) (restart []string, err error) {
 	return restart, nil
 }
 
-// Leave tells the others that this node goes on purpose, and ends. It takes about a second, and no longer than timeout to tell
-// and a moment to end; an error says that not all was told in time: to some this node may seem to have crashed.
-// What the node has to say has to be broadcast before. Further calls do nothing.
+// Leave announces a graceful departure and stops the node, so broadcast any final frames first. It takes about a second, and little
+// more than timeout at worst. After an error, some peers may see a crash instead. Further calls do nothing.
 func (c *Cluster) Leave(timeout time.Duration) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -239,7 +233,7 @@ func (c *Cluster) Leave(timeout time.Duration) error {
 	return nil
 }
 
-// Close ends at once, like a crash: the others find out by themselves. Further calls do nothing.
+// Close stops the node without telling its peers, like a crash. Further calls do nothing.
 func (c *Cluster) Close() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

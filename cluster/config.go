@@ -19,33 +19,31 @@ const (
 	maxWord = 64 // cluster, zone, version
 )
 
-// Config is what a node needs to know. A Cluster keeps its own copy.
+// Config configures a node. A Cluster keeps its own copy.
 type Config struct {
 	Name    string // of this node, unique in the cluster, at most 128 bytes
-	Zone    string // told to the others; at most 64 bytes
-	Version string // of the program, told to the others; at most 64 bytes
+	Zone    string // sent to peers; at most 64 bytes
+	Version string // program version, sent to peers; at most 64 bytes
 	Cluster string // nodes of another cluster name are refused; at most 64 bytes
 
-	// Bind is the IP:port to listen on, with TCP and UDP; port 0 takes a free one. The host may be "localhost", or empty for
-	// every address. Off loopback Keys are required.
+	// Bind is the IP:port for TCP and UDP; port 0 picks a free one. The host may be "localhost", or empty for all addresses. Anything
+	// but loopback requires Keys.
 	Bind string
-	// Advertise is the IP[:port] that the others reach this node at. The default is Bind, or the first private address of the
-	// machine when Bind is every address.
+	// Advertise is the IP[:port] that peers dial. It defaults to Bind, or to the first private address if Bind is a wildcard.
 	Advertise string
 
-	// Join lists the seeds as host[:port]: any nodes of the cluster. Names are resolved again at each attempt, to all their
-	// addresses, and without a port they have that of Bind. None: the node is alone until others join it.
+	// Join lists seed nodes as host[:port]; the port defaults to Bind's. Names are resolved to all their addresses on each attempt.
+	// Without seeds the node waits for others to join it.
 	Join []string
 	// Keys are AES keys of 16, 24 or 32 bytes. The first encrypts, all of them decrypt. None: cleartext.
 	Keys [][]byte
-	// RejoinEvery is how often the seeds that are no members are tried; 0 is a second. Less heals a split faster, more costs
-	// less while a seed is away: one connection attempt, and a lookup for a name.
+	// RejoinEvery is how often missing seeds are dialed; 0 means a second. Shorter heals splits faster, longer saves dials and lookups.
 	RejoinEvery time.Duration
 
-	Log *slog.Logger // nil: nobody
+	Log *slog.Logger // nil discards
 }
 
-// Check reports every mistake of the configuration that can be seen without using the network.
+// Check returns every error that can be found without the network.
 func (c Config) Check() error {
 	var errs []error
 	no := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
@@ -168,7 +166,7 @@ func splitHostPort(s string) (string, int, error) {
 	return host, int(port), nil
 }
 
-// NewKey returns 32 random bytes in base64, for Config.Keys by way of ParseKey.
+// NewKey returns a random 32-byte key in base64.
 func NewKey() string {
 	var k [32]byte
 	_, _ = rand.Read(k[:]) // never fails

@@ -5,13 +5,13 @@ import (
 	"sync"
 )
 
-// Kind says what a frame is about. Values cross the wire: they never change, and a node skips those it does not know.
+// Kind is a frame's type. The values are part of the wire format; nodes skip unknown ones.
 type Kind byte
 
 const (
-	KindSpending Kind = 1 // what a node spent of the limits that the cluster shares
-	KindPressure Kind = 2 // how loaded a node is, and whom it has given up
-	KindPurge    Kind = 3 // what a node was told to forget of the answers it keeps
+	KindSpending Kind = 1 // usage of shared limits
+	KindPressure Kind = 2 // load and open breakers
+	KindPurge    Kind = 3 // cache purges
 
 	kinds = 4 // one more than the highest kind
 )
@@ -19,10 +19,9 @@ const (
 func (k Kind) known() bool { return k >= KindSpending && k < kinds }
 
 const (
-	// MaxFrame bounds a frame in bytes. With our header (14), what memberlist adds (message type 1, checksum 5, nonce, tag and
-	// version 29) and IPv6 with UDP (48) it fits the 1,400 bytes that every path has.
+	// MaxFrame is the maximum frame size. With our header (14), memberlist's (35) and IPv6 with UDP (48), it fits 1,400 bytes.
 	MaxFrame = 1300
-	// MaxState bounds what State returns. Push/pull carries it in one piece through memory.
+	// MaxState is the maximum state size. A state is held in memory whole.
 	MaxState = 8 << 20
 
 	wireVersion = 1

@@ -22,20 +22,20 @@ const (
 	welcomers   = 3                            // members that exchange states with a node that came back
 )
 
-// ID is the same number for a name on every node and in every version: the start of its SHA-256.
+// ID returns a node's stable id: the first 8 bytes of the SHA-256 of its name.
 func ID(name string) uint64 {
 	sum := sha256.Sum256([]byte(name))
 	return binary.BigEndian.Uint64(sum[:])
 }
 
-// State is what a node knows of another one.
+// State is a node's membership state.
 type State uint8
 
 const (
 	Alive   State = iota
 	Suspect       // a member still, but long silent; see Member.Silent
-	Dead          // memberlist gave it up: it crashed, or the network between is cut
-	Left          // it said that it goes
+	Dead          // crashed or unreachable
+	Left          // left gracefully
 )
 
 func (s State) String() string {
@@ -49,21 +49,20 @@ type Member struct {
 	Self    bool
 	Address netip.AddrPort // that it advertises
 	Zone    string
-	Version string // of its program
+	Version string // program version
 	State   State
 	Since   time.Time // when it became a member, died or left, on this node's wall clock; suspicion does not count
 
 	// RTT is the last round trip of memberlist's probe; 0: none yet. Each second one member is probed in turn.
 	RTT time.Duration
-	// Lag is the time since its last frame, or since it became a member if there was none: what it told is at least so old. It
-	// is 0 of nodes that are gone. How much is normal depends on how often the nodes call Broadcast.
+	// Lag is the time since its last frame, or since it joined. It is 0 for departed nodes.
 	Lag time.Duration
-	// Silent is the time since its last frame or answer to a probe. After two rounds of probes and 3 s a member is Suspect.
-	// (memberlist has such a state of its own, but does not tell it.)
+	// Silent is the time since its last frame or probe reply. After two probe rounds plus 3 s it is Suspect; memberlist does not expose
+	// its own suspicion.
 	Silent time.Duration
 
-	Frames uint64 // received of it
-	Lost   uint64 // frames that it sent and that did not arrive in order of sending: an estimate, from gaps in their numbers
+	Frames uint64 // frames received from it
+	Lost   uint64 // estimated from gaps in sequence numbers
 }
 
 // peer is another node. Fields are under table.mu, but for the atomics.

@@ -6,32 +6,32 @@ import (
 	"weir/internal/mono"
 )
 
-// Traffic is a number of things and the bytes in them.
+// Traffic counts messages and their bytes.
 type Traffic struct{ Count, Bytes uint64 }
 
-// KindStats is what was sent and received of one kind of frame, without headers. A frame to n nodes counts n times.
+// KindStats is the traffic for one frame kind, without headers. A frame sent to n nodes counts n times.
 type KindStats struct{ Sent, Received Traffic }
 
-// Stats counts since Start, but for the four numbers of nodes.
+// Stats holds the current node counts, and counters since Start.
 type Stats struct {
 	Alive, Suspect, Dead, Left int // nodes by state; Alive counts this one. Dead and left ones are forgotten after ten minutes
 
 	Kinds                      map[Kind]KindStats
 	StatesSent, StatesReceived Traffic // by push/pull
 
-	// On the wire, with all that memberlist sends for itself.
+	// Wire traffic, including memberlist's own.
 	PacketsSent, PacketsReceived         Traffic
 	StreamBytesSent, StreamBytesReceived uint64
 
-	Dropped      uint64 // frames that were received and had to go because Receive was too slow
+	Dropped      uint64 // frames dropped because Receive was too slow
 	SendErrors   uint64 // frames that could not be sent to a node
 	Oversized    uint64 // calls of Broadcast with more than MaxFrame bytes or a kind that does not exist
 	BadFrames    uint64 // received: too short or too long
 	Unknown      uint64 // received: of a kind or version that this node does not know
-	Strangers    uint64 // frames and states of nodes that are no members, for example of a second one with a member's name
+	Strangers    uint64 // frames and states from non-members
 	BigStates    uint64 // states of this node that were longer than MaxState and not sent
 	BadStates    uint64 // received: of another version, or longer than MaxState
-	Refused      uint64 // announcements of nodes that were refused, for example of another cluster
+	Refused      uint64 // rejected node announcements, such as from another cluster
 	Conflicts    uint64 // announcements of a living member's name with another address
 	RefusedConns uint64 // connections over the bounds, and packets too long
 	Rejoins      uint64 // attempts to join a node, and those of them that failed
@@ -57,7 +57,7 @@ type counters struct {
 	rejoins, rejoinErrors                                         atomic.Uint64
 }
 
-// Stats returns the counters. They are read one after the other.
+// Stats returns the counters, which are not read atomically.
 func (c *Cluster) Stats() Stats {
 	s := Stats{
 		Alive:      1,

@@ -32,7 +32,7 @@ const (
 	noKeys       fault = "no keys to check tokens with have been obtained yet"
 )
 
-// ErrNoKeys is what Verify returns as long as no public key was ever obtained: the token may well be good.
+// ErrNoKeys means that no public key has been loaded yet. The token may be valid.
 var ErrNoKeys error = noKeys
 
 // curable reports whether fetching the keys again may help. A new key without a kid, or with a reused one, shows as a bad

@@ -16,12 +16,12 @@ const (
 	minRefresh     = time.Second
 )
 
-// Options say whose tokens are accepted. One of Secret, JWKSFile and JWKSURL is needed; all may be given.
+// Options configures a Verifier. At least one of Secret, JWKSFile and JWKSURL is required.
 type Options struct {
-	Secret   string        // key of HS256, 32 bytes or more; if empty, HS256 is not accepted
+	Secret   string        // HS256 key of at least 32 bytes; empty disables HS256
 	JWKSFile string        // file of public keys (JWK Set), 1 MiB at most
 	JWKSURL  string        // https (or http) URL of public keys
-	Refresh  time.Duration // between two fetches of JWKSURL, 1 s or more; 0: 5 min. Shorter: revoked keys go sooner, the issuer is asked more
+	Refresh  time.Duration // fetch interval, at least 1 s; 0 means 5 min. Shorter drops revoked keys sooner but loads the issuer
 
 	Issuer   string // if not empty, iss must be this
 	Audience string // if not empty, aud must be this or hold it

@@ -13,7 +13,7 @@ import (
 // maxClaims bounds what a Token takes, in bytes. Claims repeat the names above them, so a token of 8 KiB could take megabytes.
 const maxClaims = 32 << 10
 
-// Token is a token that was good when it was verified. Immutable, safe for concurrent use.
+// Token holds the claims of a verified token. It is immutable.
 type Token struct {
 	claims []claim // sorted by path, no two alike
 	weight int64   // bytes it takes
@@ -22,10 +22,9 @@ type Token struct {
 // claim is a scalar somewhere in a token.
 type claim struct{ path, value string }
 
-// Claim returns the claim of that name: a string as it is, a number or a bool as its JSON text, an integer (to 2^53) in
-// plain digits. Dots lead into objects: "realm.tenant" is {"realm": {"tenant": …}}, unless there is a claim with that very name; of
-// several readings the least nested that has a value counts, then that with the longer outer names. False if there is no such
-// claim, or if it is empty, null, an array or an object. No allocation.
+// Claim returns a scalar claim as text. Numbers and bools appear as in JSON, and integers up to 2^53 as plain digits. Dots select
+// nested claims, as in "realm.tenant". If that is ambiguous, the least nested value wins, then the one with longer outer names. It
+// returns false for missing, empty, null, array and object claims. It does not allocate.
 func (t *Token) Claim(name string) (string, bool) {
 	i, ok := slices.BinarySearchFunc(t.claims, name, func(c claim, name string) int { return strings.Compare(c.path, name) })
 	if !ok {

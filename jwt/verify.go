@@ -45,20 +45,20 @@ type Verifier struct {
 	refreshed                       atomic.Int64 // wall clock, ns
 }
 
-// Stats counts since New.
+// Stats holds a Verifier's counters and cache size.
 type Stats struct {
 	Keys            int       // public keys that tokens are checked with, and the secret
-	Hits            uint64    // good tokens that were remembered
-	BadHits         uint64    // bad tokens that were remembered
+	Hits            uint64    // cache hits for valid tokens
+	BadHits         uint64    // cache hits for invalid tokens
 	Misses          uint64    // tokens that were checked
-	Entries         int       // tokens remembered, some of which may have ended
-	Bytes           int64     // that they take
+	Entries         int       // cached tokens, including expired ones
+	Bytes           int64     // cache memory
 	RefreshFailures uint64    // times the file or the URL gave no keys
 	LastRefresh     time.Time // when the file or the URL last gave keys, new or not; zero: never
 }
 
-// New returns a Verifier with the keys of o's file and its secret. An unreadable file, a set without usable keys, a weak
-// secret and nonsense in o are errors. It fetches nothing and starts nothing: see Run.
+// New returns a Verifier with o's secret and key file loaded. It rejects invalid options, a weak secret, and a file without usable
+// keys. Fetching starts with Run.
 func New(o Options) (*Verifier, error) {
 	if err := o.prepare(); err != nil {
 		return nil, err
@@ -90,10 +90,8 @@ func New(o Options) (*Verifier, error) {
 	return v, nil
 }
 
-// Verify returns the token if it is good now. The error is one line for people that says why it is not, and holds nothing
-// of the token; it is ErrNoKeys if that cannot be told yet. A token that was good or bad a moment ago is looked up, in a
-// fraction of a microsecond and without allocation; see the package comment. A token that a newly published key may have
-// signed waits for that key, 4 s at most.
+// Verify returns the token's claims if it is valid now. The error is one readable line that quotes nothing from the token. Cached
+// results take under a microsecond. A token that a newly published key may have signed waits up to 4 s for that key.
 func (v *Verifier) Verify(token string) (*Token, error) {
 	if len(token) > maxToken {
 		return nil, tooLong
@@ -232,7 +230,7 @@ func acceptable(header map[string]any, claims gojwt.MapClaims) fault {
 	return ""
 }
 
-// Stats returns the counters. It looks at every entry, so it is for a scrape, not for a request.
+// Stats returns the counters. It scans the cache, so keep it off the request path.
 func (v *Verifier) Stats() Stats {
 	ring := v.ring.Load()
 	s := Stats{

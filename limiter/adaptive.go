@@ -5,16 +5,16 @@ import (
 	"time"
 )
 
-// An Observation is what a controller of an adaptive limit sees of one interval.
+// Observation is one interval's input to the controller of an adaptive limit.
 type Observation struct {
 	Every    time.Duration // length of the interval
-	Pressure float64       // how loaded what the limit protects is, 0 to 1
+	Pressure float64       // load on the protected resource, 0 to 1
 	Asked    float64       // units asked for in the interval
-	Admitted float64       // units of them that were admitted
+	Admitted float64       // units admitted in the interval
 }
 
-// Adaptation is the state of the controller of an adaptive limit, and its answer: Factor, by which the configured limit is to be
-// multiplied. The zero value is the state at the start. It is a value: Next is a pure function.
+// Adaptation is the state of an adaptive limit's controller. Factor multiplies the configured limit. The zero value is the initial
+// state.
 type Adaptation struct {
 	Factor float64 // MinFactor to MaxFactor; 0 stands for 1
 	Level  float64 // demand, smoothed, in units a second
@@ -38,10 +38,9 @@ const (
 	trendShare    = 0.3             // as above, for the trend
 )
 
-// Next returns the state after an interval. The aim lies between MinFactor and MaxFactor: at low pressure as high as the forecast
-// demand needs, at least 1; as pressure rises to evenPressure it comes down to 1, and from there to 1 down to MinFactor. The factor goes
-// towards the aim exponentially, in its logarithm, with the time constant adaptTime. At low pressure a factor below 1 rises
-// as fast as it can fall, all the way to 1. Nonsense (a NaN, no time, what is out of range) counts as nothing seen.
+// Next returns the state after one interval, and ignores invalid observations. At low pressure the target factor is what the
+// forecast demand needs, from 1 to MaxFactor. It falls to 1 at evenPressure, and to MinFactor at pressure 1. The factor's logarithm
+// approaches the target with the time constant adaptTime. At low pressure a factor below 1 recovers as fast as it can fall.
 func (a Adaptation) Next(o Observation) Adaptation {
 	if a.Factor == 0 {
 		a.Factor = 1
@@ -85,7 +84,7 @@ func (a Adaptation) Next(o Observation) Adaptation {
 	return a
 }
 
-// Scaled returns r times f, for an adaptive limit: to 1/1024 of a unit, and at least one unit at once.
+// Scaled returns r times f, to 1/1024 of a unit and with a burst of at least 1.
 func (r Rate) Scaled(f float64) Rate {
 	if f == 1 {
 		return r

@@ -2,20 +2,20 @@ package limiter
 
 import "sync/atomic"
 
-// Budget bounds the memory of the buckets of several limiters together. A nil one bounds nothing. Safe for concurrent use.
+// Budget limits the combined bucket memory of several limiters. A nil Budget is unlimited. Safe for concurrent use.
 type Budget struct{ most, used atomic.Int64 }
 
-// NewBudget returns a budget of so many bytes.
+// NewBudget returns a budget of the given size.
 func NewBudget(bytes int64) *Budget {
 	b := new(Budget)
 	b.most.Store(bytes)
 	return b
 }
 
-// Set changes the bound. What is in use beyond a lower one stays in use; nothing is added to it.
+// Set changes the limit. Lowering it stops growth but frees nothing.
 func (b *Budget) Set(bytes int64) { b.most.Store(bytes) }
 
-// Most returns the bound in bytes, Used what is taken.
+// Most returns the limit in bytes.
 func (b *Budget) Most() int64 { return b.most.Load() }
 
 // Used returns the bytes in use.

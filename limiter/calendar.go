@@ -9,8 +9,8 @@ import (
 	"weir/internal/mono"
 )
 
-// Calendar names the periods of a quota: hours, days, weeks (from Monday) or months, in a place's time. A day on which the
-// clock is moved has 23 or 25 hours; an hour is 60 minutes even then.
+// Calendar defines a quota's periods in a time zone. Weeks start on Monday. Daylight saving makes a day 23 or 25 hours long; an
+// hour stays 60 minutes.
 type Calendar struct {
 	Period   string         // hour | day | week | month
 	Location *time.Location // nil is UTC
@@ -24,8 +24,8 @@ func (c Calendar) validate() error {
 	return fmt.Errorf("period %q is none of hour, day, week, month", c.Period)
 }
 
-// Around returns the period that t is in: from start, up to and without end. Where the clock is moved back over the start of a
-// period, that starts the first time and goes on; where it skips the start, it starts at what comes next.
+// Around returns the period [start, end) that contains t. If a clock change repeats a period's start, the first occurrence counts.
+// If it skips the start, the next instant does.
 func (c Calendar) Around(t time.Time) (start, end time.Time) {
 	loc := c.Location
 	if loc == nil {

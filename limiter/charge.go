@@ -6,14 +6,12 @@ import (
 	"weir/internal/mono"
 )
 
-// Charge is what one request spends, at several limiters, all or nothing. It is made to be a field of a pooled exchange: plan with
-// Add, Take, then Refund or Settle, Reset before the next. It keeps its memory: no allocation in the long run. The zero value is an
-// empty charge. Not safe for concurrent use; the limiters behind it are.
+// Charge is what one request spends at several limiters, all or nothing. Call Add for each step, then Take, then Refund or Settle.
+// Reset keeps its memory for the next request. The zero value is empty. Not safe for concurrent use.
 //
-// No lock spans the chain: steps are spent in order, and given back if a later one refuses. Between the two, others see the units as
-// spent. So that this harms nobody, plan those first that the fewest share, a user before its tenant before everybody: whoever is
-// refused by a limit of its own then never touches what it shares with others. Where requests may wait, others may in that moment have
-// been told to wait behind the units; then not all of them come back.
+// No lock spans the chain: steps are charged in order, and refunded if a later one rejects. Meanwhile other requests see those
+// units as spent, and one that queues behind them reduces the refund. So add the narrowest limit first: user, then tenant, then
+// global.
 type Charge struct {
 	state     chargeState
 	refusedBy int // the step, if refused
@@ -47,7 +45,7 @@ const (
 // Add plans to spend n ≥ 0 units of k at l, with no effect yet.
 func (c *Charge) Add(l *Limiter, k Key, n int64) { c.plan(step{limiter: l, key: k, n: n}) }
 
-// AddSoft plans a step that is decided, counted and reported like any other, and charged if it fits, but never refuses.
+// AddSoft plans a step that never rejects. It is counted and reported like any other, and charged if it fits.
 func (c *Charge) AddSoft(l *Limiter, k Key, n int64) {
 	c.plan(step{limiter: l, key: k, n: n, soft: true})
 }
@@ -60,8 +58,8 @@ func (c *Charge) plan(s step) {
 	c.steps = append(c.steps, s)
 }
 
-// Take spends every planned step in order. It returns -1, or the index of the step that refused, and then the others are
-// as they were: nothing is ever admitted too much. A second call panics, but for one after Again.
+// Take charges all steps in order and returns -1. If a step rejects, it refunds the others and returns that step's index. A second
+// call panics unless Again came between.
 func (c *Charge) Take(now mono.Time) (refusedBy int) {
 	if c.state != planned {
 		panic("BUG: limiter: second Take of a charge")
@@ -156,8 +154,7 @@ func (p *step) charge(n int64, now mono.Time) {
 	}
 }
 
-// Decline makes a charge that was taken one that step i refused: somebody else decides about that one. What the others spent is given
-// back.
+// Decline refunds a charge that was taken and records step i as having rejected it. It serves limits that are decided elsewhere.
 func (c *Charge) Decline(i int, now mono.Time) {
 	if c.state != charged {
 		panic("BUG: limiter: Decline of a charge that was not taken")
@@ -177,8 +174,7 @@ func (c *Charge) Decline(i int, now mono.Time) {
 	c.state, c.refusedBy = refused, i
 }
 
-// Again plans the same steps anew after a refusal, so that Take may be called once more. That refusal is then not counted: the last
-// one is the answer.
+// Again allows another Take after a rejection, and removes that rejection from the counters.
 func (c *Charge) Again() {
 	if c.state == refused {
 		c.state = planned
@@ -191,8 +187,8 @@ func (c *Charge) Again() {
 // Len is the number of planned steps.
 func (c *Charge) Len() int { return len(c.steps) }
 
-// Decisions are the answers of the steps, after Take. If the chain was refused, those of the other steps say how they
-// stand with nothing spent. The slice is part of c and valid until Reset.
+// Decisions returns each step's decision after Take. After a rejection the other steps show their state with nothing spent. The
+// slice is valid until Reset.
 func (c *Charge) Decisions() []Decision {
 	if c.state == planned {
 		return nil
@@ -200,8 +196,8 @@ func (c *Charge) Decisions() []Decision {
 	return c.decisions
 }
 
-// Wait is how long the request must wait, from the Take on, before it may go on: the longest of its steps but the soft ones. A
-// limiter whose own wait was shorter knows nothing of the rest: its bound is over the instants at which it let the request go on.
+// Wait returns how long after Take the request may proceed: the longest wait of any step that is not soft. Limiters with a shorter
+// wait do not learn of the extra delay.
 func (c *Charge) Wait() (longest time.Duration) {
 	if c.state == charged {
 		for i := range c.decisions {
@@ -219,8 +215,9 @@ func (c *Charge) Step(i int) (l *Limiter, k Key, n int64) {
 	return p.limiter, p.key, p.n
 }
 
-// Correct makes the cost of step i what it turned out to be, n ≥ 0 units: too much is given back, as far as it has not come back by
-// itself and nobody who waits relies on it (doc.go, Refunds); what is missing is charged, whatever is left. It does nothing before a successful Take and after Refund or Settle, for a soft step that did not fit, and for seats.
+// Correct sets the cost of step i to n ≥ 0 units. It refunds a surplus (see Refunds in the package comment), and charges a
+// shortfall even beyond the limit. It works only between a successful Take and Refund or Settle. It ignores seats, and soft steps
+// that did not fit.
 func (c *Charge) Correct(i int, n int64, now mono.Time) {
 	checkUnits(n)
 	p := &c.steps[i]
@@ -236,8 +233,7 @@ func (c *Charge) Correct(i int, n int64, now mono.Time) {
 	p.n, p.spent = n, n > 0
 }
 
-// Refund gives back everything a successful Take spent, as Correct to 0 would, once: after another Refund, after Settle, and if Take refused or
-// was not called it does nothing. The decisions say how the steps stand then.
+// Refund undoes a successful Take, like Correct to 0, and updates the decisions. After Refund or Settle it does nothing.
 func (c *Charge) Refund(now mono.Time) {
 	if c.state != charged {
 		return
@@ -258,7 +254,7 @@ func (c *Charge) Refund(now mono.Time) {
 	}
 }
 
-// Settle keeps what was spent, and gives back the seats that were in use: a later Refund does nothing.
+// Settle makes the charge final and releases its seats.
 func (c *Charge) Settle(now mono.Time) {
 	if c.state != charged {
 		return
@@ -271,7 +267,7 @@ func (c *Charge) Settle(now mono.Time) {
 	}
 }
 
-// Reset makes c empty again; what it spent stays spent. It costs as much as there were steps.
+// Reset empties c without refunding anything.
 func (c *Charge) Reset() {
 	clear(c.steps)
 	c.steps, c.decisions, c.state = c.steps[:0], c.decisions[:0], planned

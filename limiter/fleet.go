@@ -35,17 +35,17 @@ const (
 // longAgo is earlier than any instant; what is over since then does not overflow.
 const longAgo mono.Time = math.MinInt64 / 2
 
-// FleetOptions of a Fleet.
+// FleetOptions configures a Fleet.
 type FleetOptions struct {
 	Self        uint64        // this node; not 0
 	Incarnation uint32        // higher after every restart
 	Interval    time.Duration // between two regular frames
 	Delay       time.Duration // one way, to the other nodes; SetDelay changes it
-	Start       mono.Time     // of the first regular frame: spread over an interval, so that nodes do not speak all at once
+	Start       mono.Time     // time of the first regular frame; randomize it so that nodes don't all send at once
 }
 
-// Fleet keeps limits together with the fleets of other nodes. It opens no socket and starts no goroutine: its owner calls Step, hands
-// what it returns to every other node, and theirs to Receive. Safe for concurrent use.
+// Fleet shares this node's limits with other nodes. It has no socket or goroutine. Its owner broadcasts the frames from Step and
+// passes incoming ones to Receive. Safe for concurrent use.
 type Fleet struct {
 	self        uint64
 	incarnation uint32
@@ -102,7 +102,7 @@ type peer struct {
 	incarnation, seq      uint32
 }
 
-// NewFleet returns a fleet of this node alone.
+// NewFleet returns a fleet that contains only this node.
 func NewFleet(o FleetOptions) *Fleet {
 	f := &Fleet{self: o.Self, incarnation: o.Incarnation, interval: o.Interval, delay: o.Delay, next: o.Start, began: o.Start, keep: 1, total: 1,
 		wake: make(chan struct{}, 1), limiters: map[uint64]*Limiter{}, numbers: map[uint64]int{}, minorAt: longAgo}
@@ -112,10 +112,10 @@ func NewFleet(o FleetOptions) *Fleet {
 
 func (f *Fleet) view() *view { return f.seen.Load() }
 
-// Wake tells that Step should be called soon: some key's spending should be told.
+// Wake returns a channel that signals when Step has something urgent to report.
 func (f *Fleet) Wake() <-chan struct{} { return f.wake }
 
-// SetDelay sets how long a frame takes to the other nodes.
+// SetDelay sets the one-way network delay to the other nodes.
 func (f *Fleet) SetDelay(d time.Duration, now mono.Time) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -240,15 +240,15 @@ func (f *Fleet) silence() time.Duration { return 4 * (f.interval + f.delay) }
 
 func (f *Fleet) silent(now mono.Time, p *peer) bool { return now.Sub(p.heard) > f.silence() }
 
-// FleetStats are a fleet's counters and its size now.
+// FleetStats holds a fleet's counters and current size.
 type FleetStats struct {
-	Nodes, Heard int     // members that count, and of these heard lately; this node included
-	Share        float64 // of its share that this node uses: less than 1 while it hears less than half
-	Cells        int     // keys that are told of
+	Nodes, Heard int     // members, and those heard recently; both include this node
+	Share        float64 // fraction of its share that this node uses; below 1 in a minority
+	Cells        int     // hot keys
 	Frames       uint64  // sent, to every node
 	Records      uint64  // sent
-	Strangers    uint64  // frames of nodes that are no members
-	NoRoom       uint64  // records of keys that there was no room for
+	Strangers    uint64  // frames from invalid senders
+	NoRoom       uint64  // records dropped for lack of memory
 }
 
 // Stats returns the counters.

@@ -57,8 +57,8 @@ func (f *Fleet) head(now mono.Time, regular bool) []byte {
 	return b
 }
 
-// Receive takes in a frame of another node. One that is malformed, of another version, or of a node that is no member is an error and
-// changes nothing but what came before the fault.
+// Receive applies another node's frame. A malformed frame, another version or an invalid sender is an error. Records before the
+// fault stay applied.
 func (f *Fleet) Receive(frame []byte, now mono.Time) error {
 	le := binary.LittleEndian
 	if len(frame) < frameHead || frame[0] != frameVersion {

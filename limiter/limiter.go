@@ -11,7 +11,7 @@ import (
 	"weir/internal/mono"
 )
 
-// DefaultMaxBytes holds about 1.1 million keys that all owe something at the same moment.
+// DefaultMaxBytes holds about 1.1 million active keys.
 const DefaultMaxBytes = 64 << 20
 
 // minShardBytes is what a shard gets at least: room for 64 keys.
@@ -20,26 +20,19 @@ const minShardBytes = 4 << 10
 // MinMaxBytes is the smallest bound New accepts.
 const MinMaxBytes = 16 * minShardBytes
 
-// Options of a Limiter.
+// Options configures a Limiter.
 type Options struct {
-	// MaxBytes bounds the memory of the buckets; 0 is DefaultMaxBytes. A key costs 53 to 60 bytes. Memory is taken as keys
-	// come, not beforehand. More: fewer newcomers share a bucket in a flood; less: a smaller worst case.
+	// MaxBytes limits bucket memory, which is allocated as keys arrive; 0 means DefaultMaxBytes. A key costs 53 to 60 bytes. With more,
+	// fewer keys share a bucket in a flood.
 	MaxBytes int64
-	// Budget bounds several limiters together; nil: there is none.
-	Budget *Budget
-	// Epoch is the wall clock at mono.Time(0) in nanoseconds since 1970: windows begin by it. Read once, so that setting the clock
-	// moves no window.
-	Epoch int64
-	// Track has Changed report what changed: for quotas and fixed windows only.
-	Track bool
-	// Fleet shares the limit with the fleets of other nodes; nil: it is this node's own. Share tells it from their other limits and must be
-	// the same on all of them.
-	Fleet *Fleet
-	Share uint64
+	Budget   *Budget // limits several limiters together; may be nil
+	Epoch    int64   // Unix time of mono.Time(0) in nanoseconds; windows are aligned to it
+	Track    bool    // enables Changed, for quotas and fixed windows
+	Fleet    *Fleet  // shares the limit with other nodes; nil keeps it local
+	Share    uint64  // identifies the limit within the fleet; the same on every node
 }
 
-// Limiter is one policy's numbers and its buckets, one per key. All methods are safe for concurrent use, and none allocates
-// for a key that is known.
+// Limiter holds one policy's limit and a bucket per key. It is safe for concurrent use and does not allocate for known keys.
 type Limiter struct {
 	name   string
 	max    atomic.Int64
@@ -60,7 +53,7 @@ type Limiter struct {
 	waiters waiters
 }
 
-// New returns a limiter in which nobody owes anything.
+// New returns a limiter with all buckets full.
 func New(name string, s Spec, o Options) (*Limiter, error) {
 	if err := s.Validate(); err != nil {
 		return nil, fmt.Errorf("limiter %s: %w", name, err)
@@ -103,7 +96,7 @@ func shardLimit(maxBytes int64, n int) int64 {
 	return maxBytes/int64(n) - int64(unsafe.Sizeof(shard{}))
 }
 
-// FixedBytes is what a limiter of that bound (0: DefaultMaxBytes) takes before its first key: Stats.Bytes includes it, a Budget does not.
+// FixedBytes returns the memory of an empty limiter with that MaxBytes. Stats.Bytes includes it; a Budget does not.
 func FixedBytes(maxBytes int64) int64 {
 	if maxBytes == 0 {
 		maxBytes = DefaultMaxBytes
@@ -124,11 +117,10 @@ func (l *Limiter) meter(s Spec) meter {
 	return newMeter(s, l.epoch)
 }
 
-// Shared reports whether the limit is kept together with other nodes.
+// Shared reports whether the limit is shared with other nodes.
 func (l *Limiter) Shared() bool { return l.fleet != nil }
 
-// Join has what other nodes spend of a shared limit count, and tells them what is spent here. Before, it is only this node's share. Again it
-// does nothing.
+// Join starts exchanging usage with the fleet. Until then the limiter enforces only this node's share. Further calls do nothing.
 func (l *Limiter) Join(now mono.Time) {
 	if l.fleet != nil && l.fleet.register(l) {
 		l.reshare(now)
@@ -165,14 +157,14 @@ func (l *Limiter) part(now mono.Time) {
 // Name returns the policy's name.
 func (l *Limiter) Name() string { return l.name }
 
-// Spec returns what the limiter counts by.
+// Spec returns the current limit.
 func (l *Limiter) Spec() Spec { return *l.spec.Load() }
 
-// SetSpec changes the numbers in place; the algorithm stays. What a key has spent stays spent: a token or leaky bucket keeps the
-// units it owes, fractions rounded up to a tick of the new rate; one that owes more than the new burst is empty, not worse, but for
-// what was let in ahead of time. A higher limit is there at once, less what is owed. A window that changes its length counts all that
-// counted as spent now. What is in flight can give back nothing then, nor after any change of a token or leaky bucket. Buckets change a shard at a time, about 20 ns each under the shard's mutex. The spec in force is no change.
-// An invalid spec is an error and changes nothing.
+// SetSpec changes the limit in place. An invalid spec or another algorithm is an error and changes nothing.
+//
+// Spent units stay spent, and a higher limit applies at once. A bucket's debt is capped at the new burst, plus what was admitted
+// early. If a window's length changes, its usage counts as spent now. That, or any change to a token or leaky bucket, voids the
+// refunds of requests in flight. Each bucket takes about 20 ns under its shard's mutex.
 func (l *Limiter) SetSpec(s Spec, now mono.Time) error {
 	if err := s.Validate(); err != nil {
 		return fmt.Errorf("limiter %s: %w", l.name, err)
@@ -195,8 +187,8 @@ func (l *Limiter) SetSpec(s Spec, now mono.Time) error {
 	return nil
 }
 
-// SetMaxBytes changes the bound of the memory of the buckets. What is there beyond a lower one stays, and nothing is added to it; the
-// number of shards stays that of New too, so that with less than MinMaxBytes most keys share a bucket. After Retire it only shows in Stats.
+// SetMaxBytes changes the memory limit. Lowering it stops growth but frees nothing. The number of shards is fixed, so below
+// MinMaxBytes most keys share a bucket. After Retire it affects only Stats.
 func (l *Limiter) SetMaxBytes(n int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -213,7 +205,7 @@ func (l *Limiter) SetMaxBytes(n int64) {
 	}
 }
 
-// Retire gives the memory back to the budget when the limiter is of no more use. What is still in flight may go on with it.
+// Retire returns the limiter's memory to the budget. Requests in flight may still use the limiter.
 func (l *Limiter) Retire() {
 	if l.fleet != nil {
 		l.fleet.retire(l)
@@ -233,11 +225,8 @@ func (l *Limiter) Retire() {
 	}
 }
 
-// Take spends n ≥ 0 units of k's budget at instant now and reports the outcome; a refusal spends nothing.
-//
-// doc.go says what each algorithm promises. Expected O(1) under one shard's mutex, no allocation for a known key. A now earlier
-// than the bucket's last change counts as that change. More units than there ever are never succeed: Decision.Retry is Never.
-// n = 0 is a Peek that always succeeds.
+// Take spends n ≥ 0 units of k's budget, or nothing if it rejects. n = 0 always succeeds. A now before the bucket's last change
+// counts as the time of that change. It takes expected O(1) under one shard's mutex.
 func (l *Limiter) Take(k Key, n int64, now mono.Time) (d Decision) {
 	checkUnits(n)
 	s, h := l.shard(k)
@@ -248,15 +237,14 @@ func (l *Limiter) Take(k Key, n int64, now mono.Time) (d Decision) {
 	return d
 }
 
-// Peek is the answer that Take would give, with no effect: nothing is spent, created or counted.
+// Peek returns the decision that Take would make, without spending, creating or counting anything.
 func (l *Limiter) Peek(k Key, n int64, now mono.Time) Decision {
 	checkUnits(n)
 	s, h := l.shard(k)
 	return s.peek(k, h, n, now)
 }
 
-// Count has Counts tell of one decision more about k that was made elsewhere. It spends nothing. A key without a bucket gets one, if there
-// is room.
+// Count records for Counts a decision that was made elsewhere. It spends nothing, but creates k's bucket if there is room.
 func (l *Limiter) Count(k Key, allowed bool, now mono.Time) {
 	s, h := l.shard(k)
 	s.mu.Lock()
@@ -274,8 +262,8 @@ func (l *Limiter) Count(k Key, allowed bool, now mono.Time) {
 	}
 }
 
-// Reset lets k start anew, as a key never seen, and reports whether there was anything to forget. Seats in use stay in use. What a
-// key spent while there was no room for it is not its own, and stays. What keys of the same shard have in flight gives nothing back.
+// Reset clears k's usage and reports whether there was any. Seats in use and charges to the overflow bucket stay. It voids the
+// refunds of requests in flight in the same shard.
 func (l *Limiter) Reset(k Key, now mono.Time) bool {
 	s, h := l.shard(k)
 	s.mu.Lock()
@@ -300,8 +288,7 @@ func (l *Limiter) Reset(k Key, now mono.Time) bool {
 	return true
 }
 
-// Counts returns how many decisions about k were made since its bucket was, and false if it has none. They are not kept when a
-// bucket that owes nothing gives way to a newcomer's.
+// Counts returns the decisions about k since its bucket was created, or false if it has none. Eviction resets them.
 func (l *Limiter) Counts(k Key) (allowed, refused uint32, ok bool) {
 	s, h := l.shard(k)
 	s.mu.Lock()
@@ -313,11 +300,9 @@ func (l *Limiter) Counts(k Key) (allowed, refused uint32, ok bool) {
 	return e.allowed, e.refused, true
 }
 
-// Changed calls each with the state of every key that changed since the last call, if the limiter tracks: the number of its window
-// (of a quota: the seconds since 1970 of its start) and what is spent in it. each is called without a lock, and may call the
-// limiter. What newcomers without room spent together is not reported.
-//
-// It looks at every bucket of a shard in which one changed, about 5 ns each under the shard's mutex.
+// Changed calls each for every key that changed since the last call; it needs Options.Track. A quota's window number is its start
+// in Unix seconds. The overflow bucket is not reported. each runs without a lock and may use the limiter. Shards with changes are
+// scanned, at about 5 ns per bucket.
 func (l *Limiter) Changed(each func(k Key, window, used int64)) {
 	var list []entry
 	for i := range l.shards {
@@ -331,8 +316,8 @@ func (l *Limiter) Changed(each func(k Key, window, used int64)) {
 	}
 }
 
-// Restore puts back what Changed reported to an earlier limiter. What is no longer the window in progress is ignored, and what k has
-// spent since is kept if it is more. It reports false if there is no room.
+// Restore loads usage that Changed reported earlier. It ignores other windows than the current one, and never lowers usage. It
+// returns false if there is no room.
 func (l *Limiter) Restore(k Key, window, used int64, now mono.Time) bool {
 	s, h := l.shard(k)
 	s.mu.Lock()
@@ -369,16 +354,16 @@ func checkUnits(n int64) {
 	}
 }
 
-// Stats are a limiter's counters since New and its size now.
+// Stats holds a limiter's counters and current size.
 type Stats struct {
-	Allowed   uint64 // decisions to spend. A step of a chain that another step refused is not counted
-	Refused   uint64 // decisions not to, those of shadow steps among them
-	Refunded  uint64 // allowed ones that were given back
-	Overflow  uint64 // times a shared bucket paid, for want of room
-	Evictions uint64 // buckets that were full again and made room for another key
-	Keys      int64  // buckets in memory, those that are full again among them
-	Bytes     int64  // memory of the buckets; what a grown table left to the garbage collector is not counted
-	MaxBytes  int64  // bound of Bytes
+	Allowed   uint64 // excludes steps of a chain that another step rejected
+	Refused   uint64 // includes soft steps
+	Refunded  uint64 // allowed, then refunded
+	Overflow  uint64 // charges to an overflow bucket
+	Evictions uint64 // idle buckets replaced by another key
+	Keys      int64  // buckets in memory, including idle ones
+	Bytes     int64  // bucket memory, excluding garbage left by growth
+	MaxBytes  int64  // limit on Bytes
 }
 
 // Stats adds up the shards, about 20 ns each.
@@ -399,10 +384,9 @@ func (l *Limiter) Stats() Stats {
 	return st
 }
 
-// Await returns a channel that is sent to when seats of k may have come back, in the order in which callers asked, one caller each
-// time; and what the caller must call when it waits no longer. Await first, then Take again: what comes back in between is not
-// missed. Who was sent to takes, or plans a Charge that takes, or else the next one is not told before seats come back again. Who
-// has been refused once more is behind all others. Only Concurrency gives anything back in this way.
+// Await queues the caller for k's seats. The channel signals one caller at a time, in order, when seats may be free. Call Take
+// after Await so that no release is missed, and leave when done waiting. A woken caller must try to take, or the next one sleeps
+// until another release. A caller that is rejected again queues at the back.
 func (l *Limiter) Await(k Key) (back <-chan struct{}, leave func()) {
 	w := &l.waiters
 	c := make(chan struct{}, 1)
@@ -416,12 +400,11 @@ func (l *Limiter) Await(k Key) (back <-chan struct{}, leave func()) {
 	return c, func() { w.leave(k, c) }
 }
 
-// Waiting is how many wait for seats: those of Await that were neither sent to nor have left.
+// Waiting returns the number of callers queued by Await.
 func (l *Limiter) Waiting() int64 { return l.waiters.n.Load() }
 
-// Excess says how far a shared limit may be exceeded, in units: by derivation (doc.go, Shared limits) at worst, with all nodes in touch and
-// the busiest key asked for as much as it was at most so far, in requests no larger than this node has granted; and
-// the most that this node has seen.
+// Excess returns the worst-case and the largest observed overshoot of a shared limit, in units. The bound assumes a connected
+// fleet, and the peak demand and largest request seen so far. The package comment derives it.
 func (l *Limiter) Excess() (bound, seen float64) {
 	if l.fleet == nil {
 		return 0, 0

@@ -43,7 +43,7 @@ func (f *Fleet) number(id uint64, now mono.Time) int {
 	return i
 }
 
-// Members tells which nodes there are, this one included or not, and which of the others left by their own will since the last call.
+// Members sets the live nodes, with or without this one, and those that left gracefully since the last call.
 func (f *Fleet) Members(alive, left []uint64, now mono.Time) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -18,7 +18,7 @@ const (
 	frameHead    = 19
 	sectionHead  = 9
 	recordLen    = 35
-	// MaxFrame is the most bytes of a frame.
+	// MaxFrame is the maximum frame size in bytes.
 	MaxFrame = 1280
 	maxDeaf  = 64
 	maxPeers = 1024

@@ -17,8 +17,8 @@ const (
 	kindSeats               // when it is given back
 )
 
-// shares is the meter of a limit that the nodes of a fleet share. A key whose spending could not exhaust this node's share is cold: its
-// bucket is that of a plain meter of 1/n of the numbers, and nobody hears of it. Any other is hot: its bucket stands for a cell.
+// shares is the meter of a shared limit. It handles cold keys, with a plain meter of 1/n of the limit. A hot key's bucket only
+// points to its cell, which the shard calls directly.
 type shares struct {
 	spec   Spec
 	kind   kind

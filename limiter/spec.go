@@ -11,7 +11,7 @@ type Algorithm uint8
 // The algorithms.
 const (
 	TokenBucket   Algorithm = iota // a burst at once, refilled steadily
-	LeakyBucket                    // the same as a meter; with MaxWait it lets requests go one by one, evenly
+	LeakyBucket                    // like TokenBucket, but with MaxWait it spaces requests evenly
 	SlidingWindow                  // at most Rate.N in every interval of Rate.Per
 	FixedWindow                    // at most Rate.N in each interval of Rate.Per, counted from 1970
 	Concurrency                    // at most Rate.N at once; given back when done
@@ -34,7 +34,7 @@ func AlgorithmOf(name string) (a Algorithm, ok bool) {
 	return 0, false
 }
 
-// MaxParts is the most sub-windows of a sliding window.
+// MaxParts is the maximum number of sub-windows in a sliding window.
 const MaxParts = 1000
 
 // maxLimit is the most units of windows, quotas and seats: sums of two stay in 64 bits.
@@ -43,16 +43,16 @@ const maxLimit = 1 << 62
 // maxWindowed is the most units of a sliding window: sub-windows are counted in 32 bits, and what is settled late may exceed the limit.
 const maxWindowed = 1 << 31
 
-// Spec is what a limiter counts by. The zero value of Algorithm is the token bucket.
+// Spec describes a limit. The zero Algorithm is the token bucket.
 type Spec struct {
 	Algorithm Algorithm
-	Rate      Rate          // windows and quotas go by N (and Per), Concurrency by N alone
+	Rate      Rate          // windows use N and Per; Quota and Concurrency use only N
 	Parts     int           // SlidingWindow: sub-windows, 1 to MaxParts
 	Calendar  Calendar      // Quota
-	MaxWait   time.Duration // TokenBucket, LeakyBucket, Adaptive: how long a Take may tell to wait; 0: it refuses at once
+	MaxWait   time.Duration // TokenBucket, LeakyBucket, Adaptive: the longest wait; 0 rejects at once
 }
 
-// Validate reports what makes s no spec.
+// Validate returns an error if s is out of range.
 func (s Spec) Validate() error {
 	switch s.Algorithm {
 	case TokenBucket, LeakyBucket, Adaptive:

@@ -21,7 +21,7 @@ const (
 	stateLine    = 30
 )
 
-// State returns what a node that joins must know, at most so many bytes of it.
+// State returns a snapshot for a joining node, limited to most bytes.
 func (f *Fleet) State(most int, now mono.Time) []byte {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -77,7 +77,7 @@ func (f *Fleet) appendState(b []byte, c *cell, now mono.Time) []byte {
 	return b
 }
 
-// Merge takes in the State of another node. A malformed one is an error and changes nothing but what came before the fault.
+// Merge applies another node's State. A malformed state is an error; keys before the fault stay applied.
 func (f *Fleet) Merge(state []byte, now mono.Time) error {
 	if len(state) < stateHead || state[0] != stateVersion {
 		return errFrame
@@ -194,7 +194,7 @@ func (c *cell) learnLine(f *Fleet, b []byte, now mono.Time) {
 	c.sumV += f.stockWeight(d) - f.stockWeight(0)
 }
 
-// Leave returns the last frames of a node that goes: it needs no share any more.
+// Leave returns this node's final frames, which give up its shares.
 func (f *Fleet) Leave(now mono.Time) [][]byte {
 	f.mu.Lock()
 	defer f.mu.Unlock()

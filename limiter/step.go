@@ -7,8 +7,7 @@ import (
 	"weir/internal/mono"
 )
 
-// Step does what is due at now, and returns the frames to send to every other node and when to call it next at the latest. The frames
-// are the caller's.
+// Step does the work that is due. It returns frames to broadcast, which the caller owns, and the deadline for the next call.
 func (f *Fleet) Step(now mono.Time) (frames [][]byte, next mono.Time) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -1,6 +1,6 @@
 package shaping
 
-// Band is how much a request matters; those of a higher one go first.
+// Band is a request's priority. Higher bands are served first.
 type Band uint8
 
 const (

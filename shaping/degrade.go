@@ -10,10 +10,10 @@ import (
 	"weir/internal/mono"
 )
 
-// DegradeLevel says from which load to do without something.
+// DegradeLevel names the features to turn off from a given load.
 type DegradeLevel struct {
 	At       float64 // load, in (0,1]
-	Features uint32  // a bit for each thing to do without; what they are the caller knows
+	Features uint32  // one bit per feature, defined by the caller
 }
 
 const (
@@ -22,7 +22,7 @@ const (
 	restoreBelow = 0.1                    // how far below
 )
 
-// ValidateDegrade returns what is wrong with levels, in the words of the configuration.
+// ValidateDegrade checks levels. Its errors use the configuration's key names.
 func ValidateDegrade(levels []DegradeLevel) error {
 	var errs []error
 	for i, l := range levels {
@@ -38,8 +38,8 @@ func ValidateDegrade(levels []DegradeLevel) error {
 	return errors.Join(errs...)
 }
 
-// Degrader switches levels on under load, the lowest first, and off again in reverse order one by one: on after 200 ms at a level's load or above, off after
-// 1 s at 0.1 below it or less, each level a second of its own. Safe for concurrent use.
+// Degrader turns levels on under load, lowest first, and off in reverse order. A level turns on after 200 ms at its load. Each
+// turns off after its own second at more than 0.1 below that. Safe for concurrent use.
 type Degrader struct {
 	active atomic.Uint32 // features of the levels that are on
 
@@ -54,13 +54,13 @@ type Degrader struct {
 // DegradeChange says how many levels were on before and after a tick.
 type DegradeChange struct{ From, To int }
 
-// NewDegrader returns one with all levels off.
+// NewDegrader returns a Degrader with all levels off.
 func NewDegrader(levels []DegradeLevel) (*Degrader, error) {
 	d := &Degrader{}
 	return d, d.Reshape(levels)
 }
 
-// Reshape changes the levels in place. Those are on that come no later than the highest that was on. It changes nothing on an error.
+// Reshape replaces the levels, or changes nothing on error. Levels up to the highest active threshold stay on.
 func (d *Degrader) Reshape(levels []DegradeLevel) error {
 	if err := ValidateDegrade(levels); err != nil {
 		return err
@@ -82,8 +82,7 @@ func (d *Degrader) Reshape(levels []DegradeLevel) error {
 	return nil
 }
 
-// Tick takes the load at now into account and says what has changed, for the log. It is meant for every 100 ms; after more than a second without, all times
-// start anew, for nobody knows what the load was.
+// Tick records the load and returns the change. Call it every 100 ms. A gap of over a second restarts all timers.
 func (d *Degrader) Tick(now mono.Time, load float64) DegradeChange {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -142,5 +141,5 @@ func (d *Degrader) publishLocked() {
 	d.active.Store(features)
 }
 
-// Active returns what to do without now. One atomic load.
+// Active returns the features that are turned off now, with one atomic load.
 func (d *Degrader) Active() uint32 { return d.active.Load() }

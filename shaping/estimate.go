@@ -7,39 +7,38 @@ import (
 	"weir/internal/mono"
 )
 
-// Sample says how a request ended, as far as its latency tells of the upstream's load.
+// Sample classifies a finished request for an Estimator.
 type Sample uint8
 
 const (
 	Success Sample = iota // answered: its latency counts
 	Ignore                // says nothing: it never reached the upstream, or its client left
-	Drop                  // the upstream gave way under load: a timeout, a reset, its own 503
+	Drop                  // a sign of overload: a timeout, a reset or the upstream's 503
 )
 
-// Observation is one request that has given back its seat.
+// Observation describes a request that has released its seat.
 type Observation struct {
-	RTT      time.Duration // from the upstream's seat to the head of its answer, without any wait in our queue
-	InFlight int           // seats in use when it was given back, its own included
+	RTT      time.Duration // from getting the seat to the response header
+	InFlight int           // seats in use at release, including this one
 	Sample   Sample
 	Now      mono.Time
 }
 
-// Estimator works out how many requests an upstream takes at once. It is pure: it reads no clock and starts nothing. Not safe for
-// concurrent use.
+// Estimator finds how many concurrent requests an upstream can handle. It reads no clock. Not safe for concurrent use.
 type Estimator interface {
-	// Observe takes an observation into account and returns the limit that then holds.
+	// Observe records o and returns the new limit.
 	Observe(o Observation) (limit int)
-	// Limit is the limit in force.
+	// Limit returns the current limit.
 	Limit() int
 }
 
-// Reshaper is implemented by every Estimator of NewEstimator.
+// Reshaper is implemented by every Estimator that NewEstimator returns.
 type Reshaper interface {
-	// Reshape changes the bounds of the limit in place and keeps what was learnt. It refuses what EstimatorConfig.Validate refuses.
+	// Reshape changes the limit's range and keeps what was learned. It validates like EstimatorConfig.Validate.
 	Reshape(min, max int) error
 }
 
-// Algorithm is the way of an Estimator. The zero value is Gradient.
+// Algorithm selects an Estimator. The zero value is Gradient.
 type Algorithm uint8
 
 const (
@@ -68,12 +67,12 @@ func ParseAlgorithm(s string) (Algorithm, error) {
 	return 0, fmt.Errorf("unknown concurrency algorithm %q: gradient, vegas, aimd or fixed", s)
 }
 
-// EstimatorConfig says how to estimate. A field that is 0 has its default.
+// EstimatorConfig configures an Estimator. Zero fields get their defaults.
 type EstimatorConfig struct {
 	Algorithm Algorithm
-	Min       int // limit at least: DefaultMin. Higher: no starving after a wrong estimate, but more queueing in a small upstream
-	Max       int // limit at most: DefaultMax. Lower: less harm by a wrong estimate, but less of a large upstream
-	Initial   int // limit before anything is known: DefaultInitial, or the bound nearest to it
+	Min       int // higher avoids starvation after a bad estimate, but overloads a small upstream
+	Max       int // lower limits the harm of a bad estimate, but underuses a large upstream
+	Initial   int // the default is clamped to Min and Max
 }
 
 // Defaults of EstimatorConfig.
@@ -100,8 +99,7 @@ func (c EstimatorConfig) withDefaults() EstimatorConfig {
 	return c
 }
 
-// Validate says what is wrong with c, after its defaults: bounds that contradict each other, below 1 or beyond what a Gate can
-// hold, Initial outside of them, an unknown Algorithm.
+// Validate applies the defaults, then checks the algorithm and that 1 ≤ Min ≤ Initial ≤ Max < 2^31.
 func (c EstimatorConfig) Validate() error {
 	c = c.withDefaults()
 	if int(c.Algorithm) >= len(algorithms) {
@@ -116,7 +114,7 @@ func (c EstimatorConfig) Validate() error {
 	return nil
 }
 
-// NewEstimator returns an estimator that knows nothing yet. Its errors are those of Validate.
+// NewEstimator validates c and returns a new estimator.
 func NewEstimator(c EstimatorConfig) (Estimator, error) {
 	if err := c.Validate(); err != nil {
 		return nil, err

@@ -9,10 +9,10 @@ import (
 	"weir/internal/mono"
 )
 
-// Class is whose request it is and how much it matters.
+// Class is a request's flow and priority.
 type Class struct {
 	Band   Band
-	Weight uint16 // of its flow, beside the others in its band; 0 counts as 1
+	Weight uint16 // relative to other flows in the band; 0 means 1
 	Flow   uint64 // a hash that tells flows apart
 }
 
@@ -21,38 +21,38 @@ func (c Class) weight() uint64 { return uint64(max(1, c.Weight)) }
 // Ask is a request for a seat.
 type Ask struct {
 	Class
-	Due    mono.Time // when it is too late to begin; mono.Never: there is no such time
-	Client Client    // asked about every 50 ms while the request waits; nil: it stays
+	Due    mono.Time // deadline for getting a seat, or mono.Never
+	Client Client    // polled every 50 ms in the queue; may be nil
 }
 
-// GateConfig is the size of a Gate.
+// GateConfig configures a Gate.
 type GateConfig struct {
 	Limit     int           // seats; 0 is no limit (they are counted all the same)
-	Estimator Estimator     // works out the limit in force, at least 1 and at most Limit; nil: it is Limit. A pointer, of this gate alone
-	MaxLength int           // who may wait for a seat at once; 0: nobody waits
-	MaxWait   time.Duration // how long at most; 0: nobody waits
-	Aging     time.Duration // a band in which somebody has waited so long has a part of one seat in 16, whatever comes above it; 0: never
+	Estimator Estimator     // adapts the limit between 1 and Limit; nil, or a pointer that no other gate uses
+	MaxLength int           // queue length; 0 disables the queue
+	MaxWait   time.Duration // longest wait; 0 disables the queue
+	Aging     time.Duration // wait after which a lower band shares every 16th seat; 0 is never
 }
 
 // Refusal says why there was no seat.
 type Refusal uint8
 
 const (
-	OK           Refusal = iota // there was one
-	QueueFull                   // MaxLength others were waiting, none of which had to give way
+	OK           Refusal = iota // a seat was granted
+	QueueFull                   // the queue was full, and no request could be displaced
 	QueueTimeout                // none came free in time
 	TooLate                     // none would have come free in time: refused at once
-	Displaced                   // it waited in a full queue, and gave way to a request that matters more or of a flow that asks for less
+	Displaced                   // pushed out of a full queue by a higher band or a shorter flow
 	Gone                        // its client was gone before a seat came free
 	Refusals     = 6
 )
 
 var refusals = [Refusals]string{"ok", "queue_full", "queue_timeout", "too_late", "displaced", "gone"}
 
-// String is the word for r in metrics and logs.
+// String returns the name used in metrics and logs.
 func (r Refusal) String() string { return refusals[r] }
 
-// Gate limits how many requests are in progress, and says who is next. Safe for concurrent use.
+// Gate limits concurrent requests and queues the rest fairly. Safe for concurrent use.
 type Gate struct {
 	word  atomic.Uint64         // see word
 	tuner atomic.Pointer[tuner] // nil: the limit is fixed
@@ -88,7 +88,7 @@ func (w word) used() int  { return int(w & maxSeats) }
 func (w word) limit() int { return int(w >> 31 & maxSeats) }
 func (w word) room() bool { return w.used() < w.limit() }
 
-// Seat is the right to be in progress. It is a value to keep in one place: only one copy may be left.
+// Seat is the right to be in progress. Only one copy may call Leave.
 type Seat struct{ gate *Gate }
 
 // NewGate returns a gate with every seat free. A negative number in c, or more than 2^31-1 seats, panics.
@@ -107,9 +107,8 @@ func (c *GateConfig) check() {
 	}
 }
 
-// Enter takes a seat. If none is free, or others wait, it waits until a.Due, but at most MaxWait from now. A Due that has passed does
-// not keep a free seat from being taken. One compare-and-swap and no allocation if there is room and nobody waits. On a refusal the
-// Seat is empty, and leaving it does nothing.
+// Enter takes a seat, waiting until a.Due or for MaxWait, whichever ends first. A free seat is granted even after Due, with one
+// compare-and-swap and no allocation. A refusal returns an empty Seat, which is safe to leave.
 func (g *Gate) Enter(a Ask, now mono.Time) (Seat, Refusal) {
 	if g.tryEnter() {
 		return Seat{g}, OK
@@ -124,7 +123,7 @@ func (g *Gate) Enter(a Ask, now mono.Time) (Seat, Refusal) {
 	return Seat{g}, OK
 }
 
-// TryEnter takes a seat if one is free and nobody waits, and reports whether it did. It never blocks.
+// TryEnter takes a seat if one is free and the queue is empty. It never blocks.
 func (g *Gate) TryEnter() (Seat, bool) {
 	if g.tryEnter() {
 		return Seat{g}, true
@@ -239,9 +238,8 @@ func (g *Gate) restLocked() {
 	}
 }
 
-// Leave gives the seat back, to who is next, and tells the estimator that the request ended like k, rtt after it had its seat. Of
-// successes that end at the same time it may miss some, of drops none. A second call does nothing. No allocation; no lock if nobody
-// waits and there is no estimator.
+// Leave releases the seat and reports k and rtt to the estimator. Under contention the estimator may miss successes, but never
+// drops. Further calls do nothing. It does not allocate, and locks only for waiters or an estimator.
 func (s *Seat) Leave(k Sample, rtt time.Duration, now mono.Time) {
 	g := s.gate
 	if g == nil {
@@ -297,10 +295,8 @@ func (g *Gate) limitLocked(now mono.Time) {
 	g.grantLocked(now)
 }
 
-// Reshape changes the gate's size. Seats in use stay counted: if there are more than the new limit, nobody enters until
-// enough have left. Who waits keeps its place and its time, even in a queue now too long, and is let in if room grew. The same
-// Estimator goes on with what it has learnt; another takes its place, with the limit that it starts with; nil makes the limit fixed. It
-// panics as NewGate does.
+// Reshape applies c, and panics like NewGate. Seats in use stay counted, even above the new limit. Waiting requests keep their
+// places and deadlines. Passing the same Estimator keeps what it has learned.
 func (g *Gate) Reshape(c GateConfig, now mono.Time) {
 	c.check()
 	g.reshape.Lock()

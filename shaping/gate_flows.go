@@ -1,7 +1,7 @@
 package shaping
 
-// Crowds reports whether c's flow is one of those that make the queue long: it has, for its weight, at least half as many waiting in its band as the
-// flow that has most. No lock if nobody waits.
+// Crowds reports whether c's flow is at least half as long, by weight, as the longest in its band. It takes no lock if the queue is
+// empty.
 func (g *Gate) Crowds(c Class) bool {
 	if word(g.word.Load())&waiting == 0 {
 		return false

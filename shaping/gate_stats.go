@@ -6,15 +6,15 @@ import (
 	"weir/internal/mono"
 )
 
-// GateStats is a gate's state now and its counters since NewGate.
+// GateStats holds a gate's state and counters.
 type GateStats struct {
 	Limit     int                     // in force; 0 is none
-	HardLimit int                     // the configuration's; 0 is none
+	HardLimit int                     // as configured; 0 is none
 	InFlight  int                     // seats in use
 	Waiting   int                     // in the queue
 	Depth     [Bands]int              // the same, by band
 	MaxLength int                     // how many may wait
-	Flows     int                     // that wait; once for each band in which they do
+	Flows     int                     // waiting flows, counted once per band
 	Waited    uint64                  // seats given after a wait
 	Refused   [Refusals][Bands]uint64 // by reason and band; none under OK
 	Delay     time.Duration           // see Gate.Delay
@@ -29,7 +29,7 @@ func (s *GateStats) Of(r Refusal) uint64 {
 	return n
 }
 
-// Stats returns the gate's state and counters. Delay is as of the latest instant that the gate has been told.
+// Stats returns a snapshot. Its Delay is as of the latest time passed to the gate.
 func (g *Gate) Stats() GateStats {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -52,9 +52,9 @@ func (g *Gate) Stats() GateStats {
 	return s
 }
 
-// Delay returns the standing delay of the queue, as CoDel (RFC 8289) has it: the least time that any of those who were given seats in
-// the last 100 to 200 ms had waited, 0 if the queue was empty at any moment of them, and if nobody was given a seat how long who is next
-// has waited. A burst that passes leaves it 0; a queue that stands does not. No lock if nobody waits.
+// Delay returns the standing queue delay of CoDel (RFC 8289): the shortest wait for a seat in the last 100 to 200 ms. It is 0 if
+// the queue was ever empty in that time, so bursts don't count. If no seat was granted, it is the age of the next request. It takes
+// no lock if the queue is empty.
 func (g *Gate) Delay(now mono.Time) time.Duration {
 	if word(g.word.Load())&waiting == 0 {
 		return 0
@@ -76,16 +76,15 @@ func (g *Gate) delayLocked(now mono.Time) time.Duration {
 	return now.Sub(next.arrived)
 }
 
-// Forecast is what would become of a request.
+// Forecast is the result of Peek.
 type Forecast struct {
 	Refusal  Refusal       // QueueFull or TooLate if it would be refused at once
 	AtOnce   bool          // it would have a seat without waiting
-	Position int           // else: how many are served before it at least, if nobody leaves the queue and nobody else comes
-	Wait     time.Duration // what that takes at the rate at which seats were given lately; negative: not known
+	Position int           // minimum number of requests served first, if the queue does not change
+	Wait     time.Duration // at the recent service rate; negative if unknown
 }
 
-// Peek says what would become of a request of class c that asked now and could wait as long as anybody. It has no
-// effect.
+// Peek forecasts the fate of a request of class c without a deadline. It has no effect.
 func (g *Gate) Peek(c Class, now mono.Time) Forecast {
 	g.mu.Lock()
 	defer g.mu.Unlock()

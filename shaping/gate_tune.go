@@ -37,8 +37,7 @@ func (g *Gate) follow(t *tuner, now mono.Time) {
 	}
 }
 
-// Tune calls f with the gate's estimator while nobody else uses it, and puts the limit that it then has in force. It reports false,
-// and does nothing, if there is none.
+// Tune calls f with exclusive access to the estimator, then applies its limit. It returns false if there is no estimator.
 func (g *Gate) Tune(f func(Estimator), now mono.Time) bool {
 	t := g.tuner.Load()
 	if t == nil {

@@ -17,8 +17,8 @@ type Signal uint8
 const (
 	CPU        Signal = iota // share of the CPU this process may use
 	Memory                   // share of the memory it may use
-	QueueDelay               // seconds that who comes now will wait for a seat, if there is a standing queue: see Backlog
-	InFlight                 // requests in progress and waiting; with InFlightAuto, their share of what there is room for
+	QueueDelay               // seconds that a new request would wait in a standing queue; see Backlog
+	InFlight                 // active and waiting requests; with InFlightAuto, as a share of capacity
 	Peers                    // mean pressure of the fleet
 	Signals    = 5
 )
@@ -28,7 +28,7 @@ var signalNames = [Signals]string{"cpu", "memory", "queue_delay", "inflight", "p
 // String is the signal's name in the configuration and in metrics.
 func (s Signal) String() string { return signalNames[s] }
 
-// Reading is a signal as read, in its own unit. With an Err the value says nothing.
+// Reading is a signal's value in its own unit. Value is meaningless if Err is set.
 type Reading struct {
 	Value float64
 	Err   error
@@ -53,19 +53,19 @@ var errFirst = errors.New("a second reading is needed")
 // Readings are all signals at one instant.
 type Readings [Signals]Reading
 
-// InFlightAuto lets the requests in progress and waiting count against what there is room for.
+// InFlightAuto measures active and waiting requests against the available capacity.
 const InFlightAuto = -1
 
-// LoadConfig says at what a signal is full. 0 turns one off; at least one must be on.
+// LoadConfig sets the value at which each signal means full load. 0 turns a signal off; at least one must be on.
 type LoadConfig struct {
 	CPU        float64       // share, at most 1
 	Memory     float64       // share, at most 1
-	QueueDelay time.Duration // 50 ms is what a client hardly notices. Longer: the server never runs dry; shorter: clients wait less
+	QueueDelay time.Duration // longer keeps the upstream busy, shorter keeps latency low; clients hardly notice 50 ms
 	InFlight   int           // requests, or InFlightAuto
 	Global     bool          // the fleet's mean pressure counts
 }
 
-// Validate returns what is wrong with c, in the words of the configuration.
+// Validate checks c. Its errors use the configuration's key names.
 func (c LoadConfig) Validate() error {
 	var errs []error
 	share := func(name string, v float64) {
@@ -105,11 +105,11 @@ func (c LoadConfig) full(s Signal) float64 {
 	return 0
 }
 
-// Part is what one signal makes of the load.
+// Part is one signal's contribution to the load.
 type Part struct {
 	Value float64 // in the signal's unit, CPU smoothed
-	Load  float64 // Value over what is full
-	Raw   float64 // the last good reading over what is full
+	Load  float64 // Value divided by the signal's limit
+	Raw   float64 // the same without smoothing
 	On    bool
 	Known bool  // false: it does not count
 	Err   error // why the last reading failed; for a while the one before still counts
@@ -118,16 +118,16 @@ type Part struct {
 // Load is how loaded this node is, and why.
 type Load struct {
 	Level float64 // the worst of the signals that are known: 1 is full, at most MaxLevel
-	Own   float64 // the same without Peers: what is told to the peers
-	Worst Signal  // whose level it is
-	Known bool    // any signal is
+	Own   float64 // Level without Peers; this is sent to peers
+	Worst Signal  // the signal that sets Level
+	Known bool    // at least one signal is known
 	Parts [Signals]Part
 }
 
-// MaxLevel bounds a load: how far it is beyond full tells no more.
+// MaxLevel caps Load.Level.
 const MaxLevel = 2
 
-// Pressure is the load from 0 to 1, for people and for peers.
+// Pressure returns the load capped at 1.
 func (l *Load) Pressure() float64 { return min(1, l.Level) }
 
 const (
@@ -135,15 +135,11 @@ const (
 	staleAfter   = 5 * time.Second // how long the last good reading counts. When descriptors run out, under overload of all times, /proc cannot be opened
 )
 
-// Meter makes one load out of all signals: the greatest of what each is over its own limit, for the scarcest resource is the one that fails. It is
-// pure and not safe for concurrent use.
+// Meter combines the signals into one load: the highest ratio of a signal to its limit. Not safe for concurrent use.
 //
-// CPU is smoothed with a moving average of 1 s; it is what happened to run in a tenth of a second. Nothing else is: memory and in-flight are
-// levels, the queue delay is a minimum over 100 ms already.
-//
-// Of the peers the mean counts, beside what this node itself has. What a fleet can take is the sum of what its nodes can, so for equal nodes the load
-// of the whole is the mean; a balancer moves to this node what the others refuse. The greatest would let one sick node have the whole fleet shed what the
-// others have room for, and a node that is above the mean sheds by its own load anyway. Nodes must tell Own, not Level, or they would hear an echo.
+// Only CPU is noisy enough to be smoothed, over 1 s. Peers count by their mean, because a fleet's capacity is the sum of its
+// nodes'. The maximum would let one overloaded node make the whole fleet shed. Nodes must send Own instead of Level, or their load
+// would echo back.
 type Meter struct {
 	config LoadConfig
 	at     mono.Time
@@ -151,13 +147,13 @@ type Meter struct {
 	goodAt [Signals]mono.Time
 }
 
-// NewMeter returns a meter that knows nothing yet.
+// NewMeter returns a meter without readings.
 func NewMeter(c LoadConfig) (*Meter, error) {
 	m := &Meter{}
 	return m, m.Reshape(c)
 }
 
-// Reshape changes the limits; what is known stays. It changes nothing on an error.
+// Reshape changes the limits and keeps the readings. It changes nothing on error.
 func (m *Meter) Reshape(c LoadConfig) error {
 	if err := c.Validate(); err != nil {
 		return err
@@ -169,7 +165,7 @@ func (m *Meter) Reshape(c LoadConfig) error {
 	return nil
 }
 
-// Tick takes the readings at now into account and returns the load. It is meant for every 100 ms.
+// Tick records the readings and returns the load. Call it every 100 ms.
 func (m *Meter) Tick(now mono.Time, r *Readings) Load {
 	elapsed := max(0, now.Sub(m.at))
 	m.at = now
@@ -220,16 +216,15 @@ func (m *Meter) take(s Signal, r Reading, elapsed time.Duration) {
 	p.Value, p.Known, m.goodAt[s] = r.Value, true, m.at
 }
 
-// QueueState is what a gate says about its queue.
+// QueueState describes a gate's queue.
 type QueueState struct {
-	Standing time.Duration // the least time that any seat given lately was waited for (RFC 8289); 0: a seat was to be had at once
+	Standing time.Duration // see Gate.Delay
 	Waiting  int           // requests in the queue
 	Waited   uint64        // seats given after a wait, ever
 }
 
-// Backlog tells how long the queue of one gate makes a newcomer wait. What those who leave the queue have waited tells how long it was when they came: a
-// control loop around that delay cannot see what it does until the queue has drained once, and swings. Little's law gives the same figure at once: what
-// waits now over the rate at which seats are given. It is pure and not safe for concurrent use; the zero value is ready.
+// Backlog estimates a new request's wait by Little's law: queue length divided by service rate. Measured waits lag by a whole
+// queue, which would make the control loop oscillate. The zero value is ready. Not safe for concurrent use.
 type Backlog struct {
 	started bool
 	at      mono.Time
@@ -237,8 +232,8 @@ type Backlog struct {
 	seats   float64 // given a second, moving average while there is a queue
 }
 
-// Tick returns the reading of QueueDelay: 0 if there is no standing queue, for bursts are what a queue is for. It is meant for every 100 ms; a node takes
-// the greatest over its gates.
+// Tick returns the QueueDelay reading, which is 0 without a standing queue. Call it every 100 ms, and use the maximum over all
+// gates.
 func (b *Backlog) Tick(now mono.Time, q QueueState) Reading {
 	elapsed := now.Sub(b.at).Seconds()
 	given := float64(q.Waited - b.waited)

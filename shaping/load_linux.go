@@ -18,20 +18,16 @@ import (
 // memoryEvery is how often memory is read: memory.stat costs the kernel up to milliseconds on large machines.
 const memoryEvery = 500 * time.Millisecond
 
-// Machine reads how much CPU and memory this process uses of what it may use, from /proc and the control groups (cgroup v2, v1, or a mix).
-// Not safe for concurrent use.
+// Machine reads this process's CPU and memory utilization from /proc and cgroups (v1, v2 or both). Not safe for concurrent use.
 //
-// CPU: what counts as full is, for every control group above the process that has a quota, that quota, used by all that runs in the group; and for the
-// process alone GOMAXPROCS, or the CPUs it may run on if they are fewer. The worst of these counts. An interval in which a group was throttled counts
-// as full. What others use of a machine does not count: where they starve us, fewer requests of ours leave no more of it.
+// CPU is the highest of each enclosing cgroup's use of its quota, and the process's use of GOMAXPROCS or its CPU set. A throttled
+// interval counts as full. Other load on the machine is ignored, because shedding would not relieve it.
 //
-// Memory: for every control group above the process with a limit below the machine's memory, its working set (what is charged to it without inactive
-// page cache, as kubelet counts) over memory.max, or memory.high if lower. Without any, the process's resident memory over that and
-// what the machine has available. If GOMEMLIMIT is set, also what the garbage collector cannot free over it, and garbage does not count in the other
-// figures: the runtime frees it before it passes its limit, and may never do so earlier (GOGC=off).
+// Memory is the highest working set of an enclosing cgroup, as kubelet counts it, over the lower of memory.max and memory.high.
+// Without a cgroup limit it is RSS / (RSS + available). With GOMEMLIMIT, live memory over that limit counts too. Garbage is then
+// excluded everywhere, because the runtime may not collect it until it nears the limit.
 //
-// The control groups are found once, their limits are read anew each time. CPU is read at every call, memory twice a
-// second.
+// Cgroups are discovered once; their limits are reread each time. Memory is read twice a second.
 type Machine struct {
 	root   fs.FS
 	self   func() (time.Duration, error) // CPU time of this process
@@ -61,7 +57,7 @@ type cpuUse struct {
 	throttled uint64
 }
 
-// NewMachine returns a reader of the system whose root directory is given; nil is this system's.
+// NewMachine returns a Machine that reads below root; nil means "/".
 func NewMachine(root fs.FS) *Machine {
 	if root == nil {
 		root = os.DirFS("/")
@@ -81,7 +77,7 @@ func ownCPU() (time.Duration, error) {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano()), nil
 }
 
-// Read returns the CPU used since the last call and the memory used now, as shares of what may be used. The first call knows no CPU yet.
+// Read returns CPU utilization since the last call, and current memory utilization. The first call has no CPU reading.
 func (m *Machine) Read(now mono.Time) (cpu, memory Reading) {
 	if now >= m.usedDue {
 		m.usedDue = now.Add(memoryEvery)

@@ -10,7 +10,7 @@ import (
 	"weir/internal/mono"
 )
 
-// MaxPace is the highest rate of a Pacer, 64 GiB a second. A pacer that counts so fast may stand idle for four years.
+// MaxPace is the highest rate of a Pacer, 64 GiB/s. At that rate its counter overflows after four idle years.
 const MaxPace = 1 << 36
 
 // forever is longer than every wait.
@@ -26,7 +26,7 @@ const (
 // PacerConfig says how fast bytes flow.
 type PacerConfig struct {
 	Rate  int64 // bytes a second, at least 1
-	Burst int64 // bytes that may go at once after a pause; 0: what goes in 100 ms, but at least 8 KiB
+	Burst int64 // bytes allowed at once after a pause; 0 means 100 ms worth, at least 8 KiB
 }
 
 func (c PacerConfig) withDefaults() PacerConfig {
@@ -36,7 +36,7 @@ func (c PacerConfig) withDefaults() PacerConfig {
 	return c
 }
 
-// Validate reports what makes c no pace.
+// Validate returns an error if c is out of range.
 func (c PacerConfig) Validate() error {
 	switch {
 	case c.Rate < 1 || c.Rate > MaxPace:
@@ -106,19 +106,15 @@ func (c *byteClock) book(booked int64, n int) int64 {
 // refund is how many of n bytes that end at pos can be given back. What the clock has passed has been lost since.
 func (c *byteClock) refund(pos int64, n int) int64 { return min(int64(n), max(0, pos-c.ceil())) }
 
-// Pacer lets bytes flow at a rate, in the order in which they ask. Over any interval T no more than Burst + Rate·T begin to go
-// if nobody goes before or after his time and no piece is longer than ¾ of Burst; with longer ones it is the longest + Burst/4 +
-// Rate·T. That is exact but for a burst of less than 4 ns. Who goes late by so much time may add what flows in it.
+// Pacer limits a byte rate, first come first served. Any interval T admits at most Burst + Rate·T if writers are punctual. With
+// pieces above ¾ of Burst, the bound is the largest piece + Burst/4 + Rate·T. It is exact unless the burst lasts under 4 ns. A late
+// writer may add the bytes of its delay.
 //
-// It is a virtual clock (Zhang, SIGCOMM 1990; GCRA of ITU-T I.371), the same that spaces the requests of a leaky bucket in
-// package limiter, with bytes in place of time on its face: the clock runs at Rate, every piece books the next n bytes on it,
-// and goes when the clock is within Burst of its end. Rounding adds less than a byte for every pause, to the safe side.
+// It is a virtual clock (Zhang, SIGCOMM 1990) that counts bytes. Each piece books the next n bytes, and proceeds when the clock is
+// within Burst of its end. Rounding loses less than a byte per pause.
 //
-// Waits are worth a timer: none is shorter than 5 ms (or a quarter of the burst, where that is less) unless others wait
-// already, and pieces that follow go in what was gained. The rate does not suffer from it, nor from a timer or a write that is
-// late: the clock runs on, and only past what is booked is a rate lost. So over a time T the measured rate is Rate + Burst/T at
-// most, and at least Rate if whoever writes is ready again within ¾ of Burst/Rate. Safe for concurrent use; O(1) under a short
-// mutex, no allocation.
+// To save timers, the first waiter sleeps at least 5 ms, or a quarter of the burst if that is less. Later pieces catch up, so a
+// writer that returns within ¾ of Burst/Rate gets the full rate. Safe for concurrent use; O(1), no allocation.
 type Pacer struct {
 	mu     sync.Mutex
 	clock  byteClock
@@ -144,7 +140,7 @@ func (p *Pacer) Reserve(n int, now mono.Time) time.Duration {
 	return wait
 }
 
-// reserve also says where the bytes end, for cancel.
+// reserve books n bytes. It returns where they end, for cancel, and how long after now they may be sent.
 func (p *Pacer) reserve(n int, now mono.Time) (pos int64, wait time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -201,7 +197,7 @@ func piece(rate, burst int64, connections int) int {
 	return int(max(1, min(n, burst/2)))
 }
 
-// Reshape changes the numbers from now on. What is owed stays owed, in bytes.
+// Reshape changes rate and burst. Debt is kept, in bytes.
 func (p *Pacer) Reshape(c PacerConfig, now mono.Time) error {
 	if err := c.Validate(); err != nil {
 		return err

@@ -12,7 +12,7 @@ const (
 	glance   = 250 * time.Millisecond
 )
 
-// Flow is the bytes of one key: what a client's connections share.
+// Flow is the bandwidth of one key, shared by its connections.
 type Flow struct {
 	pacers     *Pacers // whose mutex guards the rest
 	key        Key
@@ -32,8 +32,8 @@ type Flow struct {
 // linger is how long the rest of a turn is good for, but not more than a quarter of the burst.
 const linger = 20 * time.Millisecond
 
-// Turn is a connection's place in its flow, for one piece after the other. The zero value is ready. It must not be copied or used by two
-// goroutines at once, nor with flows of other Pacers until it is cancelled.
+// Turn is a connection's place in its flow, reused for each piece. The zero value is ready. Do not copy it or use it concurrently.
+// Cancel it before using it with other Pacers.
 type Turn struct {
 	flow  *Flow
 	left  int       // bytes of it that may go without asking
@@ -54,15 +54,13 @@ type Turn struct {
 	totalDue mono.Time
 }
 
-// Reserve asks for n bytes to go next. If it returns 0 they may go at once. Otherwise the caller waits so long and asks t.Wait,
-// until that returns 0, or gives up with t.Cancel:
+// Reserve books n bytes and returns how long to wait; 0 means send now. After waiting, call t.Wait until it returns 0, or give up
+// with t.Cancel:
 //
 //	for wait := f.Reserve(&t, n, now); wait > 0; wait = t.Wait(mono.Now()) { sleep(wait) }
 //
-// Turns of a flow come in the order in which they were asked for: while some wait, who comes later waits as long as they do.
-// A turn is good for what goes in about 20 ms, divided by the flow's connections (see Chunk), or n if that is more; pieces that
-// follow within 20 ms take from its rest, without a lock. So connections have equal parts of a flow whatever they write at a
-// time. The bytes of a piece that is longer than half of the burst go all at once.
+// A flow serves its turns in order. A turn covers Chunk bytes, or n if that is more. Pieces within the next 20 ms use its remainder
+// without a lock. Connections thus get equal shares whatever their write size. A large piece is never split.
 func (f *Flow) Reserve(t *Turn, n int, now mono.Time) time.Duration {
 	n = max(n, 0)
 	if t.flow == f && n <= t.left && now <= t.until {
@@ -96,8 +94,8 @@ func (f *Flow) Reserve(t *Turn, n int, now mono.Time) time.Duration {
 	return start.Sub(now)
 }
 
-// Wait says how much longer t has to wait; at 0 its bytes may go. The answer may be less than the whole wait, so that a turn notices
-// when those before it have gone away or the rate has changed.
+// Wait returns how long to sleep before asking again; 0 means send now. It may return less than the whole wait, to notice
+// cancellations and rate changes.
 func (t *Turn) Wait(now mono.Time) time.Duration {
 	if t.flow == nil {
 		return 0
@@ -161,9 +159,8 @@ func (p *Pacers) quarterLocked(c *tierClock) time.Duration {
 	return q
 }
 
-// Cancel ends a turn: it gives back the last n bytes asked for, which will not go, and the rest of the turn. A turn that waits
-// is given back whole and waits no more. Everybody behind it in the flow moves up. What has come due is worth less the later
-// it is given back, as the rate that it took has passed. A connection that has come to its end cancels 0 bytes.
+// Cancel ends the turn, refunding its remainder and the last n bytes, which were not sent. A waiting turn is refunded in full, and
+// later turns move up. Bandwidth whose time has passed is lost. A finished connection cancels 0 bytes.
 func (t *Turn) Cancel(n int, now mono.Time) {
 	if t.flow == nil {
 		return
@@ -206,8 +203,8 @@ func (p *Pacers) returnLocked(t *Turn, n int) {
 	}
 }
 
-// Chunk is how many bytes to write at a time: what goes in about 20 ms at the rate that the flow has now, divided by its connections, but
-// at low rates not less than 2 KiB and at high ones not less than 16; never more than half of its burst or 1 MiB.
+// Chunk returns how many bytes to write at a time: about 20 ms of the flow's rate, divided among its connections. The minimum is 2
+// to 16 KiB, depending on the rate. It never exceeds half the burst or 1 MiB.
 func (f *Flow) Chunk(now mono.Time) int {
 	p := f.pacers
 	p.mu.Lock()

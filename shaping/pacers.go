@@ -10,7 +10,7 @@ import (
 	"weir/internal/mono"
 )
 
-// Key names a flow: a keyed hash of the values by which flows are told apart.
+// Key identifies a flow: a keyed hash of its dimension values.
 type Key struct{ Hi, Lo uint64 }
 
 // keep is how long a flow that nobody holds is known, so that one that comes again and again need not be made anew.
@@ -19,23 +19,23 @@ const keep = mono.Time(10 * time.Second)
 // maxTiers bounds the work when a flow becomes busy or idle, which goes over all tiers.
 const maxTiers = 64
 
-// Tier is what each flow of a kind gets. All numbers are bytes a second, but Burst.
+// Tier is the bandwidth of each flow in a class. Rates are in bytes per second.
 type Tier struct {
-	Rate      int64 // ceiling; 0: none but the total
-	Burst     int64 // bytes that may go at once after a pause; 0: what goes in 100 ms, but at least 8 KiB
-	Guarantee int64 // what it gets of the total in any case. Nothing without a total
+	Rate      int64 // ceiling; 0 means the total
+	Burst     int64 // as in PacerConfig
+	Guarantee int64 // minimum part of the total; needs a total
 	Weight    int64 // share of what is left of the total, relative to other flows; 0 counts as 1
 }
 
-// PacersConfig is the shape of one direction of one shaping rule.
+// PacersConfig configures one direction of a shaping rule.
 type PacersConfig struct {
 	Tiers []Tier // at least one
-	Total int64  // bytes a second that all flows have together; 0: each has its ceiling and that is all
-	Burst int64  // bytes of all flows that may go at once after a pause; 0: what goes in 100 ms, but at least 8 KiB
-	Flows int    // how many are told apart at once, at least 1
+	Total int64  // bytes per second for all flows together; 0 is unlimited
+	Burst int64  // for all flows together, as in PacerConfig
+	Flows int    // maximum number of tracked flows, at least 1
 }
 
-// Validate reports what makes c no shape.
+// Validate returns an error if c is out of range or contradicts itself.
 func (c PacersConfig) Validate() error {
 	if len(c.Tiers) < 1 || len(c.Tiers) > maxTiers {
 		return fmt.Errorf("%d tiers: 1 to %d are possible", len(c.Tiers), maxTiers)
@@ -72,23 +72,21 @@ func (t Tier) validate(total int64) error {
 	return PacerConfig{t.Rate, t.Burst}.Validate()
 }
 
-// PacersStats is the state now and the counters since NewPacers.
+// PacersStats holds the state and counters of Pacers.
 type PacersStats struct {
-	Flows    int    // that are known: in use, or in debt, or not yet forgotten
+	Flows    int    // tracked flows
 	Waiting  int    // pieces that wait for their time
-	Bytes    uint64 // that were let go and not given back
+	Bytes    uint64 // admitted and not refunded
 	Waits    uint64 // pieces that had to wait
 	Overflow uint64 // holds that found the table full
 }
 
-// Pacers are the flows of one direction of one shaping rule. A flow is made when a key is held first, and forgotten when nobody
-// has held it for 10 s, or the table is full, and it owes nothing, so that coming back makes no difference.
+// Pacers holds the flows for one direction of a shaping rule. The first Hold creates a flow. An unheld flow without debt is dropped
+// after 10 s, or when the table is full. Keys that find no room share one overflow flow in tier 0. A flood of keys thus gets one
+// flow's rate and cannot evict a flow in debt.
 //
-// There are at most Flows of them. A key that finds all in use or in debt is held by the overflow, one more flow of tier 0, whose bytes all
-// such keys share: a flood of keys gets one flow's rate and no memory, and cannot push out a flow that owes.
-//
-// Safe for concurrent use. Everything is under one mutex, O(1) but for pieces of flows that share a total, which cost O(log flows)
-// and a look at every tier; nothing allocates for a known key, or grows with the bytes. No timer and no goroutine.
+// Safe for concurrent use, under one mutex. Operations are O(1), or O(log flows + tiers) with a total. It has no timer or
+// goroutine, and does not allocate for known keys.
 type Pacers struct {
 	mu       sync.Mutex
 	config   PacersConfig
@@ -103,7 +101,7 @@ type Pacers struct {
 	stats    PacersStats
 }
 
-// NewPacers returns no flows yet.
+// NewPacers returns an empty set of flows.
 func NewPacers(c PacersConfig) (*Pacers, error) {
 	p := &Pacers{flows: map[Key]*Flow{}}
 	p.overflow = Flow{pacers: p, index: idle}
@@ -113,8 +111,7 @@ func NewPacers(c PacersConfig) (*Pacers, error) {
 	return p, nil
 }
 
-// Hold returns the flow of a key, which stays until a Release for every Hold. The flow belongs to the tier of the last Hold; a tier that
-// is not there counts as 0.
+// Hold returns k's flow, which lives until every Hold is released. The latest Hold sets its tier; an unknown tier means 0.
 func (p *Pacers) Hold(k Key, tier int, now mono.Time) *Flow {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -142,7 +139,7 @@ func (p *Pacers) Hold(k Key, tier int, now mono.Time) *Flow {
 	return f
 }
 
-// Release ends a Hold. Whoever holds cancels his turns first.
+// Release ends a Hold. The caller must cancel its turns first.
 func (f *Flow) Release(now mono.Time) {
 	p := f.pacers
 	p.mu.Lock()
@@ -182,8 +179,7 @@ func (p *Pacers) owesLocked(f *Flow) bool {
 	return f.index != idle || f.booked-p.tiers[f.tier].ceiling.pos > 0
 }
 
-// Reshape changes the numbers from now on. Flows, what they owe and who waits stay. A flow of a tier that is there no longer
-// goes to tier 0.
+// Reshape applies c and keeps flows, debts and waiting turns. Flows in a removed tier move to tier 0.
 func (p *Pacers) Reshape(c PacersConfig, now mono.Time) error {
 	if err := c.Validate(); err != nil {
 		return err
@@ -248,7 +244,7 @@ func (p *Pacers) rejoinLocked(f *Flow, old []tierClock, other bool) {
 	}
 }
 
-// Stats reports what there is and was.
+// Stats returns a snapshot.
 func (p *Pacers) Stats() PacersStats {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -9,38 +9,31 @@ import (
 	"weir/internal/mono"
 )
 
-// Shedder refuses requests at random, the more of a band the less it matters, so that the load stays between Threshold and 1: near Threshold when little
-// is shed, near 1 when almost all is. Shed may be called by anybody at any time, and so may all else.
+// Shedder rejects requests at random, lower bands more often, to hold the load between Threshold and 1. Safe for concurrent use.
 //
-// # How it works
-//
-// What is controlled is the share of requests that passes, pass = e^-depth, over the bands that may be shed as they come. Every 100 ms each signal says how
-// many times too many requests pass, x, and the worst x counts:
+// It controls the share of sheddable requests that pass, pass = e^-depth. Every 100 ms each signal estimates the factor x by which
+// too many pass. The worst x counts:
 //
 //	depth += min(0.6, 3·Rate) · ln x
 //
-// Multiplying pass by a constant does the same to the load whatever pass is, so one gain holds at 1.1 times and at ten times the capacity. An integral of the
-// distance in the probability itself (PIE, RFC 8033) needs a table of gains for that.
+// The control is multiplicative, so one gain works from 1.1 to 10 times capacity. PIE (RFC 8033), which is additive, needs a table
+// of gains.
 //
-// For CPU, memory, requests in flight and peers, x is the load over its aim: less work, less load. The aim rises from Threshold to 1 with the share that is
-// shed. So a load that does not follow at all, such as memory that is not given back, ends at a share of (load-Threshold)/(1-Threshold).
+// For CPU, memory, requests in flight and peers, x is the load over its target. The target rises from Threshold to 1 with the share
+// that is shed. A load that does not respond, such as retained memory, settles at a share of (load-Threshold)/(1-Threshold).
 //
-// A queue is another matter: its length is the integral of what is wrong, and an integral of an integral swings. With a slope r in seconds a second, 1+r times
-// what can be served is let in; to bring the delay d to its aim a in half a second, 1-(d-a)/0.5 should be. So ln x = ln(1+r) + (d-a)/0.5, and nothing is
-// raised below the aim. A queue that stays beyond its limit though more and more is shed closes by growing steps, for a full queue does not say how much more
-// would come. What has nothing to do does not say how much more would fit: x is a half, for a queue from the second time on, and
-// a quarter after 0.8 s.
+// A queue already integrates the error, and integrating it again would oscillate. If its delay d grows at r seconds per second, 1+r
+// times the capacity is being admitted. To reach the target a in half a second, ln x = ln(1+r) + (d-a)/0.5. Shedding never rises
+// below the target. A full queue hides the real demand, so steps grow while it stays over its limit. An idle signal hides the real
+// capacity, so x is ½, and ¼ after 0.8 s. A queue counts as idle from its second empty tick.
 //
-// From pass follow the bands' odds, min(0.99, q·multiplier), with the one q for which pass of all requests pass. So one in a hundred of each band gets to the
-// queue at least, where those that matter more go first, and pass is no less than that. Who comes is known from what was shed of a band
-// over the odds of it, so that a request that passes costs no counter.
+// Each band is shed with probability min(0.99, q·multiplier), with q chosen to yield pass. So at least 1 % of every band reaches
+// the queue. The mix of bands is inferred from the rejections, which spares admitted requests a counter. Rejecting costs CPU too,
+// so CPU alone sheds at most four requests in five.
 //
-// In simulation (shed_sim_test.go) a server for 1,000 requests a second that is offered 1.1 to 10 times as many does 98 % of what it can and more, with a
-// wait of 40 to 60 ms for a limit of 50; it settles in 0.5 to 2.5 s, and shedding ends within 2 s of the overload. At four times the capacity the plain rule, which
-// adds Rate·(load-Threshold)/(1-Threshold) to the probability, lets the wait stand at 0.1 to 1 s.
-//
-// Shedding does not make refusals free. CPU alone has no more than four of five shed: where refusals use it up, a fifth still passes, and what the upstreams
-// have no room for the queue refuses.
+// shed_sim_test.go offers 1.1 to 10 times its capacity to a server for 1,000 requests a second. It runs at 98 % or more, with waits
+// of 40 to 60 ms for a limit of 50. Shedding settles in 0.5 to 2.5 s, and ends within 2 s of the overload. At four times capacity,
+// the additive rule leaves waits of 0.1 to 1 s.
 type Shedder struct {
 	odds  [Bands]atomic.Uint32 // of being shed, in 2^-32
 	share atomic.Uint64        // Share, as bits
@@ -91,7 +84,7 @@ func NewShedder(c ShedConfig) (*Shedder, error) {
 	return s, s.Reshape(c)
 }
 
-// Reshape changes the configuration in place; how much is shed in all stays, but for a Rate of 0. It changes nothing on an error.
+// Reshape applies c, or changes nothing on error. The total share shed is kept, unless Rate is 0.
 func (s *Shedder) Reshape(c ShedConfig) error {
 	if err := c.Validate(); err != nil {
 		return err
@@ -116,7 +109,7 @@ func (s *Shedder) Shed(b Band, roll uint32) bool {
 	return true
 }
 
-// Tick takes the load at now into account. It is meant for every 100 ms; after a pause it counts as three ticks at most.
+// Tick updates the odds from the load. Call it every 100 ms; a longer gap counts as at most three ticks.
 func (s *Shedder) Tick(now mono.Time, l *Load) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -248,27 +241,27 @@ func (s *Shedder) publishLocked() {
 	s.share.Store(math.Float64bits(1 - pass))
 }
 
-// Share is the share that is to be shed of the requests that may be, from 0 to 1.
+// Share returns the fraction of sheddable requests being shed, from 0 to 1.
 func (s *Shedder) Share() float64 { return math.Float64frombits(s.share.Load()) }
 
 // maxRetry bounds RetryAfter.
 const maxRetry = 30 * time.Second
 
-// RetryAfter is when who is shed had better come back, in whole seconds. A crowd of n that comes back every t seconds offers n/t requests a second: with t = 1 s
-// over the share that passes it offers as much less as is let in. Add jitter, or they come back together.
+// RetryAfter returns when a shed request should retry: 1 s over the share that passes, rounded up to seconds. Retries then shrink
+// as much as admissions do. The caller should add jitter.
 func (s *Shedder) RetryAfter() time.Duration {
 	t := math.Ceil(1/max(1e-6, 1-s.Share()) - 1e-9)
 	return min(maxRetry, time.Duration(t)*time.Second)
 }
 
-// ShedStats is what a shedder does now and has done since NewShedder.
+// ShedStats holds a shedder's state and counters.
 type ShedStats struct {
 	Share float64        // see Shedder.Share
 	Odds  [Bands]float64 // of being shed, by band
 	Shed  [Bands]uint64  // requests
 }
 
-// Stats returns figures that belong together but for a tick that comes in between.
+// Stats returns a snapshot, which may straddle a tick.
 func (s *Shedder) Stats() (st ShedStats) {
 	st.Share = s.Share()
 	for b := range st.Odds {

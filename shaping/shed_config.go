@@ -5,9 +5,9 @@ import (
 	"fmt"
 )
 
-// ShedConfig says when and how requests are refused by their band.
+// ShedConfig configures a Shedder.
 type ShedConfig struct {
-	Threshold   float64        // load, in (0,1], from which requests are shed. Nearer to 1 wastes less, and answers later to a wave
+	Threshold   float64        // load in (0,1] at which shedding starts; higher wastes less but reacts later
 	Rate        float64        // in [0,1]: how fast; 0 sheds nothing
 	Multipliers [Bands]float64 // by band, in [0,1]; that of Critical is 0
 }
@@ -37,7 +37,7 @@ func MultipliersOf(levels []PriorityLevel) (m [Bands]float64, err error) {
 	return m, errors.Join(errs...)
 }
 
-// Validate returns what is wrong with c, in the words of the configuration.
+// Validate checks c. Its errors use the configuration's key names.
 func (c ShedConfig) Validate() error {
 	var errs []error
 	if !(c.Threshold > 0 && c.Threshold <= 1) {

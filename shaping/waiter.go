@@ -6,9 +6,9 @@ import (
 	"weir/internal/mono"
 )
 
-// Client is whose request waits.
+// Client is the sender of a waiting request.
 type Client interface {
-	// Gone reports whether nobody is there any more to take the answer. It is called without a lock, by the goroutine that waits.
+	// Gone reports whether the client has disconnected. The waiting goroutine calls it without a lock.
 	Gone() bool
 }
 

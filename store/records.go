@@ -13,22 +13,21 @@ const chunk = 10_000
 
 const valueSize = 16
 
-// Record is one key's count in one window. A policy keeps one per key: that saved last.
+// Record is one key's usage in its most recently saved window.
 type Record struct {
 	Key    [16]byte
 	Window int64 // start of the period, in seconds since 1970
 	Used   int64 // ≥ 0, in the policy's units
 }
 
-// Change is a record to be saved. Policy is any string that stands for the policy across restarts.
+// Change is a record to save. Policy is any identifier that is stable across restarts.
 type Change struct {
 	Policy string
 	Record
 }
 
-// Load calls each with all records of a policy, in the order of their keys. It reads 10,000 at a time and calls each in
-// between, so that each may use the store; what is saved meanwhile may be seen or not. Records that make no sense are
-// left out and counted in Skipped. The policy counts as used today, see Retain.
+// Load calls each for a policy's records in key order, and marks the policy as used (see Retain). It reads 10,000 at a time. each
+// may use the store, and may or may not see concurrent saves. Invalid records are counted in Skipped.
 func (s *Store) Load(policy string, each func(Record)) error {
 	id := idOf(policy)
 	var batch []Record
@@ -53,13 +52,11 @@ func (s *Store) Load(policy string, each func(Record)) error {
 	return nil
 }
 
-// Save stores a batch, all or nothing; it is on the disk when Save returns nil. Of several records with the same policy
-// and key the last one stays. After an error, as of a full disk, what was there before still is, and the batch can be
-// given again.
+// Save writes a batch atomically and durably. Among duplicates the last record wins. After an error such as a full disk, the old
+// data is intact and the batch can be retried.
 //
-// It writes every page of the tree that a key of the batch lies in, 4 KiB for about 40 records, and syncs twice. So among a
-// million records 10,000 random keys are 30 MB and 0.1 s of processor time, and one large batch costs less than many small
-// ones: with many keys it pays to save less often.
+// It rewrites every page it touches (4 KiB, about 40 records) and syncs twice. Among a million records, 10,000 random keys cost 30
+// MB and 0.1 s of CPU. Fewer, larger batches are cheaper.
 func (s *Store) Save(batch []Change) error {
 	if len(batch) == 0 {
 		return nil
@@ -108,8 +105,8 @@ func put(tx *bbolt.Tx, batch []Change, used func(policyID)) error {
 	return nil
 }
 
-// Expire removes the records of a policy whose window started before the given second, and returns how many it removed,
-// with an error too. It reads all records of the policy, 10,000 at a time, and between them others get their turn.
+// Expire removes a policy's records whose window started before the given Unix second. It returns the number removed, even on
+// error. It yields the store every 10,000 records.
 func (s *Store) Expire(policy string, before int64) (n int, err error) {
 	id := idOf(policy)
 	var old [][]byte

@@ -10,9 +10,8 @@ import (
 // keepDays is for how long a policy that nobody names is kept since it was used.
 const keepDays = 40
 
-// Retain removes the policies that are not among those given, but for those that were used in the last 40 days: one that
-// is missing from the configuration for a while, by mistake, forgets nothing. A policy is used by Load, by Save, and when
-// it is named here. Days are those of the wall clock: a clock that is wrong by more than 40 days may forget early or late.
+// Retain removes unlisted policies that have been unused for 40 days by the wall clock. A policy dropped from the configuration by
+// mistake thus keeps its usage. Load, Save and Retain all count as use.
 func (s *Store) Retain(policies []string) error {
 	named := make(map[policyID]struct{}, len(policies))
 	for _, p := range policies {

@@ -8,11 +8,9 @@ import (
 	"path/filepath"
 )
 
-// Secret returns the node's secret, the 16 bytes in dir/secret. If there is no such file it makes one (0600, dir 0700)
-// of fresh, which should be random. However many callers and processes come at once, all get the same; after a crash
-// there is a whole file or none. A file of another length is an error and stays as it is.
-//
-// The keys of records are hashes under the secret: with another one they mean nothing.
+// Secret returns the 16 bytes in dir/secret. If the file is missing, it is created atomically (0600, dir 0700) from fresh, which
+// should be random. Concurrent callers and processes all get the same secret. A file of another length is an error and is left
+// alone. Record keys are hashed with the secret, so they are useless without it.
 func Secret(dir string, fresh [16]byte) (secret [16]byte, err error) {
 	if dir == "" {
 		return secret, errors.New("read the node's secret: no directory given")

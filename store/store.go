@@ -37,8 +37,7 @@ type policyID [sha256.Size]byte
 
 func idOf(policy string) policyID { return sha256.Sum256([]byte(policy)) }
 
-// Store is an open quota.db. Safe for concurrent use; one call at a time works on the file, and none holds it for longer
-// than one transaction of bounded size.
+// Store is an open quota.db. It is safe for concurrent use; calls take turns, one bounded transaction at a time.
 type Store struct {
 	path    string
 	today   func() int64 // days since 1970
@@ -52,9 +51,8 @@ type Store struct {
 	touched map[policyID]struct{} // used since, with a day that is not in the file yet
 }
 
-// Open opens dir/quota.db, and makes both (0700, 0600) if they are not there. It waits for a second at most if another
-// process has the file open. It reads the whole file once, in about 40 ms per million records if the system has it in
-// memory. A file that is damaged, or not one of ours, is left as it is: the error says what to do.
+// Open opens or creates dir/quota.db (0700, 0600). It waits up to a second for another process's lock. It checks the whole file, in
+// about 40 ms per million cached records. A damaged or foreign file is left alone, and the error says what to do.
 func Open(dir string) (*Store, error) {
 	if dir == "" {
 		return nil, errors.New("open quota store: no directory given")
@@ -158,7 +156,7 @@ func begin(tx *bbolt.Tx) error {
 	return meta.Put(versionKey, number(version))
 }
 
-// Close closes the file and gives up its lock. Calls after it return an error, but for Close.
+// Close closes and unlocks the file. All other methods fail afterwards.
 func (s *Store) Close() error {
 	err := s.flush()
 	s.mu.Lock()
@@ -182,7 +180,7 @@ func (s *Store) abandon() error {
 	return s.file.Close()
 }
 
-// Skipped returns how many records Load has left out since Open, because their form or their count was wrong.
+// Skipped returns the number of invalid records that Load has skipped.
 func (s *Store) Skipped() int64 { return s.skipped.Load() }
 
 // guarded calls f, one call at a time. A panic of f, or a fault in the memory map, becomes an error and ends the use of the

@@ -11,23 +11,22 @@ import (
 type Ask struct {
 	Policy *Policy
 	Key    limiter.Key
-	N      int64 // units, ≥ 0; 0 asks how the bucket stands
+	N      int64 // units, ≥ 0; 0 only reads the bucket
 	Soft   bool  // shadow: decided, and spent if it fits, but never refuses
 
-	// Group is what the bucket lies beside in a cluster: keys of one group are in one slot, so that a chain over them is one round trip.
-	// It must follow from Policy and Key: a bucket asked for under two groups is two buckets. A chain of a user within a tenant is of one
-	// group if both name the tenant's key; then all of the tenant's users are on one node. The zero value is Key itself.
+	// Group selects the cluster slot; the zero value means Key. A chain within one group takes one round trip. It must follow from
+	// Policy and Key, because the same key in two groups is two buckets.
 	Group limiter.Key
 }
 
-// Answer is what a step was told.
+// Answer is the result of one step.
 type Answer struct {
 	limiter.Decision
-	Asked bool // false: the server of this step was not asked, or did not answer, after an earlier step refused; all else is zero
-	Mark  Mark // of what was spent
+	Asked bool // false if an earlier step rejected and this step's server gave no result
+	Mark  Mark // identifies the charge
 }
 
-// Mark tells a spending from others of its bucket, to give it back. It is of use to the store that made it.
+// Mark identifies a charge for a later refund. It is valid only in the store that made it.
 type Mark struct {
 	tat   span  // a bucket's, after the spending
 	given span  // of a bucket: what had been given back before

@@ -14,7 +14,7 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// ErrAway means that Redis gave no answer in time: nothing is known to be spent, and at most the chain is.
+// ErrAway means that Redis gave no usable reply in time. The chain was charged at most once.
 var ErrAway = errors.New("strict: no answer from redis")
 
 // away is an ErrAway with its cause.

@@ -15,7 +15,7 @@ const (
 	maxUnits = exact / 2
 )
 
-// Policy is what a step counts by, made ready for the server. It is immutable, and made once per configuration.
+// Policy is a limit compiled for the script. It is immutable.
 type Policy struct {
 	id   uint64
 	spec limiter.Spec
@@ -34,8 +34,8 @@ type Policy struct {
 	middle []any // what every step of the policy passes to the script after its own numbers
 }
 
-// NewPolicy prepares spec. The id names the policy in the keys: the same on every gateway of the fleet and after every reload, so that
-// what was spent stays spent when the numbers change. It refuses what the server cannot count exactly; doc.go says why.
+// NewPolicy compiles spec, and rejects limits that Redis cannot count exactly. id is part of the Redis keys, so it must be stable
+// across gateways and reloads.
 func NewPolicy(id uint64, spec limiter.Spec) (*Policy, error) {
 	if err := spec.Validate(); err != nil {
 		return nil, err

@@ -13,11 +13,9 @@ const (
 	renewBatch  = 100 // holders in one call
 )
 
-// Correct makes the cost of a step what it turned out to be: delta units more, whatever is left, or fewer, as far as they have not come
-// back by themselves and nobody who waits relies on them. a and m are of a Take; it is for steps that were spent, and for those of 0 units.
-// What is given back of one mark is at most what was spent under it. Nothing is done for seats.
-//
-// It never waits. It is best effort: while the server is away, or if its queue is full, it is dropped, and counted.
+// Correct changes the cost of a step that Take charged, or that had 0 units. A positive delta is charged even beyond the limit. A
+// negative one is refunded as in package limiter, up to what m spent. Seats are ignored. It never blocks: if the server is down or
+// its queue is full, the correction is dropped and counted.
 func (s *Store) Correct(a *Ask, m *Mark, delta int64) {
 	if delta == 0 || a.Policy.kind == 'c' {
 		return
@@ -33,7 +31,7 @@ func (s *Store) Correct(a *Ask, m *Mark, delta int64) {
 	s.later(mode, st)
 }
 
-// Release gives seats back, once. It never waits; where it is dropped, the seats come back when their lease is over.
+// Release frees a step's seats, once. It never blocks. If it is dropped, the seats expire with their lease.
 func (s *Store) Release(a *Ask, m *Mark) {
 	if a.Policy.kind != 'c' || m.n == 0 || !s.held.remove(m.seat) {
 		return

@@ -8,25 +8,25 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// Bounds are the upper ends of the buckets of Stats.Latency but the last, which has none.
+// Bounds holds the upper bounds of the Stats.Latency buckets. The last bucket has none.
 var Bounds = [...]time.Duration{
 	100 * time.Microsecond, 250 * time.Microsecond, 500 * time.Microsecond, time.Millisecond, 2500 * time.Microsecond,
 	5 * time.Millisecond, 10 * time.Millisecond, 25 * time.Millisecond, 50 * time.Millisecond, 100 * time.Millisecond,
 }
 
-// Stats are counters since Open, and the state now.
+// Stats holds a store's counters and state.
 type Stats struct {
 	Calls     uint64 // Takes and Peeks
 	Errors    uint64 // those that got no answer
-	Failures  uint64 // batches that failed, of corrections too
-	Batches   uint64 // round trips for Takes and Peeks: Calls/Batches shared one
+	Failures  uint64 // failed batches, including corrections
+	Batches   uint64 // round trips for Takes and Peeks
 	Scripts   uint64 // times a server did not know the script
-	Redirects uint64 // times a node of a cluster named another
-	Undone    uint64 // slots of a cluster that were given back, for another refused
-	Late      uint64 // answers to whoever had given up, that spent
+	Redirects uint64 // MOVED and ASK replies
+	Undone    uint64 // slots refunded because another slot rejected
+	Late      uint64 // charges confirmed after the caller gave up
 	Settled   uint64 // corrections and renewals that were written
 	Dropped   uint64 // those that were not
-	Held      int    // seats' holders in this process
+	Held      int    // seat holders in this process
 
 	Up      bool
 	Trouble string // why it is not up
@@ -37,7 +37,7 @@ type Stats struct {
 	LatencySum time.Duration
 }
 
-// Server is one that takes writes.
+// Server is the state of one Redis primary.
 type Server struct {
 	Address  string
 	Up       bool   // it can serve every policy

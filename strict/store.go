@@ -17,22 +17,22 @@ import (
 	"github.com/redis/go-redis/v9/maintnotifications"
 )
 
-// Config of a Store.
+// Config configures a Store.
 type Config struct {
-	// Addresses, host:port: of one server; or of some nodes of a cluster; or of sentinels. What it is the servers say themselves.
+	// Addresses lists host:port of one server, some cluster nodes, or sentinels. The mode is detected.
 	Addresses []string
 	// Username and Password of the servers, and of sentinels that ask for a login. Both may be empty.
 	Username, Password string
-	// TLS is for every connection; nil is none. Without a ServerName the host of each address is what its certificate must be for.
+	// TLS applies to every connection; nil is cleartext. ServerName defaults to each address's host.
 	TLS *tls.Config
-	// Timeout bounds a Take, in the queue and on the way. Longer: fewer answers are missed; shorter: an outage costs less. 0 is 50 ms.
+	// Timeout limits a Take, including queueing; 0 means 50 ms. Longer misses fewer replies, shorter makes outages cheaper.
 	Timeout time.Duration
-	// Prefix is in front of every key. Gateways of one prefix share their limits. Empty is "weir"; braces are refused.
+	// Prefix starts every key, and gateways with the same prefix share limits. It defaults to "weir" and must not contain braces.
 	Prefix string
-	// Master is the name by which sentinels know the servers; empty if they know only one.
+	// Master is the Sentinel master name. It may be empty if there is only one.
 	Master string
-	// Lease is how long seats stay in use that nobody gives back. They are renewed three times as often. Longer: those of a gateway
-	// that crashed come back later; shorter: more writes, and an outage of that length frees seats that are in use. 0 is 1 m.
+	// Lease is how long a seat lasts without renewal; 0 means a minute. Shorter frees a crashed gateway's seats sooner, but writes more
+	// and survives only shorter outages.
 	Lease time.Duration
 }
 
@@ -49,7 +49,7 @@ var processID = func() string {
 	return hex.EncodeToString(b[:]) + "-"
 }()
 
-// Store takes decisions in Redis. All methods are safe for concurrent use.
+// Store makes limit decisions in Redis. Safe for concurrent use.
 type Store struct {
 	config Config
 	log    *slog.Logger
@@ -81,7 +81,7 @@ type view struct {
 
 func (v *view) cluster() bool { return v.owner != nil }
 
-// Open starts a store. It dials nothing itself: whether Redis is there shows in Up, and a Redis that is away is no error.
+// Open starts a store, which connects in the background. An unreachable Redis is not an error; see Up.
 func Open(c Config, log *slog.Logger) (*Store, error) {
 	return open(c, log, nil)
 }
@@ -177,7 +177,7 @@ func (s *Store) Up() bool {
 	return true
 }
 
-// Wait waits until Up, or for the end of ctx, and then says what is wrong.
+// Wait blocks until the store is Up. If ctx ends first, the error gives the cause.
 func (s *Store) Wait(ctx context.Context) error {
 	for !s.Up() {
 		select {
@@ -211,7 +211,7 @@ func (s *Store) Trouble() string {
 	return ""
 }
 
-// Close writes the corrections that wait, up to the end of ctx, and ends everything. Every Take fails from now on.
+// Close flushes pending corrections until ctx ends, and shuts down. Take fails afterwards.
 func (s *Store) Close(ctx context.Context) error {
 	s.mu.Lock()
 	if s.closed {

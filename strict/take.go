@@ -15,16 +15,15 @@ const maxTurns = 4
 // seatCount numbers the seats of this process.
 var seatCount atomic.Uint64
 
-// Take spends every step or none, and fills answers, of which there is one a step. refusedBy is the index of the step that refused, or
-// -1. Where a step refused, the others say how they stand with nothing spent.
+// Take charges every step or none, and fills in one answer per step. refusedBy is the step that rejected, or -1. After a rejection
+// the other steps show their state with nothing spent.
 //
-// An error is an ErrAway: Redis gave no answer within the timeout, or none that counts. Nothing is known to be spent then, and at most
-// the chain is. It takes no longer than the timeout, or the end of ctx, and no time at all while the breaker is open.
+// Every error is an ErrAway. Take returns by the timeout or the end of ctx, and at once while the breaker is open.
 func (s *Store) Take(ctx context.Context, asks []Ask, answers []Answer) (refusedBy int, err error) {
 	return s.ask(ctx, modeTake, asks, answers)
 }
 
-// Peek gives the answers of Take and has no effect.
+// Peek returns what Take would, without charging.
 func (s *Store) Peek(ctx context.Context, asks []Ask, answers []Answer) (refusedBy int, err error) {
 	return s.ask(ctx, modePeek, asks, answers)
 }
@@ -277,7 +276,7 @@ func (t *turn) abandon(before, behind []*call) {
 	}
 }
 
-// Forget has k start anew at p, as a key never seen; its seats in use go too, and come back when they are renewed. It waits for ctx.
+// Forget deletes k's bucket for p. Seats in use reappear at their next renewal. It blocks until Redis replies or ctx ends.
 func (s *Store) Forget(ctx context.Context, p *Policy, k, group limiter.Key) error {
 	v := s.view.Load()
 	if v == nil {

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// ClientOptions is how connections towards a server are secured.
+// ClientOptions configures TLS for outgoing connections.
 type ClientOptions struct {
 	CA         string // PEM file of roots; empty is the system's
 	ServerName string // sent as SNI and checked; empty: the caller sets it on a clone, for each server
@@ -23,9 +23,9 @@ const (
 	clientFileCheck = time.Second // between two looks at the client certificate's files
 )
 
-// ClientConfig returns a configuration for connections to servers: TLS 1.2 at least, ALPN http/1.1, sessions resumed. It
-// may be cloned; clones share sessions and the client certificate, which is read again when its files have changed (at a
-// handshake, at most once a second; files that are no good leave the former in place and are logged). Errors name the file.
+// ClientConfig returns a client configuration with TLS 1.2 or later, ALPN http/1.1 and session resumption. Clones share sessions
+// and the client certificate. Handshakes check the certificate's files at most once a second. Invalid changes are logged and
+// ignored. Errors name the file.
 func ClientConfig(o ClientOptions) (*stdtls.Config, error) {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)

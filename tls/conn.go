@@ -11,16 +11,16 @@ import (
 type Conn struct {
 	// Conn is a *net.TCPConn in clear text or a *crypto/tls.Conn, never a wrapper, if the listener is TCP's.
 	net.Conn
-	// Remote is the client and Local the address it connected to: what a trusted PROXY header says, or else the
-	// connection's own. IPv4-mapped IPv6 is IPv4 here, and zones are left out. Invalid if the listener is not TCP's.
+	// Remote and Local come from a trusted PROXY header, or else from the socket. They are unmapped and have no zone. They are invalid
+	// on a non-TCP listener.
 	Remote, Local netip.AddrPort
 
 	Secure     bool              // TLS ends here
-	Offloaded  bool              // TLS ended at the trusted proxy whose PROXY header came
+	Offloaded  bool              // the trusted proxy that sent the PROXY header terminated TLS
 	Protocol   string            // by ALPN: "", "http/1.1" or "h2"
 	ServerName string            // by SNI, as sent; "" if none or in clear text
 	ClientCert *x509.Certificate // verified leaf, or nil
-	Raw        *net.TCPConn      // the TCP connection below; nil if the listener is not TCP's
+	Raw        *net.TCPConn      // the underlying connection; nil on a non-TCP listener
 }
 
 func newConn(c net.Conn) *Conn {

@@ -1,46 +1,41 @@
-// Package tls terminates TLS and hands connections on by protocol.
+// Package tls accepts connections, terminates TLS and passes them to a handler.
 //
-// A [Store] holds what a server proves itself with: certificate files, certificates from an ACME authority, session
-// ticket keys and the authority of client certificates. All a handshake needs hangs on one atomic pointer, so a handshake
-// never sees half of two configurations, and a reload disturbs no open connection.
+// A [Store] holds certificates from files and ACME, session ticket keys and the client CA. A handshake reads them through one
+// atomic pointer, so it never mixes two configurations. Reloads don't affect open connections.
 //
-// A [Mux] accepts connections and brings each to the point where a handler may read a request: bounds per listener and
-// per client, PROXY header, TLS handshake. A connection in clear text is the *net.TCPConn itself: no wrapper, no buffer,
-// no deadline, so the kernel's zero-copy paths stay open and an idle connection costs its goroutine and little else. A
-// PROXY header is read by exact reads, so none of the bytes after it are taken and there too the connection stays bare.
+// A [Mux] applies connection limits, reads the PROXY header and runs the handshake. It never reads past the header, so a cleartext
+// connection stays a bare *net.TCPConn. That keeps zero-copy paths available and idle connections cheap.
 //
-// # Which certificate
+// # Certificate selection
 //
-// A certificate is offered for the DNS names among its subject alternative names: exact, or a wildcard for exactly one
-// label. The common name is ignored, as clients ignore it. An exact name wins over a wildcard, files win over ACME. Of
-// several certificates for one name the first that the client supports and that has not expired is taken: ECDSA and
-// Ed25519 before RSA, then the one that lasts longest.
+// A certificate serves the DNS names among its subject alternative names; a wildcard covers one label. The common name is ignored,
+// as clients ignore it. Exact names beat wildcards, and files beat ACME. Among unexpired certificates that the client supports,
+// ECDSA and Ed25519 beat RSA, then the latest expiry wins.
 //
-// A name that is not ours is refused with the alert unrecognized_name, also when the client resumes a session: there is no
-// fallback certificate.
+// There is no fallback certificate. An unknown name gets the alert unrecognized_name, even on a resumed session.
 //
-// A client that sends no name (as for https://192.0.2.1/) gets a certificate that names the address it connected to. Failing
-// that, it gets the only choice if all certificates have the same DNS names, or else the first that names any address, since
-// NAT may have changed it. If there is none, it is refused.
+// A client without SNI gets a certificate for the IP address it connected to. Failing that, any certificate will do if all have the
+// same DNS names. Otherwise it gets the first with any IP address, since NAT may have changed it. If there is none, the client is
+// rejected.
 //
 // # Warnings
 //
-// config.Config.Warnings reports expired and unreadable certificates for every file that a configuration names. This package
-// logs the same warnings only for files that change while it runs.
+// config.Config.Warnings reports expired and unreadable certificates at load time. This package logs the same warnings only for
+// files that change while it runs.
 //
 // # Sessions
 //
-// Session tickets are encrypted under keys from crypto/rand that change every 12 hours; the current and the previous key
-// are accepted, so a stolen key opens at most a day. Keys outlive a reload. They are dropped when the mode or the authority
-// of client certificates changes, so that a resumed session cannot stand in for a certificate that is now required.
+// Ticket keys are random and rotate every 12 hours. The previous key is still accepted, so a stolen key exposes at most a day. Keys
+// survive a reload unless the client authentication mode or CA changes. A resumed session therefore cannot bypass a new
+// requirement.
 //
 // # ACME
 //
-// [Store.Run] obtains certificates ahead of the first handshake, by TLS-ALPN-01 and then HTTP-01, and no handshake ever
-// waits for the authority. An authority's TLS-ALPN-01 handshake needs no client certificate and ends in the Mux.
+// [Store.Run] obtains certificates in the background, by TLS-ALPN-01 and then HTTP-01. Handshakes never wait for the CA. A
+// TLS-ALPN-01 handshake needs no client certificate and ends in the Mux.
 //
-// # Not done here
+// # What this package does not do
 //
-// The package does not staple OCSP, does not fetch or check revocation lists, does not obtain wildcard certificates (that
-// needs DNS-01), obtains no RSA certificates by ACME, does not read TLVs of a PROXY v2 header and does not look into HTTP.
+// It does not staple OCSP, check revocation lists, or obtain wildcard or RSA certificates by ACME. It reads no PROXY v2 TLV except
+// the SSL flag, and does not parse HTTP.
 package tls

@@ -16,22 +16,20 @@ import (
 
 const defaultHandshakeTimeout = 10 * time.Second
 
-// MuxOptions is how a [Mux] treats new connections.
+// MuxOptions configures a [Mux].
 type MuxOptions struct {
 	TLS   *Store // nil: clear text
 	HTTP2 bool   // offer h2 by ALPN
 
-	// ProxyProtocol requires a PROXY header, v1 or v2, from peers that are Trusted. Others are served as they come, under
-	// their own address, but for those that send a header: they are refused. Trusted nil trusts nobody.
+	// ProxyProtocol requires a v1 or v2 PROXY header from Trusted peers, and forbids it from others. A nil Trusted trusts no peer.
 	ProxyProtocol bool
 	Trusted       func(netip.Addr) bool
 
 	// HandshakeTimeout bounds PROXY header and TLS handshake together; 0 is 10 s.
 	HandshakeTimeout time.Duration
 
-	// Bounds of open connections; 0 is none. Connections holds for the listener. PerIP holds for a client: an IPv4
-	// address, or the first IPv6Prefix bits (0: 64) of an IPv6 address, after a trusted PROXY header. Who is Trusted has
-	// no such bound: a proxy brings many clients.
+	// Connections limits open connections per listener, and PerIP per client; 0 is unlimited. A client is an IPv4 address or the first
+	// IPv6Prefix bits (default 64), after any PROXY header. Trusted proxies are exempt from PerIP.
 	Connections, PerIP, IPv6Prefix int
 
 	Log *slog.Logger
@@ -47,7 +45,7 @@ func (o MuxOptions) normalize() *MuxOptions {
 	return &o
 }
 
-// MuxStats counts connections since the Mux was made. Accepted holds the refused ones too.
+// MuxStats counts connections. Accepted includes the refused ones.
 type MuxStats struct {
 	Open     int64
 	Accepted uint64
@@ -55,7 +53,7 @@ type MuxStats struct {
 	RefusedLimit, RefusedPerIP, RefusedHandshake, RefusedProxyProtocol uint64
 }
 
-// Mux accepts connections and hands them on when a request can be read. Safe for concurrent use.
+// Mux accepts connections and prepares them for their first request. Safe for concurrent use.
 type Mux struct {
 	ln      net.Listener
 	opts    atomic.Pointer[MuxOptions]
@@ -81,16 +79,16 @@ func NewMux(ln net.Listener, o MuxOptions) *Mux {
 	return m
 }
 
-// Reconfigure puts o in force for connections accepted from now on.
+// Reconfigure applies o to new connections.
 func (m *Mux) Reconfigure(o MuxOptions) { m.opts.Store(o.normalize()) }
 
-// Stats returns the counters; each is exact, together they may be a moment apart.
+// Stats returns the counters, which are not read atomically.
 func (m *Mux) Stats() MuxStats {
 	return MuxStats{Open: m.open.Load(), Accepted: m.accepted.Load(), RefusedLimit: m.limit.Load(), RefusedPerIP: m.perIP.Load(),
 		RefusedHandshake: m.handshake.Load(), RefusedProxyProtocol: m.proxy.Load()}
 }
 
-// Close stops accepting. Open connections, and those in their handshake, live on.
+// Close stops accepting. Open connections and handshakes continue.
 func (m *Mux) Close() error {
 	m.closing.Do(func() {
 		close(m.closed)
@@ -125,12 +123,9 @@ func (m *Mux) endTask() {
 	}
 }
 
-// Serve accepts connections until [Mux.Close], and then returns nil; any other return is an error that no patience mends.
-// Each connection has one goroutine, in which PROXY header, TLS handshake and then handle run; handle owns the Conn and
-// must close it. A panic in handle is logged and costs that connection alone.
-//
-// When the process is out of descriptors or memory, Serve waits from 5 ms up to 1 s between attempts and logs once per
-// burst.
+// Serve accepts connections until [Mux.Close] and then returns nil. Any error is permanent. Each connection gets a goroutine for
+// its PROXY header, handshake and handle, which must close it. A panic in handle is logged and closes only that connection. When
+// descriptors or memory run out, Serve backs off from 5 ms to 1 s and logs once.
 func (m *Mux) Serve(handle func(*Conn)) error {
 	m.tasks.Add(1)
 	defer m.endTask()

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/net/idna"
 )
 
-// ClientAuth is how clients prove themselves.
+// ClientAuth is the client certificate mode.
 type ClientAuth uint8
 
 // The modes of [ClientAuth]. Request verifies a certificate if one is given; Require refuses the handshake without one.
@@ -36,7 +36,7 @@ type ACMEOptions struct {
 	CacheDir  string   // where account key and certificates are kept (mode 0700); empty keeps them in memory only
 }
 
-// Options is what a [Store] serves.
+// Options configures a [Store].
 type Options struct {
 	MinVersion   uint16 // crypto/tls.VersionTLS12 (also 0) or VersionTLS13
 	Certificates []Pair
@@ -46,7 +46,7 @@ type Options struct {
 	Log          *slog.Logger
 }
 
-// CertInfo describes a certificate in force.
+// CertInfo describes a certificate in use.
 type CertInfo struct {
 	Names    []string // DNS names, or IP addresses if there are no DNS names
 	NotAfter time.Time

@@ -24,8 +24,7 @@ type view struct {
 	serverH2                   *stdtls.Config // server, with h2
 }
 
-// Store holds certificates, ticket keys and client authorities, and answers handshakes with them. It is safe for
-// concurrent use. A handshake loads one atomic pointer and takes no lock of the Store.
+// Store holds certificates, ticket keys and the client CA. It is safe for concurrent use, and handshakes don't lock it.
 type Store struct {
 	view   atomic.Pointer[view]
 	timing timing
@@ -40,8 +39,8 @@ type Store struct {
 	badClientCA digest
 }
 
-// NewStore loads all files that o names and certificates obtained earlier, and starts nothing: see [Store.Run]. An error
-// names the file or the option and what to do about it. The cache directory of ACME is made if it does not exist.
+// NewStore loads o's files and cached ACME certificates, creating the cache directory if needed. Background work starts with
+// [Store.Run]. Errors name the file or option and how to fix it.
 func NewStore(o Options) (*Store, error) {
 	s := &Store{changedFiles: make(chan struct{}, 1), changedACME: make(chan struct{}, 1), timing: defaultTiming, bad: map[Pair]digest{}}
 	if err := s.Reload(o); err != nil {
@@ -50,8 +49,8 @@ func NewStore(o Options) (*Store, error) {
 	return s, nil
 }
 
-// Reload puts o in force for new handshakes, or changes nothing and says why. Open connections stay. Session tickets stay
-// good unless the mode or the authority of client certificates changed.
+// Reload applies o to new handshakes, or changes nothing on error. Session tickets stay valid unless the client authentication mode
+// or CA changed.
 func (s *Store) Reload(o Options) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -148,8 +147,7 @@ func newTicketKey() (k [32]byte) {
 	return k
 }
 
-// Certificates lists the certificates in force, files in their order and then ACME by domain. Domains whose certificate
-// has not been obtained yet are left out.
+// Certificates lists the certificates in use: files first, then the ACME domains that have one.
 func (s *Store) Certificates() []CertInfo {
 	v := s.view.Load()
 	out := make([]CertInfo, 0, len(v.pairs)+len(v.o.ACME.Domains))
@@ -164,8 +162,7 @@ func (s *Store) Certificates() []CertInfo {
 	return out
 }
 
-// HTTP01 returns the answer to an ACME HTTP-01 challenge for a request's path and Host on a listener in clear text. It is
-// false if the path is none of a challenge of ours. At most one small file is read.
+// HTTP01 returns the response to an ACME HTTP-01 challenge, or false if path and host match none. It reads at most one small file.
 func (s *Store) HTTP01(path, host string) (body []byte, ok bool) {
 	return s.view.Load().acme.http01(path, host)
 }

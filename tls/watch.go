@@ -27,9 +27,9 @@ type timing struct {
 var defaultTiming = timing{settle: 200 * time.Millisecond, check: 30 * time.Second, rotate: 12 * time.Hour,
 	acmePoll: 10 * time.Minute, acmeRetry: 2 * time.Minute}
 
-// Run picks up changed certificate files and client CA files, rotates session ticket keys, and obtains and renews ACME
-// certificates, until ctx is done; it leaves no goroutine behind. A file that is gone, half-written or does not fit its
-// key changes nothing and is logged once. Start it once, when the listeners accept: an authority calls back at once.
+// Run reloads changed files, rotates ticket keys and maintains ACME certificates until ctx ends. A missing, partial or mismatched
+// file is logged once and ignored. Call Run once, after the listeners accept, because the CA calls back at once. It leaves no
+// goroutine behind.
 func (s *Store) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	wg.Go(func() { s.rotateKeys(ctx) })

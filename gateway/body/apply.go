@@ -6,14 +6,11 @@ import (
 	"sync"
 )
 
-// Apply appends to dst what the operations make of the document src, and returns it. fill tells the value of a name in a
-// template; nil fills in none. dst and src must not overlap.
+// Apply appends the edited src to dst, which must not overlap it. fill resolves template names and may be nil.
 //
-// mem holds every buffer before it is made; nil has room for all. What only the work needs is given back at its end, and what
-// dst has grown by stays held, for the caller to give back. A work in vain gives back all.
-//
-// The error is ErrInvalid, ErrDepth, ErrTooLarge or ErrNoRoom; dst comes back as it was. O(len(src)) for each pass. It
-// allocates nothing if dst has room for the result, in the steady state, for documents up to some 64 KiB.
+// Every buffer is reserved in mem before it is allocated; nil is unlimited. On success only dst's growth stays reserved, for the
+// caller to release. On ErrInvalid, ErrDepth, ErrTooLarge or ErrNoRoom, dst is unchanged and nothing stays reserved. If dst has
+// room, documents up to about 64 KiB need no allocation in steady state.
 func (p *Program) Apply(dst, src []byte, fill func(name string) (string, bool), mem Memory) ([]byte, error) {
 	if len(src) > p.limit {
 		return dst, ErrTooLarge

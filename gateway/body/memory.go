@@ -1,8 +1,8 @@
 package body
 
-// Memory counts the bytes that documents in work hold, and has a bound.
+// Memory limits the bytes held by documents being edited.
 type Memory interface {
-	// Hold reports whether there is room for n bytes more, which then are held. A negative n gives bytes back.
+	// Hold reserves n bytes, or returns false if there is no room. A negative n releases bytes.
 	Hold(n int) bool
 }
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// MaxDepth is how deep objects and arrays may nest, in documents and in what operations make of them.
+// MaxDepth limits nesting, both before and after editing.
 const MaxDepth = 64
 
 // MaxOps is how many operations a program may have.
@@ -41,10 +41,10 @@ type Op struct {
 	Path string
 	JSON string // Set: the value as a JSON text; or
 	Text string // Set: a template of a string
-	Name string // Rename: the new name, as it is meant (without quotes or escapes)
+	Name string // Rename: the new name, without quotes or escapes
 }
 
-// What Apply says of documents that it does not change.
+// Errors returned by Apply.
 var (
 	ErrInvalid  = errors.New("not a JSON document")
 	ErrDepth    = errors.New("JSON is nested too deep")
@@ -52,7 +52,7 @@ var (
 	ErrNoRoom   = errors.New("no room to change a JSON document")
 )
 
-// Program is compiled operations. It is immutable and safe for concurrent use.
+// Program is a compiled list of operations. It is immutable.
 type Program struct {
 	passes    []*node
 	templates []template
@@ -60,8 +60,8 @@ type Program struct {
 	longest   int // of the names in paths and of new ones, in bytes
 }
 
-// Compile makes a program of operations for documents of at most limit bytes, before and after each pass. It says of the
-// first operation that is wrong which and why.
+// Compile compiles ops for documents of at most limit bytes, before and after each pass. The error names the first invalid
+// operation.
 func Compile(ops []Op, limit int) (*Program, error) {
 	if limit <= 0 {
 		return nil, fmt.Errorf("a limit of %d bytes leaves no document", limit)

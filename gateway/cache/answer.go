@@ -2,18 +2,18 @@ package cache
 
 import "strconv"
 
-// Outcome says what is to be done about a request.
+// Outcome tells the caller how to handle a request.
 type Outcome uint8
 
 // The outcomes.
 const (
-	Pass        Outcome = iota // forward it; the cache has no part in it, but for what Invalidate is for
+	Pass        Outcome = iota // forward it without caching; it may still invalidate
 	Hit                        // send the answer
-	Stale                      // send the answer; with a Flight, fetch anew behind it, with the Flight's conditions in place of its own
+	Stale                      // send the answer; if there is a Flight, revalidate in the background
 	Miss                       // forward it, and let the Flight see the response
 	Revalidate                 // forward it with the Flight's conditions in place of its own, and let the Flight see the response
 	Wait                       // another request fetches the same: wait for Await, then ask again
-	Unavailable                // the client wants nothing but what is stored: send the answer, an empty 504
+	Unavailable                // only-if-cached missed: send the answer, an empty 504
 )
 
 var outcomeText = [...]string{"pass", "hit", "stale", "miss", "revalidate", "wait", "unavailable"}
@@ -38,16 +38,16 @@ const (
 
 var forwardText = [...]string{"", "bypass", "method", "uri-miss", "vary-miss", "request", "stale"}
 
-// An Answer is what Lookup says. Head and Body are of the cache's memory: they may be kept and must not be changed. It is a value;
-// Status, Head, Body and Length are set if there is something to send.
+// Answer is the result of Lookup. Status, Head, Body and Length are set if there is a response to send. Head and Body may be kept
+// but not modified.
 type Answer struct {
 	Outcome Outcome
 	Status  int
 	Head    []byte // header lines, each with its CRLF; neither framing nor what AppendFields appends
 	Body    []byte // what to send: the part that was asked for, nothing for HEAD
-	Length  int64  // for Content-Length, of HEAD too; -1: none (204, 304)
+	Length  int64  // Content-Length, also for HEAD; -1 for 204 and 304
 	Flight  *Flight
-	Await   *Flight // somebody else's, to wait for and nothing else
+	Await   *Flight // another request's flight, only to wait for
 
 	cache     *Cache
 	why       forward
@@ -62,22 +62,22 @@ type Answer struct {
 	body      *body
 }
 
-// Lend notes that Body is being sent, which may take long; Return that it is over. A body that is lent and not stored any more is memory
-// beyond MaxSize: while more is lent than may be stored, nothing is, so that clients that read slowly cannot have more and more kept for them.
+// Lend marks Body as being sent, until Return. A lent body can outlive its eviction. So that slow clients cannot pin unlimited
+// memory, nothing is stored while lent bytes exceed the cache's size.
 func (a *Answer) Lend() {
 	if b := a.body; b != nil && b.lent.Add(1) == 1 {
 		a.cache.lent.Add(int64(cap(b.bytes)))
 	}
 }
 
-// Return ends what Lend began.
+// Return undoes Lend.
 func (a *Answer) Return() {
 	if b := a.body; b != nil && b.lent.Add(-1) == 0 {
 		a.cache.lent.Add(-int64(cap(b.bytes)))
 	}
 }
 
-// AppendFields appends the header lines that are another for every answer: Age, Content-Range, Cache-Status (RFC 9211).
+// AppendFields appends the per-response header lines: Age, Content-Range and Cache-Status (RFC 9211).
 func (a *Answer) AppendFields(b []byte) []byte {
 	if a.Outcome != Unavailable && a.Status != 416 {
 		b = append(b, "Age: "...)
@@ -117,8 +117,7 @@ func (a *Answer) AppendFields(b []byte) []byte {
 	return append(b, '\r', '\n')
 }
 
-// AppendForwarded appends the Cache-Status line for a response that is sent as the upstream gave it; fate is what the flight's Begin
-// said, NotAsked if there was none.
+// AppendForwarded appends Cache-Status for a forwarded response. fate is the result of Begin, or NotAsked without a flight.
 func (a *Answer) AppendForwarded(b []byte, status int, fate Fate) []byte {
 	a.fwdStatus = status
 	b = append(b, a.cache.status...)

@@ -12,13 +12,13 @@ import (
 	"weir/internal/mono"
 )
 
-// Options of a cache.
+// Options configures a Cache.
 type Options struct {
-	MaxSize int64  // bytes, of all that is stored or on its way; at least MinSize
+	MaxSize int64  // bytes stored or being received; at least MinSize
 	Name    string // in Cache-Status, a token; "" is weir
 }
 
-// MinSize is the least that MaxSize may be.
+// MinSize is the smallest valid MaxSize.
 const MinSize = 1 << 20
 
 // A Cache holds responses. It is safe for concurrent use, has no goroutine, and needs no closing.
@@ -72,7 +72,7 @@ func New(o Options) (*Cache, error) {
 // fillingOf is how much of a cache may be bodies on their way.
 func fillingOf(size int64) int64 { return max(size/8, min(size/2, smallestFilling)) }
 
-// Resize changes MaxSize. What is too much is dropped at once.
+// Resize changes MaxSize and evicts any excess at once.
 func (c *Cache) Resize(size int64) {
 	size = max(size, MinSize)
 	c.maxFilling.Store(fillingOf(size))
@@ -159,21 +159,21 @@ type counters struct {
 	refused [fates]atomic.Int64
 }
 
-// Stats of a cache. Counters go up since it was made.
+// Stats holds a cache's size and counters.
 type Stats struct {
 	Resources           int   // keys with something stored
-	Bytes, MaxBytes     int64 // of what is stored
-	Filling, MaxFilling int64 // bytes of what is on its way
+	Bytes, MaxBytes     int64 // stored responses
+	Filling, MaxFilling int64 // bytes being received
 	Lent                int64 // bytes of bodies that are being sent, see Answer.Lend
 	Stored, Freshened   int64 // responses
-	Evicted             int64 // resources, for want of room
+	Evicted             int64 // resources evicted to make room
 	Purged              int64 // variants purged or invalidated
-	Voided              int64 // fills that a purge or an invalidation came before
+	Voided              int64 // fills discarded by a purge or invalidation
 
 	Refused [fates]int64 // responses to GET that were not stored, by Fate
 }
 
-// Stats returns what there is now.
+// Stats returns a snapshot.
 func (c *Cache) Stats() Stats {
 	k := &c.counters
 	s := Stats{

@@ -6,21 +6,21 @@ import (
 	"weir/internal/http1"
 )
 
-// Fields shows the header fields of a message.
+// Fields gives access to a message's header fields.
 type Fields interface {
-	// FieldValue returns value i, counted from 0, of the fields of that lower-case name; false past the last. It may be a
-	// view that dies with the message: the package copies what it keeps.
+	// FieldValue returns the value at index i for a lower-case name, or false. It may alias the message; the cache copies what it
+	// keeps.
 	FieldValue(name string, i int) (string, bool)
 }
 
-// Request is the head of a request, as the upstream gets it: of a field that the gateway sets, FieldValue must give what it sets, or what
-// varies by that field goes to the wrong clients.
+// Request is a request head as the upstream sees it. It must include the fields that the gateway sets, or Vary serves the wrong
+// clients.
 type Request interface {
 	Fields
 	Method() string
 }
 
-// Response is the head of a response of an upstream.
+// Response is an upstream response head.
 type Response interface {
 	Fields
 	Status() int

@@ -1,6 +1,6 @@
 package cache
 
-// Fill takes the next piece of the body. After false there is no need to call it again: the response is not stored, for want of room.
+// Fill adds the next piece of the body. It returns false once the response will not be stored.
 func (f *Flight) Fill(p []byte) bool {
 	if f.fate != Stores {
 		return false
@@ -51,11 +51,10 @@ func (f *Flight) book(n int64) bool {
 	return true
 }
 
-// Body returns what was filled in so far; it is good until Commit or Abort.
+// Body returns the body so far. It is valid until Commit or Abort.
 func (f *Flight) Body() []byte { return f.body }
 
-// Commit ends f after the last piece, and reports whether the response is stored. Call it only if the response ended as it should: a body
-// that was cut is Abort's.
+// Commit ends f and reports whether the response was stored. Use Abort if the body was cut short.
 func (f *Flight) Commit() bool {
 	defer f.Abort()
 	if f.fate != Stores || f.length >= 0 && int64(len(f.body)) != f.length {
@@ -101,7 +100,7 @@ func (f *Flight) store(s, of *stored) bool {
 	return stored
 }
 
-// Abort ends f. Nothing is stored of it; those who wait go on. Calls after the first, or after Commit, do nothing.
+// Abort ends f without storing anything, and releases its waiters. After Commit or Abort it does nothing.
 func (f *Flight) Abort() {
 	if f.fate == Stores {
 		f.fate = NotAsked

@@ -6,8 +6,8 @@ import (
 	"weir/internal/mono"
 )
 
-// A Flight is a request on its way to the upstream, whose response may be stored. Others may wait for it. But for Wait, which anybody
-// may call, it belongs to one goroutine. It ends with Commit or Abort.
+// Flight is an upstream request whose response may be stored. One goroutine owns it and ends it with Commit or Abort. Others may
+// wait for it.
 type Flight struct {
 	cache   *Cache
 	policy  *Policy
@@ -43,23 +43,23 @@ type Flight struct {
 	done    chan struct{} // there if somebody waits; closed when over
 }
 
-// Fate says what becomes of a response.
+// Fate is what the cache does with a response.
 type Fate uint8
 
-// The fates. From Forbidden on the response is not stored, and only to be passed on.
+// From Forbidden on, the response is forwarded without being stored.
 const (
 	NotAsked  Fate = iota
 	Stores         // give its body to Fill, then Commit
-	Freshened      // it says that what is stored is still good: send Answer
+	Freshened      // the stored response is still valid: send Answer
 	Failed         // it is an error, and Rescue has something to send instead
-	Unmatched      // it says 304 of something else than what is stored: drop it, and forward the request as the client sent it
+	Unmatched      // a 304 for another version: drop it and forward the client's original request
 	Forbidden      // no-store, private, or Authorization (RFC 9111, section 3.5)
-	Unfit          // its method, its status, or a part only
-	Silent         // it does not say how long it is fresh, and the policy does not either; or it is stale and cannot be validated
-	Varies         // by *, or by too much
+	Unfit          // uncacheable method or status, or a partial response
+	Silent         // no freshness lifetime, or stale without a validator
+	Varies         // Vary is * or names too many fields
 	Cookie         // see Policy.StoreCookies
 	TooLarge
-	NoRoom // too much is on its way
+	NoRoom // too many bytes are being received
 	fates
 )
 
@@ -94,7 +94,7 @@ func IsCondition(name string) bool {
 	return false
 }
 
-// AppendConditions appends the header lines that ask whether what is stored is still good (RFC 9111, section 4.3.1).
+// AppendConditions appends the header lines that validate the stored response (RFC 9111, section 4.3.1).
 func (f *Flight) AppendConditions(b []byte) []byte {
 	if !f.conditional() {
 		return b
@@ -108,8 +108,8 @@ func (f *Flight) AppendConditions(b []byte) []byte {
 	return b
 }
 
-// Begin shows f the head of the response, which came at q.Now, or at wall by the wall clock, and returns what becomes of it. Those who
-// wait go on at once where nothing will be stored.
+// Begin examines the response head, which arrived at q.Now (wall by the wall clock). If nothing will be stored, it releases the
+// waiters.
 func (f *Flight) Begin(q *Query, r Response, wall time.Time) Fate {
 	f.request = q.Request
 	at := instant{q.Now, wall.Unix()}
@@ -160,7 +160,7 @@ func (f *Flight) leave(status int, at instant) {
 	f.land(f.fate != Freshened && f.fate != Unmatched)
 }
 
-// unshare has nobody wait for what answers one request only.
+// unshare marks the URL so that later requests don't wait for a response that fits only one of them.
 func (f *Flight) unshare(now mono.Time) {
 	if f.shared {
 		f.cache.markSolo(f.soloHash(), now)
@@ -213,8 +213,8 @@ func (f *Flight) begin(q *Query, r Response, at instant) Fate {
 // failure reports whether a status is an error in the sense of RFC 5861, section 4.
 func failure(status int) bool { return status == 500 || status >= 502 && status <= 504 }
 
-// Rescue returns an answer from what is stored after the upstream failed: it could not be reached, or Begin said Failed. It is not ok
-// if stale-if-error does not allow that. status is that of the error, 0 if there was no response.
+// Rescue returns the stored response after an upstream failure, if stale-if-error allows it. status is the upstream's, or 0 without
+// a response.
 func (f *Flight) Rescue(q *Query, status int) (a Answer, ok bool) {
 	if q.Request == nil || !f.rescuable(q.Request, q.Now) {
 		return Answer{}, false

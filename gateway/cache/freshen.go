@@ -156,7 +156,7 @@ func renews(name string) bool {
 	return true
 }
 
-// Answer is what to send after Begin said Freshened: what is stored, as the client asked for it.
+// Answer returns the response to send after Begin returned Freshened.
 func (f *Flight) Answer(q *Query) Answer {
 	a := Answer{cache: f.cache, Outcome: Hit, why: f.why, fwdStatus: 304}
 	a.serve(q, f.base)

@@ -9,8 +9,8 @@ func unsafe(method string) bool {
 	return true
 }
 
-// Outdated appends to dst what a response to a request of that method and key makes out of date (RFC 9111, section 4.4): after an unsafe
-// method that did not fail the target, and what Location and Content-Location name of the same origin. Purge forgets it, here and on peers.
+// Outdated appends the purges that a successful unsafe request implies (RFC 9111, section 4.4). They cover its target, and Location
+// and Content-Location on the same origin.
 func Outdated(dst []Purge, method string, k *Key, r Response) []Purge {
 	if !unsafe(method) || r.Status() < 200 || r.Status() > 399 {
 		return dst
@@ -29,8 +29,8 @@ func Outdated(dst []Purge, method string, k *Key, r Response) []Purge {
 	return dst
 }
 
-// Invalidate forgets what Outdated says, and returns how many stored responses that were. Where nothing is stored of the target and the
-// response names nothing else, it does not allocate.
+// Invalidate purges the URLs that Outdated returns, and returns the number of responses removed. It allocates only if the target is
+// stored or the response names other URLs.
 func (c *Cache) Invalidate(method string, k *Key, r Response) (n int) {
 	if !unsafe(method) || r.Status() < 200 || r.Status() > 399 {
 		return 0

@@ -8,17 +8,16 @@ import (
 	"strings"
 )
 
-// A Key is what a stored response is found by (RFC 9111, section 2): the target URI, and the values of the dimensions by which
-// a route tells its callers apart. The method is not part of it: only GET is stored. The zero value is ready; set it anew for each request:
-// its memory stays, so that this costs no allocation in steady state. Not safe for concurrent use.
+// Key identifies a stored GET response: its URL and the route's dimension values. The zero value is ready, and reusing a Key avoids
+// allocation. Not safe for concurrent use.
 type Key struct {
 	b      []byte // the URL, then for each dimension its length and value
 	url    int    // length of the URL
 	origin int    // length of scheme and authority
 }
 
-// SetURL makes k the key of a URL with no dimensions. Authority is Host as it came: case and a default port change nothing. path is
-// normalised by the caller, and begins with a slash; query is as it came, with its question mark if there is one.
+// SetURL resets k to a URL. Case and a default port in authority are ignored. path must be normalised and start with a slash. query
+// is raw and includes its question mark.
 func (k *Key) SetURL(scheme, authority, path, query string) {
 	b := append(k.b[:0], scheme...)
 	b = append(b, "://"...)
@@ -51,7 +50,7 @@ func withoutPort(b []byte, scheme string) []byte {
 	return b
 }
 
-// Add adds the value of a dimension; ok is false if the request has none, which is another key than an empty value.
+// Add appends a dimension value. A missing value (ok false) differs from an empty one.
 func (k *Key) Add(value string, ok bool) {
 	n := uint64(0)
 	if ok {

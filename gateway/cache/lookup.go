@@ -6,10 +6,8 @@ import (
 	"weir/internal/mono"
 )
 
-// Lookup says what is to be done about a request: what is stored answers it, or it is forwarded, or it waits for another one's response.
-// A Flight must be ended: by Commit, or by Abort, which may be called in any case. A hit costs no allocation and copies nothing.
-//
-// A request that leaves HTTP (Upgrade, CONNECT) must not come here.
+// Lookup decides whether a request is served from the cache, is forwarded, or waits. End a returned Flight with Commit or Abort;
+// Abort is always safe. A hit neither allocates nor copies. Do not pass Upgrade or CONNECT requests.
 func (c *Cache) Lookup(q *Query) Answer {
 	a := Answer{cache: c, Outcome: Pass, why: forBypass}
 	if q.Policy == nil {

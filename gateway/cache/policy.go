@@ -6,50 +6,49 @@ import (
 	"weir/internal/mono"
 )
 
-// A Policy is how the responses of a route are cached. It must not change once it is in use. The zero value stores what responses
-// explicitly allow, up to the cache's own bounds, and does all that RFC 9111 asks of a cache.
+// Policy configures caching for a route, and must not change while in use. The zero value follows RFC 9111 and stores only
+// explicitly cacheable responses.
 type Policy struct {
-	MaxObject int64 // bytes of a body; 0: no more than the cache has room for
+	MaxObject int64 // largest body in bytes; 0 means whatever fits
 
-	// TTL is how long a response is fresh that does not say so itself, and whose status may be taken to be cacheable (RFC 9110,
-	// section 15.1). What a response says always comes first. 0: such responses are not stored, unless Heuristic is given.
+	// TTL is the lifetime of responses with a cacheable status (RFC 9110, section 15.1) but no explicit freshness. If it and Heuristic
+	// are 0, they are not stored.
 	TTL time.Duration
-	// Heuristic, if TTL is 0, is the share of the time since Last-Modified for which such a response is fresh, at most a
-	// day (RFC 9111, section 4.2.2). 0: none.
+	// Heuristic replaces a TTL of 0 with this share of the time since Last-Modified, at most a day (RFC 9111, section 4.2.2).
 	Heuristic float64
 
-	// StaleWhileRevalidate and StaleIfError (RFC 5861) count for responses that do not say so themselves, and do not forbid it.
+	// StaleWhileRevalidate and StaleIfError (RFC 5861) are defaults for responses that neither set nor forbid them.
 	StaleWhileRevalidate, StaleIfError time.Duration
 
-	// StaleUnderLoad is for how long past its time a response is served to a query that says Loaded, and which may not say that itself
-	// but for its stale-if-error. What forbids stale answers forbids these.
+	// StaleUnderLoad is how long after expiry a Loaded query may get a response that does not forbid stale use. A longer stale-if-error
+	// extends it.
 	StaleUnderLoad time.Duration
 
-	// Tags is the lower-case name of the response field that has the tags to purge by, between spaces or commas; "": none.
+	// Tags is the lower-case response field that lists purge tags, separated by spaces or commas. It may be empty.
 	Tags string
 
-	Coalesce bool // one request fetches what others want too; they wait for it
+	Coalesce bool // concurrent misses share one fetch
 
-	// IgnoreClient leaves Cache-Control and Pragma of requests out of account, but for no-store and only-if-cached. RFC 9111, section 5.2.1, has
-	// them as advice; a client that is not trusted can have every request forwarded with it.
+	// IgnoreClient ignores a request's Cache-Control and Pragma, except no-store and only-if-cached (RFC 9111, section 5.2.1).
+	// Untrusted clients could use them to bypass the cache.
 	IgnoreClient bool
-	// StoreCookies stores responses with Set-Cookie as any other. Without it they are only if they say public or s-maxage, or
-	// keep that field from being reused with no-cache="set-cookie" or private="set-cookie".
+	// StoreCookies treats responses with Set-Cookie like any other. Otherwise they need public, s-maxage, no-cache="set-cookie" or
+	// private="set-cookie".
 	StoreCookies bool
 }
 
 // A Query is a request as the cache sees it. The caller may change Now and ask again.
 type Query struct {
-	Request Request // nil only for Begin of a flight that revalidates behind an answer
+	Request Request // nil only for Begin of a background revalidation
 	Key     *Key
-	Policy  *Policy // nil: the cache has no part in this
+	Policy  *Policy // nil disables caching
 	Now     mono.Time
 
-	Known  bool // it is authenticated by other means than Authorization, as by a token elsewhere or a certificate: counts as Authorization
-	Bypass bool // the cache has no part in it: it has a body, or asks for something else than its key says
-	Loaded bool // too much is going on: see StaleUnderLoad
+	Known  bool // authenticated by other means than Authorization, and treated alike
+	Bypass bool // skip the cache: the request has a body, or its key does not describe it
+	Loaded bool // the gateway is overloaded; see StaleUnderLoad
 	Waited bool // it has waited for a flight
-	Alone  bool // it waits for none any more
+	Alone  bool // do not wait for another flight
 }
 
 const (

@@ -10,18 +10,18 @@ import (
 	"sync/atomic"
 )
 
-// PurgeKind says what a purge goes by.
+// PurgeKind selects how a purge matches.
 type PurgeKind byte
 
 // The kinds. Their numbers go over the wire.
 const (
 	PurgeURL    PurgeKind = 1 + iota // exactly that URL, all variants of all callers
-	PurgePrefix                      // URLs that begin so
+	PurgePrefix                      // URLs with that prefix
 	PurgeTag
 	PurgeAll
 )
 
-// A Purge is an order to forget. URLs have scheme and host; the path is one that is normalised as those of requests are.
+// Purge selects responses to remove. URLs must have a scheme, a host and a normalised path.
 type Purge struct {
 	Kind  PurgeKind
 	Value string // "" for PurgeAll
@@ -30,7 +30,7 @@ type Purge struct {
 // maxPurge bounds the value of a purge.
 const maxPurge = 16 << 10
 
-// NewPurge checks an order, and brings scheme and authority of a URL or a prefix into the form of keys.
+// NewPurge validates a purge and normalises its scheme and authority.
 func NewPurge(kind PurgeKind, value string) (Purge, error) {
 	p := Purge{kind, value}
 	var k Key
@@ -69,7 +69,7 @@ func (p Purge) Append(b []byte) []byte {
 
 var errPurge = errors.New("not a purge")
 
-// ParsePurge reads what Append wrote, and returns what follows it. What a peer sends is checked as what an operator says.
+// ParsePurge decodes what Append wrote, validates it like NewPurge, and returns the remaining bytes.
 func ParsePurge(b []byte) (Purge, []byte, error) {
 	if len(b) == 0 {
 		return Purge{}, nil, errPurge
@@ -87,8 +87,8 @@ func ParsePurge(b []byte) (Purge, []byte, error) {
 	return p, b[1+w+int(n):], err
 }
 
-// Purge forgets what p says, and returns how many stored responses that were. When it returns, none of them is served any more, and none
-// that was being fetched before will be. By URL and by tag it costs what it finds, by prefix a look at every key.
+// Purge removes the responses that match p and returns their number. Matching responses still being fetched will not be stored. A
+// prefix purge scans every key.
 func (c *Cache) Purge(p Purge) (n int) {
 	if p.Kind == PurgeURL {
 		return c.drop([]byte(p.Value))

@@ -22,8 +22,8 @@ func (c *Cache) launch(f *Flight, wait bool) *Flight {
 	return nil
 }
 
-// Wait waits until f is over, for at most d, or until gone is closed; that may be nil. It reports whether it is worth to wait again, if
-// the answer is not there: not if the response is not for all, and not if the time has run out.
+// Wait blocks until f ends, d passes or gone, which may be nil, is closed. It returns false if waiting again is pointless: the wait
+// was cut short, or the response cannot be shared.
 func (f *Flight) Wait(d time.Duration, gone <-chan struct{}) (again bool) {
 	s := f.cache.shard(f.urlHash)
 	s.mu.Lock()
@@ -81,8 +81,7 @@ func (f *Flight) releaseLocked(useless bool) {
 	}
 }
 
-// Failed reports whether the upstream failed f and something stale was sent instead. Who has waited for f may then have that from Rescue
-// too.
+// Failed reports whether f was rescued with a stale response. Its waiters may then call Rescue too.
 func (f *Flight) Failed() bool {
 	s := f.cache.shard(f.urlHash)
 	s.mu.Lock()
@@ -98,8 +97,8 @@ func (f *Flight) Over() bool {
 	return f.over
 }
 
-// Overtake lets those go on who wait for f, and reports true, if its head came before since: its client takes the body too slowly for others to
-// wait for. One of them goes in its place; f goes on too.
+// Overtake releases f's waiters and returns true if its head arrived before since. It keeps a slow client from holding up others. f
+// continues, and one waiter fetches for the rest.
 func (f *Flight) Overtake(since mono.Time) bool {
 	s := f.cache.shard(f.urlHash)
 	s.mu.Lock()

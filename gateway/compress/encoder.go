@@ -21,7 +21,7 @@ const (
 	levels
 )
 
-// String returns the level as a configuration has it.
+// String returns the name used in the configuration.
 func (l Level) String() string {
 	switch l {
 	case Fast:
@@ -61,8 +61,8 @@ type stream interface {
 	Reset(io.Writer)
 }
 
-// Encoder writes what is written to it, encoded, to another writer. It is not safe for concurrent use and starts no
-// goroutine. An error of that writer is returned by all calls that follow.
+// Encoder compresses into another writer, whose first error is returned by all later calls. It starts no goroutine. Not safe for
+// concurrent use.
 type Encoder struct {
 	stream stream
 	coding Coding
@@ -95,7 +95,7 @@ var (
 	pools     [codings][levels]sync.Pool
 )
 
-// NewEncoder returns an encoder from a pool, to be given back with Release. Identity has none: that is a programmer's error.
+// NewEncoder returns a pooled encoder, which the caller must Release. It panics for Identity.
 func NewEncoder(c Coding, l Level, dst io.Writer) *Encoder {
 	e, _ := pools[c][l].Get().(*Encoder)
 	if e == nil {
@@ -125,7 +125,7 @@ func newStream(c Coding, l Level) stream {
 	panic(fmt.Sprintf("BUG: no encoder for %v, %v", c, l))
 }
 
-// Write takes p. Encoded bytes come when there is enough for a block, or at a Flush.
+// Write buffers p. Output appears when a block is full, or on Flush.
 func (e *Encoder) Write(p []byte) (int, error) {
 	if e.closed {
 		return 0, errClosed
@@ -140,7 +140,7 @@ func (e *Encoder) Write(p []byte) (int, error) {
 	return e.stream.Write(p)
 }
 
-// Flush writes all that was taken, so that the receiver can decode it now. With nothing new it does nothing.
+// Flush writes all buffered data so that the receiver can decode it.
 func (e *Encoder) Flush() error {
 	if e.dst.err != nil || e.closed || !e.dirty {
 		return e.dst.err
@@ -149,8 +149,7 @@ func (e *Encoder) Flush() error {
 	return e.stream.Flush()
 }
 
-// Close writes the rest and the end. An encoder that is not closed leaves a body that its reader sees is cut short. The
-// second call does nothing.
+// Close finishes the stream; without it the reader sees a truncated body. Further calls do nothing.
 func (e *Encoder) Close() error {
 	if e.dst.err != nil || e.closed {
 		return e.dst.err
@@ -159,7 +158,7 @@ func (e *Encoder) Close() error {
 	return e.stream.Close()
 }
 
-// Release gives the encoder back, closed or not. It must not be used any more.
+// Release returns the encoder to its pool, closed or not. Do not use it afterwards.
 func (e *Encoder) Release() {
 	if e.dst.w == nil {
 		panic("BUG: an encoder is released twice")

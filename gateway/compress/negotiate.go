@@ -17,7 +17,7 @@ const (
 	codings
 )
 
-// String returns the coding as Content-Encoding has it.
+// String returns the name used in Content-Encoding.
 func (c Coding) String() string {
 	switch c {
 	case Identity:
@@ -45,11 +45,9 @@ func ParseCoding(name string) (Coding, bool) {
 // unlisted is the weight of what a field does not name.
 const unlisted = -1
 
-// Negotiate returns the coding to use for a request's Accept-Encoding (RFC 9110, 12.5.3; several fields joined by commas): of those preferred
-// the one with the highest weight, the first one among equals, or Identity. Identity is chosen over a coding only if the
-// client named it, or "*", with a higher weight. It is also the answer to no field, to one that is not as the RFC writes it,
-// and where nothing else is acceptable, even if the client refuses it: any answer is better than none.
-// The last weight of a name given twice counts. O(len), no allocation.
+// Negotiate picks the preferred coding with the highest weight in acceptEncoding (RFC 9110, 12.5.3). Ties go to the earlier one,
+// and a repeated name has its last weight. Identity wins if it, or "*", has a higher weight. It is also the result for a missing or
+// malformed field, and when nothing is acceptable. It does not allocate.
 func Negotiate(acceptEncoding string, preferred []Coding) Coding {
 	if acceptEncoding == "" || len(preferred) == 0 {
 		return Identity

@@ -52,7 +52,7 @@ func NewRules(types []string, minimum int64) (*Rules, error) {
 	return r, nil
 }
 
-// Response is what the rules look at. Fields are as they came, "" if they did not.
+// Response is the input to Rules. Header values are raw, or "" if absent.
 type Response struct {
 	Status       int
 	Head         bool   // it answers HEAD
@@ -63,9 +63,8 @@ type Response struct {
 	Length       int64 // of the body, -1 if it is not known
 }
 
-// Suitable reports whether a response may be compressed, for a client that likes it: it has a body which is whole (not 1xx,
-// 204, 205, 206, 304, nor the answer to HEAD), of a type and length that the rules name, not encoded yet, and nobody
-// forbids to transform it. A request can forbid that too: see [NoTransform]. No allocation.
+// Suitable reports whether a response may be compressed. It needs a complete, unencoded body whose type and length match, and must
+// not say no-transform. Check the request with [NoTransform] too. It does not allocate.
 func (r *Rules) Suitable(resp *Response) bool {
 	switch s := resp.Status; {
 	case s < 200, s == 204, s == 205, s == 206, s == 304, resp.Head, resp.Range != "":

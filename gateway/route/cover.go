@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// Unreachable returns the rules that no request can get to, each with the earlier rule that takes all of its requests. A
-// rule that several earlier ones cover only together is not found, nor is one behind a rule with a When.
+// Unreachable maps each rule that can never match to the earlier rule that shadows it. It misses rules shadowed only by several
+// rules together, or by one with a When.
 func (t *Table) Unreachable() map[int]int {
 	found := map[int]int{}
 	wide := map[string][]int{} // rules without When by the first segment of their path; "" is those that take any

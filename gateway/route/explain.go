@@ -6,16 +6,15 @@ import (
 	"strings"
 )
 
-// A Step is a rule that was considered for a request, and what came of it.
+// Step is the result of trying one rule.
 type Step struct {
 	Rule    int
 	Matched bool
 	Why     string // what did not hold; "" if Matched
 }
 
-// Explain returns the rules whose hosts and path match h, in order, each with the first of its other conditions that
-// did not hold, up to and with the one that Match returns. It asks rule after rule, without the index, and allocates:
-// it is for people.
+// Explain lists the rules that match h's host and path, up to the winning one, each with its first failed condition. It is a linear
+// search that allocates, meant for diagnostics.
 func (t *Table) Explain(h Head) []Step {
 	var steps []Step
 	host, path := strings.TrimSuffix(h.Host(), "."), Fold(h.Path())

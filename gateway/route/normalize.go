@@ -5,7 +5,7 @@ import (
 	"errors"
 )
 
-// What Normalize refuses. All of them are a client's fault (400).
+// Errors returned by Normalize. All mean 400.
 var (
 	ErrNotAbsolute  = errors.New("path does not begin with a slash")
 	ErrAboveRoot    = errors.New("path climbs above the root")
@@ -57,18 +57,15 @@ func classify() (c [256]uint8) {
 // reserved are the characters that may stand for themselves in a path segment although they are reserved.
 const reserved = "!$&'()*+,;=:@[]"
 
-// Normalize returns the normalised form of a raw request path (origin-form, without query), which is what routes match: dot segments
-// removed, runs of "/" merged, escapes of unreserved characters decoded, the other escapes in upper case, and |^{}` escaped
-// (RFC 3986, 6.2.2; "//" is merged first, as nginx does). Normalising it again changes nothing. It may hold [EncodedSlash], which
-// the caller must decide about.
+// Normalize returns the form of a raw request path that routes match (RFC 3986, 6.2.2). It merges slashes first, as nginx does,
+// then removes dot segments. It decodes unreserved characters, upper-cases other escapes, and escapes |^{}`. It is idempotent. The
+// caller must handle any [EncodedSlash] in the result.
 //
-// A path that is normal already is returned as it is: no copy, no allocation. Otherwise the form overwrites dst[:0],
-// which grows if it has to. After an error dst holds garbage.
+// A path that is already normal is returned without copying. Otherwise the result overwrites dst, which holds garbage after an
+// error.
 //
-// Refused is what servers are known to read in more than one way: "..%2F", "\" plain or encoded, NUL and control
-// bytes plain or encoded, broken escapes, bytes that are no URI characters, "..;" and ".;" segments (some servers cut
-// the parameter off and climb). A ".." above the root is refused as well, as nginx does, where RFC 3986 would drop it:
-// honest clients resolve dot segments before they send, and what remains is a probe.
+// It rejects paths that servers read in different ways: "..%2F", "..;", ".;", broken escapes and non-URI bytes. Backslashes and
+// control bytes are rejected even when encoded. Like nginx, it also rejects ".." above the root, which honest clients never send.
 func Normalize(dst, raw []byte) (path []byte, err error) {
 	if len(raw) == 0 || raw[0] != '/' {
 		return nil, ErrNotAbsolute

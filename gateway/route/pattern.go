@@ -24,7 +24,7 @@ type segment struct {
 	param bool
 }
 
-// ParsePath says what is wrong with a path pattern, and what to write instead; nil if Compile would take it.
+// ParsePath validates a path pattern. The error suggests a fix.
 func ParsePath(pattern string) error {
 	_, err := parsePath(pattern)
 	return err
@@ -138,7 +138,7 @@ func literalPrefix(src string) string {
 	return string(lit.Rune)
 }
 
-// ParseHost says what is wrong with a host pattern, and what to write instead; nil if Compile would take it.
+// ParseHost validates a host pattern. The error suggests a fix.
 func ParseHost(pattern string) error {
 	_, _, err := parseHost(pattern)
 	return err
@@ -194,8 +194,8 @@ func checkLabel(host, label string) error {
 	return nil
 }
 
-// Fold decodes the escapes of reserved characters in a normalised path, so that %40 and @ compare equal: a server may
-// read both as one, and a route must not be dodged by writing the other. The result is only compared, never forwarded.
+// Fold decodes reserved characters in a normalised path, so that %40 and @ compare equal. The result is only compared, never
+// forwarded.
 func Fold(path string) string {
 	if foldable(path) < 0 {
 		return path

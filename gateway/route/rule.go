@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// Head is what a request shows of itself before its body. Strings may be views that die when the request ends.
+// Head is a request head. Its strings need only be valid until the request ends.
 type Head interface {
 	Method() string
 	Host() string                      // lower case, without port; an IPv6 address in brackets
@@ -17,20 +17,20 @@ type Head interface {
 	Query(name string) (string, bool)  // first value, percent-decoded
 }
 
-// A Preflight is a Head that stands for a request to come. A header field that it announces meets every condition on that field.
+// Preflight is a Head that announces a later request. An announced header meets every condition on that header.
 type Preflight interface {
 	Announces(name string) bool
 }
 
-// A FieldMatch asks for a header field or a query parameter: present, or with exactly Value if Exact, or with a match of
-// Regex (RE2, anywhere in the value) if that is not empty. Header names are taken in any case, query names exactly.
+// FieldMatch requires a header or query parameter. It must equal Value if Exact is set, or match Regex (RE2, unanchored) if that is
+// set. Only query names are case-sensitive.
 type FieldMatch struct {
 	Name, Value string
 	Regex       string
 	Exact       bool
 }
 
-// A Rule says which requests are its own: those for which all that it gives holds.
+// Rule matches the requests that meet all its conditions.
 type Rule struct {
 	Hosts   []string // "api.example.com", "*.example.org" (any depth below, not itself); none: all
 	Path    string   // see the package comment; "" is every path
@@ -40,7 +40,7 @@ type Rule struct {
 	When    func(Head) bool // nil: always. Must be pure: it may be asked although an earlier rule then wins
 }
 
-// A RuleError says which field of which rule Compile did not take.
+// RuleError identifies the rule and field that Compile rejected.
 type RuleError struct {
 	Rule  int    // index into the rules
 	Field string // hosts[0], path, methods[1], headers[0].name, headers[0].regex, query[2].value …

@@ -49,7 +49,7 @@ func firstChar[T []byte | string](s T) (c byte, size int) {
 	return s[0], 1
 }
 
-// TrimPrefix returns path without prefix, however either is escaped and however many slashes stand together inside the prefix.
+// TrimPrefix returns path without prefix, ignoring differences in escaping and repeated slashes.
 func TrimPrefix(path, prefix string) string {
 	rest := path
 	for prefix != "" {
@@ -68,7 +68,7 @@ func TrimPrefix(path, prefix string) string {
 	return rest
 }
 
-// DecodeSlashes returns a normalised path as a server reads it that takes %2F for a slash.
+// DecodeSlashes returns a normalised path with %2F read as a slash.
 func DecodeSlashes(path string) string {
 	decoded := make([]byte, 0, len(path))
 	for _, c := range []byte(strings.ReplaceAll(path, EncodedSlash, "/")) {

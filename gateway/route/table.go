@@ -108,11 +108,8 @@ type search struct {
 	best  int32
 }
 
-// Match returns the first rule that matches h, or -1.
-//
-// The cost does not grow with the number of rules, but with that of labels of the host, of segments of the path, and of
-// rules that match both and differ only in the rest (method, fields, regular expression, When): these are asked one by
-// one. No allocation, but what When, h and the buffers of package regexp make of theirs. Safe for concurrent use.
+// Match returns the first rule that matches h, or -1. It does not allocate, though When, h and package regexp may. The package
+// comment gives its cost.
 func (t *Table) Match(h Head) (rule int) {
 	path := h.Path()
 	if foldable(path) < 0 {
@@ -126,7 +123,7 @@ func (t *Table) Match(h Head) (rule int) {
 	return rule
 }
 
-// Matches reports whether rule n matches h, whatever the rules before it do.
+// Matches reports whether rule n matches h, ignoring earlier rules.
 func (t *Table) Matches(n int, h Head) bool {
 	r, path := &t.rules[n], Fold(h.Path())
 	return r.hasHost(strings.TrimSuffix(h.Host(), ".")) && r.path.matches(path) && r.accepts(h, path)

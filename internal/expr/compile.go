@@ -20,11 +20,8 @@ type fault struct {
 	msg string
 }
 
-// Compile checks src and returns a program that gives a k. The error is one line: the column in the expression, counted
-// from 1 in characters (with the line, if src has several), what is wrong, and what to do.
-//
-// Refused is what type-checks but cannot be bounded or answered: a worst case, over all requests, that costs too much;
-// header fields or a query used as a whole; a regular expression or replacement that is not a literal; join and format.
+// Compile returns a program with result type k. The error is one line with the position (in characters, from 1), the problem and a
+// fix. It rejects expressions that break the cost limits, or that use headers or the query as a whole.
 func (e *Env) Compile(src string, k Kind) (p *Program, err error) {
 	defer catch(&err)
 	if p := e.programs.get(programKey{src, k}); p != nil {

@@ -1,5 +1,4 @@
-// Package expr compiles and evaluates conditions and values that users write in CEL, the Common Expression Language
-// (https://cel.dev). It is the only package that knows the library.
+// Package expr compiles and evaluates users' expressions in CEL (https://cel.dev). No other package imports the CEL library.
 //
 // An expression sees the request and the dimensions:
 //
@@ -8,55 +7,45 @@
 //	request.query["name"]                          first value of a parameter, decoded
 //	tenant, user_id, …                             the dimensions by name, as strings
 //
-// A header field or parameter that the request does not have is an evaluation error, unless the expression asks first:
-// "x-a" in request.headers, has(request.query.page), or request.headers[?"x-a"].orValue("none"). A dimension that the
-// request does not have is "", which reads better in conditions (tenant == "acme") and cannot fail them. Besides the
-// standard functions (startsWith, contains, matches with RE2, size, int, …) there are those of the strings extension
-// (lowerAscii, split, replace, substring, trim, …) and optional values.
+// A missing header or parameter is an evaluation error. Guard it with "x-a" in request.headers, has(request.query.page), or
+// request.headers[?"x-a"].orValue("none"). A missing dimension is "", so tenant == "acme" cannot fail. The standard functions, the
+// strings extension and optional values are available.
 //
 // # Settle expressions
 //
-// What an exchange really cost is known after the response. A settle expression sees the request as above, and:
+// A settle expression computes a request's final cost. It also sees the response:
 //
-//	response.status, response.bytes                ints; the bytes of the body that were sent to the client
-//	response.headers["name"]                       first value of a field, its name in any case
-//	response.json                                  the body, if it is JSON: response.json.usage.total_tokens
-//	request.messages, response.messages            how many messages passed, of a call of gRPC
+//	response.status, response.bytes        ints; bytes counts the body sent to the client
+//	response.headers["name"]               first value; the name is case-insensitive
+//	response.json                          a JSON body: response.json.usage.total_tokens
+//	request.messages, response.messages    message counts of a gRPC call
 //
-// It gives an int, a double, which is rounded up, or a string of digits, so that response.headers["x-cost"] does. A number
-// of the JSON is an int if it is whole, however it is written, so that response.json.usage.total_tokens * 2 works; for one
-// that may be either, write double(response.json.price) * 1000.0. Lists of the JSON can be walked and searched, but its
-// objects only be asked by name, and neither compared as a whole. What is missing is an error, unless the expression asks
-// first: has(response.json.usage), response.json.?usage.?total_tokens.orValue(1), or
-// response.headers[?"x-cost"].orValue("1").
+// The result is an int, a double (rounded up) or a string of digits. Whole JSON numbers are ints however they are written; use
+// double(response.json.price) for one that may have a fraction. JSON lists can be iterated, objects only accessed by name, and
+// neither compared as a whole. Guard missing values with has(response.json.usage) or response.json.?usage.?total_tokens.orValue(1).
 //
-// # Hints
+// # Indexing
 //
-// Most conditions of many begin with whom they are for: tenant == "acme" && …. [Program.Implies] says which value of which
-// dimension a condition demands, so that the few that may hold are found by an index, without evaluating the others.
+// Many conditions start like tenant == "acme" && …. [Program.Implies] extracts that equality, so callers can index conditions
+// instead of evaluating them all.
 //
-// # Bounds
+// # Cost limits
 //
-// An expression runs on the way of every request, over strings that strangers chose, so its cost must be bounded before
-// the first one. CEL has no recursion and no unbounded loop; what remains is bounded in four ways.
+// Expressions run on untrusted input for every request. CEL has no recursion or unbounded loops, and four limits cover the rest:
 //
-//   - Source and nesting are limited.
-//   - The library's estimate of the worst case, for strings of 16 KiB each, must stay below 10 billion units (a unit is about
-//     ten bytes looked at or made). It is generous: it lets a loop over a split path pass, but not a loop within it.
-//   - One evaluation may spend 200,000 units. A program whose worst case is higher runs with the library's meter, which
-//     ends it with an error; one whose worst case is lower runs without, as it cannot get there (longer strings than the
-//     estimate assumed are an error themselves). Tests hold the estimate against the meter.
-//   - The meter reads after each call, so no single call may make much out of little: replace() takes a short literal, and
-//     join() and format() are refused. Regular expressions must be literals, so that they are compiled once, and never
-//     from a stranger's text.
+//   - Source length and nesting are limited.
+//   - The estimated worst case, with 16 KiB strings, must be under 10 billion units of about ten bytes each. That allows a loop
+//     over a split path, but not a nested one.
+//   - One evaluation may spend 200,000 units. Only programs whose worst case is higher run with the library's meter. Tests compare
+//     the estimate with the meter.
+//   - The meter checks after each call, so no call may expand its input much. replace() takes a short literal, and join() and
+//     format() are rejected. Regular expressions must be literals, and are compiled once.
 //
-// A settle expression has no estimate, as nobody knows the shape of the JSON; it always runs with the meter, and compares
-// no lists or maps. Strings of the JSON are held to 16 KiB as those of the request are; how long a body is decoded at all
-// is bounded by the caller.
+// Settle expressions are always metered, because the JSON's shape is unknown. Any string over 16 KiB is an error. The caller limits
+// the size of the body.
 //
-// # What it does not do
+// # What this package does not do
 //
-// It has no clock, no randomness and no state: the same request gives the same result. It cannot list header fields or
-// query parameters, nor see any but the first of each name, nor a request's body. Only settle expressions see the response.
-// It does not decide what an error means; its caller does.
+// It has no clock, randomness or state. Expressions cannot list headers or parameters, see repeated values, or read the request
+// body. The caller decides what an error means.
 package expr

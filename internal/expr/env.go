@@ -10,7 +10,7 @@ import (
 	"cel.dev/cel-go/ext"
 )
 
-// Kind is what an expression gives.
+// Kind is an expression's result type.
 type Kind uint8
 
 const (
@@ -53,7 +53,7 @@ const (
 	varMessagesOut = "response.messages"
 )
 
-// MaxValue is how many bytes a string of a request or a response may have. A longer one is an evaluation error.
+// MaxValue is the longest string that an expression may read, in bytes. A longer one is an evaluation error.
 const MaxValue = 16 << 10
 
 // Bounds on an expression, in source and at work. A unit of cost is about 10 bytes of a string looked at or made.
@@ -68,7 +68,7 @@ const (
 // fieldsType is the type of header fields and queries.
 var fieldsType = cel.MapType(cel.StringType, cel.StringType)
 
-// An Env is what expressions can name: the request and the dimensions. It is immutable and safe for concurrent use.
+// Env declares the variables that expressions can use. It is immutable.
 type Env struct {
 	cel    *cel.Env
 	dims   map[string]int       // index by name

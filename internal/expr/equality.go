@@ -9,27 +9,21 @@ import (
 	"cel.dev/cel-go/common/types"
 )
 
-// An Equality says that a condition can only hold if the named thing has one of the values. It lets a caller with many
-// conditions look up those that may hold by an index.
+// Equality says that a condition can be true only if Name has one of the Values.
 type Equality struct {
 	Name   string   // a dimension, or request.method, request.host, request.path
 	Values []string // one or more, each once, none of them ""
 }
 
-// Implies returns an equality that the condition implies, the first from the left, or ok false. The condition may
-// demand more. Known are name == "value", the same turned round, and name in ["a", "b"], as the whole condition or
-// joined to the rest of it by &&. The caller must not change the values.
+// Implies returns the leftmost equality that the condition requires. It recognises name == "value" in either order and name in
+// ["a", "b"], alone or joined by &&. It never returns "", which also stands for a missing dimension. Do not modify the values.
 //
-// Where the equality does not hold, Bool gives false without an error, whatever the other parts of the condition would
-// give: in CEL, false && error is false. Two kinds of requests are outside this promise. A named thing longer than
-// [MaxValue] gives an error instead: the caller must treat one as if the equality might hold. And a [Request] that
-// panics gives an error wherever it does.
-//
-// An equality with "" is never returned, since a dimension that the request does not have is "" too.
+// If the equality fails, Bool returns false without an error, because false && error is false in CEL. There are two exceptions,
+// which give errors: a value longer than [MaxValue], and a [Request] that panics. Callers must treat such a long value as a
+// possible match.
 func (p *Program) Implies() (eq Equality, ok bool) { return p.implied, len(p.implied.Values) > 0 }
 
-// Exact reports whether the condition holds exactly if the equality that it implies does: nothing else is demanded. The
-// same two kinds of requests are outside the promise.
+// Exact reports whether the condition is equivalent to the equality from Implies, with the same exceptions.
 func (p *Program) Exact() bool { return p.exact }
 
 // implied finds what Implies and Exact return. The meter's error is no value that && could pass over, so that a metered

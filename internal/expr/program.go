@@ -11,8 +11,7 @@ import (
 	"cel.dev/cel-go/common/types/ref"
 )
 
-// A Request is what expressions look at. It is asked only for what an evaluation gets to. Strings may be views that
-// die when the request ends.
+// Request is an expression's input, which is read lazily. Its strings need only be valid until the request ends.
 type Request interface {
 	Method() string
 	Host() string
@@ -40,7 +39,7 @@ type Program struct {
 // dimension counts as the dimension. The caller must not change the slice.
 func (p *Program) Uses() (dims []int) { return p.dims }
 
-// Reads are the header fields (in lower case) and parameters of a request that an expression asks for by literal names.
+// Reads lists the lower-case headers and the parameters that an expression reads by literal name.
 type Reads struct{ Headers, Query []string }
 
 // Reads returns what the expression asks for. The caller must not change it.
@@ -49,12 +48,9 @@ func (p *Program) Reads() Reads { return p.reads }
 // Source returns the expression as it was compiled.
 func (p *Program) Source() string { return p.src }
 
-// Bool evaluates a condition for r. An error is a fact about the request, such as a header that was indexed but is
-// missing, or the bound on the cost; the result is then false. Its text is one line, and may repeat a part of the
-// request: treat it as untrusted, and as secret as the request. The cost is about 100 ns, and one allocation of 16 bytes
-// for every string of the request that is looked at; an error costs more.
-//
-// Panics if the program was not compiled as Bool; so do String and Int.
+// Bool evaluates a condition for r. A missing header or an exceeded cost limit gives false and a one-line error. The error may
+// quote the request, so treat it as untrusted and confidential. A call takes about 100 ns, plus a 16-byte allocation per string
+// read. Bool, String and Int panic on a program of another Kind.
 func (p *Program) Bool(r Request) (bool, error) {
 	v, err := p.eval(r, Bool)
 	if err != nil {

@@ -15,23 +15,22 @@ import (
 	"cel.dev/cel-go/common/types/ref"
 )
 
-// A Response is what a settle expression looks at, besides the request. It is asked only for what an evaluation gets to,
-// and for its JSON once. Strings may be views that die when the exchange ends.
+// Response is a settle expression's extra input. It is read lazily, and JSON at most once. Its strings need only be valid until the
+// request ends.
 type Response interface {
 	Status() int
 	Bytes() int64                              // of the body sent to the client
 	ResponseHeader(name string) (string, bool) // first value; name in lower case
 
-	// JSON returns the body as encoding/json decodes it into an any: nil, a bool, a float64 or json.Number, a string,
-	// []any or map[string]any. The caller bounds how long a body it decodes, say to 1 MiB. An error says that there is
-	// no JSON, or too much.
+	// JSON returns the body as encoding/json decodes it into an any, with float64 or json.Number. It must fail if the body is not JSON
+	// or too large.
 	JSON() (any, error)
 
-	// Messages returns how many messages have passed either way so far; not ok if the exchange is of a kind that has none.
+	// Messages returns the message counts so far, or false if the protocol has no messages.
 	Messages() (in, out int64, ok bool)
 }
 
-// Needs is what a program reads that is known only at the end of the body. What an evaluation would not get to counts.
+// Needs lists the inputs that a program may read and that are known only after the body.
 type Needs struct{ Bytes, JSON, Messages bool }
 
 // A Settle is a compiled settle expression. It is immutable and safe for concurrent use.
@@ -44,11 +43,8 @@ type Settle struct {
 	src   string
 }
 
-// CompileSettle checks src and returns a program that gives the cost of an exchange. It may give an int, a double, a
-// string of digits, or something of the JSON that turns out to be one of these. Errors are as those of Compile.
-//
-// Every settle program is metered, so that none is refused because its worst case is not known. Refused is what Compile
-// refuses besides, and to compare lists or maps as a whole, which the meter does not count.
+// CompileSettle compiles a settle expression. It checks like Compile, except that it makes no worst-case estimate. It also rejects
+// comparisons of whole lists or maps, which the meter does not count.
 func (e *Env) CompileSettle(src string) (s *Settle, err error) {
 	defer catch(&err)
 	in, err := e.settle()
@@ -118,17 +114,15 @@ func holdsWhole(t *types.Type) bool {
 	return false
 }
 
-// Needs returns what the program reads that is known only at the end of the body.
+// Needs returns the inputs that require the whole body.
 func (s *Settle) Needs() Needs { return s.needs }
 
 // Source returns the expression as it was compiled.
 func (s *Settle) Source() string { return s.src }
 
-// Cost evaluates the cost of the exchange that r and resp are of. A double is rounded up, and blanks around a string's
-// digits do not count. Whatever is negative, does not fit, or is no number, is an error; so are a missing header field
-// or a missing field of the JSON, a JSON that cannot be had, and the bound on the cost. An error's text is as that of
-// [Program.Bool]. Neither r nor resp is kept. It takes about 250 ns and three allocations for a header field or a field of
-// the JSON, besides decoding it.
+// Cost evaluates the final cost, rounding doubles up and trimming strings. A negative, overflowing or non-numeric result is an
+// error, as are missing values and an exceeded cost limit. Treat errors as for [Program.Bool]. It keeps neither argument. Reading
+// one value takes about 250 ns and three allocations, plus decoding.
 func (s *Settle) Cost(r Request, resp Response) (int64, error) {
 	out := outcomes.Get().(*outcome)
 	out.env, out.request, out.response = s.env, r, resp
@@ -228,5 +222,5 @@ var outcomes = sync.Pool{New: func() any { return newOutcome() }}
 // Uses returns the indices of the dimensions that the expression can read, ascending. The caller must not change the slice.
 func (s *Settle) Uses() (dims []int) { return s.dims }
 
-// Reads returns what of the request the expression asks for by literal names. The caller must not change it.
+// Reads returns the request fields that the expression reads by literal name. Do not modify it.
 func (s *Settle) Reads() Reads { return s.reads }

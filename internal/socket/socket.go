@@ -1,6 +1,6 @@
-// Package socket reads and writes non-blocking sockets with recvfrom(2) and sendto(2): on Linux they are cheaper than read(2) and write(2), which
-// pass the file layer first (docs/adr/005-lazy-deadlines-and-yield.md). None of them can block, so the scheduler is not told either. It does not wait:
-// that is for whoever has the syscall.RawConn.
+// Package socket reads and writes non-blocking sockets with recvfrom(2) and sendto(2). On Linux they are cheaper than read(2) and
+// write(2), which go through the file layer (ADR 005). They cannot block, so they bypass the scheduler too. The caller waits
+// through its syscall.RawConn.
 package socket
 
 import (
@@ -21,7 +21,7 @@ func Recv(fd uintptr, p []byte, flags int) (int, syscall.Errno) {
 	}
 }
 
-// Send writes as much of p as the socket takes; EAGAIN if that is nothing. A peer that is gone gives EPIPE and no signal.
+// Send writes as much of p as fits, or returns EAGAIN. A closed peer causes EPIPE without a signal.
 func Send(fd uintptr, p []byte) (int, syscall.Errno) {
 	for {
 		n, _, err := syscall.RawSyscall6(syscall.SYS_SENDTO, fd, uintptr(unsafe.Pointer(unsafe.SliceData(p))), uintptr(len(p)), syscall.MSG_NOSIGNAL, 0, 0)

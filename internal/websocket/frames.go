@@ -1,7 +1,7 @@
-// Package websocket follows the frames of a WebSocket (RFC 6455) that passes through: where they end, how many messages there were, and
-// how it was closed. It does not look into messages, so extensions such as compression do not matter, and it copies nothing.
+// Package websocket tracks frame boundaries, message counts and the close status of a proxied WebSocket (RFC 6455). It neither
+// copies nor inspects messages, so extensions such as compression don't matter.
 //
-// It is no WebSocket implementation: it neither opens one, nor reassembles messages, nor checks their text.
+// It does not perform handshakes, reassemble messages or validate text.
 package websocket
 
 import "encoding/binary"
@@ -15,16 +15,16 @@ const (
 	opPong         = 0xA
 )
 
-// Status codes of a Close (RFC 6455, section 7.4.1). The last two are never sent: they say what was not.
+// Close status codes (RFC 6455, section 7.4.1). The last two are only reported, never sent.
 const (
 	GoingAway = 1001
 	NoStatus  = 1005 // a Close without one
 	Abnormal  = 1006 // no Close
 )
 
-// Frames follows one direction. The zero value follows a server's frames, from their start. Not safe for concurrent use.
+// Frames tracks one direction. The zero value expects the start of a server's frames. Not safe for concurrent use.
 type Frames struct {
-	Masked   bool // a client's: its frames are masked, a server's are not
+	Masked   bool // set for frames from a client
 	broken   bool
 	closed   bool
 	op       byte // of the frame under way
@@ -39,13 +39,13 @@ type Frames struct {
 	messages int64
 }
 
-// Messages is how many messages have passed to their end.
+// Messages returns the number of complete messages.
 func (f *Frames) Messages() int64 { return f.messages }
 
-// Broken reports that what came are no frames. What follows is not looked at.
+// Broken reports invalid framing. Later bytes are ignored.
 func (f *Frames) Broken() bool { return f.broken }
 
-// Closed reports that a Close has passed, after which nothing may come, and its status.
+// Closed reports whether a Close frame has passed, and its status.
 func (f *Frames) Closed() (code int, ok bool) {
 	switch {
 	case !f.closed:
@@ -56,18 +56,18 @@ func (f *Frames) Closed() (code int, ok bool) {
 	return int(f.code), true
 }
 
-// Between reports that what has come ends where a frame does: another may be put behind it, if nothing was said that is the last.
+// Between reports whether the stream is at a frame boundary, where a frame can be inserted unless it is closed.
 func (f *Frames) Between() bool { return f.have == 0 && !f.broken && !f.closed }
 
-// Feed follows all of p.
+// Feed consumes all of p.
 func (f *Frames) Feed(p []byte) {
 	for len(p) > 0 {
 		p = p[f.FeedFrame(p):]
 	}
 }
 
-// FeedFrame follows p to the end of the frame under way, or of the next one if there is none, and returns how many bytes that were.
-// It takes all of p if that end is not in it, or the stream is broken or closed.
+// FeedFrame consumes p up to the next frame end and returns the byte count. It consumes all of p if no frame ends in it, or if the
+// stream is broken or closed.
 func (f *Frames) FeedFrame(p []byte) (n int) {
 	for n < len(p) {
 		if f.broken || f.closed {
@@ -163,7 +163,7 @@ func (f *Frames) end() {
 	}
 }
 
-// AppendClose appends a Close with a status and a reason of at most 123 bytes. mask is that of a client's; nil for a server's.
+// AppendClose appends a Close frame with a reason of at most 123 bytes. mask is nil for a server's frame.
 func AppendClose(b []byte, code int, reason string, mask *[4]byte) []byte {
 	b = append(b, 0x80|opClose, byte(2+len(reason)))
 	if mask == nil {

@@ -1,13 +1,10 @@
-// Package fleetsim judges how well a fleet of nodes keeps one limit. It is a deterministic discrete-event simulator:
-// virtual time, seeded chance, one goroutine, so that the same scenario and seed give the same figures to the last bit.
+// Package fleetsim measures how well a fleet enforces one limit. It is a deterministic discrete-event simulator: the same scenario
+// and seed always give the same results. Its tests run package limiter through the long scenarios.
 //
-// A limiter takes part through [Node], with messages that are opaque bytes. The simulator gives it requests, a network
-// (delay, jitter, loss, cuts in one direction or both), membership as a SWIM protocol would report it, and a clock
-// with an offset and a drift of its own. What the nodes admit is held against an [Oracle], one limiter that sees every
-// request at once and in true order; [Metrics] says how far they are from it.
+// A limiter takes part through [Node]. The simulator supplies requests, SWIM-like membership, drifting clocks, and a network with
+// delay, jitter, loss and cuts. [Metrics] compares the admitted requests with an [Oracle], a single limiter that sees them all.
 //
-// Not modelled: congestion (a message is lost or delayed whatever the load), time spent deciding, false suspicion of
-// members, suspension of a process, and work that goes on at a node that left or crashed.
+// It does not model congestion, decision time, false suspicion, suspended processes, or work that continues on a departed node.
 package fleetsim
 
 import "math/rand"

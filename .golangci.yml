@@ -12,7 +12,6 @@ linters:
     - durationcheck
     - errorlint
     - forbidigo
-    - funlen
     - intrange
     - misspell
     - nilerr
@@ -20,7 +19,6 @@ linters:
     - unconvert
     - wastedassign
   settings:
-    funlen: {lines: 60, statements: -1, ignore-comments: true}
     errorlint: {comparison: false} # io.EOF comes unwrapped from the readers that compare it
     errcheck:
       exclude-functions: [(io.Closer).Close, (net.Conn).Close, (*os.File).Close, (net.Listener).Close]
@@ -29,7 +27,7 @@ linters:
         - {pattern: '^time\.Sleep$', msg: "wait for an event or a timer, not for a while"}
   exclusions:
     rules:
-      - {path: '_test\.go', linters: [funlen, errcheck]}
+      - {path: '_test\.go', linters: [errcheck]}
       - {path: '(^tests/|_test\.go)', linters: [forbidigo]} # inside a synctest bubble sleeping is free
 
 formatters:

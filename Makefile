@@ -6,6 +6,8 @@ GOLANGCI    ?= github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
 FUZZTIME    ?= 30s
 VERSION     ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo devel)
 BENCHFLAGS  ?=
+BEFORE      ?=
+CHECKOUT    ?= .
 LOADFLAGS   ?= -duration 5s -rate 150
 
 # All packages of the main module but the black-box tests, which run alone: they measure times. One that fails there is run again by
@@ -23,8 +25,9 @@ BENCH = bin/bench
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## (.*)/\1\t\2/' | awk -F'\t' '{printf "  %-20s %s\n", $$1, $$2}'
 
-build: ## static binary bin/weir, profile-guided if default.pgo is there
-	CGO_ENABLED=0 $(GO) build -trimpath -ldflags "-X main.version=$(VERSION)" -o bin/weir .
+# Only linker flags belong here. With -trimpath or CGO_ENABLED=0, `go run .` could not reuse what this compiles.
+build: ## build bin/weir
+	$(GO) build -ldflags "-X main.version=$(VERSION)" -o bin/weir .
 
 run: ## the gateway with the example configuration
 	$(GO) run . run -c config.example.yaml
@@ -57,11 +60,11 @@ bench-tools: build
 # Benchmarks are built for x86 servers from about 2015 on; the reports say so. `make build` is portable.
 bench bench-protocols bench-reload bench-fleet bench-limiter: export GOAMD64 := $(or $(GOAMD64),v3)
 
-bench: bench-tools ## CPU per request beside nginx, haproxy and bare fasthttp → docs/bench/h1.md (BENCHFLAGS="-rounds 3"); GOAMD64=v1 measures the portable build
-	$(BENCH) h1 -out docs/bench/h1.md $(BENCHFLAGS)
+bench: bench-tools ## CPU per request beside nginx, haproxy and bare fasthttp → docs/bench/h1.md (BEFORE=commit or binary adds an earlier weir)
+	$(BENCH) h1 -out docs/bench/h1.md -before "$(BEFORE)" $(BENCHFLAGS)
 
 bench-protocols: bench-tools ## HTTP/2, gRPC and cache hits beside nginx and haproxy → docs/bench/protocols.md (about 5 min)
-	$(BENCH) protocols -legs weir,nginx,haproxy -scenarios h2c,h2,grpc,cache,large -rounds 7 -duration 2s -title "HTTP/2, gRPC and the cache: weir beside its peers" -out docs/bench/protocols.md $(BENCHFLAGS)
+	$(BENCH) protocols -legs weir,nginx,haproxy -scenarios h2c,h2,grpc,cache,large -rounds 7 -duration 2s -title "HTTP/2, gRPC and the cache: weir beside its peers" -out docs/bench/protocols.md -before "$(BEFORE)" $(BENCHFLAGS)
 
 bench-reload: bench-tools ## 10,000 routes and 1,000 policies reloaded under load → docs/bench/reload.md
 	$(BENCH) reload -rounds 4 -duration 4s -out docs/bench/reload.md $(BENCHFLAGS)
@@ -85,6 +88,9 @@ fleet-table: ## limits shared by 3, 10 and 30 nodes, in simulation → docs/benc
 pgo: bench-tools ## refresh default.pgo from the load of the benchmark, and build with it
 	$(BENCH) pgo -rounds 4 -duration 5s -out default.pgo $(BENCHFLAGS)
 	$(MAKE) build
+
+structure: ## files that a request enters, rings of files, lines of code (CHECKOUT=another directory)
+	@$(GO) run ./tests/structure "$(CHECKOUT)"
 
 lint: ## gofmt, go vet, staticcheck in all modules
 	@unformatted=$$(gofmt -l $$(git ls-files '*.go')); if [ -n "$$unformatted" ]; then echo "gofmt these: $$unformatted"; exit 1; fi

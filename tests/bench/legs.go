@@ -147,6 +147,9 @@ func (r *rig) gateway(ctx context.Context, name string, set settings, env ...str
 	}
 	var args []string
 	kind, binary, other := strings.Cut(name, "=")
+	if name == legBefore {
+		kind, binary, other = "weir", r.opt.before, true
+	}
 	switch kind {
 	case "nginx":
 		file, err := r.write("nginx.conf", "nginx.conf", set)

@@ -19,6 +19,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -28,7 +29,7 @@ import (
 
 // options are the flags of all subcommands.
 type options struct {
-	weir, bare            string
+	weir, before, bare    string
 	legs, scenarios       list
 	rounds, conns         int
 	duration              time.Duration
@@ -70,6 +71,7 @@ func run(ctx context.Context, args []string) error {
 	opt := &options{loadBefore: machine.LoadAverage(), legs: list{"weir", "nginx", "haproxy", "barefasthttp"}, scenarios: list{"pass", "refuse", "latency", "policies"}}
 	flags := flag.NewFlagSet(args[0], flag.ContinueOnError)
 	flags.StringVar(&opt.weir, "weir", "bin/weir", "the weir binary")
+	flags.StringVar(&opt.before, "before", "", "an earlier weir to compare with: a binary, or a commit to build (h1, protocols)")
 	flags.StringVar(&opt.bare, "bare", "bin/barefasthttp", "the bare fasthttp proxy")
 	flags.Var(&opt.legs, "legs", "gateways to run; weir=PATH is weir from another binary")
 	flags.Var(&opt.scenarios, "scenarios", "what to measure")
@@ -86,6 +88,14 @@ func run(ctx context.Context, args []string) error {
 	flags.StringVar(&opt.header, "header", "x-user-id: load-test", "header field of the requests (load)")
 	if err := flags.Parse(args[1:]); err != nil {
 		return errUsage
+	}
+	if opt.before != "" {
+		var err error
+		if opt.before, err = earlierBinary(ctx, opt.repo, opt.before); err != nil {
+			return err
+		}
+		// Adjacent legs meet the machine in the most similar state.
+		opt.legs = slices.Insert(opt.legs, slices.Index(opt.legs, "weir")+1, legBefore)
 	}
 	switch args[0] {
 	case "h1":

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -61,6 +62,8 @@ func render(opt *options, tables []*table, by loads) string {
 func versionOfLeg(opt *options, name string) string {
 	kind, binary, other := strings.Cut(name, "=")
 	switch {
+	case name == legBefore:
+		return name + " (" + filepath.Base(opt.before) + "): " + machine.Build(opt.before)
 	case other:
 		return name + ": " + machine.Build(binary, "github.com/valyala/fasthttp")
 	case kind == "nginx":
@@ -91,6 +94,10 @@ func (t *table) markdown() string {
 		fmt.Fprintf(&b, "| %s | **%.2f** (%.2f–%.2f) | %s | %.0f %% | %.0f | %s | %s | %s |\n", f.leg, cpu.Median, cpu.Min, cpu.Max,
 			t.compare(f, peer), 100*stats.Of(f.system).Median, stats.Of(f.rps).Median, orNone(stats.Of(f.p50).Median),
 			orNone(stats.Of(f.p99).Median), resident)
+	}
+	if now, before := t.row("weir"), t.row(legBefore); now != nil && before != nil {
+		r := stats.Of(pairwise(now.cpu, before.cpu, over))
+		fmt.Fprintf(&b, "\nweir takes **%.2f** (%.2f–%.2f) × the CPU per request of the build before.\n", r.Median, r.Min, r.Max)
 	}
 	return b.String()
 }

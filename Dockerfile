@@ -3,10 +3,10 @@
 FROM golang:1.26-bookworm AS build
 ARG VERSION=devel
 WORKDIR /src
-COPY go.mod go.sum ./
-RUN go mod download
 COPY . .
-RUN CGO_ENABLED=0 go build -trimpath -ldflags "-X main.version=${VERSION}" -o /out/weir . \
+# Modules and compiled packages are kept between builds (needs BuildKit).
+RUN --mount=type=cache,target=/go/pkg/mod --mount=type=cache,target=/root/.cache/go-build \
+    CGO_ENABLED=0 go build -trimpath -ldflags "-X main.version=${VERSION}" -o /out/weir . \
  && mkdir -p /out/var/lib/weir /out/etc/weir \
  && cp config.example.yaml /out/etc/weir/config.yaml \
  && chown -R 65532:65532 /out/var/lib/weir

@@ -1,7 +1,7 @@
-# `make` lists the targets. Tests need what `make deps` installs.
+# `make` lists the targets. See docs/install.md and docs/testing.md.
 GO          ?= go
 STATICCHECK ?= honnef.co/go/tools/cmd/staticcheck@v0.8.2
-GOTESTSUM   ?= gotest.tools/gotestsum@v1.13.0
+PREFIX      ?= /usr/local
 GOLANGCI    ?= github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
 FUZZTIME    ?= 30s
 VERSION     ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo devel)
@@ -10,17 +10,18 @@ BEFORE      ?=
 CHECKOUT    ?= .
 LOADFLAGS   ?= -duration 5s -rate 150
 
-# All packages of the main module but the black-box tests, which run alone: they measure times. One that fails there is run again by
-# itself, twice at most, and what it said is kept: only a test that fails each time has failed. Unit tests have no second chance.
-UNIT  = $$($(GO) list ./... | grep -v '^weir/tests')
-# Those that have something to say without the race detector too; the others are slow and full of waiting.
-PLAIN = $$($(GO) list ./... | grep -vE '^weir/(tests|cluster|strict)')
-BLACKBOX = $(GO) run $(GOTESTSUM) --format standard-quiet --rerun-fails=2 --rerun-fails-max-failures=6 --rerun-fails-run-root-test --packages ./tests/... -- -timeout 14m
-BENCH = bin/bench
+BENCH   = bin/bench
+SUITES  = $(GO) run ./tests/run
+MODULES = $(dir $(wildcard go.mod tests/*/go.mod tests/*/*/go.mod))
+SOURCES = $(wildcard *.go) $(filter-out bin/ data/ dist/,$(wildcard */))
+# Where to install. Not every shell expands the tilde in PREFIX=~/.local.
+TARGET  = $(DESTDIR)$(patsubst ~/%,$(HOME)/%,$(PREFIX))
+
+# Debian keeps nginx and haproxy off an ordinary user's PATH.
+export PATH := $(PATH):/usr/sbin:/sbin
 
 .DEFAULT_GOAL := help
-.PHONY: help build run test unit race fuzz blackbox bench bench-protocols bench-reload bench-fleet bench-idle bench-limiter bench-overload pgo lint lint-full fmt deps start-rate-limiter stop-rate-limiter \
-	deploy-policies load-test clean bench-tools
+.PHONY: $(shell sed -nE 's/^([a-z-]+):.*/\1/p' Makefile)
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## (.*)/\1\t\2/' | awk -F'\t' '{printf "  %-20s %s\n", $$1, $$2}'
@@ -32,26 +33,44 @@ build: ## build bin/weir
 run: ## the gateway with the example configuration
 	$(GO) run . run -c config.example.yaml
 
-test: ## everything but fuzzing: black box, race, unit, the other modules' own tests (about 15 min on 2 cores)
-	$(BLACKBOX)
-	cd tests/bench && $(GO) vet ./... && $(GO) test ./...
-	cd tests/bench/limiters && $(GO) vet ./... && $(GO) test ./...
-	cd tests/h2spec && $(GO) test ./...
-	cd tests/grpc && $(GO) test ./...
-	$(GO) test -race -timeout 10m $(UNIT)
-	$(GO) test -timeout 6m $(PLAIN)
+# sudo often has no go on its PATH; then this installs what `make build` left.
+install: $(if $(shell command -v $(GO)),build,bin/weir) ## install the binary, man page and completions under PREFIX (/usr/local)
+	@packaging/install.sh "$(TARGET)" bin/weir
+	@echo "installed $(TARGET)/bin/weir"
 
-unit: ## unit and property tests
-	$(GO) test -timeout 6m $(UNIT)
+bin/weir:
+	$(error $(GO) is not on the PATH: run `make build` first, without sudo)
 
-race: ## unit and property tests under the race detector
-	$(GO) test -race -timeout 10m $(UNIT)
+uninstall: ## remove what install put there
+	packaging/install.sh "$(TARGET)" --remove
+
+package: ## a .deb and a tarball with a static binary, in dist/ (GOARCH=arm64 for another processor)
+	packaging/package.sh "$(VERSION)"
+
+quick: ## short unit tests and a few black-box tests; needs only Go
+	@$(SUITES) quick
+
+test: deps ## unit and black-box tests; installs the programs they need
+	@$(SUITES) unit blackbox
+
+race: unit
+unit: deps ## unit and property tests, under the race detector
+	@$(SUITES) unit
+
+blackbox: deps ## the real binary against real peers
+	@$(SUITES) blackbox
+
+test-long: deps ## long measurements: fleets, overload, accuracy, bandwidth
+	@$(SUITES) long
+
+test-install: deps ## install the last commit from a clone, the tarball and the .deb, in temporary directories
+	@$(SUITES) install
+
+test-all: deps ## test, test-long and test-install, with one summary
+	@$(SUITES) unit blackbox long install
 
 fuzz: ## every fuzz target for FUZZTIME (30s) each
 	./scripts/fuzz.sh $(FUZZTIME)
-
-blackbox: ## the real binary against real peers
-	$(BLACKBOX)
 
 bench-tools: build
 	cd tests/bench && $(GO) build -o ../../$(BENCH) .
@@ -92,15 +111,12 @@ pgo: bench-tools ## refresh default.pgo from the load of the benchmark, and buil
 structure: ## files that a request enters, rings of files, lines of code (CHECKOUT=another directory)
 	@$(GO) run ./tests/structure "$(CHECKOUT)"
 
-lint: ## gofmt, go vet, staticcheck in all modules
-	@unformatted=$$(gofmt -l $$(git ls-files '*.go')); if [ -n "$$unformatted" ]; then echo "gofmt these: $$unformatted"; exit 1; fi
-	$(GO) vet ./...
-	$(GO) run $(STATICCHECK) ./...
-	cd tests/bench && $(GO) vet ./... && $(GO) run $(STATICCHECK) ./...
-	cd tests/bench/limiters && $(GO) vet ./... && $(GO) run $(STATICCHECK) ./...
-	cd tests/h2spec && $(GO) vet ./... && $(GO) run $(STATICCHECK) ./...
-	cd tests/grpc && $(GO) vet ./... && $(GO) run $(STATICCHECK) ./...
-	cd tests/peers && $(GO) vet ./barefasthttp
+# With the profile, each tool would analyze every dependency twice.
+lint lint-full fuzz: export GOFLAGS := -pgo=off $(shell $(GO) env GOFLAGS 2>/dev/null)
+
+lint: ## gofmt, go vet and staticcheck in all modules, tests included
+	@unformatted=$$(gofmt -l $(SOURCES)); if [ -n "$$unformatted" ]; then echo "gofmt these: $$unformatted"; exit 1; fi
+	@for module in $(MODULES); do echo "lint $$module"; (cd $$module && $(GO) vet ./... && $(GO) run $(STATICCHECK) ./...) || exit 1; done
 
 lint-full: lint ## and golangci-lint with .golangci.yml (its first build takes minutes)
 	$(GO) run $(GOLANGCI) run ./...
@@ -108,10 +124,10 @@ lint-full: lint ## and golangci-lint with .golangci.yml (its first build takes m
 	cd tests/bench/limiters && $(GO) run $(GOLANGCI) run -c ../../../.golangci.yml ./...
 
 fmt: ## gofmt every file
-	gofmt -w $$(git ls-files '*.go')
+	gofmt -w $(SOURCES)
 
-deps: ## install what tests and benchmarks need (Debian, root)
-	./scripts/deps.sh
+deps: ## install what tests and benchmarks need (Debian or Ubuntu)
+	@./scripts/deps.sh
 
 start-rate-limiter: build ## three gateways and a demo upstream on this machine
 	@./scripts/local.sh start
@@ -126,5 +142,5 @@ load-test: ## 5 s of load on the three gateways: who answered what (LOADFLAGS="-
 	@cd tests/bench && $(GO) run . load -targets 127.0.0.1:8001,127.0.0.1:8002,127.0.0.1:8003 $(LOADFLAGS)
 
 clean: ## remove what was built
-	rm -rf bin
+	rm -rf bin dist
 	$(GO) clean

@@ -1,9 +1,11 @@
 #!/usr/bin/env bash
-# Installs what the tests and benchmarks need on Debian or Ubuntu, and only what is missing. Takes root if something is.
+# Installs what the tests and benchmarks need on Debian or Ubuntu, and only what is missing. Uses sudo unless run as root.
 set -euo pipefail
 
+PATH=$PATH:/usr/sbin:/sbin
+
 # command → package
-wanted=(make:make gcc:gcc curl:curl git:git nginx:nginx-light haproxy:haproxy redis-server:redis-server redis-cli:redis-tools wrk:wrk h2load:nghttp2-client ip:iproute2 taskset:util-linux)
+wanted=(make:make gcc:gcc curl:curl git:git nginx:nginx-light haproxy:haproxy redis-server:redis-server redis-cli:redis-tools wrk:wrk h2load:nghttp2-client ip:iproute2 taskset:util-linux mkfs.ext4:e2fsprogs)
 
 packages=()
 for pair in "${wanted[@]}"; do
@@ -16,14 +18,15 @@ if ((${#packages[@]} == 0)); then
   echo "deps: nothing is missing"
   exit 0
 fi
-echo "deps: installing ${packages[*]}"
-if ((EUID != 0)); then
-  echo "deps: run as root, or install these yourself" >&2
+echo "deps: the tests need ${packages[*]}; installing them with apt-get"
+apt=(env DEBIAN_FRONTEND=noninteractive apt-get -qq)
+((EUID == 0)) || apt=(sudo "${apt[@]}")
+if ! command -v apt-get >/dev/null || ! "${apt[@]}" --version >/dev/null; then
+  echo "deps: that needs apt-get, and root or sudo. Install them yourself, or run 'make quick', which needs only Go." >&2
   exit 1
 fi
-export DEBIAN_FRONTEND=noninteractive
 for try in 1 2 3; do
-  if apt-get update -qq && apt-get install -y -qq --no-install-recommends "${packages[@]}"; then
+  if "${apt[@]}" update && "${apt[@]}" install -y --no-install-recommends "${packages[@]}"; then
     exit 0
   fi
   echo "deps: attempt $try failed" >&2

@@ -11,6 +11,7 @@ import (
 
 // TestCachePurgeOfPeers: what one gateway is told to forget, the others forget.
 func TestCachePurgeOfPeers(t *testing.T) {
+	t.Parallel()
 	o := &origin{}
 	s := serve(t, o.ServeHTTP)
 	addrs := []string{freeAddr(t), freeAddr(t)}
@@ -40,6 +41,7 @@ cluster: {enabled: true, bind: "@cluster", join: [@seeds]}
 
 // TestCacheSlowReader: a client that does not read what others want too is not waited for.
 func TestCacheSlowReader(t *testing.T) {
+	t.Parallel()
 	c := newCacheTest(t)
 	conn, err := net.Dial("tcp", c.addr("web"))
 	if err != nil {
@@ -65,6 +67,7 @@ func TestCacheSlowReader(t *testing.T) {
 
 // TestCacheOldClients: connections go on after hits, pipelined or not, and HTTP/1.0 gets what it asked for.
 func TestCacheOldClients(t *testing.T) {
+	t.Parallel()
 	c := newCacheTest(t)
 	c.ask("/a"+minute, "answer 1", 1)
 	f := func(request string, hits int) {

@@ -34,6 +34,7 @@ func newCacheMore(t *testing.T, more string) *cacheTest {
 
 // TestCacheHTTP2: the cache is the same for both protocols: what one brings the other gets, and streams that ask at once are one request.
 func TestCacheHTTP2(t *testing.T) {
+	t.Parallel()
 	c := newCacheMore(t, "")
 	client := h2(t)
 	f := func(method, path, body, status string, fields ...string) http.Header {
@@ -73,6 +74,7 @@ func TestCacheHTTP2(t *testing.T) {
 
 // TestCacheUnderLoad: with serve_stale what is past its time is served while the gateway is loaded, and asked for anew when it is not.
 func TestCacheUnderLoad(t *testing.T) {
+	t.Parallel()
 	c := newCacheMore(t, "backpressure: {signals: {cpu: off, memory: off, queue_delay: off, inflight: 1}, degrade: [{at: 0.9, serve_stale: true}]}\n")
 	const brief, strict = "?cache-control=max-age=1", "?cache-control=max-age=1,must-revalidate"
 	c.ask("/a"+brief, "answer 1", 1)
@@ -101,6 +103,7 @@ func TestCacheUnderLoad(t *testing.T) {
 
 // TestCacheKeys: keys of the configuration do what the documentation says.
 func TestCacheKeys(t *testing.T) {
+	t.Parallel()
 	c := newCacheMore(t, "")
 	ago := time.Now().UTC().Add(-time.Hour).Format(http.TimeFormat)
 	c.ask("/old/a?last-modified="+strings.ReplaceAll(ago, " ", "%20"), "answer 1", 1)
@@ -143,6 +146,7 @@ func TestCacheKeys(t *testing.T) {
 
 // TestCacheUnsafeOfPeers: what a request changes on one gateway, the two others forget.
 func TestCacheUnsafeOfPeers(t *testing.T) {
+	t.Parallel()
 	o := &origin{}
 	s := serve(t, o.ServeHTTP)
 	addrs := []string{freeAddr(t), freeAddr(t), freeAddr(t)}

@@ -107,6 +107,7 @@ func (c *cacheTest) ask(path, body string, asked int, fields ...string) *http.Re
 const minute = "?cache-control=max-age=60"
 
 func TestCacheHit(t *testing.T) {
+	t.Parallel()
 	c := newCacheTest(t)
 	if resp := c.ask("/a"+minute, "answer 1", 1); !strings.Contains(resp.Header.Get("Cache-Status"), "fwd=uri-miss") {
 		t.Errorf("%v", resp.Header)
@@ -139,6 +140,7 @@ func TestCacheHit(t *testing.T) {
 }
 
 func TestCacheVaryAndKey(t *testing.T) {
+	t.Parallel()
 	c := newCacheTest(t)
 	c.ask("/v"+minute+"&vary=accept-language", "answer 1", 1, "Accept-Language: de")
 	c.ask("/v"+minute+"&vary=accept-language", "answer 2", 2, "Accept-Language: en")
@@ -150,6 +152,7 @@ func TestCacheVaryAndKey(t *testing.T) {
 }
 
 func TestCacheHeaders(t *testing.T) {
+	t.Parallel()
 	c := newCacheTest(t)
 	for range 2 {
 		resp := c.ask("/headers/a"+minute+"&x-secret=s&x-open=o", "answer 1", 1)
@@ -160,6 +163,7 @@ func TestCacheHeaders(t *testing.T) {
 }
 
 func TestCacheValidation(t *testing.T) {
+	t.Parallel()
 	c := newCacheTest(t)
 	c.o.etag = `"1"`
 	c.ask("/e?cache-control=no-cache", "answer 1", 1)
@@ -182,6 +186,7 @@ func TestCacheValidation(t *testing.T) {
 }
 
 func TestCacheRange(t *testing.T) {
+	t.Parallel()
 	c := newCacheTest(t)
 	c.ask("/r"+minute, "answer 1", 1)
 	if resp := c.ask("/r"+minute, "swer", 1, "Range: bytes=2-5"); resp.StatusCode != 206 || resp.Header.Get("Content-Range") != "bytes 2-5/8" {
@@ -197,6 +202,7 @@ func TestCacheRange(t *testing.T) {
 }
 
 func TestCacheStale(t *testing.T) {
+	t.Parallel()
 	c := newCacheTest(t)
 	const path = "/s?cache-control=max-age=1,stale-while-revalidate=60"
 	c.ask(path, "answer 1", 1)
@@ -218,6 +224,7 @@ func TestCacheStale(t *testing.T) {
 }
 
 func TestCacheError(t *testing.T) {
+	t.Parallel()
 	c := newCacheTest(t)
 	const path = "/ttl/e?cache-control=max-age=1"
 	c.ask(path, "answer 1", 1)
@@ -233,6 +240,7 @@ func TestCacheError(t *testing.T) {
 }
 
 func TestCacheUnreachable(t *testing.T) {
+	t.Parallel()
 	o := &origin{}
 	s := serve(t, o.ServeHTTP)
 	c := &cacheTest{startWeir(t, cacheConfig, map[string]string{"up": s.addr}), o}
@@ -247,6 +255,7 @@ func TestCacheUnreachable(t *testing.T) {
 
 // TestCacheCoalesce has 100 clients ask for the same at once: the origin is asked once.
 func TestCacheCoalesce(t *testing.T) {
+	t.Parallel()
 	c := newCacheTest(t)
 	c.o.wait = make(chan struct{})
 	var clients sync.WaitGroup
@@ -270,6 +279,7 @@ func TestCacheCoalesce(t *testing.T) {
 }
 
 func TestCacheLimits(t *testing.T) {
+	t.Parallel()
 	c := newCacheTest(t)
 	for range 3 {
 		if resp := c.ask("/limited/a"+minute, "answer 1", 1); resp.Header.Get("RateLimit") == "" {
@@ -286,6 +296,7 @@ func TestCacheLimits(t *testing.T) {
 }
 
 func TestCacheUnsafe(t *testing.T) {
+	t.Parallel()
 	c := newCacheTest(t)
 	c.ask("/u"+minute, "answer 1", 1)
 	if _, body := fetch(t, "POST", c.url("/u"+minute), "change"); body != "answer 2" {
@@ -296,6 +307,7 @@ func TestCacheUnsafe(t *testing.T) {
 }
 
 func TestCachePurge(t *testing.T) {
+	t.Parallel()
 	c := newCacheTest(t)
 	asked := 0
 	f := func(path, query string, purged int) {
@@ -329,6 +341,7 @@ func TestCachePurge(t *testing.T) {
 }
 
 func TestCacheExplain(t *testing.T) {
+	t.Parallel()
 	c := newCacheTest(t)
 	f := func(method, path, want string) {
 		t.Helper()
@@ -347,6 +360,7 @@ func TestCacheExplain(t *testing.T) {
 
 // TestCacheReload: what a route means is part of what answers are found by; numbers are not.
 func TestCacheReload(t *testing.T) {
+	t.Parallel()
 	c := newCacheTest(t)
 	c.ask("/a"+minute, "answer 1", 1)
 	reload := func(from, to string) {

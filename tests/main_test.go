@@ -1,7 +1,7 @@
 // Package tests drives the real weir binary from outside, over sockets, files and signals. It imports nothing of weir.
 //
 // The binary is built once, in TestMain; WEIR_RACE=1 builds it with the race detector. Every server listens on a free
-// loopback port below the ephemeral range and ends with its test. A real upstream is nginx, which .ci/run installs.
+// loopback port below the ephemeral range and ends with its test. A real upstream is nginx, which `make deps` installs.
 package tests
 
 import (

@@ -18,7 +18,7 @@ func startNginx(t testing.TB, addr, block string) {
 	if err != nil {
 		bin = "/usr/sbin/nginx"
 		if _, err := os.Stat(bin); err != nil {
-			t.Fatal("nginx is not installed; .ci/run installs what the tests need")
+			t.Fatal("nginx is not installed; `make deps` installs what the tests need")
 		}
 	}
 	dir := t.TempDir()

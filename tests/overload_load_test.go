@@ -289,7 +289,7 @@ func (r *trial) load(c *crowd, long time.Duration) {
 	r.expect(c.unsent == 0, "%d calls were not sent: %d connections were in use", c.unsent, crowdConns)
 }
 
-// steadily runs a scenario, and once more if something does not hold: others use the machine as well. If the load itself was late both
+// steadily runs a scenario, and once more if it fails while the machine was too busy to send the load on time. If the load was late both
 // times, nothing was measured, and the test is skipped; a full run fails then.
 func steadily(t *testing.T, scenario func(r *trial)) {
 	t.Helper()
@@ -298,12 +298,11 @@ func steadily(t *testing.T, scenario func(r *trial)) {
 	}
 	r := &trial{t: t}
 	scenario(r)
-	if len(r.problems) > 0 && (r.busy != "" || !overloadInFull) {
+	if len(r.problems) > 0 && r.busy != "" {
 		t.Logf("once more: %s %s", r.busy, strings.Join(r.problems, "; "))
-		first := r
 		r = &trial{t: t}
 		scenario(r)
-		if len(r.problems) > 0 && r.busy != "" && first.busy != "" && !overloadInFull {
+		if len(r.problems) > 0 && r.busy != "" && !overloadInFull {
 			t.Skipf("%s (%s)", r.busy, strings.Join(r.problems, "; "))
 		}
 	}

@@ -55,6 +55,7 @@ func curl(t *testing.T, args ...string) string {
 
 // TestRecodeWithCurl: method, query, JSON and compression as a client of everyday sees them, over both protocols.
 func TestRecodeWithCurl(t *testing.T) {
+	t.Parallel()
 	version, err := exec.Command("curl", "--version").Output()
 	for _, part := range []string{"HTTP2", "brotli", "zstd", "libz"} {
 		if err != nil || !strings.Contains(string(version), part) {

@@ -1,0 +1,98 @@
+package tests
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"testing"
+)
+
+// TestInstall installs weir in each documented way from a clone of the last commit, deletes the clone, and puts every installed
+// binary to work.
+func TestInstall(t *testing.T) {
+	if err := exec.Command("git", "rev-parse", "HEAD").Run(); err != nil {
+		t.Skip("not a git checkout")
+	}
+	checkout, err := filepath.Abs("..")
+	noError(t, err)
+	dir := t.TempDir()
+	build := exec.CommandContext(t.Context(), "bash", "-exc", `
+		git clone -q --depth 1 "file://$0" clone
+		make -C clone install package PREFIX="$PWD/my prefix" DESTDIR= VERSION=v1.2.0-rc1
+		cp -r "my prefix" removed
+		make -C clone uninstall DESTDIR="$PWD" PREFIX=/removed
+		test -z "$(find removed -type f)"
+		mkdir tarball
+		tar -xzf clone/dist/*.tar.gz -C tarball --strip-components=1
+		mv clone/dist/weir_1.2.0~rc1_*.deb weir.deb
+		rm -rf clone`, checkout)
+	build.Dir = dir
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	t.Run("clone", func(t *testing.T) { checkInstalled(t, dir+"/my prefix") })
+	t.Run("tarball", func(t *testing.T) { checkInstalled(t, dir+"/tarball") })
+	t.Run("deb", func(t *testing.T) { checkPackage(t, dir) })
+}
+
+// checkInstalled checks the files under a prefix, and that the binary there proxies to nginx and enforces a limit.
+func checkInstalled(t *testing.T, prefix string) {
+	term := terminal{t: t, dir: prefix}
+	term.run("bin/weir version", 0, "v1.2.0-rc1")
+	term.run("bin/weir validate share/doc/weir/config.example.yaml", 0)
+	term.run("zcat share/man/man1/weir.1.gz", 0, ".TH", "validate")
+	term.run("source share/bash-completion/completions/weir && complete -p weir && ls share/zsh/*/_weir share/fish/*/weir.fish", 0)
+
+	up := freeAddr(t)
+	startNginx(t, up, `server { listen `+up+`; return 200 "from nginx"; }`)
+	w := startWeirAs(t, base+`
+listeners: [{name: web, address: "@web"}]
+pools: [{name: up, endpoints: [{address: "@up"}]}]
+routes: [{name: all, pool: up}]
+policies: [{name: once, limit: 1, window: 1h}]
+`, map[string]string{"up": up}, prefix+"/bin/weir")
+	term.run("curl -si "+w.url("/"), 0, "200 OK", "from nginx")
+	term.run("curl -si "+w.url("/"), 0, "429 Too")
+}
+
+// checkPackage installs, runs, upgrades and purges dir/weir.deb. dpkg and the package's scripts work in a chroot, which holds
+// only the programs they call. Calls to systemd are printed instead.
+func checkPackage(t *testing.T, dir string) {
+	if _, err := exec.LookPath("dpkg"); err != nil {
+		t.Skip("dpkg is not installed")
+	}
+	term := isolatedTerminal(t)
+	term.dir = dir
+	term.run(`set -e; umask 022
+		mkdir -p root/{bin,dev,etc,run/systemd/system,var/log,var/lib/dpkg/{info,updates}}
+		touch root/var/lib/dpkg/status root/etc/login.defs
+		echo root:x:0:0::/:/bin/sh >root/etc/passwd
+		echo root:x:0: >root/etc/group
+		for program in $(type -P sh env getent groupadd useradd install rm); do
+			cp -L $program root/bin
+			cp -L --parents $(ldd $program | grep -o '/[^ ]*') root
+		done
+		printf '#!/bin/sh\necho systemd: "$@"\n' | tee root/bin/{systemctl,deb-systemd-invoke}
+		chmod +x root/bin/*`, 0)
+	const dpkg = `PATH=/bin:/sbin:/usr/bin:/usr/sbin dpkg --root="$PWD/root" --log=dpkg.log --force-depends `
+	term.run(dpkg+"--install weir.deb", 0, "systemctl enable --now weir")
+	checkInstalled(t, dir+"/root/usr")
+
+	// Run the unit's command as the unit's user, with the packaged configuration.
+	unit, err := os.ReadFile(dir + "/root/usr/lib/systemd/system/weir.service")
+	noError(t, err)
+	setting := func(key string) string {
+		return string(regexp.MustCompile(`(?m)^` + key + `=(.*)`).FindSubmatch(unit)[1])
+	}
+	asService := "chroot --userspec=" + setting("User") + " root /bin/env -C " + setting("WorkingDirectory") + " "
+	term.run(`echo '  - {name: monthly, algorithm: quota, limit: 1000, window: month}' >>root/etc/weir/config.yaml`, 0)
+	term.run(asService+setting("ExecReload"), 0)
+	_, stop := term.start(asService+setting("ExecStart"), "msg=ready")
+	term.run("curl -si 'localhost:8000/limited/[1-20]'", 0, "200 OK", "429 Too")
+	stop()
+
+	term.run(dpkg+"--install weir.deb && grep monthly root/etc/weir/config.yaml", 0, "systemd: try-restart weir")
+	term.run(dpkg+"--purge weir", 0, "systemd: stop weir")
+	term.run("cd root; test ! -e usr/bin/weir && test ! -e etc/weir && test -s var/lib/weir/data/quota.db", 0)
+}

@@ -1,0 +1,113 @@
+// Command run runs weir's test suites and ends with one summary. Run it in the checkout's root; docs/testing.md describes the suites.
+//
+//	go run ./tests/run unit blackbox
+//
+// It calls `go test -json`, and adds what go test lacks: several modules in one run, and a rule for tests that fail only sometimes.
+package main
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+)
+
+// The black-box tests in tests/ are assigned to suites by name.
+const (
+	longTests    = `^Test(Long|Fleet|Overload|Fair|Priorities|Bandwidth|Accuracy|Flood|ManyPolicies)`
+	installTests = `^TestInstall`
+	smokeTests   = `^Test(Wire|Routes|Limited|Admin|PolicyAPI|CacheHit|Tunnel|ALPN|JWT)$`
+)
+
+// longPackages hold nothing but long simulations.
+var longPackages = regexp.MustCompile(`^weir/tests/fleetsim`)
+
+func main() {
+	r := &runner{out: os.Stdout, start: time.Now()}
+	if err := runSuites(r, os.Args[1:]); err != nil {
+		fmt.Fprintln(os.Stderr, "run:", err)
+		os.Exit(2)
+	}
+	if !r.summarize() {
+		os.Exit(1)
+	}
+}
+
+func runSuites(r *runner, names []string) error {
+	// A profile-guided build compiles every dependency a second time, so tests and the binaries they build go without.
+	goflags, err := goOutput("env", "GOFLAGS")
+	if err != nil {
+		return err
+	}
+	if err := os.Setenv("GOFLAGS", "-pgo=off "+strings.Join(goflags, " ")); err != nil {
+		return err
+	}
+	packages, err := goOutput("list", "-e", "-f", "{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}", "./...")
+	if err != nil {
+		return err
+	}
+	var unit, simulations []string
+	for _, pkg := range packages {
+		if longPackages.MatchString(pkg) {
+			simulations = append(simulations, pkg)
+		} else if pkg != "weir/tests" {
+			unit = append(unit, pkg)
+		}
+	}
+	plain, err := plainJob(unit)
+	if err != nil {
+		return err
+	}
+
+	// Black-box tests mostly wait, so more of them run at once than there are cores.
+	blackbox := func(reruns int, flags ...string) job {
+		return job{packages: []string{"./tests"}, flags: append(flags, "-count=1", "-parallel=10"), reruns: reruns}
+	}
+	suites := map[string][]job{
+		"quick":    {{packages: unit, flags: []string{"-short", "-p=4"}}, blackbox(8, "-run="+smokeTests)},
+		"unit":     {{packages: unit, flags: []string{"-race", "-p=4"}}, plain},
+		"blackbox": {blackbox(8, "-skip="+longTests+"|"+installTests)},
+		"long":     {blackbox(4, "-run="+longTests), {packages: simulations}},
+		"install":  {blackbox(0, "-run="+installTests)},
+	}
+	for _, dir := range testModules() {
+		suites["blackbox"] = append(suites["blackbox"], job{dir: dir, packages: []string{"./..."}, flags: []string{"-count=1"}, reruns: 8})
+	}
+
+	if len(names) == 0 || slices.ContainsFunc(names, func(name string) bool { return suites[name] == nil }) {
+		return fmt.Errorf("name one or more suites: quick, unit, blackbox, long, install (got %q)", names)
+	}
+	for _, name := range names {
+		fmt.Fprintf(r.out, "\n== %s tests (%.0fs so far)\n", name, time.Since(r.start).Seconds())
+		for _, j := range suites[name] {
+			r.run(j)
+		}
+	}
+	return nil
+}
+
+// testModules returns the directories under tests/ that have tests and a go.mod of their own.
+func testModules() (dirs []string) {
+	glob := func(pattern string) []string {
+		paths, _ := filepath.Glob(pattern) // fails only for a malformed pattern
+		return paths
+	}
+	for _, mod := range append(glob("tests/*/go.mod"), glob("tests/*/*/go.mod")...) {
+		if dir := filepath.Dir(mod); len(glob(dir+"/*_test.go")) > 0 {
+			dirs = append(dirs, dir)
+		}
+	}
+	return dirs
+}
+
+// goOutput runs the go command and returns the words it prints.
+func goOutput(args ...string) ([]string, error) {
+	cmd := exec.Command("go", args...)
+	cmd.Stderr = os.Stderr
+	out, err := cmd.Output()
+	return strings.Fields(string(out)), err
+}

@@ -1,0 +1,167 @@
+package main
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"time"
+)
+
+// job is one call of go test.
+type job struct {
+	dir             string
+	packages, flags []string
+	reruns          int // how many times in a row a failed test must pass alone; with 0, a failure is final
+}
+
+// maxFlaky is how many failures of one job a busy machine may explain. With more, none is run again.
+const maxFlaky = 4
+
+// testID names a top-level test, or with an empty name a package.
+type testID struct{ pkg, name string }
+
+func (id testID) String() string { return strings.TrimSpace(id.pkg + " " + id.name) }
+
+// runner runs jobs and collects the summary.
+type runner struct {
+	out           io.Writer
+	start         time.Time
+	seconds       map[testID]float64 // of the tests that ran
+	skipped       map[testID]string  // the reason
+	flaky, failed []string
+}
+
+// run runs a job, then each test that failed, alone.
+func (r *runner) run(j job) {
+	if len(j.packages) == 0 {
+		return
+	}
+	failures, err := r.goTest(j.dir, slices.Concat(j.flags, j.packages))
+	if err != nil {
+		r.failed = append(r.failed, err.Error())
+	}
+	for _, id := range failures {
+		if err != nil || j.reruns == 0 || len(failures) > maxFlaky {
+			r.failed = append(r.failed, id.String())
+			continue
+		}
+		fmt.Fprintf(r.out, "%s failed; it must now pass %d times in a row\n", id, j.reruns)
+		again, err := r.goTest(j.dir, slices.Concat(j.flags, []string{"-run=^" + id.name + "$", fmt.Sprint("-count=", j.reruns), "-failfast", id.pkg}))
+		if _, skipped := r.skipped[id]; err != nil || len(again) > 0 || skipped {
+			r.failed = append(r.failed, id.String()+", and again when run alone")
+		} else {
+			r.flaky = append(r.flaky, fmt.Sprintf("%s failed once (output above), then passed %d times alone", id, j.reruns))
+		}
+	}
+}
+
+// goTest runs go test, prints a line for each package and the output of failed tests, and returns those tests. The error
+// reports what no rerun can excuse: a build failure, panic, data race or timeout.
+func (r *runner) goTest(dir string, args []string) (failures []testID, fatal error) {
+	if r.seconds == nil {
+		r.seconds, r.skipped = map[testID]float64{}, map[testID]string{}
+	}
+	cmd := exec.Command("go", append([]string{"test", "-json", "-vet=off", "-timeout=15m"}, args...)...) // make lint runs vet
+	cmd.Dir, cmd.Stderr = dir, os.Stderr
+	stdout, err := cmd.StdoutPipe()
+	if err == nil {
+		err = cmd.Start()
+	}
+	if err != nil {
+		return nil, err
+	}
+	output := map[testID][]string{} // of what is still running
+	for events := json.NewDecoder(stdout); events.More(); {
+		var e struct {
+			Action, Package, Test, Output string
+			Elapsed                       float64
+		}
+		if err := events.Decode(&e); err != nil {
+			fatal = fmt.Errorf("read the output of go test: %w", err)
+			stdout.Close()
+			break
+		}
+		name, _, subtest := strings.Cut(e.Test, "/")
+		id := testID{e.Package, name}
+		lines := output[id]
+		switch {
+		case e.Action == "build-output":
+			fmt.Fprint(r.out, e.Output)
+			continue
+		case e.Action == "output" && !strings.HasPrefix(e.Output, "=== ") && !strings.Contains(e.Output, "--- PASS"):
+			output[id] = append(lines, e.Output)
+			// A measurement that repeats itself because the machine stalled logs these words.
+			if _, why, ok := strings.Cut(e.Output, ": once more: "); ok {
+				r.flaky = append(r.flaky, fmt.Sprintf("%s %s measured twice: %s", e.Package, e.Test, strings.TrimSpace(why)))
+			}
+			continue
+		case subtest || e.Action != "pass" && e.Action != "fail" && e.Action != "skip":
+			continue
+
+		// A test has ended.
+		case name != "" && e.Action == "skip":
+			r.skipped[id] = strings.TrimSpace(lines[max(0, len(lines)-2)])
+		case name != "":
+			r.seconds[id] = max(r.seconds[id], e.Elapsed)
+			if e.Action == "fail" {
+				text := strings.Join(lines, "")
+				fmt.Fprint(r.out, text)
+				failures = append(failures, id)
+				if strings.Contains(text, "DATA RACE") || strings.Contains(text, "panic:") || strings.Contains(text, "fatal error:") {
+					fatal = fmt.Errorf("%s: a panic or data race", id)
+				}
+			}
+
+		// A package has ended. A test binary that reached its end has printed a bare FAIL.
+		case e.Action == "pass":
+			fmt.Fprint(r.out, lines[len(lines)-1])
+		case e.Action == "fail":
+			for unfinished, lines := range output {
+				if unfinished.pkg == id.pkg {
+					fmt.Fprint(r.out, strings.Join(lines, ""))
+				}
+			}
+			if !slices.Contains(lines, "FAIL\n") || !slices.ContainsFunc(failures, func(f testID) bool { return f.pkg == id.pkg }) {
+				fatal = fmt.Errorf("%s did not build, or did not end cleanly", id)
+			}
+		}
+		delete(output, id)
+	}
+	if err := cmd.Wait(); err != nil && len(failures) == 0 && fatal == nil {
+		fatal = fmt.Errorf("go test in ./%s: %w", dir, err)
+	}
+	return failures, fatal
+}
+
+// summarize prints the summary and reports whether the run is green.
+func (r *runner) summarize() bool {
+	var skipped, slowest []string
+	for id, why := range r.skipped {
+		if _, ran := r.seconds[id]; !ran {
+			skipped = append(skipped, id.String()+": "+why)
+		}
+	}
+	slices.Sort(skipped)
+	ran := slices.SortedFunc(maps.Keys(r.seconds), func(a, b testID) int { return cmp.Compare(r.seconds[b], r.seconds[a]) })
+	for _, id := range ran[:min(5, len(ran))] {
+		slowest = append(slowest, fmt.Sprintf("%s (%.0fs)", id, r.seconds[id]))
+	}
+	section := func(title string, lines []string) {
+		if len(lines) > 0 {
+			fmt.Fprintf(r.out, "\n%s:\n  %s\n", title, strings.Join(lines, "\n  "))
+		}
+	}
+	section("Slowest", slowest)
+	section("Skipped", skipped)
+	section("Needed a second run; please find the cause", r.flaky)
+	section("FAILED", r.failed)
+	fmt.Fprintf(r.out, "\nDONE %d tests, %d skipped, %d flaky, %d failures in %.0fs\n",
+		len(ran)+len(skipped), len(skipped), len(r.flaky), len(r.failed), time.Since(r.start).Seconds())
+	return len(r.failed) == 0
+}

@@ -2,11 +2,7 @@ package config
 
 import (
 	"fmt"
-	"net"
-	"net/netip"
-	"net/url"
 	"regexp"
-	"strconv"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
@@ -21,32 +17,6 @@ type checker struct {
 
 	pools nameSet
 	known *known // filled by checkDimensions and before; nil: the names are not known
-}
-
-// check records every fault of c that decoding could not see. It is silent about paths that have a fault already.
-func check(c *Config, root *yaml.Node, faults *faultList) {
-	k := &checker{c: c, root: root, faults: faults, known: &known{}}
-	c.known = k.known
-	k.pools = namesOf(c.Pools, func(p *Pool) string { return p.Name })
-	k.known.routes = namesOf(c.Routes, func(r *Route) string { return r.Name })
-	k.findFiles()
-	k.checkDimensions()
-	k.checkJWT()
-	k.checkAdmin()
-	k.checkCluster()
-	k.checkListeners()
-	k.checkTLS()
-	k.checkBackpressure()
-	for i := range c.Pools {
-		k.checkPool(&c.Pools[i], fmt.Sprintf("pools[%d]", i))
-	}
-	k.checkNames("pools", len(c.Pools), func(i int) string { return c.Pools[i].Name })
-	for i := range c.Routes {
-		k.checkRoute(&c.Routes[i], fmt.Sprintf("routes[%d]", i))
-	}
-	k.checkNames("routes", len(c.Routes), func(i int) string { return c.Routes[i].Name })
-	k.checkShaping()
-	k.checkPolicies()
 }
 
 // fault records a fault of the value at path, or of its nearest ancestor in the file.
@@ -108,95 +78,76 @@ func (k *checker) checkReference(path, what, name string, known *nameSet) {
 	}
 }
 
-// address is a host and port to listen on or to dial.
-type address struct {
-	host string // "" is every address
-	port int
+// findFiles applies findFile to every key that names an input file. Outputs (data_dir, the access log) are always relative to
+// the working directory: they need not exist yet, so their absence says nothing.
+func (k *checker) findFiles() {
+	c := k.c
+	find := func(file *string, key string, args ...any) {
+		var problem string
+		if *file, problem = c.source.findFile(*file); problem != "" {
+			k.fault(fmt.Sprintf(key, args...), "%s", problem)
+		}
+	}
+	find(&c.Admin.Cert, "admin.cert")
+	find(&c.Admin.Key, "admin.key")
+	find(&c.TLS.ACME.CAFile, "tls.acme.ca_file")
+	find(&c.TLS.ClientAuth.CA, "tls.client_auth.ca")
+	find(&c.JWT.JWKSFile, "jwt.jwks_file")
+	find(&c.Redis.CA, "redis.ca")
+	for i := range c.TLS.Certificates {
+		find(&c.TLS.Certificates[i].Cert, "tls.certificates[%d].cert", i)
+		find(&c.TLS.Certificates[i].Key, "tls.certificates[%d].key", i)
+	}
+	for i := range c.Pools {
+		find(&c.Pools[i].TLS.CA, "pools[%d].tls.ca", i)
+		find(&c.Pools[i].TLS.Cert, "pools[%d].tls.cert", i)
+		find(&c.Pools[i].TLS.Key, "pools[%d].tls.key", i)
+		if demo := c.Pools[i].Demo; demo != nil {
+			find(&demo.File, "pools[%d].demo.file", i)
+		}
+	}
+	for i := range c.Routes {
+		r := &c.Routes[i]
+		if r.Respond != nil {
+			find(&r.Respond.File, "routes[%d].respond.file", i)
+		}
+		if r.Fallback.Respond != nil {
+			find(&r.Fallback.Respond.File, "routes[%d].fallback.respond.file", i)
+		}
+	}
 }
 
-// parseAddress reads host:port. It returns what is wrong, or "".
-func parseAddress(text string, needHost bool) (address, string) {
-	if scheme, _, ok := strings.Cut(text, "://"); ok {
-		advice := pastable(meantAddress(text, needHost))
-		if scheme == "https" && needHost {
-			advice += ", and tls: {enabled: true} in the pool"
+// checkText checks a value that goes into a header field.
+func (k *checker) checkText(path, text string) {
+	for i := range len(text) {
+		if c := text[i]; (c < ' ' && c != '\t') || c == 0x7f {
+			k.fault(path, "%s has the control character 0x%02x: a header field is one line of plain text", quote(text), c)
+			return
 		}
-		if u, err := url.Parse(text); err == nil && u.User != nil {
-			text = u.Redacted()
-		}
-		return address{}, fmt.Sprintf("%s is a URL: write host:port, for example %s", quote(text), advice)
 	}
-	host, port, err := net.SplitHostPort(text)
-	if err != nil {
-		switch {
-		case strings.Count(text, ":") > 1 && !strings.Contains(text, "["):
-			return address{}, fmt.Sprintf(`%s is not an address: write IPv6 in brackets: "[::1]:8000"`, quote(text))
-		case isHost(strings.Trim(text, "[]")):
-			return address{}, fmt.Sprintf("%s has no port: write %q", quote(text), meantAddress(text, needHost))
-		}
-		return address{}, fmt.Sprintf("%s is not an address: write %q", quote(text), meantAddress(text, needHost))
-	}
-	n, err := strconv.Atoi(port)
-	if err != nil || n < 0 || n > 65535 || !isDigits(port) || (needHost && n == 0) {
-		return address{}, fmt.Sprintf("%s has no valid port: write a number from 1 to 65535", quote(text))
-	}
-	if host == "" && needHost {
-		return address{}, fmt.Sprintf("%s has no host: write for example 127.0.0.1:%d", quote(text), n)
-	}
-	if host != "" && !isHost(host) {
-		return address{}, fmt.Sprintf("%s is neither an IP address nor a host name: write for example %q", quote(host), meantAddress(text, needHost))
-	}
-	return address{host, n}, ""
 }
 
-// isHost says whether s is an IP address or has the form of a host name.
-func isHost(s string) bool {
-	if _, err := netip.ParseAddr(s); err == nil {
-		return true
-	}
-	s = strings.TrimSuffix(s, ".")
-	if s == "" || len(s) > 253 || strings.Trim(s, "0123456789.") == "" {
-		return false
-	}
-	for label := range strings.SplitSeq(s, ".") {
-		if label == "" || len(label) > 63 || strings.HasPrefix(label, "-") || strings.HasSuffix(label, "-") {
+// isToken says whether s is a token of RFC 9110, 5.6.2.
+func isToken(s string) bool {
+	for i := range len(s) {
+		c := s[i]
+		if (c < 'a' || c > 'z') && (c < 'A' || c > 'Z') && (c < '0' || c > '9') && strings.IndexByte("!#$%&'*+-.^_`|~", c) < 0 {
 			return false
 		}
-		for i := range len(label) {
-			c := label[i]
-			if c != '-' && c != '_' && (c < '0' || c > '9') && (c < 'a' || c > 'z') && (c < 'A' || c > 'Z') {
-				return false
-			}
+	}
+	return s != ""
+}
+
+// checkURLPath checks a path that goes into a request line.
+func (k *checker) checkURLPath(path, text string) {
+	if text[0] != '/' {
+		k.fault(path, "%s is not a path: write %s", quote(text), quote("/"+text))
+		return
+	}
+	for i := range len(text) {
+		if text[i] <= ' ' || text[i] >= 0x7f || text[i] == '#' {
+			k.fault(path, "%s has a character that no path may hold: percent-encode it, as in %%20", quote(text))
+			return
 		}
 	}
-	return true
-}
-
-// isLoopback says whether only this machine reaches a.
-func (a address) isLoopback() bool {
-	if strings.EqualFold(a.host, "localhost") {
-		return true
-	}
-	ip, err := netip.ParseAddr(a.host)
-	return err == nil && ip.Unmap().IsLoopback()
-}
-
-// collides says whether a and b cannot both be listened on.
-func (a address) collides(b address) bool {
-	return a.port == b.port && a.port != 0 && (a.ip() == b.ip() || a.isWildcard() || b.isWildcard())
-}
-
-func (a address) isWildcard() bool {
-	ip, err := netip.ParseAddr(a.host)
-	return a.host == "" || (err == nil && ip.IsUnspecified())
-}
-
-func (a address) ip() string {
-	if strings.EqualFold(a.host, "localhost") {
-		return "127.0.0.1"
-	}
-	if ip, err := netip.ParseAddr(a.host); err == nil {
-		return ip.Unmap().String()
-	}
-	return strings.ToLower(a.host)
 }

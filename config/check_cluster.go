@@ -85,22 +85,3 @@ func (c *Cluster) ClusterKeys() (keys [][]byte) {
 	}
 	return keys
 }
-
-// checkScope checks who a policy is kept together with.
-func (b *policyBook) checkScope(i int) {
-	p, t := &b.policies[i], b.text(i)
-	if p.Scope != "strict" && t.has("on_outage") && p.OnOutage != "cluster" {
-		b.fault(i, "on_outage", "on_outage says what scope: strict does without its store, and the scope is %s", p.Scope)
-	}
-	switch {
-	case p.Mode == "off":
-	case p.Scope == "cluster" && !b.known.clustered:
-		b.fault(i, "scope", "scope: cluster needs cluster: {enabled: true}, and a join: list on all gateways but one")
-	case p.Scope == "strict" && !b.known.stored:
-		b.fault(i, "scope", "scope: strict needs a store: write redis: {addresses: [\"127.0.0.1:6379\"]}")
-	}
-	const most = 1 << 46 // counts are told in 1/256 units, in floating point
-	if p.Scope == "cluster" && p.Limit.Units > most {
-		b.fault(i, "limit", "%d is too much for scope: cluster, which counts to %d", p.Limit.Units, int64(most))
-	}
-}

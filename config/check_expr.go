@@ -21,31 +21,6 @@ var templateNames = []string{"uri", "query"}
 
 var dimensionForm = regexp.MustCompile(`^[a-z_][a-z0-9_]{0,63}$`)
 
-// expressions compiles CEL against the dimensions of a file.
-type expressions struct{ env *expr.Env }
-
-// compile returns what is wrong with src, or "".
-func (e *expressions) compile(src string, kind expr.Kind) string {
-	if e.env == nil {
-		return ""
-	}
-	if _, err := e.env.Compile(src, kind); err != nil {
-		return fmt.Sprintf("the expression %s: %v", quote(src), err)
-	}
-	return ""
-}
-
-// compileSettle returns what is wrong with an expression on a response, or "".
-func (e *expressions) compileSettle(src string) string {
-	if e.env == nil {
-		return ""
-	}
-	if _, err := e.env.CompileSettle(src); err != nil {
-		return fmt.Sprintf("the expression %s: %v", quote(src), err)
-	}
-	return ""
-}
-
 // checkWhen checks a condition.
 func (k *checker) checkWhen(path, src string) {
 	if src == "" {

@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"net/url"
 	"slices"
 	"strings"
 )
@@ -47,23 +48,49 @@ func (k *checker) checkHeaderName(path, name, value string) {
 	}
 }
 
-// checkText checks a value that goes into a header field.
-func (k *checker) checkText(path, text string) {
-	for i := range len(text) {
-		if c := text[i]; (c < ' ' && c != '\t') || c == 0x7f {
-			k.fault(path, "%s has the control character 0x%02x: a header field is one line of plain text", quote(text), c)
-			return
+func (k *checker) checkCORS(r *Route, path string) {
+	c := r.CORS
+	if c == nil {
+		return
+	}
+	if len(c.Origins) == 0 && !k.faultyBelow(path) {
+		k.fault(path+".origins", `is empty: write for example [https://app.example.com], or ["*"] for every origin`)
+	}
+	for i, origin := range c.Origins {
+		at := fmt.Sprintf("%s.origins[%d]", path, i)
+		if origin == "*" || origin == "null" {
+			if c.Credentials {
+				k.fault(at, "%s with credentials would let every site act as your users: name the origins, or remove credentials", quote(origin))
+			}
+			continue
+		}
+		u, err := url.Parse(origin)
+		if err != nil || u.Scheme == "" || u.Hostname() == "" ||
+			strings.ContainsFunc(strings.TrimPrefix(u.Host, "*."), func(c rune) bool { return c == '*' || c > '~' }) {
+			k.fault(at, "%s is not an origin: write scheme and host in ASCII, for example https://app.example.com or https://*.example.com", quote(origin))
+			continue
+		}
+		usualPort := map[string]string{"http": ":80", "https": ":443"}[u.Scheme]
+		if sent := u.Scheme + "://" + strings.TrimSuffix(u.Host, usualPort); !strings.EqualFold(sent, origin) {
+			k.fault(at, "browsers send an origin without path and default port: write %s", sent)
 		}
 	}
-}
-
-// isToken says whether s is a token of RFC 9110, 5.6.2.
-func isToken(s string) bool {
-	for i := range len(s) {
-		c := s[i]
-		if (c < 'a' || c > 'z') && (c < 'A' || c > 'Z') && (c < '0' || c > '9') && strings.IndexByte("!#$%&'*+-.^_`|~", c) < 0 {
-			return false
+	for key, names := range map[string][]string{"methods": c.Methods, "headers": c.Headers, "expose_headers": c.ExposeHeaders} {
+		for i, name := range names {
+			if !isToken(name) {
+				k.fault(fmt.Sprintf("%s.%s[%d]", path, key, i), "%s is not a name: write one for each item of the list", quote(name))
+			}
 		}
 	}
-	return s != ""
+	own := slices.Concat(r.Response.Set, r.Response.Add)
+	for _, fixed := range []*Respond{r.Respond, r.Fallback.Respond} {
+		if fixed != nil {
+			own = append(own, fixed.Headers...)
+		}
+	}
+	for _, h := range own {
+		if name := strings.ToLower(h.Name); name == "access-control-allow-origin" || name == "access-control-allow-credentials" {
+			k.fault(path, "the route also sets %s, and browsers refuse a response that has it twice: remove that field", h.Name)
+		}
+	}
 }

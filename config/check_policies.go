@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
@@ -10,88 +11,6 @@ import (
 	"weir/internal/expr"
 	"weir/limiter"
 )
-
-// Bounds on policies.
-const (
-	maxDepth    = 8                // ancestors of a policy
-	maxAlways   = 32               // policies without a condition that one request is charged for
-	maxVariants = 4096             // limits that a policy may have by its overrides and those of its ancestors
-	minPart     = time.Millisecond // of a sliding window
-	maxUnits    = 1_000_000_000    // what one request may cost by a plain number
-	maxSliding  = 1_000_000_000    // what a sliding window counts to: its sub-windows have 32 bits, with room for what is settled late
-)
-
-// policyBook is policies as they are put in force and checked: those of a file, or those and some of the API. Those before
-// index first are in force and right already; they are only referred to.
-type policyBook struct {
-	policies []Policy
-	texts    []policyText // of the policies from first
-	first    int
-	names    nameSet
-	index    map[string]int // the first policy of that name
-	known    *known
-	allowed  [][]Numbers // what each may allow; nil until it is asked for
-}
-
-// policyText is where a policy is written.
-type policyText struct {
-	node   *yaml.Node // its keys
-	path   string     // policies[3]; empty in a text of its own
-	faults *faultList
-	given  uint64 // bits of the policy's fields
-	broken bool   // its parent, or an ancestor, cannot be told
-}
-
-func newPolicyBook(policies []Policy, first int, texts []policyText, known *known) *policyBook {
-	b := &policyBook{policies: policies, texts: texts, first: first, known: known,
-		index: make(map[string]int, len(policies)), allowed: make([][]Numbers, len(policies))}
-	for i := range policies {
-		name := policies[i].Name
-		if name == "" {
-			continue
-		}
-		if _, twice := b.index[name]; !twice {
-			b.index[name] = i
-		}
-		b.names.add(name)
-	}
-	return b
-}
-
-// text returns where policy i is written, nil if it is right already.
-func (b *policyBook) text(i int) *policyText {
-	if i < b.first {
-		return nil
-	}
-	return &b.texts[i-b.first]
-}
-
-// fault records a fault of the value of key in policy i, once.
-func (b *policyBook) fault(i int, key, format string, args ...any) {
-	t := b.text(i)
-	path := t.at(key)
-	if t.faults.paths[path] {
-		return
-	}
-	n, _ := locate(t.node, key)
-	t.faults.add(placeOf(n), path, format, args...)
-}
-
-// at returns the path of a key of the policy in its text.
-func (t *policyText) at(key string) string {
-	switch {
-	case t.path == "":
-		return key
-	case key == "":
-		return t.path
-	}
-	return t.path + "." + key
-}
-
-// has says whether the text gives a key of the policy, or has a fault of it.
-func (t *policyText) has(key string) bool {
-	return t.given&policyBit(key) != 0 || t.faults.paths[t.at(key)]
-}
 
 // checkPolicies gives policies what they inherit, and checks them.
 func (k *checker) checkPolicies() {
@@ -104,13 +23,13 @@ func (k *checker) checkPolicies() {
 		}
 		texts[i] = policyText{node: n, path: fmt.Sprintf("policies[%d]", i), faults: k.faults}
 	}
-	b := newPolicyBook(k.c.Policies, 0, texts, k.known)
+	b := newPolicySet(k.c.Policies, 0, texts, k.known)
 	b.inherit()
 	b.check()
 }
 
 // check records every fault of the policies from first, which have what they inherit.
-func (b *policyBook) check() {
+func (b *policySet) check() {
 	for i := b.first; i < len(b.policies); i++ {
 		b.checkName(i)
 		b.checkNamed(i, "dimension", b.policies[i].Dimensions, &b.known.dimensions)
@@ -126,7 +45,7 @@ func (b *policyBook) check() {
 	b.checkAlways()
 }
 
-func (b *policyBook) checkName(i int) {
+func (b *policySet) checkName(i int) {
 	name := b.policies[i].Name
 	if name == "" {
 		return // recorded as missing
@@ -149,7 +68,7 @@ func (b *policyBook) checkName(i int) {
 }
 
 // checkNamed checks the dimensions or routes that a policy itself names.
-func (b *policyBook) checkNamed(i int, what string, names []string, known *nameSet) {
+func (b *policySet) checkNamed(i int, what string, names []string, known *nameSet) {
 	if !b.text(i).has(what + "s") {
 		return
 	}
@@ -170,7 +89,7 @@ func (b *policyBook) checkNamed(i int, what string, names []string, known *nameS
 }
 
 // checkExpressions checks what a policy itself has of CEL.
-func (b *policyBook) checkExpressions(i int) {
+func (b *policySet) checkExpressions(i int) {
 	p, t := &b.policies[i], b.text(i)
 	compile := func(key, src string, kind expr.Kind) {
 		if problem := b.known.exprs.compile(src, kind); problem != "" {
@@ -200,7 +119,7 @@ func (b *policyBook) checkExpressions(i int) {
 }
 
 // checkAlgorithm checks that a policy has what its algorithm and action need, and itself gives nothing of others.
-func (b *policyBook) checkAlgorithm(i int) {
+func (b *policySet) checkAlgorithm(i int) {
 	p, t, usual := &b.policies[i], b.text(i), policyDefaults()
 	if p.Algorithm == "quota" && p.Window.Calendar == "" {
 		b.fault(i, "window", "a quota is per hour, day, week or month, not per %v: write window: month, or algorithm: fixed_window", p.Window)
@@ -241,7 +160,7 @@ func (b *policyBook) checkAlgorithm(i int) {
 	}
 }
 
-func (b *policyBook) checkZone(i int) {
+func (b *policySet) checkZone(i int) {
 	zone := b.policies[i].Timezone
 	_, err := time.LoadLocation(zone)
 	switch {
@@ -253,7 +172,7 @@ func (b *policyBook) checkZone(i int) {
 }
 
 // checkShares checks that a policy without a parent has no share of it.
-func (b *policyBook) checkShares(i int) {
+func (b *policySet) checkShares(i int) {
 	p := &b.policies[i]
 	if p.Parent != "" || b.text(i).has("parent") {
 		return
@@ -277,7 +196,7 @@ func (b *policyBook) checkShares(i int) {
 }
 
 // checkNumbers checks every limit and burst that a policy may have.
-func (b *policyBook) checkNumbers(i int) {
+func (b *policySet) checkNumbers(i int) {
 	p := &b.policies[i]
 	if n := b.variants(i); n > maxVariants {
 		b.fault(i, "overrides", "with the overrides of its ancestors these make %d limits, at most %d can be: write fewer, or numbers of units instead of shares", n, maxVariants)
@@ -306,7 +225,7 @@ func (b *policyBook) checkNumbers(i int) {
 	}
 }
 
-func (b *policyBook) checkSliding(i int) {
+func (b *policySet) checkSliding(i int) {
 	p := &b.policies[i]
 	for o := -1; o < len(p.Overrides); o++ {
 		key := "limit"
@@ -334,7 +253,7 @@ func rateProblem(p *Policy, n Numbers) error {
 
 // variants returns how many limits policy i may have: as many as its overrides and none of them, and if any is a share, each of
 // them for each of its parent's. A parent that has too many, which is recorded there, counts as one.
-func (b *policyBook) variants(i int) int {
+func (b *policySet) variants(i int) int {
 	p := &b.policies[i]
 	own, relative := len(p.Overrides)+1, false
 	for o := -1; o < len(p.Overrides); o++ {
@@ -350,7 +269,7 @@ func (b *policyBook) variants(i int) int {
 }
 
 // numbers returns the limits and bursts that policy i may have, or none if they are too many.
-func (b *policyBook) numbers(i int) []Numbers {
+func (b *policySet) numbers(i int) []Numbers {
 	if b.allowed[i] != nil {
 		return b.allowed[i]
 	}
@@ -365,7 +284,7 @@ func (b *policyBook) numbers(i int) []Numbers {
 }
 
 // numbersBy returns those by one override, or none of them.
-func (b *policyBook) numbersBy(i, override int) []Numbers {
+func (b *policySet) numbersBy(i, override int) []Numbers {
 	p := &b.policies[i]
 	if !p.Relative(override) || p.Parent == "" {
 		return []Numbers{p.Numbers(override, Numbers{})}
@@ -376,4 +295,103 @@ func (b *policyBook) numbersBy(i, override int) []Numbers {
 		all[j] = p.Numbers(override, n)
 	}
 	return all
+}
+
+// checkScope checks who a policy is kept together with.
+func (b *policySet) checkScope(i int) {
+	p, t := &b.policies[i], b.text(i)
+	if p.Scope != "strict" && t.has("on_outage") && p.OnOutage != "cluster" {
+		b.fault(i, "on_outage", "on_outage says what scope: strict does without its store, and the scope is %s", p.Scope)
+	}
+	switch {
+	case p.Mode == "off":
+	case p.Scope == "cluster" && !b.known.clustered:
+		b.fault(i, "scope", "scope: cluster needs cluster: {enabled: true}, and a join: list on all gateways but one")
+	case p.Scope == "strict" && !b.known.stored:
+		b.fault(i, "scope", "scope: strict needs a store: write redis: {addresses: [\"127.0.0.1:6379\"]}")
+	}
+	const most = 1 << 46 // counts are told in 1/256 units, in floating point
+	if p.Scope == "cluster" && p.Limit.Units > most {
+		b.fault(i, "limit", "%d is too much for scope: cluster, which counts to %d", p.Limit.Units, int64(most))
+	}
+}
+
+// applying are policies without a condition that apply to the same requests.
+type applying struct {
+	by  []int // those that apply by themselves, in order
+	all []int // and their ancestors
+}
+
+// always says whether a request on a policy's routes is always charged for it, if its dimensions have a value.
+func (p *Policy) always() bool { return p.Mode != "off" && p.When == "" }
+
+// add adds policy i with its ancestors, but not those of besides.
+func (a *applying) add(b *policySet, i int, besides *applying) {
+	a.by = append(a.by, i)
+	for range maxDepth + 1 {
+		p := &b.policies[i]
+		if p.always() && !slices.Contains(a.all, i) && (besides == nil || !slices.Contains(besides.all, i)) {
+			a.all = append(a.all, i)
+		}
+		above, ok := b.index[p.Parent]
+		if !ok {
+			return
+		}
+		i = above
+	}
+}
+
+// checkAlways checks that no request is charged for too many policies that have no condition. How many of those with one hold
+// at once cannot be told. The fault is of the policy that is one too many, which is none of those before first.
+func (b *policySet) checkAlways() {
+	const advice = "with their ancestors: give some of them fewer routes: or a when:, or turn some off"
+	var everywhere applying
+	for i := range b.policies {
+		p := &b.policies[i]
+		if len(p.Routes) > 0 || !p.always() {
+			continue
+		}
+		if everywhere.add(b, i, nil); len(everywhere.all) > maxAlways {
+			b.fault(i, "", "more than %d policies without a when: could apply to one request, %s", maxAlways, advice)
+			return
+		}
+	}
+	of := map[string]*applying{} // by route, besides everywhere
+	for i := range b.policies {
+		p := &b.policies[i]
+		if !p.always() {
+			continue
+		}
+		for _, name := range p.Routes {
+			on := of[name]
+			if on == nil {
+				on = &applying{}
+				of[name] = on
+			}
+			if len(everywhere.all)+len(on.all) > maxAlways {
+				continue // told
+			}
+			if on.add(b, i, &everywhere); len(everywhere.all)+len(on.all) > maxAlways {
+				last := b.oneTooMany(&everywhere, on)
+				key := ""
+				if r := slices.Index(b.policies[last].Routes, name); r >= 0 {
+					key = fmt.Sprintf("routes[%d]", r)
+				}
+				b.fault(last, key, "more than %d policies without a when: could apply to the route %s, %s", maxAlways, quote(name), advice)
+			}
+		}
+	}
+}
+
+// oneTooMany returns the first of the policies that apply, in order, with which they are more than maxAlways.
+func (b *policySet) oneTooMany(everywhere, on *applying) int {
+	by := slices.Concat(everywhere.by, on.by)
+	slices.Sort(by)
+	var sum applying
+	for _, i := range by {
+		if sum.add(b, i, nil); len(sum.all) > maxAlways {
+			return i
+		}
+	}
+	panic("BUG: config: policies counted twice")
 }

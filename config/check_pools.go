@@ -122,20 +122,6 @@ func (k *checker) checkProbeFields(a *ActiveHealth, path string) {
 	}
 }
 
-// checkURLPath checks a path that goes into a request line.
-func (k *checker) checkURLPath(path, text string) {
-	if text[0] != '/' {
-		k.fault(path, "%s is not a path: write %s", quote(text), quote("/"+text))
-		return
-	}
-	for i := range len(text) {
-		if text[i] <= ' ' || text[i] >= 0x7f || text[i] == '#' {
-			k.fault(path, "%s has a character that no path may hold: percent-encode it, as in %%20", quote(text))
-			return
-		}
-	}
-}
-
 // StatusRange is the status codes From to To, both included.
 type StatusRange struct{ From, To int }
 

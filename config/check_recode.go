@@ -195,3 +195,5 @@ func orList(advice string, list []string) string {
 	}
 	return ": write one of " + strings.Join(list, ", ")
 }
+
+var methods = []string{"GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS", "TRACE", "CONNECT", "QUERY"}

@@ -149,8 +149,6 @@ func (k *checker) checkMatch(m *Match, path string) {
 	k.checkWhen(path+".when", m.When)
 }
 
-var methods = []string{"GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS", "TRACE", "CONNECT", "QUERY"}
-
 func (k *checker) checkFieldMatch(m *FieldMatch, path string, header bool) {
 	if header && m.Name != "" && !isToken(m.Name) {
 		k.fault(path+".name", "%s is no name of a header field: letters, digits and !#$%%&'*+-.^_`|~", quote(m.Name))

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"weir/internal/textfile"
 )
 
 // maxAliased bounds how many values the aliases of a file may stand for.
@@ -16,7 +18,7 @@ const maxAliased = 1_000_000
 type decoder struct {
 	env      func(string) (string, bool)
 	expanded map[string]string // text of the file by what variables made of it
-	source   *source           // nil if verbatim
+	source   *document         // nil if verbatim
 	faults   *faultList
 	verbatim bool     // the text comes from the network: variables are text, and no files are read
 	path     []string // of the value being decoded: routes, [2], match
@@ -60,8 +62,6 @@ func (d *decoder) value(n *yaml.Node, v reflect.Value, f *field) {
 		return
 	}
 	switch {
-	case v.Kind() == reflect.Interface:
-		d.laterValue(n, f)
 	case isKeys(v.Type()):
 		d.structure(n, v, f)
 	case v.Kind() == reflect.Slice:
@@ -216,7 +216,7 @@ func (d *decoder) unknownKey(key *yaml.Node, l *layout, given map[string]bool) {
 func (d *decoder) member(n *yaml.Node, v reflect.Value, f *field) {
 	before := len(d.faults.list)
 	d.value(n, v, f)
-	if f.later == "" || v.Kind() == reflect.Interface || len(d.faults.list) > before {
+	if f.later == "" || len(d.faults.list) > before {
 		return
 	}
 	idle := reflect.New(f.typ).Elem()
@@ -318,4 +318,46 @@ func describe(n *yaml.Node) string {
 		return "keys"
 	}
 	return "the value " + quote(n.Value)
+}
+
+// maxSecret bounds a secret's file.
+const maxSecret = 64 << 10
+
+// secret returns the value of a secret, or what is wrong. What comes from a variable or a file is decoded and trimmed; what
+// the configuration itself spells out is taken literally.
+func (d *decoder) secret(text string, f *field) (value, problem string) {
+	saved, problem := expand(text, d.env, "")
+	if problem != "" {
+		problem, _, _ = strings.Cut(problem, ", or write ${") // a default is no advice for a secret
+		return "", problem
+	}
+	value, _ = expand(text, func(name string) (string, bool) {
+		raw, set := d.env(name)
+		clean, err := textfile.Secret(raw)
+		if err != nil {
+			problem = fmt.Sprintf("the environment variable %s: %v", name, err)
+		}
+		return clean, set
+	}, "")
+	if path, isFile := strings.CutPrefix(value, "file:"); isFile {
+		if path, problem = d.source.findFile(path); problem != "" {
+			return "", problem
+		}
+		var data []byte
+		if data, problem = readBounded(path, maxSecret); problem != "" {
+			return "", problem
+		}
+		saved = strings.TrimRight(string(data), "\r\n")
+		var err error
+		if value, err = textfile.Secret(string(data)); err != nil {
+			problem = fmt.Sprintf("the file %s: %v", path, err)
+		} else if value == "" {
+			return "", fmt.Sprintf("the file %s is empty", path)
+		}
+	}
+	if f.untrimmed {
+		return saved, "" // random bytes may look like damaged text
+	}
+	d.source.trimmed[d.where()] = value != saved
+	return value, problem
 }

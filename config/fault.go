@@ -3,7 +3,9 @@ package config
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -167,3 +169,19 @@ func distance(a, b string) int {
 	}
 	return prev[len(b)]
 }
+
+var (
+	plainValue    = regexp.MustCompile(`^[\w/.]([\w/.: -]*[\w/.])?$`)
+	proposedValue = regexp.MustCompile(`(?:^|[ (])(-?\d[^ ,)]*)`)
+)
+
+// pastable returns s as it must be written in YAML, also inside { } and [ ].
+func pastable(s string) string {
+	if plainValue.MatchString(s) && !strings.Contains(s, ": ") {
+		return s
+	}
+	return strconv.Quote(s)
+}
+
+// body is what a text of the API is to hold.
+type body struct{ one, example string }

@@ -1,21 +1,12 @@
 package config
 
 import (
+	"cmp"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
-	"time"
-)
-
-var (
-	durationType = reflect.TypeFor[time.Duration]()
-	sizeType     = reflect.TypeFor[Size]()
-	percentType  = reflect.TypeFor[Percent]()
-	secretType   = reflect.TypeFor[Secret]()
-	amountType   = reflect.TypeFor[Amount]()
-	ratioType    = reflect.TypeFor[Ratio]()
-	windowType   = reflect.TypeFor[Window]()
 )
 
 // isKeys says whether a value of type t is keys in the file. Some structs are a single value there.
@@ -102,7 +93,7 @@ func setDefault(v reflect.Value, f *field) {
 	switch {
 	case isKeys(f.typ):
 		v.Set(layoutOf(f.typ).defaults)
-	case f.def == "" || f.typ.Kind() == reflect.Interface:
+	case f.def == "":
 	case f.typ.Kind() == reflect.Slice:
 		v.Set(reflect.ValueOf(strings.Split(f.def, ",")))
 	default:
@@ -168,4 +159,88 @@ func (f *field) wordList(between string) string {
 		texts[i] = w.text
 	}
 	return strings.Join(texts, between)
+}
+
+// check returns what is wrong with a value of the right type by the field's enum and range, or "".
+func (f *field) check(v reflect.Value, text string) string {
+	if f.enum != nil && !slices.Contains(f.enum, text) && (text != "" || f.def != "" || f.required) {
+		problem := quote(text) + " is not one of " + strings.Join(f.enum, ", ")
+		if meant := nearest(text, f.enum); meant != "" {
+			problem += ": did you mean " + meant + "?"
+		}
+		return problem
+	}
+	if v.Kind() == reflect.Struct {
+		if !v.Field(1).IsZero() { // a share, or a period of the calendar
+			return ""
+		}
+		v = v.Field(0)
+	}
+	if (f.min != "" && less(v, f.limit(f.min))) || (f.max != "" && less(f.limit(f.max), v)) {
+		return quote(text) + " is out of range: write " + f.bounds()
+	}
+	return ""
+}
+
+// limit reads a bound as a value of the field's type.
+func (f *field) limit(text string) reflect.Value {
+	t := f.typ
+	if t.Kind() == reflect.Pointer {
+		t = t.Elem()
+	}
+	v := reflect.New(t).Elem()
+	if problem := setScalar(v, text); problem != "" {
+		panic("BUG: bound of " + f.key + ": " + problem)
+	}
+	if v.Kind() == reflect.Struct {
+		v = v.Field(0)
+	}
+	return v
+}
+
+func less(a, b reflect.Value) bool {
+	if a.CanFloat() {
+		return a.Float() < b.Float()
+	}
+	return a.Int() < b.Int()
+}
+
+// fitAdvice removes from a parser's advice the values that the field would refuse; parsers know the type t but not the range.
+// If no value is left, it names the range.
+func (f *field) fitAdvice(t reflect.Type, advice string) string {
+	if f.write != "" {
+		return f.write
+	}
+	if t == amountType && (strings.HasPrefix(advice, "limit: ") || strings.HasPrefix(advice, "more than ")) {
+		return advice // its numbers are not values of this key
+	}
+	var valid []string
+	proposed := proposedValue.FindAllStringSubmatch(advice, -1)
+	for _, m := range proposed {
+		if v := reflect.New(t).Elem(); setScalar(v, m[1]) == "" && f.check(v, m[1]) == "" {
+			valid = append(valid, m[1])
+		}
+	}
+	switch {
+	case len(valid) == len(proposed):
+		return advice
+	case len(valid) > 0 && !strings.Contains(advice, " to "):
+		return "for example " + strings.Join(valid, " or ")
+	case f.enum != nil:
+		return "one of " + strings.Join(f.enum, ", ")
+	case t == percentType:
+		return cmp.Or(f.min, "0%") + " to " + cmp.Or(f.max, "100%")
+	}
+	return f.bounds()
+}
+
+// bounds returns the field's range in words.
+func (f *field) bounds() string {
+	switch {
+	case f.max == "":
+		return cmp.Or(f.min, "0") + " or more"
+	case f.min == "":
+		return f.max + " or less"
+	}
+	return f.min + " to " + f.max
 }

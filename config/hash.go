@@ -32,7 +32,7 @@ func (c *Config) Hash() string {
 type digester struct {
 	open    []byte
 	secrets strings.Builder
-	written map[string]string // see source: where a file was found does not count
+	written map[string]string // see document: where a file was found does not count
 }
 
 func (d *digester) add(v reflect.Value) {
@@ -59,7 +59,7 @@ func (d *digester) add(v reflect.Value) {
 		for i := range v.Len() {
 			d.add(v.Index(i))
 		}
-	case reflect.Pointer, reflect.Interface:
+	case reflect.Pointer:
 		if v.IsNil() {
 			d.open = append(d.open, '-')
 			return

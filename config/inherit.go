@@ -4,9 +4,91 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"time"
 
 	"go.yaml.in/yaml/v3"
 )
+
+// Bounds on policies.
+const (
+	maxDepth    = 8                // ancestors of a policy
+	maxAlways   = 32               // policies without a condition that one request is charged for
+	maxVariants = 4096             // limits that a policy may have by its overrides and those of its ancestors
+	minPart     = time.Millisecond // of a sliding window
+	maxSliding  = 1_000_000_000    // what a sliding window counts to: its sub-windows have 32 bits, with room for what is settled late
+)
+
+// policySet is policies as they are put in force and checked: those of a file, or those and some of the API. Those before
+// index first are in force and right already; they are only referred to.
+type policySet struct {
+	policies []Policy
+	texts    []policyText // of the policies from first
+	first    int
+	names    nameSet
+	index    map[string]int // the first policy of that name
+	known    *known
+	allowed  [][]Numbers // what each may allow; nil until it is asked for
+}
+
+// policyText is where a policy is written.
+type policyText struct {
+	node   *yaml.Node // its keys
+	path   string     // policies[3]; empty in a text of its own
+	faults *faultList
+	given  uint64 // bits of the policy's fields
+	broken bool   // its parent, or an ancestor, cannot be told
+}
+
+func newPolicySet(policies []Policy, first int, texts []policyText, known *known) *policySet {
+	b := &policySet{policies: policies, texts: texts, first: first, known: known,
+		index: make(map[string]int, len(policies)), allowed: make([][]Numbers, len(policies))}
+	for i := range policies {
+		name := policies[i].Name
+		if name == "" {
+			continue
+		}
+		if _, twice := b.index[name]; !twice {
+			b.index[name] = i
+		}
+		b.names.add(name)
+	}
+	return b
+}
+
+// text returns where policy i is written, nil if it is right already.
+func (b *policySet) text(i int) *policyText {
+	if i < b.first {
+		return nil
+	}
+	return &b.texts[i-b.first]
+}
+
+// fault records a fault of the value of key in policy i, once.
+func (b *policySet) fault(i int, key, format string, args ...any) {
+	t := b.text(i)
+	path := t.at(key)
+	if t.faults.paths[path] {
+		return
+	}
+	n, _ := locate(t.node, key)
+	t.faults.add(placeOf(n), path, format, args...)
+}
+
+// at returns the path of a key of the policy in its text.
+func (t *policyText) at(key string) string {
+	switch {
+	case t.path == "":
+		return key
+	case key == "":
+		return t.path
+	}
+	return t.path + "." + key
+}
+
+// has says whether the text gives a key of the policy, or has a fault of it.
+func (t *policyText) has(key string) bool {
+	return t.given&policyBit(key) != 0 || t.faults.paths[t.at(key)]
+}
 
 var policyType = reflect.TypeFor[Policy]()
 
@@ -56,7 +138,7 @@ func givenOf(m *yaml.Node) uint64 {
 
 // inherit gives the policies from first what they take from their parents, ancestors before descendants, and records parents
 // that cannot be told.
-func (b *policyBook) inherit() {
+func (b *policySet) inherit() {
 	for i := range b.texts {
 		b.texts[i].given = givenOf(b.texts[i].node)
 	}
@@ -92,7 +174,7 @@ func (b *policyBook) inherit() {
 }
 
 // breakCycle records policies each of which is the parent of the one before it, and the first the parent of the last.
-func (b *policyBook) breakCycle(cycle []int) {
+func (b *policySet) breakCycle(cycle []int) {
 	for _, i := range cycle {
 		b.text(i).broken = true
 	}
@@ -113,7 +195,7 @@ func (b *policyBook) breakCycle(cycle []int) {
 
 // take gives policy i what it takes from its parent, which has taken already, and drops what its algorithm and action do
 // not have, unless its text gives it.
-func (b *policyBook) take(i int) {
+func (b *policySet) take(i int) {
 	p, t := &b.policies[i], b.text(i)
 	if p.Parent != "" && !t.broken {
 		j := b.index[p.Parent]
@@ -149,7 +231,7 @@ func (b *policyBook) take(i int) {
 
 // takeFrom gives policy i the values of its parent that it does not give itself. What is its own alone, and its burst, which
 // goes with the limit, stay.
-func (b *policyBook) takeFrom(i int, parent *Policy) {
+func (b *policySet) takeFrom(i int, parent *Policy) {
 	p, t := &b.policies[i], b.text(i)
 	v, from := reflect.ValueOf(p).Elem(), reflect.ValueOf(parent).Elem()
 	for k := range layoutOf(policyType).fields {

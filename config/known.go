@@ -3,6 +3,8 @@ package config
 import (
 	"fmt"
 	"strings"
+
+	"weir/internal/expr"
 )
 
 // nameSet is names that may be referred to, in the order of the file.
@@ -55,4 +57,29 @@ func undefined(what, name string, known []string) string {
 		}
 	}
 	return fmt.Sprintf("there is no %s %s%s", what, quote(name), advice)
+}
+
+// expressions compiles CEL against the dimensions of a file.
+type expressions struct{ env *expr.Env }
+
+// compile returns what is wrong with src, or "".
+func (e *expressions) compile(src string, kind expr.Kind) string {
+	if e.env == nil {
+		return ""
+	}
+	if _, err := e.env.Compile(src, kind); err != nil {
+		return fmt.Sprintf("the expression %s: %v", quote(src), err)
+	}
+	return ""
+}
+
+// compileSettle returns what is wrong with an expression on a response, or "".
+func (e *expressions) compileSettle(src string) string {
+	if e.env == nil {
+		return ""
+	}
+	if _, err := e.env.CompileSettle(src); err != nil {
+		return fmt.Sprintf("the expression %s: %v", quote(src), err)
+	}
+	return ""
 }

@@ -1,31 +1,15 @@
 package config
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"reflect"
-	"sync"
 
 	"go.yaml.in/yaml/v3"
 
 	"weir/internal/pemfile"
 )
-
-// source is the text a Config came from.
-type source struct {
-	name string
-	dir  string // of the file, with a trailing separator; empty for the working directory
-	text []byte
-	once sync.Once // fills root, for Pos
-	root *yaml.Node
-
-	expanded map[string]string // text of the file by what variables made of it
-	written  map[string]string // paths as the file has them, by where they were found
-
-	// For Warnings, by the path of the key.
-	bundles map[string]*pemfile.Bundle
-	trimmed map[string]bool // secrets that lost more than a file's final newline
-}
 
 // Load reads the file at path. env looks up environment variables (os.LookupEnv); secrets and files that the file names are
 // read too, from the working directory or else from beside the file.
@@ -55,7 +39,7 @@ func ParseAt(path, name string, data []byte, env func(string) (string, bool)) (*
 		return nil, faults.err()
 	}
 	dir, _ := filepath.Split(path)
-	c := &Config{source: &source{name: name, dir: dir, text: data,
+	c := &Config{source: &document{name: name, dir: dir, text: data,
 		written: map[string]string{}, bundles: map[string]*pemfile.Bundle{}, trimmed: map[string]bool{}}}
 	v := reflect.ValueOf(c).Elem()
 	keep := c.source
@@ -72,4 +56,30 @@ func ParseAt(path, name string, data []byte, env func(string) (string, bool)) (*
 		return nil, err
 	}
 	return c, nil
+}
+
+// check records every fault of c that decoding could not see. It is silent about paths that have a fault already.
+func check(c *Config, root *yaml.Node, faults *faultList) {
+	k := &checker{c: c, root: root, faults: faults, known: &known{}}
+	c.known = k.known
+	k.pools = namesOf(c.Pools, func(p *Pool) string { return p.Name })
+	k.known.routes = namesOf(c.Routes, func(r *Route) string { return r.Name })
+	k.findFiles()
+	k.checkDimensions()
+	k.checkJWT()
+	k.checkAdmin()
+	k.checkCluster()
+	k.checkListeners()
+	k.checkTLS()
+	k.checkBackpressure()
+	for i := range c.Pools {
+		k.checkPool(&c.Pools[i], fmt.Sprintf("pools[%d]", i))
+	}
+	k.checkNames("pools", len(c.Pools), func(i int) string { return c.Pools[i].Name })
+	for i := range c.Routes {
+		k.checkRoute(&c.Routes[i], fmt.Sprintf("routes[%d]", i))
+	}
+	k.checkNames("routes", len(c.Routes), func(i int) string { return c.Routes[i].Name })
+	k.checkShaping()
+	k.checkPolicies()
 }

@@ -1,12 +1,10 @@
 package config
 
 import (
-	"bytes"
 	"encoding/json"
 	"reflect"
+	"strings"
 	"time"
-
-	"go.yaml.in/yaml/v3"
 )
 
 // object is keys and values in file order. It marshals as a JSON object and as a YAML mapping.
@@ -19,40 +17,15 @@ type member struct {
 
 // MarshalJSON writes the members in order.
 func (o object) MarshalJSON() ([]byte, error) {
-	var b bytes.Buffer
-	b.WriteByte('{')
+	members := make([]string, len(o))
 	for i, m := range o {
-		if i > 0 {
-			b.WriteByte(',')
-		}
-		key, err := json.Marshal(m.key)
-		if err != nil {
-			return nil, err
-		}
 		value, err := json.Marshal(m.value)
 		if err != nil {
 			return nil, err
 		}
-		b.Write(key)
-		b.WriteByte(':')
-		b.Write(value)
+		members[i] = `"` + m.key + `":` + string(value) // keys come from the tags and need no escaping
 	}
-	b.WriteByte('}')
-	return b.Bytes(), nil
-}
-
-// MarshalYAML writes the members in order.
-func (o object) MarshalYAML() (any, error) {
-	n := &yaml.Node{Kind: yaml.MappingNode}
-	for _, m := range o {
-		var key, value yaml.Node
-		key.SetString(m.key)
-		if err := value.Encode(m.value); err != nil {
-			return nil, err
-		}
-		n.Content = append(n.Content, &key, &value)
-	}
-	return n, nil
+	return []byte("{" + strings.Join(members, ",") + "}"), nil
 }
 
 // Redacted returns the configuration as it is in force, every default filled in, for showing to people: keys as in the file
@@ -64,9 +37,6 @@ func (c *Config) Redacted() any {
 
 // MarshalJSON writes Redacted.
 func (c *Config) MarshalJSON() ([]byte, error) { return json.Marshal(c.Redacted()) }
-
-// MarshalYAML writes Redacted.
-func (c *Config) MarshalYAML() (any, error) { return c.Redacted(), nil }
 
 // dumper turns values into objects, lists, strings, numbers and bools.
 type dumper struct {
@@ -157,3 +127,11 @@ func isAlone(v reflect.Value, l *layout) bool {
 	}
 	return true
 }
+
+// View returns the policy as it is in force, for showing to people: keys and values as in the file and in its order. It
+// marshals as JSON and as YAML.
+func (p *Policy) View() any { return plainly.dump(reflect.ValueOf(p).Elem()) }
+
+// View returns b as it is in force, for showing to people: keys and values as in the file and in its order. It marshals as JSON
+// and as YAML, and what it marshals as may be given to [Config.WithBackpressure].
+func (b *Backpressure) View() any { return plainly.dump(reflect.ValueOf(b).Elem()) }

@@ -200,7 +200,7 @@ policies:
   - {name: c, parent: b, limit: 5, burst: 10%}
   - {name: d, parent: b, limit: 5}
 `)
-	b := newPolicyBook(c.Policies, len(c.Policies), nil, c.known)
+	b := newPolicySet(c.Policies, len(c.Policies), nil, c.known)
 	for i, want := range []struct{ variants, distinct int }{{3, 3}, {9, 7}, {9, 7}, {1, 1}} {
 		if got := b.variants(i); got != want.variants || len(b.numbers(i)) != want.distinct {
 			t.Errorf("%s: got %d and %v, want %+v", c.Policies[i].Name, got, b.numbers(i), want)

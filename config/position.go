@@ -1,9 +1,10 @@
 package config
 
 import (
-	"fmt"
+	"bytes"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"go.yaml.in/yaml/v3"
 )
@@ -89,23 +90,16 @@ func steps(path string) []string {
 
 func isNull(n *yaml.Node) bool { return n.Kind == yaml.ScalarNode && n.Tag == "!!null" }
 
-// Pos returns where the value at a path like routes[2].match.path stands in the file, or where its nearest ancestor does if
-// the file leaves it out. Lines and columns count from 1. The first call reads the text again: this is for messages.
-// Safe for concurrent use.
-func (c *Config) Pos(path string) (line, col int) {
-	c.source.once.Do(func() {
-		c.source.root = readTree(c.source.text, &faultList{})
-	})
-	if c.source.root == nil {
-		return 1, 1
-	}
-	n, _ := locate(c.source.root, path)
-	p := placeOf(n)
-	return p.line, p.col
-}
+// place is where something stands in a file.
+type place struct{ line, col int }
 
-// Where returns the position of the value at path as file:line:col, for messages.
-func (c *Config) Where(path string) string {
-	line, col := c.Pos(path)
-	return fmt.Sprintf("%s:%d:%d", c.source.name, line, col)
+var start = place{1, 1}
+
+func placeOf(n *yaml.Node) place { return place{max(n.Line, 1), max(n.Column, 1)} }
+
+// placeAt returns the place of the byte at offset i.
+func placeAt(data []byte, i int) place {
+	line := bytes.Count(data[:i], []byte("\n")) + 1
+	begin := bytes.LastIndexByte(data[:i], '\n') + 1
+	return place{line, utf8.RuneCount(data[begin:i]) + 1}
 }

@@ -138,3 +138,20 @@ func drawPolicies(t *rapid.T) []any {
 	}
 	return policies
 }
+
+// MarshalYAML writes the members in order.
+func (o object) MarshalYAML() (any, error) {
+	n := &yaml.Node{Kind: yaml.MappingNode}
+	for _, m := range o {
+		var key, value yaml.Node
+		key.SetString(m.key)
+		if err := value.Encode(m.value); err != nil {
+			return nil, err
+		}
+		n.Content = append(n.Content, &key, &value)
+	}
+	return n, nil
+}
+
+// MarshalYAML writes Redacted.
+func (c *Config) MarshalYAML() (any, error) { return c.Redacted(), nil }

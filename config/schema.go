@@ -1,13 +1,11 @@
 package config
 
 import (
+	"cmp"
 	"encoding/json"
-	"fmt"
 	"reflect"
 	"strconv"
 	"strings"
-
-	"go.yaml.in/yaml/v3"
 )
 
 // schema is a JSON Schema, or a part of one.
@@ -66,7 +64,7 @@ func fieldSchema(f *field, defs schema) schema {
 		s = schema{"anyOf": []schema{s, {"type": "null"}}} // a key with nothing after it has its default
 	}
 	s["description"] = strings.TrimSpace(doc)
-	if f.def != "" && f.typ.Kind() != reflect.Interface {
+	if f.def != "" {
 		s["default"] = defaultOf(f)
 	}
 	return s
@@ -112,7 +110,9 @@ func valueSchema(f *field, t reflect.Type, defs schema) schema {
 	case percentType:
 		return orVariable(schema{"type": "string", "pattern": percentPattern}, schema{"const": 0})
 	case ratioType:
-		return orVariable(numberSchema(f), schema{"type": "string", "pattern": percentPattern})
+		least, _ := parseRatio(f.min)
+		most, _ := parseRatio(cmp.Or(f.max, "1"))
+		return orVariable(schema{"type": "number", "minimum": least, "maximum": most}, schema{"type": "string", "pattern": percentPattern})
 	case amountType:
 		return orVariable(integerSchema(f), schema{"type": "string", "pattern": percentPattern})
 	case windowType:
@@ -175,67 +175,21 @@ func integerSchema(f *field) schema {
 	return s
 }
 
-// numberSchema is of a Ratio.
-func numberSchema(f *field) schema {
-	least, most := Ratio(0), Ratio(1)
-	for _, bound := range []struct {
-		text string
-		to   *Ratio
-	}{{f.min, &least}, {f.max, &most}} {
-		if r, problem := parseRatio(bound.text); problem == "" {
-			*bound.to = r
-		}
-	}
-	return schema{"type": "number", "minimum": float64(least), "maximum": float64(most)}
-}
-
 func orVariable(alternatives ...schema) schema {
 	return schema{"anyOf": append(alternatives, schema{"$ref": "#/$defs/variable"})}
 }
 
-// idleSchema accepts only what switches a feature of a later version off, or its defaults.
+// idleSchema accepts only the defaults of a feature that this version lacks.
 func idleSchema(f *field, s schema) schema {
-	switch f.typ.Kind() {
-	case reflect.Interface:
-		idle := []schema{
-			{"enum": []any{nil, ""}},
-			{"type": "array", "maxItems": 0},
-			{"type": "object", "maxProperties": 0},
-			{"type": "object", "properties": schema{"enabled": schema{"const": false}}, "required": []string{"enabled"}},
-		}
-		var def any
-		if err := yaml.Unmarshal([]byte(f.def), &def); err == nil && def != nil {
-			idle = append(idle, constSchema(def))
-		}
-		return schema{"anyOf": idle}
-	case reflect.Struct:
-		s["properties"] = defaultsSchema(f.typ)
-		return s
-	}
-	fresh := reflect.New(f.typ).Elem()
-	setDefault(fresh, f)
-	return schema{"enum": []any{plainly.dump(fresh)}}
-}
-
-// constSchema accepts def, and of an object any part of it.
-func constSchema(def any) schema {
-	m, isMap := def.(map[string]any)
-	if !isMap {
-		return schema{"enum": []any{def, fmt.Sprint(def)}}
+	idle := reflect.New(f.typ).Elem()
+	setDefault(idle, f)
+	if !isKeys(f.typ) {
+		return schema{"enum": []any{plainly.dump(idle)}}
 	}
 	properties := schema{}
-	for key, value := range m {
-		properties[key] = schema{"const": value}
+	for _, inner := range layoutOf(f.typ).fields {
+		properties[inner.key] = schema{"const": plainly.dump(idle.Field(inner.index))}
 	}
-	return schema{"type": "object", "properties": properties, "additionalProperties": false}
-}
-
-// defaultsSchema accepts the defaults of a struct's fields.
-func defaultsSchema(t reflect.Type) schema {
-	l, properties := layoutOf(t), schema{}
-	for i := range l.fields {
-		f := &l.fields[i]
-		properties[f.key] = schema{"const": plainly.dump(l.defaults.Field(f.index))}
-	}
-	return properties
+	s["properties"] = properties
+	return s
 }

@@ -19,13 +19,6 @@ import (
 // maxFile bounds a configuration file.
 const maxFile = 64 << 20
 
-// place is where something stands in a file.
-type place struct{ line, col int }
-
-var start = place{1, 1}
-
-func placeOf(n *yaml.Node) place { return place{max(n.Line, 1), max(n.Column, 1)} }
-
 // readTree reads data into the root node of its only document. It returns nil, and records why, if data is not one YAML
 // or JSON document in a Unicode encoding.
 func readTree(data []byte, faults *faultList) *yaml.Node {
@@ -234,13 +227,6 @@ func lineStart(data []byte, line int) place {
 // find returns the place where text first stands.
 func find(data []byte, text string) place {
 	return placeAt(data, max(bytes.Index(data, []byte(text)), 0))
-}
-
-// placeAt returns the place of the byte at offset i.
-func placeAt(data []byte, i int) place {
-	line := bytes.Count(data[:i], []byte("\n")) + 1
-	begin := bytes.LastIndexByte(data[:i], '\n') + 1
-	return place{line, utf8.RuneCount(data[begin:i]) + 1}
 }
 
 // wrongLine returns the line that ends what the library can read. For a wrong indentation it names itself only the line on

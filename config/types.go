@@ -1,6 +1,10 @@
 package config
 
-import "time"
+import (
+	"fmt"
+	"net/netip"
+	"time"
+)
 
 // The types of this file are the schema of the config file: the tags are the single source for decoding (yaml), defaults
 // (default), required keys, ranges (min, max), the JSON Schema and the reference (doc, enum), and for what this version does
@@ -9,19 +13,6 @@ import "time"
 // words are names of values that are no numbers, as in off=0: min and max do not hold for them. alone marks the one key of a struct
 // that may be written without the others: a single value stands for it. template marks values that may hold ${names} that are no environment variables: text, or dimensions, where $${ is left for
 // who fills the template in.
-
-// Duration is a span of time, written 250ms, 5s, 1m or 24h.
-type Duration = time.Duration
-
-// Size is a number of bytes, written 512, 16KiB, 10MiB or 1GiB.
-type Size int64
-
-// Percent is a share from 0 to 1, written 20%.
-type Percent float64
-
-// Secret is a string that is never printed: it marshals as "[redacted]". In the file it is the value itself, ${VAR}, or
-// file:/path.
-type Secret string
 
 // Config is one whole configuration, defaulted and validated. It is immutable once loaded.
 type Config struct {
@@ -45,8 +36,8 @@ type Config struct {
 	Headers         Headers       `yaml:"headers" doc:"what clients are told about limits"`
 	ShutdownTimeout Duration      `yaml:"shutdown_timeout" default:"30s" doc:"how long SIGTERM waits for requests in flight"`
 
-	source *source // for Pos
-	known  *known  // for With
+	source *document // for Pos
+	known  *known    // for With
 }
 
 // Node names this gateway.
@@ -185,4 +176,84 @@ type Log struct {
 type Tracing struct {
 	OTLP   string  `yaml:"otlp" doc:"URL of an OTLP collector"`
 	Sample Percent `yaml:"sample" default:"1%" doc:"share of requests traced"`
+}
+
+// Cluster is the fleet that this gateway belongs to.
+type Cluster struct {
+	Enabled   bool     `yaml:"enabled" doc:"true: policies of scope: cluster are one limit for all gateways of the cluster"`
+	Name      string   `yaml:"name" default:"weir" doc:"the same on all gateways; those of another cluster are refused. Needs a restart"`
+	Bind      string   `yaml:"bind" default:"127.0.0.1:7946" doc:"IP:port for the other gateways, TCP and UDP. Off loopback a key is required. Needs a restart"`
+	Advertise string   `yaml:"advertise" doc:"IP:port that the others reach this one at; default: bind, or a private address of the machine. Needs a restart"`
+	Join      []string `yaml:"join" doc:"host:port of some gateways; names are resolved again and again; none: this one waits to be joined"`
+	Key       Secret   `yaml:"key" doc:"32 bytes in base64, from weir keygen: encrypts what gateways tell each other"`
+	Keys      []Secret `yaml:"keys" doc:"instead of key, to change it: the first encrypts, all are understood. Reload [old, new] everywhere, then [new, old], then [new]"`
+	Interval  Duration `yaml:"interval" default:"100ms" min:"20ms" max:"5s" doc:"how often spending is told when nothing is urgent: shorter sends more, longer shares a little less well"`
+}
+
+// Redis is the store of strict policies.
+type Redis struct {
+	Addresses []string `yaml:"addresses" doc:"host:port; several: a Redis Cluster, or sentinels if master is given"`
+	Master    string   `yaml:"master" doc:"name of the master that sentinels watch"`
+	Username  string   `yaml:"username" doc:"default: none"`
+	Password  Secret   `yaml:"password" doc:"${VAR} or file:/path"`
+	TLS       bool     `yaml:"tls" doc:"true: TLS 1.2 or later, certificates are verified"`
+	CA        string   `yaml:"ca" doc:"PEM file to verify certificates with; default: those of the system"`
+	Timeout   Duration `yaml:"timeout" default:"50ms" min:"1ms" max:"5s" doc:"for one answer: then on_outage says what happens. Longer waits for a slow store, shorter adds less to requests when it is away"`
+	Prefix    string   `yaml:"prefix" default:"weir" doc:"of all keys"`
+}
+
+// Trusted returns trusted_proxies as prefixes. They were checked when c was loaded.
+func (c *Config) Trusted() []netip.Prefix {
+	prefixes := make([]netip.Prefix, 0, len(c.TrustedProxies))
+	for _, s := range c.TrustedProxies {
+		prefixes = append(prefixes, netip.MustParsePrefix(s))
+	}
+	return prefixes
+}
+
+// Pos returns where the value at a path like routes[2].match.path stands in the file, or where its nearest ancestor does if
+// the file leaves it out. Lines and columns count from 1. The first call reads the text again: this is for messages.
+// Safe for concurrent use.
+func (c *Config) Pos(path string) (line, col int) {
+	c.source.once.Do(func() {
+		c.source.root = readTree(c.source.text, &faultList{})
+	})
+	if c.source.root == nil {
+		return 1, 1
+	}
+	n, _ := locate(c.source.root, path)
+	p := placeOf(n)
+	return p.line, p.col
+}
+
+// Where returns the position of the value at path as file:line:col, for messages.
+func (c *Config) Where(path string) string {
+	line, col := c.Pos(path)
+	return fmt.Sprintf("%s:%d:%d", c.source.name, line, col)
+}
+
+// Queue returns how many requests may wait for p, a pool of c, and how long: what its connections give, or else
+// backpressure.queue.
+func (c *Config) Queue(p *Pool) (length int, wait time.Duration) {
+	q := pressureDefaults().Queue
+	if c.Backpressure != nil {
+		q = c.Backpressure.Queue
+	}
+	if p.Connections.Queue != nil {
+		q.MaxLength = *p.Connections.Queue
+	}
+	if p.Connections.QueueTimeout != nil {
+		q.MaxWait = *p.Connections.QueueTimeout
+	}
+	return q.MaxLength, q.MaxWait
+}
+
+// Aging returns the time after which a priority ages in the queue of p, a pool of c: what backpressure.queue gives, or else
+// 125ms, or a quarter of what [Config.Queue] says of waiting if that is less; 0 is never.
+func (c *Config) Aging(p *Pool) time.Duration {
+	_, wait := c.Queue(p)
+	if c.Backpressure == nil {
+		return (&Queue{}).agingIn(wait)
+	}
+	return c.Backpressure.Queue.agingIn(wait)
 }

@@ -3,9 +3,7 @@ package config
 import (
 	"math"
 	"math/bits"
-	"reflect"
 	"slices"
-	"time"
 )
 
 // Policy is a limit. Its values are those in force: what the file does not give has the parent's value, or the default.
@@ -43,20 +41,6 @@ type Override struct {
 	Burst Amount `yaml:"burst" min:"1" max:"1000000000000000" doc:"units that may come at once, or a share of the parent's; default as limit"`
 }
 
-// Amount is a number of units, written 1000, or a share of the parent's number, written 5%. At most one is not zero; both are
-// zero where it is not given.
-type Amount struct {
-	Units int64
-	Share Percent
-}
-
-// Window is what a limit is per: a length of time, written 1m, or a period of the calendar: hour, day, week or month. Exactly
-// one of the two is given.
-type Window struct {
-	Every    time.Duration
-	Calendar string
-}
-
 // Numbers are a limit and a burst in units.
 type Numbers struct{ Limit, Burst int64 }
 
@@ -83,10 +67,6 @@ func (p *Policy) Relative(override int) bool {
 // FromAPI reports whether the policy came by the API, rather than from the file.
 func (p *Policy) FromAPI() bool { return p.api }
 
-// View returns the policy as it is in force, for showing to people: keys and values as in the file and in its order. It
-// marshals as JSON and as YAML.
-func (p *Policy) View() any { return plainly.dump(reflect.ValueOf(p).Elem()) }
-
 // amounts returns the limit and burst by that override, -1: none.
 func (p *Policy) amounts(override int) (limit, burst Amount) {
 	limit, burst = p.Limit, p.Burst
@@ -103,9 +83,6 @@ func (p *Policy) amounts(override int) (limit, burst Amount) {
 func (p *Policy) bursts() bool {
 	return !slices.Contains([]string{"sliding_window", "fixed_window", "concurrency", "quota"}, p.Algorithm)
 }
-
-// shareUnit is the finest share that is told apart: a billionth of a percent, as Percent prints.
-const shareUnit = 1e11
 
 // of returns the units that a stands for where the parent has n. It is exact: 29% of 100 is 29, though 0.29×100 is less.
 func (a Amount) of(n int64) int64 {

@@ -5,9 +5,6 @@ import (
 	"time"
 )
 
-// Ratio is a number from 0 to 1, written 0.8 or 80%.
-type Ratio float64
-
 // Backpressure is what the gateway does when there is more to do than can be done.
 type Backpressure struct {
 	LoadThreshold  Ratio          `yaml:"load_threshold" default:"0.8" min:"0.01" max:"1" doc:"load from which on requests are shed. Load is the worst of the signals, each divided by its own limit: a lower threshold keeps delays shorter, a higher one refuses fewer"`
@@ -84,41 +81,8 @@ type Shaping struct {
 	TotalUpload   Size     `yaml:"total_upload" default:"0" max:"64GiB" doc:"request bytes per second of all flows together; 0 is unlimited"`
 }
 
-// Priority is how much a route's requests matter: critical, high, normal or low. With From a request says so itself; what it
-// leaves out, or says wrong, is Default.
-type Priority struct {
-	From    string `yaml:"from" required:"true" doc:"header:N | cookie:N | query:N | jwt:CLAIM | cert:cn | expr: CEL giving one of the priorities. A client may write what it likes in a header: let only what you trust set it"`
-	Default string `yaml:"default" default:"normal" enum:"critical,high,normal,low" alone:"true" doc:"when the request has none, or another word"`
-}
-
-// Queue returns how many requests may wait for p, a pool of c, and how long: what its connections give, or else
-// backpressure.queue.
-func (c *Config) Queue(p *Pool) (length int, wait time.Duration) {
-	q := pressureDefaults().Queue
-	if c.Backpressure != nil {
-		q = c.Backpressure.Queue
-	}
-	if p.Connections.Queue != nil {
-		q.MaxLength = *p.Connections.Queue
-	}
-	if p.Connections.QueueTimeout != nil {
-		q.MaxWait = *p.Connections.QueueTimeout
-	}
-	return q.MaxLength, q.MaxWait
-}
-
 // usualAging is the longest time after which a priority ages if the file does not say.
 const usualAging = 125 * time.Millisecond
-
-// Aging returns the time after which a priority ages in the queue of p, a pool of c: what backpressure.queue gives, or else
-// 125ms, or a quarter of what [Config.Queue] says of waiting if that is less; 0 is never.
-func (c *Config) Aging(p *Pool) time.Duration {
-	_, wait := c.Queue(p)
-	if c.Backpressure == nil {
-		return (&Queue{}).agingIn(wait)
-	}
-	return c.Backpressure.Queue.agingIn(wait)
-}
 
 func (q *Queue) agingIn(wait time.Duration) time.Duration {
 	if q.Aging != nil {
@@ -147,10 +111,6 @@ func (s *Shaping) BurstOf(rate Size) Size {
 	}
 	return max(rate/10, 8<<10)
 }
-
-// View returns b as it is in force, for showing to people: keys and values as in the file and in its order. It marshals as JSON
-// and as YAML, and what it marshals as may be given to [Config.WithBackpressure].
-func (b *Backpressure) View() any { return plainly.dump(reflect.ValueOf(b).Elem()) }
 
 // pressureDefaults returns what backpressure is that gives nothing.
 func pressureDefaults() Backpressure {

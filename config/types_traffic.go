@@ -227,3 +227,83 @@ type Fallback struct {
 	Respond *Respond `yaml:"respond" doc:"a fixed answer; or pool"`
 	Pool    string   `yaml:"pool" doc:"another pool, tried once"`
 }
+
+// Priority is how much a route's requests matter: critical, high, normal or low. With From a request says so itself; what it
+// leaves out, or says wrong, is Default.
+type Priority struct {
+	From    string `yaml:"from" required:"true" doc:"header:N | cookie:N | query:N | jwt:CLAIM | cert:cn | expr: CEL giving one of the priorities. A client may write what it likes in a header: let only what you trust set it"`
+	Default string `yaml:"default" default:"normal" enum:"critical,high,normal,low" alone:"true" doc:"when the request has none, or another word"`
+}
+
+// Cache is the memory for answers of all routes.
+type Cache struct {
+	Enabled bool `yaml:"enabled" default:"true" doc:"false: no route keeps answers, whatever it says; what was kept is forgotten"`
+	MaxSize Size `yaml:"max_size" default:"256MiB" min:"1MiB" doc:"of all that is kept or on its way, with heads and keys; what is asked for least makes room"`
+}
+
+// RouteCache is how a route's answers are kept.
+type RouteCache struct {
+	Enabled              bool     `yaml:"enabled" doc:"true: keep what answers to GET allow, and answer GET and HEAD from that"`
+	MaxObject            Size     `yaml:"max_object" default:"8MiB" doc:"longest body that is kept; 0: as long as there is room for"`
+	TTL                  Duration `yaml:"ttl" default:"0s" max:"8760h" doc:"how long an answer is fresh that does not say so itself; 0s: such answers are not kept"`
+	StaleWhileRevalidate Duration `yaml:"stale_while_revalidate" default:"0s" max:"8760h" doc:"for how long past its time an answer is given while it is fetched anew behind it; an answer may say so itself, or forbid it"`
+	StaleIfError         Duration `yaml:"stale_if_error" default:"0s" max:"8760h" doc:"for how long past its time an answer is given when the upstream fails or has no room; an answer may say so itself, or forbid it"`
+	StaleUnderLoad       Duration `yaml:"stale_under_load" default:"1m" max:"8760h" doc:"for how long past its time an answer is given, and nobody asked, while a level of backpressure.degrade with serve_stale is in force; or for its stale-if-error if that is longer; an answer may forbid it"`
+	Heuristic            Percent  `yaml:"heuristic" default:"0%" doc:"without ttl, how long an answer is fresh that does not say so itself, as a share of its time since Last-Modified, at most a day; 0%: such answers are not kept"`
+	Key                  []string `yaml:"key" doc:"dimensions that tell callers apart beside the URL and Vary: answers are not shared between their values"`
+	Tags                 string   `yaml:"tags" default:"header:surrogate-key" doc:"response field with tags to purge by, between spaces or commas; empty: none"`
+	IgnoreClient         bool     `yaml:"ignore_client" default:"true" doc:"clients have no say in whether they get what is kept: of their Cache-Control only no-store (of what it brings nothing is kept) and only-if-cached count. false: no-cache, max-age and others count too (RFC 9111), and any client can have all its requests sent on"`
+	IgnoreCookies        bool     `yaml:"ignore_cookies" doc:"true: answers with Set-Cookie are kept, and those that do not say how long they are fresh also of requests with Cookie: only where cookies change nothing"`
+	Coalesce             bool     `yaml:"coalesce" default:"true" doc:"of requests at once for the same, one is sent and the others wait for its answer"`
+}
+
+// QueryRewrite changes the query that the upstream sees: remove, then set, then add.
+type QueryRewrite struct {
+	Set    []QueryValue `yaml:"set" doc:"replace or create; ${dimension} in values"`
+	Add    []QueryValue `yaml:"add" doc:"append another parameter"`
+	Remove []string     `yaml:"remove" doc:"names, and what servers take for them: name[], nam%65"`
+}
+
+// QueryValue is a query parameter.
+type QueryValue struct {
+	Name  string `yaml:"name" required:"true" doc:"name of the parameter, as it is meant: without escapes"`
+	Value string `yaml:"value" template:"dimensions" doc:"its value, as it is meant; ${dimension}, ${uri} and ${query}"`
+}
+
+// JSONTransform changes JSON bodies: remove, then rename, then set.
+type JSONTransform struct {
+	Set    []JSONValue  `yaml:"set" doc:"replace or create members, with the objects on the way"`
+	Rename []JSONRename `yaml:"rename" doc:"members, in their place; others of the new name go"`
+	Remove []string     `yaml:"remove" doc:"paths: user.password, items[0], items[].price, [].id, user[\"first.name\"]"`
+	Max    Size         `yaml:"max" default:"1MiB" min:"1KiB" max:"16MiB" doc:"longest body; more is 413 for a request, 502 for a response: nothing passes unchanged"`
+}
+
+// JSONValue is a value in a JSON document. One of Value and JSON is given.
+type JSONValue struct {
+	Path  string `yaml:"path" required:"true" doc:"where: user.tenant, items[].price, [].id, user[\"first.name\"]"`
+	Value string `yaml:"value" template:"dimensions" doc:"text, which becomes a string; ${dimension}, ${uri} and ${query}; a single ${dimension} that the request has not is null"`
+	JSON  string `yaml:"json" template:"text" doc:"instead of value: any JSON, as text: '1', 'true', '[\"a\"]', '\"\"'"`
+}
+
+// JSONRename gives a member of a JSON document another name.
+type JSONRename struct {
+	Path string `yaml:"path" required:"true" doc:"which: user.id, items[].price"`
+	To   string `yaml:"to" required:"true" doc:"its new name, without the path"`
+}
+
+// Empty reports whether nothing is to be changed.
+func (t *JSONTransform) Empty() bool { return len(t.Set)+len(t.Rename)+len(t.Remove) == 0 }
+
+// Compress bounds the compression of all routes.
+type Compress struct {
+	MaxMemory Size `yaml:"max_memory" default:"128MiB" min:"8MiB" doc:"of all that compress at once, 0.8MiB to 5MiB each: when it is in use, responses go as they are"`
+}
+
+// RouteCompress is how a route's responses are compressed.
+type RouteCompress struct {
+	Enabled    bool     `yaml:"enabled" doc:"true: compress responses for clients that accept it, which the upstream did not"`
+	Algorithms []string `yaml:"algorithms" default:"zstd,br,gzip" doc:"zstd | br | gzip: of those that a client likes as much, the first"`
+	Types      []string `yaml:"types" default:"text/html,text/css,text/plain,text/javascript,text/xml,text/csv,text/markdown,application/json,application/*+json,application/x-ndjson,application/javascript,application/xml,application/*+xml,application/wasm,application/yaml,image/svg+xml" doc:"media types: text/html, text/*, application/*+json"`
+	MinSize    Size     `yaml:"min_size" default:"1KiB" doc:"shorter bodies stay as they are, where their length is known"`
+	Level      string   `yaml:"level" default:"fast" enum:"fast,small" doc:"fast, or small: some 10% shorter, and two to three times the CPU"`
+}

@@ -1,0 +1,125 @@
+package config
+
+import (
+	"cmp"
+	"fmt"
+	"net"
+	"net/netip"
+	"net/url"
+	"strconv"
+	"strings"
+)
+
+// address is a host and port to listen on or to dial.
+type address struct {
+	host string // "" is every address
+	port int
+}
+
+// parseAddress reads host:port. It returns what is wrong, or "".
+func parseAddress(text string, needHost bool) (address, string) {
+	if scheme, _, ok := strings.Cut(text, "://"); ok {
+		advice := pastable(meantAddress(text, needHost))
+		if scheme == "https" && needHost {
+			advice += ", and tls: {enabled: true} in the pool"
+		}
+		if u, err := url.Parse(text); err == nil && u.User != nil {
+			text = u.Redacted()
+		}
+		return address{}, fmt.Sprintf("%s is a URL: write host:port, for example %s", quote(text), advice)
+	}
+	host, port, err := net.SplitHostPort(text)
+	if err != nil {
+		switch {
+		case strings.Count(text, ":") > 1 && !strings.Contains(text, "["):
+			return address{}, fmt.Sprintf(`%s is not an address: write IPv6 in brackets: "[::1]:8000"`, quote(text))
+		case isHost(strings.Trim(text, "[]")):
+			return address{}, fmt.Sprintf("%s has no port: write %q", quote(text), meantAddress(text, needHost))
+		}
+		return address{}, fmt.Sprintf("%s is not an address: write %q", quote(text), meantAddress(text, needHost))
+	}
+	n, err := strconv.Atoi(port)
+	if err != nil || n < 0 || n > 65535 || !isDigits(port) || (needHost && n == 0) {
+		return address{}, fmt.Sprintf("%s has no valid port: write a number from 1 to 65535", quote(text))
+	}
+	if host == "" && needHost {
+		return address{}, fmt.Sprintf("%s has no host: write for example 127.0.0.1:%d", quote(text), n)
+	}
+	if host != "" && !isHost(host) {
+		return address{}, fmt.Sprintf("%s is neither an IP address nor a host name: write for example %q", quote(host), meantAddress(text, needHost))
+	}
+	return address{host, n}, ""
+}
+
+// isHost says whether s is an IP address or has the form of a host name.
+func isHost(s string) bool {
+	if _, err := netip.ParseAddr(s); err == nil {
+		return true
+	}
+	s = strings.TrimSuffix(s, ".")
+	if s == "" || len(s) > 253 || strings.Trim(s, "0123456789.") == "" {
+		return false
+	}
+	for label := range strings.SplitSeq(s, ".") {
+		if label == "" || len(label) > 63 || strings.HasPrefix(label, "-") || strings.HasSuffix(label, "-") {
+			return false
+		}
+		for i := range len(label) {
+			c := label[i]
+			if c != '-' && c != '_' && (c < '0' || c > '9') && (c < 'a' || c > 'z') && (c < 'A' || c > 'Z') {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// isLoopback says whether only this machine reaches a.
+func (a address) isLoopback() bool {
+	if strings.EqualFold(a.host, "localhost") {
+		return true
+	}
+	ip, err := netip.ParseAddr(a.host)
+	return err == nil && ip.Unmap().IsLoopback()
+}
+
+// collides says whether a and b cannot both be listened on.
+func (a address) collides(b address) bool {
+	return a.port == b.port && a.port != 0 && (a.ip() == b.ip() || a.isWildcard() || b.isWildcard())
+}
+
+func (a address) isWildcard() bool {
+	ip, err := netip.ParseAddr(a.host)
+	return a.host == "" || (err == nil && ip.IsUnspecified())
+}
+
+func (a address) ip() string {
+	if strings.EqualFold(a.host, "localhost") {
+		return "127.0.0.1"
+	}
+	if ip, err := netip.ParseAddr(a.host); err == nil {
+		return ip.Unmap().String()
+	}
+	return strings.ToLower(a.host)
+}
+
+// meantAddress returns the valid host:port closest to a faulty one, such as a URL, a bare port or a bare host.
+func meantAddress(text string, needHost bool) string {
+	host, port := strings.Trim(text, "[]"), "80"
+	if u, err := url.Parse(text); err == nil && u.Host != "" {
+		host, port = u.Hostname(), cmp.Or(u.Port(), map[string]string{"https": "443", "redis": "6379", "rediss": "6379"}[u.Scheme], port)
+	} else if h, p, err := net.SplitHostPort(text); err == nil {
+		host, port = h, p
+	} else if isDigits(text) {
+		host, port = "", text
+	}
+	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
+		port = "8000"
+	}
+	if !needHost && (host == "" || host == "*") {
+		host = ""
+	} else if !isHost(host) {
+		host = "127.0.0.1"
+	}
+	return net.JoinHostPort(host, port)
+}

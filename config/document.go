@@ -1,0 +1,87 @@
+package config
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"sync"
+
+	"go.yaml.in/yaml/v3"
+
+	"weir/internal/pemfile"
+)
+
+// document is the text a Config came from.
+type document struct {
+	name string
+	dir  string // of the file, with a trailing separator; empty for the working directory
+	text []byte
+	once sync.Once // fills root, for Pos
+	root *yaml.Node
+
+	expanded map[string]string // text of the file by what variables made of it
+	written  map[string]string // paths as the file has them, by where they were found
+
+	// For Warnings, by the path of the key.
+	bundles map[string]*pemfile.Bundle
+	trimmed map[string]bool // secrets that lost more than a file's final newline
+}
+
+// findFile returns where an input file is: at path as seen from the working directory, or else beside the configuration.
+// problem is set if it is in neither of two places; all other trouble is left to the code that reads the file.
+func (s *document) findFile(path string) (found, problem string) {
+	if path == "" || filepath.IsAbs(path) || s.dir == "" {
+		return path, ""
+	}
+	info, err := os.Stat(path)
+	if err == nil && !info.IsDir() {
+		return path, ""
+	}
+	beside := s.dir + path // filepath.Join would resolve ".." wrongly if dir is a symbolic link
+	if _, err := os.Stat(beside); !os.IsNotExist(err) {
+		s.written[beside] = path
+		return beside, ""
+	}
+	if os.IsNotExist(err) {
+		return path, fmt.Sprintf("there is no file %s in the working directory or in %s", path, s.dir)
+	}
+	return path, ""
+}
+
+// readBounded reads a regular file of at most limit bytes. It returns what is wrong, or "".
+func readBounded(path string, limit int64) ([]byte, string) {
+	info, err := os.Stat(path)
+	if err != nil {
+		return nil, fileProblem(path, err)
+	}
+	if info.IsDir() {
+		return nil, fmt.Sprintf("%s is a directory: write the path of a file", path)
+	}
+	if !info.Mode().IsRegular() {
+		return nil, fmt.Sprintf("%s is not a regular file", path)
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, fileProblem(path, err)
+	}
+	defer func() { _ = f.Close() }()
+	data, err := io.ReadAll(io.LimitReader(f, limit+1))
+	if err != nil {
+		return nil, fileProblem(path, err)
+	}
+	if int64(len(data)) > limit {
+		return nil, fmt.Sprintf("the file %s is larger than %s", path, Size(limit))
+	}
+	return data, ""
+}
+
+func fileProblem(path string, err error) string {
+	switch {
+	case os.IsNotExist(err):
+		return fmt.Sprintf("there is no file %s", path)
+	case os.IsPermission(err):
+		return fmt.Sprintf("the file %s may not be read by this user: check its owner and mode", path)
+	}
+	return fmt.Sprintf("the file %s cannot be read: %v", path, err)
+}

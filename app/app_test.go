@@ -30,7 +30,7 @@ func mustAddr(t *testing.T, s string) netip.Addr {
 func startApp(t *testing.T, file string) *app {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
-	conf, err := config.Load(file, os.LookupEnv)
+	conf, err := config.Source{Name: file}.Load()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -243,4 +243,16 @@ func write(t *testing.T, content string) string {
 		t.Fatal(err)
 	}
 	return path
+}
+
+func TestOverridesSurviveReload(t *testing.T) {
+	t.Setenv("WEIR_ADMIN_ADDRESS", "127.0.0.1:0")
+	a := startApp(t, write(t, file("127.0.0.1:0", taken(t), hello)))
+	if _, err := a.reload("test"); err != nil {
+		t.Error(err)
+	}
+	t.Setenv("WEIR_ADMIN_ADDRESS", taken(t))
+	if _, err := a.reload("test"); err == nil || !strings.HasPrefix(err.Error(), "WEIR_ADMIN_ADDRESS: ") {
+		t.Errorf("a taken address: %v", err)
+	}
 }

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"os"
 
 	"weir/admin"
 	"weir/config"
@@ -50,7 +49,7 @@ func notFound(err error) error {
 }
 
 func (c controller) Validate(name string, body []byte) (config.Faults, error) {
-	conf, err := config.ParseAt(c.a.source.Name, name, body, os.LookupEnv)
+	conf, err := c.a.source.Parse(name, body)
 	if err != nil {
 		return nil, err
 	}

@@ -22,8 +22,13 @@ var errNoConfig = errors.New("there is no file config.yaml here or in /etc/weir:
 // maxStdin bounds a configuration on standard input.
 const maxStdin = 64 << 20
 
+// precedence is the help on overrides.
+const precedence = `A setting comes from a flag (--node.name), else a variable (WEIR_NODE_NAME), else the file, else its default.
+Every key with a single value outside a list has such a flag and variable.`
+
 func configFlag(c *cobra.Command) {
 	c.Flags().StringP("config", "c", "", "configuration file, or - for standard input (default config.yaml, here or in /etc/weir)")
+	config.AddFlags(c.Flags(), "node.name", "node.data_dir", "admin.address", "telemetry.log.level")
 }
 
 // findConfig returns the configuration that -c or an argument names, or else the first default file, or errNoConfig.
@@ -36,16 +41,16 @@ func findConfig(cmd *cobra.Command, named ...string) (config.Source, error) {
 		for _, path := range defaultFiles {
 			// A broken link or an unreadable file counts as found: falling back would hide the mistake.
 			if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
-				return config.Source{Name: path}, nil
+				return config.Source{Name: path, Flags: cmd.Flags()}, nil
 			}
 		}
-		return config.Source{}, errNoConfig
+		return config.Source{Flags: cmd.Flags()}, errNoConfig
 	case len(named) > 1:
 		return config.Source{}, usageError{fmt.Errorf("%s: name the file as an argument or with -c, not both", cmd.Name())}
 	case named[0] == "":
 		return config.Source{}, errors.New("the name of the configuration file is empty")
 	case named[0] != "-":
-		return config.Source{Name: named[0]}, nil
+		return config.Source{Name: named[0], Flags: cmd.Flags()}, nil
 	}
 	text, err := io.ReadAll(io.LimitReader(cmd.InOrStdin(), maxStdin+1))
 	switch {
@@ -56,7 +61,7 @@ func findConfig(cmd *cobra.Command, named ...string) (config.Source, error) {
 	case len(text) > maxStdin:
 		return config.Source{}, fmt.Errorf("standard input has more than %d MiB", maxStdin>>20)
 	}
-	return config.Source{Name: "<stdin>", Text: text}, nil
+	return config.Source{Name: "<stdin>", Text: text, Flags: cmd.Flags()}, nil
 }
 
 func writeJSON(w io.Writer, v any) error {

@@ -45,7 +45,9 @@ func rootCommand(version string) *cobra.Command {
 		Use:   "weir",
 		Short: "An API gateway with limits that hold",
 		Long: `Weir stands in front of upstream APIs: it terminates TLS, routes requests to health-checked pools, and limits
-what clients may spend. One binary, one configuration file.`,
+what clients may spend. One binary, one configuration file.
+
+` + precedence,
 		Example: `  weir init
   weir run -c config.yaml
   weir validate -c config.yaml
@@ -57,7 +59,7 @@ what clients may spend. One binary, one configuration file.`,
 		RunE:          func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return usageError{err} })
-	root.AddCommand(runCommand(), initCommand(), validateCommand(), explainCommand(), checkCommand(), policiesCommand(),
+	root.AddCommand(runCommand(), initCommand(), validateCommand(), configCommand(), explainCommand(), checkCommand(), policiesCommand(),
 		purgeCommand(), statusCommand(), reloadCommand(), versionCommand(), schemaCommand(), keygenCommand(), manCommand())
 	return root
 }

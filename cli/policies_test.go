@@ -17,7 +17,7 @@ import (
 // TestPolicySamples: those of examples/policies fit the gateways of examples/local, show every algorithm, each says what it
 // is for, and what is shown of a policy in force can be applied again.
 func TestPolicySamples(t *testing.T) {
-	conf, err := config.Load("../examples/local/gateway.yaml", os.LookupEnv)
+	conf, err := config.Source{Name: "../examples/local/gateway.yaml"}.Load()
 	if err != nil {
 		t.Fatal(err)
 	}

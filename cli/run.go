@@ -21,6 +21,8 @@ import (
 //go:embed starter.yaml
 var starter string
 
+const exampleName = "<built-in example>"
+
 // exampleText returns the built-in example. Port 8080 is often taken on a developer's machine; then the admin API gets a free one.
 func exampleText() []byte {
 	text := starter
@@ -101,7 +103,9 @@ func runCommand() *cobra.Command {
 on 127.0.0.1:8000.
 
 It reloads when the file changes, on SIGHUP, and by POST /api/v1/config/reload; a file with faults changes nothing.
-SIGTERM and SIGINT finish what is in flight and exit.`,
+SIGTERM and SIGINT finish what is in flight and exit.
+
+` + precedence,
 		Example: "  weir run\n  weir run -c config.yaml",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if host, _, _ := net.SplitHostPort(localAdmin); localAdmin != "" && !isLoopback(host) {
@@ -111,7 +115,7 @@ SIGTERM and SIGINT finish what is in flight and exit.`,
 			example := errors.Is(err, errNoConfig)
 			o := app.Options{Source: source, Version: cmd.Root().Version, LocalAdmin: localAdmin}
 			if example {
-				o.Source.Name, o.Source.Text, o.Ready = "<built-in example>", exampleText(), printNextSteps
+				o.Source.Name, o.Source.Text, o.Ready = exampleName, exampleText(), printNextSteps
 			} else if err != nil {
 				return err
 			}

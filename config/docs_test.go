@@ -94,7 +94,7 @@ Every key of the file, made from the types that read it. ` + "`config.example.ya
 Durations are written ` + "`250ms`, `5s`, `1m`, `24h`" + `; sizes ` + "`512`, `16KiB`, `10MiB`" + `; shares ` + "`20%`" + `; a number from 0 to 1 ` + "`0.8`" + ` or ` + "`80%`" + `. ` + "`${NAME}`" + ` and
 ` + "`${NAME:-default}`" + ` are environment variables if the name is in capital letters; ` + "`$${`" + ` is a plain ` + "`${`" + `. Secrets may be
 ` + "`file:/path`" + `. An input file is looked for in the working directory, then beside the configuration ([files.md](files.md)). A key marked *later* is known and refused, unless it holds its
-default or says ` + "`enabled: false`" + `.
+default. Flags and variables override single values ([files.md](files.md#where-settings-come-from)).
 `)
 	var section func(t reflect.Type, path string)
 	section = func(t reflect.Type, path string) {

@@ -23,9 +23,24 @@ type document struct {
 	expanded map[string]string // text of the file by what variables made of it
 	written  map[string]string // paths as the file has them, by where they were found
 
+	overrides map[string]override // by key
+	ignored   []string            // variables that name a key but do not override it, each with the reason
+
 	// For Warnings, by the path of the key.
 	bundles map[string]*pemfile.Bundle
 	trimmed map[string]bool // secrets that lost more than a file's final newline
+}
+
+// override is a value from a flag or a variable.
+type override struct {
+	from string // --node.name or WEIR_NODE_NAME
+	text string // as the file would spell it
+}
+
+// locate finds a path in the text. The first call parses the text again, so that the tree takes no memory otherwise.
+func (s *document) locate(path string) (n *yaml.Node, given bool) {
+	s.once.Do(func() { s.root = readTree(s.text, &faultList{}) })
+	return locate(s.root, path)
 }
 
 // findFile returns where an input file is: at path as seen from the working directory, or else beside the configuration.

@@ -26,6 +26,7 @@ type field struct {
 	min, max  string   // min, max: as they would be written in the file
 	required  bool     // required: must be given, and not empty; required: unless KEY: if that key is empty
 	unless    string   // required: unless KEY
+	rival     string   // rival: a list that says the same in another way; if the file has it, this key's variable is ignored
 	words     []word   // words: names of values
 	write     string   // write: what a value that cannot be read should be
 	untrimmed bool     // untrimmed: a secret that is passed on as it was saved, because its user tries both forms
@@ -63,7 +64,7 @@ func layoutOf(t reflect.Type) *layout {
 		}
 		f := field{
 			index: i, typ: sf.Type, key: key, doc: sf.Tag.Get("doc"), def: sf.Tag.Get("default"), later: sf.Tag.Get("later"),
-			min: sf.Tag.Get("min"), max: sf.Tag.Get("max"), untrimmed: sf.Tag.Get("untrimmed") == "true",
+			min: sf.Tag.Get("min"), max: sf.Tag.Get("max"), rival: sf.Tag.Get("rival"), untrimmed: sf.Tag.Get("untrimmed") == "true",
 			required: sf.Tag.Get("required") == "true", write: sf.Tag.Get("write"), template: sf.Tag.Get("template"),
 		}
 		if other, ok := strings.CutPrefix(sf.Tag.Get("required"), "unless "); ok {

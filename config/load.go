@@ -2,60 +2,70 @@ package config
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"reflect"
+	"slices"
 
 	"go.yaml.in/yaml/v3"
 
 	"weir/internal/pemfile"
 )
 
-// Load reads the file at path. env looks up environment variables (os.LookupEnv); secrets and files that the file names are
-// read too, from the working directory or else from beside the file.
-// The error is [Faults]: everything wrong with the file at once.
-func Load(path string, env func(string) (string, bool)) (*Config, error) {
-	data, problem := readBounded(path, maxFile)
-	if problem != "" {
-		return nil, Faults{{File: path, Line: 1, Col: 1, Message: problem}}
-	}
-	return Parse(path, data, env)
-}
-
-// Parse is Load for bytes that are already there; name is the file's path, or stands for it in messages.
-// data must not change afterwards.
+// Parse reads a configuration from data alone, without overrides; [Source.Load] applies those. name is the file's path, or stands
+// for it in messages. env resolves ${NAME}. data must not change afterwards. The error is [Faults].
 func Parse(name string, data []byte, env func(string) (string, bool)) (*Config, error) {
-	return ParseAt(name, name, data, env)
+	p := &parser{path: name, name: name, env: env}
+	if err := p.read(data); err != nil {
+		return nil, err
+	}
+	c, faults := p.build(nil)
+	return c, faults.err()
 }
 
-// ParseAt is Parse for a text that is meant to replace the file at path: the files it names are looked for beside that.
-func ParseAt(path, name string, data []byte, env func(string) (string, bool)) (*Config, error) {
-	faults := &faultList{file: name}
-	root := readTree(data, faults)
-	if root != nil && root.Kind != yaml.MappingNode {
-		faults.add(placeOf(root), "", "%s where keys are wanted: write listeners: …", describe(root))
+// parser turns one text into a Config.
+type parser struct {
+	path string // relative files are looked for beside it
+	name string // for messages
+	env  func(string) (string, bool)
+
+	text  []byte
+	lines int
+	root  *yaml.Node
+}
+
+// read checks the syntax and keeps the tree.
+func (p *parser) read(data []byte) error {
+	faults := &faultList{file: p.name}
+	p.root = readTree(data, faults)
+	p.text, p.lines = data, faults.lines
+	if p.root != nil && p.root.Kind != yaml.MappingNode {
+		faults.add(placeOf(p.root), "", "%s where keys are wanted: write listeners: …", describe(p.root))
 	}
-	if len(faults.list) > 0 {
-		return nil, faults.err()
+	return faults.err()
+}
+
+// build decodes and checks the tree with overrides in it. The Config is nil if there are faults.
+func (p *parser) build(overrides map[string]override) (*Config, *faultList) {
+	root := p.root
+	for _, key := range slices.Sorted(maps.Keys(overrides)) {
+		root = withValue(root, steps(key), overrides[key].text)
 	}
-	dir, _ := filepath.Split(path)
-	c := &Config{source: &document{name: name, dir: dir, text: data,
-		written: map[string]string{}, bundles: map[string]*pemfile.Bundle{}, trimmed: map[string]bool{}}}
-	v := reflect.ValueOf(c).Elem()
-	keep := c.source
-	v.Set(layoutOf(v.Type()).defaults)
-	c.source = keep
-	d := &decoder{env: env, source: c.source, faults: faults, expanded: map[string]string{}}
-	d.value(root, v, nil)
-	c.source.expanded = d.expanded
+	c := layoutOf(reflect.TypeFor[Config]()).defaults.Interface().(Config)
+	dir, _ := filepath.Split(p.path)
+	c.source = &document{name: p.name, dir: dir, text: p.text, overrides: overrides, expanded: map[string]string{},
+		written: map[string]string{}, bundles: map[string]*pemfile.Bundle{}, trimmed: map[string]bool{}}
+	faults := &faultList{file: p.name, lines: p.lines}
+	d := &decoder{env: p.env, source: c.source, faults: faults, expanded: c.source.expanded}
+	d.value(root, reflect.ValueOf(&c).Elem(), nil)
 	if c.Node.Name == "" {
 		c.Node.Name, _ = os.Hostname()
 	}
-	check(c, root, faults)
-	if err := faults.err(); err != nil {
-		return nil, err
+	if check(&c, root, faults); faults.err() != nil {
+		return nil, faults
 	}
-	return c, nil
+	return &c, faults
 }
 
 // check records every fault of c that decoding could not see. It is silent about paths that have a fault already.

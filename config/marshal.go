@@ -1,8 +1,12 @@
 package config
 
 import (
+	"cmp"
 	"encoding/json"
+	"fmt"
 	"reflect"
+	"regexp"
+	"slices"
 	"strings"
 	"time"
 )
@@ -135,3 +139,71 @@ func (p *Policy) View() any { return plainly.dump(reflect.ValueOf(p).Elem()) }
 // View returns b as it is in force, for showing to people: keys and values as in the file and in its order. It marshals as JSON
 // and as YAML, and what it marshals as may be given to [Config.WithBackpressure].
 func (b *Backpressure) View() any { return plainly.dump(reflect.ValueOf(b).Elem()) }
+
+// Setting is one value of the effective configuration.
+type Setting struct {
+	Key    string `json:"key"` // routes[2].match.path
+	Value  any    `json:"value"`
+	Source string `json:"source"` // a flag, a variable, file:line, or "default"
+}
+
+var credentialName = regexp.MustCompile(`(?i)authorization|cookie|key|token|secret|password`)
+
+// Settings lists every value with its source, and says which variables name a key but were ignored. It hides more than Redacted:
+// the values of fields named like credentials, and whatever variables put into fields, bodies and conditions.
+func (c *Config) Settings() (all []Setting, ignored []string) {
+	var walk func(path string, value any)
+	walk = func(path string, value any) {
+		if list, _ := value.([]any); len(list) > 0 {
+			for i, item := range list {
+				walk(fmt.Sprintf("%s[%d]", path, i), item)
+			}
+			return
+		}
+		o, isObject := value.(object)
+		if !isObject {
+			all = append(all, Setting{path, value, c.origin(path)})
+		}
+		for _, m := range o {
+			switch text, _ := m.value.(string); {
+			case text == "":
+			case m.key == "value" && o[0].key != "value" && credentialName.MatchString(fmt.Sprint(o[0].value)):
+				m.value = redacted
+			case slices.Contains([]string{"value", "regex", "json", "body", "when", "from"}, m.key):
+				m.value = cmp.Or(c.source.expanded[text], text)
+			}
+			walk(under(path, m.key), m.value)
+		}
+	}
+	walk("", c.Redacted())
+	return all, c.source.ignored
+}
+
+// origin returns the source of the value at path. An inherited value has the source of the original.
+func (c *Config) origin(path string) string {
+	if o, ok := c.source.overrides[path]; ok {
+		return o.from
+	}
+	if n, given := c.source.locate(path); given {
+		from := fmt.Sprintf("%s:%d", c.source.name, n.Line)
+		expand(n.Value, func(name string) (string, bool) {
+			from += " ${" + name + "}"
+			return "", true
+		}, "text")
+		return from
+	}
+	var i int
+	var key string
+	if _, err := fmt.Sscanf(path, "pools[%d].breaker.%s", &i, &key); err == nil {
+		return c.origin("backpressure.circuit_breaker." + key)
+	}
+	if _, err := fmt.Sscanf(path, "policies[%d].%s", &i, &key); err == nil {
+		f := layoutOf(policyType).byKey[steps(key)[0]]
+		value := func(i int) any { return reflect.ValueOf(c.Policies[i]).Field(f.index).Interface() }
+		parent := slices.IndexFunc(c.Policies, func(p Policy) bool { return p.Name == c.Policies[i].Parent })
+		if parent >= 0 && reflect.DeepEqual(value(i), value(parent)) {
+			return c.origin(fmt.Sprintf("policies[%d].%s", parent, key))
+		}
+	}
+	return "default"
+}

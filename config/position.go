@@ -2,6 +2,8 @@ package config
 
 import (
 	"bytes"
+	"cmp"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -102,4 +104,25 @@ func placeAt(data []byte, i int) place {
 	line := bytes.Count(data[:i], []byte("\n")) + 1
 	begin := bytes.LastIndexByte(data[:i], '\n') + 1
 	return place{line, utf8.RuneCount(data[begin:i]) + 1}
+}
+
+// withValue returns n with text at path. It copies the nodes on the way, because aliases may share them.
+func withValue(n *yaml.Node, path []string, text string) *yaml.Node {
+	if len(path) == 0 {
+		return &yaml.Node{Kind: yaml.ScalarNode, Value: text, Line: n.Line, Column: n.Column}
+	}
+	m := *cmp.Or(follow(n), n)
+	if m.Kind != yaml.MappingNode && !isNull(&m) {
+		return n // the decoder reports it
+	}
+	m.Kind, m.Content = yaml.MappingNode, slices.Clone(m.Content)
+	empty := &yaml.Node{Kind: yaml.MappingNode, Line: m.Line, Column: m.Column}
+	old := cmp.Or(lookup(&m, path[0], 0), empty)
+	value := withValue(old, path[1:], text)
+	if i := slices.Index(m.Content, old); i >= 0 {
+		m.Content[i] = value
+	} else {
+		m.Content = append(m.Content, &yaml.Node{Kind: yaml.ScalarNode, Value: path[0]}, value)
+	}
+	return &m
 }

@@ -1,17 +1,158 @@
 package config
 
-import "os"
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"maps"
+	"os"
+	"reflect"
+	"slices"
+	"strings"
 
-// Source is where a configuration comes from: a file, or a text that never changes.
+	"github.com/spf13/pflag"
+	"github.com/spf13/viper"
+	"go.yaml.in/yaml/v3"
+)
+
+// Source is where settings come from. In order of precedence: flags, WEIR_ variables, the file, the defaults.
 type Source struct {
-	Name string // the file's path, or what messages call the text
-	Text []byte // nil for a file
+	Name  string         // the file's path, or what messages call Text
+	Text  []byte         // replaces the file if it is not nil
+	Flags *pflag.FlagSet // prepared by AddFlags; may be nil
 }
 
-// Load reads the configuration, and the secrets and files that it names.
-func (s Source) Load() (*Config, error) {
-	if s.Text == nil {
-		return Load(s.Name, os.LookupEnv)
+// overridable holds the keys that have a single value and are not inside a list.
+var overridable = singleValues(reflect.TypeFor[Config](), "")
+
+func singleValues(t reflect.Type, path string) map[string]*field {
+	all := map[string]*field{}
+	for key, f := range layoutOf(t).byKey {
+		inner := f.typ
+		if inner.Kind() == reflect.Pointer {
+			inner = inner.Elem()
+		}
+		if isKeys(inner) {
+			maps.Copy(all, singleValues(inner, under(path, key)))
+		} else if inner.Kind() != reflect.Slice {
+			all[under(path, key)] = f
+		}
 	}
-	return Parse(s.Name, s.Text, os.LookupEnv)
+	return all
+}
+
+func variableFor(key string) string {
+	return "WEIR_" + strings.ToUpper(strings.ReplaceAll(key, ".", "_"))
+}
+
+// AddFlags defines a flag such as --node.name for every key that can be overridden. Help lists only those in shown.
+func AddFlags(flags *pflag.FlagSet, shown ...string) {
+	for key, f := range overridable {
+		flags.String(key, "", "overrides "+variableFor(key)+" and the file")
+		flag := flags.Lookup(key)
+		flag.Hidden = !slices.Contains(shown, key)
+		if f.typ.Kind() == reflect.Bool {
+			flag.NoOptDefVal = "true"
+		}
+	}
+}
+
+// Load reads the configuration, and the secrets and files that it names. The error is [Faults].
+func (s Source) Load() (*Config, error) {
+	if s.Text != nil {
+		return s.Parse(s.Name, s.Text)
+	}
+	data, problem := readBounded(s.Name, maxFile)
+	if problem != "" {
+		return nil, Faults{{File: s.Name, Line: 1, Col: 1, Message: problem}}
+	}
+	return s.Parse(s.Name, data)
+}
+
+// Parse returns what Load would if the file held data. Messages call the file name.
+func (s Source) Parse(name string, data []byte) (*Config, error) {
+	p := &parser{path: s.Name, name: name, env: os.LookupEnv}
+	v := viper.NewWithOptions(viper.WithDecoderRegistry(codec{p}))
+	v.SetConfigType("yaml")
+	if err := v.ReadConfig(bytes.NewReader(data)); err != nil {
+		return nil, cmp.Or(errors.Unwrap(err), err)
+	}
+
+	// viper picks each key's source. The type of the value shows which: a string from a flag or variable, a node from the
+	// file, or the field itself for its default. The decoder finds the last two in the tree and the tags.
+	flags := cmp.Or(s.Flags, new(pflag.FlagSet))
+	overrides := map[string]override{}
+	var ignored []string
+	for key, f := range overridable {
+		variable := variableFor(key)
+		v.SetDefault(key, f)
+		_ = v.BindEnv(key, variable)            // fails only without a key
+		_ = v.BindPFlag(key, flags.Lookup(key)) // fails only without a flag
+		text, overridden := v.Get(key).(string)
+		switch {
+		case !overridden:
+		case flags.Changed(key):
+			overrides[key] = override{"--" + key, strings.ReplaceAll(text, "${", "$${")}
+		case mentions(p.root, variable):
+			ignored = append(ignored, variable+" overrides nothing: the file uses it as ${"+variable+"}")
+		case f.rival != "" && hasItems(p.root, f.rival):
+			ignored = append(ignored, variable+" overrides nothing: the file has "+f.rival)
+		default:
+			overrides[key] = override{variable, "${" + variable + "}"} // so it is trimmed like any other variable
+		}
+	}
+	c, faults := p.build(overrides)
+	if c == nil {
+		return nil, p.attribute(faults.list, overrides)
+	}
+	slices.Sort(ignored)
+	c.source.ignored = ignored
+	return c, nil
+}
+
+// codec is viper's decoder registry and its only decoder. It passes the text to our parser, which keeps the positions.
+type codec struct{ p *parser }
+
+func (c codec) Decoder(string) (viper.Decoder, error) { return c, nil }
+
+func (c codec) Decode(data []byte, values map[string]any) error {
+	if err := c.p.read(data); err != nil {
+		return err
+	}
+	for key := range overridable {
+		if n, given := locate(c.p.root, key); given {
+			values[key] = n
+		}
+	}
+	return nil
+}
+
+// mentions reports whether a value at or below n refers to the variable.
+func mentions(n *yaml.Node, variable string) bool {
+	text := strings.ReplaceAll(n.Value, "$${", "")
+	return strings.Contains(text, "${"+variable+"}") || strings.Contains(text, "${"+variable+":-") ||
+		slices.ContainsFunc(n.Content, func(child *yaml.Node) bool { return mentions(child, variable) })
+}
+
+func hasItems(root *yaml.Node, path string) bool {
+	n, given := locate(root, path)
+	return given && len(n.Content) > 0
+}
+
+// attribute names the overrides behind faults. An override is behind another key's fault if the fault disappears without it.
+func (p *parser) attribute(faults Faults, overrides map[string]override) Faults {
+	named := slices.Clone(faults)
+	for _, key := range slices.Sorted(maps.Keys(overrides)) {
+		o, others := overrides[key], maps.Clone(overrides)
+		delete(others, key)
+		_, without := p.build(others)
+		for i, f := range faults {
+			if f.Path == key {
+				named[i] = Fault{File: o.from, Path: key, Message: strings.Replace(named[i].Message, " (it comes from "+o.text+")", "", 1)}
+			} else if !slices.ContainsFunc(without.list, func(w Fault) bool { return w.Message == f.Message }) {
+				named[i].Message += " (" + key + " is set by " + o.from + ")"
+			}
+		}
+	}
+	return named
 }

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"time"
@@ -185,7 +186,7 @@ type Cluster struct {
 	Bind      string   `yaml:"bind" default:"127.0.0.1:7946" doc:"IP:port for the other gateways, TCP and UDP. Off loopback a key is required. Needs a restart"`
 	Advertise string   `yaml:"advertise" doc:"IP:port that the others reach this one at; default: bind, or a private address of the machine. Needs a restart"`
 	Join      []string `yaml:"join" doc:"host:port of some gateways; names are resolved again and again; none: this one waits to be joined"`
-	Key       Secret   `yaml:"key" doc:"32 bytes in base64, from weir keygen: encrypts what gateways tell each other"`
+	Key       Secret   `yaml:"key" rival:"cluster.keys" doc:"32 bytes in base64, from weir keygen: encrypts what gateways tell each other"`
 	Keys      []Secret `yaml:"keys" doc:"instead of key, to change it: the first encrypts, all are understood. Reload [old, new] everywhere, then [new, old], then [new]"`
 	Interval  Duration `yaml:"interval" default:"100ms" min:"20ms" max:"5s" doc:"how often spending is told when nothing is urgent: shorter sends more, longer shares a little less well"`
 }
@@ -215,21 +216,15 @@ func (c *Config) Trusted() []netip.Prefix {
 // the file leaves it out. Lines and columns count from 1. The first call reads the text again: this is for messages.
 // Safe for concurrent use.
 func (c *Config) Pos(path string) (line, col int) {
-	c.source.once.Do(func() {
-		c.source.root = readTree(c.source.text, &faultList{})
-	})
-	if c.source.root == nil {
-		return 1, 1
-	}
-	n, _ := locate(c.source.root, path)
+	n, _ := c.source.locate(path)
 	p := placeOf(n)
 	return p.line, p.col
 }
 
-// Where returns the position of the value at path as file:line:col, for messages.
+// Where returns the position of the value at path as file:line:col, or the flag or variable that gave it.
 func (c *Config) Where(path string) string {
 	line, col := c.Pos(path)
-	return fmt.Sprintf("%s:%d:%d", c.source.name, line, col)
+	return cmp.Or(c.source.overrides[path].from, fmt.Sprintf("%s:%d:%d", c.source.name, line, col))
 }
 
 // Queue returns how many requests may wait for p, a pool of c, and how long: what its connections give, or else

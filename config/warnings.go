@@ -29,7 +29,12 @@ func (c *Config) Warnings(now time.Time) Faults {
 	}
 	c.warnOfSecrets(warn)
 	c.warnOfRoutes(warn)
-	_ = w.err()
+	_ = w.err() // sorts them
+	for i, f := range w.list {
+		if o, ok := c.source.overrides[f.Path]; ok {
+			w.list[i] = Fault{File: o.from, Path: f.Path, Message: f.Message}
+		}
+	}
 	return w.list
 }
 

@@ -40,7 +40,7 @@ var floors = map[string][]string{
 	"gateway/compress": {"internal/...", "golang.org/x", "github.com/klauspost/compress", "github.com/andybalholm/brotli"},
 	"gateway/cache":    {"internal/...", "golang.org/x", "github.com/maypok86/otter/v2"},
 
-	"config":    {"internal/...", "limiter", "shaping", "balancer", "gateway/body", "gateway/compress", "gateway/route", "golang.org/x", "go.yaml.in/yaml/v3", "github.com/fsnotify/fsnotify"},
+	"config":    {"internal/...", "limiter", "shaping", "balancer", "gateway/body", "gateway/compress", "gateway/route", "golang.org/x", "go.yaml.in/yaml/v3", "github.com/spf13/viper", "github.com/spf13/pflag", "github.com/fsnotify/fsnotify"},
 	"tls":       {"internal/...", "limiter", "shaping", "balancer", "gateway/route", "golang.org/x", "github.com/pires/go-proxyproto", "github.com/fsnotify/fsnotify"},
 	"telemetry": {"internal/...", "limiter", "shaping", "balancer", "gateway/route", "golang.org/x", "github.com/prometheus/client_golang"},
 	"jwt":       {"internal/...", "golang.org/x", "github.com/golang-jwt/jwt/v5", "github.com/MicahParks/jwkset", "github.com/fsnotify/fsnotify"},
@@ -67,6 +67,7 @@ var owners = map[string]string{
 	"github.com/andybalholm/brotli":       "gateway/compress",
 	"github.com/maypok86/otter/v2":        "gateway/cache",
 	"go.yaml.in/yaml/v3":                  "config",
+	"github.com/spf13/viper":              "config",
 	"github.com/spf13/cobra":              "cli",
 	"github.com/dchest/siphash":           "limiter",
 	"go.etcd.io/bbolt":                    "store",

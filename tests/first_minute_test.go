@@ -71,10 +71,10 @@ func (term terminal) occupy(address string) (ln net.Listener) {
 	return ln
 }
 
-// runDocumentedCalls runs the README's first API calls and the curl calls of docs/policies.md, as printed.
+// runDocumentedCalls runs the curl calls of docs/admin.md and docs/policies.md, as printed.
 func (term terminal) runDocumentedCalls() {
 	term.t.Helper()
-	for _, page := range []struct{ file, heading string }{{"../README.md", "## Three gateways and the admin API"}, {"../docs/policies.md", "## By API"}} {
+	for _, page := range []struct{ file, heading string }{{"../docs/admin.md", "## Three gateways and the admin API"}, {"../docs/policies.md", "## By API"}} {
 		text, err := os.ReadFile(page.file)
 		noError(term.t, err)
 		_, section, _ := strings.Cut(string(text), page.heading)

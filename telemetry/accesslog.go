@@ -1,8 +1,10 @@
 package telemetry
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"math/rand/v2"
 	"os"
@@ -12,12 +14,12 @@ import (
 )
 
 const (
-	logBuffer  = 1 << 20                // lines waiting, in bytes; as much again is being written
-	flushAfter = 100 * time.Millisecond // a line waits at most this long for company
+	logBuffer  = 1 << 20                // bytes of buffered lines; the writer has a second buffer of this size
+	flushAfter = 100 * time.Millisecond // the longest that a line stays buffered
 	stuckAfter = 2 * time.Second        // Reopen and Close wait at most this long for the writer
 )
 
-// ErrStuck says that the access log's output takes nothing, so that it can neither be reopened nor written out.
+// ErrStuck means that the output is blocked, so the access log can't be flushed or reopened.
 var ErrStuck = errors.New("access log: the output is stuck")
 
 // AccessLogOptions say where an access log goes and what goes into it.
@@ -25,7 +27,7 @@ type AccessLogOptions struct {
 	Output      string       // stdout, stderr, off, or the path of a file to append to
 	Sample      float64      // share of requests written, 0 to 1
 	SecretQuery []string     // names of query parameters whose values are secret
-	Log         *slog.Logger // told when writing begins to fail, and when it works again; nil: nobody
+	Log         *slog.Logger // optional; reports when writes start failing and when they recover
 }
 
 // AccessLog writes a line per request. Wants, Log and Dropped are safe for concurrent use and never wait for the output.
@@ -45,8 +47,8 @@ type AccessLog struct {
 	w *logWriter // nil: off
 }
 
-// OpenAccessLog opens an access log and starts its writer, which Close ends. A file is made if it does not exist
-// (mode 0640). It refuses a sample outside 0 to 1 and an empty output.
+// OpenAccessLog opens an access log and starts its writer, which Close stops. It creates a missing file with mode 0640. An empty output or
+// a sample outside 0 to 1 is an error.
 func OpenAccessLog(o AccessLogOptions) (*AccessLog, error) {
 	if !(o.Sample >= 0 && o.Sample <= 1) {
 		return nil, fmt.Errorf("access log: sample %v is not between 0 and 1", o.Sample)
@@ -80,8 +82,7 @@ func openOutput(output string) (*os.File, error) {
 	return f, nil
 }
 
-// Wants reports whether a request is to be logged, so that an entry for one that isn't need not be made: those that the
-// gateway refused and those answered 5xx always, others by lot. It costs about 5 ns.
+// Wants reports whether to log a request. Refusals and 5xx responses are always wanted, and the rest is sampled.
 func (l *AccessLog) Wants(status int, refused bool) bool {
 	if l.w == nil {
 		return false
@@ -89,9 +90,8 @@ func (l *AccessLog) Wants(status int, refused bool) bool {
 	return l.always || refused || status >= 500 || rand.Uint64() < l.threshold
 }
 
-// Log writes e, whether it is wanted or not. It copies all it needs before it returns, and never waits for the output:
-// if a mebibyte of lines is waiting already, or the log is closed, the line is dropped and counted. It does not allocate
-// in steady state. It does nothing if the output is off.
+// Log buffers a line for e, regardless of Wants, unless the output is off. It keeps no reference to e, and doesn't allocate in steady
+// state. If the buffer is full or the log is closed, the line is dropped and counted.
 func (l *AccessLog) Log(e *Entry) {
 	if l.w == nil {
 		return
@@ -133,32 +133,31 @@ func (l *AccessLog) swap(empty []byte) (full []byte, lines uint64) {
 	return full, lines
 }
 
-// Reopen writes out what is waiting and opens the output's path again, after something has moved the file away. If
-// that fails the old file stays in use. It waits for the writer, at most 2 s (ErrStuck).
+// Reopen flushes the log and opens its path again, after rotation. If that fails, the old file stays in use. It returns ErrStuck after 2
+// s.
 func (l *AccessLog) Reopen() error {
 	if l.w == nil || l.w.output == "stdout" || l.w.output == "stderr" {
 		return nil
 	}
 	reply := make(chan error, 1)
-	timeout := time.NewTimer(stuckAfter)
-	defer timeout.Stop()
+	timeout := time.After(stuckAfter)
 	select {
 	case l.w.reopen <- reply:
 	case <-l.w.done:
 		return os.ErrClosed
-	case <-timeout.C:
+	case <-timeout:
 		return ErrStuck
 	}
 	select {
 	case err := <-reply:
 		return err
-	case <-timeout.C:
+	case <-timeout:
 		return ErrStuck
 	}
 }
 
-// Close writes out what is waiting, closes the file and ends the writer. It waits at most 2 s (ErrStuck: the writer
-// ends when the output lets it). Lines that come later are dropped. A second Close does nothing.
+// Close flushes and closes the log, and later lines are dropped. After 2 s it returns ErrStuck, and the writer stops once the output
+// unblocks. A second Close does nothing.
 func (l *AccessLog) Close() error {
 	if l.w == nil {
 		return nil
@@ -171,23 +170,126 @@ func (l *AccessLog) Close() error {
 		return nil
 	}
 	close(l.w.stop)
-	timeout := time.NewTimer(stuckAfter)
-	defer timeout.Stop()
+	timeout := time.After(stuckAfter)
 	select {
 	case <-l.w.done:
 		return l.w.err
-	case <-timeout.C:
+	case <-timeout:
 		return ErrStuck
 	}
 }
 
-// Dropped returns how many lines were lost: no room, closed, or not written.
+// Dropped returns the number of lines lost to a full buffer, a closed log or a failed write.
 func (l *AccessLog) Dropped() uint64 { return l.dropped.Load() }
 
-// signal wakes the receiver of c, once however often it is signalled before it looks.
+// signal wakes the receiver of c without blocking.
 func signal(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
 	default:
 	}
+}
+
+// logWriter drains an AccessLog's buffer. Its goroutine owns all fields except the channels.
+type logWriter struct {
+	log    *AccessLog
+	output string
+	file   io.WriteCloser
+	report *slog.Logger
+	spare  []byte // the buffer that is not waiting
+
+	first  chan struct{} // a line came into an empty buffer
+	half   chan struct{} // the buffer is half full
+	reopen chan chan error
+	stop   chan struct{}
+	done   chan struct{}
+
+	torn    bool  // the output may end in the middle of a line
+	failing bool  // the last write failed
+	err     error // of the close, to be read after done
+}
+
+// start gives l a writer to file, and runs it.
+func (l *AccessLog) start(file io.WriteCloser, o AccessLogOptions) {
+	l.w = &logWriter{
+		log: l, output: o.Output, file: file, report: o.Log,
+		first: make(chan struct{}, 1), half: make(chan struct{}, 1),
+		reopen: make(chan chan error), stop: make(chan struct{}), done: make(chan struct{}),
+	}
+	if l.w.report == nil {
+		l.w.report = slog.New(slog.DiscardHandler)
+	}
+	go l.w.run()
+}
+
+func (w *logWriter) run() {
+	defer close(w.done)
+	tick := time.NewTimer(flushAfter)
+	tick.Stop()
+	defer tick.Stop()
+	for {
+		select {
+		case <-w.first:
+			tick.Reset(flushAfter)
+		case <-tick.C:
+			w.flush()
+		case <-w.half:
+			w.flush()
+		case reply := <-w.reopen:
+			w.flush()
+			reply <- w.open()
+		case <-w.stop:
+			w.flush()
+			if w.file != os.Stdout && w.file != os.Stderr {
+				w.err = w.file.Close()
+			}
+			return
+		}
+	}
+}
+
+// flush writes what is waiting. Lines that can't be written are lost and counted.
+func (w *logWriter) flush() {
+	full, lines := w.log.swap(w.spare)
+	w.spare = full
+	if len(full) == 0 {
+		return
+	}
+	if w.torn {
+		if _, err := w.file.Write([]byte{'\n'}); err != nil {
+			w.lost(lines, err)
+			return
+		}
+		w.torn = false
+	}
+	n, err := w.file.Write(full)
+	if err != nil {
+		written := uint64(bytes.Count(full[:n], []byte{'\n'}))
+		w.torn = n > 0 && full[n-1] != '\n'
+		w.lost(lines-written, err)
+		return
+	}
+	if w.failing {
+		w.failing = false
+		w.report.Info("access log is writable again", "output", w.output, "dropped", w.log.Dropped())
+	}
+}
+
+func (w *logWriter) lost(lines uint64, err error) {
+	w.log.dropped.Add(lines)
+	if !w.failing {
+		w.failing = true
+		w.report.Error("access log can't be written; lines are dropped", "output", w.output, "error", err)
+	}
+}
+
+// open replaces the file by the one that is now at the output's path.
+func (w *logWriter) open() error {
+	f, err := openOutput(w.output)
+	if err != nil {
+		return err
+	}
+	old := w.file
+	w.file, w.torn = f, false
+	return old.Close()
 }

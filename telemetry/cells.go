@@ -1,6 +1,7 @@
 package telemetry
 
 import (
+	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,13 +16,13 @@ func (c *Counter) Inc() { c.n.Add(1) }
 // Add adds n.
 func (c *Counter) Add(n uint64) { c.n.Add(n) }
 
-// Value returns the sum of what was added.
+// Value returns the current count.
 func (c *Counter) Value() uint64 { return c.n.Load() }
 
-// Method is a request's method as a label: one of the ten below, so that a client can't make up series.
+// Method is a request method as a label. The set is fixed, so clients can't create series.
 type Method uint8
 
-// The methods that have a label of their own; OTHER is every other.
+// The methods with their own label. All others count as OTHER.
 const (
 	OTHER Method = iota
 	GET
@@ -46,32 +47,17 @@ func (m Method) String() string {
 	return methodNames[m]
 }
 
-// MethodOf returns the label of a method as it stands in a request line. Methods are case-sensitive: get is OTHER.
+// MethodOf returns a method's label. Methods are case-sensitive, so "get" is OTHER.
 func MethodOf(s string) Method {
-	switch s {
-	case "GET":
-		return GET
-	case "HEAD":
-		return HEAD
-	case "POST":
-		return POST
-	case "PUT":
-		return PUT
-	case "PATCH":
-		return PATCH
-	case "DELETE":
-		return DELETE
-	case "OPTIONS":
-		return OPTIONS
-	case "CONNECT":
-		return CONNECT
-	case "TRACE":
-		return TRACE
+	for m := GET; m < methods; m++ {
+		if s == methodNames[m] {
+			return m
+		}
 	}
 	return OTHER
 }
 
-// class is a status code's first digit, or 0 for what is no status code of HTTP.
+// class is a status code's first digit, or 0 for an invalid status.
 type class uint8
 
 const classes = 6
@@ -93,27 +79,26 @@ type Route struct {
 	grpc     [len(grpcNames)]atomic.Uint64
 
 	Tunnels      Lasting // WebSockets and other tunnels
-	EventStreams Lasting // answers that are event streams; nothing of them comes in
+	EventStreams Lasting // uses only Out
 }
 
-// Lasting counts what of a route goes on for long, while it does. Safe for concurrent use.
+// Lasting counts a route's long-lived streams while they are open. Safe for concurrent use.
 type Lasting struct {
 	open    atomic.Int64
 	In, Out Flow // from the client, and to it
 }
 
-// Flow is one direction of it. Messages are those of WebSockets, and events.
+// Flow counts one direction of those streams. Messages are WebSocket messages or events.
 type Flow struct{ Bytes, Messages Counter }
 
-// Begin counts one that begins, and End one that has ended.
+// Begin counts a stream as open.
 func (l *Lasting) Begin() { l.open.Add(1) }
 
-// End is the end of one that Begin counted.
+// End undoes Begin.
 func (l *Lasting) End() { l.open.Add(-1) }
 
-// Observe counts one finished request: its method, the status answered (0 if none was: the client left), how long it
-// took from its header to the last byte of the response, and the bytes of both bodies. It is at most five atomic
-// additions and does not allocate.
+// Observe counts a finished request. status is 0 if the client left first, d runs from the head to the response's last byte, and in and
+// out are body bytes. It takes at most five atomic additions and doesn't allocate.
 func (r *Route) Observe(m Method, status int, d time.Duration, in, out int64) {
 	if m >= methods {
 		m = OTHER
@@ -128,18 +113,18 @@ func (r *Route) Observe(m Method, status int, d time.Duration, in, out int64) {
 	}
 }
 
-// grpcNames are the statuses of gRPC as labels, by number.
+// grpcNames are the gRPC status labels, by code.
 var grpcNames = [...]string{"OK", "CANCELLED", "UNKNOWN", "INVALID_ARGUMENT", "DEADLINE_EXCEEDED", "NOT_FOUND", "ALREADY_EXISTS", "PERMISSION_DENIED",
 	"RESOURCE_EXHAUSTED", "FAILED_PRECONDITION", "ABORTED", "OUT_OF_RANGE", "UNIMPLEMENTED", "INTERNAL", "UNAVAILABLE", "DATA_LOSS", "UNAUTHENTICATED"}
 
-// ObserveGRPC counts the status that one call of gRPC ended with, beside Observe; what is no status does not count.
+// ObserveGRPC counts a gRPC call's final status, in addition to Observe. It ignores invalid codes.
 func (r *Route) ObserveGRPC(status int) {
 	if uint(status) < uint(len(r.grpc)) {
 		r.grpc[status].Add(1)
 	}
 }
 
-// GRPC returns how many calls ended with a status of gRPC.
+// GRPC returns how many calls ended with a gRPC status.
 func (r *Route) GRPC(status int) uint64 { return r.grpc[status].Load() }
 
 // pool is what the endpoints of a pool share.
@@ -153,7 +138,7 @@ type pool struct {
 // Queue counts the requests that wait for room in one pool. Get one from [Hub.Queue]; safe for concurrent use.
 type Queue struct{ pool *pool }
 
-// Waited counts a request that has waited, for room or in vain.
+// Waited records a request's time in the queue, whether or not it got a seat.
 func (q *Queue) Waited(d time.Duration) { q.pool.wait.observe(d) }
 
 // Endpoint counts the attempts at one endpoint. Get one from [Hub.Endpoint]; safe for concurrent use.
@@ -162,8 +147,7 @@ type Endpoint struct {
 	pool     *pool
 }
 
-// Observe counts one attempt: the status answered (0 if there was no answer) and how long the answer's header took, or
-// how long it was waited for. It is three atomic additions and does not allocate.
+// Observe counts an attempt, without allocating. status is 0 if there was no response, and d is the wait for its head.
 func (e *Endpoint) Observe(status int, d time.Duration) {
 	e.requests[classOf(status)].Add(1)
 	e.pool.duration.observe(d)
@@ -208,24 +192,16 @@ func (t *table[K, V]) get(k K, init func(*V)) *V {
 	return v
 }
 
-// retain drops what keep does not hold for.
+// retain drops the keys for which keep is false.
 func (t *table[K, V]) retain(keep func(K) bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for k := range t.m {
-		if !keep(k) {
-			delete(t.m, k)
-		}
-	}
+	maps.DeleteFunc(t.m, func(k K, _ *V) bool { return !keep(k) })
 }
 
 // entries returns a copy of the table, whose values are shared.
 func (t *table[K, V]) entries() map[K]*V {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	m := make(map[K]*V, len(t.m))
-	for k, v := range t.m {
-		m[k] = v
-	}
-	return m
+	return maps.Clone(t.m)
 }

@@ -1,27 +1,19 @@
-// Package telemetry shows what a gateway does: metrics, the access log, trace context, the gateway's own log.
+// Package telemetry provides the gateway's metrics, access log, trace context and own log.
 //
 // # Metrics
 //
-// A [Hub] interns cells. A [Route], [Endpoint] or [PolicyCell] is looked up by name once, when a configuration is
-// compiled, and then written with plain atomic additions: no label is resolved and nothing is allocated per request. The
-// same name gives the same cell for as long as the configuration names it, so counters survive a reload; the Retain
-// methods drop the cells of names that are gone, which bounds the number of series. What other packages count
-// already is not counted again: [Sources] asks them at scrape.
+// A [Hub] holds the counters, grouped in cells: [Route], [Endpoint] and [PolicyCell]. A cell is looked up once, when a configuration
+// is compiled. Requests then update it with atomic additions, and neither resolve labels nor allocate. Counts that other packages
+// already keep are read from [Sources] at each scrape. Combinations of method and status that never occurred are left out.
 //
-// A duration is counted in one of 20 fixed buckets (50 µs to 60 s and beyond, in steps of 2 to 2.5, wider at the end) and
-// added to a sum in whole microseconds, rounded: 64 bits of them last 58 years with 10,000 requests always in progress,
-// where nanoseconds would wrap in three weeks. A histogram's count is the sum of the buckets as read, so a scrape is
-// consistent in itself while writers go on.
-//
-// Series without an observation are not shown: a route has 60 pairs of method and class, and few of them happen.
+// Histograms have 20 fixed buckets, from 50 µs to over 60 s. Their sum is in microseconds. With 10,000 requests always in progress,
+// it wraps after 58 years; nanoseconds would wrap in three weeks. The count is computed from the buckets, so the two always agree.
 //
 // # Access log
 //
-// [AccessLog.Log] formats one JSON object into a scratch buffer and copies it into a bounded one; a goroutine swaps
-// that for an empty one and writes it out, 100 ms after its first line or when it is half full. A request never waits for a disk or a pipe: when
-// the writer can't keep up, lines are dropped and counted. Everything a client sent is escaped and cut to length, so that
-// a line is one line, valid JSON and safe to show on a terminal.
+// [AccessLog.Log] copies a line of JSON into a bounded buffer. A goroutine writes the buffer after 100 ms, or when it is half full.
+// Requests never wait for the output: if it can't keep up, lines are dropped and counted. Client input is escaped and truncated,
+// so every line is valid JSON and safe to show on a terminal.
 //
-// What this package deliberately does not do: export spans, keep series per key or client, rotate files (logrotate does,
-// then [AccessLog.Reopen]), decide what a request meant.
+// The package doesn't export spans, keep series per client, or rotate files (see [AccessLog.Reopen]).
 package telemetry

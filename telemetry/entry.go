@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Entry is one request as the access log shows it. Strings may point into buffers that are used again: Log copies what
-// it writes. Empty strings, zero times and false are left out of the line, but for the fields marked always.
+// Entry is one request in the access log. Its strings may point into reused buffers, because Log copies them. Zero values are left out of
+// the line, except in fields marked "always".
 type Entry struct {
 	Start    time.Time     // always; wall clock, when the request's header was complete
 	Duration time.Duration // always; to the last byte of the response
@@ -20,31 +20,31 @@ type Entry struct {
 	Method, Host, Path, Proto string // Method and Path always; Path as the client sent it
 	Query                     string // without the question mark; values of AccessLogOptions.SecretQuery are redacted
 	Status                    int    // always; 0 if nothing was answered
-	GRPC                      bool   // the client got the status GRPCStatus of gRPC
+	GRPC                      bool   // GRPCStatus is set
 	GRPCStatus                int
 	Route, Pool, Endpoint     string
-	Policy, Reason            string // who refused, and why: a token of Weir-Reason
+	Policy, Reason            string // the refusing policy, and the Weir-Reason token
 	RequestID, TraceID        string
 	Client                    netip.Addr // after the rules for trusted proxies
 	BytesIn, BytesOut         int64      // always; of the bodies
-	MessagesIn, MessagesOut   int64      // of a WebSocket; out also the events of an event stream
-	CloseCode                 int        // status of a WebSocket's end (RFC 6455, section 7.4.1)
-	Ended                     string     // who or what ended a tunnel or an event stream, if not its own end
+	MessagesIn, MessagesOut   int64      // WebSocket messages, or events
+	CloseCode                 int        // WebSocket close code (RFC 6455, section 7.4.1)
+	Ended                     string     // why the gateway ended a tunnel or event stream
 	Attempts                  int        // at upstreams
-	Cache                     string     // what a route's cache did for it: a result of cache_requests_total
+	Cache                     string     // a result label of weir_cache_requests_total
 	UserAgent, Referer        string     // a query in Referer is redacted like Query
 	TLS                       bool
 	Dimensions                []EntryDimension // at most 32 are written
 	Error                     string           // what went wrong, in words
 }
 
-// EntryDimension is a property of the request that policies know. The value of a secret one is not written.
+// EntryDimension is one of the request's dimensions. A secret value is redacted.
 type EntryDimension struct {
 	Name, Value string
 	Secret      bool
 }
 
-// The longest that is written of what, in bytes before escaping.
+// Field length limits, in bytes before escaping.
 const (
 	maxPath       = 2048
 	maxReferer    = 1024
@@ -62,18 +62,16 @@ func appendEntry(dst []byte, e *Entry, secretQuery []string) []byte {
 	dst = appendTime(dst, e.Start)
 	dst = append(dst, '"')
 	if e.Client.IsValid() {
-		dst = append(dst, `,"client":`...)
-		dst = appendAddr(dst, e.Client)
+		dst = append(dst, `,"client":"`...)
+		dst = e.Client.Unmap().WithZone("").AppendTo(dst) // a zone could be text from the client
+		dst = append(dst, '"')
 	}
 	dst = append(dst, `,"method":`...)
 	dst = appendString(dst, e.Method, maxWord)
 	dst = appendField(dst, `,"host":`, e.Host, maxHost)
 	dst = append(dst, `,"path":`...)
 	dst = appendString(dst, e.Path, maxPath)
-	if e.Query != "" {
-		dst = append(dst, `,"query":`...)
-		dst = appendString(dst, redactQuery(e.Query, secretQuery), maxPath)
-	}
+	dst = appendField(dst, `,"query":`, redactQuery(e.Query, secretQuery), maxPath)
 	dst = appendField(dst, `,"proto":`, e.Proto, maxWord)
 	if e.TLS {
 		dst = append(dst, `,"tls":true`...)
@@ -82,7 +80,16 @@ func appendEntry(dst []byte, e *Entry, secretQuery []string) []byte {
 	if e.GRPC {
 		dst = appendInt(dst, `,"grpc_status":`, int64(e.GRPCStatus))
 	}
-	dst = appendTimes(dst, e)
+	dst = appendMillis(dst, `,"duration_ms":`, e.Duration)
+	if e.Upstream != 0 {
+		dst = appendMillis(dst, `,"upstream_ms":`, e.Upstream)
+	}
+	if e.Queue != 0 {
+		dst = appendMillis(dst, `,"queue_ms":`, e.Queue)
+	}
+	if e.Limit != 0 {
+		dst = appendMillis(dst, `,"limit_wait_ms":`, e.Limit)
+	}
 	dst = appendInt(dst, `,"bytes_in":`, e.BytesIn)
 	dst = appendInt(dst, `,"bytes_out":`, e.BytesOut)
 	if e.MessagesIn != 0 || e.MessagesOut != 0 {
@@ -107,26 +114,9 @@ func appendEntry(dst []byte, e *Entry, secretQuery []string) []byte {
 	dst = appendField(dst, `,"request_id":`, e.RequestID, maxWord)
 	dst = appendField(dst, `,"trace_id":`, e.TraceID, maxWord)
 	dst = appendField(dst, `,"user_agent":`, e.UserAgent, maxText)
-	if e.Referer != "" {
-		dst = append(dst, `,"referer":`...)
-		dst = appendString(dst, redactReferer(e.Referer, secretQuery), maxReferer)
-	}
+	dst = appendField(dst, `,"referer":`, redactReferer(e.Referer, secretQuery), maxReferer)
 	dst = appendDimensions(dst, e.Dimensions)
 	return append(dst, '}', '\n')
-}
-
-func appendTimes(dst []byte, e *Entry) []byte {
-	dst = appendMillis(dst, `,"duration_ms":`, e.Duration)
-	if e.Upstream != 0 {
-		dst = appendMillis(dst, `,"upstream_ms":`, e.Upstream)
-	}
-	if e.Queue != 0 {
-		dst = appendMillis(dst, `,"queue_ms":`, e.Queue)
-	}
-	if e.Limit != 0 {
-		dst = appendMillis(dst, `,"limit_wait_ms":`, e.Limit)
-	}
-	return dst
 }
 
 // appendField appends key, which holds its comma, quotes and colon, and s; nothing if s is empty.
@@ -167,13 +157,6 @@ func appendTime(dst []byte, t time.Time) []byte {
 
 func appendTwo(dst []byte, n int) []byte { return append(dst, byte('0'+n/10), byte('0'+n%10)) }
 
-// appendAddr appends a as a JSON string. A zone may have come from a client, so it is left out.
-func appendAddr(dst []byte, a netip.Addr) []byte {
-	dst = append(dst, '"')
-	dst = a.Unmap().WithZone("").AppendTo(dst)
-	return append(dst, '"')
-}
-
 func appendDimensions(dst []byte, all []EntryDimension) []byte {
 	if len(all) == 0 {
 		return dst
@@ -202,8 +185,7 @@ func redactReferer(s string, names []string) string {
 	return s[:len(s)-len(query)] + clear
 }
 
-// redactQuery returns a query with the values of the parameters that are named replaced. It allocates only if there is
-// one.
+// redactQuery hides the values of the named parameters. It allocates only if it finds one.
 func redactQuery(q string, names []string) string {
 	if len(names) == 0 {
 		return q
@@ -229,8 +211,8 @@ func redactQuery(q string, names []string) string {
 	return b.String()
 }
 
-// secretAt returns where in a piece of a query between two & a value begins that is not to be shown, or 0. A ; may begin another
-// parameter, or belong to the value: from there on nothing is shown.
+// secretAt returns the offset of a secret value in one &-separated piece of a query, or 0. A semicolon may start another parameter or
+// belong to the value, so the rest of the piece is hidden too.
 func secretAt(piece string, names []string) int {
 	for at := 0; ; {
 		part := piece[at:]
@@ -248,7 +230,7 @@ func secretAt(piece string, names []string) int {
 	}
 }
 
-// isOneOf reports whether the raw name of a query parameter is one of names, as it stands or percent-decoded, or as some servers take it for one.
+// isOneOf reports whether any server might read the raw parameter name as one of names.
 func isOneOf(raw string, names []string) bool {
 	for _, n := range names {
 		if raw == n || decodesTo(raw, n) {

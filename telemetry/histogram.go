@@ -47,7 +47,7 @@ func (h *histogram) observe(d time.Duration) {
 	h.micros.Add((uint64(d) + 500) / 1000)
 }
 
-// reading is a histogram at one moment: count and sum in seconds, and how many were not longer than each bound.
+// reading is a snapshot of a histogram, with cumulative buckets.
 type reading struct {
 	count   uint64
 	seconds float64

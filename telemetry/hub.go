@@ -5,26 +5,25 @@ import (
 	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 )
 
-// Hub holds every metric of a gateway. Its methods are safe for concurrent use. The methods that look up a cell take a
-// lock and belong where a configuration is compiled, not where a request is served.
+// Hub holds a gateway's metrics, and is safe for concurrent use. Lookups take a lock, so do them when compiling a configuration. The same
+// names return the same cell until a Retain method drops it. Counts thus survive reloads, and series stay bounded.
 type Hub struct {
-	routes   table[string, Route]
-	pools    table[string, pool]
-	policies table[policyKey, PolicyCell]
-	cached   table[cacheKey, Counter]
-	floods   table[floodKey, Counter]
-	coded    table[codedKey, Counter]
-	uncoded  table[string, Counter]
-	refusals table[string, Counter]
-	panics   Counter
-	exprs    Counter
-	unsent   Counter
-	sources  atomic.Pointer[Sources]
-	registry *prometheus.Registry
+	routes       table[string, Route]
+	pools        table[string, pool]
+	policies     table[policyKey, PolicyCell]
+	cached       table[cacheKey, Counter]
+	floods       table[floodKey, Counter]
+	compressed   table[compressKey, Counter]
+	uncompressed table[string, Counter]
+	refusals     table[string, Counter]
+	panics       Counter
+	exprs        Counter
+	unmirrored   Counter
+	sources      atomic.Pointer[Sources]
+	registry     *prometheus.Registry
 }
 
 type policyKey struct{ name, mode string }
@@ -33,21 +32,9 @@ type floodKey struct{ listener, kind string }
 
 type cacheKey struct{ route, result string }
 
-type codedKey struct{ route, direction string }
+type compressKey struct{ route, direction string }
 
-// NewHub returns a hub that also shows the Go runtime (go_) and the process (process_).
-func NewHub() *Hub {
-	h := &Hub{registry: prometheus.NewRegistry()}
-	h.registry.MustRegister(
-		collector{h},
-		collectors.NewGoCollector(),
-		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
-	)
-	return h
-}
-
-// Handler answers scrapes in the Prometheus text format and in OpenMetrics. A metric that can't be read is left out; the
-// others are still shown. At most four scrapes run at once, more are answered 503.
+// Handler serves the Prometheus text format and OpenMetrics. It skips unreadable metrics. Beyond four concurrent scrapes it answers 503.
 func (h *Hub) Handler() http.Handler {
 	return promhttp.HandlerFor(h.registry, promhttp.HandlerOpts{
 		ErrorHandling:       promhttp.ContinueOnError,
@@ -56,47 +43,43 @@ func (h *Hub) Handler() http.Handler {
 	})
 }
 
-// Route returns the cell of a route: the same one for the same name until RetainRoutes drops it.
+// Route returns a route's cell.
 func (h *Hub) Route(name string) *Route { return h.routes.get(name, nil) }
 
-// Endpoint returns the cell of a pool's endpoint: the same one for the same names until RetainPools or RetainEndpoints
-// drops it.
+// Endpoint returns an endpoint's cell.
 func (h *Hub) Endpoint(poolName, endpoint string) *Endpoint {
 	p := h.pools.get(poolName, nil)
 	return p.endpoints.get(endpoint, func(e *Endpoint) { e.pool = p })
 }
 
-// Retry returns the counter of a pool's retries: the same one for the same name until RetainPools drops it.
+// Retry returns a pool's retry counter.
 func (h *Hub) Retry(poolName string) *Counter { return &h.pools.get(poolName, nil).retries }
 
-// Queue returns the cell of a pool's queue: the same one for the same name until RetainPools drops it.
+// Queue returns the cell of a pool's queue.
 func (h *Hub) Queue(poolName string) *Queue { return &Queue{h.pools.get(poolName, nil)} }
 
-// Policy returns the cell of a policy in a mode: the same one for the same names until RetainPolicies drops it.
+// Policy returns a policy's cell for one mode.
 func (h *Hub) Policy(name, mode string) *PolicyCell {
 	return h.policies.get(policyKey{name, mode}, nil)
 }
 
-// CacheRequests returns the counter of a route's requests by what the cache did for them: the same one for the same names until
-// RetainRoutes drops it. The results must come from a fixed list.
+// CacheRequests returns a route's counter for one cache result. Results must come from a fixed list.
 func (h *Hub) CacheRequests(route, result string) *Counter {
 	return h.cached.get(cacheKey{route, result}, nil)
 }
 
-// Floods returns the counter of a listener's connections of HTTP/2 that were ended for a flood: the same one for the same names until
-// RetainListeners drops it. The kinds must come from a fixed list.
+// Floods returns a listener's counter of HTTP/2 connections closed for flooding. Kinds must come from a fixed list.
 func (h *Hub) Floods(listener, kind string) *Counter {
 	return h.floods.get(floodKey{listener, kind}, nil)
 }
 
-// Compressed returns the counter of the bytes of a route's responses that went into compression (in) or came out of it (out): the same
-// one for the same names until RetainRoutes drops it.
+// Compressed returns a route's counter of bytes before ("in") or after ("out") compression.
 func (h *Hub) Compressed(route, direction string) *Counter {
-	return h.coded.get(codedKey{route, direction}, nil)
+	return h.compressed.get(compressKey{route, direction}, nil)
 }
 
-// CompressSkipped returns the counter of a route's responses that were not compressed for want of memory, as Compressed does.
-func (h *Hub) CompressSkipped(route string) *Counter { return h.uncoded.get(route, nil) }
+// CompressSkipped returns a route's counter of responses left uncompressed for lack of memory.
+func (h *Hub) CompressSkipped(route string) *Counter { return h.uncompressed.get(route, nil) }
 
 // Refusal returns the counter of requests refused for a reason. The reasons must come from a fixed list.
 func (h *Hub) Refusal(reason string) *Counter { return h.refusals.get(reason, nil) }
@@ -107,8 +90,8 @@ func (h *Hub) Panics() *Counter { return &h.panics }
 // ExpressionErrors counts CEL expressions that could not be evaluated for a request.
 func (h *Hub) ExpressionErrors() *Counter { return &h.exprs }
 
-// MirrorsDropped counts copies of requests that were not sent: too long, or too many under way.
-func (h *Hub) MirrorsDropped() *Counter { return &h.unsent }
+// MirrorsDropped counts requests that could not be mirrored.
+func (h *Hub) MirrorsDropped() *Counter { return &h.unmirrored }
 
 // RetainListeners drops the cells of listeners that are not named.
 func (h *Hub) RetainListeners(names []string) {
@@ -116,14 +99,13 @@ func (h *Hub) RetainListeners(names []string) {
 	h.floods.retain(func(k floodKey) bool { return keep[k.listener] })
 }
 
-// RetainRoutes drops the cells of routes that are not named. A request still in progress may go on writing to a dropped
-// cell; what it writes is not shown.
+// RetainRoutes drops the cells of routes that are not named. Later writes to them are harmless, but not exported.
 func (h *Hub) RetainRoutes(names []string) {
 	keep := set(names)
 	h.routes.retain(func(name string) bool { return keep[name] })
 	h.cached.retain(func(k cacheKey) bool { return keep[k.route] })
-	h.coded.retain(func(k codedKey) bool { return keep[k.route] })
-	h.uncoded.retain(func(name string) bool { return keep[name] })
+	h.compressed.retain(func(k compressKey) bool { return keep[k.route] })
+	h.uncompressed.retain(func(name string) bool { return keep[name] })
 }
 
 // RetainPools drops the cells of pools that are not named, with those of their endpoints.
@@ -144,7 +126,7 @@ func (h *Hub) RetainPolicies(names []string) {
 	h.policies.retain(func(k policyKey) bool { return keep[k.name] })
 }
 
-// SetSources replaces what is asked at scrape.
+// SetSources replaces the sources that a scrape reads.
 func (h *Hub) SetSources(s Sources) { h.sources.Store(&s) }
 
 func set(names []string) map[string]bool {

@@ -54,49 +54,49 @@ func observed() *Hub {
 
 func TestMetricsAsShown(t *testing.T) {
 	want := `
-# HELP weir_http_requests_total Requests finished, by the class of the status answered; none: the client left first.
+# HELP weir_http_requests_total Finished requests, by status class. Code none means that the client left first.
 # TYPE weir_http_requests_total counter
 weir_http_requests_total{code="2xx",method="GET",route="v1"} 2
 weir_http_requests_total{code="4xx",method="OTHER",route="v1"} 1
 weir_http_requests_total{code="none",method="POST",route="v1"} 1
-# HELP weir_http_request_bytes_total Bytes of request bodies received.
+# HELP weir_http_request_bytes_total Request body bytes received.
 # TYPE weir_http_request_bytes_total counter
 weir_http_request_bytes_total{route="v1"} 16
-# HELP weir_tunnels WebSockets and other tunnels open.
+# HELP weir_tunnels Open WebSockets and other tunnels.
 # TYPE weir_tunnels gauge
 weir_tunnels{route="v1"} 1
-# HELP weir_tunnel_bytes_total Bytes that passed through tunnels, from clients (in) and to them (out).
+# HELP weir_tunnel_bytes_total Tunnel bytes from clients (in) and to clients (out).
 # TYPE weir_tunnel_bytes_total counter
 weir_tunnel_bytes_total{direction="in",route="v1"} 30
 weir_tunnel_bytes_total{direction="out",route="v1"} 0
-# HELP weir_websocket_messages_total Messages that passed through WebSockets.
+# HELP weir_websocket_messages_total WebSocket messages from clients (in) and to clients (out).
 # TYPE weir_websocket_messages_total counter
 weir_websocket_messages_total{direction="in",route="v1"} 0
 weir_websocket_messages_total{direction="out",route="v1"} 2
-# HELP weir_event_streams Event streams (text/event-stream) under way.
+# HELP weir_event_streams Open event streams (text/event-stream).
 # TYPE weir_event_streams gauge
 weir_event_streams{route="v1"} 1
-# HELP weir_event_stream_bytes_total Bytes of event streams.
+# HELP weir_event_stream_bytes_total Bytes sent in event streams.
 # TYPE weir_event_stream_bytes_total counter
 weir_event_stream_bytes_total{route="v1"} 40
-# HELP weir_events_total Events of event streams, comments that stand alone included.
+# HELP weir_events_total Events sent in event streams, including standalone comments.
 # TYPE weir_events_total counter
 weir_events_total{route="v1"} 4
-# HELP weir_http_response_bytes_total Bytes of response bodies sent.
+# HELP weir_http_response_bytes_total Response body bytes sent.
 # TYPE weir_http_response_bytes_total counter
 weir_http_response_bytes_total{route="v1"} 1007
-# HELP weir_grpc_responses_total Calls of gRPC by the status that the client got, the endpoint's or the gateway's own; those that broke off have none.
+# HELP weir_grpc_responses_total gRPC calls, by the status that the client got. Calls that broke off are not counted.
 # TYPE weir_grpc_responses_total counter
 weir_grpc_responses_total{code="OK",route="v1"} 1
 weir_grpc_responses_total{code="UNAVAILABLE",route="v1"} 2
-# HELP weir_upstream_requests_total Attempts at an endpoint, by the class of the status it answered; none: no answer.
+# HELP weir_upstream_requests_total Attempts at an endpoint, by status class. Code none means no response.
 # TYPE weir_upstream_requests_total counter
 weir_upstream_requests_total{code="2xx",endpoint="127.0.0.1:9001",pool="api"} 1
 weir_upstream_requests_total{code="none",endpoint="127.0.0.1:9002",pool="api"} 1
-# HELP weir_upstream_retries_total Attempts after the first of a request.
+# HELP weir_upstream_retries_total Attempts after a request's first.
 # TYPE weir_upstream_retries_total counter
 weir_upstream_retries_total{pool="api"} 1
-# HELP weir_limiter_decisions_total What a policy decided; in shadow mode a refusal is counted and not carried out.
+# HELP weir_limiter_decisions_total Policy decisions. In shadow mode, refusals are counted but not enforced.
 # TYPE weir_limiter_decisions_total counter
 weir_limiter_decisions_total{decision="allowed",mode="enforce",policy="tenant"} 2
 weir_limiter_decisions_total{decision="allowed",mode="shadow",policy="tenant"} 0
@@ -108,45 +108,45 @@ weir_refusals_total{reason="limited"} 3
 # HELP weir_panics_total Requests that ended in a panic.
 # TYPE weir_panics_total counter
 weir_panics_total 1
-# HELP weir_cache_requests_total Requests to a route with a cache, by what that did for them.
+# HELP weir_cache_requests_total Requests on cached routes, by result: hit, coalesced, stale, rescued, miss, revalidated, pass or unavailable.
 # TYPE weir_cache_requests_total counter
 weir_cache_requests_total{result="hit",route="v1"} 5
-# HELP weir_compress_bytes_total Bytes of responses that went into compression (in) and came out of it (out).
+# HELP weir_compress_bytes_total Response bytes before (in) and after (out) compression.
 # TYPE weir_compress_bytes_total counter
 weir_compress_bytes_total{direction="in",route="v1"} 4000
 weir_compress_bytes_total{direction="out",route="v1"} 900
-# HELP weir_compress_skipped_total Responses that were not compressed for want of memory.
+# HELP weir_compress_skipped_total Responses sent uncompressed because compress.max_memory was reached.
 # TYPE weir_compress_skipped_total counter
 weir_compress_skipped_total{route="v1"} 1
-# HELP weir_cache_entries URLs of which something is kept, each counted once for every caller's key.
+# HELP weir_cache_entries Cache entries: one for each URL and value of cache.key.
 # TYPE weir_cache_entries gauge
 weir_cache_entries 3
-# HELP weir_cache_bytes Memory of what is kept.
+# HELP weir_cache_bytes Memory used by stored responses.
 # TYPE weir_cache_bytes gauge
 weir_cache_bytes 4000
-# HELP weir_cache_refused_total Answers to GET that were not kept: forbidden by no-store, private or Authorization; unfit, a status or a kind that is not kept; silent on how long they are fresh; varies, by * or too much; cookie, see ignore_cookies; too_large; no_room, too much was on its way or being sent; purged while they came.
+# HELP weir_cache_refused_total GET responses not stored. Reasons: forbidden (no-store, private or Authorization), unfit (status or type), silent (no freshness stated), varies (Vary too broad), cookie (see ignore_cookies), too_large, no_room (too much in transit), purged (while arriving).
 # TYPE weir_cache_refused_total counter
 weir_cache_refused_total{reason="no_room"} 9
 weir_cache_refused_total{reason="too_large"} 8
-# HELP weir_connections Client connections open.
+# HELP weir_connections Open client connections.
 # TYPE weir_connections gauge
 weir_connections{listener="web"} 3
 # HELP weir_connections_accepted_total Client connections accepted and kept.
 # TYPE weir_connections_accepted_total counter
 weir_connections_accepted_total{listener="web"} 9
-# HELP weir_connections_refused_total Client connections closed at accept.
+# HELP weir_connections_refused_total Client connections closed right after accept.
 # TYPE weir_connections_refused_total counter
 weir_connections_refused_total{listener="web",reason="connections"} 2
-# HELP weir_tls_certificate_expiry_seconds Unix time at which a certificate ends.
+# HELP weir_tls_certificate_expiry_seconds Unix time at which a certificate expires.
 # TYPE weir_tls_certificate_expiry_seconds gauge
 weir_tls_certificate_expiry_seconds{certificate="a�b"} 1.7e+09
-# HELP weir_config_info Always 1; the hash is that of the configuration in force.
+# HELP weir_config_info Always 1. The label is the hash of the active configuration.
 # TYPE weir_config_info gauge
 weir_config_info{hash="abc"} 1
-# HELP weir_config_reload_success Whether the last reload succeeded: 1 or 0.
+# HELP weir_config_reload_success 1 if the last reload succeeded, else 0.
 # TYPE weir_config_reload_success gauge
 weir_config_reload_success 1
-# HELP weir_config_reload_timestamp_seconds Unix time of the last reload tried.
+# HELP weir_config_reload_timestamp_seconds Unix time of the last reload attempt.
 # TYPE weir_config_reload_timestamp_seconds gauge
 weir_config_reload_timestamp_seconds 1.6e+09
 # HELP weir_access_log_dropped_total Access log lines lost because the output could not keep up or failed.

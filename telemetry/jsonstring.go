@@ -8,7 +8,7 @@ import (
 
 const hexDigits = "0123456789abcdef"
 
-// plain are the bytes that stand in a JSON string as they are: printable ASCII, but for the quote and the backslash.
+// plain marks the bytes that need no escaping in a JSON string.
 var plain = func() (t [256]bool) {
 	for c := byte(' '); c <= '~'; c++ {
 		t[c] = c != '"' && c != '\\'

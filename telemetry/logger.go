@@ -5,8 +5,8 @@ import (
 	"log/slog"
 )
 
-// NewLogger returns the gateway's own log: level is debug, info, warn or error, format is text or json. The level can be
-// changed later through the LevelVar. Other words are a programmer's error: a configuration's are checked before.
+// NewLogger returns the gateway's own log and a handle for changing its level. It panics unless level is debug, info, warn or error, and
+// format is text or json.
 func NewLogger(level, format string, w io.Writer) (*slog.Logger, *slog.LevelVar) {
 	v := new(slog.LevelVar)
 	if err := v.UnmarshalText([]byte(level)); err != nil {

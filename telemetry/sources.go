@@ -5,10 +5,11 @@ import (
 
 	"weir/balancer"
 	"weir/limiter"
+	"weir/shaping"
 )
 
-// Sources are asked at every scrape, from a goroutine of the scrape; each may be nil. They must be safe for concurrent
-// use and quick. One that panics costs its own metrics, not the process.
+// Sources are called at every scrape, and must be fast and safe for concurrent use. Any may be nil. If one panics, only its own metrics
+// are lost.
 type Sources struct {
 	Pools            func() []balancer.PoolStats
 	Limiters         func() []LimiterStats
@@ -26,26 +27,24 @@ type Sources struct {
 	AccessLogDropped func() uint64
 }
 
-// LimiterStats is what a policy's limiter counts. Of it the size is shown and what was pushed out; decisions are those of
-// the policy's [PolicyCell], which knows the mode they were made in.
+// LimiterStats describes a policy's limiter. Decisions are exported from its [PolicyCell] instead, which knows the mode.
 type LimiterStats struct {
 	Name   string  // of the policy
-	Factor float64 // of an adaptive one: what its limit is multiplied by; else 0
-	// How far one that gateways share may be exceeded, in units, and the most that was seen; of no meaning unless Shared.
+	Factor float64 // an adaptive limit's multiplier, else 0
+	// For a Shared limit, the worst possible and the largest observed overshoot, in units.
 	Shared          bool
 	MayExceed, Seen float64
 	limiter.Stats
 }
 
-// TokenStats is what the check of tokens counts.
+// TokenStats counts JWT verifications.
 type TokenStats struct {
 	Keys               int
-	Good, Bad, Checked uint64 // remembered as good, as bad, and checked
+	Good, Bad, Checked uint64 // cached as valid, cached as invalid, verified anew
 	RefreshFailures    uint64
 }
 
-// ListenerStats is what a listener counts. Refused holds the connections closed at accept, by reason; the reasons must
-// come from a fixed list.
+// ListenerStats counts a listener's connections. The reasons in Refused must come from a fixed list.
 type ListenerStats struct {
 	Name     string
 	Open     int64
@@ -53,21 +52,20 @@ type ListenerStats struct {
 	Refused  map[string]uint64
 }
 
-// CertExpiry is when a certificate ends. Name tells it from the others: a file or a host name.
+// CertExpiry is when a certificate expires. Name is its file or host name.
 type CertExpiry struct {
 	Name     string
 	NotAfter time.Time
 }
 
-// ConfigInfo is the configuration in force. ReloadedAt is when the last reload was tried, or when the process started;
-// ReloadOK says whether it succeeded.
+// ConfigInfo describes the active configuration and the last reload attempt, or else the start of the process.
 type ConfigInfo struct {
 	Hash       string
 	ReloadOK   bool
 	ReloadedAt time.Time
 }
 
-// ClusterStats is what a gateway of several counts.
+// ClusterStats is this gateway's view of the cluster.
 type ClusterStats struct {
 	Alive, Suspect, Dead, Left int // nodes; this one is alive
 	Share                      float64
@@ -80,13 +78,13 @@ type ClusterStats struct {
 	Lag                        []PeerLag
 }
 
-// PeerLag is how old is what another node told last.
+// PeerLag is the age of another node's latest report.
 type PeerLag struct {
 	Node string
 	Lag  time.Duration
 }
 
-// CacheStats is what the cache counts.
+// CacheStats describes the response cache.
 type CacheStats struct {
 	Entries                            int
 	Bytes, MaxBytes, Filling, Lent     int64
@@ -95,11 +93,39 @@ type CacheStats struct {
 	Refused                            map[string]int64 // by reason
 }
 
-// StoreStats is what the store of strict policies counts.
+// StoreStats counts the Redis calls of strict policies.
 type StoreStats struct {
 	Up                     bool
-	Calls, Failed, Dropped uint64 // questions, those without an answer, corrections that were not written
+	Calls, Failed, Dropped uint64 // all calls, unanswered calls, unwritten corrections
 	Bounds                 []time.Duration
-	Latency                []uint64 // answers by how long they took, up to each bound; one more for the rest
+	Latency                []uint64 // calls per bucket of Bounds, plus one bucket for slower calls
 	LatencySum             time.Duration
+}
+
+// GateStats describes a pool's seats and queue.
+type GateStats struct {
+	Pool string
+	shaping.GateStats
+}
+
+// LoadStats describes load, shedding and degraded features.
+type LoadStats struct {
+	Level    float64 // the highest load of the gateway or any pool
+	Node     shaping.Load
+	Pools    []PoolLoad
+	Features []string // features that load can turn off
+	Off      []string // features that are off now
+}
+
+// PoolLoad is a pool's load. Shed counts its requests shed for either the pool's or the gateway's load.
+type PoolLoad struct {
+	Pool string
+	shaping.Load
+	Shed [shaping.Bands]uint64
+}
+
+// PacingStats is one direction of a shaping rule.
+type PacingStats struct {
+	Rule, Direction string
+	shaping.PacersStats
 }

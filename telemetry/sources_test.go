@@ -68,36 +68,36 @@ func someSources() Sources {
 
 func TestPressureAsShown(t *testing.T) {
 	want := `
-# HELP weir_concurrency_limit Requests that a pool may have in progress now; 0 is no limit.
+# HELP weir_concurrency_limit Current limit on a pool's requests in progress. 0 means no limit.
 # TYPE weir_concurrency_limit gauge
 weir_concurrency_limit{pool="api"} 20
-# HELP weir_concurrency_inflight Requests that a pool has in progress.
+# HELP weir_concurrency_inflight Requests that hold a seat in a pool.
 # TYPE weir_concurrency_inflight gauge
 weir_concurrency_inflight{pool="api"} 20
-# HELP weir_queue_depth Requests waiting for room in a pool.
+# HELP weir_queue_depth Requests waiting for a seat in a pool.
 # TYPE weir_queue_depth gauge
 weir_queue_depth{pool="api",priority="critical"} 0
 weir_queue_depth{pool="api",priority="high"} 0
 weir_queue_depth{pool="api",priority="low"} 7
 weir_queue_depth{pool="api",priority="normal"} 0
-# HELP weir_load Load of the gateway by signal, 1 is full; all: the worst of these and of all pools.
+# HELP weir_load Gateway load by signal, where 1 is full. Signal all is the highest load of any signal or pool.
 # TYPE weir_load gauge
 weir_load{signal="all"} 0.9
 weir_load{signal="cpu"} 0.4
-# HELP weir_pool_load Load of a pool's queue, 1 is full.
+# HELP weir_pool_load Load of a pool's queue, where 1 is full.
 # TYPE weir_pool_load gauge
 weir_pool_load{pool="api"} 0.9
-# HELP weir_shed_total Requests refused for load before they waited, the gateway's or the pool's.
+# HELP weir_shed_total Requests refused before queueing because the gateway or the pool was overloaded.
 # TYPE weir_shed_total counter
 weir_shed_total{pool="api",priority="critical"} 0
 weir_shed_total{pool="api",priority="high"} 0
 weir_shed_total{pool="api",priority="low"} 11
 weir_shed_total{pool="api",priority="normal"} 0
-# HELP weir_degraded Whether something is done without for load: 1 or 0.
+# HELP weir_degraded 1 if a feature is turned off because of load, else 0.
 # TYPE weir_degraded gauge
 weir_degraded{feature="mirror"} 1
 weir_degraded{feature="retries"} 0
-# HELP weir_shaping_bytes_total Bytes of bodies that a shaping rule let pass.
+# HELP weir_shaping_bytes_total Body bytes that passed through a shaping rule.
 # TYPE weir_shaping_bytes_total counter
 weir_shaping_bytes_total{direction="download",rule="files"} 1000
 `
@@ -109,24 +109,24 @@ weir_shaping_bytes_total{direction="download",rule="files"} 1000
 
 func TestClusterAsShown(t *testing.T) {
 	want := `
-# HELP weir_cluster_members Gateways of the cluster, this one included.
+# HELP weir_cluster_members Gateways in the cluster, including this one.
 # TYPE weir_cluster_members gauge
 weir_cluster_members{state="alive"} 3
 weir_cluster_members{state="dead"} 2
 weir_cluster_members{state="left"} 4
 weir_cluster_members{state="suspect"} 1
-# HELP weir_cluster_lag_seconds Age of what another gateway told last.
+# HELP weir_cluster_lag_seconds Age of the latest report from another gateway.
 # TYPE weir_cluster_lag_seconds gauge
 weir_cluster_lag_seconds{node="b"} 0.07
 # HELP weir_cluster_bytes_total Bytes exchanged with other gateways.
 # TYPE weir_cluster_bytes_total counter
 weir_cluster_bytes_total{direction="received"} 20
 weir_cluster_bytes_total{direction="sent"} 10
-# HELP weir_cluster_refused_total Announcements of gateways that were refused: name_taken, another gateway of that name lives; not_allowed, of another cluster or version.
+# HELP weir_cluster_refused_total Refused gateway announcements: name_taken (a live member has that name) or not_allowed (another cluster or version).
 # TYPE weir_cluster_refused_total counter
 weir_cluster_refused_total{reason="name_taken"} 8
 weir_cluster_refused_total{reason="not_allowed"} 9
-# HELP weir_limiter_excess_units By how much a limit that gateways share may be exceeded (bound) and was, as far as this one knows (seen).
+# HELP weir_limiter_excess_units Overshoot of a shared limit: the worst possible (bound) and the largest known to this gateway (seen).
 # TYPE weir_limiter_excess_units gauge
 weir_limiter_excess_units{kind="bound",policy="tenant"} 7.5
 weir_limiter_excess_units{kind="seen",policy="tenant"} 0.5
@@ -139,7 +139,7 @@ weir_limiter_excess_units{kind="seen",policy="tenant"} 0.5
 
 func TestPoolsAndLimitersAsShown(t *testing.T) {
 	want := `
-# HELP weir_upstream_healthy Whether an endpoint is healthy: 1, or 0 if it is unhealthy, ejected or draining.
+# HELP weir_upstream_healthy 1 if an endpoint is healthy, 0 if it is unhealthy, ejected or draining.
 # TYPE weir_upstream_healthy gauge
 weir_upstream_healthy{endpoint="127.0.0.1:9001",pool="api"} 1
 weir_upstream_healthy{endpoint="127.0.0.1:9002",pool="api"} 0
@@ -149,12 +149,12 @@ weir_upstream_healthy{endpoint="127.0.0.1:9003",pool="api"} 0
 weir_upstream_inflight{endpoint="127.0.0.1:9001",pool="api"} 7
 weir_upstream_inflight{endpoint="127.0.0.1:9002",pool="api"} 0
 weir_upstream_inflight{endpoint="127.0.0.1:9003",pool="api"} 0
-# HELP weir_upstream_tunnels WebSockets and other tunnels open to an endpoint.
+# HELP weir_upstream_tunnels Open WebSockets and other tunnels to an endpoint. Includes slow readers that have given up their seat.
 # TYPE weir_upstream_tunnels gauge
 weir_upstream_tunnels{endpoint="127.0.0.1:9001",pool="api"} 5
 weir_upstream_tunnels{endpoint="127.0.0.1:9002",pool="api"} 0
 weir_upstream_tunnels{endpoint="127.0.0.1:9003",pool="api"} 0
-# HELP weir_upstream_panic Whether too few endpoints of a pool are healthy, so that all are used: 1 or 0.
+# HELP weir_upstream_panic 1 if a pool uses all endpoints because too few are healthy, else 0.
 # TYPE weir_upstream_panic gauge
 weir_upstream_panic{pool="api"} 1
 # HELP weir_upstream_retries_refused_total Retries that the retry budget did not allow.
@@ -165,7 +165,7 @@ weir_upstream_retries_refused_total{pool="api"} 6
 weir_breaker_state{endpoint="127.0.0.1:9001",pool="api"} 0
 weir_breaker_state{endpoint="127.0.0.1:9002",pool="api"} 2
 weir_breaker_state{endpoint="127.0.0.1:9003",pool="api"} 1
-# HELP weir_breaker_transitions_total Changes of state of an endpoint's circuit breaker.
+# HELP weir_breaker_transitions_total State changes of an endpoint's circuit breaker.
 # TYPE weir_breaker_transitions_total counter
 weir_breaker_transitions_total{endpoint="127.0.0.1:9001",pool="api"} 0
 weir_breaker_transitions_total{endpoint="127.0.0.1:9002",pool="api"} 3
@@ -173,13 +173,13 @@ weir_breaker_transitions_total{endpoint="127.0.0.1:9003",pool="api"} 0
 # HELP weir_limiter_keys Buckets in memory.
 # TYPE weir_limiter_keys gauge
 weir_limiter_keys{policy="tenant"} 5
-# HELP weir_limiter_bytes Memory of the buckets.
+# HELP weir_limiter_bytes Memory used by a policy's buckets.
 # TYPE weir_limiter_bytes gauge
 weir_limiter_bytes{policy="tenant"} 400
-# HELP weir_limiter_evictions_total Full buckets that made room for another key.
+# HELP weir_limiter_evictions_total Refilled buckets that were evicted to make room for another key.
 # TYPE weir_limiter_evictions_total counter
 weir_limiter_evictions_total{policy="tenant"} 2
-# HELP weir_limiter_overflow_total Decisions made on a shared bucket for want of room.
+# HELP weir_limiter_overflow_total Decisions made on a shared bucket because memory was full.
 # TYPE weir_limiter_overflow_total counter
 weir_limiter_overflow_total{policy="tenant"} 1
 `

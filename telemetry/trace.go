@@ -8,9 +8,9 @@ import (
 // traceparentLen is the length of a version 00 traceparent: version, trace, parent and flags in hex, with dashes.
 const traceparentLen = 2 + 1 + 32 + 1 + 16 + 1 + 2
 
-// ParseTraceparent reads a traceparent header (W3C Trace Context, level 1, section 3.2). ok is false, and the rest zero,
-// for anything the recommendation calls invalid: upper-case hex, version ff, an all-zero id, a version 00 that is not exactly 55
-// bytes. Of a later version the first 55 bytes are read, if a dash follows them. It does not allocate.
+// ParseTraceparent parses a traceparent header (W3C Trace Context, level 1, section 3.2) without allocating. It returns zero values for
+// invalid input, such as upper-case hex, version ff or an all-zero id. Version 00 must be exactly 55 bytes. Later versions may continue
+// after a dash.
 func ParseTraceparent(s string) (traceID [16]byte, parent [8]byte, flags byte, ok bool) {
 	if len(s) < traceparentLen || s[2] != '-' || s[35] != '-' || s[52] != '-' {
 		return
@@ -85,8 +85,7 @@ func eightDigits(v uint32) uint64 {
 	return n + '0'*ones + letters*('a'-'9'-1)
 }
 
-// NewTraceID returns a random id that is not zero. Like NewSpanID and AppendRequestID it draws from ChaCha8, seeded by
-// the system, one generator per thread: lock-free, about 10 ns, and not to be guessed from other ids.
+// NewTraceID returns a random, non-zero id. All ids come from the runtime's ChaCha8 generator, which is lock-free and unpredictable.
 func NewTraceID() (id [16]byte) {
 	for id == [16]byte{} {
 		binary.BigEndian.PutUint64(id[:8], rand.Uint64())

@@ -1,0 +1,117 @@
+package telemetry
+
+import "github.com/prometheus/client_golang/prometheus"
+
+// descs lists every metric made by desc, for Describe.
+var descs []*prometheus.Desc
+
+func desc(name, help string, labels ...string) *prometheus.Desc {
+	d := prometheus.NewDesc("weir_"+name, help, labels, nil)
+	descs = append(descs, d)
+	return d
+}
+
+// docs/metrics.md is generated from these: go test ./telemetry -run TestReference -update.
+var (
+	httpRequests   = desc("http_requests_total", "Finished requests, by status class. Code none means that the client left first.", "route", "method", "code")
+	httpDuration   = desc("http_request_duration_seconds", "Time from the request's head to the last byte of the response.", "route")
+	httpIn         = desc("http_request_bytes_total", "Request body bytes received.", "route")
+	httpOut        = desc("http_response_bytes_total", "Response body bytes sent.", "route")
+	grpcResponses  = desc("grpc_responses_total", "gRPC calls, by the status that the client got. Calls that broke off are not counted.", "route", "code")
+	tunnels        = desc("tunnels", "Open WebSockets and other tunnels.", "route")
+	tunnelBytes    = desc("tunnel_bytes_total", "Tunnel bytes from clients (in) and to clients (out).", "route", "direction")
+	messages       = desc("websocket_messages_total", "WebSocket messages from clients (in) and to clients (out).", "route", "direction")
+	eventStreams   = desc("event_streams", "Open event streams (text/event-stream).", "route")
+	eventBytes     = desc("event_stream_bytes_total", "Bytes sent in event streams.", "route")
+	events         = desc("events_total", "Events sent in event streams, including standalone comments.", "route")
+	refusals       = desc("refusals_total", "Requests that the gateway refused itself.", "reason")
+	floods         = desc("http2_floods_total", "HTTP/2 connections closed for flooding, by the limit that they exceeded.", "listener", "kind")
+	panics         = desc("panics_total", "Requests that ended in a panic.")
+	exprErrors     = desc("expression_errors_total", "CEL expressions that could not be evaluated for a request.")
+	mirrorsDropped = desc("mirrors_dropped_total", "Requests not mirrored because they were too large, or too many were in progress.")
+
+	upstreamRequests = desc("upstream_requests_total", "Attempts at an endpoint, by status class. Code none means no response.", "pool", "endpoint", "code")
+	queueDepth       = desc("queue_depth", "Requests waiting for a seat in a pool.", "pool", "priority")
+	queueWait        = desc("queue_wait_seconds", "Time that queued requests waited for a seat.", "pool")
+	queueFlows       = desc("queue_flows", "Distinct values of queue.by that currently share a pool's queue.", "pool")
+	queueDelay       = desc("queue_delay_seconds", "Standing delay of a pool's queue: the shortest recent wait.", "pool")
+	queueRefused     = desc("queue_refused_total", "Requests that got no seat in a pool.", "pool", "priority", "reason")
+
+	concurrencyLimit    = desc("concurrency_limit", "Current limit on a pool's requests in progress. 0 means no limit.", "pool")
+	concurrencyInflight = desc("concurrency_inflight", "Requests that hold a seat in a pool.", "pool")
+
+	loadLevel   = desc("load", "Gateway load by signal, where 1 is full. Signal all is the highest load of any signal or pool.", "signal")
+	poolLoad    = desc("pool_load", "Load of a pool's queue, where 1 is full.", "pool")
+	shedTotal   = desc("shed_total", "Requests refused before queueing because the gateway or the pool was overloaded.", "pool", "priority")
+	degradedOff = desc("degraded", "1 if a feature is turned off because of load, else 0.", "feature")
+
+	shapingBytes = desc("shaping_bytes_total", "Body bytes that passed through a shaping rule.", "rule", "direction")
+	shapingWaits = desc("shaping_waits_total", "Body chunks that a shaping rule delayed.", "rule", "direction")
+	shapingFlows = desc("shaping_flows", "Flows that a shaping rule currently tracks.", "rule", "direction")
+
+	upstreamDuration = desc("upstream_duration_seconds", "Time from the start of an attempt to the response's head, or to the failure.", "pool")
+	upstreamRetries  = desc("upstream_retries_total", "Attempts after a request's first.", "pool")
+
+	upstreamHealthy        = desc("upstream_healthy", "1 if an endpoint is healthy, 0 if it is unhealthy, ejected or draining.", "pool", "endpoint")
+	upstreamInflight       = desc("upstream_inflight", "Attempts in progress at an endpoint.", "pool", "endpoint")
+	upstreamTunnels        = desc("upstream_tunnels", "Open WebSockets and other tunnels to an endpoint. Includes slow readers that have given up their seat.", "pool", "endpoint")
+	upstreamPanic          = desc("upstream_panic", "1 if a pool uses all endpoints because too few are healthy, else 0.", "pool")
+	upstreamRetriesRefused = desc("upstream_retries_refused_total", "Retries that the retry budget did not allow.", "pool")
+	breakerState           = desc("breaker_state", "State of an endpoint's circuit breaker: 0 closed, 1 half open, 2 open.", "pool", "endpoint")
+	breakerTransitions     = desc("breaker_transitions_total", "State changes of an endpoint's circuit breaker.", "pool", "endpoint")
+
+	limiterKeys      = desc("limiter_keys", "Buckets in memory.", "policy")
+	limiterBytes     = desc("limiter_bytes", "Memory used by a policy's buckets.", "policy")
+	limiterEvictions = desc("limiter_evictions_total", "Refilled buckets that were evicted to make room for another key.", "policy")
+	limiterOverflow  = desc("limiter_overflow_total", "Decisions made on a shared bucket because memory was full.", "policy")
+	limiterWait      = desc("limiter_wait_seconds", "Time that requests waited for a policy, including those refused afterwards.", "policy", "mode")
+	limiterFactor    = desc("limiter_adaptive_factor", "Current multiplier of an adaptive policy's limit.", "policy")
+	limiterMemory    = desc("limiter_memory_bytes", "Memory used by all buckets.")
+	limiterMemoryMax = desc("limiter_memory_max_bytes", "Memory limit for all buckets (node.limiter_memory).")
+	limiterDecisions = desc("limiter_decisions_total", "Policy decisions. In shadow mode, refusals are counted but not enforced.", "policy", "decision", "mode")
+
+	limiterExcess = desc("limiter_excess_units", "Overshoot of a shared limit: the worst possible (bound) and the largest known to this gateway (seen).", "policy", "kind")
+
+	clusterMembers = desc("cluster_members", "Gateways in the cluster, including this one.", "state")
+	clusterLag     = desc("cluster_lag_seconds", "Age of the latest report from another gateway.", "node")
+	clusterBytes   = desc("cluster_bytes_total", "Bytes exchanged with other gateways.", "direction")
+	clusterFrames  = desc("cluster_frames_total", "Usage frames exchanged with other gateways.", "direction")
+	clusterDropped = desc("cluster_frames_dropped_total", "Frames dropped because they arrived faster than they could be processed.")
+	clusterRefused = desc("cluster_refused_total", "Refused gateway announcements: name_taken (a live member has that name) or not_allowed (another cluster or version).", "reason")
+	clusterShare   = desc("cluster_share", "Fraction of its share that this gateway may spend. Below 1 while it reaches less than half of the cluster.")
+	clusterHotKeys = desc("cluster_hot_keys", "Keys close enough to their limit that gateways exchange their usage.")
+
+	redisUp       = desc("redis_up", "1 if Redis responds and accepts writes, else 0.")
+	redisCalls    = desc("redis_calls_total", "Redis calls for strict policies.", "result")
+	redisDuration = desc("redis_call_duration_seconds", "Duration of answered Redis calls.")
+	redisDropped  = desc("redis_corrections_dropped_total", "Cost corrections and seat releases that could not be sent to Redis.")
+
+	cacheRequests  = desc("cache_requests_total", "Requests on cached routes, by result: hit, coalesced, stale, rescued, miss, revalidated, pass or unavailable.", "route", "result")
+	cacheEntries   = desc("cache_entries", "Cache entries: one for each URL and value of cache.key.")
+	cacheBytes     = desc("cache_bytes", "Memory used by stored responses.")
+	cacheMax       = desc("cache_max_bytes", "Memory limit of the cache (cache.max_size).")
+	cacheFilling   = desc("cache_filling_bytes", "Memory used by responses that are being stored.")
+	cacheSending   = desc("cache_sending_bytes", "Memory used by large cached bodies that are being sent, including evicted ones. Each counts once.")
+	cacheStored    = desc("cache_stored_total", "Responses stored.")
+	cacheFreshened = desc("cache_freshened_total", "Stored responses that the endpoint confirmed as still valid.")
+	cacheEvicted   = desc("cache_evicted_total", "Entries evicted to make room.")
+	cachePurged    = desc("cache_purged_total", "Responses purged, or invalidated by a write request.")
+	cacheUntold    = desc("cache_untold_total", "Invalidated URLs not sent to other gateways because there were too many at once.")
+	cacheRefused   = desc("cache_refused_total", "GET responses not stored. Reasons: forbidden (no-store, private or Authorization), unfit (status or type), silent (no freshness stated), varies (Vary too broad), cookie (see ignore_cookies), too_large, no_room (too much in transit), purged (while arriving).", "reason")
+
+	compressBytes   = desc("compress_bytes_total", "Response bytes before (in) and after (out) compression.", "route", "direction")
+	compressSkipped = desc("compress_skipped_total", "Responses sent uncompressed because compress.max_memory was reached.", "route")
+
+	tokenChecks   = desc("jwt_checks_total", "Token lookups: cached as valid (good), cached as invalid (bad), or verified anew (checked).", "result")
+	tokenKeys     = desc("jwt_keys", "Keys available for verifying tokens.")
+	tokenFailures = desc("jwt_refresh_failures_total", "Failed attempts to load keys from a file or URL.")
+
+	connections         = desc("connections", "Open client connections.", "listener")
+	connectionsAccepted = desc("connections_accepted_total", "Client connections accepted and kept.", "listener")
+	connectionsRefused  = desc("connections_refused_total", "Client connections closed right after accept.", "listener", "reason")
+	certificateExpiry   = desc("tls_certificate_expiry_seconds", "Unix time at which a certificate expires.", "certificate")
+	configInfo          = desc("config_info", "Always 1. The label is the hash of the active configuration.", "hash")
+	reloadSuccess       = desc("config_reload_success", "1 if the last reload succeeded, else 0.")
+	reloadTime          = desc("config_reload_timestamp_seconds", "Unix time of the last reload attempt.")
+	accessLogDropped    = desc("access_log_dropped_total", "Access log lines lost because the output could not keep up or failed.")
+)

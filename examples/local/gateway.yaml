@@ -1,4 +1,4 @@
-# One of the three gateways of `make start-rate-limiter`, which sets the variables. By itself: weir run -c examples/local/gateway.yaml
+# Configures each gateway of `make start-rate-limiter`, which sets the variables. To run one: weir run -c examples/local/gateway.yaml
 node: {name: "${WEIR_NODE:-gateway-1}", data_dir: ".weir/data/${WEIR_NODE:-gateway-1}"}
 admin: {address: "127.0.0.1:${WEIR_ADMIN_PORT:-8081}"}
 
@@ -8,7 +8,7 @@ listeners:
 dimensions:
   - {name: user_id, from: "header:x-user-id", default: anonymous}
   - {name: api_key, from: "header:x-api-key", secret: true}
-  # For the policies of examples/policies (make deploy-policies). Who sends no x-tenant has no tenant, and none of its limits.
+  # Used by examples/policies (make deploy-policies). Tenant limits skip requests without x-tenant.
   - {name: tenant, from: "header:x-tenant"}
   - {name: plan, from: "header:x-plan", default: free}
 
@@ -21,7 +21,7 @@ pools:
 routes:
   - {name: all, match: {path: "/*"}, pool: demo}
 
-# The three find each other here, and scope: cluster makes this one limit for all: a user gets 50 a second, however spread.
+# The gateways form a cluster, so each user gets 50 requests a second across all three.
 cluster:
   enabled: true
   bind: "127.0.0.1:${WEIR_CLUSTER_PORT:-7941}"

@@ -1,4 +1,4 @@
-# The demo upstream of `make start-rate-limiter`: a weir whose pool is the echo endpoint inside its own process.
+# The demo server for `make start-rate-limiter`: weir in front of its built-in echo endpoint.
 node: {name: upstream, data_dir: ""}
 admin: {address: "127.0.0.1:9081"}
 

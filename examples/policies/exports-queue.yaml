@@ -1,4 +1,4 @@
-# Exports are heavy: ten a second of a tenant, evenly spaced. One that comes too early waits up to 2 s and is then refused.
+# Ten exports a second per tenant, evenly spaced. An early request waits if its turn comes within 2 s.
 name: exports-queue
 dimensions: [tenant]
 algorithm: leaky_bucket

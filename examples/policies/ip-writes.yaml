@@ -1,4 +1,4 @@
-# 600 writes a minute of one address. It is being tried out: shadow counts and reports whom it would refuse, and refuses nobody.
+# 600 writes a minute per address. Shadow mode only counts the requests that it would refuse.
 name: ip-writes
 dimensions: [ip]
 algorithm: fixed_window

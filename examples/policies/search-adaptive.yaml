@@ -1,4 +1,4 @@
-# All searches together: about 1,000 a second, fewer while the upstream is slow or fails and more while it is well.
+# About 1,000 searches a second in total: fewer while the server is slow or failing, more while it is healthy.
 name: search-adaptive
 dimensions: []
 algorithm: adaptive

@@ -1,4 +1,4 @@
-# A tenant has at most 100 requests in progress, so that slow ones of one tenant leave room for the others.
+# At most 100 requests in progress per tenant, so one tenant's slow requests leave room for the others.
 name: tenant-concurrency
 dimensions: [tenant]
 algorithm: concurrency

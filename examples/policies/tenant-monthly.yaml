@@ -1,4 +1,4 @@
-# What is billed: a million units a calendar month, remembered over restarts. A write counts as five.
+# A million units per tenant and calendar month, kept across restarts. A write costs five.
 name: tenant-monthly
 dimensions: [tenant]
 algorithm: quota

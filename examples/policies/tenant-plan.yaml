@@ -1,4 +1,4 @@
-# What a tenant has bought: 500 requests a second, and more on better plans. Users share it, see user-in-tenant.yaml.
+# 500 requests a second per tenant, and more on better plans. The tenant's users share it: see user-in-tenant.yaml.
 name: tenant-plan
 dimensions: [tenant]
 algorithm: token_bucket

@@ -1,4 +1,4 @@
-# At most 3,000 requests of a user in any minute, without the double helping at its edge that a fixed window gives.
+# At most 3,000 requests per user in any minute. Unlike a fixed window, it allows no double burst at a boundary.
 name: user-per-minute
 dimensions: [user_id]
 algorithm: sliding_window

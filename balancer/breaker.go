@@ -271,14 +271,6 @@ func (b *Breaker) openedEarly() bool {
 	return b.early
 }
 
-// Reconfigure puts new numbers in force; state, counts and permits stay. A breaker that is open stays so for as long as c would have
-// told it when it opened. If c turns it off, it closes.
-func (b *Breaker) Reconfigure(c BreakerConfig) {
-	if b.configure(c) {
-		b.announce(BreakerStateClosed, 0)
-	}
-}
-
 // configure applies c and keeps state, counts and permits. An open breaker gets the new timeout. If c disables the breaker it
 // closes, which the caller must announce.
 func (b *Breaker) configure(c BreakerConfig) (closed bool) {

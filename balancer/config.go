@@ -81,30 +81,30 @@ type PassiveConfig struct {
 
 func (c *PassiveConfig) enabled() bool { return c.ConsecutiveFailures > 0 || c.ErrorRate > 0 }
 
-// site is a checked EndpointConfig.
-type site struct {
+// parsedEndpoint is a checked EndpointConfig.
+type parsedEndpoint struct {
 	EndpointConfig
 	host string     // "" for a literal
 	addr netip.Addr // of a literal
 	port uint16
 }
 
-func parseSite(c EndpointConfig) (site, error) {
+func parseSite(c EndpointConfig) (parsedEndpoint, error) {
 	host, portText, err := net.SplitHostPort(c.Address)
 	if err != nil {
-		return site{}, fmt.Errorf("endpoint %q: want host:port", c.Address)
+		return parsedEndpoint{}, fmt.Errorf("endpoint %q: want host:port", c.Address)
 	}
 	port, err := strconv.ParseUint(portText, 10, 16)
 	if err != nil || port == 0 {
-		return site{}, fmt.Errorf("endpoint %q: port %q is not within 1 to 65535", c.Address, portText)
+		return parsedEndpoint{}, fmt.Errorf("endpoint %q: port %q is not within 1 to 65535", c.Address, portText)
 	}
 	if host == "" {
-		return site{}, fmt.Errorf("endpoint %q: the host is missing", c.Address)
+		return parsedEndpoint{}, fmt.Errorf("endpoint %q: the host is missing", c.Address)
 	}
 	if c.Weight < 1 || c.Weight > 1000 {
-		return site{}, fmt.Errorf("endpoint %q: weight %d is not within 1 to 1000", c.Address, c.Weight)
+		return parsedEndpoint{}, fmt.Errorf("endpoint %q: weight %d is not within 1 to 1000", c.Address, c.Weight)
 	}
-	s := site{EndpointConfig: c, port: uint16(port)}
+	s := parsedEndpoint{EndpointConfig: c, port: uint16(port)}
 	if a, err := netip.ParseAddr(host); err == nil {
 		s.addr = a.Unmap()
 	} else {

@@ -1,6 +1,7 @@
 package balancer
 
 import (
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -34,14 +35,14 @@ type Endpoint struct {
 	reports  window       // a: all, b: bad ones; only if an error rate is configured
 	deaf     atomic.Int64 // mono.Time before which nobody listens to wishes for a rest
 
-	condition // guarded by pool.mu
+	healthState // guarded by pool.mu
 }
 
 // attrs are what a Reconfigure may change.
 type attrs struct{ name, zone string }
 
-// condition is what an endpoint's usability follows from.
-type condition struct {
+// healthState is what an endpoint's usability follows from.
+type healthState struct {
 	unhealthy bool // by probes
 	draining  bool // by the operator
 	ejected   bool // until ejectEnd
@@ -50,12 +51,12 @@ type condition struct {
 	inARow    int           // ejections
 	resting   bool          // at its own wish, until restEnd
 	restEnd   mono.Time
-	heard     []hearing // peers whose breaker is open, at most maxHeard
-	known     bool      // a probe has finished under the present key
-	dipped    bool      // a probe has failed since the last Rise good ones
-	good, bad int       // probes in a row
-	downSince mono.Time // of unhealthy
-	since     mono.Time // of the present state
+	heard     []peerWarning // peers whose breaker is open, at most maxHeard
+	known     bool          // a probe has finished under the present key
+	dipped    bool          // a probe has failed since the last Rise good ones
+	good, bad int           // probes in a row
+	downSince mono.Time     // of unhealthy
+	since     mono.Time     // of the present state
 }
 
 // Address returns ip:port, ready to dial.
@@ -79,7 +80,7 @@ func (e *Endpoint) busy() int64 { return e.inflight.Load() + e.tunnels.Load() }
 
 var lastID atomic.Uint64
 
-func (p *Pool) newEndpoint(address string, s *site, c *Config, now mono.Time) *Endpoint {
+func (p *Pool) newEndpoint(address string, s *parsedEndpoint, c *Config, now mono.Time) *Endpoint {
 	e := &Endpoint{pool: p, id: lastID.Add(1), address: address, hash: hashString(address), kick: make(chan struct{}, 1)}
 	e.since = now
 	e.breaker = NewBreaker(c.Breaker, e.breakerChanged)
@@ -88,7 +89,7 @@ func (p *Pool) newEndpoint(address string, s *site, c *Config, now mono.Time) *E
 }
 
 // describe sets what comes from the configuration and reports whether that changed how often e is picked.
-func (e *Endpoint) describe(s *site) (changed bool) {
+func (e *Endpoint) describe(s *parsedEndpoint) (changed bool) {
 	next := attrs{name: s.Address, zone: s.Zone}
 	old := e.attrs.Load()
 	if old == nil || *old != next {
@@ -165,12 +166,7 @@ func (s *Set) Add(e *Endpoint) {
 
 // Has reports whether the set contains e.
 func (s *Set) Has(e *Endpoint) bool {
-	for _, id := range s.ids[:min(int(s.n), len(s.ids))] {
-		if id == e.id {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(s.ids[:min(int(s.n), len(s.ids))], e.id)
 }
 
 // hurry makes e's next probe come soon. It never blocks.
@@ -192,8 +188,8 @@ func (e *Endpoint) forgive(now mono.Time) {
 	e.startSlowly(now)
 }
 
-// hearing is a peer that said that its breaker is open, and how long that counts.
-type hearing struct {
+// peerWarning is a peer that said that its breaker is open, and how long that counts.
+type peerWarning struct {
 	node  uint64
 	until mono.Time
 }

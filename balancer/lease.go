@@ -147,7 +147,7 @@ func (p *Pool) lease(hint uint64, tried *Set, fallback bool, now mono.Time) (Lea
 		v = p.refresh(now)
 	}
 	for range 3 { // all rounds but the last were lost to somebody who took the last room or permit
-		a := ask{v: v, seq: &p.seq, hint: hint, tried: tried, now: now}
+		a := picker{v: v, seq: &p.seq, hint: hint, tried: tried, now: now}
 		e := a.pick()
 		if e == nil {
 			break
@@ -163,7 +163,7 @@ func (p *Pool) lease(hint uint64, tried *Set, fallback bool, now mono.Time) (Lea
 			}
 		}
 	}
-	a := ask{v: v, seq: &p.seq, hint: hint, tried: tried, now: now}
+	a := picker{v: v, seq: &p.seq, hint: hint, tried: tried, now: now}
 	return a.lastResort(fallback)
 }
 
@@ -236,7 +236,7 @@ func (p *Pool) noteOutage(now mono.Time) {
 
 // lastResort is what a request gets when no tier has an endpoint to take. If open breakers are the cause, it tries in order: a
 // resting endpoint, an unreachable one whose trial is due, and, without a fallback, a reachable one in spite of its breaker.
-func (a *ask) lastResort(fallback bool) (Lease, Miss) {
+func (a *picker) lastResort(fallback bool) (Lease, Miss) {
 	v := a.v
 	if m := v.miss(a.now); m != BreakerOpen {
 		return Lease{}, m

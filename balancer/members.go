@@ -1,8 +1,10 @@
 package balancer
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -15,7 +17,7 @@ func New(name string, c Config, h Hooks, now mono.Time) (*Pool, error) {
 	if h.Now == nil {
 		h.Now = mono.Now
 	}
-	p := &Pool{name: name, hooks: h, wake: make(chan struct{}, 1), answers: map[string]*answer{}, drained: map[string]bool{}}
+	p := &Pool{name: name, hooks: h, wake: make(chan struct{}, 1), answers: map[string]*resolution{}, drained: map[string]bool{}}
 	if err := p.configure(c, true, now); err != nil {
 		return nil, err
 	}
@@ -33,14 +35,14 @@ func (c *Config) Validate(h Hooks) error {
 }
 
 // check validates c and returns its endpoints parsed. All faults are reported at once.
-func (c *Config) check(h *Hooks) ([]site, error) {
+func (c *Config) check(h *Hooks) ([]parsedEndpoint, error) {
 	var errs []error
 	bad := func(broken bool, format string, args ...any) {
 		if broken {
 			errs = append(errs, fmt.Errorf(format, args...))
 		}
 	}
-	sites := make([]site, 0, len(c.Endpoints))
+	sites := make([]parsedEndpoint, 0, len(c.Endpoints))
 	seen := make(map[string]bool, len(c.Endpoints))
 	names := false
 	for _, ec := range c.Endpoints {
@@ -84,7 +86,7 @@ func (p *Pool) configure(c Config, first bool, now mono.Time) error {
 	}
 	c.Endpoints = slices.Clone(c.Endpoints)
 	p.update.Lock()
-	answers := make(map[string]*answer)
+	answers := make(map[string]*resolution)
 	drained := make(map[string]bool, len(sites))
 	for _, s := range sites {
 		drained[s.Address] = p.drained[s.Address]
@@ -92,7 +94,7 @@ func (p *Pool) configure(c Config, first bool, now mono.Time) error {
 			continue
 		}
 		if answers[s.host] = p.answers[s.host]; answers[s.host] == nil {
-			answers[s.host] = &answer{host: s.host, first: first}
+			answers[s.host] = &resolution{host: s.host, first: first}
 		}
 	}
 	p.sites, p.answers = sites, answers
@@ -139,7 +141,7 @@ func (p *Pool) gather(c *Config, drained map[string]bool, slowly bool, now mono.
 	}
 	changed := c.Balance != p.cfg.Balance || p.lookup == nil
 	m.index = make(map[string]*Endpoint, len(p.members))
-	add := func(s *site, a netip.Addr) {
+	add := func(s *parsedEndpoint, a netip.Addr) {
 		address := netip.AddrPortFrom(a, s.port).String()
 		e, known := have[address]
 		switch {
@@ -241,17 +243,10 @@ func (p *Pool) drainLocked(e *Endpoint, draining bool, now mono.Time) {
 }
 
 func (p *Pool) knownLocked() string {
-	var known []string
-	for name := range p.drained {
-		known = append(known, name)
-	}
+	known := slices.Collect(maps.Keys(p.drained))
 	for _, e := range p.members {
 		known = append(known, e.address)
 	}
 	slices.Sort(known)
-	known = slices.Compact(known)
-	if len(known) == 0 {
-		return "none"
-	}
-	return strings.Join(known, ", ")
+	return cmp.Or(strings.Join(slices.Compact(known), ", "), "none")
 }

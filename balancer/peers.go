@@ -33,12 +33,12 @@ func (p *Pool) Hear(address string, node uint64, state BreakerState, now mono.Ti
 	if e == nil || state > BreakerStateHalfOpen {
 		return
 	}
-	e.heard = slices.DeleteFunc(e.heard, func(h hearing) bool { return h.node == node })
+	e.heard = slices.DeleteFunc(e.heard, func(h peerWarning) bool { return h.node == node })
 	if state != BreakerStateClosed {
 		if len(e.heard) == maxHeard {
 			e.heard = slices.Delete(e.heard, 0, 1)
 		}
-		e.heard = append(e.heard, hearing{node, now.Add(hearFor)})
+		e.heard = append(e.heard, peerWarning{node, now.Add(hearFor)})
 	}
 	e.breaker.Warn(e.heardUntilLocked())
 }

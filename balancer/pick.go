@@ -4,15 +4,16 @@ import (
 	"math"
 	"math/bits"
 	"math/rand/v2"
+	"slices"
 	"sort"
 
 	"weir/internal/mono"
 )
 
-// ask is one search for an endpoint.
-type ask struct {
+// picker is one search for an endpoint.
+type picker struct {
 	v     *view
-	seq   *turns
+	seq   *turnCounter
 	hint  uint64
 	tried *Set // may be nil
 	now   mono.Time
@@ -20,7 +21,7 @@ type ask struct {
 }
 
 // pick returns an endpoint that could be taken at this moment, or nil: untried before tried, preferred before other.
-func (a *ask) pick() *Endpoint {
+func (a *picker) pick() *Endpoint {
 	for {
 		for r := range a.v.tiers {
 			if t := &a.v.tiers[r]; len(t.ends) > 0 {
@@ -36,7 +37,7 @@ func (a *ask) pick() *Endpoint {
 	}
 }
 
-func (a *ask) pickFrom(t *tier) *Endpoint {
+func (a *picker) pickFrom(t *tier) *Endpoint {
 	switch a.v.balance {
 	case RoundRobin:
 		return a.roundRobin(t)
@@ -56,7 +57,7 @@ func (a *ask) pickFrom(t *tier) *Endpoint {
 }
 
 // only returns e if it could be taken at this moment, else nil.
-func (a *ask) only(e *Endpoint) *Endpoint {
+func (a *picker) only(e *Endpoint) *Endpoint {
 	if a.tried != nil && a.tried.Has(e) ||
 		a.v.limit != 0 && e.inflight.Load() >= a.v.limit ||
 		!e.breaker.Ready(a.now) && (!a.force || e.breaker.unreachable.Load()) {
@@ -67,7 +68,7 @@ func (a *ask) only(e *Endpoint) *Endpoint {
 
 // sweep takes one of t by weight among all that could be taken, or returns nil: what the policies fall back on when chance
 // showed them none. Reservoir sampling; O(n).
-func (a *ask) sweep(t *tier) *Endpoint {
+func (a *picker) sweep(t *tier) *Endpoint {
 	var chosen *Endpoint
 	total := 0.0
 	for _, e := range t.ends {
@@ -90,7 +91,7 @@ func scale(r uint64, n uint64) uint64 {
 }
 
 // roundRobin takes each in turn. One that can't be taken costs a turn, so its share goes to all and not to its neighbour.
-func (a *ask) roundRobin(t *tier) *Endpoint {
+func (a *picker) roundRobin(t *tier) *Endpoint {
 	n := uint64(len(t.ends))
 	for range n {
 		if e := a.only(t.ends[a.seq.next()%n]); e != nil && a.ramped(e) {
@@ -104,7 +105,7 @@ func (a *ask) roundRobin(t *tier) *Endpoint {
 // counter walks the endpoints generation after generation; one of weight w is taken in those generations g where
 // ⌊(w·g + offset) / highest⌋ steps up. Of `highest` generations in a row, that is w: exact per cycle; of any k, it is within
 // one of k·w/highest: smooth. Expected steps per lease: n·highest/Σw.
-func (a *ask) weighted(t *tier) *Endpoint {
+func (a *picker) weighted(t *tier) *Endpoint {
 	n, highest := uint64(len(t.ends)), uint64(t.highest)
 	for skipped := 0; skipped < 4; {
 		turn := a.seq.next()
@@ -124,18 +125,11 @@ func (a *ask) weighted(t *tier) *Endpoint {
 }
 
 // random takes one by weight. O(log n).
-func (a *ask) random(t *tier) *Endpoint {
+func (a *picker) random(t *tier) *Endpoint {
 	for range 3 {
 		r := int64(scale(rand.Uint64(), uint64(t.sums[len(t.sums)-1])))
-		lo, hi := 0, len(t.sums)-1
-		for lo < hi {
-			if mid := (lo + hi) / 2; t.sums[mid] > r {
-				hi = mid
-			} else {
-				lo = mid + 1
-			}
-		}
-		if e := a.only(t.ends[lo]); e != nil && a.ramped(e) {
+		i, _ := slices.BinarySearch(t.sums, r+1)
+		if e := a.only(t.ends[i]); e != nil && a.ramped(e) {
 			return e
 		}
 	}
@@ -143,7 +137,7 @@ func (a *ask) random(t *tier) *Endpoint {
 }
 
 // load is what P2C compares: expected latency of the queue at e, per weight.
-func (a *ask) load(e *Endpoint) float64 {
+func (a *picker) load(e *Endpoint) float64 {
 	busy := float64(e.busy())
 	latency := e.latency.value(a.now)
 	load := latency * (busy + 1)
@@ -154,7 +148,7 @@ func (a *ask) load(e *Endpoint) float64 {
 }
 
 // p2c takes the better of two at random (Mitzenmacher, "The Power of Two Choices in Randomized Load Balancing"), by load. O(1).
-func (a *ask) p2c(t *tier) *Endpoint {
+func (a *picker) p2c(t *tier) *Endpoint {
 	n := uint64(len(t.ends))
 	if n == 1 {
 		return a.only(t.ends[0])
@@ -186,54 +180,37 @@ const (
 )
 
 // least takes the lowest (in flight + 1) / weight; equals share by chance.
-func (a *ask) least(t *tier) *Endpoint {
+func (a *picker) least(t *tier) *Endpoint {
 	n := uint64(len(t.ends))
-	if n > leastScan {
-		return a.leastOfSome(t)
+	sampled, tries := n > leastScan, n
+	if sampled {
+		tries = leastSample
 	}
-	start := scale(rand.Uint64(), n)
 	var best *Endpoint
-	lowest := math.Inf(1)
-	for k := range n {
-		i := start + k
-		if i >= n {
-			i -= n
-		}
+	lowest, i := math.Inf(1), scale(rand.Uint64(), n)
+	for range tries {
 		if e := a.only(t.ends[i]); e != nil {
-			if l := a.queue(e); l < lowest {
-				best, lowest = e, l
+			if load := float64(e.busy()+1) / (float64(e.weight.Load()) * a.ramp(e)); load < lowest {
+				best, lowest = e, load
 			}
 		}
-	}
-	return best
-}
-
-func (a *ask) leastOfSome(t *tier) *Endpoint {
-	var best *Endpoint
-	lowest := math.Inf(1)
-	for range leastSample {
-		if e := a.only(t.ends[scale(rand.Uint64(), uint64(len(t.ends)))]); e != nil {
-			if l := a.queue(e); l < lowest {
-				best, lowest = e, l
-			}
+		if sampled {
+			i = scale(rand.Uint64(), n)
+		} else if i++; i == n {
+			i = 0
 		}
 	}
-	if best == nil {
+	if best == nil && sampled {
 		return a.sweep(t)
 	}
 	return best
-}
-
-// queue is what LeastRequests compares.
-func (a *ask) queue(e *Endpoint) float64 {
-	return float64(e.busy()+1) / (float64(e.weight.Load()) * a.ramp(e))
 }
 
 // rampFloor is where slow start begins.
 const rampFloor = 0.1
 
 // ramp returns the share of its weight that e has at this moment: 1, or in slow start from 0.1 up, linear in time.
-func (a *ask) ramp(e *Endpoint) float64 {
+func (a *picker) ramp(e *Endpoint) float64 {
 	if a.v.slow == 0 {
 		return 1
 	}
@@ -250,7 +227,7 @@ func (a *ask) ramp(e *Endpoint) float64 {
 }
 
 // ramped says yes with the probability that is e's ramp: how policies without a notion of cost honour slow start.
-func (a *ask) ramped(e *Endpoint) bool {
+func (a *picker) ramped(e *Endpoint) bool {
 	if a.v.slow == 0 || e.ramping.Load() == 0 {
 		return true
 	}
@@ -263,7 +240,7 @@ const loadBoundNum, loadBoundDen = 5, 4
 
 // ring walks clockwise from the hint's place to the first endpoint that can be taken and has, with this lease, no more than
 // ⌈1.25 × its share⌉ of what is in flight in its tier.
-func (a *ask) ring(t *tier) *Endpoint {
+func (a *picker) ring(t *tier) *Endpoint {
 	busy := int64(1)
 	for _, e := range t.ends {
 		busy += e.busy()
@@ -294,7 +271,7 @@ func (a *ask) ring(t *tier) *Endpoint {
 const maglevProbes = 16
 
 // maglev takes the owner of the hint's slot, or of the next one whose owner can be taken. O(1).
-func (a *ask) maglev(t *tier) *Endpoint {
+func (a *picker) maglev(t *tier) *Endpoint {
 	l := a.v.lookup
 	slot := scale(mix(a.hint), maglevSize)
 	for k := range uint64(maglevProbes) {
@@ -311,7 +288,7 @@ func (a *ask) maglev(t *tier) *Endpoint {
 
 // rendezvous takes the endpoint that hashes highest with the hint among all that can be taken (Thaler and Ravishankar): as
 // consistent as a ring, but O(n), for the rare case that the first places are all taken.
-func (a *ask) rendezvous(t *tier) *Endpoint {
+func (a *picker) rendezvous(t *tier) *Endpoint {
 	var best *Endpoint
 	highest := uint64(0)
 	for _, e := range t.ends {

@@ -16,14 +16,14 @@ type Pool struct {
 	hooks  Hooks
 	budget Budget
 	view   atomic.Pointer[view]
-	seq    turns
+	seq    turnCounter
 	wake   chan struct{} // tells Run that there may be something to start or stop
 
 	outageEnd atomic.Int64 // mono.Time; see noteOutage
 
 	update  sync.Mutex // one change of membership at a time; taken before mu. It guards:
-	sites   []site
-	answers map[string]*answer // by host
+	sites   []parsedEndpoint
+	answers map[string]*resolution // by host
 
 	mu      sync.Mutex // guards these and the conditions of endpoints:
 	notes   []Event
@@ -34,8 +34,8 @@ type Pool struct {
 	index   map[string]*Endpoint // members by address
 }
 
-// answer is what a host name stands for.
-type answer struct {
+// resolution is what a host name stands for.
+type resolution struct {
 	host    string
 	addrs   []netip.Addr // sorted
 	first   bool         // the pool began with this host and has not resolved it yet: no slow start
@@ -64,14 +64,14 @@ type Hooks struct {
 	Now     func() mono.Time                                                            // for Run only; nil is mono.Now
 }
 
-// turns is the counter behind round robin, apart from what leases only read.
-type turns struct {
+// turnCounter is the counter behind round robin, apart from what leases only read.
+type turnCounter struct {
 	_ [64]byte
 	n atomic.Uint64
 	_ [56]byte
 }
 
-func (t *turns) next() uint64 { return t.n.Add(1) - 1 }
+func (t *turnCounter) next() uint64 { return t.n.Add(1) - 1 }
 
 // noteLocked keeps an event until the lock is given back.
 func (p *Pool) noteLocked(k EventKind, e *Endpoint, detail string) {

@@ -13,19 +13,7 @@ import (
 // Run probes endpoints and resolves host names until ctx ends, and follows each Reconfigure. It owns every goroutine of the
 // pool and returns when all have ended. Call it once.
 func (p *Pool) Run(ctx context.Context) {
-	r := runner{p: p, probers: map[uint64]context.CancelFunc{}, resolvers: map[*answer]context.CancelFunc{}}
-	r.run(ctx)
-}
-
-// runner owns the goroutines of a pool.
-type runner struct {
-	p         *Pool
-	wg        sync.WaitGroup
-	probers   map[uint64]context.CancelFunc // by Endpoint.id
-	resolvers map[*answer]context.CancelFunc
-}
-
-func (r *runner) run(ctx context.Context) {
+	r := runner{p: p, probers: map[uint64]context.CancelFunc{}, resolvers: map[*resolution]context.CancelFunc{}}
 	defer r.wg.Wait()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -48,11 +36,19 @@ func (r *runner) run(ctx context.Context) {
 	}
 }
 
+// runner owns the goroutines of a pool.
+type runner struct {
+	p         *Pool
+	wg        sync.WaitGroup
+	probers   map[uint64]context.CancelFunc // by Endpoint.id
+	resolvers map[*resolution]context.CancelFunc
+}
+
 // reconcile starts and stops probers and resolvers as the present configuration wants them.
 func (r *runner) reconcile(ctx context.Context) {
 	p := r.p
 	p.update.Lock()
-	members, answers, active := p.members, make(map[*answer]bool, len(p.answers)), p.cfg.Active.Enabled
+	members, answers, active := p.members, make(map[*resolution]bool, len(p.answers)), p.cfg.Active.Enabled
 	for _, a := range p.answers {
 		answers[a] = true
 	}
@@ -99,7 +95,7 @@ const (
 )
 
 // resolve keeps a up to date until ctx ends. During an outage it asks each second: a restarted server may have a new address.
-func (p *Pool) resolve(ctx context.Context, a *answer) {
+func (p *Pool) resolve(ctx context.Context, a *resolution) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	var left time.Duration // of the last answer's time to live
@@ -132,7 +128,7 @@ func (p *Pool) resolve(ctx context.Context, a *answer) {
 }
 
 // resolved takes an answer. A failed or empty one keeps the last.
-func (p *Pool) resolved(a *answer, addrs []netip.Addr, err error, now mono.Time) (ok bool) {
+func (p *Pool) resolved(a *resolution, addrs []netip.Addr, err error, now mono.Time) (ok bool) {
 	ok = err == nil && len(addrs) > 0
 	next := make([]netip.Addr, len(addrs))
 	for i := range addrs {

@@ -45,7 +45,7 @@ type Cluster struct {
 	meta      atomic.Pointer[meta]
 	table     *table
 	queue     *queue
-	log       *logs
+	log       *asyncLog
 	count     counters
 
 	seq       atomic.Uint32
@@ -127,9 +127,6 @@ func (c *Cluster) memberlist() *memberlist.Config {
 	m.Logger = log.New(c.log, "", 0)
 	return m
 }
-
-// Address returns this node's advertised address.
-func (c *Cluster) Address() netip.AddrPort { return c.transport.advertise }
 
 // Broadcast sends frame to every other member, best effort. It neither waits nor keeps frame. An oversized frame or unknown kind is
 // a bug: it is dropped, counted and logged once.
@@ -226,7 +223,7 @@ func (c *Cluster) Leave(timeout time.Duration) error {
 	if left := time.Until(deadline); left > 0 {
 		err = errors.Join(err, c.list.Leave(left))
 	}
-	c.end()
+	c.stop()
 	if err != nil {
 		return fmt.Errorf("cluster: leave: %w", err)
 	}
@@ -238,17 +235,13 @@ func (c *Cluster) Close() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.ended {
-		c.end()
+		c.stop()
 	}
 }
 
-// end stops everything. The caller holds mu.
-func (c *Cluster) end() {
-	c.ended = true
-	c.stop()
-}
-
+// stop shuts the node down. The caller holds mu, unless Start has failed.
 func (c *Cluster) stop() {
+	c.ended = true
 	c.cancel()
 	if c.list != nil {
 		_ = c.list.Shutdown() // closes the transport
@@ -305,7 +298,7 @@ func (c *Cluster) tell() {
 
 // deliver hands frames to the Replica.
 func (c *Cluster) deliver() {
-	var q queued
+	var q queuedFrame
 	for {
 		select {
 		case <-c.queue.wake:

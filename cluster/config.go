@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"bytes"
 	"crypto/rand"
 	"encoding/base64"
 	"errors"
@@ -11,6 +12,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/hashicorp/memberlist"
 )
 
 // Bounds on names. A node's meta has to fit into 512 bytes, and an announcement of it into one datagram.
@@ -173,16 +176,48 @@ func NewKey() string {
 	return base64.StdEncoding.EncodeToString(k[:])
 }
 
-// ParseKey decodes the base64 of a key of 16, 24 or 32 bytes. Its error does not show the key.
-func ParseKey(s string) ([]byte, error) {
-	k, err := base64.StdEncoding.DecodeString(strings.TrimSpace(s))
-	if err != nil {
-		return nil, errors.New("the key is not base64: make one with weir keygen")
+func goodKey(k []byte) bool { return len(k) == 16 || len(k) == 24 || len(k) == 32 }
+
+// newKeyring returns one that encrypts with the first key. Without keys it is empty, and nothing is encrypted.
+func newKeyring(keys [][]byte) (*memberlist.Keyring, error) {
+	if len(keys) == 0 {
+		return memberlist.NewKeyring(nil, nil)
 	}
-	if !goodKey(k) {
-		return nil, fmt.Errorf("the key has %d bytes, it must have 16, 24 or 32: make one with weir keygen", len(k))
-	}
-	return k, nil
+	return memberlist.NewKeyring(keys, keys[0])
 }
 
-func goodKey(k []byte) bool { return len(k) == 16 || len(k) == 24 || len(k) == 32 }
+// rotate makes the ring hold the keys, in use as it is. Every moment it encrypts with the first of the old keys or of the new.
+//
+// memberlist hands its slice of keys to readers without a lock, and RemoveKey moves the keys behind the one removed within it.
+// So only the last one is ever removed; a key behind it that is kept is put back at once.
+func rotate(ring *memberlist.Keyring, keys [][]byte) error {
+	if len(keys) == 0 {
+		return nil
+	}
+	has := func(in [][]byte, k []byte) bool {
+		return slices.ContainsFunc(in, func(o []byte) bool { return bytes.Equal(o, k) })
+	}
+	add := func() error {
+		for _, k := range keys {
+			if err := ring.AddKey(k); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	if err := add(); err != nil {
+		return err
+	}
+	if err := ring.UseKey(keys[0]); err != nil {
+		return err
+	}
+	for {
+		now := ring.GetKeys()
+		if !slices.ContainsFunc(now, func(k []byte) bool { return !has(keys, k) }) {
+			return add()
+		}
+		if err := ring.RemoveKey(now[len(now)-1]); err != nil {
+			return err
+		}
+	}
+}

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"encoding/binary"
+	"errors"
 	"sync"
 )
 
@@ -67,7 +68,7 @@ func parseState(b []byte) (version byte, instance uint64, state []byte, ok bool)
 	return b[0], binary.BigEndian.Uint64(b[1:]), b[stateHeader:], true
 }
 
-type queued struct {
+type queuedFrame struct {
 	kind  Kind
 	frame []byte
 }
@@ -76,14 +77,14 @@ type queued struct {
 // is full the oldest frame goes. Its buffers are used again.
 type queue struct {
 	mu      sync.Mutex
-	ring    []queued
+	ring    []queuedFrame
 	head, n int
 
 	wake chan struct{} // has room for one
 }
 
 func newQueue(size int) *queue {
-	return &queue{ring: make([]queued, size), wake: make(chan struct{}, 1)}
+	return &queue{ring: make([]queuedFrame, size), wake: make(chan struct{}, 1)}
 }
 
 // push copies the frame, and reports whether an older one had to go for it.
@@ -107,7 +108,7 @@ func (q *queue) push(k Kind, frame []byte) (dropped bool) {
 }
 
 // pop exchanges *into for the oldest frame. The buffer that was in *into is used for a later one.
-func (q *queue) pop(into *queued) bool {
+func (q *queue) pop(into *queuedFrame) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.n == 0 {
@@ -117,4 +118,48 @@ func (q *queue) pop(into *queued) bool {
 	q.head = (q.head + 1) % len(q.ring)
 	q.n--
 	return true
+}
+
+// meta is what a node tells about itself with memberlist's announcement of it.
+type meta struct {
+	leaving  bool   // it goes on purpose: memberlist itself does not tell a leave from a death
+	instance uint64 // drawn at each start: frames and states of another one with that name are refused
+	cluster  string
+	zone     string
+	version  string
+}
+
+const flagLeaving = 1
+
+var errMeta = errors.New("it is not a node of weir's")
+
+func (m *meta) encode() []byte {
+	var flags byte
+	if m.leaving {
+		flags |= flagLeaving
+	}
+	b := binary.BigEndian.AppendUint64([]byte{wireVersion, flags}, m.instance)
+	for _, s := range []string{m.cluster, m.zone, m.version} {
+		b = append(b, byte(len(s)))
+		b = append(b, s...)
+	}
+	return b
+}
+
+// decodeMeta reads what encode writes. What follows, and flags that are not known, are for later versions.
+func decodeMeta(b []byte) (m meta, err error) {
+	if len(b) < 10 || b[0] != wireVersion {
+		return meta{}, errMeta
+	}
+	m.leaving = b[1]&flagLeaving != 0
+	m.instance = binary.BigEndian.Uint64(b[2:])
+	b = b[10:]
+	for _, s := range []*string{&m.cluster, &m.zone, &m.version} {
+		if len(b) == 0 || len(b) < 1+int(b[0]) || b[0] > maxWord {
+			return meta{}, errMeta
+		}
+		*s = string(b[1 : 1+b[0]])
+		b = b[1+b[0]:]
+	}
+	return m, nil
 }

@@ -20,9 +20,9 @@ const (
 	onceMemory = 512 // things that once remembers
 )
 
-// logs writes to a slog.Logger from a goroutine of its own, since much is logged under memberlist's lock. What does not fit into
+// asyncLog writes to a slog.Logger from a goroutine of its own, since much is logged under memberlist's lock. What does not fit into
 // its queue is dropped and counted, and strangers' packets cannot flood the log: lines of memberlist's are limited in rate.
-type logs struct {
+type asyncLog struct {
 	to      *slog.Logger
 	queue   chan entry
 	dropped atomic.Uint64
@@ -38,12 +38,12 @@ type entry struct {
 	attrs []any
 }
 
-func newLogs(to *slog.Logger) *logs {
-	return &logs{to: to, queue: make(chan entry, logQueue), said: map[string]mono.Time{}}
+func newLogs(to *slog.Logger) *asyncLog {
+	return &asyncLog{to: to, queue: make(chan entry, logQueue), said: map[string]mono.Time{}}
 }
 
 // run writes until done, and then what is left.
-func (l *logs) run(done <-chan struct{}) {
+func (l *asyncLog) run(done <-chan struct{}) {
 	var told uint64
 	for {
 		select {
@@ -65,7 +65,7 @@ func (l *logs) run(done <-chan struct{}) {
 }
 
 // say logs without waiting.
-func (l *logs) say(level slog.Level, msg string, attrs ...any) {
+func (l *asyncLog) say(level slog.Level, msg string, attrs ...any) {
 	if !l.to.Enabled(context.Background(), level) {
 		return
 	}
@@ -77,7 +77,7 @@ func (l *logs) say(level slog.Level, msg string, attrs ...any) {
 }
 
 // once is say, at most each minute for a thing.
-func (l *logs) once(thing string, level slog.Level, msg string, attrs ...any) {
+func (l *asyncLog) once(thing string, level slog.Level, msg string, attrs ...any) {
 	now := mono.Now()
 	l.mu.Lock()
 	last, said := l.said[thing]
@@ -96,7 +96,7 @@ func (l *logs) once(thing string, level slog.Level, msg string, attrs ...any) {
 
 // Write takes a line of memberlist's: "[WARN] memberlist: what happened". Its errors are mostly other nodes' doing, and not
 // worse than a warning here.
-func (l *logs) Write(line []byte) (int, error) {
+func (l *asyncLog) Write(line []byte) (int, error) {
 	text := string(bytes.TrimSpace(line))
 	level := slog.LevelInfo
 	if strings.HasPrefix(text, "[") {
@@ -120,7 +120,7 @@ func (l *logs) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-func (l *logs) mayWrite(now mono.Time) bool {
+func (l *asyncLog) mayWrite(now mono.Time) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	next := max(l.next, now).Add(logEvery)

@@ -122,7 +122,8 @@ func (t *table) put(n *memberlist.Node, m meta, joined bool, now mono.Time) (bac
 	if joined {
 		p.state = Alive
 	}
-	p.node, p.meta = copyNode(n), m
+	p.node, p.meta = *n, m
+	p.node.Addr, p.node.Meta = slices.Clone(n.Addr), nil
 	t.instance[m.instance] = p
 	t.aim()
 	return back
@@ -154,12 +155,6 @@ func (t *table) planned() []netip.AddrPort {
 	m := t.meet
 	t.meet = nil
 	return m
-}
-
-func copyNode(n *memberlist.Node) memberlist.Node {
-	c := *n
-	c.Addr, c.Meta = slices.Clone(n.Addr), nil
-	return c
 }
 
 // gone records that a node left or died, and returns which; ok is false if it was not known.

@@ -138,10 +138,7 @@ func (r *rejoiner) missing(ctx context.Context, contested bool) []netip.AddrPort
 			all = append(all, a)
 		}
 	}
-	for _, a := range r.seeds(ctx) {
-		add(a)
-	}
-	for _, a := range dead {
+	for _, a := range append(r.seeds(ctx), dead...) {
 		add(a)
 	}
 	for _, a := range r.c.table.planned() {

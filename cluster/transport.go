@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -337,10 +339,7 @@ func (t *transport) Shutdown() error {
 	t.tcp.Close()
 	t.udp.Close()
 	t.mu.Lock()
-	conns := make([]*stream, 0, len(t.open))
-	for s := range t.open {
-		conns = append(conns, s)
-	}
+	conns := slices.Collect(maps.Keys(t.open))
 	t.mu.Unlock()
 	for _, s := range conns {
 		s.Close()

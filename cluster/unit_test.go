@@ -180,7 +180,7 @@ func TestQueue(t *testing.T) {
 		size := rapid.IntRange(1, 5).Draw(t, "size")
 		q := newQueue(size)
 		var model []string
-		var got queued
+		var got queuedFrame
 		t.Repeat(map[string]func(*rapid.T){
 			"push": func(t *rapid.T) {
 				s := rapid.String().Draw(t, "frame")

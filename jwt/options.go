@@ -56,20 +56,6 @@ func (o *Options) prepare() error {
 	if o.Now == nil {
 		o.Now = time.Now
 	}
-	return o.checkURL()
-}
-
-func checkSecret(s string) error {
-	if strings.Contains(s, "-----BEGIN") {
-		return errors.New("the secret is a PEM key or certificate: HS256 needs random bytes; public keys belong into a JWKS file")
-	}
-	if len(s) < minSecret {
-		return fmt.Errorf("the secret is %d bytes long, HS256 needs %d or more: make one with `openssl rand -base64 48`", len(s), minSecret)
-	}
-	return nil
-}
-
-func (o *Options) checkURL() error {
 	if o.JWKSURL == "" {
 		return nil
 	}
@@ -82,6 +68,16 @@ func (o *Options) checkURL() error {
 	}
 	if u.Scheme == "http" {
 		o.Log.Warn("public keys are fetched in clear text: who can alter them on the way can forge tokens", "url", shown(u))
+	}
+	return nil
+}
+
+func checkSecret(s string) error {
+	if strings.Contains(s, "-----BEGIN") {
+		return errors.New("the secret is a PEM key or certificate: HS256 needs random bytes; public keys belong into a JWKS file")
+	}
+	if len(s) < minSecret {
+		return fmt.Errorf("the secret is %d bytes long, HS256 needs %d or more: make one with `openssl rand -base64 48`", len(s), minSecret)
 	}
 	return nil
 }

@@ -11,10 +11,14 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/fsnotify/fsnotify"
 )
 
 const (
@@ -234,4 +238,129 @@ func readSet(r io.Reader, what string) ([]byte, error) {
 		return nil, fmt.Errorf("%s: more than %d bytes", what, maxSet)
 	}
 	return text, nil
+}
+
+const (
+	settle    = 200 * time.Millisecond // from a file's event to reading it, so that a writer can finish
+	lookAgain = 10 * time.Second       // between two looks at the file, for file systems without events
+)
+
+// followFile reads the file soon after an event in its directory, and now and then in any case: events can be lost, and
+// network file systems have none. The directory is watched, not the file: most writers replace a file, and a watch dies
+// with it.
+func (v *Verifier) followFile(ctx context.Context) {
+	dir := filepath.Dir(v.o.JWKSFile)
+	var events chan fsnotify.Event
+	var failures chan error
+	watch := func() {}
+	if !v.noEvents {
+		w, err := fsnotify.NewWatcher()
+		if err == nil {
+			defer w.Close()
+			events, failures = w.Events, w.Errors
+			watch = func() { _ = w.Add(dir) } // a directory that is gone is watched when it is back
+			watch()
+		} else {
+			v.o.Log.Warn("no file events: changed keys for tokens are picked up later", "error", err, "within", lookAgain)
+		}
+	}
+	look := time.NewTicker(lookAgain)
+	defer look.Stop()
+	due := time.After(0) // it may have changed since New
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case e := <-events:
+			if due == nil && v.concerns(e) {
+				due = time.After(settle)
+			}
+			continue
+		case <-failures:
+			due = time.After(settle)
+			continue
+		case <-v.file.asked:
+		case <-due:
+			due = nil
+		case <-look.C:
+			watch()
+		}
+		info, _ := os.Stat(v.o.JWKSFile) // before reading, so that no change is missed
+		v.refresh(ctx, v.file)
+		v.fileSeen.Store(&info)
+	}
+}
+
+// concerns reports whether an event may be about the file. Mounted Kubernetes secrets change by a link whose name starts
+// with "..".
+func (v *Verifier) concerns(e fsnotify.Event) bool {
+	name := filepath.Base(e.Name)
+	return e.Op != fsnotify.Chmod && (name == filepath.Base(v.o.JWKSFile) || strings.HasPrefix(name, ".."))
+}
+
+const (
+	maxWait    = 4 * time.Second        // of one token for new keys, including up to earlyGap before the fetch starts
+	maxWaiting = 10_000                 // tokens at once; further ones are judged by the keys in force
+	startWait  = 100 * time.Millisecond // for Run, whose goroutine may lose the race with the first request
+)
+
+// ask requests a refresh. The channel is closed at the end of the first refresh that starts after this call: one that is
+// already under way may have missed the key.
+func (s *source) ask() <-chan struct{} {
+	done := *s.next.Load()
+	select {
+	case s.asked <- struct{}{}:
+	default: // already requested
+	}
+	return done
+}
+
+// awaitKeys refreshes the sources and calls retry with each keyring that replaces ring. It returns when retry reports true,
+// when the sources have been read, or after maxWait.
+func (v *Verifier) awaitKeys(ring *keyring, retry func(*keyring) bool) {
+	defer v.waiting.Add(-1)
+	if v.waiting.Add(1) > maxWaiting {
+		return
+	}
+	var file, url <-chan struct{}
+	if v.o.JWKSFile != "" && v.fileChanged() {
+		file = v.file.ask()
+	}
+	if v.o.JWKSURL != "" {
+		url = v.url.ask()
+	}
+	started, timeout := v.started, time.After(startWait)
+	for {
+		if latest := v.ring.Load(); latest != ring {
+			if ring = latest; retry(ring) {
+				return
+			}
+		}
+		if file == nil && url == nil {
+			return
+		}
+		select {
+		case <-started:
+			started, timeout = nil, time.After(maxWait)
+		case <-ring.replaced:
+		case <-file:
+			file = nil
+		case <-url:
+			url = nil
+		case <-v.stopped:
+			return
+		case <-timeout:
+			return
+		}
+	}
+}
+
+// fileChanged reports whether the key file differs from the one that was read last. It costs one stat call.
+func (v *Verifier) fileChanged() bool {
+	now, err := os.Stat(v.o.JWKSFile)
+	if err != nil {
+		return false
+	}
+	seen := *v.fileSeen.Load()
+	return !os.SameFile(seen, now) || seen.Size() != now.Size() || !seen.ModTime().Equal(now.ModTime())
 }

@@ -44,7 +44,7 @@ type cell struct {
 	wroteD  uint16
 	sent    mono.Time
 	looked  mono.Time
-	gains   []gain
+	gains   []pendingGain
 	spilled float64    // of what overflowed, what does not overflow at the others: they know of the first gain already
 	repaid  float64    // of that, what was taken off what I have not told
 	peers   []peerLine // by the fleet's numbers
@@ -96,8 +96,8 @@ type line struct {
 
 func (l *line) on(now mono.Time) float64 { return l.c + l.s*sec(now.Sub(l.t)) }
 
-// gain is what I told that is in my favour: it counts when the others have it.
-type gain struct {
+// pendingGain is what I told that is in my favour: it counts when the others have it.
+type pendingGain struct {
 	line   line
 	demand float64
 	isLine bool

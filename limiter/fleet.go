@@ -70,7 +70,7 @@ type Fleet struct {
 	last     mono.Time // frame
 	gainAt   mono.Time
 	gaining  []*cell // those with gains
-	agenda   agenda
+	agenda   schedule
 	minorAt  mono.Time // last time the members were no majority
 	few      bool      // less than half are heard
 	turned   mono.Time // when that changed
@@ -78,8 +78,8 @@ type Fleet struct {
 	began    mono.Time
 	delay    time.Duration
 	keep     float64
-	unsent   writer // told out of turn
-	looks    uint64 // at cells, by Step
+	unsent   recordBatch // told out of turn
+	looks    uint64      // at cells, by Step
 	stats    FleetStats
 }
 
@@ -195,10 +195,10 @@ func (f *Fleet) retire(l *Limiter) {
 	}
 }
 
-// An agenda is when Step looks at which cells: at those that called and at those whose time has come. A key about which nothing changes
+// A schedule lists the cells that Step must visit: those that asked for it and those that are due. A key about which nothing changes
 // costs a look every few regular steps, and a glance where its foretold spending may fail to come. The cells' marks (dirty, round, tick)
 // are guarded by their shards, the rest by the fleet's mutex.
-type agenda struct {
+type schedule struct {
 	called []*cell // dirty ones
 	round  int64   // regular steps so far
 	rounds [128][]*cell
@@ -207,7 +207,7 @@ type agenda struct {
 }
 
 // note has Step look at c when it is called next. c's shard is locked, and so is the fleet.
-func (a *agenda) note(c *cell) {
+func (a *schedule) note(c *cell) {
 	if !c.dirty && c.listed {
 		c.dirty = true
 		a.called = append(a.called, c)

@@ -12,7 +12,7 @@ func says(seq uint32, r record) []byte {
 	f := NewFleet(FleetOptions{Self: nodeID(1), Incarnation: 1, Interval: time.Second})
 	f.seq = seq
 	r.limit = 7
-	return f.frames(0, true, &writer{records: []record{r}})[0]
+	return f.frames(0, true, &recordBatch{records: []record{r}})[0]
 }
 
 // TestFleetCounts: what a peer said it spent does not come back when it says less later, however often, and is not charged twice.

@@ -103,7 +103,7 @@ func TestFleetHold(t *testing.T) {
 		if !c.limiters[0].Take(k, spent, now).OK {
 			t.Fatal("refused")
 		}
-		w := writer{}
+		w := recordBatch{}
 		x := c.hotCell(0, k)
 		c.fleets[0].tell(x, now, &w)
 		for _, b := range c.fleets[0].frames(now, false, &w) {

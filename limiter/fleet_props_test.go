@@ -93,7 +93,7 @@ func TestFleetMerge(t *testing.T) {
 		for i := range c.fleets[:2] {
 			c.limiters[i].Take(k, 1, now)
 			x := c.hotCell(i, k)
-			w := writer{}
+			w := recordBatch{}
 			c.fleets[i].tell(x, now, &w)
 			last = append(last, c.fleets[i].frames(now, false, &w)...)
 		}

@@ -11,7 +11,7 @@ import (
 )
 
 // frames packs what w has; a regular step has one even if there is nothing, to be heard.
-func (f *Fleet) frames(now mono.Time, regular bool, w *writer) (frames [][]byte) {
+func (f *Fleet) frames(now mono.Time, regular bool, w *recordBatch) (frames [][]byte) {
 	slices.SortStableFunc(w.records, func(a, b record) int { return cmp.Compare(a.limit, b.limit) })
 	rest := w.records
 	for first := true; first || len(rest) > 0; first = false {

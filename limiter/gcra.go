@@ -32,7 +32,7 @@ const past mono.Time = math.MinInt64
 // bucket's x and y are its theoretical arrival time, the instant at which it is full again; the upper bits of y, which the fraction leaves
 // free, count the units that were given back, as described above step.
 type gcra struct {
-	plain
+	noRings
 	rate   Rate
 	num    uint64 // N/g
 	per    uint64 // Per/g, in ns

@@ -37,7 +37,7 @@ func (l *cells) remove(i int) {
 func (m *shares) cellBytes() int64 {
 	n := int64(unsafe.Sizeof(cell{})) + int64(m.n-1)*int64(unsafe.Sizeof(peerLine{})) + 24
 	if m.kind == kindSliding {
-		n += int64(m.spec.Parts+1) * int64(unsafe.Sizeof(part{}))
+		n += int64(m.spec.Parts+1) * int64(unsafe.Sizeof(subWindow{}))
 	}
 	return n
 }
@@ -151,7 +151,7 @@ func (c *cell) startWindow(now mono.Time) {
 	w := &c.win
 	w.number, w.start, w.end = c.of.window(now)
 	if c.of.kind == kindSliding {
-		w.ring = make([]part, c.of.spec.Parts+1)
+		w.ring = make([]subWindow, c.of.spec.Parts+1)
 		w.cur, w.refill, w.soon, w.mine, w.again = 0, 0, 0, 0, 0
 		if spent := c.of.size - c.level; spent > 0 { // all of it counts as spent now
 			w.cur = spent

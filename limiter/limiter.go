@@ -138,22 +138,6 @@ func (l *Limiter) reshare(now mono.Time) {
 	}
 }
 
-// warm makes keys hot of which a good part is spent: a lone node has none, and must tell who joins.
-func (l *Limiter) warm(now mono.Time) {
-	for i := range l.shards {
-		l.shards[i].heat(now, func(owed float64, old *shares) bool { return owed > old.size/20 })
-	}
-}
-
-// part makes keys hot of which more than little is spent and does not come back soon: who leaves must tell.
-func (l *Limiter) part(now mono.Time) {
-	for i := range l.shards {
-		l.shards[i].heat(now, func(owed float64, m *shares) bool {
-			return (m.kind == kindFixed || m.kind == kindSliding) && owed > float64(m.part)/20
-		})
-	}
-}
-
 // Name returns the policy's name.
 func (l *Limiter) Name() string { return l.name }
 
@@ -399,9 +383,6 @@ func (l *Limiter) Await(k Key) (back <-chan struct{}, leave func()) {
 	w.mu.Unlock()
 	return c, func() { w.leave(k, c) }
 }
-
-// Waiting returns the number of callers queued by Await.
-func (l *Limiter) Waiting() int64 { return l.waiters.n.Load() }
 
 // Excess returns the worst-case and the largest observed overshoot of a shared limit, in units. The bound assumes a connected
 // fleet, and the peak demand and largest request seen so far. The package comment derives it.

@@ -33,14 +33,14 @@ type meter interface {
 	drop(m *rings, b *bucket)
 }
 
-// plain is what meters do that need no rings.
-type plain struct{}
+// noRings is what meters do that need no rings.
+type noRings struct{}
 
-func (plain) clone(b *bucket) bucket { return *b }
+func (noRings) clone(b *bucket) bucket { return *b }
 
-func (plain) drop(*rings, *bucket) {}
+func (noRings) drop(*rings, *bucket) {}
 
-func (plain) inherit(*bucket, *bucket) {}
+func (noRings) inherit(*bucket, *bucket) {}
 
 // mark tells a spending from others of its bucket.
 type mark struct {

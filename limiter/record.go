@@ -81,5 +81,5 @@ func (r *record) read(b []byte) {
 	r.level, r.age, r.life, r.window = int16(le.Uint16(b[28:])), le.Uint16(b[30:]), le.Uint16(b[32:]), b[34]
 }
 
-// writer collects records.
-type writer struct{ records []record }
+// recordBatch collects records.
+type recordBatch struct{ records []record }

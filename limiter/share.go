@@ -81,9 +81,8 @@ func coldBucket(s Spec, part int64, n int) meter {
 			r = slow
 		}
 	}
-	g := newGCRA(r)
-	g.wait, g.smooth = int64(s.MaxWait), s.Algorithm == LeakyBucket && s.MaxWait > 0
-	return g
+	s.Rate = r
+	return newMeter(s, 0)
 }
 
 // exact reports whether shares are whole units: of what does not come back by itself soon, none may be spent twice.

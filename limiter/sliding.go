@@ -14,15 +14,11 @@ import (
 // Without a ring, y is the count of one older sub-window and, in the upper half, how much older it is; what is left of the total is the
 // newest's. Only a key that spends in three sub-windows within a window needs a ring, of a counter for each.
 type sliding struct {
-	plain
+	noRings
 	limit int64
 	per   uint64
 	parts int64
 	epoch int64
-}
-
-func newSliding(r Rate, parts int, epoch int64) *sliding {
-	return &sliding{limit: r.N, per: uint64(r.Per), parts: int64(parts), epoch: epoch}
 }
 
 func (s *sliding) fresh() bucket { return bucket{last: math.MinInt64 / 2} }

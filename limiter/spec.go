@@ -2,6 +2,7 @@ package limiter
 
 import (
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -26,12 +27,8 @@ func (a Algorithm) String() string { return algorithmNames[a] }
 
 // AlgorithmOf returns the algorithm of that name.
 func AlgorithmOf(name string) (a Algorithm, ok bool) {
-	for i, n := range algorithmNames {
-		if n == name {
-			return Algorithm(i), true
-		}
-	}
-	return 0, false
+	i := slices.Index(algorithmNames[:], name)
+	return Algorithm(max(i, 0)), i >= 0
 }
 
 // MaxParts is the maximum number of sub-windows in a sliding window.
@@ -97,7 +94,7 @@ const maxWait = time.Hour
 func newMeter(s Spec, epoch int64) meter {
 	switch s.Algorithm {
 	case SlidingWindow:
-		return newSliding(s.Rate, s.Parts, epoch)
+		return &sliding{limit: s.Rate.N, per: uint64(s.Rate.Per), parts: int64(s.Parts), epoch: epoch}
 	case FixedWindow:
 		return &windows{limit: s.Rate.N, periods: fixedPeriods{int64(s.Rate.Per), epoch}}
 	case Quota:

@@ -27,7 +27,10 @@ func (f *Fleet) State(most int, now mono.Time) []byte {
 	defer f.mu.Unlock()
 	if f.view().n == 1 {
 		for _, l := range f.limiters {
-			l.warm(now)
+			// A lone node has no hot keys, but the joining node must learn of those that are well used.
+			for i := range l.shards {
+				l.shards[i].heat(now, func(owed float64, old *shares) bool { return owed > old.size/20 })
+			}
 		}
 	}
 	b := binary.LittleEndian.AppendUint64([]byte{stateVersion}, f.self)
@@ -198,9 +201,14 @@ func (c *cell) learnLine(f *Fleet, b []byte, now mono.Time) {
 func (f *Fleet) Leave(now mono.Time) [][]byte {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	w := writer{}
+	w := recordBatch{}
 	for _, l := range f.limiters {
-		l.part(now)
+		// Windows do not refill soon, so peers must also learn what cold keys have spent.
+		for i := range l.shards {
+			l.shards[i].heat(now, func(owed float64, m *shares) bool {
+				return (m.kind == kindFixed || m.kind == kindSliding) && owed > float64(m.part)/20
+			})
+		}
 	}
 	f.each(func(c *cell) {
 		c.advance(now)

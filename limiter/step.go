@@ -27,10 +27,15 @@ func (f *Fleet) Step(now mono.Time) (frames [][]byte, next mono.Time) {
 		return nil, f.nextStep(f.last.Add(minGap))
 	}
 	w := f.unsent
-	f.unsent = writer{}
+	f.unsent = recordBatch{}
 	f.agenda.due(now, regular, func(c *cell, why reason) {
 		if f.stepCell(c, now, regular, why, &w) {
-			f.unlist(c)
+			last := len(f.cells) - 1
+			f.cells[c.place] = f.cells[last]
+			f.cells[c.place].place = c.place
+			f.cells[last] = nil
+			f.cells = f.cells[:last]
+			c.listed = false
 		}
 	})
 	next = f.nextStep(mono.Time(f.agenda.tick+1) * mono.Time(midGap))
@@ -41,16 +46,6 @@ func (f *Fleet) Step(now mono.Time) (frames [][]byte, next mono.Time) {
 	return f.frames(now, regular, &w), next
 }
 
-// unlist forgets a cell that is gone.
-func (f *Fleet) unlist(c *cell) {
-	last := len(f.cells) - 1
-	f.cells[c.place] = f.cells[last]
-	f.cells[c.place].place = c.place
-	f.cells[last] = nil
-	f.cells = f.cells[:last]
-	c.listed = false
-}
-
 func (f *Fleet) nextStep(t mono.Time) mono.Time {
 	if f.gainAt != 0 {
 		t = min(t, f.gainAt)
@@ -59,7 +54,7 @@ func (f *Fleet) nextStep(t mono.Time) mono.Time {
 }
 
 // stepCell looks at one cell, and reports whether it is cold again.
-func (f *Fleet) stepCell(c *cell, now mono.Time, regular bool, why reason, w *writer) (cooled bool) {
+func (f *Fleet) stepCell(c *cell, now mono.Time, regular bool, why reason, w *recordBatch) (cooled bool) {
 	c.shard.mu.Lock()
 	defer c.shard.mu.Unlock()
 	if !f.agenda.is(c, why) {
@@ -148,7 +143,7 @@ const (
 
 // due calls look for the cells to look at now: those that called, those whose foretold spending is to be checked (glance), and at a regular
 // step those whose round it is. look plans them anew.
-func (a *agenda) due(now mono.Time, regular bool, look func(c *cell, why reason)) {
+func (a *schedule) due(now mono.Time, regular bool, look func(c *cell, why reason)) {
 	if regular {
 		a.round++
 	}
@@ -178,7 +173,7 @@ func (a *agenda) due(now mono.Time, regular bool, look func(c *cell, why reason)
 }
 
 // is reports whether c is still to be looked at. c's shard is locked.
-func (a *agenda) is(c *cell, why reason) bool {
+func (a *schedule) is(c *cell, why reason) bool {
 	switch {
 	case c.gone || !c.listed:
 		return false
@@ -191,7 +186,7 @@ func (a *agenda) is(c *cell, why reason) bool {
 }
 
 // plan puts c, which was just looked at, down for when something will be due if nobody calls: next is the next regular step.
-func (a *agenda) plan(c *cell, next, now mono.Time) {
+func (a *schedule) plan(c *cell, next, now mono.Time) {
 	if r := a.round + 1 + c.restsFor(next); c.round <= a.round || c.round > r {
 		c.round = r
 		slot := &a.rounds[r%int64(len(a.rounds))]
@@ -201,7 +196,7 @@ func (a *agenda) plan(c *cell, next, now mono.Time) {
 }
 
 // planTick puts c down for when its foretold spending is to be checked.
-func (a *agenda) planTick(c *cell, now mono.Time) {
+func (a *schedule) planTick(c *cell, now mono.Time) {
 	if c.told.s == 0 {
 		return
 	}

@@ -135,31 +135,26 @@ func (s *shard) insertLocked(k Key, h uint64, now mono.Time) *entry {
 		s.forward(&s.rings, &s.unknown, now) // the key that goes was idle at now, not at any time before
 		s.evictions++
 	default:
-		s.growLocked()
+		if s.used == len(s.chunks)*chunkLen {
+			if len(s.chunks) == cap(s.chunks) {
+				grown := make([]*chunk, len(s.chunks), min(max(1, 2*cap(s.chunks)), maxChunks))
+				copy(grown, s.chunks)
+				s.chunks = grown
+			}
+			s.chunks = append(s.chunks, new(chunk))
+		}
+		if n := indexLen(len(s.chunks)); n > len(s.index) {
+			s.index = make([]uint32, n)
+			for slot := range s.used {
+				s.linkLocked(slot, mix(s.at(slot).key))
+			}
+		}
 		s.used++
 	}
 	e := s.at(slot)
 	*e = entry{key: k, bucket: s.clone(&s.unknown)}
 	s.linkLocked(slot, h)
 	return e
-}
-
-// growLocked makes room for one more entry and its cell.
-func (s *shard) growLocked() {
-	if s.used == len(s.chunks)*chunkLen {
-		if len(s.chunks) == cap(s.chunks) {
-			grown := make([]*chunk, len(s.chunks), min(max(1, 2*cap(s.chunks)), maxChunks))
-			copy(grown, s.chunks)
-			s.chunks = grown
-		}
-		s.chunks = append(s.chunks, new(chunk))
-	}
-	if n := indexLen(len(s.chunks)); n > len(s.index) {
-		s.index = make([]uint32, n)
-		for slot := range s.used {
-			s.linkLocked(slot, mix(s.at(slot).key))
-		}
-	}
 }
 
 func (s *shard) linkLocked(slot int, h uint64) {

@@ -17,12 +17,9 @@ type waiters struct {
 func (w *waiters) leave(k Key, c chan struct{}) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	list := w.keys[k]
-	for i := range list {
-		if list[i] == c {
-			w.removeLocked(k, i)
-			return
-		}
+	if i := slices.Index(w.keys[k], c); i >= 0 {
+		w.removeLocked(k, i)
+		return
 	}
 	select {
 	case <-c: // it was woken and does not know

@@ -16,7 +16,7 @@ type aimd struct {
 	won      int // answers since the limit last moved
 	backoff  int // answers until the next Drop may count
 	usage    usage
-	comeback comeback
+	comeback recovery
 }
 
 func newAIMD(b bounds, initial int) *aimd { return &aimd{bounds: b, limit: initial} }

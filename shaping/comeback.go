@@ -12,13 +12,13 @@ const (
 	lightUse    = 4               // traffic is light if it falls to so many requests in flight
 )
 
-// comeback restores a limit that Drops have cut, once the trouble is over. Growing back would take many round trips, and in light
+// recovery restores a limit that Drops have cut, once the trouble is over. Growing back would take many round trips, and in light
 // traffic it would never happen. The zero value has seen no trouble.
 //
 // It judges runs of answers without a Drop. If they leave seats to spare for calmTime, the whole limit comes back. If they use all
 // seats, the upstream must show that it has recovered: it answers about as fast as before, with as many requests in flight as it
 // failed with. Nine tenths come back then, so a limit that was itself the cause shrinks each time.
-type comeback struct {
+type recovery struct {
 	before   int       // the limit before the trouble; 0: there is none
 	failedAt int       // the fewest requests in flight at a Drop
 	pressed  mono.Time // the last Drop, or answer that found no seat free
@@ -33,10 +33,10 @@ type comeback struct {
 const usualAnswers = 64
 
 // begins reports whether a Drop under limit would begin new trouble.
-func (c *comeback) begins(limit int) bool { return c.before <= limit }
+func (c *recovery) begins(limit int) bool { return c.before <= limit }
 
 // observe takes an observation made under limit, and returns the higher limit to go back to, or 0.
-func (c *comeback) observe(o Observation, limit int) int {
+func (c *recovery) observe(o Observation, limit int) int {
 	switch {
 	case o.Sample == Ignore:
 		return 0

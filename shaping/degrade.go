@@ -103,27 +103,23 @@ func (d *Degrader) Tick(now mono.Time, load float64) DegradeChange {
 		}
 	}
 	if d.on > 0 && c.From == d.on {
-		d.restoreLocked(now, load)
+		// Turn the highest level off if the load has been low for long enough.
+		switch {
+		case load >= d.levels[d.on-1].At-restoreBelow:
+			d.below = mono.Never
+		case d.below == mono.Never:
+			d.below = now
+		case now.Sub(d.below) >= restoreAfter:
+			d.on--
+			d.below = now
+			if d.on > 0 && load >= d.levels[d.on-1].At-restoreBelow {
+				d.below = mono.Never
+			}
+		}
 	}
 	c.To = d.on
 	d.publishLocked()
 	return c
-}
-
-// restoreLocked switches the highest level off if its time has come.
-func (d *Degrader) restoreLocked(now mono.Time, load float64) {
-	switch {
-	case load >= d.levels[d.on-1].At-restoreBelow:
-		d.below = mono.Never
-	case d.below == mono.Never:
-		d.below = now
-	case now.Sub(d.below) >= restoreAfter:
-		d.on--
-		d.below = now
-		if d.on > 0 && load >= d.levels[d.on-1].At-restoreBelow {
-			d.below = mono.Never
-		}
-	}
 }
 
 func (d *Degrader) forgetLocked() {

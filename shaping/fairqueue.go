@@ -6,16 +6,16 @@ import (
 	"weir/internal/mono"
 )
 
-// virtual is an instant of a lane's virtual time, in which a flow of weight w is served once every unit/w. It may wrap: all
+// virtualTime is an instant of a lane's virtual time, in which a flow of weight w is served once every unit/w. It may wrap: all
 // instants kept at a time are within a few units.
-type virtual uint64
+type virtualTime uint64
 
-const unit virtual = 1 << 32
+const unit virtualTime = 1 << 32
 
-func (v virtual) after(u virtual) bool { return int64(v-u) > 0 }
+func (v virtualTime) after(u virtualTime) bool { return int64(v-u) > 0 }
 
 // step is what a request of weight w is charged.
-func step(w uint64) virtual { return unit / virtual(w) }
+func step(w uint64) virtualTime { return unit / virtualTime(w) }
 
 // credit is how many requests a flow that has been away may have served as if it had waited.
 const credit = 32
@@ -43,8 +43,8 @@ type fairQueue struct {
 
 // lane is a band: v, and the flows that wait there or owe something. What happens in other lanes does not change the order in it.
 type lane struct {
-	v         virtual // the latest start of all that were served
-	floor     virtual // flows that are not known start here, or later if they have more than their credit; v-credit*unit at least
+	v         virtualTime // the latest start of all that were served
+	floor     virtualTime // flows that are not known start here, or later if they have more than their credit; v-credit*unit at least
 	flows     map[uint64]*flow
 	order     laneHeap // those that wait, next to be served first
 	longest   laneHeap // the same, greatest backlog for its weight first
@@ -57,9 +57,9 @@ type lane struct {
 // flow is whoever shares a lane with others.
 type flow struct {
 	id     uint64
-	start  virtual // of its next request
-	turn   uint64  // settles ties: who has had this start for longer
-	weight uint64  // that of its latest request
+	start  virtualTime // of its next request
+	turn   uint64      // settles ties: who has had this start for longer
+	weight uint64      // that of its latest request
 	length int
 	line   list // in the order in which they came
 	at     [2]int
@@ -155,7 +155,7 @@ func (q *fairQueue) push(w *waiter) {
 }
 
 // begin returns the start of f, or if nil of a flow that is not known, should it begin to wait now with a request of weight w.
-func (l *lane) begin(f *flow, w uint64) virtual {
+func (l *lane) begin(f *flow, w uint64) virtualTime {
 	start := l.floor
 	if f != nil {
 		start = f.start
@@ -268,10 +268,10 @@ func (q *fairQueue) ahead(c Class, aging time.Duration, most int) int {
 // ahead is the same within the lane.
 func (l *lane) ahead(c Class, most int) (n int) {
 	mine := l.flows[c.Flow]
-	var start virtual
+	var start virtualTime
 	if mine != nil && mine.length > 0 {
 		n += mine.length
-		start = mine.start + virtual(mine.length)*step(c.weight())
+		start = mine.start + virtualTime(mine.length)*step(c.weight())
 	} else {
 		start = l.begin(mine, c.weight())
 	}
@@ -281,7 +281,7 @@ func (l *lane) ahead(c Class, most int) (n int) {
 		}
 		if f != mine && start.after(f.start) {
 			each := step(f.weight)
-			n += int(min(virtual(f.length), (start-f.start+each-1)/each))
+			n += int(min(virtualTime(f.length), (start-f.start+each-1)/each))
 		}
 	}
 	return n
@@ -311,4 +311,73 @@ func (q *fairQueue) flows() int {
 		n += q.lanes[b].order.len()
 	}
 	return n
+}
+
+// laneHeap is a binary heap of flows, each of which knows its place in it by at. All but top is O(log n).
+type laneHeap struct {
+	flows  []*flow
+	before func(a, b *flow) bool
+	at     int
+}
+
+func (h *laneHeap) len() int { return len(h.flows) }
+
+// top returns the first of all; there must be one.
+func (h *laneHeap) top() *flow { return h.flows[0] }
+
+func (h *laneHeap) push(f *flow) {
+	f.at[h.at] = len(h.flows)
+	h.flows = append(h.flows, f)
+	h.up(f.at[h.at])
+}
+
+func (h *laneHeap) remove(f *flow) {
+	i, last := f.at[h.at], len(h.flows)-1
+	moved := h.flows[last]
+	h.flows[i] = moved
+	moved.at[h.at] = i
+	h.flows[last] = nil
+	h.flows = h.flows[:last]
+	if i < last {
+		h.fix(moved)
+	}
+}
+
+// fix moves f to where it belongs after it has changed.
+func (h *laneHeap) fix(f *flow) {
+	h.up(f.at[h.at])
+	h.down(f.at[h.at])
+}
+
+func (h *laneHeap) up(i int) {
+	for i > 0 {
+		parent := (i - 1) / 2
+		if !h.before(h.flows[i], h.flows[parent]) {
+			return
+		}
+		h.swap(i, parent)
+		i = parent
+	}
+}
+
+func (h *laneHeap) down(i int) {
+	for {
+		child := 2*i + 1
+		if child >= len(h.flows) {
+			return
+		}
+		if child+1 < len(h.flows) && h.before(h.flows[child+1], h.flows[child]) {
+			child++
+		}
+		if !h.before(h.flows[child], h.flows[i]) {
+			return
+		}
+		h.swap(i, child)
+		i = child
+	}
+}
+
+func (h *laneHeap) swap(i, j int) {
+	h.flows[i], h.flows[j] = h.flows[j], h.flows[i]
+	h.flows[i].at[h.at], h.flows[j].at[h.at] = i, j
 }

@@ -177,7 +177,7 @@ func TestResizeForgets(t *testing.T) {
 
 // All goes on as it does when virtual time wraps, and the floor goes with it however long nobody is forgotten.
 func TestVirtualTimeWraps(t *testing.T) {
-	f := func(v virtual) {
+	f := func(v virtualTime) {
 		t.Helper()
 		q := newQueue(100)
 		l := &q.lanes[Normal]
@@ -196,7 +196,7 @@ func TestVirtualTimeWraps(t *testing.T) {
 		}
 	}
 	for _, v := range []int{0, 1 << 32, credit << 32, math.MinInt, -1 << 32, math.MaxInt - 20<<32, -50 << 32} {
-		f(virtual(v))
+		f(virtualTime(v))
 	}
 }
 

@@ -21,9 +21,9 @@ type plainQueue struct {
 }
 
 type plainLane struct {
-	v      virtual
-	floor  virtual // nobody starts earlier
-	starts map[uint64]virtual
+	v      virtualTime
+	floor  virtualTime // nobody starts earlier
+	starts map[uint64]virtualTime
 	turns  map[uint64]int
 }
 
@@ -52,7 +52,7 @@ func (p *plainQueue) push(w *waiter) {
 		if !ok {
 			start = l.floor
 		}
-		if least := l.v - credit*(unit/virtual(w.weight)); least.after(start) {
+		if least := l.v - credit*(unit/virtualTime(w.weight)); least.after(start) {
 			start = least
 		}
 		l.starts[w.id] = start
@@ -130,7 +130,7 @@ func (p *plainQueue) serve(w *waiter, open bool) {
 	if l.starts[w.id].after(l.v) {
 		l.v = l.starts[w.id]
 	}
-	l.starts[w.id] += unit / virtual(w.weight)
+	l.starts[w.id] += unit / virtualTime(w.weight)
 	p.turn++
 	l.turns[w.id] = p.turn
 	p.remove(w)
@@ -152,10 +152,10 @@ func TestFairQueueIsItsModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		aging := time.Duration(rapid.SampledFrom([]int{0, 5, 40}).Draw(t, "ageing"))
 		q, p := newQueue(100), &plainQueue{}
-		v := virtual(rapid.SampledFrom([]int{0, -1, math.MaxInt, -3 << 32, 1 << 40}).Draw(t, "v")) // it is about to wrap, or not
-		floor := v - unit*virtual(rapid.IntRange(0, credit).Draw(t, "credit"))
+		v := virtualTime(rapid.SampledFrom([]int{0, -1, math.MaxInt, -3 << 32, 1 << 40}).Draw(t, "v")) // it is about to wrap, or not
+		floor := v - unit*virtualTime(rapid.IntRange(0, credit).Draw(t, "credit"))
 		for b := range p.bands {
-			p.bands[b] = plainLane{v: v, floor: floor, starts: map[uint64]virtual{}, turns: map[uint64]int{}}
+			p.bands[b] = plainLane{v: v, floor: floor, starts: map[uint64]virtualTime{}, turns: map[uint64]int{}}
 			q.lanes[b].v, q.lanes[b].floor = v, floor
 		}
 		copies := map[*waiter]*waiter{}

@@ -9,15 +9,6 @@ import (
 	"weir/internal/mono"
 )
 
-// Class is a request's flow and priority.
-type Class struct {
-	Band   Band
-	Weight uint16 // relative to other flows in the band; 0 means 1
-	Flow   uint64 // a hash that tells flows apart
-}
-
-func (c Class) weight() uint64 { return uint64(max(1, c.Weight)) }
-
 // Ask is a request for a seat.
 type Ask struct {
 	Class
@@ -34,24 +25,6 @@ type GateConfig struct {
 	Aging     time.Duration // wait after which a lower band shares every 16th seat; 0 is never
 }
 
-// Refusal says why there was no seat.
-type Refusal uint8
-
-const (
-	OK           Refusal = iota // a seat was granted
-	QueueFull                   // the queue was full, and no request could be displaced
-	QueueTimeout                // none came free in time
-	TooLate                     // none would have come free in time: refused at once
-	Displaced                   // pushed out of a full queue by a higher band or a shorter flow
-	Gone                        // its client was gone before a seat came free
-	Refusals     = 6
-)
-
-var refusals = [Refusals]string{"ok", "queue_full", "queue_timeout", "too_late", "displaced", "gone"}
-
-// String returns the name used in metrics and logs.
-func (r Refusal) String() string { return refusals[r] }
-
 // Gate limits concurrent requests and queues the rest fairly. Safe for concurrent use.
 type Gate struct {
 	word  atomic.Uint64         // see word
@@ -67,26 +40,26 @@ type Gate struct {
 	queue   fairQueue
 	waited  uint64
 	refused [Refusals][Bands]uint64
-	pace    pace
-	delay   standing
+	pace    serviceRate
+	delay   standingDelay
 }
 
-// word packs what a decision needs: seats in use (bits 0-30), limit (bits 31-61), and bit 62, somebody waits. While bit 62
+// gateState packs what a decision needs: seats in use (bits 0-30), limit (bits 31-61), and bit 62, somebody waits. While bit 62
 // is set only the holder of the mutex changes it.
-type word uint64
+type gateState uint64
 
 const (
-	waiting  word = 1 << 62
-	maxSeats      = math.MaxInt32
+	waiting  gateState = 1 << 62
+	maxSeats           = math.MaxInt32
 )
 
-func pack(limit, used int, w word) word {
-	return word(limit)<<31 | word(used) | w&waiting
+func pack(limit, used int, w gateState) gateState {
+	return gateState(limit)<<31 | gateState(used) | w&waiting
 }
 
-func (w word) used() int  { return int(w & maxSeats) }
-func (w word) limit() int { return int(w >> 31 & maxSeats) }
-func (w word) room() bool { return w.used() < w.limit() }
+func (w gateState) used() int  { return int(w & maxSeats) }
+func (w gateState) limit() int { return int(w >> 31 & maxSeats) }
+func (w gateState) room() bool { return w.used() < w.limit() }
 
 // Seat is the right to be in progress. Only one copy may call Leave.
 type Seat struct{ gate *Gate }
@@ -134,7 +107,7 @@ func (g *Gate) TryEnter() (Seat, bool) {
 // tryEnter takes a seat if there is room and nobody waits.
 func (g *Gate) tryEnter() bool {
 	for {
-		w := word(g.word.Load())
+		w := gateState(g.word.Load())
 		if w&waiting != 0 || !w.room() {
 			return false
 		}
@@ -151,7 +124,7 @@ func (g *Gate) enqueue(a *Ask, now mono.Time) (*waiter, time.Duration, Refusal) 
 	defer g.mu.Unlock()
 	now = g.clockLocked(now)
 	for {
-		w := word(g.word.Load())
+		w := gateState(g.word.Load())
 		if w&waiting != 0 {
 			break
 		}
@@ -255,7 +228,7 @@ func (s *Seat) Leave(k Sample, rtt time.Duration, now mono.Time) {
 // release gives a seat back and returns how many were in use.
 func (g *Gate) release(now mono.Time) (used int) {
 	for {
-		w := word(g.word.Load())
+		w := gateState(g.word.Load())
 		if w&waiting != 0 {
 			return g.releaseSlow(now)
 		}
@@ -269,7 +242,7 @@ func (g *Gate) releaseSlow(now mono.Time) (used int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for {
-		w := word(g.word.Load()) // the queue may have emptied before the lock was got
+		w := gateState(g.word.Load()) // the queue may have emptied before the lock was got
 		if g.word.CompareAndSwap(uint64(w), uint64(w-1)) {
 			g.grantLocked(g.clockLocked(now))
 			return w.used()
@@ -287,7 +260,7 @@ func (g *Gate) limitLocked(now mono.Time) {
 		limit = min(limit, max(1, g.learnt))
 	}
 	for {
-		w := word(g.word.Load())
+		w := gateState(g.word.Load())
 		if g.word.CompareAndSwap(uint64(w), uint64(pack(limit, w.used(), w))) {
 			break
 		}
@@ -328,7 +301,7 @@ func (g *Gate) grantLocked(now mono.Time) {
 	if g.queue.length == 0 {
 		return
 	}
-	w := word(g.word.Load())
+	w := gateState(g.word.Load())
 	for w.room() {
 		q, open := g.queue.next(now, g.config.Aging)
 		if q == nil {
@@ -353,4 +326,107 @@ func (g *Gate) grantLocked(now mono.Time) {
 func (g *Gate) clockLocked(now mono.Time) mono.Time {
 	g.now = max(g.now, now)
 	return g.now
+}
+
+// await returns w's answer and forgets w. Whatever comes first is it: a seat, a refusal by another request that took its place, its
+// deadline, that its client is gone. Should c panic, w is taken out of the queue, or the seat it has got given back.
+func (g *Gate) await(w *waiter, wait time.Duration, c Client) Refusal {
+	answered := false
+	defer func() {
+		if !answered && !g.abandon(w, Gone) && <-w.answer == OK {
+			g.release(w.arrived)
+		}
+	}()
+	w.timer.Reset(wait)
+	var poll <-chan time.Time
+	if c != nil {
+		w.poll.Reset(pollEvery)
+		poll = w.poll.C
+	}
+	answer := OK
+	for !answered {
+		select {
+		case answer = <-w.answer:
+			answered = true
+		case <-w.timer.C:
+			answer, answered = g.giveUp(w, QueueTimeout), true
+		case <-poll:
+			if c.Gone() {
+				answer, answered = g.giveUp(w, Gone), true
+			} else {
+				w.poll.Reset(pollEvery)
+			}
+		}
+	}
+	w.timer.Stop()
+	w.poll.Stop()
+	g.waiters.Put(w)
+	return answer
+}
+
+// giveUp takes w out of the queue and returns r, or the answer that was given it meanwhile.
+func (g *Gate) giveUp(w *waiter, r Refusal) Refusal {
+	if g.abandon(w, r) {
+		return r
+	}
+	return <-w.answer
+}
+
+// tooLateLocked reports whether a request of class c cannot have a seat within wait: if those who are served before it take longer
+// at twice the rate at which seats were given lately, though all open seats were given in c's band. It says no if the rate is not known.
+func (g *Gate) tooLateLocked(c Class, wait time.Duration) bool {
+	if g.pace.per == 0 {
+		return false
+	}
+	limit := gateState(g.word.Load()).limit()
+	if d, _ := g.pace.expect(g.queue.upTo(c.Band), limit); d/margin < wait {
+		return false // not even if all of them come first
+	}
+	d, _ := g.pace.expect(g.queue.ahead(c, g.config.Aging, scan), limit)
+	return d/margin >= wait
+}
+
+// tuner is an estimator and its mutex.
+type tuner struct {
+	mu        sync.Mutex
+	estimator Estimator
+	limit     int
+}
+
+// observe passes o on to t.
+func (g *Gate) observe(t *tuner, o Observation) {
+	if o.Sample == Drop {
+		t.mu.Lock()
+	} else if !t.mu.TryLock() {
+		return
+	}
+	defer t.mu.Unlock()
+	if limit := t.estimator.Observe(o); limit != t.limit {
+		t.limit = limit
+		g.follow(t, o.Now)
+	}
+}
+
+// follow puts t's limit in force, if t is still the gate's. The caller holds t's mutex.
+func (g *Gate) follow(t *tuner, now mono.Time) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.tuner.Load() == t {
+		g.learnt = t.limit
+		g.limitLocked(g.clockLocked(now))
+	}
+}
+
+// Tune calls f with exclusive access to the estimator, then applies its limit. It returns false if there is no estimator.
+func (g *Gate) Tune(f func(Estimator), now mono.Time) bool {
+	t := g.tuner.Load()
+	if t == nil {
+		return false
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	f(t.estimator)
+	t.limit = t.estimator.Limit()
+	g.follow(t, now)
+	return true
 }

@@ -191,7 +191,7 @@ func compareGate(g *Gate, m *gateModel, all []*request) string {
 	if st.Refused != refused || st.Depth != byBand {
 		return fmt.Sprintf("%+v, want %v refused and %v waiting", st, refused, byBand)
 	}
-	if waits := word(g.word.Load())&waiting != 0; waits != (len(m.queue) > 0) {
+	if waits := gateState(g.word.Load())&waiting != 0; waits != (len(m.queue) > 0) {
 		return fmt.Sprintf("%d wait, and the word says %v", len(m.queue), waits)
 	}
 	return ""

@@ -12,7 +12,7 @@ const ms = mono.Time(time.Millisecond)
 func TestPace(t *testing.T) {
 	f := func(want time.Duration, limit int, grants ...mono.Time) {
 		t.Helper()
-		var p pace
+		var p serviceRate
 		p.begin(0)
 		for _, at := range grants {
 			p.grant(limit, at*ms)
@@ -32,7 +32,7 @@ func TestPace(t *testing.T) {
 }
 
 func TestPaceGrowsWithTheLimit(t *testing.T) {
-	p := pace{per: 8, limit: 10}
+	p := serviceRate{per: 8, limit: 10}
 	f := func(n, limit int, want time.Duration) {
 		t.Helper()
 		if got, _ := p.expect(n, limit); got != want {

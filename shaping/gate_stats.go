@@ -33,7 +33,7 @@ func (s *GateStats) Of(r Refusal) uint64 {
 func (g *Gate) Stats() GateStats {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	w := word(g.word.Load())
+	w := gateState(g.word.Load())
 	s := GateStats{
 		Limit:     w.limit(),
 		HardLimit: g.config.Limit,
@@ -56,7 +56,7 @@ func (g *Gate) Stats() GateStats {
 // the queue was ever empty in that time, so bursts don't count. If no seat was granted, it is the age of the next request. It takes
 // no lock if the queue is empty.
 func (g *Gate) Delay(now mono.Time) time.Duration {
-	if word(g.word.Load())&waiting == 0 {
+	if gateState(g.word.Load())&waiting == 0 {
 		return 0
 	}
 	g.mu.Lock()
@@ -88,7 +88,7 @@ type Forecast struct {
 func (g *Gate) Peek(c Class, now mono.Time) Forecast {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	w := word(g.word.Load())
+	w := gateState(g.word.Load())
 	if w&waiting == 0 && w.room() {
 		return Forecast{AtOnce: true}
 	}
@@ -100,4 +100,21 @@ func (g *Gate) Peek(c Class, now mono.Time) Forecast {
 		f.Wait = d
 	}
 	return f
+}
+
+// Crowds reports whether c's flow is at least half as long, by weight, as the longest in its band. It takes no lock if the queue is
+// empty.
+func (g *Gate) Crowds(c Class) bool {
+	if gateState(g.word.Load())&waiting == 0 {
+		return false
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	l := &g.queue.lanes[c.Band]
+	f := l.flows[c.Flow]
+	if f == nil || f.length == 0 {
+		return false
+	}
+	most := l.longest.top()
+	return 2*uint64(f.length)*most.weight >= uint64(most.length)*f.weight
 }

@@ -124,22 +124,6 @@ type Pacer struct {
 	last   mono.Time // when the last piece goes
 }
 
-// NewPacer returns a pacer that owes nothing.
-func NewPacer(c PacerConfig) (*Pacer, error) {
-	p := &Pacer{}
-	if err := p.Reshape(c, 0); err != nil {
-		return nil, err
-	}
-	return p, nil
-}
-
-// Reserve spends n bytes and says how long to wait, counted from now, before they go. An earlier now than that of another call counts as
-// that one; so does a wait.
-func (p *Pacer) Reserve(n int, now mono.Time) time.Duration {
-	_, wait := p.reserve(n, now)
-	return wait
-}
-
 // reserve books n bytes. It returns where they end, for cancel, and how long after now they may be sent.
 func (p *Pacer) reserve(n int, now mono.Time) (pos int64, wait time.Duration) {
 	p.mu.Lock()
@@ -162,15 +146,6 @@ func shortest(burst, rate int64) time.Duration {
 	return time.Duration(max(0, burst*250e6/rate-1)) // and 1 ns for what until rounds up
 }
 
-// Cancel gives back n bytes, of those that Reserve made wait and whose wait is not over. Who asks later goes that much earlier; who
-// waits already keeps his time. A Turn of a Flow does better.
-func (p *Pacer) Cancel(n int, now mono.Time) {
-	p.mu.Lock()
-	pos := p.booked + p.given
-	p.mu.Unlock()
-	p.cancel(pos, n, now)
-}
-
 // cancel gives back n bytes of those that end at pos. What was given back in between counts as if it had stood before them all.
 func (p *Pacer) cancel(pos int64, n int, now mono.Time) {
 	p.mu.Lock()
@@ -180,14 +155,6 @@ func (p *Pacer) cancel(pos int64, n int, now mono.Time) {
 	p.booked -= back
 	p.given += back
 	p.last = min(p.last, p.clock.at.Add(p.clock.until(p.booked-p.burst)))
-}
-
-// Chunk is how many bytes to write at a time when so many connections write at once: what goes in about 20 ms in all, so that
-// everybody's turn comes soon, but at low rates not less than 2 KiB and at high ones not less than 16; never more than half of Burst or 1 MiB.
-func (p *Pacer) Chunk(connections int) int {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return min(piece(p.clock.rate, p.burst, connections), maxPiece)
 }
 
 // piece is what goes in about 20 ms, shared by so many connections.

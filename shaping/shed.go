@@ -1,6 +1,8 @@
 package shaping
 
 import (
+	"errors"
+	"fmt"
 	"math"
 	"sync"
 	"sync/atomic"
@@ -121,7 +123,14 @@ func (s *Shedder) Tick(now mono.Time, l *Load) {
 		return
 	}
 	s.started, s.at = true, now
-	s.watchLocked(ticks)
+	// Update the mix of bands from what was shed since the last tick.
+	keep := math.Exp(-ticks / mixTicks)
+	for b := range s.mix {
+		m, n := &s.mix[b], s.shed[b].Load()
+		m.shed = m.shed*keep + float64(n-m.counted)
+		m.odds = m.odds*keep + ticks*float64(s.odds[b].Load())/math.MaxUint32
+		m.counted = n
+	}
 	gain := min(maxGain, gainOfRate*s.config.Rate)
 	s.depth = max(0, min(maxDepth, s.depth+gain*ticks*s.excessLocked(l, ticks)))
 	s.publishLocked()
@@ -180,17 +189,6 @@ func (s *Shedder) queueLocked(p Part, aim, ticks float64) float64 {
 		return min(0, x)
 	}
 	return x
-}
-
-// watchLocked takes into account what was shed since the last tick.
-func (s *Shedder) watchLocked(ticks float64) {
-	keep := math.Exp(-ticks / mixTicks)
-	for b := range s.mix {
-		m, n := &s.mix[b], s.shed[b].Load()
-		m.shed = m.shed*keep + float64(n-m.counted)
-		m.odds = m.odds*keep + ticks*float64(s.odds[b].Load())/math.MaxUint32
-		m.counted = n
-	}
 }
 
 // weightsLocked is how many come of each band that may be shed, up to a factor. Of a band of which little could be shed as many are assumed as of the others.
@@ -269,4 +267,36 @@ func (s *Shedder) Stats() (st ShedStats) {
 		st.Shed[b] = s.shed[b].Load()
 	}
 	return st
+}
+
+// ShedConfig configures a Shedder.
+type ShedConfig struct {
+	Threshold   float64        // load in (0,1] at which shedding starts; higher wastes less but reacts later
+	Rate        float64        // in [0,1]: how fast; 0 sheds nothing
+	Multipliers [Bands]float64 // by band, in [0,1]; that of Critical is 0
+}
+
+// Validate checks c. Its errors use the configuration's key names.
+func (c ShedConfig) Validate() error {
+	var errs []error
+	if !(c.Threshold > 0 && c.Threshold <= 1) {
+		errs = append(errs, fmt.Errorf("load_threshold is %v: above 0 and up to 1", c.Threshold))
+	}
+	if !(c.Rate >= 0 && c.Rate <= 1) {
+		errs = append(errs, fmt.Errorf("shedding_rate is %v: 0 (off) to 1", c.Rate))
+	}
+	sum := 0.0
+	for b, m := range c.Multipliers {
+		if !(m >= 0 && m <= 1) {
+			errs = append(errs, fmt.Errorf("multiplier of level %d is %v: 0 (never shed) to 1", b, m))
+		}
+		sum += m
+	}
+	if c.Multipliers[Critical] != 0 {
+		errs = append(errs, errors.New("level 0 (critical) is never shed: its multiplier is 0"))
+	}
+	if c.Rate > 0 && sum == 0 {
+		errs = append(errs, errors.New("no priority level may be shed: give one a multiplier above 0, or shedding_rate 0"))
+	}
+	return errors.Join(errs...)
 }

@@ -31,7 +31,7 @@ type vegas struct {
 	slow     bool    // no longer doubles
 	backoff  int     // answers until the next Drop may count
 	former   float64 // the limit before the upstream slowed down; 0: it has not
-	comeback comeback
+	comeback recovery
 
 	settle  int // answers to leave out yet
 	answers int

@@ -38,50 +38,6 @@ func newWaiter() any {
 	return w
 }
 
-// await returns w's answer and forgets w. Whatever comes first is it: a seat, a refusal by another request that took its place, its
-// deadline, that its client is gone. Should c panic, w is taken out of the queue, or the seat it has got given back.
-func (g *Gate) await(w *waiter, wait time.Duration, c Client) Refusal {
-	answered := false
-	defer func() {
-		if !answered && !g.abandon(w, Gone) && <-w.answer == OK {
-			g.release(w.arrived)
-		}
-	}()
-	w.timer.Reset(wait)
-	var poll <-chan time.Time
-	if c != nil {
-		w.poll.Reset(pollEvery)
-		poll = w.poll.C
-	}
-	answer := OK
-	for !answered {
-		select {
-		case answer = <-w.answer:
-			answered = true
-		case <-w.timer.C:
-			answer, answered = g.giveUp(w, QueueTimeout), true
-		case <-poll:
-			if c.Gone() {
-				answer, answered = g.giveUp(w, Gone), true
-			} else {
-				w.poll.Reset(pollEvery)
-			}
-		}
-	}
-	w.timer.Stop()
-	w.poll.Stop()
-	g.waiters.Put(w)
-	return answer
-}
-
-// giveUp takes w out of the queue and returns r, or the answer that was given it meanwhile.
-func (g *Gate) giveUp(w *waiter, r Refusal) Refusal {
-	if g.abandon(w, r) {
-		return r
-	}
-	return <-w.answer
-}
-
 // A waiter is in two lists at once, each in the order of arrival.
 const (
 	byFlow = iota // of its flow
@@ -120,3 +76,41 @@ func (l *list) remove(w *waiter) {
 	}
 	w.links[l.at] = link{}
 }
+
+// Band is a request's priority. Higher bands are served first.
+type Band uint8
+
+const (
+	Critical Band = iota // the highest
+	High
+	Normal
+	Low
+	Bands = 4
+)
+
+// Class is a request's flow and priority.
+type Class struct {
+	Band   Band
+	Weight uint16 // relative to other flows in the band; 0 means 1
+	Flow   uint64 // a hash that tells flows apart
+}
+
+func (c Class) weight() uint64 { return uint64(max(1, c.Weight)) }
+
+// Refusal says why there was no seat.
+type Refusal uint8
+
+const (
+	OK           Refusal = iota // a seat was granted
+	QueueFull                   // the queue was full, and no request could be displaced
+	QueueTimeout                // none came free in time
+	TooLate                     // none would have come free in time: refused at once
+	Displaced                   // pushed out of a full queue by a higher band or a shorter flow
+	Gone                        // its client was gone before a seat came free
+	Refusals     = 6
+)
+
+var refusals = [Refusals]string{"ok", "queue_full", "queue_timeout", "too_late", "displaced", "gone"}
+
+// String returns the name used in metrics and logs.
+func (r Refusal) String() string { return refusals[r] }

@@ -84,7 +84,7 @@ func check(f io.ReaderAt, size int64) error {
 	if err := c.freelist(h.freelist); err != nil {
 		return err
 	}
-	return c.tree(h.root, 0, span{}, true)
+	return c.tree(h.root, 0, keyRange{}, true)
 }
 
 type checker struct {
@@ -173,7 +173,7 @@ func (c *checker) freelist(id uint64) error {
 }
 
 // tree checks the pages from id down. Those of the root bucket hold buckets, those of these do not.
-func (c *checker) tree(id uint64, depth int, keys span, root bool) error {
+func (c *checker) tree(id uint64, depth int, keys keyRange, root bool) error {
 	if depth == maxDepth {
 		return fmt.Errorf("page %d is too deep", id)
 	}
@@ -195,14 +195,14 @@ func (c *checker) tree(id uint64, depth int, keys span, root bool) error {
 	return nil
 }
 
-func (c *checker) branch(p page, depth int, keys span, root bool) error {
+func (c *checker) branch(p page, depth int, keys keyRange, root bool) error {
 	n := p.count()
 	if n == 0 {
 		return errors.New("a branch without leaves")
 	}
 	key, err := p.branchKey(0)
 	for i := 0; err == nil && i < n; i++ {
-		child, next := span{low: key, high: keys.high}, []byte(nil)
+		child, next := keyRange{low: key, high: keys.high}, []byte(nil)
 		if i+1 < n {
 			if next, err = p.branchKey(i + 1); err != nil {
 				return err
@@ -217,7 +217,7 @@ func (c *checker) branch(p page, depth int, keys span, root bool) error {
 	return err
 }
 
-func (c *checker) leaf(p page, depth int, keys span, root bool) error {
+func (c *checker) leaf(p page, depth int, keys keyRange, root bool) error {
 	for i := range p.count() {
 		key, value, flags, err := p.leafElem(i)
 		if err != nil {
@@ -233,11 +233,11 @@ func (c *checker) leaf(p page, depth int, keys span, root bool) error {
 			return fmt.Errorf("element %d is no bucket", i)
 		}
 		if id := native.Uint64(value); id != 0 {
-			err = c.tree(id, depth+1, span{}, false)
+			err = c.tree(id, depth+1, keyRange{}, false)
 		} else if inner := page(value[bucketSize:]); len(inner) < headSize || inner.flags() != leafPage {
 			err = fmt.Errorf("element %d is no bucket", i)
 		} else {
-			err = c.leaf(inner, depth, span{}, false)
+			err = c.leaf(inner, depth, keyRange{}, false)
 		}
 		if err != nil {
 			return err
@@ -246,13 +246,13 @@ func (c *checker) leaf(p page, depth int, keys span, root bool) error {
 	return nil
 }
 
-// span is where the keys of a page may lie: low ≤ key < high, each greater than the one before. nil is no bound.
-type span struct {
+// keyRange is where the keys of a page may lie: low ≤ key < high, each greater than the one before. nil is no bound.
+type keyRange struct {
 	low, high []byte
 	begun     bool // low is a key of the page itself
 }
 
-func (s *span) next(key []byte) error {
+func (s *keyRange) next(key []byte) error {
 	order := bytes.Compare(s.low, key)
 	if order > 0 || order == 0 && s.begun || s.high != nil && bytes.Compare(key, s.high) >= 0 {
 		return errors.New("its keys are not in order")

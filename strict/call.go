@@ -17,24 +17,24 @@ import (
 // ErrAway means that Redis gave no usable reply in time. The chain was charged at most once.
 var ErrAway = errors.New("strict: no answer from redis")
 
-// away is an ErrAway with its cause.
-type away struct{ cause error }
+// unavailableError is an ErrAway with its cause.
+type unavailableError struct{ cause error }
 
-func (a away) Error() string        { return ErrAway.Error() + ": " + a.cause.Error() }
-func (a away) Is(target error) bool { return target == ErrAway }
-func (a away) Unwrap() error        { return a.cause }
+func (a unavailableError) Error() string        { return ErrAway.Error() + ": " + a.cause.Error() }
+func (a unavailableError) Is(target error) bool { return target == ErrAway }
+func (a unavailableError) Unwrap() error        { return a.cause }
 
 // errGaveUp is the cause of a timeout: the call may still be on its way.
 var errGaveUp = errors.New("timeout")
 
 // These need no allocation.
 var (
-	errOpen     error = away{errors.New("it is down")}
-	errNoServer error = away{errors.New("no server is known yet")}
-	errFull     error = away{errors.New("too many requests wait for it")}
-	errTimeout  error = away{errGaveUp}
-	errNonsense error = away{errors.New("the script gave nonsense")}
-	errClosed   error = away{errors.New("the store is closed")}
+	errOpen     error = unavailableError{errors.New("it is down")}
+	errNoServer error = unavailableError{errors.New("no server is known yet")}
+	errFull     error = unavailableError{errors.New("too many requests wait for it")}
+	errTimeout  error = unavailableError{errGaveUp}
+	errNonsense error = unavailableError{errors.New("the script gave nonsense")}
+	errClosed   error = unavailableError{errors.New("the store is closed")}
 )
 
 // call is one command on its way: of a caller who waits, up to its deadline. Who gives it up leaves it to its sender.
@@ -111,7 +111,7 @@ func (c *call) wait(ctx context.Context, deadline time.Time) (error, bool) {
 	case <-c.timer.C:
 		err = errTimeout
 	case <-ctx.Done():
-		err = away{ctx.Err()}
+		err = unavailableError{ctx.Err()}
 	}
 	if c.state.CompareAndSwap(waiting, abandoned) {
 		return err, false
@@ -171,4 +171,4 @@ func withHost(addr, from string) string {
 }
 
 // answered is the error of a call to which the server said no.
-func answered(err error) error { return away{fmt.Errorf("it answered %w", err)} }
+func answered(err error) error { return unavailableError{fmt.Errorf("it answered %w", err)} }

@@ -3,6 +3,7 @@ package strict
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -86,15 +87,16 @@ func (n *node) send() {
 		case <-n.stop:
 			return
 		case c := <-n.queue:
-			batch = n.exchange(n.gather(append(batch[:0], c)))
+			batch = n.exchange(gather(append(batch[:0], c), n.queue, batchLimit))
 		}
 	}
 }
 
-func (n *node) gather(batch []*call) []*call {
-	for len(batch) < batchLimit {
+// gather adds queued calls to batch, up to limit, without waiting.
+func gather(batch []*call, queue <-chan *call, limit int) []*call {
+	for len(batch) < limit {
 		select {
-		case c := <-n.queue:
+		case c := <-queue:
 			batch = append(batch, c)
 		default:
 			return batch
@@ -132,16 +134,19 @@ func (n *node) exchange(batch []*call) []*call {
 func (n *node) exec(live []*call, cmds []*redis.Cmd) {
 	ctx, cancel := context.WithTimeout(context.Background(), n.store.config.Timeout)
 	defer cancel()
-	var unknown bool
 	err := n.pipe(ctx, live, cmds, false)
-	for _, cmd := range cmds {
-		unknown = unknown || isNoScript(cmd.Err())
-	}
-	if unknown {
+	if slices.ContainsFunc(cmds, func(cmd *redis.Cmd) bool { return isNoScript(cmd.Err()) }) {
 		n.store.stats.scripts.Add(1)
 		err = n.pipe(ctx, live, cmds, true)
 	}
-	n.judge(err, cmds)
+	// The worst outcome in the batch moves the breaker.
+	worst, cause := judge(err), err
+	for _, cmd := range cmds {
+		if v := judge(cmd.Err()); v > worst {
+			worst, cause = v, cmd.Err()
+		}
+	}
+	n.report(worst, cause)
 }
 
 // pipe runs one pipeline: of all commands, or of those that need the script, behind it.
@@ -167,17 +172,6 @@ func (n *node) pipe(ctx context.Context, live []*call, cmds []*redis.Cmd, load b
 		}
 	}
 	return err
-}
-
-// judge moves the breaker by the outcome of a batch.
-func (n *node) judge(err error, cmds []*redis.Cmd) {
-	worst, cause := judge(err), err
-	for _, cmd := range cmds {
-		if v := judge(cmd.Err()); v > worst {
-			worst, cause = v, cmd.Err()
-		}
-	}
-	n.report(worst, cause)
 }
 
 // report counts a failure, and opens the breaker with the last that is tolerated.
@@ -233,7 +227,7 @@ func (n *node) take(c *call, cmd *redis.Cmd) {
 	if errors.As(err, &answer) {
 		n.hand(c, answered(err))
 	} else {
-		n.hand(c, away{err})
+		n.hand(c, unavailableError{err})
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/bits"
 	"strconv"
+	"strings"
 	"time"
 
 	"weir/limiter"
@@ -22,7 +23,7 @@ type Policy struct {
 	kind byte // of the script: t, w, s, c
 
 	// token and leaky buckets
-	pace
+	unitCost
 	full   span
 	wait   int64 // microseconds
 	smooth bool
@@ -77,7 +78,7 @@ func (p *Policy) bucket() error {
 	hi, fine := bits.Mul64(uint64(r.N), 1000)
 	if hi == 0 {
 		g := gcd(fine, uint64(r.Per))
-		p.pace = pace{num: fine / g, per: uint64(r.Per) / g}
+		p.unitCost = unitCost{num: fine / g, per: uint64(r.Per) / g}
 	}
 	if hi != 0 || p.num > maxNum {
 		return fmt.Errorf("rate of %d per %v: too fine for a strict one", r.N, r.Per)
@@ -177,4 +178,108 @@ func appendHex(b []byte, k limiter.Key) []byte {
 		}
 	}
 	return b
+}
+
+// longest is the most that a bucket owes, in microseconds: 2^61 ns, as in package limiter.
+const longest = (1 << 61) / 1000
+
+// exact is what Lua counts up to without rounding: sums of two numbers below half of it are exact.
+const exact = 1 << 53
+
+// span is a length of time or an instant of exactly us + frac/num microseconds, where num is the rate's and 0 ≤ frac < num.
+type span struct {
+	us   int64
+	frac uint64
+}
+
+func (a span) after(b span) bool { return a.us > b.us || a.us == b.us && a.frac > b.frac }
+
+// until is the time from now to the first whole microsecond, of which the server's clock is made, that is not before a.
+func (a span) until(now int64) time.Duration {
+	if a.frac > 0 {
+		a.us++
+	}
+	return time.Duration(a.us-now) * time.Microsecond
+}
+
+// unitCost is a rate made ready: a unit costs per/num microseconds, in lowest terms.
+type unitCost struct{ num, per uint64 }
+
+// cost is the time that n units take to refill, at most longest.
+func (p unitCost) cost(n int64) span {
+	hi, lo := bits.Mul64(uint64(n), p.per)
+	if hi >= p.num {
+		return span{us: longest}
+	}
+	us, frac := bits.Div64(hi, lo, p.num)
+	if us >= longest {
+		return span{us: longest}
+	}
+	return span{int64(us), frac}
+}
+
+// units is how many whole units refill in s, which is no longer than a burst.
+func (p unitCost) units(s span) int64 {
+	hi, lo := bits.Mul64(uint64(s.us), p.num)
+	lo, carry := bits.Add64(lo, s.frac, 0)
+	n, _ := bits.Div64(hi+carry, lo, p.per)
+	return int64(n)
+}
+
+func (p unitCost) add(a, b span) span {
+	s := span{a.us + b.us, a.frac + b.frac}
+	if s.frac >= p.num {
+		s.frac -= p.num
+		s.us++
+	}
+	return s
+}
+
+func (p unitCost) sub(a, b span) span {
+	s := span{a.us - b.us, a.frac - b.frac}
+	if a.frac < b.frac {
+		s.frac += p.num
+		s.us--
+	}
+	return s
+}
+
+func gcd(a, b uint64) uint64 {
+	for b != 0 {
+		a, b = b, a%b
+	}
+	return a
+}
+
+// slots is how many parts the keys of a cluster are in.
+const slots = 1 << 14
+
+// crcTable is of CRC-16/XMODEM, polynomial 0x1021.
+var crcTable = func() (t [256]uint16) {
+	for i := range t {
+		c := uint16(i) << 8
+		for range 8 {
+			if c&0x8000 != 0 {
+				c = c<<1 ^ 0x1021
+			} else {
+				c <<= 1
+			}
+		}
+		t[i] = c
+	}
+	return t
+}()
+
+// slotOf is the slot of a key: of what is between the first brace and the next, unless that is nothing.
+func slotOf(key string) uint16 {
+	if i := strings.IndexByte(key, '{'); i >= 0 {
+		if n := strings.IndexByte(key[i+1:], '}'); n > 0 {
+			key = key[i+1 : i+1+n]
+		}
+	}
+	c := uint16(0)
+	for i := range len(key) {
+		c = c<<8 ^ crcTable[byte(c>>8)^key[i]]
+	}
+	return c % slots
 }

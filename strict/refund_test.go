@@ -15,7 +15,7 @@ import (
 )
 
 // rat is s in microseconds.
-func (p pace) rat(s span) *big.Rat {
+func (p unitCost) rat(s span) *big.Rat {
 	return new(big.Rat).Add(new(big.Rat).SetInt64(s.us), new(big.Rat).SetFrac(new(big.Int).SetUint64(s.frac), new(big.Int).SetUint64(p.num)))
 }
 

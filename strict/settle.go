@@ -77,30 +77,17 @@ func (n *node) settle() {
 		case <-ticker.C:
 			n.renew()
 		case <-n.stop:
-			for {
-				select {
-				case c := <-n.settles:
-					n.write(c)
-				default:
-					return
-				}
+			for len(n.settles) > 0 {
+				n.write(<-n.settles)
 			}
+			return
 		}
 	}
 }
 
 // write sends c and what waits behind it.
 func (n *node) write(c *call) {
-	batch := []*call{c}
-	for len(batch) < settleBatch {
-		select {
-		case c := <-n.settles:
-			batch = append(batch, c)
-			continue
-		default:
-		}
-		break
-	}
+	batch := gather([]*call{c}, n.settles, settleBatch)
 	now, lease := n.now(), n.store.config.Lease.Microseconds()
 	for _, c := range batch {
 		c.args = command(c.args, c.mode, n.store.at(), c.steps, now, lease)
@@ -168,8 +155,8 @@ func (n *node) renew() {
 	}
 }
 
-// held are the seats that this process has in use.
-type held struct {
+// heldSeats are the seats that this process has in use.
+type heldSeats struct {
 	mu    sync.Mutex
 	seats map[uint64]holder
 }
@@ -180,13 +167,13 @@ type holder struct {
 	n    int64
 }
 
-func (h *held) add(seat uint64, key string, n int64) {
+func (h *heldSeats) add(seat uint64, key string, n int64) {
 	h.mu.Lock()
 	h.seats[seat] = holder{seat, key, n}
 	h.mu.Unlock()
 }
 
-func (h *held) remove(seat uint64) bool {
+func (h *heldSeats) remove(seat uint64) bool {
 	h.mu.Lock()
 	_, ok := h.seats[seat]
 	delete(h.seats, seat)
@@ -195,7 +182,7 @@ func (h *held) remove(seat uint64) bool {
 }
 
 // list is what is held, by key.
-func (h *held) list(of func(key string) bool) map[string][]holder {
+func (h *heldSeats) list(of func(key string) bool) map[string][]holder {
 	all := map[string][]holder{}
 	h.mu.Lock()
 	defer h.mu.Unlock()

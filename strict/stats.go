@@ -2,10 +2,9 @@ package strict
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
 	"time"
-
-	"github.com/redis/go-redis/v9"
 )
 
 // Bounds holds the upper bounds of the Stats.Latency buckets. The last bucket has none.
@@ -54,10 +53,7 @@ type counters struct {
 }
 
 func (c *counters) observe(d time.Duration) {
-	i := 0
-	for i < len(Bounds) && d > Bounds[i] {
-		i++
-	}
+	i, _ := slices.BinarySearch(Bounds[:], d)
 	c.latency[i].Add(1)
 	c.latencySum.Add(int64(d))
 }
@@ -94,9 +90,6 @@ func (s *Store) Stats() Stats {
 	return st
 }
 
-// quiet keeps go-redis from writing to stderr: what matters is in Trouble and in our log.
-func quiet() { redis.SetLogger(silence{}) }
+type discardLogger struct{}
 
-type silence struct{}
-
-func (silence) Printf(context.Context, string, ...any) {}
+func (discardLogger) Printf(context.Context, string, ...any) {}

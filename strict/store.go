@@ -1,6 +1,7 @@
 package strict
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/tls"
@@ -9,6 +10,8 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -54,7 +57,7 @@ type Store struct {
 	config Config
 	log    *slog.Logger
 	stats  counters
-	held   held
+	held   heldSeats
 	clock  func() int64 // tests: the server's clock, in microseconds
 
 	view    atomic.Pointer[view]
@@ -93,7 +96,7 @@ func open(c Config, log *slog.Logger, clock func() int64) (*Store, error) {
 	s := &Store{config: c, log: log, clock: clock, nodes: map[string]*node{}, kicks: make(chan struct{}, 1), stop: make(chan struct{})}
 	s.held.seats = map[uint64]holder{}
 	s.Expect(nil)
-	quiet()
+	redis.SetLogger(discardLogger{}) // go-redis would write to stderr; Trouble and our log have what matters
 	s.wg.Go(s.keep)
 	return s, nil
 }
@@ -108,25 +111,16 @@ func (c *Config) complete() error {
 			return fmt.Errorf("redis: address %q is not host:port: %w", a, err)
 		}
 	}
-	if c.Timeout == 0 {
-		c.Timeout = defaultTimeout
-	}
-	if c.Lease == 0 {
-		c.Lease = defaultLease
-	}
-	if c.Prefix == "" {
-		c.Prefix = defaultPrefix
-	}
+	c.Timeout = cmp.Or(c.Timeout, defaultTimeout)
+	c.Lease = cmp.Or(c.Lease, defaultLease)
+	c.Prefix = cmp.Or(c.Prefix, defaultPrefix)
 	switch {
 	case c.Timeout < time.Millisecond || c.Timeout > time.Minute:
 		return fmt.Errorf("redis: timeout of %v: 1ms to 1m are possible", c.Timeout)
 	case c.Lease < 10*c.Timeout || c.Lease > time.Hour:
 		return fmt.Errorf("redis: lease of %v: ten timeouts to 1h are possible", c.Lease)
-	}
-	for _, r := range c.Prefix {
-		if r == '{' || r == '}' {
-			return fmt.Errorf("redis: prefix %q: braces choose the slot of a cluster, and are not possible here", c.Prefix)
-		}
+	case strings.ContainsAny(c.Prefix, "{}"):
+		return fmt.Errorf("redis: prefix %q must not contain braces, which select the cluster slot", c.Prefix)
 	}
 	return nil
 }
@@ -166,15 +160,7 @@ func (s *Store) nodeOf(v *view, key string) *node {
 // Up reports whether every server that is needed can serve every policy.
 func (s *Store) Up() bool {
 	v := s.view.Load()
-	if v == nil {
-		return false
-	}
-	for _, n := range v.nodes {
-		if !n.up() {
-			return false
-		}
-	}
-	return true
+	return v != nil && !slices.ContainsFunc(v.nodes, func(n *node) bool { return !n.up() })
 }
 
 // Wait blocks until the store is Up. If ctx ends first, the error gives the cause.
@@ -243,3 +229,29 @@ func (s *Store) Close(ctx context.Context) error {
 		return fmt.Errorf("redis: closing: %w", ctx.Err())
 	}
 }
+
+// dialer has dial make a connection always: one that failed says why when it is written to or read.
+//
+// The pool of go-redis keeps its own count of dials that failed, and when it is full makes none for a second. This package has a
+// breaker already, and its probe is to notice the return at once.
+func dialer(dial func(ctx context.Context, network, addr string) (net.Conn, error)) func(ctx context.Context, network, addr string) (net.Conn, error) {
+	return func(ctx context.Context, network, addr string) (net.Conn, error) {
+		c, err := dial(ctx, network, addr)
+		if err != nil {
+			return failedConn{err}, nil
+		}
+		return c, nil
+	}
+}
+
+// failedConn is a connection that there is not.
+type failedConn struct{ err error }
+
+func (s failedConn) Read([]byte) (int, error)         { return 0, s.err }
+func (s failedConn) Write([]byte) (int, error)        { return 0, s.err }
+func (s failedConn) Close() error                     { return nil }
+func (s failedConn) LocalAddr() net.Addr              { return &net.TCPAddr{} }
+func (s failedConn) RemoteAddr() net.Addr             { return &net.TCPAddr{} }
+func (s failedConn) SetDeadline(time.Time) error      { return nil }
+func (s failedConn) SetReadDeadline(time.Time) error  { return nil }
+func (s failedConn) SetWriteDeadline(time.Time) error { return nil }

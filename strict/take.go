@@ -42,7 +42,7 @@ func (s *Store) ask(ctx context.Context, mode string, asks []Ask, answers []Answ
 	if v := s.view.Load(); v != nil && !v.cluster() && v.nodes[0].down.Load() {
 		err = errOpen // before anything is made ready
 	} else if v != nil {
-		t := turn{s: s, v: v, ctx: ctx, deadline: start.Add(s.config.Timeout), mode: mode, answers: answers}
+		t := chainCall{s: s, v: v, ctx: ctx, deadline: start.Add(s.config.Timeout), mode: mode, answers: answers}
 		refusedBy, err = t.run(asks)
 	}
 	if err != nil {
@@ -53,8 +53,8 @@ func (s *Store) ask(ctx context.Context, mode string, asks []Ask, answers []Answ
 	return refusedBy, nil
 }
 
-// turn is one chain on its way.
-type turn struct {
+// chainCall is one chain on its way.
+type chainCall struct {
 	s        *Store
 	v        *view
 	ctx      context.Context
@@ -65,7 +65,7 @@ type turn struct {
 }
 
 // run asks the groups of the chain, one a slot, in the order of their first steps. The rest of the groups is not asked where one refuses.
-func (t *turn) run(asks []Ask) (int, error) {
+func (t *chainCall) run(asks []Ask) (int, error) {
 	groups := t.split(asks)
 	for i, c := range groups {
 		got, err := t.send(c, t.s.nodeOf(t.v, c.steps[0].key))
@@ -94,7 +94,7 @@ func (t *turn) run(asks []Ask) (int, error) {
 }
 
 // split makes a call of the steps of each slot; of a single server all slots are one.
-func (t *turn) split(asks []Ask) []*call {
+func (t *chainCall) split(asks []Ask) []*call {
 	groups := t.buf[:0]
 	for i := range asks {
 		a := &asks[i]
@@ -122,7 +122,7 @@ func (t *turn) split(asks []Ask) []*call {
 }
 
 // send asks n and waits. It returns the call with its answer, or an error, and then the call is no longer the caller's.
-func (t *turn) send(c *call, n *node) (*call, error) {
+func (t *chainCall) send(c *call, n *node) (*call, error) {
 	if err := t.submit(c, n); err != nil {
 		releaseCall(c)
 		return nil, err
@@ -130,7 +130,7 @@ func (t *turn) send(c *call, n *node) (*call, error) {
 	return t.await(c, n)
 }
 
-func (t *turn) submit(c *call, n *node) error {
+func (t *chainCall) submit(c *call, n *node) error {
 	if n == nil {
 		return errNoServer
 	}
@@ -139,7 +139,7 @@ func (t *turn) submit(c *call, n *node) error {
 }
 
 // await waits for a call that was submitted to n, and follows it where the answer is elsewhere.
-func (t *turn) await(c *call, n *node) (*call, error) {
+func (t *chainCall) await(c *call, n *node) (*call, error) {
 	for turns := 0; ; turns++ {
 		err, mine := c.wait(t.ctx, t.deadline)
 		again := mine && (c.moved != "" || err == nil && c.reply.refusedBy == notCurrent)
@@ -168,10 +168,10 @@ func (t *turn) await(c *call, n *node) (*call, error) {
 	}
 }
 
-var errElsewhere error = away{errors.New("no server says that the slot is its own")}
+var errElsewhere error = unavailableError{errors.New("no server says that the slot is its own")}
 
 // fill writes the answers of a call of a chain that step refused refused.
-func (t *turn) fill(c *call, refused int) {
+func (t *chainCall) fill(c *call, refused int) {
 	for i := range c.steps {
 		st, raw, a := &c.steps[i], &c.reply.raw[i], &t.answers[c.index[i]]
 		a.Asked = true
@@ -190,7 +190,7 @@ func (t *turn) fill(c *call, refused int) {
 }
 
 // undo gives back what groups spent that were asked before the one that refused, and has those behind it say how they stand.
-func (t *turn) undo(before, behind []*call) {
+func (t *chainCall) undo(before, behind []*call) {
 	type pending struct {
 		c *call
 		n *node
@@ -230,18 +230,13 @@ func (t *turn) undo(before, behind []*call) {
 			t.s.stats.dropped.Add(1)
 		case err == nil:
 			if !give {
-				t.fillStanding(c)
+				for i := range c.steps {
+					st, a := &c.steps[i], &t.answers[c.index[i]]
+					a.Asked, a.Decision = true, st.Policy.stands(&c.reply.raw[i], st.N, c.reply.now)
+				}
 			}
 			releaseCall(c)
 		}
-	}
-}
-
-// fillStanding writes how steps stand that were only looked at.
-func (t *turn) fillStanding(c *call) {
-	for i := range c.steps {
-		st, a := &c.steps[i], &t.answers[c.index[i]]
-		a.Asked, a.Decision = true, st.Policy.stands(&c.reply.raw[i], st.N, c.reply.now)
 	}
 }
 
@@ -260,7 +255,7 @@ func back(c *call) *call {
 }
 
 // abandon gives back what groups spent before the one that got no answer, in the background.
-func (t *turn) abandon(before, behind []*call) {
+func (t *chainCall) abandon(before, behind []*call) {
 	for _, c := range before {
 		if t.mode == modeTake {
 			u := back(c)

@@ -30,25 +30,25 @@ const (
 	callTimeout   = 30 * time.Second       // of one call to the authority
 )
 
-// authority obtains and renews the certificates of its domains. Methods that only read are fine on nil: no ACME.
+// acmeClient obtains and renews the certificates of its domains. Methods that only read are fine on nil: no ACME.
 //
 // It drives autocert.Manager, which keeps the account, orders, challenges and renewal timers, but never from a handshake:
 // the Manager would hold the handshake for as long as an order takes. keep asks it ahead of time and publishes what it gets.
 // The Manager cannot be stopped, so all it does over the network ends when life does.
-type authority struct {
+type acmeClient struct {
 	o       ACMEOptions
 	ca      digest // of the CA file's text
 	log     *slog.Logger
 	manager *autocert.Manager
 	handler http.Handler
-	net     *lifeTransport
+	net     *cancelTransport
 	end     context.CancelFunc
 	certs   map[string]*atomic.Pointer[stdtls.Certificate] // by domain; the map never changes
 }
 
 // openAuthority returns former if the options and the CA file stand, or else a new authority with the certificates that
 // its cache holds. It makes no call over the network.
-func openAuthority(o ACMEOptions, log *slog.Logger, former *authority) (*authority, error) {
+func openAuthority(o ACMEOptions, log *slog.Logger, former *acmeClient) (*acmeClient, error) {
 	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, ForceAttemptHTTP2: true, TLSHandshakeTimeout: callTimeout, IdleConnTimeout: time.Minute}
 	var sum digest
 	if o.CAFile != "" {
@@ -67,7 +67,7 @@ func openAuthority(o ACMEOptions, log *slog.Logger, former *authority) (*authori
 		return former, nil
 	}
 	life, end := context.WithCancel(context.Background())
-	a := &authority{o: o, ca: sum, log: log, net: &lifeTransport{base: transport, life: life}, end: end}
+	a := &acmeClient{o: o, ca: sum, log: log, net: &cancelTransport{base: transport, life: life}, end: end}
 	a.manager = a.newManager(a.net)
 	if o.CacheDir != "" {
 		if err := checkCacheDir(o.CacheDir); err != nil {
@@ -100,7 +100,7 @@ func checkCacheDir(dir string) error {
 }
 
 // cached returns the domain's certificate from the cache if it is there and good, or nil.
-func (a *authority) cached(domain string) *stdtls.Certificate {
+func (a *acmeClient) cached(domain string) *stdtls.Certificate {
 	if a.manager.Cache == nil {
 		return nil
 	}
@@ -115,10 +115,10 @@ func (a *authority) cached(domain string) *stdtls.Certificate {
 	return &cert
 }
 
-func (a *authority) has(name string) bool { return a != nil && a.certs[name] != nil }
+func (a *acmeClient) has(name string) bool { return a != nil && a.certs[name] != nil }
 
 // only returns the one domain, or "" if there are none or several.
-func (a *authority) only() string {
+func (a *acmeClient) only() string {
 	if a == nil || len(a.o.Domains) != 1 {
 		return ""
 	}
@@ -126,7 +126,7 @@ func (a *authority) only() string {
 }
 
 // certificate returns what is in force for the domain, or nil.
-func (a *authority) certificate(domain string) *stdtls.Certificate {
+func (a *acmeClient) certificate(domain string) *stdtls.Certificate {
 	if !a.has(domain) {
 		return nil
 	}
@@ -135,7 +135,7 @@ func (a *authority) certificate(domain string) *stdtls.Certificate {
 
 // run obtains and keeps the certificates of all domains until ctx is done, and leaves no goroutine behind. An order in
 // progress is given up; that takes maxPoll at most. An authority that ran does not run again.
-func (a *authority) run(ctx context.Context, t timing) {
+func (a *acmeClient) run(ctx context.Context, t timing) {
 	stop := context.AfterFunc(ctx, a.end)
 	defer stop()
 	places := make(chan struct{}, 4) // orders at once
@@ -149,7 +149,7 @@ func (a *authority) run(ctx context.Context, t timing) {
 
 // keep publishes the domain's certificate, now and whenever it has been renewed. The less time the certificate has left, the
 // more often keep looks and retries.
-func (a *authority) keep(ctx context.Context, domain string, places chan struct{}, t timing) {
+func (a *acmeClient) keep(ctx context.Context, domain string, places chan struct{}, t timing) {
 	wait := t.acmeRetry
 	for first := true; ctx.Err() == nil; first = false {
 		places <- struct{}{}
@@ -180,7 +180,10 @@ func (a *authority) keep(ctx context.Context, domain string, places chan struct{
 		default:
 			wait = t.acmeRetry
 		}
-		sleep(ctx, pause)
+		select {
+		case <-ctx.Done():
+		case <-time.After(pause):
+		}
 	}
 }
 
@@ -192,10 +195,10 @@ func overdue(c *stdtls.Certificate, now time.Time) bool {
 
 // reorder orders and publishes a certificate now. After a failed renewal autocert waits 30 to 60 minutes, however little time is
 // left, and cannot be hurried. So a second Manager makes the order; the first finds its challenges and its result in the cache.
-func (a *authority) reorder(domain string) error {
+func (a *acmeClient) reorder(domain string) error {
 	life, end := context.WithCancel(a.net.life)
 	defer end()
-	m := a.newManager(&lifeTransport{base: a.net.base, life: life})
+	m := a.newManager(&cancelTransport{base: a.net.base, life: life})
 	m.Cache = cacheWithout{a.manager.Cache, domain}
 	m.HTTPHandler(nil) // enables HTTP-01
 	cert, err := obtain(m, domain)
@@ -218,7 +221,7 @@ func (c cacheWithout) Get(ctx context.Context, key string) ([]byte, error) {
 	return c.Cache.Get(ctx, key)
 }
 
-func (a *authority) newManager(transport *lifeTransport) *autocert.Manager {
+func (a *acmeClient) newManager(transport *cancelTransport) *autocert.Manager {
 	client := &acme.Client{
 		DirectoryURL: cmp.Or(a.o.Directory, autocert.DefaultACMEDirectory),
 		HTTPClient:   &http.Client{Transport: transport, Timeout: callTimeout},
@@ -238,7 +241,7 @@ func obtain(m *autocert.Manager, domain string) (*stdtls.Certificate, error) {
 	})
 }
 
-func (a *authority) publish(domain string, cert *stdtls.Certificate) {
+func (a *acmeClient) publish(domain string, cert *stdtls.Certificate) {
 	old := a.certs[domain].Load()
 	if old != nil && cert.Leaf.NotAfter.Before(old.Leaf.NotAfter) && !cert.Leaf.NotBefore.After(old.Leaf.NotBefore) {
 		cert = old // the Manager has not yet seen what reorder obtained
@@ -256,7 +259,7 @@ func (a *authority) publish(domain string, cert *stdtls.Certificate) {
 }
 
 // http01 adapts autocert's handler, which wants net/http's types and a host without a port.
-func (a *authority) http01(path, host string) ([]byte, bool) {
+func (a *acmeClient) http01(path, host string) ([]byte, bool) {
 	token, ok := strings.CutPrefix(path, challengePath)
 	if a == nil || !ok || !isToken(token) {
 		return nil, false
@@ -269,7 +272,7 @@ func (a *authority) http01(path, host string) ([]byte, bool) {
 		return nil, false
 	}
 	r.Host = strings.ToLower(host)
-	w := answer{header: http.Header{}, status: http.StatusOK}
+	w := responseRecorder{header: http.Header{}, status: http.StatusOK}
 	a.handler.ServeHTTP(&w, r)
 	return w.body.Bytes(), w.status == http.StatusOK
 }
@@ -284,25 +287,25 @@ func isToken(s string) bool {
 	return len(s) > 0 && len(s) <= 128
 }
 
-// answer collects what a handler writes.
-type answer struct {
+// responseRecorder collects what a handler writes.
+type responseRecorder struct {
 	header http.Header
 	status int
 	body   bytes.Buffer
 }
 
-func (w *answer) Header() http.Header         { return w.header }
-func (w *answer) WriteHeader(status int)      { w.status = status }
-func (w *answer) Write(b []byte) (int, error) { return w.body.Write(b) }
+func (w *responseRecorder) Header() http.Header         { return w.header }
+func (w *responseRecorder) WriteHeader(status int)      { w.status = status }
+func (w *responseRecorder) Write(b []byte) (int, error) { return w.body.Write(b) }
 
-// lifeTransport makes calls until life ends; then calls in flight are cut and further ones fail.
-type lifeTransport struct {
+// cancelTransport makes calls until life ends; then calls in flight are cut and further ones fail.
+type cancelTransport struct {
 	base *http.Transport
 	life context.Context
 }
 
 // RoundTrip reads the whole answer, so that no body outlives the call, and bounds how long its reader is told to wait.
-func (t *lifeTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+func (t *cancelTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err := t.life.Err(); err != nil {
 		return nil, err
 	}
@@ -329,7 +332,7 @@ func (t *lifeTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 
 // backoff says how long the client waits before it repeats a call that the authority could not answer; negative gives up,
 // and keep tries again later.
-func (a *authority) backoff(n int, _ *http.Request, _ *http.Response) time.Duration {
+func (a *acmeClient) backoff(n int, _ *http.Request, _ *http.Response) time.Duration {
 	if n > 4 || a.net.life.Err() != nil {
 		return -1
 	}

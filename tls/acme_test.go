@@ -226,7 +226,7 @@ func TestTransportEndsWithItsLife(t *testing.T) {
 	must(t, err)
 	defer ln.Close()
 	life, end := context.WithCancel(context.Background())
-	tr := &lifeTransport{base: &http.Transport{}, life: life}
+	tr := &cancelTransport{base: &http.Transport{}, life: life}
 	got := make(chan error, 1)
 	go func() {
 		r, _ := http.NewRequest("GET", "http://"+ln.Addr().String(), nil)

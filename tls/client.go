@@ -50,7 +50,7 @@ func ClientConfig(o ClientOptions) (*stdtls.Config, error) {
 		return nil, errors.New("client certificate: name both the certificate and the key file, or none")
 	}
 	if o.Cert != "" {
-		k := &keeper{files: Pair{Cert: o.Cert, Key: o.Key}, log: o.Log}
+		k := &clientCert{files: Pair{Cert: o.Cert, Key: o.Key}, log: o.Log}
 		if _, err := k.load(); err != nil {
 			return nil, err
 		}
@@ -59,8 +59,8 @@ func ClientConfig(o ClientOptions) (*stdtls.Config, error) {
 	return c, nil
 }
 
-// keeper holds a client certificate and follows its files.
-type keeper struct {
+// clientCert holds a client certificate and follows its files.
+type clientCert struct {
 	files Pair
 	log   *slog.Logger
 
@@ -87,7 +87,7 @@ func stampOf(path string) fileStamp {
 }
 
 // load reads the files. A client certificate needs no subject alternative name, unlike a server's.
-func (k *keeper) load() (warnings []string, err error) {
+func (k *clientCert) load() (warnings []string, err error) {
 	k.checked = time.Now()
 	k.stamp = stamp{stampOf(k.files.Cert), stampOf(k.files.Key)} // before reading: a change in between is seen next time
 	certPEM, keyPEM, _, err := readPair(k.files)
@@ -103,7 +103,7 @@ func (k *keeper) load() (warnings []string, err error) {
 }
 
 // certificate is GetClientCertificate.
-func (k *keeper) certificate(*stdtls.CertificateRequestInfo) (*stdtls.Certificate, error) {
+func (k *clientCert) certificate(*stdtls.CertificateRequestInfo) (*stdtls.Certificate, error) {
 	k.mu.Lock()
 	warnings, err := k.refreshLocked()
 	cert := k.cert
@@ -117,7 +117,7 @@ func (k *keeper) certificate(*stdtls.CertificateRequestInfo) (*stdtls.Certificat
 	return cert, nil
 }
 
-func (k *keeper) refreshLocked() (warnings []string, err error) {
+func (k *clientCert) refreshLocked() (warnings []string, err error) {
 	if time.Since(k.checked) < clientFileCheck {
 		return nil, nil
 	}

@@ -64,7 +64,7 @@ func TestClientConfigErrors(t *testing.T) {
 func TestClientCertificateFollowsItsFiles(t *testing.T) {
 	c, log := newCA(t, "clients"), newJournal()
 	files := c.files("weir", ask{cn: "first"})
-	k := &keeper{files: files, log: log.logger()}
+	k := &clientCert{files: files, log: log.logger()}
 	if _, err := k.load(); err != nil {
 		t.Fatal(err)
 	}

@@ -45,14 +45,6 @@ func readPair(p Pair) (cert, key []byte, sum digest, err error) {
 	return cert, key, digest(h.Sum(nil)), nil
 }
 
-func loadPair(p Pair) (*pair, error) {
-	cert, key, sum, err := readPair(p)
-	if err != nil {
-		return nil, err
-	}
-	return parsePair(p, cert, key, sum)
-}
-
 // LoadKeyPair reads a certificate chain and its key, in every form that listeners accept. Errors name the file and the cause.
 func LoadKeyPair(p Pair) (*stdtls.Certificate, error) {
 	certPEM, keyPEM, _, err := readPair(p)

@@ -2,8 +2,10 @@ package tls
 
 import (
 	"context"
+	stdtls "crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"net/netip"
@@ -12,6 +14,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"golang.org/x/crypto/acme"
 )
 
 const defaultHandshakeTimeout = 10 * time.Second
@@ -140,8 +144,10 @@ func (m *Mux) Serve(handle func(*Conn)) error {
 			m.admit(c, handle)
 			continue
 		}
-		if m.isClosed() {
+		select {
+		case <-m.closed:
 			return nil
+		default:
 		}
 		if !transient(err) {
 			return fmt.Errorf("accept on %s: %w", m.ln.Addr(), err)
@@ -150,21 +156,10 @@ func (m *Mux) Serve(handle func(*Conn)) error {
 			m.opts.Load().Log.Error("accept: trying again until it works", "address", m.ln.Addr(), "error", err)
 		}
 		pause = min(max(2*pause, 5*time.Millisecond), time.Second)
-		t := time.NewTimer(pause)
 		select {
-		case <-t.C:
+		case <-time.After(pause):
 		case <-m.closed:
-			t.Stop()
 		}
-	}
-}
-
-func (m *Mux) isClosed() bool {
-	select {
-	case <-m.closed:
-		return true
-	default:
-		return false
 	}
 }
 
@@ -236,4 +231,148 @@ func (m *Mux) run(c *Conn, o *MuxOptions, key netip.Addr, handle func(*Conn)) {
 		return
 	}
 	handle(c)
+}
+
+// prepare reads the PROXY header and makes the TLS handshake under one deadline, and reports whether the connection is to
+// be handled. It counts what it refuses, and sets key to the client it counted the connection for.
+func (m *Mux) prepare(c *Conn, o *MuxOptions, key *netip.Addr) bool {
+	c.SetDeadline(time.Now().Add(o.HandshakeTimeout))
+	if o.ProxyProtocol && !m.unwrap(c, o, key) {
+		return false
+	}
+	if o.TLS != nil && !m.shake(c, o) {
+		return false
+	}
+	c.SetDeadline(time.Time{})
+	return true
+}
+
+// unwrap takes the PROXY header of a trusted peer, and looks that others send none.
+func (m *Mux) unwrap(c *Conn, o *MuxOptions, key *netip.Addr) bool {
+	peer := c.Remote
+	if !o.trusts(peer.Addr()) {
+		return m.refuseHeader(c, o)
+	}
+	p, err := readProxyHeader(c.Conn)
+	if err != nil {
+		m.proxy.Add(1)
+		o.Log.Debug("connection refused", "peer", peer, "reason", "proxy_protocol", "error", err)
+		return false
+	}
+	if !p.local {
+		c.Remote, c.Local, c.Offloaded = p.source, p.destination, p.secure
+	}
+	client := o.clientOf(c.Remote.Addr())
+	if !m.clients.enter(client, o.PerIP) {
+		m.perIP.Add(1)
+		return false
+	}
+	*key = client
+	return true
+}
+
+// refuseHeader reports whether the first bytes of a peer that is not trusted are no PROXY header. It takes none of them.
+func (m *Mux) refuseHeader(c *Conn, o *MuxOptions) bool {
+	if c.Raw == nil {
+		return true
+	}
+	var first [12]byte
+	n, err := peek(c.Raw, first[:])
+	if err != nil {
+		m.handshake.Add(1)
+		return false
+	}
+	if opensProxyHeader(first[:n]) {
+		m.proxy.Add(1)
+		o.Log.Debug("connection refused", "peer", c.Remote, "reason", "proxy_protocol", "error", "PROXY header from a peer that is not trusted")
+		return false
+	}
+	return true
+}
+
+const httpOnHTTPS = "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain; charset=utf-8\r\nContent-Length: 23\r\nConnection: close\r\n\r\n" +
+	"this port speaks HTTPS\n"
+
+// shake makes the TLS handshake. A TLS-ALPN-01 challenge ends here: its handshake is the answer.
+func (m *Mux) shake(c *Conn, o *MuxOptions) bool {
+	conf := o.TLS.view.Load().server
+	if o.HTTP2 {
+		conf = o.TLS.view.Load().serverH2
+	}
+	t := stdtls.Server(c.Conn, conf)
+	if err := t.HandshakeContext(context.WithValue(context.Background(), connKey{}, c)); err != nil {
+		m.handshake.Add(1)
+		o.Log.Debug("connection refused", "peer", c.Remote, "reason", "handshake", "error", err)
+		var record stdtls.RecordHeaderError
+		if errors.As(err, &record) && record.Conn != nil && looksLikeHTTP(record.RecordHeader) {
+			io.WriteString(record.Conn, httpOnHTTPS)
+		}
+		return false
+	}
+	c.secure(t)
+	return c.Protocol != acme.ALPNProto
+}
+
+func looksLikeHTTP(first [5]byte) bool {
+	switch string(first[:]) {
+	case "GET /", "HEAD ", "POST ", "PUT /", "OPTIO", "DELET", "PATCH":
+		return true
+	}
+	return false
+}
+
+const defaultIPv6Prefix = 64
+
+// clients counts open connections by client. Entries go when the last connection does, so it holds no more entries than
+// there are connections.
+type clients struct {
+	mu   sync.Mutex
+	open map[netip.Addr]int
+}
+
+// enter counts one more connection of key, or reports false if bound (0: none) are open. An invalid key is nobody in
+// particular and not counted.
+func (c *clients) enter(key netip.Addr, bound int) bool {
+	if !key.IsValid() {
+		return true
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	n := c.open[key]
+	if bound > 0 && n >= bound {
+		return false
+	}
+	c.open[key] = n + 1
+	return true
+}
+
+// leave takes back an enter that succeeded.
+func (c *clients) leave(key netip.Addr) {
+	if !key.IsValid() {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if n := c.open[key]; n > 1 {
+		c.open[key] = n - 1
+	} else {
+		delete(c.open, key)
+	}
+}
+
+// clientKey is whom the connections of an address count for: an IPv4 address itself, also in its IPv6-mapped spelling,
+// and of an IPv6 address the first prefix bits (out of range: 64), since one client has them all.
+func clientKey(a netip.Addr, prefix int) netip.Addr {
+	a = a.Unmap()
+	if !a.Is6() {
+		return a
+	}
+	if prefix <= 0 || prefix > 128 {
+		prefix = defaultIPv6Prefix
+	}
+	p, err := a.WithZone("").Prefix(prefix)
+	if err != nil {
+		panic("BUG: " + err.Error())
+	}
+	return p.Addr()
 }

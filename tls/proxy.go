@@ -26,8 +26,8 @@ var (
 	errBadHeader = errors.New("malformed PROXY header")
 )
 
-// proxied is what a PROXY header says. local means it says nothing of a client: the sender speaks for itself.
-type proxied struct {
+// proxyHeader is what a PROXY header says. local means it says nothing of a client: the sender speaks for itself.
+type proxyHeader struct {
 	source, destination netip.AddrPort
 	local               bool
 	secure              bool // the client speaks TLS with the sender
@@ -36,11 +36,11 @@ type proxied struct {
 // readProxyHeader reads a PROXY header, v1 or v2, and not one byte beyond it: every read asks for no more than what any
 // well-formed header still has to come. (A malformed one may be overrun; then the connection is closed.) A v1 line thus
 // takes some eight reads, which a connection pays once.
-func readProxyHeader(r io.Reader) (proxied, error) {
+func readProxyHeader(r io.Reader) (proxyHeader, error) {
 	var buf [fixedV2 + longestV2]byte
 	n, err := io.ReadFull(r, buf[:shortestV1])
 	if err != nil {
-		return proxied{}, err
+		return proxyHeader{}, err
 	}
 	if bytes.HasPrefix(buf[:n], signatureV2) {
 		return readV2(r, buf[:], n)
@@ -48,24 +48,24 @@ func readProxyHeader(r io.Reader) (proxied, error) {
 	if bytes.HasPrefix(buf[:n], signatureV1) {
 		return readV1(r, buf[:longestV1], n)
 	}
-	return proxied{}, errNoHeader
+	return proxyHeader{}, errNoHeader
 }
 
-func readV2(r io.Reader, buf []byte, n int) (proxied, error) {
+func readV2(r io.Reader, buf []byte, n int) (proxyHeader, error) {
 	if _, err := io.ReadFull(r, buf[n:fixedV2]); err != nil {
-		return proxied{}, err
+		return proxyHeader{}, err
 	}
 	length := int(binary.BigEndian.Uint16(buf[14:]))
 	if length > longestV2 {
-		return proxied{}, errBadHeader
+		return proxyHeader{}, errBadHeader
 	}
 	if _, err := io.ReadFull(r, buf[fixedV2:fixedV2+length]); err != nil {
-		return proxied{}, err
+		return proxyHeader{}, err
 	}
 	return parseProxyHeader(buf[:fixedV2+length])
 }
 
-func readV1(r io.Reader, buf []byte, n int) (proxied, error) {
+func readV1(r io.Reader, buf []byte, n int) (proxyHeader, error) {
 	for {
 		line := buf[:n]
 		end := bytes.IndexByte(line, '\n')
@@ -74,10 +74,10 @@ func readV1(r io.Reader, buf []byte, n int) (proxied, error) {
 		}
 		need := missingV1(line)
 		if end >= 0 || n+need > len(buf) {
-			return proxied{}, errBadHeader
+			return proxyHeader{}, errBadHeader
 		}
 		if _, err := io.ReadFull(r, buf[n:n+need]); err != nil {
-			return proxied{}, err
+			return proxyHeader{}, err
 		}
 		n += need
 	}
@@ -96,7 +96,7 @@ func missingV1(line []byte) int {
 }
 
 // parseV1 is stricter than the parser: single spaces and no field too many.
-func parseV1(line []byte) (proxied, error) {
+func parseV1(line []byte) (proxyHeader, error) {
 	p, err := parseProxyHeader(line)
 	if err == nil && !p.local && bytes.Count(line, []byte(" ")) != 5 {
 		err = errBadHeader
@@ -105,26 +105,26 @@ func parseV1(line []byte) (proxied, error) {
 }
 
 // parseProxyHeader parses a whole header. Addresses other than TCP's are refused.
-func parseProxyHeader(b []byte) (proxied, error) {
+func parseProxyHeader(b []byte) (proxyHeader, error) {
 	r := bytes.NewReader(b)
 	br := bufio.NewReaderSize(r, len(b))
 	h, err := proxyproto.Read(br)
 	if err != nil {
-		return proxied{}, errors.Join(errBadHeader, err)
+		return proxyHeader{}, errors.Join(errBadHeader, err)
 	}
 	if br.Buffered()+r.Len() != 0 {
-		return proxied{}, errBadHeader
+		return proxyHeader{}, errBadHeader
 	}
 	if h.Command.IsLocal() {
-		return proxied{local: true}, nil
+		return proxyHeader{local: true}, nil
 	}
 	src, dst, ok := h.TCPAddrs()
 	if !ok {
-		return proxied{}, errBadHeader
+		return proxyHeader{}, errBadHeader
 	}
-	p := proxied{source: plain(src.AddrPort()), destination: plain(dst.AddrPort())}
+	p := proxyHeader{source: plain(src.AddrPort()), destination: plain(dst.AddrPort())}
 	if !p.source.IsValid() || !p.destination.IsValid() {
-		return proxied{}, errBadHeader
+		return proxyHeader{}, errBadHeader
 	}
 	p.secure = endedTLS(h, p.destination)
 	return p, nil

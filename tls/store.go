@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	stdtls "crypto/tls"
 	"crypto/x509"
-	"fmt"
 	"sync"
 	"sync/atomic"
 )
@@ -18,7 +17,7 @@ type view struct {
 	names       *names
 	clientSum   digest // of the client CA file's text
 	clientRoots *x509.CertPool
-	acme        *authority // nil if off
+	acme        *acmeClient // nil if off
 
 	server, refusal, challenge *stdtls.Config
 	serverH2                   *stdtls.Config // server, with h2
@@ -82,7 +81,11 @@ func load(o Options, old *view) (*view, error) {
 	}
 	v := &view{o: o}
 	for _, files := range o.Certificates {
-		p, err := loadPair(files)
+		cert, key, sum, err := readPair(files)
+		if err != nil {
+			return nil, err
+		}
+		p, err := parsePair(files, cert, key, sum)
 		if err != nil {
 			return nil, err
 		}
@@ -92,7 +95,7 @@ func load(o Options, old *view) (*view, error) {
 		return nil, err
 	}
 	if o.ACME.Enabled {
-		var former *authority
+		var former *acmeClient
 		if old != nil {
 			former = old.acme
 		}
@@ -141,9 +144,7 @@ func (v *view) setTicketKeys(keys [][32]byte) {
 }
 
 func newTicketKey() (k [32]byte) {
-	if _, err := rand.Read(k[:]); err != nil {
-		panic(fmt.Sprintf("BUG: crypto/rand: %v", err)) // crypto/rand promises never to fail
-	}
+	_, _ = rand.Read(k[:]) // never fails
 	return k
 }
 

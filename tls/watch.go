@@ -253,13 +253,3 @@ func (s *Store) refreshClientCALocked(v *view) (changed bool, reports []report) 
 	return true, append(warningReports(roots.Warnings(time.Now())),
 		report{slog.LevelInfo, "client CA picked up, session tickets dropped", []any{"file", v.o.ClientCA}})
 }
-
-// sleep waits for d or for ctx.
-func sleep(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-	case <-t.C:
-	}
-}

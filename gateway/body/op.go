@@ -201,3 +201,58 @@ func meet(p, q []step) bool {
 	}
 	return true
 }
+
+// Apply appends the edited src to dst, which must not overlap it. fill resolves template names and may be nil.
+//
+// Every buffer is reserved in mem before it is allocated; nil is unlimited. On success only dst's growth stays reserved, for the
+// caller to release. On ErrInvalid, ErrDepth, ErrTooLarge or ErrNoRoom, dst is unchanged and nothing stays reserved. If dst has
+// room, documents up to about 64 KiB need no allocation in steady state.
+func (p *Program) Apply(dst, src []byte, fill func(name string) (string, bool), mem Memory) ([]byte, error) {
+	if len(src) > p.limit {
+		return dst, ErrTooLarge
+	}
+	if mem == nil {
+		mem = unbounded{}
+	}
+	s := scratches.Get().(*scratch)
+	defer s.release()
+	if !s.begin(mem, p.longest) || !s.render(p.templates, fill) {
+		return dst, ErrNoRoom
+	}
+	if len(p.passes) == 0 {
+		if err := check(src); err != nil {
+			return dst, err
+		}
+		out, _, ok := grown(mem, dst, len(src), len(dst)+len(src))
+		if !ok {
+			return dst, ErrNoRoom
+		}
+		return append(out, src...), nil
+	}
+	last := len(p.passes) - 1
+	for i, top := range p.passes[:last] {
+		r := rewriter{src: src, dst: s.between[i&1][:0], most: p.limit, scratch: s}
+		err := r.document(top)
+		s.between[i&1] = r.dst
+		s.held += r.held
+		if err != nil {
+			return dst, err
+		}
+		src = r.dst
+	}
+	r := rewriter{src: src, dst: dst, most: len(dst) + p.limit, scratch: s}
+	if err := r.document(p.passes[last]); err != nil {
+		mem.Hold(-r.held)
+		return dst, err
+	}
+	return r.dst, nil
+}
+
+// check returns an error if src is not a JSON document.
+func check(src []byte) error {
+	end, err := skipValue(src, skipSpace(src, 0), 0)
+	if err == nil && skipSpace(src, end) < len(src) {
+		err = ErrInvalid
+	}
+	return err
+}

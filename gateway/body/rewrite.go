@@ -1,5 +1,11 @@
 package body
 
+import (
+	"bytes"
+	"math"
+	"sync"
+)
+
 // rewriter carries one pass over a document.
 type rewriter struct {
 	src  []byte
@@ -258,4 +264,102 @@ func (r *rewriter) array(i int, n *node, depth int) (int, error) {
 		}
 	}
 	return i, nil
+}
+
+// Memory limits the bytes held by documents being edited.
+type Memory interface {
+	// Hold reserves n bytes, or returns false if there is no room. A negative n releases bytes.
+	Hold(n int) bool
+}
+
+// unbounded is what holds for whoever counts nothing.
+type unbounded struct{}
+
+func (unbounded) Hold(int) bool { return true }
+
+// grown returns b with room for n bytes more, in a buffer of at most most bytes, and how many bytes that one has; 0 if b has the room. The old
+// buffer is not given back: it is there until the collector comes. It is not ok if mem has no room.
+func grown(mem Memory, b []byte, n, most int) (_ []byte, size int, ok bool) {
+	if len(b)+n <= cap(b) {
+		return b, 0, true
+	}
+	size = max(len(b)+n, min(2*cap(b), most))
+	if !mem.Hold(size) {
+		return b, 0, false
+	}
+	return append(make([]byte, 0, size), b...), size, true
+}
+
+// scratch is what one Apply needs beside the document.
+type scratch struct {
+	between [2][]byte // documents between passes
+	values  []byte    // what templates became,
+	ends    []int     // and where each ends
+	name    []byte    // a member's name without escapes
+	longest int       // no name that is looked for is longer
+	mem     Memory
+	held    int // by these buffers
+}
+
+// keepScratch is how many bytes of a buffer are kept for the next Apply.
+const keepScratch = 64 << 10
+
+var scratches = sync.Pool{New: func() any { return new(scratch) }}
+
+// begin has mem hold the buffers that are there already. It is not ok if there is no room for them.
+func (s *scratch) begin(mem Memory, longest int) (ok bool) {
+	s.mem, s.longest = mem, longest
+	n := cap(s.between[0]) + cap(s.between[1]) + cap(s.values)
+	if ok = mem.Hold(n); ok {
+		s.held = n
+	}
+	return ok
+}
+
+func (s *scratch) release() {
+	s.mem.Hold(-s.held)
+	for _, b := range []*[]byte{&s.between[0], &s.between[1], &s.values, &s.name} {
+		if cap(*b) > keepScratch {
+			*b = nil
+		}
+		*b = (*b)[:0]
+	}
+	s.ends, s.mem, s.held = s.ends[:0], nil, 0
+	scratches.Put(s)
+}
+
+// render makes the values of templates. It is not ok if there is no room for them.
+func (s *scratch) render(templates []template, fill func(string) (string, bool)) (ok bool) {
+	for _, t := range templates {
+		values, size, ok := grown(s.mem, s.values, t.most(fill), math.MaxInt)
+		if !ok {
+			return false
+		}
+		s.held += size
+		s.values = t.append(values, fill)
+		s.ends = append(s.ends, len(s.values))
+	}
+	return true
+}
+
+// filled returns the value that a set puts.
+func (s *scratch) filled(e *edit) []byte {
+	if e.template < 0 {
+		return e.value
+	}
+	start := 0
+	if e.template > 0 {
+		start = s.ends[e.template-1]
+	}
+	return s.values[start:s.ends[e.template]]
+}
+
+// meant returns what the inside of a name means. It is good until the next call. A name that is too long to be one that is looked for, as an
+// escape has six bytes at most for one, is returned as it is.
+func (s *scratch) meant(raw []byte) []byte {
+	if len(raw) > 6*s.longest || bytes.IndexByte(raw, '\\') < 0 {
+		return raw
+	}
+	s.name = appendMeant(s.name[:0], raw)
+	return s.name
 }

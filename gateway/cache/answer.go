@@ -20,9 +20,6 @@ var outcomeText = [...]string{"pass", "hit", "stale", "miss", "revalidate", "wai
 
 func (o Outcome) String() string { return outcomeText[o] }
 
-// Outcomes are all there are, for counters.
-func Outcomes() []Outcome { return []Outcome{Pass, Hit, Stale, Miss, Revalidate, Wait, Unavailable} }
-
 // forward says why a request was forwarded, in the words of RFC 9211, section 2.2.
 type forward uint8
 
@@ -142,7 +139,7 @@ func (a *Answer) appendForward(b []byte) []byte {
 }
 
 // serve fills a with what is stored, as the request asks for it: with 304 if the client has it, with the part that it wants, or whole.
-func (a *Answer) serve(q *Query, s *stored) {
+func (a *Answer) serve(q *Query, s *variant) {
 	a.age, a.left = s.age(q.Now), s.left(q.Now)
 	if s.unchanged(q.Request) {
 		a.Status, a.Head, a.Length = 304, s.brief, -1

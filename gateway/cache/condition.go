@@ -1,6 +1,9 @@
 package cache
 
-import "time"
+import (
+	"strings"
+	"time"
+)
 
 // weakEqual compares entity tags weakly (RFC 9110, section 8.8.3.2).
 func weakEqual(a, b string) bool { return opaque(a) == opaque(b) }
@@ -33,7 +36,7 @@ func entityTag(s string) bool {
 
 // unchanged reports whether the client has what is stored: its If-None-Match names the entity tag, or, where that is not
 // there, nothing changed since its If-Modified-Since (RFC 9110, section 13.2.2; RFC 9111, section 4.3.2).
-func (s *stored) unchanged(r Fields) bool {
+func (s *variant) unchanged(r Fields) bool {
 	if s.status < 200 || s.status > 299 {
 		return false
 	}
@@ -49,10 +52,7 @@ func (s *stored) unchanged(r Fields) bool {
 		}
 	}
 	v, ok := r.FieldValue("if-modified-since", 0)
-	if !ok {
-		return false
-	}
-	if has2(r, "if-modified-since") { // not one date: not valid
+	if !ok || has2(r, "if-modified-since") { // not one date: not valid
 		return false
 	}
 	if v == s.lastModified && v != "" {
@@ -68,7 +68,7 @@ func has2(r Fields, name string) bool {
 	return ok
 }
 
-func (s *stored) year() int { return time.Unix(s.date, 0).UTC().Year() }
+func (s *variant) year() int { return time.Unix(s.date, 0).UTC().Year() }
 
 // A span is a part of a body: [from, to).
 type span struct{ from, to int64 }
@@ -83,7 +83,7 @@ const (
 
 // part reports what part of the stored body a request asks for. Several ranges are answered with the whole, as RFC 9110,
 // section 14.2 allows, and so is one whose If-Range does not hold.
-func (s *stored) part(r Fields) (span, rangeKind) {
+func (s *variant) part(r Fields) (span, rangeKind) {
 	v, ok := r.FieldValue("range", 0)
 	if !ok || s.status != 200 || has2(r, "range") || !s.ifRange(r) {
 		return span{}, wholeBody
@@ -92,7 +92,7 @@ func (s *stored) part(r Fields) (span, rangeKind) {
 }
 
 // ifRange reports whether If-Range, if it is there, holds (RFC 9110, section 13.1.5): it needs a strong validator.
-func (s *stored) ifRange(r Fields) bool {
+func (s *variant) ifRange(r Fields) bool {
 	v, ok := r.FieldValue("if-range", 0)
 	if !ok {
 		return true
@@ -124,17 +124,10 @@ func parseRange(v string, size int64) (span, rangeKind) {
 		}
 		e = other
 	}
-	dash := 0
-	for dash < len(e) && e[dash] != '-' {
-		dash++
-	}
-	if dash == len(e) {
+	first, last, found := strings.Cut(e, "-")
+	if !found {
 		return span{}, wholeBody
 	}
-	return cutRange(e[:dash], e[dash+1:], size)
-}
-
-func cutRange(first, last string, size int64) (span, rangeKind) {
 	b, ok := number(last)
 	if !ok && last != "" {
 		return span{}, wholeBody

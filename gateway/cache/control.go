@@ -2,7 +2,10 @@ package cache
 
 import (
 	"math"
+	"strings"
 	"time"
+
+	"weir/internal/http1"
 )
 
 // maxSeconds is what longer delta-seconds count as (RFC 9111, section 1.2.2).
@@ -62,28 +65,24 @@ func requestDirectives(r Fields) directives {
 			return d
 		}
 		name, arg, argued := cutDirective(e)
-		d.takeRequest(name, arg, argued)
-	}
-}
-
-func (d *directives) takeRequest(name, arg string, argued bool) {
-	switch {
-	case is(name, "no-cache"):
-		d.flags |= noCache
-	case is(name, "no-store"):
-		d.flags |= noStore
-	case is(name, "only-if-cached"):
-		d.flags |= onlyIfCached
-	case is(name, "max-age"):
-		keep(&d.maxAge, seconds(arg))
-	case is(name, "min-fresh"):
-		keep(&d.minFresh, seconds(arg))
-	case is(name, "stale-if-error"):
-		keep(&d.ifError, seconds(arg))
-	case is(name, "max-stale") && !argued:
-		keep(&d.maxStale, maxSeconds*time.Second)
-	case is(name, "max-stale"):
-		keep(&d.maxStale, seconds(arg))
+		switch {
+		case is(name, "no-cache"):
+			d.flags |= noCache
+		case is(name, "no-store"):
+			d.flags |= noStore
+		case is(name, "only-if-cached"):
+			d.flags |= onlyIfCached
+		case is(name, "max-age"):
+			keep(&d.maxAge, seconds(arg))
+		case is(name, "min-fresh"):
+			keep(&d.minFresh, seconds(arg))
+		case is(name, "stale-if-error"):
+			keep(&d.ifError, seconds(arg))
+		case is(name, "max-stale") && !argued:
+			keep(&d.maxStale, maxSeconds*time.Second)
+		case is(name, "max-stale"):
+			keep(&d.maxStale, seconds(arg))
+		}
 	}
 }
 
@@ -165,16 +164,11 @@ func keep(to *time.Duration, d time.Duration) {
 
 // cutDirective splits name=argument. Quotes around an argument are removed.
 func cutDirective(e string) (name, arg string, argued bool) {
-	for i := 0; i < len(e); i++ {
-		if e[i] == '=' {
-			name, arg = trim(e[:i]), trim(e[i+1:])
-			if n := len(arg); n >= 2 && arg[0] == '"' && arg[n-1] == '"' {
-				arg = arg[1 : n-1]
-			}
-			return name, arg, true
-		}
+	name, arg, argued = strings.Cut(e, "=")
+	if arg = trim(arg); len(arg) >= 2 && arg[0] == '"' && arg[len(arg)-1] == '"' {
+		arg = arg[1 : len(arg)-1]
 	}
-	return e, "", false
+	return trim(name), arg, argued
 }
 
 // seconds reads delta-seconds. What is none counts as 0, so that it makes stale.
@@ -205,26 +199,8 @@ func number(s string) (int64, bool) {
 
 // lowerToken returns a field name in lower case, copied.
 func lowerToken(s string) (string, bool) {
-	b := []byte(s)
-	for i, c := range b {
-		if !tokenByte(c) {
-			return "", false
-		}
-		if 'A' <= c && c <= 'Z' {
-			b[i] = c | 0x20
-		}
+	if !http1.Token(s) {
+		return "", false
 	}
-	return string(b), s != ""
-}
-
-func tokenByte(c byte) bool {
-	switch {
-	case 'a' <= c && c <= 'z', 'A' <= c && c <= 'Z', '0' <= c && c <= '9':
-		return true
-	}
-	switch c {
-	case '!', '#', '$', '%', '&', '\'', '*', '+', '-', '.', '^', '_', '`', '|', '~':
-		return true
-	}
-	return false
+	return strings.Clone(strings.ToLower(s)), true
 }

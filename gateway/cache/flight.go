@@ -1,6 +1,7 @@
 package cache
 
 import (
+	"slices"
 	"time"
 
 	"weir/internal/mono"
@@ -16,10 +17,10 @@ type Flight struct {
 	urlHash uint64
 	second  uint64 // what the request says in the fields by which the latest variant was selected
 	begun   mono.Time
-	since   uint64  // purges before it
-	base    *stored // what is being validated, or would be served on an error
-	head    bool    // HEAD
-	shared  bool    // others may wait for it
+	since   uint64   // purges before it
+	base    *variant // what is being validated, or would be served on an error
+	head    bool     // HEAD
+	shared  bool     // others may wait for it
 
 	why forward // why it went on its way
 
@@ -28,7 +29,7 @@ type Flight struct {
 
 	// For Begin and after it.
 	request Request
-	making  *stored // without its body
+	making  *variant // without its body
 	body    []byte
 	length  int64 // what the body must come to, or -1
 	booked  int64 // bytes counted for head and body
@@ -67,7 +68,7 @@ var fateText = [fates]string{"not asked", "stored", "freshened", "failed", "unma
 
 func (f Fate) String() string { return fateText[f] }
 
-func (c *Cache) newFlight(l *look) *Flight {
+func (c *Cache) newFlight(l *lookupState) *Flight {
 	f := &Flight{cache: c, policy: l.q.Policy, hash: l.hash, begun: l.q.Now, since: c.purges.seq.Load(), base: l.base}
 	f.key = Key{b: append([]byte(nil), l.q.Key.b...), url: l.q.Key.url, origin: l.q.Key.origin}
 	f.urlHash = c.hash(f.key.URL())
@@ -82,16 +83,6 @@ func (c *Cache) newFlight(l *look) *Flight {
 // conditional reports whether the flight asks whether what is stored is still good.
 func (f *Flight) conditional() bool {
 	return f.base != nil && (f.base.etag != "" || f.base.lastModified != "")
-}
-
-// IsCondition reports whether a request field of that lower-case name is left out of a request that goes out for Revalidate, or behind a
-// Stale answer, so that the client's own conditions and ranges do not meddle with the cache's.
-func IsCondition(name string) bool {
-	switch name {
-	case "if-none-match", "if-modified-since", "if-range", "range":
-		return true
-	}
-	return false
 }
 
 // AppendConditions appends the header lines that validate the stored response (RFC 9111, section 4.3.1).
@@ -170,7 +161,7 @@ func (f *Flight) unshare(now mono.Time) {
 // forget removes what the response came instead of.
 func (f *Flight) forget() {
 	if f.base != nil {
-		f.cache.dropVariants(f.hash, func(_ *resource, s *stored) bool { return s == f.base })
+		f.cache.dropVariants(f.hash, func(_ *resource, s *variant) bool { return s == f.base })
 	}
 }
 
@@ -262,4 +253,217 @@ func soloHash(hash uint64, authorized bool) uint64 {
 		return ^hash
 	}
 	return hash
+}
+
+// Fill adds the next piece of the body. It returns false once the response will not be stored.
+func (f *Flight) Fill(p []byte) bool {
+	if f.fate != Stores {
+		return false
+	}
+	if n := len(f.body) + len(p); n > cap(f.body) && !f.grow(n) {
+		f.cache.counters.refused[f.fate].Add(1)
+		f.unshare(f.making.came)
+		f.land(true)
+		f.Abort()
+		return false
+	}
+	f.body = append(f.body, p...)
+	return true
+}
+
+// grow makes room for n bytes in all.
+func (f *Flight) grow(n int) bool {
+	most := f.cache.room(f.policy)
+	if int64(n) > most {
+		f.fate = TooLarge
+		return false
+	}
+	size := int64(max(2*cap(f.body), minBody))
+	if f.length >= 0 { // known, and yet not taken on trust
+		size = min(max(size, firstBody), f.length)
+	}
+	size = max(int64(n), min(size, most))
+	if !f.book(size - int64(cap(f.body))) {
+		f.fate = NoRoom
+		return false
+	}
+	f.body = append(make([]byte, 0, size), f.body...)
+	return true
+}
+
+// book counts n more bytes as on their way, if there is room for them.
+func (f *Flight) book(n int64) bool {
+	c := f.cache
+	most := c.maxFilling.Load()
+	if f.booked+n > firstBody {
+		most -= most / 4 // long bodies to slow clients leave room for short ones
+	}
+	if c.filling.Add(n) > most || c.lent.Load() > int64(c.mem.GetMaximum()) {
+		c.filling.Add(-n)
+		return false
+	}
+	f.booked += n
+	return true
+}
+
+// Body returns the body so far. It is valid until Commit or Abort.
+func (f *Flight) Body() []byte { return f.body }
+
+// Commit ends f and reports whether the response was stored. Use Abort if the body was cut short.
+func (f *Flight) Commit() bool {
+	defer f.Abort()
+	if f.fate != Stores || f.length >= 0 && int64(len(f.body)) != f.length {
+		return false
+	}
+	f.fate = NotAsked
+	s := f.making
+	s.body = &body{bytes: f.body}
+	if n := len(f.body); cap(f.body)-n > n/8 {
+		s.body.bytes = append(make([]byte, 0, n), f.body...)
+	}
+	if !f.store(s, nil) {
+		return false
+	}
+	f.cache.counters.stored.Add(1)
+	if s.reusable(s.came) {
+		f.cache.unmarkSolo(f.soloHash())
+	}
+	return true
+}
+
+// store puts s where it can be found, unless it has been purged or invalidated meanwhile; or, if it was made of what was stored, that is not
+// stored any more.
+func (f *Flight) store(s, of *variant) bool {
+	c, stored := f.cache, false
+	c.purges.mu.RLock()
+	defer c.purges.mu.RUnlock()
+	if !c.purges.hitLocked(f.since, f.key.URL(), s.tags) {
+		c.update(f.hash, func(r *resource) *resource {
+			if of != nil && !r.has(of) {
+				return r
+			}
+			n := r.with(f, s)
+			if stored = c.list(f); stored {
+				return n
+			}
+			return r
+		})
+	}
+	if !stored {
+		c.counters.voided.Add(1)
+	}
+	return stored
+}
+
+// Abort ends f without storing anything, and releases its waiters. After Commit or Abort it does nothing.
+func (f *Flight) Abort() {
+	if f.fate == Stores {
+		f.fate = NotAsked
+	}
+	f.cache.filling.Add(-f.booked)
+	f.booked, f.body, f.making = 0, nil, nil
+	f.land(false)
+}
+
+// launch notes that f is under way, or returns another flight that it may wait for.
+func (c *Cache) launch(f *Flight, wait bool) *Flight {
+	s := c.shard(f.urlHash)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	p := s.spotLocked(f.urlHash)
+	for _, o := range p.flights {
+		if wait && f.shared && o.shared && !o.void && !o.over && o.second == f.second && string(o.key.b) == string(f.key.b) {
+			return o
+		}
+	}
+	p.flights = append(p.flights, f)
+	return nil
+}
+
+// Wait blocks until f ends, d passes or gone, which may be nil, is closed. It returns false if waiting again is pointless: the wait
+// was cut short, or the response cannot be shared.
+func (f *Flight) Wait(d time.Duration, gone <-chan struct{}) (again bool) {
+	s := f.cache.shard(f.urlHash)
+	s.mu.Lock()
+	if f.over {
+		defer s.mu.Unlock()
+		return !f.useless
+	}
+	if f.done == nil {
+		f.done = make(chan struct{})
+	}
+	done := f.done
+	s.mu.Unlock()
+	t := time.NewTimer(d)
+	defer t.Stop()
+	select {
+	case <-done:
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		return !f.useless
+	case <-t.C:
+	case <-gone:
+	}
+	return false
+}
+
+// land takes f off the list and lets those go on who wait. useless says that they will find nothing. Only the first call does anything.
+func (f *Flight) land(useless bool) {
+	s := f.cache.shard(f.urlHash)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if p := s.spots[f.urlHash]; p != nil {
+		if i := slices.Index(p.flights, f); i >= 0 {
+			p.flights = slices.Delete(p.flights, i, i+1)
+			s.tidyLocked(f.urlHash, p)
+		}
+	}
+	f.releaseLocked(useless)
+}
+
+// release lets those go on who wait, though f goes on too.
+func (f *Flight) release() {
+	s := f.cache.shard(f.urlHash)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	f.releaseLocked(true)
+}
+
+func (f *Flight) releaseLocked(useless bool) {
+	if f.over {
+		return
+	}
+	f.over, f.useless = true, useless
+	if f.done != nil {
+		close(f.done)
+	}
+}
+
+// Failed reports whether f was rescued with a stale response. Its waiters may then call Rescue too.
+func (f *Flight) Failed() bool {
+	s := f.cache.shard(f.urlHash)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return f.failed
+}
+
+// Over reports whether f is over, so that Wait returns at once.
+func (f *Flight) Over() bool {
+	s := f.cache.shard(f.urlHash)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return f.over
+}
+
+// Overtake releases f's waiters and returns true if its head arrived before since. It keeps a slow client from holding up others. f
+// continues, and one waiter fetches for the rest.
+func (f *Flight) Overtake(since mono.Time) bool {
+	s := f.cache.shard(f.urlHash)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if f.over || f.landing == 0 || f.landing >= since {
+		return false
+	}
+	f.releaseLocked(false)
+	return true
 }

@@ -51,9 +51,7 @@ func ofTarget(status int) bool {
 // understood reports whether the package knows what a status asks of a cache (RFC 9111, section 5.2.2.3).
 func understood(status int) bool {
 	switch status {
-	case 206, 304, 306:
-		return false
-	case 418:
+	case 206, 304, 306, 418:
 		return false
 	case 421, 422, 426:
 		return true
@@ -150,20 +148,20 @@ func (t *timing) left(now mono.Time) int64 {
 	return int64(d / time.Second)
 }
 
-type use uint8
+type usability uint8
 
 const (
-	useFresh   use = iota
-	useStale       // allowed, with nothing to be done
-	useLenient     // allowed because of load
-	useBehind      // allowed while it is revalidated
-	useRefused     // the client wants it validated
-	useExpired     // must be validated
+	useFresh   usability = iota
+	useStale             // allowed, with nothing to be done
+	useLenient           // allowed because of load
+	useBehind            // allowed while it is revalidated
+	useRefused           // the client wants it validated
+	useExpired           // must be validated
 )
 
 // judge says whether the response may be used at now for a client with wishes d (RFC 9111, sections 4.2 and 5.2.1; RFC 5861, 3). Until lenient it
 // may though it is stale.
-func (t *timing) judge(d *directives, now, lenient mono.Time) use {
+func (t *timing) judge(d *directives, now, lenient mono.Time) usability {
 	switch {
 	case t.always:
 		return useExpired
@@ -172,10 +170,7 @@ func (t *timing) judge(d *directives, now, lenient mono.Time) use {
 	}
 	aged := d.maxAge != none && d.maxStale == none && now.Sub(t.born) > d.maxAge
 	if now < t.fresh {
-		if aged {
-			return useRefused
-		}
-		if d.minFresh != none && t.fresh.Sub(now) < d.minFresh {
+		if aged || d.minFresh != none && t.fresh.Sub(now) < d.minFresh {
 			return useRefused
 		}
 		return useFresh

@@ -1,6 +1,7 @@
 package cache
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -23,7 +24,7 @@ func (f *Flight) storable(r Response, d *directives) Fate {
 		return Forbidden
 	case f.authorized && !d.has(public|mustRevalidate) && d.sMaxAge == none: // section 3.5
 		return Forbidden
-	case !f.policy.StoreCookies && has(r, "set-cookie") && !d.has(public) && d.sMaxAge == none && !d.withholds("set-cookie"):
+	case !f.policy.StoreCookies && has(r, "set-cookie") && !d.has(public) && d.sMaxAge == none && !slices.Contains(d.withheld, "set-cookie"):
 		return Cookie
 	}
 	return Stores
@@ -38,21 +39,12 @@ func endless(r Response) bool {
 
 // presumes reports whether s is stored by what the policy says and not by what the response does, and to a request with a cookie, by which it may
 // not have been selected: then what is one client's might be sent to others.
-func (f *Flight) presumes(s *stored, d *directives) bool {
+func (f *Flight) presumes(s *variant, d *directives) bool {
 	return f.cookie && !f.policy.StoreCookies && !s.explicit && !d.has(public|noCache) && !varies(s.vary, "cookie")
 }
 
-func (d *directives) withholds(name string) bool {
-	for _, w := range d.withheld {
-		if w == name {
-			return true
-		}
-	}
-	return false
-}
-
 // useful reports whether there is a use for s: it is fresh, or may be served stale, or can be validated and the origin wants caches to.
-func (s *stored) useful(d *directives, now mono.Time) bool {
+func (s *variant) useful(d *directives, now mono.Time) bool {
 	return now < s.fresh || now < s.whileRevalidate || now < s.ifError || (s.etag != "" || s.lastModified != "") && (s.explicit || d.has(noCache))
 }
 
@@ -126,7 +118,7 @@ func (m *message) FieldValue(name string, n int) (string, bool) {
 }
 
 // merged returns what is stored with its fields replaced by those of r, but for those that r is no authority for.
-func merged(old *stored, r Response, at instant) *message {
+func merged(old *variant, r Response, at instant) *message {
 	m := &message{status: old.status}
 	for name, value := range old.head.all {
 		low, _ := lowerToken(name)

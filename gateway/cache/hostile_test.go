@@ -50,7 +50,7 @@ func TestPurgeBetweenLookAndFlight(t *testing.T) {
 	s.store("/a", "poison", "cache-control: max-age=10", `etag: "v"`)
 	s.pass(11 * time.Second)
 	q, _ := s.ask("/a")
-	l := look{q: q, hash: s.c.hash(q.Key.b), wants: blank}
+	l := lookupState{q: q, hash: s.c.hash(q.Key.b), wants: blank}
 	l.found = s.c.get(l.hash, q.Key)
 	l.base = l.found.find(q.Request)
 	s.c.Purge(Purge{PurgeURL, "http://h/a"})

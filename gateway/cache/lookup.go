@@ -20,7 +20,7 @@ func (c *Cache) Lookup(q *Query) Answer {
 	if q.Bypass || has(q.Request, "if-match") || has(q.Request, "if-unmodified-since") { // for the origin alone: RFC 9111, section 4.3.2
 		return a
 	}
-	l := look{q: q, hash: maphash.Bytes(c.seed, q.Key.b), wants: requestDirectives(q.Request)}
+	l := lookupState{q: q, hash: maphash.Bytes(c.seed, q.Key.b), wants: requestDirectives(q.Request)}
 	if q.Policy.IgnoreClient {
 		d := blank
 		d.flags = l.wants.flags & (noStore | onlyIfCached)
@@ -62,20 +62,20 @@ func (c *Cache) Lookup(q *Query) Answer {
 	return a
 }
 
-// A look is a look-up under way.
-type look struct {
+// A lookupState is a look-up under way.
+type lookupState struct {
 	q     *Query
 	hash  uint64
 	wants directives
 	found *resource // under the key, or nil
-	base  *stored   // of it what answers the request, or nil
+	base  *variant  // of it what answers the request, or nil
 }
 
 // authorized reports whether the request is one of somebody who is known (RFC 9111, section 3.5).
-func (l *look) authorized() bool { return l.q.Known || has(l.q.Request, "authorization") }
+func (l *lookupState) authorized() bool { return l.q.Known || has(l.q.Request, "authorization") }
 
 // forward makes a an answer for a request that must go to the upstream, or may wait for one that does.
-func (c *Cache) forward(l *look, a *Answer, why forward) {
+func (c *Cache) forward(l *lookupState, a *Answer, why forward) {
 	q := l.q
 	a.why = why
 	if l.wants.has(onlyIfCached) { // RFC 9111, section 5.2.1.7
@@ -103,7 +103,7 @@ func (c *Cache) forward(l *look, a *Answer, why forward) {
 }
 
 // behind returns a flight to revalidate what is served stale, or nil if there is one already.
-func (c *Cache) behind(l *look) *Flight {
+func (c *Cache) behind(l *lookupState) *Flight {
 	if l.q.Request.Method() != "GET" || l.wants.has(noStore) {
 		return nil
 	}

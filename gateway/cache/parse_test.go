@@ -248,7 +248,7 @@ func TestPurgeWire(t *testing.T) {
 }
 
 func TestSecondary(t *testing.T) {
-	v := []varied{{name: "x-a"}, {name: "x-b"}}
+	v := []varyField{{name: "x-a"}, {name: "x-b"}}
 	seen := map[uint64]string{}
 	for _, r := range []*head{get(""), get("", "x-a:"), get("", "x-b:"), get("", "x-a: 1"), get("", "x-b: 1"), get("", "x-a: 1", "x-b: 1"), get("", "x-a: 1, 1"),
 		get("", "x-a: 11")} {

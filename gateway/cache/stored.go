@@ -3,6 +3,7 @@ package cache
 import (
 	"hash/maphash"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -10,11 +11,11 @@ import (
 	"weir/internal/mono"
 )
 
-// A stored response. It does not change once it can be found; what freshens it makes another with the same body.
-type stored struct {
+// A variant is a stored response. It does not change once it can be found; what freshens it makes another with the same body.
+type variant struct {
 	timing
 	status int
-	vary   []varied
+	vary   []varyField
 	tags   []string
 
 	head  lines // to be sent with the body: no hop-by-hop fields, no Content-Length, no Age
@@ -39,7 +40,7 @@ type resource struct {
 	url      int // length of the URL in key
 	hash     uint64
 	urlHash  uint64
-	variants []*stored
+	variants []*variant
 }
 
 // What is kept beside the bytes counted one by one, estimated with room to spare: the structs, an entry of the table, its queue and its sketch.
@@ -58,7 +59,7 @@ func (r *resource) weight() uint32 {
 	return uint32(min(n, 1<<32-1))
 }
 
-func (s *stored) weight() int64 {
+func (s *variant) weight() int64 {
 	n := int64(variantOverhead + cap(s.head) + cap(s.brief) + s.size() + len(s.etag) + len(s.lastModified))
 	for i := range s.vary {
 		n += int64(48 + len(s.vary[i].name) + len(s.vary[i].value))
@@ -70,7 +71,7 @@ func (s *stored) weight() int64 {
 }
 
 // size is the memory of the body; 0 while it is on its way.
-func (s *stored) size() int {
+func (s *variant) size() int {
 	if s.body == nil {
 		return 0
 	}
@@ -78,7 +79,7 @@ func (s *stored) size() int {
 }
 
 // find returns the latest variant that answers a request, or nil.
-func (r *resource) find(req Fields) *stored {
+func (r *resource) find(req Fields) *variant {
 	for _, s := range r.variants {
 		if selects(s.vary, req) {
 			return s
@@ -89,16 +90,16 @@ func (r *resource) find(req Fields) *stored {
 
 // with returns r with a response in it, in place of those that answer the same requests and of what it revalidated. It is r
 // itself if something later is there. r may be nil.
-func (r *resource) with(f *Flight, s *stored) *resource {
-	n := &resource{key: f.key.b, url: f.key.url, hash: f.hash, urlHash: f.urlHash, variants: []*stored{s}}
+func (r *resource) with(f *Flight, s *variant) *resource {
+	n := &resource{key: f.key.b, url: f.key.url, hash: f.hash, urlHash: f.urlHash, variants: []*variant{s}}
 	if r == nil || !r.is(&f.key) {
 		return n
 	}
 	for _, v := range r.variants {
-		if sameSelection(v.vary, s.vary) && v.came > s.came {
+		if slices.Equal(v.vary, s.vary) && v.came > s.came {
 			return r // what came later is there already
 		}
-		if !sameSelection(v.vary, s.vary) && v != f.base && len(n.variants) < maxVariants {
+		if !slices.Equal(v.vary, s.vary) && v != f.base && len(n.variants) < maxVariants {
 			n.variants = append(n.variants, v)
 		}
 	}
@@ -106,8 +107,8 @@ func (r *resource) with(f *Flight, s *stored) *resource {
 }
 
 // without returns r without the variants that drop says, r itself if there are none, or nil if nothing is left.
-func (r *resource) without(drop func(*stored) bool) *resource {
-	var left []*stored
+func (r *resource) without(drop func(*variant) bool) *resource {
+	var left []*variant
 	for _, v := range r.variants {
 		if !drop(v) {
 			left = append(left, v)
@@ -124,7 +125,7 @@ func (r *resource) without(drop func(*stored) bool) *resource {
 	return &n
 }
 
-func (r *resource) has(s *stored) bool { return r != nil && slices.Contains(r.variants, s) }
+func (r *resource) has(s *variant) bool { return r != nil && slices.Contains(r.variants, s) }
 
 func (r *resource) is(k *Key) bool { return r.url == k.url && string(r.key) == string(k.b) }
 
@@ -137,14 +138,24 @@ func (r *resource) secondary(seed maphash.Seed, req Fields) uint64 {
 }
 
 // assess says how long a response may be used, and how it can be validated. d is what the response says.
-func (f *Flight) assess(r Response, d *directives, at instant) *stored {
-	s := &stored{status: r.Status(), timing: timingOf(f.policy, r, d, f.begun, at), came: at.mono}
-	s.setValidators(r, at)
+func (f *Flight) assess(r Response, d *directives, at instant) *variant {
+	s := &variant{status: r.Status(), timing: timingOf(f.policy, r, d, f.begun, at), came: at.mono}
+	if v := first(r, "etag"); entityTag(v) {
+		s.etag = string([]byte(v))
+	}
+	s.date = at.wall
+	if sec, ok := fieldDate(r, "date", at); ok {
+		s.date = sec
+	}
+	s.modified = s.date
+	if sec, ok := fieldDate(r, "last-modified", at); ok {
+		s.lastModified, s.modified = string([]byte(first(r, "last-modified"))), sec
+	}
 	return s
 }
 
 // complete adds to s what is stored of a response, but for the body.
-func (f *Flight) complete(s *stored, r Response, d *directives, at instant) Fate {
+func (f *Flight) complete(s *variant, r Response, d *directives, at instant) Fate {
 	var ok bool
 	if s.vary, ok = f.selecting(r); !ok || len(s.vary) > maxVaryFields {
 		return Varies
@@ -164,13 +175,21 @@ func (f *Flight) complete(s *stored, r Response, d *directives, at instant) Fate
 		head = head.add("Date", time.Unix(at.wall, 0).UTC().Format(imfLayout))
 	}
 	s.head = append(make(lines, 0, len(head)), head...)
-	s.setBrief()
+	// The head for a 304 omits the fields that describe the body (RFC 9110, section 15.4.5).
+	b := make(lines, 0, len(s.head))
+	for name, value := range s.head.all {
+		if describes(name) || s.etag != "" && is(name, "last-modified") {
+			continue
+		}
+		b = b.add(name, value)
+	}
+	s.brief = append(make(lines, 0, len(b)), b...)
 	return Stores
 }
 
 // selecting returns what the response was selected by. A flight behind an answer has no request any more; it can store what
 // varies by the same fields as what it revalidates.
-func (f *Flight) selecting(r Response) ([]varied, bool) {
+func (f *Flight) selecting(r Response) ([]varyField, bool) {
 	if f.request != nil {
 		return selecting(r, f.request)
 	}
@@ -179,20 +198,6 @@ func (f *Flight) selecting(r Response) ([]varied, bool) {
 		return f.base.vary, true
 	}
 	return v, ok && len(v) == 0
-}
-
-func (s *stored) setValidators(r Response, at instant) {
-	if v := first(r, "etag"); entityTag(v) {
-		s.etag = string([]byte(v))
-	}
-	s.date = at.wall
-	if sec, ok := fieldDate(r, "date", at); ok {
-		s.date = sec
-	}
-	s.modified = s.date
-	if sec, ok := fieldDate(r, "last-modified", at); ok {
-		s.lastModified, s.modified = string([]byte(first(r, "last-modified"))), sec
-	}
 }
 
 // connectionNames returns the lower-case names that Connection lists.
@@ -235,18 +240,6 @@ func begins(name, prefix string) bool {
 	return len(name) > len(prefix) && is(name[:len(prefix)], prefix)
 }
 
-// setBrief makes the head for 304: what describes the body is left out (RFC 9110, section 15.4.5).
-func (s *stored) setBrief() {
-	b := make(lines, 0, len(s.head))
-	for name, value := range s.head.all {
-		if describes(name) || s.etag != "" && is(name, "last-modified") {
-			continue
-		}
-		b = b.add(name, value)
-	}
-	s.brief = append(make(lines, 0, len(b)), b...)
-}
-
 // describes reports whether a field says something of the body.
 func describes(name string) bool {
 	switch {
@@ -268,18 +261,11 @@ func tagsOf(r Fields, field string) (tags []string, ok bool) {
 		if !more {
 			return tags, true
 		}
-		for v != "" {
-			n := 0
-			for n < len(v) && v[n] != ' ' && v[n] != ',' && v[n] != '\t' {
-				n++
-			}
-			if n > maxTagLength || n > 0 && len(tags) == maxTags {
+		for tag := range strings.FieldsFuncSeq(v, func(c rune) bool { return c == ' ' || c == ',' || c == '\t' }) {
+			if len(tag) > maxTagLength || len(tags) == maxTags {
 				return nil, false
 			}
-			if n > 0 {
-				tags = append(tags, string([]byte(v[:n])))
-			}
-			v = v[min(n+1, len(v)):]
+			tags = append(tags, strings.Clone(tag))
 		}
 	}
 }

@@ -1,6 +1,11 @@
 package cache
 
-import "strings"
+import (
+	"slices"
+	"strings"
+
+	"weir/internal/http1"
+)
 
 // targetedDirectives reads a targeted field (RFC 9213). It is a Dictionary of Structured Fields (RFC 9651); one that is empty
 // or has any fault is as if it were not there. A member of a type that its directive does not have is left out; of several with
@@ -29,20 +34,11 @@ func targetedDirectives(r Fields, name string) (directives, bool) {
 	d := blank
 	d.targeted = true
 	for i, m := range members {
-		if !repeated(members[i+1:], m.key) {
+		if !slices.ContainsFunc(members[i+1:], func(later member) bool { return later.key == m.key }) {
 			d.takeMember(m)
 		}
 	}
 	return d, len(members) > 0
-}
-
-func repeated(later []member, key string) bool {
-	for _, m := range later {
-		if m.key == key {
-			return true
-		}
-	}
-	return false
 }
 
 // takeMember takes a directive. ?0 is one that is not there.
@@ -208,7 +204,7 @@ func (p *parser) bare() (sfKind, string, bool) {
 		k, _, ok := p.number()
 		return sfOther, "", ok && k != sfOther
 	case lower(c) || 'A' <= c && c <= 'Z' || c == '*':
-		p.while(func(c byte) bool { return tokenByte(c) || c == ':' || c == '/' })
+		p.while(func(c byte) bool { return http1.Token([]byte{c}) || c == ':' || c == '/' })
 		return sfOther, "", true
 	}
 	return sfOther, "", false

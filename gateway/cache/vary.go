@@ -1,17 +1,20 @@
 package cache
 
-import "hash/maphash"
+import (
+	"hash/maphash"
+	"slices"
+)
 
-// A varied is a request field that a stored response was selected by, with what the request said then: all values as one list,
+// A varyField is a request field that a stored response was selected by, with what the request said then: all values as one list,
 // without the space around its elements.
-type varied struct {
+type varyField struct {
 	name, value string
 	present     bool
 }
 
 // selecting returns what the response was selected by (RFC 9111, section 4.1): the fields that its Vary names, as r has them.
 // It is not ok if Vary says that it cannot be known, or is malformed.
-func selecting(resp, r Fields) (v []varied, ok bool) {
+func selecting(resp, r Fields) (v []varyField, ok bool) {
 	for l := listOf(resp, "vary"); ; {
 		e, more := l.next()
 		if !more {
@@ -27,18 +30,13 @@ func selecting(resp, r Fields) (v []varied, ok bool) {
 	}
 }
 
-func varies(v []varied, name string) bool {
-	for i := range v {
-		if v[i].name == name {
-			return true
-		}
-	}
-	return false
+func varies(v []varyField, name string) bool {
+	return slices.ContainsFunc(v, func(f varyField) bool { return f.name == name })
 }
 
 // asked returns what the request says in a field.
-func asked(r Fields, name string) varied {
-	a := varied{name: name, present: has(r, name)}
+func asked(r Fields, name string) varyField {
+	a := varyField{name: name, present: has(r, name)}
 	var b []byte
 	for l := listOf(r, name); ; {
 		e, ok := l.next()
@@ -54,7 +52,7 @@ func asked(r Fields, name string) varied {
 }
 
 // selects reports whether a request that says r is answered by a response that was selected by v. It does not allocate.
-func selects(v []varied, r Fields) bool {
+func selects(v []varyField, r Fields) bool {
 	for i := range v {
 		if !v[i].matches(r) {
 			return false
@@ -63,7 +61,7 @@ func selects(v []varied, r Fields) bool {
 	return true
 }
 
-func (v *varied) matches(r Fields) bool {
+func (v *varyField) matches(r Fields) bool {
 	one, ok := r.FieldValue(v.name, 0)
 	if !ok || !v.present {
 		return ok == v.present
@@ -92,7 +90,7 @@ func (v *varied) matches(r Fields) bool {
 
 // secondary hashes what r says in the fields that v names, so that requests that would be answered alike have the same. It is
 // what may be known of a response that is still on its way.
-func secondary(seed maphash.Seed, v []varied, r Fields) uint64 {
+func secondary(seed maphash.Seed, v []varyField, r Fields) uint64 {
 	if len(v) == 0 {
 		return 0
 	}
@@ -118,27 +116,6 @@ func secondary(seed maphash.Seed, v []varied, r Fields) uint64 {
 }
 
 // sameFields reports whether two responses are selected by the same fields.
-func sameFields(a, b []varied) bool {
-	if len(a) != len(b) {
-		return false
-	}
-	for i := range a {
-		if !varies(b, a[i].name) {
-			return false
-		}
-	}
-	return true
-}
-
-// sameSelection reports whether two responses answer the same requests.
-func sameSelection(a, b []varied) bool {
-	if len(a) != len(b) {
-		return false
-	}
-	for i := range a {
-		if a[i] != b[i] {
-			return false
-		}
-	}
-	return true
+func sameFields(a, b []varyField) bool {
+	return len(a) == len(b) && !slices.ContainsFunc(a, func(f varyField) bool { return !varies(b, f.name) })
 }

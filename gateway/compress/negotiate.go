@@ -3,6 +3,8 @@ package compress
 import (
 	"fmt"
 	"strings"
+
+	"weir/internal/http1"
 )
 
 // Coding is a content coding.
@@ -89,7 +91,7 @@ func Negotiate(acceptEncoding string, preferred []Coding) Coding {
 func element(e string) (name string, weight int, ok bool) {
 	name, q, weighted := strings.Cut(e, ";")
 	name = trim(name)
-	if !token(name) {
+	if !http1.Token(name) {
 		return "", 0, false
 	}
 	if !weighted {
@@ -119,14 +121,3 @@ func qvalue(s string) (int, bool) {
 }
 
 func trim(s string) string { return strings.Trim(s, " \t") }
-
-// token reports whether s is a token (RFC 9110, 5.6.2).
-func token(s string) bool {
-	for i := 0; i < len(s); i++ {
-		c := s[i]
-		if c <= ' ' || c >= 0x7f || strings.IndexByte("\"(),/:;<=>?@[\\]{}", c) >= 0 {
-			return false
-		}
-	}
-	return s != ""
-}

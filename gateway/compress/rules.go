@@ -4,18 +4,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"weir/internal/http1"
 )
-
-// DefaultTypes are media types that are large as text and not compressed by themselves. Server-sent events are not among
-// them: each stream would hold an encoder for as long as it lasts.
-var DefaultTypes = []string{
-	"text/html", "text/css", "text/plain", "text/javascript", "text/xml", "text/csv", "text/markdown",
-	"application/json", "application/*+json", "application/x-ndjson", "application/javascript", "application/xml", "application/*+xml",
-	"application/wasm", "application/yaml", "image/svg+xml",
-}
-
-// DefaultMinimum is the length in bytes below which compression saves no packet.
-const DefaultMinimum = 1024
 
 // Rules say which responses may be compressed. They are immutable and safe for concurrent use.
 type Rules struct {
@@ -39,8 +30,8 @@ func NewRules(types []string, minimum int64) (*Rules, error) {
 	for _, t := range types {
 		top, sub, ok := strings.Cut(t, "/")
 		suffix, wild := strings.CutPrefix(sub, "*")
-		if !ok || !token(top) || strings.Contains(top, "*") || strings.Contains(suffix, "*") ||
-			!wild && !token(sub) || wild && suffix != "" && (suffix[0] != '+' || !token(suffix[1:])) {
+		if !ok || !http1.Token(top) || strings.Contains(top, "*") || strings.Contains(suffix, "*") ||
+			!wild && !http1.Token(sub) || wild && suffix != "" && (suffix[0] != '+' || !http1.Token(suffix[1:])) {
 			return nil, fmt.Errorf("%q is no media type; write text/html, text/* or application/*+json", t)
 		}
 		m := mediaType{prefix: top + "/", suffix: suffix}
@@ -117,4 +108,36 @@ func directive(s string) (first, rest string) {
 		}
 	}
 	return s, ""
+}
+
+// Dropped lists the header and trailer fields that compression invalidates: framing, coding, ranges and digests (RFC 9530). Do not
+// modify it.
+var Dropped = []string{"content-length", "content-encoding", "accept-ranges", "content-md5", "digest", "content-digest", "repr-digest"}
+
+// AppendWeakTag appends the weak form of etag. It returns false for a malformed tag, which the caller must drop.
+func AppendWeakTag(dst []byte, etag string) (_ []byte, ok bool) {
+	opaque, weak := strings.CutPrefix(etag, "W/")
+	if len(opaque) < 2 || opaque[0] != '"' || strings.IndexByte(opaque[1:], '"') != len(opaque)-2 {
+		return dst, false
+	}
+	if !weak {
+		dst = append(dst, "W/"...)
+	}
+	return append(dst, etag...), true
+}
+
+// AppendVary appends vary, a comma-separated list that may be empty, adding Accept-Encoding if needed.
+func AppendVary(dst []byte, vary string) []byte {
+	dst = append(dst, vary...)
+	for rest, more := vary, true; more; {
+		var name string
+		name, rest, more = strings.Cut(rest, ",")
+		if name = trim(name); name == "*" || strings.EqualFold(name, "accept-encoding") {
+			return dst
+		}
+	}
+	if vary != "" {
+		dst = append(dst, ", "...)
+	}
+	return append(dst, "Accept-Encoding"...)
 }

@@ -106,7 +106,7 @@ func (c *cell) far(d float64) bool {
 }
 
 // tell writes a record of c, and changes what the others are taken to know.
-func (f *Fleet) tell(c *cell, now mono.Time, w *writer) {
+func (f *Fleet) tell(c *cell, now mono.Time, w *recordBatch) {
 	c.wroteD = packLog(c.slow)
 	d := unpack(c.wroteD)
 	c.rate = c.weight(d)
@@ -154,7 +154,7 @@ func (f *Fleet) adopt(c *cell, l line, d float64, now mono.Time) {
 		c.gains = c.gains[:0]
 	}
 	c.demand = min(c.demand, d)
-	g := gain{l, d, gains, now.Add(hold)}
+	g := pendingGain{l, d, gains, now.Add(hold)}
 	if len(c.gains) == 0 {
 		f.gaining = append(f.gaining, c)
 	}
@@ -190,7 +190,7 @@ func (c *cell) active(d float64) bool {
 	return (c.level < 0.9*c.of.size || c.told.s > 0 || c.of.kind == kindSeats && c.used != c.told.c) && !c.far(d)
 }
 
-func (w *writer) add(c *cell, now mono.Time) {
+func (w *recordBatch) add(c *cell, now mono.Time) {
 	after := c.level - (c.told.on(now) - c.self.on(now)) // when this is known to all
 	w.records = append(w.records, record{
 		limit: c.of.id, key: c.key, count: uint64(max(0, c.told.c) * 256), slope: c.wroteS, demand: c.wroteD,

@@ -12,24 +12,24 @@ import (
 type window struct {
 	start, end mono.Time // end 0: not windowed
 	number     int64
-	cur        float64 // charged in it, by all
-	before     float64 // fixed: what this node spent in it in an earlier life, as others told
-	refill     float64 // sliding: what comes back in it, a second
-	soon       float64 // sliding: what comes back in the mean until shares are next looked at, a second
-	mine       float64 // sliding: of what I had not told, what comes back in it, a second
-	again      float64 // sliding: what is charged to me again in it, a second
-	ring       []part  // sliding: the windows before, by number
+	cur        float64     // charged in it, by all
+	before     float64     // fixed: what this node spent in it in an earlier life, as others told
+	refill     float64     // sliding: what comes back in it, a second
+	soon       float64     // sliding: what comes back in the mean until shares are next looked at, a second
+	mine       float64     // sliding: of what I had not told, what comes back in it, a second
+	again      float64     // sliding: what is charged to me again in it, a second
+	ring       []subWindow // sliding: the windows before, by number
 }
 
-// part is a sub-window that still counts. What was spent in it counts for a window after its end and comes back evenly during the
+// subWindow is a sub-window that still counts. What was spent in it counts for a window after its end and comes back evenly during the
 // sub-window that follows: no sooner than a window after it was spent, and no later than a window and two sub-windows.
-type part struct {
+type subWindow struct {
 	total float64 // charged by all, as told
 	own   float64 // gained in it of what I have not told
 	back  float64 // spent in it, told and given back: charged to me again when what was told comes back
 }
 
-func (w *window) part(number int64) *part {
+func (w *window) part(number int64) *subWindow {
 	n := int64(len(w.ring))
 	return &w.ring[(number%n+n)%n]
 }
@@ -90,7 +90,7 @@ func (w *window) open(ahead float64) {
 		sum += w.part(w.number + k).total
 	}
 	w.soon = max(0, sum) / (float64(n) * length)
-	*p = part{}
+	*p = subWindow{}
 }
 
 // afresh starts a sliding window of which nothing counts any more.
@@ -114,11 +114,7 @@ func (c *cell) rollover(at mono.Time) {
 		return
 	}
 	w.number, w.start, w.end = c.of.following(w.number)
-	c.anew(at)
-}
-
-// anew starts a fixed window at an instant that the level is worked out up to: all counts are from zero again.
-func (c *cell) anew(at mono.Time) {
+	// A new fixed window: all counts restart from zero.
 	c.level, c.win.cur, c.win.before, c.lost = c.of.size, 0, 0, 0
 	c.credit(c.used)
 	c.told = line{0, c.told.s, at}
@@ -130,11 +126,7 @@ func (c *cell) anew(at mono.Time) {
 		q := &c.peers[i]
 		q.line, q.own, q.window = line{0, q.s, at}, 0, c.of.epoch(c)
 	}
-	c.setAside(at)
-}
-
-// setAside takes off a level that is new what peers may have of it that are not heard, and what a minority must not use. at is now.
-func (c *cell) setAside(at mono.Time) {
+	// Reserve what unheard peers may spend, and what a minority must not use.
 	c.aside = 0
 	taken := 0.0
 	for i := range c.peers {

@@ -96,13 +96,13 @@ func parseSite(c EndpointConfig) (parsedEndpoint, error) {
 	}
 	port, err := strconv.ParseUint(portText, 10, 16)
 	if err != nil || port == 0 {
-		return parsedEndpoint{}, fmt.Errorf("endpoint %q: port %q is not within 1 to 65535", c.Address, portText)
+		return parsedEndpoint{}, fmt.Errorf("endpoint %q: port %q must be between 1 and 65535", c.Address, portText)
 	}
 	if host == "" {
 		return parsedEndpoint{}, fmt.Errorf("endpoint %q: the host is missing", c.Address)
 	}
 	if c.Weight < 1 || c.Weight > 1000 {
-		return parsedEndpoint{}, fmt.Errorf("endpoint %q: weight %d is not within 1 to 1000", c.Address, c.Weight)
+		return parsedEndpoint{}, fmt.Errorf("endpoint %q: weight %d must be between 1 and 1000", c.Address, c.Weight)
 	}
 	s := parsedEndpoint{EndpointConfig: c, port: uint16(port)}
 	if a, err := netip.ParseAddr(host); err == nil {

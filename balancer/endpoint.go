@@ -103,7 +103,7 @@ func (e *Endpoint) breakerChanged(to BreakerState, wait time.Duration) {
 	case BreakerStateOpen:
 		detail := "for " + wait.String()
 		if e.breaker.openedEarly() {
-			detail += ", early since a peer's is open"
+			detail += ", early because a peer's breaker is open"
 		}
 		e.pool.tell(BreakerOpened, e.Name(), e.address, detail)
 	case BreakerStateHalfOpen:

@@ -68,7 +68,7 @@ func (c *Config) check(h *Hooks) ([]parsedEndpoint, error) {
 	bad(p.ConsecutiveFailures < 0 || p.MinRequests < 0, "passive health: negative counts")
 	bad(!share(p.ErrorRate) || !share(p.MaxEject), "passive health: error rate %v and max eject %v must be within 0 to 1", p.ErrorRate, p.MaxEject)
 	bad(p.enabled() && p.Eject <= 0, "passive health: eject %v must be positive", p.Eject)
-	bad(!share(c.Panic), "panic %v is not within 0 to 1", c.Panic)
+	bad(!share(c.Panic), "panic %v must be between 0 and 1", c.Panic)
 	bad(c.MaxConnections < 0, "max connections %d is negative", c.MaxConnections)
 	bad(!(c.Budget.Ratio >= 0) || !(c.Budget.MinPerSecond >= 0), "retry budget: ratio %v and minimum %v must not be negative", c.Budget.Ratio, c.Budget.MinPerSecond)
 	if err := c.Breaker.check(); err != nil {

@@ -63,7 +63,7 @@ func (c Config) Check() error {
 	case err != nil:
 		errs = append(errs, err)
 	case !bind.Addr().IsLoopback() && len(c.Keys) == 0:
-		no("bind %s is not on loopback: give a key (weir keygen), or everybody in the network could join", c.Bind)
+		no("bind %s is not on loopback: give a key (weir keygen), or anyone on the network could join", c.Bind)
 	}
 	if _, err := parseAdvertise(c.Advertise, 1); err != nil {
 		errs = append(errs, err)
@@ -129,7 +129,7 @@ func parseAdvertise(s string, port uint16) (netip.AddrPort, error) {
 	}
 	ip, ipErr := netip.ParseAddr(host)
 	if err != nil || ipErr != nil || p == 0 || ip.IsUnspecified() || ip.IsMulticast() {
-		return netip.AddrPort{}, fmt.Errorf("advertise %q: give an IP address that the other nodes reach this one at, with :port if it differs from that of bind", s)
+		return netip.AddrPort{}, fmt.Errorf("advertise %q: use an IP address that other nodes can reach, with :port if it differs from the bind port", s)
 	}
 	return netip.AddrPortFrom(ip.Unmap(), uint16(p)), nil
 }
@@ -162,7 +162,7 @@ func splitHostPort(s string) (string, int, error) {
 	host := s[:i]
 	if strings.ContainsRune(host, ':') {
 		if !strings.HasPrefix(host, "[") || !strings.HasSuffix(host, "]") {
-			return "", 0, fmt.Errorf("%q: an IPv6 address with a port stands in brackets", s)
+			return "", 0, fmt.Errorf("%q: an IPv6 address with a port needs brackets", s)
 		}
 		host = host[1 : len(host)-1]
 	}

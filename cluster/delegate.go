@@ -70,7 +70,7 @@ func (d delegate) MergeRemoteState(b []byte, _ bool) {
 	switch {
 	case !ok || version != wireVersion:
 		c.count.badStates.Add(1)
-		c.log.once("bad state", slog.LevelWarn, "a state of another node is refused", "bytes", len(b), "limit", MaxState)
+		c.log.once("bad state", slog.LevelWarn, "rejected another node's state", "bytes", len(b), "limit", MaxState)
 	case !c.table.knows(instance):
 		c.count.strangers.Add(1)
 	default:
@@ -115,7 +115,7 @@ func (d delegate) welcome(n *memberlist.Node) error {
 	switch {
 	case err != nil:
 	case m.cluster != c.cfg.Cluster:
-		err = fmt.Errorf("it is of cluster %q, this node of %q", m.cluster, c.cfg.Cluster)
+		err = fmt.Errorf("it belongs to cluster %q, and this node to %q", m.cluster, c.cfg.Cluster)
 	case len(n.Name) > maxName:
 		err = errors.New("its name is too long")
 	case len(n.Addr) != net.IPv4len && len(n.Addr) != net.IPv6len || n.Port == 0:
@@ -125,7 +125,7 @@ func (d delegate) welcome(n *memberlist.Node) error {
 	}
 	c.count.refused.Add(1)
 	name := n.Name[:min(len(n.Name), maxName)]
-	c.log.once("refused "+name, slog.LevelWarn, "a node is refused", "node", name, "address", net.JoinHostPort(net.IP(n.Addr).String(), fmt.Sprint(n.Port)), "why", err)
+	c.log.once("refused "+name, slog.LevelWarn, "rejected a node", "node", name, "address", net.JoinHostPort(net.IP(n.Addr).String(), fmt.Sprint(n.Port)), "why", err)
 	return fmt.Errorf("node %q: %w", name, err)
 }
 
@@ -135,11 +135,11 @@ func (d delegate) NotifyConflict(old, other *memberlist.Node) {
 	c.count.conflicts.Add(1)
 	if old.Name == c.cfg.Name {
 		c.contest()
-		c.log.once("conflict "+old.Name, slog.LevelError, "the name of this node is taken: the cluster knows another node of that name, and lets this one in only when that one is gone. Give each node its own name",
+		c.log.once("conflict "+old.Name, slog.LevelError, "the name of this node is taken: it cannot join until the other node with that name is gone. Give each node its own name",
 			"node", old.Name, "mine", addrPort(old.Addr, old.Port), "other", addrPort(other.Addr, other.Port))
 		return
 	}
-	c.log.once("conflict "+old.Name, slog.LevelError, "two nodes of one name: the second is refused as long as the first one lives",
+	c.log.once("conflict "+old.Name, slog.LevelError, "two nodes have the same name: the second is rejected while the first is alive",
 		"node", old.Name, "first", addrPort(old.Addr, old.Port), "second", addrPort(other.Addr, other.Port))
 }
 
@@ -175,7 +175,7 @@ func (d delegate) NotifyLeave(n *memberlist.Node) {
 		d.c.log.say(slog.LevelInfo, "node left the cluster", "node", n.Name)
 	} else {
 		d.c.deaths.Add(1)
-		d.c.log.say(slog.LevelWarn, "node is lost: it crashed, or the network is cut", "node", n.Name, "address", addrPort(n.Addr, n.Port))
+		d.c.log.say(slog.LevelWarn, "node is lost: it crashed or is unreachable", "node", n.Name, "address", addrPort(n.Addr, n.Port))
 	}
 	d.c.change()
 }

@@ -131,7 +131,7 @@ type meta struct {
 
 const flagLeaving = 1
 
-var errMeta = errors.New("it is not a node of weir's")
+var errMeta = errors.New("it is not a weir node")
 
 func (m *meta) encode() []byte {
 	var flags byte

@@ -94,14 +94,14 @@ func TestOtherCluster(t *testing.T) {
 	a := start(t, "a", nil)
 	other := start(t, "other", func(c *Config) { c.Cluster = "another" }, a.addr())
 	for _, n := range []*node{a, other} {
-		eventually(t, "it is said why", func() bool { return n.logged.has("a node is refused") })
+		eventually(t, "it is said why", func() bool { return n.logged.has("rejected a node") })
 		if got := n.logged.String(); !strings.Contains(got, `another`) {
 			t.Errorf("log:\n%s", got)
 		}
 		eventually(t, "it is counted", func() bool { return n.Stats().Refused > 0 })
 	}
 	eventually(t, "it goes on asking", func() bool { return other.Stats().Rejoins > 2 })
-	if n := strings.Count(a.logged.String(), `msg="a node is refused"`); n != 1 {
+	if n := strings.Count(a.logged.String(), `msg="rejected a node"`); n != 1 {
 		t.Errorf("logged %d times", n)
 	}
 	if !a.sees("a") || !other.sees("other") || len(a.merges())+len(other.merges()) != 0 {
@@ -116,7 +116,7 @@ func TestDuplicateName(t *testing.T) {
 	b2 := start(t, "b", nil, a.addr())
 	b2.setState([]byte("state of the second b"))
 	eventually(t, "the second one says it", func() bool { return b2.logged.has("the name of this node is taken") })
-	eventually(t, "so does one of the others", func() bool { return a.logged.has("two nodes of one name") })
+	eventually(t, "so does one of the others", func() bool { return a.logged.has("two nodes have the same name") })
 	eventually(t, "it goes on asking, and is heard of no more than this", func() bool {
 		b2.Broadcast(KindSpending, []byte("from the second"))
 		return b2.Stats().Rejoins > 3 && a.Stats().Strangers > 0

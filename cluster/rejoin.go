@@ -171,7 +171,7 @@ func (r *rejoiner) seeds(ctx context.Context) []netip.AddrPort {
 		wg.Go(func() {
 			ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
 			if err != nil && !errors.Is(err, context.Canceled) {
-				r.c.log.once("lookup "+host, slog.LevelWarn, "cannot look up a name of the join list", "name", host, "error", err)
+				r.c.log.once("lookup "+host, slog.LevelWarn, "cannot resolve a name in the join list", "name", host, "error", err)
 			}
 			for _, ip := range ips {
 				found[i] = append(found[i], netip.AddrPortFrom(ip.Unmap(), port))

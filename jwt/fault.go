@@ -19,17 +19,17 @@ const (
 	critical     fault = "the token's header demands extensions (crit, b64) that are not supported"
 	badKeyName   fault = "the token's kid is empty or not a string"
 	badAlgorithm fault = "the token's algorithm is not accepted"
-	badSignature fault = "the token's signature does not fit"
-	badClaim     fault = "a claim of the token has the wrong type or is out of range"
-	tooManyClaim fault = "the token's claims take too much room"
-	missing      fault = "the token lacks a claim that is required: iss or aud"
-	badIssuer    fault = "the token is of another issuer"
+	badSignature fault = "the token's signature is invalid"
+	badClaim     fault = "a token claim has the wrong type or is out of range"
+	tooManyClaim fault = "the token's claims are too large"
+	missing      fault = "the token lacks a required claim: iss or aud"
+	badIssuer    fault = "the token is from another issuer"
 	badAudience  fault = "the token is for another audience"
 	expired      fault = "the token has expired"
 	notYet       fault = "the token is not valid yet"
 	unknownKey   fault = "the token's key is not known"
 	ambiguous    fault = "the token names no key and too many would fit: it needs a kid"
-	noKeys       fault = "no keys to check tokens with have been obtained yet"
+	noKeys       fault = "no token keys have been loaded yet"
 )
 
 // ErrNoKeys means that no public key has been loaded yet. The token may be valid.

@@ -159,7 +159,7 @@ func parseKey(raw []byte) (key, error) {
 		return key{}, errors.New("its use is not sig")
 	}
 	if len(m.KEYOPS) > 0 && !slices.Contains(m.KEYOPS, jwkset.KeyOpsVerify) {
-		return key{}, errors.New("its key_ops are without verify")
+		return key{}, errors.New("its key_ops do not include verify")
 	}
 	m.X5U, m.X5C, m.X5T, m.X5TS256 = "", nil, "", ""
 	m.KEYOPS = nil
@@ -172,7 +172,7 @@ func parseKey(raw []byte) (key, error) {
 		return key{}, err
 	}
 	if m.ALG != "" && string(m.ALG) != k.alg {
-		return key{}, fmt.Errorf("its alg is not %s, which it would be good for", k.alg)
+		return key{}, fmt.Errorf("its alg is not %s, the algorithm for this key type", k.alg)
 	}
 	der, err := x509.MarshalPKIXPublicKey(k.public)
 	if err != nil {
@@ -201,5 +201,5 @@ func algorithm(public any) (string, error) {
 	case ed25519.PublicKey:
 		return eddsa, nil
 	}
-	return "", errors.New("keys of this kind check no signature accepted here")
+	return "", errors.New("this key type is not supported")
 }

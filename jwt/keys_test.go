@@ -74,7 +74,7 @@ func TestBadKeysOfSets(t *testing.T) {
 	bad("not on the curve", with(e, object{"y": e["x"]}), "curve")
 	bad("EC said to be OKP", with(e, object{"kty": "OKP"}), "curve")
 	bad("Ed25519, short", with(d, object{"x": "AAAA"}), "32 bytes")
-	bad("X25519", rawJWK(must(ecdh.X25519().GenerateKey(rand.Reader)).PublicKey(), "k", false), "check no signature")
+	bad("X25519", rawJWK(must(ecdh.X25519().GenerateKey(rand.Reader)).PublicKey(), "k", false), "not supported")
 	bad("unknown kty", object{"kty": "AKP", "kid": "k"}, "AKP")
 	bad("no kty", object{"kid": "k"}, "kty")
 	bad("kid is a number", with(d, object{"kid": 1}), "not a JWK")

@@ -67,14 +67,14 @@ func (o *Options) prepare() error {
 		return fmt.Errorf("JWKS URL %s: must be https://HOST/PATH (or http)", shown(u))
 	}
 	if u.Scheme == "http" {
-		o.Log.Warn("public keys are fetched in clear text: who can alter them on the way can forge tokens", "url", shown(u))
+		o.Log.Warn("public keys are fetched in clear text: anyone who can alter them in transit can forge tokens", "url", shown(u))
 	}
 	return nil
 }
 
 func checkSecret(s string) error {
 	if strings.Contains(s, "-----BEGIN") {
-		return errors.New("the secret is a PEM key or certificate: HS256 needs random bytes; public keys belong into a JWKS file")
+		return errors.New("the secret is a PEM key or certificate: HS256 needs random bytes; public keys belong in a JWKS file")
 	}
 	if len(s) < minSecret {
 		return fmt.Errorf("the secret is %d bytes long, HS256 needs %d or more: make one with `openssl rand -base64 48`", len(s), minSecret)

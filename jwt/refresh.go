@@ -107,12 +107,12 @@ func (v *Verifier) refresh(ctx context.Context, s *source) (ok bool) {
 		v.failures.Add(1)
 		if !s.failing {
 			s.failing = true
-			v.o.Log.Error("no new keys for tokens, the former ones stay", "source", s.name, "error", err)
+			v.o.Log.Error("cannot refresh token keys, keeping the previous ones", "source", s.name, "error", err)
 		}
 		return false
 	case s.failing:
 		s.failing = false
-		v.o.Log.Info("keys for tokens can be read again", "source", s.name)
+		v.o.Log.Info("token keys can be read again", "source", s.name)
 	}
 	return true
 }
@@ -154,7 +154,7 @@ func (v *Verifier) install(s *source, keys []key) (changed bool) {
 }
 
 func (v *Verifier) logKeys(source string, keys int, skipped []error) {
-	v.o.Log.Info("keys for tokens picked up", "source", source, "keys", keys)
+	v.o.Log.Info("token keys loaded", "source", source, "keys", keys)
 	for _, why := range skipped {
 		level := slog.LevelInfo // sets often hold keys for other ends
 		if errors.Is(why, errPrivate) {
@@ -261,7 +261,7 @@ func (v *Verifier) followFile(ctx context.Context) {
 			watch = func() { _ = w.Add(dir) } // a directory that is gone is watched when it is back
 			watch()
 		} else {
-			v.o.Log.Warn("no file events: changed keys for tokens are picked up later", "error", err, "within", lookAgain)
+			v.o.Log.Warn("no file events: changed token keys are picked up later", "error", err, "within", lookAgain)
 		}
 	}
 	look := time.NewTicker(lookAgain)

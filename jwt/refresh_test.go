@@ -99,7 +99,7 @@ func expect(t *testing.T, v *Verifier, token string, want fault) {
 	}
 }
 
-const failed, again = "no new keys for tokens", "can be read again"
+const failed, again = "cannot refresh token keys", "can be read again"
 
 func TestURL(t *testing.T) {
 	one, two := newEd(), newEd()
@@ -142,7 +142,7 @@ func TestURL(t *testing.T) {
 		if l.count("hunter2") > 0 {
 			t.Errorf("a secret in the log: %s", &l.text)
 		}
-		if l.count(failed) != 2 || l.count(again) != 2 || l.count("picked up") != 3 {
+		if l.count(failed) != 2 || l.count(again) != 2 || l.count("keys loaded") != 3 {
 			t.Errorf("log: %s", &l.text)
 		}
 	})
@@ -186,7 +186,7 @@ func TestFile(t *testing.T) {
 		pass(lookAgain)
 		expect(t, v, first, unknownKey)
 		expect(t, v, second, "")
-		if l.count(failed) != 1 || l.count(again) != 1 || l.count("picked up") != 3 {
+		if l.count(failed) != 1 || l.count(again) != 1 || l.count("keys loaded") != 3 {
 			t.Errorf("log: %s", &l.text)
 		}
 	})

@@ -28,11 +28,11 @@ type Rate struct {
 func (r Rate) Validate() error {
 	switch {
 	case r.N < 1:
-		return fmt.Errorf("rate of %d units: at least 1 is needed", r.N)
+		return fmt.Errorf("rate of %d units: must be at least 1", r.N)
 	case r.Per < 1:
-		return fmt.Errorf("rate per %v: a positive time is needed", r.Per)
+		return fmt.Errorf("rate per %v: the period must be positive", r.Per)
 	case r.Burst < 1:
-		return fmt.Errorf("burst of %d units: at least 1 is needed", r.Burst)
+		return fmt.Errorf("burst of %d units: must be at least 1", r.Burst)
 	}
 	hi, lo := bits.Mul64(uint64(r.Burst), uint64(r.Per))
 	if hi < uint64(r.N) {

@@ -54,12 +54,12 @@ func (s Spec) Validate() error {
 	switch s.Algorithm {
 	case TokenBucket, LeakyBucket, Adaptive:
 		if s.MaxWait < 0 || s.MaxWait > maxWait {
-			return fmt.Errorf("wait of %v: 0 to %v is possible", s.MaxWait, maxWait)
+			return fmt.Errorf("wait of %v: must be between 0 and %v", s.MaxWait, maxWait)
 		}
 		return s.Rate.Validate()
 	case SlidingWindow:
 		if s.Parts < 1 || s.Parts > MaxParts {
-			return fmt.Errorf("%d sub-windows: 1 to %d are possible", s.Parts, MaxParts)
+			return fmt.Errorf("%d sub-windows: must be between 1 and %d", s.Parts, MaxParts)
 		}
 		if s.Rate.Per < time.Duration(s.Parts) {
 			return fmt.Errorf("window of %v: too short for %d sub-windows", s.Rate.Per, s.Parts)
@@ -67,7 +67,7 @@ func (s Spec) Validate() error {
 		fallthrough
 	case FixedWindow:
 		if s.Rate.Per < 1 || s.Rate.Per > maxRefill/2 {
-			return fmt.Errorf("window of %v: more than 0 and less than 36 years are possible", s.Rate.Per)
+			return fmt.Errorf("window of %v: must be positive and under 36 years", s.Rate.Per)
 		}
 	case Quota:
 		if err := s.Calendar.validate(); err != nil {
@@ -82,7 +82,7 @@ func (s Spec) Validate() error {
 		most = maxWindowed
 	}
 	if s.Rate.N < 1 || s.Rate.N > most {
-		return fmt.Errorf("limit of %d units: 1 to %d are possible", s.Rate.N, most)
+		return fmt.Errorf("limit of %d units: must be between 1 and %d", s.Rate.N, most)
 	}
 	return nil
 }

@@ -134,7 +134,7 @@ func (c Calendar) validate() error {
 	case "hour", "day", "week", "month":
 		return nil
 	}
-	return fmt.Errorf("period %q is none of hour, day, week, month", c.Period)
+	return fmt.Errorf("period %q must be hour, day, week or month", c.Period)
 }
 
 // Around returns the period [start, end) that contains t. If a clock change repeats a period's start, the first occurrence counts.

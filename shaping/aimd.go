@@ -7,7 +7,7 @@ package shaping
 // latency. It needs no latency at all, and several of them share an upstream fairly. Where it fails: an upstream that queues
 // without dropping is filled up to Max; one that drops for other reasons, with probability p, is held at about sqrt(10/p)
 // in flight, however much it could do; and it takes as many round trips to grow as it has seats to gain, except
-// after trouble that has passed (see comeback).
+// after trouble that has passed (see recovery).
 //
 // Source: Chiu and Jain, Analysis of the Increase and Decrease Algorithms, 1989; the form is that of TCP Reno with a milder cut.
 type aimd struct {

@@ -27,12 +27,12 @@ func ValidateDegrade(levels []DegradeLevel) error {
 	var errs []error
 	for i, l := range levels {
 		if !(l.At > 0 && l.At <= 1) {
-			errs = append(errs, fmt.Errorf("degrade[%d].at is %v: above 0 and up to 1", i, l.At))
+			errs = append(errs, fmt.Errorf("degrade[%d].at is %v: must be above 0 and at most 1", i, l.At))
 		} else if i > 0 && l.At <= levels[i-1].At {
-			errs = append(errs, fmt.Errorf("degrade[%d].at is %v after %v: in ascending order", i, l.At, levels[i-1].At))
+			errs = append(errs, fmt.Errorf("degrade[%d].at is %v after %v: list the levels in ascending order", i, l.At, levels[i-1].At))
 		}
 		if l.Features == 0 {
-			errs = append(errs, fmt.Errorf("degrade[%d] does without nothing: name what to disable", i))
+			errs = append(errs, fmt.Errorf("degrade[%d] disables nothing: name a feature to disable", i))
 		}
 	}
 	return errors.Join(errs...)

@@ -96,7 +96,7 @@ func TestDegradeFaults(t *testing.T) {
 	f("degrade[0].at is 0", DegradeLevel{0, 1})
 	f("degrade[1].at is 1.5", DegradeLevel{0.5, 1}, DegradeLevel{1.5, 1})
 	f("degrade[1].at is 0.5 after 0.5", DegradeLevel{0.5, 1}, DegradeLevel{0.5, 2})
-	f("degrade[0] does without nothing", DegradeLevel{0.5, 0})
+	f("degrade[0] disables nothing", DegradeLevel{0.5, 0})
 	d := degrader(t, DegradeLevel{0.5, 1})
 	if d.Reshape([]DegradeLevel{{2, 2}}) == nil || d.levels[0].At != 0.5 {
 		t.Error("faulty levels were taken")

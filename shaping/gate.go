@@ -27,7 +27,7 @@ type GateConfig struct {
 
 // Gate limits concurrent requests and queues the rest fairly. Safe for concurrent use.
 type Gate struct {
-	word  atomic.Uint64         // see word
+	word  atomic.Uint64         // a gateState
 	tuner atomic.Pointer[tuner] // nil: the limit is fixed
 
 	reshape sync.Mutex // taken before a tuner's mutex, and that before mu

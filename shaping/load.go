@@ -40,7 +40,7 @@ func Unread(err error) Reading { return Reading{Err: err} }
 // reading is v, unless there is an error or v is no amount.
 func reading(v float64, err error) Reading {
 	if err == nil && !(v >= 0 && v <= math.MaxFloat64) {
-		err = fmt.Errorf("%v is no reading", v)
+		err = fmt.Errorf("%v is not a valid reading", v)
 	}
 	if err != nil {
 		return Unread(err)
@@ -70,16 +70,16 @@ func (c LoadConfig) Validate() error {
 	var errs []error
 	share := func(name string, v float64) {
 		if !(v >= 0 && v <= 1) {
-			errs = append(errs, fmt.Errorf("%s is %v: a share above 0 %% and up to 100 %%, or off", name, v))
+			errs = append(errs, fmt.Errorf("%s is %v: use a share above 0 %% and up to 100 %%, or off", name, v))
 		}
 	}
 	share("cpu", c.CPU)
 	share("memory", c.Memory)
 	if c.QueueDelay < 0 {
-		errs = append(errs, fmt.Errorf("queue_delay is %v: a time above 0, or off", c.QueueDelay))
+		errs = append(errs, fmt.Errorf("queue_delay is %v: use a positive duration, or off", c.QueueDelay))
 	}
 	if c.InFlight < InFlightAuto {
-		errs = append(errs, fmt.Errorf("inflight is %d: auto, a number of requests from 1, or off", c.InFlight))
+		errs = append(errs, fmt.Errorf("inflight is %d: use auto, a positive number of requests, or off", c.InFlight))
 	}
 	if c == (LoadConfig{Global: c.Global}) {
 		errs = append(errs, errors.New("all signals are off: leave one on, or leave backpressure out"))

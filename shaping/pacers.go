@@ -38,10 +38,10 @@ type PacersConfig struct {
 // Validate returns an error if c is out of range or contradicts itself.
 func (c PacersConfig) Validate() error {
 	if len(c.Tiers) < 1 || len(c.Tiers) > maxTiers {
-		return fmt.Errorf("%d tiers: 1 to %d are possible", len(c.Tiers), maxTiers)
+		return fmt.Errorf("%d tiers: must be between 1 and %d", len(c.Tiers), maxTiers)
 	}
 	if c.Flows < 1 {
-		return fmt.Errorf("room for %d flows: at least 1 is needed", c.Flows)
+		return fmt.Errorf("room for %d flows: must be at least 1", c.Flows)
 	}
 	if c.Total != 0 || c.Burst != 0 {
 		if err := (PacerConfig{c.Total, c.Burst}).Validate(); err != nil {
@@ -59,11 +59,11 @@ func (c PacersConfig) Validate() error {
 func (t Tier) validate(total int64) error {
 	switch {
 	case t.Rate == 0 && total == 0:
-		return errors.New("neither a rate nor a total")
+		return errors.New("set a rate or a total")
 	case t.Guarantee < 0 || t.Weight < 0 || t.Weight > 1e6:
-		return fmt.Errorf("guarantee %d, weight %d: below 0, or a weight above 1,000,000", t.Guarantee, t.Weight)
+		return fmt.Errorf("guarantee %d, weight %d: neither may be negative, and the weight is at most 1,000,000", t.Guarantee, t.Weight)
 	case t.Guarantee > 0 && total == 0:
-		return errors.New("a guarantee needs a total to be a part of")
+		return errors.New("a guarantee needs a total")
 	case t.Guarantee > total || t.Rate > 0 && t.Guarantee > t.Rate:
 		return fmt.Errorf("a guarantee of %d is more than the rate or the total", t.Guarantee)
 	case t.Rate == 0:
@@ -345,7 +345,7 @@ func (f *Flow) Reserve(t *Turn, n int, now mono.Time) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if t.waits || t.flow != nil && t.flow.pacers != p {
-		panic("BUG: shaping: a turn that waits, or of others, asks")
+		panic("BUG: shaping: Reserve with a turn that is waiting or belongs to other Pacers")
 	}
 	p.advanceLocked(now)
 	p.returnLocked(t, t.left)

@@ -110,9 +110,9 @@ func (c *checker) header(size int64) (header, error) {
 	case !ok:
 		return h, errors.New("it has no valid header")
 	case h.pages > uint64(size)/pageSize:
-		return h, fmt.Errorf("it is cut: %d bytes, and %d pages of %d are in use", size, h.pages, pageSize)
+		return h, fmt.Errorf("it is truncated: %d bytes, but %d pages of %d are in use", size, h.pages, pageSize)
 	case h.pages < bornPages || h.txid >= 1<<62:
-		return h, errors.New("its header makes no sense")
+		return h, errors.New("its header is invalid")
 	}
 	return h, nil
 }
@@ -132,7 +132,7 @@ func (c *checker) claim(id uint64, buf *[]byte) (page, error) {
 	}
 	n := uint64(p.overflow()) + 1
 	if p.id() != id || n > pages-id {
-		return nil, fmt.Errorf("page %d has a wrong head", id)
+		return nil, fmt.Errorf("page %d has an invalid header", id)
 	}
 	for i := range n {
 		if c.used[id+i] {
@@ -160,7 +160,7 @@ func (c *checker) freelist(id uint64) error {
 		n, ids = native.Uint64(ids), ids[8:]
 	}
 	if p.flags() != freelistPage || n > uint64(len(ids))/8 {
-		return fmt.Errorf("page %d is no list of free pages", id)
+		return fmt.Errorf("page %d is not a list of free pages", id)
 	}
 	for i := range n {
 		free := native.Uint64(ids[8*i:])
@@ -187,7 +187,7 @@ func (c *checker) tree(id uint64, depth int, keys keyRange, root bool) error {
 	case branchPage:
 		err = c.branch(p, depth, keys, root)
 	default:
-		err = errors.New("it is of no known kind")
+		err = errors.New("its type is unknown")
 	}
 	if err != nil {
 		return fmt.Errorf("page %d: %w", id, err)
@@ -230,12 +230,12 @@ func (c *checker) leaf(p page, depth int, keys keyRange, root bool) error {
 			continue
 		}
 		if !root || len(value) < bucketSize {
-			return fmt.Errorf("element %d is no bucket", i)
+			return fmt.Errorf("element %d is not a bucket", i)
 		}
 		if id := native.Uint64(value); id != 0 {
 			err = c.tree(id, depth+1, keyRange{}, false)
 		} else if inner := page(value[bucketSize:]); len(inner) < headSize || inner.flags() != leafPage {
-			err = fmt.Errorf("element %d is no bucket", i)
+			err = fmt.Errorf("element %d is not a bucket", i)
 		} else {
 			err = c.leaf(inner, depth, keyRange{}, false)
 		}

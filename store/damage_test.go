@@ -187,28 +187,28 @@ func TestDamaged(t *testing.T) {
 	for i := range garbage {
 		garbage[i] = byte(rand.Uint32())
 	}
-	f("garbage", garbage, "is damaged", "no valid header", "nothing counted")
+	f("garbage", garbage, "is damaged", "no valid header", "restarts from zero")
 	f("text", []byte("hello"), "too short")
 	f("one page", good[:pageSize], "too short")
 	f("zeros", make([]byte, len(good)), "no valid header")
-	f("half", good[:len(good)/2], "it is cut")
+	f("half", good[:len(good)/2], "it is truncated")
 	h, _ := parseHeader(good[:pageSize])
 	if other, _ := parseHeader(good[pageSize : 2*pageSize]); other.txid > h.txid {
 		h = other
 	}
-	f("the last page cut", good[:h.pages*pageSize-1], "it is cut")
+	f("the last page cut", good[:h.pages*pageSize-1], "it is truncated")
 	broken := func(off uint64, b ...byte) []byte {
 		c := slices.Clone(good)
 		copy(c[off:], b)
 		return c
 	}
 	root := h.root * pageSize
-	f("root page of no kind", broken(root+8, 0x40), "of no known kind")
-	f("root page that is another", broken(root, 0x40), "wrong head")
-	f("root page too long", broken(root+12, 0xff), "wrong head")
+	f("root page of no kind", broken(root+8, 0x40), "type is unknown")
+	f("root page that is another", broken(root, 0x40), "invalid header")
+	f("root page too long", broken(root+12, 0xff), "invalid header")
 	f("too many elements", broken(root+10, 0xff, 0xff), "outside of the page")
 	f("free pages in use", broken(h.freelist*pageSize+headSize, byte(h.root)), "used twice")
-	f("endless free pages", broken(h.freelist*pageSize+10, 0xff, 0xff, 0, 0, 0, 0, 0xff, 0xff, 0xff, 0xff, 0xff, 0x7f), "no list of free pages")
+	f("endless free pages", broken(h.freelist*pageSize+10, 0xff, 0xff, 0, 0, 0, 0, 0xff, 0xff, 0xff, 0xff, 0xff, 0x7f), "not a list of free pages")
 	foreign := func(put func(*bbolt.Tx) error) []byte {
 		os.Remove(path)
 		db, err := bbolt.Open(path, 0o600, &bbolt.Options{PageSize: pageSize})
@@ -221,7 +221,7 @@ func TestDamaged(t *testing.T) {
 	f("a later version's", foreign(func(tx *bbolt.Tx) error {
 		b, _ := tx.CreateBucket(metaName)
 		return b.Put(versionKey, number(2))
-	}), "start the version that wrote it", "nothing counted")
+	}), "start the version that wrote it", "restarts from zero")
 }
 
 // TestCutWhileOpen: a file that somebody empties under us is an error, not the end of the process.

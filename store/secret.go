@@ -34,7 +34,7 @@ func readSecret(path string) (secret [16]byte, err error) {
 		return secret, err
 	}
 	if !info.Mode().IsRegular() || info.Size() != int64(len(secret)) {
-		return secret, fmt.Errorf("%s is not a file of %d bytes: put the right one back; or remove it and %s, and start the gateway again, which makes new ones; %s",
+		return secret, fmt.Errorf("%s is not a file of %d bytes: restore it, or remove it and %s and restart the gateway; %s",
 			path, len(secret), filepath.Join(filepath.Dir(path), fileName), lost)
 	}
 	b, err := os.ReadFile(path)

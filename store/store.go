@@ -138,7 +138,7 @@ func (s *Store) begun(tx *bbolt.Tx) (bool, error) {
 	meta := tx.Bucket(metaName)
 	if meta == nil {
 		if k, _ := tx.Cursor().First(); k != nil {
-			return false, fmt.Errorf("%s is a database of another program: move it away, or give the gateway another node.data_dir", s.path)
+			return false, fmt.Errorf("%s belongs to another program: move it away, or give the gateway another node.data_dir", s.path)
 		}
 		return false, nil
 	}
@@ -228,13 +228,13 @@ func (s *Store) doubt(id int, err error) error {
 	if look := s.db.View(func(tx *bbolt.Tx) error { now = tx.ID(); return nil }); look == nil && now < id {
 		return nil
 	}
-	return fmt.Errorf("quota store %s takes nothing more since a write ended in doubt: see to the disk and restart the gateway: %w", s.path, err)
+	return fmt.Errorf("quota store %s stopped after a write that may not have completed: check the disk and restart the gateway: %w", s.path, err)
 }
 
-const lost = "every key then starts its running periods with nothing counted"
+const lost = "all quota usage then restarts from zero"
 
 func (s *Store) damaged(err error) error {
-	return fmt.Errorf("%s is damaged (%w): move it away and start the gateway again, which makes a new one; %s", s.path, err, lost)
+	return fmt.Errorf("%s is damaged (%w): move it away and restart the gateway to create a new one; %s", s.path, err, lost)
 }
 
 func number(n int64) []byte { return binary.BigEndian.AppendUint64(nil, uint64(n)) }

@@ -31,9 +31,9 @@ var errGaveUp = errors.New("timeout")
 var (
 	errOpen     error = unavailableError{errors.New("it is down")}
 	errNoServer error = unavailableError{errors.New("no server is known yet")}
-	errFull     error = unavailableError{errors.New("too many requests wait for it")}
+	errFull     error = unavailableError{errors.New("too many requests are waiting for it")}
 	errTimeout  error = unavailableError{errGaveUp}
-	errNonsense error = unavailableError{errors.New("the script gave nonsense")}
+	errNonsense error = unavailableError{errors.New("the script returned an invalid reply")}
 	errClosed   error = unavailableError{errors.New("the store is closed")}
 )
 

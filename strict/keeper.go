@@ -156,7 +156,7 @@ func (s *Store) lookAt(addr string) error {
 		return s.sentinels(addr, name)
 	case "standalone", "":
 		if len(s.config.Addresses) > 1 {
-			return errors.New("there are several addresses, and this is no node of a cluster and no sentinel: leave one address")
+			return errors.New("there are several addresses, but this server is neither a cluster node nor a sentinel: leave one address")
 		}
 		s.single("standalone", addr, func() *redis.Client { return redis.NewClient(s.options(addr)) })
 		return nil

@@ -59,7 +59,7 @@ func NewPolicy(id uint64, spec limiter.Spec) (*Policy, error) {
 // countable refuses a limit that is not exact in a float64.
 func (p *Policy) countable() error {
 	if p.spec.Rate.N > maxUnits {
-		return fmt.Errorf("limit of %d units: a strict one is %d at most", p.spec.Rate.N, int64(maxUnits))
+		return fmt.Errorf("limit of %d units: a strict limit is at most %d", p.spec.Rate.N, int64(maxUnits))
 	}
 	return nil
 }
@@ -67,7 +67,7 @@ func (p *Policy) countable() error {
 // whole refuses a window that the server's clock, of microseconds, cannot cut.
 func (p *Policy) whole() error {
 	if p.spec.Rate.Per%time.Microsecond != 0 {
-		return fmt.Errorf("window of %v: a strict one is of whole microseconds", p.spec.Rate.Per)
+		return fmt.Errorf("window of %v: a strict window must be whole microseconds", p.spec.Rate.Per)
 	}
 	p.length = p.spec.Rate.Per.Microseconds()
 	return p.countable()
@@ -81,7 +81,7 @@ func (p *Policy) bucket() error {
 		p.unitCost = unitCost{num: fine / g, per: uint64(r.Per) / g}
 	}
 	if hi != 0 || p.num > maxNum {
-		return fmt.Errorf("rate of %d per %v: too fine for a strict one", r.N, r.Per)
+		return fmt.Errorf("rate of %d per %v: too fine for a strict limit", r.N, r.Per)
 	}
 	p.kind, p.full = 't', p.cost(r.Burst)
 	p.wait = p.spec.MaxWait.Microseconds()

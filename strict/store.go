@@ -116,9 +116,9 @@ func (c *Config) complete() error {
 	c.Prefix = cmp.Or(c.Prefix, defaultPrefix)
 	switch {
 	case c.Timeout < time.Millisecond || c.Timeout > time.Minute:
-		return fmt.Errorf("redis: timeout of %v: 1ms to 1m are possible", c.Timeout)
+		return fmt.Errorf("redis: timeout of %v: must be between 1ms and 1m", c.Timeout)
 	case c.Lease < 10*c.Timeout || c.Lease > time.Hour:
-		return fmt.Errorf("redis: lease of %v: ten timeouts to 1h are possible", c.Lease)
+		return fmt.Errorf("redis: lease of %v: must be between ten timeouts and 1h", c.Lease)
 	case strings.ContainsAny(c.Prefix, "{}"):
 		return fmt.Errorf("redis: prefix %q must not contain braces, which select the cluster slot", c.Prefix)
 	}

@@ -168,7 +168,7 @@ func (t *chainCall) await(c *call, n *node) (*call, error) {
 	}
 }
 
-var errElsewhere error = unavailableError{errors.New("no server says that the slot is its own")}
+var errElsewhere error = unavailableError{errors.New("no server owns the slot")}
 
 // fill writes the answers of a call of a chain that step refused refused.
 func (t *chainCall) fill(c *call, refused int) {

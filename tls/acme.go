@@ -89,7 +89,7 @@ func openAuthority(o ACMEOptions, log *slog.Logger, former *acmeClient) (*acmeCl
 // certificate, and a gateway that orders anew at every start soon meets the authority's limits.
 func checkCacheDir(dir string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return fmt.Errorf("acme: cache directory: %w: give this user the right to make it", err)
+		return fmt.Errorf("acme: cache directory: %w: give this user permission to create it", err)
 	}
 	f, err := os.CreateTemp(dir, ".write-check-*")
 	if err != nil {

@@ -109,7 +109,7 @@ func (k *clientCert) certificate(*stdtls.CertificateRequestInfo) (*stdtls.Certif
 	cert := k.cert
 	k.mu.Unlock()
 	if err != nil {
-		k.log.Error("changed client certificate is not used, the former one stays", "error", err)
+		k.log.Error("changed client certificate is not used, keeping the previous one", "error", err)
 	}
 	for _, w := range warnings {
 		k.log.Warn(changedFileWarning, "warning", w)

@@ -117,7 +117,7 @@ func readFile(what, path string) ([]byte, error) {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, fmt.Errorf("%s file %s does not exist: check the path", what, path)
 	case errors.Is(err, fs.ErrPermission):
-		return nil, fmt.Errorf("%s file %s may not be read: give this user the right to", what, path)
+		return nil, fmt.Errorf("%s file %s is not readable: give this user read permission", what, path)
 	case err != nil:
 		return nil, fmt.Errorf("%s file %s: %w", what, path, err)
 	}

@@ -153,7 +153,7 @@ func (m *Mux) Serve(handle func(*Conn)) error {
 			return fmt.Errorf("accept on %s: %w", m.ln.Addr(), err)
 		}
 		if failures++; failures == 1 {
-			m.opts.Load().Log.Error("accept: trying again until it works", "address", m.ln.Addr(), "error", err)
+			m.opts.Load().Log.Error("accept failed, retrying", "address", m.ln.Addr(), "error", err)
 		}
 		pause = min(max(2*pause, 5*time.Millisecond), time.Second)
 		select {

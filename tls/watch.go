@@ -219,7 +219,7 @@ func (s *Store) refreshPairLocked(p *pair) (*pair, []report) {
 	}
 	if err != nil {
 		s.bad[p.files] = sum
-		return nil, []report{{slog.LevelError, "changed certificate is not used, the former one stays",
+		return nil, []report{{slog.LevelError, "changed certificate is not used, keeping the previous one",
 			[]any{"error", err, "not_after", p.cert.Leaf.NotAfter}}}
 	}
 	delete(s.bad, p.files)
@@ -247,7 +247,7 @@ func (s *Store) refreshClientCALocked(v *view) (changed bool, reports []report) 
 	}
 	if err != nil {
 		s.badClientCA = sum
-		return false, []report{{slog.LevelError, "changed client CA is not used, the former one stays", []any{"error", err}}}
+		return false, []report{{slog.LevelError, "changed client CA is not used, keeping the previous one", []any{"error", err}}}
 	}
 	v.clientSum, v.clientRoots, s.badClientCA = sum, roots.Pool(), digest{}
 	return true, append(warningReports(roots.Warnings(time.Now())),

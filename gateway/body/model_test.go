@@ -219,7 +219,7 @@ func TestModel(t *testing.T) {
 	for range 10 { // cases are small, and what matters in them is rare
 		rapid.Check(t, check)
 	}
-	if joined < 100 || changed < 100 {
+	if !testing.Short() && (joined < 100 || changed < 100) { // rapid draws fewer cases with -short
 		t.Errorf("the cases are poor: %d joined passes, %d changed documents", joined, changed)
 	}
 }

@@ -64,10 +64,10 @@ type Program struct {
 // operation.
 func Compile(ops []Op, limit int) (*Program, error) {
 	if limit <= 0 {
-		return nil, fmt.Errorf("a limit of %d bytes leaves no document", limit)
+		return nil, fmt.Errorf("a limit of %d bytes is too small", limit)
 	}
 	if len(ops) > MaxOps {
-		return nil, fmt.Errorf("%d operations are more than %d", len(ops), MaxOps)
+		return nil, fmt.Errorf("%d operations exceed the limit of %d", len(ops), MaxOps)
 	}
 	p := &Program{limit: limit}
 	var pass []operation // those of the last pass

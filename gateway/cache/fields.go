@@ -137,10 +137,7 @@ func parseDate(s string, year int) (int64, bool) {
 	if t, err := time.Parse("Mon Jan _2 15:04:05 2006", s); err == nil {
 		return t.Unix(), true
 	}
-	return parseRFC850(s, year)
-}
-
-func parseRFC850(s string, year int) (int64, bool) {
+	// The obsolete form of RFC 850.
 	day, rest, ok := strings.Cut(s, ", ")
 	if !ok || len(rest) != len("02-Jan-06 15:04:05 GMT") || rest[2] != '-' || rest[6] != '-' {
 		return 0, false
@@ -205,11 +202,6 @@ func third(all, name string) int {
 }
 
 func digits(s string) (n int, ok bool) {
-	for i := range len(s) {
-		if !digit(s[i]) {
-			return 0, false
-		}
-		n = n*10 + int(s[i]-'0')
-	}
-	return n, true
+	v, ok := number(s)
+	return int(v), ok
 }

@@ -118,7 +118,22 @@ func (f *Flight) Begin(q *Query, r Response, wall time.Time) Fate {
 		}
 		f.lands(at.mono)
 	default:
-		f.leave(r.Status(), at)
+		switch {
+		case f.fate == Freshened:
+			f.cache.counters.freshened.Add(1)
+			if !f.base.reusable(at.mono) {
+				f.unshare(at.mono)
+				f.release()
+			}
+		case f.fate == Unmatched:
+			f.forget()
+		case r.Status() < 500:
+			f.unshare(at.mono)
+			if !f.head && ofTarget(r.Status()) && !f.authorized {
+				f.forget()
+			}
+		}
+		f.land(f.fate != Freshened && f.fate != Unmatched)
 	}
 	return f.fate
 }
@@ -129,26 +144,6 @@ func (f *Flight) lands(now mono.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	f.landing = max(now, 1)
-}
-
-// leave is for what is not stored.
-func (f *Flight) leave(status int, at instant) {
-	switch {
-	case f.fate == Freshened:
-		f.cache.counters.freshened.Add(1)
-		if !f.base.reusable(at.mono) {
-			f.unshare(at.mono)
-			f.release()
-		}
-	case f.fate == Unmatched:
-		f.forget()
-	case status < 500:
-		f.unshare(at.mono)
-		if !f.head && ofTarget(status) && !f.authorized {
-			f.forget()
-		}
-	}
-	f.land(f.fate != Freshened && f.fate != Unmatched)
 }
 
 // unshare marks the URL so that later requests don't wait for a response that fits only one of them.

@@ -47,7 +47,7 @@ func NewPurge(kind PurgeKind, value string) (Purge, error) {
 		p.Value = string(k.URL())
 	case PurgeTag:
 		if value == "" || len(value) > maxTagLength || strings.ContainsAny(value, " ,\t") {
-			return p, fmt.Errorf("purge of tag %q: a tag is not empty and has no space or comma", value)
+			return p, fmt.Errorf("purge of tag %q: a tag must have 1 to 1024 bytes and no space or comma", value)
 		}
 	case PurgeAll:
 		p.Value = ""

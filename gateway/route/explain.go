@@ -93,3 +93,104 @@ func (f *field) refuses(value string, ok bool) string {
 	}
 	return fmt.Sprintf("%s is not %q", f.name, f.value)
 }
+
+// Unreachable maps each rule that can never match to the earlier rule that shadows it. It misses rules shadowed only by several
+// rules together, or by one with a When.
+func (t *Table) Unreachable() map[int]int {
+	found := map[int]int{}
+	wide := map[string][]int{} // rules without When by the first segment of their path; "" is those that take any
+	for i := range t.rules {
+		r := &t.rules[i]
+		first := r.path.first()
+		cover := -1
+		for _, list := range [][]int{wide[""], wide[first]} {
+			for _, j := range list {
+				if (cover < 0 || j < cover) && t.rules[j].covers(r) {
+					cover = j
+					break
+				}
+			}
+			if first == "" {
+				break
+			}
+		}
+		if cover >= 0 {
+			found[i] = cover
+		} else if r.when == nil {
+			wide[first] = append(wide[first], i)
+		}
+	}
+	return found
+}
+
+// first returns the segment with which every path of p begins, or "" if there is no such segment.
+func (p *pattern) first() string {
+	if len(p.segments) == 0 || p.segments[0].param {
+		return ""
+	}
+	return p.segments[0].text
+}
+
+// covers reports whether every request that o takes is one that r, which has no when, would take.
+func (r *rule) covers(o *rule) bool {
+	for i := range o.hosts {
+		if len(r.hosts) > 0 && !slices.ContainsFunc(r.hosts, func(h host) bool { return h.covers(o.hosts[i]) }) {
+			return false
+		}
+	}
+	if len(r.hosts) > 0 && len(o.hosts) == 0 || len(r.methods) > 0 && len(o.methods) == 0 {
+		return false
+	}
+	for _, m := range o.methods {
+		if len(r.methods) > 0 && !slices.Contains(r.methods, m) {
+			return false
+		}
+	}
+	return fieldsCover(r.headers, o.headers) && fieldsCover(r.query, o.query) && r.path.covers(&o.path)
+}
+
+func (h host) covers(o host) bool {
+	if !h.wildcard {
+		return h == o
+	}
+	return strings.HasSuffix(o.name, "."+h.name) || o.wildcard && o.name == h.name
+}
+
+// fieldsCover reports whether whatever has all of o has all of r.
+func fieldsCover(r, o []field) bool {
+	for i := range r {
+		if !slices.ContainsFunc(o, func(f field) bool {
+			return f.name == r[i].name && (r[i].re == nil && !r[i].exact || f.exact && r[i].accepts(f.value) || f.re != nil && r[i].re != nil && f.re.String() == r[i].re.String())
+		}) {
+			return false
+		}
+	}
+	return true
+}
+
+func (p *pattern) covers(o *pattern) bool {
+	if p.re != nil {
+		if o.re != nil {
+			return p.re.String() == o.re.String()
+		}
+		path, plain := "", !o.below
+		for _, seg := range o.segments {
+			path, plain = path+"/"+seg.text, plain && !seg.param
+		}
+		return plain && p.re.MatchString(path)
+	}
+	if len(p.segments) > len(o.segments) || !p.below && (o.below || len(p.segments) < len(o.segments)) {
+		return false
+	}
+	for i, seg := range p.segments {
+		switch other := o.segments[i]; {
+		case seg.param:
+			if !other.param && other.text == "" {
+				return false
+			}
+		case other.param || other.text != seg.text:
+			return false
+		}
+	}
+	return true
+}

@@ -14,7 +14,7 @@ var (
 	ErrBackslash    = errors.New(`path has a backslash (\ or %5C)`)
 	ErrNUL          = errors.New("path has a NUL byte")
 	ErrControl      = errors.New("path has a control byte")
-	ErrBadEscape    = errors.New("path has a % that two hexadecimal digits do not follow")
+	ErrBadEscape    = errors.New("path has a % that is not followed by two hexadecimal digits")
 	ErrBadByte      = errors.New("path has a byte that must be percent-encoded")
 	ErrDotParameter = errors.New("path has a dot segment with parameters (..;)")
 )

@@ -78,7 +78,7 @@ func checkNormal(s string) error {
 	norm, err := Normalize(nil, []byte(s))
 	switch {
 	case errors.Is(err, ErrBadByte):
-		return fmt.Errorf("path %q can never match: percent-encode what is not a character of a URI, as in %q", s, encode(s))
+		return fmt.Errorf("path %q can never match: percent-encode characters that a URI cannot contain, as in %q", s, encode(s))
 	case bytes.Contains(norm, []byte(EncodedSlash)):
 		return fmt.Errorf("path %q has an encoded slash: write %q, which matches it on a route with encoded_slash: true", s, DecodeSlashes(string(norm)))
 	case err != nil:
@@ -180,7 +180,7 @@ func parseHost(s string) (host string, wildcard bool, err error) {
 
 func checkLabel(host, label string) error {
 	if label == "" || len(label) > 63 {
-		return fmt.Errorf("host %q: between two dots there are 1 to 63 bytes", host)
+		return fmt.Errorf("host %q: each label must have 1 to 63 bytes", host)
 	}
 	for i := range len(label) {
 		switch c := label[i]; {
@@ -188,7 +188,7 @@ func checkLabel(host, label string) error {
 		case c >= 0x80:
 			return fmt.Errorf("host %q: write an international name in its ASCII form, xn--…", host)
 		default:
-			return fmt.Errorf("host %q: %q cannot stand in a host name", host, c)
+			return fmt.Errorf("host %q: %q is not allowed in a host name", host, c)
 		}
 	}
 	return nil

@@ -58,7 +58,7 @@ func TestParseHost(t *testing.T) {
 	f("xn--caf-dma.example", "")
 	f("", "leave hosts out")
 	f("*", "leave hosts out")
-	f("*.", "between two dots")
+	f("*.", "each label")
 	f("a.*.b", "whole first label")
 	f("*a.b", "whole first label")
 	f("a.b:80", "without port")
@@ -68,12 +68,12 @@ func TestParseHost(t *testing.T) {
 	f("http://a.b", "is a URL")
 	f("a.b/c", "is a URL")
 	f("a.b.", "without the final dot")
-	f("a..b", "between two dots")
-	f(".a", "between two dots")
-	f(strings.Repeat("a", 64)+".b", "between two dots")
+	f("a..b", "each label")
+	f(".a", "each label")
+	f(strings.Repeat("a", 64)+".b", "each label")
 	f(strings.Repeat("a.", 130)+"b", "longer than the 253")
 	f("café.example", "ASCII form, xn--")
-	f("a b", "cannot stand in a host name")
+	f("a b", "is not allowed in a host name")
 }
 
 func TestLiteralPrefix(t *testing.T) {

@@ -137,7 +137,7 @@ func checkMethod(m string) error {
 	case !isToken(m):
 		return fmt.Errorf("%q is not a method: write GET, POST, PUT, …", m)
 	case m != strings.ToUpper(m) && slices.Contains(wellKnown, strings.ToUpper(m)):
-		return fmt.Errorf("method %q never comes, as methods are case-sensitive: write %q", m, strings.ToUpper(m))
+		return fmt.Errorf("method %q can never match, as methods are case-sensitive: write %q", m, strings.ToUpper(m))
 	}
 	return nil
 }

@@ -29,7 +29,7 @@ type node struct {
 // are not kept.
 func Compile(rules []Rule) (*Table, error) {
 	if len(rules) >= math.MaxInt32 {
-		return nil, errors.New("more rules than a table can number")
+		return nil, errors.New("too many rules")
 	}
 	t := &Table{rules: make([]rule, len(rules)), exact: map[string]*node{}, wildcards: map[string]*node{}}
 	var errs []error

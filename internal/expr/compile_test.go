@@ -173,8 +173,8 @@ func TestNewEnvErrors(t *testing.T) {
 	}
 	f(`"a" is given twice`, "a", "b", "a")
 	f(`no name`, "")
-	f(`"a-b" cannot be named so: use letters`, "a-b")
-	f(`"1a" cannot be named so`, "1a")
+	f(`"a-b" has an invalid name: use letters`, "a-b")
+	f(`"1a" has an invalid name`, "1a")
 	for name := range reserved {
 		f("choose another name", name)
 	}

@@ -45,9 +45,6 @@ type Reads struct{ Headers, Query []string }
 // Reads returns what the expression asks for. The caller must not change it.
 func (p *Program) Reads() Reads { return p.reads }
 
-// Source returns the expression as it was compiled.
-func (p *Program) Source() string { return p.src }
-
 // Bool evaluates a condition for r. A missing header or an exceeded cost limit gives false and a one-line error. The error may
 // quote the request, so treat it as untrusted and confidential. A call takes about 100 ns, plus a 16-byte allocation per string
 // read. Bool, String and Int panic on a program of another Kind.

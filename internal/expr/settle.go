@@ -117,9 +117,6 @@ func holdsWhole(t *types.Type) bool {
 // Needs returns the inputs that require the whole body.
 func (s *Settle) Needs() Needs { return s.needs }
 
-// Source returns the expression as it was compiled.
-func (s *Settle) Source() string { return s.src }
-
 // Cost evaluates the final cost, rounding doubles up and trimming strings. A negative, overflowing or non-numeric result is an
 // error, as are missing values and an exceeded cost limit. Treat errors as for [Program.Bool]. It keeps neither argument. Reading
 // one value takes about 250 ns and three allocations, plus decoding.
@@ -156,11 +153,11 @@ func amount(v ref.Val) (int64, error) {
 		case f >= 0 && f < -math.MinInt64:
 			return int64(f), nil
 		}
-		return 0, fmt.Errorf("a cost of %g is no number, or too large", float64(v))
+		return 0, fmt.Errorf("a cost of %g is not a number, or is too large", float64(v))
 	case types.String:
 		n, err := strconv.ParseInt(strings.Trim(string(v), " \t"), 10, 64)
 		if err != nil {
-			return 0, fmt.Errorf("a cost of %.100q is no whole number, or too large", string(v))
+			return 0, fmt.Errorf("a cost of %.100q is not a whole number, or is too large", string(v))
 		}
 		return n, nil
 	}
@@ -215,7 +212,7 @@ func (out *outcome) ResolveName(name string) (any, bool) {
 	return out.input.ResolveName(name)
 }
 
-var errNoMessages = types.NewErr("the request is of a kind that has no messages")
+var errNoMessages = types.NewErr("this kind of request has no messages")
 
 var outcomes = sync.Pool{New: func() any { return newOutcome() }}
 

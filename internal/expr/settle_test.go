@@ -141,32 +141,32 @@ func TestCostErrors(t *testing.T) {
 	f(`response.json.nope`, "no such key: nope")
 	f(`response.json.usage.none.deep`, "no such key: deep")
 	f(`response.json.calls[2].n`, "index out of bounds: 2")
-	f(`response.headers["x-bad"]`, `a cost of "1.5" is no whole number`)
-	f(`response.headers["x-empty"]`, `a cost of "" is no whole number`)
+	f(`response.headers["x-bad"]`, `a cost of "1.5" is not a whole number`)
+	f(`response.headers["x-empty"]`, `a cost of "" is not a whole number`)
 	f(`response.headers["x-big"]`, `too large`)
 	f(`response.headers["x-minus"]`, "a cost of -3 is negative")
-	f(`"1\n2"`, `a cost of "1\n2" is no whole number`)
+	f(`"1\n2"`, `a cost of "1\n2" is not a whole number`)
 	f(`0 - 1`, "a cost of -1 is negative")
 	f(`-0.5`, "a cost of -0.5 is negative")
-	f(`0.0 / 0.0`, "a cost of NaN is no number")
-	f(`1.0 / 0.0`, "a cost of +Inf is no number, or too large")
+	f(`0.0 / 0.0`, "a cost of NaN is not a number")
+	f(`1.0 / 0.0`, "a cost of +Inf is not a number, or is too large")
 	f(`-1.0 / 0.0`, "a cost of -Inf is negative")
 	f(`9223372036854775808.0`, "too large")
-	f(`response.json.usage.huge`, "a cost of 1e+30 is no number, or too large")
+	f(`response.json.usage.huge`, "a cost of 1e+30 is not a number, or is too large")
 	f(`response.json.usage.over`, "too large")
 	f(`response.json.usage.below`, "a cost of -4 is negative")
 	f(`response.json.usage.none`, "the expression gave a null_type, not an int, a double, or a string of digits")
 	f(`response.json.usage.yes`, "gave a bool")
 	f(`response.json.usage`, "gave a map")
 	f(`response.json.calls`, "gave a list")
-	f(`response.json.model`, `a cost of "big" is no whole number`)
+	f(`response.json.model`, `a cost of "big" is not a whole number`)
 	f(`dyn(5u)`, "gave a uint")
 	f(`response.json.usage.total_tokens * 2.5`, "no such overload")
-	f(`response.json == response.json ? 1 : 2`, "lists and objects of the JSON cannot be compared as a whole")
+	f(`response.json == response.json ? 1 : 2`, "JSON lists and objects cannot be compared as a whole")
 	f(`[response.json.calls] == dyn([response.json.calls]) ? 1 : 2`, "cannot be compared as a whole")
 	f(`response.json.usage.list == [1, 2, 3] ? 1 : 2`, "cannot be compared as a whole")
 	f(`response.json.calls[0] in response.json.calls ? 1 : 2`, "cannot be compared as a whole")
-	f(`response.json.usage.exists(k, k == "price") ? 1 : 2`, "an object of the JSON can only be asked by name, not listed")
+	f(`response.json.usage.exists(k, k == "price") ? 1 : 2`, "a JSON object can only be accessed by name, not listed")
 }
 
 func TestCostWithoutJSON(t *testing.T) {
@@ -182,7 +182,7 @@ func TestCostWithoutJSON(t *testing.T) {
 		t.Error("a field of null")
 	}
 	resp.json = json.Number("1e999")
-	if _, err := compileSettle(t, `response.json`).Cost(newRequest(), resp); err == nil || !strings.Contains(err.Error(), "a number of the JSON is none, or too large") {
+	if _, err := compileSettle(t, `response.json`).Cost(newRequest(), resp); err == nil || !strings.Contains(err.Error(), "a JSON number is invalid or too large") {
 		t.Error(err)
 	}
 	if _, err := compileSettle(t, `response.headers["x-cost"]`).Cost(newRequest(), resp); err != nil {

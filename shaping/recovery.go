@@ -29,7 +29,7 @@ type recovery struct {
 	rtt           float64
 }
 
-// usualAnswers is the memory of comeback.usual.
+// usualAnswers is the memory of recovery.usual.
 const usualAnswers = 64
 
 // begins reports whether a Drop under limit would begin new trouble.

@@ -1,9 +1,9 @@
 package admin
 
 import (
-	"context"
 	"crypto/sha256"
 	"crypto/subtle"
+	"log/slog"
 	"net/http"
 	"strings"
 
@@ -89,17 +89,21 @@ func challenge(w http.ResponseWriter, r *http.Request) {
 		say, detail = say+`, error="invalid_token"`, "The token is not one of admin.tokens."
 	}
 	w.Header().Set("WWW-Authenticate", say)
-	answerProblem(w, problem{Status: http.StatusUnauthorized, Detail: detail})
+	sendProblem(w, problem{Status: http.StatusUnauthorized, Detail: detail})
 }
 
 type principalKey struct{}
-
-func withPrincipal(r *http.Request, p principal) *http.Request {
-	return r.WithContext(context.WithValue(r.Context(), principalKey{}, p))
-}
 
 // who returns who sent r. Without authenticate it is nobody.
 func who(r *http.Request) principal {
 	p, _ := r.Context().Value(principalKey{}).(principal)
 	return p
+}
+
+// settings are Options, made ready.
+type settings struct {
+	tokens  []credential
+	log     *slog.Logger
+	metrics http.Handler
+	version string
 }

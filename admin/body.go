@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"weir/config"
 	"weir/internal/textfile"
 )
 
@@ -21,67 +22,46 @@ const (
 
 // read returns r's body as UTF-8. If it is longer than limit or not of one of the media types, it answers and ok is false. Media
 // types that start with "" let a body without one pass.
-func read(w http.ResponseWriter, r *http.Request, limit int64, media ...string) (body []byte, ok bool) {
+func read(w http.ResponseWriter, r *http.Request, limit int64, media ...string) ([]byte, error) {
 	got, _, err := mime.ParseMediaType(r.Header.Get("Content-Type"))
 	if (err != nil && got+r.Header.Get("Content-Type") != "") || !slices.Contains(media, got) {
 		w.Header().Set("Accept", strings.Join(media, ", "))
-		answerProblem(w, problem{Status: http.StatusUnsupportedMediaType,
-			Detail: fmt.Sprintf("Content-Type must be %s, not %s.", strings.Join(media, " or "), quote(r.Header.Get("Content-Type")))})
-		return nil, false
+		return nil, problem{Status: http.StatusUnsupportedMediaType,
+			Detail: fmt.Sprintf("Content-Type must be %s, not %s.", strings.Join(media, " or "), quote(r.Header.Get("Content-Type")))}
 	}
 	return readAny(w, r, limit)
 }
 
-func readAny(w http.ResponseWriter, r *http.Request, limit int64) (body []byte, ok bool) {
+func readAny(w http.ResponseWriter, r *http.Request, limit int64) ([]byte, error) {
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, limit))
 	if tooLarge := (*http.MaxBytesError)(nil); errors.As(err, &tooLarge) {
-		answerProblem(w, problem{Status: http.StatusRequestEntityTooLarge, Detail: fmt.Sprintf("The body may have %d bytes.", limit)})
-		return nil, false
+		return nil, problem{Status: http.StatusRequestEntityTooLarge, Detail: fmt.Sprintf("The body may have %d bytes.", limit)}
 	}
 	if err == nil {
 		body, err = textfile.Decode(body)
 	}
 	if err != nil {
-		answerProblem(w, problem{Status: http.StatusBadRequest, Detail: "The body could not be read: " + err.Error() + "."})
-		return nil, false
+		return nil, badRequest("The body could not be read: " + err.Error() + ".")
 	}
-	return body, true
+	return body, nil
 }
 
-// readJSON decodes r's body, one JSON value without unknown fields, into v. If it is not that, it answers and returns
-// false.
-func readJSON(w http.ResponseWriter, r *http.Request, v any) bool {
-	body, ok := read(w, r, maxJSON, "application/json")
-	if !ok {
-		return false
-	}
-	if err := decode(body, v); err != nil {
-		answerProblem(w, problem{Status: http.StatusBadRequest, Detail: "The body is not what this call takes.", Faults: []fault{place(body, err)}})
-		return false
-	}
-	return true
-}
-
-// readNothing refuses a body other than an empty one or {}.
-func readNothing(w http.ResponseWriter, r *http.Request) bool {
-	body, ok := readAny(w, r, maxJSON)
-	if !ok {
-		return false
-	}
-	if len(bytes.TrimSpace(body)) == 0 {
-		return true
+// readNothing accepts only an empty body or {}.
+func readNothing(w http.ResponseWriter, r *http.Request) error {
+	body, err := readAny(w, r, maxJSON)
+	if err != nil || len(bytes.TrimSpace(body)) == 0 {
+		return err
 	}
 	if err := decode(body, &struct{}{}); err != nil {
-		answerProblem(w, problem{Status: http.StatusBadRequest, Detail: "This call takes no body.", Faults: []fault{place(body, err)}})
-		return false
+		return badRequest("This call takes no body.", place(body, err))
 	}
-	return true
+	return nil
 }
 
-// errTrailing says where a second value begins.
-type errTrailing struct{ offset int64 }
+// trailingError says where a second value begins.
+type trailingError struct{ offset int64 }
 
-func (errTrailing) Error() string { return "there is more after the JSON value" }
+func (trailingError) Error() string { return "there is more after the JSON value" }
 
 func decode(body []byte, v any) error {
 	d := json.NewDecoder(bytes.NewReader(body))
@@ -90,18 +70,18 @@ func decode(body []byte, v any) error {
 		return err
 	}
 	if _, err := d.Token(); err != io.EOF {
-		return errTrailing{d.InputOffset()}
+		return trailingError{d.InputOffset()}
 	}
 	return nil
 }
 
 // place turns an error of decode into a fault with line and column.
-func place(body []byte, err error) fault {
-	f := fault{Message: strings.TrimPrefix(err.Error(), "json: ")}
+func place(body []byte, err error) config.Fault {
+	f := config.Fault{Message: strings.TrimPrefix(err.Error(), "json: ")}
 	offset := int64(-1)
 	var syntax *json.SyntaxError
 	var kind *json.UnmarshalTypeError
-	var trailing errTrailing
+	var trailing trailingError
 	switch {
 	case errors.As(err, &syntax):
 		offset = syntax.Offset

@@ -250,7 +250,7 @@ func FuzzChecks(f *testing.F) {
 	f.Fuzz(func(t *testing.T, body []byte) {
 		checks, many, p := parseChecks(body)
 		if p != nil {
-			if p.Status != 400 && p.Status != 422 || checks != nil && p.Status == 400 {
+			if problemOf(p).Status != 400 && problemOf(p).Status != 422 || checks != nil && problemOf(p).Status == 400 {
 				t.Errorf("%+v with %d checks", p, len(checks))
 			}
 			return

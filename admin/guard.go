@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"context"
 	"fmt"
 	"net"
 	"net/http"
@@ -14,15 +15,15 @@ import (
 func (s *Server) guard(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		n := s.settings.Load()
-		a := &answer{ResponseWriter: w}
-		defer a.survive(n, r)
+		a := &trackedWriter{ResponseWriter: w}
+		defer a.recoverPanic(n, r)
 		h := w.Header()
 		h.Set("Cache-Control", "no-store")
 		h.Set("X-Content-Type-Options", "nosniff")
 		h.Set("Content-Security-Policy", "default-src 'none'; frame-ancestors 'none'")
 
 		if why := n.foreign(r); why != "" {
-			answerProblem(a, problem{Status: http.StatusForbidden, Detail: why})
+			sendProblem(a, problem{Status: http.StatusForbidden, Detail: why})
 			return
 		}
 		p, ok := n.authenticate(r)
@@ -30,7 +31,7 @@ func (s *Server) guard(next http.Handler) http.Handler {
 			challenge(a, r)
 			return
 		}
-		next.ServeHTTP(a, withPrincipal(r, p))
+		next.ServeHTTP(a, r.WithContext(context.WithValue(r.Context(), principalKey{}, p)))
 	})
 }
 
@@ -77,35 +78,27 @@ func addressed(host string) bool {
 	return err == nil
 }
 
-// quote shows what a client sent, cut short.
-func quote(s string) string {
-	if len(s) > 100 {
-		s = s[:100] + "…"
-	}
-	return fmt.Sprintf("%q", s)
-}
-
-// answer knows whether anything was answered yet.
-type answer struct {
+// trackedWriter records whether the response has begun.
+type trackedWriter struct {
 	http.ResponseWriter
 	begun bool
 }
 
-func (a *answer) WriteHeader(status int) {
+func (a *trackedWriter) WriteHeader(status int) {
 	a.begun = a.begun || status >= 200
 	a.ResponseWriter.WriteHeader(status)
 }
 
-func (a *answer) Write(b []byte) (int, error) {
+func (a *trackedWriter) Write(b []byte) (int, error) {
 	a.begun = true
 	return a.ResponseWriter.Write(b)
 }
 
 // Unwrap is for http.ResponseController.
-func (a *answer) Unwrap() http.ResponseWriter { return a.ResponseWriter }
+func (a *trackedWriter) Unwrap() http.ResponseWriter { return a.ResponseWriter }
 
-// survive answers a panic with 500, or cuts the connection if an answer has begun. To be deferred.
-func (a *answer) survive(n *settings, r *http.Request) {
+// recoverPanic answers a panic with 500, or cuts the connection if an answer has begun. To be deferred.
+func (a *trackedWriter) recoverPanic(n *settings, r *http.Request) {
 	p := recover()
 	if p == nil {
 		return
@@ -118,5 +111,5 @@ func (a *answer) survive(n *settings, r *http.Request) {
 	if a.begun {
 		panic(http.ErrAbortHandler)
 	}
-	answerProblem(a, problem{Status: http.StatusInternalServerError, Detail: "A fault of this program; its log has the details."})
+	sendProblem(a, problem{Status: http.StatusInternalServerError, Detail: "A fault of this program; its log has the details."})
 }

@@ -13,17 +13,17 @@ var policyMedia = append([]string{"application/json"}, yamlMedia...)
 
 func policyPath(name string) string { return "/api/v1/policies/" + url.PathEscape(name) }
 
-func answerPolicy(w http.ResponseWriter, status int, view any, etag string) {
+func sendPolicy(w http.ResponseWriter, status int, view any, etag string) error {
 	w.Header().Set("ETag", `"`+etag+`"`)
-	send(w, status, "application/json", view)
+	return send(w, status, "application/json", view)
 }
 
 // createPolicy answers 409 with the Location of the policy that has the name already, so that who sent a text without
 // having read it knows where to PUT it.
-func (s *Server) createPolicy(w http.ResponseWriter, r *http.Request) {
-	body, ok := read(w, r, maxJSON, policyMedia...)
-	if !ok {
-		return
+func (s *Server) createPolicy(w http.ResponseWriter, r *http.Request) error {
+	body, err := read(w, r, maxJSON, policyMedia...)
+	if err != nil {
+		return err
 	}
 	name, view, etag, err := s.controller.CreatePolicy(who(r).name, body)
 	s.audit(r, err, "create policy", "policy", name, "etag", etag)
@@ -31,30 +31,28 @@ func (s *Server) createPolicy(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Location", policyPath(name))
 	}
 	if err != nil {
-		answerProblem(w, problemOf(err))
-		return
+		return err
 	}
-	answerPolicy(w, http.StatusCreated, view, etag)
+	return sendPolicy(w, http.StatusCreated, view, etag)
 }
 
-func (s *Server) policy(w http.ResponseWriter, r *http.Request) {
+func (s *Server) policy(w http.ResponseWriter, r *http.Request) error {
 	view, etag, err := s.controller.Policy(r.PathValue("name"))
 	if err != nil {
-		answerProblem(w, problemOf(err))
-		return
+		return err
 	}
 	if all, tags, ok := entityTags(r.Header.Values("If-None-Match")); ok && (all || slices.ContainsFunc(tags, func(t entityTag) bool { return t.text == etag })) {
 		w.Header().Set("ETag", `"`+etag+`"`)
 		w.WriteHeader(http.StatusNotModified)
-		return
+		return nil
 	}
-	answerPolicy(w, http.StatusOK, view, etag)
+	return sendPolicy(w, http.StatusOK, view, etag)
 }
 
-func (s *Server) putPolicy(w http.ResponseWriter, r *http.Request) {
-	body, ok := read(w, r, maxJSON, policyMedia...)
-	if !ok {
-		return
+func (s *Server) putPolicy(w http.ResponseWriter, r *http.Request) error {
+	body, err := read(w, r, maxJSON, policyMedia...)
+	if err != nil {
+		return err
 	}
 	var created bool
 	var view any
@@ -66,20 +64,19 @@ func (s *Server) putPolicy(w http.ResponseWriter, r *http.Request) {
 	}
 	s.audit(r, err, "put policy", "policy", name, "created", created, "etag", etag)
 	if err != nil {
-		answerProblem(w, problemOf(err))
-		return
+		return err
 	}
 	status := http.StatusOK
 	if created {
 		status = http.StatusCreated
 		w.Header().Set("Location", policyPath(name))
 	}
-	answerPolicy(w, status, view, etag)
+	return sendPolicy(w, status, view, etag)
 }
 
-func (s *Server) deletePolicy(w http.ResponseWriter, r *http.Request) {
-	if !readNothing(w, r) {
-		return
+func (s *Server) deletePolicy(w http.ResponseWriter, r *http.Request) error {
+	if err := readNothing(w, r); err != nil {
+		return err
 	}
 	name := r.PathValue("name")
 	match, err := s.required(r, name)
@@ -88,10 +85,10 @@ func (s *Server) deletePolicy(w http.ResponseWriter, r *http.Request) {
 	}
 	s.audit(r, err, "delete policy", "policy", name)
 	if err != nil {
-		answerProblem(w, problemOf(err))
-		return
+		return err
 	}
 	w.WriteHeader(http.StatusNoContent)
+	return nil
 }
 
 // required returns what r's If-Match wants of the policy name, as Controller takes it. Of several entity tags it picks the
@@ -125,11 +122,6 @@ func (s *Server) required(r *http.Request, name string) (string, error) {
 	}
 	return "", ErrPrecondition
 }
-
-// badRequest is an error of a request's form: 400.
-type badRequest string
-
-func (b badRequest) Error() string { return string(b) }
 
 // entityTag is an entity tag without its quotes (RFC 9110, section 8.8.3).
 type entityTag struct {

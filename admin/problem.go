@@ -2,55 +2,117 @@ package admin
 
 import (
 	"encoding/json"
+	"errors"
+	"fmt"
 	"net/http"
 	"strconv"
+
+	"weir/config"
 )
 
 // problem is an error as clients see it (RFC 9457).
 type problem struct {
-	Type   string  `json:"type"`
-	Title  string  `json:"title"`
-	Status int     `json:"status"`
-	Detail string  `json:"detail,omitempty"`
-	Faults []fault `json:"faults,omitempty"` // every fault of a body, with its place
+	Type   string         `json:"type"`
+	Title  string         `json:"title"`
+	Status int            `json:"status"`
+	Detail string         `json:"detail,omitempty"`
+	Faults []config.Fault `json:"faults,omitempty"` // every fault of a body, with its place
 }
 
-// fault is one fault of what was sent. Line and Col count from 1; 0 is unknown. Path names the field.
-type fault struct {
-	File    string `json:"file,omitempty"`
-	Line    int    `json:"line,omitempty"`
-	Col     int    `json:"col,omitempty"`
-	Path    string `json:"path,omitempty"`
-	Message string `json:"message"`
+func (p problem) Error() string { return p.Detail }
+
+const malformed = "The body is not what this call takes."
+
+func badRequest(detail string, faults ...config.Fault) error {
+	return problem{Status: http.StatusBadRequest, Detail: detail, Faults: faults}
 }
 
-func answerProblem(w http.ResponseWriter, p problem) {
-	p.Type = "about:blank"
-	p.Title = http.StatusText(p.Status)
-	send(w, p.Status, "application/problem+json", p)
+// A handler either sends a response or returns an error, which ServeHTTP sends as a problem.
+type handler func(http.ResponseWriter, *http.Request) error
+
+func (h handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if err := h(w, r); err != nil {
+		sendProblem(w, problemOf(err))
+	}
 }
 
-func answerJSON(w http.ResponseWriter, v any) {
-	send(w, http.StatusOK, "application/json", v)
+func sendProblem(w http.ResponseWriter, p problem) {
+	p.Type, p.Title = "about:blank", http.StatusText(p.Status)
+	_ = send(w, p.Status, "application/problem+json", p) // a problem always marshals
+}
+
+// result sends v unless there is an error.
+func result(w http.ResponseWriter, v any, err error) error {
+	if err != nil {
+		return err
+	}
+	return sendJSON(w, v)
+}
+
+func sendJSON(w http.ResponseWriter, v any) error {
+	return send(w, http.StatusOK, "application/json", v)
 }
 
 // send marshals v before it answers, so that a value that can't be marshalled is a panic with nothing sent: 500.
-func send(w http.ResponseWriter, status int, media string, v any) {
+func send(w http.ResponseWriter, status int, media string, v any) error {
 	body, err := json.MarshalIndent(v, "", "  ")
 	if err != nil {
 		panic("BUG: answer: " + err.Error())
 	}
-	sendBytes(w, status, media, append(body, '\n'))
+	return sendBytes(w, status, media, append(body, '\n'))
 }
 
-func sendText(w http.ResponseWriter, s string) {
-	sendBytes(w, http.StatusOK, "text/plain; charset=utf-8", []byte(s))
+func sendText(w http.ResponseWriter, s string) error {
+	return sendBytes(w, http.StatusOK, "text/plain; charset=utf-8", []byte(s))
 }
 
-func sendBytes(w http.ResponseWriter, status int, media string, body []byte) {
+func sendBytes(w http.ResponseWriter, status int, media string, body []byte) error {
 	h := w.Header()
 	h.Set("Content-Type", media)
 	h.Set("Content-Length", strconv.Itoa(len(body)))
 	w.WriteHeader(status)
 	_, _ = w.Write(body) // the client is gone: nobody to tell
+	return nil
+}
+
+// brief returns err in one line: of the faults of a file, the first and how many there are.
+func brief(err error) string {
+	var faults config.Faults
+	if errors.As(err, &faults) && len(faults) > 1 {
+		return fmt.Sprintf("%v (first of %d faults)", faults[0], len(faults))
+	}
+	return err.Error()
+}
+
+// problemOf returns err as a client sees it: what the errors of a Controller stand for, 422 for faults of a text, 503 for what is not possible now, else 500.
+func problemOf(err error) problem {
+	if p, ok := errors.AsType[problem](err); ok {
+		return p
+	}
+	var faults config.Faults
+	p := problem{Status: http.StatusInternalServerError, Detail: err.Error()}
+	switch {
+	case errors.Is(err, ErrNotFound):
+		p.Status = http.StatusNotFound
+	case errors.Is(err, ErrInvalid):
+		p.Status = http.StatusBadRequest
+	case errors.Is(err, ErrConflict):
+		p.Status = http.StatusConflict
+	case errors.Is(err, ErrPrecondition):
+		p.Status = http.StatusPreconditionFailed
+	case errors.Is(err, ErrUnavailable):
+		p.Status = http.StatusServiceUnavailable
+	case errors.As(err, &faults):
+		p.Status, p.Detail = http.StatusUnprocessableEntity, brief(err)
+	}
+	p.Faults = faults
+	return p
+}
+
+// quote shows what a client sent, cut short.
+func quote(s string) string {
+	if len(s) > 100 {
+		s = s[:100] + "…"
+	}
+	return fmt.Sprintf("%q", s)
 }

@@ -1,9 +1,13 @@
 package app
 
 import (
+	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
+	"slices"
 
 	"weir/admin"
 	"weir/config"
@@ -98,4 +102,83 @@ func (c controller) Purge(_, by, value string) (any, error) {
 	}
 	c.a.fleet.Purge(frame)
 	return Purged{n}, nil
+}
+
+func (c controller) Backpressure() any {
+	var section any = struct{}{}
+	b := c.a.conf.Load().Backpressure
+	if b != nil {
+		section = b.View()
+	}
+	c.a.loading.Lock()
+	keys := slices.Sorted(maps.Keys(c.a.overlay))
+	c.a.loading.Unlock()
+	view, err := joinObjects(section, struct {
+		Enabled bool                 `json:"enabled"`
+		ByAPI   []string             `json:"by_api"`
+		Load    any                  `json:"load"`
+		Queues  any                  `json:"queues"`
+		Shaping []gateway.PacingView `json:"shaping,omitempty"`
+	}{b != nil, append([]string{}, keys...), c.a.gw.Load(), c.a.gw.Queues(), c.a.gw.Pacings()})
+	if err != nil {
+		return map[string]string{"error": err.Error()}
+	}
+	return view
+}
+
+// joinObjects returns one JSON object with the members of a, then those of b, which must have some.
+func joinObjects(a, b any) (json.RawMessage, error) {
+	first, errA := json.Marshal(a)
+	second, errB := json.Marshal(b)
+	if err := cmp.Or(errA, errB); err != nil || len(first) == len("{}") {
+		return second, err
+	}
+	return slices.Concat(first[:len(first)-1], []byte(","), second[1:]), nil
+}
+
+// SetBackpressure puts keys of the section in force, over those of the file and of earlier calls.
+func (c controller) SetBackpressure(_ string, body []byte) (any, error) {
+	if _, err := config.ParseBackpressure(body); err != nil {
+		return nil, err
+	}
+	var keys map[string]json.RawMessage
+	if err := json.Unmarshal(body, &keys); err != nil {
+		return nil, config.Faults{{File: "body", Line: 1, Col: 1, Message: "the body is no JSON object: " + err.Error()}}
+	}
+	a := c.a
+	a.loading.Lock()
+	old := a.overlay
+	a.overlay = map[string]json.RawMessage{}
+	maps.Copy(a.overlay, old)
+	maps.Copy(a.overlay, keys)
+	err := a.apply(a.base, a.extras)
+	if err != nil {
+		a.overlay = old
+	}
+	a.loading.Unlock()
+	if err != nil {
+		return nil, err
+	}
+	return c.Backpressure(), nil
+}
+
+// DropBackpressure takes back what came by the API.
+func (c controller) DropBackpressure(string) (any, error) {
+	a := c.a
+	a.loading.Lock()
+	old, base := a.overlay, a.base
+	a.overlay = nil
+	if conf, err := a.source.Load(); err == nil { // it may be there in vain since it was changed under the overlay
+		base = conf
+	}
+	err := a.apply(base, a.extras)
+	if err != nil {
+		a.overlay = old
+		err = fmt.Errorf("%w: %w", admin.ErrConflict, err)
+	}
+	a.loading.Unlock()
+	if err != nil {
+		return nil, err
+	}
+	return c.Backpressure(), nil
 }

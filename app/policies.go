@@ -13,8 +13,6 @@ import (
 	"weir/gateway"
 )
 
-// The policies that came by the API stand in app.extras, in memory: they outlive a reload, not a restart.
-
 // maxExtras bounds them.
 const maxExtras = 10_000
 
@@ -54,23 +52,17 @@ func show(p *config.Policy) (view json.RawMessage, etag string, err error) {
 	return text, hex.EncodeToString(sum[:12]), nil
 }
 
-// excess is how far a policy that gateways share may be exceeded, in units.
-type excess struct {
-	Bound float64 `json:"bound"` // at worst, while all gateways are in touch
-	Seen  float64 `json:"seen"`  // the most that this gateway knows of
-}
-
 // withExcess adds to a view what stands beside the policy and changes by itself, so that it is no part of the etag.
 func (a *app) withExcess(p *config.Policy, view json.RawMessage) json.RawMessage {
 	bound, seen, shared := a.gw.Excess(p.Name)
 	if !shared {
 		return view
 	}
-	text, err := json.Marshal(excess{round(bound), round(seen)})
-	if err != nil {
-		return view
+	// bound is the worst excess while all gateways are connected; seen is the highest that this gateway knows of.
+	if joined, err := joinObjects(view, map[string]any{"excess": map[string]float64{"bound": round(bound), "seen": round(seen)}}); err == nil {
+		return joined
 	}
-	return slices.Concat(view[:len(view)-1], []byte(`,"excess":`), text, []byte("}"))
+	return view
 }
 
 func round(units float64) float64 { return math.Round(units*100) / 100 }

@@ -32,8 +32,7 @@ func Execute(version string, args []string) int {
 		return exitFine
 	}
 	fmt.Fprintln(os.Stderr, err)
-	var usage usageError
-	if errors.As(err, &usage) {
+	if errors.As(err, new(usageError)) {
 		fmt.Fprintln(os.Stderr, "see weir --help")
 		return exitUsage
 	}

@@ -32,30 +32,25 @@ func (f *apiFlags) add(c *cobra.Command) {
 	c.Flags().StringVar(&f.token, "token", "", "admin token (default $WEIR_TOKEN)")
 }
 
-// call asks the admin API. A problem it answers with becomes the error.
-func (f *apiFlags) call(ctx context.Context, method, path string, in, out any) error {
-	_, err := f.ask(ctx, method, path, in, out)
-	return err
-}
-
-// ask is call, and returns the answer too.
-func (f *apiFlags) ask(ctx context.Context, method, path string, in, out any) (*apiResponse, error) {
+// call sends in as JSON, unless it is nil, and decodes the response into each of out. A problem response becomes the error.
+func (f *apiFlags) call(ctx context.Context, method, path string, in any, out ...any) (err error) {
 	var body []byte
 	if in != nil {
-		b, err := json.Marshal(in)
-		if err != nil {
-			return nil, err
+		if body, err = json.Marshal(in); err != nil {
+			return err
 		}
-		body = b
 	}
 	a, err := f.send(ctx, method, path, body, nil)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if a.status >= 300 {
-		return nil, a.problem()
+		return a.problem()
 	}
-	return a, a.decode(out)
+	for _, v := range out {
+		err = cmp.Or(err, a.decode(v))
+	}
+	return err
 }
 
 // apiResponse is what the admin API at url answered.
@@ -111,7 +106,7 @@ func (f *apiFlags) send(ctx context.Context, method, path string, body []byte, h
 
 // decode reads the answer into out, unless that is nil.
 func (a *apiResponse) decode(out any) error {
-	if out == nil || json.Unmarshal(a.body, out) == nil {
+	if json.Unmarshal(a.body, out) == nil {
 		return nil
 	}
 	return a.foreign()
@@ -127,17 +122,6 @@ func (a *apiResponse) foreign() error {
 	return fmt.Errorf("%s is not the admin address of a weir gateway: it answers %s with something else", a.url, a.path)
 }
 
-// faults returns those of a problem, if it has any.
-func (a *apiResponse) faults() config.Faults {
-	var p struct {
-		Faults config.Faults `json:"faults"`
-	}
-	if json.Unmarshal(a.body, &p) != nil {
-		return nil
-	}
-	return p.Faults
-}
-
 // problem returns what the answer says is wrong, a line for every fault.
 func (a *apiResponse) problem() error {
 	switch {
@@ -146,17 +130,14 @@ func (a *apiResponse) problem() error {
 	case a.wantsTLS():
 		return fmt.Errorf("this gateway speaks TLS: use --admin %s", strings.Replace(a.url, "http://", "https://", 1))
 	}
-	var lines []string
-	for _, f := range a.faults() {
-		lines = append(lines, f.Error())
-	}
-	if len(lines) > 0 {
-		return errors.New(strings.Join(lines, "\n"))
-	}
 	var p struct {
-		Detail string `json:"detail"`
+		Detail string
+		Faults config.Faults
 	}
-	if json.Unmarshal(a.body, &p) == nil && p.Detail != "" {
+	switch err := json.Unmarshal(a.body, &p); {
+	case err == nil && len(p.Faults) > 0:
+		return p.Faults
+	case err == nil && p.Detail != "":
 		return errors.New(p.Detail)
 	}
 	return fmt.Errorf("status %d %s", a.status, http.StatusText(a.status))
@@ -176,18 +157,16 @@ func (f *fleetFlags) add(c *cobra.Command) {
 }
 
 // each calls do for every gateway in turn, with what its lines of output begin with, and returns everything that went wrong.
-func (f *fleetFlags) each(do func(api *apiFlags, prefix string) []error) error {
+func (f *fleetFlags) each(do func(api *apiFlags, prefix string) error) error {
 	var all failures
 	for _, admin := range f.admins {
 		prefix := ""
 		if len(f.admins) > 1 {
 			prefix = admin + "  "
 		}
-		for _, err := range do(&apiFlags{admin: admin, token: f.token}, prefix) {
-			var usage usageError
-			if errors.As(err, &usage) {
-				return err
-			}
+		if err := do(&apiFlags{admin: admin, token: f.token}, prefix); errors.As(err, new(usageError)) {
+			return err
+		} else if err != nil {
 			all.add(admin, err)
 		}
 	}
@@ -222,11 +201,4 @@ func (f *failures) err(n int) error {
 		all = append(all, errors.New(text))
 	}
 	return errors.Join(all...)
-}
-
-func only(err error) []error {
-	if err == nil {
-		return nil
-	}
-	return []error{err}
 }

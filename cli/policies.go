@@ -45,23 +45,19 @@ func policiesLsCommand() *cobra.Command {
   weir policies ls --json | jq -r '.[].name'`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			out := cmd.OutOrStdout()
-			return fleet.each(func(api *apiFlags, prefix string) []error {
+			return fleet.each(func(api *apiFlags, prefix string) error {
 				var all json.RawMessage
 				var rows []policyRow
-				a, err := api.ask(cmd.Context(), http.MethodGet, "/api/v1/policies", nil, &all)
-				if err == nil {
-					err = a.decode(&rows)
-				}
-				if err != nil {
-					return []error{err}
+				if err := api.call(cmd.Context(), http.MethodGet, "/api/v1/policies", nil, &all, &rows); err != nil {
+					return err
 				}
 				if asJSON {
-					return only(writeJSON(out, all))
+					return writeJSON(out, all)
 				}
 				if prefix != "" {
 					fmt.Fprintln(out, strings.TrimSpace(prefix))
 				}
-				return only(printPolicies(out, rows))
+				return printPolicies(out, rows)
 			})
 		},
 	}
@@ -141,14 +137,10 @@ func policyText(view json.RawMessage) (json.RawMessage, error) {
 		if key == "source" || key == "durable" {
 			continue
 		}
-		name, err := json.Marshal(key)
-		if err != nil {
-			return nil, err
-		}
 		if b.Len() > 1 {
 			b.WriteByte(',')
 		}
-		fmt.Fprintf(&b, "%s:%s", name, value)
+		fmt.Fprintf(&b, "%q:%s", key, value)
 	}
 	b.WriteByte('}')
 	return b.Bytes(), nil
@@ -162,7 +154,7 @@ func policiesDeleteCommand() *cobra.Command {
 are, and the exit code is 1.`,
 		Example: "  weir policies delete user-in-tenant tenant-plan",
 		RunE: func(cmd *cobra.Command, names []string) error {
-			return fleet.each(func(api *apiFlags, prefix string) []error {
+			return fleet.each(func(api *apiFlags, prefix string) error {
 				return inTurn(names, func(name string) (again bool, err error) {
 					a, err := api.send(cmd.Context(), http.MethodDelete, policyPath(name), nil, nil)
 					if err != nil {

@@ -38,12 +38,11 @@ Nothing is deleted.`,
 				return usageError{errors.New("policies apply: which? Write -f FILE, -f DIR or -f - for stdin")}
 			}
 			sources, failed := readPolicies(paths, cmd.InOrStdin())
-			err := fleet.each(func(api *apiFlags, prefix string) []error {
+			err := fleet.each(func(api *apiFlags, prefix string) error {
 				b := applier{api, cmd.OutOrStdout(), prefix}
 				return b.run(cmd.Context(), sources)
 			})
-			var usage usageError
-			if errors.As(err, &usage) {
+			if errors.As(err, new(usageError)) {
 				return err
 			}
 			return errors.Join(errors.Join(failed...), err)
@@ -142,18 +141,14 @@ type applier struct {
 	prefix string
 }
 
-// rejectedError is the faults that a gateway found in a text.
-type rejectedError struct{ error }
-
 // run applies all.
-func (b *applier) run(ctx context.Context, sources []policySource) []error {
+func (b *applier) run(ctx context.Context, sources []policySource) error {
 	return inTurn(sources, func(s policySource) (again bool, err error) {
 		what, err := b.apply(ctx, &s)
 		if err == nil {
 			fmt.Fprintf(b.out, "%s%-10s %s\n", b.prefix, what, s.policy)
 		}
-		var refused rejectedError
-		return errors.As(err, &refused), err
+		return errors.As(err, new(config.Faults)), err
 	})
 }
 
@@ -210,35 +205,33 @@ func (b *applier) send(ctx context.Context, s *policySource, method, at string, 
 	return a, nil
 }
 
-// problem returns what an answer says is wrong with s, in its file.
+// problem returns what a response says is wrong with s, with positions in its file.
 func (b *applier) problem(a *apiResponse, s *policySource) error {
-	faults := a.faults()
-	if len(faults) == 0 {
+	faults, ok := errors.AsType[config.Faults](a.problem())
+	if !ok {
 		return fmt.Errorf("%s: %w", s.file, a.problem())
 	}
-	var lines []error
-	for _, f := range faults {
-		if f.File == "body" || f.File == "" {
+	for i := range faults {
+		if f := &faults[i]; f.File == "body" || f.File == "" {
 			f.File, f.Line, f.Col = s.file, cmp.Or(f.Line, 1), cmp.Or(f.Col, 1)
 		}
-		lines = append(lines, errors.New(f.Error()))
 	}
-	return rejectedError{errors.Join(lines...)}
+	return faults
 }
 
 // inTurn does all, and once more those that may go better after others, for as long as that is so: children stand before their
 // parents, or behind. What is unreachable ends it.
-func inTurn[T any](all []T, do func(T) (again bool, err error)) (failed []error) {
+func inTurn[T any](all []T, do func(T) (again bool, err error)) error {
+	var failed []error
 	for {
 		var left []T
 		var why []error
 		for _, v := range all {
 			again, err := do(v)
-			var unreachable unreachableError
 			switch {
 			case err == nil:
-			case errors.As(err, &unreachable):
-				return append(failed, err)
+			case errors.As(err, new(unreachableError)), errors.As(err, new(usageError)):
+				return errors.Join(append(failed, err)...)
 			case again:
 				left, why = append(left, v), append(why, err)
 			default:
@@ -246,7 +239,7 @@ func inTurn[T any](all []T, do func(T) (again bool, err error)) (failed []error)
 			}
 		}
 		if len(left) == 0 || len(left) == len(all) {
-			return append(failed, why...)
+			return errors.Join(append(failed, why...)...)
 		}
 		all = left
 	}

@@ -200,8 +200,8 @@ func TestInTurn(t *testing.T) {
 			return false, nil
 		})
 		var errs []string
-		for _, err := range failed {
-			errs = append(errs, err.Error())
+		if failed != nil {
+			errs = strings.Split(failed.Error(), "\n")
 		}
 		if strings.Join(done, "") != want || strings.Join(errs, "") != wantErr {
 			t.Errorf("%s: %q, %q", all, done, errs)

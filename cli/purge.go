@@ -13,7 +13,6 @@ import (
 
 func purgeCommand() *cobra.Command {
 	var fleet fleetFlags
-	var what url.Values
 	var all bool
 	c := &cobra.Command{
 		Use: "purge", Short: "Have running gateways forget answers that their cache keeps", Args: args(cobra.NoArgs),
@@ -24,8 +23,8 @@ host, port if it is not the usual one, and query. The other gateways of a cluste
   weir purge --url 'https://shop.example/p/42?lang=de'
   weir purge --prefix https://shop.example/p/ --admin http://10.0.0.1:8080
   weir purge --all`,
-		PreRunE: func(cmd *cobra.Command, _ []string) error {
-			what = url.Values{}
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			what := url.Values{}
 			for _, by := range []string{"url", "prefix", "tag"} {
 				if f := cmd.Flags().Lookup(by); f.Changed {
 					what.Set(by, f.Value.String())
@@ -37,16 +36,13 @@ host, port if it is not the usual one, and query. The other gateways of a cluste
 			if len(what) != 1 {
 				return usageError{errors.New("purge: say what to forget, by one of --url, --prefix, --tag or --all")}
 			}
-			return nil
-		},
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return fleet.each(func(api *apiFlags, prefix string) []error {
+			return fleet.each(func(api *apiFlags, prefix string) error {
 				var done app.Purged
 				if err := api.call(cmd.Context(), http.MethodDelete, "/api/v1/cache?"+what.Encode(), nil, &done); err != nil {
-					return []error{err}
+					return err
 				}
 				_, err := fmt.Fprintf(cmd.OutOrStdout(), "%spurged %d\n", prefix, done.Purged)
-				return only(err)
+				return err
 			})
 		},
 	}

@@ -1,0 +1,108 @@
+package admin
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+)
+
+// New returns a server for c.
+func New(c Controller, o Options) *Server {
+	s := &Server{controller: c, validating: make(chan struct{}, 2)}
+	s.Reconfigure(o)
+	s.handler = s.guard(s.routes())
+	return s
+}
+
+// call is one method of one path.
+type call struct {
+	need role
+	do   handler
+}
+
+// calls are the methods of a path. GET answers HEAD too.
+type calls map[string]call
+
+// paths is the whole API, by pattern of http.ServeMux.
+func (s *Server) paths() map[string]calls {
+	return map[string]calls{
+		"/{$}":                    {"GET": {viewer, s.index}},
+		"/livez":                  {"GET": {nobody, func(w http.ResponseWriter, _ *http.Request) error { return sendText(w, "ok\n") }}},
+		"/readyz":                 {"GET": {nobody, s.ready}},
+		"/metrics":                {"GET": {viewer, s.metrics}},
+		"/api/v1/routes":          {"GET": {viewer, show(s.controller.Routes)}},
+		"/api/v1/pools":           {"GET": {viewer, show(s.controller.Pools)}},
+		"/api/v1/cluster":         {"GET": {viewer, show(s.controller.Cluster)}},
+		"/api/v1/redis":           {"GET": {viewer, show(s.controller.Redis)}},
+		"/api/v1/config":          {"GET": {viewer, show(s.controller.Config)}},
+		"/api/v1/version":         {"GET": {viewer, s.version}},
+		"/api/v1/explain":         {"POST": {viewer, s.explain}},
+		"/api/v1/policies":        {"GET": {viewer, show(s.controller.Policies)}, "POST": {administrator, s.createPolicy}},
+		"/api/v1/policies/{name}": {"GET": {viewer, s.policy}, "PUT": {administrator, s.putPolicy}, "DELETE": {administrator, s.deletePolicy}},
+		"/api/v1/backpressure":    {"GET": {viewer, show(s.controller.Backpressure)}, "POST": {administrator, s.setBackpressure}, "DELETE": {administrator, s.dropBackpressure}},
+		"/api/v1/cache":           {"DELETE": {administrator, s.purge}},
+		"/api/v1/check":           {"POST": {viewer, s.check}}, // which asks for more if it spends
+		"/api/v1/metrics":         {"GET": {viewer, s.usage}},
+		"/api/v1/keys/{key}":      {"DELETE": {administrator, s.resetKey}},
+		"/api/v1/config/validate": {"POST": {administrator, s.validate}},
+		"/api/v1/config/reload":   {"POST": {administrator, s.reload}},
+		"/api/v1/pools/{pool}/endpoints/{address}/drain": {"POST": {administrator, s.steer("drain", s.controller.Drain)}},
+		"/api/v1/pools/{pool}/endpoints/{address}/ready": {"POST": {administrator, s.steer("ready", s.controller.Undrain)}},
+	}
+}
+
+func (s *Server) routes() http.Handler {
+	mux := http.NewServeMux()
+	for pattern, c := range s.paths() {
+		mux.Handle(pattern, s.dispatch(c))
+	}
+	mux.Handle("/", handler(func(w http.ResponseWriter, r *http.Request) error {
+		return problem{Status: http.StatusNotFound, Detail: "There is no " + quote(r.URL.Path) + "; GET / lists what there is."}
+	}))
+	return mux
+}
+
+// dispatch picks a path's call by method and checks the role it needs.
+func (s *Server) dispatch(all calls) http.Handler {
+	allow := make([]string, 0, len(all)+1)
+	for method := range all {
+		allow = append(allow, method)
+		if method == "GET" {
+			allow = append(allow, "HEAD")
+		}
+	}
+	slices.Sort(allow)
+	return handler(func(w http.ResponseWriter, r *http.Request) error {
+		method := r.Method
+		if method == "HEAD" {
+			method = "GET"
+		}
+		c, ok := all[method]
+		if !ok {
+			w.Header().Set("Allow", strings.Join(allow, ", "))
+			return problem{Status: http.StatusMethodNotAllowed, Detail: quote(r.Method) + " is not possible here; " + strings.Join(allow, ", ") + " is."}
+		}
+		if who(r).role < c.need {
+			return s.forbid(r, "may only read; this", "admin")
+		}
+		return c.do(w, r)
+	})
+}
+
+// index lists what there is.
+func (s *Server) index(w http.ResponseWriter, _ *http.Request) error {
+	var lines []string
+	for pattern, all := range s.paths() {
+		for method := range all {
+			lines = append(lines, fmt.Sprintf("%-6s %s\n", method, strings.TrimSuffix(pattern, "{$}")))
+		}
+	}
+	slices.SortFunc(lines, func(a, b string) int { return cmp.Or(strings.Compare(a[7:], b[7:]), strings.Compare(a, b)) })
+	return sendText(w, "weir "+s.settings.Load().version+"\n\n"+strings.Join(lines, ""))
+}
+
+func show(what func() any) handler {
+	return func(w http.ResponseWriter, _ *http.Request) error { return sendJSON(w, what()) }
+}

@@ -1,63 +1,63 @@
-# Weir: every key of the configuration, with its unit, its default and what it trades.
+# Every configuration key of weir, with its unit, default and trade-off.
 #
-#   weir run -c config.example.yaml            it runs as it stands, with nothing else installed
+#   weir run -c config.example.yaml            runs as is, with nothing else installed
 #   curl -i localhost:8000/hello               echoed by the pool "echo", which lives inside the gateway
 #   for i in 1 2 3 4 5 6 7; do curl -si localhost:8000/limited/x | head -1; done        the sixth is 429
 #   weir validate -c FILE                      every mistake at once, with line and column
 #
-# A line that starts with # and a space is prose. A line that starts with # alone is a key that is not used here: remove the #.
-# Save the file while the gateway runs and it takes effect; a file with a mistake changes nothing and says why.
+# A line that starts with # and a space is prose. A line that starts with # "# text" is a comment. "#key" is a key that this example doesn't use: remove the # to enable it.
+# A running gateway reloads the file when you save it. If the file has a mistake, the gateway logs it and changes nothing.
 #
 # Durations are written 250ms, 5s, 1m, 24h; sizes 512, 16KiB, 10MiB; shares 20%. ${NAME} and ${NAME:-default} are environment
-# variables (capital letters, digits and _ only; quote them inside [ ] and { }); $${ is a plain ${. ${name} in small letters is a
+# variables (capital letters, digits and _ only; quote them inside [ ] and { }); $${ is a plain ${. ${name} in lower-case letters is a
 # dimension and works in header values and redirects. Anchors (&a), aliases (*a) and merge keys (<<: *a) work. A key with nothing
-# after it has its default.
+# after it has its default. Flags (--node.name) and variables (WEIR_NODE_NAME) override single values: see weir config --help.
 
-node:                           # who this gateway is
+node:                           # this gateway's identity and local resources
   name: ""                      # default: the host name; shown in metrics and logs
-  zone: ""                      # endpoints with the same zone are preferred: shorter ways, at the price of less even load
-  data_dir: ./data              # what must outlive a restart (ACME certificates, quotas); "" keeps nothing on disk
-  limiter_memory: 256MiB        # buckets of all policies, one policy (or override) a quarter at most; full: newcomers share buckets, nobody limited is forgotten
+  zone: ""                      # endpoints in this zone are preferred: lower latency, but less even load
+  data_dir: ./data              # directory for state that survives a restart (ACME certificates, quotas); "" keeps nothing on disk
+  limiter_memory: 256MiB        # memory for all buckets; one policy or override takes a quarter at most. When it is full, new clients share buckets and limited clients stay limited
 
 admin:                          # API, /metrics, /livez, /readyz: never on a listener
   address: 127.0.0.1:8080       # off loopback: tokens are required, and either cert and key, or insecure: true
   #tokens:                      # bearer tokens; none needed on loopback
-  #  - name: ops                # who: written to the audit log
+  #  - name: ops                # unique; shown in the audit log
   #    token: file:/run/secrets/ops # at least 16 characters, from a file or ${VAR}: never in this file
-  #    role: viewer             # viewer may only read (default); checker may spend by /api/v1/check too; admin may change things
+  #    role: viewer             # viewer can only read; checker can also spend through POST /api/v1/check; admin can make changes
   cert: ""                      # PEM file; with key the admin address speaks TLS
   key: ""                       # PEM file
   insecure: false               # true: tokens may cross the network in clear text
 
-listeners:                      # addresses that take requests
+listeners:                      # addresses that accept requests
   - name: web                   # unique; letters, digits, _ . -
     address: ":8000"            # host:port, [::1]:port, or :port for every address of this machine
     tls: false                  # true: certificates from tls: below, chosen by SNI
-    http2: true                 # HTTP/2 too: by ALPN with TLS, by prior knowledge in clear text
+    http2: true                 # also serve HTTP/2: by ALPN over TLS, by prior knowledge in clear text
     http3: false                # not available in this version
     proxy_protocol: false       # true: PROXY protocol v1 or v2, required from trusted_proxies and refused from others
-    redirect_https: false       # true: answer 308 to https:// (ACME challenges are still answered)
-    redirect_port: 443          # port of that https://
-    limits:                     # what clients may take; lower is safer, higher serves more clients behind one address
+    redirect_https: false       # redirect requests to https:// with 308, except ACME challenges and requests that reached a trusted proxy over HTTPS
+    redirect_port: 443          # the port to redirect to
+    limits:                     # lower limits are safer; higher ones serve more clients behind one address
       connections: 50000        # open at once; more are closed at accept
       connections_per_ip: 1024  # open at once per address; many users may share one (NAT)
-      ipv6_prefix: 64           # bits of an IPv6 address that count as one client: who has one address mostly has a /64
-      header_bytes: 16KiB       # request line and header fields; more is 431
-      headers: 100              # header fields; more is 431
+      ipv6_prefix: 64           # bits of an IPv6 address that identify a client; most clients have a whole /64
+      header_bytes: 16KiB       # maximum size of the request line and headers; larger requests get 431
+      headers: 100              # maximum number of header fields; requests with more get 431
       header_timeout: 5s        # for a whole header or handshake; shorter hurts slow links, longer helps slow attackers
       idle_timeout: 60s         # between requests on a connection; longer saves handshakes and holds memory
-      body: 10MiB               # request body; more is 413; 0 is unlimited
+      body: 10MiB               # maximum request body; larger ones get 413; 0 is unlimited
       body_min_rate: 1KiB       # bytes a second, either way, on average over body_grace; 0 is no minimum
       body_grace: auto          # 1s to 1h; auto: 2m, or 5s if body_min_rate is over 1KiB. Shorter ends slow attackers sooner, and slow links too
       body_timeout: auto        # longest silence of a client between two pieces of a body, either way
       streams: 100              # HTTP/2 requests at once per connection; more suits gRPC clients that share one
-      resets: 500               # HTTP/2 requests that a connection may give up unanswered at once, a tenth each second; more suits a proxy in front that cancels a lot
-      control_frames: 2000      # HTTP/2 pings, settings, resets and the like on a connection at once, half each second; fewer save CPU under attack
+      resets: 500               # burst of HTTP/2 requests that a client may cancel; refills by a tenth per second. Raise it behind a proxy that cancels a lot
+      control_frames: 2000      # burst of HTTP/2 pings, settings and resets; refills by half per second. Lower saves CPU under attack
   #- name: secure               # HTTPS: needs certificates or acme below
   #  address: ":8443"
   #  tls: true
 
-trusted_proxies: []             # CIDRs whose X-Forwarded-For, Forwarded and PROXY header are believed; default nobody: [10.0.0.0/8]
+trusted_proxies: []             # CIDRs whose X-Forwarded-For, Forwarded and PROXY headers are trusted, such as [10.0.0.0/8]; default none
 
 tls:                            # for listeners with tls: true
   min_version: "1.2"            # 1.2 or 1.3; 1.3 refuses old clients
@@ -65,43 +65,43 @@ tls:                            # for listeners with tls: true
   #  - cert: /etc/weir/api.pem  # PEM file: certificate and chain
   #    key: /etc/weir/api.key   # PEM file: private key
   acme:                         # certificates from an ACME authority by HTTP-01 and TLS-ALPN-01: port 80 or 443 must reach us
-    enabled: false              # true accepts the authority's terms of service
-    email: ""                   # contact at the authority
+    enabled: false              # true obtains certificates and accepts the authority's terms of service
+    email: ""                   # contact address given to the authority
     domains: []                 # exact host names, no wildcards
     directory: ""               # directory URL; default Let's Encrypt
     ca_file: ""                 # PEM file of roots trusted for the directory; default the system's
     storage: dir                # dir: node.data_dir/acme; redis is not available in this version
-  client_auth:                  # certificates of clients
+  client_auth:                  # client certificates (mTLS)
     mode: none                  # none | request (verified if given) | require (refused without)
     ca: ""                      # PEM file of roots that sign client certificates
 
-dimensions:                     # who is asking: names for policies, hash_on and ${templates}
+dimensions:                     # request properties that identify a client, for policies, hash_on and header templates
   # from: client_ip | "client_ip:24,56" (bits of IPv4, IPv6) | header:NAME | cookie:NAME | query:NAME | jwt:CLAIM | cert:cn
   #       | host | path | method | route | expr: CEL
   # built in: ip (IPv4 address, IPv6 /64), host, path, method, route, key (of a check by the API; a dimension of that name replaces it)
-  - name: api_key               # unique; small letters, digits, _
+  - name: api_key               # unique; lower-case letters, digits, _
     from: header:x-api-key
-    secret: true                # never logged in clear; default false
+    secret: true                # true: the value is never logged in clear text
   - name: user_id
-    from: header:x-user-id      # a client may write what it likes here: let only what you trust set it
+    from: header:x-user-id      # clients can forge this header: have a trusted proxy set it
   - name: tenant
     from: header:x-tenant
     default: anonymous          # value when the request has none; without a default the dimension is absent
   #- name: version
   #  from: 'expr: request.path.split("/")[1]' # CEL giving a string; may use the dimensions above it
 
-jwt:                            # what jwt: dimensions read; a bad token is 401. One of secret, jwks_file and jwks_url is needed for them
+jwt:                            # token verification for jwt: dimensions, which need secret, jwks_file or jwks_url; a bad token gets 401
   header: authorization         # header field that carries the token, with or without Bearer before it
   jwks_file: ""                 # file of public keys, a JSON Web Key Set
   jwks_url: ""                  # URL of public keys: https, or http on loopback
-  refresh: 5m                   # how often keys are read again: shorter trusts a withdrawn key for less long, longer asks less
+  refresh: 5m                   # how often keys are reloaded; shorter drops a revoked key sooner, but fetches more often
   secret: ""                    # shared key of HS256, at least 32 characters: file:/run/secrets/jwt or ${VAR}, never in this file
   issuer: ""                    # iss that a token must have; empty: any
   audience: ""                  # aud that a token must have; empty: any
 
 pools:                          # sets of endpoints that answer the same requests
   - name: echo
-    demo: {}                    # an upstream inside this process that echoes requests as JSON; instead of endpoints
+    demo: {}                    # a built-in upstream that echoes requests as JSON, for trying things out; replaces endpoints
 
   # Your own API: remove the # of this pool, put your addresses in, and write pool: api in a route.
   #- name: api
@@ -111,48 +111,48 @@ pools:                          # sets of endpoints that answer the same request
   #      zone: ""               # preferred by gateways of the same node.zone
   #  balance: p2c               # p2c (the faster of two) | round_robin | weighted | least_requests | random | ring_hash | maglev
   #  hash_on: tenant            # ring_hash and maglev only: the dimension whose value stays with one endpoint
-  #  protocol: http1            # h2: HTTP/2 over TLS; h2c: in clear text; auto: what an endpoint prefers over TLS
+  #  protocol: http1            # http1; h2: HTTP/2 over TLS; h2c: HTTP/2 in clear text; auto: negotiated over TLS, otherwise HTTP/1
   #  tls:                       # TLS towards the endpoints
   #    enabled: false
   #    ca: ""                   # PEM file of roots; default the system's
   #    server_name: ""          # name sent and verified; default the endpoint's host
-  #    insecure_skip_verify: false # true believes any certificate: for tests only
+  #    insecure_skip_verify: false # true accepts any certificate; for tests only
   #    cert: ""                 # PEM file: certificate shown to the endpoint (mTLS)
   #    key: ""                  # PEM file: its key
-  #  slow_start: 0s             # how long a new or returning endpoint takes to its full weight: 30s spares cold caches
+  #  slow_start: 0s             # time for a new or returning endpoint to reach its full weight; 30s protects cold caches
   #  health:
   #    active:                  # probes; none without path or grpc
-  #      path: /healthz         # GET this
+  #      path: /healthz         # the path that probes GET
   #      host: ""               # Host of the probes; default the endpoint's address
   #      headers:               # header fields of the probes
   #        - name: x-probe
   #          value: weir
-  #      interval: 2s           # between probes, jittered; shorter notices sooner and asks more
-  #      timeout: 5s            # a probe without an answer by then failed
+  #      interval: 2s           # time between probes, jittered; shorter detects failures sooner
+  #      timeout: 5s            # a probe fails if it takes longer
   #      rise: 2                # good probes in a row that make an endpoint healthy
   #      fall: 3                # bad probes in a row that make it unhealthy
   #      expect: 200-399        # good status codes: 200, 200-399 or 200,204
-  #    passive:                 # ejects an endpoint for what real requests met
+  #    passive:                 # ejects endpoints that fail real requests
   #      consecutive_failures: 5 # connection errors, time-outs, 502-504 and grpc-status 4 and 14 in a row; 0 is off
-  #      error_rate: 50%        # of the last 10 s; 0% is off
-  #      min_requests: 20       # fewer say nothing about a rate
-  #      eject: 5s              # how long; doubles each time in a row, to 10 times
-  #      max_eject: 50%         # never more of the pool, but always at least one
-  #    panic: 30%               # some healthy, but fewer than this: use all, and say so; 0% never
-  #  breaker:                   # per endpoint: stops asking one that fails; what is left out is as in backpressure.circuit_breaker
+  #      error_rate: 50%        # share of failed requests in the last 10 s that ejects an endpoint; 0% is off
+  #      min_requests: 20       # requests needed before error_rate applies
+  #      eject: 5s              # ejection time; doubles with each consecutive ejection, up to 10 times this value
+  #      max_eject: 50%         # largest share of the pool that may be ejected. One endpoint always may be, but never the last
+  #    panic: 30%               # if the healthy share is above zero but below this, use all endpoints and report it; 0% is off
+  #  breaker:                   # per-endpoint circuit breaker; omitted keys come from backpressure.circuit_breaker
   #    failure_threshold: 10    # failures in a row that open it; 0 is off
-  #    recovery_threshold: 5    # successes in a row, half open, that close it
+  #    recovery_threshold: 5    # consecutive successes that close a half-open breaker
   #    timeout: 30s             # open this long before it half opens; doubles each time it opens again
-  #    max_timeout: 5m          # the doubling ends here
+  #    max_timeout: 5m          # upper limit for the doubled timeout
   #    half_open: 3             # requests at once while half open
-  #  retry:                     # a failed attempt is tried again on another endpoint
-  #    attempts: 2              # in all, 1 to 5; 1 is no retry
-  #    on: [connect, reset, "503"] # connect | reset | timeout | a status code | grpc-unavailable and others (docs/grpc.md); only connect and gRPC's repeat what is not idempotent
-  #    budget: 20%              # retries per request over 10 s, and up to 3 a second for a whole fleet with little traffic: more turns trouble into overload
-  #    backoff: 25ms            # before the second retry, doubling, with jitter; the first is at once
+  #  retry:                     # retries of failed attempts on another endpoint
+  #    attempts: 2              # total attempts, 1 to 5; 1 disables retries
+  #    on: [connect, reset, "503"] # connect | reset | timeout | a status code | grpc-unavailable and others (docs/grpc.md). Only connect and gRPC statuses retry non-idempotent requests
+  #    budget: 20%              # retries as a share of the last 10 s of requests; more can turn failures into overload. With little traffic, the fleet may still retry 3 times a second
+  #    backoff: 25ms            # delay before the second retry; it doubles, with full jitter. The first retry is immediate
   #  connections:               # to each endpoint
-  #    max: 1024                # open at once, and requests in progress; when all of the pool are in use, requests wait
-  #    tunnels: 10000           # WebSockets and other tunnels open at once beside these, which hold no seat; more get 503; 0: none
+  #    max: 1024                # maximum open connections and requests in progress; further requests wait in the queue
+  #    tunnels: 10000           # extra connections that hold no seat: WebSockets, other tunnels, and responses to slow readers. Further tunnels get 503; 0 allows none
   #    queue: 1024              # how many may wait, instead of backpressure.queue.max_length; 0: none, refused with 503 at once
   #    queue_timeout: 500ms     # how long one of them waits before 503, instead of backpressure.queue.max_wait
   #    idle: 512                # kept open when not in use
@@ -163,7 +163,7 @@ pools:                          # sets of endpoints that answer the same request
   #    idle: 60s                # between two pieces of a response body: longer for quiet event streams; 0s is unlimited
   #    total: 0s                # one attempt with its body; 0s is unlimited
 
-  # One for gRPC: docs/grpc.md
+  # A gRPC pool: see docs/grpc.md
   #- name: calls
   #  endpoints:
   #    - address: 127.0.0.1:50051
@@ -171,18 +171,18 @@ pools:                          # sets of endpoints that answer the same request
   #  health:
   #    active:
   #      grpc:                  # instead of path: call grpc.health.v1.Health/Check; SERVING is good
-  #        service: ""          # whose health; empty: the server's as a whole
+  #        service: ""          # the service to check; empty checks the whole server
   #  retry:
   #    on: [connect, reset, grpc-unavailable]
 
-routes:                         # the first that matches, from the top; weir explain shows which and why
+routes:                         # the first match wins; weir explain shows which route matches, and why
   - name: about                 # unique; shown in metrics and logs
-    match:                      # all that is given must hold; nothing given matches everything
+    match:                      # conditions that must all hold; with none, every request matches
       path: /about              # /exact, /prefix/*, /users/:id/orders, or ~^/regex
-      methods: [GET]            # GET takes HEAD too; none: every method
-    respond:                    # a fixed answer, instead of pool
+      methods: [GET]            # GET, POST and so on; GET also matches HEAD; empty matches every method
+    respond:                    # a fixed response, instead of pool
       status: 200               # 200 to 599
-      headers:                  # of the answer
+      headers:                  # response headers
         - name: content-type
           value: text/plain; charset=utf-8
       body: "weir answers this by itself\n" # text; ${NAME} is a variable here too, $${ a plain ${
@@ -191,7 +191,7 @@ routes:                         # the first that matches, from the top; weir exp
   - name: old
     match:
       path: /old/*
-    redirect:                   # instead of pool
+    redirect:                   # a redirect, instead of pool
       status: 302               # 301 | 302 | 303 | 307 | 308
       to: /everything${uri}     # URL or path; ${host}, ${path}, ${query}, ${uri} and dimensions
 
@@ -206,107 +206,107 @@ routes:                         # the first that matches, from the top; weir exp
       path: /*
       #headers:                 # all of these
       #  - name: x-beta         # in any case
-      #    value: "1"           # exactly; without value and regex it only has to be there
+      #    value: "1"           # the exact value; without value and regex, the field only has to be present
       #    regex: ^[0-9]+$      # instead of value: RE2, anywhere in the value
       #query:
       #  - name: page
-      #when: request.method != "GET" && tenant != "internal" # CEL giving a bool: request.{method,host,path,headers,query}, dimensions
-    pool: echo                  # or one of split, respond and redirect
+      #when: request.method != "GET" && tenant != "internal" # CEL condition on request.{method,host,path,headers,query} and dimensions
+    pool: echo                  # the pool to proxy to; or use split, respond or redirect
     #split:                     # several pools by weight
     #  - pool: echo
     #    weight: 95             # 0 to 1000000, in proportion to the others
     #  - pool: echo-next
     #    weight: 5
-    priority: normal            # critical | high | normal | low: who goes first when not all can be served, and who is shed last
-    #priority:                  # or what a request says itself: one of these words
-    #  from: header:x-priority  # as a dimension's from; a client may write what it likes: let only what you trust set it
-    #  default: normal          # when the request has none, or another word
+    priority: normal            # critical | high | normal | low: higher priorities are served first and shed last
+    #priority:                  # or take it from the request
+    #  from: header:x-priority  # like a dimension's from. Clients can forge headers: have a trusted proxy set it
+    #  default: normal          # used when the request has no valid priority
     timeout: 30s                # from the end of the request to the response's header, all attempts; 0s is unlimited
     rewrite:                    # what the upstream sees; prefixes first, then the regex
       strip_prefix: ""          # taken off the front of the path: /v1
-      prefix: ""                # put in front of it: /api
+      prefix: ""                # added to the front of the path, such as /api
       regex: ""                 # RE2 on the path: ^/u/([0-9]+)
       to: ""                    # its replacement: /users/$1
       host: ""                  # Host sent to the upstream; empty keeps the client's
-      method: ""                # sent in place of the client's: POST; all that the route matches gets it
+      method: ""                # method sent upstream, such as POST; empty keeps the client's. Retry rules use this method
       query:                    # parameters: remove, then set, then add
         set: []                 # replace or create: [{name: tenant, value: "${tenant}"}]
         #add:                   # append another
         #  - name: via
-        #    value: weir        # as it is meant, without escapes; ${dimension}, ${uri}, ${query}
-        remove: []              # names, and what servers take for them: [debug]
-    request:                    # towards the upstream: header fields (remove, then set, then add), and JSON
+        #    value: weir        # the unescaped value; may use ${dimension}, ${uri} and ${query}
+        remove: []              # parameter names; also removes equivalent spellings such as name[] and nam%65
+    request:                    # changes to the request's headers (remove, then set, then add) and JSON body
       set:                      # replace or create
         - name: x-tenant
           value: ${tenant}      # a dimension
       add: []                   # append another: [{name: x-via, value: weir}]
       remove: []                # names: [cookie]
-      #json:                    # bodies of application/json and +json: remove, then rename, then set; what is no JSON is 400
+      #json:                    # for application/json and +json: remove, then rename, then set; invalid JSON gets 400
       #  remove: [debug, "items[0].note"] # items[]: all of them; user["first.name"]: a name with a dot
       #  rename:
       #    - path: user.id
       #      to: uid
       #  set:
-      #    - path: meta.tenant  # objects on the way are made
+      #    - path: meta.tenant  # missing parent objects are created
       #      value: ${tenant}   # becomes a string
       #    - path: meta.version
       #      json: "2"          # instead of value: any JSON
-      #  max: 1MiB              # longest body; more is 413. A body is in memory while it is changed
-    response:                   # towards the client: the same
+      #  max: 1MiB              # largest body, held in memory; a larger request gets 413, a larger response 502
+    response:                   # changes to the response's headers and JSON body
       set: []
       add: []
       remove: [server]
-      #json:                    # what is no JSON, too long, or compressed by the upstream is 502: nothing passes unchanged
+      #json:                    # an invalid, oversized or compressed body becomes a 502: nothing passes unchanged
       #  remove: [user.password]
-    cache:                      # answers kept in memory, as they allow (RFC 9111); a hit counts at the limits, and takes no seat
+    cache:                      # in-memory response cache (RFC 9111); a hit counts against limits but takes no seat
       enabled: false
-      max_object: 8MiB          # longest body kept; 0: as long as there is room for
-      ttl: 0s                   # how long an answer is fresh that does not say so itself; 0s: such answers are not kept
-      stale_while_revalidate: 0s # for how long past its time an answer is given while it is fetched anew behind it
-      stale_if_error: 0s        # the same when the upstream fails or has no room
-      stale_under_load: 1m      # the same while a level of backpressure.degrade with serve_stale is in force; nobody is asked then
-      heuristic: 0%             # without ttl: fresh for that share of the time since Last-Modified; 10% is usual
-      key: []                   # dimensions that tell callers apart beside URL and Vary: [tenant]
-      tags: header:surrogate-key # response field with tags to purge by
-      ignore_client: true       # false: no-cache and max-age of clients count, and any client can have all its requests sent on
-      ignore_cookies: false     # true: keep answers with Set-Cookie, and by ttl also those to requests with Cookie: only where cookies change nothing
-      coalesce: true            # of requests at once for the same, one is sent and the others wait
-    compress:                   # for clients that accept it; not where secrets stand beside what a request said (BREACH)
+      max_object: 8MiB          # largest body to store; 0 allows any that fits
+      ttl: 0s                   # freshness lifetime for responses that state none; 0s doesn't store them
+      stale_while_revalidate: 0s # how long a stale response is served while it is refreshed in the background. The response can set or forbid this
+      stale_if_error: 0s        # how long a stale response is served when the upstream fails or is full. The response can set or forbid this
+      stale_under_load: 1m      # how long a stale response is served without a refresh while a degrade level has serve_stale. The response can forbid this, or extend it with stale-if-error
+      heuristic: 0%             # without ttl, a response that states no lifetime is fresh for this share of its time since Last-Modified. At most a day; 10% is usual; 0% is off
+      key: []                   # dimensions added to the cache key besides the URL and Vary, such as [tenant]
+      tags: header:surrogate-key # response header that lists purge tags, separated by spaces or commas; empty is off
+      ignore_client: true       # ignore the client's Cache-Control, except no-store and only-if-cached. With false, any client can bypass the cache with no-cache or max-age
+      ignore_cookies: false     # true stores responses with Set-Cookie, and responses without a lifetime to requests with Cookie. Use it only where cookies change nothing
+      coalesce: true            # concurrent requests for the same response share one upstream request
+    compress:                   # compresses responses for clients that accept it. Avoid it where responses mix secrets with request data (BREACH)
       enabled: false
-      algorithms: [zstd, br, gzip] # of those that a client likes as much, the first; [br, zstd, gzip] is the order for size
+      algorithms: [zstd, br, gzip] # zstd | br | gzip; the order breaks ties in the client's preference. Put br first for the smallest bodies
       #types: ["text/*", application/json] # left out: texts, JSON, XML, JavaScript, SVG, WebAssembly; not event streams
-      min_size: 1KiB            # shorter bodies stay as they are
-      level: fast               # fast | small: some 10% shorter, and two to three times the CPU
-    mirror:                     # copies of requests to another pool, answers dropped; bodies over 16 KiB are not copied
+      min_size: 1KiB            # bodies known to be smaller are not compressed
+      level: fast               # fast, or small: about 10% smaller, for two to three times the CPU
+    mirror:                     # copies requests to another pool and discards its responses; bodies over 16 KiB are not copied
       pool: ""
       percent: 0%               # share of requests
-    #fallback:                  # what to answer when the pool can't
+    #fallback:                  # the response to use when the pool can't serve a request
     #  on: [breaker_open, no_endpoint, timeout] # also: upstream_error, limited, shed, queue_full, queue_timeout
-    #  respond:                 # a fixed answer; or pool
+    #  respond:                 # a fixed response; or use pool
     #    status: 503
     #    body: "back soon\n"
     #  pool: ""                 # another pool, tried once
-    hold: body                  # how long a request counts as in progress: body, or headers for answers that go on for long (event streams)
-    stream:                     # what goes on for long: tunnels (WebSocket), event streams, other answers of no known length
-      #idle_timeout: 5m         # without a byte; a tunnel's is otherwise the listener's, an answer's the pool's timeout.idle; 0s is unlimited
-      max_lifetime: 0s          # then WebSockets are closed (1001) and event streams end, and clients come again; 0s is unlimited
+    hold: body                  # how long a request counts as in progress. body: until the response ends; headers: until it begins, which suits event streams
+    stream:                     # time limits for WebSockets, other tunnels, event streams and responses of unknown length
+      #idle_timeout: 5m         # longest silence. Overrides the listener's limits.idle_timeout for tunnels and the pool's timeout.idle for responses; 0s is unlimited
+      max_lifetime: 0s          # after this, WebSockets close with 1001 and event streams end, so clients reconnect. Other streams are cut; 0s is unlimited
     #body: 1GiB                 # request body limit, instead of the listener's; 0 is unlimited
     #body_min_rate: 0           # these three: instead of the listener's limits
     #body_grace: 5m
     #body_timeout: 5m
     encoded_slash: false        # true: %2F inside a path segment is allowed, and sent on as it came: npm's scoped packages, GitLab, RabbitMQ
     via: false                  # true: add Via to requests and responses; some servers don't compress then
-    #cors:                      # lets scripts of other origins use the route; preflights are answered here and count at no limit
+    #cors:                      # lets scripts from other origins use the route. The gateway answers preflights itself, and no limit counts them
     #  origins: ["https://app.example.com"] # also https://*.example.com, or "*" for every origin
     #  methods: []              # default GET, HEAD, POST, PUT, PATCH, DELETE
     #  headers: []              # request header fields that scripts may send; default what they ask for
-    #  expose_headers: []       # response header fields that scripts may read, beside Retry-After, RateLimit, RateLimit-Policy and Weir-Reason
+    #  expose_headers: []       # response header fields that scripts may read, besides Retry-After, RateLimit, RateLimit-Policy and Weir-Reason
     #  credentials: false       # true: cookies and client certificates may be sent; not with origin "*"
     #  max_age: 10m             # how long browsers remember a preflight, up to 24h
 
 policies:                       # limits: every one that applies is charged, all or nothing
   - name: try-me                # small enough to see a 429: 5 at once, then one every 2 s
-    dimensions: [ip]            # one bucket per distinct combination of values; []: one bucket for everybody
+    dimensions: [ip]            # one bucket per distinct combination of values; if empty, all requests share one bucket
     limit: 5                    # requests per window, at least 1 (to refuse everything write a route with respond: {status: 403})
     window: 10s                 # the bucket refills at limit/window, steadily; default 1s
     routes: [limited]           # []: every route
@@ -315,21 +315,21 @@ policies:                       # limits: every one that applies is charged, all
     algorithm: token_bucket     # see docs/config.md: sliding_window | leaky_bucket | fixed_window | concurrency | adaptive | quota
     limit: 1000                 # units per window, 1 to 10^15 (sliding_window: 10^9)
     window: 1s                  # 1ms to 8760h
-    burst: 2000                 # bucket size: what may come at once; default the limit. token_bucket, leaky_bucket and adaptive only
+    burst: 2000                 # bucket size, in units or as a share of the parent's; defaults to limit. For token_bucket, leaky_bucket and adaptive
     scope: local                # local: each gateway by itself | cluster: one limit for all (needs cluster:) | strict: exact, asks Redis (needs redis:)
-    #on_outage: cluster         # of scope: strict, without Redis: cluster | local | open | closed
+    #on_outage: cluster         # for scope: strict while Redis is down: cluster | local | open | closed
     routes: []
-    #when: request.method != "GET" # CEL giving a bool: only requests for which it holds
+    #when: request.method != "GET" # CEL condition; the policy applies only to requests that meet it
     mode: enforce               # enforce | shadow (counted and reported, never refused) | off
-    cost: "1"                   # CEL giving an integer of 0 or more: the units a request spends
-    #settle: 'response.headers["x-cost"]' # CEL on the response: what it did cost, the difference is charged or given back; request.messages of gRPC
+    cost: "1"                   # CEL expression for the units that a request spends: an integer, 0 or more
+    #settle: 'response.headers["x-cost"]' # CEL for the actual cost; the difference is charged or refunded. gRPC calls have request.messages
     action: reject              # reject (429) | queue (wait up to max_wait, then 429) | tag (pass, with Weir-Limited to the upstream)
-    max_wait: 0s                # of action: queue, at most 1m: longer refuses fewer and holds more requests
-    priority: normal            # critical | high | normal | low: what queues go by; default that of the route
-    overrides:                  # the first whose when holds counts
-      - when: request.headers[?"x-plan"].orValue("") == "gold" # trust what you set yourself
+    max_wait: 0s                # longest wait with action: queue, up to 1m; longer refuses fewer requests but holds more
+    priority: normal            # queue priority: critical | high | normal | low; defaults to the route's
+    overrides:                  # different limits for some requests; the first match wins. Not inherited
+      - when: request.headers[?"x-plan"].orValue("") == "gold" # rely only on headers that you set yourself
         limit: 5000
-        burst: 10000            # default as limit
+        burst: 10000            # bucket size, in units or as a share of the parent's; defaults to limit
   - name: per-user              # no burst over the edge of a minute
     dimensions: [user_id]
     algorithm: sliding_window
@@ -337,8 +337,8 @@ policies:                       # limits: every one that applies is charged, all
     window: 1m
     granularity: 60             # sub-windows, 1 to 1000: more is more exact and takes more memory per bucket
     mode: shadow
-  - name: user-of-key           # a part of the above: charged together with it, all or nothing
-    parent: per-user            # what is not given here is as there; overrides are not inherited, and burst goes with limit
+  - name: user-of-key           # a share of the policy above
+    parent: per-user            # a policy charged together with this one, all or nothing. Omitted keys are inherited, except overrides and burst, which follows limit
     dimensions: [user_id, api_key]
     limit: 25%                  # of the parent's; default 100%
   - name: monthly
@@ -346,88 +346,88 @@ policies:                       # limits: every one that applies is charged, all
     algorithm: quota            # survives restarts, with node.data_dir
     limit: 1000000
     window: month               # hour | day | week | month
-    timezone: UTC               # whose calendar: a name such as Europe/Berlin
+    timezone: UTC               # time zone of a quota's calendar, such as Europe/Berlin
 
-# Without backpressure: pools have connections.max requests in progress for each endpoint, the others wait by priority alone, nothing
-# is shed. With it each key below has the value that stands here if it is left out, but for load_shedding, concurrency.algorithm,
-# queue.by, queue.weights and degrade, which do nothing unless they are given.
-#backpressure:                  # what happens when there is more to do than can be done
-#  load_threshold: 0.8          # load from which on requests are shed, 0.01 to 1: the worst of the signals, each divided by its limit
-#  signals:                     # the value of each that is too much, or off
-#    cpu: 90%                   # of what this process may have
-#    memory: 90%                # of what this process may have
-#    queue_delay: 50ms          # 1ms to 1m: the least that requests waited for a pool lately; longer forgives bursts and adds delay
-#    inflight: auto             # requests in progress and waiting: a number, or auto: all that pools and their queues hold
-#  load_shedding:               # refuses some requests with 503 before they wait
+# Without backpressure, each endpoint takes connections.max requests at once. The rest wait by priority, and nothing is shed.
+# The values below are the defaults, except for load_shedding, concurrency.algorithm,
+# queue.by, queue.weights and degrade, which are off unless you set them.
+#backpressure:                  # overload protection
+#  load_threshold: 0.8          # load at which shedding starts; lower keeps delays short, higher refuses less. Load is the highest signal, each divided by its limit
+#  signals:                     # the value at which each signal means full load, or off
+#    cpu: 90%                   # share of the CPU available to this process
+#    memory: 90%                # share of the memory available to this process
+#    queue_delay: 50ms          # shortest recent wait for a pool, which reveals a standing queue; longer tolerates bursts but adds delay
+#    inflight: auto             # requests in progress or waiting; auto is the capacity of all pools and their queues
+#  load_shedding:               # refuses requests with 503 before they queue, lowest priority first; if omitted, nothing is shed
 #    shedding_rate: 0.1         # how fast the shed share grows and shrinks: higher reacts sooner, lower swings less; 0 is off
 #    priority_levels: [{level: 1, multiplier: 0.1}, {level: 2, multiplier: 0.5}, {level: 3, multiplier: 1}] # high, normal, low; critical is never shed
 #  concurrency:                 # how many requests a pool has in progress
-#    algorithm: gradient        # fixed (connections.max for each endpoint; default) | gradient | vegas | aimd: what the pool takes
-#    min: 8                     # never fewer
-#    max: 4096                  # never more
-#    initial: auto              # to begin with: a number from min to max
-#  queue:                       # where requests wait for a pool: by priority, and fairly within one
-#    by: tenant                 # a dimension: each value has its fair share; "": all are one
-#    weights: [{value: gold, weight: 4}] # values with another share, 1 to 1000
-#    default_weight: 1          # of the other values
-#    max_wait: 500ms            # 0s to 10m: longer refuses fewer and adds delay
-#    max_length: 1024           # how many may wait for a pool; 0: none
-#    aging: 125ms               # a priority in which somebody has waited this long has a part of one seat in 16: less than max_wait; 0s: never; default this, or a quarter of the wait where that is less
-#  degrade:                     # what is done without from a load on, the lowest first
+#    algorithm: gradient        # fixed (default): connections.max per endpoint. gradient adapts to response times, vegas to the upstream's queue length, aimd to failures only
+#    min: 8                     # lower bound; unused by fixed
+#    max: 4096                  # upper bound, capped by connections.max per endpoint; unused by fixed
+#    initial: auto              # starting value, from min to max; unused by fixed
+#  queue:                       # where requests wait for a pool: by priority, and fairly within each priority
+#    by: tenant                 # a dimension whose values each get a fair share; if empty, all requests share one queue
+#    weights: [{value: gold, weight: 4}] # weights for specific values of by, 1 to 1000
+#    default_weight: 1          # weight of all other values, and of requests without one
+#    max_wait: 500ms            # longest wait; longer refuses fewer requests but adds delay; 0s disables queueing
+#    max_length: 1024           # requests that may wait per pool; 0 disables queueing
+#    aging: 125ms               # non-critical priorities whose requests have waited this long share one seat in 16. Must be below max_wait and every queue_timeout; 0s is off. Default: 125ms, or a quarter of the wait if that is less
+#  degrade:                     # features to turn off while load is high, lowest level first
 #    - at: 0.9                  # 0.01 to 1
 #      disable: [mirror]        # mirror | access_log | retries | ratelimit_headers
-#      serve_stale: false       # true: answer from the cache what is past its time, for cache.stale_under_load of the route
-#  global: true                 # the load of the other gateways counts too; without a cluster there are none
-#  circuit_breaker:             # breaker of every pool, but for what a pool gives itself
+#      serve_stale: false       # serve stale cached responses without asking the upstream, within the route's cache.stale_under_load
+#  global: true                 # also count the load of the cluster's other gateways
+#  circuit_breaker:             # defaults for every pool's breaker
 #    failure_threshold: 10
 #    recovery_threshold: 5
 #    timeout: 30s
 #    max_timeout: 5m
 #    half_open: 3
 
-#shaping:                       # how fast bodies flow, in bytes per second
+#shaping:                       # bandwidth limits, in bytes per second
 #  - name: downloads            # unique
-#    routes: [everything]       # []: every route; no route may be in two rules
-#    by: tenant                 # a dimension: each value is a flow, however many connections it has; "": all are one
-#    download: 10MiB            # of a flow's responses, 1KiB or more; 0: no limit. download, upload or both
-#    upload: 2MiB               # of a flow's requests
-#    burst: 1MiB                # what may go at once; default what goes in 100 ms, at least 8KiB
-#    guarantee: 1MiB            # what a flow gets even if all want more than the total
-#    total_download: 100MiB     # of the responses of all flows together; 0: no limit
-#    total_upload: 0            # of their requests
+#    routes: [everything]       # route names; empty means every route. A route can be in only one rule
+#    by: tenant                 # a dimension; each value is one flow, across all its connections. If empty, all requests form one flow
+#    download: 10MiB            # response bytes per second per flow, at least 1KiB; 0 is unlimited
+#    upload: 2MiB               # request bytes per second per flow, at least 1KiB; 0 is unlimited
+#    burst: 1MiB                # bytes that may be sent at once in each direction; defaults to 100 ms of traffic, at least 8KiB
+#    guarantee: 1MiB            # bytes per second that a flow gets even when demand exceeds the total
+#    total_download: 100MiB     # response bytes per second for all flows together; 0 is unlimited
+#    total_upload: 0            # request bytes per second for all flows together; 0 is unlimited
 
-cache:                          # memory for answers of all routes with cache: {enabled: true}
-  enabled: true                 # false: no route keeps answers
-  max_size: 256MiB              # with heads and keys; what is asked for least makes room
+cache:                          # memory shared by all routes with cache: {enabled: true}
+  enabled: true                 # false turns caching off for every route and empties the cache
+  max_size: 256MiB              # total size, including headers, keys and responses being fetched; the least requested are evicted first
 
-compress:                       # of all routes with compress: {enabled: true}
-  max_memory: 128MiB            # of all that compress at once, 0.8 to 5 MiB each; when it is in use, responses go as they are
+compress:                       # memory shared by all routes with compress: {enabled: true}
+  max_memory: 128MiB            # memory for all active compressors, 0.8MiB to 5MiB each; when it runs out, responses are sent uncompressed
 
-cluster:                        # policies of scope: cluster are one limit for all gateways
+cluster:                        # shares the limits of scope: cluster among gateways
   enabled: false
-  name: weir                    # the same on all; others are refused
+  name: weir                    # must be the same on all gateways; others are refused. Needs a restart
   bind: 127.0.0.1:7946          # IP:port, TCP and UDP. Off loopback a key is required
   advertise: ""                 # IP:port that the others reach this one at; default bind
-  join: []                      # host:port of some of the others
-  #key: "${WEIR_CLUSTER_KEY}"   # from weir keygen: encrypts what gateways tell each other
-  #keys: []                     # instead of key, to change it: the first encrypts, all are understood
-  interval: 100ms               # 20ms to 5s; how often spending is told when nothing is urgent: longer sends less
+  join: []                      # host:port of some other gateways; names are re-resolved. If empty, this gateway waits to be contacted
+  #key: "${WEIR_CLUSTER_KEY}"   # 32 bytes in base64, from weir keygen; encrypts traffic between gateways
+  #keys: []                     # replaces key for rotation: the first encrypts, all decrypt. Reload [old, new] everywhere, then [new, old], then [new]
+  interval: 100ms               # 20ms to 5s: how often routine usage updates are sent; longer saves traffic
 
-redis:                          # store of policies of scope: strict
+redis:                          # the store for policies with scope: strict
   addresses: []                 # host:port; several: a Redis Cluster, or sentinels if master is given
   master: ""                    # name of the master that sentinels watch
   username: ""
   #password: "${REDIS_PASSWORD}"
   tls: false
   ca: ""                        # PEM file; default the system's
-  timeout: 50ms                 # 1ms to 5s: then on_outage says what happens
-  prefix: weir                  # of all keys
+  timeout: 50ms                 # 1ms to 5s: how long to wait for a reply before on_outage applies
+  prefix: weir                  # prefix of all keys
 
 telemetry:
   access_log:                   # a line of JSON per request
     output: stdout              # stdout | stderr | off | a file's path
     format: json
-    sample: 100%                # share written; refusals and 5xx always are: less costs less
+    sample: 100%                # share of requests logged; refusals and 5xx are always logged
   log:                          # the gateway's own, on stderr
     level: info                 # debug | info | warn | error
     format: text                # text | json
@@ -435,7 +435,7 @@ telemetry:
   #  otlp: ""                   # URL of an OTLP collector
   #  sample: 1%                 # share of requests traced
 
-headers:                        # what clients are told about limits
+headers:                        # response headers that tell clients about limits
   ratelimit: draft10            # RateLimit and RateLimit-Policy of draft-ietf-httpapi-ratelimit-headers-10; or off
   legacy: false                 # true: X-RateLimit-Limit, -Remaining and -Reset as well
   reason: true                  # Weir-Reason on refusals

@@ -193,7 +193,7 @@ func TestRebindingIsRefused(t *testing.T) {
 			t.Errorf("Host %q: %d, want %d", host, w.Code, want)
 		}
 		if want == 403 {
-			refused(t, host, w, 403, "only known by its IP address")
+			refused(t, host, w, 403, "must be an IP address")
 		}
 		if w := ask(closed().Handler(), "GET /api/v1/routes", "", "Host: "+host, bearerOf(viewerToken)); w.Code != 200 {
 			t.Errorf("Host %q with a token: %d", host, w.Code)

@@ -294,7 +294,7 @@ func TestUnknownPathsAndMethods(t *testing.T) {
 	f("GET /livez/", 404, "/livez/", "")
 	f("POST /api/v1/pools/api/endpoints/a/b/drain", 404, "", "")
 	f("POST /api/v1/routes", 405, `"POST"`, "GET, HEAD")
-	f("GET /api/v1/explain", 405, "POST is", "POST")
+	f("GET /api/v1/explain", 405, "use POST", "POST")
 	f("GET /api/v1/config/reload", 405, "", "POST")
 	f("DELETE /api/v1/config", 405, "", "GET, HEAD")
 	f("OPTIONS /metrics", 405, "", "GET, HEAD")
@@ -315,7 +315,7 @@ func TestChangesThatFail(t *testing.T) {
 	f("POST /api/v1/pools/apo/endpoints/a:1/drain", "", 404, `pool "apo" not found: there is api`)
 	f("POST /api/v1/pools/apo/endpoints/a:1/ready", "", 404, `there is api`)
 	f("POST /api/v1/pools/api/endpoints/stuck:1/drain", "", 500, "the pool is closing")
-	f("POST /api/v1/pools/api/endpoints/hung:1/drain", "", 503, "not possible now: the disk does not answer")
+	f("POST /api/v1/pools/api/endpoints/hung:1/drain", "", 503, "temporarily unavailable: the disk does not answer")
 	f("POST /api/v1/pools/api/endpoints/a:1/drain", `{"for":"5m"}`, 400, `unknown field "for"`)
 	f("POST /api/v1/pools/api/endpoints/a:1/drain", `x`, 400, "takes no body")
 	f("POST /api/v1/config/reload", `{} {}`, 400, "more after")
@@ -325,8 +325,8 @@ func TestChangesThatFail(t *testing.T) {
 
 func TestAPanicCostsOneRequest(t *testing.T) {
 	g := open()
-	refused(t, "panic", ask(g.Handler(), "POST /api/v1/explain", `{"url":"/panic"}`, asJSON), 500, "its log has the details")
-	refused(t, "odd", ask(g.Handler(), "POST /api/v1/explain", `{"url":"/odd"}`, asJSON), 500, "its log has the details")
+	refused(t, "panic", ask(g.Handler(), "POST /api/v1/explain", `{"url":"/panic"}`, asJSON), 500, "log has the details")
+	refused(t, "odd", ask(g.Handler(), "POST /api/v1/explain", `{"url":"/odd"}`, asJSON), 500, "log has the details")
 	for _, want := range []string{"explain fell over", "admin_test.go", "from=127.0.0.1:50000", "BUG: answer: json: unsupported type"} {
 		if !strings.Contains(g.log.String(), want) {
 			t.Errorf("no %q in %s", want, &g.log)

@@ -20,8 +20,7 @@ const (
 	maxYAML = 16 << 20 // bytes of a config file: about 50,000 routes
 )
 
-// read returns r's body as UTF-8. If it is longer than limit or not of one of the media types, it answers and ok is false. Media
-// types that start with "" let a body without one pass.
+// read returns r's body as UTF-8, if it fits limit and has one of the media types. The type "" allows a missing Content-Type.
 func read(w http.ResponseWriter, r *http.Request, limit int64, media ...string) ([]byte, error) {
 	got, _, err := mime.ParseMediaType(r.Header.Get("Content-Type"))
 	if (err != nil && got+r.Header.Get("Content-Type") != "") || !slices.Contains(media, got) {
@@ -35,7 +34,7 @@ func read(w http.ResponseWriter, r *http.Request, limit int64, media ...string) 
 func readAny(w http.ResponseWriter, r *http.Request, limit int64) ([]byte, error) {
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, limit))
 	if tooLarge := (*http.MaxBytesError)(nil); errors.As(err, &tooLarge) {
-		return nil, problem{Status: http.StatusRequestEntityTooLarge, Detail: fmt.Sprintf("The body may have %d bytes.", limit)}
+		return nil, problem{Status: http.StatusRequestEntityTooLarge, Detail: fmt.Sprintf("The body is larger than %d bytes.", limit)}
 	}
 	if err == nil {
 		body, err = textfile.Decode(body)

@@ -25,11 +25,11 @@ func TestPurge(t *testing.T) {
 	f("?prefix=http://h/a", 200, ": prefix=http://h/a")
 	f("?tag=t1", 200, ": tag=t1")
 	f("?all=true", 200, ": all=true")
-	f("", 400, "Name what to forget")
+	f("", 400, "Name what to purge")
 	f("?all=yes", 400, "all=true")
 	f("?tag=", 400, "empty")
 	f("?tag=a&url=http://h/", 400, "one thing")
 	f("?tag=a&tag=b", 400, "one thing")
 	f("?key=a", 400, "not \"key\"")
-	f("?tag=bad", 400, "can't be understood")
+	f("?tag=bad", 400, "invalid request")
 }

@@ -138,9 +138,9 @@ func listOf(list []byte) ([]checkBody, error) {
 func (b *checkBody) request(path string) (c CheckRequest, faults []config.Fault) {
 	switch {
 	case b.Key == nil || *b.Key == "":
-		faults = append(faults, config.Fault{Path: path + "key", Message: `is missing: write who spends, for example "user:12345"`})
+		faults = append(faults, config.Fault{Path: path + "key", Message: `is missing: name the client, for example "user:12345"`})
 	case len(*b.Key) > maxKey:
-		faults = append(faults, config.Fault{Path: path + "key", Message: fmt.Sprintf("has %d bytes, at most %d can be", len(*b.Key), maxKey)})
+		faults = append(faults, config.Fault{Path: path + "key", Message: fmt.Sprintf("has %d bytes, but at most %d are allowed", len(*b.Key), maxKey)})
 	default:
 		c.Key = *b.Key
 	}

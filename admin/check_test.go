@@ -148,7 +148,7 @@ func TestChecksThatAreRefused(t *testing.T) {
 	f(`{"key":"`+strings.Repeat("k", 1025)+`"}`, 422, "has 1025 bytes")
 	f(`{"key":"a","tokens":-1}`, 422, "[0:0 tokens: must be 0 to 1000000000, not -1]")
 	f(`{"key":"a","tokens":1000000001}`, 422, "not 1000000001")
-	f(`{"tokens":-1}`, 422, "[0:0 key: is missing: write who spends, for example \"user:12345\"] [0:0 tokens: must be")
+	f(`{"tokens":-1}`, 422, "[0:0 key: is missing: name the client, for example \"user:12345\"] [0:0 tokens: must be")
 
 	f(`{"key":"a","checks":[]}`, 400, "not both")
 	f(`{"tokens":1,"checks":[]}`, 400, "not both")

@@ -7,77 +7,69 @@ import (
 	"weir/config"
 )
 
-// Controller is the gateway as the API sees it. Its methods are called from many goroutines. What they return as any is
-// marshalled as JSON and shown, so it must hold no secret in clear.
+// Controller is the gateway as the API sees it. It must be safe for concurrent use. Values returned as any are sent as JSON, so they
+// must hide their secrets. who names the caller. Mistakes in a body are config.Faults, and unknown names are ErrNotFound.
 type Controller interface {
 	Routes() any
 	Pools() any
 	Cluster() any
 	Redis() any
 	Config() any
-	// Ready reports whether the gateway takes requests and, if not, why.
+	// Ready reports whether the gateway accepts requests and, if not, why.
 	Ready() (ok bool, why string)
-	// Explain says what would become of a request, without effects. An error is the request's fault (400).
+	// Explain says what would happen to a request, without side effects. Any error gives 400.
 	Explain(ExplainRequest) (any, error)
-	// Drain takes an endpoint out, gently; Undrain takes it back. An unknown pool or endpoint is an error that wraps
-	// ErrNotFound and names those that are known.
+	// Drain stops new requests to an endpoint, and Undrain resumes them.
 	Drain(pool, endpoint string) error
 	Undrain(pool, endpoint string) error
-	// Validate checks a config file's text; name stands for the file in messages. Faults of the text are config.Faults.
+	// Validate checks a configuration; messages call it name.
 	Validate(name string, body []byte) (warnings config.Faults, err error)
-	// Reload loads the config file again on behalf of who. After an error the old configuration is in force.
+	// Reload reads the file again. After an error, the old configuration stays active.
 	Reload(who string) (any, error)
 
-	// Policies returns a list of what Policy returns of each.
 	Policies() any
-	// Policy returns a policy as it is in force, with its source, and its etag: text without quotes that is the same as long
-	// as the policy is, and not "*" or empty. An unknown name is ErrNotFound.
+	// Policy returns an effective policy and its unquoted ETag, which is never "*" or empty.
 	Policy(name string) (view any, etag string, err error)
-	// CreatePolicy puts the policy of a text in force on behalf of who. Faults of the text are config.Faults, with "body" for
-	// a file. ErrConflict, with the name: it is taken, whatever else is wrong with the text.
+	// CreatePolicy adds a policy. If the name is taken, it returns the name and ErrConflict before any other fault.
 	CreatePolicy(who string, body []byte) (name string, view any, etag string, err error)
-	// PutPolicy makes a text the policy of that name, which the text may leave out. An ifMatch other than "" is the etag that
-	// the policy must have, or "*", which any policy has; if not, it is ErrPrecondition. ErrConflict: it is from the file.
+	// PutPolicy creates or replaces a policy; body may omit the name. ifMatch is empty, "*" or the required ETag (ErrPrecondition).
+	// Policies from the file give ErrConflict.
 	PutPolicy(who, name string, body []byte, ifMatch string) (created bool, view any, etag string, err error)
-	// DeletePolicy removes a policy; ifMatch is as for PutPolicy. ErrNotFound: there is none. ErrConflict: it is from the file,
-	// or the parent of another.
+	// DeletePolicy removes a policy, under PutPolicy's conditions. A parent also gives ErrConflict.
 	DeletePolicy(who, name, ifMatch string) error
 
-	// Backpressure returns what is in force, and the load.
+	// Backpressure returns the effective settings and the current load.
 	Backpressure() any
-	// SetBackpressure puts the keys of a text in force on behalf of who, over what the file says, and returns what is in force then. Faults
-	// of the text are config.Faults, with "body" for a file.
+	// SetBackpressure lays the keys in body over those of the file.
 	SetBackpressure(who string, body []byte) (view any, err error)
-	// DropBackpressure takes that back. ErrConflict: something that is in force needs it.
+	// DropBackpressure removes them again, or returns ErrConflict if the configuration needs them.
 	DropBackpressure(who string) (view any, err error)
 
-	// Purge forgets kept answers on behalf of who, here and at the other gateways: by is url, prefix, tag or all. ErrInvalid: value is
-	// not what by names.
+	// Purge removes cached responses on all gateways. by is url, prefix, tag or all; a bad value gives ErrInvalid.
 	Purge(who, by, value string) (view any, err error)
 
-	// CheckFault says what is wrong with a check's metadata, or nothing: a client's fault (422).
+	// CheckFault validates a check's metadata. Any error gives 422.
 	CheckFault(CheckRequest) error
-	// Check spends, or looks, as a request with those dimensions would.
+	// Check charges the policies as a request with those dimensions would.
 	Check(CheckRequest) CheckResult
-	// Usage returns what a key spent. ErrNotFound: nothing is known of it.
+	// Usage returns what a key has spent.
 	Usage(key string) (any, error)
-	// Summary returns what the gateway saw, and its busiest keys.
+	// Summary returns the gateway's totals and its busiest keys.
 	Summary() any
-	// ResetKey gives a key back what it spent, on behalf of who. name is what the key is called where it is shown: of a secret value
-	// not the value. ErrNotFound: nothing is known of it.
+	// ResetKey refunds everything that a key has spent. name is safe to log, even for a secret key.
 	ResetKey(who, key string) (name string, view any, err error)
 }
 
-// What a Controller's errors wrap. A client is told the whole text.
+// A Controller's errors wrap these to select a status. The client sees the full text.
 var (
-	ErrNotFound     = errors.New("not found")                                       // nothing has the name given: 404
-	ErrConflict     = errors.New("conflict")                                        // 409
-	ErrPrecondition = errors.New("it is not, or no longer, what If-Match asks for") // 412
-	ErrInvalid      = errors.New("it can't be understood")                          // 400
-	ErrUnavailable  = errors.New("not possible now")                                // 503
+	ErrNotFound     = errors.New("not found")               // nothing has the name given: 404
+	ErrConflict     = errors.New("conflict")                // 409
+	ErrPrecondition = errors.New("If-Match does not match") // 412
+	ErrInvalid      = errors.New("invalid request")         // 400
+	ErrUnavailable  = errors.New("temporarily unavailable") // 503
 )
 
-// CheckRequest asks whether somebody may spend. Metadata gives dimensions their values, and endpoint is the path.
+// CheckRequest asks whether a key may spend. Metadata holds dimension values, and the path as endpoint.
 type CheckRequest struct {
 	Key      string            `json:"key"`              // who: 1 to 1,024 bytes
 	Tokens   *int64            `json:"tokens,omitempty"` // 0 to 1,000,000,000; nil: 1; 0 spends nothing and tells what is left
@@ -87,8 +79,8 @@ type CheckRequest struct {
 // spends reports whether the answer may change what is left.
 func (c CheckRequest) spends() bool { return c.Tokens == nil || *c.Tokens > 0 }
 
-// CheckResult is the answer: of all policies together, and of each. Limit, Remaining and ResetAfterMS are those of the
-// tightest. Key is filled in by the Server.
+// CheckResult is the overall decision and each policy's. Limit, Remaining and ResetAfterMS come from the tightest policy. The Server
+// fills in Key.
 type CheckResult struct {
 	Allowed      bool            `json:"allowed"`
 	Key          string          `json:"key"`
@@ -102,7 +94,7 @@ type CheckResult struct {
 	Unknown      []string        `json:"unknown,omitempty"` // names in the metadata that no dimension has, which mean nothing
 }
 
-// CheckDecision is what one policy says. Level is its depth: 0 without a parent.
+// CheckDecision is one policy's decision. Level is 0 for a policy without a parent.
 type CheckDecision struct {
 	Policy    string `json:"policy"`
 	Level     int    `json:"level"`
@@ -113,8 +105,8 @@ type CheckDecision struct {
 	Action    string `json:"action,omitempty"` // if another than reject
 }
 
-// ExplainRequest is a request to be explained. Method is GET by default; URL is absolute or a path; Remote is the
-// address of the client (with a port or without), by default that of the caller.
+// ExplainRequest describes a request to explain. Method defaults to GET. URL is absolute or a path. Remote is the client's address and
+// defaults to the caller's.
 type ExplainRequest struct {
 	Method  string            `json:"method"`
 	URL     string            `json:"url"`
@@ -122,7 +114,7 @@ type ExplainRequest struct {
 	Remote  string            `json:"remote"`
 }
 
-// Values are the values of a header field. In JSON a single one may stand without brackets.
+// Values holds a header's values. In JSON, a single value needs no brackets.
 type Values []string
 
 // UnmarshalJSON takes a string or a list of strings.

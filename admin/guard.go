@@ -39,10 +39,10 @@ func (s *Server) guard(next http.Handler) http.Handler {
 func (n *settings) foreign(r *http.Request) string {
 	if len(n.tokens) == 0 {
 		if !fromLoopback(r) {
-			return "Without admin.tokens only this machine is answered."
+			return "Without admin.tokens only requests from this machine are accepted."
 		}
 		if !addressed(r.Host) {
-			return "Without admin.tokens this address is only known by its IP address or as localhost, not as " + quote(r.Host) + "."
+			return "Without admin.tokens the Host must be an IP address or localhost, not " + quote(r.Host) + "."
 		}
 	}
 	switch site := r.Header.Get("Sec-Fetch-Site"); site {
@@ -111,5 +111,5 @@ func (a *trackedWriter) recoverPanic(n *settings, r *http.Request) {
 	if a.begun {
 		panic(http.ErrAbortHandler)
 	}
-	sendProblem(a, problem{Status: http.StatusInternalServerError, Detail: "A fault of this program; its log has the details."})
+	sendProblem(a, problem{Status: http.StatusInternalServerError, Detail: "Internal error; the gateway's log has the details."})
 }

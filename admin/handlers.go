@@ -50,7 +50,7 @@ func (s *Server) explain(w http.ResponseWriter, r *http.Request) error {
 		faults = append(faults, config.Fault{Path: "remote", Message: "must be an IP address, with a port or without, not " + quote(x.Remote)})
 	}
 	if len(faults) > 0 {
-		return badRequest("The request to be explained is not one.", faults...)
+		return badRequest("The request to explain is invalid.", faults...)
 	}
 	v, err := s.controller.Explain(x)
 	if err != nil {
@@ -152,13 +152,13 @@ func (s *Server) purge(w http.ResponseWriter, r *http.Request) error {
 		case len(q) > 1 || len(values) > 1:
 			return badRequest("Name one thing: url, prefix, tag or all.")
 		case by == "all" && value != "true":
-			return badRequest("Write all=true to forget everything.")
+			return badRequest("Write all=true to purge everything.")
 		case value == "":
 			return badRequest(quote(by) + " is empty.")
 		}
 	}
 	if by == "" {
-		return badRequest("Name what to forget: url=http://host/path, prefix=http://host/pa, tag=name, or all=true.")
+		return badRequest("Name what to purge: url=http://host/path, prefix=http://host/pa, tag=name, or all=true.")
 	}
 	v, err := s.controller.Purge(who(r).name, by, value)
 	s.audit(r, err, "purge cache", "by", by, "value", value)

@@ -103,7 +103,7 @@ func (s *Server) required(r *http.Request, name string) (string, error) {
 	}
 	all, tags, ok := entityTags(values)
 	if !ok {
-		return "", badRequest("If-Match must be * or what ETag said, in its double quotes, not " + quote(strings.Join(values, ", ")) + ".")
+		return "", badRequest("If-Match must be * or an ETag in double quotes, not " + quote(strings.Join(values, ", ")) + ".")
 	}
 	if all {
 		return "*", nil

@@ -21,7 +21,7 @@ type problem struct {
 
 func (p problem) Error() string { return p.Detail }
 
-const malformed = "The body is not what this call takes."
+const malformed = "The request body is malformed."
 
 func badRequest(detail string, faults ...config.Fault) error {
 	return problem{Status: http.StatusBadRequest, Detail: detail, Faults: faults}
@@ -84,7 +84,7 @@ func brief(err error) string {
 	return err.Error()
 }
 
-// problemOf returns err as a client sees it: what the errors of a Controller stand for, 422 for faults of a text, 503 for what is not possible now, else 500.
+// problemOf maps an error to its status. Unknown errors give 500.
 func problemOf(err error) problem {
 	if p, ok := errors.AsType[problem](err); ok {
 		return p

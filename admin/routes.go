@@ -59,7 +59,7 @@ func (s *Server) routes() http.Handler {
 		mux.Handle(pattern, s.dispatch(c))
 	}
 	mux.Handle("/", handler(func(w http.ResponseWriter, r *http.Request) error {
-		return problem{Status: http.StatusNotFound, Detail: "There is no " + quote(r.URL.Path) + "; GET / lists what there is."}
+		return problem{Status: http.StatusNotFound, Detail: "There is no " + quote(r.URL.Path) + "; GET / lists all paths."}
 	}))
 	return mux
 }
@@ -82,7 +82,7 @@ func (s *Server) dispatch(all calls) http.Handler {
 		c, ok := all[method]
 		if !ok {
 			w.Header().Set("Allow", strings.Join(allow, ", "))
-			return problem{Status: http.StatusMethodNotAllowed, Detail: quote(r.Method) + " is not possible here; " + strings.Join(allow, ", ") + " is."}
+			return problem{Status: http.StatusMethodNotAllowed, Detail: quote(r.Method) + " is not allowed here; use " + strings.Join(allow, ", ") + "."}
 		}
 		if who(r).role < c.need {
 			return s.forbid(r, "may only read; this", "admin")

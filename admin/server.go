@@ -34,7 +34,7 @@ func (s *Server) Reconfigure(o Options) {
 	s.settings.Store(n)
 }
 
-// HTTPServer returns a server of Handler with time-outs, for the caller to serve and to shut down.
+// HTTPServer returns an http.Server with timeouts. The caller serves it and shuts it down.
 func (s *Server) HTTPServer() *http.Server {
 	return &http.Server{
 		Handler:           s.handler,
@@ -57,7 +57,7 @@ func (s *Server) audit(r *http.Request, err error, action string, details ...any
 	log.With(details...).Log(r.Context(), level, "admin change", "result", result)
 }
 
-// forbid answers a request whose sender has not the role for it, and logs that.
+// forbid logs a request whose role is too low, and returns its 403.
 func (s *Server) forbid(r *http.Request, why, roles string) error {
 	p := who(r)
 	path := r.URL.Path

@@ -74,7 +74,7 @@ func (a *app) fileChanged() {
 	}
 }
 
-// reload loads the file again and puts it in force, or says why not and changes nothing.
+// reload loads the file and applies it. After an error, nothing has changed.
 func (a *app) reload(who string) (*Reloaded, error) {
 	a.loading.Lock() // else an older file could come in force last
 	defer a.loading.Unlock()
@@ -87,11 +87,11 @@ func (a *app) reload(who string) (*Reloaded, error) {
 	if err == nil {
 		err = a.apply(conf, a.extras)
 		if _, clash := withOverlay(conf, a.overlay); err != nil && clash != nil {
-			err = fmt.Errorf("%w (with the backpressure that came by the API: DELETE /api/v1/backpressure takes that back)", err)
+			err = fmt.Errorf("%w (backpressure was also set through the API: DELETE /api/v1/backpressure removes it)", err)
 		}
 	}
 	if err != nil {
-		a.log.Error("reload failed, the configuration in force stays", "by", who, "error", err)
+		a.log.Error("reload failed, keeping the previous configuration", "by", who, "error", err)
 		old := *a.reloaded.Load()
 		old.ReloadOK, old.ReloadedAt = false, time.Now()
 		a.reloaded.Store(&old)
@@ -232,7 +232,7 @@ func (a *app) reopenAccessLog() {
 	}
 }
 
-// patience is how long the configuration that is being put in force waits for the disk: not at all once the gateway stops.
+// patience bounds how long a configuration waits for the disk or the fleet. Stopping the gateway ends the wait.
 func (a *app) patience() (context.Context, context.CancelFunc) {
 	d := reloadPatience
 	if a.base == nil {
@@ -246,8 +246,7 @@ func (a *app) patience() (context.Context, context.CancelFunc) {
 	return ctx, cancel
 }
 
-// merge returns base with extras, and gives each extra the name that its policy turned out to have. One more than there are is the
-// common case, and quick.
+// merge returns base plus extras, and fills in the extras' names. Adding one policy is the common case and has a fast path.
 func (a *app) merge(base *config.Config, extras []config.Extra) (conf *config.Config, err error) {
 	same := func(a, b config.Extra) bool { return a.Name == b.Name && string(a.Text) == string(b.Text) }
 	n := len(a.extras)
@@ -269,7 +268,7 @@ func (a *app) merge(base *config.Config, extras []config.Extra) (conf *config.Co
 	return conf, nil
 }
 
-// reloaded is the answer to a reload.
+// Reloaded is the response to a reload.
 type Reloaded struct {
 	Hash     string        `json:"hash"`
 	Routes   int           `json:"routes"`

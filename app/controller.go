@@ -52,6 +52,7 @@ func notFound(err error) error {
 	return err
 }
 
+// Validate returns a configuration's warnings, or the reason why a gateway cannot run it.
 func (c controller) Validate(name string, body []byte) (config.Faults, error) {
 	conf, err := c.a.source.Parse(name, body)
 	if err != nil {
@@ -62,7 +63,7 @@ func (c controller) Validate(name string, body []byte) (config.Faults, error) {
 
 func (c controller) Reload(who string) (any, error) { return c.a.reload(who) }
 
-// RedisView is what GET /api/v1/redis shows.
+// RedisView is the response to GET /api/v1/redis.
 type RedisView struct {
 	Enabled bool              `json:"enabled"`
 	Up      bool              `json:"up"`
@@ -71,6 +72,7 @@ type RedisView struct {
 	Servers []RedisServerView `json:"servers"`
 }
 
+// RedisServerView is one server in a RedisView.
 type RedisServerView struct {
 	Address  string `json:"address"`
 	Up       bool   `json:"up"`
@@ -86,12 +88,12 @@ func (c controller) Redis() any {
 	return v
 }
 
-// Purged is the answer to a purge.
+// Purged is the response to a purge.
 type Purged struct {
 	Purged int `json:"purged"` // answers that this gateway forgot
 }
 
-// Purge forgets answers, and has the other gateways do so.
+// Purge removes cached responses here and on the other gateways.
 func (c controller) Purge(_, by, value string) (any, error) {
 	n, frame, err := c.a.gw.Purge(by, value)
 	if err != nil {
@@ -136,14 +138,14 @@ func joinObjects(a, b any) (json.RawMessage, error) {
 	return slices.Concat(first[:len(first)-1], []byte(","), second[1:]), nil
 }
 
-// SetBackpressure puts keys of the section in force, over those of the file and of earlier calls.
+// SetBackpressure lays keys over those of the file and of earlier calls.
 func (c controller) SetBackpressure(_ string, body []byte) (any, error) {
 	if _, err := config.ParseBackpressure(body); err != nil {
 		return nil, err
 	}
 	var keys map[string]json.RawMessage
 	if err := json.Unmarshal(body, &keys); err != nil {
-		return nil, config.Faults{{File: "body", Line: 1, Col: 1, Message: "the body is no JSON object: " + err.Error()}}
+		return nil, config.Faults{{File: "body", Line: 1, Col: 1, Message: "the body is not a JSON object: " + err.Error()}}
 	}
 	a := c.a
 	a.loading.Lock()
@@ -162,7 +164,7 @@ func (c controller) SetBackpressure(_ string, body []byte) (any, error) {
 	return c.Backpressure(), nil
 }
 
-// DropBackpressure takes back what came by the API.
+// DropBackpressure removes the keys that were set through the API.
 func (c controller) DropBackpressure(string) (any, error) {
 	a := c.a
 	a.loading.Lock()

@@ -117,9 +117,8 @@ func (ls *listeners) muxOptions(conf *config.Config, l *config.Listener, fresh b
 // descriptorReserve is kept for what is not a client's connection: files, the admin address, probes, accepting.
 const descriptorReserve = 96
 
-// descriptorRoom is how many client connections the limit of open files allows, with a quarter left for connections to
-// endpoints: most clients are idle. To run into
-// the limit instead would leave nothing for the admin address, and nothing to answer with.
+// descriptorRoom returns how many client connections the open-file limit allows. A quarter is left for endpoints, as most clients are
+// idle. Hitting the limit would lock out the admin API too.
 func descriptorRoom() int {
 	var r syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &r); err != nil {
@@ -213,7 +212,7 @@ func (ls *listeners) http01(path, host string) ([]byte, bool) {
 	return nil, false
 }
 
-// drain takes no more connections and ends those there are, until ctx ends. It returns how many that has cut.
+// drain stops accepting and waits for open connections until ctx ends. It returns how many it cut.
 func (ls *listeners) drain(ctx context.Context, sockets []*socket) (left int) {
 	for _, s := range sockets {
 		s.mux.Close() //nolint:errcheck // it is going away

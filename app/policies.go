@@ -13,10 +13,10 @@ import (
 	"weir/gateway"
 )
 
-// maxExtras bounds them.
+// maxExtras bounds the policies created through the API.
 const maxExtras = 10_000
 
-// change puts in force what edit makes of the policies of the API, or changes nothing.
+// change applies an edit to the API's policies, or changes nothing.
 func (a *app) change(edit func([]config.Extra) ([]config.Extra, error)) error {
 	a.loading.Lock()
 	defer a.loading.Unlock()
@@ -52,7 +52,7 @@ func show(p *config.Policy) (view json.RawMessage, etag string, err error) {
 	return text, hex.EncodeToString(sum[:12]), nil
 }
 
-// withExcess adds to a view what stands beside the policy and changes by itself, so that it is no part of the etag.
+// withExcess adds how far a shared policy may be exceeded. That changes on its own, so it is not part of the ETag.
 func (a *app) withExcess(p *config.Policy, view json.RawMessage) json.RawMessage {
 	bound, seen, shared := a.gw.Excess(p.Name)
 	if !shared {
@@ -91,7 +91,7 @@ func (c controller) Policy(name string) (any, string, error) {
 }
 
 func unknownPolicy(name string) error {
-	return fmt.Errorf("%w: there is no policy %q; GET /api/v1/policies lists what there is", admin.ErrNotFound, name)
+	return fmt.Errorf("%w: there is no policy %q; GET /api/v1/policies lists them", admin.ErrNotFound, name)
 }
 
 func fromFile(name string) error {
@@ -108,7 +108,7 @@ func (c controller) CreatePolicy(_ string, body []byte) (name string, view any, 
 			return nil, fmt.Errorf("%w: the name %s is taken: PUT /api/v1/policies/%s changes the policy", admin.ErrConflict, name, name)
 		}
 		if len(extras) >= maxExtras {
-			return nil, fmt.Errorf("%w: there are %d policies made by API, more are not possible: write them into the file", admin.ErrConflict, maxExtras)
+			return nil, fmt.Errorf("%w: the API allows at most %d policies: put more in the file", admin.ErrConflict, maxExtras)
 		}
 		return append(extras, config.Extra{Text: body}), nil
 	})
@@ -126,7 +126,7 @@ func (c controller) PutPolicy(_, name string, body []byte, ifMatch string) (crea
 			return nil, err
 		}
 		if own := config.ExtraName(body); own != "" && own != name {
-			return nil, config.Faults{{File: "body", Line: 1, Col: 1, Path: "name", Message: fmt.Sprintf("the name is %q and not that of the path, %q: leave it out, or make them the same", own, name)}}
+			return nil, config.Faults{{File: "body", Line: 1, Col: 1, Path: "name", Message: fmt.Sprintf("the name is %q but the path says %q: leave it out, or make them the same", own, name)}}
 		}
 		at := slices.IndexFunc(extras, func(x config.Extra) bool { return x.Name == name })
 		created = at < 0
@@ -146,7 +146,7 @@ func (c controller) PutPolicy(_, name string, body []byte, ifMatch string) (crea
 	return created, view, etag, err
 }
 
-// precondition holds an If-Match against the policy of that name.
+// precondition checks If-Match against the named policy.
 func precondition(conf *config.Config, name, ifMatch string) error {
 	if ifMatch == "" {
 		return nil

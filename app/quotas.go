@@ -32,8 +32,8 @@ type quotaDir struct {
 	path   string   // empty until a quota needs the store
 }
 
-// chooseSecret takes the node's secret from its directory if it has one there, else a new one. Without quotas nothing needs to
-// outlive the process, so nothing is written and nothing about the directory is an error: openQuotas sees to that when one appears.
+// chooseSecret reads the node's secret from its directory, or makes a new one. Without quotas it writes nothing and tolerates a bad
+// directory.
 func (q *quotaDir) chooseSecret(conf *config.Config) error {
 	rand.Read(q.secret[:]) //nolint:errcheck // it never fails
 	dir, quota := conf.Node.DataDir, hasQuota(conf)
@@ -119,7 +119,7 @@ func openStore(dir string, secret [16]byte) (gateway.QuotaStore, error) {
 		return nil, err
 	}
 	if kept != secret {
-		return nil, errors.New("they are there under another secret than this process has had since it began: restart it")
+		return nil, errors.New("they were saved under another secret than this process uses: restart it")
 	}
 	s, err := store.Open(dir)
 	if err != nil {

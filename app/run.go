@@ -153,7 +153,7 @@ func (a *app) onHangups(hangups <-chan struct{}) {
 	}
 }
 
-// What the end may take beyond shutdown_timeout: when that has passed, what it has cut is still to be put in order.
+// Time allowed beyond shutdown_timeout for cleaning up.
 const (
 	stopGrace  = time.Second            // in all; the first 300 ms are Drain's
 	adminGrace = 100 * time.Millisecond // for answers of the admin API
@@ -161,7 +161,7 @@ const (
 	diskGrace  = 500 * time.Millisecond // for the last write
 )
 
-// stopOn ends the gateway; an interrupt meanwhile (a second Ctrl-C) ends it at once. It does not wait for ever for what does not end.
+// stopOn stops the gateway within timeout plus stopGrace. A second Ctrl-C returns at once.
 func (a *app) stopOn(signals <-chan os.Signal, cancel func(), timeout time.Duration) error {
 	done := make(chan error, 1)
 	go func() {
@@ -187,8 +187,8 @@ func (a *app) stopOn(signals <-chan os.Signal, cancel func(), timeout time.Durat
 	}
 }
 
-// stop drains: unready, no new connections, what is in flight finishes within timeout. All that comes before it takes a lock which a
-// reload may hold, and nothing waits much longer than timeout.
+// stop turns unready, closes the listeners and lets requests finish within timeout. It takes mu only after that, because a reload may
+// hold it.
 func (a *app) stop(timeout time.Duration) error {
 	end := time.Now().Add(timeout)
 	ctx, cancel := context.WithDeadline(context.Background(), end)
@@ -209,7 +209,7 @@ func (a *app) stop(timeout time.Duration) error {
 		a.log.Warn("some gateways were not told that this one is leaving; they will mark it dead in a few seconds", "error", err)
 	}
 	if unsaved != nil {
-		a.log.Error("not all that was spent is on disk", "error", unsaved)
+		a.log.Error("some quota usage was not saved", "error", unsaved)
 	}
 	if !lockBefore(last, &a.mu) {
 		return errors.Join(unsaved, errors.New("a reload was under way and did not end within shutdown_timeout"))

@@ -21,15 +21,14 @@ func checkCommand() *cobra.Command {
 	var metadata []string
 	var asJSON bool
 	c := &cobra.Command{
-		Use: "check --key KEY", Short: "Ask a running gateway whether somebody may spend", Args: args(cobra.NoArgs),
-		Long: `Ask a running gateway whether somebody may spend, and spend it: what POST /api/v1/check does. With --tokens 0 nothing is spent.
-Dimensions get their values from -m; those without one have none, and policies on them do not apply. Exits 0 if it is allowed,
-else 1.`,
+		Use: "check --key KEY", Short: "Charge a key against a running gateway's limits", Args: args(cobra.NoArgs),
+		Long: `Charge a key against a running gateway's limits, like POST /api/v1/check. --tokens 0 only shows what is left.
+Set dimensions with -m; policies that need other dimensions do not apply. Exits 0 if allowed, otherwise 1.`,
 		Example: `  weir check --key user:12345 -m user_id=12345 -m tenant=acme
   weir check --key user:12345 --tokens 0 -m user_id=12345 --endpoint /api/data --json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if key == "" {
-				return usageError{errors.New("check: who? Write --key, for example --key user:12345")}
+				return usageError{errors.New("check: the key is missing. Write --key, for example --key user:12345")}
 			}
 			values, err := parseMetadata(metadata, endpoint)
 			if err != nil {
@@ -62,10 +61,10 @@ else 1.`,
 		},
 	}
 	api.add(c)
-	c.Flags().StringVar(&key, "key", "", "who spends, for example user:12345")
-	c.Flags().Int64Var(&tokens, "tokens", 1, "how much; 0 only looks")
-	c.Flags().StringArrayVarP(&metadata, "metadata", "m", nil, "value of a dimension, name=value; may be given several times")
-	c.Flags().StringVar(&endpoint, "endpoint", "", "path, for policies and routes that go by it")
+	c.Flags().StringVar(&key, "key", "", "the key to charge, such as user:12345")
+	c.Flags().Int64Var(&tokens, "tokens", 1, "units to spend; 0 only shows what is left")
+	c.Flags().StringArrayVarP(&metadata, "metadata", "m", nil, "value of a dimension, name=value; repeatable")
+	c.Flags().StringVar(&endpoint, "endpoint", "", "request path, for matching routes and policies")
 	c.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return c
 }
@@ -96,9 +95,9 @@ func printCheck(out io.Writer, r *admin.CheckResult) error {
 	case !r.Allowed && r.RetryAfterMS > 0:
 		fmt.Fprintf(w, "refused\t%s: next in %d ms\n", r.Key, r.RetryAfterMS)
 	case !r.Allowed && r.RetryAfterMS == -1:
-		fmt.Fprintf(w, "refused\t%s: until others are done\n", r.Key)
+		fmt.Fprintf(w, "refused\t%s: until other requests finish\n", r.Key)
 	case !r.Allowed && r.RetryAfterMS == -2:
-		fmt.Fprintf(w, "refused\t%s: so much is never allowed at once\n", r.Key)
+		fmt.Fprintf(w, "refused\t%s: that much is never allowed at once\n", r.Key)
 	case !r.Allowed:
 		fmt.Fprintf(w, "refused\t%s\n", r.Key)
 	case len(r.Decisions) == 0:

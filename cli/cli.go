@@ -43,8 +43,7 @@ func rootCommand(version string) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "weir",
 		Short: "An API gateway with limits that hold",
-		Long: `Weir stands in front of upstream APIs: it terminates TLS, routes requests to health-checked pools, and limits
-what clients may spend. One binary, one configuration file.
+		Long: `Weir is an API gateway. It terminates TLS, routes requests to health-checked pools and enforces rate limits.
 
 ` + precedence,
 		Example: `  weir init

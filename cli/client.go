@@ -152,8 +152,8 @@ type fleetFlags struct {
 }
 
 func (f *fleetFlags) add(c *cobra.Command) {
-	c.Flags().StringArrayVar(&f.admins, "admin", []string{"http://127.0.0.1:8080"}, "admin address of a running gateway; may be given several times")
-	c.Flags().StringVar(&f.token, "token", "", "admin token of all of them (default $WEIR_TOKEN)")
+	c.Flags().StringArrayVar(&f.admins, "admin", []string{"http://127.0.0.1:8080"}, "admin address of a running gateway; repeatable")
+	c.Flags().StringVar(&f.token, "token", "", "admin token for all gateways (default $WEIR_TOKEN)")
 }
 
 // each calls do for every gateway in turn, with what its lines of output begin with, and returns everything that went wrong.

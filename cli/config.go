@@ -95,7 +95,7 @@ func schemaCommand() *cobra.Command {
 func keygenCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "keygen", Short: "Make a key for cluster.key", Args: args(cobra.NoArgs),
-		Long:    "Write 32 random bytes in base64: the key with which the gateways of a cluster encrypt what they tell each other.",
+		Long:    "Print 32 random bytes in base64. A cluster's gateways encrypt their traffic with this key.",
 		Example: "  export WEIR_CLUSTER_KEY=$(weir keygen)",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			fmt.Fprintln(cmd.OutOrStdout(), cluster.NewKey()) //nolint:errcheck // nobody is there to be told

@@ -84,11 +84,11 @@ func queueLine(q *gateway.ExplainedQueue) string {
 	line := ""
 	switch {
 	case q.Refused != "":
-		line = fmt.Sprintf("would be refused: %s, %d are served before it", q.Refused, q.Before)
+		line = fmt.Sprintf("would be refused: %s, %d ahead in the queue", q.Refused, q.Before)
 	case !q.AtOnce && q.WaitMS < 0:
-		line = fmt.Sprintf("would wait: %d are served before it", q.Before)
+		line = fmt.Sprintf("would wait: %d ahead in the queue", q.Before)
 	case !q.AtOnce:
-		line = fmt.Sprintf("would wait about %.0f ms: %d are served before it", q.WaitMS, q.Before)
+		line = fmt.Sprintf("would wait about %.0f ms: %d ahead in the queue", q.WaitMS, q.Before)
 	}
 	if q.Shed > 0 {
 		if line != "" {
@@ -124,9 +124,9 @@ func policyLine(p *gateway.ExplainedPolicy) string {
 	case p.Allowed:
 		return fmt.Sprintf("%s (%s): allows, %d of %d left (%s)", p.Policy, how, p.Remaining, p.Burst, of)
 	case p.RetryAfterMS == -1:
-		return fmt.Sprintf("%s (%s): refuses until others are done (%s)", p.Policy, how, of)
+		return fmt.Sprintf("%s (%s): refuses until other requests finish (%s)", p.Policy, how, of)
 	case p.RetryAfterMS == -2:
-		return fmt.Sprintf("%s (%s): refuses, as more is asked for than it ever allows (%s)", p.Policy, how, of)
+		return fmt.Sprintf("%s (%s): refuses, the cost exceeds the burst (%s)", p.Policy, how, of)
 	}
 	return fmt.Sprintf("%s (%s): refuses, next in %d ms (%s)", p.Policy, how, p.RetryAfterMS, of)
 }
@@ -137,10 +137,9 @@ func explainCommand() *cobra.Command {
 	var asJSON bool
 	var api apiFlags
 	c := &cobra.Command{
-		Use: "explain METHOD URL", Short: "Say what would become of a request", Args: args(cobra.ExactArgs(2)),
-		Long: `Say what would become of a request: which route takes it and why, its dimensions, every policy with what remains, and the
-state of the pools. Nothing is sent and nothing is spent. With -c the file is asked, with --admin a running gateway. What
-belongs to a listener (redirect_https, size and connection limits) is not looked at.`,
+		Use: "explain METHOD URL", Short: "Show what would happen to a request", Args: args(cobra.ExactArgs(2)),
+		Long: `Show what would happen to a request: its route, dimensions, policies and pools. Nothing is sent or charged.
+Use -c for a file, or --admin for a running gateway. Listener settings such as redirect_https and size limits are not checked.`,
 		Example: `  weir explain -c config.yaml GET http://localhost:8000/limited/a -H 'X-Api-Key: demo'
   weir explain --admin http://127.0.0.1:8080 GET http://localhost:8000/limited/a`,
 		RunE: func(cmd *cobra.Command, a []string) error {
@@ -150,7 +149,7 @@ belongs to a listener (redirect_https, size and connection limits) is not looked
 			}
 			var e *gateway.Explanation
 			if cmd.Flags().Changed("admin") && cmd.Flags().Changed("config") {
-				return usageError{errors.New("explain: -c asks a file and --admin a running gateway: give one of them")}
+				return usageError{errors.New("explain: -c reads a file and --admin asks a running gateway: give one of them")}
 			}
 			if cmd.Flags().Changed("admin") {
 				e = new(gateway.Explanation)

@@ -15,7 +15,7 @@ func TestQueueLine(t *testing.T) {
 	}
 	f(gateway.ExplainedQueue{AtOnce: true}, "")
 	f(gateway.ExplainedQueue{AtOnce: true, Shed: 0.25}, "25% of its priority are shed")
-	f(gateway.ExplainedQueue{Before: 3, WaitMS: 41}, "would wait about 41 ms: 3 are served before it")
-	f(gateway.ExplainedQueue{Before: 3, WaitMS: -1, Shed: 1}, "would wait: 3 are served before it; 100% of its priority are shed")
-	f(gateway.ExplainedQueue{Before: 9, Refused: "queue_full"}, "would be refused: queue_full, 9 are served before it")
+	f(gateway.ExplainedQueue{Before: 3, WaitMS: 41}, "would wait about 41 ms: 3 ahead in the queue")
+	f(gateway.ExplainedQueue{Before: 3, WaitMS: -1, Shed: 1}, "would wait: 3 ahead in the queue; 100% of its priority are shed")
+	f(gateway.ExplainedQueue{Before: 9, Refused: "queue_full"}, "would be refused: queue_full, 9 ahead in the queue")
 }

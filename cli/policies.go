@@ -17,8 +17,8 @@ import (
 func policiesCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "policies", Short: "Show and change the policies of running gateways",
-		Long: `Show and change the policies of running gateways. Policies of the configuration file are shown here and changed there.
-With several --admin, each gateway gets the same.`,
+		Long: `Show and change the policies of running gateways. Policies from the configuration file can only be changed there.
+Repeat --admin to reach several gateways.`,
 		Example: `  weir policies ls
   weir policies apply -f policies/ --admin http://10.0.0.1:8080 --admin http://10.0.0.2:8080`,
 		Args: args(unknownCommand),
@@ -39,8 +39,8 @@ func policiesLsCommand() *cobra.Command {
 	var fleet fleetFlags
 	var asJSON bool
 	c := &cobra.Command{
-		Use: "ls", Aliases: []string{"list"}, Short: "List the policies in force", Args: args(cobra.NoArgs),
-		Long: "List the policies in force, those of the file and those made by API, in the order of the file, then those made by API.",
+		Use: "ls", Aliases: []string{"list"}, Short: "List the active policies", Args: args(cobra.NoArgs),
+		Long: "List the active policies: first those from the file, then those created through the API.",
 		Example: `  weir policies ls --admin http://127.0.0.1:8080
   weir policies ls --json | jq -r '.[].name'`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -62,7 +62,7 @@ func policiesLsCommand() *cobra.Command {
 		},
 	}
 	fleet.add(c)
-	c.Flags().BoolVar(&asJSON, "json", false, "print JSON, all that each policy says")
+	c.Flags().BoolVar(&asJSON, "json", false, "print the full policies as JSON")
 	return c
 }
 
@@ -96,9 +96,8 @@ func amount(v any) string {
 func policiesGetCommand() *cobra.Command {
 	var api apiFlags
 	c := &cobra.Command{
-		Use: "get NAME", Short: "Print a policy as it is in force", Args: args(cobra.ExactArgs(1)),
-		Long: `Print a policy as it is in force, every default filled in, in the form that apply takes. JSON is also YAML, so that it may
-stand in a configuration file.`,
+		Use: "get NAME", Short: "Print a policy with its defaults", Args: args(cobra.ExactArgs(1)),
+		Long: `Print a policy as JSON, with its defaults filled in. You can pass the output to apply or paste it into a configuration file.`,
 		Example: `  weir policies get tenant-plan > tenant-plan.json
   weir policies apply -f tenant-plan.json --admin http://10.0.0.2:8080`,
 		RunE: func(cmd *cobra.Command, a []string) error {
@@ -122,7 +121,7 @@ func policyText(view json.RawMessage) (json.RawMessage, error) {
 	d := json.NewDecoder(bytes.NewReader(view))
 	var b bytes.Buffer
 	if begin, err := d.Token(); err != nil || begin != json.Delim('{') {
-		return nil, errors.New("the gateway shows a policy that is no object")
+		return nil, errors.New("the gateway returned a policy that is not a JSON object")
 	}
 	b.WriteByte('{')
 	for d.More() {
@@ -149,9 +148,9 @@ func policyText(view json.RawMessage) (json.RawMessage, error) {
 func policiesDeleteCommand() *cobra.Command {
 	var fleet fleetFlags
 	c := &cobra.Command{
-		Use: "delete NAME...", Aliases: []string{"rm"}, Short: "Delete policies made by API", Args: args(cobra.MinimumNArgs(1)),
-		Long: `Delete policies made by API, in any order; what was spent under them is forgotten. If one can't be deleted, the others still
-are, and the exit code is 1.`,
+		Use: "delete NAME...", Aliases: []string{"rm"}, Short: "Delete policies created through the API", Args: args(cobra.MinimumNArgs(1)),
+		Long: `Delete policies created through the API, along with their counters. The order does not matter.
+If one can't be deleted, the others still are, and the exit code is 1.`,
 		Example: "  weir policies delete user-in-tenant tenant-plan",
 		RunE: func(cmd *cobra.Command, names []string) error {
 			return fleet.each(func(api *apiFlags, prefix string) error {

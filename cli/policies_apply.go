@@ -26,16 +26,15 @@ func policiesApplyCommand() *cobra.Command {
 	var paths []string
 	c := &cobra.Command{
 		Use: "apply -f FILE|DIR|-", Short: "Create or change policies from files", Args: args(cobra.NoArgs),
-		Long: `Create or change policies from files: one policy a file, as JSON or YAML; of a directory all .yaml, .yml and .json in it,
-in upper or lower case. The same again changes nothing. Parents may stand in any file.
-If one file can't be applied, the others still are, every fault is shown with file, line and column, and the exit code is 1.
-Nothing is deleted.`,
+		Long: `Create or update policies from JSON or YAML files, one policy per file. For a directory, all .yaml, .yml and .json files are read.
+The order does not matter, applying twice changes nothing, and nothing is deleted.
+If a file fails, its faults are shown with line and column, the other files are still applied, and the exit code is 1.`,
 		Example: `  weir policies apply -f policies/
   weir policies apply -f plan.yaml -f users.yaml --admin http://10.0.0.1:8080 --admin http://10.0.0.2:8080
   echo '{"name": "per-client", "dimensions": ["ip"], "limit": 100, "window": "1m"}' | weir policies apply -f -`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if len(paths) == 0 {
-				return usageError{errors.New("policies apply: which? Write -f FILE, -f DIR or -f - for stdin")}
+				return usageError{errors.New("policies apply: no file given. Write -f FILE, -f DIR or -f - for stdin")}
 			}
 			sources, failed := readPolicies(paths, cmd.InOrStdin())
 			err := fleet.each(func(api *apiFlags, prefix string) error {
@@ -49,7 +48,7 @@ Nothing is deleted.`,
 		},
 	}
 	fleet.add(c)
-	c.Flags().StringArrayVarP(&paths, "file", "f", nil, "file or directory of policies, - is stdin; may be given several times")
+	c.Flags().StringArrayVarP(&paths, "file", "f", nil, "file or directory of policies, - is stdin; repeatable")
 	return c
 }
 

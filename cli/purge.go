@@ -15,10 +15,11 @@ func purgeCommand() *cobra.Command {
 	var fleet fleetFlags
 	var all bool
 	c := &cobra.Command{
-		Use: "purge", Short: "Have running gateways forget answers that their cache keeps", Args: args(cobra.NoArgs),
-		Long: `Have running gateways forget answers that their cache keeps: those of a URL with all its variants, those whose URLs begin so, those
-with a tag (in the response field that cache.tags names, Surrogate-Key by default), or all. A URL is the one that clients ask for, with scheme,
-host, port if it is not the usual one, and query. The other gateways of a cluster are told by the one that is asked. It prints how many answers that one had.`,
+		Use: "purge", Short: "Remove responses from the cache of running gateways", Args: args(cobra.NoArgs),
+		Long: `Remove cached responses by URL (all variants), URL prefix or tag, or all of them.
+Write URLs as clients request them, with scheme, host, any non-default port and query.
+Tags come from the response header named in cache.tags, Surrogate-Key by default.
+The gateway passes the purge on to its cluster. The printed count covers only that gateway.`,
 		Example: `  weir purge --tag product-42
   weir purge --url 'https://shop.example/p/42?lang=de'
   weir purge --prefix https://shop.example/p/ --admin http://10.0.0.1:8080
@@ -34,7 +35,7 @@ host, port if it is not the usual one, and query. The other gateways of a cluste
 				what.Set("all", "true")
 			}
 			if len(what) != 1 {
-				return usageError{errors.New("purge: say what to forget, by one of --url, --prefix, --tag or --all")}
+				return usageError{errors.New("purge: choose exactly one of --url, --prefix, --tag or --all")}
 			}
 			return fleet.each(func(api *apiFlags, prefix string) error {
 				var done app.Purged
@@ -47,9 +48,9 @@ host, port if it is not the usual one, and query. The other gateways of a cluste
 		},
 	}
 	fleet.add(c)
-	c.Flags().String("url", "", "forget what is kept of this URL")
-	c.Flags().String("prefix", "", "forget what is kept of URLs that begin so")
-	c.Flags().String("tag", "", "forget what has this tag")
-	c.Flags().BoolVar(&all, "all", false, "forget everything")
+	c.Flags().String("url", "", "purge this URL")
+	c.Flags().String("prefix", "", "purge URLs with this prefix")
+	c.Flags().String("tag", "", "purge responses with this tag")
+	c.Flags().BoolVar(&all, "all", false, "purge everything")
 	return c
 }

@@ -103,7 +103,7 @@ func runCommand() *cobra.Command {
 on 127.0.0.1:8000.
 
 It reloads when the file changes, on SIGHUP, and by POST /api/v1/config/reload; a file with faults changes nothing.
-SIGTERM and SIGINT finish what is in flight and exit.
+SIGTERM and SIGINT let requests in flight finish, then stop it.
 
 ` + precedence,
 		Example: "  weir run\n  weir run -c config.yaml",

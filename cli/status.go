@@ -31,7 +31,7 @@ func statusCommand() *cobra.Command {
 	var api apiFlags
 	var asJSON bool
 	c := &cobra.Command{
-		Use: "status", Short: "Show whether a running gateway is well", Args: args(cobra.NoArgs),
+		Use: "status", Short: "Show a running gateway's health", Args: args(cobra.NoArgs),
 		Long: `Show whether a running gateway is ready, and the state of its pools and Redis. Exits 0 if it is ready, else 1.
 Readiness needs no token; the rest does if the gateway has admin.tokens.`,
 		Example: "  weir status --admin http://127.0.0.1:8080\n  weir status --json",
@@ -107,7 +107,7 @@ func (r *statusReport) fetch(ctx context.Context, api *apiFlags) error {
 	}
 	r.Redis = &redis
 	if !redis.Up {
-		r.Warnings = append(r.Warnings, "redis is down, so the strict limits that it cannot serve go by on_outage: "+redis.Error)
+		r.Warnings = append(r.Warnings, "redis is down, so the strict limits that it cannot serve follow on_outage: "+redis.Error)
 	}
 	for _, s := range redis.Servers {
 		switch {

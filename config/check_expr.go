@@ -10,8 +10,7 @@ import (
 	"weir/internal/expr"
 )
 
-// BuiltinDimensions are the names that are always there and cannot be defined, but for key, the field of that name in a check
-// by the API, which requests do not have: a dimension of that name in the file replaces it.
+// BuiltinDimensions are always available. Only key, which holds the key of an API check, may be redefined.
 var BuiltinDimensions = []string{"ip", "host", "path", "method", "route", keyDimension}
 
 const keyDimension = "key"

@@ -146,7 +146,7 @@ func (k *checker) checkQueue(q *Queue, path string) {
 		k.fault(at, "%s is not less than max_wait, %s, so that nobody waits long enough: %s", formatDuration(*q.Aging), formatDuration(q.MaxWait), agingAdvice)
 	}
 	if len(q.Weights) > maxQueueWeights {
-		k.fault(path+".weights", "there are %d, at most %d can be: leave out those that default_weight does for", len(q.Weights), maxQueueWeights)
+		k.fault(path+".weights", "there are %d weights, but at most %d are allowed: omit those that equal default_weight", len(q.Weights), maxQueueWeights)
 		return
 	}
 	first := make(map[string]int, len(q.Weights))

@@ -98,7 +98,7 @@ func (k *checker) checkJSONTransform(t *JSONTransform, path string) {
 		}
 	}
 	if n := len(t.Ops()); n > jsonbody.MaxOps {
-		k.fault(path, "%d changes are too many: a body takes %d", n, jsonbody.MaxOps)
+		k.fault(path, "%d changes are too many: at most %d are allowed", n, jsonbody.MaxOps)
 	}
 }
 

@@ -42,7 +42,7 @@ func (d *decoder) value(n *yaml.Node, v reflect.Value, f *field) {
 		defer func() { d.inAlias-- }()
 		alias := n
 		if n = follow(n); n == nil {
-			d.fault(alias, "aliases refer to one another too deep")
+			d.fault(alias, "aliases are nested too deeply")
 			return
 		}
 	}
@@ -183,7 +183,7 @@ func (d *decoder) merges(n *yaml.Node, v reflect.Value, l *layout, given map[str
 				continue
 			}
 			if depth >= maxMerge {
-				d.fault(n.Content[i+1], "merge keys refer to one another too deep")
+				d.fault(n.Content[i+1], "merge keys are nested too deeply")
 				return
 			}
 			d.aliased += len(m.Content) / 2

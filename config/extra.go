@@ -14,13 +14,13 @@ const maxExtra = 64 << 10
 
 var policyBody = &body{"policy", `write for example {"name": "per-client", "dimensions": ["ip"], "limit": 1000, "window": "1m"}`}
 
-// Extra is a policy that came by the API.
+// Extra is a policy created through the API.
 type Extra struct {
 	Name string // for messages, and the policy's if the text gives none; empty before it is known
 	Text []byte // one policy, as JSON or YAML
 }
 
-// ExtraName returns the name that a text gives its policy, right or wrong, or "" if there is none to be read.
+// ExtraName returns the unvalidated name in a policy's text, or "" if it has none.
 func ExtraName(text []byte) string {
 	root := readExtra(text, &faultList{body: policyBody})
 	if root == nil {
@@ -40,10 +40,8 @@ func (x *Extra) file() string {
 	return "policy " + x.Name
 }
 
-// With returns c with more policies, in that order after those it has, checked as if all stood in one file. The error is
-// [Faults]: everything wrong with the extras at once, each with its place in that text and "body" or "policy NAME" for a file.
-// c does not change. Variables in the texts are not expanded, and no file is read but those of time zones. Linear in the
-// policies of both; an extra costs about 0.1 ms.
+// With returns a copy of c with extras appended, checked as if they were in the file. The error is [Faults], whose File is "body" or
+// "policy NAME". It expands no variables and reads only time zone files. An extra costs about 0.1 ms.
 func (c *Config) With(extras []Extra) (*Config, error) {
 	first := len(c.Policies)
 	out := *c
@@ -125,9 +123,8 @@ func firstAlias(n *yaml.Node) *yaml.Node {
 
 var pressureBody = &body{"backpressure section", `write for example {"load_threshold": 0.8, "load_shedding": {"shedding_rate": 0.1}}`}
 
-// ParseBackpressure reads a backpressure section that came by the API, as JSON or YAML, with the keys of the file's. The error
-// is [Faults]: everything that is wrong with it in itself, with "body" for a file. Whether it fits a Config, its dimensions and
-// pools, [Config.WithBackpressure] says.
+// ParseBackpressure checks a backpressure section on its own; [Config.WithBackpressure] also checks it against dimensions and pools. The
+// error is [Faults], whose File is "body".
 func ParseBackpressure(text []byte) (*Backpressure, error) {
 	k := pressureChecker(text)
 	b := k.readPressure(nil)
@@ -137,10 +134,8 @@ func ParseBackpressure(text []byte) (*Backpressure, error) {
 	return b, nil
 }
 
-// WithBackpressure returns c with the backpressure that a text of the API gives, checked as if it stood in the file. A key of
-// the section that the text gives is replaced as a whole (null: by its default), the others stay as c has them, and are right already. The error is
-// [Faults]: everything wrong with the text at once, each with its place in it and "body" for a file. c does not change.
-// Variables in the text are not expanded. Linear in the text and the number of pools.
+// WithBackpressure returns a copy of c with the backpressure keys in text. Each key is replaced whole, and null restores its default. The
+// error is [Faults], whose File is "body". Variables are not expanded.
 func (c *Config) WithBackpressure(text []byte) (*Config, error) {
 	out, k := *c, pressureChecker(text)
 	k.c, k.known = &out, c.known

@@ -27,7 +27,7 @@ type field struct {
 	required  bool     // required: must be given, and not empty; required: unless KEY: if that key is empty
 	unless    string   // required: unless KEY
 	rival     string   // rival: a list that says the same in another way; if the file has it, this key's variable is ignored
-	words     []word   // words: names of values
+	words     []word   // words: named values such as off=0, exempt from min and max
 	write     string   // write: what a value that cannot be read should be
 	untrimmed bool     // untrimmed: a secret that is passed on as it was saved, because its user tries both forms
 	template  string   // template: text or dimensions; ${names} that are no environment variables are left as they are
@@ -44,7 +44,7 @@ type layout struct {
 	fields   []field
 	keys     []string
 	byKey    map[string]*field
-	alone    *field // the one that a single value stands for, or nil
+	alone    *field // alone: the key that a single value in place of the mapping sets; or nil
 	defaults reflect.Value
 }
 

@@ -14,9 +14,8 @@ import (
 // hashRounds makes guessing a weak secret from a hash and the rest of the configuration cost about a millisecond a guess.
 const hashRounds = 10_000
 
-// Hash returns 12 hex digits that are the same for the same configuration in force, on every machine, however the file says
-// it. Secrets and the content of the files of fixed answers count. A secret cannot be read from it, and guessing one is slow.
-// Linear in the size of the configuration.
+// Hash returns 12 hex digits that identify the effective configuration, however the file spells it. It covers secrets and the files of
+// fixed responses. Guessing a secret from the hash is slow by design.
 func (c *Config) Hash() string {
 	d := digester{written: c.source.written}
 	d.add(reflect.ValueOf(c).Elem())

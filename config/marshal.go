@@ -32,9 +32,8 @@ func (o object) MarshalJSON() ([]byte, error) {
 	return []byte("{" + strings.Join(members, ",") + "}"), nil
 }
 
-// Redacted returns the configuration as it is in force, every default filled in, for showing to people: keys as in the file
-// and in its order, durations, sizes and percentages as people write them, secrets as "[redacted]", the content of files as
-// their path, values of header fields that came from the environment as the ${NAME} that they came from. It marshals as JSON and as YAML.
+// Redacted returns the effective configuration for marshalling as JSON, with the file's keys and units. Secrets appear as "[redacted]",
+// file contents as their path, and variables in header values as ${NAME}.
 func (c *Config) Redacted() any {
 	return dumper{Secret.String, c.source.expanded}.dump(reflect.ValueOf(c).Elem())
 }
@@ -132,12 +131,10 @@ func isAlone(v reflect.Value, l *layout) bool {
 	return true
 }
 
-// View returns the policy as it is in force, for showing to people: keys and values as in the file and in its order. It
-// marshals as JSON and as YAML.
+// View returns the effective policy for marshalling as JSON, with the file's keys and units.
 func (p *Policy) View() any { return plainly.dump(reflect.ValueOf(p).Elem()) }
 
-// View returns b as it is in force, for showing to people: keys and values as in the file and in its order. It marshals as JSON
-// and as YAML, and what it marshals as may be given to [Config.WithBackpressure].
+// View returns the effective section for marshalling as JSON. [Config.WithBackpressure] accepts the result.
 func (b *Backpressure) View() any { return plainly.dump(reflect.ValueOf(b).Elem()) }
 
 // Setting is one value of the effective configuration.

@@ -30,8 +30,7 @@ type Amount struct {
 	Share Percent
 }
 
-// Window is what a limit is per: a length of time, written 1m, or a period of the calendar: hour, day, week or month. Exactly
-// one of the two is given.
+// Window is a limit's period: either a duration, or a calendar hour, day, week or month.
 type Window struct {
 	Every    time.Duration
 	Calendar string

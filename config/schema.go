@@ -11,9 +11,8 @@ import (
 // schema is a JSON Schema, or a part of one.
 type schema = map[string]any
 
-// Schema returns the JSON Schema (draft 2020-12) of the file, for editors. It is made from the tags of the structs: it knows
-// keys, types, units, ranges and enums, and refuses what this version does not have. It cannot know what Parse alone sees:
-// references, addresses, files and expressions. A variable is accepted wherever a single value stands.
+// Schema returns the file's JSON Schema (draft 2020-12), for editors. It covers keys, types, units, ranges and enums, but not references,
+// addresses, files or expressions. Any single value may be a variable.
 func Schema() []byte {
 	defs := schema{}
 	root := structSchema(reflect.TypeFor[Config](), defs)

@@ -7,52 +7,47 @@ import (
 	"time"
 )
 
-// The types of this file are the schema of the config file: the tags are the single source for decoding (yaml), defaults
-// (default), required keys, ranges (min, max), the JSON Schema and the reference (doc, enum), and for what this version does
-// not do yet (later: the key is known and refused with that text, unless it holds its default or says enabled: false).
-// write is what to write instead of a value that cannot be read.
-// words are names of values that are no numbers, as in off=0: min and max do not hold for them. alone marks the one key of a struct
-// that may be written without the others: a single value stands for it. template marks values that may hold ${names} that are no environment variables: text, or dimensions, where $${ is left for
-// who fills the template in.
+// The structs in types*.go are the file's schema. Their tags drive the decoder, the flags, the JSON Schema and the reference;
+// type field explains each tag.
 
 // Config is one whole configuration, defaulted and validated. It is immutable once loaded.
 type Config struct {
-	Node            Node          `yaml:"node" doc:"who this gateway is"`
+	Node            Node          `yaml:"node" doc:"this gateway's identity and local resources"`
 	Admin           Admin         `yaml:"admin" doc:"API, metrics, health"`
-	Listeners       []Listener    `yaml:"listeners" doc:"addresses that take requests"`
-	TrustedProxies  []string      `yaml:"trusted_proxies" doc:"CIDRs whose X-Forwarded-For, Forwarded and PROXY header are believed; default nobody"`
+	Listeners       []Listener    `yaml:"listeners" doc:"addresses that accept requests"`
+	TrustedProxies  []string      `yaml:"trusted_proxies" doc:"CIDRs whose X-Forwarded-For, Forwarded and PROXY headers are trusted, such as [10.0.0.0/8]; default none"`
 	TLS             TLS           `yaml:"tls" doc:"certificates and client authentication for listeners with tls: true"`
-	Dimensions      []Dimension   `yaml:"dimensions" doc:"who is asking: names usable in policies, hash_on and header templates"`
-	JWT             JWT           `yaml:"jwt" doc:"tokens that jwt: dimensions read; a bad one is 401"`
+	Dimensions      []Dimension   `yaml:"dimensions" doc:"request properties that identify a client, for policies, hash_on and header templates"`
+	JWT             JWT           `yaml:"jwt" doc:"token verification for jwt: dimensions, which need secret, jwks_file or jwks_url; a bad token gets 401"`
 	Pools           []Pool        `yaml:"pools" doc:"sets of endpoints that answer requests"`
 	Routes          []Route       `yaml:"routes" doc:"which request goes where; the first match in file order wins"`
 	Policies        []Policy      `yaml:"policies" doc:"limits"`
-	Backpressure    *Backpressure `yaml:"backpressure" doc:"queues, shedding, adaptive concurrency; left out: as many at once as connections.max says, queues by priority alone, nothing is shed"`
+	Backpressure    *Backpressure `yaml:"backpressure" doc:"queues, shedding and adaptive concurrency. Without it, connections.max limits concurrency, queues order by priority only, and nothing is shed"`
 	Shaping         []Shaping     `yaml:"shaping" doc:"bandwidth per flow"`
-	Cache           Cache         `yaml:"cache" doc:"memory for answers, of all routes that say cache: {enabled: true}"`
-	Compress        Compress      `yaml:"compress" doc:"memory of all routes that say compress: {enabled: true}"`
-	Cluster         Cluster       `yaml:"cluster" doc:"one limit for several gateways"`
-	Redis           Redis         `yaml:"redis" doc:"store of policies of scope: strict"`
+	Cache           Cache         `yaml:"cache" doc:"memory shared by all routes with cache: {enabled: true}"`
+	Compress        Compress      `yaml:"compress" doc:"memory shared by all routes with compress: {enabled: true}"`
+	Cluster         Cluster       `yaml:"cluster" doc:"shares the limits of scope: cluster among gateways"`
+	Redis           Redis         `yaml:"redis" doc:"the store for policies with scope: strict"`
 	Telemetry       Telemetry     `yaml:"telemetry" doc:"logs and traces"`
-	Headers         Headers       `yaml:"headers" doc:"what clients are told about limits"`
+	Headers         Headers       `yaml:"headers" doc:"response headers that tell clients about limits"`
 	ShutdownTimeout Duration      `yaml:"shutdown_timeout" default:"30s" doc:"how long SIGTERM waits for requests in flight"`
 
 	source *document // for Pos
 	known  *known    // for With
 }
 
-// Node names this gateway.
+// Node is this gateway's identity and local resources.
 type Node struct {
 	Name    string `yaml:"name" doc:"default: the host name"`
-	Zone    string `yaml:"zone" doc:"endpoints in the same zone are preferred"`
-	DataDir string `yaml:"data_dir" default:"./data" doc:"what must outlive a restart (ACME certificates, quotas); \"\" keeps nothing on disk"`
+	Zone    string `yaml:"zone" doc:"endpoints in this zone are preferred: lower latency, but less even load"`
+	DataDir string `yaml:"data_dir" default:"./data" doc:"directory for state that survives a restart (ACME certificates, quotas); \"\" keeps nothing on disk"`
 
-	LimiterMemory Size `yaml:"limiter_memory" default:"256MiB" min:"1MiB" doc:"buckets of all policies together, of which one policy, and each of its overrides, takes a quarter at most; when it is full, newcomers share buckets and nobody who is limited is forgotten: more keeps more callers apart"`
+	LimiterMemory Size `yaml:"limiter_memory" default:"256MiB" min:"1MiB" doc:"memory for all buckets; one policy or override takes a quarter at most. When it is full, new clients share buckets and limited clients stay limited"`
 }
 
 // Admin is the operator's listener.
 type Admin struct {
-	Address  string  `yaml:"address" default:"127.0.0.1:8080" doc:"API, /metrics, /livez, /readyz. Off loopback: tokens are required, and cert and key, or insecure"`
+	Address  string  `yaml:"address" default:"127.0.0.1:8080" doc:"serves the API, /metrics, /livez and /readyz. Off loopback it needs tokens, plus either cert and key or insecure"`
 	Tokens   []Token `yaml:"tokens" doc:"bearer tokens; none needed on loopback"`
 	Cert     string  `yaml:"cert" doc:"PEM file; with key: the admin address speaks TLS"`
 	Key      string  `yaml:"key" doc:"PEM file"`
@@ -61,9 +56,9 @@ type Admin struct {
 
 // Token lets its bearer use the admin API.
 type Token struct {
-	Name  string `yaml:"name" required:"true" doc:"unique: who, for the audit log"`
+	Name  string `yaml:"name" required:"true" doc:"unique; shown in the audit log"`
 	Token Secret `yaml:"token" required:"true" doc:"at least 16 characters: ${VAR} or file:/path"`
-	Role  string `yaml:"role" default:"viewer" enum:"admin,checker,viewer" doc:"viewer may only read; checker may spend by POST /api/v1/check too; admin may change things"`
+	Role  string `yaml:"role" default:"viewer" enum:"admin,checker,viewer" doc:"viewer can only read; checker can also spend through POST /api/v1/check; admin can make changes"`
 }
 
 // Listener is an address that takes requests.
@@ -71,38 +66,38 @@ type Listener struct {
 	Name          string         `yaml:"name" required:"true" doc:"unique; letters, digits, _ . -"`
 	Address       string         `yaml:"address" required:"true" doc:"host:port, [::1]:port or :port"`
 	TLS           bool           `yaml:"tls" doc:"true: certificates from tls: by SNI"`
-	HTTP2         bool           `yaml:"http2" default:"true" doc:"HTTP/2 by ALPN, and in clear text by prior knowledge, beside HTTP/1"`
+	HTTP2         bool           `yaml:"http2" default:"true" doc:"also serve HTTP/2: by ALPN over TLS, by prior knowledge in clear text"`
 	HTTP3         bool           `yaml:"http3" later:"HTTP/3 is not available in this version: write http3: false" doc:"HTTP/3"`
 	ProxyProtocol bool           `yaml:"proxy_protocol" doc:"PROXY protocol v1 and v2, required from trusted_proxies and refused from others"`
-	RedirectHTTPS bool           `yaml:"redirect_https" doc:"answer every request 308 to https:// (ACME challenges are still answered); requests that came to a trusted proxy by https are served"`
+	RedirectHTTPS bool           `yaml:"redirect_https" doc:"redirect requests to https:// with 308, except ACME challenges and requests that reached a trusted proxy over HTTPS"`
 	RedirectPort  int            `yaml:"redirect_port" default:"443" min:"1" max:"65535" doc:"port that redirect_https sends clients to"`
-	Limits        ListenerLimits `yaml:"limits" doc:"what one client may take"`
+	Limits        ListenerLimits `yaml:"limits" doc:"limits on connections and requests"`
 }
 
-// ListenerLimits bounds what connections of a listener may take.
+// ListenerLimits bounds a listener's connections and requests.
 type ListenerLimits struct {
 	Connections      int      `yaml:"connections" default:"50000" min:"1" max:"10000000" doc:"open at once; more are closed at accept"`
 	ConnectionsPerIP int      `yaml:"connections_per_ip" default:"1024" min:"1" max:"10000000" doc:"open at once per address (IPv6: per prefix)"`
 	IPv6Prefix       int      `yaml:"ipv6_prefix" default:"64" min:"1" max:"128" doc:"bits of an IPv6 address that count as one client"`
-	HeaderBytes      Size     `yaml:"header_bytes" default:"16KiB" min:"1KiB" max:"1MiB" doc:"request line and header fields; more is 431"`
-	Headers          int      `yaml:"headers" default:"100" min:"1" max:"10000" doc:"header fields; more is 431"`
+	HeaderBytes      Size     `yaml:"header_bytes" default:"16KiB" min:"1KiB" max:"1MiB" doc:"maximum size of the request line and headers; larger requests get 431"`
+	Headers          int      `yaml:"headers" default:"100" min:"1" max:"10000" doc:"maximum number of header fields; requests with more get 431"`
 	HeaderTimeout    Duration `yaml:"header_timeout" default:"5s" min:"10ms" max:"1h" doc:"from the first byte of a request (or of a handshake) to the end of its header"`
-	IdleTimeout      Duration `yaml:"idle_timeout" default:"60s" min:"10ms" max:"24h" doc:"between requests"`
-	Body             Size     `yaml:"body" default:"10MiB" doc:"request body; more is 413; 0 is unlimited"`
+	IdleTimeout      Duration `yaml:"idle_timeout" default:"60s" min:"10ms" max:"24h" doc:"how long a connection may stay idle between requests"`
+	Body             Size     `yaml:"body" default:"10MiB" doc:"maximum request body; larger ones get 413; 0 is unlimited"`
 	BodyMinRate      Size     `yaml:"body_min_rate" default:"1KiB" doc:"bytes per second that a client must send or read on average; 0 is no minimum"`
 	BodyGrace        Duration `yaml:"body_grace" default:"auto" min:"1s" max:"1h" words:"auto=0" doc:"how far a client may fall behind body_min_rate. auto: twice body_timeout, or 5s if that is auto and the rate is over 1KiB"`
 	BodyTimeout      Duration `yaml:"body_timeout" default:"auto" min:"10ms" max:"24h" words:"auto=0" doc:"longest silence of a client while it sends or reads a body. auto: 60s, in some cases longer (docs/proxying.md)"`
-	Streams          int      `yaml:"streams" default:"100" min:"1" max:"10000" doc:"HTTP/2 requests in progress at once per connection; further ones are refused, to be sent again"`
-	Resets           int      `yaml:"resets" default:"500" min:"10" max:"10000000" doc:"HTTP/2 requests that a connection may give up at once before they are answered; a tenth comes back each second, and one with each request that is answered. More end it"`
-	ControlFrames    int      `yaml:"control_frames" default:"2000" min:"100" max:"10000000" doc:"HTTP/2 frames that ask for nothing (pings, settings, resets and the like) on a connection at once; half comes back each second. More end it"`
+	Streams          int      `yaml:"streams" default:"100" min:"1" max:"10000" doc:"concurrent HTTP/2 requests per connection; further ones are refused and can be retried"`
+	Resets           int      `yaml:"resets" default:"500" min:"10" max:"10000000" doc:"burst of HTTP/2 requests that a client may cancel before its connection is closed. It refills by a tenth per second, and by one per answered request"`
+	ControlFrames    int      `yaml:"control_frames" default:"2000" min:"100" max:"10000000" doc:"burst of HTTP/2 control frames (pings, settings, resets) that a client may send before its connection is closed. It refills by half per second"`
 }
 
-// TLS is what listeners with tls: true present.
+// TLS configures the listeners that have tls: true.
 type TLS struct {
 	MinVersion   string        `yaml:"min_version" default:"1.2" enum:"1.2,1.3" doc:"lowest TLS version"`
 	Certificates []Certificate `yaml:"certificates" doc:"names come from the certificate; changed files are picked up"`
 	ACME         ACME          `yaml:"acme" doc:"certificates from an ACME authority, HTTP-01 and TLS-ALPN-01"`
-	ClientAuth   ClientAuth    `yaml:"client_auth" doc:"certificates of clients"`
+	ClientAuth   ClientAuth    `yaml:"client_auth" doc:"client certificates (mTLS)"`
 }
 
 // Certificate is a pair of PEM files.
@@ -113,17 +108,17 @@ type Certificate struct {
 
 // ACME obtains certificates for Domains.
 type ACME struct {
-	Enabled   bool     `yaml:"enabled" doc:"true: obtain them; it accepts the authority's terms of service"`
-	Email     string   `yaml:"email" doc:"contact at the authority"`
+	Enabled   bool     `yaml:"enabled" doc:"true obtains certificates and accepts the authority's terms of service"`
+	Email     string   `yaml:"email" doc:"contact address given to the authority"`
 	Domains   []string `yaml:"domains" doc:"exact host names"`
 	Directory string   `yaml:"directory" doc:"directory URL; default Let's Encrypt"`
 	CAFile    string   `yaml:"ca_file" doc:"PEM file of roots trusted for the directory; default the system's"`
 	Storage   string   `yaml:"storage" default:"dir" enum:"dir,redis" later:"storage in redis is not available in this version: write storage: dir" doc:"dir: node.data_dir/acme; redis: shared by several gateways"`
 }
 
-// ClientAuth is how clients prove themselves.
+// ClientAuth configures client certificates.
 type ClientAuth struct {
-	Mode string `yaml:"mode" default:"none" enum:"none,request,require" doc:"request: verified if given; require: refused without"`
+	Mode string `yaml:"mode" default:"none" enum:"none,request,require" doc:"request: verify a certificate if the client sends one; require: also refuse clients without one"`
 	CA   string `yaml:"ca" doc:"PEM file of roots that sign client certificates"`
 }
 
@@ -132,28 +127,28 @@ type Dimension struct {
 	Name    string `yaml:"name" required:"true" doc:"unique; small letters, digits, _"`
 	From    string `yaml:"from" required:"true" doc:"client_ip | client_ip:V4,V6 (prefix lengths) | header:N | cookie:N | query:N | jwt:CLAIM | cert:cn | host | path | method | route | expr: CEL"`
 	Default string `yaml:"default" doc:"value when the request has none; without it the dimension is absent"`
-	Secret  bool   `yaml:"secret" doc:"never logged in clear"`
+	Secret  bool   `yaml:"secret" doc:"true: the value is never logged in clear text"`
 }
 
-// JWT is where tokens come from and what signs them. Keys may come from several places at once.
+// JWT configures token verification. Keys may come from several sources at once.
 type JWT struct {
 	Header   string   `yaml:"header" default:"authorization" doc:"header field that carries the token, with or without Bearer before it"`
 	JWKSFile string   `yaml:"jwks_file" doc:"file of public keys, a JSON Web Key Set"`
 	JWKSURL  string   `yaml:"jwks_url" doc:"URL of public keys: https, or http on loopback"`
-	Refresh  Duration `yaml:"refresh" default:"5m" min:"10s" max:"24h" doc:"how often keys are read again: shorter trusts a withdrawn key for less long, longer asks less"`
+	Refresh  Duration `yaml:"refresh" default:"5m" min:"10s" max:"24h" doc:"how often keys are reloaded; shorter drops a revoked key sooner, but fetches more often"`
 	Secret   Secret   `yaml:"secret" untrimmed:"true" doc:"shared key of HS256 tokens, at least 32 characters: ${VAR} or file:/path"`
 	Issuer   string   `yaml:"issuer" doc:"iss that a token must have; empty: any"`
 	Audience string   `yaml:"audience" doc:"aud that a token must have; empty: any"`
 }
 
-// Headers is what clients are told about limits.
+// Headers selects the response headers that describe limits.
 type Headers struct {
 	RateLimit string `yaml:"ratelimit" default:"draft10" enum:"draft10,off" doc:"RateLimit and RateLimit-Policy of draft-ietf-httpapi-ratelimit-headers-10"`
 	Legacy    bool   `yaml:"legacy" doc:"X-RateLimit-Limit, -Remaining and -Reset as well"`
 	Reason    bool   `yaml:"reason" default:"true" doc:"Weir-Reason on refusals"`
 }
 
-// Telemetry is where a gateway tells what it does.
+// Telemetry configures logs and traces.
 type Telemetry struct {
 	AccessLog AccessLog `yaml:"access_log" doc:"a line per request"`
 	Log       Log       `yaml:"log" doc:"the gateway's own log, on stderr"`
@@ -164,12 +159,12 @@ type Telemetry struct {
 type AccessLog struct {
 	Output string  `yaml:"output" default:"stdout" doc:"stdout | stderr | off | a file's path"`
 	Format string  `yaml:"format" default:"json" enum:"json" doc:"one JSON object a line"`
-	Sample Percent `yaml:"sample" default:"100%" doc:"share of requests written; refusals and 5xx are always written"`
+	Sample Percent `yaml:"sample" default:"100%" doc:"share of requests logged; refusals and 5xx are always logged"`
 }
 
 // Log is the log of the gateway itself.
 type Log struct {
-	Level  string `yaml:"level" default:"info" enum:"debug,info,warn,error" doc:"least severity written"`
+	Level  string `yaml:"level" default:"info" enum:"debug,info,warn,error" doc:"lowest severity logged"`
 	Format string `yaml:"format" default:"text" enum:"text,json" doc:"text for people, json for machines"`
 }
 
@@ -181,14 +176,14 @@ type Tracing struct {
 
 // Cluster is the fleet that this gateway belongs to.
 type Cluster struct {
-	Enabled   bool     `yaml:"enabled" doc:"true: policies of scope: cluster are one limit for all gateways of the cluster"`
-	Name      string   `yaml:"name" default:"weir" doc:"the same on all gateways; those of another cluster are refused. Needs a restart"`
+	Enabled   bool     `yaml:"enabled" doc:"true makes all gateways share each policy with scope: cluster"`
+	Name      string   `yaml:"name" default:"weir" doc:"must be the same on all gateways; others are refused. Needs a restart"`
 	Bind      string   `yaml:"bind" default:"127.0.0.1:7946" doc:"IP:port for the other gateways, TCP and UDP. Off loopback a key is required. Needs a restart"`
 	Advertise string   `yaml:"advertise" doc:"IP:port that the others reach this one at; default: bind, or a private address of the machine. Needs a restart"`
-	Join      []string `yaml:"join" doc:"host:port of some gateways; names are resolved again and again; none: this one waits to be joined"`
-	Key       Secret   `yaml:"key" rival:"cluster.keys" doc:"32 bytes in base64, from weir keygen: encrypts what gateways tell each other"`
-	Keys      []Secret `yaml:"keys" doc:"instead of key, to change it: the first encrypts, all are understood. Reload [old, new] everywhere, then [new, old], then [new]"`
-	Interval  Duration `yaml:"interval" default:"100ms" min:"20ms" max:"5s" doc:"how often spending is told when nothing is urgent: shorter sends more, longer shares a little less well"`
+	Join      []string `yaml:"join" doc:"host:port of some other gateways; names are re-resolved. If empty, this gateway waits to be contacted"`
+	Key       Secret   `yaml:"key" rival:"cluster.keys" doc:"32 bytes in base64, from weir keygen; encrypts traffic between gateways"`
+	Keys      []Secret `yaml:"keys" doc:"replaces key for rotation: the first encrypts, all decrypt. Reload [old, new] everywhere, then [new, old], then [new]"`
+	Interval  Duration `yaml:"interval" default:"100ms" min:"20ms" max:"5s" doc:"how often routine usage updates are sent; longer saves traffic, but shares limits less precisely"`
 }
 
 // Redis is the store of strict policies.
@@ -199,8 +194,8 @@ type Redis struct {
 	Password  Secret   `yaml:"password" doc:"${VAR} or file:/path"`
 	TLS       bool     `yaml:"tls" doc:"true: TLS 1.2 or later, certificates are verified"`
 	CA        string   `yaml:"ca" doc:"PEM file to verify certificates with; default: those of the system"`
-	Timeout   Duration `yaml:"timeout" default:"50ms" min:"1ms" max:"5s" doc:"for one answer: then on_outage says what happens. Longer waits for a slow store, shorter adds less to requests when it is away"`
-	Prefix    string   `yaml:"prefix" default:"weir" doc:"of all keys"`
+	Timeout   Duration `yaml:"timeout" default:"50ms" min:"1ms" max:"5s" doc:"how long to wait for a reply before on_outage applies. Longer tolerates a slow store; shorter adds less delay in an outage"`
+	Prefix    string   `yaml:"prefix" default:"weir" doc:"prefix of all keys"`
 }
 
 // Trusted returns trusted_proxies as prefixes. They were checked when c was loaded.
@@ -212,9 +207,8 @@ func (c *Config) Trusted() []netip.Prefix {
 	return prefixes
 }
 
-// Pos returns where the value at a path like routes[2].match.path stands in the file, or where its nearest ancestor does if
-// the file leaves it out. Lines and columns count from 1. The first call reads the text again: this is for messages.
-// Safe for concurrent use.
+// Pos returns the line and column, from 1, of a path like routes[2].match.path. An omitted key has its nearest ancestor's position. It is
+// safe for concurrent use.
 func (c *Config) Pos(path string) (line, col int) {
 	n, _ := c.source.locate(path)
 	p := placeOf(n)
@@ -227,8 +221,7 @@ func (c *Config) Where(path string) string {
 	return cmp.Or(c.source.overrides[path].from, fmt.Sprintf("%s:%d:%d", c.source.name, line, col))
 }
 
-// Queue returns how many requests may wait for p, a pool of c, and how long: what its connections give, or else
-// backpressure.queue.
+// Queue returns the queue length and longest wait of pool p. The pool's own values override backpressure.queue.
 func (c *Config) Queue(p *Pool) (length int, wait time.Duration) {
 	q := pressureDefaults().Queue
 	if c.Backpressure != nil {
@@ -243,8 +236,8 @@ func (c *Config) Queue(p *Pool) (length int, wait time.Duration) {
 	return q.MaxLength, q.MaxWait
 }
 
-// Aging returns the time after which a priority ages in the queue of p, a pool of c: what backpressure.queue gives, or else
-// 125ms, or a quarter of what [Config.Queue] says of waiting if that is less; 0 is never.
+// Aging returns the wait after which a priority ages in p's queue; 0 means never. The default is a quarter of the longest wait, up to
+// 125ms.
 func (c *Config) Aging(p *Pool) time.Duration {
 	_, wait := c.Queue(p)
 	if c.Backpressure == nil {

@@ -6,48 +6,46 @@ import (
 	"slices"
 )
 
-// Policy is a limit. Its values are those in force: what the file does not give has the parent's value, or the default.
+// Policy is a named limit, with inherited values and defaults filled in.
 type Policy struct {
 	Name        string     `yaml:"name" required:"true" doc:"unique; letters, digits, _ . -"`
-	Dimensions  []string   `yaml:"dimensions" doc:"one bucket per distinct combination of values; none: one bucket for everybody"`
-	Algorithm   string     `yaml:"algorithm" default:"token_bucket" enum:"token_bucket,sliding_window,leaky_bucket,fixed_window,concurrency,adaptive,quota" doc:"token_bucket: bursts, then steadily; leaky_bucket: the same, evenly spaced with action: queue; sliding_window: no burst over the window's edge, limits up to 1000000000; fixed_window: cheapest, up to twice the limit around the edge; concurrency: in progress at once; adaptive: a token bucket that follows how the pools fare; quota: per period of the calendar"`
+	Dimensions  []string   `yaml:"dimensions" doc:"one bucket per distinct combination of values; if empty, all requests share one bucket"`
+	Algorithm   string     `yaml:"algorithm" default:"token_bucket" enum:"token_bucket,sliding_window,leaky_bucket,fixed_window,concurrency,adaptive,quota" doc:"token_bucket: a burst, then a steady rate. leaky_bucket: the same, evenly spaced with action: queue. sliding_window: no burst at the window's edge; limits up to 1000000000. fixed_window: cheapest, but up to twice the limit around the edge. concurrency: requests in progress. adaptive: a token bucket that follows the pools' load. quota: per calendar period"`
 	Limit       Amount     `yaml:"limit" required:"unless parent" min:"1" max:"1000000000000000" doc:"units per window, or a share such as 5% of the parent's; with a parent the default is 100%"`
-	Window      Window     `yaml:"window" default:"1s" min:"1ms" max:"8760h" doc:"what limit is per: a duration, or hour, day, week or month for a quota; of no meaning for concurrency"`
-	Burst       Amount     `yaml:"burst" min:"1" max:"1000000000000000" doc:"units that may come at once, or a share of the parent's, for token_bucket, leaky_bucket and adaptive; default as limit: more forgives bursts, fewer evens them out"`
-	Scope       string     `yaml:"scope" default:"local" enum:"local,cluster,strict" doc:"local: each gateway counts by itself; cluster: one limit for all gateways, within a small bound that the API shows, nothing is waited for; strict: one limit, exact, every request asks Redis"`
-	OnOutage    string     `yaml:"on_outage" default:"cluster" enum:"cluster,local,open,closed" doc:"what scope: strict does while its store does not answer. cluster: as scope: cluster (without a cluster: local); local: each gateway by itself; open: everything passes; closed: everything is refused, with 503"`
-	Routes      []string   `yaml:"routes" doc:"names; none: every route"`
-	When        string     `yaml:"when" doc:"CEL giving a bool: only requests for which it holds"`
+	Window      Window     `yaml:"window" default:"1s" min:"1ms" max:"8760h" doc:"the period of limit: a duration, or hour, day, week or month for a quota; unused by concurrency"`
+	Burst       Amount     `yaml:"burst" min:"1" max:"1000000000000000" doc:"bucket size, in units or as a share of the parent's; defaults to limit. For token_bucket, leaky_bucket and adaptive"`
+	Scope       string     `yaml:"scope" default:"local" enum:"local,cluster,strict" doc:"local: each gateway counts alone. cluster: gateways share the limit without waiting, within a small bound that the API shows. strict: exact, and every request asks Redis"`
+	OnOutage    string     `yaml:"on_outage" default:"cluster" enum:"cluster,local,open,closed" doc:"what scope: strict does while Redis is down. cluster: act as scope: cluster (local without a cluster). local: count per gateway. open: allow everything. closed: refuse everything with 503"`
+	Routes      []string   `yaml:"routes" doc:"route names; empty means every route"`
+	When        string     `yaml:"when" doc:"CEL condition; the policy applies only to requests that meet it"`
 	Mode        string     `yaml:"mode" default:"enforce" enum:"enforce,shadow,off" doc:"shadow: counted and reported, never refused"`
-	Parent      string     `yaml:"parent" doc:"a policy charged together with this one, all or nothing; what is not given here is as there, but burst goes with limit"`
-	Overrides   []Override `yaml:"overrides" doc:"other limits for some requests; the first whose when holds counts; not inherited"`
+	Parent      string     `yaml:"parent" doc:"a policy charged together with this one, all or nothing. Omitted keys are inherited, except overrides and burst, which follows limit"`
+	Overrides   []Override `yaml:"overrides" doc:"different limits for some requests; the first match wins. Not inherited"`
 	Granularity int        `yaml:"granularity" default:"60" min:"1" max:"1000" doc:"sub-windows of a sliding window: more is more exact and takes more memory per bucket"`
-	Priority    string     `yaml:"priority" enum:"critical,high,normal,low" doc:"of requests under this policy; it is what queues go by"`
-	Cost        string     `yaml:"cost" default:"1" doc:"CEL giving an integer of 0 or more: the units that a request spends"`
-	Settle      string     `yaml:"settle" doc:"CEL on request and response giving what the request did cost; the difference is charged or given back"`
+	Priority    string     `yaml:"priority" enum:"critical,high,normal,low" doc:"queue priority of requests under this policy"`
+	Cost        string     `yaml:"cost" default:"1" doc:"CEL expression for the units that a request spends: an integer, 0 or more"`
+	Settle      string     `yaml:"settle" doc:"CEL expression on request and response for the actual cost; the difference is charged or refunded"`
 	Action      string     `yaml:"action" default:"reject" enum:"reject,queue,tag" doc:"reject: 429; queue: wait up to max_wait, then 429; tag: pass with Weir-Limited to the upstream"`
-	MaxWait     Duration   `yaml:"max_wait" default:"0s" max:"1m" doc:"longest wait of action: queue: longer refuses fewer and holds more requests"`
-	Timezone    string     `yaml:"timezone" default:"UTC" doc:"whose calendar a quota follows: a name such as Europe/Berlin"`
+	MaxWait     Duration   `yaml:"max_wait" default:"0s" max:"1m" doc:"longest wait with action: queue; longer refuses fewer requests but holds more"`
+	Timezone    string     `yaml:"timezone" default:"UTC" doc:"time zone of a quota's calendar, such as Europe/Berlin"`
 
 	Depth int // how many ancestors it has: 0 for a policy without parent
 
 	api bool // it came by the API
 }
 
-// Override is another limit of a policy for the requests for which When holds.
+// Override is a different limit for requests that meet When.
 type Override struct {
 	When  string `yaml:"when" required:"true" doc:"CEL giving a bool"`
 	Limit Amount `yaml:"limit" required:"true" min:"1" max:"1000000000000000" doc:"units per window, or a share of the parent's"`
-	Burst Amount `yaml:"burst" min:"1" max:"1000000000000000" doc:"units that may come at once, or a share of the parent's; default as limit"`
+	Burst Amount `yaml:"burst" min:"1" max:"1000000000000000" doc:"bucket size, in units or as a share of the parent's; defaults to limit"`
 }
 
 // Numbers are a limit and a burst in units.
 type Numbers struct{ Limit, Burst int64 }
 
-// Numbers returns what the policy allows by the override of that index (-1: none of them) where its parent allows parent,
-// which is of no effect where nothing is a share. A share is rounded down, to 1 at least. Without a burst of its own the burst
-// goes as the limit does: the same units, or the same share of the parent's burst. An algorithm that has no burst has its
-// limit for one.
+// Numbers returns the limit and burst under an override (-1 for none), with shares resolved against parent. Shares round down, to at
+// least 1. An omitted burst follows the limit. For algorithms without a burst, Burst equals Limit.
 func (p *Policy) Numbers(override int, parent Numbers) Numbers {
 	limit, burst := p.amounts(override)
 	n := Numbers{Limit: limit.of(parent.Limit)}
@@ -58,13 +56,13 @@ func (p *Policy) Numbers(override int, parent Numbers) Numbers {
 	return n
 }
 
-// Relative reports whether what the policy allows by that override (-1: none) depends on what its parent does.
+// Relative reports whether the numbers under an override (-1 for none) depend on the parent's.
 func (p *Policy) Relative(override int) bool {
 	limit, burst := p.amounts(override)
 	return limit.Share > 0 || (burst.Share > 0 && p.bursts())
 }
 
-// FromAPI reports whether the policy came by the API, rather than from the file.
+// FromAPI reports whether the policy was created through the API.
 func (p *Policy) FromAPI() bool { return p.api }
 
 // amounts returns the limit and burst by that override, -1: none.

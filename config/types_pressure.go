@@ -5,54 +5,54 @@ import (
 	"time"
 )
 
-// Backpressure is what the gateway does when there is more to do than can be done.
+// Backpressure configures overload protection.
 type Backpressure struct {
-	LoadThreshold  Ratio          `yaml:"load_threshold" default:"0.8" min:"0.01" max:"1" doc:"load from which on requests are shed. Load is the worst of the signals, each divided by its own limit: a lower threshold keeps delays shorter, a higher one refuses fewer"`
-	Signals        Signals        `yaml:"signals" doc:"what load is made of: the value of each that is too much"`
-	LoadShedding   *LoadShedding  `yaml:"load_shedding" doc:"refuses some requests before they wait, those that matter least first; left out: nothing is shed"`
+	LoadThreshold  Ratio          `yaml:"load_threshold" default:"0.8" min:"0.01" max:"1" doc:"load at which shedding starts; lower keeps delays short, higher refuses less. Load is the highest signal, each divided by its limit"`
+	Signals        Signals        `yaml:"signals" doc:"the value at which each signal means full load, or off"`
+	LoadShedding   *LoadShedding  `yaml:"load_shedding" doc:"refuses requests with 503 before they queue, lowest priority first; if omitted, nothing is shed"`
 	Concurrency    Concurrency    `yaml:"concurrency" doc:"how many requests a pool has in progress"`
-	Queue          Queue          `yaml:"queue" doc:"where requests wait for a pool, by priority, and fairly among those of one priority"`
-	Degrade        []DegradeLevel `yaml:"degrade" doc:"what is done without when load is high, and comes back when it is not"`
-	Global         bool           `yaml:"global" default:"true" doc:"the load of the other gateways counts too; without cluster: there are none"`
-	CircuitBreaker *Breaker       `yaml:"circuit_breaker" doc:"breaker of every pool, but for what a pool's own breaker gives"`
+	Queue          Queue          `yaml:"queue" doc:"where requests wait for a pool: by priority, and fairly within each priority"`
+	Degrade        []DegradeLevel `yaml:"degrade" doc:"features to turn off while load is high, lowest level first"`
+	Global         bool           `yaml:"global" default:"true" doc:"also count the load of the cluster's other gateways"`
+	CircuitBreaker *Breaker       `yaml:"circuit_breaker" doc:"defaults for every pool's breaker"`
 }
 
-// Signals are what counts as too much. Zero is off for all but InFlight.
+// Signals holds the value at which each signal means full load. Zero turns a signal off, except InFlight.
 type Signals struct {
-	CPU        Percent  `yaml:"cpu" default:"90%" min:"1%" max:"100%" words:"off=0" doc:"processor time in use, of what this process may have"`
-	Memory     Percent  `yaml:"memory" default:"90%" min:"1%" max:"100%" words:"off=0" doc:"memory in use, of what this process may have"`
-	QueueDelay Duration `yaml:"queue_delay" default:"50ms" min:"1ms" max:"1m" words:"off=0" doc:"the least time that requests waited for a pool lately: a queue that stands. Longer forgives bursts and adds delay"`
-	InFlight   int      `yaml:"inflight" default:"auto" min:"1" max:"10000000" words:"auto=0,off=-1" doc:"requests in progress and waiting; auto: all that pools and their queues hold"`
+	CPU        Percent  `yaml:"cpu" default:"90%" min:"1%" max:"100%" words:"off=0" doc:"share of the CPU available to this process"`
+	Memory     Percent  `yaml:"memory" default:"90%" min:"1%" max:"100%" words:"off=0" doc:"share of the memory available to this process"`
+	QueueDelay Duration `yaml:"queue_delay" default:"50ms" min:"1ms" max:"1m" words:"off=0" doc:"shortest recent wait for a pool, which reveals a standing queue; longer tolerates bursts but adds delay"`
+	InFlight   int      `yaml:"inflight" default:"auto" min:"1" max:"10000000" words:"auto=0,off=-1" doc:"requests in progress or waiting; auto is the capacity of all pools and their queues"`
 }
 
 // LoadShedding is how requests are shed.
 type LoadShedding struct {
 	SheddingRate   Ratio           `yaml:"shedding_rate" default:"0.1" min:"0" max:"1" doc:"how fast the shed share grows above the threshold, and shrinks below: higher reacts sooner, lower swings less; 0 is off"`
-	PriorityLevels []PriorityLevel `yaml:"priority_levels" doc:"how much of the shed share a priority takes; a level that is not listed is not shed; none: 0.1 of high, 0.5 of normal and 1 of low"`
+	PriorityLevels []PriorityLevel `yaml:"priority_levels" doc:"how strongly each priority is shed; unlisted levels are not shed. Default: 0.1 for high, 0.5 for normal, 1 for low"`
 }
 
-// PriorityLevel is how much of the shed share a priority takes.
+// PriorityLevel says how strongly a priority is shed.
 type PriorityLevel struct {
 	Level      int   `yaml:"level" write:"1 (high), 2 (normal) or 3 (low)" doc:"1 (high), 2 (normal) or 3 (low); critical requests are never shed"`
-	Multiplier Ratio `yaml:"multiplier" min:"0" max:"1" doc:"of the shed share: 0 is never shed, 1 first"`
+	Multiplier Ratio `yaml:"multiplier" min:"0" max:"1" doc:"scales the shed share: 0 is never shed, 1 is shed first"`
 }
 
 // Concurrency is how many requests a pool has in progress. Initial is 0 for auto.
 type Concurrency struct {
-	Algorithm string `yaml:"algorithm" default:"fixed" enum:"gradient,vegas,aimd,fixed" doc:"fixed: connections.max for each endpoint; gradient: follows what the pool takes without its answers slowing down; vegas: the same by the length of its queue; aimd: by its failures alone"`
-	Min       int    `yaml:"min" default:"8" min:"1" max:"1000000" doc:"never fewer; of no meaning for fixed"`
-	Max       int    `yaml:"max" default:"4096" min:"1" max:"1000000" doc:"never more, nor more than connections.max for each endpoint; of no meaning for fixed"`
-	Initial   int    `yaml:"initial" default:"auto" min:"1" max:"1000000" words:"auto=0" doc:"to begin with, from min to max; of no meaning for fixed"`
+	Algorithm string `yaml:"algorithm" default:"fixed" enum:"gradient,vegas,aimd,fixed" doc:"fixed (default): connections.max per endpoint. gradient adapts to response times, vegas to the upstream's queue length, aimd to failures only"`
+	Min       int    `yaml:"min" default:"8" min:"1" max:"1000000" doc:"lower bound; unused by fixed"`
+	Max       int    `yaml:"max" default:"4096" min:"1" max:"1000000" doc:"upper bound, capped by connections.max per endpoint; unused by fixed"`
+	Initial   int    `yaml:"initial" default:"auto" min:"1" max:"1000000" words:"auto=0" doc:"starting value, from min to max; unused by fixed"`
 }
 
 // Queue is where requests wait for a pool.
 type Queue struct {
-	By            string        `yaml:"by" doc:"a dimension: each value has its fair share of what is served; empty: all are one"`
-	Weights       []QueueWeight `yaml:"weights" doc:"values of by with another share"`
-	DefaultWeight int           `yaml:"default_weight" default:"1" min:"1" max:"1000" doc:"share of the other values, and of requests without one"`
-	MaxWait       Duration      `yaml:"max_wait" default:"500ms" max:"10m" doc:"how long a request waits: longer refuses fewer and adds delay; 0s: nobody waits"`
-	MaxLength     int           `yaml:"max_length" default:"1024" min:"0" max:"1000000" doc:"how many may wait for a pool; 0: nobody waits"`
-	Aging         *Duration     `yaml:"aging" max:"10m" doc:"a priority below critical in which somebody has waited this long has a part of one seat in 16, whatever comes above it: less than max_wait and than queue_timeout of pools; 0s: never; default 125ms, or a quarter of the wait where that is less"`
+	By            string        `yaml:"by" doc:"a dimension whose values each get a fair share; if empty, all requests share one queue"`
+	Weights       []QueueWeight `yaml:"weights" doc:"weights for specific values of by, 1 to 1000"`
+	DefaultWeight int           `yaml:"default_weight" default:"1" min:"1" max:"1000" doc:"weight of all other values, and of requests without one"`
+	MaxWait       Duration      `yaml:"max_wait" default:"500ms" max:"10m" doc:"longest wait; longer refuses fewer requests but adds delay; 0s disables queueing"`
+	MaxLength     int           `yaml:"max_length" default:"1024" min:"0" max:"1000000" doc:"requests that may wait per pool; 0 disables queueing"`
+	Aging         *Duration     `yaml:"aging" max:"10m" doc:"non-critical priorities whose requests have waited this long share one seat in 16. Must be below max_wait and every queue_timeout; 0s is off. Default: 125ms, or a quarter of the wait if that is less"`
 }
 
 // QueueWeight is the share of one value of the queue's dimension.
@@ -61,24 +61,24 @@ type QueueWeight struct {
 	Weight int    `yaml:"weight" required:"true" min:"1" max:"1000" doc:"share, in proportion to the others"`
 }
 
-// DegradeLevel is what is done without from a load on.
+// DegradeLevel lists the features to turn off above a load.
 type DegradeLevel struct {
 	At         Ratio    `yaml:"at" required:"true" min:"0.01" max:"1" doc:"load from which on; each level has a higher one than that before"`
 	Disable    []string `yaml:"disable" doc:"mirror | access_log | retries | ratelimit_headers"`
-	ServeStale bool     `yaml:"serve_stale" doc:"answer from the cache what is past its time, for a route's cache.stale_under_load at most, and ask no endpoint about it"`
+	ServeStale bool     `yaml:"serve_stale" doc:"serve stale cached responses without asking the upstream, within the route's cache.stale_under_load"`
 }
 
-// Shaping is how fast bodies flow, in bytes per second.
+// Shaping limits bandwidth, in bytes per second.
 type Shaping struct {
 	Name          string   `yaml:"name" required:"true" doc:"unique; letters, digits, _ . -"`
-	Routes        []string `yaml:"routes" doc:"names; none: every route. No route may be in two rules"`
-	By            string   `yaml:"by" doc:"a dimension: each value is a flow; empty: all are one"`
-	Download      Size     `yaml:"download" default:"0" max:"64GiB" doc:"response bytes per second of a flow, at least 1KiB; 0 is unlimited"`
-	Upload        Size     `yaml:"upload" default:"0" max:"64GiB" doc:"request bytes per second of a flow, at least 1KiB; 0 is unlimited"`
-	Burst         *Size    `yaml:"burst" min:"1KiB" max:"1GiB" doc:"bytes that may go at once, either way; default what goes in 100 ms, at least 8KiB"`
-	Guarantee     Size     `yaml:"guarantee" default:"0" max:"64GiB" doc:"bytes per second that a flow gets even if all want more than the total"`
-	TotalDownload Size     `yaml:"total_download" default:"0" max:"64GiB" doc:"response bytes per second of all flows together; 0 is unlimited"`
-	TotalUpload   Size     `yaml:"total_upload" default:"0" max:"64GiB" doc:"request bytes per second of all flows together; 0 is unlimited"`
+	Routes        []string `yaml:"routes" doc:"route names; empty means every route. A route can be in only one rule"`
+	By            string   `yaml:"by" doc:"a dimension; each value is one flow, across all its connections. If empty, all requests form one flow"`
+	Download      Size     `yaml:"download" default:"0" max:"64GiB" doc:"response bytes per second per flow, at least 1KiB; 0 is unlimited"`
+	Upload        Size     `yaml:"upload" default:"0" max:"64GiB" doc:"request bytes per second per flow, at least 1KiB; 0 is unlimited"`
+	Burst         *Size    `yaml:"burst" min:"1KiB" max:"1GiB" doc:"bytes that may be sent at once in each direction; defaults to 100 ms of traffic, at least 8KiB"`
+	Guarantee     Size     `yaml:"guarantee" default:"0" max:"64GiB" doc:"bytes per second that a flow gets even when demand exceeds the total"`
+	TotalDownload Size     `yaml:"total_download" default:"0" max:"64GiB" doc:"response bytes per second for all flows together; 0 is unlimited"`
+	TotalUpload   Size     `yaml:"total_upload" default:"0" max:"64GiB" doc:"request bytes per second for all flows together; 0 is unlimited"`
 }
 
 // usualAging is the longest time after which a priority ages if the file does not say.
@@ -91,7 +91,7 @@ func (q *Queue) agingIn(wait time.Duration) time.Duration {
 	return min(usualAging, wait/4)
 }
 
-// Multiplier returns how much of the shed share the requests of a level take: 0 is critical, 3 low. A nil s sheds nothing.
+// Multiplier returns the factor on the shed share for a level, from 0 (critical) to 3 (low). A nil s sheds nothing.
 func (s *LoadShedding) Multiplier(level int) float64 {
 	if s == nil || s.SheddingRate == 0 {
 		return 0
@@ -104,7 +104,7 @@ func (s *LoadShedding) Multiplier(level int) float64 {
 	return 0
 }
 
-// BurstOf returns the bytes that may go at once at a rate, which is the rule's Download or Upload.
+// BurstOf returns the burst in bytes for the rule's Download or Upload rate.
 func (s *Shaping) BurstOf(rate Size) Size {
 	if s.Burst != nil {
 		return *s.Burst

@@ -11,8 +11,8 @@ import (
 	"weir/internal/textfile"
 )
 
-// Warnings returns what is allowed in c but hardly meant, in file order: certificates that are unreadable, not valid at now or
-// about to expire, secrets that may not work, and routes that no request can reach. It reads no file.
+// Warnings returns likely mistakes in file order: unreadable, invalid or expiring certificates, doubtful secrets and unreachable routes.
+// It reads no file.
 func (c *Config) Warnings(now time.Time) Faults {
 	w := &faultList{file: c.source.name}
 	warn := func(path, format string, args ...any) {

@@ -15,13 +15,9 @@ const (
 	poll   = 2 * time.Second
 )
 
-// Watch calls changed, in this goroutine, each time the file at path has become another than known, until ctx ends. It
-// returns then. known is os.Stat of before the file was last read, so that no change after that is missed.
-//
-// It watches the directory rather than the file, as editors write a new file and rename it, and Kubernetes swaps a symbolic
-// link next to it. Notices only make it look; what counts is that the file, links followed, is another, or has another size or
-// time. So it also looks every 2 s, which is all there is on file systems without notices. A file that is written in pieces is
-// told when it has been the same for 100 ms; one that is gone, once it is back.
+// Watch calls changed, in this goroutine, whenever the file changes, until ctx ends. known is the file's os.Stat from before it was last
+// read. Watch observes the directory, because editors rename files and Kubernetes swaps links. It also polls, for file systems without
+// notifications. A change of identity, size or time is reported once it has settled. A removed file is reported when it returns.
 func Watch(ctx context.Context, path string, known os.FileInfo, changed func()) {
 	events := make(chan fsnotify.Event)
 	var watcherErrors chan error

@@ -39,7 +39,7 @@ func New(conf *config.Config, version string, log *slog.Logger) *Fleet {
 	return &Fleet{Limits: limits, conf: clusterConfig(conf, version, log.With("part", "cluster")), interval: conf.Cluster.Interval}
 }
 
-// firstDelay is what a frame is taken to need until a round trip was measured.
+// firstDelay is the assumed one-way delay until a round trip has been measured.
 const firstDelay = 500 * time.Microsecond
 
 func clusterConfig(conf *config.Config, version string, log *slog.Logger) cluster.Config {
@@ -70,7 +70,7 @@ func (f *Fleet) Purge(frame []byte) {
 	}
 }
 
-// broadcast sends what Step has to say, when it is due, until ctx ends.
+// broadcast sends spending, pressure and purges when they are due, until ctx ends.
 func (f *Fleet) broadcast(ctx context.Context, gw *gateway.Gateway) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -119,7 +119,7 @@ func (f *Fleet) delay() time.Duration {
 	return min(max(sum/time.Duration(n), firstDelay/5), 250*time.Millisecond)
 }
 
-// leave says goodbye. What was spent last is told before. ctx ends broadcast when it is done.
+// Leave sends the last spending, then leaves the cluster.
 func (f *Fleet) Leave(timeout time.Duration) error {
 	if f == nil || f.node == nil {
 		return nil
@@ -145,7 +145,7 @@ func Check(conf *config.Config) error {
 	return nil
 }
 
-// prepareFleet says whether conf can be put in force without a restart; apply does so.
+// Prepare checks that conf needs no restart, and returns the function that applies it.
 func (f *Fleet) Prepare(conf *config.Config) (apply func(), err error) {
 	if err := Check(conf); err != nil {
 		return nil, err
@@ -180,7 +180,7 @@ func (f *Fleet) Prepare(conf *config.Config) (apply func(), err error) {
 	}, nil
 }
 
-// replica lets the cluster carry what the limits have to say, and how loaded the gateways are.
+// replica passes the cluster's frames to the limits and the gateway.
 type replica struct {
 	limits *limiter.Fleet
 	gw     *gateway.Gateway

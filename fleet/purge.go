@@ -7,20 +7,20 @@ import (
 	"weir/internal/mono"
 )
 
-// A purge is told more than once, as datagrams get lost. To forget again does no harm.
+// Purges are sent several times because datagrams get lost. Repeating one does no harm.
 const (
 	purgeSends = 3
 	purgeGap   = 20 * time.Millisecond
 )
 
-// A purgeSender tells the other gateways what requests made out of date: as often as other purges, in batches.
+// purgeSender batches and repeats the purges caused by requests that change a resource.
 type purgeSender struct {
 	rounds [purgeSends][][]byte // the latest first
 	last   mono.Time
 	more   bool // there is something to be taken
 }
 
-// step tells what is due, and returns when to come again.
+// step sends the frames that are due, and returns when to call it again.
 func (t *purgeSender) step(now mono.Time, take func() [][]byte, broadcast func(frame []byte)) (next mono.Time) {
 	next = t.last.Add(purgeGap)
 	if now >= next {

@@ -60,7 +60,7 @@ func (f *Fleet) View() any {
 	return v
 }
 
-// clusterStats is what metrics show of the fleet; false if there is none.
+// Stats returns the fleet's metrics, or false if the gateway runs alone.
 func (f *Fleet) Stats() (telemetry.ClusterStats, bool) {
 	if f == nil || f.node == nil {
 		return telemetry.ClusterStats{}, false

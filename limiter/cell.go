@@ -191,7 +191,7 @@ func (c *cell) limit(now mono.Time) float64 {
 // decide sets d to the answer for n units and changes nothing.
 func (c *cell) decide(n int64, now mono.Time, d *Decision) {
 	m, f, lim, left := c.of, float64(n), c.limit(now), c.left(now)
-	*d = Decision{OK: n == 0 || c.used+f <= lim || f <= c.whole && c.used <= lim-c.slack || c.grantsLarge(f, left)}
+	*d = Decision{OK: n == 0 || c.used+f <= lim || f <= c.whole && c.used <= lim-c.slack || c.grantsLarge(f, left, now)}
 	if m.spec.MaxWait > 0 && n > 0 && f <= m.size && (!d.OK || m.smooth) {
 		wait := c.ahead(f, lim, now)
 		if d.OK = wait <= m.spec.MaxWait; d.OK {
@@ -216,10 +216,16 @@ func (c *cell) decide(n int64, now mono.Time, d *Decision) {
 // unspent is the share of a limit that must be left for grantsLarge.
 const unspent = 0.75
 
+// overdrawnUntil holds the mono.Time until which grantsLarge refuses the key. It outlives the cell, and keys may share it.
+func (c *cell) overdrawnUntil() *atomic.Int64 {
+	all := &c.of.fleet.overdrawn
+	return &all[(c.key.Lo^c.of.id)%uint64(len(all))]
+}
+
 // grantsLarge reports whether a request that no node's part could hold may take f units of what is left for all.
-func (c *cell) grantsLarge(f, left float64) bool {
+func (c *cell) grantsLarge(f, left float64, now mono.Time) bool {
 	m := c.of
-	if f <= float64(max(1, m.part)) || f > left+grain || left < unspent*m.size {
+	if f <= float64(max(1, m.part)) || f > left+grain || left < unspent*m.size || int64(now) < c.overdrawnUntil().Load() {
 		return false
 	}
 	v := m.fleet.view()
@@ -230,7 +236,7 @@ func (c *cell) grantsLarge(f, left float64) bool {
 // ahead is how long a request must wait that is let in ahead of time: until the line reaches it, and where requests go one by one, until
 // what came before has leaked out.
 func (c *cell) ahead(f, lim float64, now mono.Time) (wait time.Duration) {
-	if c.used+f > lim && !(f <= c.whole && c.used <= lim-c.slack) && !c.grantsLarge(f, c.left(now)) {
+	if c.used+f > lim && !(f <= c.whole && c.used <= lim-c.slack) && !c.grantsLarge(f, c.left(now), now) {
 		wait = roundUp((c.used + f - lim) / max(c.slope, c.pace()))
 	}
 	if c.of.smooth {
@@ -257,7 +263,7 @@ func (c *cell) spend(n int64, now mono.Time) mark {
 	}
 	goes := now.Add(max(0, c.ahead(f, c.limit(now), now)))
 	pace := c.pace()
-	if c.grantsLarge(f, c.left(now)) {
+	if c.grantsLarge(f, c.left(now), now) {
 		pace = c.of.refill // it takes the shares of all, and leaks at the rate of all
 	}
 	c.used += f

@@ -120,7 +120,7 @@
 // Large requests. That sum is for requests of one unit. A request for more than a node's part passes if the limit is nearly
 // unspent, all nodes are heard, and what is left covers it. Every other node can do the same until the frame arrives. Excess
 // therefore adds N − 1 times the largest request that this node has granted. A bucket owes that afterwards, even below its lowest
-// level. Windows and seats carry no debt forward, so there it can recur.
+// level. Windows and seats carry no debt forward, so a key that overdraws them loses this rule for a thousand windows.
 //
 // Loss. A burst at one node loses (1 − w)·R per second to overflow, until half its share is spent and a frame has arrived
 // (docs/bench, coldburst).

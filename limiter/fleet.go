@@ -53,6 +53,7 @@ type Fleet struct {
 	wake        chan struct{}
 	life        atomic.Uint32
 	seen        atomic.Pointer[view]
+	overdrawn   [4096]atomic.Int64 // see cell.overdrawnUntil
 
 	calls struct {
 		sync.Mutex

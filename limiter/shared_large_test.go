@@ -94,3 +94,26 @@ func TestSharedLargeRequestsAtOnce(t *testing.T) {
 		}
 	}
 }
+
+// A sliding window carries no debt. A key that overdraws it by simultaneous requests must not gain that again in every window.
+func TestSharedOverdraftIsNotRepeated(t *testing.T) {
+	c := newCrew(t, 3, Spec{Algorithm: SlidingWindow, Parts: 10, Rate: Rate{N: 90, Per: time.Second}}, Options{})
+	now, granted := mono.Time(time.Second), 0
+	c.run(0, now)
+	for end := now.Add(30 * time.Second); now < end; now = now.Add(20 * time.Millisecond) {
+		if c.talk(now); slices.ContainsFunc(c.limiters, func(l *Limiter) bool { return !l.Peek(simKey(1), 81, now).OK }) {
+			continue
+		}
+		for _, l := range c.limiters {
+			if l.Take(simKey(1), 81, now).OK {
+				granted += 81
+			}
+		}
+	}
+	if granted == 0 || granted > 30*90 {
+		t.Errorf("%d units granted of %d", granted, 30*90)
+	}
+	if !c.limiters[0].Take(simKey(2), 81, now).OK {
+		t.Error("another key's first large request is refused")
+	}
+}

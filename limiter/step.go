@@ -96,9 +96,15 @@ func (c *cell) quiet(now mono.Time) bool {
 	return c.level > c.of.size-0.01
 }
 
+// overdraftWindows is for how many windows a key that has overdrawn its limit gets no more than its node's part at once.
+const overdraftWindows = 1000
+
 // measure notes by how much the limit is exceeded, as far as this node knows.
 func (c *cell) measure(now mono.Time) {
 	raise(&c.limiter.peak, c.sumD+c.demand)
+	if m := c.of; m.kind != kindBucket && c.level < -(1-unspent)*m.size { // only a bucket repays, so the others must not let it recur
+		c.overdrawnUntil().Store(int64(now.Add(overdraftWindows * min(max(m.spec.Rate.Per, time.Second), 24*time.Hour))))
+	}
 	if c.of.kind == kindSeats || c.frozen > 0 {
 		return
 	}

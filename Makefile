@@ -102,7 +102,7 @@ bench-overload: ## overload, fairness, priorities and bandwidth before an upstre
 	cd tests/bench && $(GO) test -run '^TestOverloadReport$$' -count 1 -timeout 30m -overload-report $(CURDIR)/docs/bench/overload.md
 
 fleet-table: ## limits shared by 3, 10 and 30 nodes, in simulation → docs/bench/fleet-sim.md
-	$(GO) test ./limiter -run '^TestFleetTable$$' -count 1 -timeout 20m -fleet-table $(CURDIR)/docs/bench/fleet-sim.md
+	$(GO) test ./tests/fleetsim -run '^TestFleetTable$$' -count 1 -timeout 20m -fleet-table $(CURDIR)/docs/bench/fleet-sim.md
 
 pgo: bench-tools ## refresh default.pgo from the load of the benchmark, and build with it
 	$(BENCH) pgo -rounds 4 -duration 5s -out default.pgo $(BENCHFLAGS)

@@ -12,7 +12,7 @@ targets=$(grep -rHoE --include='*_test.go' --exclude-dir=bench --exclude-dir=pee
 }
 count=0
 while read -r dir name; do
-  if ! out=$(go test -run '^$' -fuzz "^$name\$" -fuzztime "$time" "$dir" 2>&1); then
+  if ! out=$(go test -vet=off -run '^$' -fuzz "^$name\$" -fuzztime "$time" "$dir" 2>&1); then
     # Go before 1.27 sometimes reports its own end of the fuzz time as a failure, with these two lines (golang/go#75804).
     if ! grep -A1 "^--- FAIL: $name (" <<<"$out" | grep -qx "    context deadline exceeded"; then
       printf '%s\n' "$out" >&2

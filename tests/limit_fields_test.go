@@ -54,6 +54,7 @@ policies:
 				resp, _ := fetch(t, "GET", url, "")
 				match(t, resp, 200, map[string]string{"RateLimit-Policy": policy, "RateLimit": fmt.Sprintf(`"%s";r=%d;t=\d+`, name, 2-i), "Retry-After": "", "Weir-Reason": ""})
 			}
+			asked := time.Now() // the wait counts from the refusal, however late its response is read
 			resp, body := fetch(t, "GET", url, "")
 			match(t, resp, 429, map[string]string{"RateLimit-Policy": policy, "RateLimit": fmt.Sprintf(`"%s";r=0;t=\d+`, name), "Retry-After": `\d+`, "Weir-Reason": fmt.Sprintf(`limited; policy="%s"`, name)})
 			ms, after := number(body, `"retry_after_ms":\s*(\d+)`), number(resp.Header.Get("Retry-After"), `^(\d+)$`)
@@ -69,8 +70,8 @@ policies:
 			begin := time.Now()
 			time.Sleep(time.Duration(ms)*time.Millisecond - 120*time.Millisecond)
 			early, _ := fetch(t, "GET", url, "")
-			if early.StatusCode != 429 && time.Since(begin) < time.Duration(ms-20)*time.Millisecond {
-				t.Errorf("%d after %v, %d ms were asked", early.StatusCode, time.Since(begin), ms)
+			if early.StatusCode != 429 && time.Since(asked) < time.Duration(ms-20)*time.Millisecond {
+				t.Errorf("%d after %v, %d ms were asked", early.StatusCode, time.Since(asked), ms)
 			}
 			time.Sleep(time.Until(begin.Add(time.Duration(after) * time.Second)))
 			match(t, first(fetch(t, "GET", url, "")), 200, nil)

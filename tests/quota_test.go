@@ -63,8 +63,7 @@ func quotaLeft(w *weir) int {
 }
 
 // TestQuotaSurvives ends the gateway in good order, without and with requests under way: nothing is forgotten.
-func TestQuotaSurvives(t *testing.T) {
-	t.Parallel()
+func TestQuotaSurvives(t *testing.T) { // not parallel: 50 requests must pass within 300 ms
 	w := startWeir(t, quotaConfig("@dir/data", 600), nil)
 	f := func(key string, want int) {
 		t.Helper()

@@ -79,8 +79,7 @@ func TestReload(t *testing.T) {
 }
 
 // TestReloadUnderLoad reloads again and again, a big file in between and bad ones, while requests go on.
-func TestReloadUnderLoad(t *testing.T) {
-	t.Parallel()
+func TestReloadUnderLoad(t *testing.T) { // not parallel: compiling 10,000 routes would stall the other tests
 	up := serve(t, say("ok"))
 	w := startWeir(t, answering("x"), map[string]string{"up": up.addr})
 	l := startLoad(w.url("/"), 8, 300)

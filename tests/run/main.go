@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -25,6 +26,14 @@ const (
 
 // longPackages hold nothing but long simulations.
 var longPackages = regexp.MustCompile(`^weir/tests/fleetsim`)
+
+// waitingPackages spend most of their tests waiting for Redis or for gossip, so the quick suite leaves them out.
+var waitingPackages = regexp.MustCompile(`^weir/(strict|cluster)$`)
+
+// simulationTests are unit tests that compute for seconds on one goroutine. The race detector would only slow them down, so they
+// run without it, and not in the quick suite.
+var simulationTests = regexp.MustCompile(`^Test(.*Simulation|Overload|FullQueue|Loop|Priorities|FloodAges|FloodLeavesTheOthersAlone|` +
+	`FleetLiar|ClosedLoopSettles|CrowdIsNeverGivenTooMuch)$`)
 
 func main() {
 	r := &runner{out: os.Stdout, start: time.Now()}
@@ -67,9 +76,12 @@ func runSuites(r *runner, names []string) error {
 	blackbox := func(reruns int, flags ...string) job {
 		return job{packages: []string{"./tests"}, flags: append(flags, "-count=1", "-parallel=10"), reruns: reruns}
 	}
+	quick := slices.DeleteFunc(slices.Clone(unit), waitingPackages.MatchString)
+	noSimulations := "-skip=" + simulationTests.String()
+	atOnce := fmt.Sprint("-p=", runtime.GOMAXPROCS(0)+1) // some package is always waiting
 	suites := map[string][]job{
-		"quick":    {{packages: unit, flags: []string{"-short", "-p=4"}}, blackbox(8, "-run="+smokeTests)},
-		"unit":     {{packages: unit, flags: []string{"-race", "-p=4"}}, plain},
+		"quick":    {{packages: quick, flags: []string{"-short", noSimulations, atOnce}}, blackbox(8, "-run="+smokeTests)},
+		"unit":     {{packages: unit, flags: []string{"-race", noSimulations, atOnce}}, plain},
 		"blackbox": {blackbox(8, "-skip="+longTests+"|"+installTests)},
 		"long":     {blackbox(4, "-run="+longTests), {packages: simulations}},
 		"install":  {blackbox(0, "-run="+installTests)},

@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-// plainJob returns the job that runs those unit tests again for which the race detector makes a difference.
+// plainJob returns the job that runs, without the race detector, the unit tests for which it makes a difference.
 func plainJob(packages []string) (job, error) {
 	var j job
 	var all []string
@@ -30,8 +30,8 @@ func plainJob(packages []string) (job, error) {
 
 var withoutRace = regexp.MustCompile(`(?m)^//go:build .*!race`)
 
-// raceSensitive returns the tests in dir that are declared in a `!race` file, or use a name from one (such as raceEnabled),
-// directly or through helpers. It goes by names alone, so it may return a test too many.
+// raceSensitive returns the simulations in dir, and the tests that are declared in a `!race` file or use a name from one (such as
+// raceEnabled), directly or through helpers. It goes by names alone, so it may return a test too many.
 func raceSensitive(dir string) ([]string, error) {
 	paths, err := filepath.Glob(filepath.Join(dir, "*_test.go"))
 	if err != nil {
@@ -61,7 +61,7 @@ func raceSensitive(dir string) ([]string, error) {
 			default:
 				return true
 			}
-			if plainOnly {
+			if plainOnly || simulationTests.MatchString(names[0]) {
 				found = append(found, names...)
 			}
 			for node := range ast.Preorder(decl) {

@@ -56,8 +56,9 @@ func TestRaceSensitive(t *testing.T) {
 	got, err := raceSensitive(writeFiles(t, map[string]string{
 		"a_test.go": "//go:build unix && !race\n\npackage p; const raced = false; func TestTagged() {}",
 		"b_test.go": "package p; func TestDirect() { _ = raced }; func TestHelped() { help() }; func help() { _ = raced }; func TestOther() {}",
+		"c_test.go": "package p; func TestQueueSimulation() {}",
 	}))
-	if fmt.Sprint(got) != "[TestDirect TestHelped TestTagged]" || err != nil {
+	if fmt.Sprint(got) != "[TestDirect TestHelped TestQueueSimulation TestTagged]" || err != nil {
 		t.Error(got, err)
 	}
 }

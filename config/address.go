@@ -6,6 +6,8 @@ import (
 	"net"
 	"net/netip"
 	"net/url"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -51,6 +53,8 @@ func parseAddress(text string, needHost bool) (address, string) {
 	return address{host, n}, ""
 }
 
+var hostLabel = regexp.MustCompile(`^\w([\w-]{0,61}\w)?$`)
+
 // isHost says whether s is an IP address or has the form of a host name.
 func isHost(s string) bool {
 	if _, err := netip.ParseAddr(s); err == nil {
@@ -60,18 +64,7 @@ func isHost(s string) bool {
 	if s == "" || len(s) > 253 || strings.Trim(s, "0123456789.") == "" {
 		return false
 	}
-	for label := range strings.SplitSeq(s, ".") {
-		if label == "" || len(label) > 63 || strings.HasPrefix(label, "-") || strings.HasSuffix(label, "-") {
-			return false
-		}
-		for i := range len(label) {
-			c := label[i]
-			if c != '-' && c != '_' && (c < '0' || c > '9') && (c < 'a' || c > 'z') && (c < 'A' || c > 'Z') {
-				return false
-			}
-		}
-	}
-	return true
+	return !slices.ContainsFunc(strings.Split(s, "."), func(label string) bool { return !hostLabel.MatchString(label) })
 }
 
 // isLoopback says whether only this machine reaches a.

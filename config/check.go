@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+	"golang.org/x/net/http/httpguts"
 )
 
 // checker looks at a decoded Config for what needs more than one value to see.
@@ -26,6 +27,13 @@ func (k *checker) fault(path, format string, args ...any) {
 	}
 	n, _ := locate(k.root, path)
 	k.faults.add(placeOf(n), path, format, args...)
+}
+
+// report records problem, unless it is empty.
+func (k *checker) report(path, problem string) {
+	if problem != "" {
+		k.fault(path, "%s", problem)
+	}
 }
 
 // given says whether the file gives a value for path, right or wrong.
@@ -127,16 +135,8 @@ func (k *checker) checkText(path, text string) {
 	}
 }
 
-// isToken says whether s is a token of RFC 9110, 5.6.2.
-func isToken(s string) bool {
-	for i := range len(s) {
-		c := s[i]
-		if (c < 'a' || c > 'z') && (c < 'A' || c > 'Z') && (c < '0' || c > '9') && strings.IndexByte("!#$%&'*+-.^_`|~", c) < 0 {
-			return false
-		}
-	}
-	return s != ""
-}
+// isToken reports whether a string is a token of RFC 9110, as header names and methods are.
+var isToken = httpguts.ValidHeaderFieldName
 
 // checkURLPath checks a path that goes into a request line.
 func (k *checker) checkURLPath(path, text string) {

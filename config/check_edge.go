@@ -172,13 +172,9 @@ func (k *checker) checkPair(certPath, cert, keyPath, key string) *stdtls.Certifi
 		return nil
 	}
 	certPEM, certProblem := readBounded(cert, maxPEM)
-	if certProblem != "" {
-		k.fault(certPath, "%s", certProblem)
-	}
+	k.report(certPath, certProblem)
 	keyPEM, keyProblem := readBounded(key, maxPEM)
-	if keyProblem != "" {
-		k.fault(keyPath, "%s", keyProblem)
-	}
+	k.report(keyPath, keyProblem)
 	if certProblem != "" || keyProblem != "" {
 		return nil
 	}
@@ -227,14 +223,10 @@ func (k *checker) checkJWT() {
 		k.fault("jwt.secret", "the secret has %d characters: at least %d are needed, for example from openssl rand -hex 32", n, minSecret)
 	}
 	if j.JWKSFile != "" {
-		if problem := keySetProblem(j.JWKSFile); problem != "" {
-			k.fault("jwt.jwks_file", "%s", problem)
-		}
+		k.report("jwt.jwks_file", keySetProblem(j.JWKSFile))
 	}
 	if j.JWKSURL != "" {
-		if problem := keyURLProblem(j.JWKSURL); problem != "" {
-			k.fault("jwt.jwks_url", "%s", problem)
-		}
+		k.report("jwt.jwks_url", keyURLProblem(j.JWKSURL))
 	}
 }
 

@@ -25,9 +25,7 @@ func (k *checker) checkWhen(path, src string) {
 	if src == "" {
 		return
 	}
-	if problem := k.known.exprs.compile(src, expr.Bool); problem != "" {
-		k.fault(path, "%s", problem)
-	}
+	k.report(path, k.known.exprs.compile(src, expr.Bool))
 }
 
 // maxDimensions is how many dimensions a request can remember, besides the built-in ones.
@@ -73,10 +71,7 @@ func newEnv(dimensions []string) *expr.Env {
 			good = append(good, d)
 		}
 	}
-	env, err = expr.NewEnv(good)
-	if err != nil {
-		return nil
-	}
+	env, _ = expr.NewEnv(good) // nil skips the expressions
 	return env
 }
 
@@ -145,9 +140,7 @@ func (k *checker) checkFrom(path string, d *Dimension) {
 		k.fault(path, "no client ever shows a certificate: write tls: {client_auth: {mode: request, ca: …}} too")
 	case kind == "expr":
 		e := expressions{env: newEnv(k.known.dimensions.list)}
-		if problem := e.compile(arg, expr.String); problem != "" {
-			k.fault(path, "%s", problem)
-		}
+		k.report(path, e.compile(arg, expr.String))
 	case arg == "" && kind == "jwt":
 		k.fault(path, "%s needs a claim: write for example jwt:sub", quote(d.From))
 	case arg == "":
@@ -177,10 +170,7 @@ func (k *checker) checkTemplate(path, text string) {
 			return
 		}
 		if !k.known.dimensions.has(name) && !slices.Contains(templateNames, name) {
-			advice := didYouMean(name, slices.Concat(k.known.dimensions.list, templateNames))
-			if advice == "" {
-				advice = ": define it under dimensions:, or write $${ for the text itself"
-			}
+			advice := cmp.Or(didYouMean(name, slices.Concat(k.known.dimensions.list, templateNames)), ": define it under dimensions:, or write $${ for the text itself")
 			k.fault(path, "${%s} is no dimension%s", name, advice)
 			return
 		}

@@ -91,11 +91,12 @@ func (b *policySet) checkNamed(i int, what string, names []string, known *nameSe
 // checkExpressions checks what a policy itself has of CEL.
 func (b *policySet) checkExpressions(i int) {
 	p, t := &b.policies[i], b.text(i)
-	compile := func(key, src string, kind expr.Kind) {
-		if problem := b.known.exprs.compile(src, kind); problem != "" {
+	check := func(key, problem string) {
+		if problem != "" {
 			b.fault(i, key, "%s", problem)
 		}
 	}
+	compile := func(key, src string, kind expr.Kind) { check(key, b.known.exprs.compile(src, kind)) }
 	if p.When != "" && t.has("when") {
 		compile("when", p.When, expr.Bool)
 	}
@@ -112,9 +113,7 @@ func (b *policySet) checkExpressions(i int) {
 		}
 	}
 	if p.Settle != "" && t.has("settle") {
-		if problem := b.known.exprs.compileSettle(p.Settle); problem != "" {
-			b.fault(i, "settle", "%s", problem)
-		}
+		check("settle", b.known.exprs.compileSettle(p.Settle))
 	}
 }
 
@@ -144,7 +143,11 @@ func (b *policySet) checkAlgorithm(i int) {
 		b.fault(i, "timezone", "%s does not follow a calendar: leave timezone out, or write algorithm: quota, window: day", p.Algorithm)
 	}
 	if t.has("timezone") {
-		b.checkZone(i)
+		if _, err := time.LoadLocation(p.Timezone); err != nil || p.Timezone == "" {
+			b.fault(i, "timezone", "%s is no time zone: write UTC or a name of the IANA database such as Europe/Berlin", quote(p.Timezone))
+		} else if p.Timezone == "Local" {
+			b.fault(i, "timezone", "Local is another on each machine: write a name such as Europe/Berlin")
+		}
 	}
 	if p.Action != "queue" && p.MaxWait > 0 {
 		b.fault(i, "max_wait", "nothing waits with action: %s: leave max_wait out, or write action: queue", p.Action)
@@ -157,17 +160,6 @@ func (b *policySet) checkAlgorithm(i int) {
 	if per := p.Window.Every; p.Algorithm == "sliding_window" && per > 0 && per/time.Duration(p.Granularity) < minPart {
 		b.fault(i, "granularity", "%d sub-windows of %v would be shorter than %v each: write granularity: %d or less, or a longer window",
 			p.Granularity, p.Window, minPart, per/minPart)
-	}
-}
-
-func (b *policySet) checkZone(i int) {
-	zone := b.policies[i].Timezone
-	_, err := time.LoadLocation(zone)
-	switch {
-	case zone == "Local":
-		b.fault(i, "timezone", "Local is another on each machine: write a name such as Europe/Berlin")
-	case zone == "" || err != nil:
-		b.fault(i, "timezone", "%s is no time zone: write UTC or a name of the IANA database such as Europe/Berlin", quote(zone))
 	}
 }
 
@@ -202,53 +194,30 @@ func (b *policySet) checkNumbers(i int) {
 		b.fault(i, "overrides", "with the overrides of its ancestors these make %d limits, at most %d can be: write fewer, or numbers of units instead of shares", n, maxVariants)
 		return
 	}
-	if p.Algorithm == "sliding_window" {
-		b.checkSliding(i)
-	}
-	if !p.bursts() || p.Window.Every == 0 {
-		return
-	}
 	for o := -1; o < len(p.Overrides); o++ {
-		key := "burst"
+		at := ""
 		if o >= 0 {
-			key = fmt.Sprintf("overrides[%d].burst", o)
+			at = fmt.Sprintf("overrides[%d].", o)
 		}
 		for _, n := range b.numbersBy(i, o) {
-			if n.Limit == 0 {
-				break // recorded
+			if p.Algorithm == "sliding_window" && n.Limit > maxSliding {
+				b.fault(i, at+"limit", "a limit of %d is more than the %d that a sliding window counts to: write less, or another algorithm", n.Limit, maxSliding)
 			}
-			if err := rateProblem(p, n); err != nil {
-				b.fault(i, key, "%v: write a smaller burst", err)
+			if !p.bursts() || p.Window.Every == 0 || n.Limit == 0 { // a missing limit is already recorded
+				continue
+			}
+			r := limiter.Rate{N: n.Limit, Per: p.Window.Every, Burst: n.Burst}
+			err := r.Validate()
+			if err == nil && p.Algorithm == "adaptive" { // it may double its rate
+				r.N *= 2
+				err = r.Validate()
+			}
+			if err != nil {
+				b.fault(i, at+"burst", "%v: write a smaller burst", err)
 				break
 			}
 		}
 	}
-}
-
-func (b *policySet) checkSliding(i int) {
-	p := &b.policies[i]
-	for o := -1; o < len(p.Overrides); o++ {
-		key := "limit"
-		if o >= 0 {
-			key = fmt.Sprintf("overrides[%d].limit", o)
-		}
-		for _, n := range b.numbersBy(i, o) {
-			if n.Limit > maxSliding {
-				b.fault(i, key, "a limit of %d is more than the %d that a sliding window counts to: write less, or another algorithm", n.Limit, maxSliding)
-				break
-			}
-		}
-	}
-}
-
-func rateProblem(p *Policy, n Numbers) error {
-	r := limiter.Rate{N: n.Limit, Per: p.Window.Every, Burst: n.Burst}
-	err := r.Validate()
-	if err == nil && p.Algorithm == "adaptive" { // which moves its rate up to the double
-		r.N *= 2
-		err = r.Validate()
-	}
-	return err
 }
 
 // variants returns how many limits policy i may have: as many as its overrides and none of them, and if any is a share, each of
@@ -316,8 +285,8 @@ func (b *policySet) checkScope(i int) {
 	}
 }
 
-// applying are policies without a condition that apply to the same requests.
-type applying struct {
+// unconditional holds policies without a condition that apply to the same requests.
+type unconditional struct {
 	by  []int // those that apply by themselves, in order
 	all []int // and their ancestors
 }
@@ -326,7 +295,7 @@ type applying struct {
 func (p *Policy) always() bool { return p.Mode != "off" && p.When == "" }
 
 // add adds policy i with its ancestors, but not those of besides.
-func (a *applying) add(b *policySet, i int, besides *applying) {
+func (a *unconditional) add(b *policySet, i int, besides *unconditional) {
 	a.by = append(a.by, i)
 	for range maxDepth + 1 {
 		p := &b.policies[i]
@@ -345,7 +314,7 @@ func (a *applying) add(b *policySet, i int, besides *applying) {
 // at once cannot be told. The fault is of the policy that is one too many, which is none of those before first.
 func (b *policySet) checkAlways() {
 	const advice = "with their ancestors: give some of them fewer routes: or a when:, or turn some off"
-	var everywhere applying
+	var everywhere unconditional
 	for i := range b.policies {
 		p := &b.policies[i]
 		if len(p.Routes) > 0 || !p.always() {
@@ -356,7 +325,7 @@ func (b *policySet) checkAlways() {
 			return
 		}
 	}
-	of := map[string]*applying{} // by route, besides everywhere
+	of := map[string]*unconditional{} // by route, besides everywhere
 	for i := range b.policies {
 		p := &b.policies[i]
 		if !p.always() {
@@ -365,7 +334,7 @@ func (b *policySet) checkAlways() {
 		for _, name := range p.Routes {
 			on := of[name]
 			if on == nil {
-				on = &applying{}
+				on = &unconditional{}
 				of[name] = on
 			}
 			if len(everywhere.all)+len(on.all) > maxAlways {
@@ -384,10 +353,10 @@ func (b *policySet) checkAlways() {
 }
 
 // oneTooMany returns the first of the policies that apply, in order, with which they are more than maxAlways.
-func (b *policySet) oneTooMany(everywhere, on *applying) int {
+func (b *policySet) oneTooMany(everywhere, on *unconditional) int {
 	by := slices.Concat(everywhere.by, on.by)
 	slices.Sort(by)
-	var sum applying
+	var sum unconditional
 	for _, i := range by {
 		if sum.add(b, i, nil); len(sum.all) > maxAlways {
 			return i

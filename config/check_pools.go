@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -159,10 +160,7 @@ func (k *checker) checkRetryOn(on []string, path string) {
 		if code, ok := parseStatus(cause); ok && code < 400 {
 			k.fault(at, "%d is no failure: write a status code from 400 to 599", code)
 		} else if !ok && !slices.Contains(retryCauses, cause) {
-			advice := didYouMean(cause, retryCauses)
-			if advice == "" {
-				advice = ": write connect, reset, timeout, a status code such as 503, or grpc-unavailable"
-			}
+			advice := cmp.Or(didYouMean(cause, retryCauses), ": write connect, reset, timeout, a status code such as 503, or grpc-unavailable")
 			k.fault(at, "%s is no cause for a retry%s", quote(cause), advice)
 		}
 	}

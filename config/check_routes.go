@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"reflect"
 	"regexp"
@@ -100,9 +101,7 @@ func (k *checker) checkRespond(r *Respond, path string) {
 		k.fault(path+".file", "an answer has body or file, not both: remove one")
 	} else if r.File != "" {
 		data, problem := readBounded(r.File, maxRespond)
-		if problem != "" {
-			k.fault(path+".file", "%s", problem)
-		}
+		k.report(path+".file", problem)
 		r.Body = string(data)
 	}
 	if (r.Status == 204 || r.Status == 304) && (r.Body != "" || r.File != "") {
@@ -245,10 +244,7 @@ func (k *checker) checkFallback(r *Route, path string) {
 	for i, on := range f.On {
 		at := fmt.Sprintf("%s.on[%d]", path, i)
 		if !slices.Contains(fallbackReasons, on) {
-			advice := didYouMean(on, fallbackReasons)
-			if advice == "" {
-				advice = ": write one of " + strings.Join(fallbackReasons, ", ")
-			}
+			advice := cmp.Or(didYouMean(on, fallbackReasons), ": write one of "+strings.Join(fallbackReasons, ", "))
 			k.fault(at, "%s is no reason for a fallback%s", quote(on), advice)
 		}
 	}

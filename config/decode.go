@@ -3,6 +3,7 @@ package config
 import (
 	"fmt"
 	"reflect"
+	"regexp"
 	"strconv"
 	"strings"
 
@@ -86,7 +87,10 @@ func (d *decoder) structure(n *yaml.Node, v reflect.Value, f *field) {
 		return
 	}
 	if n.Kind != yaml.MappingNode {
-		example := exampleOf(f, l)
+		example := fmt.Sprintf("%s: {%s: …}", f.key, l.keys[0])
+		if l.alone != nil {
+			example = f.key + ": " + l.alone.def
+		}
 		if strings.HasSuffix(d.where(), "]") { // an item of a list has no key of its own
 			example = strings.TrimPrefix(example, f.key+": ")
 		}
@@ -103,9 +107,9 @@ func (d *decoder) structure(n *yaml.Node, v reflect.Value, f *field) {
 		d.path = append(d.path, f.key)
 		if value := v.Field(f.index); value.IsZero() && !d.faults.paths[d.where()] {
 			if given[f.key] {
-				d.fault(lookup(n, f.key, 0), "is empty: %s", hint(f))
+				d.fault(lookup(n, f.key, 0), "is empty: write %s: … (%s)", f.key, f.doc)
 			} else {
-				d.fault(n, "is missing: %s", hint(f))
+				d.fault(n, "is missing: write %s: … (%s)", f.key, f.doc)
 			}
 		}
 		d.path = d.path[:len(d.path)-1]
@@ -120,20 +124,6 @@ func (d *decoder) excused(f *field, v reflect.Value, l *layout) bool {
 	d.path = append(d.path, f.unless)
 	defer func() { d.path = d.path[:len(d.path)-1] }()
 	return !v.Field(l.byKey[f.unless].index).IsZero() || d.faults.paths[d.where()]
-}
-
-func hint(f *field) string {
-	if f.doc == "" {
-		return "write " + f.key + ": …"
-	}
-	return fmt.Sprintf("write %s: … (%s)", f.key, f.doc)
-}
-
-func exampleOf(f *field, l *layout) string {
-	if l.alone != nil {
-		return f.key + ": " + l.alone.def
-	}
-	return fmt.Sprintf("%s: {%s: …}", f.key, l.keys[0])
 }
 
 // pairs decodes the keys of one mapping, its own first, then those that merge keys bring in and it does not have.
@@ -361,3 +351,60 @@ func (d *decoder) secret(text string, f *field) (value, problem string) {
 	d.source.trimmed[d.where()] = value != saved
 	return value, problem
 }
+
+// expand replaces ${NAME} and ${NAME:-default} by what env says. $${ becomes ${, but stays in a
+// template of dimensions. In any template ${names} that cannot be environment variables stay as they are; elsewhere they are a
+// fault. It returns what is wrong, or "".
+func expand(text string, env func(string) (string, bool), template string) (string, string) {
+	if !strings.Contains(text, "${") {
+		return text, ""
+	}
+	var out strings.Builder
+	for {
+		i := strings.Index(text, "${")
+		if i < 0 {
+			out.WriteString(text)
+			return out.String(), ""
+		}
+		if i > 0 && text[i-1] == '$' {
+			if template != "dimensions" {
+				text, i = text[:i-1]+text[i:], i-1
+			}
+			out.WriteString(text[:i+2])
+			text = text[i+2:]
+			continue
+		}
+		out.WriteString(text[:i])
+		body, rest, closed := strings.Cut(text[i+2:], "}")
+		name, def, hasDefault := strings.Cut(body, ":-")
+		switch {
+		case closed && isEnvName(name):
+			value, set := env(name)
+			if hasDefault && value == "" {
+				value, set = def, true
+			}
+			if !set {
+				return "", fmt.Sprintf("the environment variable %s is not set: set it, or write ${%s:-default}", name, name)
+			}
+			out.WriteString(value)
+			text = rest
+		case template != "":
+			out.WriteString("${")
+			text = text[i+2:]
+		case !closed:
+			return "", fmt.Sprintf("%s has no closing }: write ${NAME}, or $${ for the text itself", quote(text[i:]))
+		default:
+			return "", badEnvName(body, name)
+		}
+	}
+}
+
+func badEnvName(body, name string) string {
+	if up := strings.ToUpper(name); isEnvName(up) {
+		return fmt.Sprintf("${%s} is no environment variable: their names are capital letters, digits and _: write ${%s}, or $${%s} for the text itself",
+			body, strings.Replace(body, name, up, 1), body)
+	}
+	return fmt.Sprintf("${%s} is no environment variable: write ${NAME} or ${NAME:-default}, or $${%s} for the text itself", body, body)
+}
+
+var isEnvName = regexp.MustCompile(`^[A-Z_][A-Z0-9_]*$`).MatchString

@@ -103,12 +103,7 @@ func (l *faultList) err() error {
 	if len(l.list) == 0 {
 		return nil
 	}
-	slices.SortStableFunc(l.list, func(a, b Fault) int {
-		if a.Line != b.Line {
-			return a.Line - b.Line
-		}
-		return a.Col - b.Col
-	})
+	slices.SortStableFunc(l.list, func(a, b Fault) int { return cmp.Or(a.Line-b.Line, a.Col-b.Col) })
 	return l.list
 }
 

@@ -75,15 +75,7 @@ func (b *policySet) fault(i int, key, format string, args ...any) {
 }
 
 // at returns the path of a key of the policy in its text.
-func (t *policyText) at(key string) string {
-	switch {
-	case t.path == "":
-		return key
-	case key == "":
-		return t.path
-	}
-	return t.path + "." + key
-}
+func (t *policyText) at(key string) string { return strings.Trim(t.path+"."+key, ".") }
 
 // has says whether the text gives a key of the policy, or has a fault of it.
 func (t *policyText) has(key string) bool {
@@ -100,39 +92,13 @@ func policyBit(key string) uint64 {
 	return 1 << layoutOf(policyType).byKey[key].index
 }
 
-// givenOf returns the keys of a policy that a mapping gives a value, its own and those that merge keys bring in.
-func givenOf(m *yaml.Node) uint64 {
-	given, seen := uint64(0), uint64(0)
-	var walk func(m *yaml.Node, depth int)
-	walk = func(m *yaml.Node, depth int) {
-		if m = follow(m); m == nil || m.Kind != yaml.MappingNode || depth > maxMerge {
-			return
-		}
-		merges := false
-		for i := 0; i+1 < len(m.Content); i += 2 {
-			key, value := follow(m.Content[i]), follow(m.Content[i+1])
-			if key == nil || value == nil {
-				continue
-			}
-			merges = merges || isMerge(key)
-			f := layoutOf(policyType).byKey[key.Value]
-			if f == nil || seen&(1<<f.index) != 0 {
-				continue
-			}
-			seen |= 1 << f.index
-			if !isNull(value) {
-				given |= 1 << f.index
-			}
-		}
-		for i := 0; merges && i+1 < len(m.Content); i += 2 {
-			if key := follow(m.Content[i]); key != nil && isMerge(key) {
-				for _, from := range mergeSources(m.Content[i+1]) {
-					walk(from, depth+1)
-				}
-			}
+// givenOf returns a bit for each policy key that has a value in mapping m, directly or by a merge key.
+func givenOf(m *yaml.Node) (given uint64) {
+	for _, f := range layoutOf(policyType).byKey {
+		if n := follow(lookup(m, f.key, 0)); n != nil && !isNull(n) {
+			given |= 1 << f.index
 		}
 	}
-	walk(m, 0)
 	return given
 }
 

@@ -44,17 +44,15 @@ func namesOf[T any](list []T, name func(*T) string) (all nameSet) {
 
 // undefined says that nothing defines a name. what is pool, route, dimension or policy.
 func undefined(what, name string, known []string) string {
-	advice := didYouMean(name, known)
-	if advice == "" {
-		list := strings.Replace(what+"s", "ys", "ies", 1)
-		switch {
-		case len(known) == 0:
-			advice = fmt.Sprintf(": define it under %s:", list)
-		case len(known) <= 8:
-			advice = fmt.Sprintf(": there are %s", strings.Join(known, ", "))
-		default:
-			advice = fmt.Sprintf(": define it under %s:, or name one that is there", list)
-		}
+	advice, list := didYouMean(name, known), strings.Replace(what+"s", "ys", "ies", 1)
+	switch {
+	case advice != "":
+	case len(known) == 0:
+		advice = fmt.Sprintf(": define it under %s:", list)
+	case len(known) <= 8:
+		advice = ": there are " + strings.Join(known, ", ")
+	default:
+		advice = fmt.Sprintf(": define it under %s:, or name one that is there", list)
 	}
 	return fmt.Sprintf("there is no %s %s%s", what, quote(name), advice)
 }

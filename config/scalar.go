@@ -56,29 +56,17 @@ var (
 func setScalar(v reflect.Value, text string) string {
 	switch v.Type() {
 	case durationType:
-		d, problem := parseDuration(text)
-		v.SetInt(int64(d))
-		return problem
+		return parseInto(v, text, parseDuration)
 	case sizeType:
-		s, problem := parseSize(text)
-		v.SetInt(int64(s))
-		return problem
+		return parseInto(v, text, parseSize)
 	case percentType:
-		p, problem := parsePercent(text)
-		v.SetFloat(float64(p))
-		return problem
+		return parseInto(v, text, parsePercent)
 	case ratioType:
-		r, problem := parseRatio(text)
-		v.SetFloat(float64(r))
-		return problem
+		return parseInto(v, text, parseRatio)
 	case amountType:
-		a, problem := parseAmount(text)
-		v.Set(reflect.ValueOf(a))
-		return problem
+		return parseInto(v, text, parseAmount)
 	case windowType:
-		w, problem := parseWindow(text)
-		v.Set(reflect.ValueOf(w))
-		return problem
+		return parseInto(v, text, parseWindow)
 	}
 	switch v.Kind() {
 	case reflect.String:
@@ -98,6 +86,12 @@ func setScalar(v reflect.Value, text string) string {
 		panic("BUG: no scalar of type " + v.Type().String())
 	}
 	return ""
+}
+
+func parseInto[T any](v reflect.Value, text string, parse func(string) (T, string)) string {
+	value, problem := parse(text)
+	v.Set(reflect.ValueOf(value))
+	return problem
 }
 
 func badBool(text string) string {
@@ -121,14 +115,7 @@ func badInteger(text string) string {
 	return fmt.Sprintf("%s is not a whole number: write digits only", quote(text))
 }
 
-func isDigits(s string) bool {
-	for i := range len(s) {
-		if s[i] < '0' || s[i] > '9' {
-			return false
-		}
-	}
-	return s != ""
-}
+func isDigits(s string) bool { return s != "" && strings.Trim(s, "0123456789") == "" }
 
 func isNumber(s string) bool {
 	_, err := strconv.ParseFloat(s, 64)
@@ -183,10 +170,7 @@ func meantDuration(text string) time.Duration {
 // splitUnit splits "10 sec" into "10" and "sec"; the number is empty if text does not start with one.
 func splitUnit(text string) (number, unit string) {
 	text = strings.TrimSpace(text)
-	i := 0
-	for i < len(text) && text[i] >= '0' && text[i] <= '9' {
-		i++
-	}
+	i := len(text) - len(strings.TrimLeft(text, "0123456789"))
 	return text[:i], strings.TrimSpace(text[i:])
 }
 

@@ -23,14 +23,8 @@ func (s Secret) String() string {
 // GoString is String, quoted: %#v shows no more.
 func (s Secret) GoString() string { return fmt.Sprintf("%q", s.String()) }
 
-// MarshalJSON writes String.
-func (s Secret) MarshalJSON() ([]byte, error) { return []byte(s.GoString()), nil }
-
-// MarshalText writes String.
+// MarshalText writes String, for JSON and YAML too.
 func (s Secret) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
-
-// MarshalYAML writes String.
-func (s Secret) MarshalYAML() (any, error) { return s.String(), nil }
 
 // LogValue is String.
 func (s Secret) LogValue() slog.Value { return slog.StringValue(s.String()) }

@@ -133,7 +133,7 @@ func policyText(view json.RawMessage) (json.RawMessage, error) {
 		if err := d.Decode(&value); err != nil {
 			return nil, err
 		}
-		if key == "source" || key == "durable" {
+		if key == "source" || key == "durable" || key == "excess" {
 			continue
 		}
 		if b.Len() > 1 {

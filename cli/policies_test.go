@@ -223,7 +223,7 @@ func TestPolicyText(t *testing.T) {
 		}
 	}
 	f(`{"source":"api","name":"a","limit":5,"overrides":[{"source":1}],"durable":true}`, `{"name":"a","limit":5,"overrides":[{"source":1}]}`)
-	f(`{"source":"api"}`, `{}`)
+	f(`{"source":"api","excess":{"bound":1}}`, `{}`)
 	f(`{}`, `{}`)
 	if _, err := policyText(json.RawMessage(`[]`)); err == nil {
 		t.Error("a list was taken")

@@ -27,7 +27,6 @@ var floors = map[string][]string{
 	"internal/expr":      {"cel.dev/cel-go"},
 	"internal/arch":      {},
 	"internal/websocket": {},
-	"internal/fleetsim":  {},
 	"internal/textfile":  {},
 	"internal/pemfile":   {},
 	"internal/h2":        {"internal/mono", "internal/socket", "golang.org/x/net"},

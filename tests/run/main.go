@@ -30,11 +30,6 @@ var longPackages = regexp.MustCompile(`^weir/tests/fleetsim`)
 // waitingPackages spend most of their tests waiting for Redis or for gossip, so the quick suite leaves them out.
 var waitingPackages = regexp.MustCompile(`^weir/(strict|cluster)$`)
 
-// simulationTests are unit tests that compute for seconds on one goroutine. The race detector would only slow them down, so they
-// run without it, and not in the quick suite.
-var simulationTests = regexp.MustCompile(`^Test(.*Simulation|Overload|FullQueue|Loop|Priorities|FloodAges|FloodLeavesTheOthersAlone|` +
-	`FleetLiar|ClosedLoopSettles|CrowdIsNeverGivenTooMuch)$`)
-
 func main() {
 	r := &runner{out: os.Stdout, start: time.Now()}
 	if err := runSuites(r, os.Args[1:]); err != nil {
@@ -67,7 +62,13 @@ func runSuites(r *runner, names []string) error {
 			unit = append(unit, pkg)
 		}
 	}
-	plain, err := plainJob(unit)
+	plain, plainTests, err := findTests(unit)
+	if err != nil {
+		return err
+	}
+	// The quick suite skips those, and the property tests: with -short, rapid draws fewer cases than some of them require.
+	quick := slices.DeleteFunc(slices.Clone(unit), waitingPackages.MatchString)
+	_, slowTests, err := findTests(quick, "rapid")
 	if err != nil {
 		return err
 	}
@@ -76,12 +77,10 @@ func runSuites(r *runner, names []string) error {
 	blackbox := func(reruns int, flags ...string) job {
 		return job{packages: []string{"./tests"}, flags: append(flags, "-count=1", "-parallel=10"), reruns: reruns}
 	}
-	quick := slices.DeleteFunc(slices.Clone(unit), waitingPackages.MatchString)
-	noSimulations := "-skip=" + simulationTests.String()
 	atOnce := fmt.Sprint("-p=", runtime.GOMAXPROCS(0)+1) // some package is always waiting
 	suites := map[string][]job{
-		"quick":    {{packages: quick, flags: []string{"-short", noSimulations, atOnce}}, blackbox(8, "-run="+smokeTests)},
-		"unit":     {{packages: unit, flags: []string{"-race", noSimulations, atOnce}}, plain},
+		"quick":    {{packages: quick, flags: []string{"-short", "-skip=" + slowTests, atOnce}}, blackbox(8, "-run="+smokeTests)},
+		"unit":     {{packages: unit, flags: []string{"-race", "-skip=" + simulationTests.String(), atOnce}}, {packages: plain, flags: []string{"-run=" + plainTests}}},
 		"blackbox": {blackbox(8, "-skip="+longTests+"|"+installTests)},
 		"long":     {blackbox(4, "-run="+longTests), {packages: simulations}},
 		"install":  {blackbox(0, "-run="+installTests)},

@@ -11,33 +11,37 @@ import (
 	"strings"
 )
 
-// plainJob returns the job that runs, without the race detector, the unit tests for which it makes a difference.
-func plainJob(packages []string) (job, error) {
-	var j job
-	var all []string
-	for _, pkg := range packages {
-		names, err := raceSensitive("." + strings.TrimPrefix(pkg, "weir"))
-		if err != nil {
-			return j, err
-		}
-		if len(names) > 0 {
-			j.packages, all = append(j.packages, pkg), append(all, names...)
-		}
-	}
-	j.flags = []string{"-run=^(" + strings.Join(all, "|") + ")$"}
-	return j, nil
-}
+// simulationTests are unit tests that compute for seconds on one goroutine. The race detector would only slow them down, so they
+// run without it, and not in the quick suite.
+var simulationTests = regexp.MustCompile(`^Test(.*Simulation|Overload|FullQueue|Loop|Priorities|FloodAges|FloodLeavesTheOthersAlone|` +
+	`FleetLiar|ClosedLoopSettles|CrowdIsNeverGivenTooMuch)$`)
 
 var withoutRace = regexp.MustCompile(`(?m)^//go:build .*!race`)
 
-// raceSensitive returns the simulations in dir, and the tests that are declared in a `!race` file or use a name from one (such as
-// raceEnabled), directly or through helpers. It goes by names alone, so it may return a test too many.
-func raceSensitive(dir string) ([]string, error) {
+// findTests applies raceSensitive to packages. It returns those that have such tests, and a pattern for -run or -skip.
+func findTests(packages []string, also ...string) (having []string, pattern string, err error) {
+	var all []string
+	for _, pkg := range packages {
+		names, err := raceSensitive("."+strings.TrimPrefix(pkg, "weir"), also...)
+		if err != nil {
+			return nil, "", err
+		}
+		if len(names) > 0 {
+			having, all = append(having, pkg), append(all, names...)
+		}
+	}
+	return having, "^(" + strings.Join(all, "|") + ")$", nil
+}
+
+// raceSensitive returns the tests in dir that must run without the race detector: simulations, tests in a `!race` file, and tests
+// that use a name from one, such as raceEnabled. It adds the tests that use a name in also. Uses through helpers count.
+// It goes by names alone, so it may return a test too many.
+func raceSensitive(dir string, also ...string) ([]string, error) {
 	paths, err := filepath.Glob(filepath.Join(dir, "*_test.go"))
 	if err != nil {
 		return nil, err
 	}
-	var found []string
+	found := slices.Clone(also)
 	usedBy := map[string][]string{}
 	for _, path := range paths {
 		source, err := os.ReadFile(path)

@@ -54,8 +54,11 @@ type app struct {
 	accessOptions telemetry.AccessLogOptions
 }
 
-// warn logs the warnings of a configuration and returns them.
+// warn logs the overrides and warnings of a configuration, and returns the warnings.
 func (a *app) warn(conf *config.Config) config.Faults {
+	if names := conf.Overrides(); len(names) > 0 {
+		a.log.Info("settings are overridden", "by", strings.Join(names, ","))
+	}
 	warnings := conf.Warnings(time.Now())
 	for _, w := range warnings {
 		a.log.Warn("check the configuration", "warning", w.Error())

@@ -3,6 +3,7 @@ package app
 import (
 	"context"
 	"io"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/netip"
@@ -254,5 +255,23 @@ func TestOverridesSurviveReload(t *testing.T) {
 	t.Setenv("WEIR_ADMIN_ADDRESS", taken(t))
 	if _, err := a.reload("test"); err == nil || !strings.HasPrefix(err.Error(), "WEIR_ADMIN_ADDRESS: ") {
 		t.Errorf("a taken address: %v", err)
+	}
+}
+
+func TestReloadKeepsAndLogsOverrides(t *testing.T) {
+	t.Setenv("WEIR_NODE_ZONE", "variable")
+	file := filepath.Join(t.TempDir(), "config.yaml")
+	text := "node: {zone: file}\nadmin: {address: '127.0.0.1:0'}\nlisteners: [{name: web, address: '" + free(t) + "'}]"
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	a := startApp(t, file)
+	var log strings.Builder
+	a.log = slog.New(slog.NewTextHandler(&log, nil))
+	if _, err := a.reload("test"); err != nil {
+		t.Fatal(err)
+	}
+	if zone := a.conf.Load().Node.Zone; zone != "variable" || !strings.Contains(log.String(), "by=WEIR_NODE_ZONE") {
+		t.Errorf("zone %q, log:\n%s", zone, &log)
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"weir/tls"
 )
 
-// validate returns the warnings of a configuration, or why a gateway cannot run it.
+// Validate returns the warnings of a configuration, or why a gateway cannot run it.
 func Validate(conf *config.Config) (warnings config.Faults, err error) {
 	snap, _, err := compile(conf)
 	if err != nil {

@@ -152,6 +152,9 @@ Use -c for a file, or --admin for a running gateway. Listener settings such as r
 				return usageError{errors.New("explain: -c reads a file and --admin asks a running gateway: give one of them")}
 			}
 			if cmd.Flags().Changed("admin") {
+				if flag := config.ChangedFlag(cmd.Flags()); flag != "" {
+					return usageError{fmt.Errorf("explain: %s overrides a file and --admin asks a running gateway: give one of them", flag)}
+				}
 				e = new(gateway.Explanation)
 				err = api.call(cmd.Context(), http.MethodPost, "/api/v1/explain", map[string]any{"method": a[0], "url": a[1], "headers": header, "remote": remote}, e)
 			} else {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"testing"
 
 	"weir/gateway"
@@ -18,4 +19,11 @@ func TestQueueLine(t *testing.T) {
 	f(gateway.ExplainedQueue{Before: 3, WaitMS: 41}, "would wait about 41 ms: 3 ahead in the queue")
 	f(gateway.ExplainedQueue{Before: 3, WaitMS: -1, Shed: 1}, "would wait: 3 ahead in the queue; 100% of its priority are shed")
 	f(gateway.ExplainedQueue{Before: 9, Refused: "queue_full"}, "would be refused: queue_full, 9 ahead in the queue")
+}
+
+func TestExplainRefusesOverridesWithAdmin(t *testing.T) {
+	_, err := weir("explain", "--admin", "127.0.0.1:0", "--cache.enabled=false", "GET", "http://localhost/")
+	if !errors.As(err, new(usageError)) {
+		t.Errorf("got %v, want a usage error", err)
+	}
 }

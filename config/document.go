@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 
 	"go.yaml.in/yaml/v3"
@@ -44,8 +45,11 @@ func (s *document) locate(path string) (n *yaml.Node, given bool) {
 }
 
 // findFile returns where an input file is: at path as seen from the working directory, or else beside the configuration.
-// problem is set if it is in neither of two places; all other trouble is left to the code that reads the file.
+// problem is set if it is in neither place, or path is PEM text; all other trouble is left to the code that reads the file.
 func (s *document) findFile(path string) (found, problem string) {
+	if strings.Contains(path, "-----BEGIN") { // it may be a private key, so no message may quote it
+		return path, "this is PEM text: save it in a file and give the file's path"
+	}
 	if path == "" || filepath.IsAbs(path) || s.dir == "" {
 		return path, ""
 	}

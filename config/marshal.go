@@ -147,8 +147,11 @@ type Setting struct {
 var credentialName = regexp.MustCompile(`(?i)authorization|cookie|key|token|secret|password`)
 
 // Settings lists every value with its source, and says which variables name a key but were ignored. It hides more than Redacted:
-// the values of fields named like credentials, and whatever variables put into fields, bodies and conditions.
+// the values of fields named like credentials or of a secret dimension, the queries of URLs that weir calls, and whatever variables put
+// into fields, bodies and conditions.
 func (c *Config) Settings() (all []Setting, ignored []string) {
+	secretWeights := c.Backpressure != nil &&
+		slices.ContainsFunc(c.Dimensions, func(d Dimension) bool { return d.Secret && d.Name == c.Backpressure.Queue.By })
 	var walk func(path string, value any)
 	walk = func(path string, value any) {
 		if list, _ := value.([]any); len(list) > 0 {
@@ -166,6 +169,12 @@ func (c *Config) Settings() (all []Setting, ignored []string) {
 			case text == "":
 			case m.key == "value" && o[0].key != "value" && credentialName.MatchString(fmt.Sprint(o[0].value)):
 				m.value = redacted
+			case secretWeights && strings.HasPrefix(path, "backpressure.queue.weights["):
+				m.value = redacted
+			case m.key == "jwks_url" || m.key == "path" && strings.HasSuffix(path, ".health.active"):
+				if before, _, ok := strings.Cut(text, "?"); ok {
+					m.value = before + "?" + redacted
+				}
 			case slices.Contains([]string{"value", "regex", "json", "body", "when", "from"}, m.key):
 				m.value = cmp.Or(c.source.expanded[text], text)
 			}

@@ -57,6 +57,16 @@ func AddFlags(flags *pflag.FlagSet, shown ...string) {
 	}
 }
 
+// ChangedFlag returns one of the flags of [AddFlags] that was given, or "".
+func ChangedFlag(flags *pflag.FlagSet) (name string) {
+	flags.Visit(func(f *pflag.Flag) {
+		if overridable[f.Name] != nil {
+			name = "--" + f.Name
+		}
+	})
+	return name
+}
+
 // Load reads the configuration, and the secrets and files that it names. The error is [Faults].
 func (s Source) Load() (*Config, error) {
 	if s.Text != nil {
@@ -108,6 +118,15 @@ func (s Source) Parse(name string, data []byte) (*Config, error) {
 	slices.Sort(ignored)
 	c.source.ignored = ignored
 	return c, nil
+}
+
+// Overrides returns the sorted names of the flags and variables that set a value of c.
+func (c *Config) Overrides() (names []string) {
+	for _, o := range c.source.overrides {
+		names = append(names, o.from)
+	}
+	slices.Sort(names)
+	return names
 }
 
 // codec is viper's decoder registry and its only decoder. It passes the text to our parser, which keeps the positions.

@@ -64,8 +64,7 @@ func holds(t *testing.T, answer map[string]any, want string) {
 }
 
 // TestPolicyAPI takes a policy through its life.
-func TestPolicyAPI(t *testing.T) {
-	t.Parallel()
+func TestPolicyAPI(t *testing.T) { // not parallel: it looks for a spent token, which comes back after 60 ms
 	w := startWeir(t, apiConfig, nil)
 	const at = "/api/v1/policies/api-rate-limit"
 	a, resp, text := w.api("POST", "/api/v1/policies", contractPolicy, 201)

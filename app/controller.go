@@ -11,15 +11,19 @@ import (
 
 	"weir/admin"
 	"weir/config"
-	"weir/gateway"
+	"weir/gateway/caching"
+	"weir/gateway/explain"
+	"weir/gateway/pace"
+	"weir/gateway/policy"
+	"weir/gateway/pool"
 )
 
 // controller is what the admin API sees of the gateway.
 type controller struct{ a *app }
 
-func (c controller) Routes() any  { return c.a.gw.Snapshot().Routes() }
+func (c controller) Routes() any  { return explain.Routes(c.a.gw.Snapshot()) }
 func (c controller) Cluster() any { return c.a.fleet.View() }
-func (c controller) Pools() any   { return c.a.gw.Pools() }
+func (c controller) Pools() any   { return c.a.gw.Snapshot().Pools.Views() }
 func (c controller) Config() any  { return c.a.conf.Load().Redacted() }
 
 func (c controller) Ready() (bool, string) {
@@ -34,19 +38,19 @@ func (c controller) Explain(r admin.ExplainRequest) (any, error) {
 			h.Add(name, v)
 		}
 	}
-	return c.a.gw.Explain(c.a.gw.Snapshot(), gateway.Question{Method: r.Method, URL: r.URL, Header: h, Remote: r.Remote})
+	return explain.Request(c.a.gw, c.a.gw.Snapshot(), explain.Question{Method: r.Method, URL: r.URL, Header: h, Remote: r.Remote})
 }
 
 func (c controller) Drain(pool, endpoint string) error   { return c.drain(pool, endpoint, true) }
 func (c controller) Undrain(pool, endpoint string) error { return c.drain(pool, endpoint, false) }
 
 func (c controller) drain(pool, endpoint string, drain bool) error {
-	return notFound(c.a.gw.DrainEndpoint(pool, endpoint, drain))
+	return notFound(c.a.gw.Snapshot().Pools.DrainEndpoint(pool, endpoint, drain))
 }
 
 // notFound says it in the API's words if err is that something is unknown.
 func notFound(err error) error {
-	if errors.Is(err, gateway.ErrUnknown) {
+	if errors.Is(err, pool.ErrUnknown) || errors.Is(err, policy.ErrUnknown) {
 		return fmt.Errorf("%w: %w", admin.ErrNotFound, err)
 	}
 	return err
@@ -80,7 +84,7 @@ type RedisServerView struct {
 }
 
 func (c controller) Redis() any {
-	stats, enabled := c.a.gw.StoreStats()
+	stats, enabled := c.a.gw.Policies.StoreStats()
 	v := RedisView{enabled, stats.Up, stats.Mode, stats.Trouble, []RedisServerView{}}
 	for _, s := range stats.Servers {
 		v.Servers = append(v.Servers, RedisServerView{s.Address, s.Up, s.Eviction})
@@ -95,9 +99,9 @@ type Purged struct {
 
 // Purge removes cached responses here and on the other gateways.
 func (c controller) Purge(_, by, value string) (any, error) {
-	n, frame, err := c.a.gw.Purge(by, value)
+	n, frame, err := c.a.gw.Cache.Purge(by, value)
 	if err != nil {
-		if errors.Is(err, gateway.ErrPurge) {
+		if errors.Is(err, caching.ErrPurge) {
 			err = fmt.Errorf("%w: %w", admin.ErrInvalid, err)
 		}
 		return nil, err
@@ -116,12 +120,12 @@ func (c controller) Backpressure() any {
 	keys := slices.Sorted(maps.Keys(c.a.overlay))
 	c.a.loading.Unlock()
 	view, err := joinObjects(section, struct {
-		Enabled bool                 `json:"enabled"`
-		ByAPI   []string             `json:"by_api"`
-		Load    any                  `json:"load"`
-		Queues  any                  `json:"queues"`
-		Shaping []gateway.PacingView `json:"shaping,omitempty"`
-	}{b != nil, append([]string{}, keys...), c.a.gw.Load(), c.a.gw.Queues(), c.a.gw.Pacings()})
+		Enabled bool        `json:"enabled"`
+		ByAPI   []string    `json:"by_api"`
+		Load    any         `json:"load"`
+		Queues  any         `json:"queues"`
+		Shaping []pace.View `json:"shaping,omitempty"`
+	}{b != nil, append([]string{}, keys...), c.a.gw.Pools.Load.View(), c.a.gw.Snapshot().Pools.Queues(), c.a.gw.Snapshot().Shaping.Views()})
 	if err != nil {
 		return map[string]string{"error": err.Error()}
 	}

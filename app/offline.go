@@ -7,6 +7,7 @@ import (
 	"weir/config"
 	"weir/fleet"
 	"weir/gateway"
+	"weir/gateway/explain"
 	"weir/telemetry"
 	"weir/tls"
 )
@@ -42,13 +43,13 @@ func compile(conf *config.Config) (*gateway.Snapshot, *gateway.Gateway, error) {
 }
 
 // Explain reports what a freshly started gateway would do with a request.
-func Explain(conf *config.Config, q gateway.Question) (*gateway.Explanation, error) {
+func Explain(conf *config.Config, q explain.Question) (*explain.Explanation, error) {
 	snap, gw, err := compile(conf)
 	if err != nil {
 		return nil, err
 	}
 	defer snap.Discard()
-	e, err := gw.Explain(snap, q)
+	e, err := explain.Request(gw, snap, q)
 	if err != nil {
 		return nil, err
 	}

@@ -10,7 +10,7 @@ import (
 
 	"weir/admin"
 	"weir/config"
-	"weir/gateway"
+	"weir/gateway/policy"
 )
 
 // maxExtras bounds the policies created through the API.
@@ -27,8 +27,8 @@ func (a *app) change(edit func([]config.Extra) ([]config.Extra, error)) error {
 	return a.apply(a.base, extras)
 }
 
-// policy returns the policy of that name in conf, or nil.
-func policy(conf *config.Config, name string) *config.Policy {
+// policyNamed returns the policy of that name in conf, or nil.
+func policyNamed(conf *config.Config, name string) *config.Policy {
 	for i := range conf.Policies {
 		if conf.Policies[i].Name == name {
 			return &conf.Policies[i]
@@ -54,7 +54,7 @@ func show(p *config.Policy) (view json.RawMessage, etag string, err error) {
 
 // withExcess adds how far a shared policy may be exceeded. That changes on its own, so it is not part of the ETag.
 func (a *app) withExcess(p *config.Policy, view json.RawMessage) json.RawMessage {
-	bound, seen, shared := a.gw.Excess(p.Name)
+	bound, seen, shared := a.gw.Snapshot().Policies.Excess(p.Name)
 	if !shared {
 		return view
 	}
@@ -79,7 +79,7 @@ func (c controller) Policies() any {
 }
 
 func (c controller) Policy(name string) (any, string, error) {
-	p := policy(c.a.conf.Load(), name)
+	p := policyNamed(c.a.conf.Load(), name)
 	if p == nil {
 		return nil, "", unknownPolicy(name)
 	}
@@ -101,7 +101,7 @@ func fromFile(name string) error {
 func (c controller) CreatePolicy(_ string, body []byte) (name string, view any, etag string, err error) {
 	name = config.ExtraName(body)
 	err = c.a.change(func(extras []config.Extra) ([]config.Extra, error) {
-		if p := policy(c.a.conf.Load(), name); p != nil {
+		if p := policyNamed(c.a.conf.Load(), name); p != nil {
 			if !p.FromAPI() {
 				return nil, fmt.Errorf("%w: the name %s is taken by a policy of the configuration file: change it there, or choose another name", admin.ErrConflict, name)
 			}
@@ -130,7 +130,7 @@ func (c controller) PutPolicy(_, name string, body []byte, ifMatch string) (crea
 		}
 		at := slices.IndexFunc(extras, func(x config.Extra) bool { return x.Name == name })
 		created = at < 0
-		if created && policy(conf, name) != nil {
+		if created && policyNamed(conf, name) != nil {
 			return nil, fromFile(name)
 		}
 		if created {
@@ -151,7 +151,7 @@ func precondition(conf *config.Config, name, ifMatch string) error {
 	if ifMatch == "" {
 		return nil
 	}
-	p := policy(conf, name)
+	p := policyNamed(conf, name)
 	if p == nil {
 		return fmt.Errorf("%w: there is no policy %s", admin.ErrPrecondition, name)
 	}
@@ -164,7 +164,7 @@ func precondition(conf *config.Config, name, ifMatch string) error {
 func (c controller) DeletePolicy(_, name, ifMatch string) error {
 	return c.a.change(func(extras []config.Extra) ([]config.Extra, error) {
 		conf := c.a.conf.Load()
-		p := policy(conf, name)
+		p := policyNamed(conf, name)
 		if p == nil {
 			return nil, unknownPolicy(name)
 		}
@@ -184,7 +184,7 @@ func (c controller) DeletePolicy(_, name, ifMatch string) error {
 }
 
 func (c controller) CheckFault(r admin.CheckRequest) error {
-	if err := gateway.CheckEndpoint(r.Metadata["endpoint"]); err != nil {
+	if err := policy.CheckEndpoint(r.Metadata["endpoint"]); err != nil {
 		return fmt.Errorf("endpoint: %w", err)
 	}
 	return nil
@@ -195,13 +195,13 @@ func (c controller) Check(r admin.CheckRequest) admin.CheckResult {
 	if r.Tokens != nil {
 		tokens = *r.Tokens
 	}
-	a := c.a.gw.Check(c.a.gw.Snapshot(), gateway.CheckQuestion{Key: r.Key, Tokens: tokens, Metadata: r.Metadata})
-	out := admin.CheckResult{Allowed: a.Allowed, Key: r.Key, Limit: a.Limit, Remaining: a.Decision.Left, ResetAfterMS: gateway.Millis(a.Decision.Reset),
-		WaitMS: gateway.Millis(a.Wait), Unknown: a.Unknown, Decisions: make([]admin.CheckDecision, 0, len(a.Decisions))}
+	a := c.a.gw.Snapshot().Check(policy.CheckQuestion{Key: r.Key, Tokens: tokens, Metadata: r.Metadata})
+	out := admin.CheckResult{Allowed: a.Allowed, Key: r.Key, Limit: a.Limit, Remaining: a.Decision.Left, ResetAfterMS: policy.Millis(a.Decision.Reset),
+		WaitMS: policy.Millis(a.Wait), Unknown: a.Unknown, Decisions: make([]admin.CheckDecision, 0, len(a.Decisions))}
 	switch {
 	case !a.Allowed:
 		out.Reason = fmt.Sprintf("limited; policy=%q", a.Policy)
-		out.RetryAfterMS = gateway.Millis(a.Decision.Retry)
+		out.RetryAfterMS = policy.Millis(a.Decision.Retry)
 	case a.Policy == "":
 		out.Reason = "no policy applies"
 	}
@@ -216,14 +216,14 @@ func (c controller) Check(r admin.CheckRequest) admin.CheckResult {
 }
 
 func (c controller) Usage(key string) (any, error) {
-	u, err := c.a.gw.Usage(c.a.gw.Snapshot(), key)
+	u, err := c.a.gw.Snapshot().Policies.Usage(key)
 	return u, notFound(err)
 }
 
-func (c controller) Summary() any { return c.a.gw.Summary(c.a.gw.Snapshot()) }
+func (c controller) Summary() any { return c.a.gw.Snapshot().Policies.Summary() }
 
 func (c controller) ResetKey(_, key string) (name string, view any, err error) {
-	name, n, err := c.a.gw.Reset(c.a.gw.Snapshot(), key)
+	name, n, err := c.a.gw.Snapshot().Policies.Reset(key)
 	if err != nil {
 		return "", nil, notFound(err)
 	}

@@ -15,6 +15,7 @@ import (
 	"weir/admin"
 	"weir/config"
 	"weir/gateway"
+	"weir/gateway/quota"
 	"weir/store"
 )
 
@@ -89,20 +90,20 @@ func (q *quotaDir) prepare(ctx context.Context, gw *gateway.Gateway, conf *confi
 	case dir == "":
 		q.log.Warn("quotas are forgotten at a restart: node.data_dir is empty")
 	default:
-		if err := gw.KeepQuotas(ctx, func() (gateway.QuotaStore, error) { return openStore(dir, q.secret) }); err != nil {
+		if err := gw.Policies.Quotas.Open(ctx, func() (quota.Store, error) { return openStore(dir, q.secret) }); err != nil {
 			return nil, fmt.Errorf("%w: quotas cannot be kept in %s: %w", admin.ErrUnavailable, dir, err)
 		}
 		q.path = filepath.Clean(dir)
 		release = func() {
 			ctx, cancel := context.WithTimeout(q.life, reloadPatience)
 			defer cancel()
-			if err := gw.ReleaseQuotas(ctx); err != nil {
+			if err := gw.Policies.Quotas.Close(ctx); err != nil {
 				q.log.Error("cannot close the quota store", "error", err)
 			}
 			q.path = ""
 		}
 	}
-	unload, err := gw.LoadQuotas(ctx, snap)
+	unload, err := gw.Policies.LoadQuotas(ctx, snap.Policies)
 	if err != nil {
 		release()
 		return nil, fmt.Errorf("%w: quotas in %s: %w", admin.ErrUnavailable, filepath.Clean(dir), err)
@@ -113,7 +114,7 @@ func (q *quotaDir) prepare(ctx context.Context, gw *gateway.Gateway, conf *confi
 	}, nil
 }
 
-func openStore(dir string, secret [16]byte) (gateway.QuotaStore, error) {
+func openStore(dir string, secret [16]byte) (quota.Store, error) {
 	kept, err := store.Secret(dir, secret)
 	if err != nil {
 		return nil, err

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"weir/admin"
+	"weir/balancer"
 	"weir/config"
 	"weir/fleet"
 	"weir/gateway"
@@ -113,12 +114,18 @@ func newApp(ctx context.Context, conf *config.Config, o Options, logTo io.Writer
 	a.listeners = listeners{gw: a.gw, log: a.log, tasks: &a.tasks, sockets: map[string]*socket{}}
 	a.listeners.serving.Store(new([]*socket))
 	hub.SetSources(telemetry.Sources{
-		Pools: a.gw.PoolStats, Gates: a.gw.GateStats, Load: a.gw.LoadStats, Pacings: a.gw.PacingStats, Cache: a.gw.CacheStats,
-		Limiters: a.gw.LimiterStats, LimiterMemory: a.gw.LimiterMemory, Tokens: a.gw.TokenStats, AccessLogDropped: a.gw.AccessLogDropped,
+		Pools:         func() []balancer.PoolStats { return a.gw.Snapshot().Pools.Stats() },
+		Gates:         func() []telemetry.GateStats { return a.gw.Snapshot().Pools.GateStats() },
+		Load:          a.gw.Pools.Load.Stats,
+		Pacings:       func() []telemetry.PacingStats { return a.gw.Snapshot().Shaping.Stats() },
+		Cache:         a.gw.Cache.Stats,
+		Limiters:      func() []telemetry.LimiterStats { return a.gw.Snapshot().Policies.Stats() },
+		LimiterMemory: func() (int64, int64) { return a.gw.Snapshot().Policies.Memory() },
+		Tokens:        a.gw.TokenStats, AccessLogDropped: a.gw.AccessLogDropped,
 		Cluster: a.fleet.Stats, Connections: a.listeners.stats, Certificates: a.listeners.certificates,
 		Config: func() telemetry.ConfigInfo { return *a.reloaded.Load() },
 		Store: func() (telemetry.StoreStats, bool) {
-			st, ok := a.gw.StoreStats()
+			st, ok := a.gw.Policies.StoreStats()
 			return telemetry.StoreStats{Up: st.Up, Calls: st.Calls, Failed: st.Errors, Dropped: st.Dropped,
 				Bounds: strict.Bounds[:], Latency: st.Latency[:], LatencySum: st.LatencySum}, ok
 		},
@@ -204,7 +211,7 @@ func (a *app) stop(timeout time.Duration) error {
 	go func() { gone <- a.fleet.Leave(max(min(time.Until(end), time.Second), fleetGrace)) }()
 	last, cancelLast := context.WithTimeout(context.Background(), max(time.Until(end), diskGrace))
 	defer cancelLast()
-	unsaved := a.gw.ReleaseQuotas(last)
+	unsaved := a.gw.Policies.Quotas.Close(last)
 	if err := <-gone; err != nil {
 		a.log.Warn("some gateways were not told that this one is leaving; they will mark it dead in a few seconds", "error", err)
 	}

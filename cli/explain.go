@@ -14,11 +14,13 @@ import (
 
 	"weir/app"
 	"weir/config"
-	"weir/gateway"
+	"weir/gateway/explain"
+	"weir/gateway/policy"
+	"weir/gateway/pool"
 )
 
 // printExplanation writes an explanation for people.
-func printExplanation(out io.Writer, e *gateway.Explanation) error {
+func printExplanation(out io.Writer, e *explain.Explanation) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(w, "request\t%s %s%s from %s\n", e.Method, e.Host, e.Path, e.Client)
 	for _, r := range e.Considered {
@@ -80,7 +82,7 @@ func printExplanation(out io.Writer, e *gateway.Explanation) error {
 }
 
 // queueLine says what would become of a request before a pool; nothing if it would be served at once.
-func queueLine(q *gateway.ExplainedQueue) string {
+func queueLine(q *pool.ExplainedQueue) string {
 	line := ""
 	switch {
 	case q.Refused != "":
@@ -100,7 +102,7 @@ func queueLine(q *gateway.ExplainedQueue) string {
 }
 
 // policyLine says what a policy means for a request.
-func policyLine(p *gateway.ExplainedPolicy) string {
+func policyLine(p *policy.Explained) string {
 	if !p.Applies {
 		return fmt.Sprintf("%s: does not apply: %s", p.Policy, p.Why)
 	}
@@ -147,7 +149,7 @@ Use -c for a file, or --admin for a running gateway. Listener settings such as r
 			if err != nil {
 				return err
 			}
-			var e *gateway.Explanation
+			var e *explain.Explanation
 			if cmd.Flags().Changed("admin") && cmd.Flags().Changed("config") {
 				return usageError{errors.New("explain: -c reads a file and --admin asks a running gateway: give one of them")}
 			}
@@ -155,12 +157,12 @@ Use -c for a file, or --admin for a running gateway. Listener settings such as r
 				if flag := config.ChangedFlag(cmd.Flags()); flag != "" {
 					return usageError{fmt.Errorf("explain: %s overrides a file and --admin asks a running gateway: give one of them", flag)}
 				}
-				e = new(gateway.Explanation)
+				e = new(explain.Explanation)
 				err = api.call(cmd.Context(), http.MethodPost, "/api/v1/explain", map[string]any{"method": a[0], "url": a[1], "headers": header, "remote": remote}, e)
 			} else {
 				var conf *config.Config
 				if conf, _, err = loadConfig(cmd); err == nil {
-					e, err = app.Explain(conf, gateway.Question{Method: a[0], URL: a[1], Header: header, Remote: remote})
+					e, err = app.Explain(conf, explain.Question{Method: a[0], URL: a[1], Header: header, Remote: remote})
 				}
 			}
 			if err != nil {

@@ -4,21 +4,21 @@ import (
 	"errors"
 	"testing"
 
-	"weir/gateway"
+	"weir/gateway/pool"
 )
 
 func TestQueueLine(t *testing.T) {
-	f := func(q gateway.ExplainedQueue, want string) {
+	f := func(q pool.ExplainedQueue, want string) {
 		t.Helper()
 		if got := queueLine(&q); got != want {
 			t.Errorf("%+v: %q, want %q", q, got, want)
 		}
 	}
-	f(gateway.ExplainedQueue{AtOnce: true}, "")
-	f(gateway.ExplainedQueue{AtOnce: true, Shed: 0.25}, "25% of its priority are shed")
-	f(gateway.ExplainedQueue{Before: 3, WaitMS: 41}, "would wait about 41 ms: 3 ahead in the queue")
-	f(gateway.ExplainedQueue{Before: 3, WaitMS: -1, Shed: 1}, "would wait: 3 ahead in the queue; 100% of its priority are shed")
-	f(gateway.ExplainedQueue{Before: 9, Refused: "queue_full"}, "would be refused: queue_full, 9 ahead in the queue")
+	f(pool.ExplainedQueue{AtOnce: true}, "")
+	f(pool.ExplainedQueue{AtOnce: true, Shed: 0.25}, "25% of its priority are shed")
+	f(pool.ExplainedQueue{Before: 3, WaitMS: 41}, "would wait about 41 ms: 3 ahead in the queue")
+	f(pool.ExplainedQueue{Before: 3, WaitMS: -1, Shed: 1}, "would wait: 3 ahead in the queue; 100% of its priority are shed")
+	f(pool.ExplainedQueue{Before: 9, Refused: "queue_full"}, "would be refused: queue_full, 9 ahead in the queue")
 }
 
 func TestExplainRefusesOverridesWithAdmin(t *testing.T) {

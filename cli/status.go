@@ -14,17 +14,17 @@ import (
 	"github.com/spf13/cobra"
 
 	"weir/app"
-	"weir/gateway"
+	"weir/gateway/pool"
 )
 
 // statusReport is what weir status finds out.
 type statusReport struct {
-	Ready    bool               `json:"ready"`
-	Error    string             `json:"error,omitempty"`
-	Note     string             `json:"note,omitempty"` // why only readiness is known
-	Pools    []gateway.PoolView `json:"pools,omitzero"`
-	Redis    *app.RedisView     `json:"redis,omitempty"`
-	Warnings []string           `json:"warnings"`
+	Ready    bool           `json:"ready"`
+	Error    string         `json:"error,omitempty"`
+	Note     string         `json:"note,omitempty"` // why only readiness is known
+	Pools    []pool.View    `json:"pools,omitzero"`
+	Redis    *app.RedisView `json:"redis,omitempty"`
+	Warnings []string       `json:"warnings"`
 }
 
 func statusCommand() *cobra.Command {

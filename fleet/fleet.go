@@ -13,6 +13,7 @@ import (
 	"weir/cluster"
 	"weir/config"
 	"weir/gateway"
+	"weir/gateway/load"
 	"weir/internal/mono"
 	"weir/limiter"
 )
@@ -75,7 +76,7 @@ func (f *Fleet) broadcast(ctx context.Context, gw *gateway.Gateway) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	measured, pressed := mono.Now(), mono.Time(0)
-	outdated, purges := gw.Outdated(), purgeSender{}
+	outdated, purges := gw.Cache.Outdated(), purgeSender{}
 	for {
 		select {
 		case <-ctx.Done():
@@ -90,16 +91,16 @@ func (f *Fleet) broadcast(ctx context.Context, gw *gateway.Gateway) {
 		for _, b := range frames {
 			f.node.Broadcast(cluster.KindSpending, b)
 		}
-		if now.Sub(pressed) >= gateway.PressureEvery {
+		if now.Sub(pressed) >= load.FrameEvery {
 			pressed = now
-			f.node.Broadcast(cluster.KindPressure, gw.AppendPressure(nil, cluster.ID(f.conf.Name)))
+			f.node.Broadcast(cluster.KindPressure, gw.Pools.Load.AppendFrame(nil, cluster.ID(f.conf.Name)))
 		}
-		next = min(next, purges.step(now, gw.TakeOutdated, func(frame []byte) { f.node.Broadcast(cluster.KindPurge, frame) }))
+		next = min(next, purges.step(now, gw.Cache.TakeOutdated, func(frame []byte) { f.node.Broadcast(cluster.KindPurge, frame) }))
 		if now.Sub(measured) > time.Second {
 			measured = now
 			f.Limits.SetDelay(f.delay(), now)
 		}
-		timer.Reset(max(0, min(next, pressed.Add(gateway.PressureEvery)).Sub(mono.Now())))
+		timer.Reset(max(0, min(next, pressed.Add(load.FrameEvery)).Sub(mono.Now())))
 	}
 }
 
@@ -191,9 +192,9 @@ func (r replica) Receive(k cluster.Kind, frame []byte) {
 	case cluster.KindSpending:
 		r.limits.Receive(frame, mono.Now()) //nolint:errcheck // Stats counts what was not understood
 	case cluster.KindPressure:
-		r.gw.HearPressure(frame, mono.Now()) //nolint:errcheck // what a later version says otherwise is not for this one
+		r.gw.Pools.Load.Hear(frame, mono.Now()) //nolint:errcheck // what a later version says otherwise is not for this one
 	case cluster.KindPurge:
-		r.gw.HearPurge(frame) //nolint:errcheck // as above
+		r.gw.Cache.HearPurge(frame) //nolint:errcheck // as above
 	}
 }
 

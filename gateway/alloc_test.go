@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"weir/internal/mono"
 	"weir/telemetry"
 )
 
@@ -25,43 +24,18 @@ policies:
   - {name: none-left, dimensions: [ip], limit: 1, window: 1h, routes: [limited]}
 `
 
-// again makes x ready to be served anew, as the pool of exchanges does.
-func again(x *Exchange) {
-	s := x.snap
-	x.reset()
-	x.snap, x.start = s, mono.Now()
-	x.identify()
-}
-
-// TestPipelineAllocates holds the pipeline to no allocation, over a carrier that itself makes none.
-func TestPipelineAllocates(t *testing.T) {
-	g := newGateway(t, poolYAML("    retry: {budget: 100%}\n", "127.0.0.1:1", "127.0.0.1:2")+threePolicies)
-	f := func(name string, c *fakeCarrier, status int) {
-		t.Helper()
-		c.fields = map[string]string{"x-user": "u"}
-		x := g.exchange(c)
-		x.frame, x.text, x.reply.Head = make([]byte, 0, 256), make([]byte, 0, 512), make([]byte, 0, 512)
-		c.picked = make([]string, 0, 8)
-		n := testing.AllocsPerRun(1000, func() {
-			again(x)
-			c.picked = c.picked[:0]
-			g.serve(x)
-		})
-		if c.status != status {
-			t.Errorf("%s: status %d, want %d", name, c.status, status)
-		}
-		if n != 0 && !raceEnabled {
-			t.Errorf("%s: %v allocations per request", name, n)
-		}
+// TestRetryAllocates holds a request that is tried twice to no allocation.
+func TestRetryAllocates(t *testing.T) {
+	const answer = "HTTP/1.1 502 Bad Gateway\r\nContent-Length: 2\r\n\r\n{}"
+	g := newGateway(t, poolYAML("    retry: {attempts: 2, budget: 100%, on: ['502']}\n", plainUpstream(t, answer), plainUpstream(t, answer))+threePolicies)
+	k, request, end, sent := dial(t, g), []byte("GET /a"+benchHead), []byte("{}"), 0
+	n := allocations(1000, func() {
+		k.roundTrip(request, end)
+		sent++
+	})
+	if tries := attemptsAt(g, 0); tries < 2*sent-10 || n > 0.05 && !raceEnabled {
+		t.Errorf("%d attempts for %d requests, %v allocations per request", tries, sent, n)
 	}
-	f("pass", request("GET", "/a"), 200)
-	f("limited", request("GET", "/limited/a"), 429)
-	retried := request("GET", "/a")
-	retried.script = []Result{{Fault: FaultConnect}, {Status: 200, Sent: true}}
-	f("retried while the budget lasts", retried, 200)
-	failed := request("POST", "/a")
-	failed.script = []Result{{Fault: FaultReset, Sent: true}}
-	f("failed", failed, 502)
 }
 
 // allocations returns how many heap objects one call of f makes in steady state, over many.

@@ -2,10 +2,14 @@ package gateway
 
 import (
 	"fmt"
+	"net/netip"
 	"strings"
 	"testing"
 
+	"weir/gateway/policy"
+	"weir/gateway/request"
 	"weir/internal/mono"
+	"weir/tls"
 )
 
 const benchHead = " HTTP/1.1\r\nHost: api.example.com\r\nUser-Agent: wrk\r\nX-User: somebody\r\n\r\n"
@@ -48,44 +52,33 @@ func manyPolicies(n int) string {
 `
 }
 
-// BenchmarkAdmit is the way to an upstream without the way: routing, dimensions, three policies taken and settled. How many
+// BenchmarkAdmit is the work before a pool is asked: routing, dimensions, three policies taken and settled. How many
 // policies there are beside those three must not matter.
 func BenchmarkAdmit(b *testing.B) {
 	f := func(name, yaml string) {
 		b.Run(name, func(b *testing.B) {
 			g := newGateway(b, poolYAML("", "127.0.0.1:1")+yaml)
-			c := request("GET", "/v1/items/42")
-			c.fields = map[string]string{"x-user": "somebody"}
-			x := g.exchange(c)
-			x.frame = make([]byte, 0, 256)
+			s, conn := g.Snapshot(), &tls.Conn{Remote: netip.MustParseAddrPort("192.0.2.1:1")}
+			r, _ := request.Parse(s.Rules, conn, "GET /v1/items/42"+benchHead)
+			head, peer := r.Head, r.Peer
+			var bill policy.Bill
 			b.ReportAllocs()
 			for b.Loop() {
-				x.charge.Reset()
-				x.dims.reset()
-				x.route, x.start = nil, mono.Now()
-				if v := g.admit(x); v.Reason != Pass {
+				r.Reset()
+				r.Rules, r.Head, r.Conn, r.Peer, r.Start = s.Rules, head, conn, peer, mono.Now()
+				r.Identify()
+				r.ReadTarget()
+				m, _ := s.Match(r)
+				if v := bill.Charge(m.Route.policies, r, nil); v.Refuses() {
 					b.Fatal(v)
 				}
+				bill.Settle(r.Start)
+				bill.Reset()
 			}
 		})
 	}
 	f("3 policies", manyPolicies(0))
 	f("3 policies of 1000", manyPolicies(997))
-}
-
-// BenchmarkServe is BenchmarkAdmit with all the rest of the pipeline: seat, lease, attempt, answer, settle, account.
-func BenchmarkServe(b *testing.B) {
-	g := newGateway(b, poolYAML("", "127.0.0.1:1", "127.0.0.1:2")+threePolicies)
-	c := request("GET", "/v1/items/42")
-	c.fields = map[string]string{"x-user": "somebody"}
-	x := g.exchange(c)
-	x.frame = make([]byte, 0, 256)
-	b.ReportAllocs()
-	for b.Loop() {
-		c.picked = c.picked[:0]
-		again(x)
-		g.serve(x)
-	}
 }
 
 // BenchmarkCompile is what a reload of a large configuration costs the gateway, beside reading the file.

@@ -47,10 +47,10 @@ func TestCacheKeyHasWhatTheUpstreamSees(t *testing.T) {
 		if _, again := tell(t, g, second...); again != good || n.Load() != 2 {
 			t.Errorf("%q: %q, then %q, asked %d times", second, good, again, n.Load())
 		}
-		if _, _, err := g.Purge("url", "http://a.example/x"); err != nil {
+		if _, _, err := g.Cache.Purge("url", "http://a.example/x"); err != nil {
 			t.Fatal(err)
 		}
-		if s, _ := g.CacheStats(); s.Entries != 0 {
+		if s, _ := g.Cache.Stats(); s.Entries != 0 {
 			t.Errorf("%q: %d are left after a purge of the URL", first, s.Entries)
 		}
 	}
@@ -86,6 +86,7 @@ func TestBareQueryIsAnotherURL(t *testing.T) {
 
 // TestWaitersHaveOneDeadline: who waits for an answer that does not come is told so in time, and is not sent after it.
 func TestWaitersHaveOneDeadline(t *testing.T) {
+	t.Parallel()
 	stuck := make(chan struct{})
 	defer close(stuck)
 	g, n := cachedOrigin(t, "timeout: 300ms, cache: {enabled: true}", "", func(_ http.ResponseWriter, _ *http.Request) { <-stuck })
@@ -105,39 +106,4 @@ func TestWaitersHaveOneDeadline(t *testing.T) {
 	if d := time.Since(begun); d > 5*time.Second || n.Load() > 3 {
 		t.Errorf("took %v, asked %d times", d, n.Load())
 	}
-}
-
-// TestStaleUnderLoad: what is past its time is served at once while load has that in force, nobody is asked, and the request goes on telling limits.
-func TestStaleUnderLoad(t *testing.T) {
-	g, n := cachedOrigin(t, "cache: {enabled: true, stale_under_load: 1h}", "", func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Cache-Control", r.URL.Query().Get("cc"))
-		fmt.Fprint(w, r.Header.Get("Weir-Degraded"))
-	})
-	f := func(path, status string, asked int64) {
-		t.Helper()
-		resp, _ := get(t, g, path)
-		if got := resp.Header.Get("Cache-Status"); !strings.Contains(got, status) || n.Load() != asked {
-			t.Errorf("%s: %q, asked %d times, want %q, %d", path, got, n.Load(), status, asked)
-		}
-	}
-	const old, strict = "/a?cc=max-age=0,stale-if-error=1", "/b?cc=max-age=0,stale-if-error=1,must-revalidate"
-	f(old, "fwd=uri-miss", 1)
-	f(old, "fwd=stale", 2)
-	e, err := g.Explain(g.Snapshot(), Question{URL: "http://api.example.com" + old})
-	if err != nil || e.Cache != "miss" {
-		t.Errorf("%v, explained as %q", err, e.Cache)
-	}
-	g.pressure.off.Store(noRevalidation)
-	f(old, "detail=load", 2)
-	f(strict, "fwd=uri-miss", 3)
-	f(strict, "fwd=", 4)
-	f("/new?cc=max-age=60", "fwd=uri-miss", 5)
-	if _, body := get(t, g, "/new?cc=max-age=60"); body != "revalidation" {
-		t.Errorf("the endpoint was told %q", body)
-	}
-	if e, err = g.Explain(g.Snapshot(), Question{URL: "http://api.example.com" + old}); err != nil || e.Cache != "stale" {
-		t.Errorf("%v, explained as %q", err, e.Cache)
-	}
-	g.pressure.off.Store(0)
-	f(old, "fwd=stale", 6)
 }

@@ -12,6 +12,12 @@ import (
 	"testing"
 )
 
+// For the tests that import package explain, which imports this one.
+var (
+	CachedOrigin = cachedOrigin
+	Get          = get
+)
+
 // cachedOrigin is an HTTP server that counts, and a gateway before it. yaml is the route's, from match on.
 func cachedOrigin(t testing.TB, route, more string, h http.HandlerFunc) (*Gateway, *atomic.Int64) {
 	t.Helper()
@@ -133,7 +139,7 @@ func TestCutBodyIsNotKept(t *testing.T) {
 		k.c.Close()
 		<-k.end
 	}
-	if s, _ := g.CacheStats(); s.Entries != 0 || s.Filling != 0 {
+	if s, _ := g.Cache.Stats(); s.Entries != 0 || s.Filling != 0 {
 		t.Errorf("%+v", s)
 	}
 }
@@ -178,7 +184,7 @@ func TestUnmatchedIsAskedPlainly(t *testing.T) {
 			t.Errorf("%d: %d %q", i, resp.StatusCode, body)
 		}
 	}
-	if leases := g.PoolStats()[0].Endpoints[0].Leases; n.Load() != 3 || leases != 3 {
+	if leases := g.Snapshot().Pools.Stats()[0].Endpoints[0].Leases; n.Load() != 3 || leases != 3 {
 		t.Errorf("asked %d times with %d leases", n.Load(), leases)
 	}
 	if err := everythingBack(g); err != nil {
@@ -220,7 +226,7 @@ func TestHitsFlowAsShaped(t *testing.T) {
 			t.Errorf("%d: %d bytes", i, len(got))
 		}
 	}
-	if s := g.PacingStats(); n.Load() != 1 || s[0].Bytes != 600_000 {
+	if s := g.Snapshot().Shaping.Stats(); n.Load() != 1 || s[0].Bytes != 600_000 {
 		t.Errorf("asked %d times, %+v", n.Load(), s)
 	}
 }

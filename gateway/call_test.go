@@ -4,14 +4,10 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
-
-	"weir/internal/mono"
-	"weir/shaping"
 )
 
 // message is one of gRPC of n bytes.
@@ -97,7 +93,7 @@ func TestCallsJudged(t *testing.T) {
 		g, p := calls(t, "    retry: {attempts: 1}\n", "", callee)
 		got := p.call(t, path, strings.NewReader(message(2)), fields...)
 		settled(t, g)
-		e := g.snap.Load().pools[0].balancer.Stats().Endpoints[0]
+		e := g.Snapshot().Pools.Stats()[0].Endpoints[0]
 		if got != ends || e.Failures != failures || e.Faults != faults {
 			t.Errorf("%s: ended with %s, %d failures and %d faults; want %s, %d and %d", path, got, e.Failures, e.Faults, ends, failures, faults)
 		}
@@ -133,13 +129,13 @@ func TestCallsOpenBreaker(t *testing.T) {
 	f := func(path string, open bool) {
 		t.Helper()
 		g, p := calls(t, "    retry: {attempts: 1}\n", "", callee)
-		reload(t, g, strings.Replace(poolYAML("    protocol: h2c\n    retry: {attempts: 1}\n", g.snap.Load().pools[0].conf.Endpoints[0].Address), "failure_threshold: 0", "failure_threshold: 3", 1)+
+		reload(t, g, strings.Replace(poolYAML("    protocol: h2c\n    retry: {attempts: 1}\n", g.Snapshot().Conf.Pools[0].Endpoints[0].Address), "failure_threshold: 0", "failure_threshold: 3", 1)+
 			"routes: [{name: all, pool: api, fallback: {on: [breaker_open], respond: {status: 503}}}]\n")
 		for range 3 {
 			p.call(t, path, strings.NewReader(message(2)))
 			settled(t, g)
 		}
-		if state := g.snap.Load().pools[0].balancer.Stats().Endpoints[0].BreakerState; (state == "open") != open {
+		if state := g.Snapshot().Pools.Stats()[0].Endpoints[0].BreakerState; (state == "open") != open {
 			t.Errorf("%s: %s", path, state)
 		}
 	}
@@ -148,42 +144,6 @@ func TestCallsOpenBreaker(t *testing.T) {
 	f("/head/0", false)
 	f("/early/0", false)
 	f("/head/3", false)
-}
-
-// TestRetryCodes: a call that failed with a status that the pool names, in the head of its answer, is tried again, if its request is still
-// here and the endpoint does not forbid it.
-func TestRetryCodes(t *testing.T) {
-	ended := func(c code) Result { return Result{Status: 200, Sent: true, code: c} }
-	f := func(name, on, pushback string, stored bool, first Result, tries int, least time.Duration) {
-		t.Helper()
-		g := newGateway(t, poolYAML("    retry: {attempts: 2, budget: 100%, on: ["+on+"]}\n", "127.0.0.1:1", "127.0.0.1:2")+"routes: [{name: all, pool: api}]")
-		c := request("POST", "/")
-		c.stored, c.script = stored, []Result{first, ended(codeOK)}
-		if pushback != "" {
-			c.answer = map[string]string{"grpc-retry-pushback-ms": pushback}
-		}
-		began := mono.Now()
-		g.serve(g.exchange(c))
-		if took := mono.Now().Sub(began); len(c.picked) != tries || c.done != 1 || took < least || took > least+5*time.Second {
-			t.Errorf("%s: %d attempts in %v, want %d", name, len(c.picked), took, tries)
-		}
-		slices.Sort(c.picked)
-		if len(slices.Compact(c.picked)) != tries {
-			t.Errorf("%s: at %v", name, c.picked)
-		}
-	}
-	f("named", "grpc-unavailable", "", true, ended(codeUnavailable), 2, 0)
-	f("another", "grpc-unavailable", "", true, ended(codeInternal), 1, 0)
-	f("one of two", "grpc-internal, grpc-unavailable", "", true, ended(codeInternal), 2, 0)
-	f("none", "connect, reset", "", true, ended(codeUnavailable), 1, 0)
-	f("no call", "grpc-unavailable", "", true, Result{Status: 200, Sent: true}, 1, 0)
-	f("not known yet", "grpc-unavailable", "", true, ended(codeAwaited), 1, 0)
-	f("a stream", "grpc-unavailable", "", false, ended(codeUnavailable), 1, 0)
-	f("at once", "grpc-unavailable", "0", true, ended(codeUnavailable), 2, 0)
-	f("later", "grpc-unavailable", "40", true, ended(codeUnavailable), 2, 40*time.Millisecond)
-	f("much later", "grpc-unavailable", "60000", true, ended(codeUnavailable), 1, 0)
-	f("never", "grpc-unavailable", "-1", true, ended(codeUnavailable), 1, 0)
-	f("nonsense", "grpc-unavailable", "x", true, ended(codeUnavailable), 1, 0)
 }
 
 // TestRetryUnary: what came of a request without a length is sent again whole, even if the endpoint did not wait for its end.
@@ -230,7 +190,7 @@ func TestCallsRest(t *testing.T) {
 		p.call(t, "/pushback/"+pushback, strings.NewReader(message(2)))
 		settled(t, g)
 		n := 0
-		for _, e := range g.snap.Load().pools[0].balancer.Stats().Endpoints {
+		for _, e := range g.Snapshot().Pools.Stats()[0].Endpoints {
 			if e.State == "resting" {
 				n++
 			}
@@ -242,29 +202,4 @@ func TestCallsRest(t *testing.T) {
 	f("5000", true)
 	f("0", false)
 	f("-1", false)
-}
-
-// TestCallSamples: a call that was not served says nothing of how long calls take; one that asks to be left alone says that there are too many.
-func TestCallSamples(t *testing.T) {
-	f := func(r Result, want shaping.Sample) {
-		t.Helper()
-		c := request("POST", "/")
-		x := &Exchange{car: c, headAt: 1, result: r}
-		if got := x.sample(); got != want {
-			t.Errorf("%+v: %v, want %v", r, got, want)
-		}
-	}
-	for c, want := range map[code]shaping.Sample{codeOK: shaping.Success, codeNotFound: shaping.Success, codeInternal: shaping.Success,
-		codeUnavailable: shaping.Ignore, codeResourceExhausted: shaping.Ignore, codeCancelled: shaping.Ignore, codeDeadlineExceeded: shaping.Ignore} {
-		f(Result{Status: 200, Sent: true, code: c}, want)
-	}
-	f(Result{Status: 200, Sent: true, code: codeUnavailable, Rest: true}, shaping.Drop)
-	for pushback, rests := range map[string]bool{"0": false, "-1": false, "5": true} {
-		c := request("POST", "/")
-		c.answer = map[string]string{"grpc-retry-pushback-ms": pushback}
-		x := &Exchange{car: c, result: Result{Status: 200, code: codeUnavailable}}
-		if x.rest(); x.result.Rest != rests {
-			t.Errorf("pushback %s: rest %v", pushback, x.result.Rest)
-		}
-	}
 }

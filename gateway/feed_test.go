@@ -4,16 +4,10 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"strings"
 	"testing"
 	"time"
-
-	"pgregory.net/rapid"
-
-	"weir/internal/http1"
-	"weir/telemetry"
 )
 
 // events is an endpoint: two events and a half, and then nothing until the client leaves.
@@ -28,6 +22,7 @@ func events(typ string) http.HandlerFunc {
 
 // TestFeedLifetime: an event stream whose time is over ends as one that the endpoint ends; anything else of no known length is cut.
 func TestFeedLifetime(t *testing.T) {
+	t.Parallel()
 	for _, typ := range []string{"text/event-stream", "text/event-stream;charset=utf-8", "text/plain"} {
 		t.Run(typ, func(t *testing.T) {
 			eachPair(t, "", ", stream: {max_lifetime: 100ms}", events(typ), func(t *testing.T, p pair) {
@@ -44,6 +39,7 @@ func TestFeedLifetime(t *testing.T) {
 
 // TestFeedIdle: a route says how long there may be nothing between two pieces, instead of the pool.
 func TestFeedIdle(t *testing.T) {
+	t.Parallel()
 	slow := func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "text/event-stream")
 		for range 3 {
@@ -108,79 +104,12 @@ func TestFeedHold(t *testing.T) {
 		resp := p.do(t, t.Context(), "GET", "/", nil)
 		defer resp.Body.Close()
 		io.ReadFull(resp.Body, make([]byte, 32)) //nolint:errcheck // what is in use tells
-		if n := g.Pools()[0].InUse; n != seats {
+		if n := g.Snapshot().Pools.Views()[0].InUse; n != seats {
 			t.Errorf("%s: %d seats in use, want %d", hold, n, seats)
 		}
 	}
 	f("body", 1)
 	f("headers", 0)
-}
-
-// TestEvents: events are counted by the empty lines that end them, whatever ends lines and however they come in pieces.
-func TestEvents(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		text := ""
-		for range rapid.IntRange(0, 12).Draw(t, "parts") {
-			text += rapid.SampledFrom([]string{"a", "data: b", "\n", "\r\n", "\r", "\n\n", "\r\n\r\n"}).Draw(t, "part")
-		}
-		plain := strings.ReplaceAll(strings.ReplaceAll(text, "\r\n", "\n"), "\r", "\n")
-		want, lines := int64(0), strings.Split(plain, "\n")
-		for i := 1; i < len(lines)-1; i++ {
-			if lines[i] == "" && lines[i-1] != "" {
-				want++
-			}
-		}
-		f := feed{sum: new(telemetry.Lasting)}
-		got := int64(0)
-		for at := 0; at < len(text); {
-			n := rapid.IntRange(1, len(text)-at).Draw(t, "piece")
-			got += f.passed([]byte(text[at : at+n]))
-			at += n
-		}
-		if got != want || f.sum.Out.Bytes.Value() != uint64(len(text)) || f.sum.Out.Messages.Value() != uint64(want) {
-			t.Errorf("%q: %d events, want %d", text, got, want)
-		}
-	})
-}
-
-// leaving is a connection that says when it is given up.
-type leaving struct {
-	net.Conn
-	left func()
-}
-
-func (l leaving) Close() error {
-	l.left()
-	return l.Conn.Close()
-}
-
-// TestFeedEndsFirst: who could tell an event stream to end cannot reach the endpoint's connection any more when that is given up, however
-// that comes, and nothing of one is left in an exchange that is used again.
-func TestFeedEndsFirst(t *testing.T) {
-	g := newGateway(t, poolYAML("", "127.0.0.1:1")+"routes: [{name: all, pool: api}]\n")
-	f := func(name string, leave func(*h1)) {
-		t.Helper()
-		a, b := net.Pipe()
-		defer b.Close()
-		x := &h1{conn: &h1conn{}, u: &upconn{up: &upstream{closed: true}}}
-		x.gw = g
-		fd := &feed{u: x.u, sum: &g.hub.Route("all").EventStreams}
-		x.u.Conn = leaving{a, func() {
-			if !fd.over || len(g.feeds) != 0 {
-				t.Errorf("%s: the connection is given up before the event stream", name)
-			}
-		}}
-		x.u.rd, x.conn.rd, x.feed = http1.NewReader(&x.u.wire), http1.NewReader(&x.conn.wire), fd
-		fd.sum.Begin()
-		g.enrollFeed(fd)
-		leave(x)
-		if !fd.over || x.feed != nil || len(g.feeds) != 0 {
-			t.Errorf("%s: an event stream is left", name)
-		}
-	}
-	f("kept", (*h1).keepUpstream)
-	f("dropped", (*h1).dropUpstream)
-	f("released", (*h1).release)
 }
 
 // TestFeedOnChangingRoute: an event stream is one whatever its route does to bodies, and whether or not that is done to it.

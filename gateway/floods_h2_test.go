@@ -4,12 +4,8 @@ import (
 	"io"
 	"net/http"
 	"testing"
-	"time"
 
 	"golang.org/x/net/http2"
-
-	"weir/internal/h2"
-	"weir/internal/mono"
 )
 
 // TestFloodsProvoked: a client that has the gateway reset its streams (CVE-2025-8671), or has it work at what is no request in other ways, loses its connection as
@@ -88,39 +84,4 @@ func TestFloodsProvoked(t *testing.T) {
 		}
 		return k.WriteWindowUpdate(1, 1)
 	})
-}
-
-// TestFloodLog: the first flood is told at once, others together.
-func TestFloodLog(t *testing.T) {
-	var l floodLog
-	f := func(at time.Duration, ok bool, unsaid int) {
-		t.Helper()
-		if n, may := l.may(mono.Time(at)); may != ok || n != unsaid {
-			t.Errorf("%v: %v, %d unsaid", at, may, n)
-		}
-	}
-	f(time.Second, true, 0)
-	f(2*time.Second, false, 0)
-	f(time.Second+floodLogEvery-1, false, 0)
-	f(time.Second+floodLogEvery, true, 2)
-	f(time.Hour, true, 0)
-}
-
-// TestFloodIsCounted: operators see which limit was passed, and on which listener.
-func TestFloodIsCounted(t *testing.T) {
-	g := newGateway(t, textRoute)
-	k := dialH2(t, g)
-	for range 10_000 {
-		if k.WritePing(false, [8]byte{}) != nil {
-			break
-		}
-	}
-	k.ended()
-	c := g.snap.Load().listeners["web"].floods
-	for end := time.Now().Add(5 * time.Second); c[h2.TooManyFrames].Value() == 0 && time.Now().Before(end); {
-		time.Sleep(time.Millisecond)
-	}
-	if frames, resets := c[h2.TooManyFrames].Value(), c[h2.TooManyResets].Value(); frames != 1 || resets != 0 {
-		t.Errorf("%d and %d", frames, resets)
-	}
 }

@@ -167,7 +167,7 @@ func TestNoFlood(t *testing.T) {
 // TestSlowHead: the pieces of a head must come in time, even beside a stream that lives.
 func TestSlowHead(t *testing.T) {
 	g := newGateway(t, "routes: [{name: text, match: {path: /text}, respond: {status: 203, body: hello}}]\n")
-	g.snap.Load().listeners["web"].HeaderTimeout = 50 * time.Millisecond
+	g.Snapshot().listeners["web"].Limits.HeaderTimeout = 50 * time.Millisecond
 	k := dialH2(t, g)
 	p := k.request()
 	k.WriteHeaders(http2.HeadersFrameParam{StreamID: 1, BlockFragment: p[:3], EndStream: true}) //nolint:errcheck // the read tells

@@ -5,34 +5,11 @@ import (
 	"crypto/tls"
 	"io"
 	"log"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"sync/atomic"
 	"testing"
-	"time"
-
-	"golang.org/x/net/http2"
-
-	"weir/internal/h2"
-	"weir/internal/mono"
 )
-
-// soleUpstream is the one endpoint's of the gateway's one pool.
-func soleUpstream(t *testing.T, g *Gateway) *upstream {
-	t.Helper()
-	g.live.mu.Lock()
-	defer g.live.mu.Unlock()
-	for _, p := range g.live.pools {
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		for u := range p.upstreams {
-			return u
-		}
-	}
-	t.Fatal("no endpoint")
-	return nil
-}
 
 // TestALPNChanges: an endpoint that chose HTTP/1, and HTTP/2 a moment later, as one that is replaced does, is asked by HTTP/2.
 func TestALPNChanges(t *testing.T) {
@@ -72,49 +49,5 @@ func TestALPNChanges(t *testing.T) {
 	}
 	if n := conns.Load() - before; n > 0 {
 		t.Errorf("%d more connections", n)
-	}
-}
-
-// TestLastRequest: a request that had its endpoint when a reload took that away is served.
-func TestLastRequest(t *testing.T) {
-	for _, protocol := range []string{"http1", "h2c"} {
-		g := newGateway(t, poolYAML("    protocol: "+protocol+"\n", indexedEndpoint(t))+"routes: [{name: all, match: {path: /*}, pool: api}]\n")
-		u := soleUpstream(t, g)
-		u.close()
-		c, err := u.get(mono.Now(), false, false)
-		if err != nil {
-			t.Errorf("%s: %v", protocol, err)
-			continue
-		}
-		u.drop(c)
-	}
-}
-
-// TestNoStreams: an endpoint that allows none is not buried in connections.
-func TestNoStreams(t *testing.T) {
-	var conns atomic.Int32
-	g := newGateway(t, poolYAML("    protocol: h2c\n    retry: {attempts: 1}\n", eachConn(t, func(c net.Conn, _ int) {
-		conns.Add(1)
-		defer conns.Add(-1)
-		io.ReadFull(c, make([]byte, len(h2.Preface))) //nolint:errcheck // the next read tells
-		f := http2.NewFramer(c, c)
-		f.WriteSettings(http2.Setting{ID: http2.SettingMaxConcurrentStreams, Val: 0}) //nolint:errcheck // as above
-		for {
-			if _, err := f.ReadFrame(); err != nil {
-				return
-			}
-		}
-	}))+"routes: [{name: all, match: {path: /*}, pool: api}]\n")
-	u := soleUpstream(t, g)
-	for range 20 {
-		if _, err := u.get(mono.Now(), false, false); err == nil {
-			t.Fatal("a stream")
-		}
-	}
-	for end := time.Now().Add(2 * time.Second); conns.Load() > 1; {
-		if time.Now().After(end) {
-			t.Fatalf("%d connections", conns.Load())
-		}
-		time.Sleep(time.Millisecond)
 	}
 }

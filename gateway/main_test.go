@@ -1,19 +1,14 @@
 package gateway
 
 import (
+	"fmt"
 	"log/slog"
-	"maps"
-	"net/http"
-	"net/netip"
-	"slices"
+	"strings"
 	"testing"
 
 	"go.uber.org/goleak"
 
-	"weir/balancer"
 	"weir/config"
-	"weir/gateway/cache"
-	"weir/internal/mono"
 	"weir/telemetry"
 )
 
@@ -48,121 +43,12 @@ func reload(t testing.TB, g *Gateway, yaml string) {
 	g.Install(s)
 }
 
-// fakeCarrier is a carrier without a connection: it answers attempts from a script and remembers what was done with it.
-type fakeCarrier struct {
-	question
-	fields  map[string]string // by lower-case name
-	stored  bool              // the body can be sent again
-	prepare Verdict           // what Prepare says
-	script  []Result          // of the attempts, in turn; the last one stands for all that follow
-	deliver func()            // called by Deliver
-	refuse  func(*Reply)      // called by Answer
-	picked  []string          // endpoints, in turn
-	done    int               // calls of Deliver
-	replies int               // calls of Answer
-	dropped int               // calls of Discard
-	aborted int               // calls of Abort
-	status  int               // of the last Deliver or Answer
-	whole   bool              // Deliver brings answers to their end
-	onTry   func(try int)     // called by Attempt
-	gone    bool              // the client has left
-	answer  map[string]string // fields of answers, by lower-case name
-}
-
-func (c *fakeCarrier) Field(name string) (string, bool) {
-	v, ok := c.fields[name]
-	return v, ok
-}
-func (c *fakeCarrier) Gone() bool { return c.gone }
-
-func (c *fakeCarrier) Held() int64 { return 0 }
-func (c *fakeCarrier) ResponseField(name string) (string, bool) {
-	v, ok := c.answer[name]
-	return v, ok
-}
-func (c *fakeCarrier) Header(name string) (string, bool) { return c.Field(name) }
-func (c *fakeCarrier) Proto() string                     { return "HTTP/1.1" }
-func (c *fakeCarrier) Replayable() bool                  { return c.stored }
-func (c *fakeCarrier) Prepare(*Exchange) Verdict         { return c.prepare }
-func (c *fakeCarrier) Abort()                            { c.aborted++ }
-func (c *fakeCarrier) Discard()                          { c.dropped++ }
-func (c *fakeCarrier) Copy(dst []byte) ([]byte, bool)    { return dst, false }
-func (c *fakeCarrier) scripted(n int) Result             { return c.script[min(n, len(c.script)-1)] }
-func (c *fakeCarrier) Attempt(x *Exchange, e *balancer.Endpoint) Result {
-	c.picked = append(c.picked, e.Name())
-	if c.onTry != nil {
-		c.onTry(len(c.picked))
+// poolYAML is a configuration with one pool of these endpoints, and a route to it for every path.
+func poolYAML(pool string, endpoints ...string) string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "pools:\n  - name: api\n    health: {panic: 0%%, passive: {consecutive_failures: 0, error_rate: 0%%}}\n    breaker: {failure_threshold: 0}\n%s    endpoints:\n", pool)
+	for _, e := range endpoints {
+		fmt.Fprintf(&b, "      - {address: '%s'}\n", e)
 	}
-	return c.scripted(len(c.picked) - 1)
-}
-
-func (c *fakeCarrier) Deliver(x *Exchange) {
-	c.done++
-	c.status = x.result.Status
-	x.answered = c.status
-	x.fill([]byte("body"))
-	if c.deliver != nil {
-		c.deliver()
-	}
-	if c.whole {
-		x.keep()
-	}
-}
-
-// Received is the answer with the fields that the script gives all of them.
-func (c *fakeCarrier) Received() cache.Response {
-	r := fakeAnswer{status: c.scripted(len(c.picked) - 1).Status, fields: http.Header{}}
-	for name, v := range c.answer {
-		r.fields.Set(name, v)
-	}
-	return r
-}
-
-func (c *fakeCarrier) Serve(x *Exchange, a *cache.Answer) {
-	c.replies++
-	c.status = a.Status
-	x.answered = a.Status
-}
-
-// fakeAnswer is a response's head.
-type fakeAnswer struct {
-	status int
-	fields http.Header
-}
-
-func (r fakeAnswer) Status() int { return r.status }
-func (r fakeAnswer) Len() int    { return len(r.fields) }
-func (r fakeAnswer) FieldAt(i int) (name, value string) {
-	name = slices.Sorted(maps.Keys(r.fields))[i]
-	return name, r.fields.Get(name)
-}
-func (r fakeAnswer) FieldValue(name string, i int) (string, bool) {
-	v := r.fields.Values(name)
-	if i >= len(v) {
-		return "", false
-	}
-	return v[i], true
-}
-
-func (c *fakeCarrier) Answer(x *Exchange, r *Reply) {
-	c.replies++
-	if c.refuse != nil {
-		c.refuse(r)
-	}
-	c.status = r.Status
-	x.answered = r.Status
-}
-
-// request is a fake carrier for a request without a body.
-func request(method, path string) *fakeCarrier {
-	c := &fakeCarrier{stored: true, script: []Result{{Status: 200, Sent: true}}}
-	c.method, c.path, c.host, c.authority = method, path, "test.local", "test.local"
-	return c
-}
-
-// exchange makes an exchange for car, as an edge does.
-func (g *Gateway) exchange(car carrier) *Exchange {
-	x := &Exchange{gw: g, car: car, snap: g.snap.Load(), start: mono.Now(), peerText: new(peerText), peer: netip.MustParseAddr("192.0.2.1")}
-	x.identify()
-	return x
+	return b.String()
 }

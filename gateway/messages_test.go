@@ -4,66 +4,24 @@ import (
 	"bufio"
 	"bytes"
 	"context"
-	"encoding/binary"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"strings"
 	"testing"
-	"time"
-
-	"pgregory.net/rapid"
-
-	"weir/internal/mono"
-	"weir/internal/websocket"
-	"weir/telemetry"
 )
 
-// TestMessages: however a body is cut into pieces, each of its messages counts once, when it has begun.
-func TestMessages(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		var b []byte
-		var starts []int // ends of prefixes
-		for _, n := range rapid.SliceOfN(rapid.OneOf(rapid.IntRange(0, 3), rapid.IntRange(0, 3000)), 0, 20).Draw(t, "sizes") {
-			b = append(b, byte(n&1))
-			b = binary.BigEndian.AppendUint32(b, uint32(n))
-			starts = append(starts, len(b))
-			b = append(b, make([]byte, n)...)
-		}
-		b = b[:rapid.IntRange(0, len(b)).Draw(t, "cut")]
-		want := int64(0)
-		for _, s := range starts {
-			if s <= len(b) {
-				want++
-			}
-		}
-		var m oneWay
-		for len(b) > 0 {
-			n := rapid.IntRange(1, min(len(b), 700)).Draw(t, "piece")
-			m.pass(b[:n])
-			b = b[n:]
-		}
-		if got := m.n.Load(); got != want {
-			t.Fatalf("%d messages, want %d", got, want)
-		}
-	})
-	var m oneWay
-	m.pass([]byte{0, 0xff, 0xff, 0xff, 0xff, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0})
-	if m.n.Load() != 1 || m.left != 1<<32-11 {
-		t.Errorf("the longest message: %d, %d left", m.n.Load(), m.left)
-	}
-}
-
-const byMessages = `policies: [{name: by-message, algorithm: fixed_window, limit: 1000000, window: 8760h, cost: 10, settle: "request.messages + 100 * response.messages"}]
+const byMessages = `policies: [{name: by-message, dimensions: [ip], algorithm: fixed_window, limit: 1000000, window: 8760h, cost: 10, settle: "request.messages + 100 * response.messages"}]
 `
 
-// spent is what a policy of 1000000 has charged.
-func (g *Gateway) spent(now mono.Time) int64 {
-	x := g.exchange(request("GET", "/"))
-	x.start = now
-	x.use(g.snap.Load().policies[0], true)
-	return 1_000_000 - x.peek(&x.uses[0], 0).Left
+// spent is what byMessages has charged.
+func (g *Gateway) spent() int64 {
+	u, err := g.Snapshot().Policies.Usage("127.0.0.1")
+	if err != nil { // no bucket yet
+		return 0
+	}
+	return 1_000_000 - u.Policies[0].Remaining
 }
 
 // counting is a gateway that charges calls by their messages, before an endpoint that answers as many as their path has letters m. cost checks
@@ -100,7 +58,7 @@ func counting(t *testing.T) (p pair, cost func(name string, want int64), read ch
 	return p, func(name string, want int64) {
 		t.Helper()
 		settled(t, g)
-		now := g.spent(mono.Now())
+		now := g.spent()
 		if got := now - before; got != want {
 			t.Errorf("%s: cost %d, want %d", name, got, want)
 		}
@@ -182,41 +140,6 @@ func TestMessagesCut(t *testing.T) {
 	f("left before there was an answer", 3)
 }
 
-// TestSettleAsItGoes: a call that goes on pays once in a while for what has passed, and at its end no more than that in all.
-func TestSettleAsItGoes(t *testing.T) {
-	g := newGateway(t, "pools: [{name: api, endpoints: [{address: '127.0.0.1:1'}]}]\nroutes: [{name: all, pool: api}]\n"+byMessages)
-	c := request("POST", "/")
-	c.fields = map[string]string{"content-type": "application/grpc"}
-	x := g.exchange(c)
-	var now mono.Time
-	f := func(pass int, later time.Duration, want int64) {
-		t.Helper()
-		for range pass {
-			x.messages.out.pass([]byte(message(0)))
-		}
-		x.settleAsItGoes(now.Add(later))
-		if got := g.spent(mono.Now()); got != want {
-			t.Errorf("after %v: %d is spent, want %d", later, got, want)
-		}
-	}
-	c.deliver = func() {
-		now = mono.Now()
-		f(0, 0, 10)
-		f(0, 1100*time.Millisecond, 10) // nothing is given back while it goes on
-		f(3, 1500*time.Millisecond, 10)
-		f(0, 2200*time.Millisecond, 300)
-		f(2, 2300*time.Millisecond, 300)
-		f(0, 3300*time.Millisecond, 500)
-		f(0, 5*time.Second, 500)
-		x.messages.out.pass([]byte(message(0)))
-		x.settleLimits()
-	}
-	g.serve(x)
-	if got := g.spent(mono.Now()); got != 600 || c.done != 1 {
-		t.Errorf("in the end %d is spent, want 600", got)
-	}
-}
-
 // TestMessagesOfSockets: the messages of a WebSocket are charged once it has ended; those of another tunnel are not known.
 func TestMessagesOfSockets(t *testing.T) {
 	closed := make(chan string, 1)
@@ -230,9 +153,9 @@ func TestMessagesOfSockets(t *testing.T) {
 	io.Copy(io.Discard, r)                          //nolint:errcheck // as above
 	c.Close()
 	<-closed
-	ended := func() bool { return g.snap.Load().pools[0].tunnels.Load() == 0 }
+	ended := func() bool { return g.Snapshot().Pools.Views()[0].Tunnels == 0 }
 	eventually(t, ended)
-	if got := g.spent(mono.Now()); got != 303 {
+	if got := g.spent(); got != 303 {
 		t.Errorf("three messages each way cost %d, want 303", got)
 	}
 	c, r = upgraded(t, addr, "/", "other")
@@ -240,48 +163,33 @@ func TestMessagesOfSockets(t *testing.T) {
 	c.Close()
 	<-closed
 	eventually(t, ended)
-	if got := g.spent(mono.Now()); got != 303+10 {
+	if got := g.spent(); got != 303+10 {
 		t.Errorf("and a tunnel of something else %d, want 10", got-303)
 	}
 }
 
 // TestSettleSocketAsItGoes: a WebSocket pays as it goes whichever way its messages go, though the other side is silent.
 func TestSettleSocketAsItGoes(t *testing.T) {
-	for _, masked := range []bool{true, false} {
-		g := newGateway(t, "pools: [{name: api, endpoints: [{address: '127.0.0.1:1'}]}]\nroutes: [{name: all, pool: api}]\n"+byMessages)
-		c := request("GET", "/")
-		x := g.exchange(c)
-		want := int64(120)
-		c.deliver = func() {
-			x.messages.on = true
-			x.messages.in.n.Store(20)
-			x.messages.last = mono.Now().Add(-2 * settleEvery)
-			client, a := net.Pipe()
-			endpoint, b := net.Pipe()
-			tun := &tunnel{gw: g, websocket: true, payer: x, client: a, endpoint: b}
-			var flow telemetry.Flow
-			from, to := &wire{Conn: a}, &wire{Conn: b}
-			tun.in = way{t: tun, src: from, dst: to, by: &x.upload, sum: &flow, counted: &x.messages.in, frames: websocket.Frames{Masked: true}}
-			tun.out = way{t: tun, src: to, dst: from, by: &x.download, sum: &flow, counted: &x.messages.out}
-			w, sender, receiver := &tun.out, endpoint, client
-			if masked {
-				w, sender, receiver, want = &tun.in, client, endpoint, 21
-			}
-			done := make(chan struct{})
-			go func() {
-				defer close(done)
-				w.run(nil)
-			}()
-			go func() {
-				io.WriteString(sender, frameOf(2, "x", masked)) //nolint:errcheck // the cost tells
-				sender.Close()
-			}()
-			io.Copy(io.Discard, receiver) //nolint:errcheck // as above
-			<-done
-			if got := g.spent(mono.Now()); got != want {
-				t.Errorf("masked %v: %d is spent as it goes, want %d", masked, got, want)
-			}
+	t.Parallel()
+	for masked, want := range map[bool]int64{true: 20, false: 2000} {
+		accepted := make(chan net.Conn, 1)
+		g := newGateway(t, poolYAML("", endpoint(t, "http1", func(w http.ResponseWriter, _ *http.Request) {
+			c, _, _ := http.NewResponseController(w).Hijack()
+			io.WriteString(c, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n") //nolint:errcheck // the client tells
+			accepted <- c
+		}))+"routes: [{name: all, pool: api}]\n"+byMessages)
+		sender, _ := upgraded(t, front(t, g), "/", "websocket")
+		receiver := <-accepted
+		defer receiver.Close()
+		if !masked {
+			sender, receiver = receiver, sender
 		}
-		g.serve(x)
+		frame := frameOf(2, "x", masked)
+		must(io.WriteString(sender, strings.Repeat(frame, 20)))
+		must(io.ReadFull(receiver, make([]byte, 20*len(frame))))
+		eventually(t, func() bool { // it pays once a second, when bytes pass; a ping is no message
+			must(io.WriteString(sender, frameOf(9, "", masked)))
+			return g.spent() == want
+		})
 	}
 }

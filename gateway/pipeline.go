@@ -1,361 +1,292 @@
 package gateway
 
 import (
-	"errors"
-	"fmt"
+	"bytes"
 	"math/rand/v2"
 	"net/http"
-	"runtime/debug"
-	"time"
+	"slices"
+	"strings"
 
-	"weir/balancer"
+	"weir/gateway/caching"
+	"weir/gateway/client"
+	"weir/gateway/grpc"
+	"weir/gateway/load"
+	"weir/gateway/pool"
+	"weir/gateway/relay"
+	"weir/gateway/verdict"
+	"weir/internal/http1"
 	"weir/internal/mono"
-	"weir/shaping"
+	"weir/telemetry"
 )
 
-// serve carries one exchange from its parsed head to its end. x.snap, x.start and the client's address are set.
-func (g *Gateway) serve(x *Exchange) {
-	defer g.guard(x)
-	if v := g.admit(x); v.Reason != Pass {
-		g.answer(x, v)
-	} else if x.route.targets == nil || x.preflight || x.lastHop {
-		g.answerFixed(x)
-	} else if x.route.cache == nil || !g.fromCache(x) {
-		for g.attempt(x) {
+// handle serves one request. A panic costs only that request.
+func (g *Gateway) handle(c *client.Exchange) {
+	x := g.open(c)
+	defer g.settle(x)
+	defer func() {
+		if p := recover(); p != nil {
+			g.panicked("route "+x.request.Route, p)
+			x.abort()
 		}
-	}
-	g.settle(x)
-}
-
-// guard keeps a panic from costing more than its own request.
-func (g *Gateway) guard(x *Exchange) {
-	p := recover()
-	if p == nil {
-		return
-	}
-	defer g.settle(x) // even if what follows panics too
-	g.hub.Panics().Inc()
-	g.log.Error("panic while serving a request", "panic", fmt.Sprint(p), "route", x.routeName(), "stack", string(debug.Stack()))
-	x.verdict = Verdict{Reason: Internal, Close: true}
-	if x.answered == 0 {
-		x.refuse(x.blankReply(), &x.verdict)
-		x.car.Answer(x, &x.reply)
-	} else {
-		x.responseFailed = "panic"
-		x.car.Abort()
+	}()
+	if v := g.serve(x); v.Refuses() {
+		x.refuse(v)
 	}
 }
 
-var errPanic = errors.New("panic")
+// serve is a request's way through the gateway. It either answers the request, or returns why it is refused.
+func (g *Gateway) serve(x *exchange) (v verdict.Verdict) {
+	req, visit, relay := &x.request, &x.visit, &x.relay
 
-// shield keeps a panic in a goroutine beside a request from ending the process; then does what must be done about it.
-func (g *Gateway) shield(what string, then func()) {
-	if p := recover(); p != nil {
-		g.hub.Panics().Inc()
-		g.log.Error("panic beside a request", "in", what, "panic", fmt.Sprint(p), "stack", string(debug.Stack()))
-		then()
+	// Who is asking, and for what? (package request)
+	visit.Degraded = g.Pools.Load.Degraded()
+	req.Identify()
+	if !x.client.Malformed {
+		v = req.ReadTarget()
 	}
-}
-
-// admit decides whether the request may go to an upstream: route, dimensions, limits. A seat is taken with the first
-// attempt, when it is known in which pool.
-func (g *Gateway) admit(x *Exchange) Verdict {
-	x.off = g.pressure.off.Load()
-	if v := x.direct(); v.Reason != Pass || x.preflight {
+	if !v.Refuses() {
+		v = x.client.Refusal
+	}
+	if v.Refuses() {
+		v.Close = true
 		return v
 	}
-	if x.route.wantsToken && !x.authentic() {
-		return x.unauthenticated()
-	}
-	x.priority = x.route.priority
-	if x.route.urgency != nil {
-		x.priority = x.ownPriority()
-	}
-	return g.charge(x)
-}
 
-// attempt tries one endpoint and reports whether another attempt must follow. After false the exchange is answered.
-func (g *Gateway) attempt(x *Exchange) (again bool) {
-	if x.pool == nil {
-		if v := g.enter(x, x.route.pick(rand.Uint64())); v.Reason != Pass {
-			return g.fail(x, v)
-		}
-		if x.route.mirror != nil && x.off&noMirror == 0 {
-			g.mirror(x)
+	// A cleartext listener answers ACME challenges and redirects to HTTPS before any route is asked.
+	if g.http01 != nil && !req.Conn.Secure && strings.HasPrefix(req.NormalPath, "/.well-known/acme-challenge/") {
+		if proof, ok := g.http01(req.NormalPath, req.Host()); ok {
+			return x.reply(x.begin(http.StatusOK), proof)
 		}
 	}
-	if x.tries > 0 {
-		x.begun = mono.Now()
-	} else {
-		x.pool.balancer.Budget().Request(x.begun) // refused ones earn no retries
-		var miss balancer.Miss
-		if x.lease, miss = x.leaseEndpoint(x.begun); miss != balancer.OK {
-			return g.fail(x, missVerdict(miss))
+	if x.client.Listener.RedirectHTTPS && !req.Conn.Secure && !req.HTTPS {
+		return x.redirectToHTTPS()
+	}
+
+	// Which route? A CORS preflight ends here, before it needs a token or costs anything. (package route)
+	if x.Match, v = x.snapshot.Match(req); v.Refuses() {
+		return v
+	}
+	route := x.Route
+	relay.Use(&route.Route)
+	if x.Preflight {
+		return x.answerItself()
+	}
+
+	// May the caller spend this? Every policy that applies is charged, or none. (package policy)
+	if route.WantsToken {
+		if v = req.Authenticate(); v.Refuses() {
+			return v
 		}
 	}
-	e := x.lease.Endpoint()
-	x.tried.Add(e)
-	x.tries++
-	x.endpoint = e.Name()
-	x.cell = e.Value.(*upstream).cell
-	x.result = x.car.Attempt(x, e)
-	r := &x.result
-	x.sent = x.sent || r.Sent
-	x.headAt = mono.Now()
-	outcome := r.outcome()
-	if x.impatient(r) {
-		outcome = balancer.Ignore
+	req.Priority = route.Priority(req)
+	if v = x.bill.Charge(route.policies, req, x.client); v.Refuses() {
+		if v.Reason == verdict.Limited && route.FallsBack[v.Reason] && route.fallback == nil {
+			return x.answerByFallback(v)
+		}
+		return v
 	}
-	if r.code != codeAwaited {
-		x.lease.Report(outcome, x.headAt.Sub(x.begun), x.headAt)
+
+	// A fixed response or a redirect ends here.
+	if route.Targets == nil || x.LastHop {
+		return x.answerItself()
 	}
-	if r.Status == http.StatusServiceUnavailable || r.code == codeUnavailable {
-		x.rest()
+
+	// The route's timeout and its bandwidth count from the end of any wait at a limit. (package pace)
+	relay.WantsJSON = x.bill.WantsJSON()
+	visit.Begun = req.Start
+	if x.bill.Waited() > 0 {
+		visit.Begun = mono.Now()
 	}
-	x.cell.Observe(r.Status, x.headAt.Sub(x.begun))
-	if wait, ok := g.retry(x, r); ok && g.again(x, wait) {
-		x.conf.retries.Inc()
-		return true
+	if route.shaping != nil {
+		route.shaping.Apply(req, &relay.Download, &relay.Upload, visit.Begun)
 	}
-	if r.Fault != NoFault {
-		x.lease.Done(x.headAt)
-		return g.fail(x, r.verdict())
+
+	// Is the response stored? A hit counts at the limits, and takes no seat. (package caching)
+	if route.Cache != nil {
+		var found bool
+		if found, v = x.cache.Find(route.Cache, &relay.Outgoing); found {
+			return g.serveStored(x)
+		}
+		visit.Begun = mono.Now()
 	}
-	return g.passOn(x)
+
+	// Ask a pool. The loop runs again only for a fallback pool, or after a 304 that the cache can't use.
+	for p := route.pick(); ; visit.Begun = mono.Now() {
+		if !v.Refuses() { // the wait for the cache may have failed already
+			v = g.ask(x, p)
+		}
+
+		// The pool has answered. Send that, unless the cache has something better. (package relay)
+		if !v.Refuses() {
+			next := caching.Deliver
+			if x.snapshot.cache != nil {
+				next = x.cache.Received(g.Cache, &relay.Outgoing, relay.Response)
+			}
+			if next == caching.Deliver {
+				relay.Deliver()
+				return v
+			}
+			relay.Discard()
+			if next == caching.Stored {
+				return g.serveStored(x)
+			}
+			visit.Restart(visit.HeadAt)
+			continue
+		}
+
+		// It has not. Try a stale response, then the route's fallback.
+		visit.Release(mono.Now())
+		switch {
+		case x.cache.Rescue(v):
+			relay.Reason, x.substituted = v.Reason, true
+			return g.serveStored(x)
+		case x.fellBack || !route.FallsBack[v.Reason]:
+			return v
+		case route.fallback == nil:
+			return x.answerByFallback(v)
+		case visit.Sent && !pool.Idempotent(relay.SentMethod()), !relay.Replayable():
+			return v
+		}
+		x.cache.Leave() // another pool's response is not the one to store
+		x.bill.Reopen()
+		visit.Restart(mono.Now())
+		x.fellBack, relay.Reason = true, v.Reason
+		p, v = route.fallback, verdict.Verdict{}
+	}
 }
 
-// leaseEndpoint picks the endpoint of an attempt.
-func (x *Exchange) leaseEndpoint(now mono.Time) (balancer.Lease, balancer.Miss) {
-	if x.hasBreakerFallback() {
-		return x.pool.balancer.LeaseWithFallback(x.hint, &x.tried, now)
-	}
-	return x.pool.balancer.Lease(x.hint, &x.tried, now)
-}
+// ask gets the head of a response from a pool. (packages pool, relay and upstream)
+func (g *Gateway) ask(x *exchange, p *pool.Pool) (v verdict.Verdict) {
+	route, visit, relay := x.Route, &x.visit, &x.relay
 
-// hasBreakerFallback reports whether the route's fallback would answer if all breakers were open.
-func (x *Exchange) hasBreakerFallback() bool {
-	f := x.route.fallback
-	return f != nil && f.on[BreakerOpen] && !x.fellBack
-}
-
-// passOn sends the answer that the last attempt brought to the client.
-func (g *Gateway) passOn(x *Exchange) (again bool) {
-	if !x.route.hold {
-		x.leaveSeat(x.headAt)
+	// Shed load first, before any work is done for the request.
+	if v = visit.Enter(p, !x.fellBack); v.Refuses() {
+		return v
 	}
-	if x.route.asksPlain() {
-		settles := x.settles
-		if v := x.car.Recast(x); v.Reason != Pass {
-			x.giveUpAnswer()
-			again = g.fail(x, v)
-			x.settles = settles && again // by what another pool says
-			return again
+	if x.request.Upgrade {
+		if v = visit.TakeSlot(); v.Refuses() {
+			return v
 		}
 	}
-	if x.snap.cache != nil {
-		return g.deliver(x)
-	}
-	x.car.Deliver(x)
-	return false
-}
 
-// again leases the endpoint of the next attempt, once the wait is over. Only when there is one is what this attempt brought given up: an
-// answer, even an error, is better than none.
-func (g *Gateway) again(x *Exchange, wait time.Duration) bool {
-	if x.result.Fault != NoFault {
-		x.lease.Done(x.headAt)
+	// Read a small body. The deadline runs from its end.
+	if v = relay.Prepare(); v.Refuses() {
+		return v
 	}
-	now := x.headAt
-	if wait > 0 {
-		if !x.standBy(wait) {
-			return false
+	if v = visit.SetDeadline(route.Conf.Timeout); v.Refuses() {
+		return v
+	}
+
+	// Wait for bandwidth, then for a seat.
+	body, _ := relay.Stored()
+	if v = visit.Pace(&relay.Upload, int64(len(body))); v.Refuses() {
+		return v
+	}
+	if v = visit.TakeSeat(); v.Refuses() {
+		return v
+	}
+	if route.mirror != nil && !x.fellBack && visit.Degraded&load.Mirror == 0 && rand.Float64() < float64(route.Conf.Mirror.Percent) {
+		g.mirror(x)
+	}
+
+	// Try endpoints until one answers well, or no retry is allowed.
+	for {
+		endpoint, v := visit.Lease(route.FallsBack[verdict.BreakerOpen] && !x.fellBack)
+		if v.Refuses() {
+			return v
 		}
-		now = mono.Now()
-	}
-	next, miss := x.leaseEndpoint(now)
-	if miss != balancer.OK {
-		if wait > 0 { // its seat was taken for this attempt, and what the one before says of load is told
-			x.seat.Leave(shaping.Ignore, 0, now)
+		result := relay.Attempt(endpoint)
+		visit.Report(result, relay.Response)
+		if !visit.Retry(relay.SentMethod()) {
+			break
 		}
-		return false
+		relay.Discard()
 	}
-	if x.result.Fault == NoFault {
-		x.car.Discard()
-		x.lease.Done(x.headAt)
+	if visit.Result.Fault != pool.NoFault {
+		return visit.Result.Verdict()
 	}
-	x.lease = next
-	return true
+	if !route.HoldsSeat {
+		visit.LeaveSeat(visit.HeadAt)
+	}
+
+	// JSON is changed before any of it is sent. (package recode)
+	if route.Recode != nil && route.Recode.Response != nil {
+		return relay.ChangeResponse()
+	}
+	return v
 }
 
-// standBy waits before another attempt, without a seat, as a request that waits is nothing that the endpoints do: others have it meanwhile.
-// The seats that policies count, which are the client's, it keeps; and what the last attempt brought, with its lease, if that is an answer. It is
-// not ok if there is no seat afterwards, or no time.
-func (x *Exchange) standBy(wait time.Duration) (ok bool) {
-	x.leaveSeat(x.headAt)
-	time.Sleep(wait)
-	began := x.begun
-	if mono.Now() < x.waitUntil() && x.sit().Reason == Pass {
-		return true
+// serveStored sends the cache's response. If that is stale, a new one is fetched in the background, provided a seat is free.
+func (g *Gateway) serveStored(x *exchange) verdict.Verdict {
+	x.visit.Release(x.visit.HeadAt)
+	if x.cache.NeedsRefresh() {
+		head := new(http1.Head)
+		x.relay.BuildRequest(head)
+		refresh := x.cache.HandOver()
+		g.Pools.Revalidate(x.Route.pick(), &x.request, &pool.Background{Head: head, Receiver: refresh, Done: refresh.Done})
 	}
-	x.begun = began
-	return false
+	return x.relay.DeliverStored()
 }
 
-func missVerdict(m balancer.Miss) Verdict {
-	switch m {
-	case balancer.BreakerOpen:
-		return Verdict{Reason: BreakerOpen, Detail: "every endpoint's circuit breaker is open"}
-	case balancer.NoRoom:
-		return Verdict{Reason: QueueFull, Detail: "all connections of the pool are in use"}
+// mirror sends a copy of the request to the route's mirror pool. Only a request that is whole in memory is copied.
+func (g *Gateway) mirror(x *exchange) {
+	body, stored := x.relay.Stored()
+	held := int64(0)
+	if len(body) > relay.SmallBody { // changed JSON, whose memory is bounded
+		held = int64(len(body))
 	}
-	return Verdict{Reason: NoEndpoint, Detail: "no endpoint of the pool is healthy"}
-}
-
-// retry decides whether a failed attempt is repeated, and how long to wait before. Nothing is repeated that may have been
-// acted on: a request that reached an endpoint only if its method is idempotent (RFC 9110, section 9.2.2), or if its answer is a
-// status of gRPC that the pool says is safe, and its body is still here; and nothing beyond the attempts, the budget and the time
-// that there are.
-func (g *Gateway) retry(x *Exchange, r *Result) (wait time.Duration, ok bool) {
-	c := x.conf
-	if x.tries >= c.attempts || x.off&noRetries != 0 || !c.retryOn.wants(r) {
-		return 0, false
-	}
-	if r.Sent && !idempotent(x.sentMethod()) && !c.retryOn.codes.has(r.code) || !x.car.Replayable() {
-		return 0, false
-	}
-	if x.tries > 1 {
-		full := c.backoff << min(x.tries-2, 6)
-		wait = time.Duration(rand.Int64N(int64(full) + 1))
-	}
-	if r.code != noCode {
-		push, ok := x.endpointsPushback()
-		if ok && (push < 0 || push > longestPushback) {
-			return 0, false
+	if stored && !x.request.Upgrade && g.recoding.Hold(held) {
+		t := x.client.Trailers()
+		b := &pool.Background{Head: new(http1.Head), Body: bytes.Clone(body), Done: func() { g.recoding.Hold(-held) },
+			Trailers: &http1.Head{Buf: bytes.Clone(t.Buf), Fields: slices.Clone(t.Fields)}}
+		x.relay.BuildRequest(b.Head)
+		if g.Pools.Mirror(x.Route.mirror, b) {
+			return
 		}
-		wait = max(wait, push)
 	}
-	if x.due != 0 && x.headAt.Add(wait) >= x.due {
-		return 0, false
-	}
-	return wait, x.pool.balancer.Budget().Retry(x.headAt)
+	g.hub.MirrorsDropped().Inc()
 }
 
-func (o *retryOn) wants(r *Result) bool {
-	switch r.Fault {
-	case NoFault:
-		return o.status[r.Status] || o.codes.has(r.code)
-	case FaultConnect, FaultHandshake:
-		return o.connect
-	case FaultReset, FaultProtocol:
-		return o.reset
-	case FaultTimeout:
-		return o.timeout
-	}
-	return false
-}
+// settle ends every request. It gives back what the request holds, counts it, logs it, and clears the exchange.
+func (g *Gateway) settle(x *exchange) {
+	req, visit, out, end := &x.request, &x.visit, &x.relay.Outcome, mono.Now()
 
-func idempotent(method string) bool {
-	switch method {
-	case "GET", "HEAD", "OPTIONS", "PUT", "DELETE", "TRACE":
-		return true
+	// The seat goes first, so that a request which waits for this one in the cache finds it free.
+	visit.Leave(end)
+	cached := ""
+	if x.cache.Route != nil {
+		cached = x.cache.Close()
 	}
-	return false
-}
-
-// fail answers a request that no endpoint answered: by the route's fallback, if it has one for this reason, else with the
-// reason. It reports whether an attempt at another pool must follow.
-func (g *Gateway) fail(x *Exchange, v Verdict) (again bool) {
-	if x.cached != nil && g.rescue(x, v) {
-		return false
-	}
-	f := x.route.fallback
-	if f == nil || x.fellBack || !f.on[v.Reason] {
-		g.answer(x, v)
-		return false
-	}
-	x.fellBack = true
-	x.verdict = v
-	if f.respond != nil {
-		x.consoled = true
-		x.fixedReply(x.blankReply(), f.respond, true)
-		x.car.Answer(x, &x.reply)
-		return false
-	}
-	if x.sent && !idempotent(x.sentMethod()) || !x.car.Replayable() {
-		g.answer(x, v)
-		return false
-	}
-	if x.cached != nil {
-		x.cached.leave() // what another pool says is not what this one would
-	}
-	x.leaveSeat(mono.Now())
-	x.tried.Reset()
-	x.tries, x.headAt, x.result = 0, 0, Result{}
-	if v := g.enter(x, f.pool); v.Reason != Pass {
-		g.answer(x, v)
-		return false
-	}
-	return true
-}
-
-// answer refuses the request.
-func (g *Gateway) answer(x *Exchange, v Verdict) {
-	x.verdict = v
-	if v.Reason == Limited && x.route.fallback != nil && x.route.fallback.on[Limited] && x.route.fallback.respond != nil {
-		x.fellBack, x.consoled = true, true
-		x.fixedReply(x.blankReply(), x.route.fallback.respond, true)
-		x.car.Answer(x, &x.reply)
-		return
-	}
-	if x.owesNothing() { // the client's next request must find its units back
-		x.charge.Refund(mono.Now())
-	}
-	x.refuse(x.blankReply(), &x.verdict)
-	x.car.Answer(x, &x.reply)
-}
-
-// owesNothing reports whether the request was refused for room or for want of an endpoint, and nothing was sent.
-func (x *Exchange) owesNothing() bool {
-	return !x.sent && x.verdict.Reason != Pass && !x.consoled && x.verdict.Reason != Limited
-}
-
-// answerFixed answers with what the route says itself.
-func (g *Gateway) answerFixed(x *Exchange) {
-	r := x.blankReply()
-	if x.preflight || x.lastHop {
-		r.Status, r.Head = http.StatusNoContent, x.route.refusal.append(x.appendLimits(r.Head), x)
-	} else if x.route.respond != nil {
-		x.fixedReply(r, x.route.respond, true)
-	} else {
-		x.redirectReply(r, x.route.status, x.route.redirect.append(nil, x))
-	}
-	x.car.Answer(x, r)
-}
-
-// settle gives back what x holds, in reverse order, and accounts for it. Only the first call does anything.
-func (g *Gateway) settle(x *Exchange) {
-	if x.settled {
-		return
-	}
-	x.settled = true
-	end := mono.Now()
-	x.lease.Done(end)
-	x.leaveSeat(end)
-	x.closeCache() // who goes on in its place finds the seat free
-	x.download.end(end)
-	x.upload.end(end)
-	x.closeSlot()
 	if x.owesNothing() {
-		x.charge.Refund(end)
+		x.bill.Refund(end)
 	} else {
-		x.charge.Settle(end)
+		x.bill.Settle(end)
 	}
-	g.account(x, end)
-}
 
-func (x *Exchange) routeName() string {
-	if x.route == nil {
-		return ""
+	// Metrics.
+	metrics, failed := x.snapshot.noRoute, out.Reason != verdict.Pass
+	if x.Route != nil {
+		metrics = x.Route.Metrics
 	}
-	return x.route.name
+	out.BytesIn += x.client.BytesRead()
+	metrics.Observe(telemetry.MethodOf(req.Method()), out.Status, end.Sub(req.Start), out.BytesIn, out.BytesOut)
+	if failed {
+		g.refusals[out.Reason].Inc()
+	}
+	if out.Code != grpc.NoCall && out.Code != grpc.Awaited {
+		metrics.ObserveGRPC(out.Code.Number())
+		failed = failed || out.Code.ServerError()
+	}
+
+	// The log. Failures are written even when load has switched it off.
+	logged := visit.Degraded&load.AccessLog == 0 || failed || out.Status >= 500
+	if log := g.access.Load(); log != nil && logged && log.Wants(out.Status, failed || out.Failure != "") {
+		x.writeLog(log, end, cached)
+	}
+
+	x.relay.Reset(end)
+	x.bill.Reset()
+	visit.Reset()
+	req.Reset()
+	x.progress = progress{}
 }

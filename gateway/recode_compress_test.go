@@ -17,7 +17,6 @@ import (
 
 	"weir/gateway/compress"
 	"weir/internal/http1"
-	"weir/internal/mono"
 )
 
 // decoder returns a reader of what r has in a coding.
@@ -244,17 +243,17 @@ func TestCompressFlushes(t *testing.T) {
 // TestCompressWithoutMemory: when as many encoders are at work as may be, answers go as they are; and what ends early gives its encoder back.
 func TestCompressWithoutMemory(t *testing.T) {
 	g := newGateway(t, poolYAML("", endpoint(t, "http1", compressible))+"routes: [{name: all, pool: api"+compressYAML+"}]\n")
-	g.encoding.Store(128<<20 - 1000)
+	g.recoding.Encoders.Store(128<<20 - 1000)
 	resp, got := get(t, g, "/?n=3000", "Accept-Encoding: gzip")
 	if resp.Header.Get("Content-Encoding") != "" || len(got) != 3000 || resp.Header.Get("Vary") != "Accept-Encoding" || resp.Header.Get("ETag") != `"1"` || g.hub.CompressSkipped("all").Value() != 1 {
 		t.Errorf("%v", resp.Header)
 	}
-	g.encoding.Store(0)
+	g.recoding.Encoders.Store(0)
 	k := dial(t, g)
 	io.WriteString(k.c, "GET /?n=90000000&p HTTP/1.1\r\nHost: x\r\nAccept-Encoding: gzip\r\n\r\n")
 	io.ReadFull(k.c, k.buf[:1000])
-	if g.encoding.Load() != int64(compress.Footprint(compress.Gzip, compress.Fast)) {
-		t.Errorf("%d bytes of encoders", g.encoding.Load())
+	if g.recoding.Encoders.Load() != int64(compress.Footprint(compress.Gzip, compress.Fast)) {
+		t.Errorf("%d bytes of encoders", g.recoding.Encoders.Load())
 	}
 	k.c.Close()
 	<-k.end
@@ -315,10 +314,11 @@ func TestSettleSeesTheHeadThatCame(t *testing.T) {
 	f := func(query, accept, field string, want int64) {
 		t.Helper()
 		g := newGateway(t, poolYAML("", endpoint(t, "http1", compressible))+"routes: [{name: all, pool: api"+compressYAML+"}]\n"+
-			"policies: [{name: size, algorithm: fixed_window, limit: 1000000, window: 8760h, settle: \"int(response.headers['"+field+"'])\"}]\n")
-		resp, got := get(t, g, "/?"+query, "Accept-Encoding: "+accept)
+			"policies: [{name: size, dimensions: [ip], algorithm: fixed_window, limit: 1000000, window: 8760h, settle: \"int(response.headers['"+field+"'])\"}]\n")
+		p := pair{&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}, "http://" + front(t, g)}
+		resp, got := p.ask(t, sent{method: "GET", path: "/?" + query, fields: []string{"Accept-Encoding: " + accept}})
 		settled(t, g)
-		if spent := g.spent(mono.Now()); plain(t, resp, got) != strings.Repeat(text, 125) || spent != want {
+		if spent := g.spent(); plain(t, resp, got) != strings.Repeat(text, 125) || spent != want {
 			t.Errorf("%s for %s by %s: %d, want %d", query, accept, field, spent, want)
 		}
 	}
@@ -347,7 +347,7 @@ func TestMessagesOfChangedAnswers(t *testing.T) {
 			for _, accept := range []string{"identity", "gzip"} {
 				resp, got := p.ask(t, sent{method: "POST", path: path, body: message(5), fields: []string{"Content-Type: application/grpc", "Accept-Encoding: " + accept}})
 				settled(t, g)
-				now := g.spent(mono.Now())
+				now := g.spent()
 				if plain(t, resp, got) != message(1000)+message(2000) || now-before != 201 {
 					t.Errorf("%s %s for %s: %d, want 201", route, path, accept, now-before)
 				}

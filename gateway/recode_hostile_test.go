@@ -2,60 +2,22 @@ package gateway
 
 import (
 	"io"
-	"net"
 	"net/http"
 	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
-	"weir/internal/http1"
+	"weir/gateway/recode"
 )
 
-// leftMeanwhile is an endpoint's connection whose bytes come just when the client leaves.
-type leftMeanwhile struct {
-	net.Conn
-	from   io.Reader
-	client *h1conn
-}
-
-func (l leftMeanwhile) Read(p []byte) (int, error) {
-	defer l.client.endWait()
-	return l.from.Read(p)
-}
-
-func (l leftMeanwhile) SetReadDeadline(time.Time) error { return nil }
-func (l leftMeanwhile) Close() error                    { return nil }
-
-// TestLeftWithTheAnswerHere: a connection whose exchange was ended from outside serves no other, though its answer came whole.
-func TestLeftWithTheAnswerHere(t *testing.T) {
-	g := newGateway(t, poolYAML("", "127.0.0.1:1")+"routes: [{name: all, pool: api}]\n")
-	route := g.snap.Load().routes[0]
-	pool := route.pick(0)
-	up := &upstream{pool: pool.pool}
-	c := &h1conn{gw: g, number: 1}
-	u := &upconn{up: up}
-	u.Conn = leftMeanwhile{from: strings.NewReader("{}"), client: c}
-	u.rd = http1.NewReader(&u.wire)
-	x := &h1{conn: c, u: u}
-	x.Exchange.route, x.conf = route, pool
-	head := []byte("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n")
-	if n, _ := x.resp.ParseResponse(head, upstreamLimits); n != len(head) {
-		t.Fatal("the head is malformed")
-	}
-	x.answer.Response(&x.resp, &u.rd, upstreamLimits, false)
-	if _, err := x.nextPiece(); err != errAborted || !x.answer.Here() {
-		t.Fatalf("%v; all here: %v", err, x.answer.Here())
-	}
-	if x.reusable() {
-		t.Error("it is reusable")
-	}
-	x.Discard()
-	up.put(u, 1)
-	if len(up.idle) > 0 {
-		t.Error("it waits for another exchange")
+// TestLongJSONIsNotAskedFor: a declared length over the limit is refused at once, without 100 Continue.
+func TestLongJSONIsNotAskedFor(t *testing.T) {
+	g, n := cachedOrigin(t, "hold: body"+changeYAML, "", func(http.ResponseWriter, *http.Request) {})
+	resp, got := tell(t, g, "POST / HTTP/1.1", "Host: a", asJSON, "Content-Length: 3000", "Expect: 100-continue")
+	if resp.StatusCode != 413 || n.Load() != 0 {
+		t.Errorf("%d %s", resp.StatusCode, got)
 	}
 }
 
@@ -63,18 +25,18 @@ func TestLeftWithTheAnswerHere(t *testing.T) {
 func TestNoRoomMidwayGoesNowhere(t *testing.T) {
 	n := new(atomic.Int64)
 	spare := endpoint(t, "http1", func(http.ResponseWriter, *http.Request) { n.Add(1) })
-	g := newGateway(t, poolYAML("", "127.0.0.1:1")+"  - {name: spare, endpoints: [{address: '"+spare+"'}]}\nroutes: [{name: all, pool: api, fallback: {on: [queue_full], pool: spare}"+changeYAML+"}]\n")
+	g := newGateway(t, poolYAML("", endpoint(t, "http1", func(http.ResponseWriter, *http.Request) {}))+"  - {name: spare, endpoints: [{address: '"+spare+"'}]}\nroutes: [{name: all, pool: api, fallback: {on: [queue_full], pool: spare}"+changeYAML+"}]\n")
 	p := pair{&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}, "http://" + front(t, g)}
 	for _, chunked := range []bool{false, true} {
 		refused := 0
 		for room := int64(3); ; room += 16 + room/4 { // for a part of it; for it, and not for what becomes of it; for all but the copy that is sent
-			g.documents.Store(maxDocuments - room)
+			g.recoding.Documents.Store(recode.MaxDocuments - room)
 			resp, got := p.ask(t, sent{method: "PUT", path: "/", body: `{"a":"` + strings.Repeat("x", 1000) + `"}`, chunked: chunked, fields: []string{asJSON}})
 			if n.Load() != 0 {
 				t.Fatalf("room for %d, chunked %v: %d came through", room, chunked, n.Load())
 			}
-			nothingHeldBeyond(t, g, maxDocuments-room)
-			if !strings.Contains(got, "being changed") { // it was changed, and its pool is not there
+			nothingHeldBeyond(t, g, recode.MaxDocuments-room)
+			if !strings.Contains(got, "being changed") { // it was changed
 				break
 			}
 			if refused++; resp.StatusCode != 503 {

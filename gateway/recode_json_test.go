@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"weir/gateway/recode"
 )
 
 // sent is a request with a body of its own framing, and its fields as NAME: VALUE.
@@ -65,9 +67,9 @@ func nothingHeld(t testing.TB, g *Gateway) {
 // nothingHeldBeyond is nothingHeld where a test holds some for documents itself.
 func nothingHeldBeyond(t testing.TB, g *Gateway, documents int64) {
 	t.Helper()
-	for i := 0; g.documents.Load() != documents || g.encoding.Load() != 0; i++ {
+	for i := 0; g.recoding.Documents.Load() != documents || g.recoding.Encoders.Load() != 0; i++ {
 		if i == 1000 {
-			t.Fatalf("%d bytes of documents and %d of encoders are held", g.documents.Load(), g.encoding.Load())
+			t.Fatalf("%d bytes of documents and %d of encoders are held", g.recoding.Documents.Load(), g.recoding.Encoders.Load())
 		}
 		time.Sleep(time.Millisecond) // an exchange ends a moment after its client has all of the answer
 	}
@@ -125,11 +127,11 @@ func TestRequestJSONRefused(t *testing.T) {
 	f(sent{body: `{"a":1}`, fields: []string{"Content-Encoding: gzip"}}, 415, "Content-Encoding")
 	f(sent{body: `{"a":"` + strings.Repeat("x", 2048) + `"}`}, 413, "2048 bytes")
 	f(sent{body: `{"a":"` + strings.Repeat("x", 2030) + `"}`}, 413, "2048 bytes") // once changed
-	g.documents.Store(maxDocuments - 3)
+	g.recoding.Documents.Store(recode.MaxDocuments - 3)
 	if resp, got := p.ask(t, sent{method: "POST", path: "/", body: `{"a":1}`, fields: []string{asJSON}}); resp.StatusCode != 503 || !strings.Contains(got, "being changed") {
 		t.Errorf("without memory: %d %s", resp.StatusCode, got)
 	}
-	if g.documents.Load() != maxDocuments-3 {
+	if g.recoding.Documents.Load() != recode.MaxDocuments-3 {
 		t.Error("what was refused is counted")
 	}
 }
@@ -349,7 +351,7 @@ policies: [{name: tokens, limit: 100, window: 1h, settle: "int(response.json.usa
 `)
 	for i, accept := range []string{"identity", "gzip"} {
 		resp, _ := get(t, g, "/", "Accept-Encoding: "+accept)
-		if limit := g.LimiterStats(); resp.StatusCode != 200 || len(limit) != 1 {
+		if limit := g.Snapshot().Policies.Stats(); resp.StatusCode != 200 || len(limit) != 1 {
 			t.Fatalf("%d, %v", resp.StatusCode, limit)
 		}
 		want := fmt.Sprintf("\"tokens\";r=%d", 99-7*i)

@@ -9,6 +9,10 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"weir/gateway/recode"
+	"weir/gateway/relay"
+	"weir/gateway/verdict"
 )
 
 // manyPasses are changes of which each sees what the one before it made.
@@ -25,27 +29,26 @@ func TestDocumentsAreBounded(t *testing.T) {
 		t.Skip("counts memory")
 	}
 	g := newGateway(t, poolYAML("", "127.0.0.1:1")+"routes: [{name: all, match: {path: /*}, pool: api, response: {json: "+manyPasses+"}}]\n")
-	d := g.snap.Load().routes[0].recode.answer
-	x := &Exchange{}
+	route := g.Snapshot().Routes[0].Recode
 	doc := rows(700 << 10)
 	const room = 24 << 20
-	g.documents.Store(maxDocuments - room)
+	g.recoding.Documents.Store(recode.MaxDocuments - room)
 	var before, after runtime.MemStats
 	runtime.GC()
 	runtime.ReadMemStats(&before)
-	var all []*recoding
+	var all []*recode.Coder
 	for refused := false; !refused; {
-		re := &recoding{gw: g}
+		re := route.Acquire()
 		all = append(all, re)
 		for p := doc; len(p) > 0 && !refused; p = p[min(len(p), 32<<10):] {
-			refused = !re.take(p[:min(len(p), 32<<10)], d.limit)
+			refused = re.Take(p[:min(len(p), 32<<10)]).Refuses()
 		}
-		if v := re.change(d, x, re.plain); !refused && v.Reason != Pass {
-			if refused = true; v != noRoomToChange {
+		if v := re.ChangeResponse(re.Plain, nil); !refused && v.Refuses() {
+			if refused = true; v.Reason != verdict.QueueFull {
 				t.Fatal(v.Detail)
 			}
 		}
-		if n := g.documents.Load(); n > maxDocuments || len(all) > room/len(doc) {
+		if n := g.recoding.Documents.Load(); n > recode.MaxDocuments || len(all) > room/len(doc) {
 			t.Fatalf("%d bytes are counted for %d documents", n, len(all))
 		}
 	}
@@ -59,10 +62,10 @@ func TestDocumentsAreBounded(t *testing.T) {
 		t.Errorf("%d bytes are held, there was room for %d", live, room)
 	}
 	for _, re := range all {
-		re.release()
+		re.Release()
 	}
-	if n := g.documents.Load(); n != maxDocuments-room {
-		t.Errorf("%d bytes too many are counted when all is over", n-(maxDocuments-room))
+	if n := g.recoding.Documents.Load(); n != recode.MaxDocuments-room {
+		t.Errorf("%d bytes too many are counted when all is over", n-(recode.MaxDocuments-room))
 	}
 }
 
@@ -74,7 +77,7 @@ func TestNoRoomNothingPasses(t *testing.T) {
 	up := endpoint(t, "http1", func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == "POST" {
 			// As it came, as it goes, and behind its head.
-			if n := of.Load().documents.Load(); n < int64(len(doc)+2*len(made)) {
+			if n := of.Load().recoding.Documents.Load(); n < int64(len(doc)+2*len(made)) {
 				t.Errorf("%d bytes are held for %d that become %d", n, len(doc), len(made))
 			}
 			b, _ := io.ReadAll(r.Body)
@@ -98,10 +101,10 @@ func TestNoRoomNothingPasses(t *testing.T) {
 		t.Helper()
 		refused := 0
 		for room := int64(1 << 10); ; room += room / 2 {
-			g.documents.Add(maxDocuments - room)
+			g.recoding.Documents.Add(recode.MaxDocuments - room)
 			resp, got := p.ask(t, s)
-			nothingHeldBeyond(t, g, maxDocuments-room)
-			g.documents.Add(room - maxDocuments)
+			nothingHeldBeyond(t, g, recode.MaxDocuments-room)
+			g.recoding.Documents.Add(room - recode.MaxDocuments)
 			if resp.StatusCode == 200 {
 				if got != want {
 					t.Errorf("%s %s: room for %d: %.100s", s.method, s.path, room, got)
@@ -140,7 +143,7 @@ func TestMirroredDocumentCounts(t *testing.T) {
 	p.ask(t, s)
 	n := <-got
 	nothingHeldBeyond(t, g, int64(n))
-	if n <= smallBody {
+	if n <= relay.SmallBody {
 		t.Errorf("a copy of %d bytes", n)
 	}
 	close(next)

@@ -4,14 +4,10 @@ import (
 	"bytes"
 	"net/http"
 	"strconv"
-	"strings"
 	"sync/atomic"
 	"testing"
 
 	"pgregory.net/rapid"
-
-	"weir/gateway/compress"
-	"weir/internal/http1"
 )
 
 // TestRecodeRandom: whatever pieces an answer comes in and whatever is done to it, clients decode what the endpoint sent.
@@ -62,38 +58,4 @@ func TestRecodeRandom(t *testing.T) {
 		}
 	})
 	nothingHeld(t, g)
-}
-
-// FuzzHeadEdit: an edited head is a head, and says of each thing one.
-func FuzzHeadEdit(f *testing.F) {
-	f.Add("Vary: a\r\nvary:Accept-Encoding \r\nETag: \"1\"\r\nContent-Length: 3\r\n", true, true, byte(1))
-	f.Add("ETag: x\r\nEtag: W/\"\"\r\nContent-Encoding: identity\r\nTransfer-Encoding: chunked\r\n", false, true, byte(2))
-	f.Fuzz(func(t *testing.T, lines string, vary, changed bool, coding byte) {
-		lim := http1.Limits{Bytes: 1 << 20, Fields: 1 << 12}
-		var h http1.Head
-		h.Reset()
-		buf := []byte("HTTP/1.1 200 OK\r\n" + lines + "\r\n")
-		if n, fault := h.ParseResponse(buf, lim); fault != http1.None || n != len(buf) {
-			return
-		}
-		e := headEdit{vary: vary, changed: changed || coding%4 > 0, coding: compress.Coding(coding % 4)}
-		x := &h1{re: &recoding{}, resp: h}
-		x.Exchange.route = &entry{}
-		x.editHead(&e)
-		count := map[string]int{}
-		for i := range x.resp.Fields {
-			count[strings.ToLower(string(x.resp.Name(i)))]++
-		}
-		if vary && (count["vary"] != 1 || !strings.Contains(strings.ToLower(joinedFields(&x.resp, "vary")), "accept-encoding") && !strings.Contains(joinedFields(&x.resp, "vary"), "*")) {
-			t.Errorf("%q became %q", lines, x.resp.Buf)
-		}
-		if e.changed && (x.resp.Length >= 0 || x.resp.Chunked || count["content-digest"]+count["accept-ranges"] > 0 || count["content-encoding"] > 1) {
-			t.Errorf("%q became %q", lines, x.resp.Buf)
-		}
-		for i := range x.resp.Fields {
-			if e.changed && http1.EqualFold(x.resp.Name(i), "etag") && !bytes.HasPrefix(x.resp.Value(i), []byte("W/")) {
-				t.Errorf("%q became %q", lines, x.resp.Buf)
-			}
-		}
-	})
 }

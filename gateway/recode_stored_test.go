@@ -94,13 +94,13 @@ func TestRefilledJSON(t *testing.T) {
 		}
 		f(`{"a":2}`)
 		f(`{"a":2}`)
-		eventually(t, func() bool { return n.Load() == 2 && g.behind.Load() == 0 })
+		eventually(t, func() bool { return n.Load() == 2 && everythingBack(g) == nil })
 		if name == "good" {
 			f(`{"a":3}`)
 		} else {
 			f(`{"a":2}`)
 		}
-		eventually(t, func() bool { return g.behind.Load() == 0 })
+		eventually(t, func() bool { return everythingBack(g) == nil })
 		nothingHeld(t, g)
 	}
 }

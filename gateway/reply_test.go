@@ -2,189 +2,47 @@ package gateway
 
 import (
 	"encoding/json"
-	"fmt"
+	"io"
+	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"pgregory.net/rapid"
 
-	"weir/config"
+	"weir/gateway/pool"
+	"weir/gateway/request"
+	"weir/gateway/verdict"
 	"weir/limiter"
+	"weir/tls"
 )
-
-// limited makes an exchange that policies with these rates were charged for at 0, those named in shadows in shadow.
-func limited(t testing.TB, spent []int64, rates []limiter.Rate, shadows ...int) (x *Exchange, refused int) {
-	t.Helper()
-	x = &Exchange{car: request("GET", "/"), snap: &Snapshot{}}
-	x.snap.headers.Reason = true
-	for i, r := range rates {
-		name := fmt.Sprintf("p%d", i)
-		l, err := limiter.New(name, limiter.Spec{Rate: r}, limiter.Options{})
-		if err != nil {
-			t.Fatal(err)
-		}
-		key := limiter.Key{Hi: 1, Lo: 2}
-		for range spent[i] {
-			l.Take(key, 1, 0)
-		}
-		p := &policy{name: name, shadow: slices.Contains(shadows, i), quoted: `"` + name + `"`}
-		v := &variant{limiter: l, numbers: config.Numbers{Limit: r.N, Burst: r.Burst}}
-		v.describe(&config.Policy{Name: name, Window: config.Window{Every: r.Per}})
-		if p.shadow {
-			x.charge.AddSoft(l, key, 1)
-		} else {
-			x.charge.Add(l, key, 1)
-		}
-		x.uses = append(x.uses, use{p, v, key, 1})
-	}
-	return x, x.charge.Take(0)
-}
-
-func TestRateLimitFields(t *testing.T) {
-	per := func(n, burst int64, d time.Duration) limiter.Rate { return limiter.Rate{N: n, Per: d, Burst: burst} }
-	f := func(spent []int64, rates []limiter.Rate, policies, state string, shadows ...int) {
-		t.Helper()
-		x, _ := limited(t, spent, rates, shadows...)
-		got := string(x.appendLimits(nil))
-		want := ""
-		if policies != "" {
-			want = "RateLimit-Policy: " + policies + "\r\nRateLimit: " + state + "\r\n"
-		}
-		if got != want {
-			t.Errorf("got %q\nwant %q", got, want)
-		}
-	}
-	f([]int64{0}, []limiter.Rate{per(10, 10, time.Second)}, `"p0";q=10;w=1`, `"p0";r=9;t=1`)
-	f([]int64{3}, []limiter.Rate{per(10, 10, time.Minute)}, `"p0";q=10;w=60`, `"p0";r=6;t=24`)
-	f([]int64{10}, []limiter.Rate{per(10, 10, time.Minute)}, `"p0";q=10;w=60`, `"p0";r=0;t=6`) // refused: when one more is there
-	f([]int64{0}, []limiter.Rate{per(1, 5, 1500*time.Millisecond)}, `"p0";q=1;w=2`, `"p0";r=4;t=2`)
-	// The tightest first: the least share left; the others in their order.
-	f([]int64{0, 8, 0}, []limiter.Rate{per(10, 10, time.Second), per(10, 10, time.Second), per(10, 10, time.Second)},
-		`"p1";q=10;w=1, "p0";q=10;w=1, "p2";q=10;w=1`, `"p1";r=1;t=1, "p0";r=9;t=1, "p2";r=9;t=1`)
-	f([]int64{0, 0}, []limiter.Rate{per(1000, 1000, time.Second), per(10, 10, time.Second)},
-		`"p1";q=10;w=1, "p0";q=1000;w=1`, `"p1";r=9;t=1, "p0";r=999;t=1`)
-	// A refused one is the tightest, and the others show what they have without this request.
-	f([]int64{0, 2}, []limiter.Rate{per(10, 10, time.Second), per(2, 2, time.Minute)},
-		`"p1";q=2;w=60, "p0";q=10;w=1`, `"p1";r=0;t=30, "p0";r=10;t=0`)
-	// Policies in shadow are nobody's business.
-	f([]int64{0, 5}, []limiter.Rate{per(10, 10, time.Second), per(5, 5, time.Second)}, `"p0";q=10;w=1`, `"p0";r=9;t=1`, 1)
-	f([]int64{5}, []limiter.Rate{per(5, 5, time.Second)}, "", "", 0)
-	f(nil, nil, "", "")
-}
-
-func TestLegacyRateLimitFields(t *testing.T) {
-	x, _ := limited(t, []int64{3, 0}, []limiter.Rate{{N: 10, Per: time.Minute, Burst: 20}, {N: 100, Per: time.Second, Burst: 100}})
-	x.snap.headers = config.Headers{RateLimit: "off", Legacy: true}
-	if got, want := string(x.appendLimits(nil)), "X-RateLimit-Limit: 10\r\nX-RateLimit-Remaining: 16\r\nX-RateLimit-Reset: 24\r\n"; got != want {
-		t.Errorf("got %q, want %q", got, want)
-	}
-	x.snap.headers = config.Headers{RateLimit: "off"}
-	if got := x.appendLimits(nil); len(got) != 0 {
-		t.Errorf("got %q", got)
-	}
-}
-
-// TestRateLimitFieldsParse holds the fields against the standard's grammar and the limiters' own answers.
-func TestRateLimitFieldsParse(t *testing.T) {
-	rapid.Check(t, func(rt *rapid.T) {
-		n := rapid.IntRange(1, 5).Draw(rt, "policies")
-		spent, rates := make([]int64, n), make([]limiter.Rate, n)
-		for i := range rates {
-			rates[i] = limiter.Rate{N: rapid.Int64Range(1, 1000).Draw(rt, "limit"), Per: time.Duration(rapid.Int64Range(1, 100_000).Draw(rt, "ms")) * time.Millisecond}
-			rates[i].Burst = rapid.Int64Range(1, 50).Draw(rt, "burst")
-			spent[i] = rapid.Int64Range(0, 51).Draw(rt, "spent")
-		}
-		x, refused := limited(t, spent, rates)
-		lines := string(x.appendLimits(nil))
-		var sets [2][]item
-		for i, name := range []string{"RateLimit-Policy", "RateLimit"} {
-			v, times := headerOf(lines, name)
-			items, err := parseItems(v)
-			if err != nil || times != 1 || len(items) != n {
-				rt.Fatalf("%s: %q, %d times: %v", name, v, times, err)
-			}
-			sets[i] = items
-		}
-		ds := x.charge.Decisions()
-		share := func(i int) float64 { return float64(ds[i].Left) / float64(rates[i].Burst) }
-		for k, state := range sets[1] {
-			if state.name != sets[0][k].name {
-				rt.Fatalf("the fields name other policies: %q", lines)
-			}
-			var i int
-			if _, err := fmt.Sscanf(state.name, "p%d", &i); err != nil {
-				rt.Fatal(err)
-			}
-			q := rates[i].N
-			if d := rates[i].Per; d < time.Second {
-				q = int64(float64(q) * (float64(time.Second) / float64(d)))
-			}
-			if state.params["r"] != max(0, ds[i].Left) || sets[0][k].params["q"] != q {
-				rt.Fatalf("%q of %+v, decision %+v", lines, rates[i], ds[i])
-			}
-			if k == 0 && refused >= 0 && i != refused && ds[i].OK {
-				rt.Fatalf("p%d refused, but %q", refused, lines)
-			}
-			var first int
-			fmt.Sscanf(sets[1][0].name, "p%d", &first) //nolint:errcheck // it was parsed above
-			if ds[first].OK && share(first) > share(i)+1e-9 {
-				rt.Fatalf("p%d is tighter than the first: %q", i, lines)
-			}
-		}
-	})
-}
-
-func TestRetryAfter(t *testing.T) {
-	f := func(v Verdict, lo, hi int64) {
-		t.Helper()
-		seen := map[int64]bool{}
-		for range 500 {
-			got := retryAfter(&v)
-			if got < lo || got > hi {
-				t.Fatalf("%v %v: %d, want %d to %d", v.Reason, v.Decision.Retry, got, lo, hi)
-			}
-			seen[got] = true
-		}
-		if int64(len(seen)) < min(hi-lo+1, 2) {
-			t.Errorf("%v %v: no jitter", v.Reason, v.Decision.Retry)
-		}
-	}
-	refusal := func(d time.Duration) Verdict { return Verdict{Reason: Limited, Decision: limiter.Decision{Retry: d}} }
-	f(refusal(1), 1, 2)
-	f(refusal(time.Second), 1, 2)
-	f(refusal(time.Second+1), 2, 3)
-	f(refusal(10*time.Second), 10, 12)
-	f(refusal(100*time.Second), 100, 111)
-	f(refusal(time.Hour), 3600, 3660)
-	f(refusal(31*24*time.Hour), 31*86400, 31*86400+60)
-	f(Verdict{Reason: Shed, Retry: time.Hour}, 3600, 3660)
-	f(refusal(limiter.Never), 0, 0)
-	f(Verdict{Reason: BreakerOpen}, 1, 3)
-	f(Verdict{Reason: NoEndpoint}, 1, 3)
-	f(Verdict{Reason: QueueFull}, 1, 3)
-	f(Verdict{Reason: NoRoute}, 0, 0)
-	f(Verdict{Reason: UpstreamError}, 0, 0)
-}
 
 // TestRefusals renders any verdict: the body is valid JSON that says what the head says.
 func TestRefusals(t *testing.T) {
 	details := []string{"", "no route matches this host, path and method", `path has a backslash (\ or %5C)`, "TRACE is not served"}
-	for _, d := range faultDetail {
-		details = append(details, d)
+	for f := range pool.FaultTunnel + 1 {
+		details = append(details, f.String())
 	}
+	g := newGateway(t, "routes: [{name: other, match: {path: /other}, respond: {body: x}}]")
 	rapid.Check(t, func(rt *rapid.T) {
-		x, refused := limited(t, []int64{1}, []limiter.Rate{{N: 1, Per: time.Duration(rapid.Int64Range(1, 1e12).Draw(rt, "per")), Burst: 1}})
-		v := Verdict{Reason: Reason(rapid.IntRange(1, int(reasons)-1).Draw(rt, "reason")), Detail: rapid.SampledFrom(details).Draw(rt, "detail")}
+		v := verdict.Verdict{Reason: verdict.Reason(rapid.IntRange(1, int(verdict.Reasons)-1).Draw(rt, "reason")), Detail: rapid.SampledFrom(details).Draw(rt, "detail")}
 		if rapid.Bool().Draw(rt, "own status") {
 			v.Status = rapid.IntRange(400, 599).Draw(rt, "status")
 		}
-		if v.Reason == Limited {
-			v.Policy, v.Variant, v.Decision = x.uses[refused].p, x.uses[refused].v, x.charge.Decisions()[refused]
+		if v.Reason == verdict.Limited {
+			v.Limit, v.Retry = &verdict.Limit{Policy: "p0", Quoted: `"p0"`, Allows: "1 per 1s"}, time.Duration(rapid.Int64Range(1, 1e12).Draw(rt, "retry"))
 		}
-		x.identify()
-		x.refuse(x.blankReply(), &v)
+		var id string
+		afterServe(g, func(x *exchange, _ verdict.Verdict) {
+			id = strings.Clone(x.request.ID())
+			x.refuse(v)
+		})
+		c := newTrip("GET", "/").run(g)
+		if v.Reason == verdict.ClientGone && c.out.Len() == 0 {
+			return
+		}
 		var p struct {
 			Type, Title, Reason, Detail string
 			Status                      int
@@ -192,47 +50,36 @@ func TestRefusals(t *testing.T) {
 			Violated                    []string `json:"violated-policies"`
 			RetryMS                     int64    `json:"retry_after_ms"`
 		}
-		if err := json.Unmarshal(x.reply.Body, &p); err != nil {
-			rt.Fatalf("%v: %s", err, x.reply.Body)
+		if err := json.Unmarshal([]byte(c.body), &p); err != nil {
+			rt.Fatalf("%v: %s", err, c.body)
 		}
-		if p.Reason != v.Reason.String() || p.Title == "" || p.Status != x.reply.Status || p.RequestID != string(x.requestID[:x.idLen]) || v.Policy == nil && p.Detail != v.Detail {
+		if p.Reason != v.Reason.String() || p.Title == "" || p.Status != c.status || p.RequestID != id || v.Limit == nil && p.Detail != v.Detail {
 			rt.Fatalf("%+v of %+v", p, v)
 		}
 		want := v.Reason.String()
-		if v.Reason == Limited {
+		if v.Reason == verdict.Limited {
 			want += `; policy="p0"`
-			if len(p.Violated) != 1 || p.Violated[0] != "p0" || p.RetryMS != int64((v.Decision.Retry+999_999)/time.Millisecond) {
+			if len(p.Violated) != 1 || p.Violated[0] != "p0" || p.RetryMS != int64((v.Retry+999_999)/time.Millisecond) {
 				rt.Fatalf("%+v of %+v", p, v)
 			}
 		}
-		head := string(x.reply.Head)
-		if got, n := headerOf(head, "Weir-Reason"); got != want || n != 1 {
-			rt.Fatalf("Weir-Reason is %q, %d times, want %q", got, n, want)
-		}
-		if got, _ := headerOf(head, "Content-Type"); got != "application/problem+json" {
-			rt.Fatalf("Content-Type is %q", got)
-		}
-		if !strings.HasSuffix(head, "\r\n") || strings.Contains(head, "\r\n\r\n") {
-			rt.Fatalf("head %q", head)
+		if !slices.Equal(c.header["Weir-Reason"], []string{want}) || c.header.Get("Content-Type") != "application/problem+json" || !c.whole {
+			rt.Fatalf("%q, want the reason %q", &c.out, want)
 		}
 	})
 }
 
 func TestPlainRefusal(t *testing.T) {
-	x, _ := limited(t, []int64{1}, []limiter.Rate{{N: 1, Per: time.Hour, Burst: 1}})
-	x.car.(*fakeCarrier).fields = map[string]string{"accept": "text/plain, */*"}
-	v := Verdict{Reason: Limited, Policy: x.uses[0].p, Variant: x.uses[0].v, Decision: x.charge.Decisions()[0]}
-	x.refuse(x.blankReply(), &v)
-	if got := string(x.reply.Body); got != "Quota exceeded (policy p0)\n" {
-		t.Errorf("body %q", got)
+	const yaml = "routes: [{name: all, respond: {body: x}}]\npolicies: [{name: p0, limit: 1, window: 1h}]\n"
+	g := newGateway(t, yaml)
+	newTrip("GET", "/").run(g)
+	c := newTrip("GET", "/", "Accept: text/plain, */*").run(g)
+	if c.body != "Quota exceeded (policy p0)\n" || !strings.HasPrefix(c.header.Get("Content-Type"), "text/plain") {
+		t.Errorf("%q", &c.out)
 	}
-	if got, _ := headerOf(string(x.reply.Head), "Content-Type"); !strings.HasPrefix(got, "text/plain") {
-		t.Errorf("Content-Type is %q", got)
-	}
-	x.snap.headers.Reason = false
-	x.refuse(x.blankReply(), &v)
-	if got, n := headerOf(string(x.reply.Head), "Weir-Reason"); n != 0 {
-		t.Errorf("Weir-Reason is %q though it is off", got)
+	reload(t, g, yaml+"headers: {reason: false}")
+	if c := newTrip("GET", "/").run(g); c.status != 429 || c.header["Weir-Reason"] != nil {
+		t.Errorf("with Weir-Reason off: %q", &c.out)
 	}
 }
 
@@ -244,19 +91,18 @@ routes:
   - {name: json, match: {path: /json}, respond: {body: "{}", headers: [{name: content-type, value: application/json}, {name: X-A, value: b}]}}
   - {name: empty, match: {path: /empty}, respond: {status: 204}}
   - {name: moved, match: {path: "/old/*"}, redirect: {status: 308, to: "https://${host}/new${uri}"}}
-  - {name: back, match: {path: /back}, redirect: {to: "/login?from=${path}&who=${who}"}}
+  - {name: back, match: {path: /back}, redirect: {to: "/login?from=${path}&who=${who}"}, response: {set: [{name: x-a, value: b}]}}
 policies: [{name: all, limit: 10, window: 10s}]
 `)
 	f := func(path string, status int, body string, fields ...string) {
 		t.Helper()
-		c := request("GET", path)
-		c.query = "q=1"
-		var head string
-		var got Reply
-		c.refuse = func(r *Reply) { got, head = *r, string(r.Head) }
-		g.serve(g.exchange(c))
-		if got.Status != status || string(got.Body) != body {
-			t.Errorf("%s: %d %q, want %d %q", path, got.Status, got.Body, status, body)
+		c := newTrip("GET", path+"?q=1").run(g)
+		head := c.out.String()
+		if date, err := http.ParseTime(c.header.Get("Date")); err != nil || time.Since(date) < -time.Second || time.Since(date) > time.Minute {
+			t.Errorf("%s: Date is %v: %v", path, date, err)
+		}
+		if c.status != status || c.body != body {
+			t.Errorf("%s: %d %q, want %d %q", path, c.status, c.body, status, body)
 		}
 		for _, want := range append(fields, `RateLimit-Policy: "all";q=10;w=10`) {
 			if !strings.Contains("\r\n"+head, "\r\n"+want) {
@@ -268,12 +114,84 @@ policies: [{name: all, limit: 10, window: 10s}]
 	f("/json", 200, "{}", "content-type: application/json\r\n", "X-A: b\r\n")
 	f("/empty", 204, "")
 	f("/old/a", 308, "", "Location: https://test.local/new/old/a?q=1\r\n")
-	f("/back", 302, "", "Location: /login?from=/back&who=you\r\n")
+	f("/back", 302, "", "Location: /login?from=/back&who=you\r\n", "x-a: b\r\n")
 }
 
-func TestDateIsNow(t *testing.T) {
-	got, err := time.Parse(time.RFC1123, string(appendDate(nil)))
-	if d := time.Since(got); err != nil || d < -time.Second || d > time.Minute {
-		t.Errorf("%v, %v", got, err)
+// TestGRPCRefusals: a gRPC client gets a status of its own protocol, in trailers alone; others do not.
+func TestGRPCRefusals(t *testing.T) {
+	ill := "  - {name: ill, health: {panic: 0%}, endpoints: [{address: 'nowhere.invalid:80'}]}\n"
+	g := offlineGateway(t, "pools:\n"+ill+`routes:
+  - {name: limited, match: {path: /limited}, respond: {body: x}}
+  - {name: ill, match: {path: /ill}, pool: ill}
+policies: [{name: none, limit: 1, window: 1h, cost: 2, routes: [limited]}]
+`)
+	p := pair{&http.Client{Transport: &http.Transport{Protocols: protocols("h2c"), DisableCompression: true}}, "http://" + front(t, g)}
+	t.Cleanup(p.client.CloseIdleConnections)
+	f := func(path, contentType string, status int, code, message string, soonest, latest int) {
+		t.Helper()
+		req, _ := http.NewRequest("POST", p.url+path, strings.NewReader("\x00\x00\x00\x00\x00"))
+		req.Header.Set("Content-Type", contentType)
+		resp, err := p.client.Do(req)
+		if err != nil {
+			t.Fatal(err)
+		}
+		b, err := io.ReadAll(resp.Body)
+		resp.Body.Close()
+		if resp.StatusCode != status || resp.Header.Get("Grpc-Status") != code || !strings.HasPrefix(resp.Header.Get("Grpc-Message"), message) || err != nil || (code != "") != (len(b) == 0) {
+			t.Errorf("%s: %d %v %q %v", path, resp.StatusCode, resp.Header, b, err)
+		}
+		if ms, err := strconv.Atoi(resp.Header.Get("Grpc-Retry-Pushback-Ms")); (err == nil) != (code != "") || ms < soonest || ms > latest {
+			t.Errorf("%s: pushback %q", path, resp.Header.Get("Grpc-Retry-Pushback-Ms"))
+		}
 	}
+	f("/limited", "application/grpc", 200, "8", "Quota exceeded: policy none allows", -1, -1)
+	f("/limited", "application/json", 429, "", "", 0, 0)
+	f("/ill", "application/grpc+proto", 200, "14", "No endpoint is available", 1000, 3000)
+	f("/nowhere", "application/grpc", 200, "12", "No route matches", -1, -1)
+	counted := g.hub.Route("limited")
+	for end := time.Now().Add(5 * time.Second); counted.GRPC(8) != 1 || g.Snapshot().noRoute.GRPC(12) != 1; time.Sleep(time.Millisecond) {
+		if time.Now().After(end) { // a request is counted when its client has the answer already
+			t.Fatalf("%d and %d are counted", counted.GRPC(8), g.Snapshot().noRoute.GRPC(12))
+		}
+	}
+}
+
+// TestPushback: a client is told when it may try again, never sooner than that can work, and to leave it where it cannot, or not in the time
+// that the client has.
+func TestPushback(t *testing.T) {
+	rules := newGateway(t, "routes: [{name: all, respond: {body: x}}]").Snapshot().Rules
+	limited := func(retry time.Duration) verdict.Verdict {
+		return verdict.Verdict{Reason: verdict.Limited, Retry: retry}
+	}
+	f := func(name string, v verdict.Verdict, timeout string, soonest, latest int64, ok bool) {
+		t.Helper()
+		r, _ := request.Parse(rules, new(tls.Conn), "POST / HTTP/1.1\r\nHost: a\r\nGrpc-Timeout: "+timeout+"\r\n\r\n")
+		var least, most int64 = 1 << 40, -2
+		for range 2000 {
+			ms, is := pushback(v, pool.ClientDeadline(r).Sub(r.Start))
+			if is != ok {
+				t.Fatalf("%s: %v", name, is)
+			}
+			least, most = min(least, ms), max(most, ms)
+		}
+		if least < soonest || most > latest || latest-soonest > 1000 && most-least < (latest-soonest)*9/10 {
+			t.Errorf("%s: %d to %d ms, want %d to %d", name, least, most, soonest, latest)
+		}
+	}
+	f("a limit", limited(time.Second), "", 1000, 1150, true)
+	f("less than a millisecond", limited(time.Microsecond), "", 1, 51, true)
+	f("an hour", limited(time.Hour), "", 3_600_000, 3_660_000, true)
+	f("never", limited(limiter.Never), "", -1, -1, true)
+	f("longer than clients count", limited(100*24*time.Hour), "", -1, -1, true)
+	f("when others are done", limited(limiter.Unknown), "", 1000, 3000, true)
+	f("longer than the client waits", limited(10*time.Second), "5S", -1, -1, true)
+	f("while the client waits", limited(10*time.Second), "1M", 10_000, 11_050, true)
+	f("shed", verdict.Verdict{Reason: verdict.Shed, Retry: 2 * time.Second}, "", 2000, 5000, true)
+	f("no room", verdict.Verdict{Reason: verdict.QueueFull}, "", 1000, 3000, true)
+	f("nobody there", verdict.Verdict{Reason: verdict.NoEndpoint}, "", 1000, 3000, true)
+	f("too large", verdict.Verdict{Reason: verdict.TooLarge}, "", -1, -1, true)
+	f("a bad token", verdict.Verdict{Reason: verdict.Unauthenticated}, "", -1, -1, true)
+	f("no keys yet", verdict.Verdict{Reason: verdict.Unauthenticated, Status: 503}, "", 1000, 3000, true)
+	f("what an endpoint may have done", verdict.Verdict{Reason: verdict.UpstreamError}, "", 0, 0, false)
+	f("what an endpoint may do still", verdict.Verdict{Reason: verdict.UpstreamTimeout}, "", 0, 0, false)
 }

@@ -10,81 +10,7 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
-
-	"pgregory.net/rapid"
-
-	"weir/config"
 )
-
-func TestQueryRewrite(t *testing.T) {
-	c := config.QueryRewrite{
-		Set:    []config.QueryValue{{Name: "tenant", Value: "${tenant}"}},
-		Add:    []config.QueryValue{{Name: "a b", Value: "from ${query}"}},
-		Remove: []string{"debug", "x.y"},
-	}
-	f := func(query, want string) {
-		t.Helper()
-		r := request("GET", "/")
-		r.query = query
-		x := dimExchange(r, "a&b=é")
-		if got := string(compileQuery(&c, dimNames("tenant")).append([]byte("/"), x)); got != "/?"+want {
-			t.Errorf("%q became %q, want %q", query, got, want)
-		}
-	}
-	const tenant = "tenant=a%26b%3D%C3%A9&a%20b=from%20"
-	f("", tenant)
-	f("q=1&r", "q=1&r&"+tenant+"q%3D1%26r")
-	f("tenant=x&q=1&tenant", "q=1&"+tenant+"tenant%3Dx%26q%3D1%26tenant")
-	f("tenant[]=x", tenant+"tenant%5B%5D%3Dx")
-	f("ten%61nt=x", tenant+"ten%2561nt%3Dx")
-	f("+tenant=x", tenant+"%2Btenant%3Dx")
-	f("q=1;tenant=x", tenant+"q%3D1%3Btenant%3Dx")
-	f("debug&x_y=1&&xy=1", "xy=1&"+tenant+"debug%26x_y%3D1%26%26xy%3D1")
-	none := compileQuery(&config.QueryRewrite{Remove: []string{"q"}}, dimNames())
-	r := request("GET", "/")
-	if r.query = "q=1"; len(none.append(nil, dimExchange(r))) != 0 {
-		t.Error("a query with nothing in it has a question mark")
-	}
-	if compileQuery(&config.QueryRewrite{}, nil) != nil {
-		t.Error("nothing to change is something")
-	}
-}
-
-// checkQuery holds a rewriting to what it promises: whatever comes, nobody reads another value than the one that is set, and what it adds is
-// one parameter.
-func checkQuery(t interface{ Fatalf(string, ...any) }, query, value string) {
-	q := compileQuery(&config.QueryRewrite{Set: []config.QueryValue{{Name: "k", Value: "${v}"}}, Remove: []string{"gone"}}, dimNames("v"))
-	r := request("GET", "/")
-	r.query = query
-	got := string(q.append(nil, dimExchange(r, value)))
-	clean := string(appendClean(nil, value))
-	if v, ok := queryParam(strings.TrimPrefix(got, "?"), "k"); !ok || v != clean {
-		t.Fatalf("%q became %q: k is %q, want %q", query, got, v, clean)
-	}
-	if why := paramFault(got[1:], "k", false); why != "" {
-		t.Fatalf("%q became %q: k %s", query, got, why)
-	}
-	if _, ok := queryParam(got[1:], "gone"); ok {
-		t.Fatalf("%q became %q", query, got)
-	}
-}
-
-func TestQueryRewriteIsWhatIsRead(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		query := rapid.StringOf(rapid.SampledFrom([]rune("kgone%6bB[]=&;+. _"))).Draw(t, "query")
-		checkQuery(t, query, string(rapid.SliceOfN(rapid.Byte(), 1, 8).Draw(t, "value")))
-	})
-}
-
-func FuzzQueryRewrite(f *testing.F) {
-	f.Add("k=1&gone=2&k[]=3;k=4", "v")
-	f.Add("%6b=1&+k=2", "a&k=b")
-	f.Fuzz(func(t *testing.T, query, value string) {
-		if value != "" {
-			checkQuery(t, query, value)
-		}
-	})
-}
 
 // TestSentMethod: what endpoints get, and what of it counts.
 func TestSentMethod(t *testing.T) {
@@ -149,36 +75,24 @@ func TestSentMethodSaysItHasNoBody(t *testing.T) {
 
 // TestSentMethodIsWhatIsRetried: a request that endpoints get as POST is sent once, whatever the client's method is.
 func TestSentMethodIsWhatIsRetried(t *testing.T) {
-	f := func(method, sent string, tries int) {
+	f := func(method, sent string, tries int64) {
 		t.Helper()
-		g := newGateway(t, poolYAML("    retry: {budget: 100%}\n", "127.0.0.1:1", "127.0.0.1:2")+"routes: [{name: all, pool: api, rewrite: {method: "+sent+"}}]\n")
-		c := request(method, "/a")
-		c.script = []Result{{Fault: FaultReset, Sent: true}, {Status: 200, Sent: true}}
-		x := g.exchange(c)
-		if g.serve(x); len(c.picked) != tries {
-			t.Errorf("%s sent as %s: %d attempts, want %d", method, sent, len(c.picked), tries)
+		var asked atomic.Int64
+		failsFirst := func(http.ResponseWriter, *http.Request) {
+			if asked.Add(1) == 1 {
+				panic(http.ErrAbortHandler)
+			}
+		}
+		g := newGateway(t, poolYAML("    retry: {budget: 100%}\n", endpoint(t, "http1", failsFirst), endpoint(t, "http1", failsFirst))+"routes: [{name: all, pool: api, rewrite: {method: "+sent+"}}]\n")
+		tell(t, g, method+" /a HTTP/1.1", "Host: a")
+		if asked.Load() != tries {
+			t.Errorf("%s sent as %s: %d attempts, want %d", method, sent, asked.Load(), tries)
 		}
 	}
 	f("GET", "POST", 1)
 	f("POST", "PUT", 2)
 	f("POST", "GET", 2)
 	f("POST", "\"\"", 1)
-}
-
-// TestSentMethodOfTheStar: what only makes sense in its own method stays.
-func TestSentMethodOfTheStar(t *testing.T) {
-	f := func(c *fakeCarrier, want string) {
-		t.Helper()
-		x := &Exchange{car: c, route: &entry{rewrite: rewrite{method: "POST"}}}
-		if got := x.sentMethod(); got != want {
-			t.Errorf("%s %s is sent as %s", c.method, c.path, got)
-		}
-	}
-	f(request("OPTIONS", "*"), "OPTIONS")
-	f(request("OPTIONS", "/"), "POST")
-	up := request("GET", "/")
-	up.header = http.Header{"Upgrade": {"websocket"}}
-	f(up, "GET")
 }
 
 // TestSentMethodAndTheCache: a POST that endpoints get as GET neither fills the cache nor empties it; a GET that they get as POST empties it.

@@ -3,12 +3,13 @@ package gateway
 import (
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"pgregory.net/rapid"
 
-	"weir/internal/mono"
 	"weir/limiter"
 )
 
@@ -17,6 +18,8 @@ routes:
   - {name: fixed, match: {path: "/fixed/*"}, respond: {body: "hello"}}
   - {name: spare, match: {path: "/spare/*"}, pool: api, fallback: {on: [upstream_error, no_endpoint], pool: other}}
   - {name: text, match: {path: "/text/*"}, pool: api, fallback: {on: [upstream_error, limited, timeout], respond: {status: 200, body: "sorry"}}}
+  - {name: closed, match: {path: "/closed/*"}, pool: closed}
+  - {name: closed-text, match: {path: "/closed-text/*"}, pool: closed, fallback: {on: [no_endpoint], respond: {body: "sorry"}}}
   - {name: empty, match: {path: "/empty/*"}, pool: empty}
   - {name: cached, match: {path: "/cached/*"}, pool: api, cache: {enabled: true, stale_if_error: 1h}}
   - {name: cached-spare, match: {path: "/cached-spare/*"}, pool: api, cache: {enabled: true, stale_while_revalidate: 1h}, fallback: {on: [upstream_error, no_endpoint], pool: other}}
@@ -28,138 +31,103 @@ policies:
 `
 
 func settleGateway(t testing.TB) *Gateway {
-	pools := poolYAML("    retry: {attempts: 3, budget: 50%, backoff: 0s}\n    connections: {max: 4, queue: 2, queue_timeout: 0s}\n", "127.0.0.1:1", "127.0.0.1:2") +
-		"  - {name: other, breaker: {failure_threshold: 2}, endpoints: [{address: '127.0.0.1:3'}]}\n  - {name: empty, health: {panic: 0%}, endpoints: [{address: 'nowhere.invalid:80'}]}\n"
-	return newGateway(t, pools+settleYAML)
+	pools := poolYAML("    timeout: {response_header: 30ms}\n    retry: {attempts: 3, budget: 50%, backoff: 0s}\n    connections: {max: 4, queue: 2, queue_timeout: 0s}\n", obeying(t, "a"), obeying(t, "b")) +
+		"  - {name: other, breaker: {failure_threshold: 2}, endpoints: [{address: '" + obeying(t, "c") + "'}]}\n  - {name: empty, health: {panic: 0%}, endpoints: [{address: 'nowhere.invalid:80'}]}\n" +
+		"  - {name: closed, endpoints: [{address: '" + closedPort(t) + "'}]}\n"
+	return offlineGateway(t, pools+settleYAML)
 }
 
-// everythingBack checks that nobody holds anything any more.
+// everythingBack checks that no request holds anything any more.
 func everythingBack(g *Gateway) error {
-	for _, p := range g.snap.Load().pools {
-		if n := p.gate.Stats().InFlight; n != 0 {
-			return fmt.Errorf("pool %s: %d seats in use", p.name, n)
+	for _, p := range g.Snapshot().Pools.Views() {
+		if p.InUse != 0 {
+			return fmt.Errorf("pool %s: %d seats in use", p.Name, p.InUse)
 		}
-		for _, e := range p.balancer.Stats().Endpoints {
+		for _, e := range p.Endpoints {
 			if e.InFlight != 0 || e.Tunnels != 0 {
-				return fmt.Errorf("endpoint %s: %d in flight, %d tunnels", e.Name, e.InFlight, e.Tunnels)
+				return fmt.Errorf("pool %s: %d in flight, %d tunnels", p.Name, e.InFlight, e.Tunnels)
 			}
 		}
 	}
-	if s, _ := g.CacheStats(); s.Filling != 0 {
+	if s, _ := g.Cache.Stats(); s.Filling != 0 {
 		return fmt.Errorf("%d bytes on their way into the cache", s.Filling)
 	}
 	return nil
 }
 
-type stats map[string]limiter.Stats
+// soonBack is everythingBack after the cache's background requests have ended.
+func soonBack(g *Gateway) error {
+	for end := time.Now().Add(5 * time.Second); everythingBack(g) != nil && time.Now().Before(end); {
+		time.Sleep(time.Millisecond)
+	}
+	return everythingBack(g)
+}
 
-func (g *Gateway) spending() stats {
-	s := stats{}
-	for _, l := range g.LimiterStats() {
+func (g *Gateway) spending() map[string]limiter.Stats {
+	s := map[string]limiter.Stats{}
+	for _, l := range g.Snapshot().Policies.Stats() {
 		s[l.Name] = l.Stats
 	}
 	return s
 }
 
-// randomCarrier draws how an exchange goes; with panics at random places if asked.
-func randomCarrier(intn func(int) int, panics bool) *fakeCarrier {
+// randomTrip draws how an exchange goes. Some panic at their first write: in an attempt (a 103), a delivery or a refusal.
+func randomTrip(intn func(int) int) *trip {
 	pick := func(list ...string) string { return list[intn(len(list))] }
-	c := request(pick("GET", "GET", "POST"), pick("/api/a", "/spare/a", "/text/a", "/empty/a", "/fixed/a", "/nowhere", "/cached/a", "/cached/b", "/cached-spare/a"))
-	c.stored = intn(4) > 0
-	if intn(8) == 0 {
-		c.prepare = Verdict{Reason: RequestTimeout, Close: true}
+	orders := []string{"200", "404", "503", "304", "103", "reset", "garble", "long", "cut", "hang"}
+	fields := []string{"X-A: " + pick(orders...), "X-B: " + pick(orders...), "X-C: " + pick(orders[:9]...),
+		"X-Cache-Control: " + pick("max-age=60", "max-age=0", "max-age=0", "no-cache", "no-store"), pick("X-None: 1", `X-Etag: "1"`, `X-Etag: "2"`)}
+	c := newTrip(pick("GET", "GET", "POST"),
+		pick("/api/a", "/closed/a", "/spare/a", "/text/a", "/empty/a", "/closed-text/a", "/fixed/a", "/nowhere", "/cached/a", "/cached/b", "/cached-spare/a"), fields...)
+	switch intn(8) {
+	case 5, 6:
+		c.streamed()
+	case 7:
+		c.text = strings.TrimSuffix(c.text, "\r\n") + "Transfer-Encoding: chunked\r\n\r\nmalformed\r\n"
 	}
-	c.whole = intn(3) > 0
-	c.answer = map[string]string{"cache-control": pick("max-age=60", "max-age=0", "max-age=0", "no-cache", "no-store")}
-	if intn(2) == 0 {
-		c.answer["etag"] = pick(`"1"`, `"2"`)
-	}
-	c.script = nil
-	for range 4 {
-		switch n := intn(10); {
-		case n == 9:
-			c.script = append(c.script, Result{Status: 304, Sent: true})
-		case n < 3:
-			c.script = append(c.script, Result{Status: []int{200, 404, 503}[n], Sent: true})
-		case n == 3:
-			c.script = append(c.script, Result{Fault: FaultConnect})
-		default:
-			c.script = append(c.script, Result{Fault: Fault(1 + intn(int(FaultAborted))), Sent: true})
-		}
-	}
-	if panics {
-		switch intn(6) {
-		case 0:
-			c.deliver = func() { panic("deliver") }
-		case 1:
-			first := true
-			c.refuse = func(*Reply) {
-				if first {
-					first = false
-					panic("answer")
-				}
-			}
-		case 2:
-			c.onTry = func(n int) {
-				if n == 2 {
-					panic("attempt")
-				}
-			}
+	if intn(4) == 3 {
+		c.onWrite = func() {
+			c.onWrite = nil
+			panic("write")
 		}
 	}
 	return c
 }
 
-// TestSettle drives random exchanges, one after the other, and looks after each: everything was given back, one answer was
-// given, and the limiters got their units back exactly if nothing was sent and no limit was the reason.
+// TestSettle checks after each random exchange that everything was given back and one response was sent. The limiters get their
+// units back exactly if the request was refused, nothing was sent, and no limit was the reason.
 func TestSettle(t *testing.T) {
+	t.Parallel()
 	g := settleGateway(t)
+	attempts := func() int { return attemptsAt(g, 0) + attemptsAt(g, 1) }
 	rapid.Check(t, func(rt *rapid.T) {
-		before := g.spending()
-		panics := rapid.Bool().Draw(rt, "panics")
-		c := randomCarrier(func(n int) int { return rapid.IntRange(0, n-1).Draw(rt, "choice") }, panics)
-		x := g.exchange(c)
-		g.serve(x)
-		if err := everythingBack(g); err != nil {
-			rt.Fatalf("%v after %+v", err, x.verdict)
+		before, tried := g.spending(), attempts()
+		c := randomTrip(func(n int) int { return rapid.IntRange(0, n-1).Draw(rt, "choice") })
+		panics := c.onWrite != nil
+		c.run(g)
+		if err := soonBack(g); err != nil {
+			rt.Fatal(err)
 		}
-		if !x.settled {
-			rt.Fatal("not settled")
-		}
-		if c.done+c.replies != 1 && x.verdict.Reason != Internal {
-			rt.Fatalf("%d delivered and %d replied", c.done, c.replies)
-		}
-		if c.status == 0 {
-			rt.Fatal("nobody answered")
-		}
-		if begun := x.verdict.Reason == Internal && c.done > 0; c.aborted > 0 != begun { // an answer that broke off is not the end of a message
-			rt.Fatalf("%d times aborted after %+v", c.aborted, x.verdict)
-		}
-		sent := false
-		for i := range c.picked {
-			sent = sent || c.scripted(i).Sent
-		}
-		spent := len(x.uses) > 0 && x.verdict.Reason != Limited
-		refund := spent && !sent && x.verdict.Reason != Pass && !x.consoled
-		if panics && x.verdict.Reason == Internal && x.sent != sent { // it panicked before it could tell
+		if panics { // see TestPanics
 			return
 		}
+		if !c.whole && !strings.Contains(c.text, ": cut") {
+			rt.Fatalf("not one whole response: %.300q", &c.out)
+		}
+		reason, sent := c.header.Get("Weir-Reason"), attempts() > tried
+		refund := !sent && reason != "" && c.status != 429
 		for name, s := range g.spending() {
 			got := s.Refunded - before[name].Refunded
 			if got > 1 || got == 1 && !refund || refund && got == 0 && s.Allowed > before[name].Allowed {
-				rt.Fatalf("%s: %d refunds, want %v; sent %v, %+v", name, got, refund, sent, x.verdict)
+				rt.Fatalf("%s: %d refunds, want %v; sent %v, %q", name, got, refund, sent, reason)
 			}
-		}
-		charge := fmt.Sprintf("%+v", &x.charge) // settle happens once: whoever calls it again changes nothing
-		g.settle(x)
-		if fmt.Sprintf("%+v", &x.charge) != charge || everythingBack(g) != nil {
-			rt.Fatal("a second settle did something")
 		}
 	})
 }
 
 // TestSettleConcurrently is the same with many at once: seats and connections run out, and afterwards all is free.
 func TestSettleConcurrently(t *testing.T) {
+	t.Parallel()
 	g := settleGateway(t)
 	before := g.hub.Panics().Value()
 	var tasks sync.WaitGroup
@@ -167,17 +135,16 @@ func TestSettleConcurrently(t *testing.T) {
 		tasks.Go(func() {
 			r := rand.New(rand.NewPCG(uint64(i), 1))
 			for range 500 {
-				c := randomCarrier(r.IntN, true)
-				x := g.exchange(c)
-				g.serve(x)
-				if !x.settled || c.status == 0 {
-					t.Errorf("not settled, or not answered: %+v", x.verdict)
+				c := randomTrip(r.IntN)
+				mayBreak := c.onWrite != nil || strings.Contains(c.text, ": cut")
+				if !c.run(g).whole && !mayBreak {
+					t.Errorf("not one whole response: %.300q", &c.out)
 				}
 			}
 		})
 	}
 	tasks.Wait()
-	if err := everythingBack(g); err != nil {
+	if err := soonBack(g); err != nil {
 		t.Error(err)
 	}
 	if g.hub.Panics().Value() == before {
@@ -187,36 +154,71 @@ func TestSettleConcurrently(t *testing.T) {
 
 // TestSeatsRunOut: a pool that is full refuses, gives the charge back, and has room again afterwards.
 func TestSeatsRunOut(t *testing.T) {
-	g := newGateway(t, poolYAML("    connections: {max: 1, queue: 0}\n", "127.0.0.1:1")+"routes: [{name: all, pool: api}]\npolicies: [{name: all, limit: 10, window: 1h}]")
-	first := request("GET", "/")
-	first.deliver = func() {
-		second := request("GET", "/")
-		second.refuse = func(*Reply) {
+	g := newGateway(t, poolYAML("    connections: {max: 1, queue: 0}\n", obeying(t, "a"))+"routes: [{name: all, pool: api}]\npolicies: [{name: all, limit: 10, window: 1h}]")
+	first := newTrip("GET", "/", "X-A: long")
+	first.onWrite = func() {
+		first.onWrite = nil
+		second := newTrip("GET", "/")
+		second.onWrite = func() {
 			if s := g.spending()["all"]; s.Refunded != 1 {
 				t.Errorf("%d refunds when the client is answered: its next request would find them missing", s.Refunded)
 			}
 		}
-		x := g.exchange(second)
-		g.serve(x)
-		if second.status != 503 || x.verdict.Reason != QueueFull {
-			t.Errorf("status %d, %v", second.status, x.verdict.Reason)
+		second.run(g)
+		if second.status != 503 || second.header.Get("Weir-Reason") != "queue_full" {
+			t.Errorf("status %d, %v", second.status, second.header.Get("Weir-Reason"))
 		}
 		if s := g.spending()["all"]; s.Refunded != 1 {
 			t.Errorf("%d refunds", s.Refunded)
 		}
 	}
-	g.serve(g.exchange(first))
+	first.run(g)
 	if first.status != 200 {
 		t.Errorf("status %d", first.status)
 	}
-	p := g.snap.Load().policies[0]
-	x := g.exchange(request("GET", "/"))
-	x.use(p, true)
-	u := x.uses[0]
-	if d := u.v.limiter.Peek(u.key, 1, mono.Now()); d.Left != 8 {
-		t.Errorf("%d left after one request of 10, want 8 after the next", d.Left)
+	if n := unitsLeft(g); n != 9 {
+		t.Errorf("%d left after one request of 10", n)
 	}
 	if err := everythingBack(g); err != nil {
 		t.Error(err)
+	}
+}
+
+// A panic before the response gives a 500. A later one cuts the response. Neither leaks, even if the 500 panics too.
+func TestPanics(t *testing.T) {
+	g := newGateway(t, poolYAML("", obeying(t, "a"))+"routes: [{name: all, pool: api}]\n")
+	f := func(name, order string, first, last, status int) {
+		t.Helper()
+		c, writes := newTrip("GET", "/", "X-A: "+order), 0
+		c.onWrite = func() {
+			if writes++; writes >= first && writes <= last {
+				panic(name)
+			}
+		}
+		func() {
+			if last > first {
+				defer func() { _ = recover() }() // as the listener does
+			}
+			c.run(g)
+		}()
+		if err := everythingBack(g); err != nil || c.status != status || c.whole != (status == 500) {
+			t.Errorf("%s: status %d, whole %v: %v", name, c.status, c.whole, err)
+		}
+	}
+	f("in an attempt", "103", 1, 1, 500)
+	f("in a refusal", "reset", 1, 2, 0)
+	f("before the head", "200", 1, 2, 0)
+	f("in the body", "long", 2, 2, 200)
+	f("twice", "103", 1, 2, 0)
+
+	// The connection ends too, or a client that keeps it alive would wait for ever.
+	c := &trip{text: strings.Repeat("GET / HTTP/1.1\r\nHost: a\r\nX-A: long\r\n\r\n", 2)}
+	c.onWrite = func() {
+		c.onWrite = nil
+		panic("write")
+	}
+	before := attemptsAt(g, 0)
+	if c.run(g).whole || attemptsAt(g, 0) != before+1 {
+		t.Error("the connection went on after a panic")
 	}
 }

@@ -1,185 +1,132 @@
 package gateway
 
 import (
-	"net/netip"
-	"regexp"
-	"time"
+	"math/rand/v2"
 
-	"weir/balancer"
 	"weir/config"
 	"weir/gateway/cache"
+	"weir/gateway/caching"
+	"weir/gateway/client"
+	"weir/gateway/pace"
+	"weir/gateway/policy"
+	"weir/gateway/pool"
+	"weir/gateway/relay"
+	"weir/gateway/request"
 	"weir/gateway/route"
-	"weir/internal/http1"
-	"weir/jwt"
-	"weir/shaping"
-	"weir/strict"
+	"weir/gateway/verdict"
 	"weir/telemetry"
 )
 
-// Snapshot is one compiled configuration. It is immutable, and whatever it points to that changes stands in live.
+// Snapshot is one compiled configuration. It is immutable: whatever changes belongs to the gateway's registries.
 type Snapshot struct {
-	conf       *config.Config
-	table      *route.Table
-	routes     []*entry
-	dims       []dimension
-	keyDim     int // the dimension `key`
-	trusted    []netip.Prefix
-	policies   []*policy
-	everywhere *index        // of policies for all routes
-	nested     bool          // some policy has a parent
-	tokens     *jwt.Verifier // nil: no dimension comes from a token
-	store      *strict.Store // nil: policies of scope: strict go by on_outage
-	tokenField string        // lower-case name of the header field
-	pools      []*poolConf
-	room       room
-	cache      *cache.Cache // nil: no route has one
-	pacings    []*pacingConf
-	pressure   *pressureConf // nil: nothing goes by load
-	hints      bool          // peers' pressure and breakers count
-	listeners  map[string]*Listener
-	headers    config.Headers
-	spoofable  []string // lower-case header names of ours whose underscore spellings are removed
-	odd        bool     // some of them have other signs than letters, digits and -
-	params     []string // query parameters that limits go by
-	cookies    []string // cookies that limits go by
-	single     []string // lower-case names of header fields that dimensions are read from
-	noRoute    *telemetry.Route
+	Conf     *config.Config
+	Rules    *request.Rules
+	Table    *route.Table
+	Routes   []*Route // in the order of Table's rules
+	Policies *policy.Set
+	Pools    *pool.Set
+	Shaping  *pace.Set
 
-	comparesEscapes bool // limits see the path with its escapes
-
-	fixed int64 // bytes of limiters before their first bucket
-
-	plan *plan // what Install has to do
+	listeners client.Listeners
+	cache     *cache.Cache // nil: no route has one
+	verifier  string       // the identity of Rules.Tokens
+	noRoute   *telemetry.Route
 }
 
-// Config returns what the snapshot was compiled from.
-func (s *Snapshot) Config() *config.Config { return s.conf }
+// Discard frees a snapshot that will not be installed.
+func (s *Snapshot) Discard() { s.Pools.Discard() }
 
-// Listener is what connections of a listener must keep to.
-type Listener struct {
-	Name          string
-	RedirectHTTPS bool
-	RedirectPort  int
-	HTTP2         bool
-	Streams       int // of HTTP/2, open at once on a connection
-	Resets        int // requests of HTTP/2 given up, at once on a connection
-	ControlFrames int // frames of HTTP/2 that ask for nothing, at once on a connection
-	Limits        http1.Limits
-	HeaderTimeout time.Duration
-	IdleTimeout   time.Duration
-	Body          int64 // bytes; 0 is unlimited
-	slowest       bodyLimits
-	floods        [len(floodNames)]*telemetry.Counter
+// Route is a compiled route.
+type Route struct {
+	relay.Route
+	Targets    []Target       // none: the route answers by itself
+	Cache      *caching.Route // nil: none
+	HoldsSeat  bool           // until the response is sent, not only until it begins
+	WantsToken bool           // something depends on a token, so a bad one is refused
+	FallsBack  [verdict.Reasons]bool
+
+	policies         *policy.Route
+	shaping          *pace.Rule // nil: none
+	priority         request.Priority
+	priorityFrom     *request.Dimension // nil: all requests have the route's
+	mirror, fallback *pool.Pool         // may be nil
 }
 
-// entry is a compiled route.
-type entry struct {
-	name       string
-	conf       *config.Route
-	targets    []target // by cumulative weight; nil for fixed answers
-	weight     uint64   // sum
-	respond    *fixed
-	redirect   template
-	status     int    // of the redirect
-	index      *index // of the policies for this route only
-	wantsToken bool   // something of it depends on a token
-	timeout    time.Duration
-	body       int64 // limit; -1: the listener's
-	rewrite    rewrite
-	request    transform
-	unwanted   [len(ours)]bool // of what the gateway vouches for: set or removed by request
-	response   transform
-	refusal    transform // the part of response that the gateway's refusals get
-	priority   priority
-	urgency    *dimension    // says the priority of a request; nil: all have that of the route
-	hold       bool          // the seat, until the answer is sent
-	idle       time.Duration // without a byte; -1: as listener and pool say
-	lifetime   time.Duration // of tunnels, event streams and other answers of no known length; 0: no end
-	pacing     *pacingConf   // nil: bodies flow as fast as they go
-	mirror     *poolConf
-	mirrored   float64 // share of requests
-	fallback   *fallback
-	cache      *cacheConf // nil: none
-	recode     *recode    // nil: bodies stay as they are
-	cell       *telemetry.Route
+// Target is a pool of a route, with its share of the requests.
+type Target struct {
+	Pool  *pool.Pool
+	Share float64
 }
 
-type target struct {
-	pool *poolConf
-	upTo uint64
-}
-
-// pick chooses a target by weight with a random number.
-func (e *entry) pick(random uint64) *poolConf {
-	if len(e.targets) == 1 {
-		return e.targets[0].pool
-	}
-	n := random % e.weight
-	for i := range e.targets {
-		if n < e.targets[i].upTo {
-			return e.targets[i].pool
+// pick chooses a pool by share.
+func (r *Route) pick() *pool.Pool {
+	last := len(r.Targets) - 1
+	if last > 0 {
+		n := rand.Float64()
+		for _, t := range r.Targets {
+			if n -= t.Share; n < 0 {
+				return t.Pool
+			}
 		}
 	}
-	panic("BUG: split weights do not add up")
+	return r.Targets[last].Pool
 }
 
-// fixed is an answer that stands in the configuration.
-type fixed struct {
-	status  int
-	headers []config.HeaderValue
-	body    []byte
-	typed   bool // headers name a content type
-}
-
-type fallback struct {
-	on      [reasons]bool
-	respond *fixed
-	pool    *poolConf
-}
-
-type rewrite struct {
-	strip, prefix string
-	regex         *regexp.Regexp
-	to            string
-	host          string
-	method        string        // instead of the client's; "": that
-	query         *queryRewrite // nil: as it came
-}
-
-func (r *rewrite) path() bool { return r.strip != "" || r.prefix != "" || r.regex != nil }
-
-// poolConf is a pool as one snapshot sees it: the live pool, and numbers that no state depends on.
-type poolConf struct {
-	*pool
-	conf       *config.Pool
-	balance    balancer.Config
-	header     time.Duration // to the response's header
-	idle       time.Duration // between two pieces of its body
-	total      time.Duration
-	maxTunnels int // that may be open
-	attempts   int
-	retryOn    retryOn
-	backoff    time.Duration
-	hashOn     int // dimension, or -1
-	gateConf   shaping.GateConfig
-	tuningConf shaping.EstimatorConfig // of no meaning if fixed
-	fixed      bool                    // the gate has as many seats as gateConf says
-	dial       *dialConf
-}
-
-// longStall is how long an endpoint may take nothing, or say nothing, when nothing is configured.
-const longStall = 5 * time.Minute
-
-// stall is how long an endpoint may take nothing of a request.
-func (p *poolConf) stall() time.Duration {
-	if p.idle > 0 {
-		return p.idle
+// Priority returns what the route, and the request if the route lets it, say of a request's priority. Policies may raise it.
+func (r *Route) Priority(req *request.Request) request.Priority {
+	if r.priorityFrom != nil {
+		if p := request.ParsePriority(req.Value(r.priorityFrom)); p != request.Unspecified {
+			return p
+		}
 	}
-	return longStall
+	return r.priority
 }
 
-type retryOn struct {
-	connect, reset, timeout bool
-	status                  [600]bool
-	codes                   codeSet // of gRPC
+// Match is where a request goes.
+type Match struct {
+	Route     *Route // nil: none matches
+	Preflight bool   // a CORS preflight, which the gateway answers and no limit counts
+	LastHop   bool   // Max-Forwards has run out, so the gateway answers
+}
+
+// Match finds the route of a request. A refusal has a route too if one matches, for its fields and metrics.
+func (s *Snapshot) Match(r *request.Request) (m Match, v verdict.Verdict) {
+	// A preflight goes by the route of the request that it announces, so a route that matches on methods needs no twin for OPTIONS.
+	n, slashed := -1, false
+	if r.Method() == "OPTIONS" && r.Next("origin", 0) >= 0 {
+		if announced, _ := r.Header("access-control-request-method"); announced != "" {
+			n, slashed = r.Match(s.Table, announced)
+			m.Preflight = n >= 0 && s.Routes[n].Transform.CORS != nil
+		}
+	}
+	if !m.Preflight {
+		n, slashed = r.Match(s.Table, "")
+	}
+	if n >= 0 {
+		m.Route, r.Route = s.Routes[n], s.Routes[n].Conf.Name
+	}
+	if m.Preflight {
+		v = m.Route.Transform.CORS.JudgePreflight(r)
+	} else if why := r.Ambiguity(); why != "" {
+		v = verdict.Bad(why)
+	}
+	switch {
+	case v.Refuses():
+	case slashed && (n < 0 || !m.Route.Conf.EncodedSlash):
+		v = verdict.Verdict{Reason: verdict.BadRequest, Detail: "path has an encoded slash (%2F), which only a route with encoded_slash: true allows", Close: true}
+	case n < 0:
+		v = verdict.Verdict{Reason: verdict.NoRoute, Detail: "no route matches this host, path and method"}
+	case m.Preflight, m.Route.Targets == nil: // nothing is forwarded, so hops don't matter
+	case r.Hops == request.MaxHops:
+		v = verdict.Verdict{Reason: verdict.Loop, Detail: "the request has passed weir 9 times: an endpoint of this route leads back to the gateway"}
+	default:
+		left, counts := r.MaxForwards()
+		m.LastHop = counts && left == 0
+	}
+	return m, v
+}
+
+// Check charges a request that is only described. See [policy.Set.Check].
+func (s *Snapshot) Check(q policy.CheckQuestion) policy.CheckAnswer {
+	return s.Policies.Check(q, func(r *request.Request) { s.Match(r) })
 }

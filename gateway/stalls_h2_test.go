@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"weir/gateway/client"
+
 	"golang.org/x/net/http2"
 )
 
@@ -121,7 +123,9 @@ func TestDrip(t *testing.T) {
 		}
 	})
 	g := newGateway(t, poolYAML("", up)+"routes: [{name: all, match: {path: /*}, pool: api}]\n")
-	g.snap.Load().listeners["web"].slowest.minRate = 1 << 20
+	conf := g.Snapshot().Conf
+	conf.Listeners[0].Limits.BodyMinRate = 1 << 20
+	g.clients.SetListeners(client.Compile(conf, g.hub))
 	k := dialH2(t, g)
 	k.WriteSettings(http2.Setting{ID: http2.SettingInitialWindowSize, Val: 0}) //nolint:errcheck // the read tells
 	for id := uint32(1); id < 20; id += 2 {
@@ -151,7 +155,7 @@ func TestDrip(t *testing.T) {
 			resets++
 		}
 	}
-	if took := time.Since(start); took < shortGrace {
+	if took := time.Since(start); took < 5*time.Second { // the grace at such a rate
 		t.Errorf("cut after %v", took)
 	}
 }

@@ -24,6 +24,9 @@ func frameOf(op byte, payload string, masked bool) string {
 	return string(b)
 }
 
+// closeWait is how long the gateway waits for the reply to its Close frame.
+const closeWait = 2 * time.Second
+
 // readFrame reads one such frame, and takes its mask off.
 func readFrame(r io.Reader) (op byte, payload string, err error) {
 	var head [2]byte
@@ -148,41 +151,6 @@ func TestTunnelEndsUnheard(t *testing.T) {
 	c.Close()
 }
 
-// TestTunnelEndsBetweenFrames: a Close waits for the end of a frame that is under way, and nothing comes behind it.
-func TestTunnelEndsBetweenFrames(t *testing.T) {
-	t.Parallel()
-	next := make(chan string)
-	up := endpoint(t, "http1", func(w http.ResponseWriter, r *http.Request) {
-		c, _, err := http.NewResponseController(w).Hijack()
-		if err != nil {
-			panic(err)
-		}
-		defer c.Close()
-		io.WriteString(c, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n\x81\x05he") //nolint:errcheck // the client tells
-		for s := range next {
-			io.WriteString(c, s) //nolint:errcheck // as above
-		}
-	})
-	g := newGateway(t, poolYAML("", up)+"routes: [{name: all, match: {path: /*}, pool: api, stream: {max_lifetime: 100ms}}]\n")
-	_, r := upgraded(t, front(t, g), "/", "websocket")
-	b := make([]byte, 4)
-	if _, err := io.ReadFull(r, b); err != nil {
-		t.Fatal(err)
-	}
-	for began := false; !began; { // its time is over
-		g.mu.Lock()
-		for tu := range g.tunnels {
-			began = tu.leaving.Load()
-		}
-		g.mu.Unlock()
-	}
-	next <- "llo\x81\x03too"
-	close(next)
-	if b, err := io.ReadAll(r); !strings.HasPrefix(string(b), "llo\x88\x1c\x03\xe9") || len(b) != 3+30 {
-		t.Errorf("%q %v", b, err)
-	}
-}
-
 // TestTunnelOfSomethingElse: what is no WebSocket, or says it is and sends no frames, is cut plainly.
 func TestTunnelOfSomethingElse(t *testing.T) {
 	t.Parallel()
@@ -229,31 +197,16 @@ func TestTunnelSlots(t *testing.T) {
 	if status := ask(); status != 503 {
 		t.Errorf("a third one: %d", status)
 	}
-	if p := g.Pools()[0]; p.InUse != 0 || p.Tunnels != 2 || p.MaxTunnels != 2 || p.Endpoints[0].InFlight != 0 || p.Endpoints[0].Tunnels != 2 {
+	if p := g.Snapshot().Pools.Views()[0]; p.InUse != 0 || p.Tunnels != 2 || p.MaxTunnels != 2 || p.Endpoints[0].InFlight != 0 || p.Endpoints[0].Tunnels != 2 {
 		t.Errorf("%+v", p)
 	}
 	io.WriteString(a, frameOf(8, "\x03\xe8", true)) //nolint:errcheck // the read tells
 	io.ReadAll(ra)                                  //nolint:errcheck // as above
 	<-closed
 	a.Close()
-	for g.Snapshot().pools[0].tunnels.Load() != 1 { // it must; else the test does not end
+	for g.Snapshot().Pools.Views()[0].Tunnels != 1 { // it must; else the test does not end
 		time.Sleep(time.Millisecond)
 	}
 	_, _ = upgraded(t, addr, "/", "websocket")
 	_ = rb
-}
-
-// TestSpread: ends are spread by how many there are, no longer than there is time.
-func TestSpread(t *testing.T) {
-	f := func(n int, most, want time.Duration) {
-		t.Helper()
-		if got := spreadOf(n, most); got != want {
-			t.Errorf("%d in %v: %v, want %v", n, most, got, want)
-		}
-	}
-	f(0, time.Second, 1)
-	f(5, time.Second, 10*time.Millisecond)
-	f(10_000, 18*time.Second, 18*time.Second)
-	f(10_000, 30*time.Second, 20*time.Second)
-	f(10_000, 0, 1)
 }

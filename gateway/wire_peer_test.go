@@ -2,12 +2,11 @@ package gateway
 
 import (
 	"bytes"
-	"fmt"
 	"net"
 	"net/netip"
-	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"weir/tls"
 )
@@ -75,8 +74,8 @@ func answerAll(c net.Conn, answer []byte) {
 	}
 }
 
-// client is a connection to a gateway, over loopback TCP.
-type client struct {
+// rawClient is a connection to a gateway, over loopback TCP.
+type rawClient struct {
 	t   testing.TB
 	c   *net.TCPConn
 	buf []byte
@@ -84,7 +83,7 @@ type client struct {
 }
 
 // dial connects to g's listener "web". The connection ends with the test.
-func dial(t testing.TB, g *Gateway) *client {
+func dial(t testing.TB, g *Gateway) *rawClient {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -99,7 +98,7 @@ func dial(t testing.TB, g *Gateway) *client {
 	if err != nil {
 		t.Fatal(err)
 	}
-	k := &client{t: t, c: c.(*net.TCPConn), buf: make([]byte, 16<<10), end: make(chan struct{})}
+	k := &rawClient{t: t, c: c.(*net.TCPConn), buf: make([]byte, 16<<10), end: make(chan struct{})}
 	go func() {
 		defer close(k.end)
 		defer s.Close()
@@ -119,7 +118,7 @@ func dial(t testing.TB, g *Gateway) *client {
 
 // roundTrip sends a request and reads until the answer ends with end. It allocates nothing. The result is valid until the
 // next call.
-func (k *client) roundTrip(request, end []byte) []byte {
+func (k *rawClient) roundTrip(request, end []byte) []byte {
 	if _, err := k.c.Write(request); err != nil {
 		k.t.Fatal(err)
 	}
@@ -136,12 +135,14 @@ func (k *client) roundTrip(request, end []byte) []byte {
 	}
 }
 
-// poolYAML is a configuration with one pool of these endpoints, and a route to it for every path.
-func poolYAML(pool string, endpoints ...string) string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "pools:\n  - name: api\n    health: {panic: 0%%, passive: {consecutive_failures: 0, error_rate: 0%%}}\n    breaker: {failure_threshold: 0}\n%s    endpoints:\n", pool)
-	for _, e := range endpoints {
-		fmt.Fprintf(&b, "      - {address: '%s'}\n", e)
+// eventually fails the test unless holds becomes true within a few seconds.
+func eventually(t *testing.T, holds func() bool) {
+	t.Helper()
+	for range 5000 {
+		if holds() {
+			return
+		}
+		time.Sleep(time.Millisecond)
 	}
-	return b.String()
+	t.Error("it never held")
 }

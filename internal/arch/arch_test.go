@@ -18,18 +18,19 @@ import (
 const module = "weir"
 
 // floors says what each package may import beside the standard library. A name of ours stands for that package alone,
-// internal/... for all of floor 0, and any other name for the module of that path and what is below it.
+// dir/... for all below dir, and any other name for the module of that path and what is below it.
 // CONTRIBUTING.md has the picture.
 var floors = map[string][]string{
 	"internal/mono":      {},
-	"internal/socket":    {},
+	"internal/socket":    {"golang.org/x/sys"},
 	"internal/http1":     {},
 	"internal/expr":      {"cel.dev/cel-go"},
 	"internal/arch":      {},
 	"internal/websocket": {},
+	"internal/identity":  {},
 	"internal/textfile":  {},
 	"internal/pemfile":   {},
-	"internal/h2":        {"internal/mono", "internal/socket", "golang.org/x/net"},
+	"internal/h2":        {"internal/http1", "internal/http1", "internal/mono", "internal/socket", "golang.org/x/net"},
 
 	"limiter":          {"internal/...", "golang.org/x", "github.com/dchest/siphash"},
 	"shaping":          {"internal/...", "golang.org/x"},
@@ -47,13 +48,33 @@ var floors = map[string][]string{
 	"strict":    {"internal/...", "limiter", "golang.org/x", "github.com/redis/go-redis/v9"},
 	"cluster":   {"internal/...", "golang.org/x", "github.com/hashicorp/memberlist"},
 
-	"gateway": {"internal/...", "limiter", "shaping", "balancer", "gateway/body", "gateway/cache", "gateway/compress", "gateway/route", "config", "jwt", "store", "strict", "tls", "telemetry", "golang.org/x"},
-	"admin":   {"internal/...", "config", "telemetry", "golang.org/x"},
+	"admin": {"internal/...", "config", "telemetry", "golang.org/x"},
 
-	"fleet": {"internal/...", "limiter", "cluster", "config", "gateway", "telemetry"},
-	"app":   {"internal/...", "admin", "config", "fleet", "gateway", "store", "strict", "telemetry", "tls", "golang.org/x"},
-	"cli":   {"internal/...", "admin", "app", "cluster", "config", "gateway", "github.com/spf13/cobra"},
+	"fleet": {"internal/...", "limiter", "cluster", "config", "gateway", "gateway/load", "telemetry"},
+	"app":   {"internal/...", "admin", "config", "fleet", "balancer", "gateway/...", "store", "strict", "telemetry", "tls", "golang.org/x"},
+	"cli":   {"internal/...", "admin", "app", "cluster", "config", "gateway/explain", "gateway/policy", "gateway/pool", "github.com/spf13/cobra"},
 	"":      {"cli"},
+}
+
+// stages are the floors of the request path, lowest first. Each may import the ones before it, and what the whole path stands on.
+var stages = [][]string{
+	{"gateway/grpc", "gateway/conn", "gateway/quota"},
+	{"gateway/verdict", "gateway/upstream"},
+	{"gateway/request", "gateway/probe"},
+	{"gateway/client", "gateway/policy", "gateway/load", "gateway/pace"},
+	{"gateway/pool", "gateway/tunnel"},
+	{"gateway/transform"}, {"gateway/recode"}, {"gateway/caching"}, {"gateway/relay"}, {"gateway"}, {"gateway/explain"},
+}
+
+func init() {
+	below := []string{"internal/...", "limiter", "shaping", "balancer", "gateway/body", "gateway/cache", "gateway/compress", "gateway/route",
+		"config", "jwt", "store", "strict", "tls", "telemetry", "golang.org/x"}
+	for _, floor := range stages {
+		for _, name := range floor {
+			floors[name] = below
+		}
+		below = slices.Concat(below, floor)
+	}
 }
 
 // owners says which package is the only one to import a big dependency.
@@ -146,7 +167,7 @@ func allowed(imp string, may []string) bool {
 	ours, isOurs := strings.CutPrefix(imp, module+"/")
 	return slices.ContainsFunc(may, func(m string) bool {
 		if isOurs {
-			return ours == m || m == "internal/..." && under(ours, "internal")
+			return ours == m || strings.HasSuffix(m, "/...") && under(ours, strings.TrimSuffix(m, "/..."))
 		}
 		return under(imp, m)
 	})
@@ -215,7 +236,9 @@ func TestBreachesAreSeen(t *testing.T) {
 	f("weir/balancer", "weir/config", 1)
 	f("weir/internal/http1", "weir/internal/mono", 1)
 	f("weir/internal/http1", "golang.org/x/net/http/httpguts", 1)
-	f("weir/config", "weir/telemetry", 1) // sideways
+	f("weir/config", "weir/telemetry", 1)              // sideways
+	f("weir/gateway/client", "weir/gateway/policy", 1) // sideways
+	f("weir/gateway/pool", "weir/gateway/relay", 1)
 	f("weir/admin", "weir/gateway", 1)
 	f("weir/gateway", "weir/admin", 1)
 	f("weir/gateway", "github.com/valyala/fasthttp", 1)

@@ -65,12 +65,11 @@ func (a *asker) once() error {
 // answering are options with an answer that costs nothing.
 func answering() *Options {
 	o := options()
-	fields := []Field{
-		{[]byte("Server"), []byte("weir")}, {[]byte("Content-Type"), []byte("text/plain")}, {[]byte("Content-Length"), []byte("5")}, {[]byte("X-Request-Id"), []byte("0123456789")},
-	}
+	head := response(200, "Server", "weir", "Content-Type", "text/plain", "X-Request-Id", "0123456789")
+	head.Length = 5
 	body := []byte("hello")
 	o.Handle = func(s *Stream) {
-		s.WriteHead(200, fields, false)
+		s.WriteHead(head, false)
 		s.WriteData(body, true)
 		s.Flush()
 	}

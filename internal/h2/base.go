@@ -92,9 +92,9 @@ func (c *base) mostEncoded() int { return 2*c.most + 16<<10 }
 
 var (
 	errIdle  = errors.New("idle for too long")
-	errLate  = errors.New("a head did not come in time")
+	errLate  = errors.New("a header did not arrive in time")
 	errDone  = errors.New("done")
-	errStall = errors.New("the peer takes nothing")
+	errStall = errors.New("the peer has stopped reading")
 )
 
 // setting is one of SETTINGS.

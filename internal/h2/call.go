@@ -1,9 +1,12 @@
 package h2
 
-import "weir/internal/mono"
+import (
+	"weir/internal/http1"
+	"weir/internal/mono"
+)
 
-// Call is a request to a server, and its answer. One goroutine may read, one may write; Cancel is for any. The zero value is for Begin, and so is
-// what was closed while nobody else used it.
+// Call is one request to a server, and its response. One goroutine may read while another writes, and any may call Cancel. Begin
+// accepts the zero value, or a closed call that no other goroutine uses.
 type Call struct {
 	stream
 	conn     *Client
@@ -13,61 +16,41 @@ type Call struct {
 	tunnel   bool // a CONNECT
 
 	// Under the connection's lock.
-	heads    []answerHead // from taken on
-	taken    int
-	interims int
-	final    bool   // the last of heads is the answer's own
-	lines    []byte // of heads
+	heads     []*Response // those from taken on are unread
+	taken     int
+	headBytes int      // of all heads
+	final     bool     // the final head has arrived
+	response  Response // the final head
 }
 
-// answerHead is a head that came.
-type answerHead struct {
-	status    int
-	at, end   int // of its lines
-	length    int64
-	announces bool
-	ends      bool
+// Response is a response head, interim or final. It is valid until its call is closed.
+type Response struct {
+	http1.Decoded       // all fields but content-length; the caller adds the framing it wants, and calls End
+	Length        int64 // content-length, or -1 if absent or ambiguous
+	Announces     bool  // it announces trailers
+	Ends          bool  // no body follows
+	Here          bool  // Read will not wait
 }
 
-// Request is what a request's head says. Fields' names may be in any case.
-type Request struct {
-	Method, Scheme, Authority, Path []byte
-	Protocol                        []byte // of an extended CONNECT; nil: it is none
-	Fields                          []Field
-	End                             bool // no body follows
-}
-
-// Answer is the head of an answer, or of an interim one.
-type Answer struct {
-	Status    int
-	Fields    []byte // each a line as HTTP/1 writes it, in order, but for Content-Length; valid until the call is closed
-	Length    int64  // what Content-Length says; -1: nothing, or two things
-	Announces bool   // it names its trailers
-	Ends      bool   // no body follows
-	Here      bool   // something of the body has come, or its end: Read does not wait
-}
-
-// mostInterim is how many interim answers an endpoint may send before its answer.
+// mostInterim is how many interim responses may precede the final one.
 const mostInterim = 32
 
-// Begin makes k a call on c, of which a stream was reserved.
+// Begin makes k a call on c. The caller must have reserved a stream.
 func (k *Call) Begin(c *Client) {
-	if cap(k.lines) > mostKept {
-		k.lines = nil
-	}
 	k.stream.begin(&c.base)
 	k.stream.call, k.conn = k, c
 	k.reserved, k.opened, k.toHead, k.tunnel = true, false, false, false
-	k.heads, k.taken, k.interims, k.final, k.lines = k.heads[:0], 0, 0, false, k.lines[:0]
+	clear(k.heads)
+	k.heads, k.taken, k.headBytes, k.final = k.heads[:0], 0, 0, false
 }
 
-// Ask sends a request's head, or returns why not: [ErrNotActedOn], [ErrTooLong], [ErrNoConnect], or that the call was cancelled. It does not wait. It
-// is on its way after Flush at the latest.
+// Ask queues a request head without waiting; Flush sends it. It fails with [ErrNotActedOn], [ErrTooLong] or [ErrNoConnect], or because
+// the call was cancelled.
 func (k *Call) Ask(a *Request) error {
 	c := k.conn
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	size := a.size()
+	size := c.enc.requestSize(a)
 	switch {
 	case k.err != nil:
 		return k.err
@@ -79,25 +62,7 @@ func (k *Call) Ask(a *Request) error {
 		return ErrNoConnect
 	}
 	k.releaseLocked()
-	k.open(a)
-	flags := uint8(flagEndHeaders)
-	if a.End {
-		flags |= flagEndStream
-	}
-	c.growLocked(1 << 10)
-	at := len(c.out)
-	b := c.enc.request(c.enc.begin(appendHeader(c.out, 0, frameHeaders, flags, k.id)), a)
-	for i := range a.Fields {
-		b = c.enc.field(b, a.Fields[i].Name, a.Fields[i].Value)
-	}
-	c.out = endHead(b, at)
-	return nil
-}
-
-// open makes k the next stream. The lock is held.
-func (k *Call) open(a *Request) {
-	c := k.conn
-	k.opened, k.toHead, k.tunnel = true, string(a.Method) == "HEAD", len(a.Protocol) > 0
+	k.opened, k.toHead, k.tunnel = true, string(a.Head.Method()) == "HEAD", len(a.Protocol) > 0
 	k.id, c.last = c.next, c.next
 	c.next += 2
 	k.sendWindow, k.left, k.localEnd = c.peerWindow, noLength, a.End
@@ -106,21 +71,12 @@ func (k *Call) open(a *Request) {
 		c.silent = mono.Now()
 	}
 	c.gate.asked()
+	at := k.beginBlockLocked(a.End)
+	c.out = endHead(c.enc.request(c.out, a), at)
+	return nil
 }
 
-// size is what RFC 9113, section 6.5.2, counts.
-func (a *Request) size() int64 {
-	n := 4*entryOverhead + len(":method:scheme:authority:path") + len(a.Method) + len(a.Scheme) + len(a.Authority) + len(a.Path)
-	if len(a.Protocol) > 0 {
-		n += entryOverhead + len(":protocol") + len(a.Protocol)
-	}
-	for i := range a.Fields {
-		n += entryOverhead + len(a.Fields[i].Name) + len(a.Fields[i].Value)
-	}
-	return int64(n)
-}
-
-// releaseLocked takes a promise back.
+// releaseLocked gives up the reservation.
 func (k *Call) releaseLocked() {
 	if k.reserved {
 		k.reserved = false
@@ -128,8 +84,7 @@ func (k *Call) releaseLocked() {
 	}
 }
 
-// AddData adds as much of a piece of the request's body as there is a window and room for, and returns how much. It does not wait. end: it is the
-// last.
+// AddData queues as much of p as flow control and the output allow without waiting, and returns how much. end marks the last piece.
 func (k *Call) AddData(p []byte, end bool) (int, error) {
 	c := k.conn
 	c.mu.Lock()
@@ -153,8 +108,8 @@ func (k *Call) AddData(p []byte, end bool) (int, error) {
 	}
 }
 
-// AddTrailers adds the fields that end a request if there is room for them, and reports whether it has. It does not wait.
-func (k *Call) AddTrailers(fields []Field) (bool, error) {
+// AddTrailers is WriteTrailers without the wait. It reports whether there was room.
+func (k *Call) AddTrailers(h *http1.Head) (bool, error) {
 	c := k.conn
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -164,44 +119,33 @@ func (k *Call) AddTrailers(fields []Field) (bool, error) {
 	if len(c.turns) > 0 || !c.fitsLocked(0) {
 		return false, nil
 	}
-	k.addFieldsLocked(0, fields, true)
+	k.addTrailersLocked(h)
 	return true, nil
 }
 
-// WriteTrailers adds them, and waits for room.
-func (k *Call) WriteTrailers(fields []Field) error {
-	k.c.mu.Lock()
-	defer k.c.mu.Unlock()
-	if _, err := k.turnLocked(0); err != nil {
-		return err
-	}
-	k.addFieldsLocked(0, fields, true)
-	return nil
-}
-
 // ReadHead waits for a head, and returns it.
-func (k *Call) ReadHead() (Answer, error) {
+func (k *Call) ReadHead() (*Response, error) {
 	c := k.conn
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for {
 		if k.readErr != nil {
-			return Answer{}, k.readErr
+			return nil, k.readErr
 		}
 		if k.taken < len(k.heads) {
-			h := &k.heads[k.taken]
+			h := k.heads[k.taken]
 			k.taken++
-			here := k.r < len(k.in) || k.remoteEnd || k.err != nil
-			return Answer{h.status, k.lines[h.at:h.end:h.end], h.length, h.announces, h.ends, here}, nil
+			h.Here = k.r < len(k.in) || k.remoteEnd || k.err != nil
+			return h, nil
 		}
 		if k.err != nil {
-			return Answer{}, k.err
+			return nil, k.err
 		}
 		k.readable.Wait()
 	}
 }
 
-// Cancel ends the call at once, in both directions, and tells the server if it has heard of it. What waits in it fails.
+// Cancel ends the call in both directions, and resets the stream if it was opened. Blocked calls fail.
 func (k *Call) Cancel() {
 	c := k.conn
 	c.mu.Lock()
@@ -233,8 +177,8 @@ func (k *Call) cancelLocked() {
 	k.writable.Signal()
 }
 
-// awaitLocked counts a stream that was reset against those that may be open until the server has surely heard of it: it may still be working for
-// it, and takes more of that for an attack.
+// awaitLocked counts a reset stream as open until a ping proves that the server has seen the reset. The server may still be working on
+// it, and would take more streams for an attack.
 func (c *Client) awaitLocked() {
 	if c.unheard++; !c.asked {
 		c.asked = true
@@ -242,8 +186,7 @@ func (c *Client) awaitLocked() {
 	}
 }
 
-// Close ends the call, as Cancel does if it is not whole, unless only its end has not come. Nothing of it is to be used any more, unless other
-// goroutines still do.
+// Close ends the call. An unfinished call is cancelled, unless only its END_STREAM is missing.
 func (k *Call) Close() {
 	c := k.conn
 	c.mu.Lock()
@@ -264,12 +207,11 @@ func (c *Client) beginHead() error {
 	if c.neverLocked(o.stream) {
 		return connError(ProtocolError)
 	}
-	o.head = &o.own
 	s := c.streams[o.stream]
 	if o.trailers = s != nil && s.call.final; s == nil {
 		c.gate.behind(lateHead, mono.Now())
 	}
-	o.head.begin(c.most, o.trailers, true)
+	o.head.begin(&o.own, c.o.Limits, c.most, o.trailers, true)
 	return nil
 }
 
@@ -284,10 +226,10 @@ func (c *Client) endHead(id uint32, ok bool) error {
 		}
 	case s.remoteEnd:
 		c.blameLocked(s, StreamClosed)
-	case !ok || o.head.long || o.trailers && (!o.end || s.left > 0):
+	case !ok || o.head.tooLong() || o.trailers && (!o.end || s.left > 0):
 		c.blameLocked(s, ProtocolError)
 	case o.trailers:
-		s.trailers = append(s.trailers, o.head.text...)
+		s.trailers, o.own = o.own, s.trailers
 		s.endRemoteLocked()
 	default:
 		c.headLocked(s.call, o.end)
@@ -298,19 +240,21 @@ func (c *Client) endHead(id uint32, ok bool) error {
 
 // headLocked gives a call a head.
 func (c *Client) headLocked(k *Call, end bool) {
-	h := c.opening.head
+	h := &c.opening.head
 	status := h.statusCode()
 	interim := status < 200
-	if interim {
-		k.interims++
-	}
-	if interim && (end || k.interims > mostInterim) || len(k.lines)+len(h.text) > c.most {
+	k.headBytes += h.size - len(h.status.value)
+	if interim && (end || len(k.heads) >= mostInterim) || k.headBytes > c.most {
 		c.blameLocked(&k.stream, ProtocolError)
 		return
 	}
-	at := len(k.lines)
-	k.lines = append(k.lines, h.text...)
-	k.heads = append(k.heads, answerHead{status, at, len(k.lines), h.Length(), h.names, end})
+	r := &k.response
+	if interim {
+		r = new(Response)
+	}
+	r.Decoded, *h.to = *h.to, r.Decoded
+	r.Length, r.Announces, r.Ends = max(h.length, noLength), h.announces, end
+	k.heads = append(k.heads, r)
 	if interim {
 		k.readable.Signal()
 		return
@@ -321,7 +265,7 @@ func (c *Client) headLocked(k *Call, end bool) {
 		k.left = 0
 	case k.tunnel && status < 300: // it has none
 	default:
-		k.left = h.Length()
+		k.left = r.Length
 	}
 	switch {
 	case end && k.left > 0:

@@ -6,18 +6,19 @@ import (
 	"net"
 	"time"
 
+	"weir/internal/http1"
 	"weir/internal/mono"
 )
 
-// ClientOptions say how a connection to a server is used. All must be there.
+// ClientOptions configure a connection to a server. All fields are required.
 type ClientOptions struct {
-	Streams       int           // at once, at most, whatever the server allows
-	HeadBytes     int           // of all heads of an answer as HTTP/1 writes them; a longer one ends its stream, a much longer one the connection
-	HeadTimeout   time.Duration // for a head of which a part has come
+	Streams       int           // concurrent streams, even if the server allows more
+	Limits        http1.Limits  // of a response's heads together, as HTTP/1 text; longer ones end the stream, much longer ones the connection
+	HeadTimeout   time.Duration // for the rest of a partly received head
 	IdleTimeout   time.Duration // without a stream
-	Quiet         time.Duration // without a frame while streams are open, after which the server is asked whether it is still there
-	Dead          time.Duration // at most, without an answer to that; at least, for a server that takes nothing of what is written
-	ControlFrames int           // of the server that ask for nothing, at once; see floodgate
+	Quiet         time.Duration // silence with open streams before the server is pinged
+	Dead          time.Duration // the longest wait for the ping's reply, and the shortest for a stalled write
+	ControlFrames int           // burst of control frames from the server; see floodgate
 }
 
 // Client is the client's end of one connection. A request is a [Call].
@@ -42,15 +43,15 @@ type Client struct {
 	trails   []*trail  // oldest first
 }
 
-// Why a request was not sent. After any of them it can be sent elsewhere, whatever its method.
+// Reasons why a request was not sent. It can safely be sent elsewhere, whatever its method.
 var (
 	ErrNotActedOn = errors.New("the endpoint did not accept the stream")
-	ErrTooLong    = errors.New("the head is longer than the endpoint takes")
-	ErrNoConnect  = errors.New("the endpoint takes no extended CONNECT")
+	ErrTooLong    = errors.New("the request header exceeds the endpoint's limit")
+	ErrNoConnect  = errors.New("the endpoint does not support extended CONNECT")
 )
 
 var (
-	errDead   = errors.New("the server does not answer")
+	errDead   = errors.New("the server is not responding")
 	errNoHTTP = errors.New("the server does not speak HTTP/2")
 )
 
@@ -60,21 +61,21 @@ const (
 	resetPing = "weirdone"
 )
 
-// quietSteps and quietMost are how much longer each silence may last than the one before it, if nothing came but answers to pings, and how long at
-// most: servers of gRPC end connections on which a third ping in vain comes within five minutes of the last.
+// quietSteps is the factor by which the ping interval grows while only ping replies arrive, up to quietMost times Quiet. gRPC servers
+// close a connection at the third needless ping within five minutes of the previous one.
 const (
 	quietSteps = 4
 	quietMost  = 24
 )
 
-// NewClient returns a connection over nc. It is to be served.
+// NewClient returns a connection over nc. The caller must run Serve.
 func NewClient(nc net.Conn, o *ClientOptions) *Client {
 	c := &Client{o: o, ready: make(chan struct{}), next: 1, quiet: o.Quiet}
-	c.client, c.most, c.stall, c.queue, c.mostWindow = true, o.HeadBytes, o.Dead, clientQueue, clientWindow
+	c.client, c.most, c.stall, c.queue, c.mostWindow = true, o.Limits.Bytes, o.Dead, clientQueue, clientWindow
 	c.begin(nc, nil, c)
 	c.gate = newFloodgate(1, o.ControlFrames, c.began)
 	c.gate.client = true
-	c.greet(Preface, setting{settingPush, 0}, setting{settingWindow, streamWindow}, setting{settingHeadSize, uint32(o.HeadBytes)})
+	c.greet(Preface, setting{settingPush, 0}, setting{settingWindow, streamWindow}, setting{settingHeadSize, uint32(o.Limits.Bytes)})
 	return c
 }
 
@@ -84,7 +85,8 @@ const (
 	clientQueue  = mostHeads + 64<<10 // with what the connection itself says
 )
 
-// Serve reads until the connection's end, and closes it. The flood that has ended it is returned, with the frame that was too much.
+// Serve reads until the connection ends, and closes it. If a flood ended it, Serve returns the limit and the frame type that exceeded
+// it.
 func (c *Client) Serve() (Flood, FrameType) {
 	var err error
 	for err == nil {
@@ -108,7 +110,7 @@ func (c *Client) tellReady() {
 	close(c.ready)
 }
 
-// Ready waits for the server's settings until that instant, and returns why there are none.
+// Ready waits for the server's settings. It ends the connection if they don't arrive in time.
 func (c *Client) Ready(until time.Time) error {
 	t := time.NewTimer(time.Until(until))
 	defer t.Stop()
@@ -124,7 +126,7 @@ func (c *Client) Ready(until time.Time) error {
 	return c.err
 }
 
-// Reserve promises a stream to the next [Call.Begin], and reports whether there is one.
+// Reserve reserves a stream for [Call.Begin], and reports whether one was available.
 func (c *Client) Reserve() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -135,7 +137,7 @@ func (c *Client) Reserve() bool {
 	return true
 }
 
-// Usable reports whether there may be more streams, now or when others have ended.
+// Usable reports whether the connection can take more streams, now or once others have ended.
 func (c *Client) Usable() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -151,7 +153,7 @@ const lastStream = maxStreamID - 2<<16
 
 func (c *Client) limitLocked() int { return int(min(int64(c.allows.streams), int64(c.o.Streams))) }
 
-// Retire has no more streams opened here; the connection ends with the last of those that there are or were promised.
+// Retire stops further reservations. The connection closes after its last open or reserved stream.
 func (c *Client) Retire() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -271,7 +273,7 @@ type resetError Code
 
 // Error is for logs.
 func (e resetError) Error() string {
-	return fmt.Sprintf("the endpoint has reset the stream with code %#x", uint32(e))
+	return fmt.Sprintf("the endpoint reset the stream with code %#x", uint32(e))
 }
 
 func (c *Client) resetLocked(s *stream, code Code) error {
@@ -286,7 +288,7 @@ type faultError Code
 
 // Error is for logs.
 func (e faultError) Error() string {
-	return fmt.Sprintf("the endpoint broke the rules of HTTP/2: code %#x", uint32(e))
+	return fmt.Sprintf("the endpoint violated the HTTP/2 protocol: code %#x", uint32(e))
 }
 
 func (c *Client) blamedLocked(code Code) error { return faultError(code) }

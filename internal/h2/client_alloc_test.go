@@ -89,7 +89,7 @@ func caller(t testing.TB) (once func() error) {
 		}
 		for {
 			if _, err := k.Read(read); err != nil {
-				if len(k.Trailers()) == 0 {
+				if h, _ := k.Trailers(); len(h.Fields) == 0 {
 					return err
 				}
 				return nil

@@ -127,7 +127,7 @@ type talker struct {
 func TestKeepAlive(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server, client := net.Pipe()
-		o := &ClientOptions{Streams: 1, HeadBytes: 4 << 10, HeadTimeout: time.Minute, IdleTimeout: time.Hour, Quiet: 15 * time.Second, Dead: 5 * time.Second, ControlFrames: 100}
+		o := &ClientOptions{Streams: 1, Limits: limits, HeadTimeout: time.Minute, IdleTimeout: time.Hour, Quiet: 15 * time.Second, Dead: 5 * time.Second, ControlFrames: 100}
 		c := NewClient(client, o)
 		over := make(chan struct{})
 		go func() {

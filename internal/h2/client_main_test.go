@@ -8,12 +8,14 @@ import (
 	"testing"
 	"time"
 
+	"weir/internal/http1"
+
 	"golang.org/x/net/http2"
 )
 
 func clientOptions() *ClientOptions {
 	return &ClientOptions{
-		Streams: 100, HeadBytes: 4 << 10, HeadTimeout: 5 * time.Second, IdleTimeout: 10 * time.Second, Quiet: 10 * time.Second, Dead: 10 * time.Second, ControlFrames: 1000,
+		Streams: 100, Limits: limits, HeadTimeout: 5 * time.Second, IdleTimeout: 10 * time.Second, Quiet: 10 * time.Second, Dead: 10 * time.Second, ControlFrames: 1000,
 	}
 }
 
@@ -68,9 +70,10 @@ func newCall(t testing.TB, c *Client) *Call {
 
 // request is one as the tests send them.
 func request(method string, end bool, fields ...string) *Request {
-	r := &Request{Method: []byte(method), Scheme: []byte("http"), Authority: []byte("a.example"), Path: []byte("/x"), End: end}
+	r := &Request{Head: new(http1.Head), End: end}
+	r.Head.EndTarget(append(r.Head.BeginRequest(method), "/x"...), "a.example")
 	for i := 0; i < len(fields); i += 2 {
-		r.Fields = append(r.Fields, Field{[]byte(fields[i]), []byte(fields[i+1])})
+		r.Head.Add(fields[i], fields[i+1])
 	}
 	return r
 }
@@ -94,7 +97,7 @@ func answered(k *Call) string {
 		if err != nil {
 			return strings.TrimSpace(b.String() + " error")
 		}
-		if fmt.Fprintf(&b, "%d ", a.Status); a.Status >= 200 {
+		if fmt.Fprintf(&b, "%d ", a.Head.Status); a.Head.Status >= 200 {
 			break
 		}
 	}
@@ -103,7 +106,7 @@ func answered(k *Call) string {
 	if err != nil {
 		b.WriteString(" cut")
 	}
-	if t := k.Trailers(); len(t) > 0 {
+	if t := lines(k.Trailers()); len(t) > 0 {
 		b.WriteString("; " + strings.ReplaceAll(strings.TrimSpace(string(t)), "\r\n", ", "))
 	}
 	return strings.TrimSpace(b.String())

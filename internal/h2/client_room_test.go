@@ -13,7 +13,7 @@ func TestTrailersWait(t *testing.T) {
 	o := clientOptions()
 	o.Streams = calls
 	p := newFar(t, o)
-	trailers := []Field{{[]byte("authorization"), []byte(strings.Repeat("x", 30_000))}}
+	trailers := response(200, "x-long", strings.Repeat("x", 30_000))
 	done := make(chan error, calls)
 	var all []*Call
 	for range calls {

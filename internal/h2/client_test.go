@@ -61,17 +61,17 @@ func TestClientEcho(t *testing.T) {
 				body := bytes.Repeat([]byte{byte(i), 7, 9}, size)[:size]
 				wg.Go(func() {
 					k.WriteData(body, false)
-					k.WriteTrailers([]Field{{[]byte("X-Sum"), []byte("42")}})
+					k.WriteTrailers(response(200, "X-Sum", "42"))
 					k.Flush()
 				})
 				wg.Go(func() {
 					defer k.Close()
 					a, err := k.ReadHead()
 					b, err2 := io.ReadAll(&readerOf{k})
-					if a.Status != 200 || !bytes.Equal(b, body) || err != nil || err2 != nil {
-						t.Errorf("%d: %d, %d bytes, %v %v", size, a.Status, len(b), err, err2)
+					if a.Head.Status != 200 || !bytes.Equal(b, body) || err != nil || err2 != nil {
+						t.Errorf("%d: %d, %d bytes, %v %v", size, a.Head.Status, len(b), err, err2)
 					}
-					if got := string(k.Trailers()); got != "x-trailers: x-sum: 42\r\n" {
+					if got := lines(k.Trailers()); got != "x-trailers: x-sum: 42\r\n" {
 						t.Errorf("%d: trailers %q", size, got)
 					}
 				})

@@ -7,28 +7,31 @@ import (
 	"sync"
 	"time"
 
+	"weir/internal/http1"
 	"weir/internal/mono"
 )
 
-// Options say how connections are served. All but Acquire, Release and Gone must be there.
+// Options configure a server's connections. All fields but Acquire, Release and Gone are required.
 type Options struct {
-	// Handle serves a stream in a goroutine of its own. The stream is over when it returns: an answer that is not whole is reset.
+	// Handle serves a stream in its own goroutine. The stream ends when it returns, with a reset if the response is incomplete.
 	Handle func(*Stream)
-	// Gone is told, once at most, that a stream's client has left it while Handle has not returned. It must not block, nor call the stream or
-	// the connection: it is called with the connection's lock held.
+	// Gone is called at most once, if the client abandons a stream while Handle runs. The connection's lock is held, so it must not block
+	// or call the stream or the connection.
 	Gone func(*Stream)
-	// Acquire returns a stream that is the zero value or was given to Release, which gets it after Handle has returned. nil: the package's own.
+	// Acquire returns a zero Stream, or one that Release received after Handle returned. If both are nil, the package pools streams
+	// itself.
 	Acquire func() *Stream
 	Release func(*Stream)
+	// Limits returns the current limits of heads and trailers, measured as HTTP/1 text. A head beyond them reaches Handle with a
+	// fault, and a much longer one ends the connection. Bytes never rises above its value when the connection began.
+	Limits func() http1.Limits
 
-	Streams       int           // streams that may be open, or be reset while their handlers run, at once; further requests are refused
-	HeadBytes     int           // of a head as HTTP/1 writes it; longer ones are cut off behind it, much longer ones end the connection
-	HeadList      int           // what clients are told of that
-	HeadTimeout   time.Duration // for a head that is not here yet, and for the preface
+	Streams       int           // concurrent streams, counting reset ones whose handlers still run; more are refused
+	HeadTimeout   time.Duration // for the rest of a partly received head, and for the preface
 	IdleTimeout   time.Duration // without a stream
-	Stall         time.Duration // at least, for a client that takes nothing of what is written
-	Resets        int           // requests given up, at once; see floodgate
-	ControlFrames int           // frames that ask for nothing, at once
+	Stall         time.Duration // the shortest wait for a stalled write
+	Resets        int           // burst of abandoned requests; see floodgate
+	ControlFrames int           // burst of control frames
 }
 
 // Bounds of what a client may have on its way in, unread: of a stream, and of all together.
@@ -51,22 +54,23 @@ type Conn struct {
 	farewell
 }
 
-// Preface is what a client says first.
+// Preface is the first thing a client sends.
 const Preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 
-// New returns a connection over nc, of which already was read.
+// New returns a connection over nc. already holds the bytes that the caller has read from it.
 func New(nc net.Conn, already []byte, o *Options) *Conn {
 	c := &Conn{o: o, quiet: true, work: make(chan *Stream)}
-	c.most, c.stall, c.queue, c.mostWindow = o.HeadBytes, o.Stall, mostQueued, connWindow
+	c.most, c.stall, c.queue, c.mostWindow = o.Limits().Bytes, o.Stall, mostQueued, connWindow
 	c.begin(nc, already, c)
 	c.gate = newFloodgate(o.Resets, o.ControlFrames, c.began)
 	return c
 }
 
-// Serve serves the connection to its end, closes it, and waits for the handlers. The flood that has ended it is returned, with the frame that was
-// too much.
+// Serve serves the connection until it ends, closes it, and waits for the handlers. If a flood ended it, Serve returns the limit and
+// the frame type that exceeded it.
 func (c *Conn) Serve() (Flood, FrameType) {
-	c.greet("", setting{settingStreams, uint32(c.o.Streams)}, setting{settingWindow, streamWindow}, setting{settingHeadSize, uint32(c.o.HeadList)}, setting{settingConnect, 1})
+	headList := c.most + entryOverhead*c.o.Limits().Fields // generous, so that the client gets a 431 as it would on HTTP/1
+	c.greet("", setting{settingStreams, uint32(c.o.Streams)}, setting{settingWindow, streamWindow}, setting{settingHeadSize, uint32(headList)}, setting{settingConnect, 1})
 	err := c.preface()
 	for err == nil {
 		err = c.frame()

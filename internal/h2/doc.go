@@ -1,19 +1,18 @@
-// Package h2 is both ends of a connection of HTTP/2 (RFC 9113): frames, header compression, flow control, and the life of streams.
+// Package h2 implements both ends of an HTTP/2 connection (RFC 9113): frames, header compression, flow control and streams.
 //
-// [Conn.Serve] reads as a server, in its caller's goroutine, and hands each request to Options.Handle in another. A [Stream] gives the request's
-// head and body and takes the answer, in plain calls that wait: for bytes, for windows, for room. [Client.Serve] reads as a client. Whoever has
-// reserved a stream begins a [Call], which takes a request and gives the answer in the same way, but that heads never wait.
+// [Conn.Serve] is the server. It reads in its caller's goroutine, and passes each request to Options.Handle in another. A [Stream]
+// offers plain blocking calls to read the request and write the response. [Client.Serve] is the client. Reserve a stream and
+// begin a [Call], which works the same way, except that sending its head never blocks. Heads and trailers are [http1.Head] values
+// in both directions, so callers need only one header type.
 //
-// What both ends have in common is base and stream; what they do their own way, side.
+// The types base and stream hold what both ends share. The interface side is where they differ.
 //
-// Nothing is written by who has something to say. It is appended to the connection's output, in whole frames, and one goroutine writes what has
-// gathered, as long as there is some; before its first write it lets others go first, so that streams that are ready share a system call. A stream
-// does it itself as far as the socket takes what there is at once. So none ever waits in a system call for a peer that does not read, and
-// whatever it waits for can be ended at any time. Output is bounded: streams wait for room, in turn, a frame each; a peer that has the connection
-// itself say more than it takes loses it.
+// Writers append whole frames to the connection's output, and one goroutine sends what has gathered. It yields before its first
+// write, so that ready streams share a system call. A stream writes directly only as much as the socket accepts at once. No stream
+// therefore blocks in a system call, and every wait can be cancelled. Output is bounded: streams take turns for room, one frame each.
+// A peer that provokes more control frames than it reads loses its connection.
 //
-// What a peer has the other end do for nothing is counted (floodgate), and too much of it ends the connection.
+// Useless work that a peer causes is counted (see floodgate), and too much of it ends the connection.
 //
-// The package does not judge what requests mean, knows no trailers' or fields' meaning but what framing needs, pushes nothing, and has no
-// priorities.
+// The package interprets fields only as far as framing and tunnels require. It has no server push and no priorities.
 package h2

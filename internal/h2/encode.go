@@ -3,6 +3,10 @@ package h2
 import (
 	"bytes"
 	"hash/maphash"
+	"iter"
+	"strconv"
+
+	"weir/internal/http1"
 )
 
 // encoder writes heads in HPACK (RFC 7541). What it has seen lately goes into the dynamic table when it comes again, so that what is said once, as
@@ -15,8 +19,9 @@ type encoder struct {
 	size    int
 	entries []entry // oldest first, from first on
 	first   int
-	text    []byte // names and values of entries
-	lower   []byte // the field that is written, with its name in lower case
+	text    []byte   // names and values of entries
+	lower   []byte   // the field that is written, with its name in lower case
+	digits  [20]byte // of a content-length
 	seen    [64]uint32
 	seed    maphash.Seed
 }
@@ -68,41 +73,107 @@ func (e *encoder) status(b []byte, status int) []byte {
 	return append(b, statusName, 3, '0'+byte(status/100%10), '0'+byte(status/10%10), '0'+byte(status%10))
 }
 
-// The names of the pseudo-fields of requests.
+// Names and values that a Head doesn't hold.
 var (
-	methodName    = []byte(":method")
-	schemeName    = []byte(":scheme")
-	authorityName = []byte(":authority")
-	pathName      = []byte(":path")
-	protocolName  = []byte(":protocol")
+	methodName      = []byte(":method")
+	authorityName   = []byte(":authority")
+	pathName        = []byte(":path")
+	protocolName    = []byte(":protocol")
+	lengthName      = []byte("content-length")
+	teName, teValue = []byte("te"), []byte("trailers")
+	connectMethod   = []byte("CONNECT")
+	noHost          = []byte("endpoint") // for an HTTP/1.0 request without Host
 )
 
-// request appends the pseudo-fields of a request.
-func (e *encoder) request(b []byte, a *Request) []byte {
-	switch string(a.Method) {
+// fieldsOf yields the regular fields of h as HTTP/2 sends them, except the one named omit. length allows a content-length.
+func (e *encoder) fieldsOf(h *http1.Head, omit string, length bool) iter.Seq2[[]byte, []byte] {
+	return func(yield func(name, value []byte) bool) {
+		for i := range h.Fields {
+			name, value := h.Name(i), h.Value(i)
+			k := http1.KnownName(http1.View(name)) // a built head is not classified
+			if k.HopByHop() && k != http1.Trailer || k == http1.ContentLength || k == http1.Host && h.Status == 0 || http1.EqualFold(name, omit) {
+				continue
+			}
+			if n := len(value); n > 0 && (blank(value[0]) || blank(value[n-1])) { // harmless in HTTP/1, malformed here
+				value = bytes.Trim(value, " \t")
+			}
+			if !yield(name, value) {
+				return
+			}
+		}
+		if length && h.Length >= 0 && !h.Chunked {
+			yield(lengthName, strconv.AppendInt(e.digits[:0], h.Length, 10))
+		}
+	}
+}
+
+// Request describes the request that a Call sends.
+type Request struct {
+	Head     *http1.Head // sent by the rules of [Stream.WriteHead], with Host as :authority
+	Protocol []byte      // makes it an extended CONNECT for this protocol
+	Secure   bool        // the scheme is https
+	TE       bool        // adds te: trailers
+	End      bool        // no body follows
+}
+
+// parts returns :method, :authority, and the name of a field to leave out.
+func (r *Request) parts() (method, authority []byte, omit string) {
+	if authority, _ = r.Head.Get(http1.Host); len(authority) == 0 {
+		authority = noHost
+	}
+	if len(r.Protocol) > 0 {
+		return connectMethod, authority, "sec-websocket-key"
+	}
+	return r.Head.Method(), authority, ""
+}
+
+// request appends a request's header block.
+func (e *encoder) request(b []byte, r *Request) []byte {
+	method, authority, omit := r.parts()
+	switch string(method) {
 	case "GET":
 		b = append(b, 0x80|2)
 	case "POST":
 		b = append(b, 0x80|3)
 	default:
-		b = e.field(b, methodName, a.Method)
+		b = e.field(b, methodName, method)
 	}
-	switch string(a.Scheme) {
-	case "http":
-		b = append(b, 0x80|6)
-	case "https":
+	if r.Secure {
 		b = append(b, 0x80|7)
-	default:
-		b = e.field(b, schemeName, a.Scheme)
+	} else {
+		b = append(b, 0x80|6)
 	}
-	if len(a.Authority) > 0 {
-		b = e.field(b, authorityName, a.Authority)
+	b = e.field(b, authorityName, authority)
+	b = e.field(b, pathName, r.Head.Target())
+	if len(r.Protocol) > 0 {
+		b = e.field(b, protocolName, r.Protocol)
 	}
-	b = e.field(b, pathName, a.Path)
-	if len(a.Protocol) > 0 {
-		b = e.field(b, protocolName, a.Protocol)
+	for name, value := range e.fieldsOf(r.Head, omit, len(r.Protocol) == 0) {
+		b = e.field(b, name, value)
+	}
+	if r.TE {
+		b = e.field(b, teName, teValue)
 	}
 	return b
+}
+
+// requestSize returns the size of that block as RFC 9113, section 6.5.2, counts it.
+func (e *encoder) requestSize(r *Request) int64 {
+	method, authority, omit := r.parts()
+	n := 4*entryOverhead + len(":method:scheme:authority:path") + len(method) + len("http") + len(authority) + len(r.Head.Target())
+	if r.Secure {
+		n++
+	}
+	if len(r.Protocol) > 0 {
+		n += entryOverhead + len(protocolName) + len(r.Protocol)
+	}
+	for name, value := range e.fieldsOf(r.Head, omit, len(r.Protocol) == 0) {
+		n += entryOverhead + len(name) + len(value)
+	}
+	if r.TE {
+		n += entryOverhead + len(teName) + len(teValue)
+	}
+	return int64(n)
 }
 
 // field appends a field. Its name may be in any case.
@@ -281,8 +352,6 @@ func askedName(name []byte) int {
 		return 2
 	case ":path":
 		return 4
-	case ":scheme":
-		return 6
 	case "accept-charset":
 		return 15
 	case "accept-encoding":

@@ -17,12 +17,12 @@ func TestLeaving(t *testing.T) {
 	o := options()
 	o.Gone = func(*Stream) { told.Add(1) }
 	o.Handle = func(s *Stream) {
-		if string(s.Path()) == "/read" {
+		if pathOf(s) == "/read" {
 			_, err := s.Read(make([]byte, 10))
 			why <- err
 			return
 		}
-		s.WriteHead(200, nil, false)
+		s.WriteHead(response(200), false)
 		why <- s.WriteData(make([]byte, 1<<20), true)
 	}
 	for _, how := range []string{"reset", "close"} {
@@ -51,15 +51,15 @@ func TestLeaving(t *testing.T) {
 func TestCuts(t *testing.T) {
 	o := options()
 	o.Handle = func(s *Stream) {
-		switch string(s.Path()) {
+		switch pathOf(s) {
 		case "/read":
 			go s.CloseRead()
 			if _, err := s.Read(make([]byte, 1)); err != errCut {
 				t.Error(err)
 			}
-			s.WriteHead(200, nil, true)
+			s.WriteHead(response(200), true)
 		case "/write":
-			s.WriteHead(200, nil, false)
+			s.WriteHead(response(200), false)
 			go s.Reset()
 			if err := s.WriteData(make([]byte, 1<<20), true); err != errCut {
 				t.Error(err)
@@ -68,9 +68,9 @@ func TestCuts(t *testing.T) {
 				t.Error("it was not the client")
 			}
 		case "/half":
-			s.WriteHead(200, nil, false)
+			s.WriteHead(response(200), false)
 		case "/more":
-			s.WriteHead(200, nil, true)
+			s.WriteHead(response(200), true)
 			if err := s.WriteData([]byte("x"), true); err != errEnded {
 				t.Error(err)
 			}
@@ -100,7 +100,7 @@ func TestStreams(t *testing.T) {
 		}
 		<-release
 		running.Add(-1)
-		s.WriteHead(200, nil, true)
+		s.WriteHead(response(200), true)
 	}
 	p := dial(t, o)
 	for id := uint32(1); id < 40; id += 2 {
@@ -123,7 +123,7 @@ func TestSettling(t *testing.T) {
 	o.Streams = 1
 	release := make(chan struct{})
 	o.Handle = func(s *Stream) {
-		s.WriteHead(200, nil, true)
+		s.WriteHead(response(200), true)
 		s.Flush()
 		<-release
 	}
@@ -238,7 +238,7 @@ func TestQuiet(t *testing.T) {
 	o.IdleTimeout = 50 * time.Millisecond
 	o.Handle = func(s *Stream) {
 		time.Sleep(200 * time.Millisecond)
-		s.WriteHead(200, nil, true)
+		s.WriteHead(response(200), true)
 	}
 	p := dial(t, o)
 	p.ask(1, true)
@@ -272,10 +272,10 @@ func TestDeaf(t *testing.T) {
 	o := options()
 	o.Stall = 300 * time.Millisecond
 	o.Handle = func(s *Stream) {
-		if string(s.Path()) == "/cut" {
+		if pathOf(s) == "/cut" {
 			time.AfterFunc(50*time.Millisecond, s.Reset)
 		}
-		s.WriteHead(200, nil, false)
+		s.WriteHead(response(200), false)
 		for {
 			if err := s.WriteData(make([]byte, 1<<20), false); err != nil {
 				ended <- err

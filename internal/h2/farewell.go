@@ -4,8 +4,8 @@ import (
 	"time"
 )
 
-// farewell is how a connection takes its leave (RFC 9113, section 6.8): a first GOAWAY says that no more streams are to be opened, and refuses
-// none; the last one, which says what will not be served any more, comes when whatever the client sent before it heard the first has arrived.
+// farewell is the state of a graceful shutdown (RFC 9113, section 6.8). A first GOAWAY asks for no more streams, and refuses none. The
+// second names the last stream, once everything that the client sent before seeing the first has arrived.
 type farewell struct {
 	asked, heard bool
 	served       uint32 // after told: the last stream that is served
@@ -20,7 +20,7 @@ const (
 	goAwayLag  = 50 * time.Millisecond  // that a client may be slower to stop asking than to answer
 )
 
-// Drain has the client open no more streams here, and lets those that there are end. Then the connection ends. It does not wait.
+// Drain tells the client to open no more streams, and closes the connection once the open ones have ended. It does not wait.
 func (c *Conn) Drain() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -6,18 +6,16 @@ import (
 	"weir/internal/mono"
 )
 
-// floodgate counts what a client has the server do on one connection for nothing, and says when that is a flood. It has two allowances, at once
-// and for each second:
+// floodgate counts the useless work that a client causes on one connection, and says when that is a flood. It has two allowances,
+// each with a burst and a rate:
 //
-//   - requests given up: the client has left a request before it was answered. How it did that is all one: it reset the stream itself
-//     (CVE-2023-44487), or sent what the server must reset it for (CVE-2025-8671). A request that was answered to its end gives one back:
-//     who cancels half of what he asks for is no flood.
-//   - frames that ask for nothing: pings, settings, priorities, resets, what is unknown or empty, further pieces of heads, and what the
-//     server must answer with a reset. Updates of windows, and data for a request that was answered early, are free as far as
-//     there is cause for them.
+//   - Abandoned requests. The client reset the stream (CVE-2023-44487), or made the server reset it (CVE-2025-8671), before the
+//     response. Each completed request earns one back, so cancelling half of all requests is no flood.
+//   - Control frames: pings, settings, priorities, resets, continuations, unknown or empty frames, and frames that provoke a reset.
+//     Window updates, and data for a request that was answered early, are free as far as real traffic explains them.
 //
-// A client has one against its server, where requests are the client's own, and cause for frames: pings too, by which servers of gRPC measure
-// the connection whenever data comes, and resets.
+// A client keeps one against its server too. There its own requests earn credit for frames, including resets and the pings with
+// which gRPC servers measure the connection.
 //
 // Not safe for concurrent use.
 type floodgate struct {
@@ -30,10 +28,10 @@ type floodgate struct {
 	by      FrameType
 }
 
-// Flood is the limit that a client has passed.
+// Flood names the limit that a peer has exceeded.
 type Flood uint8
 
-// The limits, and none.
+// The limits. NoFlood means that none was exceeded.
 const (
 	NoFlood       Flood = iota
 	TooManyResets       // Options.Resets

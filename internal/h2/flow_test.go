@@ -5,6 +5,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -59,7 +60,7 @@ func TestEcho(t *testing.T) {
 func TestWindows(t *testing.T) {
 	o := options()
 	o.Handle = func(s *Stream) {
-		s.WriteHead(200, nil, false)
+		s.WriteHead(response(200), false)
 		s.WriteData(make([]byte, 100_000), true)
 		s.Flush()
 	}
@@ -130,7 +131,7 @@ func TestFair(t *testing.T) {
 	o.Handle = func(s *Stream) {
 		begun.Done()
 		begun.Wait() // none has a start
-		s.WriteHead(200, nil, false)
+		s.WriteHead(response(200), false)
 		s.WriteData(body, true)
 	}
 	p := dial(t, o)
@@ -201,7 +202,7 @@ func TestFlush(t *testing.T) {
 	const pieces, size = 500, 3000
 	o := options()
 	o.Handle = func(s *Stream) {
-		s.WriteHead(200, nil, false)
+		s.WriteHead(response(200), false)
 		for i := range pieces {
 			s.WriteData(bytes.Repeat([]byte{byte(i)}, size), i == pieces-1)
 			s.Flush()
@@ -241,7 +242,7 @@ func TestSlowReader(t *testing.T) {
 	o.Handle = func(s *Stream) {
 		<-read
 		n, _ := io.Copy(io.Discard, s)
-		s.WriteHead(200, []Field{{[]byte("x-read"), []byte{'0' + byte(n>>20)}}}, true)
+		s.WriteHead(response(200, "x-read", strconv.Itoa(int(n>>20))), true)
 		s.Flush()
 	}
 	cc := client(t, o)
@@ -284,10 +285,10 @@ func (w writer) Write(p []byte) (int, error) {
 func TestDropped(t *testing.T) {
 	o := options()
 	o.Handle = func(s *Stream) {
-		if string(s.Path()) == "/cut" {
+		if pathOf(s) == "/cut" {
 			s.CloseRead()
 		}
-		s.WriteHead(200, nil, true)
+		s.WriteHead(response(200), true)
 		s.Flush()
 	}
 	p := dial(t, o)

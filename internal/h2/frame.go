@@ -8,7 +8,7 @@ import (
 // FrameType is the type of a frame (RFC 9113, section 6).
 type FrameType uint8
 
-// The types that there are. Others are ignored.
+// The known frame types. Others are ignored.
 const (
 	frameData FrameType = iota
 	frameHeaders
@@ -24,7 +24,7 @@ const (
 
 var frameNames = [...]string{"DATA", "HEADERS", "PRIORITY", "RST_STREAM", "SETTINGS", "PUSH_PROMISE", "PING", "GOAWAY", "WINDOW_UPDATE", "CONTINUATION"}
 
-// String is the name that RFC 9113 gives it.
+// String returns the type's name in RFC 9113.
 func (t FrameType) String() string {
 	if int(t) < len(frameNames) {
 		return frameNames[t]

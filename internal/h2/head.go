@@ -1,42 +1,52 @@
 package h2
 
-import "strings"
+import (
+	"net/http"
+	"strings"
 
-// head is the head of a request or an answer as it comes, field by field: the fields as lines of HTTP/1, what stands in pseudo-fields apart.
+	"weir/internal/http1"
+)
+
+// head collects a header block field by field. It checks HTTP/2's own rules (RFC 9113, section 8), and leaves the rules and limits
+// that both protocols share to http1.Decoded.
 type head struct {
-	text    []byte // lines
-	pseudo  []byte // values of pseudo-fields
-	cookies []byte // one list of all of them
+	to      *http1.Decoded
+	cookies []byte // all cookie fields, joined
 
-	method, scheme, authority, path, protocol, status span
+	method, scheme, authority, path, protocol, status pseudo
 
-	length  int64 // what Content-Length says; noLength, badLength
-	most    int   // bytes of text and pseudo; more are not kept
-	trailer bool  // fields behind a body
-	answer  bool  // an answer's
-	host    bool  // there was one
-	names   bool  // so was a Trailer field
-	regular bool  // a field that is none of the pseudo-fields has come
-	bad     bool  // malformed
-	long    bool  // it is longer than most, and would be in HTTP/1's words, and not kept whole
+	length    int64 // Content-Length, noLength or badLength
+	size      int   // bytes so far, counting regular fields as HTTP/1 lines
+	most      int   // the limit of size
+	trailer   bool
+	response  bool
+	host      bool // a host field has arrived
+	announces bool // a trailer field has arrived
+	regular   bool // the pseudo-fields are over
+	bad       bool // malformed
 }
 
-// span is a part of pseudo. The zero value is none.
-type span struct{ at, end uint32 }
-
-func (s span) there() bool { return s.end > 0 }
+// pseudo is a pseudo-field.
+type pseudo struct {
+	value string
+	set   bool
+}
 
 const (
 	noLength  = -1
 	badLength = -2
 )
 
-// begin makes h ready for a head of most bytes.
-func (h *head) begin(most int, trailer, answer bool) {
-	*h = head{text: h.text[:0], pseudo: append(h.pseudo[:0], 0), cookies: h.cookies[:0], length: noLength, most: most, trailer: trailer, answer: answer}
+// begin starts a header block of at most most bytes, which goes into to.
+func (h *head) begin(to *http1.Decoded, lim http1.Limits, most int, trailer, response bool) {
+	to.Begin(lim)
+	*h = head{to: to, cookies: h.cookies[:0], length: noLength, most: most, trailer: trailer, response: response}
 }
 
-// add takes a field, and reports whether more are of interest.
+// tooLong reports whether the block was cut off.
+func (h *head) tooLong() bool { return h.size+len(h.cookies) >= h.most }
+
+// add takes a field, and reports whether later fields still matter.
 func (h *head) add(name, value string) bool {
 	switch {
 	case !cleanValue(value):
@@ -46,187 +56,182 @@ func (h *head) add(name, value string) bool {
 	case !fieldName(name):
 		h.bad = true
 	default:
-		if h.regular = true; h.answer {
-			h.addAnswerField(name, value)
+		h.endPseudo()
+		if h.response {
+			h.addResponseField(name, value)
 		} else {
-			h.addField(name, value)
+			h.addRequestField(name, value)
 		}
 	}
-	h.long = len(h.text)+len(h.pseudo)+len(h.cookies) > h.most
-	return !h.bad && !h.long
+	return !h.bad && !h.tooLong()
 }
 
 func (h *head) addPseudo(name, value string) {
-	var to *span
-	switch {
-	case name == ":status":
-		to = &h.status
-	case name == ":method":
-		to = &h.method
-	case name == ":scheme":
-		to = &h.scheme
-	case name == ":authority":
-		to = &h.authority
-	case name == ":path":
-		to = &h.path
-	case name == ":protocol":
-		to = &h.protocol
+	var p *pseudo
+	switch name {
+	case ":status":
+		p = &h.status
+	case ":method":
+		p = &h.method
+	case ":scheme":
+		p = &h.scheme
+	case ":authority":
+		p = &h.authority
+	case ":path":
+		p = &h.path
+	case ":protocol":
+		p = &h.protocol
 	}
-	if (to == &h.status) != h.answer {
-		to = nil
-	}
-	if to == nil || to.there() || h.regular || h.trailer {
+	if p == nil || p.set || (p == &h.status) != h.response || h.regular || h.trailer {
 		h.bad = true
 		return
 	}
-	*to = h.keep(value)
+	*p = pseudo{value, true}
+	h.size += len(value)
 }
 
-// keep takes a value apart from the fields'.
-func (h *head) keep(value string) span {
-	at := uint32(len(h.pseudo))
-	h.pseudo = append(h.pseudo, value...)
-	return span{at, uint32(len(h.pseudo))}
+// endPseudo turns the pseudo-fields into the start line and Host, once.
+func (h *head) endPseudo() {
+	if h.regular || h.trailer {
+		return
+	}
+	h.regular = true
+	switch {
+	case h.response:
+		status := h.statusCode()
+		h.to.Response(status, http.StatusText(status))
+	case h.protocol.value != "":
+		h.to.Request("GET", h.path.value)
+	case h.method.value == "CONNECT":
+		h.to.Request("CONNECT", h.authority.value)
+	default:
+		h.to.Request(h.method.value, h.path.value)
+	}
+	if h.authority.value != "" {
+		h.to.Add("Host", h.authority.value)
+	}
 }
 
-func (h *head) addField(name, value string) {
+func (h *head) addRequestField(name, value string) {
 	switch name {
 	case "connection", "keep-alive", "proxy-connection", "transfer-encoding", "upgrade":
 		h.bad = true
 	case "te":
-		if value != "trailers" {
-			h.bad = true
-		}
-		h.line(name, value)
+		h.bad = h.bad || value != "trailers"
+		h.keep(name, value)
 	case "host":
-		if h.host || h.authority.there() && !strings.EqualFold(value, string(h.view(h.authority))) {
+		if h.host || h.authority.set && !strings.EqualFold(value, h.authority.value) {
 			h.bad = true
 		}
-		if h.host = true; !h.authority.there() {
-			h.authority = h.keep(value)
+		if h.host = true; !h.authority.set {
+			h.authority = pseudo{value, true}
+			h.size += len(value)
+			if value != "" && !h.trailer {
+				h.to.Add("Host", value)
+			}
 		}
-	case "trailer":
-		h.names = true
-		h.line(name, value)
 	case "cookie":
 		if len(h.cookies) > 0 {
 			h.cookies = append(h.cookies, "; "...)
 		}
 		h.cookies = append(h.cookies, value...)
 	case "content-length":
-		if h.length == noLength && !h.trailer {
-			if h.length = parseLength(value); h.length != badLength {
-				return // it is said apart
-			}
-		} else if h.length = badLength; !h.trailer {
-			h.line(name, value) // twice: whoever reads the lines refuses them
+		if h.trailer {
+			h.keep(name, value)
+		} else if h.setLength(value); h.length == badLength {
+			h.size += len(name) + len(value)
+			h.reject(http1.BadLength)
 		}
-		h.line(name, value)
 	default:
-		h.line(name, value)
+		h.keep(name, value)
 	}
 }
 
-// addAnswerField takes a field of an answer. What would frame it in HTTP/1 makes a head malformed, and is left out of trailers, where nobody
-// believes it; a length that says two things says nothing.
-func (h *head) addAnswerField(name, value string) {
+// addResponseField takes a response field. HTTP/1 framing fields make a head malformed, and are dropped from trailers.
+// An ambiguous length counts as unknown.
+func (h *head) addResponseField(name, value string) {
 	switch name {
 	case "connection", "keep-alive", "proxy-connection", "transfer-encoding", "upgrade":
 		h.bad = h.bad || !h.trailer
 	case "content-length":
-		switch {
-		case h.trailer:
-		case h.length == noLength:
-			h.length = parseLength(value)
-		default:
-			h.length = badLength
-		}
-	case "trailer":
-		h.names = true
-		h.line(name, value)
+		h.setLength(value)
 	default:
-		h.line(name, value)
+		h.keep(name, value)
 	}
 }
 
-func (h *head) line(name, value string) {
-	h.text = append(h.text, name...)
-	h.text = append(h.text, ": "...)
-	h.text = append(h.text, value...)
-	h.text = append(h.text, '\r', '\n')
+func (h *head) setLength(value string) {
+	if h.length == noLength {
+		h.length = parseLength(value)
+	} else {
+		h.length = badLength
+	}
 }
 
-// end judges a head that has come whole: ok, unless it is malformed.
-func (h *head) end() (ok bool) {
-	if h.answer {
-		return !h.bad && (h.trailer || h.statusCode() > 0)
+func (h *head) keep(name, value string) {
+	h.announces = h.announces || name == "trailer"
+	h.size += len(name) + len(value) + len(": \r\n")
+	h.to.Add(name, value)
+}
+
+// reject records a fault that earns an error response rather than a reset.
+func (h *head) reject(f http1.Fault) {
+	if h.to.Fault == http1.None {
+		h.to.Fault = f
 	}
+}
+
+// end finishes the block, and reports whether it is well-formed.
+func (h *head) end() bool {
+	h.endPseudo()
 	if len(h.cookies) > 0 {
-		h.text = append(h.text, "cookie: "...)
-		h.text = append(h.text, h.cookies...)
-		h.text = append(h.text, '\r', '\n')
+		h.to.Add("cookie", http1.View(h.cookies))
 	}
-	if h.bad || h.trailer {
-		return !h.bad
+	if h.tooLong() {
+		h.reject(http1.HeadTooLarge)
 	}
-	method, path := h.view(h.method), h.view(h.path)
-	if len(method) == 0 {
+	method, scheme, path := h.method.value, h.scheme.value, h.path.value
+	switch {
+	case h.bad:
+		return false
+	case h.trailer:
+		h.to.End()
+		return true
+	case h.response:
+		return h.statusCode() > 0
+	case method == "CONNECT" && !h.protocol.set:
+		return h.authority.set && !h.scheme.set && !h.path.set
+	case method == "", h.protocol.set && (method != "CONNECT" || !h.authority.set):
 		return false
 	}
-	connect := string(method) == "CONNECT"
-	if connect && !h.protocol.there() {
-		return h.authority.there() && !h.scheme.there() && !h.path.there()
-	}
-	if h.protocol.there() && (!connect || !h.authority.there()) {
-		return false
-	}
-	scheme := string(h.view(h.scheme))
-	return (scheme == "http" || scheme == "https") && len(path) > 0 && (path[0] == '/' || string(path) == "*" && string(method) == "OPTIONS")
+	return (scheme == "http" || scheme == "https") && (strings.HasPrefix(path, "/") || path == "*" && method == "OPTIONS")
 }
 
-// statusCode is what :status says; 0 if it is none, or 101, which HTTP/2 does not have (RFC 9113, section 8.6).
-func (h *head) statusCode() int {
-	v := h.view(h.status)
-	if len(v) != 3 || string(v) == "101" {
-		return 0
-	}
-	n := 0
-	for _, c := range v {
-		if c < '0' || c > '9' {
-			return 0
+// endRequest adds the fields that describe what follows a request's head.
+func (h *head) endRequest(hasBody bool) {
+	switch protocol := h.protocol.value; {
+	case protocol != "":
+		h.to.Add("Connection", "Upgrade")
+		h.to.Add("Upgrade", protocol)
+		if http1.EqualFold(protocol, "websocket") { // HTTP/1 servers require a key; WriteHead drops their reply to it
+			h.to.Add("Sec-WebSocket-Key", "d2VpciBrbm93cyBub25lIQ==")
 		}
-		n = 10*n + int(c-'0')
+	case hasBody && (h.length < 0 || h.length > 0 && h.announces): // HTTP/1 can forward trailers only after chunks
+		h.to.AddLength(noLength)
+	case h.length >= 0:
+		h.to.AddLength(h.length)
 	}
-	if n < 100 || n > 599 {
-		return 0
-	}
-	return n
+	h.to.End()
 }
 
-func (h *head) view(s span) []byte { return h.pseudo[s.at:s.end] }
-
-// Method returns the request's method. This and other views are valid until the stream's handler returns.
-func (h *head) Method() []byte { return h.view(h.method) }
-
-// Path returns the request's path with its query; nothing for CONNECT without a protocol.
-func (h *head) Path() []byte { return h.view(h.path) }
-
-// Authority returns what :authority says, or else Host; nothing if neither is there.
-func (h *head) Authority() []byte { return h.view(h.authority) }
-
-// Protocol returns what an extended CONNECT (RFC 8441) asks for; nothing if the request is none.
-func (h *head) Protocol() []byte { return h.view(h.protocol) }
-
-// Fields returns the other fields, each a line as HTTP/1 writes it, in order, but for Host; cookies are one list at the end. A Content-Length is
-// here only if it is none, and there twice if it was repeated. A head that is longer than Options.HeadBytes is not whole, but as HTTP/1 writes it
-// still longer than that.
-func (h *head) Fields() []byte { return h.text }
-
-// Length returns what Content-Length says; -1 if there is none, or it cannot be understood.
-func (h *head) Length() int64 { return max(h.length, noLength) }
-
-// Announces reports whether the request names its trailers.
-func (h *head) Announces() bool { return h.names }
+// statusCode returns :status, or 0 if it is invalid. HTTP/2 has no 101 (RFC 9113, section 8.6).
+func (h *head) statusCode() int {
+	n := parseLength(h.status.value)
+	if len(h.status.value) != 3 || n < 100 || n == 101 || n > 599 {
+		return 0
+	}
+	return int(n)
+}
 
 func parseLength(value string) int64 {
 	if len(value) == 0 || len(value) > 18 {

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"weir/internal/http1"
+
 	"go.uber.org/goleak"
 	"golang.org/x/net/http2"
 	"golang.org/x/net/http2/hpack"
@@ -20,19 +22,19 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // options are those of a server that answers every request with its body, and with what became of it.
 func options() *Options {
 	return &Options{
-		Handle: echo, Streams: 10, HeadBytes: 4 << 10, HeadList: 8 << 10, HeadTimeout: 5 * time.Second, IdleTimeout: 10 * time.Second, Stall: 10 * time.Second,
+		Handle: echo, Streams: 10, Limits: func() http1.Limits { return limits }, HeadTimeout: 5 * time.Second, IdleTimeout: 10 * time.Second, Stall: 10 * time.Second,
 		Resets: 500, ControlFrames: 2000,
 	}
 }
 
 // echo answers with the request's body, and its trailers' length.
 func echo(s *Stream) {
-	if string(s.Path()) == "/hang" {
+	if pathOf(s) == "/hang" {
 		hang(s)
 		return
 	}
 	defer s.Flush()
-	if s.WriteHead(200, []Field{{[]byte("X-Path"), s.Path()}, {[]byte("x-fields"), []byte(strings.ReplaceAll(string(s.Fields()), "\r\n", "|"))}}, false) != nil {
+	if s.WriteHead(response(200, "X-Path", pathOf(s), "x-fields", strings.ReplaceAll(lines(s.Head()), "\r\n", "|")), false) != nil {
 		return
 	}
 	b := make([]byte, 5000)
@@ -48,8 +50,8 @@ func echo(s *Stream) {
 			return
 		}
 	}
-	if t := s.Trailers(); len(t) > 0 {
-		s.WriteTrailers([]Field{{[]byte("X-Trailers"), []byte(strings.TrimSpace(string(t)))}}) //nolint:errcheck // the client tells
+	if t := lines(s.Trailers()); len(t) > 0 {
+		s.WriteTrailers(response(200, "X-Trailers", strings.TrimSpace(t))) //nolint:errcheck // the client tells
 		return
 	}
 	s.WriteData(nil, true) //nolint:errcheck // as above
@@ -228,4 +230,29 @@ func (p *peer) sync() {
 func late(err error) bool {
 	e, ok := errors.AsType[net.Error](err)
 	return ok && e.Timeout()
+}
+
+var limits = http1.Limits{Bytes: 4 << 10, Fields: 128}
+
+// response builds a head from names and values. It also serves as trailers.
+func response(status int, fields ...string) *http1.Head {
+	h := new(http1.Head)
+	h.BeginResponse(status, "")
+	for i := 0; i < len(fields); i += 2 {
+		h.Add(fields[i], fields[i+1])
+	}
+	return h
+}
+
+func pathOf(s *Stream) string { return string(s.head.Head.Target()) }
+
+// lines returns the regular fields that the peer sent. Those that the package adds are capitalized.
+func lines(h *http1.Head, _ http1.Fault) string {
+	var b []byte
+	for i := range h.Fields {
+		if fieldName(string(h.Name(i))) {
+			b = h.AppendField(b, i)
+		}
+	}
+	return string(b)
 }

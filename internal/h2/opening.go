@@ -6,18 +6,19 @@ import (
 
 	"golang.org/x/net/http2/hpack"
 
+	"weir/internal/http1"
 	"weir/internal/mono"
 )
 
 // opening is a head that comes in frames.
 type opening struct {
 	stream   uint32 // 0: there is none
-	head     *head
-	own      head    // for what is no new request: trailers, and what is only decoded
-	s        *Stream // of a new request; a server's
-	end      bool    // END_STREAM
-	selfish  bool    // its priority depends on itself
-	encoded  int     // bytes so far
+	head     head
+	own      http1.Decoded // receives every block but a new request's
+	s        *Stream       // of a new request; a server's
+	end      bool          // END_STREAM
+	selfish  bool          // its priority depends on itself
+	encoded  int           // bytes so far
 	trailers bool
 }
 
@@ -34,7 +35,7 @@ func (c *base) takeHeaders(h header, p []byte) error {
 		return connError(ProtocolError)
 	}
 	o := &c.opening
-	*o = opening{stream: h.stream, own: o.own, end: h.has(flagEndStream)}
+	o.stream, o.end, o.selfish, o.encoded = h.stream, h.has(flagEndStream), false, 0
 	if h.has(flagPriority) {
 		if len(p) < 5 {
 			return connError(FrameSizeError)
@@ -92,14 +93,13 @@ func (c *base) decode(h header, p []byte) error {
 
 func (c *Conn) beginHead() error {
 	o := &c.opening
-	if o.trailers = o.stream <= c.last; o.trailers { // this goroutine alone raises it
-		o.head = &o.own
-	} else {
+	to := &o.own
+	if o.trailers = o.stream <= c.last; !o.trailers { // only this goroutine changes last
 		o.s = c.o.acquire()
 		o.s.begin(c, o.stream)
-		o.head = &o.s.head
+		to = &o.s.head
 	}
-	o.head.begin(c.most, o.trailers, false)
+	o.head.begin(to, c.o.Limits(), c.most, o.trailers, false)
 	return nil
 }
 
@@ -130,10 +130,10 @@ func (c *Conn) known(id uint32, ok bool) error {
 		}
 	case s.remoteEnd:
 		c.blameLocked(s, StreamClosed)
-	case !o.end || !ok || o.own.long || s.left > 0:
+	case !o.end || !ok || o.head.tooLong() || s.left > 0:
 		c.blameLocked(s, ProtocolError)
 	default:
-		s.trailers = append(s.trailers, o.own.text...)
+		s.trailers, o.own = o.own, s.trailers
 		s.endRemoteLocked()
 	}
 	c.kickLocked()
@@ -142,7 +142,10 @@ func (c *Conn) known(id uint32, ok bool) error {
 
 // open takes the head of a new request.
 func (c *Conn) open(s *Stream, id uint32, ok bool) error {
-	end := c.opening.end
+	h, end := &c.opening.head, c.opening.end
+	h.endRequest(!end)
+	s.length, s.connect = max(h.length, noLength), h.protocol.value != ""
+	*h = head{cookies: h.cookies} // an idle connection must not keep s alive
 	if end && s.length > 0 {
 		ok = false
 	}
@@ -156,7 +159,7 @@ func (c *Conn) open(s *Stream, id uint32, ok bool) error {
 		c.o.release(s)
 		return err
 	}
-	s.body, s.remoteEnd, s.left, s.sendWindow = !end, end, s.Length(), c.peerWindow
+	s.body, s.remoteEnd, s.left, s.sendWindow = !end, end, s.length, c.peerWindow
 	c.streams[id] = &s.stream
 	c.running++
 	c.quiet = false

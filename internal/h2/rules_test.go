@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"weir/internal/http1"
+
 	"golang.org/x/net/http2"
 )
 
@@ -252,8 +254,15 @@ func TestHeads(t *testing.T) {
 	id := uint32(1)
 	heads := make(chan [6]string, 100)
 	o.Handle = func(s *Stream) {
-		heads <- [6]string{string(s.Method()), string(s.Authority()), string(s.Path()), string(s.Protocol()), string(s.Fields()), string(binary.AppendVarint(nil, s.Length()))}
-		s.WriteHead(200, nil, true)
+		h, fault := s.Head()
+		host, _ := h.Get(http1.Host)
+		protocol, _ := h.Get(http1.Upgrade)
+		text := lines(h, fault)
+		if fault != http1.None {
+			text = fault.Error()
+		}
+		heads <- [6]string{string(h.Method()), string(host), pathOf(s), string(protocol), text, string(binary.AppendVarint(nil, h.Length))}
+		s.WriteHead(response(200), true)
 		s.Flush()
 	}
 	p := dial(t, o)
@@ -277,10 +286,10 @@ func TestHeads(t *testing.T) {
 	good("POST", "a.example", "/x", "", "te: trailers\r\ne: \r\n", -1, "te", "trailers", "e", "")
 	good("POST", "a.example", "/x", "", "", 17, "content-length", "17")
 	good("POST", "a.example", "/x", "", "", 0, "content-length", "0")
-	good("POST", "a.example", "/x", "", "content-length: 1\r\ncontent-length: 1\r\n", -1, "content-length", "1", "content-length", "1")
-	good("POST", "a.example", "/x", "", "content-length: +1\r\n", -1, "content-length", "+1")
-	good("CONNECT", "c:443", "", "", "", -1, ":method", "CONNECT", ":authority", "c:443", "-:path", "", "-:scheme", "")
-	good("CONNECT", "a.example", "/x", "websocket", "", -1, ":method", "CONNECT", ":protocol", "websocket")
+	good("POST", "a.example", "/x", "", http1.BadLength.Error(), -1, "content-length", "1", "content-length", "1")
+	good("POST", "a.example", "/x", "", http1.BadLength.Error(), -1, "content-length", "+1")
+	good("CONNECT", "c:443", "c:443", "", "", -1, ":method", "CONNECT", ":authority", "c:443", "-:path", "", "-:scheme", "")
+	good("GET", "a.example", "/x", "websocket", "", -1, ":method", "CONNECT", ":protocol", "websocket")
 	good("OPTIONS", "a.example", "*", "", "", -1, ":method", "OPTIONS", ":path", "*")
 	bad := func(fields ...string) {
 		t.Helper()
@@ -328,29 +337,30 @@ func TestHeads(t *testing.T) {
 
 // TestLongHeads: a head that is too long is cut off where it may be; one that has no end ends the connection.
 func TestLongHeads(t *testing.T) {
-	lengths := make(chan int, 100)
+	refused := make(chan bool, 100)
 	o := options()
 	o.Handle = func(s *Stream) {
-		lengths <- len("POST  HTTP/1.1\r\nHost: \r\n\r\n") + len(s.Path()) + len(s.Authority()) + len(s.Fields())
-		s.WriteHead(431, nil, true)
+		h, fault := s.Head()
+		refused <- fault.TooLarge() && len(h.Buf) <= limits.Bytes+100
+		s.WriteHead(response(431), true)
 		s.Flush()
 	}
 	p := dial(t, o)
-	p.ask(1, true, "x", strings.Repeat("x", o.HeadBytes+100))
-	if n := <-lengths; n <= o.HeadBytes {
-		t.Errorf("%d bytes of %d", n, o.HeadBytes)
+	p.ask(1, true, "x", strings.Repeat("x", limits.Bytes+100))
+	if !<-refused {
+		t.Error("the head was not refused for its size, or not cut off")
 	}
 	many := []string{}
 	for range 500 {
 		many = append(many, "x-y", "0123456789")
 	}
 	p.ask(3, true, many...)
-	if n := <-lengths; n <= o.HeadBytes || n > o.HeadBytes+100 {
-		t.Errorf("%d bytes of %d", n, o.HeadBytes)
+	if !<-refused {
+		t.Error("the head was not refused for its size, or not cut off")
 	}
 	p.fate(3)
 	p.ask(5, true) // the table is still right
-	<-lengths
+	<-refused
 	p.fate(5)
 	b := p.fields("x", strings.Repeat("\x01\x02", 100<<10))
 	p.WriteHeaders(http2.HeadersFrameParam{StreamID: 7, BlockFragment: b[:maxFrame]})

@@ -6,21 +6,25 @@ import (
 	"runtime"
 	"sync"
 	"sync/atomic"
+
+	"weir/internal/http1"
 )
 
-// Stream is a request and its answer. One goroutine may read, one may write; CloseRead, Reset and IsGone are for any. It is over when the
-// handler returns. The zero value is for Options.Acquire.
+// Stream is one request and its response, valid until the handler returns. One goroutine may read while another writes. Any goroutine
+// may call CloseRead, Reset and IsGone.
 type Stream struct {
-	// Owner is whoever acquired it. The package leaves it alone.
+	// Owner is for the code that acquired the stream. The package doesn't touch it.
 	Owner any
 
-	head
 	stream
+	head     http1.Decoded
+	length   int64
+	connect  bool
 	gone     atomic.Bool
 	reopened bool
 }
 
-// stream is what both ends of one have in common: what has come and was not read, and how much may be sent. All of it is under the connection's lock.
+// stream is the state that Stream and Call share: unread data and windows. The connection's lock guards it.
 type stream struct {
 	c      *base
 	id     uint32
@@ -43,16 +47,17 @@ type stream struct {
 	err         error // it is over
 	needsWindow bool  // in turns: for data
 	queued      bool  // in turns
-	trailers    []byte
+	drained     bool  // Read has returned io.EOF; owned by the reader
+	trailers    http1.Decoded
 	readable    sync.Cond
 	writable    sync.Cond
 }
 
 var (
-	errReset    = errors.New("the client has reset the stream")
+	errReset    = errors.New("the client reset the stream")
 	errConnOver = errors.New("the connection has ended")
 	errCut      = errors.New("the stream was cut")
-	errEnded    = errors.New("BUG: more of an answer that was whole")
+	errEnded    = errors.New("BUG: write after the end of the stream")
 )
 
 // mostKept is how much memory of bodies a stream keeps for the next one.
@@ -89,17 +94,31 @@ func (s *stream) begin(c *base) {
 		s.in = nil
 	}
 	s.c = c
-	s.in, s.r, s.trailers = s.in[:0], 0, s.trailers[:0]
+	s.in, s.r, s.drained = s.in[:0], 0, false
+	s.trailers.Begin(http1.Limits{})
 	s.recvWindow, s.owed, s.sent = streamWindow, 0, 0
 	s.body, s.headed, s.remoteEnd, s.localEnd, s.whole, s.needsWindow = false, false, false, false, false, false
 	s.readErr, s.err = nil, nil
 	s.readable.L, s.writable.L = &c.mu, &c.mu
 }
 
-// HasBody reports whether the request has a body, be it of no bytes.
+// Head returns the request's head, exactly as http1 would parse the same request. It is valid until the handler returns. After a
+// fault only its Method may be used.
+//
+// :authority appears as Host, and cookies as one field. Chunked is set if the body's length is unknown or trailers are announced;
+// read the body with [http1.Body.FromStream]. An extended CONNECT appears as a GET that asks for an upgrade.
+func (s *Stream) Head() (*http1.Head, http1.Fault) { return &s.head.Head, s.head.Fault }
+
+// IsConnect reports whether the request is an extended CONNECT (RFC 8441).
+func (s *Stream) IsConnect() bool { return s.connect }
+
+// Length returns the request's content-length, or -1.
+func (s *Stream) Length() int64 { return s.length }
+
+// HasBody reports whether the request has a body, even an empty one.
 func (s *Stream) HasBody() bool { return s.body }
 
-// IsGone reports whether the client has left the stream: it has reset it, or had it reset, or the connection has ended.
+// IsGone reports whether the client has reset the stream, provoked a reset, or lost its connection.
 func (s *Stream) IsGone() bool { return s.gone.Load() }
 
 // Progress returns how many bytes of the response body were put into frames, and whether flow control allows no more. Any goroutine
@@ -132,10 +151,12 @@ func (s *stream) Read(p []byte) (int, error) {
 			s.tookLocked(n)
 			c.kickLocked()
 			if s.remoteEnd && s.r == len(s.in) && s.err == nil {
+				s.drained = true
 				return n, io.EOF
 			}
 			return n, nil
 		case s.remoteEnd && (s.err == nil || c.client):
+			s.drained = true
 			return 0, io.EOF
 		case s.err != nil:
 			return 0, s.err
@@ -144,10 +165,13 @@ func (s *stream) Read(p []byte) (int, error) {
 	}
 }
 
-// Trailers returns the fields behind the body, as Fields does. Only after Read has returned io.EOF.
-func (s *stream) Trailers() []byte { return s.trailers }
+// Drained reports whether Read has returned io.EOF. Only the reader may call it.
+func (s *stream) Drained() bool { return s.drained }
 
-// CloseRead ends the read that waits, and all later ones: the stream brings nothing more.
+// Trailers returns the trailers, which may be empty. Call it only once the stream is drained.
+func (s *stream) Trailers() (*http1.Head, http1.Fault) { return &s.trailers.Head, s.trailers.Fault }
+
+// CloseRead makes the pending read and all later ones fail, and drops unread data.
 func (s *Stream) CloseRead() {
 	s.c.mu.Lock()
 	defer s.c.mu.Unlock()
@@ -157,8 +181,8 @@ func (s *Stream) CloseRead() {
 	s.c.kickLocked()
 }
 
-// Reopen takes CloseRead back after a whole response, so that the handler can read and drop the rest of the request. The client may
-// now stop short of its content-length. It reports whether there is a rest.
+// Reopen undoes CloseRead after a complete response, so that the handler can discard the rest of the request. The client may then stop
+// short of its content-length. Reopen reports whether there is more to read.
 func (s *Stream) Reopen() bool {
 	c := s.c
 	c.mu.Lock()
@@ -176,7 +200,7 @@ func (s *Stream) Reopen() bool {
 	return true
 }
 
-// Reset ends the stream at once, in both directions, and tells the client that the server is to blame.
+// Reset ends the stream in both directions with INTERNAL_ERROR.
 func (s *Stream) Reset() {
 	s.c.mu.Lock()
 	defer s.c.mu.Unlock()
@@ -187,47 +211,77 @@ func (s *Stream) Reset() {
 	}
 }
 
-// Field is a field of an answer. Its name may be in any case.
-type Field struct{ Name, Value []byte }
-
-// WriteHead adds an answer's head, or one of a 1xx answer before it. end: nothing follows. It is on its way after Flush at the latest.
-func (s *Stream) WriteHead(status int, fields []Field, end bool) error {
-	return s.writeFields(status, fields, end)
+// WriteHead queues a response head, interim or final. end says that nothing follows. Flush sends it.
+//
+// It leaves out hop-by-hop fields, and sends h.Length as content-length unless that is negative or h is Chunked. Answer an extended
+// CONNECT like the upgrade that Head showed: 101 goes out as 200, and a 2xx, which would falsely open the tunnel, as 502.
+func (s *Stream) WriteHead(h *http1.Head, end bool) error {
+	status, omit := h.Status, ""
+	if s.connect {
+		omit = "sec-websocket-accept"
+		if status == 101 {
+			status = 200
+		} else if status/100 == 2 {
+			status = 502
+		}
+	}
+	c := s.c
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if _, err := s.turnLocked(0); err != nil {
+		return err
+	}
+	at := s.beginBlockLocked(end)
+	c.out = c.enc.status(c.out, status)
+	for name, value := range c.enc.fieldsOf(h, omit, true) {
+		c.out = c.enc.field(c.out, name, value)
+	}
+	s.endBlockLocked(at, end)
+	return nil
 }
 
-// WriteTrailers adds the fields that end an answer.
-func (s *Stream) WriteTrailers(fields []Field) error { return s.writeFields(0, fields, true) }
-
-func (s *Stream) writeFields(status int, fields []Field, end bool) error {
+// WriteTrailers ends the body with those fields of h that may be forwarded. If there are none, or h is nil, it ends the body with
+// an empty DATA frame. It waits for room.
+func (s *stream) WriteTrailers(h *http1.Head) error {
 	s.c.mu.Lock()
 	defer s.c.mu.Unlock()
 	if _, err := s.turnLocked(0); err != nil {
 		return err
 	}
-	s.addFieldsLocked(status, fields, end)
+	s.addTrailersLocked(h)
 	return nil
 }
 
-// addFieldsLocked adds a head, or without a status trailers.
-func (s *stream) addFieldsLocked(status int, fields []Field, end bool) {
-	c := s.c
-	flags := uint8(flagEndHeaders)
+func (s *stream) addTrailersLocked(h *http1.Head) {
+	c, i := s.c, h.NextTrailer(0)
+	if i < 0 {
+		s.addLocked(nil, true)
+		return
+	}
+	at := s.beginBlockLocked(true)
+	for ; i >= 0; i = h.NextTrailer(i + 1) {
+		c.out = c.enc.field(c.out, h.Name(i), h.Value(i))
+	}
+	s.endBlockLocked(at, true)
+}
+
+// beginBlockLocked starts a HEADERS frame, and returns its offset in the output.
+func (s *stream) beginBlockLocked(end bool) (at int) {
+	c, flags := s.c, uint8(flagEndHeaders)
 	if end {
 		flags |= flagEndStream
 	}
 	c.growLocked(1 << 10)
-	at := len(c.out)
+	at = len(c.out)
 	c.out = c.enc.begin(appendHeader(c.out, 0, frameHeaders, flags, s.id))
-	if status > 0 {
-		c.out = c.enc.status(c.out, status)
-	}
-	for i := range fields {
-		c.out = c.enc.field(c.out, fields[i].Name, fields[i].Value)
-	}
-	c.out = endHead(c.out, at)
+	return at
+}
+
+func (s *stream) endBlockLocked(at int, end bool) {
+	s.c.out = endHead(s.c.out, at)
 	s.localEnd = end
 	s.wholeLocked()
-	c.passLocked()
+	s.c.passLocked()
 }
 
 // endHead writes the length of the head whose frame begins there, or makes several frames of it.
@@ -251,7 +305,7 @@ func endHead(b []byte, at int) []byte {
 	return b
 }
 
-// WriteData adds a piece of a body, as far as it must in several frames, and waits for windows and room. end: it is the last.
+// WriteData queues a piece of the body, waiting for flow control and for room in the output. end marks the last piece.
 func (s *stream) WriteData(p []byte, end bool) error {
 	if len(p) == 0 && !end {
 		return nil
@@ -291,7 +345,7 @@ func (s *stream) addLocked(p []byte, end bool) {
 	c.passLocked()
 }
 
-// Flush sends what was added. It does not wait.
+// Flush sends what is queued. It does not wait.
 func (s *stream) Flush() {
 	c := s.c
 	c.mu.Lock()

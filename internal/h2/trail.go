@@ -7,8 +7,8 @@ import (
 	"weir/internal/mono"
 )
 
-// trailWait is how long a server may take to end a stream on which it has sent all that it has announced. Many end it in a frame of its own, and
-// the call is often closed before that is here: to reset such streams would be an attack to the server, and it would end the connection.
+// trailWait is how long a server may take to end a stream after its last announced byte. Many send END_STREAM in a separate frame,
+// which often arrives after the call is closed. Resetting all those streams would look like an attack.
 const trailWait = time.Second
 
 // trail is a stream whose call was closed, and whose end has not come.

@@ -12,7 +12,8 @@ const (
 	bodyNone bodyKind = iota
 	bodyLength
 	bodyChunked
-	bodyClose // until the connection ends: responses only
+	bodyClose  // until the connection ends: responses only
+	bodyStream // until an HTTP/2 stream ends
 )
 
 type chunkState uint8
@@ -32,17 +33,18 @@ const (
 
 // Body reads the body of one message. The zero value is an empty body. Not safe for concurrent use.
 type Body struct {
-	rd    *Reader
-	lim   Limits
-	kind  bodyKind
-	state chunkState
-	done  bool
-	left  int64 // of the body, or of the chunk
-	read  int64
-	ext   int
+	rd     *Reader
+	stream Stream
+	lim    Limits
+	kind   bodyKind
+	state  chunkState
+	done   bool
+	left   int64 // of the body, or of the chunk
+	read   int64
+	ext    int
 
-	// Max is how long the body may be; 0 is unlimited. A longer one is the fault BodyTooLarge as soon as that is known,
-	// which for a chunk is when its size has come.
+	// Max limits the body's length; 0 is unlimited. A longer body fails with BodyTooLarge as early as possible, which for a chunk is at
+	// its size line.
 	Max int64
 
 	// Trailers holds the trailer fields once Next has returned io.EOF on a chunked body. Its views are valid until the
@@ -63,7 +65,7 @@ func (b *Body) Request(h *Head, rd *Reader, lim Limits) {
 	}
 }
 
-// Response makes b the body that follows response head h on rd. toHead tells that the request was a HEAD.
+// Response makes b the body that follows response head h on rd. toHead says that the request was a HEAD.
 func (b *Body) Response(h *Head, rd *Reader, lim Limits, toHead bool) {
 	b.reset(rd, lim)
 	switch {
@@ -75,6 +77,21 @@ func (b *Body) Response(h *Head, rd *Reader, lim Limits, toHead bool) {
 		b.kind, b.left, b.done = bodyLength, h.Length, h.Length == 0
 	default:
 		b.kind = bodyClose
+	}
+}
+
+// Stream is an HTTP/2 stream, which delimits a body and carries trailers by itself.
+type Stream interface {
+	Drained() bool // a read has reached the end
+	Trailers() (*Head, Fault)
+}
+
+// FromStream declares, after Request or Response, that the reader yields the bare data of s. A body whose head says Chunked then
+// has no chunk framing: it ends with s, and has its trailers.
+func (b *Body) FromStream(s Stream) {
+	b.rd.stream = true
+	if b.kind == bodyChunked {
+		b.kind, b.stream = bodyStream, s
 	}
 }
 
@@ -96,13 +113,13 @@ func (b *Body) Done() bool { return b.done }
 // Read returns how many body bytes Next has returned.
 func (b *Body) Read() int64 { return b.read }
 
-// Chunked reports whether the body's length is not known beforehand because it is chunked.
-func (b *Body) Chunked() bool { return b.kind == bodyChunked }
+// Chunked reports whether the body has no declared length and may have trailers.
+func (b *Body) Chunked() bool { return b.kind == bodyChunked || b.kind == bodyStream }
 
 // UntilClose reports whether the body ends with its connection.
 func (b *Body) UntilClose() bool { return b.kind == bodyClose }
 
-// Left returns how many bytes of a body of known length are still to come, or -1.
+// Left returns the number of unread bytes, or -1 if the length is unknown.
 func (b *Body) Left() int64 {
 	switch {
 	case b.done:
@@ -118,10 +135,9 @@ func (b *Body) Here() bool {
 	return b.done || b.kind == bodyLength && int64(b.rd.Buffered()) >= b.left
 }
 
-// Pending reports whether Next can return a piece, or the end, without reading from the connection.
-// For a chunked body it may say no although it could.
+// Pending reports whether Next can return without reading from the connection. For a chunked body it may give a false negative.
 func (b *Body) Pending() bool {
-	if b.done {
+	if b.done || b.kind == bodyStream && b.stream.Drained() {
 		return true
 	}
 	n := b.rd.Buffered()
@@ -132,7 +148,7 @@ func (b *Body) Pending() bool {
 // io.ErrUnexpectedEOF means that the connection ended inside the body; a [Fault], that the framing is malformed.
 func (b *Body) Next() ([]byte, error) { return b.next((*Body).fill) }
 
-// ErrMore says that the next piece has not come yet.
+// ErrMore means that the next piece has not arrived yet.
 var ErrMore = errors.New("more bytes are needed")
 
 // NextHere is Next, but returns ErrMore where that would read from the connection.
@@ -142,8 +158,11 @@ func (b *Body) next(fill func(*Body) error) ([]byte, error) {
 	if b.done {
 		return nil, io.EOF
 	}
-	if b.kind == bodyChunked {
+	switch b.kind {
+	case bodyChunked:
 		return b.nextChunked(fill)
+	case bodyStream:
+		return b.nextOfStream(fill)
 	}
 	if b.kind == bodyLength && b.Max > 0 && b.left > b.Max-b.read {
 		return nil, BodyTooLarge
@@ -172,6 +191,35 @@ func (b *Body) next(fill func(*Body) error) ([]byte, error) {
 func (b *Body) take(p []byte) {
 	b.rd.Discard(len(p))
 	b.read += int64(len(p))
+}
+
+func (b *Body) nextOfStream(fill func(*Body) error) ([]byte, error) {
+	if b.rd.Buffered() == 0 && !b.stream.Drained() {
+		if err := fill(b); err != nil && !b.stream.Drained() {
+			return nil, err
+		}
+	}
+	if p := b.rd.Bytes(); len(p) > 0 {
+		if b.Max > 0 && int64(len(p)) > b.Max-b.read {
+			return nil, BodyTooLarge
+		}
+		b.take(p)
+		return p, nil
+	}
+	t, f := b.stream.Trailers()
+	if f != None {
+		return nil, trailerFault(f)
+	}
+	b.Trailers.Buf, b.Trailers.Fields = t.Buf, append(b.Trailers.Fields[:0], t.Fields...)
+	b.done = true
+	return nil, io.EOF
+}
+
+func trailerFault(f Fault) Fault {
+	if f.TooLarge() {
+		return f
+	}
+	return BadTrailer
 }
 
 func (b *Body) nextChunked(fill func(*Body) error) ([]byte, error) {
@@ -277,10 +325,7 @@ func sizePrefix(p []byte) bool { return len(p) == 0 || hexValue(p[0]) >= 0 }
 func (b *Body) trailers() error {
 	n, f := b.Trailers.ParseTrailers(b.rd.Bytes(), b.lim)
 	if f != None {
-		if f.TooLarge() {
-			return f
-		}
-		return BadTrailer
+		return trailerFault(f)
 	}
 	if n == 0 {
 		return nil
@@ -300,18 +345,4 @@ func hexValue(c byte) int {
 		return int(c-'A') + 10
 	}
 	return -1
-}
-
-// AppendChunkSize appends the size line of a chunk of n > 0 bytes. Data and CRLF follow it.
-func AppendChunkSize(dst []byte, n int) []byte {
-	const digits = "0123456789abcdef"
-	var t [16]byte
-	i := len(t)
-	for n > 0 {
-		i--
-		t[i] = digits[n&15]
-		n >>= 4
-	}
-	dst = append(dst, t[i:]...)
-	return append(dst, '\r', '\n')
 }

@@ -1,15 +1,17 @@
 // Package http1 is a strict HTTP/1.x codec: message heads, body framing, chunks and trailers (RFC 9112).
 //
-// It exists because a gateway stands between two parsers that may disagree, and every leniency here is a smuggled request
-// there. Nothing is repaired: a message that RFC 9112 allows a recipient to reject is rejected, and what is sent on is
-// always serialised anew from parsed parts, never copied.
+// A gateway stands between two parsers that may disagree, so any leniency here can smuggle a request. Nothing is repaired.
+// If RFC 9112 allows a recipient to reject a message, it is rejected. Forwarded messages are always rebuilt from parsed parts.
 //
-// A [Head] is parsed in one pass over the connection's read buffer, can be resumed when more bytes arrive, and holds
-// offsets, not copies: it costs no allocation in steady state. A [Body] hands out views of the same buffer.
+// A [Head] is parsed in one pass over the connection's read buffer, and parsing resumes when more bytes arrive. It holds offsets
+// rather than copies, so it doesn't allocate in steady state. A [Body] returns views of the same buffer.
+// HTTP/2 uses both types too: see [Decoded] and [Body.FromStream].
 //
-// What it refuses, beyond the grammar: Content-Length with Transfer-Encoding, a repeated Content-Length even when equal,
-// any transfer coding but one final chunked, Transfer-Encoding in HTTP/1.0, bare CR or LF anywhere, line folding, space
-// around a field name, control bytes in values, versions other than 1.0 and 1.1, status codes outside 100 to 599.
+// Beyond grammar errors, it rejects:
+//   - Content-Length with Transfer-Encoding, and a repeated Content-Length even if the values are equal
+//   - any transfer coding but a single chunked, and Transfer-Encoding in HTTP/1.0
+//   - bare CR or LF, folded lines, space around a field name, and control bytes in values
+//   - versions other than 1.0 and 1.1, and status codes outside 100 to 599
 //
-// It does not do deadlines, connection reuse, or routing, and knows no header's meaning beyond framing and hop-by-hop.
+// Deadlines, connection reuse and routing are up to the caller. Only framing and hop-by-hop fields are interpreted.
 package http1

@@ -5,7 +5,7 @@ import (
 	"unsafe"
 )
 
-// Known is a header field that the codec or a proxy treats by name. Zero is any other field.
+// Known identifies a header field that the codec or the proxy handles by name.
 type Known uint8
 
 // The known fields. Those from Connection to ProxyAuthorization are hop-by-hop (RFC 9110, section 7.6.1).
@@ -43,7 +43,7 @@ const (
 	knowns
 )
 
-// HopByHop reports whether k belongs to one connection and must not be sent on.
+// HopByHop reports whether k applies to one connection and must not be forwarded.
 func (k Known) HopByHop() bool { return k >= Connection && k < knowns }
 
 // Field is a header field as offsets into [Head.Buf].

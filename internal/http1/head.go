@@ -8,9 +8,8 @@ type Limits struct {
 	Fields int
 }
 
-// Head is the head of one message: start line, fields, and what they say about framing. It is filled by ParseRequest or
-// ParseResponse and points into Buf, the caller's read buffer, which must hold still as long as views are in use.
-// The zero value is ready; Reset makes it so again. Not safe for concurrent use.
+// Head is the start line and fields of one message, and the framing they imply. A parsed head points into the caller's read buffer,
+// which must not change while the head is in use. Reset prepares it for parsing. It is not safe for concurrent use.
 type Head struct {
 	Buf    []byte // whole head, from the start line to the empty line
 	Fields []Field
@@ -38,21 +37,20 @@ type Head struct {
 
 type span struct{ off, len uint32 }
 
-// Reset forgets everything but the memory of Fields.
+// Reset empties h, keeping the memory of Fields.
 func (h *Head) Reset() {
 	f := h.Fields[:0]
 	*h = Head{Fields: f, Length: -1}
 }
 
-// ParseRequest parses a request head at the start of buf and returns its length in bytes, or 0 if more bytes are needed;
-// then the caller calls again with the same bytes and more behind them (the buffer may have moved). After a fault the
-// connection is of no use. Reset comes first.
+// ParseRequest parses a request head at the start of buf, and returns its length. Call Reset first. If it returns 0, call it again
+// once more bytes follow; the buffer may move in between. After a fault the connection is unusable.
 func (h *Head) ParseRequest(buf []byte, lim Limits) (int, Fault) { return h.parse(buf, lim, true) }
 
 // ParseResponse is ParseRequest for a response head.
 func (h *Head) ParseResponse(buf []byte, lim Limits) (int, Fault) { return h.parse(buf, lim, false) }
 
-// ParseTrailers is ParseRequest for the fields that end a chunked body, and the empty line behind them.
+// ParseTrailers is ParseRequest for the trailers of a chunked body, including the final empty line.
 func (h *Head) ParseTrailers(buf []byte, lim Limits) (int, Fault) {
 	h.lines, h.trailer = max(h.lines, 1), true
 	return h.parse(buf, lim, false)
@@ -207,7 +205,7 @@ func (h *Head) field(line []byte, at int) Fault {
 		all &= c
 		n++
 	}
-	if n == 0 || n == len(line) || line[n] != ':' || n > 1<<15 {
+	if n == 0 || n == len(line) || line[n] != ':' || n > maxName {
 		return BadName
 	}
 	v, end := n+1, len(line)
@@ -225,7 +223,7 @@ func (h *Head) field(line []byte, at int) Fault {
 		return BadValue
 	}
 	name := line[:n]
-	k, bit := known(name), uint64(1)<<(uint(11*n+int(ends(name)))&63)
+	k, bit := known(name), nameBit(name)
 	h.Fields = append(h.Fields, Field{name: uint32(at), nameLen: uint16(n), value: uint32(at + v), valueLen: uint32(end - v), Known: k, Hop: k.HopByHop(),
 		Underscore: all == 0, Again: h.seen&bit != 0, neat: v == n+2 && line[n+1] == ' ' && end == len(line)})
 	h.seen |= bit
@@ -234,6 +232,11 @@ func (h *Head) field(line []byte, at int) Fault {
 	}
 	return None
 }
+
+const maxName = 1 << 15
+
+// nameBit hashes a name to its bit in Head.seen.
+func nameBit(name []byte) uint64 { return 1 << (uint(11*len(name)+int(ends(name))) & 63) }
 
 // note takes in what a known field says. Repeats that could be read two ways are faults.
 func (h *Head) note(k Known, value []byte) Fault {

@@ -298,8 +298,8 @@ func TestHeadHoldsStill(t *testing.T) {
 }
 
 func TestChunkSizeRoundTrip(t *testing.T) {
-	for _, n := range []int{1, 9, 10, 15, 16, 255, 4096, 32 << 10, 1 << 40} {
-		rd := NewReader(bytes.NewReader(AppendChunkSize(nil, n)))
+	for _, n := range []int{1, 9, 10, 15, 16, 255, 4096, 32 << 10, 1 << 24} {
+		rd := NewReader(bytes.NewReader(AppendChunk(nil, make([]byte, n))))
 		if err := rd.Fill(); err != nil {
 			t.Fatal(err)
 		}

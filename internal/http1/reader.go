@@ -28,7 +28,7 @@ func AcquireBuffer(n int) []byte {
 	return make([]byte, n)
 }
 
-// ReleaseBuffer gives back what AcquireBuffer returned; b must not be used again. Other sizes are left to the collector.
+// ReleaseBuffer returns a buffer from AcquireBuffer to its pool. The caller must not use it again. Other sizes are ignored.
 func ReleaseBuffer(b []byte) {
 	switch cap(b) {
 	case SmallBuffer:
@@ -38,40 +38,39 @@ func ReleaseBuffer(b []byte) {
 	}
 }
 
-// Reader reads messages from a connection. While a head is in use its buffer is held still: body bytes that do not fit
-// behind it go into another one. It has a buffer only between the first Fill and Release, so that an idle connection
-// costs none. Not safe for concurrent use.
+// Reader reads messages from a connection. A head pins its buffer, so later body bytes go into another one. It holds a buffer only
+// from the first Fill until Release, so an idle connection costs none. It is not safe for concurrent use.
 type Reader struct {
 	src    io.Reader
 	buf    []byte
 	r, w   int
 	held   bool   // views of the current head point into buf
+	stream bool   // src is an HTTP/2 stream, so buf holds only body bytes
 	pinned []byte // the buffer those views point into, once reading moved on
 }
 
 // NewReader returns a reader of src.
 func NewReader(src io.Reader) Reader { return Reader{src: src} }
 
-// Buffered returns how many bytes are read and not yet taken.
+// Buffered returns the number of unconsumed bytes.
 func (r *Reader) Buffered() int { return r.w - r.r }
 
-// Bytes returns a view of them, valid until the next Fill.
+// Bytes returns the unconsumed bytes. They are valid until the next Fill.
 func (r *Reader) Bytes() []byte { return r.buf[r.r:r.w] }
 
-// Discard takes the first n of them.
+// Discard consumes n bytes.
 func (r *Reader) Discard(n int) { r.r += n }
 
-// Room returns free space to read into, at least one byte, for a caller that reads from the connection itself and says
-// with Grew how much came.
+// Room returns at least one byte of free space, for a caller that reads from the connection itself. Call Grew afterwards.
 func (r *Reader) Room() []byte {
 	r.makeRoom()
 	return r.buf[r.w:]
 }
 
-// Grew takes in n bytes that were read into Room.
+// Grew records that n bytes were read into Room.
 func (r *Reader) Grew(n int) { r.w += n }
 
-// Fill reads once. It makes room first; a nil error means that at least one byte came.
+// Fill reads once. A nil error means that at least one byte arrived.
 func (r *Reader) Fill() error {
 	r.makeRoom()
 	for range 8 {
@@ -99,6 +98,9 @@ func (r *Reader) makeRoom() {
 		n := copy(b, r.buf[r.r:r.w])
 		r.pinned, r.held = r.buf, false
 		r.buf, r.r, r.w = b, 0, n
+	case r.stream && r.r == SmallBuffer && len(r.buf) == SmallBuffer: // the body has filled the small buffer
+		ReleaseBuffer(r.buf)
+		r.buf, r.r, r.w = AcquireBuffer(LargeBuffer), 0, 0
 	case r.r == r.w:
 		r.r, r.w = 0, 0
 	case r.w == len(r.buf) && r.r > 0:
@@ -112,8 +114,7 @@ func (r *Reader) makeRoom() {
 	}
 }
 
-// ReadRequest reads a request head into h and holds its buffer still until Unpin. io.EOF means that the
-// connection ended between requests.
+// ReadRequest reads a request head into h, and pins its buffer until Unpin. io.EOF means that the connection ended between requests.
 func (r *Reader) ReadRequest(h *Head, lim Limits) error { return r.readHead(h, lim, true) }
 
 // ReadResponse is ReadRequest for a response head.
@@ -142,7 +143,7 @@ func (r *Reader) readHead(h *Head, lim Limits, request bool) error {
 	}
 }
 
-// Unpin ends the use of the last head's views.
+// Unpin declares that the last head is no longer in use.
 func (r *Reader) Unpin() {
 	r.held = false
 	if r.pinned != nil {
@@ -151,7 +152,7 @@ func (r *Reader) Unpin() {
 	}
 }
 
-// Release gives the buffers back. Bytes read and not taken are lost.
+// Release frees the buffers, and drops unconsumed bytes.
 func (r *Reader) Release() {
 	r.Unpin()
 	if r.buf != nil {

@@ -3,13 +3,13 @@ package http1
 // Method returns the request's method.
 func (h *Head) Method() []byte { return h.view(h.method) }
 
-// Target returns the request target as it came.
+// Target returns the request target as received.
 func (h *Head) Target() []byte { return h.view(h.target) }
 
 // Reason returns the response's reason phrase.
 func (h *Head) Reason() []byte { return h.view(h.reason) }
 
-// Name returns the name of field i as it came.
+// Name returns the name of field i as received.
 func (h *Head) Name(i int) []byte {
 	f := &h.Fields[i]
 	return h.Buf[f.name : f.name+uint32(f.nameLen)]

@@ -1,0 +1,193 @@
+// Package caching connects requests to the response cache of package cache. The cache is asked after the limits and before the pool,
+// and sees a request as its endpoint would. The package sends nothing itself: a [Lookup] tells the pipeline what to do next.
+package caching
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"weir/config"
+	"weir/gateway/cache"
+	"weir/gateway/route"
+	"weir/telemetry"
+)
+
+// Registry holds the stored responses across reloads, and what other gateways must be told to forget. It is safe for concurrent use.
+type Registry struct {
+	store atomic.Pointer[cache.Cache] // nil: no route has a cache
+
+	gathering atomic.Bool
+	untold    atomic.Uint64
+	waiting   chan struct{} // holds one value while outdated has any
+
+	mu       sync.Mutex
+	size     int // of outdated, in bytes
+	outdated map[cache.Purge]struct{}
+}
+
+// NewRegistry returns a registry without a store.
+func NewRegistry() *Registry {
+	return &Registry{waiting: make(chan struct{}, 1), outdated: map[cache.Purge]struct{}{}}
+}
+
+// Compile returns the store for conf: the one in force, a new one, or nil if no route needs one.
+func (g *Registry) Compile(conf *config.Config) (*cache.Cache, error) {
+	if !conf.Cache.Enabled || !slices.ContainsFunc(conf.Routes, func(r config.Route) bool { return r.Cache.Enabled }) {
+		return nil, nil
+	}
+	if store := g.store.Load(); store != nil {
+		return store, nil
+	}
+	return cache.New(cache.Options{MaxSize: int64(conf.Cache.MaxSize)})
+}
+
+// Install puts the store that Compile returned in force.
+func (g *Registry) Install(store *cache.Cache, conf *config.Config) {
+	g.store.Store(store)
+	if store != nil {
+		store.Resize(int64(conf.Cache.MaxSize))
+	}
+}
+
+// MaxPurge bounds the value of a purge, so that it fits into one frame to the other gateways.
+const MaxPurge = 1200
+
+// ErrPurge is wrapped by the errors of an invalid purge.
+var ErrPurge = errors.New("invalid purge")
+
+// Purge removes stored responses by url, prefix, tag or all. It returns how many, and the frame for the other gateways.
+func (g *Registry) Purge(by, value string) (n int, frame []byte, err error) {
+	kinds := map[string]cache.PurgeKind{"url": cache.PurgeURL, "prefix": cache.PurgePrefix, "tag": cache.PurgeTag, "all": cache.PurgeAll}
+	kind, ok := kinds[by]
+	if !ok {
+		return 0, nil, fmt.Errorf("%w: by %q", ErrPurge, by)
+	}
+	if by == "url" || by == "prefix" {
+		value = normalURL(value)
+	}
+	p, err := cache.NewPurge(kind, value)
+	if err != nil {
+		return 0, nil, fmt.Errorf("%w: %w", ErrPurge, err)
+	}
+	if len(p.Value) > MaxPurge {
+		return 0, nil, fmt.Errorf("%w: more than %d bytes cannot be told to other gateways: purge by a prefix or a tag", ErrPurge, MaxPurge)
+	}
+	return g.purge(p), p.Append(nil), nil
+}
+
+func (g *Registry) purge(p cache.Purge) int {
+	if c := g.store.Load(); c != nil {
+		return c.Purge(p)
+	}
+	return 0
+}
+
+// HearPurge carries out the purges in another gateway's frame, up to the first malformed one.
+func (g *Registry) HearPurge(frame []byte) error {
+	for {
+		p, rest, err := cache.ParsePurge(frame)
+		if err != nil {
+			return err
+		}
+		g.purge(p)
+		if frame = rest; len(frame) == 0 {
+			return nil
+		}
+	}
+}
+
+// normalURL normalises the path of a URL as those of requests are. Anything else is returned as it is.
+func normalURL(s string) string {
+	at := strings.Index(s, "://")
+	if at < 0 {
+		return s
+	}
+	at += len("://")
+	slash := strings.IndexByte(s[at:], '/')
+	if slash < 0 {
+		return s
+	}
+	at += slash
+	path, rest := s[at:], ""
+	if i := strings.IndexAny(path, "?#"); i >= 0 {
+		path, rest = path[:i], path[i:]
+	}
+	p, err := route.Normalize(nil, []byte(path))
+	if err != nil || bytes.HasSuffix([]byte(path), []byte("/")) != bytes.HasSuffix(p, []byte("/")) {
+		return s
+	}
+	return s[:at] + string(p) + rest
+}
+
+// Stats returns the metrics of the store, if there is one.
+func (g *Registry) Stats() (telemetry.CacheStats, bool) {
+	c := g.store.Load()
+	if c == nil {
+		return telemetry.CacheStats{}, false
+	}
+	s := c.Stats()
+	refused := map[string]int64{"purged": s.Voided}
+	for f, n := range s.Refused {
+		if f >= int(cache.Forbidden) {
+			refused[strings.ReplaceAll(cache.Fate(f).String(), " ", "_")] = n
+		}
+	}
+	return telemetry.CacheStats{Entries: s.Resources, Bytes: s.Bytes, MaxBytes: s.MaxBytes, Filling: s.Filling,
+		Stored: s.Stored, Freshened: s.Freshened, Evicted: s.Evicted, Purged: s.Purged, Lent: s.Lent, Untold: int64(g.untold.Load()), Refused: refused}, true
+}
+
+// Outdated starts to gather the URLs that unsafe requests change (RFC 9111, section 4.4). The channel is ready when TakeOutdated has some.
+func (g *Registry) Outdated() <-chan struct{} {
+	g.gathering.Store(true)
+	return g.waiting
+}
+
+// TakeOutdated returns the gathered purges as frames for HearPurge, each of little more than MaxPurge bytes.
+func (g *Registry) TakeOutdated() (frames [][]byte) {
+	g.mu.Lock()
+	taken := g.outdated
+	g.outdated, g.size = map[cache.Purge]struct{}{}, 0
+	g.mu.Unlock()
+
+	// Sorted, so that the same purges always make the same frames.
+	for _, p := range slices.SortedFunc(maps.Keys(taken), func(a, b cache.Purge) int { return strings.Compare(a.Value, b.Value) }) {
+		if n := len(frames); n == 0 || len(frames[n-1])+len(p.Value) > MaxPurge {
+			frames = append(frames, nil)
+		}
+		frames[len(frames)-1] = p.Append(frames[len(frames)-1])
+	}
+	return frames
+}
+
+const (
+	maxOutdated   = 32 << 10 // bytes that may wait to be told, as clients decide how many there are. The rest is only counted
+	purgeOverhead = 4        // bytes of a purge beside its value
+)
+
+// gather notes purges for the other gateways. A URL that is too long for a frame is purged by its prefix.
+func (g *Registry) gather(purges []cache.Purge) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, p := range purges {
+		if len(p.Value) > MaxPurge {
+			p = cache.Purge{Kind: cache.PurgePrefix, Value: p.Value[:MaxPurge]}
+		}
+		switch _, twice := g.outdated[p]; {
+		case twice:
+		case g.size+len(p.Value)+purgeOverhead > maxOutdated:
+			g.untold.Add(1)
+		default:
+			g.outdated[p], g.size = struct{}{}, g.size+len(p.Value)+purgeOverhead
+		}
+	}
+	select {
+	case g.waiting <- struct{}{}:
+	default:
+	}
+}

@@ -1,0 +1,154 @@
+package client
+
+import (
+	"sync"
+	"sync/atomic"
+
+	"golang.org/x/sys/unix"
+
+	"weir/gateway/conn"
+	"weir/gateway/request"
+	"weir/internal/h2"
+	"weir/internal/http1"
+	"weir/internal/socket"
+	"weir/tls"
+)
+
+// channel carries one exchange at a time: it is an HTTP/1 connection or an HTTP/2 stream. One goroutine serves it. The atomics
+// are for sweeps and drains.
+type channel struct {
+	conn.Conn
+	nc       *tls.Conn
+	stream   *stream // nil for HTTP/1
+	rd       http1.Reader
+	peer     request.PeerText
+	listener *Listener
+	config   *Listeners // where listener was last looked up
+	number   uint64     // of the current request; keeps counting when a stream's channel is reused
+
+	state    atomic.Uint64             // number<<phaseBits | phase
+	swept    uint64                    // state at the last sweep; owned by the sweep
+	upstream atomic.Pointer[conn.Conn] // what phaseWaiting waits for
+	ending   sync.Mutex                // held while another goroutine ends that wait
+	closing  atomic.Bool               // no request may follow the current one
+	polling  atomic.Bool               // the goroutine is inside Poll, so it can't read, and Close would wait for it
+	killed   atomic.Bool
+}
+
+// What a channel is doing.
+const (
+	phaseIdle    = iota // waiting for a request
+	phaseReading        // reading a head, or dropping an unwanted body; a drain shortens this
+	phaseActive         // serving a request
+	phaseWaiting        // waiting for an endpoint
+	phaseEnded          // another goroutine has ended that wait
+	phaseTunnel         // the connection was upgraded
+
+	phaseBits = 3
+	phaseMask = 1<<phaseBits - 1
+)
+
+func (c *channel) enter(phase uint64) { c.state.Store(c.number<<phaseBits | phase) }
+
+// endWait aborts the wait for an endpoint, if state is such a wait and c is still in it.
+func (c *channel) endWait(state uint64) {
+	c.ending.Lock()
+	defer c.ending.Unlock()
+	if state&phaseMask == phaseWaiting && c.state.CompareAndSwap(state, state&^phaseMask|phaseEnded) {
+		c.upstream.Load().Abort()
+	}
+}
+
+// gone reports whether the client has closed its side.
+func (c *channel) gone() (gone bool) {
+	switch {
+	case c.stream != nil:
+		return c.stream.IsGone()
+	case c.killed.Load():
+		return true
+	case c.Raw() != nil:
+		return conn.NewPeeker(c.Raw()).Gone()
+	case c.nc.Raw == nil:
+		return false
+	}
+	raw, err := c.nc.Raw.SyscallConn()
+	if err != nil {
+		return false
+	}
+	err = raw.Control(func(fd uintptr) { // a peek would find TLS's close_notify alert, not the end of the stream
+		n, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLRDHUP}}, 0)
+		gone = n > 0 && err == nil
+	})
+	return gone || err != nil
+}
+
+// kill ends the channel at once. It bypasses TLS, whose goodbye would look like a clean end. With reset, unsent bytes are dropped
+// and the client sees an error. It never waits for a request, so any goroutine may call it, even under a lock.
+func (c *channel) kill(reset bool) {
+	switch {
+	case c.stream != nil:
+		c.stream.Reset()
+		return
+	case c.nc.Raw == nil:
+		c.nc.Close()
+		return
+	case reset:
+		c.nc.Raw.SetLinger(0) //nolint:errcheck // a plain close is the next best thing
+	}
+	c.killed.Store(true) // first: the channel's goroutine checks this after it sets polling
+	if c.polling.Load() {
+		c.Raw().Control(func(fd uintptr) { socket.Disconnect(fd, reset) }) //nolint:errcheck // it is closed already
+	} else {
+		c.nc.Raw.Close()
+	}
+}
+
+// stream presents the DATA frames of an HTTP/2 stream as a net.Conn.
+type stream struct {
+	h2.Stream
+	conn.Alarms
+}
+
+// Read reads from the request body.
+func (s *stream) Read(p []byte) (int, error) {
+	if err := s.BeginRead(); err != nil {
+		return 0, err
+	}
+	n, err := s.Stream.Read(p)
+	return n, s.EndRead(err)
+}
+
+// Write sends bytes of a tunnel.
+func (s *stream) Write(p []byte) (int, error) {
+	if err := s.send(nil, p, nil, false); err != nil {
+		return 0, err
+	}
+	return len(p), nil
+}
+
+// send sends those parts of a response that are given. With end, the last of them ends the stream.
+func (s *stream) send(head *http1.Head, data []byte, trailers *http1.Head, end bool) error {
+	err := s.BeginWrite()
+	if err != nil {
+		return err
+	}
+	end = end && trailers == nil
+	if head != nil {
+		err = s.WriteHead(head, end && len(data) == 0)
+	}
+	if err == nil && (head == nil || len(data) > 0) {
+		err = s.WriteData(data, end)
+	}
+	if err == nil && trailers != nil {
+		err = s.WriteTrailers(trailers)
+	}
+	s.Flush()
+	return s.EndWrite(err)
+}
+
+// Close ends a tunnel's pending read. The stream itself ends when its handler returns.
+func (s *stream) Close() error {
+	s.Stop()
+	s.CloseRead()
+	return nil
+}

@@ -1,0 +1,203 @@
+// Package client is the gateway's side towards clients. It reads requests from HTTP/1 connections and HTTP/2 streams, and hands
+// each to the pipeline as an [Exchange]. It frames responses, cuts clients that are too slow, drops unread bodies, and drains.
+// It knows no routes, pools or policies.
+//
+// A request allocates nothing, and an idle connection holds no buffer. A cleartext keep-alive request that arrives in one piece
+// costs two system calls.
+package client
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"runtime/debug"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"weir/gateway/conn"
+	"weir/internal/h2"
+	"weir/internal/mono"
+	"weir/telemetry"
+	"weir/tls"
+)
+
+// Options configure a Server.
+type Options struct {
+	Serve func(*Exchange) // answers one request; nothing may use the exchange after it returns
+	Hub   *telemetry.Hub
+	Log   *slog.Logger
+}
+
+// Server serves client connections. Its methods are safe for concurrent use.
+type Server struct {
+	opts      Options
+	listeners atomic.Pointer[Listeners]
+	turnstile *conn.Turnstile
+	floods    conn.FloodLog
+	draining  atomic.Bool
+	cutting   atomic.Bool
+	shrunk    int // connections at the last forced collection; owned by Sweep
+
+	mu       sync.Mutex
+	channels map[*channel]string // with their listeners' names
+	sessions map[*session]struct{}
+	emptied  chan struct{} // closed and replaced when the last connection of a draining server ends
+	cut      bool          // a Drain has already cut connections and waited for them
+}
+
+// session is an HTTP/2 connection.
+type session struct {
+	*h2.Conn
+	nc       *tls.Conn
+	listener *Listener // as it was when the connection began
+}
+
+// New returns a server without listeners.
+func New(o Options) *Server {
+	s := &Server{opts: o, turnstile: conn.NewTurnstile(), channels: map[*channel]string{}, sessions: map[*session]struct{}{}, emptied: make(chan struct{})}
+	s.SetListeners(nil)
+	return s
+}
+
+// SetListeners applies l to all later requests. The connections of a listener that l lacks keep their last limits.
+func (s *Server) SetListeners(l Listeners) { s.listeners.Store(&l) }
+
+// Draining reports whether Drain was called.
+func (s *Server) Draining() bool { return s.draining.Load() }
+
+// Cutting reports whether the time for draining is over.
+func (s *Server) Cutting() bool { return s.cutting.Load() }
+
+// configure brings c's listener up to date.
+func (s *Server) configure(c *channel) {
+	if all := s.listeners.Load(); all != c.config {
+		c.config, c.listener = all, cmp.Or((*all)[c.listener.Name], c.listener)
+	}
+}
+
+func (s *Server) add(c *channel) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.channels[c] = c.listener.Name
+	c.closing.Store(s.Draining())
+}
+
+// remove forgets a channel or a session; the other is nil.
+func (s *Server) remove(c *channel, sess *session) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.channels, c)
+	delete(s.sessions, sess)
+	if s.Draining() && len(s.channels)+len(s.sessions) == 0 {
+		close(s.emptied)
+		s.emptied = make(chan struct{})
+	}
+}
+
+// manyIdle is how many idle connections are worth a forced collection.
+const manyIdle = 1024
+
+// Sweep ends the exchanges whose clients have left while waiting for an endpoint. One goroutine calls it a few times a second.
+func (s *Server) Sweep() {
+	s.mu.Lock()
+	var waiting []*channel
+	idle, all := len(s.sessions), len(s.channels)+len(s.sessions) // a busy session counts through its streams
+	for c := range s.channels {
+		state := c.state.Load()
+		if state == c.swept && state&phaseMask == phaseWaiting {
+			waiting = append(waiting, c)
+		} else if state&phaseMask == phaseIdle || state&phaseMask == phaseTunnel {
+			idle++
+		}
+		c.swept = state
+	}
+	s.mu.Unlock()
+	for _, c := range waiting {
+		if c.gone() {
+			c.endWait(c.swept)
+		}
+	}
+	// Only a collection shrinks the stacks that requests have grown. Idle connections allocate nothing, so it could be minutes away.
+	switch {
+	case all >= manyIdle && all > s.shrunk+s.shrunk/2 && idle > all-all/8:
+		debug.FreeOSMemory()
+		s.shrunk = all
+	case all < s.shrunk/2:
+		s.shrunk = all
+	}
+}
+
+const (
+	drainHead = time.Second            // for a request to arrive on a draining connection
+	cutGrace  = 300 * time.Millisecond // for requests that were cut to be settled, so that their cost is saved with the rest
+)
+
+// Drain closes idle connections, and answers the requests in flight with Connection: close. It returns when no connection is left.
+// If ctx ends first, it cuts the rest and returns how many requests that cost. Tunnels don't count.
+func (s *Server) Drain(ctx context.Context) (lost int) {
+	s.draining.Store(true)
+	s.DrainListener("")
+	s.awaitEmpty(ctx)
+
+	s.cutting.Store(true)
+	s.mu.Lock()
+	for c := range s.channels {
+		if c.state.Load()&phaseMask != phaseTunnel {
+			lost++
+		}
+		c.kill(false)
+		c.endWait(c.state.Load())
+	}
+	for sess := range s.sessions {
+		sess.nc.Raw.Close()
+	}
+	waited := s.cut
+	s.cut = waited || len(s.channels)+len(s.sessions) > 0
+	s.mu.Unlock()
+	if !waited {
+		grace, cancel := context.WithTimeout(context.Background(), cutGrace)
+		defer cancel()
+		s.awaitEmpty(grace)
+	}
+	return lost
+}
+
+func (s *Server) awaitEmpty(ctx context.Context) {
+	s.mu.Lock()
+	open, emptied := len(s.channels)+len(s.sessions), s.emptied
+	s.mu.Unlock()
+	if open > 0 {
+		select {
+		case <-ctx.Done():
+		case <-emptied:
+		}
+	}
+}
+
+// DrainListener closes the idle connections of a listener and lets the others finish. It doesn't wait. "" means all listeners.
+func (s *Server) DrainListener(name string) {
+	var sessions []*session
+	s.mu.Lock()
+	for c, listener := range s.channels {
+		if name != "" && listener != name {
+			continue
+		}
+		c.closing.Store(true)
+		switch c.state.Load() & phaseMask {
+		case phaseIdle:
+			c.Wake()
+		case phaseReading:
+			c.HastenRead(mono.Now().Add(drainHead))
+		}
+	}
+	for sess := range s.sessions {
+		if name == "" || sess.listener.Name == name {
+			sessions = append(sessions, sess)
+		}
+	}
+	s.mu.Unlock()
+	for _, sess := range sessions {
+		sess.Drain()
+	}
+}

@@ -1,0 +1,85 @@
+package conn
+
+import (
+	"encoding/binary"
+	"os"
+	"runtime"
+	"sync/atomic"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// Turnstile lets requests in progress go before new ones when the CPU is saturated.
+//
+// The network poller reports sockets in the order in which they became ready. With thousands of busy clients, an endpoint's response
+// would wait behind thousands of new requests. Those would fill the pool and its queue, although the endpoint is idle.
+//
+// A turnstile therefore admits one batch of requests per round of the poller, first come, first served. To find the end of a round
+// it sends an event of its own through the poller. It never waits for a request, so it doesn't limit concurrency.
+type Turnstile struct {
+	passed  chan struct{} // holds two batches, so that nobody waits while the poller keeps up
+	turning atomic.Bool
+	event   syscall.RawConn // an eventfd; the collector closes it
+	sent    bool
+	run     func()                // turn, bound once
+	try     func(fd uintptr) bool // signal, bound once
+}
+
+// The batch grows with the cores, but two of them must fit into a pool of the default size.
+const (
+	batchPerCore = 128
+	maxBatch     = 512
+)
+
+// NewTurnstile returns a turnstile. Without a file descriptor to spare it returns nil, which admits everything.
+func NewTurnstile() *Turnstile {
+	fd, err := unix.Eventfd(0, unix.EFD_NONBLOCK|unix.EFD_CLOEXEC)
+	if err != nil {
+		return nil
+	}
+	t := &Turnstile{passed: make(chan struct{}, 2*min(batchPerCore*runtime.GOMAXPROCS(0), maxBatch))}
+	t.event, _ = os.NewFile(uintptr(fd), "turnstile").SyscallConn() // fails only for a nil file
+	t.run, t.try = t.turn, t.signal
+	return t
+}
+
+// Pass waits until a new request may start.
+func (t *Turnstile) Pass() {
+	if t == nil {
+		return
+	}
+	t.passed <- struct{}{}
+	if t.claim() {
+		go t.run() // needs no owner: it waits only for the poller
+	}
+}
+
+// claim reports whether a whole batch has passed, and it falls to the caller to turn.
+func (t *Turnstile) claim() bool {
+	return len(t.passed) >= cap(t.passed)/2 && t.turning.CompareAndSwap(false, true)
+}
+
+// turn makes room for a batch after each round of the poller, for as long as that is needed.
+func (t *Turnstile) turn() {
+	for again := true; again; again = t.claim() {
+		t.sent = false
+		t.event.Read(t.try) //nolint:errcheck // then the batch is admitted early
+		for range min(len(t.passed), cap(t.passed)/2) {
+			<-t.passed
+		}
+		t.turning.Store(false)
+	}
+}
+
+// signal sends the event, and returns true once the poller has delivered it. Every write is an event, so nobody reads the counter.
+func (t *Turnstile) signal(fd uintptr) bool {
+	if t.sent {
+		return true
+	}
+	t.sent = true
+	var one [8]byte
+	binary.NativeEndian.PutUint64(one[:], 1)
+	_, err := unix.Write(int(fd), one[:])
+	return err != nil
+}

@@ -1,0 +1,271 @@
+// Package explain shows the routes in force, and what would become of a request. It spends nothing and sends nothing.
+package explain
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"regexp"
+	"strings"
+	"time"
+
+	"weir/gateway"
+	"weir/gateway/policy"
+	"weir/gateway/pool"
+	"weir/gateway/request"
+	"weir/gateway/route"
+	"weir/gateway/transform"
+	"weir/gateway/verdict"
+	"weir/internal/http1"
+	"weir/internal/mono"
+	"weir/tls"
+)
+
+// Question is a request to be explained.
+type Question struct {
+	Method string
+	URL    string // absolute, or a path
+	Header http.Header
+	Remote string // address of the client; empty is 127.0.0.1
+}
+
+// Explanation is what would become of a request.
+type Explanation struct {
+	Verdict    string             `json:"verdict"` // pass, or a token of Weir-Reason
+	Status     int                `json:"status,omitempty"`
+	Detail     string             `json:"detail,omitempty"`
+	Method     string             `json:"method"`
+	Host       string             `json:"host"`
+	Path       string             `json:"path"` // normalised
+	Client     string             `json:"client"`
+	Route      string             `json:"route,omitempty"`
+	Considered []Rule             `json:"considered,omitempty"` // routes whose host and path match, in order
+	Dimensions map[string]string  `json:"dimensions,omitempty"`
+	Priority   string             `json:"priority,omitempty"`
+	Policies   []policy.Explained `json:"policies,omitempty"`
+	Pools      []pool.Explained   `json:"pools,omitempty"`
+	Stream     *Stream            `json:"stream,omitempty"`       // of a route with pools
+	Cache      string             `json:"cache,omitempty"`        // of a route with one: hit, stale, miss or pass
+	Refusal    string             `json:"grpc_refusal,omitempty"` // how a gRPC call is refused, or would be
+	Changes    []string           `json:"changes,omitempty"`      // of method and bodies, for people
+	Answer     string             `json:"answer,omitempty"`       // of a route that answers itself
+	Upstream   string             `json:"upstream,omitempty"`     // request line and host that the endpoint would get
+}
+
+// Rule is a route that was considered.
+type Rule struct {
+	Route   string `json:"route"`
+	Matched bool   `json:"matched"`
+	Why     string `json:"why,omitempty"`
+}
+
+// Stream says how long-lived responses and tunnels are bounded.
+type Stream struct {
+	Seat     string `json:"seat"`         // until when a request has one
+	Idle     string `json:"idle_timeout"` // without a byte
+	Lifetime string `json:"max_lifetime"`
+}
+
+// Request says what g would do with a request under s, by the same code that serves it. An error means that the question is malformed.
+func Request(g *gateway.Gateway, s *gateway.Snapshot, q Question) (*Explanation, error) {
+	head, from, err := q.wire()
+	if err != nil {
+		return nil, err
+	}
+	r, v := request.Parse(s.Rules, from, head)
+	r.Upgrade = q.Header.Get("Upgrade") != ""
+	e := &Explanation{Verdict: "pass", Method: cmp.Or(q.Method, "GET"), Host: r.Host(), Path: r.NormalPath, Client: r.Client.String()}
+	if !v.Refuses() {
+		v = e.follow(s, &pool.Visit{Request: r, Begun: r.Start, Degraded: g.Pools.Load.Degraded()})
+	}
+	if v.Refuses() {
+		e.Verdict, e.Status, e.Detail = v.Reason.String(), v.HTTPStatus(), v.Detail
+	}
+	switch wait, spread, ok := v.RetryWait(); {
+	case !r.IsGRPC():
+	case !v.Refuses():
+		e.Refusal = "grpc-status 8 over a limit, 14 without a seat or an endpoint; with grpc-retry-pushback-ms"
+	case !ok:
+		e.Refusal = fmt.Sprintf("grpc-status %d, no pushback", v.GRPCStatus().Number())
+	case wait < 0 || mono.Now().Add(wait) >= pool.ClientDeadline(r):
+		e.Refusal = fmt.Sprintf("grpc-status %d, pushback -1", v.GRPCStatus().Number())
+	default:
+		e.Refusal = fmt.Sprintf("grpc-status %d, pushback %d to %d", v.GRPCStatus().Number(), policy.Millis(wait), policy.Millis(wait+spread))
+	}
+	return e, nil
+}
+
+// wire returns the question as an HTTP/1 head, and the connection that it would come over.
+func (q *Question) wire() (string, *tls.Conn, error) {
+	u, err := url.Parse(q.URL)
+	remote, ok := request.ParseAddr(cmp.Or(q.Remote, "127.0.0.1"))
+	switch {
+	case err != nil:
+		return "", nil, err
+	case u.Scheme != "" && u.Scheme != "http" && u.Scheme != "https":
+		return "", nil, fmt.Errorf("scheme %q is neither http nor https", u.Scheme)
+	case u.User != nil:
+		return "", nil, errors.New("a URL with user and password names no request: send an Authorization header")
+	case !ok:
+		return "", nil, fmt.Errorf("remote %q is not an address", q.Remote)
+	}
+	host := cmp.Or(q.Header.Get("Host"), u.Host)
+	if host == "" && u.Scheme == "" {
+		host = "localhost"
+	} else if host != "" && !new(request.Request).SetHost([]byte(host)) {
+		return "", nil, fmt.Errorf("host %q is malformed", host)
+	}
+	target := cmp.Or(u.EscapedPath(), "/")
+	if _, err := route.Normalize(nil, []byte(u.RawPath)); err == nil { // net/url would escape | and ^
+		target = u.RawPath
+	}
+	if u.RawQuery != "" || u.ForceQuery {
+		target += "?" + unsendable.ReplaceAllStringFunc(u.RawQuery, url.PathEscape)
+	}
+	head := fmt.Sprintf("%s %s HTTP/1.1\r\nHost: %s\r\n", unsendable.ReplaceAllString(cmp.Or(q.Method, "GET"), "?"), target, host)
+	for name, values := range q.Header {
+		for _, v := range values {
+			switch {
+			case !http1.Token(name):
+				return "", nil, fmt.Errorf("%q is no header name", name)
+			case strings.ContainsFunc(v, func(r rune) bool { return r < ' ' && r != '\t' || r == 0x7f }):
+				return "", nil, fmt.Errorf("header %s has a control character", name)
+			case name != "Host":
+				head += name + ": " + v + "\r\n"
+			}
+		}
+	}
+	return head + "\r\n", &tls.Conn{Remote: netip.AddrPortFrom(remote, 0), Secure: u.Scheme == "https"}, nil
+}
+
+// unsendable finds what can't stand in a request line.
+var unsendable = regexp.MustCompile(`[^!-~]`)
+
+// follow describes each stage of the request's way, and returns the first refusal. It goes on after one where it can.
+func (e *Explanation) follow(s *gateway.Snapshot, visit *pool.Visit) verdict.Verdict {
+	r := visit.Request
+
+	// Route.
+	for _, step := range s.Table.Explain(r) {
+		e.Considered = append(e.Considered, Rule{s.Routes[step.Rule].Conf.Name, step.Matched, step.Why})
+	}
+	m, v := s.Match(r)
+	e.Route = r.Route
+	if v.Refuses() {
+		return v
+	}
+	if m.Preflight {
+		e.Answer = "204 to a CORS preflight, which counts at no limit"
+		return v
+	}
+	rt, c := m.Route, m.Route.Conf
+
+	// Caller and limits.
+	e.Dimensions = map[string]string{}
+	for i, d := range s.Rules.Dimensions {
+		if value, ok := r.Dimension(i); ok && d.Secret {
+			e.Dimensions[d.Name] = "[redacted]"
+		} else if ok {
+			e.Dimensions[d.Name] = value
+		}
+	}
+	r.Priority = rt.Priority(r)
+	limits := s.Policies.Explain(r)
+	e.Policies, e.Priority, v = limits.Policies, r.Priority.String(), limits.Verdict
+	if rt.WantsToken {
+		v = cmp.Or(r.Authenticate(), v)
+	}
+	switch {
+	case m.LastHop:
+		e.Answer = "204, as Max-Forwards is 0"
+	case c.Respond != nil:
+		e.Answer = fmt.Sprintf("respond %d", c.Respond.Status)
+	case c.Redirect != nil:
+		e.Answer = fmt.Sprintf("redirect %d to %s", c.Redirect.Status, rt.Transform.Redirect.Append(nil, r))
+	}
+	if e.Answer != "" {
+		return v
+	}
+
+	// Cache and pools.
+	out := &transform.Outgoing{Route: rt.Transform, Request: r, Visit: visit, Bill: new(policy.Bill), WantsJSON: limits.WantsJSON}
+	if rt.Cache != nil && !v.Refuses() {
+		e.Cache = rt.Cache.Explain(out)
+	}
+	v = cmp.Or(v, visit.SetDeadline(c.Timeout))
+	for _, t := range rt.Targets {
+		p, miss := visit.Explain(t.Pool, rt.FallsBack[verdict.BreakerOpen])
+		p.Share = t.Share
+		if len(rt.Targets) == 1 {
+			v = cmp.Or(v, miss)
+		}
+		e.Pools = append(e.Pools, p)
+	}
+
+	// What the endpoint gets, and what is changed.
+	var sent http1.Head
+	out.Build(&sent, transform.Fields{})
+	host, _ := sent.Get(http1.Host)
+	e.Upstream = fmt.Sprintf("%s %s (Host: %s)", sent.Method(), sent.Target(), host)
+	if out.SentMethod() != r.Method() {
+		e.Changes = []string{fmt.Sprintf("method %s becomes %s", r.Method(), out.SentMethod())}
+	}
+	if rt.Recode != nil {
+		e.Changes = append(e.Changes, rt.Recode.Describe()...)
+	}
+
+	// How long the response may go on.
+	e.Stream = &Stream{"until the answer is sent", orNone(rt.Targets[0].Pool.Conf.Timeout.Idle) + ", as its pool says", orNone(c.Stream.MaxLifetime)}
+	if r.Upgrade {
+		e.Stream.Seat, e.Stream.Idle = "until the 101; then one of the pool's tunnels", "as its listener's limits.idle_timeout"
+	} else if !rt.HoldsSeat {
+		e.Stream.Seat = "until the answer begins"
+	}
+	if d := c.Stream.IdleTimeout; d != nil {
+		e.Stream.Idle = orNone(*d)
+	}
+	return v
+}
+
+// orNone is d in words.
+func orNone(d time.Duration) string {
+	if d <= 0 {
+		return "none"
+	}
+	return d.String()
+}
+
+// RouteView is a route as the admin API shows it.
+type RouteView struct {
+	Name     string   `json:"name"`
+	Hosts    []string `json:"hosts,omitempty"`
+	Path     string   `json:"path,omitempty"`
+	Methods  []string `json:"methods,omitempty"`
+	When     string   `json:"when,omitempty"`
+	Pools    []string `json:"pools,omitempty"`
+	Answers  string   `json:"answers,omitempty"` // respond or redirect
+	Policies []string `json:"policies,omitempty"`
+	Timeout  string   `json:"timeout"`
+}
+
+// Routes returns the routes of s, in the order in which they are tried.
+func Routes(s *gateway.Snapshot) []RouteView {
+	views := make([]RouteView, 0, len(s.Routes))
+	for _, r := range s.Routes {
+		c, m := r.Conf, &r.Conf.Match
+		v := RouteView{Name: c.Name, Hosts: m.Hosts, Path: m.Path, Methods: m.Methods, When: m.When, Policies: s.Policies.Names(c.Name), Timeout: c.Timeout.String()}
+		for _, t := range r.Targets {
+			v.Pools = append(v.Pools, t.Pool.Name)
+		}
+		if c.Respond != nil {
+			v.Answers = fmt.Sprintf("respond %d", c.Respond.Status)
+		} else if c.Redirect != nil {
+			v.Answers = fmt.Sprintf("redirect %d", c.Redirect.Status)
+		}
+		views = append(views, v)
+	}
+	return views
+}

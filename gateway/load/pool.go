@@ -1,0 +1,186 @@
+package load
+
+import (
+	"cmp"
+	"errors"
+	"math/rand/v2"
+	"sync/atomic"
+	"time"
+
+	"weir/balancer"
+	"weir/gateway/request"
+	"weir/internal/mono"
+	"weir/shaping"
+)
+
+// Band returns a priority as queues and shedders number it.
+func Band(p request.Priority) shaping.Band { return shaping.Band(request.Critical - p) }
+
+// BandName returns the name of a band's priority.
+func BandName(b shaping.Band) string { return (request.Critical - request.Priority(b)).String() }
+
+// Pool is the load of one pool.
+type Pool struct {
+	name     string
+	gate     *shaping.Gate
+	balancer *balancer.Pool
+	node     *gauge // the gateway's
+	gauge    gauge
+	backlog  shaping.Backlog
+	shed     [shaping.Bands]atomic.Uint64 // requests, by either gauge
+	usual    usualLatency
+	recent   recentLatency
+}
+
+// Shed decides whether to refuse a request for the pool, and when it should come back. The gateway's load may hit any request. The
+// pool's load hits only flows that crowd its queue, so that the others don't pay for them.
+func (p *Pool) Shed(b shaping.Band, crowds func() bool) (retry time.Duration, shed bool) {
+	s := p.node.shedder.Load()
+	if s == nil || !s.Shed(b, rand.Uint32()) {
+		if s = p.gauge.shedder.Load(); s == nil || !s.Shed(b, rand.Uint32()) || !crowds() {
+			return 0, false
+		}
+	}
+	p.shed[b].Add(1)
+	return s.RetryAfter(), true
+}
+
+// gauge turns signals into a load, and the load into a shedding rate. install and tick need the monitor's mutex.
+type gauge struct {
+	meter   *shaping.Meter                  // nil: no signal is on
+	load    atomic.Pointer[shaping.Load]    // nil: not measured
+	shedder atomic.Pointer[shaping.Shedder] // nil: nothing is shed
+}
+
+func (g *gauge) install(signals shaping.LoadConfig, shed shaping.ShedConfig) error {
+	var meterErr, shedErr error
+	switch {
+	case signals == shaping.LoadConfig{Global: signals.Global}:
+		g.meter = nil
+		g.load.Store(nil)
+	case g.meter == nil:
+		g.meter, meterErr = shaping.NewMeter(signals)
+	default:
+		meterErr = g.meter.Reshape(signals)
+	}
+	s := g.shedder.Load()
+	switch {
+	case g.meter == nil || shed.Rate == 0:
+		s = nil
+	case s == nil:
+		s, shedErr = shaping.NewShedder(shed)
+	default:
+		shedErr = s.Reshape(shed)
+	}
+	g.shedder.Store(s)
+	return errors.Join(meterErr, shedErr)
+}
+
+func (g *gauge) tick(now mono.Time, r *shaping.Readings) shaping.Load {
+	if g.meter == nil {
+		return shaping.Load{}
+	}
+	l := g.meter.Tick(now, r)
+	g.load.Store(&l)
+	if s := g.shedder.Load(); s != nil {
+		s.Tick(now, &l)
+	}
+	return l
+}
+
+// last returns the load at the last tick; zero if it is not measured.
+func (g *gauge) last() shaping.Load { return *cmp.Or(g.load.Load(), &shaping.Load{}) }
+
+const (
+	fullLatency = 4                    // times the usual latency is full pressure
+	minLatency  = 5 * time.Millisecond // differences below it are noise
+)
+
+// Pressure returns how loaded the pool is, from 0 to 1, for adaptive limits. It is the worst of three: the share of seats in use, the
+// share of unusable endpoints, and how much slower than usual they respond. Calls must not overlap.
+func (p *Pool) Pressure(now mono.Time) float64 {
+	gate := p.gate.Stats()
+	worst := float64(gate.InFlight) / float64(max(gate.Limit, 1))
+	if gate.Waiting > 0 {
+		worst = 1
+	}
+	s := p.balancer.Stats()
+	usable, ewma, measured := 0, time.Duration(0), 0
+	for i := range s.Endpoints {
+		e := &s.Endpoints[i]
+		if e.Healthy && (e.BreakerState != "open" || now >= e.BreakerEnd) && now >= e.FailingEnd {
+			usable++
+		}
+		if e.EWMA > 0 {
+			ewma += e.EWMA
+			measured++
+		}
+	}
+	if n := len(s.Endpoints); n > 0 {
+		worst = max(worst, float64(n-usable)/float64(n))
+	}
+	if measured > 0 {
+		peaks := p.usual.slower(ewma / time.Duration(measured))
+		worst = max(worst, min(peaks, p.recent.slower(s.Endpoints, peaks, p.usual.least, now)))
+	}
+	return min(worst, 1)
+}
+
+// usualLatency is a pool's latency without load: the lowest seen, slowly forgotten.
+type usualLatency struct{ least time.Duration }
+
+// slower records latency d and returns its pressure.
+func (u *usualLatency) slower(d time.Duration) float64 {
+	d = max(d, minLatency)
+	if u.least == 0 || d < u.least {
+		u.least = d
+	} else {
+		u.least += u.least / 1000 // a lasting slowdown becomes the norm after about ten minutes
+	}
+	return latencyPressure(d, u.least)
+}
+
+func latencyPressure(d, usual time.Duration) float64 {
+	return min(max(0, float64(d)/float64(max(usual, minLatency))-1)/(fullLatency-1), 1)
+}
+
+// recentLatency follows the mean latency of a pool's latest responses. The balancer's average of peaks is steady enough to tell
+// when pressure begins, but takes half a minute to forget it. This tells when it ends.
+type recentLatency struct {
+	waits map[uint64]balancer.Waits // at the last look, by endpoint
+	mean  time.Duration             // of the last interval that had responses
+	at    mono.Time                 // its end
+	calm  time.Duration             // moving average of mean while there was no pressure
+}
+
+const (
+	calmPeaks   = 0.2             // pressure by peaks up to which latency counts as usual
+	calmMemory  = 16              // intervals in recentLatency.calm
+	recentLasts = 3 * time.Second // without responses, a mean counts for this long plus itself
+)
+
+// slower returns the pressure by the latest responses. peaks is the pressure by the balancer's average, and usual that
+// average without load, which stands in until a calm interval has been seen.
+func (r *recentLatency) slower(endpoints []balancer.EndpointStats, peaks float64, usual time.Duration, now mono.Time) float64 {
+	var since balancer.Waits
+	waits := make(map[uint64]balancer.Waits, len(endpoints))
+	for i := range endpoints {
+		e := &endpoints[i]
+		if last, ok := r.waits[e.ID]; ok {
+			since += e.Waits - last
+		}
+		waits[e.ID] = e.Waits
+	}
+	r.waits = waits
+	if mean, ok := since.Mean(); ok {
+		r.mean, r.at = mean, now
+		if peaks <= calmPeaks {
+			r.calm = cmp.Or(r.calm, mean)
+			r.calm += (mean - r.calm) / calmMemory
+		}
+	}
+	if now.Sub(r.at) > recentLasts+r.mean {
+		return 0
+	}
+	return latencyPressure(r.mean, cmp.Or(r.calm, usual))
+}

@@ -1,0 +1,561 @@
+package policy
+
+import (
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"weir/gateway/request"
+	"weir/gateway/verdict"
+	"weir/internal/http1"
+	"weir/internal/mono"
+	"weir/limiter"
+	"weir/strict"
+)
+
+const (
+	askStoreEvery = 25 * time.Millisecond  // for a free seat, which the store does not announce
+	goneEvery     = 100 * time.Millisecond // how often a waiting request checks that its client is still there
+	correctEvery  = time.Second            // how often a running stream pays for its messages
+	maxShown      = 16                     // policies in a RateLimit field
+	maxInteger    = 999_999_999_999_999    // in a structured field (RFC 8941, section 3.3.1)
+	maxKept       = 1 << 20                // bytes of a JSON response that are kept to read its cost
+	maxAllKept    = 64 << 20               // the same for all responses together
+)
+
+// Client is the sender of a request that may have to wait.
+type Client interface {
+	Gone() bool
+}
+
+// Fields are the header fields of a response. *http1.Head implements it.
+type Fields interface {
+	// Lookup returns the first field of that lower-case name.
+	Lookup(name string) ([]byte, bool)
+}
+
+// Bill is what one request spends. The calls come in this order:
+//
+//	Charge                 before the request is sent on
+//	Begin, Piece..., End   as the response passes; Correct replaces End if the client doesn't get all of it
+//	Settle or Refund       always
+//	Reset                  before the next request
+//
+// The zero value is ready, and the other methods do nothing without Charge. A Bill belongs to one goroutine unless a method says otherwise.
+type Bill struct {
+	charged
+	uses   []use
+	local  limiter.Charge // a step for each use
+	remote *remote        // allocated on first use
+	resp   response       // used only if correctable
+}
+
+// charged is the part of a Bill that Reset zeroes.
+type charged struct {
+	set           *Set
+	req           *request.Request
+	waited        time.Duration
+	gone          bool // the client left while it waited
+	strict        bool // remote has steps
+	seated        bool // some policy limits concurrency
+	tagged        bool // over a limit with action: tag
+	correctable   bool // some cost depends on the response
+	corrected     bool
+	wantsJSON     bool
+	wantsMessages bool
+}
+
+// Charge takes the request's cost from every policy that applies, or from none. It waits if a policy says so, and raises r.Priority
+// to that of the policies. r must stay valid until the costs are corrected.
+func (b *Bill) Charge(route *Route, r *request.Request, c Client) verdict.Verdict {
+	if b.uses = route.plan(b.uses[:0], r); len(b.uses) == 0 {
+		return verdict.Verdict{}
+	}
+	b.set, b.req = route.set, r
+	for i := range b.uses {
+		u := &b.uses[i]
+		u.n = u.p.units(r)
+		b.add(u)
+		r.Priority = max(r.Priority, u.p.priority)
+		b.seated = b.seated || u.p.seats
+		if s := u.p.settle; s != nil {
+			b.correctable, b.wantsJSON, b.wantsMessages = true, b.wantsJSON || s.Needs().JSON, b.wantsMessages || s.Needs().Messages
+		}
+	}
+	b.resp.counting = b.wantsMessages && r.IsGRPC()
+
+	// Ask. Windows and seats can't schedule a turn, so a request that may queue there asks again.
+	refused := b.take(r.Start)
+	if refused >= 0 && b.uses[refused].p.retriesFor > 0 {
+		cell := b.uses[refused].p.cell
+		refused = b.retry(refused, c)
+		cell.Waited(b.waited)
+		if b.gone {
+			return verdict.Gone
+		}
+	}
+	ds := b.decisions()
+	b.count(ds, refused)
+	b.set.registry.callers.sample(r, b.uses)
+	if refused >= 0 {
+		u := &b.uses[refused]
+		if b.strict && b.remote.closed {
+			return verdict.Verdict{Reason: verdict.NoStore, Detail: "policy " + u.p.Name + " is decided in a store that does not answer"}
+		}
+		return verdict.Verdict{Reason: verdict.Limited, Limit: &u.v.text, Retry: ds[refused].Retry}
+	}
+
+	// Buckets admit ahead of time: wait for the turn they gave.
+	if wait, by := b.longestWait(ds); wait > 0 {
+		by.cell.Waited(wait)
+		if !b.pause(wait, nil, c) {
+			b.Refund(mono.Now())
+			return verdict.Gone
+		}
+	}
+	return verdict.Verdict{}
+}
+
+// add plans the next step. If the store decides it, an empty local step keeps its place.
+func (b *Bill) add(u *use) {
+	if u.v.strict == nil {
+		u.addTo(&b.local)
+		return
+	}
+	if b.remote == nil {
+		b.remote = new(remote)
+	}
+	r := b.remote
+	b.strict, r.store = true, b.set.store
+	r.steps = append(r.steps, remoteStep{use: *u, at: b.local.Len()})
+	r.asks = append(r.asks, strict.Ask{Policy: u.v.strict, Key: u.key, N: u.n, Soft: u.p.soft})
+	r.answers = append(r.answers, strict.Answer{})
+	b.local.AddSoft(u.v.limiter, u.key, 0)
+}
+
+// take spends all steps or none, and returns the one that refused, or -1. It may be repeated after a refusal.
+func (b *Bill) take(now mono.Time) int {
+	b.local.Again()
+	refused := b.local.Take(now)
+	if b.strict {
+		return b.remote.take(&b.local, refused, now)
+	}
+	return refused
+}
+
+// decisions returns a decision for each use, or none before take.
+func (b *Bill) decisions() []limiter.Decision {
+	if b.strict {
+		return b.remote.decisions
+	}
+	return b.local.Decisions()
+}
+
+func (b *Bill) longestWait(ds []limiter.Decision) (wait time.Duration, by *policy) {
+	for i := range ds {
+		if ds[i].Wait > wait && !b.uses[i].p.soft {
+			wait, by = ds[i].Wait, b.uses[i].p
+		}
+	}
+	return wait, by
+}
+
+// count updates the metrics. A refused request counts only at the policy that refused it, and at those in shadow mode.
+func (b *Bill) count(ds []limiter.Decision, refused int) {
+	for i := range b.uses {
+		p := b.uses[i].p
+		switch counts := refused < 0 || p.shadow; {
+		case i == refused || counts && p.soft && !ds[i].OK:
+			p.cell.Refused()
+			b.tagged = b.tagged || p.tag
+		case counts:
+			p.cell.Allowed()
+		}
+	}
+}
+
+// retry waits and asks again for as long as the refusing policy allows. It returns the last result of take.
+func (b *Bill) retry(refused int, c Client) int {
+	for began := mono.Now(); refused >= 0; {
+		u, retry := &b.uses[refused], b.decisions()[refused].Retry
+		switch left := u.p.retriesFor - mono.Now().Sub(began); {
+		case b.strict && b.remote.closed, left <= 0, retry > left, retry == limiter.Never:
+			return refused
+		case retry != limiter.Unknown:
+			b.pause(retry, nil, c)
+		case u.v.strict != nil:
+			b.pause(min(left, askStoreEvery), nil, c)
+		default:
+			// Ask once more after joining the queue: a seat may have been freed just before.
+			freed, leave := u.v.limiter.Await(u.key)
+			if next := b.take(mono.Now()); next != refused {
+				leave()
+				refused = next
+				continue
+			}
+			b.pause(left, freed, c)
+			leave()
+		}
+		if b.gone {
+			break
+		}
+		if refused = b.take(mono.Now()); refused < 0 && c.Gone() {
+			b.gone = true
+			b.Refund(mono.Now()) // for the next in the queue
+		}
+	}
+	return refused
+}
+
+// pause waits for d or for a signal. If the client leaves first, it sets b.gone and returns false.
+func (b *Bill) pause(d time.Duration, signal <-chan struct{}, c Client) bool {
+	began := mono.Now()
+	defer func() { b.waited += mono.Now().Sub(began) }()
+	t := time.NewTimer(min(d, goneEvery))
+	defer t.Stop()
+	for {
+		select {
+		case <-signal:
+			return true
+		case <-t.C:
+		}
+		left := d - mono.Now().Sub(began)
+		if b.gone = c.Gone(); b.gone || left <= 0 {
+			return !b.gone
+		}
+		t.Reset(min(left, goneEvery))
+	}
+}
+
+// Waited returns how long Charge waited.
+func (b *Bill) Waited() time.Duration { return b.waited }
+
+// Settle keeps what was spent and frees the seats. Only the first Settle or Refund counts.
+func (b *Bill) Settle(now mono.Time) {
+	b.local.Settle(now)
+	if b.strict {
+		b.remote.end(false, now)
+	}
+}
+
+// Refund gives back everything.
+func (b *Bill) Refund(now mono.Time) {
+	b.local.Refund(now)
+	if b.strict {
+		b.remote.end(true, now)
+	}
+}
+
+// LeaveSeats settles early if the request holds seats, so that the client's next request finds them free.
+func (b *Bill) LeaveSeats() {
+	if b.seated {
+		b.Settle(mono.Now())
+	}
+}
+
+// Reset makes b ready for another request.
+func (b *Bill) Reset() {
+	if b.strict {
+		b.remote.reset()
+	}
+	if b.correctable {
+		b.dropBody()
+		b.resp = response{body: b.resp.body}
+	}
+	b.local.Reset()
+	clear(b.uses)
+	b.uses, b.charged = b.uses[:0], charged{}
+}
+
+// AddFields adds the configured limit fields to a response: RateLimit-Policy and RateLimit (draft-ietf-httpapi-ratelimit-headers-10),
+// and the older X-RateLimit fields. Only enforced policies are shown, the tightest first.
+func (b *Bill) AddFields(h *http1.Head) {
+	ds := b.decisions()
+	tight := b.tightest(ds)
+	if tight < 0 {
+		return
+	}
+	if b.set.conf.Headers.RateLimit != "off" {
+		shown := append(make([]int, 0, maxShown), tight)
+		buf := append(h.Open("RateLimit-Policy"), b.uses[tight].v.field...)
+		for i := range ds {
+			if i != tight && !b.uses[i].p.soft && ds[i].Left != notAsked && len(shown) < maxShown {
+				shown, buf = append(shown, i), append(append(buf, ", "...), b.uses[i].v.field...)
+			}
+		}
+		h.End(buf)
+		buf = h.Open("RateLimit")
+		for _, i := range shown {
+			buf = append(append(buf, b.uses[i].v.text.Quoted...), ";r="...)
+			buf = strconv.AppendInt(buf, min(ds[i].Left, maxInteger), 10)
+			if t := resetSeconds(&ds[i]); t >= 0 {
+				buf = strconv.AppendInt(append(buf, ";t="...), t, 10)
+			}
+			buf = append(buf, ", "...)
+		}
+		h.End(buf[:len(buf)-len(", ")])
+	}
+	if b.set.conf.Headers.Legacy {
+		h.AddInt("X-RateLimit-Limit", b.uses[tight].v.Limit)
+		h.AddInt("X-RateLimit-Remaining", ds[tight].Left)
+		h.AddInt("X-RateLimit-Reset", max(0, resetSeconds(&ds[tight])))
+	}
+}
+
+// tightest returns the enforced policy with the smallest share of its bucket left, preferring those that refuse; -1 if there is none.
+func (b *Bill) tightest(ds []limiter.Decision) int {
+	t := -1
+	for i := range ds {
+		switch d, u := &ds[i], &b.uses[i]; {
+		case u.p.soft || d.Left == notAsked:
+		case t < 0, !d.OK && ds[t].OK,
+			d.OK == ds[t].OK && float64(d.Left)*float64(b.uses[t].v.Burst) < float64(ds[t].Left)*float64(u.v.Burst):
+			t = i
+		}
+	}
+	return t
+}
+
+// resetSeconds returns when a refused request would pass, or else when the bucket is full again; -1 if that is unknown.
+func resetSeconds(d *limiter.Decision) int64 {
+	switch {
+	case !d.OK && d.Retry == limiter.Unknown, d.Reset == limiter.Unknown:
+		return -1
+	case !d.OK && d.Retry != limiter.Never:
+		return verdict.RoundUp(d.Retry, time.Second)
+	}
+	return verdict.RoundUp(d.Reset, time.Second)
+}
+
+// AddTags adds Weir-Limited to a request that is over limits with action: tag.
+func (b *Bill) AddTags(h *http1.Head) {
+	if !b.tagged {
+		return
+	}
+	buf, sep := h.Open("Weir-Limited"), ""
+	for i, d := range b.decisions() {
+		if u := &b.uses[i]; u.p.tag && !d.OK {
+			buf, sep = append(append(buf, sep...), u.v.text.Quoted...), ", "
+		}
+	}
+	h.End(buf)
+}
+
+// AppendViolated appends the members of a JSON array: the name of first, then the other policies that would have refused too.
+func (b *Bill) AppendViolated(buf []byte, first *verdict.Limit) []byte {
+	buf = append(buf, first.Quoted...)
+	for i, d := range b.decisions() {
+		if u := &b.uses[i]; !d.OK && !u.p.soft && u.p.Name != first.Policy {
+			buf = append(append(buf, ','), u.v.text.Quoted...)
+		}
+	}
+	return buf
+}
+
+// WantsResponse reports whether some cost is still to be corrected, which needs both the request and the response's fields.
+func (b *Bill) WantsResponse() bool { return b.correctable && !b.corrected }
+
+// WantsJSON reports whether some cost is read from the response's JSON, which the endpoint must not compress then.
+func (b *Bill) WantsJSON() bool { return b.wantsJSON }
+
+// Keeping reports whether the response's body is being kept to read its cost. If the client leaves, the caller should pass the rest
+// to Keep, or leaving early would be a way to pay less.
+func (b *Bill) Keeping() bool { return b.resp.keeping }
+
+// Begin takes the head of a response as the endpoint or the cache gave it. fields must stay valid until End or Correct.
+func (b *Bill) Begin(status int, fields Fields) {
+	if b.correctable {
+		b.resp.status, b.resp.fields = status, fields
+	}
+	if b.wantsJSON {
+		typ, _ := b.resp.ResponseHeader("content-type")
+		b.resp.keeping = strings.Contains(strings.ToLower(typ), "json")
+	}
+}
+
+// Piece takes a piece of the response's body: it calls Keep and counts gRPC messages. sent is the body bytes passed on so far.
+func (b *Bill) Piece(p []byte, sent int64) {
+	b.Keep(p)
+	if b.resp.counting {
+		b.resp.bytes = sent
+		b.resp.out.scan(p)
+		b.Messages(0, 0, mono.Now())
+	}
+}
+
+// Keep copies a piece of the response's body if Keeping. It reports whether more is wanted.
+func (b *Bill) Keep(p []byte) bool {
+	r := &b.resp
+	if !r.keeping || r.tooLong {
+		return false
+	}
+	if all := &b.set.registry.kept; len(r.body)+len(p) > maxKept {
+		r.tooLong = true
+	} else if r.tooLong = all.Add(int64(len(p))) > maxAllKept; r.tooLong {
+		all.Add(-int64(len(p)))
+	} else {
+		r.body = append(r.body, p...)
+	}
+	return !r.tooLong
+}
+
+func (b *Bill) dropBody() {
+	r := &b.resp
+	if len(r.body) > 0 {
+		b.set.registry.kept.Add(-int64(len(r.body)))
+	}
+	if r.body, r.keeping, r.tooLong = r.body[:0], false, false; cap(r.body) > 64<<10 {
+		r.body = nil
+	}
+}
+
+// RequestPiece counts the gRPC messages in a piece of the request's body. It may run in the upload's goroutine.
+func (b *Bill) RequestPiece(p []byte) {
+	if b.resp.counting {
+		b.resp.in.scan(p)
+	}
+}
+
+// BeginWebSocket follows Begin for a WebSocket. It reports whether some cost depends on calls to Messages.
+func (b *Bill) BeginWebSocket() bool {
+	b.resp.counting = b.wantsMessages
+	return b.wantsMessages
+}
+
+// Messages counts messages from (in) and to (out) the client. It charges for them about once a second, so a long stream does not
+// run on credit. Both directions of a tunnel may call it at once.
+func (b *Bill) Messages(in, out int64, now mono.Time) {
+	r := &b.resp
+	r.in.n.Add(in)
+	r.out.n.Add(out)
+	if !b.WantsResponse() || !r.paying.TryLock() {
+		return
+	}
+	defer r.paying.Unlock()
+	if r.paidAt == 0 {
+		r.paidAt = now
+	} else if now.Sub(r.paidAt) >= correctEvery {
+		r.paidAt = now
+		b.reprice(running, now)
+	}
+}
+
+// End corrects the costs by a complete response of sent body bytes, and frees the seats. Call it before the client can have the last
+// byte, so that its next request sees the result.
+func (b *Bill) End(sent int64) {
+	b.Correct(sent, true)
+	b.LeaveSeats()
+}
+
+// Correct corrects the costs by the response, once. A body that was not read whole never counts as JSON, even if it parses.
+func (b *Bill) Correct(sent int64, whole bool) {
+	if b.WantsResponse() {
+		b.corrected, b.resp.bytes, b.resp.keeping = true, sent, b.resp.keeping && whole
+		b.reprice(answered, mono.Now())
+		b.dropBody()
+	}
+}
+
+// Reopen lets another response correct the costs again, when the first was withheld and a fallback pool is tried.
+func (b *Bill) Reopen() { b.corrected = false }
+
+// Unanswered charges for the messages of a gRPC call that reached an endpoint, but gets the gateway's own reply.
+func (b *Bill) Unanswered(status int, sent int64) {
+	if b.resp.counting && b.WantsResponse() {
+		b.corrected, b.resp.status, b.resp.bytes, b.resp.fields = true, status, sent, nil
+		b.reprice(unanswered, mono.Now())
+	}
+}
+
+// stage says which costs reprice corrects.
+type stage uint8
+
+const (
+	answered   stage = iota // all
+	unanswered              // those that count messages
+	running                 // the same, and only upwards
+)
+
+// reprice evaluates the settle expressions. One that fails leaves its charge as it is.
+func (b *Bill) reprice(at stage, now mono.Time) {
+	for i := range b.uses {
+		u := &b.uses[i]
+		if u.p.settle == nil || at != answered && !u.p.settle.Needs().Messages {
+			continue
+		}
+		switch n, err := u.p.settle.Cost(b.req, &b.resp); {
+		case at == running && (err != nil || n <= u.n):
+		case err != nil:
+			b.set.rules.Errors.Inc()
+		case u.v.strict != nil:
+			u.n = n
+			b.remote.correct(i, n, now)
+		default:
+			u.n = n
+			b.local.Correct(i, n, now)
+		}
+	}
+}
+
+// response is what settle expressions see. It implements expr.Response.
+type response struct {
+	status           int
+	bytes            int64
+	fields           Fields
+	body             []byte
+	keeping, tooLong bool
+	counting         bool // messages
+	in, out          messageCounter
+	paying           sync.Mutex
+	paidAt           mono.Time
+}
+
+func (r *response) Status() int  { return r.status }
+func (r *response) Bytes() int64 { return r.bytes }
+
+func (r *response) Messages() (in, out int64, ok bool) {
+	return r.in.n.Load(), r.out.n.Load(), r.counting
+}
+
+func (r *response) ResponseHeader(name string) (string, bool) {
+	if r.fields == nil {
+		return "", false
+	}
+	v, ok := r.fields.Lookup(name)
+	return http1.View(v), ok
+}
+
+var errNoJSON = errors.New("the response body is not JSON, or is too long")
+
+func (r *response) JSON() (v any, err error) {
+	if !r.keeping || r.tooLong || json.Unmarshal(r.body, &v) != nil {
+		return nil, errNoJSON
+	}
+	return v, nil
+}
+
+// messageCounter counts the messages of one direction. A message counts as soon as it begins, so cutting it off saves nothing.
+type messageCounter struct {
+	n      atomic.Int64
+	prefix [5]byte // of a gRPC message: a compression flag and the length
+	have   uint8   // bytes of prefix
+	left   uint32  // bytes of the current message
+}
+
+// scan takes the next piece of a gRPC body.
+func (m *messageCounter) scan(p []byte) {
+	for uint64(len(p)) > uint64(m.left) {
+		n := copy(m.prefix[m.have:], p[m.left:])
+		p, m.left = p[int(m.left)+n:], 0
+		if m.have += uint8(n); int(m.have) == len(m.prefix) {
+			m.have, m.left = 0, binary.BigEndian.Uint32(m.prefix[1:])
+			m.n.Add(1)
+		}
+	}
+	m.left -= uint32(len(p))
+}

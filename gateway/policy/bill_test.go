@@ -1,0 +1,225 @@
+package policy
+
+import (
+	"context"
+	"encoding/binary"
+	"net"
+	"os/exec"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+
+	"weir/gateway/verdict"
+	"weir/internal/http1"
+	"weir/internal/mono"
+)
+
+// TestMessages: however a body is cut into pieces, each of its messages counts once, when it has begun.
+func TestMessages(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		var b []byte
+		var starts []int // ends of prefixes
+		for _, n := range rapid.SliceOfN(rapid.OneOf(rapid.IntRange(0, 3), rapid.IntRange(0, 3000)), 0, 20).Draw(t, "sizes") {
+			b = append(b, byte(n&1))
+			b = binary.BigEndian.AppendUint32(b, uint32(n))
+			starts = append(starts, len(b))
+			b = append(b, make([]byte, n)...)
+		}
+		b = b[:rapid.IntRange(0, len(b)).Draw(t, "cut")]
+		want := int64(0)
+		for _, s := range starts {
+			if s <= len(b) {
+				want++
+			}
+		}
+		var m messageCounter
+		for len(b) > 0 {
+			n := rapid.IntRange(1, min(len(b), 700)).Draw(t, "piece")
+			m.scan(b[:n])
+			b = b[n:]
+		}
+		if got := m.n.Load(); got != want {
+			t.Fatalf("%d messages, want %d", got, want)
+		}
+	})
+	var m messageCounter
+	m.scan([]byte{0, 0xff, 0xff, 0xff, 0xff, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0})
+	if m.n.Load() != 1 || m.left != 1<<32-11 {
+		t.Errorf("the longest message: %d, %d left", m.n.Load(), m.left)
+	}
+}
+
+const byMessages = `policies: [{name: by-message, algorithm: fixed_window, limit: 1000000, window: 8760h, cost: 10, settle: "request.messages + 100 * response.messages"}]
+`
+
+// A running call pays about once a second, and never more than its final cost.
+func TestSettleAsItGoes(t *testing.T) {
+	g := newRegistry(t, oneRoute+byMessages)
+	c := &call{method: "POST", path: "/", fields: map[string]string{"content-type": "application/grpc"}}
+	spent := func() int64 { return 1_000_000 - left(t, g, "by-message", c) }
+	b, _ := c.charge(g)
+	now := mono.Now()
+	f := func(messages int64, later time.Duration, want int64) {
+		t.Helper()
+		b.Messages(0, messages, now.Add(later))
+		expect(t, later.String(), spent(), want)
+	}
+	f(0, 0, 10)
+	f(0, 1100*time.Millisecond, 10) // nothing is given back while it goes on
+	f(3, 1500*time.Millisecond, 10)
+	f(0, 2200*time.Millisecond, 300)
+	f(2, 2300*time.Millisecond, 300)
+	f(0, 3300*time.Millisecond, 500)
+	f(0, 5*time.Second, 500)
+	b.Piece(make([]byte, 5), 5)
+	b.End(5)
+	expect(t, "at the end", spent(), 600)
+
+	b, _ = c.charge(g)
+	b.RequestPiece(make([]byte, 15))
+	b.Unanswered(200, 0)
+	expect(t, "unanswered", spent(), 603)
+
+	b, _ = plain.charge(g)
+	expect(t, "counted", b.BeginWebSocket(), true)
+	var both sync.WaitGroup
+	both.Go(func() { b.Messages(1, 0, now) })
+	both.Go(func() { b.Messages(0, 1, now.Add(time.Second)) })
+	both.Wait()
+	b.End(0)
+	expect(t, "WebSocket", spent(), 704)
+}
+
+func TestCostFromJSON(t *testing.T) {
+	var b Bill
+	f := func(typ, body string, whole bool, want int64) {
+		t.Helper()
+		g := newRegistry(t, oneRoute+"policies: [{name: p, limit: 100, window: 100h, cost: 3, settle: response.json.n}]")
+		b.Charge(g.current.Load().anyRoute, plain.request(g), plain)
+		var h http1.Head
+		h.Add("Content-Type", typ)
+		b.Begin(500, &h) // withheld, so that a fallback pool answers
+		b.Keep([]byte("{"))
+		b.Correct(0, false)
+		b.Reopen()
+		b.Begin(200, &h)
+		b.Keep([]byte(body[:7]))
+		b.Keep([]byte(body[7:]))
+		b.Correct(0, whole)
+		b.Reset()
+		expect(t, "cost", 100-left(t, g, "p", plain), want)
+		expect(t, "bytes kept", g.kept.Load(), 0)
+	}
+	f("application/JSON", `{"n": 42}`, true, 42)
+	f("application/json", `{"n": 42}`, false, 3)
+	f("text/plain", `{"n": 42}`, true, 3)
+	f("application/json", `{"n":1}`+strings.Repeat(" ", maxKept), true, 3)
+}
+
+func TestWaiting(t *testing.T) {
+	for _, limit := range []string{"window: 300ms", "algorithm: sliding_window, window: 300ms", "algorithm: concurrency"} {
+		g := newRegistry(t, oneRoute+"policies: [{name: p, limit: 1, action: queue, max_wait: 10s, "+limit+"}]")
+		start := mono.Now() // all arrive together, however slowly the test runs
+		charge := func(c *call, want verdict.Reason) *Bill {
+			b, r := new(Bill), c.request(g)
+			r.Start = start
+			expect(t, limit, b.Charge(g.current.Load().anyRoute, r, c).Reason, want)
+			return b
+		}
+		first := charge(plain, verdict.Pass)
+		gone := charge(&call{method: "GET", path: "/", gone: true}, verdict.ClientGone)
+		expect(t, "waited", gone.Waited() > 0, true)
+		time.AfterFunc(20*time.Millisecond, first.LeaveSeats)
+		charge(plain, verdict.Pass)
+	}
+}
+
+func TestTagsAndViolations(t *testing.T) {
+	g := newRegistry(t, oneRoute+`policies: [{name: a, limit: 1, window: 1h, action: tag}, {name: b, limit: 1, window: 1h, action: tag},
+  {name: c, limit: 2, window: 1h}, {name: d, limit: 2, window: 1h}, {name: e, limit: 1, window: 1h, mode: shadow}]`)
+	b, _ := plain.charge(g)
+	expect(t, "first", added(b.AddTags), "")
+	b, _ = plain.charge(g)
+	expect(t, "second", added(b.AddTags), "Weir-Limited: \"a\", \"b\"\r\n")
+	b, v := plain.charge(g)
+	expect(t, "third", string(b.AppendViolated(nil, v.Limit)), `"c","d"`)
+}
+
+func TestChargeDoesNotAllocate(t *testing.T) {
+	g := newRegistry(t, callersYAML)
+	c := &call{method: "GET", path: "/", fields: map[string]string{"x-tenant": "a", "x-user": "u", "x-token": "s"}}
+	r, b, h := c.request(g), new(Bill), new(http1.Head)
+	expect(t, "allocations", testing.AllocsPerRun(100, func() {
+		b.Charge(g.current.Load().anyRoute, r, c)
+		h.BeginResponse(200, "OK")
+		b.AddFields(h)
+		b.Refund(r.Start)
+		b.Reset()
+	}), 0)
+}
+
+func TestOutage(t *testing.T) {
+	f := func(onOutage string, localLeft int64, want ...verdict.Reason) {
+		g := newRegistry(t, oneRoute)
+		s, err := compile(t, g, oneRoute+"redis: {addresses: ['127.0.0.1:1']}\n"+
+			"policies: [{name: local, limit: 9, window: 1h}, {name: p, limit: 1, window: 1h, scope: strict, on_outage: "+onOutage+"}]")
+		mustDo(t, err)
+		s.redis = storeConfig{} // never connects
+		g.Install(s)()
+		b, _ := plain.charge(g)
+		b.Refund(mono.Now())
+		for _, reason := range want {
+			b.Reset()
+			expect(t, onOutage, b.Charge(s.anyRoute, plain.request(g), plain).Reason, reason)
+		}
+		expect(t, onOutage, left(t, g, "local", plain), localLeft)
+	}
+	f("open", 7, verdict.Pass, verdict.Pass)
+	f("local", 8, verdict.Pass, verdict.Limited)
+	f("closed", 9, verdict.NoStore)
+}
+
+func TestStore(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	mustDo(t, err)
+	_, port, _ := net.SplitHostPort(l.Addr().String())
+	l.Close()
+	redis := exec.CommandContext(t.Context(), "redis-server", "--bind", "127.0.0.1", "--port", port, "--save", "", "--dir", t.TempDir())
+	if err := redis.Start(); err != nil {
+		t.Skip(err)
+	}
+	t.Cleanup(func() { _ = redis.Wait() })
+	yaml := oneRoute + "redis: {addresses: ['127.0.0.1:" + port + `'], timeout: 1s}
+policies:
+  - {name: units, limit: 1000, window: 1000h, scope: strict, on_outage: closed, settle: response.status}
+  - {name: local, limit: 9, window: 1h}
+  - {name: seats, algorithm: concurrency, limit: 1, scope: strict, on_outage: closed}
+`
+	g := newRegistry(t, yaml)
+	store := g.current.Load().store
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	defer cancel()
+	mustDo(t, store.Wait(ctx))
+	reload(t, g, yaml)
+	expect(t, "the store survives a reload", g.current.Load().store == store, true)
+	await := func(units int64) { // corrections are sent in the background
+		for left(t, g, "units", plain) != units || left(t, g, "seats", plain) != 1 {
+			mustDo(t, ctx.Err())
+			time.Sleep(10 * time.Millisecond)
+		}
+	}
+	b, v := plain.charge(g)
+	expect(t, "first", v.Reason, verdict.Pass)
+	expect(t, "second", plain.serve(g), false)
+	expect(t, "local", left(t, g, "local", plain), 8)
+	b.Begin(200, nil)
+	b.End(0)
+	await(800)
+	b.Reset()
+	expect(t, "third", b.Charge(g.current.Load().anyRoute, plain.request(g), plain).Reason, verdict.Pass)
+	b.Refund(mono.Now())
+	await(800)
+}

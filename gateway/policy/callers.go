@@ -1,0 +1,271 @@
+package policy
+
+import (
+	"cmp"
+	"encoding/binary"
+	"encoding/hex"
+	"math"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"weir/gateway/request"
+	"weir/internal/mono"
+	"weir/limiter"
+)
+
+const (
+	maxCallers   = 1024 // watched at a time
+	maxAsked     = 256  // of those, how many stay just because they were asked about
+	askedFor     = 10 * time.Minute
+	exactPerTick = 256             // requests that are all counted before sampling begins
+	sampleShift  = 6               // after those, one request in 2^6 is counted
+	heavyPerTick = 4096            // from this many requests on, samples are enough and the next tick has only those
+	halfLife     = 3 * time.Second // of a request's weight in the ranking
+	listedFor    = time.Minute     // after a caller's last request
+	rateEvery    = time.Second
+	rateSamples  = 61 // for rates over a minute
+	maxNameBytes = 256
+	maxBuckets   = 16 // watched for one caller
+)
+
+// callers tracks the last minute of the busiest callers, and of those that an operator asked about. It finds the busiest by sampling
+// with Space-Saving (Metwally, Agrawal, El Abbadi, 2005): any caller with more than one in maxCallers of the requests is watched.
+// Weights decay, so the ranking follows current traffic.
+type callers struct {
+	mu     sync.Mutex
+	all    map[string]*caller
+	ticked mono.Time
+	serial uint64       // of the request being noted
+	total  uint64       // requests since the last tick
+	exact  atomic.Int32 // what is left of exactPerTick
+}
+
+type caller struct {
+	name    string
+	count   uint64        // requests since it has been watched, estimated from the samples
+	weight  float64       // the same with decay, plus the weight of the caller it replaced
+	idle    time.Duration // since its last request
+	serial  uint64        // of its last request
+	asked   mono.Time     // when it was last asked about; 0: never
+	buckets []*bucket
+}
+
+// bucket is the recent history of one of a caller's buckets.
+type bucket struct {
+	v       *variant
+	key     limiter.Key
+	samples []sample // ascending, at most rateSamples
+}
+
+type sample struct {
+	at               mono.Time
+	allowed, refused uint32
+}
+
+func newCallers() *callers {
+	c := &callers{all: map[string]*caller{}, ticked: mono.Now()}
+	c.exact.Store(exactPerTick)
+	return c
+}
+
+// sample counts a request that policies were charged for: every one in light traffic, otherwise one in 2^sampleShift.
+func (c *callers) sample(r *request.Request, uses []use) {
+	if c.exact.Load() > 0 && c.exact.Add(-1) >= 0 {
+		c.note(r, uses, 1)
+	} else if uint64(r.Start)*0x9e3779b97f4a7c15>>(64-sampleShift) == 0 {
+		c.note(r, uses, 1<<sampleShift)
+	}
+}
+
+// note counts n requests from r's sender.
+func (c *callers) note(r *request.Request, uses []use, n uint64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.serial++
+	c.total += n
+	for _, u := range uses {
+		name := callerName(r, u.p)
+		if len(name) == 0 {
+			continue
+		}
+		w := c.watchLocked(name, r.Start)
+		if w.serial != c.serial { // several policies may know the sender by the same name
+			w.serial, w.idle = c.serial, 0
+			w.count += n
+			w.weight += float64(n)
+		}
+		w.watch(u.v, u.key, r.Start)
+	}
+}
+
+// watchLocked returns the caller of that name. If the table is full, a new caller evicts another.
+func (c *callers) watchLocked(name []byte, now mono.Time) *caller {
+	name = name[:min(len(name), maxNameBytes)]
+	if w := c.all[string(name)]; w != nil {
+		return w
+	}
+	w := &caller{name: string(name)}
+	if len(c.all) >= maxCallers {
+		gone := c.victimLocked(now)
+		delete(c.all, gone.name)
+		w.weight = gone.weight
+	}
+	c.all[w.name] = w
+	return w
+}
+
+// victimLocked picks the least busy caller that was not asked about lately. If too many were, it picks the one asked about longest ago.
+func (c *callers) victimLocked(now mono.Time) *caller {
+	var idle, old *caller
+	asked := 0
+	for _, w := range c.all {
+		switch {
+		case w.asked != 0 && now.Sub(w.asked) < askedFor:
+			if asked++; old == nil || w.asked < old.asked {
+				old = w
+			}
+		case idle == nil || w.weight < idle.weight:
+			idle = w
+		}
+	}
+	if idle == nil || asked > maxAsked {
+		return old
+	}
+	return idle
+}
+
+// watch returns a bucket of the caller, and watches it from now on. It returns nil if the caller has too many.
+func (w *caller) watch(v *variant, k limiter.Key, now mono.Time) (b *bucket) {
+	for _, b := range w.buckets {
+		if b.v.limiter == v.limiter && b.key == k {
+			return b
+		}
+	}
+	if len(w.buckets) < maxBuckets {
+		b = &bucket{v: v, key: k}
+		b.look(now)
+		w.buckets = append(w.buckets, b)
+	}
+	return b
+}
+
+// look takes a sample of the bucket's counters.
+func (b *bucket) look(now mono.Time) {
+	allowed, refused, _ := b.v.limiter.Counts(b.key)
+	if n := len(b.samples); n > 0 && (allowed < b.samples[n-1].allowed || refused < b.samples[n-1].refused) {
+		b.samples = b.samples[:0] // the bucket was replaced
+	}
+	if len(b.samples) == rateSamples {
+		b.samples = append(b.samples[:0], b.samples[1:]...)
+	}
+	b.samples = append(b.samples, sample{now, allowed, refused})
+}
+
+// Rates are decisions per second.
+type Rates struct {
+	Allowed float64 `json:"allowed"`
+	Refused float64 `json:"refused"`
+}
+
+// over is the rate over the last n samples; nil if there are none yet.
+func (b *bucket) over(n int) *Rates {
+	last := len(b.samples) - 1
+	if last < 1 {
+		return nil
+	}
+	a, z := b.samples[max(0, last-n)], b.samples[last]
+	s := z.at.Sub(a.at).Seconds()
+	if s <= 0 {
+		return nil
+	}
+	return &Rates{float64(z.allowed-a.allowed) / s, float64(z.refused-a.refused) / s}
+}
+
+// tick ages the ranking and takes a sample of every bucket that is watched, once a second.
+func (c *callers) tick(now mono.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if now.Sub(c.ticked) < rateEvery-rateEvery/10 {
+		return
+	}
+	if c.total < heavyPerTick {
+		c.exact.Store(exactPerTick)
+	}
+	passed := now.Sub(c.ticked)
+	decay := math.Exp2(-float64(passed) / float64(halfLife))
+	c.ticked, c.total = now, 0
+	for _, w := range c.all {
+		w.weight *= decay
+		w.idle += passed
+		for _, b := range w.buckets {
+			b.look(now)
+		}
+	}
+}
+
+// retain moves the buckets to the variants of a new configuration, and forgets those whose limiter is gone.
+func (c *callers) retain(variants map[string]*variant) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for name, w := range c.all {
+		w.buckets = slices.DeleteFunc(w.buckets, func(b *bucket) bool {
+			old := b.v
+			b.v = variants[old.identity]
+			return b.v == nil || b.v.limiter != old.limiter
+		})
+		if len(w.buckets) == 0 {
+			delete(c.all, name)
+		}
+	}
+}
+
+// busiest returns the n callers with the most recent requests, the busiest first.
+func (c *callers) busiest(n int) []caller {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	all := make([]caller, 0, len(c.all))
+	for _, w := range c.all {
+		if w.count > 0 && w.idle <= listedFor {
+			all = append(all, caller{name: w.name, count: w.count, weight: w.weight})
+		}
+	}
+	slices.SortFunc(all, func(a, b caller) int {
+		return cmp.Or(cmp.Compare(b.weight, a.weight), strings.Compare(a.name, b.name))
+	})
+	return all[:min(n, len(all))]
+}
+
+// callerName returns the name of r's sender at p, in r.Scratch: the dimension `key` if there is one, or else the values of p's
+// dimensions. A policy without dimensions has no callers.
+func callerName(r *request.Request, p *policy) []byte {
+	b, dims := r.Scratch[:0], p.dims
+	if key := r.Rules.Key; len(dims) > 0 && !r.Rules.Dimensions[key].Secret {
+		if _, ok := r.Dimension(key); ok {
+			dims = []int{key}
+		}
+	}
+	for i, d := range dims {
+		v, _ := r.Dimension(d)
+		b = appendName(b, i, r.Rules, d, v)
+	}
+	r.Scratch = b
+	return b
+}
+
+// appendName appends part i of a caller's name, which is a value of dim. Parts are joined by colons, and secrets are hashed.
+func appendName(b []byte, i int, rules *request.Rules, dim int, value string) []byte {
+	if i > 0 {
+		b = append(b, ':')
+	}
+	if !rules.Dimensions[dim].Secret {
+		return append(b, value...)
+	}
+	n := len(b)
+	b = limiter.AppendPart(b, value)
+	var hash [8]byte
+	binary.BigEndian.PutUint64(hash[:], rules.Hasher.Sum(b[n:]).Lo)
+	return hex.AppendEncode(append(b[:n], '#'), hash[:6])
+}

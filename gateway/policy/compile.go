@@ -1,0 +1,287 @@
+package policy
+
+import (
+	"cmp"
+	"encoding/binary"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"weir/config"
+	"weir/gateway/quota"
+	"weir/gateway/request"
+	"weir/gateway/verdict"
+	"weir/internal/expr"
+	"weir/internal/identity"
+	"weir/limiter"
+	"weir/strict"
+)
+
+// Compile compiles the policies of a validated configuration, and makes rules guard what they read. It starts nothing, so the result
+// can be dropped. Limiters in force are reused if their identity is the same.
+func (g *Registry) Compile(c *config.Config, rules *request.Rules) (s *Set, err error) {
+	s = &Set{registry: g, conf: c, rules: rules, variants: map[string]*variant{}, routes: map[string]*Route{}}
+	rules.GuardName("weir-limited")
+	clusterHasher := limiter.NewHasher([16]byte([]byte(identity.Of("weir cluster", c.Cluster.Name)))) // the same on every gateway
+	var all []*policy
+	byName, keyGroups := map[string]*policy{}, map[string]int{}
+	for i := range c.Policies {
+		p, err := compilePolicy(&c.Policies[i], rules)
+		if err != nil {
+			return nil, fmt.Errorf("policy %s: %w", c.Policies[i].Name, err)
+		}
+		if p.Scope != "local" {
+			p.hasher = clusterHasher
+		}
+		group := fmt.Sprint(p.dims, p.Scope != "local")
+		keyGroups[group] = cmp.Or(keyGroups[group], i+1)
+		p.order, p.keyGroup, byName[p.Name] = i, keyGroups[group], p
+		if all = append(all, p); !p.off {
+			p.cell, s.policies = g.hub.Policy(p.Name, p.Mode), append(s.policies, p)
+		}
+	}
+
+	// Parents first: a share needs the parent's numbers.
+	slices.SortStableFunc(all, func(a, b *policy) int { return a.Depth - b.Depth })
+	for _, p := range all {
+		p.parent = byName[p.Parent]
+		p.wantsToken = p.wantsToken || p.parent != nil && p.parent.wantsToken
+		if err := s.compileTable(p); err != nil {
+			return nil, fmt.Errorf("policy %s: %w", p.Name, err)
+		}
+	}
+	if s.fixed = int64(len(s.variants)) * limiter.FixedBytes(s.bucketBytes()); s.fixed > int64(c.Node.LimiterMemory)/2 {
+		return nil, fmt.Errorf("%d policies and overrides take %d MiB when empty, more than half of node.limiter_memory: raise it to %d MiB, or use fewer",
+			len(s.variants), s.fixed>>20, 2*s.fixed>>20+1)
+	}
+
+	// Index the policies for all routes. A route that has its own starts from those.
+	s.anyRoute = &Route{set: s, selection: selection{policies: s.policies}}
+	for i, p := range s.policies {
+		if len(p.Routes) == 0 {
+			s.anyRoute.everywhere.add(i, p.when, rules)
+			s.anyRoute.WantsToken = s.anyRoute.WantsToken || p.wantsToken
+		}
+	}
+	for i, p := range s.policies {
+		for _, name := range p.Routes {
+			if s.routes[name] == nil {
+				s.routes[name] = new(*s.anyRoute)
+			}
+			r := s.routes[name]
+			r.own.add(i, p.when, rules)
+			r.WantsToken = r.WantsToken || p.wantsToken
+		}
+	}
+	if s.redis, err = compileStore(&c.Redis); err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+// ForRoute returns the policies of a route. Before Install, pass the route's pools: its adaptive policies follow their pressure.
+func (s *Set) ForRoute(name string, pools ...Pool) *Route {
+	for _, pool := range pools {
+		for _, p := range s.policies {
+			if p.Algorithm == "adaptive" && p.covers(name) && !slices.Contains(p.pools, pool) {
+				p.pools = append(p.pools, pool)
+			}
+		}
+	}
+	return cmp.Or(s.routes[name], s.anyRoute)
+}
+
+// Names returns the names of the policies that are configured for a route.
+func (s *Set) Names(route string) (names []string) {
+	for _, p := range s.policies {
+		if p.covers(route) {
+			names = append(names, p.Name)
+		}
+	}
+	return names
+}
+
+func compilePolicy(c *config.Policy, rules *request.Rules) (p *policy, err error) {
+	p = &policy{Policy: c, off: c.Mode == "off", shadow: c.Mode == "shadow", seats: c.Algorithm == "concurrency",
+		priority: request.ParsePriority(c.Priority), hasher: rules.Hasher}
+	p.tag = c.Action == "tag" && !p.shadow
+	p.soft = p.tag || p.shadow
+	if !p.seats {
+		p.window = c.Window.String()
+	}
+	if c.Action == "queue" && !p.shadow && !p.schedules() {
+		p.retriesFor = c.MaxWait
+	}
+	for _, d := range c.Dimensions {
+		p.dims = append(p.dims, rules.Index(d))
+	}
+	used := slices.Clone(p.dims)
+	compile := func(src string, kind expr.Kind) (*expr.Program, error) {
+		prog, err := rules.Env.Compile(src, kind)
+		if err == nil {
+			rules.Guard(prog.Reads())
+			used = append(used, prog.Uses()...)
+		}
+		return prog, err
+	}
+	if c.When != "" {
+		if p.when, err = compile(c.When, expr.Bool); err != nil {
+			return nil, fmt.Errorf("when: %w", err)
+		}
+	}
+	if p.fixedCost, err = strconv.ParseInt(c.Cost, 10, 64); err != nil || p.fixedCost < 0 {
+		if p.cost, err = compile(c.Cost, expr.Int); err != nil {
+			return nil, fmt.Errorf("cost: %w", err)
+		}
+	}
+	if c.Settle != "" {
+		if p.settle, err = rules.Env.CompileSettle(c.Settle); err != nil {
+			return nil, fmt.Errorf("settle: %w", err)
+		}
+		rules.Guard(p.settle.Reads())
+		used = append(used, p.settle.Uses()...)
+	}
+	for i, o := range c.Overrides {
+		when, err := compile(o.When, expr.Bool)
+		if err != nil {
+			return nil, fmt.Errorf("overrides[%d].when: %w", i, err)
+		}
+		p.overrides.add(i+1, when, rules) // its row in the table
+	}
+	p.wantsToken = rules.FromToken(used...)
+	return p, nil
+}
+
+// schedules reports whether the policy's limiter queues requests itself, by telling each when its turn is.
+func (p *policy) schedules() bool {
+	return p.Action == "queue" && !p.shadow && (p.Algorithm == "token_bucket" || p.Algorithm == "leaky_bucket" || p.Algorithm == "adaptive")
+}
+
+// compileTable fills p.table. A row with absolute numbers has the same variant in every column.
+func (s *Set) compileTable(p *policy) (err error) {
+	p.columns = 1
+	for o := -1; o < len(p.Overrides); o++ {
+		if p.Relative(o) {
+			p.columns = len(p.parent.table)
+		}
+	}
+	seen, absolute := map[string]int{}, new(variant)
+	for o := -1; o < len(p.Overrides); o++ {
+		row, byBase := "", map[*variant]*variant{}
+		if o >= 0 {
+			when := p.Overrides[o].When
+			row = strconv.Quote(when) + "#" + strconv.Itoa(seen[when])
+			seen[when]++
+		}
+		for column := range p.columns {
+			base, name := absolute, row
+			if p.Relative(o) {
+				base = p.parent.table[column]
+			}
+			if base.override != "" {
+				name += " of " + p.Parent + " " + base.override
+			}
+			if byBase[base] == nil {
+				if byBase[base], err = s.compileVariant(p, p.Numbers(o, base.Numbers), name); err != nil {
+					return err
+				}
+			}
+			p.table = append(p.table, byBase[base])
+		}
+	}
+	return nil
+}
+
+// compileVariant makes a variant with its limiter. A policy that is off gets only the numbers, for its children's shares.
+func (s *Set) compileVariant(p *policy, n config.Numbers, override string) (v *variant, err error) {
+	algorithm, ok := limiter.AlgorithmOf(p.Algorithm)
+	if !ok {
+		return nil, fmt.Errorf("unknown algorithm %q", p.Algorithm)
+	}
+	spec := limiter.Spec{Algorithm: algorithm, Rate: limiter.Rate{N: n.Limit, Per: p.Window.Every, Burst: n.Burst}}
+	switch {
+	case p.schedules():
+		spec.MaxWait = p.MaxWait
+	case algorithm == limiter.SlidingWindow:
+		spec.Parts = p.Granularity
+	case algorithm == limiter.Quota:
+		spec.Calendar.Period = p.Window.Calendar
+		if spec.Calendar.Location, err = location(p.Timezone); err != nil {
+			return nil, err
+		}
+	}
+	v = &variant{Numbers: n, policy: p, override: override, spec: spec}
+	if err := spec.Validate(); err != nil || p.off {
+		return v, err
+	}
+	v.describe()
+
+	// Counts on disk, in the store and at other gateways are found by these identities, so they must never change.
+	identify := func(scope string) (string, uint64) {
+		id := identity.Of(p.Name, p.Algorithm, scope, s.rules.Meaning(p.Dimensions...), p.Timezone, spec.Calendar.Period, override)
+		return id, binary.BigEndian.Uint64([]byte(id))
+	}
+	id, share := identify(p.Scope)
+	if p.Scope == "strict" {
+		if v.strict, err = strict.NewPolicy(share, spec); err != nil {
+			return nil, fmt.Errorf("scope: strict: %w", err)
+		}
+		id, share = identify("strict " + p.OnOutage) // the limiter counts only during an outage, with that scope
+	}
+	if s.variants[id] != nil {
+		panic("BUG: two variants of policy " + p.Name + " have the same identity")
+	}
+	v.identity, s.variants[id], p.variants = id, v, append(p.variants, v)
+
+	g := s.registry
+	if old := g.current.Load().variants[id]; old != nil {
+		v.limiter = old.limiter
+	} else {
+		o := limiter.Options{Budget: g.budget, MaxBytes: s.bucketBytes(), Epoch: g.epoch, Track: algorithm == limiter.Quota}
+		if p.Scope == "cluster" || p.Scope == "strict" && p.OnOutage == "cluster" {
+			o.Fleet, o.Share = g.fleet, share
+		}
+		v.limiter, err = limiter.New(p.Name, spec, o)
+	}
+	if algorithm == limiter.Quota {
+		v.quota = &quota.Quota{Identity: id, Limiter: v.limiter, Calendar: spec.Calendar}
+		s.quotas = append(s.quotas, v.quota)
+	}
+	return v, err
+}
+
+// locations caches time zones. With a new pointer each time, every reload would look like a change.
+var locations sync.Map
+
+func location(name string) (*time.Location, error) {
+	kept, ok := locations.Load(name)
+	if !ok {
+		loc, err := time.LoadLocation(name)
+		if err != nil {
+			return nil, err
+		}
+		kept, _ = locations.LoadOrStore(name, loc)
+	}
+	return kept.(*time.Location), nil
+}
+
+var periodSeconds = map[string]int64{"hour": 3600, "day": 24 * 3600, "week": 7 * 24 * 3600, "month": 30 * 24 * 3600}
+
+// describe says what v allows, for RateLimit-Policy and for people.
+func (v *variant) describe() {
+	p, q := v.policy, v.Limit
+	v.text = verdict.Limit{Policy: p.Name, Quoted: strconv.Quote(p.Name), Allows: fmt.Sprintf("%d per %s", q, p.window)}
+	if p.seats {
+		v.text.Allows = fmt.Sprintf("%d at once", q)
+		v.field = fmt.Sprintf(`%q;q=%d;qu="concurrent-requests"`, p.Name, q)
+		return
+	}
+	if d := p.Window.Every; d > 0 && d < time.Second { // w is in whole seconds, so scale q to one second
+		q = int64(min(float64(q)*(float64(time.Second)/float64(d)), maxInteger))
+	}
+	w := cmp.Or(periodSeconds[p.Window.Calendar], int64(math.Ceil(p.Window.Every.Seconds())))
+	v.field = fmt.Sprintf("%q;q=%d;w=%d", p.Name, min(q, maxInteger), w)
+}

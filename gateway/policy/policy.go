@@ -1,0 +1,248 @@
+// Package policy decides what a request may spend.
+//
+// A [Registry] holds the counts, which survive reloads. It compiles each configuration into a [Set], and a [Bill] charges one
+// request against that. A request is charged by all policies that apply to it, or by none. A condition that can't be evaluated
+// never lifts a limit. Charging in memory allocates nothing; only policies with scope: strict do I/O.
+package policy
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"weir/config"
+	"weir/gateway/quota"
+	"weir/gateway/request"
+	"weir/gateway/verdict"
+	"weir/internal/expr"
+	"weir/internal/mono"
+	"weir/limiter"
+	"weir/strict"
+	"weir/telemetry"
+)
+
+// Pool is what an adaptive limit needs to know about a pool. Only [Registry.Tick] calls it.
+type Pool interface {
+	Pressure(now mono.Time) float64 // from 0 to 1
+}
+
+// policy is a compiled limit.
+type policy struct {
+	*config.Policy
+	order      int // in the configuration
+	parent     *policy
+	off        bool          // only its children are charged
+	shadow     bool          // only counts and reports
+	tag        bool          // only tells the endpoint
+	soft       bool          // never refuses: shadow or tag
+	seats      bool          // limits concurrency
+	retriesFor time.Duration // how long a refused request may keep asking; 0 if the limiter schedules the wait, or there is none
+	priority   request.Priority
+	wantsToken bool   // it or an ancestor depends on a token
+	window     string // in words; "" for seats
+
+	dims      []int
+	hasher    limiter.Hasher
+	keyGroup  int           // equal for policies with the same dims and hasher
+	when      *expr.Program // nil: always
+	cost      *expr.Program // nil: fixedCost
+	fixedCost int64
+	settle    *expr.Settle
+
+	overrides index
+	table     []*variant // a row for no override, then one for each override
+	columns   int        // 1, or if some number is a share of the parent's, one for each entry of the parent's table
+	variants  []*variant // those in table, each once
+
+	pools []Pool // behind its routes, if it is adaptive
+	cell  *telemetry.PolicyCell
+}
+
+// variant is a policy with the numbers of one override, or of none. It has its own buckets, so a bucket never mixes numbers.
+type variant struct {
+	config.Numbers
+	policy   *policy
+	identity string
+	override string // names its override, and those of the parents that it is a share of
+	spec     limiter.Spec
+	limiter  *limiter.Limiter
+	strict   *strict.Policy // if set, the store decides, and limiter only during an outage
+	quota    *quota.Quota   // if set, the counts are kept on disk
+	field    string         // its member of RateLimit-Policy
+	text     verdict.Limit
+}
+
+// use is a policy as it applies to one request.
+type use struct {
+	p   *policy
+	v   *variant
+	key limiter.Key
+	n   int64 // units
+}
+
+// index finds the conditions that may hold for a request without trying them all. A condition that requires certain values of a
+// dimension is looked up by value.
+type index struct {
+	always []candidate
+	by     []byValue
+}
+
+type byValue struct {
+	dim    int
+	values map[string][]candidate
+}
+
+type candidate struct {
+	item int
+	when *expr.Program // what is left to check; nil: nothing
+}
+
+// builtins are the dimensions that have a second name in expressions.
+var builtins = map[string]string{"request.method": "method", "request.host": "host", "request.path": "path"}
+
+func (ix *index) add(item int, when *expr.Program, rules *request.Rules) {
+	c := candidate{item, when}
+	if when == nil {
+		ix.always = append(ix.always, c)
+		return
+	}
+	eq, implied := when.Implies()
+	dim, known := rules.Lookup(cmp.Or(builtins[eq.Name], eq.Name))
+	if !implied || !known {
+		ix.always = append(ix.always, c)
+		return
+	}
+	if when.Exact() {
+		c.when = nil
+	}
+	i := slices.IndexFunc(ix.by, func(b byValue) bool { return b.dim == dim })
+	if i < 0 {
+		i, ix.by = len(ix.by), append(ix.by, byValue{dim, map[string][]candidate{}})
+	}
+	for _, v := range eq.Values {
+		if list := ix.by[i].values[v]; !slices.Contains(list, c) {
+			ix.by[i].values[v] = append(list, c)
+		}
+	}
+}
+
+// each visits the candidates for r.
+func (ix *index) each(r *request.Request, visit func(candidate)) {
+	for _, c := range ix.always {
+		visit(c)
+	}
+	for _, b := range ix.by {
+		if v, ok := r.Dimension(b.dim); ok {
+			for _, c := range b.values[v] {
+				visit(c)
+			}
+		}
+	}
+}
+
+// selection is the policies that may apply on one route.
+type selection struct {
+	policies        []*policy // all of the configuration; the indexes refer to it
+	everywhere, own index
+}
+
+// plan fills the empty slice uses with the policies that apply to r, and their ancestors. It leaves the costs 0. The deepest come
+// first, so a client's own limit refuses before a shared one is touched.
+func (s *selection) plan(uses []use, r *request.Request) []use {
+	add := func(c candidate) { uses = s.policies[c.item].apply(uses, r, c.when) }
+	s.everywhere.each(r, add)
+	s.own.each(r, add)
+	for _, found := range uses {
+		for p := found.p.parent; p != nil && p.indexIn(uses) < 0; p = p.parent {
+			if !p.off {
+				uses = p.apply(uses, r, nil)
+			}
+		}
+	}
+	if len(uses) > 1 {
+		slices.SortFunc(uses, func(a, b use) int { return cmp.Or(b.p.Depth-a.p.Depth, a.p.order-b.p.order) })
+	}
+	return uses
+}
+
+func (p *policy) indexIn(uses []use) int {
+	return slices.IndexFunc(uses, func(u use) bool { return u.p == p })
+}
+
+// apply appends p to uses if r has all its dimensions and the condition holds. An error counts as true, so it can't lift a limit.
+func (p *policy) apply(uses []use, r *request.Request, when *expr.Program) []use {
+	last := len(uses) - 1
+	sameKey := last >= 0 && uses[last].p.keyGroup == p.keyGroup
+	if !sameKey {
+		r.Scratch = r.Scratch[:0]
+		for _, d := range p.dims {
+			v, ok := r.Dimension(d)
+			if !ok {
+				return uses
+			}
+			r.Scratch = limiter.AppendPart(r.Scratch, v)
+		}
+	}
+	if when != nil && !holds(when, r, true) {
+		return uses
+	}
+	u := use{p: p, v: p.table[p.pick(r)]}
+	if sameKey {
+		u.key = uses[last].key
+	} else {
+		u.key = p.hasher.Sum(r.Scratch)
+	}
+	return append(uses, u)
+}
+
+func holds(when *expr.Program, r *request.Request, onError bool) bool {
+	ok, err := when.Bool(r)
+	if err != nil {
+		r.Rules.Errors.Inc()
+		return onError
+	}
+	return ok
+}
+
+// pick returns the entry of p.table for r. The first override whose condition holds wins; an error counts as false.
+func (p *policy) pick(r *request.Request) (row int) {
+	if len(p.table) == 1 {
+		return 0
+	}
+	p.overrides.each(r, func(c candidate) {
+		if (row == 0 || c.item < row) && (c.when == nil || holds(c.when, r, false)) {
+			row = c.item
+		}
+	})
+	if p.columns == 1 {
+		return row
+	}
+	return row*p.columns + p.parent.pick(r)
+}
+
+// units returns what r costs up front. A cost that can't be evaluated is 1.
+func (p *policy) units(r *request.Request) int64 {
+	if p.cost == nil {
+		return p.fixedCost
+	}
+	n, err := p.cost.Int(r)
+	if err != nil {
+		r.Rules.Errors.Inc()
+		return 1
+	}
+	return n
+}
+
+// covers reports whether p is configured for a route.
+func (p *policy) covers(route string) bool {
+	return len(p.Routes) == 0 || slices.Contains(p.Routes, route)
+}
+
+// addTo plans the use as the next step of c.
+func (u *use) addTo(c *limiter.Charge) {
+	if u.p.soft {
+		c.AddSoft(u.v.limiter, u.key, u.n)
+	} else {
+		c.Add(u.v.limiter, u.key, u.n)
+	}
+}

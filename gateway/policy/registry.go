@@ -1,0 +1,269 @@
+package policy
+
+import (
+	"context"
+	"log/slog"
+	"math"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"weir/config"
+	"weir/gateway/quota"
+	"weir/gateway/request"
+	"weir/internal/mono"
+	"weir/limiter"
+	"weir/strict"
+	"weir/telemetry"
+)
+
+const (
+	defaultMemory = 256 << 20 // bounds the buckets until a configuration does
+	adaptEvery    = 500 * time.Millisecond
+)
+
+// Registry holds everything about policies that outlives a reload. It is safe for concurrent use, with one Install at a time.
+type Registry struct {
+	Quotas *quota.Keeper // the caller opens and closes its store
+
+	hub     *telemetry.Hub
+	log     *slog.Logger
+	fleet   *limiter.Fleet
+	budget  *limiter.Budget // of all buckets
+	epoch   int64           // Unix nanoseconds at mono.Time(0), to align windows
+	callers *callers
+	kept    atomic.Int64        // bytes of response bodies that bills hold
+	current atomic.Pointer[Set] // empty before the first Install
+
+	life     context.Context
+	stop     context.CancelFunc
+	retiring sync.WaitGroup
+
+	adaptedAt mono.Time              // belongs to Tick
+	mu        sync.Mutex             // guards adaptive, and changes to current and to the limiters' numbers
+	adaptive  map[string]*adaptation // by identity
+}
+
+// Set is the policies of one configuration. It is immutable once installed.
+type Set struct {
+	registry *Registry
+	conf     *config.Config
+	rules    *request.Rules
+	policies []*policy           // without those that are off
+	variants map[string]*variant // by identity
+	quotas   []*quota.Quota
+	routes   map[string]*Route // that some policy names
+	anyRoute *Route            // for all others
+	fixed    int64             // bytes that the limiters take when empty
+	redis    storeConfig
+	store    *strict.Store // nil: strict policies follow on_outage
+}
+
+// Route is the policies of one route.
+type Route struct {
+	WantsToken bool // some policy depends on a token, so a bad token must be refused
+
+	selection
+	set *Set
+}
+
+// NewRegistry returns a registry without policies. If fleet is nil, policies with scope: cluster count locally.
+func NewRegistry(hub *telemetry.Hub, log *slog.Logger, fleet *limiter.Fleet) *Registry {
+	g := &Registry{hub: hub, log: log, fleet: fleet, budget: limiter.NewBudget(defaultMemory), epoch: mono.Time(0).Wall().UnixNano(), callers: newCallers()}
+	g.Quotas = quota.New(log, g.budget, g.epoch)
+	g.life, g.stop = context.WithCancel(context.Background())
+	g.current.Store(new(Set))
+	return g
+}
+
+// LoadQuotas restores what was spent of the quotas that are new in s. Call undo if s is not installed after all.
+func (g *Registry) LoadQuotas(ctx context.Context, s *Set) (undo func(), err error) {
+	memory := int64(s.conf.Node.LimiterMemory) - s.fixed
+	if g.current.Load().conf != nil {
+		memory = max(memory, g.budget.Most()) // the policies in force keep their room
+	}
+	return g.Quotas.Load(ctx, s.quotas, memory)
+}
+
+// bucketBytes is how much memory the buckets of one variant may take.
+func (s *Set) bucketBytes() int64 {
+	return max(int64(s.conf.Node.LimiterMemory)/4, limiter.MinMaxBytes)
+}
+
+// Install makes s ready for requests: limiters that stay keep their counts and get the new numbers. It may wait half a second for a
+// new store. Once new requests use s, call retire to release what only the previous set needed.
+func (g *Registry) Install(s *Set) (retire func()) {
+	old := g.current.Load()
+	if s.redis.identity == old.redis.identity {
+		s.store = old.store
+	}
+	if s.store == nil && s.redis.identity != "" {
+		s.store = s.redis.open(g.log)
+	}
+	g.Quotas.Install(s.quotas)
+	g.budget.Set(int64(s.conf.Node.LimiterMemory) - s.fixed)
+
+	var names []string
+	var stored []*strict.Policy
+	g.mu.Lock()
+	now := mono.Now()
+	for _, p := range s.policies {
+		names = append(names, p.Name)
+		for _, v := range p.variants {
+			if v.quota != nil {
+				v.limiter = v.quota.Limiter
+			}
+			if v.strict != nil {
+				stored = append(stored, v.strict)
+			}
+			spec := v.spec
+			if a := g.adaptive[v.identity]; a != nil {
+				spec.Rate = spec.Rate.Scaled(a.applied)
+			}
+			v.limiter.SetMaxBytes(s.bucketBytes())
+			v.limiter.Join(now)
+			if err := v.limiter.SetSpec(spec, now); err != nil {
+				g.log.Error("BUG: a policy passed validation and cannot be changed", "policy", p.Name, "error", err)
+			}
+		}
+	}
+	g.current.Store(s)
+	g.mu.Unlock()
+	if s.store != nil {
+		s.store.Expect(stored)
+	}
+
+	return func() {
+		g.hub.RetainPolicies(names)
+		g.callers.retain(s.variants)
+		for id, v := range old.variants {
+			if s.variants[id] == nil && !g.Quotas.Holds(id) {
+				v.limiter.Retire()
+			}
+		}
+		if store := old.store; store != nil && store != s.store {
+			g.retiring.Go(func() { retireStore(g.life, store) })
+		}
+	}
+}
+
+// Close closes the stores of strict policies.
+func (g *Registry) Close() {
+	first := g.life.Err() == nil
+	g.stop()
+	if store := g.current.Load().store; store != nil && first {
+		retireStore(g.life, store)
+	}
+	g.retiring.Wait()
+}
+
+// Tick does the periodic work. Call it about four times a second, from one goroutine. load is the gateway's own; 1 is full.
+func (g *Registry) Tick(now mono.Time, load float64) {
+	if every := now.Sub(g.adaptedAt); every >= adaptEvery {
+		g.adaptedAt = now
+		g.adapt(now, every, min(load, 1))
+	}
+	g.callers.tick(now)
+	g.Quotas.Watch(now)
+}
+
+// adaptation controls one variant of an adaptive policy.
+type adaptation struct {
+	limiter.Adaptation
+	applied          float64 // the factor in force
+	allowed, refused uint64  // the limiter's counters at the last step
+}
+
+// adapt moves each adaptive limit by its demand, and by the highest pressure of the gateway and the policy's pools.
+func (g *Registry) adapt(now mono.Time, every time.Duration, load float64) {
+	s, pressures := g.current.Load(), map[*policy]float64{}
+	for _, p := range s.policies {
+		if p.Algorithm == "adaptive" {
+			pressures[p] = load
+			for _, pool := range p.pools {
+				pressures[p] = max(pressures[p], pool.Pressure(now))
+			}
+		}
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.current.Load() != s { // don't overwrite the numbers of a reload
+		return
+	}
+	next := map[string]*adaptation{}
+	for p, pressure := range pressures {
+		for _, v := range p.variants {
+			a, stats := g.adaptive[v.identity], v.limiter.Stats()
+			if a == nil {
+				a = &adaptation{Adaptation: limiter.Adaptation{Factor: 1}, applied: 1}
+			} else if stats.Allowed >= a.allowed && stats.Refused >= a.refused { // otherwise the limiter was replaced
+				allowed, refused := float64(stats.Allowed-a.allowed), float64(stats.Refused-a.refused)
+				a.Adaptation = a.Next(limiter.Observation{Every: every, Pressure: pressure, Asked: allowed + refused, Admitted: allowed})
+			}
+			next[v.identity], a.allowed, a.refused = a, stats.Allowed, stats.Refused
+			if f := a.Factor; math.Abs(f-a.applied) > 0.01*a.applied || f == 1 || f == limiter.MinFactor || f == limiter.MaxFactor {
+				spec := v.spec
+				spec.Rate = spec.Rate.Scaled(f)
+				if v.limiter.SetSpec(spec, now) == nil { // a rate too extreme to scale stays as it is
+					a.applied = f
+				}
+			}
+		}
+	}
+	g.adaptive = next
+}
+
+// Stats returns the metrics of each policy.
+func (s *Set) Stats() (all []telemetry.LimiterStats) {
+	for _, p := range s.policies {
+		all = append(all, s.registry.stats(p))
+	}
+	return all
+}
+
+func (g *Registry) stats(p *policy) telemetry.LimiterStats {
+	st := telemetry.LimiterStats{Name: p.Name}
+	if p.Algorithm == "adaptive" {
+		st.Factor = 1
+		g.mu.Lock()
+		if a := g.adaptive[p.table[0].identity]; a != nil {
+			st.Factor = a.applied
+		}
+		g.mu.Unlock()
+	}
+	for _, v := range p.variants {
+		one := v.limiter.Stats()
+		st.Keys, st.Bytes = st.Keys+one.Keys, st.Bytes+one.Bytes
+		st.Evictions, st.Overflow = st.Evictions+one.Evictions, st.Overflow+one.Overflow
+		st.Allowed, st.Refused, st.Refunded = st.Allowed+one.Allowed, st.Refused+one.Refused, st.Refunded+one.Refunded
+		if v.strict == nil && v.limiter.Shared() {
+			bound, seen := v.limiter.Excess()
+			st.Shared, st.MayExceed, st.Seen = true, max(st.MayExceed, bound), max(st.Seen, seen)
+		}
+	}
+	return st
+}
+
+// Excess returns by how many units a shared policy can be exceeded while all gateways are in touch, and the most this one has seen.
+func (s *Set) Excess(name string) (bound, seen float64, shared bool) {
+	for _, p := range s.policies {
+		if p.Name == name {
+			st := s.registry.stats(p)
+			return st.MayExceed, st.Seen, st.Shared
+		}
+	}
+	return 0, 0, false
+}
+
+// Memory returns how many bytes the limiters take, and may take.
+func (s *Set) Memory() (used, most int64) {
+	return s.registry.budget.Used() + s.fixed, s.registry.budget.Most() + s.fixed
+}
+
+// StoreStats returns the metrics of the store of strict policies, if there is one.
+func (g *Registry) StoreStats() (strict.Stats, bool) {
+	if store := g.current.Load().store; store != nil && g.life.Err() == nil {
+		return store.Stats(), true
+	}
+	return strict.Stats{}, false
+}

@@ -1,0 +1,224 @@
+package policy
+
+import (
+	"context"
+	cryptotls "crypto/tls"
+	"fmt"
+	"log/slog"
+	"os"
+	"time"
+
+	"weir/config"
+	"weir/internal/identity"
+	"weir/internal/mono"
+	"weir/limiter"
+	"weir/strict"
+	"weir/tls"
+)
+
+const (
+	notAsked     = -1                     // Decision.Left of a policy that the store was not asked about
+	outageRetry  = time.Second            // when to come back after a refusal by on_outage: closed
+	storeConnect = 500 * time.Millisecond // how long a reload waits for a new store
+	storeGrace   = 2 * time.Second        // how long a replaced store stays open for requests in flight
+	seatGrace    = 10 * time.Minute       // the same, while they hold seats in it
+)
+
+// remote is the part of a bill that the store decides: the policies with scope: strict.
+type remote struct {
+	store     *strict.Store // nil counts as an outage
+	steps     []remoteStep
+	asks      []strict.Ask       // by step
+	answers   []strict.Answer    // by step
+	fallback  limiter.Charge     // counts during an outage
+	decisions []limiter.Decision // of the whole bill
+	chargedBy ledger
+	closed    bool // refused by on_outage: closed, so waiting won't help
+}
+
+type remoteStep struct {
+	use          // n is what has been charged
+	at       int // index in the bill
+	fallback int // index in remote.fallback, or -1
+}
+
+type ledger uint8
+
+const (
+	notCharged ledger = iota
+	byStore
+	byFallback
+)
+
+// take follows local.Take, whose result is refused, and returns the result for the whole bill. The store comes last because it is
+// slowest. If it refuses, the local limiters get their units back.
+func (r *remote) take(local *limiter.Charge, refused int, now mono.Time) int {
+	r.decisions = append(r.decisions[:0], local.Decisions()...)
+	r.chargedBy, r.closed = notCharged, false
+	if refused >= 0 {
+		for _, st := range r.steps {
+			r.decisions[st.at] = limiter.Decision{OK: true, Left: notAsked}
+		}
+		return refused
+	}
+	if refused = r.ask(now); refused < 0 {
+		return -1
+	}
+	local.Decline(refused, now)
+	steps := r.steps
+	for i, d := range local.Decisions() {
+		if len(steps) > 0 && steps[0].at == i {
+			steps = steps[1:]
+		} else {
+			r.decisions[i] = d
+		}
+	}
+	return refused
+}
+
+// ask asks the store. It returns the bill's index of the policy that refused, or -1.
+func (r *remote) ask(now mono.Time) int {
+	if r.store == nil {
+		return r.outage(now)
+	}
+	refused, err := r.store.Take(context.Background(), r.asks, r.answers)
+	if err != nil {
+		return r.outage(now)
+	}
+	for i, st := range r.steps {
+		r.decisions[st.at] = limiter.Decision{OK: true, Left: notAsked}
+		if a := &r.answers[i]; a.Asked {
+			r.decisions[st.at] = a.Decision
+			st.v.limiter.Count(st.key, a.OK, now)
+		}
+	}
+	if refused >= 0 {
+		return r.steps[refused].at
+	}
+	r.chargedBy = byStore
+	return -1
+}
+
+// outage is ask without the store: each policy follows its on_outage.
+func (r *remote) outage(now mono.Time) int {
+	r.fallback.Reset()
+	for i := range r.steps {
+		st := &r.steps[i]
+		switch st.fallback = -1; st.p.OnOutage {
+		case "open":
+			r.decisions[st.at] = limiter.Decision{OK: true, Left: st.v.Limit}
+		case "closed":
+			r.decisions[st.at] = limiter.Decision{Retry: outageRetry}
+			if r.closed = !st.p.soft; r.closed {
+				return st.at
+			}
+		default:
+			st.fallback = r.fallback.Len()
+			st.addTo(&r.fallback)
+		}
+	}
+	refused, at := r.fallback.Take(now), -1
+	for _, st := range r.steps {
+		if st.fallback >= 0 {
+			if r.decisions[st.at] = r.fallback.Decisions()[st.fallback]; st.fallback == refused {
+				at = st.at
+			}
+		}
+	}
+	if refused < 0 {
+		r.chargedBy = byFallback
+	}
+	return at
+}
+
+// correct changes the cost of the bill's policy at to n.
+func (r *remote) correct(at int, n int64, now mono.Time) {
+	for i := range r.steps {
+		switch st := &r.steps[i]; {
+		case st.at != at:
+		case r.chargedBy == byStore && r.answers[i].OK:
+			r.store.Correct(&r.asks[i], &r.answers[i].Mark, n-st.n)
+			st.n = n
+		case r.chargedBy == byFallback && st.fallback >= 0:
+			r.fallback.Correct(st.fallback, n, now)
+		}
+	}
+}
+
+// end gives back the seats, and with refund the units too. Only the first call does anything.
+func (r *remote) end(refund bool, now mono.Time) {
+	switch {
+	case r.chargedBy == byStore:
+		for i, st := range r.steps {
+			if a := &r.answers[i]; a.OK && st.p.seats {
+				r.store.Release(&r.asks[i], &a.Mark)
+			} else if a.OK && refund {
+				r.store.Correct(&r.asks[i], &a.Mark, -st.n)
+			}
+		}
+	case r.chargedBy == byFallback && refund:
+		r.fallback.Refund(now)
+	case r.chargedBy == byFallback:
+		r.fallback.Settle(now)
+	}
+	r.chargedBy = notCharged
+}
+
+func (r *remote) reset() {
+	clear(r.steps)
+	clear(r.asks)
+	clear(r.answers)
+	r.fallback.Reset()
+	*r = remote{steps: r.steps[:0], asks: r.asks[:0], answers: r.answers[:0], fallback: r.fallback, decisions: r.decisions[:0]}
+}
+
+// storeConfig says how to reach the store. The zero value means that there is none.
+type storeConfig struct {
+	identity string
+	strict.Config
+}
+
+func compileStore(c *config.Redis) (s storeConfig, err error) {
+	if len(c.Addresses) == 0 {
+		return s, nil
+	}
+	s.Config = strict.Config{Addresses: c.Addresses, Master: c.Master, Username: c.Username, Password: string(c.Password), Timeout: c.Timeout, Prefix: c.Prefix}
+	if c.TLS {
+		s.TLS = &cryptotls.Config{MinVersion: cryptotls.VersionTLS12}
+	}
+	var ca []byte
+	if c.TLS && c.CA != "" {
+		if ca, err = os.ReadFile(c.CA); err != nil {
+			return s, fmt.Errorf("redis.ca: %w", err)
+		}
+		s.TLS.RootCAs, err = tls.ParseRoots("redis.ca", c.CA, ca)
+	}
+	s.identity = identity.Of(c.Addresses, c.Master, c.Username, string(c.Password), c.TLS, string(ca), c.Timeout, c.Prefix)
+	return s, err
+}
+
+// open connects to the store, and waits briefly for it to answer.
+func (c *storeConfig) open(log *slog.Logger) *strict.Store {
+	store, err := strict.Open(c.Config, log.With("part", "redis"))
+	if err != nil {
+		log.Error("BUG: the redis configuration passed validation and cannot be used", "error", err)
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), storeConnect)
+	defer cancel()
+	store.Wait(ctx) //nolint:errcheck // policies follow on_outage until it answers
+	return store
+}
+
+// retireStore closes a store after its grace period, or as soon as life ends.
+func retireStore(life context.Context, s *strict.Store) {
+	for begun := time.Now(); life.Err() == nil && (time.Since(begun) < storeGrace || s.Stats().Held > 0 && time.Since(begun) < seatGrace); {
+		select {
+		case <-life.Done():
+		case <-time.After(storeGrace / 8):
+		}
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	s.Close(ctx) //nolint:errcheck // unsent corrections are counted as dropped, or end with the process
+}

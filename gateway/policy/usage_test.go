@@ -1,0 +1,304 @@
+package policy
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"weir/gateway/request"
+	"weir/gateway/verdict"
+	"weir/internal/mono"
+)
+
+const callersYAML = `pools: [{name: api, endpoints: [{address: '127.0.0.1:1'}]}]
+routes: [{name: all, pool: api}]
+dimensions: [{name: tenant, from: 'header:x-tenant'}, {name: user, from: 'header:x-user'}, {name: token, from: 'header:x-token', secret: true}]
+policies:
+  - {name: plan, dimensions: [tenant], limit: 100, window: 1h}
+  - {name: user, dimensions: [tenant, user], limit: 10, window: 1h}
+  - {name: token, dimensions: [token], limit: 5, window: 1h}
+  - {name: by-key, dimensions: [key], limit: 3, window: 1h}
+  - {name: seats, algorithm: concurrency, dimensions: [tenant], limit: 2}
+  - {name: all, limit: 1000, window: 1h}
+`
+
+func TestUsage(t *testing.T) {
+	g := newRegistry(t, callersYAML)
+	s := g.current.Load()
+	spend(g, 12, map[string]string{"x-tenant": "a", "x-user": "u"})
+	f := func(key string, want ...string) {
+		t.Helper()
+		u, err := s.Usage(key)
+		if err != nil {
+			t.Errorf("%s: %v", key, err)
+			return
+		}
+		var got []string
+		for _, p := range u.Policies {
+			got = append(got, fmt.Sprintf("%s %d of %d, %d+%d", p.Policy, p.Remaining, p.Limit, p.Allowed, p.Refused))
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("%s: got %q, want %q", key, got, want)
+		}
+		for _, p := range u.Policies {
+			if len(p.Nodes) != 1 || p.Nodes[0].Allowed != p.Allowed || p.Nodes[0].Refused != p.Refused {
+				t.Errorf("%+v", p)
+			}
+		}
+	}
+	f("a", "plan 90 of 100, 10+0", "seats 2 of 2, 10+0")
+	f("a:u", "user 0 of 10, 10+2")
+	for _, key := range []string{"b", "a:v", "u", "a:u:x", ""} {
+		if u, err := s.Usage(key); !errors.Is(err, ErrUnknown) {
+			t.Errorf("%q: %+v %v", key, u, err)
+		}
+	}
+	ask := func(tokens int64) CheckAnswer {
+		return s.Check(CheckQuestion{Key: "who", Tokens: tokens, Metadata: map[string]string{"tenant": "a", "token": "s3cret", "endpoint": "/"}}, toAll)
+	}
+	if a := ask(2); !a.Allowed || a.Policy != "by-key" || a.Limit != 3 || a.Decision.Left != 1 || len(a.Decisions) != 5 {
+		t.Errorf("%+v", a)
+	}
+	if a := ask(0); !a.Allowed || a.Decision.Left != 1 {
+		t.Errorf("a look: %+v", a)
+	}
+	if a := ask(2); a.Allowed || a.Policy != "by-key" || a.Decision.Retry <= 0 {
+		t.Errorf("%+v", a)
+	}
+	f("who", "plan 88 of 100, 11+0", "token 3 of 5, 1+0", "by-key 1 of 3, 1+1", "seats 2 of 2, 10+0")
+	if name, n, err := s.Reset("who"); err != nil || n != 3 || name != "who" { // seats have nothing to forget
+		t.Errorf("%d buckets, %v", n, err)
+	}
+	f("a", "plan 100 of 100, 11+0", "seats 2 of 2, 10+0")
+	if name, n, err := s.Reset("nobody"); !errors.Is(err, ErrUnknown) || name != "" {
+		t.Errorf("%q: %d buckets, %v", name, n, err)
+	}
+	spend(g, 2, map[string]string{"x-tenant": "2001:db8::1", "x-user": "u:1"}) // values may hold colons
+	f("2001:db8::1:u:1", "user 8 of 10, 2+0")
+	if a := s.Check(CheckQuestion{Key: "k", Metadata: map[string]string{"usr": "x", "tenant": "a", "endpoint": "/", "a": ""}}, toAll); fmt.Sprint(a.Unknown) != "[a usr]" {
+		t.Errorf("unknown: %v", a.Unknown)
+	}
+}
+
+func TestSplits(t *testing.T) {
+	f := func(key string, n int, want string) {
+		t.Helper()
+		if got := fmt.Sprintf("%q", splits(key, n)); got != want {
+			t.Errorf("%s in %d: %s", key, n, got)
+		}
+	}
+	f("a", 0, "[]")
+	f("a:b", 1, `[["a:b"]]`)
+	f("a", 2, "[]")
+	f("a:b:", 2, `[["a" "b:"] ["a:b" ""]]`)
+	f("a:b:c", 3, `[["a" "b" "c"]]`)
+	if n := len(splits(strings.Repeat(":", 200), 5)); n != maxSplits {
+		t.Errorf("%d ways", n)
+	}
+}
+
+// Whoever was asked about is watched for a while, whoever else comes.
+func TestAskedAboutAreKept(t *testing.T) {
+	g := newRegistry(t, callersYAML)
+	spend(g, 1, map[string]string{"x-tenant": "a"})
+	if _, err := g.current.Load().Usage("a"); err != nil {
+		t.Fatal(err)
+	}
+	now := mono.Now()
+	for i := range 3 * maxCallers {
+		g.callers.watchLocked(fmt.Appendf(nil, "busy-%d", i), now).weight += 1000
+	}
+	if g.callers.all["a"] == nil || len(g.callers.all) != maxCallers {
+		t.Errorf("forgotten, among %d", len(g.callers.all))
+	}
+	for i := range 2 * maxCallers {
+		g.callers.watchLocked(fmt.Appendf(nil, "asked-%d", i), now).asked = now.Add(time.Duration(i))
+	}
+	if g.callers.all["a"] != nil || len(g.callers.all) != maxCallers {
+		t.Errorf("kept for ever, among %d", len(g.callers.all))
+	}
+}
+
+// A check takes no seats, but is refused if there are none; and takes nothing then.
+func TestCheckLooksAtSeats(t *testing.T) {
+	g := newRegistry(t, callersYAML)
+	s := g.current.Load()
+	ask := func() CheckAnswer {
+		return s.Check(CheckQuestion{Tokens: 1, Metadata: map[string]string{"tenant": "a", "endpoint": "/"}}, toAll)
+	}
+	for range 5 {
+		if a := ask(); !a.Allowed {
+			t.Fatalf("%+v", a)
+		}
+	}
+	c := newCall("GET", "/")
+	c.fields = map[string]string{"x-tenant": "a"}
+	var held []*Bill
+	for range 2 {
+		x, v := c.charge(g)
+		if v.Reason != verdict.Pass {
+			t.Fatal(v)
+		}
+		held = append(held, x)
+	}
+	before := left(t, g, "plan", c)
+	if a := ask(); a.Allowed || a.Policy != "seats" || left(t, g, "plan", c) != before {
+		t.Errorf("%+v, plan has %d of %d", a, left(t, g, "plan", c), before)
+	}
+	held[0].Settle(mono.Now())
+	if a := ask(); !a.Allowed {
+		t.Errorf("%+v", a)
+	}
+	held[1].Settle(mono.Now())
+}
+
+// Secret values are never shown, and nobody is found by what is shown of another.
+func TestSecretKeysAreHashed(t *testing.T) {
+	g := newRegistry(t, callersYAML)
+	spend(g, 1, map[string]string{"x-token": "s3cret"})
+	sum := g.current.Load().Summary()
+	if len(sum.Busiest) != 1 || !strings.HasPrefix(sum.Busiest[0].Key, "#") || strings.Contains(fmt.Sprint(sum), "s3cret") {
+		t.Errorf("%+v", sum.Busiest)
+	}
+	alias := sum.Busiest[0].Key
+	for _, key := range []string{alias, "s3cret"} {
+		u, err := g.current.Load().Usage(key)
+		if err != nil || len(u.Policies) != 1 || u.Policies[0].Policy != "token" || u.Key != alias {
+			t.Errorf("%+v %v", u, err)
+		}
+	}
+	if sum := g.current.Load().Summary(); strings.Contains(fmt.Sprint(sum, g.callers.all), "s3cret") || len(g.callers.all) != 1 {
+		t.Errorf("%+v", sum)
+	}
+	if name, n, err := g.current.Load().Reset("s3cret"); name != alias || n != 1 || err != nil {
+		t.Errorf("%q, %d buckets, %v", name, n, err)
+	}
+}
+
+// Among many that come once, those who come often are found, and memory stays bounded.
+func TestBusiestAreFound(t *testing.T) {
+	g := newRegistry(t, "routes: [{name: all, respond: {body: ok}}]\ndimensions: [{name: user, from: 'header:x-user'}]\npolicies: [{name: p, dimensions: [user], limit: 1, window: 1h}]\n")
+	random := rand.New(rand.NewPCG(1, 2))
+	r := plain.request(g)
+	for i := range 60_000 {
+		user := fmt.Sprintf("once-%d", i)
+		if n := random.IntN(100); n < 5 {
+			user = fmt.Sprintf("often-%d", n)
+		}
+		r.SetDimension(r.Rules.Index("user"), user)
+		g.callers.note(r, g.current.Load().anyRoute.plan(nil, r), 1)
+	}
+	var names []string
+	for _, b := range g.callers.busiest(5) {
+		names = append(names, b.name)
+	}
+	slices.Sort(names)
+	if fmt.Sprint(names) != "[often-0 often-1 often-2 often-3 often-4]" || len(g.callers.all) != maxCallers {
+		t.Errorf("%v of %d", names, len(g.callers.all))
+	}
+}
+
+func TestRates(t *testing.T) {
+	g := newRegistry(t, callersYAML)
+	f := map[string]string{"x-tenant": "a"}
+	spend(g, 1, f)
+	usage := func() PolicyUsage {
+		u, err := g.current.Load().Usage("a")
+		if err != nil {
+			t.Fatal(err)
+		}
+		return u.Policies[0]
+	}
+	if u := usage(); u.Rate1s != nil || u.Rate1m != nil {
+		t.Errorf("%+v", u)
+	}
+	w := g.callers.all["a"]
+	for _, b := range w.buckets { // the first sample is an hour old
+		b.samples[0].at = mono.Now().Add(-time.Hour)
+	}
+	at := mono.Now()
+	for i := range 100 {
+		spend(g, min(2, 90-i), f)
+		at = at.Add(time.Second)
+		g.callers.tick(at)
+	}
+	if u := usage(); u.Rate1s == nil || u.Rate1s.Allowed != 0 || u.Rate1m == nil || u.Rate1m.Allowed > 2 || u.Allowed != 100 {
+		t.Errorf("%+v %+v %+v", u, u.Rate1s, u.Rate1m)
+	}
+	if n := len(w.buckets[0].samples); n != rateSamples {
+		t.Errorf("%d samples", n)
+	}
+	g.current.Load().Reset("a")
+	reload(t, g, strings.Replace(callersYAML, "name: plan,", "name: other,", 1))
+	if _, ok := g.callers.all["a"]; !ok { // seats are still there
+		t.Error("forgotten at a reload")
+	}
+	reload(t, g, "routes: [{name: all, respond: {body: ok}}]\n")
+	if len(g.callers.all) != 0 {
+		t.Errorf("%d callers without a policy", len(g.callers.all))
+	}
+}
+
+func TestBusiestFollowTheTraffic(t *testing.T) {
+	g := newRegistry(t, callersYAML)
+	at := mono.Now()
+	pass := func(seconds int) {
+		for range seconds {
+			at = at.Add(time.Second)
+			g.callers.tick(at)
+		}
+	}
+	expect := func(want string) {
+		t.Helper()
+		var got []string
+		for _, b := range g.current.Load().Summary().Busiest {
+			got = append(got, fmt.Sprint(b.Key, "=", b.Requests))
+		}
+		if strings.Join(got, " ") != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+	spend(g, 200, map[string]string{"x-tenant": "early"}) // two policies apply, and half are refused
+	spend(g, 1, map[string]string{"x-tenant": "once"})
+	expect("early=200 once=1")
+	pass(15)
+	spend(g, 100, map[string]string{"x-tenant": "late"})
+	expect("late=100 early=200 once=1")
+	pass(50)
+	expect("late=100")
+	pass(15)
+	expect("")
+}
+
+func TestExplain(t *testing.T) {
+	g := newRegistry(t, oneRoute+`policies:
+  - {name: root, limit: 1, window: 1h, priority: high}
+  - {name: child, parent: root, limit: 9, window: 1m, overrides: [{when: request.method == 'GET', limit: 1}]}
+  - {name: keyed, dimensions: [key], limit: 1}
+  - {name: posts, when: request.method == 'POST', limit: 1}
+`)
+	expect(t, "before", g.current.Load().Explain(plain.request(g)).Verdict.Reason, verdict.Pass)
+	expect(t, "served", plain.serve(g), true)
+	r := plain.request(g)
+	e := g.current.Load().Explain(r)
+	expect(t, "refused by", e.Verdict.Limit.Policy, "child")
+	expect(t, "retry", e.Verdict.Retry.Round(time.Hour), time.Hour)
+	expect(t, "priority", r.Priority, request.High)
+	expect(t, "override", e.Policies[1].Override, "request.method == 'GET'")
+	expect(t, "keyed", e.Policies[2].Why, "the request has no key")
+	expect(t, "posts", e.Policies[3].Why, "its condition does not hold")
+}
+
+// A check that a queueing policy admits ahead of time says how long the caller must wait.
+func TestCheckSaysHowLongToWait(t *testing.T) {
+	s := newRegistry(t, oneRoute+"policies: [{name: p, limit: 1, burst: 1, window: 10s, action: queue, max_wait: 25s}]").current.Load()
+	for i, want := range []time.Duration{0, 10 * time.Second, 20 * time.Second, 0} {
+		if a := s.Check(CheckQuestion{Tokens: 1}, toAll); a.Allowed != (i < 3) || a.Wait > want || a.Wait < want/2 {
+			t.Errorf("check %d: %+v, want a wait of %v", i, a, want)
+		}
+	}
+}

@@ -1,0 +1,134 @@
+// Package pool gets a request a seat and an endpoint, and learns from how its attempts end.
+//
+// A [Registry] compiles pools and keeps their state across reloads: seats, queue, health, breakers and connections. A [Visit] is
+// one request's way through a pool. Whatever a visit takes is given back by Leave, exactly once. A request that may have been acted
+// on is never repeated unless that is safe. The package does no I/O with clients.
+package pool
+
+import (
+	"cmp"
+	"maps"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"weir/balancer"
+	"weir/config"
+	"weir/gateway/load"
+	"weir/gateway/probe"
+	"weir/gateway/request"
+	"weir/gateway/upstream"
+	"weir/internal/mono"
+	"weir/shaping"
+	"weir/telemetry"
+)
+
+// Pool is a pool under one configuration: immutable settings, and the state that it shares with its versions before and after.
+type Pool struct {
+	Name   string
+	Conf   *config.Pool
+	HashOn int // the dimension that picks the endpoint, or -1
+
+	*state
+	fairness
+	sheds      bool // load shedding is configured
+	maxTunnels int
+	retryOn    retryOn
+	balance    balancer.Config
+	gateConf   shaping.GateConfig
+	tuning     *shaping.EstimatorConfig // nil: the number of seats is fixed
+	dial       *upstream.Dial
+	check      *probe.Check
+}
+
+// state is the part of a pool that survives a reload.
+type state struct {
+	identity   string
+	balancer   *balancer.Pool
+	gate       *shaping.Gate
+	load       *load.Pool
+	tunnels    atomic.Int64 // slots in use
+	readers    atomic.Int64 // slots in use by responses that wait for slow readers
+	retries    *telemetry.Counter
+	queueWaits *telemetry.Queue
+	demo       *demo // nil: the endpoints are real
+	liveDial   atomic.Pointer[upstream.Dial]
+	liveCheck  atomic.Pointer[probe.Check]
+
+	// Only Install writes these.
+	estimator shaping.Estimator // of the gate's seats; nil if their number is fixed
+	algorithm shaping.Algorithm // of the estimator
+	stop      func()            // ends probing and resolving, and waits for that; nil until the pool is installed
+
+	mu        sync.Mutex
+	endpoints map[uint64]*endpoint // by the balancer's id
+}
+
+// endpoint is the Value of a balancer.Endpoint.
+type endpoint struct {
+	address string
+	conns   *upstream.Endpoint
+	metrics *telemetry.Endpoint
+}
+
+// attached returns a copy of s.endpoints.
+func (s *state) attached() map[uint64]*endpoint {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return maps.Clone(s.endpoints)
+}
+
+// fairness says how a queue is shared between flows.
+type fairness struct {
+	by            int // the dimension that tells flows apart, or -1 for a single flow
+	weights       map[string]uint16
+	defaultWeight uint16
+}
+
+// class returns the request's band, flow and weight in the queue.
+func (f *fairness) class(r *request.Request) shaping.Class {
+	c := shaping.Class{Band: load.Band(r.Priority), Weight: f.defaultWeight}
+	if f.by < 0 {
+		return c
+	}
+	if v, ok := r.Dimension(f.by); ok {
+		c.Flow = r.Hash(v).Lo
+		if w, ok := f.weights[v]; ok {
+			c.Weight = w
+		}
+	}
+	return c
+}
+
+// hash returns the number by which the balancer picks the request's endpoint.
+func (p *Pool) hash(r *request.Request) uint64 {
+	if p.HashOn < 0 {
+		return rand.Uint64()
+	}
+	v, _ := r.Dimension(p.HashOn)
+	return r.Hash(v).Lo
+}
+
+// Pressure returns how loaded the pool is, from 0 to 1, for adaptive limits. Calls must not overlap.
+func (p *Pool) Pressure(now mono.Time) float64 { return p.load.Pressure(now) }
+
+// LongStall is how long an endpoint may neither read nor write, where no timeout is configured.
+const LongStall = 5 * time.Minute
+
+// Stall returns how long an endpoint may leave a request unread.
+func (p *Pool) Stall() time.Duration { return cmp.Or(max(0, p.Conf.Timeout.Idle), LongStall) }
+
+// HeadDue shortens the deadline of a response head by the pool's timeouts, which run from when the request was sent. 0 is never.
+func (p *Pool) HeadDue(sent, due mono.Time) mono.Time {
+	due = cmp.Or(due, mono.Never)
+	for _, d := range [...]time.Duration{p.Conf.Timeout.ResponseHeader, p.Conf.Timeout.Total} {
+		if d > 0 {
+			due = min(due, sent.Add(d))
+		}
+	}
+	if due == mono.Never {
+		return 0
+	}
+	return due
+}

@@ -1,0 +1,321 @@
+package pool
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/netip"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"weir/balancer"
+	"weir/config"
+	"weir/gateway/conn"
+	"weir/gateway/load"
+	"weir/gateway/probe"
+	"weir/gateway/request"
+	"weir/gateway/upstream"
+	"weir/internal/identity"
+	"weir/internal/mono"
+	"weir/shaping"
+	"weir/telemetry"
+)
+
+// Registry owns the pools' state and goroutines. It is safe for concurrent use, but calls of Install and Close must not overlap.
+type Registry struct {
+	Load *load.Monitor // Compile and Install configure it; the caller ticks it
+
+	hub     *telemetry.Hub
+	log     *slog.Logger
+	floods  *conn.FloodLog
+	resolve func(ctx context.Context, host string) ([]string, error)
+	current atomic.Pointer[Set]
+
+	background             sync.WaitGroup
+	mirrors, revalidations atomic.Int64 // under way
+	mu                     sync.Mutex
+	sending                map[*upstream.Conn]struct{} // of background requests; nil after Close
+}
+
+// NewRegistry returns a registry without pools. resolve looks up the host names of endpoints; nil means the system's resolver.
+func NewRegistry(hub *telemetry.Hub, log *slog.Logger, floods *conn.FloodLog, resolve func(context.Context, string) ([]string, error)) *Registry {
+	if resolve == nil {
+		resolve = net.DefaultResolver.LookupHost
+	}
+	r := &Registry{Load: load.NewMonitor(log), hub: hub, log: log, floods: floods, resolve: resolve, sending: map[*upstream.Conn]struct{}{}}
+	r.current.Store(&Set{})
+	return r
+}
+
+// Set holds the pools of one configuration.
+type Set struct {
+	QueueBy int // the dimension by which queues are shared, or -1
+
+	pools  []*Pool
+	byName map[string]*Pool
+	load   *load.Settings
+	demos  []*demo // that Compile has started, until Install
+}
+
+// Get returns the pool of that name, or nil.
+func (s *Set) Get(name string) *Pool { return s.byName[name] }
+
+// Discard frees a set that will not be installed. It does nothing to a nil or installed one.
+func (s *Set) Discard() {
+	if s != nil {
+		for _, d := range s.demos {
+			d.close()
+		}
+	}
+}
+
+// Compile compiles the pools and the backpressure section of conf. It changes nothing that is in force.
+func (r *Registry) Compile(conf *config.Config, rules *request.Rules) (s *Set, err error) {
+	f, b := fairness{by: -1, defaultWeight: 1}, conf.Backpressure
+	if b != nil {
+		f = fairness{rules.Index(b.Queue.By), map[string]uint16{}, uint16(b.Queue.DefaultWeight)}
+		for _, w := range b.Queue.Weights {
+			f.weights[w.Value] = uint16(w.Weight)
+		}
+	}
+	s = &Set{QueueBy: f.by, byName: map[string]*Pool{}}
+	if s.load, err = load.Compile(conf); err != nil {
+		return nil, err
+	}
+	for i := range conf.Pools {
+		c := &conf.Pools[i]
+		p := &Pool{Name: c.Name, Conf: c, HashOn: rules.Index(c.HashOn), fairness: f, sheds: b != nil && b.LoadShedding != nil}
+		if err = p.compile(conf, r.log); err == nil {
+			err = r.bind(p, s)
+		}
+		if err != nil {
+			s.Discard()
+			return nil, fmt.Errorf("pool %s: %w", c.Name, err)
+		}
+		s.pools, s.byName[c.Name] = append(s.pools, p), p
+	}
+	return s, nil
+}
+
+// compile works out the settings of p.
+func (p *Pool) compile(conf *config.Config, log *slog.Logger) (err error) {
+	c := p.Conf
+	if p.retryOn, err = parseRetryOn(c.Retry.On); err != nil {
+		return err
+	}
+	if p.dial, err = upstream.NewDial(c, log); err != nil {
+		return err
+	}
+	if p.check, err = probe.New(c, p.dial); err != nil {
+		return err
+	}
+
+	// Seats, queue and tunnel slots.
+	n := max(1, len(c.Endpoints))
+	p.maxTunnels = c.Connections.Tunnels * n
+	p.gateConf = shaping.GateConfig{Limit: c.Connections.Max * n, Aging: conf.Aging(c)}
+	p.gateConf.MaxLength, p.gateConf.MaxWait = conf.Queue(c)
+	if b := conf.Backpressure; b != nil && b.Concurrency.Algorithm != "fixed" {
+		most := min(b.Concurrency.Max, p.gateConf.Limit)
+		p.tuning = &shaping.EstimatorConfig{Min: min(b.Concurrency.Min, most), Max: most, Initial: min(b.Concurrency.Initial, most)}
+		if p.tuning.Algorithm, err = shaping.ParseAlgorithm(b.Concurrency.Algorithm); err != nil {
+			return err
+		}
+	}
+
+	// Balancing and health.
+	active, passive, breaker := &c.Health.Active, &c.Health.Passive, &c.Breaker
+	question := active.Path + " " + active.Expect
+	if active.GRPC != nil {
+		question = "grpc " + active.GRPC.Service
+	}
+	p.balance = balancer.Config{
+		Zone: conf.Node.Zone, SlowStart: c.SlowStart, Panic: float64(c.Health.Panic), MaxConnections: c.Connections.Max,
+		Active: balancer.ActiveConfig{Enabled: active.Path != "" || active.GRPC != nil, Interval: active.Interval, Timeout: active.Timeout,
+			Rise: active.Rise, Fall: active.Fall, Key: identity.Of(question, active.Host, active.Headers)},
+		Passive: balancer.PassiveConfig{ConsecutiveFailures: passive.ConsecutiveFailures, ErrorRate: float64(passive.ErrorRate),
+			MinRequests: passive.MinRequests, Eject: passive.Eject, MaxEject: float64(passive.MaxEject)},
+		Breaker: balancer.BreakerConfig{FailureThreshold: breaker.FailureThreshold, RecoveryThreshold: breaker.RecoveryThreshold,
+			Timeout: breaker.Timeout, MaxTimeout: breaker.MaxTimeout, HalfOpen: breaker.HalfOpen},
+		Budget: balancer.BudgetConfig{Ratio: float64(c.Retry.Budget), MinPerSecond: 3},
+	}
+	for _, e := range c.Endpoints {
+		p.balance.Endpoints = append(p.balance.Endpoints, balancer.EndpointConfig{Address: e.Address, Weight: e.Weight, Zone: e.Zone})
+	}
+	p.balance.Balance, err = balancer.ParseBalance(c.Balance)
+	return err
+}
+
+// bind gives p the state in force that has its identity, or a new one.
+func (r *Registry) bind(p *Pool, s *Set) (err error) {
+	id := identity.Of("pool", p.Name, p.Conf.TLS.Enabled)
+	if p.Conf.Demo != nil {
+		id = identity.Of("demo", p.Name, *p.Conf.Demo)
+	}
+	if old := r.current.Load().Get(p.Name); old != nil && old.identity == id {
+		p.state = old.state
+	} else {
+		p.state = &state{identity: id, gate: shaping.NewGate(p.gateConf), retries: r.hub.Retry(p.Name), queueWaits: r.hub.Queue(p.Name),
+			endpoints: map[uint64]*endpoint{}}
+		p.liveDial.Store(p.dial)
+		if p.Conf.Demo != nil {
+			if p.demo, err = startDemo(p.Conf.Demo); err != nil {
+				return err
+			}
+			s.demos = append(s.demos, p.demo)
+		}
+	}
+	if p.demo != nil {
+		p.balance.Endpoints = []balancer.EndpointConfig{{Address: p.demo.address, Weight: 1}}
+	}
+	hooks := r.hooks(p.Name, p.state)
+	if p.balancer != nil {
+		return p.balance.Validate(hooks)
+	}
+	p.balancer, err = balancer.New(p.Name, p.balance, hooks, mono.Now())
+	p.load = r.Load.NewPool(p.Name, p.gate, p.balancer)
+	return err
+}
+
+// hooks connects a balancer to the network, the metrics and the log.
+func (r *Registry) hooks(pool string, s *state) balancer.Hooks {
+	return balancer.Hooks{
+		Now: mono.Now,
+		Probe: func(ctx context.Context, e *balancer.Endpoint) error {
+			return s.liveCheck.Load().Run(ctx, e.Name(), e.Address())
+		},
+		Resolve: func(ctx context.Context, host string) (addrs []netip.Addr, ttl time.Duration, err error) {
+			found, err := r.resolve(ctx, host)
+			if err != nil {
+				return nil, 0, err
+			}
+			for _, text := range found {
+				if a, err := netip.ParseAddr(text); err == nil {
+					addrs = append(addrs, a.Unmap())
+				}
+			}
+			return addrs, 0, nil
+		},
+		Attach: func(e *balancer.Endpoint) any {
+			o := upstream.Options{Pool: pool, Name: e.Name(), Address: e.Address(), Dial: &s.liveDial, Log: r.log, Floods: r.floods}
+			made := &endpoint{e.Address(), upstream.NewEndpoint(o), r.hub.Endpoint(pool, e.Address())}
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			s.endpoints[e.ID()] = made
+			return made
+		},
+		Detach: func(e *balancer.Endpoint) {
+			var left []string
+			s.mu.Lock()
+			delete(s.endpoints, e.ID())
+			for _, other := range s.endpoints {
+				left = append(left, other.address)
+			}
+			s.mu.Unlock()
+			r.hub.RetainEndpoints(pool, left)
+			e.Value.(*endpoint).conns.Close()
+		},
+		Event: func(e balancer.Event) {
+			r.log.Info("endpoint changed", "pool", pool, "event", e.Kind.String(), "endpoint", e.Name, "address", e.Address, "detail", e.Detail)
+		},
+	}
+}
+
+// Install puts s in force: new pools start, and the others take their new settings. Call retire once new requests use s. It ends
+// the pools that are gone, in the background, and drops their metrics.
+func (r *Registry) Install(s *Set, now mono.Time) (retire func()) {
+	var names []string
+	var loads []*load.Pool
+	for _, p := range s.pools {
+		if err := errors.Join(p.installGate(now), p.installBalancer(now)); err != nil {
+			r.log.Error("BUG: a pool passed validation but cannot be installed", "pool", p.Name, "error", err)
+		}
+		names, loads = append(names, p.Name), append(loads, p.load)
+	}
+	r.Load.Install(s.load, loads)
+	s.demos = nil
+	old := r.current.Swap(s)
+	return func() {
+		r.hub.RetainPools(names)
+		for _, p := range old.pools {
+			if next := s.Get(p.Name); next == nil || next.state != p.state {
+				r.background.Go(p.retire)
+			}
+		}
+	}
+}
+
+// installGate resizes the gate. Its estimator keeps what it has learned unless the algorithm changes.
+func (p *Pool) installGate(now mono.Time) (err error) {
+	switch t := p.tuning; {
+	case t == nil:
+		p.estimator = nil
+	case p.estimator != nil && p.algorithm == t.Algorithm:
+		p.gate.Tune(func(e shaping.Estimator) { err = e.(shaping.Reshaper).Reshape(t.Min, t.Max) }, now)
+	default:
+		p.algorithm = t.Algorithm
+		p.estimator, err = shaping.NewEstimator(*t)
+	}
+	if conf := p.gateConf; err == nil {
+		conf.Estimator = p.estimator
+		p.gate.Reshape(conf, now)
+	}
+	return err
+}
+
+// installBalancer starts probing and resolving, or reconfigures a balancer that is running.
+func (p *Pool) installBalancer(now mono.Time) error {
+	p.liveDial.Store(p.dial)
+	p.liveCheck.Store(p.check)
+	b := p.balancer
+	if p.stop != nil {
+		return b.Reconfigure(p.balance, now)
+	}
+	var running sync.WaitGroup
+	ctx, cancel := context.WithCancel(context.Background())
+	running.Go(func() { b.Run(ctx) })
+	p.stop = func() {
+		cancel()
+		running.Wait()
+	}
+	return nil
+}
+
+// retire ends a pool. Requests in flight keep their connections.
+func (s *state) retire() {
+	s.stop()
+	for _, e := range s.attached() {
+		e.conns.Close()
+	}
+	if s.demo != nil {
+		s.demo.close()
+	}
+}
+
+// Tick closes the connections that have been idle for too long.
+func (r *Registry) Tick(now mono.Time) {
+	for _, p := range r.current.Load().pools {
+		p.mu.Lock()
+		for _, e := range p.endpoints {
+			e.conns.Expire(now)
+		}
+		p.mu.Unlock()
+	}
+}
+
+// Close aborts background requests, ends all pools, and waits for their goroutines. It may be called again.
+func (r *Registry) Close() {
+	r.mu.Lock()
+	for c := range r.sending {
+		c.Abort()
+	}
+	r.sending = nil
+	r.mu.Unlock()
+	for _, p := range r.current.Swap(&Set{}).pools {
+		p.retire()
+	}
+	r.background.Wait()
+}

@@ -1,0 +1,383 @@
+package pool
+
+import (
+	"errors"
+	"math/rand/v2"
+	"net/http"
+	"os"
+	"sync/atomic"
+	"time"
+
+	"weir/balancer"
+	"weir/gateway/grpc"
+	"weir/gateway/load"
+	"weir/gateway/pace"
+	"weir/gateway/request"
+	"weir/gateway/upstream"
+	"weir/gateway/verdict"
+	"weir/internal/http1"
+	"weir/internal/mono"
+	"weir/shaping"
+)
+
+// Client is what a visit needs to know about the client's side.
+type Client interface {
+	Gone() bool       // the client has closed its side
+	Replayable() bool // the whole request can be sent again
+}
+
+// Visit holds what one request has in a pool: a deadline, a seat, a lease and perhaps a tunnel slot. It belongs to one goroutine
+// and does not allocate. The steps are, in order:
+//
+//	Enter, SetDeadline, Pace, TakeSeat
+//	Lease, Report, Retry  (once for each attempt)
+//	Leave, Reset
+type Visit struct {
+	// Set by the caller.
+	Request  *request.Request
+	Client   Client
+	Degraded load.Features // switched off when the request arrived
+	Begun    mono.Time     // when the current attempt began; waits in the pool move it forward
+
+	Deadline
+	Pool     *Pool         // nil before Enter
+	Queued   time.Duration // spent waiting for seats
+	Tries    int           // attempts in this pool
+	Endpoint string        // of the last attempt
+	Result   Result        // of the last attempt
+	HeadAt   mono.Time     // when the last attempt got its response head or failed
+	Sent     bool          // some attempt, in any pool, may have reached an endpoint
+
+	hasFallback bool // see Lease
+	response    *http1.Head
+	hash        uint64
+	seat        shaping.Seat
+	lease, next balancer.Lease // next is held between Retry and Lease
+	tried       balancer.Set
+	slot        *atomic.Int64 // the pool's count of tunnels or of slow readers that includes the request
+}
+
+// Enter directs the request to p, and refuses it if load must be shed. A fallback is not sheddable: it has passed that test before.
+func (v *Visit) Enter(p *Pool, sheddable bool) verdict.Verdict {
+	v.Pool = p
+	if sheddable && p.sheds {
+		crowds := func() bool { return p.gate.Crowds(p.class(v.Request)) }
+		if retry, shed := p.load.Shed(load.Band(v.Request.Priority), crowds); shed {
+			return verdict.Verdict{Reason: verdict.Shed, Retry: retry, Detail: "the service is overloaded, and requests of higher priority go first"}
+		}
+	}
+	v.hash = p.hash(v.Request)
+	return verdict.Verdict{}
+}
+
+// SetDeadline sets when the response head is due: the route's timeout after Begun, or the client's own deadline if that is sooner.
+// It refuses a request whose client has stopped waiting already. It needs no pool.
+func (v *Visit) SetDeadline(timeout time.Duration) verdict.Verdict {
+	v.Deadline = Deadline{}
+	if timeout > 0 {
+		v.Due = v.Begun.Add(timeout)
+	}
+	if h := v.Request.Head; h.First(http1.GRPCTimeout) >= 0 || h.First(http1.XRequestTimeout) >= 0 {
+		v.readClient(v.Request)
+	}
+	if v.ByClient && v.Due <= v.Begun {
+		return verdict.Verdict{Reason: verdict.UpstreamTimeout, Detail: "the client's deadline passed before an endpoint was asked"}
+	}
+	return verdict.Verdict{}
+}
+
+// Pace waits until a request body of n bytes that is whole in memory may go, but not beyond the deadline.
+func (v *Visit) Pace(upload *pace.Body, n int64) verdict.Verdict {
+	if n == 0 || !upload.Paced() {
+		return verdict.Verdict{}
+	}
+	inTime := func() bool { return mono.Now() < v.latest() }
+	for n > 0 {
+		sent := upload.Next(int(n), inTime, func() bool { return !inTime() || v.Client.Gone() })
+		if sent == 0 && !inTime() {
+			return verdict.Verdict{Reason: verdict.QueueTimeout, Detail: "the body cannot be sent in time at the rate that shaping allows"}
+		} else if sent == 0 {
+			return verdict.Gone
+		}
+		n -= int64(sent)
+	}
+	v.Begun = mono.Now()
+	return verdict.Verdict{}
+}
+
+// TakeSeat takes a seat in the pool, and queues for one if none is free.
+func (v *Visit) TakeSeat() verdict.Verdict {
+	p := v.Pool
+	seat, free := p.gate.TryEnter()
+	if v.seat = seat; free {
+		return verdict.Verdict{}
+	}
+	since := mono.Now()
+	seat, refusal := p.gate.Enter(shaping.Ask{Class: p.class(v.Request), Due: v.latest(), Client: v.Client}, since)
+	v.seat, v.Begun = seat, mono.Now()
+	v.Queued += v.Begun.Sub(since)
+	p.queueWaits.Waited(v.Begun.Sub(since))
+	return queueVerdicts[refusal]
+}
+
+// Lease begins an attempt and returns its endpoint. It can refuse only the first attempt in a pool, as Retry picks the later
+// endpoints. hasFallback says that the route's fallback would answer if all breakers were open.
+func (v *Visit) Lease(hasFallback bool) (*upstream.Endpoint, verdict.Verdict) {
+	v.hasFallback = hasFallback
+	if v.Tries > 0 {
+		v.lease.Done(v.HeadAt)
+		v.Begun = mono.Now()
+	} else {
+		v.Pool.balancer.Budget().Request(v.Begun) // only here, so that refused requests earn no retries
+		if miss := v.pick(v.Begun); miss != balancer.OK {
+			return nil, missVerdicts[miss]
+		}
+	}
+	v.lease, v.next = v.next, balancer.Lease{}
+	e := v.lease.Endpoint()
+	v.tried.Add(e)
+	v.Tries++
+	v.Endpoint = e.Name()
+	return e.Value.(*endpoint).conns, verdict.Verdict{}
+}
+
+// pick leases the endpoint of the next attempt.
+func (v *Visit) pick(now mono.Time) (miss balancer.Miss) {
+	if v.hasFallback {
+		v.next, miss = v.Pool.balancer.LeaseWithFallback(v.hash, &v.tried, now)
+	} else {
+		v.next, miss = v.Pool.balancer.Lease(v.hash, &v.tried, now)
+	}
+	return miss
+}
+
+// Report records how the attempt ended. response must stay valid until Retry has returned. After a fault it is not used, and the
+// lease ends here.
+func (v *Visit) Report(r Result, response *http1.Head) {
+	v.Result, v.response, v.Sent, v.HeadAt = r, response, v.Sent || r.Sent, mono.Now()
+	took := v.HeadAt.Sub(v.Begun)
+	if r.Code != grpc.Awaited {
+		v.lease.Report(v.outcome(), took, v.HeadAt)
+	}
+	if r.Status == http.StatusServiceUnavailable || r.Code == grpc.Unavailable { // a 429 speaks to the client, not to the gateway
+		if d, ok := restAsked(response, r.Code); ok {
+			v.lease.Rest(d, v.HeadAt)
+			v.Result.rests = d > 0
+		}
+	}
+	v.lease.Endpoint().Value.(*endpoint).metrics.Observe(r.Status, took)
+	if r.Fault != NoFault {
+		v.lease.Done(v.HeadAt)
+	}
+}
+
+// outcome is what the balancer learns from the last attempt. Statuses 502 to 504 and their gRPC equivalents count against the
+// endpoint. A 500 does not: it is usually the request's own fault.
+func (v *Visit) outcome() balancer.Outcome {
+	switch r := &v.Result; {
+	case v.clientTimedOut():
+		return balancer.Ignore
+	case r.Fault != NoFault:
+		return faults[r.Fault].outcome
+	case r.Status >= 502 && r.Status <= 504 || r.Code.Unhealthy():
+		return balancer.Failure
+	}
+	return balancer.Success
+}
+
+// clientTimedOut reports whether the last attempt failed on the client's own, shorter deadline, which says nothing about the
+// endpoint. A gRPC endpoint knows that deadline, and may report it or reset the stream.
+func (v *Visit) clientTimedOut() bool {
+	switch {
+	case !v.ByClient:
+		return false
+	case v.Result.Fault == NoFault:
+		return v.Result.Code == grpc.DeadlineExceeded
+	}
+	return v.HeadAt >= v.Due && (v.Result.Fault == FaultTimeout || v.Result.Fault == FaultReset && v.TimeoutField == http1.GRPCTimeout)
+}
+
+// Retry decides whether to repeat the last attempt, waits out the backoff, and picks the next endpoint. method is the one that
+// endpoints get. After true, the caller discards the response, if there is one, and calls Lease. After false the last result stands:
+// even an error response is better than none.
+func (v *Visit) Retry(method string) bool {
+	wait, ok := v.retryAfter(method)
+	if !ok {
+		return false
+	}
+	now, begun := v.HeadAt, v.Begun
+	if wait > 0 { // a waiting request is no load on the endpoints, so others get its seat meanwhile
+		v.LeaveSeat(now)
+		time.Sleep(wait)
+		if mono.Now() >= v.latest() || v.TakeSeat().Refuses() {
+			v.Begun = begun
+			return false
+		}
+		now = mono.Now()
+	}
+	if v.pick(now) != balancer.OK {
+		if wait > 0 { // the last attempt was sampled with the old seat
+			v.seat.Leave(shaping.Ignore, 0, now)
+		}
+		return false
+	}
+	v.Pool.retries.Inc()
+	return true
+}
+
+// maxPushback is the longest pushback that a retry waits out. Longer waits are left to the client, which holds nothing meanwhile.
+const maxPushback = time.Second
+
+// retryAfter returns the backoff before another attempt, if attempts, time and budget allow one. A request that may have been acted
+// on is repeated only if it is idempotent, or if the pool lists its gRPC status as safe.
+func (v *Visit) retryAfter(method string) (wait time.Duration, ok bool) {
+	p, r := v.Pool, &v.Result
+	safe := p.retryOn.codes[r.Code]
+	listed := p.retryOn.faults[r.Fault] || r.Fault == NoFault && (safe || p.retryOn.statuses[r.Status])
+	if !listed || v.Tries >= p.Conf.Retry.Attempts || v.Degraded&load.Retries != 0 {
+		return 0, false
+	}
+	if r.Sent && !safe && !Idempotent(method) || !v.Client.Replayable() {
+		return 0, false
+	}
+	if v.Tries > 1 {
+		wait = rand.N(p.Conf.Retry.Backoff<<min(v.Tries-2, 6) + 1)
+	}
+	if r.Code != grpc.NoCall {
+		asked := pushback(v.response)
+		if asked == grpc.Never || asked > maxPushback {
+			return 0, false
+		}
+		wait = max(wait, asked)
+	}
+	return wait, v.HeadAt.Add(wait) < v.latest() && p.balancer.Budget().Retry(v.HeadAt)
+}
+
+// MayRetry reports whether the current attempt may be repeated if it ends with that gRPC status.
+func (v *Visit) MayRetry(c grpc.Code) bool {
+	return v.Tries < v.Pool.Conf.Retry.Attempts && v.Pool.retryOn.codes[c]
+}
+
+// Idempotent reports whether a request with that method may be sent twice (RFC 9110, section 9.2.2).
+func Idempotent(method string) bool {
+	switch method {
+	case "GET", "HEAD", "OPTIONS", "PUT", "DELETE", "TRACE":
+		return true
+	}
+	return false
+}
+
+// CallPiece notes that a piece of the response has arrived. A gRPC call counts as a success from then on: a stream that runs for
+// hours must not keep the permit of a half-open breaker. CallPiece, CallEnd and CallCut do nothing unless a status is awaited.
+func (v *Visit) CallPiece() {
+	if v.Result.Code == grpc.Awaited {
+		v.lease.Report(balancer.Success, v.HeadAt.Sub(v.Begun), v.HeadAt)
+	}
+}
+
+// CallEnd judges a gRPC call by its trailers, which may be nil, and sets Result.Code.
+func (v *Visit) CallEnd(trailers *http1.Head) {
+	if v.Result.Code != grpc.Awaited {
+		return
+	}
+	v.Result.Code = grpcStatus(trailers)
+	outcome, now := v.outcome(), mono.Now()
+	if v.lease.Report(outcome, v.HeadAt.Sub(v.Begun), now); outcome == balancer.Failure {
+		v.lease.Broke(now)
+	}
+}
+
+// CallCut judges a gRPC call whose response broke off. Neither a timeout nor the client's deadline counts against the endpoint.
+func (v *Visit) CallCut(err error) {
+	now := mono.Now()
+	if v.Result.Code != grpc.Awaited || errors.Is(err, os.ErrDeadlineExceeded) || v.ByClient && now >= v.Due {
+		return
+	}
+	v.lease.Report(balancer.Fault, v.HeadAt.Sub(v.Begun), now)
+	v.lease.Broke(now)
+}
+
+// TakeSlot takes one of the pool's tunnel slots until Leave, in place of any that the request holds.
+func (v *Visit) TakeSlot() verdict.Verdict {
+	v.leaveSlot()
+	if !v.takeSlot(&v.Pool.tunnels) {
+		return verdict.Verdict{Reason: verdict.QueueFull, Detail: "the pool has reached its limit of tunnels (connections.tunnels)"}
+	}
+	return verdict.Verdict{}
+}
+
+// BecomeTunnel gives back the seat, because a tunnel or a slow download says nothing about how busy the endpoint is. A request
+// without a tunnel slot counts as a slow reader. Those have as many slots of their own; if none is free, the request keeps its seat.
+// A second call does nothing.
+func (v *Visit) BecomeTunnel(now mono.Time) {
+	if v.slot != nil || v.takeSlot(&v.Pool.readers) {
+		v.lease.Tunnel()
+		v.LeaveSeat(now)
+	}
+}
+
+// HasSlot reports whether the request holds the slot of a tunnel or a slow reader.
+func (v *Visit) HasSlot() bool { return v.slot != nil }
+
+func (v *Visit) takeSlot(count *atomic.Int64) bool {
+	if count.Add(1) > int64(v.Pool.maxTunnels) {
+		count.Add(-1)
+		return false
+	}
+	v.slot = count
+	return true
+}
+
+func (v *Visit) leaveSlot() {
+	if v.slot != nil {
+		v.slot.Add(-1)
+		v.slot = nil
+	}
+}
+
+// LeaveSeat gives back the seat, if the request has one.
+func (v *Visit) LeaveSeat(now mono.Time) {
+	if v.seat != (shaping.Seat{}) {
+		v.seat.Leave(v.sample(), v.HeadAt.Sub(v.Begun), now)
+	}
+}
+
+// sample is what the last attempt says about the endpoints' load. A 503 counts only if it asks for a rest, as others may be about
+// the request. Streamed uploads are ignored: their duration depends mostly on the client.
+func (v *Visit) sample() shaping.Sample {
+	switch r := &v.Result; {
+	case v.HeadAt == 0 || !r.Sent || v.clientTimedOut() || !v.Client.Replayable():
+		return shaping.Ignore
+	case r.Fault == FaultTimeout || r.Fault == FaultReset || r.rests:
+		return shaping.Drop
+	case r.Fault != NoFault || r.Status == http.StatusServiceUnavailable || r.Code.Unserved():
+		return shaping.Ignore
+	}
+	return shaping.Success
+}
+
+// Release gives back the lease and the seat, once the endpoint has done its part.
+func (v *Visit) Release(now mono.Time) {
+	v.lease.Done(now)
+	v.LeaveSeat(now)
+}
+
+// Restart is Release, and also forgets the pool and its attempts, so that Enter can follow.
+func (v *Visit) Restart(now mono.Time) {
+	v.Release(now)
+	v.Pool, v.tried, v.Tries, v.HeadAt, v.Result = nil, balancer.Set{}, 0, 0, Result{}
+}
+
+// Leave gives back all that the request still holds. The exported fields stay, for the log.
+func (v *Visit) Leave(now mono.Time) {
+	v.next.Done(now)
+	v.Release(now)
+	v.leaveSlot()
+}
+
+// Reset makes v ready for another request. It keeps Request and Client.
+func (v *Visit) Reset() {
+	r, c := v.Request, v.Client
+	*v = Visit{}
+	v.Request, v.Client = r, c
+}

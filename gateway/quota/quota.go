@@ -1,0 +1,191 @@
+// Package quota keeps what quotas have counted across reloads and restarts.
+//
+// One goroutine does all disk I/O, so a slow or hung disk never delays a request. It writes about ten times a second, which bounds
+// what a crash forgets. Counts that can't be written stay in memory and are retried. See ADR 011.
+package quota
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"weir/internal/mono"
+	"weir/limiter"
+)
+
+// hungAfter is how long one disk operation may take before reloads stop waiting for the disk.
+const hungAfter = 5 * time.Second
+
+// Keeper connects the quotas in force with a [Store]. Without an open store it keeps nothing. It is safe for concurrent use.
+type Keeper struct {
+	log    *slog.Logger
+	budget *limiter.Budget
+	epoch  int64
+	counts counts
+	writer atomic.Pointer[writer] // the latest, which may have ended
+	hung   bool                   // Watch has logged that the disk hangs
+}
+
+// New returns a keeper for limiters that use budget and epoch (see [limiter.Options]).
+func New(log *slog.Logger, budget *limiter.Budget, epoch int64) *Keeper {
+	return &Keeper{log: log, budget: budget, epoch: epoch, counts: counts{held: map[string]*holding{}, pending: pending{}}}
+}
+
+// Open opens a store, which is written from the next Install on. It fails if open does, or if ctx ends first. A store that opens
+// too late is closed again.
+func (k *Keeper) Open(ctx context.Context, open func() (Store, error)) error {
+	w := &writer{log: k.log, epoch: k.epoch, counts: &k.counts, loads: make(chan *loading), done: make(chan struct{})}
+	w.life, w.stop = context.WithCancel(context.Background())
+	w.saved.Store(int64(mono.Now()))
+	w.busy.Store(int64(mono.Now()))
+	if old := k.writer.Load(); old != nil && !old.ended() || !k.writer.CompareAndSwap(old, w) {
+		return fmt.Errorf("%w: an earlier attempt is still waiting for it", k.writer.Load().hangs())
+	}
+	opened := make(chan error, 1)
+	go w.run(open, opened)
+	err := errors.New("the disk does not answer")
+	select {
+	case err = <-opened:
+	case <-ctx.Done():
+	}
+	if err != nil {
+		w.stop()
+	}
+	return err
+}
+
+// Close writes what is left and closes the store. It waits until that is done or ctx ends. The error says what a restart forgets.
+func (k *Keeper) Close(ctx context.Context) error {
+	w := k.writer.Load()
+	if w == nil {
+		return nil
+	}
+	w.stop()
+	select {
+	case <-w.done:
+	case <-ctx.Done():
+	}
+	if w.ended() {
+		return w.lost
+	}
+	if !w.active.Load() {
+		return nil
+	}
+	return fmt.Errorf("quotas: %w: what was spent since %s is forgotten", w.hangs(), w.savedUntil())
+}
+
+// working returns the writer, or nil if there is none, or it has failed or is stopping.
+func (k *Keeper) working() *writer {
+	if w := k.writer.Load(); w != nil && w.life.Err() == nil {
+		return w
+	}
+	return nil
+}
+
+// Load restores the counts of those quotas that are not in memory yet, and sets the budget to memory bytes for them. It fails if
+// the disk does, or if ctx ends first. Call undo if the quotas are not installed after all.
+func (k *Keeper) Load(ctx context.Context, quotas []*Quota, memory int64) (undo func(), err error) {
+	w, c := k.working(), &k.counts
+	if w == nil {
+		return func() {}, nil
+	}
+	l := &loading{done: make(chan error, 1)}
+	c.mu.Lock()
+	for _, q := range quotas {
+		if h := c.held[q.Identity]; h != nil {
+			h.hold(q) // it must not be released before Install
+		} else {
+			l.quotas = append(l.quotas, q)
+		}
+	}
+	c.mu.Unlock()
+	if len(l.quotas) == 0 {
+		return func() {}, nil
+	}
+	before := k.budget.Most()
+	k.budget.Set(memory)
+	undo = func() {
+		l.cancelled.Store(true)
+		for _, q := range l.quotas {
+			q.Limiter.Retire()
+		}
+		k.budget.Set(before)
+	}
+	if err := w.submit(ctx, l); err != nil {
+		undo()
+		return func() {}, fmt.Errorf("read what was spent: %w", err)
+	}
+	return undo, nil
+}
+
+// submit hands l to the writer's goroutine and waits for the result.
+func (w *writer) submit(ctx context.Context, l *loading) error {
+	if w.busyFor(mono.Now()) > hungAfter {
+		return w.hangs()
+	}
+	select {
+	case w.loads <- l:
+	case <-w.done:
+		return errors.New("the store is closed")
+	case <-ctx.Done():
+		return w.hangs()
+	}
+	select {
+	case err := <-l.done:
+		return err
+	case <-ctx.Done():
+		return w.hangs()
+	}
+}
+
+// Install makes quotas the ones in force. If one was removed earlier and requests still use it, Install replaces its Limiter with
+// theirs, so that what they settle counts.
+func (k *Keeper) Install(quotas []*Quota) {
+	w, c := k.working(), &k.counts
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	stays := map[string]bool{}
+	for _, q := range quotas {
+		h := c.held[q.Identity]
+		if h == nil {
+			h = &holding{limiter: q.Limiter}
+			c.held[q.Identity] = h
+		}
+		q.Limiter, stays[q.Identity] = h.limiter, true
+		h.hold(q)
+	}
+	for _, q := range c.inForce {
+		if w == nil && !stays[q.Identity] {
+			delete(c.held, q.Identity)
+		}
+	}
+	if c.inForce = quotas; w != nil {
+		w.active.Store(true)
+	}
+}
+
+// Holds reports whether k still needs the limiter of that identity. If so, k retires it once no request uses it.
+func (k *Keeper) Holds(identity string) bool {
+	k.counts.mu.Lock()
+	defer k.counts.mu.Unlock()
+	return k.counts.held[identity] != nil
+}
+
+// Watch logs when the disk hangs and when it recovers, which the blocked writer can't. Call it regularly, from one goroutine.
+func (k *Keeper) Watch(now mono.Time) {
+	w := k.writer.Load()
+	if w == nil || !w.active.Load() {
+		return
+	}
+	hung := w.busyFor(now) > hungAfter
+	switch {
+	case hung && !k.hung:
+		k.log.Error("cannot save quotas: the disk does not answer; a restart would forget what is spent from now on", "since", w.savedUntil())
+	case !hung && k.hung:
+		k.log.Info("the disk that holds the quotas answers again")
+	}
+	k.hung = hung
+}

@@ -1,0 +1,478 @@
+// Package relay moves the bytes of a request to an endpoint and those of the response back, in bounded memory and between any pair
+// of protocols. On the way it shows the response to the bill and the cache, and then changes and paces it. It decides nothing about
+// routes, limits or retries.
+package relay
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"net/http"
+	"os"
+	"sync/atomic"
+	"time"
+
+	"weir/config"
+	"weir/gateway/caching"
+	"weir/gateway/client"
+	"weir/gateway/conn"
+	"weir/gateway/grpc"
+	"weir/gateway/pace"
+	"weir/gateway/pool"
+	"weir/gateway/recode"
+	"weir/gateway/transform"
+	"weir/gateway/tunnel"
+	"weir/gateway/upstream"
+	"weir/gateway/verdict"
+	"weir/internal/http1"
+	"weir/internal/mono"
+	"weir/telemetry"
+)
+
+// Route is what a relay needs of a compiled route.
+type Route struct {
+	Conf      *config.Route
+	Transform *transform.Route
+	Recode    *recode.Route // nil: bodies stay as they are
+	Metrics   *telemetry.Route
+}
+
+// Relay moves the bytes of one exchange. It belongs to one goroutine, and can be reused after Reset. The calls come in this order:
+//
+//	Prepare
+//	Attempt, and Discard before the next one
+//	ChangeResponse, then Deliver or Discard
+type Relay struct {
+	// Set by the caller, and kept by Reset.
+	transform.Outgoing
+	Client  *client.Exchange
+	Cache   *caching.Lookup
+	Server  *client.Server
+	Tunnels *tunnel.Registry // its OnPanic also reports a panic in an upload
+
+	transfer
+	head  http1.Head // being sent, in either direction
+	kept  []byte     // the start of a chunked request body, or a changed one
+	small []byte     // a response body that goes out with its head
+}
+
+// transfer is the part of a Relay that Reset clears.
+type transfer struct {
+	Outcome
+	Upload, Download pace.Body
+	Response         *http1.Head // of the last attempt, until it is delivered or discarded
+
+	route    *Route
+	prepared bool
+	body     []byte // the request body if stored
+	stored   bool   // the whole request body is in memory
+	touched  bool   // part of it was read, and may be lost
+	conn     *upstream.Conn
+	spoiled  bool // conn can't carry another exchange
+	upload   *upload
+	coder    *recode.Coder
+	feed     *tunnel.Feed
+}
+
+// Outcome is what became of an exchange, for metrics and the log.
+type Outcome struct {
+	tunnel.Result                // BytesIn counts only in a tunnel
+	Status        int            // sent to the client; 0 before that
+	Code          grpc.Code      // likewise
+	Reason        verdict.Reason // why the client did not get its pool's whole response
+	Failure       string         // who broke the response off, and why
+}
+
+// SmallBody is the longest request body that is read whole before an endpoint is asked. It can be sent again, and a client that
+// dawdles over it holds no seat.
+const SmallBody = 16 << 10
+
+const (
+	maxInterim = 16                     // 1xx responses before one response
+	lastPiece  = 100 * time.Millisecond // how long to wait for an upload that is nearly done
+	lastWords  = 2 * time.Second        // how long an endpoint that stops reading has to say why
+)
+
+// Use sets the route.
+func (r *Relay) Use(route *Route) {
+	r.route, r.Route = route, route.Transform
+	r.Client.UseRoute(route.Conf)
+}
+
+// Reset makes r ready for another exchange.
+func (r *Relay) Reset(now mono.Time) {
+	if r.Upload.Paced() || r.Download.Paced() {
+		r.Upload.End(now)
+		r.Download.End(now)
+	}
+	if r.coder != nil {
+		r.coder.Release()
+	}
+	r.kept = r.kept[:0]
+	if cap(r.kept)+cap(r.head.Buf) > 2*http1.LargeBuffer {
+		r.kept, r.head.Buf = nil, nil
+	}
+	r.transfer, r.Route = transfer{}, nil
+}
+
+func (r *Relay) recoder() *recode.Coder {
+	if r.coder == nil {
+		r.coder = r.route.Recode.Acquire()
+	}
+	return r.coder
+}
+
+// Prepare gets the request body ready for the first attempt. It reads a small body whole. Of a chunked one it decodes what has
+// arrived, so that a malformed one is refused before an endpoint hears of it. A second call does nothing.
+func (r *Relay) Prepare() (v verdict.Verdict) {
+	c := r.Client
+	if r.prepared {
+		return v
+	}
+	r.prepared, r.stored = true, c.Done()
+	if r.stored {
+		return v
+	}
+	var err error
+	switch left, here := c.Left(), c.Here(); {
+	case r.route.Recode.ChangesRequest(r.Request):
+		r.kept, v = r.recoder().ChangeRequest(r.kept, c, r.Request)
+		r.body, r.stored, r.touched = r.kept, !v.Refuses(), true
+		r.Visit.Begun = mono.Now()
+		return v
+	case c.BodyLimit() > 0 && left > c.BodyLimit():
+		err = http1.BodyTooLarge
+	case left < 0:
+		for err == nil && len(r.kept) < SmallBody {
+			var piece []byte
+			piece, err = c.NextHere()
+			r.kept = append(r.kept, piece...)
+		}
+		r.body = r.kept
+	case left <= SmallBody:
+		r.body, err = c.Buffer()
+		if !here {
+			r.Visit.Begun = mono.Now()
+		}
+	}
+	if err != nil && err != io.EOF && err != http1.ErrMore {
+		return c.Fault(err)
+	}
+	r.stored = c.Done()
+	r.Bill.RequestPiece(r.body)
+	return v
+}
+
+// Stored returns the request body, if it is whole in memory.
+func (r *Relay) Stored() ([]byte, bool) {
+	if !r.stored {
+		return nil, false
+	}
+	return r.body, true
+}
+
+// Gone reports whether the client has left.
+func (r *Relay) Gone() bool { return r.Client.Gone() }
+
+// Replayable reports whether the request can be sent again: its body is whole in memory, or untouched.
+func (r *Relay) Replayable() bool {
+	if u := r.upload; u != nil {
+		return u.await(0) && u.kept
+	}
+	return r.stored || !r.touched
+}
+
+// BuildRequest writes the head that an endpoint gets into h.
+func (r *Relay) BuildRequest(h *http1.Head) {
+	if !r.Cache.Conditional {
+		r.Build(h, transform.Fields{})
+		return
+	}
+	r.Build(h, caching.Conditions)
+	r.Cache.AddConditions(h)
+}
+
+// Attempt sends the request to e and waits for the head of its response. An idle connection that turns out to be closed doesn't
+// count: the request goes over a new one, unless it may have been acted on.
+func (r *Relay) Attempt(e *upstream.Endpoint) pool.Result {
+	idempotent := pool.Idempotent(r.SentMethod())
+	to, err := e.Get(r.Visit.Begun, false, !idempotent)
+	for fresh := false; err == nil; fresh = true {
+		r.conn, r.spoiled = to, false
+		result, cause := r.roundTrip()
+		if result.Fault == pool.NoFault {
+			return result
+		}
+		stale := result.Fault == pool.FaultReset && (!result.Sent || idempotent && to.Stale())
+		r.release(false)
+		switch {
+		case errors.Is(cause, upstream.ErrNoConnect):
+			to, err = e.GetForTunnel()
+		case stale && !fresh && r.Replayable():
+			to, err = e.Get(r.Visit.Begun, true, !idempotent)
+		default:
+			return result
+		}
+	}
+	result := pool.Result{Fault: pool.FaultConnect, Error: err.Error()}
+	if errors.Is(err, upstream.ErrNoTunnel) {
+		result.Fault = pool.FaultTunnel
+	} else if errors.Is(err, upstream.ErrHandshake) {
+		result.Fault = pool.FaultHandshake
+	}
+	return result
+}
+
+var (
+	errClientLeft = errors.New("the client went away")
+	errInterims   = errors.New("the endpoint sent too many interim responses")
+	errSwitched   = errors.New("the endpoint switched to a protocol that was not asked for")
+)
+
+// roundTrip sends the request over r.conn and reads the head of the response.
+func (r *Relay) roundTrip() (pool.Result, error) {
+	c, u, v := r.Client, r.conn, r.Visit
+
+	// Send a stored body with its head. Any other streams beside this goroutine, and its end starts the clock for the response.
+	r.BuildRequest(&r.head)
+	u.WriteBy(v.Begun.Add(v.Pool.Stall()))
+	if r.stored || v.ByClient {
+		u.ReadBy(v.Pool.HeadDue(v.Begun, v.Due))
+	}
+	body, _ := r.Stored()
+	if err := u.Send(&r.head, body, c.Trailers(), r.stored); err != nil {
+		return pool.Result{Fault: pool.FaultReset, Sent: true, Error: err.Error()}, err
+	}
+	if !r.stored {
+		if c.Continue() != nil {
+			return r.failed(errClientLeft)
+		}
+		r.touched, r.upload = true, &upload{done: make(chan struct{})}
+		go r.runUpload(r.upload, u)
+	}
+
+	// Wait for the response. Interim ones go to the client, except 100 Continue.
+	for range maxInterim {
+		c.WaitFor(&u.Conn)
+		h, err := u.ReadHead()
+		r.Response = h
+		switch {
+		case !c.Waited():
+			return r.failed(errClientLeft)
+		case err != nil:
+			return r.failed(err)
+		case h.Status == http.StatusContinue:
+			continue
+		case h.Status == http.StatusSwitchingProtocols:
+			asked, _ := c.Head.Get(http1.Upgrade)
+			if got, _ := h.Lookup("upgrade"); !c.Upgrade || !bytes.EqualFold(asked, got) {
+				return r.failed(errSwitched)
+			}
+		case h.Status < 200:
+			if c.Interim(r.copyHead(&transform.Fields{}, false)) != nil {
+				return r.failed(errClientLeft)
+			}
+			continue
+		case r.Request.Method() == "HEAD" && r.SentMethod() != "HEAD":
+			u.SkipBody()
+		}
+		result := pool.Result{Status: h.Status, Sent: true}
+		if u.HTTP2() {
+			result.Code = pool.HeadCode(h, u.Body.Left() != 0)
+		}
+		if up := r.upload; up != nil {
+			if v.MayRetry(result.Code) {
+				up.await(lastPiece)
+			}
+			if up.clock.Swap(clockOfResponse) == clockOfUpload {
+				<-up.done // it may be setting the deadline just now
+			}
+			if result.Code == grpc.Awaited {
+				c.AllowSilence()
+			}
+		}
+		return result, nil
+	}
+	return r.failed(errInterims)
+}
+
+// failed ends an attempt that got no response, and says whose fault that is.
+func (r *Relay) failed(err error) (pool.Result, error) {
+	result := pool.Result{Fault: pool.FaultReset, Sent: true, Error: err.Error()}
+	switch _, malformed := errors.AsType[http1.Fault](err); {
+	case malformed, err == errInterims, err == errSwitched:
+		result.Fault = pool.FaultProtocol
+	case errors.Is(err, os.ErrDeadlineExceeded):
+		result.Fault = pool.FaultTimeout
+	case errors.Is(err, upstream.ErrNotActedOn):
+		result.Sent = false
+	case errors.Is(err, upstream.ErrTooLong):
+		result.Fault, result.Sent, result.Client = pool.FaultClient, false, verdict.Verdict{Reason: verdict.TooLarge, Status: 431, Detail: err.Error()}
+	case errors.Is(err, conn.ErrAborted), err == errClientLeft:
+		result.Fault = pool.FaultClient
+	case errors.Is(err, io.EOF):
+		result.Error = pool.FaultReset.String()
+	}
+	if r.upload != nil && !result.Sent { // the body may be needed once more
+		r.upload.await(lastPiece)
+	}
+	if v := r.stopUpload(); v.Refuses() {
+		result.Fault, result.Client, result.Error = pool.FaultClient, v, v.EndedBy()
+	}
+	return result, err
+}
+
+// copyHead starts the client's head from the endpoint's, without hop-by-hop fields and those that dropped removes.
+func (r *Relay) copyHead(dropped *transform.Fields, trailers bool) *http1.Head {
+	h, from := &r.head, r.Response
+	h.BeginResponse(from.Status, http1.View(from.Reason()))
+	for i := range from.Fields {
+		if f := &from.Fields[i]; (!f.Hop || trailers && f.Known == http1.Trailer) && f.Known != http1.ContentLength && !dropped.Drops(from.Name(i)) {
+			h.AddFrom(from, i)
+		}
+	}
+	return h
+}
+
+// Discard drops the response of the last attempt, if there is one.
+func (r *Relay) Discard() { r.release(true) }
+
+// Abort ends the last attempt, in whatever state a panic has left it.
+func (r *Relay) Abort() { r.release(false) }
+
+// release gives up the endpoint's connection, and whatever still uses it.
+func (r *Relay) release(reuse bool) {
+	if r.upload != nil {
+		r.stopUpload()
+	}
+	if r.feed != nil {
+		r.feed.End()
+	}
+	if r.conn != nil {
+		r.conn.Release(reuse && !r.spoiled)
+	}
+	r.conn, r.Response, r.feed = nil, nil, nil
+}
+
+// upload is a request body that streams beside the wait for the response, since an endpoint may answer before it has read
+// everything. It owns the client's reader and Relay.kept until done is closed.
+type upload struct {
+	done    chan struct{}
+	allRead atomic.Bool   // only the last write is left
+	clock   atomic.Uint32 // which side has set the deadline for reading the response; 0: neither
+
+	// Valid after done.
+	wrong verdict.Verdict // what the client did wrong
+	sent  bool            // to its end
+	kept  bool            // all of it is in Relay.kept after all
+}
+
+const (
+	clockOfUpload = 1 + iota
+	clockOfResponse
+)
+
+// await waits for the end of the upload for at most d, and reports whether it came.
+func (u *upload) await(d time.Duration) bool {
+	select {
+	case <-u.done:
+		return true
+	default:
+		if d == 0 {
+			return false
+		}
+	}
+	select {
+	case <-u.done:
+		return true
+	case <-time.After(d):
+		return false
+	}
+}
+
+// runUpload copies the request body to the endpoint. It keeps a short chunked body for a retry. For that it even reads on when an
+// HTTP/2 stream takes no more, as the endpoint may have refused the stream unseen.
+func (r *Relay) runUpload(up *upload, to *upstream.Conn) {
+	defer close(up.done)
+	defer func() {
+		if p := recover(); p != nil {
+			r.Tunnels.OnPanic("upload", p)
+			to.Abort()
+		}
+	}()
+	c, p := r.Client, r.Visit.Pool
+	unwanted := func() bool { return c.ReadAborted() || c.Gone() }
+	var failed, err error // of writing, and of reading
+	keeping := c.Chunked()
+	for piece := r.kept; err == nil; {
+		for len(piece) > 0 && failed == nil {
+			n := r.Upload.Next(len(piece), nil, unwanted)
+			if n == 0 {
+				failed = conn.ErrAborted
+				break
+			}
+			to.WriteBy(mono.Now().Add(p.Stall()))
+			failed, piece = to.Write(piece[:n]), piece[n:]
+		}
+		if failed != nil && !(keeping && to.HTTP2()) {
+			break
+		}
+		piece, err = c.Next()
+		r.Bill.RequestPiece(piece)
+		if keeping = keeping && len(r.kept)+len(piece) <= SmallBody; keeping {
+			r.kept = append(r.kept, piece...)
+		}
+		up.allRead.Store(c.Done())
+	}
+	if err != nil && err != io.EOF {
+		up.wrong = c.Fault(err)
+		to.Abort()
+		return
+	}
+	if failed == nil {
+		to.WriteBy(mono.Now().Add(p.Stall()))
+		failed = to.End(c.Trailers())
+	}
+	up.sent, up.kept = failed == nil, keeping && c.Done()
+
+	// The time for the response runs from now, unless it has begun already.
+	now, due := mono.Now(), mono.Time(0)
+	if t := r.route.Conf.Timeout; t > 0 {
+		due = now.Add(t)
+	}
+	if v := r.Visit; v.ByClient && (due == 0 || v.Due < due) {
+		due = v.Due
+	}
+	due = p.HeadDue(now, due)
+	if !up.sent {
+		due = now.Add(lastWords)
+	}
+	if due != 0 && up.clock.CompareAndSwap(0, clockOfUpload) {
+		to.HastenRead(due)
+	}
+}
+
+// stopUpload ends the upload, if there is one, and returns what the client did wrong.
+func (r *Relay) stopUpload() verdict.Verdict {
+	up := r.upload
+	if up == nil {
+		return verdict.Verdict{}
+	}
+	if !up.await(0) {
+		r.Client.AbortRead()
+		r.conn.Close() //nolint:errcheck // it only ends a blocked write
+		<-up.done
+		r.Client.ResumeRead()
+		r.spoiled = true
+		if up.wrong.Reason == verdict.ClientGone { // that was the abort
+			up.wrong = verdict.Verdict{}
+		}
+	}
+	r.upload = nil
+	r.body, r.stored = r.kept, up.kept
+	r.spoiled = r.spoiled || !up.sent
+	if !r.Client.Done() {
+		r.Client.CloseAfter()
+	}
+	return up.wrong
+}

@@ -1,0 +1,446 @@
+package relay
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"io"
+	"net/http"
+	"os"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"weir/gateway/client"
+	"weir/gateway/conn"
+	"weir/gateway/load"
+	"weir/gateway/recode"
+	"weir/gateway/transform"
+	"weir/gateway/tunnel"
+	"weir/gateway/verdict"
+	"weir/internal/http1"
+	"weir/internal/mono"
+)
+
+// readOnTime is how long the rest of a response may take that is read only for its cost.
+const readOnTime = 5 * time.Second
+
+// ChangeResponse reads and changes the JSON of the last attempt's response, before any of it is sent. A response that can't be
+// changed is discarded, and still billed: the endpoint has done the work.
+func (r *Relay) ChangeResponse() verdict.Verdict {
+	coder := r.recoder()
+	coder.BeginResponse()
+	if r.conn.Body.Done() {
+		return verdict.Verdict{}
+	}
+	r.Bill.Begin(r.Response.Status, r.Response)
+	concerned, v := r.route.Recode.Response.Concerns(r.Response, r.conn.Body.Left())
+	var refused []byte // the piece that the coder had no room for
+	for concerned && !coder.Whole && !v.Refuses() {
+		piece, err := r.awaitPiece()
+		switch {
+		case err == nil:
+			if v = coder.Take(piece); v.Refuses() {
+				refused = piece
+			}
+		case err == io.EOF:
+			coder.Whole, v = true, coder.ChangeResponse(coder.Plain, r.Request)
+		case err == errClientLeft, err == conn.ErrAborted:
+			v = verdict.Gone
+		case errors.Is(err, os.ErrDeadlineExceeded):
+			v = verdict.Verdict{Reason: verdict.UpstreamTimeout, Detail: "the endpoint did not finish its response in time"}
+		default:
+			v = verdict.Verdict{Reason: verdict.UpstreamError, Detail: "the endpoint did not finish its response"}
+		}
+	}
+	if v.Refuses() {
+		if v.Reason != verdict.ClientGone {
+			r.Failure = "upstream: " + v.Detail
+		}
+		r.Bill.Keep(coder.Plain)
+		r.Bill.Keep(refused)
+		r.Bill.Correct(0, v.Reason != verdict.UpstreamTimeout && r.readOn())
+		r.Discard()
+	}
+	return v
+}
+
+// Deliver sends the last attempt's response to the client, to its last byte.
+func (r *Relay) Deliver() {
+	from, body := r.Response, &r.conn.Body
+	r.Status, r.Code = from.Status, r.Visit.Result.Code
+	r.Bill.Begin(r.Status, from)
+	if r.Status == http.StatusSwitchingProtocols {
+		r.tunnel()
+		return
+	}
+	if up := r.upload; up != nil {
+		if up.await(0) || up.allRead.Load() && up.await(lastPiece) {
+			r.stopUpload()
+		} else {
+			r.Client.CloseAfter() // the rest of the body would be taken for the next request
+		}
+	}
+
+	// The head. Without a Date it gets ours (RFC 9110, section 6.6.1).
+	trailed := len(body.Trailers.Fields) > 0 // known only if ChangeResponse has read the body
+	h := r.copyHead(&r.Route.Response, (body.Left() < 0 || trailed) && r.Client.Head.Minor == 1)
+	h.Length = from.Length
+	if from.First(http1.Date) < 0 {
+		AddDate(h)
+	}
+
+	// A body that is in memory already.
+	var whole []byte
+	held := body.Here()
+	if r.coder != nil && r.coder.Whole {
+		whole = r.coder.Plain
+		recode.DropOutdated(&body.Trailers)
+		if !trailed {
+			h.Length = int64(len(whole))
+		}
+	} else if held {
+		whole, _ = body.Next()
+	}
+	if held {
+		r.Bill.Piece(whole, int64(len(whole)))
+		if r.Cache.Filling {
+			r.Cache.Fill(whole)
+		}
+	}
+	if r.route.Recode != nil {
+		whole = r.recoder().Prepare(h, from, whole, held, !trailed, r.Request)
+	}
+	if r.Cache.Route != nil {
+		r.Cache.AddForwarded(h)
+	}
+	r.Route.AddVia(h, r.conn.HTTP2(), from.Minor)
+	r.AddFields(h)
+	if held {
+		r.arrived()
+		r.sendWhole(whole, &body.Trailers, r.Visit.HeadAt)
+		return
+	}
+	r.sendStream()
+}
+
+// sendStream sends r.head, and then the response body piece by piece, each as it comes.
+func (r *Relay) sendStream() {
+	body := &r.conn.Body
+	if body.Left() < 0 && tunnel.IsEventStream(r.Response) {
+		r.feed = r.Tunnels.StartFeed(r.place(), &r.conn.Conn, &r.route.Metrics.EventStreams, r.Visit.HeadAt, r.route.Conf.Stream.MaxLifetime)
+	}
+	r.Client.Begin(&r.head)
+	for {
+		piece, err := body.NextHere()
+		if err == http1.ErrMore {
+			if r.coder.Encoding() && !r.write(r.coder.Flush()) || !r.sent(r.Client.Flush()) {
+				return
+			}
+			piece, err = r.awaitPiece()
+		}
+		if r.feed != nil {
+			r.MessagesOut += r.feed.Count(piece)
+			r.Ended = r.feed.Ended(err)
+		}
+		switch {
+		case err == io.EOF:
+			r.arrived()
+			r.finish(&body.Trailers)
+			return
+		case r.Ended != tunnel.NotEnded: // to the client it looks like the endpoint's own end
+			r.Client.CloseAfter()
+			r.finish(&noTrailers)
+			return
+		case err != nil:
+			r.cut(err, err == errClientLeft)
+			return
+		}
+		r.Visit.CallPiece()
+		r.Bill.Piece(piece, r.BytesOut+int64(len(piece)))
+		if r.Cache.Filling {
+			r.Cache.Fill(piece)
+		}
+		if r.coder.Encoding() {
+			piece = r.coder.Encode(piece)
+		}
+		if !r.write(piece) {
+			return
+		}
+	}
+}
+
+// DeliverStored sends the cache's response. It refuses one whose JSON can't be changed as the route says.
+func (r *Relay) DeliverStored() (v verdict.Verdict) {
+	a, h := &r.Cache.Answer, &r.head
+	body := a.Body
+	if len(body) > http1.LargeBuffer {
+		a.Lend()
+		defer a.Return()
+	}
+	h.BeginResponse(a.Status, http.StatusText(a.Status))
+	h.EndLines(append(h.Buf, a.Head...))
+	h.Length = a.Length
+	if len(a.Head) == 0 {
+		AddDate(h)
+	}
+	if re := r.route.Recode; re != nil {
+		concerned := false
+		r.recoder().BeginResponse()
+		if re.ChangesResponse() && len(body) > 0 {
+			concerned, v = re.Response.Concerns(h, a.Length)
+		}
+		if concerned {
+			v = r.coder.ChangeResponse(body, r.Request)
+		}
+		if v.Refuses() {
+			r.Failure = "cache: " + v.Detail
+			return v
+		}
+		body = r.coder.Prepare(h, h, body, true, true, r.Request)
+	}
+	h.EndLines(a.AppendFields(h.Buf))
+	r.Route.AddVia(h, false, 1)
+	r.AddFields(h)
+	r.Status = a.Status
+	r.Bill.Begin(a.Status, r.Cache)
+	r.Bill.Keep(a.Body)
+	r.sendWhole(body, &noTrailers, mono.Now())
+	return v
+}
+
+var noTrailers http1.Head
+
+// AddFields adds the fields of the limits and of the route to a response.
+func (r *Relay) AddFields(h *http1.Head) {
+	r.AddLimits(h)
+	r.Route.Response.AddTo(h, r.Request)
+	if r.Route.CORS != nil {
+		r.Route.CORS.AddFields(h, r.Request)
+	}
+}
+
+// AddLimits adds the RateLimit fields. Under load they may be left to the requests that are limited.
+func (r *Relay) AddLimits(h *http1.Head) {
+	if r.Visit.Degraded&load.LimitFields == 0 || r.Reason == verdict.Limited {
+		r.Bill.AddFields(h)
+	}
+}
+
+// arrived tells the cache and the pool that the endpoint's response is complete.
+func (r *Relay) arrived() {
+	if r.Cache.Filling {
+		r.Cache.Commit()
+	}
+	r.Visit.CallEnd(&r.conn.Body.Trailers)
+	r.Code = r.Visit.Result.Code
+}
+
+// sendWhole sends r.head with a body that is in memory.
+func (r *Relay) sendWhole(body []byte, trailers *http1.Head, now mono.Time) {
+	sized := r.head.Length >= 0 || len(body)+len(trailers.Fields) == 0
+	if sized && len(body) <= http1.LargeBuffer && !r.coder.Encoding() && !r.Download.Paced() {
+		// The usual case: one write. The endpoint has done its part, however long the client takes for that.
+		r.Bill.End(int64(len(body)))
+		if r.conn != nil {
+			r.small = append(r.small[:0], body...)
+			body = r.small
+			r.release(true)
+			r.Visit.Release(now)
+		}
+		if r.sent(r.Client.Respond(&r.head, body, now)) {
+			r.BytesOut = int64(len(body))
+		}
+		return
+	}
+	r.Client.Begin(&r.head)
+	for piece := range slices.Chunk(body, http1.LargeBuffer) {
+		if r.coder.Encoding() {
+			piece = r.coder.Encode(piece)
+		} else if n := r.BytesOut + int64(len(piece)); n == int64(len(body)) {
+			r.Bill.End(n)
+		}
+		if !r.write(piece) {
+			return
+		}
+	}
+	r.finish(trailers)
+}
+
+// write passes a piece to the client as fast as shaping allows. It reports false if the client is lost.
+func (r *Relay) write(p []byte) bool {
+	r.BytesOut += int64(len(p))
+	if !r.Download.Paced() {
+		return r.sent(r.Client.Write(p))
+	}
+	var err error
+	flush := func() bool {
+		err = r.Client.Flush()
+		return err == nil
+	}
+	for len(p) > 0 && err == nil {
+		if n := r.Download.Next(len(p), flush, r.Gone); n > 0 {
+			err, p = r.Client.Write(p[:n]), p[n:]
+		} else if err == nil {
+			err = errClientLeft
+		}
+	}
+	return r.sent(err)
+}
+
+// finish ends a streamed response. The bill comes first: the client's next request must find the limits as this one leaves them.
+func (r *Relay) finish(trailers *http1.Head) {
+	if r.coder.Encoding() {
+		recode.DropOutdated(trailers)
+		if !r.write(r.coder.Finish()) {
+			return
+		}
+	}
+	r.Bill.End(r.BytesOut)
+	if r.sent(r.Client.End(trailers)) {
+		r.release(true)
+	}
+}
+
+// sent takes the result of a write to the client, and cuts the exchange if it failed.
+func (r *Relay) sent(err error) bool {
+	if err != nil {
+		r.cut(err, true)
+	}
+	return err == nil
+}
+
+// cut ends a response that can't be completed, and notes who is to blame.
+func (r *Relay) cut(err error, byClient bool) {
+	r.Bill.Correct(r.BytesOut, byClient && r.readOn())
+	switch wrong := r.stopUpload(); {
+	case wrong.Refuses() && (err == errClientLeft || errors.Is(err, conn.ErrAborted)): // the request body broke off first
+		r.Reason, r.Failure = wrong.Reason, wrong.EndedBy()
+	case err == client.ErrSilent, err == client.ErrTooSlow:
+		r.Reason, r.Failure = verdict.RequestTimeout, "gateway: "+err.Error()
+	case byClient && r.Server.Cutting():
+		r.Reason, r.Failure = verdict.ClientGone, "gateway: shutdown_timeout is over"
+	case byClient:
+		r.Reason, r.Failure = verdict.ClientGone, "client: "+err.Error()
+	default:
+		r.Visit.CallCut(err)
+		r.Reason, r.Failure = verdict.UpstreamError, "upstream: "+err.Error()
+		if errors.Is(err, os.ErrDeadlineExceeded) {
+			r.Reason = verdict.UpstreamTimeout
+		}
+	}
+	r.Client.Cut()
+	r.release(false)
+}
+
+// readOn reads the rest of a response if its JSON holds its cost, or leaving early would be a way to pay less. It reports whether
+// the end came.
+func (r *Relay) readOn() bool {
+	if r.conn == nil || !r.Bill.Keeping() {
+		return false
+	}
+	r.conn.ReadBy(mono.Now().Add(readOnTime))
+	for {
+		if piece, err := r.conn.Body.Next(); err != nil || !r.Bill.Keep(piece) {
+			return err == io.EOF
+		}
+	}
+}
+
+// awaitPiece waits for the next piece of the response body, within the timeouts of route and pool.
+func (r *Relay) awaitPiece() ([]byte, error) {
+	v, due := r.Visit, mono.Time(0)
+	within := func(d time.Duration, since mono.Time) {
+		if d > 0 && (due == 0 || since.Add(d) < due) {
+			due = since.Add(d)
+		}
+	}
+	stream, timeout := &r.route.Conf.Stream, &v.Pool.Conf.Timeout
+	within(*cmp.Or(stream.IdleTimeout, &timeout.Idle), mono.Now())
+	within(timeout.Total, v.Begun.Add(r.Download.Waited)) // the shaper's waits are not the endpoint's
+	if r.feed != nil {
+		r.feed.ReadBy(due)
+	} else {
+		if r.conn.Body.Left() < 0 {
+			within(stream.MaxLifetime, v.HeadAt)
+		}
+		r.conn.ReadBy(due)
+	}
+	if !r.Bill.Keeping() { // such a response is read on even if the client leaves
+		r.Client.WaitFor(&r.conn.Conn)
+	}
+	piece, err := r.conn.Body.Next()
+	if !r.Client.Waited() {
+		r.spoiled = true
+		return nil, errClientLeft
+	}
+	return piece, err
+}
+
+// SlowReader frees the seat of a response that only waits for its client. It is the client's OnSlowReader.
+func (r *Relay) SlowReader(now mono.Time) {
+	if r.conn != nil {
+		r.Visit.BecomeTunnel(now)
+	}
+}
+
+func (r *Relay) place() tunnel.Place {
+	return tunnel.Place{Listener: r.Client.Listener.Name, Route: r.route.Conf.Name}
+}
+
+// tunnel sends the 101, and then relays bytes both ways until the tunnel ends.
+func (r *Relay) tunnel() {
+	c, v, stream := r.Client, r.Visit, &r.route.Conf.Stream
+	v.BecomeTunnel(v.HeadAt)
+	near, early, err := c.Switch(r.copyHead(&transform.Fields{}, false))
+	if !r.sent(err) {
+		return
+	}
+	protocol, _ := c.Head.Get(http1.Upgrade)
+	o := tunnel.Options{Place: r.place(), Client: near, Endpoint: &r.conn.Conn, FromClient: early, FromEndpoint: bytes.Clone(r.conn.Buffered()),
+		Upload: &r.Upload, Download: &r.Download, Stats: &r.route.Metrics.Tunnels, WebSocket: http1.EqualFold(protocol, "websocket"), KillClient: c.Kill,
+		Began: v.Begun, Idle: *cmp.Or(stream.IdleTimeout, &c.Listener.Limits.IdleTimeout), Lifetime: stream.MaxLifetime}
+	if total := v.Pool.Conf.Timeout.Total; total > 0 && (o.Lifetime == 0 || total < o.Lifetime) {
+		o.Lifetime = total
+	}
+	if o.WebSocket && r.Bill.BeginWebSocket() {
+		var billedIn, billedOut int64
+		o.OnMessages = func(in, out int64, now mono.Time) {
+			r.Bill.Messages(in-billedIn, out-billedOut, now)
+			billedIn, billedOut = in, out
+		}
+	}
+
+	// A tunnel may live for days, so it lets go of its buffers unless the bill still needs the heads.
+	r.head, r.kept, r.small = http1.Head{}, nil, nil
+	if !r.Bill.WantsResponse() {
+		r.Request.Detach()
+		c.ReleaseBuffer()
+		r.conn.Shrink()
+	}
+	r.Result = r.Tunnels.Run(o)
+	if o.OnMessages != nil {
+		o.OnMessages(r.MessagesIn, r.MessagesOut, mono.Now())
+	}
+	r.Bill.Correct(r.BytesOut, true)
+	r.release(false)
+}
+
+type dateText struct {
+	second int64
+	text   [29]byte
+}
+
+var date atomic.Pointer[dateText]
+
+// AddDate adds a Date field. The time is formatted once a second.
+func AddDate(h *http1.Head) {
+	t := time.Now()
+	d := date.Load()
+	if d == nil || d.second != t.Unix() {
+		d = &dateText{second: t.Unix()}
+		t.UTC().AppendFormat(d.text[:0], http.TimeFormat)
+		date.Store(d)
+	}
+	h.Add("Date", http1.View(d.text[:]))
+}

@@ -1,0 +1,233 @@
+package request
+
+import (
+	"bytes"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+
+	"weir/gateway/route"
+	"weir/gateway/verdict"
+	"weir/internal/http1"
+	"weir/internal/mono"
+	"weir/telemetry"
+	"weir/tls"
+)
+
+// MaxHops is how many gateways may be chained. A request that has passed that many is in a loop.
+const MaxHops = 9
+
+// Identify finds out who the client is, and gives the request its id and trace. The head may be empty.
+func (r *Request) Identify() {
+	r.Client, r.HTTPS = r.Conn.Remote.Addr().Unmap(), r.Conn.Secure || r.Conn.Offloaded
+	if r.Trusted = r.Rules.isTrusted(r.Client); r.Trusted {
+		// X-Forwarded-For and X-Forwarded-Proto count, and Forwarded where they are missing.
+		var room [4]string
+		client, proto := r.Rules.forwardedClient(r.Client, r.appendValues(room[:0], http1.Forwarded))
+		if list := r.appendValues(room[:0], http1.XForwardedFor); len(list) > 0 {
+			client = r.Rules.clientAddr(r.Client, list)
+		}
+		r.Client = client
+		if v, ok := r.Known(http1.XForwardedProto); ok {
+			proto, _, _ = strings.Cut(v, ",")
+		}
+		switch strings.ToLower(strings.TrimSpace(proto)) {
+		case "https", "wss":
+			r.HTTPS = true
+		case "http", "ws":
+			r.HTTPS = false
+		}
+		if id, _ := r.Known(http1.XRequestID); len(id) <= len(r.id) && plainID(id) {
+			r.idLen = copy(r.id[:], id)
+		}
+	}
+	if r.idLen == 0 {
+		r.idLen = len(telemetry.AppendRequestID(r.id[:0]))
+	}
+	if v, ok := r.Known(http1.Traceparent); ok {
+		r.TraceID, _, r.TraceFlags, r.Traced = telemetry.ParseTraceparent(v)
+	}
+	if !r.Traced {
+		r.TraceID = telemetry.NewTraceID()
+	}
+	if v, _ := r.Head.Get(http1.WeirHops); len(v) == 1 && v[0]-'0' <= MaxHops {
+		r.Hops = v[0] - '0'
+	}
+}
+
+func (r *Request) appendValues(dst []string, name http1.Known) []string {
+	for i := range r.Head.Fields {
+		if r.Head.Fields[i].Known == name {
+			dst = append(dst, http1.View(r.Head.Value(i)))
+		}
+	}
+	return dst
+}
+
+func plainID(s string) bool {
+	for i := 0; i < len(s); i++ {
+		if c := s[i]; c <= ' ' || c >= 0x7f || strings.IndexByte("\"\\;,", c) >= 0 {
+			return false
+		}
+	}
+	return s != ""
+}
+
+// ReadTarget checks method and Host, splits the request target (RFC 9112, section 3.2) and normalises the path.
+func (r *Request) ReadTarget() verdict.Verdict {
+	target, method := r.Head.Target(), r.Method()
+	if method == "CONNECT" || method == "TRACE" {
+		return verdict.Verdict{Reason: verdict.BadRequest, Status: 405, Detail: method + " is not served"}
+	}
+	if miscased(method) {
+		return verdict.Bad("methods are case-sensitive: write them in capitals")
+	}
+	authority, hasHost := r.Head.Get(http1.Host)
+	if hasHost && !r.SetHost(authority) {
+		return verdict.Bad(http1.BadHost.Error())
+	}
+	if string(target) == "*" && method == "OPTIONS" {
+		r.path, r.NormalPath, r.SentPath = "*", "*", "*"
+		return verdict.Verdict{}
+	}
+	if target[0] != '/' { // absolute form
+		scheme, rest, _ := bytes.Cut(target, []byte("://"))
+		if len(rest) == 0 || !http1.EqualFold(scheme, "http") && !http1.EqualFold(scheme, "https") {
+			return verdict.Bad("the request target is neither a path nor a http URL")
+		}
+		authority, target = rest, []byte("/")
+		if i := bytes.IndexAny(rest, "/?"); i >= 0 {
+			authority, target = rest[:i], append(target, bytes.TrimPrefix(rest[i:], target)...)
+		}
+		if !hasHost && !r.SetHost(authority) {
+			return verdict.Bad(http1.BadHost.Error())
+		}
+		if !strings.EqualFold(r.Authority, http1.View(authority)) {
+			return verdict.Bad("the request target names another host than Host")
+		}
+	}
+	if err := r.SetTarget(target); err != nil {
+		return verdict.Bad(err.Error())
+	}
+	return verdict.Verdict{}
+}
+
+// SetTarget sets the paths and the query from a target in origin form. SetHost comes first, if at all.
+func (r *Request) SetTarget(target []byte) error {
+	if i := bytes.IndexByte(target, '?'); i >= 0 {
+		target, r.RawQuery, r.HasQuery = target[:i], http1.View(target[i+1:]), true
+	}
+	if r.rewritten == nil {
+		r.rewritten = make([]byte, 0, 256)
+	}
+	p, err := route.Normalize(r.rewritten[len(r.rewritten):], target)
+	if err != nil {
+		return err
+	}
+	if r.path, r.NormalPath, r.SentPath = http1.View(p), http1.View(p), http1.View(p); !bytes.Equal(p, target) {
+		r.SentPath = http1.View(route.ResolveDots(p[len(p):], target)) // p is a copy, with room behind it
+	}
+	return nil
+}
+
+// SetHost sets Authority and Host, and reports whether the authority is well-formed.
+func (r *Request) SetHost(authority []byte) bool {
+	host, ok := splitHost(authority)
+	if !ok {
+		return false
+	}
+	if n := len(host) - 1; n > 0 && host[n] == '.' {
+		host = host[:n]
+	}
+	r.Authority, r.host, r.rewritten = http1.View(authority), http1.View(host), r.rewritten[:0]
+	for i, c := range host {
+		if 'A' <= c && c <= 'Z' {
+			if len(r.rewritten) == 0 {
+				r.rewritten = append(slices.Grow(r.rewritten, 256), host...)
+				r.host = http1.View(r.rewritten)
+			}
+			r.rewritten[i] = c | 0x20
+		}
+	}
+	return true
+}
+
+// splitHost checks an authority (RFC 3986, section 3.2, without user info) and returns it without its port.
+func splitHost(b []byte) (host []byte, ok bool) {
+	if len(b) == 0 || len(b) > 255+6 {
+		return nil, false
+	}
+	host, port := b, []byte(nil)
+	if b[0] == '[' {
+		i := bytes.IndexByte(b, ']')
+		if i < 0 {
+			return nil, false
+		}
+		a, err := netip.ParseAddr(string(b[1:i]))
+		if err != nil || !a.Is6() || a.Zone() != "" {
+			return nil, false
+		}
+		host, port = b[:i+1], b[i+1:]
+	} else {
+		if i := bytes.IndexByte(b, ':'); i >= 0 {
+			host, port = b[:i], b[i:]
+		}
+		if !http1.HostName(host) {
+			return nil, false
+		}
+	}
+	if len(port) == 0 {
+		return host, true
+	}
+	n, err := strconv.ParseUint(string(port[1:]), 10, 16)
+	return host, port[0] == ':' && (len(port) == 1 || err == nil && n > 0)
+}
+
+// Match returns the first rule of t that matches, or -1, and whether the path has an encoded slash. It sets what Path returns.
+// For a CORS preflight, announced is the method of the request to come; otherwise it is "".
+func (r *Request) Match(t *route.Table, announced string) (rule int, slashed bool) {
+	r.announced, r.path = announced, r.NormalPath
+	if strings.IndexByte(r.path, '%') >= 0 {
+		if slashed = strings.Contains(r.path, route.EncodedSlash); !r.Rules.keepEscapes {
+			r.path = route.Fold(r.path)
+		}
+	}
+	if rule = t.Match(r); slashed {
+		// The endpoint may read %2F as a slash. A route that matches only that reading gets the request, or /admin%2Fusers would
+		// bypass the limits of /admin/*.
+		kept, decoded := r.path, route.DecodeSlashes(r.path)
+		r.path = decoded
+		other := t.Match(r)
+		if r.path = kept; other >= 0 && !t.Matches(other, r) {
+			rule = other
+		}
+		r.path = decoded
+	}
+	r.announced = ""
+	return rule, slashed
+}
+
+// AnnouncedFields returns the names, in lower case, of the header fields that a preflight asks to send.
+func (r *Request) AnnouncedFields() []string {
+	list, _ := r.Header("access-control-request-headers")
+	return strings.FieldsFunc(strings.ToLower(list), func(c rune) bool { return c == ',' || c == ' ' || c == '\t' })
+}
+
+// Announces implements route.Preflight.
+func (r *Request) Announces(name string) bool {
+	return r.announced != "" && slices.Contains(r.AnnouncedFields(), name)
+}
+
+// Parse returns the request that an HTTP/1 head describes, as if it had come over conn. It is for requests that are only asked about.
+func Parse(rules *Rules, conn *tls.Conn, head string) (*Request, verdict.Verdict) {
+	r := &Request{Facts: Facts{Rules: rules, Head: new(http1.Head), Conn: conn, Peer: new(PeerText), Start: mono.Now(), Bodiless: true}}
+	r.Head.Reset()
+	if n, fault := r.Head.ParseRequest([]byte(head), http1.Limits{Bytes: len(head), Fields: 1 << 15}); n == 0 {
+		r.Head.Reset()
+		r.Identify()
+		return r, verdict.Bad(fault.Error())
+	}
+	r.Identify()
+	return r, r.ReadTarget()
+}

@@ -1,0 +1,237 @@
+package request
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"weir/config"
+	"weir/gateway/route"
+	"weir/internal/expr"
+	"weir/jwt"
+	"weir/limiter"
+	"weir/telemetry"
+)
+
+// Rules says how requests are read under one configuration: which proxies are believed, which dimensions there are, and which parts
+// of a request must be unambiguous because limits go by them. Compiling a configuration fills it; after that it is immutable.
+type Rules struct {
+	Env        *expr.Env // compiles expressions over the dimensions
+	Dimensions []Dimension
+	Key        int                // the dimension `key`
+	UsesTokens bool               // some dimension comes from a token
+	Tokens     *jwt.Verifier      // to be set by the caller if UsesTokens
+	Errors     *telemetry.Counter // expressions that could not be evaluated
+	Hasher     limiter.Hasher     // of dimension values
+
+	index       map[string]int // of Dimensions, by name
+	trusted     []netip.Prefix
+	tokenField  string
+	keepEscapes bool     // an expression looks for %40 or the like in the path, and would never find it decoded
+	guarded     []string // header fields whose look-alikes are not sent on
+	oddNames    bool     // some of them have characters other than letters, digits and -
+	single      []string // header fields of which only the first is sent on
+	params      []string // query parameters that limits go by
+	cookies     []string // cookies that limits go by
+}
+
+// maxDimensions lets a request remember its dimensions without a map.
+const maxDimensions = 64
+
+type source uint8
+
+const (
+	fromClientIP source = iota
+	fromIP              // the built-in ip: IPv6 by /64
+	fromHeader
+	fromCookie
+	fromQuery
+	fromCertCN
+	fromHost
+	fromPath
+	fromMethod
+	fromRoute
+	fromExpr
+	fromKey // the caller's name in a check
+	fromJWT
+)
+
+var sources = map[string]source{"client_ip": fromClientIP, "header": fromHeader, "cookie": fromCookie, "query": fromQuery, "cert": fromCertCN,
+	"host": fromHost, "path": fromPath, "method": fromMethod, "route": fromRoute, "expr": fromExpr, "jwt": fromJWT}
+
+// Dimension is a named property of a request.
+type Dimension struct {
+	Name   string
+	Secret bool // its values are never shown
+
+	from source
+	arg  string
+	prog *expr.Program
+	bits [2]int // fromClientIP: the prefix lengths that count, for IPv4 and IPv6
+	def  string
+}
+
+// NewRules compiles the dimensions and trusted proxies of c.
+func NewRules(c *config.Config, hasher limiter.Hasher, errs *telemetry.Counter) (s *Rules, err error) {
+	s = &Rules{Errors: errs, Hasher: hasher, index: map[string]int{}, trusted: c.Trusted(), tokenField: strings.ToLower(c.JWT.Header),
+		Dimensions: []Dimension{{Name: "ip", from: fromIP}, {Name: "host", from: fromHost}, {Name: "path", from: fromPath},
+			{Name: "method", from: fromMethod}, {Name: "route", from: fromRoute}}}
+	if !slices.ContainsFunc(c.Dimensions, func(d config.Dimension) bool { return d.Name == "key" }) {
+		s.Dimensions = append(s.Dimensions, Dimension{Name: "key", from: fromKey})
+	}
+	builtIn := len(s.Dimensions)
+	if builtIn+len(c.Dimensions) > maxDimensions {
+		return nil, fmt.Errorf("dimensions: %d are too many, %d can be defined", len(c.Dimensions), maxDimensions-builtIn)
+	}
+	for _, d := range c.Dimensions {
+		s.Dimensions = append(s.Dimensions, Dimension{Name: d.Name})
+	}
+	var names []string
+	for i, d := range s.Dimensions {
+		names, s.index[d.Name] = append(names, d.Name), i
+	}
+	if s.Env, err = expr.NewEnv(names); err != nil {
+		return nil, err
+	}
+	for i := range c.Dimensions {
+		d, err := s.NewDimension(&c.Dimensions[i])
+		if err != nil {
+			return nil, fmt.Errorf("dimension %s: %w", d.Name, err)
+		}
+		switch s.Dimensions[builtIn+i] = *d; d.from {
+		case fromHeader:
+			s.GuardHeader(d.arg)
+		case fromQuery:
+			s.GuardParam(d.arg, true)
+		case fromCookie:
+			s.cookies = append(s.cookies, d.arg)
+		case fromExpr:
+			s.Guard(d.prog.Reads())
+		case fromJWT:
+			s.UsesTokens = true
+			s.GuardHeader(s.tokenField)
+		}
+	}
+	s.Key, s.keepEscapes = s.index["key"], comparesEscapes(c)
+	return s, nil
+}
+
+// NewDimension compiles a dimension without adding it to s.
+func (s *Rules) NewDimension(c *config.Dimension) (d *Dimension, err error) {
+	kind, arg, _ := strings.Cut(c.From, ":")
+	d = &Dimension{Name: c.Name, Secret: c.Secret, from: sources[kind], arg: strings.TrimSpace(arg), def: c.Default}
+	switch d.from {
+	case fromClientIP:
+		d.bits = [2]int{32, 128}
+		if v4, v6, ok := config.ClientIPPrefix(d.arg); d.arg != "" && ok {
+			d.bits = [2]int{v4, v6}
+		}
+	case fromHeader:
+		d.arg = strings.ToLower(d.arg)
+	case fromExpr:
+		d.prog, err = s.Env.Compile(d.arg, expr.String)
+	}
+	return d, err
+}
+
+// Lookup returns the index of a dimension.
+func (s *Rules) Lookup(name string) (int, bool) {
+	i, ok := s.index[name]
+	return i, ok
+}
+
+// Index returns the index of a dimension that validation has seen, or -1 for "".
+func (s *Rules) Index(name string) int {
+	if i, ok := s.index[name]; ok {
+		return i
+	} else if name != "" {
+		panic("BUG: dimension " + name + " passed validation")
+	}
+	return -1
+}
+
+// Meaning describes where dimensions are read from. It is part of the identity of stored and shared state, so it must never change.
+func (s *Rules) Meaning(names ...string) string {
+	var b strings.Builder
+	for _, n := range names {
+		d := s.Dimensions[s.Index(n)]
+		fmt.Fprintf(&b, "%q=%d:%q:%q%v;", n, d.from, d.arg, d.def, d.bits)
+	}
+	return b.String()
+}
+
+// FromToken reports whether any of the dimensions depends on a token. Negative indices are skipped.
+func (s *Rules) FromToken(dims ...int) bool {
+	return slices.ContainsFunc(dims, func(i int) bool { return i >= 0 && s.ReadsToken(&s.Dimensions[i]) })
+}
+
+// ReadsToken is FromToken for a dimension that need not be one of s.
+func (s *Rules) ReadsToken(d *Dimension) bool {
+	return d.from == fromJWT || d.prog != nil && s.FromToken(d.prog.Uses()...)
+}
+
+// Guard guards the header fields and query parameters that an expression reads.
+func (s *Rules) Guard(r expr.Reads) {
+	for _, name := range r.Headers {
+		s.GuardHeader(name)
+	}
+	for _, name := range r.Query {
+		s.GuardParam(name, true)
+	}
+}
+
+// GuardParam notes that limits go by a query parameter: by its value, or only by its presence. See [Request.Ambiguity].
+func (s *Rules) GuardParam(name string, byValue bool) {
+	if !byValue {
+		name = presence + name
+	}
+	if !slices.Contains(s.params, name) {
+		s.params = append(s.params, name)
+	}
+}
+
+// repeatable are header fields that may be repeated: each adds to the first.
+var repeatable = []string{"cookie", "accept", "accept-charset", "accept-encoding", "accept-language", "cache-control", "connection", "content-encoding",
+	"content-language", "expect", "forwarded", "if-match", "if-none-match", "link", "pragma", "prefer", "sec-websocket-extensions",
+	"sec-websocket-protocol", "te", "trailer", "transfer-encoding", "upgrade", "via", "x-forwarded-for"}
+
+// GuardHeader notes that limits go by a header field, named in lower case. See [Request.Deceives].
+func (s *Rules) GuardHeader(name string) {
+	s.GuardName(name)
+	if !slices.Contains(repeatable, name) && !slices.Contains(s.single, name) {
+		s.single = append(s.single, name)
+	}
+}
+
+// GuardName notes a header field, named in lower case, that clients must not imitate.
+func (s *Rules) GuardName(name string) {
+	if !slices.Contains(s.guarded, name) {
+		s.guarded = append(s.guarded, name)
+		s.oddNames = s.oddNames || strings.ContainsFunc(name, func(c rune) bool { return !plainSign(byte(c)) })
+	}
+}
+
+// comparesEscapes reports whether an expression looks for an escaped reserved character, such as %40, in the path. It would never
+// find one in a folded path.
+func comparesEscapes(c *config.Config) (found bool) {
+	look := func(expressions ...string) {
+		for _, e := range expressions {
+			found = found || strings.Contains(e, "path") && route.Fold(e) != e
+		}
+	}
+	for i := range c.Dimensions {
+		look(c.Dimensions[i].From)
+	}
+	for i := range c.Routes {
+		look(c.Routes[i].Match.When, c.Routes[i].Priority.From)
+	}
+	for i := range c.Policies {
+		p := &c.Policies[i]
+		look(p.When, p.Cost, p.Settle)
+		for _, o := range p.Overrides {
+			look(o.When)
+		}
+	}
+	return found
+}

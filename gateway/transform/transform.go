@@ -1,0 +1,321 @@
+// Package transform writes the head that an endpoint gets, and the fields that a route adds to responses: rewrites, templates,
+// forwarding fields and CORS. Every head is written anew, so a client's framing never reaches an endpoint. It does no I/O.
+package transform
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"weir/config"
+	"weir/gateway/policy"
+	"weir/gateway/pool"
+	"weir/gateway/request"
+	"weir/internal/http1"
+	"weir/telemetry"
+)
+
+// Route is what one route changes in heads. It is immutable.
+type Route struct {
+	Request, Response Fields
+	Refusal           Fields // the part of Response that the gateway's refusals get
+	CORS              *CORS  // nil: none
+	Redirect          Template
+	Dimensions        []int // that its templates read
+	QueryDimensions   []int // those of them that go into the query
+
+	conf *config.Route
+	rewrite
+	unwanted [len(ours)]bool // Request sets or removes it
+}
+
+// The fields that the gateway vouches for.
+const (
+	forwardedFor = iota
+	forwardedProto
+	forwardedHost
+	requestID
+	traceparent
+	hops
+)
+
+var ours = [...]string{"x-forwarded-for", "x-forwarded-proto", "x-forwarded-host", "x-request-id", "traceparent", "weir-hops"}
+
+// refusalsOwn begin the names of the fields that would make a refusal untrue or cacheable.
+var refusalsOwn = []string{"cache-control", "cdn-cache-control", "surrogate-control", "content-", "retry-after", "ratelimit", "x-ratelimit-",
+	"weir-reason", "grpc-status", "grpc-message"}
+
+// Compile compiles what a route changes, and has rules guard the request fields that it sets.
+func Compile(c *config.Route, rules *request.Rules) (t *Route, err error) {
+	t = &Route{conf: c, rewrite: rewrite{strip: c.Rewrite.StripPrefix, prefix: c.Rewrite.Prefix, to: c.Rewrite.To}}
+	template := func(s string) Template {
+		return NewTemplate(s, func(name string) int {
+			t.Dimensions = append(t.Dimensions, rules.Index(name))
+			return rules.Index(name)
+		})
+	}
+	if c.Rewrite.Regex != "" {
+		if t.regex, err = regexp.Compile(c.Rewrite.Regex); err != nil {
+			return nil, err
+		}
+	}
+	q := &c.Rewrite.Query
+	t.dropParams = slices.Clone(q.Remove)
+	for i, v := range slices.Concat(q.Set, q.Add) {
+		t.addParams = append(t.addParams, field{string(appendQueryEscaped(nil, v.Name)), template(v.Value)})
+		if i < len(q.Set) {
+			t.dropParams = append(t.dropParams, v.Name)
+		}
+	}
+	t.QueryDimensions = slices.Clone(t.Dimensions)
+	if c.Redirect != nil {
+		t.Redirect = template(c.Redirect.To)
+	}
+
+	fields := func(c *config.Transform) (f Fields) {
+		for _, name := range c.Remove {
+			f.Drop = append(f.Drop, strings.ToLower(name))
+		}
+		for i, h := range slices.Concat(c.Set, c.Add) {
+			f.add = append(f.add, field{h.Name, template(h.Value)})
+			if i < len(c.Set) {
+				f.Drop = append(f.Drop, strings.ToLower(h.Name))
+			}
+		}
+		return f
+	}
+	t.Request, t.Response = fields(&c.Request), fields(&c.Response)
+	if !c.Response.JSON.Empty() { // only a whole, unencoded response can be changed
+		t.Request.Drop = append(t.Request.Drop, "accept-encoding", "range", "if-range")
+		t.Request.add = append(t.Request.add, field{"Accept-Encoding", template("identity")})
+	}
+	for i, name := range ours {
+		t.unwanted[i] = slices.Contains(t.Request.Drop, name)
+	}
+	for _, h := range t.Request.add {
+		rules.GuardName(strings.ToLower(h.name))
+	}
+	if c.CORS != nil {
+		t.CORS, t.Response.Drop = compileCORS(c.CORS), append(t.Response.Drop, corsFields...)
+	}
+
+	for _, h := range t.Response.add {
+		name := strings.ToLower(h.name)
+		if slices.ContainsFunc(refusalsOwn, func(prefix string) bool { return strings.HasPrefix(name, prefix) }) {
+			continue
+		}
+		t.Refusal.add = append(t.Refusal.add, h)
+		if slices.Contains(t.Response.Drop, name) {
+			t.Refusal.Drop = append(t.Refusal.Drop, name)
+		}
+	}
+	if t.Refusal.adds("access-control-allow-origin") && !t.Refusal.adds("access-control-expose-headers") {
+		// Otherwise a script would see the 429, but not when to come back.
+		t.Refusal.add = append(t.Refusal.add, field{"Access-Control-Expose-Headers", template(exposedFields)})
+	}
+	return t, nil
+}
+
+// Fields are the header fields that a route removes and adds in one direction. A field that it sets is both.
+type Fields struct {
+	Drop []string // in lower case
+	add  []field
+}
+
+// Drops reports whether fields of that name are removed.
+func (f *Fields) Drops(name []byte) bool {
+	for _, d := range f.Drop {
+		if http1.EqualFold(name, d) {
+			return true
+		}
+	}
+	return false
+}
+
+func (f *Fields) adds(name string) bool {
+	return slices.ContainsFunc(f.add, func(h field) bool { return http1.EqualFold(h.name, name) })
+}
+
+// AddTo adds the new fields to h.
+func (f *Fields) AddTo(h *http1.Head, r *request.Request) {
+	for i := range f.add {
+		h.End(f.add[i].value.Append(h.Open(f.add[i].name), r))
+	}
+}
+
+// AddVia adds the gateway's Via, if the route asks for it, to a message that came by that HTTP version.
+func (t *Route) AddVia(h *http1.Head, http2 bool, minor uint8) {
+	switch {
+	case !t.conf.Via:
+	case http2:
+		h.Add("Via", "2 weir")
+	default:
+		h.End(append(append(h.Open("Via"), '1', '.', '0'+minor), " weir"...))
+	}
+}
+
+// Outgoing is a request as its endpoint gets it.
+type Outgoing struct {
+	Route     *Route
+	Request   *request.Request
+	Visit     *pool.Visit  // for the endpoint's name, the time left and what is degraded
+	Bill      *policy.Bill // for the limits that only tag
+	WantsJSON bool         // a policy reads the response's JSON, which must not be compressed then
+}
+
+// SentMethod returns the method that the endpoint gets. An upgrade and OPTIONS * keep theirs, as no other would mean anything.
+func (o *Outgoing) SentMethod() string {
+	if m := o.Route.conf.Rewrite.Method; m != "" && o.Request.NormalPath != "*" && !o.Request.Upgrade {
+		return m
+	}
+	return o.Request.Method()
+}
+
+// Build writes the head into h. It leaves out the client's hop-by-hop fields, and those that without removes.
+func (o *Outgoing) Build(h *http1.Head, without Fields) {
+	t, r, in := o.Route, o.Request, o.Request.Head
+
+	// The request line and Host.
+	method := o.SentMethod()
+	b := h.BeginRequest(method)
+	if !t.changesPath() || r.SentPath == "*" {
+		b = append(b, r.SentPath...)
+	} else {
+		b = t.appendSentPath(b, r.NormalPath, r.SentPath)
+	}
+	if len(t.dropParams)+len(t.addParams) > 0 {
+		b = t.appendQuery(b, r)
+	} else if r.HasQuery {
+		b = append(append(b, '?'), r.RawQuery...)
+	}
+	h.EndTarget(b, cmp.Or(t.conf.Rewrite.Host, r.Authority, o.Visit.Endpoint))
+
+	// The client's fields.
+	for i := range in.Fields {
+		if o.Forwards(i) && !without.Drops(in.Name(i)) {
+			h.AddFrom(in, i)
+		}
+	}
+
+	// What the gateway vouches for. A trusted proxy's word stands.
+	if !t.unwanted[forwardedFor] {
+		b, peer := h.Open("X-Forwarded-For"), r.Conn.Remote.Addr().Unmap()
+		if r.Trusted && in.First(http1.XForwardedFor) < 0 && r.Client != peer { // Forwarded named the client
+			b = append(r.Client.AppendTo(b), ", "...)
+		}
+		for i := 0; r.Trusted && i < len(in.Fields); i++ {
+			if in.Fields[i].Known == http1.XForwardedFor && len(in.Value(i)) > 0 {
+				b = append(append(b, in.Value(i)...), ", "...)
+			}
+		}
+		h.End(peer.AppendTo(b))
+	}
+	if !t.unwanted[forwardedProto] && (!r.Trusted || in.First(http1.XForwardedProto) < 0) {
+		h.Add("X-Forwarded-Proto", o.Scheme())
+	}
+	if !t.unwanted[forwardedHost] && r.Authority != "" && (!r.Trusted || in.First(http1.XForwardedHost) < 0) {
+		h.Add("X-Forwarded-Host", r.Authority)
+	}
+	if !t.unwanted[requestID] {
+		h.Add("X-Request-Id", r.ID())
+	}
+	if !t.unwanted[hops] { // Via could end loops too, but servers stop compressing for it
+		h.End(append(h.Open("Weir-Hops"), '1'+r.Hops))
+	}
+	if !t.unwanted[traceparent] {
+		h.End(telemetry.AppendTraceparent(h.Open("traceparent"), r.TraceID, telemetry.NewSpanID(), r.TraceFlags))
+	}
+
+	// What only some requests get.
+	if v := o.Visit; v.TimeoutField != http1.Other && !slices.Contains(t.Request.Drop, v.TimeoutName()) {
+		v.AddTimeout(h, v.Begun)
+	}
+	if n, counts := r.MaxForwards(); counts && !slices.Contains(t.Request.Drop, "max-forwards") {
+		h.End(strconv.AppendUint(h.Open("Max-Forwards"), n-1, 10))
+	}
+	t.AddVia(h, r.HTTP2, in.Minor)
+	o.Bill.AddTags(h)
+	if off := o.Visit.Degraded; off != 0 {
+		h.Add("Weir-Degraded", off.String())
+	}
+	if o.WantsJSON && t.conf.Response.JSON.Empty() {
+		h.Add("Accept-Encoding", "identity")
+	}
+	t.Request.AddTo(h, r)
+
+	// Framing. A method that usually has a body must say that it has none (RFC 9110, section 8.6).
+	h.Length, h.Chunked, h.UpgradeOpt = in.Length, in.Chunked, r.Upgrade
+	if h.Length < 0 && !h.Chunked && t.conf.Rewrite.Method != "" && (method == "POST" || method == "PUT" || method == "PATCH") {
+		h.Length = 0
+	}
+	if r.Upgrade {
+		protocol, _ := in.Get(http1.Upgrade)
+		h.Add("Connection", "Upgrade")
+		h.Add("Upgrade", http1.View(protocol))
+	}
+}
+
+// Scheme returns the scheme by which the client came.
+func (o *Outgoing) Scheme() string {
+	if o.Request.HTTPS {
+		return "https"
+	}
+	return "http"
+}
+
+// Forwards reports whether field i of the request is sent on as it is.
+func (o *Outgoing) Forwards(i int) bool {
+	r, f := o.Request, &o.Request.Head.Fields[i]
+	if f.Hop {
+		return f.Known == http1.Trailer && r.Head.Chunked
+	}
+	replaced := false
+	switch f.Known {
+	case http1.Host, http1.ContentLength, http1.Expect, http1.XRequestID, http1.XForwardedFor, http1.Traceparent, http1.WeirLimited, http1.WeirDegraded, http1.WeirHops:
+		return false
+	case http1.Tracestate: // it belongs to the client's trace
+		replaced = !r.Traced || o.Route.unwanted[traceparent]
+	case http1.MaxForwards:
+		_, replaced = r.MaxForwards()
+	case http1.GRPCTimeout, http1.XRequestTimeout:
+		replaced = f.Known == o.Visit.TimeoutField
+	case http1.XForwardedProto, http1.XForwardedHost, http1.XForwardedOther, http1.Forwarded:
+		replaced = !r.Trusted
+	default:
+		replaced = o.WantsJSON && http1.EqualFold(r.Head.Name(i), "accept-encoding")
+	}
+	return !replaced && !r.Deceives(i) && !o.Route.Request.Drops(r.Head.Name(i))
+}
+
+// Method returns the client's method. With FieldValue it implements cache.Request.
+func (o *Outgoing) Method() string { return o.Request.Method() }
+
+// FieldValue returns value n of the fields of that lower-case name that the endpoint gets.
+func (o *Outgoing) FieldValue(name string, n int) (string, bool) {
+	// A field that the gateway may write itself is read from the finished head. That is slow, and few responses vary by one.
+	h, known := o.Request.Head, http1.KnownName(name)
+	built := known != http1.Other && known != http1.Accept || name == "via" || o.WantsJSON && name == "accept-encoding"
+	if built {
+		h = new(http1.Head)
+		o.Build(h, Fields{})
+	}
+	for i := h.Next(name, 0); i >= 0; i = h.Next(name, i+1) {
+		if built || o.Forwards(i) {
+			if n == 0 {
+				return http1.View(h.Value(i)), true
+			}
+			n--
+		}
+	}
+	for _, f := range o.Route.Request.add {
+		if !built && http1.EqualFold(f.name, name) {
+			if n == 0 {
+				return http1.View(f.value.Append(nil, o.Request)), true
+			}
+			n--
+		}
+	}
+	return "", false
+}

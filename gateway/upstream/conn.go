@@ -1,0 +1,251 @@
+// Package upstream sends a request to an endpoint and reads the response, over HTTP/1 or HTTP/2.
+//
+// An [Endpoint] keeps the connections to one server. Its Get returns a [Conn] for one exchange: a connection or a stream, with the
+// same methods for both. A connection is reused only if its last exchange ended cleanly. An exchange over an existing connection
+// allocates nothing. Choosing endpoints, retrying and setting deadlines are up to the caller.
+package upstream
+
+import (
+	"net/http"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"weir/gateway/conn"
+	"weir/internal/h2"
+	"weir/internal/http1"
+	"weir/internal/mono"
+)
+
+// Limits bounds the heads and trailers of responses.
+var Limits = http1.Limits{Bytes: 64 << 10, Fields: 256}
+
+// Errors of ReadHead which guarantee that the endpoint has not processed the request.
+var (
+	ErrNotActedOn = h2.ErrNotActedOn // it refused the stream, or is going away
+	ErrTooLong    = h2.ErrTooLong    // the head exceeds its advertised limit
+	ErrNoConnect  = h2.ErrNoConnect  // it has no tunnels over HTTP/2; try [Endpoint.GetForTunnel]
+)
+
+// Conn carries one exchange: Send, then Write and End if the body streams, ReadHead, Body, and Release.
+// One goroutine may write while another reads. Close ends a blocked write, and does not replace Release.
+type Conn struct {
+	conn.Conn            // deadlines and Abort; after a 101, the tunnel's bytes
+	Body      http1.Body // of the final response
+
+	rd     http1.Reader
+	stream *stream // nil on HTTP/1
+
+	chunked    bool // the request body
+	toHead     bool // the request is a HEAD
+	persistent bool // the response allows reuse
+
+	// HTTP/1 only.
+	home     *idleConns
+	head     http1.Head
+	peeker   *conn.Peeker
+	idler    *conn.IdleReader // nil with TLS
+	unsent   []byte           // the request, if ReadHead is to send it
+	identity string           // of the Dial that made it
+	since    mono.Time        // when it last entered or left the idle list; 0 if it is new
+}
+
+// HTTP2 reports whether c is an HTTP/2 stream.
+func (c *Conn) HTTP2() bool { return c.stream != nil }
+
+// Send sends a built head, whose Length or Chunked gives the framing. If whole, body and trailers (or nil) are the rest of the
+// request, and ReadHead must follow at once. Otherwise body is its first piece, or empty.
+//
+// Send uses the spare capacity of head.Buf, so leave head alone until ReadHead returns. It can be sent again afterwards.
+// Most failures show only in ReadHead.
+func (c *Conn) Send(head *http1.Head, body []byte, trailers *http1.Head, whole bool) error {
+	c.Reads, c.persistent = 0, false
+	c.chunked, c.toHead = head.Chunked, string(head.Method()) == http.MethodHead
+	if c.stream != nil {
+		c.stream.send(head, body, trailers, whole)
+		return nil
+	}
+	b := append(head.AppendFraming(head.Buf), '\r', '\n')
+	if !c.chunked {
+		b = append(b, body...)
+	} else if b = http1.AppendChunk(b, body); whole {
+		b = http1.AppendLastChunk(b, trailers)
+	}
+	head.Buf = b[:len(head.Buf)]
+	if whole && c.idler != nil && c.since != 0 { // on a new connection the server may have spoken first
+		c.unsent = b
+		return nil
+	}
+	_, err := c.Conn.Write(b)
+	return err
+}
+
+// chunkBuffers hold a piece of a request body with its chunk framing.
+var chunkBuffers = sync.Pool{New: func() any { return new([]byte) }}
+
+// Write sends the next piece of the request body.
+func (c *Conn) Write(piece []byte) error {
+	switch {
+	case len(piece) == 0:
+		return nil
+	case c.stream != nil:
+		return c.stream.write(piece, nil, false)
+	case c.chunked:
+		b := chunkBuffers.Get().(*[]byte)
+		defer chunkBuffers.Put(b)
+		*b = http1.AppendChunk((*b)[:0], piece)
+		piece = *b
+	}
+	_, err := c.Conn.Write(piece)
+	return err
+}
+
+// End ends a streamed request body. trailers may be nil. A body of known length needs no end, and has no trailers.
+func (c *Conn) End(trailers *http1.Head) error {
+	switch {
+	case !c.chunked:
+		return nil
+	case c.stream != nil:
+		return c.stream.write(nil, trailers, true)
+	}
+	b := http1.AcquireBuffer(http1.SmallBuffer)
+	defer http1.ReleaseBuffer(b)
+	_, err := c.Conn.Write(http1.AppendLastChunk(b[:0], trailers))
+	return err
+}
+
+// ReadHead waits for the next response head, interim or final. An accepted tunnel shows as 101 in either protocol.
+// A malformed head is an [http1.Fault]. The head belongs to c: don't touch it, or Body, after the next ReadHead or Release.
+func (c *Conn) ReadHead() (h *http1.Head, err error) {
+	here := false
+	if c.stream != nil {
+		h, here, err = c.stream.readHead(c.toHead)
+	} else {
+		h, err = &c.head, c.readHTTP1()
+	}
+	if err != nil {
+		return nil, err
+	}
+	c.Body.Response(h, &c.rd, Limits, c.toHead)
+	c.persistent = h.Status >= 200 && !h.Close && (h.Minor == 1 || h.KeepAlive) && !c.Body.UntilClose()
+	if c.stream != nil {
+		c.Body.FromStream(&c.stream.call)
+		if here && !c.Body.Done() { // lets a small response go out in one write
+			n, _ := c.stream.call.Read(c.rd.Room()) // the next read repeats an error
+			c.rd.Grew(n)
+		}
+	}
+	return h, nil
+}
+
+func (c *Conn) readHTTP1() (err error) {
+	c.rd.Unpin()
+	n := 0
+	switch { // wait for the first bytes without holding a buffer
+	case c.unsent != nil:
+		n, err = c.idler.SendAndRead(c.unsent, c.since)
+		c.unsent = nil
+	case c.idler != nil && c.rd.Buffered() == 0:
+		n, err = c.idler.Read()
+	}
+	if err != nil {
+		return err
+	}
+	c.rd.Grew(n)
+	return c.rd.ReadResponse(&c.head, Limits)
+}
+
+// SkipBody makes Body empty, for a HEAD request that was sent with another method. The connection is then not reused.
+func (c *Conn) SkipBody() {
+	c.Body.Response(&c.head, &c.rd, Limits, true)
+	c.persistent = c.persistent && c.toHead
+}
+
+// Stale reports, after a failure, whether c was reused and failed before any response. It was then probably closed while idle.
+func (c *Conn) Stale() bool { return c.since != 0 && c.Reads <= 1 }
+
+// Buffered returns the bytes that arrived after a 101. They are valid until Shrink.
+func (c *Conn) Buffered() []byte { return c.rd.Bytes() }
+
+// Shrink frees the read buffer of a connection that has become a tunnel. The response head becomes invalid.
+func (c *Conn) Shrink() {
+	c.rd.Release()
+	c.head.Reset()
+}
+
+// Release ends the exchange. Pass reuse if the whole request was sent, Close was not called, and no other goroutine still uses c.
+// The connection is then kept if the response allows it and has arrived completely, read or not, with nothing after it.
+func (c *Conn) Release(reuse bool) {
+	reuse = reuse && c.persistent && !c.Aborted() && c.Body.Here() && int64(c.rd.Buffered()) == c.Body.Left()
+	c.rd.Release()
+	if !reuse {
+		c.Close() //nolint:errcheck // nothing to do about it
+		return
+	}
+	c.head.Buf, c.Body.Trailers.Buf, c.persistent = nil, nil, false
+	if c.stream != nil {
+		c.Close() //nolint:errcheck // a stream's never fails
+		streamConns.Put(c)
+		return
+	}
+	c.ReadBy(0)
+	c.WriteBy(0)
+	c.home.put(c)
+}
+
+var streamConns = sync.Pool{New: func() any {
+	s := new(stream)
+	c := &Conn{stream: s}
+	s.Init(&c.Conn, s, s.call.Cancel, s.call.Cancel)
+	c.rd = http1.NewReader(&c.Conn)
+	return c
+}}
+
+// idleConns holds the idle HTTP/1 connections of an endpoint.
+type idleConns struct {
+	dial *atomic.Pointer[Dial]
+
+	mu     sync.Mutex
+	conns  []*Conn // longest idle first
+	closed bool
+}
+
+func (l *idleConns) put(c *Conn) {
+	c.since = mono.Now()
+	l.mu.Lock()
+	keep := !l.closed && len(l.conns) < l.dial.Load().idle
+	if keep {
+		l.conns = append(l.conns, c)
+	}
+	l.mu.Unlock()
+	if !keep {
+		c.Close() //nolint:errcheck // nothing to do about it
+	}
+}
+
+// pop returns the most recently used connection, or nil.
+func (l *idleConns) pop() (c *Conn) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if last := len(l.conns) - 1; last >= 0 {
+		c, l.conns[last] = l.conns[last], nil
+		l.conns = l.conns[:last]
+	}
+	return c
+}
+
+// expire closes the connections that became idle before t. With mono.Never it also closes those that are released later.
+func (l *idleConns) expire(t mono.Time) {
+	l.mu.Lock()
+	l.closed = l.closed || t == mono.Never
+	n := 0
+	for n < len(l.conns) && l.conns[n].since < t {
+		n++
+	}
+	old := slices.Clone(l.conns[:n])
+	l.conns = slices.Delete(l.conns, 0, n)
+	l.mu.Unlock()
+	for _, c := range old {
+		c.Close() //nolint:errcheck // nothing to do about it
+	}
+}

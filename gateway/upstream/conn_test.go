@@ -1,0 +1,288 @@
+package upstream
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"weir/config"
+	"weir/gateway/conn"
+	"weir/internal/h2"
+	"weir/internal/http1"
+	"weir/internal/mono"
+)
+
+func eachConn(t *testing.T, serve func(net.Conn)) (address string) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	must(t, err)
+	t.Cleanup(func() { l.Close() })
+	go func() {
+		for {
+			c, err := l.Accept()
+			if err != nil {
+				return
+			}
+			go func() { serve(c); c.Close() }()
+		}
+	}()
+	return l.Addr().String()
+}
+
+func must(t *testing.T, err error) {
+	if err != nil {
+		t.Helper()
+		t.Fatal(err)
+	}
+}
+
+func endpoint(t *testing.T, protocol string, secure bool, address string) *Endpoint {
+	p := config.Pool{Protocol: protocol}
+	p.Connections.DialTimeout, p.Connections.Idle, p.Connections.IdleTimeout = 10*time.Second, 4, time.Minute
+	p.TLS.Enabled, p.TLS.InsecureSkipVerify = secure, secure
+	o := Options{Name: address, Address: address, Dial: new(atomic.Pointer[Dial]), Log: slog.New(slog.DiscardHandler), Floods: new(conn.FloodLog)}
+	d, err := NewDial(&p, o.Log)
+	must(t, err)
+	o.Dial.Store(d)
+	e := NewEndpoint(o)
+	t.Cleanup(e.Close)
+	return e
+}
+
+func get(t *testing.T, e *Endpoint) *Conn {
+	c, err := e.Get(mono.Now(), false, false)
+	must(t, err)
+	c.ReadBy(mono.Now().Add(10 * time.Second))
+	return c
+}
+
+// post builds a request, which is chunked if length is negative. It also serves as trailers.
+func post(length int, fields ...string) *http1.Head {
+	h := new(http1.Head)
+	h.EndTarget(append(h.BeginRequest("POST"), '/'), "a")
+	for i := 0; i < len(fields); i += 2 {
+		h.Add(fields[i], fields[i+1])
+	}
+	h.Length, h.Chunked = int64(length), length < 0
+	return h
+}
+
+// finish appends the response's body and trailer values to b, and releases c.
+func finish(t *testing.T, c *Conn, b []byte) []byte {
+	defer c.Release(true)
+	_, err := c.ReadHead()
+	for err == nil {
+		var p []byte
+		p, err = c.Body.Next()
+		b = append(b, p...)
+	}
+	if err != io.EOF {
+		t.Fatal(err)
+	}
+	for i := range c.Body.Trailers.Fields {
+		b = append(b, c.Body.Trailers.Value(i)...)
+	}
+	return b
+}
+
+func TestExchange(t *testing.T) {
+	for _, protocol := range []string{"http1", "h2c", "h2", "auto"} {
+		t.Run(protocol, func(t *testing.T) {
+			s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				b, _ := io.ReadAll(r.Body)
+				if r.Header.Get("Hang") != "" {
+					<-r.Context().Done()
+				}
+				w.Header().Set("Trailer", "X-Sum")
+				w.Write(b)
+				w.Header().Set("X-Sum", "="+r.Trailer.Get("X-Sum")+r.Trailer.Get("Cookie"))
+			}))
+			s.Config.Protocols = new(http.Protocols)
+			s.Config.Protocols.SetHTTP1(true)
+			s.Config.Protocols.SetHTTP2(true)
+			s.Config.Protocols.SetUnencryptedHTTP2(true)
+			secure := protocol == "h2" || protocol == "auto"
+			if s.EnableHTTP2 = protocol == "h2"; secure {
+				s.StartTLS()
+			} else {
+				s.Start()
+			}
+			defer s.Close()
+			e := endpoint(t, protocol, secure, s.Listener.Addr().String())
+			trailers := post(0, "Cookie", "no", "X-Sum", "1")
+			for _, size := range []int{0, 10, 200_000} {
+				body := bytes.Repeat([]byte("x"), size)
+				for h, tail := range map[*http1.Head]string{post(size): "=", post(-1, "Trailer", "X-Sum, Cookie"): "=1"} {
+					for _, first := range []int{size, size / 2, 0} {
+						c := get(t, e)
+						must(t, c.Send(h, body[:first], trailers, first == size))
+						if first < size {
+							must(t, c.Write(body[first:]))
+							must(t, c.End(trailers))
+						}
+						if got := finish(t, c, nil); string(got) != string(body)+tail {
+							t.Errorf("%d of %d bytes first, chunked %v: got %d", first, size, h.Chunked, len(got))
+						}
+					}
+				}
+			}
+			if n := e.Idle() + len(e.links); n != 1 {
+				t.Errorf("%d connections", n)
+			}
+			for _, want := range []error{os.ErrDeadlineExceeded, conn.ErrAborted} {
+				c := get(t, e)
+				must(t, c.Send(post(0, "Hang", "1"), nil, nil, true))
+				if want == conn.ErrAborted {
+					time.AfterFunc(20*time.Millisecond, c.Abort)
+				} else {
+					c.ReadBy(mono.Now().Add(20 * time.Millisecond))
+				}
+				if _, err := c.ReadHead(); !errors.Is(err, want) {
+					t.Errorf("%v, want %v", err, want)
+				}
+				if c.Release(true); e.Idle() > 0 {
+					t.Error("a failed connection was kept")
+				}
+			}
+		})
+	}
+}
+
+// A body without a window doesn't hold up the response, and the caller may reuse its memory after Send.
+func TestNarrowEndpoint(t *testing.T) {
+	f := func(open bool, h *http1.Head, text string, trailers *http1.Head, want string) {
+		t.Helper()
+		c, body := get(t, endpoint(t, "h2c", false, narrowEndpoint(t, open))), []byte(text)
+		must(t, c.Send(h, body, trailers, true))
+		if clear(body); trailers != nil {
+			clear(trailers.Buf)
+		}
+		if got := finish(t, c, nil); string(got) != want {
+			t.Errorf("%q, want %q", got, want)
+		}
+	}
+	f(true, post(10), "abcdefghij", nil, "abcdefghij")
+	f(true, post(-1), "abcdefghij", nil, "abcdefghij")
+	f(true, post(-1), "abcdefghij", post(0, "X-Sum", "1"), "abcdefghijx-sum: 1;")
+	f(true, post(-1), "abc", post(0, "X-Sum", "1"), "abcx-sum: 1;")
+	f(true, post(-1, "X-A", " b "), "", nil, "x-a: b;")
+	f(false, post(10, "X-A", "b"), "abcdefghij", nil, "x-a: b;")
+}
+
+// fixedEndpoint replies to every read with the same bytes.
+func fixedEndpoint(t *testing.T, response string) *Endpoint {
+	return endpoint(t, "http1", false, eachConn(t, func(c net.Conn) {
+		for in, out := make([]byte, 4096), []byte(response); ; c.Write(out) {
+			if _, err := c.Read(in); err != nil {
+				return
+			}
+		}
+	}))
+}
+
+const hello = "HTTP/1.1 200 OK\r\nContent-Length: 6\r\n\r\nhello0"
+
+func TestReleaseUnread(t *testing.T) {
+	for response, want := range map[string]int{
+		hello: 1, hello + "x": 0, hello[:len(hello)-1]: 0,
+		"HTTP/1.1 200 OK\r\n\r\n":                           0,
+		"HTTP/1.1 103 OK\r\n\r\n":                           0,
+		"HTTP/1.0 204 OK\r\n\r\n":                           0,
+		"HTTP/1.0 204 OK\r\nConnection: keep-alive\r\n\r\n": 1,
+		"HTTP/1.1 204 OK\r\nConnection: close\r\n\r\n":      0,
+	} {
+		e := fixedEndpoint(t, response)
+		c := get(t, e)
+		must(t, c.Send(post(0), nil, nil, true))
+		_, err := c.ReadHead()
+		must(t, err)
+		c.Release(true)
+		if e.Expire(mono.Now()); e.Idle() != want {
+			t.Errorf("%q: %d idle", response, e.Idle())
+		}
+		if e.Expire(mono.Now().Add(time.Hour)); e.Idle() != 0 {
+			t.Error("it did not expire")
+		}
+	}
+}
+
+func TestNoAllocationsAndLastRequest(t *testing.T) {
+	for _, e := range []*Endpoint{fixedEndpoint(t, hello), endpoint(t, "h2c", false, indexedEndpoint(t))} {
+		h, b := post(0), []byte(nil)
+		once := func() {
+			c := get(t, e)
+			must(t, c.Send(h, nil, nil, true))
+			if b = finish(t, c, b[:0]); string(b) != "hello0" {
+				t.Fatalf("%q", b)
+			}
+		}
+		if n := testing.AllocsPerRun(500, once); n > 0 && !raceEnabled {
+			t.Errorf("%v allocations", n)
+		}
+		e.Close() // a request may hold an endpoint that a reload has removed
+		if once(); e.Idle()+len(e.links) > 0 {
+			t.Error("a closed endpoint kept a connection")
+		}
+	}
+}
+
+func TestTunnel(t *testing.T) {
+	h := post(0, "Connection", "Upgrade", "Upgrade", "websocket", "Sec-WebSocket-Key", "dGhlIHNhbXBsZSBub25jZQ==")
+	h.UpgradeOpt = true
+	echo := func(s *h2.Stream) {
+		var accept http1.Head
+		accept.BeginResponse(101, "")
+		s.WriteHead(&accept, false)
+		s.Flush()
+		b, _ := io.ReadAll(s)
+		s.WriteData(b, true)
+	}
+	c := get(t, endpoint(t, "h2c", false, eachConn(t, func(nc net.Conn) {
+		h2.New(nc, nil, &h2.Options{Handle: echo, Limits: func() http1.Limits { return Limits }, Streams: 1,
+			HeadTimeout: time.Minute, IdleTimeout: time.Minute, Stall: time.Minute, Resets: 10, ControlFrames: 100}).Serve()
+	})))
+	must(t, c.Send(h, nil, nil, true))
+	r, err := c.ReadHead()
+	must(t, err)
+	if v, _ := r.Lookup("sec-websocket-accept"); r.Status != 101 || string(v) != "s3pPLMBiTxaQ9kYGzzhZRbK+xOo=" { // RFC 6455's example
+		t.Errorf("%q", r.Buf)
+	}
+	c.Conn.Write([]byte("ping"))
+	must(t, c.stream.CloseWrite())
+	if b, err := io.ReadAll(&c.Conn); string(b) != "ping" || err != nil {
+		t.Errorf("%q, %v", b, err)
+	}
+	c.Release(false)
+
+	e := endpoint(t, "h2c", false, indexedEndpoint(t))
+	c = get(t, e)
+	defer c.Release(false)
+	must(t, c.Send(h, nil, nil, true))
+	if _, err := c.ReadHead(); err != ErrNoConnect {
+		t.Error(err)
+	}
+	if _, err := e.GetForTunnel(); err != ErrNoTunnel {
+		t.Error(err)
+	}
+}
+
+// A connection that was aborted serves no other request, even if its response came whole.
+func TestLeftWithTheAnswerHere(t *testing.T) {
+	e := fixedEndpoint(t, hello)
+	c := get(t, e)
+	must(t, c.Send(post(0), nil, nil, true))
+	_, err := c.ReadHead()
+	must(t, err)
+	c.Abort()
+	c.Release(true)
+	if e.Idle() > 0 {
+		t.Error("it was kept")
+	}
+}

@@ -1,0 +1,109 @@
+package upstream
+
+import (
+	"context"
+	cryptotls "crypto/tls"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"time"
+
+	"weir/config"
+	"weir/internal/identity"
+	"weir/tls"
+)
+
+// Dial says how to connect to a pool's endpoints. It is immutable; a reload replaces it.
+type Dial struct {
+	timeout     time.Duration
+	idle        int
+	idleTimeout time.Duration
+	tls         *cryptotls.Config // nil for cleartext
+	serverName  string            // empty for the endpoint's host
+	protocol    string            // as configured
+	http2       bool              // endpoints may speak HTTP/2
+	identity    string            // connections made under another identity are not reused
+}
+
+// NewDial compiles a pool's connection settings, and loads its TLS files.
+func NewDial(c *config.Pool, log *slog.Logger) (*Dial, error) {
+	d := &Dial{
+		timeout: c.Connections.DialTimeout, idle: c.Connections.Idle, idleTimeout: c.Connections.IdleTimeout,
+		serverName: c.TLS.ServerName, protocol: c.Protocol, identity: identity.Of(c.TLS, c.Protocol),
+		http2: c.Protocol == "h2" || c.Protocol == "h2c" || c.Protocol == "auto" && c.TLS.Enabled,
+	}
+	if c.TLS.Enabled {
+		t, err := tls.ClientConfig(tls.ClientOptions{CA: c.TLS.CA, ServerName: c.TLS.ServerName, Insecure: c.TLS.InsecureSkipVerify, Log: log, Cert: c.TLS.Cert, Key: c.TLS.Key})
+		if err != nil {
+			return nil, fmt.Errorf("tls: %w", err)
+		}
+		switch d.tls = t; c.Protocol {
+		case "h2":
+			t.NextProtos = []string{"h2"}
+		case "auto":
+			t.NextProtos = []string{"h2", "http/1.1"}
+		}
+	}
+	return d, nil
+}
+
+// Multiplexes reports whether endpoints may speak HTTP/2.
+func (d *Dial) Multiplexes() bool { return d.http2 }
+
+// tlsFor returns a TLS configuration for the endpoint with that configured name.
+func (d *Dial) tlsFor(name string) *cryptotls.Config {
+	cfg := d.tls.Clone()
+	if d.serverName == "" {
+		cfg.ServerName = name
+		if host, _, err := net.SplitHostPort(name); err == nil {
+			cfg.ServerName = host
+		}
+	}
+	return cfg
+}
+
+// ErrHandshake is wrapped by errors of the TLS handshake.
+var ErrHandshake = errors.New("tls handshake")
+
+// connect opens a connection, and reports whether ALPN chose HTTP/2. A non-nil offer replaces the pool's ALPN protocols.
+func (d *Dial) connect(name, address string, offer []string) (nc net.Conn, http2 bool, err error) {
+	ctx, cancel := context.WithTimeout(context.Background(), d.timeout)
+	defer cancel()
+	if nc, err = new(net.Dialer).DialContext(ctx, "tcp", address); err != nil || d.tls == nil {
+		return nc, false, err
+	}
+	cfg := d.tlsFor(name)
+	if offer != nil {
+		cfg.NextProtos = offer
+	}
+	secure := cryptotls.Client(nc, cfg)
+	if err := secure.HandshakeContext(ctx); err != nil {
+		nc.Close() //nolint:errcheck // the handshake's error matters
+		return nil, false, fmt.Errorf("%w: %w", ErrHandshake, err)
+	}
+	return secure, secure.ConnectionState().NegotiatedProtocol == "h2", nil
+}
+
+// Transport returns a transport for health probes, and the base URL of its requests. Each request gets a new connection.
+func (d *Dial) Transport(name, address string) (t *http.Transport, base string) {
+	t = &http.Transport{
+		DisableKeepAlives: true, DisableCompression: true,
+		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, "tcp", address)
+		},
+	}
+	if d.protocol == "h2c" {
+		t.Protocols = new(http.Protocols)
+		t.Protocols.SetUnencryptedHTTP2(true)
+	}
+	if d.tls == nil {
+		return t, "http://" + name
+	}
+	t.TLSClientConfig, t.ForceAttemptHTTP2 = d.tlsFor(name), d.http2
+	if !d.http2 {
+		t.TLSNextProto = map[string]func(string, *cryptotls.Conn) http.RoundTripper{}
+	}
+	return t, "https://" + name
+}

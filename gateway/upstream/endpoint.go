@@ -1,0 +1,264 @@
+package upstream
+
+import (
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"weir/gateway/conn"
+	"weir/internal/h2"
+	"weir/internal/http1"
+	"weir/internal/mono"
+)
+
+// Options describe an endpoint. All fields are required.
+type Options struct {
+	Pool    string                // for the log
+	Name    string                // as configured; the certificate must match its host
+	Address string                // to dial
+	Dial    *atomic.Pointer[Dial] // the pool's current settings
+	Log     *slog.Logger
+	Floods  *conn.FloodLog
+}
+
+// Endpoint keeps the connections to one server. It does not limit how many are in use. It is safe for concurrent use.
+type Endpoint struct {
+	o    Options
+	idle idleConns
+
+	mu         sync.Mutex
+	links      []link // another is opened only when all are full
+	dialing    *linkDial
+	http1Until mono.Time // until then, protocol auto assumes HTTP/1
+	closed     bool
+}
+
+// link is an HTTP/2 connection.
+type link struct {
+	*h2.Client
+	identity string
+}
+
+// linkDial is a link being dialed on behalf of all requests that need one.
+type linkDial struct {
+	identity string
+	done     chan struct{}
+	err      error // valid after done
+}
+
+const (
+	// peekAfter is the idle time after which a connection is checked before reuse. It may have been closed, or hold stray bytes that
+	// would pass for the next response. A busy connection hardly has time for either, and is spared the system call.
+	peekAfter = time.Millisecond
+
+	linkQuiet   = 15 * time.Second // silence before a ping
+	linkDead    = 5 * time.Second  // wait for the ping's reply, or for a stalled write
+	linkHead    = 30 * time.Second // wait for the rest of a head, which blocks all other streams
+	linkStreams = 1000             // concurrent streams, even if the endpoint allows more
+	linkFrames  = 2000             // burst of control frames from the endpoint
+	http1For    = time.Minute      // wait before expecting HTTP/2 again from an endpoint that chose HTTP/1
+)
+
+// ErrNoTunnel is wrapped by the errors of GetForTunnel.
+var ErrNoTunnel = errors.New("the endpoint speaks HTTP/2 but does not support WebSockets over it (RFC 8441): its routes need a pool with protocol: http1")
+
+var errNoStreams = errors.New("the endpoint allows no streams")
+
+// NewEndpoint returns an endpoint without connections.
+func NewEndpoint(o Options) *Endpoint { return &Endpoint{o: o, idle: idleConns{dial: o.Dial}} }
+
+// Get returns a stream, an idle connection or a new one. fresh rules out idle HTTP/1 connections. careful checks them however
+// briefly they were idle, for a request that cannot be sent twice.
+func (e *Endpoint) Get(now mono.Time, fresh, careful bool) (*Conn, error) {
+	d := e.o.Dial.Load()
+	if d.http2 {
+		if c, err := e.getStream(now, d); c != nil || err != nil {
+			return c, err
+		}
+	}
+	for !fresh {
+		c := e.idle.pop()
+		if c == nil {
+			break
+		}
+		idle := now.Sub(c.since)
+		if idle > d.idleTimeout || c.identity != d.identity || (careful || idle > peekAfter) && c.peeker.Stale() {
+			c.Close() //nolint:errcheck // nothing to do about it
+			continue
+		}
+		c.since = max(c.since, now)
+		return c, nil
+	}
+	nc, http2, err := d.connect(e.o.Name, e.o.Address, nil)
+	switch {
+	case err != nil:
+		return nil, err
+	case http2: // it chose HTTP/1 a moment ago
+		return e.addLink(d, nc, time.Now().Add(d.timeout))
+	}
+	return e.newConn(d, nc)
+}
+
+// GetForTunnel returns a new HTTP/1 connection, for an upgrade that failed with ErrNoConnect. That needs TLS, where the endpoint can
+// choose the protocol. A cleartext endpoint is only known to speak HTTP/2.
+func (e *Endpoint) GetForTunnel() (*Conn, error) {
+	d := e.o.Dial.Load()
+	if d.tls == nil {
+		return nil, ErrNoTunnel
+	}
+	nc, _, err := d.connect(e.o.Name, e.o.Address, []string{"http/1.1"}) // the handshake fails if it chooses anything else
+	if err != nil {
+		return nil, fmt.Errorf("%w (%w)", ErrNoTunnel, err)
+	}
+	return e.newConn(d, nc)
+}
+
+// newConn wraps an HTTP/1 connection.
+func (e *Endpoint) newConn(d *Dial, nc net.Conn) (*Conn, error) {
+	tcp := nc
+	if d.tls != nil {
+		tcp = nc.(*tls.Conn).NetConn()
+	}
+	raw, err := tcp.(*net.TCPConn).SyscallConn()
+	if err != nil {
+		tcp.Close() //nolint:errcheck // the first error matters
+		return nil, err
+	}
+	c := &Conn{Conn: conn.Conn{Conn: nc, Final: d.tls != nil}, home: &e.idle, peeker: conn.NewPeeker(raw), identity: d.identity}
+	c.rd = http1.NewReader(&c.Conn)
+	if d.tls == nil {
+		c.UseRaw(raw)
+		c.idler = c.NewIdleReader(c.rd.Room, c.rd.Release)
+	}
+	return c, nil
+}
+
+// newStream returns the stream that was reserved on l.
+func newStream(d *Dial, l link) *Conn {
+	c := streamConns.Get().(*Conn)
+	c.stream.begin(l.Client, d.tls != nil)
+	return c
+}
+
+// getStream returns a stream, or nil if the endpoint speaks HTTP/1. Only one link is dialed at a time. If the dial fails, every
+// request waiting for it fails too.
+func (e *Endpoint) getStream(now mono.Time, d *Dial) (*Conn, error) {
+	for {
+		e.mu.Lock()
+		if d.protocol == "auto" && now < e.http1Until {
+			e.mu.Unlock()
+			return nil, nil
+		}
+		for _, l := range e.links {
+			if l.identity == d.identity && l.Reserve() {
+				e.mu.Unlock()
+				return newStream(d, l), nil
+			}
+		}
+		e.links = slices.DeleteFunc(e.links, func(l link) bool {
+			useless := l.identity != d.identity || !l.Usable()
+			if useless {
+				l.Retire() // it closes after its last stream
+			}
+			return useless
+		})
+		other := e.dialing
+		if other == nil {
+			break
+		}
+		e.mu.Unlock()
+		if <-other.done; other.err != nil && other.identity == d.identity { // bounded by the dial timeout
+			return nil, other.err
+		}
+	}
+	mine := &linkDial{identity: d.identity, done: make(chan struct{})}
+	e.dialing = mine
+	e.mu.Unlock()
+
+	c, err := e.dialLink(d)
+
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if c == nil && err == nil {
+		e.http1Until = mono.Now().Add(http1For)
+	}
+	e.dialing, mine.err = nil, err
+	close(mine.done)
+	return c, err
+}
+
+// dialLink returns the first stream of a new link, or nil if the endpoint chose HTTP/1 and may do so.
+func (e *Endpoint) dialLink(d *Dial) (*Conn, error) {
+	until := time.Now().Add(d.timeout)
+	nc, http2, err := d.connect(e.o.Name, e.o.Address, nil)
+	if err != nil {
+		return nil, err
+	}
+	if http2 || d.tls == nil {
+		return e.addLink(d, nc, until)
+	}
+	nc.Close() //nolint:errcheck // nothing to do about it
+	if d.protocol == "auto" {
+		return nil, nil
+	}
+	return nil, errors.Join(ErrHandshake, errors.New("the endpoint does not speak HTTP/2"))
+}
+
+// addLink starts HTTP/2 on nc, and returns its first stream. It waits for the endpoint's settings, because an earlier request might
+// exceed them. If e is closed, the link serves only that stream.
+func (e *Endpoint) addLink(d *Dial, nc net.Conn, until time.Time) (*Conn, error) {
+	l := link{identity: d.identity, Client: h2.NewClient(nc, &h2.ClientOptions{
+		Streams: linkStreams, Limits: Limits, ControlFrames: linkFrames,
+		HeadTimeout: linkHead, IdleTimeout: d.idleTimeout, Quiet: linkQuiet, Dead: linkDead,
+	})}
+	go func() {
+		if why, by := l.Serve(); why != h2.NoFlood {
+			if suppressed, ok := e.o.Floods.Allow(mono.Now()); ok {
+				e.o.Log.Warn("closed an HTTP/2 connection because of a flood", "pool", e.o.Pool, "endpoint", e.o.Address, "frame", by.String(), "suppressed", suppressed)
+			}
+		}
+	}()
+	if err := l.Ready(until); err != nil {
+		return nil, fmt.Errorf("wait for HTTP/2 settings: %w", err)
+	}
+	if !l.Reserve() {
+		l.Retire()
+		return nil, errNoStreams
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.http1Until = 0
+	if e.closed {
+		l.Retire()
+	} else {
+		e.links = append(e.links, l)
+	}
+	return newStream(d, l), nil
+}
+
+// Idle returns the number of idle HTTP/1 connections.
+func (e *Endpoint) Idle() int {
+	e.idle.mu.Lock()
+	defer e.idle.mu.Unlock()
+	return len(e.idle.conns)
+}
+
+// Expire closes HTTP/1 connections that have been idle too long. HTTP/2 connections do that themselves.
+func (e *Endpoint) Expire(now mono.Time) { e.idle.expire(now.Add(-e.o.Dial.Load().idleTimeout)) }
+
+// Close closes idle connections now, and the others when their exchanges end.
+func (e *Endpoint) Close() {
+	e.idle.expire(mono.Never)
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for _, l := range e.links {
+		l.Retire()
+	}
+	e.closed, e.links = true, nil
+}

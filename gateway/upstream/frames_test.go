@@ -1,0 +1,117 @@
+package upstream
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"golang.org/x/net/http2"
+	"golang.org/x/net/http2/hpack"
+
+	"weir/internal/h2"
+	"weir/internal/mono"
+)
+
+// narrowEndpoint has a window of 3 bytes, which it widens byte by byte if open. It responds with what it received.
+func narrowEndpoint(t *testing.T, open bool) (address string) {
+	return eachConn(t, func(c net.Conn) {
+		io.ReadFull(c, make([]byte, len(h2.Preface))) //nolint:errcheck // the next read tells
+		h := http2.NewFramer(c, c)
+		h.ReadMetaHeaders = hpack.NewDecoder(4096, nil)
+		h.WriteSettings(http2.Setting{ID: http2.SettingInitialWindowSize, Val: 3}) //nolint:errcheck // as above
+		var got strings.Builder
+		answer := func(id uint32) {
+			h.WriteHeaders(http2.HeadersFrameParam{StreamID: id, BlockFragment: []byte{0x88}, EndHeaders: true})
+			h.WriteData(id, true, []byte(got.String())) //nolint:errcheck // the client tells
+		}
+		for {
+			frame, err := h.ReadFrame()
+			if err != nil {
+				return
+			}
+			id := frame.Header().StreamID
+			switch frame := frame.(type) {
+			case *http2.MetaHeadersFrame:
+				for _, f := range frame.RegularFields() {
+					if f.Name == "x-a" || f.Name == "x-sum" {
+						fmt.Fprintf(&got, "%s: %s;", f.Name, f.Value)
+					}
+				}
+				if frame.StreamEnded() || !open {
+					answer(id)
+				}
+			case *http2.DataFrame:
+				if got.Write(frame.Data()); frame.StreamEnded() {
+					answer(id)
+				} else if open {
+					h.WriteWindowUpdate(id, 1) //nolint:errcheck // as above
+				}
+			}
+		}
+	})
+}
+
+// indexedEndpoint sends the same gRPC response to every request, without allocating.
+func indexedEndpoint(t *testing.T) (address string) {
+	return eachConn(t, func(c net.Conn) {
+		io.ReadFull(c, make([]byte, len(h2.Preface)))             //nolint:errcheck // the next read tells
+		io.WriteString(c, "\x00\x00\x00\x04\x00\x00\x00\x00\x00") //nolint:errcheck // as above
+		head, trailers := "\x88\x5f\x10application/grpc", "\x40\x0bgrpc-status\x010"
+		in, out := make([]byte, 1<<15), make([]byte, 0, 200)
+		frame := func(kind http2.FrameType, flags byte, id []byte, payload string) {
+			out = append(out, 0, 0, byte(len(payload)), byte(kind), flags)
+			out = append(append(out, id...), payload...)
+		}
+		for have := 0; ; {
+			n, err := c.Read(in[have:])
+			if err != nil {
+				return
+			}
+			have += n
+			for have >= 9 && have >= 9+int(in[1])<<8+int(in[2]) {
+				size := 9 + int(in[1])<<8 + int(in[2])
+				if in[3] == byte(http2.FrameHeaders) {
+					out = out[:0]
+					frame(http2.FrameHeaders, 4, in[5:9], head)
+					frame(http2.FrameData, 0, in[5:9], "hello")
+					frame(http2.FrameHeaders, 5, in[5:9], trailers)
+					c.Write(out) //nolint:errcheck // the read tells
+					head, trailers = "\x88\xbf", "\xbe"
+				}
+				have = copy(in, in[size:have])
+			}
+		}
+	})
+}
+
+// An endpoint that allows no streams is not buried in connections.
+func TestNoStreams(t *testing.T) {
+	var conns atomic.Int32
+	u := endpoint(t, "h2c", false, eachConn(t, func(c net.Conn) {
+		conns.Add(1)
+		defer conns.Add(-1)
+		io.ReadFull(c, make([]byte, len(h2.Preface))) //nolint:errcheck // the next read tells
+		f := http2.NewFramer(c, c)
+		f.WriteSettings(http2.Setting{ID: http2.SettingMaxConcurrentStreams, Val: 0}) //nolint:errcheck // as above
+		for {
+			if _, err := f.ReadFrame(); err != nil {
+				return
+			}
+		}
+	}))
+	for range 20 {
+		if _, err := u.Get(mono.Now(), false, false); err == nil {
+			t.Fatal("a stream")
+		}
+	}
+	for end := time.Now().Add(2 * time.Second); conns.Load() > 1; {
+		if time.Now().After(end) {
+			t.Fatalf("%d connections", conns.Load())
+		}
+		time.Sleep(time.Millisecond)
+	}
+}

@@ -1,0 +1,176 @@
+// Package verdict names every reason for which the gateway answers a request itself. The status, header, body, log line and metric
+// of a refusal are all read from one [Verdict], so they can't disagree.
+package verdict
+
+import (
+	"cmp"
+	"math/rand/v2"
+	"time"
+
+	"weir/gateway/grpc"
+	"weir/limiter"
+)
+
+// Reason is the pipeline's answer to "may this request pass, and if not, why". Zero is Pass.
+type Reason uint8
+
+// The reasons. Their tokens are what Weir-Reason, logs and metrics show.
+const (
+	Pass Reason = iota
+	Limited
+	QueueFull
+	QueueTimeout
+	BreakerOpen
+	NoEndpoint
+	NoRoute
+	BadRequest
+	TooLarge
+	UpstreamError
+	UpstreamTimeout
+	RequestTimeout
+	ClientGone
+	Internal
+	Unauthenticated
+	NoStore
+	Shed
+	Loop
+	Reasons // how many there are
+)
+
+// Only a request that may be sent again as it is gets grpc.Unavailable.
+var table = [Reasons]struct {
+	token, title string
+	status       int
+	code         grpc.Code
+}{
+	Pass:            {"", "OK", 200, grpc.OK},
+	Limited:         {"limited", "Quota exceeded", 429, grpc.ResourceExhausted},
+	QueueFull:       {"queue_full", "Too many requests are waiting", 503, grpc.Unavailable},
+	QueueTimeout:    {"queue_timeout", "No room in time", 503, grpc.Unavailable},
+	BreakerOpen:     {"breaker_open", "The upstream is failing and is given a rest", 503, grpc.Unavailable},
+	NoEndpoint:      {"no_endpoint", "No endpoint is available", 503, grpc.Unavailable},
+	NoRoute:         {"no_route", "No route matches", 404, grpc.Unimplemented},
+	BadRequest:      {"bad_request", "Bad request", 400, grpc.Internal},
+	TooLarge:        {"too_large", "Too large", 413, grpc.ResourceExhausted},
+	UpstreamError:   {"upstream_error", "The upstream failed", 502, grpc.Unavailable},
+	UpstreamTimeout: {"upstream_timeout", "The upstream took too long", 504, grpc.DeadlineExceeded},
+	RequestTimeout:  {"request_timeout", "The request took too long to arrive", 408, grpc.DeadlineExceeded},
+	ClientGone:      {"client_gone", "The client went away", 499, grpc.Cancelled},
+	Internal:        {"internal", "Internal error", 500, grpc.Internal},
+	Shed:            {"shed", "Too much to do", 503, grpc.Unavailable},
+	Loop:            {"loop", "The request is going round in a loop", 508, grpc.Internal},
+	NoStore:         {"no_store", "The store of a limit does not answer", 503, grpc.Unavailable},
+	Unauthenticated: {"unauthenticated", "The token is not valid", 401, grpc.Unauthenticated},
+}
+
+// String returns the reason's token; empty for Pass.
+func (r Reason) String() string { return table[r].token }
+
+// Title returns the reason in words.
+func (r Reason) Title() string { return table[r].title }
+
+// Verdict says why the gateway answers a request itself. The zero value is Pass.
+type Verdict struct {
+	Reason Reason
+	Close  bool          // the connection can't be used again
+	Status int           // 0: the reason's usual one
+	Detail string        // for people; never holds a secret, or a client's bytes unescaped
+	Limit  *Limit        // Limited: the limit that refused
+	Retry  time.Duration // Limited, Shed: when to come back; may be limiter.Never or limiter.Unknown
+}
+
+// Limit describes a limit to the clients that it refuses.
+type Limit struct {
+	Policy string
+	Quoted string // Policy in quotes
+	Allows string // for example "5 per 10s"
+}
+
+// Gone is the verdict on a request whose client has left.
+var Gone = Verdict{Reason: ClientGone, Close: true}
+
+// Bad returns the verdict on a malformed request.
+func Bad(detail string) Verdict { return Verdict{Reason: BadRequest, Detail: detail} }
+
+// Refuses reports whether v is anything but Pass.
+func (v Verdict) Refuses() bool { return v.Reason != Pass }
+
+// HTTPStatus returns the status of the refusal.
+func (v Verdict) HTTPStatus() int { return cmp.Or(v.Status, table[v.Reason].status) }
+
+// GRPCStatus returns the status that a gRPC client gets instead.
+func (v Verdict) GRPCStatus() grpc.Code {
+	if v.Reason == Unauthenticated && v.Status != 0 { // there are no keys yet to check the token with
+		return grpc.Unavailable
+	}
+	return table[v.Reason].code
+}
+
+// EndedBy says, for the log, who ended a request that did not arrive whole.
+func (v Verdict) EndedBy() string {
+	if v.Reason == ClientGone {
+		return "client: closed before the end of the request"
+	}
+	return "gateway: " + v.Detail
+}
+
+// maxSpread bounds the jitter that is added to a retry time, in seconds.
+const maxSpread = 60
+
+// RetryAfter returns the seconds for Retry-After, or 0 for no such field. It rounds up and adds jitter, so that refused clients don't
+// all come back together.
+func (v Verdict) RetryAfter() int64 {
+	switch v.Reason {
+	case Limited:
+		switch v.Retry {
+		case limiter.Never:
+			return 0
+		case limiter.Unknown: // when other requests end
+			return 1 + rand.Int64N(2)
+		}
+		s := RoundUp(v.Retry, time.Second)
+		return max(1, s+rand.Int64N(min(s/10+1, maxSpread)+1))
+	case Unauthenticated:
+		if v.Status == 0 { // waiting won't fix a bad token
+			return 0
+		}
+		return 1 + rand.Int64N(3)
+	case Shed:
+		s := RoundUp(v.Retry, time.Second)
+		return max(1, s+rand.Int64N(min(s+1, maxSpread)+1)) // more jitter: clients that return together would be shed again
+	case QueueFull, QueueTimeout, NoStore, BreakerOpen, NoEndpoint:
+		return 1 + rand.Int64N(3)
+	}
+	return 0
+}
+
+// RetryWait returns how long a refused gRPC call must wait to succeed, or grpc.Never, and over how much more to spread the retries.
+// It is not ok if the call may have been acted on, or if there is no telling when it will succeed.
+func (v Verdict) RetryWait() (wait, spread time.Duration, ok bool) {
+	switch v.Reason {
+	case Limited:
+		switch d := v.Retry; {
+		case d == limiter.Unknown: // when other requests end
+			return time.Second, 2 * time.Second, true
+		case d > grpc.MaxPushback:
+			return grpc.Never, 0, true
+		default:
+			return d, min(d/10+50*time.Millisecond, maxSpread*time.Second), true
+		}
+	case Shed:
+		return v.Retry, min(v.Retry+time.Second, maxSpread*time.Second), true
+	case QueueFull, QueueTimeout, NoStore, BreakerOpen, NoEndpoint:
+		return time.Second, 2 * time.Second, true
+	case Unauthenticated:
+		if v.Status != 0 {
+			return time.Second, 2 * time.Second, true
+		}
+		return grpc.Never, 0, true
+	case NoRoute, BadRequest, TooLarge, Internal, Loop:
+		return grpc.Never, 0, true
+	}
+	return 0, 0, false
+}
+
+// RoundUp returns d in whole units, rounded up.
+func RoundUp(d, unit time.Duration) int64 { return int64((d + unit - 1) / unit) }

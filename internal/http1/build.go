@@ -1,0 +1,66 @@
+package http1
+
+import (
+	"strconv"
+	"unsafe"
+)
+
+// A head that the gateway sends is built field by field. Buf is then its HTTP/1 form and Fields locate each name and value for
+// HPACK, so neither protocol has to parse it. Nothing is checked or classified here: the bytes were checked when they came in.
+// Framing is no field of a built head. Set Length or Chunked, and the sender says it in its protocol's way.
+
+// BeginRequest empties h, keeping its memory, and returns the buffer to append the request target to. EndTarget takes it back.
+func (h *Head) BeginRequest(method string) []byte {
+	b := h.Buf[:0]
+	h.Reset()
+	h.method = span{0, uint32(len(method))}
+	return append(append(b, method...), ' ')
+}
+
+// EndTarget ends the request line, and adds Host as the first field.
+func (h *Head) EndTarget(b []byte, host string) {
+	h.target = span{h.method.len + 1, uint32(len(b)) - h.method.len - 1}
+	h.Buf, h.Minor = append(b, " HTTP/1.1\r\n"...), 1
+	h.Add("Host", host)
+	h.Fields[0].Known, h.first[Host] = Host, 1
+}
+
+// BeginResponse empties h, keeping its memory, and starts a response.
+func (h *Head) BeginResponse(status int, reason string) {
+	b := append(h.Buf[:0], "HTTP/1.1 "...)
+	h.Reset()
+	b = append(b, byte('0'+status/100), byte('0'+status/10%10), byte('0'+status%10), ' ')
+	h.Status, h.Minor, h.reason = status, 1, span{uint32(len(b)), uint32(len(reason))}
+	h.Buf = append(append(b, reason...), '\r', '\n')
+}
+
+// Open starts a field, and returns the buffer to append its value to. End takes it back.
+func (h *Head) Open(name string) []byte {
+	at := uint32(len(h.Buf))
+	h.Fields = append(h.Fields, Field{name: at, nameLen: uint16(len(name)), value: at + uint32(len(name)) + 2, neat: true})
+	return append(append(h.Buf, name...), ':', ' ')
+}
+
+// End ends the field that Open started.
+func (h *Head) End(b []byte) {
+	f := &h.Fields[len(h.Fields)-1]
+	f.valueLen = uint32(len(b)) - f.value
+	h.Buf = append(b, '\r', '\n')
+}
+
+// Add adds a field.
+func (h *Head) Add(name, value string) { h.End(append(h.Open(name), value...)) }
+
+// AddInt adds a field whose value is a number.
+func (h *Head) AddInt(name string, n int64) { h.End(strconv.AppendInt(h.Open(name), n, 10)) }
+
+// AddFrom adds field i of another head.
+func (h *Head) AddFrom(src *Head, i int) {
+	f := src.Fields[i]
+	f.name = uint32(len(h.Buf))
+	f.value, f.neat, f.Hop = f.name+uint32(f.nameLen)+2, true, false
+	h.Fields, h.Buf = append(h.Fields, f), src.AppendField(h.Buf, i)
+}
+
+// View returns b as a string without copying. It is valid as long as b is not changed.
+func View(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }

@@ -124,7 +124,7 @@ func TestFleetSplit(t *testing.T) {
 	even := spread(2*fleetRate, 1, 1, 1)
 	for _, c := range []disturbed{
 		{name: "split", what: "two of three cut off from the third", disturb: func(nw *network) { nw.rule(2, -1, rule{loss: 1}) }, long: cut, before: 4 * time.Second, after: 8 * time.Second, rate: even, deaths: true, apart: 1.0 / 3},
-		{name: "one-way", what: "nothing gets from one to another, all else does", disturb: func(nw *network) { nw.oneWay(2, 0, rule{loss: 1}) }, long: lossy, before: 4 * time.Second, after: 5 * time.Second, rate: even},
+		{name: "one-way", what: "one link fails", disturb: func(nw *network) { nw.oneWay(2, 0, rule{loss: 1}) }, long: lossy, before: 4 * time.Second, after: 5 * time.Second, rate: even},
 		{name: "loss", what: "20 % of all packets are lost", disturb: func(nw *network) { nw.rule(-1, -1, rule{loss: 0.2}) }, long: lossy, before: 4 * time.Second, after: 5 * time.Second, rate: even},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -184,7 +184,7 @@ func TestFleetAccuracy(t *testing.T) {
 			o := d.tally(fleetBurst, fleetRate)
 			stall = max(stall, d.stall)
 			answers += o.admitted + o.refused
-			record(t, "Three gateways in touch", accuracyColumns, fleetDemands[i].name, o.offered, o.admitted, o.ideal, percent(o.err()),
+			record(t, "Three connected gateways", accuracyColumns, fleetDemands[i].name, o.offered, o.admitted, o.ideal, percent(o.err()),
 				fmt.Sprintf("%+.1f", o.over), fmt.Sprintf("%+.1f", o.apparent), bound, seen)
 			if o.faults > 0 {
 				problems = append(problems, fmt.Sprintf("%s: %d requests without an answer", fleetDemands[i].name, o.faults))

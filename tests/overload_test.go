@@ -105,7 +105,7 @@ func TestOverloadSteps(t *testing.T) {
 func (r *trial) step(c *crowd, m *mill, gate string, step float64, a, b time.Duration) {
 	o, good := c.sent(a, b), c.goodput(a, b)
 	mean, _ := m.within(c.begin.Add(a), c.begin.Add(b))
-	r.row("Offered more than the upstream can do", stepColumns, gate, fmt.Sprintf("%g × the capacity", step), o.sent, fmt.Sprintf("%.0f", good), share(good/m.capacity()),
+	r.row("Demand above capacity", stepColumns, gate, fmt.Sprintf("%g × the capacity", step), o.sent, fmt.Sprintf("%.0f", good), share(good/m.capacity()),
 		whole(o.p50), whole(o.p99), whole(mean), o.seen())
 	if gate != "none" {
 		r.expect(o.bare == 0, "%s, %g × the capacity: %d refusals without Retry-After", gate, step, o.bare)

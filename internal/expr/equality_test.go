@@ -82,7 +82,7 @@ func checkImplied(t interface{ Fatalf(string, ...any) }, p *Program, r *request)
 	eq, ok := p.Implies()
 	if !ok {
 		if p.Exact() {
-			t.Fatalf("%s is exact, but implies nothing", p.Source())
+			t.Fatalf("%s is exact, but implies nothing", p.src)
 		}
 		return false, false
 	}
@@ -103,10 +103,10 @@ func checkImplied(t interface{ Fatalf(string, ...any) }, p *Program, r *request)
 	holds := slices.Contains(eq.Values, v)
 	got, err := p.Bool(r)
 	if !holds && (got || err != nil) {
-		t.Fatalf("%s = %v, %v, though %s is %q", p.Source(), got, err, eq.Name, v)
+		t.Fatalf("%s = %v, %v, though %s is %q", p.src, got, err, eq.Name, v)
 	}
 	if p.Exact() && (got != holds || err != nil) {
-		t.Fatalf("%s = %v, %v, though it is exact and %s is %q", p.Source(), got, err, eq.Name, v)
+		t.Fatalf("%s = %v, %v, though it is exact and %s is %q", p.src, got, err, eq.Name, v)
 	}
 	return true, !holds
 }

@@ -240,8 +240,8 @@ func TestNeeds(t *testing.T) {
 	f := func(src string, want Needs) {
 		t.Helper()
 		s := compileSettle(t, src)
-		if s.Needs() != want || s.Source() != src {
-			t.Errorf("%s needs %+v, want %+v", s.Source(), s.Needs(), want)
+		if s.Needs() != want || s.src != src {
+			t.Errorf("%s needs %+v, want %+v", s.src, s.Needs(), want)
 		}
 	}
 	f(`1`, Needs{})

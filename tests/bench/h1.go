@@ -49,10 +49,9 @@ type scenario struct {
 const (
 	passAbout   = "Every request is routed, passes the limits and is answered by the upstream."
 	refuseAbout = "Every request is refused with 429 (nginx, haproxy: by the client's address). The bare proxy cannot refuse. " +
-		"Access logs are off everywhere: weir would else write each refusal."
+		"Access logs are off everywhere: weir would otherwise log every refusal."
 	policiesAbout = "10,000 clients (tenant and user vary from request to request); 3 policies apply to each request. " +
-		"How many others exist must not matter: every second of the 997 belongs to a route that no request takes, the others to all routes, with a " +
-		"condition that never holds, `tenant == 'nobody-N'`. Both have 120 routes."
+		"The other 997 should cost nothing. Half belong to unused routes, and half have a condition that is never true: `tenant == 'nobody-N'`. Both have 120 routes."
 )
 
 func noErrors(r wrkResult) error {

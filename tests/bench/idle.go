@@ -275,7 +275,7 @@ func (g *idleRig) streams() (idleFigures, error) {
 		conns[i] = &http.Transport{Protocols: p}
 		defer conns[i].CloseIdleConnections()
 	}
-	return g.measure(fmt.Sprintf("event streams, %d on each of %d connections of HTTP/2, to an endpoint of HTTP/2", idleStreams, idleConns), idleConns*idleStreams, func(i int) (func() error, error) {
+	return g.measure(fmt.Sprintf("event streams, %d on each of %d HTTP/2 connections, to an HTTP/2 endpoint", idleStreams, idleConns), idleConns*idleStreams, func(i int) (func() error, error) {
 		req, err := http.NewRequest("GET", "http://"+g.web+"/events", nil)
 		if err != nil {
 			return nil, err
@@ -353,10 +353,9 @@ func selfSigned(dir string) error {
 func renderIdle(opt *options, all []idleFigures) string {
 	var b strings.Builder
 	m := machine.This()
-	fmt.Fprintf(&b, "# What idle clients take\n\n%s, commit %s. %s, %s, %s. weir: %s. Load average before the run: %s.\n\n", time.Now().UTC().Format(time.DateOnly), machine.Commit(opt.repo),
+	fmt.Fprintf(&b, "# Memory of idle streams\n\n%s, commit %s. %s, %s, %s. weir: %s. Load average before the run: %s.\n\n", time.Now().UTC().Format(time.DateOnly), machine.Commit(opt.repo),
 		m.CPU, m.Kernel, m.OS, machine.Build(opt.weir), opt.loadBefore)
-	fmt.Fprintf(&b, "`make bench-idle`: clients are opened through the real binary and say nothing for %v; then each gets a message, which all of them got (else there would be no report), and leaves. "+
-		"A WebSocket has a message echoed before that too. Those of HTTP/2 come by extended CONNECT (RFC 8441), and the endpoint of all WebSockets speaks HTTP/1. KiB each: by how much the resident memory of the process, a new one for each line, grew, over all of them; the kernel's socket buffers are not in it. There are %d WebSockets by HTTP/1 in clear text unless the limit of open files allows fewer: each is two of the gateway's, one by HTTP/2 is one.\n\n", idleSettle, idleTunnels)
+	fmt.Fprintf(&b, "`make bench-idle`: clients connect through the real binary and stay idle for %v; then each gets a message and disconnects. A lost message fails the run. Each WebSocket also echoes one message first. HTTP/2 clients use extended CONNECT (RFC 8441), and the WebSocket endpoint speaks HTTP/1. Each row uses a new process. *KiB each* is its growth in resident memory per client, without the kernel's socket buffers. There are %d WebSockets by HTTP/1 in clear text unless the limit of open files allows fewer: each needs two files, or one over HTTP/2.\n\n", idleSettle, idleTunnels)
 	b.WriteString("| | open | KiB each | MiB in all | goroutines each | open files each | opened in | message to all in | MiB when they had left | goroutines, files left |\n|---|---|---|---|---|---|---|---|---|---|\n")
 	for _, f := range all {
 		fmt.Fprintf(&b, "| %s | %d | %.1f | %.0f | %.1f | %.1f | %.1f s | %.1f s | %.0f | %d, %d |\n", f.what, f.n, float64(f.with-f.before)/1024/float64(f.n), float64(f.with)/(1<<20),

@@ -92,7 +92,7 @@ func (g *idleRig) multiplexed(how string, conf *cryptotls.Config) (idleFigures, 
 		})
 	}
 	leaves := make([]atomic.Int32, idleConns)
-	what := fmt.Sprintf("WebSockets %s, %d on each of %d connections of HTTP/2", how, idleStreams, idleConns)
+	what := fmt.Sprintf("WebSockets %s, %d on each of %d HTTP/2 connections", how, idleStreams, idleConns)
 	return g.measure(what, idleConns*idleStreams, func(i int) (func() error, error) {
 		conn, err := conns[i%idleConns]()
 		if err != nil {

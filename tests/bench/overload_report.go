@@ -19,8 +19,8 @@ const overloadTests = "^Test(Overload|Fair|Priorities|Bandwidth)"
 
 // overloadAbout says of each table of the tests what was done.
 var overloadAbout = map[string]string{
-	"Offered more than the upstream can do": "Steps of 12 s, figures from the third second of each on; the last row of a gate is from two seconds after the overload on. *None*: 4,096 connections and " +
-		"no queue, as good as no gate. *Fixed*: 22 connections, which somebody must know. *Gradient*: nothing is known. *At the upstream* is the mean time there, 60 ms of it work.",
+	"Demand above capacity": "Steps of 12 s, each measured from its third second. A gate's last row starts two seconds after the overload ends. *None*: 4,096 connections and " +
+		"no queue, effectively no gate. *Fixed*: 22 connections, tuned by hand. *Gradient*: no tuning. *At the upstream* is the mean time there, 60 ms of it work.",
 	"An upstream in trouble, and retries": "One and a half times the capacity is offered. Two attempts on a fault, a time-out of 200 ms or a 503, with a budget of 20 %; no breaker, so that the budget is all " +
 		"that holds attempts back.",
 	"The upstream killed for 2 s at three times its capacity": "Every socket of the upstream is closed at once. The breaker opens at ten failures, half-opens after 300 ms, and doubles that once.",
@@ -33,7 +33,7 @@ var overloadAbout = map[string]string{
 }
 
 // overloadOrder is the order of the tables; one that is not in it comes first.
-var overloadOrder = []string{"What does not hold", "Offered more than the upstream can do", "One tenant of ten at a hundred times its share", "Weights 4 : 2 : 1, each asks for the whole capacity",
+var overloadOrder = []string{"What does not hold", "Demand above capacity", "One tenant of ten at a hundred times its share", "Weights 4 : 2 : 1, each asks for the whole capacity",
 	"Ten tenants, each asks for 1.5 to 4.5 times its share", "Priorities at three times the capacity", "An upstream in trouble, and retries",
 	"The upstream killed for 2 s at three times its capacity", "Bandwidth"}
 
@@ -96,10 +96,10 @@ const overloadMethod = `
 
 - The upstream has 20 workers that take 60 ms ± 20 % for a request, which is a capacity of 333/s, and a queue without bound, first come first served. It works on requests whose client has
   left as well. A worker that wakes up late is credited the time, so that the capacity holds.
-- Clients send at random times (Poisson) whatever was answered before (open loop), each request on a free connection or a new one, and leave after 1.5 s, closing the connection. A run in which more
+- Clients send at random times (Poisson) regardless of responses (open loop), each request on a free connection or a new one, and leave after 1.5 s, closing the connection. A run in which more
   than 1 % of the requests was sent more than 50 ms late, or one more than 500 ms, is repeated.
-- *Goodput* is answers of 200 within that time, by when they came. *Served*, latencies and what was not served are by when requests were sent.
-- *503 queue_timeout*, *queue_full* and *shed* are the gateway's refusals by their Weir-Reason, each with Retry-After; *left* are clients that waited in vain.
+- *Goodput* counts 200 responses within that time, by arrival. The other figures count requests by when they were sent.
+- *503 queue_timeout*, *queue_full* and *shed* are the gateway's refusals by their Weir-Reason, each with Retry-After; *left* are clients that gave up.
 - The queue's longest wait is 500 ms.
 
 Repeat with ` + "`make bench-overload`" + ` (Linux, two cores or more).

@@ -39,7 +39,7 @@ func protocols(opt *options) map[string]scenario {
 
 // runProtocols measures HTTP/2, gRPC and cache hits, and writes the report.
 func runProtocols(ctx context.Context, opt *options) error {
-	by := loads{"Loads are as fast as they get answers.", []string{wrkVersion(), machine.Version("h2load", "--version")}, "bench-protocols"}
+	by := loads{"Clients send as fast as they get responses.", []string{wrkVersion(), machine.Version("h2load", "--version")}, "bench-protocols"}
 	var tables []*table
 	known := protocols(opt)
 	for _, name := range opt.scenarios {

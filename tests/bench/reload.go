@@ -197,7 +197,7 @@ func renderReload(opt *options, rate float64, startUp time.Duration, rounds []re
 	fmt.Fprintf(&b, "# Reload under load\n\n%s, commit %s. %s, %s, %s. weir: %s. Load average before the run: %s.\n\n", time.Now().UTC().Format(time.DateOnly), machine.Commit(opt.repo),
 		m.CPU, m.Kernel, m.OS, machine.Build(opt.weir), opt.loadBefore)
 	fmt.Fprintf(&b, "%d routes and %d policies; %.0f requests/s on %d connections while the file is replaced and `POST /api/v1/config/reload` "+
-		"called. Each version changes every tenth route and every policy. No request failed and each version answered as soon as the call returned (else there would be no report). Start to the "+
+		"called. Each version changes every tenth route and every policy. No request failed, and each version was active as soon as the call returned. Start to the "+
 		"first accepted connection with this file: %v. Nothing is pinned: gateway, load and upstream share the machine.\n\n", reloadRoutes,
 		reloadPolicies, rate, opt.conns, startUp.Round(time.Millisecond))
 	b.WriteString("| reload | took | p99 in the 2 s before | p99 from the call to 1 s after it |\n|---:|---:|---:|---:|\n")

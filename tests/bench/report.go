@@ -19,7 +19,7 @@ type loads struct {
 }
 
 func h1Loads(opt *options) loads {
-	return loads{fmt.Sprintf("The load of the first tables is wrk with %d keep-alive connections, as fast as it gets answers.", opt.conns), []string{wrkVersion()}, "bench"}
+	return loads{fmt.Sprintf("The first tables use wrk at full speed, with %d keep-alive connections.", opt.conns), []string{wrkVersion()}, "bench"}
 }
 
 func wrkVersion() string {
@@ -42,13 +42,12 @@ func render(opt *options, tables []*table, by loads) string {
 		"each, after a second of warm-up. Figures are medians of the rounds with the lowest and highest in brackets; a ratio is the median "+
 		"of the rounds' ratios. %s\n\n",
 		opt.gatewayCore, opt.loadCore, opt.rounds, opt.duration, by.about)
-	b.WriteString("CPU per request is the growth of the gateway's CPU-time clock (user and kernel, all its processes) over the requests " +
-		"that the load saw answered. It stands still when the speed of the machine drifts; requests per second and latency do not. " +
-		"An answer that is not what the scenario expects, or a socket error, fails the run.\n\n")
-	b.WriteString("What each does: weir has 20 routes, 3 dimensions, 3 token buckets that all apply, breaker, active and passive health, " +
+	b.WriteString("CPU per request is the user and kernel time of all the gateway's processes, divided by the completed requests. It varies less with other load than throughput and latency do. " +
+		"An unexpected response or a socket error fails the run.\n\n")
+	b.WriteString("Setup: weir has 20 routes, 3 dimensions, 3 token buckets that all apply, breaker, active and passive health, " +
 		"retries, metrics, `X-Forwarded-*` and `X-Request-Id`, and an access log of 1 % of the requests to a file. nginx has one `limit_req` and " +
 		"keep-alive to the upstream, haproxy one stick table with a request rate; both without access log and forwarded headers. " +
-		"The bare fasthttp proxy has no feature at all.\n\n")
+		"The bare fasthttp proxy has no features.\n\n")
 	for _, l := range opt.legs {
 		fmt.Fprintf(&b, "- %s\n", versionOfLeg(opt, l))
 	}

@@ -183,14 +183,14 @@ func row(b *strings.Builder, name string, m fleetsim.Metrics) {
 const tableHead = `# One limit, many nodes: figures from simulation
 
 Written by ` + "`make fleet-table`" + `: the limiter itself in the simulator of tests/fleetsim, seeds 1 to 3 (zipf: 1), R = 1,000 per second, B = 100, frames
-every 100 ms, 0.5 ms of network one way. Of excess the worst of the seeds is shown, of the rest the mean. zipf: 10,000 keys of 50 per
+every 100 ms, 0.5 ms of network one way. Excess is the worst of the seeds, and other figures are means. zipf: 10,000 keys of 50 per
 second, 20,000 requests per second.
 
-- excess: the most that was admitted beyond B and R·T in an interval of any length T, of B and a second of R
-- error: what was admitted against one limiter that sees every request
-- worst second over: of R, beyond B + R
-- fairness: Jain's index of what nodes admit of what they are offered, second by second
-- ms to follow: until a node that becomes the busy one has 80 % of its due; 0: no such scenario
+- excess: the most admitted beyond B + R·T in any interval T, as a share of B + R
+- error: admissions compared with one limiter that sees every request
+- worst second over: the most admitted beyond B + R in one second, as a share of R
+- fairness: Jain's index of the nodes' admission ratios, second by second
+- ms to follow: time until a newly busy node has 80 % of its due; 0: no such scenario
 `
 
 // TestFleetHeals: cuts cost no more than the table says, whatever chance has in store.

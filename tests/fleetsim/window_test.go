@@ -75,7 +75,7 @@ func TestSharedQuotaClocks(t *testing.T) {
 			}
 			s := fleetsim.Make(sc, p)
 			m := fleetsim.Run(s, simFactory(t), 1)
-			early := s.MaxLoad * (2*time.Duration(p.Skew)).Seconds()
+			early := s.MaxLoad * (2 * time.Duration(p.Skew)).Seconds()
 			if allowed := float64(n) + 6 + early; m.Excess > allowed || m.Err < -0.05 || m.Err > 0.2 {
 				t.Errorf("%s, %d nodes: excess %.1f of %.1f, error %+.2f %%", sc, n, m.Excess, allowed, m.Err)
 			}

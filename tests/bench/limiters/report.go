@@ -31,7 +31,7 @@ func render(opt *options, tables []*table) string {
 	}
 	fmt.Fprintf(&b, "## Budgets\n\n%s\n", budgets(tables))
 	b.WriteString(about)
-	fmt.Fprintf(&b, "Time is an argument, and not in the figures: who decides once must read the clock too, weir's `mono.Now` %.0f ns, `time.Now` %.0f ns here. "+
+	fmt.Fprintf(&b, "The figures exclude reading the clock: weir's `mono.Now` %.0f ns, `time.Now` %.0f ns here. "+
 		"The gateway reads it once for all policies of a request.\n\n",
 		cost(func(int, int64) outcome { return outcomeOf(mono.Now() > 0) }), cost(func(int, int64) outcome { return outcomeOf(!time.Now().IsZero()) }))
 	fmt.Fprintf(&b, method, opt.slice, step)
@@ -160,31 +160,32 @@ func held(t *table, what string, most float64, value func(f *figures) float64) s
 	return fmt.Sprintf("| %s | %s, up to %.0f | %s |\n", what, within, worst, rest)
 }
 
-const about = `The Charge is three decisions and their end, and has no budget of its own; concurrency is within its budget with the giving back.
+const about = `A Charge is three decisions plus settling, and has no budget. The concurrency figure includes the release.
 
 ## What each does
 
-- **weir** (Limiter.Take): finds the key's bucket in a table with a hard bound in bytes, decides in exact arithmetic, counts what was allowed and refused (of the key and
-  in all), and answers what is left, when to try again, and when all is back. "Key hashed from text" adds what the gateway does before: frame the value, and SipHash
-  it with a secret; the other rows are given the key. Many policies of a request may share one hash. The sliding window of 60 parts stays in one of them for long, as a
-  busy key does; "each time another part" is its dearest case, with a ring of 60 parts for each key and a bound of 1 GiB. The leaky bucket tells the request how long to wait.
-  Adaptive is the decision; its controller works beside. Quotas are tracked, for the file. The Charge is refused by its last level, so that it gives back the other two.
-- **golang.org/x/time/rate** (AllowN): one bucket in floating-point numbers under its mutex; answers yes or no, nothing else. It knows no keys. The map or sync.Map around it is what people
-  write; as it stands it grows without bound, and whoever cleans it up pays for that elsewhere.
+- **weir** (Limiter.Take): looks up the bucket in a bounded table, decides exactly, and updates counters. It returns the remainder, retry time and reset time.
+  "Key hashed from text" includes SipHash, which a request's policies can share. The other rows are given the hash.
+  The sliding window normally stays in one of its 60 parts. "Each time another part" is its worst case, with a ring per key and a 1 GiB bound.
+  The leaky bucket also computes the wait. Adaptive excludes its controller. Quotas track changes for saving.
+  The Charge is refused by its last level, and refunds the other two.
+- **golang.org/x/time/rate** (AllowN): one floating-point bucket under a mutex, which answers only yes or no. It has no keys, so we add a map or sync.Map.
+  That map is unbounded, and the cost of cleaning it up is not included.
 - **throttled** (GCRARateLimiterCtx over memstore): GCRA in whole nanoseconds, by compare-and-swap, up to 10 attempts and then an error; answers limit, rest, reset and retry.
-  Its store in a map has no bound; with LRU (room for twice the keys here, or it would forget) it has one in keys, and forgets what the key that goes had spent.
+  Its map store is unbounded. Its LRU store forgets what evicted keys have spent, so it gets room for twice the keys.
 
-Who is given text keeps a copy of it: 12 bytes (16 with the allocator) of the bytes a key.
+Limiters with text keys copy them, which accounts for 16 bytes per key.
 
 ## How it is measured
 
 `
 
-const method = `All limiters exist side by side and are loaded in turn, %v each in a round, so that each round meets the machine in one state. Nobody is refused, or everybody is: anything else fails the
-run. A bucket owes something all the time, refills at about the rate at which it is asked (every %d ns times the number of keys), and its rate has no common divisor with a second. Keys are
-asked for in another order than that in which they came; their text and hashes are read one after the other, so that only the limiter's memory is met at random. At 1,000,000 keys
-every key is cold: all the other limiters have been through the caches since it was asked for last. The row "nothing" is in all figures.
+const method = `All limiters exist side by side and are loaded in turn, %v each in a round, so that they see the same machine state. A run must refuse either all requests or none.
+Buckets are never full, and refill about as fast as they are used (every %d ns times the number of keys). Their rate doesn't divide a second evenly.
+Keys are used in a different order than they were added, and only the limiter's memory is accessed at random.
+At 1,000,000 keys, every lookup misses the CPU caches. All figures include the row "nothing".
 
-With one thread the figure is CPU time of the process per decision, the collector's share with it; with two it is the time in which each of the two gets one decision (so both together make two), for there
-they wait for each other; the two are pinned to two processors, and the row "nothing" tells whether they had them. Bytes a key are the growth of the heap after a collection, over 1,000,000 keys that each have spent. Nothing is built with -pgo.
+With one thread, the figure is CPU time per decision, including garbage collection. With two, it is elapsed time per decision of each thread.
+The threads are pinned to two processors, and the row "nothing" shows whether those were free.
+Bytes per key is heap growth after a collection, over 1,000,000 active keys. Nothing is built with -pgo.
 `

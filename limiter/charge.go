@@ -43,19 +43,19 @@ const (
 )
 
 // Add plans to spend n ≥ 0 units of k at l, with no effect yet.
-func (c *Charge) Add(l *Limiter, k Key, n int64) { c.plan(step{limiter: l, key: k, n: n}) }
+func (c *Charge) Add(l *Limiter, k Key, n int64) { c.plan(l, k, n, false) }
 
 // AddSoft plans a step that never rejects. It is counted and reported like any other, and charged if it fits.
-func (c *Charge) AddSoft(l *Limiter, k Key, n int64) {
-	c.plan(step{limiter: l, key: k, n: n, soft: true})
-}
+func (c *Charge) AddSoft(l *Limiter, k Key, n int64) { c.plan(l, k, n, true) }
 
-func (c *Charge) plan(s step) {
-	checkUnits(s.n)
+func (c *Charge) plan(l *Limiter, k Key, n int64, soft bool) {
+	checkUnits(n)
 	if c.state != planned {
 		panic("BUG: limiter: Add to a charge that was taken")
 	}
-	c.steps = append(c.steps, s)
+	c.steps = append(c.steps, step{})
+	s := &c.steps[len(c.steps)-1]
+	s.limiter, s.key, s.n, s.soft = l, k, n, soft
 }
 
 // Take charges all steps in order and returns -1. If a step rejects, it refunds the others and returns that step's index. A second

@@ -28,10 +28,12 @@ type channel struct {
 
 	state    atomic.Uint64             // number<<phaseBits | phase
 	swept    uint64                    // state at the last sweep; owned by the sweep
+	peeked   uint64                    // the idle state in which the sweep last looked for a half-close
 	upstream atomic.Pointer[conn.Conn] // what phaseWaiting waits for
 	ending   sync.Mutex                // held while another goroutine ends that wait
 	closing  atomic.Bool               // no request may follow the current one
 	polling  atomic.Bool               // the goroutine is inside Poll, so it can't read, and Close would wait for it
+	fd       uintptr                   // the socket, while polling
 	killed   atomic.Bool
 }
 

@@ -9,6 +9,7 @@ import (
 	"weir/gateway/verdict"
 	"weir/internal/http1"
 	"weir/internal/mono"
+	"weir/internal/socket"
 )
 
 // CloseAfter makes this the last request of its HTTP/1 connection.
@@ -49,6 +50,12 @@ func (x *Exchange) Respond(head *http1.Head, body []byte, now mono.Time) error {
 	}
 	x.Begin(head)
 	x.out, x.left = append(x.out, body...), 0
+	if c := x.ch; c.polling.Load() { // Poll holds the socket open, and it usually takes everything: no lock, no deadline
+		n, _ := socket.Send(c.fd, x.out) // the next write repeats an error
+		if x.out = x.out[:copy(x.out, x.out[n:])]; len(x.out) == 0 {
+			return nil
+		}
+	}
 	why := x.limitWrite(now)
 	return timeoutAs(why, x.send(nil))
 }

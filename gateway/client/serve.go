@@ -34,7 +34,6 @@ type connection struct {
 	srv      *Server
 	x        *Exchange             // the request that is set aside, or the last one
 	over     bool                  // no more requests will be served
-	reused   bool                  // the socket is set up for RecvRest
 	first    [1]byte               // where TLS waits for a request
 	readable func(fd uintptr) bool // serveReadable, bound once
 }
@@ -60,6 +59,8 @@ func (s *Server) ServeConn(nc *tls.Conn, listener string) {
 	}
 	s.add(&c.channel)
 	defer s.remove(&c.channel, nil)
+	s.open.Add(1)
+	defer s.open.Add(-1)
 
 	for c.expectRequest(); !c.over && c.await(); c.serveRequest() {
 		if c.number == 1 && c.startsHTTP2() {
@@ -123,7 +124,7 @@ func (c *connection) await() bool {
 			c.polling.Store(false)
 		} else if _, err = io.ReadFull(&c.Conn, c.first[:]); err == nil {
 			if c.nc.Raw != nil {
-				c.srv.turnstile.Pass()
+				c.srv.turnstile.Pass(c.srv.open.Load())
 			}
 			c.rd.Grew(copy(c.rd.Room(), c.first[:]))
 		}
@@ -138,13 +139,10 @@ func (c *connection) await() bool {
 
 // serveReadable is Poll's callback. It serves the requests that have arrived, and returns false to wait for more.
 func (c *connection) serveReadable(fd uintptr) (stop bool) {
-	if c.number > 1 && !c.reused {
-		c.reused = true
-		socket.ReportRest(fd)
-	}
-	for {
-		c.srv.turnstile.Pass()
-		n, rest, errno := socket.RecvRest(fd, c.rd.Room())
+	for c.fd = fd; ; {
+		c.srv.turnstile.Pass(c.srv.open.Load())
+		room := c.rd.Room()
+		n, errno := socket.Recv(fd, room, 0)
 		if errno == syscall.EAGAIN {
 			break
 		}
@@ -157,7 +155,7 @@ func (c *connection) serveReadable(fd uintptr) (stop bool) {
 				return true
 			}
 		}
-		if !rest { // whatever arrives after that read is a new event
+		if n < len(room) { // later bytes are a new event. A half-close that came with these is left to Sweep
 			break
 		}
 		runtime.Gosched() // a client that never pauses must not keep the core

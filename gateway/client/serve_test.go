@@ -111,6 +111,7 @@ func TestHalfCloseWithLaterRequest(t *testing.T) {
 		c.say(get("/"), "")
 		c.CloseWrite()
 		c.say("", okResponse)
+		eventually(t, "the connection ends", func() bool { s.Sweep(); return s.open.Load() == 0 })
 		c.wantEnd()
 	}
 }

@@ -34,6 +34,7 @@ type Server struct {
 	opts      Options
 	listeners atomic.Pointer[Listeners]
 	turnstile *conn.Turnstile
+	open      atomic.Int64 // connections that pass the turnstile
 	floods    conn.FloodLog
 	draining  atomic.Bool
 	cutting   atomic.Bool
@@ -98,10 +99,11 @@ func (s *Server) remove(c *channel, sess *session) {
 // manyIdle is how many idle connections are worth a forced collection.
 const manyIdle = 1024
 
-// Sweep ends the exchanges whose clients have left while waiting for an endpoint. One goroutine calls it a few times a second.
+// Sweep ends the exchanges whose clients have left while waiting for an endpoint, and the connections whose half-close came
+// together with their last request. One goroutine calls it a few times a second.
 func (s *Server) Sweep() {
 	s.mu.Lock()
-	var waiting []*channel
+	var waiting, resting []*channel
 	idle, all := len(s.sessions), len(s.channels)+len(s.sessions) // a busy session counts through its streams
 	for c := range s.channels {
 		state := c.state.Load()
@@ -110,12 +112,20 @@ func (s *Server) Sweep() {
 		} else if state&phaseMask == phaseIdle || state&phaseMask == phaseTunnel {
 			idle++
 		}
+		if state == c.swept && state&phaseMask == phaseIdle && state != c.peeked && c.polling.Load() {
+			resting, c.peeked = append(resting, c), state
+		}
 		c.swept = state
 	}
 	s.mu.Unlock()
 	for _, c := range waiting {
 		if c.gone() {
 			c.endWait(c.swept)
+		}
+	}
+	for _, c := range resting {
+		if c.gone() {
+			c.Reread()
 		}
 	}
 	// Only a collection shrinks the stacks that requests have grown. Idle connections allocate nothing, so it could be minutes away.

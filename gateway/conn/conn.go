@@ -106,6 +106,11 @@ func (c *Conn) Wake() { c.interrupt(&c.woken) }
 
 func (c *Conn) interrupt(why *atomic.Bool) {
 	why.Store(true)
+	c.Reread()
+}
+
+// Reread makes a waiting read try the socket again. Any goroutine may call it.
+func (c *Conn) Reread() {
 	c.arming.Lock()
 	defer c.arming.Unlock()
 	c.readArmed.Store(1)                    // long past: the next read arms again, or sees why it must not

@@ -44,9 +44,9 @@ func NewTurnstile() *Turnstile {
 	return t
 }
 
-// Pass waits until a new request may start.
-func (t *Turnstile) Pass() {
-	if t == nil {
+// Pass waits until a new request may start. It costs nothing while the open connections would all fit into two batches.
+func (t *Turnstile) Pass(open int64) {
+	if t == nil || open <= int64(cap(t.passed)) {
 		return
 	}
 	t.passed <- struct{}{}

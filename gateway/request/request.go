@@ -123,6 +123,9 @@ func (r *Request) Host() string { return r.host }
 // bucket of its own.
 func (r *Request) Path() string { return r.path }
 
+// ClientText returns Client as text, which is made once for a connection.
+func (r *Request) ClientText() string { return r.Peer.of(r.Client).full }
+
 // ID returns the request id.
 func (r *Request) ID() string { return http1.View(r.id[:r.idLen]) }
 

@@ -210,7 +210,11 @@ func (o *Outgoing) Build(h *http1.Head, without Fields) {
 				b = append(append(b, in.Value(i)...), ", "...)
 			}
 		}
-		h.End(peer.AppendTo(b))
+		if peer == r.Client {
+			h.End(append(b, r.ClientText()...))
+		} else {
+			h.End(peer.AppendTo(b))
+		}
 	}
 	if !t.unwanted[forwardedProto] && (!r.Trusted || in.First(http1.XForwardedProto) < 0) {
 		h.Add("X-Forwarded-Proto", o.Scheme())

@@ -55,7 +55,7 @@ type linkDial struct {
 const (
 	// peekAfter is the idle time after which a connection is checked before reuse. It may have been closed, or hold stray bytes that
 	// would pass for the next response. A busy connection hardly has time for either, and is spared the system call.
-	peekAfter = time.Millisecond
+	peekAfter = 5 * time.Millisecond
 
 	linkQuiet   = 15 * time.Second // silence before a ping
 	linkDead    = 5 * time.Second  // wait for the ping's reply, or for a stalled write

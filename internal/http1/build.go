@@ -37,7 +37,9 @@ func (h *Head) BeginResponse(status int, reason string) {
 // Open starts a field, and returns the buffer to append its value to. End takes it back.
 func (h *Head) Open(name string) []byte {
 	at := uint32(len(h.Buf))
-	h.Fields = append(h.Fields, Field{name: at, nameLen: uint16(len(name)), value: at + uint32(len(name)) + 2, neat: true})
+	h.Fields = append(h.Fields, Field{})
+	f := &h.Fields[len(h.Fields)-1] // filled in place: copying a struct right after writing its parts stalls the processor
+	f.name, f.nameLen, f.value, f.neat = at, uint16(len(name)), at+uint32(len(name))+2, true
 	return append(append(h.Buf, name...), ':', ' ')
 }
 
@@ -56,10 +58,11 @@ func (h *Head) AddInt(name string, n int64) { h.End(strconv.AppendInt(h.Open(nam
 
 // AddFrom adds field i of another head.
 func (h *Head) AddFrom(src *Head, i int) {
-	f := src.Fields[i]
+	h.Fields = append(h.Fields, src.Fields[i])
+	f := &h.Fields[len(h.Fields)-1]
 	f.name = uint32(len(h.Buf))
 	f.value, f.neat, f.Hop = f.name+uint32(f.nameLen)+2, true, false
-	h.Fields, h.Buf = append(h.Fields, f), src.AppendField(h.Buf, i)
+	h.Buf = src.AppendField(h.Buf, i)
 }
 
 // View returns b as a string without copying. It is valid as long as b is not changed.

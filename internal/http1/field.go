@@ -105,8 +105,11 @@ func known(name []byte) Known {
 	return Other
 }
 
+// nameWords is a struct rather than an array so that it stays in registers.
+type nameWords struct{ first, last, middle uint64 }
+
 // words are the names as wordsOf gives them.
-var words = func() (w [len(names)][3]uint64) {
+var words = func() (w [len(names)]nameWords) {
 	for i, n := range names {
 		w[i] = wordsOf([]byte(n.name))
 	}
@@ -116,20 +119,20 @@ var words = func() (w [len(names)][3]uint64) {
 // wordsOf returns all bytes of a name of at most 24, with bit 0x20 set, in words that overlap: two tokens of the same length with equal
 // words are equal in lower case, if one of them has only letters, digits and dashes. (No token has the control bytes that a digit and a
 // dash have in common with others then.)
-func wordsOf(name []byte) (w [3]uint64) {
+func wordsOf(name []byte) (w nameWords) {
 	const lower = ones * 0x20
 	switch n := len(name); {
 	case n >= 8:
-		w[0] = binary.LittleEndian.Uint64(name) | lower
-		w[1] = binary.LittleEndian.Uint64(name[n-8:]) | lower
+		w.first = binary.LittleEndian.Uint64(name) | lower
+		w.last = binary.LittleEndian.Uint64(name[n-8:]) | lower
 		if n > 16 {
-			w[2] = binary.LittleEndian.Uint64(name[8:]) | lower
+			w.middle = binary.LittleEndian.Uint64(name[8:]) | lower
 		}
 	case n >= 4:
-		w[0] = uint64(binary.LittleEndian.Uint32(name)|lower&(1<<32-1))<<32 | uint64(binary.LittleEndian.Uint32(name[n-4:])|lower&(1<<32-1))
+		w.first = uint64(binary.LittleEndian.Uint32(name)|lower&(1<<32-1))<<32 | uint64(binary.LittleEndian.Uint32(name[n-4:])|lower&(1<<32-1))
 	default:
 		for _, c := range name {
-			w[0] = w[0]<<8 | uint64(c) | 0x20
+			w.first = w.first<<8 | uint64(c) | 0x20
 		}
 	}
 	return w

@@ -224,8 +224,11 @@ func (h *Head) field(line []byte, at int) Fault {
 	}
 	name := line[:n]
 	k, bit := known(name), nameBit(name)
-	h.Fields = append(h.Fields, Field{name: uint32(at), nameLen: uint16(n), value: uint32(at + v), valueLen: uint32(end - v), Known: k, Hop: k.HopByHop(),
-		Underscore: all == 0, Again: h.seen&bit != 0, neat: v == n+2 && line[n+1] == ' ' && end == len(line)})
+	h.Fields = append(h.Fields, Field{})
+	f := &h.Fields[len(h.Fields)-1] // filled in place, as in Open
+	f.name, f.nameLen, f.value, f.valueLen = uint32(at), uint16(n), uint32(at+v), uint32(end-v)
+	f.Known, f.Hop, f.Underscore, f.Again = k, k.HopByHop(), all == 0, h.seen&bit != 0
+	f.neat = v == n+2 && line[n+1] == ' ' && end == len(line)
 	h.seen |= bit
 	if k != Other && !h.trailer {
 		return h.note(k, value)

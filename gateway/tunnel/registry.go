@@ -29,7 +29,7 @@ const (
 // endings holds the word for the access log, and the reason in a Close frame.
 var endings = [...]struct{ word, reason string }{
 	Idle:     {"idle", "idle for too long"},
-	Lifetime: {"lifetime", "maximum lifetime reached"},
+	Lifetime: {"lifetime", "open for as long as may be"},
 	Shutdown: {"shutdown", "going away"},
 	Reload:   {"reload", "no longer here"},
 }

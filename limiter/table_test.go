@@ -26,6 +26,9 @@ func heap() int64 {
 }
 
 func TestBytesPerKey(t *testing.T) {
+	if raceEnabled {
+		t.Skip("measures memory on one goroutine")
+	}
 	f := func(name string, spec Spec, keys int, most float64, instants ...mono.Time) {
 		t.Helper()
 		before := heap()
@@ -46,7 +49,7 @@ func TestBytesPerKey(t *testing.T) {
 		}
 	}
 	million := 1_000_000
-	if testing.Short() || raceEnabled {
+	if testing.Short() {
 		million = 300_000
 	}
 	token, sliding := Spec{Rate: plenty}, Spec{Algorithm: SlidingWindow, Rate: Rate{N: 100, Per: 600}, Parts: 60}

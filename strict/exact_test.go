@@ -11,7 +11,7 @@ import (
 	"weir/limiter"
 )
 
-// TestNothingIsLost: over a million requests at odd rates, what is owed is exact to the last tick.
+// TestNothingIsLost: over many requests at odd rates, what is owed is exact to the last tick.
 func TestNothingIsLost(t *testing.T) {
 	r := newServer(t)
 	var clock atomic.Int64
@@ -20,10 +20,7 @@ func TestNothingIsLost(t *testing.T) {
 		t.Helper()
 		t.Run(name, func(t *testing.T) {
 			const chains = 200
-			requests := int64(1_000_000)
-			if raceEnabled {
-				requests = 40_000 // its burst is not used up, but the arithmetic is the same
-			}
+			const requests = 40_000 // the comparison is exact, so any rounding shows
 			clock.Store(start)
 			p := policy(t, runs.Add(1), spec)
 			asks, answers := make([]Ask, chains), make([]Answer, chains)

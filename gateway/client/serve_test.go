@@ -90,7 +90,7 @@ func TestTwoCallsPerRequest(t *testing.T) {
 		c.Write(req)
 		io.ReadFull(c.TCPConn, buf)
 	})
-	if reads, writes := s.reads.Load(), s.writes.Load(); reads > n+10 || writes != n+2 {
+	if reads, writes := s.reads.Load(), s.writes.Load(); reads > n+10 || writes > 1 { // later responses go straight to the socket
 		t.Errorf("%d reads and %d writes for %d requests", reads, writes, n+2)
 	}
 	info, _ := debug.ReadBuildInfo() // the race detector makes pools lose items

@@ -172,7 +172,10 @@ func TestTunnelSlots(t *testing.T) {
 	g := newRig(t, poolYAML("    connections: {tunnels: 1}\n", "127.0.0.1:1"))
 	visits := []*Visit{g.visit(), g.visit(), g.visit()} // two slow readers and a tunnel
 	for i, v := range visits {
-		if i == 2 && (v.TakeSlot().Refuses() || v.TakeSlot().Refuses() || g.visit().TakeSlot().Reason != verdict.QueueFull) {
+		if i == 2 {
+			v.TakeSlot() // the next call replaces it
+		}
+		if i == 2 && (v.TakeSlot().Refuses() || g.visit().TakeSlot().Reason != verdict.QueueFull) {
 			t.Error("want room for exactly one tunnel beside the slow readers")
 		}
 		v.TakeSeat()

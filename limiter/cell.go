@@ -216,16 +216,25 @@ func (c *cell) decide(n int64, now mono.Time, d *Decision) {
 // unspent is the share of a limit that must be left for grantsLarge.
 const unspent = 0.75
 
-// overdrawnUntil holds the mono.Time until which grantsLarge refuses the key. It outlives the cell, and keys may share it.
-func (c *cell) overdrawnUntil() *atomic.Int64 {
-	all := &c.of.fleet.overdrawn
-	return &all[(c.key.Lo^c.of.id)%uint64(len(all))]
+// An overdraft makes grantsLarge refuse one key of one limit for a time. It outlives the cell.
+type overdraft struct {
+	owner atomic.Uint64
+	until atomic.Int64 // a mono.Time
+}
+
+// overdraft returns the key's slot, and the owner that marks it as this key's. The latest key to overdraw takes the slot.
+func (c *cell) overdraft() (slot *overdraft, owner uint64) {
+	all, owner := &c.of.fleet.overdrawn, c.key.Lo^c.of.id
+	return &all[owner%uint64(len(all))], owner
 }
 
 // grantsLarge reports whether a request that no node's part could hold may take f units of what is left for all.
 func (c *cell) grantsLarge(f, left float64, now mono.Time) bool {
 	m := c.of
-	if f <= float64(max(1, m.part)) || f > left+grain || left < unspent*m.size || int64(now) < c.overdrawnUntil().Load() {
+	if f <= float64(max(1, m.part)) || f > left+grain || left < unspent*m.size {
+		return false
+	}
+	if slot, owner := c.overdraft(); slot.owner.Load() == owner && int64(now) < slot.until.Load() {
 		return false
 	}
 	v := m.fleet.view()

@@ -53,7 +53,7 @@ type Fleet struct {
 	wake        chan struct{}
 	life        atomic.Uint32
 	seen        atomic.Pointer[view]
-	overdrawn   [4096]atomic.Int64 // see cell.overdrawnUntil
+	overdrawn   [4096]overdraft
 
 	calls struct {
 		sync.Mutex

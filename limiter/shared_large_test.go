@@ -113,7 +113,9 @@ func TestSharedOverdraftIsNotRepeated(t *testing.T) {
 	if granted == 0 || granted > 30*90 {
 		t.Errorf("%d units granted of %d", granted, 30*90)
 	}
-	if !c.limiters[0].Take(simKey(2), 81, now).OK {
+	other := simKey(1)
+	other.Lo += 1 << 20 // has the same slot in Fleet.overdrawn
+	if !c.limiters[0].Take(other, 81, now).OK {
 		t.Error("another key's first large request is refused")
 	}
 }

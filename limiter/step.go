@@ -103,7 +103,9 @@ const overdraftWindows = 1000
 func (c *cell) measure(now mono.Time) {
 	raise(&c.limiter.peak, c.sumD+c.demand)
 	if m := c.of; m.kind != kindBucket && c.level < -(1-unspent)*m.size { // only a bucket repays, so the others must not let it recur
-		c.overdrawnUntil().Store(int64(now.Add(overdraftWindows * min(max(m.spec.Rate.Per, time.Second), 24*time.Hour))))
+		slot, owner := c.overdraft()
+		slot.owner.Store(owner)
+		slot.until.Store(int64(now.Add(overdraftWindows * min(max(m.spec.Rate.Per, time.Second), 24*time.Hour))))
 	}
 	if c.of.kind == kindSeats || c.frozen > 0 {
 		return

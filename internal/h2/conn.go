@@ -23,7 +23,7 @@ type Options struct {
 	Acquire func() *Stream
 	Release func(*Stream)
 	// Limits returns the current limits of heads and trailers, measured as HTTP/1 text. A head beyond them reaches Handle with a
-	// fault, and a much longer one ends the connection. Bytes never rises above its value when the connection began.
+	// fault, and a much longer one ends the connection. A higher Bytes applies only to new connections.
 	Limits func() http1.Limits
 
 	Streams       int           // concurrent streams, counting reset ones whose handlers still run; more are refused

@@ -161,7 +161,7 @@ func (v *view) isLast(e *Endpoint, now mono.Time) bool {
 	return true
 }
 
-// refresh renews the view because an ejection or a rest has ended. Whoever comes while that is done uses the old one.
+// refresh renews the view because an ejection or a rest has ended. Concurrent callers use the old view.
 func (p *Pool) refresh(now mono.Time) *view {
 	if !p.mu.TryLock() {
 		return p.view.Load()

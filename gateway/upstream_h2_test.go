@@ -137,7 +137,7 @@ func indexedEndpoint(t *testing.T) (address string) {
 	})
 }
 
-// TestUpstreamStreamAllocates holds a request by HTTP/2 that an endpoint of HTTP/2 answers to no allocation of its own.
+// TestUpstreamStreamAllocates checks that proxying from HTTP/2 to HTTP/2 allocates nothing per request.
 func TestUpstreamStreamAllocates(t *testing.T) {
 	once := asker(t, newGateway(t, poolYAML("    protocol: h2c\n", indexedEndpoint(t))+"routes: [{name: all, match: {path: /*}, pool: api}]\n"))
 	var err error

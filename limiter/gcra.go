@@ -347,7 +347,7 @@ func (g *gcra) count(b *bucket, s span) (void bool) {
 	return false
 }
 
-// inherit has b count at least what gone did: whoever has a mark of gone finds its place worn down.
+// inherit raises b's count to at least gone's, so that marks taken from gone stay behind it.
 func (g *gcra) inherit(b, gone *bucket) {
 	b.y = max(b.y>>g.bits, gone.y>>g.bits)<<g.bits | g.tat(b).frac
 }

@@ -386,8 +386,8 @@ func tableBytes(chunks int) int64 {
 	return int64(chunks)*int64(unsafe.Sizeof(chunk{})) + 8<<bits.Len(uint(chunks)) + 4*int64(indexLen(chunks))
 }
 
-// count counts a decision that is final. It is apart from take because a chain's are final only at its end, and a counter
-// that went back at every turn would look like a restart to whoever scrapes it.
+// count records a final decision. It is separate from take because a chain can still undo a take, and Prometheus reads
+// a counter that decreases as a restart.
 func (s *shard) count(ok bool) {
 	if ok {
 		s.allowed.Add(1)

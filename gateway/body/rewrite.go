@@ -272,7 +272,7 @@ type Memory interface {
 	Hold(n int) bool
 }
 
-// unbounded is what holds for whoever counts nothing.
+// unbounded is the default when the caller sets no memory limit.
 type unbounded struct{}
 
 func (unbounded) Hold(int) bool { return true }

@@ -188,7 +188,7 @@ func TestExplainRefusesNonsense(t *testing.T) {
 	}
 }
 
-// TestExplainCall: of a call of gRPC it says how it is refused, what it waits for, what is tried again, and what counts as a failure.
+// TestExplainCall checks how refusals, waits, retries and failures of a gRPC call are explained.
 func TestExplainCall(t *testing.T) {
 	const more = `  - {name: down, protocol: h2c, health: {panic: 0%}, endpoints: [{address: 'nowhere.invalid:80'}]}
   - {name: calls, protocol: h2c, endpoints: [{address: "127.0.0.1:1"}], timeout: {response_header: 3s, total: 9s}, retry: {attempts: 3, on: [connect, "503", grpc-unavailable]}}

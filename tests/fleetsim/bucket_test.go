@@ -217,7 +217,7 @@ func TestFleetHeals(t *testing.T) {
 	}
 }
 
-// TestFleetMembership: whoever crashes, leaves, joins or is cut off when, no second is far over.
+// TestFleetMembership checks that no second is far over the limit while nodes crash, leave, join or are cut off.
 func TestFleetMembership(t *testing.T) {
 	runs := int64(12)
 	if raceEnabled {

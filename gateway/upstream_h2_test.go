@@ -13,6 +13,7 @@ import (
 	"weir/gateway/pool"
 	"weir/gateway/upstream"
 	"weir/internal/h2"
+	"weir/internal/h2/h2test"
 	"weir/internal/http1"
 	"weir/internal/mono"
 )
@@ -106,35 +107,7 @@ func TestTrailersKept(t *testing.T) {
 // indexedEndpoint answers every request with the same, without a look at it and without allocating: a head, data and trailers, which are
 // indices of HPACK's tables after the first time.
 func indexedEndpoint(t *testing.T) (address string) {
-	return eachConn(t, func(c net.Conn, _ int) {
-		io.ReadFull(c, make([]byte, len(h2.Preface)))             //nolint:errcheck // the next read tells
-		io.WriteString(c, "\x00\x00\x00\x04\x00\x00\x00\x00\x00") //nolint:errcheck // as above
-		head, trailers := "\x88\x5f\x10application/grpc", "\x40\x0bgrpc-status\x010"
-		in, out := make([]byte, 1<<15), make([]byte, 0, 200)
-		frame := func(kind http2.FrameType, flags byte, id []byte, payload string) {
-			out = append(out, 0, 0, byte(len(payload)), byte(kind), flags)
-			out = append(append(out, id...), payload...)
-		}
-		for have := 0; ; {
-			n, err := c.Read(in[have:])
-			if err != nil {
-				return
-			}
-			have += n
-			for have >= 9 && have >= 9+int(in[1])<<8+int(in[2]) {
-				size := 9 + int(in[1])<<8 + int(in[2])
-				if in[3] == byte(http2.FrameHeaders) {
-					out = out[:0]
-					frame(http2.FrameHeaders, 4, in[5:9], head)
-					frame(http2.FrameData, 0, in[5:9], "hello")
-					frame(http2.FrameHeaders, 5, in[5:9], trailers)
-					c.Write(out) //nolint:errcheck // the read tells
-					head, trailers = "\x88\xbf", "\xbe"
-				}
-				have = copy(in, in[size:have])
-			}
-		}
-	})
+	return eachConn(t, func(c net.Conn, _ int) { h2test.ServeFixed(c) })
 }
 
 // TestUpstreamStreamAllocates checks that proxying from HTTP/2 to HTTP/2 allocates nothing per request.

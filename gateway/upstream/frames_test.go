@@ -13,6 +13,7 @@ import (
 	"golang.org/x/net/http2/hpack"
 
 	"weir/internal/h2"
+	"weir/internal/h2/h2test"
 	"weir/internal/mono"
 )
 
@@ -57,35 +58,7 @@ func narrowEndpoint(t *testing.T, open bool) (address string) {
 
 // indexedEndpoint sends the same gRPC response to every request, without allocating.
 func indexedEndpoint(t *testing.T) (address string) {
-	return eachConn(t, func(c net.Conn) {
-		io.ReadFull(c, make([]byte, len(h2.Preface)))             //nolint:errcheck // the next read tells
-		io.WriteString(c, "\x00\x00\x00\x04\x00\x00\x00\x00\x00") //nolint:errcheck // as above
-		head, trailers := "\x88\x5f\x10application/grpc", "\x40\x0bgrpc-status\x010"
-		in, out := make([]byte, 1<<15), make([]byte, 0, 200)
-		frame := func(kind http2.FrameType, flags byte, id []byte, payload string) {
-			out = append(out, 0, 0, byte(len(payload)), byte(kind), flags)
-			out = append(append(out, id...), payload...)
-		}
-		for have := 0; ; {
-			n, err := c.Read(in[have:])
-			if err != nil {
-				return
-			}
-			have += n
-			for have >= 9 && have >= 9+int(in[1])<<8+int(in[2]) {
-				size := 9 + int(in[1])<<8 + int(in[2])
-				if in[3] == byte(http2.FrameHeaders) {
-					out = out[:0]
-					frame(http2.FrameHeaders, 4, in[5:9], head)
-					frame(http2.FrameData, 0, in[5:9], "hello")
-					frame(http2.FrameHeaders, 5, in[5:9], trailers)
-					c.Write(out) //nolint:errcheck // the read tells
-					head, trailers = "\x88\xbf", "\xbe"
-				}
-				have = copy(in, in[size:have])
-			}
-		}
-	})
+	return eachConn(t, h2test.ServeFixed)
 }
 
 // An endpoint that allows no streams is not buried in connections.

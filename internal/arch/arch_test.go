@@ -30,7 +30,8 @@ var floors = map[string][]string{
 	"internal/identity":  {},
 	"internal/textfile":  {},
 	"internal/pemfile":   {},
-	"internal/h2":        {"internal/http1", "internal/http1", "internal/mono", "internal/socket", "golang.org/x/net"},
+	"internal/h2":        {"internal/http1", "internal/mono", "internal/socket", "golang.org/x/net"},
+	"internal/h2/h2test": {"golang.org/x/net"},
 
 	"limiter":          {"internal/...", "golang.org/x", "github.com/dchest/siphash"},
 	"shaping":          {"internal/...", "golang.org/x"},

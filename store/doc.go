@@ -1,4 +1,4 @@
-// Package store persists quota usage across restarts, in one file in node.data_dir.
+// Package store keeps state across restarts, in files in node.data_dir: quota usage in a [Store], numbered records in a [Log].
 //
 // A [Store] holds one [Record] per policy and key, and is never on the request path. The gateway loads policies at startup and
 // saves changes about ten times a second. A SIGKILL or power cut loses only unsaved changes.

@@ -1,0 +1,216 @@
+package control
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+)
+
+const (
+	pollEvery   = 2 * time.Second        // the longest that a lost notification delays a change
+	retryEvery  = 250 * time.Millisecond // while the store is away
+	readTimeout = 4 * time.Second        // for a short read; long enough for an election
+	pageTimeout = 30 * time.Second       // for each page of a whole log
+	peerTimeout = 500 * time.Millisecond
+)
+
+// follow reads the log whenever it grows, until the store is closed.
+func (s *Store) follow() {
+	for s.life.Err() == nil {
+		state, err := s.Sync(s.life)
+		if err != nil {
+			sleep(s.life, retryEvery)
+			continue
+		}
+		ctx, cancel := context.WithTimeout(s.life, pollEvery)
+		s.log.Wait(ctx, last(state.records).N)
+		cancel()
+		sleep(s.life, 5*time.Millisecond) // batches a burst of changes, and paces a Wait that fails at once
+	}
+}
+
+// sleep reports whether d passed before ctx ended.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// Sync returns a state with every change that was committed before the call. Its errors wrap ErrAway or ErrRewound.
+func (s *Store) Sync(ctx context.Context) (*State, error) {
+	s.mu.Lock()
+	witnessed := s.witnessed
+	s.mu.Unlock()
+	state, err := s.catchUp(ctx)
+	if err == nil && (!witnessed || state.Revision == 0) && s.options.Peers != nil {
+		// Peers are asked before the read, so a healthy log has everything that they know.
+		peers := s.peers(ctx)
+		state, err = s.catchUp(ctx)
+		for name, p := range peers {
+			if err == nil && p.ahead(state.Position) {
+				err = fmt.Errorf("%w: it is at revision %d, and the gateway %s knows revision %d", ErrRewound, state.Revision, name, p.Revision)
+			}
+		}
+	}
+	if ctx.Err() == nil { // a caller that gave up says nothing about the store
+		s.report(err)
+	}
+	return state, err
+}
+
+func (s *Store) peers(ctx context.Context) map[string]Position {
+	if s.options.Peers == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
+	defer cancel()
+	return s.options.Peers(ctx)
+}
+
+// report records the store's health, and logs when it changes.
+func (s *Store) report(err error) {
+	s.mu.Lock()
+	changed := (err == nil) != (s.trouble == nil) || errors.Is(err, ErrRewound) != errors.Is(s.trouble, ErrRewound)
+	if s.trouble, s.witnessed = err, err == nil; changed {
+		s.since = time.Now()
+	}
+	s.mu.Unlock()
+	switch log, revision := s.options.Log, s.State().Revision; {
+	case !changed:
+	case err == nil:
+		log.Info("the control store is available", "revision", revision)
+	case errors.Is(err, ErrRewound):
+		log.Error("the control store was emptied or rewound: this gateway keeps its state until you run `weir control restore` or `weir control accept`",
+			"revision", revision, "error", err)
+	default:
+		log.Warn("the control store is away: requests are served, changes are refused", "revision", revision, "error", err)
+	}
+}
+
+// catchUp reads to the end of the log, and publishes what it can trust.
+func (s *Store) catchUp(ctx context.Context) (*State, error) {
+	for {
+		was := s.State()
+		known := last(was.records)
+		page, err := s.read(ctx, known.N, readTimeout)
+		if err != nil {
+			return nil, err
+		}
+		if known.N == 0 && page.Last == 0 {
+			return was, nil
+		}
+
+		// Usually the log goes on from the last record that this gateway knows.
+		if holds(page.Records, known) {
+			if state, err := s.advance(page.Records); err == nil && last(state.records).N >= page.Last {
+				return state, nil
+			} else if err == nil {
+				continue
+			}
+		}
+
+		// Otherwise its last record must explain why not.
+		if page, err = s.read(ctx, page.Last, readTimeout); err != nil {
+			return nil, err
+		}
+		if len(page.Records) == 0 {
+			return nil, fmt.Errorf("%w: it is empty, and this gateway knows revision %d", ErrRewound, was.Revision)
+		}
+		head, err := decode(last(page.Records))
+		if err == nil {
+			err = was.yieldsTo(head.header)
+		}
+		var state *State
+		if err == nil {
+			state, err = s.readAll(ctx, head.Floor)
+		}
+		if err == nil {
+			err = was.yieldsTo(state.header) // the log may have changed again
+		}
+		if err != nil {
+			return nil, err
+		}
+		if s.replace(was, state) {
+			s.keepDiscarded(was, state)
+			return state, nil
+		}
+	}
+}
+
+// yieldsTo returns nil if a log that does not continue s may replace it.
+func (s *State) yieldsTo(h header) error {
+	switch {
+	case s.Revision == 0, h.Epoch > s.Epoch:
+		return nil
+	case h.Log != s.Log:
+		return fmt.Errorf("%w: it holds another log, at revision %d, and this gateway knows revision %d", ErrRewound, h.Revision, s.Revision)
+	case h.Floor > last(s.records).N: // trimmed while this gateway was away
+		return nil
+	}
+	return fmt.Errorf("%w: it is at revision %d, which does not follow this gateway's revision %d", ErrRewound, h.Revision, s.Revision)
+}
+
+func (s *Store) read(ctx context.Context, from uint64, timeout time.Duration) (Page, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	page, err := s.log.Read(ctx, from)
+	if err != nil && !errors.Is(err, ErrAway) {
+		err = fmt.Errorf("%w: %w", ErrAway, err)
+	}
+	return page, err
+}
+
+// readAll replays the log. A trim between two pages does no harm: it removes only what lies below the last record's floor.
+func (s *Store) readAll(ctx context.Context, from uint64) (*State, error) {
+	var records []Record
+	for {
+		page, err := s.read(ctx, from, pageTimeout)
+		if err != nil {
+			return nil, err
+		}
+		records = append(records, page.Records...)
+		if from = last(records).N + 1; from > page.Last || len(page.Records) == 0 {
+			return replay(records)
+		}
+	}
+}
+
+// advance publishes the records that follow the current state. It skips those that another goroutine has published.
+func (s *Store) advance(records []Record) (*State, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	was := s.State()
+	if records = since(records, last(was.records).N+1); len(records) == 0 {
+		return was, nil
+	}
+	state, err := was.extend(records)
+	if err == nil {
+		s.state.Store(state)
+		close(was.replaced)
+	}
+	return state, err
+}
+
+// replace publishes state, unless was has been replaced already.
+func (s *Store) replace(was, state *State) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.state.CompareAndSwap(was, state) {
+		return false
+	}
+	close(was.replaced)
+	return true
+}
+
+// Seed gives a gateway without any state the [State.Records] of another, so that it can start while the store is away.
+func (s *Store) Seed(records []Record) error {
+	state, err := replay(records)
+	if was := s.State(); err == nil && was.Revision == 0 {
+		s.replace(was, state)
+	}
+	return err
+}

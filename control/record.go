@@ -1,0 +1,151 @@
+package control
+
+import (
+	"bytes"
+	"compress/gzip"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+)
+
+// Commit is one or more changes that took effect together.
+type Commit struct {
+	ID       string    `json:"id"`       // random; set by the Store
+	Revision uint64    `json:"revision"` // from 1; set by the Store
+	Time     time.Time `json:"time"`     // set by the Store
+	Author   string    `json:"author"`
+	From     string    `json:"from,omitempty"` // the author's address
+	Node     string    `json:"node,omitempty"` // the gateway that wrote it
+	Action   string    `json:"action"`
+	Detail   string    `json:"detail,omitempty"`
+	Note     string    `json:"note,omitempty"`
+	Changes  []Change  `json:"changes,omitempty"` // by key; set by the Store
+
+	record uint64
+}
+
+// Change is a key's value before and after a commit. An empty value means that the key is absent.
+type Change struct {
+	Key     string `json:"key"`
+	Old     string `json:"old,omitempty"`
+	New     string `json:"new,omitempty"`
+	Created uint64 `json:"created,omitempty"` // see Entry
+}
+
+// Entry is a key's current value.
+type Entry struct {
+	Key      string `json:"key"`
+	Value    string `json:"value"`
+	Revision uint64 `json:"revision"` // that wrote the value
+	Created  uint64 `json:"created"`  // the revision that added the key
+
+	record uint64 // the last one that holds the value
+}
+
+// Position says how far a gateway has read, and in which log.
+type Position struct {
+	Log      string `json:"log"`   // random; new with the first record and with each epoch
+	Epoch    int64  `json:"epoch"` // raised by each Restore and Accept
+	Revision uint64 `json:"revision"`
+}
+
+// ahead reports whether a gateway at p knows changes that one at q lacks.
+func (p Position) ahead(q Position) bool {
+	return p.Epoch > q.Epoch || p.Revision > q.Revision && (p.Log == q.Log || q.Log == "")
+}
+
+// header describes the log as of a record.
+type header struct {
+	Position
+	Floor   uint64    `json:"floor"` // replaying from this record gives the whole state
+	Trimmed time.Time `json:"trimmed,omitzero"`
+	Partial bool      `json:"partial,omitempty"` // a restore has more records to write
+}
+
+// content is what a record holds: JSON, in gzip if it is long.
+type content struct {
+	Format int `json:"format"`
+	header
+	Previous string    `json:"previous,omitempty"` // hash of the record before
+	Commits  []*Commit `json:"commits,omitempty"`
+	Carried  []Entry   `json:"carried,omitempty"` // unchanged entries, repeated so that older records can go
+}
+
+const (
+	format        = 1
+	compressAbove = 4 << 10
+	maxContent    = 64 << 20
+	headerRoom    = 16 << 10 // left free by a commit, which must fit again under a restore's header
+)
+
+func (c content) encode() ([]byte, error) {
+	c.Format = format
+	text, err := json.Marshal(c)
+	if err != nil || len(text) <= compressAbove {
+		return text, err
+	}
+	var packed bytes.Buffer
+	w := gzip.NewWriter(&packed)
+	_, _ = w.Write(text) // a buffer takes everything
+	_ = w.Close()
+	if len(text) > maxContent || packed.Len() > MaxRecord {
+		return nil, ErrTooLarge
+	}
+	return packed.Bytes(), nil
+}
+
+func decode(r Record) (c content, err error) {
+	text := r.Data
+	if !bytes.HasPrefix(text, []byte("{")) {
+		var z io.Reader
+		if z, err = gzip.NewReader(bytes.NewReader(text)); err == nil {
+			text, err = io.ReadAll(io.LimitReader(z, maxContent))
+		}
+	}
+	if err == nil {
+		err = json.Unmarshal(text, &c)
+	}
+	switch {
+	case c.Format > format:
+		return c, fmt.Errorf("%w: record %d has format %d: upgrade this gateway", ErrAway, r.N, c.Format)
+	case err != nil, c.Format != format, c.Floor == 0, c.Floor > r.N, slices.Contains(c.Commits, nil):
+		return c, fmt.Errorf("%w: record %d is damaged", ErrRewound, r.N)
+	}
+	return c, nil
+}
+
+func hash(data []byte) string {
+	sum := sha256.Sum256(data)
+	return hex.EncodeToString(sum[:16])
+}
+
+// overhead is about what the JSON around a value takes.
+const overhead = 64
+
+func (e Entry) size() int { return overhead + len(e.Key) + len(e.Value) }
+
+func (c *Commit) size() int {
+	n := 4*overhead + len(c.Note) + len(c.Detail)
+	for _, ch := range c.Changes {
+		n += overhead + len(ch.Key) + len(ch.Old) + len(ch.New)
+	}
+	return n
+}
+
+// batches splits items into runs that each fit a record.
+func batches[T interface{ size() int }](items []T) (runs [][]T) {
+	for len(items) > 0 {
+		n, size := 1, items[0].size()
+		for ; n < len(items); n++ {
+			if size += items[n].size(); size > MaxRecord/2 {
+				break
+			}
+		}
+		runs, items = append(runs, items[:n]), items[n:]
+	}
+	return runs
+}

@@ -1,0 +1,133 @@
+package control
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// Options configures a Store.
+type Options struct {
+	Path    string // of control.db; empty keeps nothing on disk
+	Shared  Log    // the fleet's log, which the Store closes; nil makes the file the log
+	History int    // commits to keep when trimming; 0 means 10,000
+	// Peers returns the positions of the reachable gateways that use the shared log, by name. It may be nil.
+	// It keeps a gateway without a copy from believing a store that others know to be rewound.
+	Peers func(context.Context) map[string]Position
+	Log   *slog.Logger
+}
+
+// Store is one gateway's view of a log. It is safe for concurrent use.
+type Store struct {
+	options Options
+	log     Log
+	file    *File
+	state   atomic.Pointer[State]
+	writing chan struct{} // holds a token while this gateway writes
+	trimDue chan struct{}
+
+	life  context.Context
+	stop  context.CancelFunc
+	tasks sync.WaitGroup
+
+	mu        sync.Mutex // serializes new states, and guards the rest
+	trouble   error
+	since     time.Time
+	witnessed bool // no peer was ahead of the log, and nothing has failed since
+}
+
+// Open returns a store with the state that the file holds. It does not use the network.
+func Open(o Options) *Store {
+	o.History = cmp.Or(o.History, 10_000)
+	s := &Store{options: o, log: o.Shared, file: OpenFile(o.Path), writing: make(chan struct{}, 1), trimDue: make(chan struct{}, 1), since: time.Now()}
+	s.life, s.stop = context.WithCancel(context.Background())
+	s.state.Store(s.file.load())
+	if s.log == nil {
+		s.log = s.file
+	}
+	return s
+}
+
+// Start follows the log, saves it and trims it, until Close.
+func (s *Store) Start() {
+	if s.options.Shared != nil {
+		s.tasks.Go(s.follow)
+	}
+	s.tasks.Go(s.save)
+	s.tasks.Go(s.trimWhenDue)
+}
+
+// Close saves the copy and closes the log. State keeps working.
+func (s *Store) Close() error {
+	s.stop()
+	s.tasks.Wait()
+	if s.options.Shared == nil {
+		return s.file.Close()
+	}
+	return errors.Join(s.file.Close(), s.log.Close())
+}
+
+// State returns what this gateway knows. It never waits.
+func (s *Store) State() *State { return s.state.Load() }
+
+// Durable reports whether changes survive a restart.
+func (s *Store) Durable() bool { return s.options.Shared != nil || s.file.Err() == nil }
+
+// Status is a store's health and size.
+type Status struct {
+	Position
+	Err     error     // nil, or wraps ErrAway or ErrRewound
+	Since   time.Time // when Err last changed between those three
+	FileErr error     // why control.db is not written
+	Entries int
+	Records int
+	Bytes   int
+	Trimmed time.Time // zero if never
+}
+
+// Status returns what the last read of the log found. It does not use the network.
+func (s *Store) Status() Status {
+	state := s.State()
+	status := Status{Position: state.Position, FileErr: s.file.Err(), Entries: state.entries.Len(), Records: len(state.records), Trimmed: state.Trimmed}
+	for _, r := range state.records {
+		status.Bytes += len(r.Data)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	status.Err, status.Since = s.trouble, s.since
+	return status
+}
+
+// save keeps the copy of a shared log up to date, and warns when the file is not written.
+func (s *Store) save() {
+	warned := false
+	for {
+		stopping := s.life.Err() != nil
+		state := s.State()
+		var retry <-chan time.Time
+		if s.options.Shared != nil && s.file.mirror(state.records) != nil {
+			retry = time.After(5 * pollEvery)
+		}
+		err := s.file.Err()
+		failing := err != nil && (s.options.Path != "" || state.Revision > 0)
+		switch {
+		case !failing || warned:
+		case s.Durable():
+			s.options.Log.Warn("control.db is not written: after a restart, this gateway needs the control store or another gateway", "error", err)
+		default:
+			s.options.Log.Warn("control.db is not written: changes made through the API are lost at a restart", "error", err)
+		}
+		if warned = failing; stopping {
+			return
+		}
+		select {
+		case <-state.replaced:
+		case <-retry:
+		case <-s.life.Done():
+		}
+	}
+}

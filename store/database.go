@@ -1,0 +1,237 @@
+package store
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime/debug"
+	"sync"
+	"syscall"
+	"time"
+
+	"go.etcd.io/bbolt"
+)
+
+const (
+	version  = 1
+	lockWait = time.Second
+	lockPoll = 10 * time.Millisecond
+)
+
+var (
+	metaName   = []byte("meta")
+	versionKey = []byte("version")
+
+	errClosed = errors.New("the store is closed")
+	errLocked = errors.New("locked")
+)
+
+// database is a locked bbolt file whose damage becomes an error instead of a crash.
+type database struct {
+	path string
+	name string // for messages
+	lost string // for messages: what moving the file away costs
+
+	mu     sync.Mutex
+	db     *bbolt.DB
+	file   *os.File // holds the lock
+	failed error    // why the file cannot be used any more
+}
+
+// open opens or creates the file and its directory.
+func (s *database) open() error {
+	dir := filepath.Dir(s.path)
+	err := s.guarded(func() (err error) {
+		if err = os.MkdirAll(dir, 0o700); err != nil {
+			return err
+		}
+		s.db, err = bbolt.Open(s.path, 0o600, &bbolt.Options{
+			FreelistType: bbolt.FreelistMapType,
+			PageSize:     pageSize,
+			NoStatistics: true,
+			OpenFile:     s.openFile,
+		})
+		return err
+	})
+	var born bool
+	if err == nil {
+		err = s.view(func(tx *bbolt.Tx) (err error) { born, err = s.begun(tx); return err })
+	}
+	if err == nil && !born {
+		err = s.update(begin)
+	}
+	if err == nil {
+		err = syncDir(dir)
+	}
+	if err == nil {
+		return nil
+	}
+	if s.file != nil {
+		s.abandon()
+	}
+	if errors.Is(err, errLocked) {
+		return fmt.Errorf("another gateway uses %s: give each its own node.data_dir", s.path)
+	}
+	return fmt.Errorf("open %s: %w", s.name, err)
+}
+
+// close closes and unlocks the file. err is the result of the last write, and is passed on unless the file had failed already.
+func (s *database) close(err error) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case errors.Is(s.failed, errClosed):
+		return nil
+	case s.failed != nil:
+		err = s.abandon()
+	default:
+		err = errors.Join(err, s.db.Close())
+	}
+	s.failed = errClosed
+	return err
+}
+
+// openFile opens, locks and checks the file before bbolt reads it.
+func (s *database) openFile(path string, flag int, mode os.FileMode) (*os.File, error) {
+	f, err := os.OpenFile(path, flag, mode)
+	if err != nil {
+		return nil, err
+	}
+	s.file = f
+	if err := lock(f); err != nil {
+		return nil, err
+	}
+	info, err := f.Stat()
+	if err != nil {
+		return nil, err
+	}
+	if !info.Mode().IsRegular() {
+		return nil, fmt.Errorf("%s is not a file", path)
+	}
+	if unborn, err := unborn(f, info.Size()); err != nil {
+		return nil, err
+	} else if unborn {
+		return f, f.Truncate(0)
+	}
+	if err := check(f, info.Size()); err != nil {
+		return nil, s.damaged(err)
+	}
+	return f, nil
+}
+
+// begun reports whether the file has its meta bucket, and refuses one of another program or version. To open a file that
+// has takes no room on the disk.
+func (s *database) begun(tx *bbolt.Tx) (bool, error) {
+	meta := tx.Bucket(metaName)
+	if meta == nil {
+		if k, _ := tx.Cursor().First(); k != nil {
+			return false, fmt.Errorf("%s belongs to another program: move it away, or give the gateway another node.data_dir", s.path)
+		}
+		return false, nil
+	}
+	if v := meta.Get(versionKey); !bytes.Equal(v, number(version)) {
+		return false, fmt.Errorf("%s has the format %x, this gateway knows %d: start the version that wrote it, or move it away; %s", s.path, v, version, s.lost)
+	}
+	return true, nil
+}
+
+func begin(tx *bbolt.Tx) error {
+	meta, err := tx.CreateBucket(metaName)
+	if err != nil {
+		return err
+	}
+	return meta.Put(versionKey, number(version))
+}
+
+// abandon gives up the file without bbolt, which may hold its own locks for ever. The memory map stays until the process
+// ends, and keeps the lock of the file unless that is given up by name.
+func (s *database) abandon() error {
+	syscall.Flock(int(s.file.Fd()), syscall.LOCK_UN) //nolint:errcheck // it may be closed
+	return s.file.Close()
+}
+
+// guarded calls f, one call at a time. A panic of f, or a fault in the memory map, becomes an error and ends the use of the
+// store: bbolt may have kept its locks.
+func (s *database) guarded(f func() error) (err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.failed != nil {
+		return s.failed
+	}
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
+	defer func() {
+		if p := recover(); p != nil {
+			s.failed = s.damaged(fmt.Errorf("%v", p))
+			err = s.failed
+		}
+	}()
+	return f()
+}
+
+func (s *database) view(f func(*bbolt.Tx) error) error {
+	return s.guarded(func() error { return s.db.View(f) })
+}
+
+// update runs f in a transaction, which is durable when it returns nil.
+func (s *database) update(f func(*bbolt.Tx) error) error {
+	return s.guarded(func() error {
+		var id int
+		err := s.db.Update(func(tx *bbolt.Tx) error {
+			id = tx.ID()
+			return f(tx)
+		})
+		if err != nil {
+			s.failed = s.doubt(id, err)
+		}
+		return err
+	})
+}
+
+// doubt returns an error if the store must not go on after transaction id has failed with err. A transaction that fails
+// before its header is written, as on a full disk, never was. If the header was written but not synced, what is in memory
+// is ahead of the disk, and the next transaction would overwrite pages that the header on the disk still needs.
+func (s *database) doubt(id int, err error) error {
+	var now int
+	if look := s.db.View(func(tx *bbolt.Tx) error { now = tx.ID(); return nil }); look == nil && now < id {
+		return nil
+	}
+	return fmt.Errorf("%s %s stopped after a write that may not have completed: check the disk and restart the gateway: %w", s.name, s.path, err)
+}
+
+func (s *database) damaged(err error) error {
+	return fmt.Errorf("%s is damaged (%w): move it away and restart the gateway to create a new one; %s", s.path, err, s.lost)
+}
+
+func number(n int64) []byte { return binary.BigEndian.AppendUint64(nil, uint64(n)) }
+
+// lock takes the exclusive lock of f, or returns errLocked after lockWait.
+func lock(f *os.File) error {
+	for end := time.Now().Add(lockWait); ; {
+		err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
+		switch {
+		case err == nil:
+			return nil
+		case err != syscall.EWOULDBLOCK && err != syscall.EINTR:
+			return fmt.Errorf("lock %s: %w", f.Name(), err)
+		case time.Now().After(end):
+			return errLocked
+		}
+		<-time.After(lockPoll)
+	}
+}
+
+// syncDir makes the names in dir durable. Some file systems cannot, and say EINVAL.
+func syncDir(dir string) error {
+	d, err := os.Open(dir)
+	if err != nil {
+		return err
+	}
+	defer d.Close()
+	if err := d.Sync(); err != nil && !errors.Is(err, syscall.EINVAL) {
+		return err
+	}
+	return nil
+}

@@ -1,0 +1,71 @@
+package store
+
+import (
+	"bytes"
+	"encoding/binary"
+
+	"go.etcd.io/bbolt"
+)
+
+var logName = []byte("log")
+
+// Log is a file of numbered records. It is safe for concurrent use.
+//
+//	meta    version → 1 (8 bytes)
+//	log     number (8 bytes, big endian) → data
+type Log struct{ database }
+
+// LogRecord is one record of a Log.
+type LogRecord struct {
+	N    uint64
+	Data []byte
+}
+
+// OpenLog opens or creates a log, with the locking and checks of [Open]. lost tells the reader of an error what moving the file away costs.
+func OpenLog(path, lost string) (*Log, error) {
+	l := &Log{database{path: path, name: "log", lost: lost}}
+	if err := l.open(); err != nil {
+		return nil, err
+	}
+	return l, nil
+}
+
+// Read returns at most limit records in order, beginning with the first whose number is at least from.
+func (l *Log) Read(from uint64, limit int) (records []LogRecord, err error) {
+	err = l.view(func(tx *bbolt.Tx) error {
+		if b := tx.Bucket(logName); b != nil {
+			c := b.Cursor()
+			for k, v := c.Seek(number(int64(from))); k != nil && len(records) < limit; k, v = c.Next() {
+				records = append(records, LogRecord{binary.BigEndian.Uint64(k), bytes.Clone(v)})
+			}
+		}
+		return nil
+	})
+	return records, err
+}
+
+// Write deletes the records in [dropFrom, dropTo), then stores records. It is atomic, and durable when it returns nil.
+func (l *Log) Write(dropFrom, dropTo uint64, records ...LogRecord) error {
+	return l.update(func(tx *bbolt.Tx) error {
+		b, err := tx.CreateBucketIfNotExists(logName)
+		if err != nil {
+			return err
+		}
+		b.FillPercent = 1 // numbers only grow
+		c := b.Cursor()
+		for k, _ := c.Seek(number(int64(dropFrom))); k != nil && binary.BigEndian.Uint64(k) < dropTo; k, _ = c.Seek(k) {
+			if err := c.Delete(); err != nil {
+				return err
+			}
+		}
+		for _, r := range records {
+			if err := b.Put(number(int64(r.N)), r.Data); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// Close closes and unlocks the file.
+func (l *Log) Close() error { return l.close(nil) }

@@ -18,6 +18,7 @@ import (
 
 	"weir/admin"
 	"weir/config"
+	"weir/control"
 	"weir/fleet"
 	"weir/gateway"
 	"weir/telemetry"
@@ -30,6 +31,7 @@ type app struct {
 	level  *slog.LevelVar
 	gw     *gateway.Gateway
 	fleet  *fleet.Fleet
+	store  *control.Store
 	tasks  sync.WaitGroup
 	ctx    context.Context // ends when the gateway does
 

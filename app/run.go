@@ -111,6 +111,7 @@ func newApp(ctx context.Context, conf *config.Config, o Options, logTo io.Writer
 		options.Fleet = a.fleet.Limits
 	}
 	a.gw = gateway.New(options)
+	a.openStore(conf)
 	a.listeners = listeners{gw: a.gw, log: a.log, tasks: &a.tasks, sockets: map[string]*socket{}}
 	a.listeners.serving.Store(new([]*socket))
 	hub.SetSources(telemetry.Sources{
@@ -201,6 +202,7 @@ func (a *app) stop(timeout time.Duration) error {
 	ctx, cancel := context.WithDeadline(context.Background(), end)
 	defer cancel()
 	a.stopped.Store(true)
+	_ = a.store.Close()
 	if f := a.impatient.Load(); f != nil {
 		(*f)() // a reload that waits for the disk fails
 	}

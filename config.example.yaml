@@ -413,6 +413,19 @@ cluster:                        # shares the limits of scope: cluster among gate
   #keys: []                     # replaces key for rotation: the first encrypts, all decrypt. Reload [old, new] everywhere, then [new, old], then [new]
   interval: 100ms               # 20ms to 5s: how often routine usage updates are sent; longer saves traffic
 
+control:                        # where changes made through the API are kept; default: control.db in data_dir, for this gateway alone
+  members: []                   # node.name of three or five gateways that agree by Raft; needs cluster.enabled
+  etcd: []                      # or client URLs of etcd, such as https://etcd-1:2379
+  #postgres: "${CONTROL_DSN}"   # or a connection string, such as postgres://weir@db-1,db-2/weir
+  name: weir                    # separates fleets that use the same etcd or database
+  username: ""                  # etcd user
+  #password: "${ETCD_PASSWORD}"
+  ca: ""                        # PEM file to verify etcd with; default the system's
+  cert: ""                      # PEM file; with key: the client certificate for etcd
+  key: ""
+  #seal_keys: []                # keys from weir keygen that encrypt secrets in the store: the first encrypts, all decrypt
+  history: 10000                # changes to keep
+
 redis:                          # the store for policies with scope: strict
   addresses: []                 # host:port; several: a Redis Cluster, or sentinels if master is given
   master: ""                    # name of the master that sentinels watch

@@ -101,6 +101,9 @@ func (k *checker) findFiles() {
 	find(&c.TLS.ACME.CAFile, "tls.acme.ca_file")
 	find(&c.TLS.ClientAuth.CA, "tls.client_auth.ca")
 	find(&c.JWT.JWKSFile, "jwt.jwks_file")
+	find(&c.Control.CA, "control.ca")
+	find(&c.Control.Cert, "control.cert")
+	find(&c.Control.Key, "control.key")
 	find(&c.Redis.CA, "redis.ca")
 	for i := range c.TLS.Certificates {
 		find(&c.TLS.Certificates[i].Cert, "tls.certificates[%d].cert", i)

@@ -73,11 +73,14 @@ func (k *checker) checkClusterKey(path string, key Secret) {
 }
 
 // ClusterKeys returns the keys, the one that encrypts first.
-func (c *Cluster) ClusterKeys() (keys [][]byte) {
-	list := c.Keys
+func (c *Cluster) ClusterKeys() [][]byte {
 	if c.Key != "" {
-		list = []Secret{c.Key}
+		return decodeKeys([]Secret{c.Key})
 	}
+	return decodeKeys(c.Keys)
+}
+
+func decodeKeys(list []Secret) (keys [][]byte) {
 	for _, k := range list {
 		if b, err := base64.StdEncoding.DecodeString(strings.TrimSpace(string(k))); err == nil {
 			keys = append(keys, b)

@@ -27,6 +27,7 @@ type Config struct {
 	Cache           Cache         `yaml:"cache" doc:"memory shared by all routes with cache: {enabled: true}"`
 	Compress        Compress      `yaml:"compress" doc:"memory shared by all routes with compress: {enabled: true}"`
 	Cluster         Cluster       `yaml:"cluster" doc:"shares the limits of scope: cluster among gateways"`
+	Control         Control       `yaml:"control" doc:"where changes made through the API are kept; default: control.db in data_dir, for this gateway alone"`
 	Redis           Redis         `yaml:"redis" doc:"the store for policies with scope: strict"`
 	Telemetry       Telemetry     `yaml:"telemetry" doc:"logs and traces"`
 	Headers         Headers       `yaml:"headers" doc:"response headers that tell clients about limits"`

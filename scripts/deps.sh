@@ -5,12 +5,14 @@ set -euo pipefail
 PATH=$PATH:/usr/sbin:/sbin
 
 # command → package
-wanted=(make:make gcc:gcc curl:curl git:git nginx:nginx-light haproxy:haproxy redis-server:redis-server redis-cli:redis-tools wrk:wrk h2load:nghttp2-client ip:iproute2 taskset:util-linux mkfs.ext4:e2fsprogs)
+wanted=(make:make gcc:gcc curl:curl git:git nginx:nginx-light haproxy:haproxy redis-server:redis-server redis-cli:redis-tools wrk:wrk h2load:nghttp2-client ip:iproute2 taskset:util-linux mkfs.ext4:e2fsprogs etcd:etcd-server etcdctl:etcd-client)
 
 packages=()
 for pair in "${wanted[@]}"; do
   command -v "${pair%%:*}" >/dev/null || packages+=("${pair#*:}")
 done
+# Debian keeps PostgreSQL's server programs off the PATH.
+command -v initdb >/dev/null || compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || packages+=(postgresql)
 # The race detector links against the C library's headers.
 [[ -e /usr/include/stdlib.h ]] || packages+=(libc6-dev)
 

@@ -1,0 +1,87 @@
+package servers
+
+import (
+	"bytes"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+)
+
+// Postgres is a PostgreSQL server that trusts every user. Its superuser is weir.
+type Postgres struct {
+	*process
+	DSN string
+}
+
+// StartPostgres returns an empty server that accepts connections.
+func StartPostgres(t testing.TB) *Postgres {
+	p := newPostgres(t)
+	p.Wipe()
+	return p
+}
+
+// DSN returns the superuser's connection string for servers or proxies.
+func DSN(addrs ...string) string {
+	return "postgres://weir@" + strings.Join(addrs, ",") + "/postgres?sslmode=disable"
+}
+
+func newPostgres(t testing.TB) *Postgres {
+	p := &Postgres{process: newProcess(t)}
+	if os.Geteuid() == 0 { // PostgreSQL refuses to run as root
+		const nobody = 65534
+		p.user = &syscall.Credential{Uid: nobody, Gid: nobody}
+		must(t, os.Chown(p.dir, nobody, nobody))
+	}
+	host, port, _ := net.SplitHostPort(p.Addr)
+	p.DSN = DSN(p.Addr)
+	p.args = []string{p.program("postgres"), "-D", p.data(), "-h", host, "-p", port, "-k", "",
+		"--fsync=off", "--shared_buffers=8MB", "--dynamic_shared_memory_type=mmap"}
+	return p
+}
+
+func (p *Postgres) program(name string) string {
+	if found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/initdb"); len(found) > 0 {
+		return filepath.Join(filepath.Dir(found[len(found)-1]), name)
+	}
+	path, err := exec.LookPath(name)
+	must(p.t, err)
+	return path
+}
+
+// Start starts a killed server, and waits until it accepts connections.
+func (p *Postgres) Start() {
+	status := filepath.Join(p.data(), "postmaster.pid")
+	must(p.t, os.RemoveAll(status))
+	p.launch()
+	p.await(func() bool {
+		text, _ := os.ReadFile(status)
+		return bytes.Contains(text, []byte("\nready"))
+	})
+}
+
+// Wipe replaces the server with an empty, running one at the same address.
+func (p *Postgres) Wipe() {
+	p.end(syscall.SIGQUIT)
+	must(p.t, os.RemoveAll(p.data()))
+	p.run(p.program("initdb"), "-D", p.data(), "-U", "weir", "-A", "trust", "-E", "UTF8", "--no-sync", "--wal-segsize=1")
+	p.Start()
+}
+
+// SQL runs statements as the superuser, and returns the rows as lines.
+func (p *Postgres) SQL(statements string) string {
+	p.t.Helper()
+	return p.run(p.program("psql"), "-XAtq", "-c", statements, p.DSN)
+}
+
+// Standby starts a standby with the server's present data. It receives no later writes. SELECT pg_promote() makes it a primary.
+func (p *Postgres) Standby() *Postgres {
+	s := newPostgres(p.t)
+	s.run(s.program("pg_basebackup"), "-D", s.data(), "-d", p.DSN, "--checkpoint=fast", "--no-sync", "--no-manifest")
+	s.run("touch", filepath.Join(s.data(), "standby.signal"))
+	s.Start()
+	return s
+}

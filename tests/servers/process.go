@@ -1,0 +1,124 @@
+// Package servers runs real PostgreSQL and etcd servers for tests, on loopback. They end with the test.
+// Starting one skips the test under -short. scripts/deps.sh installs them.
+package servers
+
+import (
+	"bytes"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+)
+
+// process is a server that can be killed and started again, with the same address and data.
+type process struct {
+	Addr string // host:port for clients
+
+	t      testing.TB
+	dir    string
+	user   *syscall.Credential // nil for the test's own
+	args   []string
+	cmd    *exec.Cmd
+	ended  chan struct{}
+	output bytes.Buffer // may be read once ended is closed
+}
+
+func newProcess(t testing.TB) *process {
+	if testing.Short() {
+		t.Skip("needs a real server")
+	}
+	dir, err := os.MkdirTemp("", "weir-server-") // another user cannot enter t.TempDir
+	must(t, err)
+	p := &process{Addr: freeAddr(t), t: t, dir: dir}
+	t.Cleanup(func() {
+		if t.Failed() {
+			p.Kill()
+			t.Logf("the server at %s last wrote:\n%s", p.Addr, p.output.Bytes()[max(0, p.output.Len()-1500):])
+		}
+		p.end(syscall.SIGQUIT) // as fast as SIGKILL, but PostgreSQL frees its shared memory
+		must(t, os.RemoveAll(dir))
+	})
+	return p
+}
+
+func (p *process) data() string { return filepath.Join(p.dir, "data") }
+
+func (p *process) command(args ...string) *exec.Cmd {
+	cmd := exec.Command(args[0], args[1:]...)
+	cmd.Dir, cmd.Env = p.dir, []string{"LC_ALL=C"} // the developer's PG* and ETCD* variables must not apply
+	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: p.user, Pdeathsig: syscall.SIGQUIT}
+	return cmd
+}
+
+// run returns the output of a command that must succeed.
+func (p *process) run(args ...string) string {
+	p.t.Helper()
+	out, err := p.command(args...).CombinedOutput()
+	if err != nil {
+		p.t.Fatalf("%v: %v\n%s", args, err, out)
+	}
+	return string(bytes.TrimSpace(out))
+}
+
+func (p *process) launch() {
+	cmd, ended := p.command(p.args...), make(chan struct{})
+	cmd.Stdout, cmd.Stderr = &p.output, &p.output // so Wait also waits for the server's children
+	must(p.t, cmd.Start())
+	p.cmd, p.ended = cmd, ended
+	go func() {
+		_ = cmd.Wait()
+		close(ended)
+	}()
+}
+
+func (p *process) await(ready func() bool) {
+	for timeout := time.After(time.Minute); !ready(); {
+		select {
+		case <-p.ended:
+			p.t.Fatalf("%s ended while starting", p.args[0])
+		case <-timeout:
+			p.t.Fatalf("%s is not ready after a minute", p.args[0])
+		case <-time.After(25 * time.Millisecond):
+		}
+	}
+}
+
+// Kill ends the server as kill -9 does, and waits until it is gone.
+func (p *process) Kill() { p.end(syscall.SIGKILL) }
+
+func (p *process) end(signal syscall.Signal) {
+	if p.cmd != nil {
+		_ = p.cmd.Process.Signal(signal)
+		<-p.ended
+	}
+}
+
+var (
+	firstPort = rand.Int32N(5000)
+	nextPort  atomic.Int32
+)
+
+// freeAddr avoids the ports of outgoing connections and of the black-box tests, so the port stays free during a restart.
+func freeAddr(t testing.TB) string {
+	for range 5000 {
+		if l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", 2500+(firstPort+nextPort.Add(1))%5000)); err == nil {
+			l.Close()
+			return l.Addr().String()
+		}
+	}
+	t.Fatal("no free port")
+	return ""
+}
+
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}

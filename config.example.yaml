@@ -396,6 +396,14 @@ policies:                       # limits: every one that applies is charged, all
 #    total_download: 100MiB     # response bytes per second for all flows together; 0 is unlimited
 #    total_upload: 0            # request bytes per second for all flows together; 0 is unlimited
 
+#switches:                      # feature toggles of your applications; endpoints get those that are on in Weir-Switches
+#  - name: new-checkout         # unique
+#    state: on                  # on | off
+#    share: 10%                 # share of callers that have it on; raising it keeps those that already do
+#    by: tenant                 # the dimension that identifies a caller
+#    off_above: 0.8             # load at which it turns off, or never
+#    routes: [everything]       # route names; empty means every route
+
 cache:                          # memory shared by all routes with cache: {enabled: true}
   enabled: true                 # false turns caching off for every route and empties the cache
   max_size: 256MiB              # total size, including headers, keys and responses being fetched; the least requested are evicted first

@@ -92,5 +92,6 @@ func check(c *Config, root *yaml.Node, faults *faultList) {
 	}
 	k.checkNames("routes", len(c.Routes), func(i int) string { return c.Routes[i].Name })
 	k.checkShaping()
+	k.checkSwitches()
 	k.checkPolicies()
 }

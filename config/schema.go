@@ -148,7 +148,7 @@ func valueSchema(f *field, t reflect.Type, defs schema) schema {
 	return s
 }
 
-// enumValues returns the values of an enum; one that reads as a number in YAML is that number too.
+// enumValues returns the values of an enum; one that reads as a number or a bool in YAML is that too.
 func enumValues(f *field) []any {
 	var values []any
 	if f.def == "" && !f.required {
@@ -158,6 +158,8 @@ func enumValues(f *field) []any {
 		values = append(values, e)
 		if n, err := strconv.ParseFloat(e, 64); err == nil {
 			values = append(values, n)
+		} else if e == "true" || e == "false" {
+			values = append(values, e == "true")
 		}
 	}
 	return values

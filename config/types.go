@@ -24,6 +24,7 @@ type Config struct {
 	Policies        []Policy      `yaml:"policies" doc:"limits"`
 	Backpressure    *Backpressure `yaml:"backpressure" doc:"queues, shedding and adaptive concurrency. Without it, connections.max limits concurrency, queues order by priority only, and nothing is shed"`
 	Shaping         []Shaping     `yaml:"shaping" doc:"bandwidth per flow"`
+	Switches        []Switch      `yaml:"switches" doc:"feature toggles of your applications; endpoints get those that are on in Weir-Switches"`
 	Cache           Cache         `yaml:"cache" doc:"memory shared by all routes with cache: {enabled: true}"`
 	Compress        Compress      `yaml:"compress" doc:"memory shared by all routes with compress: {enabled: true}"`
 	Cluster         Cluster       `yaml:"cluster" doc:"shares the limits of scope: cluster among gateways"`

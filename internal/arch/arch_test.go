@@ -51,6 +51,7 @@ var floors = map[string][]string{
 
 	"control":         {"store", "github.com/google/btree"},
 	"control/conform": {"control"},
+	"control/seal":    {},
 
 	"admin": {"internal/...", "config", "telemetry", "golang.org/x"},
 

@@ -24,8 +24,18 @@ import (
 // apiFlags say how to reach a running gateway's admin API.
 type apiFlags struct {
 	admin, token string
-	unverified   bool // accept any certificate, and therefore send no token
+	note         string // goes with every write
+	unverified   bool   // accept any certificate, and therefore send no token
 }
+
+const (
+	readTimeout  = 30 * time.Second
+	writeTimeout = 65 * time.Second // outlasts the store's 28 s and the admin server's 60 s, so the gateway can report the outcome
+
+	noteUsage = "reason for the change, shown by weir changes"
+)
+
+func (f *apiFlags) addNote(c *cobra.Command) { c.Flags().StringVar(&f.note, "note", "", noteUsage) }
 
 func (f *apiFlags) add(c *cobra.Command) {
 	c.Flags().StringVar(&f.admin, "admin", "http://"+defaultAdmin, "admin address of a running gateway")
@@ -72,11 +82,20 @@ func (f *apiFlags) send(ctx context.Context, method, path string, body []byte, h
 	if !strings.Contains(f.admin, "://") {
 		f.admin = "http://" + f.admin
 	}
-	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	timeout := readTimeout
+	if method != http.MethodGet {
+		timeout = writeTimeout
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, method, strings.TrimSuffix(f.admin, "/")+path, bytes.NewReader(body))
 	if err != nil {
 		return nil, usageError{err}
+	}
+	if f.note != "" && method != http.MethodGet {
+		query := req.URL.Query()
+		query.Set("note", f.note)
+		req.URL.RawQuery = query.Encode()
 	}
 	if body != nil {
 		req.Header.Set("Content-Type", "application/json")
@@ -147,9 +166,11 @@ const defaultAdmin = "127.0.0.1:8080"
 
 // fleetFlags say how to reach the admin APIs of several gateways.
 type fleetFlags struct {
-	admins []string
-	token  string
+	admins      []string
+	token, note string
 }
+
+func (f *fleetFlags) addNote(c *cobra.Command) { c.Flags().StringVar(&f.note, "note", "", noteUsage) }
 
 func (f *fleetFlags) add(c *cobra.Command) {
 	c.Flags().StringArrayVar(&f.admins, "admin", []string{"http://127.0.0.1:8080"}, "admin address of a running gateway; repeatable")
@@ -164,7 +185,7 @@ func (f *fleetFlags) each(do func(api *apiFlags, prefix string) error) error {
 		if len(f.admins) > 1 {
 			prefix = admin + "  "
 		}
-		if err := do(&apiFlags{admin: admin, token: f.token}, prefix); errors.As(err, new(usageError)) {
+		if err := do(&apiFlags{admin: admin, token: f.token, note: f.note}, prefix); errors.As(err, new(usageError)) {
 			return err
 		} else if err != nil {
 			all.add(admin, err)

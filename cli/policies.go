@@ -169,5 +169,6 @@ If one can't be deleted, the others still are, and the exit code is 1.`,
 		},
 	}
 	fleet.add(c)
+	fleet.addNote(c)
 	return c
 }

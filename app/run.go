@@ -119,6 +119,7 @@ func newApp(ctx context.Context, conf *config.Config, o Options, logTo io.Writer
 		Gates:         func() []telemetry.GateStats { return a.gw.Snapshot().Pools.GateStats() },
 		Load:          a.gw.Pools.Load.Stats,
 		Pacings:       func() []telemetry.PacingStats { return a.gw.Snapshot().Shaping.Stats() },
+		Switches:      func() []telemetry.SwitchStats { return a.gw.Snapshot().Switches.Stats() },
 		Cache:         a.gw.Cache.Stats,
 		Limiters:      func() []telemetry.LimiterStats { return a.gw.Snapshot().Policies.Stats() },
 		LimiterMemory: func() (int64, int64) { return a.gw.Snapshot().Policies.Memory() },

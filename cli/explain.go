@@ -39,6 +39,9 @@ func printExplanation(out io.Writer, e *explain.Explanation) error {
 	for i := range e.Policies {
 		fmt.Fprintf(w, "policy\t%s\n", policyLine(&e.Policies[i]))
 	}
+	for _, name := range slices.Sorted(maps.Keys(e.Switches)) {
+		fmt.Fprintf(w, "switch\t%s: %s\n", name, switchLine(e.Switches[name].On, e.Switches[name].Why))
+	}
 	for _, p := range e.Pools {
 		panics := ""
 		if p.Panic {
@@ -79,6 +82,14 @@ func printExplanation(out io.Writer, e *explain.Explanation) error {
 		fmt.Fprintf(w, "verdict\t%s\n", e.Verdict)
 	}
 	return w.Flush()
+}
+
+// switchLine says whether a switch is on, and why.
+func switchLine(on bool, why string) string {
+	if on {
+		return "on, " + why
+	}
+	return "off, " + why
 }
 
 // queueLine says what would become of a request before a pool; nothing if it would be served at once.

@@ -16,6 +16,7 @@ import (
 	"weir/gateway/relay"
 	"weir/gateway/request"
 	"weir/gateway/route"
+	"weir/gateway/switches"
 	"weir/gateway/transform"
 	"weir/gateway/tunnel"
 	"weir/gateway/verdict"
@@ -58,6 +59,11 @@ func (g *Gateway) Compile(c *config.Config) (_ *Snapshot, err error) {
 	if s.cache, err = g.Cache.Compile(c); err != nil {
 		return nil, err
 	}
+	var oldSwitches *switches.Set
+	if old := g.Snapshot(); old != nil {
+		oldSwitches = old.Switches
+	}
+	s.Switches = switches.Compile(c, s.Rules, oldSwitches)
 	rules := make([]route.Rule, len(c.Routes))
 	s.Routes = make([]*Route, len(c.Routes))
 	for i := range c.Routes {
@@ -123,6 +129,10 @@ func (g *Gateway) compileRoute(s *Snapshot, c *config.Route, rule *route.Rule) (
 		}
 	}
 	if r.Targets != nil {
+		// A switch's dimension is not added to reads: a new switch must not make a public route refuse bad tokens.
+		if !slices.Contains(r.Transform.Request.Drop, "weir-switches") {
+			r.Switches = s.Switches.ForRoute(c.Name)
+		}
 		if r.Recode, err = recode.Compile(s.Conf, c, s.Rules, &g.recoding, g.hub); err != nil {
 			return nil, err
 		} else if r.Recode != nil {

@@ -136,6 +136,9 @@ func (g *Gateway) Run(ctx context.Context) {
 			return
 		case <-measure:
 			g.Pools.Load.Tick(mono.Now())
+			if s := g.Snapshot(); s != nil {
+				s.Switches.Tick(mono.Now(), g.Pools.Load.Level(), g.log)
+			}
 		case <-sweep:
 			g.clients.Sweep()
 			now := mono.Now()

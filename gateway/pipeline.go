@@ -101,6 +101,11 @@ func (g *Gateway) serve(x *exchange) (v verdict.Verdict) {
 		route.shaping.Apply(req, &relay.Download, &relay.Upload, visit.Begun)
 	}
 
+	// Which of the application's features are on? (package switches)
+	if route.Switches != nil {
+		route.Switches.Decide(req)
+	}
+
 	// Is the response stored? A hit counts at the limits, and takes no seat. (package caching)
 	if route.Cache != nil {
 		var found bool

@@ -13,6 +13,7 @@ import (
 	"weir/gateway/relay"
 	"weir/gateway/request"
 	"weir/gateway/route"
+	"weir/gateway/switches"
 	"weir/gateway/verdict"
 	"weir/telemetry"
 )
@@ -26,6 +27,7 @@ type Snapshot struct {
 	Policies *policy.Set
 	Pools    *pool.Set
 	Shaping  *pace.Set
+	Switches *switches.Set
 
 	listeners client.Listeners
 	cache     *cache.Cache // nil: no route has one
@@ -41,6 +43,7 @@ type Route struct {
 	relay.Route
 	Targets    []Target       // none: the route answers by itself
 	Cache      *caching.Route // nil: none
+	Switches   switches.Route // nil: none
 	HoldsSeat  bool           // until the response is sent, not only until it begins
 	WantsToken bool           // something depends on a token, so a bad one is refused
 	FallsBack  [verdict.Reasons]bool

@@ -45,6 +45,12 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	collect(s, src.Limiters, s.limiters)
 	collect(s, src.Gates, s.gates)
 	collect(s, src.Pacings, s.pacings)
+	collect(s, src.Switches, func(all []SwitchStats) {
+		for _, w := range all {
+			s.gauge(switchShare, w.Share, w.Name)
+			s.gauge(switchDegraded, oneIf(w.Degraded), w.Name)
+		}
+	})
 	collect(s, src.Connections, s.listeners)
 	collect(s, src.Config, s.config)
 	collect(s, src.AccessLogDropped, func(n uint64) { s.counter(accessLogDropped, n) })

@@ -45,6 +45,9 @@ var (
 	shedTotal   = desc("shed_total", "Requests refused before queueing because the gateway or the pool was overloaded.", "pool", "priority")
 	degradedOff = desc("degraded", "Is 1 if a feature is turned off because of load, else 0.", "feature")
 
+	switchShare    = desc("switch_share", "Share of callers that have a switch on now, from 0 to 1.", "switch")
+	switchDegraded = desc("switch_degraded", "Is 1 if a switch is turned off because of load, else 0.", "switch")
+
 	shapingBytes = desc("shaping_bytes_total", "Body bytes that passed through a shaping rule.", "rule", "direction")
 	shapingWaits = desc("shaping_waits_total", "Body chunks that a shaping rule delayed.", "rule", "direction")
 	shapingFlows = desc("shaping_flows", "Flows that a shaping rule currently tracks.", "rule", "direction")

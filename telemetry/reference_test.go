@@ -24,6 +24,7 @@ var referenceSections = []struct{ title, words string }{
 	{"Cluster and Redis", "cluster redis"},
 	{"Pools and endpoints", "upstream breaker mirrors"},
 	{"Backpressure", "concurrency queue load pool shed degraded shaping"},
+	{"Switches", "switch"},
 	{"Cache and compression", "cache compress"},
 	{"WebSockets and event streams", "tunnel tunnels websocket event events"},
 	{"Listeners", "connections http2 tls"},

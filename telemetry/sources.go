@@ -21,6 +21,7 @@ type Sources struct {
 	Gates            func() []GateStats
 	Load             func() (stats LoadStats, ok bool)
 	Pacings          func() []PacingStats
+	Switches         func() []SwitchStats
 	Connections      func() []ListenerStats
 	Certificates     func() []CertExpiry
 	Config           func() ConfigInfo
@@ -115,6 +116,13 @@ type LoadStats struct {
 	Pools    []PoolLoad
 	Features []string // features that load can turn off
 	Off      []string // features that are off now
+}
+
+// SwitchStats describes a switch.
+type SwitchStats struct {
+	Name     string
+	Share    float64 // of callers that have it on now
+	Degraded bool    // load has turned it off
 }
 
 // PoolLoad is a pool's load. Shed counts its requests shed for either the pool's or the gateway's load.

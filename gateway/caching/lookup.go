@@ -97,6 +97,9 @@ func (l *Lookup) open(route *Route, out *transform.Outgoing) bool {
 	for _, d := range route.Key {
 		l.key.Add(r.Dimension(d))
 	}
+	if len(r.Switches) > 0 {
+		l.key.Add(http1.View(r.Switches), true)
+	}
 	l.query = cache.Query{Request: out, Key: &l.key, Policy: &route.policy, Now: out.Visit.Begun, Known: r.Identified(), Bypass: bypass,
 		Loaded: out.Visit.Degraded&load.Revalidation != 0}
 	return true

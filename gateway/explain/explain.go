@@ -17,6 +17,7 @@ import (
 	"weir/gateway/pool"
 	"weir/gateway/request"
 	"weir/gateway/route"
+	"weir/gateway/switches"
 	"weir/gateway/transform"
 	"weir/gateway/verdict"
 	"weir/internal/http1"
@@ -34,25 +35,26 @@ type Question struct {
 
 // Explanation is what would become of a request.
 type Explanation struct {
-	Verdict    string             `json:"verdict"` // pass, or a token of Weir-Reason
-	Status     int                `json:"status,omitempty"`
-	Detail     string             `json:"detail,omitempty"`
-	Method     string             `json:"method"`
-	Host       string             `json:"host"`
-	Path       string             `json:"path"` // normalised
-	Client     string             `json:"client"`
-	Route      string             `json:"route,omitempty"`
-	Considered []Rule             `json:"considered,omitempty"` // routes whose host and path match, in order
-	Dimensions map[string]string  `json:"dimensions,omitempty"`
-	Priority   string             `json:"priority,omitempty"`
-	Policies   []policy.Explained `json:"policies,omitempty"`
-	Pools      []pool.Explained   `json:"pools,omitempty"`
-	Stream     *Stream            `json:"stream,omitempty"`       // of a route with pools
-	Cache      string             `json:"cache,omitempty"`        // of a route with one: hit, stale, miss or pass
-	Refusal    string             `json:"grpc_refusal,omitempty"` // how a gRPC call is refused, or would be
-	Changes    []string           `json:"changes,omitempty"`      // of method and bodies, for people
-	Answer     string             `json:"answer,omitempty"`       // of a route that answers itself
-	Upstream   string             `json:"upstream,omitempty"`     // request line and host that the endpoint would get
+	Verdict    string                    `json:"verdict"` // pass, or a token of Weir-Reason
+	Status     int                       `json:"status,omitempty"`
+	Detail     string                    `json:"detail,omitempty"`
+	Method     string                    `json:"method"`
+	Host       string                    `json:"host"`
+	Path       string                    `json:"path"` // normalised
+	Client     string                    `json:"client"`
+	Route      string                    `json:"route,omitempty"`
+	Considered []Rule                    `json:"considered,omitempty"` // routes whose host and path match, in order
+	Dimensions map[string]string         `json:"dimensions,omitempty"`
+	Priority   string                    `json:"priority,omitempty"`
+	Switches   map[string]switches.State `json:"switches,omitempty"`
+	Policies   []policy.Explained        `json:"policies,omitempty"`
+	Pools      []pool.Explained          `json:"pools,omitempty"`
+	Stream     *Stream                   `json:"stream,omitempty"`       // of a route with pools
+	Cache      string                    `json:"cache,omitempty"`        // of a route with one: hit, stale, miss or pass
+	Refusal    string                    `json:"grpc_refusal,omitempty"` // how a gRPC call is refused, or would be
+	Changes    []string                  `json:"changes,omitempty"`      // of method and bodies, for people
+	Answer     string                    `json:"answer,omitempty"`       // of a route that answers itself
+	Upstream   string                    `json:"upstream,omitempty"`     // request line and host that the endpoint would get
 }
 
 // Rule is a route that was considered.
@@ -190,7 +192,11 @@ func (e *Explanation) follow(s *gateway.Snapshot, visit *pool.Visit) verdict.Ver
 		return v
 	}
 
-	// Cache and pools.
+	// Switches, cache and pools.
+	if !rt.Transform.Request.Drops([]byte("weir-switches")) {
+		rt.Switches.Decide(r)
+		e.Switches = s.Switches.Explain(r)
+	}
 	out := &transform.Outgoing{Route: rt.Transform, Request: r, Visit: visit, Bill: new(policy.Bill), WantsJSON: limits.WantsJSON}
 	if rt.Cache != nil && !v.Refuses() {
 		e.Cache = rt.Cache.Explain(out)

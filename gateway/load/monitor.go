@@ -62,21 +62,26 @@ func (f Features) names() []string {
 
 // Settings is a compiled backpressure section.
 type Settings struct {
-	enabled    bool // there is such a section
-	hints      bool // loads and open breakers are exchanged with peers
-	node, pool shaping.LoadConfig
-	shed       shaping.ShedConfig // Rate 0: nothing is shed
-	levels     []shaping.DegradeLevel
+	enabled      bool // load is measured
+	onlySwitches bool // there is no such section, so nothing else may act on the load
+	hints        bool // loads and open breakers are exchanged with peers
+	node, pool   shaping.LoadConfig
+	shed         shaping.ShedConfig // Rate 0: nothing is shed
+	levels       []shaping.DegradeLevel
 }
 
-// Compile compiles the backpressure section of conf. Without one, nothing depends on load.
+// Compile compiles the backpressure section of conf. Without one, only switches can depend on load.
 func Compile(conf *config.Config) (*Settings, error) {
 	b := conf.Backpressure
 	if b == nil {
-		return &Settings{hints: true}, nil
+		signals := conf.SwitchSignals()
+		if signals == nil {
+			return &Settings{hints: true}, nil
+		}
+		b = &config.Backpressure{Signals: *signals, Global: true}
 	}
 	global := b.Global && conf.Cluster.Enabled
-	s := &Settings{enabled: true, hints: b.Global,
+	s := &Settings{enabled: true, onlySwitches: conf.Backpressure == nil, hints: b.Global,
 		node: shaping.LoadConfig{CPU: float64(b.Signals.CPU), Memory: float64(b.Signals.Memory), InFlight: max(0, b.Signals.InFlight), Global: global},
 		pool: shaping.LoadConfig{QueueDelay: b.Signals.QueueDelay, Global: global}}
 	if b.Signals.InFlight == 0 {
@@ -164,7 +169,15 @@ func (m *Monitor) Install(s *Settings, pools []*Pool) {
 func (m *Monitor) Degraded() Features { return Features(m.degraded.Load()) }
 
 // Pressure returns the gateway's own load, from 0 to 1, for adaptive limits. Pools and peers are no part of it.
-func (m *Monitor) Pressure(mono.Time) float64 { return min(1, m.node.last().Own) }
+func (m *Monitor) Pressure(mono.Time) float64 {
+	if m.current.Load().onlySwitches {
+		return 0
+	}
+	return min(1, m.node.last().Own)
+}
+
+// Level returns the highest load of the gateway and its pools.
+func (m *Monitor) Level() float64 { return math.Float64frombits(m.worst.Load()) }
 
 // Tick reads the signals, and adjusts shedding, degraded features and this gateway's share of the retry budgets.
 func (m *Monitor) Tick(now mono.Time) {

@@ -10,7 +10,7 @@ import (
 
 // View is the load and its consequences as the admin API shows them.
 type View struct {
-	Known    bool                  `json:"known"` // some signal is read; false without a backpressure section
+	Known    bool                  `json:"known"` // some signal is read; false if nothing depends on load
 	Level    float64               `json:"level"` // the worst of all; 1 is full
 	Worst    string                `json:"worst,omitempty"`
 	Pool     string                `json:"worst_pool,omitempty"` // where Worst was measured; empty for the gateway itself
@@ -37,7 +37,7 @@ type ShedView struct {
 // View returns the load at the last tick.
 func (m *Monitor) View() View {
 	pools := m.current.Load().pools
-	v := View{Level: round3(math.Float64frombits(m.worst.Load())), Signals: map[string]SignalView{}, Peers: m.peers.count(mono.Now()),
+	v := View{Level: round3(m.Level()), Signals: map[string]SignalView{}, Peers: m.peers.count(mono.Now()),
 		Shed: m.node.shedViews(pools...), Degraded: m.Degraded().names()}
 	v.add(m.node.last(), wholeNode)
 	for _, p := range pools {
@@ -100,13 +100,13 @@ func (p *Pool) Odds(c shaping.Class) (odds float64) {
 	return round3(odds)
 }
 
-// Stats returns the load's metrics; false without a backpressure section.
+// Stats returns the load's metrics; false if nothing depends on load.
 func (m *Monitor) Stats() (telemetry.LoadStats, bool) {
 	s := m.current.Load()
 	if !s.enabled {
 		return telemetry.LoadStats{}, false
 	}
-	st := telemetry.LoadStats{Level: math.Float64frombits(m.worst.Load()), Node: m.node.last(), Features: featureNames[:], Off: m.Degraded().names()}
+	st := telemetry.LoadStats{Level: m.Level(), Node: m.node.last(), Features: featureNames[:], Off: m.Degraded().names()}
 	for _, p := range s.pools {
 		one := telemetry.PoolLoad{Pool: p.name, Load: p.gauge.last()}
 		for b := range p.shed {

@@ -25,7 +25,8 @@ import (
 // expr.Request. Its strings are views that die when the request ends. It belongs to one goroutine, and can be reused after Reset.
 type Request struct {
 	Facts
-	Scratch []byte // for any stage to use between two calls
+	Scratch  []byte // for any stage to use between two calls
+	Switches []byte // the names of those that are on, as Weir-Switches lists them
 
 	values    [maxDimensions]string
 	rewritten []byte // holds host and path if they are not as sent
@@ -94,7 +95,7 @@ func (p Priority) String() string { return priorityNames[p-Unspecified] }
 // Reset makes r ready for another request.
 func (r *Request) Reset() {
 	clear(r.values[:bits.Len64(r.has)])
-	r.Facts = Facts{}
+	r.Facts, r.Switches = Facts{}, r.Switches[:0]
 }
 
 // Detach copies the request out of the connection's read buffer, which can then be released.

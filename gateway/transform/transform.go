@@ -244,6 +244,9 @@ func (o *Outgoing) Build(h *http1.Head, without Fields) {
 	if off := o.Visit.Degraded; off != 0 {
 		h.Add("Weir-Degraded", off.String())
 	}
+	if len(r.Switches) > 0 {
+		h.Add("Weir-Switches", http1.View(r.Switches))
+	}
 	if o.WantsJSON && t.conf.Response.JSON.Empty() {
 		h.Add("Accept-Encoding", "identity")
 	}
@@ -277,7 +280,8 @@ func (o *Outgoing) Forwards(i int) bool {
 	}
 	replaced := false
 	switch f.Known {
-	case http1.Host, http1.ContentLength, http1.Expect, http1.XRequestID, http1.XForwardedFor, http1.Traceparent, http1.WeirLimited, http1.WeirDegraded, http1.WeirHops:
+	case http1.Host, http1.ContentLength, http1.Expect, http1.XRequestID, http1.XForwardedFor, http1.Traceparent, http1.WeirLimited, http1.WeirDegraded,
+		http1.WeirSwitches, http1.WeirHops:
 		return false
 	case http1.Tracestate: // it belongs to the client's trace
 		replaced = !r.Traced || o.Route.unwanted[traceparent]

@@ -66,7 +66,7 @@ var stages = [][]string{
 	{"gateway/grpc", "gateway/conn", "gateway/quota"},
 	{"gateway/verdict", "gateway/upstream"},
 	{"gateway/request", "gateway/probe"},
-	{"gateway/client", "gateway/policy", "gateway/load", "gateway/pace"},
+	{"gateway/client", "gateway/policy", "gateway/load", "gateway/pace", "gateway/switches"},
 	{"gateway/pool", "gateway/tunnel"},
 	{"gateway/transform"}, {"gateway/recode"}, {"gateway/caching"}, {"gateway/relay"}, {"gateway"}, {"gateway/explain"},
 }

@@ -28,6 +28,7 @@ const (
 	XRequestTimeout
 	WeirLimited
 	WeirDegraded
+	WeirSwitches
 	Accept
 	Date
 	Connection
@@ -69,6 +70,7 @@ var names = [...]struct {
 	{"transfer-encoding", TransferEncoding}, {"x-forwarded-proto", XForwardedProto}, {"proxy-authenticate", ProxyAuthenticate},
 	{"proxy-authorization", ProxyAuthorization}, {"grpc-timeout", GRPCTimeout}, {"x-request-timeout", XRequestTimeout},
 	{"weir-limited", WeirLimited}, {"weir-degraded", WeirDegraded}, {"tracestate", Tracestate}, {"max-forwards", MaxForwards}, {"weir-hops", WeirHops},
+	{"weir-switches", WeirSwitches},
 }
 
 const longestName = len("proxy-authorization")

@@ -7,6 +7,7 @@ import (
 	"log"
 	"log/slog"
 	"math/rand/v2"
+	"net/http"
 	"net/netip"
 	"slices"
 	"sync"
@@ -47,6 +48,9 @@ type Cluster struct {
 	queue     *queue
 	log       *asyncLog
 	count     counters
+
+	credentials atomic.Pointer[credentials]
+	client      *http.Transport
 
 	seq       atomic.Uint32
 	contested atomic.Int64  // until this mono.Time our name is taken to be another node's to some
@@ -91,10 +95,13 @@ func Start(ctx context.Context, cfg Config, r Replica) (*Cluster, error) {
 		log: newLogs(cfg.Log), changed: make(chan struct{}, 1), rejoinNow: make(chan struct{}, 1), logDone: make(chan struct{}),
 	}
 	c.current.Store(&cfg)
-	c.meta.Store(&meta{instance: c.instance, cluster: cfg.Cluster, zone: cfg.Zone, version: cfg.Version})
+	c.meta.Store(&meta{calls: cfg.Handler != nil, instance: c.instance, cluster: cfg.Cluster, zone: cfg.Zone, version: cfg.Version})
 	c.seq.Store(rand.Uint32())
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.logWG.Go(func() { c.log.run(c.logDone) })
+	c.credentials.Store(newCredentials(cfg.Cluster, cfg.Keys))
+	c.client = c.newClient()
+	c.wg.Go(c.serveCalls)
 	r.Members([]uint64{ID(cfg.Name)}, nil)
 	if c.list, err = memberlist.Create(c.memberlist()); err != nil {
 		c.stop()
@@ -161,7 +168,7 @@ func (c *Cluster) Members() []Member {
 }
 
 // Update applies new seeds, keys, zone, version and rejoin interval, or nothing on error. It returns the changed fields that need a
-// restart: Name, Cluster, Bind, Advertise, and Keys if encryption is switched on or off. Log is ignored.
+// restart: Name, Cluster, Bind, Advertise, and Keys if encryption is switched on or off. Handler and Log are ignored.
 //
 // To rotate a key without losing frames, give all nodes [old, new], then [new, old], then [new].
 func (c *Cluster) Update(cfg Config) (restart []string, err error) {
@@ -189,6 +196,7 @@ func (c *Cluster) Update(cfg Config) (restart []string, err error) {
 		return nil, fmt.Errorf("cluster: %w", err)
 	} else {
 		now.Keys = cfg.Keys
+		c.credentials.Store(newCredentials(now.Cluster, now.Keys))
 	}
 	tell := now.Zone != cfg.Zone || now.Version != cfg.Version
 	now.Join, now.RejoinEvery, now.Zone, now.Version = cfg.Join, cfg.RejoinEvery, cfg.Zone, cfg.Version

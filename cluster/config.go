@@ -43,6 +43,9 @@ type Config struct {
 	// RejoinEvery is how often missing seeds are dialed; 0 means a second. Shorter heals splits faster, longer saves dials and lookups.
 	RejoinEvery time.Duration
 
+	// Handler returns what answers [Cluster.Ask] for a topic, or nil. A node without it is never asked.
+	Handler func(topic string) Handler
+
 	Log *slog.Logger // nil discards
 }
 

@@ -18,6 +18,11 @@
 // duplicate names, other clusters and a restarted node's old process. A new node's frames may be rejected for a moment, until it is
 // announced.
 //
+// # Calls
+//
+// [Cluster.Ask] sends a request to one node and returns its reply. Calls are HTTP/1.1 over mutual TLS, on memberlist's TCP port. A flag
+// in the meta says that a node answers them. Each side proves that it has a key pair derived from a cluster key and the cluster's name.
+//
 // # Membership
 //
 //   - Leave: memberlist does not distinguish leaving from dying, so a node first announces its departure in its meta. If that is
@@ -32,7 +37,7 @@
 // # Security
 //
 // Any address but loopback requires a key, for AES-GCM on packets and streams. [Cluster.Update] rotates keys live. Key holders are
-// trusted as nodes, but all sizes and counts are still limited. A peer without the key can hold at most 24 connections, each for 10
+// trusted as nodes, but all sizes and counts are still limited. A peer without the key can hold at most 24 connections, each for 15
 // s and about 9 MiB. memberlist's log is rate limited.
 //
 // # What this package does not do

@@ -123,13 +123,17 @@ func (q *queue) pop(into *queuedFrame) bool {
 // meta is what a node tells about itself with memberlist's announcement of it.
 type meta struct {
 	leaving  bool   // it goes on purpose: memberlist itself does not tell a leave from a death
+	calls    bool   // it answers Ask
 	instance uint64 // drawn at each start: frames and states of another one with that name are refused
 	cluster  string
 	zone     string
 	version  string
 }
 
-const flagLeaving = 1
+const (
+	flagLeaving = 1 << iota
+	flagCalls
+)
 
 var errMeta = errors.New("it is not a weir node")
 
@@ -137,6 +141,9 @@ func (m *meta) encode() []byte {
 	var flags byte
 	if m.leaving {
 		flags |= flagLeaving
+	}
+	if m.calls {
+		flags |= flagCalls
 	}
 	b := binary.BigEndian.AppendUint64([]byte{wireVersion, flags}, m.instance)
 	for _, s := range []string{m.cluster, m.zone, m.version} {
@@ -151,7 +158,7 @@ func decodeMeta(b []byte) (m meta, err error) {
 	if len(b) < 10 || b[0] != wireVersion {
 		return meta{}, errMeta
 	}
-	m.leaving = b[1]&flagLeaving != 0
+	m.leaving, m.calls = b[1]&flagLeaving != 0, b[1]&flagCalls != 0
 	m.instance = binary.BigEndian.Uint64(b[2:])
 	b = b[10:]
 	for _, s := range []*string{&m.cluster, &m.zone, &m.version} {

@@ -72,6 +72,8 @@ type peer struct {
 	state State // Alive, Dead or Left
 	since mono.Time
 
+	dialing chan struct{} // holds a token for each handshake in progress
+
 	rtt          time.Duration
 	heard, frame mono.Time // the last sign of life, the last frame
 	frames, lost uint64
@@ -117,7 +119,7 @@ func (t *table) put(n *memberlist.Node, m meta, joined bool, now mono.Time) (bac
 	}
 	if joined || back {
 		t.disown(p)
-		*p = peer{state: p.state, since: now, heard: now}
+		*p = peer{state: p.state, since: now, heard: now, dialing: make(chan struct{}, dialsAtOnce)}
 	}
 	if joined {
 		p.state = Alive
@@ -264,6 +266,16 @@ func (t *table) hear(h header, now mono.Time) bool {
 		p.lost-- // late, not lost
 	}
 	return true
+}
+
+// find returns a copy of a node's entry.
+func (t *table) find(name string) (peer, bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if p := t.byName[name]; p != nil {
+		return *p, true
+	}
+	return peer{}, false
 }
 
 func (t *table) knows(instance uint64) bool {

@@ -340,6 +340,7 @@ func TestStreamBounds(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer c.Close()
+		_, _ = c.Write([]byte{0})
 		conns = append(conns, c)
 	}
 	var got []net.Conn
@@ -354,6 +355,7 @@ func TestStreamBounds(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
+	_, _ = c.Write([]byte{0})
 	again := <-tr.streams
 	tr.mu.Lock()
 	if n := tr.perIP[netip.MustParseAddr("127.0.0.1")]; n != maxStreamsIP || len(tr.open) != maxStreamsIP {

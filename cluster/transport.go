@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"math"
 	"net"
 	"net/netip"
 	"slices"
@@ -20,7 +21,7 @@ const (
 	dialTimeout  = 1500 * time.Millisecond // one lost SYN is sent again within; memberlist's own 10 s would delay healing
 	maxPacket    = 2048                    // memberlist sends at most 1,400 bytes, and a checksum
 	receiveBytes = 2 << 20                 // of the UDP socket
-	maxStreams   = 24                      // accepted connections at a time
+	maxStreams   = 24                      // accepted connections at a time, apart from authenticated calls
 	maxStreamsIP = 8                       // and from one address
 	maxStream    = MaxState + 1<<20        // bytes read from a connection: a state, and the list of nodes
 )
@@ -34,7 +35,8 @@ type transport struct {
 	advertise netip.AddrPort
 
 	packets chan *memberlist.Packet
-	streams chan net.Conn
+	streams chan net.Conn // for memberlist
+	calls   chan *stream  // connections that begin with a TLS handshake
 	ctx     context.Context
 	cancel  context.CancelFunc
 	wg      sync.WaitGroup
@@ -60,7 +62,7 @@ func listen(cfg *Config) (*transport, error) {
 		return nil, err
 	}
 	t := &transport{
-		packets: make(chan *memberlist.Packet), streams: make(chan net.Conn),
+		packets: make(chan *memberlist.Packet), streams: make(chan net.Conn), calls: make(chan *stream),
 		open: map[*stream]struct{}{}, perIP: map[netip.Addr]int{}, dials: map[netip.AddrPort]bool{},
 	}
 	for try := 0; ; try++ { // the free port of one protocol may be taken in the other
@@ -172,12 +174,33 @@ func (t *transport) accept() {
 			conn.Close()
 			continue
 		}
-		select {
-		case t.streams <- s:
-		case <-t.ctx.Done():
-			s.Close()
-			return
-		}
+		t.wg.Go(func() { t.route(s) })
+	}
+}
+
+// route passes a connection on by its first byte. No message of memberlist's begins like a TLS handshake.
+func (t *transport) route(s *stream) {
+	const tlsHandshake = 22
+	defer context.AfterFunc(t.ctx, func() { s.Close() })()
+	first := make([]byte, 1)
+	_ = s.SetDeadline(time.Now().Add(handshakeTimeout))
+	if _, err := io.ReadFull(s, first); err != nil {
+		s.Close()
+		return
+	}
+	_ = s.SetDeadline(time.Time{})
+	s.unread = first
+	streams, calls := t.streams, t.calls
+	if first[0] == tlsHandshake {
+		streams = nil
+	} else {
+		calls = nil
+	}
+	select {
+	case streams <- s:
+	case calls <- s:
+	case <-t.ctx.Done():
+		s.Close()
 	}
 }
 
@@ -212,24 +235,43 @@ func (t *transport) gone(s *stream) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	delete(t.open, s)
+	t.uncountLocked(s)
+}
+
+// trust lifts the bounds from a connection whose peer has proved that it has the key.
+func (t *transport) trust(s *stream) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	s.left.Store(math.MaxInt64)
+	t.uncountLocked(s)
+}
+
+func (t *transport) uncountLocked(s *stream) {
 	if !s.ip.IsValid() {
 		return
 	}
 	if t.perIP[s.ip]--; t.perIP[s.ip] == 0 {
 		delete(t.perIP, s.ip)
 	}
+	s.ip = netip.Addr{}
 }
 
 // stream is a connection with a bound on what is read from it.
 type stream struct {
 	net.Conn
-	t    *transport
-	ip   netip.Addr
-	left atomic.Int64
-	once sync.Once
+	t      *transport
+	ip     netip.Addr // under t.mu; valid while the connection counts in perIP
+	unread []byte     // what route has looked at
+	left   atomic.Int64
+	once   sync.Once
 }
 
 func (s *stream) Read(b []byte) (int, error) {
+	if len(s.unread) > 0 {
+		n := copy(b, s.unread)
+		s.unread = s.unread[n:]
+		return n, nil
+	}
 	left := s.left.Load()
 	if left <= 0 {
 		return 0, fmt.Errorf("the other node sent more than %d bytes: %w", maxStream, io.ErrUnexpectedEOF)

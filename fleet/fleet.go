@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"log/slog"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"weir/cluster"
@@ -25,6 +27,9 @@ type Fleet struct {
 	conf     cluster.Config // as at startup
 	interval time.Duration
 	node     *cluster.Cluster // nil until Join
+
+	joined   atomic.Pointer[cluster.Cluster] // node, for calls that may run during Join
+	handlers sync.Map                        // topic → cluster.Handler
 }
 
 // New returns a fleet that has not joined yet, or nil if conf has no cluster.
@@ -54,7 +59,10 @@ func (f *Fleet) Join(ctx, life context.Context, gw *gateway.Gateway) (err error)
 	if f == nil || f.node != nil {
 		return nil
 	}
-	if f.node, err = cluster.Start(ctx, f.conf, replica{f.Limits, gw}); err == nil {
+	conf := f.conf
+	conf.Handler = f.handler
+	if f.node, err = cluster.Start(ctx, conf, replica{f.Limits, gw}); err == nil {
+		f.joined.Store(f.node)
 		go f.broadcast(life, gw)
 	}
 	return err

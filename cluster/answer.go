@@ -1,0 +1,93 @@
+package cluster
+
+import (
+	"context"
+	"crypto/tls"
+	"log"
+	"net"
+	"net/http"
+	"strconv"
+)
+
+// A Handler answers Ask. Its context ends when the caller gives up or this node stops. The caller gets only the text of an error.
+type Handler = func(ctx context.Context, body []byte) ([]byte, error)
+
+// serveCalls answers calls until the transport shuts down, which also closes their connections.
+func (c *Cluster) serveCalls() {
+	l := callListener{c.transport, make(chan net.Conn)}
+	server := &http.Server{Handler: http.HandlerFunc(c.serveCall), IdleTimeout: 2 * idleTimeout, ErrorLog: log.New(c.log, "[ERR] ", 0)}
+	c.wg.Go(func() { _ = server.Serve(l) })
+	for {
+		select {
+		case <-l.t.ctx.Done():
+			return
+		case s := <-l.t.calls:
+			c.wg.Go(func() {
+				conn, err := c.handshake(l.t.ctx, s, tls.Server)
+				if err != nil {
+					l.t.refused.Add(1)
+					return
+				}
+				select {
+				case l.conns <- conn:
+				case <-l.t.ctx.Done():
+					s.Close()
+				}
+			})
+		}
+	}
+}
+
+func (c *Cluster) serveCall(w http.ResponseWriter, r *http.Request) {
+	status, reply := c.answer(r)
+	if status == http.StatusMisdirectedRequest {
+		w.Header().Set("Connection", "close")
+	}
+	w.Header().Set("Content-Type", "application/octet-stream")
+	w.Header().Set("Content-Length", strconv.Itoa(len(reply)))
+	w.WriteHeader(status)
+	_, _ = w.Write(reply)
+}
+
+func (c *Cluster) answer(r *http.Request) (status int, reply []byte) {
+	if err := c.credentials.Load().verify(*r.TLS); err != nil { // the key was removed after the handshake
+		return http.StatusMisdirectedRequest, []byte(err.Error())
+	}
+	query := r.URL.Query()
+	if query.Get("to") != c.cfg.Name {
+		return http.StatusMisdirectedRequest, []byte("its address now belongs to " + c.cfg.Name)
+	}
+	var handle Handler
+	if c.cfg.Handler != nil {
+		handle = c.cfg.Handler(query.Get("topic"))
+	}
+	if handle == nil {
+		return http.StatusNotFound, nil
+	}
+	body, err := readCall(r.Body, r.ContentLength)
+	if err == nil {
+		reply, err = handle(r.Context(), body)
+	}
+	if err != nil {
+		return http.StatusInternalServerError, []byte(err.Error())
+	}
+	return http.StatusOK, reply
+}
+
+// callListener gives authenticated connections to the HTTP server.
+type callListener struct {
+	t     *transport
+	conns chan net.Conn
+}
+
+func (l callListener) Accept() (net.Conn, error) {
+	select {
+	case conn := <-l.conns:
+		return conn, nil
+	case <-l.t.ctx.Done():
+		return nil, net.ErrClosed
+	}
+}
+
+func (l callListener) Addr() net.Addr { return l.t.tcp.Addr() }
+func (l callListener) Close() error   { return nil }

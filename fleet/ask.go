@@ -1,0 +1,91 @@
+package fleet
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+
+	"weir/cluster"
+)
+
+// Reasons why a gateway was not asked.
+var (
+	ErrLost      = errors.New("it crashed or is cut off")
+	ErrOld       = cluster.ErrOld
+	ErrNoHandler = cluster.ErrNoHandler
+)
+
+// Reply is one gateway's answer to AskAll.
+type Reply struct {
+	Node string
+	Body []byte
+	Err  error
+}
+
+// Handle makes h answer the other gateways' requests on a topic. It may be called before Join.
+func (f *Fleet) Handle(topic string, h cluster.Handler) {
+	if f != nil {
+		f.handlers.Store(topic, h)
+	}
+}
+
+func (f *Fleet) handler(topic string) cluster.Handler {
+	stored, _ := f.handlers.Load(topic)
+	h, _ := stored.(cluster.Handler)
+	return h
+}
+
+// Ask returns another gateway's reply, of at most 64 MiB. It fails at once for a gateway that is lost or too old.
+func (f *Fleet) Ask(ctx context.Context, name, topic string, body []byte) ([]byte, error) {
+	for _, m := range f.members() {
+		if m.Name == name && m.State == cluster.Dead {
+			return nil, ErrLost
+		}
+	}
+	return f.Reach(ctx, name, topic, body)
+}
+
+// Reach is like Ask, but also tries a gateway that counts as lost. It notices a healed network sooner than gossip does.
+func (f *Fleet) Reach(ctx context.Context, name, topic string, body []byte) ([]byte, error) {
+	if f == nil || f.joined.Load() == nil {
+		return nil, fmt.Errorf("%w: this gateway has not joined a cluster", cluster.ErrUnreachable)
+	}
+	return f.joined.Load().Ask(ctx, name, topic, body)
+}
+
+// AskAll asks the other gateways in parallel, and returns their replies sorted by name. It omits gateways that left gracefully.
+func (f *Fleet) AskAll(ctx context.Context, topic string, body []byte) (replies []Reply) {
+	for _, m := range f.members() {
+		if m.State == cluster.Dead {
+			replies = append(replies, Reply{Node: m.Name, Err: ErrLost})
+		} else if !m.Self && m.State != cluster.Left {
+			replies = append(replies, Reply{Node: m.Name})
+		}
+	}
+	var asking sync.WaitGroup
+	for i := range replies {
+		if r := &replies[i]; r.Err == nil {
+			asking.Go(func() { r.Body, r.Err = f.Reach(ctx, r.Node, topic, body) })
+		}
+	}
+	asking.Wait()
+	return replies
+}
+
+// Running returns the names of the gateways that are up, including this one. It is empty before Join.
+func (f *Fleet) Running() (names []string) {
+	for _, m := range f.members() {
+		if m.State <= cluster.Suspect {
+			names = append(names, m.Name)
+		}
+	}
+	return names
+}
+
+func (f *Fleet) members() []cluster.Member {
+	if f == nil || f.joined.Load() == nil {
+		return nil
+	}
+	return f.joined.Load().Members()
+}

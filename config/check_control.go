@@ -5,6 +5,8 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+
+	"weir/internal/postgres"
 )
 
 func (k *checker) checkControl() {
@@ -20,6 +22,11 @@ func (k *checker) checkControl() {
 	}
 	for i, key := range c.SealKeys {
 		k.checkClusterKey(fmt.Sprintf("control.seal_keys[%d]", i), key)
+	}
+	if c.Postgres != "" {
+		if _, err := postgres.Open(string(c.Postgres)); err != nil {
+			k.fault("control.postgres", "%v", err)
+		}
 	}
 	k.checkMembers(c.Members)
 	k.checkEtcd(c)

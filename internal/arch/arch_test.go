@@ -29,6 +29,8 @@ var floors = map[string][]string{
 	"internal/websocket": {},
 	"internal/identity":  {},
 	"internal/textfile":  {},
+	"internal/failover":  {},
+	"internal/postgres":  {"internal/failover", "github.com/jackc/pgx/v5"},
 	"internal/pemfile":   {},
 	"internal/h2":        {"internal/http1", "internal/mono", "internal/socket", "golang.org/x/net"},
 	"internal/h2/h2test": {"golang.org/x/net"},
@@ -50,6 +52,8 @@ var floors = map[string][]string{
 	"cluster":   {"internal/...", "golang.org/x", "github.com/hashicorp/memberlist"},
 
 	"control":         {"store", "github.com/google/btree"},
+	"control/pglog":   {"control", "internal/..."},
+	"control/etcdlog": {"control", "internal/..."},
 	"control/conform": {"control"},
 	"control/seal":    {},
 
@@ -95,6 +99,7 @@ var owners = map[string]string{
 	"github.com/spf13/viper":              "config",
 	"github.com/spf13/cobra":              "cli",
 	"github.com/dchest/siphash":           "limiter",
+	"github.com/jackc/pgx/v5":             "internal/postgres",
 	"go.etcd.io/bbolt":                    "store",
 	"github.com/redis/go-redis/v9":        "strict",
 	"github.com/hashicorp/memberlist":     "cluster",

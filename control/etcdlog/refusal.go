@@ -1,0 +1,59 @@
+package etcdlog
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+)
+
+// refusal is an error response. etcd tells most causes apart only by their text.
+type refusal struct {
+	status  int
+	Message string
+}
+
+func readRefusal(res *http.Response) *refusal {
+	e := &refusal{status: res.StatusCode}
+	text, _ := io.ReadAll(io.LimitReader(res.Body, 500))
+	if json.Unmarshal(text, e) != nil || e.Message == "" {
+		e.Message = fmt.Sprintf("%s %.120q", res.Status, bytes.TrimSpace(text))
+	}
+	return e
+}
+
+// final reports whether etcd is done with the request. After a timeout or a change of leader, it may still apply it.
+func (e *refusal) final() bool {
+	switch e.status {
+	case http.StatusBadRequest, http.StatusUnauthorized, http.StatusForbidden, http.StatusPreconditionFailed,
+		http.StatusRequestEntityTooLarge, http.StatusTooManyRequests:
+		return true
+	}
+	return false
+}
+
+func (e *refusal) wantsLogin(anonymous bool) bool {
+	// Without a token, etcd may take the request for one by the user that its own certificate names, and deny permission.
+	return e.status == http.StatusUnauthorized || anonymous && e.status == http.StatusForbidden ||
+		e.says("user name is empty") || e.says("revision") && e.says("is old")
+}
+
+func (e *refusal) says(text string) bool { return strings.Contains(e.Message, text) }
+
+func (e *refusal) Error() string {
+	switch {
+	case e.says("space exceeded"):
+		return e.Message + ": compact and defragment etcd, then run etcdctl alarm disarm"
+	case e.says("user name is empty"), e.says("authentication failed"):
+		return e.Message + ": check control.username and control.password"
+	case e.says("permission denied"):
+		return e.Message + ": control.username needs readwrite on the prefix /weir/NAME/, where NAME is control.name"
+	case e.says("CommonName"):
+		return e.Message + ": use a client certificate without a common name, and control.username"
+	case e.status == http.StatusNotFound:
+		return e.Message + ": use the client URL of etcd 3.4 or later, with enable-grpc-gateway: true"
+	}
+	return e.Message
+}

@@ -1,0 +1,120 @@
+// Package pglog keeps the control log in the PostgreSQL table weir_control.
+//
+// The writer names each record's number. A sequence would commit out of order, and readers would miss rows.
+package pglog
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+
+	"weir/control"
+	"weir/internal/failover"
+	"weir/internal/postgres"
+)
+
+const (
+	// Writers take turns, even while the table does not exist. The key spells "weir".
+	lock   = `SELECT pg_advisory_xact_lock(x'77656972'::int, 1)`
+	schema = `CREATE TABLE IF NOT EXISTS weir_control (fleet text, n bigint, data bytea NOT NULL, PRIMARY KEY (fleet, n))`
+	exists = `SELECT 1 WHERE to_regclass('weir_control') IS NOT NULL`
+	last   = `(SELECT coalesce(max(n), 0) FROM weir_control WHERE fleet = $1::text)`
+	insert = `WITH added AS (
+			INSERT INTO weir_control (fleet, n, data) SELECT $1::text, $2::bigint, $3::bytea WHERE $2 = 1 + ` + last + ` RETURNING n
+		) SELECT pg_notify('weir_control', '') FROM added`
+	// One statement sees one snapshot. A page ends after $3 records, or once it exceeds $4 bytes.
+	read = `SELECT head.n, page.n, page.data FROM ` + last + ` AS head (n) LEFT JOIN (
+			SELECT n, data, sum(length(data)) OVER (ORDER BY n) - length(data) AS start
+			FROM weir_control WHERE fleet = $1 AND n >= $2 ORDER BY n LIMIT $3
+		) AS page ON start <= $4 ORDER BY page.n`
+	moved = `SELECT 1 WHERE $2 <> ` + last
+	trim  = `DELETE FROM weir_control WHERE fleet = $1 AND n < $2`
+)
+
+// Log is a [control.Log] that uses two connections.
+type Log struct {
+	db, waiter *postgres.DB
+	fleet      []byte
+	hasTable   atomic.Bool // polling a missing table would fill the server's log with errors
+}
+
+// New returns the log of the named fleet. It does not use the network. The first Append creates the table if it is missing.
+func New(dsn, name string) (*Log, error) {
+	db, err := postgres.Open(dsn)
+	if err != nil {
+		return nil, err
+	}
+	waiter, err := postgres.Open(dsn)
+	if err != nil {
+		return nil, err
+	}
+	return &Log{db: db, waiter: waiter, fleet: []byte(name)}, nil
+}
+
+// Append implements [control.Log].
+func (l *Log) Append(ctx context.Context, n uint64, data []byte) error {
+	add := postgres.SQL(insert, l.fleet, postgres.Bigint(n), data)
+	rows, err := l.db.Exec(ctx, postgres.SQL(lock), add)
+	if postgres.Code(err) == postgres.UndefinedTable {
+		if rows, err = l.db.Exec(ctx, postgres.SQL(lock), postgres.SQL(schema), add); err != nil {
+			err = fmt.Errorf("create the table weir_control: %w", err)
+		}
+	}
+	switch code := postgres.Code(err); {
+	case errors.Is(err, postgres.ErrInDoubt):
+		return err
+	case err == nil && len(rows) == 0:
+		return control.ErrBehind
+	case code == postgres.UniqueViolation, code == postgres.SerializationFailure: // a stricter isolation level hid the other writer's row
+		return control.ErrBehind
+	case err != nil:
+		return fmt.Errorf("%w: %w", control.ErrAway, err)
+	}
+	return nil
+}
+
+// Read implements [control.Log]. A missing table is an empty log.
+func (l *Log) Read(ctx context.Context, from uint64) (page control.Page, err error) {
+	if !l.hasTable.Load() {
+		if rows, err := l.db.Exec(ctx, postgres.SQL(exists)); len(rows) == 0 {
+			return page, err
+		}
+		l.hasTable.Store(true)
+	}
+	rows, err := l.db.Exec(ctx, postgres.SQL(read, l.fleet, postgres.Bigint(from), postgres.Bigint(control.PageRecords), postgres.Bigint(control.MaxRecord)))
+	if postgres.Code(err) == postgres.UndefinedTable {
+		l.hasTable.Store(false)
+		return page, nil
+	}
+	for _, row := range rows {
+		if page.Last = row.Bigint(0); row[1] != nil {
+			page.Records = append(page.Records, control.Record{N: row.Bigint(1), Data: row[2]})
+		}
+	}
+	return page, err
+}
+
+// Wait implements [control.Log].
+func (l *Log) Wait(ctx context.Context, after uint64) {
+	query := postgres.SQL(moved, l.fleet, postgres.Bigint(after))
+	if !l.hasTable.Load() {
+		query = postgres.SQL(exists)
+	}
+	if l.waiter.Await(ctx, "weir_control", query) != nil {
+		failover.Pause(ctx) // the server may have no second connection to spare
+	}
+}
+
+// Trim implements [control.Log].
+func (l *Log) Trim(ctx context.Context, below uint64) error {
+	_, err := l.db.Exec(ctx, postgres.SQL(trim, l.fleet, postgres.Bigint(below)))
+	return err
+}
+
+// Close implements [control.Log].
+func (l *Log) Close() error {
+	l.db.Close()
+	l.waiter.Close()
+	return nil
+}

@@ -1,0 +1,130 @@
+package postgres
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+)
+
+// Values of [Code].
+const (
+	UndefinedTable       = "42P01"
+	UniqueViolation      = "23505"
+	SerializationFailure = "40001"
+)
+
+// ErrInDoubt marks a transaction that may be committed, now or later. After any other error, it had no effect.
+var ErrInDoubt = errors.New("no reply from PostgreSQL")
+
+// Code returns the SQLSTATE of an error that the server sent, or "".
+func Code(err error) string {
+	if e, ok := errors.AsType[*pgconn.PgError](err); ok {
+		return e.Code
+	}
+	return ""
+}
+
+// Statement is SQL with its arguments.
+type Statement struct {
+	sql  string
+	args [][]byte
+}
+
+// SQL returns a statement. Arguments and results are in binary format: text and bytea are their bytes, and a bigint is a [Bigint].
+func SQL(sql string, args ...[]byte) Statement { return Statement{sql, args} }
+
+// Bigint encodes an argument.
+func Bigint(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }
+
+// Row is a row of a result. NULL is nil.
+type Row [][]byte
+
+// Bigint decodes a column. NULL is 0.
+func (r Row) Bigint(column int) uint64 {
+	if len(r[column]) != 8 {
+		return 0
+	}
+	return binary.BigEndian.Uint64(r[column])
+}
+
+// settings apply to one transaction, so they are safe behind a pooler. The timeout keeps abandoned statements from piling up behind a lock.
+const settings = `SELECT set_config('lock_timeout', '2s', true),
+	CASE WHEN current_setting('synchronous_commit') IN ('off', 'local') THEN set_config('synchronous_commit', 'on', true) END`
+
+// Exec sends statements once, as one transaction with a synchronous commit. It returns the rows of the last one.
+func (db *DB) Exec(ctx context.Context, statements ...Statement) ([]Row, error) {
+	if err := db.acquire(ctx); err != nil {
+		return nil, err
+	}
+	defer db.release()
+	return db.execLocked(ctx, statements...)
+}
+
+func (db *DB) execLocked(ctx context.Context, statements ...Statement) (rows []Row, err error) {
+	var batch pgconn.Batch
+	inBinary := []int16{1}
+	batch.ExecParams(settings, nil, nil, nil, nil)
+	for _, s := range statements {
+		batch.ExecParams(s.sql, s.args, nil, inBinary, inBinary)
+	}
+	results, err := db.conn.ExecBatch(ctx, &batch).ReadAll()
+	// An ERROR rolls back. A FATAL may follow the commit, and so may a pooler's report of a lost connection (class 08).
+	if e, ok := errors.AsType[*pgconn.PgError](err); ok && e.SeverityUnlocalized == "ERROR" && !strings.HasPrefix(e.Code, "08") {
+		return nil, err
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrInDoubt, err)
+	}
+	for _, row := range results[len(results)-1].Rows {
+		rows = append(rows, row)
+	}
+	return rows, nil
+}
+
+const (
+	pollListening = 900 * time.Millisecond
+	pollPooled    = 220 * time.Millisecond
+)
+
+// Await repeats a query until it returns a row: at each notification on channel, and at least once a second.
+// Other calls wait meanwhile, so Await needs a DB of its own.
+func (db *DB) Await(ctx context.Context, channel string, query Statement) error {
+	if err := db.acquire(ctx); err != nil {
+		return err
+	}
+	defer db.release()
+	every := pollPooled
+	if db.listenLocked(ctx, channel) {
+		every = pollListening
+	}
+	for {
+		db.notified = false
+		if rows, err := db.execLocked(ctx, query); len(rows) > 0 || err != nil {
+			return err
+		}
+		if !db.notified {
+			pause, cancel := context.WithTimeout(ctx, every)
+			_ = db.conn.WaitForNotification(pause) // the next query reports a broken connection
+			cancel()
+		}
+	}
+}
+
+// listenLocked reports whether the connection gets the channel's notifications.
+func (db *DB) listenLocked(ctx context.Context, channel string) bool {
+	if db.listening == channel {
+		return true
+	}
+	// A pooler announces a made-up process ID. LISTEN would stick to a server connection that other clients share.
+	pid, _ := show(ctx, db.conn, "SELECT pg_backend_pid()")
+	if pid != fmt.Sprint(db.conn.PID()) || db.conn.Exec(ctx, "LISTEN "+channel).Close() != nil {
+		return false
+	}
+	db.listening = channel
+	return true
+}

@@ -3,7 +3,6 @@ package servers
 import (
 	"encoding/json"
 	"fmt"
-	"net"
 	"os"
 	"slices"
 	"strings"
@@ -50,12 +49,8 @@ func StartEtcd(t testing.TB, size int, flags ...string) []*Etcd {
 }
 
 func (e *Etcd) ready() bool {
-	conn, err := net.Dial("tcp", e.Addr) // etcdctl would pause for a second after a refused connection
-	if err != nil {
-		return false
-	}
-	conn.Close()
-	return e.command(slices.Concat(e.ctl, []string{"endpoint", "status"})...).Run() == nil
+	// etcdctl would pause for a second after a refused connection.
+	return e.listens() && e.command(slices.Concat(e.ctl, []string{"endpoint", "status"})...).Run() == nil
 }
 
 // Start starts a killed member, and waits until it serves clients. That needs a majority.

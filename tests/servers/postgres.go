@@ -2,6 +2,7 @@ package servers
 
 import (
 	"bytes"
+	"cmp"
 	"net"
 	"os"
 	"os/exec"
@@ -84,4 +85,20 @@ func (p *Postgres) Standby() *Postgres {
 	s.run("touch", filepath.Join(s.data(), "standby.signal"))
 	s.Start()
 	return s
+}
+
+// Pooler starts PgBouncer in transaction mode in front of the server, and returns its connection string.
+func (p *Postgres) Pooler() string {
+	b := newPostgres(p.t)
+	_, target, _ := net.SplitHostPort(p.Addr)
+	_, port, _ := net.SplitHostPort(b.Addr)
+	config := "[databases]\npostgres = host=127.0.0.1 user=weir port=" + target +
+		"\n[pgbouncer]\npool_mode = transaction\nauth_type = any\nunix_socket_dir =\nlisten_addr = 127.0.0.1\nlisten_port = " + port + "\n"
+	must(p.t, os.WriteFile(b.data(), []byte(config), 0o644))
+	program, _ := exec.LookPath("pgbouncer")
+	b.args = []string{cmp.Or(program, "/usr/sbin/pgbouncer"), b.data()}
+	b.launch()
+	p.t.Cleanup(b.Kill)
+	b.await(b.listens)
+	return b.DSN
 }

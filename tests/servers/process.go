@@ -89,6 +89,11 @@ func (p *process) await(ready func() bool) {
 	}
 }
 
+func (p *process) listens() bool {
+	conn, err := net.Dial("tcp", p.Addr)
+	return err == nil && conn.Close() == nil
+}
+
 // Kill ends the server as kill -9 does, and waits until it is gone.
 func (p *process) Kill() { p.end(syscall.SIGKILL) }
 

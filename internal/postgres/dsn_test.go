@@ -1,0 +1,42 @@
+package postgres
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// The tests of control/pglog use this package with real servers.
+
+func TestParseSplitsHosts(t *testing.T) {
+	for _, dsn := range []string{
+		" postgresql://weir:p%40ss@a:1,b:2/weir?sslmode=prefer\r\n",
+		"host=a,b port=1,2 password=p@ss sslmode=prefer application_name=a://b",
+	} {
+		hosts, err := parse(dsn)
+		var got string
+		for _, h := range hosts {
+			got += fmt.Sprintln(h.Host, h.Port, h.TLSConfig.ServerName, len(h.Fallbacks), h.Password)
+		}
+		if got != "a 1 a 1 p@ss\nb 2 b 1 p@ss\n" {
+			t.Errorf("%q: %q, %v", dsn, got, err)
+		}
+	}
+}
+
+func TestErrorsShowNoPassword(t *testing.T) {
+	for _, dsn := range []string{
+		"hunter2",
+		"postgres://weir:hunter2%zz@db/weir",
+		"postgres://weir:12/hunter2@db/weir",
+		"postgres://weir:x@hunter2@db/weir",
+		"postgres://weir:hunter2@db/weir?sslmode=yes",
+		"postgres://weir:hunter2@db/weir?sslmode=verify-full&sslrootcert=missing.pem",
+		"jdbc:postgresql://weir:hunter2@db/weir?ssl=true",
+		"host=db password='hunter2",
+	} {
+		if _, err := Open(dsn); err == nil || strings.Contains(err.Error(), "hunter2") {
+			t.Errorf("%s: %v", dsn, err)
+		}
+	}
+}

@@ -38,6 +38,15 @@ func TestRetryAllocates(t *testing.T) {
 	}
 }
 
+func TestSwitchesAllocate(t *testing.T) {
+	g := newGateway(t, poolYAML("", plainUpstream(t, "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}"))+threePolicies+
+		"switches: [{name: a}, {name: b, share: 99%, by: ip}]\n")
+	k, request, end := dial(t, g), []byte("GET /a"+benchHead), []byte("{}")
+	if n := allocations(1000, func() { k.roundTrip(request, end) }); n > 0.05 && !raceEnabled {
+		t.Errorf("%v allocations per request", n)
+	}
+}
+
 // allocations returns how many heap objects one call of f makes in steady state, over many.
 func allocations(n int, f func()) float64 {
 	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // a collection empties pools

@@ -210,7 +210,7 @@ func TestEveryMetricIsShownOnce(t *testing.T) {
 }
 
 func TestLabelsAreBounded(t *testing.T) {
-	allowed := set([]string{"route", "policy", "pool", "endpoint", "reason", "priority", "code", "method", "node",
+	allowed := set([]string{"route", "policy", "pool", "endpoint", "reason", "priority", "code", "method", "node", "switch",
 		"signal", "feature", "rule", "decision", "result", "mode", "hash", "listener", "certificate", "le", "state", "direction", "kind"})
 	families, err := observed().registry.Gather()
 	if err != nil {

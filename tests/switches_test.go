@@ -1,0 +1,120 @@
+package tests
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+)
+
+const switchesConfig = `
+node: {data_dir: ""}
+admin: {address: "@admin"}
+telemetry: {access_log: {output: "off"}}
+listeners: [{name: web, address: "@web"}]
+dimensions: [{name: user, from: "header:x-user"}]
+pools:
+  - {name: one, endpoints: [{address: "@up"}]}
+  - {name: two, endpoints: [{address: "@up"}], protocol: h2c}
+  - {name: narrow, endpoints: [{address: "@up"}], connections: {max: 1, queue: 1, queue_timeout: 1m}}
+routes:
+  - {name: cached, match: {path: /cached}, pool: one, cache: {enabled: true, ttl: 1h}}
+  - {name: mirrored, match: {path: /mirrored}, pool: one, mirror: {pool: two, percent: 100%}}
+  - {name: hidden, match: {path: /hidden}, pool: one, request: {remove: [Weir-Switches]}}
+  - {name: two, match: {path: /two}, pool: two}
+  - {name: hold, match: {path: /hold}, pool: narrow}
+  - {name: all, pool: one}
+switches:
+  - {name: search}
+  - {name: dark, state: false}
+  - {name: half, share: 50%, by: user, routes: [cached]}
+`
+
+// startSwitches starts a gateway whose endpoint returns the switches that it gets, under any spelling, in the header Got.
+func startSwitches(t *testing.T, more string, also func(*http.Request)) *weir {
+	up := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		io.Copy(io.Discard, r.Body) //nolint:errcheck // only to reach the trailers
+		also(r)
+		w.Header().Set("Got", strings.Join(r.Header.Values("Weir-Switches"), "|")+r.Header.Get("Weir_Switches")+r.Trailer.Get("Weir-Switches"))
+	}))
+	up.Config.Protocols = new(http.Protocols)
+	up.Config.Protocols.SetHTTP1(true)
+	up.Config.Protocols.SetUnencryptedHTTP2(true)
+	up.Start()
+	t.Cleanup(up.Close)
+	return startWeir(t, switchesConfig+more, map[string]string{"up": up.Listener.Addr().String()})
+}
+
+func (w *weir) switchesAt(path string, fields ...string) string {
+	resp, _ := fetch(w.t, "GET", w.url(path), "", fields...)
+	return resp.Header.Get("Got")
+}
+
+func TestSwitchesReachEndpoints(t *testing.T) {
+	t.Parallel()
+	var seen lockedBuffer
+	w := startSwitches(t, "", func(r *http.Request) { fmt.Fprintln(&seen, r.URL.Path, r.Proto, r.Header["Weir-Switches"]) })
+	for _, client := range []*http.Client{w.client(), h2(t)} {
+		for path, want := range map[string]string{"/": "search", "/two": "search", "/mirrored": "search", "/hidden": ""} {
+			for _, kind := range []string{"text/plain", "application/grpc"} {
+				resp, _, err := tryFetch(client, "POST", w.url(path), "", "Weir-Switches: dark", "Weir_Switches: dark", "Content-Type: "+kind)
+				noError(t, err)
+				if got := resp.Header.Get("Got"); got != want {
+					t.Errorf("%s %s %s: %q, want %q", resp.Proto, kind, path, got, want)
+				}
+			}
+		}
+	}
+	eventually(t, 5*time.Second, "the mirror's copy", func() bool { return strings.Contains(seen.String(), "/mirrored HTTP/2.0 [search]") })
+	for _, rest := range []string{
+		"Connection: Weir-Switches\r\nWeir-Switches: dark\r\n\r\n",
+		"Transfer-Encoding: chunked\r\n\r\n1\r\nx\r\n0\r\nWeir-Switches: dark\r\n\r\n",
+		"Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n",
+	} {
+		if got := dial(t, w.addr("web")).ask("GET / HTTP/1.1\r\nHost: a\r\n" + rest).get("Got"); got != "search" {
+			t.Errorf("%q: %q", rest, got)
+		}
+	}
+
+	// The cache gives each caller what another gateway explains for it, and asks the endpoint once for each combination.
+	other := startSwitches(t, "", func(*http.Request) {})
+	for user := range 20 {
+		a, _, text := other.api("POST", "/api/v1/explain", fmt.Sprintf(`{"url":"/cached","headers":{"X-User":["%d"]}}`, user), 200)
+		want := "search"
+		if strings.Contains(fmt.Sprint(a["switches"]), "half:map[on:true") {
+			want = "half,search"
+		}
+		if got := w.switchesAt("/cached", fmt.Sprint("X-User: ", user)); got != want {
+			t.Errorf("user %d gets %q, but: %s", user, got, text)
+		}
+	}
+	if n, share := strings.Count(seen.String(), "/cached"), w.metric("weir_switch_share", "half"); n != 2 || share != 0.5 {
+		t.Errorf("%d cache misses, a share of %v", n, share)
+	}
+}
+
+func TestSwitchFollowsLoadWithoutBackpressure(t *testing.T) {
+	t.Parallel()
+	var held sync.WaitGroup
+	release := make(chan struct{})
+	w := startSwitches(t, "  - {name: extras, off_above: 0.95}\n", func(r *http.Request) {
+		if r.URL.Path == "/hold" {
+			<-release
+		}
+	})
+	free := sync.OnceFunc(func() { close(release); held.Wait() })
+	defer free()
+	for range 2 {
+		held.Go(func() { tryFetch(w.client(), "GET", w.url("/hold"), "") }) //nolint:errcheck // it only fills the pool
+	}
+	eventually(t, 10*time.Second, "the switch to turn off", func() bool { return w.metric("weir_switch_degraded", "extras") == 1 })
+	if got := w.switchesAt("/"); got != "search" {
+		t.Errorf("under load: %q", got)
+	}
+	free()
+	eventually(t, 20*time.Second, "the switch to return", func() bool { return w.switchesAt("/") == "extras,search" })
+}

@@ -55,6 +55,7 @@ var floors = map[string][]string{
 	"control/pglog":   {"control", "internal/..."},
 	"control/etcdlog": {"control", "internal/..."},
 	"control/conform": {"control"},
+	"control/raftlog": {"control", "cluster", "store", "github.com/hashicorp/raft"},
 	"control/seal":    {},
 
 	"admin": {"internal/...", "config", "telemetry", "golang.org/x"},
@@ -103,6 +104,7 @@ var owners = map[string]string{
 	"go.etcd.io/bbolt":                    "store",
 	"github.com/redis/go-redis/v9":        "strict",
 	"github.com/hashicorp/memberlist":     "cluster",
+	"github.com/hashicorp/raft":           "control/raftlog",
 	"github.com/golang-jwt/jwt/v5":        "jwt",
 	"github.com/MicahParks/jwkset":        "jwt",
 }

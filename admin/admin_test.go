@@ -26,6 +26,7 @@ const (
 
 // gateway is a Controller that remembers what it was asked to do.
 type gateway struct {
+	history
 	unready   string
 	asked     []string
 	explained ExplainRequest
@@ -60,7 +61,8 @@ func (g *gateway) Explain(x ExplainRequest) (any, error) {
 	return map[string]string{"route": "v1"}, nil
 }
 
-func (g *gateway) change(what, pool, endpoint string) error {
+func (g *gateway) Drain(_ *Write, pool, endpoint string, drained bool) error {
+	what := map[bool]string{true: "drain", false: "ready"}[drained]
 	g.asked = append(g.asked, what+" "+pool+" "+endpoint)
 	if pool != "api" {
 		return fmt.Errorf("pool %q %w: there is api", pool, ErrNotFound)
@@ -73,9 +75,6 @@ func (g *gateway) change(what, pool, endpoint string) error {
 	}
 	return nil
 }
-
-func (g *gateway) Drain(pool, endpoint string) error   { return g.change("drain", pool, endpoint) }
-func (g *gateway) Undrain(pool, endpoint string) error { return g.change("ready", pool, endpoint) }
 
 func (g *gateway) Validate(name string, body []byte) (config.Faults, error) {
 	if g.hold != nil {
@@ -92,19 +91,19 @@ func (g *gateway) Validate(name string, body []byte) (config.Faults, error) {
 	return nil, nil
 }
 
-func (g *gateway) Backpressure() any { return map[string]bool{"enabled": true} }
+func (g *gateway) Backpressure() (any, string) { return map[string]bool{"enabled": true}, "v1" }
 
-func (g *gateway) SetBackpressure(who string, body []byte) (any, error) {
-	g.asked = append(g.asked, "backpressure by "+who+": "+string(body))
+func (g *gateway) SetBackpressure(w *Write, body []byte) (any, string, error) {
+	g.asked = append(g.asked, "backpressure by "+w.Who+": "+string(body))
 	if bytes.Contains(body, []byte("bad")) {
-		return nil, config.Faults{{File: "body", Line: 1, Col: 2, Path: "load_threshold", Message: "load_threshold: is bad"}}
+		return nil, "", config.Faults{{File: "body", Line: 1, Col: 2, Path: "load_threshold", Message: "load_threshold: is bad"}}
 	}
-	return g.Backpressure(), nil
+	return map[string]bool{"enabled": true}, "v2", nil
 }
 
-func (g *gateway) DropBackpressure(who string) (any, error) {
-	g.asked = append(g.asked, "no backpressure by "+who)
-	return g.Backpressure(), nil
+func (g *gateway) DropBackpressure(w *Write) (any, string, error) {
+	g.asked = append(g.asked, "no backpressure by "+w.Who)
+	return map[string]bool{"enabled": true}, "v0", nil
 }
 
 func (g *gateway) Purge(who, by, value string) (any, error) {
@@ -115,8 +114,8 @@ func (g *gateway) Purge(who, by, value string) (any, error) {
 	return map[string]int{"purged": 3}, nil
 }
 
-func (g *gateway) Reload(who string) (any, error) {
-	g.asked = append(g.asked, "reload by "+who)
+func (g *gateway) Reload(w *Write) (any, error) {
+	g.asked = append(g.asked, "reload by "+w.Who)
 	return map[string]string{"hash": "abc"}, g.reloadErr
 }
 
@@ -221,7 +220,7 @@ func TestAnswers(t *testing.T) {
 	f("GET /livez", "", "", "ok")
 	f("GET /readyz", "", "", "ready")
 	f("GET /metrics", "", "", "weir_up 1")
-	f("GET /", "", "", "weir 1.2.3 GET / DELETE /api/v1/backpressure GET /api/v1/backpressure POST /api/v1/backpressure DELETE /api/v1/cache POST /api/v1/check GET /api/v1/cluster GET /api/v1/config POST /api/v1/config/reload")
+	f("GET /", "", "", "weir 1.2.3 GET / DELETE /api/v1/backpressure GET /api/v1/backpressure POST /api/v1/backpressure DELETE /api/v1/cache GET /api/v1/changes")
 	f("GET /api/v1/routes", "", "", `[ "v1" ]`)
 	f("GET /api/v1/pools", "", "", `{ "api": 2 }`)
 	f("GET /api/v1/cluster", "", "", `{ "nodes": 3 }`)

@@ -38,8 +38,8 @@ func (g *gateway) CheckFault(c CheckRequest) error {
 	return nil
 }
 
-func (g *gateway) ResetKey(who, key string) (string, any, error) {
-	g.asked = append(g.asked, "reset "+key+" by "+who)
+func (g *gateway) ResetKey(w *Write, key string) (string, any, error) {
+	g.asked = append(g.asked, "reset "+key+" by "+w.Who)
 	if strings.HasPrefix(key, "x") {
 		return "", nil, fmt.Errorf("key %q: %w", key, ErrNotFound)
 	}

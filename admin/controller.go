@@ -5,11 +5,20 @@ import (
 	"errors"
 
 	"weir/config"
+	"weir/overlay"
 )
 
 // Controller is the gateway as the API sees it. It must be safe for concurrent use. Values returned as any are sent as JSON, so they
-// must hide their secrets. who names the caller. Mistakes in a body are config.Faults, and unknown names are ErrNotFound.
+// must hide their secrets. Mistakes in a body are config.Faults, and unknown names are ErrNotFound.
 type Controller interface {
+	Gateway
+	Limits
+	Settings
+	History
+}
+
+// Gateway is the running process and its file.
+type Gateway interface {
 	Routes() any
 	Pools() any
 	Cluster() any
@@ -19,35 +28,16 @@ type Controller interface {
 	Ready() (ok bool, why string)
 	// Explain says what would happen to a request, without side effects. Any error gives 400.
 	Explain(ExplainRequest) (any, error)
-	// Drain stops new requests to an endpoint, and Undrain resumes them.
-	Drain(pool, endpoint string) error
-	Undrain(pool, endpoint string) error
 	// Validate checks a configuration; messages call it name.
 	Validate(name string, body []byte) (warnings config.Faults, err error)
 	// Reload reads the file again. After an error, the old configuration stays active.
-	Reload(who string) (any, error)
-
-	Policies() any
-	// Policy returns an effective policy and its unquoted ETag, which is never "*" or empty.
-	Policy(name string) (view any, etag string, err error)
-	// CreatePolicy adds a policy. If the name is taken, it returns the name and ErrConflict before any other fault.
-	CreatePolicy(who string, body []byte) (name string, view any, etag string, err error)
-	// PutPolicy creates or replaces a policy; body may omit the name. ifMatch is empty, "*" or the required ETag (ErrPrecondition).
-	// Policies from the file give ErrConflict.
-	PutPolicy(who, name string, body []byte, ifMatch string) (created bool, view any, etag string, err error)
-	// DeletePolicy removes a policy, under PutPolicy's conditions. A parent also gives ErrConflict.
-	DeletePolicy(who, name, ifMatch string) error
-
-	// Backpressure returns the effective settings and the current load.
-	Backpressure() any
-	// SetBackpressure lays the keys in body over those of the file.
-	SetBackpressure(who string, body []byte) (view any, err error)
-	// DropBackpressure removes them again, or returns ErrConflict if the configuration needs them.
-	DropBackpressure(who string) (view any, err error)
-
+	Reload(*Write) (any, error)
 	// Purge removes cached responses on all gateways. by is url, prefix, tag or all; a bad value gives ErrInvalid.
 	Purge(who, by, value string) (view any, err error)
+}
 
+// Limits is what keys spend.
+type Limits interface {
 	// CheckFault validates a check's metadata. Any error gives 422.
 	CheckFault(CheckRequest) error
 	// Check charges the policies as a request with those dimensions would.
@@ -57,14 +47,54 @@ type Controller interface {
 	// Summary returns the gateway's totals and its busiest keys.
 	Summary() any
 	// ResetKey refunds everything that a key has spent. name is safe to log, even for a secret key.
-	ResetKey(who, key string) (name string, view any, err error)
+	ResetKey(w *Write, key string) (name string, view any, err error)
+}
+
+// Settings is what the control store lays over the file. A write is in force here when it returns.
+type Settings interface {
+	Policies() Collection
+	// Switches shows each switch's state for a caller with those dimension values. Any error gives 400.
+	Switches(values map[string]string) (Collection, error)
+	// Drain stops or resumes new requests to an endpoint.
+	Drain(w *Write, pool, endpoint string, drained bool) error
+	// Backpressure returns the effective settings and the current load.
+	Backpressure() (view any, etag string)
+	// SetBackpressure lays the keys in body over those of the file, and DropBackpressure removes them all.
+	SetBackpressure(w *Write, body []byte) (view any, etag string, err error)
+	DropBackpressure(*Write) (view any, etag string, err error)
+}
+
+// Collection is the policies or the switches, for one request. An ETag is unquoted, and never "*" or empty.
+type Collection interface {
+	List() any
+	Get(name string) (view any, etag string, err error)
+	// Create adds an item. If the name is taken, it returns the name and ErrConflict before any other fault.
+	Create(w *Write, body []byte) (name string, view any, etag string, err error)
+	// Put creates or replaces an item; body may omit the name. Policies from the file give ErrConflict.
+	Put(w *Write, name string, body []byte) (created bool, view any, etag string, err error)
+	// Delete removes an item. One from the file, or a parent, gives ErrConflict.
+	Delete(w *Write, name string) error
+}
+
+// History is the changes to Settings. Its writes are one commit each, and compare If-Match with the revision.
+type History interface {
+	Revision() uint64
+	// Changes lists the newest changes before a revision; 0 means all.
+	Changes(limit int, before uint64) []overlay.Change
+	Change(id uint64) (overlay.Change, error)
+	// Sources lists every effective value with its source.
+	Sources() []config.Setting
+	Apply(*Write, *overlay.Batch) (*overlay.Result, error)
+	// RestoreChange returns to the state right after a change, and RevertChange undoes only that change.
+	RestoreChange(w *Write, id uint64) (*overlay.Result, error)
+	RevertChange(w *Write, id uint64) (*overlay.Result, error)
 }
 
 // A Controller's errors wrap these to select a status. The client sees the full text.
 var (
-	ErrNotFound     = errors.New("not found")               // nothing has the name given: 404
-	ErrConflict     = errors.New("conflict")                // 409
-	ErrPrecondition = errors.New("If-Match does not match") // 412
+	ErrNotFound     = overlay.ErrNotFound                   // nothing has the name given: 404
+	ErrConflict     = overlay.ErrConflict                   // 409
+	ErrPrecondition = overlay.ErrPrecondition               // 412
 	ErrInvalid      = errors.New("invalid request")         // 400
 	ErrUnavailable  = errors.New("temporarily unavailable") // 503
 )

@@ -67,24 +67,26 @@ func isAddress(s string) bool {
 	return err == nil
 }
 
-// steer returns the call that changes an endpoint's state by change.
-func (s *Server) steer(action string, change func(pool, endpoint string) error) handler {
+// steer returns the call that drains an endpoint or ends its drain.
+func (s *Server) steer(action string) handler {
 	return func(w http.ResponseWriter, r *http.Request) error {
-		if err := readNothing(w, r); err != nil {
+		x, err := emptyWrite(w, r)
+		if err != nil {
 			return err
 		}
 		pool, endpoint := r.PathValue("pool"), r.PathValue("address")
-		err := change(pool, endpoint)
+		err = s.controller.Drain(x, pool, endpoint, action == "drain")
 		s.audit(r, err, action, "pool", pool, "endpoint", endpoint)
 		return result(w, map[string]string{"pool": pool, "endpoint": endpoint, "done": action}, err)
 	}
 }
 
 func (s *Server) reload(w http.ResponseWriter, r *http.Request) error {
-	if err := readNothing(w, r); err != nil {
+	x, err := emptyWrite(w, r)
+	if err != nil {
 		return err
 	}
-	v, err := s.controller.Reload(who(r).name)
+	v, err := s.controller.Reload(x)
 	s.audit(r, err, "reload")
 	return result(w, v, err)
 }
@@ -118,21 +120,36 @@ func (s *Server) validate(w http.ResponseWriter, r *http.Request) error {
 	}{true, warnings})
 }
 
+func (s *Server) backpressure(w http.ResponseWriter, _ *http.Request) error {
+	setRevision(w.Header(), s.controller.Revision())
+	view, etag := s.controller.Backpressure()
+	return sendTagged(w, http.StatusOK, view, etag, nil)
+}
+
+func (s *Server) backpressureETag() string {
+	_, etag := s.controller.Backpressure()
+	return etag
+}
+
 // setBackpressure answers 200 with what is in force then, and the load.
 func (s *Server) setBackpressure(w http.ResponseWriter, r *http.Request) error {
-	body, err := read(w, r, maxJSON, "application/json")
-	if err != nil {
+	x, body, err := textWrite(w, r, maxJSON, "application/json")
+	if err = cmp.Or(err, x.require(r, s.backpressureETag)); err != nil {
 		return err
 	}
-	view, err := s.controller.SetBackpressure(who(r).name, body)
+	view, etag, err := s.controller.SetBackpressure(x, body)
 	s.audit(r, err, "set backpressure")
-	return result(w, view, err)
+	return sendTagged(w, http.StatusOK, view, etag, err)
 }
 
 func (s *Server) dropBackpressure(w http.ResponseWriter, r *http.Request) error {
-	view, err := s.controller.DropBackpressure(who(r).name)
+	x, err := writeOf(w, r)
+	if err = cmp.Or(err, x.require(r, s.backpressureETag)); err != nil {
+		return err
+	}
+	view, etag, err := s.controller.DropBackpressure(x)
 	s.audit(r, err, "drop backpressure")
-	return result(w, view, err)
+	return sendTagged(w, http.StatusOK, view, etag, err)
 }
 
 // purge removes cached responses.
@@ -189,10 +206,11 @@ func (s *Server) usage(w http.ResponseWriter, r *http.Request) error {
 
 // resetKey gives a key back all that it spent.
 func (s *Server) resetKey(w http.ResponseWriter, r *http.Request) error {
-	if err := readNothing(w, r); err != nil {
+	x, err := emptyWrite(w, r)
+	if err != nil {
 		return err
 	}
-	name, v, err := s.controller.ResetKey(who(r).name, r.PathValue("key"))
+	name, v, err := s.controller.ResetKey(x, r.PathValue("key"))
 	s.audit(r, err, "reset key", "key", name)
 	return result(w, v, err)
 }

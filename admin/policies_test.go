@@ -34,9 +34,13 @@ func (g *gateway) view(name string) map[string]string {
 	return map[string]string{"name": name, "source": source}
 }
 
-func (g *gateway) Policies() any { return []any{g.view("fixed"), g.view("plan")} }
+func (g *gateway) Policies() Collection { return g }
 
-func (g *gateway) Policy(name string) (any, string, error) {
+func (g *gateway) Switches(map[string]string) (Collection, error) { return g, nil }
+
+func (g *gateway) List() any { return []any{g.view("fixed"), g.view("plan")} }
+
+func (g *gateway) Get(name string) (any, string, error) {
 	text, ok := g.all()[name]
 	if !ok {
 		return nil, "", fmt.Errorf("policy %q %w", name, ErrNotFound)
@@ -56,8 +60,8 @@ func parsePolicy(body []byte) (name string, err error) {
 	return name, nil
 }
 
-func (g *gateway) CreatePolicy(who string, body []byte) (string, any, string, error) {
-	g.asked = append(g.asked, "create by "+who)
+func (g *gateway) Create(w *Write, body []byte) (string, any, string, error) {
+	g.asked = append(g.asked, "create by "+w.Who)
 	name, err := parsePolicy(body)
 	if err != nil {
 		return "", nil, "", err
@@ -80,9 +84,9 @@ func (g *gateway) allow(name, ifMatch string) error {
 	return nil
 }
 
-func (g *gateway) PutPolicy(who, name string, body []byte, ifMatch string) (bool, any, string, error) {
-	g.asked = append(g.asked, fmt.Sprintf("put %s by %s if %s", name, who, ifMatch))
-	if err := g.allow(name, ifMatch); err != nil {
+func (g *gateway) Put(w *Write, name string, body []byte) (bool, any, string, error) {
+	g.asked = append(g.asked, fmt.Sprintf("put %s by %s if %s", name, w.Who, w.IfMatch))
+	if err := g.allow(name, w.IfMatch); err != nil {
 		return false, nil, "", err
 	}
 	if _, err := parsePolicy(body); err != nil {
@@ -93,9 +97,9 @@ func (g *gateway) PutPolicy(who, name string, body []byte, ifMatch string) (bool
 	return !there, g.view(name), etagOf(string(body)), nil
 }
 
-func (g *gateway) DeletePolicy(who, name, ifMatch string) error {
-	g.asked = append(g.asked, fmt.Sprintf("delete %s by %s if %s", name, who, ifMatch))
-	if err := g.allow(name, ifMatch); err != nil {
+func (g *gateway) Delete(w *Write, name string) error {
+	g.asked = append(g.asked, fmt.Sprintf("delete %s by %s if %s", name, w.Who, w.IfMatch))
+	if err := g.allow(name, w.IfMatch); err != nil {
 		return err
 	}
 	if _, ok := g.policies[name]; !ok {
@@ -240,7 +244,7 @@ func TestConditionsReachTheController(t *testing.T) {
 	f(`"x"`, "put plan by ops if x")
 	f(`*`, "put plan by ops if *")
 	f(`"x", "`+v1+`"`, "put plan by ops if "+v1)
-	f(`"x", "y"`, "")
+	f(`"x", "y"`, "put plan by ops if x")
 }
 
 func TestEntityTags(t *testing.T) {

@@ -8,6 +8,8 @@ import (
 	"strconv"
 
 	"weir/config"
+	"weir/control"
+	"weir/overlay"
 )
 
 // problem is an error as clients see it (RFC 9457).
@@ -17,6 +19,13 @@ type problem struct {
 	Status int            `json:"status"`
 	Detail string         `json:"detail,omitempty"`
 	Faults []config.Fault `json:"faults,omitempty"` // every fault of a body, with its place
+
+	// A 412 shows what the other writer did.
+	ETag    string          `json:"etag,omitempty"`
+	Current any             `json:"current,omitempty"`
+	Change  *overlay.Change `json:"change,omitempty"`
+
+	retry bool
 }
 
 func (p problem) Error() string { return p.Detail }
@@ -37,6 +46,12 @@ func (h handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func sendProblem(w http.ResponseWriter, p problem) {
+	if p.retry {
+		w.Header().Set("Retry-After", "1")
+	}
+	if p.ETag != "" {
+		w.Header().Set("ETag", p.ETag)
+	}
 	p.Type, p.Title = "about:blank", http.StatusText(p.Status)
 	_ = send(w, p.Status, "application/problem+json", p) // a problem always marshals
 }
@@ -100,6 +115,17 @@ func problemOf(err error) problem {
 		p.Status = http.StatusConflict
 	case errors.Is(err, ErrPrecondition):
 		p.Status = http.StatusPreconditionFailed
+		if stale, ok := errors.AsType[*overlay.StaleError](err); ok {
+			if p.Current, p.Change = stale.Current, stale.Change; stale.ETag != "" {
+				p.ETag = `"` + stale.ETag + `"`
+			}
+		}
+	case errors.Is(err, control.ErrUncertain):
+		p.Status, p.Detail = http.StatusGatewayTimeout, p.Detail+"; GET /api/v1/changes shows the outcome once the store is back"
+	case errors.Is(err, control.ErrAway), errors.Is(err, control.ErrRewound):
+		p.Status, p.Detail, p.retry = http.StatusServiceUnavailable, p.Detail+"; nothing was changed", true
+	case errors.Is(err, control.ErrTooLarge):
+		p.Status = http.StatusRequestEntityTooLarge
 	case errors.Is(err, ErrUnavailable):
 		p.Status = http.StatusServiceUnavailable
 	case errors.As(err, &faults):

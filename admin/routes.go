@@ -39,17 +39,27 @@ func (s *Server) paths() map[string]calls {
 		"/api/v1/config":          {"GET": {viewer, show(s.controller.Config)}},
 		"/api/v1/version":         {"GET": {viewer, s.version}},
 		"/api/v1/explain":         {"POST": {viewer, s.explain}},
-		"/api/v1/policies":        {"GET": {viewer, show(s.controller.Policies)}, "POST": {administrator, s.createPolicy}},
-		"/api/v1/policies/{name}": {"GET": {viewer, s.policy}, "PUT": {administrator, s.putPolicy}, "DELETE": {administrator, s.deletePolicy}},
-		"/api/v1/backpressure":    {"GET": {viewer, show(s.controller.Backpressure)}, "POST": {administrator, s.setBackpressure}, "DELETE": {administrator, s.dropBackpressure}},
+		"/api/v1/policies":        {"GET": {viewer, s.policies(items.list)}, "POST": {administrator, s.policies(items.create)}},
+		"/api/v1/policies/{name}": {"GET": {viewer, s.policies(items.get)}, "PUT": {administrator, s.policies(items.put)}, "DELETE": {administrator, s.policies(items.delete)}},
+		"/api/v1/switches":        {"GET": {viewer, s.switches(items.list)}, "POST": {administrator, s.switches(items.create)}},
+		"/api/v1/switches/{name}": {"GET": {viewer, s.switches(items.get)}, "PUT": {administrator, s.switches(items.put)}, "DELETE": {administrator, s.switches(items.delete)}},
+		"/api/v1/backpressure":    {"GET": {viewer, s.backpressure}, "POST": {administrator, s.setBackpressure}, "DELETE": {administrator, s.dropBackpressure}},
 		"/api/v1/cache":           {"DELETE": {administrator, s.purge}},
 		"/api/v1/check":           {"POST": {viewer, s.check}}, // which asks for more if it spends
 		"/api/v1/metrics":         {"GET": {viewer, s.usage}},
 		"/api/v1/keys/{key}":      {"DELETE": {administrator, s.resetKey}},
 		"/api/v1/config/validate": {"POST": {administrator, s.validate}},
 		"/api/v1/config/reload":   {"POST": {administrator, s.reload}},
-		"/api/v1/pools/{pool}/endpoints/{address}/drain": {"POST": {administrator, s.steer("drain", s.controller.Drain)}},
-		"/api/v1/pools/{pool}/endpoints/{address}/ready": {"POST": {administrator, s.steer("ready", s.controller.Undrain)}},
+		"/api/v1/pools/{pool}/endpoints/{address}/drain": {"POST": {administrator, s.steer("drain")}},
+		"/api/v1/pools/{pool}/endpoints/{address}/ready": {"POST": {administrator, s.steer("ready")}},
+
+		"/whoami":                      {"GET": {viewer, whoami}},
+		"/api/v1/whoami":               {"GET": {viewer, whoami}},
+		"/api/v1/config/sources":       {"GET": {viewer, show(func() any { return s.controller.Sources() })}},
+		"/api/v1/changes":              {"GET": {viewer, s.changes}, "POST": {administrator, s.applyChanges}},
+		"/api/v1/changes/{id}":         {"GET": {viewer, s.change}},
+		"/api/v1/changes/{id}/restore": {"POST": {administrator, s.takeBack("restore", History.RestoreChange)}},
+		"/api/v1/changes/{id}/revert":  {"POST": {administrator, s.takeBack("revert", History.RevertChange)}},
 	}
 }
 

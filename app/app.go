@@ -4,9 +4,9 @@
 package app
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
-	"encoding/json"
 	"fmt"
 	"log/slog"
 	"os"
@@ -21,6 +21,7 @@ import (
 	"weir/control"
 	"weir/fleet"
 	"weir/gateway"
+	"weir/overlay"
 	"weir/telemetry"
 )
 
@@ -36,15 +37,14 @@ type app struct {
 	ctx    context.Context // ends when the gateway does
 
 	conf      atomic.Pointer[config.Config] // the active configuration
+	layer     atomic.Pointer[active]        // conf, with the file and the state that it is made of
+	journal   overlay.Journal
 	reloaded  atomic.Pointer[telemetry.ConfigInfo]
 	stopped   atomic.Bool
 	impatient atomic.Pointer[context.CancelFunc] // ends a wait for the disk
 
-	// loading allows one reload or API change at a time. API changes survive a reload, but not a restart.
+	// loading allows one configuration to be prepared at a time. It is never held while waiting for the store.
 	loading sync.Mutex
-	base    *config.Config             // without API changes
-	extras  []config.Extra             // policies created through the API
-	overlay map[string]json.RawMessage // backpressure keys set through the API
 	quotas  quotaDir
 
 	// mu may be held while waiting for a file, but never while waiting for quotas.
@@ -79,8 +79,11 @@ func (a *app) fileChanged() {
 	}
 }
 
-// reload loads the file and applies it. After an error, nothing has changed.
-func (a *app) reload(who string) (*Reloaded, error) {
+// reload is reloadFor without a caller.
+func (a *app) reload(cause string) (*Reloaded, error) { return a.reloadFor(&admin.Write{From: cause}) }
+
+// reloadFor loads the file and applies it. After an error, nothing has changed.
+func (a *app) reloadFor(w *admin.Write) (*Reloaded, error) {
 	a.loading.Lock() // else an older file could come in force last
 	defer a.loading.Unlock()
 	if b, err := os.ReadFile(a.source.Name); err == nil {
@@ -88,21 +91,21 @@ func (a *app) reload(who string) (*Reloaded, error) {
 		a.sum = sha256.Sum256(b)
 		a.mu.Unlock()
 	}
+	who, was := cmp.Or(w.Who, w.From), a.layer.Load().Base
 	conf, err := a.source.Load()
 	if err == nil {
-		err = a.apply(conf, a.extras)
-		if _, clash := withOverlay(conf, a.overlay); err != nil && clash != nil {
-			err = fmt.Errorf("%w (backpressure was also set through the API: DELETE /api/v1/backpressure removes it)", err)
-		}
+		err = a.apply(conf)
 	}
 	if err != nil {
 		a.log.Error("reload failed, keeping the previous configuration", "by", who, "error", err)
+		a.record(w, overlay.Change{Action: "reload"}, err)
 		old := *a.reloaded.Load()
 		old.ReloadOK, old.ReloadedAt = false, time.Now()
 		a.reloaded.Store(&old)
 		return nil, err
 	}
 	a.log.Info("reloaded", "by", who, "config", a.reloaded.Load().Hash, "routes", len(conf.Routes), "pools", len(conf.Pools), "policies", len(conf.Policies))
+	a.record(w, overlay.Change{Action: "reload", Config: a.reloaded.Load().Hash, Diff: overlay.DiffFiles(was, conf)}, nil)
 	warnings := a.warn(conf)
 	if a.source.Text != nil {
 		warnings = append(warnings, config.Fault{Message: "the configuration came from " + a.source.Name + " and is unchanged: restart the gateway to use another"})
@@ -112,17 +115,10 @@ func (a *app) reload(who string) (*Reloaded, error) {
 
 var errStopping = fmt.Errorf("%w: the gateway is stopping", admin.ErrUnavailable)
 
-// apply activates base plus the API's changes, as a transaction. The caller holds loading.
-func (a *app) apply(base *config.Config, extras []config.Extra) (err error) {
+// apply activates a file with the store's changes, as a transaction. The caller holds loading.
+func (a *app) apply(base *config.Config) (err error) {
 	if a.stopped.Load() {
 		return errStopping
-	}
-	conf, err := a.merge(base, extras)
-	if err == nil {
-		conf, err = withOverlay(conf, a.overlay)
-	}
-	if err != nil {
-		return err
 	}
 	var undo []func()
 	defer func() {
@@ -134,22 +130,16 @@ func (a *app) apply(base *config.Config, extras []config.Extra) (err error) {
 	}()
 
 	// Compile, and load the quotas. This may wait for the disk, so mu is not held yet.
-	applyFleet, err := a.fleet.Prepare(conf)
+	applyFleet, err := a.fleet.Prepare(base)
 	if err != nil {
 		return err
 	}
-	snap, err := a.gw.Compile(conf)
+	layer, snap, err := a.prepareFile(base)
 	if err != nil {
 		return err
 	}
-	undo = append(undo, snap.Discard)
-	ctx, cancel := a.patience()
-	unload, err := a.quotas.prepare(ctx, a.gw, conf, snap)
-	cancel()
-	if err != nil {
-		return err
-	}
-	undo = append(undo, unload)
+	conf := layer.Conf
+	undo = append(undo, snap.Discard, snap.unload)
 
 	// Open new sockets, the access log and the certificates.
 	a.mu.Lock()
@@ -181,9 +171,9 @@ func (a *app) apply(base *config.Config, extras []config.Extra) (err error) {
 	}
 
 	// Install. At startup, join the fleet now: the limits exist to receive what others have spent, and no request has arrived.
-	a.gw.Install(snap)
+	a.gw.Install(snap.Snapshot)
 	undo = undo[1:] // the gateway owns the snapshot now
-	ctx, cancel = a.patience()
+	ctx, cancel := a.patience()
 	defer cancel()
 	if err = a.fleet.Join(ctx, a.ctx, a.gw); err != nil {
 		return err
@@ -191,10 +181,9 @@ func (a *app) apply(base *config.Config, extras []config.Extra) (err error) {
 
 	// Nothing below can fail.
 	applyFleet()
-	a.base, a.extras = base, extras
+	a.publish(layer)
 	_ = a.level.UnmarshalText([]byte(conf.Telemetry.Log.Level)) // config has checked it
-	a.reloaded.Store(&telemetry.ConfigInfo{Hash: conf.Hash(), ReloadOK: true, ReloadedAt: time.Now()})
-	a.conf.Store(conf)
+	a.reloaded.Store(&telemetry.ConfigInfo{Hash: a.layer.Load().hash(), ReloadOK: true, ReloadedAt: time.Now()})
 	if access != a.access {
 		a.access, a.accessOptions = access, o
 		if old := a.gw.SetAccessLog(access); old != nil {
@@ -204,18 +193,6 @@ func (a *app) apply(base *config.Config, extras []config.Extra) (err error) {
 	a.listeners.use(conf, added)
 	a.admin.use(conf, adminChange)
 	return nil
-}
-
-// withOverlay returns conf with the backpressure keys that were set through the API.
-func withOverlay(conf *config.Config, keys map[string]json.RawMessage) (*config.Config, error) {
-	if len(keys) == 0 {
-		return conf, nil
-	}
-	text, err := json.Marshal(keys)
-	if err != nil {
-		return nil, err
-	}
-	return conf.WithBackpressure(text)
 }
 
 func accessOptions(conf *config.Config, log *slog.Logger) telemetry.AccessLogOptions {
@@ -240,7 +217,7 @@ func (a *app) reopenAccessLog() {
 // patience bounds how long a configuration waits for the disk or the fleet. Stopping the gateway ends the wait.
 func (a *app) patience() (context.Context, context.CancelFunc) {
 	d := reloadPatience
-	if a.base == nil {
+	if a.layer.Load() == nil {
 		d = startPatience
 	}
 	ctx, cancel := context.WithTimeout(a.ctx, d)
@@ -251,26 +228,11 @@ func (a *app) patience() (context.Context, context.CancelFunc) {
 	return ctx, cancel
 }
 
-// merge returns base plus extras, and fills in the extras' names. Adding one policy is the common case and has a fast path.
-func (a *app) merge(base *config.Config, extras []config.Extra) (conf *config.Config, err error) {
-	same := func(a, b config.Extra) bool { return a.Name == b.Name && string(a.Text) == string(b.Text) }
-	n := len(a.extras)
-	switch now := a.conf.Load(); {
-	case len(extras) == 0:
-		return base, nil
-	case now != nil && base == a.base && len(extras) == n+1 && slices.EqualFunc(extras[:n], a.extras, same):
-		conf, err = now.With(extras[n:])
-	default:
-		conf, err = base.With(extras)
-	}
-	if err != nil {
-		return nil, err
-	}
-	first := len(conf.Policies) - len(extras)
-	for i := range extras {
-		extras[i].Name = strings.Clone(conf.Policies[first+i].Name)
-	}
-	return conf, nil
+// configInfo describes the last reload, with the hash of what is in force now.
+func (a *app) configInfo() telemetry.ConfigInfo {
+	info := *a.reloaded.Load()
+	info.Hash = a.layer.Load().hash()
+	return info
 }
 
 // Reloaded is the response to a reload.

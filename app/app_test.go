@@ -39,7 +39,7 @@ func startApp(t *testing.T, file string) *app {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := a.apply(conf, nil); err != nil {
+	if err := a.apply(conf); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {

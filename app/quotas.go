@@ -74,9 +74,9 @@ func (q *quotaDir) chooseSecret(conf *config.Config) error {
 	return nil
 }
 
-func hasQuota(conf *config.Config) bool {
-	return slices.ContainsFunc(conf.Policies, func(p config.Policy) bool { return p.Algorithm == "quota" && p.Mode != "off" })
-}
+func hasQuota(conf *config.Config) bool { return slices.ContainsFunc(conf.Policies, isQuota) }
+
+func isQuota(p config.Policy) bool { return p.Algorithm == "quota" && p.Mode != "off" }
 
 // prepare loads a snapshot's quotas from disk before ctx ends. The first configuration with a quota opens the store.
 // Call undo if the snapshot is not installed.

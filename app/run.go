@@ -64,7 +64,7 @@ func Run(ctx context.Context, o Options) error {
 		a.loading.Lock()
 		defer a.loading.Unlock()
 		a.warn(conf)
-		started <- a.apply(conf, nil)
+		started <- a.apply(conf)
 	})
 	timeout := func() time.Duration { return cmp.Or(a.conf.Load(), conf).ShutdownTimeout }
 	for {
@@ -78,6 +78,7 @@ func Run(ctx context.Context, o Options) error {
 			}
 			a.announce(conf, o)
 			a.tasks.Go(func() { a.gw.Run(ctx) })
+			a.tasks.Go(func() { a.followStore(ctx) })
 			a.tasks.Go(func() { a.onHangups(hangups) })
 			if o.Source.Text == nil {
 				a.tasks.Go(func() { config.Watch(ctx, o.Source.Name, known, a.fileChanged) })
@@ -125,7 +126,7 @@ func newApp(ctx context.Context, conf *config.Config, o Options, logTo io.Writer
 		LimiterMemory: func() (int64, int64) { return a.gw.Snapshot().Policies.Memory() },
 		Tokens:        a.gw.TokenStats, AccessLogDropped: a.gw.AccessLogDropped,
 		Cluster: a.fleet.Stats, Connections: a.listeners.stats, Certificates: a.listeners.certificates,
-		Config: func() telemetry.ConfigInfo { return *a.reloaded.Load() },
+		Config: a.configInfo,
 		Store: func() (telemetry.StoreStats, bool) {
 			st, ok := a.gw.Policies.StoreStats()
 			return telemetry.StoreStats{Up: st.Up, Calls: st.Calls, Failed: st.Errors, Dropped: st.Dropped,

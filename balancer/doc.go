@@ -57,7 +57,7 @@
 //
 // # Time and locks
 //
-// Time is an argument; only [Pool.Run], [Pool.Drain] and [Pool.Ready] read Hooks.Now. Ejections and rests expire even without Run.
+// Time is an argument; only [Pool.Run] and [Pool.SetDrains] read Hooks.Now. Ejections and rests expire even without Run.
 // One mutex guards membership and another health, both off the hot path. Attach is the only hook called under either. Addresses
 // hash alike in every process, so gateways with the same configuration agree. Each algorithm cites its source where it is
 // implemented.

@@ -17,7 +17,7 @@ func New(name string, c Config, h Hooks, now mono.Time) (*Pool, error) {
 	if h.Now == nil {
 		h.Now = mono.Now
 	}
-	p := &Pool{name: name, hooks: h, wake: make(chan struct{}, 1), answers: map[string]*resolution{}, drained: map[string]bool{}}
+	p := &Pool{name: name, hooks: h, wake: make(chan struct{}, 1), answers: map[string]*resolution{}}
 	if err := p.configure(c, true, now); err != nil {
 		return nil, err
 	}
@@ -87,9 +87,7 @@ func (p *Pool) configure(c Config, first bool, now mono.Time) error {
 	c.Endpoints = slices.Clone(c.Endpoints)
 	p.update.Lock()
 	answers := make(map[string]*resolution)
-	drained := make(map[string]bool, len(sites))
 	for _, s := range sites {
-		drained[s.Address] = p.drained[s.Address]
 		if s.host == "" || answers[s.host] != nil {
 			continue
 		}
@@ -98,10 +96,10 @@ func (p *Pool) configure(c Config, first bool, now mono.Time) error {
 		}
 	}
 	p.sites, p.answers = sites, answers
-	m := p.gather(&c, drained, !first, now)
+	m := p.gather(&c, !first, now)
 	p.mu.Lock()
 	old := p.cfg
-	p.cfg, p.drained = c, drained
+	p.cfg = c
 	p.budget.cfg.Store(&c.Budget)
 	p.joinLocked(&m)
 	var closed []*Endpoint
@@ -134,7 +132,7 @@ func (p *Pool) joinLocked(m *membership) {
 }
 
 // gather makes the membership that follows from sites and answers under c. The caller holds update, not mu.
-func (p *Pool) gather(c *Config, drained map[string]bool, slowly bool, now mono.Time) (m membership) {
+func (p *Pool) gather(c *Config, slowly bool, now mono.Time) (m membership) {
 	have := make(map[string]*Endpoint, len(p.members))
 	for _, e := range p.members {
 		have[e.address] = e
@@ -151,7 +149,7 @@ func (p *Pool) gather(c *Config, drained map[string]bool, slowly bool, now mono.
 			changed = e.describe(s) || changed
 		default:
 			e = p.newEndpoint(address, s, c, now)
-			e.draining = drained[s.Address]
+			e.draining = p.drains(e)
 			if slowly {
 				e.startSlowly(now)
 			}
@@ -197,36 +195,28 @@ func (p *Pool) settle(gone []*Endpoint) {
 	p.nudge()
 }
 
-// Drain stops new leases of an ip:port, or of all present and future addresses of a configured name. It lasts until Ready, or until
-// the name leaves the configuration. An unknown address is an error.
-func (p *Pool) Drain(address string) error { return p.setDraining(address, true) }
-
-// Ready ends a Drain. The endpoint starts slowly.
-func (p *Pool) Ready(address string) error { return p.setDraining(address, false) }
-
-func (p *Pool) setDraining(address string, draining bool) error {
+// SetDrains says which present and future endpoints get no new leases. A key is a configured name, or an ip:port, which overrules its
+// name. An endpoint whose drain ends starts slowly. The pool keeps the map.
+func (p *Pool) SetDrains(drained map[string]bool) {
 	now := p.hooks.Now()
 	p.update.Lock()
 	p.mu.Lock()
-	_, found := p.drained[address]
-	if found {
-		p.drained[address] = draining
-	}
+	p.drained = drained
 	for _, e := range p.members {
-		if e.Name() == address || e.address == address {
-			found = true
-			p.drainLocked(e, draining, now)
-		}
+		p.drainLocked(e, p.drains(e), now)
 	}
-	known := p.knownLocked()
 	p.rebuildLocked(now)
 	p.mu.Unlock()
 	p.update.Unlock()
 	p.settle(nil)
-	if !found {
-		return fmt.Errorf("pool %s has no endpoint %q; it has %s", p.name, address, known)
+}
+
+// drains reports whether e is to be drained. The caller holds update.
+func (p *Pool) drains(e *Endpoint) bool {
+	if drained, ok := p.drained[e.address]; ok {
+		return drained
 	}
-	return nil
+	return p.drained[e.Name()]
 }
 
 func (p *Pool) drainLocked(e *Endpoint, draining bool, now mono.Time) {
@@ -242,11 +232,21 @@ func (p *Pool) drainLocked(e *Endpoint, draining bool, now mono.Time) {
 	e.draining, e.since = draining, now
 }
 
-func (p *Pool) knownLocked() string {
-	known := slices.Collect(maps.Keys(p.drained))
+// Find returns the configured name of an ip:port. For a configured name, it also returns the present addresses.
+func (p *Pool) Find(address string) (name string, resolved []string, err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	names := map[string]string{}
 	for _, e := range p.members {
-		known = append(known, e.address)
+		if names[e.address] = e.Name(); e.Name() == address {
+			resolved = append(resolved, e.address)
+		}
 	}
-	slices.Sort(known)
-	return cmp.Or(strings.Join(slices.Compact(known), ", "), "none")
+	for _, e := range p.cfg.Endpoints {
+		names[e.Address] = e.Address
+	}
+	if names[address] == "" {
+		err = fmt.Errorf("pool %s has no endpoint %q; it has %s", p.name, address, cmp.Or(strings.Join(slices.Sorted(maps.Keys(names)), ", "), "none"))
+	}
+	return names[address], resolved, err
 }

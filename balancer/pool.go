@@ -29,7 +29,7 @@ type Pool struct {
 	notes   []Event
 	cfg     Config          // written with update held too, as are:
 	members []*Endpoint     // in the order of cfg; replaced, never changed in place
-	drained map[string]bool // configured names
+	drained map[string]bool // see SetDrains
 	lookup  *lookup
 	index   map[string]*Endpoint // members by address
 }
@@ -54,7 +54,7 @@ func (p *Pool) nudge() {
 func (p *Pool) Budget() *Budget { return &p.budget }
 
 // Hooks connect a pool to the outside. Probe is required for active health and Resolve for host names; the rest may be nil. None
-// runs under a lock that guards health or leases. Attach must not call Reconfigure, Drain or Ready.
+// runs under a lock that guards health or leases. Attach must not call Reconfigure or SetDrains.
 type Hooks struct {
 	Probe   func(ctx context.Context, e *Endpoint) error                                // nil is a good probe
 	Resolve func(ctx context.Context, host string) ([]netip.Addr, time.Duration, error) // addresses and their time to live; 0 is 5 s

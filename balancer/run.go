@@ -147,7 +147,7 @@ func (p *Pool) resolved(a *resolution, addrs []netip.Addr, err error, now mono.T
 	if ok && !slices.Equal(next, a.addrs) {
 		slowly := !a.first
 		a.addrs, a.first = next, false
-		m = p.gather(&p.cfg, p.drained, slowly, now)
+		m = p.gather(&p.cfg, slowly, now)
 		p.mu.Lock()
 		p.joinLocked(&m)
 		p.rebuildLocked(now)

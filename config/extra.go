@@ -42,10 +42,16 @@ func (x *Extra) file() string {
 
 // With returns a copy of c with extras appended, checked as if they were in the file. The error is [Faults], whose File is "body" or
 // "policy NAME". It expands no variables and reads only time zone files. An extra costs about 0.1 ms.
-func (c *Config) With(extras []Extra) (*Config, error) {
-	first := len(c.Policies)
-	out := *c
-	out.Policies = append(make([]Policy, 0, first+len(extras)), c.Policies...)
+// It first removes the API policies named in without, which must include their descendants.
+func (c *Config) With(extras []Extra, without ...string) (*Config, error) {
+	out, removed := *c, namesOf(without, func(name *string) string { return *name })
+	out.Policies = make([]Policy, 0, len(c.Policies)+len(extras))
+	for i := range c.Policies {
+		if p := &c.Policies[i]; !p.api || !removed.has(p.Name) {
+			out.Policies = append(out.Policies, *p)
+		}
+	}
+	first := len(out.Policies)
 	texts := make([]policyText, len(extras))
 	for i := range extras {
 		var p Policy

@@ -24,7 +24,7 @@ type policySet struct {
 	policies []Policy
 	texts    []policyText // of the policies from first
 	first    int
-	names    nameSet
+	names    []string
 	index    map[string]int // the first policy of that name
 	known    *known
 	allowed  [][]Numbers // what each may allow; nil until it is asked for
@@ -40,7 +40,7 @@ type policyText struct {
 }
 
 func newPolicySet(policies []Policy, first int, texts []policyText, known *known) *policySet {
-	b := &policySet{policies: policies, texts: texts, first: first, known: known,
+	b := &policySet{policies: policies, texts: texts, first: first, known: known, names: make([]string, 0, len(policies)),
 		index: make(map[string]int, len(policies)), allowed: make([][]Numbers, len(policies))}
 	for i := range policies {
 		name := policies[i].Name
@@ -50,7 +50,7 @@ func newPolicySet(policies []Policy, first int, texts []policyText, known *known
 		if _, twice := b.index[name]; !twice {
 			b.index[name] = i
 		}
-		b.names.add(name)
+		b.names = append(b.names, name)
 	}
 	return b
 }
@@ -126,7 +126,7 @@ func (b *policySet) inherit() {
 			}
 			j, ok := b.index[parent]
 			if !ok {
-				b.fault(at, "parent", "%s", undefined("policy", parent, b.names.list))
+				b.fault(at, "parent", "%s", undefined("policy", parent, b.names))
 				b.text(at).broken = true
 				break
 			}

@@ -150,6 +150,20 @@ var credentialName = regexp.MustCompile(`(?i)authorization|cookie|key|token|secr
 // the values of fields named like credentials or of a secret dimension, the queries of URLs that weir calls, and whatever variables put
 // into fields, bodies and conditions.
 func (c *Config) Settings() (all []Setting, ignored []string) {
+	return c.SettingsOver(func(string) string { return "" })
+}
+
+// SettingsOver is Settings for a file with values laid over it. over returns the source of such a value, and "" for all others.
+func (c *Config) SettingsOver(over func(path string) string) (all []Setting, ignored []string) {
+	all = c.Values()
+	for i := range all {
+		all[i].Source = c.origin(all[i].Key, over)
+	}
+	return all, c.source.ignored
+}
+
+// Values is Settings without the sources.
+func (c *Config) Values() (all []Setting) {
 	secretWeights := c.Backpressure != nil &&
 		slices.ContainsFunc(c.Dimensions, func(d Dimension) bool { return d.Secret && d.Name == c.Backpressure.Queue.By })
 	var walk func(path string, value any)
@@ -162,7 +176,7 @@ func (c *Config) Settings() (all []Setting, ignored []string) {
 		}
 		o, isObject := value.(object)
 		if !isObject {
-			all = append(all, Setting{path, value, c.origin(path)})
+			all = append(all, Setting{Key: path, Value: value})
 		}
 		for _, m := range o {
 			switch text, _ := m.value.(string); {
@@ -182,11 +196,14 @@ func (c *Config) Settings() (all []Setting, ignored []string) {
 		}
 	}
 	walk("", c.Redacted())
-	return all, c.source.ignored
+	return all
 }
 
 // origin returns the source of the value at path. An inherited value has the source of the original.
-func (c *Config) origin(path string) string {
+func (c *Config) origin(path string, over func(string) string) string {
+	if from := over(path); from != "" {
+		return from
+	}
 	if o, ok := c.source.overrides[path]; ok {
 		return o.from
 	}
@@ -201,14 +218,14 @@ func (c *Config) origin(path string) string {
 	var i int
 	var key string
 	if _, err := fmt.Sscanf(path, "pools[%d].breaker.%s", &i, &key); err == nil {
-		return c.origin("backpressure.circuit_breaker." + key)
+		return c.origin("backpressure.circuit_breaker."+key, over)
 	}
 	if _, err := fmt.Sscanf(path, "policies[%d].%s", &i, &key); err == nil {
 		f := layoutOf(policyType).byKey[steps(key)[0]]
 		value := func(i int) any { return reflect.ValueOf(c.Policies[i]).Field(f.index).Interface() }
 		parent := slices.IndexFunc(c.Policies, func(p Policy) bool { return p.Name == c.Policies[i].Parent })
 		if parent >= 0 && reflect.DeepEqual(value(i), value(parent)) {
-			return c.origin(fmt.Sprintf("policies[%d].%s", parent, key))
+			return c.origin(fmt.Sprintf("policies[%d].%s", parent, key), over)
 		}
 	}
 	return "default"

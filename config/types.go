@@ -34,6 +34,8 @@ type Config struct {
 	Headers         Headers       `yaml:"headers" doc:"response headers that tell clients about limits"`
 	ShutdownTimeout Duration      `yaml:"shutdown_timeout" default:"30s" doc:"how long SIGTERM waits for requests in flight"`
 
+	Drains map[string]map[string]bool // set through the API: by pool, then by endpoint name or address
+
 	source *document // for Pos
 	known  *known    // for With
 }

@@ -201,7 +201,7 @@ func TestPolicyAPIReload(t *testing.T) {
 	w.api("DELETE", "/api/v1/policies/by-user", "", 204)
 	reload(`  - {name: user_id, from: "header:x-user-id"}`+"\n", "", 200)
 	w.stop()
-	w = w.again() // they do not outlive a restart, and say so
+	w = w.again() // without data_dir they do not outlive a restart, and say so
 	w.api("GET", "/api/v1/policies/child", "", 404)
 }
 

@@ -36,6 +36,7 @@ type Pool struct {
 	maxTunnels int
 	retryOn    retryOn
 	balance    balancer.Config
+	drains     map[string]bool
 	gateConf   shaping.GateConfig
 	tuning     *shaping.EstimatorConfig // nil: the number of seats is fixed
 	dial       *upstream.Dial

@@ -127,6 +127,7 @@ func (p *Pool) compile(conf *config.Config, log *slog.Logger) (err error) {
 	}
 
 	// Balancing and health.
+	p.drains = conf.Drains[c.Name]
 	active, passive, breaker := &c.Health.Active, &c.Health.Passive, &c.Breaker
 	question := active.Path + " " + active.Expect
 	if active.GRPC != nil {
@@ -271,6 +272,7 @@ func (p *Pool) installBalancer(now mono.Time) error {
 	p.liveDial.Store(p.dial)
 	p.liveCheck.Store(p.check)
 	b := p.balancer
+	b.SetDrains(p.drains)
 	if p.stop != nil {
 		return b.Reconfigure(p.balance, now)
 	}

@@ -102,11 +102,7 @@ func TestStandByInVain(t *testing.T) {
 		}
 	})
 	standBy(t, 0, func(t *testing.T, s *standing) { // no endpoint
-		for _, address := range []string{"127.0.0.1:1", "127.0.0.1:2"} {
-			if err := s.balancer.Drain(address); err != nil {
-				t.Fatal(err)
-			}
-		}
+		s.balancer.SetDrains(map[string]bool{"127.0.0.1:1": true, "127.0.0.1:2": true})
 		s.ends(t, 1, 0, shaping.Drop, shaping.Ignore)
 	})
 	standBy(t, 800*ms, func(t *testing.T, s *standing) { // no time: its queue would end with the route's

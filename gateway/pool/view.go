@@ -135,20 +135,16 @@ func (p *Pool) queueView() QueueView {
 // ErrUnknown says that there is no pool or endpoint of that name.
 var ErrUnknown = errors.New("unknown")
 
-// DrainEndpoint stops or resumes sending new requests to an endpoint. Its errors wrap ErrUnknown.
-func (s *Set) DrainEndpoint(pool, endpoint string, drain bool) error {
+// Endpoint looks up an endpoint as [balancer.Pool.Find] does. Its errors wrap ErrUnknown.
+func (s *Set) Endpoint(pool, address string) (name string, resolved []string, err error) {
 	p := s.Get(pool)
 	if p == nil {
-		return fmt.Errorf("%w pool %q: there are %s", ErrUnknown, pool, strings.Join(slices.Sorted(maps.Keys(s.byName)), ", "))
+		return "", nil, fmt.Errorf("%w pool %q: there are %s", ErrUnknown, pool, strings.Join(slices.Sorted(maps.Keys(s.byName)), ", "))
 	}
-	change := p.balancer.Ready
-	if drain {
-		change = p.balancer.Drain
+	if name, resolved, err = p.balancer.Find(address); err != nil {
+		err = fmt.Errorf("%w: %w", ErrUnknown, err)
 	}
-	if err := change(endpoint); err != nil {
-		return fmt.Errorf("%w: %w", ErrUnknown, err)
-	}
-	return nil
+	return name, resolved, err
 }
 
 // Explained is what a pool would do with a request.

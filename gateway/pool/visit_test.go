@@ -234,7 +234,8 @@ func TestExplain(t *testing.T) {
 		t.Errorf("%+v, %+v, %+v", e, e.Call, refusal)
 	}
 	holds(t, g.pool, 0, 0, 0)
-	if s.DrainEndpoint("api", "127.0.0.1:1", true) != nil || !errors.Is(s.DrainEndpoint("other", "", true), ErrUnknown) {
+	s.Get("api").balancer.SetDrains(map[string]bool{"127.0.0.1:1": true})
+	if _, _, err := s.Endpoint("other", ""); !errors.Is(err, ErrUnknown) {
 		t.Error("only api should drain")
 	}
 	if _, refusal := v.Explain(g.pool, false); refusal.Reason != verdict.NoEndpoint {

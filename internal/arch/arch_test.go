@@ -58,11 +58,13 @@ var floors = map[string][]string{
 	"control/raftlog": {"control", "cluster", "store", "github.com/hashicorp/raft"},
 	"control/seal":    {},
 
-	"admin": {"internal/...", "config", "telemetry", "golang.org/x"},
+	"overlay": {"config", "control", "control/seal", "store"},
+
+	"admin": {"internal/...", "config", "control", "overlay", "telemetry", "golang.org/x"},
 
 	"fleet": {"internal/...", "limiter", "cluster", "config", "gateway", "gateway/load", "telemetry"},
-	"app":   {"internal/...", "admin", "config", "fleet", "balancer", "gateway/...", "store", "strict", "telemetry", "tls", "golang.org/x"},
-	"cli":   {"internal/...", "admin", "app", "cluster", "config", "gateway/explain", "gateway/policy", "gateway/pool", "github.com/spf13/cobra"},
+	"app":   {"internal/...", "admin", "config", "overlay", "fleet", "balancer", "gateway/...", "store", "strict", "telemetry", "tls", "golang.org/x"},
+	"cli":   {"internal/...", "admin", "app", "cluster", "config", "overlay", "gateway/explain", "gateway/policy", "gateway/pool", "github.com/spf13/cobra"},
 	"":      {"cli"},
 }
 

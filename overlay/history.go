@@ -1,0 +1,142 @@
+package overlay
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"weir/control"
+	"weir/control/seal"
+)
+
+// Change is a commit, or an event at this gateway, as the API shows it.
+type Change struct {
+	ID     uint64       `json:"id,omitempty"` // the revision; events have none
+	Time   time.Time    `json:"time"`
+	Who    string       `json:"who"`
+	From   string       `json:"from"`
+	Node   string       `json:"node"`
+	Action string       `json:"action"`
+	Result string       `json:"result"` // done or failed
+	Detail string       `json:"detail,omitempty"`
+	Note   string       `json:"note,omitempty"`
+	Config string       `json:"config,omitempty"` // the hash after a reload
+	Diff   []Difference `json:"diff,omitempty"`
+
+	after uint64 // the revision that an event followed
+}
+
+func (l *Layer) describe(c *control.Commit) Change {
+	out := Change{ID: c.Revision, Time: c.Time, Who: c.Author, From: c.From, Node: c.Node, Action: c.Action, Result: "done", Detail: c.Detail, Note: c.Note}
+	for _, ch := range c.Changes {
+		if known(ch.Key) {
+			out.Diff = append(out.Diff, l.diff(ch.Key, ch.Old, ch.New)...)
+		}
+	}
+	return out
+}
+
+func (l *Layer) commit(id uint64) (*control.Commit, error) {
+	if rest := after(l.State, id-1); len(rest) > 0 && rest[0].Revision == id {
+		return rest[0], nil
+	}
+	return nil, fmt.Errorf("%w: the history has no change %d; GET /api/v1/changes lists it", ErrNotFound, id)
+}
+
+// Change returns the commit with that revision.
+func (l *Layer) Change(id uint64) (Change, error) {
+	c, err := l.commit(id)
+	if err != nil {
+		return Change{}, err
+	}
+	return l.describe(c), nil
+}
+
+const maxEvents = 100
+
+// Journal keeps a gateway's latest events, such as reloads, in memory. It is safe for concurrent use.
+type Journal struct {
+	mu     sync.Mutex
+	events []Change
+}
+
+// Add records an event that happened while l was in force.
+func (j *Journal) Add(l *Layer, event Change) {
+	event.Node, event.after = l.Base.Node.Name, l.State.Revision
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.events = append(j.events[max(0, len(j.events)+1-maxEvents):], event)
+}
+
+// Changes returns up to limit commits and events, newest first. If before is not 0, they precede the commit with that revision.
+func (j *Journal) Changes(l *Layer, limit int, before uint64) []Change {
+	j.mu.Lock()
+	events := slices.DeleteFunc(slices.Clone(j.events), func(e Change) bool { return before > 0 && e.after >= before })
+	j.mu.Unlock()
+	commits, all := l.State.History(), []Change{}
+	c, e := len(commits)-1, len(events)-1
+	if before > 0 {
+		c -= len(after(l.State, before-1))
+	}
+	for len(all) < limit && max(c, e) >= 0 {
+		if c < 0 || e >= 0 && events[e].after >= commits[c].Revision {
+			all, e = append(all, events[e]), e-1
+		} else {
+			all, c = append(all, l.describe(commits[c])), c-1
+		}
+	}
+	return all
+}
+
+// Restore returns every entry to what it was right after change id. 0 is the empty store.
+func (d *Draft) Restore(id uint64) error {
+	if id == 0 {
+		for kind := range sections {
+			d.Prune(kind)
+		}
+		return nil
+	}
+	if _, err := d.l.commit(id); err != nil {
+		return err
+	}
+	return d.undo(after(d.l.State, id)...)
+}
+
+// Revert undoes only change id. It fails if one of that change's entries has changed again.
+func (d *Draft) Revert(id uint64) error {
+	c, err := d.l.commit(id)
+	if err != nil {
+		return err
+	}
+	for _, ch := range c.Changes {
+		if !d.l.keys.same(ch.Key, ch.New, d.l.stored(ch.Key).Value) {
+			last := d.l.lastChange(func(key string) bool { return key == ch.Key })
+			return fmt.Errorf("%w: %s changed the %s again in change %d: revert that first, or restore an earlier state", ErrConflict, last.Who, label(ch.Key), last.ID)
+		}
+	}
+	return d.undo(c)
+}
+
+// undo drafts the values from before the commits.
+func (d *Draft) undo(commits ...*control.Commit) (err error) {
+	seen := map[string]bool{}
+	for _, c := range commits {
+		for _, ch := range c.Changes {
+			if seen[ch.Key] || !known(ch.Key) || c.Action == ResealAction {
+				continue
+			}
+			if seen[ch.Key] = true; d.l.keys.same(ch.Key, ch.Old, d.l.stored(ch.Key).Value) {
+				continue
+			}
+			if d.texts[ch.Key], err = d.l.keys.open(ch.Key, ch.Old); err != nil {
+				return fault(ch.Key, err.Error())
+			}
+			d.secret[ch.Key] = seal.Sealed(ch.Old)
+		}
+	}
+	return nil
+}
+
+// ResealAction is the action of a commit that [Layer.Reseal] made. Such a commit changes no text, so there is nothing to undo.
+const ResealAction = "reseal"

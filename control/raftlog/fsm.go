@@ -42,6 +42,9 @@ func (f *fsm) Apply(e *raft.Log) any {
 	return result{}
 }
 
+// StoreConfiguration makes the library count a change of members as applied. Otherwise it takes no snapshot until the next write.
+func (f *fsm) StoreConfiguration(uint64, raft.Configuration) {}
+
 func (f *fsm) sinceLocked(n uint64) []control.Record {
 	count := uint64(len(f.all.Records))
 	first := f.all.Last + 1 - count

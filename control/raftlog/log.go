@@ -60,18 +60,18 @@ type Log struct {
 
 	mu      sync.Mutex
 	members []string // sorted
+	opened  bool     // the first attempt to open the directory is over
 	diskErr error
 	peers   map[string]*peer
 }
 
 var _ control.Log = (*Log)(nil)
 
-// Open does not wait for the network. If the directory is unusable, the gateway works like a non-member and Status says why.
+// Open waits for neither network nor disk. If the directory is unusable, the gateway works like a non-member and Status says why.
 func Open(o Options) *Log {
 	l := &Log{options: o, peers: map[string]*peer{}}
 	l.life, l.stop = context.WithCancel(context.Background())
 	l.SetMembers(o.Members)
-	l.tendDisk(l.survey())
 	handle(o.Network, topicReport, func(context.Context, struct{}) (report, error) { return l.report(), nil })
 	handle(o.Network, topicCall, l.serve)
 	handle(o.Network, topicRaft, l.receive)

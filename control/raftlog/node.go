@@ -67,10 +67,25 @@ func startNode(o Options, d *disk) (n *node, err error) {
 	n.transport = &transport{node: n, network: o.Network, rpcs: make(chan raft.RPC), started: make(chan struct{}), acks: map[string]ack{}}
 	snapshots, err := raft.NewFileSnapshotStore(d.dir, 1, raftLines{o.Log})
 	if err == nil {
-		n.raft, err = raft.NewRaft(raftConfig(o), n.fsm, d, d, snapshots, n.transport)
+		n.raft, err = raft.NewRaft(raftConfig(o), n.fsm, d, ballots{d, n}, snapshots, n.transport)
 	}
 	close(n.transport.started)
 	return n, err
+}
+
+// ballots keeps a member that is still catching up from voting for itself. An early entry may name it as the only voter, and then it
+// would win without sending a message.
+type ballots struct {
+	raft.StableStore
+	node *node
+}
+
+func (b ballots) Set(key, candidate []byte) error {
+	n := b.node
+	if <-n.transport.started; string(candidate) == n.Name && n.last().before(n.Floor) {
+		return errForgotten
+	}
+	return b.StableStore.Set(key, candidate)
 }
 
 func (n *node) close() {

@@ -14,6 +14,7 @@ const pollEvery = time.Second
 // report is what a gateway says about itself.
 type report struct {
 	Members []string // as configured
+	Opening bool     // it may have a log that it has not read yet
 	DiskErr string
 
 	// The rest is empty without a node.
@@ -27,7 +28,7 @@ type report struct {
 
 func (l *Log) report() report {
 	l.mu.Lock()
-	r, n := report{Members: l.members}, l.node.Load()
+	r, n := report{Members: l.members, Opening: !l.opened}, l.node.Load()
 	if l.diskErr != nil {
 		r.DiskErr = l.diskErr.Error()
 	}

@@ -113,7 +113,7 @@ func (l *Log) start() error {
 // setDiskErr records the directory's health. An error stops the node.
 func (l *Log) setDiskErr(err error) {
 	l.mu.Lock()
-	l.diskErr = err
+	l.opened, l.diskErr = true, err
 	l.mu.Unlock()
 	if err == nil {
 		return

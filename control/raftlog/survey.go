@@ -69,9 +69,9 @@ func (s *survey) involved() []string { return union(s.members, s.voters, s.learn
 func (s *survey) joined(name string) bool { return s.group != "" && s.peers[name].Group == s.group }
 func (s *survey) usable(name string) bool { return s.problem(name) == "" }
 
-// pending reports whether the first poll of a gateway is still to come.
+// pending reports whether this gateway has yet to read its directory, or to poll a member for the first time.
 func (s *survey) pending() bool {
-	return slices.ContainsFunc(s.involved(), func(name string) bool { return errors.Is(s.peers[name].err, errPending) })
+	return s.peers[s.self].Opening || slices.ContainsFunc(s.involved(), func(name string) bool { return errors.Is(s.peers[name].err, errPending) })
 }
 
 // problem says why a gateway cannot be a member now, if so.
@@ -79,6 +79,8 @@ func (s *survey) problem(name string) string {
 	switch p := s.peers[name]; {
 	case p.err != nil:
 		return p.err.Error()
+	case p.Opening:
+		return "it is opening its directory"
 	case p.Group != "" && p.Group != s.group:
 		return "it has the log of another Raft group: stop it and move its raft directory away"
 	default:
@@ -104,8 +106,8 @@ func (s *survey) obstacle() string {
 			if slices.Contains(s.members, name) {
 				return s.dissent(name)
 			}
-			if err := s.peers[name].err; err != nil && !errors.Is(err, errUnconfigured) && !errors.Is(err, cluster.ErrOld) {
-				return "it may have a log, and " + err.Error()
+			if p := s.peers[name]; p.Opening || p.err != nil && !errors.Is(p.err, errUnconfigured) && !errors.Is(p.err, cluster.ErrOld) {
+				return "it may have a log, and " + s.problem(name)
 			}
 			return ""
 		})

@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"os/exec"
 	"strings"
 	"sync"
 	"testing"
@@ -117,4 +118,30 @@ func TestSwitchFollowsLoadWithoutBackpressure(t *testing.T) {
 	}
 	free()
 	eventually(t, 20*time.Second, "the switch to return", func() bool { return w.switchesAt("/") == "extras,search" })
+}
+
+func TestSwitchesCommand(t *testing.T) {
+	t.Parallel()
+	w := startSwitches(t, "", func(*http.Request) {})
+	for _, step := range []struct{ command, prints, header string }{
+		{"switches set beta --share 10%", "by: is missing", "search"},
+		{"switches set beta --share 99% --by user --off-above 1 --routes all --note trial", "created a new switch", "beta,search"},
+		{"switches list user=1", "on, this user is in the 99% share", "beta,search"},
+		{"switches list usr=1", "there is no dimension", "beta,search"},
+		{"explain GET / -H X-User:1", "beta: on", "beta,search"},
+		{"switches set beta off", "99%", "search"},
+		{"switches set search false", "its state is off", ""},
+		{"switches delete search", "deleted search", "search"},
+		{"switches delete search", "file", "search"},
+		{"switches", "dark", "search"},
+	} {
+		out, _ := exec.Command(weirBin, append(strings.Fields(step.command), "--admin", w.adminURL(""))...).CombinedOutput()
+		t.Logf("weir %s\n%s", step.command, out)
+		if got := w.switchesAt("/", "X-User: 1"); got != step.header || !strings.Contains(string(out), step.prints) {
+			t.Errorf("the endpoint gets %q; want %q, and the output %q", got, step.header, step.prints)
+		}
+	}
+	if _, history := w.admin("GET", "/api/v1/changes", ""); !strings.Contains(history, "trial") {
+		t.Errorf("the note is missing: %s", history)
+	}
 }

@@ -24,8 +24,9 @@ import (
 // apiFlags say how to reach a running gateway's admin API.
 type apiFlags struct {
 	admin, token string
-	note         string // goes with every write
-	unverified   bool   // accept any certificate, and therefore send no token
+	note         string       // goes with every write
+	client       *http.Client // nil: the default
+	unverified   bool         // accept any certificate, and therefore send no token
 }
 
 const (
@@ -54,6 +55,9 @@ func (f *apiFlags) call(ctx context.Context, method, path string, in any, out ..
 	if err != nil {
 		return err
 	}
+	if a.status == http.StatusNotFound {
+		return notFoundError{a.problem()}
+	}
 	if a.status >= 300 {
 		return a.problem()
 	}
@@ -71,6 +75,9 @@ type apiResponse struct {
 	body      []byte
 	anonymous bool // the request had no token
 }
+
+// notFoundError is the problem of a 404 response.
+type notFoundError struct{ error }
 
 // unreachableError is an error that whatever else is asked of the gateway would meet too.
 type unreachableError struct{ error }
@@ -105,7 +112,7 @@ func (f *apiFlags) send(ctx context.Context, method, path string, body []byte, h
 	if err != nil || strings.ContainsAny(token, "\r\n") {
 		return nil, unreachableError{errors.New("the admin token must be one line of text: check --token or WEIR_TOKEN, and save its file as UTF-8")}
 	}
-	client := http.DefaultClient
+	client := cmp.Or(f.client, http.DefaultClient)
 	if f.unverified {
 		client = &http.Client{Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: &cryptotls.Config{InsecureSkipVerify: true}}}
 	} else if token != "" {

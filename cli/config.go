@@ -1,13 +1,10 @@
 package cli
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
-	"slices"
-	"strconv"
 
 	"github.com/spf13/cobra"
 
@@ -102,42 +99,4 @@ func keygenCommand() *cobra.Command {
 			return nil
 		},
 	}
-}
-
-func configCommand() *cobra.Command {
-	var asJSON, changed bool
-	c := &cobra.Command{
-		Use: "config [FILE]", Short: "Print the effective configuration and the source of each value", Args: args(cobra.MaximumNArgs(1)),
-		Long:    "Print the configuration that weir run would use, and the source of each value. Secrets are hidden.\n\n" + precedence,
-		Example: "  weir config --changed\n  WEIR_NODE_NAME=gw-1 weir config -c config.yaml --json",
-		RunE: func(cmd *cobra.Command, a []string) error {
-			conf, _, err := loadConfig(cmd, a...)
-			if errors.Is(err, errNoConfig) {
-				conf, err = config.Source{Name: exampleName, Text: []byte(starter), Flags: cmd.Flags()}.Load()
-			}
-			if err != nil {
-				return err
-			}
-			settings, ignored := conf.Settings()
-			for _, note := range ignored {
-				cmd.PrintErrln("note:", note)
-			}
-			settings = slices.DeleteFunc(settings, func(s config.Setting) bool { return changed && s.Source == "default" })
-			if asJSON {
-				return writeJSON(cmd.OutOrStdout(), settings)
-			}
-			w := bufio.NewWriter(cmd.OutOrStdout())
-			for _, s := range settings {
-				if text, ok := s.Value.(string); ok {
-					s.Value = strconv.Quote(text)
-				}
-				fmt.Fprintf(w, "%-56s # %s\n", fmt.Sprintf("%s: %v", s.Key, s.Value), s.Source)
-			}
-			return w.Flush()
-		},
-	}
-	configFlag(c)
-	c.Flags().BoolVar(&changed, "changed", false, "leave out the defaults")
-	c.Flags().BoolVar(&asJSON, "json", false, "print JSON")
-	return c
 }

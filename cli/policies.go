@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
+	"strconv"
 	"strings"
 	"text/tabwriter"
 
@@ -18,7 +20,7 @@ func policiesCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "policies", Short: "Show and change the policies of running gateways",
 		Long: `Show and change the policies of running gateways. Policies from the configuration file can only be changed there.
-Repeat --admin to reach several gateways.`,
+One address is enough for gateways that share a store. Repeat --admin to reach others.`,
 		Example: `  weir policies ls
   weir policies apply -f policies/ --admin http://10.0.0.1:8080 --admin http://10.0.0.2:8080`,
 		Args: args(unknownCommand),
@@ -32,6 +34,7 @@ Repeat --admin to reach several gateways.`,
 type policyRow struct {
 	Name, Algorithm, Window, Mode, Source string
 	Limit, Burst                          any
+	Misfit                                any
 	Dimensions                            []string
 }
 
@@ -70,6 +73,9 @@ func printPolicies(out io.Writer, rows []policyRow) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "NAME\tALGORITHM\tLIMIT\tWINDOW\tBURST\tDIMENSIONS\tMODE\tSOURCE")
 	for _, r := range rows {
+		if r.Misfit != nil {
+			r.Source += " (does not fit: see weir control status)"
+		}
 		window := r.Window
 		if r.Algorithm == "concurrency" {
 			window = "-"
@@ -133,7 +139,7 @@ func policyText(view json.RawMessage) (json.RawMessage, error) {
 		if err := d.Decode(&value); err != nil {
 			return nil, err
 		}
-		if key == "source" || key == "durable" || key == "excess" {
+		if key == "source" || key == "durable" || key == "excess" || key == "misfit" {
 			continue
 		}
 		if b.Len() > 1 {
@@ -153,13 +159,18 @@ func policiesDeleteCommand() *cobra.Command {
 If one can't be deleted, the others still are, and the exit code is 1.`,
 		Example: "  weir policies delete user-in-tenant tenant-plan",
 		RunE: func(cmd *cobra.Command, names []string) error {
+			made := map[string][]*outcome{} // at earlier gateways, by policy
 			return fleet.each(func(api *apiFlags, prefix string) error {
 				return inTurn(names, func(name string) (again bool, err error) {
 					a, err := api.send(cmd.Context(), http.MethodDelete, policyPath(name), nil, nil)
 					if err != nil {
 						return false, err
 					}
-					if a.status >= 300 {
+					shared := func(o *outcome) bool { return o.knownTo(cmd.Context(), api) }
+					if a.status < 300 {
+						id, _ := strconv.ParseUint(a.header.Get("Weir-Revision"), 10, 64) // an older gateway sends none
+						made[name] = append(made[name], &outcome{ID: id, gateway: api})
+					} else if a.status != http.StatusNotFound || !slices.ContainsFunc(made[name], shared) {
 						return a.status == http.StatusConflict, a.problem()
 					}
 					fmt.Fprintf(cmd.OutOrStdout(), "%s%-10s %s\n", prefix, "deleted", name)

@@ -97,15 +97,31 @@ func script(t *testing.T, answers map[string][]string) (admin string, asked *[]s
 	return srv.URL, asked
 }
 
+// oldGateway is a script without /api/v1/changes. Finding that out takes two calls.
+func oldGateway(t *testing.T, answers map[string][]string) (admin string, asked *[]string) {
+	answers["POST "+changesPath], answers["GET /"] = []string{"404"}, []string{"200 weir 0.1.0"}
+	return script(t, answers)
+}
+
+func TestOldGatewayIsNotChangedByMistake(t *testing.T) {
+	dir := filepath.Dir(write(t, "name: a"))
+	for flag, want := range map[string]error{"--dry-run": errNoChanges, "--prune": errNoChanges, "--file=none": errNothingChanged} {
+		admin, asked := oldGateway(t, map[string][]string{})
+		if _, err := weir("policies", "apply", "-f", dir, flag, "--admin", admin); err == nil || !strings.Contains(err.Error(), want.Error()) || len(*asked) != 2 {
+			t.Errorf("%s: %v after %q", flag, err, *asked)
+		}
+	}
+}
+
 // TestApplyMeetsOthers: what happens between looking and changing.
 func TestApplyMeetsOthers(t *testing.T) {
 	path := write(t, "name: a b\nlimit: 5\n")
 	const get, put, post = "GET /api/v1/policies/a%20b", "PUT /api/v1/policies/a%20b", "POST /api/v1/policies"
 	f := func(want, wantErr string, calls int, answers map[string][]string) {
 		t.Helper()
-		admin, asked := script(t, answers)
+		admin, asked := oldGateway(t, answers)
 		out, err := weir("policies", "apply", "-f", path, "--admin", admin)
-		if strings.Join(strings.Fields(out), " ") != want || (err == nil) != (wantErr == "") || err != nil && !strings.Contains(err.Error(), wantErr) || len(*asked) != calls {
+		if strings.Join(strings.Fields(out), " ") != want || (err == nil) != (wantErr == "") || err != nil && !strings.Contains(err.Error(), wantErr) || len(*asked)-2 != calls {
 			t.Errorf("%v: %q, %v, want %q, %q", *asked, out, err, want, wantErr)
 		}
 		for _, call := range *asked {
@@ -160,6 +176,7 @@ func TestApplyReadsFiles(t *testing.T) {
 	f("", "there is no file of that name", filepath.Join(dir, "none"))
 	f("", "no .yaml, .yml or .json in it", t.TempDir())
 	f("b", "twin.txt: the policy b is in "+b+" too", b, put("twin.txt", "name: b"))
+	f("", "latin.txt:2:4: the byte 0xfc is not UTF-8", put("latin.txt", "name: c\n# M\xfcller"))
 	f(" ", "", put("odd1.txt", "}{"), put("odd2.txt", "")) // the gateway says what is wrong
 }
 
@@ -223,7 +240,7 @@ func TestPolicyText(t *testing.T) {
 		}
 	}
 	f(`{"source":"api","name":"a","limit":5,"overrides":[{"source":1}],"durable":true}`, `{"name":"a","limit":5,"overrides":[{"source":1}]}`)
-	f(`{"source":"api","excess":{"bound":1}}`, `{}`)
+	f(`{"source":"api","excess":{"bound":1},"misfit":{}}`, `{}`)
 	f(`{}`, `{}`)
 	if _, err := policyText(json.RawMessage(`[]`)); err == nil {
 		t.Error("a list was taken")

@@ -98,6 +98,13 @@ func countLines(data []byte) int {
 	return n
 }
 
+// CheckBytes returns the [Faults] of a file that has control characters or is not UTF-8.
+func CheckBytes(file string, data []byte) error {
+	faults := &faultList{file: file}
+	checkBytes(data, faults)
+	return faults.err()
+}
+
 // checkBytes records every line that holds a control byte, and the first byte that is not UTF-8.
 func checkBytes(data []byte, faults *faultList) bool {
 	ok, line := true, 1

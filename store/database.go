@@ -26,7 +26,8 @@ var (
 	versionKey = []byte("version")
 
 	errClosed = errors.New("the store is closed")
-	errLocked = errors.New("locked")
+	// ErrLocked means that another process has the file open.
+	ErrLocked = errors.New("locked")
 )
 
 // database is a locked bbolt file whose damage becomes an error instead of a crash.
@@ -72,7 +73,7 @@ func (s *database) open() error {
 	if s.file != nil {
 		s.abandon()
 	}
-	if errors.Is(err, errLocked) {
+	if errors.Is(err, ErrLocked) {
 		return fmt.Errorf("another gateway uses %s: give each its own node.data_dir", s.path)
 	}
 	return fmt.Errorf("open %s: %w", s.name, err)
@@ -104,22 +105,32 @@ func (s *database) openFile(path string, flag int, mode os.FileMode) (*os.File, 
 	if err := lock(f); err != nil {
 		return nil, err
 	}
-	info, err := f.Stat()
+	empty, err := s.inspect()
 	if err != nil {
 		return nil, err
 	}
-	if !info.Mode().IsRegular() {
-		return nil, fmt.Errorf("%s is not a file", path)
-	}
-	if unborn, err := unborn(f, info.Size()); err != nil {
-		return nil, err
-	} else if unborn {
+	if empty {
 		return f, f.Truncate(0)
 	}
-	if err := check(f, info.Size()); err != nil {
-		return nil, s.damaged(err)
-	}
 	return f, nil
+}
+
+// inspect checks the locked file. It is empty if no transaction has reached it.
+func (s *database) inspect() (empty bool, err error) {
+	info, err := s.file.Stat()
+	if err != nil {
+		return false, err
+	}
+	if !info.Mode().IsRegular() {
+		return false, fmt.Errorf("%s is not a file", s.path)
+	}
+	if empty, err := unborn(s.file, info.Size()); empty || err != nil {
+		return empty, err
+	}
+	if err := check(s.file, info.Size()); err != nil {
+		return false, s.damaged(err)
+	}
+	return false, nil
 }
 
 // begun reports whether the file has its meta bucket, and refuses one of another program or version. To open a file that
@@ -207,7 +218,7 @@ func (s *database) damaged(err error) error {
 
 func number(n int64) []byte { return binary.BigEndian.AppendUint64(nil, uint64(n)) }
 
-// lock takes the exclusive lock of f, or returns errLocked after lockWait.
+// lock takes the exclusive lock of f, or returns ErrLocked after lockWait.
 func lock(f *os.File) error {
 	for end := time.Now().Add(lockWait); ; {
 		err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
@@ -217,7 +228,7 @@ func lock(f *os.File) error {
 		case err != syscall.EWOULDBLOCK && err != syscall.EINTR:
 			return fmt.Errorf("lock %s: %w", f.Name(), err)
 		case time.Now().After(end):
-			return errLocked
+			return ErrLocked
 		}
 		<-time.After(lockPoll)
 	}

@@ -3,6 +3,10 @@ package store
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
+	"math"
+	"os"
+	"syscall"
 
 	"go.etcd.io/bbolt"
 )
@@ -28,6 +32,34 @@ func OpenLog(path, lost string) (*Log, error) {
 		return nil, err
 	}
 	return l, nil
+}
+
+// ReadLog returns all records of the log at path, and creates or changes nothing. It returns ErrLocked at once if a gateway has the file open.
+func ReadLog(path, lost string) ([]LogRecord, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	l := &Log{database{path: path, name: "log", lost: lost, file: f}}
+	defer l.abandon() //nolint:errcheck // the file is only read, and may be closed already
+	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_SH|syscall.LOCK_NB); errors.Is(err, syscall.EWOULDBLOCK) {
+		return nil, ErrLocked
+	}
+	if empty, err := l.inspect(); empty || err != nil {
+		return nil, err
+	}
+	err = l.guarded(func() (err error) {
+		l.db, err = bbolt.Open(path, 0, &bbolt.Options{ReadOnly: true, OpenFile: func(string, int, os.FileMode) (*os.File, error) { return f, nil }})
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	defer l.Close() //nolint:errcheck // the file is only read
+	if err := l.view(func(tx *bbolt.Tx) error { _, err := l.begun(tx); return err }); err != nil {
+		return nil, err
+	}
+	return l.Read(0, math.MaxInt)
 }
 
 // Read returns at most limit records in order, beginning with the first whose number is at least from.

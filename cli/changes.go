@@ -1,0 +1,165 @@
+package cli
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strconv"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"weir/overlay"
+)
+
+// change is an entry of the history.
+type change struct {
+	overlay.Change
+	Diff []difference `json:"diff"`
+}
+
+func changesCommand() *cobra.Command {
+	var api apiFlags
+	var asJSON bool
+	var limit int
+	c := &cobra.Command{
+		Use: "changes", Short: "Show who changed what, and take changes back", Args: args(unknownCommand),
+		Long: `List the changes made through the API, newest first. They cover policies, backpressure, drains and switches. Times are local.
+Rows without an ID are events at this gateway, such as reloads. They can't be undone.`,
+		Example: "  weir changes --limit 50\n  weir changes show 12\n  weir changes revert 12 --note 'too strict'",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if limit < 1 {
+				return usageError{errors.New("changes: --limit must be at least 1")}
+			}
+			var raw json.RawMessage
+			var rows []change
+			if err := api.callChanges(cmd.Context(), http.MethodGet, fmt.Sprint(changesPath, "?limit=", limit), nil, &raw, &rows); err != nil {
+				return err
+			}
+			if asJSON {
+				return writeJSON(cmd.OutOrStdout(), raw)
+			}
+			return printChanges(cmd.OutOrStdout(), rows)
+		},
+	}
+	api.add(c)
+	c.Flags().BoolVar(&asJSON, "json", false, "print JSON, with old and new values")
+	c.Flags().IntVar(&limit, "limit", 20, "list at most this many changes")
+	c.AddCommand(changesShowCommand(), undoCommand(&cobra.Command{
+		Use: "restore N", Short: "Go back to the state right after change N",
+		Long:    "Undo every change after N, as one new change. Change N itself stays. N = 0 leaves only the configuration file's values.",
+		Example: "  weir changes restore 11 --dry-run\n  weir changes restore 11 --note 'back to this morning'",
+	}), undoCommand(&cobra.Command{
+		Use: "revert N", Short: "Undo change N and keep the later ones",
+		Long:    "Undo only change N, as a new change. It fails if one of its policies or settings has changed since.",
+		Example: "  weir changes revert 12 --note 'too strict'",
+	}))
+	return c
+}
+
+func printChanges(out io.Writer, rows []change) error {
+	cell := func(text string) string {
+		const width = 50
+		if runes := []rune(text); len(runes) > width {
+			text = string(runes[:width-1]) + "…"
+		}
+		return cmp.Or(oneLine(text), "-")
+	}
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(w, "ID\tTIME\tWHO\tACTION\tDETAIL\tNOTE")
+	for _, c := range rows {
+		id := "-"
+		if c.ID != 0 {
+			id = fmt.Sprint(c.ID)
+		}
+		if c.Result == "failed" {
+			c.Action += " (failed)"
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", id, c.Time.Local().Format(time.DateTime), cell(c.Who), cell(c.Action), cell(c.Detail), cell(c.Note))
+	}
+	return w.Flush()
+}
+
+// changeNumber accepts one argument, and stores it in id.
+func changeNumber(id *uint64) cobra.PositionalArgs {
+	return args(cobra.MatchAll(cobra.ExactArgs(1), func(_ *cobra.Command, a []string) (err error) {
+		if *id, err = strconv.ParseUint(a[0], 10, 64); err != nil {
+			return fmt.Errorf("%q is not a change's number: use an ID that weir changes lists", a[0])
+		}
+		return nil
+	}))
+}
+
+func changesShowCommand() *cobra.Command {
+	var api apiFlags
+	var asJSON bool
+	var id uint64
+	c := &cobra.Command{
+		Use: "show N", Short: "Show a change with its old and new values", Args: changeNumber(&id), Example: "  weir changes show 12",
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			var raw json.RawMessage
+			var c change
+			if err := api.callChanges(cmd.Context(), http.MethodGet, changePath(id), nil, &raw, &c); err != nil {
+				return err
+			}
+			out := cmd.OutOrStdout()
+			if asJSON {
+				return writeJSON(out, raw)
+			}
+			for _, row := range [][2]string{
+				{"change", fmt.Sprint(c.ID)}, {"time", c.Time.Local().Format(time.RFC3339)}, {"who", c.Who}, {"from", c.From},
+				{"gateway", c.Node}, {"action", c.Action}, {"detail", c.Detail}, {"note", c.Note},
+			} {
+				if row[1] != "" {
+					fmt.Fprintf(out, "%-10s %s\n", row[0], oneLine(row[1]))
+				}
+			}
+			printDiff(out, "", c.Diff)
+			return nil
+		},
+	}
+	api.add(c)
+	c.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	return c
+}
+
+// undoCommand completes restore or revert. The command's name is also the name of its API call.
+func undoCommand(c *cobra.Command) *cobra.Command {
+	var api apiFlags
+	var dryRun bool
+	var id uint64
+	c.Args, c.ValidArgsFunction = changeNumber(&id), cobra.NoFileCompletions
+	c.RunE = func(cmd *cobra.Command, _ []string) error {
+		o, err := api.commit(cmd.Context(), changePath(id)+"/"+c.Name(), nil, dryRun)
+		if err != nil {
+			return err
+		}
+		out := cmd.OutOrStdout()
+		for _, item := range o.Items {
+			if item.Result != "unchanged" {
+				fmt.Fprintf(out, "%-10s %s %s\n", item.verb(), item.Kind, item.Name)
+			}
+		}
+		printDiff(out, "", o.Diff)
+		switch same := o.count("unchanged") == len(o.Items); {
+		case same && c.Name() == "restore" && id > 0:
+			fmt.Fprintf(out, "nothing to restore: everything is as it was right after change %d\nto undo change %[1]d itself, run: weir changes revert %[1]d\n", id)
+		case same:
+			fmt.Fprintln(out, "nothing to", c.Name())
+		case dryRun:
+			fmt.Fprintln(out, dryRunDone)
+		default:
+			fmt.Fprintln(out, "saved as change", o.ID)
+		}
+		return nil
+	}
+	api.add(c)
+	api.addNote(c)
+	c.Flags().BoolVar(&dryRun, "dry-run", false, dryRunUsage)
+	return c
+}

@@ -1,0 +1,168 @@
+package cli
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	cryptotls "crypto/tls"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"net/http"
+	"path/filepath"
+	"slices"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"weir/config"
+	"weir/control"
+	"weir/overlay"
+	"weir/store"
+	"weir/tls"
+)
+
+func configCommand() *cobra.Command {
+	var api apiFlags
+	var asJSON, changed bool
+	c := &cobra.Command{
+		Use: "config [FILE]", Short: "Print the effective configuration and the source of each value", Args: args(cobra.MaximumNArgs(1)),
+		Long: `Print the configuration that weir run would use, and the source of each value. Secrets are hidden.
+Changes made through the API are included. They come from control.db, or from the file's gateway while it runs.
+With --admin, print what a running gateway uses instead.
+
+` + precedence,
+		Example: "  weir config --changed\n  WEIR_NODE_NAME=gw-1 weir config -c config.yaml --json\n  weir config --admin http://10.0.0.1:8080",
+		RunE: func(cmd *cobra.Command, a []string) (err error) {
+			var settings []config.Setting
+			switch {
+			case !cmd.Flags().Changed("admin"):
+				settings, err = fileSettings(cmd, a, api.token)
+			case len(a) > 0 || cmd.Flags().Changed("config") || config.ChangedFlag(cmd.Flags()) != "":
+				err = usageError{errors.New("config: --admin asks a running gateway: leave out the file and the flags that override it")}
+			default:
+				settings, err = gatewaySettings(cmd.Context(), &api)
+			}
+			if err != nil {
+				return err
+			}
+			settings = slices.DeleteFunc(settings, func(s config.Setting) bool { return changed && s.Source == "default" })
+			if asJSON {
+				return writeJSON(cmd.OutOrStdout(), settings)
+			}
+			w := bufio.NewWriter(cmd.OutOrStdout())
+			for _, s := range settings {
+				if text, ok := s.Value.(string); ok {
+					s.Value = strconv.Quote(text)
+				}
+				fmt.Fprintf(w, "%-56s # %s\n", fmt.Sprintf("%s: %v", s.Key, s.Value), s.Source)
+			}
+			return w.Flush()
+		},
+	}
+	configFlag(c)
+	api.add(c)
+	c.Flag("admin").DefValue = "" // the default is the file
+	c.Flags().BoolVar(&changed, "changed", false, "leave out the defaults")
+	c.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	return c
+}
+
+func gatewaySettings(ctx context.Context, api *apiFlags) (settings []config.Setting, err error) {
+	var raw json.RawMessage
+	if err := api.callChanges(ctx, http.MethodGet, "/api/v1/config/sources", nil, &raw); errors.Is(err, errNoChanges) {
+		return nil, errors.New("this gateway's version does not report its sources: run weir config with its file")
+	} else if err != nil {
+		return nil, err
+	}
+	d := json.NewDecoder(bytes.NewReader(raw))
+	d.UseNumber() // a float64 would print a million as 1e+06
+	err = d.Decode(&settings)
+	return settings, err
+}
+
+// fileSettings returns the file's settings with the store's over them. It prints notes and warnings to standard error.
+func fileSettings(cmd *cobra.Command, named []string, token string) ([]config.Setting, error) {
+	conf, _, err := loadConfig(cmd, named...)
+	if errors.Is(err, errNoConfig) {
+		conf, err = config.Source{Name: exampleName, Text: []byte(starter), Flags: cmd.Flags()}.Load()
+	}
+	if err != nil {
+		return nil, err
+	}
+	settings, ignored := conf.Settings()
+	for _, note := range ignored {
+		cmd.PrintErrln("note:", note)
+	}
+	state, err := storedState(cmd, conf, token)
+	if err != nil {
+		cmd.PrintErrln("warning: the store's values could not be read and are left out:", err)
+	}
+	if state == nil {
+		return settings, nil
+	}
+	layer := overlay.Offline(conf, state)
+	settings, _ = layer.Settings()
+	for _, m := range layer.Misfits() {
+		cmd.PrintErrf("warning: %s of change %d does not fit this file: %s\n", m.Key, m.Revision, m.Reason)
+	}
+	return settings, nil
+}
+
+// storedState returns what the gateway of conf knows of its store, or nil if it has stored nothing.
+func storedState(cmd *cobra.Command, conf *config.Config, token string) (state *control.State, err error) {
+	path, shared := filepath.Join(conf.Node.DataDir, "control.db"), conf.Control.Backend() != "file"
+	if err = fs.ErrNotExist; conf.Node.DataDir != "" {
+		state, err = control.ReadFile(path)
+	}
+	switch {
+	case errors.Is(err, store.ErrLocked):
+		if state, err = askForState(cmd.Context(), conf, token); err != nil {
+			err = fmt.Errorf("a gateway has %s open, so use --admin with its address. Asking %s gave: %w", path, conf.Admin.Address, err)
+		}
+	case errors.Is(err, fs.ErrNotExist) && shared:
+		err = errors.New("node.data_dir has no copy of the store: use --admin to ask a running gateway")
+	case errors.Is(err, fs.ErrNotExist):
+		err = nil
+	case err == nil && shared:
+		cmd.PrintErrf("note: the store's values come from %s, a copy that ends at change %d\n", path, state.Revision)
+	}
+	return state, err
+}
+
+// askForState fetches the store's content from the admin address in conf.
+// The gateway's own settings would not do: they lack edits that it has not loaded, and this command's flags.
+func askForState(ctx context.Context, conf *config.Config, token string) (*control.State, error) {
+	host, port, _ := net.SplitHostPort(conf.Admin.Address) // Load has checked it
+	if host == "" || net.ParseIP(host).IsUnspecified() {
+		host = "127.0.0.1"
+	}
+	transport := &http.Transport{DisableKeepAlives: true}
+	api := apiFlags{admin: net.JoinHostPort(host, port), token: token, client: &http.Client{Transport: transport}}
+	for _, t := range conf.Admin.Tokens {
+		if api.token == "" && t.Role == "admin" {
+			api.token = string(t.Token)
+		}
+	}
+	if conf.Admin.Cert != "" {
+		pair, err := tls.LoadKeyPair(tls.Pair{Cert: conf.Admin.Cert, Key: conf.Admin.Key})
+		if err != nil {
+			return nil, err
+		}
+		// The certificate rarely names the listen address, so it is pinned instead.
+		api.admin = "https://" + api.admin
+		transport.TLSClientConfig = &cryptotls.Config{InsecureSkipVerify: true, VerifyConnection: func(s cryptotls.ConnectionState) error {
+			if !s.PeerCertificates[0].Equal(pair.Leaf) {
+				return errors.New("its certificate is not the one in admin.cert")
+			}
+			return nil
+		}}
+	}
+	var backup control.Backup
+	if err := api.call(ctx, http.MethodGet, "/api/v1/control/backup", nil, &backup); err != nil {
+		return nil, err
+	}
+	return backup.State()
+}

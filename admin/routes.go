@@ -44,6 +44,10 @@ func (s *Server) paths() map[string]calls {
 		"/api/v1/switches":        {"GET": {viewer, s.switches(items.list)}, "POST": {administrator, s.switches(items.create)}},
 		"/api/v1/switches/{name}": {"GET": {viewer, s.switches(items.get)}, "PUT": {administrator, s.switches(items.put)}, "DELETE": {administrator, s.switches(items.delete)}},
 		"/api/v1/backpressure":    {"GET": {viewer, s.backpressure}, "POST": {administrator, s.setBackpressure}, "DELETE": {administrator, s.dropBackpressure}},
+		"/api/v1/control":         {"GET": {viewer, s.controlStatus}},
+		"/api/v1/control/backup":  {"GET": {administrator, s.backupStore}},
+		"/api/v1/control/restore": {"POST": {administrator, s.restoreStore}},
+		"/api/v1/control/accept":  {"POST": {administrator, s.acceptStore}},
 		"/api/v1/cache":           {"DELETE": {administrator, s.purge}},
 		"/api/v1/check":           {"POST": {viewer, s.check}}, // which asks for more if it spends
 		"/api/v1/metrics":         {"GET": {viewer, s.usage}},

@@ -20,13 +20,14 @@ import (
 
 // adminSocket is the admin API, which outlives changes of its address, and where it is served now.
 type adminSocket struct {
-	server  *admin.Server
-	options admin.Options
-	tasks   *sync.WaitGroup
-	address string
-	cert    atomic.Pointer[cryptotls.Certificate]
-	now     atomic.Pointer[adminListener]
-	local   *adminListener // of --local-admin, or nil
+	server   *admin.Server
+	options  admin.Options
+	tasks    *sync.WaitGroup
+	starting *sync.WaitGroup // connections are accepted after it
+	address  string
+	cert     atomic.Pointer[cryptotls.Certificate]
+	now      atomic.Pointer[adminListener]
+	local    *adminListener // of --local-admin, or nil
 }
 
 // adminListener is the admin API at one address.
@@ -99,6 +100,7 @@ func (s *adminSocket) serve(ln net.Listener) *adminListener {
 	now := &adminListener{ln: ln, http: s.server.HTTPServer(), done: make(chan struct{})}
 	go func() {
 		defer close(now.done)
+		s.starting.Wait()
 		if err := now.http.Serve(ln); err != nil && !errors.Is(err, http.ErrServerClosed) {
 			s.options.Log.Error("admin server ended", "error", err)
 		}

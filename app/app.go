@@ -36,6 +36,9 @@ type app struct {
 	tasks  sync.WaitGroup
 	ctx    context.Context // ends when the gateway does
 
+	backend  backend        // of store
+	starting sync.WaitGroup // holds back connections until the stored changes are in force
+
 	conf      atomic.Pointer[config.Config] // the active configuration
 	layer     atomic.Pointer[active]        // conf, with the file and the state that it is made of
 	journal   overlay.Journal
@@ -94,6 +97,9 @@ func (a *app) reloadFor(w *admin.Write) (*Reloaded, error) {
 	who, was := cmp.Or(w.Who, w.From), a.layer.Load().Base
 	conf, err := a.source.Load()
 	if err == nil {
+		err = a.backend.check(conf)
+	}
+	if err == nil {
 		err = a.apply(conf)
 	}
 	if err != nil {
@@ -106,7 +112,7 @@ func (a *app) reloadFor(w *admin.Write) (*Reloaded, error) {
 	}
 	a.log.Info("reloaded", "by", who, "config", a.reloaded.Load().Hash, "routes", len(conf.Routes), "pools", len(conf.Pools), "policies", len(conf.Policies))
 	a.record(w, overlay.Change{Action: "reload", Config: a.reloaded.Load().Hash, Diff: overlay.DiffFiles(was, conf)}, nil)
-	warnings := a.warn(conf)
+	warnings := append(a.warn(conf), a.reloadStore(conf)...)
 	if a.source.Text != nil {
 		warnings = append(warnings, config.Fault{Message: "the configuration came from " + a.source.Name + " and is unchanged: restart the gateway to use another"})
 	}

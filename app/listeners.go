@@ -31,12 +31,13 @@ type socket struct {
 
 // listeners owns the client-facing sockets and their certificates.
 type listeners struct {
-	gw      *gateway.Gateway
-	log     *slog.Logger
-	tasks   *sync.WaitGroup
-	sockets map[string]*socket        // by address; guarded by app.mu
-	serving atomic.Pointer[[]*socket] // the same sockets, for readers that must not wait for the lock
-	store   atomic.Pointer[tls.Store]
+	gw       *gateway.Gateway
+	log      *slog.Logger
+	tasks    *sync.WaitGroup
+	starting *sync.WaitGroup           // connections are accepted after it
+	sockets  map[string]*socket        // by address; guarded by app.mu
+	serving  atomic.Pointer[[]*socket] // the same sockets, for readers that must not wait for the lock
+	store    atomic.Pointer[tls.Store]
 }
 
 // bind opens the addresses that conf has and that are not open yet. It undoes itself if one cannot be had.
@@ -78,6 +79,7 @@ func (ls *listeners) use(conf *config.Config, added map[string]*socket) {
 		s.mux.Reconfigure(ls.muxOptions(conf, l, added[l.Address] != nil))
 		if added[l.Address] != nil {
 			ls.tasks.Go(func() {
+				ls.starting.Wait()
 				err := s.mux.Serve(func(c *tls.Conn) { ls.gw.ServeConn(c, *s.name.Load()) })
 				if err != nil && !errors.Is(err, net.ErrClosed) {
 					ls.log.Error("listener ended", "address", s.ln.Addr().String(), "error", err)

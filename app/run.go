@@ -60,12 +60,7 @@ func Run(ctx context.Context, o Options) error {
 	defer signal.Stop(signals)
 	hangups := make(chan struct{}, 1)
 	started := make(chan error, 1)
-	a.tasks.Go(func() { // startup may wait for a disk, and signals must not
-		a.loading.Lock()
-		defer a.loading.Unlock()
-		a.warn(conf)
-		started <- a.apply(conf)
-	})
+	a.tasks.Go(func() { started <- a.start(conf) }) // startup may wait for a disk, and signals must not
 	timeout := func() time.Duration { return cmp.Or(a.conf.Load(), conf).ShutdownTimeout }
 	for {
 		select {
@@ -98,6 +93,24 @@ func Run(ctx context.Context, o Options) error {
 	}
 }
 
+// start applies the first configuration and the stored changes. The sockets accept connections once it returns.
+func (a *app) start(conf *config.Config) error {
+	a.starting.Add(1)
+	defer a.starting.Done()
+	a.warn(conf)
+	a.loading.Lock()
+	err := a.apply(conf)
+	a.loading.Unlock()
+	if err != nil {
+		return err
+	}
+	ctx, cancel := a.patience()
+	defer cancel()
+	a.startStore(ctx)
+	a.applyStore()
+	return nil
+}
+
 // newApp connects the parts. It opens no socket.
 func newApp(ctx context.Context, conf *config.Config, o Options, logTo io.Writer) (*app, error) {
 	a, hub := &app{source: o.Source, ctx: ctx}, telemetry.NewHub()
@@ -112,8 +125,10 @@ func newApp(ctx context.Context, conf *config.Config, o Options, logTo io.Writer
 		options.Fleet = a.fleet.Limits
 	}
 	a.gw = gateway.New(options)
-	a.openStore(conf)
-	a.listeners = listeners{gw: a.gw, log: a.log, tasks: &a.tasks, sockets: map[string]*socket{}}
+	if err := a.openStore(conf); err != nil {
+		return nil, err
+	}
+	a.listeners = listeners{gw: a.gw, log: a.log, tasks: &a.tasks, starting: &a.starting, sockets: map[string]*socket{}}
 	a.listeners.serving.Store(new([]*socket))
 	hub.SetSources(telemetry.Sources{
 		Pools:         func() []balancer.PoolStats { return a.gw.Snapshot().Pools.Stats() },
@@ -126,14 +141,14 @@ func newApp(ctx context.Context, conf *config.Config, o Options, logTo io.Writer
 		LimiterMemory: func() (int64, int64) { return a.gw.Snapshot().Policies.Memory() },
 		Tokens:        a.gw.TokenStats, AccessLogDropped: a.gw.AccessLogDropped,
 		Cluster: a.fleet.Stats, Connections: a.listeners.stats, Certificates: a.listeners.certificates,
-		Config: a.configInfo,
+		Config: a.configInfo, Control: a.controlStats,
 		Store: func() (telemetry.StoreStats, bool) {
 			st, ok := a.gw.Policies.StoreStats()
 			return telemetry.StoreStats{Up: st.Up, Calls: st.Calls, Failed: st.Errors, Dropped: st.Dropped,
 				Bounds: strict.Bounds[:], Latency: st.Latency[:], LatencySum: st.LatencySum}, ok
 		},
 	})
-	a.admin = adminSocket{server: admin.New(controller{a}, admin.Options{}), tasks: &a.tasks,
+	a.admin = adminSocket{server: admin.New(controller{a}, admin.Options{}), tasks: &a.tasks, starting: &a.starting,
 		options: admin.Options{Log: a.log, Metrics: hub.Handler(), Version: o.Version}}
 	return a, nil
 }
@@ -167,6 +182,7 @@ func (a *app) onHangups(hangups <-chan struct{}) {
 const (
 	stopGrace  = time.Second            // in all; the first 300 ms are Drain's
 	adminGrace = 100 * time.Millisecond // for answers of the admin API
+	storeGrace = 50 * time.Millisecond  // to close the control store
 	fleetGrace = 500 * time.Millisecond // to say goodbye to the other gateways, meanwhile
 	diskGrace  = 500 * time.Millisecond // for the last write
 )
@@ -204,7 +220,7 @@ func (a *app) stop(timeout time.Duration) error {
 	ctx, cancel := context.WithDeadline(context.Background(), end)
 	defer cancel()
 	a.stopped.Store(true)
-	_ = a.store.Close()
+	awaitStore := a.closeStore()
 	if f := a.impatient.Load(); f != nil {
 		(*f)() // a reload that waits for the disk fails
 	}
@@ -212,7 +228,10 @@ func (a *app) stop(timeout time.Duration) error {
 	a.admin.now.Load().close(max(min(time.Until(end), time.Second), adminGrace)) // what it would grant from now on would be forgotten
 	a.admin.local.close(adminGrace)
 	gone := make(chan error, 1)
-	go func() { gone <- a.fleet.Leave(max(min(time.Until(end), time.Second), fleetGrace)) }()
+	go func() {
+		awaitStore(max(min(time.Until(end), time.Second), storeGrace)) // a Raft leader needs the fleet to hand over
+		gone <- a.fleet.Leave(max(min(time.Until(end), time.Second), fleetGrace))
+	}()
 	last, cancelLast := context.WithTimeout(context.Background(), max(time.Until(end), diskGrace))
 	defer cancelLast()
 	unsaved := a.gw.Policies.Quotas.Close(last)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"weir/admin"
 	"weir/config"
 	"weir/internal/textfile"
 )
@@ -123,7 +124,7 @@ func (f *apiFlags) send(ctx context.Context, method, path string, body []byte, h
 		return nil, unreachableError{fmt.Errorf("no gateway answers at %s: %w", f.admin, err)}
 	}
 	defer resp.Body.Close()
-	b, err := io.ReadAll(io.LimitReader(resp.Body, 64<<20))
+	b, err := io.ReadAll(io.LimitReader(resp.Body, admin.MaxBackup))
 	if err != nil {
 		return nil, err
 	}

@@ -32,7 +32,7 @@ func statusCommand() *cobra.Command {
 	var asJSON bool
 	c := &cobra.Command{
 		Use: "status", Short: "Show a running gateway's health", Args: args(cobra.NoArgs),
-		Long: `Show whether a running gateway is ready, and the state of its pools and Redis. Exits 0 if it is ready, else 1.
+		Long: `Show whether a running gateway is ready, and the state of its pools, Redis and the control store. Exits 0 if it is ready, else 1.
 Readiness needs no token; the rest does if the gateway has admin.tokens.`,
 		Example: "  weir status --admin http://127.0.0.1:8080\n  weir status --json",
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -93,16 +93,14 @@ func (r *statusReport) fetch(ctx context.Context, api *apiFlags) error {
 		return err
 	}
 
-	switch a, err = api.send(ctx, http.MethodGet, "/api/v1/redis", nil, nil); {
-	case err != nil:
+	var store app.ControlView
+	if err := fetchOptional(ctx, api, controlPath+"?local=true", &store); err != nil {
 		return err
-	case a.status == http.StatusNotFound: // an older gateway
-		return nil
-	case a.status != http.StatusOK:
-		return a.problem()
 	}
+	r.Warnings = append(r.Warnings, store.Warnings...)
+
 	var redis app.RedisView
-	if err := a.decode(&redis); err != nil || !redis.Enabled {
+	if err := fetchOptional(ctx, api, "/api/v1/redis", &redis); err != nil || !redis.Enabled {
 		return err
 	}
 	r.Redis = &redis
@@ -118,6 +116,18 @@ func (r *statusReport) fetch(ctx context.Context, api *apiFlags) error {
 		}
 	}
 	return nil
+}
+
+// fetchOptional leaves out unchanged if an older gateway lacks the path.
+func fetchOptional(ctx context.Context, api *apiFlags, path string, out any) error {
+	a, err := api.send(ctx, http.MethodGet, path, nil, nil)
+	switch {
+	case err != nil, a.status == http.StatusNotFound:
+		return err
+	case a.status != http.StatusOK:
+		return a.problem()
+	}
+	return a.decode(out)
 }
 
 func (r *statusReport) print(out io.Writer) error {

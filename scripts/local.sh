@@ -60,6 +60,11 @@ start() {
     WEIR_NODE=$name WEIR_PORT=$port WEIR_ADMIN_PORT=$admin WEIR_CLUSTER_PORT=$cluster launch "$name" examples/local/gateway.yaml --local-admin "$also"
     also=
   done
+  local deadline=$((SECONDS + 20))
+  for line in "${gateways[@]}"; do
+    read -r _ _ admin _ <<<"$line"
+    until "$weir" control status --admin "127.0.0.1:$admin" >/dev/null 2>&1 || ((SECONDS > deadline)); do sleep 0.1; done
+  done
   cat <<TEXT
 Three gateways that share one limit, 50 requests/s per user with bursts of 100, in front of a demo upstream (127.0.0.1:9001):
 
@@ -67,6 +72,10 @@ Three gateways that share one limit, 50 requests/s per user with bursts of 100, 
   gateway-1   http://127.0.0.1:8001   http://127.0.0.1:8081${api_port:+ and http://127.0.0.1:$api_port}
   gateway-2   http://127.0.0.1:8002   http://127.0.0.1:8082
   gateway-3   http://127.0.0.1:8003   http://127.0.0.1:8083
+
+They agree on changes made through the API, and keep them in $state/data ($weir control status):
+
+$("$weir" control status --admin 127.0.0.1:8081 2>&1 | sed 's/^./  &/')
 
 Try:   curl -i -H 'x-user-id: ann' http://127.0.0.1:8001/hello
        curl -s http://127.0.0.1:${api_port:-8081}/api/v1/metrics

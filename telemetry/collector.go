@@ -61,6 +61,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	})
 	collectOptional(s, src.Tokens, s.tokens)
 	collectOptional(s, src.Cluster, s.cluster)
+	collect(s, src.Control, s.control)
 	collectOptional(s, src.Cache, s.cache)
 	collectOptional(s, src.Store, s.store)
 	collectOptional(s, src.Load, s.load)
@@ -222,6 +223,23 @@ func (s sink) cluster(c ClusterStats) {
 	for _, p := range c.Lag {
 		s.gauge(clusterLag, p.Lag.Seconds(), p.Node)
 	}
+}
+
+func (s sink) control(c ControlStats) {
+	s.gauge(controlUp, oneIf(c.Up), c.Backend)
+	s.gauge(controlRewound, oneIf(c.Rewound))
+	s.gauge(controlFileOK, oneIf(c.FileOK))
+	s.gauge(controlLeader, oneIf(c.Leader))
+	s.gauge(controlRevision, float64(c.Revision))
+	s.gauge(controlApplied, float64(c.Applied))
+	s.gauge(controlMisfits, float64(c.Misfits))
+	for _, key := range c.MisfitKeys {
+		s.gauge(controlMisfit, 1, key)
+	}
+	s.gauge(controlEntries, float64(c.Entries))
+	s.gauge(controlRecords, float64(c.Records))
+	s.gauge(controlBytes, float64(c.Bytes))
+	s.gauge(controlTrimmed, float64(max(0, c.Trimmed.Unix())))
 }
 
 func (s sink) store(st StoreStats) {

@@ -22,6 +22,7 @@ var referenceSections = []struct{ title, words string }{
 	{"Requests", "http grpc refusals"},
 	{"Limits and tokens", "limiter expression jwt"},
 	{"Cluster and Redis", "cluster redis"},
+	{"Control store", "control"},
 	{"Pools and endpoints", "upstream breaker mirrors"},
 	{"Backpressure", "concurrency queue load pool shed degraded shaping"},
 	{"Switches", "switch"},

@@ -17,6 +17,7 @@ type Sources struct {
 	Tokens           func() (stats TokenStats, ok bool)
 	Cluster          func() (stats ClusterStats, ok bool)
 	Store            func() (stats StoreStats, ok bool)
+	Control          func() ControlStats
 	Cache            func() (stats CacheStats, ok bool)
 	Gates            func() []GateStats
 	Load             func() (stats LoadStats, ok bool)
@@ -83,6 +84,16 @@ type ClusterStats struct {
 type PeerLag struct {
 	Node string
 	Lag  time.Duration
+}
+
+// ControlStats is this gateway's view of the control store.
+type ControlStats struct {
+	Backend                          string
+	Up, Rewound, FileOK, Leader      bool
+	Revision, Applied                uint64
+	Misfits, Entries, Records, Bytes int
+	MisfitKeys                       []string  // a bounded number of them
+	Trimmed                          time.Time // zero if never
 }
 
 // CacheStats describes the response cache.

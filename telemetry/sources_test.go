@@ -60,6 +60,9 @@ func someSources() Sources {
 		Store: func() (StoreStats, bool) {
 			return StoreStats{Up: true, Calls: 9, Failed: 2, Dropped: 1, Bounds: []time.Duration{time.Millisecond}, Latency: []uint64{4, 3}, LatencySum: time.Second}, true
 		},
+		Control: func() ControlStats {
+			return ControlStats{Backend: "raft", Up: true, Revision: 7, Applied: 6, Misfits: 1, MisfitKeys: []string{"policy/a"}}
+		},
 		Cache: func() (CacheStats, bool) {
 			return CacheStats{Entries: 3, Bytes: 4000, MaxBytes: 1 << 20, Filling: 50, Stored: 6, Freshened: 2, Evicted: 1, Purged: 7, Lent: 70, Refused: map[string]int64{"no_room": 9, "too_large": 8}}, true
 		},

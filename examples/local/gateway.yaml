@@ -27,6 +27,9 @@ cluster:
   bind: "127.0.0.1:${WEIR_CLUSTER_PORT:-7941}"
   join: ["127.0.0.1:7941", "127.0.0.1:7942", "127.0.0.1:7943"]
 
+# They agree by Raft, so a change through the API of one applies to all three.
+control: {members: [gateway-1, gateway-2, gateway-3]}
+
 policies:
   - {name: per-user, dimensions: [user_id], algorithm: token_bucket, limit: 50, window: 1s, burst: 100, scope: cluster}
 

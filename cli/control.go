@@ -1,0 +1,207 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"weir/app"
+	"weir/control"
+)
+
+const controlPath = "/api/v1/control"
+
+func controlCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use: "control", Short: "Inspect, back up and repair the store of API changes", Args: unknownCommand,
+		Example: "  weir control status\n  weir control backup control.json",
+		RunE:    func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+	}
+	c.AddCommand(controlStatusCommand(), controlBackupCommand(), controlRestoreCommand(), controlAcceptCommand())
+	return c
+}
+
+func controlStatusCommand() *cobra.Command {
+	var api apiFlags
+	var asJSON bool
+	c := &cobra.Command{
+		Use: "status", Short: "Show the store's health and each gateway's revision", Args: args(cobra.NoArgs),
+		Long:    "Show the store's health and each gateway's revision. Exits 0 if this gateway can make changes, else 1.",
+		Example: "  weir control status --admin http://10.0.0.1:8080",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			var v app.ControlView
+			err := api.call(cmd.Context(), http.MethodGet, controlPath, nil, &v)
+			if err != nil {
+				return err
+			}
+			if v.Health != app.HealthOK {
+				err = errors.New("this gateway refuses changes")
+			}
+			if asJSON {
+				return errors.Join(err, writeJSON(cmd.OutOrStdout(), v))
+			}
+			return errors.Join(err, printControl(cmd.OutOrStdout(), &v))
+		},
+	}
+	api.add(c)
+	c.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	return c
+}
+
+func printControl(out io.Writer, v *app.ControlView) error {
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprintf(w, "backend\t%s\nhealth\t%s since %s\n", v.Backend, v.Health, v.Since.Format(time.RFC3339))
+	if v.Backend == "raft" {
+		fmt.Fprintf(w, "members\t%s\nleader\t%s\n", cmp.Or(strings.Join(v.Members, ", "), "none yet"), cmp.Or(v.Leader, "none"))
+	}
+	trimmed := "never"
+	if !v.Trimmed.IsZero() {
+		trimmed = v.Trimmed.Format(time.RFC3339)
+	}
+	fmt.Fprintf(w, "revision\t%d\nentries\t%d\nlog\t%d records, %.1f KiB\ntrimmed\t%s\n", v.Revision, v.Entries, v.Records, float64(v.Bytes)/1024, trimmed)
+
+	fmt.Fprintln(w, "\nGATEWAY\tSTORE\tREVISION\tIN FORCE\tMISFITS")
+	for _, g := range v.Gateways {
+		if g.Health == app.HealthUnreachable {
+			fmt.Fprintf(w, "%s\t%s\t-\t-\t-\n", g.Name, g.Health)
+			continue
+		}
+		if g.Separate {
+			g.Health = "separate (" + g.Store + ")"
+		}
+		fmt.Fprintf(w, "%s\t%s\t%d\t%d\t%d\n", g.Name, g.Health, g.Revision, g.Applied, g.MisfitCount)
+	}
+	for _, warning := range v.Warnings {
+		fmt.Fprintln(w, "warning:", warning)
+	}
+	return w.Flush()
+}
+
+func controlBackupCommand() *cobra.Command {
+	var api apiFlags
+	c := &cobra.Command{
+		Use: "backup [FILE]", Short: "Save all API changes and their history", Args: args(cobra.MaximumNArgs(1)),
+		Long: `Save all API changes and their history to a file, or to standard output. Secrets stay encrypted.
+If the store is away or has lost changes, the backup holds the gateway's copy.`,
+		Example: "  weir control backup control.json",
+		RunE: func(cmd *cobra.Command, files []string) error {
+			a, err := api.send(cmd.Context(), http.MethodGet, controlPath+"/backup", nil, nil)
+			if err != nil {
+				return err
+			}
+			if a.status != http.StatusOK {
+				return a.problem()
+			}
+			var b control.Backup
+			if err := cmp.Or(a.decode(&b), b.Check()); err != nil {
+				return err
+			}
+			if warning := a.header.Get("Weir-Warning"); warning != "" {
+				fmt.Fprintln(cmd.ErrOrStderr(), "warning:", warning)
+			}
+			if len(files) == 0 || files[0] == "-" {
+				_, err = cmd.OutOrStdout().Write(a.body)
+				return err
+			}
+			if err := replaceFile(files[0], a.body); err != nil {
+				return fmt.Errorf("write %s: %w", files[0], err)
+			}
+			_, err = fmt.Fprintf(cmd.OutOrStdout(), "saved revision %d to %s\n", b.Revision, files[0])
+			return err
+		},
+	}
+	api.add(c)
+	return c
+}
+
+// replaceFile keeps the old content of a regular file unless all of the new reaches the disk.
+func replaceFile(path string, text []byte) error {
+	if info, err := os.Lstat(path); err == nil && !info.Mode().IsRegular() { // a rename would replace the link or device itself
+		return os.WriteFile(path, text, 0o600)
+	}
+	f, err := os.CreateTemp(filepath.Dir(path), ".weir-")
+	if err != nil {
+		return err
+	}
+	defer os.Remove(f.Name()) //nolint:errcheck // it is gone after the rename
+	_, err = f.Write(text)
+	if err := cmp.Or(err, f.Sync(), f.Close()); err != nil {
+		return err
+	}
+	return os.Rename(f.Name(), path)
+}
+
+func controlRestoreCommand() *cobra.Command {
+	var api apiFlags
+	var force bool
+	c := &cobra.Command{
+		Use: "restore [FILE]", Short: "Fill the store from a gateway's copy or a backup", Args: args(cobra.MaximumNArgs(1)),
+		Long: `Replace everything in the store with a backup (- reads standard input). Without a file, use the gateway's own copy,
+which repairs a store that was emptied or rewound. All gateways follow. To undo a change, use weir changes instead.`,
+		Example: "  weir control restore --note 'etcd was rebuilt'\n  weir control restore control.json",
+		RunE: func(cmd *cobra.Command, files []string) (err error) {
+			var backup []byte
+			if len(files) > 0 {
+				if files[0] == "-" {
+					backup, err = io.ReadAll(cmd.InOrStdin())
+				} else {
+					backup, err = os.ReadFile(files[0])
+				}
+				if err != nil {
+					return err
+				}
+				if len(backup) == 0 { // the API would take the gateway's copy instead
+					return errors.New("the backup is empty: name a file that weir control backup wrote")
+				}
+			}
+			return replaceStore(cmd, &api, "/restore?force="+strconv.FormatBool(force), backup)
+		},
+	}
+	api.add(c)
+	api.addNote(c)
+	c.Flags().BoolVar(&force, "force", false, "use this gateway's copy although another gateway knows changes that it lacks")
+	return c
+}
+
+func controlAcceptCommand() *cobra.Command {
+	var api apiFlags
+	c := &cobra.Command{
+		Use: "accept", Short: "Make all gateways follow a store that was emptied or rewound", Args: args(cobra.NoArgs),
+		Long: `Make all gateways follow a store that was emptied or rewound. They drop the changes that the store lacks.
+Each gateway saves what it had as control-REVISION.json in its node.data_dir.`,
+		Example: "  weir control accept --note 'the database was rolled back on purpose'",
+		RunE:    func(cmd *cobra.Command, _ []string) error { return replaceStore(cmd, &api, "/accept", nil) },
+	}
+	api.add(c)
+	api.addNote(c)
+	return c
+}
+
+func replaceStore(cmd *cobra.Command, api *apiFlags, path string, body []byte) error {
+	a, err := api.send(cmd.Context(), http.MethodPost, controlPath+path, body, nil)
+	if err != nil {
+		return err
+	}
+	if a.status != http.StatusOK {
+		return a.problem()
+	}
+	var done app.StoreReplaced
+	if err := a.decode(&done); err != nil {
+		return err
+	}
+	for _, warning := range done.Warnings {
+		fmt.Fprintln(cmd.ErrOrStderr(), "warning:", warning)
+	}
+	_, err = fmt.Fprintf(cmd.OutOrStdout(), "the store is at revision %d (entries: %d)\n", done.Revision, done.Entries)
+	return err
+}

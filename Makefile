@@ -91,6 +91,9 @@ bench-reload: bench-tools ## 10,000 routes and 1,000 policies reloaded under loa
 bench-fleet: bench-tools ## gateways that share limits: error, excess, failures, traffic, CPU per request → docs/bench/fleet.md (about 9 min)
 	$(BENCH) fleet -rounds 9 -duration 2s -out docs/bench/fleet.md $(BENCHFLAGS)
 
+bench-control: bench-tools ## the control store: propagation, kills, partitions, lost disks → docs/bench/control.md (about 4 min)
+	$(BENCH) control -out docs/bench/control.md $(BENCHFLAGS)
+
 bench-idle: bench-tools ## 10,000 idle WebSockets and event streams: memory of each → docs/bench/idle.md (about 2 min)
 	$(BENCH) idle -out docs/bench/idle.md $(BENCHFLAGS)
 

@@ -147,7 +147,7 @@ func TestLocalFleet(t *testing.T) {
 	ln = term.occupy("127.0.0.1:8082")
 	term.run("scripts/local.sh start", 1, "did not start", "8082", "in use")
 	ln.Close()
-	term.run("scripts/local.sh start", 0)
+	term.run("scripts/local.sh start", 0, "leader    gateway-")
 	term.runDocumentedCalls()
 	term.run("scripts/local.sh deploy", 0, "8081", "8082", "8083")
 	term.run("curl -s localhost:8080/api/v1/policies", 0, "tenant-plan")

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -35,7 +36,13 @@ cluster: {enabled: true, name: test, bind: "@cluster", join: [@seeds], key: "@ke
 // startFleet runs n gateways whose config ends with policies, in spaces of net or on loopback, and returns when all know all.
 func startFleet(t testing.TB, n int, net *network, policies string) *fleet {
 	t.Helper()
-	f := &fleet{t: t, net: net}
+	return startFleetOf(t, net, fleetConfig+policies, slices.Repeat([]string{weirBin}, n)...)
+}
+
+// startFleetOf is startFleet with a whole configuration, and a binary for each gateway.
+func startFleetOf(t testing.TB, net *network, config string, binaries ...string) *fleet {
+	t.Helper()
+	f, n := &fleet{t: t, net: net}, len(binaries)
 	var addrs, seeds []string
 	for i := range n {
 		addr := ""
@@ -48,7 +55,7 @@ func startFleet(t testing.TB, n int, net *network, policies string) *fleet {
 	}
 	for i := range n {
 		vars := map[string]string{"node": "node-" + strconv.Itoa(i), "cluster": addrs[i], "seeds": strings.Join(seeds, ", "), "key": fleetKey}
-		f.nodes = append(f.nodes, startWeirIn(t, f.space(i), fleetConfig+policies, vars, weirBin))
+		f.nodes = append(f.nodes, startWeirIn(t, f.space(i), config, vars, binaries[i]))
 	}
 	for i := range f.nodes {
 		eventually(t, 15*time.Second, fmt.Sprintf("node %d hears all others", i), func() bool { return f.view(i).complete(n) })

@@ -130,10 +130,16 @@ type load struct {
 }
 
 // startLoad sends rate requests per second from as many keep-alive connections as workers.
-func startLoad(url string, workers, rate int) *load {
+func startLoad(url string, workers, rate int) *load { return startLoadIn(nil, url, workers, rate) }
+
+// startLoadIn is startLoad in a space.
+func startLoadIn(in *space, url string, workers, rate int) *load {
 	ctx, cancel := context.WithCancel(context.Background())
 	l := &load{cancel: cancel, status: map[string]int{}, worst: map[string]time.Duration{}}
 	tr := &http.Transport{MaxIdleConnsPerHost: workers, MaxConnsPerHost: workers}
+	tr.DialContext = func(_ context.Context, network, addr string) (net.Conn, error) {
+		return in.dial(network, addr, 15*time.Second)
+	}
 	client := &http.Client{Transport: tr, Timeout: 15 * time.Second, CheckRedirect: plainClient.CheckRedirect}
 	for i := range workers {
 		l.wg.Go(func() {

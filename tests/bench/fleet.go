@@ -27,7 +27,7 @@ func runFleet(ctx context.Context, opt *options) error {
 	var tables []*scenarioTable
 	if !slices.Equal(opt.scenarios, list{"cpu"}) {
 		var err error
-		tables, err = fleetScenarios(ctx, opt.repo)
+		tables, err = runScenarios(ctx, opt.repo, []string{"-run=^TestFleet"}, "WEIR_FLEET_FULL=1")
 		failed = errors.Join(failed, err)
 	}
 	report := renderFleet(opt, rows, tables)
@@ -246,20 +246,20 @@ type scenarioTable struct {
 	rows    [][]string
 }
 
-// fleetScenarios runs the tests of fleets at full length and returns what they recorded, also if they fail.
-func fleetScenarios(ctx context.Context, repo string) ([]*scenarioTable, error) {
+// runScenarios runs black-box tests and returns what they recorded, also if they fail.
+func runScenarios(ctx context.Context, repo string, flags []string, env ...string) ([]*scenarioTable, error) {
 	dir, err := os.MkdirTemp("", "weir-fleet-")
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = os.RemoveAll(dir) }() // a leftover in the temporary directory harms nobody
 	path := filepath.Join(dir, "figures")
-	cmd := exec.CommandContext(ctx, "go", "test", "-count=1", "-timeout", "30m", "-v", "-run", "^TestFleet", "./tests")
+	cmd := exec.CommandContext(ctx, "go", append([]string{"test", "./tests", "-count=1", "-timeout=30m", "-v"}, flags...)...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = repo, os.Stderr, os.Stderr
-	cmd.Env = append(os.Environ(), "WEIR_FLEET_FULL=1", "WEIR_FLEET_FIGURES="+path)
+	cmd.Env = append(append(os.Environ(), env...), "WEIR_FLEET_FIGURES="+path)
 	failed := cmd.Run()
 	if failed != nil {
-		failed = fmt.Errorf("tests of fleets: %w", failed)
+		failed = fmt.Errorf("black-box tests: %w", failed)
 	}
 	file, err := os.Open(path)
 	if err != nil {

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -39,7 +37,7 @@ var overloadOrder = []string{"What does not hold", "Demand above capacity", "One
 
 // runOverload has the tests of overload run at full length and writes what they measured to opt.out, whatever they find.
 func runOverload(ctx context.Context, opt *options) error {
-	tables, failed := overloadScenarios(ctx, opt.repo)
+	tables, failed := runScenarios(ctx, opt.repo, []string{"-run=" + overloadTests}, "WEIR_OVERLOAD_FULL=1")
 	if len(tables) == 0 {
 		return errors.Join(failed, errors.New("nothing was measured"))
 	}
@@ -49,30 +47,6 @@ func runOverload(ctx context.Context, opt *options) error {
 		return failed
 	}
 	return errors.Join(failed, os.WriteFile(opt.out, []byte(report), 0o644))
-}
-
-// overloadScenarios returns what the tests recorded, also if they fail.
-func overloadScenarios(ctx context.Context, repo string) ([]*scenarioTable, error) {
-	dir, err := os.MkdirTemp("", "weir-overload-")
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = os.RemoveAll(dir) }() // a leftover in the temporary directory harms nobody
-	path := filepath.Join(dir, "figures")
-	cmd := exec.CommandContext(ctx, "go", "test", "-count=1", "-timeout", "30m", "-v", "-run", overloadTests, "./tests")
-	cmd.Dir, cmd.Stdout, cmd.Stderr = repo, os.Stderr, os.Stderr
-	cmd.Env = append(os.Environ(), "WEIR_OVERLOAD_FULL=1", "WEIR_FLEET_FIGURES="+path) // all tests record to the latter
-	failed := cmd.Run()
-	if failed != nil {
-		failed = fmt.Errorf("tests of overload: %w", failed)
-	}
-	file, err := os.Open(path)
-	if err != nil {
-		return nil, errors.Join(failed, err)
-	}
-	defer func() { _ = file.Close() }() // read only
-	tables, err := readFigures(file)
-	return tables, errors.Join(failed, err)
 }
 
 // renderOverload is the report as Markdown.

@@ -1,0 +1,56 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"strings"
+	"time"
+
+	"weir/tests/bench/machine"
+)
+
+// beforeControl is a commit whose gateways have no control store.
+const beforeControl = "b332318"
+
+// runControl runs the control store's scenarios one at a time, with their promised bounds. It writes the report even if one fails.
+func runControl(ctx context.Context, opt *options) error {
+	earlier, err := earlierBinary(ctx, opt.repo, beforeControl)
+	if err != nil {
+		return err
+	}
+	tables, failed := runScenarios(ctx, opt.repo, []string{"-run=^TestLongControl", "-parallel=1"}, "WEIR_FLEET_FULL=1", "WEIR_EARLIER_BINARY="+earlier)
+	change, err := exec.CommandContext(ctx, "go", "test", "-C", opt.repo, "-run=^$", "-bench=Change", "./control").CombinedOutput()
+	failed = errors.Join(failed, err)
+
+	var b strings.Builder
+	m := machine.This()
+	fmt.Fprintf(&b, "# The control store\n\n%s, commit %s. %s, %s, %s. Load average before the run: %s.\n\n%s\n",
+		time.Now().UTC().Format(time.DateOnly), machine.Commit(opt.repo), m.CPU, m.Kernel, m.OS, opt.loadBefore, controlMethod)
+	if failed != nil {
+		b.WriteString("**A test failed in this run.**\n\n")
+	} else {
+		b.WriteString("No request failed, no change was lost, and no refused change appeared.\n\n")
+	}
+	for _, t := range tables {
+		fmt.Fprintf(&b, "## %s\n\n%s\n", t.name, t.markdown())
+	}
+	fmt.Fprintf(&b, "## One change\n\n```console\n$ go test -run '^$' -bench Change ./control\n%s```\n", change)
+	old, errOld := os.Stat(earlier)
+	now, errNow := os.Stat(opt.weir)
+	if errOld == nil && errNow == nil {
+		fmt.Fprintf(&b, "\n## Size\n\nThe binary has %.1f MB, and had %.1f MB at %s.\n", float64(now.Size())/1e6, float64(old.Size())/1e6, beforeControl)
+	}
+	fmt.Print(b.String())
+	if opt.out == "" {
+		return failed
+	}
+	return errors.Join(failed, os.WriteFile(opt.out, []byte(b.String()), 0o644))
+}
+
+const controlMethod = `Gateways, stores and clients share one machine. Each gateway is offered 500 requests a second, which it answers itself. Each failure
+is measured once. Propagation is measured over 100 changes, from sending each until all three gateways report it in force. They are
+polled every 10 ms. Repeat with ` + "`make bench-control`" + `; the partition needs root.
+`

@@ -1,0 +1,246 @@
+package tests
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"slices"
+	"strconv"
+	"sync"
+	"testing"
+	"time"
+
+	"weir/tests/servers"
+)
+
+func TestLongControlKills(t *testing.T) {
+	t.Parallel()
+	f := startControlFleet(t, nil, raftMembers)
+	f.create(0, "a")
+	f.agree()
+
+	leader, second, third := f.roles()
+	f.kill(leader)
+	f.took("raft: leader killed, until the next change", f.create(second, "b"), 5*time.Second)
+	f.agree()
+	f.nodes[second].ctl(t, "control status", 0, "node-0, node-1, node-2", fmt.Sprintf("node-%d   unreachable", leader))
+
+	f.kill(second)
+	f.took("raft: majority just killed, a change is refused", f.refused(third), 5*time.Second)
+	f.took("raft: majority gone, the next change is refused", f.refused(third), time.Second)
+	f.has("a", "b")
+
+	f.kill(third)
+	f.start(third)
+	f.has("a", "b") // from its copy
+	f.start(leader, second)
+	f.create(leader, "c")
+	f.agree()
+	f.has("a", "b", "c")
+
+	f.create(0, "d") // too late for the copies
+	f.kill(0, 1, 2)
+	begin := time.Now()
+	f.start(0, 1, 2)
+	f.create(1, "e")
+	f.agree()
+	f.took("raft: all killed and restarted, until a change is in force everywhere", time.Since(begin), 0)
+	f.has("a", "b", "c", "d", "e")
+}
+
+func TestLongControlPartition(t *testing.T) {
+	t.Parallel()
+	f := startControlFleet(t, newNetwork(t, 3), raftMembers)
+	f.create(0, "a")
+	f.agree()
+	leader, second, _ := f.roles()
+	long := lasting(8*time.Second, 30*time.Second)
+	healed := time.After(long)
+	f.net.rule(leader, -1, rule{loss: 1})
+	f.refused(leader)
+	f.create(second, "b")
+	<-healed
+	f.net.rule(leader, -1, rule{})
+	f.took(fmt.Sprintf("raft: leader cut off for %v, until all agree", long), f.agree(), 3*time.Second)
+	f.create(leader, "c")
+	f.agree()
+	f.has("a", "b", "c")
+}
+
+// Two members lose their disks and start before the third. Nothing is forgotten.
+func TestLongControlLostDisks(t *testing.T) {
+	t.Parallel()
+	f := startControlFleet(t, nil, raftMembers)
+	f.create(0, "a")
+	f.agree()
+	f.wipe(0, 1)
+	f.unload(2)
+	f.nodes[2].stop()
+	f.start(0, 1)
+	time.Sleep(3 * time.Second) // long enough for an election
+	f.refused(0)
+	f.start(2)
+	f.took("raft: two disks lost, from the third member's start until the next change", f.create(0, "b"), 0)
+	f.agree()
+	f.has("a", "b")
+}
+
+// propagation measures the time from sending a change until the last gateway has it in force. It returns the policies' names.
+func (f *controlFleet) propagation(backend string) (names []string) {
+	rounds := 6
+	if inFull {
+		rounds = 100
+	}
+	f.create(0, "first")
+	var times []time.Duration
+	for i := range rounds {
+		names = append(names, strconv.Itoa(i))
+		times = append(times, f.create(i%3, names[i])+f.agree())
+	}
+	slices.Sort(times)
+	f.took(backend+": a change is in force everywhere, median", times[rounds/2], 200*time.Millisecond)
+	f.took(backend+": a change is in force everywhere, worst", times[rounds-1], time.Second)
+	return append(names, "first")
+}
+
+func TestLongControlTwoWriters(t *testing.T) {
+	t.Parallel()
+	f := startControlFleet(t, nil, raftMembers)
+	names := f.propagation("raft")
+	each := 75
+	if inFull {
+		each = 500
+	}
+	_, second, third := f.roles()
+	begin := time.Now()
+	var writers sync.WaitGroup
+	for _, node := range []int{second, third} {
+		var own []string
+		for i := range each {
+			own = append(own, fmt.Sprint(node, "-", i))
+		}
+		names = append(names, own...)
+		writers.Go(func() {
+			for _, name := range own {
+				for f.put(node, name)/100 != 2 && time.Since(begin) < controlPatience { // a busy machine may cause an election
+					t.Logf("sending p-%s again", name)
+					time.Sleep(100 * time.Millisecond)
+				}
+			}
+		})
+	}
+	writers.Wait()
+	f.agree()
+	f.took(fmt.Sprintf("raft: %d policies from two writers, one commit each, until all agree", 2*each), time.Since(begin), 10*time.Second)
+	f.has(names...)
+
+	// Each policy is exactly one commit, and all gateways have the same history.
+	_, first := f.nodes[0].admin("GET", "/api/v1/control/backup", "")
+	var backup struct{ History []struct{} }
+	noError(t, json.Unmarshal([]byte(first), &backup))
+	if len(backup.History) != len(names) {
+		t.Errorf("%d commits for %d policies", len(backup.History), len(names))
+	}
+	for i, w := range f.nodes {
+		if _, other := w.admin("GET", "/api/v1/control/backup", ""); other != first {
+			t.Errorf("node-%d has another state or history than node-0", i)
+		}
+	}
+}
+
+func TestLongControlPostgres(t *testing.T) {
+	t.Parallel()
+	server := servers.StartPostgres(t)
+	startControlFleet(t, nil, fmt.Sprintf("{postgres: %q}", server.DSN)).breakStore("postgres", server)
+}
+
+func TestLongControlEtcd(t *testing.T) {
+	t.Parallel()
+	server := servers.StartEtcd(t, 1)[0]
+	startControlFleet(t, nil, fmt.Sprintf("{etcd: [%q]}", server.URL)).breakStore("etcd", server)
+}
+
+type storeServer interface {
+	Kill()
+	Start()
+	Wipe()
+}
+
+// breakStore kills the store, then empties it twice: once for a restore, and once for an accept.
+func (f *controlFleet) breakStore(backend string, server storeServer) {
+	t := f.t
+	names := f.propagation(backend)
+
+	server.Kill()
+	f.took(backend+": killed, a change is refused", f.refused(0), time.Second)
+	f.nodes[0].ctl(t, "status", 0, "warning:", "control store is unavailable")
+	f.nodes[0].ctl(t, "control backup copy.json", 0, "warning:", "saved revision")
+	f.wipe(1)
+	f.start(1)
+	f.has(names...) // node-1 has a peer's copy before its first request
+	f.kill(2)       // and misses the next change
+	server.Start()
+	f.took(backend+": back, until the next change", f.create(1, "late"), 0)
+	f.agree()
+	names = append(names, "late")
+
+	server.Wipe()
+	f.wipe(1)
+	f.start(1)
+	f.has(names...)
+	f.start(2)
+	f.await("rewound", 0, 1, 2)
+	f.refused(1)
+	if w := f.nodes[0]; w.metric("weir_control_rewound") != 1 || w.metric("weir_control_up") != 0 {
+		t.Error("the metrics do not show the emptied store")
+	}
+	f.nodes[0].ctl(t, "control status", 1, "rewound", "weir control restore")
+	f.nodes[2].ctl(t, "control restore", 1, "knows changes", "--force")
+	f.nodes[1].ctl(t, "control restore", 0)
+	f.took(backend+": emptied and restored, until all agree", f.agree(), 0)
+	f.has(names...)
+
+	saved := fmt.Sprintf("data/control-%d.json", f.state(0).Revision)
+	server.Wipe()
+	f.await("rewound", 0)
+	f.nodes[0].ctl(t, "control accept", 0, "entries: 0")
+	f.agree()
+	f.has()
+	f.nodes[0].ctl(t, "control restore "+saved, 0)
+	f.agree()
+	f.has(names...)
+}
+
+// A gateway without a control store shares a limit with three that agree by Raft.
+func TestLongControlMixedVersions(t *testing.T) {
+	earlier := os.Getenv("WEIR_EARLIER_BINARY")
+	if earlier == "" {
+		t.Skip("part of make bench-control")
+	}
+	t.Parallel()
+	const policy = "policies: [{name: shared, dimensions: [user], algorithm: fixed_window, limit: 100, window: 8760h, scope: cluster}]\n"
+	all := startFleetOf(t, nil, fleetConfig+policy, earlier, earlier, earlier, earlier)
+	f := &controlFleet{fleet: all, t: t}
+	admitted := 0
+	spend := func(rounds int) {
+		f.until(controlPatience, "all gateways hear each other", f.together)
+		for i := range 4 * rounds {
+			admitted += spendAt(t, 1, "ann", f.nodes[i%4])
+			time.Sleep(10 * time.Millisecond)
+		}
+	}
+	for i := range 3 {
+		spend(5)
+		f.nodes[i].stop()
+		f.nodes[i].rewrite(t, `data_dir: ""}`, "data_dir: data}\ncontrol: "+raftMembers)
+		f.start(i)
+	}
+	spend(40)
+	record(t, "A rolling upgrade of three gateways in four", "shared limit | offered | admitted", 100, 220, admitted)
+	if admitted < 95 || admitted > 104 {
+		t.Errorf("%d requests admitted, the limit is 100", admitted)
+	}
+	f.create(0, "a")
+	f.agree()
+	f.nodes[0].ctl(t, "control status", 0, "node-3   unreachable")
+}

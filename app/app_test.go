@@ -28,7 +28,7 @@ func mustAddr(t *testing.T, s string) netip.Addr {
 }
 
 // startApp starts a gateway from a file, without what waits for signals and watches files. It ends with the test.
-func startApp(t *testing.T, file string) *app {
+func startApp(t testing.TB, file string) *app {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	conf, err := config.Source{Name: file}.Load()
@@ -237,7 +237,7 @@ func TestTrustedPrefixes(t *testing.T) {
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // write makes a file with that content and returns its path.
-func write(t *testing.T, content string) string {
+func write(t testing.TB, content string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "config.yaml")
 	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {

@@ -163,6 +163,7 @@ func (b *policySet) breakCycle(cycle []int) {
 // not have, unless its text gives it.
 func (b *policySet) take(i int) {
 	p, t := &b.policies[i], b.text(i)
+	p.reading = new(byte)
 	if p.Parent != "" && !t.broken {
 		j := b.index[p.Parent]
 		if above := b.text(j); above != nil && above.broken {

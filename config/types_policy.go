@@ -31,7 +31,8 @@ type Policy struct {
 
 	Depth int // how many ancestors it has: 0 for a policy without parent
 
-	api bool // it came by the API
+	api     bool  // it came by the API
+	reading *byte // shared by copies; see Same
 }
 
 // Override is a different limit for requests that meet When.
@@ -64,6 +65,9 @@ func (p *Policy) Relative(override int) bool {
 
 // FromAPI reports whether the policy was created through the API.
 func (p *Policy) FromAPI() bool { return p.api }
+
+// Same reports whether p and q are copies of one checked policy, which implies the same file and the same ancestors.
+func (p *Policy) Same(q *Policy) bool { return p.reading != nil && p.reading == q.reading }
 
 // amounts returns the limit and burst by that override, -1: none.
 func (p *Policy) amounts(override int) (limit, burst Amount) {

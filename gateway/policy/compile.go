@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strconv"
@@ -23,31 +24,39 @@ import (
 // Compile compiles the policies of a validated configuration, and makes rules guard what they read. It starts nothing, so the result
 // can be dropped. Limiters in force are reused if their identity is the same.
 func (g *Registry) Compile(c *config.Config, rules *request.Rules) (s *Set, err error) {
-	s = &Set{registry: g, conf: c, rules: rules, variants: map[string]*variant{}, routes: map[string]*Route{}}
+	old := g.current.Load()
+	s = &Set{registry: g, conf: c, rules: rules, routes: map[string]*Route{}, keyGroups: map[string]int{},
+		variants: make(map[string]*variant, len(old.variants)), byName: make(map[string]*policy, len(c.Policies))}
+	maps.Copy(s.keyGroups, old.keyGroups)
 	rules.GuardName("weir-limited")
 	clusterHasher := limiter.NewHasher([16]byte([]byte(identity.Of("weir cluster", c.Cluster.Name)))) // the same on every gateway
-	var all []*policy
-	byName, keyGroups := map[string]*policy{}, map[string]int{}
+	var fresh []*policy
+	order := 0
 	for i := range c.Policies {
-		p, err := compilePolicy(&c.Policies[i], rules)
-		if err != nil {
-			return nil, fmt.Errorf("policy %s: %w", c.Policies[i].Name, err)
+		p := s.reuse(old, &c.Policies[i], order)
+		if p == nil {
+			if p, err = compilePolicy(new(c.Policies[i]), rules); err != nil { // a copy, so that reusing p doesn't keep all of c alive
+				return nil, fmt.Errorf("policy %s: %w", c.Policies[i].Name, err)
+			}
+			if p.Scope != "local" {
+				p.hasher = clusterHasher
+			}
+			group := fmt.Sprint(p.dims, p.Scope != "local")
+			s.keyGroups[group] = cmp.Or(s.keyGroups[group], len(s.keyGroups)+1)
+			p.order, p.keyGroup, fresh = order+1, s.keyGroups[group], append(fresh, p)
 		}
-		if p.Scope != "local" {
-			p.hasher = clusterHasher
+		for _, reads := range p.reads {
+			rules.Guard(reads)
 		}
-		group := fmt.Sprint(p.dims, p.Scope != "local")
-		keyGroups[group] = cmp.Or(keyGroups[group], i+1)
-		p.order, p.keyGroup, byName[p.Name] = i, keyGroups[group], p
-		if all = append(all, p); !p.off {
-			p.cell, s.policies = g.hub.Policy(p.Name, p.Mode), append(s.policies, p)
+		if order, s.byName[p.Name] = p.order, p; !p.off {
+			s.policies = append(s.policies, p)
 		}
 	}
 
 	// Parents first: a share needs the parent's numbers.
-	slices.SortStableFunc(all, func(a, b *policy) int { return a.Depth - b.Depth })
-	for _, p := range all {
-		p.parent = byName[p.Parent]
+	slices.SortStableFunc(fresh, func(a, b *policy) int { return a.Depth - b.Depth })
+	for _, p := range fresh {
+		p.parent = s.byName[p.Parent]
 		p.wantsToken = p.wantsToken || p.parent != nil && p.parent.wantsToken
 		if err := s.compileTable(p); err != nil {
 			return nil, fmt.Errorf("policy %s: %w", p.Name, err)
@@ -80,6 +89,20 @@ func (g *Registry) Compile(c *config.Config, rules *request.Rules) (s *Set, err 
 		return nil, err
 	}
 	return s, nil
+}
+
+// reuse takes over an unchanged policy of old whose order is above after, or returns nil. That keeps one change among many policies
+// cheap. Quotas and adaptive policies are always compiled again, because Install and ForRoute write to them.
+func (s *Set) reuse(old *Set, c *config.Policy, after int) *policy {
+	p := old.byName[c.Name]
+	if p == nil || !p.Same(c) || p.order <= after || p.parent != s.byName[c.Parent] || old.rules.Env != s.rules.Env ||
+		c.Algorithm == "quota" || c.Algorithm == "adaptive" {
+		return nil
+	}
+	for _, v := range p.variants {
+		s.variants[v.identity] = v
+	}
+	return p
 }
 
 // ForRoute returns the policies of a route. Before Install, pass the route's pools: its adaptive policies follow their pressure.
@@ -122,7 +145,7 @@ func compilePolicy(c *config.Policy, rules *request.Rules) (p *policy, err error
 	compile := func(src string, kind expr.Kind) (*expr.Program, error) {
 		prog, err := rules.Env.Compile(src, kind)
 		if err == nil {
-			rules.Guard(prog.Reads())
+			p.reads = append(p.reads, prog.Reads())
 			used = append(used, prog.Uses()...)
 		}
 		return prog, err
@@ -141,7 +164,7 @@ func compilePolicy(c *config.Policy, rules *request.Rules) (p *policy, err error
 		if p.settle, err = rules.Env.CompileSettle(c.Settle); err != nil {
 			return nil, fmt.Errorf("settle: %w", err)
 		}
-		rules.Guard(p.settle.Reads())
+		p.reads = append(p.reads, p.settle.Reads())
 		used = append(used, p.settle.Uses()...)
 	}
 	for i, o := range c.Overrides {

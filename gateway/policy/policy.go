@@ -29,7 +29,7 @@ type Pool interface {
 // policy is a compiled limit.
 type policy struct {
 	*config.Policy
-	order      int // in the configuration
+	order      int // rises through the configuration
 	parent     *policy
 	off        bool          // only its children are charged
 	shadow     bool          // only counts and reports
@@ -48,14 +48,15 @@ type policy struct {
 	cost      *expr.Program // nil: fixedCost
 	fixedCost int64
 	settle    *expr.Settle
+	reads     []expr.Reads // of all its expressions
 
 	overrides index
 	table     []*variant // a row for no override, then one for each override
 	columns   int        // 1, or if some number is a share of the parent's, one for each entry of the parent's table
 	variants  []*variant // those in table, each once
 
-	pools []Pool // behind its routes, if it is adaptive
-	cell  *telemetry.PolicyCell
+	pools []Pool                // behind its routes, if it is adaptive
+	cell  *telemetry.PolicyCell // set by Install
 }
 
 // variant is a policy with the numbers of one override, or of none. It has its own buckets, so a bucket never mixes numbers.

@@ -46,17 +46,19 @@ type Registry struct {
 
 // Set is the policies of one configuration. It is immutable once installed.
 type Set struct {
-	registry *Registry
-	conf     *config.Config
-	rules    *request.Rules
-	policies []*policy           // without those that are off
-	variants map[string]*variant // by identity
-	quotas   []*quota.Quota
-	routes   map[string]*Route // that some policy names
-	anyRoute *Route            // for all others
-	fixed    int64             // bytes that the limiters take when empty
-	redis    storeConfig
-	store    *strict.Store // nil: strict policies follow on_outage
+	registry  *Registry
+	conf      *config.Config
+	rules     *request.Rules
+	policies  []*policy           // without those that are off
+	byName    map[string]*policy  // with them
+	keyGroups map[string]int      // see policy.keyGroup
+	variants  map[string]*variant // by identity
+	quotas    []*quota.Quota
+	routes    map[string]*Route // that some policy names
+	anyRoute  *Route            // for all others
+	fixed     int64             // bytes that the limiters take when empty
+	redis     storeConfig
+	store     *strict.Store // nil: strict policies follow on_outage
 }
 
 // Route is the policies of one route.
@@ -109,12 +111,19 @@ func (g *Registry) Install(s *Set) (retire func()) {
 	now := mono.Now()
 	for _, p := range s.policies {
 		names = append(names, p.Name)
+		reused := p.cell != nil
+		if !reused {
+			p.cell = g.hub.Policy(p.Name, p.Mode)
+		}
 		for _, v := range p.variants {
 			if v.quota != nil {
 				v.limiter = v.quota.Limiter
 			}
 			if v.strict != nil {
 				stored = append(stored, v.strict)
+			}
+			if reused {
+				continue
 			}
 			spec := v.spec
 			if a := g.adaptive[v.identity]; a != nil {
@@ -246,11 +255,9 @@ func (g *Registry) stats(p *policy) telemetry.LimiterStats {
 
 // Excess returns by how many units a shared policy can be exceeded while all gateways are in touch, and the most this one has seen.
 func (s *Set) Excess(name string) (bound, seen float64, shared bool) {
-	for _, p := range s.policies {
-		if p.Name == name {
-			st := s.registry.stats(p)
-			return st.MayExceed, st.Seen, st.Shared
-		}
+	if p := s.byName[name]; p != nil && !p.off {
+		st := s.registry.stats(p)
+		return st.MayExceed, st.Seen, st.Shared
 	}
 	return 0, 0, false
 }

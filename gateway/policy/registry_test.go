@@ -7,7 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"weir/config"
 	"weir/gateway/quota"
+	"weir/gateway/request"
 	"weir/internal/mono"
 	"weir/limiter"
 	"weir/store"
@@ -136,4 +138,20 @@ func TestQuotaWithoutStoreIsReleasedAtOnce(t *testing.T) {
 	spend(g, 1, nil)
 	reload(t, g, oneRoute)
 	expect(t, "bytes in use", g.budget.Used(), 0)
+}
+
+func TestUnchangedPoliciesAreReused(t *testing.T) {
+	g := newRegistry(t, oneRoute+`policies: [{name: file, limit: 5, when: "request.headers['x-plan'] == 'free'"}]`)
+	old := g.current.Load()
+	c, err := old.conf.With([]config.Extra{{Name: "child", Text: []byte("{parent: file, limit: 40%}")}})
+	mustDo(t, err)
+	rules, err := request.NewRules(c, old.rules.Hasher, old.rules.Errors)
+	mustDo(t, err)
+	s, err := g.Compile(c, rules)
+	mustDo(t, err)
+	g.Install(s)()
+	uses := (&call{method: "GET", path: "/", fields: map[string]string{"x-plan": "free"}}).plan(g)
+	if len(uses) != 2 || uses[0].v.Limit != 2 || uses[1].p != old.byName["file"] || len(s.variants) != 2 {
+		t.Errorf("uses: %+v", uses)
+	}
 }

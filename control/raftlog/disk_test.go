@@ -11,6 +11,9 @@ import (
 
 func TestTwoDisksLost(t *testing.T) {
 	simulate(t, "abc", func(f *lab) {
+		f.must(f.at("a").Append(f.Context(), 2, make([]byte, chunkBytes))) // the snapshot needs two chunks
+		f.must(f.at("a").Append(f.Context(), 3, []byte("3")))
+		f.written = 3
 		time.Sleep(2 * time.Second)
 		f.compact("c")
 		f.kill("abc")

@@ -102,7 +102,7 @@ func (s *survey) obstacle() string {
 	case s.leader != "" && majority(s.voters, s.usable):
 		return ""
 	case s.group == "":
-		return explain("the first start needs all members", slices.Sorted(maps.Keys(s.peers)), func(name string) string {
+		return explain("no reachable gateway has the log, and a first start needs all members", slices.Sorted(maps.Keys(s.peers)), func(name string) string {
 			if slices.Contains(s.members, name) {
 				return s.dissent(name)
 			}

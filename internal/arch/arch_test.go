@@ -63,8 +63,8 @@ var floors = map[string][]string{
 	"admin": {"internal/...", "config", "control", "overlay", "telemetry", "golang.org/x"},
 
 	"fleet": {"internal/...", "limiter", "cluster", "config", "gateway", "gateway/load", "telemetry"},
-	"app":   {"internal/...", "admin", "config", "overlay", "fleet", "balancer", "gateway/...", "store", "strict", "telemetry", "tls", "golang.org/x"},
-	"cli":   {"internal/...", "admin", "app", "cluster", "config", "overlay", "gateway/explain", "gateway/policy", "gateway/pool", "github.com/spf13/cobra"},
+	"app":   {"internal/...", "admin", "config", "control/...", "overlay", "fleet", "balancer", "gateway/...", "store", "strict", "telemetry", "tls", "golang.org/x"},
+	"cli":   {"internal/...", "admin", "app", "cluster", "config", "control", "overlay", "gateway/explain", "gateway/policy", "gateway/pool", "github.com/spf13/cobra"},
 	"":      {"cli"},
 }
 

@@ -6,6 +6,7 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -117,13 +118,12 @@ func TestLongControlTwoWriters(t *testing.T) {
 	for _, node := range []int{second, third} {
 		var own []string
 		for i := range each {
-			own = append(own, fmt.Sprint(node, "-", i))
+			own = append(own, strconv.Itoa(len(names)+i))
 		}
 		names = append(names, own...)
 		writers.Go(func() {
 			for _, name := range own {
 				for f.put(node, name)/100 != 2 && time.Since(begin) < controlPatience { // a busy machine may cause an election
-					t.Logf("sending p-%s again", name)
 					time.Sleep(100 * time.Millisecond)
 				}
 			}
@@ -151,7 +151,33 @@ func TestLongControlTwoWriters(t *testing.T) {
 func TestLongControlPostgres(t *testing.T) {
 	t.Parallel()
 	server := servers.StartPostgres(t)
-	startControlFleet(t, nil, fmt.Sprintf("{postgres: %q}", server.DSN)).breakStore("postgres", server)
+	f := startControlFleet(t, nil, fmt.Sprintf("{postgres: %q}", server.DSN))
+
+	// A secret works at another gateway, but neither the database nor a copy or a backup has it in clear.
+	for _, w := range f.nodes {
+		w.rewrite(t, `x-counted"`, `x-counted", secret: true`)
+		w.ctl(t, "reload", 0)
+	}
+	f.nodes[0].api("PUT", "/api/v1/policies/vip", `{"limit": 1, "window": "1h", "scope": "local", "when": "counted == 'hunter2'"}`, 201)
+	f.agree()
+	w := f.nodes[1]
+	for _, want := range []int{200, 429} {
+		if resp, _ := fetch(t, "GET", w.url("/"), "", "x-counted: hunter2"); resp.StatusCode != want {
+			t.Errorf("a request with the secret got %d, want %d", resp.StatusCode, want)
+		}
+	}
+	_, backup := w.admin("GET", "/api/v1/control/backup", "")
+	rows := server.SQL("SELECT encode(data, 'escape') FROM weir_control")
+	f.unload(1)
+	w.stop()
+	for where, text := range map[string]string{"database": rows, "backup": backup, "copy": readPage(t, w.dir+"/data/control.db")} {
+		if strings.Contains(text, "hunter2") || !strings.Contains(text, "sealed:1:") {
+			t.Errorf("the secret is not sealed in the %s", where)
+		}
+	}
+	f.start(1)
+
+	f.breakStore("postgres", server)
 }
 
 func TestLongControlEtcd(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -21,12 +22,20 @@ type controlFleet struct {
 
 const raftMembers = "{members: [node-0, node-1, node-2]}"
 
+// spareRoutes take the numbered policies, because at most 32 policies may apply to one request.
+const spareRoutes = 40
+
 // controlPatience bounds every wait on a busy machine. `make bench-control` also checks the promised times.
 const controlPatience = 40 * time.Second
 
 func startControlFleet(t *testing.T, nw *network, control string) *controlFleet {
 	t.Helper()
 	config := strings.Replace(fleetConfig, `data_dir: ""`, "data_dir: data", 1) + "control: " + control + "\n"
+	routes := "routes: ["
+	for i := range spareRoutes {
+		routes += fmt.Sprintf("{name: r%d, match: {path: /r%[1]d}, respond: {body: ok}}, ", i)
+	}
+	config = strings.Replace(config, "routes: [", routes, 1)
 	f := &controlFleet{fleet: startFleetOf(t, nw, config, weirBin, weirBin, weirBin), t: t}
 	for i := range f.nodes {
 		f.load(i)
@@ -123,10 +132,14 @@ func (f *controlFleet) await(health string, nodes ...int) {
 
 // put sends the policy p-NAME to a gateway, and returns the status or 0. The policy allows each x-user one request.
 func (f *controlFleet) put(i int, name string) int {
+	route := "all"
+	if n, err := strconv.Atoi(name); err == nil {
+		route = fmt.Sprint("r", n%spareRoutes)
+	}
 	client := *f.nodes[i].client()
 	client.Timeout = controlPatience
 	resp, _, err := tryFetch(&client, "PUT", f.nodes[i].adminURL("/api/v1/policies/p-"+name),
-		`{"dimensions": ["user"], "limit": 1, "window": "1h", "scope": "local"}`, "Content-Type: application/json")
+		`{"dimensions": ["user"], "limit": 1, "window": "1h", "scope": "local", "routes": ["`+route+`"]}`, "Content-Type: application/json")
 	if err != nil {
 		return 0
 	}

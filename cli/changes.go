@@ -76,6 +76,11 @@ func printChanges(out io.Writer, rows []change) error {
 		if c.ID != 0 {
 			id = fmt.Sprint(c.ID)
 		}
+		if c.Detail == "" && len(c.Diff) > 0 {
+			if c.Detail = c.Diff[0].Path; len(c.Diff) > 1 {
+				c.Detail += fmt.Sprintf(" and %d more", len(c.Diff)-1)
+			}
+		}
 		if c.Result == "failed" {
 			c.Action += " (failed)"
 		}

@@ -53,6 +53,19 @@ func TestRoles(t *testing.T) {
 		{"POST /api/v1/config/reload", "", "", 401, 403},
 		{"POST /api/v1/pools/api/endpoints/a:1/drain", "", "", 401, 403},
 		{"POST /api/v1/pools/api/endpoints/a:1/ready", "", "", 401, 403},
+		{"GET /whoami", "", "", 401, 200},
+		{"GET /api/v1/whoami", "", "", 401, 200},
+		{"GET /api/v1/config/sources", "", "", 401, 200},
+		{"GET /api/v1/changes", "", "", 401, 200},
+		{"GET /api/v1/changes/1", "", "", 401, 200},
+		{"GET /api/v1/switches", "", "", 401, 200},
+		{"GET /api/v1/switches/plan", "", "", 401, 200},
+		{"POST /api/v1/changes", "{}", asJSON, 401, 403},
+		{"POST /api/v1/changes/1/restore", "{}", asJSON, 401, 403},
+		{"POST /api/v1/changes/1/revert", "{}", asJSON, 401, 403},
+		{"POST /api/v1/switches", "{}", asJSON, 401, 403},
+		{"PUT /api/v1/switches/plan", "{}", asJSON, 401, 403},
+		{"DELETE /api/v1/switches/plan", "{}", asJSON, 401, 403},
 	}
 	covered := make(map[string]bool)
 	for _, c := range calls {
@@ -76,7 +89,7 @@ func TestRoles(t *testing.T) {
 		covered[method+" "+path] = true
 	}
 	for pattern, all := range closed().paths() {
-		path := strings.NewReplacer("{$}", "", "{pool}", "api", "{address}", "a:1", "{name}", "plan", "{key}", "user:1").Replace(pattern)
+		path := strings.NewReplacer("{$}", "", "{pool}", "api", "{address}", "a:1", "{name}", "plan", "{id}", "1", "{key}", "user:1").Replace(pattern)
 		for method := range all {
 			if !covered[method+" "+path] {
 				t.Errorf("%s %s is not in the table", method, path)

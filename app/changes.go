@@ -26,9 +26,7 @@ func (a *app) change(w *admin.Write, action, detail string, edit func(*overlay.D
 		if plan, err = a.layer.Load().Follow(state, nil).Plan(edit); err != nil || tried || len(plan.Values) == 0 {
 			return err
 		}
-		a.loading.Lock()
-		defer a.loading.Unlock()
-		err = a.trial(nil)(plan.Next.Conf)
+		err = a.tryPlan(plan)
 		tried = err == nil
 		return err
 	}
@@ -53,6 +51,20 @@ func (a *app) change(w *admin.Write, action, detail string, edit func(*overlay.D
 	}
 	w.SetRevision(cmp.Or(plan.ID, plan.Next.State.Revision))
 	return plan, nil
+}
+
+// tryPlan reports whether this gateway can run a plan. It leaves out the untouched policies unless memory may be short.
+func (a *app) tryPlan(plan *overlay.Plan) error {
+	a.loading.Lock()
+	defer a.loading.Unlock()
+	p, err := a.prepare(plan.Touched())
+	if err != nil {
+		return err
+	}
+	if p.discard(); p.Policies.FitsBeside(a.gw.Snapshot().Policies) {
+		return nil
+	}
+	return a.trial(nil)(plan.Next.Conf)
 }
 
 // keepSecret writes the node's secret before the first value that needs it.

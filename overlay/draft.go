@@ -106,6 +106,38 @@ func (d *Draft) plan() (p *Plan, err error) {
 	return p, nil
 }
 
+// Touched returns the planned configuration with only the changed policies, their descendants, and the ancestors of both.
+func (p *Plan) Touched() *config.Config {
+	all, names := p.Next.Conf.Policies, map[string]bool{}
+	for key := range p.Values {
+		if kind, name := split(key); kind == Policy {
+			names[name] = true
+		}
+	}
+	for _, down := range []bool{true, false} {
+		for before := 0; before < len(names); {
+			before = len(names)
+			for i := range all {
+				switch q := &all[i]; {
+				case q.Parent == "":
+				case down && names[q.Parent]:
+					names[q.Name] = true
+				case !down && names[q.Name]:
+					names[q.Parent] = true
+				}
+			}
+		}
+	}
+	conf := *p.Next.Conf
+	conf.Policies = nil
+	for i := range all {
+		if names[all[i].Name] {
+			conf.Policies = append(conf.Policies, all[i])
+		}
+	}
+	return &conf
+}
+
 // value returns a valid text as the store keeps it.
 func (d *Draft) value(key string) (string, error) {
 	text := d.texts[key]

@@ -108,3 +108,12 @@ func TestDiffFiles(t *testing.T) {
 	conf := file(t, "node: {zone: z}\n"+`policies: [{name: p, limit: 2, burst: 5, when: "key == 'b'"}, {name: new, limit: 1}]`)
 	equal(t, DiffFiles(old, conf), "[{policies.new <nil> added} {policies.gone present <nil>} {node.zone  z} {policies.p.limit 1 2} {policies.p.when [redacted] [redacted]}]")
 }
+
+func TestTouchedLeavesOutSiblings(t *testing.T) {
+	a := start(t, "policies: [{name: top, limit: 9}, {name: sibling, parent: top}]")
+	a.do(put("p", "parent: top"))
+	a.do(put("child", "parent: p"))
+	p := a.do(put("p", "{parent: top, limit: 2}"))
+	a.Conf = p.Touched()
+	a.has("top=9 p=2 child=100%")
+}

@@ -62,7 +62,7 @@ func (g *Registry) Compile(c *config.Config, rules *request.Rules) (s *Set, err 
 			return nil, fmt.Errorf("policy %s: %w", p.Name, err)
 		}
 	}
-	if s.fixed = int64(len(s.variants)) * limiter.FixedBytes(s.bucketBytes()); s.fixed > int64(c.Node.LimiterMemory)/2 {
+	if s.fixed = int64(len(s.variants)) * limiter.FixedBytes(s.bucketBytes()); s.fixed > s.maxFixed() {
 		return nil, fmt.Errorf("%d policies and overrides take %d MiB when empty, more than half of node.limiter_memory: raise it to %d MiB, or use fewer",
 			len(s.variants), s.fixed>>20, 2*s.fixed>>20+1)
 	}
@@ -90,6 +90,11 @@ func (g *Registry) Compile(c *config.Config, rules *request.Rules) (s *Set, err 
 	}
 	return s, nil
 }
+
+func (s *Set) maxFixed() int64 { return int64(s.conf.Node.LimiterMemory) / 2 }
+
+// FitsBeside reports whether there is memory for the policies of both sets.
+func (s *Set) FitsBeside(other *Set) bool { return s.fixed+other.fixed <= s.maxFixed() }
 
 // reuse takes over an unchanged policy of old whose order is above after, or returns nil. That keeps one change among many policies
 // cheap. Quotas and adaptive policies are always compiled again, because Install and ForRoute write to them.

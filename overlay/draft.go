@@ -26,6 +26,7 @@ type Draft struct {
 	texts  texts
 	files  map[string]string // what faults call a text, by its label
 	secret map[string]bool   // keys that must be sealed whatever the file says
+	faults config.Faults     // of the files that were left out
 }
 
 // Plan is a validated commit.
@@ -54,7 +55,7 @@ type Item struct {
 
 // Plan validates what edit drafts against l. It changes nothing.
 func (l *Layer) Plan(edit func(*Draft) error) (*Plan, error) {
-	d := &Draft{l, texts{}, map[string]string{}, map[string]bool{}}
+	d := &Draft{l, texts{}, map[string]string{}, map[string]bool{}, nil}
 	if err := edit(d); err != nil {
 		return nil, err
 	}
@@ -64,6 +65,9 @@ func (l *Layer) Plan(edit func(*Draft) error) (*Plan, error) {
 		if file := d.files[f.File]; file != "" {
 			faults[i].File = file
 		}
+	}
+	if d.faults != nil {
+		return nil, append(d.faults, faults...)
 	}
 	return p, err
 }

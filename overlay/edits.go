@@ -3,6 +3,7 @@ package overlay
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -133,7 +134,7 @@ func (d *Draft) Apply(b *Batch, find Endpoints) (err error) {
 	for _, name := range b.DeletePolicies {
 		err = cmp.Or(err, d.Delete(Policy, name))
 	}
-	if err = cmp.Or(err, d.putFiles(b.Policies)); b.Prune {
+	if d.putFiles(b.Policies); b.Prune {
 		d.Prune(Policy)
 	}
 	for _, name := range slices.Sorted(maps.Keys(b.Switches)) {
@@ -152,20 +153,26 @@ func (d *Draft) Apply(b *Batch, find Endpoints) (err error) {
 	return err
 }
 
-func (d *Draft) putFiles(files []File) error {
+// putFiles goes on after a fault, so that one answer has the faults of all files.
+func (d *Draft) putFiles(files []File) {
 	for i, f := range files {
 		file, text := cmp.Or(f.File, fmt.Sprintf("policies[%d]", i)), []byte(f.Text)
 		name := config.ExtraName(text)
 		key := Policy.key(name)
-		if _, twice := d.texts[key]; twice && name != "" {
-			return config.Faults{{File: file, Message: fmt.Sprintf("the policy %s is also in %s: keep one", name, cmp.Or(d.files[label(key)], "delete_policies"))}}
-		}
-		if err := d.Put(Policy, name, text); err != nil {
-			return fmt.Errorf("%s: %w", file, err)
-		}
-		if d.files[label(key)] = file; name == "" {
-			d.files["body"] = file
+		if _, twice := d.texts[key]; twice {
+			d.faults = append(d.faults, config.Fault{File: file,
+				Message: fmt.Sprintf("the policy %s is also in %s: keep one", name, cmp.Or(d.files[label(key)], "delete_policies"))})
+		} else if name == "" {
+			_, err := d.l.Conf.With([]config.Extra{{Text: text}})
+			faults, _ := errors.AsType[config.Faults](err)
+			for _, f := range faults {
+				f.File = file
+				d.faults = append(d.faults, f)
+			}
+		} else if err := d.Put(Policy, name, text); err != nil {
+			d.faults = append(d.faults, config.Fault{File: file, Message: err.Error()})
+		} else {
+			d.files[label(key)] = file
 		}
 	}
-	return nil
 }

@@ -22,7 +22,9 @@ func TestBatch(t *testing.T) {
 	a.do(put("old", "limit: 1"))
 	child, parent := File{"c.yaml", "{name: c, parent: p}"}, File{"p.yaml", "{name: p, limit: 2}"}
 	a.refuses(apply(Batch{Policies: []File{child}}), "c.yaml:1:19: parent")
-	a.refuses(apply(Batch{Policies: []File{{"x.yaml", "limit: 1"}}}), "x.yaml:1:1")
+	for _, want := range []string{"x.yaml:1:", "y.yaml:1:", "z.yaml:1:", "c.yaml:1:"} {
+		a.refuses(apply(Batch{Policies: []File{{"x.yaml", "limit: 1"}, {"y.yaml", "["}, {"z.yaml", "{name: '', limit: 1}"}, child}}), want)
+	}
 	a.refuses(apply(Batch{Policies: []File{parent, parent}}), "also in p.yaml")
 	p := a.do(apply(Batch{Policies: []File{child, parent}, Prune: true, Backpressure: []byte(`{"load_threshold":0.5}`),
 		Switches: map[string]json.RawMessage{"s": []byte(`{"state":"off"}`)}}))

@@ -34,6 +34,11 @@ func (l *Layer) describe(c *control.Commit) Change {
 			out.Diff = append(out.Diff, l.diff(ch.Key, ch.Old, ch.New)...)
 		}
 	}
+	if n := len(c.Changes); out.Detail == "" && n > 0 {
+		if out.Detail = label(c.Changes[0].Key); n > 1 {
+			out.Detail += fmt.Sprintf(" and %d more", n-1)
+		}
+	}
 	return out
 }
 

@@ -64,7 +64,7 @@ var floors = map[string][]string{
 
 	"fleet": {"internal/...", "limiter", "cluster", "config", "gateway", "gateway/load", "telemetry"},
 	"app":   {"internal/...", "admin", "config", "control/...", "overlay", "fleet", "balancer", "gateway/...", "store", "strict", "telemetry", "tls", "golang.org/x"},
-	"cli":   {"internal/...", "admin", "app", "cluster", "config", "control", "overlay", "gateway/explain", "gateway/policy", "gateway/pool", "control", "store", "tls", "github.com/spf13/cobra"},
+	"cli":   {"internal/...", "admin", "app", "cluster", "config", "control", "overlay", "gateway/explain", "gateway/policy", "gateway/pool", "store", "tls", "github.com/spf13/cobra"},
 	"":      {"cli"},
 }
 

@@ -113,7 +113,8 @@ func TestLongControlTwoWriters(t *testing.T) {
 		each = 500
 	}
 	_, second, third := f.roles()
-	begin := time.Now()
+	cpu := func() time.Duration { return f.nodes[0].cpu() + f.nodes[1].cpu() + f.nodes[2].cpu() }
+	begin, used := time.Now(), cpu()
 	var writers sync.WaitGroup
 	for _, node := range []int{second, third} {
 		var own []string
@@ -123,7 +124,7 @@ func TestLongControlTwoWriters(t *testing.T) {
 		names = append(names, own...)
 		writers.Go(func() {
 			for _, name := range own {
-				for f.put(node, name)/100 != 2 && time.Since(begin) < controlPatience { // a busy machine may cause an election
+				for f.put(node, name)/100 != 2 && time.Since(begin) < 3*controlPatience { // a busy machine may cause an election
 					time.Sleep(100 * time.Millisecond)
 				}
 			}
@@ -132,6 +133,7 @@ func TestLongControlTwoWriters(t *testing.T) {
 	writers.Wait()
 	f.agree()
 	f.took(fmt.Sprintf("raft: %d policies from two writers, one commit each, until all agree", 2*each), time.Since(begin), 10*time.Second)
+	f.took("raft: CPU time of the three gateways meanwhile, requests included", cpu()-used, 0)
 	f.has(names...)
 
 	// Each policy is exactly one commit, and all gateways have the same history.

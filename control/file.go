@@ -10,22 +10,33 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"weir/store"
 )
 
+// diskPatience is how long a change waits for a disk that does not answer.
+const diskPatience = 2 * time.Second
+
 // File is the Log of a single gateway, and every gateway's copy of a shared log. The file is created by the first record.
-// If it cannot be opened, the records live in memory only, and Err says why.
+// If it cannot be opened, or the disk hangs, the records live in memory and Err says why.
 type File struct {
 	path string
 	err  atomic.Pointer[error]
 
-	mu      sync.Mutex
-	disk    *store.Log // nil until the file is open
+	mu      sync.Mutex // never held for longer than diskPatience
 	records []Record
 	grown   chan struct{} // closed by the next record
-	closed  bool
+	behind  bool          // records has some that the disk lacks
+
+	io     sync.Mutex // held while the disk is used
+	disk   *store.Log // nil until the file is open
+	saved  Record     // the last one on disk
+	closed atomic.Bool
 }
+
+// openError marks a failure to open the file, as opposed to a failed write.
+type openError struct{ error }
 
 // OpenFile reads the file at path, if there is one. An empty path keeps nothing on disk.
 func OpenFile(path string) *File {
@@ -33,8 +44,10 @@ func OpenFile(path string) *File {
 	if path == "" {
 		f.setErr(errors.New("node.data_dir is empty"))
 	} else if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
-		f.setErr(f.openLocked())
+		f.records, err = f.openLocked()
+		f.setErr(err)
 	}
+	f.behind = f.Err() != nil
 	return f
 }
 
@@ -48,39 +61,46 @@ func (f *File) Err() error {
 
 func (f *File) setErr(err error) { f.err.Store(&err) }
 
-func (f *File) openLocked() error {
+func (f *File) openLocked() ([]Record, error) {
 	disk, err := store.OpenLog(f.path, "changes made through the API are then lost, unless a shared store or a backup has them")
 	if err != nil {
-		return err
+		return nil, err
 	}
 	records, err := disk.Read(0, math.MaxInt)
 	if err != nil {
-		return errors.Join(err, disk.Close())
+		return nil, errors.Join(err, disk.Close())
 	}
-	f.disk, f.records = disk, records
-	return nil
+	f.disk, f.saved = disk, last(records)
+	return records, nil
 }
 
 // Append implements Log.
 func (f *File) Append(_ context.Context, n uint64, data []byte) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.closed {
+	if f.closed.Load() {
 		return fmt.Errorf("%w: the gateway is stopping", ErrAway)
-	}
-	if f.disk == nil && f.Err() == nil {
-		f.setErr(f.openLocked())
 	}
 	if n != last(f.records).N+1 {
 		return ErrBehind
 	}
-	r := Record{N: n, Data: data}
-	if f.disk != nil {
-		if err := f.disk.Write(0, 0, r); err != nil {
-			return fmt.Errorf("%w: %w", ErrAway, err)
+	records := append(f.records, Record{N: n, Data: data})
+	if !f.behind {
+		done := make(chan error, 1)
+		go func() { done <- f.write(records) }() // Close waits for it through io
+		var err error
+		select {
+		case err = <-done:
+			if err != nil && !errors.As(err, new(openError)) {
+				return fmt.Errorf("%w: %w", ErrAway, err)
+			}
+		case <-time.After(diskPatience):
+			err = fmt.Errorf("%s: the disk has not answered for %v", f.path, diskPatience)
 		}
+		f.behind = err != nil
+		f.setErr(err)
 	}
-	f.records = append(f.records, r)
+	f.records = records
 	close(f.grown)
 	f.grown = make(chan struct{})
 	return nil
@@ -107,42 +127,63 @@ func (f *File) Wait(ctx context.Context, after uint64) {
 	}
 }
 
-// Trim implements Log.
+// Trim implements Log. The records leave the disk with the next write.
 func (f *File) Trim(_ context.Context, below uint64) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.records = slices.Clone(since(f.records, below))
-	if f.disk == nil {
-		return nil
-	}
-	return f.disk.Write(0, below)
+	return nil
 }
 
-// mirror makes the file hold exactly these records, in one transaction.
-func (f *File) mirror(records []Record) (err error) {
+// mirror makes the file a copy of a shared log's records.
+func (f *File) mirror(records []Record) {
+	if f.path != "" && len(records) > 0 {
+		f.setErr(f.write(records))
+	}
+}
+
+// flush writes the records that Append kept in memory only.
+func (f *File) flush() {
+	f.mu.Lock()
+	records, behind := f.records, f.behind
+	f.mu.Unlock()
+	if !behind || f.path == "" || len(records) == 0 {
+		return
+	}
+	err := f.write(records)
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.path == "" || f.closed || len(records) == 0 {
-		return nil
+	if err == nil && last(f.records).N == last(records).N {
+		f.behind = false
+		f.setErr(nil)
 	}
-	defer func() { f.setErr(err) }()
+}
+
+// write makes the file hold exactly these records, in one transaction.
+func (f *File) write(records []Record) error {
+	f.io.Lock()
+	defer f.io.Unlock()
+	if f.closed.Load() {
+		return fs.ErrClosed
+	}
 	if f.disk == nil {
-		if err := f.openLocked(); err != nil {
-			return err
+		if _, err := f.openLocked(); err != nil {
+			return openError{err}
 		}
-		if len(f.records) > 0 && !holds(records, last(f.records)) { // perhaps the only copy of another gateway's changes
-			err = errors.Join(fmt.Errorf("%s has changes that this gateway has not read: restart it, or move the file away", f.path), f.disk.Close())
-			f.disk, f.records = nil, nil
-			return err
+		if f.saved.N > 0 && !holds(records, f.saved) { // perhaps the only copy of another gateway's changes
+			err := errors.Join(fmt.Errorf("%s has changes that this gateway has not read: restart it, or move the file away", f.path), f.disk.Close())
+			f.disk = nil
+			return openError{err}
 		}
 	}
-	if end := last(f.records); !holds(records, end) {
+	var err error
+	if !holds(records, f.saved) {
 		err = f.disk.Write(0, math.MaxUint64, records...)
-	} else if more := since(records, end.N+1); len(more) > 0 {
+	} else if more := since(records, f.saved.N+1); len(more) > 0 {
 		err = f.disk.Write(0, records[0].N, more...)
 	}
 	if err == nil {
-		f.records = records
+		f.saved = last(records)
 	}
 	return err
 }
@@ -160,15 +201,15 @@ func (f *File) load() *State {
 		return state
 	}
 	f.setErr(errors.Join(fmt.Errorf("read %s: %w", f.path, err), f.disk.Close()))
-	f.disk, f.records = nil, nil
+	f.disk, f.records, f.behind = nil, nil, true
 	return emptyState()
 }
 
 // Close implements Log.
 func (f *File) Close() error {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.closed = true; f.disk == nil {
+	f.io.Lock()
+	defer f.io.Unlock()
+	if f.closed.Store(true); f.disk == nil {
 		return nil
 	}
 	return f.disk.Close()

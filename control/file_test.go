@@ -14,10 +14,11 @@ func TestFileIsMadeByTheFirstChange(t *testing.T) {
 	wantErr(t, err, os.ErrNotExist)
 	set(t, s, "a", "b", "c", "d", "e", "f")
 	wantErr(t, s.trim(t.Context()), nil)
+	set(t, s, "g")
 	wantErr(t, s.Close(), nil)
 	s = open(nil, path)
 	defer s.Close()
-	wantKeys(t, s, nil, "abcdef")
+	wantKeys(t, s, nil, "abcdefg")
 	if first := s.file.records[0].N; first != 3 {
 		t.Errorf("the trimmed file starts at record %d", first)
 	}
@@ -72,4 +73,19 @@ func TestStoredFile(t *testing.T) {
 	defer s.Close()
 	set(t, s, "h")
 	wantKeys(t, s, nil, "abcdefgh")
+}
+
+func TestFileCatchesUpWhenTheDiskReturns(t *testing.T) {
+	dir := t.TempDir() + "/data"
+	wantErr(t, os.WriteFile(dir, nil, 0o600), nil)
+	s := open(nil, dir+"/control.db")
+	set(t, s, "a")
+	wantErr(t, os.Remove(dir), nil)
+	s.file.flush()
+	wantErr(t, s.file.Err(), nil)
+	set(t, s, "b")
+	wantErr(t, s.Close(), nil)
+	s = open(nil, dir+"/control.db")
+	defer s.Close()
+	wantKeys(t, s, nil, "ab")
 }

@@ -102,15 +102,14 @@ func (s *Store) Status() Status {
 	return status
 }
 
-// save keeps the copy of a shared log up to date, and warns when the file is not written.
+// save keeps control.db up to date, and warns when it is not written.
 func (s *Store) save() {
 	warned := false
 	for {
 		stopping := s.life.Err() != nil
 		state := s.State()
-		var retry <-chan time.Time
-		if s.options.Shared != nil && s.file.mirror(state.records) != nil {
-			retry = time.After(5 * pollEvery)
+		if s.options.Shared != nil {
+			s.file.mirror(state.records)
 		}
 		err := s.file.Err()
 		failing := err != nil && (s.options.Path != "" || state.Revision > 0)
@@ -121,8 +120,13 @@ func (s *Store) save() {
 		default:
 			s.options.Log.Warn("control.db is not written: changes made through the API are lost at a restart", "error", err)
 		}
+		s.file.flush() // after the warning, because a disk may hang
 		if warned = failing; stopping {
 			return
+		}
+		var retry <-chan time.Time
+		if failing {
+			retry = time.After(5 * pollEvery)
 		}
 		select {
 		case <-state.replaced:

@@ -135,7 +135,7 @@ func TestQuotaFrozenDisk(t *testing.T) {
 	w.hearsSignals()
 	quota("slow", 6*time.Second)
 	quota("quick", time.Second)
-	if status, body := admin("POST", "/api/v1/policies", `{"name":"other","limit":1000,"window":"1s","routes":["q"]}`, time.Second); status != 201 {
+	if status, body := admin("POST", "/api/v1/policies", `{"name":"other","limit":1000,"window":"1s","routes":["q"]}`, 3*time.Second); status != 201 || !strings.Contains(body, `"durable": false`) {
 		t.Errorf("a policy that is no quota: %d %s", status, body)
 	}
 	ask(978)

@@ -15,6 +15,10 @@ const (
 	changeTimeout = 20 * time.Second       // to win a number against other writers
 	writeTimeout  = 8 * time.Second        // to learn the outcome of a write
 	awayTimeout   = 500 * time.Millisecond // for a store that is known to be away
+
+	// A writer that lost its number pauses, because two busy writers would otherwise do most of their work twice.
+	yieldFor  = 40 * time.Millisecond
+	maxYields = 3
 )
 
 // An Edit returns new values by key; an empty value deletes its key. Keys and values are UTF-8.
@@ -34,7 +38,7 @@ func (s *Store) Change(ctx context.Context, c Commit, edit Edit) (*Commit, error
 		return nil, err
 	}
 	defer s.unlock()
-	for {
+	for lost := 0; ; lost++ {
 		if err := s.failFast(ctx); err != nil {
 			return nil, err
 		}
@@ -55,6 +59,9 @@ func (s *Store) Change(ctx context.Context, c Commit, edit Edit) (*Commit, error
 			next.Log, next.Floor = rand.Text(), 1
 		}
 		if err = s.write(ctx, state, next); errors.Is(err, ErrBehind) {
+			if lost < maxYields {
+				sleep(ctx, yieldFor)
+			}
 			continue
 		} else if err != nil {
 			return nil, err

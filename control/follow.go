@@ -26,7 +26,7 @@ func (s *Store) follow() {
 		ctx, cancel := context.WithTimeout(s.life, pollEvery)
 		s.log.Wait(ctx, last(state.records).N)
 		cancel()
-		sleep(s.life, 5*time.Millisecond) // batches a burst of changes, and paces a Wait that fails at once
+		sleep(s.life, 20*time.Millisecond) // batches a burst of changes, and paces a Wait that fails at once
 	}
 }
 

@@ -124,6 +124,7 @@ func (s *Store) save() {
 		if warned = failing; stopping {
 			return
 		}
+		sleep(s.life, 50*time.Millisecond) // a burst of changes shares one write
 		var retry <-chan time.Time
 		if failing {
 			retry = time.After(5 * pollEvery)

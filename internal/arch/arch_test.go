@@ -60,10 +60,14 @@ var floors = map[string][]string{
 
 	"overlay": {"config", "control", "control/seal", "store"},
 
+	"usage":          {"internal/..."},
+	"usage/journal":  {"internal/..."},
+	"usage/recorder": {"internal/...", "telemetry", "usage", "usage/journal"},
+
 	"admin": {"internal/...", "config", "control", "overlay", "telemetry", "golang.org/x"},
 
 	"fleet": {"internal/...", "limiter", "cluster", "config", "gateway", "gateway/load", "telemetry"},
-	"app":   {"internal/...", "admin", "config", "control/...", "overlay", "fleet", "balancer", "gateway/...", "store", "strict", "telemetry", "tls", "golang.org/x"},
+	"app":   {"internal/...", "admin", "config", "control/...", "overlay", "fleet", "balancer", "gateway/...", "store", "strict", "telemetry", "tls", "usage/...", "golang.org/x"},
 	"cli":   {"internal/...", "admin", "app", "cluster", "config", "control", "overlay", "gateway/explain", "gateway/policy", "gateway/pool", "store", "tls", "github.com/spf13/cobra"},
 	"":      {"cli"},
 }
@@ -80,7 +84,7 @@ var stages = [][]string{
 
 func init() {
 	below := []string{"internal/...", "limiter", "shaping", "balancer", "gateway/body", "gateway/cache", "gateway/compress", "gateway/route",
-		"config", "jwt", "store", "strict", "tls", "telemetry", "golang.org/x"}
+		"config", "jwt", "store", "strict", "tls", "telemetry", "usage", "golang.org/x"}
 	for _, floor := range stages {
 		for _, name := range floor {
 			floors[name] = below

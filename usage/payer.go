@@ -1,0 +1,57 @@
+package usage
+
+import (
+	"iter"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// Payer is the names and values of the dimensions that say who pays: "name=value" pairs, sorted by name and separated by tabs.
+// Empty values are left out. A Meter's payers are valid UTF-8, and their values have no control characters.
+type Payer string
+
+// Overflow is the value of each dimension for requests whose payer found no room in the Meter.
+const Overflow = "weir:overflow"
+
+// NewPayer returns the payer with these dimensions. The values must be in their stored form.
+func NewPayer(dimensions map[string]string) Payer {
+	var pairs []string
+	for _, name := range slices.Sorted(maps.Keys(dimensions)) {
+		if value := dimensions[name]; value != "" {
+			pairs = append(pairs, name+"="+value)
+		}
+	}
+	return Payer(strings.Join(pairs, "\t"))
+}
+
+// All yields the names and values, sorted by name.
+func (p Payer) All() iter.Seq2[string, string] {
+	return func(yield func(string, string) bool) {
+		for pair := range strings.SplitSeq(string(p), "\t") {
+			if name, value, ok := strings.Cut(pair, "="); ok && !yield(name, value) {
+				return
+			}
+		}
+	}
+}
+
+// Get returns the value of a dimension, or "".
+func (p Payer) Get(dimension string) string {
+	for name, value := range p.All() {
+		if name == dimension {
+			return value
+		}
+	}
+	return ""
+}
+
+// Only returns the payer without the dimensions that by does not name. ByPayer names them all.
+func (p Payer) Only(by []string) Payer {
+	if slices.Contains(by, ByPayer) {
+		return p
+	}
+	kept := maps.Collect(p.All())
+	maps.DeleteFunc(kept, func(name, _ string) bool { return !slices.Contains(by, name) })
+	return NewPayer(kept)
+}

@@ -64,7 +64,7 @@ func (c controller) AcceptStore(w *admin.Write) (any, error) {
 // needsDecision returns nil if the store contradicts this gateway or a peer.
 func (a *app) needsDecision(ctx context.Context, peers []ControlGateway) error {
 	switch _, err := a.store.Sync(ctx); {
-	case errors.Is(err, control.ErrRewound), err == nil && slices.ContainsFunc(peers, rewound):
+	case errors.Is(err, control.ErrRewound), errors.Is(err, control.ErrRestoring), err == nil && slices.ContainsFunc(peers, rewound):
 		return nil
 	case err != nil:
 		return err

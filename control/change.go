@@ -42,7 +42,7 @@ func (s *Store) Change(ctx context.Context, c Commit, edit Edit) (*Commit, error
 		if err := s.failFast(ctx); err != nil {
 			return nil, err
 		}
-		state, err := s.Sync(ctx)
+		state, err := s.sync(ctx, true)
 		if err != nil {
 			return nil, err
 		}

@@ -41,9 +41,12 @@ func sleep(ctx context.Context, d time.Duration) bool {
 }
 
 // Sync returns a state with every change that was committed before the call. Its errors wrap ErrAway or ErrRewound.
-func (s *Store) Sync(ctx context.Context) (*State, error) {
+func (s *Store) Sync(ctx context.Context) (*State, error) { return s.sync(ctx, false) }
+
+// sync also compares the log with the peers: at first, after a failure, while it is empty, and before a write that follows a pause.
+func (s *Store) sync(ctx context.Context, toWrite bool) (*State, error) {
 	s.mu.Lock()
-	witnessed := s.witnessed
+	witnessed := s.trouble == nil && !s.witnessed.IsZero() && (!toWrite || time.Since(s.witnessed) < pollEvery)
 	s.mu.Unlock()
 	state, err := s.catchUp(ctx)
 	if err == nil && (!witnessed || state.Revision == 0) && s.options.Peers != nil {
@@ -54,6 +57,11 @@ func (s *Store) Sync(ctx context.Context) (*State, error) {
 			if err == nil && p.ahead(state.Position) {
 				err = fmt.Errorf("%w: it is at revision %d, and the gateway %s knows revision %d", ErrRewound, state.Revision, name, p.Revision)
 			}
+		}
+		if err == nil {
+			s.mu.Lock()
+			s.witnessed = time.Now()
+			s.mu.Unlock()
 		}
 	}
 	if ctx.Err() == nil { // a caller that gave up says nothing about the store
@@ -75,7 +83,7 @@ func (s *Store) peers(ctx context.Context) map[string]Position {
 func (s *Store) report(err error) {
 	s.mu.Lock()
 	changed := (err == nil) != (s.trouble == nil) || errors.Is(err, ErrRewound) != errors.Is(s.trouble, ErrRewound)
-	if s.trouble, s.witnessed = err, err == nil; changed {
+	if s.trouble = err; changed {
 		s.since = time.Now()
 	}
 	s.mu.Unlock()
@@ -122,36 +130,37 @@ func (s *Store) catchUp(ctx context.Context) (*State, error) {
 		}
 		head, err := decode(last(page.Records))
 		if err == nil {
-			err = was.yieldsTo(head.header)
+			err = s.mayReplace(was, head.header)
 		}
 		var state *State
 		if err == nil {
 			state, err = s.readAll(ctx, head.Floor)
 		}
 		if err == nil {
-			err = was.yieldsTo(state.header) // the log may have changed again
+			err = s.mayReplace(was, state.header) // the log may have changed again
 		}
 		if err != nil {
 			return nil, err
 		}
+		s.keepDiscarded(was, state)
 		if s.replace(was, state) {
-			s.keepDiscarded(was, state)
 			return state, nil
 		}
 	}
 }
 
-// yieldsTo returns nil if a log that does not continue s may replace it.
-func (s *State) yieldsTo(h header) error {
+// mayReplace returns nil if a log that does not continue was may replace it.
+func (s *Store) mayReplace(was *State, h header) error {
 	switch {
-	case s.Revision == 0, h.Epoch > s.Epoch:
+	case was.Revision == 0, h.Epoch > was.Epoch:
 		return nil
-	case h.Log != s.Log:
-		return fmt.Errorf("%w: it holds another log, at revision %d, and this gateway knows revision %d", ErrRewound, h.Revision, s.Revision)
-	case h.Floor > last(s.records).N: // trimmed while this gateway was away
+	case h.Log != was.Log:
+		return fmt.Errorf("%w: it holds another log, at revision %d, and this gateway knows revision %d", ErrRewound, h.Revision, was.Revision)
+	case h.Floor > last(was.records).N && s.contradicted.Load() != was: // trimmed while this gateway was away
 		return nil
 	}
-	return fmt.Errorf("%w: it is at revision %d, which does not follow this gateway's revision %d", ErrRewound, h.Revision, s.Revision)
+	s.contradicted.Store(was)
+	return fmt.Errorf("%w: it is at revision %d, which does not follow this gateway's revision %d", ErrRewound, h.Revision, was.Revision)
 }
 
 func (s *Store) read(ctx context.Context, from uint64, timeout time.Duration) (Page, error) {

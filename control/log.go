@@ -18,6 +18,7 @@ package control
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"weir/store"
 )
@@ -41,6 +42,8 @@ var (
 	ErrBehind = errors.New("another writer was first")
 	// ErrAway means that the store cannot be used now. This call wrote nothing, and never will.
 	ErrAway = errors.New("the control store is unavailable")
+	// ErrRestoring is the ErrAway of a log that ends in the middle of a restore.
+	ErrRestoring = fmt.Errorf("%w: a restore is in progress; if it was interrupted, run it again", ErrAway)
 	// ErrUncertain means that a change was sent and may still take effect.
 	ErrUncertain = errors.New("the control store failed during the write, so the change may or may not take effect")
 	// ErrRewound means that the store contradicts what a gateway knows. Nothing was written.

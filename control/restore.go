@@ -53,10 +53,6 @@ func (s *Store) Restore(ctx context.Context, c Commit, b *Backup) (*Commit, erro
 	if err := b.Check(); err != nil {
 		return nil, err
 	}
-	if err := s.lock(ctx); err != nil {
-		return nil, err
-	}
-	defer s.unlock()
 	page, err := s.read(ctx, 0, readTimeout)
 	if err == nil {
 		page, err = s.read(ctx, page.Last, readTimeout)
@@ -64,14 +60,23 @@ func (s *Store) Restore(ctx context.Context, c Commit, b *Backup) (*Commit, erro
 	if err != nil {
 		return nil, err
 	}
+	return s.startEpoch(ctx, c, b, last(page.Records))
+}
+
+// startEpoch writes b directly after the record end, and fails if another writer was first.
+func (s *Store) startEpoch(ctx context.Context, c Commit, b *Backup, end Record) (_ *Commit, err error) {
+	if err := s.lock(ctx); err != nil {
+		return nil, err
+	}
+	defer s.unlock()
 
 	// The new position is above every known one. The clock also puts it above the epochs of gateways that are down.
-	head, _ := decode(last(page.Records)) // an empty or damaged log has no position
+	head, _ := decode(end) // an empty or damaged log has no position
 	known := []Position{b.Position, s.State().Position, head.Position}
 	for _, p := range s.peers(ctx) {
 		known = append(known, p)
 	}
-	h := header{Position: Position{Log: rand.Text(), Epoch: time.Now().UnixMilli()}, Floor: page.Last + 1}
+	h := header{Position: Position{Log: rand.Text(), Epoch: time.Now().UnixMilli()}, Floor: end.N + 1}
 	for _, p := range known {
 		h.Epoch, h.Revision = max(h.Epoch, p.Epoch+1), max(h.Revision, p.Revision+1)
 	}
@@ -118,7 +123,7 @@ func (s *Store) Accept(ctx context.Context, c Commit) (*Commit, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.Restore(ctx, c, state.Backup())
+	return s.startEpoch(ctx, c, state.Backup(), last(state.records))
 }
 
 // keepDiscarded writes a backup beside control.db if a new epoch lacks this gateway's last commit.
@@ -130,9 +135,9 @@ func (s *Store) keepDiscarded(was, now *State) {
 		return
 	}
 	path := filepath.Join(filepath.Dir(s.options.Path), fmt.Sprintf("control-%d.json", was.Revision))
-	text, err := json.Marshal(was.Backup())
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err == nil {
-		err = os.WriteFile(path, text, 0o600)
+		err = errors.Join(json.NewEncoder(f).Encode(was.Backup()), f.Sync(), f.Close())
 	}
 	if err != nil {
 		s.options.Log.Error("an operator replaced the control store, and this gateway's previous state was not saved", "error", err)

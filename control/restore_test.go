@@ -6,6 +6,8 @@ import (
 	"os"
 	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 func readBackup(t *testing.T, path string) (b *Backup) {
@@ -71,7 +73,7 @@ func TestInterruptedRestore(t *testing.T) {
 	log.onAppend = func(write func() error) error { wantErr(t, write(), nil); return errLost }
 	_, err := s.Restore(t.Context(), Commit{}, old)
 	wantErr(t, err, ErrUncertain)
-	wantKeys(t, s, ErrRewound, "ab")
+	wantKeys(t, s, ErrRestoring, "ab")
 	_, err = s.Restore(t.Context(), Commit{}, old)
 	wantErr(t, err, nil)
 	wantKeys(t, s, nil, "a")
@@ -106,4 +108,38 @@ func TestStoredBackup(t *testing.T) {
 	if b.Check() == nil || new(Backup).Check() == nil {
 		t.Error("an incomplete backup passes its check")
 	}
+}
+
+func TestAcceptKeepsAConcurrentChange(t *testing.T) {
+	log := newBackend()
+	a, b := open(log, ""), open(log, "")
+	set(t, a, "a")
+	b.options.Peers = func(context.Context) map[string]Position { set(t, a, "b"); return nil } // between b's read and its write
+	_, err := b.Accept(t.Context(), Commit{})
+	wantErr(t, err, ErrAway)
+	wantKeys(t, a, nil, "ab")
+}
+
+func TestTrimDoesNotHideAFork(t *testing.T) {
+	log := newBackend()
+	old, blank := open(log, ""), open(log, "")
+	set(t, old, "a", "b")
+	log.rewind(1)
+	wantKeys(t, old, ErrRewound, "ab")
+	set(t, blank, "t", "u", "v", "w", "x", "y", "z")
+	wantErr(t, blank.trim(t.Context()), nil)
+	wantKeys(t, old, ErrRewound, "ab")
+}
+
+func TestLaggingGatewayAsksItsPeers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := newBackend()
+		ahead, lagging := open(log, ""), open(log, "")
+		lagging.options.Peers = func(context.Context) map[string]Position { return map[string]Position{"gw-1": ahead.State().Position} }
+		set(t, lagging, "a")
+		set(t, ahead, "b")
+		log.rewind(1)
+		time.Sleep(pollEvery)
+		wantErr(t, change(lagging, map[string]string{"x": "x"}), ErrRewound)
+	})
 }

@@ -115,7 +115,7 @@ func (s *State) extend(records []Record) (*State, error) {
 		next.header, next.records = c.header, append(next.records, r)
 	}
 	if next.Partial {
-		return nil, fmt.Errorf("%w: a restore has not finished", ErrRewound)
+		return nil, ErrRestoring
 	}
 	next.records = since(next.records, next.Floor)
 	for len(next.history) > 0 && next.history[0].record < next.Floor {

@@ -30,6 +30,8 @@ type Store struct {
 	writing chan struct{} // holds a token while this gateway writes
 	trimDue chan struct{}
 
+	contradicted atomic.Pointer[State] // the log has forked from this state, which a later trim must not hide
+
 	life  context.Context
 	stop  context.CancelFunc
 	tasks sync.WaitGroup
@@ -37,7 +39,7 @@ type Store struct {
 	mu        sync.Mutex // serializes new states, and guards the rest
 	trouble   error
 	since     time.Time
-	witnessed bool // no peer was ahead of the log, and nothing has failed since
+	witnessed time.Time // when the peers last agreed with the log
 }
 
 // Open returns a store with the state that the file holds. It does not use the network.

@@ -6,6 +6,7 @@ import (
 
 	"weir/gateway/caching"
 	"weir/gateway/client"
+	"weir/gateway/load"
 	"weir/gateway/policy"
 	"weir/gateway/pool"
 	"weir/gateway/relay"
@@ -60,6 +61,15 @@ func (g *Gateway) open(c *client.Exchange) *exchange {
 // owesNothing reports whether the request was charged, and then refused before anything was sent to an endpoint.
 func (x *exchange) owesNothing() bool {
 	return !x.visit.Sent && !x.substituted && x.relay.Reason != verdict.Pass && x.relay.Reason != verdict.Limited
+}
+
+// report tells the access log about a request that has ended. Failures are written even when load has switched the log off.
+func (g *Gateway) report(x *exchange, end mono.Time, cached string, failed bool) {
+	out := &x.relay.Outcome
+	logged := x.visit.Degraded&load.AccessLog == 0 || failed || out.Status >= 500
+	if log := g.access.Load(); log != nil && logged && log.Wants(out.Status, failed || out.Failure != "") {
+		x.writeLog(log, end, cached)
+	}
 }
 
 func (x *exchange) writeLog(log *telemetry.AccessLog, end mono.Time, cached string) {

@@ -1,4 +1,5 @@
-// Package store keeps state across restarts, in files in node.data_dir: quota usage in a [Store], numbered records in a [Log].
+// Package store keeps state across restarts, in files in node.data_dir: quota usage in a [Store], numbered records in a [Log],
+// and the usage books in [Tables].
 //
 // A [Store] holds one [Record] per policy and key, and is never on the request path. The gateway loads policies at startup and
 // saves changes about ten times a second. A SIGKILL or power cut loses only unsaved changes.

@@ -60,6 +60,10 @@ var floors = map[string][]string{
 
 	"overlay": {"config", "control", "control/seal", "store"},
 
+	"usage/books":     {"usage"},
+	"usage/filebooks": {"usage", "usage/books", "store"},
+	"usage/pgbooks":   {"usage", "usage/books", "internal/postgres"},
+
 	"usage":          {"internal/..."},
 	"usage/journal":  {"internal/..."},
 	"usage/recorder": {"internal/...", "telemetry", "usage", "usage/journal"},

@@ -1,0 +1,112 @@
+package books
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"weir/usage"
+)
+
+// Journal says which records of a journal a store has. Its JSON is a stored format.
+type Journal struct {
+	Gateway string      `json:"gateway"`
+	Taken   [][2]uint64 `json:"taken"` // the first and last number of each run, in order
+}
+
+// Add notes the numbers from first to last, and reports whether any is new.
+func (j *Journal) Add(first, last uint64) bool {
+	var runs [][2]uint64
+	for _, run := range j.Taken {
+		switch {
+		case run[0] <= first && last <= run[1]:
+			return false
+		case run[1]+1 < first || last+1 < run[0]:
+			runs = append(runs, run)
+		default:
+			first, last = min(first, run[0]), max(last, run[1])
+		}
+	}
+	j.Taken = append(runs, [2]uint64{first, last})
+	slices.SortFunc(j.Taken, func(a, b [2]uint64) int { return cmp.Compare(a[0], b[0]) })
+	return true
+}
+
+// Journals are journals by name.
+type Journals map[string]*Journal
+
+// JournalsOf returns the records' journals, with nothing taken.
+func JournalsOf(records []usage.Record) Journals {
+	journals := Journals{}
+	for _, r := range records {
+		journals[r.Journal] = &Journal{Gateway: r.Gateway}
+	}
+	return journals
+}
+
+// Take notes the records as taken, and returns the sums of the new ones by hour.
+func (js Journals) Take(records []usage.Record, zone *time.Location) map[Period]Sums {
+	hours := map[Period]Sums{}
+	for _, r := range records {
+		if !js[r.Journal].Add(r.Number, r.Number) || len(r.Rows) == 0 {
+			continue
+		}
+		p := Period{DayOf(r.Minute, zone), HourOf(r.Minute, zone)}
+		sums := hours[p]
+		if sums == nil {
+			sums = make(Sums, len(r.Rows))
+			hours[p] = sums
+		}
+		for _, row := range r.Rows {
+			sums.At(row.Key).Add(row.Counts)
+		}
+	}
+	return hours
+}
+
+// Gap is a run of records that a store lacks although it has a later one. The store still takes them.
+type Gap struct {
+	Gateway, Journal string
+	First, Last      uint64
+}
+
+func (g Gap) String() string {
+	return fmt.Sprintf("the books lack records %d to %d of gateway %s (journal %s)", g.First, g.Last, g.Gateway, g.Journal)
+}
+
+// Gaps remembers the gaps that were reported. The zero value is ready.
+type Gaps struct{ reported sync.Map }
+
+// Report calls f, if there is one, for each new gap. A gap that is being filled from its start is not new.
+func (g *Gaps) Report(journals Journals, f func(Gap)) {
+	for name, j := range journals {
+		next := uint64(1)
+		for _, run := range j.Taken {
+			if run[0] > next && f != nil {
+				if _, known := g.reported.LoadOrStore(Gap{Journal: name, Last: run[0] - 1}, nil); !known {
+					f(Gap{j.Gateway, name, next, run[0] - 1})
+				}
+			}
+			next = run[1] + 1
+		}
+	}
+}
+
+// History is all that a store holds.
+type History struct {
+	Index
+	Journals Journals
+	Read     func(Period) (Sums, error)
+}
+
+// Importer is a store that can take over another's history.
+type Importer interface {
+	usage.Books
+	// Ready returns nil if the store can be used now.
+	Ready(ctx context.Context) error
+	// Import adds a history once. After an error, a call with the same history continues the work.
+	Import(ctx context.Context, h History) error
+}

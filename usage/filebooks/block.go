@@ -1,0 +1,141 @@
+package filebooks
+
+import (
+	"encoding/binary"
+	"errors"
+	"hash/crc32"
+	"slices"
+	"time"
+
+	"weir/usage"
+	"weir/usage/books"
+)
+
+// A block holds sums with all their names, so deleting it leaves nothing to clean up. Numbers are uvarints. A field is a length and bytes.
+//
+//	block    CRC-32 of the rest (4 bytes), a field of labels, and for each payer a field with its name and a field of rows
+//	label    a field with the route, a field with the policy
+//	row      the label's position, requests, refused, errors, units, bytes in, bytes out, nanoseconds
+
+var errDamaged = errors.New(fileName + " has sums with a wrong checksum: restore it from a backup, or move it away; " + lost)
+
+func encode(sums books.Sums) []byte {
+	var labels []byte
+	positions := map[[2]string]int64{}
+	payers := map[usage.Payer][]byte{}
+	for key, c := range sums {
+		label := [2]string{key.Route, key.Policy}
+		position, known := positions[label]
+		if !known {
+			position = int64(len(positions))
+			positions[label] = position
+			labels = appendField(appendField(labels, key.Route), key.Policy)
+		}
+		rows := payers[key.Payer]
+		for _, n := range [...]int64{position, c.Requests, c.Refused, c.Errors, c.Units, c.BytesIn, c.BytesOut, int64(c.Time)} {
+			rows = binary.AppendUvarint(rows, uint64(n))
+		}
+		payers[key.Payer] = rows
+	}
+	block := appendField(make([]byte, crc32.Size), labels)
+	for payer, rows := range payers {
+		block = appendField(appendField(block, payer), rows)
+	}
+	binary.BigEndian.PutUint32(block, crc32.ChecksumIEEE(block[crc32.Size:]))
+	return block
+}
+
+func appendField[T ~string | ~[]byte](b []byte, field T) []byte {
+	return append(binary.AppendUvarint(b, uint64(len(field))), field...)
+}
+
+// cursor is the unread part of a block whose checksum is right.
+type cursor []byte
+
+func (c *cursor) number() int64 {
+	n, size := binary.Uvarint(*c)
+	*c = (*c)[max(size, 1):]
+	return int64(n)
+}
+
+func (c *cursor) field() (field cursor) {
+	n := c.number()
+	field, *c = (*c)[:n], (*c)[n:]
+	return field
+}
+
+// reader adds blocks to sums.
+type reader struct {
+	query  *usage.Query // nil reads each row as it is
+	payers map[string]choice
+}
+
+// choice is what a query makes of a payer or a label.
+type choice struct {
+	usage.Key
+	skip bool
+}
+
+func newReader(q *usage.Query) reader { return reader{q, map[string]choice{}} }
+
+func (r reader) add(sums books.Sums, block cursor) error {
+	if len(block) < crc32.Size || binary.BigEndian.Uint32(block) != crc32.ChecksumIEEE(block[crc32.Size:]) {
+		return errDamaged
+	}
+	block = block[crc32.Size:]
+	var labels []choice
+	for list := block.field(); len(list) > 0; {
+		labels = append(labels, r.label(string(list.field()), string(list.field())))
+	}
+	for len(block) > 0 {
+		payer, rows := r.payer(block.field()), block.field()
+		var sum *usage.Counts // saves a lookup while rows go to the same key
+		for key := payer.Key; len(rows) > 0 && !payer.skip; {
+			label := &labels[rows.number()]
+			counts := usage.Counts{Requests: rows.number(), Refused: rows.number(), Errors: rows.number(), Units: rows.number(),
+				BytesIn: rows.number(), BytesOut: rows.number(), Time: time.Duration(rows.number())}
+			if label.skip {
+				continue
+			}
+			if sum == nil || key.Route != label.Route || key.Policy != label.Policy {
+				key.Route, key.Policy = label.Route, label.Policy
+				sum = sums.At(key)
+			}
+			sum.Add(counts)
+		}
+	}
+	return nil
+}
+
+func (r reader) label(route, policy string) choice {
+	c := choice{Key: usage.Key{Route: route, Policy: policy}}
+	if r.query == nil {
+		return c
+	}
+	c.skip = books.Names(*r.query, usage.ByPolicy) == (policy == "")
+	for name, value := range map[string]*string{usage.ByRoute: &c.Route, usage.ByPolicy: &c.Policy} {
+		if want, filters := r.query.Where[name]; filters && want != *value {
+			c.skip = true
+		}
+		if !slices.Contains(r.query.By, name) {
+			*value = ""
+		}
+	}
+	return c
+}
+
+func (r reader) payer(stored []byte) choice {
+	c, known := r.payers[string(stored)]
+	if known {
+		return c
+	}
+	c.Payer = usage.Payer(stored)
+	if r.query != nil {
+		for name, want := range r.query.Where {
+			c.skip = c.skip || name != usage.ByRoute && name != usage.ByPolicy && c.Payer.Get(name) != want
+		}
+		c.Payer = c.Payer.Only(r.query.By)
+	}
+	r.payers[string(stored)] = c
+	return c
+}

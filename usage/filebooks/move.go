@@ -1,0 +1,112 @@
+package filebooks
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"weir/store"
+	"weir/usage"
+	"weir/usage/books"
+)
+
+// MoveTo returns books that stand for target. Their first calls carry the history in dir/usage.db over, if there is any, and fail until it is there.
+// The file is renamed and kept.
+func MoveTo(dir string, target books.Importer) usage.Books {
+	return &mover{Importer: target, path: filepath.Join(dir, fileName), turn: make(chan struct{}, 1)}
+}
+
+type mover struct {
+	books.Importer
+	path string
+	turn chan struct{} // holds a token during the move, and guards done
+	done bool
+}
+
+func (m *mover) Take(ctx context.Context, records []usage.Record) error {
+	if err := m.finish(ctx); err != nil {
+		return err
+	}
+	return m.Importer.Take(ctx, records)
+}
+
+func (m *mover) Query(ctx context.Context, q usage.Query) ([]usage.Sum, error) {
+	if err := m.finish(ctx); err != nil {
+		return nil, err
+	}
+	return m.Importer.Query(ctx, q)
+}
+
+func (m *mover) Fold(ctx context.Context, now time.Time) error {
+	if err := m.finish(ctx); err != nil {
+		return err
+	}
+	return m.Importer.Fold(ctx, now)
+}
+
+func (m *mover) finish(ctx context.Context) error {
+	select {
+	case m.turn <- struct{}{}:
+		defer func() { <-m.turn }()
+	case <-ctx.Done():
+		return fmt.Errorf("wait for the history in %s to move: %w", m.path, ctx.Err())
+	}
+	for !m.done {
+		if err := m.step(ctx); err != nil {
+			return fmt.Errorf("the history in %s has not moved yet: %w", m.path, err)
+		}
+	}
+	return nil
+}
+
+// step renames the file before it imports it, so that a half-imported file never changes.
+func (m *mover) step(ctx context.Context) error {
+	switch moving := m.path + ".moving"; {
+	case exists(moving):
+		if err := export(ctx, moving, m.Importer); err != nil {
+			return err
+		}
+		return os.Rename(moving, m.path+".moved-"+time.Now().UTC().Format("20060102T150405.000"))
+	case exists(m.path):
+		if err := m.Ready(ctx); err != nil { // a wrong connection string leaves the file alone
+			return err
+		}
+		file, err := openFile(m.path) // no other gateway may be using it
+		if err != nil {
+			return err
+		}
+		return errors.Join(os.Rename(m.path, moving), file.Close())
+	}
+	m.done = true
+	return nil
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
+func export(ctx context.Context, path string, target books.Importer) error {
+	file, err := openFile(path)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	return file.View(func(tx *store.Tx) error {
+		h := books.History{Index: index(tx), Journals: books.Journals{}, Read: func(p books.Period) (books.Sums, error) {
+			sums := books.Sums{}
+			return sums, newReader(nil).read(tx, p, sums)
+		}}
+		for name := range tx.Scan(journals, nil) {
+			h.Journals[string(name)] = new(books.Journal)
+		}
+		if err := readJournals(tx, h.Journals); err != nil {
+			return err
+		}
+		return target.Import(ctx, h)
+	})
+}

@@ -456,6 +456,28 @@ telemetry:
   #  otlp: ""                   # URL of an OTLP collector
   #  sample: 1%                 # share of requests traced
 
+events:                         # CloudEvents; the log and GET /api/v1/events always have them
+  kafka:
+    brokers: []                 # host:port; none: no Kafka
+    topic: weir.events
+    types: []                   # such as [limit.reached, breaker.*]; default all
+    tls: false
+    ca: ""                      # PEM file; default the system's
+    cert: ""                    # PEM file; with key: the client certificate
+    key: ""
+    sasl: none                  # or plain, scram-sha-256, scram-sha-512
+    username: ""
+    #password: "${KAFKA_PASSWORD}"
+  #webhooks:
+  #  - name: ops
+  #    url: https://hooks.example.com/weir
+  #    secret: "${WEBHOOK_SECRET}"  # from weir keygen; signs each request
+  #    types: [breaker.*, endpoint.*]
+  #    ca: ""
+  #    timeout: 15s
+  quiet: 1m                     # a refusal after this long without one is a new limit.reached
+  journal: 256MiB               # disk for events that wait
+
 headers:                        # response headers that tell clients about limits
   ratelimit: draft10            # RateLimit and RateLimit-Policy of draft-ietf-httpapi-ratelimit-headers-10; or off
   legacy: false                 # true: X-RateLimit-Limit, -Remaining and -Reset as well

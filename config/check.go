@@ -109,6 +109,12 @@ func (k *checker) findFiles() {
 		find(&c.TLS.Certificates[i].Cert, "tls.certificates[%d].cert", i)
 		find(&c.TLS.Certificates[i].Key, "tls.certificates[%d].key", i)
 	}
+	find(&c.Events.Kafka.CA, "events.kafka.ca")
+	find(&c.Events.Kafka.Cert, "events.kafka.cert")
+	find(&c.Events.Kafka.Key, "events.kafka.key")
+	for i := range c.Events.Webhooks {
+		find(&c.Events.Webhooks[i].CA, "events.webhooks[%d].ca", i)
+	}
 	for i := range c.Pools {
 		find(&c.Pools[i].TLS.CA, "pools[%d].tls.ca", i)
 		find(&c.Pools[i].TLS.Cert, "pools[%d].tls.cert", i)

@@ -81,6 +81,7 @@ func check(c *Config, root *yaml.Node, faults *faultList) {
 	k.checkCluster()
 	k.checkControl()
 	k.checkListeners()
+	k.checkEvents()
 	k.checkTLS()
 	k.checkBackpressure()
 	for i := range c.Pools {

@@ -31,6 +31,7 @@ type Config struct {
 	Control         Control       `yaml:"control" doc:"where changes made through the API are kept; default: control.db in data_dir, for this gateway alone"`
 	Redis           Redis         `yaml:"redis" doc:"the store for policies with scope: strict"`
 	Telemetry       Telemetry     `yaml:"telemetry" doc:"logs and traces"`
+	Events          Events        `yaml:"events" doc:"sends what happens to Kafka and webhooks, as CloudEvents"`
 	Headers         Headers       `yaml:"headers" doc:"response headers that tell clients about limits"`
 	ShutdownTimeout Duration      `yaml:"shutdown_timeout" default:"30s" doc:"how long SIGTERM waits for requests in flight"`
 

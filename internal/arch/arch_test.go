@@ -29,6 +29,7 @@ var floors = map[string][]string{
 	"internal/websocket": {},
 	"internal/identity":  {},
 	"internal/textfile":  {},
+	"internal/event":     {},
 	"internal/failover":  {},
 	"internal/postgres":  {"internal/failover", "github.com/jackc/pgx/v5"},
 	"internal/pemfile":   {},
@@ -67,6 +68,10 @@ var floors = map[string][]string{
 	"usage":          {"internal/..."},
 	"usage/journal":  {"internal/..."},
 	"usage/recorder": {"internal/...", "telemetry", "usage", "usage/journal"},
+
+	"events":         {"internal/...", "balancer", "telemetry", "usage", "usage/..."},
+	"events/kafka":   {"internal/event", "github.com/twmb/franz-go"},
+	"events/webhook": {"internal/event"},
 
 	"admin": {"internal/...", "config", "control", "overlay", "telemetry", "golang.org/x"},
 
@@ -111,6 +116,7 @@ var owners = map[string]string{
 	"github.com/spf13/cobra":              "cli",
 	"github.com/dchest/siphash":           "limiter",
 	"github.com/jackc/pgx/v5":             "internal/postgres",
+	"github.com/twmb/franz-go":            "events/kafka",
 	"go.etcd.io/bbolt":                    "store",
 	"github.com/redis/go-redis/v9":        "strict",
 	"github.com/hashicorp/memberlist":     "cluster",

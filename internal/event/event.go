@@ -1,0 +1,71 @@
+// Package event defines the gateway's CloudEvents, their types, and filters by type.
+package event
+
+import (
+	"encoding/json"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"time"
+)
+
+// MediaType is the content type of one event as JSON.
+const MediaType = "application/cloudevents+json"
+
+// The types of events. docs/events.md describes their data.
+const (
+	LimitReached       = "weir.limit.reached"
+	BreakerOpened      = "weir.breaker.opened"
+	BreakerClosed      = "weir.breaker.closed"
+	EndpointOut        = "weir.endpoint.out"
+	EndpointBack       = "weir.endpoint.back"
+	ConfigChanged      = "weir.config.changed"
+	CertificateRenewed = "weir.certificate.renewed"
+	UsageMinute        = "weir.usage.minute"
+)
+
+var types = []string{LimitReached, BreakerOpened, BreakerClosed, EndpointOut, EndpointBack, ConfigChanged, CertificateRenewed, UsageMinute}
+
+// Event is a CloudEvent 1.0 with the partitioning extension.
+type Event struct {
+	SpecVersion string          `json:"specversion"`
+	ID          string          `json:"id"`
+	Source      string          `json:"source"`
+	Type        string          `json:"type"`
+	Subject     string          `json:"subject,omitempty"`
+	Time        time.Time       `json:"time"`
+	Key         string          `json:"partitionkey"`
+	ContentType string          `json:"datacontenttype"`
+	Data        json.RawMessage `json:"data"`
+}
+
+// JSON returns the event in the structured format.
+func (e Event) JSON() []byte {
+	text, err := json.Marshal(e)
+	if err != nil {
+		panic("BUG: an event is not JSON: " + err.Error())
+	}
+	return text
+}
+
+// Filter selects types by patterns such as breaker.*, in any letter case and with or without "weir.". An empty filter selects all.
+type Filter []string
+
+// Match reports whether the filter selects a type.
+func (f Filter) Match(eventType string) bool {
+	return len(f) == 0 || slices.ContainsFunc(f, func(pattern string) bool {
+		matched, _ := path.Match("weir."+strings.TrimPrefix(strings.ToLower(pattern), "weir."), eventType)
+		return matched
+	})
+}
+
+// Check returns an error for the first pattern that selects nothing.
+func (f Filter) Check() error {
+	for _, pattern := range f {
+		if !slices.ContainsFunc(types, Filter{pattern}.Match) {
+			return fmt.Errorf("%.50q is not an event type: write %s, or a pattern such as breaker.*", pattern, strings.ReplaceAll(strings.Join(types, ", "), "weir.", ""))
+		}
+	}
+	return nil
+}

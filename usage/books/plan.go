@@ -101,3 +101,12 @@ func (s Sums) AppendTo(answer []usage.Sum, start time.Time) []usage.Sum {
 	}
 	return answer
 }
+
+// Rows returns the sums in no particular order.
+func (s Sums) Rows() []usage.Row {
+	rows := make([]usage.Row, 0, len(s))
+	for key, counts := range s {
+		rows = append(rows, usage.Row{Key: key, Counts: *counts})
+	}
+	return rows
+}

@@ -57,7 +57,7 @@ func (m *mover) finish(ctx context.Context) error {
 	}
 	for !m.done {
 		if err := m.step(ctx); err != nil {
-			return fmt.Errorf("the history in %s has not moved yet: %w", m.path, err)
+			return fmt.Errorf("import the history in %s: %w", m.path, err)
 		}
 	}
 	return nil
@@ -68,7 +68,7 @@ func (m *mover) step(ctx context.Context) error {
 	switch moving := m.path + ".moving"; {
 	case exists(moving):
 		if err := export(ctx, moving, m.Importer); err != nil {
-			return err
+			return fmt.Errorf("now named %s: %w", filepath.Base(moving), err)
 		}
 		return os.Rename(moving, m.path+".moved-"+time.Now().UTC().Format("20060102T150405.000"))
 	case exists(m.path):

@@ -1,0 +1,145 @@
+package pgbooks
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"weir/internal/postgres"
+	"weir/usage"
+	"weir/usage/books"
+)
+
+const (
+	// A row without an ID has the end of the newest deleted day.
+	readIndex = `SELECT period_id::bigint, date_part('epoch', day_starts)::bigint, date_part('epoch', day_ends)::bigint,
+			date_part('epoch', starts)::bigint, date_part('epoch', ends)::bigint, folded::int::bigint
+		FROM weir_usage_periods WHERE day_ends > to_timestamp($1::bigint) AND day_starts < to_timestamp($2::bigint)
+		UNION ALL SELECT 0, 0, date_part('epoch', max(day_ends))::bigint, 0, 0, 0 FROM weir_usage_deleted`
+	// The summed time stops at the longest time.Duration.
+	readSums = `SELECT s.*, dimensions::text FROM (
+			SELECT %s, sum(requests)::bigint, sum(refused)::bigint, sum(errors)::bigint, sum(units)::bigint,
+				sum(bytes_in)::bigint, sum(bytes_out)::bigint, least(sum(seconds) * 1e9, 9223372036854775807)::bigint
+			FROM %s WHERE %s GROUP BY 1, 2, 3, 4
+		) AS s (period_id, payer_id) LEFT JOIN weir_usage_payers USING (payer_id)`
+)
+
+// index returns the periods of the days that overlap a range, and their IDs.
+func index(ctx context.Context, db *postgres.DB, from, to time.Time) (books.Index, map[books.Period]int64, error) {
+	x, ids := books.Index{Folded: map[books.Span]bool{}}, map[books.Period]int64{}
+	if err := migrate(ctx, db); err != nil {
+		return x, nil, err
+	}
+	rows, err := db.Exec(ctx, sql(readIndex, from.Unix(), to.Unix()))
+	for _, row := range rows {
+		n := func(column int) int64 { return int64(row.Bigint(column)) }
+		p := books.Period{Day: books.Span{Start: n(1), End: n(2)}, Span: books.Span{Start: n(3), End: n(4)}}
+		if n(0) == 0 {
+			x.DeletedBefore = p.Day.End
+			continue
+		}
+		x.Periods, ids[p] = append(x.Periods, p), n(0)
+		x.Folded[p.Day] = x.Folded[p.Day] || n(5) == 1
+	}
+	return x, ids, err
+}
+
+// plan returns the IDs of the periods that answer q, each with the Start of its sums.
+func (b *Books) plan(ctx context.Context, q usage.Query) (map[int64]time.Time, error) {
+	x, ids, err := index(ctx, b.reader, q.From, q.To)
+	if err != nil {
+		return nil, err
+	}
+	plan, err := x.Plan(q, b.options.Location())
+	starts := map[int64]time.Time{}
+	for start, periods := range plan {
+		for _, p := range periods {
+			starts[ids[p]] = start
+		}
+	}
+	return starts, err
+}
+
+// Query implements usage.Books. It returns a *books.RangeError if no exact answer exists.
+func (b *Books) Query(ctx context.Context, q usage.Query) (answer []usage.Sum, err error) {
+	starts, err := b.plan(ctx, q)
+	if err != nil || len(starts) == 0 {
+		return nil, err
+	}
+	rows, err := b.reader.Exec(ctx, sql(settings), selectSums(q, starts))
+	if err != nil {
+		return nil, err
+	}
+	if _, err := b.plan(ctx, q); err != nil { // a gateway may have folded the periods meanwhile
+		return nil, err
+	}
+	lines, payers := map[time.Time]books.Sums{}, map[string]usage.Payer{"": ""}
+	for _, row := range rows {
+		n := func(column int) int64 { return int64(row.Bigint(column)) }
+		start, stored := starts[n(0)], row[len(row)-1]
+		payer, known := payers[string(stored)]
+		if !known {
+			var dimensions map[string]string
+			if err := json.Unmarshal(stored, &dimensions); err != nil {
+				return nil, fmt.Errorf("read weir_usage_payers: %w", err)
+			}
+			payer = usage.NewPayer(dimensions).Only(q.By)
+			payers[string(stored)] = payer
+		}
+		if lines[start] == nil {
+			lines[start] = books.Sums{}
+		}
+		lines[start].At(usage.Key{Payer: payer, Route: string(row[2]), Policy: string(row[3])}).Add(usage.Counts{
+			Requests: n(4), Refused: n(5), Errors: n(6), Units: n(7), BytesIn: n(8), BytesOut: n(9), Time: time.Duration(n(10))})
+	}
+	for start, sums := range lines {
+		answer = sums.AppendTo(answer, start)
+	}
+	return answer, nil
+}
+
+// selectSums returns the statement for q. The names of dimensions and all values are arguments.
+func selectSums(q usage.Query, periods map[int64]time.Time) postgres.Statement {
+	groups := []string{"0::bigint", "NULL::uuid", "''::text", "''::text"}
+	for _, name := range q.By {
+		switch name {
+		case usage.ByHour, usage.ByDay:
+			groups[0] = "period_id::bigint"
+		case usage.ByRoute:
+			groups[2] = "route"
+		case usage.ByPolicy:
+			groups[3] = "policy"
+		default:
+			groups[1] = "payer_id"
+		}
+	}
+	var ids []string
+	for id := range periods {
+		ids = append(ids, fmt.Sprint(id))
+	}
+	table, where := "weir_usage_totals", "period_id IN ("+strings.Join(ids, ",")+")"
+	if books.Names(q, usage.ByPolicy) {
+		table, where = "weir_usage_sums", where+" AND policy <> ''"
+	} else if books.Names(q, usage.ByRoute) {
+		table, where = "weir_usage_sums", where+" AND policy = ''"
+	}
+	var args []any
+	arg := func(value string) string {
+		args = append(args, value)
+		return fmt.Sprintf("$%d::text", len(args))
+	}
+	for name, value := range q.Where {
+		switch {
+		case !utf8.ValidString(value) || strings.ContainsRune(value, 0): // PostgreSQL refuses such text, so no row has it
+			where += " AND false"
+		case name == usage.ByRoute || name == usage.ByPolicy:
+			where += " AND " + name + " = " + arg(value)
+		default:
+			where += " AND payer_id IN (SELECT payer_id FROM weir_usage_payers WHERE coalesce(dimensions->>" + arg(name) + ", '') = " + arg(value) + ")"
+		}
+	}
+	return sql(fmt.Sprintf(readSums, strings.Join(groups, ", "), table, where), args...)
+}

@@ -10,6 +10,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"time"
 
@@ -48,7 +49,7 @@ func New(o Options) *Sink { return &Sink{options: o} }
 
 func (o Options) newClient(more ...kgo.Opt) (*kgo.Client, error) {
 	options := append(more, kgo.SeedBrokers(o.Brokers...), kgo.ClientID("weir"), kgo.DisableClientMetrics(),
-		kgo.RetryTimeout(retryFor), kgo.MetadataMinAge(time.Second))
+		kgo.RetryTimeout(time.Second), kgo.MetadataMinAge(time.Second))
 	if o.TLS != nil {
 		options = append(options, kgo.DialTLSConfig(o.TLS))
 	}
@@ -66,6 +67,9 @@ func (o Options) newClient(more ...kgo.Opt) (*kgo.Client, error) {
 // Send returns nil once all in-sync replicas have the batch. It drops only events that the topic can never take.
 func (s *Sink) Send(ctx context.Context, batch []event.Event, drop func(event.Event, error)) (err error) {
 	defer func() {
+		if errors.Is(err, io.EOF) {
+			err = fmt.Errorf("%w: the broker closed the connection; if it is up, check the TLS and SASL settings", err)
+		}
 		if err != nil {
 			s.Close()
 			err = fmt.Errorf("topic %s: %w", s.options.Topic, err)

@@ -434,6 +434,18 @@ control:                        # where changes made through the API are kept; d
   #seal_keys: []                # keys from weir keygen that encrypt secrets in the store: the first encrypts, all decrypt
   history: 10000                # changes to keep
 
+usage:                          # the books: what each payer has used
+  enabled: true
+  by: []                        # dimensions that say who pays, such as [tenant]
+  units: ""                     # the policy whose cost is a request's units; default: the highest cost, or 1
+  timezone: UTC                 # of the books' hours, days and months
+  #postgres: "${USAGE_DSN}"     # default: a file in data_dir
+  hash: []                      # dimensions of by that are stored as keyed hashes; secret ones always are
+  #hash_key: "${USAGE_KEY}"     # the same on all gateways
+  keep: {hours: 2232h, days: forever}
+  payers: 100000                # recent payers that a gateway tells apart
+  journal: 1GiB                 # disk space for records that wait for a sink
+
 redis:                          # the store for policies with scope: strict
   addresses: []                 # host:port; several: a Redis Cluster, or sentinels if master is given
   master: ""                    # name of the master that sentinels watch

@@ -39,6 +39,7 @@ type gateway struct {
 
 func (g *gateway) Routes() any  { return []string{"v1"} }
 func (g *gateway) Pools() any   { return map[string]int{"api": 2} }
+func (g *gateway) Sinks() any   { return []string{"books"} }
 func (g *gateway) Redis() any   { return map[string]bool{"up": true} }
 func (g *gateway) Cluster() any { return map[string]int{"nodes": 3} }
 func (g *gateway) Config() any {

@@ -24,6 +24,7 @@ type Gateway interface {
 	Pools() any
 	Cluster() any
 	Redis() any
+	Sinks() any
 	Config() any
 	// Ready reports whether the gateway accepts requests and, if not, why.
 	Ready() (ok bool, why string)

@@ -35,6 +35,7 @@ func (s *Server) paths() map[string]calls {
 		"/api/v1/routes":          {"GET": {viewer, show(s.controller.Routes)}},
 		"/api/v1/pools":           {"GET": {viewer, show(s.controller.Pools)}},
 		"/api/v1/cluster":         {"GET": {viewer, show(s.controller.Cluster)}},
+		"/api/v1/sinks":           {"GET": {viewer, show(s.controller.Sinks)}},
 		"/api/v1/redis":           {"GET": {viewer, show(s.controller.Redis)}},
 		"/api/v1/config":          {"GET": {viewer, show(s.controller.Config)}},
 		"/api/v1/version":         {"GET": {viewer, s.version}},

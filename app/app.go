@@ -36,6 +36,8 @@ type app struct {
 	tasks  sync.WaitGroup
 	ctx    context.Context // ends when the gateway does
 
+	sinks []func() []telemetry.SinkStats // complete when newApp returns
+
 	backend  backend        // of store
 	starting sync.WaitGroup // holds back connections until the stored changes are in force
 

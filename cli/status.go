@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/url"
 	"text/tabwriter"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -24,6 +25,7 @@ type statusReport struct {
 	Note     string         `json:"note,omitempty"` // why only readiness is known
 	Pools    []pool.View    `json:"pools,omitzero"`
 	Redis    *app.RedisView `json:"redis,omitempty"`
+	Sinks    []app.SinkView `json:"sinks,omitempty"`
 	Warnings []string       `json:"warnings"`
 }
 
@@ -32,7 +34,7 @@ func statusCommand() *cobra.Command {
 	var asJSON bool
 	c := &cobra.Command{
 		Use: "status", Short: "Show a running gateway's health", Args: args(cobra.NoArgs),
-		Long: `Show whether a running gateway is ready, and the state of its pools, Redis and the control store. Exits 0 if it is ready, else 1.
+		Long: `Show whether a running gateway is ready, and the state of its pools, sinks, Redis and the control store. Exits 0 if it is ready, else 1.
 Readiness needs no token; the rest does if the gateway has admin.tokens.`,
 		Example: "  weir status --admin http://127.0.0.1:8080\n  weir status --json",
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -99,6 +101,12 @@ func (r *statusReport) fetch(ctx context.Context, api *apiFlags) error {
 	}
 	r.Warnings = append(r.Warnings, store.Warnings...)
 
+	var sinks app.SinksView
+	if err := fetchOptional(ctx, api, "/api/v1/sinks", &sinks); err != nil {
+		return err
+	}
+	r.Sinks, r.Warnings = sinks.Sinks, append(r.Warnings, sinks.Warnings...)
+
 	var redis app.RedisView
 	if err := fetchOptional(ctx, api, "/api/v1/redis", &redis); err != nil || !redis.Enabled {
 		return err
@@ -141,6 +149,13 @@ func (r *statusReport) print(out io.Writer) error {
 	}
 	if r.Redis != nil && r.Redis.Up {
 		fmt.Fprintf(w, "redis is up (%s)\n", r.Redis.Mode)
+	}
+	for _, s := range r.Sinks {
+		last := "none yet"
+		if !s.LastSuccess.IsZero() {
+			last = s.LastSuccess.Format(time.RFC3339)
+		}
+		fmt.Fprintf(w, "sink %s: lag %.0fs, %d pending, %d dropped, last success %s\n", s.Name, s.LagSeconds, s.Pending, s.Dropped, last)
 	}
 	for _, warning := range r.Warnings {
 		fmt.Fprintln(w, "warning:", warning)

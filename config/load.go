@@ -80,6 +80,7 @@ func check(c *Config, root *yaml.Node, faults *faultList) {
 	k.checkAdmin()
 	k.checkCluster()
 	k.checkControl()
+	k.checkUsage()
 	k.checkListeners()
 	k.checkEvents()
 	k.checkTLS()

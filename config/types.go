@@ -29,6 +29,7 @@ type Config struct {
 	Compress        Compress      `yaml:"compress" doc:"memory shared by all routes with compress: {enabled: true}"`
 	Cluster         Cluster       `yaml:"cluster" doc:"shares the limits of scope: cluster among gateways"`
 	Control         Control       `yaml:"control" doc:"where changes made through the API are kept; default: control.db in data_dir, for this gateway alone"`
+	Usage           Usage         `yaml:"usage" doc:"the books: what each payer has used"`
 	Redis           Redis         `yaml:"redis" doc:"the store for policies with scope: strict"`
 	Telemetry       Telemetry     `yaml:"telemetry" doc:"logs and traces"`
 	Events          Events        `yaml:"events" doc:"sends what happens to Kafka and webhooks, as CloudEvents"`
@@ -45,7 +46,7 @@ type Config struct {
 type Node struct {
 	Name    string `yaml:"name" doc:"default: the host name"`
 	Zone    string `yaml:"zone" doc:"endpoints in this zone are preferred: lower latency, but less even load"`
-	DataDir string `yaml:"data_dir" default:"./data" doc:"directory for state that survives a restart (ACME certificates, quotas); \"\" keeps nothing on disk"`
+	DataDir string `yaml:"data_dir" default:"./data" doc:"directory for state that survives a restart (ACME certificates, quotas, usage); \"\" keeps nothing on disk"`
 
 	LimiterMemory Size `yaml:"limiter_memory" default:"256MiB" min:"1MiB" doc:"memory for all buckets; one policy or override takes a quarter at most. When it is full, new clients share buckets and limited clients stay limited"`
 }

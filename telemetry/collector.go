@@ -51,6 +51,8 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 			s.gauge(switchDegraded, oneIf(w.Degraded), w.Name)
 		}
 	})
+	collect(s, src.Sinks, s.sinks)
+	collect(s, src.Usage, s.usage)
 	collect(s, src.Connections, s.listeners)
 	collect(s, src.Config, s.config)
 	collect(s, src.AccessLogDropped, func(n uint64) { s.counter(accessLogDropped, n) })

@@ -45,6 +45,18 @@ var (
 	shedTotal   = desc("shed_total", "Requests refused before queueing because the gateway or the pool was overloaded.", "pool", "priority")
 	degradedOff = desc("degraded", "Is 1 if a feature is turned off because of load, else 0.", "feature")
 
+	sinkUp      = desc("sink_up", "Is 0 if the last delivery to a sink failed, else 1.", "sink")
+	sinkLag     = desc("sink_lag_seconds", "Age of the oldest item that waits for a sink.", "sink")
+	sinkPending = desc("sink_pending", "Items that wait for a sink.", "sink")
+	sinkDropped = desc("sink_dropped_total", "Items that a sink will never get.", "sink")
+	sinkSuccess = desc("sink_last_success_timestamp_seconds", "Unix time of the last delivery to a sink; 0 before the first.", "sink")
+
+	usagePayers       = desc("usage_payers", "Recent payers in memory, at most `usage.payers`.")
+	usageOverflow     = desc("usage_overflow_total", "Requests counted as `weir:overflow` because there were too many payers.")
+	usageJournalBytes = desc("usage_journal_bytes", "Size of the usage records that wait for a sink.")
+	usageJournalFull  = desc("usage_journal_full_ratio", "How full the usage journal is. At 1 it drops its oldest records.")
+	usageJournalUp    = desc("usage_journal_up", "Is 0 if the usage journal cannot be written, else 1.")
+
 	switchShare    = desc("switch_share", "Share of callers that have a switch on now, from 0 to 1.", "switch")
 	switchDegraded = desc("switch_degraded", "Is 1 if a switch is turned off because of load, else 0.", "switch")
 

@@ -26,6 +26,7 @@ var referenceSections = []struct{ title, words string }{
 	{"Pools and endpoints", "upstream breaker mirrors"},
 	{"Backpressure", "concurrency queue load pool shed degraded shaping"},
 	{"Switches", "switch"},
+	{"Usage and sinks", "usage sink"},
 	{"Cache and compression", "cache compress"},
 	{"WebSockets and event streams", "tunnel tunnels websocket event events"},
 	{"Listeners", "connections http2 tls"},

@@ -11,3 +11,30 @@ type SinkStats struct {
 	LastSuccess time.Time     // zero before the first
 	Error       string        // of the last attempt, if it failed
 }
+
+// UsageStats is the state of the usage meter and its journal.
+type UsageStats struct {
+	Payers         int
+	Overflow       uint64 // requests
+	JournalBytes   int64
+	JournalFull    float64 // from 0 to 1
+	JournalFailing bool
+}
+
+func (s sink) sinks(all []SinkStats) {
+	for _, st := range all {
+		s.gauge(sinkUp, oneIf(st.Error == ""), st.Name)
+		s.gauge(sinkLag, st.Lag.Seconds(), st.Name)
+		s.gauge(sinkPending, float64(st.Pending), st.Name)
+		s.counter(sinkDropped, st.Dropped, st.Name)
+		s.gauge(sinkSuccess, float64(max(0, st.LastSuccess.Unix())), st.Name)
+	}
+}
+
+func (s sink) usage(st UsageStats) {
+	s.gauge(usagePayers, float64(st.Payers))
+	s.counter(usageOverflow, st.Overflow)
+	s.gauge(usageJournalBytes, float64(st.JournalBytes))
+	s.gauge(usageJournalFull, st.JournalFull)
+	s.gauge(usageJournalUp, oneIf(!st.JournalFailing))
+}

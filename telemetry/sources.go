@@ -22,6 +22,8 @@ type Sources struct {
 	Gates            func() []GateStats
 	Load             func() (stats LoadStats, ok bool)
 	Pacings          func() []PacingStats
+	Sinks            func() []SinkStats
+	Usage            func() UsageStats
 	Switches         func() []SwitchStats
 	Connections      func() []ListenerStats
 	Certificates     func() []CertExpiry

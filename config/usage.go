@@ -1,0 +1,105 @@
+package config
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"weir/internal/postgres"
+)
+
+// Usage says who pays for requests, and where the books are kept.
+type Usage struct {
+	Enabled  bool      `yaml:"enabled" default:"true" doc:"false stops counting; the books stay readable"`
+	By       []string  `yaml:"by" doc:"dimensions that say who pays, such as [tenant]; default: count by route and policy only"`
+	Units    string    `yaml:"units" doc:"the policy whose cost is a request's units; default: the highest cost among its policies, or 1"`
+	Timezone string    `yaml:"timezone" default:"UTC" doc:"time zone of the books' hours, days and months, such as Europe/Berlin. Needs a restart"`
+	Postgres Secret    `yaml:"postgres" doc:"connection string of the database for the books: ${VAR} or file:/path; default: a file in data_dir. Needs a restart"`
+	Hash     []string  `yaml:"hash" doc:"dimensions of by that are stored as keyed hashes; secret dimensions always are"`
+	HashKey  Secret    `yaml:"hash_key" doc:"key of those hashes, at least 16 characters and the same on all gateways; default for a single gateway: its secret in data_dir"`
+	Keep     UsageKeep `yaml:"keep" doc:"how long the books keep their sums. Needs a restart"`
+	Payers   int       `yaml:"payers" default:"100000" min:"10" max:"10000000" doc:"recent payers that a gateway tells apart; further ones are counted as weir:overflow. More take more memory in a flood"`
+	Journal  Size      `yaml:"journal" default:"1GiB" min:"1MiB" doc:"disk space for records that wait for a sink; more outlasts a longer outage. Needs a restart"`
+}
+
+// UsageKeep says how long the books keep their sums.
+type UsageKeep struct {
+	Hours Duration `yaml:"hours" default:"2232h" min:"24h" doc:"age at which hours are folded into days; the default is 93 days"`
+	Days  Duration `yaml:"days" default:"forever" min:"24h" words:"forever=0" doc:"age at which days are deleted"`
+}
+
+const (
+	maxPayerDimensions = 8
+	minHashKey         = 16
+)
+
+// usageColumns are the names that reports use beside those of dimensions.
+var usageColumns = []string{"payer", "route", "policy", "hour", "day", "requests", "refused", "errors", "units", "bytes_in", "bytes_out"}
+
+// Location returns the time zone of the books. It was checked when u was loaded.
+func (u *Usage) Location() *time.Location {
+	zone, err := time.LoadLocation(u.Timezone)
+	if err != nil {
+		return time.UTC
+	}
+	return zone
+}
+
+// HashedPayers returns the dimensions of usage.by that are stored as keyed hashes.
+func (c *Config) HashedPayers() (names []string) {
+	for _, name := range c.Usage.By {
+		if slices.Contains(c.Usage.Hash, name) || slices.ContainsFunc(c.Dimensions, func(d Dimension) bool { return d.Name == name && d.Secret }) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+func (k *checker) checkUsage() {
+	u := &k.c.Usage
+	k.checkPayers(u)
+	if u.Units != "" {
+		policies := namesOf(k.c.Policies, func(p *Policy) string { return p.Name })
+		k.checkReference("usage.units", "policy", u.Units, &policies)
+	}
+	if _, err := time.LoadLocation(u.Timezone); err != nil || u.Timezone == "Local" {
+		k.fault("usage.timezone", "%s is not a time zone: write UTC or an IANA name such as Europe/Berlin", quote(u.Timezone))
+	}
+	if u.Postgres != "" {
+		if _, err := postgres.Open(string(u.Postgres)); err != nil {
+			k.fault("usage.postgres", "%v", err)
+		}
+	}
+	if u.Keep.Days != 0 && u.Keep.Days < u.Keep.Hours {
+		k.fault("usage.keep.days", "is less than keep.hours, %s: raise it, or lower keep.hours", formatDuration(u.Keep.Hours))
+	}
+}
+
+func (k *checker) checkPayers(u *Usage) {
+	for i, name := range u.By {
+		switch path := fmt.Sprintf("usage.by[%d]", i); {
+		case name == "route", name == "policy":
+			k.fault(path, "usage is always counted by %s: remove it", name)
+		case slices.Contains(usageColumns, name):
+			k.fault(path, "%s is a column of usage reports: use a dimension with another name", quote(name))
+		case slices.Contains(u.By[:i], name):
+			k.fault(path, "the dimension %s is given twice: remove one", quote(name))
+		case i == maxPayerDimensions:
+			k.fault(path, "a payer has at most %d dimensions: remove some", maxPayerDimensions)
+		default:
+			k.checkReference(path, "dimension", name, &k.known.dimensions)
+		}
+	}
+	for i, name := range u.Hash {
+		if !slices.Contains(u.By, name) {
+			k.fault(fmt.Sprintf("usage.hash[%d]", i), "%s is not in usage.by: add it there, or remove it here", quote(name))
+		}
+	}
+	switch hashed := k.c.HashedPayers(); {
+	case u.HashKey != "" && len(u.HashKey) < minHashKey:
+		k.fault("usage.hash_key", "has fewer than %d characters: use a key from weir keygen", minHashKey)
+	case u.HashKey == "" && u.Enabled && len(hashed) > 0 && (k.c.Cluster.Enabled || u.Postgres != "" || k.c.Node.DataDir == ""):
+		k.fault("usage.hash_key", "is missing: %s is stored as a hash, which must be the same on every gateway and after a restart: "+
+			`write hash_key: "${USAGE_KEY}", with a key from weir keygen`, hashed[0])
+	}
+}

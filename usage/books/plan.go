@@ -16,6 +16,12 @@ type RangeError struct {
 
 func (e *RangeError) Error() string { return e.Reason }
 
+// MaxSums bounds an answer, and so the memory that a query takes.
+const MaxSums = 250_000
+
+// ErrTooMany refuses an answer of more than MaxSums.
+var ErrTooMany error = &RangeError{Reason: fmt.Sprintf("the answer has more than %d rows: shorten the range, filter it, or group by less", MaxSums)}
+
 // Index says which sums a store has.
 type Index struct {
 	Periods       []Period

@@ -105,8 +105,8 @@ type History struct {
 // Importer is a store that can take over another's history.
 type Importer interface {
 	usage.Books
-	// Ready returns nil if the store can be used now.
-	Ready(ctx context.Context) error
+	// ID returns the name of the store. It fails if the store cannot be used now.
+	ID(ctx context.Context) (string, error)
 	// Import adds a history once. After an error, a call with the same history continues the work.
 	Import(ctx context.Context, h History) error
 }

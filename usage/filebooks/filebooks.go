@@ -180,6 +180,9 @@ func (b *Books) Query(ctx context.Context, q usage.Query) (answer []usage.Sum, e
 				if err := cmp.Or(ctx.Err(), r.read(tx, p, sums)); err != nil {
 					return err
 				}
+				if len(answer)+len(sums) > books.MaxSums {
+					return books.ErrTooMany
+				}
 			}
 			answer = sums.AppendTo(answer, start)
 		}

@@ -72,7 +72,7 @@ func (m *mover) step(ctx context.Context) error {
 		}
 		return os.Rename(moving, m.path+".moved-"+time.Now().UTC().Format("20060102T150405.000"))
 	case exists(m.path):
-		if err := m.Ready(ctx); err != nil { // a wrong connection string leaves the file alone
+		if _, err := m.ID(ctx); err != nil { // a wrong connection string leaves the file alone
 			return err
 		}
 		file, err := openFile(m.path) // no other gateway may be using it

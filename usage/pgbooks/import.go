@@ -20,7 +20,7 @@ const (
 
 // Import implements books.Importer. The records that a history holds identify it.
 func (b *Books) Import(ctx context.Context, h books.History) error {
-	if err := b.Ready(ctx); err != nil {
+	if err := migrate(ctx, b.writer); err != nil {
 		return err
 	}
 	records, _ := json.Marshal(h.Journals) // strings and numbers cannot fail

@@ -19,12 +19,14 @@ const (
 			date_part('epoch', starts)::bigint, date_part('epoch', ends)::bigint, folded::int::bigint
 		FROM weir_usage_periods WHERE day_ends > to_timestamp($1::bigint) AND day_starts < to_timestamp($2::bigint)
 		UNION ALL SELECT 0, 0, date_part('epoch', max(day_ends))::bigint, 0, 0, 0 FROM weir_usage_deleted`
-	// The summed time stops at the longest time.Duration.
-	readSums = `SELECT s.*, dimensions::text FROM (
-			SELECT %s, sum(requests)::bigint, sum(refused)::bigint, sum(errors)::bigint, sum(units)::bigint,
-				sum(bytes_in)::bigint, sum(bytes_out)::bigint, least(sum(seconds) * 1e9, 9223372036854775807)::bigint
+	// Summing before the join makes the join small. The summed time stops at the longest time.Duration.
+	readSums = `SELECT period_id, (%s)::text COLLATE "C", route, policy, sum(requests)::bigint, sum(refused)::bigint, sum(errors)::bigint, sum(units)::bigint,
+			sum(bytes_in)::bigint, sum(bytes_out)::bigint, least(sum(seconds) * 1e9, 9223372036854775807)::bigint
+		FROM (
+			SELECT %s, sum(requests), sum(refused), sum(errors), sum(units), sum(bytes_in), sum(bytes_out), sum(seconds)
 			FROM %s WHERE %s GROUP BY 1, 2, 3, 4
-		) AS s (period_id, payer_id) LEFT JOIN weir_usage_payers USING (payer_id)`
+		) AS s (period_id, payer_id, route, policy, requests, refused, errors, units, bytes_in, bytes_out, seconds)
+		LEFT JOIN weir_usage_payers USING (payer_id) GROUP BY 1, 2, 3, 4 LIMIT %d`
 )
 
 // index returns the periods of the days that overlap a range, and their IDs.
@@ -76,17 +78,20 @@ func (b *Books) Query(ctx context.Context, q usage.Query) (answer []usage.Sum, e
 	if _, err := b.plan(ctx, q); err != nil { // a gateway may have folded the periods meanwhile
 		return nil, err
 	}
-	lines, payers := map[time.Time]books.Sums{}, map[string]usage.Payer{"": ""}
+	if len(rows) > books.MaxSums {
+		return nil, books.ErrTooMany
+	}
+	lines, payers := map[time.Time]books.Sums{}, map[string]usage.Payer{}
 	for _, row := range rows {
 		n := func(column int) int64 { return int64(row.Bigint(column)) }
-		start, stored := starts[n(0)], row[len(row)-1]
+		start, stored := starts[n(0)], row[1]
 		payer, known := payers[string(stored)]
 		if !known {
 			var dimensions map[string]string
 			if err := json.Unmarshal(stored, &dimensions); err != nil {
 				return nil, fmt.Errorf("read weir_usage_payers: %w", err)
 			}
-			payer = usage.NewPayer(dimensions).Only(q.By)
+			payer = usage.NewPayer(dimensions)
 			payers[string(stored)] = payer
 		}
 		if lines[start] == nil {
@@ -103,6 +108,12 @@ func (b *Books) Query(ctx context.Context, q usage.Query) (answer []usage.Sum, e
 
 // selectSums returns the statement for q. The names of dimensions and all values are arguments.
 func selectSums(q usage.Query, periods map[int64]time.Time) postgres.Statement {
+	var args []any
+	arg := func(value string) string {
+		args = append(args, value)
+		return fmt.Sprintf("$%d::text", len(args))
+	}
+	dimensions := "'{}'::jsonb"
 	groups := []string{"0::bigint", "NULL::uuid", "''::text", "''::text"}
 	for _, name := range q.By {
 		switch name {
@@ -112,8 +123,10 @@ func selectSums(q usage.Query, periods map[int64]time.Time) postgres.Statement {
 			groups[2] = "route"
 		case usage.ByPolicy:
 			groups[3] = "policy"
+		case usage.ByPayer:
+			groups[1], dimensions = "payer_id", dimensions+" || dimensions"
 		default:
-			groups[1] = "payer_id"
+			groups[1], dimensions = "payer_id", dimensions+fmt.Sprintf(" || jsonb_build_object(%s, dimensions->%[1]s)", arg(name))
 		}
 	}
 	var ids []string
@@ -126,11 +139,6 @@ func selectSums(q usage.Query, periods map[int64]time.Time) postgres.Statement {
 	} else if books.Names(q, usage.ByRoute) {
 		table, where = "weir_usage_sums", where+" AND policy = ''"
 	}
-	var args []any
-	arg := func(value string) string {
-		args = append(args, value)
-		return fmt.Sprintf("$%d::text", len(args))
-	}
 	for name, value := range q.Where {
 		switch {
 		case !utf8.ValidString(value) || strings.ContainsRune(value, 0): // PostgreSQL refuses such text, so no row has it
@@ -141,5 +149,5 @@ func selectSums(q usage.Query, periods map[int64]time.Time) postgres.Statement {
 			where += " AND payer_id IN (SELECT payer_id FROM weir_usage_payers WHERE coalesce(dimensions->>" + arg(name) + ", '') = " + arg(value) + ")"
 		}
 	}
-	return sql(fmt.Sprintf(readSums, strings.Join(groups, ", "), table, where), args...)
+	return sql(fmt.Sprintf(readSums, dimensions, strings.Join(groups, ", "), table, where, books.MaxSums+1), args...)
 }

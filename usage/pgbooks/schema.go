@@ -22,9 +22,15 @@ const (
 	END $migration$`
 )
 
-// Ready brings the schema up to date, and refuses a newer one. Every other call begins with it, because the database can be replaced at any time.
-func (b *Books) Ready(ctx context.Context) error { return migrate(ctx, b.writer) }
+// ID returns a random name that is the same for all gateways that share these books.
+func (b *Books) ID(ctx context.Context) (id string, err error) {
+	if err = migrate(ctx, b.reader); err == nil {
+		err = get(ctx, b.reader, &id, `SELECT id FROM weir_usage_identity`)
+	}
+	return id, err
+}
 
+// migrate brings the schema up to date, and refuses a newer one. Each call begins with it, because the database can be replaced at any time.
 func migrate(ctx context.Context, db *postgres.DB) error {
 	var version int
 	if err := get(ctx, db, &version, readVersion); err != nil && postgres.Code(err) != postgres.UndefinedTable {

@@ -44,7 +44,7 @@ const (
 
 // Take implements usage.Sink.
 func (b *Books) Take(ctx context.Context, records []usage.Record) error {
-	if err := b.Ready(ctx); err != nil {
+	if err := migrate(ctx, b.writer); err != nil {
 		return err
 	}
 	journals := books.JournalsOf(records)

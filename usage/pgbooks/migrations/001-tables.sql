@@ -1,3 +1,5 @@
+CREATE TABLE weir_usage_identity AS SELECT gen_random_uuid() AS id;
+
 CREATE TABLE weir_usage_payers (
     payer_id   uuid PRIMARY KEY,
     dimensions jsonb NOT NULL,

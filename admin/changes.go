@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"net/http"
@@ -68,9 +69,15 @@ func (s *Server) applyChanges(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	if !bytes.HasPrefix(bytes.TrimSpace(body), []byte("{")) {
+		return badRequest(`The body must be a JSON object, such as {"delete_policies": ["trial"]}.`)
+	}
 	var batch overlay.Batch
 	if err := decode(body, &batch); err != nil {
 		return badRequest(malformed, place(body, err))
+	}
+	if batch.Prune && batch.Policies == nil {
+		return badRequest(`"prune" needs the "policies" to keep. To delete all stored policies, send "policies": [].`)
 	}
 	if err := x.setNote(cmp.Or(batch.Note, x.Note)); err != nil {
 		return err

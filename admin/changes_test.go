@@ -49,6 +49,11 @@ func TestChangesCalls(t *testing.T) {
 		{"GET /api/v1/changes/last", "", "", 400, "whole number"},
 		{"POST /api/v1/changes?dry_run", `{"note":"a\nb","delete_policies":["p"]}`, `If-Match: "6", "7"`, 200, "[[p]] note=a b if=7 dry=true"},
 		{"POST /api/v1/changes", `{"polices":[]}`, "", 400, "polices"},
+		{"POST /api/v1/changes", "null", "", 400, "JSON object"},
+		{"POST /api/v1/changes", "[]", "", 400, "JSON object"},
+		{"POST /api/v1/changes", `{"prune":true}`, "", 400, "to keep"},
+		{"POST /api/v1/changes", `{"prune":true,"policies":null}`, "", 400, "to keep"},
+		{"POST /api/v1/changes", ` {"prune":true,"policies":[]}`, "", 200, "dry=false"},
 		{"POST /api/v1/changes?dry-run=true", "{}", "", 400, "takes dry_run"},
 		{"POST /api/v1/changes?dry_run=yes", "{}", "", 400, "true or false"},
 		{"POST /api/v1/changes?note=%1b", "{}", "", 400, "control characters"},
@@ -71,5 +76,14 @@ func TestStoreErrors(t *testing.T) {
 		if retry := w.Header().Get("Retry-After") != ""; retry != (status == 503) || retry != strings.Contains(p.Detail, "nothing was changed") {
 			t.Errorf("%v: %v %s", err, w.Header(), p.Detail)
 		}
+	}
+}
+
+func TestRefusedTextStaysOutOfTheLog(t *testing.T) {
+	g := open()
+	g.gateway.storeErr = config.Faults{{File: "body", Line: 1, Col: 9, Path: "when", Message: "nothing is called hunter2"}}
+	refused(t, "apply", ask(g.Handler(), "POST /api/v1/changes", "{}", asJSON), 422, "hunter2")
+	if log := g.log.String(); strings.Contains(log, "hunter2") || !strings.Contains(log, "body:1:9: when was refused") {
+		t.Error(log)
 	}
 }

@@ -1,10 +1,12 @@
 package admin
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 
 	"weir/config"
@@ -97,6 +99,19 @@ func brief(err error) string {
 		return fmt.Sprintf("%v (first of %d faults)", faults[0], len(faults))
 	}
 	return err.Error()
+}
+
+// placesOnly drops the messages of faults, because they quote the request's body and its secrets.
+func placesOnly(err error) error {
+	faults, ok := errors.AsType[config.Faults](err)
+	if !ok {
+		return err
+	}
+	places := slices.Clone(faults)
+	for i, f := range places {
+		places[i].Message = cmp.Or(f.Path, "the text") + " was refused"
+	}
+	return places
 }
 
 // problemOf maps an error to its status. Unknown errors give 500.

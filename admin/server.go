@@ -51,6 +51,9 @@ func (s *Server) HTTPServer() *http.Server {
 func (s *Server) audit(r *http.Request, err error, action string, details ...any) {
 	level, result := slog.LevelInfo, "done"
 	if err != nil {
+		if action != "reload" { // a reload has no body, and the log is where operators look for the file's faults
+			err = placesOnly(err)
+		}
 		level, result = slog.LevelWarn, brief(err)
 	}
 	log := s.settings.Load().log.With("who", who(r).name, "from", r.RemoteAddr, "action", action)

@@ -115,7 +115,7 @@ func (d *Draft) Drain(x Draining, find Endpoints) error {
 // Batch is several changes that take effect together.
 type Batch struct {
 	Note           string                     `json:"note,omitempty"`
-	Policies       []File                     `json:"policies,omitempty"`
+	Policies       []File                     `json:"policies,omitzero"`
 	Prune          bool                       `json:"prune,omitempty"` // deletes all other stored policies
 	DeletePolicies []string                   `json:"delete_policies,omitempty"`
 	Switches       map[string]json.RawMessage `json:"switches,omitempty"` // null deletes

@@ -103,6 +103,15 @@ func TestSecretsFollowTheKeys(t *testing.T) {
 	a = a.peer(shared("b"))
 	equal(t, a.do(restore(2)).Items, "[]")
 	a.has("p=1")
+
+	// A rotation is no conflict for a revert, even once the old key is gone.
+	a.do(put("q", text))
+	a.do(put("p", strings.Replace(text, "1", "2", 1)))
+	a.write(ResealAction, a.peer(shared("c", "b")).Reseal(a.State))
+	a = a.peer(shared("c"))
+	a.refuses(revert(1), "again in change 5")
+	a.do(revert(4))
+	a.has("p=2")
 }
 
 func TestDiffFiles(t *testing.T) {

@@ -115,9 +115,14 @@ func (d *Draft) Revert(id uint64) error {
 		return err
 	}
 	for _, ch := range c.Changes {
-		if !d.l.keys.same(ch.Key, ch.New, d.l.stored(ch.Key).Value) {
-			last := d.l.lastChange(func(key string) bool { return key == ch.Key })
-			return fmt.Errorf("%w: %s changed the %s again in change %d: revert that first, or restore an earlier state", ErrConflict, last.Who, label(ch.Key), last.ID)
+		if d.l.keys.same(ch.Key, ch.New, d.l.stored(ch.Key).Value) {
+			continue
+		}
+		for _, later := range slices.Backward(after(d.l.State, id)) {
+			if later.Action != ResealAction && slices.ContainsFunc(later.Changes, func(x control.Change) bool { return x.Key == ch.Key }) {
+				return fmt.Errorf("%w: %s changed the %s again in change %d: revert that first, or restore an earlier state",
+					ErrConflict, later.Author, label(ch.Key), later.Revision)
+			}
 		}
 	}
 	return d.undo(c)

@@ -1,6 +1,7 @@
 package pool
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -139,7 +140,8 @@ var ErrUnknown = errors.New("unknown")
 func (s *Set) Endpoint(pool, address string) (name string, resolved []string, err error) {
 	p := s.Get(pool)
 	if p == nil {
-		return "", nil, fmt.Errorf("%w pool %q: there are %s", ErrUnknown, pool, strings.Join(slices.Sorted(maps.Keys(s.byName)), ", "))
+		names := strings.Join(slices.Sorted(maps.Keys(s.byName)), ", ")
+		return "", nil, fmt.Errorf("%w pool %q: there are %s", ErrUnknown, pool, cmp.Or(names, "no pools"))
 	}
 	if name, resolved, err = p.balancer.Find(address); err != nil {
 		err = fmt.Errorf("%w: %w", ErrUnknown, err)

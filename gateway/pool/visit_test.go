@@ -235,6 +235,9 @@ func TestExplain(t *testing.T) {
 	}
 	holds(t, g.pool, 0, 0, 0)
 	s.Get("api").balancer.SetDrains(map[string]bool{"127.0.0.1:1": true})
+	if _, _, err := new(Set).Endpoint("a", ""); err == nil || err.Error() != `unknown pool "a": there are no pools` {
+		t.Errorf("without pools: %v", err)
+	}
 	if _, _, err := s.Endpoint("other", ""); !errors.Is(err, ErrUnknown) {
 		t.Error("only api should drain")
 	}

@@ -59,6 +59,9 @@ func (f *apiFlags) call(ctx context.Context, method, path string, in any, out ..
 	if a.status == http.StatusNotFound {
 		return notFoundError{a.problem()}
 	}
+	if a.status == http.StatusRequestEntityTooLarge {
+		return tooLargeError{a.problem()}
+	}
 	if a.status >= 300 {
 		return a.problem()
 	}
@@ -79,6 +82,9 @@ type apiResponse struct {
 
 // notFoundError is the problem of a 404 response.
 type notFoundError struct{ error }
+
+// tooLargeError is the problem of a 413 response.
+type tooLargeError struct{ error }
 
 // unreachableError is an error that whatever else is asked of the gateway would meet too.
 type unreachableError struct{ error }

@@ -68,7 +68,11 @@ func printControl(out io.Writer, v *app.ControlView) error {
 	if !v.Trimmed.IsZero() {
 		trimmed = v.Trimmed.Format(time.RFC3339)
 	}
-	fmt.Fprintf(w, "revision\t%d\nentries\t%d\nlog\t%d records, %.1f KiB\ntrimmed\t%s\n", v.Revision, v.Entries, v.Records, float64(v.Bytes)/1024, trimmed)
+	records := "records"
+	if v.Records == 1 {
+		records = "record"
+	}
+	fmt.Fprintf(w, "revision\t%d\nentries\t%d\nlog\t%d %s, %.1f KiB\ntrimmed\t%s\n", v.Revision, v.Entries, v.Records, records, float64(v.Bytes)/1024, trimmed)
 
 	fmt.Fprintln(w, "\nGATEWAY\tSTORE\tREVISION\tIN FORCE\tMISFITS")
 	for _, g := range v.Gateways {

@@ -31,6 +31,7 @@ Gateways that share a store get the change once. A gateway too old for weir chan
 			if len(paths) == 0 {
 				return usageError{errors.New("policies apply: no file given. Write -f FILE, -f DIR or -f - for stdin")}
 			}
+			b.warnings = cmd.ErrOrStderr()
 			b.sources, b.unread = readPolicies(paths, cmd.InOrStdin())
 			if len(b.sources) == 0 {
 				return errors.Join(b.unread...)
@@ -63,6 +64,7 @@ type policyBatch struct {
 	unread        []error // with any of these, the other files are only checked
 	dryRun, prune bool
 	made          []*outcome // at earlier gateways
+	warnings      io.Writer
 }
 
 // apply commits the batch at one gateway, unless its store has the commit already.
@@ -96,7 +98,12 @@ func (b *policyBatch) apply(ctx context.Context, api *apiFlags, out io.Writer, p
 			return err
 		}
 	case !b.dryRun:
-		if o, err = api.commit(ctx, changesPath, body, false); err != nil {
+		o, err = api.commit(ctx, changesPath, body, false)
+		if errors.As(err, new(tooLargeError)) && !b.prune {
+			fmt.Fprintln(b.warnings, prefix+"warning: the files are valid but too large for one change, so they are applied one at a time")
+			return (&applier{api, out, prefix}).run(ctx, b.sources)
+		}
+		if err != nil {
 			return err
 		}
 		b.made = append(b.made, o)

@@ -13,7 +13,7 @@ import (
 	"weir/config"
 )
 
-// applier sends policies one at a time, to a gateway whose version has no /api/v1/changes.
+// applier sends policies one at a time, if they are too large for one change or the gateway has no /api/v1/changes.
 type applier struct {
 	api    *apiFlags
 	out    io.Writer

@@ -87,7 +87,7 @@ func script(t *testing.T, answers map[string][]string) (admin string, asked *[]s
 		}
 		status, body, _ := strings.Cut(left[0], " ")
 		w.Header().Set("ETag", `"e"`)
-		w.WriteHeader(map[string]int{"200": 200, "201": 201, "204": 204, "403": 403, "404": 404, "409": 409, "412": 412, "422": 422}[status])
+		w.WriteHeader(map[string]int{"200": 200, "201": 201, "204": 204, "403": 403, "404": 404, "409": 409, "412": 412, "413": 413, "422": 422}[status])
 		_, _ = w.Write([]byte(body))
 	}))
 	t.Cleanup(func() {
@@ -108,6 +108,19 @@ func TestOldGatewayIsNotChangedByMistake(t *testing.T) {
 	for flag, want := range map[string]error{"--dry-run": errNoChanges, "--prune": errNoChanges, "--file=none": errNothingChanged} {
 		admin, asked := oldGateway(t, map[string][]string{})
 		if _, err := weir("policies", "apply", "-f", dir, flag, "--admin", admin); err == nil || !strings.Contains(err.Error(), want.Error()) || len(*asked) != 2 {
+			t.Errorf("%s: %v after %q", flag, err, *asked)
+		}
+	}
+}
+
+func TestApplyTooLargeForOneChange(t *testing.T) {
+	dir := filepath.Dir(write(t, "name: a"))
+	for flag, applied := range map[string]bool{"--prune=false": true, "--prune": false} {
+		admin, asked := script(t, map[string][]string{
+			"POST " + changesPath: {"200 {}", "413"}, "GET /api/v1/policies/a": {"404"}, "POST /api/v1/policies": {"201"},
+		})
+		_, err := weir("policies", "apply", "-f", dir, flag, "--admin", admin)
+		if (err == nil) != applied || slices.Contains(*asked, "POST /api/v1/policies") != applied {
 			t.Errorf("%s: %v after %q", flag, err, *asked)
 		}
 	}

@@ -461,6 +461,17 @@ telemetry:
     output: stdout              # stdout | stderr | off | a file's path
     format: json
     sample: 100%                # share of requests logged; refusals and 5xx are always logged
+  influx:                       # pushes metrics to InfluxDB, VictoriaMetrics or Telegraf
+    url: ""                     # the write URL, such as http://db:8086/write?db=weir
+    token: ""                   # for InfluxDB 2 and 3
+    username: ""                # for basic authentication
+    password: ""
+    ca: ""                      # PEM file; default: the system's authorities
+    interval: 10s
+    buffer: 16MiB               # compressed readings that wait during an outage
+    metrics: ["weir_*"]
+    exclude: []                 # such as "*_bucket"
+    tags: [{name: env, value: demo}]
   log:                          # the gateway's own, on stderr
     level: info                 # debug | info | warn | error
     format: text                # text | json

@@ -23,6 +23,7 @@ import (
 	"weir/gateway"
 	"weir/overlay"
 	"weir/telemetry"
+	"weir/telemetry/influx"
 )
 
 // app is a running gateway with its sockets, admin server and watchers.
@@ -30,6 +31,7 @@ type app struct {
 	source config.Source
 	log    *slog.Logger
 	level  *slog.LevelVar
+	influx influx.Exporter
 	gw     *gateway.Gateway
 	fleet  *fleet.Fleet
 	store  *control.Store
@@ -142,6 +144,10 @@ func (a *app) apply(base *config.Config) (err error) {
 	if err != nil {
 		return err
 	}
+	applyInflux, err := a.influx.Prepare(influxOptions(base))
+	if err != nil {
+		return fmt.Errorf("telemetry.influx.ca: %w", err)
+	}
 	layer, snap, err := a.prepareFile(base)
 	if err != nil {
 		return err
@@ -200,6 +206,7 @@ func (a *app) apply(base *config.Config) (err error) {
 	}
 	a.listeners.use(conf, added)
 	a.admin.use(conf, adminChange)
+	applyInflux()
 	return nil
 }
 

@@ -116,6 +116,7 @@ func newApp(ctx context.Context, conf *config.Config, o Options, logTo io.Writer
 	a, hub := &app{source: o.Source, ctx: ctx}, telemetry.NewHub()
 	a.reloaded.Store(new(telemetry.ConfigInfo))
 	a.log, a.level = telemetry.NewLogger(conf.Telemetry.Log.Level, conf.Telemetry.Log.Format, logTo)
+	a.connectInflux(hub)
 	a.quotas = quotaDir{life: ctx, log: a.log}
 	if err := a.quotas.chooseSecret(conf); err != nil {
 		return nil, err
@@ -225,6 +226,7 @@ func (a *app) stop(timeout time.Duration) error {
 		(*f)() // a reload that waits for the disk fails
 	}
 	left := a.listeners.drain(ctx, *a.listeners.serving.Load())
+	a.closeInflux(end)
 	a.admin.now.Load().close(max(min(time.Until(end), time.Second), adminGrace)) // what it would grant from now on would be forgotten
 	a.admin.local.close(adminGrace)
 	gone := make(chan error, 1)

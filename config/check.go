@@ -101,6 +101,7 @@ func (k *checker) findFiles() {
 	find(&c.TLS.ACME.CAFile, "tls.acme.ca_file")
 	find(&c.TLS.ClientAuth.CA, "tls.client_auth.ca")
 	find(&c.JWT.JWKSFile, "jwt.jwks_file")
+	find(&c.Telemetry.Influx.CA, "telemetry.influx.ca")
 	find(&c.Control.CA, "control.ca")
 	find(&c.Control.Cert, "control.cert")
 	find(&c.Control.Key, "control.key")

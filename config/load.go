@@ -79,6 +79,7 @@ func check(c *Config, root *yaml.Node, faults *faultList) {
 	k.checkJWT()
 	k.checkAdmin()
 	k.checkCluster()
+	k.checkInflux()
 	k.checkControl()
 	k.checkUsage()
 	k.checkListeners()

@@ -157,6 +157,7 @@ type Headers struct {
 // Telemetry configures logs and traces.
 type Telemetry struct {
 	AccessLog AccessLog `yaml:"access_log" doc:"a line per request"`
+	Influx    Influx    `yaml:"influx" doc:"pushes metrics to InfluxDB, VictoriaMetrics or Telegraf"`
 	Log       Log       `yaml:"log" doc:"the gateway's own log, on stderr"`
 	Tracing   Tracing   `yaml:"tracing" doc:"export of spans (trace context is passed on in any case)" later:"span export is not available in this version, traceparent is passed on and logged: leave tracing out"`
 }

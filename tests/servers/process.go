@@ -1,4 +1,4 @@
-// Package servers runs real PostgreSQL and etcd servers for tests, on loopback. They end with the test.
+// Package servers runs real databases and brokers for tests, on loopback. They end with the test.
 // Starting one skips the test under -short. scripts/deps.sh installs them.
 package servers
 

@@ -166,6 +166,7 @@ func TestAdminMoves(t *testing.T) {
 	web, from, to := free(t), free(t), free(t)
 	path := write(t, file(web, from, hello))
 	a := startApp(t, path)
+	old := a.admin.now.Load()
 	if err := os.WriteFile(path, []byte(file(web, to, hello)), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -175,6 +176,7 @@ func TestAdminMoves(t *testing.T) {
 	if status, _ := get(t, to, "/readyz"); status != 200 {
 		t.Errorf("the new address answers %d", status)
 	}
+	<-old.done
 	if status, _ := get(t, from, "/readyz"); status != 0 {
 		t.Errorf("the old address answers %d", status)
 	}

@@ -27,6 +27,7 @@ func (c *Config) Warnings(now time.Time) Faults {
 	if c.Redis.CA != "" && !c.Redis.TLS {
 		warn("redis.ca", "the certificates are not used, and the connection is in clear text: write tls: true too")
 	}
+	c.warnOfStores(warn)
 	c.warnOfSecrets(warn)
 	c.warnOfRoutes(warn)
 	_ = w.err() // sorts them
@@ -36,6 +37,20 @@ func (c *Config) Warnings(now time.Time) Faults {
 		}
 	}
 	return w.list
+}
+
+// warnOfStores finds settings that look like a shared store and are none.
+func (c *Config) warnOfStores(warn func(path, format string, args ...any)) {
+	for path, local := range map[string]bool{"control.postgres": c.Control.Backend() == "file", "usage.postgres": c.Usage.Postgres == ""} {
+		if n, given := c.source.locate(path); local && given && !isNull(n) && n.Value != "" {
+			warn(path, "the value is empty, so this gateway uses its own file in node.data_dir")
+		}
+	}
+	for i, name := range c.Control.Members {
+		if strings.Contains(name, ":") && !strings.Contains(c.Node.Name, ":") {
+			warn(fmt.Sprintf("control.members[%d]", i), "%s looks like an address: write the gateway's node.name", quote(name))
+		}
+	}
 }
 
 // warnOfSecrets finds secrets that the other side probably spells differently.

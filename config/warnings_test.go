@@ -40,3 +40,16 @@ policies:
 - {name: a, match: {path: /a}, respond: {body: a}}
 - {name: all, respond: {body: ok}}`, "")
 }
+
+func TestWarningsOfStores(t *testing.T) {
+	const base = "listeners: [{name: web, address: ':8000'}]\nroutes: [{name: all, respond: {body: ok}}]\ncluster: {enabled: true}\n"
+	for text, want := range map[string]string{
+		`control: {postgres: ""}`:            "",
+		`control: {postgres: "${NO_DSN:-}"}`: "4:21: control.postgres: the value is empty, so this gateway uses its own file in node.data_dir",
+		`control: {members: ["gw:7946"]}`:    `4:21: control.members[0]: "gw:7946" looks like an address: write the gateway's node.name`,
+	} {
+		if got := warned(t, base+text, time.Now()); got != want {
+			t.Errorf("%s\n got %s\nwant %s", text, got, want)
+		}
+	}
+}

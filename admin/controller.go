@@ -14,6 +14,7 @@ type Controller interface {
 	ControlStore
 	Gateway
 	Limits
+	Stream
 	Settings
 	History
 }

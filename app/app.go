@@ -19,6 +19,7 @@ import (
 	"weir/admin"
 	"weir/config"
 	"weir/control"
+	"weir/events"
 	"weir/fleet"
 	"weir/gateway"
 	"weir/overlay"
@@ -33,6 +34,8 @@ type app struct {
 	level  *slog.LevelVar
 	influx influx.Exporter
 	gw     *gateway.Gateway
+	events *events.Stream
+	began  time.Time
 	fleet  *fleet.Fleet
 	store  *control.Store
 	tasks  sync.WaitGroup
@@ -148,6 +151,10 @@ func (a *app) apply(base *config.Config) (err error) {
 	if err != nil {
 		return fmt.Errorf("telemetry.influx.ca: %w", err)
 	}
+	targets, err := a.eventTargets(&base.Events)
+	if err != nil {
+		return err
+	}
 	layer, snap, err := a.prepareFile(base)
 	if err != nil {
 		return err
@@ -194,6 +201,7 @@ func (a *app) apply(base *config.Config) (err error) {
 	}
 
 	// Nothing below can fail.
+	a.events.Use(targets)
 	applyFleet()
 	a.publish(layer)
 	_ = a.level.UnmarshalText([]byte(conf.Telemetry.Log.Level)) // config has checked it

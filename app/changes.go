@@ -93,6 +93,9 @@ func (a *app) record(w *admin.Write, event overlay.Change, err error) {
 		line, _, _ := strings.Cut(err.Error(), "\n")
 		event.Result, event.Detail = "failed", strings.Clone(line)
 	}
+	if len(event.Diff) > 0 {
+		a.emitChange("file", "", event)
+	}
 	a.journal.Add(a.layer.Load().Layer, event)
 }
 

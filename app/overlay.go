@@ -105,6 +105,7 @@ func (a *app) publish(l *overlay.Layer) {
 	logged := map[overlay.Misfit]bool{}
 	a.conf.Store(l.Conf)
 	if was := a.layer.Swap(&active{l, sync.OnceValue(l.Conf.Hash)}); was != nil {
+		a.emitCommits(was.Layer, l)
 		for _, m := range was.Misfits() {
 			logged[overlay.Misfit{Key: m.Key, Revision: m.Revision}] = true
 		}

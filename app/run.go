@@ -74,6 +74,7 @@ func Run(ctx context.Context, o Options) error {
 			a.announce(conf, o)
 			a.tasks.Go(func() { a.gw.Run(ctx) })
 			a.tasks.Go(func() { a.followStore(ctx) })
+			a.tasks.Go(func() { a.watchCertificates(ctx) })
 			a.tasks.Go(func() { a.onHangups(hangups) })
 			if o.Source.Text == nil {
 				a.tasks.Go(func() { config.Watch(ctx, o.Source.Name, known, a.fileChanged) })
@@ -129,6 +130,7 @@ func newApp(ctx context.Context, conf *config.Config, o Options, logTo io.Writer
 	if err := a.openStore(conf); err != nil {
 		return nil, err
 	}
+	a.openEvents(conf)
 	a.listeners = listeners{gw: a.gw, log: a.log, tasks: &a.tasks, starting: &a.starting, sockets: map[string]*socket{}}
 	a.listeners.serving.Store(new([]*socket))
 	hub.SetSources(telemetry.Sources{
@@ -253,6 +255,7 @@ func (a *app) stop(timeout time.Duration) error {
 	if a.access != nil {
 		a.access.Close() //nolint:errcheck // its writer has logged why
 	}
+	a.closeEvents(end)
 	if left > 0 {
 		return errors.Join(unsaved, fmt.Errorf("%d connections were cut after shutdown_timeout", left))
 	}

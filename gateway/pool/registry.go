@@ -28,6 +28,9 @@ import (
 type Registry struct {
 	Load *load.Monitor // Compile and Install configure it; the caller ticks it
 
+	// Changed, if set before the first Install, gets each transition of an endpoint. It must not block.
+	Changed func(balancer.Event)
+
 	hub     *telemetry.Hub
 	log     *slog.Logger
 	floods  *conn.FloodLog
@@ -221,6 +224,9 @@ func (r *Registry) hooks(pool string, s *state) balancer.Hooks {
 		},
 		Event: func(e balancer.Event) {
 			r.log.Info("endpoint changed", "pool", pool, "event", e.Kind.String(), "endpoint", e.Name, "address", e.Address, "detail", e.Detail)
+			if r.Changed != nil {
+				r.Changed(e)
+			}
 		},
 	}
 }

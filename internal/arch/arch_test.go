@@ -78,7 +78,7 @@ var floors = map[string][]string{
 	"admin": {"internal/...", "config", "control", "overlay", "telemetry", "golang.org/x"},
 
 	"fleet": {"internal/...", "limiter", "cluster", "config", "gateway", "gateway/load", "telemetry"},
-	"app":   {"internal/...", "admin", "config", "control/...", "overlay", "fleet", "balancer", "gateway/...", "store", "strict", "telemetry/...", "tls", "usage/...", "golang.org/x"},
+	"app":   {"internal/...", "admin", "config", "control/...", "events/...", "overlay", "fleet", "balancer", "gateway/...", "store", "strict", "telemetry/...", "tls", "usage/...", "golang.org/x"},
 	"cli":   {"internal/...", "admin", "app", "cluster", "config", "control", "overlay", "gateway/explain", "gateway/policy", "gateway/pool", "store", "tls", "github.com/spf13/cobra"},
 	"":      {"cli"},
 }

@@ -1,0 +1,57 @@
+package events
+
+import (
+	"maps"
+	"sync"
+	"time"
+
+	"weir/internal/event"
+	"weir/usage"
+)
+
+// maxEpisodes bounds both memory and the events per quiet period. Further payers share one episode per policy.
+const maxEpisodes = 10_000
+
+// episodes knows which policies are refusing which payers. An episode ends after a quiet period without a refusal.
+type episodes struct {
+	mu   sync.Mutex
+	last map[usage.Key]time.Time // of a refusal; the keys have no route
+}
+
+// begin returns a row for each episode that these rows begin.
+func (ep *episodes) begin(rows []usage.Row, now time.Time, quiet time.Duration) (begun []usage.Row) {
+	ep.mu.Lock()
+	defer ep.mu.Unlock()
+	maps.DeleteFunc(ep.last, func(_ usage.Key, last time.Time) bool { return now.Sub(last) > quiet })
+	for _, row := range rows {
+		if row.Policy == "" || row.Refused == 0 {
+			continue
+		}
+		key := usage.Key{Payer: row.Payer, Policy: row.Policy}
+		if ep.last[key].IsZero() && len(ep.last) >= maxEpisodes {
+			row.Payer = overflow(row.Payer)
+			key.Payer = row.Payer
+		}
+		if ep.last[key].IsZero() {
+			begun = append(begun, row)
+		}
+		ep.last[key] = now
+	}
+	return begun
+}
+
+func overflow(p usage.Payer) usage.Payer {
+	dimensions := map[string]string{}
+	for name := range p.All() {
+		dimensions[name] = usage.Overflow
+	}
+	return usage.NewPayer(dimensions)
+}
+
+// Counted emits limit.reached for the payers in the meter's fresh record that a policy had not refused for quiet.
+func (s *Stream) Counted(record usage.Record, quiet time.Duration) {
+	for _, row := range s.episodes.begin(record.Rows, time.Now(), quiet) {
+		s.Emit(event.Event{Type: event.LimitReached, Subject: subjectOf(row.Payer)},
+			Data{"payer": maps.Collect(row.Payer.All()), "policy": row.Policy, "route": row.Route})
+	}
+}

@@ -1,0 +1,70 @@
+package events
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"weir/internal/event"
+	"weir/usage"
+)
+
+// rowsPerEvent keeps an event under the 64 KiB that CloudEvents asks every intermediary to pass.
+const rowsPerEvent = 100
+
+type counts struct {
+	Route    string `json:"route,omitempty"`
+	Policy   string `json:"policy,omitempty"`
+	Requests int64  `json:"requests"`
+	Refused  int64  `json:"refused"`
+	Errors   int64  `json:"errors"`
+	Units    int64  `json:"units"`
+	BytesIn  int64  `json:"bytes_in"`
+	BytesOut int64  `json:"bytes_out"`
+}
+
+func countsOf(r usage.Row) counts {
+	return counts{r.Route, r.Policy, r.Requests, r.Refused, r.Errors, r.Units, r.BytesIn, r.BytesOut}
+}
+
+// usageEvents splits a minute's sum by payer. The same record always gives the same events.
+func (s *Stream) usageEvents(minute usage.Record) (all []event.Event) {
+	byPayer := map[usage.Payer][]usage.Row{}
+	for _, row := range minute.Rows {
+		byPayer[row.Payer] = append(byPayer[row.Payer], row)
+	}
+	for _, payer := range slices.Sorted(maps.Keys(byPayer)) {
+		rows := byPayer[payer]
+		slices.SortFunc(rows, func(a, b usage.Row) int {
+			return cmp.Or(cmp.Compare(a.Policy, b.Policy), cmp.Compare(a.Route, b.Route))
+		})
+		for part := range slices.Chunk(rows, rowsPerEvent) {
+			total, routes, policies := usage.Row{}, []counts{}, []counts{}
+			for _, row := range part {
+				if row.Policy != "" {
+					policies = append(policies, countsOf(row))
+					continue
+				}
+				total.Add(row.Counts)
+				routes = append(routes, countsOf(row))
+			}
+			id := sha256.Sum256(fmt.Appendf(nil, "%s %d %d %q", minute.Journal, minute.Number, minute.Minute.Unix(), part[0].Key))
+			all = append(all, s.complete(event.Event{Type: event.UsageMinute, ID: fmt.Sprintf("%x", id[:16]), Source: sourceOf(minute.Gateway), Time: minute.Minute, Subject: subjectOf(payer)},
+				Data{"payer": maps.Collect(payer.All()), "minute": minute.Minute.UTC().Format(time.RFC3339), "total": countsOf(total), "routes": routes, "policies": policies}))
+		}
+	}
+	return all
+}
+
+// subjectOf returns the payer's tenant, or else all its values.
+func subjectOf(p usage.Payer) string {
+	var values []string
+	for _, value := range p.All() {
+		values = append(values, value)
+	}
+	return cmp.Or(p.Get("tenant"), strings.Join(values, "/"))
+}

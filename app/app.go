@@ -25,6 +25,7 @@ import (
 	"weir/overlay"
 	"weir/telemetry"
 	"weir/telemetry/influx"
+	"weir/usage/recorder"
 )
 
 // app is a running gateway with its sockets, admin server and watchers.
@@ -41,7 +42,9 @@ type app struct {
 	tasks  sync.WaitGroup
 	ctx    context.Context // ends when the gateway does
 
-	sinks []func() []telemetry.SinkStats // complete when newApp returns
+	sinks     []func() []telemetry.SinkStats // complete when newApp returns
+	usage     *recorder.Recorder
+	usageConf *config.Config // that usage was opened with
 
 	backend  backend        // of store
 	starting sync.WaitGroup // holds back connections until the stored changes are in force
@@ -104,7 +107,7 @@ func (a *app) reloadFor(w *admin.Write) (*Reloaded, error) {
 	who, was := cmp.Or(w.Who, w.From), a.layer.Load().Base
 	conf, err := a.source.Load()
 	if err == nil {
-		err = a.backend.check(conf)
+		err = cmp.Or(a.backend.check(conf), a.checkUsage(conf))
 	}
 	if err == nil {
 		err = a.apply(conf)
@@ -203,6 +206,7 @@ func (a *app) apply(base *config.Config) (err error) {
 	// Nothing below can fail.
 	a.events.Use(targets)
 	applyFleet()
+	a.applyUsage(conf)
 	a.publish(layer)
 	_ = a.level.UnmarshalText([]byte(conf.Telemetry.Log.Level)) // config has checked it
 	a.reloaded.Store(&telemetry.ConfigInfo{Hash: a.layer.Load().hash(), ReloadOK: true, ReloadedAt: time.Now()})

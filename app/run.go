@@ -109,6 +109,7 @@ func (a *app) start(conf *config.Config) error {
 	defer cancel()
 	a.startStore(ctx)
 	a.applyStore()
+	a.usage.Start()
 	return nil
 }
 
@@ -130,6 +131,7 @@ func newApp(ctx context.Context, conf *config.Config, o Options, logTo io.Writer
 	if err := a.openStore(conf); err != nil {
 		return nil, err
 	}
+	a.openUsage(conf)
 	a.openEvents(conf)
 	a.listeners = listeners{gw: a.gw, log: a.log, tasks: &a.tasks, starting: &a.starting, sockets: map[string]*socket{}}
 	a.listeners.serving.Store(new([]*socket))
@@ -144,7 +146,7 @@ func newApp(ctx context.Context, conf *config.Config, o Options, logTo io.Writer
 		LimiterMemory: func() (int64, int64) { return a.gw.Snapshot().Policies.Memory() },
 		Tokens:        a.gw.TokenStats, AccessLogDropped: a.gw.AccessLogDropped,
 		Cluster: a.fleet.Stats, Connections: a.listeners.stats, Certificates: a.listeners.certificates,
-		Config: a.configInfo, Control: a.controlStats, Sinks: a.sinkStats,
+		Config: a.configInfo, Control: a.controlStats, Sinks: a.sinkStats, Usage: a.usage.Stats,
 		Store: func() (telemetry.StoreStats, bool) {
 			st, ok := a.gw.Policies.StoreStats()
 			return telemetry.StoreStats{Up: st.Up, Calls: st.Calls, Failed: st.Errors, Dropped: st.Dropped,
@@ -231,6 +233,7 @@ func (a *app) stop(timeout time.Duration) error {
 	a.closeInflux(end)
 	a.admin.now.Load().close(max(min(time.Until(end), time.Second), adminGrace)) // what it would grant from now on would be forgotten
 	a.admin.local.close(adminGrace)
+	awaitUsage := a.closeUsage(end)
 	gone := make(chan error, 1)
 	go func() {
 		awaitStore(max(min(time.Until(end), time.Second), storeGrace)) // a Raft leader needs the fleet to hand over
@@ -239,6 +242,7 @@ func (a *app) stop(timeout time.Duration) error {
 	last, cancelLast := context.WithTimeout(context.Background(), max(time.Until(end), diskGrace))
 	defer cancelLast()
 	unsaved := a.gw.Policies.Quotas.Close(last)
+	awaitUsage()
 	if err := <-gone; err != nil {
 		a.log.Warn("some gateways were not told that this one is leaving; they will mark it dead in a few seconds", "error", err)
 	}

@@ -32,7 +32,7 @@ type SinkView struct {
 }
 
 func (c controller) Sinks() any {
-	v := SinksView{Sinks: []SinkView{}, Warnings: []string{}}
+	v := SinksView{Sinks: []SinkView{}, Warnings: append([]string{}, c.a.usage.Warnings()...)}
 	for _, s := range c.a.sinkStats() {
 		v.Sinks = append(v.Sinks, SinkView{s.Name, s.Lag.Round(time.Millisecond).Seconds(), s.Pending, s.Dropped, s.LastSuccess.UTC(), s.Error})
 		if s.Error != "" {

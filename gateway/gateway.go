@@ -75,6 +75,7 @@ func New(o Options) *Gateway {
 	g := &Gateway{hub: o.Hub, log: o.Log, http01: o.HTTP01, hasher: limiter.NewHasher(o.Secret), stopKeys: func() {},
 		Policies: policy.NewRegistry(o.Hub, o.Log, o.Fleet), Pools: pool.NewRegistry(o.Hub, o.Log, new(conn.FloodLog), o.Resolve), Cache: caching.NewRegistry()}
 	g.clients = client.New(client.Options{Serve: g.handle, Hub: o.Hub, Log: o.Log})
+	g.Policies.HashKey = string(o.Secret[:])
 	g.tunnels.OnPanic = g.panicked
 	for r := verdict.Pass + 1; r < verdict.Reasons; r++ {
 		g.refusals[r] = o.Hub.Refusal(r.String())

@@ -17,6 +17,7 @@ import (
 	"weir/internal/http1"
 	"weir/internal/mono"
 	"weir/telemetry"
+	"weir/usage"
 )
 
 // handle serves one request. A panic costs only that request.
@@ -63,7 +64,10 @@ func (g *Gateway) serve(x *exchange) (v verdict.Verdict) {
 	}
 
 	// Which route? A CORS preflight ends here, before it needs a token or costs anything. (package route)
-	if x.Match, v = x.snapshot.Match(req); v.Refuses() {
+	if x.Match, v = x.snapshot.Match(req); !x.Preflight {
+		x.bill.Open(x.snapshot.Policies, req)
+	}
+	if v.Refuses() {
 		return v
 	}
 	route := x.Route
@@ -283,15 +287,27 @@ func (g *Gateway) settle(x *exchange) {
 		failed = failed || out.Code.ServerError()
 	}
 
-	// The log. Failures are written even when load has switched it off.
-	logged := visit.Degraded&load.AccessLog == 0 || failed || out.Status >= 500
-	if log := g.access.Load(); log != nil && logged && log.Wants(out.Status, failed || out.Failure != "") {
-		x.writeLog(log, end, cached)
-	}
+	// The books, the log and the trace.
+	x.bill.Record(x.used(end))
+	g.report(x, end, cached, failed)
 
 	x.relay.Reset(end)
 	x.bill.Reset()
 	visit.Reset()
 	req.Reset()
 	x.progress = progress{}
+}
+
+// used returns what a request that has ended adds to the books, but for its units.
+func (x *exchange) used(end mono.Time) usage.Counts {
+	out := &x.relay.Outcome
+	broke := out.Reason == verdict.UpstreamError || out.Reason == verdict.UpstreamTimeout || out.Reason == verdict.Internal
+	if out.Reason == verdict.Limited || x.owesNothing() && !broke {
+		return usage.Counts{Refused: 1}
+	}
+	used := usage.Counts{Requests: 1, BytesIn: out.BytesIn, BytesOut: out.BytesOut, Time: end.Sub(x.request.Start)}
+	if cutOff := broke && out.Failure != "" && !x.substituted && !x.fellBack; cutOff || out.Status >= 500 || out.Code.Known() && out.Code.ServerError() {
+		used.Errors = 1
+	}
+	return used
 }

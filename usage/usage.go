@@ -6,6 +6,7 @@ package usage
 
 import (
 	"context"
+	"math"
 	"time"
 )
 
@@ -25,7 +26,9 @@ func (c *Counts) Add(o Counts) {
 	c.Requests += o.Requests
 	c.Refused += o.Refused
 	c.Errors += o.Errors
-	c.Units += o.Units
+	if c.Units += o.Units; c.Units < 0 && o.Units > 0 { // a cost may come from a client, and must not wrap around
+		c.Units = math.MaxInt64
+	}
 	c.BytesIn += o.BytesIn
 	c.BytesOut += o.BytesOut
 	c.Time += o.Time

@@ -16,6 +16,7 @@ import (
 	"weir/internal/mono"
 	"weir/limiter"
 	"weir/strict"
+	"weir/usage"
 )
 
 const (
@@ -41,9 +42,11 @@ type Fields interface {
 
 // Bill is what one request spends. The calls come in this order:
 //
+//	Open                   once the route is known
 //	Charge                 before the request is sent on
 //	Begin, Piece..., End   as the response passes; Correct replaces End if the client doesn't get all of it
 //	Settle or Refund       always
+//	Record                 for the books
 //	Reset                  before the next request
 //
 // The zero value is ready, and the other methods do nothing without Charge. A Bill belongs to one goroutine unless a method says otherwise.
@@ -53,6 +56,9 @@ type Bill struct {
 	local  limiter.Charge // a step for each use
 	remote *remote        // allocated on first use
 	resp   response       // used only if correctable
+
+	tab     usage.Tab      // valid if open
+	charges []usage.Charge // scratch
 }
 
 // charged is the part of a Bill that Reset zeroes.
@@ -60,6 +66,7 @@ type charged struct {
 	set           *Set
 	req           *request.Request
 	waited        time.Duration
+	delayedBy     string
 	gone          bool // the client left while it waited
 	strict        bool // remote has steps
 	seated        bool // some policy limits concurrency
@@ -68,6 +75,11 @@ type charged struct {
 	corrected     bool
 	wantsJSON     bool
 	wantsMessages bool
+
+	open              bool // the books count the request
+	settled, refunded bool // whichever came first
+	refusedBy         *policy
+	recorded          struct{ requests, units, bytesIn, bytesOut int64 }
 }
 
 // Charge takes the request's cost from every policy that applies, or from none. It waits if a policy says so, and raises r.Priority
@@ -93,6 +105,7 @@ func (b *Bill) Charge(route *Route, r *request.Request, c Client) verdict.Verdic
 	refused := b.take(r.Start)
 	if refused >= 0 && b.uses[refused].p.retriesFor > 0 {
 		cell := b.uses[refused].p.cell
+		b.delayedBy = b.uses[refused].p.Name
 		refused = b.retry(refused, c)
 		cell.Waited(b.waited)
 		if b.gone {
@@ -113,6 +126,7 @@ func (b *Bill) Charge(route *Route, r *request.Request, c Client) verdict.Verdic
 	// Buckets admit ahead of time: wait for the turn they gave.
 	if wait, by := b.longestWait(ds); wait > 0 {
 		by.cell.Waited(wait)
+		b.delayedBy = by.Name
 		if !b.pause(wait, nil, c) {
 			b.Refund(mono.Now())
 			return verdict.Gone
@@ -167,6 +181,9 @@ func (b *Bill) longestWait(ds []limiter.Decision) (wait time.Duration, by *polic
 
 // count updates the metrics. A refused request counts only at the policy that refused it, and at those in shadow mode.
 func (b *Bill) count(ds []limiter.Decision, refused int) {
+	if refused >= 0 {
+		b.refusedBy = b.uses[refused].p
+	}
 	for i := range b.uses {
 		p := b.uses[i].p
 		switch counts := refused < 0 || p.shadow; {
@@ -235,8 +252,17 @@ func (b *Bill) pause(d time.Duration, signal <-chan struct{}, c Client) bool {
 // Waited returns how long Charge waited.
 func (b *Bill) Waited() time.Duration { return b.waited }
 
+// DelayedBy returns the policy that Charge waited for last, or "".
+func (b *Bill) DelayedBy() string {
+	if b.waited == 0 {
+		return ""
+	}
+	return b.delayedBy
+}
+
 // Settle keeps what was spent and frees the seats. Only the first Settle or Refund counts.
 func (b *Bill) Settle(now mono.Time) {
+	b.settled = !b.refunded
 	b.local.Settle(now)
 	if b.strict {
 		b.remote.end(false, now)
@@ -245,6 +271,7 @@ func (b *Bill) Settle(now mono.Time) {
 
 // Refund gives back everything.
 func (b *Bill) Refund(now mono.Time) {
+	b.refunded = !b.settled
 	b.local.Refund(now)
 	if b.strict {
 		b.remote.end(true, now)
@@ -493,10 +520,10 @@ func (b *Bill) reprice(at stage, now mono.Time) {
 		case err != nil:
 			b.set.rules.Errors.Inc()
 		case u.v.strict != nil:
-			u.n = n
+			u.n, u.repriced = n, true
 			b.remote.correct(i, n, now)
 		default:
-			u.n = n
+			u.n, u.repriced = n, true
 			b.local.Correct(i, n, now)
 		}
 	}

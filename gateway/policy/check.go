@@ -16,6 +16,7 @@ import (
 	"weir/limiter"
 	"weir/strict"
 	"weir/tls"
+	"weir/usage"
 )
 
 // CheckQuestion asks whether a caller may spend.
@@ -77,7 +78,7 @@ func (s *Set) Check(q CheckQuestion, findRoute func(*request.Request)) CheckAnsw
 	ds, refused := make([]limiter.Decision, len(b.uses)), -1
 	for i, u := range b.uses {
 		if !u.p.seats {
-			u.n = q.Tokens
+			u.n, b.uses[i].n = q.Tokens, q.Tokens
 		} else if ds[i] = s.peek(u, u.p.units(r), now); refused < 0 && !u.p.soft && !ds[i].OK {
 			refused = i
 		}
@@ -103,6 +104,14 @@ func (s *Set) Check(q CheckQuestion, findRoute func(*request.Request)) CheckAnsw
 	b.count(ds, refused)
 	if q.Tokens > 0 && len(b.uses) > 0 {
 		s.registry.callers.note(r, b.uses, 1)
+	}
+	if q.Tokens > 0 {
+		used := usage.Counts{Requests: 1}
+		if refused >= 0 {
+			used = usage.Counts{Refused: 1}
+		}
+		b.Open(s, r)
+		b.Record(used)
 	}
 
 	shown := refused

@@ -28,6 +28,7 @@ func (g *Registry) Compile(c *config.Config, rules *request.Rules) (s *Set, err 
 	s = &Set{registry: g, conf: c, rules: rules, routes: map[string]*Route{}, keyGroups: map[string]int{},
 		variants: make(map[string]*variant, len(old.variants)), byName: make(map[string]*policy, len(c.Policies))}
 	maps.Copy(s.keyGroups, old.keyGroups)
+	s.compilePayers()
 	rules.GuardName("weir-limited")
 	clusterHasher := limiter.NewHasher([16]byte([]byte(identity.Of("weir cluster", c.Cluster.Name)))) // the same on every gateway
 	var fresh []*policy

@@ -79,6 +79,9 @@ type use struct {
 	v   *variant
 	key limiter.Key
 	n   int64 // units
+
+	recorded int64 // units that the books have
+	repriced bool  // n comes from the settle expression
 }
 
 // index finds the conditions that may hold for a request without trying them all. A condition that requires certain values of a

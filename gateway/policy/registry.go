@@ -15,6 +15,7 @@ import (
 	"weir/limiter"
 	"weir/strict"
 	"weir/telemetry"
+	"weir/usage"
 )
 
 const (
@@ -24,7 +25,9 @@ const (
 
 // Registry holds everything about policies that outlives a reload. It is safe for concurrent use, with one Install at a time.
 type Registry struct {
-	Quotas *quota.Keeper // the caller opens and closes its store
+	Quotas  *quota.Keeper // the caller opens and closes its store
+	Meter   *usage.Meter  // the caller flushes it
+	HashKey string        // stands in for usage.hash_key; set it before Compile
 
 	hub     *telemetry.Hub
 	log     *slog.Logger
@@ -46,6 +49,9 @@ type Registry struct {
 
 // Set is the policies of one configuration. It is immutable once installed.
 type Set struct {
+	Payers    *usage.Scheme
+	payerDims []int // of usage.by
+
 	registry  *Registry
 	conf      *config.Config
 	rules     *request.Rules
@@ -73,6 +79,7 @@ type Route struct {
 func NewRegistry(hub *telemetry.Hub, log *slog.Logger, fleet *limiter.Fleet) *Registry {
 	g := &Registry{hub: hub, log: log, fleet: fleet, budget: limiter.NewBudget(defaultMemory), epoch: mono.Time(0).Wall().UnixNano(), callers: newCallers()}
 	g.Quotas = quota.New(log, g.budget, g.epoch)
+	g.Meter = usage.NewMeter()
 	g.life, g.stop = context.WithCancel(context.Background())
 	g.current.Store(new(Set))
 	return g
@@ -95,6 +102,7 @@ func (s *Set) bucketBytes() int64 {
 // Install makes s ready for requests: limiters that stay keep their counts and get the new numbers. It may wait half a second for a
 // new store. Once new requests use s, call retire to release what only the previous set needed.
 func (g *Registry) Install(s *Set) (retire func()) {
+	g.Meter.SetPayers(s.conf.Usage.Payers)
 	old := g.current.Load()
 	if s.redis.identity == old.redis.identity {
 		s.store = old.store

@@ -137,6 +137,7 @@ func (r *Relay) sendStream() {
 			if r.coder.Encoding() && !r.write(r.coder.Flush()) || !r.sent(r.Client.Flush()) {
 				return
 			}
+			r.Bill.Progress(0, r.BytesOut)
 			piece, err = r.awaitPiece()
 		}
 		if r.feed != nil {
@@ -399,7 +400,7 @@ func (r *Relay) tunnel() {
 	protocol, _ := c.Head.Get(http1.Upgrade)
 	o := tunnel.Options{Place: r.place(), Client: near, Endpoint: &r.conn.Conn, FromClient: early, FromEndpoint: bytes.Clone(r.conn.Buffered()),
 		Upload: &r.Upload, Download: &r.Download, Stats: &r.route.Metrics.Tunnels, WebSocket: http1.EqualFold(protocol, "websocket"), KillClient: c.Kill,
-		Began: v.Begun, Idle: *cmp.Or(stream.IdleTimeout, &c.Listener.Limits.IdleTimeout), Lifetime: stream.MaxLifetime}
+		Began: v.Begun, Idle: *cmp.Or(stream.IdleTimeout, &c.Listener.Limits.IdleTimeout), Lifetime: stream.MaxLifetime, OnBytes: r.Bill.Progress}
 	if total := v.Pool.Conf.Timeout.Total; total > 0 && (o.Lifetime == 0 || total < o.Lifetime) {
 		o.Lifetime = total
 	}
@@ -418,6 +419,7 @@ func (r *Relay) tunnel() {
 		c.ReleaseBuffer()
 		r.conn.Shrink()
 	}
+	r.Bill.Progress(0, 0)
 	r.Result = r.Tunnels.Run(o)
 	if o.OnMessages != nil {
 		o.OnMessages(r.MessagesIn, r.MessagesOut, mono.Now())

@@ -33,6 +33,8 @@ type Options struct {
 	// OnMessages, if set, gets a WebSocket's message totals as bytes pass. Calls never overlap, and some are skipped for that.
 	// Result has the final totals.
 	OnMessages func(in, out int64, now mono.Time)
+	// OnBytes, if set, gets the byte totals of any tunnel in the same way, after OnMessages.
+	OnBytes func(in, out int64)
 }
 
 // Result says what passed through a tunnel and how it ended. In is from the client.
@@ -55,7 +57,7 @@ type tunnel struct {
 	Options
 	registry  *Registry
 	in, out   direction
-	reporting sync.Mutex  // held during OnMessages
+	reporting sync.Mutex  // held during OnMessages and OnBytes
 	cut       atomic.Bool // both connections are closed, or about to be
 
 	mu      sync.Mutex
@@ -95,7 +97,21 @@ func (r *Registry) Run(o Options) Result {
 	t.timer.Stop()
 	t.mu.Unlock()
 	t.Stats.End()
-	return Result{t.in.bytes, t.out.bytes, t.in.messages.Load(), t.out.messages.Load(), t.closeCode(), t.ended}
+	return Result{t.in.bytes.Load(), t.out.bytes.Load(), t.in.messages.Load(), t.out.messages.Load(), t.closeCode(), t.ended}
+}
+
+// report passes on the totals so far, unless the other direction is doing so.
+func (t *tunnel) report() {
+	if !t.reporting.TryLock() {
+		return
+	}
+	defer t.reporting.Unlock()
+	if t.WebSocket && t.OnMessages != nil {
+		t.OnMessages(t.in.messages.Load(), t.out.messages.Load(), mono.Now())
+	}
+	if t.OnBytes != nil {
+		t.OnBytes(t.in.bytes.Load(), t.out.bytes.Load())
+	}
 }
 
 func (t *tunnel) closeCode() int {
@@ -210,10 +226,10 @@ type direction struct {
 	pace     *pace.Body
 	stats    *telemetry.Flow
 	messages atomic.Int64
+	bytes    atomic.Int64
 	last     atomic.Int64 // mono.Time of the last bytes
 	closing  atomic.Bool  // a Close frame is due
 
-	bytes int64
 	early []byte // read before the tunnel began
 	buf   []byte // pooled; held from a read to its write
 	wait  []byte // to wait in, if there is no idler
@@ -241,10 +257,7 @@ func (d *direction) run() {
 		if p, err = d.read(); len(p) > 0 {
 			d.last.Store(int64(mono.Now()))
 			err = d.write(p)
-			if t.WebSocket && t.OnMessages != nil && t.reporting.TryLock() {
-				t.OnMessages(t.in.messages.Load(), t.out.messages.Load(), mono.Now())
-				t.reporting.Unlock()
-			}
+			t.report()
 		}
 		d.free()
 		if _, closed := d.frames.Closed(); closed && err == nil && d == &t.in && t.out.closing.Load() {
@@ -332,7 +345,7 @@ func (d *direction) writeLocked(p []byte) error {
 		return err
 	}
 	d.last.Store(int64(now))
-	d.bytes += int64(n)
+	d.bytes.Add(int64(n))
 	d.stats.Bytes.Add(uint64(n))
 	if n < len(p) {
 		d.sendCloseLocked()

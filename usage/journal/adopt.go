@@ -74,7 +74,8 @@ func (j *Journal) load(s *series) (segments []*segment, err error) {
 			j.options.Log.Warn("skipping a torn or damaged part of a journal", "file", j.path(g), "bytes", len(data)-intact)
 		}
 		if len(entries) > 0 {
-			g.last, g.since, g.size, g.synced = entries[len(entries)-1].Number, entries[0].Time, len(data), len(data)
+			last := entries[len(entries)-1]
+			g.last, g.since, g.until, g.size, g.synced = last.Number, entries[0].Time, last.Time, len(data), len(data)
 			segments = append(segments, g)
 			j.countDamage(g, entries)
 		}

@@ -27,6 +27,7 @@ const (
 type Options struct {
 	Dir      string // created with the first entry; "" keeps entries only in memory
 	MaxBytes int64
+	Retain   time.Duration // how long acknowledged entries are kept for Rewind, if there is room
 	Log      *slog.Logger
 }
 
@@ -71,6 +72,7 @@ type segment struct {
 	series      *series
 	first, last uint64
 	since       time.Time // of the first entry
+	until       time.Time // of the last
 	size        int
 	data        []byte // nil once the file is complete
 	synced      int    // bytes
@@ -109,9 +111,9 @@ func (j *Journal) Append(now time.Time, data []byte) uint64 {
 	}
 	s := j.segments[len(j.segments)-1]
 	s.data = appendEntry(s.data, j.last, now, data)
-	s.last, s.size = j.last, len(s.data)
+	s.last, s.until, s.size = j.last, now, len(s.data)
 	for len(j.segments) > 1 {
-		size, memory := j.sizeLocked()
+		size, memory := j.sizeLocked(true)
 		if size > j.options.MaxBytes {
 			j.dropLocked(j.segments[0])
 		} else if memory > maxMemory {
@@ -129,10 +131,12 @@ func (j *Journal) growing(s *segment) bool {
 	return s.data != nil && int64(s.size) < min(maxSegment, j.options.MaxBytes/16)
 }
 
-func (j *Journal) sizeLocked() (size, memory int64) {
+func (j *Journal) sizeLocked(withRetained bool) (size, memory int64) {
 	for _, s := range j.segments {
-		size += int64(s.size)
-		memory += int64(len(s.data))
+		if withRetained || j.wantedLocked(s) {
+			size += int64(s.size)
+			memory += int64(len(s.data))
+		}
 	}
 	return size, memory
 }
@@ -153,11 +157,16 @@ func (j *Journal) dropLocked(s *segment) {
 // reclaimLocked drops the segments that all readers have acknowledged.
 func (j *Journal) reclaimLocked() {
 	for _, s := range slices.Clone(j.segments) {
-		if len(j.readers) > 0 && !slices.ContainsFunc(j.readers, func(r *Reader) bool { return s.unread(r.name) > 0 }) {
+		if !j.wantedLocked(s) && max(0, time.Since(s.until)) >= j.options.Retain {
 			j.dropLocked(s)
 		}
 	}
 	signal(j.wake)
+}
+
+// wantedLocked reports whether a reader has yet to acknowledge some of s.
+func (j *Journal) wantedLocked(s *segment) bool {
+	return len(j.readers) == 0 || slices.ContainsFunc(j.readers, func(r *Reader) bool { return s.unread(r.name) > 0 })
 }
 
 func (s *segment) unread(reader string) uint64 {
@@ -189,7 +198,7 @@ type Stats struct {
 func (j *Journal) Stats() Stats {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	size, memory := j.sizeLocked()
+	size, memory := j.sizeLocked(false)
 	s := Stats{size, j.options.MaxBytes, max(float64(size)/float64(j.options.MaxBytes), float64(memory)/maxMemory), j.err}
 	if !j.busySince.IsZero() && time.Since(j.busySince) > hangsAfter {
 		s.Err = fmt.Errorf("%s does not answer", j.options.Dir)
@@ -214,7 +223,7 @@ func (j *Journal) Close(ctx context.Context) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	switch {
-	case !slices.ContainsFunc(j.segments, func(s *segment) bool { return s.synced < s.size }):
+	case !slices.ContainsFunc(j.segments, func(s *segment) bool { return s.synced < s.size && j.wantedLocked(s) }):
 		return nil
 	case j.err != nil:
 		return j.err

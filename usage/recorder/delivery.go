@@ -1,0 +1,180 @@
+package recorder
+
+import (
+	"context"
+	"log/slog"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"weir/telemetry"
+	"weir/usage/journal"
+)
+
+const (
+	deliverEvery = 5 * time.Second // one transaction takes the records of this long
+	firstRetry   = time.Second
+	lastRetry    = 15 * time.Second
+	sendTimeout  = time.Minute
+)
+
+// A sender gives its sink one batch that begins with entries. It returns the last entry taken, or none if the sink must wait for more.
+type sender func(ctx context.Context, from *journal.Reader, entries []journal.Entry) (last *journal.Entry, err error)
+
+// delivery keeps one sink up to date.
+type delivery struct {
+	name   string
+	reader *journal.Reader
+	send   sender
+	urge   chan struct{}
+	cancel context.CancelFunc
+	logged uint64 // dropped records
+
+	mu      sync.Mutex
+	next    *round
+	err     error
+	success time.Time
+}
+
+// round is one attempt to deliver all that waits.
+type round struct {
+	done chan struct{}
+	err  error
+}
+
+// deliver adds a sink.
+func (r *Recorder) deliver(name string, send sender) *delivery {
+	ctx, cancel := context.WithCancel(r.life)
+	d := &delivery{name: name, reader: r.journal.Reader(name), send: send, urge: make(chan struct{}, 1), cancel: cancel, next: &round{done: make(chan struct{})}}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.running.Err() == nil {
+		r.deliveries = append(r.deliveries, d)
+		r.tasks.Go(func() { r.keepDelivering(ctx, d) })
+	}
+	return d
+}
+
+func (r *Recorder) remove(d *delivery) {
+	d.cancel()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.running.Err() == nil { // a stopping gateway keeps the sink's records
+		d.reader.Remove()
+	}
+	r.deliveries = slices.DeleteFunc(r.deliveries, func(o *delivery) bool { return o == d })
+}
+
+func (r *Recorder) keepDelivering(ctx context.Context, d *delivery) {
+	select {
+	case <-r.journal.Loaded():
+	case <-time.After(deliverEvery): // a frozen disk does not hold up new records
+	case <-ctx.Done():
+	}
+	for retry := firstRetry; ctx.Err() == nil; {
+		d.mu.Lock()
+		this := d.next
+		d.next = &round{done: make(chan struct{})}
+		d.mu.Unlock()
+		if this.err = r.catchUp(ctx, d); ctx.Err() == nil {
+			d.note(this.err, r.log)
+		}
+		close(this.done)
+
+		wait := deliverEvery
+		if this.err != nil {
+			wait, retry = retry/2+rand.N(retry/2), min(2*retry, lastRetry)
+		} else {
+			retry = firstRetry
+		}
+		select {
+		case <-ctx.Done():
+		case <-d.urge:
+		case <-time.After(wait):
+		}
+	}
+}
+
+// catchUp delivers the records that exist now.
+func (r *Recorder) catchUp(ctx context.Context, d *delivery) error {
+	for newest := r.last.Load(); ctx.Err() == nil; {
+		entries, err := d.reader.Read()
+		if len(entries) == 0 || entries[0].Series == r.journal.Series() && entries[0].Number > newest {
+			return err
+		}
+		sending, cancel := context.WithTimeout(ctx, sendTimeout)
+		last, err := d.send(sending, d.reader, entries)
+		cancel()
+		if err != nil || last == nil {
+			return err
+		}
+		if d == r.books && r.replay.Swap(false) {
+			d.reader.Rewind()
+		} else {
+			d.reader.Ack(*last)
+		}
+		d.mu.Lock()
+		d.success = time.Now()
+		d.mu.Unlock()
+	}
+	return ctx.Err()
+}
+
+// note keeps the result of a round, and logs what has changed.
+func (d *delivery) note(err error, log *slog.Logger) {
+	d.mu.Lock()
+	was := d.err
+	d.err = err
+	d.mu.Unlock()
+	if err != nil && was == nil {
+		log.Warn("a sink is failing; usage records wait in the journal", "sink", d.name, "error", err)
+	} else if err == nil && was != nil {
+		log.Info("a sink has caught up", "sink", d.name)
+	}
+	if n := d.reader.Backlog().Dropped; n > d.logged {
+		log.Error("usage records are lost: the journal is full or damaged", "sink", d.name, "records", n-d.logged)
+		d.logged = n
+	}
+}
+
+// sync asks for a round and waits for it. Concurrent calls share one.
+func (d *delivery) sync(ctx context.Context) error {
+	d.mu.Lock()
+	next := d.next
+	d.mu.Unlock()
+	select {
+	case d.urge <- struct{}{}:
+	default:
+	}
+	select {
+	case <-next.done:
+		return next.err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func (d *delivery) stats() telemetry.SinkStats {
+	b := d.reader.Backlog()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	s := telemetry.SinkStats{Name: d.name, Pending: b.Pending, Dropped: b.Dropped, LastSuccess: d.success}
+	if b.Pending > 0 {
+		s.Lag = max(0, time.Since(b.Oldest))
+	}
+	if d.err != nil {
+		s.Error = d.err.Error()
+	}
+	return s
+}
+
+// Sinks returns the state of each sink.
+func (r *Recorder) Sinks() (all []telemetry.SinkStats) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, d := range r.deliveries {
+		all = append(all, d.stats())
+	}
+	return all
+}

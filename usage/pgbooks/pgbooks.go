@@ -63,9 +63,16 @@ func sql(text string, args ...any) postgres.Statement {
 	return postgres.SQL(text, encoded...)
 }
 
+// exec bounds one transaction, so that a connection that goes silent during a long fold or import does not hold up records.
+func exec(ctx context.Context, db *postgres.DB, statements ...postgres.Statement) ([]postgres.Row, error) {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	return db.Exec(ctx, statements...)
+}
+
 // get decodes a query's single value by way of JSON. NULL leaves into as it is.
 func get(ctx context.Context, db *postgres.DB, into any, query string, args ...any) error {
-	rows, err := db.Exec(ctx, sql("SELECT to_json(("+query+"))", args...))
+	rows, err := exec(ctx, db, sql("SELECT to_json(("+query+"))", args...))
 	if err != nil || len(rows[0][0]) == 0 {
 		return err
 	}
@@ -77,7 +84,7 @@ func write(ctx context.Context, db *postgres.DB, statements ...postgres.Statemen
 	statements = append([]postgres.Statement{sql(settings), sql(lock)}, statements...)
 	for {
 		// A stricter isolation level than the default hides the previous writer's rows.
-		if _, err := db.Exec(ctx, statements...); postgres.Code(err) != postgres.SerializationFailure {
+		if _, err := exec(ctx, db, statements...); postgres.Code(err) != postgres.SerializationFailure {
 			return err
 		}
 	}

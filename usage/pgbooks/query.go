@@ -35,7 +35,7 @@ func index(ctx context.Context, db *postgres.DB, from, to time.Time) (books.Inde
 	if err := migrate(ctx, db); err != nil {
 		return x, nil, err
 	}
-	rows, err := db.Exec(ctx, sql(readIndex, from.Unix(), to.Unix()))
+	rows, err := exec(ctx, db, sql(readIndex, from.Unix(), to.Unix()))
 	for _, row := range rows {
 		n := func(column int) int64 { return int64(row.Bigint(column)) }
 		p := books.Period{Day: books.Span{Start: n(1), End: n(2)}, Span: books.Span{Start: n(3), End: n(4)}}

@@ -154,7 +154,7 @@ func (a *app) apply(base *config.Config) (err error) {
 	if err != nil {
 		return fmt.Errorf("telemetry.influx.ca: %w", err)
 	}
-	targets, err := a.eventTargets(&base.Events)
+	targets, err := a.eventTargets(base)
 	if err != nil {
 		return err
 	}

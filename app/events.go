@@ -1,6 +1,7 @@
 package app
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -14,6 +15,7 @@ import (
 	"weir/internal/event"
 	"weir/overlay"
 	"weir/tls"
+	"weir/usage"
 	"weir/usage/journal"
 )
 
@@ -33,19 +35,21 @@ func (a *app) openEvents(conf *config.Config) {
 	}
 	a.events, a.began = events.New(conf.Node.Name, o), time.Now()
 	a.gw.Pools.Changed = a.events.EndpointChanged
+	a.usage.OnFlush(func(r usage.Record) { a.events.Counted(r, cmp.Or(a.conf.Load(), conf).Events.Quiet) })
+	a.usage.Minutes("events", a.events.Minute)
 	a.sinks = append(a.sinks, a.events.Stats)
 }
 
 // eventTargets reads the sinks' TLS files. It opens no connection.
-func (a *app) eventTargets(conf *config.Events) (targets []events.Target, err error) {
-	if was := a.conf.Load(); was != nil && was.Events.Journal != conf.Journal {
-		a.log.Warn("a change of events.journal needs a restart")
+func (a *app) eventTargets(conf *config.Config) (targets []events.Target, err error) {
+	if was := a.conf.Load(); was != nil && was.Events.Journal != conf.Events.Journal {
+		return nil, fmt.Errorf("%s: events.journal cannot change while the gateway runs: restart it", conf.Where("events.journal"))
 	}
 	withRoots := func(settings any, ca string) any {
 		roots, _ := os.ReadFile(ca) // ClientConfig reports a missing file
 		return []any{settings, roots}
 	}
-	if k := conf.Kafka; len(k.Brokers) > 0 {
+	if k := conf.Events.Kafka; len(k.Brokers) > 0 {
 		o := kafka.Options{Brokers: k.Brokers, Topic: k.Topic, SASL: k.SASL, Username: k.Username, Password: string(k.Password), Log: a.log}
 		if k.TLS {
 			if o.TLS, err = tls.ClientConfig(tls.ClientOptions{CA: k.CA, Cert: k.Cert, Key: k.Key, Log: a.log}); err != nil {
@@ -55,7 +59,7 @@ func (a *app) eventTargets(conf *config.Events) (targets []events.Target, err er
 		}
 		targets = append(targets, events.Target{Name: "kafka", Sink: kafka.New(o), Types: k.Types, Batch: 1000, Settings: withRoots(k, k.CA)})
 	}
-	for _, w := range conf.Webhooks {
+	for _, w := range conf.Events.Webhooks {
 		o := webhook.Options{URL: string(w.URL), Key: w.SigningKey(), Timeout: w.Timeout}
 		if o.TLS, err = tls.ClientConfig(tls.ClientOptions{CA: w.CA}); err != nil {
 			return nil, fmt.Errorf("webhook %s: %w", w.Name, err)

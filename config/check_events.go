@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/url"
 	"regexp"
+	"strings"
 
 	"weir/internal/event"
 )
@@ -34,6 +35,9 @@ func (k *checker) checkKafka(c *Kafka) {
 	const path = "events.kafka."
 	for i, broker := range c.Brokers {
 		_, problem := parseAddress(broker, true)
+		if isHost(broker) && !strings.Contains(broker, ":") {
+			problem = fmt.Sprintf("%s has no port: write %s", quote(broker), quote(broker+":9092"))
+		}
 		k.report(fmt.Sprintf("%sbrokers[%d]", path, i), problem)
 	}
 	if k.given(path+"topic") && !k.given(path+"brokers") && len(c.Brokers) == 0 {

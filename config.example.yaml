@@ -194,6 +194,7 @@ routes:                         # the first match wins; weir explain shows which
     redirect:                   # a redirect, instead of pool
       status: 302               # 301 | 302 | 303 | 307 | 308
       to: /everything${uri}     # URL or path; ${host}, ${path}, ${query}, ${uri} and dimensions
+    usage: false                # true, instead of pool: callers read their own usage and limits here
 
   - name: limited               # the policy try-me below is for this route
     match:
@@ -455,6 +456,25 @@ redis:                          # the store for policies with scope: strict
   ca: ""                        # PEM file; default the system's
   timeout: 50ms                 # 1ms to 5s: how long to wait for a reply before on_outage applies
   prefix: weir                  # prefix of all keys
+
+#prices:                        # for weir invoice; for each measure and policy, the first match wins
+#  - name: calls
+#    when: tenant != "demo"     # for whom: CEL over usage.by
+#    routes: []                 # default all
+#    policy: ""                 # price what this policy counted; default the totals
+#    measure: units             # units | requests | successes | bytes_in | bytes_out
+#    currency: EUR
+#    included: 10000            # free each month
+#    price: 0.50
+#    per: 1000
+#    tiers: []                  # instead of price
+#    overrides:                 # other terms for some payers or times
+#      - when: tenant == "acme"
+#        included: 50000
+#        tiers: [{up_to: 1000000, price: 0.40}, {price: 0.30}]
+#      - from: 2026-12-15       # in usage.timezone
+#        until: 2027-01-01
+#        price: 0.45
 
 telemetry:
   access_log:                   # a line of JSON per request

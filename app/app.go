@@ -45,6 +45,7 @@ type app struct {
 	sinks     []func() []telemetry.SinkStats // complete when newApp returns
 	usage     *recorder.Recorder
 	usageConf *config.Config // that usage was opened with
+	billing   billing
 
 	backend  backend        // of store
 	starting sync.WaitGroup // holds back connections until the stored changes are in force

@@ -74,6 +74,7 @@ func Run(ctx context.Context, o Options) error {
 			a.announce(conf, o)
 			a.tasks.Go(func() { a.gw.Run(ctx) })
 			a.tasks.Go(func() { a.followStore(ctx) })
+			a.tasks.Go(a.rememberGateways)
 			a.tasks.Go(func() { a.watchCertificates(ctx) })
 			a.tasks.Go(func() { a.onHangups(hangups) })
 			if o.Source.Text == nil {
@@ -123,7 +124,7 @@ func newApp(ctx context.Context, conf *config.Config, o Options, logTo io.Writer
 	if err := a.quotas.chooseSecret(conf); err != nil {
 		return nil, err
 	}
-	options := gateway.Options{Hub: hub, Log: a.log, HTTP01: a.listeners.http01, Secret: a.quotas.secret}
+	options := gateway.Options{Hub: hub, Log: a.log, HTTP01: a.listeners.http01, OwnUsage: a.ownUsage, Secret: a.quotas.secret}
 	if a.fleet = fleet.New(conf, o.Version, a.log); a.fleet != nil {
 		options.Fleet = a.fleet.Limits
 	}
@@ -132,6 +133,7 @@ func newApp(ctx context.Context, conf *config.Config, o Options, logTo io.Writer
 		return nil, err
 	}
 	a.openUsage(conf)
+	a.openBilling(conf)
 	a.openEvents(conf)
 	a.listeners = listeners{gw: a.gw, log: a.log, tasks: &a.tasks, starting: &a.starting, sockets: map[string]*socket{}}
 	a.listeners.serving.Store(new([]*socket))
@@ -237,6 +239,7 @@ func (a *app) stop(timeout time.Duration) error {
 	gone := make(chan error, 1)
 	go func() {
 		awaitStore(max(min(time.Until(end), time.Second), storeGrace)) // a Raft leader needs the fleet to hand over
+		a.retire(awaitUsage)
 		gone <- a.fleet.Leave(max(min(time.Until(end), time.Second), fleetGrace))
 	}()
 	last, cancelLast := context.WithTimeout(context.Background(), max(time.Until(end), diskGrace))

@@ -54,7 +54,7 @@ func (k *checker) checkJSON(r *Route, path string) {
 	}{{".request.json", &r.Request.JSON}, {".response.json", &r.Response.JSON}} {
 		at := path + side.key
 		k.checkJSONTransform(side.t, at)
-		if !side.t.Empty() && (r.Respond != nil || r.Redirect != nil) {
+		if !side.t.Empty() && (r.Respond != nil || r.Redirect != nil || r.Usage) {
 			k.fault(at, "the route answers itself, so that there is no body to change: leave json out")
 		}
 	}
@@ -170,7 +170,7 @@ func (k *checker) checkCompress(r *Route, path string) {
 	if !c.Enabled {
 		return
 	}
-	if r.Respond != nil || r.Redirect != nil {
+	if r.Respond != nil || r.Redirect != nil || r.Usage {
 		k.fault(path+".enabled", "the route answers itself, and such answers are not compressed: leave compress out")
 	}
 	if len(c.Algorithms) == 0 {
@@ -207,7 +207,7 @@ func (k *checker) checkCache(r *Route, path string) {
 	if !c.Enabled {
 		return
 	}
-	if r.Respond != nil || r.Redirect != nil {
+	if r.Respond != nil || r.Redirect != nil || r.Usage {
 		k.fault(path+".enabled", "the route answers itself, which needs no cache: leave cache out")
 	}
 	if m := r.Rewrite.Method; m != "" && m != "GET" {

@@ -37,7 +37,7 @@ func (k *checker) checkTarget(r *Route, path string) {
 	for _, way := range []struct {
 		key   string
 		given bool
-	}{{"pool", r.Pool != ""}, {"split", len(r.Split) > 0}, {"respond", r.Respond != nil}, {"redirect", r.Redirect != nil}} {
+	}{{"pool", r.Pool != ""}, {"split", len(r.Split) > 0}, {"respond", r.Respond != nil}, {"redirect", r.Redirect != nil}, {"usage", r.Usage}} {
 		if way.given || k.faults.paths[path+"."+way.key] {
 			ways = append(ways, way.key)
 		}

@@ -113,6 +113,7 @@ type Route struct {
 	Split    []Split       `yaml:"split" doc:"several pools by weight"`
 	Respond  *Respond      `yaml:"respond" doc:"a fixed response, instead of pool"`
 	Redirect *Redirect     `yaml:"redirect" doc:"a redirect, instead of pool"`
+	Usage    bool          `yaml:"usage" doc:"true: shows callers their own usage and limits, instead of pool. Only policies that name the route apply"`
 	Priority Priority      `yaml:"priority" doc:"decides which requests are served first under load; fixed, or taken from the request"`
 	Timeout  Duration      `yaml:"timeout" default:"30s" doc:"from the end of the request to the response's header, all attempts; 0s is unlimited"`
 	Rewrite  Rewrite       `yaml:"rewrite" doc:"method, path, query and host that the upstream sees"`

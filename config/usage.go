@@ -34,7 +34,7 @@ const (
 )
 
 // usageColumns are the names that reports use beside those of dimensions.
-var usageColumns = []string{"payer", "route", "policy", "hour", "day", "requests", "refused", "errors", "units", "bytes_in", "bytes_out"}
+var usageColumns = []string{"payer", "route", "policy", "hour", "day", "requests", "refused", "errors", "units", "bytes_in", "bytes_out", "duration_ms"}
 
 // Location returns the time zone of the books. It was checked when u was loaded.
 func (u *Usage) Location() *time.Location {

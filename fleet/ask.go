@@ -83,6 +83,16 @@ func (f *Fleet) Running() (names []string) {
 	return names
 }
 
+// Lost returns the names of the gateways that crashed or are cut off, as long as the cluster remembers them.
+func (f *Fleet) Lost() (names []string) {
+	for _, m := range f.members() {
+		if m.State == cluster.Dead {
+			names = append(names, m.Name)
+		}
+	}
+	return names
+}
+
 func (f *Fleet) members() []cluster.Member {
 	if f == nil || f.joined.Load() == nil {
 		return nil

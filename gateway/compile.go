@@ -152,13 +152,16 @@ func (g *Gateway) compileRoute(s *Snapshot, c *config.Route, rule *route.Rule) (
 
 	// Limits and priority.
 	r.policies, r.priority = s.Policies.ForRoute(c.Name, pools...), request.ParsePriority(cmp.Or(c.Priority.Default, "normal"))
+	if c.Usage { // a caller without quota may still ask
+		r.policies = r.policies.Named()
+	}
 	if c.Priority.From != "" {
 		if r.priorityFrom, err = s.Rules.NewDimension(&config.Dimension{From: c.Priority.From}); err != nil {
 			return nil, err
 		}
 		r.WantsToken = s.Rules.ReadsToken(r.priorityFrom)
 	}
-	r.WantsToken = r.WantsToken || r.policies.WantsToken || s.Rules.FromToken(reads...)
+	r.WantsToken = r.WantsToken || r.policies.WantsToken || s.Rules.FromToken(reads...) || c.Usage && s.Rules.UsesTokens
 	return r, nil
 }
 

@@ -40,6 +40,8 @@ type Options struct {
 	Secret [16]byte // keys the hash of dimension values; the same on all gateways of a fleet
 	// HTTP01 answers ACME challenges on cleartext listeners. It may be nil.
 	HTTP01 func(path, host string) (body []byte, ok bool)
+	// OwnUsage answers routes with usage: true. Only those need it.
+	OwnUsage OwnUsage
 	// Fleet shares policies with scope: cluster among gateways. It is nil for a single one.
 	Fleet *limiter.Fleet
 	// Resolve looks up the host names of endpoints; nil is the system's resolver.
@@ -63,6 +65,7 @@ type Gateway struct {
 	log      *slog.Logger
 	refusals [verdict.Reasons]*telemetry.Counter
 	http01   func(path, host string) ([]byte, bool)
+	ownUsage OwnUsage
 	hasher   limiter.Hasher
 
 	installing sync.Mutex
@@ -72,7 +75,7 @@ type Gateway struct {
 
 // New returns a gateway without a configuration; Install gives it one. Run must run until Close.
 func New(o Options) *Gateway {
-	g := &Gateway{hub: o.Hub, log: o.Log, http01: o.HTTP01, hasher: limiter.NewHasher(o.Secret), stopKeys: func() {},
+	g := &Gateway{hub: o.Hub, log: o.Log, http01: o.HTTP01, ownUsage: o.OwnUsage, hasher: limiter.NewHasher(o.Secret), stopKeys: func() {},
 		Policies: policy.NewRegistry(o.Hub, o.Log, o.Fleet), Pools: pool.NewRegistry(o.Hub, o.Log, new(conn.FloodLog), o.Resolve), Cache: caching.NewRegistry()}
 	g.clients = client.New(client.Options{Serve: g.handle, Hub: o.Hub, Log: o.Log})
 	g.Policies.HashKey = string(o.Secret[:])

@@ -64,7 +64,7 @@ func (g *Gateway) serve(x *exchange) (v verdict.Verdict) {
 	}
 
 	// Which route? A CORS preflight ends here, before it needs a token or costs anything. (package route)
-	if x.Match, v = x.snapshot.Match(req); !x.Preflight {
+	if x.Match, v = x.snapshot.Match(req); !x.Preflight && (x.Route == nil || !x.Route.Conf.Usage) {
 		x.bill.Open(x.snapshot.Policies, req)
 	}
 	if v.Refuses() {
@@ -90,7 +90,10 @@ func (g *Gateway) serve(x *exchange) (v verdict.Verdict) {
 		return v
 	}
 
-	// A fixed response or a redirect ends here.
+	// A question about the caller's usage, a fixed response or a redirect ends here.
+	if route.Conf.Usage {
+		return g.showUsage(x)
+	}
 	if route.Targets == nil || x.LastHop {
 		return x.answerItself()
 	}

@@ -183,6 +183,8 @@ func (e *Explanation) follow(s *gateway.Snapshot, visit *pool.Visit) verdict.Ver
 	switch {
 	case m.LastHop:
 		e.Answer = "204, as Max-Forwards is 0"
+	case c.Usage:
+		e.Answer = "the caller's usage"
 	case c.Respond != nil:
 		e.Answer = fmt.Sprintf("respond %d", c.Respond.Status)
 	case c.Redirect != nil:
@@ -268,6 +270,8 @@ func Routes(s *gateway.Snapshot) []RouteView {
 		}
 		if c.Respond != nil {
 			v.Answers = fmt.Sprintf("respond %d", c.Respond.Status)
+		} else if c.Usage {
+			v.Answers = "usage"
 		} else if c.Redirect != nil {
 			v.Answers = fmt.Sprintf("redirect %d", c.Redirect.Status)
 		}

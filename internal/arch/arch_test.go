@@ -66,6 +66,8 @@ var floors = map[string][]string{
 	"usage/books":     {"usage"},
 	"usage/filebooks": {"usage", "usage/books", "store"},
 	"usage/pgbooks":   {"usage", "usage/books", "internal/postgres"},
+	"usage/report":    {"config", "telemetry", "usage", "usage/books"},
+	"usage/invoice":   {"internal/expr", "config", "usage", "usage/report"},
 
 	"usage":          {"internal/..."},
 	"usage/journal":  {"internal/..."},
@@ -75,11 +77,11 @@ var floors = map[string][]string{
 	"events/kafka":   {"internal/event", "github.com/twmb/franz-go"},
 	"events/webhook": {"internal/event"},
 
-	"admin": {"internal/...", "config", "control", "overlay", "telemetry", "golang.org/x"},
+	"admin": {"internal/...", "usage/invoice", "usage/report", "config", "control", "overlay", "telemetry", "golang.org/x"},
 
 	"fleet": {"internal/...", "limiter", "cluster", "config", "gateway", "gateway/load", "telemetry"},
 	"app":   {"internal/...", "admin", "config", "control/...", "events/...", "overlay", "fleet", "balancer", "gateway/...", "store", "strict", "telemetry/...", "tls", "usage/...", "golang.org/x"},
-	"cli":   {"internal/...", "admin", "app", "cluster", "config", "control", "overlay", "gateway/explain", "gateway/policy", "gateway/pool", "store", "tls", "github.com/spf13/cobra"},
+	"cli":   {"internal/...", "admin", "app", "cluster", "config", "control", "overlay", "gateway/explain", "gateway/policy", "gateway/pool", "store", "tls", "usage/invoice", "usage/report", "github.com/spf13/cobra"},
 	"":      {"cli"},
 }
 
@@ -94,7 +96,7 @@ var stages = [][]string{
 }
 
 func init() {
-	below := []string{"internal/...", "limiter", "shaping", "balancer", "gateway/body", "gateway/cache", "gateway/compress", "gateway/route",
+	below := []string{"internal/...", "usage/report", "limiter", "shaping", "balancer", "gateway/body", "gateway/cache", "gateway/compress", "gateway/route",
 		"config", "jwt", "store", "strict", "tls", "telemetry", "usage", "golang.org/x"}
 	for _, floor := range stages {
 		for _, name := range floor {

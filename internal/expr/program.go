@@ -30,6 +30,7 @@ type Program struct {
 	src  string
 
 	reads   Reads
+	request bool     // it reads more than dimensions
 	metered bool     // its worst case is more than maxCost
 	implied Equality // without values: none
 	exact   bool

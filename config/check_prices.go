@@ -1,0 +1,133 @@
+package config
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"time"
+
+	"weir/internal/expr"
+)
+
+var (
+	decimalForm  = regexp.MustCompile(`^(0|[1-9][0-9]{0,17})(\.[0-9]{1,18})?$`)
+	currencyForm = regexp.MustCompile(`^[A-Z]{3}$`)
+)
+
+// checkBilling checks the prices, and the routes that show callers their usage.
+func (k *checker) checkBilling() {
+	for i := range k.c.Routes {
+		if k.c.Routes[i].Usage && (!k.c.Usage.Enabled || len(k.c.Usage.By) == 0) {
+			k.fault(fmt.Sprintf("routes[%d].usage", i), "the route needs books that tell callers apart: enable usage, and name a dimension in usage.by")
+		}
+	}
+	prices := k.c.Prices
+	k.checkNames("prices", len(prices), func(i int) string { return prices[i].Name })
+	for i, p := range prices {
+		path := fmt.Sprintf("prices[%d]", i)
+		k.checkPayerCondition(path+".when", p.When)
+		k.checkTiers(path, p.Price, p.Tiers)
+		k.checkPriceOverrides(path, p.Overrides)
+		if p.Price == "" && len(p.Tiers) == 0 && !k.faultyBelow(path) {
+			k.fault(path, "has no amount: write price: 0.002, or tiers")
+		}
+		if !currencyForm.MatchString(p.Currency) {
+			k.fault(path+".currency", "%s is not a currency code: write three capital letters, such as EUR", quote(p.Currency))
+		}
+		for j, route := range p.Routes {
+			k.checkReference(fmt.Sprintf("%s.routes[%d]", path, j), "route", route, &k.known.routes)
+		}
+		for _, above := range prices[:i] {
+			if above.Measure == p.Measure && above.Policy == p.Policy && (above.When == "" || above.When == p.When) &&
+				(len(above.Routes) == 0 || slices.Equal(above.Routes, p.Routes)) {
+				k.fault(path, "never applies, because %s matches first: move it above that price", quote(above.Name))
+			}
+		}
+	}
+}
+
+// checkPayerCondition checks a condition that sees only what the books know about a payer.
+func (k *checker) checkPayerCondition(path, when string) {
+	if when == "" || k.known.exprs.env == nil {
+		return
+	}
+	p, err := k.known.exprs.env.Compile(when, expr.Bool)
+	if err != nil {
+		k.fault(path, "%v", err)
+		return
+	}
+	if p.ReadsRequest() {
+		k.fault(path, "the books don't keep requests: use the dimensions of usage.by")
+	}
+	for _, i := range p.Uses() {
+		switch name := k.known.dimensions.list[i]; {
+		case name == "route":
+			k.fault(path, "the condition chooses payers: list routes under the price's routes")
+		case !slices.Contains(k.c.Usage.By, name):
+			k.fault(path, "the books don't keep %s: add it to usage.by", name)
+		case slices.Contains(k.c.HashedPayers(), name):
+			if _, only := p.Compared(name); !only {
+				k.fault(path, "the books keep only a hash of %s: compare it with whole values, by ==, != or in", name)
+			}
+		}
+	}
+}
+
+func (k *checker) checkTiers(path, price string, tiers []Tier) {
+	decimal := func(path, text string) {
+		if text != "" && !decimalForm.MatchString(text) {
+			k.fault(path+".price", "%s is not a price: write a plain decimal such as 0.002, with at most 18 digits on each side", quote(text))
+		}
+	}
+	decimal(path, price)
+	if price != "" && len(tiers) > 0 {
+		k.fault(path+".tiers", "price and tiers exclude each other: keep one")
+	}
+	var below int64
+	for i, t := range tiers {
+		path := fmt.Sprintf("%s.tiers[%d]", path, i)
+		decimal(path, t.Price)
+		if last := i == len(tiers)-1; last && t.UpTo != 0 {
+			k.fault(path+".up_to", "usage beyond the last tier would have no price: remove up_to, or add a tier without it")
+		} else if !last && t.UpTo <= below {
+			k.fault(path+".up_to", "tiers must rise: write more than %d", below)
+		}
+		below = t.UpTo
+	}
+}
+
+func (k *checker) checkPriceOverrides(path string, overrides []PriceOverride) {
+	from, until := make([]time.Time, len(overrides)), make([]time.Time, len(overrides))
+	priced := func(o PriceOverride) bool { return o.Price != "" || len(o.Tiers) > 0 }
+	for i, o := range overrides {
+		path := fmt.Sprintf("%s.overrides[%d]", path, i)
+		k.checkPayerCondition(path+".when", o.When)
+		k.checkTiers(path, o.Price, o.Tiers)
+		from[i], until[i] = k.checkHour(path+".from", o.From), k.checkHour(path+".until", o.Until)
+		switch {
+		case k.faultyBelow(path):
+			continue
+		case o.Included == nil && !priced(o):
+			k.fault(path, "changes nothing: write included, price or tiers")
+		case o.Until != "" && !until[i].After(from[i]):
+			k.fault(path+".until", "the override ends before it begins: write a time after %s", o.From)
+		}
+		for j, above := range overrides[:i] {
+			covers := !from[j].After(from[i]) && (above.Until == "" || o.Until != "" && !until[j].Before(until[i]))
+			if covers && (above.When == "" || above.When == o.When) && (priced(above) && priced(o) || above.Included != nil && o.Included != nil) {
+				k.fault(path, "overrides[%d] always matches first: move this one above it", j)
+			}
+		}
+	}
+}
+
+// checkHour returns the time at which a price changes, or zero if there is none.
+func (k *checker) checkHour(path, text string) time.Time {
+	t, err := ParseTime(text, k.c.Usage.Location())
+	if err != nil && text != "" {
+		k.fault(path, "%v", err)
+	} else if t.Minute()+t.Second()+t.Nanosecond() != 0 {
+		k.fault(path, "the books keep whole hours of usage.timezone: write %s", t.Format("2006-01-02T15:00"))
+	}
+	return t
+}

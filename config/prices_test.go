@@ -1,0 +1,32 @@
+package config
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+func TestPriceFaults(t *testing.T) {
+	for terms, want := range map[string]string{
+		`price: 0.10, when: 'ip in ["a"] || "b" != ip'`: "<nil>",
+		`price: 1, when: 'ip.startsWith("10.")'`:        "only a hash",
+		`price: 1, when: 'host == "a"'`:                 "add it to usage.by",
+		`price: 1, when: 'request.path == "/"'`:         "don't keep requests",
+		`price: 1, routes: [x]`:                         "routes[0]",
+		`price: 1e-3`:                                   "plain decimal",
+		`included: 5`:                                   "no amount",
+		`tiers: [{up_to: 5, price: 1}]`:                 "beyond the last tier",
+		`tiers: [{price: 1}, {price: 2}]`:               "must rise",
+		`price: 1}, {name: q, currency: EUR, price: 2`:  "never applies",
+
+		`price: 1, overrides: [{from: "2026-12-15T09:30", price: 2}]`:                 "whole hours",
+		`price: 1, overrides: [{from: 2026-11, price: 2}, {from: 2026-12, price: 3}]`: "always matches first",
+		`price: 1, overrides: [{from: 2026-12, price: 3}, {from: 2026-11, price: 2}]`: "<nil>",
+	} {
+		_, err := Parse("f", []byte("listeners: [{name: w, address: ':8000'}]\n"+
+			"usage: {by: [ip], hash: [ip]}\nroutes: [{name: r, usage: true}]\nprices: [{name: p, currency: EUR, "+terms+"}]"), noEnv)
+		if !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: got %v, want %s", terms, err, want)
+		}
+	}
+}

@@ -1,0 +1,58 @@
+package gateway
+
+import (
+	"encoding/json"
+	"errors"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"weir/gateway/policy"
+	"weir/gateway/verdict"
+	"weir/usage/report"
+)
+
+// OwnUsage returns the usage of the payer with these dimension values. Its errors are those of [report.Callers.Report].
+type OwnUsage func(payer map[string]string, params url.Values) (*report.Report, error)
+
+// showUsage answers a route with usage: true. The caller sees its own usage, and what is left of its limits.
+func (g *Gateway) showUsage(x *exchange) verdict.Verdict {
+	r, by := &x.request, x.snapshot.Conf.Usage.By
+	if m := r.Method(); m != http.MethodGet && m != http.MethodHead {
+		h := x.begin(http.StatusMethodNotAllowed)
+		h.Add("Allow", "GET, HEAD")
+		x.addRouteFields(h)
+		return x.reply(h, nil)
+	}
+	payer := map[string]string{}
+	for _, name := range by {
+		value, ok := r.Dimension(r.Rules.Index(name))
+		if !ok {
+			return verdict.Verdict{Reason: verdict.Unauthenticated, Detail: "the request has no " + name}
+		}
+		payer[name] = strings.Clone(value)
+	}
+	params, err := url.ParseQuery(strings.Clone(r.RawQuery))
+	if err != nil {
+		return verdict.Bad("the query is malformed")
+	}
+	used, err := g.ownUsage(payer, params)
+	switch {
+	case errors.As(err, new(report.Invalid)):
+		return verdict.Bad(err.Error())
+	case errors.Is(err, report.ErrBusy):
+		return verdict.Verdict{Reason: verdict.Shed, Status: http.StatusTooManyRequests, Detail: err.Error(), Retry: report.Round}
+	case err != nil: // its text is for operators
+		x.relay.Failure = err.Error()
+		return verdict.Verdict{Reason: verdict.NoStore, Detail: "the books do not answer"}
+	}
+	body, _ := json.Marshal(struct { // strings and numbers always marshal
+		*report.Report
+		Limits []policy.Left `json:"limits"`
+	}{used, x.snapshot.Policies.Left(r)})
+	h := x.begin(http.StatusOK)
+	h.Add("Content-Type", "application/json")
+	h.Add("Cache-Control", "no-store")
+	x.relay.AddFields(h)
+	return x.reply(h, append(body, '\n'))
+}

@@ -1,0 +1,50 @@
+package policy
+
+import (
+	"slices"
+
+	"weir/gateway/request"
+	"weir/internal/mono"
+)
+
+// Left is what a caller has left of a limit.
+type Left struct {
+	Policy    string `json:"policy"`
+	Limit     int64  `json:"limit"`
+	Window    string `json:"window,omitempty"`
+	Remaining int64  `json:"remaining"`
+	ResetMS   int64  `json:"reset_after_ms"` // -1: when other requests end
+}
+
+// Left returns the enforced limits of r's sender on all routes, and spends nothing.
+// It omits limits that all callers share, and those with a bucket for each route, path or method.
+func (s *Set) Left(r *request.Request) []Left {
+	varies := func(dim int) bool {
+		return slices.Contains([]string{"route", "path", "method"}, s.rules.Dimensions[dim].Name)
+	}
+	all := []Left{}
+	for _, p := range s.policies {
+		if p.soft || len(p.dims) == 0 && p.when == nil || slices.ContainsFunc(p.dims, varies) {
+			continue
+		}
+		for _, u := range p.apply(nil, r, nil) {
+			if p.when != nil && !holds(p.when, r, true) {
+				// The condition may hold for the caller's other requests. Its bucket shows that it has.
+				_, _, used := u.v.limiter.Counts(u.key)
+				if !used || len(p.dims) == 0 || !p.when.ReadsRequest() && !slices.ContainsFunc(p.when.Uses(), varies) {
+					continue
+				}
+			}
+			d := s.peek(u, 0, mono.Now())
+			all = append(all, Left{p.Name, u.v.Limit, p.window, max(0, d.Left), Millis(d.Reset)})
+		}
+	}
+	return all
+}
+
+// Named returns only the policies that name the route.
+func (r *Route) Named() *Route {
+	named := *r
+	named.everywhere = index{}
+	return &named
+}

@@ -1,0 +1,184 @@
+package report
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"weir/telemetry"
+	"weir/usage"
+	"weir/usage/books"
+)
+
+// The topics that gateways ask each other about.
+const (
+	topicRoster = "usage/roster"
+	topicStatus = "usage/status"
+	topicQuery  = "usage/query"
+)
+
+const (
+	flushTimeout  = 2 * time.Second
+	statusTimeout = 5 * time.Second
+	queryTimeout  = 20 * time.Second
+)
+
+// Peers is the cluster.
+type Peers interface {
+	Running() []string // the gateways that are up
+	Lost() []string    // those that crashed or are cut off
+	Ask(ctx context.Context, name, topic string, body []byte) ([]byte, error)
+	Handle(topic string, h func(context.Context, []byte) ([]byte, error))
+}
+
+// Local is this gateway's bookkeeping.
+type Local struct {
+	Name   string
+	Dir    string // for the roster; empty: none
+	Schema func() Schema
+	Query  func(context.Context, usage.Query) ([]usage.Sum, error)
+	Sync   func(context.Context) error // waits until the books have what was counted so far
+	Stats  func() telemetry.SinkStats  // of the delivery to the books
+	// SharedID identifies the database that holds the books. It is nil if they are the gateway's own.
+	SharedID func(context.Context) (string, error)
+}
+
+// Reader reads the books of a fleet, and answers the Readers of the other gateways. It is safe for concurrent use.
+type Reader struct {
+	peers  Peers
+	local  Local
+	damage error         // of the roster's file, which is then left alone
+	seats  chan struct{} // for queries of the local books
+
+	mu      sync.Mutex
+	roster  roster
+	dropped uint64    // records that the roster accounts for
+	oldest  time.Time // of the records that waited at the last look
+}
+
+// NewReader returns a gateway's reader.
+func NewReader(local Local, peers Peers) *Reader {
+	r := &Reader{peers: peers, local: local, seats: make(chan struct{}, 2)}
+	r.roster, r.damage = loadRoster(local.Dir, local.Name, local.SharedID != nil, time.Now().UTC())
+	self := r.roster.Gateways[local.Name]
+	r.oldest = earlier(self.Delivered, self.Last)
+	handle(peers, topicRoster, func(_ context.Context, theirs map[string]service) (any, error) { return r.merge(theirs).Gateways, nil })
+	handle(peers, topicStatus, func(ctx context.Context, _ struct{}) (any, error) { return r.status(ctx), nil })
+	handle(peers, topicQuery, func(ctx context.Context, q usage.Query) (any, error) { return r.query(ctx, q) })
+	return r
+}
+
+func handle[Q any](peers Peers, topic string, answer func(context.Context, Q) (any, error)) {
+	peers.Handle(topic, func(ctx context.Context, body []byte) ([]byte, error) {
+		var q Q
+		if err := json.Unmarshal(body, &q); err != nil {
+			return nil, err
+		}
+		a, err := answer(ctx, q)
+		if err != nil {
+			return nil, err
+		}
+		return json.Marshal(a)
+	})
+}
+
+func (r *Reader) ask(ctx context.Context, name, topic string, question, answer any) error {
+	body, err := json.Marshal(question)
+	if err == nil {
+		body, err = r.peers.Ask(ctx, name, topic, body)
+	}
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(body, answer)
+}
+
+// each calls do for all gateways in parallel.
+func each(ctx context.Context, timeout time.Duration, names []string, do func(ctx context.Context, i int, name string)) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	var wg sync.WaitGroup
+	for i, name := range names {
+		wg.Go(func() { do(ctx, i, name) })
+	}
+	wg.Wait()
+}
+
+func (r *Reader) others() []string {
+	return slices.DeleteFunc(r.peers.Running(), func(name string) bool { return name == r.local.Name })
+}
+
+// status is what a gateway says about its books.
+type status struct {
+	Books  string // equal for gateways that share them; empty if they can't be read
+	Zone   string
+	Off    bool
+	Probe  usage.Payer // equal for gateways that store payers alike
+	Gaps   []Gap
+	Roster roster
+}
+
+func (r *Reader) status(ctx context.Context) status {
+	l, now, probe := r.local.Schema(), time.Now().UTC(), map[string]string{}
+	for _, name := range l.By {
+		probe[name] = l.Stored(name, "probe")
+	}
+	flushing, cancel := context.WithTimeout(ctx, flushTimeout)
+	defer cancel()
+	s := status{Books: "own " + r.local.Name, Zone: l.Zone.String(), Off: l.Off, Probe: usage.NewPayer(probe)}
+	if err := r.local.Sync(flushing); err != nil {
+		st := r.local.Stats()
+		s.Gaps = []Gap{{Kind: "undelivered", From: now.Add(-st.Lag - time.Minute),
+			Detail: fmt.Sprintf("%d records wait for the books: %s", st.Pending, cmp.Or(st.Error, err.Error()))}}
+	}
+	r.noteDrops()
+	self := service{Last: now}
+	if r.local.SharedID != nil {
+		if len(s.Gaps) == 0 {
+			self.Delivered = now
+		}
+		ctx, cancel := context.WithTimeout(ctx, flushTimeout)
+		defer cancel()
+		var err error
+		if s.Books, err = r.local.SharedID(ctx); err != nil {
+			s.Books, s.Gaps = "", append(s.Gaps, Gap{Kind: unreached, Detail: "its database does not answer: " + err.Error()})
+		}
+	}
+	if s.Roster = r.merge(map[string]service{r.local.Name: self}); !s.Roster.Moved.IsZero() {
+		s.Gaps = append(s.Gaps, Gap{Kind: "lost", From: s.Roster.Created, To: s.Roster.Moved,
+			Detail: "usage.postgres was removed at " + s.Roster.Moved.Format(time.RFC3339) + ", and earlier usage is in that database"})
+	}
+	if r.damage != nil {
+		s.Gaps = append(s.Gaps, Gap{Kind: "lost", Detail: r.damage.Error()})
+	}
+	return s
+}
+
+// answer is what one set of books says to a query.
+type answer struct {
+	Sums    []usage.Sum
+	Refusal Invalid
+}
+
+// query reads the local books. Few queries run at once, however many gateways ask.
+func (r *Reader) query(ctx context.Context, q usage.Query) (answer, error) {
+	select {
+	case r.seats <- struct{}{}:
+		defer func() { <-r.seats }()
+	case <-ctx.Done():
+		return answer{}, ctx.Err()
+	}
+	switch sums, err := r.local.Query(ctx, q); {
+	case errors.As(err, new(*books.RangeError)):
+		return answer{Refusal: Invalid(err.Error())}, nil
+	case len(sums) > MaxRows:
+		return answer{Refusal: errTooMany}, nil
+	default:
+		return answer{Sums: sums}, err
+	}
+}

@@ -1,0 +1,86 @@
+package report
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"slices"
+	"time"
+)
+
+// merge adds notes to the roster, and returns a copy of it.
+func (r *Reader) merge(notes map[string]service) roster {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for name, s := range notes {
+		r.roster.note(name, s)
+	}
+	maps.DeleteFunc(r.roster.Gateways, func(_ string, s service) bool { return time.Since(s.Last) > rosterKeep })
+	copied := r.roster
+	copied.Gateways = maps.Clone(copied.Gateways)
+	return copied
+}
+
+// exchange notes that the others are running, and compares rosters with them.
+func (r *Reader) exchange(ctx context.Context, others []string) {
+	now := time.Now().UTC()
+	seen := map[string]service{r.local.Name: {Last: now}}
+	for _, name := range others {
+		seen[name] = service{First: now, Last: now}
+	}
+	ours := r.merge(seen).Gateways
+	each(ctx, statusTimeout, others, func(ctx context.Context, _ int, name string) {
+		var theirs map[string]service
+		if r.ask(ctx, name, topicRoster, ours, &theirs) == nil {
+			r.merge(theirs)
+		}
+	})
+}
+
+// noteDrops records the time that newly dropped records may be from, and returns how many were dropped in all.
+func (r *Reader) noteDrops() uint64 {
+	st, now := r.local.Stats(), time.Now().UTC()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if st.Dropped > r.dropped {
+		from := earlier(r.oldest, now.Add(-st.Lag)).Add(-time.Minute).Truncate(time.Hour)
+		r.roster.note(r.local.Name, service{Dropped: map[int64]time.Time{from.Unix(): now}})
+		r.dropped = st.Dropped
+	}
+	r.oldest = now.Add(-st.Lag)
+	return r.dropped
+}
+
+// Run keeps the roster up to date until ctx ends.
+func (r *Reader) Run(ctx context.Context, log *slog.Logger) {
+	var known []string
+	var due time.Time
+	var saved uint64
+	for tick := time.Tick(time.Second); ctx.Err() == nil; {
+		if others, dropped := r.others(), r.noteDrops(); dropped != saved || !slices.Equal(others, known) || !time.Now().Before(due) {
+			known, saved, due = others, dropped, time.Now().Add(rosterEvery)
+			if r.local.SharedID != nil {
+				r.status(ctx) // notes how far delivery has come
+			}
+			r.exchange(ctx, others)
+			if current := r.merge(nil); r.local.Dir != "" && r.damage == nil {
+				if err := current.save(r.local.Dir); err != nil {
+					log.Warn("the list of gateways for usage reports was not saved", "error", err)
+				}
+			}
+		}
+		select {
+		case <-ctx.Done():
+		case <-tick:
+		}
+	}
+}
+
+// Retire tells the other gateways not to miss this one, if shared books have all its usage. Call it after the last delivery.
+func (r *Reader) Retire(ctx context.Context) {
+	if r.local.SharedID != nil && len(r.others()) > 0 && r.local.Stats().Pending == 0 {
+		r.noteDrops()
+		r.merge(map[string]service{r.local.Name: {Retired: time.Now().UTC()}})
+		r.exchange(ctx, r.others())
+	}
+}

@@ -1,0 +1,149 @@
+package report
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"weir/usage"
+)
+
+// Report is the body of GET /api/v1/usage.
+type Report struct {
+	From time.Time `json:"from"`
+	To   time.Time `json:"to"`
+	By   []string  `json:"by"`
+	Rows []Row     `json:"rows"`
+	Coverage
+}
+
+// Coverage says whether an answer has all usage of its period.
+type Coverage struct {
+	Complete  bool     `json:"complete"`
+	Unreached []string `json:"unreached,omitzero"` // gateways; Gaps has the reasons
+	Gaps      []Gap    `json:"gaps,omitzero"`
+}
+
+// Covered returns the coverage of the answer that embeds c.
+func (c Coverage) Covered() Coverage { return c }
+
+// Gap says why some of a gateway's usage may be missing.
+type Gap struct {
+	Gateway string    `json:"gateway"`
+	Kind    string    `json:"kind"` // unreached, undelivered, dropped, lost or settings
+	Detail  string    `json:"detail"`
+	From    time.Time `json:"from,omitzero"` // zero: unbounded
+	To      time.Time `json:"to,omitzero"`
+}
+
+// measures are the columns that follow those of Report.By.
+var measures = []string{"requests", "refused", "units", "errors", "bytes_in", "bytes_out", "duration_ms"}
+
+// Row is a line of a report. In JSON it is one flat object.
+type Row struct{ columns, cells []string }
+
+// MarshalJSON implements json.Marshaler.
+func (r Row) MarshalJSON() ([]byte, error) {
+	b := []byte{'{'}
+	for i, name := range r.columns {
+		value := []byte(r.cells[i])
+		if i < len(r.columns)-len(measures) {
+			value, _ = json.Marshal(r.cells[i])
+		}
+		b = fmt.Appendf(b, "%q:%s,", name, value)
+	}
+	return append(b[:len(b)-1], '}'), nil
+}
+
+// UnmarshalJSON implements json.Unmarshaler. It keeps the order of the members.
+func (r *Row) UnmarshalJSON(b []byte) error {
+	d := json.NewDecoder(strings.NewReader(string(b)))
+	d.UseNumber()
+	_, err := d.Token()
+	for err == nil && d.More() {
+		var value any
+		name, _ := d.Token()
+		err = d.Decode(&value)
+		r.columns, r.cells = append(r.columns, fmt.Sprint(name)), append(r.cells, fmt.Sprint(value))
+	}
+	return err
+}
+
+func (r *Report) columns() []string { return slices.Concat(r.By, measures) }
+
+// Table returns the rows under a header.
+func (r *Report) Table() Table {
+	t := Table{r.columns()}
+	for _, row := range r.Rows {
+		t = append(t, row.cells)
+	}
+	return t
+}
+
+// Report answers q, sorted by what it groups by.
+func (v *View) Report(ctx context.Context, q usage.Query) (*Report, error) {
+	if err := v.Check(ctx, q); err != nil {
+		return nil, err
+	}
+	sums, err := v.Query(ctx, q)
+	if err != nil {
+		return nil, err
+	}
+	slices.SortFunc(sums, func(a, b usage.Sum) (order int) {
+		for _, name := range q.By {
+			if isTime(name) {
+				order = cmp.Or(order, a.Start.Compare(b.Start))
+			} else if order == 0 {
+				order = strings.Compare(v.label(a, name), v.label(b, name))
+			}
+		}
+		return order
+	})
+	r := &Report{From: q.From, To: q.To, By: append([]string{}, q.By...), Rows: []Row{}, Coverage: v.Coverage(q.From, q.To)}
+	columns := r.columns()
+	for _, s := range sums {
+		var cells []string
+		for _, name := range q.By {
+			cells = append(cells, v.label(s, name))
+		}
+		for _, n := range []int64{s.Requests, s.Refused, s.Units, s.Errors, s.BytesIn, s.BytesOut, s.Time.Milliseconds()} {
+			cells = append(cells, strconv.FormatInt(n, 10))
+		}
+		r.Rows = append(r.Rows, Row{columns, cells})
+	}
+	return r, nil
+}
+
+func (v *View) label(s usage.Sum, name string) string {
+	switch name {
+	case usage.ByRoute:
+		return s.Route
+	case usage.ByPolicy:
+		return s.Policy
+	case usage.ByHour:
+		return s.Start.In(v.schema.Zone).Format(time.RFC3339)
+	case usage.ByDay:
+		return s.Start.In(v.schema.Zone).Format(time.DateOnly)
+	}
+	return s.Payer.Get(name)
+}
+
+// Check refuses a dimension that is neither in usage.by nor in the books of q's period.
+func (v *View) Check(ctx context.Context, q usage.Query) error {
+	for _, name := range v.schema.strangers(q) {
+		sums, err := v.Query(ctx, usage.Query{From: q.From, To: q.To, By: []string{usage.ByPayer}})
+		if err != nil {
+			return err
+		}
+		if !slices.ContainsFunc(sums, func(s usage.Sum) bool { return s.Payer.Get(name) != "" }) {
+			known := slices.Concat(v.schema.By, []string{usage.ByRoute, usage.ByPolicy, usage.ByHour, usage.ByDay})
+			return Invalid(fmt.Sprintf("the books have no %.64q: use %s, or add a dimension to usage.by", name, strings.Join(known, ", ")))
+		}
+	}
+	return nil
+}

@@ -1,0 +1,111 @@
+package report
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"time"
+)
+
+const (
+	rosterFile  = "usage-gateways.json"
+	rosterEvery = 5 * time.Minute          // how often gateways compare and save their rosters
+	rosterKeep  = 2 * 366 * 24 * time.Hour // after a gateway was last seen
+)
+
+// roster remembers the gateways that have served, long after the cluster forgets them.
+type roster struct {
+	Version  int                `json:"version"`
+	Name     string             `json:"name"`           // of the gateway that wrote it
+	Created  time.Time          `json:"created"`        // the gateway's own books have nothing older
+	Shared   bool               `json:"shared"`         // its books are in a database
+	Moved    time.Time          `json:"moved,omitzero"` // when it last left a database
+	Gateways map[string]service `json:"gateways"`
+}
+
+// service is when a gateway served. First and Last are observed by any gateway. The other times are from its own clock.
+type service struct {
+	First     time.Time `json:"first"`
+	Last      time.Time `json:"last"`
+	Created   time.Time `json:"created,omitzero"`   // of its first roster
+	Started   time.Time `json:"started,omitzero"`   // its latest start
+	Delivered time.Time `json:"delivered,omitzero"` // shared books have everything before this
+	Retired   time.Time `json:"retired,omitzero"`   // it stopped, and others can read all its usage
+
+	Dropped map[int64]time.Time `json:"dropped,omitempty"` // the ends of spans with lost records, by their start in Unix seconds
+}
+
+func (s service) retired() bool { return s.Retired.After(s.Started) }
+
+func earlier(a, b time.Time) time.Time {
+	if a.IsZero() || !b.IsZero() && b.Before(a) {
+		return b
+	}
+	return a
+}
+
+func later(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
+	}
+	return a
+}
+
+// note adds to what is known about a gateway. The order of notes does not matter.
+func (r *roster) note(name string, n service) {
+	s, dropped := r.Gateways[name], map[int64]time.Time{}
+	maps.Copy(dropped, s.Dropped) // copies of the roster share the old map
+	for from, to := range n.Dropped {
+		dropped[from] = later(dropped[from], to)
+	}
+	r.Gateways[name] = service{earlier(s.First, n.First), later(s.Last, n.Last), earlier(s.Created, n.Created),
+		later(s.Started, n.Started), later(s.Delivered, n.Delivered), later(s.Retired, n.Retired), dropped}
+}
+
+// loadRoster reads the roster in dir, and notes that the gateway starts. After an error it returns a new one.
+func loadRoster(dir, name string, shared bool, now time.Time) (r roster, err error) {
+	if path := filepath.Join(dir, rosterFile); dir != "" {
+		var b []byte
+		if b, err = os.ReadFile(path); errors.Is(err, fs.ErrNotExist) {
+			err = nil
+		} else if err == nil && (json.Unmarshal(b, &r) != nil || r.Version != 1) {
+			err = fmt.Errorf("%s is damaged or from a later version: restore or remove it, and restart the gateway", path)
+		}
+	}
+	if err != nil || r.Gateways == nil {
+		r = roster{Version: 1, Name: name, Created: now, Shared: shared, Gateways: map[string]service{}}
+	}
+	if r.Name != name { // a new container often has a new host name, and inherits the books
+		r.note(r.Name, service{Retired: now})
+	}
+	if r.Shared && !shared { // in the other direction the books move along
+		r.Moved = now
+	}
+	r.Name, r.Shared = name, shared
+	r.note(name, service{First: r.Created, Last: r.Created, Created: r.Created, Started: now})
+	return r, err
+}
+
+// save replaces the file atomically.
+func (r *roster) save(dir string) error {
+	path := filepath.Join(dir, rosterFile)
+	if _, err := os.Stat(dir); err != nil && len(r.Gateways) == 1 {
+		return nil // an idle gateway on its own needs no directory
+	}
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	f, err := os.OpenFile(path+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	if err := cmp.Or(json.NewEncoder(f).Encode(r), f.Sync(), f.Close()); err != nil {
+		return err
+	}
+	return os.Rename(f.Name(), path)
+}

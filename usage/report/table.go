@@ -1,0 +1,52 @@
+package report
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/csv"
+	"regexp"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+)
+
+// Table is a header and rows. Callers of the gateway choose some of its cells, so both formats defuse them.
+type Table [][]string
+
+// formula finds the start of a formula. Spreadsheets in many locales also begin a cell at a semicolon.
+var formula = regexp.MustCompile(`(^|[;\t\r\n])([\s"]*[-=+@＝＋－＠])`)
+
+// CSV returns the table with an apostrophe before anything that a spreadsheet would run.
+func (t Table) CSV() []byte {
+	var b bytes.Buffer
+	w := csv.NewWriter(&b)
+	for _, row := range t {
+		cells := make([]string, len(row))
+		for i, cell := range row {
+			cells[i] = formula.ReplaceAllString(cell, "$1'$2")
+		}
+		_ = w.Write(cells) // a buffer takes everything
+	}
+	w.Flush()
+	return b.Bytes()
+}
+
+// Text returns the table in columns, for a terminal.
+func (t Table) Text() []byte {
+	var b bytes.Buffer
+	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
+	for n, row := range t {
+		cells := make([]string, len(row))
+		for i, cell := range row {
+			if n == 0 {
+				cell = strings.ToUpper(cell)
+			} else if strings.ContainsFunc(cell, func(r rune) bool { return !strconv.IsPrint(r) }) {
+				cell = strconv.Quote(cell)
+			}
+			cells[i] = cmp.Or(cell, "-")
+		}
+		_, _ = w.Write([]byte(strings.Join(cells, "\t") + "\n"))
+	}
+	_ = w.Flush()
+	return b.Bytes()
+}

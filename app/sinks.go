@@ -33,6 +33,7 @@ type SinkView struct {
 
 func (c controller) Sinks() any {
 	v := SinksView{Sinks: []SinkView{}, Warnings: append([]string{}, c.a.usage.Warnings()...)}
+	v.Warnings = append(v.Warnings, c.a.events.Warnings()...)
 	for _, s := range c.a.sinkStats() {
 		v.Sinks = append(v.Sinks, SinkView{s.Name, s.Lag.Round(time.Millisecond).Seconds(), s.Pending, s.Dropped, s.LastSuccess.UTC(), s.Error})
 		if s.Error != "" {

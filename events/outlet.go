@@ -3,6 +3,7 @@ package events
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"log/slog"
 	"math/rand/v2"
 	"slices"
@@ -17,6 +18,7 @@ import (
 const (
 	firstPause = 250 * time.Millisecond // after a failure; it doubles
 	maxPause   = 10 * time.Second
+	warnAt     = 0.25 // of the journal's capacity
 	warnEvery  = time.Minute
 	maxAdopted = 100_000
 )
@@ -94,10 +96,8 @@ func (o *outlet) run(ctx context.Context) {
 // catchUp sends until the journal has nothing more.
 func (o *outlet) catchUp(ctx context.Context) error {
 	for ctx.Err() == nil {
-		if st := o.journal.Stats(); st.Full >= 0.5 {
-			o.warn("the event journal is filling up, and drops the oldest events when full: repair the sink that lags, or raise events.journal", "percent", int(100*st.Full))
-		} else if st.Err != nil {
-			o.warn("the event journal is not written: a restart loses the events that wait", "error", st.Err)
+		if all := warnings(o.journal.Stats()); all != nil {
+			o.warn("events are at risk", "warnings", all)
 		}
 		entries, err := o.reader.Read()
 		if len(entries) == 0 {
@@ -184,4 +184,14 @@ func (o *outlet) stats() telemetry.SinkStats {
 		st.Lag = time.Since(backlog.Oldest)
 	}
 	return st
+}
+
+func warnings(st journal.Stats) (all []string) {
+	if st.Full >= warnAt {
+		all = append(all, fmt.Sprintf("the event journal is %.0f%% full, and drops its oldest events when it is full: fix the sink that lags, or raise events.journal", 100*st.Full))
+	}
+	if st.Err != nil {
+		all = append(all, fmt.Sprintf("the event journal cannot be written, so a restart loses the events that wait: %v", st.Err))
+	}
+	return all
 }

@@ -114,6 +114,9 @@ func (s *Stream) Stats() (all []telemetry.SinkStats) {
 	return all
 }
 
+// Warnings says what an operator should fix before events are lost.
+func (s *Stream) Warnings() []string { return warnings(s.journal.Stats()) }
+
 // Close lets the working sinks catch up until ctx ends. It returns an error if the remaining events are not on disk.
 func (s *Stream) Close(ctx context.Context) error {
 	for ctx.Err() == nil && slices.ContainsFunc(s.Stats(), func(st telemetry.SinkStats) bool { return st.Pending > 0 && st.Error == "" }) {

@@ -137,7 +137,7 @@ func TestFloodIsBounded(t *testing.T) {
 			t.Errorf("%+v", st)
 		}
 	}, down().as("all"))
-	if n := strings.Count(log, "\n"); n > linesPerMinute+4 || !strings.Contains(log, "filling up") {
+	if n := strings.Count(log, "\n"); n > linesPerMinute+4 || !strings.Contains(log, "% full") {
 		t.Errorf("%d lines in the log: %.5000s", n, log)
 	}
 }

@@ -123,14 +123,19 @@ func (s *Sink) produce(ctx context.Context, batch ...event.Event) error {
 		}, func(_ *kgo.Record, err error) { results <- result{e.ID, err} })
 	}
 	var refused error
-	for range sent {
+	for sent > 0 {
 		select {
+		case <-time.After(2 * time.Second): // tell a dead cluster from a slow one
+			if err := s.client.Ping(ctx); err != nil {
+				return err
+			}
 		case <-ctx.Done(): // the client itself waits forever for the outcome of a request in flight
 			return fmt.Errorf("no acknowledgement from the brokers: %w", ctx.Err())
 		case r := <-results:
 			if r.err != nil && !unacceptable(r.err) {
 				return r.err
 			}
+			sent--
 			s.settled[r.id], refused = r.err == nil, cmp.Or(refused, r.err)
 		}
 	}

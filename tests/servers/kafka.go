@@ -19,9 +19,10 @@ const Topic = "weir.events"
 type Kafka struct {
 	*kfake.Cluster // nil after Kill
 	Addr           string
+	Options        []kfake.Opt // for the next Start
 
-	t       testing.TB
-	options []kfake.Opt
+	t   testing.TB
+	dir string
 }
 
 // NewKafka starts a broker.
@@ -29,8 +30,7 @@ func NewKafka(t testing.TB, options ...kfake.Opt) *Kafka {
 	if testing.Short() {
 		t.Skip("needs a broker and kcat")
 	}
-	k := &Kafka{Addr: freeAddr(t), t: t}
-	k.options = append(options, kfake.Ports(int(netip.MustParseAddrPort(k.Addr).Port())), kfake.DataDir(t.TempDir()), kfake.SeedTopics(3, Topic))
+	k := &Kafka{Addr: freeAddr(t), Options: options, t: t, dir: t.TempDir()}
 	t.Cleanup(k.Kill)
 	k.Start()
 	return k
@@ -39,7 +39,8 @@ func NewKafka(t testing.TB, options ...kfake.Opt) *Kafka {
 // Start starts the broker again after Kill.
 func (k *Kafka) Start() {
 	var err error
-	k.Cluster, err = kfake.NewCluster(k.options...)
+	port := int(netip.MustParseAddrPort(k.Addr).Port())
+	k.Cluster, err = kfake.NewCluster(append(k.Options, kfake.Ports(port), kfake.DataDir(k.dir), kfake.SeedTopics(3, Topic))...)
 	must(k.t, err)
 }
 

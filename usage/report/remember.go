@@ -53,6 +53,7 @@ func (r *Reader) noteDrops() uint64 {
 
 // Run keeps the roster up to date until ctx ends.
 func (r *Reader) Run(ctx context.Context, log *slog.Logger) {
+	defer r.save(log)
 	var known []string
 	var due time.Time
 	var saved uint64
@@ -63,15 +64,20 @@ func (r *Reader) Run(ctx context.Context, log *slog.Logger) {
 				r.status(ctx) // notes how far delivery has come
 			}
 			r.exchange(ctx, others)
-			if current := r.merge(nil); r.local.Dir != "" && r.damage == nil {
-				if err := current.save(r.local.Dir); err != nil {
-					log.Warn("the list of gateways for usage reports was not saved", "error", err)
-				}
-			}
+			r.save(log)
 		}
 		select {
 		case <-ctx.Done():
 		case <-tick:
+		}
+	}
+}
+
+func (r *Reader) save(log *slog.Logger) {
+	r.noteDrops()
+	if current := r.merge(nil); r.local.Dir != "" && r.damage == nil {
+		if err := current.save(r.local.Dir); err != nil {
+			log.Warn("the list of gateways for usage reports was not saved", "error", err)
 		}
 	}
 }

@@ -66,6 +66,12 @@ test-long: deps ## long measurements: fleets, overload, accuracy, bandwidth
 test-install: deps ## install the last commit from a clone, the tarball and the .deb, in temporary directories
 	@$(SUITES) install
 
+test-jaeger: $(if $(JAEGER_BIN),,bin/jaeger) ## find a slow request in Jaeger; building that takes minutes (JAEGER_BIN=path uses yours)
+	JAEGER_BIN="$(abspath $(or $(JAEGER_BIN),bin/jaeger))" $(GO) test ./tests -run '^TestJaeger$$' -count 1 -v
+
+bin/jaeger: tests/servers/testdata/jaeger/go.mod
+	CGO_ENABLED=0 $(GO) -C $(<D) build -trimpath -ldflags='-s -w' -o "$(CURDIR)/$@" github.com/jaegertracing/jaeger/cmd/jaeger
+
 test-all: deps ## test, test-long and test-install, with one summary
 	@$(SUITES) unit blackbox long install
 

@@ -376,7 +376,7 @@ policies:                       # limits: every one that applies is charged, all
 #    aging: 125ms               # non-critical priorities whose requests have waited this long share one seat in 16. Must be below max_wait and every queue_timeout; 0s is off. Default: 125ms, or a quarter of the wait if that is less
 #  degrade:                     # features to turn off while load is high, lowest level first
 #    - at: 0.9                  # 0.01 to 1
-#      disable: [mirror]        # mirror | access_log | retries | ratelimit_headers
+#      disable: [mirror]        # mirror | access_log | retries | ratelimit_headers | tracing
 #      serve_stale: false       # serve stale cached responses without asking the upstream, within the route's cache.stale_under_load
 #  global: true                 # also count the load of the cluster's other gateways
 #  circuit_breaker:             # defaults for every pool's breaker
@@ -495,9 +495,20 @@ telemetry:
   log:                          # the gateway's own, on stderr
     level: info                 # debug | info | warn | error
     format: text                # text | json
-  #tracing:                     # not available in this version: export of spans (traceparent is passed on in any case)
-  #  otlp: ""                   # URL of an OTLP collector
-  #  sample: 1%                 # share of requests traced
+  tracing:                      # export of spans; traceparent is passed on in any case
+    otlp: ""                    # URL of an OTLP collector, such as http://127.0.0.1:4318
+    protocol: auto              # http | grpc; auto means grpc for port 4317
+    sample: 1%                  # share of requests traced, unless their traceparent decides
+    parent: follow              # whether traceparent decides: follow | trusted (only from trusted_proxies) | ignore
+    errors: false               # true also traces every server error
+    service: weir               # the service.name of the spans
+    #resource: [{name: deployment.environment.name, value: production}]
+    #headers: [{name: Authorization, value: "${OTLP_AUTHORIZATION}"}]
+    gzip: false
+    timeout: 10s                # of one call to the collector
+    ca: ""                      # PEM file; default the system's
+    cert: ""                    # PEM file; with key: the client certificate
+    key: ""
 
 events:                         # CloudEvents; the log and GET /api/v1/events always have them
   kafka:

@@ -172,6 +172,10 @@ func (a *app) apply(base *config.Config) (err error) {
 	if a.stopped.Load() {
 		return errStopping
 	}
+	collector, err := a.newCollector(conf)
+	if err != nil {
+		return err
+	}
 	added, err := a.listeners.bind(conf)
 	if err != nil {
 		return err
@@ -208,6 +212,7 @@ func (a *app) apply(base *config.Config) (err error) {
 	a.events.Use(targets)
 	applyFleet()
 	a.applyUsage(conf)
+	a.gw.Traces.Use(collector)
 	a.publish(layer)
 	_ = a.level.UnmarshalText([]byte(conf.Telemetry.Log.Level)) // config has checked it
 	a.reloaded.Store(&telemetry.ConfigInfo{Hash: a.layer.Load().hash(), ReloadOK: true, ReloadedAt: time.Now()})

@@ -129,6 +129,7 @@ func newApp(ctx context.Context, conf *config.Config, o Options, logTo io.Writer
 		options.Fleet = a.fleet.Limits
 	}
 	a.gw = gateway.New(options)
+	a.sinks = append(a.sinks, a.gw.Traces.Stats)
 	if err := a.openStore(conf); err != nil {
 		return nil, err
 	}
@@ -263,6 +264,7 @@ func (a *app) stop(timeout time.Duration) error {
 		a.access.Close() //nolint:errcheck // its writer has logged why
 	}
 	a.closeEvents(end)
+	a.flushTraces(last)
 	if left > 0 {
 		return errors.Join(unsaved, fmt.Errorf("%d connections were cut after shutdown_timeout", left))
 	}

@@ -176,7 +176,7 @@ func (c *Config) poolNeverAges(p *Pool) bool {
 }
 
 // degradable is what can be done without.
-var degradable = []string{"mirror", "access_log", "retries", "ratelimit_headers"}
+var degradable = []string{"mirror", "access_log", "retries", "ratelimit_headers", "tracing"}
 
 func (k *checker) checkDegrade(levels []DegradeLevel, path string) {
 	if len(levels) > maxDegrade {
@@ -201,8 +201,6 @@ func (k *checker) checkDegrade(levels []DegradeLevel, path string) {
 			key := fmt.Sprintf("%s.disable[%d]", at, j)
 			before, twice := off[what]
 			switch {
-			case what == "tracing":
-				k.fault(key, "spans are not exported in this version: leave tracing out")
 			case !slices.Contains(degradable, what):
 				advice := cmp.Or(didYouMean(what, degradable), ": write one of "+strings.Join(degradable, ", "))
 				k.fault(key, "%s is nothing that can be disabled%s", quote(what), advice)

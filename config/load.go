@@ -83,6 +83,7 @@ func check(c *Config, root *yaml.Node, faults *faultList) {
 	k.checkControl()
 	k.checkUsage()
 	k.checkBilling()
+	k.checkTracing()
 	k.checkListeners()
 	k.checkEvents()
 	k.checkTLS()

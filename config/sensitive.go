@@ -39,6 +39,9 @@ func (c *Config) HoldsSecret(text []byte) bool {
 	return firstAlias(root) != nil || creds.below(root)
 }
 
+// CredentialDimensions names the dimensions that are marked secret or look like credentials.
+func (c *Config) CredentialDimensions() []string { return c.credentials().dimensions }
+
 // credentials are the parts of a request whose values are secrets.
 type credentials struct {
 	dimensions []string

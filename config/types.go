@@ -160,7 +160,7 @@ type Telemetry struct {
 	AccessLog AccessLog `yaml:"access_log" doc:"a line per request"`
 	Influx    Influx    `yaml:"influx" doc:"pushes metrics to InfluxDB, VictoriaMetrics or Telegraf"`
 	Log       Log       `yaml:"log" doc:"the gateway's own log, on stderr"`
-	Tracing   Tracing   `yaml:"tracing" doc:"export of spans (trace context is passed on in any case)" later:"span export is not available in this version, traceparent is passed on and logged: leave tracing out"`
+	Tracing   Tracing   `yaml:"tracing" doc:"export of spans (trace context is passed on in any case)"`
 }
 
 // AccessLog is the log of requests.
@@ -174,12 +174,6 @@ type AccessLog struct {
 type Log struct {
 	Level  string `yaml:"level" default:"info" enum:"debug,info,warn,error" doc:"lowest severity logged"`
 	Format string `yaml:"format" default:"text" enum:"text,json" doc:"text for people, json for machines"`
-}
-
-// Tracing exports spans.
-type Tracing struct {
-	OTLP   string  `yaml:"otlp" doc:"URL of an OTLP collector"`
-	Sample Percent `yaml:"sample" default:"1%" doc:"share of requests traced"`
 }
 
 // Cluster is the fleet that this gateway belongs to.

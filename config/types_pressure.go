@@ -64,7 +64,7 @@ type QueueWeight struct {
 // DegradeLevel lists the features to turn off above a load.
 type DegradeLevel struct {
 	At         Ratio    `yaml:"at" required:"true" min:"0.01" max:"1" doc:"load from which on; each level has a higher one than that before"`
-	Disable    []string `yaml:"disable" doc:"mirror | access_log | retries | ratelimit_headers"`
+	Disable    []string `yaml:"disable" doc:"mirror | access_log | retries | ratelimit_headers | tracing"`
 	ServeStale bool     `yaml:"serve_stale" doc:"serve stale cached responses without asking the upstream, within the route's cache.stale_under_load"`
 }
 

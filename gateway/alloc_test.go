@@ -39,8 +39,15 @@ func TestRetryAllocates(t *testing.T) {
 }
 
 func TestSwitchesAllocate(t *testing.T) {
-	g := newGateway(t, poolYAML("", plainUpstream(t, "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}"))+threePolicies+
-		"switches: [{name: a}, {name: b, share: 99%, by: ip}]\n")
+	wantNoAllocation(t, "switches: [{name: a}, {name: b, share: 99%, by: ip}]\n")
+}
+
+func TestUnsampledTracesAllocate(t *testing.T) {
+	wantNoAllocation(t, "telemetry: {tracing: {otlp: 'http://127.0.0.1:1', sample: 0%, errors: true}}\n")
+}
+
+func wantNoAllocation(t *testing.T, yaml string) {
+	g := newGateway(t, poolYAML("", plainUpstream(t, "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}"))+threePolicies+yaml)
 	k, request, end := dial(t, g), []byte("GET /a"+benchHead), []byte("{}")
 	if n := allocations(1000, func() { k.roundTrip(request, end) }); n > 0.05 && !raceEnabled {
 		t.Errorf("%v allocations per request", n)
@@ -73,13 +80,13 @@ func TestProxyAllocates(t *testing.T) {
 	}
 	const (
 		head = " HTTP/1.1\r\nHost: api.example.com\r\nUser-Agent: test/1.0\r\nAccept: */*\r\nX-User: somebody\r\nCookie: a=b; c=d\r\n" +
-			"traceparent: 00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01\r\n\r\n"
+			"traceparent: 00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01\r\ntracestate: a=1,b=2\r\n\r\n"
 		answer = "HTTP/1.1 200 OK\r\nServer: test\r\nDate: Mon, 02 Jan 2006 15:04:05 GMT\r\nContent-Type: application/json\r\nContent-Length: 2\r\n\r\n{}"
 		chunks = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\n{}\r\n0\r\n\r\n"
 	)
 	f := func(name, request, answer, end string, sample float64, status string) {
 		t.Helper()
-		g := newGateway(t, poolYAML("", plainUpstream(t, answer))+threePolicies)
+		g := newGateway(t, poolYAML("", plainUpstream(t, answer))+threePolicies+"usage: {by: [user], hash: [user], hash_key: sixteen-characters}\n")
 		if sample > 0 {
 			log, err := telemetry.OpenAccessLog(telemetry.AccessLogOptions{Output: filepath.Join(t.TempDir(), "log"), Sample: sample})
 			if err != nil {

@@ -3,6 +3,8 @@ package gateway
 import (
 	"cmp"
 	"encoding/hex"
+	"math/bits"
+	"sync"
 
 	"weir/gateway/caching"
 	"weir/gateway/client"
@@ -55,6 +57,9 @@ func (g *Gateway) open(c *client.Exchange) *exchange {
 	r := &x.request
 	r.Rules, r.Head, r.Conn, r.Peer, r.Start = x.snapshot.Rules, c.Head, c.Conn, c.Peer, c.Start
 	r.HTTP2, r.Upgrade, r.Bodiless = c.HTTP2, c.Upgrade, c.Done()
+	if t := &x.snapshot.Conf.Telemetry.Tracing; t.OTLP != "" && g.Pools.Load.Degraded()&load.Tracing == 0 {
+		r.Tracing = t
+	}
 	return x
 }
 
@@ -63,21 +68,44 @@ func (x *exchange) owesNothing() bool {
 	return !x.visit.Sent && !x.substituted && x.relay.Reason != verdict.Pass && x.relay.Reason != verdict.Limited
 }
 
-// report tells the access log about a request that has ended. Failures are written even when load has switched the log off.
+// report logs and traces a request that has ended. Failures are logged even when load has switched the log off.
 func (g *Gateway) report(x *exchange, end mono.Time, cached string, failed bool) {
-	out := &x.relay.Outcome
+	out, trace, log := &x.relay.Outcome, &x.request.Trace, g.access.Load()
 	logged := x.visit.Degraded&load.AccessLog == 0 || failed || out.Status >= 500
-	if log := g.access.Load(); log != nil && logged && log.Wants(out.Status, failed || out.Failure != "") {
-		x.writeLog(log, end, cached)
+	failed = failed || out.Failure != ""
+	logged = logged && log != nil && log.Wants(out.Status, failed)
+	traced := trace.Sampled || trace.Recording && x.errorType() != ""
+	if !logged && !traced {
+		return
+	}
+	e := entries.Get().(*entry)
+	defer entries.Put(e)
+	x.describe(e, end, cached)
+	if logged {
+		e.SampleRate, e.TraceSampled = log.Rate(out.Status, failed), traced || trace.Flags&telemetry.FlagSampled != 0
+		log.Log(&e.Entry)
+	}
+	if traced {
+		x.exportSpans(g.Traces, &e.Entry, end)
 	}
 }
 
-func (x *exchange) writeLog(log *telemetry.AccessLog, end mono.Time, cached string) {
+// entry describes a request that has ended.
+type entry struct {
+	telemetry.Entry
+	text []byte // holds the trace id and the hashes
+}
+
+var entries = sync.Pool{New: func() any { return new(entry) }}
+
+// describe overwrites e.
+func (x *exchange) describe(e *entry, end mono.Time, cached string) {
 	r, v, out := &x.request, &x.visit, &x.relay.Outcome
-	r.Scratch = hex.AppendEncode(r.Scratch[:0], r.TraceID[:])
-	e := telemetry.Entry{
+	e.text = hex.AppendEncode(e.text[:0], r.Trace.ID[:])
+	e.Entry = telemetry.Entry{
+		Dimensions: e.Dimensions[:0], Charges: e.Charges[:0], Cost: x.bill.Units(), DelayedBy: x.bill.DelayedBy(),
 		Start: r.Start.Wall(), Duration: end.Sub(r.Start), Queue: v.Queued, Limit: x.bill.Waited(),
-		Client: r.Client, TLS: r.Conn.Secure, Proto: r.Proto(), RequestID: r.ID(), TraceID: http1.View(r.Scratch),
+		Client: r.Client, TLS: r.Conn.Secure, Proto: r.Proto(), RequestID: r.ID(), TraceID: http1.View(e.text),
 		Method: r.Method(), Host: r.Host(), Path: r.NormalPath, Query: r.RawQuery,
 		Route: r.Route, Cache: cached, Endpoint: v.Endpoint, Attempts: v.Tries,
 		Status: out.Status, GRPC: out.Code.Known(), GRPCStatus: out.Code.Number(), Reason: out.Reason.String(), Error: cmp.Or(out.Failure, v.Result.Error),
@@ -97,5 +125,17 @@ func (x *exchange) writeLog(log *telemetry.AccessLog, end mono.Time, cached stri
 	}
 	e.UserAgent, _ = r.Header("user-agent")
 	e.Referer, _ = r.Header("referer")
-	log.Log(&e)
+	for policy, units := range x.bill.Charges {
+		e.Charges = append(e.Charges, telemetry.EntryCharge{Policy: policy, Units: units})
+	}
+	for used := x.bill.Dimensions(); used != 0; used &= used - 1 {
+		i := bits.TrailingZeros64(used)
+		d := &r.Rules.Dimensions[i]
+		value, _ := r.Dimension(i)
+		if at := len(e.text); d.Hashed {
+			e.text = x.snapshot.Policies.Payers.AppendHash(e.text, value)
+			value = http1.View(e.text[at:])
+		}
+		e.Dimensions = append(e.Dimensions, telemetry.EntryDimension{Name: d.Name, Value: value})
+	}
 }

@@ -30,6 +30,7 @@ import (
 	"weir/internal/mono"
 	"weir/limiter"
 	"weir/telemetry"
+	"weir/telemetry/otlp"
 	"weir/tls"
 )
 
@@ -54,6 +55,7 @@ type Gateway struct {
 	Policies *policy.Registry
 	Pools    *pool.Registry
 	Cache    *caching.Registry
+	Traces   *otlp.Exporter
 	shaping  pace.Registry
 	tunnels  tunnel.Registry
 	recoding recode.Memory
@@ -79,6 +81,7 @@ func New(o Options) *Gateway {
 		Policies: policy.NewRegistry(o.Hub, o.Log, o.Fleet), Pools: pool.NewRegistry(o.Hub, o.Log, new(conn.FloodLog), o.Resolve), Cache: caching.NewRegistry()}
 	g.clients = client.New(client.Options{Serve: g.handle, Hub: o.Hub, Log: o.Log})
 	g.Policies.HashKey = string(o.Secret[:])
+	g.Traces = otlp.NewExporter(o.Log)
 	g.tunnels.OnPanic = g.panicked
 	for r := verdict.Pass + 1; r < verdict.Reasons; r++ {
 		g.refusals[r] = o.Hub.Refusal(r.String())

@@ -13,6 +13,7 @@ import (
 	"weir/gateway/grpc"
 	"weir/gateway/pool"
 	"weir/gateway/relay"
+	"weir/gateway/request"
 	"weir/gateway/verdict"
 	"weir/internal/http1"
 	"weir/internal/mono"
@@ -21,6 +22,7 @@ import (
 
 // begin starts the head of a response that the gateway makes itself.
 func (x *exchange) begin(status int) *http1.Head {
+	x.request.EnterNow(request.StageResponse)
 	x.head.BeginResponse(status, http.StatusText(status))
 	relay.AddDate(&x.head)
 	return &x.head

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/net/http2"
 
 	"weir/gateway/pool"
+	"weir/gateway/request"
 	"weir/gateway/upstream"
 	"weir/internal/h2"
 	"weir/internal/h2/h2test"
@@ -81,7 +82,7 @@ func TestNarrowEndpoint(t *testing.T) {
 // TestTrailersKept: what was written is the writer's again, though the rest of it waits for a window.
 func TestTrailersKept(t *testing.T) {
 	g := newGateway(t, poolYAML("    protocol: h2c\n", narrowEndpoint(t, true))+"routes: [{name: all, match: {path: /*}, pool: api}]\n")
-	visit := pool.Visit{Pool: g.Snapshot().Pools.Get("api"), Begun: mono.Now()}
+	visit := pool.Visit{Request: new(request.Request), Pool: g.Snapshot().Pools.Get("api"), Begun: mono.Now()}
 	e, _ := visit.Lease(false)
 	defer visit.Leave(mono.Now())
 	var head, trailers http1.Head

@@ -90,6 +90,14 @@ func (l *AccessLog) Wants(status int, refused bool) bool {
 	return l.always || refused || status >= 500 || rand.Uint64() < l.threshold
 }
 
+// Rate returns the chance that Wants is true for such a request.
+func (l *AccessLog) Rate(status int, refused bool) float64 {
+	if l.always || refused || status >= 500 {
+		return 1
+	}
+	return float64(l.threshold) / (1 << 64)
+}
+
 // Log buffers a line for e, regardless of Wants, unless the output is off. It keeps no reference to e, and doesn't allocate in steady
 // state. If the buffer is full or the log is closed, the line is dropped and counted.
 func (l *AccessLog) Log(e *Entry) {

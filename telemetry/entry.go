@@ -35,13 +35,23 @@ type Entry struct {
 	UserAgent, Referer        string     // a query in Referer is redacted like Query
 	TLS                       bool
 	Dimensions                []EntryDimension // at most 32 are written
+	Charges                   []EntryCharge    // likewise
+	Cost                      int64            // always; units, as the books count them
+	DelayedBy                 string           // the policy that made the request wait
+	SampleRate                float64          // the chance that this line had of being written
+	TraceSampled              bool             // written with TraceID: the trace is flagged as sampled, or spans were exported
 	Error                     string           // what went wrong, in words
 }
 
-// EntryDimension is one of the request's dimensions. A secret value is redacted.
+// EntryDimension is one of the request's dimensions. The caller hashes secret values.
 type EntryDimension struct {
 	Name, Value string
-	Secret      bool
+}
+
+// EntryCharge is what one policy charged.
+type EntryCharge struct {
+	Policy string
+	Units  int64
 }
 
 // Field length limits, in bytes before escaping.
@@ -113,9 +123,18 @@ func appendEntry(dst []byte, e *Entry, secretQuery []string) []byte {
 	dst = appendField(dst, `,"error":`, e.Error, maxText)
 	dst = appendField(dst, `,"request_id":`, e.RequestID, maxWord)
 	dst = appendField(dst, `,"trace_id":`, e.TraceID, maxWord)
+	if e.TraceID != "" {
+		dst = strconv.AppendBool(append(dst, `,"trace_sampled":`...), e.TraceSampled)
+	}
 	dst = appendField(dst, `,"user_agent":`, e.UserAgent, maxText)
 	dst = appendField(dst, `,"referer":`, redactReferer(e.Referer, secretQuery), maxReferer)
 	dst = appendDimensions(dst, e.Dimensions)
+	dst = appendCharges(dst, e.Charges)
+	dst = appendField(dst, `,"delayed_by":`, e.DelayedBy, maxWord)
+	dst = appendInt(dst, `,"cost":`, e.Cost)
+	if e.SampleRate != 0 {
+		dst = strconv.AppendFloat(append(dst, `,"sample_rate":`...), e.SampleRate, 'f', -1, 32)
+	}
 	return append(dst, '}', '\n')
 }
 
@@ -166,11 +185,19 @@ func appendDimensions(dst []byte, all []EntryDimension) []byte {
 		dst = append(dst, sep...)
 		dst = appendString(dst, d.Name, maxWord)
 		dst = append(dst, ':')
-		if d.Secret {
-			d.Value = redacted
-		}
 		dst = appendString(dst, d.Value, maxHost)
 		sep = ","
+	}
+	return append(dst, '}')
+}
+
+func appendCharges(dst []byte, all []EntryCharge) []byte {
+	if len(all) == 0 {
+		return dst
+	}
+	sep := `,"charges":{`
+	for _, c := range all[:min(len(all), maxDimensions)] {
+		dst, sep = appendInt(appendString(append(dst, sep...), c.Policy, maxWord), ":", c.Units), ","
 	}
 	return append(dst, '}')
 }

@@ -21,8 +21,9 @@ func someEntry() *Entry {
 		Route: "v1", Pool: "api", Endpoint: "127.0.0.1:9001", Policy: "tenant", Reason: "limited", RequestID: "r1", TraceID: "t1",
 		Client: netip.MustParseAddr("::ffff:192.0.2.7"), BytesIn: 3, BytesOut: 45, Attempts: 2, Cache: "miss",
 		UserAgent: "curl/8", Referer: "https://example.com/?a=1", TLS: true,
-		Dimensions: []EntryDimension{{Name: "tenant", Value: "acme"}, {Name: "api_key", Value: "hunter2", Secret: true}},
-		Error:      "connection reset",
+		Dimensions: []EntryDimension{{Name: "tenant", Value: "acme"}, {Name: "api_key", Value: "0a1b"}},
+		Charges:    []EntryCharge{{"tenant", 3}, {"all", 1}}, Cost: 3, DelayedBy: "all", SampleRate: 0.07, TraceSampled: true,
+		Error: "connection reset",
 	}
 }
 
@@ -36,15 +37,15 @@ func TestLine(t *testing.T) {
 	f(someEntry(), nil, `{"time":"2026-03-04T04:06:07.089Z","client":"192.0.2.7","method":"GET","host":"api.example.com","path":"/v1/x",`+
 		`"query":"a=1&b=2","proto":"HTTP/1.1","tls":true,"status":429,"duration_ms":12.345,"upstream_ms":11.000,"queue_ms":0.000,`+
 		`"bytes_in":3,"bytes_out":45,"route":"v1","pool":"api","endpoint":"127.0.0.1:9001","attempts":2,"cache":"miss","policy":"tenant","reason":"limited",`+
-		`"error":"connection reset","request_id":"r1","trace_id":"t1","user_agent":"curl/8","referer":"https://example.com/?a=1",`+
-		`"dimensions":{"tenant":"acme","api_key":"[redacted]"}}`)
-	f(&Entry{Status: 200, GRPC: true}, nil, `{"time":"0001-01-01T00:00:00.000Z","method":"","path":"","status":200,"grpc_status":0,"duration_ms":0.000,"bytes_in":0,"bytes_out":0}`)
-	f(&Entry{Duration: -1}, nil, `{"time":"0001-01-01T00:00:00.000Z","method":"","path":"","status":0,"duration_ms":0.000,"bytes_in":0,"bytes_out":0}`)
+		`"error":"connection reset","request_id":"r1","trace_id":"t1","trace_sampled":true,"user_agent":"curl/8","referer":"https://example.com/?a=1",`+
+		`"dimensions":{"tenant":"acme","api_key":"0a1b"},"charges":{"tenant":3,"all":1},"delayed_by":"all","cost":3,"sample_rate":0.07}`)
+	f(&Entry{Status: 200, GRPC: true}, nil, `{"time":"0001-01-01T00:00:00.000Z","method":"","path":"","status":200,"grpc_status":0,"duration_ms":0.000,"bytes_in":0,"bytes_out":0,"cost":0}`)
+	f(&Entry{Duration: -1}, nil, `{"time":"0001-01-01T00:00:00.000Z","method":"","path":"","status":0,"duration_ms":0.000,"bytes_in":0,"bytes_out":0,"cost":0}`)
 	f(&Entry{Start: time.Unix(1<<40, 0), Query: "key=x", Referer: "/?key=y#z", Client: netip.MustParseAddr(`fe80::1%"x`)}, []string{"key"},
 		`{"time":"9999-02-20T00:36:16.000Z","client":"fe80::1","method":"","path":"","query":"key=[redacted]","status":0,"duration_ms":0.000,`+
-			`"bytes_in":0,"bytes_out":0,"referer":"/?key=[redacted]"}`)
+			`"bytes_in":0,"bytes_out":0,"referer":"/?key=[redacted]","cost":0}`)
 	f(&Entry{Status: 101, MessagesOut: 2, CloseCode: 1001, Ended: "idle"}, nil, `{"time":"0001-01-01T00:00:00.000Z","method":"","path":"","status":101,"duration_ms":0.000,`+
-		`"bytes_in":0,"bytes_out":0,"messages_in":0,"messages_out":2,"close_code":1001,"ended":"idle"}`)
+		`"bytes_in":0,"bytes_out":0,"messages_in":0,"messages_out":2,"close_code":1001,"ended":"idle","cost":0}`)
 }
 
 func TestString(t *testing.T) {
@@ -157,14 +158,11 @@ func FuzzLine(f *testing.F) {
 	f.Add(strings.Repeat("\U0001f600", 600), strings.Repeat("%", 5000), strings.Repeat("\x80", 600), "", 599)
 	f.Fuzz(func(t *testing.T, path, query, agent, value string, status int) {
 		e := &Entry{Path: path, Query: query, UserAgent: agent, Host: value, Method: agent, Referer: query, Status: status,
-			Dimensions: []EntryDimension{{Name: "a", Value: value}, {Name: "b", Value: "no-one-sees-this", Secret: true}}}
+			Dimensions: []EntryDimension{{Name: "a", Value: value}}, Charges: []EntryCharge{{value, 1}}}
 		line := appendEntry(nil, e, []string{"key"})
 		checkLine(t, line, e)
 		if len(line) > 128<<10 {
 			t.Fatalf("%d bytes", len(line))
-		}
-		if bytes.Contains(line, []byte("no-one-sees-this")) && !strings.Contains(path+query+agent+value, "no-one-sees-this") {
-			t.Fatalf("a secret in %s", line)
 		}
 	})
 }

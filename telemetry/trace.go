@@ -3,6 +3,14 @@ package telemetry
 import (
 	"encoding/binary"
 	"math/rand/v2"
+	"slices"
+	"strings"
+)
+
+// The flags of a traceparent.
+const (
+	FlagSampled = 1 << iota
+	FlagRandom  // the trace id is random (level 2)
 )
 
 // traceparentLen is the length of a version 00 traceparent: version, trace, parent and flags in hex, with dashes.
@@ -29,6 +37,38 @@ func ParseTraceparent(s string) (traceID [16]byte, parent [8]byte, flags byte, o
 		return
 	}
 	return t, p, f[0], true
+}
+
+// ValidTracestate reports whether the values of a request's tracestate fields form a valid list that is not empty (section 3.3).
+func ValidTracestate(fields []string) bool {
+	keys := make([]string, 0, 32)
+	for _, field := range fields {
+		for member := range strings.SplitSeq(field, ",") {
+			if member = strings.Trim(member, " \t"); member == "" {
+				continue
+			}
+			key, value, _ := strings.Cut(member, "=")
+			if len(keys) == cap(keys) || slices.Contains(keys, key) || !stateKey(key) || !stateValue(value) {
+				return false
+			}
+			keys = append(keys, key)
+		}
+	}
+	return len(keys) > 0
+}
+
+func stateKey(key string) bool {
+	word := func(s string, lowestFirst byte, limit int) bool {
+		return s != "" && len(s) <= limit && s[0] >= lowestFirst && s[0] != '_' && strings.TrimLeft(s, "abcdefghijklmnopqrstuvwxyz0123456789_-*/") == ""
+	}
+	if tenant, system, ok := strings.Cut(key, "@"); ok {
+		return word(tenant, '0', 241) && word(system, 'a', 14)
+	}
+	return word(key, 'a', 256)
+}
+
+func stateValue(s string) bool {
+	return s != "" && len(s) <= 256 && !strings.ContainsFunc(s, func(c rune) bool { return c < ' ' || c > '~' || c == '=' })
 }
 
 // lowerHex decodes s, twice as long as dst, and reports whether it is lower-case hex.

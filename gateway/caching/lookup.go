@@ -8,6 +8,7 @@ import (
 	"weir/gateway/cache"
 	"weir/gateway/load"
 	"weir/gateway/pool"
+	"weir/gateway/request"
 	"weir/gateway/transform"
 	"weir/gateway/verdict"
 	"weir/internal/http1"
@@ -126,6 +127,7 @@ const (
 // Find asks the cache, and waits if another request is fetching the same response. If it neither finds one nor refuses, the request
 // goes to the pool. A request that has waited for all its time does not, or a stalled endpoint would get all of them at once.
 func (l *Lookup) Find(route *Route, out *transform.Outgoing) (found bool, v verdict.Verdict) {
+	out.Request.Enter(request.StageCache, out.Visit.Begun)
 	if !l.open(route, out) {
 		return false, v
 	}

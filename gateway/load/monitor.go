@@ -35,9 +35,10 @@ const (
 	Retries
 	LimitFields
 	Revalidation // without it, stale responses are served
+	Tracing
 )
 
-var featureNames = [...]string{"mirror", "access_log", "retries", "ratelimit_headers", "revalidation"}
+var featureNames = [...]string{"mirror", "access_log", "retries", "ratelimit_headers", "revalidation", "tracing"}
 
 // featureLists holds the String of every set, so that a degraded gateway need not allocate it.
 var featureLists = func() (lists [1 << len(featureNames)]string) {

@@ -44,18 +44,19 @@ const (
 
 // faults says what the balancer and the client are told about each fault.
 var faults = [...]struct {
+	name    string // error.type of the attempt's span
 	outcome balancer.Outcome
 	reason  verdict.Reason
 	detail  string
 }{
-	FaultConnect:   {balancer.Unreachable, verdict.NoEndpoint, "the gateway could not connect to the endpoint"},
-	FaultHandshake: {balancer.Unreachable, verdict.UpstreamError, "the TLS handshake with the endpoint failed"},
-	FaultReset:     {balancer.Fault, verdict.UpstreamError, "the endpoint closed the connection without an answer"},
-	FaultTimeout:   {balancer.Late, verdict.UpstreamTimeout, "the endpoint did not answer in time"},
-	FaultProtocol:  {balancer.Fault, verdict.UpstreamError, "the endpoint's response was malformed"},
-	FaultClient:    {balancer.Ignore, verdict.ClientGone, "the client went away"},
-	FaultAborted:   {balancer.Ignore, verdict.UpstreamError, "the gateway aborted the request"},
-	FaultTunnel:    {balancer.Ignore, verdict.UpstreamError, upstream.ErrNoTunnel.Error()},
+	FaultConnect:   {"connect", balancer.Unreachable, verdict.NoEndpoint, "the gateway could not connect to the endpoint"},
+	FaultHandshake: {"handshake", balancer.Unreachable, verdict.UpstreamError, "the TLS handshake with the endpoint failed"},
+	FaultReset:     {"reset", balancer.Fault, verdict.UpstreamError, "the endpoint closed the connection without an answer"},
+	FaultTimeout:   {"timeout", balancer.Late, verdict.UpstreamTimeout, "the endpoint did not answer in time"},
+	FaultProtocol:  {"protocol", balancer.Fault, verdict.UpstreamError, "the endpoint's response was malformed"},
+	FaultClient:    {"client", balancer.Ignore, verdict.ClientGone, "the client went away"},
+	FaultAborted:   {"aborted", balancer.Ignore, verdict.UpstreamError, "the gateway aborted the request"},
+	FaultTunnel:    {"tunnel", balancer.Ignore, verdict.UpstreamError, upstream.ErrNoTunnel.Error()},
 }
 
 // String describes the fault in a sentence.

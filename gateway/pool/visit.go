@@ -18,6 +18,7 @@ import (
 	"weir/internal/http1"
 	"weir/internal/mono"
 	"weir/shaping"
+	"weir/telemetry"
 )
 
 // Client is what a visit needs to know about the client's side.
@@ -60,6 +61,7 @@ type Visit struct {
 // Enter directs the request to p, and refuses it if load must be shed. A fallback is not sheddable: it has passed that test before.
 func (v *Visit) Enter(p *Pool, sheddable bool) verdict.Verdict {
 	v.Pool = p
+	v.Request.Enter(request.StageBody, v.Begun)
 	if sheddable && p.sheds {
 		crowds := func() bool { return p.gate.Crowds(p.class(v.Request)) }
 		if retry, shed := p.load.Shed(load.Band(v.Request.Priority), crowds); shed {
@@ -91,6 +93,7 @@ func (v *Visit) Pace(upload *pace.Body, n int64) verdict.Verdict {
 	if n == 0 || !upload.Paced() {
 		return verdict.Verdict{}
 	}
+	v.Request.Enter(request.StageBandwidth, v.Begun)
 	inTime := func() bool { return mono.Now() < v.latest() }
 	for n > 0 {
 		sent := upload.Next(int(n), inTime, func() bool { return !inTime() || v.Client.Gone() })
@@ -113,6 +116,7 @@ func (v *Visit) TakeSeat() verdict.Verdict {
 		return verdict.Verdict{}
 	}
 	since := mono.Now()
+	v.Request.Enter(request.StageQueue, since)
 	seat, refusal := p.gate.Enter(shaping.Ask{Class: p.class(v.Request), Due: v.latest(), Client: v.Client}, since)
 	v.seat, v.Begun = seat, mono.Now()
 	v.Queued += v.Begun.Sub(since)
@@ -138,6 +142,11 @@ func (v *Visit) Lease(hasFallback bool) (*upstream.Endpoint, verdict.Verdict) {
 	v.tried.Add(e)
 	v.Tries++
 	v.Endpoint = e.Name()
+	if r := v.Request; r.Trace.Recording {
+		r.Enter(request.StageAttempt, v.Begun)
+		s := r.Stage()
+		s.Span, s.Pool, s.Endpoint, s.Address, s.TLS = telemetry.NewSpanID(), v.Pool.Name, v.Endpoint, e.Address(), v.Pool.Conf.TLS.Enabled
+	}
 	return e.Value.(*endpoint).conns, verdict.Verdict{}
 }
 
@@ -155,6 +164,11 @@ func (v *Visit) pick(now mono.Time) (miss balancer.Miss) {
 // lease ends here.
 func (v *Visit) Report(r Result, response *http1.Head) {
 	v.Result, v.response, v.Sent, v.HeadAt = r, response, v.Sent || r.Sent, mono.Now()
+	if v.Request.Trace.Recording {
+		s := v.Request.Stage()
+		s.Status, s.Code, s.Fault, s.Error = r.Status, r.Code, faults[r.Fault].name, r.Error
+		v.Request.Enter(request.StageResponse, v.HeadAt)
+	}
 	took := v.HeadAt.Sub(v.Begun)
 	if r.Code != grpc.Awaited {
 		v.lease.Report(v.outcome(), took, v.HeadAt)
@@ -208,6 +222,8 @@ func (v *Visit) Retry(method string) bool {
 	now, begun := v.HeadAt, v.Begun
 	if wait > 0 { // a waiting request is no load on the endpoints, so others get its seat meanwhile
 		v.LeaveSeat(now)
+		v.Request.Enter(request.StageBackoff, now)
+		defer v.Request.EnterNow(request.StageResponse)
 		time.Sleep(wait)
 		if mono.Now() >= v.latest() || v.TakeSeat().Refuses() {
 			v.Begun = begun

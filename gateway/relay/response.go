@@ -15,6 +15,7 @@ import (
 	"weir/gateway/conn"
 	"weir/gateway/load"
 	"weir/gateway/recode"
+	"weir/gateway/request"
 	"weir/gateway/transform"
 	"weir/gateway/tunnel"
 	"weir/gateway/verdict"
@@ -173,6 +174,7 @@ func (r *Relay) sendStream() {
 
 // DeliverStored sends the cache's response. It refuses one whose JSON can't be changed as the route says.
 func (r *Relay) DeliverStored() (v verdict.Verdict) {
+	r.Request.EnterNow(request.StageResponse)
 	a, h := &r.Cache.Answer, &r.head
 	body := a.Body
 	if len(body) > http1.LargeBuffer {

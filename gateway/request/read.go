@@ -45,12 +45,7 @@ func (r *Request) Identify() {
 	if r.idLen == 0 {
 		r.idLen = len(telemetry.AppendRequestID(r.id[:0]))
 	}
-	if v, ok := r.Known(http1.Traceparent); ok {
-		r.TraceID, _, r.TraceFlags, r.Traced = telemetry.ParseTraceparent(v)
-	}
-	if !r.Traced {
-		r.TraceID = telemetry.NewTraceID()
-	}
+	r.readTrace()
 	if v, _ := r.Head.Get(http1.WeirHops); len(v) == 1 && v[0]-'0' <= MaxHops {
 		r.Hops = v[0] - '0'
 	}

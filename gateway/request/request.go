@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"weir/config"
 	"weir/gateway/grpc"
 	"weir/gateway/verdict"
 	"weir/internal/http1"
@@ -25,8 +26,9 @@ import (
 // expr.Request. Its strings are views that die when the request ends. It belongs to one goroutine, and can be reused after Reset.
 type Request struct {
 	Facts
-	Scratch  []byte // for any stage to use between two calls
-	Switches []byte // the names of those that are on, as Weir-Switches lists them
+	Scratch  []byte  // for any stage to use between two calls
+	Switches []byte  // the names of those that are on, as Weir-Switches lists them
+	Stages   []Stage // valid while Trace.Recording
 
 	values    [maxDimensions]string
 	rewritten []byte // holds host and path if they are not as sent
@@ -36,6 +38,7 @@ type Request struct {
 type Facts struct {
 	// Set by the caller first.
 	Rules    *Rules
+	Tracing  *config.Tracing // nil: no spans are made
 	Head     *http1.Head
 	Conn     *tls.Conn // only its addresses and TLS state are used
 	Peer     *PeerText
@@ -54,9 +57,7 @@ type Facts struct {
 	NormalPath string     // for logs, rewrites and purges; see also Path
 	RawQuery   string     // without the question mark
 	HasQuery   bool       // there is a question mark
-	TraceID    [16]byte
-	TraceFlags byte
-	Traced     bool // the trace is the client's
+	Trace      Trace
 
 	// Set by the pipeline.
 	Route    string // "" until it is known
@@ -291,6 +292,10 @@ func (r *Request) Authenticate() verdict.Verdict {
 			v = ""
 		}
 		if v != "" {
+			if r.Trace.Sampled && r.Stage().Name == StageLimits {
+				r.EnterNow(StageToken)
+				defer r.EnterNow(StageLimits)
+			}
 			if t.claims, t.fault = r.Rules.Tokens.Verify(v); t.fault != nil {
 				t.claims = nil
 			}

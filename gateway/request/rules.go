@@ -17,13 +17,14 @@ import (
 // Rules says how requests are read under one configuration: which proxies are believed, which dimensions there are, and which parts
 // of a request must be unambiguous because limits go by them. Compiling a configuration fills it; after that it is immutable.
 type Rules struct {
-	Env        *expr.Env // compiles expressions over the dimensions
-	Dimensions []Dimension
-	Key        int                // the dimension `key`
-	UsesTokens bool               // some dimension comes from a token
-	Tokens     *jwt.Verifier      // to be set by the caller if UsesTokens
-	Errors     *telemetry.Counter // expressions that could not be evaluated
-	Hasher     limiter.Hasher     // of dimension values
+	Env         *expr.Env // compiles expressions over the dimensions
+	Dimensions  []Dimension
+	Key         int                // the dimension `key`
+	UsesTokens  bool               // some dimension comes from a token
+	Tokens      *jwt.Verifier      // to be set by the caller if UsesTokens
+	Errors      *telemetry.Counter // expressions that could not be evaluated
+	Hasher      limiter.Hasher     // of dimension values
+	HidesClient bool               // a dimension that holds the client's address is Hashed
 
 	index       map[string]int // of Dimensions, by name
 	trusted     []netip.Prefix
@@ -64,6 +65,7 @@ var sources = map[string]source{"client_ip": fromClientIP, "header": fromHeader,
 type Dimension struct {
 	Name   string
 	Secret bool // its values are never shown
+	Hashed bool // logs and spans show its values as keyed hashes
 
 	from source
 	arg  string
@@ -112,6 +114,12 @@ func NewRules(c *config.Config, hasher limiter.Hasher, errs *telemetry.Counter) 
 			s.UsesTokens = true
 			s.GuardHeader(s.tokenField)
 		}
+	}
+	hashed := slices.Concat(c.CredentialDimensions(), c.Usage.Hash)
+	for i := range s.Dimensions {
+		d := &s.Dimensions[i]
+		d.Hashed = slices.Contains(hashed, d.Name)
+		s.HidesClient = s.HidesClient || d.Hashed && (d.from == fromIP || d.from == fromClientIP)
 	}
 	s.Key, s.keepEscapes = s.index["key"], comparesEscapes(c)
 	return s, nil

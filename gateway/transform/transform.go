@@ -14,7 +14,6 @@ import (
 	"weir/gateway/pool"
 	"weir/gateway/request"
 	"weir/internal/http1"
-	"weir/telemetry"
 )
 
 // Route is what one route changes in heads. It is immutable.
@@ -173,18 +172,22 @@ func (o *Outgoing) SentMethod() string {
 	return o.Request.Method()
 }
 
+// AppendPath appends the path that the endpoint gets.
+func (o *Outgoing) AppendPath(b []byte) []byte {
+	r := o.Request
+	if !o.Route.changesPath() || r.SentPath == "*" {
+		return append(b, r.SentPath...)
+	}
+	return o.Route.appendSentPath(b, r.NormalPath, r.SentPath)
+}
+
 // Build writes the head into h. It leaves out the client's hop-by-hop fields, and those that without removes.
 func (o *Outgoing) Build(h *http1.Head, without Fields) {
 	t, r, in := o.Route, o.Request, o.Request.Head
 
 	// The request line and Host.
 	method := o.SentMethod()
-	b := h.BeginRequest(method)
-	if !t.changesPath() || r.SentPath == "*" {
-		b = append(b, r.SentPath...)
-	} else {
-		b = t.appendSentPath(b, r.NormalPath, r.SentPath)
-	}
+	b := o.AppendPath(h.BeginRequest(method))
 	if len(t.dropParams)+len(t.addParams) > 0 {
 		b = t.appendQuery(b, r)
 	} else if r.HasQuery {
@@ -229,7 +232,7 @@ func (o *Outgoing) Build(h *http1.Head, without Fields) {
 		h.End(append(h.Open("Weir-Hops"), '1'+r.Hops))
 	}
 	if !t.unwanted[traceparent] {
-		h.End(telemetry.AppendTraceparent(h.Open("traceparent"), r.TraceID, telemetry.NewSpanID(), r.TraceFlags))
+		h.End(r.AppendTraceparent(h.Open("traceparent")))
 	}
 
 	// What only some requests get.
@@ -284,7 +287,7 @@ func (o *Outgoing) Forwards(i int) bool {
 		http1.WeirSwitches, http1.WeirHops:
 		return false
 	case http1.Tracestate: // it belongs to the client's trace
-		replaced = !r.Traced || o.Route.unwanted[traceparent]
+		replaced = !r.Trace.HasState || o.Route.unwanted[traceparent]
 	case http1.MaxForwards:
 		_, replaced = r.MaxForwards()
 	case http1.GRPCTimeout, http1.XRequestTimeout:

@@ -59,6 +59,8 @@ var floors = map[string][]string{
 	"control/raftlog": {"control", "cluster", "store", "github.com/hashicorp/raft"},
 	"control/seal":    {},
 
+	"telemetry/otlp": {"telemetry", "google.golang.org/protobuf"},
+
 	"overlay": {"config", "control", "control/seal", "store"},
 
 	"telemetry/influx": {"internal/...", "telemetry"},
@@ -97,7 +99,7 @@ var stages = [][]string{
 
 func init() {
 	below := []string{"internal/...", "usage/report", "limiter", "shaping", "balancer", "gateway/body", "gateway/cache", "gateway/compress", "gateway/route",
-		"config", "jwt", "store", "strict", "tls", "telemetry", "usage", "golang.org/x"}
+		"config", "jwt", "store", "strict", "tls", "telemetry", "telemetry/otlp", "usage", "golang.org/x"}
 	for _, floor := range stages {
 		for _, name := range floor {
 			floors[name] = below

@@ -1,0 +1,71 @@
+package config
+
+import (
+	"fmt"
+	"net/url"
+
+	"golang.org/x/net/http/httpguts"
+)
+
+// Tracing exports spans.
+type Tracing struct {
+	OTLP     string             `yaml:"otlp" doc:"URL of an OTLP collector, such as http://127.0.0.1:4318; default: no spans are exported"`
+	Protocol string             `yaml:"protocol" default:"auto" enum:"auto,http,grpc" doc:"auto means grpc for port 4317, and http otherwise"`
+	Sample   Percent            `yaml:"sample" default:"1%" doc:"share of requests traced, unless their traceparent decides"`
+	Parent   string             `yaml:"parent" default:"follow" enum:"follow,trusted,ignore" doc:"whether a request's traceparent decides on sampling: always, only from trusted_proxies, or never"`
+	Errors   bool               `yaml:"errors" doc:"true also traces every request that ends in a server error"`
+	Service  string             `yaml:"service" default:"weir" doc:"the service.name of the spans"`
+	Resource []TracingAttribute `yaml:"resource" doc:"more attributes that describe this gateway"`
+	Headers  []TracingHeader    `yaml:"headers" doc:"sent to the collector"`
+	Gzip     bool               `yaml:"gzip" doc:"true compresses the spans, which saves traffic and costs CPU"`
+	Timeout  Duration           `yaml:"timeout" default:"10s" min:"100ms" max:"5m" doc:"how long one call to the collector may take"`
+	CA       string             `yaml:"ca" doc:"PEM file to verify the collector's certificate with; default: those of the system"`
+	Cert     string             `yaml:"cert" doc:"PEM file; with key: the client certificate for the collector"`
+	Key      string             `yaml:"key" doc:"PEM file"`
+}
+
+// TracingAttribute is a resource attribute of spans.
+type TracingAttribute struct {
+	Name  string `yaml:"name" required:"true" doc:"such as deployment.environment.name"`
+	Value string `yaml:"value" required:"true" doc:"its value"`
+}
+
+// TracingHeader is a header field for the collector.
+type TracingHeader struct {
+	Name  string `yaml:"name" required:"true" doc:"header name"`
+	Value Secret `yaml:"value" required:"true" doc:"its value, ${VAR} or file:/path"`
+}
+
+// GRPC reports whether the collector is called by gRPC.
+func (t *Tracing) GRPC() bool {
+	u, err := url.Parse(t.OTLP)
+	return t.Protocol == "grpc" || t.Protocol == "auto" && err == nil && u.Port() == "4317"
+}
+
+func (k *checker) checkTracing() {
+	const at = "telemetry.tracing."
+	t := &k.c.Telemetry.Tracing
+	if t.OTLP == "" {
+		return
+	}
+	switch u, err := url.Parse(t.OTLP); { // no message quotes the URL, which may hold a password
+	case err != nil, u.Scheme != "http" && u.Scheme != "https", u.Hostname() == "":
+		k.fault(at+"otlp", "is not a collector's URL: write http://HOST:4318, or http://HOST:4317 for gRPC; https:// adds TLS")
+	case u.User != nil || u.RawQuery != "":
+		k.fault(at+"otlp", "the URL has a user or a query: move credentials to telemetry.tracing.headers")
+	case t.GRPC() && len(u.Path) > 1:
+		k.fault(at+"otlp", "a gRPC collector's URL has no path: remove it, or write protocol: http")
+	case u.Scheme == "http" && (t.CA != "" || t.Cert != ""):
+		k.fault(at+"otlp", "an http:// URL does not use ca or cert: write https://")
+	}
+	for i, h := range t.Headers {
+		if h.Name != "" && !isToken(h.Name) {
+			k.fault(fmt.Sprintf("%sheaders[%d].name", at, i), "%s is not a header name: write letters, digits and -", quote(h.Name))
+		}
+		if !httpguts.ValidHeaderFieldValue(string(h.Value)) {
+			k.fault(fmt.Sprintf("%sheaders[%d].value", at, i), "has a control character: write one line of plain text")
+		}
+	}
+	k.checkRoots(at+"ca", t.CA)
+	k.checkPair(at+"cert", t.Cert, at+"key", t.Key)
+}

@@ -1,0 +1,123 @@
+package request
+
+import (
+	"math/rand/v2"
+	"strings"
+
+	"weir/gateway/grpc"
+	"weir/internal/http1"
+	"weir/internal/mono"
+	"weir/telemetry"
+)
+
+// Trace is a request's W3C trace context.
+type Trace struct {
+	ID        [16]byte
+	Parent    [8]byte // the client's span; zero if the trace starts here
+	Span      [8]byte // the request's own span, if Recording
+	Flags     byte    // as endpoints get them
+	HasState  bool    // the client's tracestate is valid, and is sent on
+	Sampled   bool    // the request's spans will be exported
+	Recording bool    // they may be, so Stages is filled
+}
+
+// Stage is a part of a request's time. It lasts until the next one starts.
+type Stage struct {
+	Name  string
+	Start mono.Time
+
+	// Only for StageAttempt.
+	Span                    [8]byte
+	Pool, Endpoint, Address string
+	TLS                     bool
+	Code                    grpc.Code
+	Status                  int
+	Fault, Error            string // why no response came: in one word, and in full
+}
+
+// The names of stages.
+const (
+	StageToken     = "token"
+	StageLimits    = "limits"
+	StageCache     = "cache"
+	StageBody      = "request body"
+	StageBandwidth = "bandwidth"
+	StageQueue     = "queue"
+	StageAttempt   = "attempt"
+	StageBackoff   = "backoff"
+	StageResponse  = "response"
+)
+
+// readTrace continues the client's trace or starts one, and decides whether to sample it.
+func (r *Request) readTrace() {
+	t, continued := &r.Trace, false
+	if v, ok := r.Known(http1.Traceparent); ok && r.Head.Next("traceparent", r.Head.First(http1.Traceparent)+1) < 0 {
+		t.ID, t.Parent, t.Flags, continued = telemetry.ParseTraceparent(v)
+		t.Flags &= telemetry.FlagSampled | telemetry.FlagRandom // unknown flags must not be sent on
+	}
+	if !continued {
+		t.ID = telemetry.NewTraceID()
+	} else if _, ok := r.Known(http1.Tracestate); ok {
+		var room [4]string
+		t.HasState = telemetry.ValidTracestate(r.appendValues(room[:0], http1.Tracestate))
+	}
+	c := r.Tracing
+	if c == nil {
+		return
+	}
+	if follows := c.Parent == "follow" || c.Parent == "trusted" && r.Trusted; !continued || !follows {
+		t.Flags &^= telemetry.FlagSampled
+		if rand.Float64() < float64(c.Sample) { // not by the trace id, which a client can choose
+			t.Flags |= telemetry.FlagSampled
+		}
+	}
+	t.Sampled = t.Flags&telemetry.FlagSampled != 0
+	if t.Recording = t.Sampled || c.Errors; t.Recording {
+		t.Span, r.Stages = telemetry.NewSpanID(), append(r.Stages[:0], Stage{Name: StageLimits, Start: r.Start})
+	}
+}
+
+// Tracestate returns the client's tracestate if it is valid.
+func (r *Request) Tracestate() string {
+	if !r.Trace.HasState {
+		return ""
+	}
+	return strings.Join(r.appendValues(nil, http1.Tracestate), ",")
+}
+
+// AppendTraceparent appends the traceparent for an endpoint. It names the current attempt's span, or the request's outside of one.
+func (r *Request) AppendTraceparent(dst []byte) []byte {
+	span := r.Trace.Span
+	if !r.Trace.Recording {
+		span = telemetry.NewSpanID()
+	} else if s := r.Stage(); s.Name == StageAttempt {
+		span = s.Span
+	}
+	return telemetry.AppendTraceparent(dst, r.Trace.ID, span, r.Trace.Flags)
+}
+
+// Stage returns the current stage of a request whose trace is Recording.
+func (r *Request) Stage() *Stage { return &r.Stages[len(r.Stages)-1] }
+
+// Enter starts a stage. at is the caller's latest reading of the clock; only a sampled request reads it again.
+func (r *Request) Enter(stage string, at mono.Time) {
+	if r.Trace.Recording {
+		r.enter(stage, at)
+	}
+}
+
+// EnterNow is Enter for a caller that has not read the clock. Only a sampled request notes the stage.
+func (r *Request) EnterNow(stage string) {
+	if r.Trace.Sampled {
+		r.enter(stage, 0)
+	}
+}
+
+func (r *Request) enter(stage string, at mono.Time) {
+	if r.Trace.Sampled {
+		at = mono.Now()
+	}
+	if last := r.Stage(); last.Name != stage {
+		r.Stages = append(r.Stages, Stage{Name: stage, Start: max(at, last.Start)})
+	}
+}

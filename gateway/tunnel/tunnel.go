@@ -30,7 +30,7 @@ type Options struct {
 
 	// KillClient ends a blocked write to the client, which Close alone does not on TLS or HTTP/2.
 	KillClient func()
-	// OnMessages, if set, gets a WebSocket's message totals as bytes pass. Calls never overlap, and some are skipped for that.
+	// OnMessages, if set, gets a WebSocket's message totals as bytes pass. Calls never overlap.
 	// Result has the final totals.
 	OnMessages func(in, out int64, now mono.Time)
 	// OnBytes, if set, gets the byte totals of any tunnel in the same way, after OnMessages.
@@ -100,11 +100,9 @@ func (r *Registry) Run(o Options) Result {
 	return Result{t.in.bytes.Load(), t.out.bytes.Load(), t.in.messages.Load(), t.out.messages.Load(), t.closeCode(), t.ended}
 }
 
-// report passes on the totals so far, unless the other direction is doing so.
+// report passes on the totals so far.
 func (t *tunnel) report() {
-	if !t.reporting.TryLock() {
-		return
-	}
+	t.reporting.Lock()
 	defer t.reporting.Unlock()
 	if t.WebSocket && t.OnMessages != nil {
 		t.OnMessages(t.in.messages.Load(), t.out.messages.Load(), mono.Now())

@@ -17,6 +17,9 @@ func (r *Recorder) Minutes(name string, take func(context.Context, usage.Record)
 		if err != nil || last == nil {
 			return nil, err
 		}
+		writing, cancel := context.WithTimeout(ctx, flushEvery)
+		defer cancel()
+		r.journal.Flush(writing) // so that a crash cannot shorten a minute that is published
 		return last, take(ctx, minute)
 	})
 	return func() { r.remove(d) }

@@ -1,0 +1,86 @@
+package gateway
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"weir/gateway/policy"
+	"weir/usage"
+)
+
+const tenantPays = "dimensions: [{name: tenant, from: 'header:x-tenant', default: acme}]\nusage: {by: [tenant]%s}\n"
+
+// booked adds the meter's counts to sums, and describes each row as policy:requests/refused/errors/units/bytes out.
+func booked(g *Gateway, sums usage.Tally) string {
+	sums.Add(g.Policies.Meter.Flush(nil, time.Now()))
+	var rows []string
+	for _, r := range sums.Rows() {
+		if r.Errors > 0 {
+			r.BytesOut = 0 // the length of an error's text is beside the point
+		}
+		if r.Payer == "tenant=acme" {
+			rows = append(rows, fmt.Sprintf("%s:%d/%d/%d/%d/%d", r.Policy, r.Requests, r.Refused, r.Errors, r.Units, r.BytesOut))
+		}
+	}
+	return strings.Join(rows, " ")
+}
+
+func TestUsageFollowsTheBill(t *testing.T) {
+	up := endpoint(t, "http1", func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case "/fails":
+			w.WriteHeader(500)
+		case "/cut":
+			w.Header().Set("Content-Length", "9")
+		}
+		io.WriteString(w, "hello")
+	})
+	const three = "{name: p, limit: 9, cost: 3}"
+	for name, c := range map[string]struct{ usage, policies, address, path, want string }{
+		"no policy":     {"", "", up, "/", ":1/0/0/1/5"},
+		"highest cost":  {"", three + ", {name: q, limit: 9}, {name: s, limit: 9, cost: 7, mode: shadow}", up, "/", ":1/0/0/3/5 p:1/0/0/3/5 q:1/0/0/1/5 s:1/0/0/7/5"},
+		"named policy":  {", units: q", three + ", {name: q, limit: 9}", up, "/", ":1/0/0/1/5 p:1/0/0/3/5 q:1/0/0/1/5"},
+		"named, unused": {", units: q", "{name: q, limit: 9, when: 'tenant == \"other\"'}", up, "/", ":1/0/0/0/5"},
+		"settled":       {"", "{name: p, limit: 99, cost: 50, settle: response.bytes}", up, "/", ":1/0/0/5/5 p:1/0/0/5/5"},
+		"limited":       {"", three + ", {name: q, limit: 1, cost: 'size(tenant)'}", up, "/", ":0/1/0/0/0 q:0/1/0/0/0"},
+		"server error":  {"", three, up, "/fails", ":1/0/1/3/0 p:1/0/1/3/0"},
+		"cut off":       {"", three, up, "/cut", ":1/0/1/3/0 p:1/0/1/3/0"},
+		"refunded":      {"", three, closedPort(t), "/", ":0/1/0/0/0"},
+		"disabled":      {", enabled: false", three, up, "/", ""},
+	} {
+		g := newGateway(t, fmt.Sprintf(tenantPays, c.usage)+poolYAML("", c.address)+"routes: [{name: r, pool: api}]\npolicies: ["+c.policies+"]")
+		k := dial(t, g)
+		fmt.Fprintf(k.c, "GET %s HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n", c.path)
+		io.Copy(io.Discard, k.c)
+		k.c.Close()
+		<-k.end
+		if got := booked(g, usage.Tally{}); got != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestUsageOfChecks(t *testing.T) {
+	g := newGateway(t, fmt.Sprintf(tenantPays, "")+"policies: [{name: p, limit: 9, window: 1h}]")
+	for _, tokens := range []int64{6, 0, 6} {
+		g.Snapshot().Check(policy.CheckQuestion{Key: "k", Tokens: tokens})
+	}
+	if got := booked(g, usage.Tally{}); got != ":1/1/0/6/0 p:1/1/0/6/0" {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestUsageOfARunningTunnel(t *testing.T) {
+	up, sums := endpoint(t, "http1", echoSocket(make(chan string, 1))), usage.Tally{}
+	g := newGateway(t, fmt.Sprintf(tenantPays, "")+poolYAML("", up)+
+		"routes: [{name: r, pool: api}]\npolicies: [{name: p, limit: 99, cost: 3}, {name: q, limit: 99, cost: 50, settle: response.bytes}]")
+	c, r := upgraded(t, front(t, g), "/", "websocket")
+	echoed(t, c, r, "hello")
+	eventually(t, func() bool { return booked(g, sums) == ":1/0/0/3/7 p:1/0/0/3/7 q:1/0/0/0/7" })
+	c.Close()
+	eventually(t, func() bool { return booked(g, sums) == ":1/0/0/7/7 p:1/0/0/3/7 q:1/0/0/7/7" })
+}

@@ -1,0 +1,198 @@
+package recorder
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"reflect"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"weir/usage"
+	"weir/usage/journal"
+)
+
+// sink remembers what it is handed, also when it fails.
+type sink struct {
+	usage.Books
+	down         atomic.Bool
+	takes, folds atomic.Int64
+	mu           sync.Mutex
+	got          []usage.Record
+}
+
+func (s *sink) Take(_ context.Context, records []usage.Record) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.takes.Add(1)
+	if s.got = append(s.got, records...); s.down.Load() {
+		return errors.New("down")
+	}
+	return nil
+}
+
+func (s *sink) Fold(context.Context, time.Time) error { s.folds.Add(1); return nil }
+func (s *sink) Close() error                          { return nil }
+
+// expect compares the requests of each minute. A record that comes again must be the same, and counts once.
+func (s *sink) expect(t *testing.T, want string) {
+	t.Helper()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	seen, minutes := map[string]usage.Record{}, map[int]int64{}
+	for _, r := range s.got {
+		id := fmt.Sprint(r.Journal, "/", r.Number)
+		if before, again := seen[id]; !again {
+			seen[id] = r
+			minutes[r.Minute.Minute()] += r.Rows[0].Requests
+		} else if !reflect.DeepEqual(before, r) {
+			t.Errorf("%+v came again as %+v", before, r)
+		}
+	}
+	if got := fmt.Sprint(minutes); got != "map["+want+"]" {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+func start(dir string, books, minutes *sink) *Recorder {
+	r := New(Options{Gateway: "gw", Meter: usage.NewMeter(), Journal: journal.Options{Dir: dir, MaxBytes: 16 << 10, Retain: time.Minute, Log: slog.New(slog.DiscardHandler)},
+		OpenBooks: func() (usage.Books, error) { return books, nil }, HasBooks: func() bool { return true }})
+	r.options.Meter.SetPayers(300)
+	r.Minutes("minutes", func(ctx context.Context, m usage.Record) error { return minutes.Take(ctx, []usage.Record{m}) })
+	r.Start()
+	time.Sleep(flushEvery / 2)
+	return r
+}
+
+func (r *Recorder) count(tenant string) {
+	var t usage.Tab
+	t.Open(usage.NewScheme([]string{"tenant"}, nil, ""), "api")
+	t.Add(tenant)
+	r.options.Meter.Count(&t, usage.Counts{Requests: 1}, nil)
+}
+
+// traffic counts a request each second.
+func (r *Recorder) traffic(seconds int) {
+	for range seconds {
+		r.count("acme")
+		time.Sleep(time.Second)
+	}
+}
+
+func TestSinksAreIndependent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var books, minutes, hook sink
+		books.down.Store(true)
+		r := start("", &books, &minutes)
+		r.OnFlush(func(record usage.Record) { hook.takes.Add(record.Rows[0].Requests) })
+		r.traffic(70)
+		minutes.expect(t, "0:60")
+		if s := r.BooksStats(); s.Pending != 70 || s.Error != "down" || s.Lag < time.Minute || books.takes.Load() > 15 || r.Sync(t.Context()) == nil {
+			t.Errorf("%+v after %d attempts", s, books.takes.Load())
+		}
+		books.down.Store(false)
+		time.Sleep(lastRetry)
+		books.expect(t, "0:60 1:10")
+		r.count("acme")
+		if err := r.Close(time.Second); err != nil || hook.takes.Load() != 71 {
+			t.Errorf("%v; the hook saw %d requests", err, hook.takes.Load())
+		}
+		books.expect(t, "0:60 1:11")
+		minutes.expect(t, "0:60 1:11")
+	})
+}
+
+func TestCopiedDirectory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var books, minutes sink
+		minutes.down.Store(true)
+		dir, copied := t.TempDir(), t.TempDir()
+		r := start(dir, &books, &minutes)
+		r.traffic(3)
+		if err := errors.Join(os.CopyFS(copied, os.DirFS(dir)), r.Close(time.Second)); err != nil {
+			t.Fatal(err)
+		}
+		minutes.down.Store(false)
+		for _, dir := range []string{dir, copied} {
+			r = start(dir, &books, &minutes)
+			r.traffic(2)
+			r.Close(time.Second)
+		}
+		books.expect(t, "0:7")
+		minutes.expect(t, "0:7")
+	})
+}
+
+func TestSyncAndReplay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var books sink
+		r := start("", &books, new(sink))
+		defer r.Close(time.Second)
+		for _, want := range []string{"0:1", "0:2"} {
+			r.count("acme")
+			r.Sync(t.Context())
+			books.expect(t, want)
+			books.got = nil // the database fails over to a replica that lags
+			r.Replay()
+		}
+	})
+}
+
+func TestIdleOnlyFolds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		books, dir := new(sink), t.TempDir()
+		r := start(dir, books, books)
+		defer r.Close(time.Second)
+		time.Sleep(foldEvery)
+		if files, _ := os.ReadDir(dir); len(files) > 0 || books.takes.Load() > 0 || books.folds.Load() != 2 {
+			t.Errorf("files %v, %d takes, %d folds", files, books.takes.Load(), books.folds.Load())
+		}
+	})
+}
+
+func TestWarningsAndASinkThatHangs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := start("", new(sink), new(sink))
+		r.Minutes("hangs", func(context.Context, usage.Record) error { <-t.Context().Done(); return nil })
+		for i := range 302 {
+			r.count(strconv.Itoa(i))
+		}
+		time.Sleep(2 * time.Minute)
+		if got := strings.Join(r.Warnings(), "\n"); !strings.Contains(got, "% full") || !strings.Contains(got, "2 requests were counted as weir:overflow") {
+			t.Errorf("warnings: %s", got)
+		}
+		began := time.Now()
+		if err := r.Close(time.Second); err == nil || time.Since(began) > time.Second {
+			t.Errorf("Close returned %v after %v", err, time.Since(began))
+		}
+	})
+}
+
+func TestStoredJournal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		books, minutes, dir := new(sink), new(sink), t.TempDir()
+		if err := errors.Join(os.CopyFS(dir, os.DirFS("testdata/v1")), start(dir, books, minutes).Close(time.Second)); err != nil {
+			t.Fatal(err)
+		}
+		const want = "[{gw 20261201T120000-AAAAAAAAAAAAAAAA 1 2026-12-01 12:00:00 +0000 UTC [{{tenant=acme api } {1 2 3 4 5 6 7ns}} {{tenant=acme api p} {1 2 3 300 5 6 7ns}}]}]"
+		if got := fmt.Sprint(books.got); got != want || len(minutes.got) > 0 {
+			t.Errorf("the books got %s, and the sink that had acknowledged it %v", got, minutes.got)
+		}
+	})
+}
+
+func TestTruncatedRecord(t *testing.T) {
+	whole := encode(nil, usage.Record{Rows: []usage.Row{{Key: usage.Key{Payer: "tenant=acme", Route: "api"}}}})
+	for n := len(encode(nil, usage.Record{})) + 1; n < len(whole); n++ {
+		if r, err := newDecoder().record(journal.Entry{Data: whole[:n]}); err == nil {
+			t.Errorf("%d of %d bytes give %+v", n, len(whole), r)
+		}
+	}
+}

@@ -59,6 +59,8 @@ var floors = map[string][]string{
 	"control/raftlog": {"control", "cluster", "store", "github.com/hashicorp/raft"},
 	"control/seal":    {},
 
+	"simulate/accesslog": {"internal/textfile", "gateway/compress"},
+
 	"telemetry/otlp": {"telemetry", "google.golang.org/protobuf"},
 
 	"overlay": {"config", "control", "control/seal", "store"},

@@ -36,6 +36,10 @@ var floors = map[string][]string{
 	"internal/h2":        {"internal/http1", "internal/mono", "internal/socket", "golang.org/x/net"},
 	"internal/h2/h2test": {"golang.org/x/net"},
 
+	"internal/packed":    {},
+	"analytics/anomaly":  {"internal/packed"},
+	"analytics/forecast": {"internal/packed"},
+
 	"limiter":          {"internal/...", "golang.org/x", "github.com/dchest/siphash"},
 	"shaping":          {"internal/...", "golang.org/x"},
 	"balancer":         {"internal/...", "golang.org/x"},

@@ -27,6 +27,7 @@ func TestRoles(t *testing.T) {
 		{"POST /api/v1/control/restore", "", "", 401, 403},
 		{"POST /api/v1/control/accept", "", "", 401, 403},
 		{"GET /api/v1/redis", "", "", 401, 200},
+		{"GET /api/v1/sinks", "", "", 401, 200},
 		{"GET /api/v1/usage", "", "", 401, 200},
 		{"GET /api/v1/invoice", "", "", 401, 200},
 		{"GET /api/v1/cluster", "", "", 401, 200},

@@ -83,7 +83,7 @@ bench-tools: build
 	cd tests/peers && CGO_ENABLED=0 $(GO) build -trimpath -o ../../bin/barefasthttp ./barefasthttp
 
 # Benchmarks are built for x86 servers from about 2015 on; the reports say so. `make build` is portable.
-bench bench-protocols bench-reload bench-fleet bench-limiter: export GOAMD64 := $(or $(GOAMD64),v3)
+bench bench-protocols bench-reload bench-fleet bench-limiter bench-usage: export GOAMD64 := $(or $(GOAMD64),v3)
 
 bench: bench-tools ## CPU per request beside nginx, haproxy and bare fasthttp → docs/bench/h1.md (BEFORE=commit or binary adds an earlier weir)
 	$(BENCH) h1 -out docs/bench/h1.md -before "$(BEFORE)" $(BENCHFLAGS)
@@ -102,6 +102,12 @@ bench-control: bench-tools ## the control store: propagation, kills, partitions,
 
 bench-books: ## a month of usage in the file and in PostgreSQL: size, queries, folding → docs/bench/books.md (about 1 min)
 	$(GO) test ./usage/books -run '^TestReport$$' -count 1 -timeout 60m -report $(CURDIR)/docs/bench/books.md $(BENCHFLAGS)
+
+bench-usage: bench-tools ## CPU per request with books, events and traces, beside BEFORE or a build without them → docs/bench/usage.md (about 3 min)
+	$(BENCH) usage -rounds 30 -duration 2s -before "$(or $(BEFORE),13d5ea2)" -out docs/bench/usage.md $(BENCHFLAGS)
+
+soak-usage: bench-tools ## the books beside the clients' counts while servers and a gateway are killed → docs/bench/usage-soak.md (about 6 min)
+	$(BENCH) soak -out docs/bench/usage-soak.md
 
 bench-idle: bench-tools ## 10,000 idle WebSockets and event streams: memory of each → docs/bench/idle.md (about 2 min)
 	$(BENCH) idle -out docs/bench/idle.md $(BENCHFLAGS)

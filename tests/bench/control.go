@@ -7,9 +7,6 @@ import (
 	"os"
 	"os/exec"
 	"strings"
-	"time"
-
-	"weir/tests/bench/machine"
 )
 
 // beforeControl is a commit whose gateways have no control store.
@@ -26,9 +23,7 @@ func runControl(ctx context.Context, opt *options) error {
 	failed = errors.Join(failed, err)
 
 	var b strings.Builder
-	m := machine.This()
-	fmt.Fprintf(&b, "# The control store\n\n%s, commit %s. %s, %s, %s. Load average before the run: %s.\n\n%s\n",
-		time.Now().UTC().Format(time.DateOnly), machine.Commit(opt.repo), m.CPU, m.Kernel, m.OS, opt.loadBefore, controlMethod)
+	b.WriteString(heading(opt, "The control store") + controlMethod + "\n")
 	if failed != nil {
 		b.WriteString("**A test failed in this run.**\n\n")
 	} else {
@@ -43,11 +38,7 @@ func runControl(ctx context.Context, opt *options) error {
 	if errOld == nil && errNow == nil {
 		fmt.Fprintf(&b, "\n## Size\n\nThe binary has %.1f MB, and had %.1f MB at %s.\n", float64(now.Size())/1e6, float64(old.Size())/1e6, beforeControl)
 	}
-	fmt.Print(b.String())
-	if opt.out == "" {
-		return failed
-	}
-	return errors.Join(failed, os.WriteFile(opt.out, []byte(b.String()), 0o644))
+	return errors.Join(failed, publish(opt, b.String()))
 }
 
 const controlMethod = `Gateways, stores and clients share one machine. Each gateway is offered 500 requests a second, which it answers itself. Each failure

@@ -40,6 +40,9 @@ type settings struct {
 	GRPC     bool    // the upstream speaks gRPC over HTTP/2 in clear
 	Cache    bool    // answers may be cached, and are
 	Large    bool    // answers are of 16 KiB
+	NoBooks  bool    // usage is not counted
+	Kafka    string  // a broker for events; with it, books by tenant are kept on disk
+	OTLP     string  // a collector for 1 % of the traces
 }
 
 // other is a policy that never applies: it belongs to an extra route, or to a tenant that no request is of.
@@ -52,6 +55,7 @@ type other struct {
 type leg struct {
 	name    string
 	address string
+	admin   string  // of weir
 	server  *server // nil: the load goes straight to the upstream
 }
 
@@ -186,7 +190,7 @@ func (r *rig) gateway(ctx context.Context, name string, set settings, env ...str
 	if err != nil {
 		return nil, err
 	}
-	return &leg{name: name, address: local(set.Listen), server: s}, nil
+	return &leg{name: name, address: local(set.Listen), admin: local(set.Admin), server: s}, nil
 }
 
 func local(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }

@@ -6,6 +6,8 @@
 //	bench pgo     a CPU profile of weir under the load of h1, for profile-guided optimisation
 //	bench fleet   gateways that share limits: what they admit, send each other and cost
 //	bench control  the control store under failures
+//	bench usage   CPU per request with books, events and traces
+//	bench soak    the books beside the clients' counts, through outages
 //	bench idle    what idle WebSockets and event streams take of memory
 //	bench load    a constant-rate load on addresses that serve already, and what they answered
 //
@@ -63,7 +65,7 @@ func main() {
 	}
 }
 
-var errUsage = errors.New("usage: bench h1|protocols|reload|fleet|control|idle|pgo|load [flags]; bench h1 -h tells the flags")
+var errUsage = errors.New("usage: bench h1|protocols|reload|fleet|control|usage|soak|idle|pgo|load [flags]; bench h1 -h tells the flags")
 
 func run(ctx context.Context, args []string) error {
 	if len(args) == 0 {
@@ -72,7 +74,7 @@ func run(ctx context.Context, args []string) error {
 	opt := &options{loadBefore: machine.LoadAverage(), legs: list{"weir", "nginx", "haproxy", "barefasthttp"}, scenarios: list{"pass", "refuse", "latency", "policies"}}
 	flags := flag.NewFlagSet(args[0], flag.ContinueOnError)
 	flags.StringVar(&opt.weir, "weir", "bin/weir", "the weir binary")
-	flags.StringVar(&opt.before, "before", "", "an earlier weir to compare with: a binary, or a commit to build (h1, protocols)")
+	flags.StringVar(&opt.before, "before", "", "an earlier weir to compare with: a binary, or a commit to build (h1, protocols, usage)")
 	flags.StringVar(&opt.bare, "bare", "bin/barefasthttp", "the bare fasthttp proxy")
 	flags.Var(&opt.legs, "legs", "gateways to run; weir=PATH is weir from another binary")
 	flags.Var(&opt.scenarios, "scenarios", "what to measure")
@@ -114,6 +116,10 @@ func run(ctx context.Context, args []string) error {
 		return runFleet(ctx, opt)
 	case "control":
 		return runControl(ctx, opt)
+	case "usage":
+		return runUsage(ctx, opt)
+	case "soak":
+		return runSoak(ctx, opt)
 	case "idle":
 		return runIdle(ctx, opt)
 	case "pgo":

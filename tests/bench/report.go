@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -24,6 +25,22 @@ func h1Loads(opt *options) loads {
 
 func wrkVersion() string {
 	return strings.TrimSpace(strings.SplitAfter(machine.Version("wrk", "-v"), "]")[0])
+}
+
+// heading is a report's title, with when and where it was measured.
+func heading(opt *options, title string) string {
+	m := machine.This()
+	return fmt.Sprintf("# %s\n\n%s, commit %s. %s, %s, %s. Load average before the run: %s.\n\n",
+		title, time.Now().UTC().Format(time.DateOnly), machine.Commit(opt.repo), m.CPU, m.Kernel, m.OS, opt.loadBefore)
+}
+
+// publish prints a report, and writes it to the file of -out.
+func publish(opt *options, report string) error {
+	fmt.Print(report)
+	if opt.out == "" {
+		return nil
+	}
+	return os.WriteFile(opt.out, []byte(report), 0o644)
 }
 
 // render is the report as Markdown.

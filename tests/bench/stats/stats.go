@@ -3,6 +3,7 @@ package stats
 
 import (
 	"cmp"
+	"math"
 	"slices"
 )
 
@@ -24,4 +25,17 @@ func Quantile[T cmp.Ordered](sorted []T, q float64) T {
 	}
 	i := int(q*float64(len(sorted))+0.9999999) - 1
 	return sorted[min(max(i, 0), len(sorted)-1)]
+}
+
+// StandardError is the standard error of the mean of two or more values.
+func StandardError(values []float64) float64 {
+	var mean, squares float64
+	n := float64(len(values))
+	for _, v := range values {
+		mean += v / n
+	}
+	for _, v := range values {
+		squares += (v - mean) * (v - mean)
+	}
+	return math.Sqrt(squares / (n - 1) / n)
 }

@@ -28,3 +28,9 @@ func TestQuantile(t *testing.T) {
 	f([]int{1, 2, 3, 4}, 0.99, 4)
 	f([]int{1, 2, 3, 4}, 1, 4)
 }
+
+func TestStandardError(t *testing.T) {
+	if got := StandardError([]float64{1, 1, 1, 9}); got != 2 {
+		t.Errorf("got %v, want 2", got)
+	}
+}

@@ -1,4 +1,4 @@
-node: {name: bench, data_dir: ""}
+node: {name: bench, data_dir: "{{if .Kafka}}{{.Dir}}/data{{end}}"}
 admin: {address: "127.0.0.1:{{.Admin}}"}
 
 listeners:
@@ -62,3 +62,12 @@ policies:
 telemetry:
   access_log: {output: {{if .Refuse}}"off"{{else}}"{{.Dir}}/weir-access.log"{{end}}, sample: 1%}
   log: {level: warn}
+{{- if .OTLP}}
+  tracing: {otlp: "{{.OTLP}}", sample: 1%}
+{{- end}}
+{{- if .Kafka}}
+usage: {by: [tenant]}
+events: {kafka: {brokers: ["{{.Kafka}}"]}}
+{{- else if .NoBooks}}
+usage: {enabled: false}
+{{- end}}

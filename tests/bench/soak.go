@@ -1,0 +1,35 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+)
+
+// runSoak runs the usage soak test at full size. It writes the report even if the test fails.
+func runSoak(ctx context.Context, opt *options) error {
+	tables, failed := runScenarios(ctx, opt.repo, []string{"-run=^TestLongUsageSoak$"}, "WEIR_FLEET_FULL=1")
+	verdict := "The API, the database and the topic agree for every tenant. They lack nothing outside the killed gateway's last second."
+	if failed != nil {
+		verdict = "**The test failed in this run.**"
+	}
+	report := heading(opt, "Usage through outages") + verdict + "\n\n"
+	for _, t := range tables {
+		report += fmt.Sprintf("## %s\n\n%s\n", t.name, t.markdown())
+	}
+	return errors.Join(failed, publish(opt, report+soakMethod))
+}
+
+const soakMethod = `## How it is measured
+
+Three gateways proxy the requests of 1,000 tenants. The response sets each request's cost, from 1 to 9 units. One route refuses most requests.
+
+| Time | What happens |
+|---|---|
+| 0:30 to 1:15, and 2:00 to 4:15 | PostgreSQL and the broker are down |
+| 3:45 | one gateway gets SIGKILL, with 105 seconds of usage only in its journal |
+| 3:54 | it starts again |
+
+PostgreSQL gets SIGKILL. The broker is franz-go's kfake, which is closed and reopened on its files. kcat reads the topic, and no duplicate is filtered out.
+A tenant is out of bounds if a count exceeds what its clients sent, or lacks more than the killed gateway's last second.
+Half of the tenants never use that gateway. Repeat with ` + "`make soak-usage`.\n"

@@ -1,0 +1,264 @@
+package accesslog
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Format is the layout of one file.
+type Format struct {
+	Name string
+
+	// Open is true for JSON, where any line may bring a new field. Has knows the first mebibyte when Options.Begin is called,
+	// and the whole file when Read has returned.
+	Open bool
+
+	options *Options
+	split   func(line []byte) bool // fills cells
+	pattern *pattern               // nil for JSON and tables
+	header  string                 // of a table
+	prefix  int                    // words before each line, such as a syslog header
+	mark    byte                   // starts an escape
+	ends    bool                   // times are those of the requests' ends
+	unit    time.Duration          // of durations whose name has none; 0 is a second
+	clock   clock
+
+	columns []column
+	bound   int // how many columns bind has seen
+	wanted  [][]column
+
+	time, date, duration, status, client, rate, sequence, message []column
+
+	cells     [][]byte // of the current line
+	hasMark   bool     // the current line may have escapes
+	scratch   []byte   // its unescaped values
+	fractions bool     // a time had a fraction of a second
+}
+
+// column is one way to read a cell. A cell may have several, such as a request line's method and path.
+type column struct {
+	meaning
+	name string // empty if the column is derived from another
+	cell int
+}
+
+func newFormat(name string, mark byte, o *Options) *Format {
+	return &Format{Name: name, mark: mark, options: o, clock: clock{location: o.Location}}
+}
+
+// addCell adds a cell with the columns that its name implies, and returns its index.
+func (f *Format) addCell(name string) int {
+	cell := len(f.cells)
+	f.cells = append(f.cells, nil)
+	if fold(name) != "" {
+		f.addColumns(name, cell, nil)
+	}
+	return cell
+}
+
+// addColumns adds the columns for a cell, or for the piece of it that within returns.
+func (f *Format) addColumns(name string, cell int, within func([]byte) []byte) {
+	own := meaningOf(name)
+	var all []meaning
+	for field, from := range f.options.Map {
+		if fold(from) != fold(name) {
+			continue
+		}
+		m := meaningOf(field)
+		if m.field == own.field {
+			m.unit, m.start, m.cut = cmp.Or(m.unit, own.unit), m.start || own.start, own.cut
+		}
+		m.rank = 0
+		all = append(all, m.parts()...)
+		if m.field == Time || m.field == Duration {
+			own = m
+		} else if m.field != IP {
+			all = append(all, meaning{field: Dimension(field), cut: m.cut})
+		}
+	}
+	if own.field == Dimension(name) && strings.HasPrefix(string(Header(name)), "header:x-") {
+		all = append(all, meaning{field: Header(name), rank: own.rank})
+	}
+	parts := own.parts()
+	if f.pattern != nil && name == "uri" { // $uri never has the query
+		parts = parts[:1]
+	}
+	for _, m := range append(all, parts...) {
+		if cut := m.cut; within != nil && cut != nil {
+			m.cut = func(b []byte) []byte { return cut(within(b)) }
+		} else if within != nil {
+			m.cut = within
+		}
+		f.columns = append(f.columns, column{meaning: m, cell: cell})
+	}
+	f.columns = append(f.columns, column{meaning{cut: within}, name, cell})
+}
+
+// find returns the columns of a field, best first.
+func (f *Format) find(field Field) (found []column) {
+	folded := fold(string(field))
+	for _, c := range f.columns {
+		if c.field == field || strings.HasPrefix(string(c.field), "dimension:") && fold(string(c.field)) == folded {
+			found = append(found, c)
+		}
+	}
+	if found == nil {
+		return f.named(string(field))
+	}
+	slices.SortStableFunc(found, func(a, b column) int { return a.rank - b.rank })
+	return found
+}
+
+// named returns the column with that name, or nil.
+func (f *Format) named(name string) []column {
+	name = fold(name)
+	for _, c := range f.columns {
+		if c.name != "" && fold(c.name) == name {
+			return []column{c}
+		}
+	}
+	return nil
+}
+
+// Has reports whether the format logs a field.
+func (f *Format) Has(field Field) bool {
+	switch f.Name {
+	case "caddy", "kong-json": // they log every header, but hide credentials
+		if strings.HasPrefix(string(field), "header:") {
+			return !slices.Contains([]Field{"header:authorization", "header:proxy-authorization", "header:cookie"}, field)
+		}
+	case "weir": // it leaves out empty values
+		if slices.Contains([]Field{Host, Route, UserAgent, Referer}, field) {
+			return true
+		}
+	}
+	return f.find(field) != nil
+}
+
+// bind looks up the columns that parse reads.
+func (f *Format) bind() {
+	f.time, f.date, f.duration, f.status = f.find(Time), f.find(date), f.find(Duration), f.find(Status)
+	f.client, f.rate, f.sequence, f.message = f.find(IP), f.find(sampleRate), f.find(sequence), f.find(message)
+	f.time = append(f.time, f.date...)
+	f.ends = f.ends || f.named("request_time") != nil // nginx
+	f.wanted, f.bound = nil, len(f.columns)
+	for _, field := range f.options.Want {
+		f.wanted = append(f.wanted, f.find(field))
+	}
+}
+
+func absent(b []byte) bool { return len(b) == 0 || len(b) == 1 && b[0] == '-' }
+
+// raw returns the first cell that has a value, and its column.
+func (f *Format) raw(columns []column) ([]byte, *column) {
+	for i := range columns {
+		if b := f.cells[columns[i].cell]; !absent(b) {
+			return b, &columns[i]
+		}
+	}
+	return nil, nil
+}
+
+// value returns the first value that the columns have in the current line.
+func (f *Format) value(columns []column) []byte {
+	for i := range columns {
+		c := &columns[i]
+		b := f.cells[c.cell]
+		if f.hasMark && f.mark != '#' {
+			b = f.unescaped(b, c)
+		}
+		if c.cut != nil {
+			b = c.cut(b)
+		}
+		if f.hasMark && f.mark == '#' { // HAProxy escapes the separators of captures
+			b = f.unescaped(b, c)
+		}
+		if !absent(b) {
+			return b
+		}
+	}
+	return nil
+}
+
+func (f *Format) unescaped(b []byte, c *column) []byte {
+	if bytes.IndexByte(b, f.mark) < 0 || f.mark == '%' && (c.field == Path || c.field == Query) {
+		return b
+	}
+	at := len(f.scratch)
+	f.scratch = unescape(f.scratch, b, f.mark)
+	if f.mark == '%' && c.field == UserAgent { // CloudFront may encode it twice
+		f.scratch = unescape(f.scratch[:at], f.scratch[at:], f.mark)
+	}
+	return f.scratch[at:]
+}
+
+// outcome is what a line turned out to be.
+type outcome uint8
+
+const (
+	unread outcome = iota
+	request
+	other
+)
+
+// parse reads a line into r.
+func (f *Format) parse(line []byte, r *Record) outcome {
+	for range f.prefix {
+		line = bytes.TrimLeft(after(line, ' '), " ")
+	}
+	if !f.split(line) {
+		return unread
+	}
+	if f.bound != len(f.columns) {
+		f.bind()
+	}
+	f.scratch, f.hasMark = f.scratch[:0], bytes.IndexByte(line, f.mark) >= 0
+	status, _ := f.raw(f.status)
+	if f.Open && status == nil && f.value(f.message) != nil && f.value(f.client) == nil {
+		return other
+	}
+	if !f.parseTimes(r) {
+		return unread
+	}
+	r.Status = max(0, digits(status[:min(3, len(status))]))
+	r.Values = r.Values[:0]
+	for _, columns := range f.wanted {
+		r.Values = append(r.Values, f.value(columns))
+	}
+	return request
+}
+
+func (f *Format) parseTimes(r *Record) (ok bool) {
+	text, c := f.raw(f.time)
+	if c == nil {
+		return false
+	}
+	if f.hasMark {
+		text = f.unescaped(text, c)
+	}
+	if day, _ := f.raw(f.date); day != nil && len(text) > 2 && text[2] == ':' {
+		f.scratch = append(append(append(f.scratch[:0], day...), ' '), text...)
+		text = f.scratch
+	}
+	if r.Time, ok = f.clock.parse(text); !ok {
+		return false
+	}
+	exact := r.Time%1e9 != 0
+	f.fractions, r.Duration = f.fractions || exact, 0
+	took, d := f.raw(f.duration)
+	if d == nil {
+		return true
+	}
+	r.Duration = parseDuration(took, cmp.Or(d.unit, f.unit, time.Second))
+	if f.ends && !c.start {
+		back := r.Duration
+		if !f.fractions && bytes.IndexByte(text, '.') < 0 {
+			back = back.Round(time.Second) // a millisecond must not move the request into the second before
+		}
+		r.Time = max(0, r.Time-int64(back))
+	}
+	return true
+}

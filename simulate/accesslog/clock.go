@@ -18,10 +18,25 @@ type clock struct {
 }
 
 // isCommonTime reports whether b starts like 18/Dec/2026:16:19:48.
-func isCommonTime(b []byte) bool { return len(b) >= 20 && b[2] == '/' && b[6] == '/' && b[11] == ':' }
+func isCommonTime(b []byte) bool { return len(b) >= 20 && b[2] == '/' && b[6] == '/' && b[14] == ':' }
 
 // isISOTime reports whether b starts like 2026-12-18T16:19:48.
 func isISOTime(b []byte) bool { return len(b) >= 19 && b[4] == b[7] && b[13] == ':' && b[16] == ':' }
+
+// timeLength returns how many bytes at the start of b surely belong to a time.
+func timeLength(b []byte) int {
+	if !isCommonTime(b) && !isISOTime(b) {
+		return 0
+	}
+	n := 19
+	for n < len(b) && (isDigit(b[n]) || b[n] == '.') {
+		n++
+	}
+	if len(b) >= n+6 && b[n] == ' ' && (b[n+1] == '+' || b[n+1] == '-') && isDigit(b[n+2]) && isDigit(b[n+3]) {
+		n += len(" +0100")
+	}
+	return n
+}
 
 // parse returns the time in Unix nanoseconds.
 func (c *clock) parse(b []byte) (int64, bool) {

@@ -104,8 +104,9 @@ func detect(lines [][]byte, o *Options) (*Format, error) {
 	if len(sample) == 0 {
 		return nil, errNoRequests
 	}
-	f := choose(all, sample, o.Format == "" || o.Format == "auto")
-	if f == nil && o.Format == "" {
+	auto := o.Format == "" || o.Format == "auto"
+	f := choose(all, sample, auto)
+	if f == nil && auto {
 		f = choose(guesses(sample, o), sample, true)
 	}
 	switch last := all[len(all)-1]; {
@@ -151,6 +152,9 @@ var hostName = regexp.MustCompile(`^[\w.-]*$`)
 func (f *Format) plausible(wary bool) bool {
 	client, user := f.value(f.client), f.value(f.find(User))
 	if bytes.HasSuffix(user, []byte(" -")) || hasPrefix(user, "- ") || bytes.Contains(user, []byte(" - ")) || bytes.Contains(client, []byte(" ")) {
+		return false
+	}
+	if f.Name == "vhost_combined" && f.value(f.named("server_port")) == nil { // a syslog tag also ends in a colon
 		return false
 	}
 	if f.Name == "nginx-main" && wary { // its last cell could be any header
@@ -208,6 +212,9 @@ func guesses(sample [][]byte, o *Options) (all []*Format) {
 // undetected explains why no format reads the sample.
 func undetected(all []*Format, sample [][]byte, o *Options) error {
 	line := printable(sample[len(sample)/2])
+	if first := sample[0]; string(first) == "{" || hasPrefix(first, "[{") {
+		return errors.New("JSON needs one object a line: convert the file with jq -c '.[]' for an array, or with jq -c . otherwise")
+	}
 	for _, f := range all {
 		switch {
 		case f.pattern != nil || len(f.cells) == 0:
@@ -220,5 +227,5 @@ func undetected(all []*Format, sample [][]byte, o *Options) error {
 	if o.Format != "" {
 		return fmt.Errorf("no line matches --format: correct it, or leave it out to have the format detected. A line is: %s", line)
 	}
-	return fmt.Errorf("unknown log format: pass the server's log_format or LogFormat line with --format, or name a table's columns with --map time=COLUMN,ip=COLUMN. JSON needs one object a line. The first line is: %s", printable(sample[0]))
+	return fmt.Errorf("unknown log format: pass the server's log_format or LogFormat line with --format, or name a table's columns with --map time=COLUMN,ip=COLUMN. The first line is: %s", printable(sample[0]))
 }

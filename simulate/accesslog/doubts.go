@@ -27,7 +27,8 @@ type doubts struct {
 
 	leader    []byte // the majority's address, by Boyer and Moore's vote
 	lead      int
-	anonymous int // requests without an address, in formats that have one
+	votes     int
+	anonymous int // votes without an address, in formats that have one
 }
 
 // fileDoubts is the part of doubts that starts anew with each file.
@@ -87,6 +88,13 @@ func (d *doubts) observe(f *Format, line []byte, at int64) {
 		file.lastCount = int64(digits(counter))
 		file.firstCount = cmp.Or(file.firstCount, file.lastCount)
 	}
+	if n := d.summary.Requests; n <= 1000 || n%7 == 0 { // a sample is enough, and faster
+		d.vote(f)
+	}
+}
+
+func (d *doubts) vote(f *Format) {
+	d.votes++
 	switch client := f.value(f.client); {
 	case f.client == nil:
 	case client == nil:
@@ -137,11 +145,11 @@ func (d *doubts) finishFile(f *Format, requests int) {
 
 func (d *doubts) finish() {
 	s := d.summary
-	if s.Requests >= fewRequests && d.lead*10 >= s.Requests*9 {
+	if s.Requests >= fewRequests && d.lead*10 >= d.votes*9 {
 		d.warn("one_address", "nearly all requests come from one address, %s: if that is a load balancer, log X-Forwarded-For and pass --map ip=http_x_forwarded_for", printable(d.leader))
 	}
-	if d.anonymous*20 > s.Requests {
-		d.warn("no_address", "%d of %d requests have no client address: limits by ip cannot tell them apart", d.anonymous, s.Requests)
+	if d.anonymous*20 > d.votes {
+		d.warn("no_address", "about %d %% of the requests have no client address: limits by ip cannot tell them apart", 100*d.anonymous/d.votes)
 	}
 	if s.Unread > 0 {
 		e := s.Examples[0]

@@ -83,6 +83,9 @@ func (f *Format) addColumns(name string, cell int, within func([]byte) []byte) {
 		all = append(all, meaning{field: Header(name), rank: own.rank})
 	}
 	parts := own.parts()
+	if own.field == User && f.pattern == nil && fold(name) == "user" { // a policy may take its user from a token
+		all = append(all, meaning{field: Dimension(name), rank: len(meanings) + 2})
+	}
 	if f.pattern != nil && name == "uri" { // $uri never has the query
 		parts = parts[:1]
 	}

@@ -47,7 +47,7 @@ var dialects = []struct {
 	{"traefik-json", "DownstreamStatus", "Duration", time.Nanosecond, false},
 	{"envoy-json", "start_time", "response_code", time.Millisecond, false},
 	{"apigateway-json", "httpMethod", "requestId", time.Millisecond, false},
-	{"weir", "duration_ms", "bytes_out", time.Millisecond, false},
+	{"weir", "duration_ms", "proto", time.Millisecond, false},
 	{"nginx-json", "remote_addr", "status", time.Second, true},
 }
 

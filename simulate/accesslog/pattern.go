@@ -2,6 +2,8 @@ package accesslog
 
 import (
 	"bytes"
+	"encoding/binary"
+	"math/bits"
 	"regexp"
 	"strings"
 )
@@ -115,16 +117,14 @@ func (s *step) end(b []byte) int {
 	}
 	at, first := 0, s.literal[0]
 	if s.shape == moment { // a time may contain the literal
-		if isCommonTime(b) && len(b) >= 26 && (b[21] == '+' || b[21] == '-') && isDigit(b[22]) {
-			at = 26
-		} else if isCommonTime(b) || isISOTime(b) {
-			at = 19
-		}
+		at = timeLength(b)
 	}
 	for ; ; at++ {
-		i := bytes.IndexByte(b[at:], first)
-		if i < 0 {
-			return -1
+		i := nearby(b[at:], first)
+		if i == 8 {
+			if i = bytes.IndexByte(b[at:], first); i < 0 {
+				return -1
+			}
 		}
 		at += i
 		switch {
@@ -138,6 +138,17 @@ func (s *step) end(b []byte) int {
 			return at
 		}
 	}
+}
+
+// nearby returns the index of c in the first 8 bytes of b, or 8 if it is not there or b is shorter. Most values are short, and
+// this saves them a call.
+func nearby(b []byte, c byte) int {
+	const ones = 0x0101010101010101
+	if len(b) < 8 {
+		return 8
+	}
+	x := binary.LittleEndian.Uint64(b) ^ ones*uint64(c)
+	return bits.TrailingZeros64((x-ones)&^x&(ones<<7)) >> 3
 }
 
 // hasPrefix is faster than bytes.HasPrefix for the few bytes of a literal.

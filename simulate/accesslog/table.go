@@ -37,7 +37,7 @@ func newTable(header []byte, separator byte, o *Options) *Format {
 	return f
 }
 
-// splitRow appends a row's cells to the empty row, without their quotes. An unclosed quote gives no cells.
+// splitRow appends a row's cells to the empty row, without their quotes. A misplaced quote gives no cells.
 func splitRow(row [][]byte, b []byte, separator byte) [][]byte {
 	for {
 		cell := before(b, separator)
@@ -51,7 +51,9 @@ func splitRow(row [][]byte, b []byte, separator byte) [][]byte {
 				return row[:0]
 			}
 			row, b = append(row, bytes.TrimSpace(b[:end])), b[end:]
-			cell = before(b, separator)
+			if cell = before(b, separator); len(bytes.TrimSpace(cell)) > 1 {
+				return row[:0]
+			}
 		} else {
 			row = append(row, trimmed)
 		}

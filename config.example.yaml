@@ -447,6 +447,14 @@ usage:                          # the books: what each payer has used
   payers: 100000                # recent payers that a gateway tells apart
   journal: 1GiB                 # disk space for records that wait for a sink
 
+analytics:                      # anomalies and forecasts, learned from the usage counts
+  enabled: true
+  interval: 5m                  # the time that one value sums up
+  tenants: 50                   # the busiest payers of usage.by are watched
+  subjects: 200                 # and the busiest routes, policies and pools
+  min_count: 20                 # a smaller difference from the usual count is no anomaly
+  min_factor: 2                 # nor is a smaller ratio
+
 redis:                          # the store for policies with scope: strict
   addresses: []                 # host:port; several: a Redis Cluster, or sentinels if master is given
   master: ""                    # name of the master that sentinels watch

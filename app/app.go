@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"weir/admin"
+	"weir/analytics"
 	"weir/config"
 	"weir/control"
 	"weir/events"
@@ -46,6 +47,7 @@ type app struct {
 	usage     *recorder.Recorder
 	usageConf *config.Config // that usage was opened with
 	billing   billing
+	analytics *analytics.Engine
 
 	backend  backend        // of store
 	starting sync.WaitGroup // holds back connections until the stored changes are in force
@@ -108,7 +110,7 @@ func (a *app) reloadFor(w *admin.Write) (*Reloaded, error) {
 	who, was := cmp.Or(w.Who, w.From), a.layer.Load().Base
 	conf, err := a.source.Load()
 	if err == nil {
-		err = cmp.Or(a.backend.check(conf), a.checkUsage(conf))
+		err = cmp.Or(a.backend.check(conf), a.checkUsage(conf), a.checkAnalytics(conf))
 	}
 	if err == nil {
 		err = a.apply(conf)

@@ -75,6 +75,7 @@ func Run(ctx context.Context, o Options) error {
 			a.tasks.Go(func() { a.gw.Run(ctx) })
 			a.tasks.Go(func() { a.followStore(ctx) })
 			a.tasks.Go(a.rememberGateways)
+			go a.analytics.Run(ctx) // abandoned if the disk hangs
 			a.tasks.Go(func() { a.watchCertificates(ctx) })
 			a.tasks.Go(func() { a.onHangups(hangups) })
 			if o.Source.Text == nil {
@@ -136,6 +137,9 @@ func newApp(ctx context.Context, conf *config.Config, o Options, logTo io.Writer
 	a.openUsage(conf)
 	a.openBilling(conf)
 	a.openEvents(conf)
+	if err := a.openAnalytics(conf); err != nil {
+		return nil, err
+	}
 	a.listeners = listeners{gw: a.gw, log: a.log, tasks: &a.tasks, starting: &a.starting, sockets: map[string]*socket{}}
 	a.listeners.serving.Store(new([]*socket))
 	hub.SetSources(telemetry.Sources{
@@ -237,6 +241,7 @@ func (a *app) stop(timeout time.Duration) error {
 	a.admin.now.Load().close(max(min(time.Until(end), time.Second), adminGrace)) // what it would grant from now on would be forgotten
 	a.admin.local.close(adminGrace)
 	awaitUsage := a.closeUsage(end)
+	defer a.saveAnalytics(end)()
 	gone := make(chan error, 1)
 	go func() {
 		awaitStore(max(min(time.Until(end), time.Second), storeGrace)) // a Raft leader needs the fleet to hand over

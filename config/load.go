@@ -82,6 +82,7 @@ func check(c *Config, root *yaml.Node, faults *faultList) {
 	k.checkInflux()
 	k.checkControl()
 	k.checkUsage()
+	k.checkAnalytics()
 	k.checkBilling()
 	k.checkTracing()
 	k.checkListeners()

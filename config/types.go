@@ -30,6 +30,7 @@ type Config struct {
 	Cluster         Cluster       `yaml:"cluster" doc:"shares the limits of scope: cluster among gateways"`
 	Control         Control       `yaml:"control" doc:"where changes made through the API are kept; default: control.db in data_dir, for this gateway alone"`
 	Usage           Usage         `yaml:"usage" doc:"the books: what each payer has used"`
+	Analytics       Analytics     `yaml:"analytics" doc:"anomalies and forecasts, learned from the usage counts"`
 	Prices          []Price       `yaml:"prices" doc:"what usage costs, for weir invoice; for each measure and policy, the first match in file order wins"`
 	Redis           Redis         `yaml:"redis" doc:"the store for policies with scope: strict"`
 	Telemetry       Telemetry     `yaml:"telemetry" doc:"logs and traces"`

@@ -67,6 +67,9 @@ var floors = map[string][]string{
 
 	"telemetry/otlp": {"telemetry", "google.golang.org/protobuf"},
 
+	"analytics/baseline": {},
+	"analytics":          {"analytics/anomaly", "analytics/baseline", "analytics/forecast", "control", "usage"},
+
 	"overlay": {"config", "control", "control/seal", "store"},
 
 	"telemetry/influx": {"internal/...", "telemetry"},
@@ -85,11 +88,11 @@ var floors = map[string][]string{
 	"events/kafka":   {"internal/event", "github.com/twmb/franz-go"},
 	"events/webhook": {"internal/event"},
 
-	"admin": {"internal/...", "usage/invoice", "usage/report", "config", "control", "overlay", "telemetry", "golang.org/x"},
+	"admin": {"analytics", "internal/...", "usage/invoice", "usage/report", "config", "control", "overlay", "telemetry", "golang.org/x"},
 
 	"fleet": {"internal/...", "limiter", "cluster", "config", "gateway", "gateway/load", "telemetry"},
-	"app":   {"internal/...", "admin", "config", "control/...", "events/...", "overlay", "fleet", "balancer", "gateway/...", "store", "strict", "telemetry/...", "tls", "usage/...", "golang.org/x"},
-	"cli":   {"internal/...", "admin", "app", "cluster", "config", "control", "overlay", "gateway/explain", "gateway/policy", "gateway/pool", "store", "tls", "usage/invoice", "usage/report", "github.com/spf13/cobra"},
+	"app":   {"analytics", "internal/...", "admin", "config", "control/...", "events/...", "overlay", "fleet", "balancer", "gateway/...", "store", "strict", "telemetry/...", "tls", "usage/...", "golang.org/x"},
+	"cli":   {"analytics", "internal/...", "admin", "app", "cluster", "config", "control", "overlay", "gateway/explain", "gateway/policy", "gateway/pool", "store", "tls", "usage/invoice", "usage/report", "github.com/spf13/cobra"},
 	"":      {"cli"},
 }
 

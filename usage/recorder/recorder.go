@@ -121,6 +121,9 @@ func pause(ctx context.Context, d time.Duration) bool {
 	}
 }
 
+// Flush hands the counts so far to the journal and the hooks.
+func (r *Recorder) Flush() { r.flush(false) }
+
 // flush moves the meter's counts to the journal. They belong to the minute of the flush before.
 func (r *Recorder) flush(final bool) {
 	r.flushing.Lock()

@@ -1,0 +1,111 @@
+// Package baseline says which values are usual for an hour of the week. It keeps the lowest, mean and highest value
+// of each hour for three weeks, and compares like with like: a Sunday morning with earlier Sunday mornings.
+//
+// It assumes nothing about which days are a weekend. A band spans the neighbouring hours too, so it tolerates
+// summer time and jobs that start late. Hours are counted from the Unix epoch.
+package baseline
+
+import "slices"
+
+const (
+	day  = 24
+	week = 7 * day
+	kept = 3*week + day + 2 // yesterday's band needs three weeks too, and a neighbour
+)
+
+// History is one series. The zero value is ready. Its fields are exported for encoding.
+type History struct {
+	Last  int64 // the newest hour
+	Hours [kept]Hour
+}
+
+// Hour sums up the values of an hour.
+type Hour struct {
+	Low, Mean, High float32
+	N               uint8
+	Odd             bool // some were part of an anomaly
+}
+
+// Band is the range of usual values.
+type Band struct{ Low, Usual, High float64 }
+
+// Widen returns b with room for o.
+func (b Band) Widen(o Band) Band { return Band{min(b.Low, o.Low), b.Usual, max(b.High, o.High)} }
+
+// Add records a value. Odd values never narrow a band, and widen it only if they recur.
+func (h *History) Add(hour int64, value float64, odd bool) {
+	for next := max(h.Last, hour-kept) + 1; next <= hour; next++ {
+		h.Hours[next%kept] = Hour{}
+	}
+	h.Last = hour
+	c, v := &h.Hours[hour%kept], float32(value)
+	if c.N++; c.N <= 1 {
+		*c = Hour{Low: v, High: v, N: 1}
+	}
+	c.Low, c.High, c.Odd = min(c.Low, v), max(c.High, v), c.Odd || odd
+	c.Mean += (v - c.Mean) / float32(c.N)
+}
+
+func (h *History) at(hour int64) Hour {
+	if hour < 0 || hour > h.Last || hour <= h.Last-kept {
+		return Hour{}
+	}
+	return h.Hours[hour%kept]
+}
+
+// Daily returns the band of this hour in the last seven days, and the number of days that it rests on.
+func (h *History) Daily(hour int64) (Band, int) { return h.following(hour, day, 7) }
+
+// Weekly returns the band of this hour and weekday in the last three weeks, and the number of weeks that it rests on.
+func (h *History) Weekly(hour int64) (Band, int) { return h.following(hour, week, 3) }
+
+// following widens a band by yesterday's deviation from its own band, so a lasting change is usual after a day.
+func (h *History) following(hour, period, periods int64) (Band, int) {
+	b, n := h.band(hour, period, periods)
+	was, known := h.band(hour-day, period, periods)
+	if y := h.at(hour - day); y.N > 0 && known > 0 {
+		trend := (float64(y.Mean) + 1) / (was.Usual + 1)
+		b = b.Widen(Band{Low: max(0, (b.Low+1)*trend-1), High: (b.High+1)*trend - 1})
+	} else if y.Odd {
+		b = b.Widen(Band{Low: float64(y.Low), High: float64(y.High)})
+	}
+	return b, n
+}
+
+func (h *History) band(hour, period, periods int64) (Band, int) {
+	clean, odd := make([]Hour, 0, 7), make([]Hour, 0, 7)
+	for i := range periods {
+		at := hour - (i+1)*period
+		c := h.at(at)
+		for _, near := range [...]Hour{h.at(at - 1), h.at(at + 1)} {
+			if near.N > 0 && (c.Odd || !near.Odd) {
+				c.Low, c.High = min(c.Low, near.Low), max(c.High, near.High)
+			}
+		}
+		if c.Odd {
+			odd = append(odd, c)
+		} else if c.N > 0 {
+			clean = append(clean, c)
+		}
+	}
+	switch {
+	case len(clean) == 0:
+		return Band{}, 0
+	case len(odd) > 1:
+		return median(clean).Widen(median(odd)), len(clean)
+	}
+	return median(clean), len(clean)
+}
+
+// median takes the wider band where there are two middles.
+func median(hours []Hour) Band {
+	var low, mean, high [7]float64
+	n := len(hours)
+	for i, c := range hours {
+		low[i], mean[i], high[i] = float64(c.Low), float64(c.Mean), float64(c.High)
+	}
+	slices.Sort(low[:n])
+	slices.Sort(mean[:n])
+	slices.Sort(high[:n])
+	return Band{low[(n-1)/2], (mean[(n-1)/2] + mean[n/2]) / 2, high[n/2]}
+}

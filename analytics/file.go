@@ -1,0 +1,137 @@
+package analytics
+
+import (
+	"bytes"
+	"cmp"
+	"compress/gzip"
+	"encoding"
+	"encoding/gob"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+)
+
+const header = "weir analytics 1\n" // followed by a snapshot, as gzipped gob
+
+// Part is another package's state. Its methods must be safe for concurrent use.
+type Part interface {
+	encoding.BinaryMarshaler
+	encoding.BinaryUnmarshaler
+}
+
+type kept struct {
+	Part
+	shared bool
+}
+
+type snapshot struct {
+	State *state
+	Parts map[string][]byte
+}
+
+// Keep saves and loads a part with the series. A shared part is also copied from other gateways with them. Call it before Run.
+func (e *Engine) Keep(name string, p Part, shared bool) { e.parts[name] = kept{p, shared} }
+
+func (e *Engine) encode(sharedOnly bool) (data []byte, err error) {
+	e.learning.Lock()
+	defer e.learning.Unlock()
+	parts := map[string][]byte{}
+	for name, p := range e.parts {
+		if p.shared || !sharedOnly {
+			if parts[name], err = p.MarshalBinary(); err != nil {
+				return nil, fmt.Errorf("%s: %w", name, err)
+			}
+		}
+	}
+	out := bytes.NewBufferString(header)
+	z, _ := gzip.NewWriterLevel(out, gzip.BestSpeed) // the level is valid
+	e.mu.RLock()
+	defer e.mu.RUnlock()
+	err = cmp.Or(gob.NewEncoder(z).Encode(snapshot{e.state, parts}), z.Close())
+	return out.Bytes(), err
+}
+
+func (e *Engine) decode(data []byte) error {
+	data, ok := bytes.CutPrefix(data, []byte(header))
+	if !ok {
+		return errors.New("the format is unknown")
+	}
+	z, err := gzip.NewReader(bytes.NewReader(data))
+	if err != nil {
+		return err
+	}
+	if data, err = io.ReadAll(z); err != nil { // checks the checksum
+		return err
+	}
+	snap := snapshot{State: newState(0)}
+	if err := gob.NewDecoder(bytes.NewReader(data)).Decode(&snap); err != nil {
+		return err
+	}
+	if was := snap.State.Interval; was != e.o.Interval {
+		return fmt.Errorf("it was learned with an analytics.interval of %s", was)
+	}
+	e.learning.Lock()
+	defer e.learning.Unlock()
+	for name, data := range snap.Parts {
+		if p, ok := e.parts[name]; ok {
+			if err := p.UnmarshalBinary(data); err != nil {
+				e.o.Log.Warn("a part of analytics starts over", "part", name, "error", err)
+			}
+		}
+	}
+	e.counter.favour(snap.State)
+	e.advance(snap.State.Version.End)
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.state = snap.State
+	return nil
+}
+
+func (e *Engine) path() string { return filepath.Join(e.o.Dir, e.name()+".state") }
+
+// load sets a file that it cannot use aside.
+func (e *Engine) load() {
+	defer close(e.loaded)
+	if e.o.Dir == "" {
+		return
+	}
+	data, err := os.ReadFile(e.path())
+	if err == nil {
+		err = e.decode(data)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		err = errors.Join(err, os.Rename(e.path(), e.path()+".old"))
+		e.o.Log.Warn("analytics starts over, and keeps its file with the ending .old", "file", e.path(), "error", err)
+	}
+}
+
+// Save writes what was learned, and logs a failure. A gateway that has learned nothing creates no file.
+func (e *Engine) Save() {
+	e.saving.Lock()
+	defer e.saving.Unlock()
+	if e.o.Dir == "" || e.version().Seen == 0 {
+		return
+	}
+	if err := e.write(); err != nil {
+		e.o.Log.Warn("analytics was not saved: check node.data_dir", "error", err)
+	}
+}
+
+func (e *Engine) write() error {
+	data, err := e.encode(false)
+	if err = cmp.Or(err, os.MkdirAll(e.o.Dir, 0o700)); err != nil {
+		return err
+	}
+	f, err := os.OpenFile(e.path()+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(data)
+	if err = cmp.Or(err, f.Sync(), f.Close()); err != nil {
+		return err
+	}
+	return os.Rename(f.Name(), e.path())
+}

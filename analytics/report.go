@@ -1,0 +1,90 @@
+package analytics
+
+import (
+	"slices"
+	"time"
+
+	"weir/analytics/forecast"
+)
+
+// The statuses of an anomaly.
+const (
+	Open    = "open"
+	Ended   = "ended"
+	Planned = "planned"
+	Wrong   = "wrong"
+)
+
+// Report is the body of GET /api/v1/anomalies.
+type Report struct {
+	Enabled   bool      `json:"enabled"`
+	Replay    bool      `json:"replay_clock,omitempty"`
+	AsOf      time.Time `json:"as_of,omitzero"` // the end of the last interval
+	Interval  int       `json:"interval_seconds"`
+	Series    int       `json:"series"`
+	Learning  int       `json:"series_learning"` // in their first two days
+	Missing   int64     `json:"incomplete_intervals"`
+	Anomalies []Anomaly `json:"anomalies"` // newest first
+	Events    []Event   `json:"planned_events"`
+}
+
+// Report returns all anomalies that are remembered.
+func (e *Engine) Report() Report {
+	set, notes := e.o.Settings(), e.notes()
+	now := e.Now().In(set.Zone)
+	e.mu.RLock()
+	defer e.mu.RUnlock()
+	s := e.state
+	r := Report{Enabled: set.Enabled, Replay: e.replaying(), Interval: int(s.Interval.Seconds()), Missing: s.Missing, Anomalies: []Anomaly{}, Events: notes.events}
+	if !set.Enabled || s.Version.End == 0 {
+		return r
+	}
+	r.AsOf = time.Unix(s.Version.End, 0).UTC()
+	for _, w := range s.Watched {
+		if r.Series += len(metrics); w.Learned < warmUp {
+			r.Learning += len(metrics)
+		}
+	}
+	for _, inc := range slices.Backward(s.Incidents) {
+		a := inc.Anomaly
+		a.Status, a.Summary, a.Findings = Open, a.Describe(now), a.shown()
+		switch event := slices.IndexFunc(notes.events, func(p Event) bool { return p.explains(inc, s.Interval) }); {
+		case slices.ContainsFunc(notes.marks, func(m mark) bool { return m.ID == a.ID && m.covers(&a.Findings[0]) }):
+			a.Status = Wrong
+		case event >= 0:
+			a.Status, a.Event = Planned, notes.events[event].Name
+		case !a.Ended.IsZero():
+			a.Status = Ended
+		}
+		r.Anomalies = append(r.Anomalies, a)
+	}
+	return r
+}
+
+// Current returns the anomalies that go on and are neither planned nor marked wrong. Only their ID and Began never change.
+func (e *Engine) Current() []Anomaly {
+	return slices.DeleteFunc(e.Report().Anomalies, func(a Anomaly) bool { return a.Status != Open })
+}
+
+// Routes returns the sorted names of the watched routes.
+func (e *Engine) Routes() (names []string) {
+	e.mu.RLock()
+	defer e.mu.RUnlock()
+	for subject := range e.state.Watched {
+		if subject.Kind == route {
+			names = append(names, subject.Name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// Forecaster returns a copy of the forecaster of a route's admitted and refused requests. Its hours count from the Unix epoch.
+func (e *Engine) Forecaster(name string) (forecast.Forecaster, bool) {
+	e.mu.RLock()
+	defer e.mu.RUnlock()
+	if w := e.state.Watched[Subject{route, name}]; w != nil && w.Demand != nil {
+		return w.Demand.Forecaster, true
+	}
+	return forecast.Forecaster{}, false
+}

@@ -2,8 +2,6 @@ package accesslog
 
 import (
 	"bytes"
-	"encoding/binary"
-	"math/bits"
 	"regexp"
 	"strings"
 )
@@ -120,11 +118,9 @@ func (s *step) end(b []byte) int {
 		at = timeLength(b)
 	}
 	for ; ; at++ {
-		i := nearby(b[at:], first)
-		if i == 8 {
-			if i = bytes.IndexByte(b[at:], first); i < 0 {
-				return -1
-			}
+		i := bytes.IndexByte(b[at:], first)
+		if i < 0 {
+			return -1
 		}
 		at += i
 		switch {
@@ -138,17 +134,6 @@ func (s *step) end(b []byte) int {
 			return at
 		}
 	}
-}
-
-// nearby returns the index of c in the first 8 bytes of b, or 8 if it is not there or b is shorter. Most values are short, and
-// this saves them a call.
-func nearby(b []byte, c byte) int {
-	const ones = 0x0101010101010101
-	if len(b) < 8 {
-		return 8
-	}
-	x := binary.LittleEndian.Uint64(b) ^ ones*uint64(c)
-	return bits.TrailingZeros64((x-ones)&^x&(ones<<7)) >> 3
 }
 
 // hasPrefix is faster than bytes.HasPrefix for the few bytes of a literal.

@@ -2,6 +2,7 @@ package books_test
 
 import (
 	"errors"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -60,6 +61,19 @@ func conform(t *testing.T, empty func(*testing.T) opener) {
 		t.Run(zone, func(t *testing.T) { lifetime(newModel(t, zone, date), empty(t)) })
 	}
 	t.Run("changed zone", func(t *testing.T) { changedZone(newModel(t, "UTC", "2026-12-01"), empty(t)) })
+	t.Run("huge costs", func(t *testing.T) { hugeCosts(newModel(t, "UTC", "2026-12-01"), empty(t)(books.Options{})) })
+}
+
+func hugeCosts(m *model, b usage.Books) {
+	for _, r := range m.next("a", 6) {
+		for i, row := range r.Rows {
+			r.Rows[i] = usage.Row{Key: usage.Key{Route: row.Route}, Counts: usage.Counts{Requests: 1, Units: math.MaxInt64}}
+		}
+		must(m, b.Take(m.Context(), []usage.Record{r}))
+	}
+	if sums, err := b.Query(m.Context(), m.days(0, 5)); len(sums) != 1 || sums[0].Requests != 12 || sums[0].Units != math.MaxInt64 {
+		m.Fatal(sums, err)
+	}
 }
 
 func (m *model) refused(b usage.Books, q usage.Query, reason string) {

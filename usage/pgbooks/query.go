@@ -20,8 +20,8 @@ const (
 		FROM weir_usage_periods WHERE day_ends > to_timestamp($1::bigint) AND day_starts < to_timestamp($2::bigint)
 		UNION ALL SELECT 0, 0, date_part('epoch', max(day_ends))::bigint, 0, 0, 0 FROM weir_usage_deleted`
 	// Summing before the join makes the join small. The summed time stops at the longest time.Duration.
-	readSums = `SELECT period_id, (%s)::text COLLATE "C", route, policy, sum(requests)::bigint, sum(refused)::bigint, sum(errors)::bigint, sum(units)::bigint,
-			sum(bytes_in)::bigint, sum(bytes_out)::bigint, least(sum(seconds) * 1e9, 9223372036854775807)::bigint
+	readSums = `SELECT period_id, (%s)::text COLLATE "C", route, policy, sum(requests)::bigint, sum(refused)::bigint, sum(errors)::bigint,
+			least(sum(units), ` + maxBigint + `)::bigint, sum(bytes_in)::bigint, sum(bytes_out)::bigint, least(sum(seconds) * 1e9, ` + maxBigint + `)::bigint
 		FROM (
 			SELECT %s, sum(requests), sum(refused), sum(errors), sum(units), sum(bytes_in), sum(bytes_out), sum(seconds)
 			FROM %s WHERE %s GROUP BY 1, 2, 3, 4

@@ -21,13 +21,16 @@ const (
 		ON CONFLICT (journal) DO UPDATE SET taken = excluded.taken, taken_at = now()`
 	notNullViolation = "23502"
 
+	// Units stop here, as in usage.Counts. A client may choose its cost, and an overflow would block all later records.
+	maxBigint = "9223372036854775807"
+
 	// NOT EXISTS keeps the sequence from running out.
 	addPeriod = `INSERT INTO weir_usage_periods (day_starts, day_ends, starts, ends, day) SELECT ` + periodValues + `, $5::text::date
 		WHERE NOT EXISTS (SELECT FROM weir_usage_periods WHERE ` + isPeriod + `) ON CONFLICT DO NOTHING`
 	addPayers = `INSERT INTO weir_usage_payers AS stored SELECT key::uuid, value::jsonb, $2::text::date FROM json_each($1::json)
 		ON CONFLICT (payer_id) DO UPDATE SET last_day = excluded.last_day WHERE stored.last_day < excluded.last_day`
 	addCounts = `DO UPDATE SET requests = s.requests + excluded.requests, refused = s.refused + excluded.refused, errors = s.errors + excluded.errors,
-		units = s.units + excluded.units, bytes_in = s.bytes_in + excluded.bytes_in, bytes_out = s.bytes_out + excluded.bytes_out,
+		units = least(s.units::numeric + excluded.units, ` + maxBigint + `), bytes_in = s.bytes_in + excluded.bytes_in, bytes_out = s.bytes_out + excluded.bytes_out,
 		seconds = s.seconds + excluded.seconds`
 	addSums = `WITH added AS (
 			SELECT (SELECT period_id FROM weir_usage_periods WHERE ` + isPeriod + `) AS period_id,
@@ -38,7 +41,7 @@ const (
 		), sums AS (
 			INSERT INTO weir_usage_sums AS s TABLE added ON CONFLICT (period_id, payer_id, route, policy) ` + addCounts + `
 		) INSERT INTO weir_usage_totals AS s
-		SELECT period_id, "Payer", sum("Requests"), sum("Refused"), sum("Errors"), sum("Units"), sum("BytesIn"), sum("BytesOut"), sum(seconds)
+		SELECT period_id, "Payer", sum("Requests"), sum("Refused"), sum("Errors"), least(sum("Units"), ` + maxBigint + `), sum("BytesIn"), sum("BytesOut"), sum(seconds)
 		FROM added WHERE "Policy" = '' GROUP BY 1, 2 ON CONFLICT (period_id, payer_id) ` + addCounts
 )
 

@@ -27,6 +27,7 @@ const (
 	maxRetryAfter = time.Hour
 
 	// An event that gets 500 is dropped after maxStrikes more of them while other events succeed, or else after maxFailing.
+	// Usage is never dropped for a 500, because the receiver may bill by it.
 	maxStrikes = 4
 	maxFailing = time.Hour
 )
@@ -98,7 +99,7 @@ func (s *Sink) sendLane(ctx context.Context, queue []event.Event, drop func(even
 		case err == nil:
 			p.done = true
 		case status == http.StatusBadRequest, status == http.StatusRequestEntityTooLarge, status == http.StatusUnprocessableEntity,
-			status == http.StatusInternalServerError && s.strike(p):
+			status == http.StatusInternalServerError && e.Type != event.UsageMinute && s.strike(p):
 			p.done = true
 			drop(e, err)
 		case status == http.StatusInternalServerError:

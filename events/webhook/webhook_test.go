@@ -4,6 +4,7 @@ import (
 	"encoding/base64"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -66,5 +67,16 @@ func TestRetries(t *testing.T) {
 				t.Errorf("%s: posted %s and dropped %q in %v", name, c.asked, dropped, time.Since(start))
 			}
 		})
+	}
+}
+
+func TestUsageOutlastsServerErrors(t *testing.T) {
+	s, receiver := New(Options{URL: "http://127.0.0.1/"}), &script{statuses: append([]int{500, 200}, slices.Repeat([]int{500}, 6)...)}
+	s.client.Transport = receiver
+	for range receiver.statuses {
+		_ = s.Send(t.Context(), []event.Event{{ID: "a", Type: event.UsageMinute}, {ID: "b"}}, func(_ event.Event, err error) { t.Error(err) })
+	}
+	if receiver.asked != "abaaaaaaa" {
+		t.Error(receiver.asked)
 	}
 }

@@ -29,6 +29,7 @@ func (c *Config) Warnings(now time.Time) Faults {
 	}
 	c.warnOfStores(warn)
 	c.warnOfSecrets(warn)
+	c.warnOfBilling(warn)
 	c.warnOfRoutes(warn)
 	_ = w.err() // sorts them
 	for i, f := range w.list {
@@ -70,6 +71,20 @@ func (c *Config) warnOfSecrets(warn func(path, format string, args ...any)) {
 		} else if len(text) < minSecret {
 			warn("jwt.secret", "as text the secret has only %d characters, so its byte order mark, encoding and blanks count as part of it: "+
 				"use at least %d, for example from openssl rand -hex 32", len(text), minSecret)
+		}
+	}
+}
+
+// warnOfBilling finds credentials that the books would keep, and prices that may never apply.
+func (c *Config) warnOfBilling(warn func(path, format string, args ...any)) {
+	for i, name := range c.Usage.By {
+		if c.Usage.Enabled && slices.Contains(c.CredentialDimensions(), name) && !slices.Contains(c.HashedPayers(), name) {
+			warn(fmt.Sprintf("usage.by[%d]", i), "%s looks like a credential, and the books, events and log get it in clear text: add it to usage.hash", name)
+		}
+	}
+	for i, price := range c.Prices { // not a fault: the policy may be in the control store, or only in old books
+		if price.Policy != "" && !slices.ContainsFunc(c.Policies, func(p Policy) bool { return p.Name == price.Policy }) {
+			warn(fmt.Sprintf("prices[%d].policy", i), "the file has no policy %s, so this price may bill nothing: check the name", quote(price.Policy))
 		}
 	}
 }

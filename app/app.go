@@ -233,7 +233,7 @@ func (a *app) apply(base *config.Config) (err error) {
 func accessOptions(conf *config.Config, log *slog.Logger) telemetry.AccessLogOptions {
 	o := telemetry.AccessLogOptions{Output: conf.Telemetry.AccessLog.Output, Sample: float64(conf.Telemetry.AccessLog.Sample), Log: log}
 	for _, d := range conf.Dimensions {
-		if name, ok := strings.CutPrefix(d.From, "query:"); ok && d.Secret {
+		if name, ok := strings.CutPrefix(d.From, "query:"); ok && (d.Secret || slices.Contains(conf.Usage.Hash, d.Name)) {
 			o.SecretQuery = append(o.SecretQuery, name)
 		}
 	}

@@ -277,3 +277,11 @@ func TestReloadKeepsAndLogsOverrides(t *testing.T) {
 		t.Errorf("zone %q, log:\n%s", zone, &log)
 	}
 }
+
+func TestHashedParametersAreRedacted(t *testing.T) {
+	conf := &config.Config{Usage: config.Usage{Hash: []string{"mail"}},
+		Dimensions: []config.Dimension{{Name: "mail", From: "query:m"}, {Name: "page", From: "query:p"}}}
+	if got := accessOptions(conf, nil).SecretQuery; len(got) != 1 || got[0] != "m" {
+		t.Error(got)
+	}
+}

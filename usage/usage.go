@@ -26,12 +26,10 @@ func (c *Counts) Add(o Counts) {
 	c.Requests += o.Requests
 	c.Refused += o.Refused
 	c.Errors += o.Errors
-	if c.Units += o.Units; c.Units < 0 && o.Units > 0 { // a cost may come from a client, and must not wrap around
-		c.Units = math.MaxInt64
-	}
+	c.Units += min(o.Units, math.MaxInt64-c.Units) // a cost may come from a client, and must not wrap around
 	c.BytesIn += o.BytesIn
 	c.BytesOut += o.BytesOut
-	c.Time += o.Time
+	c.Time += min(o.Time, math.MaxInt64-c.Time) // 3,600 open connections reach that in a month
 }
 
 // Key says whose counts a row holds. A request counts once under the empty Policy, which has the totals,

@@ -67,11 +67,11 @@ func conform(t *testing.T, empty func(*testing.T) opener) {
 func hugeCosts(m *model, b usage.Books) {
 	for _, r := range m.next("a", 6) {
 		for i, row := range r.Rows {
-			r.Rows[i] = usage.Row{Key: usage.Key{Route: row.Route}, Counts: usage.Counts{Requests: 1, Units: math.MaxInt64}}
+			r.Rows[i] = usage.Row{Key: usage.Key{Route: row.Route}, Counts: usage.Counts{Requests: 1, Units: math.MaxInt64, Time: 1 << 62}}
 		}
 		must(m, b.Take(m.Context(), []usage.Record{r}))
 	}
-	if sums, err := b.Query(m.Context(), m.days(0, 5)); len(sums) != 1 || sums[0].Requests != 12 || sums[0].Units != math.MaxInt64 {
+	if sums, err := b.Query(m.Context(), m.days(0, 5)); len(sums) != 1 || sums[0].Counts != (usage.Counts{Requests: 12, Units: math.MaxInt64, Time: math.MaxInt64}) {
 		m.Fatal(sums, err)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"math"
 	"math/big"
 	"net/url"
 	"slices"
@@ -160,7 +161,7 @@ func (c *calculation) lines(p *config.Price, entries []entry) (lines []*Line) {
 	used, routes, last := int64(0), map[string]bool{}, new(Line)
 	for _, e := range entries {
 		routes[e.Route] = true
-		end := used + quantity(e.Counts, p.Measure)
+		end := used + min(quantity(e.Counts, p.Measure), math.MaxInt64-used)
 		for i, tier := range c.tiers(p, c.periods[e.period]) {
 			n := min(end, tier.UpTo) - used
 			if n <= 0 {

@@ -3,6 +3,7 @@ package invoice
 import (
 	"context"
 	"fmt"
+	"math"
 	"net/url"
 	"slices"
 	"strconv"
@@ -200,5 +201,14 @@ func TestMeasuresAndPoliciesAddUp(t *testing.T) {
 	}
 	if u := s.Unpriced; len(u) != 2 || !strings.Contains(u[0].Reason, "no payer") || !strings.Contains(u[1].Reason, "fails") {
 		t.Error(u)
+	}
+}
+
+func TestHugeQuantityDoesNotVanish(t *testing.T) {
+	at := time.Date(2026, 12, 3, 0, 0, 0, 0, time.UTC)
+	l := ledger{request("a", "x", at, 1), request("a", "x", at.Add(time.Hour), math.MaxInt64)}
+	s := l.invoice(t, []config.Price{{Measure: "units", Currency: "JPY", Price: "1", Per: 1}}, time.UTC, "2026-12", "hour")
+	if digits(s.Totals["JPY"]) != math.MaxInt64 {
+		t.Error(s.Totals)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"weir/config"
 	"weir/usage"
 	"weir/usage/books"
+	"weir/usage/filebooks"
 	"weir/usage/invoice"
 	"weir/usage/report"
 )
@@ -40,6 +41,8 @@ func (a *app) openBilling(conf *config.Config) {
 			}
 			return kept.(books.Importer).ID(ctx)
 		}
+	} else if local.Dir != "" {
+		local.HasFile = func() bool { return filebooks.Exist(local.Dir) }
 	}
 	reader := report.NewReader(local, a.fleet)
 	a.billing = billing{reader, report.NewCallers(reader), conf.Usage.Location()}

@@ -2,7 +2,6 @@ package app
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"sync"
 	"time"
@@ -29,14 +28,14 @@ func (a *app) openUsage(conf *config.Config) {
 	kept := books.Options{Zone: u.Location(), KeepHours: u.Keep.Hours, KeepDays: u.Keep.Days, OnGap: func(gap books.Gap) {
 		a.log.Error("the books lack records; sending those that the journal still has", "gap", gap.String())
 		a.usage.Replay()
+		if !a.usage.CanReplay(gap.Journal, gap.First) && a.usage.BooksStats().Dropped == 0 { // reports know of dropped records already
+			a.billing.NoteLoss(journal.Began(gap.Journal))
+		}
 	}}
 	if dir != "" {
 		o.Journal.Dir = filepath.Join(dir, "usage-journal")
 		o.OpenBooks = func() (usage.Books, error) { return filebooks.Open(dir, kept) }
-		o.HasBooks = func() bool {
-			_, err := os.Stat(filepath.Join(dir, "usage.db"))
-			return err == nil
-		}
+		o.HasBooks = func() bool { return filebooks.Exist(dir) }
 	}
 	if u.Postgres != "" {
 		o.Journal.Retain, o.HasBooks = replayWindow, func() bool { return true }

@@ -62,6 +62,9 @@ func Open(dir string, options books.Options) (*Books, error) {
 	return &Books{file: file, options: options}, nil
 }
 
+// Exist reports whether dir may have books. It is false only if they are certainly missing.
+func Exist(dir string) bool { return exists(filepath.Join(dir, fileName)) }
+
 func openFile(path string) (*store.Tables, error) { return store.OpenTables(path, "usage books", lost) }
 
 // Close closes the file.

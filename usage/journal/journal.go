@@ -14,6 +14,7 @@ import (
 	"log/slog"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 )
@@ -21,6 +22,8 @@ import (
 const (
 	maxSegment = 1 << 20  // bytes at which a file takes no more entries
 	maxMemory  = 32 << 20 // bytes of the files that are not completely written
+
+	seriesTime = "20060102T150405" // begins the name of a series
 )
 
 // Options configures a Journal.
@@ -80,7 +83,7 @@ type segment struct {
 
 // New returns a journal, which does not touch the disk before Start.
 func New(o Options) *Journal {
-	own := &series{name: time.Now().UTC().Format("20060102T150405") + "-" + rand.Text()[:16], cursors: map[string]uint64{}}
+	own := &series{name: time.Now().UTC().Format(seriesTime) + "-" + rand.Text()[:16], cursors: map[string]uint64{}}
 	return &Journal{options: o, own: own, all: []*series{own},
 		wake: make(chan struct{}, 1), loaded: make(chan struct{}), stop: make(chan struct{}), stopped: make(chan struct{})}
 }
@@ -100,6 +103,20 @@ func (j *Journal) Loaded() <-chan struct{} { return j.loaded }
 
 // Series returns the name of the series that Append adds to.
 func (j *Journal) Series() string { return j.own.name }
+
+// Began returns when a series began.
+func Began(series string) time.Time {
+	text, _, _ := strings.Cut(series, "-")
+	t, _ := time.Parse(seriesTime, text)
+	return t
+}
+
+// Has reports whether an entry is still kept.
+func (j *Journal) Has(series string, number uint64) bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return slices.ContainsFunc(j.segments, func(s *segment) bool { return s.series.name == series && s.first <= number && number <= s.last })
+}
 
 // Append copies data into a new entry and returns its number. The entry is written and synced at once, in the background.
 func (j *Journal) Append(now time.Time, data []byte) uint64 {

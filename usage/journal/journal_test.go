@@ -141,6 +141,9 @@ func TestRewind(t *testing.T) {
 		defer j.Close(t.Context())
 		b.Remove()
 		for _, want := range []string{"one", "one", ""} {
+			if j.Has(j.Series(), 1) != (want != "") || Began(j.Series()).Year() != 2000 {
+				t.Errorf("Has or Began is wrong for %s while it holds %q", j.Series(), want)
+			}
 			a.Rewind()
 			if expect(t, a, want); j.Stats().Full > 0 {
 				t.Error("acknowledged entries count toward a full journal")

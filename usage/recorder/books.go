@@ -84,6 +84,9 @@ func (r *Recorder) Sync(ctx context.Context) error {
 // Replay hands the books every record that the journal still has, after their current or next batch.
 func (r *Recorder) Replay() { r.replay.Store(true) }
 
+// CanReplay reports whether the journal still has a record.
+func (r *Recorder) CanReplay(series string, number uint64) bool { return r.journal.Has(series, number) }
+
 // BooksStats returns the state of the delivery to the books.
 func (r *Recorder) BooksStats() telemetry.SinkStats {
 	if r.books == nil {

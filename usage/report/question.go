@@ -32,6 +32,15 @@ type Schema struct {
 	Off    bool                                 // the gateway does not count
 }
 
+// probe returns a payer that is equal for schemas that store payers alike.
+func (s Schema) probe() usage.Payer {
+	values := map[string]string{}
+	for _, name := range s.By {
+		values[name] = s.Stored(name, "probe")
+	}
+	return usage.NewPayer(values)
+}
+
 // parameters are the names in a question that are not filters.
 var parameters = []string{"month", "from", "to", "by"}
 

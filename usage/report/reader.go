@@ -46,6 +46,7 @@ type Local struct {
 	Stats  func() telemetry.SinkStats  // of the delivery to the books
 	// SharedID identifies the database that holds the books. It is nil if they are the gateway's own.
 	SharedID func(context.Context) (string, error)
+	HasFile  func() bool // reports whether the gateway's own books exist; nil if they are shared
 }
 
 // Reader reads the books of a fleet, and answers the Readers of the other gateways. It is safe for concurrent use.
@@ -55,16 +56,18 @@ type Reader struct {
 	damage error         // of the roster's file, which is then left alone
 	seats  chan struct{} // for queries of the local books
 
-	mu      sync.Mutex
-	roster  roster
-	dropped uint64    // records that the roster accounts for
-	oldest  time.Time // of the records that waited at the last look
+	mu       sync.Mutex
+	roster   roster
+	retiring bool
+	dropped  uint64    // records that the roster accounts for
+	oldest   time.Time // of the records that waited at the last look
 }
 
 // NewReader returns a gateway's reader.
 func NewReader(local Local, peers Peers) *Reader {
 	r := &Reader{peers: peers, local: local, seats: make(chan struct{}, 2)}
 	r.roster, r.damage = loadRoster(local.Dir, local.Name, local.SharedID != nil, time.Now().UTC())
+	r.noteFile()
 	self := r.roster.Gateways[local.Name]
 	r.oldest = earlier(self.Delivered, self.Last)
 	handle(peers, topicRoster, func(_ context.Context, theirs map[string]service) (any, error) { return r.merge(theirs).Gateways, nil })
@@ -124,13 +127,10 @@ type status struct {
 }
 
 func (r *Reader) status(ctx context.Context) status {
-	l, now, probe := r.local.Schema(), time.Now().UTC(), map[string]string{}
-	for _, name := range l.By {
-		probe[name] = l.Stored(name, "probe")
-	}
+	l, now := r.local.Schema(), time.Now().UTC()
 	flushing, cancel := context.WithTimeout(ctx, flushTimeout)
 	defer cancel()
-	s := status{Books: "own " + r.local.Name, Zone: l.Zone.String(), Off: l.Off, Probe: usage.NewPayer(probe)}
+	s := status{Books: "own " + r.local.Name, Zone: l.Zone.String(), Off: l.Off, Probe: l.probe()}
 	if err := r.local.Sync(flushing); err != nil {
 		st := r.local.Stats()
 		s.Gaps = []Gap{{Kind: "undelivered", From: now.Add(-st.Lag - time.Minute),
@@ -147,11 +147,18 @@ func (r *Reader) status(ctx context.Context) status {
 		var err error
 		if s.Books, err = r.local.SharedID(ctx); err != nil {
 			s.Books, s.Gaps = "", append(s.Gaps, Gap{Kind: unreached, Detail: "its database does not answer: " + err.Error()})
+		} else {
+			r.noteBooks(s.Books)
 		}
 	}
+	r.notePayers()
 	if s.Roster = r.merge(map[string]service{r.local.Name: self}); !s.Roster.Moved.IsZero() {
 		s.Gaps = append(s.Gaps, Gap{Kind: "lost", From: s.Roster.Created, To: s.Roster.Moved,
-			Detail: "usage.postgres was removed at " + s.Roster.Moved.Format(time.RFC3339) + ", and earlier usage is in that database"})
+			Detail: "its usage before " + s.Roster.Moved.Format(time.RFC3339) + " is in another database or usage.db"})
+	}
+	if at := s.Roster.Renamed; !at.IsZero() {
+		s.Gaps = append(s.Gaps, Gap{Kind: renamed, From: s.Roster.Created, To: at,
+			Detail: "usage.by, hash or hash_key changed at " + at.Format(time.RFC3339) + ", so a payer may get two invoices or miss its own prices"})
 	}
 	if r.damage != nil {
 		s.Gaps = append(s.Gaps, Gap{Kind: "lost", Detail: r.damage.Error()})

@@ -15,6 +15,9 @@ func (r *Reader) merge(notes map[string]service) roster {
 	for name, s := range notes {
 		r.roster.note(name, s)
 	}
+	if self := r.roster.Gateways[r.local.Name]; self.retired() && !r.retiring { // a copy of its data_dir claims to replace it
+		r.roster.note(r.local.Name, service{Started: self.Retired})
+	}
 	maps.DeleteFunc(r.roster.Gateways, func(_ string, s service) bool { return time.Since(s.Last) > rosterKeep })
 	copied := r.roster
 	copied.Gateways = maps.Clone(copied.Gateways)
@@ -51,6 +54,33 @@ func (r *Reader) noteDrops() uint64 {
 	return r.dropped
 }
 
+// NoteLoss records that the books lack some of this gateway's usage since from.
+func (r *Reader) NoteLoss(from time.Time) {
+	r.merge(map[string]service{r.local.Name: {Dropped: map[int64]time.Time{from.Unix(): time.Now().UTC()}}})
+}
+
+func (r *Reader) noteBooks(id string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.roster.noteBooks(id, time.Now().UTC())
+}
+
+func (r *Reader) noteFile() {
+	switch {
+	case r.local.HasFile == nil:
+	case r.local.HasFile():
+		r.noteBooks(ownBooks)
+	default:
+		r.noteBooks("")
+	}
+}
+
+func (r *Reader) notePayers() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.roster.notePayers(r.local.Schema().probe(), time.Now().UTC())
+}
+
 // Run keeps the roster up to date until ctx ends.
 func (r *Reader) Run(ctx context.Context, log *slog.Logger) {
 	defer r.save(log)
@@ -75,6 +105,8 @@ func (r *Reader) Run(ctx context.Context, log *slog.Logger) {
 
 func (r *Reader) save(log *slog.Logger) {
 	r.noteDrops()
+	r.noteFile()
+	r.notePayers()
 	if current := r.merge(nil); r.local.Dir != "" && r.damage == nil {
 		if err := current.save(r.local.Dir); err != nil {
 			log.Warn("the list of gateways for usage reports was not saved", "error", err)
@@ -86,6 +118,9 @@ func (r *Reader) save(log *slog.Logger) {
 func (r *Reader) Retire(ctx context.Context) {
 	if r.local.SharedID != nil && len(r.others()) > 0 && r.local.Stats().Pending == 0 {
 		r.noteDrops()
+		r.mu.Lock()
+		r.retiring = true
+		r.mu.Unlock()
 		r.merge(map[string]service{r.local.Name: {Retired: time.Now().UTC()}})
 		r.exchange(ctx, r.others())
 	}

@@ -35,7 +35,7 @@ func (c Coverage) Covered() Coverage { return c }
 // Gap says why some of a gateway's usage may be missing.
 type Gap struct {
 	Gateway string    `json:"gateway"`
-	Kind    string    `json:"kind"` // unreached, undelivered, dropped, lost or settings
+	Kind    string    `json:"kind"` // unreached, undelivered, dropped, lost, copied, settings or payers
 	Detail  string    `json:"detail"`
 	From    time.Time `json:"from,omitzero"` // zero: unbounded
 	To      time.Time `json:"to,omitzero"`
@@ -104,7 +104,7 @@ func (v *View) Report(ctx context.Context, q usage.Query) (*Report, error) {
 		}
 		return order
 	})
-	r := &Report{From: q.From, To: q.To, By: append([]string{}, q.By...), Rows: []Row{}, Coverage: v.Coverage(q.From, q.To)}
+	r := &Report{From: q.From, To: q.To, By: append([]string{}, q.By...), Rows: []Row{}, Coverage: v.coverage(q.From, q.To, renamed)}
 	columns := r.columns()
 	for _, s := range sums {
 		var cells []string

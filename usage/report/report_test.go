@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"maps"
 	"net/url"
+	"os"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -115,6 +116,52 @@ func TestGoneGatewaysAreRemembered(t *testing.T) {
 		c.expect(t, "", "2")
 		all.start("a", "", "")
 		c.expect(t, "last", "3 a:lost")
+	})
+}
+
+func TestCopiedDirectory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		all, dir, clone := cluster{}, t.TempDir(), t.TempDir()
+		a := all.start("a", dir, "")
+		if err := os.CopyFS(clone, os.DirFS(dir)); err != nil {
+			t.Fatal(err)
+		}
+		b := all.start("b", clone, "")
+		a.expect(t, "", "2 b:copied")
+		time.Sleep(40 * 24 * time.Hour)
+		b.expect(t, "", "2")
+		delete(all, "a")
+		b.expect(t, "", "1 a:unreached")
+	})
+}
+
+func TestReplacedBooks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		cluster{}.start("a", dir, "one")
+		a := cluster{}.start("a", dir, "one")
+		a.expect(t, "", "1")
+		a.NoteLoss(time.Now().Add(-time.Second))
+		a.expect(t, "", "1 a:dropped")
+		cluster{}.start("a", dir, "two").expect(t, "", "1 a:lost")
+	})
+	for change, lost := range map[[2]string]bool{{"", ownBooks}: false, {ownBooks, "database"}: false, {ownBooks, ""}: true} {
+		r := roster{Books: change[0]}
+		if r.noteBooks(change[1], time.Unix(1, 0)); r.Moved.IsZero() == lost {
+			t.Errorf("%q: moved at %v", change, r.Moved)
+		}
+	}
+}
+
+func TestRenamedPayersConcernOnlyInvoices(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		start, a := time.Now(), cluster{}.start("a", "", "")
+		a.schema.By = []string{"tenant", "plan"}
+		a.expect(t, "", "1")
+		v, err := a.Survey(t.Context())
+		if end := start.Add(time.Hour); err != nil || v.Coverage(start, end).Complete || !v.Coverage(time.Now(), end).Complete {
+			t.Error(v, err)
+		}
 	})
 }
 

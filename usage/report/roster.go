@@ -10,9 +10,12 @@ import (
 	"os"
 	"path/filepath"
 	"time"
+
+	"weir/usage"
 )
 
 const (
+	ownBooks    = "own"
 	rosterFile  = "usage-gateways.json"
 	rosterEvery = 5 * time.Minute          // how often gateways compare and save their rosters
 	rosterKeep  = 2 * 366 * 24 * time.Hour // after a gateway was last seen
@@ -21,10 +24,13 @@ const (
 // roster remembers the gateways that have served, long after the cluster forgets them.
 type roster struct {
 	Version  int                `json:"version"`
-	Name     string             `json:"name"`           // of the gateway that wrote it
-	Created  time.Time          `json:"created"`        // the gateway's own books have nothing older
-	Shared   bool               `json:"shared"`         // its books are in a database
-	Moved    time.Time          `json:"moved,omitzero"` // when it last left a database
+	Name     string             `json:"name"`             // of the gateway that wrote it
+	Created  time.Time          `json:"created"`          // the gateway's own books have nothing older
+	Shared   bool               `json:"shared"`           // its books are in a database
+	Moved    time.Time          `json:"moved,omitzero"`   // when it last went on without its earlier books
+	Books    string             `json:"books,omitempty"`  // the database's ID, or ownBooks
+	Probe    usage.Payer        `json:"probe,omitempty"`  // see Schema.probe
+	Renamed  time.Time          `json:"renamed,omitzero"` // when its payers last got other names
 	Gateways map[string]service `json:"gateways"`
 }
 
@@ -65,6 +71,22 @@ func (r *roster) note(name string, n service) {
 	}
 	r.Gateways[name] = service{earlier(s.First, n.First), later(s.Last, n.Last), earlier(s.Created, n.Created),
 		later(s.Started, n.Started), later(s.Delivered, n.Delivered), later(s.Retired, n.Retired), dropped}
+}
+
+// noteBooks records which books the gateway uses, or that it has none. Only its own books move along to a database.
+func (r *roster) noteBooks(id string, now time.Time) {
+	if r.Books != "" && r.Books != id && (r.Books != ownBooks || id == "") {
+		r.Moved = now
+	}
+	r.Books = id
+}
+
+// notePayers records how the gateway names payers.
+func (r *roster) notePayers(probe usage.Payer, now time.Time) {
+	if r.Probe != "" && r.Probe != probe {
+		r.Renamed = now
+	}
+	r.Probe = probe
 }
 
 // loadRoster reads the roster in dir, and notes that the gateway starts. After an error it returns a new one.

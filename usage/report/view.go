@@ -16,7 +16,10 @@ const MaxRows = 200_000
 
 var errTooMany = Invalid(fmt.Sprintf("the answer has more than %d rows: ask for a shorter time, group by less, or filter", MaxRows))
 
-const unreached = "unreached"
+const (
+	unreached = "unreached"
+	renamed   = "payers" // the sums are right, so only invoices have this gap
+)
 
 // View is the fleet's books as one survey found them. It is safe for concurrent use.
 type View struct {
@@ -44,9 +47,10 @@ func (r *Reader) Survey(ctx context.Context) (*View, error) {
 	known, found := r.merge(nil).Gateways, map[string]bool{"": true}
 	for name, served := range known {
 		for from, to := range served.Dropped {
-			v.gaps = append(v.gaps, Gap{name, "dropped", "its journal lost records until " + to.Format(time.RFC3339), time.Unix(from, 0).UTC(), to})
+			v.gaps = append(v.gaps, Gap{name, "dropped", "records were lost until " + to.Format(time.RFC3339), time.Unix(from, 0).UTC(), to})
 		}
 	}
+	v.gaps = append(v.gaps, copies(all, known)...)
 	for i, s := range all {
 		served := known[names[i]]
 		delete(known, names[i])
@@ -79,6 +83,23 @@ func (r *Reader) Survey(ctx context.Context) (*View, error) {
 		return nil, fmt.Errorf("read the books of %s: %s", g.Gateway, g.Detail)
 	}
 	return v, nil
+}
+
+// copies finds the gateways whose own books began in the same data_dir. The copy retired the original's name when it started.
+func copies(all []status, known map[string]service) (gaps []Gap) {
+	first := map[int64]string{}
+	for _, s := range all {
+		r := s.Roster
+		if r.Shared || r.Created.IsZero() {
+			continue
+		}
+		if other, seen := first[r.Created.UnixNano()]; seen {
+			gaps = append(gaps, Gap{r.Name, "copied", "it and " + other + " have copies of one data_dir, so usage from before the copy counts twice",
+				r.Created, later(known[other].Retired, known[r.Name].Retired)})
+		}
+		first[r.Created.UnixNano()] = r.Name
+	}
+	return gaps
 }
 
 // Query sums all books, in no particular order. Books that fail become a gap, unless all do.
@@ -123,13 +144,15 @@ func (v *View) Query(ctx context.Context, q usage.Query) (sums []usage.Sum, err 
 }
 
 // Coverage returns what the queries so far may lack of a period.
-func (v *View) Coverage(from, to time.Time) Coverage {
+func (v *View) Coverage(from, to time.Time) Coverage { return v.coverage(from, to, "") }
+
+func (v *View) coverage(from, to time.Time, exceptKind string) Coverage {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	c := Coverage{Unreached: []string{}, Gaps: []Gap{}}
 	slices.SortStableFunc(v.gaps, func(a, b Gap) int { return strings.Compare(a.Gateway, b.Gateway) })
 	for _, g := range v.gaps {
-		if g.From.Before(to) && (g.To.IsZero() || g.To.After(from)) {
+		if g.Kind != exceptKind && g.From.Before(to) && (g.To.IsZero() || g.To.After(from)) {
 			if c.Gaps = append(c.Gaps, g); g.Kind == unreached {
 				c.Unreached = append(c.Unreached, g.Gateway)
 			}

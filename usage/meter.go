@@ -1,6 +1,7 @@
 package usage
 
 import (
+	"bytes"
 	"hash/maphash"
 	"maps"
 	"sync"
@@ -10,7 +11,8 @@ import (
 
 const (
 	shards        = 64
-	cellsPerShard = 1024 // kept between flushes; a dropped cell only costs its next request an allocation
+	cellsPerShard = 1024         // kept between flushes; a dropped cell only costs its next request an allocation
+	shortcuts     = 256 * shards // a multiple, so that each belongs to one shard
 
 	// Minutes without a request after which a payer gives up its place.
 	forgetVisitor = 5 // it was seen in one minute only, like the payers of a flood
@@ -30,6 +32,7 @@ type Charge struct {
 type Meter struct {
 	seed     maphash.Seed
 	shards   [shards]shard
+	shortcut [shortcuts]*cell // by hash, under the shard's lock; it saves the cache misses of a map lookup
 	overflow atomic.Uint64
 	minute   atomic.Int64 // counts the minutes in which Flush ran
 	sweptAt  time.Time
@@ -56,11 +59,14 @@ type account struct {
 
 // cell is what a payer has used of a route since the last flush.
 type cell struct {
-	total    Counts
-	dirty    bool
-	policies []policyCounts
-	account  *account
-	route    string
+	key        []byte
+	keyRoom    [48]byte // the rooms keep a usual cell in one piece of memory
+	total      Counts
+	dirty      bool
+	policies   []policyCounts
+	policyRoom [3]policyCounts
+	account    *account
+	route      string
 }
 
 type policyCounts struct {
@@ -94,9 +100,14 @@ func (m *Meter) Stats() (payers int, overflow uint64) {
 // Count adds used to the tab's totals, and to each charge's policy with the units of that charge.
 // It allocates only for a payer, route or policy that it has not seen lately.
 func (m *Meter) Count(t *Tab, used Counts, charges []Charge) {
-	s := &m.shards[maphash.Bytes(m.seed, t.key)%shards]
+	hash := maphash.Bytes(m.seed, t.key)
+	s, shortcut := &m.shards[hash%shards], &m.shortcut[hash%shortcuts]
 	s.mu.Lock()
-	c := s.cells[string(t.key)]
+	c := *shortcut
+	if c == nil || !bytes.Equal(c.key, t.key) {
+		c = s.cells[string(t.key)]
+		*shortcut = c
+	}
 	if c == nil {
 		a := m.admit(t, used.Refused > 0)
 		if a == nil {
@@ -106,6 +117,7 @@ func (m *Meter) Count(t *Tab, used Counts, charges []Charge) {
 			return
 		}
 		c = &cell{account: a, route: t.route}
+		c.key, c.policies = append(c.keyRoom[:0], t.key...), c.policyRoom[:0]
 		s.cells[string(t.key)] = c
 	}
 	if !c.dirty {
@@ -170,6 +182,9 @@ func (m *Meter) Flush(rows []Row, now time.Time) []Row {
 		clear(s.dirty)
 		if s.dirty = s.dirty[:0]; sweep || len(s.cells) > cellsPerShard {
 			maps.DeleteFunc(s.cells, func(_ string, c *cell) bool { return len(s.cells) > cellsPerShard || minute-c.account.last.Load() > 2 })
+			for at := i; at < shortcuts; at += shards {
+				m.shortcut[at] = nil
+			}
 		}
 		s.mu.Unlock()
 	}

@@ -2,6 +2,7 @@ package usage
 
 import (
 	"math"
+	"math/rand/v2"
 	"slices"
 	"strconv"
 	"strings"
@@ -89,6 +90,20 @@ func TestFloodOfPayers(t *testing.T) {
 		if payers, _ := m.Stats(); minute == 7 && payers != 1 || minute == 62 && payers != 0 {
 			t.Errorf("%d payers in minute %d", payers, minute)
 		}
+	}
+}
+
+func TestMorePayersThanShortcuts(t *testing.T) {
+	const payers = shortcuts + 1
+	m, sums := meterFor(payers), Adder{}
+	for range 2 {
+		for _, i := range rand.Perm(3 * payers) {
+			m.Count(tab(byTenant, "api", strconv.Itoa(i%payers)), admitted, []Charge{{"p", 1}})
+		}
+		sums.Add(m.Flush(nil, noon))
+	}
+	if wrong := slices.IndexFunc(sums.Rows, func(r Row) bool { return r.Requests != 6 }); wrong >= 0 || len(sums.Rows) != 2*payers {
+		t.Errorf("%d rows; row %d is wrong", len(sums.Rows), wrong)
 	}
 }
 

@@ -61,6 +61,7 @@ type Record struct {
 type Sink interface {
 	// Take stores the records durably, or returns an error. They may be of several journals, and are in order within each.
 	// After any doubt they are handed over again, perhaps with others: the sink skips those that it has.
+	// It must not keep their Rows.
 	Take(ctx context.Context, records []Record) error
 }
 

@@ -48,21 +48,17 @@ func JournalsOf(records []usage.Record) Journals {
 }
 
 // Take notes the records as taken, and returns the sums of the new ones by hour.
-func (js Journals) Take(records []usage.Record, zone *time.Location) map[Period]Sums {
-	hours := map[Period]Sums{}
+func (js Journals) Take(records []usage.Record, zone *time.Location) map[Period]*usage.Adder {
+	hours := map[Period]*usage.Adder{}
 	for _, r := range records {
 		if !js[r.Journal].Add(r.Number, r.Number) || len(r.Rows) == 0 {
 			continue
 		}
 		p := Period{DayOf(r.Minute, zone), HourOf(r.Minute, zone)}
-		sums := hours[p]
-		if sums == nil {
-			sums = make(Sums, len(r.Rows))
-			hours[p] = sums
+		if hours[p] == nil {
+			hours[p] = new(usage.Adder)
 		}
-		for _, row := range r.Rows {
-			sums.At(row.Key).Add(row.Counts)
-		}
+		hours[p].Add(r.Rows)
 	}
 	return hours
 }

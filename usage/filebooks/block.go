@@ -17,27 +17,31 @@ import (
 //	label    a field with the route, a field with the policy
 //	row      the label's position, requests, refused, errors, units, bytes in, bytes out, nanoseconds
 
+const usualRow = 20 // bytes
+
 var errDamaged = errors.New(fileName + " has sums with a wrong checksum: restore it from a backup, or move it away; " + lost)
 
-func encode(sums books.Sums) []byte {
-	var labels []byte
+func encode(sums []usage.Row) []byte {
+	var labels, rows []byte
 	positions := map[[2]string]int64{}
 	payers := map[usage.Payer][]byte{}
-	for key, c := range sums {
-		label := [2]string{key.Route, key.Policy}
+	for i := range sums {
+		c := &sums[i]
+		label := [2]string{c.Route, c.Policy}
 		position, known := positions[label]
 		if !known {
 			position = int64(len(positions))
 			positions[label] = position
-			labels = appendField(appendField(labels, key.Route), key.Policy)
+			labels = appendField(appendField(labels, c.Route), c.Policy)
 		}
-		rows := payers[key.Payer]
 		for _, n := range [...]int64{position, c.Requests, c.Refused, c.Errors, c.Units, c.BytesIn, c.BytesOut, int64(c.Time)} {
 			rows = binary.AppendUvarint(rows, uint64(n))
 		}
-		payers[key.Payer] = rows
+		if i+1 == len(sums) || sums[i+1].Payer != c.Payer {
+			payers[c.Payer], rows = append(payers[c.Payer], rows...), rows[:0]
+		}
 	}
-	block := appendField(make([]byte, crc32.Size), labels)
+	block := appendField(make([]byte, crc32.Size, crc32.Size+usualRow*len(sums)), labels)
 	for payer, rows := range payers {
 		block = appendField(appendField(block, payer), rows)
 	}

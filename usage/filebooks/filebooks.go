@@ -82,7 +82,7 @@ func (b *Books) Take(_ context.Context, records []usage.Record) error {
 			blocks, size = blocks+1, size+len(block)
 		}
 		for hour, sums := range taken.Take(records, b.options.Location()) {
-			block := encode(sums)
+			block := encode(sums.Rows)
 			blocks, size = blocks+1, size+len(block)
 			tx.Put(recent, binary.BigEndian.AppendUint64(periodKey(hour), uint64(blocks)), block)
 		}
@@ -120,7 +120,7 @@ func merge(tx *store.Tx) error {
 		if err := r.read(tx, p, sums); err != nil {
 			return err
 		}
-		tx.Put(merged, periodKey(p), encode(sums))
+		tx.Put(merged, periodKey(p), encode(sums.Rows()))
 	}
 	tx.Delete(recent, nil)
 	return nil

@@ -127,6 +127,9 @@ func (j *Journal) Append(now time.Time, data []byte) uint64 {
 		j.segments = append(j.segments, &segment{series: j.own, first: j.last, since: now, data: []byte(magic)})
 	}
 	s := j.segments[len(j.segments)-1]
+	if need := len(s.data) + headerSize + len(data); need > cap(s.data) { // append would grow it in many small steps
+		s.data = append(make([]byte, 0, min(8*need, maxSegment+headerSize+len(data))), s.data...)
+	}
 	s.data = appendEntry(s.data, j.last, now, data)
 	s.last, s.until, s.size = j.last, now, len(s.data)
 	for len(j.segments) > 1 {

@@ -110,21 +110,27 @@ type Backlog struct {
 }
 
 // Backlog never waits for the disk, and is safe for concurrent use.
-func (r *Reader) Backlog() Backlog {
+func (r *Reader) Backlog() Backlog { return r.BacklogTo(^uint64(0)) }
+
+// BacklogTo is like Backlog, but leaves out what this process appended after the entry with that number.
+func (r *Reader) BacklogTo(number uint64) Backlog {
 	j := r.journal
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	b := Backlog{Dropped: r.dropped}
 	for _, s := range j.segments {
-		n := s.unread(r.name)
-		if n == 0 {
+		n, later := s.unread(r.name), uint64(0)
+		if s.series == j.own {
+			later = s.last - min(s.last, number)
+		}
+		if n <= later {
 			continue
 		}
 		since := s.since
 		if n <= s.last-s.first && s.data != nil {
 			since = parse("", s.data, s.last-n)[0].Time
 		}
-		if b.Pending += int64(n); b.Oldest.IsZero() || since.Before(b.Oldest) {
+		if b.Pending += int64(n - later); b.Oldest.IsZero() || since.Before(b.Oldest) {
 			b.Oldest = since
 		}
 	}

@@ -95,12 +95,15 @@ func (r *Recorder) BooksStats() telemetry.SinkStats {
 	return r.books.stats()
 }
 
-func (r *Recorder) sendToBooks(ctx context.Context, _ *journal.Reader, entries []journal.Entry) (*journal.Entry, error) {
+func (r *Recorder) sendToBooks(ctx context.Context, from *journal.Reader, entries []journal.Entry) (*journal.Entry, error) {
 	books, err := r.Books()
 	if err != nil {
 		return nil, err
 	}
-	d, records := newDecoder(), make([]usage.Record, len(entries))
+	more, _ := from.After(entries[len(entries)-1]) // the end of a file need not cost a transaction; the next Read reports an error
+	entries = append(entries, more...)
+	d, records := acquireDecoder(), make([]usage.Record, len(entries))
+	defer d.release()
 	for i, e := range entries {
 		if records[i], err = d.record(e); err != nil {
 			return nil, err

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"weir/telemetry"
@@ -26,15 +27,17 @@ type sender func(ctx context.Context, from *journal.Reader, entries []journal.En
 type delivery struct {
 	name   string
 	reader *journal.Reader
+	due    *atomic.Uint64 // the newest record of this process that the sink can take
 	send   sender
 	urge   chan struct{}
 	cancel context.CancelFunc
 	logged uint64 // dropped records
 
-	mu      sync.Mutex
-	next    *round
-	err     error
-	success time.Time
+	mu       sync.Mutex
+	next     *round
+	err      error
+	success  time.Time
+	upToDate time.Time // when a minute last ended with no earlier record due
 }
 
 // round is one attempt to deliver all that waits.
@@ -44,9 +47,9 @@ type round struct {
 }
 
 // deliver adds a sink.
-func (r *Recorder) deliver(name string, send sender) *delivery {
+func (r *Recorder) deliver(name string, due *atomic.Uint64, send sender) *delivery {
 	ctx, cancel := context.WithCancel(r.life)
-	d := &delivery{name: name, reader: r.journal.Reader(name), send: send, urge: make(chan struct{}, 1), cancel: cancel, next: &round{done: make(chan struct{})}}
+	d := &delivery{name: name, reader: r.journal.Reader(name), due: due, send: send, urge: make(chan struct{}, 1), cancel: cancel, next: &round{done: make(chan struct{})}}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.running.Err() == nil {
@@ -98,7 +101,7 @@ func (r *Recorder) keepDelivering(ctx context.Context, d *delivery) {
 
 // catchUp delivers the records that exist now.
 func (r *Recorder) catchUp(ctx context.Context, d *delivery) error {
-	for newest := r.last.Load(); ctx.Err() == nil; {
+	for newest := r.last.Load(); ctx.Err() == nil && d.backlog().Pending > 0; {
 		entries, err := d.reader.Read()
 		if len(entries) == 0 || entries[0].Series == r.journal.Series() && entries[0].Number > newest {
 			return err
@@ -155,13 +158,15 @@ func (d *delivery) sync(ctx context.Context) error {
 	}
 }
 
+func (d *delivery) backlog() journal.Backlog { return d.reader.BacklogTo(d.due.Load()) }
+
 func (d *delivery) stats() telemetry.SinkStats {
-	b := d.reader.Backlog()
+	b := d.backlog()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	s := telemetry.SinkStats{Name: d.name, Pending: b.Pending, Dropped: b.Dropped, LastSuccess: d.success}
 	if b.Pending > 0 {
-		s.Lag = max(0, time.Since(b.Oldest))
+		s.Lag = max(0, min(time.Since(b.Oldest), time.Since(d.upToDate)))
 	}
 	if d.err != nil {
 		s.Error = d.err.Error()

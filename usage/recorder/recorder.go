@@ -56,6 +56,7 @@ type Recorder struct {
 	encoded  []byte
 	minute   atomic.Int64  // that the meter is counting, in Unix seconds; 0 after Close
 	last     atomic.Uint64 // the newest record's number
+	ended    atomic.Uint64 // the same among the minutes that have ended
 
 	mu         sync.Mutex
 	deliveries []*delivery
@@ -71,7 +72,7 @@ func New(o Options) *Recorder {
 	r.running, r.stop = context.WithCancel(r.life)
 	r.minute.Store(time.Now().Truncate(time.Minute).Unix())
 	if o.OpenBooks != nil {
-		r.books = r.deliver("books", r.sendToBooks)
+		r.books = r.deliver("books", &r.last, r.sendToBooks)
 	}
 	return r
 }
@@ -150,7 +151,9 @@ func (r *Recorder) flush(final bool) {
 	if minute = now.Truncate(time.Minute).Unix(); final {
 		minute = 0
 	}
-	r.minute.Store(minute)
+	if r.minute.Swap(minute) != minute {
+		r.endMinute(now)
+	}
 }
 
 // Stats returns the state of the meter and the journal.

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -32,7 +33,11 @@ func (s *sink) Take(_ context.Context, records []usage.Record) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.takes.Add(1)
-	if s.got = append(s.got, records...); s.down.Load() {
+	for _, r := range records {
+		r.Rows = slices.Clone(r.Rows)
+		s.got = append(s.got, r)
+	}
+	if s.down.Load() {
 		return errors.New("down")
 	}
 	return nil
@@ -106,6 +111,24 @@ func TestSinksAreIndependent(t *testing.T) {
 		}
 		books.expect(t, "0:60 1:11")
 		minutes.expect(t, "0:60 1:11")
+	})
+}
+
+func TestLagBeginsWhenTheMinuteEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var minutes sink
+		r := start("", new(sink), &minutes)
+		defer r.Close(time.Second)
+		for _, c := range []struct {
+			down bool
+			want string
+		}{{false, "0 0s"}, {true, "60 40.25s"}, {true, "120 1m30.25s"}, {false, "0 0s"}} {
+			minutes.down.Store(c.down)
+			r.traffic(50)
+			if s := r.Sinks()[1]; fmt.Sprint(s.Pending, s.Lag) != c.want {
+				t.Errorf("got %+v, want %s", s, c.want)
+			}
+		}
 	})
 }
 
@@ -188,10 +211,21 @@ func TestStoredJournal(t *testing.T) {
 	})
 }
 
+func TestStoredRecord(t *testing.T) {
+	const stored = "\x00\x3c\x03gw" + "\x04t=a\x04api\x00\x7f\x01\x02\x03\x04\x05\x06\x07" + "\x00\x00\x03p\x08\xac\x02" + "\x01\x02\x03\x02\x00"
+	r, err := acquireDecoder().record(journal.Entry{Data: []byte(stored)})
+	if got := fmt.Sprint(r.Rows); err != nil || got != "[{{t=a api } {1 2 3 4 5 6 7ns}} {{t=a api p} {1 2 3 300 5 6 7ns}} {{ p } {1 0 3 300 5 6 7ns}}]" {
+		t.Errorf("got %s, %v", got, err)
+	}
+	if got := encode(nil, r); string(got) != stored {
+		t.Errorf("it is encoded as %q", got)
+	}
+}
+
 func TestTruncatedRecord(t *testing.T) {
 	whole := encode(nil, usage.Record{Rows: []usage.Row{{Key: usage.Key{Payer: "tenant=acme", Route: "api"}}}})
 	for n := len(encode(nil, usage.Record{})) + 1; n < len(whole); n++ {
-		if r, err := newDecoder().record(journal.Entry{Data: whole[:n]}); err == nil {
+		if r, err := acquireDecoder().record(journal.Entry{Data: whole[:n]}); err == nil {
 			t.Errorf("%d of %d bytes give %+v", n, len(whole), r)
 		}
 	}

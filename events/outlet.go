@@ -2,7 +2,6 @@ package events
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
@@ -116,8 +115,7 @@ func (o *outlet) catchUp(ctx context.Context) error {
 func (o *outlet) send(ctx context.Context, entries []journal.Entry) error {
 	var batch []event.Event
 	for _, entry := range entries {
-		var e event.Event
-		if err := json.Unmarshal(entry.Data, &e); err != nil {
+		if e, err := event.Parse(entry.Data); err != nil {
 			o.drop(e, err)
 		} else if o.Types.Match(e.Type) && !o.adopted[e.ID] {
 			batch = append(batch, e)

@@ -2,6 +2,7 @@
 package event
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"path"
@@ -40,13 +41,26 @@ type Event struct {
 	Data        json.RawMessage `json:"data"`
 }
 
-// JSON returns the event in the structured format.
+// JSON returns the event in the structured format. It copies Data unchecked.
 func (e Event) JSON() []byte {
+	data := e.Data
+	e.Data = nil
 	text, err := json.Marshal(e)
 	if err != nil {
 		panic("BUG: an event is not JSON: " + err.Error())
 	}
-	return text
+	if data == nil {
+		return text
+	}
+	return slices.Concat(bytes.TrimSuffix(text, []byte("null}")), data, []byte("}"))
+}
+
+// Parse is the reverse of JSON. It does not scan the data, which is most of an event. Data points into text.
+func Parse(text []byte) (e Event, err error) {
+	head, data, _ := bytes.Cut(text, []byte(`,"data":`)) // inside a string, the quotes would be escaped
+	e.Data = bytes.TrimSuffix(data, []byte("}"))
+	err = json.Unmarshal(append(slices.Clip(head), '}'), &e)
+	return e, err
 }
 
 // Filter selects types by patterns such as breaker.*, in any letter case and with or without "weir.". An empty filter selects all.

@@ -36,6 +36,7 @@ type Exporter struct {
 	closed    bool
 	queue     []*batch // oldest first
 	bytes     int
+	spare     []byte // the memory of the last batch that was sent
 	stats     telemetry.SinkStats
 }
 
@@ -84,7 +85,7 @@ func (e *Exporter) Export(s *Spans) {
 		return
 	}
 	if len(e.queue) == 0 || e.queue[len(e.queue)-1].sealed {
-		e.queue = append(e.queue, &batch{since: time.Now()})
+		e.queue, e.spare = append(e.queue, &batch{spans: e.spare, since: time.Now()}), nil
 	}
 	b := e.queue[len(e.queue)-1]
 	b.spans, b.count = append(b.spans, s.buf...), b.count+s.count
@@ -187,4 +188,5 @@ func (e *Exporter) record(b *batch, o outcome) {
 	e.stats.Dropped += uint64(lost)
 	e.stats.Pending -= int64(b.count)
 	e.queue, e.bytes = slices.Delete(e.queue, 0, 1), e.bytes-len(b.spans)
+	e.spare = b.spans[:0]
 }

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"google.golang.org/protobuf/encoding/protowire"
 )
@@ -137,6 +138,10 @@ func (m *message) begin(field protowire.Number) int {
 }
 
 func (m *message) end(start int) {
+	if n := len(*m) - start; n < 0x80 {
+		(*m)[start-1] = byte(n)
+		return
+	}
 	var length [binary.MaxVarintLen64]byte
 	n := binary.PutUvarint(length[:], uint64(len(*m)-start))
 	(*m)[start-1] = length[0]
@@ -156,7 +161,9 @@ func (m *message) attribute(field protowire.Number, key string, value func()) {
 // text repairs invalid UTF-8, for which a collector may refuse the whole batch.
 func (m *message) text(field protowire.Number, s string) {
 	if s != "" {
-		s = strings.ToValidUTF8(s[:min(len(s), maxText)], "\uFFFD")
+		if s = s[:min(len(s), maxText)]; !utf8.ValidString(s) {
+			s = strings.ToValidUTF8(s, "\uFFFD")
+		}
 		*m = protowire.AppendString(protowire.AppendTag(*m, field, protowire.BytesType), s)
 	}
 }

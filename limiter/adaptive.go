@@ -27,9 +27,11 @@ const (
 	MaxFactor = 2
 )
 
+// CalmPressure is the pressure up to which an adaptive limit grows with demand.
+const CalmPressure = 0.5
+
 // The constants of Next. doc.go says why it is stable with them.
 const (
-	calmPressure  = 0.5             // up to here the limit may grow as demand wants it
 	evenPressure  = 0.7             // here the configured limit is right; beyond it shrinks
 	adaptTime     = 4 * time.Second // time constant of the limit
 	maxAdaptation = 0.1             // share of the way to its aim that the limit goes in one interval at most; more: faster, unstable from 0.14
@@ -64,17 +66,17 @@ func (a Adaptation) Next(o Observation) Adaptation {
 	}
 	aim := 0.0 // ln of the factor
 	switch p := min(max(o.Pressure, 0), 1); {
-	case p <= calmPressure:
+	case p <= CalmPressure:
 		aim = math.Log(wanted)
 	case p <= evenPressure:
-		aim = math.Log(wanted) * (evenPressure - p) / (evenPressure - calmPressure)
+		aim = math.Log(wanted) * (evenPressure - p) / (evenPressure - CalmPressure)
 	default:
 		aim = math.Log(MinFactor) * (p - evenPressure) / (1 - evenPressure)
 	}
 	share := min(1-math.Exp(-float64(o.Every)/float64(adaptTime)), maxAdaptation)
 	x := math.Log(a.Factor)
 	next := x + share*(aim-x)
-	if x < 0 && o.Pressure <= calmPressure {
+	if x < 0 && o.Pressure <= CalmPressure {
 		next = max(next, min(0, x-share*math.Log(MinFactor)))
 	}
 	if aim == 0 && math.Abs(next) < nearOne {

@@ -161,7 +161,7 @@ func TestScaled(t *testing.T) {
 }
 
 func TestFactorComesBackWhole(t *testing.T) {
-	for pressure, steps := range map[float64]int{0: 10, calmPressure: 10, 0.6: 50} {
+	for pressure, steps := range map[float64]int{0: 10, CalmPressure: 10, 0.6: 50} {
 		a := Adaptation{Factor: MinFactor}
 		for range steps {
 			a = a.Next(Observation{Every: 500 * time.Millisecond, Pressure: pressure})

@@ -283,7 +283,7 @@ func (g *Gate) Reshape(c GateConfig, now mono.Time) {
 	if t != nil {
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		t.limit = c.Estimator.Limit()
+		t.limit = t.resume.limit(c.Estimator.Limit())
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -390,6 +390,7 @@ func (g *Gate) tooLateLocked(c Class, wait time.Duration) bool {
 type tuner struct {
 	mu        sync.Mutex
 	estimator Estimator
+	resume    resume
 	limit     int
 }
 
@@ -401,7 +402,7 @@ func (g *Gate) observe(t *tuner, o Observation) {
 		return
 	}
 	defer t.mu.Unlock()
-	if limit := t.estimator.Observe(o); limit != t.limit {
+	if limit := t.resume.observe(t.estimator, o, t.limit); limit != t.limit {
 		t.limit = limit
 		g.follow(t, o.Now)
 	}
@@ -419,14 +420,18 @@ func (g *Gate) follow(t *tuner, now mono.Time) {
 
 // Tune calls f with exclusive access to the estimator, then applies its limit. It returns false if there is no estimator.
 func (g *Gate) Tune(f func(Estimator), now mono.Time) bool {
+	return g.withTuner(func(t *tuner) { f(t.estimator) }, now)
+}
+
+func (g *Gate) withTuner(f func(*tuner), now mono.Time) bool {
 	t := g.tuner.Load()
 	if t == nil {
 		return false
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	f(t.estimator)
-	t.limit = t.estimator.Limit()
+	f(t)
+	t.limit = t.resume.limit(t.estimator.Limit())
 	g.follow(t, now)
 	return true
 }

@@ -2,6 +2,7 @@ package policy
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"math"
 	"sync"
@@ -13,6 +14,7 @@ import (
 	"weir/gateway/request"
 	"weir/internal/mono"
 	"weir/limiter"
+	"weir/predict"
 	"weir/strict"
 	"weir/telemetry"
 	"weir/usage"
@@ -25,9 +27,10 @@ const (
 
 // Registry holds everything about policies that outlives a reload. It is safe for concurrent use, with one Install at a time.
 type Registry struct {
-	Quotas  *quota.Keeper // the caller opens and closes its store
-	Meter   *usage.Meter  // the caller flushes it
-	HashKey string        // stands in for usage.hash_key; set it before Compile
+	Quotas  *quota.Keeper   // the caller opens and closes its store
+	Meter   *usage.Meter    // the caller flushes it
+	HashKey string          // stands in for usage.hash_key; set it before Compile
+	Needs   *predict.Memory // of adaptive limits; optional, set it before Tick
 
 	hub     *telemetry.Hub
 	log     *slog.Logger
@@ -135,7 +138,7 @@ func (g *Registry) Install(s *Set) (retire func()) {
 			}
 			spec := v.spec
 			if a := g.adaptive[v.identity]; a != nil {
-				spec.Rate = spec.Rate.Scaled(a.applied)
+				spec.Rate = scaled(spec.Rate, a.applied, a.burst)
 			}
 			v.limiter.SetMaxBytes(s.bucketBytes())
 			v.limiter.Join(now)
@@ -186,8 +189,8 @@ func (g *Registry) Tick(now mono.Time, load float64) {
 
 // adaptation controls one variant of an adaptive policy.
 type adaptation struct {
-	limiter.Adaptation
-	applied          float64 // the factor in force
+	predict.Limit
+	applied, burst   float64 // the factors in force
 	allowed, refused uint64  // the limiter's counters at the last step
 }
 
@@ -212,22 +215,40 @@ func (g *Registry) adapt(now mono.Time, every time.Duration, load float64) {
 		for _, v := range p.variants {
 			a, stats := g.adaptive[v.identity], v.limiter.Stats()
 			if a == nil {
-				a = &adaptation{Adaptation: limiter.Adaptation{Factor: 1}, applied: 1}
+				a = &adaptation{Limit: predict.Limit{Memory: g.Needs}, applied: 1, burst: 1}
 			} else if stats.Allowed >= a.allowed && stats.Refused >= a.refused { // otherwise the limiter was replaced
 				allowed, refused := float64(stats.Allowed-a.allowed), float64(stats.Refused-a.refused)
-				a.Adaptation = a.Next(limiter.Observation{Every: every, Pressure: pressure, Asked: allowed + refused, Admitted: allowed})
+				a.Key = fmt.Sprintf("policy %s %.4x %d/%s", p.Name, v.identity, v.Limit, p.window) // a factor fits only one limit
+				a.Step(limiter.Observation{Every: every, Pressure: pressure, Asked: allowed + refused, Admitted: allowed})
 			}
 			next[v.identity], a.allowed, a.refused = a, stats.Allowed, stats.Refused
-			if f := a.Factor; math.Abs(f-a.applied) > 0.01*a.applied || f == 1 || f == limiter.MinFactor || f == limiter.MaxFactor {
+			if f, burst := a.Factors(); max(math.Abs(f/a.applied-1), math.Abs(burst/a.burst-1)) > 0.01 || f == 1 || f == limiter.MinFactor || f == limiter.MaxFactor {
 				spec := v.spec
-				spec.Rate = spec.Rate.Scaled(f)
+				spec.Rate = scaled(spec.Rate, f, burst)
 				if v.limiter.SetSpec(spec, now) == nil { // a rate too extreme to scale stays as it is
-					a.applied = f
+					a.applied, a.burst = f, burst
 				}
 			}
 		}
 	}
 	g.adaptive = next
+}
+
+// scaled multiplies the rate and the burst of r by a factor each.
+func scaled(r limiter.Rate, rate, burst float64) limiter.Rate {
+	s := r.Scaled(rate)
+	s.Burst = r.Scaled(burst).Burst
+	return s
+}
+
+// forecast returns what an adaptive policy expects of this hour, for requests without an override.
+func (g *Registry) forecast(p *policy) predict.View {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if a := g.adaptive[p.table[0].identity]; a != nil {
+		return a.View()
+	}
+	return predict.View{}
 }
 
 // Stats returns the metrics of each policy.

@@ -8,6 +8,7 @@ import (
 
 	"weir/internal/mono"
 	"weir/limiter"
+	"weir/predict"
 )
 
 // ErrUnknown says that a key has no bucket.
@@ -63,6 +64,8 @@ type PolicySummary struct {
 	Refused  uint64  `json:"refused"`
 	Overflow uint64  `json:"overflow"`
 	Factor   float64 `json:"factor,omitempty"` // multiplies an adaptive limit
+
+	Forecast predict.View `json:"forecast,omitzero"`
 }
 
 // BusyKey is a key and roughly how many requests it made. Its Usage has exact figures.
@@ -177,7 +180,8 @@ func (s *Set) Summary() NodeSummary {
 	sum.Memory, sum.MaxBytes = s.Memory()
 	for i, st := range s.Stats() {
 		sum.Policies = append(sum.Policies, PolicySummary{Policy: st.Name, Mode: s.policies[i].Mode, Keys: st.Keys,
-			Allowed: st.Allowed - st.Refunded, Refused: st.Refused, Overflow: st.Overflow, Factor: st.Factor})
+			Allowed: st.Allowed - st.Refunded, Refused: st.Refused, Overflow: st.Overflow, Factor: st.Factor,
+			Forecast: s.registry.forecast(s.policies[i])})
 	}
 	for _, c := range s.registry.callers.busiest(20) {
 		rate := c.weight * math.Ln2 / halfLife.Seconds()

@@ -20,6 +20,7 @@ import (
 	"weir/gateway/request"
 	"weir/gateway/upstream"
 	"weir/internal/mono"
+	"weir/predict"
 	"weir/shaping"
 	"weir/telemetry"
 )
@@ -48,6 +49,7 @@ type state struct {
 	identity   string
 	balancer   *balancer.Pool
 	gate       *shaping.Gate
+	forecast   predict.Gate
 	load       *load.Pool
 	tunnels    atomic.Int64 // slots in use
 	readers    atomic.Int64 // slots in use by responses that wait for slow readers

@@ -20,13 +20,15 @@ import (
 	"weir/gateway/upstream"
 	"weir/internal/identity"
 	"weir/internal/mono"
+	"weir/predict"
 	"weir/shaping"
 	"weir/telemetry"
 )
 
 // Registry owns the pools' state and goroutines. It is safe for concurrent use, but calls of Install and Close must not overlap.
 type Registry struct {
-	Load *load.Monitor // Compile and Install configure it; the caller ticks it
+	Load  *load.Monitor   // Compile and Install configure it; the caller ticks it
+	Needs *predict.Memory // of adaptive gates; optional, set it before Tick
 
 	// Changed, if set before the first Install, gets each transition of an endpoint. It must not block.
 	Changed func(balancer.Event)
@@ -303,9 +305,12 @@ func (s *state) retire() {
 	}
 }
 
-// Tick closes the connections that have been idle for too long.
+// Tick closes the connections that have been idle for too long, and gives adaptive gates their forecasts. Calls must not overlap.
 func (r *Registry) Tick(now mono.Time) {
 	for _, p := range r.current.Load().pools {
+		if p.tuning != nil {
+			p.forecast.Step(r.Needs, "pool "+p.Name, p.gate, now)
+		}
 		p.mu.Lock()
 		for _, e := range p.endpoints {
 			e.conns.Expire(now)

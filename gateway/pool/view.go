@@ -15,6 +15,7 @@ import (
 	"weir/gateway/load"
 	"weir/gateway/verdict"
 	"weir/internal/mono"
+	"weir/predict"
 	"weir/shaping"
 	"weir/telemetry"
 )
@@ -68,6 +69,7 @@ type QueueView struct {
 	Refused   map[string]map[string]uint64 `json:"refused,omitempty"` // by reason and priority
 	Load      float64                      `json:"load"`
 	Shed      map[string]load.ShedView     `json:"shed,omitempty"` // from flows that exceed their share
+	Forecast  predict.View                 `json:"forecast,omitzero"`
 }
 
 // each maps the pools of s. It never returns nil, so that JSON shows a list.
@@ -116,7 +118,7 @@ func (p *Pool) queueView() QueueView {
 		MaxLength: s.MaxLength, Flows: s.Flows, DelayMS: float64(s.Delay.Microseconds()) / 1000, Waited: s.Waited,
 		Depth: map[string]int{}, Refused: map[string]map[string]uint64{}}
 	if p.tuning != nil {
-		v.Algorithm = p.tuning.Algorithm.String()
+		v.Algorithm, v.Forecast = p.tuning.Algorithm.String(), p.forecast.View()
 	}
 	v.Load, v.Shed = p.load.View()
 	for b := range shaping.Band(shaping.Bands) {

@@ -1,0 +1,163 @@
+package shaping
+
+import (
+	"math"
+	"time"
+
+	"weir/internal/mono"
+)
+
+// Expectation is what an upstream usually handles. The zero value expects nothing.
+type Expectation struct {
+	Seats   int
+	Latency time.Duration
+}
+
+// Served sums up the responses that a gate's estimator was offered.
+type Served struct {
+	Answers  int
+	Full     int           // of them, when no seat was free
+	Latency  time.Duration // their sum
+	Strained bool          // a request was dropped, or latency contradicted the expectation
+}
+
+// Served returns the sums since its last call.
+func (g *Gate) Served(now mono.Time) (s Served) {
+	g.withTuner(func(t *tuner) { s, t.resume.served = t.resume.served, Served{} }, now)
+	return s
+}
+
+// Expect lets an adaptive limit go to e.Seats without a search, within the estimator's bounds. A sign of overload cancels that at
+// once. Further calls then do nothing until Served has reported it.
+func (g *Gate) Expect(e Expectation, now mono.Time) {
+	g.withTuner(func(t *tuner) {
+		if raised, ok := t.estimator.(raiser); ok && !t.resume.served.Strained {
+			t.resume.raiser, t.resume.Expectation = raised, e
+		}
+	}, now)
+}
+
+// raiser is an Estimator that can skip part of its search.
+type raiser interface {
+	Estimator
+	within(seats float64) float64
+	// raise moves the limit up to seats, which the upstream has just handled. They are above the limit and within the bounds.
+	raise(seats int)
+	// halt says that the upstream has begun to queue. ahead is what raise has added beyond one seat per round trip.
+	halt(ahead int)
+}
+
+func (a *aimd) raise(seats int) { a.limit, a.won = seats, 0 }
+
+// halt returns the head start, because aimd would use it to fill the upstream's queue sooner.
+func (a *aimd) halt(ahead int) { a.limit = max(a.limit-ahead, a.min) }
+
+func (v *vegas) halt(int) { v.slow = true }
+
+// halt ends the search, which would double a limit that is already enough.
+func (g *gradient) halt(int) {
+	g.fresh, g.searching = false, false
+	g.begin(g.limit)
+}
+
+func (v *vegas) raise(seats int) {
+	v.exact, v.slow = float64(seats), true
+	v.begin(0)
+}
+
+func (g *gradient) raise(seats int) {
+	g.knee, g.limit, g.low = float64(seats), seats, false
+	g.begin(0)
+}
+
+// resume lends seats above an estimator's limit, up to an Expectation.
+//
+// The upstream may have shrunk since the expectation was learned, so each round trip must confirm it. By Little's law, throughput
+// times the usual latency is how many requests the upstream works on at once; its queue adds nothing to that. The estimator gets
+// those seats, and the loan reaches to resumeLead times as many. The limit thus stays ahead of a ramp.
+type resume struct {
+	Expectation
+	raiser raiser
+	lent   int // the limit including the loan
+	ahead  int // see raiser.halt
+	round  round
+	served Served
+}
+
+const (
+	resumeLead   = 2
+	resumeRound  = 16  // answers at least
+	resumeSlower = 1.1 // times the usual latency, plus two standard errors of exponential latencies, ends the loan
+)
+
+// limit returns the limit in force, given the estimator's.
+func (r *resume) limit(own int) int {
+	if lent := min(r.lent, r.Seats); lent > own {
+		return int(r.raiser.within(float64(lent)))
+	}
+	return own
+}
+
+// observe takes an observation made under limit, and returns the new limit.
+func (r *resume) observe(e Estimator, o Observation, limit int) int {
+	switch o.Sample {
+	case Drop:
+		r.cancel()
+	case Success:
+		r.served.Answers++
+		r.served.Latency += o.RTT
+		if o.InFlight >= limit {
+			r.served.Full++
+		}
+	}
+	if r.Seats == 0 || r.Seats <= e.Limit() {
+		r.lent, r.ahead, r.round.start = 0, 0, 0
+		return e.Observe(o)
+	}
+	if own := e.Limit(); o.InFlight <= own || limit <= own { // lent seats would falsify the estimator's experiments
+		e.Observe(o)
+	}
+	if o.Sample == Success {
+		r.confirm(o, limit)
+	}
+	return r.limit(e.Limit())
+}
+
+func (r *resume) cancel() { r.Seats, r.served.Strained = 0, true }
+
+// confirm adds o to the round, and renews or cancels the loan when the round ends.
+func (r *resume) confirm(o Observation, limit int) {
+	if r.round.start == 0 {
+		r.round = round{start: o.Now}
+		return
+	}
+	r.round.answers++
+	r.round.rtt += float64(o.RTT)
+	if o.InFlight >= limit {
+		r.round.full++
+	}
+	n, usual, elapsed := float64(r.round.answers), float64(r.Latency), o.Now.Sub(r.round.start)
+	if n < resumeRound || elapsed < max(r.Latency, shortTime) {
+		return
+	}
+	latency, binds := r.round.rtt/n, float64(r.round.full) >= fullShare*n
+	r.round = round{start: o.Now}
+	working := n * min(usual, latency) / float64(elapsed)
+	r.lent = int(resumeLead * working)
+	handled := min(int(working), r.Seats)
+	queues := latency > usual*(resumeSlower+2/math.Sqrt(n))
+	if binds && !queues && r.limit(0) <= limit { // the loan is used up, so the estimator searches on from here
+		handled = limit
+	}
+	own := r.raiser.Limit()
+	if handled = int(r.raiser.within(float64(handled))); handled > own {
+		r.raiser.raise(handled)
+	}
+	r.ahead = max(0, r.ahead+r.raiser.Limit()-own-1)
+	if queues {
+		r.cancel()
+		if r.ahead > 0 {
+			r.raiser.halt(r.ahead)
+		}
+	}
+}

@@ -29,6 +29,7 @@ import (
 	"weir/gateway/verdict"
 	"weir/internal/mono"
 	"weir/limiter"
+	"weir/predict"
 	"weir/telemetry"
 	"weir/telemetry/otlp"
 	"weir/tls"
@@ -56,6 +57,7 @@ type Gateway struct {
 	Pools    *pool.Registry
 	Cache    *caching.Registry
 	Traces   *otlp.Exporter
+	Needs    predict.Memory
 	shaping  pace.Registry
 	tunnels  tunnel.Registry
 	recoding recode.Memory
@@ -81,6 +83,7 @@ func New(o Options) *Gateway {
 		Policies: policy.NewRegistry(o.Hub, o.Log, o.Fleet), Pools: pool.NewRegistry(o.Hub, o.Log, new(conn.FloodLog), o.Resolve), Cache: caching.NewRegistry()}
 	g.clients = client.New(client.Options{Serve: g.handle, Hub: o.Hub, Log: o.Log})
 	g.Policies.HashKey = string(o.Secret[:])
+	g.Policies.Needs, g.Pools.Needs = &g.Needs, &g.Needs
 	g.Traces = otlp.NewExporter(o.Log)
 	g.tunnels.OnPanic = g.panicked
 	for r := verdict.Pass + 1; r < verdict.Reasons; r++ {

@@ -128,8 +128,14 @@ func TestSimulation(t *testing.T) {
 			if testing.Verbose() {
 				fmt.Printf("| %s | %s | %d | %d | %d | %d | %d |\n", control, d.name, on.sent, off.refused, on.refused, off.slow, on.slow)
 			}
-			noise := on.sent / 100
-			if on.refused > off.refused+noise || on.slow > off.slow+noise || d == usual && (on.refused > off.refused/2 || on.slow > off.slow) {
+			most := off
+			if d == usual {
+				most.refused /= 2
+			} else if d.workers < usual.workers { // a head start also reaches the upstream's new ceiling sooner
+				most.refused += off.sent / 1000
+				most.slow += max(off.slow/5, off.sent/50)
+			}
+			if on.refused > most.refused || on.slow > most.slow {
 				t.Errorf("%s, %s: %+v with the forecast, %+v without", control, d.name, on, off)
 			}
 		}

@@ -85,7 +85,7 @@ type resume struct {
 }
 
 const (
-	resumeLead   = 2
+	resumeLead   = 1.5
 	resumeRound  = 16  // answers at least
 	resumeSlower = 1.1 // times the usual latency, plus two standard errors of exponential latencies, ends the loan
 )

@@ -12,7 +12,7 @@ func TestExpect(t *testing.T) {
 	const usual = 50 * time.Millisecond
 	for _, a := range []Algorithm{Gradient, Vegas, AIMD} {
 		for _, trouble := range []string{"drop", "latency", "withdrawn"} {
-			e, _ := NewEstimator(EstimatorConfig{Algorithm: a, Max: 90})
+			e, _ := NewEstimator(EstimatorConfig{Algorithm: a, Max: 70})
 			g, now := NewGate(GateConfig{Estimator: e}), mono.Time(1)
 			answer := func(n int, k Sample, rtt time.Duration) { // as fast as 50 busy seats
 				for range n {
@@ -33,7 +33,7 @@ func TestExpect(t *testing.T) {
 				next = Expectation{}
 			}
 			g.Expect(next, now)
-			if left := g.Stats().Limit; lent != 90 || left > 64 || g.Served(now).Strained != (next.Seats > 0) {
+			if left := g.Stats().Limit; lent != 70 || left > 64 || g.Served(now).Strained != (next.Seats > 0) {
 				t.Errorf("%v: %d seats, and %d after %s", a, lent, left, trouble)
 			}
 		}

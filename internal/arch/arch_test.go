@@ -65,6 +65,8 @@ var floors = map[string][]string{
 
 	"simulate/accesslog": {"internal/textfile", "gateway/compress"},
 
+	"predict": {"internal/mono", "limiter", "shaping"},
+
 	"telemetry/otlp": {"telemetry", "google.golang.org/protobuf"},
 
 	"analytics/baseline": {},
@@ -108,7 +110,7 @@ var stages = [][]string{
 
 func init() {
 	below := []string{"internal/...", "usage/report", "limiter", "shaping", "balancer", "gateway/body", "gateway/cache", "gateway/compress", "gateway/route",
-		"config", "jwt", "store", "strict", "tls", "telemetry", "telemetry/otlp", "usage", "golang.org/x"}
+		"config", "jwt", "predict", "store", "strict", "tls", "telemetry", "telemetry/otlp", "usage", "golang.org/x"}
 	for _, floor := range stages {
 		for _, name := range floor {
 			floors[name] = below

@@ -1,0 +1,41 @@
+#!/bin/sh
+# Writes docs/bench/predict.md, and fails afterwards if a test did.
+set -u
+load=$(cut -d' ' -f1 /proc/loadavg)
+failed=
+simulated=$(${GO:-go} test ./predict -run '^TestSimulation$' -count 1 -v) || failed=1
+real=$(WEIR_PREDICT_FULL=1 ${GO:-go} test ./tests -run '^TestLongPredictDays$' -count 1 -v) || failed=1
+
+table() {
+	echo '| Control | Forecast | Sent | Refused, off | Refused, on | Slow, off | Slow, on |'
+	echo '|---|---|--:|--:|--:|--:|--:|'
+	echo "$1" | grep '^|'
+}
+
+cat >docs/bench/predict.md <<END
+# Prediction
+
+\`make bench-predict\` compares [prediction](../backpressure.md#prediction) off and on.
+This run had $(nproc) cores ($(sed -n 's/^model name.*: //p' /proc/cpuinfo | head -1)) and began at a load average of $load.
+
+The upstream has 250 workers that take 200 ms ± 20%, and an unbounded queue. On a usual morning, random arrivals rise from 50 to 550
+a second within 3 s. *Slow* requests spent over 400 ms at the upstream, which measures overload.
+
+\`limit\` is an adaptive limit of 300 a second with a burst of 60. The others are gates with default settings.
+The gateway restarts each night unless a row says otherwise.
+
+## Simulation
+
+The forecast comes from three usual days. Each row sums three mornings of 40 s with fixed seeds. The controllers and seats are
+weir's own; the bucket, the queue and pressure are models.
+
+$(table "$simulated")
+
+## Real gateways
+
+Two gateways get the same requests at the same time, each before its own HTTP server. The rows are consecutive days on the replay
+clock, with 12 s of ramp and peak each. The first day has no forecast, so its differences are noise.
+
+$(table "$real")
+END
+[ -z "$failed" ] || { printf '%s\n' "$simulated" "$real" >&2; exit 1; }

@@ -454,6 +454,7 @@ analytics:                      # anomalies and forecasts, learned from the usag
   subjects: 200                 # and the busiest routes, policies and pools
   min_count: 20                 # a smaller difference from the usual count is no anomaly
   min_factor: 2                 # nor is a smaller ratio
+  predict: true                 # adaptive limits and concurrency start from what the hour usually needs
 
 redis:                          # the store for policies with scope: strict
   addresses: []                 # host:port; several: a Redis Cluster, or sentinels if master is given

@@ -40,6 +40,11 @@ func (a *app) openAnalytics(conf *config.Config) (err error) {
 	}
 	a.analytics = analytics.New(o)
 	a.usage.OnFlush(a.analytics.Count)
+	a.analytics.Keep("predict", &a.gw.Needs, false)
+	a.gw.Needs.Clock = func() (time.Time, bool) {
+		s := o.Settings()
+		return a.analytics.Now().In(s.Zone), s.Enabled && a.conf.Load().Analytics.Predict
+	}
 	return nil
 }
 

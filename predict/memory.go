@@ -66,30 +66,19 @@ func (p profile) usual(hour int32) (n need, basis string) {
 
 // Memory holds what limits and gates needed. It is safe for concurrent use. The zero value and nil are switched off.
 type Memory struct {
+	// Clock returns the local time, and whether to learn and forecast. It must not block. Set it before the first step.
+	Clock func() (now time.Time, on bool)
+
 	mu       sync.Mutex
-	clock    func() time.Time
 	profiles map[string]profile
 	swept    int32 // the hour in which old needs were last removed
 }
 
-// SetClock switches learning and forecasts on, or off if clock is nil. What was learned stays.
-func (m *Memory) SetClock(clock func() time.Time) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.clock = clock
-}
-
 func (m *Memory) now() (t time.Time, on bool) {
-	if m == nil {
+	if m == nil || m.Clock == nil {
 		return t, false
 	}
-	m.mu.Lock()
-	clock := m.clock
-	m.mu.Unlock()
-	if clock == nil {
-		return t, false
-	}
-	return clock(), true
+	return m.Clock()
 }
 
 // note keeps n if it has the hour's highest score, and returns the forecast.

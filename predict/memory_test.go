@@ -56,7 +56,7 @@ func TestLimit(t *testing.T) {
 			t.Errorf("accepted %q", bad)
 		}
 	}
-	l.Memory.SetClock(func() time.Time { return now })
+	l.Memory.Clock = func() (time.Time, bool) { return now, true }
 	step := func(after time.Duration, steps int, pressure, want float64, state string) {
 		t.Helper()
 		now = now.Add(after)
@@ -73,6 +73,6 @@ func TestLimit(t *testing.T) {
 	step(time.Minute, restSteps, 0, 1, suspended)
 	step(restTime, 1, 0, 1.65, active)
 	step(24*time.Hour, 1, 0, 1, active) // Tuesday did not need it
-	l.Memory.SetClock(nil)
+	l.Memory.Clock = nil
 	step(6*24*time.Hour, 1, 0, 1, "")
 }

@@ -55,7 +55,7 @@ func (d morning) play(m *Memory, control string, date int, seed uint64, out *out
 	}
 	gate := shaping.NewGate(conf)
 	if m != nil {
-		m.SetClock(func() time.Time { return monday.AddDate(0, 0, date).Add(now.Sub(0)) })
+		m.Clock = func() (time.Time, bool) { return monday.AddDate(0, 0, date).Add(now.Sub(0)), true }
 	}
 	admit := func() {
 		for ; len(queue) > 0; queue = queue[1:] {

@@ -109,6 +109,9 @@ bench-usage: bench-tools ## CPU per request with books, events and traces, besid
 soak-usage: bench-tools ## the books beside the clients' counts while servers and a gateway are killed → docs/bench/usage-soak.md (about 6 min)
 	$(BENCH) soak -out docs/bench/usage-soak.md
 
+bench-analytics: ## the anomaly detector and the forecaster on public series → docs/bench/analytics.md (about 10 s)
+	$(GO) test ./analytics/evaluation -run '^TestReport$$' -count 1 -report $(CURDIR)/docs/bench/analytics.md
+
 bench-idle: bench-tools ## 10,000 idle WebSockets and event streams: memory of each → docs/bench/idle.md (about 2 min)
 	$(BENCH) idle -out docs/bench/idle.md $(BENCHFLAGS)
 

@@ -16,6 +16,11 @@ const (
 	last   = ring - 1
 	most   = 1e15 // larger amounts count as this one
 	forget = 0.99 // memory of the errors, per hour
+
+	// These stand in until errors have been measured.
+	firstSize     = 0.4
+	firstBound    = 2.5
+	firstVariance = 0.1
 )
 
 // Forecaster learns one series. The zero value is ready.
@@ -34,8 +39,9 @@ type Forecaster struct {
 	size      [Horizon]float64 // mean absolute error in logs
 	low, high [Horizon]float64 // the range that held 9 of 10 errors, as multiples of size
 
-	checks     int64
-	bias, vari [Horizon]float64 // mean and variance of the log error of totals over h hours
+	checks         int64
+	bias, vari     [Horizon]float64 // mean and variance of the log error of totals over h hours
+	came, foreseen float64          // sums of the amounts and of their forecasts from a day before, over some two weeks
 }
 
 // expect is the usual log amount of an hour, by whichever of day and week has been the better guide.
@@ -81,7 +87,7 @@ func (f *Forecaster) Add(hour int64, amount float64) {
 		i, o := h-1, f.off[(hour-int64(h))&last]
 		e := r - f.left(h)*o
 		if f.size[i] == 0 {
-			f.low[i], f.high[i] = 2.5, 2.5
+			f.low[i], f.high[i] = firstBound, firstBound
 		} else {
 			f.low[i] = track(f.low[i], -e/f.size[i])
 			f.high[i] = track(f.high[i], e/f.size[i])
@@ -89,6 +95,10 @@ func (f *Forecaster) Add(hour int64, amount float64) {
 		f.size[i] += max(1-forget, 1/float64(f.Hours()-i)) * (math.Abs(e) - f.size[i])
 		f.xy[i] = 0.998*f.xy[i] + o*r
 		f.xx[i] = 0.998*f.xx[i] + o*o
+	}
+	if f.n >= Horizon {
+		f.came = 0.997*f.came + amount
+		f.foreseen = 0.997*f.foreseen + amountOf(u+f.left(Horizon)*f.off[(hour-Horizon)&last])
 	}
 	old := f.off[f.hour&last]
 	f.push(u, old+0.6*(r-old), amount)
@@ -128,64 +138,11 @@ func (f *Forecaster) push(usual, off, amount float64) {
 func (f *Forecaster) Next(h int) (mid, low, high float64) {
 	h = min(max(h, 1), Horizon)
 	z := f.expect(f.hour+int64(h)) + f.left(h)*f.off[f.hour&last]
-	size := f.size[h-1]
-	return amountOf(z), amountOf(z - f.low[h-1]*size), amountOf(z + f.high[h-1]*size)
-}
-
-// checkTotal compares the last h hours' total with what was expected before them. One h an hour is enough, and as 25
-// hours make a round, each h meets every hour of the day.
-func (f *Forecaster) checkTotal(h int) {
-	if h == 0 || f.n < ring {
-		return
+	size, below, above := f.size[h-1], f.low[h-1], f.high[h-1]
+	if measured := max(0, f.Hours()-h); measured < Horizon {
+		size, below, above = max(size, firstSize*(1-float64(measured)/Horizon)), firstBound, firstBound
 	}
-	off := f.off[(f.hour-int64(h))&last]
-	expected, real := 0.0, 0.0
-	for i := 1; i <= h; i++ {
-		at := (f.hour - int64(h-i)) & last
-		expected += amountOf(f.usual[at] + f.left(i)*off)
-		real += f.seen[at]
-	}
-	e := math.Log((real + 1) / (expected + 1))
-	rate := max(0.05, 1/float64(f.checks/Horizon+2))
-	if f.checks < Horizon {
-		f.vari[h-1] = 0.1
-	}
-	f.checks++
-	f.bias[h-1] += rate * (e - f.bias[h-1])
-	f.vari[h-1] += rate * ((e-f.bias[h-1])*(e-f.bias[h-1]) - f.vari[h-1])
-}
-
-// Reach returns in how many hours the running total will reach amount with at least the given probability; ok is false
-// if that is not within limit hours or nothing is known yet. Reach(rest of the quota, 0.5, …) is the likely hour,
-// Reach(…, 0.1, …) the early one to warn at.
-func (f *Forecaster) Reach(amount, probability float64, limit int) (hours int, ok bool) {
-	total := 0.0
-	for h := 1; h <= limit && f.n > 0; h++ {
-		total += f.hourly(h)
-		if f.chance(total, amount, h) >= probability {
-			return h, true
-		}
-	}
-	return 0, false
-}
-
-// Chance returns how likely the next h hours bring at least amount.
-func (f *Forecaster) Chance(amount float64, h int) float64 {
-	total := 0.0
-	for i := 1; i <= h; i++ {
-		total += f.hourly(i)
-	}
-	return f.chance(total, amount, h)
-}
-
-func (f *Forecaster) hourly(h int) float64 {
-	return amountOf(f.expect(f.hour+int64(h)) + f.left(h)*f.off[f.hour&last])
-}
-
-func (f *Forecaster) chance(expected, amount float64, h int) float64 {
-	h = min(max(h, 1), Horizon) - 1
-	x := math.Log((expected+1)/(max(amount, 0)+1)) + f.bias[h]
-	return 0.5 * math.Erfc(-x/math.Sqrt(2*max(f.vari[h], 1e-4)))
+	return amountOf(z), amountOf(z - below*size), amountOf(z + above*size)
 }
 
 func amountOf(log float64) float64 { return min(max(math.Expm1(log), 0), most) }
@@ -207,5 +164,5 @@ func (f *Forecaster) UnmarshalBinary(data []byte) error { return packed.Unmarsha
 
 func (f *Forecaster) fields() []any {
 	return []any{&f.hour, &f.n, f.day[:], f.week[:], f.dayN[:], f.weekN[:], &f.dayErr, &f.weekErr, f.usual[:], f.off[:], f.seen[:],
-		f.xy[:], f.xx[:], f.size[:], f.low[:], f.high[:], &f.checks, f.bias[:], f.vari[:]}
+		f.xy[:], f.xx[:], f.size[:], f.low[:], f.high[:], &f.checks, f.bias[:], f.vari[:], &f.came, &f.foreseen}
 }

@@ -36,9 +36,11 @@ var floors = map[string][]string{
 	"internal/h2":        {"internal/http1", "internal/mono", "internal/socket", "golang.org/x/net"},
 	"internal/h2/h2test": {"golang.org/x/net"},
 
-	"internal/packed":    {},
-	"analytics/anomaly":  {"internal/packed"},
-	"analytics/forecast": {"internal/packed"},
+	"internal/packed":      {},
+	"analytics/csvseries":  {"internal/textfile"},
+	"analytics/evaluation": {},
+	"analytics/anomaly":    {"internal/packed"},
+	"analytics/forecast":   {"internal/packed"},
 
 	"limiter":          {"internal/...", "golang.org/x", "github.com/dchest/siphash"},
 	"shaping":          {"internal/...", "golang.org/x"},

@@ -1,0 +1,82 @@
+package evaluation
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"regexp"
+	"runtime"
+	"testing"
+	"unsafe"
+
+	"weir/analytics/anomaly"
+	"weir/analytics/forecast"
+)
+
+var report = flag.String("report", "", "write the figures to this file")
+
+func TestReport(t *testing.T) {
+	if *report == "" {
+		t.Skip("run make bench-analytics")
+	}
+	var text []byte
+	line := func(format string, a ...any) { text = fmt.Appendf(text, format+"\n", a...) }
+	line(`# Anomalies and forecasts on public data
+
+Written by %s. The data is %d series of the [Numenta Anomaly Benchmark](../../analytics/evaluation/testdata/SOURCE.md).
+The detector was designed on these series, so expect lower scores on others.
+
+## Anomalies
+
+A perfect detector scores 100, and a silent one 0. The default threshold is %v bits.
+
+| threshold | standard | low FP | low FN | anomalies found | false alarms | values per false alarm |
+|---|---|---|---|---|---|---|`, "`make bench-analytics`", len(corpus()), anomaly.Threshold)
+	for _, bar := range []float64{anomaly.Threshold, 6, 8} {
+		d := detect(bar)
+		line("| %v | %.1f | %.1f | %.1f | %d of %d | %d | %d |", bar, d.standard(), d.score(0.22, 1), d.score(0.11, 2), d.found, d.windows, d.falseAlarms, d.points/max(1, d.falseAlarms))
+	}
+	line(`
+## Forecasts
+
+These are the five series of tweet volumes, from their fourth day on. The seasonal naive forecast is the same hour yesterday.
+
+| hours ahead | mean absolute error ÷ seasonal naive | within the 90 %% range |
+|---|---|---|`)
+	for _, h := range [][2]int{{1, 24}, {1, 3}, {22, 24}} {
+		relative, inRange := predict(h[0], h[1])
+		line("| %d to %d | %.3f | %.1f %% |", h[0], h[1], relative, 100*inRange)
+	}
+	line("\nHow often a total was reached, by the chance that it was given:\n\n| days | 10 %% | 50 %% | 90 %% |\n|---|---|---|---|")
+	for _, days := range []int{1, 7, 21} {
+		line("| %d | %.0f %% | %.0f %% | %.0f %% |", days, 100*reached(24*days, 0.1), 100*reached(24*days, 0.5), 100*reached(24*days, 0.9))
+	}
+
+	var d anomaly.Detector
+	var f forecast.Forecaster
+	points := corpus()[len(corpus())-1].points
+	detecting := nanoseconds(func(i int) { d.Add(points[i%len(points)].Time, points[i%len(points)].Value) })
+	learning := nanoseconds(func(i int) { f.Add(int64(i), points[i%len(points)].Value) })
+	line("\n## Cost\n\nMeasured with %s on %s.\n\n| | ns a value | bytes a series |\n|---|---|---|", runtime.Version(), processor())
+	line("| detector | %d | %d |\n| forecaster | %d | %d |", detecting, unsafe.Sizeof(d), learning, unsafe.Sizeof(f))
+	must(0, os.WriteFile(*report, text, 0o644))
+	if detecting > 1000 {
+		t.Errorf("the detector takes %d ns a value", detecting)
+	}
+}
+
+func nanoseconds(step func(i int)) int64 {
+	return testing.Benchmark(func(b *testing.B) {
+		for i := 0; b.Loop(); i++ {
+			step(i)
+		}
+	}).NsPerOp()
+}
+
+func processor() string {
+	info, _ := os.ReadFile("/proc/cpuinfo")
+	if m := regexp.MustCompile(`model name\s*: (.*)`).FindSubmatch(info); m != nil {
+		return string(m[1])
+	}
+	return runtime.GOARCH
+}

@@ -1,5 +1,5 @@
 // Package forecast predicts hourly amounts (requests, bytes, tokens) a day ahead and when a total will be reached: one
-// pass, constant memory. It works in logs, so that deviations are ratios and single bursts count little.
+// pass, constant memory. Single hours are forecast in logs, so that bursts count little. Totals come from plain daily sums.
 package forecast
 
 import (
@@ -18,9 +18,8 @@ const (
 	forget = 0.99 // memory of the errors, per hour
 
 	// These stand in until errors have been measured.
-	firstSize     = 0.4
-	firstBound    = 2.5
-	firstVariance = 0.1
+	firstSize  = 0.4
+	firstBound = 2.5
 )
 
 // Forecaster learns one series. The zero value is ready.
@@ -28,20 +27,19 @@ type Forecaster struct {
 	hour int64 // the last hour seen, counted from any midnight
 	n    int64 // hours learned
 
-	day              [24]float32  // usual log amount by hour of the day
-	week             [168]float32 // and by hour of the week
-	dayN             [24]uint8    // how often each was seen
-	weekN            [168]uint8
-	dayErr, weekErr  float64       // how far off each has been lately
-	usual, off, seen [ring]float64 // for the last hours: the usual, the smoothed deviation from it, the amount
+	day             [24]float32  // usual log amount by hour of the day
+	week            [168]float32 // and by hour of the week
+	dayN            [24]uint8    // how often each was seen
+	weekN           [168]uint8
+	dayErr, weekErr float64       // how far off each has been lately
+	usual, off      [ring]float64 // for the last hours: the usual, and the smoothed deviation from it
 
 	xy, xx    [Horizon]float64 // regression of a deviation on the one h hours before: what is left of it then
 	size      [Horizon]float64 // mean absolute error in logs
 	low, high [Horizon]float64 // the range that held 9 of 10 errors, as multiples of size
 
-	checks         int64
-	bias, vari     [Horizon]float64 // mean and variance of the log error of totals over h hours
-	came, foreseen float64          // sums of the amounts and of their forecasts from a day before, over some two weeks
+	latest float64 // the last amount
+	days   days
 }
 
 // expect is the usual log amount of an hour, by whichever of day and week has been the better guide.
@@ -79,7 +77,7 @@ func (f *Forecaster) Add(hour int64, amount float64) {
 	f.hour = max(f.hour, hour-ring)
 	for f.hour+1 < hour {
 		u := f.expect(f.hour + 1)
-		f.push(u, f.off[f.hour&last], amountOf(u))
+		f.push(u, f.off[f.hour&last])
 	}
 	u := f.expect(hour)
 	r := z - u
@@ -96,13 +94,8 @@ func (f *Forecaster) Add(hour int64, amount float64) {
 		f.xy[i] = 0.998*f.xy[i] + o*r
 		f.xx[i] = 0.998*f.xx[i] + o*o
 	}
-	if f.n >= Horizon {
-		f.came = 0.997*f.came + amount
-		f.foreseen = 0.997*f.foreseen + amountOf(u+f.left(Horizon)*f.off[(hour-Horizon)&last])
-	}
 	old := f.off[f.hour&last]
-	f.push(u, old+0.6*(r-old), amount)
-	f.checkTotal(int(hour % (Horizon + 1)))
+	f.push(u, old+0.6*(r-old))
 
 	d, w := hour%24, hour%168
 	if f.dayN[d] > 0 && f.weekN[w] > 0 {
@@ -111,6 +104,8 @@ func (f *Forecaster) Add(hour int64, amount float64) {
 	}
 	learn(&f.day[d], &f.dayN[d], 0.1, z)
 	learn(&f.week[w], &f.weekN[w], 0.2, z)
+	f.days.add(hour, amount, f.dayN[d])
+	f.latest = amount
 	f.n++
 }
 
@@ -128,10 +123,10 @@ func track(bound, e float64) float64 {
 	return max(0, bound-0.05*0.05)
 }
 
-func (f *Forecaster) push(usual, off, amount float64) {
+func (f *Forecaster) push(usual, off float64) {
 	f.hour++
 	i := f.hour & last
-	f.usual[i], f.off[i], f.seen[i] = usual, off, amount
+	f.usual[i], f.off[i] = usual, off
 }
 
 // Next returns the expected amount of the h-th hour from now (1 to Horizon) and a range that holds it 9 times in 10.
@@ -163,6 +158,7 @@ func (f *Forecaster) MarshalBinary() ([]byte, error) { return packed.Marshal(1, 
 func (f *Forecaster) UnmarshalBinary(data []byte) error { return packed.Unmarshal(data, 1, f.fields()) }
 
 func (f *Forecaster) fields() []any {
-	return []any{&f.hour, &f.n, f.day[:], f.week[:], f.dayN[:], f.weekN[:], &f.dayErr, &f.weekErr, f.usual[:], f.off[:], f.seen[:],
-		f.xy[:], f.xx[:], f.size[:], f.low[:], f.high[:], &f.checks, f.bias[:], f.vari[:], &f.came, &f.foreseen}
+	return []any{&f.hour, &f.n, f.day[:], f.week[:], f.dayN[:], f.weekN[:], &f.dayErr, &f.weekErr, f.usual[:], f.off[:],
+		f.xy[:], f.xx[:], f.size[:], f.low[:], f.high[:], &f.latest,
+		f.days.sums[:], f.days.shape[:], f.days.errors[:], &f.days.closed, &f.days.today, &f.days.sum, &f.days.hours}
 }

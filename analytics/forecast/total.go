@@ -19,22 +19,32 @@ func (t Total) Range() (low, high float64) {
 	return amountOf(z - 1.645*t.Spread), amountOf(z + 1.645*t.Spread)
 }
 
-// Totals returns the sums of the next 0, 1, … hours.
-//
-// Averages of logs leave bursts out, but a long total contains its share of them. Beyond Horizon, the correction therefore moves
-// from the typical error of a day to the ratio of all that came to all that was expected.
+// drift is how far the level of a series is taken to wander in a day.
+const drift = 0.025
+
+// Totals returns the sums of the next 0, 1, … hours. Their spread combines the noise of single days, the doubt about the level,
+// and its drift.
 func (f *Forecaster) Totals(hours int) []Total {
-	totals := make([]Total, max(hours, 0)+1)
-	sum, longBias := 0.0, math.Log((f.came+1)/(f.foreseen+1))
-	for h := 1; h <= hours; h++ {
-		sum += amountOf(f.expect(f.hour+int64(h)) + f.left(h)*f.off[f.hour&last])
-		i, far := min(h, Horizon)-1, max(0, 1-Horizon/float64(h))
-		variance := f.vari[i]
-		if f.checks < Horizon {
-			variance = firstVariance
+	p, noise := f.days.best()
+	if p.known == 0 {
+		noise = 0
+	}
+	shares := f.days.shares()
+	usual := func(hour int64) float64 {
+		if hour = max(hour, 0); p.known == 0 {
+			return f.Usual(hour)
 		}
-		median := amountOf(math.Log1p(sum) + (1-far)*f.bias[i] + far*longBias)
-		totals[h] = Total{max(median, totals[h-1].Median), math.Sqrt(variance)}
+		return p.day[hour/24%7] * shares[hour%24]
+	}
+	doubt := noise/(p.known+1) + 1/math.Pow(1+float64(f.n)/24, 2)
+	unusual := f.latest - usual(f.hour)
+	totals := make([]Total, max(hours, 0)+1)
+	sum := 0.0
+	for h := 1; h <= hours; h++ {
+		days := float64(h) / 24
+		sum += max(0, usual(f.hour+int64(h))+unusual*max(0, f.left(h))*max(0, 1-days))
+		variance := math.Log1p(noise/days + doubt + drift*drift*days)
+		totals[h] = Total{sum, math.Sqrt(variance)}
 	}
 	return totals
 }
@@ -53,27 +63,4 @@ func (f *Forecaster) Reach(amount, probability float64, limit int) (hours int, o
 // Chance returns how likely the next h hours bring at least amount.
 func (f *Forecaster) Chance(amount float64, h int) float64 {
 	return f.Totals(h)[max(h, 0)].Chance(amount)
-}
-
-// checkTotal compares the last h hours' total with what was expected before them. One h an hour is enough, and as 25
-// hours make a round, each h meets every hour of the day.
-func (f *Forecaster) checkTotal(h int) {
-	if h == 0 || f.n < ring {
-		return
-	}
-	off := f.off[(f.hour-int64(h))&last]
-	expected, real := 0.0, 0.0
-	for i := 1; i <= h; i++ {
-		at := (f.hour - int64(h-i)) & last
-		expected += amountOf(f.usual[at] + f.left(i)*off)
-		real += f.seen[at]
-	}
-	e := math.Log((real + 1) / (expected + 1))
-	rate := max(0.05, 1/float64(f.checks/Horizon+2))
-	if f.checks < Horizon {
-		f.vari[h-1] = firstVariance
-	}
-	f.checks++
-	f.bias[h-1] += rate * (e - f.bias[h-1])
-	f.vari[h-1] += rate * ((e-f.bias[h-1])*(e-f.bias[h-1]) - f.vari[h-1])
 }

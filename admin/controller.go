@@ -11,6 +11,7 @@ import (
 // Controller is the gateway as the API sees it. It must be safe for concurrent use. Values returned as any are sent as JSON, so they
 // must hide their secrets. Mistakes in a body are config.Faults, and unknown names are ErrNotFound.
 type Controller interface {
+	Anomalies
 	Billing
 	ControlStore
 	Gateway

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 
+	"weir/analytics"
 	"weir/config"
 	"weir/control"
 	"weir/overlay"
@@ -122,9 +123,9 @@ func problemOf(err error) problem {
 	var faults config.Faults
 	p := problem{Status: http.StatusInternalServerError, Detail: err.Error()}
 	switch {
-	case errors.Is(err, ErrNotFound):
+	case errors.Is(err, ErrNotFound), errors.Is(err, analytics.ErrNotFound):
 		p.Status = http.StatusNotFound
-	case errors.Is(err, ErrInvalid):
+	case errors.Is(err, ErrInvalid), errors.Is(err, analytics.ErrInvalid):
 		p.Status = http.StatusBadRequest
 	case errors.Is(err, ErrConflict):
 		p.Status = http.StatusConflict

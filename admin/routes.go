@@ -61,6 +61,12 @@ func (s *Server) paths() map[string]calls {
 		"/api/v1/pools/{pool}/endpoints/{address}/drain": {"POST": {administrator, s.steer("drain")}},
 		"/api/v1/pools/{pool}/endpoints/{address}/ready": {"POST": {administrator, s.steer("ready")}},
 
+		"/api/v1/anomalies":             {"GET": {viewer, s.anomalies}},
+		"/api/v1/anomalies/{id}/wrong":  {"PUT": {administrator, s.annotate("mark anomaly", Anomalies.MarkAnomaly)}, "DELETE": {administrator, s.annotate("unmark anomaly", Anomalies.UnmarkAnomaly)}},
+		"/api/v1/planned-events":        {"GET": {viewer, show(s.plannedEvents)}},
+		"/api/v1/planned-events/{name}": {"PUT": {administrator, s.announceEvent}, "DELETE": {administrator, s.annotate("cancel event", Anomalies.CancelEvent)}},
+		"/api/v1/analytics/step":        {"POST": {administrator, s.stepReplay}},
+
 		"/whoami":                      {"GET": {viewer, whoami}},
 		"/api/v1/whoami":               {"GET": {viewer, whoami}},
 		"/api/v1/config/sources":       {"GET": {viewer, show(func() any { return s.controller.Sources() })}},

@@ -153,7 +153,7 @@ func newApp(ctx context.Context, conf *config.Config, o Options, logTo io.Writer
 		LimiterMemory: func() (int64, int64) { return a.gw.Snapshot().Policies.Memory() },
 		Tokens:        a.gw.TokenStats, AccessLogDropped: a.gw.AccessLogDropped,
 		Cluster: a.fleet.Stats, Connections: a.listeners.stats, Certificates: a.listeners.certificates,
-		Config: a.configInfo, Control: a.controlStats, Sinks: a.sinkStats, Usage: a.usage.Stats,
+		Config: a.configInfo, Control: a.controlStats, Sinks: a.sinkStats, Usage: a.usage.Stats, Analytics: a.analyticsStats,
 		Store: func() (telemetry.StoreStats, bool) {
 			st, ok := a.gw.Policies.StoreStats()
 			return telemetry.StoreStats{Up: st.Up, Calls: st.Calls, Failed: st.Errors, Dropped: st.Dropped,

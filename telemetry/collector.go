@@ -53,6 +53,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	})
 	collect(s, src.Sinks, s.sinks)
 	collect(s, src.Usage, s.usage)
+	collect(s, src.Analytics, s.analytics)
 	collect(s, src.Connections, s.listeners)
 	collect(s, src.Config, s.config)
 	collect(s, src.AccessLogDropped, func(n uint64) { s.counter(accessLogDropped, n) })

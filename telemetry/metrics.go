@@ -57,6 +57,10 @@ var (
 	usageJournalFull  = desc("usage_journal_full_ratio", "How full the usage journal is. At 1 it drops its oldest records.")
 	usageJournalUp    = desc("usage_journal_up", "Is 0 if the usage journal cannot be written, else 1.")
 
+	analyticsSeries     = desc("analytics_series", "Series that are watched for anomalies.")
+	analyticsOpen       = desc("analytics_open_anomalies", "Anomalies in the fleet that go on, and are neither planned nor marked wrong.")
+	analyticsIncomplete = desc("analytics_incomplete_intervals_total", "Intervals that were not learned because a gateway restarted, paused or was unreachable.")
+
 	switchShare    = desc("switch_share", "Share of callers that have a switch on now, from 0 to 1.", "switch")
 	switchDegraded = desc("switch_degraded", "Is 1 if a switch is turned off because of load, else 0.", "switch")
 

@@ -24,6 +24,7 @@ type Sources struct {
 	Pacings          func() []PacingStats
 	Sinks            func() []SinkStats
 	Usage            func() UsageStats
+	Analytics        func() AnalyticsStats
 	Switches         func() []SwitchStats
 	Connections      func() []ListenerStats
 	Certificates     func() []CertExpiry

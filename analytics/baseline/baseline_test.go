@@ -1,0 +1,38 @@
+package baseline
+
+import (
+	"slices"
+	"testing"
+)
+
+func TestWeekly(t *testing.T) {
+	const now = 5*week + 12
+	for name, c := range map[string]struct {
+		at   []int64 // hours ago at which the value was 99 instead of 9
+		odd  bool
+		want Band
+	}{
+		"steady":                    {nil, false, Band{9, 9, 9}},
+		"this weekday differs":      {[]int64{week, 2 * week, 3 * week}, false, Band{9, 99, 99}},
+		"summer time moves a job":   {[]int64{week - 1, 2*week - 1}, false, Band{9, 9, 99}},
+		"an anomaly leaves no echo": {[]int64{week}, true, Band{9, 9, 9}},
+		"a weekly anomaly is usual": {[]int64{week, 2 * week}, true, Band{9, 9, 99}},
+		"yesterday's change lasts":  {[]int64{day}, true, Band{9, 9, 99}},
+	} {
+		var h History
+		for hour := range int64(now) {
+			if slices.Contains(c.at, now-hour) {
+				h.Add(hour, 99, c.odd)
+			} else {
+				h.Add(hour, 9, false)
+			}
+		}
+		if got, _ := h.Weekly(now); got != c.want {
+			t.Errorf("%s: %v, want %v", name, got, c.want)
+		}
+		h.Add(2*now, 1, false)
+		if _, days := h.Daily(2 * now); days != 0 {
+			t.Errorf("%s: %d days outlived a gap of weeks", name, days)
+		}
+	}
+}

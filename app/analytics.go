@@ -50,7 +50,7 @@ func (a *app) openAnalytics(conf *config.Config) (err error) {
 
 func analyticsSettings(conf *config.Config) *analytics.Settings {
 	c := &conf.Analytics
-	s := &analytics.Settings{Enabled: c.Enabled && conf.Usage.Enabled, Tenants: c.Tenants, Subjects: c.Subjects, MinCount: c.MinCount, MinFactor: c.MinFactor,
+	s := &analytics.Settings{Enabled: c.Enabled && conf.Usage.Enabled, Tenants: c.Tenants, Subjects: c.Subjects, MinCount: c.MinCount, MinFactor: float64(c.MinFactor),
 		Zone: conf.Usage.Location(), By: conf.Usage.By, Routes: map[string]string{}, Policies: map[string]bool{}, Pools: map[string]bool{}}
 	for i := range conf.Routes {
 		r := &conf.Routes[i]

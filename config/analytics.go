@@ -9,7 +9,7 @@ type Analytics struct {
 	Tenants   int      `yaml:"tenants" default:"50" min:"0" max:"500" doc:"how many of the busiest payers of usage.by are watched"`
 	Subjects  int      `yaml:"subjects" default:"200" min:"1" max:"1000" doc:"how many of the busiest routes, policies and pools are watched"`
 	MinCount  int      `yaml:"min_count" default:"20" min:"1" doc:"the smallest difference from the usual count of an interval that can be an anomaly"`
-	MinFactor float64  `yaml:"min_factor" default:"2" min:"1.5" doc:"the smallest ratio between a value and the usual one that can be an anomaly"`
+	MinFactor int      `yaml:"min_factor" default:"2" min:"2" doc:"the smallest ratio between a value and the usual one that can be an anomaly"`
 	Predict   bool     `yaml:"predict" default:"true" doc:"adaptive limits and adaptive concurrency start from what the hour usually needs; if false, they only react"`
 }
 

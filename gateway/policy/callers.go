@@ -37,6 +37,7 @@ const (
 type callers struct {
 	mu     sync.Mutex
 	all    map[string]*caller
+	list   []*caller // the same callers, which are much faster to scan here
 	ticked mono.Time
 	serial uint64       // of the request being noted
 	total  uint64       // requests since the last tick
@@ -109,29 +110,30 @@ func (c *callers) watchLocked(name []byte, now mono.Time) *caller {
 	}
 	w := &caller{name: string(name)}
 	if len(c.all) >= maxCallers {
-		gone := c.victimLocked(now)
-		delete(c.all, gone.name)
-		w.weight = gone.weight
+		i := c.victimLocked(now)
+		delete(c.all, c.list[i].name)
+		w.weight, c.list[i] = c.list[i].weight, w
+	} else {
+		c.list = append(c.list, w)
 	}
 	c.all[w.name] = w
 	return w
 }
 
 // victimLocked picks the least busy caller that was not asked about lately. If too many were, it picks the one asked about longest ago.
-func (c *callers) victimLocked(now mono.Time) *caller {
-	var idle, old *caller
-	asked := 0
-	for _, w := range c.all {
+func (c *callers) victimLocked(now mono.Time) (index int) {
+	idle, old, asked, least := -1, -1, 0, math.Inf(1)
+	for i, w := range c.list {
 		switch {
 		case w.asked != 0 && now.Sub(w.asked) < askedFor:
-			if asked++; old == nil || w.asked < old.asked {
-				old = w
+			if asked++; old < 0 || w.asked < c.list[old].asked {
+				old = i
 			}
-		case idle == nil || w.weight < idle.weight:
-			idle = w
+		case w.weight < least:
+			idle, least = i, w.weight
 		}
 	}
-	if idle == nil || asked > maxAsked {
+	if idle < 0 || asked > maxAsked {
 		return old
 	}
 	return idle
@@ -220,6 +222,7 @@ func (c *callers) retain(variants map[string]*variant) {
 			delete(c.all, name)
 		}
 	}
+	c.list = slices.DeleteFunc(c.list, func(w *caller) bool { return len(w.buckets) == 0 })
 }
 
 // busiest returns the n callers with the most recent requests, the busiest first.

@@ -33,6 +33,7 @@ func TestRoles(t *testing.T) {
 		{"GET /api/v1/cluster", "", "", 401, 200},
 		{"GET /api/v1/config", "", "", 401, 200},
 		{"GET /api/v1/version", "", "", 401, 200},
+		{"GET /api/v1/forecast", "", "", 401, 200},
 		{"GET /api/v1/events", "", "", 401, 200},
 		{"POST /api/v1/explain", `{"url":"/x"}`, asJSON, 401, 200},
 		{"GET /api/v1/policies", "", "", 401, 200},

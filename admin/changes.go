@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 
 	"weir/overlay"
 )
@@ -23,14 +24,14 @@ func whoami(w http.ResponseWriter, r *http.Request) error {
 }
 
 // query refuses unknown parameters, so that a misspelled dry_run commits nothing.
-func query(r *http.Request, a, b string) (url.Values, error) {
+func query(r *http.Request, known ...string) (url.Values, error) {
 	q, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
 		return nil, badRequest("The query can't be read: " + err.Error() + ".")
 	}
 	for name := range q {
-		if !slices.Contains([]string{a, b}, name) {
-			return nil, badRequest(fmt.Sprintf("This call takes %s and %s, not %s.", a, b, quote(name)))
+		if !slices.Contains(known, name) {
+			return nil, badRequest(fmt.Sprintf("This call takes %s, not %s.", strings.Join(known, " and "), quote(name)))
 		}
 	}
 	return q, nil

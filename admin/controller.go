@@ -15,6 +15,7 @@ type Controller interface {
 	Billing
 	ControlStore
 	Gateway
+	Forecasts
 	Limits
 	Stream
 	Settings

@@ -42,6 +42,7 @@ func (s *Server) paths() map[string]calls {
 		"/api/v1/events":          {"GET": {viewer, s.events}},
 		"/api/v1/usage":           {"GET": {viewer, books(s.controller.UsageReport)}},
 		"/api/v1/invoice":         {"GET": {viewer, books(s.controller.Invoices)}},
+		"/api/v1/forecast":        {"GET": {viewer, s.forecast}},
 		"/api/v1/explain":         {"POST": {viewer, s.explain}},
 		"/api/v1/policies":        {"GET": {viewer, s.policies(items.list)}, "POST": {administrator, s.policies(items.create)}},
 		"/api/v1/policies/{name}": {"GET": {viewer, s.policies(items.get)}, "PUT": {administrator, s.policies(items.put)}, "DELETE": {administrator, s.policies(items.delete)}},

@@ -74,6 +74,7 @@ func (a *app) saveAnalytics(end time.Time) (wait func()) {
 	done, late := make(chan struct{}), time.After(max(min(time.Until(end), usagePatience), diskGrace))
 	go func() { // abandoned if the disk hangs
 		defer close(done)
+		a.forecasts.NoteNames()
 		a.analytics.Save()
 	}()
 	return func() {

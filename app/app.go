@@ -18,6 +18,7 @@ import (
 
 	"weir/admin"
 	"weir/analytics"
+	"weir/analytics/outlook"
 	"weir/config"
 	"weir/control"
 	"weir/events"
@@ -48,6 +49,7 @@ type app struct {
 	usageConf *config.Config // that usage was opened with
 	billing   billing
 	analytics *analytics.Engine
+	forecasts *outlook.Outlook
 
 	backend  backend        // of store
 	starting sync.WaitGroup // holds back connections until the stored changes are in force

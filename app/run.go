@@ -74,6 +74,7 @@ func Run(ctx context.Context, o Options) error {
 			a.announce(conf, o)
 			a.tasks.Go(func() { a.gw.Run(ctx) })
 			a.tasks.Go(func() { a.followStore(ctx) })
+			go a.followQuotas() // abandoned if Redis hangs
 			a.tasks.Go(a.rememberGateways)
 			go a.analytics.Run(ctx) // abandoned if the disk hangs
 			a.tasks.Go(func() { a.watchCertificates(ctx) })
@@ -140,6 +141,7 @@ func newApp(ctx context.Context, conf *config.Config, o Options, logTo io.Writer
 	if err := a.openAnalytics(conf); err != nil {
 		return nil, err
 	}
+	a.openForecasts(conf)
 	a.listeners = listeners{gw: a.gw, log: a.log, tasks: &a.tasks, starting: &a.starting, sockets: map[string]*socket{}}
 	a.listeners.serving.Store(new([]*socket))
 	hub.SetSources(telemetry.Sources{

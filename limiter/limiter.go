@@ -300,6 +300,23 @@ func (l *Limiter) Changed(each func(k Key, window, used int64)) {
 	}
 }
 
+// Spent returns what k has spent of its current fixed window or quota through this node.
+func (l *Limiter) Spent(k Key, now mono.Time) int64 {
+	s, h := l.shard(k)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	w, e := s.windows(), s.findLocked(k, h)
+	if w == nil || e == nil {
+		return 0
+	}
+	if c := s.cell(&e.bucket); c != nil {
+		c.advance(now)
+		return int64(c.ownInWindow() + 0.5)
+	}
+	_, used := w.at(&e.bucket, now)
+	return used
+}
+
 // Restore loads usage that Changed reported earlier. It ignores other windows than the current one, and never lowers usage. It
 // returns false if there is no room.
 func (l *Limiter) Restore(k Key, window, used int64, now mono.Time) bool {

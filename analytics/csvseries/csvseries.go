@@ -132,8 +132,10 @@ func (t *table) add(r row) {
 	for i, c := range r.cells {
 		if i != t.times && isNumber(c) {
 			t.rows = []row{r}
+			return
 		}
 	}
+	t.notes = []string{fmt.Sprintf("skipped everything up to line %d, which has a time but no number", r.line)}
 }
 
 // timeColumn prefers a written date or a column named for time, because a large value also looks like a Unix time.

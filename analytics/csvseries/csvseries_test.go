@@ -30,6 +30,7 @@ func TestDoubtsAreNamed(t *testing.T) {
 		text, want string
 		Options
 	}{
+		{text: "2026-01-01,x\n2026-01-02,1", want: "up to line 1"},
 		{text: "", want: "no row has"},
 		{text: "01/02/2026,1", want: "--dates"},
 		{"01/02/2026,1", "2026-01-02", Options{Dates: "mdy"}},

@@ -113,7 +113,7 @@ func (b *Bill) Charge(route *Route, r *request.Request, c Client) verdict.Verdic
 		}
 	}
 	ds := b.decisions()
-	b.count(ds, refused)
+	b.count(r, ds, refused)
 	b.set.registry.callers.sample(r, b.uses)
 	if refused >= 0 {
 		u := &b.uses[refused]
@@ -180,12 +180,15 @@ func (b *Bill) longestWait(ds []limiter.Decision) (wait time.Duration, by *polic
 }
 
 // count updates the metrics. A refused request counts only at the policy that refused it, and at those in shadow mode.
-func (b *Bill) count(ds []limiter.Decision, refused int) {
+func (b *Bill) count(r *request.Request, ds []limiter.Decision, refused int) {
 	if refused >= 0 {
 		b.refusedBy = b.uses[refused].p
 	}
 	for i := range b.uses {
 		p := b.uses[i].p
+		if b.uses[i].v.quota != nil {
+			b.set.noteSpender(r, &b.uses[i], &ds[i])
+		}
 		switch counts := refused < 0 || p.shadow; {
 		case i == refused || counts && p.soft && !ds[i].OK:
 			p.cell.Refused()

@@ -101,7 +101,7 @@ func (s *Set) Check(q CheckQuestion, findRoute func(*request.Request)) CheckAnsw
 		}
 		b.Settle(now)
 	}
-	b.count(ds, refused)
+	b.count(r, ds, refused)
 	if q.Tokens > 0 && len(b.uses) > 0 {
 		s.registry.callers.note(r, b.uses, 1)
 	}

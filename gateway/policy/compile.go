@@ -263,7 +263,7 @@ func (s *Set) compileVariant(p *policy, n config.Numbers, override string) (v *v
 	if s.variants[id] != nil {
 		panic("BUG: two variants of policy " + p.Name + " have the same identity")
 	}
-	v.identity, s.variants[id], p.variants = id, v, append(p.variants, v)
+	v.identity, v.share, s.variants[id], p.variants = id, share, v, append(p.variants, v)
 
 	g := s.registry
 	if old := g.current.Load().variants[id]; old != nil {

@@ -64,6 +64,7 @@ type variant struct {
 	config.Numbers
 	policy   *policy
 	identity string
+	share    uint64 // the start of identity
 	override string // names its override, and those of the parents that it is a share of
 	spec     limiter.Spec
 	limiter  *limiter.Limiter

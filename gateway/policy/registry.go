@@ -41,6 +41,8 @@ type Registry struct {
 	kept    atomic.Int64        // bytes of response bodies that bills hold
 	current atomic.Pointer[Set] // empty before the first Install
 
+	spenders spenders
+
 	life     context.Context
 	stop     context.CancelFunc
 	retiring sync.WaitGroup

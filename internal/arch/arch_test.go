@@ -39,6 +39,7 @@ var floors = map[string][]string{
 	"internal/packed":      {},
 	"analytics/csvseries":  {"internal/textfile"},
 	"analytics/evaluation": {},
+	"analytics/outlook":    {"analytics/forecast", "fleet", "gateway/quota", "limiter"},
 	"analytics/anomaly":    {"internal/packed"},
 	"analytics/forecast":   {"internal/packed"},
 
@@ -95,8 +96,8 @@ var floors = map[string][]string{
 	"admin": {"analytics", "internal/...", "usage/invoice", "usage/report", "config", "control", "overlay", "telemetry", "golang.org/x"},
 
 	"fleet": {"internal/...", "limiter", "cluster", "config", "gateway", "gateway/load", "telemetry"},
-	"app":   {"analytics", "internal/...", "admin", "config", "control/...", "events/...", "overlay", "fleet", "balancer", "gateway/...", "store", "strict", "telemetry/...", "tls", "usage/...", "golang.org/x"},
-	"cli":   {"analytics", "internal/...", "admin", "app", "cluster", "config", "control", "overlay", "gateway/explain", "gateway/policy", "gateway/pool", "store", "tls", "usage/invoice", "usage/report", "github.com/spf13/cobra"},
+	"app":   {"analytics/...", "internal/...", "admin", "config", "control/...", "events/...", "overlay", "fleet", "balancer", "gateway/...", "store", "strict", "telemetry/...", "tls", "usage/...", "golang.org/x"},
+	"cli":   {"analytics/...", "internal/...", "admin", "app", "cluster", "config", "control", "overlay", "gateway/explain", "gateway/policy", "gateway/pool", "store", "tls", "usage/invoice", "usage/report", "github.com/spf13/cobra"},
 	"":      {"cli"},
 }
 

@@ -1,0 +1,133 @@
+package outlook
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"sync"
+	"time"
+
+	"weir/fleet"
+	"weir/gateway/quota"
+)
+
+const (
+	readingsTopic = "forecast.readings.1"
+	reportTopic   = "forecast.report.1"
+	patience      = 2 * time.Second // for the other gateways, and again for the store
+)
+
+// Sources connect an Outlook to its gateway.
+type Sources struct {
+	Node  string
+	Fleet *fleet.Fleet // nil for a lone gateway
+	Now   func() time.Time
+	// Read reads the known buckets and the newly used ones. It asks a store only until ctx ends.
+	Read func(ctx context.Context, known []quota.Reading) []quota.Reading
+	// Routes forecasts the route of that name, or all for "".
+	Routes func(name string) []Route
+}
+
+// Outlook makes a gateway's forecasts. It is safe for concurrent use.
+type Outlook struct {
+	history
+	from     Sources
+	updating sync.Mutex // keeps the readings in order
+}
+
+// sheet is one gateway's readings.
+type sheet struct {
+	Since    time.Time
+	Readings []quota.Reading
+}
+
+// New returns an Outlook that answers the other gateways.
+func New(from Sources) *Outlook {
+	o := &Outlook{from: from}
+	o.state = state{from.Now().Round(0), map[quota.Bucket]*track{}}
+	from.Fleet.Handle(readingsTopic, func(context.Context, []byte) ([]byte, error) { return json.Marshal(o.read(0)) })
+	from.Fleet.Handle(reportTopic, func(ctx context.Context, body []byte) ([]byte, error) {
+		var q Query
+		if err := json.Unmarshal(body, &q); err != nil {
+			return nil, err
+		}
+		report, _ := o.update(ctx, q)
+		return json.Marshal(report)
+	})
+	return o
+}
+
+// read takes this gateway's readings, and spends at most the given time on the store.
+func (o *Outlook) read(forStore time.Duration) sheet {
+	ctx, cancel := context.WithTimeout(context.Background(), forStore)
+	defer cancel()
+	known, since := o.known()
+	readings := o.from.Read(ctx, known)
+	o.follow(readings, o.from.Now())
+	return sheet{since, readings}
+}
+
+// NoteNames follows the buckets that were first used since the last update. Call it before the last save.
+func (o *Outlook) NoteNames() { o.read(0) }
+
+// Update learns from the fleet's counts, and returns when to call it again: sooner if there is little to read.
+func (o *Outlook) Update(ctx context.Context) (next time.Duration) {
+	o.update(ctx, Query{})
+	known, _ := o.known()
+	if (len(known)+10)*max(1, len(o.from.Fleet.Running())) <= 200 {
+		return 5 * time.Second
+	}
+	return time.Minute
+}
+
+// update also returns this gateway's answer to q, and the gateway with the longest history.
+func (o *Outlook) update(ctx context.Context, q Query) (report Report, eldest string) {
+	o.updating.Lock()
+	defer o.updating.Unlock()
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	byNode := map[string][]quota.Reading{}
+	var since time.Time
+	take := func(node string, s sheet) {
+		if byNode[node] = s.Readings; eldest == "" || cmp.Or(s.Since.Compare(since), cmp.Compare(node, eldest)) < 0 {
+			eldest, since = node, s.Since
+		}
+	}
+	for _, reply := range o.from.Fleet.AskAll(ctx, readingsTopic, nil) {
+		var s sheet
+		if reply.Err != nil || json.Unmarshal(reply.Body, &s) != nil {
+			report.Unreached = append(report.Unreached, reply.Node)
+			continue
+		}
+		o.follow(s.Readings, o.from.Now())
+		take(reply.Node, s)
+	}
+	take(o.from.Node, o.read(patience))
+	quotas := o.observe(byNode, o.from.Now(), q)
+
+	report.Quotas, report.Routes = []Quota{}, []Route{}
+	aboutQuotas := q.Policy != "" || q.Key != ""
+	if aboutQuotas || q.Route == "" {
+		report.Quotas, report.Omitted = quotas[:min(len(quotas), max(q.Limit, 0))], max(0, len(quotas)-q.Limit)
+	}
+	if q.Limit > 0 && (!aboutQuotas || q.Route != "") {
+		report.Routes = append(report.Routes, o.from.Routes(q.Route)...)
+	}
+	return report, eldest
+}
+
+// Report answers q from fresh counts. This gateway answers itself if the one with the longest history does not.
+func (o *Outlook) Report(ctx context.Context, q Query) Report {
+	own, eldest := o.update(ctx, q)
+	if eldest == o.from.Node {
+		return own
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*patience)
+	defer cancel()
+	var theirs Report
+	body, _ := json.Marshal(q)
+	if body, err := o.from.Fleet.Ask(ctx, eldest, reportTopic, body); err != nil || json.Unmarshal(body, &theirs) != nil {
+		return own
+	}
+	return theirs
+}

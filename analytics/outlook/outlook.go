@@ -1,0 +1,176 @@
+// Package outlook forecasts when quotas run out and what demand routes can expect.
+//
+// Every gateway reads the quota counts of the whole fleet at least once a minute and learns from them, so any of them can take over. The
+// one with the longest history answers for all, so that the answer does not depend on where it is asked.
+package outlook
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/gob"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"weir/gateway/quota"
+	"weir/limiter"
+)
+
+const (
+	forgetAfter = 40 * 24 * time.Hour // without spending
+	version     = 1                   // the first byte of the stored state, which a gob of state follows
+)
+
+// Query selects forecasts. Empty fields match everything.
+type Query struct {
+	Policy, Key, Route string
+	Hashes             []limiter.Key // that Key may stand for
+	Limit              int
+}
+
+// Report is the answer to a Query.
+type Report struct {
+	Quotas    []Quota  `json:"quotas"`  // the fullest first
+	Omitted   int      `json:"omitted"` // by Query.Limit
+	Routes    []Route  `json:"routes"`
+	Unreached []string `json:"unreached,omitempty"` // gateways whose last known counts stand in
+}
+
+// history is what a gateway has learned about quotas. It is safe for concurrent use.
+type history struct {
+	mu sync.Mutex
+	state
+	atRisk []Quota
+}
+
+type state struct {
+	Since  time.Time
+	Tracks map[quota.Bucket]*track
+}
+
+// follow begins a track for each new bucket.
+func (h *history) follow(readings []quota.Reading, now time.Time) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, r := range readings {
+		if h.Tracks[r.Bucket] == nil && (r.Total > 0 || now.Sub(r.Noticed) < forgetAfter) {
+			h.Tracks[r.Bucket] = newTrack(r, now)
+		}
+	}
+	h.trimLocked()
+}
+
+// trimLocked keeps the fullest buckets. The policies take turns, so that one with many keys does not crowd out the others.
+func (h *history) trimLocked() {
+	if len(h.Tracks) <= quota.MaxFollowed {
+		return
+	}
+	ranked := slices.SortedFunc(maps.Values(h.Tracks), func(a, b *track) int {
+		return cmp.Or(cmp.Compare(b.rank(), a.rank()), cmp.Compare(b.Watched, a.Watched), cmp.Compare(a.Last.Hash.Lo, b.Last.Hash.Lo))
+	})
+	taken, place := map[string]int{}, map[*track]int{}
+	for _, t := range ranked {
+		taken[t.Last.Policy]++
+		place[t] = taken[t.Last.Policy]
+	}
+	slices.SortStableFunc(ranked, func(a, b *track) int { return place[a] - place[b] })
+	for _, t := range ranked[quota.MaxFollowed:] {
+		delete(h.Tracks, t.Last.Bucket)
+	}
+}
+
+func (h *history) known() (readings []quota.Reading, since time.Time) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, t := range h.Tracks {
+		readings = append(readings, t.Last)
+	}
+	return readings, h.Since
+}
+
+// observe learns from the readings of each gateway, and returns the forecasts that q selects.
+func (h *history) observe(byNode map[string][]quota.Reading, now time.Time, q Query) []Quota {
+	byBucket := map[quota.Bucket]map[string]quota.Reading{}
+	for node, readings := range byNode {
+		for _, r := range readings {
+			if byBucket[r.Bucket] == nil {
+				byBucket[r.Bucket] = map[string]quota.Reading{}
+			}
+			byBucket[r.Bucket][node] = r
+		}
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	selected := []Quota{}
+	h.atRisk = nil
+	for b, t := range h.Tracks {
+		readings := byBucket[b]
+		if readings != nil {
+			t.observe(readings, now)
+		}
+		if now.Sub(t.Active) > forgetAfter || readings == nil && now.Sub(t.Listed) > 24*time.Hour {
+			delete(h.Tracks, b)
+		}
+		_, answered := byNode[b.Node]
+		restarting := b.Node != "" && !answered && now.Sub(t.Listed) < maxGap
+		if readings == nil && !restarting || t.Used == 0 || now.After(t.Last.End) {
+			continue
+		}
+		f := t.forecast()
+		if t.judge(f); t.AtRisk {
+			h.atRisk = append(h.atRisk, f)
+		}
+		if (q.Policy == "" || q.Policy == f.Policy) && (q.Key == "" || q.Key == f.Key || slices.Contains(q.Hashes, b.Hash)) {
+			selected = append(selected, f)
+		}
+	}
+	slices.SortFunc(h.atRisk, fullestFirst)
+	slices.SortFunc(selected, fullestFirst)
+	return selected
+}
+
+func fullestFirst(a, b Quota) int {
+	return cmp.Or(cmp.Compare(float64(b.Used)/float64(b.Limit), float64(a.Used)/float64(a.Limit)),
+		cmp.Compare(a.Policy, b.Policy), cmp.Compare(a.Key, b.Key), cmp.Compare(a.Node, b.Node), cmp.Compare(a.Override, b.Override))
+}
+
+// AtRisk returns the quotas that had run out or were likely to at the last reading. It does no I/O. Don't change the result.
+func (h *history) AtRisk() []Quota {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.atRisk
+}
+
+// MarshalBinary returns the history.
+func (h *history) MarshalBinary() ([]byte, error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	b := bytes.NewBuffer([]byte{version})
+	err := gob.NewEncoder(b).Encode(h.state)
+	return b.Bytes(), err
+}
+
+// UnmarshalBinary adds a stored history, or another gateway's. Of two tracks for one bucket, the longer stays.
+func (h *history) UnmarshalBinary(data []byte) error {
+	if len(data) == 0 || data[0] != version {
+		return errors.New("the history of quotas has an unknown version")
+	}
+	var s state
+	if err := gob.NewDecoder(bytes.NewReader(data[1:])).Decode(&s); err != nil {
+		return err
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if s.Since.Before(h.Since) {
+		h.Since = s.Since
+	}
+	for b, t := range s.Tracks {
+		if own := h.Tracks[b]; own == nil || own.Watched < t.Watched || own.Model == nil && t.Model != nil {
+			h.Tracks[b] = t
+		}
+	}
+	h.trimLocked()
+	return nil
+}

@@ -1,0 +1,175 @@
+package outlook
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"sort"
+	"sync"
+	"time"
+
+	"weir/analytics/forecast"
+)
+
+const (
+	patternAfter = 72 // hours learned before the model replaces the plain pace
+	earlyChance  = 0.1
+)
+
+// Quota is the forecast for one key of one quota. Its times are in the quota's zone.
+type Quota struct {
+	Policy    string    `json:"policy"`
+	Key       string    `json:"key"`
+	Override  string    `json:"override,omitempty"`
+	Node      string    `json:"node,omitempty"` // only with scope: local
+	Summary   string    `json:"summary"`
+	Limit     int64     `json:"limit"`
+	Used      int64     `json:"used"`
+	AsOf      time.Time `json:"as_of"`
+	Resets    time.Time `json:"resets"`
+	Exhausted bool      `json:"exhausted"`
+	Chance    float64   `json:"chance"` // of running out before Resets
+
+	// When it has run out with a chance of 50, 10 and 90 %; nil if that is not before Resets.
+	RunsOut *time.Time `json:"runs_out"`
+	Early   *time.Time `json:"runs_out_early"`
+	Late    *time.Time `json:"runs_out_late"`
+
+	Demand  Range   `json:"demand"` // of the whole period
+	Basis   string  `json:"basis"`  // pace or pattern
+	Watched float64 `json:"hours_watched"`
+}
+
+// Range is an expected amount, and bounds that hold the real one 9 times in 10.
+type Range struct {
+	Expected float64 `json:"expected"`
+	Low      float64 `json:"low"`
+	High     float64 `json:"high"`
+}
+
+func newRange(mid, low, high float64) Range {
+	return Range{math.Round(mid), math.Round(low), math.Round(high)}
+}
+
+// projection returns what will be spent in the next hours.
+type projection func(hours float64) forecast.Total
+
+// byPace continues the recent rate. Its spread is a rule of thumb: it grows with how far it looks beyond what it has seen.
+func (t *track) byPace() projection {
+	// A key that had spent little when it was noticed is new, and the quiet time before says nothing.
+	f := t.Recent.plus(t.Earlier.times(t.Earlier.Units / max(1, t.Earlier.Units+max(0, t.Recent.Units))))
+	units, seen := max(0, f.Units), max(f.Hours, time.Minute.Hours())
+	return func(hours float64) forecast.Total {
+		return forecast.Total{Median: units / seen * hours, Spread: math.Hypot(0.2+0.15*math.Log1p(hours/seen), 1/math.Sqrt(units+1))}
+	}
+}
+
+// byPattern follows the model from At, which lies some way into its first hour.
+func (t *track) byPattern(into float64) projection {
+	totals := t.Model.Totals(int(into+max(0, t.Last.End.Sub(t.At).Hours())) + 2)
+	until := func(hours float64) float64 {
+		h := int(hours)
+		return totals[h].Median + (hours-float64(h))*(totals[h+1].Median-totals[h].Median)
+	}
+	// The model learns of a surge when the hour ends. Until then, the surge is taken to last another hour.
+	surge := 0.0
+	if _, _, high := t.Model.Next(int(into) + 1); t.Hour.Units > high {
+		surge = (t.Hour.Units - high) / max(t.Hour.Hours, time.Minute.Hours())
+	}
+	return func(hours float64) forecast.Total {
+		return forecast.Total{Median: until(into+hours) - until(into) + surge*min(hours, 1), Spread: totals[int(hours)+1].Spread}
+	}
+}
+
+func (t *track) forecast() Quota {
+	r, zone := t.Last, location(t.Last.Zone)
+	q := Quota{Policy: r.Policy, Key: r.Key, Override: r.Override, Node: r.Node, Limit: r.Limit, Used: t.Used, Exhausted: t.Used >= r.Limit,
+		AsOf: t.At.Truncate(time.Second).In(zone), Resets: r.End.In(zone), Chance: 1, Basis: "pace", Watched: math.Round(t.Watched*100) / 100}
+	project := t.byPace()
+	if t.Model != nil && t.Model.Hours() >= patternAfter {
+		if into := t.At.Sub(time.Unix((t.Model.Hour()+1)*3600, 0)).Hours(); into >= 0 && into < forgetAfter.Hours() {
+			project, q.Basis = t.byPattern(into), "pattern"
+		}
+	}
+	left, used, rest := max(0, r.End.Sub(t.At)), float64(t.Used), float64(r.Limit-t.Used)
+	total := project(left.Hours())
+	low, high := total.Range()
+	q.Demand = newRange(used+total.Median, used+low, used+high)
+	when := func(chance float64) *time.Time {
+		if total.Chance(rest) < chance {
+			return nil
+		}
+		minutes := sort.Search(int(left.Minutes()), func(m int) bool { return m > 0 && project(float64(m)/60).Chance(rest) >= chance })
+		return new(q.AsOf.Add(time.Duration(minutes) * time.Minute).Truncate(time.Minute))
+	}
+	if !q.Exhausted {
+		q.Chance, q.Early, q.RunsOut, q.Late = min(math.Floor(total.Chance(rest)*100)/100, 0.99), when(earlyChance), when(0.5), when(1-earlyChance)
+	}
+	q.Summary = q.sentence()
+	return q
+}
+
+// judge updates AtRisk. The bar to begin is higher than the bar to end, so that an alert does not flap. A key's first burst is not
+// enough, unless it takes half of the quota.
+func (t *track) judge(q Quota) {
+	proven := t.Watched >= t.Last.End.Sub(t.Last.Start).Hours()/30 || t.fullness() >= 0.5
+	t.AtRisk = proven && q.Chance >= 0.5 || t.AtRisk && q.Chance >= earlyChance
+}
+
+func (q Quota) sentence() string {
+	s, reset := cmp.Or(q.Key, q.Policy), q.Resets.Format("2 January")
+	if clock := q.Resets.Format("15:04"); clock != "00:00" {
+		reset += " at " + clock
+	}
+	switch {
+	case q.Exhausted:
+		return s + " has run out; the quota resets on " + reset
+	case q.RunsOut != nil:
+		likely, early := q.rounded(*q.RunsOut), q.rounded(*q.Early)
+		s += " runs out on " + likely.Format("2 January around 15:04")
+		if early.Day() != likely.Day() {
+			s += "; with a chance of one in ten already on the " + ordinal(early.Day())
+		} else if early.Before(likely) {
+			s += "; with a chance of one in ten already around " + early.Format("15:04")
+		}
+	case q.Early != nil:
+		s += " probably lasts until the reset on " + reset + "; with a chance of one in ten it runs out by " + q.rounded(*q.Early).Format("2 January around 15:04")
+	default:
+		s += " lasts until the reset on " + reset
+	}
+	switch {
+	case q.Basis != "pace":
+	case q.Watched < 2:
+		s += fmt.Sprintf(" (a rough guess after %.0f min)", max(1, q.Watched*60))
+	default:
+		s += " (at its recent pace)"
+	}
+	return s
+}
+
+// rounded drops the minutes of a time that is hours away.
+func (q Quota) rounded(t time.Time) time.Time {
+	if t.Sub(q.AsOf) < 6*time.Hour {
+		return t
+	}
+	return t.Add(-time.Duration(t.Minute()) * time.Minute)
+}
+
+func ordinal(day int) string {
+	if day/10 == 1 || day%10 > 3 {
+		return fmt.Sprint(day, "th")
+	}
+	return fmt.Sprint(day, []string{"th", "st", "nd", "rd"}[day%10])
+}
+
+var zones sync.Map
+
+// location returns a zone, or UTC if only the gateway that named it knows it.
+func location(name string) *time.Location {
+	zone, ok := zones.Load(name)
+	if !ok {
+		loaded, _ := time.LoadLocation(name)
+		zone, _ = zones.LoadOrStore(name, cmp.Or(loaded, time.UTC))
+	}
+	return zone.(*time.Location)
+}

@@ -1,0 +1,50 @@
+package outlook
+
+import (
+	"fmt"
+	"time"
+
+	"weir/analytics/forecast"
+)
+
+// Route is the demand that a route can expect: requests, whether admitted or refused.
+type Route struct {
+	Route   string `json:"route"`
+	Summary string `json:"summary"`
+	Learned int    `json:"hours_learned"`
+	Day     *Range `json:"next_24_hours"` // nil before the first full hour
+	Hours   []Hour `json:"hours"`
+}
+
+// Hour is the demand of one hour.
+type Hour struct {
+	Start time.Time `json:"start"`
+	Range
+}
+
+// ForRoute returns a route's next 24 hours, beginning with the current one.
+func ForRoute(name string, f forecast.Forecaster, now time.Time) Route {
+	r := Route{Route: name, Learned: f.Hours(), Hours: []Hour{}, Summary: name + " gets a forecast after its first full hour"}
+	if r.Learned == 0 {
+		return r
+	}
+	previous := now.Unix()/3600 - 1
+	f.Add(previous, f.Usual(previous)) // bridges a pause; the forecaster ignores an hour that it has
+	var peak Hour
+	for h := 1; h <= forecast.Horizon; h++ {
+		hour := Hour{time.Unix((f.Hour()+int64(h))*3600, 0).UTC(), newRange(f.Next(h))}
+		if r.Hours = append(r.Hours, hour); h == 1 || hour.Expected > peak.Expected {
+			peak = hour
+		}
+	}
+	total := f.Totals(forecast.Horizon)[forecast.Horizon]
+	low, high := total.Range()
+	r.Day = new(newRange(total.Median, low, high))
+	r.Summary = fmt.Sprintf("%s expects %.0f requests in the next 24 hours (%.0f to %.0f)", name, r.Day.Expected, r.Day.Low, r.Day.High)
+	if r.Learned < forecast.Horizon {
+		r.Summary += fmt.Sprintf("; a rough guess after %d h", r.Learned)
+	} else {
+		r.Summary += fmt.Sprintf("; the busiest hour begins at %s UTC, with %.0f", peak.Start.Format("15:04"), peak.Expected)
+	}
+	return r
+}

@@ -1,0 +1,34 @@
+package quota
+
+import (
+	"time"
+
+	"weir/limiter"
+)
+
+// MaxFollowed is how many buckets have a forecast, of all quotas together.
+const MaxFollowed = 2000
+
+// Bucket names one key's count in one quota.
+type Bucket struct {
+	Identity uint64 // of the policy and its override
+	Hash     limiter.Key
+	Node     string // the gateway that counts it; "" if the fleet does
+}
+
+// Reading is what one gateway knows about a bucket.
+type Reading struct {
+	Bucket
+	Policy, Override string
+	Key              string // safe to show
+	Period, Zone     string
+	Limit            int64
+	Start, End       time.Time // of the current period
+
+	Own    int64 // spent through this gateway
+	Total  int64 // spent through all gateways, as far as this one has heard
+	Unread bool  // the count is in a store that was not asked or did not answer
+
+	Noticed time.Time // when a request first drew attention to the bucket
+	Before  int64     // what was spent before that request
+}

@@ -81,7 +81,7 @@ type Engine struct {
 func New(o Options) *Engine {
 	o.Replay = o.Replay.Truncate(o.Interval)
 	e := &Engine{o: o, parts: map[string]kept{}, state: newState(o.Interval), loaded: make(chan struct{})}
-	e.counter.tallies = map[int64]usage.Tally{}
+	e.counter.tallies = map[int64]*usage.Adder{}
 	e.advance(o.Replay.Unix())
 	e.serve()
 	return e

@@ -2,6 +2,7 @@ package analytics
 
 import (
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -16,9 +17,9 @@ const (
 // counter sums this gateway's usage by interval. It keeps the last closed one for the other gateways.
 type counter struct {
 	mu      sync.Mutex
-	tallies map[int64]usage.Tally // by start, in Unix seconds
-	tenants map[string]bool       // the watched ones, which always find room
-	since   time.Time             // of the last start or pause
+	tallies map[int64]*usage.Adder // by start, in Unix seconds
+	tenants map[string]bool        // the watched ones, which always find room
+	since   time.Time              // of the last start or pause
 	beat    time.Time
 }
 
@@ -42,18 +43,17 @@ func (e *Engine) Count(r usage.Record) {
 	defer c.mu.Unlock()
 	tally := c.tallies[start]
 	if tally == nil {
-		maps.DeleteFunc(c.tallies, func(at int64, _ usage.Tally) bool { return at != start-int64(e.o.Interval.Seconds()) })
-		tally = usage.Tally{}
+		maps.DeleteFunc(c.tallies, func(at int64, _ *usage.Adder) bool { return at != start-int64(e.o.Interval.Seconds()) })
+		tally = new(usage.Adder)
 		c.tallies[start] = tally
 	}
-	for _, row := range r.Rows {
-		sum, ok := tally[row.Key]
-		if !ok && len(tally) >= maxRows && !c.tenants[set.tenantOf(row.Payer)] {
+	room := min(len(r.Rows), max(0, maxRows-len(tally.Rows)))
+	tally.Add(r.Rows[:room])
+	for _, row := range r.Rows[room:] {
+		if len(tally.Rows) >= maxRows && !c.tenants[set.tenantOf(row.Payer)] {
 			row.Payer = ""
-			sum = tally[row.Key]
 		}
-		sum.Add(row.Counts)
-		tally[row.Key] = sum
+		tally.Add([]usage.Row{row})
 	}
 }
 
@@ -86,7 +86,10 @@ func (e *Engine) share(start time.Time) share {
 		e.advance(end.Unix())
 	}
 	c.mu.Lock()
-	tally, whole := maps.Clone(c.tallies[start.Unix()]), !c.since.After(start) && end.Sub(c.beat) < maxPause
-	c.mu.Unlock()
-	return share{tally.Rows(), whole || e.replaying()}
+	defer c.mu.Unlock()
+	s := share{Whole: e.replaying() || !c.since.After(start) && end.Sub(c.beat) < maxPause}
+	if tally := c.tallies[start.Unix()]; tally != nil {
+		s.Rows = slices.Clone(tally.Rows)
+	}
+	return s
 }

@@ -21,12 +21,14 @@ const (
 var metrics = [...]string{Errors, Latency, Refusals, Requests}
 
 const (
-	margin     = 1.5 // times the band's edge, for a finding to begin; times the usual value, for it to go on
-	deviations = 5   // of a Poisson count
-	minDelay   = 50  // milliseconds above the usual latency
-	minTimed   = 10  // requests behind a mean latency
-	unseenDay  = 5   // times the requests of other days, for a weekday that was never seen
-	damping    = 10  // added to both sides of a ratio, so that small numbers make small ratios
+	margin      = 1.5  // times the band's edge, for a finding to begin; times the usual value, for it to go on
+	deviations  = 5    // of a Poisson count
+	minDelay    = 50   // milliseconds above the usual latency
+	minTimed    = 10   // requests behind a mean latency
+	unseenDay   = 5    // times the requests of other days, for a weekday that was never seen
+	atLimit     = 0.05 // refusals per admitted request, above which a subject runs at its limit
+	demandNoise = 0.25 // by which the demand of such a subject may vary
+	damping     = 10   // added to both sides of a ratio, so that small numbers make small ratios
 )
 
 // series is one metric of one subject.
@@ -49,7 +51,7 @@ func measure(metric string, c usage.Counts) (value float64, ok bool) {
 }
 
 // band returns what is usual in an hour. Only requests can be too low.
-func (s *series) band(metric string, hour int64) (b baseline.Band, ok bool) {
+func (s *series) band(metric string, hour, admitted int64) (b baseline.Band, ok bool) {
 	daily, days := s.History.Daily(hour)
 	b, weeks := s.History.Weekly(hour)
 	switch {
@@ -62,6 +64,9 @@ func (s *series) band(metric string, hour int64) (b baseline.Band, ok bool) {
 	}
 	if metric != Requests {
 		b.Low = 0
+	}
+	if metric == Refusals && daily.Peak > atLimit*float64(admitted) { // at a limit, a little more demand multiplies the refusals
+		b.High = max(b.High, daily.Peak, b.Usual+demandNoise*float64(admitted))
 	}
 	return b, days+weeks > 0
 }
@@ -77,7 +82,7 @@ func (s *series) begins(f *Finding, learn bool, set *Settings) bool {
 	f.Surprise, _ = d.Add(f.At, math.Log((f.Value+damping)/(edge+damping)))
 	f.Surprise = max(f.Surprise, s.Pending)
 	unusual := f.Surprise >= anomaly.Threshold && f.factor() >= set.MinFactor && f.sizable(1, set) &&
-		(f.Value > margin*f.High || f.Value < f.Low/margin)
+		(f.Value > margin*f.High || f.Value < f.Low/margin && 2*(f.Low-f.Value) >= float64(set.MinCount))
 	if f.Metric != Latency {
 		return unusual && 2*math.Abs(math.Sqrt(f.Value)-math.Sqrt(f.Usual)) >= deviations
 	}
@@ -119,7 +124,15 @@ func (f *Finding) sizable(share float64, set *Settings) bool {
 
 // lasts is the lower bar for a finding that has begun, so that an anomaly does not flap.
 func (f *Finding) lasts(set *Settings) bool {
-	return f.factor() >= margin && (f.drop() || f.Value > f.High && f.sizable(0.5, set))
+	switch {
+	case f.factor() < margin:
+		return false
+	case f.drop():
+		return f.Value <= margin*f.Low
+	case f.Metric == Requests: // a rise goes on through a quiet night
+		return f.Value > f.High || f.factor() >= set.MinFactor && !f.sizable(1, set)
+	}
+	return f.Value > f.High && f.sizable(0.5, set)
 }
 
 func (f *Finding) round() {

@@ -54,7 +54,7 @@ func (s *state) learn(in *Interval, set *Settings, marks marks) {
 				continue
 			}
 			series, odd := &w.Series[i], false
-			band, known := series.band(metric, in.hour())
+			band, known := series.band(metric, in.hour(), counts.Requests)
 			f := Finding{Subject: subject, Metric: metric, At: in.Start, Value: value, Usual: band.Usual, Low: band.Low, High: band.High}
 			switch inc := holding(open, &f); {
 			case !known, f.drop() && !in.Complete:

@@ -115,7 +115,11 @@ func TestWrongAlarmsBecomeRarer(t *testing.T) {
 	burst(220).has(Wrong)
 	burst(900).has(Open, Wrong)
 	r.edit(Unmark(id))
-	burst(220).has(Open, Ended, Ended)
+	r.has(Open, Ended)
+
+	r = replayIn(t, "") // without a mark, the second burst alarms too
+	burst(200)
+	burst(220).has(Open, Ended)
 }
 
 func TestPlannedEvent(t *testing.T) {
@@ -155,7 +159,6 @@ func TestStoredState(t *testing.T) {
 	r.Save()
 	saved, err := os.ReadFile(r.path())
 	r.must(err)
-	os.WriteFile("testdata/version1.state", saved, 0o644) // ONCE
 	sample, err := os.ReadFile("testdata/version1.state")
 	r.must(err)
 	for _, data := range [][]byte{saved, sample} {

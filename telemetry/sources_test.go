@@ -24,9 +24,10 @@ func someSources() Sources {
 		Limiters: func() []LimiterStats {
 			return []LimiterStats{{Name: "tenant", Factor: 1.5, Shared: true, MayExceed: 7.5, Seen: 0.5, Stats: limiter.Stats{Keys: 5, Bytes: 400, Evictions: 2, Overflow: 1}}}
 		},
-		Sinks:    func() []SinkStats { return []SinkStats{{Name: "books", Pending: 2}} },
-		Usage:    func() UsageStats { return UsageStats{Payers: 3} },
-		Switches: func() []SwitchStats { return []SwitchStats{{Name: "search", Share: 0.25}} },
+		Sinks:     func() []SinkStats { return []SinkStats{{Name: "books", Pending: 2}} },
+		Usage:     func() UsageStats { return UsageStats{Payers: 3} },
+		Analytics: func() AnalyticsStats { return AnalyticsStats{Series: 4} },
+		Switches:  func() []SwitchStats { return []SwitchStats{{Name: "search", Share: 0.25}} },
 		Gates: func() []GateStats {
 			g := GateStats{Pool: "api", GateStats: shaping.GateStats{Limit: 20, InFlight: 20, Flows: 2, Delay: 30 * time.Millisecond}}
 			g.Depth[shaping.Low] = 7

@@ -19,7 +19,7 @@ import (
 )
 
 var (
-	weeksSeed     = flag.Uint64("weeks.seed", 101, "seed of the traffic in TestLongThreeWeeks")
+	weeksSeed     = flag.Uint64("weeks.seed", 201, "seed of the traffic in TestLongThreeWeeks")
 	weeksInterval = flag.Duration("weeks.interval", 30*time.Minute, "analytics.interval in TestLongThreeWeeks")
 )
 

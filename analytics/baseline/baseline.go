@@ -27,10 +27,17 @@ type Hour struct {
 }
 
 // Band is the range of usual values.
-type Band struct{ Low, Usual, High float64 }
+type Band struct {
+	Low, Usual, High float64
+	Peak             float64 // the highest value that was no anomaly
+	lower, upper     float64 // the two middle means, which Usual lies between
+}
 
 // Widen returns b with room for o.
-func (b Band) Widen(o Band) Band { return Band{min(b.Low, o.Low), b.Usual, max(b.High, o.High)} }
+func (b Band) Widen(o Band) Band {
+	b.Low, b.High = min(b.Low, o.Low), max(b.High, o.High)
+	return b
+}
 
 // Add records a value. Odd values never narrow a band, and widen it only if they recur.
 func (h *History) Add(hour int64, value float64, odd bool) {
@@ -64,8 +71,8 @@ func (h *History) following(hour, period, periods int64) (Band, int) {
 	b, n := h.band(hour, period, periods)
 	was, known := h.band(hour-day, period, periods)
 	if y := h.at(hour - day); y.N > 0 && known > 0 {
-		trend := (float64(y.Mean) + 1) / (was.Usual + 1)
-		b = b.Widen(Band{Low: max(0, (b.Low+1)*trend-1), High: (b.High+1)*trend - 1})
+		down, up := (float64(y.Mean)+1)/(was.upper+1), (float64(y.Mean)+1)/(was.lower+1)
+		b = b.Widen(Band{Low: max(0, (b.Low+1)*down-1), High: (b.High+1)*up - 1})
 	} else if y.Odd {
 		b = b.Widen(Band{Low: float64(y.Low), High: float64(y.High)})
 	}
@@ -107,5 +114,5 @@ func median(hours []Hour) Band {
 	slices.Sort(low[:n])
 	slices.Sort(mean[:n])
 	slices.Sort(high[:n])
-	return Band{low[(n-1)/2], (mean[(n-1)/2] + mean[n/2]) / 2, high[n/2]}
+	return Band{low[(n-1)/2], (mean[(n-1)/2] + mean[n/2]) / 2, high[n/2], high[n-1], mean[(n-1)/2], mean[n/2]}
 }

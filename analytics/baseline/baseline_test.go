@@ -10,14 +10,14 @@ func TestWeekly(t *testing.T) {
 	for name, c := range map[string]struct {
 		at   []int64 // hours ago at which the value was 99 instead of 9
 		odd  bool
-		want Band
+		want [3]float64
 	}{
-		"steady":                    {nil, false, Band{9, 9, 9}},
-		"this weekday differs":      {[]int64{week, 2 * week, 3 * week}, false, Band{9, 99, 99}},
-		"summer time moves a job":   {[]int64{week - 1, 2*week - 1}, false, Band{9, 9, 99}},
-		"an anomaly leaves no echo": {[]int64{week}, true, Band{9, 9, 9}},
-		"a weekly anomaly is usual": {[]int64{week, 2 * week}, true, Band{9, 9, 99}},
-		"yesterday's change lasts":  {[]int64{day}, true, Band{9, 9, 99}},
+		"steady":                    {nil, false, [3]float64{9, 9, 9}},
+		"this weekday differs":      {[]int64{week, 2 * week, 3 * week}, false, [3]float64{9, 99, 99}},
+		"summer time moves a job":   {[]int64{week - 1, 2*week - 1}, false, [3]float64{9, 9, 99}},
+		"an anomaly leaves no echo": {[]int64{week}, true, [3]float64{9, 9, 9}},
+		"a weekly anomaly is usual": {[]int64{week, 2 * week}, true, [3]float64{9, 9, 99}},
+		"yesterday's change lasts":  {[]int64{day}, true, [3]float64{9, 9, 99}},
 	} {
 		var h History
 		for hour := range int64(now) {
@@ -27,7 +27,7 @@ func TestWeekly(t *testing.T) {
 				h.Add(hour, 9, false)
 			}
 		}
-		if got, _ := h.Weekly(now); got != c.want {
+		if got, _ := h.Weekly(now); [3]float64{got.Low, got.Usual, got.High} != c.want {
 			t.Errorf("%s: %v, want %v", name, got, c.want)
 		}
 		h.Add(2*now, 1, false)

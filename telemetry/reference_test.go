@@ -27,6 +27,7 @@ var referenceSections = []struct{ title, words string }{
 	{"Backpressure", "concurrency queue load pool shed degraded shaping"},
 	{"Switches", "switch"},
 	{"Usage and sinks", "usage sink"},
+	{"Analytics", "analytics"},
 	{"Cache and compression", "cache compress"},
 	{"WebSockets and event streams", "tunnel tunnels websocket event events"},
 	{"Listeners", "connections http2 tls"},

@@ -541,6 +541,20 @@ events:                         # CloudEvents; the log and GET /api/v1/events al
   quiet: 1m                     # a refusal after this long without one is a new limit.reached
   journal: 256MiB               # disk for events that wait
 
+alerts:                         # weir alerts lists them even without a receiver
+  #receivers:
+  #  - name: ops
+  #    type: webhook            # or alertmanager, slack, command
+  #    url: https://hooks.example.com/alerts
+  #    secret: "${WEBHOOK_SECRET}"
+  #    command: []              # instead of url: a program and its arguments
+  #    kinds: []                # such as [breaker_open, pool_down]; default all
+  #    ca: ""
+  #    timeout: 15s
+  after: 30s                    # trouble with a pool, a store or a sink must last this long
+  resolve_after: 1m             # and any trouble must be gone this long
+  certificate: 336h             # notice before a certificate expires
+
 headers:                        # response headers that tell clients about limits
   ratelimit: draft10            # RateLimit and RateLimit-Policy of draft-ietf-httpapi-ratelimit-headers-10; or off
   legacy: false                 # true: X-RateLimit-Limit, -Remaining and -Reset as well

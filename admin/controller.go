@@ -12,6 +12,7 @@ import (
 // must hide their secrets. Mistakes in a body are config.Faults, and unknown names are ErrNotFound.
 type Controller interface {
 	Anomalies
+	Alerting
 	Billing
 	ControlStore
 	Gateway

@@ -75,6 +75,11 @@ func (s *Server) paths() map[string]calls {
 		"/api/v1/changes/{id}":         {"GET": {viewer, s.change}},
 		"/api/v1/changes/{id}/restore": {"POST": {administrator, s.takeBack("restore", History.RestoreChange)}},
 		"/api/v1/changes/{id}/revert":  {"POST": {administrator, s.takeBack("revert", History.RevertChange)}},
+
+		"/api/v1/alerts":        {"GET": {viewer, show(func() any { return s.controller.Alerts() })}},
+		"/api/v1/alerts/test":   {"POST": {administrator, s.testAlert}},
+		"/api/v1/silences":      {"GET": {viewer, show(func() any { return s.controller.Alerts().Silences })}, "POST": {administrator, s.silence}},
+		"/api/v1/silences/{id}": {"DELETE": {administrator, s.unsilence}},
 	}
 }
 

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"weir/admin"
+	"weir/alerts"
 	"weir/analytics"
 	"weir/analytics/outlook"
 	"weir/config"
@@ -38,6 +39,7 @@ type app struct {
 	influx influx.Exporter
 	gw     *gateway.Gateway
 	events *events.Stream
+	alerts *alerts.Notifier
 	began  time.Time
 	fleet  *fleet.Fleet
 	store  *control.Store
@@ -163,6 +165,10 @@ func (a *app) apply(base *config.Config) (err error) {
 	if err != nil {
 		return err
 	}
+	receivers, err := a.alertReceivers(base)
+	if err != nil {
+		return err
+	}
 	layer, snap, err := a.prepareFile(base)
 	if err != nil {
 		return err
@@ -214,6 +220,7 @@ func (a *app) apply(base *config.Config) (err error) {
 
 	// Nothing below can fail.
 	a.events.Use(targets)
+	a.alerts.Use(receivers, conf.Alerts.ResolveAfter)
 	applyFleet()
 	a.applyUsage(conf)
 	a.gw.Traces.Use(collector)

@@ -60,13 +60,18 @@ func (a *app) eventTargets(conf *config.Config) (targets []events.Target, err er
 		targets = append(targets, events.Target{Name: "kafka", Sink: kafka.New(o), Types: k.Types, Batch: 1000, Settings: withRoots(k, k.CA)})
 	}
 	for _, w := range conf.Events.Webhooks {
-		o := webhook.Options{URL: string(w.URL), Key: w.SigningKey(), Timeout: w.Timeout}
-		if o.TLS, err = tls.ClientConfig(tls.ClientOptions{CA: w.CA}); err != nil {
+		o, err := webhookOptions(w)
+		if err != nil {
 			return nil, fmt.Errorf("webhook %s: %w", w.Name, err)
 		}
 		targets = append(targets, events.Target{Name: "webhook:" + w.Name, Sink: webhook.New(o), Types: w.Types, Batch: 100, Settings: withRoots(w, w.CA)})
 	}
 	return targets, nil
+}
+
+func webhookOptions(w config.Webhook) (webhook.Options, error) {
+	client, err := tls.ClientConfig(tls.ClientOptions{CA: w.CA})
+	return webhook.Options{URL: string(w.URL), Key: w.SigningKey(), TLS: client, Timeout: w.Timeout}, err
 }
 
 // emitChange names what has changed but leaves out the values, which may be secrets.

@@ -72,6 +72,7 @@ func Run(ctx context.Context, o Options) error {
 				return errors.Join(err, a.stop(0))
 			}
 			a.announce(conf, o)
+			a.alerts.Start()
 			a.tasks.Go(func() { a.gw.Run(ctx) })
 			a.tasks.Go(func() { a.followStore(ctx) })
 			go a.followQuotas() // abandoned if Redis hangs
@@ -142,6 +143,7 @@ func newApp(ctx context.Context, conf *config.Config, o Options, logTo io.Writer
 		return nil, err
 	}
 	a.openForecasts(conf)
+	a.openAlerts(conf)
 	a.listeners = listeners{gw: a.gw, log: a.log, tasks: &a.tasks, starting: &a.starting, sockets: map[string]*socket{}}
 	a.listeners.serving.Store(new([]*socket))
 	hub.SetSources(telemetry.Sources{
@@ -155,7 +157,7 @@ func newApp(ctx context.Context, conf *config.Config, o Options, logTo io.Writer
 		LimiterMemory: func() (int64, int64) { return a.gw.Snapshot().Policies.Memory() },
 		Tokens:        a.gw.TokenStats, AccessLogDropped: a.gw.AccessLogDropped,
 		Cluster: a.fleet.Stats, Connections: a.listeners.stats, Certificates: a.listeners.certificates,
-		Config: a.configInfo, Control: a.controlStats, Sinks: a.sinkStats, Usage: a.usage.Stats, Analytics: a.analyticsStats,
+		Config: a.configInfo, Control: a.controlStats, Sinks: a.sinkStats, Usage: a.usage.Stats, Analytics: a.analyticsStats, Alerts: a.firingAlerts,
 		Store: func() (telemetry.StoreStats, bool) {
 			st, ok := a.gw.Policies.StoreStats()
 			return telemetry.StoreStats{Up: st.Up, Calls: st.Calls, Failed: st.Errors, Dropped: st.Dropped,
@@ -234,6 +236,7 @@ func (a *app) stop(timeout time.Duration) error {
 	ctx, cancel := context.WithDeadline(context.Background(), end)
 	defer cancel()
 	a.stopped.Store(true)
+	awaitAlerts := a.closeAlerts(end)
 	awaitStore := a.closeStore()
 	if f := a.impatient.Load(); f != nil {
 		(*f)() // a reload that waits for the disk fails
@@ -248,6 +251,7 @@ func (a *app) stop(timeout time.Duration) error {
 	go func() {
 		awaitStore(max(min(time.Until(end), time.Second), storeGrace)) // a Raft leader needs the fleet to hand over
 		a.retire(awaitUsage)
+		awaitAlerts()
 		gone <- a.fleet.Leave(max(min(time.Until(end), time.Second), fleetGrace))
 	}()
 	last, cancelLast := context.WithTimeout(context.Background(), max(time.Until(end), diskGrace))

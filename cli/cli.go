@@ -59,7 +59,7 @@ func rootCommand(version string) *cobra.Command {
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return usageError{err} })
 	root.AddCommand(runCommand(), initCommand(), validateCommand(), configCommand(), explainCommand(), checkCommand(), policiesCommand(),
 		changesCommand(), purgeCommand(), switchesCommand(), forecastCommand(), statusCommand(), controlCommand(), usageCommand(), invoiceCommand(),
-		eventsCommand(), withCSV(anomaliesCommand()), reloadCommand(), versionCommand(), schemaCommand(), keygenCommand(), manCommand())
+		eventsCommand(), alertsCommand(), withCSV(anomaliesCommand()), reloadCommand(), versionCommand(), schemaCommand(), keygenCommand(), manCommand())
 	return root
 }
 

@@ -116,6 +116,9 @@ func (k *checker) findFiles() {
 	find(&c.Events.Kafka.CA, "events.kafka.ca")
 	find(&c.Events.Kafka.Cert, "events.kafka.cert")
 	find(&c.Events.Kafka.Key, "events.kafka.key")
+	for i := range c.Alerts.Receivers {
+		find(&c.Alerts.Receivers[i].CA, "alerts.receivers[%d].ca", i)
+	}
 	for i := range c.Events.Webhooks {
 		find(&c.Events.Webhooks[i].CA, "events.webhooks[%d].ca", i)
 	}

@@ -17,18 +17,22 @@ func (k *checker) checkEvents() {
 	k.checkNames("events.webhooks", len(hooks), func(i int) string { return hooks[i].Name })
 	for i, hook := range hooks {
 		path := fmt.Sprintf("events.webhooks[%d].", i)
-		switch u, err := url.Parse(string(hook.URL)); {
-		case err != nil, u.Scheme != "http" && u.Scheme != "https", u.Hostname() == "":
-			k.fault(path+"url", "is not an HTTP URL: write one such as https://hooks.example.com/weir")
-		case u.Scheme == "http" && hook.CA != "":
-			k.fault(path+"url", "an http:// URL does not use ca: write https://")
-		}
-		if hook.Secret != "" && len(hook.SigningKey()) < 16 {
-			k.fault(path+"secret", "is not a key of 16 bytes or more in base64: make one with weir keygen")
-		}
-		k.checkRoots(path+"ca", hook.CA)
+		k.checkWebhook(path, hook)
 		k.checkEventTypes(path+"types", hook.Types)
 	}
+}
+
+func (k *checker) checkWebhook(path string, hook Webhook) {
+	switch u, err := url.Parse(string(hook.URL)); {
+	case err != nil, u.Scheme != "http" && u.Scheme != "https", u.Hostname() == "":
+		k.fault(path+"url", "is not an HTTP URL: write one such as https://hooks.example.com/weir")
+	case u.Scheme == "http" && hook.CA != "":
+		k.fault(path+"url", "an http:// URL does not use ca: write https://")
+	}
+	if hook.Secret != "" && len(hook.SigningKey()) < 16 {
+		k.fault(path+"secret", "is not a key of 16 bytes or more in base64: make one with weir keygen")
+	}
+	k.checkRoots(path+"ca", hook.CA)
 }
 
 func (k *checker) checkKafka(c *Kafka) {

@@ -87,6 +87,7 @@ func check(c *Config, root *yaml.Node, faults *faultList) {
 	k.checkTracing()
 	k.checkListeners()
 	k.checkEvents()
+	k.checkAlerts()
 	k.checkTLS()
 	k.checkBackpressure()
 	for i := range c.Pools {

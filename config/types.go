@@ -35,6 +35,7 @@ type Config struct {
 	Redis           Redis         `yaml:"redis" doc:"the store for policies with scope: strict"`
 	Telemetry       Telemetry     `yaml:"telemetry" doc:"logs and traces"`
 	Events          Events        `yaml:"events" doc:"sends what happens to Kafka and webhooks, as CloudEvents"`
+	Alerts          Alerts        `yaml:"alerts" doc:"tells you when trouble begins and ends"`
 	Headers         Headers       `yaml:"headers" doc:"response headers that tell clients about limits"`
 	ShutdownTimeout Duration      `yaml:"shutdown_timeout" default:"30s" doc:"how long SIGTERM waits for requests in flight"`
 

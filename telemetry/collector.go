@@ -52,6 +52,11 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 		}
 	})
 	collect(s, src.Sinks, s.sinks)
+	collect(s, src.Alerts, func(firing map[string]int) {
+		for kind, n := range firing {
+			s.gauge(alertsFiring, float64(n), kind)
+		}
+	})
 	collect(s, src.Usage, s.usage)
 	collect(s, src.Analytics, s.analytics)
 	collect(s, src.Connections, s.listeners)

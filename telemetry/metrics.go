@@ -51,6 +51,8 @@ var (
 	sinkDropped = desc("sink_dropped_total", "Items that a sink will never get.", "sink")
 	sinkSuccess = desc("sink_last_success_timestamp_seconds", "Unix time of the last delivery to a sink; 0 before the first.", "sink")
 
+	alertsFiring = desc("alerts_firing", "Alerts that are firing in the fleet, including silenced ones.", "kind")
+
 	usagePayers       = desc("usage_payers", "Recent payers in memory, at most `usage.payers`.")
 	usageOverflow     = desc("usage_overflow_total", "Requests counted as `weir:overflow` because there were too many payers.")
 	usageJournalBytes = desc("usage_journal_bytes", "Size of the usage records that wait for a sink.")

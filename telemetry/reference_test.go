@@ -28,6 +28,7 @@ var referenceSections = []struct{ title, words string }{
 	{"Switches", "switch"},
 	{"Usage and sinks", "usage sink"},
 	{"Analytics", "analytics"},
+	{"Alerts", "alerts"},
 	{"Cache and compression", "cache compress"},
 	{"WebSockets and event streams", "tunnel tunnels websocket event events"},
 	{"Listeners", "connections http2 tls"},

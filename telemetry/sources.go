@@ -23,6 +23,7 @@ type Sources struct {
 	Load             func() (stats LoadStats, ok bool)
 	Pacings          func() []PacingStats
 	Sinks            func() []SinkStats
+	Alerts           func() map[string]int // firing, by kind
 	Usage            func() UsageStats
 	Analytics        func() AnalyticsStats
 	Switches         func() []SwitchStats

@@ -28,6 +28,7 @@ func someSources() Sources {
 		Usage:     func() UsageStats { return UsageStats{Payers: 3} },
 		Analytics: func() AnalyticsStats { return AnalyticsStats{Series: 4} },
 		Switches:  func() []SwitchStats { return []SwitchStats{{Name: "search", Share: 0.25}} },
+		Alerts:    func() map[string]int { return map[string]int{"journal": 1} },
 		Gates: func() []GateStats {
 			g := GateStats{Pool: "api", GateStats: shaping.GateStats{Limit: 20, InFlight: 20, Flows: 2, Delay: 30 * time.Millisecond}}
 			g.Depth[shaping.Low] = 7

@@ -79,6 +79,7 @@ func TestLongAnomaliesOfAFleet(t *testing.T) {
 	hours(1, 100)
 	agree(1)
 	nodes[1].ctl(t, "anomalies", 0, "tenant acme, route all: ", "× the usual requests since", "usually 15")
+	eventually(t, 20*time.Second, "an alert", nodes[2].alertsShow(`"tenant": "acme"`))
 	id := nodes[0].anomalies().Anomalies[0].ID
 	eventually(t, 20*time.Second, "the store takes the mark", func() bool {
 		status, _ := nodes[0].admin("PUT", "/api/v1/anomalies/"+id+"/wrong", "")

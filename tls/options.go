@@ -52,6 +52,8 @@ type CertInfo struct {
 	NotAfter time.Time
 	Source   string // "file" or "acme"
 	File     string // the certificate file; empty for acme
+
+	Lifetime time.Duration // only for acme
 }
 
 // normalize refuses nonsense and returns o with defaults filled in and domains in their ASCII form.

@@ -157,7 +157,7 @@ func (s *Store) Certificates() []CertInfo {
 	}
 	for _, d := range v.o.ACME.Domains {
 		if c := v.acme.certificate(d); c != nil {
-			out = append(out, CertInfo{Names: []string{d}, NotAfter: c.Leaf.NotAfter, Source: "acme"})
+			out = append(out, CertInfo{Names: []string{d}, NotAfter: c.Leaf.NotAfter, Source: "acme", Lifetime: c.Leaf.NotAfter.Sub(c.Leaf.NotBefore)})
 		}
 	}
 	return out

@@ -71,7 +71,7 @@ func (s *Sink) Send(ctx context.Context, batch []event.Event, drop func(event.Ev
 	select {
 	case <-ctx.Done():
 		return ctx.Err()
-	case <-time.After(time.Until(s.notBefore)):
+	case <-time.After(s.Wait()):
 	}
 	var queues [lanes][]event.Event
 	known := s.progress
@@ -95,11 +95,10 @@ func (s *Sink) Send(ctx context.Context, batch []event.Event, drop func(event.Ev
 func (s *Sink) sendLane(ctx context.Context, queue []event.Event, drop func(event.Event, error)) (failed error) {
 	for _, e := range queue {
 		p := s.progress[e.ID]
-		switch status, err := s.post(ctx, e); {
+		switch status, err := s.Post(ctx, e.ID, event.MediaType, e.JSON()); {
 		case err == nil:
 			p.done = true
-		case status == http.StatusBadRequest, status == http.StatusRequestEntityTooLarge, status == http.StatusUnprocessableEntity,
-			status == http.StatusInternalServerError && e.Type != event.UsageMinute && s.strike(p):
+		case Rejects(status), status == http.StatusInternalServerError && e.Type != event.UsageMinute && s.strike(p):
 			p.done = true
 			drop(e, err)
 		case status == http.StatusInternalServerError:
@@ -121,15 +120,28 @@ func (s *Sink) strike(p *progress) bool {
 	return p.strikes >= maxStrikes || time.Since(p.failing) >= maxFailing
 }
 
-func (s *Sink) post(ctx context.Context, e event.Event) (status int, err error) {
-	body, now := e.JSON(), strconv.FormatInt(time.Now().Unix(), 10)
+// Rejects reports whether a status blames the body, so that another attempt would fail too.
+func Rejects(status int) bool {
+	return status == http.StatusBadRequest || status == http.StatusRequestEntityTooLarge || status == http.StatusUnprocessableEntity
+}
+
+// Wait returns what is left of the last Retry-After.
+func (s *Sink) Wait() time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return max(0, time.Until(s.notBefore))
+}
+
+// Post makes one signed request. It is safe for concurrent use.
+func (s *Sink) Post(ctx context.Context, id, mediaType string, body []byte) (status int, err error) {
+	now := strconv.FormatInt(time.Now().Unix(), 10)
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, s.options.URL, bytes.NewReader(body))
 	if err != nil {
 		return 0, withoutURL(err)
 	}
-	req.Header = http.Header{"Content-Type": {event.MediaType}, "User-Agent": {"weir"}, "Webhook-Id": {e.ID}, "Webhook-Timestamp": {now}}
+	req.Header = http.Header{"Content-Type": {mediaType}, "User-Agent": {"weir"}, "Webhook-Id": {id}, "Webhook-Timestamp": {now}}
 	if len(s.options.Key) > 0 {
-		req.Header.Set("Webhook-Signature", sign(s.options.Key, e.ID, now, body))
+		req.Header.Set("Webhook-Signature", sign(s.options.Key, id, now, body))
 	}
 	resp, err := s.client.Do(req)
 	if err != nil {

@@ -93,11 +93,14 @@ var floors = map[string][]string{
 	"events/kafka":   {"internal/event", "github.com/twmb/franz-go"},
 	"events/webhook": {"internal/event"},
 
-	"admin": {"analytics", "internal/...", "usage/invoice", "usage/report", "config", "control", "overlay", "telemetry", "golang.org/x"},
+	"alerts":          {"internal/event", "store"},
+	"alerts/receiver": {"internal/event", "alerts", "events/webhook"},
+
+	"admin": {"analytics", "internal/...", "alerts", "usage/invoice", "usage/report", "config", "control", "overlay", "telemetry", "golang.org/x"},
 
 	"fleet": {"internal/...", "limiter", "cluster", "config", "gateway", "gateway/load", "telemetry"},
-	"app":   {"analytics/...", "internal/...", "admin", "config", "control/...", "events/...", "overlay", "fleet", "balancer", "gateway/...", "store", "strict", "telemetry/...", "tls", "usage/...", "golang.org/x"},
-	"cli":   {"analytics/...", "internal/...", "admin", "app", "cluster", "config", "control", "overlay", "gateway/explain", "gateway/policy", "gateway/pool", "store", "tls", "usage/invoice", "usage/report", "github.com/spf13/cobra"},
+	"app":   {"alerts/...", "analytics/...", "internal/...", "admin", "config", "control/...", "events/...", "overlay", "fleet", "balancer", "gateway/...", "store", "strict", "telemetry/...", "tls", "usage/...", "golang.org/x"},
+	"cli":   {"alerts", "analytics/...", "internal/...", "admin", "app", "cluster", "config", "control", "overlay", "gateway/explain", "gateway/policy", "gateway/pool", "store", "tls", "usage/invoice", "usage/report", "github.com/spf13/cobra"},
 	"":      {"cli"},
 }
 

@@ -171,13 +171,7 @@ func (r *Recorder) Warnings() []string {
 
 // warnings also reports whether any of them is about the last minute.
 func (r *Recorder) warnings() (all []string, fresh bool) {
-	j := r.journal.Stats()
-	if j.Err != nil {
-		all = append(all, fmt.Sprintf("the usage journal cannot be written, so a restart loses the records that wait: %v: check node.data_dir", j.Err))
-	}
-	if j.Full >= warnAt {
-		all = append(all, fmt.Sprintf("the usage journal is %.0f%% full, and drops its oldest records when it is full: fix the sink that lags, or raise usage.journal", 100*j.Full))
-	}
+	all = r.JournalWarnings()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if _, n := r.options.Meter.Stats(); n > r.overflow {
@@ -227,4 +221,16 @@ func (r *Recorder) Close(patience time.Duration) error {
 	case <-ctx.Done():
 	}
 	return err
+}
+
+// JournalWarnings returns the warnings about a journal that may lose records.
+func (r *Recorder) JournalWarnings() (all []string) {
+	j := r.journal.Stats()
+	if j.Err != nil {
+		all = append(all, fmt.Sprintf("the usage journal cannot be written, so a restart loses the records that wait: %v: check node.data_dir", j.Err))
+	}
+	if j.Full >= warnAt {
+		all = append(all, fmt.Sprintf("the usage journal is %.0f%% full, and drops its oldest records when it is full: fix the sink that lags, or raise usage.journal", 100*j.Full))
+	}
+	return all
 }

@@ -1,0 +1,87 @@
+// Package alerts turns conditions that hold for a while into two messages: one when they begin and one when they end.
+//
+// Every gateway polls its own conditions. One gateway, the sender, collects them and keeps a ledger of the alerts and of what each
+// receiver was told. The others hold copies, so any of them can take over. The ledger does not use the control store, because that
+// store's failure is an alert too.
+//
+// Delivery is at least once. A message repeats if its acknowledgement is lost, and each side of a split fleet has a sender.
+package alerts
+
+import (
+	"fmt"
+	"maps"
+	"strings"
+	"time"
+	"unicode"
+)
+
+// Severities, and the states of an alert.
+const (
+	Warning  = "warning"
+	Critical = "critical"
+
+	Firing   = "firing"
+	Resolved = "resolved"
+)
+
+const maxText = 500 // characters of a summary or a label
+
+// Labels name what an alert is about.
+type Labels = map[string]string
+
+// Condition is trouble that a gateway sees now. Kind and Labels identify it across the fleet.
+type Condition struct {
+	Kind     string `json:"kind"`
+	Labels   Labels `json:"labels"`
+	Severity string `json:"severity"`
+	Summary  string `json:"summary"`
+
+	After time.Duration `json:"-"` // how long it must hold before an alert begins
+	Faint bool          `json:"-"` // it keeps an alert firing, but begins none
+}
+
+func (c Condition) key() string {
+	if id := c.Labels["anomaly"]; id != "" { // its other labels follow its strongest finding, which may change
+		return id
+	}
+	return fmt.Sprintf("%s%q", c.Kind, c.Labels)
+}
+
+// cleaned returns c with bounded, printable texts and without empty labels. Clients choose some of the values.
+func (c Condition) cleaned() Condition {
+	labels := Labels{}
+	for name, value := range c.Labels {
+		if value != "" {
+			labels[name] = printable(value)
+		}
+	}
+	c.Labels, c.Summary = labels, printable(c.Summary)
+	return c
+}
+
+func printable(text string) string {
+	return strings.Map(func(r rune) rune {
+		if unicode.IsPrint(r) {
+			return r
+		}
+		return ' '
+	}, fmt.Sprintf("%.*s", maxText, text))
+}
+
+// AllLabels returns the labels together with kind and severity.
+func (c Condition) AllLabels() Labels {
+	all := Labels{"kind": c.Kind, "severity": c.Severity}
+	maps.Copy(all, c.Labels)
+	return all
+}
+
+// Alert is one episode of a condition. Its labels and severity never change.
+type Alert struct {
+	ID    string `json:"id"`
+	State string `json:"state"`
+	Condition
+	Gateways   []string  `json:"gateways"` // that saw the condition last
+	Began      time.Time `json:"began"`
+	Ended      time.Time `json:"ended,omitzero"`
+	SilencedBy string    `json:"silenced_by,omitempty"`
+}

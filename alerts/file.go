@@ -1,0 +1,62 @@
+package alerts
+
+import (
+	"bytes"
+	"errors"
+	"io/fs"
+	"os"
+	"time"
+
+	"weir/store"
+)
+
+const diskPatience = time.Second
+
+// onDisk runs one job at a time, and stops waiting for it if the disk hangs.
+func (n *Notifier) onDisk(job func()) {
+	if n.options.Path == "" || !n.disk.TryLock() {
+		return
+	}
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		defer n.disk.Unlock()
+		job()
+	}()
+	select {
+	case <-done:
+	case <-time.After(diskPatience):
+	}
+}
+
+func (n *Notifier) load() {
+	path := n.options.Path
+	text, err := os.ReadFile(path)
+	if err == nil {
+		n.mu.Lock()
+		err = n.ledger.merge(text)
+		n.mu.Unlock()
+		if err != nil {
+			err = errors.Join(err, os.Rename(path, path+".unreadable"))
+		}
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		n.options.Log.Warn("earlier alerts cannot be read, so their messages may repeat", "file", path, "error", err)
+	}
+}
+
+func (n *Notifier) save() {
+	n.mu.Lock()
+	text := n.ledger.encode()
+	n.mu.Unlock()
+	if bytes.Equal(text, n.saved) {
+		return
+	}
+	err := store.Replace(n.options.Path, text)
+	if err == nil {
+		n.saved = text
+	} else if !n.unsaved {
+		n.options.Log.Warn("alerts cannot be saved, so a restart may repeat their messages", "error", err)
+	}
+	n.unsaved = err != nil
+}

@@ -1,0 +1,166 @@
+package alerts
+
+import (
+	"context"
+	"hash/crc32"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+)
+
+const tick = time.Second
+
+// Options configures a Notifier.
+type Options struct {
+	Name       string             // of this gateway
+	Path       string             // of the ledger; empty keeps it in memory
+	Conditions func() []Condition // polled every second by one goroutine
+	Silences   func() []Silence
+	// AskAll calls Answer at the other gateways, and returns the replies that arrive. It is nil for a gateway that runs alone.
+	AskAll func(ctx context.Context, body []byte) [][]byte
+	Log    *slog.Logger
+}
+
+// Notifier is one gateway's part in alerting. It is safe for concurrent use.
+type Notifier struct {
+	options Options
+	ctx     context.Context // ends when Close gives up waiting
+	cancel  func()
+	stop    chan struct{}
+	settled chan struct{} // a delivery has changed the ledger
+	tasks   sync.WaitGroup
+
+	disk    sync.Mutex
+	saved   []byte
+	unsaved bool
+
+	mu           sync.Mutex
+	ledger       ledger
+	outlets      []*outlet
+	resolveAfter time.Duration
+	conditions   []Condition
+	silences     []Silence
+	streaks      map[string]streak    // by condition
+	missed       map[string]time.Time // by alert: since when the sender has not seen its condition
+	sender       report               // the last one that outranked this gateway
+	heard        time.Time            // when that came
+	led          time.Time            // when this gateway last acted as the sender
+	started      time.Time
+	closing      bool
+}
+
+// New returns a notifier that does nothing before Start.
+func New(o Options) *Notifier {
+	n := &Notifier{options: o, stop: make(chan struct{}), settled: make(chan struct{}, 1), streaks: map[string]streak{},
+		ledger: ledger{Version: 1, Entries: map[string]*entry{}}}
+	n.ctx, n.cancel = context.WithCancel(context.Background())
+	n.saved = n.ledger.encode()
+	return n
+}
+
+// Start watches and sends in the background, until Close.
+func (n *Notifier) Start() {
+	n.tasks.Go(func() {
+		n.onDisk(n.load)
+		n.mu.Lock()
+		if n.started = time.Now(); n.options.AskAll != nil {
+			n.heard = n.started // the fleet may have a sender already
+		}
+		n.mu.Unlock()
+		for ticks := time.Tick(tick); ; {
+			select {
+			case <-n.stop:
+				return
+			case <-ticks:
+				n.round()
+			case <-n.settled:
+				n.publish()
+			}
+		}
+	})
+}
+
+func (n *Notifier) round() {
+	conditions, silences, now := n.options.Conditions(), n.options.Silences(), time.Now()
+	n.mu.Lock()
+	n.observeLocked(conditions, silences, now)
+	following := now.Sub(n.heard) < lease
+	n.mu.Unlock()
+	if following {
+		n.onDisk(n.save)
+		return
+	}
+
+	reports := n.exchange(false)
+	n.mu.Lock()
+	if n.closing || now.Sub(n.heard) < lease || time.Since(now) >= lease { // outranked, or paused meanwhile
+		n.mu.Unlock()
+		return
+	}
+	n.led = now
+	changed := n.decideLocked(reports, now)
+	digest := crc32.ChecksumIEEE(n.ledger.encode())
+	n.mu.Unlock()
+	for _, a := range changed {
+		n.options.Log.Info("alert", "state", a.State, "kind", a.Kind, "id", a.ID, "summary", a.Summary)
+	}
+
+	// Share new alerts before sending them, so that a successor uses the same IDs.
+	n.onDisk(n.save)
+	if slices.ContainsFunc(reports, func(r report) bool { return r.Digest != digest }) {
+		n.exchange(true)
+	}
+	n.startDeliveries()
+}
+
+func (n *Notifier) publish() {
+	n.onDisk(n.save)
+	n.exchange(true)
+}
+
+// Close waits up to grace for the messages in flight, then saves and shares the ledger. Firing alerts stay as they are.
+func (n *Notifier) Close(grace time.Duration) {
+	n.mu.Lock()
+	again := n.closing
+	n.closing = true
+	n.mu.Unlock()
+	if again {
+		return
+	}
+	close(n.stop)
+	defer n.cancel()
+	defer time.AfterFunc(grace, n.cancel).Stop()
+	n.tasks.Wait()
+	if n.onDisk(n.save); len(n.settled) > 0 {
+		n.exchange(true)
+	}
+}
+
+// View is the response to GET /api/v1/alerts.
+type View struct {
+	Alerts    []Alert    `json:"alerts"`   // firing, oldest first
+	Resolved  []Alert    `json:"resolved"` // likewise
+	Silences  []Silence  `json:"silences"`
+	Sender    string     `json:"sender"`    // empty until the fleet has one
+	Receivers []Delivery `json:"receivers"` // as the sender sees them
+}
+
+// View returns the fleet's alerts, without using the network.
+func (n *Notifier) View() View {
+	v := View{Alerts: []Alert{}, Resolved: []Alert{}, Silences: append([]Silence{}, n.options.Silences()...)}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, e := range n.ledger.in(Firing) {
+		v.Alerts = append(v.Alerts, e.Alert)
+	}
+	for _, e := range n.ledger.in(Resolved) {
+		v.Resolved = append(v.Resolved, e.Alert)
+	}
+	if v.Receivers = n.deliveriesLocked(); n.sendingLocked() || n.options.AskAll == nil {
+		v.Sender = n.options.Name
+	} else if n.sender.Name != "" {
+		v.Sender, v.Receivers = n.sender.Name, n.sender.Receivers
+	}
+	return v
+}

@@ -1,0 +1,92 @@
+package alerts
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"weir/internal/event"
+)
+
+const maxSilence = 366 * 24 * time.Hour
+
+var labelNames = []string{"kind", "severity", "anomaly", "certificate", "endpoint", "gateway", "journal", "key", "overflow", "policy", "pool", "route", "sink", "tenant"}
+
+// Silence holds back the first message of the alerts that have all its labels.
+type Silence struct {
+	ID    string    `json:"id"`
+	Match Labels    `json:"match"` // a value that ends in * is a prefix
+	Until time.Time `json:"until"`
+	Who   string    `json:"who"`
+	Note  string    `json:"note,omitempty"`
+}
+
+// SilenceRequest asks for a silence. It has either For or Until.
+type SilenceRequest struct {
+	Match Labels    `json:"match"`
+	For   string    `json:"for,omitempty"`
+	Until time.Time `json:"until,omitzero"`
+	Note  string    `json:"note,omitempty"`
+}
+
+// Silence validates r and returns a silence with a new ID.
+func (r SilenceRequest) Silence(now time.Time) (s Silence, err error) {
+	if len(r.Match) == 0 {
+		return s, errors.New(`match is empty: name a label such as {"pool": "api"}, or write {"kind": "*"} for every alert`)
+	}
+	for name, value := range r.Match {
+		switch {
+		case !slices.Contains(labelNames, name):
+			err = fmt.Errorf("no alert has the label %.60q: write one of %s", name, strings.Join(labelNames, ", "))
+		case value == "" || value != printable(value):
+			err = fmt.Errorf("%s needs a value of 1 to %d printable characters", name, maxText)
+		case name == "kind" && !strings.HasSuffix(value, "*"):
+			err = event.CheckAlertKind(value)
+		case name == "severity" && !matches(value, Warning) && !matches(value, Critical):
+			err = errors.New("severity is warning or critical")
+		}
+		if err != nil {
+			return s, fmt.Errorf("match: %w", err)
+		}
+	}
+	if (r.For == "") == r.Until.IsZero() {
+		return s, errors.New(`a silence needs one end: give either "for", such as 2h, or "until"`)
+	}
+	if days, err := strconv.ParseUint(strings.TrimSuffix(r.For, "d"), 10, 16); err == nil && strings.HasSuffix(r.For, "d") {
+		r.Until = now.Add(time.Duration(days) * 24 * time.Hour)
+	} else if d, err := time.ParseDuration(r.For); err == nil {
+		r.Until = now.Add(d)
+	} else if r.For != "" {
+		return s, fmt.Errorf("for: %.60q is not a duration: write one such as 30m, 2h or 7d", r.For)
+	}
+	if left := r.Until.Sub(now); left <= 0 || left > maxSilence {
+		return s, errors.New("a silence must end in the future, and within a year")
+	}
+	return Silence{ID: newID(), Match: r.Match, Until: r.Until.UTC()}, nil
+}
+
+func newID() string { return strings.ToLower(rand.Text()[:12]) }
+
+func matches(pattern, value string) bool {
+	prefix, wild := strings.CutSuffix(pattern, "*")
+	return value == pattern || wild && value != "" && strings.HasPrefix(value, prefix)
+}
+
+// silencedBy returns the ID of a silence that covers c, or "".
+func silencedBy(silences []Silence, c Condition, now time.Time) string {
+	labels := c.AllLabels()
+	for _, s := range silences {
+		covers := now.Before(s.Until)
+		for name, pattern := range s.Match {
+			covers = covers && matches(pattern, labels[name])
+		}
+		if covers {
+			return s.ID
+		}
+	}
+	return ""
+}

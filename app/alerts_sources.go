@@ -1,0 +1,123 @@
+package app
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"weir/alerts"
+	"weir/config"
+	"weir/tls"
+)
+
+const acmePatience = 10 * time.Minute // for a domain's first certificate
+
+// lookout finds the conditions that hold at this gateway. It uses neither disk nor network.
+type lookout struct {
+	a      *app
+	queued map[string]uint64 // by pool: requests that had found no free seat, as of the last poll
+	found  []alerts.Condition
+}
+
+func (l *lookout) conditions() []alerts.Condition {
+	conf := l.a.conf.Load()
+	l.found = nil
+	l.pools(conf.Alerts.After)
+	l.stores(conf.Alerts.After)
+	l.certificates(conf)
+	l.analytics()
+	return l.found
+}
+
+func (l *lookout) add(kind, severity string, after time.Duration, labels alerts.Labels, format string, args ...any) {
+	l.found = append(l.found, alerts.Condition{Kind: kind, Severity: severity, After: after, Labels: labels, Summary: fmt.Sprintf(format, args...)})
+}
+
+func (l *lookout) pools(after time.Duration) {
+	pools := l.a.gw.Snapshot().Pools
+	for _, p := range pools.Stats() {
+		drained := 0
+		for _, e := range p.Endpoints {
+			if e.State == "draining" {
+				drained++
+			} else if e.BreakerState != "closed" {
+				l.add("breaker_open", alerts.Warning, 0, alerts.Labels{"pool": p.Name, "endpoint": e.Address}, "pool %s: the breaker of %s is open", p.Name, e.Address)
+			}
+		}
+		if p.Healthy == 0 && (drained == 0 || drained < len(p.Endpoints)) {
+			l.add("pool_down", alerts.Critical, after, alerts.Labels{"pool": p.Name}, "pool %s has no healthy endpoint", p.Name)
+		}
+	}
+	queued := map[string]uint64{}
+	for _, g := range pools.GateStats() {
+		queued[g.Pool] = g.Waited
+		for _, bands := range g.Refused {
+			for _, n := range bands {
+				queued[g.Pool] += n
+			}
+		}
+		if g.Limit > 0 && (g.InFlight >= g.Limit || queued[g.Pool] > l.queued[g.Pool]) {
+			l.add("pool_full", alerts.Warning, after, alerts.Labels{"pool": g.Pool}, "pool %s is full: its concurrency limit is %d, with %d waiting", g.Pool, g.Limit, g.Waiting)
+		}
+	}
+	l.queued = queued
+}
+
+func (l *lookout) stores(after time.Duration) {
+	a := l.a
+	if self := a.self(a.store.Status()); self.Error != "" || self.FileError != "" {
+		l.add("control_store", alerts.Critical, after, nil, "%s", cmp.Or(self.Error, "control.db cannot be written: "+self.FileError))
+	}
+	if redis, ok := a.gw.Policies.StoreStats(); ok && !redis.Up {
+		l.add("redis_down", alerts.Critical, after, nil, "Redis is unavailable: %s", redis.Trouble)
+	}
+	for _, s := range a.sinkStats() {
+		if s.Error != "" && !strings.HasPrefix(s.Name, receiverSink) {
+			l.add("sink_failing", alerts.Warning, after, alerts.Labels{"sink": s.Name}, "sink %s is failing: %s", s.Name, s.Error)
+		}
+	}
+	for name, warnings := range map[string][]string{"usage": a.usage.JournalWarnings(), "events": a.events.Warnings()} {
+		if len(warnings) > 0 {
+			l.add("journal", alerts.Critical, after, alerts.Labels{"journal": name}, "%s", strings.Join(warnings, "; "))
+		}
+	}
+}
+
+func (l *lookout) certificates(conf *config.Config) {
+	store := l.a.listeners.store.Load()
+	if store == nil {
+		return
+	}
+	served := store.Certificates()
+	for _, c := range served {
+		name, notice := c.File, conf.Alerts.Certificate
+		if c.Source == "acme" { // renewal begins with a third of the lifetime left
+			name, notice = c.Names[0], min(notice, c.Lifetime/6)
+		}
+		labels, end := alerts.Labels{"certificate": name}, c.NotAfter.UTC().Format("2 January 2006 at 15:04 MST")
+		if time.Until(c.NotAfter) < notice {
+			l.add("certificate_expiring", alerts.Warning, 0, labels, "certificate %s expires on %s", name, end)
+		}
+		if time.Until(c.NotAfter) < 0 {
+			l.found[len(l.found)-1].Faint = true // "resolved" would mislead
+			l.add("certificate_invalid", alerts.Critical, 0, labels, "certificate %s expired on %s", name, end)
+		}
+	}
+	for _, domain := range conf.TLS.ACME.Domains {
+		has := func(c tls.CertInfo) bool { return c.Source == "acme" && strings.EqualFold(c.Names[0], domain) }
+		if conf.TLS.ACME.Enabled && !slices.ContainsFunc(served, has) {
+			l.add("certificate_invalid", alerts.Critical, acmePatience, alerts.Labels{"certificate": domain}, "ACME has issued no certificate for %s: see the log", domain)
+		}
+	}
+}
+
+func (l *lookout) analytics() {
+	for _, q := range l.a.forecasts.AtRisk() {
+		l.add("quota_running_out", alerts.Warning, 0, alerts.Labels{"policy": q.Policy, "key": q.Key, "gateway": q.Node}, "quota %s: %s", q.Policy, q.Summary)
+	}
+	for _, x := range l.a.analytics.Current() {
+		l.add("anomaly", alerts.Warning, 0, alerts.Labels{"anomaly": x.ID, "tenant": x.Tenant, "route": x.Route, "policy": x.Policy, "pool": x.Pool}, "%s", x.Summary)
+	}
+}

@@ -1,0 +1,19 @@
+package event
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// AlertKinds lists what an alert can be about.
+var AlertKinds = []string{"anomaly", "breaker_open", "certificate_expiring", "certificate_invalid", "control_store", "journal", "pool_down",
+	"pool_full", "quota_running_out", "redis_down", "sink_failing"}
+
+// CheckAlertKind returns an error unless kind is in AlertKinds.
+func CheckAlertKind(kind string) error {
+	if !slices.Contains(AlertKinds, kind) {
+		return fmt.Errorf("%.60q is not a kind of alert: write one of %s", kind, strings.Join(AlertKinds, ", "))
+	}
+	return nil
+}

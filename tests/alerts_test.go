@@ -1,0 +1,196 @@
+package tests
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"weir/tests/servers"
+)
+
+// alertHook records the states of the alerts that weir or Alertmanager posts to it.
+type alertHook struct {
+	*server
+	states lockedBuffer
+}
+
+func newAlertHook(t *testing.T) *alertHook {
+	h := new(alertHook)
+	h.server = serve(t, func(_ http.ResponseWriter, r *http.Request) {
+		var m struct {
+			Status, Text string
+			Data         struct{ State string }
+		}
+		if err := json.NewDecoder(r.Body).Decode(&m); err != nil {
+			t.Error(err)
+		}
+		word, _, _ := strings.Cut(strings.ToLower(m.Text), " ")
+		io.WriteString(&h.states, cmp.Or(m.Status, m.Data.State, strings.Trim(word, "[,"))+";")
+	})
+	return h
+}
+
+// flakyPool has a breaker that keeps going half-open until the pool is healed.
+type flakyPool struct {
+	t      *testing.T
+	config string
+	healed atomic.Bool
+	users  []*weir
+}
+
+func newFlakyPool(t *testing.T) *flakyPool {
+	p := &flakyPool{t: t}
+	up := serve(t, func(w http.ResponseWriter, _ *http.Request) {
+		if !p.healed.Load() {
+			w.WriteHeader(503)
+		}
+	})
+	p.config = fmt.Sprintf(`pools: [{name: api, endpoints: [{address: %q}], breaker: {failure_threshold: 2, recovery_threshold: 1, timeout: 100ms, max_timeout: 200ms}}]
+routes: [{name: all, pool: api, fallback: {on: [breaker_open], respond: {status: 200}}}]`, up.addr)
+	return p
+}
+
+// until sends requests until ok holds.
+func (p *flakyPool) until(what string, ok func() bool) {
+	p.t.Helper()
+	eventually(p.t, 45*time.Second, what, func() bool {
+		for _, w := range p.users {
+			fetch(p.t, "GET", w.url("/"), "")
+		}
+		time.Sleep(50 * time.Millisecond)
+		return ok()
+	})
+}
+
+func (p *flakyPool) tells(want string, hooks ...*alertHook) {
+	p.t.Helper()
+	for i, h := range hooks {
+		if p.until(want, func() bool { return len(h.states.String()) >= len(want) }); h.states.String() != want {
+			p.t.Fatalf("receiver %d got %q, want %q", i, h.states.String(), want)
+		}
+	}
+}
+
+func (w *weir) alertsShow(text string) func() bool {
+	return func() bool {
+		_, view := w.admin("GET", "/api/v1/alerts", "")
+		return strings.Contains(view, text)
+	}
+}
+
+const alertsConfig = `
+node: {name: gw, data_dir: data}
+admin: {address: "@admin"}
+telemetry: {access_log: {output: "off"}}
+`
+
+func TestAlertsSendTwoMessages(t *testing.T) {
+	t.Parallel()
+	pool, down, chat, pager := newFlakyPool(t), newAlertHook(t), newAlertHook(t), newAlertHook(t)
+	down.kill()
+	w := startWeir(t, alertsConfig+pool.config+`
+listeners: [{name: web, address: "@web"}]
+alerts:
+  resolve_after: 2s
+  receivers:
+    - {name: hook, url: "http://@down/sesame"}
+    - {name: chat, type: slack, url: "http://@chat"}
+    - {name: manager, type: alertmanager, url: "http://@manager"}
+    - {name: script, type: command, command: [tee, -a, "told; $HOME"]}
+`, map[string]string{"down": down.addr, "chat": chat.addr, "manager": servers.StartAlertmanager(t, "http://"+pager.addr).Addr})
+	pool.users = []*weir{w}
+	pool.tells("firing;", chat, pager)
+	w.ctl(t, "alerts", 0, "breaker_open", "pool=api", "receiver hook is failing")
+	if w.metric("weir_alerts_firing") != 1 || w.alertsShow("sesame")() || strings.Contains(w.log.String(), "sesame") {
+		t.Error("want one firing alert, and no URL in the API or the log")
+	}
+	w.ctl(t, "reload", 0)
+	w.stop()
+	w = w.again()
+	pool.users = []*weir{w}
+	pool.until("a refresh", func() bool { return w.metric("weir_sink_last_success_timestamp_seconds", "alerts:manager") > 0 })
+	pool.healed.Store(true)
+	pool.until("the end", w.alertsShow(`"ended"`))
+	down.start()
+	pool.tells("firing;resolved;", down, chat, pager)
+	if told, _ := os.ReadFile(filepath.Join(w.dir, "told; $HOME")); strings.Count(string(told), "\n") != 2 {
+		t.Errorf("the command got %s", told)
+	}
+	chat.kill()
+	w.ctl(t, "alerts test", 1, "hook: delivered", "script: delivered", "connection refused")
+	pool.tells("firing;resolved;firing;", down, pager)
+}
+
+func TestAlertsWithoutAReceiver(t *testing.T) {
+	t.Parallel()
+	cert, key := newAuthority(t).issue("site", "localhost")
+	stuck := serve(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
+	w := startWeir(t, alertsConfig+`
+listeners: [{name: web, address: "@web"}, {name: safe, address: "@safe", tls: true}]
+tls: {certificates: [{cert: "@cert", key: "@key"}]}
+pools:
+  - {name: small, endpoints: [{address: "@stuck"}], connections: {max: 1}}
+  - {name: dead, endpoints: [{address: "@gone"}], health: {active: {path: /, interval: 100ms}}}
+routes: [{name: dead, match: {path: /dead}, pool: dead}, {name: all, pool: small}]
+redis: {addresses: ["@gone"]}
+policies: [{name: exact, dimensions: [ip], routes: [dead], limit: 2, window: 1h, scope: strict, on_outage: open}]
+events: {webhooks: [{name: ops, url: "http://@gone"}]}
+alerts: {after: 0s}
+`, map[string]string{"cert": cert, "key": key, "stuck": stuck.addr})
+	noError(t, dial(t, w.addr("web")).send("GET / HTTP/1.1\r\nHost: a\r\n\r\n"))
+	for _, kind := range []string{"pool_full", "pool_down", "redis_down", "sink_failing", "certificate_expiring"} {
+		eventually(t, 20*time.Second, kind, w.alertsShow(kind))
+	}
+	stuck.kill()
+	w.ctl(t, "alerts test", 1, "there is no receiver")
+	w.ctl(t, "alerts silence kind=redis", 1, "redis_down")
+	w.ctl(t, "alerts silence pool=de* --for 7d --note moving", 0, "pool=de*")
+	silence, _, _ := w.api("POST", "/api/v1/silences", `{"match": {"kind": "journal"}, "for": "1h"}`, 201)
+	w.kill()
+	w = w.again()
+	eventually(t, 20*time.Second, "the silence", w.alertsShow("silenced_by"))
+	w.ctl(t, "alerts", 0, "silenced", "moving", "alerts.receivers is empty")
+	w.ctl(t, fmt.Sprint("alerts unsilence ", silence["id"]), 0)
+	w.api("DELETE", fmt.Sprint("/api/v1/silences/", silence["id"]), "", 404)
+	w.ctl(t, "changes", 0, "silence", "moving")
+}
+
+func TestLongAlertsOutliveTheirSender(t *testing.T) {
+	t.Parallel()
+	pool, hook, pager, store := newFlakyPool(t), newAlertHook(t), newAlertHook(t), newAlertHook(t)
+	config := strings.NewReplacer("routes: [{name: all, respond: {body: ok}}]", pool.config, `data_dir: ""`, "data_dir: data").Replace(fleetConfig)
+	f := startFleetOf(t, nil, config+fmt.Sprintf(`control: %s
+alerts:
+  after: 3s
+  resolve_after: 2s
+  receivers:
+    - {name: hook, url: "http://%s", kinds: [breaker_open]}
+    - {name: manager, type: alertmanager, url: "http://%s", kinds: [breaker_open]}
+    - {name: store, url: "http://%s", kinds: [control_store]}
+`, raftMembers, hook.addr, servers.StartAlertmanager(t, "http://"+pager.addr).Addr, store.addr), weirBin, weirBin, weirBin)
+	last := f.nodes[2]
+	pool.until("the control store", func() bool { return last.metric("weir_control_up") == 1 })
+	last.ctl(t, "alerts silence pool=api --for 8s", 0)
+	pool.users = f.nodes
+	pool.until("the silence", f.nodes[1].alertsShow(`"until"`))
+	pool.tells("firing;", hook, pager)
+	if last.alertsShow(`"until"`)() || !last.alertsShow(`"sender": "node-0"`)() {
+		t.Fatal("want the message from node-0, after the silence")
+	}
+	pool.until("the copy", func() bool { return last.metric("weir_sink_pending", "alerts:") == 0 })
+	f.nodes[0].kill()
+	f.nodes[1].kill()
+	pool.users = f.nodes[2:]
+	pool.until("the takeover", last.alertsShow(`"sender": "node-2"`))
+	pool.healed.Store(true)
+	pool.until("the store's alert", func() bool { return strings.HasSuffix(store.states.String(), "firing;") })
+	pool.tells("firing;resolved;", hook, pager)
+}

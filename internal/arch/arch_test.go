@@ -68,6 +68,8 @@ var floors = map[string][]string{
 
 	"simulate/accesslog": {"internal/textfile", "gateway/compress"},
 
+	"loadgen": {"golang.org/x/net", "github.com/valyala/fasthttp"},
+
 	"predict": {"internal/mono", "limiter", "shaping"},
 
 	"telemetry/otlp": {"telemetry", "google.golang.org/protobuf"},
@@ -141,6 +143,7 @@ var owners = map[string]string{
 	"github.com/jackc/pgx/v5":             "internal/postgres",
 	"github.com/twmb/franz-go":            "events/kafka",
 	"go.etcd.io/bbolt":                    "store",
+	"github.com/valyala/fasthttp":         "loadgen",
 	"github.com/redis/go-redis/v9":        "strict",
 	"github.com/hashicorp/memberlist":     "cluster",
 	"github.com/hashicorp/raft":           "control/raftlog",

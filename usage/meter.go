@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"hash/maphash"
 	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -32,7 +33,8 @@ type Charge struct {
 type Meter struct {
 	seed     maphash.Seed
 	shards   [shards]shard
-	shortcut [shortcuts]*cell // by hash, under the shard's lock; it saves the cache misses of a map lookup
+	shortcut [shortcuts]*cell         // by hash, under the shard's lock; it saves the cache misses of a map lookup
+	names    atomic.Pointer[[]string] // of the newest cell
 	overflow atomic.Uint64
 	minute   atomic.Int64 // counts the minutes in which Flush ran
 	sweptAt  time.Time
@@ -57,16 +59,19 @@ type account struct {
 	last   atomic.Int64
 }
 
-// cell is what a payer has used of a route since the last flush.
+// cell is what a payer has used of a route since the last flush. A usual request touches only its first two cache lines.
 type cell struct {
-	key        []byte
-	keyRoom    [48]byte // the rooms keep a usual cell in one piece of memory
-	total      Counts
-	dirty      bool
-	policies   []policyCounts
-	policyRoom [3]policyCounts
-	account    *account
-	route      string
+	key     []byte
+	keyRoom [39]byte
+	dirty   bool
+	usual   Counts    // of the requests that cost the same at each of names, and met no other policy
+	names   *[]string // the policies of the cell's first request
+
+	total    Counts // of all other requests
+	policies []policyCounts
+	account  *account
+	route    string
+	_        [24]byte // aligns cells with cache lines
 }
 
 type policyCounts struct {
@@ -116,19 +121,36 @@ func (m *Meter) Count(t *Tab, used Counts, charges []Charge) {
 			m.Count(&Tab{t.scheme, t.route, t.key[:len(t.key)-len(t.values())]}, used, charges)
 			return
 		}
-		c = &cell{account: a, route: t.route}
-		c.key, c.policies = append(c.keyRoom[:0], t.key...), c.policyRoom[:0]
+		c = &cell{account: a, route: t.route, names: m.namesOf(charges)}
+		c.key = append(c.keyRoom[:0], t.key...)
 		s.cells[string(t.key)] = c
 	}
 	if !c.dirty {
 		c.dirty, s.dirty = true, append(s.dirty, c)
 	}
-	c.total.Add(used)
-	for _, charge := range charges {
-		used.Units = charge.Units
-		c.policy(charge.Policy).Add(used)
+	if slices.EqualFunc(charges, *c.names, func(charge Charge, name string) bool { return charge == Charge{name, used.Units} }) {
+		c.usual.Add(used)
+	} else {
+		c.total.Add(used)
+		for _, charge := range charges {
+			used.Units = charge.Units
+			c.policy(charge.Policy).Add(used)
+		}
 	}
 	s.mu.Unlock()
+}
+
+// namesOf returns the policies of charges. Cells share the list where they can, which keeps it in the processor's cache.
+func (m *Meter) namesOf(charges []Charge) *[]string {
+	names := make([]string, len(charges))
+	for i, charge := range charges {
+		names[i] = charge.Policy
+	}
+	if last := m.names.Load(); last != nil && slices.Equal(*last, names) {
+		return last
+	}
+	m.names.Store(&names)
+	return &names
 }
 
 func (c *cell) policy(name string) *Counts {
@@ -173,11 +195,17 @@ func (m *Meter) Flush(rows []Row, now time.Time) []Row {
 			a := c.account
 			a.last.Store(minute)
 			mixed, scheme = mixed || scheme != "" && scheme != a.scheme, a.scheme
+			if c.usual != (Counts{}) {
+				c.total.Add(c.usual)
+				for _, name := range *c.names {
+					c.policy(name).Add(c.usual)
+				}
+			}
 			rows = append(rows, Row{Key{a.payer, c.route, ""}, c.total})
 			for _, p := range c.policies {
 				rows = append(rows, Row{Key{a.payer, c.route, p.name}, p.Counts})
 			}
-			c.total, c.policies, c.dirty = Counts{}, c.policies[:0], false
+			c.usual, c.total, c.policies, c.dirty = Counts{}, Counts{}, c.policies[:0], false
 		}
 		clear(s.dirty)
 		if s.dirty = s.dirty[:0]; sweep || len(s.cells) > cellsPerShard {

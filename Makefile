@@ -122,7 +122,7 @@ bench-limiter: ## one decision beside golang.org/x/time/rate and throttled → d
 bench-overload: ## overload, fairness, priorities and bandwidth before an upstream of known capacity → docs/bench/overload.md (about 9 min)
 	cd tests/bench && $(GO) test -run '^TestOverloadReport$$' -count 1 -timeout 30m -overload-report $(CURDIR)/docs/bench/overload.md
 
-bench-predict: ## adaptive limits and gates with and without a forecast → docs/bench/predict.md (about 5 min)
+bench-predict: ## adaptive limits and gates with and without a forecast → docs/bench/predict.md (about 4 min)
 	GO=$(GO) scripts/bench-predict.sh
 
 fleet-table: ## limits shared by 3, 10 and 30 nodes, in simulation → docs/bench/fleet-sim.md

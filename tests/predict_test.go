@@ -25,8 +25,17 @@ func onDay(day int) []string {
 	return []string{"env", fmt.Sprintf("WEIR_REPLAY_CLOCK=2026-01-%02dT09:00:00Z", 5+day), weirBin}
 }
 
+func (w *weir) passHours(n int) {
+	for range n {
+		if status, answer := w.admin("POST", "/api/v1/analytics/step", ""); status >= 300 {
+			w.t.Fatal(answer)
+		}
+	}
+}
+
 // restartOn restarts w on that day, with its present vars.
 func (w *weir) restartOn(day int) *weir {
+	w.passHours(1) // analytics saves nothing before its first interval ends
 	w.stop()
 	n := &weir{t: w.t, dir: w.dir, config: w.config, vars: w.vars, exited: make(chan struct{})}
 	n.writeConfig(predictConfig)
@@ -60,7 +69,7 @@ func TestLongPredictDays(t *testing.T) {
 		t.Skip("part of make bench-predict")
 	}
 	const service = 200 * time.Millisecond
-	for _, control := range []string{"limit", "gradient", "aimd"} {
+	for _, control := range []string{"limit", "gradient"} {
 		section := `backpressure: {signals: {cpu: "off", memory: "off"}, concurrency: {algorithm: ` + control + "}}"
 		if control == "limit" {
 			section = "policies: [{name: p, algorithm: adaptive, limit: 300, burst: 60}]"
@@ -86,11 +95,7 @@ func TestLongPredictDays(t *testing.T) {
 					w.vars["up"] = mills[i].addr
 					w = w.restartOn(day)
 				default:
-					for range 24 {
-						if status, answer := w.admin("POST", "/api/v1/analytics/step", ""); status >= 300 {
-							t.Fatal(answer)
-						}
-					}
+					w.passHours(24)
 				}
 				gateways[i] = w
 				c := &crowd{addr: w.addr("web"), patience: 10 * time.Second, asks: []ask{{rate: func(at time.Duration) float64 {

@@ -112,6 +112,9 @@ soak-usage: bench-tools ## the books beside the clients' counts while servers an
 bench-analytics: ## the anomaly detector and the forecaster on public series → docs/bench/analytics.md (about 10 s)
 	$(GO) test ./analytics/evaluation -run '^TestReport$$' -count 1 -report $(CURDIR)/docs/bench/analytics.md
 
+bench-simulate: ## log lines per CPU-second in weir simulate → docs/bench/simulate.md (about 20 s)
+	$(GO) test ./simulate -run '^TestSpeedReport$$' -count 1 -report $(CURDIR)/docs/bench/simulate.md
+
 bench-idle: bench-tools ## 10,000 idle WebSockets and event streams: memory of each → docs/bench/idle.md (about 2 min)
 	$(BENCH) idle -out docs/bench/idle.md $(BENCHFLAGS)
 

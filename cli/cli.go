@@ -18,7 +18,14 @@ const (
 	exitFine   = 0
 	exitFailed = 1
 	exitUsage  = 2
+	exitUnread = 3 // too many lines of a log were not understood
 )
+
+// exitError is an error with its own exit code.
+type exitError struct {
+	error
+	code int
+}
 
 // Execute runs a command line and returns the exit code. An empty version is taken from the build information.
 func Execute(version string, args []string) int {
@@ -35,6 +42,9 @@ func Execute(version string, args []string) int {
 	if errors.As(err, new(usageError)) {
 		fmt.Fprintln(os.Stderr, "see weir --help")
 		return exitUsage
+	}
+	if e, ok := errors.AsType[exitError](err); ok {
+		return e.code
 	}
 	return exitFailed
 }
@@ -60,6 +70,7 @@ func rootCommand(version string) *cobra.Command {
 	root.AddCommand(runCommand(), initCommand(), validateCommand(), configCommand(), explainCommand(), checkCommand(), policiesCommand(),
 		changesCommand(), purgeCommand(), switchesCommand(), forecastCommand(), statusCommand(), controlCommand(), usageCommand(), invoiceCommand(),
 		eventsCommand(), alertsCommand(), withCSV(anomaliesCommand()), reloadCommand(), versionCommand(), schemaCommand(), keygenCommand(), manCommand())
+	root.AddCommand(simulateCommand(), suggestCommand())
 	return root
 }
 

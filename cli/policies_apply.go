@@ -32,7 +32,7 @@ Gateways that share a store get the change once. A gateway too old for weir chan
 				return usageError{errors.New("policies apply: no file given. Write -f FILE, -f DIR or -f - for stdin")}
 			}
 			b.warnings = cmd.ErrOrStderr()
-			b.sources, b.unread = readPolicies(paths, cmd.InOrStdin())
+			b.sources, b.unread = readPolicies(paths, cmd.InOrStdin(), maxSource)
 			if len(b.sources) == 0 {
 				return errors.Join(b.unread...)
 			}

@@ -26,7 +26,7 @@ type policySource struct {
 const maxSource = 1 << 20
 
 // readPolicies reads files, directories and stdin, in order and each once, and returns what could not be read.
-func readPolicies(paths []string, stdin io.Reader) (sources []policySource, failed []error) {
+func readPolicies(paths []string, stdin io.Reader, maxBytes int64) (sources []policySource, failed []error) {
 	read := func(name string, open func() (io.ReadCloser, error)) {
 		if slices.ContainsFunc(sources, func(s policySource) bool { return s.file == name }) {
 			return
@@ -37,7 +37,7 @@ func readPolicies(paths []string, stdin io.Reader) (sources []policySource, fail
 			return
 		}
 		defer f.Close() //nolint:errcheck // it is only read
-		text, err := io.ReadAll(io.LimitReader(f, maxSource))
+		text, err := io.ReadAll(io.LimitReader(f, maxBytes))
 		if err == nil {
 			text, err = textfile.Decode(text)
 		}

@@ -21,7 +21,7 @@ func TestPolicySamples(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	sources, failed := readPolicies([]string{"../examples/policies"}, nil)
+	sources, failed := readPolicies([]string{"../examples/policies"}, nil, maxSource)
 	if len(failed) > 0 || len(sources) == 0 {
 		t.Fatal(len(sources), failed)
 	}
@@ -174,7 +174,7 @@ func TestApplyReadsFiles(t *testing.T) {
 	}
 	f := func(want, wantErr string, paths ...string) {
 		t.Helper()
-		sources, failed := readPolicies(paths, strings.NewReader("name: piped"))
+		sources, failed := readPolicies(paths, strings.NewReader("name: piped"), maxSource)
 		var got []string
 		for _, s := range sources {
 			got = append(got, s.policy)

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"weir/config"
 	"weir/gateway/caching"
@@ -20,7 +19,6 @@ import (
 	"weir/gateway/transform"
 	"weir/gateway/tunnel"
 	"weir/gateway/verdict"
-	"weir/internal/expr"
 	"weir/internal/identity"
 	"weir/internal/mono"
 	"weir/jwt"
@@ -86,32 +84,11 @@ func (g *Gateway) compileRoute(s *Snapshot, c *config.Route, rule *route.Rule) (
 	}
 	reads := append([]int{s.Pools.QueueBy}, r.Transform.Dimensions...) // the dimensions that the route depends on
 
-	// Conditions. What they read is guarded, or a request could have one route's limits and be another's to the endpoint.
-	m := &c.Match
-	*rule = route.Rule{Hosts: m.Hosts, Path: m.Path, Methods: m.Methods}
-	for _, f := range m.Headers {
-		rule.Headers = append(rule.Headers, route.FieldMatch{Name: f.Name, Value: f.Value, Regex: f.Regex, Exact: f.Value != ""})
-		s.Rules.GuardHeader(strings.ToLower(f.Name))
+	var matchedBy []int
+	if *rule, matchedBy, err = s.Rules.CompileMatch(&c.Match); err != nil {
+		return nil, err
 	}
-	for _, f := range m.Query {
-		rule.Query = append(rule.Query, route.FieldMatch{Name: f.Name, Value: f.Value, Regex: f.Regex, Exact: f.Value != ""})
-		s.Rules.GuardParam(f.Name, f.Value != "" || f.Regex != "")
-	}
-	if m.When != "" {
-		when, err := s.Rules.Env.Compile(m.When, expr.Bool)
-		if err != nil {
-			return nil, fmt.Errorf("when: %w", err)
-		}
-		s.Rules.Guard(when.Reads())
-		reads = append(reads, when.Uses()...)
-		rule.When = func(h route.Head) bool {
-			holds, err := when.Bool(h.(*request.Request))
-			if err != nil {
-				s.Rules.Errors.Inc()
-			}
-			return holds
-		}
-	}
+	reads = append(reads, matchedBy...)
 
 	// Pools, and what only a route with pools has.
 	split, weight := c.Split, 0

@@ -143,6 +143,36 @@ func (s *Rules) NewDimension(c *config.Dimension) (d *Dimension, err error) {
 	return d, err
 }
 
+// CompileMatch compiles a route's conditions, and returns the dimensions that they read. It guards what they read, or a request
+// could have one route's limits and be another's to the endpoint.
+func (s *Rules) CompileMatch(m *config.Match) (rule route.Rule, dims []int, err error) {
+	rule = route.Rule{Hosts: m.Hosts, Path: m.Path, Methods: m.Methods}
+	for _, f := range m.Headers {
+		rule.Headers = append(rule.Headers, route.FieldMatch{Name: f.Name, Value: f.Value, Regex: f.Regex, Exact: f.Value != ""})
+		s.GuardHeader(strings.ToLower(f.Name))
+	}
+	for _, f := range m.Query {
+		rule.Query = append(rule.Query, route.FieldMatch{Name: f.Name, Value: f.Value, Regex: f.Regex, Exact: f.Value != ""})
+		s.GuardParam(f.Name, f.Value != "" || f.Regex != "")
+	}
+	if m.When == "" {
+		return rule, nil, nil
+	}
+	when, err := s.Env.Compile(m.When, expr.Bool)
+	if err != nil {
+		return rule, nil, fmt.Errorf("when: %w", err)
+	}
+	s.Guard(when.Reads())
+	rule.When = func(h route.Head) bool {
+		holds, err := when.Bool(h.(*Request))
+		if err != nil {
+			s.Errors.Inc()
+		}
+		return holds
+	}
+	return rule, when.Uses(), nil
+}
+
 // Lookup returns the index of a dimension.
 func (s *Rules) Lookup(name string) (int, bool) {
 	i, ok := s.index[name]

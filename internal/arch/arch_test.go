@@ -66,6 +66,7 @@ var floors = map[string][]string{
 	"control/raftlog": {"control", "cluster", "store", "github.com/hashicorp/raft"},
 	"control/seal":    {},
 
+	"simulate":           {"internal/...", "config", "gateway/policy", "gateway/request", "gateway/route", "limiter", "simulate/accesslog", "telemetry", "tls"},
 	"simulate/accesslog": {"internal/textfile", "gateway/compress"},
 
 	"predict": {"internal/mono", "limiter", "shaping"},
@@ -100,7 +101,7 @@ var floors = map[string][]string{
 
 	"fleet": {"internal/...", "limiter", "cluster", "config", "gateway", "gateway/load", "telemetry"},
 	"app":   {"alerts/...", "analytics/...", "internal/...", "admin", "config", "control/...", "events/...", "overlay", "fleet", "balancer", "gateway/...", "store", "strict", "telemetry/...", "tls", "usage/...", "golang.org/x"},
-	"cli":   {"alerts", "analytics/...", "internal/...", "admin", "app", "cluster", "config", "control", "overlay", "gateway/explain", "gateway/policy", "gateway/pool", "store", "tls", "usage/invoice", "usage/report", "github.com/spf13/cobra"},
+	"cli":   {"alerts", "analytics/...", "internal/...", "admin", "app", "cluster", "config", "control", "overlay", "gateway/explain", "gateway/policy", "gateway/pool", "simulate", "store", "tls", "usage/invoice", "usage/report", "github.com/spf13/cobra"},
 	"":      {"cli"},
 }
 

@@ -1,0 +1,144 @@
+package config
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"reflect"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+)
+
+// unnamed is the name of a policy that is alone in its file and has none.
+const unnamed = "unnamed"
+
+// ParseLimits reads only what decides limits: policies, dimensions, trusted proxies and the conditions of routes. It needs no
+// certificates, secrets or stores, and its result can't run a gateway. The error is [Faults].
+//
+// Each file holds a policy, a list of policies, or a configuration. A policy replaces one of the same name in an earlier file.
+// Dimensions that no file defines are taken from implied, or else from a header: api_key from X-Api-Key.
+func ParseLimits(files []Source, implied []Dimension) (*Config, error) {
+	c := layoutOf(reflect.TypeFor[Config]()).defaults.Interface().(Config)
+	c.TLS.ClientAuth.Mode, c.JWT.JWKSURL = "request", "unused" // so that dimensions may come from certificates and tokens
+	c.known = &known{clustered: true, stored: true}
+	k := &checker{c: &c, root: &yaml.Node{Kind: yaml.MappingNode}, faults: &faultList{}, known: c.known}
+	lists := []*faultList{k.faults}
+	decode := func(n *yaml.Node, into any, faults *faultList) {
+		d := &decoder{env: os.LookupEnv, faults: faults, expanded: map[string]string{}}
+		d.value(n, reflect.ValueOf(into).Elem(), nil)
+	}
+	var policies []Policy
+	var texts []policyText
+	for _, f := range files {
+		faults := &faultList{file: f.Name, body: policyBody}
+		lists = append(lists, faults)
+		nodes, rest := splitLimits(readTree(f.Text, faults), faults)
+		if rest != nil && len(k.root.Content) > 0 {
+			faults.add(start, "", "%s has dimensions or routes too: keep them in one file", k.faults.file)
+		} else if rest != nil {
+			k.root, k.faults = rest, faults
+			decode(rest, &c, faults)
+		}
+		for _, n := range nodes {
+			p, t := policyDefaults(), policyText{node: cmp.Or(follow(n), n), faults: &faultList{file: f.Name}}
+			if t.node.Kind != yaml.MappingNode {
+				faults.add(placeOf(n), "", "%s where the keys of a policy are wanted: %s", describe(t.node), policyBody.example)
+				continue
+			}
+			if len(nodes) == 1 {
+				p.Name = unnamed
+			}
+			decode(n, &p, t.faults)
+			lists = append(lists, t.faults)
+			if i := slices.IndexFunc(policies, func(o Policy) bool { return o.Name == p.Name }); i >= 0 && texts[i].faults.file != f.Name && p.Name != unnamed {
+				policies[i], texts[i] = p, t
+			} else {
+				policies, texts = append(policies, p), append(texts, t)
+			}
+		}
+	}
+
+	c.Policies, c.known.routes = policies, namesOf(c.Routes, func(r *Route) string { return r.Name })
+	for _, d := range implied {
+		c.imply(d)
+	}
+	for _, p := range policies {
+		for _, name := range p.Dimensions {
+			c.imply(Dimension{Name: name})
+		}
+		if len(c.Routes) == 0 { // a log may name the routes
+			for _, name := range p.Routes {
+				c.known.routes.add(name)
+			}
+		}
+	}
+	k.checkDimensions()
+	for i, cidr := range c.TrustedProxies {
+		k.checkCIDR(fmt.Sprintf("trusted_proxies[%d]", i), cidr)
+	}
+	for i := range c.Routes {
+		k.checkMatch(&c.Routes[i].Match, fmt.Sprintf("routes[%d].match", i))
+	}
+	b := newPolicySet(c.Policies, 0, texts, c.known)
+	b.inherit()
+	b.check()
+	var all Faults
+	for _, l := range lists {
+		all = append(all, l.list...)
+	}
+	if len(all) > 0 {
+		return nil, all
+	}
+	return &c, nil
+}
+
+// imply defines a dimension unless it exists.
+func (c *Config) imply(d Dimension) {
+	if dimensionForm.MatchString(d.Name) && !slices.Contains(BuiltinDimensions, d.Name) && !slices.Contains(templateNames, d.Name) &&
+		!slices.ContainsFunc(c.Dimensions, func(o Dimension) bool { return o.Name == d.Name }) {
+		d.From = cmp.Or(d.From, "header:x-"+strings.ReplaceAll(d.Name, "_", "-"))
+		c.Dimensions = append(c.Dimensions, d)
+	}
+}
+
+// splitLimits returns the policies of a file, and the other keys that limits depend on, or nil if it has none.
+func splitLimits(root *yaml.Node, faults *faultList) (policies []*yaml.Node, rest *yaml.Node) {
+	switch {
+	case root == nil:
+		return nil, nil
+	case root.Kind == yaml.SequenceNode:
+		return root.Content, nil
+	case root.Kind != yaml.MappingNode || len(withKeys(root, "name", "limit", "parent").Content) > 0:
+		return []*yaml.Node{root}, nil
+	}
+	if list, given := locate(root, "policies"); given && list.Kind == yaml.SequenceNode {
+		policies = list.Content
+	} else if given && !isNull(list) {
+		faults.add(placeOf(list), "policies", "%s where a list is wanted: begin each policy with a dash", describe(list))
+	}
+	if rest = withKeys(root, "dimensions", "routes", "trusted_proxies"); len(rest.Content) == 0 {
+		return policies, nil
+	}
+	if routes, given := locate(rest, "routes"); given && routes.Kind == yaml.SequenceNode {
+		for i, r := range routes.Content {
+			if r = follow(r); r != nil && r.Kind == yaml.MappingNode {
+				routes.Content[i] = withKeys(r, "name", "match", "usage", "encoded_slash")
+			}
+		}
+	}
+	return policies, rest
+}
+
+// withKeys returns a copy of a mapping without its other keys.
+func withKeys(m *yaml.Node, keys ...string) *yaml.Node {
+	out := *m
+	out.Content = nil
+	for _, key := range keys {
+		if v := lookup(m, key, 0); v != nil {
+			out.Content = append(out.Content, &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: key, Line: v.Line, Column: v.Column}, v)
+		}
+	}
+	return &out
+}

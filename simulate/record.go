@@ -1,0 +1,184 @@
+package simulate
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+
+	"weir/gateway/policy"
+	"weir/gateway/request"
+	"weir/internal/http1"
+	"weir/limiter"
+	"weir/simulate/accesslog"
+)
+
+// add records one request.
+func (rd *reader) add(r *accesslog.Record) {
+	rd.key, rd.lastKey = rd.lastKey[:0], rd.key
+	for _, v := range r.Values[:rd.deciding] {
+		rd.key = limiter.AppendPart(rd.key, http1.View(v))
+	}
+	if rd.byStatus {
+		rd.key = binary.AppendUvarint(rd.key, uint64(r.Status))
+	}
+	ask, known := int32(0), len(rd.asks) > 0 && bytes.Equal(rd.key, rd.lastKey) // clients send in runs
+	if known {
+		ask = rd.Requests[len(rd.Requests)-1].Ask
+	} else {
+		ask, known = rd.asks[string(rd.key)]
+	}
+	if !known {
+		if len(rd.asks) == maxRemembered {
+			clear(rd.asks)
+		}
+		ask = int32(len(rd.Asks))
+		rd.asks[string(rd.key)] = ask
+		rd.plan(r)
+	}
+	if len(rd.Requests) == cap(rd.Requests) {
+		rd.Requests = slices.Grow(rd.Requests, len(rd.Requests)) // append alone would copy each request five times
+	}
+	rd.Requests = append(rd.Requests, Request{At: r.Time, Duration: r.Duration, Ask: ask, Failed: r.Status >= 400})
+	if rd.unrouted[ask] {
+		rd.skipped++
+	}
+	switch h := &rd.habits[rd.Asks[ask].Sender]; {
+	case h.lead == 0:
+		*h = habit{append(h.path[:0], r.Values[rd.path]...), append(h.agent[:0], r.Values[rd.agent]...), 1}
+	case bytes.Equal(h.path, r.Values[rd.path]):
+		h.lead++
+	default:
+		h.lead--
+	}
+}
+
+// plan appends the Ask of a record.
+func (rd *reader) plan(r *accesslog.Record) {
+	req, named := &rd.req, false
+	ok := rd.rebuild(r)
+	if ok && rd.matches {
+		n, slashed := req.Match(rd.table, "")
+		if ok = n >= 0 && (!slashed || rd.conf.Routes[n].EncodedSlash); ok {
+			req.Route, named = rd.conf.Routes[n].Name, rd.conf.Routes[n].Usage
+		}
+	} else if ok {
+		req.Match(rd.table, "") // decodes the path
+		req.Route = rd.value(r, accesslog.Route)
+	}
+	for d := range rd.unseen {
+		if _, has := req.Dimension(d); has {
+			delete(rd.unseen, d)
+		}
+	}
+	ask := Ask{Sender: rd.sender()}
+	if ok {
+		ask.Steps = rd.planner.Plan(req, named, policy.Answer{Status: r.Status, Bytes: max(0, rd.amount(r, accesslog.BytesOut)), Cost: rd.amount(r, accesslog.Cost)})
+	}
+	rd.Asks, rd.unrouted = append(rd.Asks, ask), append(rd.unrouted, !ok)
+}
+
+// value returns a deciding field, or "".
+func (rd *reader) value(r *accesslog.Record, f field) string {
+	if i := slices.Index(rd.want[:rd.deciding], f); i >= 0 {
+		return http1.View(r.Values[i])
+	}
+	return ""
+}
+
+// amount returns a deciding field as a number, or -1.
+func (rd *reader) amount(r *accesslog.Record, f field) int64 {
+	if v := rd.value(r, f); v != "" {
+		if n, err := strconv.ParseInt(v, 10, 64); err == nil {
+			return n
+		}
+	}
+	return -1
+}
+
+// rebuild makes rd.req the request that a record describes. It reports whether the gateway would accept its path.
+func (rd *reader) rebuild(r *accesslog.Record) bool {
+	req, host, ip := &rd.req, rd.value(r, accesslog.Host), rd.value(r, accesslog.IP)
+	req.Reset()
+	req.Rules, req.Head, req.Conn, req.Peer = rd.rules, &rd.head, &rd.conn, &rd.peer
+	rd.head.EndTarget(append(rd.head.BeginRequest(cmp.Or(rd.value(r, accesslog.Method), "GET")), '/'), host)
+	req.RawQuery = rd.value(r, accesslog.Query)
+	for i, f := range rd.want[:rd.deciding] {
+		v := http1.View(r.Values[i])
+		switch kind, name, _ := strings.Cut(string(f), ":"); {
+		case v == "", f == accesslog.Query:
+		case kind == "dimension":
+			req.SetDimension(rd.rules.Index(name), v)
+		case kind == "cookie":
+			rd.head.Add("cookie", name+"="+v)
+		case kind == "query":
+			req.RawQuery += "&" + name + "=" + v
+		case rd.headers[f] != "":
+			rd.head.Add(rd.headers[f], v)
+			rd.head.Fields[len(rd.head.Fields)-1].Known = http1.KnownName(rd.headers[f])
+		}
+	}
+	addr, isAddr := request.ParseAddr(ip)
+	rd.conn.Remote = netip.AddrPortFrom(addr, 0)
+	if req.Identify(); !isAddr { // a host name or a hash
+		req.SetDimension(rd.rules.Index("ip"), ip)
+		for _, d := range rd.conf.Dimensions {
+			if strings.HasPrefix(d.From, "client_ip") && ip != "" {
+				req.SetDimension(rd.rules.Index(d.Name), ip)
+			}
+		}
+	}
+	req.SetHost([]byte(host))
+	path := r.Values[rd.path]
+	if rd.path >= rd.deciding || !rd.hasPath {
+		path = []byte("/")
+	}
+	return bytes.HasPrefix(path, []byte("/")) && req.SetTarget(path) == nil
+}
+
+// sender returns the index of the client of rd.req.
+func (rd *reader) sender() int {
+	var values []string
+	var dims []int
+	for _, dims = range rd.by {
+		values = values[:0]
+		for _, d := range dims {
+			if v, ok := rd.req.Dimension(d); ok {
+				values = append(values, v)
+			}
+		}
+		if len(values) == len(dims) {
+			break
+		}
+	}
+	key := strings.Join(values, "\x00")
+	s, known := rd.senders[key]
+	if !known {
+		s = len(rd.Senders)
+		rd.senders[strings.Clone(key)] = s
+		for i, v := range values {
+			if v == "[redacted]" {
+				rd.warn("the log hides the values of %s, so its clients count as one", rd.rules.Dimensions[dims[i]].Name)
+			}
+			values[i] = shown(&rd.rules.Dimensions[dims[i]], v)
+		}
+		rd.Senders, rd.habits = append(rd.Senders, Sender{Name: cmp.Or(strings.Join(values, " "), "-")}), append(rd.habits, habit{})
+	}
+	return s
+}
+
+// shown returns a copy of a value that is safe in a report. Reports are passed around, so they don't hold whole credentials.
+func shown(d *request.Dimension, v string) string {
+	switch sum := sha256.Sum256([]byte(v)); {
+	case d.Secret:
+		return fmt.Sprintf("sha256:%x", sum[:6])
+	case d.Hashed && len(v) >= 16:
+		return fmt.Sprintf("%s… sha256:%x", printable(v[:4], 4), sum[:6])
+	}
+	return printable(v, 100)
+}

@@ -1,0 +1,196 @@
+package simulate
+
+import (
+	_ "embed"
+	"fmt"
+	"html/template"
+	"io"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+	"time"
+	"unicode"
+
+	"weir/config"
+)
+
+// Text returns the report for a terminal, with at most top clients.
+func (r *Report) Text(top int) string {
+	var b lines
+	b.add("read", "%s", r.summary())
+	for _, p := range r.Policies {
+		if len(r.Policies) == 1 && p.Requests == r.Requests {
+			b.add("policy", "%s", p)
+		} else {
+			b.add("policy", "%s; refused %s of %s", p, number(p.Refused), number(p.Requests))
+		}
+	}
+	r.results(&b, top)
+	return b.String()
+}
+
+// Text returns the suggestion for a terminal, with at most top clients.
+func (s *Suggestion) Text(top int) string {
+	var b lines
+	b.add("read", "%s", s.summary())
+	b.add("suggested", "%s", s.Bucket)
+	b.add("policy", "%s\n", s.Policy)
+	b.add("evidence", "%.4g %% of the %s needed at most %s; the suggestion is twice that, rounded up", 100*s.Share, count(s.AllGoodClients, "good client"), s.Needed)
+	label := "without"
+	for _, w := range s.Without {
+		b.add(label, "%s it would be %s", w.Client, w.Bucket)
+		label = "  and"
+	}
+	for _, h := range s.Halves {
+		b.add("halves", "the %s half of the days gives %s; in the other, that refuses %d of %s (%s of their requests)",
+			h.Fitted, h.Bucket, h.RefusedClients, count(h.Clients, "good client"), percent(h.Refused, h.Requests))
+	}
+	s.results(&b, top)
+	return b.String()
+}
+
+// lines is text with labels in the margin.
+type lines struct{ strings.Builder }
+
+func (b *lines) add(label, format string, args ...any) {
+	fmt.Fprintf(b, "%-10s %s\n", label, fmt.Sprintf(format, args...))
+}
+
+func (r *Report) summary() string {
+	s := fmt.Sprintf("%s of %s, %s to %s", count(r.Requests, "request"), count(r.AllClients, "client"), r.From.Format("2 Jan 2006 15:04"), r.To.Format("2 Jan 2006 15:04 MST"))
+	if r.Source != nil {
+		if s = count(len(r.Source.Files), "file") + ", " + s; r.Source.Continued > 0 {
+			s += "; " + number(r.Source.Continued) + " lines are the ends of others"
+		}
+	}
+	return s
+}
+
+// String returns the policy in words.
+func (p Policy) String() string {
+	return strings.TrimSuffix(p.Name+": "+p.Allows+", by "+strings.Join(p.Dimensions, ", "), ", by ")
+}
+
+func (r *Report) refusals(t Totals) string {
+	if t.Refused == 0 {
+		return "none"
+	}
+	return fmt.Sprintf("%s (%s) of %s (%s); %s of them had been answered well; %s", count(t.Refused, "request"), percent(t.Refused, r.Requests),
+		count(t.RefusedClients, "client"), percent(t.RefusedClients, r.AllClients), number(t.RefusedAnswered), count(t.GoodClients, "good client"))
+}
+
+func (r *Report) results(b *lines, top int) {
+	b.WriteByte('\n')
+	b.add("refused", "%s", r.refusals(r.Totals))
+	if r.Delayed > 0 {
+		b.add("delayed", "%s, by up to %v", count(r.Delayed, "request"), time.Duration(r.LongestWaitMS)*time.Millisecond)
+	}
+	if r.Tagged > 0 {
+		b.add("tagged", "%s", count(r.Tagged, "request"))
+	}
+	b.WriteByte('\n')
+	most, bars := peaks(r.Timeline), []rune("·▁▂▃▄▅▆▇█")
+	var requests, refused []rune
+	for _, p := range r.Timeline {
+		requests, refused = append(requests, bars[height(p.Requests, most.Requests, 8)]), append(refused, bars[height(p.Refused, most.Refused, 8)])
+	}
+	b.add("requests", "%s   most in %s: %s", string(requests), r.step(), number(most.Requests))
+	b.add("refused", "%s   most in %s: %s", string(refused), r.step(), number(most.Refused))
+	from := r.From.Format("2 Jan 2006 15:04")
+	b.add("", "%s  %*s\n", from, max(0, len(requests)-len(from)-2), r.To.Format("2 Jan 2006 15:04"))
+	if top = min(top, len(r.Clients)); top > 0 {
+		w := tabwriter.NewWriter(b, 0, 0, 3, ' ', 0)
+		fmt.Fprintln(w, "client\trefused\tof requests\tanswered well\tfirst\twhat")
+		for _, c := range r.Clients[:top] {
+			fmt.Fprintf(w, "%s\t%7s\t%11s\t%13s\t%s\t%s\t%s\n", c.Name, number(c.Refused), number(c.Requests), percent(c.Answered, c.Requests), c.First.Format("2 Jan 15:04:05"), c.What, c.Note)
+		}
+		_ = w.Flush() // into memory
+		if top < len(r.Clients) {
+			fmt.Fprintf(b, "and %s more\n", number(len(r.Clients)-top))
+		}
+		b.WriteByte('\n')
+	}
+	var steps []string
+	for _, o := range r.WhatIf {
+		result := "none"
+		if o.Refused > 0 {
+			result = number(o.Refused) + " refused, " + count(o.RefusedClients, "client")
+		}
+		steps = append(steps, times(o.Factor)+"  "+result)
+	}
+	b.add("what if", "%s", strings.Join(steps, "  │  "))
+	for _, w := range r.Warnings {
+		b.add("careful", "%s", w)
+	}
+}
+
+//go:embed report.html
+var page string
+
+// maxRows bounds each table of clients in HTML.
+const maxRows = 200
+
+// WriteHTML writes the report as one page that has no script and loads nothing.
+func (r *Report) WriteHTML(w io.Writer) error {
+	return template.Must(template.New("").Funcs(template.FuncMap{
+		"summary": r.summary, "refusals": r.refusals, "step": r.step, "number": number, "percent": percent, "times": times, "peaks": peaks, "height": height,
+		"top": func(c []Client) []Client { return c[:min(len(c), maxRows)] },
+	}).Parse(page)).Execute(w, r)
+}
+
+func (r *Report) step() string {
+	d := time.Duration(r.StepSeconds) * time.Second
+	if d >= day {
+		return count(int(d/day), "day")
+	}
+	return span(d)
+}
+
+func peaks(timeline []Period) (most Period) {
+	for _, p := range timeline {
+		most.Requests, most.Refused = max(most.Requests, p.Requests), max(most.Refused, p.Refused)
+	}
+	return most
+}
+
+// height scales n so that most becomes full. It rounds up, so that a single request shows.
+func height(n, most, full int) int { return (n*full + max(most, 1) - 1) / max(most, 1) }
+
+func span(d time.Duration) string { return config.Window{Every: d}.String() }
+
+func times(factor float64) string { return strings.Replace(fmt.Sprint(factor, "×"), "0.5", "½", 1) }
+
+func percent(n, of int) string {
+	if n > 0 && 2000*n < of {
+		return "< 0.1 %"
+	}
+	return fmt.Sprintf("%.1f %%", 100*float64(n)/float64(max(1, of)))
+}
+
+func number(n int) string {
+	if n < 1000 {
+		return strconv.Itoa(n)
+	}
+	return fmt.Sprintf("%s,%03d", number(n/1000), n%1000)
+}
+
+func count(n int, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return number(n) + " " + noun
+}
+
+// printable returns a shortened copy of text from a log, without characters that could control a terminal.
+func printable(s string, most int) string {
+	r := []rune(s)
+	if len(r) > most {
+		r = append(r[:most-1], '…')
+	}
+	for i, c := range r {
+		if !unicode.IsPrint(c) {
+			r[i] = '?'
+		}
+	}
+	return string(r)
+}

@@ -112,6 +112,9 @@ soak-usage: bench-tools ## the books beside the clients' counts while servers an
 bench-analytics: ## the anomaly detector and the forecaster on public series → docs/bench/analytics.md (about 10 s)
 	$(GO) test ./analytics/evaluation -run '^TestReport$$' -count 1 -report $(CURDIR)/docs/bench/analytics.md
 
+bench-simulate: ## log lines per CPU-second in weir simulate → docs/bench/simulate.md (about 20 s)
+	$(GO) test ./simulate -run '^TestSpeedReport$$' -count 1 -report $(CURDIR)/docs/bench/simulate.md
+
 bench-idle: bench-tools ## 10,000 idle WebSockets and event streams: memory of each → docs/bench/idle.md (about 2 min)
 	$(BENCH) idle -out docs/bench/idle.md $(BENCHFLAGS)
 
@@ -122,7 +125,7 @@ bench-limiter: ## one decision beside golang.org/x/time/rate and throttled → d
 bench-overload: ## overload, fairness, priorities and bandwidth before an upstream of known capacity → docs/bench/overload.md (about 9 min)
 	cd tests/bench && $(GO) test -run '^TestOverloadReport$$' -count 1 -timeout 30m -overload-report $(CURDIR)/docs/bench/overload.md
 
-bench-predict: ## adaptive limits and gates with and without a forecast → docs/bench/predict.md (about 5 min)
+bench-predict: ## adaptive limits and gates with and without a forecast → docs/bench/predict.md (about 4 min)
 	GO=$(GO) scripts/bench-predict.sh
 
 fleet-table: ## limits shared by 3, 10 and 30 nodes, in simulation → docs/bench/fleet-sim.md

@@ -3,6 +3,7 @@ GO          ?= go
 STATICCHECK ?= honnef.co/go/tools/cmd/staticcheck@v0.8.2
 PREFIX      ?= /usr/local
 GOLANGCI    ?= github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
+VEGETA      ?= github.com/tsenart/vegeta/v12@v12.13.0
 FUZZTIME    ?= 30s
 VERSION     ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo devel)
 BENCHFLAGS  ?=
@@ -118,6 +119,15 @@ bench-simulate: ## log lines per CPU-second in weir simulate → docs/bench/simu
 bench-idle: bench-tools ## 10,000 idle WebSockets and event streams: memory of each → docs/bench/idle.md (about 2 min)
 	$(BENCH) idle -out docs/bench/idle.md $(BENCHFLAGS)
 
+bench-load: export GOFLAGS := -pgo=off $(shell $(GO) env GOFLAGS 2>/dev/null)
+bench-load: bin/vegeta ## weir load beside wrk and vegeta on one core → docs/bench/load.md (about 30 s)
+	$(GO) build -o bin/weir-nopgo .
+	cd tests/bench && $(GO) build -o ../../$(BENCH) .
+	$(BENCH) load -weir bin/weir-nopgo -rounds 3 -duration 3s -out docs/bench/load.md $(BENCHFLAGS)
+
+bin/vegeta:
+	GOBIN="$(CURDIR)/bin" $(GO) install $(VEGETA)
+
 bench-limiter: ## one decision beside golang.org/x/time/rate and throttled → docs/bench/limiter.md
 	cd tests/bench/limiters && $(GO) build -o ../../../bin/limiters .
 	bin/limiters -out docs/bench/limiter.md
@@ -165,8 +175,8 @@ stop-rate-limiter: ## end them
 deploy-policies: build ## the policies of examples/policies to those three gateways: what changed, and what each has now
 	@./scripts/local.sh deploy
 
-load-test: ## 5 s of load on the three gateways: who answered what (LOADFLAGS="-duration 20s -rate 500")
-	@cd tests/bench && $(GO) run . load -targets 127.0.0.1:8001,127.0.0.1:8002,127.0.0.1:8003 $(LOADFLAGS)
+load-test: build ## 5 s of load on the three gateways, compared with their policies (LOADFLAGS="-duration 20s -rate 500")
+	@./scripts/load-test.sh $(LOADFLAGS)
 
 clean: ## remove what was built
 	rm -rf bin dist

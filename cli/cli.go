@@ -67,7 +67,7 @@ func rootCommand(version string) *cobra.Command {
 		RunE:          func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return usageError{err} })
-	root.AddCommand(runCommand(), initCommand(), validateCommand(), configCommand(), explainCommand(), checkCommand(), policiesCommand(),
+	root.AddCommand(runCommand(), initCommand(), validateCommand(), configCommand(), explainCommand(), checkCommand(), policiesCommand(), loadCommand(),
 		changesCommand(), purgeCommand(), switchesCommand(), forecastCommand(), statusCommand(), controlCommand(), usageCommand(), invoiceCommand(),
 		eventsCommand(), alertsCommand(), withCSV(anomaliesCommand()), reloadCommand(), versionCommand(), schemaCommand(), keygenCommand(), manCommand())
 	root.AddCommand(simulateCommand(), suggestCommand())

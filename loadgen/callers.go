@@ -38,6 +38,16 @@ func zipf(rank int, skew float64) float64 { return math.Pow(float64(rank+1), -sk
 // caller is the sender of a request. Either field may be empty.
 type caller struct{ tenant, key string }
 
+// identify sets the headers that name the caller.
+func (c caller) identify(o *Options, set func(name, value string)) {
+	if c.tenant != "" {
+		set(o.TenantHeader, c.tenant)
+	}
+	if c.key != "" {
+		set(o.KeyHeader, c.key)
+	}
+}
+
 // population holds every caller with its cumulative weight.
 type population struct {
 	callers []caller

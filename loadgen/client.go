@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"os"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/valyala/fasthttp"
@@ -20,6 +21,7 @@ type target struct {
 	url, name string // name hides a password
 	options   *Options
 	client    *fasthttp.HostClient
+	drawn     atomic.Uint64 // numbers the requests for population.pick
 }
 
 // newTarget takes a URL that has been checked. The target's connections close when ctx ends.
@@ -85,12 +87,7 @@ func (t *target) newSender() *sender {
 
 // exchange sends a request for out's caller, discards the response's body, and writes the outcome to out.
 func (s *sender) exchange(out *sample) {
-	if out.tenant != "" {
-		s.request.Header.Set(s.options.TenantHeader, out.tenant)
-	}
-	if out.key != "" {
-		s.request.Header.Set(s.options.KeyHeader, out.key)
-	}
+	out.identify(s.options, s.request.Header.Set)
 	err := s.client.Do(&s.request, &s.response)
 	if body := s.response.BodyStream(); err == nil && body != nil {
 		out.bytes, err = io.Copy(io.Discard, body)

@@ -53,7 +53,12 @@ type Options struct {
 
 	// Progress, if set, gets the requests that ended in each full second. Calls don't overlap.
 	Progress func(Second)
+	// Limits, if set, is called for each URL and caller before the run. The result then has an Allowance.
+	Limits LimitsFunc
 }
+
+// LimitsFunc returns the limits that apply to a request. It may change the header.
+type LimitsFunc func(method, url string, header http.Header) ([]Limit, error)
 
 // Tenant is a group of clients. Its share of the requests is proportional to Weight, which defaults to 1.
 type Tenant struct {
@@ -75,7 +80,9 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-func (o *Options) check() error {
+// Check returns the first fault of the options.
+func (o Options) Check() error {
+	o = o.withDefaults()
 	switch {
 	case len(o.URLs) == 0:
 		return errors.New("name at least one URL")

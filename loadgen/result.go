@@ -75,6 +75,8 @@ type Result struct {
 	Reasons  map[string]int     `json:"reasons"`    // by the first word of Weir-Reason
 	Refusals map[string]int     `json:"refused_by"` // by the policy that Weir-Reason names
 	Errors   map[string]int     `json:"errors"`
+
+	Allowance *Allowance `json:"allowance,omitempty"`
 }
 
 const lateAfter = 50 * time.Millisecond

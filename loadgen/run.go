@@ -8,7 +8,6 @@ import (
 	"context"
 	"math"
 	"sync"
-	"sync/atomic"
 	"time"
 )
 
@@ -19,27 +18,35 @@ type run struct {
 	Options
 	population population
 	start      time.Time
-	drawn      atomic.Uint64 // requests that have picked a caller
 	senders    sync.WaitGroup
 
 	mu     sync.Mutex
 	result Result
+	model  *model // nil without Limits
 }
 
 // Run sends the load and waits for the last responses. If ctx ends first, Run returns at once with the results so far.
-// Only invalid options are an error.
+// Failed requests are results, not errors.
 func Run(ctx context.Context, o Options) (Result, error) {
 	o = o.withDefaults()
-	if err := o.check(); err != nil {
+	if err := o.Check(); err != nil {
 		return Result{}, err
 	}
 	r := &run{Options: o, population: newPopulation(&o), result: newResult(&o)}
 	var targets []*target
-	for _, url := range o.URLs {
+	for i, url := range o.URLs {
 		t := newTarget(ctx, url, &o)
+		t.drawn.Store(uint64(i) << 32) // targets don't pick the same caller in step
 		defer t.client.CloseIdleConnections()
 		entry(r.result.URLs, t.name)
 		targets = append(targets, t)
+	}
+	if o.Limits != nil {
+		var err error
+		if r.model, err = newModel(&o, targets, r.population.callers); err != nil {
+			return Result{}, err
+		}
+		r.result.Allowance = &r.model.Allowance
 	}
 	r.start = time.Now()
 	for i, t := range targets {
@@ -143,9 +150,14 @@ func (r *run) flood(ctx context.Context, t *target) {
 }
 
 func (r *run) send(ctx context.Context, from *sender, due time.Duration) {
-	s := sample{caller: r.population.pick(r.drawn.Add(1)), url: from.name, due: due, began: due}
+	s := sample{caller: r.population.pick(from.drawn.Add(1)), url: from.name, due: due, began: due}
 	if !r.Unpaced {
 		s.began = r.now()
+	}
+	if r.model != nil {
+		r.mu.Lock()
+		r.model.decide(flow{s.url, s.caller}, time.Now())
+		r.mu.Unlock()
 	}
 	from.exchange(&s)
 	r.mu.Lock()

@@ -103,7 +103,7 @@ var floors = map[string][]string{
 
 	"fleet": {"internal/...", "limiter", "cluster", "config", "gateway", "gateway/load", "telemetry"},
 	"app":   {"alerts/...", "analytics/...", "internal/...", "admin", "config", "control/...", "events/...", "overlay", "fleet", "balancer", "gateway/...", "store", "strict", "telemetry/...", "tls", "usage/...", "golang.org/x"},
-	"cli":   {"alerts", "analytics/...", "internal/...", "admin", "app", "cluster", "config", "control", "overlay", "gateway/explain", "gateway/policy", "gateway/pool", "simulate", "store", "tls", "usage/invoice", "usage/report", "github.com/spf13/cobra"},
+	"cli":   {"alerts", "analytics/...", "internal/...", "admin", "app", "cluster", "config", "control", "overlay", "gateway/explain", "gateway/policy", "gateway/pool", "loadgen", "simulate", "store", "tls", "usage/invoice", "usage/report", "github.com/spf13/cobra"},
 	"":      {"cli"},
 }
 
@@ -296,7 +296,7 @@ func TestBreachesAreSeen(t *testing.T) {
 	f("weir/gateway/pool", "weir/gateway/relay", 1)
 	f("weir/admin", "weir/gateway", 1)
 	f("weir/gateway", "weir/admin", 1)
-	f("weir/gateway", "github.com/valyala/fasthttp", 1)
+	f("weir/gateway", "github.com/valyala/fasthttp", 2)
 	f("weir/gateway", "cel.dev/cel-go/cel", 2)
 	f("weir/tls", "golang.org/x/crypto/acme/autocert", 0)
 	f("weir/gateway", "golang.org/x/crypto/acme", 1)

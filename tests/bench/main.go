@@ -9,7 +9,7 @@
 //	bench usage   CPU per request with books, events and traces
 //	bench soak    the books beside the clients' counts, through outages
 //	bench idle    what idle WebSockets and event streams take of memory
-//	bench load    a constant-rate load on addresses that serve already, and what they answered
+//	bench load    weir load beside wrk and vegeta
 //
 // Linux only. nginx, haproxy, wrk and taskset must be installed.
 package main
@@ -41,7 +41,7 @@ type options struct {
 	out, repo, title      string
 	targets               list
 	loadBefore            string // load average when the run began
-	header                string
+	vegeta                string
 }
 
 // list is a flag of comma-separated words.
@@ -81,14 +81,14 @@ func run(ctx context.Context, args []string) error {
 	flags.IntVar(&opt.rounds, "rounds", 5, "rounds, each with every gateway")
 	flags.DurationVar(&opt.duration, "duration", 5*time.Second, "of one gateway in one round")
 	flags.IntVar(&opt.conns, "conns", 64, "keep-alive connections of the load")
-	flags.Float64Var(&opt.rate, "rate", 0, "requests per second of constant-rate loads; 0: half of the slowest gateway's peak (latency), 5000 (reload), 150 (load)")
+	flags.Float64Var(&opt.rate, "rate", 0, "requests per second of constant-rate loads; 0: half of the slowest gateway's peak (latency), 5000 (reload)")
 	flags.IntVar(&opt.gatewayCore, "gateway-core", 0, "core of the gateway")
 	flags.IntVar(&opt.loadCore, "load-core", 1, "core of the load and the upstream")
 	flags.StringVar(&opt.out, "out", "", "file to write to as well: the report (h1, reload) or the profile (pgo)")
 	flags.StringVar(&opt.repo, "repo", ".", "git tree that the report names")
 	flags.StringVar(&opt.title, "title", "HTTP/1.1: weir beside its peers", "title of the report")
-	flags.Var(&opt.targets, "targets", "addresses to load (load)")
-	flags.StringVar(&opt.header, "header", "x-user-id: load-test", "header field of the requests (load)")
+	flags.Var(&opt.targets, "targets", "address to listen on (unary)")
+	flags.StringVar(&opt.vegeta, "vegeta", "bin/vegeta", "the vegeta binary (load)")
 	if err := flags.Parse(args[1:]); err != nil {
 		return errUsage
 	}
@@ -125,7 +125,7 @@ func run(ctx context.Context, args []string) error {
 	case "pgo":
 		return runPGO(ctx, opt)
 	case "load":
-		return runLoad(opt)
+		return runGenerators(ctx, opt)
 	case "pace":
 		return runPace()
 	}

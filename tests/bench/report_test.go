@@ -4,7 +4,6 @@ import (
 	"os"
 	"strings"
 	"testing"
-	"time"
 )
 
 func TestMarkdownRatios(t *testing.T) {
@@ -35,14 +34,13 @@ func TestMarkdownAddedLatency(t *testing.T) {
 	}
 }
 
-func TestLoadTable(t *testing.T) {
-	r := &paceResult{Failed: 2, Samples: []sample{{Latency: time.Millisecond, Status: 200}, {Latency: 3 * time.Millisecond, Status: 429},
-		{Latency: 2 * time.Millisecond, Status: 503}}}
-	got := loadTable([]string{"a:1", "b:2"}, []*paceResult{r, r})
-	for _, want := range []string{"| a:1 | 1 | 1 | 1 | 2 | 2ms | 3ms |\n", "| all | 2 | 2 | 2 | 4 | 2ms | 3ms |\n"} {
-		if !strings.Contains(got, want) {
-			t.Errorf("table lacks %q:\n%s", want, got)
-		}
+func TestGeneratorTable(t *testing.T) {
+	got := generatorTable([]*generator{
+		{name: "a", perSecond: []float64{100}, perCPU: []float64{400}},
+		{name: "b", perSecond: []float64{80}, perCPU: []float64{100}},
+	})
+	if want := "| b | **80** (80–80) | 0.80 | **100** (100–100) | 0.25 |"; !strings.Contains(got, want) {
+		t.Errorf("%s lacks %q", got, want)
 	}
 }
 

@@ -1,0 +1,151 @@
+package cli
+
+import (
+	cryptotls "crypto/tls"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"github.com/spf13/cobra"
+
+	"weir/internal/pemfile"
+	"weir/loadgen"
+)
+
+// loadFlags are the flags of weir load. Those that need no parsing go straight into options.
+type loadFlags struct {
+	options                           loadgen.Options
+	api                               apiFlags
+	headers                           []string
+	rate, body, tenants, distribution string
+	cacert                            string
+	insecure, asJSON                  bool
+}
+
+func loadCommand() *cobra.Command {
+	var f loadFlags
+	c := &cobra.Command{
+		Use: "load URL...", Short: "Send requests at a constant rate, and show what was admitted", Args: args(cobra.MinimumNArgs(1)),
+		Long: `Send requests at a constant rate, and show who was admitted, limited or shed. Several URLs share the rate equally.
+Latency counts from the time a request was due. Nothing is retried. Ctrl-C prints the results so far.
+The exit code is 1 if a URL never responded.`,
+		Example: `  weir load http://127.0.0.1:8000/
+  weir load http://127.0.0.1:8001/ http://127.0.0.1:8002/ --rate 2000 --duration 30s --admin 127.0.0.1:8081
+  weir load http://127.0.0.1:8000/ --tenants acme=8,globex --keys 100 --distribution zipf`,
+		RunE: f.run,
+	}
+	flags, o := c.Flags(), &f.options
+	flags.StringVarP(&f.rate, "rate", "r", strconv.Itoa(loadgen.DefaultRate), "requests per second over all URLs, or max")
+	flags.DurationVarP(&o.Duration, "duration", "d", loadgen.DefaultDuration, "how long to send")
+	flags.DurationVar(&o.Timeout, "timeout", loadgen.DefaultTimeout, "how long one request may take")
+	flags.IntVarP(&o.Connections, "connections", "c", loadgen.DefaultConnections, "most connections to each URL")
+	flags.StringVarP(&o.Method, "method", "X", "", "request method (default GET, or POST with --body)")
+	flags.StringArrayVarP(&f.headers, "header", "H", nil, "header field, as curl takes it")
+	flags.StringVar(&f.body, "body", "", "request body, or @FILE")
+	flags.StringVar(&f.tenants, "tenants", "", "a number of tenants, or names with weights: acme=8,globex")
+	flags.StringVar(&o.TenantHeader, "tenant-header", loadgen.DefaultTenantHeader, "header that carries the tenant")
+	flags.IntVar(&o.Keys, "keys", 0, "number of keys per tenant")
+	flags.StringVar(&o.KeyHeader, "key-header", loadgen.DefaultKeyHeader, "header that carries the key")
+	flags.StringVar(&f.distribution, "distribution", "uniform", "of keys and numbered tenants: uniform, zipf or zipf:EXPONENT")
+	flags.StringVar(&f.cacert, "cacert", "", "PEM file with the authorities to trust")
+	flags.BoolVarP(&f.insecure, "insecure", "k", false, "accept any certificate from the URLs")
+	flags.StringVar(&f.api.admin, "admin", "", "admin address of a gateway, to compare the results with its policies")
+	flags.StringVar(&f.api.token, "token", "", "admin token (default $WEIR_TOKEN)")
+	flags.BoolVar(&f.asJSON, "json", false, "print JSON")
+	return c
+}
+
+func (f *loadFlags) run(cmd *cobra.Command, urls []string) error {
+	o := &f.options
+	o.URLs = urls
+	if err := f.parse(); err != nil {
+		return usageError{fmt.Errorf("load: %w", err)}
+	}
+	if err := f.readFiles(); err != nil {
+		return err
+	}
+	ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	if f.api.admin != "" {
+		var err error
+		if o.Limits, err = gatewayLimits(ctx, &f.api); err != nil {
+			return err
+		}
+	}
+	if !f.asJSON {
+		o.Progress = func(s loadgen.Second) {
+			fmt.Fprintf(cmd.ErrOrStderr(), "%3d s  %d admitted, %d limited, %d shed, %d other, %d failed\n", s.At+1, s.Admitted, s.Limited, s.Shed, s.Other, s.Failed)
+		}
+	}
+	result, err := loadgen.Run(ctx, *o)
+	if err != nil {
+		return fmt.Errorf("load: %w", err)
+	}
+	if f.asJSON {
+		err = writeJSON(cmd.OutOrStdout(), result)
+	} else {
+		err = result.Print(cmd.OutOrStdout())
+	}
+	for url, g := range result.URLs {
+		if g.Sent > 0 && g.Failed == g.Sent {
+			err = errors.Join(err, fmt.Errorf("no request to %s got a response", url))
+		}
+	}
+	return err
+}
+
+func (f *loadFlags) parse() (err error) {
+	o := &f.options
+	if o.Duration <= 0 || o.Timeout <= 0 || o.Connections <= 0 {
+		return errors.New("--duration, --timeout and --connections must be above 0")
+	}
+	if o.Unpaced = f.rate == "max"; !o.Unpaced {
+		if o.Rate, err = strconv.ParseFloat(strings.TrimSuffix(f.rate, "/s"), 64); err != nil || o.Rate <= 0 {
+			return fmt.Errorf("--rate %q: write a number of requests per second above 0, or max", f.rate)
+		}
+	}
+	switch f.distribution {
+	case "uniform":
+	case "zipf":
+		o.Skew = 1
+	default:
+		if o.Skew, err = strconv.ParseFloat(strings.TrimPrefix(f.distribution, "zipf:"), 64); err != nil || !(o.Skew >= 0 && o.Skew <= 10) {
+			return fmt.Errorf("--distribution %q: write uniform, zipf, or zipf:1.5 with an exponent from 0 to 10", f.distribution)
+		}
+	}
+	if o.Tenants, err = loadgen.ParseTenants(f.tenants, o.Skew); err != nil {
+		return err
+	}
+	if o.Header, err = parseHeaders(f.headers); err != nil {
+		return err
+	}
+	return o.Check()
+}
+
+func (f *loadFlags) readFiles() (err error) {
+	o := &f.options
+	o.Body = []byte(f.body)
+	if path, ok := strings.CutPrefix(f.body, "@"); ok {
+		if o.Body, err = os.ReadFile(path); err != nil {
+			return fmt.Errorf("--body: %w", err)
+		}
+	}
+	o.TLS = &cryptotls.Config{InsecureSkipVerify: f.insecure}
+	if f.cacert == "" {
+		return nil
+	}
+	data, err := os.ReadFile(f.cacert)
+	if err != nil {
+		return fmt.Errorf("--cacert: %w", err)
+	}
+	bundle, err := pemfile.Certificates(pemfile.File{Name: f.cacert, Data: data})
+	if err != nil {
+		return fmt.Errorf("--cacert: %w", err)
+	}
+	o.TLS.RootCAs = bundle.Pool()
+	return nil
+}

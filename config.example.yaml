@@ -21,6 +21,7 @@ node:                           # this gateway's identity and local resources
 
 admin:                          # API, /metrics, /livez, /readyz: never on a listener
   address: 127.0.0.1:8080       # off loopback: tokens are required, and either cert and key, or insecure: true
+  recording: 16MiB              # memory for the last hour's traffic, on which the API tries other limits; or off
   #tokens:                      # bearer tokens; none needed on loopback
   #  - name: ops                # unique; shown in the audit log
   #    token: file:/run/secrets/ops # at least 16 characters, from a file or ${VAR}: never in this file

@@ -18,6 +18,7 @@ type Controller interface {
 	Gateway
 	Forecasts
 	Limits
+	Simulator
 	Stream
 	Settings
 	History

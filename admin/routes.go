@@ -62,6 +62,8 @@ func (s *Server) paths() map[string]calls {
 		"/api/v1/pools/{pool}/endpoints/{address}/drain": {"POST": {administrator, s.steer("drain")}},
 		"/api/v1/pools/{pool}/endpoints/{address}/ready": {"POST": {administrator, s.steer("ready")}},
 
+		"/api/v1/policies/{name}/simulate": {"POST": {viewer, s.simulate}},
+
 		"/api/v1/anomalies":             {"GET": {viewer, s.anomalies}},
 		"/api/v1/anomalies/{id}/wrong":  {"PUT": {administrator, s.annotate("mark anomaly", Anomalies.MarkAnomaly)}, "DELETE": {administrator, s.annotate("unmark anomaly", Anomalies.UnmarkAnomaly)}},
 		"/api/v1/planned-events":        {"GET": {viewer, show(s.plannedEvents)}},

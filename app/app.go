@@ -50,6 +50,7 @@ type app struct {
 	usage     *recorder.Recorder
 	usageConf *config.Config // that usage was opened with
 	billing   billing
+	replaying chan struct{} // has one seat
 	analytics *analytics.Engine
 	forecasts *outlook.Outlook
 

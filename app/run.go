@@ -143,6 +143,7 @@ func newApp(ctx context.Context, conf *config.Config, o Options, logTo io.Writer
 		return nil, err
 	}
 	a.openForecasts(conf)
+	a.openSimulator()
 	a.openAlerts(conf)
 	a.listeners = listeners{gw: a.gw, log: a.log, tasks: &a.tasks, starting: &a.starting, sockets: map[string]*socket{}}
 	a.listeners.serving.Store(new([]*socket))

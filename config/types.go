@@ -61,6 +61,8 @@ type Admin struct {
 	Cert     string  `yaml:"cert" doc:"PEM file; with key: the admin address speaks TLS"`
 	Key      string  `yaml:"key" doc:"PEM file"`
 	Insecure bool    `yaml:"insecure" doc:"true allows tokens in clear text off loopback"`
+
+	Recording Size `yaml:"recording" default:"16MiB" min:"1MiB" max:"256MiB" words:"off=0" doc:"memory for the last hour's traffic, on which the API tries other limits"`
 }
 
 // Token lets its bearer use the admin API.

@@ -7,6 +7,7 @@ package simulate
 import (
 	"cmp"
 	"container/heap"
+	"errors"
 	"math"
 	"slices"
 	"time"
@@ -22,6 +23,8 @@ type Recording struct {
 	Senders  []Sender
 	Asks     []Ask
 	Requests []Request // in any order; a replay sorts them
+
+	maxRetries int // of waiting requests in one replay; 0: any number
 }
 
 // Sender is a client in a Recording.
@@ -56,6 +59,7 @@ type replay struct {
 
 	refuse          func(r *Request, limit int)
 	delayed, tagged int
+	retries         int
 	longestWait     time.Duration
 }
 
@@ -118,9 +122,13 @@ func (rec *Recording) replay(factor float64, refuse func(r *Request, limit int))
 		}
 		p.ask(f, now)
 	}
-	p.advance(mono.Never)
+	if p.advance(mono.Never); p.exhausted() {
+		return nil, errors.New("too many requests would wait: ask for fewer minutes or a higher limit")
+	}
 	return p, nil
 }
+
+func (p *replay) exhausted() bool { return p.maxRetries > 0 && p.retries > p.maxRetries }
 
 // immediate reports whether a step is simply admitted or refused on arrival.
 func (rec *Recording) immediate(s *policy.Step) bool {
@@ -159,7 +167,7 @@ func (p *replay) ask(f *flight, now mono.Time) {
 	if i := f.charge.Take(now); i >= 0 {
 		s, retry := &steps[i], f.charge.Decisions()[i].Retry
 		switch left := p.Limits[s.Limit].RetriesFor - waited; {
-		case left <= 0, retry > left, retry == limiter.Never:
+		case left <= 0, retry > left, retry == limiter.Never, p.exhausted():
 			p.refuse(r, s.Limit)
 			p.spare = append(p.spare, f)
 			return
@@ -218,6 +226,7 @@ func (p *replay) end(f *flight) {
 
 // wake lets a waiting request ask again.
 func (p *replay) wake(f *flight, now mono.Time) {
+	p.retries++
 	heap.Remove(&p.agenda, f.place)
 	if b := f.queued; b != nil {
 		q := p.queues[*b]

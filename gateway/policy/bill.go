@@ -65,6 +65,7 @@ type Bill struct {
 type charged struct {
 	set           *Set
 	req           *request.Request
+	arrived       mono.Time // if some use is taped
 	waited        time.Duration
 	delayedBy     string
 	gone          bool // the client left while it waited
@@ -184,6 +185,9 @@ func (b *Bill) count(r *request.Request, ds []limiter.Decision, refused int) {
 	if refused >= 0 {
 		b.refusedBy = b.uses[refused].p
 	}
+	if b.set.conf.Admin.Recording > 0 {
+		b.tapeArrival(r, ds, refused)
+	}
 	for i := range b.uses {
 		p := b.uses[i].p
 		if b.uses[i].v.quota != nil {
@@ -266,6 +270,9 @@ func (b *Bill) DelayedBy() string {
 // Settle keeps what was spent and frees the seats. Only the first Settle or Refund counts.
 func (b *Bill) Settle(now mono.Time) {
 	b.settled = !b.refunded
+	if b.seated || b.correctable {
+		b.tapeEnd(now)
+	}
 	b.local.Settle(now)
 	if b.strict {
 		b.remote.end(false, now)
@@ -274,7 +281,9 @@ func (b *Bill) Settle(now mono.Time) {
 
 // Refund gives back everything.
 func (b *Bill) Refund(now mono.Time) {
-	b.refunded = !b.settled
+	if b.refunded = !b.settled; b.refunded {
+		b.tapeEnd(now)
+	}
 	b.local.Refund(now)
 	if b.strict {
 		b.remote.end(true, now)

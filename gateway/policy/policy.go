@@ -8,6 +8,7 @@ package policy
 import (
 	"cmp"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"weir/config"
@@ -17,6 +18,7 @@ import (
 	"weir/internal/expr"
 	"weir/internal/mono"
 	"weir/limiter"
+	"weir/simulate/traffic"
 	"weir/strict"
 	"weir/telemetry"
 )
@@ -55,8 +57,9 @@ type policy struct {
 	columns   int        // 1, or if some number is a share of the parent's, one for each entry of the parent's table
 	variants  []*variant // those in table, each once
 
-	pools []Pool                // behind its routes, if it is adaptive
-	cell  *telemetry.PolicyCell // set by Install
+	pools []Pool                       // behind its routes, if it is adaptive
+	cell  *telemetry.PolicyCell        // set by Install
+	tape  atomic.Pointer[traffic.Tape] // set by Install
 }
 
 // variant is a policy with the numbers of one override, or of none. It has its own buckets, so a bucket never mixes numbers.
@@ -83,6 +86,8 @@ type use struct {
 
 	recorded int64 // units that the books have
 	repriced bool  // n comes from the settle expression
+	taped    bool  // the policy's tape has the request, but not its end
+	asked    int64 // n up front, if taped
 }
 
 // index finds the conditions that may hold for a request without trying them all. A condition that requires certain values of a

@@ -15,6 +15,7 @@ import (
 	"weir/internal/mono"
 	"weir/limiter"
 	"weir/predict"
+	"weir/simulate/traffic"
 	"weir/strict"
 	"weir/telemetry"
 	"weir/usage"
@@ -42,6 +43,7 @@ type Registry struct {
 	current atomic.Pointer[Set] // empty before the first Install
 
 	spenders spenders
+	traffic  traffic.Recorder
 
 	life     context.Context
 	stop     context.CancelFunc
@@ -118,6 +120,8 @@ func (g *Registry) Install(s *Set) (retire func()) {
 	g.Quotas.Install(s.quotas)
 	g.budget.Set(int64(s.conf.Node.LimiterMemory) - s.fixed)
 
+	g.installTapes(s)
+
 	var names []string
 	var stored []*strict.Policy
 	g.mu.Lock()
@@ -187,6 +191,7 @@ func (g *Registry) Tick(now mono.Time, load float64) {
 	}
 	g.callers.tick(now)
 	g.Quotas.Watch(now)
+	g.traffic.Tick(now)
 }
 
 // adaptation controls one variant of an adaptive policy.

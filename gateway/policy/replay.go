@@ -54,7 +54,7 @@ func NewPlanner(c *config.Config, rules *request.Rules) (*Planner, error) {
 	for _, p := range set.policies {
 		for _, v := range p.variants {
 			pl.index[v] = len(pl.Limits)
-			pl.Limits = append(pl.Limits, Limit{Policy: p.Name, Dimensions: p.Dimensions, Spec: v.spec, Soft: p.soft, RetriesFor: p.retriesFor})
+			pl.Limits = append(pl.Limits, v.limit())
 		}
 	}
 	return pl, nil

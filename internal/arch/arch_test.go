@@ -66,7 +66,8 @@ var floors = map[string][]string{
 	"control/raftlog": {"control", "cluster", "store", "github.com/hashicorp/raft"},
 	"control/seal":    {},
 
-	"simulate":           {"internal/...", "config", "gateway/policy", "gateway/request", "gateway/route", "limiter", "simulate/accesslog", "telemetry", "tls"},
+	"simulate":           {"internal/...", "config", "gateway/policy", "gateway/request", "gateway/route", "limiter", "simulate/...", "telemetry", "tls"},
+	"simulate/traffic":   {"internal/mono"},
 	"simulate/accesslog": {"internal/textfile", "gateway/compress"},
 
 	"loadgen": {"golang.org/x/net", "github.com/valyala/fasthttp"},
@@ -102,7 +103,7 @@ var floors = map[string][]string{
 	"admin": {"analytics", "internal/...", "alerts", "usage/invoice", "usage/report", "config", "control", "overlay", "telemetry", "golang.org/x"},
 
 	"fleet": {"internal/...", "limiter", "cluster", "config", "gateway", "gateway/load", "telemetry"},
-	"app":   {"alerts/...", "analytics/...", "internal/...", "admin", "config", "control/...", "events/...", "overlay", "fleet", "balancer", "gateway/...", "store", "strict", "telemetry/...", "tls", "usage/...", "golang.org/x"},
+	"app":   {"alerts/...", "analytics/...", "internal/...", "admin", "config", "control/...", "events/...", "overlay", "fleet", "balancer", "gateway/...", "simulate/...", "store", "strict", "telemetry/...", "tls", "usage/...", "golang.org/x"},
 	"cli":   {"alerts", "analytics/...", "internal/...", "admin", "app", "cluster", "config", "control", "overlay", "gateway/explain", "gateway/policy", "gateway/pool", "loadgen", "simulate", "store", "tls", "usage/invoice", "usage/report", "github.com/spf13/cobra"},
 	"":      {"cli"},
 }
@@ -119,7 +120,7 @@ var stages = [][]string{
 
 func init() {
 	below := []string{"internal/...", "usage/report", "limiter", "shaping", "balancer", "gateway/body", "gateway/cache", "gateway/compress", "gateway/route",
-		"config", "jwt", "predict", "store", "strict", "tls", "telemetry", "telemetry/otlp", "usage", "golang.org/x"}
+		"config", "jwt", "predict", "simulate/traffic", "store", "strict", "tls", "telemetry", "telemetry/otlp", "usage", "golang.org/x"}
 	for _, floor := range stages {
 		for _, name := range floor {
 			floors[name] = below

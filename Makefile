@@ -172,6 +172,12 @@ start-rate-limiter: build ## three gateways and a demo upstream on this machine
 stop-rate-limiter: ## end them
 	@./scripts/local.sh stop
 
+monitoring: $(if $(filter-out 0,$(JAEGER)),$(or $(JAEGER_BIN),bin/jaeger)) ## Prometheus, Alertmanager and an installed Grafana beside them; JAEGER=1 adds Jaeger, whose first build takes minutes
+	@./scripts/monitoring.sh start "$(abspath $<)"
+
+stop-monitoring: ## end those servers and delete their data
+	@./scripts/monitoring.sh stop
+
 deploy-policies: build ## the policies of examples/policies to those three gateways: what changed, and what each has now
 	@./scripts/local.sh deploy
 

@@ -7,6 +7,7 @@ PATH=$PATH:/usr/sbin:/sbin
 # command → package
 wanted=(make:make gcc:gcc curl:curl git:git nginx:nginx-light haproxy:haproxy redis-server:redis-server redis-cli:redis-tools kcat:kcat wrk:wrk h2load:nghttp2-client ip:iproute2 taskset:util-linux mkfs.ext4:e2fsprogs etcd:etcd-server etcdctl:etcd-client pgbouncer:pgbouncer)
 wanted+=(influxd:influxdb victoria-metrics:victoria-metrics prometheus-alertmanager:prometheus-alertmanager)
+wanted+=(prometheus:prometheus)
 
 packages=()
 for pair in "${wanted[@]}"; do
@@ -14,6 +15,8 @@ for pair in "${wanted[@]}"; do
 done
 # Debian keeps PostgreSQL's server programs off the PATH.
 command -v initdb >/dev/null || compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || packages+=(postgresql)
+# Newer releases have promtool in a package of its own.
+command -v promtool >/dev/null || packages+=('?name(^promtool$)')
 # The race detector links against the C library's headers.
 [[ -e /usr/include/stdlib.h ]] || packages+=(libc6-dev)
 

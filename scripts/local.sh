@@ -9,12 +9,8 @@ api_port=${WEIR_API_PORT:-8080} # gateway-1 also serves its admin API here, wher
 # name, port, admin port, cluster port
 gateways=("gateway-1 8001 8081 7941" "gateway-2 8002 8082 7942" "gateway-3 8003 8083 7943")
 
-# running NAME: is the process of NAME's pid file one that this script started? (A pid may have been given to another since.)
-running() {
-  local pid
-  pid=$(cat "$state/$1.pid" 2>/dev/null) || return 1
-  tr '\0' ' ' 2>/dev/null <"/proc/$pid/cmdline" | grep -q "run -c examples/local/"
-}
+mark="run -c examples/local/"
+. scripts/processes.sh
 
 # launch NAME CONFIG [FLAG...]: starts weir and waits until it logs that it is ready. Asking its port could reach another program.
 launch() {
@@ -83,28 +79,30 @@ Try:   curl -i -H 'x-user-id: ann' http://127.0.0.1:8001/hello
        curl -s http://127.0.0.1:${api_port:-8081}/api/v1/cluster
        make deploy-policies
        make load-test
+       make monitoring
 Stop:  make stop-rate-limiter
 TEXT
 }
 
-stop() {
-  local stopped=0
-  for name in gateway-1 gateway-2 gateway-3 upstream; do
-    if running "$name"; then
-      pid=$(cat "$state/$name.pid")
-      kill -TERM "$pid"
-      for _ in $(seq 100); do
-        running "$name" || break
-        sleep 0.1
-      done
-      if running "$name"; then
-        kill -KILL "$pid"
-      fi
-      stopped=$((stopped + 1))
-    fi
-    rm -f "$state/$name.pid"
+stop() { end gateway-1 gateway-2 gateway-3 upstream; }
+
+# trace URL restarts, one at a time, the gateways that don't send their spans to URL. An empty URL turns traces off.
+trace() {
+  local process arguments settings
+  for name in gateway-1 gateway-2 gateway-3; do
+    running "$name" || continue
+    process=/proc/$(<"$state/$name.pid")
+    [[ $(sed -zn 's/^WEIR_OTLP=//p' "$process/environ" | tr -d '\0') != "$1" ]] || continue
+    mapfile -d '' arguments <"$process/cmdline"
+    mapfile -d '' settings < <(grep -z ^WEIR_ "$process/environ")
+    env "${settings[@]}" "$weir" validate "${arguments[3]}" >/dev/null # a gateway could not start again from a broken file
+    echo "restarting $name with traces ${1:+to }${1:-off}"
+    end "$name" >/dev/null
+    (
+      export "${settings[@]}" "WEIR_OTLP=$1"
+      launch "$name" "${arguments[@]:3}"
+    )
   done
-  echo "stopped $stopped processes"
 }
 
 # deploy makes the policies of examples/policies those of all three gateways, besides what they have.
@@ -126,9 +124,11 @@ deploy() {
 case ${1:-} in
 start) start ;;
 deploy) deploy ;;
+check) running gateway-1 || running gateway-2 || running gateway-3 ;;
+trace) trace "${2:-}" ;;
 stop) stop ;;
 *)
-  echo "usage: scripts/local.sh start|deploy|stop" >&2
+  echo "usage: scripts/local.sh start|deploy|check|trace URL|stop" >&2
   exit 2
   ;;
 esac

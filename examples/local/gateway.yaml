@@ -36,3 +36,4 @@ policies:
 telemetry:
   log: {level: info}   # scripts/local.sh waits for the "ready" line
   access_log: {output: stdout, sample: 100%}
+  tracing: {otlp: "${WEIR_OTLP:-}", sample: 100%}   # make monitoring JAEGER=1 sets the variable

@@ -1,0 +1,12 @@
+route:
+  receiver: default
+  group_by: [alertname, pool]
+
+receivers:
+  - name: default   # sends nothing until you add slack_configs, webhook_configs or the like
+
+inhibit_rules:
+  # A pool that is down explains its own warnings.
+  - source_matchers: ['alertname="WeirPoolDown"']
+    target_matchers: ['severity="warning"']
+    equal: [pool]

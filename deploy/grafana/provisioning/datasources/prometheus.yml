@@ -1,0 +1,8 @@
+apiVersion: 1
+datasources:
+  - name: Prometheus
+    type: prometheus
+    access: proxy
+    url: http://127.0.0.1:${PROMETHEUS_PORT}
+    isDefault: true
+    jsonData: {timeInterval: 2s}

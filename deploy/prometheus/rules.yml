@@ -1,0 +1,106 @@
+groups:
+  - name: weir-recording
+    rules:
+      - record: route:weir_http_requests:rate1m
+        expr: sum by (route) (rate(weir_http_requests_total[1m]))
+      - record: route:weir_http_errors:ratio_rate1m
+        expr: |
+          (sum by (route) (rate(weir_http_requests_total{code="5xx"}[1m])) or 0 * route:weir_http_requests:rate1m)
+            / (route:weir_http_requests:rate1m > 0)
+      - record: route:weir_http_request_duration_seconds:p99_1m
+        expr: histogram_quantile(0.99, sum by (route, le) (rate(weir_http_request_duration_seconds_bucket[1m])))
+      - record: pool:weir_upstream_duration_seconds:p99_1m
+        expr: histogram_quantile(0.99, sum by (pool, le) (rate(weir_upstream_duration_seconds_bucket[1m])))
+      - record: policy_mode:weir_limiter_refused:ratio_rate1m
+        expr: |
+          sum by (policy, mode) (rate(weir_limiter_decisions_total{decision="refused"}[1m]))
+            / (sum by (policy, mode) (rate(weir_limiter_decisions_total[1m])) > 0)
+
+  # Each expression ends with its threshold. TestLongMonitoring removes that, and expects data from healthy gateways.
+  - name: weir-alerts
+    rules:
+      - alert: WeirGatewayDown
+        expr: max by (instance) (up{job="weir"}) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "Prometheus cannot scrape {{ $labels.instance }}."}
+      - alert: WeirNoGateways
+        expr: (count(up{job="weir"}) or vector(0)) == 0
+        for: 5m
+        labels: {severity: critical}
+        annotations: {summary: "The job weir has no targets."}
+      - alert: WeirServerErrors
+        expr: route:weir_http_errors:ratio_rate1m > 0.05
+        for: 5m
+        labels: {severity: critical}
+        annotations: {summary: "Over 5% of the requests on route {{ $labels.route }} end in 5xx."}
+      - alert: WeirPoolDown
+        expr: max by (pool) (weir_upstream_healthy) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "Pool {{ $labels.pool }} has no healthy endpoint."}
+      - alert: WeirPoolSlow
+        expr: pool:weir_upstream_duration_seconds:p99_1m > 2
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "Over 1% of the attempts in pool {{ $labels.pool }} take more than 2 s."}
+      - alert: WeirBreakerOpen
+        expr: max by (pool, endpoint) (weir_breaker_state) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "The breaker of {{ $labels.endpoint }} in pool {{ $labels.pool }} does not close."}
+      - alert: WeirShedding
+        expr: sum by (pool) (rate(weir_shed_total[1m])) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "Requests for pool {{ $labels.pool }} are shed because of overload."}
+      - alert: WeirQueueRefusing
+        expr: sum by (pool) (rate(weir_queue_refused_total[1m])) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "Requests get no seat in pool {{ $labels.pool }}."}
+      - alert: WeirPolicyRefusingMost
+        expr: max by (policy) (policy_mode:weir_limiter_refused:ratio_rate1m{mode!="shadow"}) > 0.5
+        for: 15m
+        labels: {severity: warning}
+        annotations: {summary: "Policy {{ $labels.policy }} refuses over half of its requests."}
+      - alert: WeirLimiterMemoryFull
+        expr: sum by (instance) (rate(weir_limiter_overflow_total[1m])) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "Keys share buckets on {{ $labels.instance }}. Raise node.limiter_memory."}
+      - alert: WeirGatewayCutOff
+        expr: weir_cluster_share < 1
+        for: 2m
+        labels: {severity: warning}
+        annotations: {summary: "Gateway {{ $labels.instance }} reaches less than half of its cluster."}
+      - alert: WeirRedisDown
+        expr: weir_redis_up == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "Gateway {{ $labels.instance }} cannot use Redis for strict limits."}
+      - alert: WeirControlStoreDown
+        expr: weir_control_up == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations: {summary: "Gateway {{ $labels.instance }} cannot make changes. See weir control status."}
+      - alert: WeirReloadFailed
+        expr: weir_config_reload_success == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "Gateway {{ $labels.instance }} runs an older configuration than its file."}
+      - alert: WeirSinkFailing
+        expr: min by (sink) (weir_sink_up) == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "Deliveries to {{ $labels.sink }} fail."}
+      - alert: WeirUsageJournalFilling
+        expr: weir_usage_journal_full_ratio > 0.8
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "The usage journal of {{ $labels.instance }} is over 80% full."}
+      - alert: WeirCertificateExpiring
+        expr: (min by (certificate) (weir_tls_certificate_expiry_seconds) - time()) / 86400 < 7
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "Certificate {{ $labels.certificate }} has less than a week left."}

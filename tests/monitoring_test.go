@@ -1,0 +1,146 @@
+package tests
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/url"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestLongPrometheusRules(t *testing.T) {
+	t.Parallel()
+	term := terminal{t: t, dir: "../deploy/prometheus"}
+	term.run("promtool check config prometheus.yml && promtool test rules rules_test.yml", 0, "SUCCESS")
+	for _, alert := range regexp.MustCompile(`alert: (\w+)`).FindAllStringSubmatch(readPage(t, term.dir+"/rules.yml"), -1) {
+		for _, file := range []string{term.dir + "/rules_test.yml", "../docs/monitoring.md"} {
+			if !strings.Contains(readPage(t, file), alert[1]) {
+				t.Errorf("%s lacks %s", file, alert[1])
+			}
+		}
+	}
+}
+
+func TestLongMonitoring(t *testing.T) {
+	t.Parallel()
+	const start, stop = "scripts/monitoring.sh start", "scripts/monitoring.sh stop"
+	term := isolatedTerminal(t)
+	root, err := filepath.Abs("..")
+	noError(t, err)
+	term.run(fmt.Sprintf(`cp -r %q/{scripts,examples,deploy} . && mkdir bin && ln -s %q bin/weir`, root, weirBin), 0)
+	t.Cleanup(func() { term.run(stop+"; scripts/local.sh stop", 0) })
+	term.run(start, 1, "make start-rate-limiter")
+
+	// Some metrics exist only with their feature. Redis is absent, so its alert fires.
+	cert, key := newAuthority(t).issue("web", "web.test")
+	config := filepath.Join(term.dir, "examples/local/gateway.yaml")
+	noError(t, os.WriteFile(config, fmt.Appendf(nil, `%s
+tls: {certificates: [{cert: %q, key: %q}]}
+backpressure: {concurrency: {algorithm: gradient}, queue: {by: tenant}, load_shedding: {}}
+redis: {addresses: ["127.0.0.1:6379"]}
+`, strings.NewReplacer(
+		"\nlisteners:", "\nlisteners:\n  - {name: secure, address: \"127.0.0.1:1${WEIR_PORT}\", tls: true}",
+		"\ncontrol:", "\n# control:", // saves an election
+		"\npolicies:", `
+policies:
+  - {name: exact, limit: 1, scope: strict, when: "request.path == '/exact'"}
+  - {name: adaptive, limit: 1000, algorithm: adaptive}
+  - {name: queued, dimensions: [tenant], limit: 2, burst: 1, action: queue, max_wait: 2s}`,
+	).Replace(readPage(t, config)), cert, key), 0o600))
+	term.run("sed -i '/for: /d' deploy/prometheus/rules.yml && scripts/local.sh start", 0)
+	term.start(`curl -sS -H x-tenant:acme -w '%{stderr}%{http_code}' 'http://127.0.0.1:8001/export/[1-300]'`, "200")
+	term.run(`curl -si 'http://127.0.0.1:8002/search/[1-300]' -Z`, 0, "200 OK")
+
+	term.occupy("127.0.0.1:9093")
+	term.run("ALERTMANAGER_PORT=9093 "+start, 1, "9093 is in use")
+	term.run(start, 0, "9093 is in use", "127.0.0.1:9193", "127.0.0.1:9090")
+	term.run(start, 0, "127.0.0.1:9193", "127.0.0.1:9090")
+	term.run(`! ss -Hltun | grep -v ' 127.0.0.1:'`, 0)
+
+	get := func(address string) string {
+		_, body, err := tryFetch(term.in.client, "GET", "http://127.0.0.1:"+address, "")
+		noError(t, err)
+		return body
+	}
+	empty := append(dashboardQueries(t), ruleQueries(t, get("9090/api/v1/rules"))...)
+	defer func() {
+		for _, query := range empty {
+			t.Error("no data:", query)
+		}
+	}()
+	number := regexp.MustCompile(`"value":\[[\d.]+,"-?\d`) // not NaN
+	eventually(t, 20*time.Second, "every query has data", func() bool {
+		empty = slices.DeleteFunc(empty, func(query string) bool {
+			return number.MatchString(get("9090/api/v1/query?query=" + url.QueryEscape(query)))
+		})
+		return len(empty) == 0
+	})
+	eventually(t, 20*time.Second, "Alertmanager has the alert", func() bool { return strings.Contains(get("9193/api/v2/alerts"), "WeirRedisDown") })
+	term.run(stop+` && test ! -e .weir/monitoring && ! ss -Hltn | grep -E ':(9090|9193) '`, 0)
+}
+
+// dashboardQueries returns the queries of all panels and variables, with each variable set to "All".
+func dashboardQueries(t *testing.T) (queries []string) {
+	labelValues := regexp.MustCompile(`^label_values\((\w+), (\w+)\)$`)
+	legendLabel := regexp.MustCompile(`{{(\w+)}}`)
+	files, _ := filepath.Glob("../deploy/grafana/dashboards/*.json")
+	for _, file := range files {
+		var dashboard struct {
+			Templating struct {
+				List []struct{ Name, Type, Query, AllValue string }
+			}
+			Panels []struct {
+				Targets []struct{ Expr, LegendFormat string }
+			}
+		}
+		noError(t, json.Unmarshal([]byte(readPage(t, file)), &dashboard))
+		values := []string{"$__rate_interval", "1m"}
+		for _, v := range dashboard.Templating.List {
+			if v.Type == "query" {
+				values = append(values, "$"+v.Name, v.AllValue)
+				queries = append(queries, labelValues.ReplaceAllString(v.Query, `${1}{${2}!=""}`))
+			}
+		}
+		for i, panel := range dashboard.Panels {
+			if len(panel.Targets) == 0 {
+				t.Errorf("%s: panel %d has no query", file, i+1)
+			}
+			for _, target := range panel.Targets {
+				query := strings.NewReplacer(values...).Replace(target.Expr)
+				for _, label := range legendLabel.FindAllStringSubmatch(target.LegendFormat, -1) {
+					query += " unless on (" + label[1] + ") vector(0)" // drops series that lack the label
+				}
+				queries = append(queries, query)
+			}
+		}
+	}
+	if len(queries) == 0 {
+		t.Fatal("no dashboards")
+	}
+	return queries
+}
+
+// ruleQueries returns the expressions in Prometheus's list of rules, without the alerts' thresholds.
+func ruleQueries(t *testing.T, list string) (queries []string) {
+	var answer struct {
+		Data struct {
+			Groups []struct{ Rules []struct{ Query string } }
+		}
+	}
+	noError(t, json.Unmarshal([]byte(list), &answer))
+	threshold := regexp.MustCompile(` (==|<|>) [\d.]+$`)
+	for _, group := range answer.Data.Groups {
+		for _, rule := range group.Rules {
+			queries = append(queries, threshold.ReplaceAllString(rule.Query, ""))
+		}
+	}
+	if len(queries) == 0 {
+		t.Fatal("no rules")
+	}
+	return queries
+}

@@ -73,6 +73,9 @@ test-jaeger: $(if $(JAEGER_BIN),,bin/jaeger) ## find a slow request in Jaeger; b
 bin/jaeger: tests/servers/testdata/jaeger/go.mod
 	CGO_ENABLED=0 $(GO) -C $(<D) build -trimpath -ldflags='-s -w' -o "$(CURDIR)/$@" github.com/jaegertracing/jaeger/cmd/jaeger
 
+test-console: console/node_modules $(if $(WEIR_BIN),,build) ## the console in Chromium; part of test-long
+	cd console && node --test-reporter=spec test/browser.js
+
 test-all: deps ## test, test-long and test-install, with one summary
 	@$(SUITES) unit blackbox long install
 
@@ -116,6 +119,9 @@ bench-analytics: ## the anomaly detector and the forecaster on public series →
 bench-simulate: ## log lines per CPU-second in weir simulate → docs/bench/simulate.md (about 20 s)
 	$(GO) test ./simulate -run '^TestSpeedReport$$' -count 1 -report $(CURDIR)/docs/bench/simulate.md
 
+bench-console: console/node_modules build ## the console's size, first paint and cost to the gateway → docs/bench/console.md (about 2 min)
+	cd console && node test/budget.js >../docs/bench/console.md
+
 bench-idle: bench-tools ## 10,000 idle WebSockets and event streams: memory of each → docs/bench/idle.md (about 2 min)
 	$(BENCH) idle -out docs/bench/idle.md $(BENCHFLAGS)
 
@@ -151,7 +157,14 @@ structure: ## files that a request enters, rings of files, lines of code (CHECKO
 # With the profile, each tool would analyze every dependency twice.
 lint lint-full fuzz: export GOFLAGS := -pgo=off $(shell $(GO) env GOFLAGS 2>/dev/null)
 
-lint: ## gofmt, go vet and staticcheck in all modules, tests included
+console/node_modules: console/package-lock.json
+	@command -v npm >/dev/null || { echo "checking the console needs Node.js and npm: run make deps" >&2; exit 1; }
+	cd console && npm ci
+
+lint-console: console/node_modules ## the console's linter and types
+	cd console && npm run -s lint
+
+lint: lint-console ## that, and gofmt, go vet and staticcheck in all modules, tests included
 	@unformatted=$$(gofmt -l $(SOURCES)); if [ -n "$$unformatted" ]; then echo "gofmt these: $$unformatted"; exit 1; fi
 	@for module in $(MODULES); do echo "lint $$module"; (cd $$module && $(GO) vet ./... && $(GO) run $(STATICCHECK) ./...) || exit 1; done
 

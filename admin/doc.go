@@ -5,7 +5,7 @@
 //
 //  1. Without tokens, the peer must be on loopback, and Host must be an IP address or localhost (403). This stops DNS rebinding.
 //  2. Cross-site browser requests are refused, by Sec-Fetch-Site or Origin (403).
-//  3. With tokens, all but /livez and /readyz need a bearer token (401). Token hashes are compared in constant time.
+//  3. With tokens, all but /livez, /readyz and the console's files need a bearer token (401). Token hashes are compared in constant time.
 //  4. The path (404) and the method (405) must exist.
 //  5. The role must suffice (403). Validating needs an admin, because it reads the files that the body names.
 //  6. The body needs the right media type (415), size (413), syntax (400) and values (422).
@@ -27,5 +27,5 @@
 //
 // # What this package does not do
 //
-// It does not listen, speak TLS, keep state or serve web pages. It does not redact what a Controller returns.
+// It does not listen, speak TLS or keep state. It does not redact what a Controller returns.
 package admin

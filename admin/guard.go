@@ -9,6 +9,8 @@ import (
 	"net/url"
 	"runtime/debug"
 	"strings"
+
+	"weir/console"
 )
 
 // guard lets through what may be answered at all: gates 1 to 3 of the package comment, and panics.
@@ -24,6 +26,10 @@ func (s *Server) guard(next http.Handler) http.Handler {
 
 		if why := n.foreign(r); why != "" {
 			sendProblem(a, problem{Status: http.StatusForbidden, Detail: why})
+			return
+		}
+		if file := console.Handler(r); file != nil { // needs no token: it holds no data, and the page asks for one
+			file.ServeHTTP(a, r)
 			return
 		}
 		p, ok := n.authenticate(r)

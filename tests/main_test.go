@@ -49,7 +49,7 @@ func buildAndRun(m *testing.M) int {
 // show a cached result although the binary has changed.
 func dependOnSources(root string) error {
 	return filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
-		if err == nil && filepath.Ext(path) == ".go" {
+		if err == nil && (filepath.Ext(path) == ".go" || filepath.Base(filepath.Dir(filepath.Dir(path))) == "console") {
 			_, err = os.Stat(path)
 		}
 		return err

@@ -100,7 +100,9 @@ var floors = map[string][]string{
 	"alerts":          {"internal/event", "store"},
 	"alerts/receiver": {"internal/event", "alerts", "events/webhook"},
 
-	"admin": {"analytics", "internal/...", "alerts", "usage/invoice", "usage/report", "config", "control", "overlay", "telemetry", "golang.org/x"},
+	"console": {},
+
+	"admin": {"console", "analytics", "internal/...", "alerts", "usage/invoice", "usage/report", "config", "control", "overlay", "telemetry", "golang.org/x"},
 
 	"fleet": {"internal/...", "limiter", "cluster", "config", "gateway", "gateway/load", "telemetry"},
 	"app":   {"alerts/...", "analytics/...", "internal/...", "admin", "config", "control/...", "events/...", "overlay", "fleet", "balancer", "gateway/...", "simulate/...", "store", "strict", "telemetry/...", "tls", "usage/...", "golang.org/x"},

@@ -1,0 +1,65 @@
+// Measures the console's budgets and prints them as Markdown. Exits with 1 if one is missed. Needs Linux.
+import { readdirSync, readFileSync } from 'node:fs';
+import { cpus, loadavg } from 'node:os';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { startBrowser, startLarge, stop } from './rig.js';
+
+const SECONDS = Number(process.argv[2] ?? 15);
+const LOADS = 7;
+
+function report(what, value, budget) {
+  console.log(`| ${what} | ${+value.toPrecision(3)} | ${budget ?? ''} |`);
+  if (value > budget) process.exitCode = 1;
+}
+
+async function cpuPercent({ pid }) {
+  const nanoseconds = () =>
+    readdirSync(`/proc/${pid}/task`).reduce((sum, id) => sum + parseInt(readFileSync(`/proc/${pid}/task/${id}/schedstat`, 'utf8'), 10), 0);
+  const before = nanoseconds();
+  await sleep(SECONDS * 1000);
+  return (nanoseconds() - before) / SECONDS / 1e7;
+}
+
+async function coldLoad(page, url) {
+  await page.goto(`${url}/livez`); // starts the browser's renderer
+  await page.goto(url);
+  await page.waitForSelector('.strips');
+  await page.waitForFunction(() => performance.getEntriesByType('paint').length === 2);
+  return page.evaluate(async () => {
+    await document.fonts.ready;
+    const files = performance.getEntries().filter(e => e.transferSize && !e.name.includes('/api/'));
+    return {
+      bytes: files.reduce((sum, e) => sum + e.transferSize, 0),
+      paint: performance.getEntriesByName('first-contentful-paint')[0].startTime,
+      status: performance.getEntriesByName(`${location.origin}/api/v1/status`)[0].responseEnd,
+    };
+  });
+}
+
+try {
+  console.log(`# The console's budgets\n\n\`make bench-console\` on ${cpus().length} × ${cpus()[0].model}, load average ${loadavg()[0]}.`);
+  console.log(`One gateway with 500 policies, 200 endpoints and 20 requests/s. Medians of ${LOADS} uncached loads; CPU over ${SECONDS} s.\n`);
+  console.log('| | measured | budget |\n|---|--:|--:|');
+  const gateway = await startLarge();
+  const open = await startBrowser();
+  const loads = [];
+  while (loads.length < LOADS) {
+    const page = await open();
+    loads.push(await coldLoad(page, gateway.url));
+    await page.close();
+  }
+  const median = field => loads.map(load => load[field]).sort((a, b) => a - b)[LOADS >> 1];
+  report('files sent, KiB', median('bytes') / 1024, 150);
+  report('first paint (the top bar), ms', median('paint'), 200);
+  report('headline received, ms', median('status'));
+  const without = await cpuPercent(gateway.process);
+  report("gateway's CPU without a console, % of a core", without);
+  const page = await open();
+  for (const view of ['now', 'limits/policy-0', 'pools', 'fleet']) {
+    await page.goto(`${gateway.url}/#/${view}`);
+    await sleep(2000);
+    report(`added by ${view}`, (await cpuPercent(gateway.process)) - without, 1);
+  }
+} finally {
+  await stop();
+}

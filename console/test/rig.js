@@ -1,0 +1,177 @@
+// Real gateways, their upstreams and load, and a browser. Everything binds to loopback, and stop() ends it all.
+import { execSync, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import http from 'node:http';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { chromium } from 'playwright-core';
+
+export const ADMIN = 'admin-token-0123456789';
+export const VIEWER = 'viewer-token-0123456789';
+export const MARKUP = '<img src=x><b>bold</b>';
+export const SIZES = [
+  { width: 390, height: 844 },
+  { width: 900, height: 900 },
+  { width: 1440, height: 900 },
+];
+
+const PATIENCE = 60e3;
+const binary = resolve(process.env.WEIR_BIN ?? '../bin/weir');
+const cleanups = [];
+
+export async function stop() {
+  while (cleanups.length) await cleanups.pop()();
+}
+
+export async function until(what, check) {
+  for (const end = Date.now() + PATIENCE; !(await check()); await sleep(100)) {
+    if (Date.now() > end) throw new Error(`timed out: ${what}`);
+  }
+}
+
+// These ports are below those of the Go tests and of outgoing connections.
+let port = 10100 + (process.pid % 1500);
+async function listen(server) {
+  const address = `127.0.0.1:${++port}`;
+  return once(server.listen(port, '127.0.0.1'), 'listening').then(
+    () => address,
+    () => listen(server),
+  );
+}
+
+async function freeAddress() {
+  const server = http.createServer();
+  const address = await listen(server);
+  server.close();
+  return address;
+}
+
+const upstream = async () => ({ address: await listen(http.createServer((_, response) => response.end('ok')).unref()) });
+const times = (length, make) => Array.from({ length }, (_, i) => make(i));
+
+export async function startGateway(name, config) {
+  const cwd = mkdtempSync(join(tmpdir(), 'weir-console-'));
+  const [admin, address] = [await freeAddress(), await freeAddress()];
+  const own = {
+    node: { name },
+    admin: { ...config.admin, address: admin },
+    listeners: [{ name: 'web', address }],
+    telemetry: { access_log: { output: 'off' } },
+  };
+  writeFileSync(join(cwd, 'weir.yaml'), JSON.stringify({ ...config, ...own }));
+  let exited;
+  const gateway = {
+    url: `http://${admin}`,
+    address,
+    api: path => fetch(`http://${admin}/api/v1/${path}`, { headers: { authorization: `Bearer ${ADMIN}` } }).then(r => r.json()),
+    async start() {
+      let log = '';
+      gateway.process = spawn(binary, ['run', '-c', 'weir.yaml'], { cwd, timeout: 600e3 });
+      gateway.process.stderr.on('data', text => {
+        log += text;
+      });
+      exited = once(gateway.process, 'exit');
+      await until(`${name} starts`, () => {
+        if (gateway.process.exitCode !== null) throw new Error(log);
+        return log.includes('msg=ready');
+      });
+    },
+    async kill() {
+      gateway.process.kill('SIGKILL');
+      await exited;
+    },
+  };
+  cleanups.push(() => rmSync(cwd, { recursive: true }), gateway.kill);
+  await gateway.start();
+  return gateway;
+}
+
+// Sends one request for each entry of tenants, ten times a second, for at most ten minutes.
+function load(gateways, tenants, path) {
+  const agent = new http.Agent({ keepAlive: true, maxSockets: 4 });
+  let sent = 0;
+  const timer = setInterval(() => {
+    if (sent > 6000 * tenants.length) return;
+    for (const tenant of tenants) {
+      const url = `http://${gateways[sent++ % gateways.length].address}${path(sent)}`;
+      http.get(url, { agent, headers: { 'x-tenant': tenant } }, r => r.resume()).on('error', () => {}); // tests kill gateways
+    }
+  }, 100);
+  cleanups.push(() => clearInterval(timer));
+}
+
+const dimensions = [{ name: 'tenant', from: 'header:x-tenant' }];
+const perTenant = { dimensions: ['tenant'], window: '1s' };
+
+/** Three gateways with tokens. One endpoint is down, and two tenants are over their limit. */
+export async function startFleet() {
+  const members = ['gw-1', 'gw-2', 'gw-3'];
+  const binds = await Promise.all(members.map(freeAddress));
+  const config = {
+    admin: {
+      tokens: [
+        { name: 'ops', token: ADMIN, role: 'admin' },
+        { name: 'guest', token: VIEWER },
+      ],
+    },
+    dimensions,
+    control: { members },
+    backpressure: { load_threshold: 0.8 },
+    pools: [
+      {
+        name: 'orders',
+        endpoints: [await upstream(), await upstream(), { address: await freeAddress() }],
+        health: { active: { path: '/', interval: '1s', fall: 1 } },
+      },
+      { name: 'search', endpoints: [await upstream()] },
+    ],
+    routes: ['orders', 'search'].map(name => ({ name, match: { path: `/${name}/*` }, pool: name })),
+    policies: [
+      { ...perTenant, name: 'plan', limit: 12, burst: 12, scope: 'cluster' },
+      { ...perTenant, name: 'monthly', algorithm: 'quota', limit: 20000, window: 'month', scope: 'cluster' },
+      { ...perTenant, name: 'costly', limit: 1, window: '1h', when: 'request.method == "POST"' },
+    ],
+  };
+  const gateways = await Promise.all(members.map((name, i) => startGateway(name, { ...config, cluster: { enabled: true, bind: binds[i], join: binds } })));
+  load(gateways, [...times(4, () => 'globex'), 'acme', MARKUP, MARKUP], () => '/orders/1');
+  return gateways;
+}
+
+/** One gateway with 500 policies, all in use, and 200 endpoints. */
+export async function startLarge() {
+  const endpoints = await Promise.all(times(20, upstream));
+  const gateway = await startGateway('large', {
+    dimensions,
+    pools: times(10, i => ({ name: `pool-${i}`, endpoints })),
+    routes: times(25, i => ({ name: `r${i}`, match: { path: `/${i}` }, pool: `pool-${i % 10}` })),
+    policies: times(500, i => ({ ...perTenant, name: `policy-${i}`, limit: 10 + i, window: '1m', routes: [`r${i % 25}`] })),
+  });
+  load([gateway], ['acme', 'globex'], n => `/${n % 25}`);
+  return gateway;
+}
+
+/** Returns a function that opens a page in a fresh profile. Exceptions and violations of the content policy go to faults. */
+export async function startBrowser(faults = []) {
+  const browser = await chromium.launch({
+    executablePath: process.env.CHROMIUM ?? execSync('command -v chromium', { encoding: 'utf8' }).trim(),
+    args: [
+      '--disable-gpu',
+      '--disable-quic',
+      '--disable-background-networking',
+      '--disable-component-update',
+      '--disable-sync',
+      '--no-proxy-server',
+      '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1',
+    ],
+  });
+  cleanups.push(() => browser.close());
+  return async () => {
+    const page = await browser.newPage({ viewport: SIZES.at(-1) });
+    page.setDefaultTimeout(PATIENCE);
+    page.on('pageerror', e => faults.push(e.stack));
+    page.on('console', m => m.type() === 'error' && !m.text().startsWith('Failed to load resource') && faults.push(m.text()));
+    return page;
+  };
+}

@@ -1,0 +1,93 @@
+// Polls the calls that the visible components use. Each call has its own schedule, so a slow one never holds up the others.
+import { useLayoutEffect } from './lib/hooks.js';
+
+/** Seconds between calls; the default is 5. @type {Partial<Record<keyof Responses, number>>} */
+const EVERY = { status: 2, pools: 3, backpressure: 3, forecast: 15, policies: 15, whoami: 60, routes: 300, config: 300 };
+
+/** @template T @typedef {{value?: T, error?: string}} Reading */
+/** @typedef {Reading<any> & {path: string, every: number, due: number, readers: number, pending?: Promise<unknown>}} Source */
+
+/** @type {Map<string, Source>} */
+const sources = new Map();
+
+/** `at` is when the status last arrived, and `failures` counts the attempts since. The token lives only here. */
+export const session = { at: 0, failures: 0, token: '', denied: false, paused: false, onChange() {} };
+
+/** @type {(method: string, path: string, body?: object) => Promise<any>} */
+export const call = async (method, path, body) => {
+  const { token } = session;
+  const headers = new Headers(body && { 'content-type': 'application/json' });
+  // Header values are bytes, and the gateway compares the token's UTF-8.
+  if (token) headers.set('authorization', `Bearer ${String.fromCharCode(...new TextEncoder().encode(token))}`);
+  const signal = AbortSignal.timeout(path === 'status' ? 8000 : 30000);
+  const response = await fetch(new URL(`../api/v1/${path}`, import.meta.url), { method, headers, body: JSON.stringify(body), signal }).catch(() => {
+    throw new Error('The gateway does not answer.');
+  });
+  if (response.status === 401 && token === session.token) session.denied = true;
+  if (response.ok) return response.json();
+  const problem = await response.json().catch(() => ({}));
+  throw new Error(problem.detail ?? `The response has status ${response.status}.`);
+};
+
+/** @param {Source} source */
+async function load(source) {
+  const pending = call('GET', source.path);
+  source.pending = pending;
+  const reading = await pending.then(
+    value => ({ value, error: '' }),
+    e => ({ error: e.message }),
+  );
+  if (source.pending !== pending) return; // a newer call has replaced this one
+  Object.assign(source, reading, { pending: undefined });
+  let wait = reading.error ? 5 : source.every;
+  if (source.path === 'status') {
+    session.failures = reading.error && !session.denied ? session.failures + 1 : 0;
+    if (reading.error) wait = Math.min(15, 2 ** session.failures);
+    else session.at = Date.now();
+  }
+  source.due = Date.now() + wait * 1000 - 500; // the nearest tick
+  session.onChange();
+}
+
+/** Makes the calls that are due. While the gateway is gone, it asks only for the status. */
+export function poll() {
+  if (document.hidden || session.denied) return;
+  for (const source of sources.values()) {
+    const held = (session.paused && source.due > 0) || (session.failures > 0 && source.path !== 'status');
+    if (source.readers && !source.pending && !held && source.due <= Date.now()) load(source);
+  }
+}
+
+/** Reads everything again, even during a pause. */
+export function refresh() {
+  for (const source of sources.values()) Object.assign(source, { due: 0, pending: undefined });
+  poll();
+}
+
+/** @param {string} token */
+export function login(token) {
+  Object.assign(session, { token, denied: false, at: 0 });
+  refresh();
+  session.onChange();
+}
+
+/**
+ * Returns a call's latest response, and keeps it fresh while the component is shown.
+ * @type {<K extends keyof Responses>(name: K, query?: string) => Reading<Responses[K]>}
+ */
+export const useData = (name, query) => {
+  const path = query ? `${name}?${query}` : name;
+  const source = sources.get(path) ?? { path, every: EVERY[name] ?? 5, due: 0, readers: 0 };
+  sources.set(path, source);
+  useLayoutEffect(() => {
+    source.readers++;
+    poll();
+    return () => {
+      source.readers--;
+    };
+  }, [source]);
+  return source;
+};
+
+/** Only hides buttons: the gateway decides in any case. */
+export const useAdmin = () => useData('whoami').value?.role === 'admin';

@@ -1,0 +1,36 @@
+import { h } from './lib/preact.js';
+
+/** @typedef {import('preact').VNode<any> | string | number | boolean | null | undefined | unknown[]} Child */
+/** @typedef {{[name: string]: unknown, [handler: `on${string}`]: (e: PointerEvent & KeyboardEvent & {target: HTMLInputElement}) => unknown}} Props */
+
+/**
+ * Makes an element: t('td.num', {title}, child, …). Strings become text, never markup.
+ * @type {(selector: string, first?: Props | Child, ...children: Child[]) => import('preact').VNode<any>}
+ */
+export const t = (selector, first, ...children) => {
+  const [tag, ...classes] = selector.split('.');
+  const props = first?.constructor === Object ? /** @type {Props} */ (first) : null;
+  return h(tag, { ...props, class: [...classes, props?.class].filter(Boolean).join(' ') || undefined }, props ? children : [first, ...children]);
+};
+
+/** Shows a name from outside in its own writing direction. The title has the whole of a cut name. @param {string} text */
+export const name = (text, kind = '') => t('bdi.name', { class: kind, title: text }, text);
+
+/** A policy without dimensions has one empty key. @param {string} key */
+export const keyName = key => name(key || 'all requests', 'key');
+
+/** @type {(view: string, item: string) => string} */
+export const href = (view, item) => `#/${view}/${encodeURIComponent(item)}`;
+
+/** @type {(kind: string, heads: Child[], rows: Child[]) => Child} */
+export const table = (kind, heads, rows) => t('table.rows', { class: kind, role: 'table' }, t('thead', t('tr', heads)), t('tbody', rows));
+
+/** Lists terms with their values, and skips the empty ones. @param {[string, Child][]} pairs */
+export const facts = pairs =>
+  t(
+    'dl.facts',
+    pairs.map(([term, value]) => value && [t('dt', term), t('dd', value)]),
+  );
+
+/** @type {(title: string, ...more: Child[]) => Child} */
+export const nothing = (title, ...more) => t('div.nothing', t('p.nothing-title', title), more);

@@ -1,0 +1,123 @@
+// What would happen to this request, step by step?
+
+import { call } from './api.js';
+import { facts, href, name, nothing, t } from './el.js';
+import { allowance, count, num, percent, sentence, span } from './format.js';
+import { gauge } from './gauge.js';
+import { useEffect, useState } from './lib/hooks.js';
+import { isWell } from './pools.js';
+
+/** @import { Child } from './el.js' */
+
+const METHODS = ['GET', 'POST', 'PUT', 'PATCH', 'DELETE', 'HEAD', 'OPTIONS'];
+
+/** @param {{query: URLSearchParams}} props */
+export function Explain({ query }) {
+  const [form, setForm] = useState({
+    method: query.get('method') ?? 'GET',
+    url: query.get('url') ?? '/',
+    headers: query.getAll('h').join('\n'),
+    remote: query.get('remote') ?? '',
+  });
+  const [answer, setAnswer] = useState(nothing('Describe a request to see its route, its limits and its pool.'));
+  const ask = async () => call('POST', 'explain', { ...form, headers: parseHeaders(form.headers) });
+  /** @param {Event} [event] */
+  function onSubmit(event) {
+    event?.preventDefault();
+    ask()
+      .then(steps, e => t('p.fault', { role: 'alert' }, e.message))
+      .then(setAnswer);
+  }
+  useEffect(() => {
+    if (query.has('url')) onSubmit();
+  }, []);
+  /** @type {(field: keyof form) => import('./el.js').Props} */
+  const bind = field => ({ value: form[field], spellcheck: false, autocapitalize: 'none', onInput: e => setForm({ ...form, [field]: e.target.value }) });
+  const methods = METHODS.map(method => t('option', method));
+  const fields = [
+    t(
+      'div.line',
+      t('label', t('span', 'Method'), t('select', bind('method'), methods)),
+      t('label.grow', t('span', 'URL or path'), t('input', { ...bind('url'), required: true })),
+    ),
+    t('label', t('span', 'Headers, one per line'), t('textarea', { ...bind('headers'), rows: 4 })),
+    t('label', t('span', 'Client address, if not yours'), t('input', bind('remote'))),
+    t('button.do', 'Explain'),
+  ];
+  return t(
+    'div.inner.explain',
+    t('section', t('h1', 'Explain a request'), t('p.why', 'Nothing is sent, and nothing is spent.'), t('form', { onSubmit }, fields)),
+    t('section.answer', { 'aria-live': 'polite' }, answer),
+  );
+}
+
+/** @param {string} text */
+function parseHeaders(text) {
+  const headers = new Map();
+  for (const [i, line] of text.split('\n').entries()) {
+    const [, field, value] = line.trim().match(/^([^:\s]+)\s*:\s*(.*)/) ?? [];
+    if (field) headers.set(field, [...(headers.get(field) ?? []), value]);
+    else if (line.trim()) throw new Error(`Write header line ${i + 1} as "name: value".`);
+  }
+  return Object.fromEntries(headers);
+}
+
+/** @type {(state: 'ok' | 'stop' | 'later', title: Child, ...body: Child[]) => Child} */
+const step = (state, title, ...body) => t('li', { class: state }, t('h3', title), body);
+
+/** @param {Explanation} e */
+function steps(e) {
+  const passes = e.verdict === 'pass';
+  const dimensions = Object.entries(e.dimensions ?? {}).filter(([id]) => !['host', 'method', 'path', 'route'].includes(id));
+  const skipped = e.considered?.map(c => !c.matched && t('p.why', 'Not ', name(c.route), c.why && `: ${c.why}`));
+  return [
+    passes ? t('h2.verdict', 'It passes') : t('h2.verdict.stops', `It is refused with ${e.status}`),
+    e.detail && t('p.lead', sentence(e.detail)),
+    t(
+      'ol.way',
+      e.route ? step('ok', ['Route ', name(e.route)], skipped) : step('stop', 'No route', skipped),
+      dimensions.length > 0 && step('ok', 'Counts for', facts(dimensions.map(([id, value]) => [id, name(value, 'key')]))),
+      e.route && limitStep(e.policies ?? []),
+      passes && e.cache && step('ok', `Cache: ${e.cache}`),
+      e.pools?.map(pool => poolStep(pool, passes)),
+      passes && e.answer && step('ok', 'The gateway answers', t('code', e.answer)),
+      passes && e.upstream && step('ok', 'Forwarded as', t('code', e.upstream)),
+    ),
+  ];
+}
+
+/** @param {ExplainedPolicy} p */
+const refuses = p => !p.allowed && p.mode === 'enforce' && p.action !== 'tag';
+
+/** @param {ExplainedPolicy[]} policies */
+function limitStep(policies) {
+  const applied = policies.filter(p => p.applies);
+  const skipped = policies.filter(p => !p.applies).map(p => t('li', name(p.policy), `: ${p.why}`));
+  const rows = applied.map(p => {
+    const retry = p.retry_after_ms ?? 0;
+    const over = refuses(p) ? `refuses${retry > 0 ? ` for ${span(retry)}` : ''}` : 'over, but passes';
+    const verdict = p.allowed ? t('strong.num', `${num(p.remaining)} left`) : t('strong.num.limited', over);
+    return t(
+      'li',
+      t('div.line', t('a.grow', { href: href('limits', p.policy) }, name(p.policy)), t('span.by', allowance(p)), verdict),
+      gauge({ used: 1 - p.remaining / (p.burst || p.limit), full: !p.allowed }),
+    );
+  });
+  return step(
+    applied.some(refuses) ? 'stop' : 'ok',
+    count(applied.length, 'limit'),
+    t('ul.keys', rows),
+    skipped.length > 0 && t('details', t('summary', `${skipped.length} skipped`), t('ul', skipped)),
+  );
+}
+
+/** @type {(pool: ExplainedPool, passes: boolean) => Child} */
+const poolStep = ({ pool, share, endpoints, seats, seats_in_use, queue }, passes) =>
+  step(
+    passes ? 'ok' : 'later',
+    ['Pool ', name(pool), share < 1 && ` (${percent(share)})`],
+    t('p', `${endpoints.filter(isWell).length} of ${endpoints.length} endpoints healthy, ${num(seats_in_use)} of ${num(seats)} seats in use.`),
+    queue &&
+      !queue.at_once &&
+      t('p', queue.refused ? `The pool would refuse it: ${queue.refused}.` : `It would wait behind ${count(queue.before ?? 0, 'request')}.`),
+  );

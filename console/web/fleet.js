@@ -1,0 +1,91 @@
+// Do the gateways agree, and who changed what?
+
+import { useData } from './api.js';
+import { Changes } from './changes.js';
+import { href, name, t, table } from './el.js';
+import { age, ms, num, percent } from './format.js';
+import { h } from './lib/preact.js';
+import { problemRow } from './now.js';
+import { loaded } from './parts.js';
+
+export function Fleet() {
+  const cluster = useData('cluster');
+  const problems = useData('status').value?.problems.filter(p => p.area === 'fleet') ?? [];
+  return t(
+    'div.inner',
+    loaded(cluster, membership),
+    problems.length > 0 && t('ul.problems', problems.map(problemRow)),
+    t(
+      'div.two.even',
+      t('section', t('h2', 'Changes'), h(Changes, { brief: false })),
+      t('div', t('section.store', t('h2', 'Control store'), loaded(useData('control'), store)), cluster.value?.enabled && h(Excess, {})),
+    ),
+  );
+}
+
+/** @param {Cluster} cluster */
+function membership({ enabled, share, members = [] }) {
+  if (!enabled) return [t('h1', 'One gateway'), t('p.lead', 'To share limits among several, add a ', t('code', 'cluster'), ' section to the configuration.')];
+  const own = members.find(m => m.self)?.config;
+  const differs = (/** @type {Member} */ m) => m.config && m.config !== own;
+  const agreeing = members.filter(m => m.state === 'alive' && !differs(m)).length;
+  const heads = [
+    t('th', 'Gateway'),
+    t('th', 'State'),
+    t('th', 'Configuration'),
+    t('th.num', 'Lag'),
+    t('th.num.rare', 'Round trip'),
+    t('th.num.rare', 'Lost frames'),
+  ];
+  const rows = members.map(m =>
+    t(
+      'tr',
+      t('th', name(m.name, 'key'), m.self && t('span.per.rare', ' this one')),
+      m.state === 'alive' ? t('td', 'alive') : t('td.failed', `${m.state} for ${age(m.since)}`),
+      t('td', t('code', m.config?.slice(0, 7) || '–'), differs(m) && t('strong.limited', ' differs')),
+      t('td.num', ms(m.lag_ms)),
+      t('td.num.rare', ms(m.rtt_ms)),
+      t('td.num.rare', num(m.lost_frames)),
+    ),
+  );
+  return [
+    t('h1', members.length > 1 ? `${agreeing} of ${members.length} gateways agree` : 'No other gateway is in reach'),
+    share < 1 && t('p.lead.failed', `This gateway hears too few of the others, and spends only ${percent(share)} of each shared limit.`),
+    table('members', heads, rows),
+  ];
+}
+
+/** @param {Control} control */
+function store({ backend, health, leader, revision, gateways, warnings }) {
+  const rows = gateways.map(g =>
+    t(
+      'tr',
+      t('th', name(g.name, 'key')),
+      t('td', { class: g.health !== 'ok' && 'failed' }, g.health),
+      t('td.num', g.health === 'unreachable' ? '–' : g.applied),
+    ),
+  );
+  return [
+    t(
+      'p',
+      `The ${backend} store is `,
+      t('strong', { class: health !== 'ok' && 'failed' }, health),
+      ` at revision ${revision}.`,
+      leader && ` Its leader is ${leader}.`,
+    ),
+    warnings?.map(warning => t('p.limited', warning)),
+    table('after', [t('th', 'Gateway'), t('th', 'Health'), t('th.num', 'Applied')], rows),
+  ];
+}
+
+function Excess() {
+  const shared = (useData('policies').value ?? []).flatMap(p => (p.excess ? { policy: p.name, ...p.excess } : []));
+  const worst = shared.sort((a, b) => b.seen - a.seen).slice(0, 10);
+  const rows = worst.map(p =>
+    t('tr', t('th', t('a', { href: href('limits', p.policy) }, name(p.policy))), t('td.num', num(p.bound)), t('td.num', num(p.seen))),
+  );
+  return (
+    rows.length > 0 &&
+    t('section', t('h2', 'Largest excess over shared limits'), table('', [t('th', 'Policy'), t('th.num', 'Possible'), t('th.num', 'Seen')], rows))
+  );
+}

@@ -1,0 +1,87 @@
+// How much of each limit is used?
+
+import { useData } from './api.js';
+import { href, keyName, name, nothing, t, table } from './el.js';
+import { allowance, perSecond } from './format.js';
+import { fill, keyGauge } from './gauge.js';
+import { useState } from './lib/hooks.js';
+import { h } from './lib/preact.js';
+import { loaded, useOrder, useSearch } from './parts.js';
+import { PolicyDetail } from './policy.js';
+
+/** @typedef {Policy & {refused?: number, keys: Key[]}} Row */
+
+const FIRST_ROWS = 60;
+
+/** @type {Record<string, (row: Row) => boolean>} */
+const FILTERS = {
+  All: () => true,
+  Refusing: row => !!row.refused && row.mode === 'enforce',
+  Shadow: row => row.mode === 'shadow',
+  Quotas: row => row.algorithm === 'quota',
+};
+
+/** @param {Key} [key] */
+const demand = key => (key ? fill(key).used + fill(key).over : 0);
+
+/** @param {{item: string}} props */
+export function Limits({ item }) {
+  return t(
+    'div.inner',
+    loaded(useData('policies'), policies => {
+      if (!policies.length) return firstLimit();
+      const policy = policies.find(p => p.name === item);
+      const detail = policy ? h(PolicyDetail, { key: item, policy }) : nothing('There is no such policy.', t('a', { href: '#/fleet' }, 'See the changes'));
+      return t(
+        'div.master',
+        { class: item && 'opened' },
+        h(List, { policies, item }),
+        item && t('section.detail', t('a.back', { href: '#/limits' }, 'All limits'), detail),
+      );
+    }),
+  );
+}
+
+const firstLimit = () =>
+  t(
+    'div.narrow',
+    t('h1', 'No limits yet'),
+    t('p', 'Every request passes. Add a policy to the configuration; it applies when you save the file:'),
+    t('pre', 'policies:\n  - {name: per-client, dimensions: [ip], limit: 100, window: 1s, mode: shadow}'),
+    t('p', 'A shadow policy only counts what it would refuse.'),
+  );
+
+/** @param {{policies: Policy[], item: string}} props */
+function List({ policies, item }) {
+  const search = useSearch('Policy, dimension or key');
+  const [filter, setFilter] = useState('All');
+  const [length, setLength] = useState(FIRST_ROWS);
+  const refusals = new Map(useData('metrics').value?.policies.map(m => [m.policy, m.rate_1m?.refused]));
+  const busiest = (useData('keys', 'sort=used&limit=200').value ?? []).toSorted((a, b) => demand(b) - demand(a));
+  const keys = Map.groupBy(busiest, key => key.policy);
+  const unsorted = policies.map(p => ({ ...p, refused: refusals.get(p.name), keys: keys.get(p.name) ?? [] }));
+  const rows = useOrder(unsorted, '.policies', (a, b) => (b.refused ?? 0) - (a.refused ?? 0) || demand(b.keys[0]) - demand(a.keys[0]));
+  const found = rows.filter(FILTERS[filter]).filter(row => [row.name, ...row.dimensions, ...row.keys.map(k => k.key)].some(search.matches));
+
+  const filters = Object.entries(FILTERS).map(([label, test]) =>
+    t('button', { 'aria-pressed': filter === label, onClick: () => setFilter(label) }, `${label} `, t('span.count', rows.filter(test).length)),
+  );
+  const heads = [t('th', 'Policy'), t('th.mid', 'Allows'), t('th.wide', 'Busiest key'), t('th.num', 'Refused')];
+  /** @param {Row} row */
+  const draw = row =>
+    t(
+      'tr',
+      { key: row.name, class: row.name === item && 'here' },
+      t('th', t('a', { href: href('limits', row.name), 'aria-current': row.name === item }, name(row.name)), row.mode === 'shadow' && t('span.tag', 'shadow')),
+      t('td.mid', allowance(row), t('span.per', row.dimensions.length ? ` per ${row.dimensions.at(-1)}` : ' for all')),
+      t('td', row.keys.length ? [keyGauge(row.keys[0]), t('span.per', keyName(row.keys[0].key))] : '–'),
+      t('td.num', { class: FILTERS.Refusing(row) && 'limited' }, perSecond(row.refused)),
+    );
+  return t(
+    'section.list',
+    t('h1', 'Limits'),
+    t('div.tools', search.field, t('div.choice', { role: 'group', 'aria-label': 'Filter' }, filters)),
+    found.length ? table('policies', heads, found.slice(0, length).map(draw)) : nothing('No policy matches.'),
+    found.length > length && t('button', { onClick: () => setLength(Infinity) }, `Show all ${found.length}`),
+  );
+}

@@ -1,0 +1,139 @@
+// Is anything wrong, why, and since when?
+
+import { useData } from './api.js';
+import { Changes, useChanges } from './changes.js';
+import { href, keyName, name, nothing, t, table } from './el.js';
+import { age, count, ms, num, percent, perSecond, sentence, when } from './format.js';
+import { elapsed, gauge, keyGauge, poolGauge, refused } from './gauge.js';
+import { h } from './lib/preact.js';
+import { loaded } from './parts.js';
+import { isOut, isWell, useRankedPools } from './pools.js';
+import { Strips } from './strips.js';
+
+const PROBLEM_ROWS = 5;
+
+export const Now = () => [
+  h(Headline, {}),
+  t(
+    'div.inner.two.now',
+    h(Traffic, {}),
+    t('section', t('h2', 'Over a limit now'), h(Limited, {})),
+    t('section', t('h2', 'Pools'), h(PoolList, {})),
+    t('section', t('h2', 'Quotas that run out first'), h(Quotas, {})),
+    t('section.all', t('h2', 'Latest changes'), h(Changes, { brief: true })),
+  ),
+];
+
+function Headline() {
+  const served = useData('history').value?.served;
+  const calm =
+    served && (served.some(Boolean) ? `Serving ${count(served.at(-1) ?? 0, 'request')} a second.` : 'No recent requests. Traffic appears here within seconds.');
+  return loaded(useData('status'), ({ level, headline, unreachable, problems: [worst, ...rest] }) => {
+    const folded = rest.slice(PROBLEM_ROWS);
+    return t(
+      `section.state.level${level}`,
+      t(
+        'div.inner',
+        t('h1', worst ? problemLink(worst) : headline),
+        t('p.why', worst ? [worst.why, worst.since && ` Since ${when(worst.since)}, ${age(worst.since)} ago.`] : calm),
+        rest.length > 0 && t('ul.problems', rest.slice(0, PROBLEM_ROWS).map(problemRow)),
+        folded.length > 0 && t('details', t('summary', `${folded.length} more`), t('ul.problems', folded.map(problemRow))),
+        !!unreachable?.length && t('p.why.after', `The numbers leave out ${unreachable.join(', ')}, which did not answer.`),
+      ),
+    );
+  });
+}
+
+/** @param {Problem} problem */
+const problemLink = ({ href, title: [subject, rest, prefix] }) => t('a', { href }, prefix, name(subject), ` ${rest}`);
+
+/** @param {Problem} p */
+export const problemRow = p => t('li', problemLink(p), t('span.why', p.why), t('span.for', p.since && age(p.since)));
+
+function Traffic() {
+  const reading = useData('history');
+  const marks = (useChanges().value ?? []).map(c => ({ time: c.time, bad: c.result !== 'done', text: c.result === 'done' ? c.action : `${c.action} failed` }));
+  for (const pool of useData('pools').value ?? []) {
+    const out = pool.endpoints
+      .filter(isOut)
+      .map(e => e.since)
+      .sort();
+    if (out.length) marks.push({ time: out[0], bad: true, text: `${pool.name}: ${out.length} out` });
+  }
+  marks.sort((a, b) => Date.parse(b.time) - Date.parse(a.time));
+  return t(
+    'section',
+    loaded(reading, history => {
+      // After a start, the axis grows minute by minute.
+      const perMinute = 60 / history.step_s;
+      const minutes = Math.max(1, Math.ceil(history.served.length / perMinute));
+      const unknown = Array(minutes * perMinute - history.served.length).fill(null);
+      const signals = [
+        { label: 'Served', kind: 'served', values: unknown.concat(history.served), format: perSecond },
+        { label: 'Over a limit', kind: 'limited', values: unknown.concat(history.limited), format: perSecond },
+        { label: 'No room', kind: 'noroom', values: unknown.concat(history.no_room), format: perSecond },
+        { label: 'Failed', kind: 'failed', values: unknown.concat(history.failed), format: perSecond },
+        { label: 'Slowest 1 %', kind: 'plain', values: unknown.concat(history.p99_ms), format: ms },
+      ];
+      return [
+        t('h2', `Last ${minutes > 1 ? `${minutes} minutes` : 'minute'}`, t('span.per', ` on ${count(history.nodes?.length ?? 1, 'gateway')}`)),
+        h(Strips, { signals, stepMs: history.step_s * 1000, until: Date.parse(history.until), marks: marks.slice(0, 8) }),
+      ];
+    }),
+  );
+}
+
+function PoolList() {
+  const rows = useRankedPools('.now table')
+    .slice(0, 6)
+    .map(pool =>
+      t(
+        'tr',
+        { key: pool.name },
+        t('th', t('a', { href: href('pools', pool.name) }, name(pool.name))),
+        t('td', poolGauge(pool)),
+        t('td.num.rare', `${num(pool.seats_in_use)} of ${num(pool.seats)}`),
+        t(`td.num.level${pool.level}`, `${pool.endpoints.filter(isWell).length} of ${pool.endpoints.length}`),
+      ),
+    );
+  const heads = [t('th', 'Pool'), t('th.wide', 'Seats and queue'), t('th.num.rare', 'In use'), t('th.num', 'Endpoints')];
+  return loaded(useData('pools'), () => (rows.length ? table('', heads, rows) : nothing('No pools.')));
+}
+
+function Limited() {
+  return loaded(useData('keys', 'sort=refused&limit=50'), keys => {
+    const over = keys.filter(refused).sort((a, b) => a.mode.localeCompare(b.mode));
+    return over.length ? t('ul.keys', over.slice(0, 4).map(limitedRow)) : nothing('No key is over a limit.');
+  });
+}
+
+/** @param {Key} k */
+const limitedRow = k =>
+  t(
+    'li',
+    t(
+      'div.line',
+      t('a.grow', { href: href('limits', k.policy) }, keyName(k.key)),
+      t('span.by', 'by ', name(k.policy)),
+      t('strong.num', { class: k.mode !== 'shadow' && 'limited' }, perSecond(refused(k))),
+    ),
+    keyGauge(k),
+    t('p.why', k.mode === 'shadow' && 'Shadow: only counted. ', k.advice),
+  );
+
+function Quotas() {
+  const policies = useData('policies').value;
+  const end = (/** @type {Quota} */ q) => (q.exhausted ? 0 : q.runs_out ? Date.parse(q.runs_out) : Number.MAX_VALUE);
+  /** @param {Quota} q */
+  const row = q =>
+    t(
+      'li',
+      t('div.line', t('a.grow', { href: href('limits', q.policy) }, keyName(q.key)), t('span.by', `${percent(q.used / q.limit)} of ${num(q.limit)}`)),
+      gauge({ used: q.used / q.limit, full: q.exhausted, mark: elapsed(policies?.find(p => p.name === q.policy)?.window, Date.parse(q.resets) - Date.now()) }),
+      t('p.why', { class: (q.exhausted || q.runs_out) && 'limited' }, sentence(q.summary.replace(`${q.key || q.policy} `, ''))),
+    );
+  return loaded(useData('forecast'), ({ quotas }) => {
+    const first = quotas.toSorted((a, b) => end(a) - end(b)).slice(0, 3);
+    return first.length ? t('ul.keys.quotas', first.map(row)) : nothing('No quota is in use.');
+  });
+}

@@ -1,0 +1,130 @@
+// Which endpoints are out, why, and how full is each pool?
+
+import { useAdmin, useData } from './api.js';
+import { href, name, nothing, t, table } from './el.js';
+import { age, count, ms, num, percent, span } from './format.js';
+import { gauge, poolGauge } from './gauge.js';
+import { useLayoutEffect, useState } from './lib/hooks.js';
+import { h } from './lib/preact.js';
+import { Confirm, loaded, useFocus, useOrder, useSearch } from './parts.js';
+
+/** @typedef {Pool & {level: number, problem?: Problem}} RankedPool */
+
+const FIRST_ROWS = 8;
+const SIGNALS = { cpu: 'CPU', memory: 'Memory', inflight: 'In progress', peers: 'Other gateways' };
+
+/** @param {Endpoint} e */
+export const isWell = e => e.state === 'healthy' && e.breaker === 'closed';
+
+/** @param {Endpoint} e */
+export const isOut = e => !isWell(e) && e.state !== 'draining';
+
+/** Returns the pools with the gateway's verdict on each, the worst first. @param {string} within see useOrder */
+export function useRankedPools(within) {
+  const problems = useData('status').value?.problems;
+  const pools = (useData('pools').value ?? []).map(pool => {
+    const problem = problems?.find(p => p.href === href('pools', pool.name));
+    return { ...pool, problem, level: problem?.level ?? 0 };
+  });
+  return useOrder(pools, within, (a, b) => b.level - a.level);
+}
+
+/** @param {{item: string}} props */
+export function Pools({ item }) {
+  const search = useSearch('Pool or address');
+  const sections = useRankedPools('.pool').flatMap(pool => {
+    const found = search.matches(pool.name) ? undefined : pool.endpoints.filter(e => search.matches(e.address));
+    return found?.length === 0 ? [] : h(PoolSection, { key: pool.name, pool, found, here: pool.name === item });
+  });
+  const list = [t('h1', 'Pools'), h(Load, {}), t('div.tools', search.field), sections.length ? sections : nothing('No pool matches.')];
+  return t(
+    'div.inner',
+    loaded(useData('pools'), pools => (pools.length ? list : firstPool())),
+  );
+}
+
+const firstPool = () =>
+  t(
+    'div.narrow',
+    t('h1', 'No pools'),
+    t('p', 'This gateway answers all requests itself. To proxy them, add a pool to the configuration:'),
+    t('pre', 'pools:\n  - {name: api, endpoints: [{address: "127.0.0.1:9001"}]}'),
+  );
+
+function Load() {
+  const { load, load_threshold: threshold } = useData('backpressure').value ?? {};
+  if (!load?.known) return null;
+  const signals = Object.entries(SIGNALS).map(([id, label]) => {
+    const signal = load.signals[id];
+    return signal?.known && t('li', t('span', label), gauge({ used: signal.load, over: signal.load - 1, kind: 'noroom' }));
+  });
+  const level = t('strong', { class: load.level >= 1 && 'failed' }, percent(load.level));
+  return t('div.load', t('p', 'This gateway’s load is ', level, !!threshold && `; its threshold is ${percent(threshold)}`), t('ul', signals));
+}
+
+/** A healthy pool stays folded. @param {{pool: RankedPool, found?: Endpoint[], here: boolean}} props */
+function PoolSection({ pool, found, here }) {
+  const admin = useAdmin();
+  const [length, setLength] = useState(0);
+  const unwell = pool.endpoints.filter(e => !isWell(e)).length;
+  const needed = here || pool.level || unwell ? Math.max(FIRST_ROWS, unwell) : 0;
+  useLayoutEffect(() => setLength(n => Math.max(n, needed)), [needed]);
+  const endpoints = useOrder(pool.endpoints, '.endpoints', (a, b) => +isOut(b) - +isOut(a) || +isWell(a) - +isWell(b));
+  const rows = (found ?? endpoints.slice(0, length)).map(e => endpointRow(pool, e, admin));
+  const hidden = found ? 0 : endpoints.length - rows.length;
+  const queued = Object.entries(pool.queue?.waiting_by_priority ?? {}).flatMap(([priority, n]) => (n ? `${n} ${priority}` : []));
+  const heads = [
+    t('th', 'Endpoint'),
+    t('th', 'State'),
+    t('th.num', 'In progress'),
+    t('th.num', 'Latency'),
+    t('th.num', 'Failures'),
+    admin && t('th', t('span.unseen', 'Change')),
+  ];
+  const verdict = pool.problem && t(`span.is.level${pool.level}`, ` ${pool.problem.title[1]}`);
+  return t(
+    `section.pool.level${pool.level}`,
+    t('header', t('h2', { ref: useFocus(here), tabIndex: -1 }, name(pool.name), verdict), t('p.why', pool.problem?.why)),
+    poolGauge(pool),
+    t(
+      'p.seats',
+      `${num(pool.seats_in_use)} of ${num(pool.seats)} seats in use`,
+      pool.waiting > 0 && ['; ', t('strong.noroom', `${num(pool.waiting)} waiting`), ` (${queued.join(', ')})`],
+    ),
+    rows.length > 0 && table('endpoints', heads, rows),
+    hidden > 0 &&
+      t(
+        'button',
+        { class: !rows.length && 'fold', onClick: () => setLength(Infinity) },
+        rows.length ? `Show ${hidden} more` : count(hidden, 'healthy endpoint'),
+      ),
+  );
+}
+
+/** @type {(pool: RankedPool, e: Endpoint, admin: boolean) => import('./el.js').Child} */
+const endpointRow = (pool, e, admin) => {
+  const failing = e.rate_1m?.requests ? Math.min(1, e.rate_1m.failures / e.rate_1m.requests) : null;
+  const retry = Date.parse(e.retry_at ?? '') - Date.now();
+  const state = e.state === 'healthy' ? `breaker ${e.breaker.replace('_', ' ')}` : e.state;
+  const why = [e.state !== 'healthy' && ` for ${age(e.since)}`, e.reason && `: ${e.reason}`, retry > 0 && `; next try in ${span(retry)}`];
+  return t(
+    'tr',
+    { key: e.name },
+    t('th', name(e.address, 'key'), e.zone && t('span.per', ` ${e.zone}`)),
+    isWell(e) ? t('td.statecell.well', 'healthy') : t('td.statecell', t('strong', { class: isOut(e) && 'failed' }, state), t('span.why', why)),
+    t('td.num', { 'data-label': 'In progress' }, num(e.in_flight)),
+    t('td.num', { 'data-label': 'Latency' }, ms(e.ewma_ms)),
+    t('td.num', { 'data-label': 'Failures', class: Number(failing) > 0.05 && 'failed' }, percent(failing)),
+    admin && t('td.act', drainButton(pool, e)),
+  );
+};
+
+/** @type {(pool: Pool, e: Endpoint) => import('./el.js').Child} */
+const drainButton = (pool, e) => {
+  const path = `pools/${encodeURIComponent(pool.name)}/endpoints/${encodeURIComponent(e.name)}`;
+  if (e.state === 'draining') return h(Confirm, { label: 'Put back', question: 'Send it requests again?', method: 'POST', path: `${path}/ready` });
+  let question = 'Stop new requests to it?';
+  if (isWell(e) && pool.waiting) question = 'The pool is already full.';
+  if (isWell(e) && pool.endpoints.filter(isWell).length === 1) question = 'It is the last healthy endpoint.';
+  return h(Confirm, { label: 'Drain', question, method: 'POST', path: `${path}/drain` });
+};

@@ -1,0 +1,123 @@
+// What would another limit have done to the recorded traffic?
+
+import { call } from './api.js';
+import { keyName, t } from './el.js';
+import { allowance, num, percent, perSecond, span } from './format.js';
+import { useEffect, useRef, useState } from './lib/hooks.js';
+import { loaded } from './parts.js';
+
+/** @param {{policy: Policy}} props */
+export function WhatIf({ policy }) {
+  const current = { limit: Number(policy.limit), burst: policy.algorithm.endsWith('window') ? undefined : Number(policy.burst) || undefined };
+  const [trial, setTrial] = useState(current);
+  const [reading, setReading] = useState(/** @type {import('./api.js').Reading<Simulation> & {changed?: boolean}} */ ({}));
+  const [copied, setCopied] = useState('');
+  const queue = useRef(/** @type {Promise<unknown>} */ (Promise.resolve()));
+  const changed = trial.limit !== current.limit || trial.burst !== current.burst;
+  useEffect(() => {
+    let wanted = true;
+    const simulate = () =>
+      call('POST', `policies/${encodeURIComponent(policy.name)}/simulate`, { ...trial, minutes: 60 }).then(
+        value => wanted && setReading({ value, changed }),
+        e => wanted && setReading({ error: e.message }),
+      );
+    // The gateway runs one simulation at a time, so trials that are outdated by their turn are skipped.
+    const timer = setTimeout(() => {
+      queue.current = queue.current.then(() => wanted && simulate());
+    }, 200);
+    return () => {
+      wanted = false;
+      clearTimeout(timer);
+    };
+  }, [trial]);
+
+  const yaml = `limit: ${trial.limit}${trial.burst ? `, burst: ${trial.burst}` : ''}`;
+  const copy = () => navigator.clipboard.writeText(yaml).then(() => setCopied(yaml));
+  return t(
+    'section.whatif',
+    t('h2', 'Try another limit on recent traffic'),
+    t(
+      'div.dials',
+      dial(`Limit (now ${allowance(policy)})`, current.limit, trial.limit, limit => setTrial({ ...trial, limit })),
+      current.burst && trial.burst && dial('Burst', current.burst, trial.burst, burst => setTrial({ ...trial, burst })),
+    ),
+    loaded(reading, result => outcome(result, reading.changed)),
+    changed &&
+      t(
+        'div.line.act',
+        isSecureContext && t('button.do', { onClick: copy }, copied === yaml ? 'Copied' : 'Copy'),
+        t('code.grow', yaml),
+        t('button', { onClick: () => setTrial(current) }, 'Start over'),
+      ),
+  );
+}
+
+/**
+ * A slider from a tenth to ten times the current value, and a field for an exact one.
+ * @type {(label: string, current: number, value: number, set: (value: number) => void) => import('./el.js').Child}
+ */
+const dial = (label, current, value, set) => {
+  const scale = Array.from({ length: 41 }, (_, i) => (i === 20 ? current : Math.ceil(+(current * 10 ** (i / 20 - 1)).toPrecision(2))));
+  const stops = [...new Set(scale)];
+  const position = stops.findLastIndex(stop => stop <= value);
+  return t(
+    'div.dial',
+    t('span.why', label),
+    t('input', {
+      type: 'range',
+      max: stops.length - 1,
+      value: position,
+      'aria-label': label,
+      'aria-valuetext': num(value),
+      onInput: e => set(stops[+e.target.value]),
+    }),
+    t('input.number', {
+      type: 'number',
+      min: 1,
+      'aria-label': `${label}, exact`,
+      // A redraw must not overwrite what is being typed.
+      ref: (/** @type {HTMLInputElement | null} */ field) => {
+        if (field && field !== document.activeElement) field.value = String(value);
+      },
+      onInput: e => +e.target.value >= 1 && set(Math.round(+e.target.value)),
+    }),
+  );
+};
+
+/** @type {(result: Simulation, changed?: boolean) => import('./el.js').Child} */
+const outcome = ({ requests, now, then, pool, keys, covered }, changed) => [
+  t(
+    'p.lead',
+    { 'aria-live': 'polite' },
+    `Of ${num(requests)} requests in the last ${span(covered.seconds * 1000)}, ${changed ? 'this would have refused' : 'the current limit refuses'} `,
+    t('strong.limited', percent(then.refused / requests)),
+    changed ? ` instead of ${percent(now.refused / requests)}.` : '.',
+    !!pool?.more_per_s && [
+      ` Pool ${pool.name} would have had up to ${perSecond(Math.abs(pool.more_per_s))} ${pool.more_per_s < 0 ? 'less' : 'more'}.`,
+      pool.full && t('strong.noroom', ' It is full now.'),
+    ],
+  ),
+  t('ul.hours', keys.slice(0, 5).map(keyChart)),
+  covered.notes?.map(note => t('p.why', note)),
+];
+
+/** Draws what a key asked for over time, and how much of that passes. @param {SimulatedKey} k */
+function keyChart(k) {
+  const max = Math.max(1, ...k.asked);
+  const area = (/** @type {number[]} */ values) => `M0 ${max}${values.map(v => `V${max - v}h1`).join('')}V${max}Z`;
+  return t(
+    'li',
+    t(
+      'div.line',
+      t('span.grow', keyName(k.key)),
+      k.refused_now !== k.refused_then && t('span.by', `${percent(k.refused_now / k.requests)} →`),
+      t('strong.num', { class: k.refused_then && 'limited' }, `${percent(k.refused_then / k.requests)} refused`),
+    ),
+    t(
+      'svg',
+      { viewBox: `0 0 ${k.asked.length} ${max}`, preserveAspectRatio: 'none', 'aria-hidden': true },
+      t('path.asked', { d: area(k.asked) }),
+      t('path.passed', { d: area(k.passed) }),
+    ),
+  );
+}

@@ -71,6 +71,7 @@ func rootCommand(version string) *cobra.Command {
 		changesCommand(), purgeCommand(), switchesCommand(), forecastCommand(), statusCommand(), controlCommand(), usageCommand(), invoiceCommand(),
 		eventsCommand(), alertsCommand(), withCSV(anomaliesCommand()), reloadCommand(), versionCommand(), schemaCommand(), keygenCommand(), manCommand())
 	root.AddCommand(simulateCommand(), suggestCommand())
+	root.AddCommand(demoCommand())
 	return root
 }
 

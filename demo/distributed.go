@@ -1,0 +1,29 @@
+package demo
+
+// sharedBurst is a burst of 30, and as much again for the excess that gossip allows.
+const sharedBurst = 60
+
+func distributed(s *stage) {
+	fleet, _ := s.startFleet(`
+pools: [{name: api, endpoints: [{address: "%s"}]}]
+routes:
+  - {name: separate, match: {path: /separate}, pool: api}
+  - {name: shared, pool: api}
+policies:
+  - {name: separate, routes: [separate], dimensions: [user], limit: 60, window: 1s, burst: 30}
+  - {name: shared, routes: [shared], dimensions: [user], limit: 60, window: 1s, burst: 30, scope: cluster}`,
+		s.serve(0).address)
+	s.plot(300, nil)
+
+	s.say("A user may send 60 requests a second, and sends 300. Gateways that count separately admit 3 × 60.")
+	r := s.send(3, load{URLs: urls("separate", fleet...), Rate: 300, Keys: 1})
+	s.checkLimit("admitted", r.Admitted, r, 3*60, 3*30)
+
+	s.say("With scope: cluster, they share the limit by gossip. No request waits for another gateway.")
+	r = s.send(5, load{URLs: urls("shared", fleet...), Rate: 300, Keys: 1})
+	s.checkLimit("admitted", r.Admitted, r, 60, sharedBurst)
+
+	s.say("The user moves to gateway-3. The limit follows: that gateway gets all of it, not a third.")
+	r = s.send(4, load{URLs: urls("shared", fleet[2]), Rate: 300, Keys: 1})
+	s.checkLimit("admitted", r.Admitted, r, 60, sharedBurst)
+}

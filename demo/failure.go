@@ -1,0 +1,72 @@
+package demo
+
+import (
+	"fmt"
+	"net/http"
+	"time"
+)
+
+func failure(s *stage) {
+	fleet, network := s.startFleet(`
+pools: [{name: api, endpoints: [{address: "%s"}]}]
+routes: [{name: api, pool: api}]`, s.serve(0).address)
+	alive := func() float64 { return s.metrics(fleet[0]).sum("weir_cluster_members", "alive") }
+	storeUp := func() bool { return s.metrics(fleet[0]).sum("weir_control_up") == 1 }
+	s.plot(240, func() string {
+		return fmt.Sprintf("%.0f alive, store %s", alive(), map[bool]string{true: "up", false: "gone"}[storeUp()])
+	})
+	demand := load{URLs: urls("", fleet...), Rate: 240, Keys: 1}
+	checkLimit := func() {
+		r := s.send(2, demand)
+		s.checkLimit("admitted", r.Admitted, r, 60, sharedBurst)
+	}
+
+	s.say("A shared limit of 60 requests a second is created by API, and kept in the gateways' control store.")
+	s.createPolicy(fleet, "shared", `"dimensions": ["user"], "limit": 60, "window": "1s", "burst": 30, "scope": "cluster"`)
+
+	s.say("The store is gone: its connections are blocked. The gateways enforce the limit from their copies.")
+	began := time.Now()
+	network.blockTCP()
+	checkLimit()
+
+	s.say("Now gateway-3 is cut off from the others, but not from its clients. It hands over most of its share.")
+	network.isolate(2)
+	s.sendUntil(demand, "gateway-3 knows that it is in the minority", func() bool {
+		return s.metrics(fleet[2]).sum("weir_cluster_share") < 0.5
+	})
+	s.sendUntil(demand, "gateway-1 reports the lost store and the lost gateway", func() bool { return !storeUp() && alive() == 2 })
+	checkLimit()
+
+	s.say("The network is repaired.")
+	network.repair(s.ctx)
+	s.sendUntil(demand, "all three gateways have each other and the store again", s.fleetIsWhole)
+
+	s.say("gateway-2 dies by kill -9, and its clients move to the other two. Its share is unused for a while.")
+	s.kill(fleet[1])
+	survivors := []*gateway{fleet[0], fleet[2]}
+	demand.URLs = urls("", survivors...)
+	s.send(6, demand)
+	s.sendUntil(demand, "two gateways are left, and they admit the whole limit again", func() bool {
+		return s.chart.last.Admitted >= 54 && alive() == 2
+	})
+	// A minority keeps a tenth of its share, and healing can add a burst.
+	admitted, seconds := fleet[0].clients.admitted+fleet[1].clients.admitted+fleet[2].clients.admitted, time.Since(began).Seconds()
+	s.checkRange(fmt.Sprintf("admitted in all %.0f s of faults", seconds), float64(admitted), 30*seconds, 62*seconds+sharedBurst+30)
+	s.createPolicy(survivors, "after-the-crash", `"limit": 1000, "window": "1s"`)
+}
+
+// createPolicy sends a policy to the first gateway, and checks that it reaches all of them.
+func (s *stage) createPolicy(gateways []*gateway, name, fields string) {
+	status := func(g *gateway, method, path, body string) int {
+		code, _, err := g.call(s.ctx, method, "/api/v1/policies"+path, body)
+		s.must(err)
+		return code
+	}
+	ok := s.await(patience, func() bool { // the store refuses changes during an election
+		return status(gateways[0], http.MethodPost, "", fmt.Sprintf(`{"name": %q, %s}`, name, fields)) < http.StatusInternalServerError
+	})
+	for _, g := range gateways {
+		ok = ok && s.await(patience, func() bool { return status(g, http.MethodGet, "/"+name, "") == http.StatusOK })
+	}
+	s.check(ok, "the new policy %q reaches %d gateways", name, len(gateways))
+}

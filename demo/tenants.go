@@ -1,0 +1,37 @@
+package demo
+
+import "time"
+
+func tenants(s *stage) {
+	g := s.start(`
+pools:
+  - {name: api, endpoints: [{address: "%s"}]}
+  - {name: reports, endpoints: [{address: "%s"}], connections: {max: 10}}
+routes:
+  - {name: reports, match: {path: /reports}, pool: reports}
+  - {name: api, pool: api}
+policies:
+  - name: plan
+    routes: [api]
+    dimensions: [tenant]
+    limit: 20
+    window: 1s
+    overrides: [{when: tenant == "gold", limit: 80, burst: 40}]
+backpressure: {queue: {by: tenant, weights: [{value: gold, weight: 3}], max_wait: 1s}}`,
+		s.serve(0).address, s.serve(100*time.Millisecond).address)
+	s.plot(310, nil)
+	everyone := mix{{Name: "noisy", Weight: 180}, {Name: "gold", Weight: 120}, {Name: "quiet", Weight: 10}}
+
+	s.say("Each second, noisy sends 180 requests, gold 120 and quiet 10. Their plans allow 20, 80 and 20.")
+	r := s.send(5, load{URLs: urls("", g), Rate: 310, Tenants: everyone})
+	s.checkLimit("admitted for noisy", r.Tenants["noisy"].Admitted, r, 20, 20)
+	s.checkLimit("admitted for gold", r.Tenants["gold"].Admitted, r, 80, 40)
+	s.checkServed("quiet", r.Tenants["quiet"].Counts)
+
+	s.say("They move to a route without limits, whose server can take only 100 a second.\n" +
+		"The queue is fair: quiet gets all it asks for, and gold gets three turns for each of noisy's.")
+	r = s.send(6, load{URLs: urls("reports", g), Rate: 310, Tenants: everyone})
+	s.checkServed("quiet", r.Tenants["quiet"].Counts)
+	gold, noisy := r.Tenants["gold"].Admitted, r.Tenants["noisy"].Admitted
+	s.check(2*noisy < gold && gold < 4*noisy, "gold got %d and noisy %d (expected 2 to 4 times as many)", gold, noisy)
+}

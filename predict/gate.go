@@ -45,7 +45,9 @@ func (g *Gate) Step(m *Memory, key string, gate *shaping.Gate, at mono.Time) {
 			e = shaping.Expectation{Seats: seats, Latency: time.Duration(mean / float64(usual.Rate) * float64(time.Second))}
 		}
 	}
-	gate.Expect(e, at)
+	if !gate.Expect(e, at) {
+		v = View{}
+	}
 	g.view.Store(v)
 }
 

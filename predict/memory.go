@@ -1,8 +1,8 @@
 // Package predict lets adaptive limits and adaptive gates start from what the hour usually needs.
 //
 // A [Memory] keeps, for each of them and each hour of three weeks, the most that was needed while the upstream was calm. A [Limit]
-// or [Gate] puts the forecast on top of the ordinary controller. A forecast only ever raises a limit. Pressure suspends it at once,
-// which leaves the ordinary controller in charge. Nothing here runs on the request path.
+// or [Gate] puts the forecast on top of the ordinary controller. Both climb towards it in steps that each need a healthy upstream,
+// and fall back when the upstream begins to queue. Nothing here runs on the request path.
 package predict
 
 import (

@@ -57,22 +57,24 @@ func TestLimit(t *testing.T) {
 		}
 	}
 	l.Memory.Clock = func() (time.Time, bool) { return now, true }
-	step := func(after time.Duration, steps int, pressure, want float64, state string) {
+	step := func(after time.Duration, steps int, pressure float64, lends bool, state string) {
 		t.Helper()
 		now = now.Add(after)
 		for range steps {
-			l.Step(limiter.Observation{Every: time.Second, Pressure: pressure, Asked: 10, Admitted: 10})
+			l.Step(limiter.Observation{Every: 100 * time.Millisecond, Pressure: pressure, Asked: 11, Admitted: 10})
 		}
-		if rate, burst := l.Factors(); rate != want || burst != 1 || l.View().State != state {
+		if rate, burst := l.Factors(); (rate > burst) != lends || rate > 1.65 || l.View().State != state {
 			t.Errorf("factors %v and %v, %+v", rate, burst, l.View())
 		}
 	}
-	step(0, 1, 0, 1, learning)
-	step(56*time.Minute, 1, 0, 1.65, active)
-	step(0, 1, 0.3, 1, suspended)
-	step(time.Minute, restSteps, 0, 1, suspended)
-	step(restTime, 1, 0, 1.65, active)
-	step(24*time.Hour, 1, 0, 1, active) // Tuesday did not need it
+	step(0, climbWait, 0, false, learning)
+	step(56*time.Minute, 1, 0, false, active)
+	step(0, 4*climbWait, 0, true, active)
+	step(0, 1, 0.3, false, suspended)
+	step(time.Minute, 1, 0.3, false, suspended)
+	step(0, brakeSteps, 0.3, false, suspended)
+	step(time.Minute, restSteps, 0, false, suspended)
+	step(restTime, climbWait, 0, true, active)
 	l.Memory.Clock = nil
-	step(6*24*time.Hour, 1, 0, 1, "")
+	step(0, 1, 0, false, "")
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"slices"
 	"testing"
 	"time"
@@ -21,6 +22,8 @@ type morning struct {
 	peak    float64 // requests a second
 	ramp    float64 // seconds
 	workers int
+	slower  float64 // share by which the service time is longer than usual
+	pause   int     // the second at which the upstream stops for 300 ms; 0 is never
 }
 
 // outcome counts requests. Slow ones spent over twice the service time at the upstream.
@@ -68,7 +71,7 @@ func (d morning) play(m *Memory, control string, date int, seed uint64, out *out
 				return
 			}
 			w := slices.Index(free, slices.Min(free))
-			free[w] = max(free[w], now).Add(time.Duration(float64(service) * (0.8 + 0.4*lengths.Float64())))
+			free[w] = max(free[w], now).Add(time.Duration(float64(service) * (1 + d.slower) * (0.8 + 0.4*lengths.Float64())))
 			i, _ := slices.BinarySearchFunc(jobs, free[w], func(j job, t mono.Time) int { return cmp.Compare(j.to, t) })
 			jobs = slices.Insert(jobs, i, job{seat, now, free[w]})
 			if free[w].Sub(now) > 2*service {
@@ -78,6 +81,14 @@ func (d morning) play(m *Memory, control string, date int, seed uint64, out *out
 	}
 	for ms := 1; ms <= 40000; ms++ {
 		now = now.Add(time.Millisecond)
+		if ms == 1000*d.pause {
+			for w := range free {
+				free[w] = max(free[w], now).Add(300 * time.Millisecond)
+			}
+			for i := range jobs {
+				jobs[i].to = jobs[i].to.Add(300 * time.Millisecond)
+			}
+		}
 		rate, burst := limit.Factors()
 		tokens = min(tokens+rate*simLimit/1000, burst*simLimit/5)
 		demand := 50 + (d.peak-50)*min(max(float64(ms-5000)/1000/d.ramp, 0), 1)
@@ -105,38 +116,95 @@ func (d morning) play(m *Memory, control string, date int, seed uint64, out *out
 	}
 }
 
-// TestSimulation plays mornings with and without the forecast from three usual ones. With -v it prints the rows of the report.
+var (
+	usualMorning = morning{name: "right", peak: 550, ramp: 3, workers: 250}
+	controls     = []string{"limit", "gradient", "aimd"}
+)
+
+// learn returns the memory of three usual mornings.
+func learn(control string) *Memory {
+	m := new(Memory)
+	for date := range 3 {
+		usualMorning.play(m, control, date, uint64(100+date), new(outcome))
+	}
+	return m
+}
+
+// compare sums three mornings without and with the forecast.
+func (d morning) compare(m *Memory, control string, seed uint64) (off, on outcome) {
+	for i := range uint64(3) {
+		d.play(nil, control, 3, seed+i, &off)
+		d.play(m, control, 3, seed+i, &on)
+	}
+	return off, on
+}
+
+// TestSimulation checks that a forecast adds no refusals and no slow responses. With -v it prints the rows of the report.
 func TestSimulation(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}
-	usual := morning{"right", 550, 3, 250}
-	for _, control := range []string{"limit", "gradient", "vegas", "aimd"} {
-		m := new(Memory)
-		for date := range 3 {
-			usual.play(m, control, date, uint64(100+date), new(outcome))
-		}
-		for _, d := range []morning{usual, {"right, ramp of 30 s", 550, 30, 250},
-			{"too high: a third of the demand", 180, 3, 250}, {"too low: twice the demand", 1100, 3, 250},
-			{"80 workers left", 550, 3, 80}, {"40 workers left", 550, 3, 40}, {"10 workers left", 550, 3, 10},
-			{"40 workers left, no ramp", 550, 0.001, 40}} {
-			var off, on outcome
-			for seed := range uint64(3) {
-				d.play(nil, control, 3, seed, &off)
-				d.play(m, control, 3, seed, &on)
-			}
+	for _, control := range controls {
+		m := learn(control)
+		for _, d := range []morning{usualMorning,
+			{name: "right, ramp of 30 s", peak: 550, ramp: 30, workers: 250},
+			{name: "right, pause of 300 ms in the ramp", peak: 550, ramp: 3, workers: 250, pause: 7},
+			{name: "too high: a third of the demand", peak: 180, ramp: 3, workers: 250},
+			{name: "too low: twice the demand", peak: 1100, ramp: 3, workers: 250},
+			{name: "upstream 30% slower", peak: 550, ramp: 3, workers: 250, slower: 0.3},
+			{name: "80 workers left", peak: 550, ramp: 3, workers: 80},
+			{name: "40 workers left", peak: 550, ramp: 3, workers: 40},
+			{name: "10 workers left", peak: 550, ramp: 3, workers: 10},
+			{name: "40 workers left, no ramp", peak: 550, ramp: 0.001, workers: 40},
+		} {
+			off, on := d.compare(m, control, 0)
 			if testing.Verbose() {
 				fmt.Printf("| %s | %s | %d | %d | %d | %d | %d |\n", control, d.name, on.sent, off.refused, on.refused, off.slow, on.slow)
 			}
 			most := off
-			if d == usual {
+			if d == usualMorning {
 				most.refused /= 2
-			} else if d.workers < usual.workers { // a head start also reaches the upstream's new ceiling sooner
-				most.refused += off.sent / 1000
-				most.slow += max(off.slow/5, off.sent/50)
+			} else if d.pause > 0 { // a pause also delays the requests that the forecast saved
+				most.slow += off.refused - on.refused
 			}
 			if on.refused > most.refused || on.slow > most.slow {
 				t.Errorf("%s, %s: %+v with the forecast, %+v without", control, d.name, on, off)
+			}
+		}
+	}
+}
+
+// TestRandomLosses draws upstreams that have lost capacity, and prints the rows of the report.
+func TestRandomLosses(t *testing.T) {
+	if os.Getenv("WEIR_PREDICT_FULL") == "" {
+		t.Skip("part of make bench-predict")
+	}
+	type tally struct {
+		off, on, worse int
+		worst          float64 // percent of the requests
+	}
+	for _, control := range controls {
+		m, r := learn(control), rand.New(rand.NewPCG(1, 1))
+		var sums [2]tally
+		for range 100 {
+			d := morning{peak: 400 + 400*r.Float64(), ramp: 0.001 + 20*r.Float64()*r.Float64(), workers: 5 + r.IntN(126)}
+			off, on := d.compare(m, control, r.Uint64())
+			if on.refused+on.slow > off.refused+off.slow {
+				t.Errorf("%s, %+v: %+v with the forecast, %+v without", control, d, on, off)
+			}
+			for i, n := range [][2]int{{off.refused, on.refused}, {off.slow, on.slow}} {
+				s := &sums[i]
+				s.off, s.on = s.off+n[0], s.on+n[1]
+				if n[1] > n[0] {
+					s.worse, s.worst = s.worse+1, max(s.worst, 100*float64(n[1]-n[0])/float64(on.sent))
+				}
+			}
+		}
+		for i, name := range []string{"refused", "slow"} {
+			s := sums[i]
+			fmt.Printf("| %s | %s | %d | %d | %d | %.2f%% |\n", control, name, s.off, s.on, s.worse, s.worst)
+			if s.on > s.off {
+				t.Errorf("%s: the forecast adds %s requests", control, name)
 			}
 		}
 	}

@@ -4,6 +4,7 @@ set -u
 load=$(cut -d' ' -f1 /proc/loadavg)
 failed=
 simulated=$(${GO:-go} test ./predict -run '^TestSimulation$' -count 1 -v) || failed=1
+random=$(WEIR_PREDICT_FULL=1 ${GO:-go} test ./predict -run '^TestRandomLosses$' -count 1 -v) || failed=1
 real=$(WEIR_PREDICT_FULL=1 ${GO:-go} test ./tests -run '^TestLongPredictDays$' -count 1 -v) || failed=1
 
 table() {
@@ -31,6 +32,16 @@ weir's own; the bucket, the queue and pressure are models.
 
 $(table "$simulated")
 
+## Random losses of capacity
+
+Each control meets 100 simulated cases of three mornings: 5 to 130 workers, a peak of 400 to 800 a second, and a ramp of up to 20 s.
+The last column is the largest increase in one case, as a share of its requests. The test fails if any case has more refused and slow
+requests together.
+
+| Control | Requests | Off | On | Cases with more | At worst |
+|---|---|--:|--:|--:|--:|
+$(echo "$random" | grep '^|')
+
 ## Real gateways
 
 Two gateways get the same requests at the same time, each before its own HTTP server. The rows are consecutive days on the replay
@@ -38,4 +49,4 @@ clock, with 12 s of ramp and peak each. The first day has no forecast, so its di
 
 $(table "$real")
 END
-[ -z "$failed" ] || { printf '%s\n' "$simulated" "$real" >&2; exit 1; }
+[ -z "$failed" ] || { printf '%s\n' "$simulated" "$random" "$real" >&2; exit 1; }

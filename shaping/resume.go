@@ -29,40 +29,41 @@ func (g *Gate) Served(now mono.Time) (s Served) {
 
 // Expect lets an adaptive limit go to e.Seats without a search, within the estimator's bounds. A sign of overload cancels that at
 // once. Further calls then do nothing until Served has reported it.
-func (g *Gate) Expect(e Expectation, now mono.Time) {
+// Expect reports whether the gate's algorithm takes expectations.
+func (g *Gate) Expect(e Expectation, now mono.Time) (ok bool) {
 	g.withTuner(func(t *tuner) {
-		if raised, ok := t.estimator.(raiser); ok && !t.resume.served.Strained {
+		var raised raiser
+		if raised, ok = t.estimator.(raiser); ok && !t.resume.served.Strained {
 			t.resume.raiser, t.resume.Expectation = raised, e
 		}
 	}, now)
+	return ok
 }
 
-// raiser is an Estimator that can skip part of its search.
+// raiser is an Estimator that can skip part of its search. vegas is none, because it doubles faster than a loan grows.
 type raiser interface {
 	Estimator
 	within(seats float64) float64
 	// raise moves the limit up to seats, which the upstream has just handled. They are above the limit and within the bounds.
 	raise(seats int)
-	// halt says that the upstream has begun to queue. ahead is what raise has added beyond one seat per round trip.
-	halt(ahead int)
+	// halt says that the upstream queues what exceeds knee. ahead is what raise has added lately.
+	halt(knee float64, ahead int)
 }
 
 func (a *aimd) raise(seats int) { a.limit, a.won = seats, 0 }
 
-// halt returns the head start, because aimd would use it to fill the upstream's queue sooner.
-func (a *aimd) halt(ahead int) { a.limit = max(a.limit-ahead, a.min) }
-
-func (v *vegas) halt(int) { v.slow = true }
-
-// halt ends the search, which would double a limit that is already enough.
-func (g *gradient) halt(int) {
-	g.fresh, g.searching = false, false
-	g.begin(g.limit)
+// halt waits out the head start twice over, because aimd would use it to fill the upstream's queue sooner.
+func (a *aimd) halt(knee float64, ahead int) {
+	unaided := max(a.limit-ahead, a.min)
+	a.limit = min(a.limit, max(unaided, int(knee*resumeSlower)))
+	a.won = -2 * (a.limit - unaided) * a.limit
 }
 
-func (v *vegas) raise(seats int) {
-	v.exact, v.slow = float64(seats), true
-	v.begin(0)
+// halt ends the search, which would double a limit that is already enough.
+func (g *gradient) halt(knee float64, _ int) {
+	g.knee = g.within(knee)
+	g.fresh, g.searching, g.starting, g.descending = false, false, false, false
+	g.begin(g.limit)
 }
 
 func (g *gradient) raise(seats int) {
@@ -78,16 +79,21 @@ func (g *gradient) raise(seats int) {
 type resume struct {
 	Expectation
 	raiser raiser
-	lent   int // the limit including the loan
-	ahead  int // see raiser.halt
+	lent   int       // the limit including the loan
+	ahead  float64   // see raiser.halt
+	worked float64   // requests that the upstream worked on at once in the last round
+	last   mono.Time // of the latest answer
+	woke   mono.Time // when the latest pause ended
 	round  round
 	served Served
 }
 
 const (
 	resumeLead   = 1.5
-	resumeRound  = 16  // answers at least
-	resumeSlower = 1.1 // times the usual latency, plus two standard errors of exponential latencies, ends the loan
+	resumeFade   = 0.25 // seats of head start that each round forgets
+	resumeGap    = 12   // answers that fail to come make a pause
+	resumeRound  = 16   // answers at least
+	resumeSlower = 1.1  // times the usual latency, plus two standard errors of exponential latencies, ends the loan
 )
 
 // limit returns the limit in force, given the estimator's.
@@ -110,7 +116,7 @@ func (r *resume) observe(e Estimator, o Observation, limit int) int {
 			r.served.Full++
 		}
 	}
-	if r.Seats == 0 || r.Seats <= e.Limit() {
+	if r.Seats == 0 || r.Seats <= e.Limit() && r.ahead == 0 {
 		r.lent, r.ahead, r.round.start = 0, 0, 0
 		return e.Observe(o)
 	}
@@ -125,9 +131,18 @@ func (r *resume) observe(e Estimator, o Observation, limit int) int {
 
 func (r *resume) cancel() { r.Seats, r.served.Strained = 0, true }
 
+// paused reports whether o sat through a pause of the upstream. Its latency then says nothing about capacity.
+func (r *resume) paused(o Observation) bool {
+	if gap := o.Now.Sub(r.last); gap > max(r.Latency/4, shortTime, resumeGap*r.Latency/time.Duration(max(1, o.InFlight))) && gap < o.RTT {
+		r.woke, r.lent = o.Now, 0
+	}
+	r.last = o.Now
+	return r.woke != 0 && o.Now.Sub(r.woke) < o.RTT
+}
+
 // confirm adds o to the round, and renews or cancels the loan when the round ends.
 func (r *resume) confirm(o Observation, limit int) {
-	if r.round.start == 0 {
+	if r.paused(o) || r.round.start == 0 {
 		r.round = round{start: o.Now}
 		return
 	}
@@ -153,11 +168,12 @@ func (r *resume) confirm(o Observation, limit int) {
 	if handled = int(r.raiser.within(float64(handled))); handled > own {
 		r.raiser.raise(handled)
 	}
-	r.ahead = max(0, r.ahead+r.raiser.Limit()-own-1)
+	r.ahead = max(0, r.ahead+float64(r.raiser.Limit()-own)-resumeFade)
 	if queues {
 		r.cancel()
 		if r.ahead > 0 {
-			r.raiser.halt(r.ahead)
+			r.raiser.halt(max(working, r.worked), int(r.ahead))
 		}
 	}
+	r.worked = working
 }

@@ -10,7 +10,7 @@ import (
 // TestExpect checks that lent seats stay within the bounds, and that trouble takes them back at once.
 func TestExpect(t *testing.T) {
 	const usual = 50 * time.Millisecond
-	for _, a := range []Algorithm{Gradient, Vegas, AIMD} {
+	for _, a := range []Algorithm{Gradient, AIMD} {
 		for _, trouble := range []string{"drop", "latency", "withdrawn"} {
 			e, _ := NewEstimator(EstimatorConfig{Algorithm: a, Max: 70})
 			g, now := NewGate(GateConfig{Estimator: e}), mono.Time(1)

@@ -57,13 +57,13 @@ policies: [{name: p, algorithm: adaptive, limit: 60, burst: 20}]`}, onDay(0)...)
 		_, gates := w.admin("GET", "/api/v1/backpressure", "")
 		return strings.Count(limits+gates, text)
 	}
-	eventually(t, 10*time.Second, "both forecasts", func() bool { return shown("hour_of_day") == 2 && w.metric("weir_limiter_adaptive_factor") > 1 })
+	eventually(t, 10*time.Second, "both forecasts", func() bool { return shown("hour_of_day") == 2 })
 	w.vars["predict"] = "false"
 	w.writeConfig(predictConfig)
-	eventually(t, 10*time.Second, "no forecast", func() bool { return shown(`"forecast"`) == 0 && w.metric("weir_limiter_adaptive_factor") == 1 })
+	eventually(t, 10*time.Second, "no forecast", func() bool { return shown(`"forecast"`) == 0 })
 }
 
-// TestLongPredictDays plays six days to two gateways, one without prediction, and prints the rows of the report.
+// TestLongPredictDays plays seven days to two gateways, one without prediction, and prints the rows of the report.
 func TestLongPredictDays(t *testing.T) {
 	if os.Getenv("WEIR_PREDICT_FULL") == "" {
 		t.Skip("part of make bench-predict")
@@ -81,7 +81,7 @@ func TestLongPredictDays(t *testing.T) {
 			night, peak float64 // seconds, and requests a second
 			workers     int     // 0: gateway and upstream run on
 		}{{"none yet", 2, 550, 250}, {"right, no restart", 12, 550, 0}, {"right", 2, 550, 250}, {"too low: 1.5 times the demand", 2, 825, 250},
-			{"too high: a third of the demand", 2, 180, 250}, {"40 workers left", 2, 550, 40}} {
+			{"80 workers left", 2, 550, 80}, {"40 workers left", 2, 550, 40}, {"too high: a third of the demand", 2, 180, 250}} {
 			var sent, refused, slow [2]int
 			var playing sync.WaitGroup
 			for i, w := range gateways {

@@ -235,7 +235,9 @@ func (a *app) stop(timeout time.Duration) error {
 	end := time.Now().Add(timeout)
 	ctx, cancel := context.WithDeadline(context.Background(), end)
 	defer cancel()
-	a.stopped.Store(true)
+	if a.stopped.Swap(true) {
+		return nil
+	}
 	awaitAlerts := a.closeAlerts(end)
 	awaitStore := a.closeStore()
 	if f := a.impatient.Load(); f != nil {

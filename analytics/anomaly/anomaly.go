@@ -27,8 +27,6 @@ const (
 	mute     = 60               // points without a second alarm after an alarm
 	memory   = 1 << 15          // points after which old deviations count half
 	leap     = 64               // a value counts as at most this many times the size of the series so far
-	doubt    = 0.5              // bits by which an alarm must exceed one that was marked wrong
-	maxRaise = 4                // the most bits that one such mark adds to the bar
 	limit    = 1e30             // larger values count as this one
 	offset   = 10 - 10*lengthen // keeps the bar where it would be with lengthen = 1 after 1000 points
 )
@@ -49,9 +47,6 @@ type Detector struct {
 	current      uint8 // the last of them
 	lastEvent    int64
 	lastAlarm    int64
-	peak         float64 // the greatest surprise of the last alarm
-	raised       float64 // bits that Wrong has added to the bar; they fade
-	expected     float64 // what was usual for the last value
 }
 
 type past struct {
@@ -72,8 +67,6 @@ func (d *Detector) Add(at time.Time, x float64) (surprise float64, alarm bool) {
 		x = min(max(x, -most), most)
 	}
 	slot := slotOf(at)
-	d.expected = d.usualIn(slot)
-	d.raised *= 1 - 1.0/memory
 	d.n++
 	rate := 1 / float64(d.n)
 	d.now += max(fast, rate) * (x - d.now)
@@ -90,34 +83,11 @@ func (d *Detector) Add(at time.Time, x float64) (surprise float64, alarm bool) {
 		return 0, false
 	}
 	surprise = d.habituate(surprise)
-	if d.lastAlarm > 0 && d.n-d.lastAlarm <= mute {
-		d.peak = max(d.peak, surprise)
+	if surprise < cmp.Or(d.Threshold, Threshold) || d.lastAlarm > 0 && d.n-d.lastAlarm <= mute {
 		return surprise, false
 	}
-	if surprise < d.Bar() {
-		return surprise, false
-	}
-	d.lastAlarm, d.peak = d.n, surprise
+	d.lastAlarm = d.n
 	return surprise, true
-}
-
-// Bar returns the surprise that an alarm needs now.
-func (d *Detector) Bar() float64 { return cmp.Or(d.Threshold, Threshold) + d.raised }
-
-// Wrong marks an alarm as false. The bar rises above the last alarm's surprise, by 4 bits at most, and sinks back over months.
-func (d *Detector) Wrong() { d.raised += min(max(d.peak-d.Bar(), 0)+doubt, maxRaise) }
-
-// Expected returns what was usual for the last value, before the detector learned from it.
-func (d *Detector) Expected() float64 { return d.expected }
-
-// Usual returns the usual value at a time of day.
-func (d *Detector) Usual(at time.Time) float64 { return d.usualIn(slotOf(at)) }
-
-func (d *Detector) usualIn(slot int) float64 {
-	if d.seen[slot] == 0 {
-		return d.long
-	}
-	return float64(d.usual[slot])
 }
 
 func slotOf(at time.Time) int {
@@ -132,7 +102,7 @@ func (d *Detector) MarshalBinary() ([]byte, error) { return packed.Marshal(1, d.
 func (d *Detector) UnmarshalBinary(data []byte) error { return packed.Unmarshal(data, 1, d.fields()) }
 
 func (d *Detector) fields() []any {
-	fields := []any{&d.n, &d.now, &d.long, d.usual[:], d.seen[:], &d.current, &d.lastEvent, &d.lastAlarm, &d.peak, &d.raised, &d.expected,
+	fields := []any{&d.n, &d.now, &d.long, d.usual[:], d.seen[:], &d.current, &d.lastEvent, &d.lastAlarm,
 		d.level.count[:], &d.level.total, &d.level.top, d.daily.count[:], &d.daily.total, &d.daily.top}
 	for i := range d.events {
 		fields = append(fields, &d.events[i].strength, &d.events[i].at)

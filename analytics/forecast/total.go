@@ -49,17 +49,6 @@ func (f *Forecaster) Totals(hours int) []Total {
 	return totals
 }
 
-// Reach returns in how many hours the running total reaches amount with at least the given probability. It returns false if that
-// takes more than limit hours, or if nothing is known yet.
-func (f *Forecaster) Reach(amount, probability float64, limit int) (hours int, ok bool) {
-	for h, t := range f.Totals(limit) {
-		if f.n > 0 && h > 0 && t.Chance(amount) >= probability {
-			return h, true
-		}
-	}
-	return 0, false
-}
-
 // Chance returns how likely the next h hours bring at least amount.
 func (f *Forecaster) Chance(amount float64, h int) float64 {
 	return f.Totals(h)[max(h, 0)].Chance(amount)

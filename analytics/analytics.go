@@ -62,25 +62,24 @@ func (in *Interval) hour() int64 { return in.Start.Unix() / 3600 }
 // Engine is a gateway's analytics. It is safe for concurrent use.
 type Engine struct {
 	o       Options
-	hooks   []func(Interval)
 	parts   map[string]kept
 	counter counter
 	clock   atomic.Int64 // of a replay, in Unix seconds
 	decoded atomic.Pointer[notes]
 	loaded  chan struct{}
+	unsaved chan struct{} // holds a request of SaveSoon
 
 	// The locks are taken in this order.
-	closing  sync.Mutex // held while waiting for other gateways
-	saving   sync.Mutex // held while waiting for the disk
-	learning sync.Mutex // keeps the parts in step with the state
-	mu       sync.RWMutex
-	state    *state
+	closing sync.Mutex // held while waiting for other gateways
+	saving  sync.Mutex // held while waiting for the disk
+	mu      sync.RWMutex
+	state   *state
 }
 
 // New returns an engine that touches neither disk nor network before Run.
 func New(o Options) *Engine {
 	o.Replay = o.Replay.Truncate(o.Interval)
-	e := &Engine{o: o, parts: map[string]kept{}, state: newState(o.Interval), loaded: make(chan struct{})}
+	e := &Engine{o: o, parts: map[string]kept{}, state: newState(o.Interval), loaded: make(chan struct{}), unsaved: make(chan struct{}, 1)}
 	e.counter.tallies = map[int64]*usage.Adder{}
 	e.advance(o.Replay.Unix())
 	e.serve()
@@ -92,9 +91,6 @@ func (e *Engine) Enabled() bool { return e.o.Settings().Enabled }
 
 // Interval returns the length of an interval.
 func (e *Engine) Interval() time.Duration { return e.o.Interval }
-
-// OnInterval has hook see each closed interval, one at a time. The hook may read from e. Call it before Run.
-func (e *Engine) OnInterval(hook func(Interval)) { e.hooks = append(e.hooks, hook) }
 
 func (e *Engine) version() version {
 	e.mu.RLock()
@@ -121,13 +117,7 @@ func (e *Engine) Run(ctx context.Context) {
 	if e.replaying() {
 		return
 	}
-	saves := make(chan struct{}, 1)
-	defer close(saves)
-	tasks.Go(func() {
-		for range saves {
-			e.Save()
-		}
-	})
+	tasks.Go(func() { e.saveOnRequest(ctx) })
 	for pause(ctx, reconcileAfter) {
 		if e.Enabled() {
 			e.reconcile(ctx)
@@ -136,8 +126,8 @@ func (e *Engine) Run(ctx context.Context) {
 		if !pause(ctx, time.Until(end)+closeAfter) || !e.Enabled() || e.version().End == end.Unix() || time.Since(end).Abs() > e.o.Interval/2 {
 			continue
 		}
-		if news := e.close(ctx, end.Add(-e.o.Interval)); (news || end.Minute() == 0) && len(saves) == 0 {
-			saves <- struct{}{}
+		if news := e.close(ctx, end.Add(-e.o.Interval)); news || end.Minute() == 0 {
+			e.SaveSoon()
 		}
 	}
 }
@@ -145,18 +135,12 @@ func (e *Engine) Run(ctx context.Context) {
 // close learns from the interval that began at start, and reports whether an anomaly began or ended.
 func (e *Engine) close(ctx context.Context, start time.Time) (news bool) {
 	in, set, notes := e.gather(ctx, start), e.o.Settings(), e.notes()
-	e.learning.Lock()
-	defer e.learning.Unlock()
 	e.mu.Lock()
+	defer e.mu.Unlock()
 	before := e.state.open()
 	e.state.learn(in, set, notes.marks)
 	e.counter.favour(e.state)
-	news = !slices.Equal(before, e.state.open())
-	e.mu.Unlock()
-	for _, hook := range e.hooks {
-		hook(*in)
-	}
-	return news
+	return !slices.Equal(before, e.state.open())
 }
 
 // pause reports whether d passed before ctx ended.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"compress/gzip"
+	"context"
 	"encoding"
 	"encoding/gob"
 	"errors"
@@ -12,9 +13,13 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"time"
 )
 
-const header = "weir analytics 1\n" // followed by a snapshot, as gzipped gob
+const (
+	header    = "weir analytics 1\n" // followed by a snapshot, as gzipped gob
+	savePause = time.Minute          // between two saves of a running gateway
+)
 
 // Part is another package's state. Its methods must be safe for concurrent use.
 type Part interface {
@@ -25,6 +30,7 @@ type Part interface {
 type kept struct {
 	Part
 	shared bool
+	blank  []byte // its encoding before it has learned anything
 }
 
 type snapshot struct {
@@ -33,11 +39,12 @@ type snapshot struct {
 }
 
 // Keep saves and loads a part with the series. A shared part is also copied from other gateways with them. Call it before Run.
-func (e *Engine) Keep(name string, p Part, shared bool) { e.parts[name] = kept{p, shared} }
+func (e *Engine) Keep(name string, p Part, shared bool) {
+	blank, _ := p.MarshalBinary() // Save reports an error
+	e.parts[name] = kept{p, shared, blank}
+}
 
 func (e *Engine) encode(sharedOnly bool) (data []byte, err error) {
-	e.learning.Lock()
-	defer e.learning.Unlock()
 	parts := map[string][]byte{}
 	for name, p := range e.parts {
 		if p.shared || !sharedOnly {
@@ -73,8 +80,6 @@ func (e *Engine) decode(data []byte) error {
 	if was := snap.State.Interval; was != e.o.Interval {
 		return fmt.Errorf("it was learned with an analytics.interval of %s", was)
 	}
-	e.learning.Lock()
-	defer e.learning.Unlock()
 	for name, data := range snap.Parts {
 		if p, ok := e.parts[name]; ok {
 			if err := p.UnmarshalBinary(data); err != nil {
@@ -112,12 +117,48 @@ func (e *Engine) load() {
 func (e *Engine) Save() {
 	e.saving.Lock()
 	defer e.saving.Unlock()
-	if e.o.Dir == "" || e.version().Seen == 0 {
+	if e.o.Dir == "" || !e.worthSaving() {
 		return
 	}
 	if err := e.write(); err != nil {
 		e.o.Log.Warn("analytics was not saved: check node.data_dir", "error", err)
 	}
+}
+
+// SaveSoon has Run save in the background.
+func (e *Engine) SaveSoon() {
+	select {
+	case e.unsaved <- struct{}{}:
+	default:
+	}
+}
+
+func (e *Engine) saveOnRequest(ctx context.Context) {
+	for ok := true; ok; ok = pause(ctx, savePause) {
+		select {
+		case <-e.unsaved:
+			e.Save()
+		case <-ctx.Done():
+		}
+	}
+}
+
+// worthSaving is false until the file has been read, so that an early stop cannot overwrite it.
+func (e *Engine) worthSaving() bool {
+	select {
+	case <-e.loaded:
+	default:
+		return false
+	}
+	if e.version().Seen > 0 {
+		return true
+	}
+	for _, p := range e.parts {
+		if data, _ := p.MarshalBinary(); !bytes.Equal(data, p.blank) {
+			return true
+		}
+	}
+	return false
 }
 
 func (e *Engine) write() error {

@@ -139,17 +139,33 @@ func TestBounds(t *testing.T) {
 	for i := range maxRows + 100 {
 		flood = append(flood, row(fmt.Sprint(i), 1, 0))
 	}
-	r.OnInterval(func(in Interval) {
-		if len(in.Rows) != maxRows+2 || !slices.Contains(in.Rows, ordinary) {
-			t.Errorf("%d rows; a watched tenant must be among them", len(in.Rows))
-		}
-	})
+	start := r.Now()
 	s := r.hours(1, append(flood, ordinary)...).state
+	if rows := r.share(start).Rows; len(rows) != maxRows+2 || !slices.Contains(rows, ordinary) {
+		t.Errorf("%d rows; a watched tenant must be among them", len(rows))
+	}
 	if len(s.Watched) != 4 || len(s.Weights) != 3*candidates+1 || s.Watched[Subject{tenant, "acme"}] == nil {
 		t.Errorf("%d watched, %d weighed", len(s.Watched), len(s.Weights))
 	}
 	if size := unsafe.Sizeof(watched{}) + unsafe.Sizeof(demand{}); size > 50<<10 {
 		t.Errorf("a subject takes %d bytes, more than the docs say", size)
+	}
+}
+
+func TestPartIsSavedBeforeTheFirstInterval(t *testing.T) {
+	r := newRig(t, Options{Dir: t.TempDir(), Interval: time.Hour, Peers: new(network).join("")})
+	var part time.Time
+	r.Keep("part", &part, false)
+	saves := func(value time.Time) bool {
+		part = value
+		r.Save()
+		return os.Remove(r.path()) == nil
+	}
+	if saves(monday) {
+		t.Error("saved before the file was read")
+	}
+	if r.load(); saves(time.Time{}) || !saves(monday) {
+		t.Error("want a file only once the part has changed")
 	}
 }
 

@@ -29,15 +29,20 @@ func (a *app) openForecasts(conf *config.Config) {
 
 // followQuotas feeds the forecasts until the gateway stops.
 func (a *app) followQuotas() {
-	for next := 2 * time.Second; ; {
+	for next, saved := 2*time.Second, 0; ; {
 		select {
 		case <-a.ctx.Done():
 			return
 		case <-time.After(next):
 		}
-		if a.analytics.Enabled() && hasQuota(a.conf.Load()) || len(a.forecasts.AtRisk()) > 0 {
+		if a.analytics.Enabled() && hasQuota(a.conf.Load()) || saved > 0 {
 			next = a.forecasts.Update(a.ctx)
 		}
+		atRisk := len(a.forecasts.AtRisk())
+		if atRisk > saved { // a key that a crash loses would have its alert resolved
+			a.analytics.SaveSoon()
+		}
+		saved = atRisk
 	}
 }
 

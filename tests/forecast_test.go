@@ -3,6 +3,8 @@ package tests
 import (
 	"encoding/json"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -11,7 +13,7 @@ import (
 )
 
 const forecastConfig = `
-node: {name: "@node"}
+node: {name: "@node", data_dir: data}
 admin: {address: "@admin"}
 listeners: [{name: web, address: "@web"}]
 cluster: {enabled: true, name: test, bind: "@cluster", join: [@seeds], key: "@key"}
@@ -63,4 +65,26 @@ func TestForecastsOfAFleet(t *testing.T) {
 	b.ctl(t, "forecast --key acme --json", 0, `-01T00:00:00+05:30"`, `"override": "tenant ==`)
 	b.ctl(t, "forecast --route api", 0, "after its first full hour")
 	b.ctl(t, "forecast --policy montly", 1, "the quotas are: monthly, exact, here")
+
+	a.stop()
+	b.stop()
+	a.again().forecasts(t, "policy=monthly", "acme 10/16,tiny 2/1000,")
+}
+
+func TestQuotaAlertOutlivesACrash(t *testing.T) {
+	t.Parallel()
+	w := startWeir(t, alertsConfig+`
+listeners: [{name: web, address: "@web"}]
+dimensions: [{name: tenant, from: "header:x-tenant"}]
+routes: [{name: api, respond: {body: ok}}]
+policies: [{name: monthly, algorithm: quota, dimensions: [tenant], limit: 1, window: month}]
+`, nil)
+	w.asTenant(t, "acme", "/", 200)
+	eventually(t, 20*time.Second, "the alert", w.alertsShow("quota monthly: acme has run out"))
+	eventually(t, 20*time.Second, "the saved key", func() bool {
+		_, err := os.Stat(filepath.Join(w.dir, "data", "analytics.state"))
+		return err == nil
+	})
+	w.kill()
+	w.again().forecasts(t, "policy=monthly", "acme 1/1,")
 }

@@ -25,17 +25,8 @@ func onDay(day int) []string {
 	return []string{"env", fmt.Sprintf("WEIR_REPLAY_CLOCK=2026-01-%02dT09:00:00Z", 5+day), weirBin}
 }
 
-func (w *weir) passHours(n int) {
-	for range n {
-		if status, answer := w.admin("POST", "/api/v1/analytics/step", ""); status >= 300 {
-			w.t.Fatal(answer)
-		}
-	}
-}
-
 // restartOn restarts w on that day, with its present vars.
 func (w *weir) restartOn(day int) *weir {
-	w.passHours(1) // analytics saves nothing before its first interval ends
 	w.stop()
 	n := &weir{t: w.t, dir: w.dir, config: w.config, vars: w.vars, exited: make(chan struct{})}
 	n.writeConfig(predictConfig)
@@ -95,7 +86,9 @@ func TestLongPredictDays(t *testing.T) {
 					w.vars["up"] = mills[i].addr
 					w = w.restartOn(day)
 				default:
-					w.passHours(24)
+					for range 24 {
+						closeInterval(w)
+					}
 				}
 				gateways[i] = w
 				c := &crowd{addr: w.addr("web"), patience: 10 * time.Second, asks: []ask{{rate: func(at time.Duration) float64 {

@@ -86,5 +86,5 @@ policies: [{name: monthly, algorithm: quota, dimensions: [tenant], limit: 1, win
 		return err == nil
 	})
 	w.kill()
-	w.again().forecasts(t, "policy=monthly", "acme 1/1,")
+	w.again().forecasts(t, "policy=monthly", "acmegw 1/1,") // the key, and the gateway that counts it
 }

@@ -42,7 +42,9 @@ Times are local. The gateway keeps the last 1,000 events of each type until it s
 			}
 			for _, e := range slices.Backward(list) {
 				if asJSON {
-					fmt.Fprintf(w, "%s\n", e.JSON())
+					if err := json.NewEncoder(w).Encode(json.RawMessage(e.JSON())); err != nil { // on one line
+						return err
+					}
 				} else {
 					fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", e.Time.Local().Format(time.DateTime), e.Type, cmp.Or(oneLine(e.Subject), "-"), oneLine(summarize(e)))
 				}

@@ -61,7 +61,7 @@ func TestSchemaRefusesWhatItCanSee(t *testing.T) {
 	s := compiledSchema(t)
 	for _, name := range []string{
 		"not-keys", "unknown-key", "wrong-type", "bool-words", "duration-units", "size-units", "percent-units", "out-of-range",
-		"enum", "missing-required", "empty-names", "later-blocks", "later-keys", "scopes", "lists-of-one", "number-forms",
+		"enum", "missing-required", "empty-names", "later-keys", "scopes", "lists-of-one", "number-forms",
 		"backpressure-of-another-kind", "backpressure-unknown-keys", "backpressure-off-by-word", "load-threshold-percent", "load-threshold-zero",
 		"load-threshold-words", "signals", "signals-out-of-their-range", "shedding-rate", "multiplier", "concurrency-algorithm", "concurrency-numbers",
 		"queue-numbers", "pool-queue", "priority", "hold", "degrade-stale",

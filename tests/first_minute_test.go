@@ -114,7 +114,7 @@ func TestFirstRun(t *testing.T) {
 	stop := example()
 	term.runDocumentedCalls()
 	term.run("weir run", 1, "8000", "in use", "weir init")
-	term.run(`test -z "$(ls -A)"`, 0)
+	term.run(`test -z "$(ls -A -I data)"`, 0) // the books are all that it writes
 	stop()
 	ln := term.occupy("127.0.0.1:8080")
 	example()()

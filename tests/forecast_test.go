@@ -46,7 +46,7 @@ func (w *weir) forecasts(t *testing.T, query, want string) {
 func TestForecastsOfAFleet(t *testing.T) {
 	t.Parallel()
 	f := startFleetOf(t, nil, fmt.Sprintf(forecastConfig, startRedis(t).addr), weirBin, weirBin)
-	b := f.nodes[1]
+	a, b := f.nodes[0], f.nodes[1]
 	for _, w := range f.nodes {
 		eventually(t, 10*time.Second, "the store", func() bool { return w.metric("weir_redis_up") == 1 })
 		for range 5 {

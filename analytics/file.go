@@ -14,6 +14,8 @@ import (
 	"os"
 	"path/filepath"
 	"time"
+
+	"weir/store"
 )
 
 const (
@@ -163,16 +165,8 @@ func (e *Engine) worthSaving() bool {
 
 func (e *Engine) write() error {
 	data, err := e.encode(false)
-	if err = cmp.Or(err, os.MkdirAll(e.o.Dir, 0o700)); err != nil {
-		return err
-	}
-	f, err := os.OpenFile(e.path()+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return err
 	}
-	_, err = f.Write(data)
-	if err = cmp.Or(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	return os.Rename(f.Name(), e.path())
+	return store.Replace(e.path(), data)
 }

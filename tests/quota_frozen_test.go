@@ -214,7 +214,9 @@ func TestQuotaFrozenStart(t *testing.T) {
 	w.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	noError(t, w.cmd.Start())
 	go func() { w.cmd.Wait(); close(w.exited) }()
-	w.endsWithin(8 * time.Second)
+	// Wait for the message first: a process that is still being read from disk looks like one that has ended.
+	eventually(t, 8*time.Second, "the error", func() bool { return strings.Contains(w.log.String(), "does not answer") })
+	w.endsWithin(2 * time.Second)
 	d.thaw()
 	if code := w.wait(10 * time.Second); code != 1 || !strings.Contains(w.log.String(), "does not answer") {
 		t.Errorf("exit %d after %v: %s", code, time.Since(begin), w.log.String())

@@ -74,7 +74,7 @@ var floors = map[string][]string{
 	"telemetry/otlp": {"telemetry", "google.golang.org/protobuf"},
 
 	"analytics/baseline": {},
-	"analytics":          {"analytics/anomaly", "analytics/baseline", "analytics/forecast", "control", "usage"},
+	"analytics":          {"store", "analytics/anomaly", "analytics/baseline", "analytics/forecast", "control", "usage"},
 
 	"overlay": {"config", "control", "control/seal", "store"},
 
@@ -83,7 +83,7 @@ var floors = map[string][]string{
 	"usage/books":     {"usage"},
 	"usage/filebooks": {"usage", "usage/books", "store"},
 	"usage/pgbooks":   {"usage", "usage/books", "internal/postgres"},
-	"usage/report":    {"config", "telemetry", "usage", "usage/books"},
+	"usage/report":    {"store", "config", "telemetry", "usage", "usage/books"},
 	"usage/invoice":   {"internal/expr", "config", "usage", "usage/report"},
 
 	"usage":          {"internal/..."},

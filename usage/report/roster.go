@@ -1,7 +1,6 @@
 package report
 
 import (
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,6 +10,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"weir/store"
 	"weir/usage"
 )
 
@@ -119,15 +119,9 @@ func (r *roster) save(dir string) error {
 	if _, err := os.Stat(dir); err != nil && len(r.Gateways) == 1 {
 		return nil // an idle gateway on its own needs no directory
 	}
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return err
-	}
-	f, err := os.OpenFile(path+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	data, err := json.Marshal(r)
 	if err != nil {
 		return err
 	}
-	if err := cmp.Or(json.NewEncoder(f).Encode(r), f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	return os.Rename(f.Name(), path)
+	return store.Replace(path, data)
 }

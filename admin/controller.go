@@ -19,6 +19,7 @@ type Controller interface {
 	Forecasts
 	Limits
 	Simulator
+	Overview
 	Stream
 	Settings
 	History

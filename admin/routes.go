@@ -78,6 +78,10 @@ func (s *Server) paths() map[string]calls {
 		"/api/v1/changes/{id}/restore": {"POST": {administrator, s.takeBack("restore", History.RestoreChange)}},
 		"/api/v1/changes/{id}/revert":  {"POST": {administrator, s.takeBack("revert", History.RevertChange)}},
 
+		"/api/v1/status":  {"GET": {viewer, show(s.controller.Status)}},
+		"/api/v1/history": {"GET": {viewer, show(s.controller.Traffic)}},
+		"/api/v1/keys":    {"GET": {viewer, s.keys}},
+
 		"/api/v1/alerts":        {"GET": {viewer, show(func() any { return s.controller.Alerts() })}},
 		"/api/v1/alerts/test":   {"POST": {administrator, s.testAlert}},
 		"/api/v1/silences":      {"GET": {viewer, show(func() any { return s.controller.Alerts().Silences })}, "POST": {administrator, s.silence}},

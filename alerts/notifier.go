@@ -40,6 +40,7 @@ type Notifier struct {
 	outlets      []*outlet
 	resolveAfter time.Duration
 	conditions   []Condition
+	holding      []Held
 	silences     []Silence
 	streaks      map[string]streak    // by condition
 	missed       map[string]time.Time // by alert: since when the sender has not seen its condition
@@ -84,6 +85,7 @@ func (n *Notifier) Start() {
 func (n *Notifier) round() {
 	conditions, silences, now := n.options.Conditions(), n.options.Silences(), time.Now()
 	n.mu.Lock()
+	n.holding = hold(n.holding, conditions, now)
 	n.observeLocked(conditions, silences, now)
 	following := now.Sub(n.heard) < lease
 	n.mu.Unlock()

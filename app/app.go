@@ -26,6 +26,7 @@ import (
 	"weir/fleet"
 	"weir/gateway"
 	"weir/overlay"
+	"weir/overview"
 	"weir/telemetry"
 	"weir/telemetry/influx"
 	"weir/usage/recorder"
@@ -53,6 +54,7 @@ type app struct {
 	replaying chan struct{} // has one seat
 	analytics *analytics.Engine
 	forecasts *outlook.Outlook
+	overview  *overview.Board
 
 	backend  backend        // of store
 	starting sync.WaitGroup // holds back connections until the stored changes are in force

@@ -16,8 +16,8 @@ import (
 type controller struct{ a *app }
 
 func (c controller) Routes() any  { return explain.Routes(c.a.gw.Snapshot()) }
-func (c controller) Cluster() any { return c.a.fleet.View() }
-func (c controller) Pools() any   { return c.a.gw.Snapshot().Pools.Views() }
+func (c controller) Cluster() any { return c.a.fleet.View(c.a.overview.Configs()) }
+func (c controller) Pools() any   { return c.a.overview.Pools() }
 func (c controller) Config() any  { return c.a.conf.Load().Redacted() }
 
 func (c controller) Ready() (bool, string) {

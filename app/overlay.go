@@ -23,7 +23,8 @@ const (
 // active is the configuration in force.
 type active struct {
 	*overlay.Layer
-	hash func() string // slow, so it is computed on demand
+	hash, fleetHash func() string // slow, so they are computed on demand
+	since           time.Time
 }
 
 // prepared is a compiled configuration whose quotas are loaded. It must be installed or discarded.
@@ -104,7 +105,8 @@ func (a *app) prepareFile(base *config.Config) (l *overlay.Layer, p prepared, er
 func (a *app) publish(l *overlay.Layer) {
 	logged := map[overlay.Misfit]bool{}
 	a.conf.Store(l.Conf)
-	if was := a.layer.Swap(&active{l, sync.OnceValue(l.Conf.Hash)}); was != nil {
+	next := &active{l, sync.OnceValue(l.Conf.Hash), sync.OnceValue(func() string { return fleetHash(l.Conf) }), time.Now()}
+	if was := a.layer.Swap(next); was != nil {
 		a.emitCommits(was.Layer, l)
 		for _, m := range was.Misfits() {
 			logged[overlay.Misfit{Key: m.Key, Revision: m.Revision}] = true

@@ -45,7 +45,7 @@ func (c controller) Usage(key string) (any, error) {
 	return u, notFound(err)
 }
 
-func (c controller) Summary() any { return c.a.gw.Snapshot().Policies.Summary() }
+func (c controller) Summary() any { return c.a.overview.Summary() }
 
 func (c controller) ResetKey(w *admin.Write, key string) (name string, view any, err error) {
 	name, n, err := c.a.gw.Snapshot().Policies.Reset(key)

@@ -73,6 +73,7 @@ func Run(ctx context.Context, o Options) error {
 			}
 			a.announce(conf, o)
 			a.alerts.Start()
+			a.tasks.Go(func() { a.overview.Run(ctx) })
 			a.tasks.Go(func() { a.gw.Run(ctx) })
 			a.tasks.Go(func() { a.followStore(ctx) })
 			go a.followQuotas() // abandoned if Redis hangs
@@ -145,6 +146,7 @@ func newApp(ctx context.Context, conf *config.Config, o Options, logTo io.Writer
 	a.openForecasts(conf)
 	a.openSimulator()
 	a.openAlerts(conf)
+	a.openOverview(conf, hub)
 	a.listeners = listeners{gw: a.gw, log: a.log, tasks: &a.tasks, starting: &a.starting, sockets: map[string]*socket{}}
 	a.listeners.serving.Store(new([]*socket))
 	hub.SetSources(telemetry.Sources{

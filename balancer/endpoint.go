@@ -57,6 +57,8 @@ type healthState struct {
 	good, bad int           // probes in a row
 	downSince mono.Time     // of unhealthy
 	since     mono.Time     // of the present state
+
+	whyUnhealthy, whyEjected string
 }
 
 // Address returns ip:port, ready to dial.

@@ -77,7 +77,7 @@ func (p *Pool) probed(e *Endpoint, key string, err error, now mono.Time) time.Du
 		}
 	} else {
 		e.good, e.bad = 0, e.bad+1
-		e.dipped = true
+		e.dipped, e.whyUnhealthy = true, err.Error()
 		if !e.unhealthy && (e.bad >= c.Fall || !e.known) {
 			e.unhealthy, e.downSince, e.since = true, now, now
 			p.noteLocked(BecameUnhealthy, e, err.Error())
@@ -190,6 +190,7 @@ func (p *Pool) eject(e *Endpoint, why string, now mono.Time) {
 	c := &p.cfg.Passive
 	e.ejectFor = c.Eject * time.Duration(min(int64(1)<<min(e.inARow, 8), maxEjectFactor))
 	e.inARow++
+	e.whyEjected = why
 	e.ejected, e.ejectEnd, e.since = true, now.Add(e.ejectFor), now
 	e.resting = false // one or the other
 	p.noteLocked(Ejected, e, fmt.Sprintf("%s; for %v", why, e.ejectFor))

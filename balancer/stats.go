@@ -24,6 +24,8 @@ type EndpointStats struct {
 	Healthy             bool   // State is "healthy" or "resting"
 	State               string // healthy, unhealthy, ejected, draining, resting
 	Since               mono.Time
+	Reason              string    // why it is out; empty if it is healthy and its breaker is closed
+	RetryAt             mono.Time // when it gets requests again; 0 if no time is set
 	RestEnd             mono.Time // 0 unless resting
 	BreakerState        string    // closed, open, half_open
 	BreakerEnd          mono.Time // when an open breaker allows its next trial
@@ -64,10 +66,36 @@ func (e *Endpoint) statsLocked() EndpointStats {
 	case e.resting:
 		state, restEnd = "resting", e.restEnd
 	}
+	reason, retryAt := e.absenceLocked()
 	return EndpointStats{ID: e.id, Name: e.Name(), Address: e.address, Zone: e.Zone(), Weight: int(e.weight.Load()),
-		Healthy: state == "healthy" || state == "resting", State: state, Since: e.since, RestEnd: restEnd,
+		Healthy: state == "healthy" || state == "resting", State: state, Since: e.since, RestEnd: restEnd, Reason: reason, RetryAt: retryAt,
 		BreakerState: e.breaker.State().String(), BreakerTransitions: e.breaker.Transitions(), PeersEnd: e.heardUntilLocked(),
 		FailingEnd: mono.Time(e.suspect.Load()), InFlight: e.inflight.Load(), Tunnels: e.tunnels.Load(), EWMA: e.latency.last(),
 		BreakerEnd: mono.Time(e.breaker.until.Load()), Waits: Waits(e.waits.Load()),
 		Leases: e.leases.Load(), Failures: e.failures.Load(), Faults: e.faults.Load()}
+}
+
+// absenceLocked says why e is out, and until when.
+func (e *Endpoint) absenceLocked() (reason string, until mono.Time) {
+	breaker := e.breaker.State()
+	if breaker == BreakerStateOpen {
+		until = mono.Time(e.breaker.until.Load())
+	}
+	switch {
+	case e.draining:
+		return "drained by an operator", 0
+	case e.unhealthy:
+		return "health check failed: " + e.whyUnhealthy, 0
+	case e.ejected:
+		return e.whyEjected, max(until, e.ejectEnd)
+	case e.resting:
+		return "it asked for a rest", max(until, e.restEnd)
+	case breaker == BreakerStateHalfOpen:
+		return "its breaker lets only trial requests pass", 0
+	case breaker == BreakerStateOpen && e.breaker.unreachable.Load():
+		return "failed connections opened its breaker", until
+	case breaker == BreakerStateOpen:
+		return "failed requests opened its breaker", until
+	}
+	return "", 0
 }

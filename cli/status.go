@@ -9,6 +9,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"strings"
 	"text/tabwriter"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 
 	"weir/app"
 	"weir/gateway/pool"
+	"weir/overview"
 )
 
 // statusReport is what weir status finds out.
@@ -27,6 +29,9 @@ type statusReport struct {
 	Redis    *app.RedisView `json:"redis,omitempty"`
 	Sinks    []app.SinkView `json:"sinks,omitempty"`
 	Warnings []string       `json:"warnings"`
+
+	Headline string             `json:"headline,omitempty"`
+	Problems []overview.Problem `json:"problems,omitzero"`
 }
 
 func statusCommand() *cobra.Command {
@@ -34,8 +39,8 @@ func statusCommand() *cobra.Command {
 	var asJSON bool
 	c := &cobra.Command{
 		Use: "status", Short: "Show a running gateway's health", Args: args(cobra.NoArgs),
-		Long: `Show whether a running gateway is ready, and the state of its pools, sinks, Redis and the control store. Exits 0 if it is ready, else 1.
-Readiness needs no token; the rest does if the gateway has admin.tokens.`,
+		Long: `Show whether a running gateway is ready, what is wrong, and the state of its pools, sinks, Redis and the control store.
+Exits 0 if it is ready, else 1. Readiness needs no token; the rest does if the gateway has admin.tokens.`,
 		Example: "  weir status --admin http://127.0.0.1:8080\n  weir status --json",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			report := statusReport{Warnings: []string{}}
@@ -94,6 +99,12 @@ func (r *statusReport) fetch(ctx context.Context, api *apiFlags) error {
 	if err := a.decode(&r.Pools); err != nil {
 		return err
 	}
+
+	var status overview.Status
+	if err := fetchOptional(ctx, api, "/api/v1/status", &status); err != nil {
+		return err
+	}
+	r.Headline, r.Problems = status.Headline, status.Problems
 
 	var store app.ControlView
 	if err := fetchOptional(ctx, api, controlPath+"?local=true", &store); err != nil {
@@ -159,6 +170,19 @@ func (r *statusReport) print(out io.Writer) error {
 	}
 	for _, warning := range r.Warnings {
 		fmt.Fprintln(w, "warning:", warning)
+	}
+	for _, p := range r.Problems {
+		label, since := "notice:", ""
+		if p.Level == overview.Serious {
+			label = "problem:"
+		}
+		if !p.Since.IsZero() {
+			since = " (since " + p.Since.Local().Format("2 Jan 15:04:05") + ")"
+		}
+		fmt.Fprintln(w, label, strings.TrimSpace(p.Text+since+". "+p.Why))
+	}
+	if len(r.Problems) == 0 && r.Headline != "" {
+		fmt.Fprintln(w, r.Headline+".")
 	}
 	return w.Flush()
 }

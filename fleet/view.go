@@ -9,15 +9,15 @@ import (
 	"weir/telemetry"
 )
 
-// clusterView is what GET /api/v1/cluster shows.
-type clusterView struct {
+// View is what GET /api/v1/cluster shows.
+type View struct {
 	Enabled bool         `json:"enabled"`
 	Name    string       `json:"name,omitempty"`
 	Nodes   int          `json:"nodes"`
 	Heard   int          `json:"heard"`
 	Share   float64      `json:"share"`
 	HotKeys int          `json:"hot_keys"`
-	Members []memberView `json:"members"`
+	Members []MemberView `json:"members"`
 	Sent    trafficView  `json:"sent"`
 	Recv    trafficView  `json:"received"`
 	Dropped uint64       `json:"dropped"`
@@ -29,7 +29,8 @@ type trafficView struct {
 	Wire   uint64 `json:"wire_bytes"`
 }
 
-type memberView struct {
+// MemberView is one gateway in a View.
+type MemberView struct {
 	Name    string         `json:"name"`
 	Self    bool           `json:"self,omitempty"`
 	Address netip.AddrPort `json:"address"`
@@ -40,22 +41,23 @@ type memberView struct {
 	RTT     float64        `json:"rtt_ms,omitempty"`
 	Lag     float64        `json:"lag_ms"`
 	Lost    uint64         `json:"lost_frames"`
+	Config  string         `json:"config,omitempty"`
 }
 
 func ms(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
 
-// View returns the body of GET /api/v1/cluster.
-func (f *Fleet) View() any {
+// View returns the body of GET /api/v1/cluster. configs has the hashes of the members' configurations, by name.
+func (f *Fleet) View(configs map[string]string) View {
 	if f == nil || f.node == nil {
-		return clusterView{Nodes: 1, Heard: 1, Share: 1, Members: []memberView{}}
+		return View{Nodes: 1, Heard: 1, Share: 1, Members: []MemberView{}}
 	}
 	limits, net := f.Limits.Stats(), f.node.Stats()
 	spending := net.Kinds[cluster.KindSpending]
-	v := clusterView{Enabled: true, Name: f.conf.Cluster, Nodes: limits.Nodes, Heard: limits.Heard, Share: limits.Share, HotKeys: limits.Cells, Dropped: net.Dropped,
+	v := View{Enabled: true, Name: f.conf.Cluster, Nodes: limits.Nodes, Heard: limits.Heard, Share: limits.Share, HotKeys: limits.Cells, Dropped: net.Dropped,
 		Sent: trafficView{spending.Sent.Count, spending.Sent.Bytes, net.PacketsSent.Bytes + net.StreamBytesSent},
 		Recv: trafficView{spending.Received.Count, spending.Received.Bytes, net.PacketsReceived.Bytes + net.StreamBytesReceived}}
 	for _, m := range f.node.Members() {
-		v.Members = append(v.Members, memberView{m.Name, m.Self, m.Address, m.Zone, m.Version, m.State.String(), m.Since, ms(m.RTT), ms(m.Lag), m.Lost})
+		v.Members = append(v.Members, MemberView{m.Name, m.Self, m.Address, m.Zone, m.Version, m.State.String(), m.Since, ms(m.RTT), ms(m.Lag), m.Lost, configs[m.Name]})
 	}
 	return v
 }

@@ -42,7 +42,8 @@ type Report struct {
 type history struct {
 	mu sync.Mutex
 	state
-	atRisk []Quota
+	atRisk   []Quota
+	followed []Followed
 }
 
 type state struct {
@@ -104,7 +105,7 @@ func (h *history) observe(byNode map[string][]quota.Reading, now time.Time, q Qu
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	selected := []Quota{}
-	h.atRisk = nil
+	h.atRisk, h.followed = nil, nil
 	for b, t := range h.Tracks {
 		readings := byBucket[b]
 		if readings != nil {
@@ -122,6 +123,7 @@ func (h *history) observe(byNode map[string][]quota.Reading, now time.Time, q Qu
 		if t.judge(f); t.AtRisk {
 			h.atRisk = append(h.atRisk, f)
 		}
+		h.followed = append(h.followed, Followed{f, b, t.AtRisk})
 		if (q.Policy == "" || q.Policy == f.Policy) && (q.Key == "" || q.Key == f.Key || slices.Contains(q.Hashes, b.Hash)) {
 			selected = append(selected, f)
 		}
@@ -141,6 +143,20 @@ func (h *history) AtRisk() []Quota {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.atRisk
+}
+
+// Followed is a forecast with its bucket.
+type Followed struct {
+	Quota
+	Bucket quota.Bucket
+	AtRisk bool
+}
+
+// Followed is like AtRisk, but returns all quotas, in no order.
+func (h *history) Followed() []Followed {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.followed
 }
 
 // MarshalBinary returns the history.

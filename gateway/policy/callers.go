@@ -59,6 +59,9 @@ type bucket struct {
 	v       *variant
 	key     limiter.Key
 	samples []sample // ascending, at most rateSamples
+	name    string   // the values of the policy's dimensions; empty until a request is sampled
+	cost    float64  // a moving average of the sampled requests' units
+	trend   trend
 }
 
 type sample struct {
@@ -88,7 +91,7 @@ func (c *callers) note(r *request.Request, uses []use, n uint64) {
 	c.serial++
 	c.total += n
 	for _, u := range uses {
-		name := callerName(r, u.p)
+		name, byKey := callerName(r, u.p)
 		if len(name) == 0 {
 			continue
 		}
@@ -98,7 +101,16 @@ func (c *callers) note(r *request.Request, uses []use, n uint64) {
 			w.count += n
 			w.weight += float64(n)
 		}
-		w.watch(u.v, u.key, r.Start)
+		switch b := w.watch(u.v, u.key, r.Start); {
+		case b == nil:
+		case b.name != "":
+			b.cost += (float64(u.n) - b.cost) / 16
+		case byKey:
+			name = joinValues(r, u.p.dims)
+			b.name, b.cost = string(name[:min(len(name), maxNameBytes)]), float64(u.n)
+		default:
+			b.name, b.cost = w.name, float64(u.n)
+		}
 	}
 }
 
@@ -159,6 +171,8 @@ func (b *bucket) look(now mono.Time) {
 	allowed, refused, _ := b.v.limiter.Counts(b.key)
 	if n := len(b.samples); n > 0 && (allowed < b.samples[n-1].allowed || refused < b.samples[n-1].refused) {
 		b.samples = b.samples[:0] // the bucket was replaced
+	} else if n > 0 {
+		b.trend.advance(b.samples[n-1], sample{now, allowed, refused})
 	}
 	if len(b.samples) == rateSamples {
 		b.samples = append(b.samples[:0], b.samples[1:]...)
@@ -243,13 +257,18 @@ func (c *callers) busiest(n int) []caller {
 
 // callerName returns the name of r's sender at p, in r.Scratch: the dimension `key` if there is one, or else the values of p's
 // dimensions. A policy without dimensions has no callers.
-func callerName(r *request.Request, p *policy) []byte {
-	b, dims := r.Scratch[:0], p.dims
-	if key := r.Rules.Key; len(dims) > 0 && !r.Rules.Dimensions[key].Secret {
+func callerName(r *request.Request, p *policy) (name []byte, byKey bool) {
+	if key := r.Rules.Key; len(p.dims) > 0 && !r.Rules.Dimensions[key].Secret {
 		if _, ok := r.Dimension(key); ok {
-			dims = []int{key}
+			return joinValues(r, []int{key}), true
 		}
 	}
+	return joinValues(r, p.dims), false
+}
+
+// joinValues returns r's values of dims as a name, in r.Scratch.
+func joinValues(r *request.Request, dims []int) []byte {
+	b := r.Scratch[:0]
 	for i, d := range dims {
 		v, _ := r.Dimension(d)
 		b = appendName(b, i, r.Rules, d, v)

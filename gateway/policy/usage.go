@@ -53,6 +53,8 @@ type NodeSummary struct {
 	MaxBytes int64           `json:"memory_max_bytes"`
 	Policies []PolicySummary `json:"policies"`
 	Busiest  []BusyKey       `json:"busiest"`
+
+	Unreachable []string `json:"unreachable,omitempty"` // gateways that the rates lack; set by the caller
 }
 
 // PolicySummary is what one policy has decided.
@@ -63,7 +65,8 @@ type PolicySummary struct {
 	Allowed  uint64  `json:"allowed"`
 	Refused  uint64  `json:"refused"`
 	Overflow uint64  `json:"overflow"`
-	Factor   float64 `json:"factor,omitempty"` // multiplies an adaptive limit
+	Factor   float64 `json:"factor,omitempty"`  // multiplies an adaptive limit
+	Rate1m   *Rates  `json:"rate_1m,omitempty"` // set by the caller
 
 	Forecast predict.View `json:"forecast,omitzero"`
 }
@@ -151,7 +154,7 @@ func (s *Set) find(key string, now mono.Time) (name string, buckets []bucket) {
 		}
 	}
 	for _, b := range found {
-		buckets = append(buckets, bucket{b.v, b.key, slices.Clone(b.samples)})
+		buckets = append(buckets, bucket{v: b.v, key: b.key, samples: slices.Clone(b.samples)})
 	}
 	return name, buckets
 }

@@ -51,6 +51,16 @@ type EndpointView struct {
 	EWMAms   float64 `json:"ewma_ms"`
 	Requests uint64  `json:"requests"`
 	Failures uint64  `json:"failures"`
+
+	Reason  string    `json:"reason,omitempty"`  // why it is out
+	RetryAt time.Time `json:"retry_at,omitzero"` // when its breaker, ejection or rest lets requests pass again
+	Rate1m  *Rates    `json:"rate_1m,omitempty"` // set by the caller
+}
+
+// Rates are an endpoint's attempts per second.
+type Rates struct {
+	Requests float64 `json:"requests"`
+	Failures float64 `json:"failures"`
 }
 
 // QueueView is a pool's seats and queue as the admin API shows them.
@@ -100,11 +110,14 @@ func (s *Set) GateStats() []telemetry.GateStats {
 func (p *Pool) view() View {
 	s, q, attached := p.balancer.Stats(), p.queueView(), p.attached()
 	v := View{Name: s.Name, Balance: s.Balance.String(), Healthy: s.Healthy, Panic: s.Panic, Seats: q.Limit, InUse: q.InFlight,
-		Waiting: q.Waiting, Tunnels: int(p.tunnels.Load()), MaxTunnels: p.maxTunnels, Queue: q, Endpoints: []EndpointView{}}
+		Waiting: q.Waiting, Tunnels: int(p.tunnels.Load()), MaxTunnels: p.maxTunnels, Queue: q, Endpoints: make([]EndpointView, 0, len(s.Endpoints))}
 	for i, e := range s.Endpoints {
 		v.Endpoints = append(v.Endpoints, EndpointView{Name: e.Name, Address: e.Address, Zone: e.Zone, Weight: e.Weight, State: e.State,
 			Since: e.Since.Wall().UTC().Format(time.RFC3339), Breaker: e.BreakerState, InFlight: e.InFlight, Tunnels: e.Tunnels,
-			EWMAms: float64(e.EWMA.Microseconds()) / 1000, Requests: e.Leases, Failures: e.Failures + e.Faults})
+			EWMAms: float64(e.EWMA.Microseconds()) / 1000, Requests: e.Leases, Failures: e.Failures + e.Faults, Reason: e.Reason})
+		if e.RetryAt != 0 {
+			v.Endpoints[i].RetryAt = e.RetryAt.Wall().UTC().Truncate(time.Millisecond)
+		}
 		if a := attached[e.ID]; a != nil {
 			v.Endpoints[i].Idle = a.conns.Idle()
 		}

@@ -97,6 +97,8 @@ var floors = map[string][]string{
 	"events/kafka":   {"internal/event", "github.com/twmb/franz-go"},
 	"events/webhook": {"internal/event"},
 
+	"overview": {"internal/mono", "alerts", "analytics/outlook", "fleet", "gateway/...", "telemetry"},
+
 	"alerts":          {"internal/event", "store"},
 	"alerts/receiver": {"internal/event", "alerts", "events/webhook"},
 
@@ -105,9 +107,9 @@ var floors = map[string][]string{
 	"admin": {"console", "analytics", "internal/...", "alerts", "usage/invoice", "usage/report", "config", "control", "overlay", "telemetry", "golang.org/x"},
 
 	"fleet": {"internal/...", "limiter", "cluster", "config", "gateway", "gateway/load", "telemetry"},
-	"app":   {"alerts/...", "analytics/...", "internal/...", "admin", "config", "control/...", "events/...", "overlay", "fleet", "balancer", "gateway/...", "simulate/...", "store", "strict", "telemetry/...", "tls", "usage/...", "golang.org/x"},
+	"app":   {"alerts/...", "analytics/...", "internal/...", "admin", "config", "control/...", "events/...", "overlay", "overview", "fleet", "balancer", "gateway/...", "simulate/...", "store", "strict", "telemetry/...", "tls", "usage/...", "golang.org/x"},
 	"demo":  {"loadgen"},
-	"cli":   {"alerts", "analytics/...", "internal/...", "admin", "app", "cluster", "config", "control", "demo", "overlay", "gateway/explain", "gateway/policy", "gateway/pool", "loadgen", "simulate", "store", "tls", "usage/invoice", "usage/report", "github.com/spf13/cobra"},
+	"cli":   {"alerts", "analytics/...", "internal/...", "admin", "app", "cluster", "config", "control", "demo", "overlay", "overview", "gateway/explain", "gateway/policy", "gateway/pool", "loadgen", "simulate", "store", "tls", "usage/invoice", "usage/report", "github.com/spf13/cobra"},
 	"":      {"cli"},
 }
 

@@ -1,0 +1,28 @@
+package admin
+
+import (
+	"fmt"
+	"net/http/httptest"
+	"strings"
+	"testing"
+)
+
+func (*gateway) Status() any  { return "well" }
+func (*gateway) Traffic() any { return "calm" }
+
+func (*gateway) Keys(policy string, fullest bool, limit int) (any, []string, error) {
+	return fmt.Sprintln(policy, fullest, limit), []string{"a", "b"}, nil
+}
+
+func TestKeysQuery(t *testing.T) {
+	for query, want := range map[string]string{
+		"": `a, b " false 100`, "policy=p&sort=used&limit=3": "p true 3",
+		"sort=name": "refused or used", "limit=0": "at least 1", "limit=-1": "whole number", "key=k": "This call takes",
+	} {
+		w := httptest.NewRecorder()
+		err := New(new(gateway), Options{}).keys(w, httptest.NewRequest("GET", "/?"+query, nil))
+		if got := fmt.Sprintln(w.Header().Get("Weir-Unreachable"), w.Body, err); !strings.Contains(got, want) {
+			t.Errorf("%s: got %s, want %s", query, got, want)
+		}
+	}
+}

@@ -1,0 +1,36 @@
+package alerts
+
+import "time"
+
+// Held is a condition that holds at this gateway, whether or not it has lasted long enough for an alert.
+type Held struct {
+	Condition
+	Key   string // equal for the same condition at any gateway
+	Since time.Time
+}
+
+// Holding returns the conditions of the last poll. Don't change the result.
+func (n *Notifier) Holding() []Held {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.holding
+}
+
+// hold returns the conditions with their beginnings, at most maxPerKind of a kind.
+func hold(before []Held, conditions []Condition, now time.Time) (all []Held) {
+	began, count := map[string]time.Time{}, map[string]int{}
+	for _, h := range before {
+		began[h.Key] = h.Since
+	}
+	for _, c := range conditions {
+		if count[c.Kind]++; c.Faint || count[c.Kind] > maxPerKind {
+			continue
+		}
+		h := Held{c.cleaned(), c.key(), now}
+		if since, ok := began[h.Key]; ok {
+			h.Since = since
+		}
+		all = append(all, h)
+	}
+	return all
+}

@@ -1,0 +1,139 @@
+package overview
+
+import (
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"weir/gateway/verdict"
+	"weir/telemetry"
+)
+
+// counts is what became of the requests that ended in one step.
+type counts struct {
+	Served, Limited, NoRoom, Failed uint64
+	Latencies                       telemetry.Latencies
+}
+
+func (c counts) plus(d counts) counts {
+	for i, n := range d.Latencies {
+		c.Latencies[i] += n
+	}
+	return counts{c.Served + d.Served, c.Limited + d.Limited, c.NoRoom + d.NoRoom, c.Failed + d.Failed, c.Latencies}
+}
+
+// series holds steps by number. Step n ends n steps after 1970.
+type series map[int64]counts
+
+func stepAt(t time.Time) int64 { return t.Round(step).UnixNano() / int64(step) }
+
+// trim drops the steps that no history shows, including those from before the clock was set back.
+func (s series) trim(now time.Time) {
+	last := stepAt(now)
+	maps.DeleteFunc(s, func(n int64, _ counts) bool { return n > last+1 || n < last-steps-2*int64(usableFor/step) })
+}
+
+// recorder keeps this gateway's steps.
+type recorder struct {
+	steps series
+	early uint64 // refusals that were read before their 503
+}
+
+func (r *recorder) record(t telemetry.Traffic, now time.Time) {
+	refused := func(reasons ...verdict.Reason) (n uint64) {
+		for _, reason := range reasons {
+			n += t.Refusals[reason.String()]
+		}
+		return n
+	}
+	less := func(a, b uint64) uint64 { return a - min(a, b) }
+	c := counts{Limited: refused(verdict.Limited), NoRoom: refused(verdict.QueueFull, verdict.QueueTimeout, verdict.Shed)}
+	broken := refused(verdict.BreakerOpen, verdict.NoEndpoint, verdict.UpstreamError, verdict.UpstreamTimeout, verdict.Internal, verdict.NoStore, verdict.Loop)
+	errors := less(t.ServerErrors, r.early)
+	c.Failed, r.early = max(broken, less(errors, c.NoRoom)), less(c.NoRoom, errors)
+	c.Served = less(t.Requests, c.Limited+c.NoRoom+c.Failed)
+
+	// A flood of instant refusals would hide how long the other requests take. They are taken to be the fastest.
+	instant := refused(verdict.Limited, verdict.QueueFull, verdict.Shed)
+	for i, n := range t.Latencies {
+		c.Latencies[i], instant = less(n, instant), less(instant, n)
+	}
+	r.steps[stepAt(now)] = r.steps[stepAt(now)].plus(c)
+	r.steps.trim(now)
+}
+
+func (b *Board) ownSteps() series {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return maps.Clone(b.own.steps)
+}
+
+// adoptSteps moves a peer's steps to this gateway's clock, and keeps those that the peer lost in a restart.
+func adoptSteps(old, next *traffic) {
+	all, skew := series{}, int64(time.Since(next.Now)/step)
+	if old != nil {
+		maps.Copy(all, old.Steps)
+	}
+	for n, c := range next.Steps {
+		all[n+skew] = c
+	}
+	all.trim(time.Now())
+	next.Steps = all
+}
+
+// History is the response to GET /api/v1/history. Its lists are the oldest step first, in requests a second.
+type History struct {
+	StepSeconds float64    `json:"step_s"`
+	Until       time.Time  `json:"until"` // the end of the last step
+	Nodes       []string   `json:"nodes"`
+	Unreachable []string   `json:"unreachable"`
+	Served      []float64  `json:"served"`
+	Limited     []float64  `json:"limited"`
+	NoRoom      []float64  `json:"no_room"`
+	Failed      []float64  `json:"failed"`
+	P50         []*float64 `json:"p50_ms"` // nil in a step without requests
+	P99         []*float64 `json:"p99_ms"`
+}
+
+// History returns the fleet's last 15 minutes.
+func (b *Board) History() History {
+	others := b.traffic.gather()
+	others.current[b.from.Node] = &traffic{Steps: b.ownSteps()}
+	return history(others, time.Now())
+}
+
+// history adds up the gateways. It ends with the last step that all of them have reported, so that a chart does not end in a dip.
+func history(a answers[traffic], now time.Time) History {
+	newest := stepAt(now.Truncate(step))
+	sum, first, last := series{}, newest+1, newest
+	for i, t := range append(slices.Collect(maps.Values(a.current)), a.past...) {
+		var reported int64
+		for n, c := range t.Steps {
+			sum[n], first, reported = sum[n].plus(c), min(first, n), max(reported, n)
+		}
+		if i < len(a.current) && newest-reported <= int64(usableFor/step)+1 {
+			last = min(last, reported)
+		}
+	}
+	first = max(first, last-steps+1)
+	n := max(0, last-first+1)
+	h := History{step.Seconds(), time.Unix(0, last*int64(step)).UTC(), slices.Sorted(maps.Keys(a.current)), a.unreachable,
+		make([]float64, n), make([]float64, n), make([]float64, n), make([]float64, n), make([]*float64, n), make([]*float64, n)}
+	rate := func(n uint64) float64 { return float64(n) / step.Seconds() }
+	for i := range n {
+		c := sum[first+i]
+		h.Served[i], h.Limited[i], h.NoRoom[i], h.Failed[i] = rate(c.Served), rate(c.Limited), rate(c.NoRoom), rate(c.Failed)
+		h.P50[i], h.P99[i] = c.millis(0.5), c.millis(0.99)
+	}
+	return h
+}
+
+func (c *counts) millis(quantile float64) *float64 {
+	if d, ok := c.Latencies.Quantile(quantile); ok {
+		return new(round(d.Seconds() * 1000))
+	}
+	return nil
+}
+
+func round(x float64) float64 { return math.Round(x*1000) / 1000 }

@@ -1,0 +1,157 @@
+package overview
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"weir/analytics/outlook"
+	"weir/gateway/policy"
+	"weir/gateway/quota"
+)
+
+// Key is an item of GET /api/v1/keys.
+type Key struct {
+	policy.Activity
+	Used     float64    `json:"used"` // as a share of the limit
+	Severity int        `json:"severity"`
+	Advice   string     `json:"advice"`
+	RunsOut  *time.Time `json:"runs_out,omitempty"`
+
+	forecast *outlook.Followed
+}
+
+// Keys returns at most limit keys of a policy, or of all if name is empty. The most refused come first, or else the fullest.
+func (b *Board) Keys(name string, fullest bool, limit int) (keys []*Key, unreachable []string) {
+	others, keys := b.traffic.gather(), []*Key{}
+	all := b.fleetKeys(others)
+	for i := range all {
+		if name == "" || all[i].Policy == name {
+			keys = append(keys, &all[i])
+		}
+	}
+	if fullest {
+		slices.SortStableFunc(keys, func(a, b *Key) int { return cmp.Compare(b.Used, a.Used) })
+	}
+	return keys[:min(limit, len(keys))], others.unreachable
+}
+
+func (b *Board) fleetKeys(others answers[traffic]) []Key {
+	return b.keys.get(others.version, func() []Key {
+		lists := [][]policy.Activity{b.ownKeys()}
+		for _, t := range others.current {
+			lists = append(lists, t.Keys)
+		}
+		var idle []policy.Activity // a quota matters even while its key is quiet
+		quotas, set := b.from.Quotas(), b.from.Policies()
+		for _, q := range quotas {
+			if a, ok := set.Idle(q.Policy, q.Bucket, q.Key); ok && time.Now().Before(q.Resets) {
+				idle = append(idle, a)
+			}
+		}
+		return mergeKeys(append(lists, idle), quotas, time.Now())
+	})
+}
+
+// mergeKeys adds up each bucket, judges it, and puts the most refused first.
+func mergeKeys(lists [][]policy.Activity, quotas []outlook.Followed, now time.Time) []Key {
+	keys, index := make([]Key, 0, len(lists[0])), make(map[quota.Bucket]int, len(lists[0]))
+	for _, list := range lists {
+		for _, a := range list {
+			if i, ok := index[a.Bucket]; ok {
+				keys[i].add(a)
+			} else {
+				index[a.Bucket], keys = len(keys), append(keys, Key{Activity: a})
+			}
+		}
+	}
+	for j, q := range quotas {
+		if i, ok := index[q.Bucket]; ok && now.Before(q.Resets) {
+			keys[i].forecast = &quotas[j]
+		}
+	}
+	for i := range keys {
+		keys[i].judge(now)
+	}
+	slices.SortFunc(keys, func(a, b Key) int {
+		return cmp.Or(cmp.Compare(b.Rate1m.Refused, a.Rate1m.Refused), b.Severity-a.Severity, cmp.Compare(b.Used, a.Used),
+			cmp.Compare(a.Policy, b.Policy), cmp.Compare(a.Key, b.Key))
+	})
+	return keys
+}
+
+func (k *Key) add(a policy.Activity) {
+	k.Allowed, k.Refused, k.Spent1m = k.Allowed+a.Allowed, k.Refused+a.Refused, k.Spent1m+a.Spent1m
+	k.Rate1m, k.Rate1h = plus(k.Rate1m, a.Rate1m), plus(k.Rate1h, a.Rate1h)
+	k.LimitedSince, k.Watched = earlier(k.LimitedSince, a.LimitedSince), earlier(k.Watched, a.Watched)
+	if k.Remaining < 0 {
+		k.Remaining, k.ResetAfterMS = a.Remaining, a.ResetAfterMS
+	}
+}
+
+// earlier ignores a zero time.
+func earlier(a, b time.Time) time.Time {
+	if a.IsZero() || !b.IsZero() && b.Before(a) {
+		return b
+	}
+	return a
+}
+
+func (k *Key) judge(now time.Time) {
+	if q := k.forecast; q != nil && k.Remaining < 0 {
+		k.Remaining, k.ResetAfterMS = policy.Remainder(max(0, k.Limit-q.Used)), q.Resets.Sub(now).Milliseconds()
+	}
+	if k.PerSecond > 0 {
+		k.Used = round(k.Spent1m / k.PerSecond)
+	} else if k.Remaining >= 0 {
+		k.Used = round(1 - float64(k.Remaining)/float64(max(1, k.Limit)))
+	}
+	if k.Algorithm == "quota" {
+		k.Severity, k.Advice = k.judgeQuota()
+	} else if k.Rate1m.Refused > 0 {
+		k.Severity, k.Advice = Notable, k.advise(now)
+	}
+	if k.Mode != "enforce" || k.Action == "tag" {
+		k.Severity = Well
+	}
+}
+
+func (k *Key) judgeQuota() (severity int, advice string) {
+	q := k.forecast
+	switch {
+	case k.Remaining == 0:
+		return Serious, "Used up; it resets in " + span(time.Duration(k.ResetAfterMS)*time.Millisecond) + "."
+	case q == nil || q.Exhausted || q.Limit != k.Limit: // no forecast, or an outdated one
+		return Well, ""
+	case q.AtRisk:
+		severity = Notable
+	}
+	k.RunsOut = q.RunsOut
+	return severity, "It" + strings.TrimPrefix(q.Summary, cmp.Or(q.Key, q.Policy)) + "."
+}
+
+// advise says whether a key that is limited should be.
+func (k *Key) advise(now time.Time) string {
+	if k.PerSecond == 0 {
+		return fmt.Sprintf("Wants more than its limit of %d at once.", k.Limit)
+	}
+	times, age := (k.Spent1m+k.Rate1m.Refused*k.Cost)/k.PerSecond, now.Sub(k.LimitedSince)
+	asks := "Asks for " + number(times) + "× its limit"
+	switch {
+	case times > 10:
+		return asks + ": that looks like a loop or an attack."
+	case times < 1 && k.Algorithm == "adaptive":
+		return "Fits the configured limit on average: it sends bursts, or load has lowered the limit."
+	case times < 1 && strings.HasSuffix(k.Algorithm, "_bucket"):
+		return "Fits on average, but not in bursts: a larger burst would do."
+	case times < 1:
+		return "Fits on average, but not in every window."
+	case age >= 30*time.Minute:
+		return asks + ", and has been limited for " + span(age) + ": the limit is too small for it."
+	case k.LimitedSince.Sub(k.Watched) > time.Minute:
+		return asks + ", for " + span(age) + " now. Before that, it fitted."
+	}
+	return asks + ", for " + span(age) + " now."
+}

@@ -1,0 +1,142 @@
+// Package overview answers what an operator asks first: is anything wrong, who is limited, and how the last 15 minutes went.
+//
+// It reads counters that requests keep anyway, once a step. Everything else happens only when the API is called, and is cached.
+// A peer that is lost or silent is left out and named.
+package overview
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"weir/alerts"
+	"weir/analytics/outlook"
+	"weir/fleet"
+	"weir/gateway/load"
+	"weir/gateway/policy"
+	"weir/gateway/pool"
+	"weir/internal/mono"
+	"weir/telemetry"
+)
+
+const (
+	step     = 5 * time.Second
+	steps    = 180
+	freshFor = step - time.Second // so a caller that comes once a step always gets news
+)
+
+// Sources is the gateway as a Board sees it. None of the functions may use the network.
+type Sources struct {
+	Node     string
+	Fleet    *fleet.Fleet // may be nil
+	Traffic  func() telemetry.Traffic
+	Policies func() *policy.Set
+	Pools    func() []pool.View
+	Load     func() load.View
+	Quotas   func() []outlook.Followed
+	Health   func() Health
+}
+
+// Health is what a gateway says about itself.
+type Health struct {
+	Config       string        // a hash of the settings that gateways should agree on
+	ConfigAge    time.Duration // since the last reload or change
+	ReloadFailed time.Time     // zero if the last one succeeded
+	Conditions   []alerts.Held
+}
+
+// traffic is what a gateway tells its peers about requests. It has only the policies that they share.
+type traffic struct {
+	Now      time.Time
+	Steps    series
+	Policies map[string]policy.Rates
+	Keys     []policy.Activity
+}
+
+// Board is one gateway's overview. It is safe for concurrent use.
+type Board struct {
+	from    Sources
+	health  peers[Health]
+	traffic peers[traffic]
+	active  cached[[]policy.Activity]
+	keys    cached[[]Key]
+
+	mu        sync.Mutex
+	own       recorder
+	policies  meter // by name and mode: allowed, refused
+	endpoints meter // by pool and address: requests, failures
+	queues    meter // by pool: refused
+}
+
+// New returns a board that is empty until Run. Its questions to peers end with ctx.
+func New(ctx context.Context, from Sources) *Board {
+	return &Board{from: from, own: recorder{steps: series{}},
+		health:  peers[Health]{life: ctx, fleet: from.Fleet, self: from.Node, topic: "overview/health"},
+		traffic: peers[traffic]{life: ctx, fleet: from.Fleet, self: from.Node, topic: "overview/traffic", adopt: adoptSteps}}
+}
+
+// Run takes samples and answers peers until ctx ends. Call it once the gateway has a configuration.
+func (b *Board) Run(ctx context.Context) {
+	b.from.Fleet.Handle(b.health.topic, answerWith(b.from.Health))
+	b.from.Fleet.Handle(b.traffic.topic, answerWith(b.shared))
+	defer b.health.wait()
+	defer b.traffic.wait()
+	for {
+		b.sampleRates(time.Now())
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(time.Until(time.Now().Truncate(step).Add(step))):
+		}
+		t := b.from.Traffic()
+		b.mu.Lock()
+		b.own.record(t, time.Now())
+		b.mu.Unlock()
+	}
+}
+
+func (b *Board) shared() traffic {
+	t := traffic{Steps: b.ownSteps(), Policies: map[string]policy.Rates{}}
+	for _, p := range b.policyRates(nil) {
+		if p.Shared && p.rate != (policy.Rates{}) {
+			t.Policies[p.Policy] = p.rate
+		}
+	}
+	for _, a := range b.ownKeys() {
+		if a.Bucket.Node == "" {
+			t.Keys = append(t.Keys, a)
+		}
+	}
+	t.Now = time.Now()
+	return t
+}
+
+func (b *Board) ownKeys() []policy.Activity {
+	return b.active.get(0, func() []policy.Activity { return b.from.Policies().Activity(mono.Now()) })
+}
+
+// Configs returns the Health.Config of each gateway that answers.
+func (b *Board) Configs() map[string]string {
+	all := map[string]string{b.from.Node: b.from.Health().Config}
+	for name, h := range b.health.gather().current {
+		all[name] = h.Config
+	}
+	return all
+}
+
+// cached keeps a value for freshFor, or until its version changes.
+type cached[T any] struct {
+	mu      sync.Mutex
+	at      time.Time
+	version uint64
+	value   T
+}
+
+func (c *cached[T]) get(version uint64, compute func() T) T {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if time.Since(c.at) >= freshFor || version != c.version {
+		c.at, c.version, c.value = time.Now(), version, compute()
+	}
+	return c.value
+}

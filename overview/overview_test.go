@@ -1,0 +1,115 @@
+package overview
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"weir/alerts"
+	"weir/fleet"
+	"weir/gateway/policy"
+	"weir/gateway/pool"
+	"weir/telemetry"
+)
+
+var noon = time.Date(2026, 1, 5, 12, 0, 0, 0, time.UTC)
+
+func expect(t *testing.T, want string, got ...any) {
+	t.Helper()
+	if text := fmt.Sprintln(got...); !strings.HasPrefix(text, want) {
+		t.Errorf("got  %swant %s", text, want)
+	}
+}
+
+func TestHistoryAddsUpCompleteSteps(t *testing.T) {
+	hub, own := telemetry.NewHub(), recorder{steps: series{}}
+	follow := hub.FollowTraffic()
+	for range 5 {
+		hub.Route("r").Observe(telemetry.GET, 200, 70*time.Millisecond, 0, 0)
+		hub.Route("r").Observe(telemetry.GET, 500, 70*time.Millisecond, 0, 0)
+		for status, reason := range map[int]string{429: "limited", 503: "shed"} {
+			hub.Route("r").Observe(telemetry.GET, status, 0, 0, 0)
+			hub.Refusal(reason).Inc()
+		}
+	}
+	for i := range time.Duration(3) {
+		own.record(follow(), noon.Add(i*step))
+	}
+	behind, gone := &traffic{Steps: series{stepAt(noon) + 1: {Served: 10}}}, &traffic{Steps: series{stepAt(noon): {Served: 15}}}
+	h := history(answers[traffic]{current: map[string]*traffic{"a": {Steps: own.steps}, "b": behind}, past: []*traffic{gone}}, noon.Add(2*step))
+	expect(t, "5s [4 2] [1 0] [1 0] [1 0] 75 <nil>", h.Until.Sub(noon), h.Served, h.Limited, h.NoRoom, h.Failed, *h.P50[0], h.P50[1])
+}
+
+func TestMeterSurvivesARestartedCounter(t *testing.T) {
+	var m meter
+	for i, n := range []uint64{900, 0, 50} {
+		m.add(noon.Add(time.Duration(i)*step), counters{{"p"}: {n}})
+	}
+	rate, _, ok := m.over(minute, "p", "")
+	expect(t, "10 true", rate, ok)
+}
+
+func TestKeysAreJudgedByTheFleetsTraffic(t *testing.T) {
+	for refused, want := range map[float64]string{1: "Fits on average", 60: "Asks for 2× its limit, for 2 min", 960: "Asks for 20× its limit: that looks"} {
+		a := policy.Activity{Mode: "enforce", Algorithm: "token_bucket", PerSecond: 100, Cost: 1, Spent1m: 40,
+			Rate1m: policy.Rates{Allowed: 40, Refused: refused}, LimitedSince: noon, Watched: noon}
+		keys := mergeKeys([][]policy.Activity{{a}, {a}}, nil, noon.Add(2*time.Minute))
+		expect(t, "1 0.8 "+want, len(keys), keys[0].Used, keys[0].Advice)
+	}
+}
+
+func TestHeadlines(t *testing.T) {
+	out := pool.EndpointView{State: "ejected", Reason: "5 failures in a row"}
+	for want, change := range map[string]func(*facts){
+		"0 All is well":                          func(f *facts) { f.health["b"].Config, f.health["b"].ConfigAge = "new", 0 },
+		"1 Gateway b runs another configuration": func(f *facts) { f.health["b"].Config = "new" },
+		"1 Gateway b could not reload":           func(f *facts) { f.health["b"].ReloadFailed = noon },
+		"1 Pool p has lost 1 of 2 endpoints":     func(f *facts) { f.pools[0].Endpoints[0] = out },
+		"2 Gateway b has crashed":                func(f *facts) { f.pools[0].Endpoints[0], f.members[0].State = out, "dead" },
+		"2 Pool p has no endpoint left":          func(f *facts) { f.pools[0].Endpoints = []pool.EndpointView{out} },
+		"2 Pool p is full: 1,200 requests wait":  func(f *facts) { f.pools[0].Waiting, f.pools[0].Queue.DelayMS = 1200, 80 },
+		"2 Pool p fails 25 %":                    func(f *facts) { f.pools[0].requests, f.pools[0].failures = 8, 2 },
+		"1 \ufffd[2J is over its limit":          func(f *facts) { f.keys = []Key{{Activity: policy.Activity{Key: "\x1b[2J"}, Severity: Notable}} },
+		"2 Redis is unavailable": func(f *facts) {
+			f.health["b"].Conditions = []alerts.Held{{Condition: alerts.Condition{Kind: "redis_down", Severity: alerts.Critical}}}
+		},
+	} {
+		f := facts{now: noon, node: "a", members: []fleet.MemberView{{Name: "b"}},
+			health: map[string]*Health{"a": {ConfigAge: time.Hour}, "b": {ConfigAge: time.Hour}},
+			pools:  []busyPool{{View: pool.View{Name: "p", Endpoints: make([]pool.EndpointView, 2)}}}}
+		change(&f)
+		s := f.status()
+		expect(t, want, s.Level, s.Headline)
+	}
+}
+
+type troubledFleet struct{}
+
+func (troubledFleet) Running() []string { return []string{"self", "silent", "well"} }
+func (troubledFleet) Lost() []string    { return []string{"dead"} }
+
+func (troubledFleet) Ask(ctx context.Context, name, _ string, _ []byte) ([]byte, error) {
+	if name == "well" {
+		return answerWith(func() int { return 7 })(ctx, nil)
+	}
+	<-ctx.Done()
+	return nil, ctx.Err()
+}
+
+func TestSilentPeerDelaysOnlyTheFirstCall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := &peers[int]{life: t.Context(), fleet: troubledFleet{}, self: "self"}
+		defer p.wait()
+		var waited time.Duration
+		for range 30 {
+			began := time.Now()
+			a := p.gather()
+			waited += time.Since(began)
+			expect(t, "250ms 7 [dead silent]", waited, *a.current["well"], a.unreachable)
+			time.Sleep(time.Second)
+		}
+	})
+}

@@ -1,0 +1,147 @@
+package overview
+
+import (
+	"bytes"
+	"context"
+	"encoding/gob"
+	"slices"
+	"sync"
+	"time"
+)
+
+const (
+	usableFor = 3 * step               // a peer's last answer
+	patience  = 250 * time.Millisecond // of a caller, for a peer without a usable answer
+	askFor    = 3 * time.Second
+)
+
+// network is the part of fleet.Fleet that peers needs.
+type network interface {
+	Running() []string
+	Lost() []string
+	Ask(ctx context.Context, name, topic string, body []byte) ([]byte, error)
+}
+
+// peers caches the other gateways' answers on a topic. It asks each separately, so a silent one does not hold back the others.
+type peers[T any] struct {
+	life        context.Context
+	fleet       network
+	self, topic string
+	adopt       func(old, next *T) // carries something over into a new answer; old may be nil. Optional
+	asking      sync.WaitGroup
+
+	mu      sync.Mutex
+	all     map[string]*peer[T]
+	version uint64
+}
+
+type peer[T any] struct {
+	answer       *T // immutable
+	asked, heard time.Time
+	done         chan struct{} // closed when the last question has ended
+	failed       bool
+}
+
+// answers is what the peers have said, by name.
+type answers[T any] struct {
+	current     map[string]*T
+	past        []*T // of peers that have left or are unreachable
+	unreachable []string
+	version     uint64 // changes with each answer
+}
+
+// gather returns the cached answers and renews them in the background. It waits only after a time without calls, and never for a
+// peer that is lost or has just failed to answer.
+func (p *peers[T]) gather() answers[T] {
+	running := slices.DeleteFunc(p.fleet.Running(), func(name string) bool { return name == p.self })
+	for _, q := range p.renew(running) {
+		select {
+		case <-q.done:
+		case <-time.After(patience - time.Since(q.asked)):
+		}
+	}
+	a := answers[T]{current: map[string]*T{}, unreachable: append([]string{}, p.fleet.Lost()...)}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for name, q := range p.all {
+		runs := slices.Contains(running, name)
+		switch {
+		case runs && !q.failed && time.Since(q.heard) < usableFor+patience:
+			a.current[name] = q.answer
+			continue
+		case runs:
+			a.unreachable = append(a.unreachable, name)
+		case time.Since(q.heard) > steps*step:
+			delete(p.all, name)
+		}
+		if q.answer != nil {
+			a.past = append(a.past, q.answer)
+		}
+	}
+	slices.Sort(a.unreachable)
+	a.unreachable, a.version = slices.Compact(a.unreachable), p.version
+	return a
+}
+
+// renew asks the peers that are due, and returns those worth waiting for.
+func (p *peers[T]) renew(running []string) (awaited []peer[T]) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.all == nil {
+		p.all = map[string]*peer[T]{}
+	}
+	for _, name := range running {
+		q := p.all[name]
+		if q == nil {
+			q = new(peer[T])
+			p.all[name] = q
+		}
+		if age := time.Since(q.asked); age >= freshFor && p.life.Err() == nil {
+			done := make(chan struct{})
+			q.asked, q.done, q.failed = time.Now(), done, q.failed && age < usableFor
+			p.asking.Go(func() {
+				defer close(done)
+				p.ask(name, q)
+			})
+		}
+		if !q.failed && time.Since(q.heard) >= usableFor && time.Since(q.asked) < patience {
+			awaited = append(awaited, *q)
+		}
+	}
+	return awaited
+}
+
+func (p *peers[T]) ask(name string, q *peer[T]) {
+	ctx, cancel := context.WithTimeout(p.life, askFor)
+	defer cancel()
+	answer := new(T)
+	body, err := p.fleet.Ask(ctx, name, p.topic, nil)
+	if err == nil {
+		err = gob.NewDecoder(bytes.NewReader(body)).Decode(answer)
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.version++
+	if q.failed = err != nil; q.failed {
+		return
+	}
+	if p.adopt != nil {
+		p.adopt(q.answer, answer)
+	}
+	q.answer, q.heard = answer, time.Now()
+}
+
+// wait waits for the open questions, after life has ended.
+func (p *peers[T]) wait() {
+	p.renew(nil) // lets a concurrent renew finish first
+	p.asking.Wait()
+}
+
+// answerWith returns the handler that answers the questions of peers[T].
+func answerWith[T any](get func() T) func(context.Context, []byte) ([]byte, error) {
+	return func(context.Context, []byte) ([]byte, error) {
+		var b bytes.Buffer
+		err := gob.NewEncoder(&b).Encode(get())
+		return b.Bytes(), err
+	}
+}

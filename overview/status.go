@@ -1,0 +1,284 @@
+package overview
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"weir/alerts"
+	"weir/fleet"
+	"weir/gateway/load"
+)
+
+// The levels of a problem.
+const (
+	Well    = iota
+	Notable // worth a look
+	Serious // requests suffer
+)
+
+const (
+	slowQueueMS  = 50
+	failingShare = 0.05
+	fullFor      = 3 * time.Second // until a pool that only queues briefly is worth a look
+	maxPerKind   = 5               // conditions that are listed
+)
+
+// Status is the response to GET /api/v1/status.
+type Status struct {
+	Node        string    `json:"node"`
+	Level       int       `json:"level"`
+	Headline    string    `json:"headline"`
+	Problems    []Problem `json:"problems"` // the worst first
+	Unreachable []string  `json:"unreachable"`
+}
+
+// Problem is one thing that is wrong.
+type Problem struct {
+	Level int       `json:"level"`
+	Area  string    `json:"area"`  // pools, limits or fleet
+	Href  string    `json:"href"`  // in the console
+	Title [3]string `json:"title"` // the parts of Text: a name, what follows it, and what precedes it
+	Text  string    `json:"text"`
+	Why   string    `json:"why"`
+	Since time.Time `json:"since,omitzero"`
+}
+
+// Status says what is wrong.
+func (b *Board) Status() Status {
+	var health answers[Health]
+	var asking sync.WaitGroup
+	asking.Go(func() { health = b.health.gather() })
+	others := b.traffic.gather()
+	asking.Wait()
+	health.current[b.from.Node] = new(b.from.Health())
+	f := facts{now: time.Now(), node: b.from.Node, pools: b.busyPools(), load: b.from.Load(), keys: b.fleetKeys(others),
+		policies: b.policyRates(others.current), members: b.from.Fleet.View(nil).Members, health: health.current, unreachable: others.unreachable}
+	return f.status()
+}
+
+// facts is everything that a Status is made from.
+type facts struct {
+	now         time.Time
+	node        string
+	pools       []busyPool
+	load        load.View
+	keys        []Key // the most refused first
+	policies    []policyRate
+	members     []fleet.MemberView
+	health      map[string]*Health // by gateway, including node
+	unreachable []string
+
+	found []Problem
+}
+
+func (f *facts) status() Status {
+	f.found = []Problem{}
+	for _, p := range f.pools {
+		f.judgePool(p)
+	}
+	if shed := shedding(f.load.Shed); shed != "" || f.load.Level >= 1 && f.load.Pool == "" {
+		f.add(Serious, subject{"pools", "", "Gateway ", f.node}, strings.TrimSuffix("is overloaded: "+f.load.Worst, ": "), time.Time{}, shed)
+	}
+	f.judgeGateways()
+	f.judgeConditions()
+	f.judgeLimits()
+	slices.SortStableFunc(f.found, func(a, b Problem) int { return b.Level - a.Level })
+	s := Status{f.node, Well, "All is well", f.found, f.unreachable}
+	if len(f.found) > 0 {
+		s.Level, s.Headline = f.found[0].Level, f.found[0].Text
+	}
+	return s
+}
+
+// subject is what a problem is about, and where the console shows it.
+type subject struct{ area, page, prefix, name string }
+
+func (f *facts) add(level int, s subject, what string, since time.Time, why ...string) {
+	href, name := strings.TrimSuffix("#/"+s.area+"/"+url.PathEscape(s.page), "/"), printable(s.name)
+	f.found = append(f.found, Problem{level, s.area, href, [3]string{name, what, s.prefix}, s.prefix + name + " " + what, sentences(why...),
+		since.UTC().Truncate(time.Second)})
+}
+
+// held returns since when a condition of a pool has held at a gateway, or the zero time.
+func (f *facts) held(node, kind, pool string) (since time.Time) {
+	for _, c := range f.health[node].Conditions {
+		if c.Kind == kind && c.Labels["pool"] == pool {
+			since = earlier(since, c.Since)
+		}
+	}
+	return since
+}
+
+// judgePool adds the worst that can be said about a pool.
+func (f *facts) judgePool(p busyPool) {
+	out, drained, reason, since := 0, 0, "", f.held(f.node, "breaker_open", p.Name)
+	for _, e := range p.Endpoints {
+		if e.State == "draining" {
+			drained++
+		} else if e.Reason != "" {
+			out, reason = out+1, cmp.Or(reason, e.Name+": "+e.Reason)
+			if began, err := time.Parse(time.RFC3339, e.Since); err == nil && e.State != "healthy" {
+				since = earlier(since, began)
+			}
+		}
+	}
+	var downAt []string
+	for node := range f.health {
+		if node != f.node && !f.held(node, "pool_down", p.Name).IsZero() {
+			downAt = append(downAt, node)
+		}
+	}
+	slices.Sort(downAt)
+
+	s, all := subject{"pools", p.Name, "Pool ", p.Name}, len(p.Endpoints)
+	lost, shed, full := count(out, "endpoint is out", "endpoints are out"), shedding(p.Queue.Shed), f.held(f.node, "pool_full", p.Name)
+	isFull := strings.TrimSuffix("is full: "+count(p.Waiting, "request waits", "requests wait"), ": ")
+	seats := "It has " + count(max(1, p.Seats), "seat", "seats")
+	switch {
+	case all > 0 && drained == all:
+		f.add(Notable, s, "is drained", since, "No endpoint takes new requests")
+	case out+drained == all:
+		f.add(Serious, s, "has no endpoint left", since, reason)
+	case p.refused > 0 && !full.IsZero():
+		f.add(Serious, s, isFull, full, seats+" and refuses "+number(p.refused)+" requests a second", lost, shed)
+	case p.Waiting > 0 && p.Queue.DelayMS > slowQueueMS || shed != "":
+		f.add(Serious, s, isFull, full, seats, lost, shed)
+	case p.Panic:
+		f.add(Serious, s, "uses unhealthy endpoints", since, lost, reason)
+	case p.failures >= 0.5 && p.failures >= failingShare*p.requests:
+		f.add(Serious, s, "fails "+number(100*p.failures/max(p.requests, p.failures))+" % of its requests", since, lost, reason)
+	case len(downAt) > 0:
+		f.add(Serious, s, "has no endpoint left at "+strings.Join(downAt, ", "), f.held(downAt[0], "pool_down", p.Name), f.node+" still reaches it")
+	case out > 0:
+		f.add(Notable, s, fmt.Sprintf("has lost %d of %d endpoints", out, all), since, reason)
+	case !full.IsZero() && f.now.Sub(full) >= fullFor:
+		f.add(Notable, s, isFull, full, seats)
+	}
+}
+
+func shedding(byPriority map[string]load.ShedView) (text string) {
+	for _, priority := range []string{"high", "normal", "low"} {
+		if p := byPriority[priority].Probability; p > 0 {
+			text = sentences(text, "It sheds "+number(100*p)+" % of requests with "+priority+" priority")
+		}
+	}
+	return text
+}
+
+func (f *facts) judgeGateways() {
+	own, members := f.health[f.node], f.members
+	if len(members) == 0 {
+		members = []fleet.MemberView{{Name: f.node}}
+	}
+	for _, m := range members {
+		switch s, h := (subject{"fleet", "", "Gateway ", m.Name}), f.health[m.Name]; {
+		case m.State == "dead":
+			f.add(Serious, s, "has crashed or is cut off", m.Since, "The numbers here lack its traffic")
+		case slices.Contains(f.unreachable, m.Name):
+			f.add(Notable, s, "does not report", time.Time{}, "It is slow, unreachable or of an older version", "The numbers here lack its traffic")
+		case h == nil:
+		case !h.ReloadFailed.IsZero():
+			f.add(Notable, s, "could not reload its configuration", h.ReloadFailed, "It keeps the previous one", "Its log names the fault")
+		case h.Config != own.Config && min(h.ConfigAge, own.ConfigAge) > usableFor: // a change takes a moment to reach all
+			f.add(Notable, s, "runs another configuration", time.Time{}, "Routes or limits may depend on where a request arrives")
+		}
+	}
+}
+
+// judgeConditions adds the conditions of package alerts, each once for all gateways that see it.
+func (f *facts) judgeConditions() {
+	type sighting struct {
+		alerts.Held
+		nodes []string
+	}
+	all := map[string]*sighting{}
+	for _, node := range slices.Sorted(maps.Keys(f.health)) {
+		for _, c := range f.health[node].Conditions {
+			s := cmp.Or(all[c.Key], &sighting{Held: c})
+			all[c.Key], s.Since, s.nodes = s, earlier(s.Since, c.Since), append(s.nodes, node)
+		}
+	}
+	listed := map[string]int{}
+	for _, key := range slices.Sorted(maps.Keys(all)) {
+		c, level, where := all[key], Notable, ""
+		s, what := describe(c.Condition)
+		if listed[c.Kind]++; what == "" || listed[c.Kind] > maxPerKind {
+			continue
+		}
+		if c.Severity == alerts.Critical {
+			level = Serious
+		}
+		if len(c.nodes) < len(f.health) && c.Kind != "anomaly" {
+			where = "Seen at " + strings.Join(c.nodes, ", ")
+		}
+		f.add(level, s, what, c.Since, c.Summary, where)
+	}
+}
+
+// describe returns a condition's title. Pools and quotas have none, because judgePool and judgeLimits cover them.
+func describe(c alerts.Condition) (s subject, what string) {
+	named := func(prefix, name string) subject { return subject{"fleet", "", prefix, name} }
+	switch l := c.Labels; c.Kind {
+	case "control_store":
+		return named("", "The control store"), "is failing"
+	case "redis_down":
+		return named("", "Redis"), "is unavailable"
+	case "sink_failing":
+		return named("Sink ", l["sink"]), "is failing"
+	case "journal":
+		return named("The ", l["journal"]), "journal needs attention"
+	case "certificate_expiring":
+		return named("Certificate ", l["certificate"]), "expires soon"
+	case "certificate_invalid":
+		return named("Certificate ", l["certificate"]), "is missing or has expired"
+	case "anomaly":
+		return subject{"limits", l["policy"], "The traffic of ", cmp.Or(l["tenant"], l["route"], l["policy"], l["pool"], "the fleet")}, "is unusual"
+	}
+	return s, ""
+}
+
+// judgeLimits adds the most refused key, the most urgent quota, and the policy that refuses most without a known key.
+func (f *facts) judgeLimits() {
+	var over, quotas []*Key
+	explained := map[string]bool{}
+	for i := range f.keys {
+		k := &f.keys[i]
+		if k.Severity == Well {
+			continue
+		}
+		if explained[k.Policy] = true; k.Algorithm == "quota" {
+			quotas = append(quotas, k)
+		} else {
+			over = append(over, k)
+		}
+	}
+	about := func(k *Key) subject { return subject{"limits", k.Policy, "", cmp.Or(k.Key, "The fleet")} }
+	if len(over) > 0 {
+		k := over[0]
+		f.add(Notable, about(k), "is over its limit: "+number(k.Rate1m.Refused)+"/s refused", k.LimitedSince, k.Advice, "The policy is "+k.Policy,
+			count(len(over)-1, "more key is limited", "more keys are limited"))
+	}
+	if len(quotas) > 0 {
+		never := new(f.now.AddDate(100, 0, 0))
+		k := slices.MinFunc(quotas, func(a, b *Key) int {
+			return cmp.Or(b.Severity-a.Severity, cmp.Or(a.RunsOut, never).Compare(*cmp.Or(b.RunsOut, never)))
+		})
+		what := "is running out of its quota "
+		if k.Severity == Serious {
+			what = "has used up its quota "
+		}
+		f.add(k.Severity, about(k), what+k.Policy, k.LimitedSince, k.Advice, count(len(quotas)-1, "more quota is short", "more quotas are short"))
+	}
+	rest := slices.DeleteFunc(f.policies, func(p policyRate) bool { return !p.Refuses || p.rate.Refused == 0 || explained[p.Policy] })
+	if len(rest) > 0 {
+		p := slices.MaxFunc(rest, func(a, b policyRate) int { return cmp.Compare(a.rate.Refused, b.rate.Refused) })
+		f.add(Notable, subject{"limits", p.Policy, "Policy ", p.Policy}, "refuses "+number(p.rate.Refused)+"/s", time.Time{},
+			count(len(rest)-1, "more policy refuses requests", "more policies refuse requests"))
+	}
+}

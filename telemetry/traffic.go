@@ -1,0 +1,66 @@
+package telemetry
+
+import "time"
+
+// Latencies counts requests by duration, in the buckets of the duration metrics.
+type Latencies [len(bounds) + 1]uint64
+
+// Quantile interpolates within a bucket, as Prometheus does. It returns false if there is no request.
+func (l *Latencies) Quantile(q float64) (time.Duration, bool) {
+	var total uint64
+	for _, n := range l {
+		total += n
+	}
+	rank, low := q*float64(total), time.Duration(0)
+	for i, high := range bounds {
+		if n := float64(l[i]); n > 0 && rank <= n {
+			return low + time.Duration(float64(high-low)*rank/n), true
+		}
+		rank, low = rank-float64(l[i]), high
+	}
+	return low, total > 0
+}
+
+// Traffic counts finished requests.
+type Traffic struct {
+	Requests, ServerErrors uint64
+	Latencies              Latencies
+	Refusals               map[string]uint64 // by reason
+}
+
+// FollowTraffic returns a function that reports the traffic of all routes since its last call. Calls must not overlap.
+func (h *Hub) FollowTraffic() func() Traffic {
+	routes, refusals := map[*Route]Traffic{}, map[string]uint64{}
+	return func() Traffic {
+		sum, next := Traffic{Refusals: map[string]uint64{}}, make(map[*Route]Traffic, len(routes))
+		for _, r := range h.routes.entries() {
+			was, is := routes[r], r.traffic()
+			next[r] = is
+			sum.Requests += is.Requests - was.Requests
+			sum.ServerErrors += is.ServerErrors - was.ServerErrors
+			for i, n := range is.Latencies {
+				sum.Latencies[i] += n - was.Latencies[i]
+			}
+		}
+		routes = next
+		for reason, c := range h.refusals.entries() {
+			n := c.Value()
+			sum.Refusals[reason], refusals[reason] = n-refusals[reason], n
+		}
+		return sum
+	}
+}
+
+func (r *Route) traffic() (t Traffic) {
+	for m := range r.requests {
+		t.ServerErrors += r.requests[m][classOf(500)].Load()
+	}
+	for i := range t.Latencies {
+		t.Latencies[i] = r.duration.counts[i].Load()
+		t.Requests += t.Latencies[i]
+	}
+	return t
+}
+
+// Counts returns the policy's decisions so far.
+func (p *PolicyCell) Counts() (allowed, refused uint64) { return p.allowed.Value(), p.refused.Value() }

@@ -44,7 +44,7 @@ func TestRoles(t *testing.T) {
 		{"GET /api/v1/keys", "", "", 401, 200},
 		{"GET /api/v1/events", "", "", 401, 200},
 		{"POST /api/v1/explain", `{"url":"/x"}`, asJSON, 401, 200},
-		{"POST /api/v1/policies/p/simulate", `{"limit":5}`, asJSON, 401, 200},
+		{"POST /api/v1/policies/plan/simulate", `{"limit":5}`, asJSON, 401, 200},
 		{"GET /api/v1/policies", "", "", 401, 200},
 		{"POST /api/v1/policies", "name: new", asYAML, 401, 403},
 		{"GET /api/v1/policies/plan", "", "", 401, 200},

@@ -128,13 +128,7 @@ func (f *facts) judgePool(p busyPool) {
 			}
 		}
 	}
-	var downAt []string
-	for node := range f.health {
-		if node != f.node && !f.held(node, "pool_down", p.Name).IsZero() {
-			downAt = append(downAt, node)
-		}
-	}
-	slices.Sort(downAt)
+	downAt, fullAt, openAt := f.peersWith("pool_down", p.Name, 0), f.peersWith("pool_full", p.Name, fullFor), f.peersWith("breaker_open", p.Name, 0)
 
 	s, all := subject{"pools", p.Name, "Pool ", p.Name}, len(p.Endpoints)
 	lost, shed, full := count(out, "endpoint is out", "endpoints are out"), shedding(p.Queue.Shed), f.held(f.node, "pool_full", p.Name)
@@ -159,7 +153,22 @@ func (f *facts) judgePool(p busyPool) {
 		f.add(Notable, s, fmt.Sprintf("has lost %d of %d endpoints", out, all), since, reason)
 	case !full.IsZero() && f.now.Sub(full) >= fullFor:
 		f.add(Notable, s, isFull, full, seats)
+	case len(fullAt) > 0:
+		f.add(Notable, s, "is full at "+strings.Join(fullAt, ", "), f.held(fullAt[0], "pool_full", p.Name), f.node+" still has room")
+	case len(openAt) > 0:
+		f.add(Notable, s, "has an open breaker at "+strings.Join(openAt, ", "), f.held(openAt[0], "breaker_open", p.Name), f.node+" has none")
 	}
+}
+
+// peersWith returns the other gateways at which a condition of a pool has held for at least long.
+func (f *facts) peersWith(kind, pool string, long time.Duration) (nodes []string) {
+	for node := range f.health {
+		if since := f.held(node, kind, pool); node != f.node && !since.IsZero() && max(0, f.now.Sub(since)) >= long {
+			nodes = append(nodes, node)
+		}
+	}
+	slices.Sort(nodes)
+	return nodes
 }
 
 func shedding(byPriority map[string]load.ShedView) (text string) {

@@ -46,7 +46,11 @@ func join(p policy.Recorded, excerpts []traffic.Excerpt, c *Coverage) (keys []*r
 		for _, t := range e.Tracks {
 			k := byID[t.ID]
 			if k == nil {
-				k = &recordedKey{KeyEffect: KeyEffect{Key: t.Name}, id: t.ID, variant: p.Index[t.ID.Variant]}
+				variant, known := p.Index[t.ID.Variant]
+				if !known {
+					c.Lacks("Requests under an override that has since changed are replayed with the policy's own limit.")
+				}
+				k = &recordedKey{KeyEffect: KeyEffect{Key: t.Name}, id: t.ID, variant: variant}
 				byID[t.ID], keys = k, append(keys, k)
 			}
 			for _, r := range t.Runs {

@@ -85,7 +85,8 @@ type active struct {
 }
 
 // active returns the watched buckets that had a request in the last minute.
-func (c *callers) active() (all []active) {
+func (c *callers) active() []active {
+	all := make([]active, 0, maxCallers) // before the lock, which requests take too
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, w := range c.list {

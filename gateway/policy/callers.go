@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"weir/config"
 	"weir/gateway/request"
 	"weir/internal/mono"
 	"weir/limiter"
@@ -237,6 +238,13 @@ func (c *callers) retain(variants map[string]*variant) {
 		}
 	}
 	c.list = slices.DeleteFunc(c.list, func(w *caller) bool { return len(w.buckets) == 0 })
+}
+
+// hidesMoreThan reports whether a dimension is secret in s that was not in old.
+func (s *Set) hidesMoreThan(old *Set) bool {
+	return old.conf != nil && slices.ContainsFunc(old.conf.Dimensions, func(was config.Dimension) bool {
+		return !was.Secret && slices.ContainsFunc(s.conf.Dimensions, func(d config.Dimension) bool { return d.Secret && d.Name == was.Name })
+	})
 }
 
 // busiest returns the n callers with the most recent requests, the busiest first.

@@ -161,6 +161,9 @@ func (g *Registry) Install(s *Set) (retire func()) {
 
 	return func() {
 		g.hub.RetainPolicies(names)
+		if s.hidesMoreThan(old) {
+			g.callers.retain(nil) // their names may be secrets now
+		}
 		g.callers.retain(s.variants)
 		for id, v := range old.variants {
 			if s.variants[id] == nil && !g.Quotas.Holds(id) {

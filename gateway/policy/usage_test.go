@@ -302,3 +302,11 @@ func TestCheckSaysHowLongToWait(t *testing.T) {
 		}
 	}
 }
+
+func TestNamesAreForgottenWhenTheyBecomeSecret(t *testing.T) {
+	g := newRegistry(t, strings.Replace(callersYAML, ", secret: true", "", 1))
+	spend(g, 1, map[string]string{"x-token": "s3cret"})
+	expect(t, "callers before", len(g.current.Load().Summary().Busiest), 1)
+	reload(t, g, callersYAML)
+	expect(t, "callers after", len(g.current.Load().Summary().Busiest), 0)
+}

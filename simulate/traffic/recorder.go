@@ -57,7 +57,9 @@ func (c *Recorder) Install(identities []string, memory int64, now mono.Time) map
 
 // Tick forgets old traffic, and keeps a quarter of the memory free. Call it several times a second.
 func (c *Recorder) Tick(now mono.Time) {
-	c.mu.Lock()
+	if !c.mu.TryLock() { // the caller also measures load, and must not wait for an excerpt
+		return
+	}
 	defer c.mu.Unlock()
 	oldest := now - mono.Time(Length)
 	if passed := now.Sub(c.reviewed); passed >= reviewEvery {

@@ -112,9 +112,10 @@ type Tape struct {
 type shard struct {
 	sync.Mutex
 	tracks map[ID]*Track
-	added  int // requests since Tape.rated
+	added  int    // requests since Tape.rated, without repeats of last
+	last   uint64 // the latest key. A flood from one key is cheap to record, and must not start sampling
 	closed bool
-	_      [39]byte // fills the cache line
+	_      [31]byte // fills the cache line
 }
 
 // Wants reports whether a key is recorded.
@@ -126,7 +127,9 @@ func (t *Tape) Add(id ID, r *Run) bool {
 	s.Lock()
 	k := s.tracks[id]
 	if k != nil {
-		s.added++
+		if s.last != id.Key {
+			s.added, s.last = s.added+1, id.Key
+		}
 		t.insert(k, r)
 	}
 	s.Unlock()

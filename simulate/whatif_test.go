@@ -31,7 +31,7 @@ func TestTryAgreesWithTheLimiter(t *testing.T) {
 			}
 			e := tape.Excerpt(0, MaxReplayed)
 			e.Epoch = 0
-			w, err := Try(policy.Recorded{Limits: []policy.Limit{{Spec: spec}}, Own: 1}, []traffic.Excerpt{e}, 4000, 0, time.Unix(0, int64(now)))
+			w, err := Try(policy.Recorded{Limits: []policy.Limit{{Spec: spec}}, Own: 1, Index: map[uint64]int{0: 0}}, []traffic.Excerpt{e}, 4000, 0, time.Unix(0, int64(now)))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -48,7 +48,7 @@ func TestTryOnOneRun(t *testing.T) {
 		t.Helper()
 		l.Spec.Rate, run.Units = limiter.Rate{N: 10, Burst: 10, Per: time.Second}, float64(run.Count)
 		e := traffic.Excerpt{Tracks: []traffic.Track{{Runs: []traffic.Run{run}}}}
-		w, err := Try(policy.Recorded{Limits: []policy.Limit{l}, Own: 1}, []traffic.Excerpt{e}, 12, 0, time.Unix(60, 0))
+		w, err := Try(policy.Recorded{Limits: []policy.Limit{l}, Own: 1, Index: map[uint64]int{0: 0}}, []traffic.Excerpt{e}, 12, 0, time.Unix(60, 0))
 		if (err != nil) != (now < 0) || err == nil && (w.Now.Refused != now || w.Then.Refused != then) {
 			t.Errorf("%+v, %v", w, err)
 		}

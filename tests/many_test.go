@@ -205,8 +205,9 @@ policies:
 	if used > memory || used < memory/2 {
 		t.Errorf("buckets use %v bytes: %s", used, text)
 	}
-	// The buckets, twice as the collector may leave as much garbage as there is live, and what calls of 1,000 checks need.
-	if allowance := int64(2*memory + 24<<20); most > before+allowance && !raced {
+	// Live memory counts twice, because the collector may leave as much garbage. The rest is for calls of 1,000 checks.
+	const recording, forecasts = 16 << 20, 8 << 20
+	if allowance := int64(2*(memory+recording+forecasts) + 24<<20); most > before+allowance && !raced {
 		t.Errorf("VmRSS rose from %d to %d bytes, more than %d", before, most, allowance)
 	}
 	if n := limited(); n != 0 {

@@ -81,8 +81,8 @@ type flight struct {
 // bucketBytes is high enough that clients don't share buckets. Memory is taken only as they arrive.
 const bucketBytes = 16 << 30
 
-// replay runs the sorted requests with every limit multiplied by factor.
-func (rec *Recording) replay(factor float64, refuse func(r *Request, limit int)) (*replay, error) {
+// replay runs the sorted requests with every limit multiplied by factor. It leaves out the asks in skip, which may be nil.
+func (rec *Recording) replay(factor float64, skip []bool, refuse func(r *Request, limit int)) (*replay, error) {
 	p := &replay{Recording: rec, epoch: rec.Requests[0].At, queues: map[bucket][]*flight{}, refuse: refuse}
 	for _, l := range rec.Limits {
 		lim, err := limiter.New(l.Policy, scaled(l.Spec, factor), limiter.Options{MaxBytes: bucketBytes, Epoch: p.epoch})
@@ -94,6 +94,9 @@ func (rec *Recording) replay(factor float64, refuse func(r *Request, limit int))
 	refused := -2 // the last request that the short way refused
 	for i := range rec.Requests {
 		r := &rec.Requests[i]
+		if skip != nil && skip[r.Ask] {
+			continue
+		}
 		now, steps := mono.Time(r.At-p.epoch), rec.Asks[r.Ask].Steps
 		p.advance(now)
 
@@ -129,6 +132,25 @@ func (rec *Recording) replay(factor float64, refuse func(r *Request, limit int))
 }
 
 func (p *replay) exhausted() bool { return p.maxRetries > 0 && p.retries > p.maxRetries }
+
+// unaffected returns the asks that a higher limit cannot refuse, because their bucket refused nothing at a lower one.
+// It returns nil if buckets can affect each other.
+func (rec *Recording) unaffected(refused []bool) []bool {
+	refusing := map[bucket]bool{}
+	for i, a := range rec.Asks {
+		if len(a.Steps) > 1 || len(a.Steps) == 1 && !rec.immediate(&a.Steps[0]) {
+			return nil
+		}
+		if refused[i] {
+			refusing[bucket{a.Steps[0].Limit, a.Steps[0].Key}] = true
+		}
+	}
+	skip := make([]bool, len(rec.Asks))
+	for i, a := range rec.Asks {
+		skip[i] = len(a.Steps) == 0 || !refusing[bucket{a.Steps[0].Limit, a.Steps[0].Key}]
+	}
+	return skip
+}
 
 // immediate reports whether a step is simply admitted or refused on arrival.
 func (rec *Recording) immediate(s *policy.Step) bool {

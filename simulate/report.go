@@ -144,10 +144,13 @@ func (rec *Recording) Simulate(zone *time.Location) (*Report, error) {
 	timeline, step := rec.timeline(r.From, r.To)
 	r.StepSeconds = int64(step / time.Second)
 	start := timeline[0].Time.UnixNano()
+	var skip []bool
 	for _, factor := range []float64{0.5, 1, 2, 4} {
 		o := Outcome{Factor: factor, Clients: []Client{}, Timeline: slices.Clone(timeline), byLimit: make([]int, len(rec.Limits))}
 		row := make([]int, len(each)) // in o.Clients, from 1
-		p, err := rec.replay(factor, func(q *Request, limit int) {
+		refused := make([]bool, len(rec.Asks))
+		p, err := rec.replay(factor, skip, func(q *Request, limit int) {
+			refused[q.Ask] = true
 			s := rec.Asks[q.Ask].Sender
 			if row[s] == 0 {
 				o.Clients = append(o.Clients, Client{Name: rec.Senders[s].Name, What: rec.Senders[s].What, Activity: each[s],
@@ -166,6 +169,7 @@ func (rec *Recording) Simulate(zone *time.Location) (*Report, error) {
 		if err != nil {
 			return nil, err
 		}
+		skip = rec.unaffected(refused)
 		o.RefusedClients, o.Delayed, o.Tagged, o.LongestWaitMS = len(o.Clients), p.delayed, p.tagged, p.longestWait.Milliseconds()
 		slices.SortFunc(o.Clients, func(a, b Client) int { return cmp.Or(b.Refused-a.Refused, cmp.Compare(a.Name, b.Name)) })
 		if r.WhatIf = append(r.WhatIf, o); factor == 1 {

@@ -188,7 +188,7 @@ func (s *script) refusals(limits []policy.Limit) ([]bool, error) {
 		}
 	}
 	refused := make([]bool, len(s.Asks))
-	_, err := rec.replay(1, func(r *Request, _ int) { refused[r.Ask] = true })
+	_, err := rec.replay(1, nil, func(r *Request, _ int) { refused[r.Ask] = true })
 	return refused, err
 }
 

@@ -49,7 +49,7 @@ func TestSpeedReport(t *testing.T) {
 	if _, rest, ok := strings.Cut(string(info), "model name\t: "); ok {
 		cpu, _, _ = strings.Cut(rest, "\n")
 	}
-	out := fmt.Sprintf("# Speed of weir simulate\n\nWritten by `make bench-simulate` on %s, with %s.\n\n"+
+	out := fmt.Sprintf("# Speed of weir simulate\n\nWritten by `make bench-simulate` on %s, with %s and the profile that the binary is built with.\n\n"+
 		"The input is %s lines in the combined format: a real log, copied into %d files with different years.\n"+
 		"A run reads and sorts them, replays them four times (½×, 1×, 2× and 4×), and writes the report.\n"+
 		"The time is user and system CPU time of all threads, as the median of three runs.\n\n"+

@@ -195,7 +195,7 @@ func (rec *Recording) halves(share float64) ([]Half, error) {
 		h := Half{Fitted: name}
 		h.Bucket, _, _ = fit(good, share)
 		unseen, refused := parts[1-i].with(h.Bucket), make([]int, len(rec.Senders))
-		if _, err := unseen.replay(1, func(r *Request, _ int) { refused[rec.Asks[r.Ask].Sender]++ }); err != nil {
+		if _, err := unseen.replay(1, nil, func(r *Request, _ int) { refused[rec.Asks[r.Ask].Sender]++ }); err != nil {
 			return nil, err
 		}
 		each, _ := unseen.activity()

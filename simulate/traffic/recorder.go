@@ -16,7 +16,7 @@ const (
 	sweepEvery  = time.Minute
 
 	// Recording many keys at a high rate misses the processor's cache too often, so they are sampled.
-	maxRate    = 5000 // requests a second
+	maxRate    = 500 // requests a second
 	cachedKeys = 256
 )
 

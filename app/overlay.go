@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	followPause = 50 * time.Millisecond // between two installs, so that a burst of changes costs few
-	retryEvery  = 30 * time.Second      // for misfits, which may wait for a disk
+	followPause = 100 * time.Millisecond // between two installs, so that a burst of changes costs few
+	retryEvery  = 30 * time.Second       // for misfits, which may wait for a disk
 	resealRetry = 2 * time.Second
 )
 

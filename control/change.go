@@ -17,7 +17,7 @@ const (
 	awayTimeout   = 500 * time.Millisecond // for a store that is known to be away
 
 	// A writer that lost its number pauses, because two busy writers would otherwise do most of their work twice.
-	yieldFor  = 40 * time.Millisecond
+	yieldFor  = 120 * time.Millisecond
 	maxYields = 3
 )
 

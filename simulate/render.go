@@ -1,10 +1,7 @@
 package simulate
 
 import (
-	_ "embed"
 	"fmt"
-	"html/template"
-	"io"
 	"strconv"
 	"strings"
 	"text/tabwriter"
@@ -122,20 +119,6 @@ func (r *Report) results(b *lines, top int) {
 	for _, w := range r.Warnings {
 		b.add("careful", "%s", w)
 	}
-}
-
-//go:embed report.html
-var page string
-
-// maxRows bounds each table of clients in HTML.
-const maxRows = 200
-
-// WriteHTML writes the report as one page that has no script and loads nothing.
-func (r *Report) WriteHTML(w io.Writer) error {
-	return template.Must(template.New("").Funcs(template.FuncMap{
-		"summary": r.summary, "refusals": r.refusals, "step": r.step, "number": number, "percent": percent, "times": times, "peaks": peaks, "height": height,
-		"top": func(c []Client) []Client { return c[:min(len(c), maxRows)] },
-	}).Parse(page)).Execute(w, r)
 }
 
 func (r *Report) step() string {

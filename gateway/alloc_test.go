@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"testing"
 
@@ -55,6 +56,7 @@ func wantNoAllocation(t *testing.T, yaml string) {
 }
 
 // allocations returns how many heap objects one call of f makes in steady state, over many.
+// The count includes the gateway's periodic work, so the lowest of three rounds is taken.
 func allocations(n int, f func()) float64 {
 	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // a collection empties pools
 	for range 200 {
@@ -64,13 +66,17 @@ func allocations(n int, f func()) float64 {
 	for range 50 {
 		f()
 	}
-	var before, after runtime.MemStats
-	runtime.ReadMemStats(&before)
-	for range n {
-		f()
+	var rounds [3]uint64
+	for i := range rounds {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		for range n {
+			f()
+		}
+		runtime.ReadMemStats(&after)
+		rounds[i] = after.Mallocs - before.Mallocs
 	}
-	runtime.ReadMemStats(&after)
-	return float64(after.Mallocs-before.Mallocs) / float64(n)
+	return float64(slices.Min(rounds[:])) / float64(n)
 }
 
 // TestProxyAllocates holds a proxied request, client's socket to upstream's socket and back, to no allocation.

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"weir/internal/prefetch"
 )
 
 const (
@@ -31,10 +33,9 @@ type Charge struct {
 // It tells a bounded number of recent payers apart, and counts the others as Overflow. A payer that has a place keeps it
 // while it is active. Payers whose requests are refused may take only half of the places.
 type Meter struct {
-	seed     maphash.Seed
 	shards   [shards]shard
-	shortcut [shortcuts]*cell         // by hash, under the shard's lock; it saves the cache misses of a map lookup
-	names    atomic.Pointer[[]string] // of the newest cell
+	shortcut [shortcuts]atomic.Pointer[cell] // by hash, written under the shard's lock; it saves the cache misses of a map lookup
+	names    atomic.Pointer[[]string]        // of the newest cell
 	overflow atomic.Uint64
 	minute   atomic.Int64 // counts the minutes in which Flush ran
 	sweptAt  time.Time
@@ -81,7 +82,7 @@ type policyCounts struct {
 
 // NewMeter returns a meter that has no room for payers before SetPayers.
 func NewMeter() *Meter {
-	m := &Meter{seed: maphash.MakeSeed(), accounts: map[string]*account{}}
+	m := &Meter{accounts: map[string]*account{}}
 	for i := range m.shards {
 		m.shards[i].cells = map[string]*cell{}
 	}
@@ -102,23 +103,36 @@ func (m *Meter) Stats() (payers int, overflow uint64) {
 	return len(m.accounts), m.overflow.Load()
 }
 
+// Locate and then Prefetch may precede Count, each a little ahead of the next. They load its memory while the caller does other work.
+func (m *Meter) Locate(t *Tab) { prefetch.Line(&m.shortcut[t.hash%shortcuts]) }
+
+// Prefetch follows Locate.
+func (m *Meter) Prefetch(t *Tab) {
+	prefetch.Line(&m.shards[t.hash%shards])
+	prefetch.Line(&t.key[0])
+	if c := m.shortcut[t.hash%shortcuts].Load(); c != nil {
+		prefetch.Line(c)
+		prefetch.Line(&c.usual)
+	}
+}
+
 // Count adds used to the tab's totals, and to each charge's policy with the units of that charge.
 // It allocates only for a payer, route or policy that it has not seen lately.
 func (m *Meter) Count(t *Tab, used Counts, charges []Charge) {
-	hash := maphash.Bytes(m.seed, t.key)
-	s, shortcut := &m.shards[hash%shards], &m.shortcut[hash%shortcuts]
+	s, shortcut := &m.shards[t.hash%shards], &m.shortcut[t.hash%shortcuts]
 	s.mu.Lock()
-	c := *shortcut
+	c := shortcut.Load()
 	if c == nil || !bytes.Equal(c.key, t.key) {
 		c = s.cells[string(t.key)]
-		*shortcut = c
+		shortcut.Store(c)
 	}
 	if c == nil {
 		a := m.admit(t, used.Refused > 0)
 		if a == nil {
 			s.mu.Unlock()
 			m.overflow.Add(uint64(used.Requests + used.Refused))
-			m.Count(&Tab{t.scheme, t.route, t.key[:len(t.key)-len(t.values())]}, used, charges)
+			key := t.key[:len(t.key)-len(t.values())]
+			m.Count(&Tab{t.scheme, t.route, key, maphash.Bytes(tabSeed, key)}, used, charges)
 			return
 		}
 		c = &cell{account: a, route: t.route, names: m.namesOf(charges)}
@@ -211,7 +225,7 @@ func (m *Meter) Flush(rows []Row, now time.Time) []Row {
 		if s.dirty = s.dirty[:0]; sweep || len(s.cells) > cellsPerShard {
 			maps.DeleteFunc(s.cells, func(_ string, c *cell) bool { return len(s.cells) > cellsPerShard || minute-c.account.last.Load() > 2 })
 			for at := i; at < shortcuts; at += shards {
-				m.shortcut[at] = nil
+				m.shortcut[at].Store(nil)
 			}
 		}
 		s.mu.Unlock()

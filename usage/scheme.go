@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"hash"
+	"hash/maphash"
 	"slices"
 	"strings"
 	"sync"
@@ -104,11 +105,15 @@ type Tab struct {
 	scheme *Scheme
 	route  string
 	key    []byte // the route, a zero, the scheme's id, and each value behind its length
+	hash   uint64 // of key
 }
+
+var tabSeed = maphash.MakeSeed()
 
 // Open begins a request's tab. Add must follow for each dimension of the scheme, in order.
 func (t *Tab) Open(s *Scheme, route string) {
 	t.scheme, t.route, t.key = s, route, append(append(append(t.key[:0], route...), 0), s.id...)
+	t.hash = maphash.Bytes(tabSeed, t.key)
 }
 
 // Add takes the value of the next dimension, which may be any bytes.
@@ -116,6 +121,7 @@ func (t *Tab) Add(value string) {
 	at := len(t.key)
 	t.key = appendShort(append(t.key, 0), value)
 	t.key[at] = byte(len(t.key) - at - 1)
+	t.hash = maphash.Bytes(tabSeed, t.key)
 }
 
 // account returns the part of the key that identifies the payer.

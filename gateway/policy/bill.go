@@ -9,11 +9,13 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+	"unsafe"
 
 	"weir/gateway/request"
 	"weir/gateway/verdict"
 	"weir/internal/http1"
 	"weir/internal/mono"
+	"weir/internal/prefetch"
 	"weir/limiter"
 	"weir/strict"
 	"weir/usage"
@@ -52,13 +54,12 @@ type Fields interface {
 // The zero value is ready, and the other methods do nothing without Charge. A Bill belongs to one goroutine unless a method says otherwise.
 type Bill struct {
 	charged
-	uses   []use
-	local  limiter.Charge // a step for each use
-	remote *remote        // allocated on first use
-	resp   response       // used only if correctable
-
 	tab     usage.Tab      // valid if open
 	charges []usage.Charge // scratch
+	uses    []use
+	local   limiter.Charge // a step for each use
+	remote  *remote        // allocated on first use
+	resp    response       // used only if correctable
 }
 
 // charged is the part of a Bill that Reset zeroes.
@@ -408,6 +409,9 @@ func (b *Bill) Keeping() bool { return b.resp.keeping }
 
 // Begin takes the head of a response as the endpoint or the cache gave it. fields must stay valid until End or Correct.
 func (b *Bill) Begin(status int, fields Fields) {
+	if b.open {
+		b.set.registry.Meter.Locate(&b.tab)
+	}
 	if b.correctable {
 		b.resp.status, b.resp.fields = status, fields
 	}
@@ -489,6 +493,10 @@ func (b *Bill) Messages(in, out int64, now mono.Time) {
 func (b *Bill) End(sent int64) {
 	b.Correct(sent, true)
 	b.LeaveSeats()
+	if b.open {
+		b.set.registry.Meter.Prefetch(&b.tab)
+		prefetch.Line(unsafe.SliceData(b.charges))
+	}
 }
 
 // Correct corrects the costs by the response, once. A body that was not read whole never counts as JSON, even if it parses.

@@ -39,6 +39,8 @@ type callers struct {
 	mu     sync.Mutex
 	all    map[string]*caller
 	list   []*caller // the same callers, which are much faster to scan here
+	victim int       // in list: the last caller that replaced another
+	least  float64   // the lowest weight at the last scan, with decay
 	ticked mono.Time
 	serial uint64       // of the request being noted
 	total  uint64       // requests since the last tick
@@ -124,6 +126,7 @@ func (c *callers) watchLocked(name []byte, now mono.Time) *caller {
 	w := &caller{name: string(name)}
 	if len(c.all) >= maxCallers {
 		i := c.victimLocked(now)
+		c.victim = i
 		delete(c.all, c.list[i].name)
 		w.weight, c.list[i] = c.list[i].weight, w
 	} else {
@@ -135,6 +138,10 @@ func (c *callers) watchLocked(name []byte, now mono.Time) *caller {
 
 // victimLocked picks the least busy caller that was not asked about lately. If too many were, it picks the one asked about longest ago.
 func (c *callers) victimLocked(now mono.Time) (index int) {
+	// Among many equal callers, the next one is usually within a request of the least busy, which saves the scan.
+	if next := (c.victim + 1) % len(c.list); c.list[c.victim].asked == 0 && c.list[next].asked == 0 && c.list[next].weight < c.least+1 {
+		return next
+	}
 	idle, old, asked, least := -1, -1, 0, math.Inf(1)
 	for i, w := range c.list {
 		switch {
@@ -149,6 +156,7 @@ func (c *callers) victimLocked(now mono.Time) (index int) {
 	if idle < 0 || asked > maxAsked {
 		return old
 	}
+	c.least = least
 	return idle
 }
 
@@ -213,7 +221,7 @@ func (c *callers) tick(now mono.Time) {
 	}
 	passed := now.Sub(c.ticked)
 	decay := math.Exp2(-float64(passed) / float64(halfLife))
-	c.ticked, c.total = now, 0
+	c.ticked, c.total, c.least = now, 0, c.least*decay
 	for _, w := range c.all {
 		w.weight *= decay
 		w.idle += passed
@@ -238,6 +246,7 @@ func (c *callers) retain(variants map[string]*variant) {
 		}
 	}
 	c.list = slices.DeleteFunc(c.list, func(w *caller) bool { return len(w.buckets) == 0 })
+	c.least = 0 // new callers start from there
 }
 
 // hidesMoreThan reports whether a dimension is secret in s that was not in old.

@@ -28,6 +28,7 @@ var floors = map[string][]string{
 	"internal/arch":      {},
 	"internal/websocket": {},
 	"internal/identity":  {},
+	"internal/prefetch":  {},
 	"internal/textfile":  {},
 	"internal/event":     {},
 	"internal/failover":  {},

@@ -6,11 +6,9 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-
-	"weir/tests/bench/stats"
 )
 
-// runPGO loads weir as the scenario pass does, for rounds × duration, and writes the CPU profile that it leaves at exit.
+// runPGO loads weir with one client and with many, and writes the CPU profile that it leaves at exit.
 func runPGO(ctx context.Context, opt *options) error {
 	if opt.out == "" {
 		return errors.New("pgo: -out must name the profile to write")
@@ -22,24 +20,10 @@ func runPGO(ctx context.Context, opt *options) error {
 	if err != nil {
 		return err
 	}
-	profile := filepath.Join(r.dir, "cpu.pprof")
-	l, err := r.gateway(ctx, "weir", settings{}, "WEIR_CPUPROFILE="+profile)
+	profile, err := r.profile(ctx, settings{}, "", clientsScript)
 	if err != nil {
 		return err
 	}
-	f := &figures{leg: l.name}
-	for range opt.rounds {
-		res, err := f.add(l, func() (wrkResult, error) {
-			return runWrk(ctx, opt.loadCore, "http://"+l.address+requestPath, opt.conns, opt.duration, "")
-		})
-		if err == nil {
-			err = noErrors(res)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	l.server.stop() // the profile is complete when the process has ended
 	data, err := os.ReadFile(profile)
 	if err != nil {
 		return fmt.Errorf("pgo: weir left no profile: %w", err)
@@ -47,6 +31,29 @@ func runPGO(ctx context.Context, opt *options) error {
 	if len(data) == 0 {
 		return errors.New("pgo: the profile is empty")
 	}
-	fmt.Printf("%d requests, %.2f µs of CPU each; profile of %d bytes in %s\n", f.requests, stats.Of(f.cpu).Median, len(data), opt.out)
 	return os.WriteFile(opt.out, data, 0o644)
+}
+
+// profile loads weir for rounds × duration, and returns the path of its CPU profile. The rounds take wrk's scripts in turn; "" is none.
+func (r *rig) profile(ctx context.Context, set settings, scripts ...string) (string, error) {
+	path := filepath.Join(r.dir, "cpu.pprof")
+	l, err := r.gateway(ctx, "weir", set, "WEIR_CPUPROFILE="+path)
+	if err != nil {
+		return "", err
+	}
+	for round := range r.opt.rounds {
+		file := ""
+		if script := scripts[round%len(scripts)]; script != "" {
+			file = filepath.Join(r.dir, "requests.lua")
+			if err := os.WriteFile(file, []byte(script), 0o644); err != nil {
+				return "", err
+			}
+		}
+		res, err := runWrk(ctx, r.opt.loadCore, "http://"+l.address+requestPath, r.opt.conns, r.opt.duration, file)
+		if err = errors.Join(err, noErrors(res)); err != nil {
+			return "", err
+		}
+	}
+	l.server.stop() // the profile is complete when the process has ended
+	return path, nil
 }

@@ -9,7 +9,9 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"time"
@@ -19,11 +21,13 @@ import (
 	"weir/tests/bench/stats"
 )
 
-// contender is a gateway that is compared with the build before.
+var tenantsScript = strings.Replace(clientsScript, "i % 100)", "i % 1000)", 1)
+
+// contender is a gateway that is compared with the build before, or with itself without books.
 type contender struct {
-	name, leg string
-	set       settings
-	rounds    int
+	name, leg, beside string
+	set               settings
+	rounds            int
 }
 
 // runUsage measures what books, events and traces add to the CPU per request.
@@ -36,21 +40,23 @@ func runUsage(ctx context.Context, opt *options) error {
 		return err
 	}
 	defer broker.Close()
+	kafka := broker.ListenAddrs()[0]
 	collector := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body) // the gateway reports a failure
 		w.Header().Set("Content-Type", "application/x-protobuf")
 	}))
 	defer collector.Close()
 
-	kafka, few := broker.ListenAddrs()[0], max(2, opt.rounds/4)
+	few, books, traces := max(2, opt.rounds/4), settings{Kafka: kafka}, settings{Kafka: kafka, OTLP: collector.URL}
 	report := heading(opt, "The cost of usage, events and traces") +
-		"| gateway | CPU µs/request | the build before, meanwhile | ratio | requests/s | MiB | measured for |\n|---|---:|---:|---|---:|---:|---:|\n"
+		"| gateway | CPU µs/request | the other, meanwhile | ratio | requests/s | MiB | measured for |\n|---|---:|---:|---|---:|---:|---:|\n"
 	for _, c := range []contender{
-		{"the build before (control)", legBefore, settings{}, few},
-		{"books off", "weir", settings{NoBooks: true}, few},
-		{"books and events", "weir", settings{Kafka: kafka}, opt.rounds},
-		{"books, events and 1 % traces", "weir", settings{Kafka: kafka, OTLP: collector.URL}, opt.rounds},
-		{"nginx", "nginx", settings{}, max(2, few/2)},
+		{"the build before (control)", legBefore, legBefore, settings{}, few},
+		{"books off", "weir", legBefore, settings{NoBooks: true}, few},
+		{"books and events", "weir", legBefore, books, opt.rounds},
+		{"books, events and 1 % traces", "weir", legBefore, traces, opt.rounds},
+		{"nginx", "nginx", legBefore, settings{}, max(2, few/2)},
+		{"books and events, beside this build with books off", "weir", "weir", books, opt.rounds},
 	} {
 		row, err := c.measure(ctx, opt)
 		if err != nil {
@@ -59,14 +65,18 @@ func runUsage(ctx context.Context, opt *options) error {
 		fmt.Fprint(os.Stderr, row)
 		report += row
 	}
-	report += usageMethod
+	shares, err := usageShares(ctx, opt, traces)
+	if err != nil {
+		return fmt.Errorf("profile: %w", err)
+	}
+	report += shares + usageMethod
 	for _, name := range []string{"weir", legBefore, "nginx"} {
 		report += "- " + versionOfLeg(opt, name) + "\n"
 	}
 	return publish(opt, report)
 }
 
-// measure loads c and the build before at the same time on one core, and returns c's row of the table.
+// measure loads c and the other gateway at the same time on one core, and returns c's row of the table.
 func (c contender) measure(ctx context.Context, opt *options) (string, error) {
 	r, err := newRig(ctx, opt, settings{})
 	if r != nil {
@@ -77,8 +87,8 @@ func (c contender) measure(ctx context.Context, opt *options) (string, error) {
 	}
 	script := filepath.Join(r.dir, "requests.lua")
 	own, errOwn := r.gateway(ctx, c.leg, c.set)
-	before, errBefore := r.gateway(ctx, legBefore, settings{})
-	if err := errors.Join(errOwn, errBefore, os.WriteFile(script, []byte(strings.Replace(clientsScript, "i % 100)", "i % 1000)", 1)), 0o644)); err != nil {
+	before, errBefore := r.gateway(ctx, c.beside, settings{NoBooks: c.beside != legBefore})
+	if err := errors.Join(errOwn, errBefore, os.WriteFile(script, []byte(tenantsScript), 0o644)); err != nil {
 		return "", err
 	}
 	a, b := &account{leg: own}, &account{leg: before}
@@ -110,6 +120,35 @@ func (c contender) measure(ctx context.Context, opt *options) (string, error) {
 	resident, err := residentMiB(own.server.pid())
 	return fmt.Sprintf("| %s | %.2f | %.2f | **%.3f** ± %.3f | %.0f | %.0f | %.0f s |\n", c.name, cpu, base, cpu/base, stats.StandardError(ratios),
 		float64(a.requests[c.rounds]-a.requests[0])/long.Seconds(), resident, long.Seconds()), err
+}
+
+// usageShares profiles a gateway that has a core to itself, and returns a table of where the added time goes.
+func usageShares(ctx context.Context, opt *options, set settings) (string, error) {
+	r, err := newRig(ctx, opt, settings{})
+	if r != nil {
+		defer r.close()
+	}
+	if err != nil {
+		return "", err
+	}
+	profile, err := r.profile(ctx, set, tenantsScript)
+	if err != nil {
+		return "", err
+	}
+	table := "\nIn a profile of one gateway on a saturated core, with books, events and 1 % traces:\n\n| work | share of the CPU |\n|---|---:|\n"
+	for _, part := range []struct{ name, functions string }{
+		{"counting, on the request path", `Bill\)\.(Open|record)$|exchange\)\.used$|Meter\)\.(Locate|Prefetch)$`},
+		{"journal, books, events and series, in the background", `weir/usage/|weir/events|franz-go`},
+		{"making and sending spans", `exportSpans|weir/telemetry/otlp|net/http\.\(\*persistConn`},
+	} {
+		out, err := exec.CommandContext(ctx, "go", "tool", "pprof", "-top", "-nodefraction=0", "-focus="+part.functions, profile).Output()
+		share := regexp.MustCompile(`accounting for \S+, ([\d.]+)%`).FindSubmatch(out)
+		if share == nil {
+			return "", errors.Join(fmt.Errorf("go tool pprof printed %q", out), err)
+		}
+		table += fmt.Sprintf("| %s | %s %% |\n", part.name, share[1])
+	}
+	return table, nil
 }
 
 // account holds a gateway's running totals after each round, so that work between the rounds counts too.
@@ -167,8 +206,8 @@ func checkSinks(l *leg, loaded time.Duration) error {
 const usageMethod = `
 ## How it is measured
 
-Each gateway runs at the same time as the build before, pinned to the same core, each under its own wrk at full speed. Both therefore meet the
-same noise. Compare the ratios between rows, not the microseconds. ± is the standard error over the rounds. The control shows how much two equal
+Each gateway runs at the same time as the build before, unless its row names another. Both are pinned to the same core, each under its own wrk at full speed.
+They therefore meet the same noise. Compare the ratios between rows, not the microseconds. ± is the standard error over the rounds. The control shows how much two equal
 processes differ.
 
 The setup is that of [HTTP/1.1](h1.md), with 10,000 clients in 1,000 tenants. The books are a file in data_dir, with four rows per tenant. Events go

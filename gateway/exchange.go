@@ -57,8 +57,8 @@ func (g *Gateway) open(c *client.Exchange) *exchange {
 	r := &x.request
 	r.Rules, r.Head, r.Conn, r.Peer, r.Start = x.snapshot.Rules, c.Head, c.Conn, c.Peer, c.Start
 	r.HTTP2, r.Upgrade, r.Bodiless = c.HTTP2, c.Upgrade, c.Done()
-	if t := &x.snapshot.Conf.Telemetry.Tracing; t.OTLP != "" && g.Pools.Load.Degraded()&load.Tracing == 0 {
-		r.Tracing = t
+	if t := &x.snapshot.Conf.Telemetry.Tracing; t.OTLP != "" {
+		r.Tracing, r.NoSpans = t, g.Pools.Load.Degraded()&load.Tracing != 0
 	}
 	return x
 }
@@ -66,6 +66,12 @@ func (g *Gateway) open(c *client.Exchange) *exchange {
 // owesNothing reports whether the request was charged, and then refused before anything was sent to an endpoint.
 func (x *exchange) owesNothing() bool {
 	return !x.visit.Sent && !x.substituted && x.relay.Reason != verdict.Pass && x.relay.Reason != verdict.Limited
+}
+
+// broke reports whether an endpoint or the gateway itself failed.
+func (x *exchange) broke() bool {
+	reason := x.relay.Reason
+	return reason == verdict.UpstreamError || reason == verdict.UpstreamTimeout || reason == verdict.Internal
 }
 
 // report logs and traces a request that has ended. Failures are logged even when load has switched the log off.

@@ -303,8 +303,7 @@ func (g *Gateway) settle(x *exchange) {
 
 // used returns what a request that has ended adds to the books, but for its units.
 func (x *exchange) used(end mono.Time) usage.Counts {
-	out := &x.relay.Outcome
-	broke := out.Reason == verdict.UpstreamError || out.Reason == verdict.UpstreamTimeout || out.Reason == verdict.Internal
+	out, broke := &x.relay.Outcome, x.broke()
 	if out.Reason == verdict.Limited || x.owesNothing() && !broke {
 		return usage.Counts{Refused: 1}
 	}

@@ -29,7 +29,7 @@ func (x *exchange) errorType() string {
 		return strconv.Itoa(out.Status)
 	case out.Code.ServerError():
 		return grpcErrorType(out.Code)
-	case out.Failure != "" && (out.Reason == verdict.UpstreamError || out.Reason == verdict.Internal):
+	case out.Failure != "" && x.broke():
 		return out.Reason.String()
 	}
 	return ""
@@ -180,7 +180,10 @@ func withoutValues(query string) string {
 	}
 	params := strings.SplitN(query, "&", 32)
 	for i, p := range params {
-		params[i] = p[:strings.IndexByte(strings.TrimRight(p, "="), '=')+1] + "REDACTED" // a trailing = may be base64 padding
+		params[i] = "REDACTED"
+		if name, _, ok := strings.Cut(strings.TrimRight(p, "="), "="); ok { // a trailing = may be base64 padding
+			params[i] = name + "=REDACTED"
+		}
 	}
 	return strings.Join(params, "&")
 }

@@ -2,6 +2,7 @@ package tests
 
 import (
 	"cmp"
+	"crypto/tls"
 	"encoding/json"
 	"encoding/pem"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -79,7 +81,7 @@ func wantLineWith(t *testing.T, text string, parts ...string) {
 	t.Errorf("no line has %q:\n%s", parts, text)
 }
 
-// wantSlowSpans checks the spans of slowRequest, given as lines of "[name] id<parent key=value ...".
+// wantSlowSpans checks the spans of slowRequest, given as lines of "[name] id<parent duration key=value ...".
 func wantSlowSpans(t *testing.T, spans, first, second string) {
 	t.Helper()
 	root, _, _ := strings.Cut(regexp.MustCompile(`\w+<`+slowCaller).FindString(spans), "<")
@@ -87,9 +89,20 @@ func wantSlowSpans(t *testing.T, spans, first, second string) {
 	wantLineWith(t, spans, "[limits]", "<"+root, "weir.policy=plan")
 	wantLineWith(t, spans, "[GET] "+first+"<"+root, "error.type=502", "server.address=127.0.0.1")
 	wantLineWith(t, spans, "[GET] "+second+"<"+root, "status_code=200", "resend_count=1")
+	if slow := spanTime(spans, second); slow < 200*time.Millisecond || slow+spanTime(spans, first) > spanTime(spans, root) {
+		t.Errorf("the second attempt must take 200 ms of the request's time:\n%s", spans)
+	}
 	if strings.Contains(spans, "hunter2") || strings.Contains(spans, "unsampled") {
 		t.Errorf("a secret or an unsampled request was exported:\n%s", spans)
 	}
+}
+
+// spanTime returns the duration of a span, or 0.
+func spanTime(spans, id string) (d time.Duration) {
+	if m := regexp.MustCompile(id + `<\w* (\S+)`).FindStringSubmatch(spans); m != nil {
+		d, _ = time.ParseDuration(m[1])
+	}
+	return d
 }
 
 // collectSpans is a collector that writes the lines that wantSlowSpans reads.
@@ -106,7 +119,7 @@ func collectSpans(t *testing.T, spans io.Writer) http.HandlerFunc {
 			t.Error(err, r.URL, r.Header)
 		}
 		for _, s := range export.ResourceSpans[0].ScopeSpans[0].Spans {
-			fmt.Fprintf(spans, "\n[%s] %x<%x %v", s.Name, s.SpanId, s.ParentSpanId, s.Status.GetCode())
+			fmt.Fprintf(spans, "\n[%s] %x<%x %v %v", s.Name, s.SpanId, s.ParentSpanId, time.Duration(s.EndTimeUnixNano-s.StartTimeUnixNano), s.Status.GetCode())
 			for _, a := range s.Attributes {
 				fmt.Fprintf(spans, " %s=%s", a.Key, cmp.Or(a.Value.GetStringValue(), fmt.Sprint(a.Value.GetIntValue())))
 			}
@@ -153,6 +166,75 @@ func TestTraces(t *testing.T) {
 				t.Errorf("a secret was logged:\n%s", log)
 			}
 		})
+	}
+}
+
+// Failures are traced without sampling, here to a collector that wants a client certificate.
+func TestTracesOfFailures(t *testing.T) {
+	t.Parallel()
+	var spans lockedBuffer
+	ca := newAuthority(t)
+	collector := httptest.NewUnstartedServer(collectSpans(t, &spans))
+	collector.TLS = &tls.Config{Certificates: []tls.Certificate{ca.pair("collector", "127.0.0.1")}, ClientAuth: tls.RequireAnyClientCert}
+	collector.StartTLS()
+	defer collector.Close()
+	cert, key := ca.issue("gateway", "weir.test")
+
+	seated, leave := make(chan struct{}), make(chan struct{})
+	up := serveBoth(t, func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case "/seated":
+			close(seated)
+			<-leave
+		case "/stalls":
+			w.(http.Flusher).Flush()
+			<-r.Context().Done()
+		case "/shop.Orders/Get":
+			w.Header().Set("Content-Type", "application/grpc")
+			w.(http.Flusher).Flush()
+			w.Header().Set(http.TrailerPrefix+"Grpc-Status", "13")
+		default:
+			w.WriteHeader(500)
+		}
+	})
+	w := startWeir(t, fmt.Sprintf(`
+node: {name: test, data_dir: ""}
+admin: {address: "@admin"}
+listeners: [{name: web, address: "@web"}]
+telemetry: {tracing: {sample: 0%%, errors: true, otlp: %q, ca: %q, cert: %q, key: %q, headers: [{name: x-team, value: hunter2}]}}
+usage: {by: [ip], hash: [ip], hash_key: sixteen-characters}
+pools: [{name: up, protocol: h2c, connections: {max: 1, queue_timeout: 1m}, timeout: {idle: 1s}, endpoints: [{address: "@up"}]}]
+routes: [{name: all, pool: up}]
+`, collector.URL, ca.file, cert, key), map[string]string{"up": up})
+
+	client := h2(t)
+	post := func(path, contentType string) {
+		if resp, err := client.Post(w.url(path), contentType, nil); err == nil {
+			io.Copy(io.Discard, resp.Body)
+			resp.Body.Close()
+		}
+	}
+	var both sync.WaitGroup
+	both.Go(func() { post("/seated", "text/plain") })
+	<-seated
+	both.Go(func() { post("/queued", "text/plain") })
+	eventually(t, 10*time.Second, "a request waits for the seat", func() bool { return w.metric("weir_queue_depth") > 0 })
+	time.Sleep(2 * time.Millisecond) // a shorter stage gets no span
+	close(leave)
+	both.Wait()
+	post("/stalls", "text/plain")
+	post("/shop.Orders/Get", "application/grpc")
+	client.CloseIdleConnections()
+	w.signal(syscall.SIGTERM)
+	w.wait(10 * time.Second)
+
+	got := spans.String()
+	wantLineWith(t, got, "url.path=/queued", "error.type=500", "weir.queue_ms=")
+	wantLineWith(t, got, "[queue]")
+	wantLineWith(t, got, "url.path=/stalls", "status_code=200", "error.type=upstream_timeout")
+	wantLineWith(t, got, "[POST]", "/shop.Orders/Get", "error.type=grpc_13")
+	if strings.Contains(got, "/seated") || strings.Contains(got, "client.address") {
+		t.Errorf("a success or a hashed address was exported:\n%s", got)
 	}
 }
 

@@ -102,6 +102,9 @@ func (b *Bill) Charge(route *Route, r *request.Request, c Client) verdict.Verdic
 		}
 	}
 	b.resp.counting = b.wantsMessages && r.IsGRPC()
+	if b.strict {
+		r.TimeStages()
+	}
 
 	// Ask. Windows and seats can't schedule a turn, so a request that may queue there asks again.
 	refused := b.take(r.Start)

@@ -297,6 +297,7 @@ func (v *Visit) CallEnd(trailers *http1.Head) {
 		return
 	}
 	v.Result.Code = grpcStatus(trailers)
+	v.Request.NoteCallStatus(v.Result.Code)
 	outcome, now := v.outcome(), mono.Now()
 	if v.lease.Report(outcome, v.HeadAt.Sub(v.Begun), now); outcome == balancer.Failure {
 		v.lease.Broke(now)

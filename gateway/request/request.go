@@ -38,7 +38,7 @@ type Request struct {
 type Facts struct {
 	// Set by the caller first.
 	Rules    *Rules
-	Tracing  *config.Tracing // nil: no spans are made
+	Tracing  *config.Tracing // nil without a collector
 	Head     *http1.Head
 	Conn     *tls.Conn // only its addresses and TLS state are used
 	Peer     *PeerText
@@ -46,6 +46,7 @@ type Facts struct {
 	HTTP2    bool
 	Upgrade  bool // the client asks for a tunnel
 	Bodiless bool
+	NoSpans  bool // load has switched tracing off
 
 	// Set by Identify and ReadTarget.
 	Client     netip.Addr // behind trusted proxies
@@ -292,7 +293,8 @@ func (r *Request) Authenticate() verdict.Verdict {
 			v = ""
 		}
 		if v != "" {
-			if r.Trace.Sampled && r.Stage().Name == StageLimits {
+			if r.Trace.Recording && r.Stage().Name == StageLimits {
+				r.TimeStages()
 				r.EnterNow(StageToken)
 				defer r.EnterNow(StageLimits)
 			}

@@ -19,6 +19,7 @@ type Trace struct {
 	HasState  bool    // the client's tracestate is valid, and is sent on
 	Sampled   bool    // the request's spans will be exported
 	Recording bool    // they may be, so Stages is filled
+	timed     bool    // each stage reads the clock
 }
 
 // Stage is a part of a request's time. It lasts until the next one starts.
@@ -67,11 +68,15 @@ func (r *Request) readTrace() {
 	}
 	if follows := c.Parent == "follow" || c.Parent == "trusted" && r.Trusted; !continued || !follows {
 		t.Flags &^= telemetry.FlagSampled
-		if rand.Float64() < float64(c.Sample) { // not by the trace id, which a client can choose
+		if !r.NoSpans && rand.Float64() < float64(c.Sample) { // not by the trace id, which a client can choose
 			t.Flags |= telemetry.FlagSampled
 		}
 	}
+	if r.NoSpans {
+		return
+	}
 	t.Sampled = t.Flags&telemetry.FlagSampled != 0
+	t.timed = t.Sampled
 	if t.Recording = t.Sampled || c.Errors; t.Recording {
 		t.Span, r.Stages = telemetry.NewSpanID(), append(r.Stages[:0], Stage{Name: StageLimits, Start: r.Start})
 	}
@@ -99,22 +104,35 @@ func (r *Request) AppendTraceparent(dst []byte) []byte {
 // Stage returns the current stage of a request whose trace is Recording.
 func (r *Request) Stage() *Stage { return &r.Stages[len(r.Stages)-1] }
 
-// Enter starts a stage. at is the caller's latest reading of the clock; only a sampled request reads it again.
+// NoteCallStatus gives the last attempt the gRPC status from its trailers.
+func (r *Request) NoteCallStatus(code grpc.Code) {
+	for i := len(r.Stages) - 1; r.Trace.Recording && i >= 0; i-- {
+		if r.Stages[i].Name == StageAttempt {
+			r.Stages[i].Code = code
+			return
+		}
+	}
+}
+
+// TimeStages precedes slow work that does not read the clock, so that the trace of a failure does not blame a later stage for it.
+func (r *Request) TimeStages() { r.Trace.timed = r.Trace.Recording }
+
+// Enter starts a stage. at is the caller's latest reading of the clock, which is read again only if sampled or after TimeStages.
 func (r *Request) Enter(stage string, at mono.Time) {
 	if r.Trace.Recording {
 		r.enter(stage, at)
 	}
 }
 
-// EnterNow is Enter for a caller that has not read the clock. Only a sampled request notes the stage.
+// EnterNow is Enter for a caller that has not read the clock. It notes the stage only if Enter would read it.
 func (r *Request) EnterNow(stage string) {
-	if r.Trace.Sampled {
+	if r.Trace.timed {
 		r.enter(stage, 0)
 	}
 }
 
 func (r *Request) enter(stage string, at mono.Time) {
-	if r.Trace.Sampled {
+	if r.Trace.timed {
 		at = mono.Now()
 	}
 	if last := r.Stage(); last.Name != stage {

@@ -70,3 +70,13 @@ func TestSampling(t *testing.T) {
 	f("trusted", 0, false, "01", 0, 0)
 	f("ignore", 1, true, "00", 1000, 1000)
 }
+
+func TestOverloadDoesNotLetClientsSample(t *testing.T) {
+	for parent, flags := range map[string]byte{"follow": 1, "trusted": 0, "ignore": 0} {
+		r := get(new(Rules), "/", "traceparent: "+clientTrace+"01\r\n")
+		r.Tracing, r.NoSpans = &config.Tracing{Parent: parent, Sample: 1, Errors: true}, true
+		if r.readTrace(); r.Trace.Flags != flags || r.Trace.Sampled || r.Trace.Recording {
+			t.Errorf("parent: %s gives %+v", parent, r.Trace)
+		}
+	}
+}

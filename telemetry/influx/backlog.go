@@ -16,11 +16,12 @@ type batch struct {
 
 // backlog holds the batches that the server has not taken, oldest first. It is safe for concurrent use.
 type backlog struct {
-	mu      sync.Mutex
-	batches []*batch
-	bytes   int64
-	stats   telemetry.SinkStats
-	full    bool // it has dropped a batch since the last successful write
+	mu       sync.Mutex
+	batches  []*batch
+	bytes    int64
+	stats    telemetry.SinkStats
+	full     bool // it has dropped a batch since the last successful write
+	rejected bool // the last write
 }
 
 // add appends b, and drops the oldest other batches beyond limit bytes. It reports the first drop of an outage.
@@ -55,11 +56,12 @@ func (q *backlog) oldest() *batch {
 	return q.batches[0]
 }
 
-// settle records what became of a write. It reports whether writes have begun or ceased to fail.
+// settle records what became of a write. It reports whether writes have begun or ceased to fail, or to be dropped.
 func (q *backlog) settle(b *batch, o outcome) (changed bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	changed = (o.err == nil) != (q.stats.Error == "")
+	changed = (o.err == nil) != (q.stats.Error == "") || o.rejected != q.rejected
+	q.rejected = o.rejected
 	if o.err == nil {
 		q.stats.Error, q.stats.LastSuccess, q.full = "", time.Now(), false
 	} else {

@@ -60,7 +60,8 @@ func (e *Exporter) Prepare(o Options) (apply func(), err error) {
 	return func() {
 		e.mu.Lock()
 		defer e.mu.Unlock()
-		if e.closed || e.target != nil && reflect.DeepEqual(e.target.Options, o) && e.backlog.Load().read().Error == "" {
+		same := e.target != nil && reflect.DeepEqual(e.target.Options, o) && o.CA == "" // the file may have new roots
+		if e.closed || same && e.backlog.Load().read().Error == "" {
 			return
 		}
 		e.stopLocked()

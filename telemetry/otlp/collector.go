@@ -113,7 +113,11 @@ func (c *Collector) send(ctx context.Context, spans []byte) outcome {
 		return outcome{}
 	}
 	compressed, answer := answer[0] == 1, answer[grpcPrefix:]
-	if z, err := gzip.NewReader(bytes.NewReader(answer)); compressed && err == nil {
+	if compressed {
+		z, err := gzip.NewReader(bytes.NewReader(answer))
+		if err != nil {
+			return outcome{} // the status said that the call succeeded
+		}
 		answer, _ = io.ReadAll(io.LimitReader(z, maxAnswer))
 	}
 	return accepted(answer)

@@ -36,6 +36,7 @@ type Exporter struct {
 	closed    bool
 	queue     []*batch // oldest first
 	bytes     int
+	overflow  int    // spans that found the queue full since the last flush
 	spare     []byte // the memory of the last batch that was sent
 	stats     telemetry.SinkStats
 }
@@ -82,6 +83,7 @@ func (e *Exporter) Export(s *Spans) {
 	defer e.mu.Unlock()
 	if e.closed || e.bytes+len(s.buf) > queueBytes {
 		e.stats.Dropped += uint64(s.count)
+		e.overflow += s.count
 		return
 	}
 	if len(e.queue) == 0 || e.queue[len(e.queue)-1].sealed {
@@ -150,7 +152,8 @@ func (e *Exporter) run(ctx context.Context) {
 // flush sends the batches that wait now, and stops at a failure that calls for a retry.
 func (e *Exporter) flush(ctx context.Context) (o outcome) {
 	e.mu.Lock()
-	waiting := len(e.queue)
+	waiting, overflow := len(e.queue), e.overflow
+	e.overflow = 0
 	e.mu.Unlock()
 	for ; waiting > 0 && !o.retry; waiting-- {
 		e.mu.Lock()
@@ -163,12 +166,21 @@ func (e *Exporter) flush(ctx context.Context) (o outcome) {
 			c.transport.CloseIdleConnections() // an HTTP/2 connection to a vanished peer would be used again
 		}
 		e.record(b, o)
-		if o.err != nil && time.Since(e.warned) >= warnEvery {
-			e.warned = time.Now()
-			e.log.Warn("cannot export spans: check the collector and telemetry.tracing", "error", o.err, "retrying", o.retry)
+		if o.err != nil {
+			e.warn("cannot export spans: check the collector and telemetry.tracing", "error", o.err, "retrying", o.retry)
 		}
 	}
+	if overflow > 0 {
+		e.warn("dropping spans because the collector cannot keep up: lower telemetry.tracing.sample", "spans", overflow)
+	}
 	return o
+}
+
+func (e *Exporter) warn(message string, args ...any) {
+	if time.Since(e.warned) >= warnEvery {
+		e.warned = time.Now()
+		e.log.Warn(message, args...)
+	}
 }
 
 // record counts the outcome for the oldest batch, and removes that unless it will be retried.
@@ -176,7 +188,8 @@ func (e *Exporter) record(b *batch, o outcome) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	lost := min(o.rejected, b.count)
-	if e.stats.Error = ""; o.err != nil {
+	e.stats.Error = ""
+	if o.err != nil {
 		e.stats.Error, lost = o.err.Error(), cmp.Or(lost, b.count)
 	}
 	if o.retry && time.Since(b.since) < maxAge {

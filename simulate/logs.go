@@ -21,7 +21,7 @@ import (
 // Input names logs and the policies to try on them.
 type Input struct {
 	Logs     []string
-	Options  accesslog.Options // without Want and Begin
+	Options  accesslog.Options // without Want, Details and Begin
 	Policies []config.Source   // with their Text; see config.ParseLimits
 	Only     []string          // turns off all policies but these and their ancestors
 	By       []string          // the dimensions that name a client; by default those of the policies
@@ -56,16 +56,16 @@ type reader struct {
 	table   *route.Table
 	by      [][]int // the dimensions that may name a client, best first
 
-	want        []field
-	deciding    int  // the Ask depends on want[:deciding]
-	path, agent int  // in want
-	byStatus    bool // and on the status
-	matches     bool // the current file has what the routes match on
-	hasPath     bool
-	formats     []*accesslog.Format // of the files so far
-	unseen      map[int]bool        // dimensions of policies that have had no value yet
+	want     []field // the Ask depends on these
+	byStatus bool    // and on the status
+	matches  bool    // the current file has what the routes match on
+	hasPath  bool
+	formats  []*accesslog.Format // of the files so far
+	unseen   map[int]bool        // dimensions of policies that have had no value yet
 
 	asks     map[string]int32 // by the deciding values
+	files    []blocks
+	lastAsk  int32
 	senders  map[string]int
 	habits   []habit // of each sender
 	unrouted []bool  // of each Ask
@@ -80,8 +80,29 @@ type reader struct {
 
 // habit finds the path that a sender asks for most, by majority vote (Boyer and Moore). Without a majority it holds a recent one.
 type habit struct {
-	path, agent []byte
-	lead        int
+	path, agent    []byte
+	lead, requests int
+	ask            int32 // the last one that was planned for the sender, or -1
+}
+
+const (
+	pathDetail = iota
+	agentDetail
+)
+
+// vote counts a sender's first requests, and a sample of the others.
+func (h *habit) vote(r *accesslog.Record) {
+	if h.requests++; h.requests > 16 && h.requests%17 != 0 {
+		return
+	}
+	switch path := r.Detail(pathDetail); {
+	case h.lead == 0:
+		h.path, h.agent, h.lead = append(h.path[:0], path...), append(h.agent[:0], r.Detail(agentDetail)...), 1
+	case bytes.Equal(h.path, path):
+		h.lead++
+	default:
+		h.lead--
+	}
 }
 
 // Read plans every request of the logs against the policies. It keeps 24 bytes for a request, beside the distinct asks.
@@ -91,7 +112,7 @@ func Read(in Input) (*Log, error) {
 		return nil, err
 	}
 	rd.chooseFields()
-	in.Options.Want = rd.want
+	in.Options.Want, in.Options.Details = rd.want, []field{pathDetail: accesslog.Path, agentDetail: accesslog.UserAgent}
 	in.Options.Begin = func(file string, f *accesslog.Format) error { return rd.begin(file, f, in.By) }
 	sum, err := accesslog.Read(in.Logs, in.Options, rd.add)
 	if err != nil {
@@ -107,7 +128,7 @@ func Read(in Input) (*Log, error) {
 	if err := rd.checkFields("the log", in.By, rd.formats...); err != nil {
 		return nil, err
 	}
-	rd.read = Source{sum.Files, sum.Continued, sum.Unread}
+	rd.Requests, rd.read = joinFiles(rd.files), Source{sum.Files, sum.Continued, sum.Unread}
 	for _, w := range sum.Warnings {
 		rd.warn("%s", w.Text)
 	}

@@ -112,16 +112,10 @@ func (rd *reader) chooseClients(given []string) error {
 
 // chooseFields lists the fields to extract.
 func (rd *reader) chooseFields() {
-	index := func(f field) int {
-		if !slices.Contains(rd.want, f) {
-			rd.want = append(rd.want, f)
-		}
-		return slices.Index(rd.want, f)
-	}
 	rd.headers = map[field]string{}
 	rd.has = func(f field) bool {
-		if rd.byStatus = rd.byStatus || f == accesslog.Status; f != accesslog.Status && f != accesslog.Duration {
-			index(f)
+		if rd.byStatus = rd.byStatus || f == accesslog.Status; f != accesslog.Status && f != accesslog.Duration && !slices.Contains(rd.want, f) {
+			rd.want = append(rd.want, f)
 		}
 		return false
 	}
@@ -134,13 +128,11 @@ func (rd *reader) chooseFields() {
 	if rd.routes(); len(rd.conf.TrustedProxies) > 0 {
 		rd.source("header:x-forwarded-for")
 	}
-	rd.deciding = len(rd.want)
-	rd.path, rd.agent = index(accesslog.Path), index(accesslog.UserAgent)
 }
 
 // begin prepares for a file. A format with fixed fields is checked at once; in JSON, a field may still appear in any later line.
 func (rd *reader) begin(file string, f *accesslog.Format, by []string) error {
-	rd.has, rd.formats = f.Has, append(rd.formats, f)
+	rd.has, rd.formats, rd.files = f.Has, append(rd.formats, f), append(rd.files, nil)
 	if !f.Has(accesslog.Status) {
 		rd.warn("the log has no statuses, so every request counts as answered well")
 	}

@@ -18,48 +18,55 @@ import (
 	"weir/simulate/accesslog"
 )
 
+// blocks holds the requests of one file, and grows without copying them.
+type blocks [][]Request
+
+func (b *blocks) add(r Request) {
+	const blockLen = 1024
+	if len(*b) == 0 || len((*b)[len(*b)-1]) == blockLen {
+		*b = append(*b, make([]Request, 0, blockLen))
+	}
+	last := &(*b)[len(*b)-1]
+	*last = append(*last, r)
+}
+
+// joinFiles puts the oldest file first, which leaves little to sort.
+func joinFiles(files []blocks) []Request {
+	files = slices.DeleteFunc(files, func(b blocks) bool { return len(b) == 0 })
+	slices.SortStableFunc(files, func(a, b blocks) int { return cmp.Compare(a[0][0].At, b[0][0].At) })
+	return slices.Concat(slices.Concat(files...)...)
+}
+
 // add records one request.
 func (rd *reader) add(r *accesslog.Record) {
 	rd.key, rd.lastKey = rd.lastKey[:0], rd.key
-	for _, v := range r.Values[:rd.deciding] {
+	for _, v := range r.Values {
 		rd.key = limiter.AppendPart(rd.key, http1.View(v))
 	}
 	if rd.byStatus {
 		rd.key = binary.AppendUvarint(rd.key, uint64(r.Status))
 	}
-	ask, known := int32(0), len(rd.asks) > 0 && bytes.Equal(rd.key, rd.lastKey) // clients send in runs
-	if known {
-		ask = rd.Requests[len(rd.Requests)-1].Ask
-	} else {
+	ask, known := rd.lastAsk, len(rd.asks) > 0 && bytes.Equal(rd.key, rd.lastKey) // clients send in runs
+	if !known {
 		ask, known = rd.asks[string(rd.key)]
 	}
 	if !known {
 		if len(rd.asks) == maxRemembered {
 			clear(rd.asks)
 		}
-		ask = int32(len(rd.Asks))
+		ask = rd.plan(r)
 		rd.asks[string(rd.key)] = ask
-		rd.plan(r)
 	}
-	if len(rd.Requests) == cap(rd.Requests) {
-		rd.Requests = slices.Grow(rd.Requests, len(rd.Requests)) // append alone would copy each request five times
-	}
-	rd.Requests = append(rd.Requests, Request{At: r.Time, Duration: r.Duration, Ask: ask, Failed: r.Status >= 400})
+	rd.lastAsk = ask
+	rd.files[len(rd.files)-1].add(Request{At: r.Time, Duration: r.Duration, Ask: ask, Failed: r.Status >= 400})
 	if rd.unrouted[ask] {
 		rd.skipped++
 	}
-	switch h := &rd.habits[rd.Asks[ask].Sender]; {
-	case h.lead == 0:
-		*h = habit{append(h.path[:0], r.Values[rd.path]...), append(h.agent[:0], r.Values[rd.agent]...), 1}
-	case bytes.Equal(h.path, r.Values[rd.path]):
-		h.lead++
-	default:
-		h.lead--
-	}
+	rd.habits[rd.Asks[ask].Sender].vote(r)
 }
 
-// plan appends the Ask of a record.
-func (rd *reader) plan(r *accesslog.Record) {
+// plan returns the Ask of a record. It reuses its sender's last one if that is alike.
+func (rd *reader) plan(r *accesslog.Record) int32 {
 	req, named := &rd.req, false
 	ok := rd.rebuild(r)
 	if ok && rd.matches {
@@ -80,12 +87,17 @@ func (rd *reader) plan(r *accesslog.Record) {
 	if ok {
 		ask.Steps = rd.planner.Plan(req, named, policy.Answer{Status: r.Status, Bytes: max(0, rd.amount(r, accesslog.BytesOut)), Cost: rd.amount(r, accesslog.Cost)})
 	}
-	rd.Asks, rd.unrouted = append(rd.Asks, ask), append(rd.unrouted, !ok)
+	last := &rd.habits[ask.Sender].ask
+	if *last < 0 || rd.unrouted[*last] == ok || !slices.Equal(rd.Asks[*last].Steps, ask.Steps) {
+		*last = int32(len(rd.Asks))
+		rd.Asks, rd.unrouted = append(rd.Asks, ask), append(rd.unrouted, !ok)
+	}
+	return *last
 }
 
 // value returns a deciding field, or "".
 func (rd *reader) value(r *accesslog.Record, f field) string {
-	if i := slices.Index(rd.want[:rd.deciding], f); i >= 0 {
+	if i := slices.Index(rd.want, f); i >= 0 {
 		return http1.View(r.Values[i])
 	}
 	return ""
@@ -108,7 +120,7 @@ func (rd *reader) rebuild(r *accesslog.Record) bool {
 	req.Rules, req.Head, req.Conn, req.Peer = rd.rules, &rd.head, &rd.conn, &rd.peer
 	rd.head.EndTarget(append(rd.head.BeginRequest(cmp.Or(rd.value(r, accesslog.Method), "GET")), '/'), host)
 	req.RawQuery = rd.value(r, accesslog.Query)
-	for i, f := range rd.want[:rd.deciding] {
+	for i, f := range rd.want {
 		v := http1.View(r.Values[i])
 		switch kind, name, _ := strings.Cut(string(f), ":"); {
 		case v == "", f == accesslog.Query:
@@ -134,9 +146,9 @@ func (rd *reader) rebuild(r *accesslog.Record) bool {
 		}
 	}
 	req.SetHost([]byte(host))
-	path := r.Values[rd.path]
-	if rd.path >= rd.deciding || !rd.hasPath {
-		path = []byte("/")
+	path := []byte("/")
+	if i := slices.Index(rd.want, accesslog.Path); i >= 0 && rd.hasPath {
+		path = r.Values[i]
 	}
 	return bytes.HasPrefix(path, []byte("/")) && req.SetTarget(path) == nil
 }
@@ -167,7 +179,7 @@ func (rd *reader) sender() int {
 			}
 			values[i] = shown(&rd.rules.Dimensions[dims[i]], v)
 		}
-		rd.Senders, rd.habits = append(rd.Senders, Sender{Name: cmp.Or(strings.Join(values, " "), "-")}), append(rd.habits, habit{})
+		rd.Senders, rd.habits = append(rd.Senders, Sender{Name: cmp.Or(strings.Join(values, " "), "-")}), append(rd.habits, habit{ask: -1})
 	}
 	return s
 }

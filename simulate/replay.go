@@ -91,22 +91,41 @@ func (rec *Recording) replay(factor float64, skip []bool, refuse func(r *Request
 		}
 		p.limiters = append(p.limiters, lim)
 	}
-	refused := -2 // the last request that the short way refused
+	immediate := make([]bool, len(rec.Asks))
+	for i, a := range rec.Asks {
+		immediate[i] = !slices.ContainsFunc(a.Steps, func(s policy.Step) bool { return !rec.immediate(&s) })
+	}
+	var charge limiter.Charge
+	refused, by := -2, 0 // the last request that the short way refused, and at which step
 	for i := range rec.Requests {
 		r := &rec.Requests[i]
 		if skip != nil && skip[r.Ask] {
 			continue
 		}
 		now, steps := mono.Time(r.At-p.epoch), rec.Asks[r.Ask].Steps
-		p.advance(now)
+		if len(p.agenda) > 0 {
+			p.advance(now)
+		}
 
-		// The short way, for a request that one limit decides at once. A refusal also holds for a repeat at the same instant.
-		if len(steps) == 1 && rec.immediate(&steps[0]) {
-			s, repeat := &steps[0], refused == i-1 && rec.Requests[i-1].At == r.At && rec.Requests[i-1].Ask == r.Ask
-			if repeat || !p.limiters[s.Limit].Take(s.Key, s.Units, now).OK {
-				refused = i
-				refuse(r, s.Limit)
+		// The short way, for a request that its limits decide at once. A refusal also holds for a repeat at the same instant.
+		if immediate[r.Ask] {
+			switch {
+			case refused == i-1 && rec.Requests[i-1].At == r.At && rec.Requests[i-1].Ask == r.Ask:
+			case len(steps) == 1:
+				if by = 0; p.limiters[steps[0].Limit].Take(steps[0].Key, steps[0].Units, now).OK {
+					continue
+				}
+			default:
+				charge.Reset()
+				for j := range steps {
+					charge.Add(p.limiters[steps[j].Limit], steps[j].Key, steps[j].Units)
+				}
+				if by = charge.Take(now); by < 0 {
+					continue
+				}
 			}
+			refused = i
+			refuse(r, steps[by].Limit)
 			continue
 		}
 

@@ -52,7 +52,7 @@ func TestSpeedReport(t *testing.T) {
 	out := fmt.Sprintf("# Speed of weir simulate\n\nWritten by `make bench-simulate` on %s, with %s and the profile that the binary is built with.\n\n"+
 		"The input is %s lines in the combined format: a real log, copied into %d files with different years.\n"+
 		"A run reads and sorts them, replays them four times (½×, 1×, 2× and 4×), and writes the report.\n"+
-		"The time is user and system CPU time of all threads, as the median of three runs.\n\n"+
+		"The time is user and system CPU time of all threads, as the median of five runs.\n\n"+
 		"| Case | Million lines per CPU-second |\n|---|---|\n", cpu, runtime.Version(), number(lines), copies)
 	for i, c := range [][3]string{
 		{"token bucket by address", "*.log", perClient},
@@ -61,7 +61,7 @@ func TestSpeedReport(t *testing.T) {
 		{"two levels, with a condition on the path", "*.log", `[{name: all, limit: 50}, {name: each, parent: all, limit: 10%, dimensions: [ip], when: '!path.endsWith(".css")'}]`},
 	} {
 		var speeds []float64
-		for range 3 {
+		for range 5 {
 			began := cpuTime()
 			if r := run(input(filepath.Join(dir, c[1]), c[2])); r.Text(10) == "" || r.Requests != lines {
 				t.Fatalf("read %d of %d lines", r.Requests, lines)
@@ -69,8 +69,8 @@ func TestSpeedReport(t *testing.T) {
 			speeds = append(speeds, float64(lines)/1e6/(cpuTime()-began).Seconds())
 		}
 		slices.Sort(speeds)
-		if out += fmt.Sprintf("| %s | %.2f |\n", c[0], speeds[1]); i == 0 && speeds[1] < 1 {
-			t.Errorf("%s: %.2f million lines per CPU-second, want 1", c[0], speeds[1])
+		if out += fmt.Sprintf("| %s | %.2f |\n", c[0], speeds[2]); i == 0 && speeds[2] < 1 {
+			t.Errorf("%s: %.2f million lines per CPU-second, want 1", c[0], speeds[2])
 		}
 	}
 	must(0, os.WriteFile(*reportFile, []byte(out), 0o644))

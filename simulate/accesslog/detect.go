@@ -118,6 +118,7 @@ func detect(lines [][]byte, o *Options) (*Format, error) {
 		f.learn(lines)
 	case f.named("time_local") != nil && slices.Contains(Formats(), f.Name):
 		f.pattern.needed = f.named("status")[0].cell + 1 // servers mix the common format and its extensions in one file
+		f.skipTail()
 	}
 	return f, nil
 }

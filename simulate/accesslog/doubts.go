@@ -23,7 +23,8 @@ type doubts struct {
 	file    fileDoubts
 
 	// A landmark is the hash of a minute's first line and the time before it. Meeting many again means that logs overlap.
-	landmarks map[uint64]string // the file of each
+	landmarks map[uint64]int32 // the file of each, in names
+	names     []string
 
 	leader    []byte // the majority's address, by Boyer and Moore's vote
 	lead      int
@@ -70,10 +71,10 @@ func (d *doubts) observe(f *Format, line []byte, at int64) {
 		file.minutes |= 1 << (minute % 60)
 		file.landmarks++
 		landmark := maphash.Bytes(seed, line) + uint64(file.previous)
-		if name, ok := d.landmarks[landmark]; ok {
-			file.repeats, file.repeatsOf = file.repeats+1, name
+		if in, ok := d.landmarks[landmark]; ok {
+			file.repeats, file.repeatsOf = file.repeats+1, d.names[in]
 		} else if len(d.landmarks) < maxLandmarks {
-			d.landmarks[landmark] = file.name
+			d.landmarks[landmark] = int32(len(d.names) - 1)
 		}
 	}
 	file.previous = at

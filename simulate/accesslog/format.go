@@ -29,6 +29,7 @@ type Format struct {
 	columns []column
 	bound   int // how many columns bind has seen
 	wanted  [][]column
+	details [][]column
 
 	time, date, duration, status, client, rate, sequence, message []column
 
@@ -147,9 +148,21 @@ func (f *Format) bind() {
 	f.client, f.rate, f.sequence, f.message = f.find(IP), f.find(sampleRate), f.find(sequence), f.find(message)
 	f.time = append(f.time, f.date...)
 	f.ends = f.ends || f.named("request_time") != nil // nginx
-	f.wanted, f.bound = nil, len(f.columns)
+	f.wanted, f.details, f.bound = nil, nil, len(f.columns)
 	for _, field := range f.options.Want {
 		f.wanted = append(f.wanted, f.find(field))
+	}
+	for _, field := range f.options.Details {
+		f.details = append(f.details, f.find(field))
+	}
+}
+
+// skipTail lets a pattern stop after the last cell that parse reads.
+func (f *Format) skipTail() {
+	f.bind()
+	f.pattern.eager = f.pattern.needed
+	for _, c := range slices.Concat(slices.Concat(f.wanted...), f.time, f.duration, f.status, f.client, f.rate, f.sequence) {
+		f.pattern.eager = max(f.pattern.eager, c.cell+1)
 	}
 }
 

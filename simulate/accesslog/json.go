@@ -163,7 +163,7 @@ func (j *jsonLines) wants(path string) bool {
 			return true
 		}
 	}
-	return slices.Contains(o.Want, meaningOf(path).field)
+	return slices.Contains(slices.Concat(o.Want, o.Details), meaningOf(path).field)
 }
 
 // byteAt returns b[i], or 0 if there is none.

@@ -29,6 +29,10 @@ type pattern struct {
 	lead   string
 	steps  []step
 	needed int // a line may end after this many steps
+	eager  int // split takes this many steps, and finish the others
+
+	taken int // steps of the current line
+	rest  []byte
 }
 
 var variable = regexp.MustCompile(`\$(?:\{([^}]+)\}|context\.(?:\w+\.)*(\w+)|(\w+))`)
@@ -53,7 +57,7 @@ func newPattern(name, layout string, o *Options) *Format {
 		p.steps = append(p.steps, s)
 		f.addCell(name)
 	}
-	p.needed = len(p.steps)
+	p.needed, p.eager = len(p.steps), len(p.steps)
 	return f
 }
 
@@ -84,9 +88,15 @@ func (p *pattern) split(b []byte) bool {
 	if !hasPrefix(b, p.lead) {
 		return false
 	}
-	b = b[len(p.lead):]
+	return p.take(b[len(p.lead):], 0, p.eager)
+}
+
+func (p *pattern) finish() { p.take(p.rest, p.taken, len(p.steps)) }
+
+// take fills the cells from one step to another, and reports whether the line has all that it needs.
+func (p *pattern) take(b []byte, from, to int) bool {
 	cells := p.format.cells
-	for i := range p.steps {
+	for i := from; i < to; i++ {
 		s := &p.steps[i]
 		end := s.end(b)
 		if end < 0 {
@@ -94,6 +104,7 @@ func (p *pattern) split(b []byte) bool {
 			if s.shape == number {
 				cells[i] = before(b, ' ')
 			}
+			p.taken = len(p.steps)
 			return i >= p.needed
 		}
 		cells[i] = b[:end]
@@ -102,6 +113,7 @@ func (p *pattern) split(b []byte) bool {
 		}
 		b = b[end:]
 	}
+	p.taken, p.rest = to, b
 	return true
 }
 

@@ -47,7 +47,7 @@ func Read(patterns []string, o Options, each func(*Record)) (*Summary, error) {
 		return nil, err
 	}
 	r := reader{options: &o, each: each, buffer: bufio.NewReaderSize(nil, bufferSize), starts: map[uint64]*original{}, unmapped: maps.Clone(o.Map)}
-	r.doubts = doubts{summary: &r.Summary, landmarks: map[uint64]string{}}
+	r.doubts = doubts{summary: &r.Summary, landmarks: map[uint64]int32{}}
 	for _, name := range files {
 		if err := r.file(name); err != nil {
 			return nil, err
@@ -110,6 +110,7 @@ func (r *reader) stream(name string, packed io.Reader) error {
 }
 
 func linesOf(head []byte) (lines [][]byte) {
+	lines = make([][]byte, 0, bytes.Count(head, []byte("\n"))+1)
 	for line := range bytes.Lines(head) {
 		if line = trim(line); len(line) > 0 {
 			lines = append(lines, line)
@@ -149,9 +150,9 @@ func (r *reader) lines(name string, f *Format, start uint64, source *salvage) {
 	} else {
 		r.doubts.warn("repeated", "%s is a repeated copy of %s: the lines that they share count once, not twice", name, first.name)
 	}
-	var record Record
+	record := Record{format: f}
 	had, number, inTitle := r.Requests, 0, f.header != ""
-	r.doubts.file = fileDoubts{name: name}
+	r.doubts.file, r.doubts.names = fileDoubts{name: name}, append(r.doubts.names, name)
 	for {
 		raw, err := r.buffer.ReadSlice('\n')
 		if len(raw) == 0 || err == io.EOF && source.err != io.EOF {

@@ -60,6 +60,17 @@ type Record struct {
 	Duration time.Duration // 0 if unknown
 	Status   int           // 0 if unknown
 	Values   [][]byte      // one for each of Options.Want, unescaped; empty if absent or "-"
+
+	format *Format
+}
+
+// Detail returns the value of Options.Details[i].
+func (r *Record) Detail(i int) []byte {
+	f := r.format
+	if f.pattern != nil {
+		f.pattern.finish()
+	}
+	return f.value(f.details[i])
 }
 
 // Options says how and what to read. The zero value detects the format and extracts no fields.
@@ -69,6 +80,7 @@ type Options struct {
 	Location *time.Location    // --timezone: for times without a zone; nil is UTC
 	Stdin    io.Reader         // the file "-"
 	Want     []Field           // a field that a file lacks stays empty
+	Details  []Field           // for fields that few records are asked for; they cost nothing until then
 
 	// Begin, if set, is called before each file's first record. Its error ends the reading.
 	Begin func(file string, format *Format) error

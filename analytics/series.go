@@ -62,7 +62,9 @@ func (s *series) band(metric string, hour, admitted int64) (b baseline.Band, ok 
 	case days > 0 && (weeks == 1 || metric != Requests): // a single week may have had a holiday
 		b = b.Widen(daily)
 	}
-	if metric != Requests {
+	if metric == Requests {
+		b.High = max(b.High, s.History.Risen(hour))
+	} else {
 		b.Low = 0
 	}
 	if metric == Refusals && daily.Peak > atLimit*float64(admitted) { // at a limit, a little more demand multiplies the refusals

@@ -36,3 +36,25 @@ func TestWeekly(t *testing.T) {
 		}
 	}
 }
+
+func TestRiseOutlastsADayOff(t *testing.T) {
+	const now = 5*week + 12
+	f := func(hoursAgo, length int64, want float64) {
+		t.Helper()
+		var h History
+		for hour := range int64(now) {
+			if since := hour - (now - hoursAgo); 0 <= since && since < length {
+				h.Add(hour, 39, true)
+			} else {
+				h.Add(hour, 9, false)
+			}
+		}
+		if got := h.Risen(now); got != want {
+			t.Errorf("got %v, want %v", got, want)
+		}
+	}
+	f(3*day, day, 39)
+	f(3*day, 5, 0)   // an incident
+	f(20, 20, 0)     // still an open anomaly
+	f(5*day, day, 0) // over
+}

@@ -122,6 +122,7 @@ interface ExplainedPolicy extends Limit {
   allowed: boolean;
   remaining: number;
   retry_after_ms?: number;
+  wait_ms?: number;
 }
 interface ExplainedPool extends Seats {
   pool: string;

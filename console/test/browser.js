@@ -55,8 +55,11 @@ const cases = {
     const held = new Promise(resolve => page.route('**/status', resolve, { times: 1 }));
     await page.goto(`${gateway.url}/console/`);
     await see('[role=status]', 'Asking the gateway');
-    await (await held).abort();
+    const first = await held;
+    await page.route('**/status', route => route.abort());
+    await first.abort();
     await see('h1', 'does not answer');
+    await page.unroute('**/status');
     await see('h1', 'All is well');
   },
 
@@ -67,6 +70,38 @@ const cases = {
       await go(view);
       await see('h1', title);
     }
+  },
+
+  async 'a policy that is off, and one that queues'() {
+    const gateway = await startGateway('modes', {
+      routes: [{ name: 'all', respond: { body: 'ok' } }],
+      policies: [
+        { name: 'unused', limit: 1, mode: 'off' },
+        { name: 'patient', limit: 1, window: '1m', action: 'queue', max_wait: '1m' },
+      ],
+    });
+    await page.goto(`${gateway.url}/#/limits/unused`);
+    await see('.lead', 'This policy is off');
+    await fetch(`http://${gateway.address}/`);
+    await go('explain?url=/');
+    await see('.way', 'waits for');
+    await gateway.kill();
+  },
+
+  async 'a drain takes one address of a host name'() {
+    const gateway = await startLarge();
+    await page.route('**/v1/pools', async route => {
+      const [pool] = await gateway.api('pools');
+      await route.fulfill({ json: [{ ...pool, endpoints: pool.endpoints.map(e => ({ ...e, name: 'api.test:80' })) }] });
+    });
+    await page.goto(`${gateway.url}/#/pools`);
+    await click('button', '20 healthy endpoints');
+    await click('button', 'Drain');
+    await page.keyboard.press('Enter');
+    await see('.statecell', 'draining');
+    assert.equal(await count('.statecell.well'), 19);
+    await page.unrouteAll({ behavior: 'wait' });
+    await gateway.kill();
   },
 
   async '500 policies and 200 endpoints'() {
@@ -156,6 +191,10 @@ const cases = {
     await page.locator('.pool', { hasText: 'search' }).locator('.ask button').press('Enter');
     await see('.ask', 'last healthy endpoint');
     await inspect('pools');
+    await click('button', 'Cancel');
+    await see('button.quiet:focus', 'Drain');
+    await page.keyboard.press('Enter');
+    await see('.ask', 'last healthy endpoint');
     await reaches('healthy');
     await page.keyboard.press('Enter');
     await reaches('draining');
@@ -168,7 +207,8 @@ const cases = {
   async 'Fleet shows members, the store and changes'() {
     await go('limits/plan');
     await click('button', 'Reset');
-    await Promise.all([page.waitForResponse('**/keys/*'), page.keyboard.press('Enter')]);
+    const [reset] = await Promise.all([page.waitForResponse('**/keys/*'), page.keyboard.press('Enter')]);
+    assert.ok((await reset.json()).buckets > 0);
     await go('fleet');
     await see('h1', '3 of 3 gateways agree');
     await see('.store', /raft store is ok at revision [1-9]/);

@@ -25,7 +25,8 @@ export function Explain({ query }) {
   function onSubmit(event) {
     event?.preventDefault();
     ask()
-      .then(steps, e => t('p.fault', { role: 'alert' }, e.message))
+      .then(steps)
+      .catch(e => t('p.fault', { role: 'alert' }, e.message))
       .then(setAnswer);
   }
   useEffect(() => {
@@ -77,7 +78,7 @@ function steps(e) {
       'ol.way',
       e.route ? step('ok', ['Route ', name(e.route)], skipped) : step('stop', 'No route', skipped),
       dimensions.length > 0 && step('ok', 'Counts for', facts(dimensions.map(([id, value]) => [id, name(value, 'key')]))),
-      e.route && limitStep(e.policies ?? []),
+      e.route && limitStep(e.policies ?? [], passes),
       passes && e.cache && step('ok', `Cache: ${e.cache}`),
       e.pools?.map(pool => poolStep(pool, passes)),
       passes && e.answer && step('ok', 'The gateway answers', t('code', e.answer)),
@@ -87,16 +88,16 @@ function steps(e) {
 }
 
 /** @param {ExplainedPolicy} p */
-const refuses = p => !p.allowed && p.mode === 'enforce' && p.action !== 'tag';
+const holdsBack = p => !p.allowed && p.mode === 'enforce' && p.action !== 'tag';
 
-/** @param {ExplainedPolicy[]} policies */
-function limitStep(policies) {
+/** @param {ExplainedPolicy[]} policies @param {boolean} passes */
+function limitStep(policies, passes) {
   const applied = policies.filter(p => p.applies);
   const skipped = policies.filter(p => !p.applies).map(p => t('li', name(p.policy), `: ${p.why}`));
   const rows = applied.map(p => {
     const retry = p.retry_after_ms ?? 0;
-    const over = refuses(p) ? `refuses${retry > 0 ? ` for ${span(retry)}` : ''}` : 'over, but passes';
-    const verdict = p.allowed ? t('strong.num', `${num(p.remaining)} left`) : t('strong.num.limited', over);
+    const over = holdsBack(p) ? `${passes ? 'waits' : 'refuses'}${retry > 0 ? ` for ${span(retry)}` : ''}` : 'over, but passes';
+    const verdict = p.allowed ? t('strong.num', p.wait_ms ? `waits for ${span(p.wait_ms)}` : `${num(p.remaining)} left`) : t('strong.num.limited', over);
     return t(
       'li',
       t('div.line', t('a.grow', { href: href('limits', p.policy) }, name(p.policy)), t('span.by', allowance(p)), verdict),
@@ -104,7 +105,7 @@ function limitStep(policies) {
     );
   });
   return step(
-    applied.some(refuses) ? 'stop' : 'ok',
+    !passes && applied.some(holdsBack) ? 'stop' : 'ok',
     count(applied.length, 'limit'),
     t('ul.keys', rows),
     skipped.length > 0 && t('details', t('summary', `${skipped.length} skipped`), t('ul', skipped)),

@@ -16,7 +16,7 @@ const FIRST_ROWS = 60;
 /** @type {Record<string, (row: Row) => boolean>} */
 const FILTERS = {
   All: () => true,
-  Refusing: row => !!row.refused && row.mode === 'enforce',
+  Refusing: row => !!row.refused && row.mode === 'enforce' && row.action !== 'tag',
   Shadow: row => row.mode === 'shadow',
   Quotas: row => row.algorithm === 'quota',
 };
@@ -72,7 +72,7 @@ function List({ policies, item }) {
     t(
       'tr',
       { key: row.name, class: row.name === item && 'here' },
-      t('th', t('a', { href: href('limits', row.name), 'aria-current': row.name === item }, name(row.name)), row.mode === 'shadow' && t('span.tag', 'shadow')),
+      t('th', t('a', { href: href('limits', row.name), 'aria-current': row.name === item }, name(row.name)), row.mode !== 'enforce' && t('span.tag', row.mode)),
       t('td.mid', allowance(row), t('span.per', row.dimensions.length ? ` per ${row.dimensions.at(-1)}` : ' for all')),
       t('td', row.keys.length ? [keyGauge(row.keys[0]), t('span.per', keyName(row.keys[0].key))] : '–'),
       t('td.num', { class: FILTERS.Refusing(row) && 'limited' }, perSecond(row.refused)),

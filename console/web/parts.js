@@ -48,6 +48,7 @@ export function Confirm({ label, question, method, path }) {
   const [error, setError] = useState('');
   const button = useFocus(step === 'closed');
   const asking = step === 'asking';
+  useLayoutEffect(() => setStep(was => (was === 'asking' ? 'closed' : was)), [path]); // the question was about another change
   /** @param {MouseEvent} event */
   async function onClick(event) {
     if (step === 'busy' || event.detail > 1) return; // a double click confirms nothing

@@ -15,11 +15,11 @@ export function PolicyDetail({ policy: p }) {
   const burst = Number(p.burst) > Number(p.limit) ? `, in bursts of up to ${num(Number(p.burst))}` : '';
   const rest = p.mode === 'shadow' ? 'is counted and passes' : { reject: 'gets 429', queue: `waits up to ${p.max_wait}`, tag: 'passes with a tag' }[p.action];
   return [
-    t('h1', { ref: useFocus(true), tabIndex: -1 }, name(p.name), p.mode === 'shadow' && t('span.tag', 'shadow')),
-    t('p.lead', `${who} ${allowance(p)}${burst}. The rest ${rest}.`),
+    t('h1', { ref: useFocus(true), tabIndex: -1 }, name(p.name), p.mode !== 'enforce' && t('span.tag', p.mode)),
+    t('p.lead', p.mode === 'off' ? 'This policy is off, and limits nothing.' : `${who} ${allowance(p)}${burst}. The rest ${rest}.`),
     t('h2', 'Busiest keys'),
     h(Keys, { policy: p }),
-    isRate(p) && typeof p.limit === 'number' && h(WhatIf, { key: `${p.limit} ${p.burst}`, policy: p }),
+    p.mode !== 'off' && isRate(p) && typeof p.limit === 'number' && h(WhatIf, { key: `${p.limit} ${p.burst}`, policy: p }),
     t('h2', 'Settings'),
     facts([
       ['Algorithm', p.algorithm.replace('_', ' ')],
@@ -35,13 +35,13 @@ export function PolicyDetail({ policy: p }) {
 /** @param {{policy: Policy}} props */
 function Keys({ policy }) {
   const [length, setLength] = useState(4);
-  const admin = useAdmin();
+  const resettable = useAdmin() && policy.algorithm !== 'concurrency'; // seats are freed only by their requests
   const reading = useData('keys', `policy=${encodeURIComponent(policy.name)}&limit=50`);
   const named = (reading.value ?? []).map(k => ({ ...k, name: `${k.key} ${k.limit}` }));
   const keys = useOrder(named, '.detail .keys', (a, b) => refused(b) - refused(a) || fill(b).used - fill(a).used);
   const question = 'Clear what it has spent in every policy, quotas included?';
   const rows = keys.slice(0, length).map(k => {
-    const reset = admin && k.key && h(Confirm, { label: 'Reset', question, method: 'DELETE', path: `keys/${encodeURIComponent(k.key)}` });
+    const reset = resettable && k.key && h(Confirm, { label: 'Reset', question, method: 'DELETE', path: `keys/${encodeURIComponent(k.key)}` });
     const actions = refused(k) > 0 && [h(ExplainLink, { policy, value: k.key }), reset];
     return t('li', { key: k.name }, t('div.line', t('span.grow', keyName(k.key)), t('span.by', spending(k)), actions), keyGauge(k), t('p.why', k.advice));
   });

@@ -69,8 +69,10 @@ function PoolSection({ pool, found, here }) {
   const unwell = pool.endpoints.filter(e => !isWell(e)).length;
   const needed = here || pool.level || unwell ? Math.max(FIRST_ROWS, unwell) : 0;
   useLayoutEffect(() => setLength(n => Math.max(n, needed)), [needed]);
-  const endpoints = useOrder(pool.endpoints, '.endpoints', (a, b) => +isOut(b) - +isOut(a) || +isWell(a) - +isWell(b));
-  const rows = (found ?? endpoints.slice(0, length)).map(e => endpointRow(pool, e, admin));
+  // A host name stands for all of its addresses, so a row that shares one goes by its address.
+  const distinct = (/** @type {Endpoint} */ e) => (pool.endpoints.some(o => o !== e && o.name === e.name) ? { ...e, name: e.address } : e);
+  const endpoints = useOrder(pool.endpoints.map(distinct), '.endpoints', (a, b) => +isOut(b) - +isOut(a) || +isWell(a) - +isWell(b));
+  const rows = (found?.map(distinct) ?? endpoints.slice(0, length)).map(e => endpointRow(pool, e, admin));
   const hidden = found ? 0 : endpoints.length - rows.length;
   const queued = Object.entries(pool.queue?.waiting_by_priority ?? {}).flatMap(([priority, n]) => (n ? `${n} ${priority}` : []));
   const heads = [

@@ -210,7 +210,7 @@ type ExplainedCall struct {
 func (v *Visit) Explain(p *Pool, hasFallback bool) (Explained, verdict.Verdict) {
 	r, class, s := v.Request, p.class(v.Request), p.view()
 	e := Explained{Pool: s.Name, Healthy: s.Healthy, Panic: s.Panic, InUse: s.InUse, Seats: s.Seats, Waiting: s.Waiting,
-		Tunnels: s.Tunnels, MaxTunnels: s.MaxTunnels}
+		Tunnels: s.Tunnels, MaxTunnels: s.MaxTunnels, Endpoints: []ExplainedEndpoint{}}
 	for _, ep := range s.Endpoints {
 		e.Endpoints = append(e.Endpoints, ExplainedEndpoint{ep.Name, ep.State, ep.Breaker, ep.InFlight, ep.Tunnels})
 	}

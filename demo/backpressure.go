@@ -47,6 +47,8 @@ backpressure: {load_shedding: {}, signals: {cpu: off, memory: off}}`, steady.add
 	s.checkRange("requests that the servers completed", float64(r.Admitted), 60*r.SendingSeconds, 160*r.elapsed)
 
 	s.say("The rush ends, and shedding stops by itself.")
+	calm.TenantHeader, calm.Tenants = "X-Priority", mix{{Name: "low"}}
 	s.send(2, calm)
-	s.checkServed("requests", s.send(2, calm).Counts)
+	s.sendUntil(calm, "nothing is shed", func() bool { return s.chart.last.Shed == 0 })
+	s.checkServed("low-priority requests", s.send(2, calm).Counts)
 }

@@ -16,9 +16,10 @@ routes: [{name: api, pool: api}]`, s.serve(0).address)
 		return fmt.Sprintf("%.0f alive, store %s", alive(), map[bool]string{true: "up", false: "gone"}[storeUp()])
 	})
 	demand := load{URLs: urls("", fleet...), Rate: 240, Keys: 1}
-	checkLimit := func() {
+	checkLimit := func() seen {
 		r := s.send(2, demand)
 		s.checkLimit("admitted", r.Admitted, r, 60, sharedBurst)
+		return r
 	}
 
 	s.say("A shared limit of 60 requests a second is created by API, and kept in the gateways' control store.")
@@ -35,7 +36,8 @@ routes: [{name: api, pool: api}]`, s.serve(0).address)
 		return s.metrics(fleet[2]).sum("weir_cluster_share") < 0.5
 	})
 	s.sendUntil(demand, "gateway-1 reports the lost store and the lost gateway", func() bool { return !storeUp() && alive() == 2 })
-	checkLimit()
+	split := checkLimit()
+	s.checkRange("of those, by gateway-3", float64(split.URLs[demand.URLs[2]].Admitted), 0, 12*split.elapsed)
 
 	s.say("The network is repaired.")
 	network.repair(s.ctx)

@@ -57,7 +57,8 @@ func (s *stage) checkRange(what string, got, low, high float64) {
 
 // checkLimit checks that clients that asked for too much got no more than a bucket allows, and at least 70% of its rate.
 func (s *stage) checkLimit(what string, got int, r seen, rate, burst float64) {
-	s.checkRange(fmt.Sprintf("%s in %.0f s", what, r.SendingSeconds), float64(got), 0.7*rate*r.SendingSeconds, rate*r.elapsed+burst)
+	asking := r.SendingSeconds * float64(r.Sent) / float64(max(1, r.Sent+r.Unsent)) // the clients may have stalled
+	s.checkRange(fmt.Sprintf("%s in %.0f s", what, r.SendingSeconds), float64(got), 0.7*rate*asking, rate*r.elapsed+burst)
 }
 
 // checkServed checks that at least 90% of the requests were admitted.

@@ -55,11 +55,11 @@ func TestLongDemos(t *testing.T) {
 	t.Parallel()
 	var all sync.WaitGroup // they mostly wait, so they share one of the suite's parallel slots
 	for _, each := range demo.All {
+		if each.Name == "performance" {
+			continue
+		}
 		all.Go(func() {
 			t.Run(each.Name, func(t *testing.T) {
-				if raced && each.Name == "performance" {
-					t.Skip("the race detector multiplies the CPU time")
-				}
 				keep := each.Name == "shaping"
 				d := startDemo(t, each.Name, "--keep="+strconv.FormatBool(keep))
 				if keep {
@@ -75,6 +75,16 @@ func TestLongDemos(t *testing.T) {
 		})
 	}
 	all.Wait()
+}
+
+// It runs alone, because it measures time and takes both cores.
+func TestLongPerformanceDemo(t *testing.T) {
+	if raced {
+		t.Skip("the race detector multiplies the CPU time")
+	}
+	d := startDemo(t, "performance")
+	d.expectEnd(t, 0)
+	t.Log(d.out.String())
 }
 
 func TestDemoLeavesNothingBehind(t *testing.T) {

@@ -3,6 +3,7 @@ package policy
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"math"
 	"slices"
@@ -103,6 +104,17 @@ func (s *Set) spenderName(r *request.Request, p *policy) string {
 	return strings.Clone(strings.ToValidUTF8(name[:min(len(name), maxNameBytes)], "?"))
 }
 
+// showsSecret reports whether a spender was named before one of p's dimensions became secret.
+func (s *Set) showsSecret(p *policy, name string) bool {
+	hashes := strings.Count(":"+name, ":#")
+	for _, d := range p.dims {
+		if s.rules.Dimensions[d].Secret {
+			hashes--
+		}
+	}
+	return hashes < 0
+}
+
 func (s *Set) bucketOf(v *variant, k limiter.Key) quota.Bucket {
 	b := quota.Bucket{Identity: v.share, Hash: k}
 	if v.policy.Scope == "local" {
@@ -137,6 +149,9 @@ func (s *Set) ReadQuotas(ctx context.Context, known []quota.Reading) (readings [
 		r.Policy, r.Limit, r.Period, r.Zone = p.Name, v.Limit, p.window, cmp.Or(p.Timezone, "UTC")
 		if row := slices.Index(p.table, v) / p.columns; row > 0 {
 			r.Override = p.Overrides[row-1].When
+		}
+		if s.showsSecret(p, r.Key) {
+			r.Key = fmt.Sprintf("#%012x", r.Hash.Lo>>16)
 		}
 		r.Start, r.End = v.spec.Calendar.Around(now.Wall())
 		if v.strict == nil {

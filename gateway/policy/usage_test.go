@@ -310,3 +310,16 @@ func TestNamesAreForgottenWhenTheyBecomeSecret(t *testing.T) {
 	reload(t, g, callersYAML)
 	expect(t, "callers after", len(g.current.Load().Summary().Busiest), 0)
 }
+
+func TestQuotaNamesAreHashedWhenTheyBecomeSecret(t *testing.T) {
+	const yaml = `
+dimensions: [{name: token, from: "header:x-token", secret: %t}]
+policies: [{name: monthly, dimensions: [token], algorithm: quota, limit: 10, window: month}]
+`
+	g := newRegistry(t, fmt.Sprintf(yaml, false))
+	spend(g, 1, map[string]string{"x-token": "s3cret"})
+	known := g.current.Load().ReadQuotas(t.Context(), nil)
+	expect(t, "the name before", known[0].Key, "s3cret")
+	reload(t, g, fmt.Sprintf(yaml, true))
+	expect(t, "the start of the name after", g.current.Load().ReadQuotas(t.Context(), known)[0].Key[:1], "#")
+}

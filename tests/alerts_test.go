@@ -129,6 +129,27 @@ alerts:
 	pool.tells("firing;resolved;firing;", down, pager)
 }
 
+func TestAlertsOfBooksAndAnExpiredCertificate(t *testing.T) {
+	t.Parallel()
+	ca, data := newAuthority(t), t.TempDir()
+	ca.age = 48 * time.Hour
+	cert, key := ca.issue("site", "localhost")
+	noError(t, os.WriteFile(filepath.Join(data, "usage-journal"), nil, 0o600)) // in the directory's place
+	w := startWeir(t, `
+node: {data_dir: "@data"}
+admin: {address: "@admin"}
+listeners: [{name: web, address: "@web"}, {name: safe, address: "@safe", tls: true}]
+tls: {certificates: [{cert: "@cert", key: "@key"}]}
+routes: [{name: all, respond: {body: ok}}]
+usage: {postgres: "postgres://@gone/weir"}
+alerts: {after: 0s}
+`, map[string]string{"cert": cert, "key": key, "data": data})
+	fetch(t, "GET", w.url("/"), "")
+	for _, text := range []string{"certificate_invalid", "the usage journal cannot be written", "sink books is failing"} {
+		eventually(t, 30*time.Second, text, w.alertsShow(text))
+	}
+}
+
 func TestAlertsWithoutAReceiver(t *testing.T) {
 	t.Parallel()
 	cert, key := newAuthority(t).issue("site", "localhost")

@@ -23,7 +23,8 @@ type authority struct {
 	cert *x509.Certificate
 	key  *ecdsa.PrivateKey
 	pool *x509.CertPool
-	file string // PEM of the root
+	file string        // PEM of the root
+	age  time.Duration // of the certificates that it issues, which last a day
 }
 
 func newAuthority(t testing.TB) *authority {
@@ -54,7 +55,7 @@ func (a *authority) issue(file string, names ...string) (cert, key string) {
 	serial, _ := rand.Int(rand.Reader, big.NewInt(1<<62))
 	tmpl := &x509.Certificate{
 		SerialNumber: serial, Subject: pkix.Name{CommonName: names[0]}, KeyUsage: x509.KeyUsageDigitalSignature,
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(24 * time.Hour),
+		NotBefore: time.Now().Add(-time.Hour - a.age), NotAfter: time.Now().Add(24*time.Hour - a.age),
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	}
 	for _, n := range names {

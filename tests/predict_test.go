@@ -102,6 +102,9 @@ func TestLongPredictDays(t *testing.T) {
 			}
 			playing.Wait()
 			fmt.Printf("| %s | %s | %d | %d | %d | %d | %d |\n", control, d.name, sent[1], refused[0], refused[1], slow[0], slow[1])
+			if noise := sent[1] / 33; refused[1]+slow[1] > refused[0]+slow[0]+noise {
+				t.Errorf("%s, %s: fewer requests were served in time with the forecast", control, d.name)
+			}
 			if d.name == "right" && refused[1] >= refused[0] {
 				t.Errorf("%s: the forecast saved no refusals", control)
 			}

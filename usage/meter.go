@@ -2,7 +2,6 @@ package usage
 
 import (
 	"bytes"
-	"hash/maphash"
 	"maps"
 	"slices"
 	"sync"
@@ -131,8 +130,9 @@ func (m *Meter) Count(t *Tab, used Counts, charges []Charge) {
 		if a == nil {
 			s.mu.Unlock()
 			m.overflow.Add(uint64(used.Requests + used.Refused))
-			key := t.key[:len(t.key)-len(t.values())]
-			m.Count(&Tab{t.scheme, t.route, key, maphash.Bytes(tabSeed, key)}, used, charges)
+			others := *t
+			others.Open(t.scheme, t.route)
+			m.Count(&others, used, charges)
 			return
 		}
 		c = &cell{account: a, route: t.route, names: m.namesOf(charges)}
@@ -142,7 +142,12 @@ func (m *Meter) Count(t *Tab, used Counts, charges []Charge) {
 	if !c.dirty {
 		c.dirty, s.dirty = true, append(s.dirty, c)
 	}
-	if slices.EqualFunc(charges, *c.names, func(charge Charge, name string) bool { return charge == Charge{name, used.Units} }) {
+	names := *c.names
+	usual := len(charges) == len(names)
+	for i := 0; usual && i < len(names); i++ {
+		usual = charges[i].Units == used.Units && charges[i].Policy == names[i]
+	}
+	if usual {
 		c.usual.Add(used)
 	} else {
 		c.total.Add(used)
@@ -165,6 +170,27 @@ func (m *Meter) namesOf(charges []Charge) *[]string {
 	}
 	m.names.Store(&names)
 	return &names
+}
+
+// appendRows appends the cell's totals, and a row for each policy.
+func (c *cell) appendRows(rows []Row) []Row {
+	payer, first := c.account.payer, len(rows)
+	rows = append(rows, Row{Key{payer, c.route, ""}, c.total})
+	for _, p := range c.policies {
+		rows = append(rows, Row{Key{payer, c.route, p.name}, p.Counts})
+	}
+	if c.usual == (Counts{}) {
+		return rows
+	}
+	rows[first].Add(c.usual)
+	for _, name := range *c.names {
+		if i := slices.IndexFunc(c.policies, func(p policyCounts) bool { return p.name == name }); i >= 0 {
+			rows[first+1+i].Add(c.usual)
+		} else {
+			rows = append(rows, Row{Key{payer, c.route, name}, c.usual})
+		}
+	}
+	return rows
 }
 
 func (c *cell) policy(name string) *Counts {
@@ -207,18 +233,11 @@ func (m *Meter) Flush(rows []Row, now time.Time) []Row {
 		s.mu.Lock()
 		for _, c := range s.dirty {
 			a := c.account
-			a.last.Store(minute)
+			if a.last.Load() != minute {
+				a.last.Store(minute)
+			}
 			mixed, scheme = mixed || scheme != "" && scheme != a.scheme, a.scheme
-			if c.usual != (Counts{}) {
-				c.total.Add(c.usual)
-				for _, name := range *c.names {
-					c.policy(name).Add(c.usual)
-				}
-			}
-			rows = append(rows, Row{Key{a.payer, c.route, ""}, c.total})
-			for _, p := range c.policies {
-				rows = append(rows, Row{Key{a.payer, c.route, p.name}, p.Counts})
-			}
+			rows = c.appendRows(rows)
 			c.usual, c.total, c.policies, c.dirty = Counts{}, Counts{}, c.policies[:0], false
 		}
 		clear(s.dirty)

@@ -19,6 +19,7 @@ import (
 const (
 	maxValue   = 128     // bytes of a value that is stored whole
 	digestSize = 12      // bytes of a hash that are kept
+	idSize     = 8       // bytes of a scheme's id
 	reserved   = "weir:" // begins the values that no client can send
 )
 
@@ -37,7 +38,7 @@ type mac struct {
 
 // NewScheme returns a scheme for the dimensions in by. Those in hashed are stored as hashes under key.
 func NewScheme(by, hashed []string, key string) *Scheme {
-	s := &Scheme{by: by, hashed: hashed, id: identity.Of(strings.Join(by, ","), strings.Join(hashed, ","), key)[:8]}
+	s := &Scheme{by: by, hashed: hashed, id: identity.Of(strings.Join(by, ","), strings.Join(hashed, ","), key)[:idSize]}
 	s.macs.New = func() any { return &mac{Hash: hmac.New(sha256.New, []byte(key))} }
 	return s
 }
@@ -106,14 +107,18 @@ type Tab struct {
 	route  string
 	key    []byte // the route, a zero, the scheme's id, and each value behind its length
 	hash   uint64 // of key
+	opened uint64 // hash before the first value
 }
 
 var tabSeed = maphash.MakeSeed()
 
 // Open begins a request's tab. Add must follow for each dimension of the scheme, in order.
 func (t *Tab) Open(s *Scheme, route string) {
-	t.scheme, t.route, t.key = s, route, append(append(append(t.key[:0], route...), 0), s.id...)
-	t.hash = maphash.Bytes(tabSeed, t.key)
+	if t.scheme != s || t.route != route { // a connection tends to stay with one route
+		t.scheme, t.route, t.key = s, route, append(append(append(t.key[:0], route...), 0), s.id...)
+		t.opened = maphash.Bytes(tabSeed, t.key)
+	}
+	t.key, t.hash = t.key[:len(route)+1+idSize], t.opened
 }
 
 // Add takes the value of the next dimension, which may be any bytes.
@@ -121,10 +126,10 @@ func (t *Tab) Add(value string) {
 	at := len(t.key)
 	t.key = appendShort(append(t.key, 0), value)
 	t.key[at] = byte(len(t.key) - at - 1)
-	t.hash = maphash.Bytes(tabSeed, t.key)
+	t.hash = 31*t.hash + maphash.String(tabSeed, value)
 }
 
 // account returns the part of the key that identifies the payer.
 func (t *Tab) account() []byte { return t.key[len(t.route)+1:] }
 
-func (t *Tab) values() []byte { return t.account()[len(t.scheme.id):] }
+func (t *Tab) values() []byte { return t.account()[idSize:] }

@@ -9,13 +9,11 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-	"unsafe"
 
 	"weir/gateway/request"
 	"weir/gateway/verdict"
 	"weir/internal/http1"
 	"weir/internal/mono"
-	"weir/internal/prefetch"
 	"weir/limiter"
 	"weir/strict"
 	"weir/usage"
@@ -54,8 +52,8 @@ type Fields interface {
 // The zero value is ready, and the other methods do nothing without Charge. A Bill belongs to one goroutine unless a method says otherwise.
 type Bill struct {
 	charged
-	tab     usage.Tab      // valid if open
-	charges []usage.Charge // scratch
+	tab     usage.Tab      // valid with a meter
+	charges []usage.Charge // scratch for a request with many policies
 	uses    []use
 	local   limiter.Charge // a step for each use
 	remote  *remote        // allocated on first use
@@ -78,8 +76,8 @@ type charged struct {
 	wantsJSON     bool
 	wantsMessages bool
 
-	open              bool // the books count the request
-	settled, refunded bool // whichever came first
+	meter             *usage.Meter // nil if the books don't count the request
+	settled, refunded bool         // whichever came first
 	refusedBy         *policy
 	recorded          struct{ requests, units, bytesIn, bytesOut int64 }
 }
@@ -412,8 +410,8 @@ func (b *Bill) Keeping() bool { return b.resp.keeping }
 
 // Begin takes the head of a response as the endpoint or the cache gave it. fields must stay valid until End or Correct.
 func (b *Bill) Begin(status int, fields Fields) {
-	if b.open {
-		b.set.registry.Meter.Locate(&b.tab)
+	if b.meter != nil {
+		b.meter.Locate(&b.tab)
 	}
 	if b.correctable {
 		b.resp.status, b.resp.fields = status, fields
@@ -496,9 +494,8 @@ func (b *Bill) Messages(in, out int64, now mono.Time) {
 func (b *Bill) End(sent int64) {
 	b.Correct(sent, true)
 	b.LeaveSeats()
-	if b.open {
-		b.set.registry.Meter.Prefetch(&b.tab)
-		prefetch.Line(unsafe.SliceData(b.charges))
+	if b.meter != nil {
+		b.meter.Prefetch(&b.tab)
 	}
 }
 

@@ -2,6 +2,7 @@ package policy
 
 import (
 	"cmp"
+	"slices"
 
 	"weir/gateway/request"
 	"weir/usage"
@@ -11,6 +12,10 @@ import (
 func (s *Set) compilePayers() {
 	u := &s.conf.Usage
 	s.Payers = usage.NewScheme(u.By, s.conf.HashedPayers(), cmp.Or(string(u.HashKey), s.registry.HashKey))
+	s.billedPolicy = u.Units
+	if u.Enabled {
+		s.meter = s.registry.Meter
+	}
 	for _, name := range u.By {
 		s.payerDims = append(s.payerDims, s.rules.Index(name))
 	}
@@ -29,7 +34,7 @@ func (s *Set) Payer(r *request.Request) usage.Payer {
 
 // Open notes who pays for r. Without it, Record does nothing.
 func (b *Bill) Open(s *Set, r *request.Request) {
-	if b.set, b.open = s, s.conf.Usage.Enabled; !b.open {
+	if b.set, b.meter = s, s.meter; b.meter == nil {
 		return
 	}
 	b.tab.Open(s.Payers, r.Route)
@@ -52,10 +57,14 @@ func (b *Bill) Progress(bytesIn, bytesOut int64) {
 func (b *Bill) Record(used usage.Counts) { b.record(used, true) }
 
 func (b *Bill) record(used usage.Counts, final bool) {
-	if !b.open {
+	if b.meter == nil {
 		return
 	}
-	charges := b.charges[:0]
+	charges := make([]usage.Charge, 0, 4) // on the stack, which is in the processor's cache
+	if len(b.uses) > cap(charges) {
+		b.charges = slices.Grow(b.charges[:0], len(b.uses))
+		charges = b.charges
+	}
 	if used.Refused == 0 {
 		was := &b.recorded
 		used.Requests, used.Units = advance(&was.requests, used.Requests), advance(&was.units, b.units(final))
@@ -67,8 +76,7 @@ func (b *Bill) record(used usage.Counts, final bool) {
 	} else if b.refusedBy != nil {
 		charges = append(charges, usage.Charge{Policy: b.refusedBy.Name})
 	}
-	b.charges = charges
-	b.set.registry.Meter.Count(&b.tab, used, charges)
+	b.meter.Count(&b.tab, used, charges)
 }
 
 // advance raises *recorded to total, and returns by how much.
@@ -93,7 +101,7 @@ func (b *Bill) units(final bool) (most int64) {
 	if b.set == nil || b.refunded || b.refusedBy != nil {
 		return 0
 	}
-	named, priced := b.set.conf.Usage.Units, false
+	named, priced := b.set.billedPolicy, false
 	for i := range b.uses {
 		if u := &b.uses[i]; u.p.Name == named || named == "" && !u.p.shadow && !u.p.seats {
 			most, priced = max(most, b.owed(u, final)), true

@@ -56,8 +56,10 @@ type Registry struct {
 
 // Set is the policies of one configuration. It is immutable once installed.
 type Set struct {
-	Payers    *usage.Scheme
-	payerDims []int // of usage.by
+	Payers       *usage.Scheme
+	meter        *usage.Meter // nil if usage is off
+	billedPolicy string       // usage.units
+	payerDims    []int        // of usage.by
 
 	registry  *Registry
 	conf      *config.Config

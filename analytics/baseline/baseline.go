@@ -79,15 +79,15 @@ func (h *History) following(hour, period, periods int64) (Band, int) {
 	return b, n
 }
 
-// Risen returns the top of this hour's weekly band after a recent rise, or 0. A rise counts if it doubled
-// half a day's hours in the last three days. Yesterday alone would lose sight of it after a weekend or a holiday.
+// Risen returns the top of this hour's weekly band after a recent rise, or 0. A rise counts if 12 hours of the last three
+// days had twice their usual mean. Yesterday alone would lose sight of it after a weekend or a holiday.
 func (h *History) Risen(hour int64) float64 {
 	const half = day / 2
-	ratios := make([]float64, 0, 3*day)
+	ratios, peak := make([]float64, 0, 3*day), 0.0
 	for at := hour - half - 3*day; at < hour-half; at++ {
 		was, known := h.band(at, week, 3)
 		if ratio := (float64(h.at(at).Mean) + 1) / (was.upper + 1); known > 0 && ratio >= 2 {
-			ratios = append(ratios, ratio)
+			ratios, peak = append(ratios, ratio), max(peak, float64(h.at(at).High))
 		}
 	}
 	if len(ratios) < half {
@@ -95,7 +95,7 @@ func (h *History) Risen(hour int64) float64 {
 	}
 	slices.Sort(ratios)
 	b, _ := h.band(hour, week, 3)
-	return (b.High+1)*ratios[len(ratios)-half] - 1
+	return min(peak, (b.High+1)*ratios[len(ratios)-half]-1) // a quiet hour's ratio says little about a busy one
 }
 
 func (h *History) band(hour, period, periods int64) (Band, int) {

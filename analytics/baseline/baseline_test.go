@@ -58,3 +58,21 @@ func TestRiseOutlastsADayOff(t *testing.T) {
 	f(20, 20, 0)     // still an open anomaly
 	f(5*day, day, 0) // over
 }
+
+func TestNightlyJobDoesNotRaiseNoon(t *testing.T) {
+	const noon = 5*week + 12
+	var h History
+	for hour := range int64(noon) {
+		switch {
+		case hour%day >= 6:
+			h.Add(hour, 1000, false)
+		case noon-hour < 4*day:
+			h.Add(hour, 100, true)
+		default:
+			h.Add(hour, 0, false)
+		}
+	}
+	if got := h.Risen(noon); got > 1000 {
+		t.Errorf("noon may have %v", got)
+	}
+}

@@ -33,7 +33,7 @@ const (
 )
 
 // callers tracks the last minute of the busiest callers, and of those that an operator asked about. It finds the busiest by sampling
-// with Space-Saving (Metwally, Agrawal, El Abbadi, 2005): any caller with more than one in maxCallers of the requests is watched.
+// with Space-Saving (Metwally, Agrawal, El Abbadi, 2005): any caller with more than about one in maxCallers of the requests is watched.
 // Weights decay, so the ranking follows current traffic.
 type callers struct {
 	mu     sync.Mutex
@@ -138,8 +138,8 @@ func (c *callers) watchLocked(name []byte, now mono.Time) *caller {
 
 // victimLocked picks the least busy caller that was not asked about lately. If too many were, it picks the one asked about longest ago.
 func (c *callers) victimLocked(now mono.Time) (index int) {
-	// Among many equal callers, the next one is usually within a request of the least busy, which saves the scan.
-	if next := (c.victim + 1) % len(c.list); c.list[c.victim].asked == 0 && c.list[next].asked == 0 && c.list[next].weight < c.least+1 {
+	// Among many equal callers, the next one is usually within a tenth of the least busy, which saves the scan.
+	if next := (c.victim + 1) % len(c.list); c.list[c.victim].asked == 0 && c.list[next].asked == 0 && c.list[next].weight <= 1.1*c.least {
 		return next
 	}
 	idle, old, asked, least := -1, -1, 0, math.Inf(1)

@@ -104,11 +104,11 @@ func (s *Set) spenderName(r *request.Request, p *policy) string {
 	return strings.Clone(strings.ToValidUTF8(name[:min(len(name), maxNameBytes)], "?"))
 }
 
-// showsSecret reports whether a spender was named before one of p's dimensions became secret.
+// showsSecret reports whether a spender was named before one of p's dimensions became secret or hashed.
 func (s *Set) showsSecret(p *policy, name string) bool {
 	hashes := strings.Count(":"+name, ":#")
-	for _, d := range p.dims {
-		if s.rules.Dimensions[d].Secret {
+	for i, d := range p.dims {
+		if s.rules.Dimensions[d].Secret || slices.Contains(s.payerDims, d) && slices.Contains(s.conf.Usage.Hash, p.Dimensions[i]) {
 			hashes--
 		}
 	}
@@ -151,7 +151,7 @@ func (s *Set) ReadQuotas(ctx context.Context, known []quota.Reading) (readings [
 			r.Override = p.Overrides[row-1].When
 		}
 		if s.showsSecret(p, r.Key) {
-			r.Key = fmt.Sprintf("#%012x", r.Hash.Lo>>16)
+			r.Key = fmt.Sprintf("%s%012x", quota.Renamed, r.Hash.Lo>>16)
 		}
 		r.Start, r.End = v.spec.Calendar.Around(now.Wall())
 		if v.strict == nil {

@@ -313,13 +313,31 @@ func TestNamesAreForgottenWhenTheyBecomeSecret(t *testing.T) {
 
 func TestQuotaNamesAreHashedWhenTheyBecomeSecret(t *testing.T) {
 	const yaml = `
-dimensions: [{name: token, from: "header:x-token", secret: %t}]
-policies: [{name: monthly, dimensions: [token], algorithm: quota, limit: 10, window: month}]
+dimensions: [{name: token, from: "header:x-token", secret: %t}, {name: user, from: "header:x-user", default: ann}]
+usage: {by: [user], hash: [user], hash_key: sixteen-characters}
+policies: [{name: monthly, dimensions: [user, token], algorithm: quota, limit: 10, window: month}]
 `
 	g := newRegistry(t, fmt.Sprintf(yaml, false))
 	spend(g, 1, map[string]string{"x-token": "s3cret"})
 	known := g.current.Load().ReadQuotas(t.Context(), nil)
-	expect(t, "the name before", known[0].Key, "s3cret")
+	before := known[0].Key
 	reload(t, g, fmt.Sprintf(yaml, true))
-	expect(t, "the start of the name after", g.current.Load().ReadQuotas(t.Context(), known)[0].Key[:1], "#")
+	after := min(before, g.current.Load().ReadQuotas(t.Context(), known)[0].Key) // as forecasts choose
+	if !strings.HasSuffix(before, ":s3cret") || strings.Contains(after, "s3cret") {
+		t.Errorf("%q became %q", before, after)
+	}
+}
+
+func TestOccasionalCallerOutlastsIdleOnes(t *testing.T) {
+	c, now := newCallers(), mono.Now()
+	steady := c.watchLocked([]byte("steady"), now)
+	for i := range 3 * maxCallers {
+		if i%10 == 0 {
+			steady.weight++
+		}
+		c.watchLocked(fmt.Append(nil, i), now).weight++
+		now = now.Add(time.Second)
+		c.tick(now)
+	}
+	expect(t, "the steady caller is watched", c.all["steady"] == steady, true)
 }

@@ -9,6 +9,9 @@ import (
 // MaxFollowed is how many buckets have a forecast, of all quotas together.
 const MaxFollowed = 2000
 
+// Renamed begins a Key that replaces one with a secret in it. It sorts before hashes, letters and digits, so a fleet settles on it.
+const Renamed = "##"
+
 // Bucket names one key's count in one quota.
 type Bucket struct {
 	Identity uint64 // of the policy and its override

@@ -92,7 +92,8 @@ const (
 
 // vote counts a sender's first requests, and a sample of the others.
 func (h *habit) vote(r *accesslog.Record) {
-	if h.requests++; h.requests > 16 && h.requests%17 != 0 {
+	const oneIn = 17 // a prime, so that a client's cycle of requests doesn't skew the sample
+	if h.requests++; h.requests > oneIn && h.requests%oneIn != 0 {
 		return
 	}
 	switch path := r.Detail(pathDetail); {

@@ -2,6 +2,7 @@ package tests
 
 import (
 	"cmp"
+	"context"
 	"crypto/tls"
 	"encoding/json"
 	"encoding/pem"
@@ -15,6 +16,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -180,12 +182,14 @@ func TestTracesOfFailures(t *testing.T) {
 	defer collector.Close()
 	cert, key := ca.issue("gateway", "weir.test")
 
-	seated, leave := make(chan struct{}), make(chan struct{})
+	var seated atomic.Bool
+	stay, leave := context.WithCancel(t.Context())
+	defer leave()
 	up := serveBoth(t, func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case "/seated":
-			close(seated)
-			<-leave
+			seated.Store(true)
+			<-stay.Done()
 		case "/stalls":
 			w.(http.Flusher).Flush()
 			<-r.Context().Done()
@@ -216,11 +220,11 @@ routes: [{name: all, pool: up}]
 	}
 	var both sync.WaitGroup
 	both.Go(func() { post("/seated", "text/plain") })
-	<-seated
+	eventually(t, 10*time.Second, "a request has the seat", seated.Load)
 	both.Go(func() { post("/queued", "text/plain") })
 	eventually(t, 10*time.Second, "a request waits for the seat", func() bool { return w.metric("weir_queue_depth") > 0 })
 	time.Sleep(2 * time.Millisecond) // a shorter stage gets no span
-	close(leave)
+	leave()
 	both.Wait()
 	post("/stalls", "text/plain")
 	post("/shop.Orders/Get", "application/grpc")

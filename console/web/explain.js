@@ -96,7 +96,7 @@ function limitStep(policies, passes) {
   const skipped = policies.filter(p => !p.applies).map(p => t('li', name(p.policy), `: ${p.why}`));
   const rows = applied.map(p => {
     const retry = p.retry_after_ms ?? 0;
-    const over = holdsBack(p) ? `${passes ? 'waits' : 'refuses'}${retry > 0 ? ` for ${span(retry)}` : ''}` : 'over, but passes';
+    const over = holdsBack(p) ? `${passes ? 'waits' : p.action === 'queue' ? 'full' : 'refuses'}${retry > 0 ? ` for ${span(retry)}` : ''}` : 'over, but passes';
     const verdict = p.allowed ? t('strong.num', p.wait_ms ? `waits for ${span(p.wait_ms)}` : `${num(p.remaining)} left`) : t('strong.num.limited', over);
     return t(
       'li',

@@ -158,3 +158,21 @@ func BenchmarkRead(b *testing.B) {
 		})
 	}
 }
+
+func TestDetailsEqualWantedFields(t *testing.T) {
+	const short = `10.0.0.1 - - [18/Dec/2026:16:19:48 +0000] "GET /a HTTP/1.1" 200 5`
+	mixed := strings.Repeat(short+` "-" "curl/8"`+"\n", 20) + short + "\n"
+	fields := []Field{Path, UserAgent}
+	for _, log := range []string{"-", "../testdata/erddap/access.log*"} {
+		var wanted, details []string
+		_, err := Read([]string{log}, Options{Want: fields, Stdin: strings.NewReader(mixed)}, func(r *Record) {
+			wanted = append(wanted, string(r.Values[0]), string(r.Values[1]))
+		})
+		_, errDetails := Read([]string{log}, Options{Details: fields, Stdin: strings.NewReader(mixed)}, func(r *Record) {
+			details = append(details, string(r.Detail(0)), string(r.Detail(1)))
+		})
+		if err != nil || errDetails != nil || !slices.Equal(wanted, details) {
+			t.Errorf("%s: the values differ: %v, %v", log, err, errDetails)
+		}
+	}
+}

@@ -36,7 +36,7 @@ type Exporter struct {
 	closed    bool
 	queue     []*batch // oldest first
 	bytes     int
-	overflow  int    // spans that found the queue full since the last flush
+	overflow  bool   // since the last flush, the queue was full although the collector works
 	spare     []byte // the memory of the last batch that was sent
 	stats     telemetry.SinkStats
 }
@@ -83,7 +83,7 @@ func (e *Exporter) Export(s *Spans) {
 	defer e.mu.Unlock()
 	if e.closed || e.bytes+len(s.buf) > queueBytes {
 		e.stats.Dropped += uint64(s.count)
-		e.overflow += s.count
+		e.overflow = e.stats.Error == ""
 		return
 	}
 	if len(e.queue) == 0 || e.queue[len(e.queue)-1].sealed {
@@ -153,7 +153,7 @@ func (e *Exporter) run(ctx context.Context) {
 func (e *Exporter) flush(ctx context.Context) (o outcome) {
 	e.mu.Lock()
 	waiting, overflow := len(e.queue), e.overflow
-	e.overflow = 0
+	e.overflow = false
 	e.mu.Unlock()
 	for ; waiting > 0 && !o.retry; waiting-- {
 		e.mu.Lock()
@@ -170,8 +170,8 @@ func (e *Exporter) flush(ctx context.Context) (o outcome) {
 			e.warn("cannot export spans: check the collector and telemetry.tracing", "error", o.err, "retrying", o.retry)
 		}
 	}
-	if overflow > 0 {
-		e.warn("dropping spans because the collector cannot keep up: lower telemetry.tracing.sample", "spans", overflow)
+	if overflow {
+		e.warn("dropping spans because the collector cannot keep up: lower telemetry.tracing.sample")
 	}
 	return o
 }

@@ -193,6 +193,20 @@ func TestOutage(t *testing.T) {
 	})
 }
 
+func TestFullQueueIsLogged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log strings.Builder
+		e, big := NewExporter(slog.New(slog.NewTextHandler(&log, nil))), ours(new(Spans), strings.Repeat("x", maxText), 1)
+		for range queueBytes/len(big.buf) + 1 {
+			e.Export(big)
+		}
+		e.Use(collector(Options{}, answer(200, nil)))
+		if e.Close(t.Context()); !strings.Contains(log.String(), "cannot keep up") {
+			t.Errorf("the log has %q", log.String())
+		}
+	})
+}
+
 func TestClose(t *testing.T) {
 	f := func(h inMemory, took time.Duration, left int64) {
 		synctest.Test(t, func(t *testing.T) {

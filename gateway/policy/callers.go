@@ -138,9 +138,11 @@ func (c *callers) watchLocked(name []byte, now mono.Time) *caller {
 
 // victimLocked picks the least busy caller that was not asked about lately. If too many were, it picks the one asked about longest ago.
 func (c *callers) victimLocked(now mono.Time) (index int) {
-	// Among many equal callers, the next one is usually within a tenth of the least busy, which saves the scan.
-	if next := (c.victim + 1) % len(c.list); c.list[c.victim].asked == 0 && c.list[next].asked == 0 && c.list[next].weight <= 1.1*c.least {
-		return next
+	// Among many similar callers, one of the next few is usually within a tenth of the least busy, which saves the scan.
+	for i := c.victim; i < c.victim+maxCallers/8 && c.list[i%maxCallers].asked == 0; i++ {
+		if i > c.victim && c.list[i%maxCallers].weight <= 1.1*c.least {
+			return i % maxCallers
+		}
 	}
 	idle, old, asked, least := -1, -1, 0, math.Inf(1)
 	for i, w := range c.list {

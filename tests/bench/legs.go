@@ -28,21 +28,22 @@ var requestHeaders = []struct{ name, value string }{
 
 // settings is what the configuration templates are filled with.
 type settings struct {
-	Dir      string  // of logs and temporary files
-	Listen   int     // port of the gateway
-	Admin    int     // port of the gateway's admin API
-	Upstream int     // port of the upstream
-	Refuse   bool    // the limit refuses nearly everything
-	Extra    []int   // numbers of routes that no request takes
-	Others   []other // policies that never apply
-	HTTP2    bool    // clients speak it: by prior knowledge, with TLS by ALPN
-	TLS      bool    // the certificate is Dir/cert.pem, its key Dir/key.pem, both together Dir/both.pem
-	GRPC     bool    // the upstream speaks gRPC over HTTP/2 in clear
-	Cache    bool    // answers may be cached, and are
-	Large    bool    // answers are of 16 KiB
-	NoBooks  bool    // usage is not counted
-	Kafka    string  // a broker for events; with it, books by tenant are kept on disk
-	OTLP     string  // a collector for 1 % of the traces
+	Dir         string  // of logs and temporary files
+	Listen      int     // port of the gateway
+	Admin       int     // port of the gateway's admin API
+	Upstream    int     // port of the upstream
+	Refuse      bool    // the limit refuses nearly everything
+	Extra       []int   // numbers of routes that no request takes
+	Others      []other // policies that never apply
+	HTTP2       bool    // clients speak it: by prior knowledge, with TLS by ALPN
+	TLS         bool    // the certificate is Dir/cert.pem, its key Dir/key.pem, both together Dir/both.pem
+	GRPC        bool    // the upstream speaks gRPC over HTTP/2 in clear
+	Cache       bool    // answers may be cached, and are
+	Large       bool    // answers are of 16 KiB
+	NoBooks     bool    // usage is not counted
+	NoRecording bool    // traffic is not kept for what-ifs
+	Kafka       string  // a broker for events; with it, books by tenant are kept on disk
+	OTLP        string  // a collector for 1 % of the traces
 }
 
 // other is a policy that never applies: it belongs to an extra route, or to a tenant that no request is of.
@@ -182,6 +183,9 @@ func (r *rig) gateway(ctx context.Context, name string, set settings, env ...str
 		if !other {
 			binary = r.opt.weir
 		}
+		if binary, err = r.freshCopy(binary); err != nil {
+			return nil, err
+		}
 		args = []string{binary, "run", "-c", file}
 	default:
 		return nil, fmt.Errorf("no gateway is called %q: weir, nginx, haproxy or barefasthttp", name)
@@ -191,6 +195,21 @@ func (r *rig) gateway(ctx context.Context, name string, set settings, env ...str
 		return nil, err
 	}
 	return &leg{name: name, address: local(set.Listen), admin: local(set.Admin), server: s}, nil
+}
+
+// freshCopy copies a binary into the rig. The kernel may map a newly written file with larger pages than an old one, which alone
+// changes the CPU per request by some percent.
+func (r *rig) freshCopy(binary string) (string, error) {
+	data, err := os.ReadFile(binary)
+	if err != nil {
+		return "", err
+	}
+	dir, err := os.MkdirTemp(r.dir, "bin")
+	if err != nil {
+		return "", err
+	}
+	path := filepath.Join(dir, filepath.Base(binary))
+	return path, os.WriteFile(path, data, 0o755)
 }
 
 func local(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }

@@ -47,16 +47,16 @@ func runUsage(ctx context.Context, opt *options) error {
 	}))
 	defer collector.Close()
 
-	few, books, traces := max(2, opt.rounds/4), settings{Kafka: kafka}, settings{Kafka: kafka, OTLP: collector.URL}
-	report := heading(opt, "The cost of usage, events and traces") +
-		"| gateway | CPU µs/request | the other, meanwhile | ratio | requests/s | MiB | measured for |\n|---|---:|---:|---|---:|---:|---:|\n"
+	books := settings{Kafka: kafka, NoRecording: true}
+	traces := settings{Kafka: kafka, NoRecording: true, OTLP: collector.URL}
+	few := max(2, opt.rounds/5)
+	report := heading(opt, "The cost of usage, events and traces") + "| gateway | beside | ratio of CPU per request | in each trial |\n|---|---|---|---|\n"
 	for _, c := range []contender{
 		{"the build before (control)", legBefore, legBefore, settings{}, few},
-		{"books off", "weir", legBefore, settings{NoBooks: true}, few},
 		{"books and events", "weir", legBefore, books, opt.rounds},
 		{"books, events and 1 % traces", "weir", legBefore, traces, opt.rounds},
-		{"nginx", "nginx", legBefore, settings{}, max(2, few/2)},
-		{"books and events, beside this build with books off", "weir", "weir", books, opt.rounds},
+		{"books, events and the what-if recording", "weir", legBefore, settings{Kafka: kafka}, opt.rounds},
+		{"books and events", "weir", "weir", books, opt.rounds},
 	} {
 		row, err := c.measure(ctx, opt)
 		if err != nil {
@@ -70,26 +70,43 @@ func runUsage(ctx context.Context, opt *options) error {
 		return fmt.Errorf("profile: %w", err)
 	}
 	report += shares + usageMethod
-	for _, name := range []string{"weir", legBefore, "nginx"} {
+	for _, name := range []string{"weir", legBefore} {
 		report += "- " + versionOfLeg(opt, name) + "\n"
 	}
 	return publish(opt, report)
 }
 
-// measure loads c and the other gateway at the same time on one core, and returns c's row of the table.
+// measure returns c's row of the table.
 func (c contender) measure(ctx context.Context, opt *options) (string, error) {
+	var ratios [3]float64
+	mean, each, beside := 0.0, "", "the build before"
+	for i := range ratios {
+		var err error
+		if ratios[i], err = c.trial(ctx, opt); err != nil {
+			return "", err
+		}
+		mean, each = mean+ratios[i]/float64(len(ratios)), each+fmt.Sprintf("%.3f ", ratios[i])
+	}
+	if c.beside != legBefore {
+		beside = "this build with books off"
+	}
+	return fmt.Sprintf("| %s | %s | **%.3f** ± %.3f | %s|\n", c.name, beside, mean, stats.StandardError(ratios[:]), each), nil
+}
+
+// trial starts both gateways, loads them at the same time on one core, and returns the ratio of their CPU per request.
+func (c contender) trial(ctx context.Context, opt *options) (float64, error) {
 	r, err := newRig(ctx, opt, settings{})
 	if r != nil {
 		defer r.close()
 	}
 	if err != nil {
-		return "", err
+		return 0, err
 	}
 	script := filepath.Join(r.dir, "requests.lua")
 	own, errOwn := r.gateway(ctx, c.leg, c.set)
-	before, errBefore := r.gateway(ctx, c.beside, settings{NoBooks: c.beside != legBefore})
+	before, errBefore := r.gateway(ctx, c.beside, settings{NoBooks: c.beside != legBefore, NoRecording: c.beside != legBefore})
 	if err := errors.Join(errOwn, errBefore, os.WriteFile(script, []byte(tenantsScript), 0o644)); err != nil {
-		return "", err
+		return 0, err
 	}
 	a, b := &account{leg: own}, &account{leg: before}
 	var begin time.Time
@@ -104,22 +121,15 @@ func (c contender) measure(ctx context.Context, opt *options) (string, error) {
 		}
 		both.Wait()
 		if err := errors.Join(errs[:]...); err != nil {
-			return "", err
+			return 0, err
 		}
 	}
 	if c.set.Kafka != "" {
 		if err := checkSinks(own, time.Since(begin)); err != nil {
-			return "", err
+			return 0, err
 		}
 	}
-	var ratios []float64
-	for i := range c.rounds {
-		ratios = append(ratios, a.perRequest(i, i+1)/b.perRequest(i, i+1))
-	}
-	cpu, base, long := a.perRequest(0, c.rounds), b.perRequest(0, c.rounds), time.Since(begin)
-	resident, err := residentMiB(own.server.pid())
-	return fmt.Sprintf("| %s | %.2f | %.2f | **%.3f** ± %.3f | %.0f | %.0f | %.0f s |\n", c.name, cpu, base, cpu/base, stats.StandardError(ratios),
-		float64(a.requests[c.rounds]-a.requests[0])/long.Seconds(), resident, long.Seconds()), err
+	return a.perRequest() / b.perRequest(), nil
 }
 
 // usageShares profiles a gateway that has a core to itself, and returns a table of where the added time goes.
@@ -170,9 +180,9 @@ func (a *account) load(ctx context.Context, opt *options, script string) error {
 	return errors.Join(err, noErrors(res))
 }
 
-// perRequest returns the µs of CPU per request between the ends of two rounds.
-func (a *account) perRequest(from, to int) float64 {
-	return micros(a.cpu[to]-a.cpu[from]) / float64(a.requests[to]-a.requests[from])
+// perRequest returns the µs of CPU per request after the first round.
+func (a *account) perRequest() float64 {
+	return micros(a.cpu[len(a.cpu)-1]-a.cpu[0]) / float64(a.total-a.requests[0])
 }
 
 // checkSinks fails if the gateway saved work by not delivering.
@@ -206,9 +216,11 @@ func checkSinks(l *leg, loaded time.Duration) error {
 const usageMethod = `
 ## How it is measured
 
-Each gateway runs at the same time as the build before, unless its row names another. Both are pinned to the same core, each under its own wrk at full speed.
-They therefore meet the same noise. Compare the ratios between rows, not the microseconds. ± is the standard error over the rounds. The control shows how much two equal
-processes differ.
+Two gateways run at the same time, pinned to the same core, each under its own wrk at full speed. Both therefore meet the same noise.
+Equal processes still differ by a percent or two, so each row has three trials with new ones. ± is the standard error over the trials.
+
+The build before has no books. It also searches its list of busy callers more slowly, which flatters the rows beside it. The last row
+is free of that. The what-if recording is a separate feature that is on by default; here it is off unless a row names it.
 
 The setup is that of [HTTP/1.1](h1.md), with 10,000 clients in 1,000 tenants. The books are a file in data_dir, with four rows per tenant. Events go
 to franz-go's in-memory broker, and traces by OTLP/HTTP to a server that discards them. A sink that fails or drops anything fails the run.

@@ -1,5 +1,5 @@
 node: {name: bench, data_dir: "{{if .Kafka}}{{.Dir}}/data{{end}}"}
-admin: {address: "127.0.0.1:{{.Admin}}"}
+admin: {address: "127.0.0.1:{{.Admin}}"{{if .NoRecording}}, recording: "off"{{end}}}
 
 listeners:
   - {name: web, address: "127.0.0.1:{{.Listen}}"{{if .TLS}}, tls: true{{end}}}

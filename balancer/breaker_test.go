@@ -67,7 +67,7 @@ func (m *machine) reconfigure(c BreakerConfig) {
 }
 
 func (m *machine) report(gen uint32, success bool, now mono.Time) {
-	if gen != m.gen || m.c.FailureThreshold == 0 {
+	if gen != m.gen || m.c.FailureThreshold == 0 && !success { // a success ends a row of failures even while the breaker is off
 		return
 	}
 	switch {

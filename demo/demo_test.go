@@ -8,7 +8,7 @@ import (
 
 func TestChecksFailOutsideTheirBounds(t *testing.T) {
 	r := seen{elapsed: 2.5}
-	r.SendingSeconds = 2
+	r.SendingSeconds, r.Sent, r.Unsent = 4, 500, 500 // the clients asked for two seconds
 	for admitted, want := range map[int]Outcome{139: {Failed: 1}, 140: {Passed: 1}, 260: {Passed: 1}, 261: {Failed: 1}} {
 		s := stage{Options: Options{Out: io.Discard}}
 		if s.checkLimit("admitted", admitted, r, 100, 10); s.outcome != want {

@@ -123,6 +123,7 @@ func (t *Tape) sweep(oldest mono.Time) {
 	most := int(t.runs.Load())
 	t.each(func(s *shard) {
 		keys := len(s.tracks)
+		s.last = nil
 		for id, k := range s.tracks {
 			before, kept := k.bytes(), k.since(oldest)
 			if len(kept) == 0 || !t.Wants(id) {

@@ -113,7 +113,7 @@ type shard struct {
 	sync.Mutex
 	tracks map[ID]*Track
 	added  int    // requests since Tape.rated, without repeats of last
-	last   uint64 // the latest key. A flood from one key is cheap to record, and must not start sampling
+	last   *Track // of the latest request. A flood from one key is cheap to record, and must not start sampling
 	closed bool
 	_      [31]byte // fills the cache line
 }
@@ -125,11 +125,13 @@ func (t *Tape) Wants(id ID) bool { return id.Sampled(t.shift.Load()) }
 func (t *Tape) Add(id ID, r *Run) bool {
 	s := &t.shards[id.Key>>60]
 	s.Lock()
-	k := s.tracks[id]
-	if k != nil {
-		if s.last != id.Key {
-			s.added, s.last = s.added+1, id.Key
+	k := s.last
+	if k == nil || k.ID != id {
+		if k = s.tracks[id]; k != nil {
+			s.added, s.last = s.added+1, k
 		}
+	}
+	if k != nil {
 		t.insert(k, r)
 	}
 	s.Unlock()

@@ -15,7 +15,8 @@ import (
 // global.
 type Charge struct {
 	state     chargeState
-	refusedBy int // the step, if refused
+	seated    bool // some step is of seats
+	refusedBy int  // the step, if refused
 	steps     []step
 	decisions []Decision
 }
@@ -82,7 +83,7 @@ func (c *Charge) Take(now mono.Time) (refusedBy int) {
 			return i
 		}
 		p.spent, p.seats = d.OK && p.n > 0, s.seats
-		p.own, p.more = p.n, 0
+		p.own, p.more, c.seated = p.n, 0, c.seated || s.seats
 	}
 	for i := range c.steps {
 		if p := &c.steps[i]; p.n > 0 {
@@ -263,7 +264,9 @@ func (c *Charge) Settle(now mono.Time) {
 	if c.state != charged {
 		return
 	}
-	c.state = settled
+	if c.state = settled; !c.seated {
+		return // the steps have left the processor's cache by now
+	}
 	for i := range c.steps {
 		if p := &c.steps[i]; p.seats {
 			p.back(false, now)
@@ -274,5 +277,5 @@ func (c *Charge) Settle(now mono.Time) {
 // Reset empties c without refunding anything.
 func (c *Charge) Reset() {
 	clear(c.steps)
-	c.steps, c.decisions, c.state = c.steps[:0], c.decisions[:0], planned
+	c.steps, c.decisions, c.state, c.seated = c.steps[:0], c.decisions[:0], planned, false
 }

@@ -66,7 +66,7 @@ func (r *Request) readTrace() {
 	if c == nil {
 		return
 	}
-	if follows := c.Parent == "follow" || c.Parent == "trusted" && r.Trusted; !continued || !follows {
+	if follows := continued && (c.Parent == "follow" || c.Parent == "trusted" && r.Trusted); !follows {
 		t.Flags &^= telemetry.FlagSampled
 		if !r.NoSpans && rand.Float64() < float64(c.Sample) { // not by the trace id, which a client can choose
 			t.Flags |= telemetry.FlagSampled

@@ -107,7 +107,7 @@ bench-control: bench-tools ## the control store: propagation, kills, partitions,
 bench-books: ## a month of usage in the file and in PostgreSQL: size, queries, folding → docs/bench/books.md (about 1 min)
 	$(GO) test ./usage/books -run '^TestReport$$' -count 1 -timeout 60m -report $(CURDIR)/docs/bench/books.md $(BENCHFLAGS)
 
-bench-usage: bench-tools ## CPU per request with books, events and traces, beside BEFORE or a build without them → docs/bench/usage.md (about 15 min)
+bench-usage: bench-tools ## CPU per request with books, events and traces, beside BEFORE or a build without them → docs/bench/usage.md (about 25 min)
 	$(BENCH) usage -rounds 30 -duration 2s -before "$(or $(BEFORE),13d5ea2)" -out docs/bench/usage.md $(BENCHFLAGS)
 
 soak-usage: bench-tools ## the books beside the clients' counts while servers and a gateway are killed → docs/bench/usage-soak.md (about 6 min)

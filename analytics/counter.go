@@ -2,7 +2,6 @@ package analytics
 
 import (
 	"maps"
-	"slices"
 	"sync"
 	"time"
 
@@ -47,13 +46,11 @@ func (e *Engine) Count(r usage.Record) {
 		tally = new(usage.Adder)
 		c.tallies[start] = tally
 	}
-	room := min(len(r.Rows), max(0, maxRows-len(tally.Rows)))
-	tally.Add(r.Rows[:room])
-	for _, row := range r.Rows[room:] {
-		if len(tally.Rows) >= maxRows && !c.tenants[set.tenantOf(row.Payer)] {
+	for _, row := range r.Rows {
+		if tally.MaxRows() >= maxRows && !c.tenants[set.tenantOf(row.Payer)] {
 			row.Payer = ""
 		}
-		tally.Add([]usage.Row{row})
+		tally.Add(row)
 	}
 }
 
@@ -89,7 +86,7 @@ func (e *Engine) share(start time.Time) share {
 	defer c.mu.Unlock()
 	s := share{Whole: e.replaying() || !c.since.After(start) && end.Sub(c.beat) < maxPause}
 	if tally := c.tallies[start.Unix()]; tally != nil {
-		s.Rows = slices.Clone(tally.Rows)
+		s.Rows = tally.Rows()
 	}
 	return s
 }

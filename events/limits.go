@@ -18,24 +18,28 @@ type episodes struct {
 	last map[usage.Key]time.Time // of a refusal; the keys have no route
 }
 
-// begin returns a row for each episode that these rows begin.
-func (ep *episodes) begin(rows []usage.Row, now time.Time, quiet time.Duration) (begun []usage.Row) {
+// begin returns a key for each episode that these rows begin.
+func (ep *episodes) begin(rows []usage.Row, now time.Time, quiet time.Duration) (begun []usage.Key) {
 	ep.mu.Lock()
 	defer ep.mu.Unlock()
 	maps.DeleteFunc(ep.last, func(_ usage.Key, last time.Time) bool { return now.Sub(last) > quiet })
 	for _, row := range rows {
-		if row.Policy == "" || row.Refused == 0 {
+		if row.Refused == 0 {
 			continue
 		}
-		key := usage.Key{Payer: row.Payer, Policy: row.Policy}
-		if ep.last[key].IsZero() && len(ep.last) >= maxEpisodes {
-			row.Payer = overflow(row.Payer)
-			key.Payer = row.Payer
+		for policy := range row.Policies() {
+			if policy == "" {
+				continue
+			}
+			key := usage.Key{Payer: row.Payer, Policy: policy}
+			if ep.last[key].IsZero() && len(ep.last) >= maxEpisodes {
+				key.Payer = overflow(key.Payer)
+			}
+			if ep.last[key].IsZero() {
+				begun = append(begun, usage.Key{Payer: key.Payer, Route: row.Route, Policy: policy})
+			}
+			ep.last[key] = now
 		}
-		if ep.last[key].IsZero() {
-			begun = append(begun, row)
-		}
-		ep.last[key] = now
 	}
 	return begun
 }

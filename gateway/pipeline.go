@@ -291,7 +291,7 @@ func (g *Gateway) settle(x *exchange) {
 	}
 
 	// The books, the log and the trace.
-	x.bill.Record(x.used(end))
+	x.record(end)
 	g.report(x, end, cached, failed)
 
 	x.relay.Reset(end)
@@ -301,15 +301,16 @@ func (g *Gateway) settle(x *exchange) {
 	x.progress = progress{}
 }
 
-// used returns what a request that has ended adds to the books, but for its units.
-func (x *exchange) used(end mono.Time) usage.Counts {
+// record counts a request that has ended in the books.
+func (x *exchange) record(end mono.Time) {
 	out, broke := &x.relay.Outcome, x.broke()
 	if out.Reason == verdict.Limited || x.owesNothing() && !broke {
-		return usage.Counts{Refused: 1}
+		x.bill.Record(&usage.Counts{Refused: 1})
+		return
 	}
 	used := usage.Counts{Requests: 1, BytesIn: out.BytesIn, BytesOut: out.BytesOut, Time: end.Sub(x.request.Start)}
 	if cutOff := broke && out.Failure != "" && !x.substituted && !x.fellBack; cutOff || out.Status >= 500 || out.Code.Known() && out.Code.ServerError() {
 		used.Errors = 1
 	}
-	return used
+	x.bill.Record(&used)
 }

@@ -3,6 +3,8 @@ package gateway
 import (
 	"fmt"
 	"io"
+	"maps"
+	"math/rand/v2"
 	"net/http"
 	"strings"
 	"testing"
@@ -42,6 +44,8 @@ func TestUsageFollowsTheBill(t *testing.T) {
 	const three = "{name: p, limit: 9, cost: 3}"
 	for name, c := range map[string]struct{ usage, policies, address, path, want string }{
 		"no policy":     {"", "", up, "/", ":1/0/0/1/5"},
+		"equal costs":   {"", three + ", {name: q, limit: 9, cost: 3}", up, "/", ":1/0/0/3/5 p:1/0/0/3/5 q:1/0/0/3/5"},
+		"only shadow":   {"", "{name: s, limit: 99, cost: 7, mode: shadow}", up, "/", ":1/0/0/1/5 s:1/0/0/7/5"},
 		"highest cost":  {"", three + ", {name: q, limit: 9}, {name: s, limit: 9, cost: 7, mode: shadow}", up, "/", ":1/0/0/3/5 p:1/0/0/3/5 q:1/0/0/1/5 s:1/0/0/7/5"},
 		"named policy":  {", units: q", three + ", {name: q, limit: 9}", up, "/", ":1/0/0/1/5 p:1/0/0/3/5 q:1/0/0/1/5"},
 		"named, unused": {", units: q", "{name: q, limit: 9, when: 'tenant == \"other\"'}", up, "/", ":1/0/0/0/5"},
@@ -53,14 +57,68 @@ func TestUsageFollowsTheBill(t *testing.T) {
 		"disabled":      {", enabled: false", three, up, "/", ""},
 	} {
 		g := newGateway(t, fmt.Sprintf(tenantPays, c.usage)+poolYAML("", c.address)+"routes: [{name: r, pool: api}]\npolicies: ["+c.policies+"]")
-		k := dial(t, g)
-		fmt.Fprintf(k.c, "GET %s HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n", c.path)
-		io.Copy(io.Discard, k.c)
-		k.c.Close()
-		<-k.end
-		if got := booked(g, usage.Tally{}); got != c.want {
-			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		booked(g, usage.Tally{}) // the first flush drops the meter's rows
+		for _, rows := range []string{"new", "known"} {
+			sendAndSettle(t, g, c.path, "", "")
+			if got := booked(g, usage.Tally{}); got != c.want {
+				t.Errorf("%s, with %s rows: got %q, want %q", name, rows, got, c.want)
+			}
 		}
+	}
+}
+
+func sendAndSettle(t *testing.T, g *Gateway, path, fields, body string) {
+	t.Helper()
+	k := dial(t, g)
+	fmt.Fprintf(k.c, "POST %s HTTP/1.1\r\nHost: a\r\nConnection: close\r\n%sContent-Length: %d\r\n\r\n%s", path, fields, len(body), body)
+	io.Copy(io.Discard, k.c)
+	k.c.Close()
+	<-k.end
+}
+
+// The meter knows rows by hashes, and a request may take one of several ways to them. All must end in the row with its names.
+func TestUsageAgainstNaiveSums(t *testing.T) {
+	up := endpoint(t, "http1", func(_ http.ResponseWriter, r *http.Request) { io.Copy(io.Discard, r.Body) })
+	g := newGateway(t, poolYAML("", up)+`
+dimensions: [{name: tenant, from: 'header:x-tenant'}, {name: work, from: 'header:x-work'}]
+usage: {by: [tenant]}
+routes: [{name: a, match: {path: /a}, pool: api}, {name: b, match: {path: /b}, pool: api}]
+policies:
+  - {name: all, limit: 9999}
+  - {name: work, limit: 9999, dimensions: [work], cost: size(work)}
+  - {name: plan, limit: 9999, dimensions: [tenant], routes: [a]}
+`)
+	tenants, random, want, got := []string{"", "acme", "bolt", "late", "later"}, rand.New(rand.NewPCG(1, 2)), usage.Tally{}, usage.Tally{}
+	g.Policies.Meter.SetPayers(3)
+	var overflow uint64
+	for i := range 300 {
+		tenant, route, work, body := tenants[i%5], []string{"a", "b"}[random.IntN(2)], random.Int64N(3), ""
+		if i < len(tenants) { // a payer is named at the end of its first request, which must not have lost its head by then
+			body = strings.Repeat("x", 1<<20)
+		}
+		sendAndSettle(t, g, "/"+route, fmt.Sprintf("X-Tenant: %s\r\nX-Work: %s\r\n", tenant, "xx"[:work]), body)
+
+		units := map[string]int64{"": max(1, work), "all": 1}
+		if work > 0 {
+			units["work"] = work
+		}
+		if tenant != "" && route == "a" {
+			units["plan"] = 1
+		}
+		if strings.HasPrefix(tenant, "late") {
+			tenant, overflow = usage.Overflow, overflow+1
+		}
+		for policy, n := range units {
+			key := usage.Key{Payer: usage.NewPayer(map[string]string{"tenant": tenant}), Route: route, Policy: policy}
+			want.Add([]usage.Row{{Key: key, Counts: usage.Counts{Requests: 1, Units: n}}})
+		}
+	}
+	booked(g, got)
+	if !maps.EqualFunc(got, want, func(a, b usage.Counts) bool { return a.Requests == b.Requests && a.Units == b.Units }) {
+		t.Errorf("got %v\nwant %v", got.Rows(), want.Rows())
+	}
+	if _, n := g.Policies.Meter.Stats(); n != overflow {
+		t.Errorf("%d requests overflowed, want %d", n, overflow)
 	}
 }
 

@@ -1,9 +1,7 @@
 package usage
 
 import (
-	"bytes"
 	"maps"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -12,78 +10,98 @@ import (
 )
 
 const (
-	shards        = 64
-	cellsPerShard = 1024         // kept between flushes; a dropped cell only costs its next request an allocation
-	shortcuts     = 256 * shards // a multiple, so that each belongs to one shard
+	shardBits = 4
+	fewCells  = 8    // in a shard's smallest table
+	keptCells = 4096 // of a shard, between flushes; a dropped cell only costs its next request a Begin
+	maxLists  = 1024 // of policies, shared among cells
 
 	// Minutes without a request after which a payer gives up its place.
 	forgetVisitor = 5 // it was seen in one minute only, like the payers of a flood
 	forgetRegular = 60
 )
 
-// Charge is what a request spent at one policy.
-type Charge struct {
-	Policy string
-	Units  int64
+// ID stands for a Key, so that counting a request needs none of its strings.
+type ID struct {
+	Payer PayerID
+	Item  uint64 // a hash of the route and the policies
 }
+
+// PayerID is a hash of a scheme and a payer's values, under a key that clients don't know. It is zero if the scheme has no dimensions.
+type PayerID struct{ Hi, Lo uint64 }
+
+func (id ID) hash() uint64 { return id.Payer.Lo ^ id.Item }
 
 // Meter sums requests until they are flushed. It is safe for concurrent use, with one Flush at a time.
 //
 // It tells a bounded number of recent payers apart, and counts the others as Overflow. A payer that has a place keeps it
 // while it is active. Payers whose requests are refused may take only half of the places.
 type Meter struct {
-	shards   [shards]shard
-	shortcut [shortcuts]atomic.Pointer[cell] // by hash, written under the shard's lock; it saves the cache misses of a map lookup
-	names    atomic.Pointer[[]string]        // of the newest cell
+	shards   [1 << shardBits]shard
 	overflow atomic.Uint64
-	minute   atomic.Int64 // counts the minutes in which Flush ran
 	sweptAt  time.Time
 
-	mu       sync.Mutex // taken after a shard's
-	accounts map[string]*account
+	mu       sync.Mutex
+	accounts map[PayerID]account
+	lists    map[string]string
 	most     int
-}
-
-type shard struct {
-	mu    sync.Mutex
-	cells map[string]*cell // by Tab.key
-	dirty []*cell
-	_     [24]byte // fills the cache line
+	minute   int64 // counts the minutes in which Flush ran
 }
 
 // account is a payer's place in the meter.
 type account struct {
-	payer  Payer
-	scheme string
-	first  int64 // by Meter.minute
-	last   atomic.Int64
+	payer       Payer
+	first, last int64 // by Meter.minute
 }
 
-// cell is what a payer has used of a route since the last flush. A usual request touches only its first two cache lines.
+// shard is a hash table with linear probing, at most half full. Unlike a map, it reaches a cell with one cache miss,
+// and keeps its order from flush to flush, which Adder profits from.
+type shard struct {
+	mu    sync.Mutex
+	cells []cell
+	used  int
+	_     [24]byte // fills the cache line
+}
+
+// cell is a row since the last flush. It fills two cache lines.
 type cell struct {
-	key     []byte
-	keyRoom [39]byte
-	dirty   bool
-	usual   Counts    // of the requests that cost the same at each of names, and met no other policy
-	names   *[]string // the policies of the cell's first request
-
-	total    Counts // of all other requests
-	policies []policyCounts
-	account  *account
-	route    string
-	_        [24]byte // aligns cells with cache lines
+	id     ID // zero if the cell is free
+	counts Counts
+	key    Key
 }
 
-type policyCounts struct {
-	name string
-	Counts
+// find returns the cell of id, or the free one where it belongs.
+func (s *shard) find(id ID) *cell {
+	for i, mask := id.hash(), uint64(len(s.cells)-1); ; i++ {
+		if c := &s.cells[i&mask]; c.id == id || c.id == (ID{}) {
+			return c
+		}
+	}
+}
+
+func (s *shard) grow() {
+	old := s.cells
+	s.cells = make([]cell, 2*len(old))
+	for i := range old {
+		if c := &old[i]; c.id != (ID{}) {
+			*s.find(c.id) = *c
+		}
+	}
+}
+
+// empty drops all cells, and the memory if most of it was unused.
+func (s *shard) empty() {
+	if len(s.cells) > max(fewCells, 8*s.used) {
+		s.cells = make([]cell, fewCells)
+	}
+	clear(s.cells)
+	s.used = 0
 }
 
 // NewMeter returns a meter that has no room for payers before SetPayers.
 func NewMeter() *Meter {
-	m := &Meter{accounts: map[string]*account{}}
+	m := &Meter{accounts: map[PayerID]account{}, lists: map[string]string{}}
 	for i := range m.shards {
-		m.shards[i].cells = map[string]*cell{}
+		m.shards[i].cells = make([]cell, fewCells)
 	}
 	return m
 }
@@ -102,170 +120,113 @@ func (m *Meter) Stats() (payers int, overflow uint64) {
 	return len(m.accounts), m.overflow.Load()
 }
 
-// Locate and then Prefetch may precede Count, each a little ahead of the next. They load its memory while the caller does other work.
-func (m *Meter) Locate(t *Tab) { prefetch.Line(&m.shortcut[t.hash%shortcuts]) }
+func (m *Meter) shard(id ID) *shard { return &m.shards[id.hash()>>(64-shardBits)] }
 
-// Prefetch follows Locate.
-func (m *Meter) Prefetch(t *Tab) {
-	prefetch.Line(&m.shards[t.hash%shards])
-	prefetch.Line(&t.key[0])
-	if c := m.shortcut[t.hash%shortcuts].Load(); c != nil {
-		prefetch.Line(c)
-		prefetch.Line(&c.usual)
+// Prefetch loads the memory for an Add while the caller does other work.
+func (m *Meter) Prefetch(id ID) {
+	s := m.shard(id)
+	s.mu.Lock()
+	cells := s.cells
+	s.mu.Unlock()
+	for probe := range uint64(2) {
+		c := &cells[(id.hash()+probe)&uint64(len(cells)-1)]
+		prefetch.Line(&c.id)
+		prefetch.Line(&c.key)
 	}
 }
 
-// Count adds used to the tab's totals, and to each charge's policy with the units of that charge.
-// It allocates only for a payer, route or policy that it has not seen lately.
-func (m *Meter) Count(t *Tab, used Counts, charges []Charge) {
-	s, shortcut := &m.shards[t.hash%shards], &m.shortcut[t.hash%shortcuts]
+// Add adds used to a row, or returns false if the row needs Begin. id must not be zero.
+func (m *Meter) Add(id ID, used *Counts) bool {
+	s := m.shard(id)
 	s.mu.Lock()
-	c := shortcut.Load()
-	if c == nil || !bytes.Equal(c.key, t.key) {
-		c = s.cells[string(t.key)]
-		shortcut.Store(c)
-	}
-	if c == nil {
-		a := m.admit(t, used.Refused > 0)
-		if a == nil {
-			s.mu.Unlock()
-			m.overflow.Add(uint64(used.Requests + used.Refused))
-			others := *t
-			others.Open(t.scheme, t.route)
-			m.Count(&others, used, charges)
-			return
-		}
-		c = &cell{account: a, route: t.route, names: m.namesOf(charges)}
-		c.key = append(c.keyRoom[:0], t.key...)
-		s.cells[string(t.key)] = c
-	}
-	if !c.dirty {
-		c.dirty, s.dirty = true, append(s.dirty, c)
-	}
-	names := *c.names
-	usual := len(charges) == len(names)
-	for i := 0; usual && i < len(names); i++ {
-		usual = charges[i].Units == used.Units && charges[i].Policy == names[i]
-	}
-	if usual {
-		c.usual.Add(used)
-	} else {
-		c.total.Add(used)
-		for _, charge := range charges {
-			used.Units = charge.Units
-			c.policy(charge.Policy).Add(used)
-		}
+	c := s.find(id)
+	found := c.id == id
+	if found {
+		c.counts.Add(*used)
 	}
 	s.mu.Unlock()
+	return found
 }
 
-// namesOf returns the policies of charges. Cells share the list where they can, which keeps it in the processor's cache.
-func (m *Meter) namesOf(charges []Charge) *[]string {
-	names := make([]string, len(charges))
-	for i, charge := range charges {
-		names[i] = charge.Policy
-	}
-	if last := m.names.Load(); last != nil && slices.Equal(*last, names) {
-		return last
-	}
-	m.names.Store(&names)
-	return &names
-}
-
-// appendRows appends the cell's totals, and a row for each policy.
-func (c *cell) appendRows(rows []Row) []Row {
-	payer, first := c.account.payer, len(rows)
-	rows = append(rows, Row{Key{payer, c.route, ""}, c.total})
-	for _, p := range c.policies {
-		rows = append(rows, Row{Key{payer, c.route, p.name}, p.Counts})
-	}
-	if c.usual == (Counts{}) {
-		return rows
-	}
-	rows[first].Add(c.usual)
-	for _, name := range *c.names {
-		if i := slices.IndexFunc(c.policies, func(p policyCounts) bool { return p.name == name }); i >= 0 {
-			rows[first+1+i].Add(c.usual)
-		} else {
-			rows = append(rows, Row{Key{payer, c.route, name}, c.usual})
-		}
-	}
-	return rows
-}
-
-func (c *cell) policy(name string) *Counts {
-	for i := range c.policies {
-		if c.policies[i].name == name {
-			return &c.policies[i].Counts
-		}
-	}
-	c.policies = append(c.policies, policyCounts{name: name})
-	return &c.policies[len(c.policies)-1].Counts
-}
-
-// admit returns the account of a tab, or nil if there is no room. A tab without values always finds room.
-func (m *Meter) admit(t *Tab, refused bool) *account {
+// Begin is Add with the parts of the row's Key. It calls payer only for a new one. It returns whom it has counted for,
+// which is the scheme's Overflow if there is no room. The request's other rows must go there too.
+func (m *Meter) Begin(id ID, used *Counts, scheme *Scheme, payer func() Payer, route string, policies []byte) PayerID {
+	key := Key{Payer: scheme.overflow, Route: route}
 	m.mu.Lock()
-	defer m.mu.Unlock()
-	a := m.accounts[string(t.account())]
-	if a == nil {
-		if n := len(m.accounts); len(t.values()) > 0 && (n >= m.most || refused && n >= m.most/2) {
-			return nil
+	a, known := m.accounts[id.Payer]
+	switch n := len(m.accounts); {
+	case id.Payer == scheme.overflowID:
+	case !known && id.Payer != (PayerID{}) && (n >= m.most || used.Refused > 0 && n >= m.most/2):
+		id.Payer = scheme.overflowID
+		m.overflow.Add(uint64(used.Requests + used.Refused))
+	default:
+		if !known {
+			a = account{payer: payer(), first: m.minute}
 		}
-		a = &account{payer: t.scheme.payer(t.values()), scheme: t.scheme.id, first: m.minute.Load()}
-		m.accounts[string(t.account())] = a
+		a.last, key.Payer = m.minute, a.payer
+		m.accounts[id.Payer] = a
 	}
-	a.last.Store(m.minute.Load())
-	return a
+	key.Policy = m.listLocked(policies)
+	m.mu.Unlock()
+
+	s := m.shard(id)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	c := s.find(id)
+	if c.counts.Add(*used); c.id != id {
+		c.id, c.key = id, key
+		if s.used++; 2*s.used > len(s.cells) {
+			s.grow()
+		}
+	}
+	return id.Payer
 }
 
-// Flush returns what was counted since the last flush, each key once. It reuses the memory of rows.
+// listLocked returns policies as a string, and allocates only for a new list.
+func (m *Meter) listLocked(policies []byte) string {
+	list, known := m.lists[string(policies)]
+	if !known {
+		if len(m.lists) >= maxLists {
+			clear(m.lists)
+		}
+		list = string(policies)
+		m.lists[list] = list
+	}
+	return list
+}
+
+// Flush returns what was counted since the last flush. It reuses the memory of rows.
+//
+// Once a minute it drops all cells. Active payers then pass through Begin again, which renews their places.
 func (m *Meter) Flush(rows []Row, now time.Time) []Row {
 	rows = rows[:0]
 	sweep := now.Sub(m.sweptAt) >= time.Minute
 	if sweep {
 		m.sweptAt = now
-		m.minute.Add(1)
+		m.nextMinute()
 	}
-	minute, scheme, mixed := m.minute.Load(), "", false
 	for i := range m.shards {
 		s := &m.shards[i]
 		s.mu.Lock()
-		for _, c := range s.dirty {
-			a := c.account
-			if a.last.Load() != minute {
-				a.last.Store(minute)
+		for j := range s.cells {
+			if c := &s.cells[j]; c.id != (ID{}) && c.counts != (Counts{}) {
+				rows, c.counts = append(rows, Row{c.key, c.counts}), Counts{}
 			}
-			mixed, scheme = mixed || scheme != "" && scheme != a.scheme, a.scheme
-			rows = c.appendRows(rows)
-			c.usual, c.total, c.policies, c.dirty = Counts{}, Counts{}, c.policies[:0], false
 		}
-		clear(s.dirty)
-		if s.dirty = s.dirty[:0]; sweep || len(s.cells) > cellsPerShard {
-			maps.DeleteFunc(s.cells, func(_ string, c *cell) bool { return len(s.cells) > cellsPerShard || minute-c.account.last.Load() > 2 })
-			for at := i; at < shortcuts; at += shards {
-				m.shortcut[at].Store(nil)
-			}
+		if sweep || s.used > keptCells {
+			s.empty()
 		}
 		s.mu.Unlock()
-	}
-	if sweep {
-		m.forget(minute)
-	}
-	if mixed { // around a reload, two schemes may give the same payer
-		sums := Tally{}
-		sums.Add(rows)
-		return sums.Rows()
 	}
 	return rows
 }
 
-// forget frees the places of idle payers. Their cells are gone already.
-func (m *Meter) forget(minute int64) {
+// nextMinute frees the places of idle payers.
+func (m *Meter) nextMinute() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	maps.DeleteFunc(m.accounts, func(_ string, a *account) bool {
-		last := a.last.Load()
-		return minute-last > forgetRegular || minute-last > forgetVisitor && last == a.first
+	maps.DeleteFunc(m.accounts, func(_ PayerID, a account) bool {
+		return m.minute-a.last >= forgetRegular || m.minute-a.last >= forgetVisitor && a.last == a.first
 	})
+	m.minute++
 }

@@ -1,6 +1,7 @@
 package usage
 
 import (
+	"hash/maphash"
 	"math"
 	"math/rand/v2"
 	"slices"
@@ -25,13 +26,14 @@ func meterFor(payers int) *Meter {
 	return m
 }
 
-func tab(s *Scheme, route string, values ...string) *Tab {
-	t := new(Tab)
-	t.Open(s, route)
-	for _, v := range values {
-		t.Add(v)
+var seed = maphash.MakeSeed()
+
+// count counts as the gateway does, under the totals and policy p.
+func count(m *Meter, route, tenant string, used Counts) {
+	id := ID{PayerID{Lo: maphash.String(seed, tenant)}, maphash.String(seed, route)}
+	if !m.Add(id, &used) {
+		m.Begin(id, &used, byTenant, func() Payer { return Payer("tenant=" + tenant) }, route, []byte(",p"))
 	}
-	return t
 }
 
 func flush(m *Meter, minute int) Tally {
@@ -46,17 +48,17 @@ func TestCountWhileFlushing(t *testing.T) {
 	for range 4 {
 		counting.Go(func() {
 			for i := range 5000 {
-				m.Count(tab(byTenant, "api", strconv.Itoa(i%10)), Counts{Requests: 1, Units: 3}, []Charge{{"p", 2}})
+				count(m, "api", strconv.Itoa(i%10), Counts{Requests: 1, Units: 3})
 			}
 		})
 	}
-	for range 200 {
-		sums.Add(m.Flush(nil, noon))
+	for i := range 200 {
+		sums.Add(m.Flush(nil, noon.Add(time.Duration(i)*10*time.Second)))
 	}
 	counting.Wait()
 	sums.Add(m.Flush(nil, noon))
 	for key, got := range sums {
-		if want := (Counts{Requests: 2000, Units: map[string]int64{"": 6000, "p": 4000}[key.Policy]}); got != want {
+		if want := (Counts{Requests: 2000, Units: 6000}); got != want {
 			t.Errorf("%v: got %+v, want %+v", key, got, want)
 		}
 	}
@@ -68,21 +70,21 @@ func TestCountWhileFlushing(t *testing.T) {
 func TestFloodOfPayers(t *testing.T) {
 	m := meterFor(10)
 	for minute := range 2 {
-		m.Count(tab(byTenant, "api", "regular"), admitted, nil)
+		count(m, "api", "regular", admitted)
 		flush(m, minute)
 	}
 	for i := range 1000 {
-		m.Count(tab(byTenant, "api", "refused"+strconv.Itoa(i)), Counts{Refused: 1}, nil)
+		count(m, "api", "refused"+strconv.Itoa(i), Counts{Refused: 1})
 	}
 	for i := range 1000 {
-		m.Count(tab(byTenant, "api", strconv.Itoa(i)), admitted, nil)
+		count(m, "api", strconv.Itoa(i), admitted)
 	}
-	m.Count(tab(byTenant, "new", "regular"), admitted, nil)
+	count(m, "new", "regular", admitted)
 	sums := flush(m, 1)
-	if sums[Key{"tenant=regular", "new", ""}] != admitted || sums[Key{"tenant=" + Overflow, "api", ""}] != (Counts{Requests: 996, Refused: 996}) {
+	if sums[Key{"tenant=regular", "new", ""}] != admitted || sums[Key{"tenant=" + Overflow, "api", ""}] != (Counts{Requests: 995, Refused: 996}) {
 		t.Errorf("got %+v", sums)
 	}
-	if payers, overflow := m.Stats(); payers != 10 || overflow != 1992 {
+	if payers, overflow := m.Stats(); payers != 10 || overflow != 1991 {
 		t.Errorf("%d payers, overflow %d", payers, overflow)
 	}
 	for minute := 2; minute <= 62; minute++ {
@@ -93,35 +95,56 @@ func TestFloodOfPayers(t *testing.T) {
 	}
 }
 
-func TestMorePayersThanShortcuts(t *testing.T) {
-	const payers = shortcuts + 1
-	m, sums := meterFor(payers), Adder{}
-	for range 2 {
-		for _, i := range rand.Perm(3 * payers) {
-			m.Count(tab(byTenant, "api", strconv.Itoa(i%payers)), admitted, []Charge{{"p", 1}})
+func TestBusyPayerKeepsItsPlace(t *testing.T) {
+	m := meterFor(1)
+	count(m, "api", "acme", admitted)
+	for minute := range 2 * forgetRegular {
+		count(m, "api", "other", admitted)
+		count(m, "api", "acme", admitted)
+		if sums := flush(m, minute); sums[Key{"tenant=acme", "api", ""}].Requests == 0 {
+			t.Fatalf("minute %d: %+v", minute, sums)
 		}
-		sums.Add(m.Flush(nil, noon))
-	}
-	if wrong := slices.IndexFunc(sums.Rows, func(r Row) bool { return r.Requests != 6 }); wrong >= 0 || len(sums.Rows) != 2*payers {
-		t.Errorf("%d rows; row %d is wrong", len(sums.Rows), wrong)
 	}
 }
 
-func TestTwoSchemesGiveOneRow(t *testing.T) {
-	m, huge := meterFor(10), Counts{Requests: 1, Units: math.MaxInt64}
-	m.Count(tab(byTenant, "api", "acme"), huge, nil)
-	m.Count(tab(NewScheme([]string{"user", "tenant"}, nil, "key"), "api", "", "acme"), huge, nil)
-	if got := m.Flush(nil, noon); !slices.Equal(got, []Row{{Key{"tenant=acme", "api", ""}, Counts{Requests: 2, Units: math.MaxInt64}}}) {
-		t.Errorf("got %+v", got)
+func TestMorePayersThanCellsAreKept(t *testing.T) {
+	const payers = keptCells<<shardBits + 1
+	m, sums := meterFor(payers), Adder{}
+	for range 3 {
+		for _, i := range rand.Perm(2 * payers) {
+			count(m, "api", strconv.Itoa(i%payers), admitted)
+		}
+		sums.Add(m.Flush(nil, noon)...)
+	}
+	rows := sums.Rows()
+	if wrong := slices.IndexFunc(rows, func(r Row) bool { return r.Requests != 6 }); wrong >= 0 || len(rows) != 2*payers {
+		t.Errorf("%d rows; row %d is wrong", len(rows), wrong)
+	}
+	flush(m, 1)
+	flush(m, 2)
+	if n := len(m.shards[0].cells); n != fewCells {
+		t.Errorf("an idle shard keeps %d cells", n)
+	}
+}
+
+func TestSumsSplitListsOfPolicies(t *testing.T) {
+	row := func(policy string, requests, units int64) Row {
+		return Row{Key{"tenant=acme", "api", policy}, Counts{Requests: requests, Units: units}}
+	}
+	rows := []Row{row(",a,b", 1, 1), row(",a", 2, 20), row("b", 2, math.MaxInt64), row("", 4, 300), row(",a,b", 8, 4000)}
+	want := []Row{row("", 15, 4321), row("a", 11, 4021), row("b", 11, math.MaxInt64)}
+	tally, adder := Tally{}, Adder{}
+	tally.Add(rows)
+	adder.Add(rows...)
+	if !slices.Equal(tally.Rows(), want) || !slices.Equal(adder.Rows(), want) {
+		t.Errorf("the tally has %v, and the adder %v", tally.Rows(), adder.Rows())
 	}
 }
 
 func TestAnyBytesInValues(t *testing.T) {
 	s, seen, long := NewScheme([]string{"tenant", "key"}, []string{"key"}, "key"), map[string]bool{Overflow: true}, strings.Repeat("€", 500)
 	for _, v := range []string{"acme", "müller=x", "a\tkey=b", "\x00", "weir:hex:00", "\xff", Overflow, long, long + "x", s.Stored("tenant", long), strings.Repeat("\x80", 999)} {
-		m := meterFor(1)
-		m.Count(tab(s, "", v, v), admitted, nil)
-		payer := m.Flush(nil, noon)[0].Payer
+		payer := NewPayer(map[string]string{"tenant": s.Stored("tenant", v), "key": s.Stored("key", v)})
 		got := payer.Get("tenant")
 		if seen[got] || got != s.Stored("tenant", v) || len(got) > 320 || !utf8.ValidString(got) || strings.ContainsFunc(got, unicode.IsControl) {
 			t.Errorf("%q is stored as %q", v, got)
@@ -139,32 +162,11 @@ func TestHash(t *testing.T) {
 	}
 }
 
-// counter returns a function that counts one request of 1,000 tenants in turn.
-func counter() func() {
-	m, t, charges, n := meterFor(1000), new(Tab), []Charge{{"per-tenant", 1}}, 0
-	var tenants [1000]string
-	for i := range tenants {
-		tenants[i] = "tenant-" + strconv.Itoa(i)
-		m.Count(tab(byTenant, "api", tenants[i]), admitted, charges)
-	}
-	m.Flush(nil, noon)
-	return func() {
-		n++
-		t.Open(byTenant, "api")
-		t.Add(tenants[n%len(tenants)])
-		m.Count(t, admitted, charges)
-	}
-}
-
-func TestCountAllocatesNothing(t *testing.T) {
-	if n := testing.AllocsPerRun(900, counter()); n > 0 {
-		t.Errorf("%v allocations", n)
-	}
-}
-
-func BenchmarkCount(b *testing.B) {
-	count := counter()
-	for b.Loop() {
-		count()
+func TestCountingAllocatesNothing(t *testing.T) {
+	m := meterFor(1)
+	for _, tenant := range []string{"known", "without a place"} {
+		if n := testing.AllocsPerRun(100, func() { count(m, "api", tenant, admitted) }); n > 0 {
+			t.Errorf("%s: %v allocations", tenant, n)
+		}
 	}
 }

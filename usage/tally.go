@@ -3,6 +3,7 @@ package usage
 import (
 	"cmp"
 	"slices"
+	"strings"
 )
 
 // Tally sums rows by key.
@@ -11,8 +12,12 @@ type Tally map[Key]Counts
 // Add adds rows to t.
 func (t Tally) Add(rows []Row) {
 	for _, row := range rows {
-		row.Add(t[row.Key])
-		t[row.Key] = row.Counts
+		for policy := range row.Policies() {
+			key := Key{row.Payer, row.Route, policy}
+			sum := t[key]
+			sum.Add(row.Counts)
+			t[key] = sum
+		}
 	}
 }
 
@@ -33,27 +38,48 @@ func Sort(rows []Row) []Row {
 	return rows
 }
 
-// Adder sums the rows of many records faster than a Tally. A payer's rows tend to come in the same order each time,
-// so it tries the next sum before it looks a key up. The zero value is ready.
+// Adder sums the rows of many records faster than a Tally. It splits lists of policies only at the end. And since rows tend to
+// come in the same order each time, it tries the next sum before it looks a key up. The zero value is ready.
 type Adder struct {
-	Rows  []Row // the sums, in the order of their first rows
+	sums  []Row // in the order of their first rows
 	index map[Key]int
+	next  int
+	split int // the number of sums once their lists are split
 }
 
 // Add adds rows to the sums.
-func (a *Adder) Add(rows []Row) {
+func (a *Adder) Add(rows ...Row) {
 	if a.index == nil {
-		a.Rows, a.index = make([]Row, 0, len(rows)), make(map[Key]int, len(rows))
+		a.reserve(len(rows))
 	}
-	for i, at := 0, 0; i < len(rows); i, at = i+1, at+1 {
-		row := &rows[i]
-		if at == len(a.Rows) || a.Rows[at].Key != row.Key {
+	for i := range rows {
+		row, at := &rows[i], a.next
+		if at == len(a.sums) || a.sums[at].Key != row.Key {
 			var known bool
 			if at, known = a.index[row.Key]; !known {
-				at = len(a.Rows)
-				a.Rows, a.index[row.Key] = append(a.Rows, Row{Key: row.Key}), at
+				at = len(a.sums)
+				a.sums, a.index[row.Key] = append(a.sums, Row{Key: row.Key}), at
+				a.split += 1 + strings.Count(row.Policy, PolicySeparator)
 			}
 		}
-		a.Rows[at].Add(row.Counts)
+		a.sums[at].Add(row.Counts)
+		a.next = at + 1
 	}
+}
+
+func (a *Adder) reserve(rows int) { a.sums, a.index = make([]Row, 0, rows), make(map[Key]int, rows) }
+
+// MaxRows returns how many rows Rows would return at most.
+func (a *Adder) MaxRows() int { return a.split }
+
+// Rows returns a copy of the sums, with one policy in each row and each key once.
+func (a *Adder) Rows() []Row {
+	var single Adder
+	single.reserve(a.split)
+	for _, sum := range a.sums {
+		for policy := range sum.Policies() {
+			single.Add(Row{Key{sum.Payer, sum.Route, policy}, sum.Counts})
+		}
+	}
+	return single.sums
 }

@@ -6,7 +6,9 @@ package usage
 
 import (
 	"context"
+	"iter"
 	"math"
+	"strings"
 	"time"
 )
 
@@ -37,8 +39,15 @@ func (c *Counts) Add(o Counts) {
 type Key struct {
 	Payer  Payer
 	Route  string
-	Policy string
+	Policy string // in a Record it may be a list; see Policies
 }
+
+// PolicySeparator joins a list of policies. No policy has it in its name.
+const PolicySeparator = ","
+
+// Policies yields the policies that a row counts under. Most requests count the same under all of theirs, so one row stands for
+// several until a Tally or an Adder sums it: ",a,b" is the totals, policy a and policy b.
+func (k *Key) Policies() iter.Seq[string] { return strings.SplitSeq(k.Policy, PolicySeparator) }
 
 // Row is a key with its counts.
 type Row struct {
@@ -54,7 +63,7 @@ type Record struct {
 	Journal string
 	Number  uint64    // rises from 1 within Journal; a sink may first see any number
 	Minute  time.Time // its start, in UTC
-	Rows    []Row     // each key at most once
+	Rows    []Row     // their keys may overlap
 }
 
 // Sink takes records.

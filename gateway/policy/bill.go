@@ -52,12 +52,10 @@ type Fields interface {
 // The zero value is ready, and the other methods do nothing without Charge. A Bill belongs to one goroutine unless a method says otherwise.
 type Bill struct {
 	charged
-	tab     usage.Tab      // valid with a meter
-	charges []usage.Charge // scratch for a request with many policies
-	uses    []use
-	local   limiter.Charge // a step for each use
-	remote  *remote        // allocated on first use
-	resp    response       // used only if correctable
+	uses   []use
+	local  limiter.Charge // a step for each use
+	remote *remote        // allocated on first use
+	resp   response       // used only if correctable
 }
 
 // charged is the part of a Bill that Reset zeroes.
@@ -76,16 +74,19 @@ type charged struct {
 	wantsJSON     bool
 	wantsMessages bool
 
-	meter             *usage.Meter // nil if the books don't count the request
-	settled, refunded bool         // whichever came first
+	settled, refunded bool // whichever came first
 	refusedBy         *policy
-	recorded          struct{ requests, units, bytesIn, bytesOut int64 }
+	entry
 }
 
 // Charge takes the request's cost from every policy that applies, or from none. It waits if a policy says so, and raises r.Priority
 // to that of the policies. r must stay valid until the costs are corrected.
 func (b *Bill) Charge(route *Route, r *request.Request, c Client) verdict.Verdict {
-	if b.uses = route.plan(b.uses[:0], r); len(b.uses) == 0 {
+	b.uses = route.plan(b.uses[:0], r)
+	if b.meter != nil {
+		b.identify()
+	}
+	if len(b.uses) == 0 {
 		return verdict.Verdict{}
 	}
 	b.set, b.req = route.set, r
@@ -140,6 +141,9 @@ func (b *Bill) Charge(route *Route, r *request.Request, c Client) verdict.Verdic
 
 // add plans the next step. If the store decides it, an empty local step keeps its place.
 func (b *Bill) add(u *use) {
+	b.policies += u.p.item
+	b.uneven = b.uneven || u.n != b.uses[0].n
+	b.priced = b.priced || b.set.prices(u.p)
 	if u.v.strict == nil {
 		u.addTo(&b.local)
 		return
@@ -410,9 +414,6 @@ func (b *Bill) Keeping() bool { return b.resp.keeping }
 
 // Begin takes the head of a response as the endpoint or the cache gave it. fields must stay valid until End or Correct.
 func (b *Bill) Begin(status int, fields Fields) {
-	if b.meter != nil {
-		b.meter.Locate(&b.tab)
-	}
 	if b.correctable {
 		b.resp.status, b.resp.fields = status, fields
 	}
@@ -494,8 +495,8 @@ func (b *Bill) Messages(in, out int64, now mono.Time) {
 func (b *Bill) End(sent int64) {
 	b.Correct(sent, true)
 	b.LeaveSeats()
-	if b.meter != nil {
-		b.meter.Prefetch(&b.tab)
+	if b.payer != (usage.PayerID{}) { // without payers, the few rows stay in the processor's cache
+		b.meter.Prefetch(b.jointRow())
 	}
 }
 

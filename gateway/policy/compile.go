@@ -42,9 +42,7 @@ func (g *Registry) Compile(c *config.Config, rules *request.Rules) (s *Set, err 
 			if p.Scope != "local" {
 				p.hasher = clusterHasher
 			}
-			group := fmt.Sprint(p.dims, p.Scope != "local")
-			s.keyGroups[group] = cmp.Or(s.keyGroups[group], len(s.keyGroups)+1)
-			p.order, p.keyGroup, fresh = order+1, s.keyGroups[group], append(fresh, p)
+			p.order, p.keyGroup, fresh = order+1, s.keyGroup(p.dims, p.Scope != "local"), append(fresh, p)
 		}
 		for _, reads := range p.reads {
 			rules.Guard(reads)
@@ -94,6 +92,13 @@ func (g *Registry) Compile(c *config.Config, rules *request.Rules) (s *Set, err 
 
 func (s *Set) maxFixed() int64 { return int64(s.conf.Node.LimiterMemory) / 2 }
 
+// keyGroup returns a number that stands for the dimensions and the hasher of a key.
+func (s *Set) keyGroup(dims []int, shared bool) int {
+	group := fmt.Sprint(dims, shared)
+	s.keyGroups[group] = cmp.Or(s.keyGroups[group], len(s.keyGroups)+1)
+	return s.keyGroups[group]
+}
+
 // FitsBeside reports whether there is memory for the policies of both sets.
 func (s *Set) FitsBeside(other *Set) bool { return s.fixed+other.fixed <= s.maxFixed() }
 
@@ -135,7 +140,7 @@ func (s *Set) Names(route string) (names []string) {
 
 func compilePolicy(c *config.Policy, rules *request.Rules) (p *policy, err error) {
 	p = &policy{Policy: c, off: c.Mode == "off", shadow: c.Mode == "shadow", seats: c.Algorithm == "concurrency",
-		priority: request.ParsePriority(c.Priority), hasher: rules.Hasher}
+		priority: request.ParsePriority(c.Priority), hasher: rules.Hasher, item: policyItem(c.Name)}
 	p.tag = c.Action == "tag" && !p.shadow
 	p.soft = p.tag || p.shadow
 	if !p.seats {

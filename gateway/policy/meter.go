@@ -2,16 +2,28 @@ package policy
 
 import (
 	"cmp"
-	"slices"
+	"encoding/binary"
+	"hash/maphash"
 
 	"weir/gateway/request"
+	"weir/internal/identity"
+	"weir/limiter"
 	"weir/usage"
 )
+
+// The Item of a usage.ID is the sum of the hashes of its route and its policies, where the totals are the policy "".
+var (
+	routeSeed, policySeed = maphash.MakeSeed(), maphash.MakeSeed()
+	totalsItem            = policyItem("")
+)
+
+func policyItem(name string) uint64 { return maphash.String(policySeed, name) }
 
 // compilePayers compiles the usage section.
 func (s *Set) compilePayers() {
 	u := &s.conf.Usage
 	s.Payers = usage.NewScheme(u.By, s.conf.HashedPayers(), cmp.Or(string(u.HashKey), s.registry.HashKey))
+	s.payerSalt = binary.BigEndian.Uint64([]byte(identity.Of(u.By, s.conf.HashedPayers(), string(u.HashKey))))
 	s.billedPolicy = u.Units
 	if u.Enabled {
 		s.meter = s.registry.Meter
@@ -19,6 +31,7 @@ func (s *Set) compilePayers() {
 	for _, name := range u.By {
 		s.payerDims = append(s.payerDims, s.rules.Index(name))
 	}
+	s.payerGroup = s.keyGroup(s.payerDims, false)
 }
 
 // Payer returns who pays for r, as the books have it.
@@ -32,51 +45,127 @@ func (s *Set) Payer(r *request.Request) usage.Payer {
 	return usage.NewPayer(values)
 }
 
-// Open notes who pays for r. Without it, Record does nothing.
-func (b *Bill) Open(s *Set, r *request.Request) {
-	if b.set, b.meter = s, s.meter; b.meter == nil {
+// entry is what a Bill keeps for the books.
+type entry struct {
+	meter    *usage.Meter // nil if the books don't count the request
+	payer    usage.PayerID
+	route    uint64 // its hash; 0 before identify
+	policies uint64 // the sum of their hashes
+	uneven   bool   // their units differ up front
+	priced   bool   // one of them can set the units of the totals
+	recorded struct{ requests, units, bytesIn, bytesOut int64 }
+	asker    *request.Request
+}
+
+// Open has the books count r, which must stay valid until Record.
+func (b *Bill) Open(s *Set, r *request.Request) { b.set, b.meter, b.asker = s, s.meter, r }
+
+// identify hashes the route and the payer.
+func (b *Bill) identify() {
+	s, r := b.set, b.asker
+	if b.route = maphash.String(routeSeed, r.Route) | 1; len(s.payerDims) == 0 {
 		return
 	}
-	b.tab.Open(s.Payers, r.Route)
-	for _, d := range s.payerDims {
-		v, ok := r.Dimension(d)
-		if !ok {
-			v = ""
+	key := b.payerKey()
+	b.payer = usage.PayerID{Hi: key.Hi ^ s.payerSalt, Lo: key.Lo}
+}
+
+// payerKey returns the hash of the payer's values. A local policy with the same dimensions has it already.
+func (b *Bill) payerKey() limiter.Key {
+	s, r := b.set, b.asker
+	for i := range b.uses {
+		if u := &b.uses[i]; u.p.keyGroup == s.payerGroup && r.Route != "" {
+			return u.key
 		}
-		b.tab.Add(v)
 	}
+	r.Scratch = r.Scratch[:0]
+	for _, d := range s.payerDims {
+		v, _ := r.Dimension(d)
+		r.SetDimension(d, v) // only a request with a route keeps all its values, and the payer's name must fit the hash
+		r.Scratch = limiter.AppendPart(r.Scratch, v)
+	}
+	return s.rules.Hasher.Sum(r.Scratch)
 }
 
 // Progress counts a running stream with its bytes so far, so that each part belongs to its own minute and survives a crash.
 // Calls must not overlap with each other or with Messages.
 func (b *Bill) Progress(bytesIn, bytesOut int64) {
-	b.record(usage.Counts{Requests: 1, BytesIn: bytesIn, BytesOut: bytesOut}, false)
+	b.record(&usage.Counts{Requests: 1, BytesIn: bytesIn, BytesOut: bytesOut}, false)
 }
 
 // Record counts a request that has ended, less what Progress has counted. It fills in the units.
-func (b *Bill) Record(used usage.Counts) { b.record(used, true) }
-
-func (b *Bill) record(used usage.Counts, final bool) {
+func (b *Bill) Record(used *usage.Counts) {
 	if b.meter == nil {
 		return
 	}
-	charges := make([]usage.Charge, 0, 4) // on the stack, which is in the processor's cache
-	if len(b.uses) > cap(charges) {
-		b.charges = slices.Grow(b.charges[:0], len(b.uses))
-		charges = b.charges
+	if b.route == 0 { // it never came to Charge
+		b.identify()
 	}
-	if used.Refused == 0 {
-		was := &b.recorded
+	// The usual request costs the same at all its policies, and is counted without another look at them.
+	paid := used.Refused == 0 && b.refusedBy == nil && !b.refunded
+	if paid && b.priced && !b.uneven && !b.correctable && b.recorded.requests == 0 {
+		if used.Units = b.uses[0].n; b.meter.Add(b.jointRow(), used) {
+			return
+		}
+	}
+	b.record(used, true)
+}
+
+// jointRow returns the row of the totals and all the request's policies.
+func (b *Bill) jointRow() usage.ID {
+	return usage.ID{Payer: b.payer, Item: b.route + totalsItem + b.policies}
+}
+
+// record counts the totals, and with them each policy that has the same units. Any other policy gets its own row.
+func (b *Bill) record(used *usage.Counts, final bool) {
+	if b.meter == nil {
+		return
+	}
+	totals := usage.ID{Payer: b.payer, Item: b.route + totalsItem}
+	if was := &b.recorded; used.Refused == 0 {
 		used.Requests, used.Units = advance(&was.requests, used.Requests), advance(&was.units, b.units(final))
 		used.BytesIn, used.BytesOut = advance(&was.bytesIn, used.BytesIn), advance(&was.bytesOut, used.BytesOut)
-		for i := range b.uses {
-			u := &b.uses[i]
-			charges = append(charges, usage.Charge{Policy: u.p.Name, Units: advance(&u.recorded, b.owed(u, final))})
-		}
-	} else if b.refusedBy != nil {
-		charges = append(charges, usage.Charge{Policy: b.refusedBy.Name})
 	}
-	b.meter.Count(&b.tab, used, charges)
+	for i := range b.uses {
+		u := &b.uses[i]
+		if used.Refused > 0 {
+			u.inTotals = u.p == b.refusedBy
+		} else {
+			units := advance(&u.recorded, b.owed(u, final))
+			if u.inTotals = units == used.Units; !u.inTotals {
+				totals.Payer = b.recordApart(totals.Payer, u.p, *used, units)
+			}
+		}
+		if u.inTotals {
+			totals.Item += u.p.item
+		}
+	}
+	if !b.meter.Add(totals, used) {
+		b.beginTotals(totals, used)
+	}
+}
+
+// recordApart counts at one policy, and returns for whom.
+func (b *Bill) recordApart(payer usage.PayerID, p *policy, used usage.Counts, units int64) usage.PayerID {
+	id := usage.ID{Payer: payer, Item: b.route + p.item}
+	if used.Units = units; b.meter.Add(id, &used) {
+		return payer
+	}
+	return b.beginRow(id, &used, []byte(p.Name))
+}
+
+func (b *Bill) beginTotals(id usage.ID, used *usage.Counts) {
+	policies := make([]byte, 0, 256)
+	for _, u := range b.uses {
+		if u.inTotals {
+			policies = append(append(policies, usage.PolicySeparator...), u.p.Name...)
+		}
+	}
+	b.beginRow(id, used, policies)
+}
+
+func (b *Bill) beginRow(id usage.ID, used *usage.Counts, policies []byte) usage.PayerID {
+	return b.meter.Begin(id, used, b.set.Payers, func() usage.Payer { return b.set.Payer(b.asker) }, b.asker.Route, policies)
 }
 
 // advance raises *recorded to total, and returns by how much.
@@ -101,16 +190,23 @@ func (b *Bill) units(final bool) (most int64) {
 	if b.set == nil || b.refunded || b.refusedBy != nil {
 		return 0
 	}
-	named, priced := b.set.billedPolicy, false
 	for i := range b.uses {
-		if u := &b.uses[i]; u.p.Name == named || named == "" && !u.p.shadow && !u.p.seats {
-			most, priced = max(most, b.owed(u, final)), true
+		if u := &b.uses[i]; b.set.prices(u.p) {
+			most = max(most, b.owed(u, final))
 		}
 	}
-	if !priced && named == "" {
+	if !b.priced && b.set.billedPolicy == "" {
 		return 1
 	}
 	return most
+}
+
+// prices reports whether p's units may be those of the totals.
+func (s *Set) prices(p *policy) bool {
+	if s.billedPolicy != "" {
+		return p.Name == s.billedPolicy
+	}
+	return !p.shadow && !p.seats
 }
 
 // Charges yields what each policy charged. It is valid as long as Units.

@@ -31,7 +31,8 @@ type Pool interface {
 // policy is a compiled limit.
 type policy struct {
 	*config.Policy
-	order      int // rises through the configuration
+	item       uint64 // its part of usage.ID.Item
+	order      int    // rises through the configuration
 	parent     *policy
 	off        bool          // only its children are charged
 	shadow     bool          // only counts and reports
@@ -85,6 +86,7 @@ type use struct {
 	n   int64 // units
 
 	recorded int64 // units that the books have
+	inTotals bool  // its last count equals the request's totals, and shares their row
 	repriced bool  // n comes from the settle expression
 	taped    bool  // the policy's tape has the request, but not its end
 	asked    int64 // n up front, if taped
@@ -169,8 +171,11 @@ func (s *selection) plan(uses []use, r *request.Request) []use {
 			}
 		}
 	}
-	if len(uses) > 1 {
-		slices.SortFunc(uses, func(a, b use) int { return cmp.Or(b.p.Depth-a.p.Depth, a.p.order-b.p.order) })
+	for i := 1; i < len(uses); i++ {
+		if p := uses[i].p; p.parent != nil || p.order < uses[i-1].p.order { // otherwise they are in order already
+			slices.SortFunc(uses, func(a, b use) int { return cmp.Or(b.p.Depth-a.p.Depth, a.p.order-b.p.order) })
+			break
+		}
 	}
 	return uses
 }

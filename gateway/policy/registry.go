@@ -60,6 +60,8 @@ type Set struct {
 	meter        *usage.Meter // nil if usage is off
 	billedPolicy string       // usage.units
 	payerDims    []int        // of usage.by
+	payerGroup   int          // their keyGroup
+	payerSalt    uint64       // equal for schemes that give the same payers
 
 	registry  *Registry
 	conf      *config.Config

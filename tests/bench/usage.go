@@ -78,7 +78,7 @@ func runUsage(ctx context.Context, opt *options) error {
 
 // measure returns c's row of the table.
 func (c contender) measure(ctx context.Context, opt *options) (string, error) {
-	var ratios [3]float64
+	var ratios [5]float64
 	mean, each, beside := 0.0, "", "the build before"
 	for i := range ratios {
 		var err error
@@ -147,7 +147,7 @@ func usageShares(ctx context.Context, opt *options, set settings) (string, error
 	}
 	table := "\nIn a profile of one gateway on a saturated core, with books, events and 1 % traces:\n\n| work | share of the CPU |\n|---|---:|\n"
 	for _, part := range []struct{ name, functions string }{
-		{"counting, on the request path", `Bill\)\.(Open|record)$|exchange\)\.used$|Meter\)\.(Locate|Prefetch)$`},
+		{"counting, on the request path", `Bill\)\.(Open|identify|jointRow)$|Set\)\.prices$|exchange\)\.record$|Meter\)\.Prefetch$`},
 		{"journal, books, events and series, in the background", `weir/usage/|weir/events|franz-go`},
 		{"making and sending spans", `exportSpans|weir/telemetry/otlp|net/http\.\(\*persistConn`},
 	} {
@@ -217,7 +217,7 @@ const usageMethod = `
 ## How it is measured
 
 Two gateways run at the same time, pinned to the same core, each under its own wrk at full speed. Both therefore meet the same noise.
-Equal processes still differ by a percent or two, so each row has three trials with new ones. ± is the standard error over the trials.
+Equal processes still differ by a percent or two, so each row has five trials with new ones. ± is the standard error over the trials.
 
 The build before has no books. It also searches its list of busy callers more slowly, which flatters the rows beside it. The last row
 is free of that. The what-if recording is a separate feature that is on by default; here it is off unless a row names it.

@@ -58,7 +58,7 @@ func (js Journals) Take(records []usage.Record, zone *time.Location) map[Period]
 		if hours[p] == nil {
 			hours[p] = new(usage.Adder)
 		}
-		hours[p].Add(r.Rows)
+		hours[p].Add(r.Rows...)
 	}
 	return hours
 }

@@ -82,7 +82,7 @@ func (b *Books) Take(_ context.Context, records []usage.Record) error {
 			blocks, size = blocks+1, size+len(block)
 		}
 		for hour, sums := range taken.Take(records, b.options.Location()) {
-			block := encode(sums.Rows)
+			block := encode(sums.Rows())
 			blocks, size = blocks+1, size+len(block)
 			tx.Put(recent, binary.BigEndian.AppendUint64(periodKey(hour), uint64(blocks)), block)
 		}

@@ -53,7 +53,7 @@ func (b *Books) Take(ctx context.Context, records []usage.Record) error {
 	journals := books.JournalsOf(records)
 	err := b.changeJournals(ctx, journals, func() (statements []postgres.Statement, err error) {
 		for hour, sums := range journals.Take(records, b.options.Location()) {
-			statements = append(statements, b.add(sums.Rows, hour.WholeDay(), hour)...)
+			statements = append(statements, b.add(sums.Rows(), hour.WholeDay(), hour)...)
 		}
 		return statements, nil
 	})

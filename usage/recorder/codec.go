@@ -14,17 +14,18 @@ import (
 
 // A record in the journal has this form. Numbers are unsigned varints.
 //
-//	record  a zero, the minute in Unix seconds, the gateway's string, and rows to the end
+//	record  two zeros, the minute in Unix seconds, the gateway's string, and rows to the end
 //	row     the payer's string, labels for route and policy, a bit for each count that differs from the row before, and those counts
 //	string  0 if the row before has the same, or else its length plus one and its bytes
 //	label   like a string, but after n labels were spelled out, 1 to n repeat one of them and lengths are n higher
 //
-// A plain record has no zero, strings instead of labels, and all seven counts without the bits. It is only read.
+// That is format 3. Older ones are only read. Format 2 has one zero and no lists of policies. Format 1 also has strings instead of
+// labels, all seven counts without the bits, and no zero.
 
 const allCounts = 1<<7 - 1
 
 func encode(b []byte, r usage.Record) []byte {
-	b = appendString(binary.AppendUvarint(append(b, 0), uint64(r.Minute.Unix())), r.Gateway, "", nil)
+	b = appendString(binary.AppendUvarint(append(b, 0, 0), uint64(r.Minute.Unix())), r.Gateway, "", nil)
 	before, labels := new(usage.Row), map[string]int{}
 	var was [7]int64
 	for i := range r.Rows {
@@ -82,6 +83,7 @@ func (d *decoder) release() {
 
 func (d *decoder) record(e journal.Entry) (usage.Record, error) {
 	data, packed := bytes.CutPrefix(e.Data, []byte{0})
+	data = bytes.TrimPrefix(data, []byte{0})
 	d.data, d.at, d.labels = data, 0, d.labels[:0]
 	r := usage.Record{Journal: e.Series, Number: e.Number, Minute: time.Unix(int64(d.number()), 0).UTC(), Gateway: d.text("", false)}
 	var row usage.Row

@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	deliverEvery = 5 * time.Second // one transaction takes the records of this long
+	deliverEvery = 5 * time.Second  // one transaction takes the records of this long
+	privateEvery = 15 * time.Second // the same with Options.Private
 	firstRetry   = time.Second
 	lastRetry    = 15 * time.Second
 	sendTimeout  = time.Minute
@@ -47,14 +48,14 @@ type round struct {
 }
 
 // deliver adds a sink.
-func (r *Recorder) deliver(name string, due *atomic.Uint64, send sender) *delivery {
+func (r *Recorder) deliver(name string, every time.Duration, due *atomic.Uint64, send sender) *delivery {
 	ctx, cancel := context.WithCancel(r.life)
 	d := &delivery{name: name, reader: r.journal.Reader(name), due: due, send: send, urge: make(chan struct{}, 1), cancel: cancel, next: &round{done: make(chan struct{})}}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.running.Err() == nil {
 		r.deliveries = append(r.deliveries, d)
-		r.tasks.Go(func() { r.keepDelivering(ctx, d) })
+		r.tasks.Go(func() { r.keepDelivering(ctx, d, every) })
 	}
 	return d
 }
@@ -69,7 +70,7 @@ func (r *Recorder) remove(d *delivery) {
 	r.deliveries = slices.DeleteFunc(r.deliveries, func(o *delivery) bool { return o == d })
 }
 
-func (r *Recorder) keepDelivering(ctx context.Context, d *delivery) {
+func (r *Recorder) keepDelivering(ctx context.Context, d *delivery, every time.Duration) {
 	select {
 	case <-r.journal.Loaded():
 	case <-time.After(deliverEvery): // a frozen disk does not hold up new records
@@ -85,7 +86,7 @@ func (r *Recorder) keepDelivering(ctx context.Context, d *delivery) {
 		}
 		close(this.done)
 
-		wait := deliverEvery
+		wait := every
 		if this.err != nil {
 			wait, retry = retry/2+rand.N(retry/2), min(2*retry, lastRetry)
 		} else {

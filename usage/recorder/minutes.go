@@ -8,12 +8,13 @@ import (
 	"weir/usage/journal"
 )
 
-// Minutes adds a sink that gets one record for each minute that has ended, with sorted rows. Close ends the current minute.
+// Minutes adds a sink that gets one record for each minute that has ended, with sorted rows of one policy each.
+// Close ends the current minute.
 //
 // After an error or a crash, take gets the same record again, with the same Journal and Number.
 // A gateway that restarts within a minute gives two records for it, which add up.
 func (r *Recorder) Minutes(name string, take func(context.Context, usage.Record) error) (remove func()) {
-	d := r.deliver(name, &r.ended, func(ctx context.Context, from *journal.Reader, entries []journal.Entry) (*journal.Entry, error) {
+	d := r.deliver(name, deliverEvery, &r.ended, func(ctx context.Context, from *journal.Reader, entries []journal.Entry) (*journal.Entry, error) {
 		minute, last, err := r.sumMinute(from, entries)
 		if err != nil || last == nil {
 			return nil, err
@@ -53,13 +54,13 @@ func (r *Recorder) sumMinute(from *journal.Reader, entries []journal.Entry) (sum
 		if err != nil || !record.Minute.Equal(sum.Minute) {
 			break // the next call begins there
 		}
-		rows.Add(record.Rows)
+		rows.Add(record.Rows...)
 		if last, entries = &entries[0], entries[1:]; len(entries) == 0 {
 			if entries, err = from.After(*last); err != nil {
 				return sum, nil, err
 			}
 		}
 	}
-	sum.Rows = usage.Sort(rows.Rows)
+	sum.Rows = usage.Sort(rows.Rows())
 	return sum, last, nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/maphash"
 	"log/slog"
 	"os"
 	"reflect"
@@ -76,11 +77,12 @@ func start(dir string, books, minutes *sink) *Recorder {
 	return r
 }
 
+var seed, byTenant = maphash.MakeSeed(), usage.NewScheme([]string{"tenant"}, nil, "")
+
 func (r *Recorder) count(tenant string) {
-	var t usage.Tab
-	t.Open(usage.NewScheme([]string{"tenant"}, nil, ""), "api")
-	t.Add(tenant)
-	r.options.Meter.Count(&t, usage.Counts{Requests: 1}, nil)
+	id := usage.ID{Payer: usage.PayerID{Lo: maphash.String(seed, tenant)}}
+	payer := func() usage.Payer { return usage.Payer("tenant=" + tenant) }
+	r.options.Meter.Begin(id, &usage.Counts{Requests: 1}, byTenant, payer, "api", nil)
 }
 
 // traffic counts a request each second.
@@ -211,10 +213,19 @@ func TestStoredJournal(t *testing.T) {
 	})
 }
 
-func TestStoredRecord(t *testing.T) {
+func TestStoredRecordOfFormat2(t *testing.T) {
 	const stored = "\x00\x3c\x03gw" + "\x04t=a\x04api\x00\x7f\x01\x02\x03\x04\x05\x06\x07" + "\x00\x00\x03p\x08\xac\x02" + "\x01\x02\x03\x02\x00"
 	r, err := acquireDecoder().record(journal.Entry{Data: []byte(stored)})
 	if got := fmt.Sprint(r.Rows); err != nil || got != "[{{t=a api } {1 2 3 4 5 6 7ns}} {{t=a api p} {1 2 3 300 5 6 7ns}} {{ p } {1 0 3 300 5 6 7ns}}]" {
+		t.Errorf("got %s, %v", got, err)
+	}
+}
+
+func TestStoredRecordOfFormat3(t *testing.T) {
+	const stored = "\x00\x00\x3c\x03gw" + "\x04t=a\x04api\x06,p,q\x09\x01\x04" + "\x00\x00\x04r\x08\xac\x02" + "\x04t=b\x00\x02\x00"
+	r, err := acquireDecoder().record(journal.Entry{Data: []byte(stored)})
+	const want = "[{{t=a api ,p,q} {1 0 0 4 0 0 0s}} {{t=a api r} {1 0 0 300 0 0 0s}} {{t=b api ,p,q} {1 0 0 300 0 0 0s}}]"
+	if got := fmt.Sprint(r.Rows); err != nil || got != want {
 		t.Errorf("got %s, %v", got, err)
 	}
 	if got := encode(nil, r); string(got) != stored {

@@ -47,7 +47,7 @@ func (e *Engine) Count(r usage.Record) {
 		c.tallies[start] = tally
 	}
 	for _, row := range r.Rows {
-		if tally.MaxRows() >= maxRows && !c.tenants[set.tenantOf(row.Payer)] {
+		if tally.Len() >= maxRows && !c.tenants[set.tenantOf(row.Payer)] {
 			row.Payer = ""
 		}
 		tally.Add(row)

@@ -36,7 +36,6 @@ func (a *app) openUsage(conf *config.Config) {
 		o.Journal.Dir = filepath.Join(dir, "usage-journal")
 		o.OpenBooks = func() (usage.Books, error) { return filebooks.Open(dir, kept) }
 		o.HasBooks = func() bool { return filebooks.Exist(dir) }
-		o.Private = u.Postgres == ""
 	}
 	if u.Postgres != "" {
 		o.Journal.Retain, o.HasBooks = replayWindow, func() bool { return true }

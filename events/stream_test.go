@@ -110,7 +110,7 @@ func TestStoredSample(t *testing.T) {
 func TestEpisodes(t *testing.T) {
 	in := new(inbox)
 	session(t, "", func(t *testing.T, s *Stream) {
-		for _, r := range []usage.Record{refusals("p", "a", "b"), refusals("p", "a"), refusals("p", "a", "b"), refusals("q", "a")} {
+		for _, r := range []usage.Record{refusals("p", "a", "b"), refusals(",p", "a"), refusals(",p", "a", "b"), refusals(",q", "a")} {
 			s.Counted(r, time.Minute)
 			time.Sleep(40 * time.Second)
 		}

@@ -31,6 +31,7 @@ func (g *Gateway) handle(c *client.Exchange) {
 		}
 	}()
 	if v := g.serve(x); v.Refuses() {
+		x.bill.FindPayer()
 		x.refuse(v)
 	}
 }

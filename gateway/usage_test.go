@@ -122,6 +122,40 @@ policies:
 	}
 }
 
+func TestPayersAcrossReloads(t *testing.T) {
+	const conf = `
+dimensions: [{name: tenant, from: 'header:x-tenant'}, {name: team, from: 'expr:request.headers["x-tenant"]'}]
+routes: [{name: r, match: {path: /}, respond: {status: 200}}]
+policies: [{name: p, limit: 999, dimensions: [tenant]}, {name: q, limit: 999, dimensions: [team]}]
+usage: `
+	const key, otherKey = "0123456789abcdef0123456789abcdef", "fedcba9876543210fedcba9876543210"
+	hashed := func(key string) string {
+		return string(usage.NewScheme(nil, nil, key).AppendHash([]byte("tenant="), "acme"))
+	}
+	g := newGateway(t, conf+"{}")
+	for _, c := range []struct {
+		usage, payer string
+		places       int
+	}{
+		{"{by: [tenant]}", "tenant=acme", 1},
+		{"{by: [tenant], payers: 99}", "tenant=acme", 1},
+		{"{by: [team]}", "team=acme", 2},
+		{"{by: [tenant, team]}", "team=acme\ttenant=acme", 3},
+		{"{by: [tenant], hash: [tenant], hash_key: " + key + "}", hashed(key), 4},
+		{"{by: [tenant], hash: [tenant], hash_key: " + otherKey + "}", hashed(otherKey), 5},
+	} {
+		reload(t, g, conf+c.usage)
+		sendAndSettle(t, g, "/unknown", "X-Tenant: acme\r\n", "")
+		sendAndSettle(t, g, "/", "X-Tenant: acme\r\n", "")
+		sums, payer := usage.Tally{}, usage.Payer(c.payer)
+		booked(g, sums)
+		places, _ := g.Policies.Meter.Stats()
+		if sums[usage.Key{Payer: payer}].Refused != 1 || sums[usage.Key{Payer: payer, Route: "r"}].Requests != 1 || places != c.places {
+			t.Errorf("%s: %d places, and %v", c.usage, places, sums.Rows())
+		}
+	}
+}
+
 func TestUsageOfChecks(t *testing.T) {
 	g := newGateway(t, fmt.Sprintf(tenantPays, "")+"policies: [{name: p, limit: 9, window: 1h}]")
 	for _, tokens := range []int64{6, 0, 6} {

@@ -26,7 +26,7 @@ type ID struct {
 	Item  uint64 // a hash of the route and the policies
 }
 
-// PayerID is a hash of a scheme and a payer's values, under a key that clients don't know. It is zero if the scheme has no dimensions.
+// PayerID is a hash of a scheme and a payer's values, under a key that clients don't know. Zero is the Payer "", which needs no place.
 type PayerID struct{ Hi, Lo uint64 }
 
 func (id ID) hash() uint64 { return id.Payer.Lo ^ id.Item }
@@ -148,32 +148,24 @@ func (m *Meter) Add(id ID, used *Counts) bool {
 	return found
 }
 
-// Begin is Add with the parts of the row's Key. It calls payer only for a new one. It returns whom it has counted for,
+// Begin is Add with the parts of the row's Key. It calls payer only to name a new one. It returns whom it has counted for,
 // which is the scheme's Overflow if there is no room. The request's other rows must go there too.
 func (m *Meter) Begin(id ID, used *Counts, scheme *Scheme, payer func() Payer, route string, policies []byte) PayerID {
-	key := Key{Payer: scheme.overflow, Route: route}
-	m.mu.Lock()
-	a, known := m.accounts[id.Payer]
-	switch n := len(m.accounts); {
-	case id.Payer == scheme.overflowID:
-	case !known && id.Payer != (PayerID{}) && (n >= m.most || used.Refused > 0 && n >= m.most/2):
-		id.Payer = scheme.overflowID
-		m.overflow.Add(uint64(used.Requests + used.Refused))
-	default:
-		if !known {
-			a = account{payer: payer(), first: m.minute}
+	key := Key{Payer: scheme.overflow, Route: route, Policy: m.list(policies)}
+	if id.Payer != scheme.overflowID {
+		if name, ok := m.admit(id.Payer, payer, used.Refused > 0); ok {
+			key.Payer = name
+		} else {
+			id.Payer = scheme.overflowID
+			m.overflow.Add(uint64(used.Requests + used.Refused))
 		}
-		a.last, key.Payer = m.minute, a.payer
-		m.accounts[id.Payer] = a
 	}
-	key.Policy = m.listLocked(policies)
-	m.mu.Unlock()
-
 	s := m.shard(id)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	c := s.find(id)
-	if c.counts.Add(*used); c.id != id {
+	c.counts.Add(*used)
+	if c.id != id {
 		c.id, c.key = id, key
 		if s.used++; 2*s.used > len(s.cells) {
 			s.grow()
@@ -182,8 +174,38 @@ func (m *Meter) Begin(id ID, used *Counts, scheme *Scheme, payer func() Payer, r
 	return id.Payer
 }
 
-// listLocked returns policies as a string, and allocates only for a new list.
-func (m *Meter) listLocked(policies []byte) string {
+// admit gives a payer a place or renews it, and returns its name. It returns false if there is no room.
+func (m *Meter) admit(id PayerID, name func() Payer, refused bool) (Payer, bool) {
+	if id == (PayerID{}) {
+		return "", true
+	}
+	m.mu.Lock()
+	a, known := m.accounts[id]
+	if !known && m.hasRoomLocked(id, refused) {
+		a.first = m.minute
+		m.mu.Unlock()
+		a.payer = name()
+		m.mu.Lock()
+	}
+	defer m.mu.Unlock()
+	if !known && !m.hasRoomLocked(id, refused) {
+		return "", false
+	}
+	a.last = m.minute
+	m.accounts[id] = a
+	return a.payer, true
+}
+
+func (m *Meter) hasRoomLocked(id PayerID, refused bool) bool {
+	_, known := m.accounts[id] // another request of this payer may have been faster
+	n := len(m.accounts)
+	return known || n < m.most/2 || n < m.most && !refused
+}
+
+// list returns policies as a string, and allocates only for a new list.
+func (m *Meter) list(policies []byte) string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	list, known := m.lists[string(policies)]
 	if !known {
 		if len(m.lists) >= maxLists {

@@ -136,7 +136,7 @@ func TestSumsSplitListsOfPolicies(t *testing.T) {
 	tally, adder := Tally{}, Adder{}
 	tally.Add(rows)
 	adder.Add(rows...)
-	if !slices.Equal(tally.Rows(), want) || !slices.Equal(adder.Rows(), want) {
+	if !slices.Equal(tally.Rows(), want) || !slices.Equal(adder.Rows(), want) || adder.Len() != len(want) {
 		t.Errorf("the tally has %v, and the adder %v", tally.Rows(), adder.Rows())
 	}
 }
@@ -168,5 +168,24 @@ func TestCountingAllocatesNothing(t *testing.T) {
 		if n := testing.AllocsPerRun(100, func() { count(m, "api", tenant, admitted) }); n > 0 {
 			t.Errorf("%s: %v allocations", tenant, n)
 		}
+	}
+}
+
+// With 100,000 payers, flushes drop cells and many requests need Begin.
+func BenchmarkCount(b *testing.B) {
+	for _, payers := range []int{1000, 100_000} {
+		b.Run(strconv.Itoa(payers), func(b *testing.B) {
+			m, tenants := meterFor(payers), make([]string, payers)
+			for i := range tenants {
+				tenants[i] = "tenant-" + strconv.Itoa(i)
+			}
+			var rows []Row
+			for i := 0; b.Loop(); i++ {
+				count(m, "api", tenants[rand.IntN(payers)], admitted)
+				if i%20_000 == 0 {
+					rows = m.Flush(rows, noon)
+				}
+			}
+		})
 	}
 }

@@ -44,7 +44,9 @@ type Adder struct {
 	sums  []Row // in the order of their first rows
 	index map[Key]int
 	next  int
-	split int // the number of sums once their lists are split
+
+	keys   map[Key]bool // of sums[:listed], with their lists split; only for Len
+	listed int
 }
 
 // Add adds rows to the sums.
@@ -59,7 +61,6 @@ func (a *Adder) Add(rows ...Row) {
 			if at, known = a.index[row.Key]; !known {
 				at = len(a.sums)
 				a.sums, a.index[row.Key] = append(a.sums, Row{Key: row.Key}), at
-				a.split += 1 + strings.Count(row.Policy, PolicySeparator)
 			}
 		}
 		a.sums[at].Add(row.Counts)
@@ -69,13 +70,27 @@ func (a *Adder) Add(rows ...Row) {
 
 func (a *Adder) reserve(rows int) { a.sums, a.index = make([]Row, 0, rows), make(map[Key]int, rows) }
 
-// MaxRows returns how many rows Rows would return at most.
-func (a *Adder) MaxRows() int { return a.split }
+// Len returns the number of Rows.
+func (a *Adder) Len() int {
+	if a.keys == nil {
+		a.keys = map[Key]bool{}
+	}
+	for ; a.listed < len(a.sums); a.listed++ {
+		sum := &a.sums[a.listed]
+		for policy := range sum.Policies() {
+			a.keys[Key{sum.Payer, sum.Route, policy}] = true
+		}
+	}
+	return len(a.keys)
+}
 
 // Rows returns a copy of the sums, with one policy in each row and each key once.
 func (a *Adder) Rows() []Row {
-	var single Adder
-	single.reserve(a.split)
+	single, most := Adder{}, len(a.sums)
+	for i := range a.sums {
+		most += strings.Count(a.sums[i].Policy, PolicySeparator)
+	}
+	single.reserve(most)
 	for _, sum := range a.sums {
 		for policy := range sum.Policies() {
 			single.Add(Row{Key{sum.Payer, sum.Route, policy}, sum.Counts})

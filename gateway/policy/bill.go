@@ -43,13 +43,13 @@ type Fields interface {
 // Bill is what one request spends. The calls come in this order:
 //
 //	Open                   once the route is known
-//	Charge                 before the request is sent on
+//	Charge                 before the request is sent on; FindPayer replaces it if the request is refused earlier
 //	Begin, Piece..., End   as the response passes; Correct replaces End if the client doesn't get all of it
 //	Settle or Refund       always
 //	Record                 for the books
 //	Reset                  before the next request
 //
-// The zero value is ready, and the other methods do nothing without Charge. A Bill belongs to one goroutine unless a method says otherwise.
+// The zero value is ready, and spends nothing without Charge. A Bill belongs to one goroutine unless a method says otherwise.
 type Bill struct {
 	charged
 	uses   []use
@@ -83,9 +83,7 @@ type charged struct {
 // to that of the policies. r must stay valid until the costs are corrected.
 func (b *Bill) Charge(route *Route, r *request.Request, c Client) verdict.Verdict {
 	b.uses = route.plan(b.uses[:0], r)
-	if b.meter != nil {
-		b.identify()
-	}
+	b.FindPayer()
 	if len(b.uses) == 0 {
 		return verdict.Verdict{}
 	}

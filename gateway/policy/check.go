@@ -111,6 +111,7 @@ func (s *Set) Check(q CheckQuestion, findRoute func(*request.Request)) CheckAnsw
 			used = usage.Counts{Refused: 1}
 		}
 		b.Open(s, r)
+		b.FindPayer()
 		b.Record(&used)
 	}
 

@@ -45,11 +45,11 @@ func (s *Set) Payer(r *request.Request) usage.Payer {
 	return usage.NewPayer(values)
 }
 
-// entry is what a Bill keeps for the books.
+// entry is what a Bill keeps to count the request and its units.
 type entry struct {
 	meter    *usage.Meter // nil if the books don't count the request
 	payer    usage.PayerID
-	route    uint64 // its hash; 0 before identify
+	route    uint64 // its hash
 	policies uint64 // the sum of their hashes
 	uneven   bool   // their units differ up front
 	priced   bool   // one of them can set the units of the totals
@@ -58,16 +58,19 @@ type entry struct {
 }
 
 // Open has the books count r, which must stay valid until Record.
-func (b *Bill) Open(s *Set, r *request.Request) { b.set, b.meter, b.asker = s, s.meter, r }
-
-// identify hashes the route and the payer.
-func (b *Bill) identify() {
-	s, r := b.set, b.asker
-	if b.route = maphash.String(routeSeed, r.Route) | 1; len(s.payerDims) == 0 {
-		return
+func (b *Bill) Open(s *Set, r *request.Request) {
+	b.set, b.meter, b.asker = s, s.meter, r
+	if b.meter != nil {
+		b.route = maphash.String(routeSeed, r.Route)
 	}
-	key := b.payerKey()
-	b.payer = usage.PayerID{Hi: key.Hi ^ s.payerSalt, Lo: key.Lo}
+}
+
+// FindPayer notes who pays, once. Charge does that too.
+func (b *Bill) FindPayer() {
+	if b.meter != nil && len(b.set.payerDims) > 0 && b.payer == (usage.PayerID{}) {
+		key := b.payerKey()
+		b.payer = usage.PayerID{Hi: key.Hi ^ b.set.payerSalt, Lo: key.Lo}
+	}
 }
 
 // payerKey returns the hash of the payer's values. A local policy with the same dimensions has it already.
@@ -81,7 +84,7 @@ func (b *Bill) payerKey() limiter.Key {
 	r.Scratch = r.Scratch[:0]
 	for _, d := range s.payerDims {
 		v, _ := r.Dimension(d)
-		r.SetDimension(d, v) // only a request with a route keeps all its values, and the payer's name must fit the hash
+		r.SetDimension(d, v) // so that the name built later matches the hash; only a request with a route does this itself
 		r.Scratch = limiter.AppendPart(r.Scratch, v)
 	}
 	return s.rules.Hasher.Sum(r.Scratch)
@@ -98,13 +101,11 @@ func (b *Bill) Record(used *usage.Counts) {
 	if b.meter == nil {
 		return
 	}
-	if b.route == 0 { // it never came to Charge
-		b.identify()
-	}
 	// The usual request costs the same at all its policies, and is counted without another look at them.
 	paid := used.Refused == 0 && b.refusedBy == nil && !b.refunded
 	if paid && b.priced && !b.uneven && !b.correctable && b.recorded.requests == 0 {
-		if used.Units = b.uses[0].n; b.meter.Add(b.jointRow(), used) {
+		used.Units = b.uses[0].n
+		if b.meter.Add(b.jointRow(), used) {
 			return
 		}
 	}
@@ -148,7 +149,8 @@ func (b *Bill) record(used *usage.Counts, final bool) {
 // recordApart counts at one policy, and returns for whom.
 func (b *Bill) recordApart(payer usage.PayerID, p *policy, used usage.Counts, units int64) usage.PayerID {
 	id := usage.ID{Payer: payer, Item: b.route + p.item}
-	if used.Units = units; b.meter.Add(id, &used) {
+	used.Units = units
+	if b.meter.Add(id, &used) {
 		return payer
 	}
 	return b.beginRow(id, &used, []byte(p.Name))

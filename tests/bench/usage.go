@@ -147,7 +147,7 @@ func usageShares(ctx context.Context, opt *options, set settings) (string, error
 	}
 	table := "\nIn a profile of one gateway on a saturated core, with books, events and 1 % traces:\n\n| work | share of the CPU |\n|---|---:|\n"
 	for _, part := range []struct{ name, functions string }{
-		{"counting, on the request path", `Bill\)\.(Open|identify|jointRow)$|Set\)\.prices$|exchange\)\.record$|Meter\)\.Prefetch$`},
+		{"counting, on the request path", `Bill\)\.(Open|FindPayer|jointRow)$|Set\)\.prices$|exchange\)\.record$|Meter\)\.Prefetch$`},
 		{"journal, books, events and series, in the background", `weir/usage/|weir/events|franz-go`},
 		{"making and sending spans", `exportSpans|weir/telemetry/otlp|net/http\.\(\*persistConn`},
 	} {

@@ -14,8 +14,7 @@ import (
 )
 
 const (
-	deliverEvery = 5 * time.Second  // one transaction takes the records of this long
-	privateEvery = 15 * time.Second // the same with Options.Private
+	deliverEvery = 5 * time.Second // one transaction takes the records of this long
 	firstRetry   = time.Second
 	lastRetry    = 15 * time.Second
 	sendTimeout  = time.Minute
@@ -48,14 +47,14 @@ type round struct {
 }
 
 // deliver adds a sink.
-func (r *Recorder) deliver(name string, every time.Duration, due *atomic.Uint64, send sender) *delivery {
+func (r *Recorder) deliver(name string, due *atomic.Uint64, send sender) *delivery {
 	ctx, cancel := context.WithCancel(r.life)
 	d := &delivery{name: name, reader: r.journal.Reader(name), due: due, send: send, urge: make(chan struct{}, 1), cancel: cancel, next: &round{done: make(chan struct{})}}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.running.Err() == nil {
 		r.deliveries = append(r.deliveries, d)
-		r.tasks.Go(func() { r.keepDelivering(ctx, d, every) })
+		r.tasks.Go(func() { r.keepDelivering(ctx, d) })
 	}
 	return d
 }
@@ -70,7 +69,7 @@ func (r *Recorder) remove(d *delivery) {
 	r.deliveries = slices.DeleteFunc(r.deliveries, func(o *delivery) bool { return o == d })
 }
 
-func (r *Recorder) keepDelivering(ctx context.Context, d *delivery, every time.Duration) {
+func (r *Recorder) keepDelivering(ctx context.Context, d *delivery) {
 	select {
 	case <-r.journal.Loaded():
 	case <-time.After(deliverEvery): // a frozen disk does not hold up new records
@@ -86,7 +85,7 @@ func (r *Recorder) keepDelivering(ctx context.Context, d *delivery, every time.D
 		}
 		close(this.done)
 
-		wait := every
+		wait := deliverEvery
 		if this.err != nil {
 			wait, retry = retry/2+rand.N(retry/2), min(2*retry, lastRetry)
 		} else {

@@ -14,7 +14,7 @@ import (
 // After an error or a crash, take gets the same record again, with the same Journal and Number.
 // A gateway that restarts within a minute gives two records for it, which add up.
 func (r *Recorder) Minutes(name string, take func(context.Context, usage.Record) error) (remove func()) {
-	d := r.deliver(name, deliverEvery, &r.ended, func(ctx context.Context, from *journal.Reader, entries []journal.Entry) (*journal.Entry, error) {
+	d := r.deliver(name, &r.ended, func(ctx context.Context, from *journal.Reader, entries []journal.Entry) (*journal.Entry, error) {
 		minute, last, err := r.sumMinute(from, entries)
 		if err != nil || last == nil {
 			return nil, err

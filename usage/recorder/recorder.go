@@ -36,8 +36,6 @@ type Options struct {
 	OpenBooks func() (usage.Books, error)
 	// HasBooks reports whether there are books to fold, so that an idle gateway creates none.
 	HasBooks func() bool
-	// Private says that the books are only read after Sync, so they may take their records in fewer transactions.
-	Private bool
 }
 
 // Recorder is safe for concurrent use.
@@ -74,11 +72,7 @@ func New(o Options) *Recorder {
 	r.running, r.stop = context.WithCancel(r.life)
 	r.minute.Store(time.Now().Truncate(time.Minute).Unix())
 	if o.OpenBooks != nil {
-		every := deliverEvery
-		if o.Private {
-			every = privateEvery
-		}
-		r.books = r.deliver("books", every, &r.last, r.sendToBooks)
+		r.books = r.deliver("books", &r.last, r.sendToBooks)
 	}
 	return r
 }

@@ -19,7 +19,7 @@ import (
 
 var (
 	reportPath    = flag.String("report", "", "measure both stores, and write the report to this file")
-	postgresHours = flag.Int("postgres-hours", 1, "hours of each day that have traffic in PostgreSQL, up to 24")
+	postgresHours = flag.Int("postgres-hours", 24, "hours of each day that have traffic in PostgreSQL, up to 24")
 )
 
 const reportHead = `# The usage books: size and speed
@@ -28,7 +28,7 @@ Written by ~make bench-books~ on %d cores (%s), load average %s at the start.
 
 The month has 31 days. In each hour with traffic, each of 1,000 tenants uses each of 20 routes, with no policy.
 Hours with traffic do not change the number of daily sums, which answer all queries except the one by hour.
-~BENCHFLAGS=-postgres-hours=24~ fills all hours in PostgreSQL too.
+~BENCHFLAGS=-postgres-hours=1~ fills one hour a day in PostgreSQL, which is much quicker.
 
 Times are those of the store, without the API. A query's time is the median of five. A record's time is the mean, and includes merging.
 PostgreSQL %s runs on the same machine, with 8 MB of shared buffers and without fsync.

@@ -108,7 +108,7 @@ bench-books: ## a month of usage in the file and in PostgreSQL: size, queries, f
 	$(GO) test ./usage/books -run '^TestReport$$' -count 1 -timeout 60m -report $(CURDIR)/docs/bench/books.md $(BENCHFLAGS)
 
 bench-usage: bench-tools ## CPU per request with books, events and traces, beside BEFORE or a build without them → docs/bench/usage.md (about 25 min)
-	$(BENCH) usage -rounds 30 -duration 2s -before "$(or $(BEFORE),13d5ea2)" -out docs/bench/usage.md $(BENCHFLAGS)
+	$(BENCH) usage -rounds 30 -duration 2s -before "$(or $(BEFORE),9bb6998)" -out docs/bench/usage.md $(BENCHFLAGS)
 
 soak-usage: bench-tools ## the books beside the clients' counts while servers and a gateway are killed → docs/bench/usage-soak.md (about 6 min)
 	$(BENCH) soak -out docs/bench/usage-soak.md

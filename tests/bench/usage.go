@@ -219,11 +219,12 @@ const usageMethod = `
 Two gateways run at the same time, pinned to the same core, each under its own wrk at full speed. Both therefore meet the same noise.
 Equal processes still differ by a percent or two, so each row has five trials with new ones. ± is the standard error over the trials.
 
-The build before has no books. It also searches its list of busy callers more slowly, which flatters the rows beside it. The last row
+The build before has no books. It is also slower at unrelated work, mostly in its list of busy callers, which flatters the rows beside it. The last row
 is free of that. The what-if recording is a separate feature that is on by default; here it is off unless a row names it.
 
 The setup is that of [HTTP/1.1](h1.md), with 10,000 clients in 1,000 tenants. The books are a file in data_dir, with four rows per tenant. Events go
 to franz-go's in-memory broker, and traces by OTLP/HTTP to a server that discards them. A sink that fails or drops anything fails the run.
+One local policy counts by tenant too, so the books reuse its hash; otherwise each request needs one more.
 
 CPU is all the time of the process, including the journal, the books and the minute's usage events. That work depends on the number of tenants,
 not of requests. Each gateway has half a core here: the work weighs half as much on a saturated core, and more on an idle one.

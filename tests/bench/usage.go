@@ -218,6 +218,7 @@ const usageMethod = `
 
 Two gateways run at the same time, pinned to the same core, each under its own wrk at full speed. Both therefore meet the same noise.
 Equal processes still differ by a percent or two, so each row has five trials with new ones. ± is the standard error over the trials.
+The profile has a few dozen samples in each row, so its shares may be off by some tenths of a percent.
 
 The build before has no books. It is also slower at unrelated work, mostly in its list of busy callers, which flatters the rows beside it. The last row
 is free of that. The what-if recording is a separate feature that is on by default; here it is off unless a row names it.

@@ -213,6 +213,27 @@ func TestStoredJournal(t *testing.T) {
 	})
 }
 
+// A gateway left each directory behind when it was killed, after two admitted requests and a refused one.
+func TestStoredJournalsOfLaterFormats(t *testing.T) {
+	for _, stored := range []string{"testdata/v2", "testdata/v3"} {
+		synctest.Test(t, func(t *testing.T) {
+			books, dir, sums, got := new(sink), t.TempDir(), usage.Tally{}, ""
+			if err := errors.Join(os.CopyFS(dir, os.DirFS(stored)), start(dir, books, new(sink)).Close(time.Second)); err != nil {
+				t.Fatal(err)
+			}
+			for _, r := range books.got {
+				sums.Add(r.Rows)
+			}
+			for _, r := range sums.Rows() {
+				got += fmt.Sprintln(r.Key, r.Requests, r.Refused, r.Units)
+			}
+			if got != "{tenant=acme api } 2 1 6\n{tenant=acme api p} 2 1 6\n{tenant=acme api q} 2 0 2\n" {
+				t.Errorf("%s gives\n%s", stored, got)
+			}
+		})
+	}
+}
+
 func TestStoredRecordOfFormat2(t *testing.T) {
 	const stored = "\x00\x3c\x03gw" + "\x04t=a\x04api\x00\x7f\x01\x02\x03\x04\x05\x06\x07" + "\x00\x00\x03p\x08\xac\x02" + "\x01\x02\x03\x02\x00"
 	r, err := acquireDecoder().record(journal.Entry{Data: []byte(stored)})

@@ -33,7 +33,7 @@ func (ep *episodes) begin(rows []usage.Row, now time.Time, quiet time.Duration) 
 			}
 			key := usage.Key{Payer: row.Payer, Policy: policy}
 			if ep.last[key].IsZero() && len(ep.last) >= maxEpisodes {
-				key.Payer = overflow(key.Payer)
+				key.Payer = usage.OverflowPayer(maps.Keys(maps.Collect(key.Payer.All())))
 			}
 			if ep.last[key].IsZero() {
 				begun = append(begun, usage.Key{Payer: key.Payer, Route: row.Route, Policy: policy})
@@ -42,14 +42,6 @@ func (ep *episodes) begin(rows []usage.Row, now time.Time, quiet time.Duration) 
 		}
 	}
 	return begun
-}
-
-func overflow(p usage.Payer) usage.Payer {
-	dimensions := map[string]string{}
-	for name := range p.All() {
-		dimensions[name] = usage.Overflow
-	}
-	return usage.NewPayer(dimensions)
 }
 
 // Counted emits limit.reached for the payers in the meter's fresh record that a policy had not refused for quiet.

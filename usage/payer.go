@@ -25,6 +25,15 @@ func NewPayer(dimensions map[string]string) Payer {
 	return Payer(strings.Join(pairs, "\t"))
 }
 
+// OverflowPayer returns the payer that has the value Overflow in each of the dimensions.
+func OverflowPayer(dimensions iter.Seq[string]) Payer {
+	values := map[string]string{}
+	for name := range dimensions {
+		values[name] = Overflow
+	}
+	return NewPayer(values)
+}
+
 // All yields the names and values, sorted by name.
 func (p Payer) All() iter.Seq2[string, string] {
 	return func(yield func(string, string) bool) {

@@ -36,11 +36,7 @@ type mac struct {
 
 // NewScheme returns a scheme for the dimensions in by. Those in hashed are stored as hashes under key.
 func NewScheme(by, hashed []string, key string) *Scheme {
-	overflow := map[string]string{}
-	for _, name := range by {
-		overflow[name] = Overflow
-	}
-	s := &Scheme{hashed: hashed, overflow: NewPayer(overflow), overflowID: PayerID{rand.Uint64(), rand.Uint64()}}
+	s := &Scheme{hashed: hashed, overflow: OverflowPayer(slices.Values(by)), overflowID: PayerID{rand.Uint64(), rand.Uint64()}}
 	s.macs.New = func() any { return &mac{Hash: hmac.New(sha256.New, []byte(key))} }
 	return s
 }

@@ -330,6 +330,7 @@ policies:                       # limits: every one that applies is charged, all
     priority: normal            # queue priority: critical | high | normal | low; defaults to the route's
     overrides:                  # different limits for some requests; the first match wins. Not inherited
       - when: request.headers[?"x-plan"].orValue("") == "gold" # rely only on headers that you set yourself
+        name: gold              # optional: keeps the override's buckets when its condition is edited
         limit: 5000
         burst: 10000            # bucket size, in units or as a share of the parent's; defaults to limit
   - name: per-user              # no burst over the edge of a minute
@@ -349,6 +350,7 @@ policies:                       # limits: every one that applies is charged, all
     limit: 1000000
     window: month               # hour | day | week | month
     timezone: UTC               # time zone of a quota's calendar, such as Europe/Berlin
+    shared_count: false         # true: a key has one count under all overrides, so it keeps what it spent when its plan changes
 
 # Without backpressure, each endpoint takes connections.max requests at once. The rest wait by priority, and nothing is shed.
 # The values below are the defaults, except for load_shedding, concurrency.algorithm,
@@ -422,6 +424,7 @@ cluster:                        # shares the limits of scope: cluster among gate
   #key: "${WEIR_CLUSTER_KEY}"   # 32 bytes in base64, from weir keygen; encrypts traffic between gateways
   #keys: []                     # replaces key for rotation: the first encrypts, all decrypt. Reload [old, new] everywhere, then [new, old], then [new]
   interval: 100ms               # 20ms to 5s: how often routine usage updates are sent; longer saves traffic
+  max_wait: 500ms               # 1ms to 10s: how long a request may wait for the other gateways' part of a count; then 429
 
 control:                        # where changes made through the API are kept; default: control.db in data_dir, for this gateway alone
   members: []                   # node.name of three or five gateways that agree by Raft; needs cluster.enabled

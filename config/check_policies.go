@@ -33,6 +33,7 @@ func (k *checker) checkPolicies() {
 func (b *policySet) check() {
 	for i := b.first; i < len(b.policies); i++ {
 		b.checkName(i)
+		b.checkOverrideNames(i)
 		b.checkNamed(i, "dimension", b.policies[i].Dimensions, &b.known.dimensions)
 		b.checkNamed(i, "route", b.policies[i].Routes, &b.known.routes)
 		b.checkExpressions(i)
@@ -66,6 +67,25 @@ func (b *policySet) checkName(i int) {
 		where = fmt.Sprintf("%s has it in line %d", cmp.Or(t.path, "another policy"), placeOf(n).line)
 	}
 	b.fault(i, "name", "the name %s is taken: %s: choose another", quote(name), where)
+}
+
+// checkOverrideNames checks the names that a policy's overrides have.
+func (b *policySet) checkOverrideNames(i int) {
+	first := map[string]int{}
+	for j, o := range b.policies[i].Overrides {
+		if o.Name == "" {
+			continue
+		}
+		key := fmt.Sprintf("overrides[%d].name", j)
+		if !nameForm.MatchString(o.Name) {
+			b.fault(i, key, "%s is no name: write up to 128 letters, digits, _ . -", quote(o.Name))
+		}
+		if other, taken := first[o.Name]; taken {
+			b.fault(i, key, "the name %s is taken: overrides[%d] has it: choose another", quote(o.Name), other)
+		} else {
+			first[o.Name] = j
+		}
+	}
 }
 
 // checkNamed checks the dimensions or routes that a policy itself names.
@@ -154,6 +174,10 @@ func (b *policySet) checkAlgorithm(i int) {
 		b.fault(i, "max_wait", "nothing waits with action: %s: leave max_wait out, or write action: queue", p.Action)
 	} else if p.Action == "queue" && p.MaxWait == 0 {
 		b.fault(i, "max_wait", "is missing: action: queue needs the longest wait, for example max_wait: 500ms")
+	}
+	if p.SharedCount && !p.Counts() {
+		b.fault(i, "shared_count", "%s per %v is a rate, which has no count to share: leave shared_count out, "+
+			"or use quota, concurrency, or a fixed or sliding window of 1m or more", p.Algorithm, p.Window)
 	}
 	if p.Algorithm == "concurrency" && p.Settle != "" {
 		b.fault(i, "settle", "concurrency gives everything back when the request is done, so there is nothing to settle: leave settle out")

@@ -50,8 +50,12 @@ func (d *digester) add(v reflect.Value) {
 		}
 		l := layoutOf(v.Type())
 		for i := range l.fields {
-			d.open = append(append(d.open, l.fields[i].key...), '=')
-			d.add(v.Field(l.fields[i].index))
+			f := &l.fields[i]
+			if f.sparse != "" && l.isDefault(v, f) {
+				continue
+			}
+			d.open = append(append(d.open, f.key...), '=')
+			d.add(v.Field(f.index))
 		}
 	case reflect.Slice:
 		d.number(v.Len())

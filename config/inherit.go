@@ -183,6 +183,7 @@ func (b *policySet) take(i int) {
 	unless(p.Algorithm != "concurrency", "window", func() { p.Window = usual.Window })
 	unless(p.Algorithm != "concurrency", "settle", func() { p.Settle = usual.Settle })
 	unless(p.Action == "queue", "max_wait", func() { p.MaxWait = usual.MaxWait })
+	unless(p.Counts(), "shared_count", func() { p.SharedCount = false })
 	if !p.bursts() {
 		return
 	}
@@ -214,6 +215,7 @@ func (b *policySet) takeFrom(i int, parent *Policy) {
 			v.Field(f.index).Set(from.Field(f.index))
 		}
 	}
+	p.unshared = parent.SharedCount && !p.SharedCount
 	if p.Depth = parent.Depth + 1; p.Depth > maxDepth {
 		t.broken = true
 		b.fault(i, "parent", "the policy has %d ancestors, at most %d can be: name one further up", p.Depth, maxDepth)

@@ -99,10 +99,14 @@ func (d dumper) dumpStruct(v reflect.Value) any {
 	o := make(object, 0, len(l.fields))
 	respond, isRespond := v.Interface().(Respond)
 	header, isHeader := v.Interface().(HeaderValue)
+	policy, _ := v.Interface().(Policy)
 	for i := range l.fields {
 		f := &l.fields[i]
 		value := v.Field(f.index)
 		if (f.later != "" && f.enum == nil) || (value.Kind() == reflect.Pointer && value.IsNil()) || (value.Type() == amountType && value.IsZero()) {
+			continue
+		}
+		if f.sparse == "view" && l.isDefault(v, f) && !policy.unshared {
 			continue
 		}
 		if text := f.wordFor(value); text != "" {
@@ -124,7 +128,7 @@ func (d dumper) dumpStruct(v reflect.Value) any {
 // isAlone says whether a single value says all that v holds.
 func isAlone(v reflect.Value, l *layout) bool {
 	for i := range l.fields {
-		if f := &l.fields[i]; f != l.alone && !v.Field(f.index).Equal(l.defaults.Field(f.index)) {
+		if f := &l.fields[i]; f != l.alone && !l.isDefault(v, f) {
 			return false
 		}
 	}

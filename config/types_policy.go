@@ -4,6 +4,7 @@ import (
 	"math"
 	"math/bits"
 	"slices"
+	"time"
 )
 
 // Policy is a named limit, with inherited values and defaults filled in.
@@ -21,6 +22,7 @@ type Policy struct {
 	Mode        string     `yaml:"mode" default:"enforce" enum:"enforce,shadow,off" doc:"shadow: counted and reported, never refused"`
 	Parent      string     `yaml:"parent" doc:"a policy charged together with this one, all or nothing. Omitted keys are inherited, except overrides and burst, which follows limit"`
 	Overrides   []Override `yaml:"overrides" doc:"different limits for some requests; the first match wins. Not inherited"`
+	SharedCount bool       `yaml:"shared_count" sparse:"view" doc:"true: a key has one count under all overrides, so it keeps what it spent when its plan changes. For quota, concurrency, and fixed or sliding windows of a minute or more"`
 	Granularity int        `yaml:"granularity" default:"60" min:"1" max:"1000" doc:"sub-windows of a sliding window: more is more exact and takes more memory per bucket"`
 	Priority    string     `yaml:"priority" enum:"critical,high,normal,low" doc:"queue priority of requests under this policy"`
 	Cost        string     `yaml:"cost" default:"1" doc:"CEL expression for the units that a request spends: an integer, 0 or more"`
@@ -31,8 +33,9 @@ type Policy struct {
 
 	Depth int // how many ancestors it has: 0 for a policy without parent
 
-	api     bool  // it came by the API
-	reading *byte // shared by copies; see Same
+	api      bool  // it came by the API
+	unshared bool  // it turns off its parent's shared_count
+	reading  *byte // shared by copies; see Same
 }
 
 // Override is a different limit for requests that meet When.
@@ -40,6 +43,7 @@ type Override struct {
 	When  string `yaml:"when" required:"true" doc:"CEL giving a bool"`
 	Limit Amount `yaml:"limit" required:"true" min:"1" max:"1000000000000000" doc:"units per window, or a share of the parent's"`
 	Burst Amount `yaml:"burst" min:"1" max:"1000000000000000" doc:"bucket size, in units or as a share of the parent's; defaults to limit"`
+	Name  string `yaml:"name" sparse:"view" doc:"keeps the override's buckets when its condition is edited; unique in the policy; letters, digits, _ . -"`
 }
 
 // Numbers are a limit and a burst in units.
@@ -61,6 +65,18 @@ func (p *Policy) Numbers(override int, parent Numbers) Numbers {
 func (p *Policy) Relative(override int) bool {
 	limit, burst := p.amounts(override)
 	return limit.Share > 0 || (burst.Share > 0 && p.bursts())
+}
+
+// Counts reports whether the policy is a count rather than a rate: a quota, a concurrency limit, or a fixed or sliding window of a
+// minute or more.
+func (p *Policy) Counts() bool {
+	switch p.Algorithm {
+	case "quota", "concurrency":
+		return true
+	case "fixed_window", "sliding_window":
+		return p.Window.Every >= time.Minute
+	}
+	return false
 }
 
 // FromAPI reports whether the policy was created through the API.

@@ -1,7 +1,8 @@
 -- One chain of strict limits, or one correction: doc.go of the package derives what is done here.
 --
---   KEYS  one a step
+--   KEYS  for each step its key, the keys under its former ids, and then, for windows that have former ids, the base of each
 --   ARGV  mode, now in microseconds ('' is the server's own), then the steps one after another: kind, flags, n, and what the kind reads
+--   flags 1: soft, 2: never fits, plus 4 for each former id
 --   mode  take | peek | give | charge | renew
 --   gives now, the step that refused (-1: none; -2: now is in no period that was passed), and five numbers a step: see raw
 --
@@ -204,7 +205,7 @@ end
 function sliding.load(key, s)
   local b = {key = key, parts = s.parts, k = part(s.p, s.q), used = 0, used0 = 0, added = 0, gone = {}}
   b.newest = b.k
-  local v = redis.call('HMGET', key, 'n', 't', 'v')
+  local v = redis.call('HMGET', key, 'n', 't', 'v', 'b')
   local newest, total, p, q, parts = tonumber(v[1] or ''), tonumber(v[2] or ''), string.match(v[3] or '', '^(%d+) (%d+) (%d+)$')
   if not newest or not total or not p then return b end
   local k = part(tonumber(p), tonumber(q))
@@ -218,7 +219,7 @@ function sliding.load(key, s)
       if counts[i] ~= 0 then b.gone[#b.gone + 1] = names[i] end
     end
   end
-  b.anew = total <= 0
+  b.anew, b.based = total <= 0, v[4]
   if b.anew then return b end
   b.used, b.used0, b.newest = total, total, newest
   if v[3] ~= s.tag or newest > k + 1 then -- other numbers, or a clock set back: all of it counts as spent now
@@ -242,7 +243,7 @@ function sliding.give(b, s)
   b.used, b.less, b.cell = b.used - n, n, names[1]
 end
 
-function sliding.save(key, b, s)
+function sliding.save(key, b, s, former)
   if b.anew or b.used <= 0 then redis.call('DEL', key) end
   if b.used <= 0 then return end
   if not b.anew and #b.gone > 0 then redis.call('HDEL', key, unpack(b.gone)) end
@@ -250,7 +251,7 @@ function sliding.save(key, b, s)
   if plus > 0 then redis.call('HINCRBY', key, string.format('%.0f', math.fmod(b.k, b.parts + 1)), text(plus)) end
   if b.less then redis.call('HINCRBY', key, b.cell, text(-b.less)) end
   redis.call('HSET', key, 'n', text(b.k), 't', text(b.used), 'v', s.tag)
-  redis.call('PEXPIRE', key, s.life)
+  if not former then redis.call('PEXPIRE', key, s.life) end -- a former key must end some day
 end
 
 -- latest is the newest sub-window in which anything counts.
@@ -296,7 +297,7 @@ local seats = {}
 function seats.args(s) s.limit, s.lease, s.id = num(), num(), arg() end
 
 function seats.load(key, s)
-  local b = {key = key, new = {}}
+  local b = {key = key, new = {}, inherited = 0}
   b.used = -(tonumber(redis.call('ZSCORE', key, '#') or 0))
   b.old = redis.call('ZRANGEBYSCORE', key, '(0', text(now))
   for i = 1, #b.old do b.used = b.used - (tonumber(string.match(b.old[i], ':(%d+)$')) or 0) end
@@ -305,7 +306,7 @@ function seats.load(key, s)
   return b
 end
 
-seats.fits = below
+function seats.fits(b, s, first) return s.n + b.inherited <= s.limit - (first and b.used0 or b.used) end
 function seats.spend(b, s)
   b.used = b.used + s.n
   b.new[#b.new + 1] = s.id .. ':' .. text(s.n)
@@ -330,7 +331,7 @@ function seats.save(key, b, s)
   redis.call('PEXPIRE', key, ttl(s.lease))
 end
 
-function seats.raw(b, s, ok, first) return first and b.used0 or b.used, 0, 0, 0, 0 end
+function seats.raw(b, s, ok, first) return (first and b.used0 or b.used) + b.inherited, 0, 0, 0, 0 end
 
 if mode == 'renew' then -- now, lease, then id and seats of each holder
   local s = {lease = num()}
@@ -344,24 +345,150 @@ if mode == 'renew' then -- now, lease, then id and seats of each holder
   return {now, -1}
 end
 
+-- Former ids. inherit takes a step's bucket, and returns it with what the former keys hold. Saving it also writes the keys in its
+-- formers and bases.
+
+function gcra.inherit(b, s)
+  local formers = {}
+  for _, key in ipairs(s.formers) do
+    local f = gcra.load(key, s)
+    if later(f.tat, f.f, now, 0) then formers[#formers + 1] = key end
+    if later(f.tat, f.f, b.tat, b.f) then b = f end
+  end
+  b.formers = formers
+  return b
+end
+
+function seats.inherit(b, s)
+  for _, key in ipairs(s.formers) do b.inherited = b.inherited + seats.load(key, s).used end
+  return b
+end
+
+-- For merging, a count is a table of units by sub-window: read makes it, and write stores it.
+
+function window.read(b) return {[0] = b.used} end
+function window.write(key, units, b) window.save(key, {start = b.start, stop = b.stop, used = units[0] or 0}) end
+
+function sliding.read(b)
+  if b.anew or b.used == 0 then return {[b.k] = b.used} end
+  local units, first = {}, b.k - b.parts
+  for i, n in ipairs((cells(b.key, first, b.newest, b.parts + 1))) do
+    if n > 0 then units[first + i - 1] = n end
+  end
+  return units
+end
+
+function sliding.write(key, units, b, s)
+  local fields, newest, total = {}, b.k, 0
+  for k in pairs(units) do newest = math.max(newest, k) end
+  for k = newest - b.parts, newest do
+    if (units[k] or 0) > 0 then
+      fields[#fields + 1] = text(math.fmod(k, b.parts + 1))
+      fields[#fields + 1] = text(units[k])
+      total = math.min(total + units[k], TOP)
+    end
+  end
+  redis.call('DEL', key)
+  if total == 0 then return end
+  redis.call('HSET', key, 'n', text(newest), 't', text(total), 'v', s.tag, 'b', 1, unpack(fields))
+  redis.call('PEXPIRE', key, s.life)
+end
+
+local function exists(b) return b.used > 0 or b.was end
+
+-- merged is the common base, plus what each count has changed since its own. counts[1] is the policy's.
+local function merged(kind, counts, bases)
+  local units, sum = {}, {}
+  for i = 1, exists(bases[1]) and 1 or #bases do -- a policy without a base takes that of its former ids
+    for k, n in pairs(kind.read(bases[i])) do units[k] = math.max(units[k] or 0, n) end
+  end
+  for i = 1, #counts do
+    for k, n in pairs(kind.read(bases[i])) do units[k] = (units[k] or 0) - n end
+    for k, n in pairs(kind.read(counts[i])) do
+      units[k] = math.min((units[k] or 0) + n, TOP)
+      sum[k] = math.min((sum[k] or 0) + n, TOP)
+    end
+  end
+  for k, n in pairs(units) do
+    if n < 0 then units[k] = sum[k] or 0 end -- an older gateway has reset the counts, and left their bases
+  end
+  return units
+end
+
+local function inherit(b, s)
+  local kind, counts, formers, baseKeys = s.kind, {b}, {}, {s.bases[1]}
+  for i, key in ipairs(s.formers) do
+    local f = kind.load(key, s)
+    if exists(f) then
+      counts[#counts + 1] = f
+      formers[#formers + 1] = key
+      baseKeys[#baseKeys + 1] = s.bases[i + 1]
+    end
+  end
+  if #formers == 0 then return b end
+  local bases, equal = {}, true
+  local function same(c) return c.used == b.used and c.newest == b.newest and not c.anew end
+  for i, key in ipairs(baseKeys) do
+    bases[i] = kind.load(key, s)
+    if kind == sliding and i > 1 and not counts[i].based then bases[i].used = 0 end -- the key has expired since, and is back
+    equal = equal and same(counts[i]) and same(bases[i])
+  end
+  if not equal then
+    local units = merged(kind, counts, bases)
+    kind.write(s.key, units, b, s)
+    for _, key in ipairs(formers) do kind.write(key, units, b, s) end
+    for _, key in ipairs(baseKeys) do kind.write(key, units, b, s) end
+    b = kind.load(s.key, s)
+    if b.used == 0 and kind == sliding then return b end -- the keys are gone
+  end
+  b.formers, b.bases = formers, baseKeys
+  return b
+end
+
+window.inherit, sliding.inherit = inherit, inherit
+
+local function save(b, s)
+  s.kind.save(s.key, b, s)
+  if not b.formers then return end
+  for _, key in ipairs(b.formers) do s.kind.save(key, b, s, true) end
+  for _, key in ipairs(b.bases or {}) do s.kind.save(key, b, s) end
+end
+
 local kinds = {t = gcra, w = window, s = sliding, c = seats}
 local steps, buckets = {}, {}
-for i = 1, #KEYS do
+local taken = 0
+local function keys(n)
+  taken = taken + n
+  return {unpack(KEYS, taken - n + 1, taken)}
+end
+while taken < #KEYS do
+  taken = taken + 1
   local kind = kinds[arg()]
   local flags, n = num(), num()
-  local s = {kind = kind, key = KEYS[i], soft = flags % 2 == 1, never = flags >= 2, n = n}
+  local s = {kind = kind, key = KEYS[taken], soft = flags % 2 == 1, never = flags % 4 >= 2, n = n}
+  if flags >= 4 then
+    s.formers = keys(math.floor(flags / 4))
+    if kind == window or kind == sliding then s.bases = keys(#s.formers + 1) end
+  end
   kind.args(s)
   if not buckets[s.key] then buckets[s.key] = kind.load(s.key, s) end
-  steps[i] = s
+  steps[#steps + 1] = s
 end
 if skewed then return {now, -2} end
+for i = 1, #steps do
+  local s = steps[i]
+  if s.formers and not buckets[s.key].heir then
+    buckets[s.key] = s.kind.inherit(buckets[s.key], s)
+    buckets[s.key].heir = true
+  end
+end
 
 if mode == 'give' or mode == 'charge' then
   for i = 1, #steps do
     local s = steps[i]
     local b = buckets[s.key]
     if mode == 'give' then s.kind.give(b, s) else s.kind.spend(b, s) end
-    s.kind.save(s.key, b, s)
+    save(b, s)
   end
   return {now, -1}
 end
@@ -393,8 +520,8 @@ if refused > 0 then -- the others say how they stand with nothing spent
     end
   end
 elseif mode == 'take' then
-  for key, b in pairs(buckets) do
-    if b.by then b.by.kind.save(key, b, b.by) end
+  for _, b in pairs(buckets) do
+    if b.by then save(b, b.by) end
   end
 end
 return out

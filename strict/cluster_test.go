@@ -61,7 +61,13 @@ func TestCluster(t *testing.T) {
 		}
 	})
 	t.Run("refusal", func(t *testing.T) { refusalOverSlots(t, s) })
-	t.Run("a slot moves", func(t *testing.T) { slotMoves(t, s, nodes) })
+	t.Run("former ids", func(t *testing.T) { formerIDsInCluster(t, s) })
+	t.Run("a slot moves", func(t *testing.T) {
+		slotMoves(t, s, policy(t, 21, windowOf(limiter.FixedWindow, 1000, 24*time.Hour)), key(77))
+	})
+	t.Run("a slot with former ids moves", func(t *testing.T) {
+		slotMoves(t, s, heir(t, windowOf(limiter.FixedWindow, 1000, 24*time.Hour), 22, 23), key(78))
+	})
 	t.Run("failover", func(t *testing.T) { failover(t, s, nodes) })
 }
 
@@ -92,10 +98,9 @@ func refusalOverSlots(t *testing.T, s *Store) {
 }
 
 // slotMoves: while a slot is on its way to another node and when it is there, nothing is lost or counted twice.
-func slotMoves(t *testing.T, s *Store, nodes []*server) {
+func slotMoves(t *testing.T, s *Store, p *Policy, k limiter.Key) {
 	ctx := context.Background()
-	p := policy(t, 21, windowOf(limiter.FixedWindow, 1000, 24*time.Hour))
-	a := Ask{Policy: p, Key: key(77), N: 1}
+	a := Ask{Policy: p, Key: k, N: 1}
 	take(t, s, a)
 	name := p.key("weir", a.Key, limiter.Key{})
 	slot := slotOf(name)

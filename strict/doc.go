@@ -48,6 +48,14 @@
 //
 // Counts stay below 2^52. A key expires a second after its bucket is full, its window is over, or its lease ends.
 //
+// # Former ids
+//
+// A policy may inherit counts from other ids ([Policy.Inherit]), to which older gateways may still write. Their script knows nothing
+// of this, so each count involved gets a second key, its base: the value that it had when the counts were last made equal. The merged
+// count is the policy's base plus what each count has gained or lost since its own base, per sub-window. The script writes it to all
+// counts and bases, and later changes too. So nothing is added twice, and an older gateway sees the whole count. A former key expires
+// with its period, or two sliding windows after the last write under its id; then it costs one read.
+//
 // # Redis Cluster
 //
 // Keys are prefix:{group}:kind+policy:key. The group, by default the key itself, selects the slot. A chain within one group is one
@@ -63,8 +71,8 @@
 // # Load and outages
 //
 // Each server has a queue of 4096 calls and four senders, which pipeline up to 128 calls without adding delay. A call is resent
-// only after NOSCRIPT, MOVED or ASK. The timeout covers queueing and the round trip. Corrections have their own queue of 8192.
-// Calls that find a queue full fail or are dropped, and are counted.
+// only after NOSCRIPT, MOVED, ASK or TRYAGAIN. The timeout covers queueing and the round trip. Corrections have their own queue of
+// 8192. Calls that find a queue full fail or are dropped, and are counted.
 //
 // A server's breaker opens after three failed batches in a row. It opens at once on a refused connection, or a reply such as
 // LOADING, READONLY, OOM or NOAUTH. Queued and new calls then fail without using the network, so only calls in flight wait for a

@@ -16,11 +16,12 @@ const (
 	maxUnits = exact / 2
 )
 
-// Policy is a limit compiled for the script. It is immutable.
+// Policy is a limit compiled for the script. It is immutable once it is used.
 type Policy struct {
-	id   uint64
-	spec limiter.Spec
-	kind byte // of the script: t, w, s, c
+	id     uint64
+	former []uint64 // see Inherit
+	spec   limiter.Spec
+	kind   byte // of the script: t, w, s, c
 
 	// token and leaky buckets
 	unitCost
@@ -36,7 +37,7 @@ type Policy struct {
 }
 
 // NewPolicy compiles spec, and rejects limits that Redis cannot count exactly. id is part of the Redis keys, so it must be stable
-// across gateways and reloads.
+// across gateways and reloads. Quotas, windows and concurrency limits with the same id share each key's count, whatever their limits.
 func NewPolicy(id uint64, spec limiter.Spec) (*Policy, error) {
 	if err := spec.Validate(); err != nil {
 		return nil, err
@@ -168,6 +169,16 @@ func (p *Policy) key(prefix string, k, group limiter.Key) string {
 		b = appendHex(b, k)
 	}
 	return string(b)
+}
+
+// withID returns the name that key has in the policy with the given id. It is in the same slot.
+func withID(key string, id uint64) string {
+	start := strings.IndexByte(key, '}') + len("}:w")
+	end := len(key)
+	if n := strings.IndexByte(key[start:], ':'); n >= 0 {
+		end = start + n
+	}
+	return key[:start] + strconv.FormatUint(id, 16) + key[end:]
 }
 
 func appendHex(b []byte, k limiter.Key) []byte {

@@ -37,15 +37,16 @@ const (
 // step is an Ask as it goes to the script.
 type step struct {
 	Ask
-	key  string
-	mark Mark // modeGive: of what is given back; else only the seat's id
+	key   string
+	mark  Mark // modeGive: of what is given back; else only the seat's id
+	alone bool // the policy's former ids are left out
 }
 
 // appendArgs appends what the script reads of a step. now is about the server's, in microseconds.
 func (s *step) appendArgs(args []any, mode string, now int64, lease int64) []any {
-	p, n, flags := s.Policy, s.N, int64(0)
+	p, n, flags := s.Policy, s.N, 4*int64(len(s.inherited()))
 	if s.Soft {
-		flags = 1
+		flags++
 	}
 	switch p.kind {
 	case 't':
@@ -86,10 +87,13 @@ func (s *step) appendArgs(args []any, mode string, now int64, lease int64) []any
 
 // command is the whole command for steps whose keys are in one slot, appended to args. at is "" but in tests.
 func command(args []any, mode string, at any, steps []step, now, lease int64) []any {
-	args = append(args, "evalsha", scriptSHA, len(steps))
+	args = append(args, "evalsha", scriptSHA, nil)
+	first := len(args)
 	for i := range steps {
-		args = append(args, steps[i].key)
+		s := &steps[i]
+		args = s.Policy.appendKeys(args, s.key, s.inherited())
 	}
+	args[first-1] = len(args) - first
 	args = append(args, mode, at)
 	for i := range steps {
 		args = steps[i].appendArgs(args, mode, now, lease)

@@ -118,6 +118,14 @@ func (n *node) post(batch []*call) {
 				}
 			}
 		}
+		if c.dropInherited(err) {
+			asking := c.asking
+			c.again()
+			c.asking = asking
+			if n.enqueue(c) {
+				continue
+			}
+		}
 		if err != nil || !c.reply.parse(cmds[i].Val(), 0) || c.reply.refusedBy == notCurrent {
 			n.store.stats.dropped.Add(1)
 		} else {

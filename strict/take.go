@@ -142,7 +142,7 @@ func (t *chainCall) submit(c *call, n *node) error {
 func (t *chainCall) await(c *call, n *node) (*call, error) {
 	for turns := 0; ; turns++ {
 		err, mine := c.wait(t.ctx, t.deadline)
-		again := mine && (c.moved != "" || err == nil && c.reply.refusedBy == notCurrent)
+		again := mine && (c.moved != "" || err == nil && c.reply.refusedBy == notCurrent || c.dropInherited(err))
 		switch {
 		case !mine:
 			return nil, err
@@ -157,9 +157,10 @@ func (t *chainCall) await(c *call, n *node) (*call, error) {
 		}
 		to, asking := c.moved, c.asking
 		c.again() // of a quota: the offset of the clocks is known now
+		c.asking = asking
 		if to != "" {
 			t.s.stats.redirects.Add(1)
-			n, c.asking = t.s.moved(to, !asking), asking
+			n = t.s.moved(to, !asking)
 		}
 		if err := t.submit(c, n); err != nil {
 			releaseCall(c)
@@ -271,7 +272,8 @@ func (t *chainCall) abandon(before, behind []*call) {
 	}
 }
 
-// Forget deletes k's bucket for p. Seats in use reappear at their next renewal. It blocks until Redis replies or ctx ends.
+// Forget deletes k's bucket for p, and those under the ids that p inherits. Seats in use reappear at their next renewal. It blocks
+// until Redis replies or ctx ends.
 func (s *Store) Forget(ctx context.Context, p *Policy, k, group limiter.Key) error {
 	v := s.view.Load()
 	if v == nil {
@@ -282,7 +284,7 @@ func (s *Store) Forget(ctx context.Context, p *Policy, k, group limiter.Key) err
 	if n == nil || n.down.Load() {
 		return errOpen
 	}
-	if err := n.client.Del(ctx, key).Err(); err != nil {
+	if err := n.client.Do(ctx, p.forgetCommand(key)...).Err(); err != nil {
 		return answered(err)
 	}
 	return nil

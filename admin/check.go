@@ -18,6 +18,7 @@ const (
 	maxBatch  = 1 << 20       // bytes of a body
 	maxTokens = 1_000_000_000 // that one check may ask for
 	maxKey    = 1 << 10       // bytes of a key
+	maxNamed  = 64            // policies that one check may name
 )
 
 // check answers one check, or many in one body. Either all of them are carried out or, after a fault in any, none.
@@ -32,11 +33,14 @@ func (s *Server) check(w http.ResponseWriter, r *http.Request) error {
 	}
 	for i := range checks {
 		if err := s.controller.CheckFault(checks[i]); err != nil {
-			path := "metadata"
-			if many {
-				path = fmt.Sprintf("checks[%d].metadata", i)
+			fault, ok := errors.AsType[config.Fault](err)
+			if !ok {
+				fault = config.Fault{Path: "metadata", Message: err.Error()}
 			}
-			return problem{Status: http.StatusUnprocessableEntity, Detail: "Nothing was spent.", Faults: []config.Fault{{Path: path, Message: err.Error()}}}
+			if many {
+				fault.Path = fmt.Sprintf("checks[%d].%s", i, fault.Path)
+			}
+			return problem{Status: http.StatusUnprocessableEntity, Detail: "Nothing was spent.", Faults: []config.Fault{fault}}
 		}
 	}
 	if who(r).role < checker && slices.ContainsFunc(checks, CheckRequest.spends) {
@@ -54,6 +58,9 @@ func (s *Server) check(w http.ResponseWriter, r *http.Request) error {
 		return sendJSON(w, map[string][]CheckResult{"results": results})
 	}
 	one, status := &results[0], http.StatusOK
+	for name, value := range one.Headers {
+		w.Header()[name] = []string{value} // Set would respell RateLimit
+	}
 	if !one.Allowed {
 		status = http.StatusTooManyRequests
 		if one.RetryAfterMS > 0 {
@@ -63,30 +70,32 @@ func (s *Server) check(w http.ResponseWriter, r *http.Request) error {
 	return send(w, status, "application/json", one)
 }
 
-// checkBody is a check as it is sent.
+// checkBody is a check as it is sent. Everywhere in it, null means absent.
 type checkBody struct {
-	Key      *string           `json:"key"`
-	Tokens   *int64            `json:"tokens"`
-	Metadata map[string]scalar `json:"metadata"`
+	Key      *string            `json:"key"`
+	Tokens   *int64             `json:"tokens"`
+	Metadata map[string]*scalar `json:"metadata"`
+	Policies []string           `json:"policies"`
 }
 
 // parseChecks returns the checks of a body and whether they stood in a list, or what is wrong with it.
 func parseChecks(body []byte) (checks []CheckRequest, many bool, err error) {
 	var form struct {
-		Key      *string           `json:"key"`
-		Tokens   *int64            `json:"tokens"`
-		Metadata map[string]scalar `json:"metadata"`
-		Checks   json.RawMessage   `json:"checks"`
+		Key      *string            `json:"key"`
+		Tokens   *int64             `json:"tokens"`
+		Metadata map[string]*scalar `json:"metadata"`
+		Policies []string           `json:"policies"`
+		Checks   *json.RawMessage   `json:"checks"`
 	}
 	if err := decode(body, &form); err != nil {
 		return nil, false, badRequest(malformed, place(body, err))
 	}
-	sent := []checkBody{{form.Key, form.Tokens, form.Metadata}}
+	sent := []checkBody{{Key: form.Key, Tokens: form.Tokens, Metadata: form.Metadata, Policies: form.Policies}}
 	if many = form.Checks != nil; many {
-		if form.Key != nil || form.Tokens != nil || form.Metadata != nil {
+		if form.Key != nil || form.Tokens != nil || form.Metadata != nil || form.Policies != nil {
 			return nil, true, badRequest("Send one check, with key, or a list of them in checks, not both.")
 		}
-		if sent, err = listOf(form.Checks); err != nil {
+		if sent, err = listOf(*form.Checks); err != nil {
 			return nil, true, err
 		}
 	}
@@ -147,10 +156,17 @@ func (b *checkBody) request(path string) (c CheckRequest, faults []config.Fault)
 	if b.Tokens != nil && (*b.Tokens < 0 || *b.Tokens > maxTokens) {
 		faults = append(faults, config.Fault{Path: path + "tokens", Message: fmt.Sprintf("must be 0 to %d, not %d", maxTokens, *b.Tokens)})
 	}
+	if n := len(b.Policies); b.Policies != nil && (n == 0 || n > maxNamed) {
+		message := fmt.Sprintf("has %d names: write 1 to %d, or leave it out for all policies that apply", n, maxNamed)
+		faults = append(faults, config.Fault{Path: path + "policies", Message: message})
+	}
 	c.Tokens = b.Tokens
+	c.Policies = b.Policies
 	c.Metadata = make(map[string]string, len(b.Metadata))
 	for name, value := range b.Metadata {
-		c.Metadata[name] = string(value)
+		if value != nil {
+			c.Metadata[name] = string(*value)
+		}
 	}
 	return c, faults
 }
@@ -163,7 +179,7 @@ func (v *scalar) UnmarshalJSON(b []byte) error {
 	switch b[0] {
 	case '"':
 		return json.Unmarshal(b, (*string)(v))
-	case '{', '[', 'n':
+	case '{', '[':
 		return errors.New("a value of metadata must be a string, a number or a bool")
 	}
 	*v = scalar(b)

@@ -47,7 +47,7 @@ type Gateway interface {
 
 // Limits is what keys spend.
 type Limits interface {
-	// CheckFault validates a check's metadata. Any error gives 422.
+	// CheckFault validates a check's metadata and policies. Any error gives 422; a config.Fault names its own field.
 	CheckFault(CheckRequest) error
 	// Check charges the policies as a request with those dimensions would.
 	Check(CheckRequest) CheckResult
@@ -111,8 +111,9 @@ var (
 // CheckRequest asks whether a key may spend. Metadata holds dimension values, and the path as endpoint.
 type CheckRequest struct {
 	Key      string            `json:"key"`              // who: 1 to 1,024 bytes
-	Tokens   *int64            `json:"tokens,omitempty"` // 0 to 1,000,000,000; nil: 1; 0 spends nothing and tells what is left
+	Tokens   *int64            `json:"tokens,omitempty"` // 0 to 1,000,000,000; nil: each policy's cost; 0 spends nothing and tells what is left
 	Metadata map[string]string `json:"metadata,omitempty"`
+	Policies []string          `json:"policies,omitempty"` // up to 64; only these and their ancestors are charged
 }
 
 // spends reports whether the answer may change what is left.
@@ -131,6 +132,9 @@ type CheckResult struct {
 	Reason       string          `json:"reason"`
 	Decisions    []CheckDecision `json:"decisions"`
 	Unknown      []string        `json:"unknown,omitempty"` // names in the metadata that no dimension has, which mean nothing
+
+	Skipped map[string]string `json:"skipped,omitempty"` // why a named policy does not apply, by its name
+	Headers map[string]string `json:"headers,omitempty"` // the RateLimit fields that a request would get
 }
 
 // CheckDecision is one policy's decision. Level is 0 for a policy without a parent.
@@ -142,6 +146,7 @@ type CheckDecision struct {
 	Remaining int64  `json:"remaining"`
 	Mode      string `json:"mode"`
 	Action    string `json:"action,omitempty"` // if another than reject
+	Cost      int64  `json:"cost,omitempty"`   // units asked of the policy
 }
 
 // ExplainRequest describes a request to explain. Method defaults to GET. URL is absolute or a path. Remote is the client's address and

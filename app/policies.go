@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"weir/admin"
+	"weir/config"
 	"weir/gateway/policy"
 	"weir/overlay"
 )
@@ -12,17 +13,21 @@ func (c controller) CheckFault(r admin.CheckRequest) error {
 	if err := policy.CheckEndpoint(r.Metadata["endpoint"]); err != nil {
 		return fmt.Errorf("endpoint: %w", err)
 	}
+	if err := c.a.gw.Snapshot().Policies.CheckNames(r.Policies); err != nil {
+		return config.Fault{Path: "policies", Message: err.Error()}
+	}
 	return nil
 }
 
 func (c controller) Check(r admin.CheckRequest) admin.CheckResult {
-	tokens := int64(1)
+	q := policy.CheckQuestion{Key: r.Key, Metadata: r.Metadata, Policies: r.Policies, ByCost: r.Tokens == nil}
 	if r.Tokens != nil {
-		tokens = *r.Tokens
+		q.Tokens = *r.Tokens
 	}
-	a := c.a.gw.Snapshot().Check(policy.CheckQuestion{Key: r.Key, Tokens: tokens, Metadata: r.Metadata})
+	a := c.a.gw.Snapshot().Check(q)
 	out := admin.CheckResult{Allowed: a.Allowed, Key: r.Key, Limit: a.Limit, Remaining: a.Decision.Left, ResetAfterMS: policy.Millis(a.Decision.Reset),
-		WaitMS: policy.Millis(a.Wait), Unknown: a.Unknown, Decisions: make([]admin.CheckDecision, 0, len(a.Decisions))}
+		WaitMS: policy.Millis(a.Wait), Unknown: a.Unknown, Skipped: a.Skipped, Headers: a.Fields,
+		Decisions: make([]admin.CheckDecision, 0, len(a.Decisions))}
 	switch {
 	case !a.Allowed:
 		out.Reason = fmt.Sprintf("limited; policy=%q", a.Policy)
@@ -31,7 +36,7 @@ func (c controller) Check(r admin.CheckRequest) admin.CheckResult {
 		out.Reason = "no policy applies"
 	}
 	for _, d := range a.Decisions {
-		one := admin.CheckDecision{Policy: d.Policy, Level: d.Level, Allowed: d.Allowed, Limit: d.Limit, Remaining: d.Left, Mode: d.Mode}
+		one := admin.CheckDecision{Policy: d.Policy, Level: d.Level, Allowed: d.Allowed, Limit: d.Limit, Remaining: d.Left, Mode: d.Mode, Cost: d.Cost}
 		if d.Action != "reject" {
 			one.Action = d.Action
 		}

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
+	"slices"
 	"strings"
 	"text/tabwriter"
 
@@ -18,13 +20,15 @@ func checkCommand() *cobra.Command {
 	var api apiFlags
 	var key, endpoint string
 	var tokens int64
-	var metadata []string
+	var metadata, policies []string
 	var asJSON bool
 	c := &cobra.Command{
 		Use: "check --key KEY", Short: "Charge a key against a running gateway's limits", Args: args(cobra.NoArgs),
-		Long: `Charge a key against a running gateway's limits, like POST /api/v1/check. --tokens 0 only shows what is left.
+		Long: `Charge a key against a running gateway's limits, like POST /api/v1/check.
+Each policy is paid its cost, or else --tokens; --tokens 0 only shows what is left.
 Set dimensions with -m; policies that need other dimensions do not apply. Exits 0 if allowed, otherwise 1.`,
 		Example: `  weir check --key user:12345 -m user_id=12345 -m tenant=acme
+  weir check --key acme --policy tenant-monthly -m tenant=acme -m method=POST
   weir check --key user:12345 --tokens 0 -m user_id=12345 --endpoint /api/data --json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if key == "" {
@@ -34,7 +38,12 @@ Set dimensions with -m; policies that need other dimensions do not apply. Exits 
 			if err != nil {
 				return err
 			}
-			body, err := json.Marshal(admin.CheckRequest{Key: key, Tokens: &tokens, Metadata: values})
+			check, asked := admin.CheckRequest{Key: key, Metadata: values, Policies: policies}, "the cost"
+			if cmd.Flags().Changed("tokens") {
+				check.Tokens = &tokens
+				asked = fmt.Sprint(tokens)
+			}
+			body, err := json.Marshal(check)
 			if err != nil {
 				return err
 			}
@@ -55,14 +64,15 @@ Set dimensions with -m; policies that need other dimensions do not apply. Exits 
 				err = printCheck(cmd.OutOrStdout(), &result)
 			}
 			if err == nil && !result.Allowed {
-				err = fmt.Errorf("%s may not spend %d: %s", key, tokens, result.Reason)
+				err = fmt.Errorf("%s may not spend %s: %s", key, asked, result.Reason)
 			}
 			return err
 		},
 	}
 	api.add(c)
 	c.Flags().StringVar(&key, "key", "", "the key to charge, such as user:12345")
-	c.Flags().Int64Var(&tokens, "tokens", 1, "units to spend; 0 only shows what is left")
+	c.Flags().Int64Var(&tokens, "tokens", 0, "units to spend instead of each policy's cost; 0 only shows what is left")
+	c.Flags().StringArrayVar(&policies, "policy", nil, "charge only this policy and its ancestors; repeatable")
 	c.Flags().StringArrayVarP(&metadata, "metadata", "m", nil, "value of a dimension, name=value; repeatable")
 	c.Flags().StringVar(&endpoint, "endpoint", "", "request path, for matching routes and policies")
 	c.Flags().BoolVar(&asJSON, "json", false, "print JSON")
@@ -118,6 +128,12 @@ func printCheck(out io.Writer, r *admin.CheckResult) error {
 			how += ", " + d.Action
 		}
 		fmt.Fprintf(w, "policy\t%s%s (%s): %s, %d left, limit %d\n", strings.Repeat("  ", d.Level), d.Policy, how, verdict, d.Remaining, d.Limit)
+	}
+	for _, name := range slices.Sorted(maps.Keys(r.Headers)) {
+		fmt.Fprintf(w, "header\t%s: %s\n", name, r.Headers[name])
+	}
+	for _, name := range slices.Sorted(maps.Keys(r.Skipped)) {
+		fmt.Fprintf(w, "note\t%s does not apply: %s\n", name, r.Skipped[name])
 	}
 	if len(r.Unknown) > 0 {
 		fmt.Fprintf(w, "note\tno dimension is called %s\n", strings.Join(r.Unknown, ", "))

@@ -307,8 +307,9 @@ func (b *Bill) Reset() {
 
 // AddFields adds the configured limit fields to a response: RateLimit-Policy and RateLimit (draft-ietf-httpapi-ratelimit-headers-10),
 // and the older X-RateLimit fields. Only enforced policies are shown, the tightest first.
-func (b *Bill) AddFields(h *http1.Head) {
-	ds := b.decisions()
+func (b *Bill) AddFields(h *http1.Head) { b.addFields(h, b.decisions()) }
+
+func (b *Bill) addFields(h *http1.Head, ds []limiter.Decision) {
 	tight := b.tightest(ds)
 	if tight < 0 {
 		return

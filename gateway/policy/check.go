@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -15,7 +16,6 @@ import (
 	"weir/internal/mono"
 	"weir/limiter"
 	"weir/strict"
-	"weir/tls"
 	"weir/usage"
 )
 
@@ -24,17 +24,21 @@ type CheckQuestion struct {
 	Key      string            // the caller's name: the dimension `key`, unless Metadata sets it
 	Tokens   int64             // units; 0 peeks
 	Metadata map[string]string // values of dimensions by name; endpoint: the path; method, host
+	ByCost   bool              // pay each policy's cost, and ignore Tokens
+	Policies []string          // charge only these and their ancestors; empty: all that apply
 }
 
 // CheckAnswer is the result of a check, with each policy's decision.
 type CheckAnswer struct {
 	Allowed   bool
-	Policy    string           // the one that refused, or else the tightest; "" if none applies
-	Limit     int64            // of that policy
-	Decision  limiter.Decision // of that policy
-	Wait      time.Duration    // how long the caller must wait first
-	Decisions []CheckDecision  // the root of a hierarchy first
-	Unknown   []string         // names in the metadata that mean nothing here, sorted
+	Policy    string            // the one that refused, or else the tightest; "" if none applies
+	Limit     int64             // of that policy
+	Decision  limiter.Decision  // of that policy
+	Wait      time.Duration     // how long the caller must wait first
+	Decisions []CheckDecision   // the root of a hierarchy first
+	Unknown   []string          // names in the metadata that mean nothing here, sorted
+	Skipped   map[string]string // why a named policy does not apply, by its name
+	Fields    map[string]string // the RateLimit header fields that a request would get
 }
 
 // CheckDecision is what one policy says.
@@ -46,66 +50,37 @@ type CheckDecision struct {
 	Limit   int64
 	Allowed bool
 	Left    int64
+	Cost    int64 // units asked of it
 }
 
-// Check spends q.Tokens of every policy that applies to the described request, or of none. Dimensions that the metadata doesn't set
-// have their default. Seats are checked but not taken, since nothing would free them. If the endpoint is valid, Check calls
-// findRoute, which sets the request's Route if one matches.
+// Check charges every policy that applies to the described request, or none. Dimensions that the metadata doesn't set have their
+// default. Seats are checked but not taken, since nothing would free them. If the endpoint is valid, Check calls findRoute, which
+// sets the request's Route if one matches.
 func (s *Set) Check(q CheckQuestion, findRoute func(*request.Request)) CheckAnswer {
 	a, now := CheckAnswer{Decisions: []CheckDecision{}}, mono.Now()
-
-	// Build the request. It has no header fields, so claims too come from the metadata.
-	r := &request.Request{Facts: request.Facts{Rules: s.rules, Head: new(http1.Head), Conn: new(tls.Conn), Peer: new(request.PeerText), Start: now}}
-	r.Head.Buf = r.Head.BeginRequest(cmp.Or(q.Metadata["method"], "GET"))
-	r.SetHost([]byte(q.Metadata["host"]))
-	if q.Key != "" {
-		r.SetDimension(s.rules.Key, q.Key)
-	}
-	for name, v := range q.Metadata {
-		if d, ok := s.rules.Lookup(name); ok && v != "" {
-			r.SetDimension(d, v)
-		} else if !ok && name != "endpoint" {
-			a.Unknown = append(a.Unknown, name)
-		}
-	}
-	slices.Sort(a.Unknown)
+	r := request.Blank(s.rules, cmp.Or(q.Metadata["method"], "GET"), now)
+	a.Unknown = q.describe(r)
 	if e := q.Metadata["endpoint"]; e != "" && CheckEndpoint(e) == nil && r.SetTarget([]byte(e)) == nil {
 		findRoute(r)
 	}
-
-	// Look at the seats first: if none is free, nothing is spent.
-	b := &Bill{charged: charged{set: s}, uses: s.ForRoute(r.Route).plan(nil, r)}
-	ds, refused := make([]limiter.Decision, len(b.uses)), -1
-	for i, u := range b.uses {
-		if !u.p.seats {
-			u.n, b.uses[i].n = q.Tokens, q.Tokens
-		} else if ds[i] = s.peek(u, u.p.units(r), now); refused < 0 && !u.p.soft && !ds[i].OK {
-			refused = i
-		}
-		b.add(&u)
-	}
-	if refused >= 0 {
-		for i, u := range b.uses {
-			if !u.p.seats {
-				ds[i] = s.peek(u, q.Tokens, now)
-			}
-			unspent := s.peek(u, 0, now)
-			ds[i].Left, ds[i].Reset = unspent.Left, unspent.Reset
-		}
+	b := &Bill{charged: charged{set: s, req: r}}
+	if len(q.Policies) > 0 {
+		b.uses, a.Skipped = s.planNamed(r, q.Policies, q.Metadata["endpoint"] != "")
 	} else {
-		refused = b.take(now)
-		for i, d := range b.decisions() {
-			if !b.uses[i].p.seats {
-				ds[i] = d
-			}
+		b.uses = s.routeOf(r).plan(nil, r)
+	}
+	costs := make([]int64, len(b.uses))
+	for i, u := range b.uses {
+		costs[i] = q.Tokens
+		if q.ByCost || u.p.seats {
+			costs[i] = u.p.units(r)
 		}
-		b.Settle(now)
 	}
+
+	ds, refused := b.takeWithoutSeats(costs, now)
 	b.count(r, ds, refused)
-	if q.Tokens > 0 && len(b.uses) > 0 {
+	if q.ByCost || q.Tokens > 0 {
 		s.registry.callers.note(r, b.uses, 1)
-	}
-	if q.Tokens > 0 {
 		used := usage.Counts{Requests: 1}
 		if refused >= 0 {
 			used = usage.Counts{Refused: 1}
@@ -125,9 +100,119 @@ func (s *Set) Check(q CheckQuestion, findRoute func(*request.Request)) CheckAnsw
 			a.Policy, a.Limit, a.Decision = u.p.Name, u.v.Limit, ds[i]
 		}
 		a.Decisions = append(a.Decisions, CheckDecision{Policy: u.p.Name, Level: u.p.Depth, Mode: u.p.Mode, Action: u.p.Action,
-			Limit: u.v.Limit, Allowed: ds[i].OK, Left: ds[i].Left})
+			Limit: u.v.Limit, Allowed: ds[i].OK, Left: ds[i].Left, Cost: costs[i]})
 	}
+	a.Fields = b.fields(ds)
 	return a
+}
+
+// describe gives r the key and the metadata, and returns the names that mean nothing. r has no header fields, so claims too come
+// from the metadata.
+func (q *CheckQuestion) describe(r *request.Request) (unknown []string) {
+	if q.Key != "" {
+		r.SetDimension(r.Rules.Key, q.Key)
+	}
+	for _, name := range slices.Sorted(maps.Keys(q.Metadata)) {
+		if d, ok := r.Rules.Lookup(name); ok {
+			r.Assume(d, q.Metadata[name])
+		} else if name != "endpoint" {
+			unknown = append(unknown, name)
+		}
+	}
+	return unknown
+}
+
+// routeOf returns the policies that a listener would try for r.
+func (s *Set) routeOf(r *request.Request) *Route {
+	for i := range s.conf.Routes {
+		if c := &s.conf.Routes[i]; c.Usage && c.Name == r.Route {
+			return s.ForRoute(r.Route).Named()
+		}
+	}
+	return s.ForRoute(r.Route)
+}
+
+// planNamed is plan for the named policies alone. Their routes matter only if r is routed.
+func (s *Set) planNamed(r *request.Request, names []string, routed bool) (uses []use, skipped map[string]string) {
+	named := selection{}
+	skipped = map[string]string{}
+	for _, name := range names {
+		switch p := s.byName[name]; {
+		case p == nil:
+			skipped[name] = "there is no such policy"
+		case p.off:
+			skipped[name] = "its mode is off"
+		case routed && !p.covers(r.Route):
+			skipped[name] = "the endpoint is on none of its routes"
+		case !slices.Contains(named.policies, p):
+			named.own.always = append(named.own.always, candidate{item: len(named.policies), when: p.when})
+			named.policies = append(named.policies, p)
+		}
+	}
+	uses = named.plan(nil, r)
+	for _, p := range named.policies {
+		if p.indexIn(uses) < 0 {
+			skipped[p.Name] = p.whyNot(r)
+		}
+	}
+	return uses, skipped
+}
+
+// takeWithoutSeats spends the cost of each use, or nothing. It only looks at seats: if none is free, nothing is spent.
+func (b *Bill) takeWithoutSeats(costs []int64, now mono.Time) (ds []limiter.Decision, refused int) {
+	ds, refused = make([]limiter.Decision, len(b.uses)), -1
+	for i := range b.uses {
+		u := &b.uses[i]
+		if u.p.seats {
+			ds[i] = b.set.peek(*u, costs[i], now)
+		} else {
+			u.n = costs[i]
+		}
+		if refused < 0 && u.p.seats && !u.p.soft && !ds[i].OK {
+			refused = i
+		}
+		b.add(u)
+	}
+	if refused >= 0 {
+		for i, u := range b.uses {
+			if !u.p.seats {
+				ds[i] = b.set.peek(u, costs[i], now)
+			}
+			unspent := b.set.peek(u, 0, now)
+			ds[i].Left, ds[i].Reset = unspent.Left, unspent.Reset
+		}
+		return ds, refused
+	}
+	refused = b.take(now)
+	for i, d := range b.decisions() {
+		if !b.uses[i].p.seats {
+			ds[i] = d
+		}
+	}
+	b.Settle(now)
+	return ds, refused
+}
+
+// fields returns what AddFields would add for these decisions, by name.
+func (b *Bill) fields(ds []limiter.Decision) map[string]string {
+	var h http1.Head
+	h.BeginResponse(200, "")
+	b.addFields(&h, ds)
+	fields := make(map[string]string, len(h.Fields))
+	for i := range h.Fields {
+		fields[string(h.Name(i))] = string(h.Value(i))
+	}
+	return fields
+}
+
+// CheckNames returns an error if one of the names is not a policy's.
+func (s *Set) CheckNames(names []string) error {
+	for _, name := range names {
+		if s.byName[name] == nil {
+			return fmt.Errorf("there is no policy %.130q: GET /api/v1/policies lists them", name)
+		}
+	}
+	return nil
 }
 
 // CheckEndpoint returns an error unless the endpoint of a check is empty, or a request path with an optional query.
@@ -152,77 +237,6 @@ func (s *Set) peek(u use, n int64, now mono.Time) limiter.Decision {
 		}
 	}
 	return u.v.limiter.Peek(u.key, n, now)
-}
-
-// Explanation is what [Bill.Charge] would do with a request.
-type Explanation struct {
-	Policies  []Explained
-	Verdict   verdict.Verdict // Pass or Limited: Detail names the first policy that refuses, and Retry is the longest of all
-	WantsJSON bool            // see [Bill.WantsJSON]
-}
-
-// Explained is a policy of the route and what it has left for this request.
-type Explained struct {
-	Policy       string `json:"policy"`
-	Level        int    `json:"level"` // 0: no parent
-	Applies      bool   `json:"applies"`
-	Why          string `json:"why,omitempty"`      // why it does not apply
-	Override     string `json:"override,omitempty"` // the condition of the one that holds
-	Algorithm    string `json:"algorithm"`
-	Mode         string `json:"mode"`
-	Action       string `json:"action"`
-	Limit        int64  `json:"limit"`
-	Window       string `json:"window,omitempty"`
-	Burst        int64  `json:"burst"`
-	Cost         int64  `json:"cost"`
-	Allowed      bool   `json:"allowed"`
-	Remaining    int64  `json:"remaining"`
-	WaitMS       int64  `json:"wait_ms,omitempty"`        // how long the request would wait
-	RetryAfterMS int64  `json:"retry_after_ms,omitempty"` // -1: when other requests end; -2: never
-	ResetMS      int64  `json:"reset_after_ms"`           // -1: when other requests end
-}
-
-// Explain says which policies apply to r, and why the others of its route don't. It spends nothing, but raises r.Priority as Charge does.
-func (s *Set) Explain(r *request.Request) (e Explanation) {
-	uses := s.ForRoute(r.Route).plan(nil, r)
-	first := len(uses) // that refuses
-	for _, p := range s.policies {
-		i := p.indexIn(uses)
-		if i < 0 && !p.covers(r.Route) {
-			continue
-		}
-		entry := p.pick(r)
-		v := p.table[entry]
-		x := Explained{Policy: p.Name, Level: p.Depth, Applies: i >= 0, Algorithm: p.Algorithm, Mode: p.Mode, Action: p.Action,
-			Limit: v.Limit, Window: p.window, Burst: v.Burst}
-		if !x.Applies {
-			x.Why = "its condition does not hold"
-			for _, d := range slices.Backward(p.dims) {
-				if _, ok := r.Dimension(d); !ok {
-					x.Why = "the request has no " + s.rules.Dimensions[d].Name
-				}
-			}
-			e.Policies = append(e.Policies, x)
-			continue
-		}
-		if row := entry / p.columns; row > 0 {
-			x.Override = p.Overrides[row-1].When
-		}
-		x.Cost = p.units(r)
-		d := s.peek(uses[i], x.Cost, r.Start)
-		x.Allowed, x.Remaining = d.OK, s.peek(uses[i], 0, r.Start).Left
-		x.WaitMS, x.RetryAfterMS, x.ResetMS = Millis(d.Wait), Millis(d.Retry), Millis(d.Reset)
-		e.Policies = append(e.Policies, x)
-
-		r.Priority = max(r.Priority, p.priority)
-		e.WantsJSON = e.WantsJSON || p.settle != nil && p.settle.Needs().JSON
-		if queues := p.retriesFor > 0 && d.Retry <= p.retriesFor && d.Retry != limiter.Never; !d.OK && !p.soft && !queues {
-			first = min(first, i)
-			l := &uses[first].v.text
-			e.Verdict = verdict.Verdict{Reason: verdict.Limited, Limit: l, Detail: "policy " + l.Policy + " allows " + l.Allows, Retry: max(e.Verdict.Retry, d.Retry)}
-		}
-	}
-	return e
 }
 
 // Millis returns d in milliseconds, rounded up; -1 for limiter.Unknown and -2 for limiter.Never.

@@ -126,7 +126,7 @@ func prefixText(a netip.Addr, bits [2]int) string {
 		n = bits[1]
 	}
 	p, err := a.Prefix(n)
-	if err != nil {
+	if err != nil || !a.IsValid() {
 		return ""
 	}
 	return p.String()

@@ -1,0 +1,83 @@
+package policy
+
+import (
+	"weir/gateway/request"
+	"weir/gateway/verdict"
+	"weir/limiter"
+)
+
+// Explanation is what [Bill.Charge] would do with a request.
+type Explanation struct {
+	Policies  []Explained
+	Verdict   verdict.Verdict // Pass or Limited: Detail names the first policy that refuses, and Retry is the longest of all
+	WantsJSON bool            // see [Bill.WantsJSON]
+}
+
+// Explained is a policy of the route and what it has left for this request.
+type Explained struct {
+	Policy       string `json:"policy"`
+	Level        int    `json:"level"` // 0: no parent
+	Applies      bool   `json:"applies"`
+	Why          string `json:"why,omitempty"`      // why it does not apply
+	Override     string `json:"override,omitempty"` // the condition of the one that holds
+	Algorithm    string `json:"algorithm"`
+	Mode         string `json:"mode"`
+	Action       string `json:"action"`
+	Limit        int64  `json:"limit"`
+	Window       string `json:"window,omitempty"`
+	Burst        int64  `json:"burst"`
+	Cost         int64  `json:"cost"`
+	Allowed      bool   `json:"allowed"`
+	Remaining    int64  `json:"remaining"`
+	WaitMS       int64  `json:"wait_ms,omitempty"`        // how long the request would wait
+	RetryAfterMS int64  `json:"retry_after_ms,omitempty"` // -1: when other requests end; -2: never
+	ResetMS      int64  `json:"reset_after_ms"`           // -1: when other requests end
+}
+
+// Explain says which policies apply to r, and why the others of its route don't. It spends nothing, but raises r.Priority as Charge does.
+func (s *Set) Explain(r *request.Request) (e Explanation) {
+	uses := s.ForRoute(r.Route).plan(nil, r)
+	first := len(uses) // that refuses
+	for _, p := range s.policies {
+		i := p.indexIn(uses)
+		if i < 0 && !p.covers(r.Route) {
+			continue
+		}
+		entry := p.pick(r)
+		v := p.table[entry]
+		x := Explained{Policy: p.Name, Level: p.Depth, Applies: i >= 0, Algorithm: p.Algorithm, Mode: p.Mode, Action: p.Action,
+			Limit: v.Limit, Window: p.window, Burst: v.Burst}
+		if !x.Applies {
+			x.Why = p.whyNot(r)
+			e.Policies = append(e.Policies, x)
+			continue
+		}
+		if row := entry / p.columns; row > 0 {
+			x.Override = p.Overrides[row-1].When
+		}
+		x.Cost = p.units(r)
+		d := s.peek(uses[i], x.Cost, r.Start)
+		x.Allowed, x.Remaining = d.OK, s.peek(uses[i], 0, r.Start).Left
+		x.WaitMS, x.RetryAfterMS, x.ResetMS = Millis(d.Wait), Millis(d.Retry), Millis(d.Reset)
+		e.Policies = append(e.Policies, x)
+
+		r.Priority = max(r.Priority, p.priority)
+		e.WantsJSON = e.WantsJSON || p.settle != nil && p.settle.Needs().JSON
+		if queues := p.retriesFor > 0 && d.Retry <= p.retriesFor && d.Retry != limiter.Never; !d.OK && !p.soft && !queues {
+			first = min(first, i)
+			l := &uses[first].v.text
+			e.Verdict = verdict.Verdict{Reason: verdict.Limited, Limit: l, Detail: "policy " + l.Policy + " allows " + l.Allows, Retry: max(e.Verdict.Retry, d.Retry)}
+		}
+	}
+	return e
+}
+
+// whyNot says why a policy of r's route does not apply to it.
+func (p *policy) whyNot(r *request.Request) string {
+	for _, d := range p.dims {
+		if _, ok := r.Dimension(d); !ok {
+			return "the request has no " + r.Rules.Dimensions[d].Name
+		}
+	}
+	return "its condition does not hold"
+}

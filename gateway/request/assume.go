@@ -1,0 +1,52 @@
+package request
+
+import (
+	"net/netip"
+	"strings"
+
+	"weir/internal/http1"
+	"weir/internal/mono"
+	"weir/tls"
+)
+
+// Blank returns a request that has only a method. [Request.Assume] describes it further.
+func Blank(rules *Rules, method string, now mono.Time) *Request {
+	r := &Request{Facts: Facts{Rules: rules, Head: new(http1.Head), Conn: new(tls.Conn), Peer: new(PeerText), Start: now}}
+	r.Head.Buf = r.Head.BeginRequest(method)
+	return r
+}
+
+// Assume gives dimension i of a blank request a value, unless that is empty. Hosts and addresses are read as at a listener: an
+// address counts by the dimension's prefix, and the other dimensions of the client's address follow it. The value of ip wins there.
+func (r *Request) Assume(i int, value string) {
+	if value == "" {
+		return
+	}
+	switch d := &r.Rules.Dimensions[i]; d.from {
+	case fromHost:
+		if (d.Name == "host" || r.host == "") && r.SetHost([]byte(value)) {
+			value = strings.Clone(r.host) // the next SetHost reuses its buffer
+		}
+	case fromIP, fromClientIP:
+		value = r.assumeAddress(d, value)
+	}
+	r.SetDimension(i, value)
+}
+
+// assumeAddress returns d's value for an address or a network. Any other text is its own value.
+func (r *Request) assumeAddress(d *Dimension, text string) string {
+	addr, ok := ParseAddr(text)
+	if !ok {
+		if network, err := netip.ParsePrefix(text); err == nil {
+			return network.Masked().String()
+		}
+		return text
+	}
+	client := r.Client
+	r.Client = addr
+	value := r.Value(d)
+	if client.IsValid() && d.from != fromIP {
+		r.Client = client
+	}
+	return value
+}

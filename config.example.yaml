@@ -318,7 +318,7 @@ policies:                       # limits: every one that applies is charged, all
     limit: 1000                 # units per window, 1 to 10^15 (sliding_window: 10^9)
     window: 1s                  # 1ms to 8760h
     burst: 2000                 # bucket size, in units or as a share of the parent's; defaults to limit. For token_bucket, leaky_bucket and adaptive
-    scope: local                # local: each gateway by itself | cluster: one limit for all (needs cluster:) | strict: exact, asks Redis (needs redis:)
+    scope: local                # local: each gateway by itself | cluster: one limit for all (local without cluster:) | strict: exact, asks Redis (needs redis:)
     #on_outage: cluster         # for scope: strict while Redis is down: cluster | local | open | closed
     routes: []
     #when: request.method != "GET" # CEL condition; the policy applies only to requests that meet it

@@ -86,10 +86,12 @@ func (a *app) warn(conf *config.Config) config.Faults {
 	}
 	warnings := conf.Warnings(time.Now())
 	for _, w := range warnings {
-		a.log.Warn("check the configuration", "warning", w.Error())
+		a.logWarning(w)
 	}
 	return warnings
 }
+
+func (a *app) logWarning(w config.Fault) { a.log.Warn("check the configuration", "warning", w.Error()) }
 
 // fileChanged reloads, unless the bytes are those that were loaded last: a reload by API or signal often comes first.
 func (a *app) fileChanged() {
@@ -132,7 +134,7 @@ func (a *app) reloadFor(w *admin.Write) (*Reloaded, error) {
 	}
 	a.log.Info("reloaded", "by", who, "config", a.reloaded.Load().Hash, "routes", len(conf.Routes), "pools", len(conf.Pools), "policies", len(conf.Policies))
 	a.record(w, overlay.Change{Action: "reload", Config: a.reloaded.Load().Hash, Diff: overlay.DiffFiles(was, conf)}, nil)
-	warnings := append(a.warn(conf), a.reloadStore(conf)...)
+	warnings := append(a.warn(a.conf.Load()), a.reloadStore(conf)...)
 	if a.source.Text != nil {
 		warnings = append(warnings, config.Fault{Message: "the configuration came from " + a.source.Name + " and is unchanged: restart the gateway to use another"})
 	}

@@ -101,10 +101,18 @@ func (a *app) prepareFile(base *config.Config) (l *overlay.Layer, p prepared, er
 	return l, p, err
 }
 
-// publish records that l is installed, and logs its new misfits.
+// publish records that l is installed, and logs its new misfits and the new warnings of stored policies.
 func (a *app) publish(l *overlay.Layer) {
 	logged := map[overlay.Misfit]bool{}
-	a.conf.Store(l.Conf)
+	warned := map[config.Fault]bool{}
+	for _, w := range a.conf.Swap(l.Conf).StoredWarnings() {
+		warned[w] = true
+	}
+	for _, w := range l.Conf.StoredWarnings() {
+		if !warned[w] {
+			a.logWarning(w)
+		}
+	}
 	next := &active{l, sync.OnceValue(l.Conf.Hash), sync.OnceValue(func() string { return fleetHash(l.Conf) }), time.Now()}
 	if was := a.layer.Swap(next); was != nil {
 		a.emitCommits(was.Layer, l)

@@ -43,16 +43,17 @@ func (c controller) Switches(values map[string]string) (admin.Collection, error)
 	}}, err
 }
 
-func (c collection) view(r overlay.Resource) any {
+func (c collection) view(r overlay.Resource, warnings ...config.Fault) any {
 	source := "file"
 	if r.FromAPI {
 		source = "api"
 	}
 	return joined{r.View, struct {
-		Source  string          `json:"source"`
-		Durable bool            `json:"durable"`
-		Misfit  *overlay.Misfit `json:"misfit,omitempty"`
-	}{source, !r.FromAPI || c.a.store.Durable(), r.Misfit}, c.live(r.Name)}
+		Source   string          `json:"source"`
+		Durable  bool            `json:"durable"`
+		Misfit   *overlay.Misfit `json:"misfit,omitempty"`
+		Warnings config.Faults   `json:"warnings,omitempty"`
+	}{source, !r.FromAPI || c.a.store.Durable(), r.Misfit, warnings}, c.live(r.Name)}
 }
 
 func (c collection) List() any {
@@ -81,7 +82,7 @@ func (c collection) write(w *admin.Write, verb, name string, edit func(*overlay.
 	if now, _ := c.a.layer.Load().Get(c.kind, name); now.Misfit != nil { // a reload or a disk failure came between trial and install
 		r.Misfit = now.Misfit
 	}
-	return plan.Items[0].Result == "created", c.view(r), r.ETag(), err
+	return plan.Items[0].Result == "created", c.view(r, plan.Warnings...), r.ETag(), err
 }
 
 func (c collection) Create(w *admin.Write, body []byte) (name string, view any, etag string, err error) {

@@ -151,6 +151,7 @@ func undoCommand(c *cobra.Command) *cobra.Command {
 			}
 		}
 		printDiff(out, "", o.Diff)
+		printWarnings(cmd.ErrOrStderr(), o.Warnings)
 		switch same := o.count("unchanged") == len(o.Items); {
 		case same && c.Name() == "restore" && id > 0:
 			fmt.Fprintf(out, "nothing to restore: everything is as it was right after change %d\nto undo change %[1]d itself, run: weir changes revert %[1]d\n", id)

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -38,10 +39,9 @@ Set dimensions with -m; policies that need other dimensions do not apply. Exits 
 			if err != nil {
 				return err
 			}
-			check, asked := admin.CheckRequest{Key: key, Metadata: values, Policies: policies}, "the cost"
+			check := admin.CheckRequest{Key: key, Metadata: values, Policies: policies}
 			if cmd.Flags().Changed("tokens") {
 				check.Tokens = &tokens
-				asked = fmt.Sprint(tokens)
 			}
 			body, err := json.Marshal(check)
 			if err != nil {
@@ -64,7 +64,7 @@ Set dimensions with -m; policies that need other dimensions do not apply. Exits 
 				err = printCheck(cmd.OutOrStdout(), &result)
 			}
 			if err == nil && !result.Allowed {
-				err = fmt.Errorf("%s may not spend %s: %s", key, asked, result.Reason)
+				err = fmt.Errorf("%s may not spend %d: %s", key, cmp.Or(tokens, refusedCost(&result)), result.Reason)
 			}
 			return err
 		},
@@ -77,6 +77,16 @@ Set dimensions with -m; policies that need other dimensions do not apply. Exits 
 	c.Flags().StringVar(&endpoint, "endpoint", "", "request path, for matching routes and policies")
 	c.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return c
+}
+
+// refusedCost returns the highest cost that a policy refused.
+func refusedCost(r *admin.CheckResult) (cost int64) {
+	for _, d := range r.Decisions {
+		if !d.Allowed {
+			cost = max(cost, d.Cost)
+		}
+	}
+	return cost
 }
 
 // parseMetadata reads name=value pairs, and the endpoint, which is one of them.

@@ -32,9 +32,10 @@ func changePath(id uint64) string { return fmt.Sprintf("%s/%d", changesPath, id)
 
 // outcome is what a commit did, or would do.
 type outcome struct {
-	ID    uint64 // 0 if nothing was committed
-	Items []outcomeItem
-	Diff  []difference
+	ID       uint64 // 0 if nothing was committed
+	Items    []outcomeItem
+	Diff     []difference
+	Warnings config.Faults
 
 	gateway *apiFlags
 }

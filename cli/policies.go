@@ -32,10 +32,10 @@ One address is enough for gateways that share a store. Repeat --admin to reach o
 
 // policyRow is what `policies ls` shows of a policy. Limit and Burst are numbers or shares.
 type policyRow struct {
-	Name, Algorithm, Window, Mode, Source string
-	Limit, Burst                          any
-	Misfit                                any
-	Dimensions                            []string
+	Name, Algorithm, Window, Scope, Mode, Source string
+	Limit, Burst                                 any
+	Misfit                                       any
+	Dimensions                                   []string
 }
 
 func policiesLsCommand() *cobra.Command {
@@ -71,7 +71,7 @@ func policiesLsCommand() *cobra.Command {
 
 func printPolicies(out io.Writer, rows []policyRow) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "NAME\tALGORITHM\tLIMIT\tWINDOW\tBURST\tDIMENSIONS\tMODE\tSOURCE")
+	fmt.Fprintln(w, "NAME\tALGORITHM\tLIMIT\tWINDOW\tBURST\tDIMENSIONS\tMODE\tSOURCE\tSCOPE")
 	for _, r := range rows {
 		if r.Misfit != nil {
 			r.Source += " (does not fit: see weir control status)"
@@ -80,8 +80,8 @@ func printPolicies(out io.Writer, rows []policyRow) error {
 		if r.Algorithm == "concurrency" {
 			window = "-"
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", r.Name, r.Algorithm, amount(r.Limit), cmp.Or(window, "-"), amount(r.Burst),
-			cmp.Or(strings.Join(r.Dimensions, ","), "-"), r.Mode, r.Source)
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", r.Name, r.Algorithm, amount(r.Limit), cmp.Or(window, "-"), amount(r.Burst),
+			cmp.Or(strings.Join(r.Dimensions, ","), "-"), r.Mode, r.Source, cmp.Or(r.Scope, "-"))
 	}
 	return w.Flush()
 }
@@ -139,7 +139,7 @@ func policyText(view json.RawMessage) (json.RawMessage, error) {
 		if err := d.Decode(&value); err != nil {
 			return nil, err
 		}
-		if key == "source" || key == "durable" || key == "excess" || key == "misfit" {
+		if key == "source" || key == "durable" || key == "excess" || key == "misfit" || key == "warnings" {
 			continue
 		}
 		if b.Len() > 1 {

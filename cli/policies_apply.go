@@ -82,7 +82,7 @@ func (b *policyBatch) apply(ctx context.Context, api *apiFlags, out io.Writer, p
 	case old && (b.dryRun || b.prune):
 		return fmt.Errorf("%w, or apply without --dry-run and --prune", err)
 	case old:
-		return (&applier{api, out, prefix}).run(ctx, b.sources)
+		return (&applier{api: api, out: out, warnings: b.warnings, prefix: prefix}).run(ctx, b.sources)
 	case err != nil:
 		return err
 	}
@@ -101,7 +101,7 @@ func (b *policyBatch) apply(ctx context.Context, api *apiFlags, out io.Writer, p
 		o, err = api.commit(ctx, changesPath, body, false)
 		if errors.As(err, new(tooLargeError)) && !b.prune {
 			fmt.Fprintln(b.warnings, prefix+"warning: the files are valid but too large for one change, so they are applied one at a time")
-			return (&applier{api, out, prefix}).run(ctx, b.sources)
+			return (&applier{api: api, out: out, warnings: b.warnings, prefix: prefix}).run(ctx, b.sources)
 		}
 		if err != nil {
 			return err
@@ -110,6 +110,9 @@ func (b *policyBatch) apply(ctx context.Context, api *apiFlags, out io.Writer, p
 	}
 	for _, item := range o.Items {
 		fmt.Fprintf(out, "%s%-10s %s\n", prefix, item.verb(), item.Name)
+	}
+	if earlier < 0 {
+		printWarnings(b.warnings, o.Warnings)
 	}
 	if b.dryRun {
 		printDiff(out, prefix, o.Diff)

@@ -15,9 +15,10 @@ import (
 
 // applier sends policies one at a time, if they are too large for one change or the gateway has no /api/v1/changes.
 type applier struct {
-	api    *apiFlags
-	out    io.Writer
-	prefix string
+	api      *apiFlags
+	out      io.Writer
+	warnings io.Writer
+	prefix   string
 }
 
 // run applies all.
@@ -49,12 +50,17 @@ func (b *applier) apply(ctx context.Context, s *policySource) (what string, err 
 		default:
 			return "", b.problem(before, s)
 		}
-		switch {
-		case err != nil:
+		if err != nil {
 			return "", err
+		}
+		var written struct{ Warnings config.Faults }
+		if after.status < 300 && after.decode(&written) == nil {
+			printWarnings(b.warnings, written.Warnings)
+		}
+		switch {
 		case after.status == http.StatusCreated:
 			return "created", nil
-		case after.status == http.StatusOK && bytes.Equal(before.body, after.body):
+		case after.status == http.StatusOK && sameVersion(before, after):
 			return "unchanged", nil
 		case after.status == http.StatusOK:
 			return "updated", nil
@@ -64,6 +70,13 @@ func (b *applier) apply(ctx context.Context, s *policySource) (what string, err 
 			return "", b.problem(after, s)
 		}
 	}
+}
+
+// sameVersion reports whether two responses show the same policy. What they say about it, such as warnings, may differ.
+func sameVersion(a, b *apiResponse) bool {
+	first, err := policyText(a.body)
+	second, _ := policyText(b.body)
+	return bytes.Equal(a.body, b.body) || err == nil && bytes.Equal(first, second)
 }
 
 // send sends the text of s, nil: none. match is If-Match.

@@ -50,6 +50,9 @@ func TestPolicySamples(t *testing.T) {
 		if i < first {
 			continue
 		}
+		if p.Scope != "cluster" {
+			t.Errorf("the sample %s is not shared", p.Name)
+		}
 		text, err := json.Marshal(p.View())
 		if err != nil {
 			t.Fatal(err)
@@ -262,7 +265,7 @@ func TestPolicyText(t *testing.T) {
 
 func TestPrintPolicies(t *testing.T) {
 	var rows []policyRow
-	if err := json.Unmarshal([]byte(`[{"name":"a","algorithm":"token_bucket","limit":1000000000,"window":"1s","burst":"20%","dimensions":["x","y"],"mode":"enforce","source":"api"},
+	if err := json.Unmarshal([]byte(`[{"name":"a","algorithm":"token_bucket","limit":1000000000,"window":"1s","burst":"20%","dimensions":["x","y"],"mode":"enforce","source":"api","scope":"cluster"},
 		{"name":"seats","algorithm":"concurrency","limit":7,"window":"1s","burst":0,"mode":"off","source":"file"},{"name":"c","burst":""}]`), &rows); err != nil {
 		t.Fatal(err)
 	}
@@ -270,10 +273,10 @@ func TestPrintPolicies(t *testing.T) {
 	if err := printPolicies(&b, rows); err != nil {
 		t.Fatal(err)
 	}
-	want := `NAME   ALGORITHM     LIMIT       WINDOW  BURST  DIMENSIONS  MODE     SOURCE
-a      token_bucket  1000000000  1s      20%    x,y         enforce  api
-seats  concurrency   7           -       -      -           off      file
-c                    -           -       -      -                    `
+	want := `NAME   ALGORITHM     LIMIT       WINDOW  BURST  DIMENSIONS  MODE     SOURCE  SCOPE
+a      token_bucket  1000000000  1s      20%    x,y         enforce  api     cluster
+seats  concurrency   7           -       -      -           off      file    -
+c                    -           -       -      -                            -`
 	if strings.TrimSpace(b.String()) != strings.TrimSpace(want) {
 		t.Errorf("%s", b.String())
 	}

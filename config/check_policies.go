@@ -300,7 +300,9 @@ func (b *policySet) checkScope(i int) {
 	switch {
 	case p.Mode == "off":
 	case p.Scope == "cluster" && !b.known.clustered:
-		b.fault(i, "scope", "scope: cluster needs cluster: {enabled: true}, and a join: list on all gateways but one")
+		p.warning = "there is no cluster, so this gateway counts alone: write cluster: {enabled: true} to share the limit"
+	case p.Scope == "local" && p.Algorithm == "quota" && b.known.clustered && !t.has("scope"):
+		p.warning = "each gateway of the cluster grants the whole quota: write scope: cluster for one count, or scope: local if that is meant"
 	case p.Scope == "strict" && !b.known.stored:
 		b.fault(i, "scope", "scope: strict needs a store: write redis: {addresses: [\"127.0.0.1:6379\"]}")
 	}

@@ -33,9 +33,10 @@ type Policy struct {
 
 	Depth int // how many ancestors it has: 0 for a policy without parent
 
-	api      bool  // it came by the API
-	unshared bool  // it turns off its parent's shared_count
-	reading  *byte // shared by copies; see Same
+	api      bool   // it came by the API
+	unshared bool   // it turns off its parent's shared_count
+	warning  string // about its scope
+	reading  *byte  // shared by copies; see Same
 }
 
 // Override is a different limit for requests that meet When.
@@ -81,6 +82,14 @@ func (p *Policy) Counts() bool {
 
 // FromAPI reports whether the policy was created through the API.
 func (p *Policy) FromAPI() bool { return p.api }
+
+// Warning says why the policy's scope may not do what its author expects. It reports false if there is no doubt.
+func (p *Policy) Warning() (Fault, bool) {
+	if p.warning == "" {
+		return Fault{}, false
+	}
+	return Fault{File: "policy " + p.Name, Path: "scope", Message: "scope: " + p.warning}, true
+}
 
 // Same reports whether p and q are copies of one checked policy, which implies the same file and the same ancestors.
 func (p *Policy) Same(q *Policy) bool { return p.reading != nil && p.reading == q.reading }

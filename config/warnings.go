@@ -11,8 +11,8 @@ import (
 	"weir/internal/textfile"
 )
 
-// Warnings returns likely mistakes in file order: unreadable, invalid or expiring certificates, doubtful secrets and unreachable routes.
-// It reads no file.
+// Warnings returns likely mistakes in file order: unreadable, invalid or expiring certificates, doubtful secrets and scopes, and
+// unreachable routes. Those of policies from the API come last. It reads no file.
 func (c *Config) Warnings(now time.Time) Faults {
 	w := &faultList{file: c.source.name}
 	warn := func(path, format string, args ...any) {
@@ -31,13 +31,31 @@ func (c *Config) Warnings(now time.Time) Faults {
 	c.warnOfSecrets(warn)
 	c.warnOfBilling(warn)
 	c.warnOfRoutes(warn)
+	for i := range c.Policies {
+		if p := &c.Policies[i]; p.warning != "" && !p.api {
+			warn(fmt.Sprintf("policies[%d].scope", i), "policy %s: %s", p.Name, p.warning)
+		}
+	}
 	_ = w.err() // sorts them
 	for i, f := range w.list {
 		if o, ok := c.source.overrides[f.Path]; ok {
 			w.list[i] = Fault{File: o.from, Path: f.Path, Message: f.Message}
 		}
 	}
-	return w.list
+	return append(w.list, c.StoredWarnings()...)
+}
+
+// StoredWarnings returns the warnings of the policies from the API. A nil Config has none.
+func (c *Config) StoredWarnings() (all Faults) {
+	if c == nil {
+		return nil
+	}
+	for i := range c.Policies {
+		if w, ok := c.Policies[i].Warning(); ok && c.Policies[i].api {
+			all = append(all, w)
+		}
+	}
+	return all
 }
 
 // warnOfStores finds settings that look like a shared store and are none.

@@ -66,3 +66,37 @@ func TestWarningsOfBilling(t *testing.T) {
 		}
 	}
 }
+
+func TestWarningsOfScopes(t *testing.T) {
+	const (
+		base  = "listeners: [{name: web, address: ':8000'}]\nroutes: [{name: all, respond: {body: ok}}]\n"
+		fleet = "cluster: {enabled: true}\n"
+		quota = "limit: 1, algorithm: quota, window: day"
+		alone = "there is no cluster, so this gateway counts alone"
+		whole = "each gateway of the cluster grants the whole quota"
+	)
+	for _, c := range []struct{ cluster, keys, want string }{
+		{"", "limit: 1, scope: cluster", alone},
+		{"", "limit: 1, scope: cluster, mode: 'off'", ""},
+		{"", quota, ""},
+		{fleet, quota, whole},
+		{fleet, quota + ", parent: rate", whole},
+		{fleet, quota + ", scope: local", ""},
+		{fleet, quota + ", scope: cluster", ""},
+		{fleet, "limit: 1", ""},
+	} {
+		file := base + c.cluster + "policies:\n- {name: rate, limit: 1, scope: local}\n"
+		conf, err := Parse("gw.yaml", []byte(file), noEnv)
+		if err == nil {
+			conf, err = conf.With([]Extra{{Name: "p", Text: []byte("{" + c.keys + "}")}})
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, got := range []string{warned(t, file+"- {name: p, "+c.keys+"}", time.Now()), conf.Warnings(time.Now()).Error()} {
+			if c.want == "" && got != "" || c.want != "" && !(strings.Contains(got, c.want) && strings.Contains(got, "policy p:")) {
+				t.Errorf("%s%s: got %q, want %q", c.cluster, c.keys, got, c.want)
+			}
+		}
+	}
+}

@@ -44,6 +44,8 @@ type Result struct {
 	Store   string       `json:"store"`
 	Items   []Item       `json:"items"`
 	Diff    []Difference `json:"diff"`
+
+	Warnings config.Faults `json:"warnings,omitempty"` // about the items
 }
 
 // Item says what a commit does to one entry.
@@ -107,6 +109,12 @@ func (d *Draft) plan() (p *Plan, err error) {
 			p.Values[key], p.Diff = value, append(p.Diff, l.diff(key, old, value)...)
 		}
 	}
+	for i := range p.Next.Conf.Policies {
+		policy := &p.Next.Conf.Policies[i]
+		if warning, ok := policy.Warning(); ok && d.texts[Policy.key(policy.Name)] != nil {
+			p.Warnings = append(p.Warnings, warning)
+		}
+	}
 	return p, nil
 }
 
@@ -162,7 +170,12 @@ func (d *Draft) value(key string) (string, error) {
 // samePolicy reports whether a policy is only spelled differently. A child's spelling matters: it inherits the keys that it omits.
 func samePolicy(a, b *config.Config, name string) bool {
 	p, q := policyNamed(a, name), policyNamed(b, name)
-	return p != nil && q != nil && p.Parent == "" && reflect.DeepEqual(p.View(), q.View())
+	if p == nil || q == nil || p.Parent != "" {
+		return false
+	}
+	was, _ := p.Warning()
+	is, _ := q.Warning() // spelling out scope: local ends a warning
+	return was == is && reflect.DeepEqual(p.View(), q.View())
 }
 
 // checkOrphans refuses to delete the parent of a stored policy, even if that policy is a misfit here.

@@ -128,3 +128,17 @@ func TestTouchedLeavesOutSiblings(t *testing.T) {
 	a.Conf = p.Touched()
 	a.has("top=9 p=2 child=100%")
 }
+
+func TestSpellingOutTheScopeEndsItsWarning(t *testing.T) {
+	n := start(t, "cluster: {enabled: true}\n")
+	for _, step := range []struct{ scope, result, warnings string }{
+		{"", "created", "1"},
+		{"", "unchanged", "1"},
+		{", scope: local", "changed", "0"},
+	} {
+		p := n.do(put("q", "{limit: 1, algorithm: quota, window: day"+step.scope+"}"))
+		equal(t, p.Items[0].Result, step.result)
+		equal(t, len(p.Warnings), step.warnings)
+		equal(t, len(n.Conf.StoredWarnings()), step.warnings)
+	}
+}

@@ -1,6 +1,7 @@
 # 500 requests a second per tenant, and more on better plans. The tenant's users share it: see user-in-tenant.yaml.
 name: tenant-plan
 dimensions: [tenant]
+scope: cluster
 algorithm: token_bucket
 limit: 500
 window: 1s

@@ -253,6 +253,7 @@ routes:                         # the first match wins; weir explain shows which
       #      value: ${tenant}   # becomes a string
       #    - path: meta.version
       #      json: "2"          # instead of value: any JSON
+      #      if: meta.versioned # only if this member is there, and neither false nor null
       #  max: 1MiB              # largest body, held in memory; a larger request gets 413, a larger response 502
     response:                   # changes to the response's headers and JSON body
       set: []

@@ -92,7 +92,7 @@ func (k *checker) checkJSONTransform(t *JSONTransform, path string) {
 			k.fault(at+".json", "value and json are both given: remove one")
 		default:
 			k.checkTemplate(at+".value", v.Value)
-			k.checkJSONOp(at, jsonbody.Op{Kind: jsonbody.Set, Path: v.Path, Text: v.Value, JSON: v.JSON})
+			k.checkJSONOp(at, jsonbody.Op{Kind: jsonbody.Set, Path: v.Path, Text: v.Value, JSON: v.JSON, If: v.If})
 		}
 	}
 	if n := len(t.Ops()); n > jsonbody.MaxOps {
@@ -119,7 +119,7 @@ func (t *JSONTransform) Ops() []jsonbody.Op {
 		ops = append(ops, jsonbody.Op{Kind: jsonbody.Rename, Path: r.Path, Name: r.To})
 	}
 	for _, v := range t.Set {
-		ops = append(ops, jsonbody.Op{Kind: jsonbody.Set, Path: v.Path, Text: v.Value, JSON: v.JSON})
+		ops = append(ops, jsonbody.Op{Kind: jsonbody.Set, Path: v.Path, Text: v.Value, JSON: v.JSON, If: v.If})
 	}
 	return ops
 }

@@ -283,6 +283,7 @@ type JSONValue struct {
 	Path  string `yaml:"path" required:"true" doc:"where: user.tenant, items[].price, [].id, user[\"first.name\"]"`
 	Value string `yaml:"value" template:"dimensions" doc:"a string; may use ${dimension}, ${uri} and ${query}. A lone ${dimension} that the request lacks becomes null"`
 	JSON  string `yaml:"json" template:"text" doc:"instead of value: any JSON, as text: '1', 'true', '[\"a\"]', '\"\"'"`
+	If    string `yaml:"if" sparse:"view" doc:"path of a member, such as stream; the value is set only if that member is there, and neither false nor null"`
 }
 
 // JSONRename gives a member of a JSON document another name.

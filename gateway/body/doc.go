@@ -23,6 +23,8 @@
 //   - Remove deletes members or elements. Later elements move up.
 //   - Rename renames members in place, and removes other members that have the new name.
 //
+// An operation with a condition applies only if a given member is there, and is neither false nor null. It takes a pass of its own.
+//
 // A value is JSON, or a string template with ${name} placeholders; $${ escapes ${. A missing name gives empty text, or null if it
 // is the whole template.
 //
@@ -38,5 +40,5 @@
 //
 // The caller handles HTTP headers, and decides what happens to invalid JSON. If an operation protects something, never forward a
 // document that Apply rejected: its reader may be less strict. The package reads only UTF-8 and does not validate it. It does not
-// fold case, reject duplicates or compute values.
+// fold case outside conditions, reject duplicates or compute values.
 package body

@@ -10,6 +10,8 @@ type node struct {
 	elements []element
 	makes    bool // a set below is reached by names alone: what is missing here is made
 	renames  bool // a member of this object may get another name
+
+	condition []step // at the top: the pass applies only if this holds; nil: always
 }
 
 type member struct {

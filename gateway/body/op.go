@@ -42,6 +42,7 @@ type Op struct {
 	JSON string // Set: the value as a JSON text; or
 	Text string // Set: a template of a string
 	Name string // Rename: the new name, without quotes or escapes
+	If   string // a path of names; if given, the operation applies only if that member is neither missing, false nor null
 }
 
 // Errors returned by Apply.
@@ -76,12 +77,12 @@ func Compile(ops []Op, limit int) (*Program, error) {
 		if err != nil {
 			return nil, fmt.Errorf("operation %d: %s %s: %w", i+1, ops[i].Kind, ops[i].Path, err)
 		}
-		if len(pass) == 0 || slices.ContainsFunc(pass, o.meets) {
-			p.passes, pass = append(p.passes, &node{}), nil
+		if len(pass) == 0 || o.condition != nil || pass[0].condition != nil || slices.ContainsFunc(pass, o.meets) {
+			p.passes, pass = append(p.passes, &node{condition: o.condition}), nil
 		}
 		pass = append(pass, o)
 		p.longest = max(p.longest, len(o.edit.name))
-		for _, s := range o.path {
+		for _, s := range slices.Concat(o.path, o.condition) {
 			p.longest = max(p.longest, len(s.name))
 		}
 		p.passes[len(p.passes)-1].add(&o)
@@ -91,9 +92,10 @@ func Compile(ops []Op, limit int) (*Program, error) {
 
 // operation is a compiled Op.
 type operation struct {
-	kind Kind
-	path []step
-	edit edit
+	kind      Kind
+	path      []step
+	edit      edit
+	condition []step
 }
 
 func (p *Program) compile(op *Op) (operation, error) {
@@ -102,6 +104,9 @@ func (p *Program) compile(op *Op) (operation, error) {
 		return operation{}, err
 	}
 	o := operation{kind: op.Kind, path: path, edit: edit{kind: op.Kind, template: -1}}
+	if o.condition, err = parseCondition(op.If); err != nil {
+		return o, fmt.Errorf("if: %w", err)
+	}
 	switch op.Kind {
 	case Set:
 		err = p.compileValue(op, &o)

@@ -21,6 +21,9 @@ func (r *rewriter) document(top *node) error {
 	if cap(r.dst)-len(r.dst) < len(r.src) { // changes add little, mostly
 		r.fits(min(len(r.src)+len(r.src)/8+64, r.most-len(r.dst)))
 	}
+	if top.condition != nil && !r.holds(skipSpace(r.src, 0), top.condition, 0) {
+		top = nil
+	}
 	end, err := r.value(skipSpace(r.src, 0), top, 0)
 	switch {
 	case err != nil:

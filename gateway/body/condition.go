@@ -1,0 +1,48 @@
+package body
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+)
+
+// parseCondition returns the steps of Op.If; nil if it is empty.
+func parseCondition(path string) ([]step, error) {
+	if path == "" {
+		return nil, nil
+	}
+	steps, err := parsePath(path)
+	if slices.ContainsFunc(steps, func(s step) bool { return s.element }) {
+		return nil, errors.New("write a path of names, without [] or an index")
+	}
+	return steps, err
+}
+
+// holds reports whether the path leads from the value at i to one that is neither false nor null. Some servers take 1 for true,
+// ignore the case of names, or read another duplicate, so any such member counts. The pass itself reports invalid JSON.
+func (r *rewriter) holds(i int, path []step, depth int) bool {
+	switch {
+	case i >= len(r.src):
+		return false
+	case len(path) == 0:
+		return r.src[i] != 'f' && r.src[i] != 'n'
+	case r.src[i] != '{':
+		return false
+	}
+	var l items
+	for i, more := r.enter(i, '}'); more; {
+		raw, value, err := r.name(i)
+		if err != nil {
+			return false
+		}
+		if bytes.EqualFold(r.meant(raw), []byte(path[0].name)) && r.holds(value, path[1:], depth+1) {
+			return true
+		}
+		end, err := skipValue(r.src, value, depth+1)
+		if err != nil {
+			return false
+		}
+		i, more, _ = r.next(&l, end, '}')
+	}
+	return false
+}

@@ -9,6 +9,7 @@ import (
 
 	"weir/alerts"
 	"weir/config"
+	"weir/internal/mono"
 	"weir/tls"
 )
 
@@ -26,6 +27,7 @@ func (l *lookout) conditions() []alerts.Condition {
 	l.found = nil
 	l.pools(conf.Alerts.After)
 	l.stores(conf.Alerts.After)
+	l.settles(conf.Alerts.After)
 	l.certificates(conf)
 	l.analytics()
 	return l.found
@@ -82,6 +84,16 @@ func (l *lookout) stores(after time.Duration) {
 		if len(warnings) > 0 {
 			l.add("journal", alerts.Critical, after, alerts.Labels{"journal": name}, "%s", strings.Join(warnings, "; "))
 		}
+	}
+}
+
+func (l *lookout) settles(after time.Duration) {
+	now := mono.Now()
+	for _, u := range l.a.gw.Policies.Unsettled(now) {
+		// The condition outlasts the last failure. That time must not count, or a single failure would begin an alert.
+		l.add("settle_failing", alerts.Warning, after+now.Sub(u.Last), alerts.Labels{"policy": u.Policy},
+			"settle of policy %s failed for %d of the recent requests, last because %s: have the endpoint send the cost, or cover this case in settle",
+			u.Policy, u.Requests, u.Cause)
 	}
 }
 

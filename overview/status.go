@@ -240,6 +240,8 @@ func describe(c alerts.Condition) (s subject, what string) {
 		return named("", "Redis"), "is unavailable"
 	case "sink_failing":
 		return named("Sink ", l["sink"]), "is failing"
+	case "settle_failing":
+		return subject{"limits", l["policy"], "Policy ", l["policy"]}, "cannot settle, and charges the estimate"
 	case "journal":
 		return named("The ", l["journal"]), "journal needs attention"
 	case "certificate_expiring":

@@ -155,8 +155,9 @@ func (e *Endpoint) Observe(status int, d time.Duration) {
 
 // PolicyCell counts the decisions of one policy. Get one from [Hub.Policy]; safe for concurrent use.
 type PolicyCell struct {
-	allowed, refused Counter
-	wait             histogram
+	allowed, refused   Counter
+	settled, estimated Counter
+	wait               histogram
 }
 
 // Allowed counts a request that the policy let pass.
@@ -164,6 +165,15 @@ func (p *PolicyCell) Allowed() { p.allowed.Inc() }
 
 // Refused counts a request that the policy refused or, in shadow mode, would have.
 func (p *PolicyCell) Refused() { p.refused.Inc() }
+
+// Settled counts a request whose cost came from the policy's settle expression.
+func (p *PolicyCell) Settled() { p.settled.Inc() }
+
+// Settles returns how often Settled was called.
+func (p *PolicyCell) Settles() uint64 { return p.settled.Value() }
+
+// Estimated counts a request that paid the estimate, because the settle expression failed.
+func (p *PolicyCell) Estimated() { p.estimated.Inc() }
 
 // Waited counts how long a request waited for the policy.
 func (p *PolicyCell) Waited(d time.Duration) { p.wait.observe(d) }

@@ -144,6 +144,10 @@ func (s sink) cells(h *Hub) {
 		s.counter(limiterDecisions, p.allowed.Value(), k.name, "allowed", k.mode)
 		s.counter(limiterDecisions, p.refused.Value(), k.name, "refused", k.mode)
 		s.histogram(limiterWait, &p.wait, k.name, k.mode)
+		if settled, estimated := p.settled.Value(), p.estimated.Value(); settled+estimated > 0 {
+			s.counter(limiterSettles, settled, k.name, "settled", k.mode)
+			s.counter(limiterSettles, estimated, k.name, "estimated", k.mode)
+		}
 	}
 	for reason, n := range h.refusals.entries() {
 		s.counter(refusals, n.Value(), reason)

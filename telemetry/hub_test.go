@@ -38,6 +38,7 @@ func observed() *Hub {
 	h.Policy("tenant", "enforce").Allowed()
 	h.Policy("tenant", "shadow").Refused()
 	h.Policy("tenant", "enforce").Waited(3 * time.Millisecond)
+	h.Policy("tenant", "enforce").Settled()
 	for _, status := range []int{0, 14, 14, 17, -1} {
 		h.Route("v1").ObserveGRPC(status)
 	}

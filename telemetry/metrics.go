@@ -89,6 +89,7 @@ var (
 	limiterFactor    = desc("limiter_adaptive_factor", "Current multiplier of an adaptive policy's limit.", "policy")
 	limiterMemory    = desc("limiter_memory_bytes", "Memory used by all buckets.")
 	limiterMemoryMax = desc("limiter_memory_max_bytes", "Memory limit for all buckets (node.limiter_memory).")
+	limiterSettles   = desc("limiter_settles_total", "Requests whose cost came from settle (settled), or that paid the estimate because it failed (estimated).", "policy", "result", "mode")
 	limiterDecisions = desc("limiter_decisions_total", "Policy decisions. In shadow mode, refusals are counted but not enforced.", "policy", "decision", "mode")
 
 	limiterExcess = desc("limiter_excess_units", "Overshoot of a shared limit: the worst possible (bound) and the largest known to this gateway (seen).", "policy", "kind")

@@ -35,6 +35,7 @@ func TestDocumentedConfigurations(t *testing.T) {
 		})
 	}
 	validate("README", "", codeBlocks(readPage(t, "../README.md"), "yaml"))
+	validate("models", "", codeBlocks(readPage(t, "../docs/models.md"), "yaml"))
 	tour, recipes, found := strings.Cut(readPage(t, "../docs/guide.md"), "\n## Recipes\n")
 	if !found {
 		t.Fatal("the guide has no recipes")

@@ -141,15 +141,15 @@ func TestSettle(t *testing.T) {
 	})
 	t.Run("json", func(t *testing.T) {
 		before := seen()
-		for _, path := range []string{"/json", "/json/chunked"} {
+		for _, path := range []string{"/json", "/json/chunked", "/json/long", "/json/long-chunked"} {
 			f(path, "json", 77, false)
 		}
-		if n := seen() - before; n != 2 { // of the HEADs
-			t.Errorf("%d errors of expressions, want 2", n)
+		if n := seen() - before; n != 4 { // of the HEADs
+			t.Errorf("%d errors of expressions, want 4", n)
 		}
 	})
 	t.Run("no-json", func(t *testing.T) {
-		for _, path := range []string{"/json/long", "/json/long-chunked", "/json/broken", "/json/text", "/json/other", "/json/none", "/json/cut"} {
+		for _, path := range []string{"/json/broken", "/json/text", "/json/other", "/json/none", "/json/cut"} {
 			before := seen()
 			f(path, "json", 10, true)
 			if n := seen() - before; n != 2 {

@@ -61,6 +61,7 @@ type charged struct {
 	tagged        bool // over a limit with action: tag
 	correctable   bool // some cost depends on the response
 	corrected     bool
+	probes        bool // some use does
 	wantsJSON     bool
 	wantsMessages bool
 
@@ -80,7 +81,7 @@ func (b *Bill) Charge(route *Route, r *request.Request, c Client) verdict.Verdic
 	b.set, b.req = route.set, r
 	for i := range b.uses {
 		u := &b.uses[i]
-		u.n = u.p.units(r)
+		u.estimate(r)
 		b.add(u)
 		r.Priority = max(r.Priority, u.p.priority)
 		b.seated = b.seated || u.p.seats
@@ -130,6 +131,7 @@ func (b *Bill) Charge(route *Route, r *request.Request, c Client) verdict.Verdic
 // add plans the next step. If the store decides it, an empty local step keeps its place.
 func (b *Bill) add(u *use) {
 	b.policies += u.p.item
+	b.probes = b.probes || u.probes
 	b.uneven = b.uneven || u.n != b.uses[0].n
 	b.priced = b.priced || b.set.prices(u.p)
 	if u.v.strict == nil {
@@ -141,8 +143,10 @@ func (b *Bill) add(u *use) {
 	}
 	r := b.remote
 	b.strict, r.store = true, b.set.store
-	r.steps = append(r.steps, remoteStep{use: *u, at: b.local.Len()})
-	r.asks = append(r.asks, strict.Ask{Policy: u.v.strict, Key: u.key, N: u.n, Soft: u.p.soft})
+	step := remoteStep{use: *u, at: b.local.Len()}
+	step.n = u.needs()
+	r.steps = append(r.steps, step)
+	r.asks = append(r.asks, strict.Ask{Policy: u.v.strict, Key: u.key, N: step.n, Soft: u.p.soft})
 	r.answers = append(r.answers, strict.Answer{})
 	b.local.AddSoft(u.v.limiter, u.key, 0)
 }
@@ -152,7 +156,10 @@ func (b *Bill) take(now mono.Time) int {
 	b.local.Again()
 	refused := b.local.Take(now)
 	if b.strict {
-		return b.remote.take(&b.local, refused, now)
+		refused = b.remote.take(&b.local, refused, now)
+	}
+	if b.probes && refused < 0 {
+		b.returnProbes(now)
 	}
 	return refused
 }
@@ -298,7 +305,7 @@ func (b *Bill) Reset() {
 	}
 	if b.correctable {
 		b.dropBody()
-		b.resp = response{body: b.resp.body}
+		b.resp = response{}
 	}
 	b.local.Reset()
 	clear(b.uses)

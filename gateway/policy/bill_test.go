@@ -116,7 +116,11 @@ func TestCostFromJSON(t *testing.T) {
 	f("application/JSON", `{"n": 42}`, true, 42)
 	f("application/json", `{"n": 42}`, false, 3)
 	f("text/plain", `{"n": 42}`, true, 3)
-	f("application/json", `{"n":1}`+strings.Repeat(" ", maxKept), true, 3)
+	f("application/json", `{"n":1}`+strings.Repeat(" ", 2<<20), true, 1)
+	f("text/event-stream", "data: {\"n\": 1}\n\n", true, 1)
+	f("text/event-stream", "data: {\"n\": 1}\n\n", false, 3)
+	f("text/event-stream", "data: {\"n\": 42}\n\n", false, 42)
+	f("application/json", `{"n": "`+strings.Repeat(" ", 8<<10)+`7"}`, true, 7)
 }
 
 func TestWaiting(t *testing.T) {

@@ -74,6 +74,7 @@ func (s *Set) Check(q CheckQuestion, findRoute func(*request.Request)) CheckAnsw
 		costs[i] = q.Tokens
 		if q.ByCost || u.p.seats {
 			costs[i] = u.p.units(r)
+			b.uses[i].probes = u.p.probes(costs[i])
 		}
 	}
 
@@ -176,7 +177,7 @@ func (b *Bill) takeWithoutSeats(costs []int64, now mono.Time) (ds []limiter.Deci
 	if refused >= 0 {
 		for i, u := range b.uses {
 			if !u.p.seats {
-				ds[i] = b.set.peek(u, costs[i], now)
+				ds[i] = b.set.peek(u, u.needs(), now)
 			}
 			unspent := b.set.peek(u, 0, now)
 			ds[i].Left, ds[i].Reset = unspent.Left, unspent.Reset

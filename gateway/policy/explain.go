@@ -55,8 +55,9 @@ func (s *Set) Explain(r *request.Request) (e Explanation) {
 		if row := entry / p.columns; row > 0 {
 			x.Override = p.Overrides[row-1].When
 		}
-		x.Cost = p.units(r)
-		d := s.peek(uses[i], x.Cost, r.Start)
+		uses[i].estimate(r)
+		x.Cost = uses[i].n
+		d := s.peek(uses[i], uses[i].needs(), r.Start)
 		x.Allowed, x.Remaining = d.OK, s.peek(uses[i], 0, r.Start).Left
 		x.WaitMS, x.RetryAfterMS, x.ResetMS = Millis(d.Wait), Millis(d.Retry), Millis(d.Reset)
 		e.Policies = append(e.Policies, x)

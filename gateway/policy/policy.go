@@ -87,6 +87,7 @@ type use struct {
 
 	recorded int64 // units that the books have
 	inTotals bool  // its last count equals the request's totals, and shares their row
+	probes   bool  // n is 0, but a unit must be left; see policy.probes
 	repriced bool  // n comes from the settle expression
 	taped    bool  // the policy's tape has the request, but not its end
 	asked    int64 // n up front, if taped
@@ -256,8 +257,8 @@ func (p *policy) covers(route string) bool {
 // addTo plans the use as the next step of c.
 func (u *use) addTo(c *limiter.Charge) {
 	if u.p.soft {
-		c.AddSoft(u.v.limiter, u.key, u.n)
+		c.AddSoft(u.v.limiter, u.key, u.needs())
 	} else {
-		c.Add(u.v.limiter, u.key, u.n)
+		c.Add(u.v.limiter, u.key, u.needs())
 	}
 }

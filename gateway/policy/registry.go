@@ -39,11 +39,12 @@ type Registry struct {
 	budget  *limiter.Budget // of all buckets
 	epoch   int64           // Unix nanoseconds at mono.Time(0), to align windows
 	callers *callers
-	kept    atomic.Int64        // bytes of response bodies that bills hold
+	kept    atomic.Int64        // bytes of JSON values that bills hold
 	current atomic.Pointer[Set] // empty before the first Install
 
-	spenders spenders
-	traffic  traffic.Recorder
+	spenders  spenders
+	estimates estimates
+	traffic   traffic.Recorder
 
 	life     context.Context
 	stop     context.CancelFunc

@@ -69,8 +69,8 @@ func (pl *Planner) Plan(r *request.Request, named bool, a Answer) []Step {
 	pl.uses = route.plan(pl.uses[:0], r)
 	steps := make([]Step, len(pl.uses))
 	for i, u := range pl.uses {
-		n := u.p.units(r)
-		steps[i] = Step{Limit: pl.index[u.v], Key: u.key, Units: n, Settled: n}
+		u.estimate(r)
+		steps[i] = Step{Limit: pl.index[u.v], Key: u.key, Units: u.needs(), Settled: u.n}
 		if u.p.settle == nil {
 			continue
 		}
@@ -85,7 +85,7 @@ func (pl *Planner) Plan(r *request.Request, named bool, a Answer) []Step {
 	return steps
 }
 
-var content = regexp.MustCompile(`\bresponse\s*\.\s*(json|headers|messages)|\brequest\s*\.\s*messages`)
+var content = regexp.MustCompile(`\bresponse\s*\.\s*(json|headers|trailers|messages)|\brequest\s*\.\s*messages`)
 
 // ReadsContent reports whether a settle expression needs more of a response than its status and size.
 func ReadsContent(settle string) bool { return content.MatchString(settle) }

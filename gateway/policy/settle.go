@@ -1,24 +1,14 @@
 package policy
 
 import (
-	"encoding/binary"
-	"encoding/json"
-	"errors"
-	"strings"
-	"sync"
-	"sync/atomic"
 	"time"
 
-	"weir/internal/http1"
+	"weir/gateway/request"
 	"weir/internal/mono"
 	"weir/usage"
 )
 
-const (
-	correctEvery = time.Second // how often a running stream pays for its messages
-	maxKept      = 1 << 20     // bytes of a JSON response that are kept to read its cost
-	maxAllKept   = 64 << 20    // the same for all responses together
-)
+const correctEvery = time.Second // how often a running stream pays for its messages
 
 // WantsResponse reports whether some cost is still to be corrected, which needs both the request and the response's fields.
 func (b *Bill) WantsResponse() bool { return b.correctable && !b.corrected }
@@ -26,18 +16,31 @@ func (b *Bill) WantsResponse() bool { return b.correctable && !b.corrected }
 // WantsJSON reports whether some cost is read from the response's JSON, which the endpoint must not compress then.
 func (b *Bill) WantsJSON() bool { return b.wantsJSON }
 
-// Keeping reports whether the response's body is being kept to read its cost. If the client leaves, the caller should pass the rest
+// WantsTrailers reports whether some cost is still to be read from the response's trailers.
+func (b *Bill) WantsTrailers() bool { return b.resp.wantsTrailers && b.WantsResponse() }
+
+// Keeping reports whether the response's body is being read for its cost. If the client leaves, the caller should pass the rest
 // to Keep, or leaving early would be a way to pay less.
 func (b *Bill) Keeping() bool { return b.resp.keeping }
 
 // Begin takes the head of a response as the endpoint or the cache gave it. fields must stay valid until End or Correct.
 func (b *Bill) Begin(status int, fields Fields) {
-	if b.correctable {
-		b.resp.status, b.resp.fields = status, fields
+	if !b.WantsResponse() {
+		return
 	}
-	if b.wantsJSON {
-		typ, _ := b.resp.ResponseHeader("content-type")
-		b.resp.keeping = strings.Contains(strings.ToLower(typ), "json")
+	b.dropBody()
+	b.resp.begin(status, fields)
+	for i := range b.uses {
+		if p := b.uses[i].p; p.settle != nil {
+			b.resp.expect(p)
+		}
+	}
+}
+
+// Trailers takes the trailers of a complete response. They must stay valid until End or Correct.
+func (b *Bill) Trailers(trailers Fields) {
+	if b.correctable {
+		b.resp.trailers = trailers
 	}
 }
 
@@ -51,31 +54,13 @@ func (b *Bill) Piece(p []byte, sent int64) {
 	}
 }
 
-// Keep copies a piece of the response's body if Keeping. It reports whether more is wanted.
+// Keep reads a piece of the response's body if Keeping, and keeps the values that costs depend on. It reports whether more is
+// wanted.
 func (b *Bill) Keep(p []byte) bool {
-	r := &b.resp
-	if !r.keeping || r.tooLong {
-		return false
-	}
-	if all := &b.set.registry.kept; len(r.body)+len(p) > maxKept {
-		r.tooLong = true
-	} else if r.tooLong = all.Add(int64(len(p))) > maxAllKept; r.tooLong {
-		all.Add(-int64(len(p)))
-	} else {
-		r.body = append(r.body, p...)
-	}
-	return !r.tooLong
+	return b.resp.keeping && b.resp.write(p, &b.set.registry.kept)
 }
 
-func (b *Bill) dropBody() {
-	r := &b.resp
-	if len(r.body) > 0 {
-		b.set.registry.kept.Add(-int64(len(r.body)))
-	}
-	if r.body, r.keeping, r.tooLong = r.body[:0], false, false; cap(r.body) > 64<<10 {
-		r.body = nil
-	}
-}
+func (b *Bill) dropBody() { b.resp.dropReaders(&b.set.registry.kept) }
 
 // RequestPiece counts the gRPC messages in a piece of the request's body. It may run in the upload's goroutine.
 func (b *Bill) RequestPiece(p []byte) {
@@ -118,12 +103,25 @@ func (b *Bill) End(sent int64) {
 	}
 }
 
-// Correct corrects the costs by the response, once. A body that was not read whole never counts as JSON, even if it parses.
+// Correct corrects the costs by the response, once. A JSON document that was not read whole never counts, even if it parses. The
+// events of such a stream do count, but can only raise a cost.
 func (b *Bill) Correct(sent int64, whole bool) {
 	if b.WantsResponse() {
-		b.corrected, b.resp.bytes, b.resp.keeping = true, sent, b.resp.keeping && whole
+		b.corrected = true
+		b.resp.bytes = sent
+		b.resp.whole = whole
 		b.reprice(answered, mono.Now())
 		b.dropBody()
+	}
+}
+
+// Failed corrects the costs by the gateway's own 502 or 504, which has no JSON to read.
+func (b *Bill) Failed(status int, fields Fields, sent int64) {
+	if b.WantsResponse() && !b.refunded {
+		b.dropBody()
+		b.resp.begin(status, fields)
+		b.resp.unreadable = errOwnReply
+		b.Correct(sent, true)
 	}
 }
 
@@ -133,7 +131,10 @@ func (b *Bill) Reopen() { b.corrected = false }
 // Unanswered charges for the messages of a gRPC call that reached an endpoint, but gets the gateway's own reply.
 func (b *Bill) Unanswered(status int, sent int64) {
 	if b.resp.counting && b.WantsResponse() {
-		b.corrected, b.resp.status, b.resp.bytes, b.resp.fields = true, status, sent, nil
+		b.corrected = true
+		b.dropBody()
+		b.resp.begin(status, nil)
+		b.resp.bytes = sent
 		b.reprice(unanswered, mono.Now())
 	}
 }
@@ -154,74 +155,59 @@ func (b *Bill) reprice(at stage, now mono.Time) {
 		if u.p.settle == nil || at != answered && !u.p.settle.Needs().Messages {
 			continue
 		}
-		switch n, err := u.p.settle.Cost(b.req, &b.resp); {
+		n, err := b.resp.cost(u.p, b.req, u.n)
+		switch {
 		case at == running && (err != nil || n <= u.n):
+			continue
 		case err != nil:
 			b.set.rules.Errors.Inc()
-		case u.v.strict != nil:
-			u.n, u.repriced = n, true
-			b.remote.correct(i, n, now)
-		default:
-			u.n, u.repriced = n, true
-			b.local.Correct(i, n, now)
+			b.set.registry.estimates.note(u.p, b.resp.status, err, now)
+			continue
+		case at != running:
+			u.p.cell.Settled()
+		}
+		u.n = n
+		u.repriced = true
+		b.correctStep(i, n, now)
+	}
+}
+
+// correctStep changes what the use i has spent to n units.
+func (b *Bill) correctStep(i int, n int64, now mono.Time) {
+	if b.uses[i].v.strict != nil {
+		b.remote.correct(i, n, now)
+	} else {
+		b.local.Correct(i, n, now)
+	}
+}
+
+// probes reports whether a request with this cost pays only afterwards. A limiter grants 0 units even when it is overdrawn, so such
+// a request asks for one unit, and gives that back at once.
+func (p *policy) probes(cost int64) bool { return cost == 0 && p.settle != nil }
+
+// estimate sets what r costs up front.
+func (u *use) estimate(r *request.Request) {
+	u.n = u.p.units(r)
+	u.probes = u.p.probes(u.n)
+}
+
+// needs returns the units that must be left for the request to pass.
+func (u *use) needs() int64 {
+	if u.probes {
+		return 1
+	}
+	return u.n
+}
+
+// returnProbes gives back the units that a successful take spent only to probe.
+func (b *Bill) returnProbes(now mono.Time) {
+	ds := b.decisions()
+	for i := range b.uses {
+		if u := &b.uses[i]; u.probes && ds[i].OK {
+			b.correctStep(i, 0, now)
+			if ds[i].Left != notAsked && ds[i].Wait == 0 {
+				ds[i].Left = min(ds[i].Left+1, max(u.v.Limit, u.v.Burst))
+			}
 		}
 	}
-}
-
-// response is what settle expressions see. It implements expr.Response.
-type response struct {
-	status           int
-	bytes            int64
-	fields           Fields
-	body             []byte
-	keeping, tooLong bool
-	counting         bool // messages
-	in, out          messageCounter
-	paying           sync.Mutex
-	paidAt           mono.Time
-}
-
-func (r *response) Status() int  { return r.status }
-func (r *response) Bytes() int64 { return r.bytes }
-
-func (r *response) Messages() (in, out int64, ok bool) {
-	return r.in.n.Load(), r.out.n.Load(), r.counting
-}
-
-func (r *response) ResponseHeader(name string) (string, bool) {
-	if r.fields == nil {
-		return "", false
-	}
-	v, ok := r.fields.Lookup(name)
-	return http1.View(v), ok
-}
-
-var errNoJSON = errors.New("the response body is not JSON, or is too long")
-
-func (r *response) JSON() (v any, err error) {
-	if !r.keeping || r.tooLong || json.Unmarshal(r.body, &v) != nil {
-		return nil, errNoJSON
-	}
-	return v, nil
-}
-
-// messageCounter counts the messages of one direction. A message counts as soon as it begins, so cutting it off saves nothing.
-type messageCounter struct {
-	n      atomic.Int64
-	prefix [5]byte // of a gRPC message: a compression flag and the length
-	have   uint8   // bytes of prefix
-	left   uint32  // bytes of the current message
-}
-
-// scan takes the next piece of a gRPC body.
-func (m *messageCounter) scan(p []byte) {
-	for uint64(len(p)) > uint64(m.left) {
-		n := copy(m.prefix[m.have:], p[m.left:])
-		p, m.left = p[int(m.left)+n:], 0
-		if m.have += uint8(n); int(m.have) == len(m.prefix) {
-			m.have, m.left = 0, binary.BigEndian.Uint32(m.prefix[1:])
-			m.n.Add(1)
-		}
-	}
-	m.left -= uint32(len(p))
 }

@@ -41,11 +41,11 @@ func (b *Bill) tapeArrival(r *request.Request, ds []limiter.Decision, refused in
 		if refused >= 0 && i != refused || check && u.n == 0 || tape == nil || !tape.Wants(u.track()) {
 			continue
 		}
-		run := traffic.Run{First: r.Start, Last: r.Start, Count: 1, Units: float64(u.n)}
+		run := traffic.Run{First: r.Start, Last: r.Start, Count: 1, Units: float64(u.needs())}
 		if d.Left != notAsked {
 			run.Used = u.v.Burst - d.Left
 		}
-		if u.taped, u.asked = d.OK, u.n; !d.OK {
+		if u.taped, u.asked = d.OK, u.needs(); !d.OK {
 			run.Refused = 1
 		} else if run.Used -= u.n; u.p.lasts() && !check {
 			run.Open = 1

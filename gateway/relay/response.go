@@ -23,8 +23,11 @@ import (
 	"weir/internal/mono"
 )
 
-// readOnTime is how long the rest of a response may take that is read only for its cost.
-const readOnTime = 5 * time.Second
+// How long the rest of a response may take that is read only for its cost.
+const (
+	readOnRefused = 5 * time.Second  // the client waits for its refusal meanwhile
+	readOnAlone   = 10 * time.Minute // the client has left; a model may take minutes to finish
+)
 
 // ChangeResponse reads and changes the JSON of the last attempt's response, before any of it is sent. A response that can't be
 // changed is discarded, and still billed: the endpoint has done the work.
@@ -60,7 +63,7 @@ func (r *Relay) ChangeResponse() verdict.Verdict {
 		}
 		r.Bill.Keep(coder.Plain)
 		r.Bill.Keep(refused)
-		r.Bill.Correct(0, v.Reason != verdict.UpstreamTimeout && r.readOn())
+		r.Bill.Correct(0, v.Reason != verdict.UpstreamTimeout && r.readOn(readOnRefused))
 		r.Discard()
 	}
 	return v
@@ -151,6 +154,7 @@ func (r *Relay) sendStream() {
 			r.finish(&body.Trailers)
 			return
 		case r.Ended != tunnel.NotEnded: // to the client it looks like the endpoint's own end
+			r.Bill.Correct(r.BytesOut, false)
 			r.Client.CloseAfter()
 			r.finish(&noTrailers)
 			return
@@ -230,11 +234,12 @@ func (r *Relay) AddLimits(h *http1.Head) {
 	}
 }
 
-// arrived tells the cache and the pool that the endpoint's response is complete.
+// arrived tells the cache, the bill and the pool that the endpoint's response is complete.
 func (r *Relay) arrived() {
 	if r.Cache.Filling {
 		r.Cache.Commit()
 	}
+	r.Bill.Trailers(&r.conn.Body.Trailers)
 	r.Visit.CallEnd(&r.conn.Body.Trailers)
 	r.Code = r.Visit.Result.Code
 }
@@ -315,7 +320,7 @@ func (r *Relay) sent(err error) bool {
 
 // cut ends a response that can't be completed, and notes who is to blame.
 func (r *Relay) cut(err error, byClient bool) {
-	r.Bill.Correct(r.BytesOut, byClient && r.readOn())
+	r.Bill.Correct(r.BytesOut, byClient && r.readOn(readOnAlone))
 	switch wrong := r.stopUpload(); {
 	case wrong.Refuses() && (err == errClientLeft || errors.Is(err, conn.ErrAborted)): // the request body broke off first
 		r.Reason, r.Failure = wrong.Reason, wrong.EndedBy()
@@ -336,23 +341,34 @@ func (r *Relay) cut(err error, byClient bool) {
 	r.release(false)
 }
 
-// readOn reads the rest of a response if its JSON holds its cost, or leaving early would be a way to pay less. It reports whether
-// the end came.
-func (r *Relay) readOn() bool {
-	if r.conn == nil || !r.Bill.Keeping() {
-		return false
-	}
-	r.conn.ReadBy(mono.Now().Add(readOnTime))
-	for {
-		if piece, err := r.conn.Body.Next(); err != nil || !r.Bill.Keep(piece) {
-			return err == io.EOF
-		}
-	}
+// costsMore reports whether the rest of the response may hold its cost, in JSON or in trailers.
+func (r *Relay) costsMore() bool {
+	return r.Bill.Keeping() || r.Bill.WantsTrailers() && r.conn.Body.Chunked()
 }
 
-// awaitPiece waits for the next piece of the response body, within the timeouts of route and pool.
-func (r *Relay) awaitPiece() ([]byte, error) {
-	v, due := r.Visit, mono.Time(0)
+// readOn reads the rest of a response for at most limit if that holds its cost, or leaving early would be a way to pay less. It
+// reports whether the end came.
+func (r *Relay) readOn(limit time.Duration) bool {
+	if r.conn == nil {
+		return true // a stored response, which the bill has seen whole
+	}
+	for end := mono.Now().Add(limit); r.costsMore() && !r.Server.Cutting() && mono.Now() < end; {
+		r.setReadDeadline(end)
+		piece, err := r.conn.Body.Next()
+		if err != nil {
+			break
+		}
+		r.Bill.Keep(piece)
+	}
+	if r.conn.Body.Done() {
+		r.Bill.Trailers(&r.conn.Body.Trailers)
+	}
+	return r.conn.Body.Done()
+}
+
+// setReadDeadline applies the timeouts of route and pool to the next read of the response body. If due is not 0, it applies too.
+func (r *Relay) setReadDeadline(due mono.Time) {
+	v := r.Visit
 	within := func(d time.Duration, since mono.Time) {
 		if d > 0 && (due == 0 || since.Add(d) < due) {
 			due = since.Add(d)
@@ -369,7 +385,12 @@ func (r *Relay) awaitPiece() ([]byte, error) {
 		}
 		r.conn.ReadBy(due)
 	}
-	if !r.Bill.Keeping() { // such a response is read on even if the client leaves
+}
+
+// awaitPiece waits for the next piece of the response body.
+func (r *Relay) awaitPiece() ([]byte, error) {
+	r.setReadDeadline(0)
+	if !r.costsMore() { // such a response is read on even if the client leaves
 		r.Client.WaitFor(&r.conn.Conn)
 	}
 	piece, err := r.conn.Body.Next()

@@ -89,12 +89,15 @@ var examples = [...]string{
 	settled: `response.headers["x-cost"]`,
 }
 
+// fieldMaps are the variables of fieldsType.
+var fieldMaps = []string{varHeaders, varQuery, varResponseHeaders, varTrailers}
+
 // firstFault returns the first node that means something to CEL, but not to a request.
 func firstFault(root ast.NavigableExpr) (fault, bool) {
 	for _, n := range ast.MatchDescendants(root, ast.AllMatcher()) {
 		switch n.Kind() {
 		case ast.IdentKind:
-			if name := n.AsIdent(); (name == varHeaders || name == varQuery || name == varResponseHeaders) && !askedByName(n) {
+			if name := n.AsIdent(); slices.Contains(fieldMaps, name) && !askedByName(n) {
 				return fault{n.ID(), fmt.Sprintf(`%s can only be asked by name: write %s["name"], or "name" in %s`, name, name, name)}, true
 			}
 		case ast.CallKind:

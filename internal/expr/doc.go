@@ -17,7 +17,8 @@
 //
 //	response.status, response.bytes        ints; bytes counts the body sent to the client
 //	response.headers["name"]               first value; the name is case-insensitive
-//	response.json                          a JSON body: response.json.usage.total_tokens
+//	response.trailers["name"]              likewise
+//	response.json                          a JSON body or stream: response.json.usage.total_tokens
 //	request.messages, response.messages    message counts of a gRPC call
 //
 // The result is an int, a double (rounded up) or a string of digits. Whole JSON numbers are ints however they are written; use
@@ -41,8 +42,8 @@
 //   - The meter checks after each call, so no call may expand its input much. replace() takes a short literal, and join() and
 //     format() are rejected. Regular expressions must be literals, and are compiled once.
 //
-// Settle expressions are always metered, because the JSON's shape is unknown. Any string over 16 KiB is an error. The caller limits
-// the size of the body.
+// Settle expressions are always metered, because the JSON's shape is unknown. Any string over 16 KiB is an error. [Settle.Paths]
+// says which values the caller must keep of the body.
 //
 // # What this package does not do
 //

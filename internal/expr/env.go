@@ -48,6 +48,7 @@ const (
 	varStatus          = "response.status"
 	varBytes           = "response.bytes"
 	varResponseHeaders = "response.headers"
+	varTrailers        = "response.trailers"
 	varJSON            = "response.json"
 
 	varMessagesIn  = "request.messages" // declared with the response: they are counted by its end
@@ -132,6 +133,7 @@ func (e *Env) withResponse() (*Env, error) {
 		cel.Variable(varStatus, cel.IntType),
 		cel.Variable(varBytes, cel.IntType),
 		cel.Variable(varResponseHeaders, fieldsType),
+		cel.Variable(varTrailers, fieldsType),
 		cel.Variable(varJSON, cel.DynType),
 		cel.Variable(varMessagesIn, cel.IntType),
 		cel.Variable(varMessagesOut, cel.IntType),
@@ -139,7 +141,7 @@ func (e *Env) withResponse() (*Env, error) {
 	if err != nil {
 		return nil, fmt.Errorf("declare the response: %w", err)
 	}
-	names := slices.Insert(slices.Clone(e.names), slices.Index(e.names, varQuery)+1, varMessagesIn, varStatus, varBytes, varResponseHeaders, varJSON, varMessagesOut)
+	names := slices.Insert(slices.Clone(e.names), slices.Index(e.names, varQuery)+1, varMessagesIn, varStatus, varBytes, varResponseHeaders, varJSON, varMessagesOut, varTrailers)
 	return &Env{cel: extended, dims: e.dims, names: names}, nil
 }
 

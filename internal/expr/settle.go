@@ -13,6 +13,8 @@ import (
 	"cel.dev/cel-go/common/operators"
 	"cel.dev/cel-go/common/types"
 	"cel.dev/cel-go/common/types/ref"
+
+	"weir/internal/jsonpick"
 )
 
 // Response is a settle expression's extra input. It is read lazily, and JSON at most once. Its strings need only be valid until the
@@ -21,9 +23,10 @@ type Response interface {
 	Status() int
 	Bytes() int64                              // of the body sent to the client
 	ResponseHeader(name string) (string, bool) // first value; name in lower case
+	Trailer(name string) (string, bool)        // likewise
 
-	// JSON returns the body as encoding/json decodes it into an any, with float64 or json.Number. It must fail if the body is not JSON
-	// or too large.
+	// JSON returns the body as encoding/json decodes it into an any, with float64 or json.Number. Only the values at [Settle.Paths]
+	// are needed. It must fail if the body is not JSON.
 	JSON() (any, error)
 
 	// Messages returns the message counts so far, or false if the protocol has no messages.
@@ -31,13 +34,14 @@ type Response interface {
 }
 
 // Needs lists the inputs that a program may read and that are known only after the body.
-type Needs struct{ Bytes, JSON, Messages bool }
+type Needs struct{ Bytes, JSON, Messages, Trailers bool }
 
 // A Settle is a compiled settle expression. It is immutable and safe for concurrent use.
 type Settle struct {
 	env   *Env
 	cel   cel.Program
 	needs Needs
+	paths *jsonpick.Paths
 	dims  []int
 	reads Reads
 	src   string
@@ -71,7 +75,12 @@ func (e *Env) CompileSettle(src string) (s *Settle, err error) {
 			s.needs.JSON = true
 		case varMessagesIn, varMessagesOut:
 			s.needs.Messages = true
+		case varTrailers:
+			s.needs.Trailers = true
 		}
+	}
+	if s.needs.JSON {
+		s.paths = jsonpick.Compile(jsonPaths(checked))
 	}
 	return s, nil
 }
@@ -116,6 +125,9 @@ func holdsWhole(t *types.Type) bool {
 
 // Needs returns the inputs that require the whole body.
 func (s *Settle) Needs() Needs { return s.needs }
+
+// Paths returns what the expression reads of response.json; nil if nothing.
+func (s *Settle) Paths() *jsonpick.Paths { return s.paths }
 
 // Cost evaluates the final cost, rounding doubles up and trimming strings. A negative, overflowing or non-numeric result is an
 // error, as are missing values and an exceeded cost limit. Treat errors as for [Program.Bool]. It keeps neither argument. Reading
@@ -167,7 +179,7 @@ func amount(v ref.Val) (int64, error) {
 // An outcome shows a request and its response to CEL.
 type outcome struct {
 	input
-	fields fields // of the response
+	fields, trailers fields // of the response
 
 	json    any // what the response's JSON() gave, once decoded
 	jsonErr error
@@ -178,6 +190,8 @@ func newOutcome() *outcome {
 	out := &outcome{}
 	out.bind()
 	out.fields = fields{in: &out.input, get: func(in *input, name string) (string, bool) { return in.response.ResponseHeader(name) }, lower: true}
+	out.trailers = out.fields
+	out.trailers.get = func(in *input, name string) (string, bool) { return in.response.Trailer(name) }
 	return out
 }
 
@@ -199,6 +213,8 @@ func (out *outcome) ResolveName(name string) (any, bool) {
 		return types.Int(sent), true
 	case varResponseHeaders:
 		return &out.fields, true
+	case varTrailers:
+		return &out.trailers, true
 	case varJSON:
 		if !out.decoded {
 			out.json, out.jsonErr = out.response.JSON()

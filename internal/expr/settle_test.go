@@ -31,6 +31,7 @@ func (r *response) ResponseHeader(name string) (string, bool) {
 	v, ok := r.headers[name]
 	return v, ok
 }
+func (r *response) Trailer(name string) (string, bool) { return "5", name == "x-used" }
 func (r *response) JSON() (any, error) {
 	r.decoded++
 	return r.json, r.err
@@ -89,6 +90,8 @@ func TestCost(t *testing.T) {
 	f(`response.headers[?'x'].orValue('1')`, 1)
 	f(`"x-cost" in response.headers ? int(response.headers["x-cost"]) + 1 : 1`, 43)
 	f(`has(response.headers.nope) ? 1 : 2`, 2)
+	f(`response.trailers["X-Used"]`, 5)
+	f(`response.trailers[?"x-cost"].orValue("1")`, 1)
 	f(`2.25`, 3)
 	f(`double(response.bytes) / 1e9 + 0.5`, 4)
 	f(`request.messages + 2 * response.messages`, 22)
@@ -204,7 +207,7 @@ func TestCompileSettleErrors(t *testing.T) {
 	f(`[1]`, `gives a list(int)`)
 	f(`5u`, `gives a uint`)
 	f(`null`, `gives a null`)
-	f(`response.size`, `column 9: nothing is called "response.size": known are request.method, request.host, request.path, request.headers, request.query, request.messages, response.status, response.bytes, response.headers, response.json, response.messages, tenant, user_id`)
+	f(`response.size`, `column 9: nothing is called "response.size": known are request.method, request.host, request.path, request.headers, request.query, request.messages, response.status, response.bytes, response.headers, response.json, response.messages, response.trailers, tenant, user_id`)
 	f("1 +\n  foo", `line 2, column 3: nothing is called "foo"`)
 	f(`response.headers.size()`, `response.headers can only be asked by name: write response.headers["name"]`)
 	f(`response.headers == request.headers ? 1 : 2`, `can only be asked by name`)
@@ -251,6 +254,7 @@ func TestNeeds(t *testing.T) {
 	f(`.response.bytes`, Needs{Bytes: true})
 	f(`response.status == 200 ? response.json.a : response.bytes`, Needs{Bytes: true, JSON: true})
 	f(`has(response.json.a) ? 1 : 2`, Needs{JSON: true})
+	f(`response.trailers["a"]`, Needs{Trailers: true})
 	f(`request.messages`, Needs{Messages: true})
 	f(`response.messages * 2`, Needs{Messages: true})
 	f(`[1].map(x, response.json.a + x)[0]`, Needs{JSON: true})

@@ -1,0 +1,212 @@
+package tests
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+)
+
+// modelAnswers are answers in the shapes of the model APIs, as a content type and then the pieces. Each reports 900 tokens.
+var modelAnswers = map[string][]string{
+	"/v1/chat/completions": {"application/json", `{"choices":[{"message":{"content":"Hi"}}],"usage":{"total_tokens":900}}`},
+	"/v1/chat/completions stream": {"text/event-stream; charset=utf-8",
+		`data: {"choices":[{"delta":{"content":"Hi"}}],"usage":null}` + "\n\n",
+		`data: {"choices":[],"usage":{"prompt_tokens":100,"total_tokens":900}}` + "\n\n", "data: [DONE]\n\n"},
+	"/v1/responses": {"application/json", `{"output":[],"usage":{"input_tokens":100,"total_tokens":900}}`},
+	"/v1/responses stream": {"text/event-stream",
+		"event: response.created\n" + `data: {"type":"response.created","response":{"usage":null}}` + "\n\n",
+		"event: response.completed\n" + `data: {"type":"response.completed","response":{"usage":{"total_tokens":900}}}` + "\n\n"},
+	"/v1/embeddings": {"application/json", `{"data":[{"embedding":[`, strings.Repeat("-0.012345678,", 300_000), `0]}],"usage":{"total_tokens":900}}`},
+	"/v1/messages": {"application/json",
+		`{"usage":{"input_tokens":60,"cache_creation_input_tokens":null,"cache_read_input_tokens":40,"output_tokens":800}}`},
+	"/v1/messages stream": {"text/event-stream",
+		"event: message_start\n" + `data: {"message":{"usage":{"input_tokens":60,"cache_read_input_tokens":40,"output_tokens":1}}}` + "\n\n",
+		"event: ping\n" + `data: {"type": "ping"}` + "\n\n",
+		"event: message_delta\n" + `data: {"delta":{"stop_reason":"end_turn"},"usage":{"output_tokens":800}}` + "\n\n",
+		"event: message_stop\n" + `data: {"type":"message_stop"}` + "\n\n"},
+	"/v1beta/models/m:generateContent": {"application/json; charset=UTF-8", `{"usageMetadata": {"totalTokenCount": 900}}`},
+	"/v1beta/models/m:streamGenerateContent?alt=sse stream": {"text/event-stream",
+		`data: {"usageMetadata": {"totalTokenCount": 100}}` + "\r\n\r\n", `data: {"usageMetadata": {"totalTokenCount": 900}}` + "\r\n\r\n"},
+	"/v1beta/models/m:streamGenerateContent stream": {"application/json",
+		"[{\n" + `"usageMetadata": {"totalTokenCount": 100}` + "\n}\n", ",\r\n{\n" + `"usageMetadata": {"totalTokenCount": 900}` + "\n}\n", "]"},
+	"/api/chat": {"application/json", `{"done":true,"prompt_eval_count":100,"eval_count":800}`},
+	"/api/chat stream": {"application/x-ndjson",
+		`{"message":{"content":"Hi"},"done":false}` + "\n", `{"done":true,"prompt_eval_count":100,"eval_count":800}` + "\n"},
+}
+
+// modelServer treats stream_options as OpenAI does. The header Want makes it misbehave, or wait for goOn after the first piece.
+func modelServer(goOn <-chan struct{}) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		var asked struct {
+			Stream  bool
+			Options *struct {
+				Usage bool `json:"include_usage"`
+			} `json:"stream_options"`
+		}
+		if json.NewDecoder(r.Body).Decode(&asked) != nil || asked.Options != nil && !asked.Stream {
+			w.WriteHeader(400)
+			return
+		}
+		name, want := r.RequestURI, r.Header.Get("Want")
+		if asked.Stream {
+			name += " stream"
+		}
+		pieces := modelAnswers[name][1:]
+		if want == "no usage" || name == "/v1/chat/completions stream" && (asked.Options == nil || !asked.Options.Usage) {
+			pieces = pieces[:1]
+		}
+		if want == "reset" {
+			panic(http.ErrAbortHandler)
+		}
+		w.Header().Set("Content-Type", modelAnswers[name][0])
+		for i, piece := range pieces {
+			io.WriteString(w, piece)
+			w.(http.Flusher).Flush()
+			if i == 0 && want == "cut" {
+				panic(http.ErrAbortHandler)
+			}
+			if i == 0 && want == "wait" {
+				<-goOn
+				for range 20 { // so that the gateway notices if the client has left
+					io.WriteString(w, "\n")
+					w.(http.Flusher).Flush()
+					time.Sleep(2 * time.Millisecond)
+				}
+			}
+		}
+	}
+}
+
+// explainFor returns what explain says about a tenant's request.
+func explainFor(w *weir, tenant, path string) string {
+	const request = `{"method":"POST","url":%q,"headers":{"x-tenant":%q,"content-type":"application/json"}}`
+	_, body := w.admin("POST", "/api/v1/explain", fmt.Sprintf(request, path, tenant))
+	return body
+}
+
+func remainingFor(w *weir, tenant, path string) int {
+	return number(explainFor(w, tenant, path), `"remaining":\s*(\d+)`)
+}
+
+// TestModelRecipe runs the manual's configuration against each API.
+func TestModelRecipe(t *testing.T) {
+	t.Parallel()
+	goOn := make(chan struct{})
+	up := serve(t, modelServer(goOn))
+	t.Cleanup(func() { close(goOn) })
+	recipe := strings.NewReplacer("127.0.0.1:8000", "@web", "127.0.0.1:9000", "@up").Replace(codeBlocks(readPage(t, "../docs/models.md"), "yaml"))
+	w := startWeir(t, base+"\n"+recipe, map[string]string{"up": up.addr})
+	tenants := 0
+	f := func(path, body, want string, status, tokens int) {
+		t.Helper()
+		tenants++
+		tenant := fmt.Sprint(tenants)
+		resp, _, err := tryFetch(plainClient, "POST", w.url(path), body, "Content-Type: application/json", "X-Tenant: "+tenant, "Want: "+want)
+		if want != "cut" && (err != nil || resp.StatusCode != status) {
+			t.Errorf("%s %s %s: %v, %v", path, body, want, resp, err)
+		}
+		if got := 1_000_000 - remainingFor(w, tenant, path); got != tokens {
+			t.Errorf("%s %s %s: %d tokens, want %d", path, body, want, got, tokens)
+		}
+	}
+	const chat = "/v1/chat/completions"
+	for name := range modelAnswers {
+		path, stream := strings.CutSuffix(name, " stream")
+		f(path, fmt.Sprintf(`{"stream": %v}`, stream), "", 200, 900)
+		if !stream {
+			continue
+		}
+
+		// The first event arrives while the server still waits. The client leaves then, and pays all the same.
+		c := dial(t, w.addr("web"))
+		c.send("POST " + path + " HTTP/1.1\r\nHost: a\r\nContent-Type: application/json\r\nWant: wait\r\nX-Tenant: " + name +
+			"\r\nContent-Length: 15\r\n\r\n" + `{"stream":true}`)
+		c.c.SetReadDeadline(time.Now().Add(patience(5 * time.Second)))
+		for got, buf := "", make([]byte, 4096); !strings.Contains(got, modelAnswers[name][1]); {
+			n, err := c.c.Read(buf)
+			noError(t, err)
+			got += string(buf[:n])
+		}
+		reset(c.c)
+		goOn <- struct{}{}
+		eventually(t, 5*time.Second, "the cost of "+name, func() bool { return remainingFor(w, name, path) == 1_000_000-900 })
+	}
+	f(chat, `{}`, "", 200, 900)
+	f(chat, `{"stream":true,"stream_options":{"include_usage":false}}`, "", 200, 900)
+	f(chat, `{"stream":false,"stream":true,"stream_options":null}`, "", 200, 900)
+	f(chat, `{"Stream":true}`, "", 200, 900)
+	f(chat, `{"stream_options":{}}`, "", 400, 0)
+	f(chat, `{}`, "reset", 502, 0)
+	if resp, _ := fetch(t, "POST", w.url(chat), `{"stream":true}`, "Content-Type: text/plain"); resp.StatusCode != 404 {
+		t.Errorf("JSON as text: %d", resp.StatusCode)
+	}
+	if n := w.metric("weir_expression_errors_total"); n != 0 {
+		t.Errorf("%v expressions failed", n)
+	}
+
+	f("/v1/messages", `{"stream":true}`, "cut", 200, 500)
+	f(chat, `{"stream":true}`, "no usage", 200, 500)
+	if n := w.metric("weir_limiter_settles_total", `policy="openai"`, `result="estimated"`); n != 1 {
+		t.Errorf("%v requests paid the estimate", n)
+	}
+	says := func(text string) bool {
+		_, status := w.admin("GET", "/api/v1/status", "")
+		return strings.Contains(status, text)
+	}
+	eventually(t, 10*time.Second, "the problems in the status", func() bool {
+		return says("Policy openai cannot settle") && says("usage is missing (status 200)") && says("was cut off")
+	})
+}
+
+// TestSettleAfterwards: with cost: 0, a used-up limit refuses in every scope, and a request spends only what is settled.
+func TestSettleAfterwards(t *testing.T) {
+	t.Parallel()
+	up, redis := serve(t, costly), startRedis(t)
+	config := onePool + `
+dimensions: [{name: tenant, from: "header:x-tenant"}]
+redis: {addresses: ["@redis"], timeout: 2s}
+cluster: {enabled: true, bind: "@gossip"}
+policies:
+`
+	refused := regexp.MustCompile(`"allowed":\s*false`)
+	var names []string
+	for _, scope := range []string{"local", "cluster", "strict"} {
+		for _, algorithm := range []string{"token_bucket", "fixed_window", "sliding_window", "quota"} {
+			name, window := scope+"-"+algorithm, "8760h"
+			if algorithm == "quota" {
+				window = "month"
+			}
+			names = append(names, name)
+			config += fmt.Sprintf(`  - {name: %s, when: 'tenant == "%[1]s"', scope: %s, algorithm: %s, limit: 100, window: %s, cost: 0, settle: 'response.headers["x-cost"]'}`+"\n",
+				name, scope, algorithm, window)
+		}
+	}
+	w := startWeir(t, config, map[string]string{"up": up.addr, "redis": redis.addr})
+	eventually(t, 10*time.Second, "the store's state", func() bool { return strings.Contains(w.metrics(), "weir_redis_up 1") })
+	for _, name := range names {
+		f := func(cost string, status, before, after int) {
+			t.Helper()
+			resp, _ := fetch(t, "GET", w.url("/header"), "", "X-Tenant: "+name, "Want-Cost: "+cost)
+			if resp.StatusCode != status || left(resp, name) != before {
+				t.Errorf("%s, cost %s: %d with %d left, want %d with %d", name, cost, resp.StatusCode, left(resp, name), status, before)
+			}
+			eventually(t, 5*time.Second, name+" is settled", func() bool {
+				_, body := w.admin("POST", "/api/v1/explain", `{"url":"/","headers":{"x-tenant":"`+name+`"}}`)
+				explained := `(?s)"policy":\s*"` + name + `".*?"allowed":\s*` + fmt.Sprint(after > 0) + `,\s*"remaining":\s*(\d+)`
+				return number(body, explained) == after
+			})
+		}
+		f("0", 200, 100, 100)
+		f("99", 200, 100, 1)
+		f("1", 200, 1, 0)
+		f("0", 429, 0, 0)
+		if _, body := w.admin("POST", "/api/v1/check", `{"key":"k","metadata":{"tenant":"`+name+`"}}`); !refused.MatchString(body) {
+			t.Errorf("%s: check says %s", name, body)
+		}
+	}
+}

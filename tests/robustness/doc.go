@@ -1,0 +1,15 @@
+// Package robustness runs real gateways under load, does random things to them, and judges what the clients were told.
+//
+// A run has four parts, each in its own file:
+//
+//	plan         the policies, as an operator edits them
+//	operations   what happens to the fleet, drawn by seed from one table
+//	history      what clients saw and what was done, with times
+//	invariants   functions of the history alone, in one table
+//
+// The model is a sum. For any response, the history gives the least and the most that the key can have spent at that moment. The
+// two differ only by requests in flight and by the exceptions that docs/cluster.md states, so they are equal once the load stops.
+// Each run ends by spending every key to its last unit.
+//
+// docs/testing.md says how to run the suite and how to add to it.
+package robustness

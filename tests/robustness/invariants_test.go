@@ -1,0 +1,171 @@
+package robustness
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+)
+
+// invariants judge each call. One returns what is wrong with the call, or "".
+var invariants = []struct {
+	name  string
+	check func(h *history, c call) string
+}{
+	{"no unit beyond the limit", noUnitBeyondTheLimit},
+	{"no seat beyond the limit", noSeatBeyondTheLimit},
+	{"no refusal while units are left", noRefusalWhileUnitsAreLeft},
+	{"every gateway says what is left", saysWhatIsLeft},
+	{"a running gateway answers", runningGatewayAnswers},
+}
+
+// judge returns the first violation of each invariant by each counter.
+func judge(h *history) (violations []string) {
+	for _, invariant := range invariants {
+		for _, calls := range h.calls {
+			for _, c := range calls {
+				if len(h.during(upgrades, c.span)) > 0 {
+					continue
+				}
+				if wrong := invariant.check(h, c); wrong != "" {
+					violations = append(violations, fmt.Sprintf("%v\n\tbreaks %q: %s", c, invariant.name, wrong))
+					break
+				}
+			}
+		}
+	}
+	slices.Sort(violations)
+	return violations
+}
+
+func isSeats(c call) bool { return firstPlan().find(c.policy).seats }
+
+// Of the grants that had ended when c did, one was charged last, during c, and had to fit on top of all the others.
+func noUnitBeyondTheLimit(h *history, c call) string {
+	if c.outcome != granted || isSeats(c) {
+		return ""
+	}
+	_, limit := h.limits(c)
+	if spent := h.atLeast(c, c.to, h.horizon(c, c.to, apart)); spent > limit {
+		return fmt.Sprintf("clients have got %d of %d", spent, limit)
+	}
+	return ""
+}
+
+// The upstream is the witness: a request holds its seat at least while the upstream works on it.
+func noSeatBeyondTheLimit(h *history, c call) string {
+	if c.outcome != granted || !isSeats(c) {
+		return ""
+	}
+	together := h.horizon(c, c.to, apart) == c.to
+	var seats int64
+	for _, o := range h.calls[c.counter] {
+		holds := o.outcome == granted && o.held.from <= c.held.from && c.held.from < o.held.to
+		if holds && (together || o.gateway == c.gateway) && !h.forgiven(o, killLoses) {
+			seats++
+		}
+	}
+	if _, limit := h.limits(c); seats > limit {
+		return fmt.Sprintf("the upstream had %d requests at once, of %d", seats, limit)
+	}
+	return ""
+}
+
+// A refused seat always comes with Retry-After: 1, so fillSeats checks that seats come free.
+func noRefusalWhileUnitsAreLeft(h *history, c call) string {
+	if c.outcome != refused || isSeats(c) {
+		return ""
+	}
+	limit, _ := h.limits(c)
+	if spent := h.atMost(c, h.horizon(c, c.from-settleTime, apart)); spent+c.cost <= limit {
+		return fmt.Sprintf("clients have got at most %d of %d", spent, limit)
+	}
+	return ""
+}
+
+func saysWhatIsLeft(h *history, c call) string {
+	if c.remaining < 0 && c.outcome != unheard || isSeats(c) {
+		return ""
+	}
+	low, high := h.limits(c)
+	known := h.horizon(c, c.from-newsTime, apart, stalled)
+	least := max(0, low-h.atMost(c, known-settleTime))
+	most := max(0, high-h.atLeast(c, c.from, known))
+	if c.outcome == unheard {
+		c.remaining = high
+	}
+	if c.remaining < least || c.remaining > most {
+		return fmt.Sprintf("%d to %d are left", least, most)
+	}
+	return ""
+}
+
+// Without this, a fleet that fails every request would pass.
+func runningGatewayAnswers(h *history, c call) string {
+	ends := slices.Concat(h.during(stopped, c.span), h.during(killed, c.span))
+	if c.outcome != unknown || slices.ContainsFunc(ends, func(e *event) bool { return e.gateway == c.gateway }) {
+		return ""
+	}
+	return "it was neither stopped nor killed"
+}
+
+// TestJudge shows that each invariant can fail, and that the exceptions reach no further than they should.
+func TestJudge(t *testing.T) {
+	at := func(ms int) span {
+		from := time.Duration(ms) * time.Millisecond
+		return span{from, from + 10*time.Millisecond}
+	}
+	units := func(ms int, gateway string, cost int64, o outcome) call { // of 600
+		return call{span: at(ms), counter: counter{policy: "tokens", tenant: "t0"}, gateway: gateway,
+			cost: cost, used: cost, outcome: o, remaining: -1}
+	}
+	refunded := units(0, "a", 600, granted)
+	refunded.used = 100
+	says := func(ms int, remaining int64) call {
+		c := units(ms, "b", 0, looked)
+		c.remaining = remaining
+		return c
+	}
+	seat := func(ms int) call { // of 2
+		c := units(ms, "a", 1, granted)
+		c.policy, c.held = "seats", c.span
+		return c
+	}
+	spent := units(0, "a", 600, granted)
+	for _, c := range []struct {
+		name   string
+		calls  []call
+		event  event
+		broken bool
+	}{
+		{name: "exact", calls: []call{units(0, "a", 599, granted), units(20, "b", 1, granted), units(40, "a", 1, refused)}},
+		{name: "one over, at once", calls: []call{spent, units(1, "b", 1, granted)}, broken: true},
+		{name: "one short", calls: []call{units(0, "a", 599, granted), units(20, "b", 1, refused)}, broken: true},
+		{name: "told to retry", calls: []call{units(0, "b", 1, retry)}},
+		{name: "refund on its way", calls: []call{refunded, units(100, "b", 500, refused)}},
+		{name: "refund lost", calls: []call{refunded, units(300, "b", 500, refused)}, broken: true},
+		{name: "forgiven", calls: []call{spent, units(900, "b", 1, granted)}, event: event{kind: killed, gateway: "a", span: at(200)}},
+		{name: "killed later", calls: []call{spent, units(900, "b", 1, granted)},
+			event: event{kind: killed, gateway: "a", span: at(300)}, broken: true},
+		{name: "another was killed", calls: []call{spent, units(900, "b", 1, granted)},
+			event: event{kind: killed, gateway: "c", span: at(100)}, broken: true},
+		{name: "apart", calls: []call{spent, units(900, "b", 1, granted)}, event: event{kind: apart, span: at(0)}},
+		{name: "healed", calls: []call{spent, units(1100, "b", 1, granted)}, event: event{kind: apart, span: at(0)}, broken: true},
+		{name: "late news", calls: []call{spent, says(900, 600), says(1100, 0)}},
+		{name: "no news", calls: []call{spent, says(1100, 1)}, broken: true},
+		{name: "never heard of the key", calls: []call{spent, units(1100, "b", 0, unheard)}, broken: true},
+		{name: "says too little", calls: []call{says(0, 599)}, broken: true},
+		{name: "seats in turn", calls: []call{seat(0), seat(5), seat(10)}},
+		{name: "three seats", calls: []call{seat(0), seat(5), seat(9)}, broken: true},
+		{name: "no answer", calls: []call{units(0, "a", 1, unknown)}, broken: true},
+	} {
+		h := newHistory()
+		h.events = []*event{{kind: mayApply, span: span{0, forever}, plan: firstPlan()}, &c.event}
+		for _, call := range c.calls {
+			h.add(call)
+		}
+		if violations := judge(h); (len(violations) > 0) != c.broken {
+			t.Errorf("%s: violations are %q", c.name, violations)
+		}
+	}
+}

@@ -1,0 +1,233 @@
+package robustness
+
+import (
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+)
+
+const (
+	operationsPerSeed = 7
+	maxViolations     = 12 // that a failure prints
+
+	// lastRelease is the commit that TestRollingUpgrade starts from.
+	lastRelease = "c28d375"
+)
+
+// binaries is a directory for what the tests build.
+var binaries string
+
+func TestMain(m *testing.M) {
+	var err error
+	if binaries, err = os.MkdirTemp("", "weir-robustness-bin-"); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+	defer os.RemoveAll(binaries)
+	m.Run()
+}
+
+// TestRobustness runs SEEDS seeds, from SEED on.
+func TestRobustness(t *testing.T) {
+	prepare(t)
+	t.Parallel()
+	first := number(t, "SEED", 1)
+	for seed := first; seed < first+number(t, "SEEDS", 3); seed++ {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			t.Parallel()
+			f := newFleet(t, seed)
+			f.start(f.create(), f.create(), f.create())
+			f.load.start(seed, 900)
+			for range operationsPerSeed {
+				time.Sleep(time.Second / 2)
+				f.serve()
+				f.do(f.draw())
+			}
+			f.audit()
+		})
+	}
+}
+
+// TestRollingUpgrade replaces the last release under load. That release isn't exact, so only what happens after the upgrade is
+// judged, but against all that was ever granted.
+func TestRollingUpgrade(t *testing.T) {
+	prepare(t)
+	released := releasedBinary(t)
+	t.Parallel()
+	for _, upgrade := range []operation{{name: "kept disks", run: rollingRestart}, {name: "new names and empty disks", run: rollingUpdate}} {
+		t.Run(upgrade.name, func(t *testing.T) {
+			t.Parallel()
+			seed := number(t, "SEED", 1)
+			f := newFleet(t, seed)
+			current := f.binary
+			upgraded := f.history.begin(event{kind: upgrades})
+			f.binary, f.released = released, true
+			f.start(f.create(), f.create(), f.create())
+			f.load.start(seed, 8)
+			time.Sleep(3 * time.Second)
+
+			f.binary, f.released = current, false
+			f.do(upgrade)
+			time.Sleep(newsTime)
+			upgraded()
+			f.do(operation{name: "ask each gateway", run: askEach})
+			f.do(operation{name: "rolling restart", run: rollingRestart})
+			f.audit()
+		})
+	}
+}
+
+// prepare skips the test in a plain go test. Otherwise it builds the binary, before the compiler could starve a running fleet.
+func prepare(t *testing.T) {
+	if os.Getenv("SEEDS") == "" {
+		t.Skip("SEEDS is not set: make robustness")
+	}
+	_, err := currentBinary()
+	must(t, err)
+}
+
+func number(t *testing.T, variable string, standard uint64) uint64 {
+	n, err := strconv.ParseUint(cmp.Or(os.Getenv(variable), fmt.Sprint(standard)), 10, 16)
+	if err != nil {
+		t.Fatalf("%s must be a number up to 65535: %v", variable, err)
+	}
+	return n
+}
+
+// newFleet returns a fleet without gateways. Its history is judged when the test ends, however that happens.
+func newFleet(t *testing.T, seed uint64) *fleet {
+	binary, err := currentBinary()
+	must(t, err)
+	awaitQuietDay()
+	dir, err := os.MkdirTemp("", fmt.Sprintf("weir-robustness-%d-", seed))
+	must(t, err)
+	h := newHistory()
+	f := &fleet{t: t, dir: dir, random: rand.New(rand.NewPCG(seed, 0)), history: h, load: newLoad(h), plan: firstPlan(), binary: binary}
+	f.endPlan = h.begin(event{kind: mayApply, plan: f.plan})
+	t.Cleanup(func() {
+		for _, g := range f.all {
+			if g.cmd != nil {
+				end := h.begin(event{kind: killed, gateway: g.name})
+				g.cmd.Process.Kill()
+				<-g.exited
+				end()
+			}
+		}
+		f.load.stop()
+		f.load.server.Close()
+		f.verdict(seed)
+	})
+	return f
+}
+
+// awaitQuietDay waits if the run could reach midnight UTC, because the model knows only one period.
+func awaitQuietDay() {
+	if left := time.Until(time.Now().Truncate(24 * time.Hour).Add(24 * time.Hour)); left < 2*time.Minute {
+		time.Sleep(left + time.Second)
+	}
+}
+
+func (f *fleet) do(o operation) {
+	defer f.history.begin(event{kind: began, text: o.name})()
+	o.run(f)
+}
+
+// verdict judges the history and the logs. After a failure it prints what was done, and keeps the files.
+func (f *fleet) verdict(seed uint64) {
+	t := f.t
+	violations := judge(f.history)
+	for _, v := range violations[:min(len(violations), maxViolations)] {
+		t.Error(v)
+	}
+	for _, g := range f.all {
+		log, _ := os.ReadFile(g.logFile()) // it may never have started
+		for _, bad := range []string{"panic:", "BUG:", "fatal error:", "DATA RACE"} {
+			if strings.Contains(string(log), bad) {
+				t.Errorf("%s has %q", g.logFile(), bad)
+			}
+		}
+	}
+	var lines []string
+	outcomes := map[outcome]int{}
+	for _, calls := range f.history.calls {
+		for _, c := range calls {
+			lines = append(lines, c.String())
+			outcomes[c.outcome]++
+		}
+	}
+	t.Log(outcomes)
+	if !t.Failed() {
+		must(t, os.RemoveAll(f.dir))
+		return
+	}
+	slices.Sort(lines)
+	must(t, os.WriteFile(filepath.Join(f.dir, "calls"), []byte(strings.Join(slices.Concat(lines, violations), "\n")), 0o600))
+	t.Logf("seed %d, %d violations. Repeat it with: make robustness SEED=%[1]d SEEDS=1\nAll calls, logs and disks are in %[3]s\n%s",
+		seed, len(violations), f.dir, f.history.story())
+}
+
+// story lists the operations and their steps.
+func (h *history) story() string {
+	var b strings.Builder
+	fmt.Fprintln(&b, "begun at", h.start.UTC().Format(time.RFC3339Nano))
+	for _, e := range h.events {
+		text := strings.Join(strings.Fields(fmt.Sprintln(e.kind, e.gateway, e.policy, e.text)), " ")
+		switch e.kind {
+		case began:
+			text = e.text
+		case noted:
+			text = "  " + e.text
+		default:
+			text = "  " + text
+		}
+		fmt.Fprintf(&b, "%7.3fs %s\n", e.from.Seconds(), text)
+	}
+	return b.String()
+}
+
+// currentBinary is WEIR_BIN, or else this checkout, built.
+var currentBinary = sync.OnceValues(func() (string, error) {
+	if path := os.Getenv("WEIR_BIN"); path != "" {
+		return filepath.Abs(path)
+	}
+	path := filepath.Join(binaries, "weir")
+	return path, command("go", "build", "-pgo=off", "-o", path, "weir")
+})
+
+// releasedBinary is WEIR_RELEASED_BIN, or else lastRelease, built from the repository's history.
+func releasedBinary(t *testing.T) string {
+	if path := os.Getenv("WEIR_RELEASED_BIN"); path != "" {
+		path, err := filepath.Abs(path)
+		must(t, err)
+		return path
+	}
+	if command("git", "rev-parse", "--verify", lastRelease+"^{commit}") != nil {
+		t.Skipf("this checkout lacks commit %s: fetch the whole history, or name its binary in WEIR_RELEASED_BIN", lastRelease)
+	}
+	source := t.TempDir()
+	path := filepath.Join(source, "weir")
+	for _, argv := range [][]string{
+		{"git", "clone", "--shared", "--no-checkout", "../..", source},
+		{"git", "-C", source, "checkout", lastRelease},
+		{"go", "build", "-C", source, "-pgo=off", "-o", path, "."},
+	} {
+		must(t, command(argv...))
+	}
+	return path
+}
+
+func command(argv ...string) error {
+	if out, err := exec.Command(argv[0], argv[1:]...).CombinedOutput(); err != nil {
+		return fmt.Errorf("%s: %w\n%s", strings.Join(argv, " "), err, out)
+	}
+	return nil
+}

@@ -1,0 +1,218 @@
+package tests
+
+import (
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"go.etcd.io/bbolt"
+)
+
+// releases have left their data in testdata/released; write.sh there made it.
+var releases = []string{"b332318", "c28d375"}
+
+// releasedCallers is what each caller spent of each policy, at gateways g1 and g2.
+var releasedCallers = []struct {
+	tenant, plan string
+	limit        int
+	spent        [2]int
+}{
+	{tenant: "bob", plan: "free", limit: 100, spent: [2]int{30, 5}},
+	{tenant: "acme", plan: "free", limit: 200, spent: [2]int{50, 6}},  // an override on the policy's dimension
+	{tenant: "carol", plan: "gold", limit: 300, spent: [2]int{40, 7}}, // an override on another one
+	{tenant: "carol", plan: "free", limit: 100, spent: [2]int{10, 8}},
+}
+
+const releasedConfig = `
+node: {name: "@node", data_dir: "@data"}
+admin: {address: "@admin"}
+telemetry: {access_log: {output: "off"}}
+listeners: [{name: web, address: "@web"}]
+cluster: {enabled: true, bind: "@cluster", join: [@seeds]}
+redis: {addresses: ["@redis"], timeout: 2s}
+`
+
+// TestReleasedData starts two gateways on the disks and the Redis keys of a release. Nothing is refilled or counted twice, neither
+// then nor after further restarts.
+func TestReleasedData(t *testing.T) {
+	t.Parallel()
+	// The stored counts are moved into today's periods, which must last for the test.
+	if left := time.Until(time.Now().Truncate(24 * time.Hour).Add(24 * time.Hour)); left < time.Minute {
+		time.Sleep(left + time.Second)
+	}
+	for _, release := range releases {
+		t.Run(release, func(t *testing.T) {
+			t.Parallel()
+			stored := filepath.Join("testdata", "released", release)
+			data := t.TempDir()
+			noError(t, os.CopyFS(data, os.DirFS(stored)))
+			moveQuotasToThisMonth(t, filepath.Join(data, "g1", "quota.db"))
+			moveQuotasToThisMonth(t, filepath.Join(data, "g2", "quota.db"))
+			redis := startRedis(t)
+			redis.loadAsOfToday(filepath.Join(stored, "redis.txt"))
+
+			for starts := range 3 {
+				f := startOnReleasedData(t, data, redis)
+				for _, policy := range []string{"local", "cluster", "strict", "fixed", "sliding"} {
+					spendOnReleasedData(t, f, policy, starts)
+				}
+				for _, w := range f.nodes {
+					w.signal(syscall.SIGTERM)
+				}
+				for _, w := range f.nodes {
+					if code := w.wait(30 * time.Second); code != 0 {
+						t.Fatalf("exit code %d after SIGTERM", code)
+					}
+				}
+			}
+		})
+	}
+}
+
+func startOnReleasedData(t *testing.T, data string, redis *redisServer) *fleet {
+	config := releasedConfig + readPage(t, "testdata/released/policies.yaml")
+	addrs := []string{freeAddr(t), freeAddr(t)}
+	f := &fleet{t: t}
+	for i, name := range []string{"g1", "g2"} {
+		f.nodes = append(f.nodes, startWeir(t, config, map[string]string{
+			"node": name, "data": filepath.Join(data, name), "redis": redis.addr,
+			"cluster": addrs[i], "seeds": fmt.Sprintf("%q, %q", addrs[0], addrs[1]),
+		}))
+	}
+	for i := range f.nodes {
+		eventually(t, 15*time.Second, "the gateways hear each other", func() bool { return f.view(i).complete(2) })
+	}
+	return f
+}
+
+// spendOnReleasedData checks what each caller has left at each gateway, and then spends a unit at each. earlier is how often that
+// was done before.
+func spendOnReleasedData(t *testing.T, f *fleet, policy string, earlier int) {
+	t.Helper()
+	for _, c := range releasedCallers {
+		for i, w := range f.nodes {
+			want := c.limit - c.spent[0] - c.spent[1] - 2*earlier
+			if policy == "local" {
+				want = c.limit - c.spent[i] - earlier
+			}
+			question := fmt.Sprintf(`{"url": "/%s", "headers": {"x-tenant": %q, "x-plan": %q}}`, policy, c.tenant, c.plan)
+			got := 0
+			for end := time.Now().Add(patience(3 * time.Second)); ; time.Sleep(20 * time.Millisecond) {
+				if got = w.explainedRemaining(question, policy); got == want || time.Now().After(end) {
+					break
+				}
+			}
+			if got != want {
+				t.Fatalf("start %d, policy %s, g%d: %s on plan %s has %d left, want %d", earlier+1, policy, i+1, c.tenant, c.plan, got, want)
+			}
+		}
+		for _, w := range f.nodes {
+			req, err := http.NewRequest("GET", w.url("/"+policy), nil)
+			noError(t, err)
+			req.Header = http.Header{"X-Tenant": {c.tenant}, "X-Plan": {c.plan}}
+			resp, err := w.client().Do(req)
+			noError(t, err)
+			resp.Body.Close()
+			if resp.StatusCode != 200 {
+				t.Fatalf("start %d, policy %s: %s on plan %s gets %s", earlier+1, policy, c.tenant, c.plan, resp.Status)
+			}
+		}
+	}
+}
+
+// explainedRemaining returns what a policy has left before the explained request.
+func (w *weir) explainedRemaining(question, policy string) int {
+	w.t.Helper()
+	_, body := w.admin("POST", "/api/v1/explain", question)
+	var answer struct {
+		Policies []struct {
+			Policy    string
+			Remaining int
+		}
+	}
+	noError(w.t, json.Unmarshal([]byte(body), &answer))
+	for _, p := range answer.Policies {
+		if p.Policy == policy {
+			return p.Remaining
+		}
+	}
+	w.t.Fatalf("no policy %s in %s", policy, body)
+	return 0
+}
+
+func thisMonth() time.Time {
+	now := time.Now().UTC()
+	return time.Date(now.Year(), now.Month(), 1, 0, 0, 0, 0, time.UTC)
+}
+
+// moveQuotasToThisMonth changes the period of each record in a quota.db of format 1, and nothing else.
+func moveQuotasToThisMonth(t *testing.T, path string) {
+	db, err := bbolt.Open(path, 0o600, nil)
+	noError(t, err)
+	defer db.Close()
+	noError(t, db.Update(func(tx *bbolt.Tx) error {
+		return tx.ForEach(func(name []byte, b *bbolt.Bucket) error {
+			if string(name) == "meta" {
+				return nil
+			}
+			moved := map[string][]byte{}
+			noError(t, b.ForEach(func(key, value []byte) error {
+				moved[string(key)] = append(binary.BigEndian.AppendUint64(nil, uint64(thisMonth().Unix())), value[8:]...)
+				return nil
+			}))
+			for key, value := range moved {
+				noError(t, b.Put([]byte(key), value))
+			}
+			return nil
+		})
+	}))
+}
+
+var (
+	storedWindow  = regexp.MustCompile(`^SET (\S+) (\d+) (\d+) (\d+)$`)
+	storedSliding = regexp.MustCompile(`^HSET (\S+) .*\bt (\d+) v (\d+) (\d+) (\d+)`)
+)
+
+// loadAsOfToday writes the keys of a redis.txt as if they had been spent just now.
+func (r *redisServer) loadAsOfToday(path string) {
+	const day = 24 * time.Hour
+	number := func(text string) int64 {
+		n, err := strconv.ParseInt(text, 10, 64)
+		noError(r.t, err)
+		return n
+	}
+	text, err := os.ReadFile(path)
+	noError(r.t, err)
+	var commands strings.Builder
+	for _, line := range strings.Split(strings.TrimSpace(string(text)), "\n") {
+		if m := storedWindow.FindStringSubmatch(line); m != nil {
+			start, stop := thisMonth(), thisMonth().AddDate(0, 1, 0)
+			if number(m[3])-number(m[2]) == day.Microseconds() {
+				start = time.Now().Truncate(day)
+				stop = start.Add(day)
+			}
+			fmt.Fprintf(&commands, "SET %s '%d %d %s'\n", m[1], start.UnixMicro(), stop.UnixMicro(), m[4])
+		} else if m := storedSliding.FindStringSubmatch(line); m != nil {
+			newest := time.Now().UnixMicro() * number(m[3]) / number(m[4])
+			cell := newest % (number(m[5]) + 1)
+			fmt.Fprintf(&commands, "HSET %s %d %s n %d t %[3]s v '%[5]s'\n", m[1], cell, m[2], newest, strings.Join(m[3:], " "))
+		} else {
+			r.t.Fatalf("%s: cannot read %q", path, line)
+		}
+	}
+	_, port, _ := net.SplitHostPort(r.addr)
+	cli := exec.Command("redis-cli", "-h", "127.0.0.1", "-p", port)
+	cli.Stdin = strings.NewReader(commands.String())
+	noError(r.t, cli.Run())
+}

@@ -122,7 +122,7 @@ func TestCostOfStoredResponseThatIsLeft(t *testing.T) {
 	g, _ := cachedOrigin(t, "cache: {enabled: true}", settlesBy("response.json.n"), func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Cache-Control", "max-age=60")
 		w.Header().Set("Content-Type", "application/json")
-		io.WriteString(w, `{"text":"`+strings.Repeat("x", 2<<20)+`","n":300}`)
+		io.WriteString(w, `{"text":"`+strings.Repeat("x", 7<<20)+`","n":300}`)
 	})
 	get(t, g, "/")
 	k := dial(t, g)

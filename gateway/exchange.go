@@ -41,6 +41,7 @@ type progress struct {
 	limit       *verdict.Limit // that refused
 	fellBack    bool           // to another pool
 	substituted bool           // a stale or fixed response stood in for the pool's
+	fromCache   bool           // a stored response was sent, or part of it
 }
 
 // open returns the exchange for a client's request, under the configuration in force.
@@ -63,9 +64,10 @@ func (g *Gateway) open(c *client.Exchange) *exchange {
 	return x
 }
 
-// owesNothing reports whether the request was charged, and then refused before anything was sent to an endpoint.
+// owesNothing reports whether the request was charged, and then refused before an endpoint or the cache served it.
 func (x *exchange) owesNothing() bool {
-	return !x.visit.Sent && !x.substituted && x.relay.Reason != verdict.Pass && x.relay.Reason != verdict.Limited
+	served := x.visit.Sent || x.substituted || x.fromCache
+	return !served && x.relay.Reason != verdict.Pass && x.relay.Reason != verdict.Limited
 }
 
 // broke reports whether an endpoint or the gateway itself failed.

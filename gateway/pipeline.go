@@ -238,7 +238,9 @@ func (g *Gateway) serveStored(x *exchange) verdict.Verdict {
 		refresh := x.cache.HandOver()
 		g.Pools.Revalidate(x.Route.pick(), &x.request, &pool.Background{Head: head, Receiver: refresh, Done: refresh.Done})
 	}
-	return x.relay.DeliverStored()
+	v := x.relay.DeliverStored()
+	x.fromCache = !v.Refuses()
+	return v
 }
 
 // mirror sends a copy of the request to the route's mirror pool. Only a request that is whole in memory is copied.

@@ -27,6 +27,9 @@ func (a *app) openForecasts(conf *config.Config) {
 	a.analytics.Keep("quotas", a.forecasts, true)
 }
 
+// outdatedPause lets a change reach the other gateways before the quotas are read again, and makes a burst of changes cost little.
+const outdatedPause = 500 * time.Millisecond
+
 // followQuotas feeds the forecasts until the gateway stops.
 func (a *app) followQuotas() {
 	for next, saved := 2*time.Second, 0; ; {
@@ -34,6 +37,12 @@ func (a *app) followQuotas() {
 		case <-a.ctx.Done():
 			return
 		case <-time.After(next):
+		case <-a.forecasts.Outdated():
+			select {
+			case <-a.ctx.Done():
+				return
+			case <-time.After(outdatedPause):
+			}
 		}
 		if a.analytics.Enabled() && hasQuota(a.conf.Load()) || saved > 0 {
 			next = a.forecasts.Update(a.ctx)

@@ -116,6 +116,7 @@ func (a *app) publish(l *overlay.Layer) {
 	next := &active{l, sync.OnceValue(l.Conf.Hash), sync.OnceValue(func() string { return fleetHash(l.Conf) }), time.Now()}
 	if was := a.layer.Swap(next); was != nil {
 		a.emitCommits(was.Layer, l)
+		a.forecasts.Outdate()
 		for _, m := range was.Misfits() {
 			logged[overlay.Misfit{Key: m.Key, Revision: m.Revision}] = true
 		}

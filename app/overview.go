@@ -17,7 +17,7 @@ func (a *app) openOverview(conf *config.Config, hub *telemetry.Hub) {
 	a.overview = overview.New(a.ctx, overview.Sources{Node: conf.Node.Name, Fleet: a.fleet, Traffic: hub.FollowTraffic(),
 		Policies: func() *policy.Set { return a.gw.Snapshot().Policies },
 		Pools:    func() []pool.View { return a.gw.Snapshot().Pools.Views() },
-		Load:     a.gw.Pools.Load.View, Quotas: a.forecasts.Followed, Health: a.health})
+		Load:     a.gw.Pools.Load.View, Quotas: a.forecasts.Followed, Health: a.health, Cleared: a.forecasts.Outdate})
 }
 
 func (a *app) health() overview.Health {

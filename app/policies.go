@@ -1,6 +1,7 @@
 package app
 
 import (
+	"errors"
 	"fmt"
 
 	"weir/admin"
@@ -46,17 +47,19 @@ func (c controller) Check(r admin.CheckRequest) admin.CheckResult {
 }
 
 func (c controller) Usage(key string) (any, error) {
-	u, err := c.a.gw.Snapshot().Policies.Usage(key)
+	u, err := c.a.overview.Usage(key)
 	return u, notFound(err)
 }
 
 func (c controller) Summary() any { return c.a.overview.Summary() }
 
 func (c controller) ResetKey(w *admin.Write, key string) (name string, view any, err error) {
-	name, n, err := c.a.gw.Snapshot().Policies.Reset(key)
-	if err != nil {
+	r, err := c.a.overview.Reset(key)
+	if errors.Is(err, policy.ErrStoreDown) {
+		return r.Key, nil, fmt.Errorf("%w: %w", admin.ErrUnavailable, err)
+	} else if err != nil {
 		return "", nil, notFound(err)
 	}
-	c.a.record(w, overlay.Change{Action: "reset key", Detail: name}, nil)
-	return name, map[string]any{"key": name, "buckets": n, "done": "reset"}, nil
+	c.a.record(w, overlay.Change{Action: "reset key", Detail: r.Key}, nil)
+	return r.Key, r, nil
 }

@@ -247,3 +247,13 @@ func (c *cell) convert(m *shares, now mono.Time) {
 	}
 	c.draw(now)
 }
+
+// Cold reports whether the limit is shared, but k is too far from it for the nodes to tell each other. Peek then shows only what
+// was spent through this node.
+func (l *Limiter) Cold(k Key) bool {
+	s, h := l.shard(k)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	e := s.findLocked(k, h)
+	return l.Shared() && (e == nil || s.cell(&e.bucket) == nil)
+}

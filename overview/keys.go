@@ -10,6 +10,7 @@ import (
 	"weir/analytics/outlook"
 	"weir/gateway/policy"
 	"weir/gateway/quota"
+	"weir/internal/mono"
 )
 
 // Key is an item of GET /api/v1/keys.
@@ -48,24 +49,41 @@ func (b *Board) fleetKeys(others answers[traffic]) []Key {
 		quotas, set := b.from.Quotas(), b.from.Policies()
 		for _, q := range quotas {
 			if a, ok := set.Idle(q.Policy, q.Bucket, q.Key); ok && time.Now().Before(q.Resets) {
+				a.Variant = q.Variant
+				a.Watched, a.Seen = q.Noticed, q.Seen
 				idle = append(idle, a)
 			}
 		}
-		return mergeKeys(append(lists, idle), quotas, time.Now())
+		return judgeKeys(set.Refresh(mergeActivity(lists, idle), mono.Now()), quotas, time.Now())
 	})
 }
 
-// mergeKeys adds up each bucket, judges it, and puts the most refused first.
-func mergeKeys(lists [][]policy.Activity, quotas []outlook.Followed, now time.Time) []Key {
-	keys, index := make([]Key, 0, len(lists[0])), make(map[quota.Bucket]int, len(lists[0]))
+// mergeActivity adds up each bucket of the gateways' lists, in a way that does not depend on their order. Of the idle buckets, it
+// adds those that no gateway lists.
+func mergeActivity(lists [][]policy.Activity, idle []policy.Activity) (all []policy.Activity) {
+	index := make(map[quota.Bucket]int, len(lists[0]))
 	for _, list := range lists {
 		for _, a := range list {
 			if i, ok := index[a.Bucket]; ok {
-				keys[i].add(a)
+				add(&all[i], a)
 			} else {
-				index[a.Bucket], keys = len(keys), append(keys, Key{Activity: a})
+				index[a.Bucket], all = len(all), append(all, a)
 			}
 		}
+	}
+	for _, a := range idle {
+		if _, ok := index[a.Bucket]; !ok {
+			all = append(all, a)
+		}
+	}
+	return all
+}
+
+// judgeKeys judges each bucket, and puts the most refused first.
+func judgeKeys(all []policy.Activity, quotas []outlook.Followed, now time.Time) []Key {
+	keys, index := make([]Key, len(all)), make(map[quota.Bucket]int, len(all))
+	for i, a := range all {
+		keys[i].Activity, index[a.Bucket] = a, i
 	}
 	for j, q := range quotas {
 		if i, ok := index[q.Bucket]; ok && now.Before(q.Resets) {
@@ -82,11 +100,16 @@ func mergeKeys(lists [][]policy.Activity, quotas []outlook.Followed, now time.Ti
 	return keys
 }
 
-func (k *Key) add(a policy.Activity) {
+// add adds another gateway's part of a bucket to k.
+func add(k *policy.Activity, a policy.Activity) {
+	k.Key = min(k.Key, a.Key) // each gateway hashes a secret in its own way
+	if a.Seen.After(k.Seen) { // the latest request says which limit applies
+		k.Variant, k.Seen = a.Variant, a.Seen
+	}
 	k.Allowed, k.Refused, k.Spent1m = k.Allowed+a.Allowed, k.Refused+a.Refused, k.Spent1m+a.Spent1m
 	k.Rate1m, k.Rate1h = plus(k.Rate1m, a.Rate1m), plus(k.Rate1h, a.Rate1h)
 	k.LimitedSince, k.Watched = earlier(k.LimitedSince, a.LimitedSince), earlier(k.Watched, a.Watched)
-	if k.Remaining < 0 {
+	if k.Remaining < 0 || a.Remaining >= 0 && a.Remaining < k.Remaining {
 		k.Remaining, k.ResetAfterMS = a.Remaining, a.ResetAfterMS
 	}
 }

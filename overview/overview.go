@@ -23,6 +23,10 @@ const (
 	step     = 5 * time.Second
 	steps    = 180
 	freshFor = step - time.Second // so a caller that comes once a step always gets news
+
+	// Gateways say the same about a key within a second: the peer's cache, its answer and the merged list add up to less.
+	keysFreshFor    = 200 * time.Millisecond
+	trafficFreshFor = 500 * time.Millisecond
 )
 
 // Sources is the gateway as a Board sees it. None of the functions may use the network.
@@ -35,6 +39,7 @@ type Sources struct {
 	Load     func() load.View
 	Quotas   func() []outlook.Followed
 	Health   func() Health
+	Cleared  func() // is told that a key was reset; optional
 }
 
 // Health is what a gateway says about itself.
@@ -55,6 +60,7 @@ type traffic struct {
 
 // Board is one gateway's overview. It is safe for concurrent use.
 type Board struct {
+	life    context.Context
 	from    Sources
 	health  peers[Health]
 	traffic peers[traffic]
@@ -70,15 +76,17 @@ type Board struct {
 
 // New returns a board that is empty until Run. Its questions to peers end with ctx.
 func New(ctx context.Context, from Sources) *Board {
-	return &Board{from: from, own: recorder{steps: series{}},
-		health:  peers[Health]{life: ctx, fleet: from.Fleet, self: from.Node, topic: "overview/health"},
-		traffic: peers[traffic]{life: ctx, fleet: from.Fleet, self: from.Node, topic: "overview/traffic", adopt: adoptSteps}}
+	return &Board{life: ctx, from: from, own: recorder{steps: series{}},
+		health: peers[Health]{life: ctx, fleet: from.Fleet, self: from.Node, topic: "overview/health"},
+		traffic: peers[traffic]{life: ctx, fleet: from.Fleet, self: from.Node, topic: "overview/traffic", adopt: adoptSteps,
+			awaitAfter: trafficFreshFor}}
 }
 
 // Run takes samples and answers peers until ctx ends. Call it once the gateway has a configuration.
 func (b *Board) Run(ctx context.Context) {
 	b.from.Fleet.Handle(b.health.topic, answerWith(b.from.Health))
 	b.from.Fleet.Handle(b.traffic.topic, answerWith(b.shared))
+	b.from.Fleet.Handle(keyTopic, b.serveKey)
 	defer b.health.wait()
 	defer b.traffic.wait()
 	for {
@@ -124,7 +132,7 @@ func (b *Board) Configs() map[string]string {
 	return all
 }
 
-// cached keeps a value for freshFor, or until its version changes.
+// cached keeps a value for keysFreshFor, or until its version changes.
 type cached[T any] struct {
 	mu      sync.Mutex
 	at      time.Time
@@ -135,7 +143,7 @@ type cached[T any] struct {
 func (c *cached[T]) get(version uint64, compute func() T) T {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if time.Since(c.at) >= freshFor || version != c.version {
+	if time.Since(c.at) >= keysFreshFor || version != c.version {
 		c.at, c.version, c.value = time.Now(), version, compute()
 	}
 	return c.value

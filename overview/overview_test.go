@@ -56,7 +56,7 @@ func TestKeysAreJudgedByTheFleetsTraffic(t *testing.T) {
 	for refused, want := range map[float64]string{1: "Fits on average", 60: "Asks for 2× its limit, for 2 min", 960: "Asks for 20× its limit: that looks"} {
 		a := policy.Activity{Mode: "enforce", Algorithm: "token_bucket", PerSecond: 100, Cost: 1, Spent1m: 40,
 			Rate1m: policy.Rates{Allowed: 40, Refused: refused}, LimitedSince: noon, Watched: noon}
-		keys := mergeKeys([][]policy.Activity{{a}, {a}}, nil, noon.Add(2*time.Minute))
+		keys := judgeKeys(mergeActivity([][]policy.Activity{{a}, {a}}, nil), nil, noon.Add(2*time.Minute))
 		expect(t, "1 0.8 "+want, len(keys), keys[0].Used, keys[0].Advice)
 	}
 }

@@ -2,6 +2,7 @@ package overview
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/gob"
 	"slices"
@@ -28,6 +29,7 @@ type peers[T any] struct {
 	fleet       network
 	self, topic string
 	adopt       func(old, next *T) // carries something over into a new answer; old may be nil. Optional
+	awaitAfter  time.Duration      // if set, an answer of this age is renewed and waited for
 	asking      sync.WaitGroup
 
 	mu      sync.Mutex
@@ -50,7 +52,7 @@ type answers[T any] struct {
 	version     uint64 // changes with each answer
 }
 
-// gather returns the cached answers and renews them in the background. It waits only after a time without calls, and never for a
+// gather returns the cached answers and renews them in the background. It waits only for an answer that is too old, and never for a
 // peer that is lost or has just failed to answer.
 func (p *peers[T]) gather() answers[T] {
 	running := slices.DeleteFunc(p.fleet.Running(), func(name string) bool { return name == p.self })
@@ -96,7 +98,9 @@ func (p *peers[T]) renew(running []string) (awaited []peer[T]) {
 			q = new(peer[T])
 			p.all[name] = q
 		}
-		if age := time.Since(q.asked); age >= freshFor && p.life.Err() == nil {
+		age := time.Since(q.asked)
+		due := age >= freshFor || p.awaitAfter > 0 && age >= p.awaitAfter && q.heard.Compare(q.asked) >= 0
+		if due && p.life.Err() == nil {
 			done := make(chan struct{})
 			q.asked, q.done, q.failed = time.Now(), done, q.failed && age < usableFor
 			p.asking.Go(func() {
@@ -104,7 +108,7 @@ func (p *peers[T]) renew(running []string) (awaited []peer[T]) {
 				p.ask(name, q)
 			})
 		}
-		if !q.failed && time.Since(q.heard) >= usableFor && time.Since(q.asked) < patience {
+		if !q.failed && time.Since(q.heard) >= cmp.Or(p.awaitAfter, usableFor) && time.Since(q.asked) < patience {
 			awaited = append(awaited, *q)
 		}
 	}
@@ -139,9 +143,11 @@ func (p *peers[T]) wait() {
 
 // answerWith returns the handler that answers the questions of peers[T].
 func answerWith[T any](get func() T) func(context.Context, []byte) ([]byte, error) {
-	return func(context.Context, []byte) ([]byte, error) {
-		var b bytes.Buffer
-		err := gob.NewEncoder(&b).Encode(get())
-		return b.Bytes(), err
-	}
+	return func(context.Context, []byte) ([]byte, error) { return encode(get()) }
+}
+
+func encode(v any) ([]byte, error) {
+	var b bytes.Buffer
+	err := gob.NewEncoder(&b).Encode(v)
+	return b.Bytes(), err
 }

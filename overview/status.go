@@ -261,6 +261,7 @@ func (f *facts) judgeLimits() {
 	for i := range f.keys {
 		k := &f.keys[i]
 		if k.Severity == Well {
+			explained[k.Policy] = explained[k.Policy] || k.Algorithm == "quota" // its refusals are past once a key has units again
 			continue
 		}
 		if explained[k.Policy] = true; k.Algorithm == "quota" {

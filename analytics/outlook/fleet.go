@@ -33,6 +33,7 @@ type Outlook struct {
 	history
 	from     Sources
 	updating sync.Mutex // keeps the readings in order
+	outdated chan struct{}
 }
 
 // sheet is one gateway's readings.
@@ -43,7 +44,7 @@ type sheet struct {
 
 // New returns an Outlook that answers the other gateways.
 func New(from Sources) *Outlook {
-	o := &Outlook{from: from}
+	o := &Outlook{from: from, outdated: make(chan struct{}, 1)}
 	o.state = state{from.Now().Round(0), map[quota.Bucket]*track{}}
 	from.Fleet.Handle(readingsTopic, func(context.Context, []byte) ([]byte, error) { return json.Marshal(o.read(0)) })
 	from.Fleet.Handle(reportTopic, func(ctx context.Context, body []byte) ([]byte, error) {
@@ -69,6 +70,17 @@ func (o *Outlook) read(forStore time.Duration) sheet {
 
 // NoteNames follows the buckets that were first used since the last update. Call it before the last save.
 func (o *Outlook) NoteNames() { o.read(0) }
+
+// Outdate says that limits or counts were changed by hand, so Update is due. It does not block.
+func (o *Outlook) Outdate() {
+	select {
+	case o.outdated <- struct{}{}:
+	default:
+	}
+}
+
+// Outdated receives after a call of Outdate.
+func (o *Outlook) Outdated() <-chan struct{} { return o.outdated }
 
 // Update learns from the fleet's counts, and returns when to call it again: sooner if there is little to read.
 func (o *Outlook) Update(ctx context.Context) (next time.Duration) {

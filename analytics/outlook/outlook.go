@@ -51,13 +51,16 @@ type state struct {
 	Tracks map[quota.Bucket]*track
 }
 
-// follow begins a track for each new bucket.
+// follow begins a track for each new bucket, and notes which variant of its policy a known one was last seen under.
 func (h *history) follow(readings []quota.Reading, now time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, r := range readings {
-		if h.Tracks[r.Bucket] == nil && (r.Total > 0 || now.Sub(r.Noticed) < forgetAfter) {
+		switch t := h.Tracks[r.Bucket]; {
+		case t == nil && (r.Total > 0 || now.Sub(r.Noticed) < forgetAfter):
 			h.Tracks[r.Bucket] = newTrack(r, now)
+		case t != nil && r.Seen.After(t.Last.Seen):
+			t.Last.Variant, t.Last.Seen = r.Variant, r.Seen
 		}
 	}
 	h.trimLocked()
@@ -123,7 +126,8 @@ func (h *history) observe(byNode map[string][]quota.Reading, now time.Time, q Qu
 		if t.judge(f); t.AtRisk {
 			h.atRisk = append(h.atRisk, f)
 		}
-		h.followed = append(h.followed, Followed{f, b, t.AtRisk})
+		h.followed = append(h.followed, Followed{Quota: f, Bucket: b, AtRisk: t.AtRisk,
+			Variant: t.Last.Variant, Noticed: t.Last.Noticed, Seen: t.Last.Seen})
 		if (q.Policy == "" || q.Policy == f.Policy) && (q.Key == "" || q.Key == f.Key || slices.Contains(q.Hashes, b.Hash)) {
 			selected = append(selected, f)
 		}
@@ -150,6 +154,9 @@ type Followed struct {
 	Quota
 	Bucket quota.Bucket
 	AtRisk bool
+
+	Variant       uint64 // as in quota.Reading
+	Noticed, Seen time.Time
 }
 
 // Followed is like AtRisk, but returns all quotas, in no order.

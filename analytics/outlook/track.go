@@ -92,8 +92,11 @@ func (t *track) merge(readings map[string]quota.Reading) int64 {
 	for node, r := range readings {
 		if r.Start.Equal(t.Last.Start) {
 			parts[node], heard, reset = r.Own, max(heard, r.Total), reset || r.Own < t.Parts[node]/2
-			r.Key = min(r.Key, t.Last.Key) // each gateway hashes a secret in its own way
-			t.Last = r
+			key := min(r.Key, t.Last.Key)    // each gateway hashes a secret in its own way
+			if !r.Seen.Before(t.Last.Seen) { // the latest request says which limit applies
+				t.Last = r
+			}
+			t.Last.Key = key
 		}
 	}
 	if t.Parts == nil || reset {

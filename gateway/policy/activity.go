@@ -9,13 +9,14 @@ import (
 
 	"weir/gateway/quota"
 	"weir/internal/mono"
+	"weir/limiter"
 	"weir/strict"
 )
 
 const (
 	maxActive     = 2000 // buckets that Activity returns
-	maxStorePeeks = 50   // of those, how many it looks up in the store
-	storePeeksFor = 50 * time.Millisecond
+	storeBatch    = 16   // buckets in one call to the store
+	storePeeksFor = 250 * time.Millisecond
 )
 
 // Activity is the recent traffic of one key at one policy.
@@ -43,6 +44,8 @@ type Activity struct {
 	Cost      float64      `json:"-"` // of a request, on average
 	PerSecond float64      `json:"-"` // the limit; 0 for quotas and seats
 	Watched   time.Time    `json:"-"` // since when
+	Variant   uint64       `json:"-"` // of the policy, with the override that applies to the key
+	Seen      time.Time    `json:"-"` // of the last request that is known
 }
 
 // Remainder is the units that a bucket has left. It is negative, and null in JSON, if that is unknown.
@@ -58,9 +61,9 @@ func (r Remainder) MarshalJSON() ([]byte, error) {
 
 // trend is what a bucket remembers beyond its samples.
 type trend struct {
-	decisions             Rates   // sums that fade within about an hour
-	seconds               float64 // likewise
-	first, limited, until mono.Time
+	decisions      Rates   // sums that fade within about an hour
+	seconds        float64 // likewise
+	limited, until mono.Time
 }
 
 // advance takes the next sample, z, which follows a. A minute without a refusal ends a stretch of being limited.
@@ -68,7 +71,7 @@ func (t *trend) advance(a, z sample) {
 	passed := z.at.Sub(a.at).Seconds()
 	keep := max(0, 1-passed/3600)
 	t.decisions = Rates{t.decisions.Allowed*keep + float64(z.allowed-a.allowed), t.decisions.Refused*keep + float64(z.refused-a.refused)}
-	t.seconds, t.first = t.seconds*keep+passed, cmp.Or(t.first, a.at)
+	t.seconds = t.seconds*keep + passed
 	if z.refused > a.refused {
 		if z.at > t.until {
 			t.limited = a.at
@@ -81,7 +84,6 @@ func (t *trend) advance(a, z sample) {
 type active struct {
 	bucket
 	rate Rates
-	last sample
 }
 
 // active returns the watched buckets that had a request in the last minute.
@@ -91,10 +93,11 @@ func (c *callers) active() []active {
 	defer c.mu.Unlock()
 	for _, w := range c.list {
 		for _, b := range w.buckets {
-			if r := b.over(rateSamples - 1); r != nil && b.name != "" && (*r != Rates{} || w.idle <= listedFor) {
+			r := cmp.Or(b.over(rateSamples-1), new(Rates))
+			if b.name != "" && (*r != Rates{} || w.idle <= listedFor) {
 				last := b.samples[len(b.samples)-1]
 				part := min(1, last.at.Sub(b.samples[0].at).Seconds()) // a first burst is spread over a whole second
-				all = append(all, active{*b, Rates{r.Allowed * part, r.Refused * part}, last})
+				all = append(all, active{*b, Rates{r.Allowed * part, r.Refused * part}})
 				all[len(all)-1].samples = nil
 			}
 		}
@@ -102,50 +105,129 @@ func (c *callers) active() []active {
 	return all
 }
 
-// Activity returns the buckets of this gateway's busiest keys, the most refused first. It may ask the store of strict policies.
+// Activity returns the buckets of this gateway's busiest keys, the most refused first. It does no I/O, so Remaining is unknown for
+// strict policies until Refresh.
 func (s *Set) Activity(now mono.Time) (all []Activity) {
 	buckets := s.registry.callers.active()
 	slices.SortFunc(buckets, func(a, b active) int {
 		return cmp.Or(cmp.Compare(b.rate.Refused, a.rate.Refused), cmp.Compare(b.rate.Allowed, a.rate.Allowed))
 	})
-	seen, peeks, began := map[quota.Bucket]bool{}, 0, time.Now()
-	if s.store != nil && s.store.Stats().Up {
-		peeks = maxStorePeeks
-	}
+	index := map[quota.Bucket]int{}
 	for _, b := range buckets {
-		id := s.bucketOf(b.v, b.key)
-		if seen[id] || len(all) == maxActive { // several callers of a check may share a bucket
+		last := s.current(b.v)
+		if last == nil {
 			continue
 		}
-		seen[id] = true
-		a, t := b.v.activity(id, b.name), b.trend
-		a.Allowed, a.Refused, a.Cost, a.Watched = uint64(b.last.allowed), uint64(b.last.refused), b.cost, t.first.Wall()
-		a.Rate1m, a.Spent1m = b.rate, b.rate.Allowed*b.cost
+		v, id := s.applying(last, b.values), s.bucketOf(last, b.key)
+		if i, ok := index[id]; ok { // several callers of a check may share a bucket
+			if seen := b.seen.Wall(); seen.After(all[i].Seen) {
+				all[i].Seen = seen
+				all[i].setVariant(v)
+			}
+			continue
+		}
+		if v.countID() != last.countID() || len(all) == maxActive {
+			continue
+		}
+		a, t := v.activity(id, b.name), b.trend
+		allowed, refused, _ := v.limiter.Counts(b.key)
+		a.Allowed, a.Refused = uint64(allowed), uint64(refused)
+		a.Watched, a.Seen = b.first.Wall(), b.seen.Wall()
+		a.Cost, a.Spent1m = b.cost, b.rate.Allowed*b.cost
+		a.Rate1m = b.rate
 		a.Rate1h = Rates{t.decisions.Allowed / max(t.seconds, 1), t.decisions.Refused / max(t.seconds, 1)}
 		if b.rate.Refused > 0 {
 			a.LimitedSince = t.limited.Wall().UTC().Truncate(time.Second)
 		}
-		if b.v.strict == nil {
-			d := b.v.limiter.Peek(b.key, 0, now)
-			a.Remaining, a.ResetAfterMS = Remainder(d.Left), Millis(d.Reset)
-		} else if peeks--; peeks >= 0 && time.Since(began) < storePeeksFor {
-			answers := []strict.Answer{{}}
-			if _, err := s.store.Peek(context.Background(), []strict.Ask{{Policy: b.v.strict, Key: b.key}}, answers); err == nil {
-				a.Remaining, a.ResetAfterMS = Remainder(answers[0].Left), Millis(answers[0].Reset)
-			}
+		if v.strict == nil {
+			a.setLeft(v.limiter.Peek(b.key, 0, now))
 		}
+		index[id] = len(all)
 		all = append(all, a)
 	}
 	return all
 }
 
+// Refresh brings the merged activity of all gateways up to date: each bucket gets the limit that applies to its key now, and what
+// is left of it. It drops the buckets that keys have left. It may ask the store of strict policies, for a quarter of a second.
+func (s *Set) Refresh(merged []Activity, now mono.Time) (all []Activity) {
+	var sightings []sighting
+	var known []Activity
+	keys := resolver{set: s}
+	for _, a := range merged {
+		last := s.variantOf(a.Policy, a.Variant, a.Bucket.Identity)
+		if last == nil || s.bucketOf(last, a.Bucket.Hash) != a.Bucket { // of a gateway with another configuration
+			all = append(all, a)
+		} else if v := keys.applying(last, a.Key, a.Bucket.Hash); v.countID() == last.countID() {
+			known = append(known, a)
+			sightings = append(sightings, sighting{v: v, key: a.Bucket.Hash, first: a.Watched, last: a.Seen})
+		}
+	}
+	var stored []use
+	var storedAt []int // in all
+	for i, moved := range s.movedOn(sightings) {
+		if moved {
+			continue
+		}
+		a, v := known[i], sightings[i].v
+		a.setVariant(v)
+		if v.strict != nil {
+			stored, storedAt = append(stored, use{v: v, key: a.Bucket.Hash}), append(storedAt, len(all))
+		} else if !v.sharesRate() {
+			a.setLeft(v.limiter.Peek(a.Bucket.Hash, 0, now))
+		}
+		all = append(all, a)
+	}
+	for i, d := range s.peekStore(stored) {
+		all[storedAt[i]].setLeft(d)
+	}
+	return all
+}
+
+// peekStore returns what the store has left for the uses of strict policies. The result is shorter if the store fails or is slow.
+func (s *Set) peekStore(uses []use) (ds []limiter.Decision) {
+	if s.store == nil || len(uses) == 0 {
+		return nil
+	}
+	size, began := storeBatch, time.Now()
+	if s.store.Stats().Mode == "cluster" { // each slot is a round trip, and all of a call's share one timeout
+		size = 1
+	}
+	for batch := range slices.Chunk(uses, size) {
+		asks, answers := make([]strict.Ask, len(batch)), make([]strict.Answer, len(batch))
+		for i, u := range batch {
+			asks[i] = strict.Ask{Policy: u.v.strict, Key: u.key, Soft: true}
+		}
+		if _, err := s.store.Peek(context.Background(), asks, answers); err != nil {
+			break
+		}
+		for i := range answers {
+			ds = append(ds, answers[i].Decision)
+		}
+		if time.Since(began) > storePeeksFor {
+			break
+		}
+	}
+	return ds
+}
+
+func (a *Activity) setLeft(d limiter.Decision) {
+	a.Remaining, a.ResetAfterMS = Remainder(d.Left), Millis(d.Reset)
+}
+
+func (a *Activity) setVariant(v *variant) {
+	a.Variant = v.share
+	a.Limit, a.Burst = v.Limit, v.Burst
+	if r := v.spec.Rate; !v.policy.seats && v.policy.Algorithm != "quota" {
+		a.PerSecond = float64(r.N) / r.Per.Seconds()
+	}
+}
+
 func (v *variant) activity(id quota.Bucket, key string) Activity {
 	p := v.policy
 	a := Activity{Bucket: id, Key: key, Policy: p.Name, Level: p.Depth, Mode: p.Mode, Action: p.Action, Algorithm: p.Algorithm, Scope: p.Scope,
-		Limit: v.Limit, Window: p.window, Burst: v.Burst, Remaining: notAsked}
-	if r := v.spec.Rate; !p.seats && p.Algorithm != "quota" {
-		a.PerSecond = float64(r.N) / r.Per.Seconds()
-	}
+		Window: p.window, Remaining: notAsked}
+	a.setVariant(v)
 	return a
 }
 

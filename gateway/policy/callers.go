@@ -18,18 +18,19 @@ import (
 )
 
 const (
-	maxCallers   = 1024 // watched at a time
-	maxAsked     = 256  // of those, how many stay just because they were asked about
-	askedFor     = 10 * time.Minute
-	exactPerTick = 256             // requests that are all counted before sampling begins
-	sampleShift  = 6               // after those, one request in 2^6 is counted
-	heavyPerTick = 4096            // from this many requests on, samples are enough and the next tick has only those
-	halfLife     = 3 * time.Second // of a request's weight in the ranking
-	listedFor    = time.Minute     // after a caller's last request
-	rateEvery    = time.Second
-	rateSamples  = 61 // for rates over a minute
-	maxNameBytes = 256
-	maxBuckets   = 16 // watched for one caller
+	maxCallers    = 1024 // watched at a time
+	maxAsked      = 256  // of those, how many stay just because they were asked about
+	askedFor      = 10 * time.Minute
+	exactPerTick  = 256             // requests that are all counted before sampling begins
+	sampleShift   = 6               // after those, one request in 2^6 is counted
+	heavyPerTick  = 4096            // from this many requests on, samples are enough and the next tick has only those
+	halfLife      = 3 * time.Second // of a request's weight in the ranking
+	listedFor     = time.Minute     // after a caller's last request
+	rateEvery     = time.Second
+	rateSamples   = 61 // for rates over a minute
+	maxNameBytes  = 256
+	maxBuckets    = 16   // watched for one caller
+	maxValueBytes = 1024 // of a secret key that is kept for a reset
 )
 
 // callers tracks the last minute of the busiest callers, and of those that an operator asked about. It finds the busiest by sampling
@@ -59,12 +60,15 @@ type caller struct {
 
 // bucket is the recent history of one of a caller's buckets.
 type bucket struct {
-	v       *variant
+	v       *variant // that applied last
 	key     limiter.Key
 	samples []sample // ascending, at most rateSamples
 	name    string   // the values of the policy's dimensions; empty until a request is sampled
 	cost    float64  // a moving average of the sampled requests' units
 	trend   trend
+
+	values      []string  // those behind a name that hides secrets, so that other gateways can reset the key; never shown
+	first, seen mono.Time // of the first and the last sampled request; 0 without one
 }
 
 type sample struct {
@@ -104,17 +108,93 @@ func (c *callers) note(r *request.Request, uses []use, n uint64) {
 			w.count += n
 			w.weight += float64(n)
 		}
-		switch b := w.watch(u.v, u.key, r.Start); {
-		case b == nil:
-		case b.name != "":
-			b.cost += (float64(u.n) - b.cost) / 16
-		case byKey:
-			name = joinValues(r, u.p.dims)
-			b.name, b.cost = string(name[:min(len(name), maxNameBytes)]), float64(u.n)
-		default:
-			b.name, b.cost = w.name, float64(u.n)
+		if b := w.watch(u.v, u.key, r.Start); b != nil {
+			b.note(r, u, w.name, byKey)
 		}
 	}
+}
+
+// note takes a sampled request. Unless the caller is named by the dimension `key`, its name is the bucket's too.
+func (b *bucket) note(r *request.Request, u use, caller string, byKey bool) {
+	b.v, b.seen = u.v, r.Start
+	if b.name != "" {
+		b.cost += (float64(u.n) - b.cost) / 16
+		return
+	}
+	b.name, b.cost = caller, float64(u.n)
+	b.first, b.values = r.Start, secretValues(r, u.p.dims)
+	if byKey {
+		name := joinValues(r, u.p.dims)
+		b.name = string(name[:min(len(name), maxNameBytes)])
+	}
+}
+
+// secretValues returns a copy of r's values of dims if one of them is secret, and they are short enough to keep.
+func secretValues(r *request.Request, dims []int) (values []string) {
+	if !slices.ContainsFunc(dims, func(d int) bool { return r.Rules.Dimensions[d].Secret }) {
+		return nil
+	}
+	size := 0
+	for _, d := range dims {
+		v, _ := r.Dimension(d)
+		if size += len(v); size > maxValueBytes {
+			return nil
+		}
+		values = append(values, strings.Clone(v))
+	}
+	return values
+}
+
+// knownValues returns the values of the bucket's dimensions, or nil. caller is the name that it is watched under.
+func (b *bucket) knownValues(caller string) []string {
+	if b.values != nil {
+		return b.values
+	}
+	return b.v.policy.valuesOf(cmp.Or(b.name, caller), b.key)
+}
+
+// snapshot returns a copy that can be read without the lock.
+func (b *bucket) snapshot() bucket {
+	c := *b
+	c.samples = slices.Clone(b.samples)
+	return c
+}
+
+// is reports whether b is the bucket of k in v, or in a variant that shares its counts.
+func (b *bucket) is(v *variant, k limiter.Key) bool {
+	return b.key == k && b.v.countID() == v.countID()
+}
+
+// follow returns a copy of a bucket that an operator asks about, and keeps it watched. A new one is watched under name.
+func (c *callers) follow(name string, v *variant, k limiter.Key, now mono.Time) bucket {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	w := c.watchLocked([]byte(name), now)
+	w.asked = now
+	latest := cmp.Or(w.watch(v, k, now), &bucket{v: v, key: k})
+	for _, other := range c.list { // requests may use it under another name
+		for _, b := range other.buckets {
+			if b.seen > latest.seen && b.is(v, k) {
+				latest = b
+			}
+		}
+	}
+	return latest.snapshot()
+}
+
+// named returns copies of the buckets that have that name, or whose caller has it.
+func (c *callers) named(name string, now mono.Time) (found []bucket) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, w := range c.list {
+		for _, b := range w.buckets {
+			if name != "" && (w.name == name || b.name == name) {
+				w.asked = now
+				found = append(found, b.snapshot())
+			}
+		}
+	}
+	return found
 }
 
 // watchLocked returns the caller of that name. If the table is full, a new caller evicts another.
@@ -165,7 +245,7 @@ func (c *callers) victimLocked(now mono.Time) (index int) {
 // watch returns a bucket of the caller, and watches it from now on. It returns nil if the caller has too many.
 func (w *caller) watch(v *variant, k limiter.Key, now mono.Time) (b *bucket) {
 	for _, b := range w.buckets {
-		if b.v.limiter == v.limiter && b.key == k {
+		if b.is(v, k) {
 			return b
 		}
 	}
@@ -233,15 +313,20 @@ func (c *callers) tick(now mono.Time) {
 	}
 }
 
-// retain moves the buckets to the variants of a new configuration, and forgets those whose limiter is gone.
+// retain moves the buckets to the variants of a new configuration, and forgets those whose counts are gone.
 func (c *callers) retain(variants map[string]*variant) {
+	byCount := make(map[uint64]*variant, len(variants))
+	for _, v := range variants {
+		if byCount[v.countID()] == nil || v.override == "" {
+			byCount[v.countID()] = v
+		}
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for name, w := range c.all {
 		w.buckets = slices.DeleteFunc(w.buckets, func(b *bucket) bool {
-			old := b.v
-			b.v = variants[old.identity]
-			return b.v == nil || b.v.limiter != old.limiter
+			b.v = cmp.Or(variants[b.v.identity], byCount[b.v.countID()])
+			return b.v == nil
 		})
 		if len(w.buckets) == 0 {
 			delete(c.all, name)

@@ -108,6 +108,13 @@ policies: [{name: everywhere, limit: 10, window: 1h}, {name: own, routes: [all],
 	expect(t, "left", charges(s.Check(CheckQuestion{ByCost: true, Metadata: map[string]string{"endpoint": "/"}}, toAll)), "own=9")
 }
 
+func TestCheckWithoutAnEstimateIsRefusedOnceTheLimitIsUsedUp(t *testing.T) {
+	s := newRegistry(t, oneRoute+"policies: [{name: p, limit: 2, window: 1h, cost: 0, settle: response.status}]").current.Load()
+	expect(t, "left", charges(s.Check(CheckQuestion{ByCost: true}, toAll)), "p=2")
+	s.Check(CheckQuestion{Tokens: 2}, toAll)
+	expect(t, "allowed", s.Check(CheckQuestion{ByCost: true}, toAll).Allowed, false)
+}
+
 func TestCheckReturnsTheFields(t *testing.T) {
 	s := newRegistry(t, oneRoute+"headers: {legacy: true}\npolicies: [{name: p, limit: 10, window: 100s, cost: 2}]").current.Load()
 	want := map[string]string{"RateLimit-Policy": `"p";q=10;w=100`, "RateLimit": `"p";r=8;t=20`,

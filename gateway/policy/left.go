@@ -19,23 +19,23 @@ type Left struct {
 // Left returns the enforced limits of r's sender on all routes, and spends nothing.
 // It omits limits that all callers share, and those with a bucket for each route, path or method.
 func (s *Set) Left(r *request.Request) []Left {
-	varies := func(dim int) bool {
-		return slices.Contains([]string{"route", "path", "method"}, s.rules.Dimensions[dim].Name)
-	}
 	all := []Left{}
 	for _, p := range s.policies {
-		if p.soft || len(p.dims) == 0 && p.when == nil || slices.ContainsFunc(p.dims, varies) {
+		if p.soft || len(p.dims) == 0 && p.when == nil || slices.ContainsFunc(p.dims, s.perRequest) {
 			continue
 		}
 		for _, u := range p.apply(nil, r, nil) {
+			d := s.peek(u, 0, mono.Now())
 			if p.when != nil && !holds(p.when, r, true) {
 				// The condition may hold for the caller's other requests. Its bucket shows that it has.
 				_, _, used := u.v.limiter.Counts(u.key)
-				if !used || len(p.dims) == 0 || !p.when.ReadsRequest() && !slices.ContainsFunc(p.when.Uses(), varies) {
+				if p.Scope == "strict" || p.Scope == "cluster" && p.Counts() { // all gateways must agree
+					used = d.Left < u.v.Burst
+				}
+				if !used || len(p.dims) == 0 || !p.when.ReadsRequest() && !slices.ContainsFunc(p.when.Uses(), s.perRequest) {
 					continue
 				}
 			}
-			d := s.peek(u, 0, mono.Now())
 			all = append(all, Left{p.Name, u.v.Limit, p.window, max(0, d.Left), Millis(d.Reset)})
 		}
 	}

@@ -24,13 +24,16 @@ type spenders struct {
 	floor atomic.Uint64          // the least fullness that gets in
 	seen  [1 << 13]atomic.Uint64 // tags of the buckets in all
 
-	mu  sync.Mutex
-	all map[quota.Bucket]spender
+	mu       sync.Mutex
+	all      map[quota.Bucket]spender
+	followed []quota.Reading // the last result of ReadQuotas
 }
 
 type spender struct {
 	name     string
-	at       mono.Time
+	policy   string
+	variant  uint64    // the share of the one that applied last
+	at, seen mono.Time // of the first request, and of the first under that variant
 	before   int64
 	fullness uint64 // the bits of a float64, which sort like it
 }
@@ -51,13 +54,16 @@ func (s *Set) noteSpender(r *request.Request, u *use, d *limiter.Decision) {
 	defer sp.mu.Unlock()
 	seen.Store(tag)
 	b := s.bucketOf(u.v, u.key)
-	if _, ok := sp.all[b]; ok {
+	if known, ok := sp.all[b]; ok {
+		known.variant, known.seen = u.v.share, r.Start
+		sp.all[b] = known
 		return
 	}
 	if sp.all == nil {
 		sp.all = map[quota.Bucket]spender{}
 	}
-	sp.all[b] = spender{s.spenderName(r, u.p), r.Start, max(0, used-u.n), fullness}
+	sp.all[b] = spender{name: s.spenderName(r, u.p), policy: u.p.Name, variant: u.v.share,
+		at: r.Start, seen: r.Start, before: max(0, used-u.n), fullness: fullness}
 	if len(sp.all) >= 2*quota.MaxFollowed {
 		sp.halveLocked()
 	}
@@ -90,6 +96,25 @@ func (sp *spenders) drain() (all map[quota.Bucket]spender) {
 	return all
 }
 
+// remember keeps the names of the followed quotas, so that an operator can ask by them.
+func (sp *spenders) remember(readings []quota.Reading) {
+	sp.mu.Lock()
+	defer sp.mu.Unlock()
+	sp.followed = slices.Clone(readings)
+}
+
+// named returns the followed quotas whose key is shown by that name.
+func (sp *spenders) named(name string) (found []quota.Reading) {
+	sp.mu.Lock()
+	defer sp.mu.Unlock()
+	for _, r := range sp.followed {
+		if r.Key == name && name != "" {
+			found = append(found, r)
+		}
+	}
+	return found
+}
+
 // spenderName joins the values of p's dimensions. It hashes secrets, and what the books hash.
 func (s *Set) spenderName(r *request.Request, p *policy) string {
 	parts := make([]string, len(p.dims))
@@ -116,40 +141,67 @@ func (s *Set) showsSecret(p *policy, name string) bool {
 }
 
 func (s *Set) bucketOf(v *variant, k limiter.Key) quota.Bucket {
-	b := quota.Bucket{Identity: v.share, Hash: k}
+	b := quota.Bucket{Identity: v.countID(), Hash: k}
 	if v.policy.Scope == "local" {
 		b.Node = s.conf.Node.Name
 	}
 	return b
 }
 
-// ReadQuotas reads the known buckets again, and those that requests have used since the last call. It omits buckets that this
-// gateway does not count. It asks the store of strict policies until ctx ends or the store fails.
-func (s *Set) ReadQuotas(ctx context.Context, known []quota.Reading) (readings []quota.Reading) {
-	variants := map[uint64]*variant{}
-	for _, v := range s.variants {
-		if v.quota != nil {
-			variants[v.share] = v
-		}
-	}
+// withSpenders adds to the known buckets what requests have used since the last call.
+func (s *Set) withSpenders(known []quota.Reading) []quota.Reading {
 	fresh := s.registry.spenders.drain()
-	for _, r := range known {
-		delete(fresh, r.Bucket)
+	known = slices.Clone(known)
+	for i := range known {
+		r := &known[i]
+		if sp, ok := fresh[r.Bucket]; ok {
+			r.Variant, r.Seen = sp.variant, sp.seen.Wall()
+			delete(fresh, r.Bucket)
+		}
 	}
 	for b, sp := range fresh {
-		known = append(known, quota.Reading{Bucket: b, Key: sp.name, Noticed: sp.at.Wall(), Before: sp.before, Total: sp.before})
+		known = append(known, quota.Reading{Bucket: b, Policy: sp.policy, Key: sp.name, Variant: sp.variant,
+			Noticed: sp.at.Wall(), Seen: sp.seen.Wall(), Before: sp.before, Total: sp.before})
 	}
-	storeUp := s.store != nil
-	for _, r := range known {
-		v, now := variants[r.Identity], mono.Now()
-		if v == nil || s.bucketOf(v, r.Hash) != r.Bucket {
+
+	// Spenders have only a bucket's first request since the last call. Of the watched callers, the last one is known.
+	index := make(map[quota.Bucket]*quota.Reading, len(known))
+	for i := range known {
+		index[known[i].Bucket] = &known[i]
+	}
+	for _, b := range s.registry.callers.active() {
+		if r := index[s.bucketOf(b.v, b.key)]; r != nil && b.seen.Wall().After(r.Seen) {
+			r.Variant, r.Seen = b.v.share, b.seen.Wall()
+		}
+	}
+	return known
+}
+
+// ReadQuotas reads the known buckets again, and those that requests have used since the last call. It omits buckets that this
+// gateway does not count, and those that their keys have left. It asks the store of strict policies until ctx ends or the store fails.
+func (s *Set) ReadQuotas(ctx context.Context, known []quota.Reading) (readings []quota.Reading) {
+	var counted []quota.Reading
+	var sightings []sighting
+	keys := resolver{set: s}
+	for _, r := range s.withSpenders(known) {
+		last := s.variantOf(r.Policy, r.Variant, r.Identity)
+		if last == nil || last.policy.Algorithm != "quota" || s.bucketOf(last, r.Hash) != r.Bucket {
 			continue
 		}
-		p := v.policy
-		r.Policy, r.Limit, r.Period, r.Zone = p.Name, v.Limit, p.window, cmp.Or(p.Timezone, "UTC")
-		if row := slices.Index(p.table, v) / p.columns; row > 0 {
-			r.Override = p.Overrides[row-1].When
+		if v := keys.applying(last, r.Key, r.Hash); v.countID() == last.countID() {
+			counted = append(counted, r)
+			sightings = append(sightings, sighting{v: v, key: r.Hash, first: r.Noticed, last: r.Seen})
 		}
+	}
+	storeUp := s.store != nil
+	for i, moved := range s.movedOn(sightings) {
+		if moved {
+			continue
+		}
+		r, v := counted[i], sightings[i].v
+		p, now := v.policy, mono.Now()
+		r.Policy, r.Limit, r.Period, r.Zone = p.Name, v.Limit, p.window, cmp.Or(p.Timezone, "UTC")
+		r.Variant, r.Override = v.share, v.overrideText()
 		if s.showsSecret(p, r.Key) {
 			r.Key = fmt.Sprintf("%s%012x", quota.Renamed, r.Hash.Lo>>16)
 		}
@@ -163,6 +215,7 @@ func (s *Set) ReadQuotas(ctx context.Context, known []quota.Reading) (readings [
 		}
 		readings = append(readings, r)
 	}
+	s.registry.spenders.remember(readings)
 	return readings
 }
 
@@ -170,11 +223,7 @@ func (s *Set) ReadQuotas(ctx context.Context, known []quota.Reading) (readings [
 func (s *Set) QuotaHashes(key string) (hashes []limiter.Key) {
 	for _, p := range s.policies {
 		for _, values := range splits(key, len(p.dims)) {
-			var parts []byte
-			for _, v := range values {
-				parts = limiter.AppendPart(parts, v)
-			}
-			if k := p.hasher.Sum(parts); p.Algorithm == "quota" && !slices.Contains(hashes, k) {
+			if k := p.hash(values); p.Algorithm == "quota" && !slices.Contains(hashes, k) {
 				hashes = append(hashes, k)
 			}
 		}

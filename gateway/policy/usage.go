@@ -1,32 +1,38 @@
 package policy
 
 import (
-	"context"
+	"cmp"
 	"errors"
+	"fmt"
+	"maps"
 	"math"
 	"slices"
+	"strings"
+	"time"
 
 	"weir/internal/mono"
-	"weir/limiter"
 	"weir/predict"
 )
 
 // ErrUnknown says that a key has no bucket.
-var ErrUnknown = errors.New("unknown key: it has spent nothing here, or its buckets have refilled since")
+var ErrUnknown = errors.New("unknown key: it has spent nothing, or its buckets have refilled since")
 
 // Usage is what a key has spent.
 type Usage struct {
 	Key      string        `json:"key"`
 	Policies []PolicyUsage `json:"policies"`
+
+	Unreachable []string `json:"unreachable,omitempty"` // gateways whose parts are missing
 }
 
 // PolicyUsage is what a key has spent of one policy. Allowed and Refused are decisions since the key's bucket was made; rates are
-// null until the key has been watched for a second.
+// null until the key has been watched for a second. Unless the scope is local, all figures are the fleet's.
 type PolicyUsage struct {
 	Policy       string      `json:"policy"`
 	Level        int         `json:"level"`
 	Mode         string      `json:"mode"`
 	Algorithm    string      `json:"algorithm"`
+	Scope        string      `json:"scope"`
 	Limit        int64       `json:"limit"`
 	Window       string      `json:"window,omitempty"`
 	Burst        int64       `json:"burst"`
@@ -78,103 +84,123 @@ type BusyKey struct {
 	Rate     float64 `json:"rate_estimated"` // requests a second, a moving average; keys are ranked by it
 }
 
-// Usage returns what a key has spent, or ErrUnknown, and watches the key from now on. A key is the name used in a check, or the values
-// of a policy's dimensions joined by colons.
-func (s *Set) Usage(key string) (*Usage, error) {
-	now := mono.Now()
-	name, buckets := s.find(key, now)
-	if len(buckets) == 0 {
-		return nil, ErrUnknown
+// KeyPart is what one gateway knows of a bucket.
+type KeyPart struct {
+	Allowed, Refused uint32
+	Rate1s, Rate1m   *Rates
+	Spent            int64 // units that the bucket lacks
+	Own              bool  // Spent has only this gateway's spending, not the fleet's
+	Reset            time.Duration
+}
+
+// Usage is UsageAmong for this gateway alone.
+func (s *Set) Usage(key string) (*Usage, error) { return s.UsageAmong(nil, key) }
+
+// UsageAmong returns what a key has spent, or ErrUnknown, and watches the key from now on. A key is the name used in a check, the
+// values of a policy's dimensions joined by colons, or a name that any gateway has shown.
+func (s *Set) UsageAmong(peers Peers, key string) (*Usage, error) {
+	if !slices.ContainsFunc(s.policies, func(p *policy) bool { return p.Scope != "local" }) {
+		peers = nil
+	}
+	lookup := keyLookup{set: s, peers: peers}
+	name, refs := lookup.find(key, false)
+	if len(refs) == 0 {
+		return nil, lookup.unknown()
 	}
 	u := &Usage{Key: name}
-	for _, b := range buckets {
-		allowed, refused, _ := b.v.limiter.Counts(b.key)
-		p, d := b.v.policy, s.peek(use{v: b.v, key: b.key}, 0, now)
-		u.Policies = append(u.Policies, PolicyUsage{Policy: p.Name, Level: p.Depth, Mode: p.Mode, Algorithm: p.Algorithm,
-			Limit: b.v.Limit, Window: p.window, Burst: b.v.Burst, Remaining: d.Left, ResetAfterMS: Millis(d.Reset), Allowed: allowed, Refused: refused,
-			Rate1s: b.over(1), Rate1m: b.over(rateSamples - 1), Nodes: []NodeUsage{{s.conf.Node.Name, allowed, refused}}})
+	shared := slices.DeleteFunc(slices.Clone(refs), func(ref KeyRef) bool { return ref.Node != "" })
+	var replies []KeyReply
+	if len(shared) > 0 {
+		replies = lookup.askPeers(KeyCall{Read: shared})
 	}
+	next := 0 // in shared
+	for _, ref := range refs {
+		parts := map[string]KeyPart{s.conf.Node.Name: s.read(ref, mono.Now())}
+		if ref.Node == "" {
+			for _, reply := range replies {
+				if next < len(reply.Parts) {
+					parts[reply.Node] = reply.Parts[next]
+				}
+			}
+			next++
+		}
+		u.Policies = append(u.Policies, s.addUp(ref, parts))
+	}
+	u.Unreachable = lookup.unreachable
 	slices.SortStableFunc(u.Policies, func(a, b PolicyUsage) int { return a.Level - b.Level })
 	return u, nil
 }
 
-// Reset clears what a key has spent, except for its seats. It returns the key's display name and how many buckets it cleared.
-func (s *Set) Reset(key string) (name string, n int, err error) {
-	now := mono.Now()
-	name, buckets := s.find(key, now)
-	if len(buckets) == 0 {
-		return "", 0, ErrUnknown
+// unknown returns ErrUnknown, with the gateways that might know better.
+func (l *keyLookup) unknown() error {
+	if len(l.unreachable) == 0 {
+		return ErrUnknown
 	}
-	for _, b := range buckets {
-		if b.v.limiter.Reset(b.key, now) {
-			n++
-		}
-		switch {
-		case b.v.strict == nil || err != nil:
-		case s.store == nil || s.store.Forget(context.Background(), b.v.strict, b.key, limiter.Key{}) != nil:
-			err = errors.New("the store of strict policies does not answer: its counts were not reset")
-		default:
-			n++
-		}
-	}
-	return name, n, err
+	return fmt.Errorf("%w; no answer came from %s", ErrUnknown, strings.Join(l.unreachable, ", "))
 }
 
-// find returns copies of a key's buckets: those watched under that name, and those found by reading it as dimension values.
-// name is the key for display, with secrets hashed.
-func (s *Set) find(key string, now mono.Time) (name string, buckets []bucket) {
-	c := s.registry.callers
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	var found []*bucket
-	if w := c.all[key]; w != nil {
-		w.asked, name, found = now, key, slices.Clone(w.buckets)
+// read returns this gateway's part of a bucket, and watches it from now on.
+func (s *Set) read(ref KeyRef, now mono.Time) (part KeyPart) {
+	v, k := s.resolve(ref)
+	if v == nil {
+		return part
 	}
-	var parts, shown []byte
-	for _, p := range s.policies {
-		for _, values := range splits(key, len(p.dims)) {
-			parts, shown = parts[:0], shown[:0]
-			for i, v := range values {
-				parts, shown = limiter.AppendPart(parts, v), appendName(shown, i, s.rules, p.dims[i], v)
-			}
-			k := p.hasher.Sum(parts)
-			for _, v := range p.variants {
-				if _, _, ok := v.limiter.Counts(k); !ok {
-					continue
-				}
-				if len(found) == 0 {
-					name = string(shown)
-				}
-				w := c.watchLocked(shown, now)
-				w.asked = now
-				if b := w.watch(v, k, now); b != nil && !slices.Contains(found, b) {
-					found = append(found, b)
-				}
-			}
-		}
+	var ok bool
+	if part.Allowed, part.Refused, ok = v.limiter.Counts(k); !ok {
+		return part
 	}
-	for _, b := range found {
-		buckets = append(buckets, bucket{v: b.v, key: b.key, samples: slices.Clone(b.samples)})
+	b := s.registry.callers.follow(ref.Name, v, k, now)
+	part.Rate1s, part.Rate1m = b.over(1), b.over(rateSamples-1)
+	if v.sharesRate() {
+		d := v.limiter.Peek(k, 0, now)
+		part.Spent, part.Reset = v.limiter.Spec().Rate.Burst-d.Left, d.Reset
+		part.Own = v.limiter.Cold(k)
 	}
-	return name, buckets
+	return part
 }
 
-// maxSplits bounds how many readings of a key with colons are tried.
-const maxSplits = 64
+// sharesRate reports whether gateways share v as a rate. Unlike with a count, no single one of them may know what is left.
+func (v *variant) sharesRate() bool {
+	return v.strict == nil && v.limiter.Shared() && !v.policy.Counts()
+}
 
-// splits returns the ways to read a key as n values joined by colons.
-func splits(key string, n int) (all [][]string) {
-	if n == 1 {
-		return [][]string{{key}}
-	}
-	for i := 0; n > 1 && i < len(key) && len(all) < maxSplits; i++ {
-		if key[i] == ':' {
-			for _, rest := range splits(key[i+1:], n-1) {
-				all = append(all, append([]string{key[:i]}, rest...))
-			}
+// addUp describes a bucket from the parts of the gateways, by name.
+func (s *Set) addUp(ref KeyRef, parts map[string]KeyPart) PolicyUsage {
+	v, k := s.resolve(ref)
+	p := v.policy
+	u := PolicyUsage{Policy: p.Name, Level: p.Depth, Mode: p.Mode, Algorithm: p.Algorithm, Scope: p.Scope,
+		Limit: v.Limit, Window: p.window, Burst: v.Burst}
+	var own, told int64 // spent: the sum of what gateways keep to themselves, and the most that one has heard of
+	var reset time.Duration
+	for _, node := range slices.Sorted(maps.Keys(parts)) {
+		part := parts[node]
+		u.Nodes = append(u.Nodes, NodeUsage{Node: node, Allowed: part.Allowed, Refused: part.Refused})
+		u.Allowed, u.Refused = addCapped(u.Allowed, part.Allowed), addCapped(u.Refused, part.Refused)
+		u.Rate1s, u.Rate1m = addRates(u.Rate1s, part.Rate1s), addRates(u.Rate1m, part.Rate1m)
+		reset = max(reset, part.Reset)
+		if part.Own {
+			own += part.Spent
+		} else {
+			told = max(told, part.Spent)
 		}
 	}
-	return all[:min(len(all), maxSplits)]
+	if v.sharesRate() {
+		u.Remaining, u.ResetAfterMS = max(0, v.limiter.Spec().Rate.Burst-own-told), Millis(reset)
+	} else {
+		d := s.peek(use{v: v, key: k}, 0, mono.Now())
+		u.Remaining, u.ResetAfterMS = d.Left, Millis(d.Reset)
+	}
+	return u
+}
+
+func addCapped(a, b uint32) uint32 { return a + min(b, math.MaxUint32-a) }
+
+// addRates returns nil only if both are.
+func addRates(a, b *Rates) *Rates {
+	if a == nil || b == nil {
+		return cmp.Or(a, b)
+	}
+	return &Rates{Allowed: a.Allowed + b.Allowed, Refused: a.Refused + b.Refused}
 }
 
 // Summary returns what the policies have decided at this gateway, and the busiest keys.

@@ -14,7 +14,7 @@ const Renamed = "##"
 
 // Bucket names one key's count in one quota.
 type Bucket struct {
-	Identity uint64 // of the policy and its override
+	Identity uint64 // of the policy, and of its override if that has its own counts
 	Hash     limiter.Key
 	Node     string // the gateway that counts it; "" if the fleet does
 }
@@ -34,4 +34,7 @@ type Reading struct {
 
 	Noticed time.Time // when a request first drew attention to the bucket
 	Before  int64     // what was spent before that request
+
+	Variant uint64    // of the policy, with the override that applies to the key
+	Seen    time.Time // of a recent request
 }

@@ -1,0 +1,202 @@
+package policy
+
+import (
+	"slices"
+	"time"
+
+	"weir/gateway/request"
+	"weir/internal/expr"
+	"weir/limiter"
+)
+
+// This file finds the variant that applies to a key while no request is at hand, for the views of the admin API.
+
+// countID is equal for the variants of a policy that share their counts.
+func (v *variant) countID() uint64 { return v.share }
+
+// variantOf returns the policy's variant with that share, or else its first with that count, or nil.
+func (s *Set) variantOf(policy string, share, count uint64) (found *variant) {
+	p := s.byName[policy]
+	if p == nil {
+		return nil
+	}
+	for _, v := range p.variants {
+		if v.share == share {
+			return v
+		}
+		if found == nil && v.countID() == count {
+			found = v
+		}
+	}
+	return found
+}
+
+// current returns what has become in s of a variant of any set, or nil.
+func (s *Set) current(v *variant) *variant {
+	if same := s.variants[v.identity]; same != nil {
+		return same
+	}
+	return s.variantOf(v.policy.Name, v.share, v.countID())
+}
+
+// hash returns the key of those values of p's dimensions.
+func (p *policy) hash(values []string) limiter.Key {
+	var parts []byte
+	for _, v := range values {
+		parts = limiter.AppendPart(parts, v)
+	}
+	return p.hasher.Sum(parts)
+}
+
+// valuesOf returns the values of p's dimensions that a display name stands for, or nil if the name hides them.
+func (p *policy) valuesOf(name string, k limiter.Key) []string {
+	for _, values := range splits(name, len(p.dims)) {
+		if p.hash(values) == k {
+			return values
+		}
+	}
+	return nil
+}
+
+// resolver finds the variants of many keys. It belongs to one goroutine.
+type resolver struct {
+	set      *Set
+	literals map[*policy]map[limiter.Key][]string
+}
+
+// applying returns the variant that applies now to a key that was last seen under another, or the same.
+func (rs *resolver) applying(last *variant, name string, k limiter.Key) *variant {
+	p := last.policy
+	if len(p.table) == 1 {
+		return last
+	}
+	values := p.valuesOf(name, k)
+	if values == nil {
+		values = rs.literalsOf(p)[k]
+	}
+	return rs.set.applying(last, values)
+}
+
+// literalsOf returns the values that p's overrides look for, by their hash. So a key is recognized even if its name is hashed.
+func (rs *resolver) literalsOf(p *policy) map[limiter.Key][]string {
+	if known, ok := rs.literals[p]; ok || len(p.dims) != 1 {
+		return known
+	}
+	all := map[limiter.Key][]string{}
+	for _, by := range p.overrides.by {
+		for literal := range by.values {
+			all[p.hash([]string{literal})] = []string{literal}
+		}
+	}
+	if rs.literals == nil {
+		rs.literals = map[*policy]map[limiter.Key][]string{}
+	}
+	rs.literals[p] = all
+	return all
+}
+
+// applying evaluates the overrides that read only the key's values, which may be unknown. The others are taken to hold as they did
+// for the last variant.
+func (s *Set) applying(last *variant, values []string) *variant {
+	p := last.policy
+	if len(p.table) == 1 || len(values) != len(p.dims) {
+		return last
+	}
+	r := request.Blank(s.rules, "GET", 0)
+	for i, d := range p.dims {
+		r.SetDimension(d, values[i])
+	}
+	return p.table[s.pickByKey(p, r, p.dims, slices.Index(p.table, last))]
+}
+
+// pickByKey is pick for a request of which only dims are known. last is the entry of the table that applied before.
+func (s *Set) pickByKey(p *policy, r *request.Request, dims []int, last int) int {
+	known := func(when *expr.Program) bool {
+		return !when.ReadsRequest() && !slices.ContainsFunc(when.Uses(), func(d int) bool { return !slices.Contains(dims, d) })
+	}
+	row := last / p.columns
+	if when := s.condition(p, row); when != nil && known(when) {
+		row = 0
+	}
+	consider := func(candidates []candidate) {
+		for _, c := range candidates {
+			holds := c.when == nil
+			if !holds && known(c.when) {
+				holds, _ = c.when.Bool(r)
+			}
+			if holds && (row == 0 || c.item < row) {
+				row = c.item
+			}
+		}
+	}
+	consider(p.overrides.always)
+	for _, by := range p.overrides.by {
+		if slices.Contains(dims, by.dim) {
+			value, _ := r.Dimension(by.dim)
+			consider(by.values[value])
+		}
+	}
+	if p.columns == 1 {
+		return row
+	}
+	return row*p.columns + s.pickByKey(p.parent, r, dims, last%p.columns)
+}
+
+// condition returns the program of a row of p's table, or nil for row 0.
+func (s *Set) condition(p *policy, row int) *expr.Program {
+	if row == 0 {
+		return nil
+	}
+	when, _ := s.rules.Env.Compile(p.Overrides[row-1].When, expr.Bool) // it has compiled before, and is cached
+	return when
+}
+
+// row returns the variant's row of its policy's table: 0 without an override.
+func (v *variant) row() int { return slices.Index(v.policy.table, v) / v.policy.columns }
+
+// overrideText returns the condition of the variant's override, or "".
+func (v *variant) overrideText() string {
+	if row := v.row(); row > 0 {
+		return v.policy.Overrides[row-1].When
+	}
+	return ""
+}
+
+// perRequest reports whether a dimension differs between the requests of one caller.
+func (s *Set) perRequest(dim int) bool {
+	return slices.Contains([]string{"route", "path", "method"}, s.rules.Dimensions[dim].Name)
+}
+
+// sighting is when requests used a bucket.
+type sighting struct {
+	v           *variant
+	key         limiter.Key
+	first, last time.Time
+}
+
+// movedOn reports for each sighting whether its key has left the bucket for another of the same policy. Overrides that depend on
+// the request may apply by turns, so there a bucket is left only if it was not used since the other one first was.
+func (s *Set) movedOn(all []sighting) []bool {
+	type owner struct {
+		p   *policy
+		key limiter.Key
+	}
+	latest := map[owner]sighting{}
+	for _, x := range all {
+		if o := (owner{x.v.policy, x.key}); x.last.After(latest[o].last) {
+			latest[o] = x
+		}
+	}
+	byCaller := func(v *variant) bool {
+		when := s.condition(v.policy, v.row())
+		return when == nil || !when.ReadsRequest() && !slices.ContainsFunc(when.Uses(), s.perRequest)
+	}
+	moved := make([]bool, len(all))
+	for i, x := range all {
+		other := latest[owner{x.v.policy, x.key}]
+		if other.last.After(x.last) && other.v.countID() != x.v.countID() {
+			moved[i] = other.first.After(x.last) || byCaller(x.v) && byCaller(other.v)
+		}
+	}
+	return moved
+}

@@ -1,0 +1,214 @@
+package policy
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"weir/internal/mono"
+	"weir/limiter"
+)
+
+// maxStoreLookups bounds the buckets that one key is looked for in at the store of strict policies.
+const maxStoreLookups = 256
+
+// Peers sends a call to the other gateways, and names those that did not reply. A lone gateway passes nil.
+type Peers func(KeyCall) (replies []KeyReply, unreachable []string)
+
+// KeyCall is what a gateway asks the others about a key. It first has all of them find the key's buckets, because a name may be
+// known at only one. Then it has all of them read or reset those.
+type KeyCall struct {
+	Find  string
+	Local bool // also find the buckets of policies with scope: local
+	Read  []KeyRef
+	Reset []KeyRef
+}
+
+// KeyReply is one gateway's reply to a KeyCall.
+type KeyReply struct {
+	Node    string
+	Found   []KeyRef
+	Parts   []KeyPart // for each of KeyCall.Read
+	Cleared []bool    // for each of KeyCall.Reset
+}
+
+// KeyRef names a bucket to any gateway.
+type KeyRef struct {
+	Policy         string
+	Variant, Count uint64
+	Hash           limiter.Key // as the gateway Node has it
+	Node           string      // set with scope: local, where each gateway may hash in its own way
+	Values         []string    // of the dimensions, for the other gateways' hashes; only with scope: local, and if known
+	Name           string      // for display
+	Seen           time.Time   // of the last request that is known to have used the variant
+}
+
+// Serve replies to a call of another gateway, or of this one. It does no I/O.
+func (s *Set) Serve(call KeyCall) KeyReply {
+	reply, now := KeyReply{Node: s.conf.Node.Name}, mono.Now()
+	if call.Find != "" {
+		reply.Found = slices.DeleteFunc(s.find(call.Find, now), func(ref KeyRef) bool { return ref.Node != "" && !call.Local })
+	}
+	for _, ref := range call.Read {
+		reply.Parts = append(reply.Parts, s.read(ref, now))
+	}
+	for _, ref := range call.Reset {
+		reply.Cleared = append(reply.Cleared, s.clear(ref, now))
+	}
+	return reply
+}
+
+// keyLookup is one operator's question about a key.
+type keyLookup struct {
+	set         *Set
+	peers       Peers
+	unreachable []string // sorted
+}
+
+// askPeers returns the replies of the other gateways.
+func (l *keyLookup) askPeers(call KeyCall) []KeyReply {
+	if l.peers == nil {
+		return nil
+	}
+	replies, unreachable := l.peers(call)
+	l.unreachable = slices.Compact(slices.Sorted(slices.Values(append(l.unreachable, unreachable...))))
+	return replies
+}
+
+// find returns a key's display name and its buckets, each once and in the order of the configuration. Local buckets of other
+// gateways are included if everywhere is set.
+func (l *keyLookup) find(key string, everywhere bool) (name string, refs []KeyRef) {
+	s := l.set
+	refs = append(s.find(key, mono.Now()), s.findInStore(key)...)
+	for _, reply := range l.askPeers(KeyCall{Find: key, Local: everywhere}) {
+		refs = append(refs, reply.Found...)
+	}
+	refs = slices.DeleteFunc(refs, func(ref KeyRef) bool { return s.variantOfRef(ref) == nil })
+	for _, ref := range refs {
+		if name != key && (name == "" || ref.Name < name || ref.Name == key) { // each gateway hashes a secret in its own way
+			name = ref.Name
+		}
+	}
+	slices.SortStableFunc(refs, func(a, b KeyRef) int {
+		return cmp.Or(s.byName[a.Policy].order-s.byName[b.Policy].order, cmp.Compare(a.Count, b.Count), cmp.Compare(a.Node, b.Node),
+			cmp.Compare(a.Hash.Lo, b.Hash.Lo), b.Seen.Compare(a.Seen), len(b.Values)-len(a.Values))
+	})
+	return name, slices.CompactFunc(refs, func(a, b KeyRef) bool {
+		return a.Policy == b.Policy && a.Count == b.Count && a.Node == b.Node && a.Hash == b.Hash
+	})
+}
+
+func (s *Set) variantOfRef(ref KeyRef) *variant {
+	return s.variantOf(ref.Policy, ref.Variant, ref.Count)
+}
+
+// resolve returns the variant and the hash that ref has at this gateway, or nil.
+func (s *Set) resolve(ref KeyRef) (*variant, limiter.Key) {
+	v := s.variantOfRef(ref)
+	if v != nil && len(ref.Values) > 0 {
+		return v, v.policy.hash(ref.Values)
+	}
+	return v, ref.Hash
+}
+
+// appendRef appends a bucket with the variant that applies to its key now. It skips a bucket that the key has left.
+func (s *Set) appendRef(refs []KeyRef, last *variant, values []string, ref KeyRef) []KeyRef {
+	v := s.applying(last, values)
+	if v.countID() != last.countID() {
+		return refs
+	}
+	ref.Policy, ref.Variant, ref.Count = v.policy.Name, v.share, v.countID()
+	if ref.Node = s.bucketOf(v, ref.Hash).Node; ref.Node != "" {
+		ref.Values = values
+	}
+	return append(refs, ref)
+}
+
+// find returns the buckets that this gateway knows of a key, some of them twice. It reads the key as values of dimensions, as the
+// name of a watched caller or bucket, and as the name of a followed quota.
+func (s *Set) find(key string, now mono.Time) (refs []KeyRef) {
+	callers := s.registry.callers
+	s.eachReading(key, func(v *variant, values []string, ref KeyRef) {
+		if _, _, ok := v.limiter.Counts(ref.Hash); ok {
+			b := callers.follow(ref.Name, v, ref.Hash, now)
+			ref.Seen = wallOrZero(b.seen)
+			refs = s.appendRef(refs, cmp.Or(s.current(b.v), v), values, ref)
+		}
+	})
+	for _, b := range callers.named(key, now) {
+		if v := s.current(b.v); v != nil {
+			refs = s.appendRef(refs, v, b.knownValues(key), KeyRef{Hash: b.key, Name: key, Seen: wallOrZero(b.seen)})
+		}
+	}
+	for _, r := range s.registry.spenders.named(key) {
+		if v := s.variantOf(r.Policy, r.Variant, r.Identity); v != nil {
+			refs = s.appendRef(refs, v, v.policy.valuesOf(key, r.Hash), KeyRef{Hash: r.Hash, Name: key, Seen: r.Seen})
+		}
+	}
+	return refs
+}
+
+// findInStore returns the buckets of strict policies that a key has spent from, though no gateway may remember it.
+func (s *Set) findInStore(key string) (refs []KeyRef) {
+	var candidates []KeyRef
+	s.eachReading(key, func(v *variant, values []string, ref KeyRef) {
+		if v.strict != nil && len(candidates) < maxStoreLookups {
+			candidates = s.appendRef(candidates, v, values, ref)
+		}
+	})
+	uses := make([]use, len(candidates))
+	for i, ref := range candidates {
+		uses[i].v, uses[i].key = s.resolve(ref)
+	}
+	for i, d := range s.peekStore(uses) {
+		if d.Left < uses[i].v.Burst {
+			refs = append(refs, candidates[i])
+		}
+	}
+	return refs
+}
+
+// eachReading visits every bucket that key may stand for as the values of a policy's dimensions. Of the variants that share their
+// counts, it visits the first. ref has the hash and the name.
+func (s *Set) eachReading(key string, visit func(v *variant, values []string, ref KeyRef)) {
+	for _, p := range s.policies {
+		for _, values := range splits(key, len(p.dims)) {
+			var name []byte
+			for i, value := range values {
+				name = appendName(name, i, s.rules, p.dims[i], value)
+			}
+			ref, visited := KeyRef{Hash: p.hash(values), Name: string(name)}, map[uint64]bool{}
+			for _, v := range p.variants {
+				if !visited[v.countID()] {
+					visited[v.countID()] = true
+					visit(v, values, ref)
+				}
+			}
+		}
+	}
+}
+
+// maxSplits bounds how many readings of a key with colons are tried.
+const maxSplits = 64
+
+// splits returns the ways to read a key as n values joined by colons.
+func splits(key string, n int) (all [][]string) {
+	if n == 1 {
+		return [][]string{{key}}
+	}
+	for i := 0; n > 1 && i < len(key) && len(all) < maxSplits; i++ {
+		if key[i] == ':' {
+			for _, rest := range splits(key[i+1:], n-1) {
+				all = append(all, append([]string{key[:i]}, rest...))
+			}
+		}
+	}
+	return all[:min(len(all), maxSplits)]
+}
+
+func wallOrZero(t mono.Time) time.Time {
+	if t == 0 {
+		return time.Time{}
+	}
+	return t.Wall()
+}

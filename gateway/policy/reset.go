@@ -1,0 +1,77 @@
+package policy
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"weir/internal/mono"
+	"weir/limiter"
+)
+
+// ErrStoreDown says that a reset did not reach the store of strict policies.
+var ErrStoreDown = errors.New("the store of strict policies does not answer: its counts were not reset")
+
+// KeyReset is the result of a reset.
+type KeyReset struct {
+	Key         string   `json:"key"`     // for display
+	Buckets     int      `json:"buckets"` // that were cleared; a shared one counts once
+	Done        string   `json:"done"`
+	Unreachable []string `json:"unreachable,omitempty"` // gateways that may still count what the key had spent
+	Warnings    []string `json:"warnings,omitempty"`
+}
+
+// Reset is ResetAmong for this gateway alone. It returns the key's display name and how many buckets it cleared.
+func (s *Set) Reset(key string) (name string, n int, err error) {
+	r, err := s.ResetAmong(nil, key)
+	return r.Key, r.Buckets, err
+}
+
+// ResetAmong clears what a key has spent at all gateways, except for its seats. The error is ErrUnknown or ErrStoreDown.
+func (s *Set) ResetAmong(peers Peers, key string) (KeyReset, error) {
+	lookup := keyLookup{set: s, peers: peers}
+	name, refs := lookup.find(key, true)
+	if len(refs) == 0 {
+		return KeyReset{}, lookup.unknown()
+	}
+	call := KeyCall{Reset: refs}
+	replies := append([]KeyReply{s.Serve(call)}, lookup.askPeers(call)...)
+	r := KeyReset{Key: name, Done: "reset", Unreachable: lookup.unreachable}
+	var err error
+	for i, ref := range refs {
+		cleared := 0
+		for _, reply := range replies {
+			if i < len(reply.Cleared) && reply.Cleared[i] {
+				cleared++
+			}
+		}
+		v := s.variantOfRef(ref)
+		switch {
+		case v.policy.seats:
+		case v.strict != nil && (s.store == nil || s.store.Forget(context.Background(), v.strict, ref.Hash, limiter.Key{}) != nil):
+			err = ErrStoreDown
+		case v.strict != nil:
+			r.Buckets++
+		case ref.Node == "":
+			r.Buckets += min(cleared, 1)
+		default:
+			r.Buckets += cleared
+			if len(ref.Values) == 0 && len(replies) > 1 {
+				r.Warnings = append(r.Warnings, fmt.Sprintf("policy %s counts per gateway, and the others can't tell the key from this name: "+
+					"it was reset at %s; reset it by its value to reach all", ref.Policy, ref.Node))
+			}
+		}
+	}
+	r.Warnings = slices.Compact(r.Warnings)
+	if len(r.Unreachable) > 0 {
+		r.Warnings = append(r.Warnings, "some gateways did not answer, and may still count what the key had spent: repeat the reset when they are back")
+	}
+	return r, err
+}
+
+// clear resets a bucket in this gateway's memory, and reports whether anything was spent of it.
+func (s *Set) clear(ref KeyRef, now mono.Time) bool {
+	v, k := s.resolve(ref)
+	return v != nil && v.limiter.Reset(k, now)
+}

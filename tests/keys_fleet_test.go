@@ -1,0 +1,162 @@
+package tests
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"weir/gateway/policy"
+)
+
+// keyPolicies has a policy for each algorithm and scope, which applies to requests that name it. None refills during a test.
+func keyPolicies(redis string) (names []string, config string) {
+	config = fmt.Sprintf("redis: {addresses: [%q], timeout: 2s}\npolicies:\n", redis)
+	for _, scope := range []string{"local", "cluster", "strict"} {
+		for _, algorithm := range []string{"token_bucket", "leaky_bucket", "adaptive", "sliding_window", "fixed_window", "quota"} {
+			name, window := scope+"-"+algorithm, "8760h"
+			if algorithm == "quota" {
+				window = "month"
+			}
+			if name == "strict-adaptive" { // there is none
+				continue
+			}
+			names = append(names, name)
+			config += fmt.Sprintf("  - {name: %s, when: 'counted == %[1]q', dimensions: [user], algorithm: %s, window: %s, limit: 30, scope: %s}\n",
+				name, algorithm, window, scope)
+		}
+	}
+	return names, config
+}
+
+// passes sends n requests under a policy, and returns how many were served.
+func (w *weir) passes(policy, user string, n int) (passed int) {
+	for range n {
+		resp, _, err := tryFetch(plainClient, "GET", w.url("/"), "", "X-Counted: "+policy, "X-User: "+user)
+		noError(w.t, err)
+		if resp.StatusCode == 200 {
+			passed++
+		}
+	}
+	return passed
+}
+
+func (w *weir) decodeAdmin(method, path string, into any) {
+	w.t.Helper()
+	status, body := w.admin(method, "/api/v1/"+path, "")
+	if status != 200 {
+		w.t.Fatalf("%s %s: %d %s", method, path, status, body)
+	}
+	noError(w.t, json.Unmarshal([]byte(body), into))
+}
+
+// listedKey is an item of GET /api/v1/keys.
+type listedKey struct {
+	Key              string
+	Limit, Remaining int64
+}
+
+func TestKeyIsTheSameAtEveryGateway(t *testing.T) {
+	t.Parallel()
+	names, policies := keyPolicies(startRedis(t).addr)
+	f := startFleet(t, 3, nil, policies)
+	names = slices.DeleteFunc(names, func(name string) bool {
+		sharedCount := strings.HasPrefix(name, "cluster") && (strings.HasSuffix(name, "window") || strings.HasSuffix(name, "quota"))
+		return strings.HasPrefix(name, "local") || sharedCount
+	})
+	for _, name := range names {
+		f.nodes[1].passes(name, name, 3)
+		f.nodes[2].passes(name, name, 2)
+	}
+	time.Sleep(time.Second)
+	for _, name := range names {
+		for i, w := range f.nodes {
+			var u policy.Usage
+			w.decodeAdmin("GET", "metrics?key="+name, &u)
+			p := u.Policies[0]
+			if got := fmt.Sprint(len(u.Policies), p.Allowed, p.Nodes); got != "1 5 [{node-0 0 0} {node-1 3 0} {node-2 2 0}]" {
+				t.Errorf("%s at %d: %s", name, i, got)
+			}
+			if p.Remaining != 25 && p.Algorithm != "adaptive" {
+				t.Errorf("%s at %d: %d left, want 25", name, i, p.Remaining)
+			}
+			if p.Algorithm == "adaptive" || p.Scope == "cluster" && strings.HasSuffix(name, "bucket") {
+				continue
+			}
+			var keys []listedKey
+			w.decodeAdmin("GET", "keys?policy="+name, &keys)
+			if len(keys) != 1 || keys[0] != (listedKey{name, 30, 25}) {
+				t.Errorf("%s at %d: keys are %+v", name, i, keys)
+			}
+		}
+	}
+}
+
+func TestResetHoldsForAllGateways(t *testing.T) {
+	t.Parallel()
+	names, policies := keyPolicies(startRedis(t).addr)
+	secret := strings.Replace(fleetConfig, `"header:x-user"`, `"header:x-user", secret: true`, 1)
+	f := startFleetOf(t, nil, secret+policies, weirBin, weirBin, weirBin)
+	stranger, used := f.nodes[0], f.nodes[1:]
+	for _, name := range names {
+		eventually(t, 20*time.Second, name+" is used up", func() bool { return used[0].passes(name, name, 10)+used[1].passes(name, name, 10) == 0 })
+	}
+	time.Sleep(time.Second)
+	for _, name := range names {
+		var keys []listedKey
+		used[0].decodeAdmin("GET", "keys?policy="+name, &keys)
+		var r policy.KeyReset
+		stranger.decodeAdmin("DELETE", "keys/"+url.PathEscape(keys[0].Key), &r)
+		if r.Buckets == 0 || r.Key != keys[0].Key || len(r.Warnings) > 0 {
+			t.Errorf("%s: %+v", name, r)
+		}
+	}
+	time.Sleep(2 * time.Second) // what gateways tell each other meanwhile must not undo it
+	for _, name := range names {
+		var u policy.Usage
+		used[1].decodeAdmin("GET", "metrics?key="+name, &u)
+		if left := u.Policies[0].Remaining; left < 30 {
+			t.Errorf("%s has %d left", name, left)
+		}
+		for i, w := range f.nodes {
+			if n := w.passes(name, name, 4); n != 4 {
+				t.Errorf("%s at %d: %d of 4 pass", name, i, n)
+			}
+		}
+	}
+
+	used[1].kill()
+	var r policy.KeyReset
+	stranger.decodeAdmin("DELETE", "keys/local-quota", &r)
+	if fmt.Sprint(r.Unreachable) != "[node-2]" {
+		t.Errorf("after a crash: %+v", r)
+	}
+}
+
+func TestRaisedQuotaLeavesEveryStatus(t *testing.T) {
+	t.Parallel()
+	const quota = "policies: [{name: q, dimensions: [user], algorithm: quota, window: month, scope: cluster, limit: 4, overrides: []}]\n"
+	f := startFleet(t, 2, nil, quota)
+	says := func(want string) {
+		t.Helper()
+		time.Sleep(time.Second)
+		for i, w := range f.nodes {
+			var status struct{ Headline string }
+			if w.decodeAdmin("GET", "status", &status); status.Headline != want {
+				_, keys := w.admin("GET", "/api/v1/keys", "")
+				t.Errorf("gateway %d says %q, want %q; keys: %s", i, status.Headline, want, keys)
+			}
+		}
+	}
+	eventually(t, 10*time.Second, "the quota is used up", func() bool { return f.nodes[1].passes("q", "acme", 5) == 0 })
+	says("acme has used up its quota q")
+	for _, w := range f.nodes {
+		w.rewrite(t, "overrides: []", `overrides: [{when: 'user == "acme"', limit: 1000000000}]`)
+		w.ctl(t, "reload", 0)
+	}
+	f.nodes[0].passes("q", "acme", 1)
+	says("All is well")
+}

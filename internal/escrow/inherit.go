@@ -1,0 +1,141 @@
+package escrow
+
+import "slices"
+
+// Source names a counter outside the tables, such as a quota of an older version at one gateway.
+type Source struct {
+	Counter, Gateway uint64
+	Local            bool // it was not shared
+}
+
+// Import says that a key has spent at least so many units at a source in the period that ends at until. Saying so again, or at
+// another node, adds nothing. It returns false if there is no room for the key.
+func (t *Table) Import(from Source, k Key, until Time, units int64, now Time) bool {
+	kind := permanentBit
+	if from.Local {
+		kind |= localBit
+	}
+	l := line{origin: derive(kind, from.Counter, from.Gateway), until: until, spent: units}
+	t.node.mu.Lock()
+	defer t.node.mu.Unlock()
+	return t.node.adopt(t, k, []line{l}, false, now)
+}
+
+// Inherit adds the counts of another table to t's. Doing so again, at another node or in the other direction counts nothing twice.
+// The lines keep their periods if until is 0. Otherwise those that count now count until then.
+func (t *Table) Inherit(from *Table, until, now Time) {
+	var keys []Key
+	from.each(func(_ *shard, e *entry) { keys = append(keys, e.key) })
+	for _, k := range keys {
+		t.inherit(from, k, k, until, now)
+	}
+}
+
+// InheritKey is Inherit for one key, which has another hash in the other table.
+func (t *Table) InheritKey(from *Table, was, is Key, now Time) { t.inherit(from, was, is, 0, now) }
+
+func (t *Table) inherit(from *Table, was, is Key, until, now Time) {
+	lines := from.bequest(was, t, until, now)
+	if len(lines) == 0 || t.reconcile(is, lines, until != 0, now) {
+		return
+	}
+	t.node.mu.Lock()
+	defer t.node.mu.Unlock()
+	t.node.adopt(t, is, lines, false, now)
+}
+
+func (t *Table) tag() origin { return origin(t.id) << sourceShift & sourceBits }
+
+// bequest returns a key's lines as they are to stand in the heir. All runs become one line, which needs no folding.
+func (t *Table) bequest(k Key, heir *Table, until, now Time) (lines []line) {
+	s := t.shard(k)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	e := s.entries[k]
+	if e == nil {
+		return nil
+	}
+	for _, l := range e.lines[e.after(now):] {
+		switch o := l.origin; {
+		case o.is(inheritedBit) && o&sourceBits == heir.tag():
+			continue
+		case o.is(inheritedBit):
+		case o.is(permanentBit):
+			l.origin = t.inherited(o)
+		default:
+			l.origin = t.inherited(0)
+		}
+		if until != 0 {
+			l.until = until
+		}
+		if i := slices.IndexFunc(lines, func(o line) bool { return o.origin == l.origin && o.until == l.until }); i >= 0 {
+			lines[i].absorb(&l)
+		} else {
+			lines = append(lines, l)
+		}
+	}
+	return lines
+}
+
+// inherited returns what an origin of t is called in its heirs.
+func (t *Table) inherited(o origin) origin {
+	return derive(permanentBit|inheritedBit|o&localBit, t.id, uint64(o))&^sourceBits | t.tag()
+}
+
+// reconcile reports whether a key has all of the lines already. If moved, it first gives each line the period that an earlier
+// inheritance gave it.
+func (t *Table) reconcile(k Key, lines []line, moved bool, now Time) (known bool) {
+	s := t.shard(k)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	e := s.entries[k]
+	if e == nil {
+		return false
+	}
+	known = true
+	for i := range lines {
+		in := &lines[i]
+		for _, l := range e.lines[e.after(now):] {
+			if moved && l.origin == in.origin {
+				in.until = l.until
+			}
+		}
+		l := e.line(in.origin, in.until)
+		known = known && l != nil && l.spent >= in.spent && l.returned >= in.returned
+	}
+	return known
+}
+
+// Own returns what this run has spent of the count that r would be charged to.
+func (t *Table) Own(r *Request) (units int64) {
+	s := t.shard(r.Key)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if e := s.entries[r.Key]; e != nil {
+		units = t.own(e, r)
+	}
+	return units
+}
+
+// EachOwn calls visit with Own for each key that had a request here lately. visit must not use the node.
+func (t *Table) EachOwn(r Request, visit func(k Key, units int64)) {
+	for i := range t.shards {
+		s := &t.shards[i]
+		s.mu.Lock()
+		for _, e := range s.active {
+			if units := t.own(e, &r); units > 0 {
+				visit(e.key, units)
+			}
+		}
+		s.mu.Unlock()
+	}
+}
+
+func (t *Table) own(e *entry, r *Request) (units int64) {
+	for _, l := range e.counting(t.terms.Load().Kind, r) {
+		if l.origin == t.node.self {
+			units = add(units, l.net())
+		}
+	}
+	return units
+}

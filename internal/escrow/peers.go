@@ -1,0 +1,248 @@
+package escrow
+
+import (
+	"math"
+	"slices"
+	"time"
+)
+
+const (
+	heartbeatEvery = time.Second
+	silentAfter    = time.Second            // without a reply to a call
+	dropAfter      = 2 * time.Second        // without a message from a peer that is no member
+	redialAfter    = 100 * time.Millisecond // after a call has failed
+	maxPeers       = 1024
+)
+
+// link is a gateway's name, by which it is called.
+type link struct {
+	name    string
+	member  bool  // the failure detector lists it; otherwise only a message has named it
+	peer    *peer // who replied last; nil if nobody has
+	calling bool
+	probe   bool // another run has used the name, so call at once
+	silent  bool
+	owed    Time // since when a reply is outstanding; 0: none is
+	replied Time
+	failed  Time
+}
+
+// peer is another run of a gateway.
+type peer struct {
+	origin origin
+	name   string
+	state  state
+	heard  Time
+	in     *stream
+
+	// What it has of this node's log.
+	session    uint64 // tells this reading of the log from one before the peer was dropped
+	have       uint64
+	complete   uint64 // the end of the last message that reached the log's end; 0: it reads from the start
+	confirmed  uint64 // complete, as told by a message that reached the end of its own log
+	wantsAll   bool
+	goal       uint64 // the log's end when maxMessage was set
+	maxMessage int
+}
+
+// stream is what this node has of a peer's log. Claims belong to it, and end with it.
+type stream struct {
+	origin   origin
+	session  uint64
+	sequence uint64
+	have     uint64
+	complete uint64
+	behind   bool // the peer has more
+	silent   bool
+	standing map[uint64]int64 // by table
+}
+
+// final reports whether the peer has sent its last lines. p may be nil.
+func (p *peer) final() bool { return p != nil && p.state >= leaving }
+
+// SetMembers gives the names of the other gateways that the failure detector takes to be alive.
+func (n *Node) SetMembers(names []string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.setMembers(names)
+	n.inbox.signal()
+}
+
+func (n *Node) setMembers(names []string) {
+	for _, l := range n.links {
+		l.member = false
+	}
+	for _, name := range names {
+		if l := n.link(name); l != nil {
+			l.member = true
+		}
+	}
+}
+
+// link returns the link of that name, which may be new. It returns nil for this node's own name, and if there are too many.
+func (n *Node) link(name string) *link {
+	for _, l := range n.links {
+		if l.name == name {
+			return l
+		}
+	}
+	if name == n.name || len(n.links) >= maxPeers {
+		return nil
+	}
+	l := &link{name: name}
+	n.links = append(n.links, l)
+	n.renewAllTerms()
+	n.inbox.signal()
+	return l
+}
+
+func (n *Node) peer(o origin) *peer {
+	for _, p := range n.peers {
+		if p.origin == o {
+			return p
+		}
+	}
+	return nil
+}
+
+// linkTo returns the link at which a peer replies, or nil.
+func (n *Node) linkTo(p *peer) *link {
+	for _, l := range n.links {
+		if l.peer == p {
+			return l
+		}
+	}
+	return nil
+}
+
+// confirmed returns the version that all peers have confirmed. A node that knows the counts waits only for peers that may be spending.
+func (n *Node) confirmed() uint64 {
+	least := uint64(math.MaxUint64)
+	for _, l := range n.links {
+		switch p := l.peer; {
+		case l.silent:
+		case n.current && (p == nil || p.state != serving):
+		case p == nil:
+			return 0
+		default:
+			least = min(least, p.confirmed)
+		}
+	}
+	return min(least, n.version)
+}
+
+// missesPeer reports whether some gateway may lack what this node has published.
+func (n *Node) missesPeer() bool {
+	return slices.ContainsFunc(n.peers, func(p *peer) bool { return p.in.silent && !p.final() }) ||
+		slices.ContainsFunc(n.links, func(l *link) bool { return l.silent && !l.peer.final() })
+}
+
+// watchPeers notices silence, and drops the gateways that are gone.
+func (n *Node) watchPeers(now Time) {
+	before := len(n.links) + len(n.peers)
+	n.links = slices.DeleteFunc(n.links, func(l *link) bool {
+		l.silent = l.silent || l.owed != 0 && now.Sub(l.owed) >= silentAfter
+		unheard := l.silent && (l.peer == nil || now.Sub(l.peer.heard) > dropAfter)
+		return !l.member && (unheard || l.peer != nil && l.peer.state == left && !l.probe)
+	})
+	delivered := uint64(math.MaxUint64)
+	n.peers = slices.DeleteFunc(n.peers, func(p *peer) bool {
+		l := n.linkTo(p)
+		if l == nil && (p.state == left || now.Sub(p.heard) > dropAfter) {
+			n.dropped(p, now)
+			return true
+		}
+		p.in.silent = l == nil || l.silent
+		delivered = min(delivered, p.complete)
+		return false
+	})
+	n.delivered.Store(delivered)
+	if len(n.links)+len(n.peers) != before {
+		n.renewAllTerms()
+	}
+	if n.state == joining && !n.wantsAll && n.missesLog() {
+		n.wantsAll = true
+		for _, p := range n.peers {
+			p.in.have, p.in.complete, p.confirmed = 0, 0, 0
+		}
+	}
+}
+
+// missesLog reports whether a member fell silent before this node had read its log.
+func (n *Node) missesLog() bool {
+	return slices.ContainsFunc(n.links, func(l *link) bool { return l.silent && (l.peer == nil || l.peer.in.complete == 0) })
+}
+
+// dropped passes on the lines of a peer that is gone, unless all gateways have them.
+func (n *Node) dropped(p *peer, now Time) {
+	replaced := slices.ContainsFunc(n.links, func(l *link) bool { return l.name == p.name && l.peer != nil })
+	if replaced {
+		n.note(record{origin: p.origin, state: leaving, since: now}, now)
+	}
+	n.roster.touch(p.origin, now)
+	if p.state != left {
+		n.chores.relay = append(n.chores.relay, p.origin)
+	}
+}
+
+// resume follows a pause, in which the peers' silence was this node's own.
+func (n *Node) resume(now Time) {
+	for _, l := range n.links {
+		l.silent = false
+		if l.owed != 0 {
+			l.owed = now
+		}
+	}
+	for _, p := range n.peers {
+		p.heard = now
+	}
+	n.doubt()
+}
+
+// Call is a message for another gateway's Node.Answer. Pass the reply to Replied, or else call Failed.
+type Call struct {
+	To      string
+	Message []byte
+}
+
+// dueCalls returns a call to each gateway that needs one and has none in flight, and when the next one is due.
+func (n *Node) dueCalls(now Time) (calls []Call, next Time) {
+	next = math.MaxInt64
+	for _, l := range n.links {
+		if l.calling {
+			continue
+		}
+		at := l.replied.Add(heartbeatEvery)
+		if p := l.peer; p == nil || l.probe || l.owed != 0 || (p.confirmed < n.flushed || p.in.behind) && p.state != left {
+			at = l.failed.Add(redialAfter)
+		}
+		if now < at {
+			next = min(next, at)
+			continue
+		}
+		l.calling = true
+		if l.owed == 0 {
+			l.owed = now
+		}
+		calls = append(calls, Call{To: l.name, Message: n.compose(l.peer)})
+	}
+	return calls, next
+}
+
+// Failed says that a call got no reply. absent says that certainly no such node runs there, so there is no need to wait for it.
+func (n *Node) Failed(to string, absent bool, now Time) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.failedLocked(to, absent, now)
+}
+
+func (n *Node) failedLocked(to string, absent bool, now Time) {
+	for _, l := range n.links {
+		if l.name == to {
+			l.calling = false
+			l.failed = now
+			l.silent = l.silent || absent
+		}
+	}
+	n.inbox.signal()
+}

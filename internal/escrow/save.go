@@ -1,0 +1,140 @@
+package escrow
+
+import "math"
+
+// The disk holds a Saved for each key and period, and one state. Both have format 1:
+//
+//	lines   as in a message, with their origins and without their period
+//	state   format (1) · the run that wrote it · the roster, as in a message
+const diskFormat = 1
+
+// Saved is the lines of one key in one period. It replaces an earlier one with the same Table, Key and Until.
+type Saved struct {
+	Table uint64
+	Key   Key
+	Until Time
+	Lines []byte
+}
+
+// unsavedLocked notes that a key's lines have changed from a period on.
+func (s *shard) unsavedLocked(e *entry, until Time) {
+	switch {
+	case e.unsavedFrom != 0:
+		e.unsavedFrom = min(e.unsavedFrom, until)
+	case s.table.node.saving.Load() && !s.table.terms.Load().Volatile:
+		e.unsavedFrom = until
+		s.unsaved = append(s.unsaved, e)
+		s.table.unsaved.Store(true)
+	}
+}
+
+// SetSaving starts or stops noting changes for Unsaved. When it starts, all that is in memory counts as changed.
+func (n *Node) SetSaving(on bool) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.saving.Swap(on) || !on {
+		return
+	}
+	n.roster.unsaved = true
+	for _, t := range n.tables {
+		t.each(func(s *shard, e *entry) {
+			if len(e.lines) > 0 {
+				s.unsavedLocked(e, e.lines[0].until)
+			}
+		})
+	}
+}
+
+// Unsaved returns what has changed since the last call. state is nil if it has not. Save all of it in one transaction.
+func (n *Node) Unsaved() (changes []Saved, state []byte) {
+	// The state comes first, so that a run that it calls ended has all its lines on the disk.
+	n.mu.Lock()
+	tables := append([]*Table(nil), n.tables...)
+	state = n.unsavedState()
+	n.mu.Unlock()
+	for _, t := range tables {
+		changes = t.appendUnsaved(changes)
+	}
+	return changes, state
+}
+
+func (n *Node) unsavedState() []byte {
+	if !n.roster.unsaved {
+		return nil
+	}
+	n.roster.unsaved = false
+	return appendRoster(appendFixed([]byte{diskFormat}, uint64(n.self)), n.roster.since(0))
+}
+
+func (t *Table) appendUnsaved(changes []Saved) []Saved {
+	if !t.unsaved.Swap(false) {
+		return changes
+	}
+	for i := range t.shards {
+		s := &t.shards[i]
+		s.mu.Lock()
+		for _, e := range s.unsaved {
+			for j := e.after(e.unsavedFrom - 1); j < len(e.lines); {
+				until := e.lines[j].until
+				lines := e.period(until)
+				changes = append(changes, Saved{Table: t.id, Key: e.key, Until: until, Lines: appendLines(nil, 0, &until, lines)})
+				j += len(lines)
+			}
+			e.unsavedFrom = 0
+		}
+		s.unsaved = nil
+		s.mu.Unlock()
+	}
+	return changes
+}
+
+// RestoreState takes in a state from Unsaved. Call it before Restore.
+func (n *Node) RestoreState(state []byte, now Time) error {
+	r := &reader{rest: state}
+	format, previous, records := r.byte(), origin(r.fixed()), r.roster()
+	if r.failed || format != diskFormat {
+		return errMalformed
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, rec := range records {
+		n.note(rec, now)
+	}
+	if previous != n.self && n.roster.byID[previous] != nil {
+		n.note(record{origin: previous, state: leaving, since: now}, now)
+	}
+	return nil
+}
+
+// Restore takes in lines from Unsaved, and passes them on to the peers. It returns false if there is no room for the key.
+func (n *Node) Restore(saved *Saved, now Time) (ok bool, err error) {
+	r := &reader{rest: saved.Lines}
+	until := saved.Until
+	lines := r.lines(nil, 0, &until)
+	if r.failed || len(r.rest) > 0 {
+		return false, errMalformed
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.adopt(n.tableLocked(saved.Table), saved.Key, lines, true, now), nil
+}
+
+// adopt merges lines that the peers may lack. It returns false if there is no room for the key.
+func (n *Node) adopt(t *Table, k Key, lines []line, onDisk bool, now Time) bool {
+	s := t.shard(k)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	e := s.entryLocked(k)
+	if e == nil {
+		return false
+	}
+	for i := range lines {
+		lines[i].version = unpublished
+	}
+	if onDisk && e.unsavedFrom == 0 {
+		e.unsavedFrom = math.MaxInt64 // keeps it out of the shard's list
+		defer func() { e.unsavedFrom = 0 }()
+	}
+	n.mergeAll(s, e, lines, now)
+	return true
+}

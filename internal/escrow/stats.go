@@ -1,0 +1,102 @@
+package escrow
+
+import "math"
+
+// Stats are a table's counters and size.
+type Stats struct {
+	Allowed, Refused, Refunded uint64
+	Overflow                   uint64 // charges and peers' reports that found no room
+	Evictions                  uint64 // keys that were removed after their count had ended
+	Keys, Bytes                int64
+}
+
+// Stats returns the table's counters and size.
+func (t *Table) Stats() Stats {
+	st := Stats{Keys: t.keys.Load(), Bytes: t.bytes.Load()}
+	for i := range t.shards {
+		s := &t.shards[i]
+		st.Allowed += s.allowed.Load()
+		st.Refused += s.refused.Load()
+		st.Refunded += s.refunded.Load()
+		s.mu.Lock()
+		st.Overflow += s.overflow
+		st.Evictions += s.evictions
+		s.mu.Unlock()
+	}
+	return st
+}
+
+// Decided adds a request's final outcome to the Stats. It is apart from Take, because another limit may still refuse the request.
+func (t *Table) Decided(k Key, allowed bool) {
+	if s := t.shard(k); allowed {
+		s.allowed.Add(1)
+	} else {
+		s.refused.Add(1)
+	}
+}
+
+// Refunded adds to the Stats that an allowed request was refunded.
+func (t *Table) Refunded(k Key) { t.shard(k).refunded.Add(1) }
+
+// Retried takes a refusal out of the Stats and the key's Decisions, because its request tries again.
+func (t *Table) Retried(k Key) {
+	s := t.shard(k)
+	s.refused.Add(math.MaxUint64)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if e := s.entries[k]; e != nil && e.refused > 0 {
+		e.refused--
+	}
+}
+
+// Note adds to k's Decisions one that was made elsewhere.
+func (t *Table) Note(k Key, allowed bool) {
+	s := t.shard(k)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if e := s.entryLocked(k); e != nil {
+		e.note(allowed)
+	}
+}
+
+// Decisions returns how many of k's requests this node has allowed and refused, or false if it knows nothing of k.
+func (t *Table) Decisions(k Key) (allowed, refused uint32, ok bool) {
+	s := t.shard(k)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if e := s.entries[k]; e != nil {
+		return e.allowed, e.refused, true
+	}
+	return 0, 0, false
+}
+
+func (e *entry) note(allowed bool) {
+	n := &e.refused
+	if allowed {
+		n = &e.allowed
+	}
+	if *n < math.MaxUint32 {
+		*n++
+	}
+}
+
+// Status describes a node's part in its fleet.
+type Status struct {
+	Ready  bool
+	Silent []string // members that don't answer
+	Waited uint64   // requests that waited for a round
+	Busy   uint64   // requests that were told to retry
+}
+
+// Status returns the node's state and counters.
+func (n *Node) Status() Status {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	st := Status{Ready: n.ready, Waited: n.waited.Load(), Busy: n.busy.Load()}
+	for _, l := range n.links {
+		if l.silent && l.member && !l.peer.final() {
+			st.Silent = append(st.Silent, l.name)
+		}
+	}
+	return st
+}

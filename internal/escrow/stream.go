@@ -1,0 +1,320 @@
+package escrow
+
+import (
+	"errors"
+	"slices"
+	"sort"
+)
+
+const (
+	messageBytes     = 256 << 10 // where a message is cut off; the rest of the log follows in the next one
+	mostMessageBytes = 32 << 20
+)
+
+var errRefused = errors.New("escrow: this gateway shares no counts with that sender")
+
+// publish logs an entry with its changed lines and its claim. The caller holds the shard's lock too.
+func (n *Node) publish(s *shard, e *entry) {
+	n.append(item{shard: s, entry: e})
+	n.news = n.version
+	for i := range e.lines {
+		if l := &e.lines[i]; l.version == unpublished {
+			l.version = n.version
+		}
+	}
+}
+
+func (n *Node) append(it item) {
+	n.version++
+	it.version = n.version
+	it.entry.version = n.version
+	n.log = append(n.log, it)
+}
+
+// compact drops the stale items of the log once it has doubled.
+func (n *Node) compact() {
+	if len(n.log) <= n.compactAt {
+		return
+	}
+	n.log = slices.DeleteFunc(n.log, func(it item) bool {
+		it.shard.mu.Lock()
+		defer it.shard.mu.Unlock()
+		return it.entry.version != it.version
+	})
+	n.compactAt = 2*len(n.log) + 1024
+}
+
+// compose returns the next message for a peer. If p is nil, the message only introduces this node.
+func (n *Node) compose(p *peer) []byte {
+	n.sequence++
+	m := message{from: n.self, name: n.name, state: n.state, sequence: n.sequence, wantsAll: n.wantsAll && !n.ready}
+	if p == nil {
+		return m.encode(nil)
+	}
+	m.to = p.origin
+	m.session, m.yourSession = p.session, p.in.session
+	m.have, m.complete = p.in.have, p.in.complete
+	m.wantsReport = p.confirmed < n.syncVersion
+	m.hasAll = p.wantsAll
+	m.start = p.have
+	if p.state != serving || p.complete == 0 {
+		for _, other := range n.peers {
+			if other != p && !other.final() && !other.in.silent {
+				m.names = append(m.names, other.name)
+			}
+		}
+	}
+	m.roster = n.roster.since(p.complete)
+
+	// Messages grow while the log grows as fast as the peer reads it. Otherwise none would ever reach its end.
+	if p.have >= p.goal {
+		p.goal = n.version
+		p.maxMessage = min(max(2*p.maxMessage, n.maxMessage), mostMessageBytes)
+	}
+	var body recordWriter
+	m.end, m.whole = n.writeLog(&body, p)
+	if m.whole {
+		p.goal, p.maxMessage = 0, 0
+	}
+	if m.whole && n.standingVersion > p.complete {
+		for _, t := range n.tables {
+			if t.standingVersion > p.complete {
+				m.standing = append(m.standing, tableAllowance{table: t.id, allowance: t.terms.Load().announced})
+			}
+		}
+	}
+	return m.encode(body.bytes)
+}
+
+// writeLog writes the records that a peer lacks. It returns the last version written, and whether that is the log's end.
+func (n *Node) writeLog(w *recordWriter, p *peer) (end uint64, whole bool) {
+	// A peer that reads from the start also needs the lines that no other gateway will send it.
+	fresh := p.complete == 0
+	sentByOthers := func(o origin) bool {
+		other := n.peer(o)
+		return other != nil && (other == p || !p.wantsAll && other.state == serving && !other.in.silent)
+	}
+	due := func(l *line) bool { return l.version > p.complete || fresh && !sentByOthers(l.origin) }
+	var lines []line
+	first := sort.Search(len(n.log), func(i int) bool { return n.log[i].version > p.have })
+	for _, it := range n.log[first:] {
+		if len(w.bytes) >= p.maxMessage {
+			return it.version - 1, false
+		}
+		if it.quiet && !fresh {
+			continue
+		}
+		r, current := it.record(lines[:0], due)
+		if lines = r.lines; current && (len(lines) > 0 || !it.quiet) {
+			w.write(n.self, &r)
+		}
+	}
+	return n.version, true
+}
+
+// record returns the claim of a log item's entry, and appends the lines that are due. It returns false if the item is stale.
+func (it item) record(lines []line, due func(*line) bool) (r keyRecord, current bool) {
+	s, e := it.shard, it.entry
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	r = keyRecord{table: s.table.id, key: e.key, claim: noClaim, lines: lines}
+	if e.version != it.version {
+		return r, false
+	}
+	tm := s.table.terms.Load()
+	for i := range e.lines {
+		if l := &e.lines[i]; due(l) && (tm.Shared || !l.origin.is(localBit)) {
+			r.lines = append(r.lines, *l)
+		}
+	}
+	if e.share != nil {
+		r.claim = e.share.published
+		if tm.Kind != Concurrent {
+			r.claim.open = e.open // as new as the lines
+		}
+	}
+	return r, true
+}
+
+// Answer takes in another node's call, and returns the reply.
+func (n *Node) Answer(call []byte, now Time) ([]byte, error) {
+	m, err := decode(call)
+	if err != nil {
+		return nil, err
+	}
+	var freed []freedKey
+	defer func() { announce(freed) }()
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	p := n.meet(m, now)
+	if p == nil {
+		return nil, errRefused
+	}
+	if l := n.link(m.name); l != nil && l.peer != p && !l.probe {
+		l.probe = true
+		l.failed = 0
+		n.inbox.signal()
+	}
+	freed = n.receive(p, m, now)
+	return n.compose(p), nil
+}
+
+// Replied takes in the reply to a Call.
+func (n *Node) Replied(to string, reply []byte, now Time) error {
+	m, err := decode(reply)
+	var freed []freedKey
+	defer func() { announce(freed) }()
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	var p *peer
+	if err == nil {
+		p, err = n.meet(m, now), errRefused
+	}
+	if p == nil {
+		n.failedLocked(to, false, now)
+		return err
+	}
+	if l := n.link(to); l != nil {
+		*l = link{name: to, member: l.member, peer: p, replied: now}
+		p.in.silent = false
+	}
+	freed = n.receive(p, m, now)
+	n.inbox.signal()
+	return nil
+}
+
+// meet returns the peer that sent a message, which may be new, or nil if it can be none.
+func (n *Node) meet(m *message, now Time) *peer {
+	if p := n.peer(m.from); p != nil {
+		return p
+	}
+	if n.name == "" || m.from == n.self || n.roster.state(m.from) == left || len(n.peers) >= maxPeers {
+		return nil
+	}
+	n.sequence++
+	p := &peer{origin: m.from, name: m.name, heard: now, session: n.sequence, in: &stream{origin: m.from}}
+	n.peers = append(n.peers, p)
+	n.delivered.Store(0)
+	n.note(record{origin: m.from, since: now}, now)
+	n.renewAllTerms()
+	return p
+}
+
+// receive applies a peer's message, and returns the keys whose open units were closed.
+func (n *Node) receive(p *peer, m *message, now Time) (freed []freedKey) {
+	if m.sequence <= p.in.sequence {
+		return nil // a later message has said all of it
+	}
+	p.in.sequence = m.sequence
+	p.heard = now
+	p.wantsAll = m.wantsAll
+	if m.to != n.self {
+		return nil
+	}
+	if m.session != p.in.session { // it has dropped this node meanwhile, and sends its log anew
+		p.in = &stream{origin: p.origin, session: m.session, sequence: m.sequence, silent: p.in.silent}
+		p.confirmed = 0
+		n.renewAllTerms()
+	}
+	p.have, p.complete = 0, 0
+	if m.yourSession == p.session {
+		p.have, p.complete = min(m.have, n.version), min(m.complete, n.version)
+	}
+	for _, name := range m.names {
+		n.link(name)
+	}
+	if m.wantsReport {
+		n.report()
+	}
+	lacksLines := n.wantsAll && p.in.complete == 0 && !m.hasAll && !n.ready
+	if m.start > p.in.have || lacksLines {
+		p.in.behind = true
+		return nil
+	}
+
+	for _, r := range m.roster {
+		n.note(r, now)
+	}
+	for i := range m.records {
+		freed = n.apply(p.in, &m.records[i], now, freed)
+	}
+	p.in.have = m.end
+	p.in.behind = !m.whole
+	if m.whole {
+		n.caughtUp(p, m, now)
+	}
+	return freed
+}
+
+// caughtUp follows a message that reached the end of the peer's log.
+func (n *Node) caughtUp(p *peer, m *message, now Time) {
+	p.in.complete = m.end
+	p.confirmed = p.complete
+	for _, a := range m.standing {
+		if p.in.standing == nil {
+			p.in.standing = map[uint64]int64{}
+		}
+		p.in.standing[a.table] = a.allowance
+		if a.allowance == 0 {
+			delete(p.in.standing, a.table)
+		}
+		if t := n.byID[a.table]; t != nil {
+			n.renewTerms(t, t.terms.Load().Use)
+		}
+	}
+	if m.state != p.state {
+		p.state = m.state
+		if p.final() {
+			n.note(record{origin: p.origin, state: p.state, since: now}, now)
+			n.renewAllTerms()
+		}
+	}
+	n.advance(now)
+}
+
+// apply takes in what a peer says about one key.
+func (n *Node) apply(from *stream, r *keyRecord, now Time, freed []freedKey) []freedKey {
+	t := n.tableLocked(r.table)
+	s := t.shard(r.key)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	e := s.entries[r.key]
+	if e == nil && (len(r.lines) > 0 || r.claim != noClaim) {
+		e = s.entryLocked(r.key)
+	}
+	if e == nil {
+		return freed
+	}
+	n.mergeAll(s, e, r.lines, now)
+	if notify := t.terms.Load().Freed; n.hear(s, e, from, r.claim, now) && notify != nil {
+		freed = append(freed, freedKey{notify: notify, key: r.key})
+	}
+	return freed
+}
+
+// mergeAll merges the lines that have not expired, and gives the entry its place in the log.
+func (n *Node) mergeAll(s *shard, e *entry, lines []line, now Time) {
+	publish := false
+	for _, l := range lines {
+		if !expired(l.until, now) && s.mergeLocked(e, l) {
+			publish = true
+		}
+	}
+	switch {
+	case publish:
+		n.publish(s, e)
+	case e.version == 0 && len(e.lines) > 0:
+		n.append(item{shard: s, entry: e, quiet: true})
+	}
+}
+
+type freedKey struct {
+	notify func(Key)
+	key    Key
+}
+
+func announce(freed []freedKey) {
+	for _, f := range freed {
+		f.notify(f.key)
+	}
+}

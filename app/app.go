@@ -121,6 +121,7 @@ func (a *app) reloadFor(w *admin.Write) (*Reloaded, error) {
 	if err == nil {
 		err = cmp.Or(a.backend.check(conf), a.checkUsage(conf), a.checkAnalytics(conf))
 	}
+	before := a.gw.Snapshot().Policies
 	if err == nil {
 		err = a.apply(conf)
 	}
@@ -135,6 +136,10 @@ func (a *app) reloadFor(w *admin.Write) (*Reloaded, error) {
 	a.log.Info("reloaded", "by", who, "config", a.reloaded.Load().Hash, "routes", len(conf.Routes), "pools", len(conf.Pools), "policies", len(conf.Policies))
 	a.record(w, overlay.Change{Action: "reload", Config: a.reloaded.Load().Hash, Diff: overlay.DiffFiles(was, conf)}, nil)
 	warnings := append(a.warn(a.conf.Load()), a.reloadStore(conf)...)
+	for _, w := range a.gw.Snapshot().Policies.Anew(before, a.conf.Load()) {
+		a.logWarning(w)
+		warnings = append(warnings, w)
+	}
 	if a.source.Text != nil {
 		warnings = append(warnings, config.Fault{Message: "the configuration came from " + a.source.Name + " and is unchanged: restart the gateway to use another"})
 	}

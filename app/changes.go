@@ -22,11 +22,12 @@ func (a *app) commitOf(w *admin.Write, action, detail string) control.Commit {
 // change validates an edit against the latest state, commits it and puts it in force. It holds no lock while it waits for the store.
 func (a *app) change(w *admin.Write, action, detail string, edit func(*overlay.Draft) error) (plan *overlay.Plan, err error) {
 	tried := false // once is enough, and a slow second attempt would lose against other writers again
+	var anew config.Faults
 	attempt := func(state *control.State) (err error) {
 		if plan, err = a.layer.Load().Follow(state, nil).Plan(edit); err != nil || tried || len(plan.Values) == 0 {
 			return err
 		}
-		err = a.tryPlan(plan)
+		anew, err = a.tryPlan(plan)
 		tried = err == nil
 		return err
 	}
@@ -46,6 +47,7 @@ func (a *app) change(w *admin.Write, action, detail string, edit func(*overlay.D
 		return nil, err
 	}
 	a.applyStore()
+	plan.Warnings = append(plan.Warnings, anew...)
 	if plan.Durable = a.store.Durable(); commit != nil {
 		plan.ID, plan.Log = commit.Revision, a.store.State().Log
 	}
@@ -53,18 +55,22 @@ func (a *app) change(w *admin.Write, action, detail string, edit func(*overlay.D
 	return plan, nil
 }
 
-// tryPlan reports whether this gateway can run a plan. It leaves out the untouched policies unless memory may be short.
-func (a *app) tryPlan(plan *overlay.Plan) error {
+// tryPlan reports whether this gateway can run a plan, and which counts would start anew. It leaves out the untouched policies
+// unless memory may be short.
+func (a *app) tryPlan(plan *overlay.Plan) (anew config.Faults, err error) {
 	a.loading.Lock()
 	defer a.loading.Unlock()
 	p, err := a.prepare(plan.Touched())
 	if err != nil {
-		return err
+		return nil, err
 	}
-	if p.discard(); p.Policies.FitsBeside(a.gw.Snapshot().Policies) {
-		return nil
+	p.discard()
+	current := a.gw.Snapshot().Policies
+	anew = p.Policies.Anew(current, plan.Next.Conf)
+	if p.Policies.FitsBeside(current) {
+		return anew, nil
 	}
-	return a.trial(nil)(plan.Next.Conf)
+	return anew, a.trial(nil)(plan.Next.Conf)
 }
 
 // keepSecret writes the node's secret before the first value that needs it.

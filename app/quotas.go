@@ -1,6 +1,7 @@
 package app
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -14,9 +15,11 @@ import (
 
 	"weir/admin"
 	"weir/config"
+	"weir/fleet"
 	"weir/gateway"
 	"weir/gateway/quota"
 	"weir/store"
+	"weir/usage/report"
 )
 
 // How long a configuration waits for the disk that quotas are kept on, before it fails.
@@ -31,6 +34,9 @@ type quotaDir struct {
 	log    *slog.Logger
 	secret [16]byte // keys the gateway's hashes
 	path   string   // empty until a quota needs the store
+
+	unusable   string // a directory that windows alone don't try again
+	formerName string // of the gateway that used the directory last, if known
 }
 
 // chooseSecret reads the node's secret from its directory, or makes a new one. Without quotas it writes nothing and tolerates a bad
@@ -43,6 +49,7 @@ func (q *quotaDir) chooseSecret(conf *config.Config) error {
 	}
 	type answer struct {
 		secret [16]byte
+		name   string
 		err    error
 	}
 	read := make(chan answer, 1)
@@ -52,11 +59,11 @@ func (q *quotaDir) chooseSecret(conf *config.Config) error {
 			if errors.Is(err, fs.ErrNotExist) {
 				err = nil
 			}
-			read <- answer{fresh, err}
+			read <- answer{secret: fresh, err: err}
 			return
 		}
 		secret, err := store.Secret(dir, fresh)
-		read <- answer{secret, err}
+		read <- answer{secret: secret, name: report.LastName(dir), err: err}
 	}()
 	got := answer{err: fmt.Errorf("read the node's secret: %s does not answer", dir)}
 	select {
@@ -65,7 +72,7 @@ func (q *quotaDir) chooseSecret(conf *config.Config) error {
 	}
 	switch {
 	case got.err == nil:
-		q.secret = got.secret
+		q.secret, q.formerName = got.secret, got.name
 	case quota:
 		return got.err
 	default:
@@ -78,6 +85,13 @@ func hasQuota(conf *config.Config) bool { return slices.ContainsFunc(conf.Polici
 
 func isQuota(p config.Policy) bool { return p.Algorithm == "quota" && p.Mode != "off" }
 
+// sharesWindow reports whether conf has a long window that the fleet shares. It is saved if it can be, for a restart of all gateways.
+func sharesWindow(conf *config.Config) bool {
+	return conf.Cluster.Enabled && slices.ContainsFunc(conf.Policies, func(p config.Policy) bool {
+		return p.Counts() && p.Algorithm != "concurrency" && p.Scope == "cluster" && p.Mode != "off"
+	})
+}
+
 // prepare loads a snapshot's quotas from disk before ctx ends. The first configuration with a quota opens the store.
 // Call undo if the snapshot is not installed.
 func (q *quotaDir) prepare(ctx context.Context, gw *gateway.Gateway, conf *config.Config, snap *gateway.Snapshot) (undo func(), err error) {
@@ -86,12 +100,22 @@ func (q *quotaDir) prepare(ctx context.Context, gw *gateway.Gateway, conf *confi
 	switch {
 	case q.path != "" && (dir == "" || filepath.Clean(dir) != q.path):
 		return nil, fmt.Errorf("node.data_dir cannot change while quotas are kept in %s: restart the gateway", q.path)
-	case q.path != "" || !hasQuota(conf):
-	case dir == "":
+	case q.path != "" || !hasQuota(conf) && !sharesWindow(conf):
+	case dir == "" && hasQuota(conf):
 		q.log.Warn("quotas are forgotten at a restart: node.data_dir is empty")
+	case dir == "" || q.unusable == dir && !hasQuota(conf):
 	default:
-		if err := gw.Policies.Quotas.Open(ctx, func() (quota.Store, error) { return openStore(dir, q.secret) }); err != nil {
+		err := gw.Policies.Quotas.Open(ctx, func() (quota.Store, error) {
+			gw.Policies.Quotas.SetGateway(fleet.ID(cmp.Or(q.formerName, conf.Node.Name)))
+			return openStore(dir, q.secret)
+		})
+		if err != nil && hasQuota(conf) {
 			return nil, fmt.Errorf("%w: quotas cannot be kept in %s: %w", admin.ErrUnavailable, dir, err)
+		}
+		if err != nil {
+			q.log.Warn("shared windows are forgotten if all gateways restart at once", "error", err)
+			q.unusable = dir
+			break
 		}
 		q.path = filepath.Clean(dir)
 		release = func() {

@@ -199,12 +199,16 @@ func (a *app) onHangups(hangups <-chan struct{}) {
 
 // Time allowed beyond shutdown_timeout for cleaning up.
 const (
-	stopGrace  = time.Second            // in all; the first 300 ms are Drain's
-	adminGrace = 100 * time.Millisecond // for answers of the admin API
-	storeGrace = 50 * time.Millisecond  // to close the control store
-	fleetGrace = 500 * time.Millisecond // to say goodbye to the other gateways, meanwhile
-	diskGrace  = 500 * time.Millisecond // for the last write
+	stopGrace   = time.Second            // in all; the first 300 ms are Drain's
+	adminGrace  = 100 * time.Millisecond // for answers of the admin API
+	countsGrace = 100 * time.Millisecond // to hand over the last counts
+	storeGrace  = 50 * time.Millisecond  // to close the control store
+	fleetGrace  = 500 * time.Millisecond // to say goodbye to the other gateways, meanwhile
+	diskGrace   = 500 * time.Millisecond // for the last write
 )
+
+// handOverTimeout bounds the wait for a gateway that is still reading the counts.
+const handOverTimeout = 5 * time.Second
 
 // stopOn stops the gateway within timeout plus stopGrace. A second Ctrl-C returns at once.
 func (a *app) stopOn(signals <-chan os.Signal, cancel func(), timeout time.Duration) error {
@@ -251,6 +255,9 @@ func (a *app) stop(timeout time.Duration) error {
 	a.admin.now.Load().close(max(min(time.Until(end), time.Second), adminGrace)) // what it would grant from now on would be forgotten
 	a.admin.local.close(adminGrace)
 	awaitUsage := a.closeUsage(end)
+	if err := a.fleet.HandOver(max(min(time.Until(end), handOverTimeout), countsGrace)); err != nil {
+		a.log.Warn("what this gateway spent in its last moments may not count at the others until it returns", "error", err)
+	}
 	defer a.saveAnalytics(end)()
 	gone := make(chan error, 1)
 	go func() {

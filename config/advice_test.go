@@ -119,7 +119,6 @@ func TestAdvisedKeysAreAccepted(t *testing.T) {
 	f(pool+"tls: {server_name: a, @}}]", "enabled: true", "enabled: false")
 	f(pool+"health: {active: {grpc: {}}}, @}]", "protocol: h2c")
 	f(policy+"scope: strict}]\n@", `redis: {addresses: ["127.0.0.1:6379"]}`)
-	f(policy+"scope: cluster}]\n@", "cluster: {enabled: true}")
 	f(policy+"algorithm: quota, @}]", "window: month")
 	f(policy+"window: day, @}]", "algorithm: quota")
 	f(policy+"timezone: Europe/Berlin, @}]", "algorithm: quota, window: day")

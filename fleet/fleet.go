@@ -1,4 +1,4 @@
-// Package fleet connects a gateway to the others of its cluster. It passes spending, pressure and cache purges between the gateway
+// Package fleet connects a gateway to the others of its cluster. It passes counts, spending, pressure and cache purges between the gateway
 // and package cluster, which carries frames without reading them.
 package fleet
 
@@ -16,6 +16,7 @@ import (
 	"weir/config"
 	"weir/gateway"
 	"weir/gateway/load"
+	"weir/gateway/policy"
 	"weir/internal/mono"
 	"weir/limiter"
 )
@@ -27,6 +28,11 @@ type Fleet struct {
 	conf     cluster.Config // as at startup
 	interval time.Duration
 	node     *cluster.Cluster // nil until Join
+
+	gw             *gateway.Gateway // nil until Join, like policies
+	policies       *policy.Registry
+	membersChanged chan struct{} // has room for one
+	older          olderGateways
 
 	joined   atomic.Pointer[cluster.Cluster] // node, for calls that may run during Join
 	handlers sync.Map                        // topic → cluster.Handler
@@ -42,7 +48,12 @@ func New(conf *config.Config, version string, log *slog.Logger) *Fleet {
 	limits := limiter.NewFleet(limiter.FleetOptions{
 		Self: cluster.ID(conf.Node.Name), Incarnation: incarnation, Interval: conf.Cluster.Interval, Delay: firstDelay, Start: mono.Now(),
 	})
-	return &Fleet{Limits: limits, conf: clusterConfig(conf, version, log.With("part", "cluster")), interval: conf.Cluster.Interval}
+	return &Fleet{
+		Limits:         limits,
+		conf:           clusterConfig(conf, version, log.With("part", "cluster")),
+		interval:       conf.Cluster.Interval,
+		membersChanged: make(chan struct{}, 1),
+	}
 }
 
 // firstDelay is the assumed one-way delay until a round trip has been measured.
@@ -54,18 +65,24 @@ func clusterConfig(conf *config.Config, version string, log *slog.Logger) cluste
 		Join: c.Join, Keys: c.ClusterKeys(), Log: log}
 }
 
-// Join waits for the other gateways until ctx ends, then keeps them informed until life ends. Later calls do nothing.
+// Join waits for the other gateways and their counts until ctx ends, then keeps them informed until life ends. Later calls do nothing.
 func (f *Fleet) Join(ctx, life context.Context, gw *gateway.Gateway) (err error) {
 	if f == nil || f.node != nil {
 		return nil
 	}
 	conf := f.conf
 	conf.Handler = f.handler
-	if f.node, err = cluster.Start(ctx, conf, replica{f.Limits, gw}); err == nil {
-		f.joined.Store(f.node)
-		go f.broadcast(life, gw)
+	f.gw, f.policies = gw, gw.Policies
+	f.Handle(countsTopic, answerCounts(gw.Policies))
+	if f.node, err = cluster.Start(ctx, conf, replica{f}); err != nil {
+		return err
 	}
-	return err
+	f.joined.Store(f.node)
+	go f.broadcast(life, gw)
+	f.joinCounts(ctx, life)
+	f.tellOlder(f.askOlder(ctx))
+	go f.bridgeOlder(life)
+	return nil
 }
 
 // Purge sends a cache purge to the other gateways.
@@ -190,15 +207,13 @@ func (f *Fleet) Prepare(conf *config.Config) (apply func(), err error) {
 }
 
 // replica passes the cluster's frames to the limits and the gateway.
-type replica struct {
-	limits *limiter.Fleet
-	gw     *gateway.Gateway
-}
+type replica struct{ *Fleet }
 
 func (r replica) Receive(k cluster.Kind, frame []byte) {
 	switch k {
 	case cluster.KindSpending:
-		r.limits.Receive(frame, mono.Now()) //nolint:errcheck // Stats counts what was not understood
+		r.Limits.Receive(frame, mono.Now()) //nolint:errcheck // Stats counts what was not understood
+		limiter.FrameTallies(frame, r.gw.Snapshot().Policies.HearOlder)
 	case cluster.KindPressure:
 		r.gw.Pools.Load.Hear(frame, mono.Now()) //nolint:errcheck // what a later version says otherwise is not for this one
 	case cluster.KindPurge:
@@ -206,10 +221,17 @@ func (r replica) Receive(k cluster.Kind, frame []byte) {
 	}
 }
 
-func (r replica) State() []byte { return r.limits.State(cluster.MaxState, mono.Now()) }
+func (r replica) State() []byte { return r.Limits.State(cluster.MaxState, mono.Now()) }
 
 func (r replica) Merge(state []byte) {
-	r.limits.Merge(state, mono.Now()) //nolint:errcheck // as above
+	r.Limits.Merge(state, mono.Now()) //nolint:errcheck // as above
+	r.hearOlderState(state)
 }
 
-func (r replica) Members(alive, left []uint64) { r.limits.Members(alive, left, mono.Now()) }
+func (r replica) Members(alive, left []uint64) {
+	r.Limits.Members(alive, left, mono.Now())
+	select {
+	case r.membersChanged <- struct{}{}:
+	default:
+	}
+}

@@ -83,6 +83,7 @@ func New(o Options) *Gateway {
 		Policies: policy.NewRegistry(o.Hub, o.Log, o.Fleet), Pools: pool.NewRegistry(o.Hub, o.Log, new(conn.FloodLog), o.Resolve), Cache: caching.NewRegistry()}
 	g.clients = client.New(client.Options{Serve: g.handle, Hub: o.Hub, Log: o.Log})
 	g.Policies.HashKey = string(o.Secret[:])
+	g.Policies.Counts.SetHome(g.hasher.Sum([]byte("home")).Lo)
 	g.Policies.Needs, g.Pools.Needs = &g.Needs, &g.Needs
 	g.Traces = otlp.NewExporter(o.Log)
 	g.tunnels.OnPanic = g.panicked

@@ -3,6 +3,7 @@ package limiter
 import (
 	"time"
 
+	"weir/internal/escrow"
 	"weir/internal/mono"
 	"weir/internal/prefetch"
 )
@@ -13,31 +14,23 @@ import (
 // No lock spans the chain: steps are charged in order, and refunded if a later one rejects. Meanwhile other requests see those
 // units as spent, and one that queues behind them reduces the refund. So add the narrowest limit first: user, then tenant, then
 // global.
+//
+// A step of a shared CountTable may have to wait for the other nodes. See Waiting.
 type Charge struct {
 	state     chargeState
-	seated    bool // some step is of seats
-	refusedBy int  // the step, if refused
+	open      bool // some step holds seats or an estimate
+	waited    bool
+	refusedBy int // the step, if refused or waiting
+	waiter    *escrow.Waiter
 	steps     []step
 	decisions []Decision
-}
-
-type step struct {
-	limiter *Limiter
-	key     Key
-	n       int64
-	soft    bool // never refuses
-	spent   bool
-	seats   bool
-	own     int64 // units of n under the spending; the rest was charged later
-	more    int64 // as above, under later
-	later   spending
-	spending
 }
 
 type chargeState uint8
 
 const (
 	planned chargeState = iota
+	waiting
 	refused
 	charged
 	refunded
@@ -50,6 +43,10 @@ func (c *Charge) Add(l *Limiter, k Key, n int64) { c.plan(l, k, n, false) }
 // AddSoft plans a step that never rejects. It is counted and reported like any other, and charged if it fits.
 func (c *Charge) AddSoft(l *Limiter, k Key, n int64) { c.plan(l, k, n, true) }
 
+// Estimate says that the cost of the step that was added last will be corrected. Until then, a CountTable tells the requests
+// that don't fit beside it to retry Soon.
+func (c *Charge) Estimate() { c.steps[len(c.steps)-1].estimate = true }
+
 func (c *Charge) plan(l *Limiter, k Key, n int64, soft bool) {
 	checkUnits(n)
 	if c.state != planned {
@@ -58,9 +55,11 @@ func (c *Charge) plan(l *Limiter, k Key, n int64, soft bool) {
 	c.steps = append(c.steps, step{})
 	s := &c.steps[len(c.steps)-1]
 	s.limiter, s.key, s.n, s.soft = l, k, n, soft
-	shard, _ := l.shard(k)
-	prefetch.Line(shard)
-	prefetch.Line(&shard.allowed)
+	if l.count == nil {
+		shard, _ := l.shard(k)
+		prefetch.Line(shard)
+		prefetch.Line(&shard.allowed)
+	}
 }
 
 // Take charges all steps in order and returns -1. If a step rejects, it refunds the others and returns that step's index. A second
@@ -70,29 +69,87 @@ func (c *Charge) Take(now mono.Time) (refusedBy int) {
 		panic("BUG: limiter: second Take of a charge")
 	}
 	c.decisions = c.decisions[:0]
-	for i := range c.steps {
-		p := &c.steps[i]
-		s, h := p.limiter.shard(p.key)
+	return c.proceed(now)
+}
+
+// Waiting returns nil, unless the step that Take or Resume returned is waiting for other nodes. Then wait for the channel, as long
+// as the request can, and call Resume. The earlier steps stay charged meanwhile.
+func (c *Charge) Waiting() <-chan struct{} {
+	if c.state != waiting {
+		return nil
+	}
+	return c.waiter.Done
+}
+
+// Resume continues a Take that is Waiting, with the same result. A step whose wait has not ended rejects with Soon.
+func (c *Charge) Resume(now mono.Time) (refusedBy int) {
+	switch c.state {
+	case waiting:
+	case refused:
+		return c.refusedBy
+	default:
+		return -1
+	}
+	i := c.refusedBy
+	p := &c.steps[i]
+	p.limiter.count.finish(p, c.waiter, now, &c.decisions[i])
+	c.waiter = nil
+	if !c.accept(i, now) {
+		return i
+	}
+	return c.proceed(now)
+}
+
+// proceed takes the steps that have no decision yet.
+func (c *Charge) proceed(now mono.Time) (refusedBy int) {
+	for i := len(c.decisions); i < len(c.steps); i++ {
 		c.decisions = append(c.decisions, Decision{})
-		d := &c.decisions[i]
-		s.take(p.key, h, p.n, now, d, &p.spending)
-		if !d.OK && !p.soft {
-			s.count(false)
-			c.back(i, now)
-			c.state, c.refusedBy = refused, i
+		if w := c.steps[i].take(now, &c.decisions[i]); w != nil {
+			c.wait(i, w)
 			return i
 		}
-		p.spent, p.seats = d.OK && p.n > 0, s.seats
-		p.own, p.more, c.seated = p.n, 0, c.seated || s.seats
+		if !c.accept(i, now) {
+			return i
+		}
 	}
 	for i := range c.steps {
-		if p := &c.steps[i]; p.n > 0 {
-			s, _ := p.limiter.shard(p.key)
-			s.count(p.spent)
+		p := &c.steps[i]
+		if p.n > 0 {
+			p.decided(p.spent)
+		}
+		if c.waited && !p.estimate && !p.seats {
+			p.close()
 		}
 	}
 	c.state = charged
 	return -1
+}
+
+// wait stops at step i. The units of the earlier steps are open meanwhile, so that no other request is refused for good for them.
+func (c *Charge) wait(i int, w *escrow.Waiter) {
+	c.state, c.refusedBy = waiting, i
+	c.waiter = w
+	c.waited = true
+	for j := range c.steps[:i] {
+		if p := &c.steps[j]; p.spent && p.limiter.count != nil {
+			p.limiter.count.table.Reopen(&p.hold, p.n)
+		}
+	}
+}
+
+// accept follows the decision of step i. If that rejects the charge, it refunds the others and returns false.
+func (c *Charge) accept(i int, now mono.Time) bool {
+	p, d := &c.steps[i], &c.decisions[i]
+	if !d.OK && !p.soft {
+		p.decided(false)
+		c.back(i, now)
+		c.state, c.refusedBy = refused, i
+		return false
+	}
+	p.spent = d.OK && p.n > 0
+	p.own, p.more = p.n, 0
+	c.open = c.open || p.seats || p.estimate
+	return true
 }
 
 // back gives back what the steps before i spent, and asks all but i how they stand then: OK says whether they would take
@@ -106,56 +163,12 @@ func (c *Charge) back(i int, now mono.Time) {
 			c.decisions = append(c.decisions, Decision{})
 		}
 		if p := &c.steps[j]; j != i {
-			s, h := p.limiter.shard(p.key)
-			d := s.stands(p.key, h, p.n, now)
-			if s.seats && d.OK && j > i {
+			d := p.stands(now)
+			if d.OK && j > i {
 				p.limiter.waiters.wake(p.key) // who was woken for seats and does not come to take them passes that on
 			}
 			c.decisions[j] = d
 		}
-	}
-}
-
-func (p *step) back(undo bool, now mono.Time) {
-	if !p.spent {
-		return
-	}
-	p.spent = false
-	s := p.give(p.n, undo, now)
-	switch {
-	case p.seats && p.shared:
-		p.limiter.waiters.wakeSharing(func(k Key) bool { other, _ := p.limiter.shard(k); return other == s })
-	case p.seats:
-		p.limiter.waiters.wake(p.key)
-	}
-}
-
-// give gives n units of p back, those that were charged last first.
-func (p *step) give(n int64, undo bool, now mono.Time) *shard {
-	s, h := p.limiter.shard(p.key)
-	if m := min(n, p.more); m > 0 {
-		s.give(p.key, h, m, &p.later, false, now)
-		p.more -= m
-		n -= m
-	}
-	if n = min(n, p.own); n > 0 {
-		s.give(p.key, h, n, &p.spending, undo, now)
-		p.own -= n
-	}
-	return s
-}
-
-// charge charges n units more.
-func (p *step) charge(n int64, now mono.Time) {
-	s, h := p.limiter.shard(p.key)
-	sp := s.debit(p.key, h, n, p.shared && p.spent, now)
-	switch {
-	case !p.spent:
-		p.spending, p.own, p.more = sp, n, 0
-	case p.more > 0 && sp.shared == p.later.shared && sp.gen == p.later.gen:
-		p.more += n // under the older mark, which gives back less
-	default:
-		p.later, p.more = sp, n
 	}
 }
 
@@ -166,13 +179,12 @@ func (c *Charge) Decline(i int, now mono.Time) {
 	}
 	for j := range c.steps {
 		p := &c.steps[j]
-		s, _ := p.limiter.shard(p.key)
 		if p.spent {
-			s.refunded.Add(1)
+			p.refunded()
 		}
 		p.back(true, now)
 		if j == i {
-			s.count(false)
+			p.decided(false)
 		}
 	}
 	c.back(i, now)
@@ -183,9 +195,7 @@ func (c *Charge) Decline(i int, now mono.Time) {
 func (c *Charge) Again() {
 	if c.state == refused {
 		c.state = planned
-		p := &c.steps[c.refusedBy]
-		s, h := p.limiter.shard(p.key)
-		s.uncount(p.key, h)
+		c.steps[c.refusedBy].retried()
 	}
 }
 
@@ -235,6 +245,7 @@ func (c *Charge) Correct(i int, n int64, now mono.Time) {
 	case n > p.n:
 		p.charge(n-p.n, now)
 	}
+	p.close()
 	p.n, p.spent = n, n > 0
 }
 
@@ -247,14 +258,12 @@ func (c *Charge) Refund(now mono.Time) {
 	for i := range c.steps {
 		if p := &c.steps[i]; p.spent {
 			p.back(false, now)
-			s, _ := p.limiter.shard(p.key)
-			s.refunded.Add(1)
+			p.refunded()
 		}
 	}
 	for i := range c.steps {
 		p, d := &c.steps[i], &c.decisions[i]
-		s, h := p.limiter.shard(p.key)
-		is := s.stands(p.key, h, p.n, now)
+		is := p.stands(now)
 		d.Left, d.Reset = is.Left, is.Reset
 	}
 }
@@ -264,12 +273,15 @@ func (c *Charge) Settle(now mono.Time) {
 	if c.state != charged {
 		return
 	}
-	if c.state = settled; !c.seated {
+	c.state = settled
+	if !c.open {
 		return // the steps have left the processor's cache by now
 	}
 	for i := range c.steps {
 		if p := &c.steps[i]; p.seats {
 			p.back(false, now)
+		} else {
+			p.close()
 		}
 	}
 }
@@ -277,5 +289,5 @@ func (c *Charge) Settle(now mono.Time) {
 // Reset empties c without refunding anything.
 func (c *Charge) Reset() {
 	clear(c.steps)
-	c.steps, c.decisions, c.state, c.seated = c.steps[:0], c.decisions[:0], planned, false
+	*c = Charge{steps: c.steps[:0], decisions: c.decisions[:0]}
 }

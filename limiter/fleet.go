@@ -145,7 +145,7 @@ func (f *Fleet) admit() {
 	f.calls.Unlock()
 	for _, c := range list {
 		c.shard.mu.Lock()
-		if !c.listed && !c.gone && f.limiters[c.of.id] == c.limiter {
+		if !c.listed && !c.gone && f.limiters[c.limiter.share.Load()] == c.limiter {
 			c.listed, c.place = true, len(f.cells)
 			f.cells = append(f.cells, c)
 		}
@@ -172,17 +172,29 @@ func (f *Fleet) each(do func(c *cell)) {
 func (f *Fleet) register(l *Limiter) (fresh bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	fresh = f.limiters[l.share] != l
-	f.limiters[l.share] = l
+	fresh = f.limiters[l.share.Load()] != l
+	f.limiters[l.share.Load()] = l
 	return fresh
+}
+
+// rename registers a limiter under another share, and reports whether that is a change.
+func (f *Fleet) rename(l *Limiter, share uint64) (changed bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	was := l.share.Swap(share)
+	if was != share && f.limiters[was] == l {
+		delete(f.limiters, was)
+		f.limiters[share] = l
+	}
+	return was != share
 }
 
 // retire forgets a limiter that is of no more use.
 func (f *Fleet) retire(l *Limiter) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.limiters[l.share] == l {
-		delete(f.limiters, l.share)
+	if f.limiters[l.share.Load()] == l {
+		delete(f.limiters, l.share.Load())
 	}
 	f.admit()
 	f.cells = slices.DeleteFunc(f.cells, func(c *cell) bool {

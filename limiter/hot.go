@@ -251,6 +251,9 @@ func (c *cell) convert(m *shares, now mono.Time) {
 // Cold reports whether the limit is shared, but k is too far from it for the nodes to tell each other. Peek then shows only what
 // was spent through this node.
 func (l *Limiter) Cold(k Key) bool {
+	if l.count != nil {
+		return false
+	}
 	s, h := l.shard(k)
 	s.mu.Lock()
 	defer s.mu.Unlock()

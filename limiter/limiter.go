@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"unsafe"
 
+	"weir/internal/escrow"
 	"weir/internal/mono"
 )
 
@@ -42,7 +43,7 @@ type Limiter struct {
 	shift  uint8 // hash to shard
 
 	fleet *Fleet
-	share uint64
+	share atomic.Uint64
 	peak  atomic.Int64 // 1/256 units a second: the most that a key of a shared limit was asked for
 	over  atomic.Int64 // 1/256 units: the most that a shared limit was seen to be exceeded by
 	large atomic.Int64 // 1/256 units: the largest request of several units that a hot key was granted here
@@ -50,7 +51,8 @@ type Limiter struct {
 	mu      sync.Mutex // one SetSpec at a time
 	retired bool
 
-	waiters waiters
+	waiters *waiters
+	count   *count // if set, it does the counting, and there are no shards
 }
 
 // New returns a limiter with all buckets full.
@@ -65,10 +67,12 @@ func New(name string, s Spec, o Options) (*Limiter, error) {
 		return nil, fmt.Errorf("limiter %s: %d bytes for buckets: at least %d are needed", name, o.MaxBytes, MinMaxBytes)
 	}
 	n := shardCount(o.MaxBytes)
-	l := &Limiter{name: name, epoch: o.Epoch, shards: make([]shard, n), shift: uint8(64 - bits.TrailingZeros(uint(n)))}
+	l := &Limiter{name: name, epoch: o.Epoch, shards: make([]shard, n), waiters: new(waiters)}
+	l.shift = uint8(64 - bits.TrailingZeros(uint(n)))
 	l.spec.Store(&s)
 	l.max.Store(o.MaxBytes)
-	l.fleet, l.share = o.Fleet, o.Share
+	l.fleet = o.Fleet
+	l.share.Store(o.Share)
 	m, limit := l.meter(s), shardLimit(o.MaxBytes, n)
 	for i := range l.shards {
 		s := &l.shards[i]
@@ -112,13 +116,15 @@ func (l *Limiter) shard(k Key) (*shard, uint64) {
 // meter prepares s, shared with the fleet if there is one.
 func (l *Limiter) meter(s Spec) meter {
 	if l.fleet != nil {
-		return newShares(s, l.epoch, l.fleet, l.share)
+		return newShares(s, l.epoch, l.fleet, l.share.Load())
 	}
 	return newMeter(s, l.epoch)
 }
 
 // Shared reports whether the limit is shared with other nodes.
-func (l *Limiter) Shared() bool { return l.fleet != nil }
+func (l *Limiter) Shared() bool {
+	return l.fleet != nil || l.count != nil && l.count.table.shared.Load()
+}
 
 // Join starts exchanging usage with the fleet. Until then the limiter enforces only this node's share. Further calls do nothing.
 func (l *Limiter) Join(now mono.Time) {
@@ -135,6 +141,13 @@ func (l *Limiter) reshare(now mono.Time) {
 	for i := range l.shards {
 		l.shards[i].heat(now, func(owed float64, old *shares) bool { return m.n > 1 && 2*owed > float64(m.part) })
 		l.shards[i].change(m, now)
+	}
+}
+
+// SetShare gives a shared limit another Options.Share, and keeps its buckets.
+func (l *Limiter) SetShare(share uint64, now mono.Time) {
+	if l.fleet != nil && l.fleet.rename(l, share) {
+		l.reshare(now)
 	}
 }
 
@@ -163,6 +176,9 @@ func (l *Limiter) SetSpec(s Spec, now mono.Time) error {
 		return nil
 	}
 	l.spec.Store(&s)
+	if l.count != nil {
+		l.count.rule.Store(newRule(s, l.epoch))
+	}
 	m := l.meter(s)
 	for i := range l.shards {
 		l.shards[i].change(m, now)
@@ -177,7 +193,7 @@ func (l *Limiter) SetMaxBytes(n int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.max.Store(n)
-	if l.retired {
+	if l.retired || l.count != nil {
 		return
 	}
 	limit := shardLimit(n, len(l.shards))
@@ -210,9 +226,17 @@ func (l *Limiter) Retire() {
 }
 
 // Take spends n ≥ 0 units of k's budget, or nothing if it rejects. n = 0 always succeeds. A now before the bucket's last change
-// counts as the time of that change. It takes expected O(1) under one shard's mutex.
+// counts as the time of that change. It takes expected O(1) under one shard's mutex. Where a Charge would wait for other nodes, it
+// rejects with Soon.
 func (l *Limiter) Take(k Key, n int64, now mono.Time) (d Decision) {
 	checkUnits(n)
+	if l.count != nil {
+		var c Charge
+		c.Add(l, k, n)
+		c.Take(now)
+		c.Resume(now)
+		return c.decisions[0]
+	}
 	s, h := l.shard(k)
 	s.take(k, h, n, now, &d, nil)
 	if n > 0 {
@@ -224,12 +248,19 @@ func (l *Limiter) Take(k Key, n int64, now mono.Time) (d Decision) {
 // Peek returns the decision that Take would make, without spending, creating or counting anything.
 func (l *Limiter) Peek(k Key, n int64, now mono.Time) Decision {
 	checkUnits(n)
+	if l.count != nil {
+		return l.count.peek(k, n, now)
+	}
 	s, h := l.shard(k)
 	return s.peek(k, h, n, now)
 }
 
 // Count records for Counts a decision that was made elsewhere. It spends nothing, but creates k's bucket if there is room.
 func (l *Limiter) Count(k Key, allowed bool, now mono.Time) {
+	if l.count != nil {
+		l.count.table.Note(escrow.Key(k), allowed)
+		return
+	}
 	s, h := l.shard(k)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -249,6 +280,9 @@ func (l *Limiter) Count(k Key, allowed bool, now mono.Time) {
 // Reset clears k's usage and reports whether there was any. Seats in use and charges to the overflow bucket stay. It voids the
 // refunds of requests in flight in the same shard.
 func (l *Limiter) Reset(k Key, now mono.Time) bool {
+	if l.count != nil {
+		return l.count.table.Reset(new(l.count.request(k, 0, now)))
+	}
 	s, h := l.shard(k)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -274,6 +308,9 @@ func (l *Limiter) Reset(k Key, now mono.Time) bool {
 
 // Counts returns the decisions about k since its bucket was created, or false if it has none. Eviction resets them.
 func (l *Limiter) Counts(k Key) (allowed, refused uint32, ok bool) {
+	if l.count != nil {
+		return l.count.table.Decisions(escrow.Key(k))
+	}
 	s, h := l.shard(k)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -302,6 +339,9 @@ func (l *Limiter) Changed(each func(k Key, window, used int64)) {
 
 // Spent returns what k has spent of its current fixed window or quota through this node.
 func (l *Limiter) Spent(k Key, now mono.Time) int64 {
+	if l.count != nil {
+		return l.count.table.Own(new(l.count.request(k, 0, now)))
+	}
 	s, h := l.shard(k)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -318,8 +358,11 @@ func (l *Limiter) Spent(k Key, now mono.Time) int64 {
 }
 
 // Restore loads usage that Changed reported earlier. It ignores other windows than the current one, and never lowers usage. It
-// returns false if there is no room.
+// returns false if there is no room, as in any limiter of a CountTable.
 func (l *Limiter) Restore(k Key, window, used int64, now mono.Time) bool {
+	if l.count != nil {
+		return false
+	}
 	s, h := l.shard(k)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -367,8 +410,11 @@ type Stats struct {
 	MaxBytes  int64  // limit on Bytes
 }
 
-// Stats adds up the shards, about 20 ns each.
+// Stats adds up the shards, about 20 ns each. All limiters of a CountTable have the same Stats.
 func (l *Limiter) Stats() Stats {
+	if l.count != nil {
+		return l.count.stats(l.max.Load())
+	}
 	st := Stats{MaxBytes: l.max.Load()}
 	for i := range l.shards {
 		s := &l.shards[i]
@@ -389,7 +435,7 @@ func (l *Limiter) Stats() Stats {
 // after Await so that no release is missed, and leave when done waiting. A woken caller must try to take, or the next one sleeps
 // until another release. A caller that is rejected again queues at the back.
 func (l *Limiter) Await(k Key) (back <-chan struct{}, leave func()) {
-	w := &l.waiters
+	w := l.waiters
 	c := make(chan struct{}, 1)
 	w.mu.Lock()
 	if w.keys == nil {

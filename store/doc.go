@@ -11,6 +11,10 @@
 //
 //	meta           version → 1 (8 bytes), SHA-256 of a policy → the day it was used last (8 bytes)
 //	SHA-256(policy)    key (16 bytes) → window, used (8 bytes each)       one bucket per policy; all numbers big endian
+//	counts         keep until, table (8 bytes each), key (16 bytes) → until (8 bytes), lines of package escrow
+//	notes          name → what the owner of the counts wants to remember
+//
+// A gateway writes a [Count] per key and period, and reads the buckets of policies only to import what older versions saved.
 //
 // The bbolt options were chosen as follows:
 //

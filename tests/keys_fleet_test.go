@@ -63,10 +63,7 @@ func TestKeyIsTheSameAtEveryGateway(t *testing.T) {
 	t.Parallel()
 	names, policies := keyPolicies(startRedis(t).addr)
 	f := startFleet(t, 3, nil, policies)
-	names = slices.DeleteFunc(names, func(name string) bool {
-		sharedCount := strings.HasPrefix(name, "cluster") && (strings.HasSuffix(name, "window") || strings.HasSuffix(name, "quota"))
-		return strings.HasPrefix(name, "local") || sharedCount
-	})
+	names = slices.DeleteFunc(names, func(name string) bool { return strings.HasPrefix(name, "local") })
 	for _, name := range names {
 		f.nodes[1].passes(name, name, 3)
 		f.nodes[2].passes(name, name, 2)
@@ -107,7 +104,11 @@ func TestResetHoldsForAllGateways(t *testing.T) {
 	time.Sleep(time.Second)
 	for _, name := range names {
 		var keys []listedKey
-		used[0].decodeAdmin("GET", "keys?policy="+name, &keys)
+		eventually(t, 20*time.Second, name+" lists its key", func() bool { // busy keys are found by sampling
+			used[0].passes(name, name, 1)
+			used[0].decodeAdmin("GET", "keys?policy="+name, &keys)
+			return len(keys) > 0
+		})
 		var r policy.KeyReset
 		stranger.decodeAdmin("DELETE", "keys/"+url.PathEscape(keys[0].Key), &r)
 		if r.Buckets == 0 || r.Key != keys[0].Key || len(r.Warnings) > 0 {

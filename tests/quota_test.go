@@ -269,11 +269,11 @@ func TestQuotaDirectory(t *testing.T) {
 	f(quotaConfig("@dir/data", 10)) // that is, data_dir is not what the rejected file said
 	f(quotaConfig("@dir/rejected", 10), "cannot change while quotas are kept in @dir/data")
 	f(quotaConfig("@dir/data", 12))
-	if n := quotaLeft(w); n != 9 { // three since there is a quota
-		t.Errorf("%d left, want 9", n)
+	if n := quotaLeft(w); n != 8 { // four while there was a quota
+		t.Errorf("%d left, want 8", n)
 	}
 	w.stop()
-	if w = w.again(); quotaLeft(w) != 9 {
-		t.Errorf("%d left after the restart, want 9", quotaLeft(w))
+	if w = w.again(); quotaLeft(w) != 8 {
+		t.Errorf("%d left after the restart, want 8", quotaLeft(w))
 	}
 }

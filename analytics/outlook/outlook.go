@@ -56,6 +56,11 @@ func (h *history) follow(readings []quota.Reading, now time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, r := range readings {
+		if moved := h.Tracks[r.Was]; moved != nil && r.Was != (quota.Bucket{}) {
+			delete(h.Tracks, r.Was)
+			moved.Last.Bucket = r.Bucket
+			h.Tracks[r.Bucket] = cmp.Or(h.Tracks[r.Bucket], moved)
+		}
 		switch t := h.Tracks[r.Bucket]; {
 		case t == nil && (r.Total > 0 || now.Sub(r.Noticed) < forgetAfter):
 			h.Tracks[r.Bucket] = newTrack(r, now)

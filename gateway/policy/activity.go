@@ -126,7 +126,7 @@ func (s *Set) Activity(now mono.Time) (all []Activity) {
 			}
 			continue
 		}
-		if v.countID() != last.countID() || len(all) == maxActive {
+		if v.count != last.count || len(all) == maxActive {
 			continue
 		}
 		a, t := v.activity(id, b.name), b.trend
@@ -158,7 +158,7 @@ func (s *Set) Refresh(merged []Activity, now mono.Time) (all []Activity) {
 		last := s.variantOf(a.Policy, a.Variant, a.Bucket.Identity)
 		if last == nil || s.bucketOf(last, a.Bucket.Hash) != a.Bucket { // of a gateway with another configuration
 			all = append(all, a)
-		} else if v := keys.applying(last, a.Key, a.Bucket.Hash); v.countID() == last.countID() {
+		} else if v := keys.applying(last, a.Key, a.Bucket.Hash); v.count == last.count {
 			known = append(known, a)
 			sightings = append(sightings, sighting{v: v, key: a.Bucket.Hash, first: a.Watched, last: a.Seen})
 		}

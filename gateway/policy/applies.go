@@ -11,9 +11,6 @@ import (
 
 // This file finds the variant that applies to a key while no request is at hand, for the views of the admin API.
 
-// countID is equal for the variants of a policy that share their counts.
-func (v *variant) countID() uint64 { return v.share }
-
 // variantOf returns the policy's variant with that share, or else its first with that count, or nil.
 func (s *Set) variantOf(policy string, share, count uint64) (found *variant) {
 	p := s.byName[policy]
@@ -24,7 +21,7 @@ func (s *Set) variantOf(policy string, share, count uint64) (found *variant) {
 		if v.share == share {
 			return v
 		}
-		if found == nil && v.countID() == count {
+		if found == nil && v.count == count {
 			found = v
 		}
 	}
@@ -36,16 +33,17 @@ func (s *Set) current(v *variant) *variant {
 	if same := s.variants[v.identity]; same != nil {
 		return same
 	}
-	return s.variantOf(v.policy.Name, v.share, v.countID())
+	return s.variantOf(v.policy.Name, v.share, v.count)
 }
 
 // hash returns the key of those values of p's dimensions.
-func (p *policy) hash(values []string) limiter.Key {
-	var parts []byte
+func (p *policy) hash(values []string) limiter.Key { return p.hasher.Sum(framed(values)) }
+
+func framed(values []string) (parts []byte) {
 	for _, v := range values {
 		parts = limiter.AppendPart(parts, v)
 	}
-	return p.hasher.Sum(parts)
+	return parts
 }
 
 // valuesOf returns the values of p's dimensions that a display name stands for, or nil if the name hides them.
@@ -111,11 +109,9 @@ func (s *Set) applying(last *variant, values []string) *variant {
 
 // pickByKey is pick for a request of which only dims are known. last is the entry of the table that applied before.
 func (s *Set) pickByKey(p *policy, r *request.Request, dims []int, last int) int {
-	known := func(when *expr.Program) bool {
-		return !when.ReadsRequest() && !slices.ContainsFunc(when.Uses(), func(d int) bool { return !slices.Contains(dims, d) })
-	}
+	known := func(when *expr.Program) bool { return readsOnly(when, dims) }
 	row := last / p.columns
-	if when := s.condition(p, row); when != nil && known(when) {
+	if when := p.condition(row); when != nil && known(when) {
 		row = 0
 	}
 	consider := func(candidates []candidate) {
@@ -143,21 +139,17 @@ func (s *Set) pickByKey(p *policy, r *request.Request, dims []int, last int) int
 }
 
 // condition returns the program of a row of p's table, or nil for row 0.
-func (s *Set) condition(p *policy, row int) *expr.Program {
+func (p *policy) condition(row int) *expr.Program {
 	if row == 0 {
 		return nil
 	}
-	when, _ := s.rules.Env.Compile(p.Overrides[row-1].When, expr.Bool) // it has compiled before, and is cached
-	return when
+	return p.conditions[row-1]
 }
-
-// row returns the variant's row of its policy's table: 0 without an override.
-func (v *variant) row() int { return slices.Index(v.policy.table, v) / v.policy.columns }
 
 // overrideText returns the condition of the variant's override, or "".
 func (v *variant) overrideText() string {
-	if row := v.row(); row > 0 {
-		return v.policy.Overrides[row-1].When
+	if v.row > 0 {
+		return v.policy.Overrides[v.row-1].When
 	}
 	return ""
 }
@@ -188,13 +180,13 @@ func (s *Set) movedOn(all []sighting) []bool {
 		}
 	}
 	byCaller := func(v *variant) bool {
-		when := s.condition(v.policy, v.row())
+		when := v.policy.condition(v.row)
 		return when == nil || !when.ReadsRequest() && !slices.ContainsFunc(when.Uses(), s.perRequest)
 	}
 	moved := make([]bool, len(all))
 	for i, x := range all {
 		other := latest[owner{x.v.policy, x.key}]
-		if other.last.After(x.last) && other.v.countID() != x.v.countID() {
+		if other.last.After(x.last) && other.v.count != x.v.count {
 			moved[i] = other.first.After(x.last) || byCaller(x.v) && byCaller(other.v)
 		}
 	}

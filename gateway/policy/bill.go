@@ -154,9 +154,9 @@ func (b *Bill) add(u *use) {
 // take spends all steps or none, and returns the one that refused, or -1. It may be repeated after a refusal.
 func (b *Bill) take(now mono.Time) int {
 	b.local.Again()
-	refused := b.local.Take(now)
+	refused := b.takeFrom(&b.local, now)
 	if b.strict {
-		refused = b.remote.take(&b.local, refused, now)
+		refused = b.remote.take(b, refused, now)
 	}
 	if b.probes && refused < 0 {
 		b.returnProbes(now)
@@ -191,7 +191,7 @@ func (b *Bill) count(r *request.Request, ds []limiter.Decision, refused int) {
 	}
 	for i := range b.uses {
 		p := b.uses[i].p
-		if b.uses[i].v.quota != nil {
+		if b.uses[i].v.spec.Algorithm == limiter.Quota {
 			b.set.noteSpender(r, &b.uses[i], &ds[i])
 		}
 		switch counts := refused < 0 || p.shadow; {
@@ -209,7 +209,11 @@ func (b *Bill) retry(refused int, c Client) int {
 	for began := mono.Now(); refused >= 0; {
 		u, retry := &b.uses[refused], b.decisions()[refused].Retry
 		switch left := u.p.retriesFor - mono.Now().Sub(began); {
-		case b.strict && b.remote.closed, left <= 0, retry > left, retry == limiter.Never:
+		case b.strict && b.remote.closed, left <= 0:
+			return refused
+		case retry == limiter.Soon:
+			b.pause(min(left, askStoreEvery), nil, c)
+		case retry > left, retry == limiter.Never:
 			return refused
 		case retry != limiter.Unknown:
 			b.pause(retry, nil, c)

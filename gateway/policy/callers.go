@@ -162,7 +162,7 @@ func (b *bucket) snapshot() bucket {
 
 // is reports whether b is the bucket of k in v, or in a variant that shares its counts.
 func (b *bucket) is(v *variant, k limiter.Key) bool {
-	return b.key == k && b.v.countID() == v.countID()
+	return b.key == k && b.v.count == v.count
 }
 
 // follow returns a copy of a bucket that an operator asks about, and keeps it watched. A new one is watched under name.
@@ -317,15 +317,15 @@ func (c *callers) tick(now mono.Time) {
 func (c *callers) retain(variants map[string]*variant) {
 	byCount := make(map[uint64]*variant, len(variants))
 	for _, v := range variants {
-		if byCount[v.countID()] == nil || v.override == "" {
-			byCount[v.countID()] = v
+		if byCount[v.count] == nil || v.row == 0 {
+			byCount[v.count] = v
 		}
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for name, w := range c.all {
 		w.buckets = slices.DeleteFunc(w.buckets, func(b *bucket) bool {
-			b.v = cmp.Or(variants[b.v.identity], byCount[b.v.countID()])
+			b.v = cmp.Or(variants[b.v.identity], byCount[b.v.count])
 			return b.v == nil
 		})
 		if len(w.buckets) == 0 {

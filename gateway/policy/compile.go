@@ -2,7 +2,6 @@ package policy
 
 import (
 	"cmp"
-	"encoding/binary"
 	"fmt"
 	"maps"
 	"math"
@@ -12,13 +11,10 @@ import (
 	"time"
 
 	"weir/config"
-	"weir/gateway/quota"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
 	"weir/internal/expr"
-	"weir/internal/identity"
 	"weir/limiter"
-	"weir/strict"
 )
 
 // Compile compiles the policies of a validated configuration, and makes rules guard what they read. It starts nothing, so the result
@@ -27,10 +23,10 @@ func (g *Registry) Compile(c *config.Config, rules *request.Rules) (s *Set, err 
 	old := g.current.Load()
 	s = &Set{registry: g, conf: c, rules: rules, routes: map[string]*Route{}, keyGroups: map[string]int{},
 		variants: make(map[string]*variant, len(old.variants)), byName: make(map[string]*policy, len(c.Policies))}
+	s.counters, s.byFormerShare = map[uint64]*counter{}, map[uint64]*variant{}
 	maps.Copy(s.keyGroups, old.keyGroups)
 	s.compilePayers()
 	rules.GuardName("weir-limited")
-	clusterHasher := limiter.NewHasher([16]byte([]byte(identity.Of("weir cluster", c.Cluster.Name)))) // the same on every gateway
 	var fresh []*policy
 	order := 0
 	for i := range c.Policies {
@@ -39,10 +35,13 @@ func (g *Registry) Compile(c *config.Config, rules *request.Rules) (s *Set, err 
 			if p, err = compilePolicy(new(c.Policies[i]), rules); err != nil { // a copy, so that reusing p doesn't keep all of c alive
 				return nil, fmt.Errorf("policy %s: %w", c.Policies[i].Name, err)
 			}
-			if p.Scope != "local" {
-				p.hasher = clusterHasher
+			fleetWide := p.Scope != "local" || p.Counts() // so that a count survives a change of scope
+			if fleetWide {
+				p.hasher = clusterHasher(c.Cluster.Name)
 			}
-			p.order, p.keyGroup, fresh = order+1, s.keyGroup(p.dims, p.Scope != "local"), append(fresh, p)
+			p.order = order + 1
+			p.keyGroup = s.keyGroup(p.dims, fleetWide)
+			fresh = append(fresh, p)
 		}
 		for _, reads := range p.reads {
 			rules.Guard(reads)
@@ -57,7 +56,10 @@ func (g *Registry) Compile(c *config.Config, rules *request.Rules) (s *Set, err 
 	for _, p := range fresh {
 		p.parent = s.byName[p.Parent]
 		p.wantsToken = p.wantsToken || p.parent != nil && p.parent.wantsToken
-		if err := s.compileTable(p); err != nil {
+		if err = p.compileTable(); err == nil {
+			err = s.compileState(p, old)
+		}
+		if err != nil {
 			return nil, fmt.Errorf("policy %s: %w", p.Name, err)
 		}
 	}
@@ -103,11 +105,11 @@ func (s *Set) keyGroup(dims []int, shared bool) int {
 func (s *Set) FitsBeside(other *Set) bool { return s.fixed+other.fixed <= s.maxFixed() }
 
 // reuse takes over an unchanged policy of old whose order is above after, or returns nil. That keeps one change among many policies
-// cheap. Quotas and adaptive policies are always compiled again, because Install and ForRoute write to them.
+// cheap. Counts and adaptive policies are always compiled again, because Install and ForRoute write to them.
 func (s *Set) reuse(old *Set, c *config.Policy, after int) *policy {
 	p := old.byName[c.Name]
 	if p == nil || !p.Same(c) || p.order <= after || p.parent != s.byName[c.Parent] || old.rules.Env != s.rules.Env ||
-		c.Algorithm == "quota" || c.Algorithm == "adaptive" {
+		c.Counts() || c.Algorithm == "adaptive" {
 		return nil
 	}
 	for _, v := range p.variants {
@@ -178,12 +180,16 @@ func compilePolicy(c *config.Policy, rules *request.Rules) (p *policy, err error
 		p.reads = append(p.reads, p.settle.Reads())
 		used = append(used, p.settle.Uses()...)
 	}
+	seen := map[string]int{}
 	for i, o := range c.Overrides {
 		when, err := compile(o.When, expr.Bool)
 		if err != nil {
 			return nil, fmt.Errorf("overrides[%d].when: %w", i, err)
 		}
 		p.overrides.add(i+1, when, rules) // its row in the table
+		p.conditions = append(p.conditions, when)
+		p.repeats = append(p.repeats, seen[o.When])
+		seen[o.When]++
 	}
 	p.wantsToken = rules.FromToken(used...)
 	return p, nil
@@ -195,31 +201,22 @@ func (p *policy) schedules() bool {
 }
 
 // compileTable fills p.table. A row with absolute numbers has the same variant in every column.
-func (s *Set) compileTable(p *policy) (err error) {
+func (p *policy) compileTable() (err error) {
 	p.columns = 1
 	for o := -1; o < len(p.Overrides); o++ {
 		if p.Relative(o) {
 			p.columns = len(p.parent.table)
 		}
 	}
-	seen, absolute := map[string]int{}, new(variant)
 	for o := -1; o < len(p.Overrides); o++ {
-		row, byBase := "", map[*variant]*variant{}
-		if o >= 0 {
-			when := p.Overrides[o].When
-			row = strconv.Quote(when) + "#" + strconv.Itoa(seen[when])
-			seen[when]++
-		}
+		byBase := map[*variant]*variant{}
 		for column := range p.columns {
-			base, name := absolute, row
+			var base *variant
 			if p.Relative(o) {
 				base = p.parent.table[column]
 			}
-			if base.override != "" {
-				name += " of " + p.Parent + " " + base.override
-			}
 			if byBase[base] == nil {
-				if byBase[base], err = s.compileVariant(p, p.Numbers(o, base.Numbers), name); err != nil {
+				if byBase[base], err = p.compileVariant(o+1, base); err != nil {
 					return err
 				}
 			}
@@ -229,8 +226,13 @@ func (s *Set) compileTable(p *policy) (err error) {
 	return nil
 }
 
-// compileVariant makes a variant with its limiter. A policy that is off gets only the numbers, for its children's shares.
-func (s *Set) compileVariant(p *policy, n config.Numbers, override string) (v *variant, err error) {
+// compileVariant works out the numbers of a row. A policy that is off needs them only for its children's shares.
+func (p *policy) compileVariant(row int, base *variant) (v *variant, err error) {
+	var parent config.Numbers
+	if base != nil {
+		parent = base.Numbers
+	}
+	n := p.Numbers(row-1, parent)
 	algorithm, ok := limiter.AlgorithmOf(p.Algorithm)
 	if !ok {
 		return nil, fmt.Errorf("unknown algorithm %q", p.Algorithm)
@@ -247,44 +249,13 @@ func (s *Set) compileVariant(p *policy, n config.Numbers, override string) (v *v
 			return nil, err
 		}
 	}
-	v = &variant{Numbers: n, policy: p, override: override, spec: spec}
+	v = &variant{Numbers: n, policy: p, row: row, base: base, spec: spec}
 	if err := spec.Validate(); err != nil || p.off {
 		return v, err
 	}
 	v.describe()
-
-	// Counts on disk, in the store and at other gateways are found by these identities, so they must never change.
-	identify := func(scope string) (string, uint64) {
-		id := identity.Of(p.Name, p.Algorithm, scope, s.rules.Meaning(p.Dimensions...), p.Timezone, spec.Calendar.Period, override)
-		return id, binary.BigEndian.Uint64([]byte(id))
-	}
-	id, share := identify(p.Scope)
-	if p.Scope == "strict" {
-		if v.strict, err = strict.NewPolicy(share, spec); err != nil {
-			return nil, fmt.Errorf("scope: strict: %w", err)
-		}
-		id, share = identify("strict " + p.OnOutage) // the limiter counts only during an outage, with that scope
-	}
-	if s.variants[id] != nil {
-		panic("BUG: two variants of policy " + p.Name + " have the same identity")
-	}
-	v.identity, v.share, s.variants[id], p.variants = id, share, v, append(p.variants, v)
-
-	g := s.registry
-	if old := g.current.Load().variants[id]; old != nil {
-		v.limiter = old.limiter
-	} else {
-		o := limiter.Options{Budget: g.budget, MaxBytes: s.bucketBytes(), Epoch: g.epoch, Track: algorithm == limiter.Quota}
-		if p.Scope == "cluster" || p.Scope == "strict" && p.OnOutage == "cluster" {
-			o.Fleet, o.Share = g.fleet, share
-		}
-		v.limiter, err = limiter.New(p.Name, spec, o)
-	}
-	if algorithm == limiter.Quota {
-		v.quota = &quota.Quota{Identity: id, Limiter: v.limiter, Calendar: spec.Calendar}
-		s.quotas = append(s.quotas, v.quota)
-	}
-	return v, err
+	p.variants = append(p.variants, v)
+	return v, nil
 }
 
 // locations caches time zones. With a new pointer each time, every reload would look like a change.

@@ -38,7 +38,7 @@ type KeyRef struct {
 	Variant, Count uint64
 	Hash           limiter.Key // as the gateway Node has it
 	Node           string      // set with scope: local, where each gateway may hash in its own way
-	Values         []string    // of the dimensions, for the other gateways' hashes; only with scope: local, and if known
+	Values         []string    // of the dimensions, for the other gateways' hashes; only for local buckets, and if known
 	Name           string      // for display
 	Seen           time.Time   // of the last request that is known to have used the variant
 }
@@ -114,11 +114,12 @@ func (s *Set) resolve(ref KeyRef) (*variant, limiter.Key) {
 // appendRef appends a bucket with the variant that applies to its key now. It skips a bucket that the key has left.
 func (s *Set) appendRef(refs []KeyRef, last *variant, values []string, ref KeyRef) []KeyRef {
 	v := s.applying(last, values)
-	if v.countID() != last.countID() {
+	if v.count != last.count {
 		return refs
 	}
-	ref.Policy, ref.Variant, ref.Count = v.policy.Name, v.share, v.countID()
-	if ref.Node = s.bucketOf(v, ref.Hash).Node; ref.Node != "" {
+	ref.Policy, ref.Variant, ref.Count = v.policy.Name, v.share, v.count
+	ref.Node = s.bucketOf(v, ref.Hash).Node
+	if ref.Node != "" && v.counter == nil {
 		ref.Values = values
 	}
 	return append(refs, ref)
@@ -179,8 +180,9 @@ func (s *Set) eachReading(key string, visit func(v *variant, values []string, re
 			}
 			ref, visited := KeyRef{Hash: p.hash(values), Name: string(name)}, map[uint64]bool{}
 			for _, v := range p.variants {
-				if !visited[v.countID()] {
-					visited[v.countID()] = true
+				if !visited[v.count] {
+					visited[v.count] = true
+					v.recall(framed(values), ref.Hash, mono.Now())
 					visit(v, values, ref)
 				}
 			}

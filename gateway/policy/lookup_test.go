@@ -121,13 +121,13 @@ func TestResetByAnotherGatewaysHashedName(t *testing.T) {
 	}
 }
 
-func TestResetByTheNameOfAForecastSaysWhatItMissed(t *testing.T) {
+func TestResetByTheNameOfAForecast(t *testing.T) {
 	all, peers := gateways(t, 3)
 	name := all[1].ReadQuotas(t.Context(), nil)[0].Key
 	all[1].registry.callers.retain(nil)
 	r, err := all[0].ResetAmong(peers, name)
 	mustDo(t, err)
-	if r.Buckets != 1 || !strings.Contains(r.Warnings[0], "reset it by its value") {
+	if r.Buckets != 2 || len(r.Warnings) != 1 || len(r.Unreachable) != 1 {
 		t.Errorf("%+v", r)
 	}
 }

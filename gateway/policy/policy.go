@@ -2,7 +2,8 @@
 //
 // A [Registry] holds the counts, which survive reloads. It compiles each configuration into a [Set], and a [Bill] charges one
 // request against that. A request is charged by all policies that apply to it, or by none. A condition that can't be evaluated
-// never lifts a limit. Charging in memory allocates nothing; only policies with scope: strict do I/O.
+// never lifts a limit. Charging in memory allocates nothing; only policies with scope: strict do I/O, and a shared
+// count may wait for the other gateways.
 package policy
 
 import (
@@ -12,7 +13,6 @@ import (
 	"time"
 
 	"weir/config"
-	"weir/gateway/quota"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
 	"weir/internal/expr"
@@ -53,10 +53,12 @@ type policy struct {
 	settle    *expr.Settle
 	reads     []expr.Reads // of all its expressions
 
-	overrides index
-	table     []*variant // a row for no override, then one for each override
-	columns   int        // 1, or if some number is a share of the parent's, one for each entry of the parent's table
-	variants  []*variant // those in table, each once
+	overrides  index
+	conditions []*expr.Program // of the overrides
+	repeats    []int           // how many earlier overrides have the same condition
+	table      []*variant      // a row for no override, then one for each override
+	columns    int             // 1, or if some number is a share of the parent's, one for each entry of the parent's table
+	variants   []*variant      // those in table, each once
 
 	pools []Pool                       // behind its routes, if it is adaptive
 	cell  *telemetry.PolicyCell        // set by Install
@@ -64,18 +66,26 @@ type policy struct {
 }
 
 // variant is a policy with the numbers of one override, or of none. It has its own buckets, so a bucket never mixes numbers.
+// A count has no numbers, so variants can share it.
 type variant struct {
 	config.Numbers
-	policy   *policy
-	identity string
-	share    uint64 // the start of identity
-	override string // names its override, and those of the parents that it is a share of
-	spec     limiter.Spec
-	limiter  *limiter.Limiter
-	strict   *strict.Policy // if set, the store decides, and limiter only during an outage
-	quota    *quota.Quota   // if set, the counts are kept on disk
-	field    string         // its member of RateLimit-Policy
-	text     verdict.Limit
+	policy *policy
+	row    int      // in the policy's table
+	base   *variant // of the parent, if the numbers are a share of that
+	spec   limiter.Spec
+
+	identity    string
+	share       uint64   // the start of identity
+	count       uint64   // equal for the variants that share their counts; the share of the first
+	continues   string   // the identity that it had in the configuration before, or ""
+	formerShare uint64   // under which older versions gossip its count; 0 if they don't
+	strictIDs   []uint64 // under which the store may have its keys, the current one first
+
+	limiter *limiter.Limiter
+	counter *counter       // of limiter; nil if that has buckets
+	strict  *strict.Policy // if set, the store decides, and limiter only during an outage
+	field   string         // its member of RateLimit-Policy
+	text    verdict.Limit
 }
 
 // use is a policy as it applies to one request.
@@ -208,6 +218,9 @@ func (p *policy) apply(uses []use, r *request.Request, when *expr.Program) []use
 	} else {
 		u.key = p.hasher.Sum(r.Scratch)
 	}
+	if c := u.v.counter; c != nil && len(c.rehashed) > 0 {
+		u.recall(r)
+	}
 	return append(uses, u)
 }
 
@@ -260,5 +273,8 @@ func (u *use) addTo(c *limiter.Charge) {
 		c.AddSoft(u.v.limiter, u.key, u.needs())
 	} else {
 		c.Add(u.v.limiter, u.key, u.needs())
+	}
+	if u.p.settle != nil {
+		c.Estimate()
 	}
 }

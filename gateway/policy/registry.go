@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
+	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"weir/config"
 	"weir/gateway/quota"
 	"weir/gateway/request"
+	"weir/internal/escrow"
 	"weir/internal/mono"
 	"weir/limiter"
 	"weir/predict"
@@ -28,6 +30,7 @@ const (
 
 // Registry holds everything about policies that outlives a reload. It is safe for concurrent use, with one Install at a time.
 type Registry struct {
+	Counts  *escrow.Node    // with a fleet, its owner calls StepCounts and carries the calls
 	Quotas  *quota.Keeper   // the caller opens and closes its store
 	Meter   *usage.Meter    // the caller flushes it
 	HashKey string          // stands in for usage.hash_key; set it before Compile
@@ -71,12 +74,15 @@ type Set struct {
 	byName    map[string]*policy  // with them
 	keyGroups map[string]int      // see policy.keyGroup
 	variants  map[string]*variant // by identity
-	quotas    []*quota.Quota
-	routes    map[string]*Route // that some policy names
-	anyRoute  *Route            // for all others
-	fixed     int64             // bytes that the limiters take when empty
+	counters  map[uint64]*counter // by table
+	routes    map[string]*Route   // that some policy names
+	anyRoute  *Route              // for all others
+	fixed     int64               // bytes that the limiters take when empty
 	redis     storeConfig
 	store     *strict.Store // nil: strict policies follow on_outage
+
+	formers       []quota.Former
+	byFormerShare map[uint64]*variant
 }
 
 // Route is the policies of one route.
@@ -91,19 +97,21 @@ type Route struct {
 func NewRegistry(hub *telemetry.Hub, log *slog.Logger, fleet *limiter.Fleet) *Registry {
 	g := &Registry{hub: hub, log: log, fleet: fleet, budget: limiter.NewBudget(defaultMemory), epoch: mono.Time(0).Wall().UnixNano(), callers: newCallers()}
 	g.Quotas = quota.New(log, g.budget, g.epoch)
+	g.Counts = escrow.NewNode(rand.Uint64(), g.budget.ForCounts())
+	g.Quotas.Keep(g.Counts)
 	g.Meter = usage.NewMeter()
 	g.life, g.stop = context.WithCancel(context.Background())
 	g.current.Store(new(Set))
 	return g
 }
 
-// LoadQuotas restores what was spent of the quotas that are new in s. Call undo if s is not installed after all.
+// LoadQuotas restores the saved counts, and what older versions saved of the quotas in s. Call undo if s is not installed after all.
 func (g *Registry) LoadQuotas(ctx context.Context, s *Set) (undo func(), err error) {
 	memory := int64(s.conf.Node.LimiterMemory) - s.fixed
 	if g.current.Load().conf != nil {
 		memory = max(memory, g.budget.Most()) // the policies in force keep their room
 	}
-	return g.Quotas.Load(ctx, s.quotas, memory)
+	return g.Quotas.Restore(ctx, s.formers, memory)
 }
 
 // bucketBytes is how much memory the buckets of one variant may take.
@@ -122,13 +130,15 @@ func (g *Registry) Install(s *Set) (retire func()) {
 	if s.store == nil && s.redis.identity != "" {
 		s.store = s.redis.open(g.log)
 	}
-	g.Quotas.Install(s.quotas)
+	g.Quotas.Install(nil)
 	g.budget.Set(int64(s.conf.Node.LimiterMemory) - s.fixed)
 
+	g.installCounts(s, old)
 	g.installTapes(s)
 
 	var names []string
 	var stored []*strict.Policy
+	inUse := map[*limiter.Limiter]bool{}
 	g.mu.Lock()
 	now := mono.Now()
 	for _, p := range s.policies {
@@ -138,9 +148,7 @@ func (g *Registry) Install(s *Set) (retire func()) {
 			p.cell = g.hub.Policy(p.Name, p.Mode)
 		}
 		for _, v := range p.variants {
-			if v.quota != nil {
-				v.limiter = v.quota.Limiter
-			}
+			inUse[v.limiter] = true
 			if v.strict != nil {
 				stored = append(stored, v.strict)
 			}
@@ -152,6 +160,7 @@ func (g *Registry) Install(s *Set) (retire func()) {
 				spec.Rate = scaled(spec.Rate, a.applied, a.burst)
 			}
 			v.limiter.SetMaxBytes(s.bucketBytes())
+			v.limiter.SetShare(v.share, now)
 			v.limiter.Join(now)
 			if err := v.limiter.SetSpec(spec, now); err != nil {
 				g.log.Error("BUG: a policy passed validation and cannot be changed", "policy", p.Name, "error", err)
@@ -170,8 +179,9 @@ func (g *Registry) Install(s *Set) (retire func()) {
 			g.callers.retain(nil) // their names may be secrets now
 		}
 		g.callers.retain(s.variants)
-		for id, v := range old.variants {
-			if s.variants[id] == nil && !g.Quotas.Holds(id) {
+		retireCounts(old, s)
+		for _, v := range old.variants {
+			if !inUse[v.limiter] {
 				v.limiter.Retire()
 			}
 		}
@@ -199,6 +209,9 @@ func (g *Registry) Tick(now mono.Time, load float64) {
 	}
 	g.callers.tick(now)
 	g.Quotas.Watch(now)
+	if g.fleet == nil {
+		g.StepCounts(now)
+	}
 	g.traffic.Tick(now)
 }
 
@@ -285,6 +298,9 @@ func (g *Registry) stats(p *policy) telemetry.LimiterStats {
 		g.mu.Unlock()
 	}
 	for _, v := range p.variants {
+		if v.counter != nil && v.counter.variants[0] != v {
+			continue // they all have the same
+		}
 		one := v.limiter.Stats()
 		st.Keys, st.Bytes = st.Keys+one.Keys, st.Bytes+one.Bytes
 		st.Evictions, st.Overflow = st.Evictions+one.Evictions, st.Overflow+one.Overflow

@@ -6,6 +6,7 @@ import (
 
 	"weir/config"
 	"weir/gateway/request"
+	"weir/internal/escrow"
 	"weir/limiter"
 )
 
@@ -44,7 +45,7 @@ type Planner struct {
 
 // NewPlanner compiles the policies of a validated configuration.
 func NewPlanner(c *config.Config, rules *request.Rules) (*Planner, error) {
-	g := new(Registry)
+	g := &Registry{Counts: escrow.NewNode(0, (*limiter.Budget)(nil).ForCounts())}
 	g.current.Store(new(Set))
 	set, err := g.Compile(c, rules)
 	if err != nil {

@@ -30,6 +30,8 @@ func (s *Set) Reset(key string) (name string, n int, err error) {
 
 // ResetAmong clears what a key has spent at all gateways, except for its seats. The error is ErrUnknown or ErrStoreDown.
 func (s *Set) ResetAmong(peers Peers, key string) (KeyReset, error) {
+	s.syncCounts() // so that nothing unreported survives the reset
+	defer s.syncCounts()
 	lookup := keyLookup{set: s, peers: peers}
 	name, refs := lookup.find(key, true)
 	if len(refs) == 0 {
@@ -57,7 +59,7 @@ func (s *Set) ResetAmong(peers Peers, key string) (KeyReset, error) {
 			r.Buckets += min(cleared, 1)
 		default:
 			r.Buckets += cleared
-			if len(ref.Values) == 0 && len(replies) > 1 {
+			if v.counter == nil && len(ref.Values) == 0 && len(replies) > 1 {
 				r.Warnings = append(r.Warnings, fmt.Sprintf("policy %s counts per gateway, and the others can't tell the key from this name: "+
 					"it was reset at %s; reset it by its value to reach all", ref.Policy, ref.Node))
 			}

@@ -141,7 +141,7 @@ func (s *Set) showsSecret(p *policy, name string) bool {
 }
 
 func (s *Set) bucketOf(v *variant, k limiter.Key) quota.Bucket {
-	b := quota.Bucket{Identity: v.countID(), Hash: k}
+	b := quota.Bucket{Identity: v.count, Hash: k}
 	if v.policy.Scope == "local" {
 		b.Node = s.conf.Node.Name
 	}
@@ -154,6 +154,7 @@ func (s *Set) withSpenders(known []quota.Reading) []quota.Reading {
 	known = slices.Clone(known)
 	for i := range known {
 		r := &known[i]
+		s.followMove(r)
 		if sp, ok := fresh[r.Bucket]; ok {
 			r.Variant, r.Seen = sp.variant, sp.seen.Wall()
 			delete(fresh, r.Bucket)
@@ -188,7 +189,7 @@ func (s *Set) ReadQuotas(ctx context.Context, known []quota.Reading) (readings [
 		if last == nil || last.policy.Algorithm != "quota" || s.bucketOf(last, r.Hash) != r.Bucket {
 			continue
 		}
-		if v := keys.applying(last, r.Key, r.Hash); v.countID() == last.countID() {
+		if v := keys.applying(last, r.Key, r.Hash); v.count == last.count {
 			counted = append(counted, r)
 			sightings = append(sightings, sighting{v: v, key: r.Hash, first: r.Noticed, last: r.Seen})
 		}
@@ -207,7 +208,7 @@ func (s *Set) ReadQuotas(ctx context.Context, known []quota.Reading) (readings [
 		}
 		r.Start, r.End = v.spec.Calendar.Around(now.Wall())
 		if v.strict == nil {
-			r.Own, r.Total = v.limiter.Spent(r.Hash, now), v.Limit-v.limiter.Peek(r.Hash, 0, now).Left
+			r.Own, r.Total = 0, v.Limit-v.limiter.Peek(r.Hash, 0, now).Left // the total is exact, so it needs no parts
 		} else if r.Unread = !storeUp || ctx.Err() != nil; !r.Unread {
 			answers := []strict.Answer{{}}
 			_, err := s.store.Peek(context.Background(), []strict.Ask{{Policy: v.strict, Key: r.Hash}}, answers)

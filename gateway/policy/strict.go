@@ -50,9 +50,10 @@ const (
 	byFallback
 )
 
-// take follows local.Take, whose result is refused, and returns the result for the whole bill. The store comes last because it is
+// take follows b.local.Take, whose result is refused, and returns the result for the whole bill. The store comes last because it is
 // slowest. If it refuses, the local limiters get their units back.
-func (r *remote) take(local *limiter.Charge, refused int, now mono.Time) int {
+func (r *remote) take(b *Bill, refused int, now mono.Time) int {
+	local := &b.local
 	r.decisions = append(r.decisions[:0], local.Decisions()...)
 	r.chargedBy, r.closed = notCharged, false
 	if refused >= 0 {
@@ -61,7 +62,7 @@ func (r *remote) take(local *limiter.Charge, refused int, now mono.Time) int {
 		}
 		return refused
 	}
-	if refused = r.ask(now); refused < 0 {
+	if refused = r.ask(b, now); refused < 0 {
 		return -1
 	}
 	local.Decline(refused, now)
@@ -77,13 +78,13 @@ func (r *remote) take(local *limiter.Charge, refused int, now mono.Time) int {
 }
 
 // ask asks the store. It returns the bill's index of the policy that refused, or -1.
-func (r *remote) ask(now mono.Time) int {
+func (r *remote) ask(b *Bill, now mono.Time) int {
 	if r.store == nil {
-		return r.outage(now)
+		return r.outage(b, now)
 	}
 	refused, err := r.store.Take(context.Background(), r.asks, r.answers)
 	if err != nil {
-		return r.outage(now)
+		return r.outage(b, now)
 	}
 	for i, st := range r.steps {
 		r.decisions[st.at] = limiter.Decision{OK: true, Left: notAsked}
@@ -100,7 +101,7 @@ func (r *remote) ask(now mono.Time) int {
 }
 
 // outage is ask without the store: each policy follows its on_outage.
-func (r *remote) outage(now mono.Time) int {
+func (r *remote) outage(b *Bill, now mono.Time) int {
 	r.fallback.Reset()
 	for i := range r.steps {
 		st := &r.steps[i]
@@ -117,7 +118,7 @@ func (r *remote) outage(now mono.Time) int {
 			st.addTo(&r.fallback)
 		}
 	}
-	refused, at := r.fallback.Take(now), -1
+	refused, at := b.takeFrom(&r.fallback, now), -1
 	for _, st := range r.steps {
 		if st.fallback >= 0 {
 			if r.decisions[st.at] = r.fallback.Decisions()[st.fallback]; st.fallback == refused {

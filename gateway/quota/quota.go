@@ -1,5 +1,8 @@
 // Package quota keeps what quotas have counted across reloads and restarts.
 //
+// A gateway has a [Keeper] save its escrow.Node, with [Keeper.Keep] and [Keeper.Restore]. [Keeper.Load] and [Quota] do the same for
+// limiters with Options.Track, in the records that older versions wrote.
+//
 // One goroutine does all disk I/O, so a slow or hung disk never delays a request. It writes about ten times a second, which bounds
 // what a crash forgets. Counts that can't be written stay in memory and are retried. See ADR 011.
 package quota
@@ -25,6 +28,7 @@ type Keeper struct {
 	budget *limiter.Budget
 	epoch  int64
 	counts counts
+	ledger ledger
 	writer atomic.Pointer[writer] // the latest, which may have ended
 	hung   bool                   // Watch has logged that the disk hangs
 }
@@ -37,7 +41,8 @@ func New(log *slog.Logger, budget *limiter.Budget, epoch int64) *Keeper {
 // Open opens a store, which is written from the next Install on. It fails if open does, or if ctx ends first. A store that opens
 // too late is closed again.
 func (k *Keeper) Open(ctx context.Context, open func() (Store, error)) error {
-	w := &writer{log: k.log, epoch: k.epoch, counts: &k.counts, loads: make(chan *loading), done: make(chan struct{})}
+	w := &writer{log: k.log, epoch: k.epoch, counts: &k.counts, ledger: &k.ledger, loads: make(chan *loading), done: make(chan struct{})}
+	w.trouble.Store("")
 	w.life, w.stop = context.WithCancel(context.Background())
 	w.saved.Store(int64(mono.Now()))
 	w.busy.Store(int64(mono.Now()))
@@ -105,6 +110,7 @@ func (k *Keeper) Load(ctx context.Context, quotas []*Quota, memory int64) (undo 
 	if len(l.quotas) == 0 {
 		return func() {}, nil
 	}
+	l.read = func() error { return w.load(l) }
 	before := k.budget.Most()
 	k.budget.Set(memory)
 	undo = func() {

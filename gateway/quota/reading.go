@@ -22,6 +22,7 @@ type Bucket struct {
 // Reading is what one gateway knows about a bucket.
 type Reading struct {
 	Bucket
+	Was              Bucket // its name until now, if that has changed
 	Policy, Override string
 	Key              string // safe to show
 	Period, Zone     string

@@ -2,7 +2,6 @@ package quota
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -92,9 +91,7 @@ func (p pending) changes() (list []store.Change) {
 	for id, keys := range p {
 		list = slices.Grow(list, len(keys))
 		for k, t := range keys {
-			r := store.Record{Window: t.window, Used: t.used}
-			binary.BigEndian.PutUint64(r.Key[:8], k.Hi)
-			binary.BigEndian.PutUint64(r.Key[8:], k.Lo)
+			r := store.Record{Key: bytesOf(k), Window: t.window, Used: t.used}
 			list = append(list, store.Change{Policy: id, Record: r})
 		}
 	}
@@ -106,6 +103,7 @@ type writer struct {
 	log    *slog.Logger
 	epoch  int64
 	counts *counts
+	ledger *ledger
 	loads  chan *loading
 	life   context.Context
 	stop   context.CancelFunc // makes it write what is left, and end
@@ -116,7 +114,12 @@ type writer struct {
 	busy   atomic.Int64 // mono.Time at which the current disk operation began; 0: there is none
 	saved  atomic.Int64 // mono.Time up to which all spending is on disk
 
+	trouble  atomic.Value // a string: why the last write failed
+	restored atomic.Bool  // the node's counts have been read
+	imported sync.Map     // the identities of the formers that have been read
+
 	// Only the goroutine uses these.
+	kept            countWriter
 	store           Store
 	expired         mono.Time
 	failing, skewed bool // already logged
@@ -124,6 +127,7 @@ type writer struct {
 
 // loading asks the writer to restore quotas.
 type loading struct {
+	read      func() error
 	quotas    []*Quota
 	cancelled atomic.Bool
 	done      chan error
@@ -143,17 +147,21 @@ func (w *writer) run(open func() (Store, error), opened chan<- error) {
 		select {
 		case <-w.life.Done():
 			w.lost = w.save()
+			if w.restored.Load() && w.ledger.node != nil {
+				w.ledger.node.SetSaving(false)
+			}
 			if err := w.disk(w.store.Close); err != nil {
 				w.lost = errors.Join(w.lost, fmt.Errorf("quotas: %w", err))
 			}
 			return
 		case l := <-w.loads:
-			l.done <- w.disk(func() error { return w.load(l) })
+			l.done <- w.disk(l.read)
 		case <-t.C:
 			began := mono.Now()
 			w.save() //nolint:errcheck // it is logged and retried
 			w.expire(mono.Now(), time.Now())
 			t.Reset(min(max(saveEvery, pauseFactor*mono.Now().Sub(began)), maxPause))
+			w.expireCounts(mono.Now())
 		}
 	}
 }
@@ -192,22 +200,35 @@ func (w *writer) save() error {
 	if !w.active.Load() {
 		return nil
 	}
-	now, c := mono.Now(), w.counts
-	if c.collect(); len(c.pending) > 0 {
-		err := w.disk(func() error { return w.store.Save(c.pending.changes()) })
-		switch {
-		case err == nil && w.failing:
-			w.log.Info("quotas are being saved again")
-		case err != nil && !w.failing:
-			w.log.Error("cannot save quotas, will retry; a restart would forget what is spent from now on", "error", err)
-		}
-		if w.failing = err != nil; w.failing {
-			return fmt.Errorf("quotas: what was spent since %s is forgotten: %w", w.savedUntil(), err)
-		}
-		clear(c.pending)
+	now := mono.Now()
+	err := errors.Join(w.saveRecords(), w.saveCounts())
+	switch {
+	case err == nil && w.failing:
+		w.log.Info("quotas are being saved again")
+	case err != nil && !w.failing:
+		w.log.Error("cannot save quotas, will retry; a restart would forget what is spent from now on", "error", err)
 	}
+	w.failing = err != nil
+	if w.failing {
+		w.trouble.Store(err.Error())
+		return fmt.Errorf("quotas: what was spent since %s is forgotten: %w", w.savedUntil(), err)
+	}
+	w.trouble.Store("")
 	w.saved.Store(int64(now))
 	return nil
+}
+
+func (w *writer) saveRecords() error {
+	c := w.counts
+	c.collect()
+	if len(c.pending) == 0 {
+		return nil
+	}
+	err := w.disk(func() error { return w.store.Save(c.pending.changes()) })
+	if err == nil {
+		clear(c.pending)
+	}
+	return err
 }
 
 // load restores limiters. A pending count is newer than the disk's, so it wins even if it is lower.
@@ -221,7 +242,7 @@ func (w *writer) load(l *loading) error {
 			}
 		}
 		err := w.store.Load(q.Identity, func(r store.Record) {
-			key := limiter.Key{Hi: binary.BigEndian.Uint64(r.Key[:8]), Lo: binary.BigEndian.Uint64(r.Key[8:])}
+			key := keyOf(r.Key)
 			if _, ok := newer[key]; !ok {
 				restore(key, tally{r.Window, r.Used})
 			}
@@ -267,6 +288,9 @@ func (w *writer) expire(now mono.Time, wall time.Time) {
 		if err != nil {
 			w.log.Warn("cannot delete old quota periods from disk", "policy", q.Limiter.Name(), "error", err)
 		}
+	}
+	if err := w.disk(func() error { return w.expireEarlier(own) }); err != nil {
+		w.log.Warn("cannot delete old quota periods from disk", "error", err)
 	}
 	if err := w.disk(func() error { return w.store.Retain(ids) }); err != nil {
 		w.log.Warn("cannot delete the quotas of removed policies from disk", "error", err)

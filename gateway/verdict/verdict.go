@@ -125,8 +125,8 @@ func (v Verdict) RetryAfter() int64 {
 		switch v.Retry {
 		case limiter.Never:
 			return 0
-		case limiter.Unknown: // when other requests end
-			return 1 + rand.Int64N(2)
+		case limiter.Unknown, limiter.Soon: // when other requests end
+			return 1
 		}
 		s := RoundUp(v.Retry, time.Second)
 		return max(1, s+rand.Int64N(min(s/10+1, maxSpread)+1))

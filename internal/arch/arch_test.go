@@ -28,6 +28,7 @@ var floors = map[string][]string{
 	"internal/expr":      {"internal/jsonpick", "cel.dev/cel-go"},
 	"internal/arch":      {},
 	"internal/websocket": {},
+	"internal/escrow":    {},
 	"internal/identity":  {},
 	"internal/prefetch":  {},
 	"internal/textfile":  {},
@@ -108,7 +109,7 @@ var floors = map[string][]string{
 
 	"admin": {"console", "analytics", "internal/...", "alerts", "usage/invoice", "usage/report", "config", "control", "overlay", "telemetry", "golang.org/x"},
 
-	"fleet": {"internal/...", "limiter", "cluster", "config", "gateway", "gateway/load", "telemetry"},
+	"fleet": {"internal/...", "limiter", "cluster", "config", "gateway", "gateway/load", "gateway/policy", "gateway/quota", "telemetry"},
 	"app":   {"alerts/...", "analytics/...", "internal/...", "admin", "config", "control/...", "events/...", "overlay", "overview", "fleet", "balancer", "gateway/...", "simulate/...", "store", "strict", "telemetry/...", "tls", "usage/...", "golang.org/x"},
 	"demo":  {"loadgen"},
 	"cli":   {"alerts", "analytics/...", "internal/...", "admin", "app", "cluster", "config", "control", "demo", "overlay", "overview", "gateway/explain", "gateway/policy", "gateway/pool", "loadgen", "simulate", "store", "tls", "usage/invoice", "usage/report", "github.com/spf13/cobra"},

@@ -31,17 +31,33 @@ func (t *Table) Inherit(from *Table, until, now Time) {
 	}
 }
 
-// InheritKey is Inherit for one key, which has another hash in the other table.
-func (t *Table) InheritKey(from *Table, was, is Key, now Time) { t.inherit(from, was, is, 0, now) }
-
-func (t *Table) inherit(from *Table, was, is Key, until, now Time) {
-	lines := from.bequest(was, t, until, now)
-	if len(lines) == 0 || t.reconcile(is, lines, until != 0, now) {
+// InheritKey is Inherit for one key, which has another hash in the other table. Repeating it costs one lookup.
+func (t *Table) InheritKey(from *Table, was, is Key, now Time) {
+	s := from.shard(was)
+	s.mu.Lock()
+	e := s.entries[was]
+	done := e == nil || e.heir == t
+	s.mu.Unlock()
+	if done || !t.inherit(from, was, is, 0, now) {
 		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	e.heir = t
+}
+
+// inherit returns false if there is no room for the key.
+func (t *Table) inherit(from *Table, was, is Key, until, now Time) bool {
+	lines := from.bequest(was, t, until, now)
+	if len(lines) == 0 {
+		return true
+	}
+	if until != 0 {
+		t.keepPeriods(is, lines, now)
 	}
 	t.node.mu.Lock()
 	defer t.node.mu.Unlock()
-	t.node.adopt(t, is, lines, false, now)
+	return t.node.adopt(t, is, lines, false, now)
 }
 
 func (t *Table) tag() origin { return origin(t.id) << sourceShift & sourceBits }
@@ -82,28 +98,22 @@ func (t *Table) inherited(o origin) origin {
 	return derive(permanentBit|inheritedBit|o&localBit, t.id, uint64(o))&^sourceBits | t.tag()
 }
 
-// reconcile reports whether a key has all of the lines already. If moved, it first gives each line the period that an earlier
-// inheritance gave it.
-func (t *Table) reconcile(k Key, lines []line, moved bool, now Time) (known bool) {
+// keepPeriods gives each of the lines the period that another node's inheritance has given it, if any.
+func (t *Table) keepPeriods(k Key, lines []line, now Time) {
 	s := t.shard(k)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	e := s.entries[k]
 	if e == nil {
-		return false
+		return
 	}
-	known = true
-	for i := range lines {
-		in := &lines[i]
-		for _, l := range e.lines[e.after(now):] {
-			if moved && l.origin == in.origin {
-				in.until = l.until
+	for _, l := range e.lines[e.after(now):] {
+		for i := range lines {
+			if lines[i].origin == l.origin {
+				lines[i].until = l.until
 			}
 		}
-		l := e.line(in.origin, in.until)
-		known = known && l != nil && l.spent >= in.spent && l.returned >= in.returned
 	}
-	return known
 }
 
 // Own returns what this run has spent of the count that r would be charged to.

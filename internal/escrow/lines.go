@@ -99,6 +99,7 @@ func (s *shard) insertLocked(e *entry, l line) *line {
 // changedLocked notes that the lines of a period have changed in some other way than by a grant.
 func (s *shard) changedLocked(e *entry, until Time) {
 	e.sumFor = 0
+	e.heir = nil
 	s.unsavedLocked(e, until)
 }
 

@@ -7,11 +7,12 @@ import (
 )
 
 const (
-	heartbeatEvery = time.Second
-	silentAfter    = time.Second            // without a reply to a call
-	dropAfter      = 2 * time.Second        // without a message from a peer that is no member
-	redialAfter    = 100 * time.Millisecond // after a call has failed
-	maxPeers       = 1024
+	heartbeatEvery  = time.Second
+	silentAfter     = time.Second            // without a reply to a call
+	joinSilentAfter = 5 * time.Second        // the same for a node that does not know the counts yet
+	dropAfter       = 2 * time.Second        // without a message from a peer that is no member
+	redialAfter     = 100 * time.Millisecond // after a call has failed
+	maxPeers        = 1024
 )
 
 // link is a gateway's name, by which it is called.
@@ -105,14 +106,9 @@ func (n *Node) peer(o origin) *peer {
 	return nil
 }
 
-// linkTo returns the link at which a peer replies, or nil.
-func (n *Node) linkTo(p *peer) *link {
-	for _, l := range n.links {
-		if l.peer == p {
-			return l
-		}
-	}
-	return nil
+// linked reports whether a peer is the one that replies under some name.
+func (n *Node) linked(p *peer) bool {
+	return slices.ContainsFunc(n.links, func(l *link) bool { return l.peer == p })
 }
 
 // confirmed returns the version that all peers have confirmed. A node that knows the counts waits only for peers that may be spending.
@@ -141,18 +137,25 @@ func (n *Node) missesPeer() bool {
 func (n *Node) watchPeers(now Time) {
 	before := len(n.links) + len(n.peers)
 	n.links = slices.DeleteFunc(n.links, func(l *link) bool {
-		l.silent = l.silent || l.owed != 0 && now.Sub(l.owed) >= silentAfter
+		timeout := silentAfter
+		if !n.ready && l.member {
+			timeout = joinSilentAfter
+		}
+		if l.owed != 0 && now.Sub(l.owed) >= timeout {
+			n.silence(l)
+		}
 		unheard := l.silent && (l.peer == nil || now.Sub(l.peer.heard) > dropAfter)
 		return !l.member && (unheard || l.peer != nil && l.peer.state == left && !l.probe)
 	})
 	delivered := uint64(math.MaxUint64)
 	n.peers = slices.DeleteFunc(n.peers, func(p *peer) bool {
-		l := n.linkTo(p)
-		if l == nil && (p.state == left || now.Sub(p.heard) > dropAfter) {
+		if !n.linked(p) && (p.state == left || now.Sub(p.heard) > dropAfter) {
 			n.dropped(p, now)
 			return true
 		}
-		p.in.silent = l == nil || l.silent
+		p.in.silent = !slices.ContainsFunc(n.links, func(l *link) bool {
+			return l.name == p.name && !l.silent && (l.peer == p || l.peer == nil || l.probe)
+		})
 		delivered = min(delivered, p.complete)
 		return false
 	})
@@ -160,17 +163,19 @@ func (n *Node) watchPeers(now Time) {
 	if len(n.links)+len(n.peers) != before {
 		n.renewAllTerms()
 	}
-	if n.state == joining && !n.wantsAll && n.missesLog() {
-		n.wantsAll = true
-		for _, p := range n.peers {
-			p.in.have, p.in.complete, p.confirmed = 0, 0, 0
-		}
-	}
 }
 
-// missesLog reports whether a member fell silent before this node had read its log.
-func (n *Node) missesLog() bool {
-	return slices.ContainsFunc(n.links, func(l *link) bool { return l.silent && (l.peer == nil || l.peer.in.complete == 0) })
+// silence stops waiting for a gateway. If this node is still to read its log, it reads the others' again, with that gateway's lines.
+func (n *Node) silence(l *link) {
+	l.silent = true
+	if n.ready || n.wantsAll || l.peer != nil && l.peer.in.complete != 0 {
+		return
+	}
+	n.wantsAll = true
+	for _, p := range n.peers {
+		p.in.have, p.in.complete = 0, 0
+		p.confirmed = 0
+	}
 }
 
 // dropped passes on the lines of a peer that is gone, unless all gateways have them.
@@ -238,10 +243,13 @@ func (n *Node) Failed(to string, absent bool, now Time) {
 
 func (n *Node) failedLocked(to string, absent bool, now Time) {
 	for _, l := range n.links {
-		if l.name == to {
-			l.calling = false
-			l.failed = now
-			l.silent = l.silent || absent
+		if l.name != to {
+			continue
+		}
+		l.calling = false
+		l.failed = now
+		if absent {
+			n.silence(l)
 		}
 	}
 	n.inbox.signal()

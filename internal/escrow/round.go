@@ -1,6 +1,9 @@
 package escrow
 
-import "slices"
+import (
+	"math"
+	"slices"
+)
 
 // In this file, the caller holds the node's lock and then that of the entry's shard.
 
@@ -19,10 +22,12 @@ func (n *Node) plan(e *entry, tm *terms) (c claim, crowded bool) {
 
 	// Older needs go first. Then come the requests that wait here, as far as they fit, and then the younger needs.
 	var younger int64
+	spare := int64(math.MaxInt64)
 	for _, p := range e.claims {
-		if _, live := tm.others[p.from]; !live {
+		if _, live := tm.others[p.from]; !live || p.need == 0 {
 			continue
 		}
+		spare = min(spare, p.spare()) // less may be left by its limit, or in its period
 		if p.ticket < c.ticket || p.ticket == c.ticket && p.from.origin < n.self {
 			left = add(left, -p.need)
 		} else {
@@ -37,8 +42,8 @@ func (n *Node) plan(e *entry, tm *terms) (c claim, crowded bool) {
 	}
 
 	// Half of the rest stays free for whoever asks next.
-	spare := max(0, add(add(left, -younger), -c.need)) / (2 * tm.members)
-	c.allowance = c.need + spare
+	rest := max(0, add(left, -add(younger, c.need)))
+	c.allowance = c.need + min(spare, rest/(2*tm.members))
 	return c, add(c.allowance, b.held) > own.latest.Limit-b.used
 }
 
@@ -57,8 +62,6 @@ func (n *Node) beginRound(s *shard, e *entry) {
 	}
 	if crowded || len(own.waiters) > 0 {
 		c.asks = own.round
-		c.limit = own.latest.Limit
-		c.until = own.latest.Until
 	}
 	for _, w := range own.waiters {
 		w.asked = true
@@ -75,21 +78,18 @@ func (n *Node) cut(s *shard, e *entry, asker *claim, now Time) {
 		return
 	}
 	own := s.shareLocked(e, tm)
-	if own.latest.Limit == 0 || asker.limit < own.latest.Limit {
-		own.latest.Limit = asker.limit
-	}
 	own.latest.Now = now
-	own.latest.Until = max(own.latest.Until, asker.until)
 	own.tight = true
-
-	c, _ := n.plan(e, tm)
+	c := claim{allowance: asker.spare(), open: e.open}
+	if len(own.waiters) > 0 {
+		c, _ = n.plan(e, tm)
+		c.allowance = c.need + min(c.spare(), asker.spare())
+	}
 	if own.round == 0 {
 		c.allowance = min(c.allowance, max(0, own.room))
 	} else {
 		c.allowance = min(c.allowance, max(0, own.next))
 		c.asks = own.published.asks
-		c.limit = own.published.limit
-		c.until = own.published.until
 	}
 	own.lower(c.allowance)
 	own.published = c

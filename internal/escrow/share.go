@@ -20,9 +20,10 @@ type claim struct {
 	need      int64  // units that requests wait for; they are part of allowance
 	ticket    uint64 // of the oldest of those requests
 	asks      uint64 // the round that wants the peers to cut their allowances; 0: none
-	limit     int64  // with until, what a peer needs for that if it has had no request for the key
-	until     Time
 }
+
+// spare is the part of the allowance that no request waits for.
+func (c *claim) spare() int64 { return max(0, c.allowance-c.need) }
 
 // noClaim is the claim of a key that has no share.
 var noClaim = claim{allowance: standingAllowance}

@@ -91,6 +91,7 @@ type entry struct {
 	sum    int64 // of the lines that count
 	sumFor Time  // the Request.Until that sum is for; 0: none
 
+	heir             *Table // that has inherited the lines as they are
 	version          uint64 // its place in the log; 0: it has none
 	unsavedFrom      Time   // the earliest period that has changed since the last save; 0: none
 	allowed, refused uint32

@@ -148,6 +148,7 @@ func (s *shard) spendLocked(e *entry, tm *terms, r *Request) Hold {
 	l.spent = add(l.spent, r.Units)
 	l.version = unpublished
 	h.until = l.until
+	e.heir = nil
 	if e.sumFor == r.Until {
 		e.sum = add(e.sum, r.Units)
 	} else {

@@ -141,7 +141,7 @@ func (w *recordWriter) write(sender origin, r *keyRecord) {
 	}
 	b = appendFixed(b, r.key.Hi, r.key.Lo)
 	if c := &r.claim; flags&flagClaim != 0 {
-		b = appendNumbers(b, c.allowance-standingAllowance, c.open, c.need, c.limit, int64(c.until))
+		b = appendNumbers(b, c.allowance-standingAllowance, c.open, c.need)
 		b = appendNumbers(b, c.ticket, c.asks)
 	}
 	w.bytes = appendLines(b, sender, &w.until, r.lines)
@@ -244,8 +244,6 @@ func (r *reader) claim() claim {
 		allowance: r.units() + standingAllowance,
 		open:      r.units(),
 		need:      r.units(),
-		limit:     r.units(),
-		until:     Time(r.number()),
 		ticket:    r.number(),
 		asks:      r.number(),
 	}

@@ -34,6 +34,16 @@ type roster struct {
 	Gateways map[string]service `json:"gateways"`
 }
 
+// LastName returns the name of the gateway that last used a data directory, or "" if the directory does not tell.
+func LastName(dir string) string {
+	var r roster
+	text, err := os.ReadFile(filepath.Join(dir, rosterFile))
+	if err != nil || json.Unmarshal(text, &r) != nil {
+		return ""
+	}
+	return r.Name
+}
+
 // service is when a gateway served. First and Last are observed by any gateway. The other times are from its own clock.
 type service struct {
 	First     time.Time `json:"first"`

@@ -1,0 +1,112 @@
+package fleet
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"syscall"
+	"time"
+
+	"weir/cluster"
+	"weir/gateway/policy"
+	"weir/internal/escrow"
+	"weir/internal/mono"
+)
+
+const (
+	countsTopic = "counts.1"
+	callTimeout = 3 * time.Second
+)
+
+// joinCounts carries the calls of the shared counts until life ends. It returns once this gateway knows the counts, or ctx ends.
+func (f *Fleet) joinCounts(ctx, life context.Context) {
+	known := f.policies.Counts.Join(f.conf.Name, f.others(), f.policies.CountsNow())
+	go f.carryCounts(life)
+	select {
+	case <-known:
+	case <-ctx.Done():
+		f.conf.Log.Warn("the other gateways are slow to send their counts; requests for shared quotas wait for them")
+	}
+}
+
+// others returns the names of the other gateways that are up.
+func (f *Fleet) others() (names []string) {
+	for _, m := range f.members() {
+		if !m.Self && m.State <= cluster.Suspect {
+			names = append(names, m.Name)
+		}
+	}
+	return names
+}
+
+func answerCounts(g *policy.Registry) cluster.Handler {
+	return func(_ context.Context, call []byte) ([]byte, error) { return g.Counts.Answer(call, g.CountsNow()) }
+}
+
+func (f *Fleet) carryCounts(ctx context.Context) {
+	var calling sync.WaitGroup
+	defer calling.Wait()
+	node := f.policies.Counts
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-f.membersChanged:
+			node.SetMembers(f.others())
+		case <-node.Wake():
+		case <-timer.C:
+		}
+		calls, wait := f.policies.StepCounts(mono.Now())
+		for _, c := range calls {
+			calling.Go(func() { f.callCounts(ctx, c) })
+		}
+		timer.Reset(wait)
+	}
+}
+
+func (f *Fleet) callCounts(ctx context.Context, c escrow.Call) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	reply, err := f.Reach(ctx, c.To, countsTopic, c.Message)
+	older := isOlder(err)
+	if older || err == nil {
+		f.older.set(c.To, older)
+	}
+	g := f.policies
+	if err != nil {
+		g.Counts.Failed(c.To, older || errors.Is(err, syscall.ECONNREFUSED), g.CountsNow())
+		return
+	}
+	g.Counts.Replied(c.To, reply, g.CountsNow()) //nolint:errcheck // it counts as a failed call, and Status shows the silence
+}
+
+// HandOver gives the other gateways the last counts, and takes theirs for the disk. Call it once no request is in progress.
+func (f *Fleet) HandOver(timeout time.Duration) error {
+	if f == nil || f.joined.Load() == nil {
+		return nil
+	}
+	f.tellOlder(f.gw.Snapshot().Policies.OlderTallies())
+	select {
+	case <-f.policies.Counts.Leave():
+		return nil
+	case <-time.After(timeout):
+		return errors.New("some gateways have not confirmed the last counts")
+	}
+}
+
+// Unshared returns the members that don't exchange counts with this gateway: those that don't answer, and those of older versions.
+func (f *Fleet) Unshared() (silent, older []string) {
+	if f == nil || f.joined.Load() == nil {
+		return nil, nil
+	}
+	for _, name := range f.policies.Counts.Status().Silent {
+		if f.older.has(name) {
+			older = append(older, name)
+		} else {
+			silent = append(silent, name)
+		}
+	}
+	return silent, older
+}

@@ -1,0 +1,124 @@
+package fleet
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"weir/cluster"
+	"weir/gateway/quota"
+	"weir/internal/mono"
+	"weir/limiter"
+)
+
+// During an upgrade, gateways of older versions share quotas by frames. This file exchanges spending with them.
+
+const (
+	tellOlderEvery = 100 * time.Millisecond
+	askOlderEvery  = 500 * time.Millisecond
+	retellAfter    = 5 * time.Second // frames get lost
+
+	// readingsTopic is where a gateway lists its own part of its fullest quotas. Older ones send no frames about keys far from the limit.
+	readingsTopic = "forecast.readings.1"
+)
+
+// ID returns the number by which frames name a gateway.
+func ID(name string) uint64 { return cluster.ID(name) }
+
+// isOlder reports whether a call about counts has failed because the gateway's version lacks them.
+func isOlder(err error) bool { return errors.Is(err, ErrOld) || errors.Is(err, ErrNoHandler) }
+
+// olderGateways is the set of members that don't know the counts' topic.
+type olderGateways struct{ names sync.Map }
+
+func (o *olderGateways) set(name string, older bool) {
+	if older {
+		o.names.Store(name, true)
+	} else {
+		o.names.Delete(name)
+	}
+}
+
+func (o *olderGateways) has(name string) bool {
+	_, ok := o.names.Load(name)
+	return ok
+}
+
+func (f *Fleet) olderMembers() []string {
+	return slices.DeleteFunc(f.others(), func(name string) bool { return !f.older.has(name) })
+}
+
+// bridgeOlder tells older gateways what this one spends, and asks what they do, until ctx ends.
+func (f *Fleet) bridgeOlder(ctx context.Context) {
+	told := map[limiter.Tally]bool{}
+	tell, ask, retell := time.Tick(tellOlderEvery), time.Tick(askOlderEvery), time.Tick(retellAfter)
+	for {
+		var tallies []limiter.Tally
+		select {
+		case <-ctx.Done():
+			return
+		case <-retell:
+			clear(told)
+		case <-ask:
+			tallies = f.askOlder(ctx)
+		case <-tell:
+			if len(f.olderMembers()) > 0 {
+				tallies = f.gw.Snapshot().Policies.OlderTallies()
+			}
+		}
+		tallies = slices.DeleteFunc(tallies, func(t limiter.Tally) bool { return told[t] })
+		for _, t := range tallies {
+			told[t] = true
+		}
+		f.tellOlder(tallies)
+	}
+}
+
+func (f *Fleet) tellOlder(tallies []limiter.Tally) {
+	if len(tallies) == 0 || len(f.olderMembers()) == 0 {
+		return
+	}
+	for _, frame := range f.Limits.Tell(tallies, mono.Now()) {
+		f.node.Broadcast(cluster.KindSpending, frame)
+	}
+}
+
+// askOlder takes in the older gateways' readings, and returns this gateway's tallies for the same keys. An older gateway that is told
+// of a key reports it from then on, and when it leaves.
+func (f *Fleet) askOlder(ctx context.Context) (own []limiter.Tally) {
+	ctx, cancel := context.WithTimeout(ctx, 2*askOlderEvery)
+	defer cancel()
+	policies := f.gw.Snapshot().Policies
+	for _, name := range f.olderMembers() {
+		var sheet struct {
+			Readings []quota.Reading
+		}
+		body, err := f.Reach(ctx, name, readingsTopic, nil)
+		if err != nil || json.Unmarshal(body, &sheet) != nil {
+			continue
+		}
+		for _, r := range sheet.Readings {
+			t, shared := policies.OlderTally(r.Identity, r.Hash)
+			if !shared || !mono.Now().Wall().Before(r.End) || mono.Now().Wall().Before(r.Start) {
+				continue
+			}
+			own = append(own, t)
+			t.Node, t.Units = cluster.ID(name), r.Own
+			policies.HearOlder(t)
+		}
+	}
+	return own
+}
+
+// hearOlderState takes in the lines of an older gateway's state: its own, and those of gateways that cannot speak for themselves.
+func (f *Fleet) hearOlderState(state []byte) {
+	policies := f.gw.Snapshot().Policies
+	limiter.StateTallies(state, policies.IsOlderQuota, func(t limiter.Tally, hearsay bool) {
+		if !hearsay || !f.Limits.IsMember(t.Node) {
+			policies.HearOlder(t)
+		}
+	})
+}

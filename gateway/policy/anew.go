@@ -1,0 +1,109 @@
+package policy
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"weir/config"
+)
+
+// Anew returns a warning for each limit that would forget what was spent if s replaced old. It ignores concurrency limits and windows
+// under a minute, which forget soon anyway. whole is the configuration of which s may hold only the changed policies.
+func (s *Set) Anew(old *Set, whole *config.Config) (warnings config.Faults) {
+	warn := func(format string, args ...any) {
+		warnings = append(warnings, config.Fault{Message: fmt.Sprintf(format, args...)})
+	}
+	for _, p := range s.policies {
+		was := old.byName[p.Name]
+		if was == nil {
+			if from := old.renamedTo(p, whole); from != "" {
+				warn("policy %s: counts start anew, because they belong to the name %s; put that back to keep them", p.Name, from)
+			}
+			continue
+		}
+		if was == p || was.off || !was.remembers() {
+			continue
+		}
+		if !slices.ContainsFunc(was.variants, func(from *variant) bool { return p.table[0].keeps(from) }) {
+			warn("policy %s: counts start anew, because of the change of %s", p.Name, s.changeOf(p, was, old))
+			continue
+		}
+		for _, v := range p.variants {
+			if !slices.ContainsFunc(was.variants, func(from *variant) bool { return v.keeps(from) }) {
+				warn("policy %s: counts start anew for %s%s", p.Name, v.requests(), p.howToKeep())
+			}
+		}
+		for _, from := range was.variants {
+			if !slices.ContainsFunc(p.variants, func(v *variant) bool { return v.keeps(from) }) {
+				warn("policy %s: what was spent by %s no longer counts", p.Name, from.requests())
+			}
+		}
+	}
+	return slices.Compact(warnings)
+}
+
+// remembers reports whether forgetting what p has counted would matter a minute later.
+func (p *policy) remembers() bool {
+	return !p.seats && (p.Algorithm == "quota" || p.Window.Every >= time.Minute)
+}
+
+// renamedTo returns the policy of s that whole lacks and that is like p, or "".
+func (s *Set) renamedTo(p *policy, whole *config.Config) string {
+	for _, was := range s.policies {
+		alike := was.remembers() && was.Algorithm == p.Algorithm && slices.Equal(was.Dimensions, p.Dimensions)
+		if alike && !slices.ContainsFunc(whole.Policies, func(c config.Policy) bool { return c.Name == was.Name }) {
+			return was.Name
+		}
+	}
+	return ""
+}
+
+// keeps reports whether what was spent at an earlier variant counts at v.
+func (v *variant) keeps(from *variant) bool {
+	sameKeys := v.policy.hasher == from.policy.hasher
+	switch {
+	case v.strict != nil || from.strict != nil:
+		return from.strict != nil && sameKeys && slices.Contains(v.strictIDs, from.strictIDs[0])
+	case v.counter == nil || from.counter == nil:
+		return v.limiter == from.limiter && sameKeys
+	}
+	c := v.counter
+	return c.family == from.counter.family || slices.Contains(c.formers, from.counter.ID())
+}
+
+// changeOf names the key whose change has cost a policy its counts.
+func (s *Set) changeOf(p, was *policy, old *Set) string {
+	switch {
+	case p.Algorithm != was.Algorithm:
+		return "its algorithm"
+	case s.rules.Meaning(p.Dimensions...) != old.rules.Meaning(was.Dimensions...):
+		return "its dimensions or their sources"
+	case p.Window != was.Window:
+		return "its window"
+	case p.Scope != was.Scope:
+		return "its scope"
+	case p.Timezone != was.Timezone:
+		return "its time zone"
+	case s.conf.Cluster.Name != old.conf.Cluster.Name:
+		return "cluster.name"
+	}
+	return "its parent"
+}
+
+// requests says which requests a variant is for.
+func (v *variant) requests() string {
+	for ; v != nil; v = v.base {
+		if v.row > 0 {
+			return "requests with " + v.policy.Overrides[v.row-1].When
+		}
+	}
+	return "requests without an override"
+}
+
+func (p *policy) howToKeep() string {
+	if p.Counts() {
+		return "; shared_count: true gives a key one count in all overrides, and a name keeps an override's own through edits"
+	}
+	return "; a name keeps an override's buckets through edits"
+}

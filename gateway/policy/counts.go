@@ -1,0 +1,206 @@
+package policy
+
+import (
+	"slices"
+	"time"
+
+	"weir/gateway/request"
+	"weir/internal/escrow"
+	"weir/internal/identity"
+	"weir/internal/mono"
+	"weir/limiter"
+)
+
+// counter is one count per key, which the variants of a policy share unless an override counts apart.
+type counter struct {
+	*limiter.CountTable
+	family   string
+	variants []*variant
+	formers  []uint64   // tables whose counts belong to this one
+	rehashed []rehashed // set by Install
+}
+
+// rehashed is a table of the same count whose keys have other hashes. A key's units can only follow when it has a request.
+type rehashed struct {
+	table  *escrow.Table
+	hasher limiter.Hasher
+}
+
+// clusterHasher is the same on every gateway of a cluster.
+func clusterHasher(name string) limiter.Hasher {
+	return limiter.NewHasher([16]byte([]byte(identity.Of("weir cluster", name))))
+}
+
+func (g *Registry) time(now mono.Time) escrow.Time { return escrow.Time(g.epoch + int64(now)) }
+
+// compileCount gives a variant its counter, and a limiter that applies the variant's limit to it.
+func (s *Set) compileCount(v *variant, old *Set) (err error) {
+	g, hashing := s.registry, hashedByName(s.conf.Cluster.Name)
+	id := s.tableOf(v, naming{}, hashing)
+	c := s.counters[id]
+	if c == nil {
+		c = &counter{family: s.family(v, naming{})}
+		if was := old.counters[id]; was != nil {
+			c.CountTable = was.CountTable
+		} else {
+			c.CountTable = limiter.NewCountTable(g.Counts.Table(id, g.time(mono.Now())), g.epoch)
+		}
+		s.counters[id] = c
+	}
+	v.counter = c
+	c.variants = append(c.variants, v)
+	if len(v.policy.table) > 1 {
+		for _, n := range formerNamings {
+			if former := s.tableOf(v, n, hashing); former != id && !slices.Contains(c.formers, former) {
+				c.formers = append(c.formers, former)
+			}
+		}
+	}
+	if was := old.variants[v.identity]; was != nil && was.counter != nil && was.counter.CountTable == c.CountTable {
+		v.limiter = was.limiter
+		return nil
+	}
+	v.limiter, err = c.Limiter(v.policy.Name, v.spec)
+	return err
+}
+
+// countBytes is how much memory one counter may take.
+func (s *Set) countBytes() int64 { return int64(s.conf.Node.LimiterMemory) / 4 * 3 }
+
+// installCounts puts the counters of s to use, with what their keys have spent under other identities.
+func (g *Registry) installCounts(s, old *Set) {
+	now := mono.Now()
+	clusterNames := g.Quotas.UseClusterName(s.conf.Cluster.Name)
+	for id, c := range s.counters {
+		v := c.variants[0]
+		p, isQuota := v.policy, v.spec.Algorithm == limiter.Quota
+		use := escrow.Use{Shared: g.fleet != nil && p.gossips(), Limit: v.Limit, MaxBytes: s.countBytes()}
+		use.Volatile = !isQuota && p.Scope != "cluster"
+		for _, v := range c.variants {
+			use.Limit = min(use.Limit, v.Limit)
+		}
+		if isQuota {
+			g.Quotas.Retain(id, 2*time.Duration(periodSeconds[p.Window.Calendar])*time.Second)
+		}
+		c.Install(v.spec.Algorithm, use)
+		c.inherit(g, old, now)
+
+		c.findRehashed(g, s.tableOf(v, naming{}, hashedBySecret), s.rules.Hasher)
+		for _, name := range clusterNames {
+			c.findRehashed(g, s.tableOf(v, naming{}, hashedByName(name)), clusterHasher(name))
+		}
+	}
+}
+
+// inherit takes over the counts of the formers that are new, and those from before a change of the window or time zone.
+func (c *counter) inherit(g *Registry, old *Set, now mono.Time) {
+	was := old.counters[c.ID()]
+	for _, id := range c.formers {
+		if from := g.Counts.Lookup(id); from != nil && (was == nil || !slices.Contains(was.formers, id)) {
+			c.Inherit(from, 0, g.time(now))
+		}
+	}
+	if was != nil {
+		return
+	}
+	if from := c.predecessor(old); from != nil {
+		c.Inherit(from.Table, c.variants[0].limiter.Period(now).Until, g.time(now))
+	}
+}
+
+// predecessor returns the counter of old that differs from c only in its window or time zone, or nil.
+func (c *counter) predecessor(old *Set) *counter {
+	p := c.variants[0].policy
+	was := old.byName[p.Name]
+	if was == nil || was.hasher != p.hasher {
+		return nil
+	}
+	for _, v := range was.variants {
+		if v.counter != nil && v.counter.family == c.family {
+			return v.counter
+		}
+	}
+	return nil
+}
+
+func (c *counter) findRehashed(g *Registry, id uint64, hasher limiter.Hasher) {
+	if t := g.Counts.Lookup(id); t != nil {
+		c.rehashed = append(c.rehashed, rehashed{table: t, hasher: hasher})
+	}
+}
+
+// recall adds what r's key has spent under other hashes to its count.
+func (u *use) recall(r *request.Request) {
+	r.Scratch = r.Scratch[:0]
+	for _, d := range u.p.dims {
+		value, _ := r.Dimension(d)
+		r.Scratch = limiter.AppendPart(r.Scratch, value)
+	}
+	u.v.recall(r.Scratch, u.key, r.Start)
+}
+
+// recall is use.recall for a key with the framed values of its dimensions.
+func (v *variant) recall(values []byte, k limiter.Key, now mono.Time) {
+	c := v.counter
+	if c == nil {
+		return
+	}
+	for _, was := range c.rehashed {
+		if !was.table.Empty() {
+			c.InheritKey(was.table, escrow.Key(was.hasher.Sum(values)), escrow.Key(k), c.Time(now))
+		}
+	}
+}
+
+// retireCounts releases the counters of old that s does not use. Their counts stay until their period ends.
+func retireCounts(old, s *Set) {
+	for id, c := range old.counters {
+		if s.counters[id] == nil {
+			c.Retire()
+		}
+	}
+}
+
+// StepCounts does the work of the counts that is due. See escrow.Node.Step.
+func (g *Registry) StepCounts(now mono.Time) (calls []escrow.Call, wait time.Duration) {
+	calls, next := g.Counts.Step(g.time(now))
+	return calls, next.Sub(g.time(now))
+}
+
+// CountsNow returns the time for the calls of g.Counts.
+func (g *Registry) CountsNow() escrow.Time { return g.time(mono.Now()) }
+
+// syncCounts waits until the gateways that answer have exchanged all counts, for at most cluster.max_wait.
+func (s *Set) syncCounts() {
+	if s.registry.fleet == nil || len(s.counters) == 0 {
+		return
+	}
+	select {
+	case <-s.registry.Counts.Sync():
+	case <-time.After(s.conf.Cluster.MaxWait):
+	}
+}
+
+// takeFrom runs c.Take, and waits for the other gateways if a shared count needs that. It returns the step that refused, or -1.
+func (b *Bill) takeFrom(c *limiter.Charge, now mono.Time) (refused int) {
+	refused = c.Take(now)
+	if c.Waiting() == nil {
+		return refused
+	}
+	began := mono.Now()
+	timeout := time.NewTimer(b.set.conf.Cluster.MaxWait)
+	defer timeout.Stop()
+	for late := false; c.Waiting() != nil; refused = c.Resume(mono.Now()) {
+		l, _, _ := c.Step(refused)
+		b.delayedBy = l.Name()
+		if !late {
+			select {
+			case <-c.Waiting():
+			case <-timeout.C:
+				late = true
+			}
+		}
+	}
+	b.waited += mono.Now().Sub(began)
+	return refused
+}

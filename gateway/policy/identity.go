@@ -1,0 +1,98 @@
+package policy
+
+import (
+	"cmp"
+	"encoding/binary"
+	"slices"
+	"strconv"
+
+	"weir/internal/expr"
+	"weir/internal/identity"
+)
+
+// Counts on disk, in the store and at other gateways are found by the identities of this file, so they must never change.
+
+// naming says which overrides tell a variant's state from another's, and by what.
+type naming struct {
+	byCondition bool // ignore the overrides' names, as versions without them did
+	counts      bool // leave out the overrides through which a key keeps its count
+	apart       bool // with counts: ignore shared_count
+}
+
+// overrides names a variant's override, and those of the ancestors that it is a share of. of is the policy that wants to know.
+func (v *variant) overrides(of *policy, n naming) (name string) {
+	p := v.policy
+	if v.row > 0 && !(n.counts && of.followsInto(p, v.row, n)) {
+		name = p.label(v.row, n)
+	}
+	if v.base == nil {
+		return name
+	}
+	if base := v.base.overrides(of, n); base != "" {
+		name += " of " + p.Parent + " " + base
+	}
+	return name
+}
+
+// label names the override in a row of p's table.
+func (p *policy) label(row int, n naming) string {
+	o := &p.Overrides[row-1]
+	if o.Name != "" && !n.byCondition {
+		return "name " + o.Name
+	}
+	return strconv.Quote(o.When) + "#" + strconv.Itoa(p.repeats[row-1])
+}
+
+// followsInto reports whether a key of p keeps its count in an override of owner, which is p or an ancestor.
+func (p *policy) followsInto(owner *policy, row int, n naming) bool {
+	return !n.apart && (p.SharedCount || owner.SharedCount) || readsOnly(owner.condition(row), p.dims)
+}
+
+// readsOnly reports whether a condition reads nothing but these dimensions.
+func readsOnly(when *expr.Program, dims []int) bool {
+	return !when.ReadsRequest() && !slices.ContainsFunc(when.Uses(), func(d int) bool { return !slices.Contains(dims, d) })
+}
+
+// identify returns the identity of a variant's state in a scope, and its first bytes.
+func (s *Set) identify(v *variant, scope string, n naming) (id string, share uint64) {
+	p := v.policy
+	id = identity.Of(p.Name, p.Algorithm, scope, s.rules.Meaning(p.Dimensions...), p.Timezone, v.spec.Calendar.Period, v.overrides(p, n))
+	return id, numberOf(id)
+}
+
+// ownScope is the scope in which p counts in memory. A strict policy does that only during an outage.
+func (p *policy) ownScope() string {
+	if p.Scope == "strict" {
+		return "strict " + p.OnOutage
+	}
+	return p.Scope
+}
+
+// gossips reports whether what p counts in memory is shared in a cluster.
+func (p *policy) gossips() bool {
+	return p.Scope == "cluster" || p.Scope == "strict" && p.OnOutage == "cluster"
+}
+
+// family identifies a count whatever its window and time zone. It is the same in the scopes local and cluster.
+func (s *Set) family(v *variant, n naming) string {
+	p := v.policy
+	n.counts = true
+	meaning := s.rules.Meaning(p.Dimensions...)
+	return identity.Of("count", p.Name, p.Algorithm, p.Scope == "strict", meaning, v.spec.Calendar.Period, v.overrides(p, n))
+}
+
+// tableOf returns the number of a count's table. hashing names what its keys are hashed with.
+func (s *Set) tableOf(v *variant, n naming, hashing string) uint64 {
+	p := v.policy
+	return numberOf(identity.Of(s.family(v, n), p.window, cmp.Or(p.Timezone, "UTC"), hashing))
+}
+
+// hashedBySecret is the hashing of the local quotas of older versions.
+const hashedBySecret = "secret"
+
+func hashedByName(cluster string) string { return "cluster " + cluster }
+
+// formerNamings are those under which a variant may have counted before an override got a name, or shared_count was set.
+var formerNamings = []naming{{byCondition: true}, {apart: true}, {apart: true, byCondition: true}}
+
+func numberOf(identity string) uint64 { return binary.BigEndian.Uint64([]byte(identity)) }

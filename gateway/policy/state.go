@@ -1,0 +1,122 @@
+package policy
+
+import (
+	"fmt"
+	"slices"
+
+	"weir/limiter"
+	"weir/strict"
+)
+
+// This file gives each variant the state that it counts in, and keeps that through edits.
+
+// compileState gives the variants of p their identities and limiters.
+func (s *Set) compileState(p *policy, old *Set) error {
+	for _, v := range p.variants {
+		v.identity, v.share = s.identify(v, p.ownScope(), naming{})
+		_, v.count = s.identify(v, p.ownScope(), naming{counts: p.Counts()})
+		if s.variants[v.identity] != nil {
+			panic("BUG: two variants of policy " + p.Name + " have the same identity")
+		}
+		s.variants[v.identity] = v
+	}
+	for _, v := range p.variants {
+		v.continues = s.predecessor(v, old)
+		compile := s.compileBuckets
+		if p.Counts() {
+			compile = s.compileCount
+		}
+		if err := compile(v, old); err != nil {
+			return err
+		}
+		if p.Counts() {
+			s.compileFormers(v)
+		}
+	}
+	if p.Scope == "strict" {
+		return s.compileStrict(p, old)
+	}
+	return nil
+}
+
+// predecessor returns the identity under which old had a variant's buckets, or "". That is another than its own if its override has
+// just got a name, or if a condition that reads only the key was edited.
+func (s *Set) predecessor(v *variant, old *Set) string {
+	p := v.policy
+	if old.variants[v.identity] != nil {
+		return v.identity
+	}
+	if unnamed, _ := s.identify(v, p.ownScope(), naming{byCondition: true}); old.variants[unnamed] != nil && s.variants[unnamed] == nil {
+		return unnamed
+	}
+	was := old.byName[p.Name]
+	if was == nil || was.off || len(was.table) != len(p.table) {
+		return ""
+	}
+	inPlace := was.table[slices.Index(p.table, v)]
+	byKey := naming{counts: true, apart: true}
+	is, _ := s.identify(v, p.ownScope(), byKey)
+	had, _ := old.identify(inPlace, was.ownScope(), byKey)
+	taken := slices.ContainsFunc(p.variants, func(other *variant) bool { return other.continues == inPlace.identity })
+	if is != had || taken || s.variants[inPlace.identity] != nil {
+		return ""
+	}
+	return inPlace.identity
+}
+
+// compileBuckets gives a variant a limiter with buckets of its own.
+func (s *Set) compileBuckets(v *variant, old *Set) (err error) {
+	if was := old.variants[v.continues]; was != nil && was.counter == nil {
+		v.limiter = was.limiter
+		return nil
+	}
+	g := s.registry
+	o := limiter.Options{Budget: g.budget, MaxBytes: s.bucketBytes(), Epoch: g.epoch}
+	if v.policy.gossips() {
+		o.Fleet, o.Share = g.fleet, v.share
+	}
+	v.limiter, err = limiter.New(v.policy.Name, v.spec, o)
+	return err
+}
+
+// compileStrict gives the variants of p their policies in the store. Each inherits what its keys have spent under other ids.
+func (s *Set) compileStrict(p *policy, old *Set) (err error) {
+	current := naming{counts: p.Counts()}
+	idOf := func(v *variant, n naming) uint64 {
+		_, id := s.identify(v, "strict", n)
+		return id
+	}
+	for _, v := range p.variants {
+		if v.strict, err = strict.NewPolicy(idOf(v, current), v.spec); err != nil {
+			return fmt.Errorf("scope: strict: %w", err)
+		}
+		v.strictIDs = []uint64{idOf(v, current), idOf(v, naming{byCondition: true})}
+		for _, n := range formerNamings {
+			n.counts = current.counts
+			v.strictIDs = append(v.strictIDs, idOf(v, n))
+		}
+		if was := old.variants[v.continues]; was != nil {
+			v.strictIDs = append(v.strictIDs, was.strictIDs...)
+		}
+		v.strictIDs = distinct(v.strictIDs, 2*strict.MaxInherited)
+	}
+	for _, v := range p.variants {
+		v.strict.Inherit(v.strictIDs...)
+		for _, other := range p.variants[:min(len(p.variants), 2*strict.MaxInherited)] {
+			if other.count == v.count {
+				v.strict.Inherit(other.strictIDs...)
+			}
+		}
+	}
+	return nil
+}
+
+// distinct returns the first of the ids, each once.
+func distinct(ids []uint64, most int) (first []uint64) {
+	for _, id := range ids {
+		if len(first) < most && !slices.Contains(first, id) {
+			first = append(first, id)
+		}
+	}
+	return first
+}

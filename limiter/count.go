@@ -1,0 +1,206 @@
+package limiter
+
+import (
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"weir/internal/escrow"
+	"weir/internal/mono"
+)
+
+// Soon is the Retry of a request whose units may be free in a moment: they are reserved, or another gateway holds them.
+const Soon = time.Second - 1
+
+// CountTable holds one exact count per key, which several limiters with different limits may share. It is safe for concurrent use.
+// Package escrow does the counting; this type gives it the periods, and makes it a step of a [Charge].
+type CountTable struct {
+	*escrow.Table
+	epoch   int64
+	shared  atomic.Bool
+	waiters waiters
+}
+
+// NewCountTable returns the limiters' view of a table. epoch is as in Options.
+func NewCountTable(t *escrow.Table, epoch int64) *CountTable {
+	return &CountTable{Table: t, epoch: epoch}
+}
+
+// Install says how the table is used from now on. It fills in u.Kind and u.Freed.
+func (t *CountTable) Install(a Algorithm, u escrow.Use) {
+	switch a {
+	case SlidingWindow:
+		u.Kind = escrow.Sliding
+	case Concurrency:
+		u.Kind = escrow.Concurrent
+	default:
+		u.Kind = escrow.Fixed
+	}
+	u.Freed = func(k escrow.Key) { t.waiters.wake(Key(k)) }
+	t.shared.Store(u.Shared)
+	t.Table.Install(u)
+}
+
+// Limiter returns a limiter that counts in t. s must be a quota, a concurrency limit, or a fixed or sliding window.
+func (t *CountTable) Limiter(name string, s Spec) (*Limiter, error) {
+	if err := s.Validate(); err != nil {
+		return nil, fmt.Errorf("limiter %s: %w", name, err)
+	}
+	l := &Limiter{name: name, epoch: t.epoch, waiters: &t.waiters, count: &count{table: t}}
+	l.spec.Store(&s)
+	l.count.rule.Store(newRule(s, t.epoch))
+	return l, nil
+}
+
+// Time converts an instant for package escrow.
+func (t *CountTable) Time(now mono.Time) escrow.Time {
+	return escrow.Time(saturate(int64(now), t.epoch))
+}
+
+// count is what a Limiter of a CountTable has in place of shards.
+type count struct {
+	table *CountTable
+	rule  atomic.Pointer[rule]
+}
+
+// rule is a count's limit and periods. A concurrency limit has neither windows nor sliding.
+type rule struct {
+	limit   int64
+	windows *windows
+	sliding *sliding
+}
+
+func newRule(s Spec, epoch int64) *rule {
+	m := newMeter(s, epoch)
+	r := &rule{limit: s.Rate.N}
+	r.windows, _ = m.(*windows)
+	r.sliding, _ = m.(*sliding)
+	return r
+}
+
+func (c *count) request(k Key, n int64, now mono.Time) escrow.Request {
+	rule := c.rule.Load()
+	r := escrow.Request{Key: escrow.Key(k), Units: n, Limit: rule.limit, Now: c.table.Time(now)}
+	switch {
+	case rule.windows != nil:
+		r.Until = c.table.Time(rule.windows.periods.at(now).end)
+	case rule.sliding != nil:
+		r.Until = c.table.Time(rule.sliding.back(rule.sliding.part(now)))
+	}
+	return r
+}
+
+// Period returns a request for nothing, which tells the period that a limiter of a CountTable counts in now.
+func (l *Limiter) Period(now mono.Time) escrow.Request { return l.count.request(Key{}, 0, now) }
+
+func decisionOf(r *escrow.Request, out *escrow.Result) Decision {
+	d := Decision{OK: out.Outcome == escrow.Granted, Left: max(0, r.Limit-out.Used)}
+	seats := r.Until == 0
+	switch {
+	case out.Used == 0:
+	case seats:
+		d.Reset = Unknown
+	default:
+		d.Reset = max(0, out.Reset.Sub(r.Now))
+	}
+	switch {
+	case d.OK:
+	case r.Units > r.Limit:
+		d.Retry = Never
+	case out.Outcome != escrow.Exhausted:
+		d.Retry = Soon
+	case seats:
+		d.Retry = Unknown
+	default:
+		d.Retry = max(1, out.Retry.Sub(r.Now))
+	}
+	return d
+}
+
+// stands returns the decision for n units, with Left and Reset as they are with nothing spent.
+func (c *count) stands(k Key, n int64, now mono.Time) Decision {
+	r := c.request(k, n, now)
+	out := c.table.Peek(&r)
+	return decisionOf(&r, &out)
+}
+
+func (c *count) peek(k Key, n int64, now mono.Time) Decision {
+	r := c.request(k, n, now)
+	out := c.table.Peek(&r)
+	if out.Outcome == escrow.Granted && n > 0 {
+		out.Used += n
+		out.Reset = r.Until
+	}
+	return decisionOf(&r, &out)
+}
+
+// take spends a step's units. If it returns a waiter, the step is not decided yet; call finish.
+func (c *count) take(p *step, now mono.Time, d *Decision) *escrow.Waiter {
+	if p.n == 0 {
+		*d = c.stands(p.key, 0, now)
+		return nil
+	}
+	r := c.request(p.key, p.n, now)
+	r.Open, r.Soft = p.estimate, p.soft
+	var out escrow.Result
+	c.table.Take(&r, &out)
+	*d = decisionOf(&r, &out)
+	p.hold = out.Hold
+	return out.Waiter
+}
+
+func (c *count) finish(p *step, w *escrow.Waiter, now mono.Time, d *Decision) {
+	r := c.request(p.key, p.n, now)
+	out := c.table.Finish(w)
+	*d = decisionOf(&r, &out)
+	p.hold = out.Hold
+}
+
+// give is step.give for a count.
+func (c *count) give(p *step, n int64, undo bool) {
+	later := min(n, p.more)
+	if later > 0 {
+		c.table.Give(&p.laterHold, later, false)
+		p.more -= later
+	}
+	if n = min(n-later, p.own); n > 0 {
+		c.table.Give(&p.hold, n, undo)
+		p.own -= n
+	}
+}
+
+// charge is step.charge for a count.
+func (c *count) charge(p *step, n int64, now mono.Time) {
+	r := c.request(p.key, n, now)
+	switch hold := c.table.Debit(&r); {
+	case !p.spent:
+		p.hold = hold
+		p.own, p.more = n, 0
+	case p.more > 0 && hold == p.laterHold:
+		p.more = saturate(p.more, n)
+	default:
+		p.laterHold, p.more = hold, n
+	}
+}
+
+func (c *count) stats(maxBytes int64) Stats {
+	st := c.table.Stats()
+	return Stats{
+		Allowed:   st.Allowed,
+		Refused:   st.Refused,
+		Refunded:  st.Refunded,
+		Overflow:  st.Overflow,
+		Evictions: st.Evictions,
+		Keys:      st.Keys,
+		Bytes:     st.Bytes,
+		MaxBytes:  maxBytes,
+	}
+}
+
+// ForCounts returns b as the budget of an escrow.Node. Counts may exceed it by the lines of keys that they have already.
+func (b *Budget) ForCounts() escrow.Budget { return countBudget{b} }
+
+type countBudget struct{ *Budget }
+
+func (b countBudget) Fits(bytes int64) bool { return b.Budget == nil || b.Used()+bytes <= b.Most() }
+func (b countBudget) Add(bytes int64)       { b.give(-bytes) }

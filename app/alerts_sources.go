@@ -28,6 +28,7 @@ func (l *lookout) conditions() []alerts.Condition {
 	l.pools(conf.Alerts.After)
 	l.stores(conf.Alerts.After)
 	l.settles(conf.Alerts.After)
+	l.counts(conf)
 	l.certificates(conf)
 	l.analytics()
 	return l.found
@@ -86,6 +87,32 @@ func (l *lookout) stores(after time.Duration) {
 		}
 	}
 }
+
+func (l *lookout) counts(conf *config.Config) {
+	after, now, policies := conf.Alerts.After, mono.Now(), l.a.gw.Policies
+	for _, name := range policies.Crowded(now) {
+		l.add("counts_crowded", alerts.Critical, 0, alerts.Labels{"policy": name},
+			"policy %s has no memory for new keys, so they share a count and are not exact: raise node.limiter_memory", name)
+	}
+	if why := policies.Quotas.Trouble(now); why != "" {
+		l.add("counts_unsaved", alerts.Critical, after, nil, "quota.db cannot be written, so a restart may forget what is spent: %s", why)
+	}
+	if !slices.ContainsFunc(conf.Policies, func(p config.Policy) bool { return p.Counts() && p.Scope == "cluster" }) {
+		return
+	}
+	silent, older := l.a.fleet.Unshared()
+	for _, name := range silent {
+		l.add("counts_unshared", alerts.Critical, after, alerts.Labels{"peer": name},
+			"gateway %s does not answer calls about shared counts, so they may be exceeded: check that it runs, and the TCP port of its cluster.bind", name)
+	}
+	for _, name := range older {
+		l.add("counts_unshared", alerts.Warning, upgradeTakes, alerts.Labels{"peer": name},
+			"gateway %s runs an older version of weir, so shared counts are not exact: upgrade it", name)
+	}
+}
+
+// upgradeTakes is how long versions may be mixed without an alert.
+const upgradeTakes = 30 * time.Minute
 
 func (l *lookout) settles(after time.Duration) {
 	now := mono.Now()

@@ -189,7 +189,7 @@ type Cluster struct {
 	Join      []string `yaml:"join" doc:"host:port of some other gateways; names are re-resolved. If empty, this gateway waits to be contacted"`
 	Key       Secret   `yaml:"key" rival:"cluster.keys" doc:"32 bytes in base64, from weir keygen; encrypts traffic between gateways"`
 	Keys      []Secret `yaml:"keys" doc:"replaces key for rotation: the first encrypts, all decrypt. Reload [old, new] everywhere, then [new, old], then [new]"`
-	Interval  Duration `yaml:"interval" default:"100ms" min:"20ms" max:"5s" doc:"how often routine usage updates are sent; longer saves traffic, but shares limits less precisely"`
+	Interval  Duration `yaml:"interval" default:"100ms" min:"20ms" max:"5s" doc:"how often routine updates of buckets and short windows are sent; longer saves traffic, but shares them less precisely"`
 	MaxWait   Duration `yaml:"max_wait" default:"500ms" min:"1ms" max:"10s" sparse:"hash" doc:"how long a request may wait for the other gateways when it doesn't fit this gateway's part of a count; then it gets 429. Longer tolerates a slow network, shorter bounds the delay"`
 }
 

@@ -72,6 +72,9 @@ func (f *Fleet) Stats() (telemetry.ClusterStats, bool) {
 		SentBytes: net.PacketsSent.Bytes + net.StreamBytesSent, ReceivedBytes: net.PacketsReceived.Bytes + net.StreamBytesReceived,
 		SentFrames: net.Kinds[cluster.KindSpending].Sent.Count, ReceivedFrames: net.Kinds[cluster.KindSpending].Received.Count, Dropped: net.Dropped,
 		NamesTaken: net.Conflicts, Refused: net.Refused}
+	counts := f.policies.Counts.Status()
+	s.CountWaits, s.CountRetries = counts.Waited, counts.Busy
+	s.CountSilent = len(counts.Silent)
 	for _, m := range slices.DeleteFunc(f.node.Members(), func(m cluster.Member) bool { return m.Self || m.State > cluster.Suspect }) {
 		s.Lag = append(s.Lag, telemetry.PeerLag{Node: m.Name, Lag: m.Lag})
 	}

@@ -450,6 +450,9 @@ func (l *Limiter) Await(k Key) (back <-chan struct{}, leave func()) {
 // Excess returns the worst-case and the largest observed overshoot of a shared limit, in units. The bound assumes a connected
 // fleet, and the peak demand and largest request seen so far. The package comment derives it.
 func (l *Limiter) Excess() (bound, seen float64) {
+	if l.count != nil {
+		return 0, float64(l.count.table.Excess())
+	}
 	if l.fleet == nil {
 		return 0, 0
 	}

@@ -242,6 +242,12 @@ func describe(c alerts.Condition) (s subject, what string) {
 		return named("Sink ", l["sink"]), "is failing"
 	case "settle_failing":
 		return subject{"limits", l["policy"], "Policy ", l["policy"]}, "cannot settle, and charges the estimate"
+	case "counts_crowded":
+		return subject{"limits", l["policy"], "Policy ", l["policy"]}, "has no memory for new keys"
+	case "counts_unsaved":
+		return named("", "quota.db"), "cannot be written"
+	case "counts_unshared":
+		return named("Gateway ", l["peer"]), "does not share exact counts"
 	case "journal":
 		return named("The ", l["journal"]), "journal needs attention"
 	case "certificate_expiring":

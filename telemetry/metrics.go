@@ -101,7 +101,11 @@ var (
 	clusterDropped = desc("cluster_frames_dropped_total", "Frames dropped because they arrived faster than they could be processed.")
 	clusterRefused = desc("cluster_refused_total", "Refused gateway announcements: name_taken (a live member has that name) or not_allowed (another cluster or version).", "reason")
 	clusterShare   = desc("cluster_share", "Fraction of its share that this gateway may spend. Below 1 while it reaches less than half of the cluster.")
-	clusterHotKeys = desc("cluster_hot_keys", "Keys close enough to their limit that gateways exchange their usage.")
+	clusterHotKeys = desc("cluster_hot_keys", "Keys of buckets and short windows that are close enough to their limit for gateways to exchange their usage.")
+
+	clusterCountWaits   = desc("cluster_count_waits_total", "Requests that waited for the other gateways because of a shared count.")
+	clusterCountRetries = desc("cluster_count_retries_total", "Requests that waited for a shared count and were told to retry: the wait timed out, or a silent gateway holds the units.")
+	clusterCountSilent  = desc("cluster_count_silent_members", "Members that don't exchange counts with this gateway: they don't answer, or run an older version.")
 
 	controlUp       = desc("control_up", "Is 1 if this gateway follows the control store and can make changes, else 0.", "backend")
 	controlRewound  = desc("control_rewound", "Is 1 if the store has lost changes and an operator must decide, else 0.")

@@ -81,6 +81,8 @@ type ClusterStats struct {
 	Dropped                    uint64 // frames
 	NamesTaken                 uint64 // announcements of a living member's name with another address
 	Refused                    uint64 // announcements of nodes that may not join
+	CountWaits, CountRetries   uint64 // requests that waited for a shared count, and those then told to retry
+	CountSilent                int    // members that exchange no counts
 	Lag                        []PeerLag
 }
 

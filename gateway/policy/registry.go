@@ -46,6 +46,7 @@ type Registry struct {
 	current atomic.Pointer[Set] // empty before the first Install
 
 	spenders  spenders
+	crowding  crowding
 	estimates estimates
 	traffic   traffic.Recorder
 
@@ -209,6 +210,7 @@ func (g *Registry) Tick(now mono.Time, load float64) {
 	}
 	g.callers.tick(now)
 	g.Quotas.Watch(now)
+	g.crowding.tick(g.current.Load(), now)
 	if g.fleet == nil {
 		g.StepCounts(now)
 	}

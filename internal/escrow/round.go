@@ -129,7 +129,7 @@ func (n *Node) answer(s *shard, e *entry, w *Waiter) (answered bool) {
 	case !w.asked:
 		return false
 	case r.Units > left:
-		e.refuse(tm, r, b, &w.result)
+		s.refuseLocked(e, tm, r, b, &w.result)
 	case r.Units > add(left, -e.heldBySilent(tm)):
 		s.turnAwayLocked(e, w)
 	default:

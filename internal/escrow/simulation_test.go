@@ -10,7 +10,7 @@ import (
 )
 
 var (
-	seedCount = flag.Int("seeds", 50, "how many seeds TestSimulation plays")
+	seedCount = flag.Int("seeds", 50, "how many seeds TestAgainstOneCounter plays")
 	firstSeed = flag.Uint64("seed", 1, "the first of them")
 )
 
@@ -399,7 +399,7 @@ func (s *simulation) split() {
 	s.run(2 * time.Second)
 }
 
-func TestSimulation(t *testing.T) {
+func TestAgainstOneCounter(t *testing.T) {
 	var outcomes [Waiting]int
 	for seed := range uint64(*seedCount) {
 		t.Run(fmt.Sprint(*firstSeed+seed), func(t *testing.T) {
@@ -414,7 +414,7 @@ func TestSimulation(t *testing.T) {
 }
 
 // The judge must notice a protocol that breaks either half of the rule, or forgets what a fold covers.
-func TestSimulationNoticesFaults(t *testing.T) {
+func TestFaultsFailTheSimulation(t *testing.T) {
 	faults := map[string]func(*gateway){
 		"room is used before it is confirmed": func(g *gateway) {
 			g.table.each(func(_ *shard, e *entry) {

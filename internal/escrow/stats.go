@@ -12,19 +12,24 @@ type Stats struct {
 
 // Stats returns the table's counters and size.
 func (t *Table) Stats() Stats {
-	st := Stats{Keys: t.keys.Load(), Bytes: t.bytes.Load()}
+	st := Stats{Keys: t.keys.Load(), Bytes: t.bytes.Load(), Overflow: t.Overflow()}
 	for i := range t.shards {
 		s := &t.shards[i]
 		st.Allowed += s.allowed.Load()
 		st.Refused += s.refused.Load()
 		st.Refunded += s.refunded.Load()
 		s.mu.Lock()
-		st.Overflow += s.overflow
 		st.Evictions += s.evictions
 		s.mu.Unlock()
 	}
 	return st
 }
+
+// Overflow returns Stats.Overflow without taking a lock.
+func (t *Table) Overflow() uint64 { return t.overflow.Load() }
+
+// Excess returns the most by which a refused request has found its count beyond the limit, as after a split or an overdraft.
+func (t *Table) Excess() int64 { return t.excess.Load() }
 
 // Decided adds a request's final outcome to the Stats. It is apart from Take, because another limit may still refuse the request.
 func (t *Table) Decided(k Key, allowed bool) {

@@ -32,13 +32,15 @@ type Budget interface {
 //
 // A node also keeps the tables that it only hears of, and those of policies that were removed, until their lines expire.
 type Table struct {
-	id      uint64
-	node    *Node
-	terms   atomic.Pointer[terms]
-	bytes   atomic.Int64
-	keys    atomic.Int64
-	unsaved atomic.Bool // some shard has unsaved entries
-	shards  [1 << shardBits]shard
+	id       uint64
+	node     *Node
+	terms    atomic.Pointer[terms]
+	bytes    atomic.Int64
+	keys     atomic.Int64
+	overflow atomic.Uint64
+	excess   atomic.Int64
+	unsaved  atomic.Bool // some shard has unsaved entries
+	shards   [1 << shardBits]shard
 
 	// Guarded by the node's lock.
 	inUse           bool
@@ -76,7 +78,7 @@ type shard struct {
 	unsaved []*entry
 	listed  bool // in the node's list of shards that have active entries
 
-	overflow, evictions        uint64
+	evictions                  uint64
 	allowed, refused, refunded atomic.Uint64
 }
 
@@ -142,7 +144,7 @@ func (s *shard) entryLocked(k Key) *entry {
 		return e
 	}
 	if k != overflowKey(k) && !s.table.hasRoom() && !s.evictLocked() {
-		s.overflow++
+		s.table.overflow.Add(1)
 		return nil
 	}
 	if s.entries == nil {

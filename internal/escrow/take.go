@@ -98,7 +98,7 @@ func (t *Table) Take(r *Request, out *Result) {
 	case alone && r.Units <= left:
 		s.grantLocked(e, tm, r, b, out)
 	case alone, r.Units > add(left, b.openAtPeer), r.Units > r.Limit:
-		e.refuse(tm, r, b, out)
+		s.refuseLocked(e, tm, r, b, out)
 	case r.Units <= add(left, -b.held) && s.mayUseRoomLocked(e, tm, r):
 		s.grantLocked(e, tm, r, b, out)
 	default:
@@ -176,8 +176,11 @@ func (s *shard) ownLineLocked(e *entry, tm *terms, o origin, r *Request) *line {
 	return s.insertLocked(e, line{origin: o, until: until})
 }
 
-// refuse answers a request that the count leaves no room for.
-func (e *entry) refuse(tm *terms, r *Request, b balance, out *Result) {
+// refuseLocked answers a request that the count leaves no room for.
+func (s *shard) refuseLocked(e *entry, tm *terms, r *Request, b balance, out *Result) {
+	if excess := b.used - r.Limit; excess > s.table.excess.Load() {
+		s.table.excess.Store(excess)
+	}
 	e.describe(tm, r, b, out)
 	e.note(false)
 }
@@ -327,7 +330,7 @@ func (t *Table) Finish(w *Waiter) Result {
 // turnAwayLocked tells a waiter to retry.
 func (s *shard) turnAwayLocked(e *entry, w *Waiter) {
 	tm := s.table.terms.Load()
-	e.refuse(tm, &w.request, e.balance(tm, &w.request), &w.result)
+	s.refuseLocked(e, tm, &w.request, e.balance(tm, &w.request), &w.result)
 	w.result.Outcome = Busy
 	s.table.node.busy.Add(1)
 }

@@ -1,0 +1,298 @@
+package escrow
+
+import (
+	"slices"
+	"testing"
+	"time"
+)
+
+var month = firstTime.Add(30 * 24 * time.Hour)
+
+func keyOf(i int) Key { return Key{Hi: uint64(i) * 0x9e3779b97f4a7c15, Lo: uint64(i) + 1} }
+
+func startWorld(t *testing.T, gateways int, use Use) *world {
+	w := newWorld(1, use, t.Fatalf)
+	for range gateways {
+		w.start("", nil)
+	}
+	w.run(time.Second)
+	return w
+}
+
+func (w *world) ask(g *gateway, k Key, units int64) *Request {
+	return &Request{Key: k, Units: units, Limit: g.use.Limit, Now: w.clock(g), Until: month}
+}
+
+// spend runs a request to its end.
+func (w *world) spend(g *gateway, k Key, units int64) (out Result, waited bool) {
+	ended := false
+	w.at(g, 0, func() {
+		w.take(g, w.ask(g, k, units), func(r Result, afterWait bool) {
+			out, waited, ended = r, afterWait, true
+			if g.use.Kind != Concurrent {
+				g.table.Close(&out.Hold)
+			}
+		})
+	})
+	w.run(0)
+	w.runUntil("a request", func() bool { return ended })
+	return out, waited
+}
+
+// exhaust spends one unit at a time until a request is refused.
+func (w *world) exhaust(g *gateway, k Key) (granted int64, last Outcome) {
+	for ; ; granted++ {
+		if out, _ := w.spend(g, k, 1); out.Outcome != Granted {
+			return granted, out.Outcome
+		}
+	}
+}
+
+func (w *world) used(g *gateway, k Key) int64 { return g.table.Peek(w.ask(g, k, 0)).Used }
+
+func expect[T comparable](t *testing.T, what string, got, want T) {
+	t.Helper()
+	if got != want {
+		t.Errorf("%s: got %v, want %v", what, got, want)
+	}
+}
+
+func TestFewRequestsWait(t *testing.T) {
+	for _, gateways := range []int{3, 10} {
+		w := startWorld(t, gateways, Use{Shared: true, Limit: 100_000})
+		granted, waited := 0, 0
+		for range 101_000 {
+			g := w.pick()
+			w.at(g, 0, func() {
+				w.take(g, w.ask(g, keyOf(1), 1), func(out Result, afterWait bool) {
+					if afterWait {
+						waited++
+					}
+					if out.Outcome == Granted {
+						granted++
+						g.table.Close(&out.Hold)
+					}
+				})
+			})
+			w.run(ms / 5)
+		}
+		expect(t, "granted", granted, 100_000)
+		if waited > 500 {
+			t.Errorf("%d requests waited at %d gateways", waited, gateways)
+		}
+	}
+}
+
+func TestRefusedKeysAndIdleFleetsAreQuiet(t *testing.T) {
+	w := startWorld(t, 3, Use{Shared: true, Limit: 10})
+	g := w.gateways[0]
+	w.exhaust(g, keyOf(1))
+	w.run(2 * idleAfter)
+	w.sent = 0
+	for range 1000 {
+		out, waited := w.spend(w.pick(), keyOf(1), 1)
+		expect(t, "refused at once", out.Outcome == Exhausted && !waited, true)
+		w.run(10 * ms)
+	}
+	if perSecond := w.sent / 10; perSecond > 500 {
+		t.Errorf("the fleet sends %d bytes a second", perSecond)
+	}
+	g.table.each(func(_ *shard, e *entry) { expect(t, "shares and claims", e.share == nil && e.claims == nil, true) })
+}
+
+func TestReplacedGatewaysLeaveOneLine(t *testing.T) {
+	const keys = 50
+	w := startWorld(t, 3, Use{Shared: true, Limit: 1 << 20})
+	spendAt := func(g *gateway) {
+		for i := range keys {
+			w.spend(g, keyOf(i), 1)
+		}
+	}
+	for _, g := range w.gateways {
+		spendAt(g)
+	}
+	w.run(time.Minute)
+	first, before := w.gateways[0].disk.clone(), w.gateways[0].budget.used.Load()
+	for range 100 {
+		spendAt(w.start("", nil))
+		w.stop(w.gateways[0])
+	}
+	w.start("", first)
+	w.run(time.Minute)
+	for _, g := range w.gateways {
+		expect(t, "count", w.used(g, keyOf(1)), 103)
+		g.table.each(func(_ *shard, e *entry) { expect(t, "lines", len(e.lines), 4) })
+		if after := g.budget.used.Load(); 2*after > 3*before {
+			t.Errorf("%s takes %d bytes, and took %d", g.name, after, before)
+		}
+	}
+}
+
+func TestDeadGatewayHoldsOnlyItsPart(t *testing.T) {
+	w := startWorld(t, 2, Use{Shared: true, Limit: 100})
+	survivor, victim := w.gateways[0], w.gateways[1]
+	w.spend(victim, keyOf(1), 4)
+	w.run(200 * ms)
+	w.remove(victim, 5*time.Second)
+	granted, last := w.exhaust(survivor, keyOf(1))
+	expect(t, "granted beside its allowance", granted, 100-4-25)
+	expect(t, "refusal", last, Busy)
+	expect(t, "silent", slices.Equal(survivor.node.Status().Silent, []string{victim.name}), true)
+
+	w.run(6 * time.Second)
+	granted, last = w.exhaust(survivor, keyOf(1))
+	expect(t, "granted once it is dead", granted, 25)
+	expect(t, "refusal", last, Exhausted)
+}
+
+func TestEachSideOfASplitSpendsWhatWasLeft(t *testing.T) {
+	w := startWorld(t, 3, Use{Shared: true, Limit: 100})
+	w.spend(w.gateways[0], keyOf(1), 40)
+	w.run(time.Second)
+	w.gateways[2].side = 1
+	w.gossip(5 * time.Second)
+	w.run(10 * time.Second)
+
+	// Restarts on both sides must not fold what the other side still adds to.
+	for _, i := range []int{0, 1} {
+		g := w.gateways[i]
+		w.spend(g, keyOf(1), 5)
+		w.stop(g)
+		again, ready := w.launch(g.name, g.disk)
+		again.side = g.side
+		w.runUntil("joining", func() bool { return closed(ready) })
+		w.run(time.Minute)
+	}
+	for _, g := range w.gateways[1:] {
+		granted, _ := w.exhaust(g, keyOf(1))
+		expect(t, "granted on a side", granted, 55)
+	}
+	w.gateways[2].side = 0
+	w.gossip(0)
+	w.run(2 * time.Second)
+	for _, g := range w.gateways {
+		expect(t, "after the heal", w.used(g, keyOf(1)), 160)
+	}
+}
+
+func TestLostRunsAreFoldedInTheEnd(t *testing.T) {
+	w := startWorld(t, 1, Use{Shared: true, Limit: 1000})
+	for range foldLostFrom {
+		g := w.start("", nil)
+		w.spend(g, keyOf(1), 1)
+		w.run(200 * ms)
+		w.remove(g, 0)
+	}
+	g := w.gateways[0]
+	lines := func() (n int) {
+		g.table.each(func(_ *shard, e *entry) { n += len(e.lines) })
+		return n
+	}
+	w.run(foldLostAfter - time.Minute)
+	expect(t, "lines while the runs may return", lines(), foldLostFrom)
+	w.run(2 * time.Minute)
+	expect(t, "lines afterwards", lines(), 1)
+	expect(t, "count", w.used(g, keyOf(1)), foldLostFrom)
+}
+
+func TestOverdraftCountsEverywhereAtOnce(t *testing.T) {
+	w := startWorld(t, 3, Use{Shared: true, Limit: 1000})
+	g := w.gateways[0]
+	w.at(g, 0, func() { g.table.Debit(w.ask(g, keyOf(1), 6000)) })
+	w.run(20 * ms)
+	out, _ := w.spend(w.gateways[1], keyOf(1), 1)
+	expect(t, "outcome", out.Outcome, Exhausted)
+	expect(t, "excess", w.gateways[1].table.Excess(), 5000)
+}
+
+func TestPeerAnnouncesFreedSeats(t *testing.T) {
+	freed := 0
+	w := startWorld(t, 2, Use{Kind: Concurrent, Shared: true, Limit: 1, Freed: func(Key) { freed++ }})
+	held, _ := w.spend(w.gateways[0], keyOf(1), 1)
+	out, _ := w.spend(w.gateways[1], keyOf(1), 1)
+	expect(t, "beside the seat", out.Outcome, Exhausted)
+	w.at(w.gateways[0], 0, func() { w.gateways[0].table.Give(&held.Hold, 1, false) })
+	w.run(20 * ms)
+	expect(t, "announced", freed, 1)
+}
+
+func TestFloodStaysWithinTheBudget(t *testing.T) {
+	budget := &testBudget{most: 1 << 20}
+	n := NewNode(1, budget)
+	table := n.Table(tableID, firstTime)
+	table.Install(Use{Kind: Sliding})
+	var out Result
+	now := firstTime
+	for range 120 {
+		now = now.Add(time.Second)
+		for i := range 10_000 {
+			table.Take(&Request{Key: keyOf(i), Units: 1, Limit: 30, Now: now, Until: now.Add(time.Minute)}, &out)
+		}
+		n.Step(now)
+	}
+	if used := budget.used.Load(); used > budget.most*3/2 || table.Overflow() == 0 {
+		t.Errorf("%d bytes, %d charges without room", used, table.Overflow())
+	}
+	table.Retire()
+	for range 300 {
+		now = now.Add(time.Second)
+		n.Step(now)
+	}
+	expect(t, "bytes after the window", budget.used.Load(), 0)
+}
+
+func TestSlidingWindowTellsWhenToRetry(t *testing.T) {
+	table := NewNode(1, new(testBudget)).Table(tableID, firstTime)
+	table.Install(Use{Kind: Sliding})
+	at := func(second int) Time { return firstTime.Add(time.Duration(second) * time.Second) }
+	for _, step := range []struct{ second, units, retry int }{{0, 3, 0}, {10, 3, 0}, {20, 4, 0}, {30, 2, 60}, {30, 4, 70}, {60, 3, 0}, {60, 1, 70}} {
+		var out Result
+		table.Take(&Request{Key: keyOf(1), Units: int64(step.units), Limit: 10, Now: at(step.second), Until: at(step.second + 60)}, &out)
+		if (out.Outcome == Granted) != (step.retry == 0) || step.retry != 0 && out.Retry != at(step.retry) {
+			t.Errorf("%+v: %+v", step, out)
+		}
+	}
+}
+
+func TestImportsAndInheritanceCountOnce(t *testing.T) {
+	w := startWorld(t, 3, Use{Shared: true, Limit: 1000})
+	for i, g := range w.gateways {
+		g.table.Import(Source{Counter: 1, Gateway: 1}, keyOf(1), month, int64(98+i), w.now)
+		w.spend(g, keyOf(1), 10)
+	}
+	w.run(time.Second)
+	for _, g := range slices.Repeat(w.gateways, 2) {
+		heir := g.node.Table(tableID+1, w.now)
+		heir.Install(g.use)
+		heir.Inherit(g.table, 0, w.now)
+		g.table.Inherit(heir, 0, w.now)
+		w.run(time.Second)
+		expect(t, "the table", w.used(g, keyOf(1)), 130)
+		expect(t, "its heir", heir.Peek(w.ask(g, keyOf(1), 0)).Used, 130)
+	}
+}
+
+func FuzzAnswer(f *testing.F) {
+	w := newWorld(1, Use{Shared: true, Limit: 10}, f.Fatalf)
+	g, other := w.start("", nil), w.start("", nil)
+	w.exhaust(g, keyOf(1))
+	fresh := *g.node.peers[0]
+	fresh.have, fresh.complete = 0, 0
+	f.Add(g.node.compose(&fresh))
+	f.Add(g.node.compose(nil))
+	f.Fuzz(func(t *testing.T, message []byte) {
+		n := NewNode(0, new(testBudget))
+		n.self = other.node.self
+		table := n.Table(tableID, w.now)
+		table.Install(w.use)
+		n.Join("g2", nil, w.now)
+		if reply, err := n.Answer(message, w.now); err == nil {
+			if _, err := decode(reply); err != nil {
+				t.Errorf("the reply is malformed: %x", reply)
+			}
+		}
+		n.Step(w.now.Add(time.Minute))
+		n.RestoreState(message, w.now)                         //nolint:errcheck // it must not panic
+		n.Restore(&Saved{Until: month, Lines: message}, w.now) //nolint:errcheck // likewise
+	})
+}

@@ -77,12 +77,13 @@ func runSuites(r *runner, names []string) error {
 	blackbox := func(reruns int, flags ...string) job {
 		return job{packages: []string{"./tests"}, flags: append(flags, "-count=1", "-parallel=10"), reruns: reruns}
 	}
+	robustness := job{packages: []string{"./tests/robustness"}, flags: []string{"-count=1"}, env: []string{"SEEDS=3"}}
 	atOnce := fmt.Sprint("-p=", runtime.GOMAXPROCS(0)+1) // some package is always waiting
 	suites := map[string][]job{
 		"quick":    {{packages: quick, flags: []string{"-short", "-skip=" + slowTests, atOnce}}, blackbox(8, "-run="+smokeTests)},
 		"unit":     {{packages: unit, flags: []string{"-race", "-skip=" + simulationTests.String(), atOnce}}, {packages: plain, flags: []string{"-run=" + plainTests}}},
 		"blackbox": {blackbox(8, "-skip="+longTests+"|"+installTests)},
-		"long":     {blackbox(4, "-run="+longTests), {packages: simulations}},
+		"long":     {blackbox(4, "-run="+longTests), {packages: simulations}, robustness},
 		"install":  {blackbox(0, "-run="+installTests)},
 	}
 	for _, dir := range testModules() {

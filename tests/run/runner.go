@@ -17,6 +17,7 @@ import (
 type job struct {
 	dir             string
 	packages, flags []string
+	env             []string
 	reruns          int // how many times in a row a failed test must pass alone; with 0, a failure is final
 }
 
@@ -42,7 +43,7 @@ func (r *runner) run(j job) {
 	if len(j.packages) == 0 {
 		return
 	}
-	failures, err := r.goTest(j.dir, slices.Concat(j.flags, j.packages))
+	failures, err := r.goTest(j, slices.Concat(j.flags, j.packages))
 	if err != nil {
 		r.failed = append(r.failed, err.Error())
 	}
@@ -52,7 +53,7 @@ func (r *runner) run(j job) {
 			continue
 		}
 		fmt.Fprintf(r.out, "%s failed; it must now pass %d times in a row\n", id, j.reruns)
-		again, err := r.goTest(j.dir, slices.Concat(j.flags, []string{"-run=^" + id.name + "$", fmt.Sprint("-count=", j.reruns), "-failfast", id.pkg}))
+		again, err := r.goTest(j, slices.Concat(j.flags, []string{"-run=^" + id.name + "$", fmt.Sprint("-count=", j.reruns), "-failfast", id.pkg}))
 		if _, skipped := r.skipped[id]; err != nil || len(again) > 0 || skipped {
 			r.failed = append(r.failed, id.String()+", and again when run alone")
 		} else {
@@ -63,12 +64,13 @@ func (r *runner) run(j job) {
 
 // goTest runs go test, prints a line for each package and the output of failed tests, and returns those tests. The error
 // reports what no rerun can excuse: a build failure, panic, data race or timeout.
-func (r *runner) goTest(dir string, args []string) (failures []testID, fatal error) {
+func (r *runner) goTest(j job, args []string) (failures []testID, fatal error) {
 	if r.seconds == nil {
 		r.seconds, r.skipped = map[testID]float64{}, map[testID]string{}
 	}
 	cmd := exec.Command("go", append([]string{"test", "-json", "-vet=off", "-timeout=15m"}, args...)...) // make lint runs vet
-	cmd.Dir, cmd.Stderr = dir, os.Stderr
+	cmd.Dir, cmd.Stderr = j.dir, os.Stderr
+	cmd.Env = append(cmd.Environ(), j.env...)
 	stdout, err := cmd.StdoutPipe()
 	if err == nil {
 		err = cmd.Start()
@@ -134,7 +136,7 @@ func (r *runner) goTest(dir string, args []string) (failures []testID, fatal err
 		delete(output, id)
 	}
 	if err := cmd.Wait(); err != nil && len(failures) == 0 && fatal == nil {
-		fatal = fmt.Errorf("go test in ./%s: %w", dir, err)
+		fatal = fmt.Errorf("go test in ./%s: %w", j.dir, err)
 	}
 	return failures, fatal
 }

@@ -114,6 +114,7 @@ func (a *app) start(conf *config.Config) error {
 	defer cancel()
 	a.startStore(ctx)
 	a.applyStore()
+	a.fleet.CatchUp(ctx)
 	a.usage.Start()
 	return nil
 }

@@ -80,7 +80,6 @@ func (f *Fleet) Join(ctx, life context.Context, gw *gateway.Gateway) (err error)
 	f.joined.Store(f.node)
 	go f.broadcast(life, gw)
 	f.joinCounts(ctx, life)
-	f.tellOlder(f.askOlder(ctx))
 	go f.bridgeOlder(life)
 	return nil
 }
@@ -213,7 +212,8 @@ func (r replica) Receive(k cluster.Kind, frame []byte) {
 	switch k {
 	case cluster.KindSpending:
 		r.Limits.Receive(frame, mono.Now()) //nolint:errcheck // Stats counts what was not understood
-		limiter.FrameTallies(frame, r.gw.Snapshot().Policies.HearOlder)
+		policies := r.gw.Snapshot().Policies
+		limiter.FrameTallies(frame, policies.OlderLimit, policies.HearOlder)
 	case cluster.KindPressure:
 		r.gw.Pools.Load.Hear(frame, mono.Now()) //nolint:errcheck // what a later version says otherwise is not for this one
 	case cluster.KindPurge:
@@ -225,6 +225,7 @@ func (r replica) State() []byte { return r.Limits.State(cluster.MaxState, mono.N
 
 func (r replica) Merge(state []byte) {
 	r.Limits.Merge(state, mono.Now()) //nolint:errcheck // as above
+	r.older.keep(state)
 	r.hearOlderState(state)
 }
 

@@ -19,6 +19,7 @@ import (
 const (
 	tellOlderEvery = 100 * time.Millisecond
 	askOlderEvery  = 500 * time.Millisecond
+	keptStates     = 4
 	retellAfter    = 5 * time.Second // frames get lost
 
 	// readingsTopic is where a gateway lists its own part of its fullest quotas. Older ones send no frames about keys far from the limit.
@@ -32,7 +33,41 @@ func ID(name string) uint64 { return cluster.ID(name) }
 func isOlder(err error) bool { return errors.Is(err, ErrOld) || errors.Is(err, ErrNoHandler) }
 
 // olderGateways is the set of members that don't know the counts' topic.
-type olderGateways struct{ names sync.Map }
+type olderGateways struct {
+	names sync.Map
+
+	mu      sync.Mutex
+	states  [][]byte // received before the stored policies were known
+	started bool
+}
+
+// keep copies a state for CatchUp.
+func (o *olderGateways) keep(state []byte) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if !o.started && len(o.states) < keptStates {
+		o.states = append(o.states, slices.Clone(state))
+	}
+}
+
+func (o *olderGateways) takeStates() (states [][]byte) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	states, o.states = o.states, nil
+	o.started = true
+	return states
+}
+
+// CatchUp learns what older gateways have spent. Call it once all policies are installed, before the first request.
+func (f *Fleet) CatchUp(ctx context.Context) {
+	if f == nil || f.joined.Load() == nil {
+		return
+	}
+	for _, state := range f.older.takeStates() {
+		f.hearOlderState(state)
+	}
+	f.tellOlder(f.askOlder(ctx))
+}
 
 func (o *olderGateways) set(name string, older bool) {
 	if older {
@@ -116,8 +151,8 @@ func (f *Fleet) askOlder(ctx context.Context) (own []limiter.Tally) {
 // hearOlderState takes in the lines of an older gateway's state: its own, and those of gateways that cannot speak for themselves.
 func (f *Fleet) hearOlderState(state []byte) {
 	policies := f.gw.Snapshot().Policies
-	limiter.StateTallies(state, policies.IsOlderQuota, func(t limiter.Tally, hearsay bool) {
-		if !hearsay || !f.Limits.IsMember(t.Node) {
+	limiter.StateTallies(state, policies.OlderLimit, func(t limiter.Tally, hearsay bool) {
+		if !hearsay || !f.Limits.IsPeer(t.Node) {
 			policies.HearOlder(t)
 		}
 	})

@@ -19,7 +19,7 @@ const maxTold = 32
 // compileFormers notes where older versions kept a count's variant.
 func (s *Set) compileFormers(v *variant) {
 	p := v.policy
-	if p.Scope == "cluster" && (p.Algorithm == "quota" || p.Algorithm == "fixed_window") {
+	if p.Scope == "cluster" && !p.seats {
 		_, v.formerShare = s.identify(v, "cluster", naming{byCondition: true})
 		s.byFormerShare[v.formerShare] = v
 	}
@@ -43,7 +43,7 @@ func (s *Set) addFormer(v *variant, scope string, local bool, table uint64) {
 		if used <= 0 || until <= now {
 			return true
 		}
-		from := escrow.Source{Counter: share, Gateway: gateway, Local: local}
+		from := escrow.Source{Counter: share, Gateway: gateway, Local: local, Final: true}
 		return g.Counts.Table(table, now).Import(from, escrow.Key(k), until, used, now)
 	}
 	s.formers = append(s.formers, quota.Former{Identity: id, Import: take})
@@ -79,10 +79,12 @@ func (s *Set) HearOlder(t limiter.Tally) {
 	}
 }
 
-// IsOlderQuota reports whether older versions share a quota under that number.
-func (s *Set) IsOlderQuota(share uint64) bool {
-	v := s.byFormerShare[share]
-	return v != nil && v.spec.Algorithm == limiter.Quota
+// OlderLimit returns the limiter of the count that older versions share under that number, or nil.
+func (s *Set) OlderLimit(share uint64) *limiter.Limiter {
+	if v := s.byFormerShare[share]; v != nil {
+		return v.limiter
+	}
+	return nil
 }
 
 // OlderTally returns what this gateway has spent of a key, as older versions must hear it. It is false for an unknown share.
@@ -104,6 +106,9 @@ func (s *Set) OlderTallies() (all []limiter.Tally) {
 		}
 		window := first.limiter.Window(now)
 		c.EachOwn(first.limiter.Period(now), func(k escrow.Key, units int64) {
+			if first.spec.Algorithm == limiter.SlidingWindow {
+				units = 0 // they report only the sum of all that they hear of, so this would come back
+			}
 			for _, v := range c.variants[:min(len(c.variants), maxTold)] {
 				all = append(all, limiter.Tally{Share: v.formerShare, Key: limiter.Key(k), Units: units, Window: window})
 			}

@@ -265,11 +265,15 @@ func TestImportsAndInheritanceCountOnce(t *testing.T) {
 		heir := g.node.Table(tableID+1, w.now)
 		heir.Install(g.use)
 		heir.Inherit(g.table, 0, w.now)
+		heir.Import(Source{Counter: 1, Gateway: 1}, keyOf(1), month, 100, w.now)
 		g.table.Inherit(heir, 0, w.now)
 		w.run(time.Second)
 		expect(t, "the table", w.used(g, keyOf(1)), 130)
 		expect(t, "its heir", heir.Peek(w.ask(g, keyOf(1), 0)).Used, 130)
 	}
+	w.gateways[0].table.Import(Source{Counter: 1, Gateway: 1, Final: true}, keyOf(1), month, 90, w.now)
+	w.run(time.Second)
+	expect(t, "after a final figure", w.used(w.gateways[1], keyOf(1)), 120)
 }
 
 func FuzzAnswer(f *testing.F) {

@@ -6,19 +6,30 @@ import "slices"
 type Source struct {
 	Counter, Gateway uint64
 	Local            bool // it was not shared
+	Final            bool // the figure comes from the source's disk, and replaces those that it reported while it ran
 }
 
-// Import says that a key has spent at least so many units at a source in the period that ends at until. Saying so again, or at
-// another node, adds nothing. It returns false if there is no room for the key.
+// finalBase is added to both counters of a Final line, so that they win over those of a report. No report has so many units.
+const finalBase = 1 << 47
+
+// Import says that a key has spent at least so many units at a source in the period that ends at until. Saying so again, at
+// another node or in an heir, adds nothing. It returns false if there is no room for the key.
 func (t *Table) Import(from Source, k Key, until Time, units int64, now Time) bool {
-	kind := permanentBit
+	kind := permanentBit | inheritedBit
 	if from.Local {
 		kind |= localBit
 	}
-	l := line{origin: derive(kind, from.Counter, from.Gateway), until: until, spent: units}
+	lines := []line{{origin: derive(kind, from.Counter, from.Gateway) &^ sourceBits, until: until, spent: units}}
+	if from.Final {
+		lines[0].spent = add(units, finalBase)
+		lines[0].returned = finalBase
+	}
+	if t.terms.Load().Kind == Sliding {
+		t.keepPeriods(k, lines, now)
+	}
 	t.node.mu.Lock()
 	defer t.node.mu.Unlock()
-	return t.node.adopt(t, k, []line{l}, false, now)
+	return t.node.adopt(t, k, lines, false, now)
 }
 
 // Inherit adds the counts of another table to t's. Doing so again, at another node or in the other direction counts nothing twice.
@@ -60,7 +71,7 @@ func (t *Table) inherit(from *Table, was, is Key, until, now Time) bool {
 	return t.node.adopt(t, is, lines, false, now)
 }
 
-func (t *Table) tag() origin { return origin(t.id) << sourceShift & sourceBits }
+func (t *Table) tag() origin { return origin(t.id|1) << sourceShift & sourceBits }
 
 // bequest returns a key's lines as they are to stand in the heir. All runs become one line, which needs no folding.
 func (t *Table) bequest(k Key, heir *Table, until, now Time) (lines []line) {
@@ -98,7 +109,7 @@ func (t *Table) inherited(o origin) origin {
 	return derive(permanentBit|inheritedBit|o&localBit, t.id, uint64(o))&^sourceBits | t.tag()
 }
 
-// keepPeriods gives each of the lines the period that another node's inheritance has given it, if any.
+// keepPeriods gives each of the lines the period that its origin has in the table already, if any.
 func (t *Table) keepPeriods(k Key, lines []line, now Time) {
 	s := t.shard(k)
 	s.mu.Lock()

@@ -25,7 +25,7 @@ const (
 	foldBit      origin = 1 << 63 // the sum of ended runs
 	permanentBit origin = 1 << 62 // no run, so it is never folded
 	localBit     origin = 1 << 61 // written while its table was not shared, and kept private until it is
-	inheritedBit origin = 1 << 60 // copied from another table, whose tag is in sourceBits
+	inheritedBit origin = 1 << 60 // imported, or copied from another table whose tag is in sourceBits
 
 	sourceShift        = 44
 	sourceBits  origin = 0xffff << sourceShift

@@ -1,17 +1,14 @@
 package escrow
 
 import (
-	"flag"
+	"cmp"
 	"fmt"
+	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
-)
-
-var (
-	seedCount = flag.Int("seeds", 50, "how many seeds TestAgainstOneCounter plays")
-	firstSeed = flag.Uint64("seed", 1, "the first of them")
 )
 
 // grant is units in the true count.
@@ -399,16 +396,19 @@ func (s *simulation) split() {
 	s.run(2 * time.Second)
 }
 
+// TestAgainstOneCounter plays 50 seeds, or ESCROW_SEEDS.
 func TestAgainstOneCounter(t *testing.T) {
+	seeds, err := strconv.ParseUint(cmp.Or(os.Getenv("ESCROW_SEEDS"), "50"), 10, 32)
+	if err != nil {
+		t.Fatal(err)
+	}
 	var outcomes [Waiting]int
-	for seed := range uint64(*seedCount) {
-		t.Run(fmt.Sprint(*firstSeed+seed), func(t *testing.T) {
-			s := newSimulation(*firstSeed+seed, t.Fatalf)
-			s.play()
-			for o, n := range s.outcomes {
-				outcomes[o] += n
-			}
-		})
+	for seed := range seeds {
+		s := newSimulation(seed, t.Fatalf)
+		s.play()
+		for o, n := range s.outcomes {
+			outcomes[o] += n
+		}
 	}
 	t.Logf("granted %d, exhausted %d, busy %d", outcomes[Granted], outcomes[Exhausted], outcomes[Busy])
 }

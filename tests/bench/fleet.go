@@ -53,6 +53,7 @@ pools: [{name: api, endpoints: [{address: "127.0.0.1:{{.Upstream}}"}]}]
 routes:
   - {name: hot, match: {path: /hot}, pool: api}
   - {name: cold, match: {path: /cold}, pool: api}
+  - {name: quota, match: {path: /quota}, pool: api}
   - {name: short, match: {path: /short}, respond: {body: ok}}
   - {name: refused, match: {path: /refused}, respond: {body: ok}}
 {{- if eq .Scope "cluster"}}
@@ -60,9 +61,9 @@ cluster: {enabled: true, name: bench, bind: "127.0.0.1:{{.Cluster}}", join: [{{.
 {{- end}}
 policies:
 {{- range .Limits}}
-  - {name: {{.Route}}-tenant, routes: [{{.Route}}], dimensions: [tenant], algorithm: token_bucket, limit: {{.Limit}}, burst: {{.Burst}}, window: 1s, scope: {{$.Scope}}}
-  - {name: {{.Route}}-user, routes: [{{.Route}}], dimensions: [tenant, user_id], algorithm: token_bucket, limit: {{.Limit}}, burst: {{.Burst}}, window: 1s, scope: {{$.Scope}}}
-  - {name: {{.Route}}-key, routes: [{{.Route}}], dimensions: [api_key], algorithm: token_bucket, limit: {{.Limit}}, burst: {{.Burst}}, window: 1s, scope: {{$.Scope}}}
+  - {name: {{.Route}}-tenant, routes: [{{.Route}}], dimensions: [tenant], limit: {{.Limit}}, {{.Rule}}, scope: {{$.Scope}}}
+  - {name: {{.Route}}-user, routes: [{{.Route}}], dimensions: [tenant, user_id], limit: {{.Limit}}, {{.Rule}}, scope: {{$.Scope}}}
+  - {name: {{.Route}}-key, routes: [{{.Route}}], dimensions: [api_key], limit: {{.Limit}}, {{.Rule}}, scope: {{$.Scope}}}
 {{- end}}
 `
 
@@ -78,6 +79,14 @@ type sharedLimit struct {
 	Limit, Burst int
 }
 
+// Rule is the algorithm and its settings. A limit without a burst is a quota.
+func (l sharedLimit) Rule() string {
+	if l.Burst == 0 {
+		return "algorithm: quota, window: month"
+	}
+	return fmt.Sprintf("algorithm: token_bucket, burst: %d, window: 1s", l.Burst)
+}
+
 // sharedScene is a load on a gateway whose policies are its own, and on one of three that share them.
 type sharedScene struct {
 	path, about string
@@ -86,7 +95,8 @@ type sharedScene struct {
 }
 
 var sharedScenes = []sharedScene{
-	{"/cold", "proxied, far below three limits: nothing is told", noErrors, 0},
+	{"/quota", "proxied, far below three quotas", noErrors, 0},
+	{"/cold", "proxied, far below three buckets: nothing is told", noErrors, 0},
 	{"/hot", "proxied, three hot keys: each request spends what others left", noErrors, 3},
 	{"/short", "answered by the gateway itself, three hot keys", noErrors, 3},
 	{"/refused", "refused by a hot key", nearlyAllRefused, 1},
@@ -113,7 +123,7 @@ func measureShared(ctx context.Context, opt *options) ([]sharedRow, error) {
 	if err != nil {
 		return nil, err
 	}
-	limits := []sharedLimit{{"cold", 100_000_000, 100_000_000}, {"refused", 10, 10}}
+	limits := []sharedLimit{{"cold", 100_000_000, 100_000_000}, {"refused", 10, 10}, {"quota", 1_000_000_000, 0}}
 	for _, name := range []string{"hot", "short"} {
 		res, err := runWrk(ctx, opt.loadCore, "http://"+probe.address+"/"+name, opt.conns, time.Second, "")
 		if err != nil {

@@ -19,11 +19,17 @@ var fleetAbout = map[string]string{
 	"Gateways 50 ms apart that lose 5 % of the packets": "Three processes in network namespaces, 50 ms one way and 5 % loss on every path between them.",
 	"What gateways send each other": "Traffic from one gateway to all others. Every key gets twice its limit, spread evenly. Frames are encrypted, and the interval is 100 ms. " +
 		"Packets are counted between the namespaces with their IP headers, TCP included.",
+	"A quota spent to its last unit": "Three processes on loopback. One client sends 5,000 requests a second, spread evenly, until a second after its quota is used up.",
+	"A quota with many keys": "Three processes with disks. Every key has spent at each. The idle traffic includes membership, encryption and all other calls, for a minute. " +
+		"The new gateway has an empty disk, and its time runs from the start of the process to `/readyz`.",
+	"A quota after 100 replaced gateways": "20,000 keys. One after the other, a gateway with a new name and an empty disk starts and spends on every key, and the oldest stops. " +
+		"Memory is `weir_limiter_memory_bytes`. The counts are exact at the end.",
 	"What does not hold": "Assertions of the tests that failed in this run.",
 }
 
 // fleetOrder is the order of the tables; one that is not in it comes first.
-var fleetOrder = []string{"What does not hold", "Three connected gateways", "Gateways 50 ms apart that lose 5 % of the packets", "One of three killed, and started again",
+var fleetOrder = []string{"What does not hold", "A quota spent to its last unit", "A quota with many keys", "A quota after 100 replaced gateways",
+	"Three connected gateways", "Gateways 50 ms apart that lose 5 % of the packets", "One of three killed, and started again",
 	"A network that fails for a while", "What gateways send each other"}
 
 // renderFleet is the report as Markdown.

@@ -71,6 +71,8 @@ type event struct {
 	policy  string // of apart; empty means all
 	plan    plan
 	text    string
+
+	keepsDisks bool // of upgrades
 }
 
 // history is the record of a run. Invariants read it once the load has stopped.

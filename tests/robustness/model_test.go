@@ -3,6 +3,7 @@ package robustness
 import (
 	"math"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -41,6 +42,30 @@ func (h *history) horizon(c call, known time.Duration, kinds ...eventKind) time.
 	return known
 }
 
+// upgradeErrors returns how many units of c's counter an upgrade may have lost, and how many it may have added. They are what
+// docs/cluster.md lists under Upgrading.
+func (h *history) upgradeErrors(c call) (lost, added int64) {
+	calls, p := h.calls[c.counter], firstPlan().find(c.policy)
+	for _, e := range h.during(upgrades, span{0, c.to}) {
+		if strings.Contains(p.algorithm, "_window") {
+			lost = p.higherLimit() / 20
+		}
+		for _, o := range calls {
+			switch {
+			case o.from > e.to || o.outcome != granted:
+			case strings.Contains(p.algorithm, "sliding"):
+				added += o.used / 2
+			case !e.keepsDisks && o.from < calls[0].to+newsTime: // the key was new
+				lost += o.used
+			}
+			if o.from <= e.to && o.outcome == granted && !e.keepsDisks {
+				added += max(0, o.cost-o.used)
+			}
+		}
+	}
+	return lost, added
+}
+
 // atLeast sums the grants of c's counter that had ended at its gateway by own, and at the others by others.
 func (h *history) atLeast(c call, own, others time.Duration) (units int64) {
 	for _, o := range h.calls[c.counter] {
@@ -49,7 +74,8 @@ func (h *history) atLeast(c call, own, others time.Duration) (units int64) {
 			units += o.used
 		}
 	}
-	return units
+	lost, _ := h.upgradeErrors(c)
+	return units - lost
 }
 
 // atMost sums whatever can have been charged to c's counter by the end of c. Only grants that ended by settled count as refunded.
@@ -63,5 +89,6 @@ func (h *history) atMost(c call, settled time.Duration) (units int64) {
 			units += o.cost
 		}
 	}
-	return units
+	_, added := h.upgradeErrors(c)
+	return units + added
 }

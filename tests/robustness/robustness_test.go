@@ -69,7 +69,7 @@ func TestRollingUpgrade(t *testing.T) {
 			seed := number(t, "SEED", 1)
 			f := newFleet(t, seed)
 			current := f.binary
-			upgraded := f.history.begin(event{kind: upgrades})
+			upgraded := f.history.begin(event{kind: upgrades, keepsDisks: upgrade.name == "kept disks"})
 			f.binary, f.released = released, true
 			f.start(f.create(), f.create(), f.create())
 			f.load.start(seed, 8)

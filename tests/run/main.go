@@ -78,12 +78,13 @@ func runSuites(r *runner, names []string) error {
 		return job{packages: []string{"./tests"}, flags: append(flags, "-count=1", "-parallel=10"), reruns: reruns}
 	}
 	robustness := job{packages: []string{"./tests/robustness"}, flags: []string{"-count=1"}, env: []string{"SEEDS=3"}}
+	counts := job{packages: []string{"./internal/escrow"}, flags: []string{"-count=1", "-run=^TestAgainstOneCounter$"}, env: []string{"ESCROW_SEEDS=1000"}}
 	atOnce := fmt.Sprint("-p=", runtime.GOMAXPROCS(0)+1) // some package is always waiting
 	suites := map[string][]job{
 		"quick":    {{packages: quick, flags: []string{"-short", "-skip=" + slowTests, atOnce}}, blackbox(8, "-run="+smokeTests)},
 		"unit":     {{packages: unit, flags: []string{"-race", "-skip=" + simulationTests.String(), atOnce}}, {packages: plain, flags: []string{"-run=" + plainTests}}},
 		"blackbox": {blackbox(8, "-skip="+longTests+"|"+installTests)},
-		"long":     {blackbox(4, "-run="+longTests), {packages: simulations}, robustness},
+		"long":     {blackbox(4, "-run="+longTests), {packages: simulations}, counts, robustness},
 		"install":  {blackbox(0, "-run="+installTests)},
 	}
 	for _, dir := range testModules() {

@@ -1,0 +1,159 @@
+package tests
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+)
+
+// quotaFleet is gateways with disks that share one monthly quota, and come and go.
+type quotaFleet struct {
+	fleet
+	limit, named int
+}
+
+func startQuotaFleet(t *testing.T, limit int) *quotaFleet {
+	f := &quotaFleet{fleet: fleet{t: t}, limit: limit}
+	for range 3 {
+		f.add()
+	}
+	for i := range f.nodes {
+		eventually(t, 15*time.Second, "all hear all", func() bool { return f.view(i).complete(3) })
+	}
+	return f
+}
+
+// add starts a gateway with a new name and an empty disk, and returns when it is ready.
+func (f *quotaFleet) add() *weir {
+	var seeds []string
+	for _, w := range f.nodes {
+		seeds = append(seeds, strconv.Quote(w.addr("cluster")))
+	}
+	f.named++
+	config := strings.Replace(fleetConfig, `data_dir: ""`, "data_dir: data", 1) +
+		fmt.Sprintf("policies: [{name: plan, dimensions: [user], algorithm: quota, window: month, limit: %d, scope: cluster}]\n", f.limit)
+	w := startWeir(f.t, config, map[string]string{"node": fmt.Sprint("node-", f.named), "seeds": strings.Join(seeds, ", "), "key": fleetKey})
+	f.nodes = append(f.nodes, w)
+	return w
+}
+
+// spendOnEach spends one unit of so many keys at a gateway.
+func (f *quotaFleet) spendOnEach(w *weir, keys int) {
+	const batch = 1000
+	for first := 0; first < keys; first += batch {
+		checks := make([]string, batch)
+		for i := range checks {
+			checks[i] = fmt.Sprintf(`{"key": "k", "metadata": {"user": "u%d"}}`, first+i)
+		}
+		status, body := w.admin("POST", "/api/v1/check", `{"checks": [`+strings.Join(checks, ",")+`]}`)
+		if status != 200 {
+			f.t.Fatalf("check: %d %.300s", status, body)
+		}
+	}
+}
+
+func (f *quotaFleet) expectSpent(w *weir, key, want int) {
+	f.t.Helper()
+	var answer struct{ Remaining int }
+	_, body := w.admin("POST", "/api/v1/check", fmt.Sprintf(`{"key": "k", "tokens": 0, "metadata": {"user": "u%d"}}`, key))
+	noError(f.t, json.Unmarshal([]byte(body), &answer))
+	if spent := f.limit - answer.Remaining; spent != want {
+		f.t.Errorf("key %d has spent %d, want %d", key, spent, want)
+	}
+}
+
+// size returns the most that a gateway's counts take in memory and on disk.
+func (f *quotaFleet) size() (memory, file float64) {
+	for _, w := range f.nodes {
+		info, err := os.Stat(filepath.Join(w.dir, "data", "quota.db"))
+		noError(f.t, err)
+		memory = max(memory, w.metric("weir_limiter_memory_bytes"))
+		file = max(file, float64(info.Size()))
+	}
+	return memory, file
+}
+
+// countsRest is how long after the last request a fleet has released its claims and swept its tables.
+const countsRest = 25 * time.Second
+
+func megabytes(n float64) string { return fmt.Sprintf("%.1f MB", n/1e6) }
+
+func TestFleetSpendsAQuotaExactly(t *testing.T) {
+	const rate = 5000
+	long := lasting(2*time.Second, 20*time.Second)
+	limit := rate * int(long.Seconds())
+	f := startQuotaFleet(t, limit)
+	d := &drive{nodes: f.nodes, field: "x-user", users: []string{"a"}, rate: spread(rate, 1, 1, 1)}
+	d.run(t, long+time.Second)
+	got, waited := d.tally(0, 0), 0.0
+	for _, w := range f.nodes {
+		waited += w.metric("weir_cluster_count_waits_total")
+	}
+	record(t, "A quota spent to its last unit", "limit | offered | admitted | waited for a round | of the limit",
+		limit, got.offered, got.admitted, waited, fmt.Sprintf("%.2f %%", 100*waited/float64(limit)))
+	if got.admitted != limit || inFull && waited >= float64(limit)/100 {
+		t.Errorf("%d of %d admitted, and %.0f waited", got.admitted, limit, waited)
+	}
+}
+
+func TestFleetWithManyKeys(t *testing.T) {
+	if !inFull {
+		t.Skip("part of make bench-fleet")
+	}
+	const keys, idle = 100_000, 60 * time.Second
+	f := startQuotaFleet(t, 1000)
+	for _, w := range f.nodes {
+		f.spendOnEach(w, keys)
+	}
+	time.Sleep(countsRest)
+	before := f.view(0).Sent.Wire
+	time.Sleep(idle)
+	perSecond := float64(f.view(0).Sent.Wire-before) / idle.Seconds()
+	memory, file := f.size()
+
+	began := time.Now()
+	w := f.add()
+	ready := time.Since(began)
+	for key := 0; key < keys; key += keys / 100 {
+		f.expectSpent(w, key, 3)
+	}
+	record(t, "A quota with many keys", "keys | a new gateway is ready after | kB/s that an idle gateway sends | memory | quota.db",
+		keys, ready.Round(10*time.Millisecond), kb(perSecond), megabytes(memory), megabytes(file))
+	if ready > 3*time.Second || perSecond >= 10_000 {
+		t.Errorf("ready after %v; %.0f bytes a second while idle", ready, perSecond)
+	}
+}
+
+func TestFleetOfReplacedGateways(t *testing.T) {
+	if !inFull {
+		t.Skip("part of make bench-fleet")
+	}
+	const keys, replaced = 20_000, 100
+	f := startQuotaFleet(t, 1000)
+	for _, w := range f.nodes {
+		f.spendOnEach(w, keys)
+	}
+	time.Sleep(countsRest)
+	memory, file := f.size()
+	for range replaced {
+		f.spendOnEach(f.add(), keys)
+		f.nodes[0].stop()
+		f.nodes = f.nodes[1:]
+	}
+	time.Sleep(countsRest)
+	for key := 0; key < keys; key += keys / 100 {
+		f.expectSpent(f.nodes[key%3], key, 3+replaced)
+	}
+	memoryAfter, fileAfter := f.size()
+	const table, columns = "A quota after 100 replaced gateways", "the largest of three gateways | before | after | ratio"
+	record(t, table, columns, "memory", megabytes(memory), megabytes(memoryAfter), fmt.Sprintf("%.2f", memoryAfter/memory))
+	record(t, table, columns, "quota.db", megabytes(file), megabytes(fileAfter), fmt.Sprintf("%.2f", fileAfter/file))
+	if memoryAfter > 1.5*memory || fileAfter > 1.5*file {
+		t.Errorf("memory has grown %.2f times, and the file %.2f times", memoryAfter/memory, fileAfter/file)
+	}
+}

@@ -55,8 +55,6 @@ type cell struct {
 	stock   float64
 	frozen  float64 // shares of peers that are not heard
 	aside   float64 // taken off the level, of a minority
-	yields  bool    // seats: what I give back is not for me to use again
-	outcast bool    // seats: of a minority, or of one that is not all back yet
 	e       float64 // what I may spend now
 	due     float64 // the rate I may spend at
 	born    mono.Time
@@ -77,15 +75,14 @@ type cell struct {
 
 	win window
 
-	bytes   int64 // that the shard counts for it
-	listed  bool  // by the fleet, at place
-	place   int
-	round   int64 // when to look at it, by the agenda
-	tick    int64
-	dirty   bool // it asked to be looked at
-	owe     bool // others may believe that what is spent is not
-	gone    bool // the key is cold again
-	changed bool // since Changed last told
+	bytes  int64 // that the shard counts for it
+	listed bool  // by the fleet, at place
+	place  int
+	round  int64 // when to look at it, by the agenda
+	tick   int64
+	dirty  bool // it asked to be looked at
+	owe    bool // others may believe that what is spent is not
+	gone   bool // the key is cold again
 }
 
 // line is a count that goes on steadily.
@@ -216,25 +213,10 @@ func (c *cell) decide(n int64, now mono.Time, d *Decision) {
 // unspent is the share of a limit that must be left for grantsLarge.
 const unspent = 0.75
 
-// An overdraft makes grantsLarge refuse one key of one limit for a time. It outlives the cell.
-type overdraft struct {
-	owner atomic.Uint64
-	until atomic.Int64 // a mono.Time
-}
-
-// overdraft returns the key's slot, and the owner that marks it as this key's. The latest key to overdraw takes the slot.
-func (c *cell) overdraft() (slot *overdraft, owner uint64) {
-	all, owner := &c.of.fleet.overdrawn, c.key.Lo^c.of.id
-	return &all[owner%uint64(len(all))], owner
-}
-
 // grantsLarge reports whether a request that no node's part could hold may take f units of what is left for all.
 func (c *cell) grantsLarge(f, left float64, now mono.Time) bool {
 	m := c.of
 	if f <= float64(max(1, m.part)) || f > left+grain || left < unspent*m.size {
-		return false
-	}
-	if slot, owner := c.overdraft(); slot.owner.Load() == owner && int64(now) < slot.until.Load() {
 		return false
 	}
 	v := m.fleet.view()
@@ -292,8 +274,6 @@ func (c *cell) left(now mono.Time) float64 {
 // retry is how long until f units pass if nobody else spends.
 func (c *cell) retry(f, lim, left float64, now mono.Time) time.Duration {
 	switch {
-	case c.of.kind == kindSeats:
-		return Unknown
 	case c.slope > 0 && c.used+f <= c.top:
 		return roundUp((c.used + f - lim) / c.slope)
 	case c.of.kind == kindBucket:
@@ -306,8 +286,6 @@ func (c *cell) reset(left float64, now mono.Time) time.Duration {
 	switch {
 	case left >= c.of.size:
 		return 0
-	case c.of.kind == kindSeats:
-		return Unknown
 	case c.of.kind == kindBucket:
 		return roundUp((c.of.size - left) * c.of.unit)
 	case c.of.kind == kindSliding:
@@ -378,14 +356,6 @@ func (c *cell) give(n int64, of *mark, now mono.Time) {
 		c.win.part(of.at).back += max(0, c.told.c-(c.used-f)) - max(0, c.told.c-c.used)
 	}
 	c.used -= f
-	if c.yields {
-		c.base -= f
-		c.top -= f
-		c.low -= f
-	}
-	if c.of.kind == kindSeats && c.scarce() && c.told.c-c.used >= c.surplus() {
-		c.call()
-	}
 }
 
 // raise makes v, in 1/256 units, the highest so far.

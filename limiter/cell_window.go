@@ -13,7 +13,6 @@ type window struct {
 	start, end mono.Time // end 0: not windowed
 	number     int64
 	cur        float64     // charged in it, by all
-	before     float64     // fixed: what this node spent in it in an earlier life, as others told
 	refill     float64     // sliding: what comes back in it, a second
 	soon       float64     // sliding: what comes back in the mean until shares are next looked at, a second
 	mine       float64     // sliding: of what I had not told, what comes back in it, a second
@@ -115,7 +114,7 @@ func (c *cell) rollover(at mono.Time) {
 	}
 	w.number, w.start, w.end = c.of.following(w.number)
 	// A new fixed window: all counts restart from zero.
-	c.level, c.win.cur, c.win.before, c.lost = c.of.size, 0, 0, 0
+	c.level, c.win.cur, c.lost = c.of.size, 0, 0
 	c.credit(c.used)
 	c.told = line{0, c.told.s, at}
 	c.self = c.told

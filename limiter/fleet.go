@@ -53,7 +53,6 @@ type Fleet struct {
 	wake        chan struct{}
 	life        atomic.Uint32
 	seen        atomic.Pointer[view]
-	overdrawn   [4096]overdraft
 
 	calls struct {
 		sync.Mutex
@@ -76,7 +75,6 @@ type Fleet struct {
 	few      bool      // less than half are heard
 	turned   mono.Time // when that changed
 	started  mono.Time // first step
-	began    mono.Time
 	delay    time.Duration
 	keep     float64
 	unsent   recordBatch // told out of turn
@@ -105,7 +103,7 @@ type peer struct {
 
 // NewFleet returns a fleet that contains only this node.
 func NewFleet(o FleetOptions) *Fleet {
-	f := &Fleet{self: o.Self, incarnation: o.Incarnation, interval: o.Interval, delay: o.Delay, next: o.Start, began: o.Start, keep: 1, total: 1,
+	f := &Fleet{self: o.Self, incarnation: o.Incarnation, interval: o.Interval, delay: o.Delay, next: o.Start, keep: 1, total: 1,
 		wake: make(chan struct{}, 1), limiters: map[uint64]*Limiter{}, numbers: map[uint64]int{}, minorAt: longAgo}
 	f.recount(0)
 	return f

@@ -130,7 +130,7 @@ func (l *Limiter) hear(f *Fleet, i int, r *record, incarnation, seq uint32, now 
 	}
 	count := float64(r.count) / 256
 	same := q.known && q.incarnation == incarnation && q.life == r.life && (q.window == r.window || m.kind != kindFixed)
-	if same && m.kind != kindSeats && !q.rebase && !q.hearsay {
+	if same && !q.rebase && !q.hearsay {
 		count = max(count, q.least(m.kind))
 	}
 	next := line{count, min(unpack(r.slope), m.steepest()), now.Add(-f.delay)} // when it was true, as far as we know

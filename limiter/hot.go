@@ -1,7 +1,6 @@
 package limiter
 
 import (
-	"math"
 	"slices"
 	"time"
 	"unsafe"
@@ -83,7 +82,6 @@ func (s *shard) takeShared(m *shares, k Key, h uint64, n int64, now mono.Time, d
 	} else {
 		b = &e.bucket
 		e.count(&e.allowed)
-		s.touchLocked(e)
 	}
 	mark := m.cold.spend(&s.rings, b, n, now)
 	if maybe && e != nil && !m.cool(&s.rings, b, now) {
@@ -107,9 +105,6 @@ func (s *shard) takeHot(c *cell, e *entry, n int64, now mono.Time, d *Decision, 
 		return
 	}
 	e.count(&e.allowed)
-	if s.tracked {
-		s.touchLocked(e)
-	}
 	mark := c.spend(n, now)
 	if c.used >= c.low {
 		c.call()
@@ -135,7 +130,6 @@ func (s *shard) heatLocked(m *shares, e *entry, now mono.Time) *cell {
 	if cold, ok := m.cold.(*sliding); ok {
 		c.recall(cold, &s.rings, &e.bucket, now)
 	}
-	c.changed = s.tracked && e.last != 0
 	m.cold.drop(&s.rings, &e.bucket)
 	e.bucket = bucket{last: hot, x: int64(s.cells.add(c))}
 	c.draw(now)
@@ -165,12 +159,6 @@ func (s *shard) coolLocked(c *cell) {
 	if e := s.findLocked(c.key, mix(c.key)); e != nil && s.cell(&e.bucket) == c {
 		s.cells.remove(int(e.x))
 		e.bucket = m.fresh()
-		if s.tracked {
-			e.last, e.x, e.y = 0, c.win.number, uint64(math.Ceil(c.ownInWindow()))
-			if c.changed {
-				e.last = 1
-			}
-		}
 	}
 	c.gone = true
 	c.account(0)
@@ -183,9 +171,6 @@ func (c *cell) account(bytes int64) {
 	s.budget.give(c.bytes - bytes)
 	c.bytes = bytes
 }
-
-// ownInWindow is what this node spent in the window in progress of a fixed one.
-func (c *cell) ownInWindow() float64 { return max(0, c.used) + c.win.before }
 
 // hotLocked returns the cell of k, which a peer told of; k gets one if there is room.
 func (s *shard) hotLocked(m *shares, k Key, now mono.Time) *cell {
@@ -214,7 +199,10 @@ func (c *cell) peer(i int) *peerLine {
 func (s *shard) heat(now mono.Time, which func(owed float64, m *shares) bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	m := s.meter.(*shares)
+	m := s.common
+	if m == nil {
+		return
+	}
 	for slot := range s.used {
 		if e := s.at(slot); e.last != hot && which(m.owed(&s.rings, &e.bucket, now), m) {
 			s.heatLocked(m, e, now)

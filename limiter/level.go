@@ -48,11 +48,6 @@ func (c *cell) credit(z float64) {
 
 // advance moves the level to now.
 func (c *cell) advance(now mono.Time) {
-	if c.of.kind == kindSeats {
-		c.at, c.touched, c.mark = max(c.at, now), 0, c.used
-		c.level = c.free(now)
-		return
-	}
 	if w := &c.win; w.end != 0 && now >= w.end {
 		if n, _, _ := c.of.window(now); n-w.number > int64(len(w.ring))+1 && c.of.kind == kindSliding {
 			c.afresh(now)
@@ -167,7 +162,7 @@ func (c *cell) setSelf(now mono.Time, l line) {
 	}
 }
 
-// pool is the part of the level that the nodes in touch share: what others may have of a window or of seats is charged already.
+// pool is the part of the level that the nodes in touch share: what others may have of a window is charged already.
 func (c *cell) pool() float64 {
 	if c.of.kind != kindBucket {
 		return 1
@@ -237,20 +232,16 @@ func (c *cell) draw(now mono.Time) {
 func (c *cell) loosen(drift, own float64) {
 	v := c.of.fleet.view()
 	c.whole, c.slack = 0, 0
-	if c.of.exact() {
+	if c.of.kind == kindFixed { // whole units: what does not come back by itself must not be spent twice
 		if c.level >= 1 && c.level < 4*float64(v.n) {
 			c.e = c.apportion(own) - drift
 		}
 		// Two nodes hardly spend the same unit if there are more than are asked for within one exchange, while one that waits at the
 		// wrong node is sure to be missed.
 		asked := (c.sumD + max(c.demand, c.fast)) * (sec(minGap) + 4*sec(v.delay))
-		switch left := c.level - max(drift, 0); {
-		case c.of.kind == kindFixed && left >= 1 && asked < 0.2, c.of.kind == kindSeats && c.scarce() && c.sumD > 0 && left >= 1+asked:
+		if left := c.level - max(drift, 0); left >= 1 && asked < 0.2 {
 			c.slack, c.whole = 1, left
 			c.e = max(c.e, 0) + c.slack
-		}
-		if c.of.kind == kindSeats {
-			c.yield(drift)
 		}
 		return
 	}
@@ -352,45 +343,6 @@ func (c *cell) look(now mono.Time) float64 {
 	return c.slow
 }
 
-// free is how many seats are not in use, as far as told. While the word of a peer is awaited that is back, none is.
-func (c *cell) free(now mono.Time) float64 {
-	left := c.of.size - c.self.c - c.aside
-	for i := range c.peers {
-		q := &c.peers[i]
-		left -= q.spent(now)
-		if q.rebase && now.Sub(q.since) < time.Second {
-			left = min(left, 0)
-		}
-	}
-	return max(left, c.of.least())
-}
-
-// scarce reports that there are too few seats for every node to have some in reserve.
-func (c *cell) scarce() bool { return c.level < 2*float64(c.of.n) }
-
-// surplus is how many free seats a node may keep to itself while they are scarce: those that it will need at once.
-func (c *cell) surplus() float64 {
-	if c.yields {
-		return 1
-	}
-	return max(2, 0.01*c.demand)
-}
-
-// yield has a node that has by far more than its share of the seats leave to all what it gives back, and one that hears less than half
-// keep only a part of its own.
-func (c *cell) yield(drift float64) {
-	v := c.of.fleet.view()
-	fair := c.rate * c.of.size
-	c.yields = c.scarce() && c.used > fair+math.Sqrt(fair)
-	if c.yields {
-		c.e += min(drift, 0)
-	}
-	// Others may have taken what was ours, until all of them are heard again.
-	if c.outcast = v.keep < 1 || c.outcast && v.fresh < v.n; c.outcast {
-		c.e = min(c.e, minority*c.of.size/float64(v.n)-c.used)
-	}
-}
-
 // correct sets the level without anybody having said so: no higher than by what nodes did say.
 func (c *cell) correct(level float64) {
 	level = min(level, c.level+c.presumed, c.of.size)
@@ -451,7 +403,7 @@ func (c *cell) restart(now mono.Time) bool {
 	}
 	c.setLevel(c.of.size)
 	c.credit(max(0, c.used-c.self.on(now)))
-	c.lost, c.win.before = 0, 0
+	c.lost = 0
 	c.draw(now)
 	return true
 }

@@ -29,8 +29,11 @@ type Options struct {
 	Budget   *Budget // limits several limiters together; may be nil
 	Epoch    int64   // Unix time of mono.Time(0) in nanoseconds; windows are aligned to it
 	Track    bool    // enables Changed, for quotas and fixed windows
-	Fleet    *Fleet  // shares the limit with other nodes; nil keeps it local
-	Share    uint64  // identifies the limit within the fleet; the same on every node
+	// Fleet shares the limit with other nodes; nil keeps it local. Buckets and windows follow the demand, within [Limiter.Excess].
+	// With Concurrency or Track, nodes exchange nothing: each of n enforces 1/n of the limit, rounded up, and a node that joins
+	// starts with all of its part. For exact shared counts, use a [CountTable].
+	Fleet *Fleet
+	Share uint64 // identifies the limit within the fleet; the same on every node
 }
 
 // Limiter holds one policy's limit and a bucket per key. It is safe for concurrent use and does not allocate for known keys.
@@ -43,6 +46,7 @@ type Limiter struct {
 	shift  uint8 // hash to shard
 
 	fleet *Fleet
+	split bool // each node enforces a fixed part of the limit, and no key has a cell
 	share atomic.Uint64
 	peak  atomic.Int64 // 1/256 units a second: the most that a key of a shared limit was asked for
 	over  atomic.Int64 // 1/256 units: the most that a shared limit was seen to be exceeded by
@@ -71,7 +75,9 @@ func New(name string, s Spec, o Options) (*Limiter, error) {
 	l.shift = uint8(64 - bits.TrailingZeros(uint(n)))
 	l.spec.Store(&s)
 	l.max.Store(o.MaxBytes)
+	tracked := o.Track && (s.Algorithm == FixedWindow || s.Algorithm == Quota)
 	l.fleet = o.Fleet
+	l.split = o.Fleet != nil && (tracked || s.Algorithm == Concurrency)
 	l.share.Store(o.Share)
 	m, limit := l.meter(s), shardLimit(o.MaxBytes, n)
 	for i := range l.shards {
@@ -79,7 +85,7 @@ func New(name string, s Spec, o Options) (*Limiter, error) {
 		s.owner, s.limit, s.budget, s.unknown = l, limit, o.Budget, m.fresh()
 		s.setMeter(m)
 		s.seats = l.Spec().Algorithm == Concurrency
-		s.tracked = o.Track && s.windows() != nil
+		s.tracked = tracked
 		s.rings.grow = s.roomFor
 	}
 	return l, nil
@@ -115,11 +121,16 @@ func (l *Limiter) shard(k Key) (*shard, uint64) {
 
 // meter prepares s, shared with the fleet if there is one.
 func (l *Limiter) meter(s Spec) meter {
-	if l.fleet != nil {
+	if l.split {
+		s.Rate.N = partOf(s.Rate.N, l.fleet.view().n)
+	} else if l.fleet != nil {
 		return newShares(s, l.epoch, l.fleet, l.share.Load())
 	}
 	return newMeter(s, l.epoch)
 }
+
+// partOf returns limit/nodes, rounded up so that every node has a unit.
+func partOf(limit int64, nodes int) int64 { return (limit-1)/int64(nodes) + 1 }
 
 // Shared reports whether the limit is shared with other nodes.
 func (l *Limiter) Shared() bool {
@@ -137,11 +148,14 @@ func (l *Limiter) Join(now mono.Time) {
 func (l *Limiter) reshare(now mono.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	m := l.meter(l.Spec()).(*shares)
+	m := l.meter(l.Spec())
 	for i := range l.shards {
-		l.shards[i].heat(now, func(owed float64, old *shares) bool { return m.n > 1 && 2*owed > float64(m.part) })
+		if m, ok := m.(*shares); ok {
+			l.shards[i].heat(now, func(owed float64, _ *shares) bool { return m.n > 1 && 2*owed > float64(m.part) })
+		}
 		l.shards[i].change(m, now)
 	}
+	l.waiters.wakeAll()
 }
 
 // SetShare gives a shared limit another Options.Share, and keeps its buckets.
@@ -291,7 +305,6 @@ func (l *Limiter) Reset(k Key, now mono.Time) bool {
 		return false
 	}
 	if c := s.cell(&e.bucket); c != nil {
-		s.touchLocked(e)
 		return c.restart(now)
 	}
 	s.drop(&s.rings, &e.bucket)
@@ -351,7 +364,7 @@ func (l *Limiter) Spent(k Key, now mono.Time) int64 {
 	}
 	if c := s.cell(&e.bucket); c != nil {
 		c.advance(now)
-		return int64(c.ownInWindow() + 0.5)
+		return int64(max(0, c.used) + 0.5)
 	}
 	_, used := w.at(&e.bucket, now)
 	return used
@@ -378,7 +391,7 @@ func (l *Limiter) Restore(k Key, window, used int64, now mono.Time) bool {
 	}
 	if e.last == hot {
 		c := s.cells.get(int(e.x))
-		c.used += max(0, float64(used)-c.ownInWindow())
+		c.used = max(c.used, float64(used))
 		c.draw(now)
 		return true
 	}
@@ -455,6 +468,10 @@ func (l *Limiter) Excess() (bound, seen float64) {
 	}
 	if l.fleet == nil {
 		return 0, 0
+	}
+	if l.split {
+		limit, nodes := l.Spec().Rate.N, l.fleet.view().n
+		return float64(partOf(limit, nodes)*int64(nodes) - limit), 0
 	}
 	s := &l.shards[0]
 	s.mu.Lock()

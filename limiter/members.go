@@ -287,10 +287,6 @@ func (c *cell) forget(now mono.Time, q *peerLine, failed bool) {
 		c.sumD -= q.d
 		c.sumV -= c.of.fleet.stockWeight(q.d) - c.of.fleet.stockWeight(0)
 	}
-	if c.of.kind == kindSeats { // its requests are gone with it
-		c.charge(-spent)
-		spent = 0
-	}
 	q.line = line{spent, 0, now}
 	q.rebase = failed && c.of.kind == kindBucket // should it come back
 	q.d, q.past, q.apart = 0, history{}, 0
@@ -332,7 +328,7 @@ func (f *Fleet) meet(now mono.Time, i int, mutual bool) bool {
 // bucket starts again from empty.
 func (c *cell) heal(now mono.Time, i int, long bool) {
 	if i < len(c.peers) && c.peers[i].stale {
-		over := c.outlived(&c.peers[i], now) || long && c.of.kind == kindSeats
+		over := c.outlived(&c.peers[i], now)
 		c.peers[i].since = now
 		long = long && c.of.kind == kindBucket && c.peers[i].share > 0
 		c.thaw(now, i, !long && !over)

@@ -29,10 +29,7 @@ func (c *cell) wants(now mono.Time, regular bool) bool {
 	if drift < -c.unusedAt() && c.level < 0.9*c.of.size {
 		return true // I hold what I foretold and do not use
 	}
-	if c.of.kind == kindSeats && c.scarce() && drift <= -c.surplus() {
-		return true // others may be waiting for what is free here
-	}
-	near := !c.far(d) && (c.level < 0.8*c.of.size || d > c.due || c.told.s > 0 && d < c.told.s/2)
+	near := c.level < 0.8*c.of.size || d > c.due || c.told.s > 0 && d < c.told.s/2
 	if near && c.differs(d) {
 		return true
 	}
@@ -49,7 +46,7 @@ func (c *cell) wants(now mono.Time, regular bool) bool {
 		return true // the demand is over
 	}
 	interval := c.of.fleet.interval
-	return c.active(d) && now.Sub(c.sent) >= time.Duration(c.patience)*interval-interval/4
+	return c.active() && now.Sub(c.sent) >= time.Duration(c.patience)*interval-interval/4
 }
 
 // nothing reports that there is nothing to tell.
@@ -100,11 +97,6 @@ func (c *cell) troubled(now mono.Time) bool {
 	return c.frozen != 0 || v.fresh < v.n || v.keep < 1 || now.Sub(c.upset) < 5*time.Second
 }
 
-// far says that a long window cannot be exhausted soon: nothing is worth telling but that a share is half gone.
-func (c *cell) far(d float64) bool {
-	return c.win.end != 0 && c.level > 30*(c.sumD+d) && c.level > 0
-}
-
 // tell writes a record of c, and changes what the others are taken to know.
 func (f *Fleet) tell(c *cell, now mono.Time, w *recordBatch) {
 	c.wroteD = packLog(c.slow)
@@ -112,16 +104,13 @@ func (f *Fleet) tell(c *cell, now mono.Time, w *recordBatch) {
 	c.rate = c.weight(d)
 	due := c.dueAt(c.rate)
 	s := min(d, due)
-	if c.of.kind == kindSeats || c.level >= c.of.size*0.999 && d < due/2 || c.far(d) {
+	if c.level >= c.of.size*0.999 && d < due/2 {
 		s = 0 // far from the limit: what overflows refills
 	}
 	c.wroteS = packLog(s)
 	s = unpack(c.wroteS)
-	count := math.Floor(c.used*256) / 256
-	if c.of.kind != kindSeats {
-		count = max(count, c.told.c) // what was told is not taken back: it stays mine to spend
-	}
-	by := 0.0 // by chance
+	count := max(math.Floor(c.used*256)/256, c.told.c) // what was told is not taken back: it stays mine to spend
+	by := 0.0                                          // by chance
 	if !c.troubled(now) {
 		by = c.chance(d) / 3
 	}
@@ -168,9 +157,6 @@ func (c *cell) mostPatience() int {
 	if c.toldD == 0 && c.told.s == 0 && c.of.kind == kindBucket {
 		return 8 * maxPatience // nobody goes by what is said of it, but to make up for frames that got lost
 	}
-	if c.win.end != 0 {
-		return int(maxPatience * min(10, max(1, sec(c.of.length())/10)))
-	}
 	return maxPatience
 }
 
@@ -186,8 +172,8 @@ func (c *cell) unusedAt() float64 {
 func (c *cell) shrank() bool { return c.told.s > 1.25*c.due && c.level < c.of.size/2 }
 
 // active reports that the others should hear of c from time to time.
-func (c *cell) active(d float64) bool {
-	return (c.level < 0.9*c.of.size || c.told.s > 0 || c.of.kind == kindSeats && c.used != c.told.c) && !c.far(d)
+func (c *cell) active() bool {
+	return c.level < 0.9*c.of.size || c.told.s > 0
 }
 
 func (w *recordBatch) add(c *cell, now mono.Time) {

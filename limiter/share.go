@@ -14,7 +14,6 @@ const (
 	kindBucket  kind = iota // steadily, up to the size
 	kindSliding             // what was spent a window ago
 	kindFixed               // all at once at the end of the window
-	kindSeats               // when it is given back
 )
 
 // shares is the meter of a shared limit. It handles cold keys, with a plain meter of 1/n of the limit. A hot key's bucket only
@@ -54,9 +53,6 @@ func newShares(s Spec, epoch int64, f *Fleet, id uint64) *shares {
 		w := *m.whole.(*windows)
 		w.limit = m.part
 		m.cold = &w
-	case Concurrency:
-		m.kind = kindSeats
-		m.cold = seats{limit: m.part}
 	default:
 		m.size, m.refill = float64(s.Rate.Burst), float64(s.Rate.N)/sec(s.Rate.Per)
 		m.unit = 1 / m.refill
@@ -85,12 +81,9 @@ func coldBucket(s Spec, part int64, n int) meter {
 	return newMeter(s, 0)
 }
 
-// exact reports whether shares are whole units: of what does not come back by itself soon, none may be spent twice.
-func (m *shares) exact() bool { return m.kind == kindFixed || m.kind == kindSeats }
-
 // slack is the units by which each of n nodes may overdraw its share.
 func (m *shares) slack(n int) float64 {
-	if m.exact() {
+	if m.kind == kindFixed {
 		return 0
 	}
 	size := m.size
@@ -114,11 +107,8 @@ func (m *shares) least() float64 {
 
 // nominal is the mean rate of the limit.
 func (m *shares) nominal() float64 {
-	switch {
-	case m.kind == kindBucket:
+	if m.kind == kindBucket {
 		return m.refill
-	case m.kind == kindSeats:
-		return m.size / stockTime
 	}
 	return m.size / sec(m.length())
 }
@@ -201,7 +191,7 @@ func (m *shares) owed(r *rings, b *bucket, now mono.Time) float64 {
 		_, used := cold.at(r, b, now)
 		return float64(used)
 	}
-	return float64(b.x)
+	panic("BUG: limiter: a shared limit without a cold meter")
 }
 
 // cool reports whether b, which is cold, is still far from exhausting this node's share.
@@ -239,9 +229,6 @@ func (m *shares) convert(r *rings, from meter, b *bucket, now mono.Time) {
 
 // steepest bounds the rate a peer can foretell: more than all there is comes of no honest one.
 func (m *shares) steepest() float64 {
-	if m.kind == kindSeats {
-		return 0
-	}
 	return 2 * (m.refill + m.size/stockTime)
 }
 
@@ -256,7 +243,7 @@ func (m *shares) bound(peak float64) float64 {
 	}
 	n := float64(v.n)
 	flight := min(2*max(m.nominal(), peak)*sec(2*v.delay+minGap), m.size)
-	if m.exact() {
+	if m.kind == kindFixed {
 		return n + flight
 	}
 	return n*(m.slack(v.n)+0.5) + flight + m.nominal()*sec(m.fleet.interval)/2 + m.tolerance()

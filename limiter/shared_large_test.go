@@ -30,7 +30,7 @@ func TestSharedLargeRequest(t *testing.T) {
 								t.Fatalf("at %v: node %d grants it again", now, j)
 							}
 						}
-						if s.Algorithm == Quota || s.Algorithm == Concurrency || percent == 100 { // the last units come back late
+						if s.Algorithm == Quota || percent == 100 { // the last units come back late
 							return
 						}
 						c.run(now, now.Add(4*time.Second))
@@ -95,27 +95,28 @@ func TestSharedLargeRequestsAtOnce(t *testing.T) {
 	}
 }
 
-// A sliding window carries no debt. A key that overdraws it by simultaneous requests must not gain that again in every window.
-func TestSharedOverdraftIsNotRepeated(t *testing.T) {
-	c := newCrew(t, 3, Spec{Algorithm: SlidingWindow, Parts: 10, Rate: Rate{N: 90, Per: time.Second}}, Options{})
-	now, granted := mono.Time(time.Second), 0
+// A window carries no debt forward, so simultaneous large requests may exceed it in every window, but only by the bound.
+func TestSharedLargeRequestsInEveryWindow(t *testing.T) {
+	s := Spec{Algorithm: SlidingWindow, Parts: 10, Rate: Rate{N: 90, Per: time.Second}}
+	c, one, k := newCrew(t, 3, s, Options{}), newLedger(t, s), simKey(1)
+	now, rounds := mono.Time(time.Second), 0
 	c.run(0, now)
 	for end := now.Add(30 * time.Second); now < end; now = now.Add(20 * time.Millisecond) {
-		if c.talk(now); slices.ContainsFunc(c.limiters, func(l *Limiter) bool { return !l.Peek(simKey(1), 81, now).OK }) {
+		c.talk(now)
+		if slices.ContainsFunc(c.limiters, func(l *Limiter) bool { return !l.Peek(k, 81, now).OK }) {
 			continue
 		}
+		rounds++
 		for _, l := range c.limiters {
-			if l.Take(simKey(1), 81, now).OK {
-				granted += 81
+			if l.Take(k, 81, now).OK {
+				one.charge(k, 81, now)
 			}
 		}
+		if bound, _ := c.limiters[0].Excess(); one.beyond(k, now) > bound {
+			t.Fatalf("at %v: exceeded by %.0f, the bound is %.0f", now, one.beyond(k, now), bound)
+		}
 	}
-	if granted == 0 || granted > 30*90 {
-		t.Errorf("%d units granted of %d", granted, 30*90)
-	}
-	other := simKey(1)
-	other.Lo += 1 << 20 // has the same slot in Fleet.overdrawn
-	if !c.limiters[0].Take(other, 81, now).OK {
-		t.Error("another key's first large request is refused")
+	if rounds < 15 {
+		t.Errorf("large requests passed in %d of 30 windows, want at least every other", rounds)
 	}
 }

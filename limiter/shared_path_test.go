@@ -47,13 +47,13 @@ func TestSharedAllocs(t *testing.T) {
 
 // TestSharedStress has everything happen at once that may. The race detector and a deadlock are what it can find.
 func TestSharedStress(t *testing.T) {
-	for _, s := range []Spec{sharedSpecs[0], sharedSpecs[4], sharedSpecs[5], sharedSpecs[7]} {
+	for _, s := range []Spec{sharedSpecs[0], sharedSpecs[4], sharedSpecs[5], {Algorithm: Concurrency, Rate: Rate{N: 30}}} {
 		sharedStress(t, s)
 	}
 }
 
 func sharedStress(t *testing.T, s Spec) {
-	c := newCrew(t, 3, s, Options{Track: true, Budget: NewBudget(8 << 20)})
+	c := newCrew(t, 3, s, Options{Budget: NewBudget(8 << 20)})
 	ids := []uint64{nodeID(0), nodeID(1), nodeID(2)}
 	const rounds = 300
 	var wg sync.WaitGroup

@@ -83,7 +83,6 @@ var sharedSpecs = []Spec{
 	{Algorithm: SlidingWindow, Parts: 10, Rate: Rate{N: 90, Per: time.Second}},
 	{Algorithm: FixedWindow, Rate: Rate{N: 90, Per: time.Second}},
 	{Algorithm: Quota, Rate: Rate{N: 90}, Calendar: Calendar{Period: "hour"}},
-	{Algorithm: Concurrency, Rate: Rate{N: 30}},
 }
 
 // TestSharedAlone: a fleet of one node answers as a limiter of its own does.

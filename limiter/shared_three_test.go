@@ -29,12 +29,6 @@ func (l ledger) charge(k Key, n int64, now mono.Time) *Charge {
 	c := new(Charge)
 	c.Add(l.Limiter, k, 0)
 	c.Take(now)
-	if l.Spec().Algorithm == Concurrency { // which Correct leaves alone
-		s, h := l.shard(k)
-		c.steps[0].spending = s.debit(k, h, n, false, now)
-		c.steps[0].n, c.steps[0].own, c.steps[0].spent, c.steps[0].seats = n, n, true, true
-		return c
-	}
 	c.Correct(0, n, now)
 	return c
 }
@@ -94,7 +88,7 @@ func sharedThree(t *rapid.T, s Spec) {
 		}
 		i := rapid.IntRange(0, len(open)-1).Draw(t, "which")
 		p := open[i]
-		if op == 7 && s.Algorithm != Concurrency {
+		if op == 7 {
 			n := int64(rapid.IntRange(0, 9).Draw(t, "n"))
 			debt += max(0, n-p.n)
 			p.c.Correct(0, n, now)
@@ -103,7 +97,7 @@ func sharedThree(t *rapid.T, s Spec) {
 			continue
 		}
 		for _, ch := range []*Charge{p.c, p.in} {
-			if s.Algorithm == Concurrency || op == 8 {
+			if op == 8 {
 				ch.Refund(now)
 			} else {
 				ch.Settle(now)
@@ -124,9 +118,6 @@ func TestSharedRefusedChain(t *testing.T) {
 				t.Fatal(err)
 			}
 			now, n := mono.Time(0), int64(2)
-			if s.Algorithm == Concurrency {
-				n = 1
-			}
 			var held []*Charge
 			for range 15 { // so that the key is hot
 				now = now.Add(10 * time.Millisecond)

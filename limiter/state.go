@@ -137,9 +137,7 @@ func (l *Limiter) learn(f *Fleet, b []byte, now mono.Time) {
 	if m.kind != kindBucket && age <= mine+mine/10+time.Second/10 && c.heard() {
 		return // counts say it all
 	}
-	if m.kind != kindSeats { // whose counts say it all
-		c.setLevel(min(c.level, max(level, m.least())))
-	}
+	c.setLevel(min(c.level, max(level, m.least())))
 	if age > mine && age < 1<<61 {
 		c.born = now.Add(-age)
 	}
@@ -155,24 +153,10 @@ func (l *Limiter) learn(f *Fleet, b []byte, now mono.Time) {
 
 func finite(v float64) bool { return !math.IsNaN(v) && !math.IsInf(v, 0) }
 
-// reminded is how long after its start a node is told what it spent in its earlier life.
-const reminded = 10 * time.Second
-
 // learnLine takes in what a node said of a third, which has said nothing itself yet.
 func (c *cell) learnLine(f *Fleet, b []byte, now mono.Time) {
 	le := binary.LittleEndian
 	count := math.Float64frombits(le.Uint64(b[14:]))
-	if le.Uint64(b) == f.self && le.Uint32(b[8:]) != f.incarnation && c.of.kind == kindFixed && count >= 0 && count < 1<<53 {
-		if c.told.c > 0 || now.Sub(f.began) > reminded {
-			return // it is late for that: nobody may forgive what is spent in this life
-		}
-		// What is restored from disk is in it already, as far as another node has heard of it.
-		if known := count - c.win.before; known > 0 {
-			c.used -= min(known, max(0, c.used-c.self.on(now)))
-			c.win.before = count
-		}
-		return
-	}
 	i, ok := f.numbers[le.Uint64(b)]
 	if !ok {
 		return
@@ -183,9 +167,7 @@ func (c *cell) learnLine(f *Fleet, b []byte, now mono.Time) {
 	}
 	s, d := float64(math.Float32frombits(le.Uint32(b[22:]))), float64(math.Float32frombits(le.Uint32(b[26:])))
 	if !f.peers[i].alive {
-		if s, d = 0, 0; c.of.kind == kindSeats {
-			return
-		}
+		s, d = 0, 0
 	}
 	if !(count >= 0 && count < 1<<53 && s >= 0 && s <= c.of.steepest() && d >= 0 && d < 1<<40) {
 		return

@@ -90,24 +90,13 @@ func (c *cell) quiet(now mono.Time) bool {
 	if math.Abs(drift) >= 0.01 && (c.of.kind != kindBucket || drift > 0) {
 		return false
 	}
-	if c.of.kind == kindSeats && c.used != 0 {
-		return false
-	}
 	return c.level > c.of.size-0.01
 }
-
-// overdraftWindows is for how many windows a key that has overdrawn its limit gets no more than its node's part at once.
-const overdraftWindows = 1000
 
 // measure notes by how much the limit is exceeded, as far as this node knows.
 func (c *cell) measure(now mono.Time) {
 	raise(&c.limiter.peak, c.sumD+c.demand)
-	if m := c.of; m.kind != kindBucket && c.level < -(1-unspent)*m.size { // only a bucket repays, so the others must not let it recur
-		slot, owner := c.overdraft()
-		slot.owner.Store(owner)
-		slot.until.Store(int64(now.Add(overdraftWindows * min(max(m.spec.Rate.Per, time.Second), 24*time.Hour))))
-	}
-	if c.of.kind == kindSeats || c.frozen > 0 {
+	if c.frozen > 0 {
 		return
 	}
 	if over := -(c.level - max(0, c.used-c.self.on(now))) - c.sumS*sec(c.of.fleet.interval); over > 0 {
@@ -223,7 +212,7 @@ func (a *schedule) planTick(c *cell, now mono.Time) {
 func (c *cell) restsFor(next mono.Time) int64 {
 	interval := c.of.fleet.interval
 	switch {
-	case c.of.kind == kindSliding || c.of.kind == kindSeats:
+	case c.of.kind == kindSliding:
 		return 0
 	case c.nothing(c.slow):
 		wait := c.win.end.Sub(next)
@@ -232,7 +221,7 @@ func (c *cell) restsFor(next mono.Time) int64 {
 		}
 		rest := min(max(3, int64(wait/interval)+1), longRest)
 		return rest - int64(c.key.Lo>>40)%(rest/4+1) // not all at once
-	case c.active(c.slow):
+	case c.active():
 		wait := c.sent.Add(time.Duration(c.patience)*interval - interval/4).Sub(next)
 		rest := min(max(0, int64((wait+interval-1)/interval)), farthest-1)
 		if c.used-c.told.c > 0.5 { // which is to be told soon when nobody asks any more

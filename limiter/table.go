@@ -253,14 +253,7 @@ func (e *entry) count(n *uint32) {
 
 // touchLocked notes that the state of e has changed, if somebody wants to know.
 func (s *shard) touchLocked(e *entry) {
-	switch {
-	case !s.tracked:
-	case e.last == hot:
-		if c := s.cells.get(int(e.x)); !c.changed {
-			c.changed = true
-			s.changed++
-		}
-	case e.last == 0:
+	if s.tracked && e.last == 0 {
 		e.last = 1
 		s.changed++
 	}
@@ -281,15 +274,7 @@ func (s *shard) windows() *windows {
 // changedLocked appends the entries that changed to list, as Changed reports them.
 func (s *shard) changedLocked(list []entry) []entry {
 	for slot := 0; s.changed > 0; slot++ {
-		e := s.at(slot)
-		switch {
-		case e.last == hot:
-			if c := s.cells.get(int(e.x)); c.changed {
-				c.changed = false
-				s.changed--
-				list = append(list, entry{key: e.key, bucket: bucket{x: c.win.number, y: uint64(math.Ceil(c.ownInWindow()))}})
-			}
-		case e.last != 0:
+		if e := s.at(slot); e.last != 0 {
 			e.last = 0
 			s.changed--
 			list = append(list, *e)

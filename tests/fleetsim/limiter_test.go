@@ -17,8 +17,6 @@ type simNode struct {
 	t       testing.TB
 	fleet   *limiter.Fleet
 	limiter *limiter.Limiter
-	held    map[uint64][]limiter.Charge
-	seats   bool
 	next    mono.Time
 	last    mono.Time // when the last frame was sent
 }
@@ -29,8 +27,6 @@ func specOf(l fleetsim.Limit) limiter.Spec {
 		return limiter.Spec{Algorithm: limiter.SlidingWindow, Rate: limiter.Rate{N: int64(l.Max), Per: time.Duration(l.Window)}, Parts: 60}
 	case fleetsim.FixedWindow:
 		return limiter.Spec{Algorithm: limiter.FixedWindow, Rate: limiter.Rate{N: int64(l.Max), Per: time.Duration(l.Window)}}
-	case fleetsim.Concurrency:
-		return limiter.Spec{Algorithm: limiter.Concurrency, Rate: limiter.Rate{N: int64(l.Max)}}
 	}
 	return limiter.Spec{Rate: limiter.Rate{N: int64(l.Rate), Per: time.Second, Burst: int64(l.Burst)}}
 }
@@ -44,15 +40,10 @@ func simFactory(t testing.TB) fleetsim.Factory {
 			t.Fatal(err)
 		}
 		l.Join(mono.Time(env.Now))
-		n := &simNode{t: t, fleet: f, limiter: l, held: map[uint64][]limiter.Charge{}, seats: env.Limit.Kind == fleetsim.Concurrency}
+		n := &simNode{t: t, fleet: f, limiter: l}
 		n.SetMembers(env.Now, env.Alive, nil)
 		return n
 	}
-}
-
-func units(c *limiter.Charge) int64 {
-	_, _, n := c.Step(0)
-	return n
 }
 
 func nodeID(i int) uint64 { return uint64(i) + 100 }
@@ -62,24 +53,7 @@ func simKey(k uint64) limiter.Key {
 }
 
 func (n *simNode) Allow(now fleetsim.Time, key uint64, cost int) bool {
-	var c limiter.Charge
-	c.Add(n.limiter, simKey(key), int64(cost))
-	ok := c.Take(mono.Time(now)) < 0
-	if ok && n.seats {
-		n.held[key] = append(n.held[key], c)
-	}
-	return ok
-}
-
-func (n *simNode) Done(now fleetsim.Time, key uint64, cost int) {
-	for i := range n.held[key] {
-		if c := &n.held[key][i]; units(c) == int64(cost) {
-			c.Settle(mono.Time(now))
-			n.held[key] = append(n.held[key][:i], n.held[key][i+1:]...)
-			return
-		}
-	}
-	n.t.Error("done without a charge")
+	return n.limiter.Take(simKey(key), int64(cost), mono.Time(now)).OK
 }
 
 func (n *simNode) Tick(now fleetsim.Time) (list []fleetsim.Message) {

@@ -46,9 +46,9 @@ func judge(t *testing.T, build func() fleetsim.Params, figures func(n int) map[s
 	}
 }
 
-// TestSharedQuotaSim: with clocks that agree, a quota is never exceeded by more than its bound, and all of it is there. What is spent
+// TestSharedFixedSim: with clocks that agree, a fixed window is never exceeded by more than its bound, and all of it is there. What is spent
 // between the cut of a network and its notice is spent twice; what a node may have spent that died is lost to its window.
-func TestSharedQuotaSim(t *testing.T) {
+func TestSharedFixedSim(t *testing.T) {
 	judge(t, func() fleetsim.Params {
 		p := fleetsim.Defaults(fleetsim.FixedWindow)
 		p.Window, p.Duration, p.Skew, p.Drift = 10*fleetsim.Second, 40*fleetsim.Second, 0, 0
@@ -64,8 +64,8 @@ func TestSharedQuotaSim(t *testing.T) {
 	})
 }
 
-// TestSharedQuotaClocks: nodes whose clocks differ by up to 10 ms follow the fastest. What it admits early counts as of the window before.
-func TestSharedQuotaClocks(t *testing.T) {
+// TestSharedFixedClocks: nodes whose clocks differ by up to 10 ms follow the fastest. What it admits early counts as of the window before.
+func TestSharedFixedClocks(t *testing.T) {
 	p := fleetsim.Defaults(fleetsim.FixedWindow)
 	p.Window, p.Duration = 10*fleetsim.Second, 40*fleetsim.Second
 	for _, sc := range []string{"balanced", "onoff", "scaleout", "rolling"} {
@@ -83,29 +83,14 @@ func TestSharedQuotaClocks(t *testing.T) {
 	}
 }
 
-// TestSharedQuotaSmall: a quota of which a node's share is few units, asked for slowly.
-func TestSharedQuotaSmall(t *testing.T) {
+// TestSharedFixedSmall: a fixed window of which a node's share is few units, asked for slowly.
+func TestSharedFixedSmall(t *testing.T) {
 	judge(t, func() fleetsim.Params {
 		p := fleetsim.Defaults(fleetsim.FixedWindow)
 		p.Rate, p.Window, p.Duration = 5, 20*fleetsim.Second, 60*fleetsim.Second
 		return p
 	}, func(int) map[string]figure {
 		return map[string]figure{"": {3, -1.5, 1}}
-	})
-}
-
-// TestSharedSeatsSim: never more in use than the limit and the bound; admitted as demand wants it, where an equal split loses up to 60 %
-// (a node with 90 % of the demand); what a dead node had comes back.
-func TestSharedSeatsSim(t *testing.T) {
-	judge(t, func() fleetsim.Params { return fleetsim.Defaults(fleetsim.Concurrency) }, func(n int) map[string]figure {
-		bound := float64(n) + 3
-		return map[string]figure{
-			"":         {bound, -7, 3},
-			"scaleout": {bound + 6, -7, 3}, // who was alone does not tell newcomers before it knows them
-			"skew90":   {bound, -2, 2},
-			"crash":    {bound, -11, 1},
-			"rolling":  {bound, -8, 1},
-		}
 	})
 }
 

@@ -28,6 +28,7 @@ type cell struct {
 	top            float64
 	drawn          mono.Time
 	next           mono.Time // smooth: when the next request may go on
+	retryFrom      mono.Time // from then on, one request may exceed the share; 0: none was refused since the last grant
 	low            float64   // used, at which the others should hear of it
 	slack, whole   float64   // a request of at most whole passes while used is slack below the line at least
 
@@ -109,6 +110,7 @@ type peerLine struct {
 	incarnation, seq     uint32
 	life                 uint16
 	known, stale, rebase bool
+	growth               uint8   // records in a row whose count grew, at most steadyGrowth
 	hearsay              bool    // another node told it
 	share                float64 // while stale: reserved for it
 	worst                line    // while stale: what it may be spending
@@ -188,14 +190,11 @@ func (c *cell) limit(now mono.Time) float64 {
 // decide sets d to the answer for n units and changes nothing.
 func (c *cell) decide(n int64, now mono.Time, d *Decision) {
 	m, f, lim, left := c.of, float64(n), c.limit(now), c.left(now)
-	*d = Decision{OK: n == 0 || c.used+f <= lim || f <= c.whole && c.used <= lim-c.slack || c.grantsLarge(f, left, now)}
+	*d = Decision{OK: n == 0 || c.used+f <= lim || c.borrows(f, lim, now)}
 	if m.spec.MaxWait > 0 && n > 0 && f <= m.size && (!d.OK || m.smooth) {
 		wait := c.ahead(f, lim, now)
-		if d.OK = wait <= m.spec.MaxWait; d.OK {
+		if d.OK = wait != Never && wait <= m.spec.MaxWait; d.OK {
 			d.Wait = wait
-		} else {
-			d.Retry = wait - m.spec.MaxWait
-			left = max(0, left)
 		}
 	}
 	switch {
@@ -203,32 +202,36 @@ func (c *cell) decide(n int64, now mono.Time, d *Decision) {
 		left -= f
 	case f > m.size:
 		d.Retry = Never
-	case d.Retry == 0:
-		d.Retry = c.retry(f, lim, left, now)
+	default:
+		d.Retry = c.retry(f, lim, now)
 	}
 	d.Left = max(0, int64(left+grain))
 	d.Reset = c.reset(left, now)
+}
+
+// borrows reports whether f units that exceed this node's share may be taken from the shares of the others.
+func (c *cell) borrows(f, lim float64, now mono.Time) bool {
+	return f <= c.whole && c.used <= lim-c.slack || c.grantsLarge(f, c.left(now)) || c.shortfall(f, now) <= 0
 }
 
 // unspent is the share of a limit that must be left for grantsLarge.
 const unspent = 0.75
 
 // grantsLarge reports whether a request that no node's part could hold may take f units of what is left for all.
-func (c *cell) grantsLarge(f, left float64, now mono.Time) bool {
+func (c *cell) grantsLarge(f, left float64) bool {
 	m := c.of
 	if f <= float64(max(1, m.part)) || f > left+grain || left < unspent*m.size {
 		return false
 	}
-	v := m.fleet.view()
-	meanwhile := math.Floor(c.sumD * sec(2*v.delay+minGap)) // asked of the others before they hear of it
-	return v.fresh == v.n && v.keep == 1 && c.frozen == 0 && f+meanwhile <= left+grain
+	meanwhile := math.Floor(c.sumD * sec(c.roundTrip())) // asked of the others before they hear of it
+	return c.connected() && f+meanwhile <= left+grain
 }
 
 // ahead is how long a request must wait that is let in ahead of time: until the line reaches it, and where requests go one by one, until
 // what came before has leaked out.
 func (c *cell) ahead(f, lim float64, now mono.Time) (wait time.Duration) {
-	if c.used+f > lim && !(f <= c.whole && c.used <= lim-c.slack) && !c.grantsLarge(f, c.left(now), now) {
-		wait = roundUp((c.used + f - lim) / max(c.slope, c.pace()))
+	if c.used+f > lim && !c.borrows(f, lim, now) {
+		wait = roundUp(min((c.used+f-lim)/max(c.slope, c.pace()), c.shortfall(f, now)*c.of.unit))
 	}
 	if c.of.smooth {
 		wait = max(wait, c.next.Sub(now))
@@ -246,41 +249,65 @@ func (c *cell) spend(n int64, now mono.Time) mark {
 		raise(&c.limiter.large, f)
 	}
 	if !c.of.smooth {
-		c.used += f
-		if c.of.kind == kindBucket {
-			return mark{at: int64(past), from: now}
-		}
-		return mark{at: c.win.number, from: now}
+		return c.add(f, now)
 	}
 	goes := now.Add(max(0, c.ahead(f, c.limit(now), now)))
 	pace := c.pace()
-	if c.grantsLarge(f, c.left(now), now) {
+	if c.grantsLarge(f, c.left(now)) {
 		pace = c.of.refill // it takes the shares of all, and leaks at the rate of all
+	} else if n > 1 && c.connected() { // the share that its own demand is about to earn
+		_, busy := c.spare(now)
+		pace = max(pace, c.of.refill*f/(f+busy*slowTime))
 	}
+	return c.queue(n, goes, pace, now)
+}
+
+// add charges f units of a limit that does not space its requests.
+func (c *cell) add(f float64, now mono.Time) mark {
 	c.used += f
-	c.next = goes.Add(roundUp(f / pace))
+	if c.of.kind == kindBucket {
+		return mark{at: int64(past), from: now}
+	}
+	return mark{at: c.win.number, from: now}
+}
+
+// queue charges n units that start to leak out at goes, at pace units a second.
+func (c *cell) queue(n int64, goes mono.Time, pace float64, now mono.Time) mark {
+	c.used += float64(n)
+	c.next = goes.Add(roundUp(min(float64(n)/pace, longestDebt)))
 	return mark{at: int64(c.next), frac: uint64(c.next.Sub(goes)), from: now, left: n}
 }
 
-// left is what all nodes together could spend, as far as this one knows.
-func (c *cell) left(now mono.Time) float64 {
-	level := c.level
-	if dt := sec(now.Sub(c.at)); dt > 0 {
-		level = min(c.of.size, level+(c.refill()-c.sumS-c.self.s)*dt)
+const (
+	maxDebit    = 1 << 40 // units of one debit, unless the limit is larger; keeps counts exact to 1/256 unit
+	longestDebt = 1e9     // seconds, about 32 years
+)
+
+// debit charges n units whatever is left, and has the peers told if that uses up this node's share.
+func (c *cell) debit(n int64, now mono.Time) (of mark) {
+	m := c.of
+	c.draw(now)
+	n = min(n, max(maxDebit, m.spec.units()))
+	if m.smooth {
+		of = c.queue(n, min(max(now, c.next), now.Add(longestDebt*time.Second)), m.refill, now)
+	} else {
+		of = c.add(float64(n), now)
 	}
-	return level - max(0, c.used-c.self.on(now))
+	c.owe = c.owe || c.used > c.limit(now)
+	if c.owe || c.used >= c.low {
+		c.call()
+	}
+	return of
 }
 
-// retry is how long until f units pass if nobody else spends.
-func (c *cell) retry(f, lim, left float64, now mono.Time) time.Duration {
-	switch {
-	case c.slope > 0 && c.used+f <= c.top:
-		return roundUp((c.used + f - lim) / c.slope)
-	case c.of.kind == kindBucket:
-		return roundUp(max(1e-3, (f-left)*c.of.unit))
-	}
-	return max(time.Millisecond, c.win.end.Sub(now))
+// levelAt is the level at now, which may be later than the last step.
+func (c *cell) levelAt(now mono.Time) float64 {
+	dt := max(0, sec(now.Sub(c.at)))
+	return min(c.of.size, c.level+(c.refill()-c.sumS-c.self.s)*dt)
 }
+
+// left is what all nodes together could spend, as far as this one knows.
+func (c *cell) left(now mono.Time) float64 { return c.levelAt(now) - max(0, c.used-c.self.on(now)) }
 
 func (c *cell) reset(left float64, now mono.Time) time.Duration {
 	switch {
@@ -316,6 +343,11 @@ func (c *cell) note(ok bool, n int64, now mono.Time) {
 	}
 	c.attempts += float64(n)
 	c.asked++
+	if ok {
+		c.retryFrom = 0
+	} else if c.retryFrom == 0 {
+		c.retryFrom = now.Add(c.roundTrip())
+	}
 	switch {
 	case ok && c.used >= c.low:
 		c.call()

@@ -92,11 +92,17 @@ func (w *window) open(ahead float64) {
 	*p = subWindow{}
 }
 
+// empty forgets all that counts in a sliding window.
+func (w *window) empty() {
+	clear(w.ring)
+	*w = window{start: w.start, end: w.end, number: w.number, ring: w.ring}
+}
+
 // afresh starts a sliding window of which nothing counts any more.
 func (c *cell) afresh(now mono.Time) {
 	c.step(c.win.end)
-	clear(c.win.ring)
-	c.level, c.win.cur, c.win.refill, c.win.soon, c.win.mine, c.win.again = c.of.size, 0, 0, 0, 0, 0
+	c.win.empty()
+	c.level = c.of.size
 	c.at = max(c.at, now)
 	c.credit(max(0, c.used-c.self.on(c.at)))
 	c.win.number, c.win.start, c.win.end = c.of.window(now)
@@ -200,8 +206,7 @@ func (c *cell) heard() bool {
 // all of it counts as spent now.
 func (c *cell) learnParts(parts []byte, refill float64, now mono.Time) {
 	w := &c.win
-	clear(w.ring)
-	w.refill, w.soon, w.mine, w.again = 0, 0, 0, 0
+	w.empty()
 	sum := 0.0
 	if len(parts) == 4*len(w.ring) && refill >= 0 && refill <= c.of.steepest() {
 		for k := range w.ring {

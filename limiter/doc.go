@@ -84,7 +84,8 @@
 //
 // # Shared limits
 //
-// A [Fleet] enforces one limit on N nodes, and no request waits for the network. The code uses these terms:
+// A [Fleet] enforces one limit on N nodes, and no request waits for the network. It is made for rates: buckets, and windows of
+// less than a minute. A [CountTable] keeps exact counts. The code uses these terms:
 //
 //   - hot, cold: a cold key has a local bucket of 1/N of the limit. When half of that is spent the key turns hot: it gets a cell
 //     and is reported to peers.
@@ -119,8 +120,19 @@
 //
 // Large requests. That sum is for requests of one unit. A request for more than a node's part passes if the limit is nearly
 // unspent, all nodes are heard, and what is left covers it. Every other node can do the same until the frame arrives. Excess
-// therefore adds N − 1 times the largest request that this node has granted. A bucket owes that afterwards, even below its lowest
-// level. Windows and seats carry no debt forward, so a key that overdraws them loses this rule for a thousand windows.
+// therefore adds N − 1 times the largest request that this node has granted. A bucket owes that afterwards. A window
+// carries no debt forward, so a client that times its requests to reach all nodes at once can gain that excess in every window.
+//
+// Retries. Shares move, so Retry follows from the level: it is when the fleet has the units, and at least one round trip. A sliding
+// window rounds up to the end of a sub-window. After a refusal, the node's next request may exceed its share if the fleet has the
+// units. Forecasts of idle peers count as left, and half a second of each busy peer's demand counts as spent. The node reports that
+// request at once; it is a large request for the bound. Just after a peer has spent, Retry is up to 0.5 s and two intervals, until
+// the peer has reported that it stopped. Retry cannot allow for units that peers spend later or have not reported. While a peer
+// is unheard, only the node's own share counts.
+//
+// Overdrafts. [Charge.Correct] makes a key hot and reports at once if it uses up the node's share. Spent units lower the level without
+// limit, so every node refuses as long as a single limiter would. Forecasts and presumed spending lower it to −B at most, and a
+// bucket's by another 0.5 s of refill and its MaxWait. A bucket's overdraft during a split of over a second stays on its side.
 //
 // Loss. A burst at one node loses (1 − w)·R per second to overflow, until half its share is spent and a frame has arrived
 // (docs/bench, coldburst).

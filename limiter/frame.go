@@ -140,7 +140,7 @@ func (l *Limiter) hear(f *Fleet, i int, r *record, incarnation, seq uint32, now 
 	if !same || q.rebase {
 		apart, compared = 0, now
 	}
-	if c.of.kind == kindBucket && r.age&calmBit != 0 && r.level != -levelRange && c.calm(now) {
+	if m.kind == kindBucket && c.comparable(r, now) {
 		apart += min(0.3, sec(now.Sub(compared))) * (float64(r.level)/8192*m.size - c.level - apart)
 		compared = now
 	}
@@ -152,7 +152,12 @@ func (l *Limiter) hear(f *Fleet, i int, r *record, incarnation, seq uint32, now 
 	if late {
 		count = q.own
 	}
+	growth := uint8(0)
+	if count > q.own || !same && count > 0 {
+		growth = min(q.growth+1, steadyGrowth)
+	}
 	*q = peerLine{line: next, own: count, d: d, incarnation: incarnation, seq: seq, life: r.life, known: true, past: past, apart: apart, compared: compared, window: r.window}
+	q.growth = growth
 	if late {
 		q.window = m.epoch(c)
 	}
@@ -161,6 +166,12 @@ func (l *Limiter) hear(f *Fleet, i int, r *record, incarnation, seq uint32, now 
 	}
 	c.draw(now)
 	c.answer(now)
+}
+
+// comparable reports whether the level in r may be compared with this node's. A large report of its own must count here first.
+func (c *cell) comparable(r *record, now mono.Time) bool {
+	pending := c.told.on(now) - c.self.on(now)
+	return r.age&calmBit != 0 && r.level != -levelRange && c.calm(now) && pending <= max(5, c.of.size/10)
 }
 
 // least is the count that q cannot go below. What was presumed of it in a fixed window comes back when it says that it was less.
@@ -181,10 +192,10 @@ func (c *cell) book(q *peerLine, r *record, next *line, late, same bool, now mon
 		c.charge(next.on(now))
 	case !q.known:
 		mine := now.Sub(c.born)
-		if age := time.Duration(r.age&^calmBit) * 10 * time.Millisecond; age <= mine+mine/10+100*time.Millisecond {
+		if r.lifetime() <= mine+mine/10+100*time.Millisecond {
 			c.charge(next.on(now)) // it knows the key no longer than we do: all of it is news
 		} else {
-			c.correct(min(c.level, float64(r.level)/8192*m.size))
+			c.correct(min(c.level, m.levelOf(r)))
 		}
 	case q.rebase: // the first word after a long silence
 	case !same:
@@ -195,6 +206,15 @@ func (c *cell) book(q *peerLine, r *record, next *line, late, same bool, now mon
 			c.correct(min(c.level, float64(r.level)/8192*m.size))
 		}
 	}
+}
+
+// levelOf returns the level that the sender of r sees. A debt too deep for the record follows from the sender's count.
+func (m *shares) levelOf(r *record) float64 {
+	level := float64(r.level) / 8192 * m.size
+	if r.level == -levelRange && r.age&^calmBit < maxAge {
+		level = min(level, m.size-float64(r.count)/256+m.refill*sec(r.lifetime()))
+	}
+	return level
 }
 
 // foretold is what q was charged by its slope since it was told, and since the bucket was last full: no more comes back of what it does not

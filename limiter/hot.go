@@ -84,7 +84,7 @@ func (s *shard) takeShared(m *shares, k Key, h uint64, n int64, now mono.Time, d
 		e.count(&e.allowed)
 	}
 	mark := m.cold.spend(&s.rings, b, n, now)
-	if maybe && e != nil && !m.cool(&s.rings, b, now) {
+	if maybe && e != nil && !m.cool(&s.rings, b, 0, now) {
 		s.heatLocked(m, e, now)
 	}
 	if sp != nil {
@@ -99,19 +99,34 @@ func (s *shard) takeHot(c *cell, e *entry, n int64, now mono.Time, d *Decision, 
 		c.draw(now) // what it may spend ends with the window
 	}
 	c.decide(n, now, d)
-	c.note(d.OK, n, now)
 	if !d.OK {
+		c.note(false, n, now)
 		e.count(&e.refused)
 		return
 	}
 	e.count(&e.allowed)
+	retried := c.retryFrom != 0 && c.used+float64(n) > c.limit(now) && c.shortfall(float64(n), now) <= 0
 	mark := c.spend(n, now)
-	if c.used >= c.low {
+	c.note(true, n, now)
+	if retried { // it took units from the shares of the others
+		c.owe = true
 		c.call()
 	}
 	if sp != nil {
 		*sp = spending{mark, s.gen, false}
 	}
+}
+
+// debitShared is debit for a key with an entry, of a limit that a fleet shares. The shard is locked.
+func (s *shard) debitShared(m *shares, e *entry, n int64, now mono.Time) mark {
+	c := s.cell(&e.bucket)
+	if c == nil && !m.cool(&s.rings, &e.bucket, float64(n), now) {
+		c = s.heatLocked(m, e, now)
+	}
+	if c == nil {
+		return m.spend(&s.rings, &e.bucket, n, now)
+	}
+	return c.debit(n, now)
 }
 
 // heatLocked gives e a cell, or returns nil if there is no room for one: its share then is all that e gets.
@@ -225,7 +240,11 @@ func (c *cell) convert(m *shares, now mono.Time) {
 	c.of = m
 	c.account(m.cellBytes())
 	if old.spec != m.spec {
-		c.level = min(m.size, max(c.level+m.size-old.size, m.least()))
+		level := c.level + m.size - old.size
+		if m.kind == kindBucket { // a lower burst adds little debt, and forgives none
+			level = max(level, min(c.level, m.least()))
+		}
+		c.level = min(level, m.size)
 		if renumbered(old.whole, m.whole) {
 			c.startWindow(now)
 			for i := range c.peers {

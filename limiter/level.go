@@ -76,6 +76,7 @@ func (c *cell) stepTo(now mono.Time, used float64) {
 		return
 	}
 	c.at = now
+	before := c.level
 	s := c.sumS + c.self.s + c.tax()
 	c.level += (c.refill() - s) * dt
 	c.win.cur += s * dt
@@ -94,11 +95,7 @@ func (c *cell) stepTo(now mono.Time, used float64) {
 		}
 		c.lost = 0
 	}
-	least := c.of.least()
-	if c.level < least && c.of.kind == kindBucket {
-		least -= c.limiter.overlap(c.of) // forgiving it would let a client gain it again and again
-	}
-	if c.level < least {
+	if least := min(before, c.of.least()); c.level < least {
 		c.lost += least - c.level
 		c.level = least
 	}
@@ -212,6 +209,9 @@ func (c *cell) draw(now mono.Time) {
 	}
 	c.e = share*c.level - drift
 	c.loosen(drift, own)
+	if c.overdrawn(drift) {
+		c.repay(share, drift, now)
+	}
 	slack := c.of.slack(v.n)
 	ds := c.refill() - c.sumS - c.self.s - c.tax()
 	full := max(c.stock*c.of.size+min(slack, (1-c.stock)*c.of.size), min(c.refusedCost+1, c.of.size))
@@ -225,6 +225,20 @@ func (c *cell) draw(now mono.Time) {
 	c.low = math.Inf(1)
 	if rest := (1 - c.stock) * c.level; rest > 1 && c.e > 0 {
 		c.low = c.used + max(1, c.e/2)
+	}
+}
+
+// overdrawn reports whether the fleet owes more than waiting requests and frames in flight explain.
+func (c *cell) overdrawn(drift float64) bool {
+	return c.level-drift < c.of.least()+c.of.size/2 && c.frozen == 0
+}
+
+// repay makes this node wait for the fleet's debt, even if it holds refunded units or an empty queue.
+func (c *cell) repay(share, drift float64, now mono.Time) {
+	c.e = min(c.e, share*(c.level-drift)+c.slack)
+	if c.of.smooth {
+		owed := c.of.size - c.level + drift
+		c.next = max(c.next, now.Add(roundUp(min(owed*c.of.unit, longestDebt))))
 	}
 }
 
@@ -403,7 +417,10 @@ func (c *cell) restart(now mono.Time) bool {
 	}
 	c.setLevel(c.of.size)
 	c.credit(max(0, c.used-c.self.on(now)))
-	c.lost = 0
+	c.lost, c.next = 0, 0
+	if c.of.kind == kindSliding {
+		c.win.empty()
+	}
 	c.draw(now)
 	return true
 }

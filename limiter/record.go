@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"math"
+	"time"
 )
 
 // A frame is what a node tells the others, little endian:
@@ -23,6 +24,7 @@ const (
 	maxDeaf  = 64
 	maxPeers = 1024
 	calmBit  = 1 << 15 // of the age
+	maxAge   = calmBit - 1
 )
 
 // levelRange bounds a record's level. A deeper debt is cut off there, and cannot be compared.
@@ -63,6 +65,11 @@ type record struct {
 	age    uint16
 	life   uint16
 	window uint8
+}
+
+// lifetime is how long the sender has had its cell.
+func (r *record) lifetime() time.Duration {
+	return time.Duration(r.age&^calmBit) * 10 * time.Millisecond
 }
 
 func (r *record) append(b []byte) []byte {

@@ -107,6 +107,9 @@ func (f *Fleet) tell(c *cell, now mono.Time, w *recordBatch) {
 	if c.level >= c.of.size*0.999 && d < due/2 {
 		s = 0 // far from the limit: what overflows refills
 	}
+	if c.overdrawn(0) {
+		s = 0
+	}
 	c.wroteS = packLog(s)
 	s = unpack(c.wroteS)
 	count := max(math.Floor(c.used*256)/256, c.told.c) // what was told is not taken back: it stays mine to spend
@@ -181,7 +184,7 @@ func (w *recordBatch) add(c *cell, now mono.Time) {
 	w.records = append(w.records, record{
 		limit: c.of.id, key: c.key, count: uint64(max(0, c.told.c) * 256), slope: c.wroteS, demand: c.wroteD,
 		level: int16(max(-levelRange, min(levelRange, after/c.of.size*8192))),
-		age:   uint16(min(32767, now.Sub(c.born)/(10*time.Millisecond))),
+		age:   uint16(min(maxAge, now.Sub(c.born)/(10*time.Millisecond))),
 		life:  c.life, window: c.of.epoch(c),
 	})
 	if c.calm(now) {

@@ -97,7 +97,7 @@ func (m *shares) slack(n int) float64 {
 	return max(least, slackShare*size/float64(n))
 }
 
-// least is the lowest level that is kept.
+// least is the lowest level to which forecasts take a cell. Only units that were spent take it lower.
 func (m *shares) least() float64 {
 	if m.kind == kindBucket {
 		return -m.size - m.refill*(debtTime+sec(m.spec.MaxWait))
@@ -194,13 +194,13 @@ func (m *shares) owed(r *rings, b *bucket, now mono.Time) float64 {
 	panic("BUG: limiter: a shared limit without a cold meter")
 }
 
-// cool reports whether b, which is cold, is still far from exhausting this node's share.
-func (m *shares) cool(r *rings, b *bucket, now mono.Time) bool {
+// cool reports whether b, which is cold, is still far from exhausting this node's share after so many more units.
+func (m *shares) cool(r *rings, b *bucket, more float64, now mono.Time) bool {
 	part := float64(m.part) / 2
 	if m.kind == kindSliding {
 		part /= 4 // what is told late comes back late
 	}
-	return m.n == 1 || m.owed(r, b, now) <= part
+	return m.n == 1 || m.owed(r, b, now)+more <= part
 }
 
 func (m *shares) decide(r *rings, b *bucket, n int64, now mono.Time) Decision {
@@ -209,6 +209,9 @@ func (m *shares) decide(r *rings, b *bucket, n int64, now mono.Time) Decision {
 	if !d.OK && m.n > 1 && n <= d.Left { // the key would become hot and use the other nodes' shares
 		d.OK, d.Retry = true, 0
 		d.Left -= n
+	}
+	if d.Retry == Never && n <= m.spec.units() { // too much only for this node's part
+		d.Retry = d.Reset
 	}
 	return d
 }

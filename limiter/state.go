@@ -137,7 +137,7 @@ func (l *Limiter) learn(f *Fleet, b []byte, now mono.Time) {
 	if m.kind != kindBucket && age <= mine+mine/10+time.Second/10 && c.heard() {
 		return // counts say it all
 	}
-	c.setLevel(min(c.level, max(level, m.least())))
+	c.setLevel(min(c.level, max(level, -(1<<53))))
 	if age > mine && age < 1<<61 {
 		c.born = now.Add(-age)
 	}

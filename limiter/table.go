@@ -353,8 +353,8 @@ func (s *shard) debit(k Key, h uint64, n int64, shared bool, now mono.Time) spen
 		}
 		if e != nil {
 			s.touchLocked(e)
-			if c := s.cell(&e.bucket); c != nil {
-				return spending{mark: c.spend(n, now), gen: s.gen}
+			if m := s.common; m != nil {
+				return spending{mark: s.debitShared(m, e, n, now), gen: s.gen}
 			}
 			return spending{mark: s.spend(&s.rings, &e.bucket, n, now), gen: s.gen}
 		}

@@ -93,6 +93,8 @@ func (a *app) warn(conf *config.Config) config.Faults {
 
 func (a *app) logWarning(w config.Fault) { a.log.Warn("check the configuration", "warning", w.Error()) }
 
+const byWatcher = "file change"
+
 // fileChanged reloads, unless the bytes are those that were loaded last: a reload by API or signal often comes first.
 func (a *app) fileChanged() {
 	b, err := os.ReadFile(a.source.Name)
@@ -100,7 +102,7 @@ func (a *app) fileChanged() {
 	same := err == nil && a.sum == sha256.Sum256(b)
 	a.mu.Unlock()
 	if !same {
-		a.reload("file change") //nolint:errcheck // it has logged why
+		a.reload(byWatcher) //nolint:errcheck // it has logged why
 	}
 }
 
@@ -136,10 +138,7 @@ func (a *app) reloadFor(w *admin.Write) (*Reloaded, error) {
 	a.log.Info("reloaded", "by", who, "config", a.reloaded.Load().Hash, "routes", len(conf.Routes), "pools", len(conf.Pools), "policies", len(conf.Policies))
 	a.record(w, overlay.Change{Action: "reload", Config: a.reloaded.Load().Hash, Diff: overlay.DiffFiles(was, conf)}, nil)
 	warnings := append(a.warn(a.conf.Load()), a.reloadStore(conf)...)
-	for _, w := range a.gw.Snapshot().Policies.Anew(before, a.conf.Load()) {
-		a.logWarning(w)
-		warnings = append(warnings, w)
-	}
+	warnings = append(warnings, a.quotas.startedAnew(a.gw.Snapshot().Policies.Anew(before, a.conf.Load()), w.From == byWatcher)...)
 	if a.source.Text != nil {
 		warnings = append(warnings, config.Fault{Message: "the configuration came from " + a.source.Name + " and is unchanged: restart the gateway to use another"})
 	}

@@ -35,8 +35,9 @@ type quotaDir struct {
 	secret [16]byte // keys the gateway's hashes
 	path   string   // empty until a quota needs the store
 
-	unusable   string // a directory that windows alone don't try again
-	formerName string // of the gateway that used the directory last, if known
+	unusable   string        // a directory that windows alone don't try again
+	formerName string        // of the gateway that used the directory last, if known
+	untold     config.Faults // counts that started anew in a reload that nobody waited for
 }
 
 // chooseSecret reads the node's secret from its directory, or makes a new one. Without quotas it writes nothing and tolerates a bad
@@ -90,6 +91,21 @@ func sharesWindow(conf *config.Config) bool {
 	return conf.Cluster.Enabled && slices.ContainsFunc(conf.Policies, func(p config.Policy) bool {
 		return p.Counts() && p.Algorithm != "concurrency" && p.Scope == "cluster" && p.Mode != "off"
 	})
+}
+
+// startedAnew logs which counts a reload has started anew, and returns what to tell its caller. Saving the file reloads it before
+// weir reload can, so that gets the warnings of the watcher's reload too.
+func (q *quotaDir) startedAnew(warnings config.Faults, byWatcher bool) config.Faults {
+	for _, w := range warnings {
+		q.log.Warn("check the configuration", "warning", w.Error())
+	}
+	if byWatcher {
+		q.untold = warnings
+		return warnings
+	}
+	warnings = append(q.untold, warnings...)
+	q.untold = nil
+	return warnings
 }
 
 // prepare loads a snapshot's quotas from disk before ctx ends. The first configuration with a quota opens the store.

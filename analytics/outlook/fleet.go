@@ -32,21 +32,16 @@ type Sources struct {
 type Outlook struct {
 	history
 	from     Sources
-	updating sync.Mutex // keeps the readings in order
+	updating sync.Mutex       // keeps the readings in order
+	sheets   map[string]sheet // the last of each other gateway; guarded by updating
 	outdated chan struct{}
-}
-
-// sheet is one gateway's readings.
-type sheet struct {
-	Since    time.Time
-	Readings []quota.Reading
 }
 
 // New returns an Outlook that answers the other gateways.
 func New(from Sources) *Outlook {
 	o := &Outlook{from: from, outdated: make(chan struct{}, 1)}
 	o.state = state{from.Now().Round(0), map[quota.Bucket]*track{}}
-	from.Fleet.Handle(readingsTopic, func(context.Context, []byte) ([]byte, error) { return json.Marshal(o.read(0)) })
+	from.Fleet.Handle(readingsTopic, func(_ context.Context, call []byte) ([]byte, error) { return o.read(0).encode(call) })
 	from.Fleet.Handle(reportTopic, func(ctx context.Context, body []byte) ([]byte, error) {
 		var q Query
 		if err := json.Unmarshal(body, &q); err != nil {
@@ -65,7 +60,7 @@ func (o *Outlook) read(forStore time.Duration) sheet {
 	known, since := o.known()
 	readings := o.from.Read(ctx, known)
 	o.follow(readings, o.from.Now())
-	return sheet{since, readings}
+	return sheet{Since: since, Readings: readings}
 }
 
 // NoteNames follows the buckets that were first used since the last update. Call it before the last save.
@@ -105,14 +100,11 @@ func (o *Outlook) update(ctx context.Context, q Query) (report Report, eldest st
 			eldest, since = node, s.Since
 		}
 	}
-	for _, reply := range o.from.Fleet.AskAll(ctx, readingsTopic, nil) {
-		var s sheet
-		if reply.Err != nil || json.Unmarshal(reply.Body, &s) != nil {
-			report.Unreached = append(report.Unreached, reply.Node)
-			continue
-		}
+	sheets, unreached := o.askSheets(ctx)
+	report.Unreached = unreached
+	for node, s := range sheets {
 		o.follow(s.Readings, o.from.Now())
-		take(reply.Node, s)
+		take(node, s)
 	}
 	take(o.from.Node, o.read(patience))
 	quotas := o.observe(byNode, o.from.Now(), q)

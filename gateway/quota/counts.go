@@ -69,6 +69,7 @@ type countWriter struct {
 	store       countStore // nil until the counts are restored
 	pending     map[countID][]byte
 	notes       map[string][]byte
+	batch       int // counts in the last write
 	wroteOrigin bool
 	expiredAt   mono.Time
 }
@@ -232,6 +233,7 @@ func (w *writer) saveCounts() error {
 	if roster != nil {
 		c.notes[rosterNote] = roster
 	}
+	c.batch = len(c.pending)
 	if len(c.pending) == 0 && len(c.notes) == 0 {
 		return nil
 	}

@@ -19,6 +19,7 @@ import (
 const (
 	saveEvery   = 100 * time.Millisecond // the shortest pause between two writes
 	pauseFactor = 10                     // a pause is this many times the last write, so a large table is written less often
+	largeBatch  = 1000                   // counts from which a write is that expensive
 	maxPause    = 5 * time.Second
 	expireEvery = time.Hour
 	maxSkew     = time.Minute // if the process clock and the wall clock differ by more, nothing is deleted
@@ -160,10 +161,18 @@ func (w *writer) run(open func() (Store, error), opened chan<- error) {
 			began := mono.Now()
 			w.save() //nolint:errcheck // it is logged and retried
 			w.expire(mono.Now(), time.Now())
-			t.Reset(min(max(saveEvery, pauseFactor*mono.Now().Sub(began)), maxPause))
+			t.Reset(w.pause(mono.Now().Sub(began)))
 			w.expireCounts(mono.Now())
 		}
 	}
+}
+
+// pause returns how long to wait after a write. A few counts cost no more than the disk's delay, so they are written often.
+func (w *writer) pause(took time.Duration) time.Duration {
+	if w.kept.store != nil && w.kept.batch < largeBatch {
+		return saveEvery
+	}
+	return min(max(saveEvery, pauseFactor*took), maxPause)
 }
 
 // disk runs one disk operation, so that others can see how long it takes.

@@ -116,7 +116,7 @@ func (s *shard) trimLocked(e *entry, tm *terms, now Time) {
 	if len(e.lines) > 0 && expired(e.lines[0].until, now) {
 		e.lines = slices.Delete(e.lines, 0, e.after(now.Add(-Grace)))
 	}
-	if cap(e.lines) > 2*len(e.lines) {
+	if spare := cap(e.lines) - len(e.lines); spare > len(e.lines)/2 {
 		e.lines = append([]line(nil), e.lines...)
 	}
 	e.claims = slices.DeleteFunc(e.claims, func(c peerClaim) bool {

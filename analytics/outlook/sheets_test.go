@@ -1,0 +1,32 @@
+package outlook
+
+import (
+	"encoding/json"
+	"testing"
+
+	"weir/gateway/quota"
+)
+
+func TestUnchangedSheetIsNotSentAgain(t *testing.T) {
+	a, b := quota.Reading{Bucket: quota.Bucket{Identity: 1}, Total: 5}, quota.Reading{Bucket: quota.Bucket{Identity: 2}}
+	var last sheet
+	exchange := func(call []byte, readings ...quota.Reading) (reply []byte) {
+		t.Helper()
+		reply, err := sheet{Readings: readings}.encode(call)
+		if err == nil {
+			last, err = decodeSheet(reply, last)
+		}
+		if err != nil || len(last.Readings) != 2 || last.Readings[0].Total != a.Total {
+			t.Fatalf("%+v, %v", last, err)
+		}
+		return reply
+	}
+	if reply := exchange(nil, a, b); !json.Valid(reply) {
+		t.Errorf("an older version gets %q", reply)
+	}
+	if reply := exchange(last.sum[:], b, a); len(reply) != 0 {
+		t.Errorf("the same readings take %d bytes", len(reply))
+	}
+	a.Total++
+	exchange(last.sum[:], a, b)
+}

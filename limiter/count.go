@@ -2,6 +2,7 @@ package limiter
 
 import (
 	"fmt"
+	"hash/crc32"
 	"sync/atomic"
 	"time"
 
@@ -26,9 +27,9 @@ func NewCountTable(t *escrow.Table, epoch int64) *CountTable {
 	return &CountTable{Table: t, epoch: epoch}
 }
 
-// Install says how the table is used from now on. It fills in u.Kind and u.Freed.
-func (t *CountTable) Install(a Algorithm, u escrow.Use) {
-	switch a {
+// Install says how the table is used from now on. It fills in u.Kind, u.Freed and u.Convert.
+func (t *CountTable) Install(s Spec, u escrow.Use, now mono.Time) {
+	switch s.Algorithm {
 	case SlidingWindow:
 		u.Kind = escrow.Sliding
 	case Concurrency:
@@ -36,9 +37,36 @@ func (t *CountTable) Install(a Algorithm, u escrow.Use) {
 	default:
 		u.Kind = escrow.Fixed
 	}
+	u.Convert = s.convert
 	u.Freed = func(k escrow.Key) { t.waiters.wake(Key(k)) }
 	t.shared.Store(u.Shared)
-	t.Table.Install(u)
+	t.Table.Install(u, t.Time(now))
+}
+
+// Periods returns the escrow.PeriodBits of a count's table: a window's seconds, or a hash of a quota's time zone.
+func (s Spec) Periods() uint64 {
+	switch s.Algorithm {
+	case Concurrency:
+		return 0
+	case Quota:
+		return uint64(crc32.ChecksumIEEE([]byte(s.Calendar.Location.String()))) >> (32 - escrow.PeriodBits)
+	}
+	return uint64(s.Rate.Per/time.Second) & (1<<escrow.PeriodBits - 1)
+}
+
+// convert returns until when units count under s that did so until then under other Periods. A sliding window keeps the time at which
+// they were spent. A fixed window takes the start of their window for that, and a quota the middle of their period.
+func (s Spec) convert(periods uint64, until escrow.Time) escrow.Time {
+	if s.Algorithm == Quota {
+		start, end := s.Calendar.Around(time.Unix(0, int64(until)))
+		_, end = s.Calendar.Around(time.Unix(0, int64(until)).Add(-end.Sub(start) / 2))
+		return escrow.Time(end.UnixNano())
+	}
+	spent := until.Add(-time.Duration(periods) * time.Second)
+	if s.Algorithm == FixedWindow {
+		spent -= spent % escrow.Time(s.Rate.Per)
+	}
+	return spent.Add(s.Rate.Per)
 }
 
 // Limiter returns a limiter that counts in t. s must be a quota, a concurrency limit, or a fixed or sliding window.

@@ -17,8 +17,8 @@ type countNode struct {
 type countPair map[string]*countNode
 
 func newCountLimiter(t testing.TB, n *escrow.Node, id uint64, s Spec, shared bool) *Limiter {
-	table := NewCountTable(n.Table(id, 1), int64(time.Hour))
-	table.Install(s.Algorithm, escrow.Use{Shared: shared, Limit: s.Rate.N})
+	table := NewCountTable(n.Table(id<<escrow.PeriodBits, 1), int64(time.Hour))
+	table.Install(s, escrow.Use{Shared: shared, Limit: s.Rate.N}, 0)
 	l, err := table.Limiter("count", s)
 	if err != nil {
 		t.Fatal(err)

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"weir/config"
+	"weir/internal/escrow"
+	"weir/limiter"
 )
 
 // Anew returns a warning for each limit that would forget what was spent if s replaced old. It ignores concurrency limits and windows
@@ -68,8 +70,11 @@ func (v *variant) keeps(from *variant) bool {
 	case v.counter == nil || from.counter == nil:
 		return v.limiter == from.limiter && sameKeys
 	}
-	c := v.counter
-	return c.family == from.counter.family || slices.Contains(c.formers, from.counter.ID())
+	if v.spec.Algorithm == limiter.FixedWindow && v.spec.Rate.Per < from.spec.Rate.Per {
+		return false // nobody knows in which of the shorter windows the units were spent
+	}
+	sameFamily := func(id uint64) bool { return id>>escrow.PeriodBits == from.counter.ID()>>escrow.PeriodBits }
+	return v.counter.family == from.counter.family || slices.ContainsFunc(v.counter.formers, sameFamily)
 }
 
 // changeOf names the key whose change has cost a policy its counts.

@@ -68,59 +68,29 @@ func (s *Set) compileCount(v *variant, old *Set) (err error) {
 func (s *Set) countBytes() int64 { return int64(s.conf.Node.LimiterMemory) / 4 * 3 }
 
 // installCounts puts the counters of s to use, with what their keys have spent under other identities.
-func (g *Registry) installCounts(s, old *Set) {
+func (g *Registry) installCounts(s *Set) {
 	now := mono.Now()
 	clusterNames := g.Quotas.UseClusterName(s.conf.Cluster.Name)
 	for id, c := range s.counters {
 		v := c.variants[0]
 		p, isQuota := v.policy, v.spec.Algorithm == limiter.Quota
-		use := escrow.Use{Shared: g.fleet != nil && p.gossips(), Limit: v.Limit, MaxBytes: s.countBytes()}
-		use.Volatile = !isQuota && p.Scope != "cluster"
-		for _, v := range c.variants {
-			use.Limit = min(use.Limit, v.Limit)
+		use := escrow.Use{
+			Shared:   g.fleet != nil && p.gossips(),
+			Volatile: !isQuota && p.Scope != "cluster",
+			Limit:    v.Limit,
+			MaxBytes: s.countBytes(),
+			Formers:  c.formers,
 		}
 		if isQuota {
 			g.Quotas.Retain(id, 2*time.Duration(periodSeconds[p.Window.Calendar])*time.Second)
 		}
-		c.Install(v.spec.Algorithm, use)
-		c.inherit(g, old, now)
+		c.Install(v.spec, use, now)
 
 		c.findRehashed(g, s.tableOf(v, naming{}, hashedBySecret), s.rules.Hasher)
 		for _, name := range clusterNames {
 			c.findRehashed(g, s.tableOf(v, naming{}, hashedByName(name)), clusterHasher(name))
 		}
 	}
-}
-
-// inherit takes over the counts of the formers that are new, and those from before a change of the window or time zone.
-func (c *counter) inherit(g *Registry, old *Set, now mono.Time) {
-	was := old.counters[c.ID()]
-	for _, id := range c.formers {
-		if from := g.Counts.Lookup(id); from != nil && (was == nil || !slices.Contains(was.formers, id)) {
-			c.Inherit(from, 0, g.time(now))
-		}
-	}
-	if was != nil {
-		return
-	}
-	if from := c.predecessor(old); from != nil {
-		c.Inherit(from.Table, c.variants[0].limiter.Period(now).Until, g.time(now))
-	}
-}
-
-// predecessor returns the counter of old that differs from c only in its window or time zone, or nil.
-func (c *counter) predecessor(old *Set) *counter {
-	p := c.variants[0].policy
-	was := old.byName[p.Name]
-	if was == nil || was.hasher != p.hasher {
-		return nil
-	}
-	for _, v := range was.variants {
-		if v.counter != nil && v.counter.family == c.family {
-			return v.counter
-		}
-	}
-	return nil
 }
 
 func (c *counter) findRehashed(g *Registry, id uint64, hasher limiter.Hasher) {

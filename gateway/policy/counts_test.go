@@ -162,7 +162,7 @@ func TestQuotaSettlesWhenAway(t *testing.T) {
 func TestCountSurvivesRestartWithEdits(t *testing.T) {
 	dir := t.TempDir()
 	const first = tenants + "policies: [{name: p, algorithm: quota, window: month, dimensions: [tenant], limit: 100"
-	for i, rest := range []string{"}]", ", scope: cluster}]", "}]\ncluster: {name: other}", `, overrides: [{when: tenant == "acme", limit: 100}]}]`} {
+	for i, rest := range []string{"}]", ", scope: cluster}]", ", timezone: Asia/Tokyo}]", "}]", "}]\ncluster: {name: other}", `, overrides: [{when: tenant == "acme", limit: 100}]}]`} {
 		g, stop := keeping(t, dir, first+rest)
 		expect(t, rest, left(t, g, "p", acmeGold), int64(100-4*i))
 		spend(g, 4, acmeGold.fields)

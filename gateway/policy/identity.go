@@ -1,11 +1,11 @@
 package policy
 
 import (
-	"cmp"
 	"encoding/binary"
 	"slices"
 	"strconv"
 
+	"weir/internal/escrow"
 	"weir/internal/expr"
 	"weir/internal/identity"
 )
@@ -83,8 +83,7 @@ func (s *Set) family(v *variant, n naming) string {
 
 // tableOf returns the number of a count's table. hashing names what its keys are hashed with.
 func (s *Set) tableOf(v *variant, n naming, hashing string) uint64 {
-	p := v.policy
-	return numberOf(identity.Of(s.family(v, n), p.window, cmp.Or(p.Timezone, "UTC"), hashing))
+	return numberOf(identity.Of(s.family(v, n), hashing))<<escrow.PeriodBits | v.spec.Periods()
 }
 
 // hashedBySecret is the hashing of the local quotas of older versions.

@@ -350,7 +350,7 @@ policies:
 	}
 	expect(t, "digest", fmt.Sprintf("%x", h.Sum(nil)), "03477bb90bb6cb4f9f94ce83db1cc1c097ad05502509c1b7074a85d5c034836a")
 	month := s.byName["month"]
-	expect(t, "count", fmt.Sprintf("%x %x", month.table[0].counter.ID(), month.hasher.Sum(nil)), "caae80c2c38df7bc {71cce2073272cfca a324c51b6e0cd5cc}")
+	expect(t, "count", fmt.Sprintf("%x %x", month.table[0].counter.ID(), month.hasher.Sum(nil)), "b52a335a9c92992f {71cce2073272cfca a324c51b6e0cd5cc}")
 }
 
 func TestWantsToken(t *testing.T) {

@@ -134,7 +134,7 @@ func (g *Registry) Install(s *Set) (retire func()) {
 	g.Quotas.Install(nil)
 	g.budget.Set(int64(s.conf.Node.LimiterMemory) - s.fixed)
 
-	g.installCounts(s, old)
+	g.installCounts(s)
 	g.installTapes(s)
 
 	var names []string

@@ -50,9 +50,14 @@
 // # Folding
 //
 // The lines of ended runs never change. One node, the lowest origin, replaces them by their sum. The sum's origin is a fold, and the
-// roster says which origins each fold covers, so a covered line from an old disk is ignored. No fold is made while a run is lost,
-// because it may be on the other side of a split. After an hour and 16 ended runs, lost runs are folded too. If two folds overlap,
-// the larger line stands.
+// roster says which origins each fold covers, so a covered line from an old disk is ignored. A lost run may be on the other side of a
+// split, so it is folded only after a day. Folds are made only by a side with more live runs than lost ones, or after an hour with 16
+// runs waiting. If two folds overlap after all, the larger line stands. A run that finds itself taken for ended goes on as a new one.
+//
+// # Edits
+//
+// An edit may give a count another table, as when an override gets a name. The new table is the heir of the old one: whenever the old
+// lines change, their sum is copied to it. A reset raises the returned units of every line.
 //
 // The method is O'Neil's escrow (1986), with the replicated counters of Balegas et al. (2015) and the delta intervals of Almeida et
 // al. (2018).

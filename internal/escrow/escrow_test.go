@@ -175,24 +175,106 @@ func TestEachSideOfASplitSpendsWhatWasLeft(t *testing.T) {
 	}
 }
 
-func TestLostRunsAreFoldedInTheEnd(t *testing.T) {
-	w := startWorld(t, 1, Use{Shared: true, Limit: 1000})
-	for range foldLostFrom {
-		g := w.start("", nil)
-		w.spend(g, keyOf(1), 1)
-		w.run(200 * ms)
-		w.remove(g, 0)
+func (g *gateway) lines() (n int) {
+	g.table.each(func(_ *shard, e *entry) { n += len(e.lines) })
+	return n
+}
+
+// skip lets a long time pass, in which nothing happens.
+func (w *world) skip(d time.Duration) {
+	w.now = w.now.Add(d)
+	for i := range w.events {
+		w.events[i].at = w.events[i].at.Add(d)
 	}
+	for _, g := range w.gateways {
+		g.timer = 0
+		w.stepAt(g, w.now)
+	}
+	w.run(time.Minute)
+}
+
+func TestKilledGatewayDoesNotStopFolding(t *testing.T) {
+	w := startWorld(t, 4, Use{Shared: true, Limit: 1000})
+	w.spend(w.gateways[0], keyOf(1), 1)
+	w.run(200 * ms)
+	w.remove(w.gateways[0], 5*time.Second)
+	for range 30 {
+		w.spend(w.start("", nil), keyOf(1), 1)
+		w.stop(w.gateways[0])
+	}
+	w.run(time.Minute)
 	g := w.gateways[0]
-	lines := func() (n int) {
-		g.table.each(func(_ *shard, e *entry) { n += len(e.lines) })
-		return n
+	expect(t, "lines of three runs, the fold and the lost run", g.lines(), 5)
+	w.skip(foldLostAfter)
+	expect(t, "lines a day later", g.lines(), 4)
+	expect(t, "count", w.used(g, keyOf(1)), 31)
+}
+
+func TestLongSplitLosesNothingOfASideThatStays(t *testing.T) {
+	w := startWorld(t, 3, Use{Shared: true, Limit: 1000})
+	apart := w.gateways[0]
+	w.spend(apart, keyOf(1), 10)
+	w.run(time.Second)
+	apart.side = 1
+	w.gossip(0)
+	w.run(10 * time.Second)
+	w.skip(2 * time.Hour)
+	for range 20 {
+		w.spend(w.start("", nil), keyOf(1), 1)
+		w.stop(w.gateways[1])
+		w.spend(apart, keyOf(1), 1)
 	}
-	w.run(foldLostAfter - time.Minute)
-	expect(t, "lines while the runs may return", lines(), foldLostFrom)
-	w.run(2 * time.Minute)
-	expect(t, "lines afterwards", lines(), 1)
-	expect(t, "count", w.used(g, keyOf(1)), foldLostFrom)
+	w.run(time.Minute)
+	apart.side = 0
+	w.gossip(0)
+	w.run(3 * time.Second)
+	for _, g := range w.gateways {
+		expect(t, "count", w.used(g, keyOf(1)), 50)
+	}
+}
+
+func TestRunThatIsTakenForEndedGoesOnAsAnother(t *testing.T) {
+	w := startWorld(t, 2, Use{Shared: true, Limit: 100})
+	g := w.gateways[0]
+	w.spend(g, keyOf(1), 3)
+	w.run(time.Second)
+	g.frozen = w.now.Add(time.Minute)
+	w.gossip(5 * time.Second)
+	w.stop(w.start("", g.disk.clone()))
+	w.run(g.frozen.Sub(w.now))
+	w.gossip(0)
+	w.run(3 * time.Second)
+	first, _ := w.exhaust(g, keyOf(1))
+	second, _ := w.exhaust(w.gateways[1], keyOf(1))
+	expect(t, "granted", first+second, 97)
+}
+
+func TestShortPauseIsNotThePeersSilence(t *testing.T) {
+	w := startWorld(t, 2, Use{Shared: true, Limit: 1000})
+	g := w.gateways[0]
+	var out Result
+	g.table.Take(w.ask(g, keyOf(1), 700), &out)
+	g.node.Step(w.now) // its call stays unanswered
+	g.node.Step(w.now.Add(silentAfter * 3 / 2))
+	expect(t, "outcome", g.table.Finish(out.Waiter).Outcome, Busy)
+}
+
+func TestResetsForgiveOnce(t *testing.T) {
+	w := startWorld(t, 3, Use{Shared: true, Limit: 100})
+	inFlight, _ := w.spend(w.gateways[0], keyOf(1), 90)
+	for _, shared := range []bool{false, true} {
+		w.run(time.Second)
+		for _, g := range w.gateways {
+			g.use.Shared = shared
+			g.table.Install(g.use, w.now)
+			g.table.Reset(w.ask(g, keyOf(1), 0))
+		}
+	}
+	w.run(time.Second)
+	w.spend(w.gateways[0], keyOf(1), 60)
+	w.gateways[0].table.Give(&inFlight.Hold, 90, false)
+	granted, _ := w.exhaust(w.gateways[1], keyOf(1))
+	expect(t, "granted", granted, 40)
 }
 
 func TestOverdraftCountsEverywhereAtOnce(t *testing.T) {
@@ -220,7 +302,7 @@ func TestFloodStaysWithinTheBudget(t *testing.T) {
 	budget := &testBudget{most: 1 << 20}
 	n := NewNode(1, budget)
 	table := n.Table(tableID, firstTime)
-	table.Install(Use{Kind: Sliding})
+	table.Install(Use{Kind: Sliding}, firstTime)
 	var out Result
 	now := firstTime
 	for range 120 {
@@ -243,7 +325,7 @@ func TestFloodStaysWithinTheBudget(t *testing.T) {
 
 func TestSlidingWindowTellsWhenToRetry(t *testing.T) {
 	table := NewNode(1, new(testBudget)).Table(tableID, firstTime)
-	table.Install(Use{Kind: Sliding})
+	table.Install(Use{Kind: Sliding}, firstTime)
 	at := func(second int) Time { return firstTime.Add(time.Duration(second) * time.Second) }
 	for _, step := range []struct{ second, units, retry int }{{0, 3, 0}, {10, 3, 0}, {20, 4, 0}, {30, 2, 60}, {30, 4, 70}, {60, 3, 0}, {60, 1, 70}} {
 		var out Result
@@ -254,26 +336,45 @@ func TestSlidingWindowTellsWhenToRetry(t *testing.T) {
 	}
 }
 
-func TestImportsAndInheritanceCountOnce(t *testing.T) {
+// edit moves a gateway to a new table, whose former is the one it had.
+func (w *world) edit(g *gateway) {
+	old := g.table
+	g.table = g.node.Table(2*tableID, w.now)
+	g.use.Formers = []uint64{tableID}
+	g.table.Install(g.use, w.now)
+	old.Retire()
+	w.poll(g)
+}
+
+func TestHeirGetsWhatWasUnreportedAtTheEdit(t *testing.T) {
 	w := startWorld(t, 3, Use{Shared: true, Limit: 1000})
 	for i, g := range w.gateways {
 		g.table.Import(Source{Counter: 1, Gateway: 1}, keyOf(1), month, int64(98+i), w.now)
-		w.spend(g, keyOf(1), 10)
+		g.table.Take(w.ask(g, keyOf(1), 50), new(Result))
+	}
+	for _, g := range w.gateways {
+		w.edit(g)
+		g.table.Import(Source{Counter: 1, Gateway: 1}, keyOf(1), month, 100, w.now)
 	}
 	w.run(time.Second)
-	for _, g := range slices.Repeat(w.gateways, 2) {
-		heir := g.node.Table(tableID+1, w.now)
-		heir.Install(g.use)
-		heir.Inherit(g.table, 0, w.now)
-		heir.Import(Source{Counter: 1, Gateway: 1}, keyOf(1), month, 100, w.now)
-		g.table.Inherit(heir, 0, w.now)
-		w.run(time.Second)
-		expect(t, "the table", w.used(g, keyOf(1)), 130)
-		expect(t, "its heir", heir.Peek(w.ask(g, keyOf(1), 0)).Used, 130)
-	}
+	expect(t, "count", w.used(w.gateways[0], keyOf(1)), 250)
 	w.gateways[0].table.Import(Source{Counter: 1, Gateway: 1, Final: true}, keyOf(1), month, 90, w.now)
 	w.run(time.Second)
-	expect(t, "after a final figure", w.used(w.gateways[1], keyOf(1)), 120)
+	expect(t, "after a final figure", w.used(w.gateways[1], keyOf(1)), 240)
+}
+
+func TestEditAtOneGatewayFirst(t *testing.T) {
+	w := startWorld(t, 3, Use{Shared: true, Limit: 100})
+	w.spend(w.gateways[1], keyOf(1), 30)
+	w.edit(w.gateways[0])
+	granted := 30
+	for i := range 100 {
+		w.run(300 * ms)
+		if out, _ := w.spend(w.gateways[i%3], keyOf(1), 1); out.Outcome == Granted {
+			granted++
+		}
+	}
+	expect(t, "granted", granted, 100)
 }
 
 func FuzzAnswer(f *testing.F) {
@@ -286,9 +387,9 @@ func FuzzAnswer(f *testing.F) {
 	f.Add(g.node.compose(nil))
 	f.Fuzz(func(t *testing.T, message []byte) {
 		n := NewNode(0, new(testBudget))
-		n.self = other.node.self
+		n.run.Store(other.node.run.Load())
 		table := n.Table(tableID, w.now)
-		table.Install(w.use)
+		table.Install(w.use, w.now)
 		n.Join("g2", nil, w.now)
 		if reply, err := n.Answer(message, w.now); err == nil {
 			if _, err := decode(reply); err != nil {

@@ -2,79 +2,89 @@ package escrow
 
 import "slices"
 
-// Source names a counter outside the tables, such as a quota of an older version at one gateway.
-type Source struct {
-	Counter, Gateway uint64
-	Local            bool // it was not shared
-	Final            bool // the figure comes from the source's disk, and replaces those that it reported while it ran
-}
+// PeriodBits is how many low bits of a table's number say what its periods are. The other bits are its family: the count that it is for.
+const PeriodBits = 25
 
-// finalBase is added to both counters of a Final line, so that they win over those of a report. No report has so many units.
-const finalBase = 1 << 47
+func familyOf(table uint64) uint64 { return table >> PeriodBits }
 
-// Import says that a key has spent at least so many units at a source in the period that ends at until. Saying so again, at
-// another node or in an heir, adds nothing. It returns false if there is no room for the key.
-func (t *Table) Import(from Source, k Key, until Time, units int64, now Time) bool {
-	kind := permanentBit | inheritedBit
-	if from.Local {
-		kind |= localBit
+// setFamilies makes t the heir of the other tables of its family and of its formers, and gives it their counts.
+func (n *Node) setFamilies(t *Table, families []uint64) {
+	was := t.families
+	if slices.Equal(was, families) {
+		return
 	}
-	lines := []line{{origin: derive(kind, from.Counter, from.Gateway) &^ sourceBits, until: until, spent: units}}
-	if from.Final {
-		lines[0].spent = add(units, finalBase)
-		lines[0].returned = finalBase
+	t.families = families
+	for _, f := range was {
+		n.heirs[f] = slices.DeleteFunc(n.heirs[f], func(h *Table) bool { return h == t })
+		if len(n.heirs[f]) == 0 {
+			delete(n.heirs, f)
+		}
 	}
-	if t.terms.Load().Kind == Sliding {
-		t.keepPeriods(k, lines, now)
+	for _, f := range families {
+		n.heirs[f] = append(n.heirs[f], t)
 	}
-	t.node.mu.Lock()
-	defer t.node.mu.Unlock()
-	return t.node.adopt(t, k, lines, false, now)
-}
-
-// Inherit adds the counts of another table to t's. Doing so again, at another node or in the other direction counts nothing twice.
-// The lines keep their periods if until is 0. Otherwise those that count now count until then.
-func (t *Table) Inherit(from *Table, until, now Time) {
-	var keys []Key
-	from.each(func(_ *shard, e *entry) { keys = append(keys, e.key) })
-	for _, k := range keys {
-		t.inherit(from, k, k, until, now)
+	for _, from := range n.tables {
+		if f := familyOf(from.id); from != t && slices.Contains(families, f) && !slices.Contains(was, f) {
+			from.each(func(s *shard, e *entry) { n.bequests = append(n.bequests, bequest{from: from, to: t, key: e.key}) })
+		}
 	}
 }
 
-// InheritKey is Inherit for one key, which has another hash in the other table. Repeating it costs one lookup.
+// bequest is a key whose lines are to be copied to another table.
+type bequest struct {
+	from, to *Table
+	key      Key
+}
+
+// noteBequests follows a change of a key's lines. They go to the table's heirs, and back to the formers that peers still use.
+func (n *Node) noteBequests(t *Table, k Key) {
+	for _, heir := range n.heirs[familyOf(t.id)] {
+		if heir != t {
+			n.bequests = append(n.bequests, bequest{from: t, to: heir, key: k})
+		}
+	}
+	for _, f := range t.families[min(1, len(t.families)):] {
+		former := n.byID[f<<PeriodBits|t.id&(1<<PeriodBits-1)]
+		if former != nil && former.terms.Load().othersSum > 0 {
+			n.bequests = append(n.bequests, bequest{from: t, to: former, key: k})
+		}
+	}
+}
+
+// settleBequests copies the lines that noteBequests has listed. The caller holds no shard's lock.
+func (n *Node) settleBequests(now Time) {
+	for len(n.bequests) > 0 {
+		b := n.bequests[0]
+		n.bequests = n.bequests[1:]
+		if lines := b.from.bequeath(b.key, b.to, now); len(lines) > 0 {
+			n.adopt(b.to, b.key, lines, false, now)
+		}
+	}
+	n.bequests = nil
+}
+
+// InheritKey adds the count of a key that has another hash in another table. Repeating it adds nothing, and costs one lookup.
 func (t *Table) InheritKey(from *Table, was, is Key, now Time) {
 	s := from.shard(was)
 	s.mu.Lock()
 	e := s.entries[was]
-	done := e == nil || e.heir == t
+	done := e == nil || e.bequeathedTo == t.tag
 	s.mu.Unlock()
-	if done || !t.inherit(from, was, is, 0, now) {
+	if done {
 		return
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	e.heir = t
-}
-
-// inherit returns false if there is no room for the key.
-func (t *Table) inherit(from *Table, was, is Key, until, now Time) bool {
-	lines := from.bequest(was, t, until, now)
-	if len(lines) == 0 {
-		return true
-	}
-	if until != 0 {
-		t.keepPeriods(is, lines, now)
 	}
 	t.node.mu.Lock()
 	defer t.node.mu.Unlock()
-	return t.node.adopt(t, is, lines, false, now)
+	if lines := from.bequeath(was, t, now); len(lines) == 0 || t.node.adopt(t, is, lines, false, now) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		e.bequeathedTo = t.tag
+	}
 }
 
-func (t *Table) tag() origin { return origin(t.id|1) << sourceShift & sourceBits }
-
-// bequest returns a key's lines as they are to stand in the heir. All runs become one line, which needs no folding.
-func (t *Table) bequest(k Key, heir *Table, until, now Time) (lines []line) {
+// bequeath returns a key's lines as they are to stand in the heir. All runs become one line, which needs no folding.
+// A line has the same origin and period whoever inherits it and however often, and never returns to the table that it came from.
+func (t *Table) bequeath(k Key, heir *Table, now Time) (lines []line) {
 	s := t.shard(k)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -82,9 +92,10 @@ func (t *Table) bequest(k Key, heir *Table, until, now Time) (lines []line) {
 	if e == nil {
 		return nil
 	}
+	const periods = 1<<PeriodBits - 1
 	for _, l := range e.lines[e.after(now):] {
 		switch o := l.origin; {
-		case o.is(inheritedBit) && o&sourceBits == heir.tag():
+		case o.is(inheritedBit) && o.source() == heir.tag:
 			continue
 		case o.is(inheritedBit):
 		case o.is(permanentBit):
@@ -92,8 +103,8 @@ func (t *Table) bequest(k Key, heir *Table, until, now Time) (lines []line) {
 		default:
 			l.origin = t.inherited(0)
 		}
-		if until != 0 {
-			l.until = until
+		if t.id&periods != heir.id&periods {
+			l.until = heir.terms.Load().Convert(t.id&periods, l.until)
 		}
 		if i := slices.IndexFunc(lines, func(o line) bool { return o.origin == l.origin && o.until == l.until }); i >= 0 {
 			lines[i].absorb(&l)
@@ -106,57 +117,5 @@ func (t *Table) bequest(k Key, heir *Table, until, now Time) (lines []line) {
 
 // inherited returns what an origin of t is called in its heirs.
 func (t *Table) inherited(o origin) origin {
-	return derive(permanentBit|inheritedBit|o&localBit, t.id, uint64(o))&^sourceBits | t.tag()
-}
-
-// keepPeriods gives each of the lines the period that its origin has in the table already, if any.
-func (t *Table) keepPeriods(k Key, lines []line, now Time) {
-	s := t.shard(k)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	e := s.entries[k]
-	if e == nil {
-		return
-	}
-	for _, l := range e.lines[e.after(now):] {
-		for i := range lines {
-			if lines[i].origin == l.origin {
-				lines[i].until = l.until
-			}
-		}
-	}
-}
-
-// Own returns what this run has spent of the count that r would be charged to.
-func (t *Table) Own(r *Request) (units int64) {
-	s := t.shard(r.Key)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if e := s.entries[r.Key]; e != nil {
-		units = t.own(e, r)
-	}
-	return units
-}
-
-// EachOwn calls visit with Own for each key that had a request here lately. visit must not use the node.
-func (t *Table) EachOwn(r Request, visit func(k Key, units int64)) {
-	for i := range t.shards {
-		s := &t.shards[i]
-		s.mu.Lock()
-		for _, e := range s.active {
-			if units := t.own(e, &r); units > 0 {
-				visit(e.key, units)
-			}
-		}
-		s.mu.Unlock()
-	}
-}
-
-func (t *Table) own(e *entry, r *Request) (units int64) {
-	for _, l := range e.counting(t.terms.Load().Kind, r) {
-		if l.origin == t.node.self {
-			units = add(units, l.net())
-		}
-	}
-	return units
+	return derive(permanentBit|inheritedBit|o&localBit, t.id, uint64(o))&^sourceBits | origin(t.tag)<<sourceShift
 }

@@ -99,7 +99,7 @@ func (s *shard) insertLocked(e *entry, l line) *line {
 // changedLocked notes that the lines of a period have changed in some other way than by a grant.
 func (s *shard) changedLocked(e *entry, until Time) {
 	e.sumFor = 0
-	e.heir = nil
+	e.bequeathedTo = 0
 	s.unsavedLocked(e, until)
 }
 
@@ -107,6 +107,9 @@ func (s *shard) changedLocked(e *entry, until Time) {
 // The caller also holds the node's lock.
 func (s *shard) mergeLocked(e *entry, in line) (publish bool) {
 	if l := e.line(in.origin, in.until); l != nil {
+		if in.returned > l.returned && in.origin == s.table.node.author(s.table.terms.Load()) {
+			e.resets++ // nobody else returns this node's units
+		}
 		if !l.raise(&in) {
 			return false
 		}

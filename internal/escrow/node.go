@@ -27,7 +27,7 @@ const (
 
 // Node holds a gateway's tables and keeps them in step with its peers. It is safe for concurrent use.
 type Node struct {
-	self   origin
+	run    atomic.Uint64 // this run's origin
 	home   atomic.Uint64 // the origin of what is spent in tables that are not shared
 	budget Budget
 	inbox  inbox
@@ -48,6 +48,9 @@ type Node struct {
 	peers  []*peer
 	roster roster
 	chores chores
+
+	heirs    map[uint64][]*Table // by the family that they inherit from
+	bequests []bequest
 
 	log        []item // by version; an item whose entry has another version is stale
 	compactAt  int
@@ -76,7 +79,7 @@ type Node struct {
 // NewNode returns a node without peers. seed must be random, and different for each run.
 func NewNode(seed uint64, budget Budget) *Node {
 	n := &Node{
-		self:       derive(0, seed),
+		heirs:      map[uint64][]*Table{},
 		budget:     budget,
 		state:      serving,
 		ready:      true,
@@ -86,8 +89,19 @@ func NewNode(seed uint64, budget Budget) *Node {
 	}
 	n.inbox.wake = make(chan struct{}, 1)
 	n.delivered.Store(math.MaxUint64)
+	n.run.Store(uint64(derive(0, seed)))
 	n.SetHome(seed)
 	return n
+}
+
+func (n *Node) self() origin { return origin(n.run.Load()) }
+
+// author returns the origin under which this node spends in a table.
+func (n *Node) author(tm *terms) origin {
+	if tm.Shared {
+		return n.self()
+	}
+	return origin(n.home.Load())
 }
 
 // SetHome names the gateway's disk, so that local counts continue their lines after a restart. Call it before the first request.
@@ -104,7 +118,7 @@ func (n *Node) Join(name string, members []string, now Time) <-chan struct{} {
 	n.name = name
 	n.state = joining
 	n.ready = false
-	n.note(record{origin: n.self, since: now}, now)
+	n.note(record{origin: n.self(), since: now}, now)
 	n.setMembers(members)
 	n.doubt()
 	return n.awaitSync()
@@ -161,8 +175,8 @@ func (n *Node) flush() {
 func (n *Node) Step(now Time) (calls []Call, next Time) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.stepped != 0 && now.Sub(n.stepped) > pausedAfter {
-		n.resume(now)
+	if gap := now.Sub(n.stepped); n.stepped != 0 && gap > 2*reportEvery {
+		n.resume(gap, now)
 	}
 	n.stepped = now
 	n.watchPeers(now)
@@ -184,6 +198,7 @@ func (n *Node) Step(now Time) (calls []Call, next Time) {
 		n.report()
 	}
 	choresAt := n.doChores(now)
+	n.settleBequests(now)
 	if reporting || n.news > news {
 		n.flushed = max(n.flushed, n.news)
 	}

@@ -32,10 +32,10 @@ const (
 	hashBits    origin = inheritedBit - 1
 )
 
-// resetOrigin returns what a reset forgives. All gateways write this one line, so two resets don't forgive twice.
-const resetOrigin = permanentBit | 1
-
 func (o origin) is(bit origin) bool { return o&bit != 0 }
+
+// source returns the tag of the table that an inherited origin comes from, or 0.
+func (o origin) source() uint16 { return uint16(o & sourceBits >> sourceShift) }
 
 // derive returns an origin of the given kind that is the same wherever the parts are.
 func derive(kind origin, parts ...uint64) origin {

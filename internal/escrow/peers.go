@@ -115,13 +115,17 @@ func (n *Node) linked(p *peer) bool {
 func (n *Node) confirmed() uint64 {
 	least := uint64(math.MaxUint64)
 	for _, l := range n.links {
-		switch p := l.peer; {
-		case l.silent:
-		case n.current && (p == nil || p.state != serving):
-		case p == nil:
+		if l.silent {
+			continue
+		}
+		if l.peer == nil && !n.current {
 			return 0
-		default:
-			least = min(least, p.confirmed)
+		}
+		for _, p := range n.peers {
+			called := l.peer == p || p.name == l.name && (l.peer == nil || l.probe)
+			if called && (p.state == serving || !n.current) {
+				least = min(least, p.confirmed)
+			}
 		}
 	}
 	return min(least, n.version)
@@ -154,7 +158,7 @@ func (n *Node) watchPeers(now Time) {
 			return true
 		}
 		p.in.silent = !slices.ContainsFunc(n.links, func(l *link) bool {
-			return l.name == p.name && !l.silent && (l.peer == p || l.peer == nil || l.probe)
+			return l.name == p.name && !l.silent && (l.peer == p || now.Sub(p.heard) < silentAfter)
 		})
 		delivered = min(delivered, p.complete)
 		return false
@@ -181,22 +185,27 @@ func (n *Node) silence(l *link) {
 // dropped passes on the lines of a peer that is gone, unless all gateways have them.
 func (n *Node) dropped(p *peer, now Time) {
 	replaced := slices.ContainsFunc(n.links, func(l *link) bool { return l.name == p.name && l.peer != nil })
+	ended := record{origin: p.origin, since: now}
 	if replaced {
-		n.note(record{origin: p.origin, state: leaving, since: now}, now)
+		ended.state = leaving
 	}
+	n.note(ended, now)
 	n.roster.touch(p.origin, now)
 	if p.state != left {
 		n.chores.relay = append(n.chores.relay, p.origin)
 	}
 }
 
-// resume follows a pause, in which the peers' silence was this node's own.
-func (n *Node) resume(now Time) {
+// resume follows a pause of this node, which must not count as the peers' silence. After a long one they may have dropped it.
+func (n *Node) resume(gap time.Duration, now Time) {
 	for _, l := range n.links {
-		l.silent = false
+		l.silent = l.silent && gap <= pausedAfter
 		if l.owed != 0 {
-			l.owed = now
+			l.owed = min(now, l.owed.Add(gap))
 		}
+	}
+	if gap <= pausedAfter {
+		return
 	}
 	for _, p := range n.peers {
 		p.heard = now

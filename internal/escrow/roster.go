@@ -6,18 +6,19 @@ import (
 )
 
 const (
-	foldLeftAfter  = 500 * time.Millisecond // all peers have the lines of such a run
-	foldEndedAfter = 15 * time.Second       // the peers may still be passing on its lines
-	foldLostAfter  = time.Hour
-	foldLostFrom   = 16                   // runs that must be waiting before a lost one is folded
-	rememberFor    = 400 * 24 * time.Hour // longer than any period
+	foldLeftAfter      = 500 * time.Millisecond // all peers have the lines of such a run
+	foldEndedAfter     = 15 * time.Second       // the peers may still be passing on its lines
+	foldLostAfter      = 24 * time.Hour
+	minorityFoldsAfter = time.Hour            // since it last lost a run
+	minorityFoldsFrom  = 16                   // runs that must be waiting then
+	rememberFor        = 400 * 24 * time.Hour // longer than any period
 )
 
 // record says how a run has ended, or what a fold covers.
 type record struct {
 	origin origin
 	state  state    // joining while a run is not known to have ended
-	since  Time     // when that was first known anywhere
+	since  Time     // when it ended, or else when it began or was last lost
 	parts  []origin // of a fold
 
 	version uint64 // at which it was logged here
@@ -39,7 +40,7 @@ func (n *Node) note(in record, now Time) {
 	r := &n.roster
 	known := r.byID[in.origin]
 	switch {
-	case known != nil && known.state >= in.state:
+	case known != nil && (known.state > in.state || known.state == in.state && (in.state >= leaving || known.since >= in.since)):
 		return
 	case known == nil:
 		known = new(record)
@@ -159,33 +160,69 @@ func (n *Node) leads() bool {
 		return false
 	}
 	return !slices.ContainsFunc(n.peers, func(p *peer) bool {
-		return p.in.complete == 0 || p.state == serving && p.origin < n.self
+		return p.in.complete == 0 || p.state == serving && p.origin < n.self()
 	})
 }
 
-// newFold records a fold of the earlier folds and the runs that have ended, and returns it. It returns 0 if none is due.
-func (n *Node) newFold(now Time) origin {
-	var parts []origin
-	lost := false
+// takenForEnded reports whether the others may fold this run's lines, although it still adds to them. That happens when a copy of
+// its disk was started, or after a split of a day.
+func (n *Node) takenForEnded() bool {
+	return n.state < leaving && (n.roster.state(n.self()) >= leaving || n.roster.folded[n.self()])
+}
+
+// becomeAnother continues as a new run. The peers read its log from the start.
+func (n *Node) becomeAnother(now Time) {
+	n.report()
+	n.note(record{origin: n.self(), state: left, since: now}, now)
+	n.run.Store(uint64(derive(0, n.run.Load())))
+	n.note(record{origin: n.self(), since: now}, now)
+	for _, p := range n.peers {
+		p.have, p.complete, p.confirmed = 0, 0, 0
+	}
+	n.doubt()
+}
+
+// foldable returns the earlier folds and the runs that have ended, or nothing if lost runs may be folding the same elsewhere.
+func (n *Node) foldable(now Time) (parts []origin) {
+	lost, lostAgo := 0, foldLostAfter
 	for _, known := range n.roster.records {
 		o := known.origin
-		if n.roster.folded[o] || o == n.self || n.peer(o) != nil {
+		if n.roster.folded[o] || o == n.self() || n.peer(o) != nil {
 			continue
 		}
-		switch age := now.Sub(known.touched); {
+		wait := foldEndedAfter
+		switch {
 		case o.is(foldBit):
-		case known.state == left && age >= foldLeftAfter:
-		case known.state == leaving && age >= foldEndedAfter:
-		case known.state >= leaving:
-			continue
-		case age < foldLostAfter:
-			return 0
-		default:
-			lost = true
+			wait = 0
+		case known.state == left:
+			wait = foldLeftAfter
+		case known.state < leaving:
+			lost++
+			lostAgo = min(lostAgo, now.Sub(known.since))
+			if now.Sub(known.since) < foldLostAfter {
+				continue
+			}
 		}
-		parts = append(parts, o)
+		if now.Sub(known.touched) >= wait {
+			parts = append(parts, o)
+		}
 	}
-	if len(parts) < 2 || lost && len(parts) < foldLostFrom {
+	live := 1
+	for _, p := range n.peers {
+		if p.state == serving {
+			live++
+		}
+	}
+	if live > lost || lostAgo >= minorityFoldsAfter && len(parts) >= minorityFoldsFrom {
+		return parts
+	}
+	return nil
+}
+
+// newFold records a fold and returns it, or 0 if none is due.
+func (n *Node) newFold(now Time) origin {
+	parts := n.foldable(now)
+	if len(parts) < 2 {
 		return 0
 	}
 	slices.Sort(parts)

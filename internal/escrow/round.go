@@ -28,7 +28,7 @@ func (n *Node) plan(e *entry, tm *terms) (c claim, crowded bool) {
 			continue
 		}
 		spare = min(spare, p.spare()) // less may be left by its limit, or in its period
-		if p.ticket < c.ticket || p.ticket == c.ticket && p.from.origin < n.self {
+		if p.ticket < c.ticket || p.ticket == c.ticket && p.from.origin < n.self() {
 			left = add(left, -p.need)
 		} else {
 			younger = add(younger, p.need)
@@ -78,7 +78,7 @@ func (n *Node) cut(s *shard, e *entry, asker *claim, now Time) {
 		return
 	}
 	own := s.shareLocked(e, tm)
-	own.latest.Now = now
+	own.cutAt = now
 	own.tight = true
 	c := claim{allowance: asker.spare(), open: e.open}
 	if len(own.waiters) > 0 {

@@ -63,7 +63,7 @@ func (n *Node) unsavedState() []byte {
 		return nil
 	}
 	n.roster.unsaved = false
-	return appendRoster(appendFixed([]byte{diskFormat}, uint64(n.self)), n.roster.since(0))
+	return appendRoster(appendFixed([]byte{diskFormat}, uint64(n.self())), n.roster.since(0))
 }
 
 func (t *Table) appendUnsaved(changes []Saved) []Saved {
@@ -100,7 +100,7 @@ func (n *Node) RestoreState(state []byte, now Time) error {
 	for _, rec := range records {
 		n.note(rec, now)
 	}
-	if previous != n.self && n.roster.byID[previous] != nil {
+	if previous != n.self() && n.roster.byID[previous] != nil {
 		n.note(record{origin: previous, state: leaving, since: now}, now)
 	}
 	return nil

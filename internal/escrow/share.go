@@ -42,6 +42,7 @@ type share struct {
 	round     uint64 // the version that the peers are to confirm; 0: no round is running
 	waiters   []*Waiter
 	latest    Request // gives the limit and the period
+	cutAt     Time    // when a peer last asked
 
 	tight  bool // the standing allowance does not suit the key
 	dirty  bool // something is to be published
@@ -102,7 +103,7 @@ func (s *shard) releaseIdleLocked(now Time) {
 	s.active = slices.DeleteFunc(s.active, func(e *entry) bool {
 		own := e.share
 		busy := own.dirty || own.round != 0 || len(own.waiters) > 0 || e.open > 0
-		if busy || now.Sub(own.latest.Now) < idleAfter {
+		if busy || now.Sub(max(own.latest.Now, own.cutAt)) < idleAfter {
 			return false
 		}
 		if own.published != noClaim {

@@ -281,7 +281,7 @@ func (s *simulation) editLimit() {
 func (s *simulation) install() {
 	for _, g := range s.gateways {
 		g.use = s.use
-		g.table.Install(g.use)
+		g.table.Install(g.use, s.now)
 		s.poll(g)
 		s.run(s.between(0, 500*ms))
 	}
@@ -424,11 +424,7 @@ func TestFaultsFailTheSimulation(t *testing.T) {
 			})
 		},
 		"the peers' allowances are ignored": func(g *gateway) {
-			g.table.each(func(_ *shard, e *entry) {
-				for i := range e.claims {
-					e.claims[i].allowance = 0
-				}
-			})
+			g.table.terms.Load().othersSum = -g.use.Limit
 		},
 		"folds cover nothing": func(g *gateway) { clear(g.node.roster.folded) },
 	}

@@ -31,7 +31,7 @@ func (n *Node) tableLocked(id uint64) *Table {
 }
 
 // Install says how the gateway uses a table from now on. The counts stay, also if it begins or ceases to be shared.
-func (t *Table) Install(u Use) {
+func (t *Table) Install(u Use, now Time) {
 	n := t.node
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -41,6 +41,12 @@ func (t *Table) Install(u Use) {
 	if u.Shared && !was.Shared {
 		t.each(n.beginSharing)
 	}
+	families := []uint64{familyOf(t.id)}
+	for _, id := range u.Formers {
+		families = append(families, familyOf(id))
+	}
+	n.setFamilies(t, families)
+	n.settleBequests(now)
 	n.flush()
 }
 
@@ -52,6 +58,7 @@ func (t *Table) Retire() {
 	u := t.terms.Load().Use
 	u.Limit = 0
 	t.inUse = false
+	n.setFamilies(t, nil)
 	n.renewTerms(t, u)
 	n.flush()
 }

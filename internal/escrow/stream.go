@@ -17,6 +17,7 @@ var errRefused = errors.New("escrow: this gateway shares no counts with that sen
 func (n *Node) publish(s *shard, e *entry) {
 	n.append(item{shard: s, entry: e})
 	n.news = n.version
+	n.noteBequests(s.table, e.key)
 	for i := range e.lines {
 		if l := &e.lines[i]; l.version == unpublished {
 			l.version = n.version
@@ -47,7 +48,7 @@ func (n *Node) compact() {
 // compose returns the next message for a peer. If p is nil, the message only introduces this node.
 func (n *Node) compose(p *peer) []byte {
 	n.sequence++
-	m := message{from: n.self, name: n.name, state: n.state, sequence: n.sequence, wantsAll: n.wantsAll && !n.ready}
+	m := message{from: n.self(), name: n.name, state: n.state, sequence: n.sequence, wantsAll: n.wantsAll && !n.ready}
 	if p == nil {
 		return m.encode(nil)
 	}
@@ -106,7 +107,7 @@ func (n *Node) writeLog(w *recordWriter, p *peer) (end uint64, whole bool) {
 		}
 		r, current := it.record(lines[:0], due)
 		if lines = r.lines; current && (len(lines) > 0 || !it.quiet) {
-			w.write(n.self, &r)
+			w.write(n.self(), &r)
 		}
 	}
 	return n.version, true
@@ -188,7 +189,7 @@ func (n *Node) meet(m *message, now Time) *peer {
 	if p := n.peer(m.from); p != nil {
 		return p
 	}
-	if n.name == "" || m.from == n.self || n.roster.state(m.from) == left || len(n.peers) >= maxPeers {
+	if n.name == "" || m.from == n.self() || n.roster.state(m.from) == left || len(n.peers) >= maxPeers {
 		return nil
 	}
 	n.sequence++
@@ -208,7 +209,8 @@ func (n *Node) receive(p *peer, m *message, now Time) (freed []freedKey) {
 	p.in.sequence = m.sequence
 	p.heard = now
 	p.wantsAll = m.wantsAll
-	if m.to != n.self {
+	p.state = max(p.state, min(m.state, serving)) // the later states count once its last lines are here
+	if m.to != n.self() {
 		return nil
 	}
 	if m.session != p.in.session { // it has dropped this node meanwhile, and sends its log anew
@@ -235,9 +237,14 @@ func (n *Node) receive(p *peer, m *message, now Time) (freed []freedKey) {
 	for _, r := range m.roster {
 		n.note(r, now)
 	}
+	if n.takenForEnded() {
+		n.becomeAnother(now)
+		return nil
+	}
 	for i := range m.records {
 		freed = n.apply(p.in, &m.records[i], now, freed)
 	}
+	n.settleBequests(now)
 	p.in.have = m.end
 	p.in.behind = !m.whole
 	if m.whole {
@@ -262,7 +269,13 @@ func (n *Node) caughtUp(p *peer, m *message, now Time) {
 			n.renewTerms(t, t.terms.Load().Use)
 		}
 	}
-	if m.state != p.state {
+	for _, earlier := range n.peers {
+		if earlier.name == p.name && earlier != p && !earlier.final() && n.roster.state(earlier.origin) == left { // see becomeAnother
+			earlier.state = left
+			n.renewAllTerms()
+		}
+	}
+	if m.state > p.state {
 		p.state = m.state
 		if p.final() {
 			n.note(record{origin: p.origin, state: p.state, since: now}, now)
@@ -286,6 +299,9 @@ func (n *Node) apply(from *stream, r *keyRecord, now Time, freed []freedKey) []f
 		return freed
 	}
 	n.mergeAll(s, e, r.lines, now)
+	if len(r.lines) > 0 {
+		n.noteBequests(t, r.key)
+	}
 	if notify := t.terms.Load().Freed; n.hear(s, e, from, r.claim, now) && notify != nil {
 		freed = append(freed, freedKey{notify: notify, key: r.key})
 	}

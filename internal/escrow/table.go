@@ -33,6 +33,7 @@ type Budget interface {
 // A node also keeps the tables that it only hears of, and those of policies that were removed, until their lines expire.
 type Table struct {
 	id       uint64
+	tag      uint16 // marks its lines in its heirs; never 0
 	node     *Node
 	terms    atomic.Pointer[terms]
 	bytes    atomic.Int64
@@ -44,8 +45,9 @@ type Table struct {
 
 	// Guarded by the node's lock.
 	inUse           bool
-	fetched         Time   // when Node.Table last returned it
-	standingVersion uint64 // at which terms.announced was logged
+	families        []uint64 // that it inherits from, its own first
+	fetched         Time     // when Node.Table last returned it
+	standingVersion uint64   // at which terms.announced was logged
 }
 
 // Use says how a gateway uses a table.
@@ -53,9 +55,14 @@ type Use struct {
 	Kind     Kind
 	Shared   bool
 	Volatile bool      // the lines are not saved
-	Limit    int64     // the lowest limit of its requests, which sizes the standing allowance
+	Limit    int64     // the usual limit of its requests, which sizes the standing allowance
 	MaxBytes int64     // keys beyond this share a count with others; 0 leaves it to the Budget
 	Freed    func(Key) // called without a lock when a peer closes open units; may be nil
+
+	// The table inherits the counts of the other tables of its family, and of the families of Formers. Convert says until when units
+	// count that did so until then in a table with other PeriodBits. It must be a pure function.
+	Formers []uint64
+	Convert func(periods uint64, until Time) Time
 }
 
 // terms are what a request must know about its table. They are replaced as a whole.
@@ -93,7 +100,8 @@ type entry struct {
 	sum    int64 // of the lines that count
 	sumFor Time  // the Request.Until that sum is for; 0: none
 
-	heir             *Table // that has inherited the lines as they are
+	resets           uint32 // how often a reset has forgiven this node's units
+	bequeathedTo     uint16 // the tag of a table that has the lines as they are
 	version          uint64 // its place in the log; 0: it has none
 	unsavedFrom      Time   // the earliest period that has changed since the last save; 0: none
 	allowed, refused uint32
@@ -110,7 +118,7 @@ func (e *entry) bytes() int64 {
 }
 
 func newTable(n *Node, id uint64) *Table {
-	t := &Table{id: id, node: n}
+	t := &Table{id: id, tag: uint16(derive(0, id)) | 1, node: n}
 	t.terms.Store(&terms{members: 1})
 	for i := range t.shards {
 		t.shards[i].table = t

@@ -40,6 +40,7 @@ type Hold struct {
 	origin origin
 	until  Time
 	open   int64
+	resets uint32 // of the entry at the time
 }
 
 // Waiter is a request that waits for a round.
@@ -129,13 +130,12 @@ func (s *shard) grantLocked(e *entry, tm *terms, r *Request, b balance, out *Res
 
 // spendLocked charges a request, whatever is left.
 func (s *shard) spendLocked(e *entry, tm *terms, r *Request) Hold {
-	h := Hold{key: e.key, origin: origin(s.table.node.home.Load())}
+	h := Hold{key: e.key, origin: s.table.node.author(tm), resets: e.resets}
 	if r.Open || tm.Kind == Concurrent {
 		h.open = r.Units
 		e.open = add(e.open, r.Units)
 	}
 	if tm.Shared {
-		h.origin = s.table.node.self
 		own := s.shareLocked(e, tm)
 		own.latest = *r
 		own.use(r.Units)
@@ -148,7 +148,7 @@ func (s *shard) spendLocked(e *entry, tm *terms, r *Request) Hold {
 	l.spent = add(l.spent, r.Units)
 	l.version = unpublished
 	h.until = l.until
-	e.heir = nil
+	e.bequeathedTo = 0
 	if e.sumFor == r.Until {
 		e.sum = add(e.sum, r.Units)
 	} else {
@@ -251,8 +251,9 @@ func (t *Table) Give(h *Hold, units int64, undo bool) {
 	if undo && e.allowed > 0 {
 		e.allowed--
 	}
-	if l := e.line(h.origin, h.until); l != nil && units > 0 {
-		l.returned = min(add(l.returned, units), maxReturned)
+	forgiven := h.resets != e.resets && open == 0
+	if l := e.line(h.origin, h.until); l != nil && units > 0 && !forgiven {
+		l.returned = min(add(l.returned, units), l.spent, maxReturned)
 		l.version = unpublished
 		s.changedLocked(e, h.until)
 	}
@@ -333,48 +334,4 @@ func (s *shard) turnAwayLocked(e *entry, w *Waiter) {
 	s.refuseLocked(e, tm, &w.request, e.balance(tm, &w.request), &w.result)
 	w.result.Outcome = Busy
 	s.table.node.busy.Add(1)
-}
-
-// Reset forgives what a key has spent, as far as this node knows, and reports whether there was any. Open units stay.
-func (t *Table) Reset(r *Request) (forgave bool) {
-	s := t.shard(r.Key)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	tm := t.terms.Load()
-	e := s.entries[r.Key]
-	if e == nil || tm.Kind == Concurrent {
-		return false
-	}
-	credit := resetOrigin
-	if !tm.Shared {
-		credit = derive(permanentBit|localBit, uint64(resetOrigin), t.node.home.Load())
-	}
-	b := e.balance(tm, r)
-	rest := b.used - min(b.used, add(e.open, b.openAtPeer))
-	for after := r.Now; rest > 0 && e.after(after) < len(e.lines); {
-		until := e.lines[e.after(after)].until
-		after = until
-		var net int64
-		for _, l := range e.period(until) {
-			net = add(net, l.net())
-		}
-		if net <= 0 || tm.Kind == Fixed && until != r.Until {
-			continue
-		}
-		l := e.line(credit, until)
-		if l == nil {
-			l = s.insertLocked(e, line{origin: credit, until: until})
-		}
-		net = min(net, rest)
-		rest -= net
-		l.returned = add(l.returned, net)
-		l.version = unpublished
-		s.changedLocked(e, until)
-		forgave = true
-	}
-	if forgave && tm.Shared {
-		s.shareLocked(e, tm).latest = *r
-		s.hurryLocked(e)
-	}
-	return forgave
 }

@@ -15,7 +15,7 @@ import (
 const (
 	ms        = time.Millisecond
 	firstTime = Time(1_800_000_000 * time.Second)
-	tableID   = 7
+	tableID   = 7 << PeriodBits
 )
 
 type testBudget struct {
@@ -269,7 +269,7 @@ func (w *world) launch(name string, d *disk) (*gateway, <-chan struct{}) {
 		w.must(err)
 	}
 	g.table = g.node.Table(tableID, w.clock(g))
-	g.table.Install(g.use)
+	g.table.Install(g.use, w.now)
 	ready := g.node.Join(name, w.reachable(g), w.clock(g))
 	w.gateways = append(w.gateways, g)
 	w.gossip(0)

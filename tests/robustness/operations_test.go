@@ -19,6 +19,7 @@ type operation struct {
 var operations = []operation{
 	{"rolling restart", 3, rollingRestart},
 	{"rolling update", 3, rollingUpdate},
+	{"rolling update that renames a time zone", 1, updateWithEdit},
 	{"scale to 1, 5 and 2", 2, scale},
 	{"restart of all", 3, restartAll},
 	{"kill -9 and restart", 2, killAndRestart},
@@ -62,6 +63,15 @@ func rollingUpdate(f *fleet) {
 		f.retire(g)
 		f.serve()
 	}
+}
+
+// updateWithEdit brings an edit with new gateways that have empty disks. It gives the count another table, which they must fill.
+func updateWithEdit(f *fleet) {
+	p := f.plan.find("quota")
+	p.zone = "Etc/UTC"
+	defer f.history.begin(event{kind: apart, policy: p.name})()
+	f.plan = f.plan.with(p)
+	rollingUpdate(f)
 }
 
 func scale(f *fleet) {

@@ -15,6 +15,7 @@ type policy struct {
 	wording   int      // each value spells the same conditions differently
 	members   []string // tenants with a higher limit, by an override on the policy's own dimension
 	gold      bool     // goldTenant has a higher limit, by an override on another dimension
+	zone      string   // of a quota; each spelling of UTC is another table
 	byAPI     bool
 	settles   bool
 	seats     bool
@@ -74,6 +75,9 @@ func (p policy) yaml(named bool) string {
 	}
 	if !p.seats {
 		fields = append(fields, `cost: 'int(request.headers["x-cost"])'`)
+	}
+	if p.zone != "" {
+		fields = append(fields, "timezone: "+p.zone)
 	}
 	if p.settles {
 		fields = append(fields, `settle: 'response.headers["x-used"]'`)

@@ -1,0 +1,85 @@
+package escrow
+
+// This file exchanges counts with older versions.
+
+// Source names a counter outside the tables, such as a quota of an older version at one gateway.
+type Source struct {
+	Counter, Gateway uint64
+	Local            bool // it was not shared
+	Final            bool // the figure comes from the source's disk, and replaces those that it reported while it ran
+}
+
+// finalBase is added to both counters of a Final line, so that they win over those of a report. No report has so many units.
+const finalBase = 1 << 47
+
+// Import says that a key has spent at least so many units at a source in the period that ends at until. Saying so again, at
+// another node or in an heir, adds nothing. It returns false if there is no room for the key.
+func (t *Table) Import(from Source, k Key, until Time, units int64, now Time) bool {
+	kind := permanentBit | inheritedBit
+	if from.Local {
+		kind |= localBit
+	}
+	lines := []line{{origin: derive(kind, from.Counter, from.Gateway) &^ sourceBits, until: until, spent: units}}
+	if from.Final {
+		lines[0].spent = add(units, finalBase)
+		lines[0].returned = finalBase
+	}
+	if t.terms.Load().Kind == Sliding {
+		t.keepPeriods(k, lines, now)
+	}
+	t.node.mu.Lock()
+	defer t.node.mu.Unlock()
+	return t.node.adopt(t, k, lines, false, now)
+}
+
+// keepPeriods gives each of the lines the period that its origin has in the table already, if any.
+func (t *Table) keepPeriods(k Key, lines []line, now Time) {
+	s := t.shard(k)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	e := s.entries[k]
+	if e == nil {
+		return
+	}
+	for _, l := range e.lines[e.after(now):] {
+		for i := range lines {
+			if lines[i].origin == l.origin {
+				lines[i].until = l.until
+			}
+		}
+	}
+}
+
+// Own returns what this run has spent of the count that r would be charged to.
+func (t *Table) Own(r *Request) (units int64) {
+	s := t.shard(r.Key)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if e := s.entries[r.Key]; e != nil {
+		units = t.own(e, r)
+	}
+	return units
+}
+
+// EachOwn calls visit with Own for each key that had a request here lately. visit must not use the node.
+func (t *Table) EachOwn(r Request, visit func(k Key, units int64)) {
+	for i := range t.shards {
+		s := &t.shards[i]
+		s.mu.Lock()
+		for _, e := range s.active {
+			if units := t.own(e, &r); units > 0 {
+				visit(e.key, units)
+			}
+		}
+		s.mu.Unlock()
+	}
+}
+
+func (t *Table) own(e *entry, r *Request) (units int64) {
+	for _, l := range e.counting(t.terms.Load().Kind, r) {
+		if l.origin == t.node.self() {
+			units = add(units, l.net())
+		}
+	}
+	return units
+}

@@ -1,0 +1,41 @@
+package escrow
+
+// Reset forgives what a key has spent, as far as this node knows, and reports whether there was any. Open units stay.
+// It returns the units of each line, so a reset at several nodes forgives nothing twice.
+func (t *Table) Reset(r *Request) (forgave bool) {
+	s := t.shard(r.Key)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	tm := t.terms.Load()
+	e := s.entries[r.Key]
+	if e == nil || tm.Kind == Concurrent {
+		return false
+	}
+	open := map[origin]int64{t.node.author(tm): e.open}
+	for _, c := range e.claims {
+		if _, live := tm.others[c.from]; live {
+			open[c.from.origin] = c.open
+		}
+	}
+	lines := e.counting(tm.Kind, r)
+	for i := len(lines) - 1; i >= 0; i-- {
+		l := &lines[i]
+		stays := min(open[l.origin], max(0, l.net()))
+		open[l.origin] -= stays
+		if l.net() > stays {
+			l.returned = l.spent - stays
+			l.version = unpublished
+			s.changedLocked(e, l.until)
+			forgave = true
+		}
+	}
+	if !forgave {
+		return false
+	}
+	e.resets++
+	if tm.Shared {
+		s.shareLocked(e, tm).latest = *r
+		s.hurryLocked(e)
+	}
+	return true
+}

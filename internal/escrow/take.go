@@ -95,12 +95,13 @@ func (t *Table) Take(r *Request, out *Result) {
 	b := e.balance(tm, r)
 	left := r.Limit - b.used
 	alone := !tm.Shared || tm.members == 1 || r.Soft
+	current := r.Now < Time(t.node.currentUntil.Load())
 	switch {
 	case alone && r.Units <= left:
 		s.grantLocked(e, tm, r, b, out)
-	case alone, r.Units > add(left, b.openAtPeer), r.Units > r.Limit:
+	case alone, r.Units > r.Limit, current && r.Units > add(left, b.openAtPeer):
 		s.refuseLocked(e, tm, r, b, out)
-	case r.Units <= add(left, -b.held) && s.mayUseRoomLocked(e, tm, r):
+	case current && r.Units <= add(left, -b.held) && s.mayUseRoomLocked(e, tm, r):
 		s.grantLocked(e, tm, r, b, out)
 	default:
 		*out = Result{Outcome: Waiting, Used: b.used, Waiter: s.queueLocked(e, tm, r)}
@@ -110,7 +111,7 @@ func (t *Table) Take(r *Request, out *Result) {
 // mayUseRoomLocked reports whether a request fits this node's room, and has no other request ahead of it.
 func (s *shard) mayUseRoomLocked(e *entry, tm *terms, r *Request) bool {
 	own := s.shareLocked(e, tm)
-	return r.Units <= own.room && len(own.waiters) == 0 && r.Now < Time(s.table.node.currentUntil.Load())
+	return r.Units <= own.room && len(own.waiters) == 0
 }
 
 func (s *shard) grantLocked(e *entry, tm *terms, r *Request, b balance, out *Result) {

@@ -100,12 +100,20 @@ func (l *lookout) counts(conf *config.Config) {
 	if !slices.ContainsFunc(conf.Policies, func(p config.Policy) bool { return p.Counts() && p.Scope == "cluster" }) {
 		return
 	}
-	silent, older := l.a.fleet.Unshared()
-	for _, name := range silent {
+	unshared := l.a.fleet.Unshared()
+	if unshared.Alone {
+		l.add("counts_unshared", alerts.Warning, after, alerts.Labels{"peer": conf.Node.Name},
+			"gateway %s has reached no address of cluster.join since its start, so it may lack what was spent: start the others, or check the list", conf.Node.Name)
+	}
+	for _, name := range unshared.Twins {
+		l.add("counts_unshared", alerts.Critical, after, alerts.Labels{"peer": name},
+			"two gateways are named %s and don't hear each other, so shared counts may be exceeded: give each its own node.name", name)
+	}
+	for _, name := range unshared.Silent {
 		l.add("counts_unshared", alerts.Critical, after, alerts.Labels{"peer": name},
 			"gateway %s does not answer calls about shared counts, so they may be exceeded: check that it runs, and the TCP port of its cluster.bind", name)
 	}
-	for _, name := range older {
+	for _, name := range unshared.Older {
 		l.add("counts_unshared", alerts.Warning, upgradeTakes, alerts.Labels{"peer": name},
 			"gateway %s runs an older version of weir, so shared counts are not exact: upgrade it", name)
 	}

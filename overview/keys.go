@@ -126,7 +126,7 @@ func (k *Key) judge(now time.Time) {
 	if q := k.forecast; q != nil && k.Remaining < 0 {
 		k.Remaining, k.ResetAfterMS = policy.Remainder(max(0, k.Limit-q.Used)), q.Resets.Sub(now).Milliseconds()
 	}
-	if k.PerSecond > 0 {
+	if k.PerSecond > 0 && k.longWindow() == 0 {
 		k.Used = round(k.Spent1m / k.PerSecond)
 	} else if k.Remaining >= 0 {
 		k.Used = round(1 - float64(k.Remaining)/float64(max(1, k.Limit)))
@@ -155,12 +155,27 @@ func (k *Key) judgeQuota() (severity int, advice string) {
 	return severity, "It" + strings.TrimPrefix(q.Summary, cmp.Or(q.Key, q.Policy)) + "."
 }
 
+// longWindow returns the length of a fixed or sliding window of a minute or more, or else 0.
+func (k *Key) longWindow() time.Duration {
+	if !strings.HasSuffix(k.Algorithm, "_window") || k.PerSecond == 0 {
+		return 0
+	}
+	window := time.Duration(float64(k.Limit) / k.PerSecond * float64(time.Second)).Round(time.Millisecond)
+	if window < time.Minute {
+		return 0
+	}
+	return window
+}
+
 // advise says whether a key that is limited should be.
 func (k *Key) advise(now time.Time) string {
 	if k.PerSecond == 0 {
 		return fmt.Sprintf("Wants more than its limit of %d at once.", k.Limit)
 	}
 	times, age := (k.Spent1m+k.Rate1m.Refused*k.Cost)/k.PerSecond, now.Sub(k.LimitedSince)
+	if window := k.longWindow(); window > 0 && now.Sub(k.Watched) < time.Minute { // a rate of a few seconds says little about such a window
+		times = float64(k.Allowed+k.Refused) * k.Cost / float64(k.Limit)
+	}
 	asks := "Asks for " + number(times) + "× its limit"
 	switch {
 	case times > 10:

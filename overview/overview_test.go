@@ -116,3 +116,13 @@ func TestSilentPeerDelaysOnlyTheFirstCall(t *testing.T) {
 		}
 	})
 }
+
+func TestBurstInALongWindowIsJudgedByItsCount(t *testing.T) {
+	now := time.Now()
+	k := Key{Activity: policy.Activity{Algorithm: "sliding_window", Mode: "enforce", Limit: 30, PerSecond: 0.1, Cost: 1,
+		Allowed: 30, Refused: 30, Spent1m: 30, Rate1m: policy.Rates{Allowed: 30, Refused: 30}, Watched: now, LimitedSince: now}}
+	k.judge(now)
+	if k.Used != 1 || !strings.HasPrefix(k.Advice, "Asks for 2× its limit") {
+		t.Errorf("used %v: %s", k.Used, k.Advice)
+	}
+}

@@ -10,7 +10,7 @@ import (
 
 const (
 	fileName = "quota.db"
-	lost     = "all quota usage then restarts from zero"
+	lost     = "all quota usage then restarts from zero, except what other gateways share"
 )
 
 // policyID stands for a policy in the file.

@@ -19,7 +19,9 @@ func (s *Set) Anew(old *Set, whole *config.Config) (warnings config.Faults) {
 	for _, p := range s.policies {
 		was := old.byName[p.Name]
 		if was == nil {
-			if from := old.renamedTo(p, whole); from != "" {
+			if from := old.renamedTo(p, whole); from != "" && p.resumes() {
+				warn("policy %s: it continues its earlier counts, without what was spent under the name %s", p.Name, from)
+			} else if from != "" {
 				warn("policy %s: counts start anew, because they belong to the name %s; put that back to keep them", p.Name, from)
 			}
 			continue
@@ -28,7 +30,11 @@ func (s *Set) Anew(old *Set, whole *config.Config) (warnings config.Faults) {
 			continue
 		}
 		if !slices.ContainsFunc(was.variants, func(from *variant) bool { return p.table[0].keeps(from) }) {
-			warn("policy %s: counts start anew, because of the change of %s", p.Name, s.changeOf(p, was, old))
+			what := "counts start anew"
+			if p.resumes() {
+				what = "it continues its earlier counts, without what was spent since"
+			}
+			warn("policy %s: %s, because of the change of %s", p.Name, what, s.changeOf(p, was, old))
 			continue
 		}
 		for _, v := range p.variants {
@@ -48,6 +54,12 @@ func (s *Set) Anew(old *Set, whole *config.Config) (warnings config.Faults) {
 // remembers reports whether forgetting what p has counted would matter a minute later.
 func (p *policy) remembers() bool {
 	return !p.seats && (p.Algorithm == "quota" || p.Window.Every >= time.Minute)
+}
+
+// resumes reports whether p finds counts from an earlier time, as when an edit is undone.
+func (p *policy) resumes() bool {
+	v := p.table[0]
+	return v.strict == nil && v.counter != nil && !v.counter.Empty()
 }
 
 // renamedTo returns the policy of s that whole lacks and that is like p, or "".

@@ -79,6 +79,11 @@ func (s *Set) Check(q CheckQuestion, findRoute func(*request.Request)) CheckAnsw
 	}
 
 	ds, refused := b.takeWithoutSeats(costs, now)
+	for i, u := range b.uses {
+		if u.p.seats && !q.ByCost && q.Tokens == 0 { // a look takes no seat either
+			ds[i].Left = s.peek(u, 0, now).Left
+		}
+	}
 	b.count(r, ds, refused)
 	if q.ByCost || q.Tokens > 0 {
 		s.registry.callers.note(r, b.uses, 1)

@@ -111,6 +111,7 @@ func TestEditsOfPeriodsAndNames(t *testing.T) {
 	f(12, "", month, month+"\ncluster: {name: other}", month)
 	f(20, "its window", month, "name: p, algorithm: quota, window: week")
 	f(20, "its window", sliding+"1h", sliding+"10s")
+	f(16, "continues its earlier counts", month, "name: q, algorithm: quota, window: month", month)
 	f(20, "its algorithm", month, sliding+"1h")
 	f(20, "belong to the name p", month, "name: q, algorithm: quota, window: month")
 }
@@ -168,4 +169,20 @@ func TestCountSurvivesRestartWithEdits(t *testing.T) {
 		spend(g, 4, acmeGold.fields)
 		stop()
 	}
+}
+
+func TestStrictOverrideThatCountsApartAgainInheritsNothingOfTheBase(t *testing.T) {
+	const yaml = tenants + `redis: {addresses: ['127.0.0.1:1']}
+policies: [{name: p, algorithm: quota, window: month, dimensions: [tenant], limit: 10, scope: strict, shared_count: %v,
+  overrides: [{when: plan == "gold", limit: 30}]}]`
+	g := newRegistry(t, oneRoute)
+	var s *Set
+	for _, shared := range []bool{true, false} {
+		var err error
+		s, err = compile(t, g, fmt.Sprintf(yaml, shared))
+		mustDo(t, err)
+		g.current.Store(s)
+	}
+	base, gold := s.policies[0].table[0], s.policies[0].table[1]
+	expect(t, "ids", fmt.Sprint(len(base.strictIDs), len(gold.strictIDs), base.strictIDs[0] == gold.strictIDs[0]), "1 1 false")
 }

@@ -86,6 +86,10 @@ func (s *Set) compileStrict(p *policy, old *Set) (err error) {
 		_, id := s.identify(v, "strict", n)
 		return id
 	}
+	inUse := map[uint64]bool{}
+	for _, v := range p.variants {
+		inUse[idOf(v, current)] = true
+	}
 	for _, v := range p.variants {
 		if v.strict, err = strict.NewPolicy(idOf(v, current), v.spec); err != nil {
 			return fmt.Errorf("scope: strict: %w", err)
@@ -98,6 +102,8 @@ func (s *Set) compileStrict(p *policy, old *Set) (err error) {
 		if was := old.variants[v.continues]; was != nil {
 			v.strictIDs = append(v.strictIDs, was.strictIDs...)
 		}
+		own := v.strictIDs[0]
+		v.strictIDs = slices.DeleteFunc(v.strictIDs, func(id uint64) bool { return id != own && inUse[id] }) // it counts apart now
 		v.strictIDs = distinct(v.strictIDs, 2*strict.MaxInherited)
 	}
 	for _, v := range p.variants {

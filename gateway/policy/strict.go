@@ -90,6 +90,8 @@ func (r *remote) ask(b *Bill, now mono.Time) int {
 		r.decisions[st.at] = limiter.Decision{OK: true, Left: notAsked}
 		if a := &r.answers[i]; a.Asked {
 			r.decisions[st.at] = a.Decision
+		}
+		if a := &r.answers[i]; a.Asked && st.n > 0 {
 			st.v.limiter.Count(st.key, a.OK, now)
 		}
 	}

@@ -377,6 +377,40 @@ func TestEditAtOneGatewayFirst(t *testing.T) {
 	expect(t, "granted", granted, 100)
 }
 
+func TestLatestImportOfASlidingWindowStands(t *testing.T) {
+	w := startWorld(t, 2, Use{Kind: Sliding, Shared: true, Limit: 30})
+	for i, g := range w.gateways {
+		g.table.Import(Source{Counter: 1}, keyOf(1), month.Add(time.Duration(i)), int64(14-i), w.now)
+	}
+	w.run(time.Second)
+	for _, g := range w.gateways {
+		expect(t, "count", w.used(g, keyOf(1)), 13)
+	}
+}
+
+func TestStatusOfLoneGatewaysAndTwins(t *testing.T) {
+	w := startWorld(t, 1, Use{Shared: true, Limit: 30})
+	g := w.gateways[0]
+	expect(t, "unsure with a new disk", g.node.Status().Unsure, true)
+	w.stop(g)
+	g = w.start(g.name, g.disk)
+	expect(t, "unsure after running alone", g.node.Status().Unsure, false)
+
+	other := w.start("", nil)
+	w.stop(g)
+	w.stop(other)
+	g = w.start(g.name, g.disk)
+	expect(t, "unsure without the one that stopped last", g.node.Status().Unsure, true)
+	other = w.start(other.name, other.disk)
+	expect(t, "unsure with it", g.node.Status().Unsure, false)
+	w.run(10 * time.Second)
+	expect(t, "twins after restarts", len(g.node.Status().Twins), 0)
+
+	w.start(other.name, nil)
+	w.run(10 * time.Second)
+	expect(t, "twins", slices.Equal(g.node.Status().Twins, []string{other.name}), true)
+}
+
 func FuzzAnswer(f *testing.F) {
 	w := newWorld(1, Use{Shared: true, Limit: 10}, f.Fatalf)
 	g, other := w.start("", nil), w.start("", nil)

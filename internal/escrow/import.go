@@ -1,5 +1,7 @@
 package escrow
 
+import "slices"
+
 // This file exchanges counts with older versions.
 
 // Source names a counter outside the tables, such as a quota of an older version at one gateway.
@@ -11,6 +13,10 @@ type Source struct {
 
 // finalBase is added to both counters of a Final line, so that they win over those of a report. No report has so many units.
 const finalBase = 1 << 47
+
+// latestOnly is the source of an import into a Sliding table. It says all that its source has spent, so the latest one replaces the others.
+// No table has this tag.
+const latestOnly = 2
 
 // Import says that a key has spent at least so many units at a source in the period that ends at until. Saying so again, at
 // another node or in an heir, adds nothing. It returns false if there is no room for the key.
@@ -25,29 +31,23 @@ func (t *Table) Import(from Source, k Key, until Time, units int64, now Time) bo
 		lines[0].returned = finalBase
 	}
 	if t.terms.Load().Kind == Sliding {
-		t.keepPeriods(k, lines, now)
+		lines[0].origin |= latestOnly << sourceShift
 	}
 	t.node.mu.Lock()
 	defer t.node.mu.Unlock()
 	return t.node.adopt(t, k, lines, false, now)
 }
 
-// keepPeriods gives each of the lines the period that its origin has in the table already, if any.
-func (t *Table) keepPeriods(k Key, lines []line, now Time) {
-	s := t.shard(k)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	e := s.entries[k]
-	if e == nil {
-		return
+// supersedeLocked removes the lines that a later import from their source replaces. It returns false if in is replaced itself.
+func (e *entry) supersedeLocked(in *line) bool {
+	if in.origin.source() != latestOnly || !in.origin.is(inheritedBit) {
+		return true
 	}
-	for _, l := range e.lines[e.after(now):] {
-		for i := range lines {
-			if lines[i].origin == l.origin {
-				lines[i].until = l.until
-			}
-		}
+	if slices.ContainsFunc(e.lines[e.after(in.until):], func(l line) bool { return l.origin == in.origin }) {
+		return false
 	}
+	e.lines = slices.DeleteFunc(e.lines, func(l line) bool { return l.origin == in.origin })
+	return true
 }
 
 // Own returns what this run has spent of the count that r would be charged to.

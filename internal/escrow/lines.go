@@ -117,6 +117,9 @@ func (s *shard) mergeLocked(e *entry, in line) (publish bool) {
 		s.changedLocked(e, in.until)
 		return in.version != 0
 	}
+	if !e.supersedeLocked(&in) {
+		return false
+	}
 	roster := &s.table.node.roster
 	var covered line
 	for _, l := range e.period(in.until) {

@@ -38,16 +38,17 @@ type Node struct {
 	saving       atomic.Bool
 	waited, busy atomic.Uint64
 
-	mu     sync.Mutex
-	name   string
-	state  state
-	ready  bool
-	tables []*Table
-	byID   map[uint64]*Table
-	links  []*link
-	peers  []*peer
-	roster roster
-	chores chores
+	mu      sync.Mutex
+	name    string
+	state   state
+	ready   bool
+	metPeer bool
+	tables  []*Table
+	byID    map[uint64]*Table
+	links   []*link
+	peers   []*peer
+	roster  roster
+	chores  chores
 
 	heirs    map[uint64][]*Table // by the family that they inherit from
 	bequests []bequest

@@ -30,11 +30,11 @@ type link struct {
 
 // peer is another run of a gateway.
 type peer struct {
-	origin origin
-	name   string
-	state  state
-	heard  Time
-	in     *stream
+	origin     origin
+	name       string
+	state      state
+	met, heard Time // its first message and its last
+	in         *stream
 
 	// What it has of this node's log.
 	session    uint64 // tells this reading of the log from one before the peer was dropped

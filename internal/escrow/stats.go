@@ -1,6 +1,9 @@
 package escrow
 
-import "math"
+import (
+	"math"
+	"slices"
+)
 
 // Stats are a table's counters and size.
 type Stats struct {
@@ -89,6 +92,8 @@ func (e *entry) note(allowed bool) {
 type Status struct {
 	Ready  bool
 	Silent []string // members that don't answer
+	Twins  []string // names under which two runs call at once
+	Unsure bool     // it has met no gateway since its start, and its disk is new or knows of runs that have not ended
 	Waited uint64   // requests that waited for a round
 	Busy   uint64   // requests that were told to retry
 }
@@ -102,6 +107,14 @@ func (n *Node) Status() Status {
 		if l.silent && l.member && !l.peer.final() {
 			st.Silent = append(st.Silent, l.name)
 		}
+		twin := func(p *peer) bool {
+			return p.name == l.name && p != l.peer && !p.final() && p.heard.Sub(p.met) > dropAfter && n.stepped.Sub(p.heard) < dropAfter
+		}
+		if l.peer != nil && l.peer.heard.Sub(l.peer.met) > dropAfter && !l.silent && slices.ContainsFunc(n.peers, twin) {
+			st.Twins = append(st.Twins, l.name)
+		}
 	}
+	running := func(r *record) bool { return r.state < leaving && r.origin != n.self() && !n.roster.folded[r.origin] }
+	st.Unsure = !n.metPeer && (len(n.roster.records) == 1 || slices.ContainsFunc(n.roster.records, running))
 	return st
 }

@@ -193,8 +193,9 @@ func (n *Node) meet(m *message, now Time) *peer {
 		return nil
 	}
 	n.sequence++
-	p := &peer{origin: m.from, name: m.name, heard: now, session: n.sequence, in: &stream{origin: m.from}}
+	p := &peer{origin: m.from, name: m.name, met: now, heard: now, session: n.sequence, in: &stream{origin: m.from}}
 	n.peers = append(n.peers, p)
+	n.metPeer = true
 	n.delivered.Store(0)
 	n.note(record{origin: m.from, since: now}, now)
 	n.renewAllTerms()

@@ -146,7 +146,7 @@ type CheckDecision struct {
 	Remaining int64  `json:"remaining"`
 	Mode      string `json:"mode"`
 	Action    string `json:"action,omitempty"` // if another than reject
-	Cost      int64  `json:"cost,omitempty"`   // units asked of the policy
+	Cost      int64  `json:"cost,omitempty"`   // the units that the policy refused
 }
 
 // ExplainRequest describes a request to explain. Method defaults to GET. URL is absolute or a path. Remote is the client's address and

@@ -37,7 +37,10 @@ func (c controller) Check(r admin.CheckRequest) admin.CheckResult {
 		out.Reason = "no policy applies"
 	}
 	for _, d := range a.Decisions {
-		one := admin.CheckDecision{Policy: d.Policy, Level: d.Level, Allowed: d.Allowed, Limit: d.Limit, Remaining: d.Left, Mode: d.Mode, Cost: d.Cost}
+		one := admin.CheckDecision{Policy: d.Policy, Level: d.Level, Allowed: d.Allowed, Limit: d.Limit, Remaining: d.Left, Mode: d.Mode}
+		if !d.Allowed {
+			one.Cost = d.Cost
+		}
 		if d.Action != "reject" {
 			one.Action = d.Action
 		}

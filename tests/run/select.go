@@ -14,7 +14,7 @@ import (
 // simulationTests are unit tests that compute for seconds on one goroutine. The race detector would only slow them down, so they
 // run without it, and not in the quick suite.
 var simulationTests = regexp.MustCompile(`^Test(.*Simulation|Overload|FullQueue|Loop|Priorities|FloodAges|FloodLeavesTheOthersAlone|` +
-	`FleetLiar|ClosedLoopSettles|CrowdIsNeverGivenTooMuch|WithIsNeverLong|Detector|Forecaster|RangesHold|RealLogs|Suggest)$`)
+	`FleetLiar|SharedRetryPasses|ClosedLoopSettles|CrowdIsNeverGivenTooMuch|WithIsNeverLong|Detector|Forecaster|RangesHold|RealLogs|Suggest)$`)
 
 var withoutRace = regexp.MustCompile(`(?m)^//go:build .*!race`)
 

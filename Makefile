@@ -101,7 +101,7 @@ bench-protocols: bench-tools ## HTTP/2, gRPC and cache hits beside nginx and hap
 bench-reload: bench-tools ## 10,000 routes and 1,000 policies reloaded under load → docs/bench/reload.md
 	$(BENCH) reload -rounds 4 -duration 4s -out docs/bench/reload.md $(BENCHFLAGS)
 
-bench-fleet: bench-tools ## gateways that share limits: error, excess, failures, traffic, CPU per request → docs/bench/fleet.md (about 9 min)
+bench-fleet: bench-tools ## gateways that share limits: error, excess, failures, traffic, CPU per request → docs/bench/fleet.md (about 17 min)
 	$(BENCH) fleet -rounds 9 -duration 2s -out docs/bench/fleet.md $(BENCHFLAGS)
 
 bench-control: bench-tools ## the control store: propagation, kills, partitions, lost disks → docs/bench/control.md (about 4 min)

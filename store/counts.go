@@ -31,6 +31,7 @@ func (s *Store) SaveCounts(counts []Count, notes map[string][]byte) error {
 		if err != nil {
 			return err
 		}
+		b.FillPercent = 0.7 // a join writes all keys in order, and would leave each page half empty
 		for i := range counts {
 			c := &counts[i]
 			key := append(binary.BigEndian.AppendUint64(number(c.KeepUntil), c.Table), c.Key[:]...)

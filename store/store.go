@@ -9,6 +9,7 @@ import (
 )
 
 const (
+	growBy   = 256 << 10 // bbolt would double the file up to 16 MiB
 	fileName = "quota.db"
 	lost     = "all quota usage then restarts from zero, except what other gateways share"
 )
@@ -44,6 +45,7 @@ func Open(dir string) (*Store, error) {
 	if err := s.open(); err != nil {
 		return nil, err
 	}
+	s.db.AllocSize = growBy
 	return s, nil
 }
 

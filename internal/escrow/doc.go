@@ -3,6 +3,8 @@
 // It does no I/O and reads no clock. A [Table] holds the counts of one policy, and a [Node] holds a gateway's tables. The node's owner
 // carries the calls that [Node.Step] returns, and saves what [Node.Unsaved] returns. A table that is not shared counts alone.
 //
+// The method is escrow, as in O'Neil's escrow transactions and the bounded counters of Balegas et al.
+//
 // # State
 //
 // Each run of a gateway is an origin. For a key and a period, an origin has a line of two counters that only grow: units spent and
@@ -58,7 +60,4 @@
 //
 // An edit may give a count another table, as when an override gets a name. The new table is the heir of the old one: whenever the old
 // lines change, their sum is copied to it. A reset raises the returned units of every line.
-//
-// The method is O'Neil's escrow (1986), with the replicated counters of Balegas et al. (2015) and the delta intervals of Almeida et
-// al. (2018).
 package escrow

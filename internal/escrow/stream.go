@@ -167,13 +167,14 @@ func (n *Node) Replied(to string, reply []byte, now Time) error {
 	defer func() { announce(freed) }()
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	var p *peer
-	if err == nil {
-		p, err = n.meet(m, now), errRefused
-	}
-	if p == nil {
+	if err != nil {
 		n.failedLocked(to, false, now)
 		return err
+	}
+	p := n.meet(m, now)
+	if p == nil {
+		n.failedLocked(to, false, now)
+		return errRefused
 	}
 	if l := n.link(to); l != nil {
 		*l = link{name: to, member: l.member, peer: p, replied: now}

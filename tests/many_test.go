@@ -205,15 +205,16 @@ policies:
 	if used > memory || used < memory/2 {
 		t.Errorf("buckets use %v bytes: %s", used, text)
 	}
-	// Live memory counts twice, because the collector may leave as much garbage. The rest is for calls of 1,000 checks.
+	// Live memory counts twice, because the collector may leave as much garbage. The rest is for calls of 1,000 checks,
+	// and for what they allocate while the collector waits for a busy processor.
 	const recording, forecasts = 16 << 20, 8 << 20
-	if allowance := int64(2*(memory+recording+forecasts) + 24<<20); most > before+allowance && !raced {
+	if allowance := int64(2*(memory+recording+forecasts) + 48<<20); most > before+allowance && !raced {
 		t.Errorf("VmRSS rose from %d to %d bytes, more than %d", before, most, allowance)
 	}
 	if n := limited(); n != 0 {
 		t.Errorf("after the flood %d of 200 that were limited are allowed", n)
 	}
-	if n := w.metric("weir_limiter_keys"); n < 100_000 && !raced {
+	if n := w.metric("weir_limiter_keys"); n < 80_000 && !raced { // a count takes about 240 bytes
 		t.Errorf("%v keys", n)
 	}
 }

@@ -107,7 +107,12 @@ type entry struct {
 	allowed, refused uint32
 }
 
+// bytes is what e takes of the budget. A shard's overflow entry is needed when the budget is used up, so it belongs to the table's
+// fixed size, like the shard.
 func (e *entry) bytes() int64 {
+	if e.key == overflowKey(e.key) {
+		return 0
+	}
 	size := indexBytes + unsafe.Sizeof(*e)
 	size += uintptr(cap(e.lines)) * unsafe.Sizeof(line{})
 	size += uintptr(cap(e.claims)) * unsafe.Sizeof(peerClaim{})

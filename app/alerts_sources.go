@@ -89,7 +89,9 @@ func (l *lookout) stores(after time.Duration) {
 }
 
 func (l *lookout) counts(conf *config.Config) {
-	after, now, policies := conf.Alerts.After, mono.Now(), l.a.gw.Policies
+	after := conf.Alerts.After
+	now := mono.Now()
+	policies := l.a.gw.Policies
 	for _, name := range policies.Crowded(now) {
 		l.add("counts_crowded", alerts.Critical, 0, alerts.Labels{"policy": name},
 			"policy %s has no memory for new keys, so they share a count and are not exact: raise node.limiter_memory", name)

@@ -89,7 +89,9 @@ func (f *Fleet) olderMembers() []string {
 // bridgeOlder tells older gateways what this one spends, and asks what they do, until ctx ends.
 func (f *Fleet) bridgeOlder(ctx context.Context) {
 	told := map[limiter.Tally]bool{}
-	tell, ask, retell := time.Tick(tellOlderEvery), time.Tick(askOlderEvery), time.Tick(retellAfter)
+	tell := time.Tick(tellOlderEvery)
+	ask := time.Tick(askOlderEvery)
+	retell := time.Tick(retellAfter)
 	for {
 		var tallies []limiter.Tally
 		select {

@@ -58,8 +58,11 @@ func (s *Set) Explain(r *request.Request) (e Explanation) {
 		uses[i].estimate(r)
 		x.Cost = uses[i].n
 		d := s.peek(uses[i], uses[i].needs(), r.Start)
-		x.Allowed, x.Remaining = d.OK, s.peek(uses[i], 0, r.Start).Left
-		x.WaitMS, x.RetryAfterMS, x.ResetMS = Millis(d.Wait), Millis(d.Retry), Millis(d.Reset)
+		x.Allowed = d.OK
+		x.Remaining = s.peek(uses[i], 0, r.Start).Left
+		x.WaitMS = Millis(d.Wait)
+		x.RetryAfterMS = Millis(d.Retry)
+		x.ResetMS = Millis(d.Reset)
 		e.Policies = append(e.Policies, x)
 
 		r.Priority = max(r.Priority, p.priority)

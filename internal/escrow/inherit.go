@@ -83,7 +83,7 @@ func (t *Table) InheritKey(from *Table, was, is Key, now Time) {
 }
 
 // bequeath returns a key's lines as they are to stand in the heir. All runs become one line, which needs no folding.
-// A line has the same origin and period whoever inherits it and however often, and never returns to the table that it came from.
+// Inheritance is idempotent: a line keeps its origin and period on every node. It is never copied back to its source table.
 func (t *Table) bequeath(k Key, heir *Table, now Time) (lines []line) {
 	s := t.shard(k)
 	s.mu.Lock()

@@ -41,7 +41,7 @@ func (n *Node) plan(e *entry, tm *terms) (c claim, crowded bool) {
 		}
 	}
 
-	// Half of the rest stays free for whoever asks next.
+	// Leave half of the remaining units unclaimed for later requests.
 	rest := max(0, add(left, -add(younger, c.need)))
 	c.allowance = c.need + min(spare, rest/(2*tm.members))
 	return c, add(c.allowance, b.held) > own.latest.Limit-b.used

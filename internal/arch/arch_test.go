@@ -36,6 +36,7 @@ var floors = map[string][]string{
 	"internal/failover":  {},
 	"internal/postgres":  {"internal/failover", "github.com/jackc/pgx/v5"},
 	"internal/pemfile":   {},
+	"internal/backoff":   {},
 	"internal/h2":        {"internal/http1", "internal/mono", "internal/socket", "golang.org/x/net"},
 	"internal/h2/h2test": {"golang.org/x/net"},
 

@@ -9,7 +9,6 @@ import (
 
 	"weir/admin"
 	"weir/alerts"
-	"weir/alerts/receiver"
 	"weir/config"
 	"weir/internal/event"
 	"weir/telemetry"
@@ -38,34 +37,6 @@ func (a *app) openAlerts(conf *config.Config) {
 	a.alerts = alerts.New(o)
 	a.fleet.Handle(alertsTopic, a.alerts.Answer)
 	a.sinks = append(a.sinks, a.receiverStats)
-}
-
-// alertReceivers reads the receivers' TLS files. It opens no connection.
-func (a *app) alertReceivers(conf *config.Config) (all []alerts.Receiver, _ error) {
-	fleet := conf.Node.Name
-	if a.fleet != nil {
-		fleet = conf.Cluster.Name
-	}
-	for _, c := range conf.Alerts.Receivers {
-		hook, err := webhookOptions(c.Hook())
-		if err != nil {
-			return nil, fmt.Errorf("alert receiver %s: %w", c.Name, err)
-		}
-		var r alerts.Receiver
-		switch c.Type {
-		case "webhook":
-			r = receiver.Webhook(hook, fleet)
-		case "alertmanager":
-			r = receiver.Alertmanager(hook, fleet)
-		case "slack":
-			r = receiver.Slack(hook, fleet)
-		case "command":
-			r = receiver.Command(c.Command, c.Timeout, a.log)
-		}
-		r.Name, r.Kinds = c.Name, c.Kinds
-		all = append(all, r)
-	}
-	return all, nil
 }
 
 func (a *app) receiverStats() (all []telemetry.SinkStats) {

@@ -25,6 +25,9 @@ import (
 	"weir/events"
 	"weir/fleet"
 	"weir/gateway"
+	"weir/internal/component/alerting"
+	"weir/internal/component/eventstream"
+	"weir/internal/component/export"
 	"weir/overlay"
 	"weir/overview"
 	"weir/telemetry"
@@ -166,15 +169,18 @@ func (a *app) apply(base *config.Config) (err error) {
 	if err != nil {
 		return err
 	}
-	applyInflux, err := a.influx.Prepare(influxOptions(base))
+	applyInflux, err := a.influx.Prepare(export.InfluxOptions(base))
 	if err != nil {
 		return fmt.Errorf("telemetry.influx.ca: %w", err)
 	}
-	targets, err := a.eventTargets(base)
+	if was := a.conf.Load(); was != nil && was.Events.Journal != base.Events.Journal {
+		return fmt.Errorf("%s: events.journal cannot change while the gateway runs: restart it", base.Where("events.journal"))
+	}
+	targets, err := eventstream.Targets(base, a.log)
 	if err != nil {
 		return err
 	}
-	receivers, err := a.alertReceivers(base)
+	receivers, err := alerting.Receivers(base, a.log)
 	if err != nil {
 		return err
 	}
@@ -191,7 +197,7 @@ func (a *app) apply(base *config.Config) (err error) {
 	if a.stopped.Load() {
 		return errStopping
 	}
-	collector, err := a.newCollector(conf)
+	collector, err := export.NewCollector(conf, a.admin.options.Version, a.log)
 	if err != nil {
 		return err
 	}

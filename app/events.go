@@ -3,18 +3,13 @@ package app
 import (
 	"cmp"
 	"context"
-	"fmt"
-	"os"
 	"path/filepath"
 	"time"
 
 	"weir/config"
 	"weir/events"
-	"weir/events/kafka"
-	"weir/events/webhook"
 	"weir/internal/event"
 	"weir/overlay"
-	"weir/tls"
 	"weir/usage"
 	"weir/usage/journal"
 )
@@ -38,40 +33,6 @@ func (a *app) openEvents(conf *config.Config) {
 	a.usage.OnFlush(func(r usage.Record) { a.events.Counted(r, cmp.Or(a.conf.Load(), conf).Events.Quiet) })
 	a.usage.Minutes("events", a.events.Minute)
 	a.sinks = append(a.sinks, a.events.Stats)
-}
-
-// eventTargets reads the sinks' TLS files. It opens no connection.
-func (a *app) eventTargets(conf *config.Config) (targets []events.Target, err error) {
-	if was := a.conf.Load(); was != nil && was.Events.Journal != conf.Events.Journal {
-		return nil, fmt.Errorf("%s: events.journal cannot change while the gateway runs: restart it", conf.Where("events.journal"))
-	}
-	withRoots := func(settings any, ca string) any {
-		roots, _ := os.ReadFile(ca) // ClientConfig reports a missing file
-		return []any{settings, roots}
-	}
-	if k := conf.Events.Kafka; len(k.Brokers) > 0 {
-		o := kafka.Options{Brokers: k.Brokers, Topic: k.Topic, SASL: k.SASL, Username: k.Username, Password: string(k.Password), Log: a.log}
-		if k.TLS {
-			if o.TLS, err = tls.ClientConfig(tls.ClientOptions{CA: k.CA, Cert: k.Cert, Key: k.Key, Log: a.log}); err != nil {
-				return nil, fmt.Errorf("events.kafka: %w", err)
-			}
-			o.TLS.NextProtos = nil
-		}
-		targets = append(targets, events.Target{Name: "kafka", Sink: kafka.New(o), Types: k.Types, Batch: 1000, Settings: withRoots(k, k.CA)})
-	}
-	for _, w := range conf.Events.Webhooks {
-		o, err := webhookOptions(w)
-		if err != nil {
-			return nil, fmt.Errorf("webhook %s: %w", w.Name, err)
-		}
-		targets = append(targets, events.Target{Name: "webhook:" + w.Name, Sink: webhook.New(o), Types: w.Types, Batch: 100, Settings: withRoots(w, w.CA)})
-	}
-	return targets, nil
-}
-
-func webhookOptions(w config.Webhook) (webhook.Options, error) {
-	client, err := tls.ClientConfig(tls.ClientOptions{CA: w.CA})
-	return webhook.Options{URL: string(w.URL), Key: w.SigningKey(), TLS: client, Timeout: w.Timeout}, err
 }
 
 // emitChange names what has changed but leaves out the values, which may be secrets.

@@ -108,6 +108,10 @@ var floors = map[string][]string{
 
 	"console": {},
 
+	"internal/component/eventstream": {"internal/...", "config", "events/...", "tls"},
+	"internal/component/alerting":    {"internal/...", "config", "alerts/...", "events/webhook"},
+	"internal/component/export":      {"internal/...", "config", "telemetry/...", "tls"},
+
 	"admin": {"console", "analytics", "internal/...", "alerts", "usage/invoice", "usage/report", "config", "control", "overlay", "telemetry", "golang.org/x"},
 
 	"fleet": {"internal/...", "limiter", "cluster", "config", "gateway", "gateway/load", "gateway/policy", "gateway/quota", "telemetry"},

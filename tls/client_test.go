@@ -1,12 +1,10 @@
 package tls
 
 import (
-	stdtls "crypto/tls"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 )
 
 func TestClientConfig(t *testing.T) {
@@ -59,45 +57,4 @@ func TestClientConfigErrors(t *testing.T) {
 	f(ClientOptions{Key: a.Key}, "both the certificate and the key")
 	f(ClientOptions{Cert: a.Cert, Key: b.Key}, "belong together")
 	f(ClientOptions{Cert: a.Cert, Key: "gone.key"}, "key file gone.key does not exist")
-}
-
-func TestClientCertificateFollowsItsFiles(t *testing.T) {
-	c, log := newCA(t, "clients"), newJournal()
-	files := c.files("weir", ask{cn: "first"})
-	k := &clientCert{files: files, log: log.logger()}
-	if _, err := k.load(); err != nil {
-		t.Fatal(err)
-	}
-	current := func() string {
-		k.checked = time.Time{} // as if the last look were long ago
-		cert, err := k.certificate(nil)
-		must(t, err)
-		return cert.Leaf.Subject.CommonName
-	}
-	replace := func(certPEM, keyPEM []byte, at time.Time) {
-		writePair(t, files, certPEM, keyPEM)
-		must(t, os.Chtimes(files.Cert, at, at)) // clocks of file systems may be coarse
-	}
-	certPEM, keyPEM := c.pem(ask{cn: "second"})
-	replace(certPEM, keyPEM, time.Now().Add(time.Minute))
-	if got := current(); got != "second" {
-		t.Errorf("got %s, want second", got)
-	}
-	replace(certPEM[:40], keyPEM, time.Now().Add(2*time.Minute))
-	for range 3 {
-		if got := current(); got != "second" {
-			t.Errorf("a broken file: got %s, want second", got)
-		}
-	}
-	if n := len(log.lines); n != 1 {
-		t.Errorf("%d log lines for one broken file", n)
-	}
-	certPEM, keyPEM = c.pem(ask{cn: "third"})
-	replace(certPEM, keyPEM, time.Now().Add(3*time.Minute))
-	if got := current(); got != "third" {
-		t.Errorf("got %s, want third", got)
-	}
-	if cert, _ := k.certificate(&stdtls.CertificateRequestInfo{}); cert.Leaf.Subject.CommonName != "third" {
-		t.Error("lost between two looks")
-	}
 }

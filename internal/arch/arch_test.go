@@ -35,8 +35,10 @@ var floors = map[string][]string{
 	"internal/event":     {},
 	"internal/failover":  {},
 	"internal/postgres":  {"internal/failover", "github.com/jackc/pgx/v5"},
-	"internal/pemfile":   {},
 	"internal/backoff":   {},
+	"internal/filewatch": {"github.com/fsnotify/fsnotify"},
+	"internal/pemfile":   {"internal/filewatch"},
+	"internal/outbound":  {"internal/backoff", "internal/filewatch", "internal/pemfile"},
 	"internal/h2":        {"internal/http1", "internal/mono", "internal/socket", "golang.org/x/net"},
 	"internal/h2/h2test": {"golang.org/x/net"},
 

@@ -1,0 +1,96 @@
+// Package filewatch follows files that are replaced while weir runs: the configuration, certificates, roots, key sets
+// and secrets.
+//
+// It has two forms. A [Watcher] runs in a goroutine and reports changes. A [Value] has no goroutine: it checks its
+// files when it is used, which suits what only a handshake needs.
+//
+// Both open files by path and compare their content. So they see a rename, the swapped ..data link of a Kubernetes
+// volume, and a write that keeps size and modification time. Pipes and devices are never read a second time.
+package filewatch
+
+import (
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+)
+
+// MaxSize is the size limit of a followed file, in bytes.
+const MaxSize = 64 << 20
+
+// Read returns a file's content. Errors start with kind, such as "certificate", and say what to do.
+func Read(kind, path string) ([]byte, error) {
+	if path == "" {
+		return nil, fmt.Errorf("%s file is not named", kind)
+	}
+	data, err := readBounded(path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil, fmt.Errorf("%s file %s does not exist: check the path", kind, path)
+	case errors.Is(err, fs.ErrPermission):
+		return nil, fmt.Errorf("%s file %s is not readable: give this user read permission", kind, path)
+	case err != nil:
+		return nil, fmt.Errorf("%s file %s: %w", kind, path, err)
+	}
+	return data, nil
+}
+
+func readBounded(path string) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close() //nolint:errcheck // only read
+	data, err := io.ReadAll(io.LimitReader(f, MaxSize+1))
+	if err == nil && len(data) > MaxSize {
+		return nil, fmt.Errorf("it is larger than %d MiB", MaxSize>>20)
+	}
+	return data, err
+}
+
+// IsStream reports whether path is a pipe or a device, which can be read only once.
+func IsStream(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && !info.Mode().IsRegular() && !info.IsDir()
+}
+
+// version identifies a file at one moment. It holds no content, which may be secret.
+type version struct {
+	info     os.FileInfo // nil if the file is missing or a stream
+	readable bool
+	sum      [sha256.Size]byte
+}
+
+func versionOf(path string) version {
+	info, err := os.Stat(path)
+	if err != nil || !info.Mode().IsRegular() {
+		return version{}
+	}
+	data, err := readBounded(path)
+	return version{info: info, readable: err == nil, sum: sha256.Sum256(data)}
+}
+
+func versionsOf(paths []string) []version {
+	versions := make([]version, len(paths))
+	for i, path := range paths {
+		versions[i] = versionOf(path)
+	}
+	return versions
+}
+
+func sameContent(a, b version) bool { return a.readable == b.readable && a.sum == b.sum }
+
+// sameVersion also tells apart a file that was touched, or replaced by an equal one.
+func sameVersion(a, b version) bool {
+	if a.info == nil || b.info == nil {
+		return a.info == nil && b.info == nil
+	}
+	return sameContent(a, b) && SameFile(a.info, b.info)
+}
+
+// SameFile reports whether a and b describe one file with the same size and modification time. It is false for nil.
+func SameFile(a, b os.FileInfo) bool {
+	return a != nil && b != nil && os.SameFile(a, b) && a.Size() == b.Size() && a.ModTime().Equal(b.ModTime())
+}

@@ -37,6 +37,7 @@ func TestRoles(t *testing.T) {
 		{"GET /api/v1/invoice", "", "", 401, 200},
 		{"GET /api/v1/cluster", "", "", 401, 200},
 		{"GET /api/v1/config", "", "", 401, 200},
+		{"GET /api/v1/openapi.json", "", "", 401, 200},
 		{"GET /api/v1/version", "", "", 401, 200},
 		{"GET /api/v1/forecast", "", "", 401, 200},
 		{"GET /api/v1/status", "", "", 401, 200},
@@ -109,12 +110,10 @@ func TestRoles(t *testing.T) {
 		path, _, _ = strings.Cut(path, "?")
 		covered[method+" "+path] = true
 	}
-	for pattern, all := range closed().paths() {
-		path := strings.NewReplacer("{$}", "", "{pool}", "api", "{address}", "a:1", "{name}", "plan", "{id}", "1", "{key}", "user:1").Replace(pattern)
-		for method := range all {
-			if !covered[method+" "+path] {
-				t.Errorf("%s %s is not in the table", method, path)
-			}
+	for _, route := range closed().server.Routes() {
+		line := strings.NewReplacer("{pool}", "api", "{address}", "a:1", "{name}", "plan", "{id}", "1", "{key}", "user:1").Replace(route.Pattern)
+		if !covered[line] {
+			t.Errorf("%s is not in the table", line)
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"go.uber.org/goleak"
 
 	"weir/config"
+	"weir/internal/api"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -179,9 +180,9 @@ const (
 func bearerOf(token string) string { return "Authorization: Bearer " + token }
 
 // refused fails unless w is a problem document with the status that says want.
-func refused(t *testing.T, what string, w *httptest.ResponseRecorder, status int, want string) problem {
+func refused(t *testing.T, what string, w *httptest.ResponseRecorder, status int, want string) api.Problem {
 	t.Helper()
-	var p problem
+	var p api.Problem
 	d := json.NewDecoder(w.Body)
 	d.DisallowUnknownFields()
 	if err := d.Decode(&p); err != nil {
@@ -239,11 +240,9 @@ func TestAnswers(t *testing.T) {
 func TestIndexListsEveryPath(t *testing.T) {
 	g := open()
 	index := ask(g.Handler(), "GET /", "").Body.String()
-	for pattern, all := range g.paths() {
-		for method := range all {
-			if !strings.Contains(index, fmt.Sprintf("%-6s %s\n", method, strings.TrimSuffix(pattern, "{$}"))) {
-				t.Errorf("no %s %s in\n%s", method, pattern, index)
-			}
+	for _, route := range g.server.Routes() {
+		if !strings.Contains(index, fmt.Sprintf("%-6s %s\n", route.Method(), route.Path())) {
+			t.Errorf("no %s in\n%s", route.Pattern, index)
 		}
 	}
 }
@@ -319,7 +318,7 @@ func TestChangesThatFail(t *testing.T) {
 	f("POST /api/v1/pools/api/endpoints/a:1/drain", `{"for":"5m"}`, 400, `unknown field "for"`)
 	f("POST /api/v1/pools/api/endpoints/a:1/drain", `x`, 400, "takes no body")
 	f("POST /api/v1/config/reload", `{} {}`, 400, "more after")
-	f("POST /api/v1/config/reload", strings.Repeat(" ", maxJSON+1), 413, "")
+	f("POST /api/v1/config/reload", strings.Repeat(" ", api.MaxJSON+1), 413, "")
 	f("POST /api/v1/config/reload", "", 422, "[7:2 : unknown key]")
 }
 
@@ -376,4 +375,4 @@ func TestHTTPServerHasTimeouts(t *testing.T) {
 }
 
 // Handler answers requests as the package comment says.
-func (s *Server) Handler() http.Handler { return s.handler }
+func (s *Server) Handler() http.Handler { return s.HTTPServer().Handler }

@@ -3,7 +3,6 @@ package admin
 import (
 	"context"
 	"errors"
-	"net/http/httptest"
 	"net/url"
 	"strings"
 	"testing"
@@ -23,8 +22,7 @@ func (*gateway) Invoices(context.Context, url.Values) (*invoice.Statement, error
 
 func TestAnswersFromTheBooks(t *testing.T) {
 	for query, status := range map[string]int{"format=csv": 200, "format=xml": 400, "by=wrong": 400, "by=away": 503} {
-		w := httptest.NewRecorder()
-		books(new(gateway).UsageReport).ServeHTTP(w, httptest.NewRequest("GET", "/?"+query, nil))
+		w := ask(open().Handler(), "GET /api/v1/usage?"+query, "")
 		if w.Code != status || status == 200 && (w.Header().Get("Weir-Unreached") != "b" || !strings.HasPrefix(w.Body.String(), "requests,")) {
 			t.Errorf("%s: %d %v %s", query, w.Code, w.Header(), w.Body)
 		}

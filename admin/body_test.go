@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"weir/config"
+	"weir/internal/api"
 )
 
 func TestExplainPassesTheRequestOn(t *testing.T) {
@@ -44,7 +45,7 @@ func TestExplainRefuses(t *testing.T) {
 	f(`{"url":"/x","headers":{"a":5}}`, 400, "must be a string or a list of strings")
 	f(`{"url":"/x","headers":{"a":`+strings.Repeat("[", 30_000)+strings.Repeat("]", 30_000)+`}}`, 400, "")
 	f(strings.Repeat("[", 60_000), 400, "")
-	f(`{"url":"/`+strings.Repeat("x", maxJSON)+`"}`, 413, "65536 bytes")
+	f(`{"url":"/`+strings.Repeat("x", api.MaxJSON)+`"}`, 413, "65536 bytes")
 	f("\xff\xfd", 400, "invalid character")
 }
 
@@ -81,7 +82,7 @@ func TestValidateReportsEveryFault(t *testing.T) {
 		t.Errorf("%+v", p.Faults)
 	}
 	refused(t, "odd", ask(open().Handler(), "POST /api/v1/config/validate", "odd", asYAML), 422, "not text")
-	refused(t, "large", ask(open().Handler(), "POST /api/v1/config/validate", strings.Repeat("#", maxYAML+1), asYAML), 413, "16777216 bytes")
+	refused(t, "large", ask(open().Handler(), "POST /api/v1/config/validate", strings.Repeat("#", api.MaxConfig+1), asYAML), 413, "16777216 bytes")
 }
 
 func TestOnlyTwoFilesAreValidatedAtOnce(t *testing.T) {

@@ -142,7 +142,7 @@ func TestChecksThatAreRefused(t *testing.T) {
 	f(`{"key":"a","token":1}`, 400, `unknown field "token"`)
 	f(`{"key":"a","metadata":[]}`, 400, "metadata: must be")
 	f(`{"key":"a","policies":[]}`, 422, "policies: has 0 names")
-	f(`{"key":"a","policies":[`+strings.Repeat(`"p",`, maxNamed)+`"p"]}`, 422, "policies: has 65 names")
+	f(`{"key":"a","policies":[`+strings.Repeat(`"p",`, 64)+`"p"]}`, 422, "policies: has 65 names")
 	f(`{"checks":[],"policies":["p"]}`, 400, "not both")
 	f(`{"key":"a","metadata":{"x":{}}}`, 400, "must be a string, a number or a bool")
 	f(`{"key":"a","metadata":{"x":["y"]}}`, 400, "must be a string, a number or a bool")
@@ -168,7 +168,7 @@ func TestChecksThatAreRefused(t *testing.T) {
 	f(`{"checks":[{"key":"a"},{"tokens":1},{"key":"b","tokens":-1}]}`, 422, "[0:0 checks[2].tokens: must be")
 	f(manyChecks(1001), 422, "up to 1000 checks")
 	f(`{"checks":[`+strings.Repeat(`{},`, 300_000)+`{}]}`, 422, "up to 1000 checks")
-	f(`{"key":"a","metadata":{"x":"`+strings.Repeat("x", maxBatch)+`"}}`, 413, "1048576 bytes")
+	f(`{"key":"a","metadata":{"x":"`+strings.Repeat("x", 1<<20)+`"}}`, 413, "1048576 bytes")
 	f(`{"checks":[{"key":"a"},{"key":"b","metadata":{"endpoint":"bad"}}]}`, 422, "checks[1].metadata: endpoint: no path")
 	for _, media := range []string{"", "Content-Type: text/plain", asYAML} {
 		refused(t, media, ask(open().Handler(), "POST /api/v1/check", `{"key":"a"}`, media), 415, "application/json")
@@ -244,28 +244,4 @@ func TestResetKey(t *testing.T) {
 	f("%C3%A9%25", "é%", 200)
 	f("xx", "xx", 404)
 	refused(t, "body", ask(open().Handler(), "DELETE /api/v1/keys/a", "x"), 400, "takes no body")
-}
-
-// FuzzChecks: whatever is sent, the answer is checks within bounds or a problem.
-func FuzzChecks(f *testing.F) {
-	for _, s := range []string{`{"key":"a","tokens":1,"metadata":{"a":1}}`, `{"checks":[{"key":"a"}]}`, `{"checks":null}`, `null`, `{"checks":[{"metadata":{"a":tru}}]}`} {
-		f.Add([]byte(s))
-	}
-	f.Fuzz(func(t *testing.T, body []byte) {
-		checks, many, p := parseChecks(body)
-		if p != nil {
-			if problemOf(p).Status != 400 && problemOf(p).Status != 422 || checks != nil && problemOf(p).Status == 400 {
-				t.Errorf("%+v with %d checks", p, len(checks))
-			}
-			return
-		}
-		if len(checks) > maxChecks || !many && len(checks) != 1 {
-			t.Errorf("%d checks, many %v", len(checks), many)
-		}
-		for _, c := range checks {
-			if c.Key == "" || len(c.Key) > maxKey || c.Tokens != nil && (*c.Tokens < 0 || *c.Tokens > maxTokens) {
-				t.Errorf("%+v", c)
-			}
-		}
-	})
 }

@@ -1,11 +1,19 @@
 package admin
 
 import (
-	"encoding/json"
-	"errors"
+	"context"
+	"net/url"
+	"time"
 
+	"weir/alerts"
+	"weir/analytics"
 	"weir/config"
+	"weir/control"
+	"weir/internal/api"
+	"weir/internal/event"
 	"weir/overlay"
+	"weir/usage/invoice"
+	"weir/usage/report"
 )
 
 // Controller is the gateway as the API sees it. It must be safe for concurrent use. Values returned as any are sent as JSON, so they
@@ -99,79 +107,95 @@ type History interface {
 	RevertChange(w *Write, id uint64) (*overlay.Result, error)
 }
 
+// Alerting is the fleet's alerts and silences.
+type Alerting interface {
+	Alerts() alerts.View
+	// TestAlert sends a test message to one receiver, or to all if receiver is empty.
+	TestAlert(ctx context.Context, receiver string) ([]alerts.TestResult, error)
+	Silence(*Write, alerts.Silence) error
+	Unsilence(w *Write, id string) error
+}
+
+// Anomalies is what is unusual in the fleet, and what operators say about it.
+type Anomalies interface {
+	Anomalies() analytics.Report
+	MarkAnomaly(w *Write, id string) error
+	UnmarkAnomaly(w *Write, id string) error
+	AnnounceEvent(w *Write, event analytics.Event) error
+	CancelEvent(w *Write, name string) error
+	// StepReplay fails unless the gateway runs on the replay clock.
+	StepReplay(context.Context) error
+}
+
+// Billing is the part of a Controller that reads the fleet's books. A report.Invalid gives 400, and any other error 503.
+type Billing interface {
+	UsageReport(context.Context, url.Values) (*report.Report, error)
+	Invoices(context.Context, url.Values) (*invoice.Statement, error)
+}
+
+// ControlStore is the part of a Controller that inspects and repairs the control store.
+type ControlStore interface {
+	// Control describes the store. If local is set, it does not use the network.
+	Control(ctx context.Context, local bool) any
+	// BackupStore returns the latest state. If the store cannot confirm it, it returns the gateway's copy.
+	BackupStore(context.Context) (b *control.Backup, confirmed bool, err error)
+	// RestoreStore replaces the store's content with b, or with the gateway's copy if b is nil. It refuses the copy with ErrConflict
+	// if the store is healthy or, unless force is set, if a peer knows more.
+	RestoreStore(w *Write, b *control.Backup, force bool) (any, error)
+	// AcceptStore makes all gateways follow a rewound store. A healthy store gives ErrConflict.
+	AcceptStore(*Write) (any, error)
+}
+
+// Stream is what has happened at this gateway.
+type Stream interface {
+	// Events returns the latest events of those types, newest first.
+	Events(types event.Filter, limit int) []event.Event
+}
+
+// Forecasts is what the fleet expects.
+type Forecasts interface {
+	// Forecast returns at most limit quotas, and routes. Empty names match everything. An unknown policy or route gives ErrInvalid.
+	Forecast(ctx context.Context, policy, key, route string, limit int) (any, error)
+}
+
+// Overview is how the fleet is doing now.
+type Overview interface {
+	Status() any
+	// Traffic returns the last 15 minutes.
+	Traffic() any
+	// Keys returns the most refused keys, or the fullest, and the gateways that are left out. An unknown policy gives ErrInvalid.
+	Keys(policy string, fullest bool, limit int) (keys any, unreachable []string, err error)
+}
+
+// Simulator tries limits on recent traffic.
+type Simulator interface {
+	// Simulate replays a policy's traffic. A limit or burst of 0 was not given. Without a recording it gives ErrConflict.
+	Simulate(ctx context.Context, policy string, limit, burst int64, last time.Duration) (any, error)
+}
+
+// MaxBackup is the size of the largest backup that the API restores, in bytes.
+const MaxBackup = api.MaxBackup
+
 // A Controller's errors wrap these to select a status. The client sees the full text.
 var (
-	ErrNotFound     = overlay.ErrNotFound                   // nothing has the name given: 404
-	ErrConflict     = overlay.ErrConflict                   // 409
-	ErrPrecondition = overlay.ErrPrecondition               // 412
-	ErrInvalid      = errors.New("invalid request")         // 400
-	ErrUnavailable  = errors.New("temporarily unavailable") // 503
+	ErrNotFound     = api.ErrNotFound     // 404
+	ErrConflict     = api.ErrConflict     // 409
+	ErrPrecondition = api.ErrPrecondition // 412
+	ErrInvalid      = api.ErrInvalid      // 400
+	ErrUnavailable  = api.ErrUnavailable  // 503
 )
 
-// CheckRequest asks whether a key may spend. Metadata holds dimension values, and the path as endpoint.
-type CheckRequest struct {
-	Key      string            `json:"key"`              // who: 1 to 1,024 bytes
-	Tokens   *int64            `json:"tokens,omitempty"` // 0 to 1,000,000,000; nil: each policy's cost; 0 spends nothing and tells what is left
-	Metadata map[string]string `json:"metadata,omitempty"`
-	Policies []string          `json:"policies,omitempty"` // up to 64; only these and their ancestors are charged
-}
-
-// spends reports whether the answer may change what is left.
-func (c CheckRequest) spends() bool { return c.Tokens == nil || *c.Tokens > 0 }
-
-// CheckResult is the overall decision and each policy's. Limit, Remaining and ResetAfterMS come from the tightest policy. The Server
-// fills in Key.
-type CheckResult struct {
-	Allowed      bool            `json:"allowed"`
-	Key          string          `json:"key"`
-	Limit        int64           `json:"limit"`
-	Remaining    int64           `json:"remaining"`
-	ResetAfterMS int64           `json:"reset_after_ms"`
-	RetryAfterMS int64           `json:"retry_after_ms"`    // 0: allowed; -1: when others are done; -2: it never will be
-	WaitMS       int64           `json:"wait_ms,omitempty"` // allowed, after this long: a policy with action: queue
-	Reason       string          `json:"reason"`
-	Decisions    []CheckDecision `json:"decisions"`
-	Unknown      []string        `json:"unknown,omitempty"` // names in the metadata that no dimension has, which mean nothing
-
-	Skipped map[string]string `json:"skipped,omitempty"` // why a named policy does not apply, by its name
-	Headers map[string]string `json:"headers,omitempty"` // the RateLimit fields that a request would get
-}
-
-// CheckDecision is one policy's decision. Level is 0 for a policy without a parent.
-type CheckDecision struct {
-	Policy    string `json:"policy"`
-	Level     int    `json:"level"`
-	Allowed   bool   `json:"allowed"`
-	Limit     int64  `json:"limit"`
-	Remaining int64  `json:"remaining"`
-	Mode      string `json:"mode"`
-	Action    string `json:"action,omitempty"` // if another than reject
-	Cost      int64  `json:"cost,omitempty"`   // the units that the policy refused
-}
-
-// ExplainRequest describes a request to explain. Method defaults to GET. URL is absolute or a path. Remote is the client's address and
-// defaults to the caller's.
-type ExplainRequest struct {
-	Method  string            `json:"method"`
-	URL     string            `json:"url"`
-	Headers map[string]Values `json:"headers"`
-	Remote  string            `json:"remote"`
-}
-
-// Values holds a header's values. In JSON, a single value needs no brackets.
-type Values []string
-
-// UnmarshalJSON takes a string or a list of strings.
-func (v *Values) UnmarshalJSON(b []byte) error {
-	var one string
-	if json.Unmarshal(b, &one) == nil {
-		*v = Values{one}
-		return nil
-	}
-	var many []string
-	if err := json.Unmarshal(b, &many); err != nil {
-		return errors.New("the value of a header must be a string or a list of strings")
-	}
-	*v = many
-	return nil
-}
+type (
+	// Write says who asks for a change, why, and on which condition.
+	Write = api.Write
+	// CheckRequest asks whether a key may spend.
+	CheckRequest = api.CheckRequest
+	// CheckResult is the overall decision and each policy's.
+	CheckResult = api.CheckResult
+	// CheckDecision is one policy's decision.
+	CheckDecision = api.CheckDecision
+	// ExplainRequest describes a request to explain.
+	ExplainRequest = api.ExplainRequest
+	// Values holds a header's values. In JSON, a single value needs no brackets.
+	Values = api.Values
+)

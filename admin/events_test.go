@@ -2,7 +2,6 @@ package admin
 
 import (
 	"fmt"
-	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -18,8 +17,7 @@ func TestEventsQuery(t *testing.T) {
 		"": "[] 1000", "limit=5000": "[] 1000", "limit=3&type=usage.*,limit.*&type=config.changed": "[usage.* limit.* config.changed] 3",
 		"type=limits": "not an event type", "limit=-1": "whole number", "kind=x": "takes type and limit",
 	} {
-		w := httptest.NewRecorder()
-		handler(New(new(gateway), Options{}).events).ServeHTTP(w, httptest.NewRequest("GET", "/?"+query, nil))
+		w := ask(open().Handler(), "GET /api/v1/events?"+query, "")
 		if !strings.Contains(w.Body.String(), want) {
 			t.Errorf("%q: got %s, want %s", query, w.Body, want)
 		}

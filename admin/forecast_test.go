@@ -3,7 +3,6 @@ package admin
 import (
 	"context"
 	"fmt"
-	"net/http/httptest"
 	"strings"
 	"testing"
 )
@@ -13,9 +12,9 @@ func (*gateway) Forecast(_ context.Context, policy, key, route string, limit int
 }
 
 func TestForecastQuery(t *testing.T) {
-	w := httptest.NewRecorder()
-	err := New(new(gateway), Options{}).forecast(w, httptest.NewRequest("GET", "/?route=r&key=k&policy=p", nil))
-	if err != nil || !strings.Contains(w.Body.String(), "p k r 100") {
-		t.Error(w.Body, err)
+	w := ask(open().Handler(), "GET /api/v1/forecast?route=r&key=k&policy=p", "")
+	if !strings.Contains(w.Body.String(), "p k r 100") {
+		t.Error(w.Body)
 	}
+
 }

@@ -2,7 +2,6 @@ package admin
 
 import (
 	"fmt"
-	"net/http/httptest"
 	"strings"
 	"testing"
 )
@@ -19,9 +18,8 @@ func TestKeysQuery(t *testing.T) {
 		"": `a, b " false 100`, "policy=p&sort=used&limit=3": "p true 3",
 		"sort=name": "refused or used", "limit=0": "at least 1", "limit=-1": "whole number", "key=k": "This call takes",
 	} {
-		w := httptest.NewRecorder()
-		err := New(new(gateway), Options{}).keys(w, httptest.NewRequest("GET", "/?"+query, nil))
-		if got := fmt.Sprintln(w.Header().Get("Weir-Unreachable"), w.Body, err); !strings.Contains(got, want) {
+		w := ask(open().Handler(), "GET /api/v1/keys?"+query, "")
+		if got := fmt.Sprintln(w.Header().Get("Weir-Unreachable"), w.Body); !strings.Contains(got, want) {
 			t.Errorf("%s: got %s, want %s", query, got, want)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"weir/config"
+	"weir/internal/api"
 )
 
 // The fake's policies: "plan", which came by the API, and "fixed", which is the file's. A text is what a policy is, and
@@ -145,7 +146,7 @@ func TestCreatePolicy(t *testing.T) {
 	f("name: plan ", asYAML, 409, `the name "plan" is taken`, "/api/v1/policies/plan")
 	f("bad", asYAML, 422, "first of 2 faults", "")
 	f("bad", asJSON, 422, "[2:3 limit: limit: must be more] [3:1 : unknown key]", "")
-	f(strings.Repeat("x", maxJSON+1), asYAML, 413, "65536 bytes", "")
+	f(strings.Repeat("x", api.MaxJSON+1), asYAML, 413, "65536 bytes", "")
 	g := open()
 	if p := refused(t, "file", ask(g.Handler(), "POST /api/v1/policies", "bad", asJSON), 422, ""); p.Faults[0].File != "body" {
 		t.Errorf("%+v", p.Faults)
@@ -203,7 +204,7 @@ func TestPolicyByName(t *testing.T) {
 	f("PUT /api/v1/policies/other", "v2", 201, `"other"`)
 	f(put, "bad", 422, "[2:3 limit:")
 	f("PUT /api/v1/policies/fixed", "v2", 409, "from the file")
-	f(put, strings.Repeat("x", maxJSON+1), 413, "65536 bytes")
+	f(put, strings.Repeat("x", api.MaxJSON+1), 413, "65536 bytes")
 	f(del, "", 204, "")
 	f("DELETE /api/v1/policies/none", "", 404, "not found")
 	f("DELETE /api/v1/policies/fixed", "", 409, "from the file")
@@ -245,30 +246,6 @@ func TestConditionsReachTheController(t *testing.T) {
 	f(`*`, "put plan by ops if *")
 	f(`"x", "`+v1+`"`, "put plan by ops if "+v1)
 	f(`"x", "y"`, "put plan by ops if x")
-}
-
-func TestEntityTags(t *testing.T) {
-	f := func(want string, values ...string) {
-		t.Helper()
-		all, tags, ok := entityTags(values)
-		if got := fmt.Sprint(all, tags, ok); got != want {
-			t.Errorf("%q: %s, want %s", values, got, want)
-		}
-	}
-	f("true [] true", "*")
-	f("true [] true", " * ")
-	f("false [{false a}] true", `"a"`)
-	f("false [{true a} {false b}] true", ` W/"a" , "b",`)
-	f("false [{false a,b} {false }] true", `"a,b",""`)
-	f("false [{false a} {false b}] true", `"a"`, `"b"`)
-	f("false [] false", "")
-	f("false [] false", ",")
-	f("false [] false")
-	f("false [] false", `"a`)
-	f("false [] false", `"a" "b"`)
-	f("false [] false", `a`)
-	f("false [] false", `w/"a"`)
-	f("false [] false", `*,*`)
 }
 
 func TestPolicyNamesInPaths(t *testing.T) {

@@ -2,143 +2,148 @@ package admin
 
 import (
 	"cmp"
-	"fmt"
-	"net/http"
 	"slices"
-	"strings"
+
+	"weir/alerts"
+	"weir/analytics"
+	"weir/internal/api"
+	"weir/internal/event"
 )
 
-// New returns a server for c.
-func New(c Controller, o Options) *Server {
-	s := &Server{controller: c, validating: make(chan struct{}, 2)}
-	s.Reconfigure(o)
-	s.handler = s.guard(s.routes())
-	return s
+// routes connects the endpoints to the methods of c.
+func routes(c Controller) []api.Route {
+	return slices.Concat(gatewayRoutes(c), limitRoutes(c), settingRoutes(c), storeRoutes(c), analyticsRoutes(c), alertRoutes(c))
 }
 
-// call is one method of one path.
-type call struct {
-	need role
-	do   handler
-}
-
-// calls are the methods of a path. GET answers HEAD too.
-type calls map[string]call
-
-// paths is the whole API, by pattern of http.ServeMux.
-func (s *Server) paths() map[string]calls {
-	return map[string]calls{
-		"/{$}":                    {"GET": {viewer, s.index}},
-		"/livez":                  {"GET": {nobody, func(w http.ResponseWriter, _ *http.Request) error { return sendText(w, "ok\n") }}},
-		"/readyz":                 {"GET": {nobody, s.ready}},
-		"/metrics":                {"GET": {viewer, s.metrics}},
-		"/api/v1/routes":          {"GET": {viewer, show(s.controller.Routes)}},
-		"/api/v1/pools":           {"GET": {viewer, show(s.controller.Pools)}},
-		"/api/v1/cluster":         {"GET": {viewer, show(s.controller.Cluster)}},
-		"/api/v1/sinks":           {"GET": {viewer, show(s.controller.Sinks)}},
-		"/api/v1/redis":           {"GET": {viewer, show(s.controller.Redis)}},
-		"/api/v1/config":          {"GET": {viewer, show(s.controller.Config)}},
-		"/api/v1/version":         {"GET": {viewer, s.version}},
-		"/api/v1/events":          {"GET": {viewer, s.events}},
-		"/api/v1/usage":           {"GET": {viewer, books(s.controller.UsageReport)}},
-		"/api/v1/invoice":         {"GET": {viewer, books(s.controller.Invoices)}},
-		"/api/v1/forecast":        {"GET": {viewer, s.forecast}},
-		"/api/v1/explain":         {"POST": {viewer, s.explain}},
-		"/api/v1/policies":        {"GET": {viewer, s.policies(items.list)}, "POST": {administrator, s.policies(items.create)}},
-		"/api/v1/policies/{name}": {"GET": {viewer, s.policies(items.get)}, "PUT": {administrator, s.policies(items.put)}, "DELETE": {administrator, s.policies(items.delete)}},
-		"/api/v1/switches":        {"GET": {viewer, s.switches(items.list)}, "POST": {administrator, s.switches(items.create)}},
-		"/api/v1/switches/{name}": {"GET": {viewer, s.switches(items.get)}, "PUT": {administrator, s.switches(items.put)}, "DELETE": {administrator, s.switches(items.delete)}},
-		"/api/v1/backpressure":    {"GET": {viewer, s.backpressure}, "POST": {administrator, s.setBackpressure}, "DELETE": {administrator, s.dropBackpressure}},
-		"/api/v1/control":         {"GET": {viewer, s.controlStatus}},
-		"/api/v1/control/backup":  {"GET": {administrator, s.backupStore}},
-		"/api/v1/control/restore": {"POST": {administrator, s.restoreStore}},
-		"/api/v1/control/accept":  {"POST": {administrator, s.acceptStore}},
-		"/api/v1/cache":           {"DELETE": {administrator, s.purge}},
-		"/api/v1/check":           {"POST": {viewer, s.check}}, // which asks for more if it spends
-		"/api/v1/metrics":         {"GET": {viewer, s.usage}},
-		"/api/v1/keys/{key}":      {"DELETE": {administrator, s.resetKey}},
-		"/api/v1/config/validate": {"POST": {administrator, s.validate}},
-		"/api/v1/config/reload":   {"POST": {administrator, s.reload}},
-		"/api/v1/pools/{pool}/endpoints/{address}/drain": {"POST": {administrator, s.steer("drain")}},
-		"/api/v1/pools/{pool}/endpoints/{address}/ready": {"POST": {administrator, s.steer("ready")}},
-
-		"/api/v1/policies/{name}/simulate": {"POST": {viewer, s.simulate}},
-
-		"/api/v1/anomalies":             {"GET": {viewer, s.anomalies}},
-		"/api/v1/anomalies/{id}/wrong":  {"PUT": {administrator, s.annotate("mark anomaly", Anomalies.MarkAnomaly)}, "DELETE": {administrator, s.annotate("unmark anomaly", Anomalies.UnmarkAnomaly)}},
-		"/api/v1/planned-events":        {"GET": {viewer, show(s.plannedEvents)}},
-		"/api/v1/planned-events/{name}": {"PUT": {administrator, s.announceEvent}, "DELETE": {administrator, s.annotate("cancel event", Anomalies.CancelEvent)}},
-		"/api/v1/analytics/step":        {"POST": {administrator, s.stepReplay}},
-
-		"/whoami":                      {"GET": {viewer, whoami}},
-		"/api/v1/whoami":               {"GET": {viewer, whoami}},
-		"/api/v1/config/sources":       {"GET": {viewer, show(func() any { return s.controller.Sources() })}},
-		"/api/v1/changes":              {"GET": {viewer, s.changes}, "POST": {administrator, s.applyChanges}},
-		"/api/v1/changes/{id}":         {"GET": {viewer, s.change}},
-		"/api/v1/changes/{id}/restore": {"POST": {administrator, s.takeBack("restore", History.RestoreChange)}},
-		"/api/v1/changes/{id}/revert":  {"POST": {administrator, s.takeBack("revert", History.RevertChange)}},
-
-		"/api/v1/status":  {"GET": {viewer, show(s.controller.Status)}},
-		"/api/v1/history": {"GET": {viewer, show(s.controller.Traffic)}},
-		"/api/v1/keys":    {"GET": {viewer, s.keys}},
-
-		"/api/v1/alerts":        {"GET": {viewer, show(func() any { return s.controller.Alerts() })}},
-		"/api/v1/alerts/test":   {"POST": {administrator, s.testAlert}},
-		"/api/v1/silences":      {"GET": {viewer, show(func() any { return s.controller.Alerts().Silences })}, "POST": {administrator, s.silence}},
-		"/api/v1/silences/{id}": {"DELETE": {administrator, s.unsilence}},
+func gatewayRoutes(c Controller) []api.Route {
+	return []api.Route{
+		api.Show(api.ListRoutes.Untyped(), c.Routes),
+		api.Show(api.ListPools.Untyped(), c.Pools),
+		api.Show(api.GetCluster.Untyped(), c.Cluster),
+		api.Show(api.GetRedis.Untyped(), c.Redis),
+		api.Show(api.GetSinks.Untyped(), c.Sinks),
+		api.Show(api.GetConfig.Untyped(), c.Config),
+		api.Show(api.GetStatus.Untyped(), c.Status),
+		api.Show(api.GetHistory.Untyped(), c.Traffic),
+		api.HandleReport(api.GetUsage, c.UsageReport),
+		api.HandleReport(api.GetInvoices, c.Invoices),
+		api.Readiness(func() string {
+			if ok, why := c.Ready(); !ok {
+				return cmp.Or(why, "not ready")
+			}
+			return ""
+		}),
+		api.Handle(api.Explain.Untyped(), func(_ *api.Call, x api.ExplainCall) (any, error) {
+			view, err := c.Explain(x.Body)
+			if err != nil {
+				return nil, api.BadRequest(err.Error())
+			}
+			return view, nil
+		}),
+		api.Handle(api.Validate, func(_ *api.Call, file api.ConfigFile) (api.Validated, error) {
+			warnings, err := c.Validate(file.Name, file.Body)
+			if err != nil {
+				return api.Validated{}, api.Unprocessable(err)
+			}
+			return api.Validated{Valid: true, Warnings: warnings}, nil
+		}),
+		api.Handle(api.Reload.Untyped(), func(call *api.Call, _ api.None) (any, error) { return c.Reload(call.Write) }),
+		api.Handle(api.PurgeCache.Untyped(), func(call *api.Call, p api.Purge) (any, error) {
+			return c.Purge(call.Write.Who, p.By, p.Value)
+		}),
+		api.Handle(api.ListEvents, func(_ *api.Call, q api.EventsQuery) ([]event.Event, error) {
+			return c.Events(q.Types, q.Limit.Int()), nil
+		}),
 	}
 }
 
-func (s *Server) routes() http.Handler {
-	mux := http.NewServeMux()
-	for pattern, c := range s.paths() {
-		mux.Handle(pattern, s.dispatch(c))
+func limitRoutes(c Controller) []api.Route {
+	return []api.Route{
+		api.CheckRoute(c),
+		api.Handle(api.GetSpending.Untyped(), func(_ *api.Call, q api.SpendingQuery) (any, error) {
+			if q.Key == "" {
+				return c.Summary(), nil
+			}
+			return c.Usage(q.Key)
+		}),
+		api.Handle(api.ResetKey.Untyped(), func(call *api.Call, p api.KeyPath) (any, error) {
+			name, view, err := c.ResetKey(call.Write, p.Key)
+			call.Audit("key", name)
+			return view, err
+		}),
+		api.Handle(api.ListKeys.Untyped(), func(call *api.Call, q api.KeysQuery) (any, error) {
+			keys, unreachable, err := c.Keys(q.Policy, q.Fullest(), q.Limit.Int())
+			call.SetUnreachable(unreachable)
+			return keys, err
+		}),
 	}
-	mux.Handle("/", handler(func(w http.ResponseWriter, r *http.Request) error {
-		return problem{Status: http.StatusNotFound, Detail: "There is no " + quote(r.URL.Path) + "; GET / lists all paths."}
-	}))
-	return mux
 }
 
-// dispatch picks a path's call by method and checks the role it needs.
-func (s *Server) dispatch(all calls) http.Handler {
-	allow := make([]string, 0, len(all)+1)
-	for method := range all {
-		allow = append(allow, method)
-		if method == "GET" {
-			allow = append(allow, "HEAD")
-		}
+func settingRoutes(c Controller) []api.Route {
+	policies := api.ItemSource[any, any]{
+		Open:     func(map[string]string) (api.Items[any, any], error) { return c.Policies(), nil },
+		Revision: c.Revision,
 	}
-	slices.Sort(allow)
-	return handler(func(w http.ResponseWriter, r *http.Request) error {
-		method := r.Method
-		if method == "HEAD" {
-			method = "GET"
-		}
-		c, ok := all[method]
-		if !ok {
-			w.Header().Set("Allow", strings.Join(allow, ", "))
-			return problem{Status: http.StatusMethodNotAllowed, Detail: quote(r.Method) + " is not allowed here; use " + strings.Join(allow, ", ") + "."}
-		}
-		if who(r).role < c.need {
-			return s.forbid(r, "may only read; this", "admin")
-		}
-		return c.do(w, r)
-	})
+	switches := api.ItemSource[any, any]{
+		Open:     func(dimensions map[string]string) (api.Items[any, any], error) { return c.Switches(dimensions) },
+		Revision: c.Revision,
+		Volatile: true,
+	}
+	return slices.Concat(
+		[]api.Route{api.Show(api.ListSources, c.Sources)},
+		api.Policies.Untyped().Routes(policies),
+		api.Switches.Untyped().Routes(switches),
+		api.BackpressureRoutes[any](c),
+		api.DrainRoutes(c.Drain),
+		api.HistoryRoutes(c),
+	)
 }
 
-// index lists what there is.
-func (s *Server) index(w http.ResponseWriter, _ *http.Request) error {
-	var lines []string
-	for pattern, all := range s.paths() {
-		for method := range all {
-			lines = append(lines, fmt.Sprintf("%-6s %s\n", method, strings.TrimSuffix(pattern, "{$}")))
-		}
+func storeRoutes(c Controller) []api.Route {
+	return []api.Route{
+		api.BackupRoute(c.BackupStore),
+		api.Handle(api.GetControl.Untyped(), func(call *api.Call, q api.ControlQuery) (any, error) {
+			return c.Control(call.Context(), q.Local), nil
+		}),
+		api.Handle(api.RestoreStore.Untyped(), func(call *api.Call, x api.StoreRestore) (any, error) {
+			return c.RestoreStore(call.Write, x.Body, x.Force)
+		}),
+		api.Handle(api.AcceptStore.Untyped(), func(call *api.Call, _ api.None) (any, error) { return c.AcceptStore(call.Write) }),
 	}
-	slices.SortFunc(lines, func(a, b string) int { return cmp.Or(strings.Compare(a[7:], b[7:]), strings.Compare(a, b)) })
-	return sendText(w, "weir "+s.settings.Load().version+"\n\n"+strings.Join(lines, ""))
 }
 
-func show(what func() any) handler {
-	return func(w http.ResponseWriter, _ *http.Request) error { return sendJSON(w, what()) }
+func analyticsRoutes(c Controller) []api.Route {
+	return []api.Route{
+		api.Handle(api.ListAnomalies, func(_ *api.Call, q api.AnomaliesQuery) (analytics.Report, error) {
+			return q.Select(c.Anomalies()), nil
+		}),
+		api.Do(api.MarkAnomaly, func(call *api.Call, p api.IDPath) error { return c.MarkAnomaly(call.Write, p.ID) }),
+		api.Do(api.UnmarkAnomaly, func(call *api.Call, p api.IDPath) error { return c.UnmarkAnomaly(call.Write, p.ID) }),
+		api.Show(api.ListPlannedEvents, func() []analytics.Event { return c.Anomalies().Events }),
+		api.Do(api.AnnounceEvent, func(call *api.Call, x api.PlannedEvent) error { return c.AnnounceEvent(call.Write, x.Body) }),
+		api.Do(api.CancelEvent, func(call *api.Call, p api.EventPath) error { return c.CancelEvent(call.Write, p.Name) }),
+		api.Do(api.StepReplay, func(call *api.Call, _ api.None) error { return c.StepReplay(call.Context()) }),
+		api.Handle(api.GetForecast.Untyped(), func(call *api.Call, q api.ForecastQuery) (any, error) {
+			return c.Forecast(call.Context(), q.Policy, q.Key, q.Route, q.Limit.Int())
+		}),
+		api.Handle(api.Simulate.Untyped(), func(call *api.Call, s api.Simulation) (any, error) {
+			return c.Simulate(call.Context(), s.Policy, s.Limit, s.Burst, s.Last)
+		}),
+	}
+}
+
+func alertRoutes(c Controller) []api.Route {
+	return []api.Route{
+		api.Show(api.GetAlerts, c.Alerts),
+		api.Show(api.ListSilences, func() []alerts.Silence { return c.Alerts().Silences }),
+		api.Handle(api.TestAlert, func(call *api.Call, q api.ReceiverQuery) ([]alerts.TestResult, error) {
+			return c.TestAlert(call.Context(), q.Receiver)
+		}),
+		api.Handle(api.CreateSilence, func(call *api.Call, x api.NewSilence) (alerts.Silence, error) {
+			return x.Silence, c.Silence(call.Write, x.Silence)
+		}),
+		api.Handle(api.DeleteSilence, func(call *api.Call, p api.IDPath) (api.Deleted, error) {
+			return api.Deleted{Deleted: p.ID}, c.Unsilence(call.Write, p.ID)
+		}),
+	}
 }

@@ -3,7 +3,6 @@ package admin
 import (
 	"context"
 	"fmt"
-	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
@@ -21,9 +20,8 @@ func TestSimulateBody(t *testing.T) {
 		`{"minutes":61}`:                    "minutes must be between 1 and 60",
 		`{"limt":1}`:                        "unknown field",
 	} {
-		w, r := httptest.NewRecorder(), httptest.NewRequest("POST", "/", strings.NewReader(body))
-		r.Header.Set("Content-Type", "application/json")
-		if handler(New(new(gateway), Options{}).simulate).ServeHTTP(w, r); !strings.Contains(w.Body.String(), want) {
+		w := ask(open().Handler(), "POST /api/v1/policies/p/simulate", body, asJSON)
+		if !strings.Contains(w.Body.String(), want) {
 			t.Errorf("%s: %s", body, w.Body)
 		}
 	}

@@ -114,7 +114,10 @@ var floors = map[string][]string{
 	"internal/component/alerting":    {"internal/...", "config", "alerts/...", "events/webhook"},
 	"internal/component/export":      {"internal/...", "config", "telemetry/...", "tls"},
 
-	"admin": {"console", "analytics", "internal/...", "alerts", "usage/invoice", "usage/report", "config", "control", "overlay", "telemetry", "golang.org/x"},
+	"internal/api": {"internal/...", "alerts", "analytics/...", "config", "control", "fleet", "gateway/...", "overlay", "overview", "simulate", "usage/invoice", "usage/report"},
+
+	"internal/apiserver": {"internal/api", "internal/textfile", "config", "console"},
+	"admin":              {"internal/...", "analytics", "alerts", "usage/invoice", "usage/report", "config", "control", "overlay"},
 
 	"fleet": {"internal/...", "limiter", "cluster", "config", "gateway", "gateway/load", "gateway/policy", "gateway/quota", "telemetry"},
 	"app":   {"alerts/...", "analytics/...", "internal/...", "admin", "config", "control/...", "events/...", "overlay", "overview", "fleet", "balancer", "gateway/...", "simulate/...", "store", "strict", "telemetry/...", "tls", "usage/...", "golang.org/x"},

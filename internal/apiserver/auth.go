@@ -1,71 +1,55 @@
-package admin
+package apiserver
 
 import (
 	"crypto/sha256"
 	"crypto/subtle"
-	"log/slog"
 	"net/http"
 	"strings"
 
 	"weir/config"
+	"weir/internal/api"
 	"weir/internal/textfile"
-)
-
-// role is what somebody may do. A higher one includes the lower.
-type role uint8
-
-const (
-	nobody role = iota // /livez and /readyz
-	viewer
-	checker // may spend by POST /api/v1/check too
-	administrator
 )
 
 // credential is a token as it is kept: its hash.
 type credential struct {
 	name string
 	hash [sha256.Size]byte
-	role role
+	role api.Role
 }
 
 // credentials hashes tokens. An empty token, which no config file can hold, lets nobody in.
 func credentials(tokens []config.Token) []credential {
 	var all []credential
 	for _, t := range tokens {
-		c := credential{name: t.Name, hash: sha256.Sum256([]byte(t.Token)), role: viewer}
+		c := credential{name: t.Name, hash: sha256.Sum256([]byte(t.Token)), role: api.Viewer}
 		switch t.Role {
 		case "admin":
-			c.role = administrator
+			c.role = api.Admin
 		case "checker":
-			c.role = checker
+			c.role = api.Checker
 		}
 		if t.Token == "" {
-			c.role = nobody
+			c.role = api.Public
 		}
 		all = append(all, c)
 	}
 	return all
 }
 
-// principal is who asks.
-type principal struct {
-	name string
-	role role
-}
-
 // authenticate returns who sent r; ok is false if tokens are required and r has none that is known. The time it takes
 // depends on neither the tokens nor which one matches.
-func (n *settings) authenticate(r *http.Request) (p principal, ok bool) {
+func (n *settings) authenticate(r *http.Request) (who api.Caller, ok bool) {
 	if len(n.tokens) == 0 {
-		return principal{"local", administrator}, true
+		return api.Caller{Name: "local", Role: api.Admin}, true
 	}
 	hash := sha256.Sum256([]byte(bearer(r)))
 	for _, c := range n.tokens {
 		if subtle.ConstantTimeCompare(hash[:], c.hash[:]) == 1 {
-			p = principal{c.name, c.role}
+			who = api.Caller{Name: c.name, Role: c.role}
 		}
 	}
-	return p, p.role > nobody
+	return who, who.Role > api.Public
 }
 
 // bearer returns r's bearer token, or "".
@@ -84,26 +68,20 @@ func bearer(r *http.Request) string {
 
 // challenge answers 401.
 func challenge(w http.ResponseWriter, r *http.Request) {
-	say, detail := `Bearer realm="weir admin"`, "This address needs a token: Authorization: Bearer TOKEN, with one of admin.tokens."
+	scheme := `Bearer realm="weir admin"`
+	detail := "This address needs a token: Authorization: Bearer TOKEN, with one of admin.tokens."
 	if r.Header.Get("Authorization") != "" {
-		say, detail = say+`, error="invalid_token"`, "The token is not one of admin.tokens."
+		scheme += `, error="invalid_token"`
+		detail = "The token is not one of admin.tokens."
 	}
-	w.Header().Set("WWW-Authenticate", say)
-	sendProblem(w, problem{Status: http.StatusUnauthorized, Detail: detail})
+	w.Header().Set("WWW-Authenticate", scheme)
+	refuse(w, http.StatusUnauthorized, detail)
 }
 
-type principalKey struct{}
+type callerKey struct{}
 
-// who returns who sent r. Without authenticate it is nobody.
-func who(r *http.Request) principal {
-	p, _ := r.Context().Value(principalKey{}).(principal)
-	return p
-}
-
-// settings are Options, made ready.
-type settings struct {
-	tokens  []credential
-	log     *slog.Logger
-	metrics http.Handler
-	version string
+// callerOf returns who sent r. Without a known token the role is api.Public.
+func callerOf(r *http.Request) api.Caller {
+	who, _ := r.Context().Value(callerKey{}).(api.Caller)
+	return who
 }

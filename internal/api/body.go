@@ -1,4 +1,4 @@
-package admin
+package api
 
 import (
 	"bytes"
@@ -15,44 +15,57 @@ import (
 	"weir/internal/textfile"
 )
 
+// Limits on request bodies, in bytes.
 const (
-	maxJSON = 64 << 10 // bytes of a JSON body
-	maxYAML = 16 << 20 // bytes of a config file: about 50,000 routes
+	MaxJSON   = 64 << 10
+	MaxConfig = 16 << 20  // a configuration file of about 50,000 routes
+	MaxBackup = 256 << 20 // a backup of the control store
 )
 
+// yamlMedia are the media types of a configuration file: those of YAML, and what clients such as curl -d send by default.
+var yamlMedia = []string{
+	"application/yaml", "application/x-yaml", "text/yaml", "text/x-yaml", "text/plain",
+	"application/octet-stream", "application/x-www-form-urlencoded", "",
+}
+
+// anyMedia allows every Content-Type.
+const anyMedia = "*/*"
+
 // read returns r's body as UTF-8, if it fits limit and has one of the media types. The type "" allows a missing Content-Type.
-func read(w http.ResponseWriter, r *http.Request, limit int64, media ...string) ([]byte, error) {
-	got, _, err := mime.ParseMediaType(r.Header.Get("Content-Type"))
-	if (err != nil && got+r.Header.Get("Content-Type") != "") || !slices.Contains(media, got) {
-		w.Header().Set("Accept", strings.Join(media, ", "))
-		return nil, problem{Status: http.StatusUnsupportedMediaType,
-			Detail: fmt.Sprintf("Content-Type must be %s, not %s.", strings.Join(media, " or "), quote(r.Header.Get("Content-Type")))}
+func read(w http.ResponseWriter, r *http.Request, limit int64, media []string) ([]byte, error) {
+	sent := r.Header.Get("Content-Type")
+	got, _, err := mime.ParseMediaType(sent)
+	readable := err == nil || sent == ""
+	if slices.Contains(media, anyMedia) || readable && slices.Contains(media, got) {
+		return readAny(w, r, limit)
 	}
-	return readAny(w, r, limit)
+	w.Header().Set("Accept", strings.Join(media, ", "))
+	detail := fmt.Sprintf("Content-Type must be %s, not %s.", strings.Join(media, " or "), Quote(sent))
+	return nil, &Problem{Status: http.StatusUnsupportedMediaType, Detail: detail}
 }
 
 func readAny(w http.ResponseWriter, r *http.Request, limit int64) ([]byte, error) {
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, limit))
 	if tooLarge := (*http.MaxBytesError)(nil); errors.As(err, &tooLarge) {
-		return nil, problem{Status: http.StatusRequestEntityTooLarge, Detail: fmt.Sprintf("The body is larger than %d bytes.", limit)}
+		return nil, &Problem{Status: http.StatusRequestEntityTooLarge, Detail: fmt.Sprintf("The body is larger than %d bytes.", limit)}
 	}
 	if err == nil {
 		body, err = textfile.Decode(body)
 	}
 	if err != nil {
-		return nil, badRequest("The body could not be read: " + err.Error() + ".")
+		return nil, BadRequest("The body could not be read: " + err.Error() + ".")
 	}
 	return body, nil
 }
 
 // readNothing accepts only an empty body or {}.
 func readNothing(w http.ResponseWriter, r *http.Request) error {
-	body, err := readAny(w, r, maxJSON)
+	body, err := readAny(w, r, MaxJSON)
 	if err != nil || len(bytes.TrimSpace(body)) == 0 {
 		return err
 	}
-	if err := decode(body, &struct{}{}); err != nil {
-		return badRequest("This call takes no body.", place(body, err))
+	if err := decodeJSON(body, &struct{}{}); err != nil {
+		return BadRequest("This call takes no body.", place(body, err))
 	}
 	return nil
 }
@@ -62,7 +75,7 @@ type trailingError struct{ offset int64 }
 
 func (trailingError) Error() string { return "there is more after the JSON value" }
 
-func decode(body []byte, v any) error {
+func decodeJSON(body []byte, v any) error {
 	d := json.NewDecoder(bytes.NewReader(body))
 	d.DisallowUnknownFields()
 	if err := d.Decode(v); err != nil {
@@ -74,7 +87,7 @@ func decode(body []byte, v any) error {
 	return nil
 }
 
-// place turns an error of decode into a fault with line and column.
+// place turns an error of decodeJSON into a fault with line and column.
 func place(body []byte, err error) config.Fault {
 	f := config.Fault{Message: strings.TrimPrefix(err.Error(), "json: ")}
 	offset := int64(-1)
@@ -85,12 +98,14 @@ func place(body []byte, err error) config.Fault {
 	case errors.As(err, &syntax):
 		offset = syntax.Offset
 	case errors.As(err, &kind):
-		offset, f.Path = kind.Offset, kind.Field
+		offset = kind.Offset
+		f.Path = kind.Field
 		f.Message = fmt.Sprintf("must be %s, not %s", kind.Type, kind.Value)
 	case errors.As(err, &trailing):
 		offset = trailing.offset
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
-		f.Message, offset = "the JSON value is not complete", int64(len(body))
+		offset = int64(len(body))
+		f.Message = "the JSON value is not complete"
 	}
 	if offset >= 0 && offset <= int64(len(body)) {
 		before := body[:offset]

@@ -1,4 +1,4 @@
-package admin
+package api
 
 import (
 	"bytes"
@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"slices"
-	"strconv"
 
 	"weir/config"
 )
@@ -21,57 +19,21 @@ const (
 	maxNamed  = 64            // policies that one check may name
 )
 
-// check answers one check, or many in one body. Either all of them are carried out or, after a fault in any, none.
-func (s *Server) check(w http.ResponseWriter, r *http.Request) error {
-	body, err := read(w, r, maxBatch, "application/json")
-	if err != nil {
-		return err
-	}
+func (x *Checks) parseBody(body []byte) error {
 	checks, many, err := parseChecks(body)
-	if err != nil {
+	switch {
+	case err != nil:
 		return err
+	case many:
+		x.Body.Checks = checks
+	default:
+		x.Body.CheckRequest = &checks[0]
 	}
-	for i := range checks {
-		if err := s.controller.CheckFault(checks[i]); err != nil {
-			fault, ok := errors.AsType[config.Fault](err)
-			if !ok {
-				fault = config.Fault{Path: "metadata", Message: err.Error()}
-			}
-			if many {
-				fault.Path = fmt.Sprintf("checks[%d].%s", i, fault.Path)
-			}
-			return problem{Status: http.StatusUnprocessableEntity, Detail: "Nothing was spent.", Faults: []config.Fault{fault}}
-		}
-	}
-	if who(r).role < checker && slices.ContainsFunc(checks, CheckRequest.spends) {
-		return s.forbid(r, `may only look, with "tokens": 0; to spend`, "checker or admin")
-	}
-	results := make([]CheckResult, len(checks))
-	for i, c := range checks {
-		results[i] = s.controller.Check(c)
-		results[i].Key = c.Key
-		if results[i].Decisions == nil {
-			results[i].Decisions = []CheckDecision{}
-		}
-	}
-	if many {
-		return sendJSON(w, map[string][]CheckResult{"results": results})
-	}
-	one, status := &results[0], http.StatusOK
-	for name, value := range one.Headers {
-		w.Header()[name] = []string{value} // Set would respell RateLimit
-	}
-	if !one.Allowed {
-		status = http.StatusTooManyRequests
-		if one.RetryAfterMS > 0 {
-			w.Header().Set("Retry-After", strconv.FormatInt((one.RetryAfterMS-1)/1000+1, 10))
-		}
-	}
-	return send(w, status, "application/json", one)
+	return nil
 }
 
-// checkBody is a check as it is sent. Everywhere in it, null means absent.
-type checkBody struct {
+// sentCheck is a check as it is sent. Everywhere in it, null means absent.
+type sentCheck struct {
 	Key      *string            `json:"key"`
 	Tokens   *int64             `json:"tokens"`
 	Metadata map[string]*scalar `json:"metadata"`
@@ -87,13 +49,14 @@ func parseChecks(body []byte) (checks []CheckRequest, many bool, err error) {
 		Policies []string           `json:"policies"`
 		Checks   *json.RawMessage   `json:"checks"`
 	}
-	if err := decode(body, &form); err != nil {
-		return nil, false, badRequest(malformed, place(body, err))
+	if err := decodeJSON(body, &form); err != nil {
+		return nil, false, BadRequest(malformed, place(body, err))
 	}
-	sent := []checkBody{{Key: form.Key, Tokens: form.Tokens, Metadata: form.Metadata, Policies: form.Policies}}
-	if many = form.Checks != nil; many {
+	sent := []sentCheck{{Key: form.Key, Tokens: form.Tokens, Metadata: form.Metadata, Policies: form.Policies}}
+	many = form.Checks != nil
+	if many {
 		if form.Key != nil || form.Tokens != nil || form.Metadata != nil || form.Policies != nil {
-			return nil, true, badRequest("Send one check, with key, or a list of them in checks, not both.")
+			return nil, true, BadRequest("Send one check, with key, or a list of them in checks, not both.")
 		}
 		if sent, err = listOf(*form.Checks); err != nil {
 			return nil, true, err
@@ -111,40 +74,43 @@ func parseChecks(body []byte) (checks []CheckRequest, many bool, err error) {
 		faults = append(faults, wrong...)
 	}
 	if len(faults) > 0 {
-		return nil, many, problem{Status: http.StatusUnprocessableEntity, Detail: fmt.Sprintf("Nothing was spent: %s: %s.", faults[0].Path, faults[0].Message), Faults: faults}
+		detail := fmt.Sprintf("Nothing was spent: %s: %s.", faults[0].Path, faults[0].Message)
+		return nil, many, &Problem{Status: http.StatusUnprocessableEntity, Detail: detail, Faults: faults}
 	}
 	return checks, many, nil
 }
 
 // listOf decodes a list, which is valid JSON, and no more of it than there may be.
-func listOf(list []byte) ([]checkBody, error) {
+func listOf(list []byte) ([]sentCheck, error) {
 	d := json.NewDecoder(bytes.NewReader(list))
 	d.DisallowUnknownFields()
 	if begin, err := d.Token(); err != nil || begin != json.Delim('[') {
-		return nil, badRequest(malformed, config.Fault{Path: "checks", Message: "must be a list of checks"})
+		return nil, BadRequest(malformed, config.Fault{Path: "checks", Message: "must be a list of checks"})
 	}
-	var all []checkBody
+	var all []sentCheck
 	for d.More() {
 		if len(all) == maxChecks {
-			return nil, problem{Status: http.StatusUnprocessableEntity, Detail: fmt.Sprintf("Nothing was spent: one call takes up to %d checks. Send several.", maxChecks)}
+			detail := fmt.Sprintf("Nothing was spent: one call takes up to %d checks. Send several.", maxChecks)
+			return nil, &Problem{Status: http.StatusUnprocessableEntity, Detail: detail}
 		}
-		var c checkBody
+		var c sentCheck
 		if err := d.Decode(&c); err != nil {
 			f := config.Fault{Path: fmt.Sprintf("checks[%d]", len(all)), Message: place(list, err).Message}
-			if kind := (*json.UnmarshalTypeError)(nil); errors.As(err, &kind) {
-				if f.Path += "." + kind.Field; kind.Field == "" {
-					f.Path, f.Message = fmt.Sprintf("checks[%d]", len(all)), "must be a check, not "+kind.Value
-				}
+			kind, wrongType := errors.AsType[*json.UnmarshalTypeError](err)
+			if wrongType && kind.Field == "" {
+				f.Message = "must be a check, not " + kind.Value
+			} else if wrongType {
+				f.Path += "." + kind.Field
 			}
-			return nil, badRequest(malformed, f)
+			return nil, BadRequest(malformed, f)
 		}
 		all = append(all, c)
 	}
 	return all, nil
 }
 
-// request returns b as the controller takes it, and its faults with path before each field.
-func (b *checkBody) request(path string) (c CheckRequest, faults []config.Fault) {
+// request returns b as Limits takes it, and its faults with path before each field.
+func (b *sentCheck) request(path string) (c CheckRequest, faults []config.Fault) {
 	switch {
 	case b.Key == nil || *b.Key == "":
 		faults = append(faults, config.Fault{Path: path + "key", Message: `is missing: name the client, for example "user:12345"`})

@@ -1,4 +1,4 @@
-package admin
+package apiserver
 
 import (
 	"context"
@@ -11,9 +11,10 @@ import (
 	"strings"
 
 	"weir/console"
+	"weir/internal/api"
 )
 
-// guard lets through what may be answered at all: gates 1 to 3 of the package comment, and panics.
+// guard makes checks 1 to 3 of the package comment, and recovers from panics.
 func (s *Server) guard(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		n := s.settings.Load()
@@ -25,19 +26,19 @@ func (s *Server) guard(next http.Handler) http.Handler {
 		h.Set("Content-Security-Policy", "default-src 'none'; frame-ancestors 'none'")
 
 		if why := n.foreign(r); why != "" {
-			sendProblem(a, problem{Status: http.StatusForbidden, Detail: why})
+			refuse(a, http.StatusForbidden, why)
 			return
 		}
 		if file := console.Handler(r); file != nil { // needs no token: it holds no data, and the page asks for one
 			file.ServeHTTP(a, r)
 			return
 		}
-		p, ok := n.authenticate(r)
+		who, ok := n.authenticate(r)
 		if !ok && r.URL.Path != "/livez" && r.URL.Path != "/readyz" {
 			challenge(a, r)
 			return
 		}
-		next.ServeHTTP(a, r.WithContext(context.WithValue(r.Context(), principalKey{}, p)))
+		next.ServeHTTP(a, r.WithContext(context.WithValue(r.Context(), callerKey{}, who)))
 	})
 }
 
@@ -48,18 +49,18 @@ func (n *settings) foreign(r *http.Request) string {
 			return "Without admin.tokens only requests from this machine are accepted."
 		}
 		if !addressed(r.Host) {
-			return "Without admin.tokens the Host must be an IP address or localhost, not " + quote(r.Host) + "."
+			return "Without admin.tokens the Host must be an IP address or localhost, not " + api.Quote(r.Host) + "."
 		}
 	}
 	switch site := r.Header.Get("Sec-Fetch-Site"); site {
 	case "", "same-origin", "none":
 	default:
-		return "A browser sent this on behalf of another site (Sec-Fetch-Site: " + quote(site) + ")."
+		return "A browser sent this on behalf of another site (Sec-Fetch-Site: " + api.Quote(site) + ")."
 	}
 	for _, origin := range r.Header.Values("Origin") {
 		u, err := url.Parse(origin)
 		if err != nil || u.Scheme != "http" && u.Scheme != "https" || !strings.EqualFold(u.Host, r.Host) {
-			return "A browser sent this on behalf of another site (Origin: " + quote(origin) + ")."
+			return "A browser sent this on behalf of another site (Origin: " + api.Quote(origin) + ")."
 		}
 	}
 	return ""
@@ -117,5 +118,5 @@ func (a *trackedWriter) recoverPanic(n *settings, r *http.Request) {
 	if a.begun {
 		panic(http.ErrAbortHandler)
 	}
-	sendProblem(a, problem{Status: http.StatusInternalServerError, Detail: "Internal error; the gateway's log has the details."})
+	refuse(a, http.StatusInternalServerError, "Internal error; the gateway's log has the details.")
 }

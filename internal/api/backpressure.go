@@ -1,0 +1,72 @@
+package api
+
+// The endpoints of the backpressure section. Each answers with the active settings and the current load.
+var (
+	GetBackpressure = endpoint[None, Backpressure](Spec{
+		Pattern: "GET /api/v1/backpressure",
+		Role:    Viewer,
+		Summary: "Show the backpressure settings and the load",
+		Headers: etagHeaders,
+	})
+
+	SetBackpressure = endpoint[BackpressureKeys, Backpressure](Spec{
+		Pattern: "POST /api/v1/backpressure",
+		Role:    Admin,
+		Summary: "Set backpressure keys over those of the file",
+		Audit:   "set backpressure",
+		Headers: etagHeaders,
+	})
+
+	DropBackpressure = endpoint[Condition, Backpressure](Spec{
+		Pattern: "DELETE /api/v1/backpressure",
+		Role:    Admin,
+		Summary: "Return to the backpressure settings of the file",
+		Audit:   "drop backpressure",
+		Headers: etagHeaders,
+		Lenient: true,
+	})
+)
+
+// BackpressureKeys are keys of the backpressure section.
+type BackpressureKeys struct {
+	Condition
+	Body []byte `body:"text" doc:"Keys of the section, as in the configuration file."`
+}
+
+// BackpressureSettings serves the backpressure section. View is Backpressure, except for a caller's admin.Controller.
+type BackpressureSettings[View any] interface {
+	Revision() uint64
+	Backpressure() (view View, etag string)
+	SetBackpressure(w *Write, body []byte) (view View, etag string, err error)
+	DropBackpressure(*Write) (view View, etag string, err error)
+}
+
+// BackpressureRoutes returns the routes of the backpressure section.
+func BackpressureRoutes[View any](s BackpressureSettings[View]) []Route {
+	write := func(c *Call, change func() (View, string, error)) (view View, err error) {
+		err = c.Require(func() string {
+			_, etag := s.Backpressure()
+			return etag
+		})
+		if err != nil {
+			return view, err
+		}
+		view, etag, err := change()
+		c.setETag(etag, err)
+		return view, err
+	}
+	return []Route{
+		Handle(Endpoint[None, View](GetBackpressure), func(c *Call, _ None) (View, error) {
+			c.SetRevision(s.Revision())
+			view, etag := s.Backpressure()
+			c.setETag(etag, nil)
+			return view, nil
+		}),
+		Handle(Endpoint[BackpressureKeys, View](SetBackpressure), func(c *Call, x BackpressureKeys) (View, error) {
+			return write(c, func() (View, string, error) { return s.SetBackpressure(c.Write, x.Body) })
+		}),
+		Handle(Endpoint[Condition, View](DropBackpressure), func(c *Call, _ Condition) (View, error) {
+			return write(c, func() (View, string, error) { return s.DropBackpressure(c.Write) })
+		}),
+	}
+}

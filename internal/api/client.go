@@ -1,0 +1,193 @@
+package api
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"net/url"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"weir/config"
+)
+
+const (
+	readTimeout  = 30 * time.Second
+	writeTimeout = 65 * time.Second // outlasts the store's 28 s and the server's 60 s, so the gateway can report the outcome
+)
+
+// Client calls a gateway's admin API.
+type Client struct {
+	Address string       // a URL; http:// may be left out
+	Token   string       // optional
+	Note    string       // the reason that goes with every write; optional
+	HTTP    *http.Client // nil: http.DefaultClient
+}
+
+// URL returns the address with its scheme.
+func (c *Client) URL() string {
+	if strings.Contains(c.Address, "://") {
+		return c.Address
+	}
+	return "http://" + c.Address
+}
+
+// Reply is a response with its decoded value.
+type Reply[Response any] struct {
+	Value  Response
+	Status int
+	Header http.Header
+	Body   []byte // as it was sent, with any fields that this version doesn't know
+}
+
+// Call sends a request and returns the decoded response. Its errors are those of Send.
+func (e Endpoint[Request, Response]) Call(ctx context.Context, c *Client, request Request) (Response, error) {
+	reply, err := e.Send(ctx, c, request)
+	return reply.Value, err
+}
+
+// Send is Call for a caller that needs the status, the header or the body. Without a response the error is an
+// *UnreachableError. For a status that the endpoint doesn't list, or a body that no gateway sends, it is a *StatusError.
+func (e Endpoint[Request, Response]) Send(ctx context.Context, c *Client, request Request) (Reply[Response], error) {
+	var reply Reply[Response]
+	timeout := readTimeout
+	if e.Method() != http.MethodGet {
+		timeout = writeTimeout
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	r, err := c.encode(ctx, e.Spec, reflect.ValueOf(request))
+	if err != nil {
+		return reply, err
+	}
+	response, err := cmp.Or(c.HTTP, http.DefaultClient).Do(r)
+	if err != nil {
+		return reply, &UnreachableError{c.URL(), err}
+	}
+	defer func() { _ = response.Body.Close() }()
+	reply.Status = response.StatusCode
+	reply.Header = response.Header
+	reply.Body, err = io.ReadAll(io.LimitReader(response.Body, MaxBackup))
+	if err != nil {
+		return reply, fmt.Errorf("read the answer of %s: %w", c.URL(), err)
+	}
+	if !slices.Contains(e.Statuses, reply.Status) {
+		return reply, c.statusError(reply.Status, reply.Body)
+	}
+	if !reply.decode() {
+		err = fmt.Errorf("%s is not the admin address of a weir gateway: it answers %s with something else", c.URL(), r.URL.Path)
+		return reply, &StatusError{Status: reply.Status, Foreign: true, error: err}
+	}
+	return reply, nil
+}
+
+func (r *Reply[Response]) decode() (ok bool) {
+	if text, isText := any(&r.Value).(*Text); isText {
+		*text = Text(r.Body)
+		return true
+	}
+	return r.Status == http.StatusNoContent || json.Unmarshal(r.Body, &r.Value) == nil
+}
+
+// encode builds the HTTP request. It leaves out parameters that have their zero value.
+func (c *Client) encode(ctx context.Context, s *Spec, request reflect.Value) (*http.Request, error) {
+	path := s.Path()
+	query := url.Values{}
+	header := http.Header{}
+	var body []byte
+	for _, f := range fieldsOf(request.Type()) {
+		v := request.FieldByIndex(f.Index)
+		switch {
+		case f.in == inPath:
+			path = strings.Replace(path, "{"+f.name+"}", url.PathEscape(f.format(v)[0]), 1)
+		case f.in == inBody && f.name == "text":
+			body = v.Bytes()
+			header.Set("Content-Type", s.Media[0])
+		case f.in == inBody && (v.Kind() != reflect.Pointer || !v.IsNil()):
+			var err error
+			if body, err = json.Marshal(v.Interface()); err != nil {
+				return nil, err
+			}
+			header.Set("Content-Type", mediaJSON)
+		case v.IsZero():
+		case f.in == inHeader:
+			header[f.name] = f.format(v)
+		case f.name == allParameters:
+			maps.Copy(query, v.Interface().(url.Values))
+		default:
+			query[f.name] = f.format(v)
+		}
+	}
+	if c.Note != "" && s.Audit != "" {
+		query.Set("note", c.Note)
+	}
+	if c.Token != "" {
+		header.Set("Authorization", "Bearer "+c.Token)
+	}
+	r, err := http.NewRequestWithContext(ctx, s.Method(), strings.TrimSuffix(c.URL(), "/")+path, bytes.NewReader(body))
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrAddress, err)
+	}
+	r.URL.RawQuery = query.Encode()
+	r.Header = header
+	return r, nil
+}
+
+// ErrAddress means that Client.Address is no URL.
+var ErrAddress = errors.New("invalid admin address")
+
+// UnreachableError means that no gateway answered.
+type UnreachableError struct {
+	Address string
+	Err     error
+}
+
+func (e *UnreachableError) Error() string {
+	return fmt.Sprintf("no gateway answers at %s: %v", e.Address, e.Err)
+}
+
+func (e *UnreachableError) Unwrap() error { return e.Err }
+
+// StatusError is a response that is no success. It wraps config.Faults if the gateway sent validation errors.
+type StatusError struct {
+	Status   int
+	Foreign  bool // the status was a success, but no gateway sends that body
+	WantsTLS bool // the address speaks TLS, and the request did not
+	error
+}
+
+func (e *StatusError) Unwrap() error { return e.error }
+
+// HasStatus reports whether err is a response with that status.
+func HasStatus(err error, status int) bool {
+	e, ok := errors.AsType[*StatusError](err)
+	return ok && e.Status == status
+}
+
+func (c *Client) statusError(status int, body []byte) *StatusError {
+	e := &StatusError{Status: status}
+	var p Problem
+	isProblem := json.Unmarshal(body, &p) == nil
+	switch {
+	case status == http.StatusUnauthorized && c.Token == "":
+		e.error = errors.New("this gateway needs a token: pass one of its admin.tokens with --token, or set WEIR_TOKEN")
+	case status == http.StatusBadRequest && bytes.HasPrefix(body, []byte("Client sent an HTTP request to an HTTPS server")):
+		e.WantsTLS = true
+		e.error = fmt.Errorf("this gateway speaks TLS: use --admin %s", strings.Replace(c.URL(), "http://", "https://", 1))
+	case isProblem && len(p.Faults) > 0:
+		e.error = config.Faults(p.Faults)
+	case isProblem && p.Detail != "":
+		e.error = errors.New(p.Detail)
+	default:
+		e.error = fmt.Errorf("status %d %s", status, http.StatusText(status))
+	}
+	return e
+}

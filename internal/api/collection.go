@@ -1,0 +1,237 @@
+package api
+
+import (
+	"errors"
+	"net/http"
+	"net/url"
+)
+
+// The collections of stored items.
+var (
+	Policies = collection[Policy]("policy", "policies")
+	Switches = collection[Switch]("switch", "switches")
+)
+
+// Collection is the endpoints of one kind of stored item. List is the type of a list of Item.
+type Collection[List, Item any] struct {
+	List   Endpoint[ItemsQuery, List]
+	Create Endpoint[ItemText, Item]
+	Get    Endpoint[ItemQuery, Item]
+	Put    Endpoint[ItemUpdate, Item]
+	Delete Endpoint[ItemPath, None]
+
+	noun string
+}
+
+// ItemsQuery reads a collection.
+type ItemsQuery struct {
+	Dimensions url.Values `query:"*" doc:"For switches: the dimension values of the caller to evaluate them for."`
+}
+
+// ItemQuery reads an item.
+type ItemQuery struct {
+	ItemsQuery
+	Name string `path:"name"`
+}
+
+// ItemText is an item's text. It goes unchanged to the configuration decoder, so that errors have lines and columns.
+type ItemText struct {
+	Body []byte `body:"text" doc:"The item's keys as in the configuration file, in JSON or YAML."`
+}
+
+// ItemPath names the item that a write is about.
+type ItemPath struct {
+	Condition
+	Name string `path:"name"`
+}
+
+// ItemUpdate creates or replaces an item. The text may omit the name.
+type ItemUpdate struct {
+	ItemPath
+	ItemText
+}
+
+var etagHeaders = map[string]string{
+	"ETag":         "The version, for If-Match.",
+	revisionHeader: revisionHeaders[revisionHeader],
+}
+
+func collection[Item any](noun, plural string) Collection[[]Item, Item] {
+	all := " /api/v1/" + plural
+	one := all + "/{name}"
+	media := append([]string{mediaJSON}, yamlMedia...) // JSON is YAML too, so one decoder takes both
+	return Collection[[]Item, Item]{
+		noun: noun,
+		List: endpoint[ItemsQuery, []Item](Spec{
+			Pattern: "GET" + all,
+			Role:    Viewer,
+			Summary: "List the " + plural,
+			Headers: revisionHeaders,
+			Lenient: true,
+		}),
+		Create: endpoint[ItemText, Item](Spec{
+			Pattern:  "POST" + all,
+			Role:     Admin,
+			Summary:  "Create a " + noun,
+			Audit:    "create " + noun,
+			Statuses: []int{http.StatusCreated},
+			Headers:  etagHeaders,
+			Media:    media,
+		}),
+		Get: endpoint[ItemQuery, Item](Spec{
+			Pattern:  "GET" + one,
+			Role:     Viewer,
+			Summary:  "Show a " + noun,
+			Statuses: []int{http.StatusOK, http.StatusNotModified},
+			Headers:  etagHeaders,
+			Lenient:  true,
+		}),
+		Put: endpoint[ItemUpdate, Item](Spec{
+			Pattern:  "PUT" + one,
+			Role:     Admin,
+			Summary:  "Create or replace a " + noun,
+			Audit:    "put " + noun,
+			Statuses: []int{http.StatusOK, http.StatusCreated},
+			Headers:  etagHeaders,
+			Media:    media,
+		}),
+		Delete: endpoint[ItemPath, None](Spec{
+			Pattern: "DELETE" + one,
+			Role:    Admin,
+			Summary: "Delete a " + noun,
+			Audit:   "delete " + noun,
+		}),
+	}
+}
+
+// Untyped is Endpoint.Untyped for all endpoints of the collection.
+func (e Collection[List, Item]) Untyped() Collection[any, any] {
+	return Collection[any, any]{
+		List:   e.List.Untyped(),
+		Create: e.Create.Untyped(),
+		Get:    e.Get.Untyped(),
+		Put:    e.Put.Untyped(),
+		Delete: e.Delete,
+		noun:   e.noun,
+	}
+}
+
+// Items serves a collection for one request. An ETag is unquoted, and never "*" or empty.
+type Items[List, Item any] interface {
+	List() List
+	Get(name string) (item Item, etag string, err error)
+	// Create adds an item. If the name is taken, it returns the name and ErrConflict before any other error.
+	Create(w *Write, body []byte) (name string, item Item, etag string, err error)
+	Put(w *Write, name string, body []byte) (created bool, item Item, etag string, err error)
+	Delete(w *Write, name string) error
+}
+
+// ItemSource is where a collection's routes find its items.
+type ItemSource[List, Item any] struct {
+	// Open returns the items as a caller with those dimension values sees them. Any error gives 400.
+	Open     func(dimensions map[string]string) (Items[List, Item], error)
+	Revision func() uint64
+	Volatile bool // an item can change while its ETag stays, so a read is never answered with 304
+}
+
+// Routes returns the collection's routes.
+func (e Collection[List, Item]) Routes(source ItemSource[List, Item]) []Route {
+	h := itemHandlers[List, Item]{source, e.noun, e.List.Path() + "/"}
+	return []Route{
+		Handle(e.List, h.list),
+		Handle(e.Create, h.create),
+		Handle(e.Get, h.get),
+		Handle(e.Put, h.put),
+		Do(e.Delete, h.delete),
+	}
+}
+
+type itemHandlers[List, Item any] struct {
+	ItemSource[List, Item]
+	noun, path string
+}
+
+func (h itemHandlers[List, Item]) open(query url.Values) (Items[List, Item], error) {
+	dimensions := map[string]string{}
+	for name := range query {
+		dimensions[name] = query.Get(name)
+	}
+	items, err := h.Open(dimensions)
+	if err != nil {
+		return nil, BadRequest(err.Error())
+	}
+	return items, nil
+}
+
+// openToWrite also reads If-Match.
+func (h itemHandlers[List, Item]) openToWrite(c *Call, name string) (Items[List, Item], error) {
+	c.Audit(h.noun, name)
+	items, err := h.open(nil)
+	if err != nil {
+		return nil, err
+	}
+	return items, c.Require(func() string {
+		_, etag, _ := items.Get(name)
+		return etag
+	})
+}
+
+func (h itemHandlers[List, Item]) list(c *Call, q ItemsQuery) (list List, err error) {
+	items, err := h.open(q.Dimensions)
+	if err != nil {
+		return list, err
+	}
+	c.SetRevision(h.Revision())
+	return items.List(), nil
+}
+
+func (h itemHandlers[List, Item]) get(c *Call, q ItemQuery) (item Item, err error) {
+	items, err := h.open(q.Dimensions)
+	if err != nil {
+		return item, err
+	}
+	item, etag, err := items.Get(q.Name)
+	c.setETag(etag, err)
+	if !h.Volatile {
+		c.checkModified(etag)
+	}
+	return item, err
+}
+
+// create also gives a Location with 409, so that the client knows where to PUT its text.
+func (h itemHandlers[List, Item]) create(c *Call, x ItemText) (item Item, err error) {
+	items, err := h.open(nil)
+	if err != nil {
+		return item, err
+	}
+	name, item, etag, err := items.Create(c.Write, x.Body)
+	c.Audit(h.noun, name, "etag", etag)
+	c.setETag(etag, err)
+	if name != "" && (err == nil || errors.Is(err, ErrConflict)) {
+		c.Header().Set("Location", h.path+url.PathEscape(name))
+	}
+	return item, err
+}
+
+func (h itemHandlers[List, Item]) put(c *Call, x ItemUpdate) (item Item, err error) {
+	items, err := h.openToWrite(c, x.Name)
+	if err != nil {
+		return item, err
+	}
+	created, item, etag, err := items.Put(c.Write, x.Name, x.Body)
+	c.Audit("created", created, "etag", etag)
+	c.setETag(etag, err)
+	if created {
+		c.status = http.StatusCreated
+		c.Header().Set("Location", h.path+url.PathEscape(x.Name))
+	}
+	return item, err
+}
+
+func (h itemHandlers[List, Item]) delete(c *Call, x ItemPath) error {
+	items, err := h.openToWrite(c, x.Name)
+	if err != nil {
+		return err
+	}
+	return items.Delete(c.Write, x.Name)
+}

@@ -1,0 +1,146 @@
+package api
+
+import (
+	"cmp"
+	"log/slog"
+	"net/http"
+	"reflect"
+	"strings"
+)
+
+// Role is what a caller may do. A higher role includes the lower ones.
+type Role uint8
+
+// The roles, lowest first.
+const (
+	Public Role = iota // needs no token
+	Viewer
+	Checker // may also spend through POST /api/v1/check
+	Admin
+)
+
+// String returns the role as admin.tokens spells it.
+func (r Role) String() string { return [...]string{"public", "viewer", "checker", "admin"}[r] }
+
+// None is the type of a request without parameters, and of a response without a body (204).
+type None struct{}
+
+// Text is a response in text/plain.
+type Text string
+
+// Spec describes an endpoint.
+type Spec struct {
+	Pattern string // method and path, such as "GET /api/v1/policies/{name}"
+	Role    Role   // the lowest role that may call it
+	Summary string
+	Audit   string // the action that the audit log names; empty: calls are not logged
+
+	Statuses []int             // that carry the response type, the usual one first; default: 200, or 204 for None
+	Headers  map[string]string // describes response headers, by name
+	AlsoText []string          // other media types of the response
+
+	MaxBody int64    // bytes; default: 64 KiB
+	Media   []string // of the request body; default: application/json. "" allows a missing Content-Type, "*/*" anything
+	AtOnce  int      // calls that may be in progress, beyond which the answer is 503; default: any number
+
+	Lenient   bool // ignores unknown query parameters and an unexpected body, as released versions did
+	LogFaults bool // validation errors quote no request body, so the audit log may show them
+
+	request, response reflect.Type
+}
+
+// Method returns the HTTP method.
+func (s *Spec) Method() string {
+	method, _, _ := strings.Cut(s.Pattern, " ")
+	return method
+}
+
+// Path returns the path, with its {parameters}.
+func (s *Spec) Path() string {
+	_, path, _ := strings.Cut(s.Pattern, " ")
+	return path
+}
+
+// Endpoint is a method and a path, with the types of its request and its response.
+type Endpoint[Request, Response any] struct{ *Spec }
+
+// endpoint fills in the defaults of s.
+func endpoint[Request, Response any](s Spec) Endpoint[Request, Response] {
+	s.request = reflect.TypeFor[Request]()
+	s.response = reflect.TypeFor[Response]()
+	s.MaxBody = cmp.Or(s.MaxBody, MaxJSON)
+	if s.Media == nil {
+		s.Media = []string{mediaJSON}
+	}
+	if s.Statuses == nil {
+		s.Statuses = []int{http.StatusOK}
+	}
+	if s.response == reflect.TypeFor[None]() {
+		s.Statuses = []int{http.StatusNoContent}
+	}
+	return Endpoint[Request, Response]{&s}
+}
+
+// Untyped returns the endpoint for a handler that can't name its response type, such as a caller's admin.Controller.
+func (e Endpoint[Request, Response]) Untyped() Endpoint[Request, any] {
+	return Endpoint[Request, any](e)
+}
+
+// Caller is who sent a request.
+type Caller struct {
+	Name string // of the token
+	Role Role
+}
+
+// Route is an endpoint with its handler.
+type Route struct {
+	*Spec
+	serve func(*Call) error
+}
+
+// Serve answers a request. It checks the caller's role, and writes changes and refusals to log.
+func (route Route) Serve(w http.ResponseWriter, r *http.Request, who Caller, log *slog.Logger) {
+	c := &Call{spec: route.Spec, w: w, r: r, who: who, log: log, status: route.Statuses[0], action: route.Audit}
+	if who.Role < route.Role {
+		SendProblem(w, c.forbid("may only read; this", "admin"))
+		return
+	}
+	if err := route.serve(c); err != nil {
+		SendProblem(w, ProblemOf(err))
+	}
+}
+
+// Handle returns the route that decodes and validates a request, calls handler, and sends its response or its error.
+func Handle[Request, Response any](e Endpoint[Request, Response], handler func(*Call, Request) (Response, error)) Route {
+	permits := make(chan struct{}, e.AtOnce)
+	return Route{e.Spec, func(c *Call) error {
+		if e.AtOnce > 0 {
+			select {
+			case permits <- struct{}{}:
+				defer func() { <-permits }()
+			default:
+				return busy(e.AtOnce)
+			}
+		}
+		var request Request
+		if err := c.decode(&request); err != nil {
+			return err
+		}
+		response, err := handler(c, request)
+		c.audit(err)
+		if err == nil {
+			c.respond(response)
+		}
+		return err
+	}}
+}
+
+// Show is Handle for an endpoint that takes no parameters and can't fail.
+func Show[Response any](e Endpoint[None, Response], view func() Response) Route {
+	return Handle(e, func(*Call, None) (Response, error) { return view(), nil })
+}
+
+// Do is Handle for an endpoint whose response has no body.
+func Do[Request any](e Endpoint[Request, None], handler func(*Call, Request) error) Route {
+	return Handle(e, func(c *Call, request Request) (None, error) { return None{}, handler(c, request) })
+}

@@ -1,0 +1,167 @@
+package api
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"net/netip"
+	"net/url"
+	"strings"
+
+	"weir/config"
+	"weir/fleet"
+	"weir/gateway/explain"
+	"weir/gateway/pool"
+)
+
+// The endpoints about routes, pools, the cluster, Redis and the cache.
+var (
+	ListRoutes = endpoint[None, []explain.RouteView](Spec{
+		Pattern: "GET /api/v1/routes",
+		Role:    Viewer,
+		Summary: "List the routes",
+	})
+
+	ListPools = endpoint[None, []pool.View](Spec{
+		Pattern: "GET /api/v1/pools",
+		Role:    Viewer,
+		Summary: "List the pools with their endpoints",
+	})
+
+	GetCluster = endpoint[None, fleet.View](Spec{
+		Pattern: "GET /api/v1/cluster",
+		Role:    Viewer,
+		Summary: "Show the gateways of the cluster",
+	})
+
+	GetRedis = endpoint[None, RedisView](Spec{
+		Pattern: "GET /api/v1/redis",
+		Role:    Viewer,
+		Summary: "Show the Redis servers of strict limits",
+	})
+
+	Explain = endpoint[ExplainCall, *explain.Explanation](Spec{
+		Pattern: "POST /api/v1/explain",
+		Role:    Viewer,
+		Summary: "Say what would happen to a request, without side effects",
+	})
+
+	PurgeCache = endpoint[Purge, Purged](Spec{
+		Pattern: "DELETE /api/v1/cache",
+		Role:    Admin,
+		Summary: "Remove cached responses on all gateways",
+		Audit:   "purge cache",
+	})
+)
+
+// RedisView is the response to GET /api/v1/redis.
+type RedisView struct {
+	Enabled bool              `json:"enabled"`
+	Up      bool              `json:"up"`
+	Mode    string            `json:"mode,omitempty"`
+	Error   string            `json:"error,omitempty"`
+	Servers []RedisServerView `json:"servers"`
+}
+
+// RedisServerView is one server in a RedisView.
+type RedisServerView struct {
+	Address  string `json:"address"`
+	Up       bool   `json:"up"`
+	Eviction string `json:"maxmemory_policy,omitempty"`
+}
+
+// ExplainCall asks what would happen to a request.
+type ExplainCall struct {
+	Body ExplainRequest `body:"json"`
+}
+
+// ExplainRequest describes a request to explain. Method defaults to GET. URL is absolute or a path. Remote is the client's
+// address and defaults to the caller's.
+type ExplainRequest struct {
+	Method  string            `json:"method"`
+	URL     string            `json:"url"`
+	Headers map[string]Values `json:"headers"`
+	Remote  string            `json:"remote"`
+}
+
+func (e *ExplainCall) validate(c *Call) error {
+	x := &e.Body
+	x.Method = cmp.Or(x.Method, "GET")
+	x.Remote = cmp.Or(x.Remote, c.r.RemoteAddr)
+	var faults []config.Fault
+	if u, err := url.Parse(x.URL); err != nil || u.Host == "" && !strings.HasPrefix(u.Path, "/") {
+		message := "must be a URL or a path that begins with /, not " + Quote(x.URL)
+		faults = append(faults, config.Fault{Path: "url", Message: message})
+	}
+	if !isAddress(x.Remote) {
+		message := "must be an IP address, with a port or without, not " + Quote(x.Remote)
+		faults = append(faults, config.Fault{Path: "remote", Message: message})
+	}
+	if len(faults) > 0 {
+		return BadRequest("The request to explain is invalid.", faults...)
+	}
+	return nil
+}
+
+func isAddress(s string) bool {
+	if _, err := netip.ParseAddr(s); err == nil {
+		return true
+	}
+	_, err := netip.ParseAddrPort(s)
+	return err == nil
+}
+
+// Values holds a header's values. In JSON, a single value needs no brackets.
+type Values []string
+
+// UnmarshalJSON takes a string or a list of strings.
+func (v *Values) UnmarshalJSON(b []byte) error {
+	var one string
+	if json.Unmarshal(b, &one) == nil {
+		*v = Values{one}
+		return nil
+	}
+	var many []string
+	if err := json.Unmarshal(b, &many); err != nil {
+		return errors.New("the value of a header must be a string or a list of strings")
+	}
+	*v = many
+	return nil
+}
+
+// Purge names what to remove from the cache. Exactly one parameter is set.
+type Purge struct {
+	URL    string `query:"url" doc:"One URL, such as http://host/path."`
+	Prefix string `query:"prefix" doc:"Every URL that begins with it."`
+	Tag    string `query:"tag" doc:"Every response with this tag."`
+	All    string `query:"all" doc:"true removes everything."`
+
+	By, Value string // the parameter that is set; the server fills them in
+}
+
+func (p *Purge) validate(c *Call) error {
+	query := c.r.URL.Query()
+	query.Del("note")
+	for name, values := range query {
+		p.By = name
+		p.Value = values[0]
+		switch {
+		case len(query) > 1 || len(values) > 1:
+			return BadRequest("Name one thing: url, prefix, tag or all.")
+		case name == "all" && p.Value != "true":
+			return BadRequest("Write all=true to purge everything.")
+		case p.Value == "":
+			return BadRequest(Quote(name) + " is empty.")
+		}
+	}
+	if p.By == "" {
+		return BadRequest("Name what to purge: url=http://host/path, prefix=http://host/pa, tag=name, or all=true.")
+	}
+	c.Audit("by", p.By, "value", p.Value)
+	return nil
+}
+
+// Purged is the response to a purge.
+type Purged struct {
+	Purged int `json:"purged"` // responses that this gateway removed
+}

@@ -70,7 +70,11 @@ tls:                            # for listeners with tls: true
     email: ""                   # contact address given to the authority
     domains: []                 # exact host names, no wildcards
     directory: ""               # directory URL; default Let's Encrypt
-    ca_file: ""                 # PEM file of roots trusted for the directory; default the system's
+    ca: ""                      # PEM file of roots trusted for the directory; default the system's
+    ca_file: ""                 # another name for ca
+    cert: ""                    # PEM file; with key: the client certificate for the directory
+    key: ""
+    server_name: ""             # name to verify in the certificate; default the host
     storage: dir                # dir: node.data_dir/acme; redis is not available in this version
   client_auth:                  # client certificates (mTLS)
     mode: none                  # none | request (verified if given) | require (refused without)
@@ -99,6 +103,10 @@ jwt:                            # token verification for jwt: dimensions, which 
   secret: ""                    # shared key of HS256, at least 32 characters: file:/run/secrets/jwt or ${VAR}, never in this file
   issuer: ""                    # iss that a token must have; empty: any
   audience: ""                  # aud that a token must have; empty: any
+  ca: ""                        # PEM file to verify jwks_url with; default the system's
+  cert: ""                      # PEM file; with key: the client certificate for jwks_url
+  key: ""
+  server_name: ""               # name to verify in the certificate; default the host
 
 pools:                          # sets of endpoints that answer the same requests
   - name: echo
@@ -437,6 +445,7 @@ control:                        # where changes made through the API are kept; d
   ca: ""                        # PEM file to verify etcd with; default the system's
   cert: ""                      # PEM file; with key: the client certificate for etcd
   key: ""
+  server_name: ""               # name to verify in etcd's certificates; default each URL's host
   #seal_keys: []                # keys from weir keygen that encrypt secrets in the store: the first encrypts, all decrypt
   history: 10000                # changes to keep
 
@@ -468,6 +477,9 @@ redis:                          # the store for policies with scope: strict
   #password: "${REDIS_PASSWORD}"
   tls: false
   ca: ""                        # PEM file; default the system's
+  cert: ""                      # PEM file; with key: the client certificate for Redis
+  key: ""
+  server_name: ""               # name to verify in the certificate; default the host
   timeout: 50ms                 # 1ms to 5s: how long to wait for a reply before on_outage applies
   prefix: weir                  # prefix of all keys
 

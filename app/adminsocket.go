@@ -15,7 +15,8 @@ import (
 
 	"weir/admin"
 	"weir/config"
-	"weir/tls"
+	"weir/internal/filewatch"
+	"weir/internal/pemfile"
 )
 
 // adminSocket is the admin API, which outlives changes of its address, and where it is served now.
@@ -25,7 +26,7 @@ type adminSocket struct {
 	tasks    *sync.WaitGroup
 	starting *sync.WaitGroup // connections are accepted after it
 	address  string
-	cert     atomic.Pointer[cryptotls.Certificate]
+	cert     atomic.Pointer[filewatch.Value[cryptotls.Certificate]]
 	now      atomic.Pointer[adminListener]
 	local    *adminListener // of --local-admin, or nil
 }
@@ -43,12 +44,12 @@ const adminConnections = 256
 // adminChange is a prepared change of the admin address.
 type adminChange struct {
 	ln   net.Listener // nil: the address stays
-	cert *cryptotls.Certificate
+	cert *filewatch.Value[cryptotls.Certificate]
 }
 
 func (s *adminSocket) prepare(conf *config.Config) (c adminChange, err error) {
 	if conf.Admin.Cert != "" {
-		pair, err := tls.LoadKeyPair(tls.Pair{Cert: conf.Admin.Cert, Key: conf.Admin.Key})
+		pair, err := pemfile.FollowKeyPair("admin certificate", conf.Admin.Cert, conf.Admin.Key, s.options.Log)
 		if err != nil {
 			return c, fmt.Errorf("admin: %w", err)
 		}
@@ -81,9 +82,18 @@ func (s *adminSocket) use(conf *config.Config, c adminChange) {
 	s.address = conf.Admin.Address
 	ln := c.ln
 	if c.cert != nil {
-		ln = cryptotls.NewListener(ln, &cryptotls.Config{MinVersion: cryptotls.VersionTLS12, GetCertificate: func(*cryptotls.ClientHelloInfo) (*cryptotls.Certificate, error) { return s.cert.Load(), nil }})
+		ln = cryptotls.NewListener(ln, &cryptotls.Config{MinVersion: cryptotls.VersionTLS12, GetCertificate: s.certificate})
 	}
 	s.now.Store(s.serve(ln))
+}
+
+// certificate returns the admin address's certificate, which follows its files.
+func (s *adminSocket) certificate(*cryptotls.ClientHelloInfo) (*cryptotls.Certificate, error) {
+	cert := s.cert.Load()
+	if cert == nil { // at an address that a reload is closing
+		return nil, net.ErrClosed
+	}
+	return cert.Get(), nil
 }
 
 // serveLocal serves the admin API at a second address, in clear text. Call it after use, which sets the tokens.

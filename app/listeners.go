@@ -1,6 +1,7 @@
 package app
 
 import (
+	"cmp"
 	"context"
 	cryptotls "crypto/tls"
 	"errors"
@@ -165,7 +166,9 @@ func tlsOptions(conf *config.Config, log *slog.Logger) tls.Options {
 		o.ClientAuth = tls.Require
 	}
 	if m := conf.TLS.ACME; m.Enabled {
-		o.ACME = tls.ACMEOptions{Enabled: true, Email: m.Email, Domains: m.Domains, Directory: m.Directory, CAFile: m.CAFile}
+		o.ACME = tls.ACMEOptions{Enabled: true, Email: m.Email, Domains: m.Domains, Directory: m.Directory, CAFile: cmp.Or(m.CA, m.CAFile)}
+		o.ACME.Cert, o.ACME.Key = m.Cert, m.Key
+		o.ACME.ServerName = m.ServerName
 		if conf.Node.DataDir != "" {
 			o.ACME.CacheDir = filepath.Join(conf.Node.DataDir, "acme")
 		}

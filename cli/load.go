@@ -1,7 +1,6 @@
 package cli
 
 import (
-	cryptotls "crypto/tls"
 	"errors"
 	"fmt"
 	"os"
@@ -12,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"weir/internal/pemfile"
+	"weir/internal/outbound"
 	"weir/loadgen"
 )
 
@@ -22,8 +21,8 @@ type loadFlags struct {
 	api                               apiFlags
 	headers                           []string
 	rate, body, tenants, distribution string
-	cacert                            string
-	insecure, asJSON                  bool
+	tls                               outbound.TLSOptions
+	asJSON                            bool
 }
 
 func loadCommand() *cobra.Command {
@@ -51,8 +50,11 @@ The exit code is 1 if a URL never responded.`,
 	flags.IntVar(&o.Keys, "keys", 0, "number of keys per tenant")
 	flags.StringVar(&o.KeyHeader, "key-header", loadgen.DefaultKeyHeader, "header that carries the key")
 	flags.StringVar(&f.distribution, "distribution", "uniform", "of keys and numbered tenants: uniform, zipf or zipf:EXPONENT")
-	flags.StringVar(&f.cacert, "cacert", "", "PEM file with the authorities to trust")
-	flags.BoolVarP(&f.insecure, "insecure", "k", false, "accept any certificate from the URLs")
+	flags.StringVar(&f.tls.CA, "cacert", "", "PEM file with the authorities to trust")
+	flags.StringVar(&f.tls.Cert, "cert", "", "PEM file with the client certificate")
+	flags.StringVar(&f.tls.Key, "key", "", "PEM file with the client certificate's key")
+	flags.StringVar(&f.tls.ServerName, "server-name", "", "name to verify in the servers' certificates (default: each URL's host)")
+	flags.BoolVarP(&f.tls.Insecure, "insecure", "k", false, "accept any certificate from the URLs")
 	flags.StringVar(&f.api.admin, "admin", "", "admin address of a gateway, to compare the results with its policies")
 	flags.StringVar(&f.api.token, "token", "", "admin token (default $WEIR_TOKEN)")
 	flags.BoolVar(&f.asJSON, "json", false, "print JSON")
@@ -134,18 +136,9 @@ func (f *loadFlags) readFiles() (err error) {
 			return fmt.Errorf("--body: %w", err)
 		}
 	}
-	o.TLS = &cryptotls.Config{InsecureSkipVerify: f.insecure}
-	if f.cacert == "" {
-		return nil
+	if o.TLS, err = outbound.TLSConfig(f.tls); err != nil {
+		return fmt.Errorf("load: %w", err)
 	}
-	data, err := os.ReadFile(f.cacert)
-	if err != nil {
-		return fmt.Errorf("--cacert: %w", err)
-	}
-	bundle, err := pemfile.Certificates(pemfile.File{Name: f.cacert, Data: data})
-	if err != nil {
-		return fmt.Errorf("--cacert: %w", err)
-	}
-	o.TLS.RootCAs = bundle.Pool()
+	o.TLS.ClientSessionCache = nil // each connection stands for a new client
 	return nil
 }

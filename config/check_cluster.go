@@ -59,6 +59,11 @@ func (k *checker) checkCluster() {
 			k.fault("redis.ca", "%s", problem)
 		}
 	}
+	if !r.TLS && (r.Cert != "" || r.Key != "" || r.ServerName != "") {
+		k.fault("redis.tls", "cert, key and server_name apply only to TLS: write tls: true")
+	}
+	k.checkPair("redis.cert", r.Cert, "redis.key", r.Key)
+	k.checkServerName("redis.server_name", r.ServerName)
 	if strings.ContainsFunc(r.Prefix, func(c rune) bool { return c <= ' ' || c == 0x7f || c == '{' || c == '}' }) || len(r.Prefix) > 64 {
 		k.fault("redis.prefix", "%s is no prefix: up to 64 characters, no spaces, control characters or braces", quote(r.Prefix))
 	}

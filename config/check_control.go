@@ -52,7 +52,7 @@ func (k *checker) checkMembers(members []string) {
 
 func (k *checker) checkEtcd(c *Control) {
 	if len(c.Etcd) == 0 {
-		for key, value := range map[string]string{"username": c.Username, "password": string(c.Password), "ca": c.CA, "cert": c.Cert, "key": c.Key} {
+		for key, value := range map[string]string{"username": c.Username, "password": string(c.Password), "ca": c.CA, "cert": c.Cert, "key": c.Key, "server_name": c.ServerName} {
 			if value != "" {
 				k.fault("control."+key, "applies only to control.etcd: remove it. PostgreSQL takes such settings in its connection string")
 			}
@@ -67,7 +67,7 @@ func (k *checker) checkEtcd(c *Control) {
 			k.fault(path, "the URL holds credentials: move them to control.username and control.password")
 		case err != nil, u.Scheme != "http" && u.Scheme != "https", u.Hostname() == "", strings.ContainsAny(endpoint, "?#,"):
 			k.fault(path, `is not a client URL of etcd: write a list such as ["https://etcd-1:2379", "https://etcd-2:2379"]`)
-		case u.Scheme == "http" && (c.CA != "" || c.Cert != ""):
+		case u.Scheme == "http" && (c.CA != "" || c.Cert != "" || c.ServerName != ""):
 			k.fault(path, "an http:// URL does not use control.ca or control.cert: write https://")
 		}
 	}
@@ -79,4 +79,5 @@ func (k *checker) checkEtcd(c *Control) {
 	}
 	k.checkRoots("control.ca", c.CA)
 	k.checkPair("control.cert", c.Cert, "control.key", c.Key)
+	k.checkServerName("control.server_name", c.ServerName)
 }

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	stdtls "crypto/tls"
 	"encoding/json"
 	"fmt"
@@ -156,7 +157,13 @@ func (k *checker) checkACME() {
 	if at := strings.IndexByte(a.Email, '@'); a.Email != "" && (at <= 0 || strings.ContainsAny(a.Email, " \t<>")) {
 		k.fault("tls.acme.email", "%s is not an e-mail address: write for example ops@example.com", quote(a.Email))
 	}
+	if a.CA != "" && a.CAFile != "" {
+		k.fault("tls.acme.ca_file", "ca and ca_file are both given: write only ca")
+	}
 	k.checkRoots("tls.acme.ca_file", a.CAFile)
+	k.checkRoots("tls.acme.ca", a.CA)
+	k.checkPair("tls.acme.cert", a.Cert, "tls.acme.key", a.Key)
+	k.checkServerName("tls.acme.server_name", a.ServerName)
 }
 
 // checkPair checks a certificate and its key, both or neither given. It returns the pair, or nil.
@@ -185,6 +192,13 @@ func (k *checker) checkPair(certPath, cert, keyPath, key string) *stdtls.Certifi
 	}
 	k.c.source.bundles[certPath] = bundle
 	return pair
+}
+
+// checkServerName checks the name that a client verifies in a server's certificate.
+func (k *checker) checkServerName(path, name string) {
+	if name != "" && !isHost(name) {
+		k.fault(path, "%s is not a host name", quote(name))
+	}
 }
 
 // checkRoots checks a PEM file of certificates.
@@ -228,6 +242,13 @@ func (k *checker) checkJWT() {
 	if j.JWKSURL != "" {
 		k.report("jwt.jwks_url", keyURLProblem(j.JWKSURL))
 	}
+	secure := strings.HasPrefix(strings.ToLower(j.JWKSURL), "https://")
+	if !secure && cmp.Or(j.CA, j.Cert, j.Key, j.ServerName) != "" {
+		k.fault("jwt.jwks_url", "ca, cert, key and server_name apply only to an https:// URL: write one, or remove them")
+	}
+	k.checkRoots("jwt.ca", j.CA)
+	k.checkPair("jwt.cert", j.Cert, "jwt.key", j.Key)
+	k.checkServerName("jwt.server_name", j.ServerName)
 }
 
 // keySetProblem returns what is wrong with a file of public keys, as far as can be seen without using them, or "".

@@ -66,9 +66,7 @@ func (k *checker) checkPool(p *Pool, path string) {
 func (k *checker) checkPoolTLS(t *PoolTLS, path string) {
 	k.checkPair(path+".cert", t.Cert, path+".key", t.Key)
 	k.checkRoots(path+".ca", t.CA)
-	if t.ServerName != "" && !isHost(t.ServerName) {
-		k.fault(path+".server_name", "%s is not a host name", quote(t.ServerName))
-	}
+	k.checkServerName(path+".server_name", t.ServerName)
 	unused := t.CA != "" || t.ServerName != "" || t.InsecureSkipVerify || t.Cert != "" || t.Key != ""
 	if unused && !t.Enabled && !k.given(path+".enabled") {
 		k.fault(path+".enabled", "requests would go out in clear text: write enabled: true (or enabled: false, to keep the settings unused)")

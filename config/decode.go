@@ -330,25 +330,24 @@ func (d *decoder) secret(text string, f *field) (value, problem string) {
 		return clean, set
 	}, "")
 	if path, isFile := strings.CutPrefix(value, "file:"); isFile {
-		if path, problem = d.source.findFile(path); problem != "" {
+		var file SecretFile
+		if file, problem = d.source.secretFile(d.where(), path, f.unwatched); problem != "" {
 			return "", problem
 		}
-		var data []byte
-		if data, problem = readBounded(path, maxSecret); problem != "" {
-			return "", problem
-		}
-		saved = strings.TrimRight(string(data), "\r\n")
+		saved = strings.TrimRight(*file.content, "\r\n")
 		var err error
-		if value, err = textfile.Secret(string(data)); err != nil {
-			problem = fmt.Sprintf("the file %s: %v", path, err)
+		if value, err = textfile.Secret(*file.content); err != nil {
+			problem = fmt.Sprintf("the file %s: %v", file.Path, err)
 		} else if value == "" {
-			return "", fmt.Sprintf("the file %s is empty", path)
+			return "", fmt.Sprintf("the file %s is empty", file.Path)
 		}
 	}
 	if f.untrimmed {
 		return saved, "" // random bytes may look like damaged text
 	}
-	d.source.trimmed[d.where()] = value != saved
+	if value != saved {
+		d.source.untrimmed[d.where()] = Secret(saved)
+	}
 	return value, problem
 }
 

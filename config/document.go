@@ -18,18 +18,20 @@ type document struct {
 	name string
 	dir  string // of the file, with a trailing separator; empty for the working directory
 	text []byte
+	env  func(string) (string, bool)
 	once sync.Once // fills root, for Pos
 	root *yaml.Node
 
 	expanded map[string]string // text of the file by what variables made of it
 	written  map[string]string // paths as the file has them, by where they were found
 
-	overrides map[string]override // by key
-	ignored   []string            // variables that name a key but do not override it, each with the reason
+	secrets   map[string]SecretFile // by key
+	overrides map[string]override   // by key
+	ignored   []string              // variables that name a key but do not override it, each with the reason
 
 	// For Warnings, by the path of the key.
-	bundles map[string]*pemfile.Bundle
-	trimmed map[string]bool // secrets that lost more than a file's final newline
+	bundles   map[string]*pemfile.Bundle
+	untrimmed map[string]Secret // as saved, if they lost more than a file's final newline
 }
 
 // override is a value from a flag or a variable.

@@ -30,6 +30,8 @@ type parser struct {
 	name string // for messages
 	env  func(string) (string, bool)
 
+	secrets map[string]SecretFile // by key; their files are not read again
+
 	text  []byte
 	lines int
 	root  *yaml.Node
@@ -54,8 +56,19 @@ func (p *parser) build(overrides map[string]override) (*Config, *faultList) {
 	}
 	c := layoutOf(reflect.TypeFor[Config]()).defaults.Interface().(Config)
 	dir, _ := filepath.Split(p.path)
-	c.source = &document{name: p.name, dir: dir, text: p.text, overrides: overrides, expanded: map[string]string{},
-		written: map[string]string{}, bundles: map[string]*pemfile.Bundle{}, trimmed: map[string]bool{}}
+	c.source = &document{
+		name:      p.name,
+		dir:       dir,
+		text:      p.text,
+		env:       p.env,
+		overrides: overrides,
+		expanded:  map[string]string{},
+		written:   map[string]string{},
+		secrets:   map[string]SecretFile{},
+		bundles:   map[string]*pemfile.Bundle{},
+		untrimmed: map[string]Secret{},
+	}
+	maps.Copy(c.source.secrets, p.secrets)
 	faults := &faultList{file: p.name, lines: p.lines}
 	d := &decoder{env: p.env, source: c.source, faults: faults, expanded: c.source.expanded}
 	d.value(root, reflect.ValueOf(&c).Elem(), nil)

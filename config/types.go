@@ -123,8 +123,13 @@ type ACME struct {
 	Email     string   `yaml:"email" doc:"contact address given to the authority"`
 	Domains   []string `yaml:"domains" doc:"exact host names"`
 	Directory string   `yaml:"directory" doc:"directory URL; default Let's Encrypt"`
-	CAFile    string   `yaml:"ca_file" doc:"PEM file of roots trusted for the directory; default the system's"`
+	CAFile    string   `yaml:"ca_file" doc:"another name for ca"`
 	Storage   string   `yaml:"storage" default:"dir" enum:"dir,redis" later:"storage in redis is not available in this version: write storage: dir" doc:"dir: node.data_dir/acme; redis: shared by several gateways"`
+
+	CA         string `yaml:"ca" sparse:"hash" doc:"PEM file to verify the directory with; default: the system's roots"`
+	Cert       string `yaml:"cert" sparse:"hash" doc:"PEM file; with key: the client certificate for the directory"`
+	Key        string `yaml:"key" sparse:"hash" doc:"PEM file"`
+	ServerName string `yaml:"server_name" sparse:"hash" doc:"name to verify in the certificate; default: the host"`
 }
 
 // ClientAuth configures client certificates.
@@ -150,6 +155,11 @@ type JWT struct {
 	Secret   Secret   `yaml:"secret" untrimmed:"true" doc:"shared key of HS256 tokens, at least 32 characters: ${VAR} or file:/path"`
 	Issuer   string   `yaml:"issuer" doc:"iss that a token must have; empty: any"`
 	Audience string   `yaml:"audience" doc:"aud that a token must have; empty: any"`
+
+	CA         string `yaml:"ca" sparse:"hash" doc:"PEM file to verify jwks_url with; default: the system's roots"`
+	Cert       string `yaml:"cert" sparse:"hash" doc:"PEM file; with key: the client certificate for jwks_url"`
+	Key        string `yaml:"key" sparse:"hash" doc:"PEM file"`
+	ServerName string `yaml:"server_name" sparse:"hash" doc:"name to verify in the certificate; default: the host"`
 }
 
 // Headers selects the response headers that describe limits.
@@ -203,6 +213,10 @@ type Redis struct {
 	CA        string   `yaml:"ca" doc:"PEM file to verify certificates with; default: those of the system"`
 	Timeout   Duration `yaml:"timeout" default:"50ms" min:"1ms" max:"5s" doc:"how long to wait for a reply before on_outage applies. Longer tolerates a slow store; shorter adds less delay in an outage"`
 	Prefix    string   `yaml:"prefix" default:"weir" doc:"prefix of all keys"`
+
+	Cert       string `yaml:"cert" sparse:"hash" doc:"PEM file; with key: the client certificate for Redis, which asks for one by default"`
+	Key        string `yaml:"key" sparse:"hash" doc:"PEM file"`
+	ServerName string `yaml:"server_name" sparse:"hash" doc:"name to verify in the certificate; default: the host"`
 }
 
 // Trusted returns trusted_proxies as prefixes. They were checked when c was loaded.

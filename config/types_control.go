@@ -13,6 +13,8 @@ type Control struct {
 	Key      string   `yaml:"key" doc:"PEM file"`
 	SealKeys []Secret `yaml:"seal_keys" doc:"keys from weir keygen that encrypt secrets in the store: the first encrypts, all decrypt"`
 	History  int      `yaml:"history" default:"10000" min:"10" max:"1000000" doc:"changes to keep; more reach further back, but take memory on every gateway. Needs a restart"`
+
+	ServerName string `yaml:"server_name" sparse:"hash" doc:"name to verify in etcd's certificates; default: each URL's host"`
 }
 
 // Backend returns file, raft, etcd or postgres.

@@ -16,7 +16,7 @@ type Usage struct {
 	Timezone string    `yaml:"timezone" default:"UTC" doc:"time zone of the books' hours, days and months, such as Europe/Berlin. Needs a restart"`
 	Postgres Secret    `yaml:"postgres" doc:"connection string of the database for the books: ${VAR} or file:/path; default: a file in data_dir. Needs a restart"`
 	Hash     []string  `yaml:"hash" doc:"dimensions of by that are stored as keyed hashes; secret dimensions always are"`
-	HashKey  Secret    `yaml:"hash_key" doc:"key of those hashes, at least 16 characters and the same on all gateways; default for a single gateway: its secret in data_dir"`
+	HashKey  Secret    `yaml:"hash_key" unwatched:"true" doc:"key of those hashes, at least 16 characters and the same on all gateways; default for a single gateway: its secret in data_dir"`
 	Keep     UsageKeep `yaml:"keep" doc:"how long the books keep their sums. Needs a restart"`
 	Payers   int       `yaml:"payers" default:"100000" min:"10" max:"10000000" doc:"recent payers that a gateway tells apart; further ones are counted as weir:overflow. More take more memory in a flood"`
 	Journal  Size      `yaml:"journal" default:"1GiB" min:"1MiB" doc:"disk space for records that wait for a sink; more outlasts a longer outage. Needs a restart"`

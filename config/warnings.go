@@ -79,9 +79,9 @@ func (c *Config) warnOfSecrets(warn func(path, format string, args ...any)) {
 			warn(fmt.Sprintf("admin.tokens[%d].token", i), "no client can send this token: remove its line break, zero byte or trailing blank")
 		}
 	}
-	if c.source.trimmed["redis.password"] {
-		warn("redis.password", "a byte order mark, blanks or line ends around the password are ignored: "+
-			"remove them, or spell the password out in double quotes if they are part of it")
+	if c.SavedRedisPassword() != "" {
+		warn("redis.password", "the password has a byte order mark, blanks or line ends around it, so it is tried without them and then with them: "+
+			"remove them unless they are part of it")
 	}
 	if c.JWT.Secret != "" {
 		if text, err := textfile.Secret(string(c.JWT.Secret)); err != nil {

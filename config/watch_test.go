@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
+
+	"weir/internal/filewatch"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -121,7 +123,7 @@ func TestWatchNeighbours(t *testing.T) {
 	select {
 	case <-told:
 		t.Error("a neighbour was told as a change")
-	case <-time.After(3 * settle):
+	case <-time.After(3 * filewatch.Settle):
 	}
 }
 

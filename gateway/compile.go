@@ -21,6 +21,7 @@ import (
 	"weir/gateway/verdict"
 	"weir/internal/identity"
 	"weir/internal/mono"
+	"weir/internal/outbound"
 	"weir/jwt"
 )
 
@@ -36,12 +37,8 @@ func (g *Gateway) Compile(c *config.Config) (_ *Snapshot, err error) {
 	if s.Rules, err = request.NewRules(c, g.hasher, g.hub.ExpressionErrors()); err != nil {
 		return nil, err
 	}
-	if j := &c.JWT; s.Rules.UsesTokens {
-		s.verifier = identity.Of(j.JWKSFile, j.JWKSURL, j.Refresh, string(j.Secret), j.Issuer, j.Audience)
-		if old := g.Snapshot(); old != nil && old.verifier == s.verifier {
-			s.Rules.Tokens = old.Rules.Tokens
-		} else if s.Rules.Tokens, err = jwt.New(jwt.Options{Secret: string(j.Secret), JWKSFile: j.JWKSFile, JWKSURL: j.JWKSURL, Refresh: j.Refresh,
-			Issuer: j.Issuer, Audience: j.Audience, Log: g.log}); err != nil {
+	if s.Rules.UsesTokens {
+		if err := g.compileVerifier(s, &c.JWT); err != nil {
 			return nil, fmt.Errorf("jwt: %w", err)
 		}
 	}
@@ -73,6 +70,32 @@ func (g *Gateway) Compile(c *config.Config) (_ *Snapshot, err error) {
 		return nil, err
 	}
 	return s, nil
+}
+
+// compileVerifier gives s the active token verifier if its settings are unchanged, or else a new one.
+func (g *Gateway) compileVerifier(s *Snapshot, j *config.JWT) error {
+	o := jwt.Options{
+		Secret:   string(j.Secret),
+		JWKSFile: j.JWKSFile,
+		JWKSURL:  j.JWKSURL,
+		Refresh:  j.Refresh,
+		Issuer:   j.Issuer,
+		Audience: j.Audience,
+	}
+	client := outbound.TLSOptions{CA: j.CA, Cert: j.Cert, Key: j.Key, ServerName: j.ServerName}
+	s.verifier = identity.Of(o, client)
+	if old := g.Snapshot(); old != nil && old.verifier == s.verifier {
+		s.Rules.Tokens = old.Rules.Tokens
+		return nil
+	}
+	o.Log = g.log
+	client.Log = g.log
+	var err error
+	if o.TLS, err = outbound.TLSConfig(client); err != nil {
+		return err
+	}
+	s.Rules.Tokens, err = jwt.New(o)
+	return err
 }
 
 // compileRoute compiles a route, and its conditions into rule.

@@ -1,6 +1,7 @@
 package jwt
 
 import (
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -22,6 +23,9 @@ type Options struct {
 	JWKSFile string        // file of public keys (JWK Set), 1 MiB at most
 	JWKSURL  string        // https (or http) URL of public keys
 	Refresh  time.Duration // fetch interval, at least 1 s; 0 means 5 min. Shorter drops revoked keys sooner but loads the issuer
+
+	TLS    *tls.Config // for JWKSURL, unless Client is set; nil trusts the system's roots
+	Header http.Header // sent to JWKSURL
 
 	Issuer   string // if not empty, iss must be this
 	Audience string // if not empty, aud must be this or hold it
@@ -51,7 +55,7 @@ func (o *Options) prepare() error {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
 	if o.Client == nil {
-		o.Client = newClient()
+		o.Client = newClient(o)
 	}
 	if o.Now == nil {
 		o.Now = time.Now

@@ -1,24 +1,25 @@
 package jwt
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
-	"math/rand/v2"
+	"maps"
 	"net/http"
 	"net/url"
 	"os"
-	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/fsnotify/fsnotify"
+	"weir/internal/backoff"
+	"weir/internal/filewatch"
+	"weir/internal/outbound"
 )
 
 const (
@@ -33,7 +34,7 @@ const (
 type source struct {
 	name    string // in logs
 	read    func(context.Context) ([]byte, error)
-	sum     digest // of the text in force
+	sum     digest // of the active text
 	failing bool
 	keys    []key // guarded by Verifier.mu
 
@@ -53,6 +54,7 @@ func (v *Verifier) Run(ctx context.Context) {
 	defer close(v.stopped)
 	var wg sync.WaitGroup
 	if v.o.JWKSFile != "" {
+		wg.Go(func() { v.watcher.Run(ctx, func() { v.file.ask() }) })
 		wg.Go(func() { v.followFile(ctx) })
 	}
 	if v.o.JWKSURL != "" {
@@ -66,7 +68,7 @@ func (v *Verifier) Run(ctx context.Context) {
 func (v *Verifier) followURL(ctx context.Context) {
 	due := time.Now()
 	var last time.Time
-	retry := firstRetry
+	retry := backoff.Backoff{Min: firstRetry, Max: min(lastRetry, v.o.Refresh)}
 	asked := v.url.asked // nil once asked for the next fetch, so that a flood of such tokens costs nothing here
 	for {
 		select {
@@ -80,18 +82,18 @@ func (v *Verifier) followURL(ctx context.Context) {
 			continue
 		case <-time.After(time.Until(due)):
 		}
-		last, asked = time.Now(), v.url.asked
+		last = time.Now()
+		asked = v.url.asked
 		if v.refresh(ctx, v.url) {
-			due, retry = last.Add(v.o.Refresh), firstRetry
+			due = last.Add(v.o.Refresh)
+			retry.Reset()
 			continue
 		}
-		wait := min(retry, v.o.Refresh)
-		due = time.Now().Add(max(earlyGap, wait/2+rand.N(wait/2))) // so that a fleet does not come all at once
-		retry = min(2*retry, lastRetry)
+		due = time.Now().Add(max(earlyGap, retry.Next()))
 	}
 }
 
-// refresh reads a source and puts its keys in force if they are good and changed; otherwise all stays as it is. It logs what
+// refresh reads a source and activates its keys if they are valid and changed; otherwise all stays as it is. It logs what
 // changed: the keys, or that the source began or ceased to fail.
 func (v *Verifier) refresh(ctx context.Context, s *source) (ok bool) {
 	select {
@@ -117,7 +119,7 @@ func (v *Verifier) refresh(ctx context.Context, s *source) (ok bool) {
 	return true
 }
 
-// reload reads a source and puts its keys in force if they changed.
+// reload reads a source and activates its keys if they changed.
 func (v *Verifier) reload(ctx context.Context, s *source) error {
 	text, err := s.read(ctx)
 	if err != nil {
@@ -138,7 +140,7 @@ func (v *Verifier) reload(ctx context.Context, s *source) error {
 	return nil
 }
 
-// install puts the keys of a source in force. If they differ from those before, whatever is remembered of tokens ends.
+// install activates the keys of a source. If they differ from those before, whatever is remembered of tokens ends.
 func (v *Verifier) install(s *source, keys []key) (changed bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -174,6 +176,8 @@ func (v *Verifier) fetch(ctx context.Context) ([]byte, error) {
 	}
 	at := shown(req.URL)
 	req.Header.Set("Accept", "application/jwk-set+json, application/json")
+	maps.Copy(req.Header, v.o.Header)
+	req.Host = cmp.Or(req.Header.Get("Host"), req.Host)
 	resp, err := v.o.Client.Do(req)
 	if err != nil {
 		var e *url.Error
@@ -190,15 +194,27 @@ func (v *Verifier) fetch(ctx context.Context) ([]byte, error) {
 }
 
 // newClient returns the client that fetches keys if the options have none. It keeps no connection: minutes pass in between.
-func newClient() *http.Client {
-	return &http.Client{
-		Timeout: fetchTimeout,
-		Transport: &http.Transport{
-			Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true, ForceAttemptHTTP2: true,
-			TLSHandshakeTimeout: fetchTimeout / 2, ResponseHeaderTimeout: fetchTimeout, MaxResponseHeaderBytes: 64 << 10,
-		},
-		CheckRedirect: checkRedirect,
+func newClient(o *Options) *http.Client {
+	transport := &http.Transport{
+		Proxy:                  http.ProxyFromEnvironment,
+		DisableKeepAlives:      true,
+		ForceAttemptHTTP2:      true,
+		TLSHandshakeTimeout:    fetchTimeout / 2,
+		ResponseHeaderTimeout:  fetchTimeout,
+		MaxResponseHeaderBytes: 64 << 10,
 	}
+	if o.TLS != nil {
+		transport.TLSClientConfig = outbound.ForURL(o.TLS, o.JWKSURL)
+	}
+	redirect := func(req *http.Request, via []*http.Request) error {
+		if req.URL.Host != via[0].URL.Host { // the fields may hold a credential
+			for name := range o.Header {
+				req.Header.Del(name)
+			}
+		}
+		return checkRedirect(req, via)
+	}
+	return &http.Client{Timeout: fetchTimeout, Transport: transport, CheckRedirect: redirect}
 }
 
 func checkRedirect(req *http.Request, via []*http.Request) error {
@@ -240,67 +256,18 @@ func readSet(r io.Reader, what string) ([]byte, error) {
 	return text, nil
 }
 
-const (
-	settle    = 200 * time.Millisecond // from a file's event to reading it, so that a writer can finish
-	lookAgain = 10 * time.Second       // between two looks at the file, for file systems without events
-)
-
-// followFile reads the file soon after an event in its directory, and now and then in any case: events can be lost, and
-// network file systems have none. The directory is watched, not the file: most writers replace a file, and a watch dies
-// with it.
+// followFile reads the file when it changes, when a token waits for a key, and every refresh interval.
 func (v *Verifier) followFile(ctx context.Context) {
-	dir := filepath.Dir(v.o.JWKSFile)
-	var events chan fsnotify.Event
-	var failures chan error
-	watch := func() {}
-	if !v.noEvents {
-		w, err := fsnotify.NewWatcher()
-		if err == nil {
-			defer w.Close()
-			events, failures = w.Events, w.Errors
-			watch = func() { _ = w.Add(dir) } // a directory that is gone is watched when it is back
-			watch()
-		} else {
-			v.o.Log.Warn("no file events: changed token keys are picked up later", "error", err, "within", lookAgain)
-		}
-	}
-	look := time.NewTicker(lookAgain)
-	defer look.Stop()
-	due := time.After(0) // it may have changed since New
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case e := <-events:
-			if due == nil && v.concerns(e) {
-				due = time.After(settle)
-			}
-			continue
-		case <-failures:
-			due = time.After(settle)
-			continue
-		case <-v.file.asked:
-		case <-due:
-			due = nil
-		case <-look.C:
-			watch()
-		}
+	for backoff.SleepOrWake(ctx, v.o.Refresh, v.file.asked) {
 		info, _ := os.Stat(v.o.JWKSFile) // before reading, so that no change is missed
 		v.refresh(ctx, v.file)
 		v.fileSeen.Store(&info)
 	}
 }
 
-// concerns reports whether an event may be about the file. Mounted Kubernetes secrets change by a link whose name starts
-// with "..".
-func (v *Verifier) concerns(e fsnotify.Event) bool {
-	name := filepath.Base(e.Name)
-	return e.Op != fsnotify.Chmod && (name == filepath.Base(v.o.JWKSFile) || strings.HasPrefix(name, ".."))
-}
-
 const (
 	maxWait    = 4 * time.Second        // of one token for new keys, including up to earlyGap before the fetch starts
-	maxWaiting = 10_000                 // tokens at once; further ones are judged by the keys in force
+	maxWaiting = 10_000                 // tokens at once; further ones are judged by the active keys
 	startWait  = 100 * time.Millisecond // for Run, whose goroutine may lose the race with the first request
 )
 
@@ -332,7 +299,8 @@ func (v *Verifier) awaitKeys(ring *keyring, retry func(*keyring) bool) {
 	started, timeout := v.started, time.After(startWait)
 	for {
 		if latest := v.ring.Load(); latest != ring {
-			if ring = latest; retry(ring) {
+			ring = latest
+			if retry(ring) {
 				return
 			}
 		}
@@ -341,7 +309,8 @@ func (v *Verifier) awaitKeys(ring *keyring, retry func(*keyring) bool) {
 		}
 		select {
 		case <-started:
-			started, timeout = nil, time.After(maxWait)
+			started = nil
+			timeout = time.After(maxWait)
 		case <-ring.replaced:
 		case <-file:
 			file = nil
@@ -361,6 +330,5 @@ func (v *Verifier) fileChanged() bool {
 	if err != nil {
 		return false
 	}
-	seen := *v.fileSeen.Load()
-	return !os.SameFile(seen, now) || seen.Size() != now.Size() || !seen.ModTime().Equal(now.ModTime())
+	return !filewatch.SameFile(*v.fileSeen.Load(), now)
 }

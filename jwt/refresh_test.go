@@ -14,6 +14,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"weir/internal/filewatch"
 )
 
 // issuer is an http.RoundTripper that answers as told, in the bubble's time. Network I/O would stop that.
@@ -172,7 +174,7 @@ func TestFile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var l logged
 		v := must(New(Options{JWKSFile: path, Log: l.logger()}))
-		v.noEvents = true
+		v.watcher.PollOnly = true
 		write(t, path, set(jwk(one, "1"), jwk(two, "2"))) // between New and Run
 		stop := running(v)
 		defer stop()
@@ -183,7 +185,7 @@ func TestFile(t *testing.T) {
 		pass(time.Minute)
 		expect(t, v, first, "")
 		write(t, path, set(jwk(two, "2")))
-		pass(lookAgain)
+		pass(filewatch.Poll + filewatch.Settle)
 		expect(t, v, first, unknownKey)
 		expect(t, v, second, "")
 		if l.count(failed) != 1 || l.count(again) != 1 || l.count("keys loaded") != 3 {
@@ -199,7 +201,7 @@ func TestFileEvents(t *testing.T) {
 	one, two := newEd(), newEd()
 	path := setFile(t, jwk(one, "1"))
 	v := must(New(Options{JWKSFile: path, Log: l.logger()}))
-	ctx, cancel := context.WithTimeout(t.Context(), lookAgain-time.Second) // sooner than it looks by itself
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	var wg sync.WaitGroup
 	wg.Go(func() { v.Run(ctx) })
 	defer wg.Wait()

@@ -13,6 +13,8 @@ import (
 	"unsafe"
 
 	gojwt "github.com/golang-jwt/jwt/v5"
+
+	"weir/internal/filewatch"
 )
 
 const (
@@ -36,7 +38,7 @@ type Verifier struct {
 	started, stopped chan struct{}               // closed by Run
 	waiting          atomic.Int64                // calls in awaitKeys
 	fileSeen         atomic.Pointer[os.FileInfo] // the key file when it was last read; points to nil if it was missing
-	noEvents         bool                        // do not watch the file, look at it now and then only
+	watcher          *filewatch.Watcher          // of the key file
 
 	mu        sync.Mutex // orders changes of ring and guards the keys of
 	file, url *source
@@ -81,6 +83,7 @@ func New(o Options) (*Verifier, error) {
 	v.ring.Store(&keyring{secrets: secretForms(o.Secret), replaced: make(chan struct{})})
 	v.file, v.url = newSource(o.JWKSFile, v.readFile), newSource("JWKS URL", v.fetch)
 	if o.JWKSFile != "" {
+		v.watcher = filewatch.New(o.JWKSFile)
 		info, _ := os.Stat(o.JWKSFile)
 		v.fileSeen.Store(&info)
 		if err := v.reload(context.Background(), v.file); err != nil {

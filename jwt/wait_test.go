@@ -82,7 +82,7 @@ func TestNewKeyInFileWithBOM(t *testing.T) {
 	path, key := setFile(t, jwk(edKey(), "d")), newEd()
 	synctest.Test(t, func(t *testing.T) {
 		v := must(New(Options{JWKSFile: path}))
-		v.noEvents = true
+		v.watcher.PollOnly = true
 		defer running(v)()
 		token := sign(ed, key, named("new"), object{})
 		expectAfter(t, v, token, unknownKey, 0)

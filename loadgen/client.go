@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/valyala/fasthttp"
+
+	"weir/internal/outbound"
 )
 
 // target is one URL and the connections to it.
@@ -32,8 +34,12 @@ func newTarget(ctx context.Context, text string, o *Options) *target {
 		port = "443"
 	}
 	dialer := net.Dialer{Timeout: o.Timeout}
+	tlsConfig := o.TLS
+	if tlsConfig != nil {
+		tlsConfig = outbound.ForHost(tlsConfig, u.Hostname())
+	}
 	return &target{url: u.String(), name: u.Redacted(), options: o, client: &fasthttp.HostClient{
-		Addr: net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), port)), IsTLS: secure, TLSConfig: o.TLS,
+		Addr: net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), port)), IsTLS: secure, TLSConfig: tlsConfig,
 		Name: "weir-load", MaxConns: o.Connections, DisablePathNormalizing: true, ReadBufferSize: 32 << 10,
 		MaxIdemponentCallAttempts: 1,
 		// Without retries, a request fails on a connection that the server has closed. So the client closes it first.

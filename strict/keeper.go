@@ -42,6 +42,7 @@ func (s *Store) keep() {
 			last = time.Now()
 		}
 		s.probe()
+		s.retryPassword()
 		if s.Up() && !s.stale.Load() {
 			pause = 0
 			timer.Reset(time.Second)
@@ -87,6 +88,9 @@ func (s *Store) look() {
 			s.trouble.Store(nil)
 			return
 		}
+		if strings.Contains(err.Error(), "tls: certificate required") { // crypto/tls exports no type for an alert
+			err = fmt.Errorf("%w: set redis.cert and redis.key", err)
+		}
 		troubles = append(troubles, addr+": "+err.Error())
 		errs = append(errs, err)
 	}
@@ -112,6 +116,7 @@ func (s *Store) scout(addr string, login bool) *redis.Client {
 	o.ReadTimeout, o.WriteTimeout, o.PoolTimeout = s.patience(), s.patience(), s.patience()
 	if !login {
 		o.Username, o.Password = "", ""
+		o.OnConnect = nil
 	}
 	return redis.NewClient(o)
 }
@@ -201,7 +206,7 @@ func onlyMaster(masters []any) (string, error) {
 // sentinels makes the view of a server that sentinels know. They get the servers' credentials only if the one at addr asks for a login.
 func (s *Store) sentinels(addr, master string) error {
 	var username, password string
-	if s.config.Password != "" {
+	if s.config.Password != "" && !s.config.hasAlternatives() {
 		client := s.scout(addr, false)
 		defer func() { _ = client.Close() }() // nothing is lost by it
 		ctx, cancel := context.WithTimeout(context.Background(), s.patience())
@@ -215,9 +220,12 @@ func (s *Store) sentinels(addr, master string) error {
 	s.single("sentinel", "sentinel:"+master, func() *redis.Client {
 		c := &s.config
 		o := s.options("")
+		if c.hasAlternatives() {
+			o.OnConnect = s.loginUnlessOpenSentinel
+		}
 		return redis.NewFailoverClient(&redis.FailoverOptions{
 			MasterName: master, SentinelAddrs: c.Addresses, SentinelUsername: username, SentinelPassword: password,
-			Protocol: o.Protocol, Username: c.Username, Password: c.Password, TLSConfig: c.TLS,
+			Protocol: o.Protocol, Username: o.Username, Password: o.Password, OnConnect: o.OnConnect,
 			MaxRetries: o.MaxRetries, DialerRetries: o.DialerRetries, DialTimeout: o.DialTimeout, ReadTimeout: o.ReadTimeout,
 			WriteTimeout: o.WriteTimeout, PoolTimeout: o.PoolTimeout, ContextTimeoutEnabled: true, PoolSize: o.PoolSize,
 			DisableIdentity: true, Dialer: o.Dialer,

@@ -18,6 +18,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/maintnotifications"
+
+	"weir/internal/outbound"
 )
 
 // Config configures a Store.
@@ -26,6 +28,10 @@ type Config struct {
 	Addresses []string
 	// Username and Password of the servers, and of sentinels that ask for a login. Both may be empty.
 	Username, Password string
+	// SavedPassword is Password before it was trimmed. If it is not empty, it is tried when Password is refused.
+	SavedPassword string
+	// PreviousPassword is tried last, for a rotation that has not reached the servers yet. It may be empty.
+	PreviousPassword string
 	// TLS applies to every connection; nil is cleartext. ServerName defaults to each address's host.
 	TLS *tls.Config
 	// Timeout limits a Take, including queueing; 0 means 50 ms. Longer misses fewer replies, shorter makes outages cheaper.
@@ -59,6 +65,9 @@ type Store struct {
 	stats  counters
 	held   heldSeats
 	clock  func() int64 // tests: the server's clock, in microseconds
+
+	password   *outbound.Credential
+	savedWorks atomic.Bool // SavedPassword was accepted
 
 	view    atomic.Pointer[view]
 	trouble atomic.Pointer[string] // why there is no view
@@ -94,6 +103,7 @@ func open(c Config, log *slog.Logger, clock func() int64) (*Store, error) {
 		return nil, err
 	}
 	s := &Store{config: c, log: log, clock: clock, nodes: map[string]*node{}, kicks: make(chan struct{}, 1), stop: make(chan struct{})}
+	s.password = outbound.NewCredential(c.Password, c.PreviousPassword)
 	s.held.seats = map[uint64]holder{}
 	s.Expect(nil)
 	redis.SetLogger(discardLogger{}) // go-redis would write to stderr; Trouble and our log have what matters
@@ -129,12 +139,16 @@ func (c *Config) complete() error {
 func (s *Store) options(addr string) *redis.Options {
 	c := &s.config
 	o := &redis.Options{
-		Addr: addr, Protocol: 2, Username: c.Username, Password: c.Password, TLSConfig: c.TLS,
+		Addr: addr, Protocol: 2, Username: c.Username, Password: c.Password,
 		MaxRetries: -1, DialerRetries: 1, DialTimeout: s.patience(), ReadTimeout: c.Timeout, WriteTimeout: c.Timeout, PoolTimeout: c.Timeout,
 		ContextTimeoutEnabled: true, PoolSize: senders + 2, DisableIdentity: true,
 		MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
 	}
-	o.Dialer = dialer(redis.NewDialer(o))
+	o.Dialer = dialer(s.dial)
+	if c.hasAlternatives() {
+		o.Username, o.Password = "", ""
+		o.OnConnect = s.login
+	}
 	return o
 }
 

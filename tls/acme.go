@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"crypto/sha256"
 	stdtls "crypto/tls"
 	"fmt"
 	"io"
@@ -20,6 +19,9 @@ import (
 
 	"golang.org/x/crypto/acme"
 	"golang.org/x/crypto/acme/autocert"
+
+	"weir/internal/backoff"
+	"weir/internal/outbound"
 )
 
 const (
@@ -37,7 +39,6 @@ const (
 // The Manager cannot be stopped, so all it does over the network ends when life does.
 type acmeClient struct {
 	o       ACMEOptions
-	ca      digest // of the CA file's text
 	log     *slog.Logger
 	manager *autocert.Manager
 	handler http.Handler
@@ -46,28 +47,31 @@ type acmeClient struct {
 	certs   map[string]*atomic.Pointer[stdtls.Certificate] // by domain; the map never changes
 }
 
-// openAuthority returns former if the options and the CA file stand, or else a new authority with the certificates that
-// its cache holds. It makes no call over the network.
+// openAuthority returns former if the options are unchanged, or else a new client with the certificates that its cache
+// holds. It makes no call over the network.
 func openAuthority(o ACMEOptions, log *slog.Logger, former *acmeClient) (*acmeClient, error) {
-	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, ForceAttemptHTTP2: true, TLSHandshakeTimeout: callTimeout, IdleConnTimeout: time.Minute}
-	var sum digest
-	if o.CAFile != "" {
-		text, err := readFile("acme CA", o.CAFile)
-		if err != nil {
-			return nil, err
-		}
-		roots, err := ParseRoots("acme CA", o.CAFile, text)
-		if err != nil {
-			return nil, err
-		}
-		sum = sha256.Sum256(text)
-		transport.TLSClientConfig = &stdtls.Config{MinVersion: stdtls.VersionTLS12, RootCAs: roots}
+	secure, err := outbound.TLSConfig(outbound.TLSOptions{
+		CA:         o.CAFile,
+		Cert:       o.Cert,
+		Key:        o.Key,
+		ServerName: o.ServerName,
+		Log:        log,
+	})
+	if err != nil {
+		return nil, fmt.Errorf("acme %w", err)
 	}
-	if former != nil && former.o.equal(o) && former.ca == sum {
+	if former != nil && former.o.equal(o) {
 		return former, nil
 	}
+	transport := &http.Transport{
+		Proxy:               http.ProxyFromEnvironment,
+		TLSClientConfig:     outbound.ForURL(secure, o.Directory),
+		ForceAttemptHTTP2:   true,
+		TLSHandshakeTimeout: callTimeout,
+		IdleConnTimeout:     time.Minute,
+	}
 	life, end := context.WithCancel(context.Background())
-	a := &acmeClient{o: o, ca: sum, log: log, net: &cancelTransport{base: transport, life: life}, end: end}
+	a := &acmeClient{o: o, log: log, net: &cancelTransport{base: transport, life: life}, end: end}
 	a.manager = a.newManager(a.net)
 	if o.CacheDir != "" {
 		if err := checkCacheDir(o.CacheDir); err != nil {
@@ -150,7 +154,7 @@ func (a *acmeClient) run(ctx context.Context, t timing) {
 // keep publishes the domain's certificate, now and whenever it has been renewed. The less time the certificate has left, the
 // more often keep looks and retries.
 func (a *acmeClient) keep(ctx context.Context, domain string, places chan struct{}, t timing) {
-	wait := t.acmeRetry
+	retry := backoff.Backoff{Min: t.acmeRetry}
 	for first := true; ctx.Err() == nil; first = false {
 		places <- struct{}{}
 		cert, err := obtain(a.manager, domain)
@@ -171,19 +175,17 @@ func (a *acmeClient) keep(ctx context.Context, domain string, places chan struct
 		case ctx.Err() != nil:
 			return
 		case err != nil:
+			retry.Max = time.Hour
 			if left > 0 {
-				wait = min(wait, max(left/4, minPause))
+				retry.Max = min(retry.Max, max(left/4, minPause))
 			}
+			pause = retry.Next()
 			a.log.Error("no certificate from the acme authority: check that the domain's DNS leads here and ports 80 or 443 are reachable",
-				"domain", domain, "error", err, "retry", wait)
-			pause, wait = wait, min(2*wait, time.Hour)
+				"domain", domain, "error", err, "retry", pause)
 		default:
-			wait = t.acmeRetry
+			retry.Reset()
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(pause):
-		}
+		backoff.Sleep(ctx, pause)
 	}
 }
 

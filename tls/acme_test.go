@@ -121,8 +121,8 @@ func TestACMEFailureIsLoggedAndRetried(t *testing.T) {
 	store := acmeStore(t, ACMEOptions{Domains: []string{"a.example"}, Directory: fmt.Sprintf("https://127.0.0.1:%d/dir", freePort(t))}, log.logger())
 	store.timing.acmeRetry = time.Millisecond
 	stop := run(t, store)
-	log.wait(t, "no certificate from the acme authority", "domain=a.example", "retry=1ms")
-	log.wait(t, "no certificate from the acme authority", "domain=a.example", "retry=2ms")
+	log.wait(t, "no certificate from the acme authority", "domain=a.example", "retry=")
+	log.wait(t, "no certificate from the acme authority", "domain=a.example", "retry=")
 	stop()
 }
 

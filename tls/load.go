@@ -6,14 +6,12 @@ import (
 	"crypto/sha256"
 	stdtls "crypto/tls"
 	"crypto/x509"
-	"errors"
 	"fmt"
-	"io/fs"
-	"os"
 	"slices"
 	"strings"
 	"time"
 
+	"weir/internal/filewatch"
 	"weir/internal/pemfile"
 )
 
@@ -32,10 +30,10 @@ type pair struct {
 
 // readPair reads both files; a certificate and a key that belong to different moments differ in the digest.
 func readPair(p Pair) (cert, key []byte, sum digest, err error) {
-	if cert, err = readFile("certificate", p.Cert); err != nil {
+	if cert, err = filewatch.Read("certificate", p.Cert); err != nil {
 		return nil, nil, sum, err
 	}
-	if key, err = readFile("key", p.Key); err != nil {
+	if key, err = filewatch.Read("key", p.Key); err != nil {
 		return nil, nil, sum, err
 	}
 	h := sha256.New()
@@ -106,23 +104,6 @@ func byPreference(a, b *stdtls.Certificate) int {
 }
 
 func expired(c *stdtls.Certificate, now time.Time) bool { return now.After(c.Leaf.NotAfter) }
-
-// readFile reads what is meant to be a PEM file; what says of which kind, for the error.
-func readFile(what, path string) ([]byte, error) {
-	if path == "" {
-		return nil, fmt.Errorf("%s file is not named", what)
-	}
-	b, err := os.ReadFile(path)
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		return nil, fmt.Errorf("%s file %s does not exist: check the path", what, path)
-	case errors.Is(err, fs.ErrPermission):
-		return nil, fmt.Errorf("%s file %s is not readable: give this user read permission", what, path)
-	case err != nil:
-		return nil, fmt.Errorf("%s file %s: %w", what, path, err)
-	}
-	return b, nil
-}
 
 // ParseRoots makes a pool of the certificates in the text of a CA file. what and path name the file in errors.
 func ParseRoots(what, path string, text []byte) (*x509.CertPool, error) {

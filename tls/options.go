@@ -34,6 +34,9 @@ type ACMEOptions struct {
 	Directory string   // directory URL; empty is Let's Encrypt
 	CAFile    string   // PEM roots trusted for the directory; empty is the system's
 	CacheDir  string   // where account key and certificates are kept (mode 0700); empty keeps them in memory only
+
+	Cert, Key  string // PEM files of the client certificate for the directory; both or none
+	ServerName string // verified in the directory's certificate; empty is its host
 }
 
 // Options configures a [Store].
@@ -115,5 +118,6 @@ func (o ACMEOptions) normalize() (ACMEOptions, error) {
 
 func (o ACMEOptions) equal(p ACMEOptions) bool {
 	return o.Enabled == p.Enabled && o.Email == p.Email && slices.Equal(o.Domains, p.Domains) &&
-		o.Directory == p.Directory && o.CAFile == p.CAFile && o.CacheDir == p.CacheDir
+		o.Directory == p.Directory && o.CAFile == p.CAFile && o.CacheDir == p.CacheDir &&
+		o.Cert == p.Cert && o.Key == p.Key && o.ServerName == p.ServerName
 }

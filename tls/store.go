@@ -7,6 +7,8 @@ import (
 	"crypto/x509"
 	"sync"
 	"sync/atomic"
+
+	"weir/internal/filewatch"
 )
 
 // view is all that a handshake needs. It is immutable, but for the ticket keys in server, which crypto/tls guards, and
@@ -28,8 +30,8 @@ type Store struct {
 	view   atomic.Pointer[view]
 	timing timing
 
-	// Each tells a part of Run of a change of view; capacity 1.
-	changedFiles, changedACME chan struct{}
+	watcher     *filewatch.Watcher // of the view's files
+	changedACME chan struct{}      // tells Run of a change of view; capacity 1
 
 	mu   sync.Mutex // one change at a time
 	keys [][32]byte // ticket keys, current first
@@ -41,7 +43,7 @@ type Store struct {
 // NewStore loads o's files and cached ACME certificates, creating the cache directory if needed. Background work starts with
 // [Store.Run]. Errors name the file or option and how to fix it.
 func NewStore(o Options) (*Store, error) {
-	s := &Store{changedFiles: make(chan struct{}, 1), changedACME: make(chan struct{}, 1), timing: defaultTiming, bad: map[Pair]digest{}}
+	s := &Store{watcher: filewatch.New(), changedACME: make(chan struct{}, 1), timing: defaultTiming, bad: map[Pair]digest{}}
 	if err := s.Reload(o); err != nil {
 		return nil, err
 	}
@@ -64,16 +66,15 @@ func (s *Store) Reload(o Options) error {
 	clear(s.bad)
 	s.badClientCA = digest{}
 	s.installLocked(v)
-	for _, c := range []chan struct{}{s.changedFiles, s.changedACME} {
-		select {
-		case c <- struct{}{}:
-		default:
-		}
+	s.watcher.Set(v.files()...)
+	select {
+	case s.changedACME <- struct{}{}:
+	default:
 	}
 	return nil
 }
 
-// load builds the view of o. It keeps the authority of old if its options stand, and has no other effect.
+// load builds the view of o. It reuses old's ACME client if the ACME options are unchanged, and has no other effect.
 func load(o Options, old *view) (*view, error) {
 	o, err := o.normalize()
 	if err != nil {
@@ -111,7 +112,7 @@ func (v *view) loadClientCA() error {
 	if v.o.ClientAuth == None {
 		return nil
 	}
-	text, err := readFile("client CA", v.o.ClientCA)
+	text, err := filewatch.Read("client CA", v.o.ClientCA)
 	if err != nil {
 		return err
 	}

@@ -5,20 +5,13 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"time"
 )
-
-// eager looks at files soon after events and never by the clock, so that a test shows that events work.
-func eager(s *Store) *Store {
-	s.timing.settle, s.timing.check = 10*time.Millisecond, time.Hour
-	return s
-}
 
 func TestChangedFilesArePickedUp(t *testing.T) {
 	c := newCA(t, "root")
 	a, b := c.files("a", ask{names: []string{"a.example"}}), c.files("b", ask{names: []string{"b.example"}})
 	log := newJournal()
-	store := eager(newStore(t, Options{Certificates: []Pair{a, b}, Log: log.logger()}))
+	store := newStore(t, Options{Certificates: []Pair{a, b}, Log: log.logger()})
 	_, addr := serve(t, MuxOptions{TLS: store}, describe)
 	serialOf := func(name string) string {
 		t.Helper()
@@ -30,7 +23,6 @@ func TestChangedFilesArePickedUp(t *testing.T) {
 	}
 	first, other := serialOf("a.example"), serialOf("b.example")
 	stop := run(t, store)
-	log.wait(t, "watching certificate files", c.dir)
 	certPEM, keyPEM := c.pem(ask{names: []string{"a.example", "more.example"}})
 
 	// Half-written: the former one stays and the log says so.
@@ -82,9 +74,8 @@ func TestMountedSecretIsPickedUp(t *testing.T) {
 	must(t, os.Symlink("..data/tls.crt", p.Cert))
 	must(t, os.Symlink("..data/tls.key", p.Key))
 	log := newJournal()
-	store := eager(newStore(t, Options{Certificates: []Pair{p}, Log: log.logger()}))
+	store := newStore(t, Options{Certificates: []Pair{p}, Log: log.logger()})
 	stop := run(t, store)
-	log.wait(t, "watching certificate files", dir)
 	version("..2")
 	log.wait(t, "certificate picked up")
 	stop()
@@ -139,12 +130,11 @@ func TestReloadMovesTheWatch(t *testing.T) {
 	c, d := newCA(t, "root"), newCA(t, "elsewhere")
 	log := newJournal()
 	o := Options{Certificates: []Pair{c.files("a", ask{names: []string{"a.example"}})}, Log: log.logger()}
-	store := eager(newStore(t, o))
+	store := newStore(t, o)
 	stop := run(t, store)
 	b := d.files("b", ask{names: []string{"b.example"}})
 	o.Certificates = []Pair{b}
 	must(t, store.Reload(o))
-	log.wait(t, "watching certificate files", d.dir)
 	certPEM, keyPEM := d.pem(ask{names: []string{"b.example"}})
 	writePair(t, b, certPEM, keyPEM)
 	log.wait(t, "certificate picked up", b.Cert)

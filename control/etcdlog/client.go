@@ -12,6 +12,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"weir/internal/outbound"
 )
 
 const (
@@ -35,33 +37,50 @@ type reply struct {
 // client calls etcd's JSON API. It sends no write twice, and follows no redirect.
 type client struct {
 	options   Options
+	password  *outbound.Credential
 	transport *http.Transport
 	session   atomic.Pointer[session]
 }
 
 // session is the result of the last login.
 type session struct {
-	token string
-	err   error
-	retry time.Time
+	token    string
+	password string // that got the token
+	err      error
+	retry    time.Time
 }
 
 func newClient(o Options) (*client, error) {
 	if len(o.Endpoints) == 0 {
 		return nil, errors.New("etcd needs at least one endpoint")
 	}
-	if _, err := o.loadTLS(); err != nil {
+	files := outbound.TLSOptions{CA: o.CA, ServerName: o.ServerName, Log: o.Log}
+	if o.Cert != "" {
+		files.Cert, files.Key = o.Cert, o.Key
+	}
+	secure, err := outbound.TLSConfig(files)
+	if err != nil {
 		return nil, err
 	}
-	c := &client{options: o, transport: &http.Transport{
-		DialContext: (&net.Dialer{Timeout: dialTimeout}).DialContext, DialTLSContext: o.dialTLS, IdleConnTimeout: 30 * time.Second,
-	}}
+	dialer := &net.Dialer{Timeout: dialTimeout}
+	c := &client{
+		options:  o,
+		password: outbound.NewCredential(o.Password, ""),
+		transport: &http.Transport{
+			DialContext:     dialer.DialContext,
+			DialTLSContext:  outbound.DialTLS(secure, dialer),
+			IdleConnTimeout: 30 * time.Second,
+		},
+	}
 	c.session.Store(&session{})
 	return c, nil
 }
 
 // get reads a key linearizably. It logs in if etcd asks for that.
 func (c *client) get(ctx context.Context, endpoint string, key []byte) (reply, error) {
+	if s := c.session.Load(); s.token != "" && c.password.Due(s.password) {
+		_ = c.login(ctx, endpoint) // if it matters, the read fails too
+	}
 	anonymous := c.session.Load().token == ""
 	r, err := c.call(ctx, endpoint, "kv/range", object{"key": key})
 	if e, ok := errors.AsType[*refusal](err); ok && e.wantsLogin(anonymous) && c.options.Username != "" {
@@ -78,14 +97,29 @@ func (c *client) login(ctx context.Context, endpoint string) error {
 	if s := c.session.Load(); time.Now().Before(s.retry) {
 		return s.err
 	}
-	r, err := c.call(ctx, endpoint, authenticate, object{"name": c.options.Username, "password": c.options.Password})
-	if e, ok := errors.AsType[*refusal](err); ok && e.final() {
+	var r reply
+	used, err := c.password.Login(func(password string) (err error) {
+		r, err = c.call(ctx, endpoint, authenticate, object{"name": c.options.Username, "password": password})
+		return err
+	}, isFinal)
+	if isFinal(err) {
 		c.session.Store(&session{err: err, retry: time.Now().Add(loginPause)})
 	} else if err == nil {
-		c.session.Store(&session{token: r.Token})
+		c.session.Store(&session{token: r.Token, password: used})
 	}
 	return err
 }
+
+func isFinal(err error) bool {
+	e, ok := errors.AsType[*refusal](err)
+	return ok && e.final()
+}
+
+// SetPassword replaces the user's password. The previous one stays in use while etcd accepts only that.
+func (l *Log) SetPassword(password string) { l.password.Set(password) }
+
+// UsesPreviousPassword reports whether etcd refuses the password and still accepts the one before it.
+func (l *Log) UsesPreviousPassword() bool { return l.password.UsesPrevious() }
 
 func (c *client) call(ctx context.Context, endpoint, method string, request object) (r reply, err error) {
 	body, err := c.post(ctx, endpoint, method, request)

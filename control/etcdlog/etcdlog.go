@@ -11,6 +11,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -24,7 +25,9 @@ type Options struct {
 	Endpoints          []string // client URLs of one cluster
 	Name               string   // of the fleet
 	Username, Password string
-	CA, Cert, Key      string // PEM files; each new connection reads them again
+	CA, Cert, Key      string       // PEM files, which new connections follow
+	ServerName         string       // verified in the certificates; empty is each endpoint's host
+	Log                *slog.Logger // receives changes of the files; may be nil
 }
 
 // Log is a [control.Log].

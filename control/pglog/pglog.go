@@ -45,12 +45,15 @@ func New(dsn, name string) (*Log, error) {
 	if err != nil {
 		return nil, err
 	}
-	waiter, err := postgres.Open(dsn)
-	if err != nil {
-		return nil, err
-	}
-	return &Log{db: db, waiter: waiter, fleet: []byte(name)}, nil
+	return &Log{db: db, waiter: db.Another(), fleet: []byte(name)}, nil
 }
+
+// SetPassword replaces the connection string by one that differs only in its password or TLS options. The previous one
+// stays in use while the server accepts only that.
+func (l *Log) SetPassword(dsn string) { l.db.SetDSN(dsn) }
+
+// UsesPreviousPassword reports whether the server refuses the password and still accepts the one before it.
+func (l *Log) UsesPreviousPassword() bool { return l.db.UsesPreviousDSN() }
 
 // Append implements [control.Log].
 func (l *Log) Append(ctx context.Context, n uint64, data []byte) error {

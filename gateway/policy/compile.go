@@ -86,7 +86,7 @@ func (g *Registry) Compile(c *config.Config, rules *request.Rules) (s *Set, err 
 			r.WantsToken = r.WantsToken || p.wantsToken
 		}
 	}
-	if s.redis, err = compileStore(&c.Redis); err != nil {
+	if s.redis, err = compileStore(c, g.log); err != nil {
 		return nil, err
 	}
 	return s, nil

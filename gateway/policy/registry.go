@@ -129,6 +129,7 @@ func (g *Registry) Install(s *Set) (retire func()) {
 		s.store = old.store
 	}
 	if s.store == nil && s.redis.identity != "" {
+		s.redis.inherit(old)
 		s.store = s.redis.open(g.log)
 	}
 	g.Quotas.Install(nil)

@@ -2,18 +2,16 @@ package policy
 
 import (
 	"context"
-	cryptotls "crypto/tls"
 	"fmt"
 	"log/slog"
-	"os"
 	"time"
 
 	"weir/config"
 	"weir/internal/identity"
 	"weir/internal/mono"
+	"weir/internal/outbound"
 	"weir/limiter"
 	"weir/strict"
-	"weir/tls"
 )
 
 const (
@@ -178,26 +176,50 @@ func (r *remote) reset() {
 // storeConfig says how to reach the store. The zero value means that there is none.
 type storeConfig struct {
 	identity string
+	account  string // identifies the servers and the user
 	strict.Config
 }
 
-func compileStore(c *config.Redis) (s storeConfig, err error) {
+func compileStore(conf *config.Config, log *slog.Logger) (s storeConfig, err error) {
+	c := &conf.Redis
 	if len(c.Addresses) == 0 {
 		return s, nil
 	}
-	s.Config = strict.Config{Addresses: c.Addresses, Master: c.Master, Username: c.Username, Password: string(c.Password), Timeout: c.Timeout, Prefix: c.Prefix}
+	s.Config = strict.Config{
+		Addresses:     c.Addresses,
+		Master:        c.Master,
+		Username:      c.Username,
+		Password:      string(c.Password),
+		SavedPassword: string(conf.SavedRedisPassword()),
+		Timeout:       c.Timeout,
+		Prefix:        c.Prefix,
+	}
+	client := outbound.TLSOptions{CA: c.CA, Cert: c.Cert, Key: c.Key, ServerName: c.ServerName}
+	s.account = identity.Of(c.Addresses, c.Master, c.Username, c.TLS)
+	s.identity = identity.Of(s.account, s.Password, s.SavedPassword, client, c.Timeout, c.Prefix)
 	if c.TLS {
-		s.TLS = &cryptotls.Config{MinVersion: cryptotls.VersionTLS12}
-	}
-	var ca []byte
-	if c.TLS && c.CA != "" {
-		if ca, err = os.ReadFile(c.CA); err != nil {
-			return s, fmt.Errorf("redis.ca: %w", err)
+		client.Log = log
+		if s.TLS, err = outbound.TLSConfig(client); err != nil {
+			return s, fmt.Errorf("redis: %w", err)
 		}
-		s.TLS.RootCAs, err = tls.ParseRoots("redis.ca", c.CA, ca)
 	}
-	s.identity = identity.Of(c.Addresses, c.Master, c.Username, string(c.Password), c.TLS, string(ca), c.Timeout, c.Prefix)
-	return s, err
+	return s, nil
+}
+
+// inherit lets the store fall back on the password that worked in old, if that was for the same servers and user.
+func (c *storeConfig) inherit(old *Set) {
+	if old.store == nil || old.redis.account != c.account {
+		return
+	}
+	if previous := old.store.AcceptedPassword(); previous != c.Password {
+		c.PreviousPassword = previous
+	}
+}
+
+// UsesPreviousPassword reports whether Redis refuses redis.password and still accepts the one before it.
+func (g *Registry) UsesPreviousPassword() bool {
+	store := g.current.Load().store
+	return store != nil && store.UsesPreviousPassword()
 }
 
 // open connects to the store, and waits briefly for it to answer.

@@ -12,7 +12,7 @@ import (
 
 	"weir/config"
 	"weir/internal/identity"
-	"weir/tls"
+	"weir/internal/outbound"
 )
 
 // Dial says how to connect to a pool's endpoints. It is immutable; a reload replaces it.
@@ -21,7 +21,6 @@ type Dial struct {
 	idle        int
 	idleTimeout time.Duration
 	tls         *cryptotls.Config // nil for cleartext
-	serverName  string            // empty for the endpoint's host
 	protocol    string            // as configured
 	http2       bool              // endpoints may speak HTTP/2
 	identity    string            // connections made under another identity are not reused
@@ -31,19 +30,29 @@ type Dial struct {
 func NewDial(c *config.Pool, log *slog.Logger) (*Dial, error) {
 	d := &Dial{
 		timeout: c.Connections.DialTimeout, idle: c.Connections.Idle, idleTimeout: c.Connections.IdleTimeout,
-		serverName: c.TLS.ServerName, protocol: c.Protocol, identity: identity.Of(c.TLS, c.Protocol),
+		protocol: c.Protocol, identity: identity.Of(c.TLS, c.Protocol),
 		http2: c.Protocol == "h2" || c.Protocol == "h2c" || c.Protocol == "auto" && c.TLS.Enabled,
 	}
 	if c.TLS.Enabled {
-		t, err := tls.ClientConfig(tls.ClientOptions{CA: c.TLS.CA, ServerName: c.TLS.ServerName, Insecure: c.TLS.InsecureSkipVerify, Log: log, Cert: c.TLS.Cert, Key: c.TLS.Key})
+		t, err := outbound.TLSConfig(outbound.TLSOptions{
+			CA:         c.TLS.CA,
+			Cert:       c.TLS.Cert,
+			Key:        c.TLS.Key,
+			ServerName: c.TLS.ServerName,
+			Insecure:   c.TLS.InsecureSkipVerify,
+			Log:        log,
+		})
 		if err != nil {
 			return nil, fmt.Errorf("tls: %w", err)
 		}
-		switch d.tls = t; c.Protocol {
+		d.tls = t
+		switch c.Protocol {
 		case "h2":
 			t.NextProtos = []string{"h2"}
 		case "auto":
 			t.NextProtos = []string{"h2", "http/1.1"}
+		default:
+			t.NextProtos = []string{"http/1.1"}
 		}
 	}
 	return d, nil
@@ -51,18 +60,6 @@ func NewDial(c *config.Pool, log *slog.Logger) (*Dial, error) {
 
 // Multiplexes reports whether endpoints may speak HTTP/2.
 func (d *Dial) Multiplexes() bool { return d.http2 }
-
-// tlsFor returns a TLS configuration for the endpoint with that configured name.
-func (d *Dial) tlsFor(name string) *cryptotls.Config {
-	cfg := d.tls.Clone()
-	if d.serverName == "" {
-		cfg.ServerName = name
-		if host, _, err := net.SplitHostPort(name); err == nil {
-			cfg.ServerName = host
-		}
-	}
-	return cfg
-}
 
 // ErrHandshake is wrapped by errors of the TLS handshake.
 var ErrHandshake = errors.New("tls handshake")
@@ -74,7 +71,7 @@ func (d *Dial) connect(name, address string, offer []string) (nc net.Conn, http2
 	if nc, err = new(net.Dialer).DialContext(ctx, "tcp", address); err != nil || d.tls == nil {
 		return nc, false, err
 	}
-	cfg := d.tlsFor(name)
+	cfg := outbound.ForHost(d.tls, name)
 	if offer != nil {
 		cfg.NextProtos = offer
 	}
@@ -101,7 +98,8 @@ func (d *Dial) Transport(name, address string) (t *http.Transport, base string) 
 	if d.tls == nil {
 		return t, "http://" + name
 	}
-	t.TLSClientConfig, t.ForceAttemptHTTP2 = d.tlsFor(name), d.http2
+	t.TLSClientConfig = outbound.ForHost(d.tls, name)
+	t.ForceAttemptHTTP2 = d.http2
 	if !d.http2 {
 		t.TLSNextProto = map[string]func(string, *cryptotls.Conn) http.RoundTripper{}
 	}

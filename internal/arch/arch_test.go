@@ -34,7 +34,7 @@ var floors = map[string][]string{
 	"internal/textfile":  {},
 	"internal/event":     {},
 	"internal/failover":  {},
-	"internal/postgres":  {"internal/failover", "github.com/jackc/pgx/v5"},
+	"internal/postgres":  {"internal/failover", "internal/outbound", "github.com/jackc/pgx/v5"},
 	"internal/backoff":   {},
 	"internal/filewatch": {"github.com/fsnotify/fsnotify"},
 	"internal/pemfile":   {"internal/filewatch"},
@@ -57,10 +57,10 @@ var floors = map[string][]string{
 	"gateway/compress": {"internal/...", "golang.org/x", "github.com/klauspost/compress", "github.com/andybalholm/brotli"},
 	"gateway/cache":    {"internal/...", "golang.org/x", "github.com/maypok86/otter/v2"},
 
-	"config":    {"internal/...", "limiter", "shaping", "balancer", "gateway/body", "gateway/compress", "gateway/route", "golang.org/x", "go.yaml.in/yaml/v3", "github.com/spf13/viper", "github.com/spf13/pflag", "github.com/fsnotify/fsnotify"},
-	"tls":       {"internal/...", "limiter", "shaping", "balancer", "gateway/route", "golang.org/x", "github.com/pires/go-proxyproto", "github.com/fsnotify/fsnotify"},
+	"config":    {"internal/...", "limiter", "shaping", "balancer", "gateway/body", "gateway/compress", "gateway/route", "golang.org/x", "go.yaml.in/yaml/v3", "github.com/spf13/viper", "github.com/spf13/pflag"},
+	"tls":       {"internal/...", "limiter", "shaping", "balancer", "gateway/route", "golang.org/x", "github.com/pires/go-proxyproto"},
 	"telemetry": {"internal/...", "limiter", "shaping", "balancer", "gateway/route", "golang.org/x", "github.com/prometheus/client_golang"},
-	"jwt":       {"internal/...", "golang.org/x", "github.com/golang-jwt/jwt/v5", "github.com/MicahParks/jwkset", "github.com/fsnotify/fsnotify"},
+	"jwt":       {"internal/...", "golang.org/x", "github.com/golang-jwt/jwt/v5", "github.com/MicahParks/jwkset"},
 	"store":     {"internal/...", "golang.org/x", "go.etcd.io/bbolt"},
 	"strict":    {"internal/...", "limiter", "golang.org/x", "github.com/redis/go-redis/v9"},
 	"cluster":   {"internal/...", "golang.org/x", "github.com/hashicorp/memberlist"},
@@ -76,7 +76,7 @@ var floors = map[string][]string{
 	"simulate/traffic":   {"internal/mono"},
 	"simulate/accesslog": {"internal/textfile", "gateway/compress"},
 
-	"loadgen": {"golang.org/x/net", "github.com/valyala/fasthttp"},
+	"loadgen": {"internal/outbound", "golang.org/x/net", "github.com/valyala/fasthttp"},
 
 	"predict": {"internal/mono", "limiter", "shaping"},
 
@@ -150,6 +150,7 @@ func init() {
 // owners says which package is the only one to import a big dependency.
 var owners = map[string]string{
 	"cel.dev/cel-go":                      "internal/expr",
+	"github.com/fsnotify/fsnotify":        "internal/filewatch",
 	"github.com/prometheus/client_golang": "telemetry",
 	"golang.org/x/crypto/acme":            "tls",
 	"github.com/pires/go-proxyproto":      "tls",

@@ -10,8 +10,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/fsnotify/fsnotify"
 )
 
 func must(t *testing.T, err error) {
@@ -45,7 +43,7 @@ func publish(t *testing.T, dir, text string) string {
 
 // polled runs w without notifications. The function it returns checks how many reports the next polls bring.
 func polled(t *testing.T, w *Watcher) func(after string, want int32) {
-	w.notifier = func() (*fsnotify.Watcher, error) { return nil, errors.ErrUnsupported }
+	w.PollOnly = true
 	var reports atomic.Int32
 	go w.Run(t.Context(), func() { reports.Add(1) })
 	return func(after string, want int32) {

@@ -22,14 +22,16 @@ const (
 
 // Watcher reports changes of a set of files.
 type Watcher struct {
+	// PollOnly turns notifications off, which testing/synctest cannot wait for. Set it before Run.
+	PollOnly bool
+
 	paths    atomic.Pointer[[]string]
-	replaced chan struct{}                     // tells Run that Set was called
-	notifier func() (*fsnotify.Watcher, error) // replaced in tests
+	replaced chan struct{} // tells Run that Set was called
 }
 
 // New returns a Watcher of paths. The files need not exist.
 func New(paths ...string) *Watcher {
-	w := &Watcher{replaced: make(chan struct{}, 1), notifier: fsnotify.NewWatcher}
+	w := &Watcher{replaced: make(chan struct{}, 1)}
 	w.Set(paths...)
 	return w
 }
@@ -70,7 +72,9 @@ func (w *Watcher) Run(ctx context.Context, changed func()) {
 		case <-dirs.errors: // notifications were lost
 		case <-poll.C:
 		}
-		dirs.watch(paths, w.notifier)
+		if !w.PollOnly {
+			dirs.watch(paths)
+		}
 		now := versionsOf(paths)
 		if slices.EqualFunc(now, reported, sameVersion) {
 			continue
@@ -116,12 +120,12 @@ type directories struct {
 }
 
 // watch subscribes to the directories of paths and to no others. It renews the watch of a directory that was replaced.
-func (d *directories) watch(paths []string, open func() (*fsnotify.Watcher, error)) {
+func (d *directories) watch(paths []string) {
 	if d.notifier == nil {
 		if len(paths) == 0 {
 			return
 		}
-		notifier, err := open()
+		notifier, err := fsnotify.NewWatcher()
 		if err != nil {
 			return
 		}

@@ -8,12 +8,14 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"weir/internal/failover"
+	"weir/internal/outbound"
 )
 
 const (
@@ -23,11 +25,12 @@ const (
 
 // DB is one connection, which is made on demand and replaced when it breaks. Concurrent calls take turns.
 type DB struct {
-	dsn  string
+	dsn  *outbound.Credential
 	turn chan struct{} // holds a token during a call, and guards the rest
 
 	conn      *pgconn.PgConn
-	host      int // the last one that was the primary
+	connDSN   string // that conn was made with
+	host      int    // the last one that was the primary
 	listening string
 	notified  bool
 	closed    bool
@@ -38,8 +41,18 @@ func Open(dsn string) (*DB, error) {
 	if _, err := parse(dsn); err != nil {
 		return nil, err
 	}
-	return &DB{dsn: dsn, turn: make(chan struct{}, 1)}, nil
+	return &DB{dsn: outbound.NewCredential(dsn, ""), turn: make(chan struct{}, 1)}, nil
 }
+
+// Another returns a second connection that shares db's connection string, also after SetDSN.
+func (db *DB) Another() *DB { return &DB{dsn: db.dsn, turn: make(chan struct{}, 1)} }
+
+// SetDSN replaces the connection string by one with the same [Target]. The next call connects with it. The previous
+// string stays in use while the server accepts only that. SetDSN does not wait for a call.
+func (db *DB) SetDSN(dsn string) { db.dsn.Set(dsn) }
+
+// UsesPreviousDSN reports whether the server refuses the connection string and still accepts the one before it.
+func (db *DB) UsesPreviousDSN() bool { return db.dsn.UsesPrevious() }
 
 // Close waits for the current call, and closes the connection.
 func (db *DB) Close() {
@@ -60,7 +73,7 @@ func (db *DB) acquire(ctx context.Context) (err error) {
 	defer cancel()
 	if db.closed {
 		err = net.ErrClosed
-	} else if db.conn == nil || requirePrimary(check, db.conn) != nil {
+	} else if db.conn == nil || db.dsn.Due(db.connDSN) || requirePrimary(check, db.conn) != nil {
 		err = db.reconnect(ctx)
 	}
 	if err != nil {
@@ -71,16 +84,28 @@ func (db *DB) acquire(ctx context.Context) (err error) {
 
 func (db *DB) release() { <-db.turn }
 
-func (db *DB) reconnect(ctx context.Context) error {
+func (db *DB) reconnect(ctx context.Context) (err error) {
 	hangUp(db.conn)
-	db.conn, db.listening = nil, ""
-	hosts, err := parse(db.dsn) // reads renewed certificates and password files
+	db.conn = nil
+	db.listening = ""
+	var refused atomic.Bool
+	try := func(dsn string) error { return db.connectToPrimary(ctx, dsn, &refused) }
+	db.connDSN, err = db.dsn.Login(try, func(error) bool { return refused.Load() })
+	return err
+}
+
+// connectToPrimary sets db.conn. It sets refused if a server refuses the credentials.
+func (db *DB) connectToPrimary(ctx context.Context, dsn string, refused *atomic.Bool) error {
+	hosts, err := parse(dsn) // reads renewed certificates and password files
 	if err != nil {
 		return err
 	}
 	conns := make([]*pgconn.PgConn, len(hosts))
 	winner, err := failover.First(ctx, len(hosts), func(ctx context.Context, i int) (err error) {
 		conns[i], err = db.connect(ctx, hosts[(db.host+i)%len(hosts)])
+		if code := Code(err); strings.HasPrefix(code, "28") || code == "08P01" { // PgBouncer sends the latter
+			refused.Store(true)
+		}
 		return err
 	})
 	for i, conn := range conns {

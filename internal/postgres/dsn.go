@@ -48,3 +48,17 @@ func misread(dsn string) bool {
 	authority, path, _ := strings.Cut(rest, "/")
 	return scheme != "postgres" && scheme != "postgresql" || strings.Count(authority, "@") > 1 || strings.Contains(path, "@")
 }
+
+// Target names the tables that a connection string leads to: its hosts, database, user and session options. The user
+// counts because it selects the default schema. Passwords, TLS and timeouts do not. A bad string is its own target.
+func Target(dsn string) string {
+	hosts, err := parse(dsn)
+	if err != nil || dsn == "" {
+		return dsn
+	}
+	var target strings.Builder
+	for _, h := range hosts {
+		fmt.Fprintf(&target, "%q %d %q %q %q\n", h.Host, h.Port, h.Database, h.User, h.RuntimeParams)
+	}
+	return target.String()
+}

@@ -40,3 +40,22 @@ func TestErrorsShowNoPassword(t *testing.T) {
 		}
 	}
 }
+
+func TestTarget(t *testing.T) {
+	for dsn, same := range map[string]bool{
+		"postgres://weir:second@a/weir":                        true,
+		"host=a user=weir dbname=weir password=x":              true,
+		"postgres://weir@a/weir?sslmode=require":               true,
+		"postgres://weir:first@b/weir":                         false,
+		"postgres://weir:first@a:5433/weir":                    false,
+		"postgres://weir:first@a/other":                        false,
+		"postgres://other:first@a/weir":                        false,
+		"postgres://weir:first@a/weir?search_path=other":       false,
+		"postgres://weir:first@a/weir?sslrootcert=/no/such/ca": false,
+		"": false,
+	} {
+		if got := Target(dsn) == Target("postgres://weir:first@a/weir"); got != same {
+			t.Errorf("%q: same is %v", dsn, got)
+		}
+	}
+}

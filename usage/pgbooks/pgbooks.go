@@ -33,12 +33,15 @@ func Open(dsn string, options books.Options) (*Books, error) {
 	if err != nil {
 		return nil, err
 	}
-	reader, err := postgres.Open(dsn)
-	if err != nil {
-		return nil, err
-	}
-	return &Books{writer: writer, reader: reader, options: options}, nil
+	return &Books{writer: writer, reader: writer.Another(), options: options}, nil
 }
+
+// SetPassword replaces the connection string by one that differs only in its password or TLS options. The previous one
+// stays in use while the server accepts only that.
+func (b *Books) SetPassword(dsn string) { b.writer.SetDSN(dsn) }
+
+// UsesPreviousPassword reports whether the server refuses the password and still accepts the one before it.
+func (b *Books) UsesPreviousPassword() bool { return b.writer.UsesPreviousDSN() }
 
 // Close closes the connections.
 func (b *Books) Close() error {

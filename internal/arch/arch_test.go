@@ -108,6 +108,8 @@ var floors = map[string][]string{
 	"alerts":          {"internal/event", "store"},
 	"alerts/receiver": {"internal/event", "alerts", "events/webhook"},
 
+	"internal/secretwatch": {"config", "internal/backoff", "internal/filewatch"},
+
 	"console": {},
 
 	"internal/component/eventstream": {"internal/...", "config", "events/...", "tls"},

@@ -12,6 +12,25 @@ import (
 	"weir/store"
 )
 
+// ownStore has only the methods of the interface, like a caller's own store.
+type ownStore struct{ quota.Store }
+
+func TestCountsSurviveInACallersStore(t *testing.T) {
+	const yaml = tenants + "policies: [{name: p, algorithm: quota, window: month, limit: 10, dimensions: [tenant]}]"
+	dir := t.TempDir()
+	for _, want := range []int64{10, 7, 4} {
+		g := newRegistry(t, oneRoute)
+		mustDo(t, g.Quotas.Open(t.Context(), func() (quota.Store, error) {
+			s, err := store.Open(dir)
+			return ownStore{s}, err
+		}))
+		reload(t, g, yaml)
+		expect(t, "left after a restart", left(t, g, "p", acmeGold), want)
+		spend(g, 3, acmeGold.fields)
+		mustDo(t, g.Quotas.Close(t.Context()))
+	}
+}
+
 func TestCountsOfFormat1Open(t *testing.T) {
 	dir := t.TempDir()
 	mustDo(t, os.CopyFS(dir, os.DirFS("testdata/counts-1")))

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/binary"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -26,7 +25,7 @@ const (
 	maxClusterNames   = 8
 )
 
-// countStore is a Store that can keep an escrow.Node's counts. *store.Store is one.
+// countStore is a Store that can keep an escrow.Node's counts. *store.Store is one, and recordStore makes one of any other.
 type countStore interface {
 	SaveCounts(counts []store.Count, notes map[string][]byte) error
 	LoadCounts(after int64, each func(*store.Count) error) error
@@ -144,8 +143,11 @@ func (w *writer) restore(formers []Former) error {
 	}()
 	s, ok := w.store.(countStore)
 	if !ok {
-		return errors.New("the store cannot keep counts: use a store.Store")
+		records := &recordStore{Store: w.store}
+		w.store = records
+		s = records
 	}
+	skipped := w.store.Skipped()
 	if !w.restored.Load() {
 		if err := w.restoreCounts(s, &lost); err != nil {
 			return err
@@ -156,7 +158,6 @@ func (w *writer) restore(formers []Former) error {
 	w.ledger.mu.Lock()
 	gateway := w.ledger.origin.Gateway
 	w.ledger.mu.Unlock()
-	skipped := w.store.Skipped()
 	for _, f := range formers {
 		err := w.store.Load(f.Identity, func(r store.Record) {
 			if !f.Import(gateway, keyOf(r.Key), r.Window, r.Used) {

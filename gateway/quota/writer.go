@@ -26,6 +26,7 @@ const (
 )
 
 // Store is where quotas are kept; *store.Store is one. A call may block forever. All calls come from one goroutine.
+// With [Keeper.Keep], a store of your own gets records whose fields are encoded: return them as they were saved.
 type Store interface {
 	Load(policy string, each func(store.Record)) error
 	Save(batch []store.Change) error

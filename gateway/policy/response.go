@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"weir/gateway/request"
+	"weir/internal/expr"
 	"weir/internal/http1"
 	"weir/internal/jsonpick"
 	"weir/internal/mono"
@@ -29,6 +30,8 @@ var (
 	errNoMemory   = errors.New("the values kept of all responses have more than 64 MiB")
 	errOwnReply   = errors.New("the endpoint failed, and the gateway's own response has no JSON")
 )
+
+var _ expr.Trailers = (*response)(nil)
 
 // response is what settle expressions see. It implements expr.Response.
 type response struct {

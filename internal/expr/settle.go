@@ -23,7 +23,6 @@ type Response interface {
 	Status() int
 	Bytes() int64                              // of the body sent to the client
 	ResponseHeader(name string) (string, bool) // first value; name in lower case
-	Trailer(name string) (string, bool)        // likewise
 
 	// JSON returns the body as encoding/json decodes it into an any, with float64 or json.Number. Only the values at [Settle.Paths]
 	// are needed. It must fail if the body is not JSON.
@@ -31,6 +30,11 @@ type Response interface {
 
 	// Messages returns the message counts so far, or false if the protocol has no messages.
 	Messages() (in, out int64, ok bool)
+}
+
+// Trailers is a Response that has trailer fields. It is optional, because callers of weir/gateway/request implement Response.
+type Trailers interface {
+	Trailer(name string) (string, bool) // first value; name in lower case
 }
 
 // Needs lists the inputs that a program may read and that are known only after the body.
@@ -186,12 +190,19 @@ type outcome struct {
 	decoded bool
 }
 
+func trailer(in *input, name string) (string, bool) {
+	if r, ok := in.response.(Trailers); ok {
+		return r.Trailer(name)
+	}
+	return "", false
+}
+
 func newOutcome() *outcome {
 	out := &outcome{}
 	out.bind()
 	out.fields = fields{in: &out.input, get: func(in *input, name string) (string, bool) { return in.response.ResponseHeader(name) }, lower: true}
 	out.trailers = out.fields
-	out.trailers.get = func(in *input, name string) (string, bool) { return in.response.Trailer(name) }
+	out.trailers.get = trailer
 	return out
 }
 

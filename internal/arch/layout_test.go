@@ -1,0 +1,52 @@
+package arch
+
+import (
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// folders are the top-level folders. This list does not grow.
+var folders = strings.Fields(`
+	.ci admin alerts analytics app balancer cli cluster config console control demo deploy docs events examples
+	fleet gateway internal jwt limiter loadgen overlay overview packaging predict scripts shaping simulate store
+	strict telemetry tests tls usage`)
+
+// subpackages are the public packages below a top-level folder. This list does not grow either.
+var subpackages = strings.Fields(`
+	alerts/receiver analytics/anomaly analytics/baseline analytics/csvseries analytics/evaluation
+	analytics/forecast analytics/outlook control/conform control/etcdlog control/pglog control/raftlog
+	control/seal events/kafka events/webhook gateway/body gateway/cache gateway/caching gateway/client
+	gateway/compress gateway/conn gateway/explain gateway/grpc gateway/load gateway/pace gateway/policy
+	gateway/pool gateway/probe gateway/quota gateway/recode gateway/relay gateway/request gateway/route
+	gateway/switches gateway/transform gateway/tunnel gateway/upstream gateway/verdict simulate/accesslog
+	simulate/traffic telemetry/influx telemetry/otlp usage/books usage/filebooks usage/invoice usage/journal
+	usage/pgbooks usage/recorder usage/report`)
+
+// Callers may import a package outside internal/, so its API could never change again.
+func TestNewPackagesAreInternal(t *testing.T) {
+	for _, p := range list(t) {
+		name := p.name()
+		known := name == "" || slices.Contains(folders, name) || slices.Contains(subpackages, name)
+		if !known && !apart(name) && !slices.Contains(strings.Split(name, "/"), "internal") {
+			t.Errorf("package %s is new: move it under internal/", name)
+		}
+	}
+}
+
+func TestNoNewTopLevelFolder(t *testing.T) {
+	cmd := exec.Command("git", "ls-files", "-z")
+	cmd.Dir = root(t)
+	out, err := cmd.Output()
+	if err != nil {
+		t.Skip("not a git checkout")
+	}
+	known := slices.Clone(folders)
+	for path := range strings.SplitSeq(string(out), "\x00") {
+		if folder, _, nested := strings.Cut(path, "/"); nested && !slices.Contains(known, folder) {
+			t.Errorf("%s/ is a new top-level folder: move it into one that exists", folder)
+			known = append(known, folder)
+		}
+	}
+}

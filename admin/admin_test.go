@@ -373,6 +373,3 @@ func TestHTTPServerHasTimeouts(t *testing.T) {
 		t.Errorf("%+v", s)
 	}
 }
-
-// Handler answers requests as the package comment says.
-func (s *Server) Handler() http.Handler { return s.HTTPServer().Handler }

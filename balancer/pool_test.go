@@ -2,7 +2,6 @@ package balancer
 
 import (
 	"context"
-	"maps"
 	"net/netip"
 	"strings"
 	"testing"
@@ -359,20 +358,4 @@ func TestTwoNamesForOneAddress(t *testing.T) {
 	if len(s.Endpoints) != 2 || s.Endpoints[0].Weight != 3 || s.Endpoints[1].Address != "[fd00::1]:80" || s.Endpoints[1].Name != "web.example:80" {
 		t.Errorf("%+v", s.Endpoints)
 	}
-}
-
-// Drain and Ready change the drain of one known endpoint.
-func (p *Pool) Drain(address string) error { return p.setDrain(address, true) }
-func (p *Pool) Ready(address string) error { return p.setDrain(address, false) }
-
-func (p *Pool) setDrain(address string, on bool) error {
-	_, _, err := p.Find(address)
-	drains := map[string]bool{}
-	p.mu.Lock()
-	maps.Copy(drains, p.drained)
-	p.mu.Unlock()
-	if drains[address] = on; err == nil {
-		p.SetDrains(drains)
-	}
-	return err
 }

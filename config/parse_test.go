@@ -254,12 +254,3 @@ func TestHash(t *testing.T) {
 		hashes[h] = true
 	}
 }
-
-// Load is Parse for a file.
-func Load(path string, env func(string) (string, bool)) (*Config, error) {
-	data, problem := readBounded(path, maxFile)
-	if problem != "" {
-		return Source{Name: path}.Load()
-	}
-	return Parse(path, data, env)
-}

@@ -152,6 +152,3 @@ func (o object) MarshalYAML() (any, error) {
 	}
 	return n, nil
 }
-
-// MarshalYAML writes Redacted.
-func (c *Config) MarshalYAML() (any, error) { return c.Redacted(), nil }

@@ -9,6 +9,8 @@ import (
 )
 
 // NewPacer returns a pacer that owes nothing.
+//
+// Deprecated: Use [NewPacers], and one [Flow] of it.
 func NewPacer(c PacerConfig) (*Pacer, error) {
 	p := &Pacer{}
 	if err := p.Reshape(c, 0); err != nil {
@@ -17,15 +19,17 @@ func NewPacer(c PacerConfig) (*Pacer, error) {
 	return p, nil
 }
 
-// Reserve spends n bytes and says how long to wait, counted from now, before they go. An earlier now than that of another call counts as
-// that one; so does a wait.
+// Reserve books n bytes, and returns how long after now they may be sent.
+//
+// Deprecated: Use [Flow.Reserve].
 func (p *Pacer) Reserve(n int, now mono.Time) time.Duration {
 	_, wait := p.reserve(n, now)
 	return wait
 }
 
-// Cancel gives back n bytes, of those that Reserve made wait and whose wait is not over. Who asks later goes that much earlier; who
-// waits already keeps his time. A Turn of a Flow does better.
+// Cancel gives back n reserved bytes whose wait is not over. Later reservations go that much earlier.
+//
+// Deprecated: Use [Turn.Cancel].
 func (p *Pacer) Cancel(n int, now mono.Time) {
 	p.mu.Lock()
 	pos := p.booked + p.given
@@ -33,24 +37,29 @@ func (p *Pacer) Cancel(n int, now mono.Time) {
 	p.cancel(pos, n, now)
 }
 
-// Chunk is how many bytes to write at a time when so many connections write at once: what goes in about 20 ms in all, so that
-// everybody's turn comes soon, but at low rates not less than 2 KiB and at high ones not less than 16; never more than half of Burst or 1 MiB.
+// Chunk returns how many bytes to write at a time when so many connections share the pacer.
+//
+// Deprecated: Use [Flow.Chunk].
 func (p *Pacer) Chunk(connections int) int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return min(piece(p.clock.rate, p.burst, connections), maxPiece)
 }
 
-// PriorityLevel is one of the configuration's: 1 is High, 2 Normal, 3 Low.
+// PriorityLevel is a band and its multiplier: 1 is High, 2 Normal, 3 Low.
+//
+// Deprecated: Set Multipliers in [ShedConfig].
 type PriorityLevel struct {
 	Level      int
 	Multiplier float64
 }
 
 // MultipliersOf returns the multipliers by band. A level that is left out is not shed.
+//
+// Deprecated: Set Multipliers in [ShedConfig].
 func MultipliersOf(levels []PriorityLevel) (m [Bands]float64, err error) {
 	var errs []error
-	seen := [Bands]bool{}
+	var seen [Bands]bool
 	for _, l := range levels {
 		switch {
 		case l.Level == int(Critical):
@@ -60,7 +69,8 @@ func MultipliersOf(levels []PriorityLevel) (m [Bands]float64, err error) {
 		case seen[l.Level]:
 			errs = append(errs, fmt.Errorf("level %d is there twice", l.Level))
 		default:
-			seen[l.Level], m[l.Level] = true, l.Multiplier
+			seen[l.Level] = true
+			m[l.Level] = l.Multiplier
 		}
 	}
 	return m, errors.Join(errs...)

@@ -1,0 +1,106 @@
+package main
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// tree holds the source of each package of module m, without its package clause.
+type tree map[string]string
+
+func (tr tree) write(t *testing.T, dir string) string {
+	t.Helper()
+	writeFile(t, filepath.Join(dir, "go.mod"), "module m\n\ngo 1.26\n")
+	for path, source := range tr {
+		writeFile(t, filepath.Join(dir, path, "x.go"), "package "+filepath.Base(path)+"\n"+source)
+	}
+	return dir
+}
+
+func writeFile(t *testing.T, path, text string) {
+	t.Helper()
+	if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(text), 0o644)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func (tr tree) load(t *testing.T) *module {
+	t.Helper()
+	m, err := load(tr.write(t, t.TempDir()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return m
+}
+
+func TestIncompatible(t *testing.T) {
+	const (
+		user   = `import "m/a"; func Use(a.T) {}`
+		method = "; func (T) M() {}"
+		whole  = "type T struct{ X, Y int }" + method
+	)
+	inPlace := tree{"a": whole, "b": user}
+	moved := func(source string) tree {
+		return tree{"a": `import "m/internal/i"; type T = i.T`, "b": user, "internal/i": source}
+	}
+	tests := []struct {
+		name          string
+		before, after tree
+		want          string
+	}{
+		{"moved", inPlace, moved(whole), ""},
+		{"moved with a new field", inPlace, moved("type T struct{ X, Y, Z int }" + method), ""},
+		{"moved without a field", inPlace, moved("type T struct{ X int }" + method), "m/a.T.Y: removed"},
+		{"moved without a method", inPlace, moved("type T struct{ X, Y int }"), "m/a.T.M: removed"},
+		{
+			"moved with a slice", inPlace, moved("type T struct{ X, Y int; z []int }" + method),
+			"m/a.T: old is comparable, new is not",
+		},
+		{
+			"internal, and reachable", moved(whole), moved("type T struct{ X int }" + method),
+			"m/internal/i.T.Y: removed",
+		},
+		{"internal, and unreachable", tree{"a": "", "internal/i": whole}, tree{"a": ""}, ""},
+		{"package removed", inPlace, tree{"a": whole}, "m/b.Use: removed"},
+		{
+			"copied instead of moved", inPlace, tree{"a": whole, "b": whole + "; func Use(T) {}"},
+			"m/b.Use: changed from func(m/a.T) to func(m/b.T)",
+		},
+		{"new method", tree{"a": "type I interface{}"}, tree{"a": "type I interface{ M() }"}, "m/a.I.M: added"},
+	}
+	for _, test := range tests {
+		if got := strings.Join(incompatible(test.before.load(t), test.after.load(t)), "\n"); got != test.want {
+			t.Errorf("%s: got %q, want %q", test.name, got, test.want)
+		}
+	}
+}
+
+func TestCheck(t *testing.T) {
+	checkout := tree{"a": "const A, B = 1, 2"}.write(t, t.TempDir())
+	accepted := t.TempDir()
+	expect := func(what string, wantErr error, want string) {
+		t.Helper()
+		var out strings.Builder
+		err := check(&out, checkout, accepted, []string{"HEAD"})
+		if !errors.Is(err, wantErr) || !strings.Contains(out.String(), want) {
+			t.Errorf("%s: got %v and %q, want %v and %q", what, err, &out, wantErr, want)
+		}
+	}
+	expect("no history", nil, "NOT CHECKED")
+
+	const commit = "git init -q && git add . && git -c user.name=a -c user.email=a@example.com commit -qm first"
+	if _, err := output(checkout, "sh", "-c", commit); err != nil {
+		t.Fatal(err)
+	}
+	tree{"a": "const A = 1"}.write(t, checkout)
+	expect("removed", errIncompatible, "since HEAD: m/a.B: removed")
+
+	writeFile(t, filepath.Join(accepted, "HEAD.txt"), "# why\nm/a.B\n")
+	expect("accepted", nil, "")
+
+	tree{"a": "const A, B = 1, 2"}.write(t, checkout)
+	expect("back again", errIncompatible, "compatible again")
+}

@@ -1,17 +1,17 @@
-# golangci-lint v2: `make lint-full` builds and runs it. `make lint` (gofmt, go vet, staticcheck) is what has to pass.
+# golangci-lint v2. `make lint` runs it on the lines that are new since the last release.
+# gofmt, go vet and staticcheck (which includes `unused`) check all lines there, so they don't run here again.
 version: "2"
 
-run:
-  timeout: 5m
-
 linters:
-  default: standard # errcheck, govet, ineffassign, staticcheck, unused
+  default: none
   enable:
     - bodyclose
     - copyloopvar
     - durationcheck
+    - errcheck
     - errorlint
     - forbidigo
+    - ineffassign
     - intrange
     - misspell
     - nilerr
@@ -21,7 +21,15 @@ linters:
   settings:
     errorlint: {comparison: false} # io.EOF comes unwrapped from the readers that compare it
     errcheck:
-      exclude-functions: [(io.Closer).Close, (net.Conn).Close, (*os.File).Close, (net.Listener).Close]
+      exclude-functions:
+        - (io.Closer).Close
+        - (net.Conn).Close
+        - (*os.File).Close
+        - (net.Listener).Close
+        # These print to a terminal or into a hash.
+        - fmt.Fprint
+        - fmt.Fprintf
+        - fmt.Fprintln
     forbidigo:
       forbid:
         - {pattern: '^time\.Sleep$', msg: "wait for an event or a timer, not for a while"}
@@ -29,6 +37,9 @@ linters:
     rules:
       - {path: '_test\.go', linters: [errcheck]}
       - {path: '(^tests/|_test\.go)', linters: [forbidigo]} # inside a synctest bubble sleeping is free
+      # These helpers return a response whose body they have read and closed.
+      - {path: '_test\.go', linters: [bodyclose], source: '\b(fetch|tryFetch|get|tell|ask|call|api|bearer|first)\('}
 
-formatters:
-  enable: [gofmt]
+issues:
+  max-issues-per-linter: 0
+  max-same-issues: 0

@@ -5,11 +5,15 @@ PREFIX      ?= /usr/local
 GOLANGCI    ?= github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
 VEGETA      ?= github.com/tsenart/vegeta/v12@v12.13.0
 FUZZTIME    ?= 30s
+FUZZCOVER   ?= all
 VERSION     ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo devel)
 BENCHFLAGS  ?=
 BEFORE      ?=
 CHECKOUT    ?= .
 LOADFLAGS   ?= -duration 5s -rate 150
+
+# The released commits, the last one first.
+RELEASES = c28d375 b332318
 
 BENCH   = bin/bench
 SUITES  = $(GO) run ./tests/run
@@ -51,8 +55,11 @@ package: ## a .deb and a tarball with a static binary, in dist/ (GOARCH=arm64 fo
 quick: ## short unit tests and a few black-box tests; needs only Go
 	@$(SUITES) quick
 
-test: deps ## unit and black-box tests; installs the programs they need
+test: test-notice deps ## unit and black-box tests; installs the programs they need
 	@$(SUITES) unit blackbox
+
+test-notice:
+	@echo "A first run takes about 18 minutes on two cores, much of it to compile. For a short check, run make quick."
 
 race: unit
 unit: deps ## unit and property tests, under the race detector
@@ -61,7 +68,7 @@ unit: deps ## unit and property tests, under the race detector
 blackbox: deps ## the real binary against real peers
 	@$(SUITES) blackbox
 
-test-long: deps ## long measurements: fleets, overload, accuracy, bandwidth
+test-long: deps ## long simulations and measurements: fleets, overload, accuracy, bandwidth
 	@$(SUITES) long
 
 robustness: ## real gateways under load and random operations, about 20 s a seed (SEEDS=30, the first is SEED=1)
@@ -82,8 +89,8 @@ test-console: console/node_modules $(if $(WEIR_BIN),,build) ## the console in Ch
 test-all: deps ## test, test-long and test-install, with one summary
 	@$(SUITES) unit blackbox long install
 
-fuzz: ## every fuzz target for FUZZTIME (30s) each
-	./scripts/fuzz.sh $(FUZZTIME)
+fuzz: ## every fuzz target for FUZZTIME (30s) each; FUZZCOVER=weir builds faster, without coverage of dependencies
+	FUZZCOVER=$(FUZZCOVER) ./scripts/fuzz.sh $(FUZZTIME)
 
 bench-tools: build
 	cd tests/bench && $(GO) build -o ../../$(BENCH) .
@@ -158,7 +165,7 @@ structure: ## files that a request enters, rings of files, lines of code (CHECKO
 	@$(GO) run ./tests/structure "$(CHECKOUT)"
 
 # With the profile, each tool would analyze every dependency twice.
-lint lint-full fuzz: export GOFLAGS := -pgo=off $(shell $(GO) env GOFLAGS 2>/dev/null)
+lint-api lint-all lint-new fuzz: export GOFLAGS := -pgo=off $(shell $(GO) env GOFLAGS 2>/dev/null)
 
 console/node_modules: console/package-lock.json
 	@command -v npm >/dev/null || { echo "checking the console needs Node.js and npm: run make deps" >&2; exit 1; }
@@ -167,14 +174,17 @@ console/node_modules: console/package-lock.json
 lint-console: console/node_modules ## the console's linter and types
 	cd console && npm run -s lint
 
-lint: lint-console ## that, and gofmt, go vet and staticcheck in all modules, tests included
+lint-api: ## apidiff: the Go API of the released commits still compiles
+	$(GO) -C tests/api run . ../.. $(RELEASES)
+
+lint-all: ## gofmt, go vet and staticcheck on all code
 	@unformatted=$$(gofmt -l $(SOURCES)); if [ -n "$$unformatted" ]; then echo "gofmt these: $$unformatted"; exit 1; fi
 	@for module in $(MODULES); do echo "lint $$module"; (cd $$module && $(GO) vet ./... && $(GO) run $(STATICCHECK) ./...) || exit 1; done
 
-lint-full: lint ## and golangci-lint with .golangci.yml (its first build takes minutes)
-	$(GO) run $(GOLANGCI) run ./...
-	cd tests/bench && $(GO) run $(GOLANGCI) run -c ../../.golangci.yml ./...
-	cd tests/bench/limiters && $(GO) run $(GOLANGCI) run -c ../../../.golangci.yml ./...
+lint-new: ## golangci-lint on the code that is new since the last release (its first build takes minutes)
+	@GO=$(GO) scripts/lint-new.sh $(GOLANGCI) $(firstword $(RELEASES)) $(MODULES)
+
+lint: lint-console lint-api lint-all lint-new ## all four, in all modules, tests included
 
 fmt: ## gofmt every file
 	gofmt -w $(SOURCES)

@@ -62,13 +62,17 @@ func runSuites(r *runner, names []string) error {
 			unit = append(unit, pkg)
 		}
 	}
-	plain, plainTests, err := findTests(unit)
+	plain, plainTests, err := findTests(unit, func(test string) bool { return !longSimulations.MatchString(test) })
+	if err != nil {
+		return err
+	}
+	slow, slowSimulations, err := findTests(unit, longSimulations.MatchString)
 	if err != nil {
 		return err
 	}
 	// The quick suite skips those, and the property tests: with -short, rapid draws fewer cases than some of them require.
 	quick := slices.DeleteFunc(slices.Clone(unit), waitingPackages.MatchString)
-	_, slowTests, err := findTests(quick, "rapid")
+	_, slowTests, err := findTests(quick, func(string) bool { return true }, "rapid")
 	if err != nil {
 		return err
 	}
@@ -79,12 +83,13 @@ func runSuites(r *runner, names []string) error {
 	}
 	robustness := job{packages: []string{"./tests/robustness"}, flags: []string{"-count=1"}, env: []string{"SEEDS=3"}}
 	counts := job{packages: []string{"./internal/escrow"}, flags: []string{"-count=1", "-run=^TestAgainstOneCounter$"}, env: []string{"ESCROW_SEEDS=1000"}}
+	simulated := job{packages: slow, flags: []string{"-run=" + slowSimulations}}
 	atOnce := fmt.Sprint("-p=", runtime.GOMAXPROCS(0)+1) // some package is always waiting
 	suites := map[string][]job{
 		"quick":    {{packages: quick, flags: []string{"-short", "-skip=" + slowTests, atOnce}}, blackbox(8, "-run="+smokeTests)},
 		"unit":     {{packages: unit, flags: []string{"-race", "-skip=" + simulationTests.String(), atOnce}}, {packages: plain, flags: []string{"-run=" + plainTests}}},
 		"blackbox": {blackbox(8, "-skip="+longTests+"|"+installTests)},
-		"long":     {blackbox(4, "-run="+longTests), {packages: simulations}, counts, robustness},
+		"long":     {blackbox(4, "-run="+longTests), {packages: simulations}, simulated, counts, robustness},
 		"install":  {blackbox(0, "-run="+installTests)},
 	}
 	for _, dir := range testModules() {

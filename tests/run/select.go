@@ -11,23 +11,32 @@ import (
 	"strings"
 )
 
-// simulationTests are unit tests that compute for seconds on one goroutine. The race detector would only slow them down, so they
-// run without it, and not in the quick suite.
-var simulationTests = regexp.MustCompile(`^Test(.*Simulation|Overload|FullQueue|Loop|Priorities|FloodAges|FloodLeavesTheOthersAlone|` +
-	`FleetLiar|SharedRetryPasses|ClosedLoopSettles|CrowdIsNeverGivenTooMuch|WithIsNeverLong|Detector|Forecaster|RangesHold|RealLogs|Suggest)$`)
+// longSimulations are the unit tests that belong to the long suite.
+var longSimulations = regexp.MustCompile(`^Test(.*Simulation|Detector|Forecaster|RangesHold|` +
+	`FleetLiar|SharedRetryPasses|ClosedLoopSettles|CrowdIsNeverGivenTooMuch|ClumpsBesideAFlood|` +
+	`Gradient(InOtherUpstreams|sShareAnUpstream|UsesTheCapacity|HasNoDips|DoesNotDrift|FollowsSlowWorsening))$`)
+
+// simulationTests are unit tests that compute on one goroutine, the long ones included. The race detector would only
+// slow them down, so they run without it, and not in the quick suite.
+var simulationTests = regexp.MustCompile(longSimulations.String() + `|^Test(Overload|FullQueue|Loop|Priorities|` +
+	`FloodAges|FloodLeavesTheOthersAlone|WithIsNeverLong|RealLogs|Suggest|` +
+	`AgainstOneCounter|ReplacedGatewaysLeaveOneLine)$`)
 
 var withoutRace = regexp.MustCompile(`(?m)^//go:build .*!race`)
 
-// findTests applies raceSensitive to packages. It returns those that have such tests, and a pattern for -run or -skip.
-func findTests(packages []string, also ...string) (having []string, pattern string, err error) {
+// findTests applies raceSensitive to packages, and keeps the tests for which keep is true. It returns the packages that
+// have such tests, and a pattern for -run or -skip.
+func findTests(packages []string, keep func(test string) bool, also ...string) (having []string, pattern string, err error) {
 	var all []string
 	for _, pkg := range packages {
 		names, err := raceSensitive("."+strings.TrimPrefix(pkg, "weir"), also...)
 		if err != nil {
 			return nil, "", err
 		}
+		names = slices.DeleteFunc(names, func(name string) bool { return !keep(name) })
 		if len(names) > 0 {
-			having, all = append(having, pkg), append(all, names...)
+			having = append(having, pkg)
+			all = append(all, names...)
 		}
 	}
 	return having, "^(" + strings.Join(all, "|") + ")$", nil

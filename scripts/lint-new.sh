@@ -1,0 +1,26 @@
+#!/usr/bin/env bash
+# Runs golangci-lint on the lines that are new since a commit: scripts/lint-new.sh PACKAGE@VERSION COMMIT MODULE...
+set -euo pipefail
+cd "$(dirname "$0")/.."
+usage='usage: scripts/lint-new.sh PACKAGE@VERSION COMMIT MODULE...'
+linter=${1:?$usage}
+since=${2:?$usage}
+shift 2
+
+if ! git cat-file -e "$since^{commit}" 2>/dev/null; then
+  echo "golangci-lint: NOT CHECKED: this checkout lacks commit $since; use a full clone, or git fetch --unshallow"
+  exit 0
+fi
+
+# Its cache keeps the paths of findings. Shared with another checkout, it would name files that the diff lacks, and hide them.
+export GOLANGCI_LINT_CACHE=$PWD/bin/golangci-cache
+GOBIN=$PWD/bin "${GO:-go}" install "$linter"
+
+root=$PWD
+status=0
+for module in "$@"; do
+  echo "golangci-lint $module"
+  (cd "$module" && "$root/bin/golangci-lint" run --config "$root/.golangci.yml" --new-from-rev "$since" \
+    --allow-parallel-runners --show-stats=false ./...) || status=1
+done
+exit "$status"

@@ -41,7 +41,7 @@ func TestCostFromTrailers(t *testing.T) {
 					resp, err := (&http.Client{Transport: tr}).Get(url + path)
 					if err == nil {
 						if path != "/long" {
-							io.Copy(io.Discard, resp.Body) //nolint:errcheck // the cost tells
+							io.Copy(io.Discard, resp.Body)
 						}
 						resp.Body.Close()
 					}
@@ -126,8 +126,8 @@ func TestCostOfStoredResponseThatIsLeft(t *testing.T) {
 	})
 	get(t, g, "/")
 	k := dial(t, g)
-	k.c.SetDeadline(time.Now().Add(10 * time.Second))                      //nolint:errcheck // the read tells
-	io.WriteString(k.c, "GET / HTTP/1.1\r\nHost: api.example.com\r\n\r\n") //nolint:errcheck // likewise
+	k.c.SetDeadline(time.Now().Add(10 * time.Second))
+	io.WriteString(k.c, "GET / HTTP/1.1\r\nHost: api.example.com\r\n\r\n")
 	head := make([]byte, 1000)
 	if _, err := io.ReadFull(k.c, head); err != nil || !strings.Contains(string(head), "hit") {
 		t.Fatalf("%q, %v", head, err)

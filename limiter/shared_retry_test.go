@@ -91,7 +91,7 @@ func retryRun(t *testing.T, s Spec, nodes int, seed uint64) (refusals int) {
 			}
 		}
 		one.charge(c.key, n, c.now)
-		c.pass([]time.Duration{10, 700, 1500}[random.IntN(3)] * time.Millisecond)
+		c.pass(time.Duration([]int{10, 700, 1500}[random.IntN(3)]) * time.Millisecond)
 		for cell := c.hotCell(node, c.key); cell != nil && cell.used > cell.told.c+0.5; {
 			c.pass(10 * time.Millisecond) // no Retry can allow for units that a peer has not reported
 		}

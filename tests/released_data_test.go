@@ -107,7 +107,7 @@ func spendOnReleasedData(t *testing.T, f *fleet, policy string, earlier int) {
 				want = c.limit - c.spent[i] - earlier
 			}
 			question := fmt.Sprintf(`{"url": "/%s", "headers": {"x-tenant": %q, "x-plan": %q}}`, policy, c.tenant, c.plan)
-			got := 0
+			var got int
 			for end := time.Now().Add(patience(3 * time.Second)); ; time.Sleep(20 * time.Millisecond) {
 				if got = w.explainedRemaining(question, policy); got == want || time.Now().After(end) {
 					break

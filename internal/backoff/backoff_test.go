@@ -11,8 +11,8 @@ import (
 func TestDelaysDoubleUpToMax(t *testing.T) {
 	b := Backoff{Min: time.Second, Max: 5 * time.Second}
 	for range 2 {
-		for i, bound := range []time.Duration{1, 2, 4, 5, 5} {
-			bound *= time.Second
+		for i, seconds := range []int{1, 2, 4, 5, 5} {
+			bound := time.Duration(seconds) * time.Second
 			if d := b.Next(); d < bound/2 || d > bound {
 				t.Errorf("delay %d is %v, want %v to %v", i, d, bound/2, bound)
 			}

@@ -431,7 +431,7 @@ func FuzzAnswer(f *testing.F) {
 			}
 		}
 		n.Step(w.now.Add(time.Minute))
-		n.RestoreState(message, w.now)                         //nolint:errcheck // it must not panic
-		n.Restore(&Saved{Until: month, Lines: message}, w.now) //nolint:errcheck // likewise
+		n.RestoreState(message, w.now) // it must not panic
+		n.Restore(&Saved{Until: month, Lines: message}, w.now)
 	})
 }

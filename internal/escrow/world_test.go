@@ -219,7 +219,7 @@ func (w *world) call(g *gateway, c Call) {
 		}
 		w.carry(to, g, reply, func() {
 			ended = true
-			g.node.Replied(c.To, reply, w.clock(g)) //nolint:errcheck // a late one may be refused
+			g.node.Replied(c.To, reply, w.clock(g)) // a late one may be refused
 		})
 	})
 	w.at(g, 40*ms, func() {

@@ -69,7 +69,7 @@ func (w *Watcher) Run(ctx context.Context, changed func()) {
 			if !concerns(paths, event) {
 				continue
 			}
-		case <-dirs.errors: // notifications were lost
+		case <-dirs.errors: //nolint:errcheck // notifications were lost, so look at all files
 		case <-poll.C:
 		}
 		if !w.PollOnly {

@@ -159,7 +159,7 @@ func (s *scanner) open(c byte, i int) {
 	case c == 't':
 		s.state, s.word = inWord, "rue"
 	case c == 'f':
-		s.state, s.word = inWord, "alse"
+		s.state, s.word = inWord, "alse" //nolint:misspell // the rest of false
 	case c == 'n':
 		s.state, s.word = inWord, "ull"
 	}

@@ -109,7 +109,7 @@ func handshake(t *testing.T, client, server *tls.Config) (seen string, resumed b
 	if err != nil {
 		return "", false, err
 	}
-	defer conn.Close() //nolint:errcheck // only read
+	defer conn.Close()
 	text, err := io.ReadAll(conn)
 	return string(text), conn.(*tls.Conn).ConnectionState().DidResume, err
 }

@@ -58,8 +58,8 @@ type load struct {
 
 func newLoad(h *history) *load {
 	l := &load{history: h, done: make(chan struct{})}
-	for i, ms := range []time.Duration{20, 25, 40, 80, 200, 1000} {
-		l.tenants = append(l.tenants, &tenant{name: fmt.Sprint("t", i), every: ms * time.Millisecond})
+	for i, ms := range []int{20, 25, 40, 80, 200, 1000} {
+		l.tenants = append(l.tenants, &tenant{name: fmt.Sprint("t", i), every: time.Duration(ms) * time.Millisecond})
 	}
 	l.server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		from := h.now()

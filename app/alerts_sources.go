@@ -76,6 +76,9 @@ func (l *lookout) stores(after time.Duration) {
 	if redis, ok := a.gw.Policies.StoreStats(); ok && !redis.Up {
 		l.add("redis_down", alerts.Critical, after, nil, "Redis is unavailable: %s", redis.Trouble)
 	}
+	for _, p := range a.secrets.Problems() {
+		l.add("secret_stale", alerts.Warning, after, alerts.Labels{"secret": p.Key}, "%s keeps its previous value: %s", p.Key, p.Cause)
+	}
 	for _, s := range a.sinkStats() {
 		if s.Error != "" && !strings.HasPrefix(s.Name, receiverSink) {
 			l.add("sink_failing", alerts.Warning, after, alerts.Labels{"sink": s.Name}, "sink %s is failing: %s", s.Name, s.Error)

@@ -28,10 +28,12 @@ import (
 	"weir/internal/component/alerting"
 	"weir/internal/component/eventstream"
 	"weir/internal/component/export"
+	"weir/internal/secretwatch"
 	"weir/overlay"
 	"weir/overview"
 	"weir/telemetry"
 	"weir/telemetry/influx"
+	"weir/usage/pgbooks"
 	"weir/usage/recorder"
 )
 
@@ -50,14 +52,17 @@ type app struct {
 	tasks  sync.WaitGroup
 	ctx    context.Context // ends when the gateway does
 
-	sinks     []func() []telemetry.SinkStats // complete when newApp returns
-	usage     *recorder.Recorder
-	usageConf *config.Config // that usage was opened with
-	billing   billing
-	replaying chan struct{} // has one seat
-	analytics *analytics.Engine
-	forecasts *outlook.Outlook
-	overview  *overview.Board
+	sinks       []func() []telemetry.SinkStats // complete when newApp returns
+	usage       *recorder.Recorder
+	usageConf   *config.Config // that usage was opened with
+	usageDB     *pgbooks.Books // nil without usage.postgres
+	usageTarget string         // of usageDB
+	secrets     *secretwatch.Watcher
+	billing     billing
+	replaying   chan struct{} // has one seat
+	analytics   *analytics.Engine
+	forecasts   *outlook.Outlook
+	overview    *overview.Board
 
 	backend  backend        // of store
 	starting sync.WaitGroup // holds back connections until the stored changes are in force
@@ -238,6 +243,7 @@ func (a *app) apply(base *config.Config) (err error) {
 	a.alerts.Use(receivers, conf.Alerts.ResolveAfter)
 	applyFleet()
 	a.applyUsage(conf)
+	a.backend.applyPassword(&conf.Control)
 	a.gw.Traces.Use(collector)
 	a.publish(layer)
 	_ = a.level.UnmarshalText([]byte(conf.Telemetry.Log.Level)) // config has checked it

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"path/filepath"
 	"reflect"
 	"sync"
@@ -14,6 +15,7 @@ import (
 	"weir/control/etcdlog"
 	"weir/control/pglog"
 	"weir/control/raftlog"
+	"weir/internal/postgres"
 )
 
 const (
@@ -28,6 +30,8 @@ type backend struct {
 	node, dir string
 	raft      *raftlog.Log // nil for other backends
 	hung      error        // why control.db was given up
+	external  control.Log  // in etcd or PostgreSQL, or nil
+	target    string       // of control.postgres
 	start     sync.Once
 }
 
@@ -68,8 +72,12 @@ func (a *app) reloadStore(conf *config.Config) (warnings config.Faults) {
 		warnings = append(warnings, config.Fault{Message: message})
 	}
 	next := conf.Control
+	if b.sameAccount(&next) {
+		next.Password = b.conf.Password
+		next.Postgres = b.conf.Postgres
+	}
 	if next.Members, next.SealKeys = b.conf.Members, b.conf.SealKeys; !reflect.DeepEqual(next, b.conf) {
-		warn("control: settings other than members and seal_keys take effect after a restart of the gateway")
+		warn("control: settings other than members, seal_keys and passwords take effect after a restart of the gateway")
 	}
 	if b.dir != "" && filepath.Clean(conf.Node.DataDir) != filepath.Clean(b.dir) {
 		warn("node.data_dir: API changes are kept in " + b.dir + " until a restart: move its files while the gateway is stopped")
@@ -78,11 +86,12 @@ func (a *app) reloadStore(conf *config.Config) (warnings config.Faults) {
 }
 
 // externalLog returns the log in etcd or PostgreSQL, or nil for other backends. It does not connect.
-func externalLog(conf *config.Config) (log control.Log, err error) {
+func externalLog(conf *config.Config, logger *slog.Logger) (log control.Log, err error) {
 	c := &conf.Control
 	switch c.Backend() {
 	case "etcd":
-		log, err = etcdlog.New(etcdlog.Options{Endpoints: c.Etcd, Name: c.Name, Username: c.Username, Password: string(c.Password), CA: c.CA, Cert: c.Cert, Key: c.Key})
+		log, err = etcdlog.New(etcdlog.Options{Endpoints: c.Etcd, Name: c.Name, Username: c.Username, Password: string(c.Password), CA: c.CA, Cert: c.Cert, Key: c.Key,
+			ServerName: c.ServerName, Log: logger})
 	case "postgres":
 		log, err = pglog.New(string(c.Postgres), c.Name)
 	}
@@ -97,9 +106,11 @@ func (a *app) openStore(conf *config.Config) (err error) {
 	b := &a.backend
 	b.conf, b.node, b.dir = conf.Control, conf.Node.Name, conf.Node.DataDir
 	o := control.Options{Path: b.path("control.db"), History: b.conf.History, Log: a.log}
-	if o.Shared, err = externalLog(conf); err != nil {
+	if o.Shared, err = externalLog(conf, a.log); err != nil {
 		return err
 	}
+	b.external = o.Shared
+	b.target = postgres.Target(string(b.conf.Postgres))
 	if b.conf.Backend() == "raft" {
 		b.raft = raftlog.Open(raftlog.Options{Name: b.node, Dir: b.path("raft"), Members: b.conf.Members, Network: a.fleet, Log: a.log.With("part", "raft")})
 		o.Shared = b.raft

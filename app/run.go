@@ -80,6 +80,7 @@ func Run(ctx context.Context, o Options) error {
 			a.tasks.Go(a.rememberGateways)
 			go a.analytics.Run(ctx) // abandoned if the disk hangs
 			a.tasks.Go(func() { a.watchCertificates(ctx) })
+			a.tasks.Go(func() { a.secrets.Run(ctx) })
 			a.tasks.Go(func() { a.onHangups(hangups) })
 			if o.Source.Text == nil {
 				a.tasks.Go(func() { config.Watch(ctx, o.Source.Name, known, a.fileChanged) })
@@ -138,7 +139,10 @@ func newApp(ctx context.Context, conf *config.Config, o Options, logTo io.Writer
 	if err := a.openStore(conf); err != nil {
 		return nil, err
 	}
-	a.openUsage(conf)
+	if err := a.openUsage(conf); err != nil {
+		return nil, err
+	}
+	a.openSecrets()
 	a.openBilling(conf)
 	a.openEvents(conf)
 	if err := a.openAnalytics(conf); err != nil {

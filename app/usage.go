@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"weir/config"
+	"weir/internal/postgres"
 	"weir/store"
 	"weir/usage"
 	"weir/usage/books"
@@ -22,7 +23,7 @@ const (
 )
 
 // openUsage connects the meter to the journal and the books. It touches neither disk nor network.
-func (a *app) openUsage(conf *config.Config) {
+func (a *app) openUsage(conf *config.Config) error {
 	u, dir := &conf.Usage, conf.Node.DataDir
 	o := recorder.Options{Gateway: conf.Node.Name, Meter: a.gw.Policies.Meter, Journal: journal.Options{MaxBytes: int64(u.Journal), Log: a.log}}
 	kept := books.Options{Zone: u.Location(), KeepHours: u.Keep.Hours, KeepDays: u.Keep.Days, OnGap: func(gap books.Gap) {
@@ -39,23 +40,29 @@ func (a *app) openUsage(conf *config.Config) {
 	}
 	if u.Postgres != "" {
 		o.Journal.Retain, o.HasBooks = replayWindow, func() bool { return true }
+		pg, err := pgbooks.Open(string(u.Postgres), kept)
+		if err != nil {
+			return fmt.Errorf("usage.postgres: %w", err)
+		}
+		a.usageDB = pg
+		a.usageTarget = postgres.Target(string(u.Postgres))
 		o.OpenBooks = func() (usage.Books, error) {
-			pg, err := pgbooks.Open(string(u.Postgres), kept)
-			if err != nil || dir == "" {
-				return pg, err
+			if dir == "" {
+				return pg, nil
 			}
 			return filebooks.MoveTo(dir, pg), nil
 		}
 	}
 	a.usage, a.usageConf = recorder.New(o), conf
 	a.sinks = append(a.sinks, a.usage.Sinks)
+	return nil
 }
 
 // checkUsage refuses a reload that changes what only a restart can.
 func (a *app) checkUsage(conf *config.Config) error {
 	var key string
 	switch was, now := &a.usageConf.Usage, &conf.Usage; {
-	case was.Postgres != now.Postgres:
+	case postgres.Target(string(now.Postgres)) != a.usageTarget:
 		key = "usage.postgres"
 	case was.Timezone != now.Timezone:
 		key = "usage.timezone"
@@ -71,6 +78,9 @@ func (a *app) checkUsage(conf *config.Config) error {
 
 // applyUsage follows a configuration that has come in force.
 func (a *app) applyUsage(conf *config.Config) {
+	if a.usageDB != nil {
+		a.usageDB.SetPassword(string(conf.Usage.Postgres))
+	}
 	dir := a.usageConf.Node.DataDir
 	if conf.Usage.Enabled && conf.Node.DataDir != dir {
 		a.log.Warn("usage stays in the previous node.data_dir until a restart", "directory", dir)

@@ -4,7 +4,7 @@ package config
 type Control struct {
 	Members  []string `yaml:"members" doc:"node.name of three or five gateways that agree by Raft; the others follow them. Needs cluster.enabled"`
 	Etcd     []string `yaml:"etcd" doc:"client URLs of one etcd cluster, such as https://etcd-1:2379. Needs a restart"`
-	Postgres Secret   `yaml:"postgres" doc:"connection string, such as postgres://weir@db-1,db-2/weir: ${VAR} or file:/path. Needs a restart"`
+	Postgres Secret   `yaml:"postgres" doc:"connection string, such as postgres://weir@db-1,db-2/weir: ${VAR} or file:/path. Another host, database or user needs a restart"`
 	Name     string   `yaml:"name" default:"weir" doc:"separates fleets that use the same etcd or database. Needs a restart"`
 	Username string   `yaml:"username" doc:"etcd user; default: none"`
 	Password Secret   `yaml:"password" doc:"the etcd user's password: ${VAR} or file:/path"`

@@ -238,6 +238,8 @@ func describe(c alerts.Condition) (s subject, what string) {
 		return named("", "The control store"), "is failing"
 	case "redis_down":
 		return named("", "Redis"), "is unavailable"
+	case "secret_stale":
+		return named("Secret ", l["secret"]), "could not be renewed"
 	case "sink_failing":
 		return named("Sink ", l["sink"]), "is failing"
 	case "settle_failing":

@@ -18,6 +18,7 @@ import (
 type redisServer struct {
 	t    testing.TB
 	addr string
+	args []string
 	cmd  *exec.Cmd
 }
 
@@ -36,6 +37,7 @@ func (r *redisServer) start() {
 	r.t.Helper()
 	_, port, _ := net.SplitHostPort(r.addr)
 	r.cmd = exec.Command("redis-server", "--port", port, "--bind", "127.0.0.1", "--save", "", "--dir", r.t.TempDir())
+	r.cmd.Args = append(r.cmd.Args, r.args...)
 	r.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	noError(r.t, r.cmd.Start())
 	eventually(r.t, 10*time.Second, "redis-server", func() bool {

@@ -53,7 +53,7 @@ func misread(dsn string) bool {
 // counts because it selects the default schema. Passwords, TLS and timeouts do not. A bad string is its own target.
 func Target(dsn string) string {
 	hosts, err := parse(dsn)
-	if err != nil || dsn == "" {
+	if dsn == "" || err != nil {
 		return dsn
 	}
 	var target strings.Builder

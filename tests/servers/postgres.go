@@ -72,6 +72,14 @@ func (p *Postgres) Wipe() {
 	p.Start()
 }
 
+// RequirePassword creates a role with its own schema, which must log in with a password.
+func (p *Postgres) RequirePassword(role, password string) {
+	p.t.Helper()
+	rules := "host all " + role + " 127.0.0.1/32 scram-sha-256\nhost all all 127.0.0.1/32 trust\n"
+	must(p.t, os.WriteFile(filepath.Join(p.data(), "pg_hba.conf"), []byte(rules), 0o600))
+	p.SQL("CREATE ROLE " + role + " LOGIN PASSWORD '" + password + "'; CREATE SCHEMA AUTHORIZATION " + role + "; SELECT pg_reload_conf()")
+}
+
 // SQL runs statements as the superuser, and returns the rows as lines.
 func (p *Postgres) SQL(statements string) string {
 	p.t.Helper()

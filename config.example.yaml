@@ -513,6 +513,10 @@ telemetry:
     username: ""                # for basic authentication
     password: ""
     ca: ""                      # PEM file; default: the system's authorities
+    cert: ""                    # PEM file; with key: the client certificate
+    key: ""
+    server_name: ""             # to verify; default: the URL's host
+    #headers: [{name: X-Scope-OrgID, value: acme}]
     interval: 10s
     buffer: 16MiB               # compressed readings that wait during an outage
     metrics: ["weir_*"]
@@ -535,6 +539,7 @@ telemetry:
     ca: ""                      # PEM file; default the system's
     cert: ""                    # PEM file; with key: the client certificate
     key: ""
+    server_name: ""             # to verify; default: the URL's host
 
 events:                         # CloudEvents; the log and GET /api/v1/events always have them
   kafka:
@@ -545,6 +550,8 @@ events:                         # CloudEvents; the log and GET /api/v1/events al
     ca: ""                      # PEM file; default the system's
     cert: ""                    # PEM file; with key: the client certificate
     key: ""
+    server_name: ""             # to verify; default: each broker's host
+    compression: snappy         # or none, gzip, lz4, zstd
     sasl: none                  # or plain, scram-sha-256, scram-sha-512
     username: ""
     #password: "${KAFKA_PASSWORD}"
@@ -552,8 +559,13 @@ events:                         # CloudEvents; the log and GET /api/v1/events al
   #  - name: ops
   #    url: https://hooks.example.com/weir
   #    secret: "${WEBHOOK_SECRET}"  # from weir keygen; signs each request
+  #    previous_secret: ""      # signs too, during a rotation
+  #    headers: [{name: Authorization, value: "${WEBHOOK_AUTHORIZATION}"}]
   #    types: [breaker.*, endpoint.*]
   #    ca: ""
+  #    cert: ""                 # with key: the client certificate
+  #    key: ""
+  #    server_name: ""
   #    timeout: 15s
   quiet: 1m                     # a refusal after this long without one is a new limit.reached
   journal: 256MiB               # disk for events that wait
@@ -564,9 +576,14 @@ alerts:                         # weir alerts lists them even without a receiver
   #    type: webhook            # or alertmanager, slack, command
   #    url: https://hooks.example.com/alerts
   #    secret: "${WEBHOOK_SECRET}"
+  #    previous_secret: ""      # signs too, during a rotation
+  #    headers: [{name: Authorization, value: "${WEBHOOK_AUTHORIZATION}"}]
   #    command: []              # instead of url: a program and its arguments
   #    kinds: []                # such as [breaker_open, pool_down]; default all
   #    ca: ""
+  #    cert: ""                 # with key: the client certificate
+  #    key: ""
+  #    server_name: ""
   #    timeout: 15s
   after: 30s                    # trouble with a pool, a store or a sink must last this long
   resolve_after: 1m             # and any trouble must be gone this long

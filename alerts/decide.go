@@ -138,15 +138,15 @@ func (n *Notifier) decideLocked(reports []report, now time.Time) (changed []Aler
 			e.SilencedBy = by
 			e.touch(now)
 		}
-		for _, o := range n.outlets {
+		for _, o := range n.workers {
 			if e.SilencedBy == "" && (len(o.Kinds) == 0 || slices.Contains(o.Kinds, e.Kind)) {
 				e.Told[o.Name] = max(e.Told[o.Name], owed)
 			}
 		}
 	}
 	for _, e := range n.ledger.prune(now) {
-		for _, o := range n.outlets {
-			o.dropped += uint64(e.pending(o.Name))
+		for _, o := range n.workers {
+			o.status.Dropped(e.pending(o.Name))
 		}
 	}
 	return changed

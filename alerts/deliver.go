@@ -6,6 +6,9 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"weir/internal/backoff"
+	"weir/internal/sink"
 )
 
 const (
@@ -36,99 +39,140 @@ type Delivery struct {
 	Error       string    `json:"error,omitempty"`
 }
 
-// outlet is a receiver with the state that outlives a reload.
-type outlet struct {
+// worker sends one receiver's messages. It outlives a reload. The notifier's mutex guards it.
+type worker struct {
 	Receiver
-	busy                            bool
-	failures                        int
-	dropped                         uint64
-	err                             error
-	notBefore, refreshed, succeeded time.Time
+	status    *sink.Status
+	ready     chan struct{} // the ledger may have messages
+	changed   chan struct{} // the receiver has new settings
+	stop      func()        // ends the loop after the message in flight; nil until it runs
+	failures  int           // in a row
+	refreshed time.Time
 }
 
 // Use applies a configuration. A receiver with a new name is told about the alerts that are firing.
 func (n *Notifier) Use(receivers []Receiver, resolveAfter time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	was := n.outlets
-	n.outlets, n.resolveAfter = nil, resolveAfter
+	gone := map[string]*worker{}
+	for _, w := range n.workers {
+		gone[w.Name] = w
+	}
+	n.workers = nil
+	n.resolveAfter = resolveAfter
 	for _, r := range receivers {
-		o := new(outlet)
-		if i := slices.IndexFunc(was, func(o *outlet) bool { return o.Name == r.Name }); i >= 0 {
-			o = was[i]
+		w := gone[r.Name]
+		delete(gone, r.Name)
+		if w == nil {
+			w = &worker{
+				status:  sink.NewStatus("alerts:"+r.Name, n.options.Log.With("receiver", r.Name), "an alert was not delivered"),
+				ready:   make(chan struct{}, 1),
+				changed: make(chan struct{}, 1),
+			}
+		} else if w.failures > 0 {
+			sink.Signal(w.changed)
 		}
-		o.Receiver, o.notBefore = r, time.Time{}
-		n.outlets = append(n.outlets, o)
+		w.Receiver = r
+		n.workers = append(n.workers, w)
+	}
+	for _, w := range gone {
+		if w.stop != nil {
+			w.stop()
+		}
 	}
 }
 
+// startDeliveries lets the workers send what the ledger holds, which the other gateways have by now.
 func (n *Notifier) startDeliveries() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for _, o := range n.outlets {
-		if !o.busy {
-			o.busy = true
-			n.tasks.Go(func() {
-				for r, batch := n.next(o); len(batch) > 0; r, batch = n.next(o) {
-					if err := r.Send(n.ctx, batch); n.record(o, batch, err) {
-						n.options.Log.Warn("an alert was not delivered", "receiver", r.Name, "error", err)
-					}
-				}
-			})
+	n.unshared = false
+	for _, w := range n.workers {
+		if w.stop != nil {
+			sink.Signal(w.ready)
+			continue
+		}
+		ctx, stop := context.WithCancel(n.running)
+		w.stop = stop
+		loop := sink.Loop{
+			Round:   func(ctx context.Context) sink.Result { return n.sendDue(ctx, w) },
+			Ready:   w.ready,
+			Urgent:  w.changed,
+			Backoff: backoff.Backoff{Min: tick, Max: maxBackoff},
+		}
+		n.tasks.Go(func() { loop.Run(ctx) })
+	}
+}
+
+// sendDue sends messages until none is due, one must be repeated, or ctx ends.
+func (n *Notifier) sendDue(ctx context.Context, w *worker) (result sink.Result) {
+	for {
+		r, batch := n.next(w)
+		if len(batch) == 0 {
+			return result
+		}
+		err := r.Send(n.ctx, batch)
+		if err == nil {
+			w.status.Taken()
+			result.Taken = true
+		} else {
+			w.status.Failed(err)
+		}
+		result.RetryAfter = sink.RetryAfter(err)
+		if !n.settle(w, batch, err) {
+			result.Err = err
+			return result
+		}
+		if result.RetryAfter > 0 || !backoff.Sleep(ctx, r.Pause) {
+			return result
 		}
 	}
 }
 
-// next returns what to send now. If there is nothing, it releases o.
-func (n *Notifier) next(o *outlet) (_ Receiver, batch []Alert) {
+// next returns what to send now.
+func (n *Notifier) next(w *worker) (Receiver, []Alert) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.sendingLocked() && !n.closing && !time.Now().Before(o.notBefore) && slices.Contains(n.outlets, o) {
-		refresh := o.Refresh > 0 && (o.failures > 0 || time.Since(o.refreshed) >= o.Refresh)
-		if batch = n.ledger.due(o.Name, refresh); refresh {
-			o.refreshed = time.Now()
-		}
+	maySend := n.sendingLocked() && !n.closing && !n.unshared
+	if !maySend || !slices.Contains(n.workers, w) {
+		return w.Receiver, nil
 	}
-	if o.busy = len(batch) > 0; len(batch) > o.Batch {
-		batch = batch[max(0, o.failures-rotateAfter)%len(batch):]
+	refresh := w.Refresh > 0 && (w.failures > 0 || time.Since(w.refreshed) >= w.Refresh)
+	if refresh {
+		w.refreshed = time.Now()
 	}
-	return o.Receiver, batch[:min(len(batch), o.Batch)]
+	batch := n.ledger.due(w.Name, refresh)
+	if len(batch) > w.Batch {
+		batch = batch[max(0, w.failures-rotateAfter)%len(batch):]
+	}
+	return w.Receiver, batch[:min(len(batch), w.Batch)]
 }
 
-// record notes the outcome of a Send, and reports whether it is a new failure.
-func (n *Notifier) record(o *outlet, batch []Alert, err error) bool {
+// settle notes the outcome of a Send. It reports false if the messages must be sent again.
+func (n *Notifier) settle(w *worker, batch []Alert, err error) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	now := time.Now()
-	switch o.err = err; {
-	case err == nil:
-		o.succeeded = now.UTC()
-	case errors.Is(err, ErrRejected):
-		o.dropped += uint64(len(batch))
-	default:
-		o.notBefore = now.Add(min(tick/2<<min(o.failures, 8), maxBackoff))
-		o.failures++
-		return o.failures == 1
+	if errors.Is(err, ErrRejected) {
+		w.status.Dropped(len(batch))
+	} else if err != nil {
+		w.failures++
+		return false
 	}
-	o.failures, o.notBefore = 0, now.Add(o.Pause)
-	n.ledger.settle(o.Name, batch)
-	select {
-	case n.settled <- struct{}{}:
-	default:
-	}
-	return err != nil
+	w.failures = 0
+	n.ledger.settle(w.Name, batch)
+	sink.Signal(n.settled)
+	return true
 }
 
 func (n *Notifier) deliveriesLocked() []Delivery {
 	all := []Delivery{}
-	for _, o := range n.outlets {
-		d := Delivery{Name: o.Name, Dropped: o.dropped, LastSuccess: o.succeeded}
-		if o.err != nil {
-			d.Error = o.err.Error()
-		}
+	for _, w := range n.workers {
+		stats := w.status.Stats(0, time.Time{})
+		d := Delivery{Name: w.Name, Dropped: stats.Dropped, LastSuccess: stats.LastSuccess.UTC(), Error: stats.Error}
 		for _, e := range n.ledger.Entries {
-			pending, since := e.pending(o.Name), e.Ended
-			if e.Told[o.Name] == owed {
+			pending := e.pending(w.Name)
+			since := e.Ended
+			if e.Told[w.Name] == owed {
 				since = e.Began
 			}
 			if pending > 0 && (d.Pending == 0 || since.Before(d.Oldest)) {
@@ -154,9 +198,9 @@ const TestKind = "test"
 func (n *Notifier) Test(ctx context.Context, name string) []TestResult {
 	var receivers []Receiver
 	n.mu.Lock()
-	for _, o := range n.outlets {
-		if name == "" || name == o.Name {
-			receivers = append(receivers, o.Receiver)
+	for _, w := range n.workers {
+		if name == "" || name == w.Name {
+			receivers = append(receivers, w.Receiver)
 		}
 	}
 	n.mu.Unlock()

@@ -27,7 +27,8 @@ type Notifier struct {
 	options Options
 	ctx     context.Context // ends when Close gives up waiting
 	cancel  func()
-	stop    chan struct{}
+	running context.Context // ends when Close begins
+	stop    func()
 	settled chan struct{} // a delivery has changed the ledger
 	tasks   sync.WaitGroup
 
@@ -37,7 +38,7 @@ type Notifier struct {
 
 	mu           sync.Mutex
 	ledger       ledger
-	outlets      []*outlet
+	workers      []*worker
 	resolveAfter time.Duration
 	conditions   []Condition
 	holding      []Held
@@ -48,14 +49,16 @@ type Notifier struct {
 	heard        time.Time            // when that came
 	led          time.Time            // when this gateway last acted as the sender
 	started      time.Time
+	unshared     bool // the ledger has new alerts that the other gateways may lack
 	closing      bool
 }
 
 // New returns a notifier that does nothing before Start.
 func New(o Options) *Notifier {
-	n := &Notifier{options: o, stop: make(chan struct{}), settled: make(chan struct{}, 1), streaks: map[string]streak{},
+	n := &Notifier{options: o, settled: make(chan struct{}, 1), streaks: map[string]streak{},
 		ledger: ledger{Version: 1, Entries: map[string]*entry{}}}
 	n.ctx, n.cancel = context.WithCancel(context.Background())
+	n.running, n.stop = context.WithCancel(n.ctx)
 	n.saved = n.ledger.encode()
 	return n
 }
@@ -71,7 +74,7 @@ func (n *Notifier) Start() {
 		n.mu.Unlock()
 		for ticks := time.Tick(tick); ; {
 			select {
-			case <-n.stop:
+			case <-n.running.Done():
 				return
 			case <-ticks:
 				n.round()
@@ -102,6 +105,7 @@ func (n *Notifier) round() {
 	}
 	n.led = now
 	changed := n.decideLocked(reports, now)
+	n.unshared = len(changed) > 0
 	digest := crc32.ChecksumIEEE(n.ledger.encode())
 	n.mu.Unlock()
 	for _, a := range changed {
@@ -130,7 +134,7 @@ func (n *Notifier) Close(grace time.Duration) {
 	if again {
 		return
 	}
-	close(n.stop)
+	n.stop()
 	defer n.cancel()
 	defer time.AfterFunc(grace, n.cancel).Stop()
 	n.tasks.Wait()

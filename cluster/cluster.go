@@ -110,7 +110,7 @@ func Start(ctx context.Context, cfg Config, r Replica) (*Cluster, error) {
 	c.wg.Go(c.deliver)
 	c.wg.Go(c.tell)
 	first := make(chan struct{})
-	c.wg.Go(func() { (&rejoiner{c: c, off: map[netip.AddrPort]backoff{}}).run(c.ctx, first) })
+	c.wg.Go(func() { (&rejoiner{c: c, off: map[netip.AddrPort]holdOff{}}).run(c.ctx, first) })
 	select {
 	case <-first:
 	case <-ctx.Done():

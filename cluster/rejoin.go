@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"weir/internal/backoff"
 	"weir/internal/mono"
 )
 
@@ -25,18 +26,18 @@ const (
 // contest notes that nodes know another one of our name: it is a second one, or our own former self with another address.
 func (c *Cluster) contest() { c.contested.Store(int64(mono.Now().Add(contestFor))) }
 
-// backoff is how long an address that was reached is left alone that did not become a member: it refused us, or it is another
-// address of a member. An address that is not reached at all is tried at every turn.
-type backoff struct {
-	wait time.Duration
-	next mono.Time
+// holdOff is how long an address is left alone that was reached but did not become a member: it refused us, or it is
+// another address of a member. An address that is not reached at all is tried at every turn.
+type holdOff struct {
+	delays backoff.Backoff
+	next   mono.Time
 }
 
 // rejoiner tries the seeds that are no members, and the members that died: memberlist gives up the nodes on the other side of a
 // split for ever. Only its own goroutine uses it.
 type rejoiner struct {
 	c      *Cluster
-	off    map[netip.AddrPort]backoff
+	off    map[netip.AddrPort]holdOff
 	deaths uint64
 }
 
@@ -46,11 +47,7 @@ func (r *rejoiner) run(ctx context.Context, first chan<- struct{}) {
 	close(first)
 	for {
 		every := r.c.config().RejoinEvery
-		every += time.Duration(rand.Int64N(int64(every)/5+1)) - every/10
-		select {
-		case <-time.After(every):
-		case <-r.c.rejoinNow:
-		case <-ctx.Done():
+		if !backoff.SleepOrWake(ctx, backoff.Between(every-every/10, every+every/10), r.c.rejoinNow) {
 			return
 		}
 		r.turn(ctx)
@@ -97,14 +94,14 @@ func (r *rejoiner) letBe(a netip.AddrPort, reached, contested bool) {
 		delete(r.off, a)
 		return
 	}
-	limit := maxBackoff
+	h := r.off[a]
+	h.delays.Min = r.c.config().RejoinEvery
+	h.delays.Max = maxBackoff
 	if contested {
-		limit = maxContested
+		h.delays.Max = maxContested
 	}
-	b := r.off[a]
-	b.wait = min(max(2*b.wait, r.c.config().RejoinEvery), limit)
-	b.next = mono.Now().Add(b.wait)
-	r.off[a] = b
+	h.next = mono.Now().Add(h.delays.Next())
+	r.off[a] = h
 }
 
 // join reports whether the address was reached, whatever came of it.

@@ -17,19 +17,35 @@ type Alerts struct {
 
 // Receiver is a destination of alerts.
 type Receiver struct {
-	Name    string   `yaml:"name" required:"true" doc:"identifies the receiver across reloads and gateways"`
-	Type    string   `yaml:"type" default:"webhook" enum:"webhook,alertmanager,slack,command" doc:"the form of the messages"`
-	URL     Secret   `yaml:"url" doc:"http:// or https://, with user:password@ if needed; never shown"`
-	Secret  Secret   `yaml:"secret" doc:"signs requests as Standard Webhooks does: a key from weir keygen; default: no signature"`
-	Command []string `yaml:"command" doc:"for type command: a program and its arguments, run without a shell"`
-	Kinds   []string `yaml:"kinds" doc:"kinds of alerts to send, such as [breaker_open, pool_down]; default: all"`
-	CA      string   `yaml:"ca" doc:"PEM file to verify the receiver with; default: the system's roots"`
-	Timeout Duration `yaml:"timeout" default:"15s" min:"100ms" max:"45s" doc:"for one attempt"`
+	Name           string           `yaml:"name" required:"true" doc:"identifies the receiver across reloads and gateways"`
+	Type           string           `yaml:"type" default:"webhook" enum:"webhook,alertmanager,slack,command" doc:"the form of the messages"`
+	URL            Secret           `yaml:"url" doc:"http:// or https://, with user:password@ if needed; never shown"`
+	Secret         Secret           `yaml:"secret" doc:"signs requests as Standard Webhooks does: a key from weir keygen; default: no signature"`
+	PreviousSecret Secret           `yaml:"previous_secret" sparse:"hash" doc:"adds a second signature, while the receiver changes from this key to secret"`
+	Headers        []OutboundHeader `yaml:"headers" sparse:"hash" doc:"sent with every request; at most 32"`
+	Command        []string         `yaml:"command" doc:"for type command: a program and its arguments, run without a shell"`
+	Kinds          []string         `yaml:"kinds" doc:"kinds of alerts to send, such as [breaker_open, pool_down]; default: all"`
+	CA             string           `yaml:"ca" doc:"PEM file to verify the receiver with; default: the system's roots"`
+	Cert           string           `yaml:"cert" sparse:"hash" doc:"PEM file; with key: the client certificate"`
+	Key            string           `yaml:"key" sparse:"hash" doc:"PEM file"`
+	ServerName     string           `yaml:"server_name" sparse:"hash" doc:"the name to send and to verify in the receiver's certificate; default: the host that is dialed"`
+	Timeout        Duration         `yaml:"timeout" default:"15s" min:"100ms" max:"45s" doc:"for one attempt"`
 }
 
 // Hook returns the receiver's HTTP settings.
 func (r *Receiver) Hook() Webhook {
-	return Webhook{Name: r.Name, URL: r.URL, Secret: r.Secret, CA: r.CA, Timeout: r.Timeout}
+	return Webhook{
+		Name:           r.Name,
+		URL:            r.URL,
+		Secret:         r.Secret,
+		PreviousSecret: r.PreviousSecret,
+		Headers:        r.Headers,
+		CA:             r.CA,
+		Cert:           r.Cert,
+		Key:            r.Key,
+		ServerName:     r.ServerName,
+		Timeout:        r.Timeout,
+	}
 }
 
 func (k *checker) checkAlerts() {
@@ -44,6 +60,8 @@ func (k *checker) checkAlerts() {
 			k.checkWebhook(path, r.Hook())
 		case r.URL != "" || r.Secret != "" || r.CA != "":
 			k.fault(path+"type", "a command uses no url, secret or ca: remove them")
+		case r.Cert+r.Key+r.ServerName != "" || r.PreviousSecret != "" || len(r.Headers) > 0:
+			k.fault(path+"type", "a command uses no headers, previous_secret, cert, key or server_name: remove them")
 		case len(r.Command) == 0:
 			k.fault(path+"command", "is missing: write a list such as [/usr/local/bin/page, --team, ops]")
 		default:

@@ -90,7 +90,7 @@ func (k *checker) checkReference(path, what, name string, known *nameSet) {
 // the working directory: they need not exist yet, so their absence says nothing.
 func (k *checker) findFiles() {
 	c := k.c
-	find := func(file *string, key string, args ...any) {
+	var find fileFinder = func(file *string, key string, args ...any) {
 		var problem string
 		if *file, problem = c.source.findFile(*file); problem != "" {
 			k.fault(fmt.Sprintf(key, args...), "%s", problem)
@@ -104,7 +104,7 @@ func (k *checker) findFiles() {
 	find(&c.Telemetry.Tracing.Cert, "telemetry.tracing.cert")
 	find(&c.Telemetry.Tracing.Key, "telemetry.tracing.key")
 	find(&c.JWT.JWKSFile, "jwt.jwks_file")
-	find(&c.Telemetry.Influx.CA, "telemetry.influx.ca")
+	find.tlsFiles("telemetry.influx.", &c.Telemetry.Influx.CA, &c.Telemetry.Influx.Cert, &c.Telemetry.Influx.Key)
 	find(&c.Control.CA, "control.ca")
 	find(&c.Control.Cert, "control.cert")
 	find(&c.Control.Key, "control.key")
@@ -121,14 +121,10 @@ func (k *checker) findFiles() {
 		find(&c.TLS.Certificates[i].Cert, "tls.certificates[%d].cert", i)
 		find(&c.TLS.Certificates[i].Key, "tls.certificates[%d].key", i)
 	}
-	find(&c.Events.Kafka.CA, "events.kafka.ca")
-	find(&c.Events.Kafka.Cert, "events.kafka.cert")
-	find(&c.Events.Kafka.Key, "events.kafka.key")
+	c.Events.findFiles(find)
 	for i := range c.Alerts.Receivers {
-		find(&c.Alerts.Receivers[i].CA, "alerts.receivers[%d].ca", i)
-	}
-	for i := range c.Events.Webhooks {
-		find(&c.Events.Webhooks[i].CA, "events.webhooks[%d].ca", i)
+		r := &c.Alerts.Receivers[i]
+		find.tlsFiles(fmt.Sprintf("alerts.receivers[%d].", i), &r.CA, &r.Cert, &r.Key)
 	}
 	for i := range c.Pools {
 		find(&c.Pools[i].TLS.CA, "pools[%d].tls.ca", i)

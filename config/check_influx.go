@@ -25,7 +25,8 @@ func (k *checker) checkInflux() {
 	case !httpguts.ValidHeaderFieldValue(string(c.Token)):
 		k.fault(at+"token", "has a control character: write the token on one line")
 	}
-	k.checkRoots(at+"ca", c.CA)
+	k.checkOutboundHeaders(at, c.Headers, c.Token != "" || c.Username != "")
+	k.checkClientTLS(at, c.CA, c.Cert, c.Key, c.ServerName)
 	for key, patterns := range map[string][]string{"metrics": c.Metrics, "exclude": c.Exclude} {
 		for i, pattern := range patterns {
 			if !metricPattern.MatchString(pattern) {
@@ -51,8 +52,8 @@ func influxURLProblem(c *Influx) string {
 		return "the URL holds credentials: move them to username and password, or to token"
 	case u.Query().Has("precision") && !strings.HasPrefix(u.Query().Get("precision"), "n"):
 		return "weir writes timestamps in nanoseconds: remove precision from the URL"
-	case u.Scheme == "http" && c.CA != "":
-		return "an http:// URL does not use ca: write https://"
+	case u.Scheme == "http":
+		return plainURLProblem(c.CA, c.Cert, c.ServerName)
 	}
 	return ""
 }

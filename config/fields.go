@@ -92,8 +92,11 @@ func layoutOf(t reflect.Type) *layout {
 	return got.(*layout)
 }
 
-// isDefault reports whether the comparable field f of struct v has its default.
+// isDefault reports whether the field f of struct v has its default. It is comparable, or a list without a default.
 func (l *layout) isDefault(v reflect.Value, f *field) bool {
+	if f.typ.Kind() == reflect.Slice {
+		return v.Field(f.index).Len() == 0
+	}
 	return v.Field(f.index).Equal(l.defaults.Field(f.index))
 }
 

@@ -1,27 +1,25 @@
 package config
 
 import (
-	"fmt"
 	"net/url"
-
-	"golang.org/x/net/http/httpguts"
 )
 
 // Tracing exports spans.
 type Tracing struct {
-	OTLP     string             `yaml:"otlp" doc:"URL of an OTLP collector, such as http://127.0.0.1:4318; default: no spans are exported"`
-	Protocol string             `yaml:"protocol" default:"auto" enum:"auto,http,grpc" doc:"auto means grpc for port 4317, and http otherwise"`
-	Sample   Percent            `yaml:"sample" default:"1%" doc:"share of requests traced, unless their traceparent decides"`
-	Parent   string             `yaml:"parent" default:"follow" enum:"follow,trusted,ignore" doc:"whether a request's traceparent decides on sampling: always, only from trusted_proxies, or never"`
-	Errors   bool               `yaml:"errors" doc:"true also traces every request that ends in a server error"`
-	Service  string             `yaml:"service" default:"weir" doc:"the service.name of the spans"`
-	Resource []TracingAttribute `yaml:"resource" doc:"more attributes that describe this gateway"`
-	Headers  []TracingHeader    `yaml:"headers" doc:"sent to the collector"`
-	Gzip     bool               `yaml:"gzip" doc:"true compresses the spans, which saves traffic and costs CPU"`
-	Timeout  Duration           `yaml:"timeout" default:"10s" min:"100ms" max:"5m" doc:"how long one call to the collector may take"`
-	CA       string             `yaml:"ca" doc:"PEM file to verify the collector's certificate with; default: those of the system"`
-	Cert     string             `yaml:"cert" doc:"PEM file; with key: the client certificate for the collector"`
-	Key      string             `yaml:"key" doc:"PEM file"`
+	OTLP       string             `yaml:"otlp" doc:"URL of an OTLP collector, such as http://127.0.0.1:4318; default: no spans are exported"`
+	Protocol   string             `yaml:"protocol" default:"auto" enum:"auto,http,grpc" doc:"auto means grpc for port 4317, and http otherwise"`
+	Sample     Percent            `yaml:"sample" default:"1%" doc:"share of requests traced, unless their traceparent decides"`
+	Parent     string             `yaml:"parent" default:"follow" enum:"follow,trusted,ignore" doc:"whether a request's traceparent decides on sampling: always, only from trusted_proxies, or never"`
+	Errors     bool               `yaml:"errors" doc:"true also traces every request that ends in a server error"`
+	Service    string             `yaml:"service" default:"weir" doc:"the service.name of the spans"`
+	Resource   []TracingAttribute `yaml:"resource" doc:"more attributes that describe this gateway"`
+	Headers    []TracingHeader    `yaml:"headers" doc:"sent to the collector"`
+	Gzip       bool               `yaml:"gzip" doc:"true compresses the spans, which saves traffic and costs CPU"`
+	Timeout    Duration           `yaml:"timeout" default:"10s" min:"100ms" max:"5m" doc:"how long one call to the collector may take"`
+	CA         string             `yaml:"ca" doc:"PEM file to verify the collector's certificate with; default: those of the system"`
+	Cert       string             `yaml:"cert" doc:"PEM file; with key: the client certificate for the collector"`
+	Key        string             `yaml:"key" doc:"PEM file"`
+	ServerName string             `yaml:"server_name" sparse:"hash" doc:"the name to send and to verify in the collector's certificate; default: the host that is dialed"`
 }
 
 // TracingAttribute is a resource attribute of spans.
@@ -30,7 +28,7 @@ type TracingAttribute struct {
 	Value string `yaml:"value" required:"true" doc:"its value"`
 }
 
-// TracingHeader is a header field for the collector.
+// TracingHeader is a header field for the collector, or for another HTTP receiver.
 type TracingHeader struct {
 	Name  string `yaml:"name" required:"true" doc:"header name"`
 	Value Secret `yaml:"value" required:"true" doc:"its value, ${VAR} or file:/path"`
@@ -57,15 +55,9 @@ func (k *checker) checkTracing() {
 		k.fault(at+"otlp", "a gRPC collector's URL has no path: remove it, or write protocol: http")
 	case u.Scheme == "http" && (t.CA != "" || t.Cert != ""):
 		k.fault(at+"otlp", "an http:// URL does not use ca or cert: write https://")
+	case u.Scheme == "http":
+		k.report(at+"otlp", plainURLProblem("", "", t.ServerName))
 	}
-	for i, h := range t.Headers {
-		if h.Name != "" && !isToken(h.Name) {
-			k.fault(fmt.Sprintf("%sheaders[%d].name", at, i), "%s is not a header name: write letters, digits and -", quote(h.Name))
-		}
-		if !httpguts.ValidHeaderFieldValue(string(h.Value)) {
-			k.fault(fmt.Sprintf("%sheaders[%d].value", at, i), "has a control character: write one line of plain text")
-		}
-	}
-	k.checkRoots(at+"ca", t.CA)
-	k.checkPair(at+"cert", t.Cert, at+"key", t.Key)
+	k.checkHeaderSyntax(at, t.Headers)
+	k.checkClientTLS(at, t.CA, t.Cert, t.Key, t.ServerName)
 }

@@ -2,6 +2,9 @@
 //
 // A Stream logs each event, keeps the latest for the admin API, and appends them to a journal. Each sink reads the journal at
 // its own pace, so a dead sink delays neither the others nor the code that emits. An event keeps its id however often it is sent.
+//
+// A sink that refuses everything is down, and its events wait. An event that it refuses while it takes others is set
+// aside. evidence.go says how the two are told apart.
 package events
 
 import (
@@ -9,12 +12,14 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/json"
+	"errors"
 	"net/url"
 	"reflect"
 	"slices"
 	"sync/atomic"
 	"time"
 
+	"weir/internal/backoff"
 	"weir/internal/event"
 	"weir/telemetry"
 	"weir/usage"
@@ -33,14 +38,20 @@ type Stream struct {
 	episodes episodes
 	gateway  string
 	journal  *journal.Journal
-	outlets  atomic.Pointer[[]*outlet]
+	dir      string // of the journal
+	workers  atomic.Pointer[[]*worker]
 }
 
 // New returns a stream without sinks. It does not touch the disk before it has one.
 func New(gateway string, o journal.Options) *Stream {
-	s := &Stream{gateway: gateway, journal: journal.New(o),
-		recent: recent{log: o.Log, byType: map[string]*history{}}, episodes: episodes{last: map[usage.Key]time.Time{}}}
-	s.outlets.Store(new([]*outlet))
+	s := &Stream{
+		recent:   recent{log: o.Log, byType: map[string]*history{}},
+		episodes: episodes{last: map[usage.Key]time.Time{}},
+		gateway:  gateway,
+		journal:  journal.New(o),
+		dir:      o.Dir,
+	}
+	s.workers.Store(new([]*worker))
 	return s
 }
 
@@ -57,10 +68,15 @@ func (s *Stream) Minute(ctx context.Context, minute usage.Record) error {
 }
 
 func (s *Stream) complete(e event.Event, data Data) event.Event {
-	e.SpecVersion, e.ContentType, e.Source = "1.0", "application/json", cmp.Or(e.Source, sourceOf(s.gateway))
-	e.ID, e.Time, e.Key = cmp.Or(e.ID, rand.Text()), cmp.Or(e.Time, time.Now()).UTC(), cmp.Or(e.Subject, e.Source)
+	e.SpecVersion = "1.0"
+	e.ContentType = "application/json"
+	e.Source = cmp.Or(e.Source, sourceOf(s.gateway))
+	e.ID = cmp.Or(e.ID, rand.Text())
+	e.Time = cmp.Or(e.Time, time.Now()).UTC()
+	e.Key = cmp.Or(e.Subject, e.Source)
 	var err error
-	if e.Data, err = json.Marshal(data); err != nil {
+	e.Data, err = json.Marshal(data)
+	if err != nil {
 		panic("BUG: an event's data is not JSON: " + err.Error())
 	}
 	return e
@@ -69,63 +85,84 @@ func (s *Stream) complete(e event.Event, data Data) event.Event {
 func sourceOf(gateway string) string { return "/weir/" + url.PathEscape(gateway) }
 
 func (s *Stream) publish(e event.Event) {
-	if slices.ContainsFunc(*s.outlets.Load(), func(o *outlet) bool { return o.Types.Match(e.Type) }) {
-		s.journal.Append(time.Now(), e.JSON())
+	var number uint64
+	for _, w := range *s.workers.Load() {
+		if !w.target.Load().Types.Match(e.Type) {
+			continue
+		}
+		if number == 0 {
+			number = s.journal.Append(time.Now(), e.JSON())
+		}
+		w.published(e, number)
 	}
 	s.add(e)
 }
 
-// Use replaces the sinks. A target takes over the backlog of the one with its name, which keeps running if the settings are equal.
+// Use replaces the sinks. A target takes over the backlog of the one with its name. If their settings are equal, the
+// old one keeps running. Otherwise it finishes its requests in flight first.
 func (s *Stream) Use(targets []Target) {
-	gone := map[string]*outlet{}
-	for _, o := range *s.outlets.Load() {
-		gone[o.Name] = o
+	gone := map[string]*worker{}
+	for _, w := range *s.workers.Load() {
+		gone[w.name] = w
 	}
-	var outlets, changed []*outlet
+	var workers, added []*worker
 	for _, t := range targets {
-		o := gone[t.Name]
+		w := gone[t.Name]
 		delete(gone, t.Name)
-		if o == nil {
-			o = &outlet{Target: t, place: &place{reader: s.journal.Reader(t.Name)}}
-			changed = append(changed, o)
-		} else if !reflect.DeepEqual(o.Settings, t.Settings) {
-			o.stop()
-			o = &outlet{Target: t, place: o.place}
-			changed = append(changed, o)
+		if w == nil {
+			w = newWorker(t, s.journal, s.dir, s.log)
+			added = append(added, w)
+		} else if !reflect.DeepEqual(w.target.Load().Settings, t.Settings) {
+			w.use(t)
 		}
-		outlets = append(outlets, o)
+		workers = append(workers, w)
 	}
-	for _, o := range changed { // all readers exist by now, so none misses what another acknowledges
+	for _, w := range added { // all readers exist by now, so none misses what another acknowledges
 		s.journal.Start()
-		o.start(s.journal, s.log)
+		w.start()
 	}
-	s.outlets.Store(&outlets)
-	for _, o := range gone {
-		o.stop()
-		o.reader.Remove()
+	s.workers.Store(&workers)
+	for _, w := range gone {
+		w.stop()
+		if stats := w.stats(); stats.Pending > 0 || stats.SetAside > 0 {
+			s.log.Warn("a sink was removed: its pending events are dropped, and its set-aside events stay on disk",
+				"sink", w.name, "pending", stats.Pending, "set_aside", stats.SetAside)
+		}
+		w.reader.Remove()
 	}
 }
 
 // Stats returns the state of each sink.
 func (s *Stream) Stats() (all []telemetry.SinkStats) {
-	for _, o := range *s.outlets.Load() {
-		all = append(all, o.stats())
+	for _, w := range *s.workers.Load() {
+		all = append(all, w.stats())
 	}
 	return all
 }
 
 // Warnings says what an operator should fix before events are lost.
-func (s *Stream) Warnings() []string { return warnings(s.journal.Stats()) }
+func (s *Stream) Warnings() []string {
+	all := warnings(s.journal.Stats())
+	for _, w := range *s.workers.Load() {
+		all = append(all, w.aside.files.warnings()...)
+	}
+	return all
+}
 
 // Close lets the working sinks catch up until ctx ends. It returns an error if the remaining events are not on disk.
 func (s *Stream) Close(ctx context.Context) error {
-	for ctx.Err() == nil && slices.ContainsFunc(s.Stats(), func(st telemetry.SinkStats) bool { return st.Pending > 0 && st.Error == "" }) {
-		time.Sleep(5 * time.Millisecond)
+	catchingUp := func(st telemetry.SinkStats) bool { return st.Pending > 0 && st.Error == "" }
+	for slices.ContainsFunc(s.Stats(), catchingUp) {
+		if !backoff.Sleep(ctx, 5*time.Millisecond) {
+			break
+		}
 	}
-	for _, o := range *s.outlets.Load() {
-		o.stop()
+	var unsaved error
+	for _, w := range *s.workers.Load() {
+		w.stop()
+		unsaved = errors.Join(unsaved, w.aside.unsaved())
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), closeGrace)
 	defer cancel()
-	return s.journal.Close(ctx)
+	return errors.Join(s.journal.Close(ctx), unsaved)
 }

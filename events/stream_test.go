@@ -55,9 +55,13 @@ func down() *inbox { return &inbox{err: errors.New("down")} }
 
 // session runs a stream in fake time, and returns its log.
 func session(t *testing.T, dir string, body func(*testing.T, *Stream), targets ...Target) string {
+	return sessionOf(t, dir, 1<<20, body, targets...)
+}
+
+func sessionOf(t *testing.T, dir string, journalBytes int64, body func(*testing.T, *Stream), targets ...Target) string {
 	var log bytes.Buffer
 	synctest.Test(t, func(t *testing.T) {
-		s := New("gw 1", journal.Options{Dir: dir, MaxBytes: 1 << 20, Log: slog.New(slog.NewTextHandler(&log, nil))})
+		s := New("gw 1", journal.Options{Dir: dir, MaxBytes: journalBytes, Log: slog.New(slog.NewTextHandler(&log, nil))})
 		s.Use(targets)
 		body(t, s)
 		if err := s.Close(t.Context()); err != nil {

@@ -48,6 +48,7 @@ var (
 	sinkUp      = desc("sink_up", "Is 0 if the last delivery to a sink failed, else 1.", "sink")
 	sinkLag     = desc("sink_lag_seconds", "Age of the oldest item that waits for a sink.", "sink")
 	sinkPending = desc("sink_pending", "Items that wait for a sink.", "sink")
+	sinkAside   = desc("sink_set_aside", "Events that a sink refused while it took others. They wait to be sent again or discarded.", "sink")
 	sinkDropped = desc("sink_dropped_total", "Items that a sink will never get.", "sink")
 	sinkSuccess = desc("sink_last_success_timestamp_seconds", "Unix time of the last delivery to a sink; 0 before the first.", "sink")
 

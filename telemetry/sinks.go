@@ -8,6 +8,7 @@ type SinkStats struct {
 	Lag         time.Duration // the age of the oldest item that waits
 	Pending     int64         // items that wait
 	Dropped     uint64        // items that will never arrive
+	SetAside    int64         // events that the sink refused while it took others
 	LastSuccess time.Time     // zero before the first
 	Error       string        // of the last attempt, if it failed
 }
@@ -26,6 +27,7 @@ func (s sink) sinks(all []SinkStats) {
 		s.gauge(sinkUp, oneIf(st.Error == ""), st.Name)
 		s.gauge(sinkLag, st.Lag.Seconds(), st.Name)
 		s.gauge(sinkPending, float64(st.Pending), st.Name)
+		s.gauge(sinkAside, float64(st.SetAside), st.Name)
 		s.counter(sinkDropped, st.Dropped, st.Name)
 		s.gauge(sinkSuccess, float64(max(0, st.LastSuccess.Unix())), st.Name)
 	}

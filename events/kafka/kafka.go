@@ -1,6 +1,6 @@
 // Package kafka sends events to a Kafka topic, each once.
 //
-// The idempotent producer covers retries within one Send. After a start or a failed Send, the sink cannot know what arrived.
+// The idempotent producer covers retries within one batch. After a start or a failure, the sink cannot know what arrived.
 // It then reads the end of the topic, and skips the events that it finds there.
 package kafka
 
@@ -12,6 +12,8 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -20,11 +22,14 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"weir/internal/event"
+	"weir/internal/outbound"
+	"weir/internal/sink"
 )
 
 const (
-	timeout  = 30 * time.Second // for producing a batch, and for reading back
-	retryFor = 5 * time.Second  // before a broker that is away becomes an error
+	timeout     = 30 * time.Second // for producing a batch, and for reading back
+	dialTimeout = 10 * time.Second
+	retryFor    = 5 * time.Second // before a broker that is away becomes an error
 )
 
 // Options configures a Sink.
@@ -34,6 +39,7 @@ type Options struct {
 	TLS                *tls.Config // nil for plain TCP
 	SASL               string      // plain, scram-sha-256 or scram-sha-512; anything else means none
 	Username, Password string
+	Compression        string // none, gzip, lz4 or zstd; anything else means snappy
 	Log                *slog.Logger
 }
 
@@ -41,17 +47,19 @@ type Options struct {
 type Sink struct {
 	options Options
 	client  *kgo.Client     // nil while it is in doubt what the topic has
-	settled map[string]bool // ids that are on the topic
+	settled map[string]bool // ids that are on the topic, and not yet reported as taken
+	checked time.Time       // settled covers the events from this time on
+	resumer sink.Resumer
 }
 
-// New returns a sink. It connects at the first Send.
+// New returns a sink. It connects when it first has events.
 func New(o Options) *Sink { return &Sink{options: o} }
 
 func (o Options) newClient(more ...kgo.Opt) (*kgo.Client, error) {
 	options := append(more, kgo.SeedBrokers(o.Brokers...), kgo.ClientID("weir"), kgo.DisableClientMetrics(),
 		kgo.RetryTimeout(time.Second), kgo.MetadataMinAge(time.Second))
 	if o.TLS != nil {
-		options = append(options, kgo.DialTLSConfig(o.TLS))
+		options = append(options, kgo.Dialer(outbound.DialTLS(o.TLS, &net.Dialer{Timeout: dialTimeout})))
 	}
 	switch login := (scram.Auth{User: o.Username, Pass: o.Password}); o.SASL {
 	case "plain":
@@ -64,40 +72,97 @@ func (o Options) newClient(more ...kgo.Opt) (*kgo.Client, error) {
 	return kgo.NewClient(options...)
 }
 
-// Send returns nil once all in-sync replicas have the batch. It drops only events that the topic can never take.
-func (s *Sink) Send(ctx context.Context, batch []event.Event, drop func(event.Event, error)) (err error) {
-	defer func() {
-		if errors.Is(err, io.EOF) {
-			err = fmt.Errorf("%w: the broker closed the connection; if it is up, check the TLS and SASL settings", err)
-		}
-		if err != nil {
-			s.Close()
-			err = fmt.Errorf("topic %s: %w", s.options.Topic, err)
-		}
-	}()
-	if s.client == nil {
-		if s.client, err = s.options.newClient(kgo.ProducerLinger(0), kgo.RecordDeliveryTimeout(retryFor)); err != nil {
-			return err
-		}
-		if err = s.readBack(ctx, batch[0]); err != nil {
-			return err
-		}
+func (o Options) codec() kgo.CompressionCodec {
+	switch o.Compression {
+	case "none":
+		return kgo.NoCompression()
+	case "gzip":
+		return kgo.GzipCompression()
+	case "lz4":
+		return kgo.Lz4Compression()
+	case "zstd":
+		return kgo.ZstdCompression()
 	}
-	if err = s.produce(ctx, batch...); unacceptable(err) { // one event fails its neighbors too, so try each alone
-		for _, e := range batch {
-			if err = s.produce(ctx, e); unacceptable(err) {
-				drop(e, err)
-			} else if err != nil {
-				return err
-			}
+	return kgo.SnappyCompression()
+}
+
+// Send returns nil once all in-sync replicas have the batch. It drops only events that the topic rejects as too large
+// or invalid. An events.Stream uses Deliver instead, and drops none.
+func (s *Sink) Send(ctx context.Context, batch []event.Event, drop func(event.Event, error)) error {
+	return s.resumer.Send(ctx, s, batch, unacceptable, drop)
+}
+
+// Deliver returns what became of each event. One is taken once all in-sync replicas have it.
+func (s *Sink) Deliver(ctx context.Context, batch []event.Event) []sink.Outcome {
+	outcomes := make([]sink.Outcome, len(batch))
+	err := s.connect(ctx, batch)
+	if err == nil {
+		err = s.produce(ctx, batch...)
+	}
+	if unacceptable(err) {
+		err = s.produceEach(ctx, batch, outcomes)
+	}
+	if err != nil {
+		s.Close()
+		err = s.explain(err)
+	}
+	for i, e := range batch {
+		if s.settled[e.ID] {
+			outcomes[i] = sink.Outcome{Kind: sink.Taken}
+		} else if err != nil {
+			outcomes[i] = sink.Outcome{Kind: sink.Unreachable, Err: err}
 		}
-	} else if err != nil {
-		return err
 	}
 	for _, e := range batch {
 		delete(s.settled, e.ID)
 	}
+	return outcomes
+}
+
+// connect makes sure that there is a client, and that settled covers the batch.
+func (s *Sink) connect(ctx context.Context, batch []event.Event) error {
+	oldest := slices.MinFunc(batch, func(a, b event.Event) int { return a.Time.Compare(b.Time) })
+	if s.client == nil {
+		client, err := s.options.newClient(
+			kgo.ProducerLinger(0),
+			kgo.RecordDeliveryTimeout(retryFor),
+			kgo.ProducerBatchCompression(s.options.codec()),
+		)
+		if err != nil {
+			return err
+		}
+		s.client = client
+		s.settled = map[string]bool{}
+	} else if !oldest.Time.Before(s.checked) {
+		return nil
+	}
+	s.checked = oldest.Time
+	return s.readBack(ctx, oldest)
+}
+
+// produceEach tries each event alone, because one that is unacceptable fails its neighbors too. It records the refusals,
+// and skips the events behind them.
+func (s *Sink) produceEach(ctx context.Context, batch []event.Event, outcomes []sink.Outcome) error {
+	refusedKeys := map[string]bool{}
+	for i, e := range batch {
+		if refusedKeys[e.Key] {
+			continue
+		}
+		if err := s.produce(ctx, e); unacceptable(err) {
+			outcomes[i] = sink.Outcome{Kind: sink.Refused, Err: s.explain(err)}
+			refusedKeys[e.Key] = true
+		} else if err != nil {
+			return err
+		}
+	}
 	return nil
+}
+
+func (s *Sink) explain(err error) error {
+	if errors.Is(err, io.EOF) {
+		err = fmt.Errorf("%w: the broker closed the connection; if it is up, check the TLS and SASL settings", err)
+	}
+	return fmt.Errorf("topic %s: %w", s.options.Topic, err)
 }
 
 func unacceptable(err error) bool {
@@ -112,7 +177,8 @@ func (s *Sink) produce(ctx context.Context, batch ...event.Event) error {
 		id  string
 		err error
 	}
-	results, sent := make(chan result, len(batch)), 0
+	results := make(chan result, len(batch))
+	sent := 0
 	for _, e := range batch {
 		if s.settled[e.ID] {
 			continue
@@ -136,7 +202,8 @@ func (s *Sink) produce(ctx context.Context, batch ...event.Event) error {
 				return r.err
 			}
 			sent--
-			s.settled[r.id], refused = r.err == nil, cmp.Or(refused, r.err)
+			s.settled[r.id] = r.err == nil
+			refused = cmp.Or(refused, r.err)
 		}
 	}
 	return refused

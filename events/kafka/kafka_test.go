@@ -13,9 +13,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"weir/internal/event"
+	"weir/internal/sink"
 	"weir/tests/servers"
 )
 
@@ -94,6 +96,59 @@ func TestTLSAndSASL(t *testing.T) {
 				if _, err := send(t, broker, o, numbered(1)); !strings.Contains(fmt.Sprint(err), want) || strings.Contains(err.Error(), "sesame") {
 					t.Errorf("got %v, want an error about %s", err, want)
 				}
+			}
+		})
+	}
+}
+
+func newSink(t *testing.T, broker *servers.Kafka, compression string) *Sink {
+	s := New(Options{Brokers: []string{broker.Addr}, Topic: servers.Topic, Compression: compression, Log: slog.New(slog.DiscardHandler)})
+	t.Cleanup(s.Close)
+	return s
+}
+
+func TestTopicThatRejectsEverything(t *testing.T) {
+	t.Parallel()
+	broker := servers.NewKafka(t)
+	broker.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Topic: servers.Topic, Err: kerr.InvalidRecord, Count: 100})
+	for _, outcome := range newSink(t, broker, "").Deliver(t.Context(), numbered(3)) {
+		if outcome.Kind != sink.Refused || !strings.Contains(outcome.Err.Error(), "INVALID_RECORD") {
+			t.Errorf("%+v", outcome)
+		}
+	}
+}
+
+func TestOlderEventIsReadBackToo(t *testing.T) {
+	t.Parallel()
+	broker := servers.NewKafka(t)
+	batch := numbered(2)
+	batch[1].Time = time.Now().Add(time.Hour)
+	newSink(t, broker, "").Deliver(t.Context(), batch[:1])
+	s := newSink(t, broker, "")
+	s.Deliver(t.Context(), batch[1:])
+	if got := s.Deliver(t.Context(), batch[:1]); got[0].Kind != sink.Taken || len(broker.Read()) != 2 {
+		t.Errorf("%+v; the topic has %q", got, broker.Read())
+	}
+}
+
+func TestCompression(t *testing.T) {
+	for compression, codec := range map[string]uint8{"none": 0, "gzip": 1, "": 2, "snappy": 2, "lz4": 3, "zstd": 4} {
+		t.Run(compression, func(t *testing.T) {
+			t.Parallel()
+			broker := servers.NewKafka(t)
+			batch := numbered(1)
+			batch[0].Subject = strings.Repeat("x", 10_000)
+			s := newSink(t, broker, compression)
+			if got := s.Deliver(t.Context(), batch); got[0].Kind != sink.Taken {
+				t.Fatalf("%+v", got)
+			}
+			reader, err := s.options.newClient(kgo.ConsumeTopics(servers.Topic))
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer reader.Close()
+			if got := reader.PollFetches(t.Context()).Records()[0].Attrs.CompressionType(); got != codec {
+				t.Errorf("codec %d, want %d", got, codec)
 			}
 		})
 	}

@@ -26,7 +26,6 @@ var errLongTail = errors.New("the topic has too many newer records")
 func (s *Sink) readBack(ctx context.Context, first event.Event) error {
 	bounded, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	s.settled = map[string]bool{}
 	from, err := s.offsets(bounded, first.Time.Add(-clockSkew).UnixMilli())
 	if err != nil {
 		return err

@@ -4,6 +4,7 @@ import (
 	"encoding/base64"
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"weir/internal/event"
+	"weir/internal/sink"
 )
 
 // The test vector of the Standard Webhooks libraries.
@@ -26,9 +28,11 @@ type script struct {
 	statuses   []int
 	retryAfter string
 	asked      string
+	header     http.Header // of the last request
 }
 
 func (s *script) RoundTrip(r *http.Request) (*http.Response, error) {
+	s.header = r.Header
 	status := append(s.statuses, 204)[min(len(s.asked), len(s.statuses))]
 	if s.asked += r.Header.Get("Webhook-Id"); status == 0 {
 		return nil, io.ErrUnexpectedEOF
@@ -36,7 +40,35 @@ func (s *script) RoundTrip(r *http.Request) (*http.Response, error) {
 	return &http.Response{StatusCode: status, Header: http.Header{"Retry-After": {s.retryAfter}, "Location": {"/elsewhere"}}, Body: http.NoBody}, nil
 }
 
-func TestRetries(t *testing.T) {
+func scripted(o Options, receiver http.RoundTripper) *Sink {
+	o.URL = "test://sesame@127.0.0.1/sesame?sesame"
+	s := New(o)
+	s.poster.Transport.RegisterProtocol("test", receiver)
+	return s
+}
+
+func TestOutcomes(t *testing.T) {
+	batch := []event.Event{{ID: "a"}, {ID: "b"}}
+	for want, statuses := range map[[2]sink.Kind][]int{
+		{sink.Taken, sink.Taken}:     {200, 202},
+		{sink.Refused, sink.Skipped}: {302, 400, 401, 403, 404, 410, 413, 422, 500},
+		{sink.Failed, sink.Skipped}:  {0, 408, 429, 502, 503, 504},
+	} {
+		for _, status := range statuses {
+			got := scripted(Options{}, &script{statuses: []int{status}}).Deliver(t.Context(), batch)
+			if [2]sink.Kind{got[0].Kind, got[1].Kind} != want {
+				t.Errorf("%d: %+v, want %v", status, got, want)
+			}
+		}
+	}
+	closed := httptest.NewServer(nil)
+	closed.Close()
+	if got := New(Options{URL: closed.URL}).Deliver(t.Context(), batch); got[0].Kind != sink.Unreachable {
+		t.Errorf("without a server: %+v", got)
+	}
+}
+
+func TestSend(t *testing.T) {
 	for name, c := range map[string]struct {
 		script
 		want, dropped string
@@ -44,16 +76,15 @@ func TestRetries(t *testing.T) {
 	}{
 		"outage keeps the order": {script{statuses: []int{0, 503, 401, 404, 302, 200, 502}}, "aaaaaabb", "", 0},
 		"refused event":          {script{statuses: []int{422}}, "ab", "a", 0},
-		"poison event":           {script{statuses: []int{500, 200, 500, 500, 500, 500}}, "abaaaa", "a", 0},
-		"500 for all":            {script{statuses: []int{500, 500, 500, 500, 500, 500, 500, 500, 500, 500, 500}}, "ababababababa", "", 0},
-		"500 for hours":          {script{statuses: []int{500, 500, 500}, retryAfter: "3600"}, "abab", "a", time.Hour},
+		"500 for hours":          {script{statuses: []int{500, 500, 500}, retryAfter: "3600"}, "aaaab", "", 3 * time.Hour},
 		"Retry-After seconds":    {script{statuses: []int{429}, retryAfter: "90"}, "aab", "", 90 * time.Second},
 		"Retry-After date":       {script{statuses: []int{503}, retryAfter: "Sat, 01 Jan 2000 00:02:00 GMT"}, "aab", "", 2 * time.Minute},
 		"Retry-After too long":   {script{statuses: []int{503}, retryAfter: "99999999999999"}, "aab", "", time.Hour},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			s, start, dropped := New(Options{URL: "http://sesame@127.0.0.1/sesame?sesame"}), time.Now(), ""
-			s.client.Transport = &c.script
+			s := scripted(Options{}, &c.script)
+			start := time.Now()
+			dropped := ""
 			for {
 				err := s.Send(t.Context(), []event.Event{{ID: "a"}, {ID: "b"}}, func(e event.Event, _ error) { dropped += e.ID })
 				if err == nil {
@@ -70,13 +101,15 @@ func TestRetries(t *testing.T) {
 	}
 }
 
-func TestUsageOutlastsServerErrors(t *testing.T) {
-	s, receiver := New(Options{URL: "http://127.0.0.1/"}), &script{statuses: append([]int{500, 200}, slices.Repeat([]int{500}, 6)...)}
-	s.client.Transport = receiver
-	for range receiver.statuses {
-		_ = s.Send(t.Context(), []event.Event{{ID: "a", Type: event.UsageMinute}, {ID: "b"}}, func(_ event.Event, err error) { t.Error(err) })
+func TestTwoSignatures(t *testing.T) {
+	o := Options{Key: []byte("new"), PreviousKey: []byte("old")}
+	receiver := new(script)
+	if _, err := scripted(o, receiver).Post(t.Context(), "a", "text/plain", []byte("body")); err != nil {
+		t.Fatal(err)
 	}
-	if receiver.asked != "abaaaaaaa" {
-		t.Error(receiver.asked)
+	at := receiver.header.Get("Webhook-Timestamp")
+	want := []string{sign(o.Key, "a", at, []byte("body")), sign(o.PreviousKey, "a", at, []byte("body"))}
+	if got := strings.Split(receiver.header.Get("Webhook-Signature"), " "); !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }

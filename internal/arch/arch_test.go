@@ -80,7 +80,9 @@ var floors = map[string][]string{
 
 	"predict": {"internal/mono", "limiter", "shaping"},
 
-	"telemetry/otlp": {"telemetry", "google.golang.org/protobuf"},
+	"internal/sink": {"internal/backoff", "internal/event", "telemetry"},
+
+	"telemetry/otlp": {"internal/...", "telemetry", "google.golang.org/protobuf"},
 
 	"analytics/baseline": {},
 	"analytics":          {"store", "analytics/anomaly", "analytics/baseline", "analytics/forecast", "control", "usage"},
@@ -99,14 +101,14 @@ var floors = map[string][]string{
 	"usage/journal":  {"internal/..."},
 	"usage/recorder": {"internal/...", "telemetry", "usage", "usage/journal"},
 
-	"events":         {"internal/...", "balancer", "telemetry", "usage", "usage/..."},
-	"events/kafka":   {"internal/event", "github.com/twmb/franz-go"},
-	"events/webhook": {"internal/event"},
+	"events":         {"internal/...", "balancer", "store", "telemetry", "usage", "usage/..."},
+	"events/kafka":   {"internal/...", "github.com/twmb/franz-go"},
+	"events/webhook": {"internal/..."},
 
 	"overview": {"internal/mono", "alerts", "analytics/outlook", "fleet", "gateway/...", "telemetry"},
 
-	"alerts":          {"internal/event", "store"},
-	"alerts/receiver": {"internal/event", "alerts", "events/webhook"},
+	"alerts":          {"internal/...", "store"},
+	"alerts/receiver": {"internal/...", "alerts", "events/webhook"},
 
 	"internal/secretwatch": {"config", "internal/backoff", "internal/filewatch"},
 

@@ -1,9 +1,11 @@
 package influx
 
 import (
+	"log/slog"
 	"sync"
 	"time"
 
+	"weir/internal/sink"
 	"weir/telemetry"
 )
 
@@ -16,34 +18,38 @@ type batch struct {
 
 // backlog holds the batches that the server has not taken, oldest first. It is safe for concurrent use.
 type backlog struct {
-	mu       sync.Mutex
-	batches  []*batch
-	bytes    int64
-	stats    telemetry.SinkStats
-	full     bool // it has dropped a batch since the last successful write
-	rejected bool // the last write
+	status *sink.Status
+
+	mu      sync.Mutex
+	batches []*batch
+	bytes   int64
+	lines   int64
 }
 
-// add appends b, and drops the oldest other batches beyond limit bytes. It reports the first drop of an outage.
-func (q *backlog) add(b *batch, limit int64) (filled bool) {
+func newBacklog(log *slog.Logger) *backlog {
+	return &backlog{status: sink.NewStatus("influx", log, "cannot write metrics to InfluxDB")}
+}
+
+// add appends b, and drops the oldest other batches beyond limit bytes. It reports whether it dropped any.
+func (q *backlog) add(b *batch, limit int64) (dropped bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.batches = append(q.batches, b)
 	q.bytes += int64(len(b.gzipped))
-	q.stats.Pending += int64(b.lines)
-	was := q.full
+	q.lines += int64(b.lines)
 	for q.bytes > limit && len(q.batches) > 1 {
-		q.stats.Dropped += uint64(q.batches[0].lines)
+		q.status.Dropped(q.batches[0].lines)
 		q.shiftLocked()
-		q.full = true
+		dropped = true
 	}
-	return q.full && !was
+	return dropped
 }
 
 func (q *backlog) shiftLocked() {
 	q.bytes -= int64(len(q.batches[0].gzipped))
-	q.stats.Pending -= int64(q.batches[0].lines)
-	q.batches[0], q.batches = nil, q.batches[1:]
+	q.lines -= int64(q.batches[0].lines)
+	q.batches[0] = nil
+	q.batches = q.batches[1:]
 }
 
 // oldest returns the next batch to write, or nil.
@@ -56,34 +62,31 @@ func (q *backlog) oldest() *batch {
 	return q.batches[0]
 }
 
-// settle records what became of a write. It reports whether writes have begun or ceased to fail, or to be dropped.
-func (q *backlog) settle(b *batch, o outcome) (changed bool) {
+// settle records what became of a write.
+func (q *backlog) settle(b *batch, o outcome) {
+	if o.err == nil {
+		q.status.Taken()
+	} else {
+		q.status.Failed(o.err)
+	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	changed = (o.err == nil) != (q.stats.Error == "") || o.rejected != q.rejected
-	q.rejected = o.rejected
-	if o.err == nil {
-		q.stats.Error, q.stats.LastSuccess, q.full = "", time.Now(), false
-	} else {
-		q.stats.Error = o.err.Error()
-	}
 	switch {
 	case q.batches[0] != b: // add has dropped it meanwhile
 	case o.rejected:
-		q.stats.Dropped += uint64(b.lines)
+		q.status.Dropped(b.lines)
 		q.shiftLocked()
 	case o.err == nil:
 		q.shiftLocked()
 	}
-	return changed
 }
 
 func (q *backlog) read() telemetry.SinkStats {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	stats := q.stats
+	var oldest time.Time
 	if len(q.batches) > 0 {
-		stats.Lag = time.Since(q.batches[0].taken)
+		oldest = q.batches[0].taken
 	}
-	return stats
+	return q.status.Stats(q.lines, oldest)
 }

@@ -10,6 +10,7 @@ import (
 	"context"
 	"iter"
 	"log/slog"
+	"net/http"
 	"path"
 	"reflect"
 	"slices"
@@ -17,6 +18,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"weir/internal/backoff"
+	"weir/internal/sink"
 	"weir/telemetry"
 )
 
@@ -30,7 +33,10 @@ const (
 type Options struct {
 	URL                       string
 	Token, Username, Password string
-	CA                        string // a PEM file; "" for the system's roots
+	CA                        string      // a PEM file; "" for the system's roots
+	Cert, Key                 string      // PEM files of the client certificate; both or none
+	ServerName                string      // verified instead of the URL's host
+	Header                    http.Header // on every write
 	Interval                  time.Duration
 	Buffer                    int64             // compressed bytes that may wait
 	Metrics, Exclude          []string          // patterns for path.Match
@@ -51,17 +57,17 @@ type Exporter struct {
 	closed bool
 }
 
-// Prepare returns a function that puts o in force. Readings that wait then go to the new server.
+// Prepare returns a function that activates o. Readings that wait then go to the new server.
 func (e *Exporter) Prepare(o Options) (apply func(), err error) {
-	t, err := newTarget(o)
+	t, err := newTarget(o, e.Log)
 	if err != nil {
 		return nil, err
 	}
 	return func() {
 		e.mu.Lock()
 		defer e.mu.Unlock()
-		same := e.target != nil && reflect.DeepEqual(e.target.Options, o) && o.CA == "" // the file may have new roots
-		if e.closed || same && e.backlog.Load().read().Error == "" {
+		same := e.target != nil && reflect.DeepEqual(e.target.Options, o)
+		if e.closed || same && e.backlog.Load().status.Err() == nil {
 			return
 		}
 		e.stopLocked()
@@ -69,9 +75,10 @@ func (e *Exporter) Prepare(o Options) (apply func(), err error) {
 			e.backlog.Store(nil)
 			return
 		}
-		e.backlog.CompareAndSwap(nil, &backlog{stats: telemetry.SinkStats{Name: "influx"}})
+		e.backlog.CompareAndSwap(nil, newBacklog(e.Log))
 		ctx, cancel := context.WithCancel(context.Background())
-		e.target, e.cancel = t, cancel
+		e.target = t
+		e.cancel = cancel
 		ready := make(chan struct{}, 1)
 		e.tasks.Go(func() { e.keepReading(ctx, t, ready) })
 		e.tasks.Go(func() { e.keepWriting(ctx, t, ready) })
@@ -82,7 +89,7 @@ func (e *Exporter) stopLocked() {
 	if e.target != nil {
 		e.cancel()
 		e.tasks.Wait()
-		e.target.transport.CloseIdleConnections()
+		e.target.poster.Close()
 		e.target = nil
 	}
 }
@@ -97,10 +104,10 @@ func (e *Exporter) Close(ctx context.Context) {
 	if t == nil {
 		return
 	}
-	defer t.transport.CloseIdleConnections()
+	defer t.poster.Close()
 	e.read(t)
-	if o := e.flush(ctx, t); o.err != nil {
-		e.Log.Warn("some metrics were not written to InfluxDB", "lines", e.backlog.Load().read().Pending, "error", o.err)
+	if result := e.flush(ctx, t); result.Err != nil {
+		e.Log.Warn("some metrics were not written to InfluxDB", "lines", e.backlog.Load().read().Pending, "error", result.Err)
 	}
 }
 
@@ -115,10 +122,7 @@ func (e *Exporter) Stats() []telemetry.SinkStats {
 func (e *Exporter) keepReading(ctx context.Context, t *target, ready chan<- struct{}) {
 	for tick := time.Tick(t.Interval); ; {
 		e.read(t)
-		select {
-		case ready <- struct{}{}:
-		default:
-		}
+		sink.Signal(ready)
 		select {
 		case <-tick:
 		case <-ctx.Done():
@@ -137,8 +141,9 @@ func (e *Exporter) read(t *target) {
 		zip.Reset(&packed)
 		_, _ = zip.Write(text) // a bytes.Buffer does not fail
 		_ = zip.Close()
-		if e.backlog.Load().add(&batch{bytes.Clone(packed.Bytes()), bytes.Count(text, []byte("\n")), now}, t.Buffer) {
-			e.Log.Warn("telemetry.influx.buffer is full, dropping the oldest metrics")
+		b := &batch{gzipped: bytes.Clone(packed.Bytes()), lines: bytes.Count(text, []byte("\n")), taken: now}
+		if q := e.backlog.Load(); q.add(b, t.Buffer) {
+			q.status.Warn("telemetry.influx.buffer is full, dropping the oldest metrics")
 		}
 		text = text[:0]
 	}
@@ -163,38 +168,26 @@ func matches(patterns []string, name string) bool {
 }
 
 func (e *Exporter) keepWriting(ctx context.Context, t *target, ready <-chan struct{}) {
-	for pause := firstPause; ctx.Err() == nil; {
-		var retry <-chan time.Time
-		wake := ready
-		if o := e.flush(ctx, t); o.err != nil {
-			wake, retry, pause = nil, time.After(max(pause, o.wait)), min(2*pause, maxPause)
-		} else {
-			pause = firstPause
-		}
-		select {
-		case <-wake:
-		case <-retry:
-		case <-ctx.Done():
-		}
-	}
+	sink.Loop{
+		Round:   func(ctx context.Context) sink.Result { return e.flush(ctx, t) },
+		Ready:   ready,
+		Backoff: backoff.Backoff{Min: firstPause, Max: maxPause},
+	}.Run(ctx)
 }
 
 // flush writes the backlog, and stops at a write that must be repeated.
-func (e *Exporter) flush(ctx context.Context, t *target) outcome {
+func (e *Exporter) flush(ctx context.Context, t *target) (result sink.Result) {
 	q := e.backlog.Load()
 	for b := q.oldest(); b != nil; b = q.oldest() {
 		o := t.write(ctx, b.gzipped)
 		if o.err != nil && ctx.Err() != nil {
-			return o
+			return sink.Result{Err: o.err}
 		}
-		if changed := q.settle(b, o); changed && o.err != nil {
-			e.Log.Warn("cannot write metrics to InfluxDB", "error", o.err, "retrying", !o.rejected)
-		} else if changed {
-			e.Log.Info("writing metrics to InfluxDB again")
-		}
+		q.settle(b, o)
 		if o.err != nil && !o.rejected {
-			return o
+			return sink.Result{Taken: result.Taken, Err: o.err, RetryAfter: o.wait}
 		}
+		result.Taken = result.Taken || o.err == nil
 	}
-	return outcome{}
+	return result
 }

@@ -31,9 +31,9 @@ func (h inMemory) RoundTrip(r *http.Request) (*http.Response, error) {
 // withReading returns an exporter that holds one reading of n lines.
 func withReading(n int, server inMemory) (*Exporter, *target) {
 	e := &Exporter{Log: slog.New(slog.DiscardHandler), Samples: slices.Values(slices.Repeat([]telemetry.Sample{{Name: "a_b"}, {Name: "a_c"}, {Name: "d_e"}}, n))}
-	e.backlog.Store(new(backlog))
-	to, _ := newTarget(Options{URL: "test://db/write", Buffer: 1 << 20, Metrics: []string{"a_*"}, Exclude: []string{"*_c"}})
-	to.transport.RegisterProtocol("test", server)
+	e.backlog.Store(newBacklog(e.Log))
+	to, _ := newTarget(Options{URL: "test://db/write", Buffer: 1 << 20, Metrics: []string{"a_*"}, Exclude: []string{"*_c"}}, e.Log)
+	to.poster.Transport.RegisterProtocol("test", server)
 	e.read(to)
 	return e, to
 }
@@ -77,14 +77,19 @@ func TestRetriesSlowDown(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		e.keepWriting(ctx, to, nil)
-		if !slices.Equal(at, []float64{0, 0.25, 0.75, 20.75, 22.75, 26.75, 34.75, 44.75, 54.75}) || e.Stats()[0].Lag != time.Minute {
-			t.Errorf("writes at %v, %+v", at, e.Stats())
+		for i, bounds := range [][2]float64{{0.125, 0.25}, {0.25, 0.5}, {20, 20.1}, {1, 2}, {2, 4}, {4, 8}, {5, 10}} {
+			if pause := at[i+1] - at[i]; pause < bounds[0] || pause > bounds[1] {
+				t.Errorf("pause %d is %v s, want %v", i, pause, bounds)
+			}
+		}
+		if e.Stats()[0].Lag != time.Minute {
+			t.Errorf("%+v", e.Stats())
 		}
 	})
 }
 
 func TestDropDuringWriteKeepsNewerBatch(t *testing.T) {
-	var q backlog
+	q := newBacklog(slog.New(slog.DiscardHandler))
 	old, newer := &batch{gzipped: []byte("old"), lines: 1}, &batch{gzipped: []byte("newer"), lines: 2}
 	if q.add(old, 4) || !q.add(newer, 4) {
 		t.Error("only the second batch should fill the backlog")

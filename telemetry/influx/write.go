@@ -1,45 +1,57 @@
 package influx
 
 import (
-	"bytes"
 	"context"
-	"crypto/tls"
 	"fmt"
-	"io"
+	"log/slog"
+	"maps"
 	"net/http"
-	"os"
-	"strconv"
+	"net/url"
 	"strings"
 	"time"
 
-	"weir/internal/pemfile"
+	"weir/internal/outbound"
 )
 
 const (
 	writeTimeout  = 30 * time.Second
-	maxRetryAfter = 300 // seconds
+	maxRetryAfter = 5 * time.Minute
 )
 
 // target is a server, with the connections to it.
 type target struct {
 	Options
-	transport *http.Transport // follows no redirect, which would turn a write into a GET
+	host   string
+	poster *outbound.Poster
 }
 
-func newTarget(o Options) (*target, error) {
-	t := &target{o, &http.Transport{Proxy: http.ProxyFromEnvironment, IdleConnTimeout: time.Minute}}
-	if o.CA == "" {
-		return t, nil
-	}
-	data, err := os.ReadFile(o.CA)
+func newTarget(o Options, log *slog.Logger) (*target, error) {
+	secure, err := outbound.TLSConfig(outbound.TLSOptions{
+		CA:         o.CA,
+		Cert:       o.Cert,
+		Key:        o.Key,
+		ServerName: o.ServerName,
+		Log:        log,
+	})
 	if err != nil {
 		return nil, err
 	}
-	roots, err := pemfile.Certificates(pemfile.File{Name: o.CA, Data: data})
-	if err == nil {
-		t.transport.TLSClientConfig = &tls.Config{RootCAs: roots.Pool()}
+	u, err := url.Parse(o.URL)
+	if err != nil {
+		u = new(url.URL) // each write reports it
 	}
-	return t, err
+	header := http.Header{}
+	switch {
+	case o.Username != "":
+		header.Set("Authorization", outbound.BasicAuth(o.Username, o.Password))
+	case o.Token != "" && strings.Contains(u.Path, "/api/v3/"):
+		header.Set("Authorization", "Bearer "+o.Token)
+	case o.Token != "":
+		header.Set("Authorization", "Token "+o.Token)
+	}
+	maps.Copy(header, o.Header)
+	poster := outbound.NewPoster(outbound.PostOptions{URL: o.URL, Header: header, TLS: secure, Timeout: writeTimeout})
+	return &target{Options: o, host: u.Host, poster: poster}, nil
 }
 
 // outcome is the result of one write.
@@ -50,41 +62,23 @@ type outcome struct {
 }
 
 func (t *target) write(ctx context.Context, gzipped []byte) outcome {
-	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
-	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, t.URL, bytes.NewReader(gzipped))
+	header := http.Header{"Content-Type": {"text/plain; charset=utf-8"}, "Content-Encoding": {"gzip"}}
+	resp, err := t.poster.Post(ctx, header, gzipped)
 	if err != nil {
 		return outcome{err: err}
 	}
-	req.Header = http.Header{"Content-Type": {"text/plain; charset=utf-8"}, "Content-Encoding": {"gzip"}, "User-Agent": {"weir"},
-		"Idempotency-Key": nil} // not sent; lets net/http repeat a write if the server has just closed an idle connection
-	switch {
-	case t.Username != "":
-		req.SetBasicAuth(t.Username, t.Password)
-	case t.Token != "" && strings.Contains(req.URL.Path, "/api/v3/"):
-		req.Header.Set("Authorization", "Bearer "+t.Token)
-	case t.Token != "":
-		req.Header.Set("Authorization", "Token "+t.Token)
-	}
-	resp, err := t.transport.RoundTrip(req)
-	if err != nil {
-		return outcome{err: err}
-	}
-	defer resp.Body.Close()
-	body, _ := io.ReadAll(io.LimitReader(resp.Body, 300))
-	err = fmt.Errorf("%s answered %d %s", req.URL.Host, resp.StatusCode, bytes.Join(bytes.Fields(bytes.ToValidUTF8(body, nil)), []byte(" ")))
-	switch status := resp.StatusCode; {
-	case status/100 == 2 && len(body) > 0 && strings.HasPrefix(resp.Header.Get("Content-Type"), "text/html"):
-		return outcome{err: fmt.Errorf("%s answered with a web page: check the path in the url", req.URL.Host)}
-	case status/100 == 2:
+	if resp.OK() {
+		if len(resp.Body) > 0 && strings.HasPrefix(resp.Header.Get("Content-Type"), "text/html") {
+			return outcome{err: fmt.Errorf("%s answered with a web page: check the path in the url", t.host)}
+		}
 		return outcome{}
-	case status/100 == 3, status == http.StatusNotFound:
-		return outcome{err: fmt.Errorf("%w: check the url, and that the database or bucket exists", err)}
-	case status == http.StatusUnauthorized, status == http.StatusForbidden:
-		return outcome{err: fmt.Errorf("%w: check the token, or the username and password", err)}
-	case status == http.StatusBadRequest, status == http.StatusRequestEntityTooLarge, status == http.StatusUnprocessableEntity:
-		return outcome{err: err, rejected: true}
 	}
-	seconds, _ := strconv.Atoi(resp.Header.Get("Retry-After"))
-	return outcome{err: err, wait: time.Duration(min(seconds, maxRetryAfter)) * time.Second}
+	err = fmt.Errorf("%s answered %d %s", t.host, resp.Status, t.poster.Excerpt(string(resp.Body)))
+	switch {
+	case resp.Status/100 == 3, resp.Status == http.StatusNotFound:
+		err = fmt.Errorf("%w: check the url, and that the database or bucket exists", err)
+	case resp.Status == http.StatusUnauthorized, resp.Status == http.StatusForbidden:
+		err = fmt.Errorf("%w: check the token, or the username and password", err)
+	}
+	return outcome{err: err, rejected: outbound.BlamesBody(resp.Status), wait: min(resp.RetryAfter, maxRetryAfter)}
 }

@@ -14,9 +14,11 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
-	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
+
+	"weir/internal/outbound"
 )
 
 // Options say how to reach a collector.
@@ -32,8 +34,9 @@ type Options struct {
 
 // Collector is a receiver of spans.
 type Collector struct {
-	o         Options
-	transport *http.Transport // follows no redirect, which could take the headers elsewhere
+	o      Options
+	header http.Header // the protocol's own
+	poster *outbound.Poster
 }
 
 // NewCollector does no I/O.
@@ -42,18 +45,11 @@ func NewCollector(o Options) (*Collector, error) {
 	if err != nil {
 		return nil, errors.New("the collector's URL is invalid")
 	}
-	t := &http.Transport{TLSClientConfig: o.TLS, Protocols: new(http.Protocols), IdleConnTimeout: time.Minute, TLSHandshakeTimeout: o.Timeout}
-	t.Protocols.SetHTTP1(!o.GRPC)
-	t.Protocols.SetHTTP2(o.GRPC)
-	t.Protocols.SetUnencryptedHTTP2(o.GRPC)
-	if !o.GRPC || u.Scheme == "https" { // cleartext HTTP/2 can't pass a proxy
-		t.Proxy = http.ProxyFromEnvironment
-	}
-	header, encoding := http.Header{"User-Agent": {"weir"}}, "Content-Encoding"
-	maps.Copy(header, o.Header)
-	header.Set("Content-Type", "application/x-protobuf")
+	header := http.Header{"Content-Type": {"application/x-protobuf"}}
+	encoding := "Content-Encoding"
 	if o.GRPC {
-		u, encoding = u.JoinPath("opentelemetry.proto.collector.trace.v1.TraceService/Export"), "Grpc-Encoding"
+		u = u.JoinPath("opentelemetry.proto.collector.trace.v1.TraceService/Export")
+		encoding = "Grpc-Encoding"
 		header.Set("Content-Type", "application/grpc")
 		header.Set("Te", "trailers")
 	} else if u.Path == "" || u.Path == "/" {
@@ -62,8 +58,20 @@ func NewCollector(o Options) (*Collector, error) {
 	if o.Gzip {
 		header.Set(encoding, "gzip")
 	}
-	o.URL, o.Header = u.String(), header
-	return &Collector{o, t}, nil
+	o.URL = u.String()
+	o.Header = o.Header.Clone()
+	maps.DeleteFunc(o.Header, func(name string, _ []string) bool { return header.Get(name) != "" })
+
+	poster := outbound.NewPoster(outbound.PostOptions{URL: o.URL, Header: o.Header, TLS: o.TLS, Timeout: o.Timeout})
+	t := poster.Transport
+	t.Protocols = new(http.Protocols)
+	t.Protocols.SetHTTP1(!o.GRPC)
+	t.Protocols.SetHTTP2(o.GRPC)
+	t.Protocols.SetUnencryptedHTTP2(o.GRPC)
+	if o.GRPC && u.Scheme != "https" {
+		t.Proxy = nil // cleartext HTTP/2 can't pass a proxy
+	}
+	return &Collector{o: o, header: header, poster: poster}, nil
 }
 
 // outcome is what became of one call.
@@ -75,62 +83,63 @@ type outcome struct {
 }
 
 const (
-	maxAnswer  = 64 << 10
-	grpcPrefix = 5 // bytes before a message: a compression flag and the length
+	maxResponse = 64 << 10
+	grpcPrefix  = 5 // bytes before a message: a compression flag and the length
 )
 
-// send makes one call. It judges the answer as the OTLP specification does under "Failures", "Throttling" and "Partial Success".
+// send makes one call. It judges the response as the OTLP specification does under "Failures", "Throttling" and "Partial Success".
 func (c *Collector) send(ctx context.Context, spans []byte) outcome {
-	ctx, cancel := context.WithTimeout(ctx, c.o.Timeout)
-	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.o.URL, bytes.NewReader(c.body(spans)))
-	if err != nil {
-		return outcome{err: err}
-	}
-	req.Header, req.Host = c.o.Header, c.o.Header.Get("Host")
-	resp, err := c.transport.RoundTrip(req)
-	if err != nil {
+	resp, err := c.poster.Post(ctx, c.header, c.body(spans))
+	switch {
+	case err != nil:
 		return outcome{err: err, retry: true}
-	}
-	defer resp.Body.Close()
-	answer, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer))
-	switch status := resp.StatusCode; {
-	case status/100 != 2:
-		return outcome{err: explained(fmt.Sprint("the collector answered with status ", status), string(message(answer).get(2))),
-			retry: status == 429 || status >= 502 && status <= 504, after: retryAfter(resp.Header.Get("Retry-After"))}
+	case !resp.OK():
+		return outcome{
+			err:   c.explained(fmt.Sprint("the collector answered with status ", resp.Status), reason(resp)),
+			retry: resp.Status == 429 || resp.Status >= 502 && resp.Status <= 504,
+			after: resp.RetryAfter,
+		}
 	case strings.HasPrefix(resp.Header.Get("Content-Type"), "text/html"):
 		return outcome{err: errors.New("the URL serves a web page: use the collector's OTLP port, usually 4318 for HTTP and 4317 for gRPC")}
 	case !c.o.GRPC:
-		return accepted(answer)
-	case err != nil:
-		return outcome{err: err, retry: true}
-	}
-	maps.Copy(resp.Header, resp.Trailer)
-	if resp.Header.Get("Grpc-Status") != "0" {
-		return grpcFailure(resp.Header)
-	}
-	if len(answer) <= grpcPrefix {
+		return c.accepted(resp.Body)
+	case resp.BodyErr != nil:
+		return outcome{err: resp.BodyErr, retry: true}
+	case resp.Header.Get("Grpc-Status") != "0":
+		return c.grpcFailure(resp.Header)
+	case len(resp.Body) <= grpcPrefix:
 		return outcome{}
 	}
-	compressed, answer := answer[0] == 1, answer[grpcPrefix:]
-	if compressed {
-		z, err := gzip.NewReader(bytes.NewReader(answer))
+	body := resp.Body[grpcPrefix:]
+	if compressed := resp.Body[0] == 1; compressed {
+		z, err := gzip.NewReader(bytes.NewReader(body))
 		if err != nil {
 			return outcome{} // the status said that the call succeeded
 		}
-		answer, _ = io.ReadAll(io.LimitReader(z, maxAnswer))
+		body, _ = io.ReadAll(io.LimitReader(z, maxResponse))
 	}
-	return accepted(answer)
+	return c.accepted(body)
+}
+
+// reason returns why a call failed. A collector sends a Status message, but a proxy before it sends text.
+func reason(resp outbound.Response) string {
+	isText := len(resp.Body) > 0 && resp.Body[0] >= ' ' && utf8.Valid(resp.Body) // a Status begins with a small tag
+	if isText {
+		return string(resp.Body)
+	}
+	return string(message(resp.Body).get(2))
 }
 
 func (c *Collector) body(spans []byte) []byte {
-	body, compressed := exportRequest(c.o.Resource, spans), byte(0)
+	body := exportRequest(c.o.Resource, spans)
+	var compressed byte
 	if c.o.Gzip {
 		var b bytes.Buffer
 		z := gzip.NewWriter(&b)
 		_, _ = z.Write(body) // a Buffer never fails
 		_ = z.Close()
-		body, compressed = b.Bytes(), 1
+		body = b.Bytes()
+		compressed = 1
 	}
 	if c.o.GRPC {
 		body = append(binary.BigEndian.AppendUint32([]byte{compressed}, uint32(len(body))), body...)
@@ -139,18 +148,18 @@ func (c *Collector) body(spans []byte) []byte {
 }
 
 // accepted reads an ExportTraceServiceResponse.
-func accepted(answer message) outcome {
-	partial := answer.get(1)
+func (c *Collector) accepted(response message) outcome {
+	partial := response.get(1)
 	if n := partial.getInt(1); n > 0 {
-		return outcome{rejected: n, err: explained(fmt.Sprintf("the collector rejected %d spans", n), string(partial.get(2)))}
+		return outcome{rejected: n, err: c.explained(fmt.Sprintf("the collector rejected %d spans", n), string(partial.get(2)))}
 	}
 	return outcome{}
 }
 
-func grpcFailure(h http.Header) outcome {
+func (c *Collector) grpcFailure(h http.Header) outcome {
 	code := cmp.Or(h.Get("Grpc-Status"), "none")
 	text, _ := url.PathUnescape(h.Get("Grpc-Message"))
-	o := outcome{err: explained(fmt.Sprintf("the collector answered with gRPC status %.8s", code), text)}
+	o := outcome{err: c.explained(fmt.Sprintf("the collector answered with gRPC status %.8s", code), text)}
 	status, _ := base64.RawStdEncoding.DecodeString(strings.TrimRight(h.Get("Grpc-Status-Details-Bin"), "="))
 	for detail, rest := message(status).next(3); detail != nil; detail, rest = rest.next(3) {
 		if bytes.HasSuffix(detail.get(1), []byte("/google.rpc.RetryInfo")) {
@@ -166,17 +175,9 @@ func grpcFailure(h http.Header) outcome {
 	return o
 }
 
-func explained(what, why string) error {
+func (c *Collector) explained(what, why string) error {
 	if why == "" {
 		return errors.New(what)
 	}
-	return fmt.Errorf("%s: %.200q", what, why)
-}
-
-func retryAfter(value string) time.Duration {
-	if date, err := http.ParseTime(value); err == nil {
-		return time.Until(date)
-	}
-	seconds, _ := strconv.ParseUint(value, 10, 31)
-	return time.Duration(seconds) * time.Second
+	return fmt.Errorf("%s: %q", what, c.poster.Excerpt(why))
 }

@@ -4,11 +4,12 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
 
+	"weir/internal/backoff"
+	"weir/internal/sink"
 	"weir/telemetry"
 )
 
@@ -19,26 +20,26 @@ const (
 	maxAge       = 5 * time.Minute // an older batch is not retried
 	firstBackoff = time.Second
 	maxBackoff   = 16 * time.Second
-	warnEvery    = time.Minute
 )
 
 // Exporter queues spans and sends them to a collector. It is safe for concurrent use.
 type Exporter struct {
-	log           *slog.Logger
-	full, changed chan struct{} // wake the sender: a batch is full; the collector has changed
-	closing       chan struct{}
-	sender        sync.WaitGroup
-	warned        time.Time // belongs to the sender
+	log     *slog.Logger
+	status  *sink.Status
+	full    chan struct{} // a batch is full
+	changed chan struct{} // the collector has changed
+	sender  sync.WaitGroup
 
 	mu        sync.Mutex
 	collector *Collector         // nil: off
-	abort     context.CancelFunc // nil until the sender runs
+	stop      context.CancelFunc // ends the loop after its round; nil until it runs
+	abort     context.CancelFunc // ends the call in flight
 	closed    bool
 	queue     []*batch // oldest first
 	bytes     int
+	spans     int64
 	overflow  bool   // since the last flush, the queue was full although the collector works
 	spare     []byte // the memory of the last batch that was sent
-	stats     telemetry.SinkStats
 }
 
 type batch struct {
@@ -50,8 +51,12 @@ type batch struct {
 
 // NewExporter returns an exporter that does nothing until Use gives it a collector.
 func NewExporter(log *slog.Logger) *Exporter {
-	return &Exporter{log: log, full: make(chan struct{}, 1), changed: make(chan struct{}, 1), closing: make(chan struct{}),
-		stats: telemetry.SinkStats{Name: "otlp"}}
+	return &Exporter{
+		log:     log,
+		status:  sink.NewStatus("otlp", log, "cannot export spans: check the collector and telemetry.tracing"),
+		full:    make(chan struct{}, 1),
+		changed: make(chan struct{}, 1),
+	}
 }
 
 // Use sends all spans to c, including those that wait. With nil they are dropped.
@@ -61,19 +66,13 @@ func (e *Exporter) Use(c *Collector) {
 	old := e.collector
 	e.collector = c
 	if old != nil && (c == nil || c.o.URL != old.o.URL) {
-		wake(e.changed)
+		sink.Signal(e.changed)
 	}
-	if c != nil && e.abort == nil && !e.closed {
-		var ctx context.Context
-		ctx, e.abort = context.WithCancel(context.Background())
-		e.sender.Go(func() { e.run(ctx) })
-	}
-}
-
-func wake(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
+	if c != nil && e.stop == nil && !e.closed {
+		var running, sending context.Context
+		running, e.stop = context.WithCancel(context.Background())
+		sending, e.abort = context.WithCancel(context.Background())
+		e.sender.Go(func() { e.run(running, sending) })
 	}
 }
 
@@ -82,19 +81,22 @@ func (e *Exporter) Export(s *Spans) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.closed || e.bytes+len(s.buf) > queueBytes {
-		e.stats.Dropped += uint64(s.count)
-		e.overflow = e.stats.Error == ""
+		e.status.Dropped(s.count)
+		e.overflow = e.status.Err() == nil
 		return
 	}
 	if len(e.queue) == 0 || e.queue[len(e.queue)-1].sealed {
-		e.queue, e.spare = append(e.queue, &batch{spans: e.spare, since: time.Now()}), nil
+		e.queue = append(e.queue, &batch{spans: e.spare, since: time.Now()})
+		e.spare = nil
 	}
 	b := e.queue[len(e.queue)-1]
-	b.spans, b.count = append(b.spans, s.buf...), b.count+s.count
+	b.spans = append(b.spans, s.buf...)
+	b.count += s.count
 	e.bytes += len(s.buf)
-	e.stats.Pending += int64(s.count)
-	if b.sealed = len(b.spans) >= batchBytes; b.sealed {
-		wake(e.full)
+	e.spans += int64(s.count)
+	if len(b.spans) >= batchBytes {
+		b.sealed = true
+		sink.Signal(e.full)
 	}
 }
 
@@ -105,17 +107,18 @@ func (e *Exporter) Stats() []telemetry.SinkStats {
 	if e.collector == nil {
 		return nil
 	}
-	stats := e.stats
+	var oldest time.Time
 	if len(e.queue) > 0 {
-		stats.Lag = time.Since(e.queue[0].since)
+		oldest = e.queue[0].since
 	}
-	return []telemetry.SinkStats{stats}
+	return []telemetry.SinkStats{e.status.Stats(e.spans, oldest)}
 }
 
 // Close sends the spans that wait. It gives up when ctx ends or the collector is unavailable. A second call does nothing.
 func (e *Exporter) Close(ctx context.Context) {
 	e.mu.Lock()
-	abort, again := e.abort, e.closed
+	stop, abort := e.stop, e.abort
+	again := e.closed
 	e.closed = true
 	e.mu.Unlock()
 	if abort == nil || again {
@@ -123,83 +126,87 @@ func (e *Exporter) Close(ctx context.Context) {
 	}
 	defer abort()
 	defer context.AfterFunc(ctx, abort)()
-	close(e.closing)
+	stop()
 	e.sender.Wait()
 	if stats := e.Stats(); stats != nil && stats[0].Pending > 0 {
 		e.log.Warn("some spans were not exported before stopping", "spans", stats[0].Pending, "error", stats[0].Error)
 	}
 }
 
-func (e *Exporter) run(ctx context.Context) {
-	wait, backoff, full := sendEvery, firstBackoff, e.full
-	for last := false; !last; {
-		select {
-		case <-time.After(wait):
-		case <-full:
-		case <-e.changed:
-		case <-e.closing:
-			last = true
-		}
-		if o := e.flush(ctx); o.retry {
-			wait = max(backoff/2+rand.N(backoff/2), min(o.after, maxAge))
-			backoff, full = min(2*backoff, maxBackoff), nil
-		} else {
-			wait, backoff, full = sendEvery, firstBackoff, e.full
-		}
-	}
+// run sends until running ends, and then once more. Calls end with sending.
+func (e *Exporter) run(running, sending context.Context) {
+	backoff.SleepOrWake(running, sendEvery, e.full)
+	sink.Loop{
+		Round:   func(context.Context) sink.Result { return e.flush(sending) },
+		Ready:   e.full,
+		Urgent:  e.changed,
+		Backoff: backoff.Backoff{Min: firstBackoff, Max: maxBackoff},
+	}.Run(running)
+	e.flush(sending)
 }
 
 // flush sends the batches that wait now, and stops at a failure that calls for a retry.
-func (e *Exporter) flush(ctx context.Context) (o outcome) {
+func (e *Exporter) flush(ctx context.Context) sink.Result {
 	e.mu.Lock()
-	waiting, overflow := len(e.queue), e.overflow
+	waiting := len(e.queue)
+	overflow := e.overflow
 	e.overflow = false
 	e.mu.Unlock()
-	for ; waiting > 0 && !o.retry; waiting-- {
+	if overflow {
+		e.status.Warn("dropping spans because the collector cannot keep up: lower telemetry.tracing.sample")
+	}
+	result := sink.Result{Again: sendEvery}
+	for range waiting {
 		e.mu.Lock()
-		b, c := e.queue[0], e.collector
+		b := e.queue[0]
 		b.sealed = true
+		c := e.collector
 		e.mu.Unlock()
 		if c == nil {
-			o = outcome{rejected: b.count}
-		} else if o = c.send(ctx, b.spans); o.retry {
-			c.transport.CloseIdleConnections() // an HTTP/2 connection to a vanished peer would be used again
+			e.remove(b, b.count)
+			e.status.Clear()
+			continue
 		}
-		e.record(b, o)
-		if o.err != nil {
-			e.warn("cannot export spans: check the collector and telemetry.tracing", "error", o.err, "retrying", o.retry)
+		o := c.send(ctx, b.spans)
+		if e.record(b, o) {
+			result.Taken = true
+		}
+		if o.retry {
+			c.poster.Close() // an HTTP/2 connection to a vanished peer would be used again
+			result.Err = o.err
+			result.RetryAfter = min(o.after, maxAge)
+			break
 		}
 	}
-	if overflow {
-		e.warn("dropping spans because the collector cannot keep up: lower telemetry.tracing.sample")
-	}
-	return o
-}
-
-func (e *Exporter) warn(message string, args ...any) {
-	if time.Since(e.warned) >= warnEvery {
-		e.warned = time.Now()
-		e.log.Warn(message, args...)
-	}
+	return result
 }
 
 // record counts the outcome for the oldest batch, and removes that unless it will be retried.
-func (e *Exporter) record(b *batch, o outcome) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	lost := min(o.rejected, b.count)
-	e.stats.Error = ""
+// It reports whether the collector took a span.
+func (e *Exporter) record(b *batch, o outcome) (taken bool) {
+	lost := 0
 	if o.err != nil {
-		e.stats.Error, lost = o.err.Error(), cmp.Or(lost, b.count)
-	}
-	if o.retry && time.Since(b.since) < maxAge {
-		return
+		lost = cmp.Or(min(o.rejected, b.count), b.count)
 	}
 	if lost < b.count {
-		e.stats.LastSuccess = time.Now()
+		e.status.Taken()
 	}
-	e.stats.Dropped += uint64(lost)
-	e.stats.Pending -= int64(b.count)
-	e.queue, e.bytes = slices.Delete(e.queue, 0, 1), e.bytes-len(b.spans)
+	if o.err != nil {
+		e.status.Failed(o.err)
+	}
+	if !o.retry || time.Since(b.since) >= maxAge {
+		e.remove(b, lost)
+	}
+	return lost < b.count
+}
+
+// remove takes the oldest batch out of the queue, and counts lost of its spans as dropped.
+func (e *Exporter) remove(b *batch, lost int) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.status.Dropped(lost)
+	e.queue = slices.Delete(e.queue, 0, 1)
+	e.spans -= int64(b.count)
+	e.bytes -= len(b.spans)
 	e.spare = b.spans[:0]
 }

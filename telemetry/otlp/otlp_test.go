@@ -101,9 +101,9 @@ func (h inMemory) RoundTrip(r *http.Request) (*http.Response, error) {
 func collector(o Options, h inMemory) *Collector {
 	o.URL, o.Timeout = "http://127.0.0.1", 10*time.Second
 	c := must(NewCollector(o))
-	c.transport.DialContext = func(context.Context, string, string) (net.Conn, error) { return nil, errors.New("refused") }
+	c.poster.Transport.DialContext = func(context.Context, string, string) (net.Conn, error) { return nil, errors.New("refused") }
 	if h != nil {
-		c.transport.RegisterProtocol("http", h)
+		c.poster.Transport.RegisterProtocol("http", h)
 	}
 	return c
 }
@@ -167,6 +167,14 @@ func TestAnswers(t *testing.T) {
 	f(true, answer(200, nil, "Grpc-Status", "8", "Grpc-Status-Details-Bin", retryInfo), 7*time.Second, 0)
 	for _, code := range []string{"", "3", "8", "16"} {
 		f(true, answer(200, nil, "Grpc-Status", code), 0, 3)
+	}
+}
+
+func TestRefusalHasItsReason(t *testing.T) {
+	for _, body := range [][]byte{[]byte("no such tenant\n"), must(proto.Marshal(&status.Status{Code: 3, Message: "no such tenant"}))} {
+		if o := collector(Options{}, answer(403, body)).send(t.Context(), nil); !strings.Contains(o.err.Error(), `"no such tenant"`) {
+			t.Error(o.err)
+		}
 	}
 }
 

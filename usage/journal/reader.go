@@ -52,6 +52,22 @@ func (r *Reader) After(e Entry) ([]Entry, error) {
 	})
 }
 
+// ReadBeyond is like Read, but skips the entries up to a number in each series, as if they were acknowledged.
+func (r *Reader) ReadBeyond(position map[string]uint64) ([]Entry, error) {
+	return r.read(func(s *series) uint64 { return max(s.cursors[r.name], position[s.name]) })
+}
+
+// CountBeyond returns the number of entries that are left for ReadBeyond. It never waits for the disk.
+func (r *Reader) CountBeyond(position map[string]uint64) (n int64) {
+	j := r.journal
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	for _, s := range j.segments {
+		n += int64(min(s.unread(r.name), s.last-min(s.last, position[s.series.name])))
+	}
+	return n
+}
+
 // read returns the entries above cursor from the first segment that has any.
 func (r *Reader) read(cursor func(*series) uint64) (entries []Entry, err error) {
 	for j := r.journal; ; {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"weir/internal/backoff"
 	"weir/telemetry"
 	"weir/usage"
 	"weir/usage/journal"
@@ -114,7 +115,7 @@ func (r *Recorder) sendToBooks(ctx context.Context, from *journal.Reader, entrie
 
 // fold folds the books at the start, and then every hour.
 func (r *Recorder) fold() {
-	for wait := time.Duration(0); pause(r.running, wait); {
+	for wait := time.Duration(0); backoff.Sleep(r.running, wait); {
 		retrying := wait == foldRetry
 		if wait = foldEvery; !r.options.HasBooks() {
 			continue

@@ -3,12 +3,13 @@ package recorder
 import (
 	"context"
 	"log/slog"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"weir/internal/backoff"
+	"weir/internal/sink"
 	"weir/telemetry"
 	"weir/usage/journal"
 )
@@ -29,14 +30,13 @@ type delivery struct {
 	reader *journal.Reader
 	due    *atomic.Uint64 // the newest record of this process that the sink can take
 	send   sender
-	urge   chan struct{}
+	status *sink.Status
+	urgent chan struct{}
 	cancel context.CancelFunc
 	logged uint64 // dropped records
 
 	mu       sync.Mutex
 	next     *round
-	err      error
-	success  time.Time
 	upToDate time.Time // when a minute last ended with no earlier record due
 }
 
@@ -49,7 +49,16 @@ type round struct {
 // deliver adds a sink.
 func (r *Recorder) deliver(name string, due *atomic.Uint64, send sender) *delivery {
 	ctx, cancel := context.WithCancel(r.life)
-	d := &delivery{name: name, reader: r.journal.Reader(name), due: due, send: send, urge: make(chan struct{}, 1), cancel: cancel, next: &round{done: make(chan struct{})}}
+	d := &delivery{
+		name:   name,
+		reader: r.journal.Reader(name),
+		due:    due,
+		send:   send,
+		status: sink.NewStatus(name, r.log, "a sink is failing; usage records wait in the journal"),
+		urgent: make(chan struct{}, 1),
+		cancel: cancel,
+		next:   &round{done: make(chan struct{})},
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.running.Err() == nil {
@@ -70,71 +79,60 @@ func (r *Recorder) remove(d *delivery) {
 }
 
 func (r *Recorder) keepDelivering(ctx context.Context, d *delivery) {
-	select {
-	case <-r.journal.Loaded():
-	case <-time.After(deliverEvery): // a frozen disk does not hold up new records
-	case <-ctx.Done():
-	}
-	for retry := firstRetry; ctx.Err() == nil; {
-		d.mu.Lock()
-		this := d.next
-		d.next = &round{done: make(chan struct{})}
-		d.mu.Unlock()
-		if this.err = r.catchUp(ctx, d); ctx.Err() == nil {
-			d.note(this.err, r.log)
-		}
-		close(this.done)
+	backoff.SleepOrWake(ctx, deliverEvery, r.journal.Loaded()) // a frozen disk does not hold up new records
+	sink.Loop{
+		Round:   func(ctx context.Context) sink.Result { return r.runRound(ctx, d) },
+		Urgent:  d.urgent,
+		Backoff: backoff.Backoff{Min: firstRetry, Max: lastRetry},
+	}.Run(ctx)
+}
 
-		wait := deliverEvery
-		if this.err != nil {
-			wait, retry = retry/2+rand.N(retry/2), min(2*retry, lastRetry)
-		} else {
-			retry = firstRetry
-		}
-		select {
-		case <-ctx.Done():
-		case <-d.urge:
-		case <-time.After(wait):
-		}
+// runRound catches up, and tells the result to the status and to the callers of sync.
+func (r *Recorder) runRound(ctx context.Context, d *delivery) sink.Result {
+	d.mu.Lock()
+	this := d.next
+	d.next = &round{done: make(chan struct{})}
+	d.mu.Unlock()
+	defer close(this.done)
+
+	taken, err := r.catchUp(ctx, d)
+	this.err = err
+	switch {
+	case ctx.Err() != nil:
+	case err != nil:
+		d.status.Failed(err)
+	default:
+		d.status.Clear()
 	}
+	d.logLosses(r.log)
+	return sink.Result{Taken: taken, Err: err, Again: deliverEvery}
 }
 
 // catchUp delivers the records that exist now.
-func (r *Recorder) catchUp(ctx context.Context, d *delivery) error {
+func (r *Recorder) catchUp(ctx context.Context, d *delivery) (taken bool, _ error) {
 	for newest := r.last.Load(); ctx.Err() == nil && d.backlog().Pending > 0; {
 		entries, err := d.reader.Read()
 		if len(entries) == 0 || entries[0].Series == r.journal.Series() && entries[0].Number > newest {
-			return err
+			return taken, err
 		}
 		sending, cancel := context.WithTimeout(ctx, sendTimeout)
 		last, err := d.send(sending, d.reader, entries)
 		cancel()
 		if err != nil || last == nil {
-			return err
+			return taken, err
 		}
 		if d == r.books && r.replay.Swap(false) {
 			d.reader.Rewind()
 		} else {
 			d.reader.Ack(*last)
 		}
-		d.mu.Lock()
-		d.success = time.Now()
-		d.mu.Unlock()
+		d.status.Taken()
+		taken = true
 	}
-	return ctx.Err()
+	return taken, ctx.Err()
 }
 
-// note keeps the result of a round, and logs what has changed.
-func (d *delivery) note(err error, log *slog.Logger) {
-	d.mu.Lock()
-	was := d.err
-	d.err = err
-	d.mu.Unlock()
-	if err != nil && was == nil {
-		log.Warn("a sink is failing; usage records wait in the journal", "sink", d.name, "error", err)
-	} else if err == nil && was != nil {
-		log.Info("a sink has caught up", "sink", d.name)
-	}
+func (d *delivery) logLosses(log *slog.Logger) {
 	if n := d.reader.Backlog().Dropped; n > d.logged {
 		log.Error("usage records are lost: the journal is full or damaged", "sink", d.name, "records", n-d.logged)
 		d.logged = n
@@ -146,10 +144,7 @@ func (d *delivery) sync(ctx context.Context) error {
 	d.mu.Lock()
 	next := d.next
 	d.mu.Unlock()
-	select {
-	case d.urge <- struct{}{}:
-	default:
-	}
+	sink.Signal(d.urgent)
 	select {
 	case <-next.done:
 		return next.err
@@ -164,13 +159,11 @@ func (d *delivery) stats() telemetry.SinkStats {
 	b := d.backlog()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	s := telemetry.SinkStats{Name: d.name, Pending: b.Pending, Dropped: b.Dropped, LastSuccess: d.success}
-	if b.Pending > 0 {
-		s.Lag = max(0, min(time.Since(b.Oldest), time.Since(d.upToDate)))
+	if b.Oldest.Before(d.upToDate) {
+		b.Oldest = d.upToDate
 	}
-	if d.err != nil {
-		s.Error = d.err.Error()
-	}
+	s := d.status.Stats(b.Pending, b.Oldest)
+	s.Dropped = b.Dropped
 	return s
 }
 

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"weir/internal/backoff"
 	"weir/telemetry"
 	"weir/usage"
 	"weir/usage/journal"
@@ -101,7 +102,7 @@ func (r *Recorder) OnFlush(hook func(usage.Record)) {
 // run flushes in step with the wall clock, so that one flush falls on the end of each minute.
 func (r *Recorder) run() {
 	var warned time.Time
-	for ok := true; ok; ok = pause(r.running, time.Until(time.Now().Truncate(flushEvery).Add(flushEvery))) {
+	for ok := true; ok; ok = backoff.Sleep(r.running, time.Until(time.Now().Truncate(flushEvery).Add(flushEvery))) {
 		r.flush(false)
 		if warnings, fresh := r.warnings(); fresh && time.Since(warned) >= warnEvery {
 			warned = time.Now()
@@ -109,16 +110,6 @@ func (r *Recorder) run() {
 				r.log.Warn("usage is at risk", "warning", w)
 			}
 		}
-	}
-}
-
-// pause reports whether d passed before ctx ended.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
 	}
 }
 

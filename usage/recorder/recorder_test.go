@@ -21,8 +21,8 @@ import (
 	"weir/usage/journal"
 )
 
-// sink remembers what it is handed, also when it fails.
-type sink struct {
+// fakeSink remembers what it is handed, also when it fails.
+type fakeSink struct {
 	usage.Books
 	down         atomic.Bool
 	takes, folds atomic.Int64
@@ -30,7 +30,7 @@ type sink struct {
 	got          []usage.Record
 }
 
-func (s *sink) Take(_ context.Context, records []usage.Record) error {
+func (s *fakeSink) Take(_ context.Context, records []usage.Record) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.takes.Add(1)
@@ -44,11 +44,11 @@ func (s *sink) Take(_ context.Context, records []usage.Record) error {
 	return nil
 }
 
-func (s *sink) Fold(context.Context, time.Time) error { s.folds.Add(1); return nil }
-func (s *sink) Close() error                          { return nil }
+func (s *fakeSink) Fold(context.Context, time.Time) error { s.folds.Add(1); return nil }
+func (s *fakeSink) Close() error                          { return nil }
 
 // expect compares the requests of each minute. A record that comes again must be the same, and counts once.
-func (s *sink) expect(t *testing.T, want string) {
+func (s *fakeSink) expect(t *testing.T, want string) {
 	t.Helper()
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -67,7 +67,7 @@ func (s *sink) expect(t *testing.T, want string) {
 	}
 }
 
-func start(dir string, books, minutes *sink) *Recorder {
+func start(dir string, books, minutes *fakeSink) *Recorder {
 	r := New(Options{Gateway: "gw", Meter: usage.NewMeter(), Journal: journal.Options{Dir: dir, MaxBytes: 16 << 10, Retain: time.Minute, Log: slog.New(slog.DiscardHandler)},
 		OpenBooks: func() (usage.Books, error) { return books, nil }, HasBooks: func() bool { return true }})
 	r.options.Meter.SetPayers(300)
@@ -95,7 +95,7 @@ func (r *Recorder) traffic(seconds int) {
 
 func TestSinksAreIndependent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var books, minutes, hook sink
+		var books, minutes, hook fakeSink
 		books.down.Store(true)
 		r := start("", &books, &minutes)
 		r.OnFlush(func(record usage.Record) { hook.takes.Add(record.Rows[0].Requests) })
@@ -118,8 +118,8 @@ func TestSinksAreIndependent(t *testing.T) {
 
 func TestLagBeginsWhenTheMinuteEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var minutes sink
-		r := start("", new(sink), &minutes)
+		var minutes fakeSink
+		r := start("", new(fakeSink), &minutes)
 		defer r.Close(time.Second)
 		for _, c := range []struct {
 			down bool
@@ -136,7 +136,7 @@ func TestLagBeginsWhenTheMinuteEnds(t *testing.T) {
 
 func TestCopiedDirectory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var books, minutes sink
+		var books, minutes fakeSink
 		minutes.down.Store(true)
 		dir, copied := t.TempDir(), t.TempDir()
 		r := start(dir, &books, &minutes)
@@ -157,8 +157,8 @@ func TestCopiedDirectory(t *testing.T) {
 
 func TestSyncAndReplay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var books sink
-		r := start("", &books, new(sink))
+		var books fakeSink
+		r := start("", &books, new(fakeSink))
 		defer r.Close(time.Second)
 		for _, want := range []string{"0:1", "0:2"} {
 			r.count("acme")
@@ -172,7 +172,7 @@ func TestSyncAndReplay(t *testing.T) {
 
 func TestIdleOnlyFolds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		books, dir := new(sink), t.TempDir()
+		books, dir := new(fakeSink), t.TempDir()
 		r := start(dir, books, books)
 		defer r.Close(time.Second)
 		time.Sleep(foldEvery)
@@ -184,7 +184,7 @@ func TestIdleOnlyFolds(t *testing.T) {
 
 func TestWarningsAndASinkThatHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := start("", new(sink), new(sink))
+		r := start("", new(fakeSink), new(fakeSink))
 		r.Minutes("hangs", func(context.Context, usage.Record) error { <-t.Context().Done(); return nil })
 		for i := range 302 {
 			r.count(strconv.Itoa(i))
@@ -202,7 +202,7 @@ func TestWarningsAndASinkThatHangs(t *testing.T) {
 
 func TestStoredJournal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		books, minutes, dir := new(sink), new(sink), t.TempDir()
+		books, minutes, dir := new(fakeSink), new(fakeSink), t.TempDir()
 		if err := errors.Join(os.CopyFS(dir, os.DirFS("testdata/v1")), start(dir, books, minutes).Close(time.Second)); err != nil {
 			t.Fatal(err)
 		}
@@ -217,8 +217,8 @@ func TestStoredJournal(t *testing.T) {
 func TestStoredJournalsOfLaterFormats(t *testing.T) {
 	for _, stored := range []string{"testdata/v2", "testdata/v3"} {
 		synctest.Test(t, func(t *testing.T) {
-			books, dir, sums, got := new(sink), t.TempDir(), usage.Tally{}, ""
-			if err := errors.Join(os.CopyFS(dir, os.DirFS(stored)), start(dir, books, new(sink)).Close(time.Second)); err != nil {
+			books, dir, sums, got := new(fakeSink), t.TempDir(), usage.Tally{}, ""
+			if err := errors.Join(os.CopyFS(dir, os.DirFS(stored)), start(dir, books, new(fakeSink)).Close(time.Second)); err != nil {
 				t.Fatal(err)
 			}
 			for _, r := range books.got {

@@ -17,7 +17,7 @@ func Receivers(conf *config.Config, log *slog.Logger) (all []alerts.Receiver, _ 
 		fleet = conf.Cluster.Name
 	}
 	for _, c := range conf.Alerts.Receivers {
-		hook, err := eventstream.WebhookOptions(c.Hook())
+		hook, err := eventstream.WebhookOptions(c.Hook(), log)
 		if err != nil {
 			return nil, fmt.Errorf("alert receiver %s: %w", c.Name, err)
 		}
@@ -32,7 +32,8 @@ func Receivers(conf *config.Config, log *slog.Logger) (all []alerts.Receiver, _ 
 		case "command":
 			r = receiver.Command(c.Command, c.Timeout, log)
 		}
-		r.Name, r.Kinds = c.Name, c.Kinds
+		r.Name = c.Name
+		r.Kinds = c.Kinds
 		all = append(all, r)
 	}
 	return all, nil

@@ -3,43 +3,94 @@ package eventstream
 import (
 	"fmt"
 	"log/slog"
-	"os"
 
 	"weir/config"
 	"weir/events"
 	"weir/events/kafka"
 	"weir/events/webhook"
-	"weir/tls"
+	"weir/internal/outbound"
 )
 
-// Targets returns the event sinks that conf names. It reads their TLS files. It opens no connection.
-func Targets(conf *config.Config, log *slog.Logger) (targets []events.Target, err error) {
-	withRoots := func(settings any, ca string) any {
-		roots, _ := os.ReadFile(ca) // ClientConfig reports a missing file
-		return []any{settings, roots}
-	}
-	if k := conf.Events.Kafka; len(k.Brokers) > 0 {
-		o := kafka.Options{Brokers: k.Brokers, Topic: k.Topic, SASL: k.SASL, Username: k.Username, Password: string(k.Password), Log: log}
-		if k.TLS {
-			if o.TLS, err = tls.ClientConfig(tls.ClientOptions{CA: k.CA, Cert: k.Cert, Key: k.Key, Log: log}); err != nil {
-				return nil, fmt.Errorf("events.kafka: %w", err)
-			}
-			o.TLS.NextProtos = nil
-		}
-		targets = append(targets, events.Target{Name: "kafka", Sink: kafka.New(o), Types: k.Types, Batch: 1000, Settings: withRoots(k, k.CA)})
-	}
-	for _, w := range conf.Events.Webhooks {
-		o, err := WebhookOptions(w)
+// kinds has a row for each kind of event sink. It returns the sinks of its kind that the configuration names.
+var kinds = []func(*config.Events, *slog.Logger) ([]events.Target, error){
+	kafkaTargets,
+	webhookTargets,
+}
+
+// Targets returns the event sinks that conf names. It reads their TLS files, and opens no connection.
+func Targets(conf *config.Config, log *slog.Logger) (all []events.Target, _ error) {
+	for _, kind := range kinds {
+		targets, err := kind(&conf.Events, log)
 		if err != nil {
-			return nil, fmt.Errorf("webhook %s: %w", w.Name, err)
+			return nil, err
 		}
-		targets = append(targets, events.Target{Name: "webhook:" + w.Name, Sink: webhook.New(o), Types: w.Types, Batch: 100, Settings: withRoots(w, w.CA)})
+		all = append(all, targets...)
 	}
-	return targets, nil
+	return all, nil
+}
+
+func kafkaTargets(conf *config.Events, log *slog.Logger) ([]events.Target, error) {
+	c := conf.Kafka
+	if len(c.Brokers) == 0 {
+		return nil, nil
+	}
+	o := kafka.Options{
+		Brokers:     c.Brokers,
+		Topic:       c.Topic,
+		SASL:        c.SASL,
+		Username:    c.Username,
+		Password:    string(c.Password),
+		Compression: c.Compression,
+		Log:         log,
+	}
+	if c.TLS {
+		secure, err := outbound.TLSConfig(outbound.TLSOptions{
+			CA:         c.CA,
+			Cert:       c.Cert,
+			Key:        c.Key,
+			ServerName: c.ServerName,
+			Log:        log,
+		})
+		if err != nil {
+			return nil, fmt.Errorf("events.kafka: %w", err)
+		}
+		o.TLS = secure
+	}
+	return []events.Target{{Name: "kafka", Sender: kafka.New(o), Types: c.Types, Batch: 1000, Settings: c}}, nil
+}
+
+func webhookTargets(conf *config.Events, log *slog.Logger) (all []events.Target, _ error) {
+	for _, c := range conf.Webhooks {
+		o, err := WebhookOptions(c, log)
+		if err != nil {
+			return nil, fmt.Errorf("webhook %s: %w", c.Name, err)
+		}
+		all = append(all, events.Target{
+			Name:     "webhook:" + c.Name,
+			Sender:   webhook.New(o),
+			Types:    c.Types,
+			Batch:    100,
+			Settings: c,
+		})
+	}
+	return all, nil
 }
 
 // WebhookOptions translates a webhook's settings. It reads its TLS files.
-func WebhookOptions(w config.Webhook) (webhook.Options, error) {
-	client, err := tls.ClientConfig(tls.ClientOptions{CA: w.CA})
-	return webhook.Options{URL: string(w.URL), Key: w.SigningKey(), TLS: client, Timeout: w.Timeout}, err
+func WebhookOptions(c config.Webhook, log *slog.Logger) (webhook.Options, error) {
+	secure, err := outbound.TLSConfig(outbound.TLSOptions{
+		CA:         c.CA,
+		Cert:       c.Cert,
+		Key:        c.Key,
+		ServerName: c.ServerName,
+		Log:        log,
+	})
+	return webhook.Options{
+		URL:         string(c.URL),
+		Key:         c.SigningKey(),
+		PreviousKey: c.PreviousSigningKey(),
+		Header:      config.HTTPHeader(c.Headers),
+		TLS:         secure,
+		Timeout:     c.Timeout,
+	}, err
 }

@@ -3,27 +3,40 @@ package export
 import (
 	"fmt"
 	"log/slog"
-	"net/http"
 
 	"weir/config"
+	"weir/internal/outbound"
 	"weir/telemetry"
 	"weir/telemetry/influx"
 	"weir/telemetry/otlp"
-	"weir/tls"
 )
 
 // InfluxOptions returns the settings of the InfluxDB exporter.
 func InfluxOptions(conf *config.Config) influx.Options {
 	c := conf.Telemetry.Influx
-	o := influx.Options{URL: c.URL, Token: string(c.Token), Username: c.Username, Password: string(c.Password), CA: c.CA,
-		Interval: c.Interval, Buffer: int64(c.Buffer), Metrics: c.Metrics, Exclude: c.Exclude}
+	o := influx.Options{
+		URL:        c.URL,
+		Token:      string(c.Token),
+		Username:   c.Username,
+		Password:   string(c.Password),
+		CA:         c.CA,
+		Cert:       c.Cert,
+		Key:        c.Key,
+		ServerName: c.ServerName,
+		Header:     config.HTTPHeader(c.Headers),
+		Interval:   c.Interval,
+		Buffer:     int64(c.Buffer),
+		Metrics:    c.Metrics,
+		Exclude:    c.Exclude,
+	}
 	if len(o.Metrics) == 0 {
 		o.Metrics = []string{"weir_*"}
 	}
 	for _, tag := range c.Tags {
 		o.Tags = append(o.Tags, telemetry.Label(tag))
 	}
-	o.Tags = append(o.Tags, telemetry.Label{Name: "gateway", Value: conf.Node.Name}, telemetry.Label{Name: "zone", Value: conf.Node.Zone})
+	o.Tags = append(o.Tags, telemetry.Label{Name: "gateway", Value: conf.Node.Name})
+	o.Tags = append(o.Tags, telemetry.Label{Name: "zone", Value: conf.Node.Zone})
 	return o
 }
 
@@ -33,14 +46,28 @@ func NewCollector(conf *config.Config, version string, log *slog.Logger) (*otlp.
 	if t.OTLP == "" {
 		return nil, nil
 	}
-	secure, err := tls.ClientConfig(tls.ClientOptions{CA: t.CA, Cert: t.Cert, Key: t.Key, Log: log})
+	secure, err := outbound.TLSConfig(outbound.TLSOptions{
+		CA:         t.CA,
+		Cert:       t.Cert,
+		Key:        t.Key,
+		ServerName: t.ServerName,
+		Log:        log,
+	})
 	if err != nil {
 		return nil, fmt.Errorf("telemetry.tracing: %w", err)
 	}
-	o := otlp.Options{URL: t.OTLP, GRPC: t.GRPC(), Gzip: t.Gzip, Timeout: t.Timeout, TLS: secure, Header: http.Header{},
-		Resource: map[string]string{"service.name": t.Service, "service.version": version, "service.instance.id": conf.Node.Name}}
-	for _, h := range t.Headers {
-		o.Header.Add(h.Name, string(h.Value))
+	o := otlp.Options{
+		URL:     t.OTLP,
+		GRPC:    t.GRPC(),
+		Gzip:    t.Gzip,
+		Header:  config.HTTPHeader(t.Headers),
+		TLS:     secure,
+		Timeout: t.Timeout,
+		Resource: map[string]string{
+			"service.name":        t.Service,
+			"service.version":     version,
+			"service.instance.id": conf.Node.Name,
+		},
 	}
 	for _, attribute := range t.Resource {
 		o.Resource[attribute.Name] = attribute.Value

@@ -1,0 +1,189 @@
+package events
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"time"
+
+	"weir/store"
+)
+
+const (
+	asideVersion = 1
+	asideSuffix  = ".json"
+	diskTimeout  = 5 * time.Second
+)
+
+// asideFile is the stored form of events that were set aside together.
+type asideFile struct {
+	Version int        `json:"version"`
+	Events  []SetAside `json:"events"`
+}
+
+// asideFiles is the directory of one sink's set-aside events. Each file has a name of its own, so two processes that
+// overlap during a restart do not overwrite each other's new events. It is safe for concurrent use.
+type asideFiles struct {
+	dir  string // empty keeps nothing
+	log  *slog.Logger
+	busy chan struct{} // held during I/O
+
+	mu         sync.Mutex
+	outdated   map[string]bool // files that differ from memory
+	err        error           // of the last I/O
+	unreadable []string        // paths
+}
+
+func newAsideFiles(journalDir, sinkName string, log *slog.Logger) *asideFiles {
+	f := &asideFiles{log: log, busy: make(chan struct{}, 1), outdated: map[string]bool{}}
+	if journalDir != "" {
+		f.dir = filepath.Join(journalDir, "set-aside", url.QueryEscape(strings.Replace(sinkName, ":", ".", 1)))
+	}
+	return f
+}
+
+// do runs one piece of I/O at a time. It stops waiting if ctx ends or the disk hangs, and the work then goes on alone.
+func (f *asideFiles) do(ctx context.Context, work func() error) (err error) {
+	defer func() {
+		if ctx.Err() == nil {
+			f.mu.Lock()
+			defer f.mu.Unlock()
+			f.err = err
+		}
+	}()
+	bounded, cancel := context.WithTimeoutCause(ctx, diskTimeout, fmt.Errorf("%s does not answer", f.dir))
+	defer cancel()
+	select {
+	case f.busy <- struct{}{}:
+	case <-bounded.Done():
+		return context.Cause(bounded)
+	}
+	done := make(chan error, 1)
+	go func() { // abandoned if the disk hangs
+		done <- work()
+		<-f.busy
+	}()
+	select {
+	case err := <-done:
+		return err
+	case <-bounded.Done():
+		return context.Cause(bounded)
+	}
+}
+
+// readAll returns the events of all files, oldest first. It leaves a file that it cannot read as it is.
+func (f *asideFiles) readAll() (entries []*asideEntry, _ error) {
+	if f.dir == "" {
+		return nil, nil
+	}
+	files, err := os.ReadDir(f.dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	seen := map[string]bool{}
+	for _, file := range files {
+		name, ok := strings.CutSuffix(file.Name(), asideSuffix)
+		if !ok {
+			continue
+		}
+		for _, e := range f.read(filepath.Join(f.dir, file.Name())) {
+			if seen[e.Event.ID] {
+				f.outdate(name)
+				continue
+			}
+			seen[e.Event.ID] = true
+			entries = append(entries, newAsideEntry(e, name))
+		}
+	}
+	return entries, err
+}
+
+func (f *asideFiles) read(path string) []SetAside {
+	var content asideFile
+	text, err := os.ReadFile(path)
+	if err == nil {
+		err = json.Unmarshal(text, &content)
+	}
+	if err == nil && content.Version != asideVersion {
+		err = fmt.Errorf("it has format version %d, and this weir reads %d", content.Version, asideVersion)
+	}
+	if err == nil {
+		return content.Events
+	}
+	f.log.Error("set-aside events cannot be read, and are left as they are", "file", path, "error", err)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.unreadable = append(f.unreadable, path)
+	return nil
+}
+
+// write replaces a file durably, or removes it if there are no events.
+func (f *asideFiles) write(name string, events []SetAside) error {
+	if f.dir == "" {
+		return nil
+	}
+	path := filepath.Join(f.dir, name+asideSuffix)
+	if len(events) == 0 {
+		if err := os.Remove(path); !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		return nil
+	}
+	text, err := json.Marshal(asideFile{Version: asideVersion, Events: events})
+	if err != nil {
+		return err
+	}
+	if err := store.Replace(path, text); err != nil {
+		return err
+	}
+	if dir, err := os.Open(f.dir); err == nil {
+		_ = dir.Sync() // not every file system can
+		_ = dir.Close()
+	}
+	return nil
+}
+
+func (f *asideFiles) outdate(name string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.outdated[name] = true
+}
+
+// rewrite writes the outdated files with what content returns for them.
+func (f *asideFiles) rewrite(ctx context.Context, content func(names map[string]bool) map[string][]SetAside) error {
+	return f.do(ctx, func() (failure error) {
+		f.mu.Lock()
+		names := f.outdated
+		f.outdated = map[string]bool{}
+		f.mu.Unlock()
+		events := content(names)
+		for name := range names {
+			if err := f.write(name, events[name]); err != nil {
+				f.outdate(name)
+				failure = err
+			}
+		}
+		return failure
+	})
+}
+
+// warnings says what an operator should fix.
+func (f *asideFiles) warnings() (all []string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.err != nil {
+		all = append(all, fmt.Sprintf("set-aside events cannot be read or saved: %v: check node.data_dir", f.err))
+	}
+	if len(f.unreadable) > 0 {
+		all = append(all, fmt.Sprintf("the set-aside events in %s cannot be read: repair or remove that file, and restart", f.unreadable[0]))
+	}
+	return all
+}

@@ -2,54 +2,60 @@ package app
 
 import (
 	"context"
+	"errors"
 	"io"
-	"log/slog"
 	"net"
 	"net/http"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"go.uber.org/goleak"
 
 	"weir/config"
+	"weir/internal/api"
 )
 
-func mustAddr(t *testing.T, s string) netip.Addr {
-	t.Helper()
-	a, err := netip.ParseAddr(s)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return a
+// running is a gateway of a test.
+type running struct {
+	*app
+	stop func() error
+}
+
+func (a running) reload() error {
+	_, err := a.config.Reload(&api.Write{From: "test"})
+	return err
 }
 
 // startApp starts a gateway from a file, without what waits for signals and watches files. It ends with the test.
-func startApp(t testing.TB, file string) *app {
+func startApp(t testing.TB, file string) running { return startLogging(t, file, io.Discard) }
+
+func startLogging(t testing.TB, file string, log io.Writer) running {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	conf, err := config.Source{Name: file}.Load()
 	if err != nil {
 		t.Fatal(err)
 	}
-	a, err := newApp(ctx, conf, Options{Source: config.Source{Name: file}}, io.Discard)
+	a, err := newApp(ctx, conf, nil, Options{Source: config.Source{Name: file}}, log)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := a.apply(conf); err != nil {
+	if err := a.start(); err != nil {
 		t.Fatal(err)
 	}
+	stop := sync.OnceValue(func() error { return a.stop(5 * time.Second) })
 	t.Cleanup(func() {
-		if err := a.stop(5 * time.Second); err != nil {
+		if err := stop(); err != nil {
 			t.Error(err)
 		}
 		cancel()
-		a.tasks.Wait()
+		a.process.Tasks.Wait()
 	})
-	return a
+	return running{a, stop}
 }
 
 // free returns an address that nobody listens on; taken returns one that somebody does, until the test ends.
@@ -105,16 +111,16 @@ func TestReloadIsATransaction(t *testing.T) {
 	web, adm := free(t), free(t)
 	path := write(t, file(web, adm, hello))
 	a := startApp(t, path)
-	conf, snap := a.conf.Load(), a.gw.Snapshot()
+	conf := a.config.Conf()
 	f := func(name, want, content string, unbound ...string) {
 		t.Helper()
 		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := a.reload("test"); err == nil || !strings.Contains(err.Error(), want) {
+		if err := a.reload(); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", name, err, want)
 		}
-		if a.conf.Load() != conf || a.gw.Snapshot() != snap || len(a.listeners.sockets) != 1 || a.admin.address != adm {
+		if a.config.Conf() != conf || a.admin.Address() != adm {
 			t.Errorf("%s: something changed", name)
 		}
 		if status, body := get(t, web, "/"); status != 200 || body != "hello" {
@@ -123,7 +129,7 @@ func TestReloadIsATransaction(t *testing.T) {
 		if status, _ := get(t, adm, "/livez"); status != 200 {
 			t.Errorf("%s: the admin address answers %d", name, status)
 		}
-		if info := a.reloaded.Load(); info.ReloadOK || info.Hash != conf.Hash() {
+		if info := a.config.LastReload(); info.ReloadOK || info.Hash != conf.Hash() {
 			t.Errorf("%s: metrics say %+v", name, info)
 		}
 		for _, addr := range unbound {
@@ -147,7 +153,7 @@ func TestReloadIsATransaction(t *testing.T) {
 	if err := os.WriteFile(path, []byte(file(extra, adm, other)), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := a.reload("test"); err != nil {
+	if err := a.reload(); err != nil {
 		t.Fatal(err)
 	}
 	if status, body := get(t, extra, "/"); status != 200 || body != "other" {
@@ -156,7 +162,7 @@ func TestReloadIsATransaction(t *testing.T) {
 	if status, _ := get(t, web, "/"); status != 0 {
 		t.Errorf("an address that is gone from the file still answers %d", status)
 	}
-	if !a.reloaded.Load().ReloadOK {
+	if !a.config.LastReload().ReloadOK {
 		t.Error("metrics say that the last reload failed")
 	}
 }
@@ -166,19 +172,17 @@ func TestAdminMoves(t *testing.T) {
 	web, from, to := free(t), free(t), free(t)
 	path := write(t, file(web, from, hello))
 	a := startApp(t, path)
-	old := a.admin.now.Load()
 	if err := os.WriteFile(path, []byte(file(web, to, hello)), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := a.reload("test"); err != nil {
+	if err := a.reload(); err != nil {
 		t.Fatal(err)
 	}
 	if status, _ := get(t, to, "/readyz"); status != 200 {
 		t.Errorf("the new address answers %d", status)
 	}
-	<-old.done
-	if status, _ := get(t, from, "/readyz"); status != 0 {
-		t.Errorf("the old address answers %d", status)
+	for status := 200; status != 0; { // until the old address has closed
+		status, _ = get(t, from, "/readyz")
 	}
 }
 
@@ -186,10 +190,10 @@ func TestAdminMoves(t *testing.T) {
 func TestNothingIsAppliedAfterTheEnd(t *testing.T) {
 	path := write(t, file(free(t), free(t), hello))
 	a := startApp(t, path)
-	if err := a.stop(time.Second); err != nil {
+	if err := a.stop(); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := a.reload("test"); err == nil {
+	if err := a.reload(); err == nil {
 		t.Error("reloaded")
 	}
 }
@@ -220,22 +224,6 @@ func TestRunStopsWithItsContext(t *testing.T) {
 	}
 }
 
-func TestTrustedPrefixes(t *testing.T) {
-	is := trusted(&config.Config{TrustedProxies: []string{"10.0.0.0/8", "192.0.2.1/32", "2001:db8::/32"}})
-	f := func(addr string, want bool) {
-		t.Helper()
-		if got := is(mustAddr(t, addr)); got != want {
-			t.Errorf("%s: %v", addr, got)
-		}
-	}
-	f("10.1.2.3", true)
-	f("11.1.2.3", false)
-	f("192.0.2.1", true)
-	f("192.0.2.2", false)
-	f("2001:db8::1", true)
-	f("2001:db9::1", false)
-}
-
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // write makes a file with that content and returns its path.
@@ -251,11 +239,11 @@ func write(t testing.TB, content string) string {
 func TestOverridesSurviveReload(t *testing.T) {
 	t.Setenv("WEIR_ADMIN_ADDRESS", "127.0.0.1:0")
 	a := startApp(t, write(t, file("127.0.0.1:0", taken(t), hello)))
-	if _, err := a.reload("test"); err != nil {
+	if err := a.reload(); err != nil {
 		t.Error(err)
 	}
 	t.Setenv("WEIR_ADMIN_ADDRESS", taken(t))
-	if _, err := a.reload("test"); err == nil || !strings.HasPrefix(err.Error(), "WEIR_ADMIN_ADDRESS: ") {
+	if err := a.reload(); err == nil || !strings.HasPrefix(err.Error(), "WEIR_ADMIN_ADDRESS: ") {
 		t.Errorf("a taken address: %v", err)
 	}
 }
@@ -267,21 +255,12 @@ func TestReloadKeepsAndLogsOverrides(t *testing.T) {
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	a := startApp(t, file)
 	var log strings.Builder
-	a.log = slog.New(slog.NewTextHandler(&log, nil))
-	if _, err := a.reload("test"); err != nil {
+	a := startLogging(t, file, &log)
+	if err := errors.Join(a.reload(), a.stop()); err != nil {
 		t.Fatal(err)
 	}
-	if zone := a.conf.Load().Node.Zone; zone != "variable" || !strings.Contains(log.String(), "by=WEIR_NODE_ZONE") {
+	if zone := a.config.Conf().Node.Zone; zone != "variable" || strings.Count(log.String(), "WEIR_NODE_ZONE") != 2 {
 		t.Errorf("zone %q, log:\n%s", zone, &log)
-	}
-}
-
-func TestHashedParametersAreRedacted(t *testing.T) {
-	conf := &config.Config{Usage: config.Usage{Hash: []string{"mail"}},
-		Dimensions: []config.Dimension{{Name: "mail", From: "query:m"}, {Name: "page", From: "query:p"}}}
-	if got := accessOptions(conf, nil).SecretQuery; len(got) != 1 || got[0] != "m" {
-		t.Error(got)
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"weir/fleet"
 	"weir/gateway"
 	"weir/gateway/explain"
+	"weir/internal/component/listeners"
 	"weir/telemetry"
-	"weir/tls"
 )
 
 // Validate returns the warnings of a configuration, or why a gateway cannot run it.
@@ -33,11 +33,9 @@ func compile(conf *config.Config) (*gateway.Snapshot, *gateway.Gateway, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	if servesTLS(conf) {
-		if _, err := tls.NewStore(tlsOptions(conf, log)); err != nil {
-			snap.Discard()
-			return nil, nil, err
-		}
+	if err := listeners.CheckCertificates(conf); err != nil {
+		snap.Discard()
+		return nil, nil, err
 	}
 	return snap, gw, nil
 }

@@ -32,6 +32,7 @@ type field struct {
 	untrimmed bool     // untrimmed: a secret that is passed on as it was saved, because its user tries both forms
 	template  string   // template: text or dimensions; ${names} that are no environment variables are left as they are
 	unwatched bool     // unwatched: a secret that does not follow its file
+	restart   bool     // restart: a reload that changes it is refused
 	sparse    string   // sparse: for keys that older releases lack. hash: the default isn't hashed; view: nor is it written out
 }
 
@@ -68,7 +69,7 @@ func layoutOf(t reflect.Type) *layout {
 			index: i, typ: sf.Type, key: key, doc: sf.Tag.Get("doc"), def: sf.Tag.Get("default"), later: sf.Tag.Get("later"),
 			min: sf.Tag.Get("min"), max: sf.Tag.Get("max"), rival: sf.Tag.Get("rival"), untrimmed: sf.Tag.Get("untrimmed") == "true",
 			required: sf.Tag.Get("required") == "true", write: sf.Tag.Get("write"), template: sf.Tag.Get("template"),
-			sparse: sf.Tag.Get("sparse"), unwatched: sf.Tag.Get("unwatched") == "true",
+			sparse: sf.Tag.Get("sparse"), restart: sf.Tag.Get("restart") == "true", unwatched: sf.Tag.Get("unwatched") == "true",
 		}
 		if other, ok := strings.CutPrefix(sf.Tag.Get("required"), "unless "); ok {
 			f.required, f.unless = true, other

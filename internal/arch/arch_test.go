@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -80,7 +81,8 @@ var floors = map[string][]string{
 
 	"predict": {"internal/mono", "limiter", "shaping"},
 
-	"internal/sink": {"internal/backoff", "internal/event", "telemetry"},
+	"internal/sink/...": {"internal/..."},
+	"internal/sink":     {"internal/backoff", "internal/event", "telemetry"},
 
 	"telemetry/otlp": {"internal/...", "telemetry", "google.golang.org/protobuf"},
 
@@ -121,14 +123,21 @@ var floors = map[string][]string{
 	"internal/api": {"internal/...", "alerts", "analytics/...", "config", "control", "fleet", "gateway/...", "overlay", "overview", "simulate", "usage/invoice", "usage/report"},
 
 	"internal/apiserver": {"internal/api", "internal/textfile", "config", "console"},
-	"admin":              {"internal/...", "analytics", "alerts", "usage/invoice", "usage/report", "config", "control", "overlay"},
+	"admin":              {"internal/...", "internal/api", "internal/apiserver", "analytics", "alerts", "usage/invoice", "usage/report", "config", "control", "overlay"},
 
-	"fleet": {"internal/...", "limiter", "cluster", "config", "gateway", "gateway/load", "gateway/policy", "gateway/quota", "telemetry"},
-	"app":   {"alerts/...", "analytics/...", "internal/...", "admin", "config", "control/...", "events/...", "overlay", "overview", "fleet", "balancer", "gateway/...", "simulate/...", "store", "strict", "telemetry/...", "tls", "usage/...", "golang.org/x"},
-	"demo":  {"loadgen"},
-	"cli":   {"alerts", "analytics/...", "internal/...", "admin", "app", "cluster", "config", "control", "demo", "overlay", "overview", "gateway/explain", "gateway/policy", "gateway/pool", "loadgen", "simulate", "store", "tls", "usage/invoice", "usage/report", "github.com/spf13/cobra"},
-	"":      {"cli"},
+	"fleet":                  {"internal/...", "limiter", "cluster", "config", "gateway", "gateway/load", "gateway/policy", "gateway/quota", "telemetry"},
+	"internal/component":     {"internal/api", "config", "telemetry"},
+	"internal/component/...": {"internal/...", "internal/api", "internal/apiserver", "internal/component/...", "alerts/...", "analytics/...", "balancer", "config", "control/...", "events/...", "fleet", "gateway/...", "overlay", "overview", "simulate/...", "store", "strict", "telemetry/...", "tls", "usage/...", "golang.org/x"},
+	"internal/alertrules":    {"internal/...", "internal/api", "alerts", "analytics/...", "config", "fleet", "gateway", "telemetry", "tls"},
+
+	"app":  {"internal/alertrules", "internal/api", "internal/component/...", "config", "fleet", "gateway", "gateway/explain", "telemetry", "usage/report"},
+	"demo": {"internal/api", "loadgen"},
+	"cli":  {"alerts", "analytics/...", "internal/...", "internal/api", "admin", "app", "cluster", "config", "control", "demo", "overlay", "overview", "gateway/explain", "gateway/policy", "gateway/pool", "loadgen", "simulate", "store", "tls", "usage/invoice", "usage/report", "github.com/spf13/cobra"},
+	"":     {"cli"},
 }
+
+// upper are the internal packages that stand above the request path, so internal/... does not include them.
+var upper = []string{"internal/api", "internal/apiserver", "internal/component", "internal/alertrules"}
 
 // stages are the floors of the request path, lowest first. Each may import the ones before it, and what the whole path stands on.
 var stages = [][]string{
@@ -245,6 +254,9 @@ func allowed(imp string, may []string) bool {
 	}
 	ours, isOurs := strings.CutPrefix(imp, module+"/")
 	return slices.ContainsFunc(may, func(m string) bool {
+		if m == "internal/..." && slices.ContainsFunc(upper, func(dir string) bool { return under(ours, dir) }) {
+			return false
+		}
 		if isOurs {
 			return ours == m || strings.HasSuffix(m, "/...") && under(ours, strings.TrimSuffix(m, "/..."))
 		}
@@ -262,6 +274,9 @@ func breaches(all []pkg) []string {
 			continue
 		}
 		may, known := floors[name]
+		if !known {
+			may, known = floors[path.Dir(name)+"/..."]
+		}
 		if !known {
 			bad = append(bad, fmt.Sprintf("package %s stands on no floor: give it a line in the table", p.ImportPath))
 			continue
@@ -286,7 +301,7 @@ func TestFloors(t *testing.T) {
 		t.Error(b)
 	}
 	for name := range floors {
-		if !slices.ContainsFunc(all, func(p pkg) bool { return p.name() == name }) {
+		if !slices.ContainsFunc(all, func(p pkg) bool { return p.name() == strings.TrimSuffix(name, "/...") }) {
 			t.Errorf("there is no package %q: take its line out of the table", name)
 		}
 	}
@@ -319,6 +334,9 @@ func TestBreachesAreSeen(t *testing.T) {
 	f("weir/gateway/client", "weir/gateway/policy", 1) // sideways
 	f("weir/gateway/pool", "weir/gateway/relay", 1)
 	f("weir/admin", "weir/gateway", 1)
+	f("weir/limiter", "weir/internal/api", 1)
+	f("weir/internal/component/proxy", "weir/app", 1)
+	f("weir/app", "weir/usage/recorder", 1) // it only wires
 	f("weir/gateway", "weir/admin", 1)
 	f("weir/gateway", "github.com/valyala/fasthttp", 2)
 	f("weir/gateway", "cel.dev/cel-go/cel", 2)
@@ -339,7 +357,7 @@ func TestContributing(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name := range floors {
-		if name != "" && !bytes.Contains(text, []byte("`"+name+"`")) {
+		if name != "" && !bytes.Contains(text, []byte("`"+strings.TrimSuffix(name, "/...")+"`")) {
 			t.Errorf("CONTRIBUTING.md does not say on which floor %s is", name)
 		}
 	}

@@ -1,0 +1,214 @@
+// Package alertrules finds the conditions that hold at one gateway. Package alerts decides which of them become alerts, and
+// docs/alerts.md lists the kinds.
+package alertrules
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"weir/alerts"
+	"weir/analytics"
+	"weir/analytics/outlook"
+	"weir/config"
+	"weir/fleet"
+	"weir/gateway"
+	"weir/internal/api"
+	"weir/internal/mono"
+	"weir/internal/secretwatch"
+	"weir/telemetry"
+	"weir/tls"
+)
+
+// acmeTimeout is how long a domain may wait for its first certificate without an alert.
+const acmeTimeout = 10 * time.Minute
+
+// Sources are what the rules read. None may use the disk or the network.
+type Sources struct {
+	Conf         func() *config.Config
+	Gateway      *gateway.Gateway
+	Fleet        *fleet.Fleet
+	Forecasts    *outlook.Outlook
+	Anomalies    func() []analytics.Anomaly
+	ControlStore func() api.ControlGateway
+	Secrets      func() []secretwatch.Problem
+	Sinks        func() []telemetry.SinkStats
+	IsReceiver   func(sink string) bool     // a failing alert receiver can't be told about itself
+	Journals     map[string]func() []string // the warnings of each journal, by its name
+	Certificates func() (served []tls.CertInfo, ok bool)
+}
+
+// Rules evaluates the rules. It is not safe for concurrent use.
+type Rules struct {
+	from   Sources
+	queued map[string]uint64 // by pool: requests that had found no free concurrency permit, as of the last evaluation
+	found  []alerts.Condition
+}
+
+// New returns the rules for a gateway.
+func New(from Sources) *Rules { return &Rules{from: from} }
+
+// Conditions returns the conditions that hold now.
+func (r *Rules) Conditions() []alerts.Condition {
+	conf := r.from.Conf()
+	r.found = nil
+	r.pools(conf.Alerts.After)
+	r.stores(conf.Alerts.After)
+	r.settles(conf.Alerts.After)
+	r.counts(conf)
+	r.certificates(conf)
+	r.analytics()
+	return r.found
+}
+
+func (r *Rules) add(kind, severity string, after time.Duration, labels alerts.Labels, format string, args ...any) {
+	summary := fmt.Sprintf(format, args...)
+	r.found = append(r.found, alerts.Condition{Kind: kind, Severity: severity, After: after, Labels: labels, Summary: summary})
+}
+
+func (r *Rules) pools(after time.Duration) {
+	pools := r.from.Gateway.Snapshot().Pools
+	for _, p := range pools.Stats() {
+		drained := 0
+		for _, e := range p.Endpoints {
+			if e.State == "draining" {
+				drained++
+			} else if e.BreakerState != "closed" {
+				r.add("breaker_open", alerts.Warning, 0, alerts.Labels{"pool": p.Name, "endpoint": e.Address},
+					"pool %s: the breaker of %s is open", p.Name, e.Address)
+			}
+		}
+		if p.Healthy == 0 && (drained == 0 || drained < len(p.Endpoints)) {
+			r.add("pool_down", alerts.Critical, after, alerts.Labels{"pool": p.Name}, "pool %s has no healthy endpoint", p.Name)
+		}
+	}
+	queued := map[string]uint64{}
+	for _, g := range pools.GateStats() {
+		queued[g.Pool] = g.Waited
+		for _, bands := range g.Refused {
+			for _, n := range bands {
+				queued[g.Pool] += n
+			}
+		}
+		if g.Limit > 0 && (g.InFlight >= g.Limit || queued[g.Pool] > r.queued[g.Pool]) {
+			r.add("pool_full", alerts.Warning, after, alerts.Labels{"pool": g.Pool},
+				"pool %s is full: its concurrency limit is %d, with %d waiting", g.Pool, g.Limit, g.Waiting)
+		}
+	}
+	r.queued = queued
+}
+
+func (r *Rules) stores(after time.Duration) {
+	if self := r.from.ControlStore(); self.Error != "" || self.FileError != "" {
+		r.add("control_store", alerts.Critical, after, nil,
+			"%s", cmp.Or(self.Error, "control.db cannot be written: "+self.FileError))
+	}
+	if redis, ok := r.from.Gateway.Policies.StoreStats(); ok && !redis.Up {
+		r.add("redis_down", alerts.Critical, after, nil, "Redis is unavailable: %s", redis.Trouble)
+	}
+	for _, p := range r.from.Secrets() {
+		r.add("secret_stale", alerts.Warning, after, alerts.Labels{"secret": p.Key},
+			"%s keeps its previous value: %s", p.Key, p.Cause)
+	}
+	for _, s := range r.from.Sinks() {
+		if s.Error != "" && !r.from.IsReceiver(s.Name) {
+			r.add("sink_failing", alerts.Warning, after, alerts.Labels{"sink": s.Name}, "sink %s is failing: %s", s.Name, s.Error)
+		}
+	}
+	for name, journal := range r.from.Journals {
+		if warnings := journal(); len(warnings) > 0 {
+			r.add("journal", alerts.Critical, after, alerts.Labels{"journal": name}, "%s", strings.Join(warnings, "; "))
+		}
+	}
+}
+
+func (r *Rules) counts(conf *config.Config) {
+	after := conf.Alerts.After
+	now := mono.Now()
+	policies := r.from.Gateway.Policies
+	for _, name := range policies.Crowded(now) {
+		r.add("counts_crowded", alerts.Critical, 0, alerts.Labels{"policy": name},
+			"policy %s has no memory for new keys, so they share a count and are not exact: raise node.limiter_memory", name)
+	}
+	if why := policies.Quotas.Trouble(now); why != "" {
+		r.add("counts_unsaved", alerts.Critical, after, nil,
+			"quota.db cannot be written, so a restart may forget what is spent: %s", why)
+	}
+	if !slices.ContainsFunc(conf.Policies, func(p config.Policy) bool { return p.Counts() && p.Scope == "cluster" }) {
+		return
+	}
+	unshared := r.from.Fleet.Unshared()
+	if unshared.Alone {
+		r.add("counts_unshared", alerts.Warning, after, alerts.Labels{"peer": conf.Node.Name},
+			"gateway %s has reached no address of cluster.join since its start, so it may lack what was spent: start the others, or check the list", conf.Node.Name)
+	}
+	for _, name := range unshared.Twins {
+		r.add("counts_unshared", alerts.Critical, after, alerts.Labels{"peer": name},
+			"two gateways are named %s and don't hear each other, so shared counts may be exceeded: give each its own node.name", name)
+	}
+	for _, name := range unshared.Silent {
+		r.add("counts_unshared", alerts.Critical, after, alerts.Labels{"peer": name},
+			"gateway %s does not answer calls about shared counts, so they may be exceeded: check that it runs, and the TCP port of its cluster.bind", name)
+	}
+	for _, name := range unshared.Older {
+		r.add("counts_unshared", alerts.Warning, upgradeTakes, alerts.Labels{"peer": name},
+			"gateway %s runs an older version of weir, so shared counts are not exact: upgrade it", name)
+	}
+}
+
+// upgradeTakes is how long versions may be mixed without an alert.
+const upgradeTakes = 30 * time.Minute
+
+func (r *Rules) settles(after time.Duration) {
+	now := mono.Now()
+	for _, u := range r.from.Gateway.Policies.Unsettled(now) {
+		// The condition outlasts the last failure. That time must not count, or a single failure would begin an alert.
+		r.add("settle_failing", alerts.Warning, after+now.Sub(u.Last), alerts.Labels{"policy": u.Policy},
+			"settle of policy %s failed for %d of the recent requests, last because %s: have the endpoint send the cost, or cover this case in settle",
+			u.Policy, u.Requests, u.Cause)
+	}
+}
+
+func (r *Rules) certificates(conf *config.Config) {
+	served, ok := r.from.Certificates()
+	if !ok {
+		return
+	}
+	for _, c := range served {
+		name := c.File
+		notice := conf.Alerts.Certificate
+		if c.Source == "acme" { // renewal begins with a third of the lifetime left
+			name = c.Names[0]
+			notice = min(notice, c.Lifetime/6)
+		}
+		labels := alerts.Labels{"certificate": name}
+		end := c.NotAfter.UTC().Format("2 January 2006 at 15:04 MST")
+		if time.Until(c.NotAfter) < notice {
+			r.add("certificate_expiring", alerts.Warning, 0, labels, "certificate %s expires on %s", name, end)
+		}
+		if time.Until(c.NotAfter) < 0 {
+			r.found[len(r.found)-1].Faint = true // "resolved" would mislead
+			r.add("certificate_invalid", alerts.Critical, 0, labels, "certificate %s expired on %s", name, end)
+		}
+	}
+	for _, domain := range conf.TLS.ACME.Domains {
+		has := func(c tls.CertInfo) bool { return c.Source == "acme" && strings.EqualFold(c.Names[0], domain) }
+		if conf.TLS.ACME.Enabled && !slices.ContainsFunc(served, has) {
+			r.add("certificate_invalid", alerts.Critical, acmeTimeout, alerts.Labels{"certificate": domain},
+				"ACME has issued no certificate for %s: see the log", domain)
+		}
+	}
+}
+
+func (r *Rules) analytics() {
+	for _, q := range r.from.Forecasts.AtRisk() {
+		r.add("quota_running_out", alerts.Warning, 0, alerts.Labels{"policy": q.Policy, "key": q.Key, "gateway": q.Node},
+			"quota %s: %s", q.Policy, q.Summary)
+	}
+	for _, x := range r.from.Anomalies() {
+		r.add("anomaly", alerts.Warning, 0, alerts.Labels{"anomaly": x.ID, "tenant": x.Tenant, "route": x.Route, "policy": x.Policy, "pool": x.Pool},
+			"%s", x.Summary)
+	}
+}

@@ -1,0 +1,61 @@
+package alerting
+
+import (
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"weir/alerts"
+	"weir/control"
+	"weir/internal/api"
+)
+
+const (
+	silencePrefix = "silence/"
+	maxSilences   = 200
+)
+
+// readSilences returns the silences that are active, and the values that delete the expired ones.
+func readSilences(state *control.State) (live []alerts.Silence, expired map[string]string) {
+	expired = map[string]string{}
+	for e := range state.Entries(silencePrefix) {
+		var s alerts.Silence
+		if json.Unmarshal([]byte(e.Value), &s) != nil {
+			continue // a later version may have written it
+		}
+		if time.Now().Before(s.Until) {
+			live = append(live, s)
+		} else {
+			expired[e.Key] = ""
+		}
+	}
+	return live, expired
+}
+
+func (a *Alerting) silences() []alerts.Silence {
+	live, _ := readSilences(a.from.Store.State())
+	return live
+}
+
+func (a *Alerting) silence(c *api.Call, x api.NewSilence) (alerts.Silence, error) {
+	s := x.Silence
+	return s, a.from.Config.Annotate(c.Write, "silence", s.ID, func(state *control.State) (map[string]string, error) {
+		live, values := readSilences(state)
+		if len(live) >= maxSilences {
+			return nil, fmt.Errorf("%w: there are %d silences already: end one first", api.ErrConflict, maxSilences)
+		}
+		text, err := json.Marshal(s)
+		values[silencePrefix+s.ID] = string(text)
+		return values, err
+	})
+}
+
+func (a *Alerting) unsilence(c *api.Call, p api.IDPath) (api.Deleted, error) {
+	id := p.ID
+	return api.Deleted{Deleted: id}, a.from.Config.Annotate(c.Write, "unsilence", id, func(state *control.State) (map[string]string, error) {
+		if state.Get(silencePrefix+id).Value == "" {
+			return nil, fmt.Errorf("%w: there is no silence %.60q", api.ErrNotFound, id)
+		}
+		return map[string]string{silencePrefix + id: ""}, nil
+	})
+}

@@ -1,0 +1,88 @@
+// Package changes serves the admin API for what the control store lays over the file: policies, switches, backpressure and
+// drains, with their history. A write is active at this gateway when it is answered.
+package changes
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"weir/gateway"
+	"weir/internal/api"
+	"weir/internal/component"
+	"weir/internal/component/reloader"
+	"weir/overlay"
+)
+
+// Editor is the component.
+type Editor struct {
+	component.Base
+	config  *reloader.Reloader
+	gateway *gateway.Gateway
+}
+
+// New returns the component.
+func New(config *reloader.Reloader, gw *gateway.Gateway) *Editor {
+	return &Editor{config: config, gateway: gw}
+}
+
+// Routes implements component.Component.
+func (e *Editor) Routes() []api.Route {
+	policies := api.ItemSource[[]api.Policy, api.Policy]{Open: e.policies, Revision: e.Revision}
+	switches := api.ItemSource[[]api.Switch, api.Switch]{Open: e.switches, Revision: e.Revision, Volatile: true}
+	return slices.Concat(
+		api.Policies.Routes(policies),
+		api.Switches.Routes(switches),
+		api.BackpressureRoutes(e),
+		api.DrainRoutes(e.drain),
+		api.HistoryRoutes(e),
+	)
+}
+
+// Revision implements api.History.
+func (e *Editor) Revision() uint64 { return e.config.Active().State.Revision }
+
+// Changes implements api.History.
+func (e *Editor) Changes(limit int, before uint64) []overlay.Change {
+	return e.config.Changes(limit, before)
+}
+
+// Change implements api.History.
+func (e *Editor) Change(id uint64) (overlay.Change, error) { return e.config.Active().Change(id) }
+
+// Apply implements api.History.
+func (e *Editor) Apply(w *api.Write, b *overlay.Batch) (*overlay.Result, error) {
+	return e.commit(w, "apply", "", func(d *overlay.Draft) error { return d.Apply(b, e.gateway.Snapshot().Pools.Endpoint) })
+}
+
+// RestoreChange implements api.History.
+func (e *Editor) RestoreChange(w *api.Write, id uint64) (*overlay.Result, error) {
+	return e.commit(w, "restore", fmt.Sprint("to change ", id), func(d *overlay.Draft) error { return d.Restore(id) })
+}
+
+// RevertChange implements api.History.
+func (e *Editor) RevertChange(w *api.Write, id uint64) (*overlay.Result, error) {
+	return e.commit(w, "revert", fmt.Sprint("change ", id), func(d *overlay.Draft) error { return d.Revert(id) })
+}
+
+func (e *Editor) drain(w *api.Write, pool, endpoint string, drained bool) error {
+	action := "ready"
+	if drained {
+		action = "drain"
+	}
+	_, err := e.commit(w, action, "pool "+pool+", endpoint "+endpoint, func(d *overlay.Draft) error {
+		return d.Drain(overlay.Draining{Pool: pool, Address: endpoint, Drained: &drained}, e.gateway.Snapshot().Pools.Endpoint)
+	})
+	return err
+}
+
+// commit makes an edit whose If-Match is the store's revision.
+func (e *Editor) commit(w *api.Write, action, detail string, edit func(*overlay.Draft) error) (*overlay.Result, error) {
+	plan, err := e.config.Edit(w, action, detail, func(d *overlay.Draft) error {
+		return cmp.Or(d.RequireRevision(w.IfMatch), edit(d))
+	})
+	if err != nil {
+		return nil, err
+	}
+	return &plan.Result, nil
+}

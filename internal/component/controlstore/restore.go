@@ -1,0 +1,116 @@
+package controlstore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"weir/control"
+	"weir/internal/api"
+)
+
+// backup returns the latest state. If the store can't confirm it, it returns the gateway's copy.
+func (s *Store) backup(ctx context.Context) (b *control.Backup, confirmed bool, err error) {
+	err = s.sync(ctx)
+	state := s.store.State()
+	if err != nil && state.Revision == 0 { // an empty backup could overwrite a good one
+		return nil, false, err
+	}
+	return state.Backup(), err == nil, nil
+}
+
+// restore replaces the store's content with a backup, or with the gateway's copy if the request has none.
+func (s *Store) restore(c *api.Call, x api.StoreRestore) (v api.StoreReplaced, err error) {
+	ctx := c.Context()
+	peers := s.peers(ctx)
+	backup := x.Body
+	source := "a backup"
+	if backup == nil {
+		source = s.backend.node + "'s copy"
+		if backup, err = s.ownCopy(ctx, peers, x.Force); err != nil {
+			return v, err
+		}
+	}
+	commit := s.applier.CommitOf(c.Write, "restore store", fmt.Sprintf("from %s at revision %d", source, backup.Revision))
+	done, err := s.store.Restore(ctx, commit, backup)
+	if err != nil {
+		return v, err
+	}
+	return s.replaced(c, done, peers), nil
+}
+
+// ownCopy returns the gateway's copy for a restore. It refuses if the store is healthy or, unless force is set, if a peer
+// knows more.
+func (s *Store) ownCopy(ctx context.Context, peers []api.ControlGateway, force bool) (*control.Backup, error) {
+	if err := s.needsDecision(ctx, peers); err != nil {
+		return nil, err
+	}
+	b := s.store.State().Backup()
+	if b.Revision == 0 {
+		return nil, fmt.Errorf("%w: this gateway has no copy: restore at a gateway that has one, or from a backup", api.ErrConflict)
+	}
+	for _, g := range peers {
+		if knowsMore(g, b.Position) && !force {
+			return nil, fmt.Errorf("%w: %s (revision %d) knows changes that this gateway (revision %d) lacks: restore there, or drop them with --force",
+				api.ErrConflict, g.Name, g.Revision, b.Revision)
+		}
+	}
+	return b, nil
+}
+
+// accept makes all gateways follow a rewound store.
+func (s *Store) accept(c *api.Call, _ api.None) (v api.StoreReplaced, err error) {
+	ctx := c.Context()
+	peers := s.peers(ctx)
+	if err := s.needsDecision(ctx, peers); err != nil {
+		return v, err
+	}
+	commit := s.applier.CommitOf(c.Write, "accept store", fmt.Sprintf("instead of revision %d", s.store.State().Revision))
+	done, err := s.store.Accept(ctx, commit)
+	if err != nil {
+		return v, err
+	}
+	return s.replaced(c, done, peers), nil
+}
+
+// needsDecision returns nil if the store contradicts this gateway or a peer.
+func (s *Store) needsDecision(ctx context.Context, peers []api.ControlGateway) error {
+	switch _, err := s.store.Sync(ctx); {
+	case errors.Is(err, control.ErrRewound), errors.Is(err, control.ErrRestoring):
+		return nil
+	case err != nil:
+		return err
+	case slices.ContainsFunc(peers, rewound):
+		return nil
+	}
+	return fmt.Errorf("%w: the control store is healthy, and no reachable gateway knows a change that it lacks", api.ErrConflict)
+}
+
+// knowsMore reports whether restoring a copy at p would drop changes that g has. During a move, g may have the same log in
+// another store.
+func knowsMore(g api.ControlGateway, p control.Position) bool {
+	if g.Log == p.Log {
+		return g.Revision > p.Revision
+	}
+	return !g.Separate && g.Revision > 0 && g.Epoch >= p.Epoch
+}
+
+// replaced activates a restore or an accept here, and describes it.
+func (s *Store) replaced(c *api.Call, done *control.Commit, peers []api.ControlGateway) api.StoreReplaced {
+	s.applier.ApplyStore()
+	c.SetRevision(done.Revision)
+	v := api.StoreReplaced{Revision: done.Revision, Entries: s.store.Status().Entries, Durable: s.store.Durable()}
+	if _, misfits := s.applier.Applied(); len(misfits) > 0 {
+		v.Warnings = append(v.Warnings, "some entries do not fit this gateway's file: `weir control status` says why")
+	}
+	if !v.Durable {
+		v.Warnings = append(v.Warnings, "control.db is not written, so a restart loses all entries")
+	}
+	for _, g := range peers {
+		if g.Health == api.HealthUnreachable && s.backend.shared() {
+			v.Warnings = append(v.Warnings, g.Name+" did not answer: if it knows further changes, it saves them as a backup in its node.data_dir when it returns")
+		}
+	}
+	return v
+}

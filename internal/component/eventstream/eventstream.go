@@ -1,0 +1,124 @@
+// Package eventstream turns what happens in the gateway into events, and delivers them to Kafka and webhooks.
+package eventstream
+
+import (
+	"context"
+	"path/filepath"
+	"time"
+
+	"weir/config"
+	"weir/events"
+	"weir/gateway"
+	"weir/internal/api"
+	"weir/internal/backoff"
+	"weir/internal/component"
+	"weir/internal/component/listeners"
+	"weir/internal/component/reloader"
+	"weir/internal/component/sinks"
+	"weir/internal/event"
+	"weir/overlay"
+	"weir/usage"
+	"weir/usage/journal"
+	"weir/usage/recorder"
+)
+
+const (
+	closeTimeout    = 2 * time.Second // for working sinks to catch up at a stop, within shutdown_timeout
+	maxChangedPaths = 100             // in one event
+)
+
+// Sources are where events come from.
+type Sources struct {
+	Gateway      *gateway.Gateway
+	Config       *reloader.Reloader
+	Usage        *recorder.Recorder
+	Certificates *listeners.Certificates
+}
+
+// Stream is the component.
+type Stream struct {
+	component.Base
+	process      component.Process
+	certificates *listeners.Certificates
+	events       *events.Stream
+}
+
+// New subscribes to the sources. It touches neither disk nor network.
+func New(p component.Process, from Sources, all *sinks.Registry) *Stream {
+	o := journal.Options{MaxBytes: int64(p.Conf.Events.Journal), Log: p.Log}
+	if dir := p.Conf.Node.DataDir; dir != "" {
+		o.Dir = filepath.Join(dir, "events")
+	}
+	s := &Stream{process: p, certificates: from.Certificates, events: events.New(p.Conf.Node.Name, o)}
+	from.Gateway.Pools.Changed = s.events.EndpointChanged
+	from.Config.OnChange(s.emitChange)
+	from.Usage.OnFlush(func(r usage.Record) { s.events.Counted(r, from.Config.Conf().Events.Quiet) })
+	from.Usage.Minutes("events", s.events.Minute)
+	all.Add(s.events.Stats)
+	all.AddWarnings(s.events.Warnings)
+	return s
+}
+
+// JournalWarnings says what an operator should fix before events are lost.
+func (s *Stream) JournalWarnings() []string { return s.events.Warnings() }
+
+// Prepare reads the sinks' TLS files. It opens no connection.
+func (s *Stream) Prepare(conf *config.Config) (component.Change, error) {
+	targets, err := Targets(conf, s.process.Log)
+	return component.Change{Commit: func() { s.events.Use(targets) }}, err
+}
+
+// Routes implements component.Component.
+func (s *Stream) Routes() []api.Route {
+	return []api.Route{
+		api.Handle(api.ListEvents, func(_ *api.Call, q api.EventsQuery) ([]event.Event, error) {
+			return s.events.Recent(q.Types, q.Limit.Int()), nil
+		}),
+	}
+}
+
+// emitChange names what has changed but leaves out the values, which may be secrets.
+func (s *Stream) emitChange(subject, id string, c overlay.Change) {
+	paths := []string{}
+	for _, d := range c.Diff[:min(len(c.Diff), maxChangedPaths)] {
+		paths = append(paths, d.Path)
+	}
+	data := events.Data{"action": c.Action, "who": c.Who, "note": c.Note, "paths": paths}
+	if c.ID != 0 {
+		data["revision"] = c.ID
+	} else {
+		data["hash"] = c.Config
+	}
+	s.events.Emit(event.Event{Type: event.ConfigChanged, Subject: subject, ID: id, Time: c.Time}, data)
+}
+
+// Run reports each served certificate whose expiry changes, whether by ACME, a new file or a reload.
+func (s *Stream) Run(ctx context.Context) {
+	var known map[string]time.Time
+	for {
+		served := map[string]time.Time{}
+		for _, c := range s.certificates.Expiries() {
+			served[c.Name] = c.NotAfter
+			if was, ok := known[c.Name]; ok && !was.Equal(c.NotAfter) {
+				data := events.Data{"not_after": c.NotAfter, "previous_not_after": was}
+				s.events.Emit(event.Event{Type: event.CertificateRenewed, Subject: c.Name}, data)
+			}
+		}
+		known = served
+		if !backoff.Sleep(ctx, time.Second) {
+			return
+		}
+	}
+}
+
+// Shutdown delivers or saves the last events.
+func (s *Stream) Shutdown() []component.Step {
+	return []component.Step{{In: component.Flush, Do: func(d component.Deadline) error {
+		ctx, cancel := d.Context(0, closeTimeout)
+		defer cancel()
+		if err := s.events.Close(ctx); err != nil {
+			s.process.Log.Error("some events were neither delivered nor saved", "error", err)
+		}
+		return nil
+	}}}
+}

@@ -1,0 +1,86 @@
+// Package logging keeps the log level and the access log in step with the configuration.
+package logging
+
+import (
+	"log/slog"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"weir/config"
+	"weir/gateway"
+	"weir/internal/component"
+	"weir/telemetry"
+)
+
+// Logs is the component.
+type Logs struct {
+	component.Base
+	log     *slog.Logger
+	level   *slog.LevelVar
+	gateway *gateway.Gateway
+	access  atomic.Pointer[telemetry.AccessLog] // nil before the first configuration
+	options telemetry.AccessLogOptions          // that access was opened with
+}
+
+// New returns the component. level controls log.
+func New(log *slog.Logger, level *slog.LevelVar, gw *gateway.Gateway) *Logs {
+	return &Logs{log: log, level: level, gateway: gw}
+}
+
+// Prepare opens a new access log if its settings have changed.
+func (l *Logs) Prepare(conf *config.Config) (component.Change, error) {
+	setLevel := func() { _ = l.level.UnmarshalText([]byte(conf.Telemetry.Log.Level)) } // config has checked it
+	o := accessOptions(conf, l.log)
+	same := o.Output == l.options.Output && o.Sample == l.options.Sample && slices.Equal(o.SecretQuery, l.options.SecretQuery)
+	if same && l.access.Load() != nil {
+		return component.Change{Commit: setLevel}, nil
+	}
+	access, err := telemetry.OpenAccessLog(o)
+	if err != nil {
+		return component.Change{}, err
+	}
+	commit := func() {
+		setLevel()
+		l.options = o
+		l.access.Store(access)
+		closeLog(l.gateway.SetAccessLog(access))
+	}
+	return component.Change{Commit: commit, Undo: func() { closeLog(access) }}, nil
+}
+
+func closeLog(access *telemetry.AccessLog) {
+	if access != nil {
+		_ = access.Close() // its writer has logged any error
+	}
+}
+
+func accessOptions(conf *config.Config, log *slog.Logger) telemetry.AccessLogOptions {
+	c := &conf.Telemetry.AccessLog
+	o := telemetry.AccessLogOptions{Output: c.Output, Sample: float64(c.Sample), Log: log}
+	for _, d := range conf.Dimensions {
+		name, inQuery := strings.CutPrefix(d.From, "query:")
+		if inQuery && (d.Secret || slices.Contains(conf.Usage.Hash, d.Name)) {
+			o.SecretQuery = append(o.SecretQuery, name)
+		}
+	}
+	return o
+}
+
+// Reopen lets go of an access log that has been rotated. Call it only after the first configuration is active.
+func (l *Logs) Reopen() {
+	if err := l.access.Load().Reopen(); err != nil {
+		l.log.Error("access log", "error", err)
+	}
+}
+
+// Observe implements component.Component.
+func (l *Logs) Observe(s *telemetry.Sources) { s.AccessLogDropped = l.gateway.AccessLogDropped }
+
+// Shutdown writes the last lines.
+func (l *Logs) Shutdown() []component.Step {
+	return []component.Step{{In: component.Flush, Do: func(component.Deadline) error {
+		closeLog(l.access.Load())
+		return nil
+	}}}
+}

@@ -1,0 +1,192 @@
+// Package metering takes the gateway's usage to the usage store, and serves reports and invoices from the fleet's stores.
+package metering
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"time"
+
+	"weir/config"
+	"weir/fleet"
+	"weir/gateway"
+	"weir/internal/component"
+	"weir/internal/component/sinks"
+	"weir/internal/postgres"
+	"weir/store"
+	"weir/telemetry"
+	"weir/usage"
+	"weir/usage/books"
+	"weir/usage/filebooks"
+	"weir/usage/journal"
+	"weir/usage/pgbooks"
+	"weir/usage/recorder"
+	"weir/usage/report"
+)
+
+const (
+	closeTimeout = 3 * time.Second  // the longest that a stop waits for the sinks and the journal
+	replayWindow = 15 * time.Minute // of delivered records, which a database may lose in a failover
+)
+
+// Metering is the component.
+type Metering struct {
+	component.Base
+	process component.Process
+	gateway *gateway.Gateway
+	secret  [16]byte // the node's, which keys the hashes of billing accounts
+	zone    *time.Location
+
+	recorder *recorder.Recorder
+	database *pgbooks.Books // nil without usage.postgres
+	reader   *report.Reader
+	callers  *report.Callers
+}
+
+// New connects the meter to the journal and the usage store. It touches neither disk nor network.
+func New(p component.Process, gw *gateway.Gateway, f *fleet.Fleet, secret [16]byte, all *sinks.Registry) (*Metering, error) {
+	m := &Metering{process: p, gateway: gw, secret: secret, zone: p.Conf.Usage.Location()}
+	o, err := m.recorderOptions(p.Conf)
+	if err != nil {
+		return nil, err
+	}
+	m.recorder = recorder.New(o)
+	m.reader = report.NewReader(m.local(p.Conf), f)
+	m.callers = report.NewCallers(m.reader)
+	all.Add(m.recorder.Sinks)
+	all.AddWarnings(m.recorder.Warnings)
+	return m, nil
+}
+
+func (m *Metering) recorderOptions(conf *config.Config) (o recorder.Options, err error) {
+	u := &conf.Usage
+	dir := conf.Node.DataDir
+	o = recorder.Options{
+		Gateway: conf.Node.Name,
+		Meter:   m.gateway.Policies.Meter,
+		Journal: journal.Options{MaxBytes: int64(u.Journal), Log: m.process.Log},
+	}
+	kept := books.Options{Zone: m.zone, KeepHours: u.Keep.Hours, KeepDays: u.Keep.Days, OnGap: m.onGap}
+	if dir != "" {
+		o.Journal.Dir = filepath.Join(dir, "usage-journal")
+		o.OpenBooks = func() (usage.Books, error) { return filebooks.Open(dir, kept) }
+		o.HasBooks = func() bool { return filebooks.Exist(dir) }
+	}
+	if u.Postgres == "" {
+		return o, nil
+	}
+	if m.database, err = pgbooks.Open(string(u.Postgres), kept); err != nil {
+		return o, fmt.Errorf("usage.postgres: %w", err)
+	}
+	o.Journal.Retain = replayWindow
+	o.HasBooks = func() bool { return true }
+	o.OpenBooks = func() (usage.Books, error) {
+		if dir == "" {
+			return m.database, nil
+		}
+		return filebooks.MoveTo(dir, m.database), nil
+	}
+	return o, nil
+}
+
+// onGap sends again what the usage store has lost.
+func (m *Metering) onGap(gap books.Gap) {
+	m.process.Log.Error("the books lack records; sending those that the journal still has", "gap", gap.String())
+	m.recorder.Replay()
+	reported := m.recorder.BooksStats().Dropped > 0 // reports know of dropped records already
+	if !m.recorder.CanReplay(gap.Journal, gap.First) && !reported {
+		m.reader.NoteLoss(journal.Began(gap.Journal))
+	}
+}
+
+// Recorder returns the recorder, for those who consume its records.
+func (m *Metering) Recorder() *recorder.Recorder { return m.recorder }
+
+// RefusedPasswords returns the key of a new password that the database refuses.
+func (m *Metering) RefusedPasswords() []string {
+	if m.database != nil && m.database.UsesPreviousPassword() {
+		return []string{"usage.postgres"}
+	}
+	return nil
+}
+
+// Prepare refuses a move to another database. A new password is taken.
+func (m *Metering) Prepare(conf *config.Config) (component.Change, error) {
+	if postgres.Target(string(conf.Usage.Postgres)) != postgres.Target(string(m.process.Conf.Usage.Postgres)) {
+		return component.Change{}, conf.RestartError("usage.postgres")
+	}
+	return component.Change{Commit: func() { m.follow(conf) }}, nil
+}
+
+func (m *Metering) follow(conf *config.Config) {
+	u := &conf.Usage
+	if m.database != nil {
+		m.database.SetPassword(string(u.Postgres))
+	}
+	if dir := m.process.Conf.Node.DataDir; u.Enabled && conf.Node.DataDir != dir {
+		m.process.Log.Warn("usage stays in the previous node.data_dir until a restart", "directory", dir)
+	}
+	if u.Enabled && u.HashKey == "" && len(conf.HashedPayers()) > 0 {
+		go m.keepHashKey(conf.Node.DataDir) // abandoned if the disk hangs
+	}
+}
+
+// keepHashKey saves the node's secret.
+func (m *Metering) keepHashKey(dir string) {
+	kept, err := store.Secret(dir, m.secret)
+	if err == nil && kept != m.secret {
+		err = fmt.Errorf("%s has the secret of another gateway", dir)
+	}
+	if err != nil {
+		m.process.Log.Error("hashed payers will get other names after a restart: set usage.hash_key", "error", err)
+	}
+}
+
+// Start implements component.Component.
+func (m *Metering) Start(context.Context) error {
+	m.recorder.Start()
+	return nil
+}
+
+// Run keeps the membership history. It abandons a write to a disk that hangs.
+func (m *Metering) Run(ctx context.Context) {
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		m.reader.Run(ctx, m.process.Log)
+	}()
+	<-ctx.Done()
+	select {
+	case <-done:
+	case <-time.After(component.DiskGrace):
+	}
+}
+
+// Observe implements component.Component.
+func (m *Metering) Observe(s *telemetry.Sources) { s.Usage = m.recorder.Stats }
+
+// Shutdown saves the last counts. With a shared usage store, it then tells the fleet about the last delivery.
+func (m *Metering) Shutdown() []component.Step {
+	closed := make(chan struct{})
+	closeRecorder := func(d component.Deadline) error {
+		defer close(closed)
+		if err := m.recorder.Close(d.Left(component.DiskGrace, closeTimeout)); err != nil {
+			m.process.Log.Error("some usage records were not saved", "error", err)
+		}
+		return nil
+	}
+	retire := func(component.Deadline) error {
+		if m.database == nil {
+			return nil
+		}
+		<-closed
+		ctx, cancel := context.WithTimeout(context.Background(), component.FleetGrace)
+		defer cancel()
+		m.reader.Retire(ctx)
+		return nil
+	}
+	return []component.Step{
+		{In: component.HandOver, Through: component.Leave, Do: closeRecorder},
+		{In: component.Save, Do: retire},
+	}
+}

@@ -1,0 +1,100 @@
+package metering
+
+import (
+	"context"
+	"net/url"
+	"time"
+
+	"weir/config"
+	"weir/internal/api"
+	"weir/usage"
+	"weir/usage/books"
+	"weir/usage/filebooks"
+	"weir/usage/invoice"
+	"weir/usage/report"
+)
+
+// local describes this gateway's usage store to the reader of reports.
+func (m *Metering) local(conf *config.Config) report.Local {
+	local := report.Local{
+		Name:   conf.Node.Name,
+		Dir:    conf.Node.DataDir,
+		Schema: m.schema,
+		Sync:   m.recorder.Sync,
+		Stats:  m.recorder.BooksStats,
+		Query:  m.query,
+	}
+	if m.database != nil {
+		local.SharedID = m.sharedID
+	} else if local.Dir != "" {
+		local.HasFile = func() bool { return filebooks.Exist(local.Dir) }
+	}
+	return local
+}
+
+func (m *Metering) query(ctx context.Context, q usage.Query) ([]usage.Sum, error) {
+	kept, err := m.recorder.Books()
+	if err != nil {
+		return nil, err
+	}
+	return kept.Query(ctx, q)
+}
+
+func (m *Metering) sharedID(ctx context.Context) (string, error) {
+	kept, err := m.recorder.Books()
+	if err != nil {
+		return "", err
+	}
+	if err := kept.Take(ctx, nil); err != nil { // fails until the history in data_dir has moved there
+		return "", err
+	}
+	return kept.(books.Importer).ID(ctx)
+}
+
+func (m *Metering) schema() report.Schema {
+	s := m.gateway.Snapshot()
+	return report.Schema{Zone: m.zone, By: s.Conf.Usage.By, Stored: s.Policies.Payers.Stored, Off: !s.Conf.Usage.Enabled}
+}
+
+// OwnUsage reports the usage of one billing account to that account.
+func (m *Metering) OwnUsage(payer map[string]string, params url.Values) (*report.Report, error) {
+	return m.callers.Report(m.process.Life, payer, params)
+}
+
+// Routes implements component.Component.
+func (m *Metering) Routes() []api.Route {
+	return []api.Route{
+		api.HandleReport(api.GetUsage, m.report),
+		api.HandleReport(api.GetInvoices, m.invoices),
+	}
+}
+
+func (m *Metering) report(ctx context.Context, params url.Values) (*report.Report, error) {
+	q, err := m.schema().Parse(params, time.Now())
+	if err != nil {
+		return nil, err
+	}
+	view, err := m.reader.Survey(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return view.Report(ctx, q)
+}
+
+func (m *Metering) invoices(ctx context.Context, params url.Values) (*invoice.Statement, error) {
+	schema := m.schema()
+	prices := m.gateway.Snapshot().Conf.Prices
+	now := time.Now()
+	q, err := invoice.Parse(schema, params, now)
+	if err != nil {
+		return nil, err
+	}
+	view, err := m.reader.Survey(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err := view.Check(ctx, q); err != nil {
+		return nil, err
+	}
+	return invoice.Make(ctx, view, prices, schema, q, now)
+}

@@ -1,0 +1,61 @@
+package proxy
+
+import (
+	"fmt"
+
+	"weir/config"
+	"weir/gateway"
+	"weir/gateway/policy"
+	"weir/internal/api"
+)
+
+// limits implements api.Limits.
+type limits struct{ gateway *gateway.Gateway }
+
+func (l limits) CheckFault(r api.CheckRequest) error {
+	if err := policy.CheckEndpoint(r.Metadata["endpoint"]); err != nil {
+		return fmt.Errorf("endpoint: %w", err)
+	}
+	if err := l.gateway.Snapshot().Policies.CheckNames(r.Policies); err != nil {
+		return config.Fault{Path: "policies", Message: err.Error()}
+	}
+	return nil
+}
+
+func (l limits) Check(r api.CheckRequest) api.CheckResult {
+	q := policy.CheckQuestion{Key: r.Key, Metadata: r.Metadata, Policies: r.Policies, ByCost: r.Tokens == nil}
+	if r.Tokens != nil {
+		q.Tokens = *r.Tokens
+	}
+	answer := l.gateway.Snapshot().Check(q)
+	result := api.CheckResult{
+		Allowed:      answer.Allowed,
+		Key:          r.Key,
+		Limit:        answer.Limit,
+		Remaining:    answer.Decision.Left,
+		ResetAfterMS: policy.Millis(answer.Decision.Reset),
+		WaitMS:       policy.Millis(answer.Wait),
+		Unknown:      answer.Unknown,
+		Skipped:      answer.Skipped,
+		Headers:      answer.Fields,
+		Decisions:    make([]api.CheckDecision, 0, len(answer.Decisions)),
+	}
+	switch {
+	case !answer.Allowed:
+		result.Reason = fmt.Sprintf("limited; policy=%q", answer.Policy)
+		result.RetryAfterMS = policy.Millis(answer.Decision.Retry)
+	case answer.Policy == "":
+		result.Reason = "no policy applies"
+	}
+	for _, d := range answer.Decisions {
+		one := api.CheckDecision{Policy: d.Policy, Level: d.Level, Allowed: d.Allowed, Limit: d.Limit, Remaining: d.Left, Mode: d.Mode}
+		if !d.Allowed {
+			one.Cost = d.Cost
+		}
+		if d.Action != "reject" {
+			one.Action = d.Action
+		}
+		result.Decisions = append(result.Decisions, one)
+	}
+	return result
+}

@@ -1,0 +1,124 @@
+// Package proxy runs the request path's background work, and shows its state in metrics and in the admin API.
+package proxy
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+
+	"weir/balancer"
+	"weir/fleet"
+	"weir/gateway"
+	"weir/gateway/caching"
+	"weir/gateway/explain"
+	"weir/internal/api"
+	"weir/internal/component"
+	"weir/strict"
+	"weir/telemetry"
+)
+
+// Proxy is the component.
+type Proxy struct {
+	component.Base
+	gateway *gateway.Gateway
+	fleet   *fleet.Fleet
+}
+
+// New returns the component for gw.
+func New(gw *gateway.Gateway, f *fleet.Fleet) *Proxy { return &Proxy{gateway: gw, fleet: f} }
+
+// Run implements component.Component.
+func (p *Proxy) Run(ctx context.Context) { p.gateway.Run(ctx) }
+
+// Shutdown closes the connections to endpoints and to Redis.
+func (p *Proxy) Shutdown() []component.Step {
+	return []component.Step{{In: component.Disconnect, Do: func(component.Deadline) error {
+		p.gateway.Close()
+		return nil
+	}}}
+}
+
+// RefusedPasswords returns the keys of new passwords that Redis refuses.
+func (p *Proxy) RefusedPasswords() []string {
+	if p.gateway.Policies.UsesPreviousPassword() {
+		return []string{"redis.password"}
+	}
+	return nil
+}
+
+// Observe implements component.Component.
+func (p *Proxy) Observe(s *telemetry.Sources) {
+	gw := p.gateway
+	s.Pools = func() []balancer.PoolStats { return gw.Snapshot().Pools.Stats() }
+	s.Gates = func() []telemetry.GateStats { return gw.Snapshot().Pools.GateStats() }
+	s.Pacings = func() []telemetry.PacingStats { return gw.Snapshot().Shaping.Stats() }
+	s.Switches = func() []telemetry.SwitchStats { return gw.Snapshot().Switches.Stats() }
+	s.Limiters = func() []telemetry.LimiterStats { return gw.Snapshot().Policies.Stats() }
+	s.LimiterMemory = func() (int64, int64) { return gw.Snapshot().Policies.Memory() }
+	s.Load = gw.Pools.Load.Stats
+	s.Cache = gw.Cache.Stats
+	s.Tokens = gw.TokenStats
+	s.Store = p.redisStats
+}
+
+func (p *Proxy) redisStats() (telemetry.StoreStats, bool) {
+	s, enabled := p.gateway.Policies.StoreStats()
+	return telemetry.StoreStats{
+		Up:         s.Up,
+		Calls:      s.Calls,
+		Failed:     s.Errors,
+		Dropped:    s.Dropped,
+		Bounds:     strict.Bounds[:],
+		Latency:    s.Latency[:],
+		LatencySum: s.LatencySum,
+	}, enabled
+}
+
+// Routes implements component.Component.
+func (p *Proxy) Routes() []api.Route {
+	return []api.Route{
+		api.Readiness(p.gateway.Unready),
+		api.Show(api.ListRoutes, func() []explain.RouteView { return explain.Routes(p.gateway.Snapshot()) }),
+		api.Show(api.GetRedis, p.redis),
+		api.Handle(api.Explain, p.explain),
+		api.Handle(api.PurgeCache, p.purge),
+		api.CheckRoute(limits{p.gateway}),
+	}
+}
+
+func (p *Proxy) redis() api.RedisView {
+	stats, enabled := p.gateway.Policies.StoreStats()
+	v := api.RedisView{Enabled: enabled, Up: stats.Up, Mode: stats.Mode, Error: stats.Trouble, Servers: []api.RedisServerView{}}
+	for _, s := range stats.Servers {
+		v.Servers = append(v.Servers, api.RedisServerView{Address: s.Address, Up: s.Up, Eviction: s.Eviction})
+	}
+	return v
+}
+
+func (p *Proxy) explain(_ *api.Call, x api.ExplainCall) (*explain.Explanation, error) {
+	q := explain.Question{Method: x.Body.Method, URL: x.Body.URL, Header: http.Header{}, Remote: x.Body.Remote}
+	for name, values := range x.Body.Headers {
+		for _, v := range values {
+			q.Header.Add(name, v)
+		}
+	}
+	e, err := explain.Request(p.gateway, p.gateway.Snapshot(), q)
+	if err != nil {
+		return nil, api.BadRequest(err.Error())
+	}
+	return e, nil
+}
+
+// purge removes cached responses here and on the other gateways.
+func (p *Proxy) purge(_ *api.Call, what api.Purge) (api.Purged, error) {
+	n, frame, err := p.gateway.Cache.Purge(what.By, what.Value)
+	if errors.Is(err, caching.ErrPurge) {
+		return api.Purged{}, fmt.Errorf("%w: %w", api.ErrInvalid, err)
+	}
+	if err != nil {
+		return api.Purged{}, err
+	}
+	p.fleet.Purge(frame)
+	return api.Purged{Purged: n}, nil
+}

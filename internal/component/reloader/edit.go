@@ -1,0 +1,109 @@
+package reloader
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"weir/config"
+	"weir/control"
+	"weir/internal/api"
+	"weir/overlay"
+	"weir/store"
+)
+
+// CommitOf describes a write for the control store's history.
+func (r *Reloader) CommitOf(w *api.Write, action, detail string) control.Commit {
+	return control.Commit{Author: w.Who, From: w.From, Note: w.Note, Node: r.Conf().Node.Name, Action: action, Detail: detail}
+}
+
+// Durable reports whether stored changes survive a restart.
+func (r *Reloader) Durable() bool { return r.options.Store.Durable() }
+
+// Edit validates an edit against the latest state, commits it and activates it. It holds no lock while it waits for the store.
+func (r *Reloader) Edit(w *api.Write, action, detail string, edit func(*overlay.Draft) error) (*overlay.Plan, error) {
+	var plan *overlay.Plan
+	var anew config.Faults
+	tried := false // once is enough, and a slow second attempt would lose against other writers again
+	attempt := func(state *control.State) (err error) {
+		plan, err = r.Active().Follow(state, nil).Plan(edit)
+		if err != nil || tried || len(plan.Values) == 0 {
+			return err
+		}
+		anew, err = r.tryPlan(plan)
+		tried = err == nil
+		return err
+	}
+	commit, err := r.options.Store.Change(w.Context, r.CommitOf(w, action, detail), func(state *control.State) (map[string]string, error) {
+		behind := r.Active().State != state
+		err := attempt(state)
+		if err != nil && behind { // the cause may be another writer's change that this gateway rejects
+			r.ApplyStore()
+			err = attempt(state)
+		}
+		if err != nil || w.DryRun {
+			return nil, err
+		}
+		return plan.Values, r.keepSecret(plan.Next, plan.Values)
+	})
+	if err != nil {
+		return nil, err
+	}
+	r.ApplyStore()
+	plan.Warnings = append(plan.Warnings, anew...)
+	plan.Durable = r.Durable()
+	if commit != nil {
+		plan.ID = commit.Revision
+		plan.Log = r.options.Store.State().Log
+	}
+	w.SetRevision(cmp.Or(plan.ID, plan.Next.State.Revision))
+	return plan, nil
+}
+
+// Annotate commits entries that are no part of the configuration, such as silences.
+func (r *Reloader) Annotate(w *api.Write, action, detail string, edit control.Edit) error {
+	commit, err := r.options.Store.Change(w.Context, r.CommitOf(w, action, detail), edit)
+	if commit != nil {
+		r.ApplyStore()
+		w.SetRevision(commit.Revision)
+	}
+	return err
+}
+
+// tryPlan reports whether this gateway can run a plan, and which counts would start anew. It leaves out the untouched
+// policies unless memory may be short.
+func (r *Reloader) tryPlan(plan *overlay.Plan) (anew config.Faults, err error) {
+	r.loading.Lock()
+	defer r.loading.Unlock()
+	c, err := r.compileLocked(plan.Touched())
+	if err != nil {
+		return nil, err
+	}
+	c.discard()
+	current := r.options.Gateway.Snapshot().Policies
+	anew = c.Policies.Anew(current, plan.Next.Conf)
+	if c.Policies.FitsBeside(current) {
+		return anew, nil
+	}
+	return anew, r.trialLocked(nil)(plan.Next.Conf)
+}
+
+// keepSecret writes the node's secret before the first value that needs it.
+func (r *Reloader) keepSecret(l *overlay.Layer, values map[string]string) error {
+	if !l.NeedsSecret(values) || !r.Durable() {
+		return nil
+	}
+	dir := l.Base.Node.DataDir
+	exists := func(name string) bool {
+		_, err := os.Stat(filepath.Join(dir, name))
+		return err == nil
+	}
+	switch kept, err := store.Secret(dir, r.options.Secret); {
+	case err == nil && kept != r.options.Secret:
+		return fmt.Errorf("%w: another process has written the secret in %s: restart this gateway, or set control.seal_keys", api.ErrUnavailable, dir)
+	case err != nil && (exists("secret") || exists("control.db")): // otherwise the directory takes no files, and the change stays in memory
+		return fmt.Errorf("%w: the change may hold a secret and cannot be encrypted: %w", api.ErrUnavailable, err)
+	}
+	return nil
+}

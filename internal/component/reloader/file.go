@@ -1,0 +1,147 @@
+package reloader
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"os"
+	"strings"
+	"sync"
+	"time"
+
+	"weir/config"
+	"weir/internal/api"
+	"weir/overlay"
+	"weir/telemetry"
+)
+
+const byWatcher = "file change"
+
+// Activate makes the file that the gateway was started with its first configuration.
+func (r *Reloader) Activate() error {
+	r.logWarnings(r.process.Conf)
+	r.loading.Lock()
+	defer r.loading.Unlock()
+	_, err := r.applyLocked(r.process.Conf)
+	return err
+}
+
+// applyLocked activates a file with the store's changes, as a transaction.
+func (r *Reloader) applyLocked(file *config.Config) (warnings config.Faults, err error) {
+	if r.stopping() {
+		return nil, errStopping
+	}
+	if err := file.NeedsRestart(r.process.Conf); err != nil {
+		return nil, err
+	}
+	change, err := r.options.PrepareAll(file)
+	if err != nil {
+		return nil, err
+	}
+	if err := r.commit(change); err != nil {
+		return nil, err
+	}
+	r.lastReload.Store(&telemetry.ConfigInfo{Hash: r.Active().Hash(), ReloadOK: true, ReloadedAt: time.Now()})
+	return change.Warnings, nil
+}
+
+// fileChanged reloads, unless the bytes are those that were loaded last: a reload by API or signal often comes first.
+func (r *Reloader) fileChanged() {
+	r.loading.Lock()
+	defer r.loading.Unlock()
+	text, err := os.ReadFile(r.options.Source.Name)
+	if err != nil || r.lastFile != sha256.Sum256(text) {
+		_, _ = r.reloadLocked(&api.Write{From: byWatcher}) // it has logged any error
+	}
+}
+
+// Reload loads the file and applies it. After an error, nothing has changed, and the error is logged.
+func (r *Reloader) Reload(w *api.Write) (*api.Reloaded, error) {
+	r.loading.Lock() // or an older file could become active last
+	defer r.loading.Unlock()
+	return r.reloadLocked(w)
+}
+
+func (r *Reloader) reloadLocked(w *api.Write) (*api.Reloaded, error) {
+	source := r.options.Source
+	if text, err := os.ReadFile(source.Name); err == nil {
+		r.lastFile = sha256.Sum256(text)
+	}
+	previousFile := r.Active().Base
+	previousPolicies := r.options.Gateway.Snapshot().Policies
+	var deferred config.Faults
+	file, err := source.Load()
+	if err == nil {
+		deferred, err = r.applyLocked(file)
+	}
+	if err != nil {
+		r.reloadFailed(w, err)
+		return nil, err
+	}
+
+	done := &api.Reloaded{Hash: r.LastReload().Hash, Routes: len(file.Routes), Pools: len(file.Pools), Policies: len(file.Policies)}
+	r.process.Log.Info("reloaded", "by", cmp.Or(w.Who, w.From), "config", done.Hash,
+		"routes", done.Routes, "pools", done.Pools, "policies", done.Policies)
+	r.Record(w, overlay.Change{Action: "reload", Config: done.Hash, Diff: overlay.DiffFiles(previousFile, file)}, nil)
+
+	done.Warnings = append(r.logWarnings(r.Conf()), deferred...)
+	anew := r.options.Gateway.Snapshot().Policies.Anew(previousPolicies, r.Conf())
+	r.logEach(deferred)
+	r.logEach(anew)
+	done.Warnings = append(done.Warnings, r.withUntoldLocked(anew, w.From == byWatcher)...)
+	if source.Text != nil {
+		message := "the configuration came from " + source.Name + " and is unchanged: restart the gateway to use another"
+		done.Warnings = append(done.Warnings, config.Fault{Message: message})
+	}
+	return done, nil
+}
+
+func (r *Reloader) reloadFailed(w *api.Write, err error) {
+	r.process.Log.Error("reload failed, keeping the previous configuration", "by", cmp.Or(w.Who, w.From), "error", err)
+	r.Record(w, overlay.Change{Action: "reload"}, err)
+	r.lastReload.Store(&telemetry.ConfigInfo{Hash: r.LastReload().Hash, ReloadedAt: time.Now()})
+}
+
+// withUntoldLocked returns the counts that started anew, for a reload's caller. Saving the file reloads it before
+// weir reload can, so that command gets the warnings of the watcher's reload too.
+func (r *Reloader) withUntoldLocked(anew config.Faults, byWatcher bool) config.Faults {
+	if byWatcher {
+		r.untold = anew
+		return anew
+	}
+	all := append(r.untold, anew...)
+	r.untold = nil
+	return all
+}
+
+// Locker keeps reloads and stored changes out while it is held.
+func (r *Reloader) Locker() sync.Locker { return &r.loading }
+
+// RenewSecretsLocked activates a file that differs from the active one only in its secrets. The caller holds Locker.
+// It does not read the configuration file, so a failed reload stays failed.
+func (r *Reloader) RenewSecretsLocked(file *config.Config) error {
+	last := r.lastReload.Load()
+	if _, err := r.applyLocked(file); err != nil {
+		return err
+	}
+	r.Record(&api.Write{From: "secret file"}, overlay.Change{Action: "reload", Config: r.LastReload().Hash}, nil)
+	if !last.ReloadOK {
+		r.lastReload.Store(last)
+	}
+	return nil
+}
+
+// logWarnings logs the overrides and the warnings of a configuration, and returns the warnings.
+func (r *Reloader) logWarnings(conf *config.Config) config.Faults {
+	if names := conf.Overrides(); len(names) > 0 {
+		r.process.Log.Info("settings are overridden", "by", strings.Join(names, ","))
+	}
+	warnings := conf.Warnings(time.Now())
+	r.logEach(warnings)
+	return warnings
+}
+
+func (r *Reloader) logEach(warnings config.Faults) {
+	for _, w := range warnings {
+		r.process.Log.Warn("check the configuration", "warning", w.Error())
+	}
+}

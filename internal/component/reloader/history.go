@@ -1,0 +1,50 @@
+package reloader
+
+import (
+	"cmp"
+	"strings"
+	"time"
+
+	"weir/internal/api"
+	"weir/overlay"
+)
+
+// Record adds something that happened at this gateway, such as a reload, to the list of changes.
+func (r *Reloader) Record(w *api.Write, event overlay.Change, err error) {
+	event.Time = time.Now().UTC()
+	event.Who = cmp.Or(w.Who, r.Conf().Node.Name)
+	event.From = w.From
+	event.Note = w.Note
+	event.Result = "done"
+	if err != nil {
+		firstLine, _, _ := strings.Cut(err.Error(), "\n")
+		event.Result = "failed"
+		event.Detail = strings.Clone(firstLine)
+	}
+	if len(event.Diff) > 0 {
+		r.report("file", "", event)
+	}
+	r.journal.Add(r.Active().Layer, event)
+}
+
+// Changes returns up to limit commits and recorded events, newest first. If before is not 0, they precede that revision.
+func (r *Reloader) Changes(limit int, before uint64) []overlay.Change {
+	return r.journal.Changes(r.Active().Layer, limit, before)
+}
+
+// reportCommits reports the commits that this process wrote, so the fleet reports each once. It finds them in the history,
+// because a write that times out may still be committed.
+func (r *Reloader) reportCommits(was, now *overlay.Layer) {
+	for _, commit := range now.State.History() {
+		if commit.Revision > was.State.Revision && commit.Node == now.Base.Node.Name && commit.Time.After(r.began) {
+			change, _ := now.Change(commit.Revision)
+			r.report("store", commit.ID, change)
+		}
+	}
+}
+
+func (r *Reloader) report(subject, id string, c overlay.Change) {
+	for _, f := range r.onChange {
+		f(subject, id, c)
+	}
+}

@@ -1,0 +1,62 @@
+// Package sinks reports the state of everything that the gateway delivers to: stores, brokers, receivers and collectors.
+package sinks
+
+import (
+	"fmt"
+	"time"
+
+	"weir/internal/api"
+	"weir/internal/component"
+	"weir/telemetry"
+)
+
+// Registry is the component. Add to it only while the gateway is being built.
+type Registry struct {
+	component.Base
+	stats    []func() []telemetry.SinkStats
+	warnings []func() []string
+}
+
+// Add adds a group of sinks.
+func (r *Registry) Add(stats func() []telemetry.SinkStats) { r.stats = append(r.stats, stats) }
+
+// AddWarnings adds a source of warnings that concern no single sink, such as a journal.
+func (r *Registry) AddWarnings(warnings func() []string) { r.warnings = append(r.warnings, warnings) }
+
+// Stats returns the state of every sink.
+func (r *Registry) Stats() (all []telemetry.SinkStats) {
+	for _, stats := range r.stats {
+		all = append(all, stats()...)
+	}
+	return all
+}
+
+// Observe implements component.Component.
+func (r *Registry) Observe(s *telemetry.Sources) { s.Sinks = r.Stats }
+
+// Routes implements component.Component.
+func (r *Registry) Routes() []api.Route { return []api.Route{api.Show(api.GetSinks, r.view)} }
+
+func (r *Registry) view() api.SinksView {
+	v := api.SinksView{Sinks: []api.SinkView{}, Warnings: []string{}}
+	for _, warnings := range r.warnings {
+		v.Warnings = append(v.Warnings, warnings()...)
+	}
+	for _, s := range r.Stats() {
+		v.Sinks = append(v.Sinks, api.SinkView{
+			Name:        s.Name,
+			LagSeconds:  s.Lag.Round(time.Millisecond).Seconds(),
+			Pending:     s.Pending,
+			Dropped:     s.Dropped,
+			LastSuccess: s.LastSuccess.UTC(),
+			Error:       s.Error,
+		})
+		if s.Error != "" {
+			v.Warnings = append(v.Warnings, fmt.Sprintf("sink %s is failing: %s", s.Name, s.Error))
+		}
+		if s.Dropped > 0 {
+			v.Warnings = append(v.Warnings, fmt.Sprintf("sink %s has dropped %d items since the gateway started", s.Name, s.Dropped))
+		}
+	}
+	return v
+}

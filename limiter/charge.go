@@ -5,7 +5,6 @@ import (
 
 	"weir/internal/escrow"
 	"weir/internal/mono"
-	"weir/internal/prefetch"
 )
 
 // Charge is what one request spends at several limiters, all or nothing. Call Add for each step, then Take, then Refund or Settle.
@@ -55,11 +54,6 @@ func (c *Charge) plan(l *Limiter, k Key, n int64, soft bool) {
 	c.steps = append(c.steps, step{})
 	s := &c.steps[len(c.steps)-1]
 	s.limiter, s.key, s.n, s.soft = l, k, n, soft
-	if l.count == nil {
-		shard, _ := l.shard(k)
-		prefetch.Line(shard)
-		prefetch.Line(&shard.allowed)
-	}
 }
 
 // Take charges all steps in order and returns -1. If a step rejects, it refunds the others and returns that step's index. A second

@@ -5,8 +5,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"weir/internal/prefetch"
 )
 
 const (
@@ -122,18 +120,10 @@ func (m *Meter) Stats() (payers int, overflow uint64) {
 
 func (m *Meter) shard(id ID) *shard { return &m.shards[id.hash()>>(64-shardBits)] }
 
-// Prefetch loads the memory for an Add while the caller does other work.
-func (m *Meter) Prefetch(id ID) {
-	s := m.shard(id)
-	s.mu.Lock()
-	cells := s.cells
-	s.mu.Unlock()
-	for probe := range uint64(2) {
-		c := &cells[(id.hash()+probe)&uint64(len(cells)-1)]
-		prefetch.Line(&c.id)
-		prefetch.Line(&c.key)
-	}
-}
+// Prefetch does nothing.
+//
+// Deprecated: Add needs no preparation.
+func (m *Meter) Prefetch(ID) {}
 
 // Add adds used to a row, or returns false if the row needs Begin. id must not be zero.
 func (m *Meter) Add(id ID, used *Counts) bool {

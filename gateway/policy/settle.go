@@ -5,7 +5,6 @@ import (
 
 	"weir/gateway/request"
 	"weir/internal/mono"
-	"weir/usage"
 )
 
 const correctEvery = time.Second // how often a running stream pays for its messages
@@ -98,9 +97,6 @@ func (b *Bill) Messages(in, out int64, now mono.Time) {
 func (b *Bill) End(sent int64) {
 	b.Correct(sent, true)
 	b.LeaveSeats()
-	if b.payer != (usage.PayerID{}) { // without payers, the few rows stay in the processor's cache
-		b.meter.Prefetch(b.jointRow())
-	}
 }
 
 // Correct corrects the costs by the response, once. A JSON document that was not read whole never counts, even if it parses. The

@@ -25,7 +25,9 @@ policies: [{name: per-key, dimensions: [key], limit: 2, window: 1h, routes: [api
 // call is a request to the admin address with fields of its own.
 func (w *weir) call(method, path, body string, fields ...string) (*http.Response, string) {
 	w.t.Helper()
-	return fetch(w.t, method, w.adminURL(path), body, fields...)
+	resp, answer := fetch(w.t, method, w.adminURL(path), body, fields...)
+	w.checkContract(resp, answer)
+	return resp, answer
 }
 
 func TestAdmin(t *testing.T) {

@@ -288,6 +288,7 @@ func (w *weir) admin(method, path, body string) (status int, answer string) {
 	if err != nil {
 		w.t.Fatalf("%s %s: %v", method, path, err)
 	}
+	w.checkContract(resp, string(b))
 	return resp.StatusCode, string(b)
 }
 

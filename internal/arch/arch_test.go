@@ -31,7 +31,6 @@ var floors = map[string][]string{
 	"internal/websocket": {},
 	"internal/escrow":    {},
 	"internal/identity":  {},
-	"internal/prefetch":  {},
 	"internal/textfile":  {},
 	"internal/event":     {},
 	"internal/failover":  {},
@@ -115,10 +114,6 @@ var floors = map[string][]string{
 	"internal/secretwatch": {"config", "internal/backoff", "internal/filewatch"},
 
 	"console": {},
-
-	"internal/component/eventstream": {"internal/...", "config", "events/...", "tls"},
-	"internal/component/alerting":    {"internal/...", "config", "alerts/...", "events/webhook"},
-	"internal/component/export":      {"internal/...", "config", "telemetry/...", "tls"},
 
 	"internal/api": {"internal/...", "alerts", "analytics/...", "config", "control", "fleet", "gateway/...", "overlay", "overview", "simulate", "usage/invoice", "usage/report"},
 

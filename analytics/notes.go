@@ -11,12 +11,13 @@ import (
 	"time"
 
 	"weir/control"
+	"weir/overlay"
 )
 
 // Operators' notes are JSON values in the control store.
 const (
-	eventPrefix = "planned-event/"
-	markPrefix  = "wrong-anomaly/"
+	eventPrefix = string(overlay.PlannedEvent) + "/"
+	markPrefix  = string(overlay.WrongAnomaly) + "/"
 	noteLife    = 90 * 24 * time.Hour // after an event's end, and after a mark was made
 	maxNotes    = 1000                // of each kind
 )

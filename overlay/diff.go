@@ -23,10 +23,11 @@ type Difference struct {
 // pathOf returns the path of an entry, such as policies.login.
 func pathOf(key string) string {
 	kind, name := split(key)
-	if kind == Drain {
-		name = strings.Replace(name, "/", ".endpoints.", 1) + ".drained"
+	spec := kind.spec()
+	if spec.path != nil {
+		name = spec.path(name)
 	}
-	return sections[kind] + "." + name
+	return spec.section + "." + name
 }
 
 // decode returns a stored value as decoded JSON, or nil if it is empty.

@@ -76,10 +76,10 @@ func (l *Layer) Rebase(base *config.Config, try Trial) (*Layer, error) {
 	}
 	if err := next.admit(kept, try); err != nil {
 		kind, name := split(kept[0].Key)
-		if kind == Backpressure {
-			return nil, fmt.Errorf("%w (backpressure was also set through the API: DELETE /api/v1/backpressure removes it)", err)
+		if kind.isSection() {
+			return nil, fmt.Errorf("%w (%s was also set through the API: DELETE %s removes it)", err, kind, kind.url())
 		}
-		return nil, fmt.Errorf("%w (the %s %s was set through the API: DELETE /api/v1/%s/%s removes it)", err, kind, name, sections[kind], name)
+		return nil, fmt.Errorf("%w (the %s %s was set through the API: DELETE %s/%s removes it)", err, kind, name, kind.url(), name)
 	}
 	return next, nil
 }
@@ -88,11 +88,6 @@ func (l *Layer) clone() *Layer {
 	next := *l
 	next.misfits = maps.Clone(l.misfits)
 	return &next
-}
-
-func known(key string) bool {
-	kind, name := split(key)
-	return sections[kind] != "" && name != ""
 }
 
 func keysOf(state *control.State) (keys []string) {
@@ -244,10 +239,12 @@ func (l *Layer) misfit(key string) *Misfit {
 		return nil
 	}
 	reason := m.err.Error()
-	if kind, name := split(key); kind == Policy && policyNamed(l.Base, name) != nil {
-		reason = "the configuration file has a policy of this name, which applies instead: DELETE /api/v1/policies/" + name + " removes the stored one"
+	if kind, name := split(key); kind.reservedBy(l.Base, name) {
+		reason = fmt.Sprintf("the configuration file has a %s of this name, which applies instead: DELETE %s/%s removes the stored one",
+			kind, kind.url(), name)
 	} else if faults, ok := errors.AsType[config.Faults](m.err); ok {
-		if reason = faults[0].Message; faults[0].File != label(key) && kind != Backpressure { // positions in a canonical text don't help
+		reason = faults[0].Message // positions in a canonical text don't help
+		if faults[0].File != label(key) && !kind.isSection() {
 			reason = faults[0].File + ": " + reason
 		}
 	}

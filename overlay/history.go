@@ -97,8 +97,10 @@ func (j *Journal) Changes(l *Layer, limit int, before uint64) []Change {
 // Restore returns every entry to what it was right after change id. 0 is the empty store.
 func (d *Draft) Restore(id uint64) error {
 	if id == 0 {
-		for kind := range sections {
-			d.Prune(kind)
+		for _, spec := range kinds {
+			if spec.prefix.configures() {
+				d.Prune(spec.prefix)
+			}
 		}
 		return nil
 	}

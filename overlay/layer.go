@@ -1,11 +1,8 @@
 // Package overlay gives the control store's keys their meaning. It lays a [control.State] over a gateway's configuration file, turns
 // API calls into validated edits, and describes the history.
 //
-//	policy/NAME, switch/NAME   the keys that were written, as canonical JSON without the name
-//	backpressure/KEY           one key of that section, as canonical JSON
-//	drain/POOL/ADDRESS         true; false exempts one address of a drained host name
-//
-// Other keys are ignored. A value that may hold a secret is sealed.
+// The table in kinds.go lists the kinds of keys, and each kind's file says what its values hold. Other keys are ignored. A value
+// that may hold a secret is sealed.
 //
 // Gateways may have different files, so a value that was valid where it was written can be a [Misfit] elsewhere. A misfit affects
 // only its own key, which keeps the last version that fits.
@@ -13,35 +10,12 @@ package overlay
 
 import (
 	"cmp"
-	"encoding/json"
 	"maps"
 	"slices"
-	"strings"
 
 	"weir/config"
 	"weir/control"
 )
-
-// Kind is the part of a key before the first slash.
-type Kind string
-
-// The kinds of entries.
-const (
-	Backpressure Kind = "backpressure"
-	Drain        Kind = "drain"
-	Policy       Kind = "policy"
-	Switch       Kind = "switch"
-)
-
-// sections names each kind in paths.
-var sections = map[Kind]string{Backpressure: "backpressure", Drain: "pools", Policy: "policies", Switch: "switches"}
-
-func (k Kind) key(name string) string { return string(k) + "/" + name }
-
-func split(key string) (Kind, string) {
-	kind, name, _ := strings.Cut(key, "/")
-	return Kind(kind), name
-}
 
 // Layer is a state laid over a file. It is immutable.
 type Layer struct {
@@ -103,27 +77,26 @@ type texts map[string][]byte
 
 // with returns Conf with other texts for some keys.
 func (l *Layer) with(changed texts) (conf *config.Config, err error) {
-	byKind := map[Kind]texts{Backpressure: {}, Drain: {}, Policy: {}, Switch: {}}
+	byKind := map[Kind]texts{}
 	for key, text := range changed {
 		kind, name := split(key)
+		if !kind.configures() {
+			return nil, fault(key, "this kind of entry is no part of the configuration")
+		}
+		if byKind[kind] == nil {
+			byKind[kind] = texts{}
+		}
 		byKind[kind][name] = text
 	}
 	conf = new(*l.Conf)
-	if own := byKind[Drain]; len(own) > 0 {
-		conf.Drains = drains(l.all(Drain, own))
+	for _, spec := range kinds {
+		if own := byKind[spec.prefix]; own != nil {
+			if conf, err = spec.apply(l, conf, own); err != nil {
+				return nil, err
+			}
+		}
 	}
-	if own := byKind[Backpressure]; len(own) > 0 {
-		conf.Backpressure, conf.Pools = l.Base.Backpressure, l.Base.Pools
-		conf, err = withBackpressure(conf, l.all(Backpressure, own))
-	}
-	if own := byKind[Switch]; len(own) > 0 && err == nil {
-		conf.Switches = l.Base.Switches
-		conf, err = conf.WithSwitches(l.all(Switch, own))
-	}
-	if own := byKind[Policy]; len(own) > 0 && err == nil {
-		conf, err = l.withPolicies(conf, own)
-	}
-	return conf, err
+	return conf, nil
 }
 
 // all adds the other texts in force of a kind to changed, and returns them all.
@@ -149,60 +122,4 @@ func (l *Layer) extras(kind Kind, byName texts) (extras []config.Extra) {
 func (l *Layer) compare(kind Kind, a, b string) int {
 	created := func(name string) uint64 { return cmp.Or(l.State.Get(kind.key(name)).Created, l.State.Revision+1) }
 	return cmp.Or(cmp.Compare(created(a), created(b)), cmp.Compare(a, b))
-}
-
-// withPolicies decodes and checks only the changed policies and their descendants.
-func (l *Layer) withPolicies(conf *config.Config, changed texts) (_ *config.Config, err error) {
-	has := func(name string) bool {
-		_, ok := changed[name]
-		return ok
-	}
-	first := len(l.Base.Policies)
-	for before := 0; before < len(changed); {
-		before = len(changed)
-		for i := first; i < len(conf.Policies); i++ {
-			if p := &conf.Policies[i]; p.Parent != "" && has(p.Parent) && !has(p.Name) {
-				changed[p.Name] = l.text(Policy.key(p.Name))
-			}
-		}
-	}
-	extras := l.extras(Policy, changed)
-	if conf, err = conf.With(extras, slices.Collect(maps.Keys(changed))...); err != nil {
-		return nil, err
-	}
-	all := conf.Policies[first:]
-	for i := len(all) - len(extras); i < len(all); i++ { // move each appended policy to its place
-		p := all[i]
-		at, _ := slices.BinarySearchFunc(all[:i], p.Name, func(q config.Policy, name string) int { return l.compare(Policy, q.Name, name) })
-		copy(all[at+1:], all[at:i])
-		all[at] = p
-	}
-	return conf, nil
-}
-
-func withBackpressure(conf *config.Config, keys []config.Extra) (*config.Config, error) {
-	if len(keys) == 0 {
-		return conf, nil
-	}
-	section := map[string]json.RawMessage{}
-	for _, x := range keys {
-		section[x.Name] = x.Text
-	}
-	text, err := json.Marshal(section)
-	if err != nil {
-		return nil, err
-	}
-	return conf.WithBackpressure(text)
-}
-
-func drains(entries []config.Extra) map[string]map[string]bool {
-	byPool := map[string]map[string]bool{}
-	for _, x := range entries {
-		pool, address, _ := strings.Cut(x.Name, "/")
-		if byPool[pool] == nil {
-			byPool[pool] = map[string]bool{}
-		}
-		byPool[pool][address] = string(x.Text) == "true"
-	}
-	return byPool
 }

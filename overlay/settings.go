@@ -1,42 +1,52 @@
 package overlay
 
 import (
-	"cmp"
 	"fmt"
+	"strconv"
 	"strings"
 
 	"weir/config"
 	"weir/control/seal"
 )
 
-// Settings is [config.Config.Settings] with the drains, and with the store as the source of its entries.
+// Settings is [config.Config.Settings] with all stored entries, and with the store as their source.
 func (l *Layer) Settings() (all []config.Setting, ignored []string) {
-	keys := map[string]string{} // by the first step of a path
-	for i := range l.Conf.Policies {
-		keys[fmt.Sprintf("policies[%d]", i)] = Policy.key(l.Conf.Policies[i].Name)
-	}
-	for i, s := range l.Conf.Switches {
-		keys[fmt.Sprintf("switches[%d]", i)] = Switch.key(s.Name)
-	}
-	all, ignored = l.Conf.SettingsOver(func(path string) string { return l.source(keyAt(keys, path)) })
+	all, ignored = l.Conf.SettingsOver(func(path string) string { return l.source(l.keyAt(path)) })
 	for i, s := range all {
-		if seal.Sealed(l.inForce(keyAt(keys, s.Key)).Value) {
+		if seal.Sealed(l.inForce(l.keyAt(s.Key)).Value) {
 			all[i].Value = config.Redact(s.Key, s.Value)
 		}
 	}
-	for e := range l.State.Entries(Drain.key("")) {
-		all = append(all, config.Setting{Key: pathOf(e.Key), Value: e.Value == "true", Source: cmp.Or(l.source(e.Key), "store")})
+	for _, spec := range kinds {
+		if spec.settings != nil {
+			all = append(all, spec.settings(l)...)
+		}
 	}
 	return all, ignored
 }
 
 // keyAt returns the key of the entry that could hold a path, or "".
-func keyAt(keys map[string]string, path string) string {
-	first, rest, _ := strings.Cut(path, ".")
-	if first == sections[Backpressure] {
-		return Backpressure.key(rest[:strings.IndexAny(rest+".", ".[")])
+func (l *Layer) keyAt(path string) string {
+	end := strings.IndexAny(path+".", ".[")
+	for _, spec := range kinds {
+		if spec.nameAt == nil || spec.section != path[:end] {
+			continue
+		}
+		if name := spec.nameAt(l.Conf, path[end:]); name != "" {
+			return spec.prefix.key(name)
+		}
 	}
-	return keys[first]
+	return ""
+}
+
+// itemAt returns the item that a path such as "[2].rate" begins with, or a zero item.
+func itemAt[T any](items []T, path string) *T {
+	index, _, _ := strings.Cut(strings.TrimPrefix(path, "["), "]")
+	i, err := strconv.Atoi(index)
+	if err != nil || i < 0 || i >= len(items) {
+		return new(T)
+	}
+	return &items[i]
 }
 
 // source names the change that wrote the version in force, or returns "" if there is none.

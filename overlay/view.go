@@ -10,11 +10,10 @@ import (
 	"strings"
 	"time"
 
-	"weir/config"
 	"weir/control"
 )
 
-// Resource is a policy, a switch or the backpressure section as the API shows it.
+// Resource is an item, such as a policy, or a whole section as the API shows it.
 type Resource struct {
 	Name    string
 	View    any // a JSON object: the effective keys, or the stored ones if no version is in force
@@ -43,43 +42,31 @@ func digest(v any) string {
 	return hex.EncodeToString(sum[:12])
 }
 
-func policyNamed(conf *config.Config, name string) *config.Policy {
-	for i := range conf.Policies {
-		if conf.Policies[i].Name == name {
-			return &conf.Policies[i]
-		}
-	}
-	return nil
-}
-
-// List returns the policies or the switches: those in force, then the misfits that have no version in force.
+// List returns the items of a kind: those in force, then the misfits that have no version in force.
 func (l *Layer) List(kind Kind) []Resource { return l.list(kind, func(string) bool { return true }) }
 
 func (l *Layer) list(kind Kind, wanted func(name string) bool) (all []Resource) {
+	if list := kind.spec().list; list != nil {
+		all = list(l.Conf, wanted)
+	}
 	listed := map[string]bool{}
-	add := func(name string, view any, fromAPI, inherits bool) {
-		key := kind.key(name)
-		all, listed[name] = append(all, Resource{name, view, fromAPI, l.misfit(key), l.stored(key).Value, inherits}), true
-	}
-	for i := range l.Conf.Policies {
-		if p := &l.Conf.Policies[i]; kind == Policy && wanted(p.Name) {
-			add(p.Name, p.View(), p.FromAPI(), p.Parent != "")
-		}
-	}
-	for _, s := range l.Conf.Switches {
-		if kind == Switch && wanted(s.Name) {
-			add(s.Name, s.View(), s.FromAPI(), false)
-		}
+	for _, r := range all {
+		listed[r.Name] = true
 	}
 	for _, m := range l.Misfits() {
 		if k, name := split(m.Key); k == kind && wanted(name) && !listed[name] {
-			add(name, l.written(m.Key), true, false)
+			all = append(all, Resource{Name: name, View: l.written(m.Key), FromAPI: true})
 		}
+	}
+	for i := range all {
+		key := kind.key(all[i].Name)
+		all[i].Misfit = l.misfit(key)
+		all[i].stored = l.stored(key).Value
 	}
 	return all
 }
 
-// written returns the stored keys of a policy or a switch. It has only the name if the value cannot be read.
+// written returns the stored keys of an item. It has only the name if the value cannot be read.
 func (l *Layer) written(key string) map[string]any {
 	keys, ok := l.decode(key, l.stored(key).Value).(map[string]any)
 	if !ok {
@@ -89,15 +76,13 @@ func (l *Layer) written(key string) map[string]any {
 	return keys
 }
 
-// Get returns a policy, a switch or, whatever the name, the backpressure section.
+// Get returns an item by name. For a kind that is one section, it returns that section whatever the name.
 func (l *Layer) Get(kind Kind, name string) (Resource, error) {
-	if kind == Backpressure {
-		r := Resource{View: struct{}{}, stored: "keys"}
-		if b := l.Conf.Backpressure; b != nil {
-			r.View = b.View()
-		}
+	if kind.isSection() {
+		r := Resource{View: kind.spec().sectionView(l.Conf), stored: "keys"}
 		for _, name := range l.Names(kind) {
-			if r.stored += " " + name + "=" + l.stored(kind.key(name)).Value; r.Misfit == nil {
+			r.stored += " " + name + "=" + l.stored(kind.key(name)).Value
+			if r.Misfit == nil {
 				r.Misfit = l.misfit(kind.key(name))
 			}
 		}
@@ -106,7 +91,7 @@ func (l *Layer) Get(kind Kind, name string) (Resource, error) {
 	if found := l.list(kind, func(s string) bool { return s == name }); found != nil {
 		return found[0], nil
 	}
-	return Resource{}, fmt.Errorf("%w: there is no %s %q; GET /api/v1/%s lists them", ErrNotFound, kind, name, sections[kind])
+	return Resource{}, fmt.Errorf("%w: there is no %s %q; GET %s lists them", ErrNotFound, kind, name, kind.url())
 }
 
 // StaleError is a failed If-Match. It wraps ErrPrecondition.
@@ -143,7 +128,7 @@ func (d *Draft) Require(kind Kind, name, ifMatch string) error {
 	}
 	stale.Change = d.l.lastChange(func(key string) bool {
 		k, n := split(key)
-		return k == kind && (n == name || kind == Backpressure)
+		return k == kind && (n == name || kind.isSection())
 	})
 	return stale
 }

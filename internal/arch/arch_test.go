@@ -86,7 +86,7 @@ var floors = map[string][]string{
 	"telemetry/otlp": {"internal/...", "telemetry", "google.golang.org/protobuf"},
 
 	"analytics/baseline": {},
-	"analytics":          {"store", "analytics/anomaly", "analytics/baseline", "analytics/forecast", "control", "usage"},
+	"analytics":          {"store", "analytics/anomaly", "analytics/baseline", "analytics/forecast", "control", "overlay", "usage"},
 
 	"overlay": {"config", "control", "control/seal", "store"},
 

@@ -8,10 +8,11 @@ import (
 	"weir/alerts"
 	"weir/control"
 	"weir/internal/api"
+	"weir/overlay"
 )
 
 const (
-	silencePrefix = "silence/"
+	silencePrefix = string(overlay.Silence) + "/"
 	maxSilences   = 200
 )
 

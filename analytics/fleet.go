@@ -2,11 +2,11 @@ package analytics
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"time"
 
+	"weir/internal/rpc"
 	"weir/usage"
 )
 
@@ -29,40 +29,63 @@ func (e *Engine) topic(name string) string {
 	return fmt.Sprintf("%s.%d.%s", e.name(), int(e.o.Interval.Minutes()), name)
 }
 
-func (e *Engine) serve() {
-	handle := func(name string, answer func([]byte) ([]byte, error)) {
-		e.o.Peers.Handle(e.topic(name), func(_ context.Context, body []byte) ([]byte, error) {
-			if !e.Enabled() {
-				return nil, errors.New("analytics is off")
-			}
-			return answer(body)
-		})
+func (e *Engine) versionMethod() rpc.Method[rpc.None, version] {
+	return rpc.Method[rpc.None, version]{Topic: e.topic("version"), Request: rpc.Empty(), Response: rpc.JSON[version]()}
+}
+
+func (e *Engine) stateMethod() rpc.Method[rpc.None, []byte] {
+	return rpc.Method[rpc.None, []byte]{Topic: e.topic("state"), Request: rpc.Empty(), Response: rpc.Bytes()}
+}
+
+// shareMethod takes the start of an interval, in RFC 3339 without quotes.
+func (e *Engine) shareMethod() rpc.Method[time.Time, share] {
+	start := rpc.Codec[time.Time]{
+		Encode: func(t time.Time) ([]byte, error) { return []byte(t.Format(time.RFC3339)), nil },
+		Decode: func(body []byte) (time.Time, error) { return time.Parse(time.RFC3339, string(body)) },
 	}
-	handle("version", func([]byte) ([]byte, error) { return json.Marshal(e.version()) })
-	handle("state", func([]byte) ([]byte, error) { return e.encode(true) })
-	handle("share", func(body []byte) ([]byte, error) {
-		var start time.Time
-		if err := start.UnmarshalText(body); err != nil {
-			return nil, err
+	return rpc.Method[time.Time, share]{Topic: e.topic("share"), Request: start, Response: rpc.JSON[share]()}
+}
+
+func (e *Engine) serve() {
+	serveIfEnabled(e, e.versionMethod(), func(rpc.None) (version, error) { return e.version(), nil })
+	serveIfEnabled(e, e.stateMethod(), func(rpc.None) ([]byte, error) { return e.encode(true) })
+	serveIfEnabled(e, e.shareMethod(), func(start time.Time) (share, error) { return e.share(start), nil })
+}
+
+func serveIfEnabled[Q, A any](e *Engine, m rpc.Method[Q, A], handle func(Q) (A, error)) {
+	rpc.Serve(e.o.Peers, m, func(_ context.Context, request Q) (response A, err error) {
+		if !e.Enabled() {
+			return response, errors.New("analytics is off")
 		}
-		return json.Marshal(e.share(start))
+		return handle(request)
 	})
 }
 
-func (e *Engine) poll(ctx context.Context, name, body string) map[string][]byte {
+// poller makes Peers an rpc.Broadcaster with a timeout.
+type poller struct{ peers Peers }
+
+func (p poller) AskAll(ctx context.Context, topic string, body []byte) (replies []rpc.RawReply) {
 	ctx, cancel := context.WithTimeout(ctx, askPatience)
 	defer cancel()
-	return e.o.Peers.Poll(ctx, e.topic(name), []byte(body))
+	for name, reply := range p.peers.Poll(ctx, topic, body) {
+		r := rpc.RawReply{Node: name, Body: reply}
+		if reply == nil {
+			r.Err = errors.New("no response")
+		}
+		replies = append(replies, r)
+	}
+	return replies
 }
 
 // gather sums all gateways' shares. The interval is complete unless a gateway that was counting before has lost a part of it.
 func (e *Engine) gather(ctx context.Context, start time.Time) *Interval {
 	in := &Interval{Start: start, End: start.Add(e.o.Interval)}
 	shares := map[string]share{e.o.Node: e.share(start)}
-	replies := e.poll(ctx, "share", start.Format(time.RFC3339))
-	for name, body := range replies {
-		if s := new(share); json.Unmarshal(body, s) == nil {
-			shares[name] = *s
+	members := map[string]bool{}
+	for _, r := range rpc.CallAll(ctx, poller{e.o.Peers}, e.shareMethod(), start) {
+		members[r.Node] = true
+		if r.Err == nil {
+			shares[r.Node] = r.Value
 		}
 	}
 	sum := usage.Tally{}
@@ -76,7 +99,7 @@ func (e *Engine) gather(ctx context.Context, start time.Time) *Interval {
 	defer e.mu.Unlock()
 	for name, last := range e.state.Heard {
 		s, answered := shares[name]
-		_, member := replies[name]
+		member := members[name]
 		if !s.Whole && start.Sub(last) < awaited {
 			in.Complete = false
 		}
@@ -93,9 +116,9 @@ func (e *Engine) gather(ctx context.Context, start time.Time) *Interval {
 // reconcile takes over the best state in the fleet, unless this gateway has it already.
 func (e *Engine) reconcile(ctx context.Context) {
 	best, from := e.version(), ""
-	for name, body := range e.poll(ctx, "version", "") {
-		if v := new(version); json.Unmarshal(body, v) == nil && v.better(best) {
-			best, from = *v, name
+	for _, r := range rpc.CallAll(ctx, poller{e.o.Peers}, e.versionMethod(), rpc.None{}) {
+		if r.Err == nil && r.Value.better(best) {
+			best, from = r.Value, r.Node
 		}
 	}
 	if from == "" {
@@ -103,7 +126,7 @@ func (e *Engine) reconcile(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, copyPatience)
 	defer cancel()
-	data, err := e.o.Peers.Ask(ctx, from, e.topic("state"), nil)
+	data, err := rpc.Call(ctx, e.o.Peers, e.stateMethod(), from, rpc.None{})
 	if err == nil {
 		err = e.decode(data)
 	}

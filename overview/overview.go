@@ -16,6 +16,7 @@ import (
 	"weir/gateway/policy"
 	"weir/gateway/pool"
 	"weir/internal/mono"
+	"weir/internal/rpc"
 	"weir/telemetry"
 )
 
@@ -84,9 +85,9 @@ func New(ctx context.Context, from Sources) *Board {
 
 // Run takes samples and answers peers until ctx ends. Call it once the gateway has a configuration.
 func (b *Board) Run(ctx context.Context) {
-	b.from.Fleet.Handle(b.health.topic, answerWith(b.from.Health))
-	b.from.Fleet.Handle(b.traffic.topic, answerWith(b.shared))
-	b.from.Fleet.Handle(keyTopic, b.serveKey)
+	b.health.serve(b.from.Fleet, b.from.Health)
+	b.traffic.serve(b.from.Fleet, b.shared)
+	rpc.Serve(b.from.Fleet, keyMethod, b.serveKey)
 	defer b.health.wait()
 	defer b.traffic.wait()
 	for {

@@ -12,6 +12,7 @@ import (
 	"weir/fleet"
 	"weir/gateway/policy"
 	"weir/gateway/pool"
+	"weir/internal/rpc"
 	"weir/telemetry"
 )
 
@@ -96,7 +97,7 @@ func (troubledFleet) Lost() []string    { return []string{"dead"} }
 
 func (troubledFleet) Ask(ctx context.Context, name, _ string, _ []byte) ([]byte, error) {
 	if name == "well" {
-		return answerWith(func() int { return 7 })(ctx, nil)
+		return rpc.Gob[int]().Encode(7)
 	}
 	<-ctx.Done()
 	return nil, ctx.Err()

@@ -1,13 +1,13 @@
 package overview
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"encoding/gob"
 	"slices"
 	"sync"
 	"time"
+
+	"weir/internal/rpc"
 )
 
 const (
@@ -118,11 +118,7 @@ func (p *peers[T]) renew(running []string) (awaited []peer[T]) {
 func (p *peers[T]) ask(name string, q *peer[T]) {
 	ctx, cancel := context.WithTimeout(p.life, askFor)
 	defer cancel()
-	answer := new(T)
-	body, err := p.fleet.Ask(ctx, name, p.topic, nil)
-	if err == nil {
-		err = gob.NewDecoder(bytes.NewReader(body)).Decode(answer)
-	}
+	answer, err := rpc.Call(ctx, p.fleet, p.method(), name, rpc.None{})
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.version++
@@ -130,9 +126,9 @@ func (p *peers[T]) ask(name string, q *peer[T]) {
 		return
 	}
 	if p.adopt != nil {
-		p.adopt(q.answer, answer)
+		p.adopt(q.answer, &answer)
 	}
-	q.answer, q.heard = answer, time.Now()
+	q.answer, q.heard = &answer, time.Now()
 }
 
 // wait waits for the open questions, after life has ended.
@@ -141,13 +137,11 @@ func (p *peers[T]) wait() {
 	p.asking.Wait()
 }
 
-// answerWith returns the handler that answers the questions of peers[T].
-func answerWith[T any](get func() T) func(context.Context, []byte) ([]byte, error) {
-	return func(context.Context, []byte) ([]byte, error) { return encode(get()) }
+func (p *peers[T]) method() rpc.Method[rpc.None, T] {
+	return rpc.Method[rpc.None, T]{Topic: p.topic, Request: rpc.Empty(), Response: rpc.Gob[T]()}
 }
 
-func encode(v any) ([]byte, error) {
-	var b bytes.Buffer
-	err := gob.NewEncoder(&b).Encode(v)
-	return b.Bytes(), err
+// serve responds to the same calls from the other gateways.
+func (p *peers[T]) serve(s rpc.Server, get func() T) {
+	rpc.Serve(s, p.method(), func(context.Context, rpc.None) (T, error) { return get(), nil })
 }

@@ -1,18 +1,20 @@
 package overview
 
 import (
-	"bytes"
 	"context"
-	"encoding/gob"
 	"time"
 
 	"weir/gateway/policy"
+	"weir/internal/rpc"
 )
 
-const (
-	keyTopic   = "overview/key"
-	keyTimeout = time.Second // for the peers' replies to one call
-)
+const keyTimeout = time.Second // for the peers' replies to one call
+
+var keyMethod = rpc.Method[policy.KeyCall, policy.KeyReply]{
+	Topic:    "overview/key",
+	Request:  rpc.Gob[policy.KeyCall](),
+	Response: rpc.Gob[policy.KeyReply](),
+}
 
 // Usage returns what a key has spent in the whole fleet, as [policy.Set.UsageAmong] does. It asks the peers twice.
 func (b *Board) Usage(key string) (*policy.Usage, error) {
@@ -38,27 +40,21 @@ func (b *Board) cleared() {
 func (b *Board) callPeers(call policy.KeyCall) (replies []policy.KeyReply, unreachable []string) {
 	ctx, cancel := context.WithTimeout(b.life, keyTimeout)
 	defer cancel()
-	body, _ := encode(call) // it has only plain fields
-	for _, r := range b.from.Fleet.AskAll(ctx, keyTopic, body) {
-		var reply policy.KeyReply
-		if r.Err != nil || gob.NewDecoder(bytes.NewReader(r.Body)).Decode(&reply) != nil {
+	for _, r := range rpc.CallAll(ctx, b.from.Fleet, keyMethod, call) {
+		if r.Err != nil {
 			unreachable = append(unreachable, r.Node)
 		} else {
-			replies = append(replies, reply)
+			replies = append(replies, r.Value)
 		}
 	}
 	return replies, unreachable
 }
 
 // serveKey is the other end of callPeers.
-func (b *Board) serveKey(_ context.Context, body []byte) ([]byte, error) {
-	var call policy.KeyCall
-	if err := gob.NewDecoder(bytes.NewReader(body)).Decode(&call); err != nil {
-		return nil, err
-	}
+func (b *Board) serveKey(_ context.Context, call policy.KeyCall) (policy.KeyReply, error) {
 	reply := b.from.Policies().Serve(call)
 	if len(call.Reset) > 0 {
 		b.cleared()
 	}
-	return encode(reply)
+	return reply, nil
 }

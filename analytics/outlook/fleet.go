@@ -3,19 +3,20 @@ package outlook
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"sync"
 	"time"
 
 	"weir/fleet"
 	"weir/gateway/quota"
+	"weir/internal/rpc"
 )
 
 const (
 	readingsTopic = "forecast.readings.1"
-	reportTopic   = "forecast.report.1"
 	patience      = 2 * time.Second // for the other gateways, and again for the store
 )
+
+var reportMethod = rpc.JSONMethod[Query, Report]("forecast.report.1")
 
 // Sources connect an Outlook to its gateway.
 type Sources struct {
@@ -42,13 +43,9 @@ func New(from Sources) *Outlook {
 	o := &Outlook{from: from, outdated: make(chan struct{}, 1)}
 	o.state = state{from.Now().Round(0), map[quota.Bucket]*track{}}
 	from.Fleet.Handle(readingsTopic, func(_ context.Context, call []byte) ([]byte, error) { return o.read(0).encode(call) })
-	from.Fleet.Handle(reportTopic, func(ctx context.Context, body []byte) ([]byte, error) {
-		var q Query
-		if err := json.Unmarshal(body, &q); err != nil {
-			return nil, err
-		}
+	rpc.Serve(from.Fleet, reportMethod, func(ctx context.Context, q Query) (Report, error) {
 		report, _ := o.update(ctx, q)
-		return json.Marshal(report)
+		return report, nil
 	})
 	return o
 }
@@ -128,9 +125,8 @@ func (o *Outlook) Report(ctx context.Context, q Query) Report {
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*patience)
 	defer cancel()
-	var theirs Report
-	body, _ := json.Marshal(q)
-	if body, err := o.from.Fleet.Ask(ctx, eldest, reportTopic, body); err != nil || json.Unmarshal(body, &theirs) != nil {
+	theirs, err := rpc.Call(ctx, o.from.Fleet, reportMethod, eldest, q)
+	if err != nil {
 		return own
 	}
 	return theirs

@@ -35,6 +35,7 @@ var floors = map[string][]string{
 	"internal/event":     {},
 	"internal/failover":  {},
 	"internal/postgres":  {"internal/failover", "internal/outbound", "github.com/jackc/pgx/v5"},
+	"internal/rpc":       {},
 	"internal/backoff":   {},
 	"internal/filewatch": {"github.com/fsnotify/fsnotify"},
 	"internal/pemfile":   {"internal/filewatch"},
@@ -45,7 +46,7 @@ var floors = map[string][]string{
 	"internal/packed":      {},
 	"analytics/csvseries":  {"internal/textfile"},
 	"analytics/evaluation": {},
-	"analytics/outlook":    {"analytics/forecast", "fleet", "gateway/quota", "limiter"},
+	"analytics/outlook":    {"internal/rpc", "analytics/forecast", "fleet", "gateway/quota", "limiter"},
 	"analytics/anomaly":    {"internal/packed"},
 	"analytics/forecast":   {"internal/packed"},
 
@@ -86,7 +87,7 @@ var floors = map[string][]string{
 	"telemetry/otlp": {"internal/...", "telemetry", "google.golang.org/protobuf"},
 
 	"analytics/baseline": {},
-	"analytics":          {"store", "analytics/anomaly", "analytics/baseline", "analytics/forecast", "control", "overlay", "usage"},
+	"analytics":          {"internal/rpc", "store", "analytics/anomaly", "analytics/baseline", "analytics/forecast", "control", "overlay", "usage"},
 
 	"overlay": {"config", "control", "control/seal", "store"},
 
@@ -95,7 +96,7 @@ var floors = map[string][]string{
 	"usage/books":     {"usage"},
 	"usage/filebooks": {"usage", "usage/books", "store"},
 	"usage/pgbooks":   {"usage", "usage/books", "internal/postgres"},
-	"usage/report":    {"store", "config", "telemetry", "usage", "usage/books"},
+	"usage/report":    {"internal/rpc", "store", "config", "telemetry", "usage", "usage/books"},
 	"usage/invoice":   {"internal/expr", "config", "usage", "usage/report"},
 
 	"usage":          {"internal/..."},
@@ -106,7 +107,7 @@ var floors = map[string][]string{
 	"events/kafka":   {"internal/...", "github.com/twmb/franz-go"},
 	"events/webhook": {"internal/..."},
 
-	"overview": {"internal/mono", "alerts", "analytics/outlook", "fleet", "gateway/...", "telemetry"},
+	"overview": {"internal/rpc", "internal/mono", "alerts", "analytics/outlook", "fleet", "gateway/...", "telemetry"},
 
 	"alerts":          {"internal/...", "store"},
 	"alerts/receiver": {"internal/...", "alerts", "events/webhook"},

@@ -3,23 +3,23 @@ package report
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
 	"sync"
 	"time"
 
+	"weir/internal/rpc"
 	"weir/telemetry"
 	"weir/usage"
 	"weir/usage/books"
 )
 
-// The topics that gateways ask each other about.
-const (
-	topicRoster = "usage/roster"
-	topicStatus = "usage/status"
-	topicQuery  = "usage/query"
+// The calls between gateways.
+var (
+	rosterMethod = rpc.JSONMethod[map[string]service, map[string]service]("usage/roster")
+	statusMethod = rpc.JSONMethod[rpc.None, status]("usage/status")
+	queryMethod  = rpc.JSONMethod[usage.Query, answer]("usage/query")
 )
 
 const (
@@ -70,35 +70,12 @@ func NewReader(local Local, peers Peers) *Reader {
 	r.noteFile()
 	self := r.roster.Gateways[local.Name]
 	r.oldest = earlier(self.Delivered, self.Last)
-	handle(peers, topicRoster, func(_ context.Context, theirs map[string]service) (any, error) { return r.merge(theirs).Gateways, nil })
-	handle(peers, topicStatus, func(ctx context.Context, _ struct{}) (any, error) { return r.status(ctx), nil })
-	handle(peers, topicQuery, func(ctx context.Context, q usage.Query) (any, error) { return r.query(ctx, q) })
-	return r
-}
-
-func handle[Q any](peers Peers, topic string, answer func(context.Context, Q) (any, error)) {
-	peers.Handle(topic, func(ctx context.Context, body []byte) ([]byte, error) {
-		var q Q
-		if err := json.Unmarshal(body, &q); err != nil {
-			return nil, err
-		}
-		a, err := answer(ctx, q)
-		if err != nil {
-			return nil, err
-		}
-		return json.Marshal(a)
+	rpc.Serve(peers, rosterMethod, func(_ context.Context, theirs map[string]service) (map[string]service, error) {
+		return r.merge(theirs).Gateways, nil
 	})
-}
-
-func (r *Reader) ask(ctx context.Context, name, topic string, question, answer any) error {
-	body, err := json.Marshal(question)
-	if err == nil {
-		body, err = r.peers.Ask(ctx, name, topic, body)
-	}
-	if err != nil {
-		return err
-	}
-	return json.Unmarshal(body, answer)
+	rpc.Serve(peers, statusMethod, func(ctx context.Context, _ rpc.None) (status, error) { return r.status(ctx), nil })
+	rpc.Serve(peers, queryMethod, r.query)
+	return r
 }
 
 // each calls do for all gateways in parallel.

@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"weir/internal/rpc"
 )
 
 // merge adds notes to the roster, and returns a copy of it.
@@ -33,8 +35,7 @@ func (r *Reader) exchange(ctx context.Context, others []string) {
 	}
 	ours := r.merge(seen).Gateways
 	each(ctx, statusTimeout, others, func(ctx context.Context, _ int, name string) {
-		var theirs map[string]service
-		if r.ask(ctx, name, topicRoster, ours, &theirs) == nil {
+		if theirs, err := rpc.Call(ctx, r.peers, rosterMethod, name, ours); err == nil {
 			r.merge(theirs)
 		}
 	})

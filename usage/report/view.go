@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"weir/internal/rpc"
 	"weir/usage"
 )
 
@@ -39,7 +40,10 @@ func (r *Reader) Survey(ctx context.Context) (*View, error) {
 	each(ctx, statusTimeout, names, func(ctx context.Context, i int, name string) {
 		if i == 0 {
 			all[i] = r.status(ctx)
-		} else if errs[i] = r.ask(ctx, name, topicStatus, struct{}{}, &all[i]); errs[i] == nil {
+			return
+		}
+		all[i], errs[i] = rpc.Call(ctx, r.peers, statusMethod, name, rpc.None{})
+		if errs[i] == nil {
 			r.merge(all[i].Roster.Gateways)
 		}
 	})
@@ -115,7 +119,7 @@ func (v *View) Query(ctx context.Context, q usage.Query) (sums []usage.Sum, err 
 		if name == v.reader.local.Name {
 			a, bad = v.reader.query(ctx, q)
 		} else {
-			bad = v.reader.ask(ctx, name, topicQuery, q, &a)
+			a, bad = rpc.Call(ctx, v.reader.peers, queryMethod, name, q)
 		}
 		v.mu.Lock()
 		defer v.mu.Unlock()

@@ -3,20 +3,23 @@ package controlstore
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"slices"
-	"strconv"
 	"time"
 
 	"weir/control"
 	"weir/internal/api"
+	"weir/internal/rpc"
 )
 
-// Topics that gateways ask each other about.
-const (
-	statusTopic  = "control.status"  // answered with an api.ControlGateway
-	recordsTopic = "control.records" // asked with a record's number, answered with a recordsPage
+// The calls between gateways.
+var (
+	statusMethod = rpc.Method[rpc.None, api.ControlGateway]{
+		Topic:    "control.status",
+		Request:  rpc.Empty(),
+		Response: rpc.JSON[api.ControlGateway](),
+	}
+	recordsMethod = rpc.JSONMethod[uint64, recordsPage]("control.records") // takes the number of the first record
 )
 
 const (
@@ -31,13 +34,9 @@ type recordsPage struct {
 }
 
 func (s *Store) answerPeers() {
-	s.fleet.Handle(statusTopic, func(context.Context, []byte) ([]byte, error) { return json.Marshal(s.Self()) })
-	s.fleet.Handle(recordsTopic, func(_ context.Context, body []byte) ([]byte, error) {
-		from, err := strconv.ParseUint(string(body), 10, 64)
-		if err != nil {
-			return nil, err
-		}
-		return json.Marshal(pageOf(s.store.State().Records(), from))
+	rpc.Serve(s.fleet, statusMethod, func(context.Context, rpc.None) (api.ControlGateway, error) { return s.Self(), nil })
+	rpc.Serve(s.fleet, recordsMethod, func(_ context.Context, from uint64) (recordsPage, error) {
+		return pageOf(s.store.State().Records(), from), nil
 	})
 }
 
@@ -61,11 +60,8 @@ func pageOf(records []control.Record, from uint64) (page recordsPage) {
 func (s *Store) peers(ctx context.Context) (all []api.ControlGateway) {
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
-	for _, reply := range s.fleet.AskAll(ctx, statusTopic, nil) {
-		var g api.ControlGateway
-		if reply.Err == nil {
-			reply.Err = json.Unmarshal(reply.Body, &g)
-		}
+	for _, reply := range rpc.CallAll(ctx, s.fleet, statusMethod, rpc.None{}) {
+		g := reply.Value
 		if reply.Err != nil {
 			g = api.ControlGateway{Name: reply.Node, Health: api.HealthUnreachable, Error: reply.Err.Error()}
 		}
@@ -106,12 +102,8 @@ func (s *Store) seed(ctx context.Context) error {
 	})
 	var records []control.Record
 	for from := uint64(1); from != 0; {
-		body, err := s.fleet.Ask(ctx, best.Name, recordsTopic, strconv.AppendUint(nil, from, 10))
+		page, err := rpc.Call(ctx, s.fleet, recordsMethod, best.Name, from)
 		if err != nil {
-			return err
-		}
-		var page recordsPage
-		if err := json.Unmarshal(body, &page); err != nil {
 			return err
 		}
 		records = append(records, page.Records...)

@@ -2,10 +2,7 @@
 package simulator
 
 import (
-	"bytes"
 	"context"
-	"encoding/gob"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -16,12 +13,12 @@ import (
 	"weir/internal/api"
 	"weir/internal/component"
 	"weir/internal/mono"
+	"weir/internal/rpc"
 	"weir/simulate"
 	"weir/simulate/traffic"
 )
 
 const (
-	trafficTopic   = "traffic"
 	trafficTimeout = 5 * time.Second  // for the other gateways' recordings
 	turnTimeout    = 15 * time.Second // for the replays ahead
 )
@@ -35,6 +32,12 @@ type trafficQuestion struct {
 	Runs   int
 }
 
+var trafficMethod = rpc.Method[trafficQuestion, traffic.Excerpt]{
+	Topic:    "traffic",
+	Request:  rpc.JSON[trafficQuestion](),
+	Response: rpc.Gob[traffic.Excerpt](),
+}
+
 // Simulator is the component.
 type Simulator struct {
 	component.Base
@@ -46,29 +49,23 @@ type Simulator struct {
 // New returns the component, which also answers the other gateways' calls for its recordings.
 func New(gw *gateway.Gateway, f *fleet.Fleet) *Simulator {
 	s := &Simulator{gateway: gw, fleet: f, replaying: make(chan struct{}, 1)}
-	f.Handle(trafficTopic, s.serveTraffic)
+	rpc.Serve(f, trafficMethod, s.serveTraffic)
 	return s
 }
 
 // Routes implements component.Component.
 func (s *Simulator) Routes() []api.Route { return []api.Route{api.Handle(api.Simulate, s.simulate)} }
 
-func (s *Simulator) serveTraffic(_ context.Context, body []byte) ([]byte, error) {
-	var q trafficQuestion
-	if err := json.Unmarshal(body, &q); err != nil {
-		return nil, err
-	}
+func (s *Simulator) serveTraffic(_ context.Context, q trafficQuestion) (none traffic.Excerpt, _ error) {
 	snap := s.gateway.Snapshot()
 	if snap.Conf.Admin.Recording == 0 {
-		return nil, errNotRecording
+		return none, errNotRecording
 	}
 	p, ok := snap.Policies.Recorded(q.Policy)
 	if !ok || !p.Shared {
-		return nil, errors.New("it does not share this policy")
+		return none, errors.New("it does not share this policy")
 	}
-	var reply bytes.Buffer
-	err := gob.NewEncoder(&reply).Encode(p.Tape.Excerpt(mono.Now()-mono.Time(q.Last), q.Runs))
-	return reply.Bytes(), err
+	return p.Tape.Excerpt(mono.Now()-mono.Time(q.Last), q.Runs), nil
 }
 
 func (s *Simulator) simulate(c *api.Call, x api.Simulation) (*simulate.WhatIf, error) {
@@ -128,16 +125,11 @@ func (s *Simulator) awaitTurn(ctx context.Context) (done func(), err error) {
 func (s *Simulator) fleetTraffic(ctx context.Context, q trafficQuestion) (excerpts []traffic.Excerpt, missing []string) {
 	ctx, cancel := context.WithTimeout(ctx, trafficTimeout)
 	defer cancel()
-	body, _ := json.Marshal(q) // it always marshals
-	for _, reply := range s.fleet.AskAll(ctx, trafficTopic, body) {
-		var e traffic.Excerpt
-		if reply.Err == nil {
-			reply.Err = gob.NewDecoder(bytes.NewReader(reply.Body)).Decode(&e)
-		}
+	for _, reply := range rpc.CallAll(ctx, s.fleet, trafficMethod, q) {
 		if reply.Err != nil {
 			missing = append(missing, fmt.Sprintf("%s (%v)", reply.Node, reply.Err))
 		} else {
-			excerpts = append(excerpts, e)
+			excerpts = append(excerpts, reply.Value)
 		}
 	}
 	return excerpts, missing

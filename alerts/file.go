@@ -2,12 +2,9 @@ package alerts
 
 import (
 	"bytes"
-	"errors"
-	"io/fs"
-	"os"
 	"time"
 
-	"weir/store"
+	"weir/internal/statefile"
 )
 
 const diskPatience = time.Second
@@ -31,16 +28,16 @@ func (n *Notifier) onDisk(job func()) {
 
 func (n *Notifier) load() {
 	path := n.options.Path
-	text, err := os.ReadFile(path)
-	if err == nil {
+	err := statefile.Load(path, func(text []byte) error {
 		n.mu.Lock()
-		err = n.ledger.merge(text)
+		err := n.ledger.merge(text)
 		n.mu.Unlock()
 		if err != nil {
-			err = errors.Join(err, os.Rename(path, path+".unreadable"))
+			return statefile.SetAside(path, ".unreadable", err)
 		}
-	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil
+	})
+	if err != nil {
 		n.options.Log.Warn("earlier alerts cannot be read, so their messages may repeat", "file", path, "error", err)
 	}
 }
@@ -52,7 +49,7 @@ func (n *Notifier) save() {
 	if bytes.Equal(text, n.saved) {
 		return
 	}
-	err := store.Replace(n.options.Path, text)
+	err := statefile.Replace(n.options.Path, text)
 	if err == nil {
 		n.saved = text
 	} else if !n.unsaved {

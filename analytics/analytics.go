@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"weir/control"
+	"weir/internal/backoff"
 	"weir/usage"
 )
 
@@ -103,7 +104,7 @@ func (e *Engine) Run(ctx context.Context) {
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
 	tasks.Go(func() {
-		for ok := true; ok; ok = pause(ctx, maxPause/5) {
+		for ok := true; ok; ok = backoff.Sleep(ctx, maxPause/5) {
 			if e.Enabled() {
 				e.counter.alive(time.Now())
 			}
@@ -118,12 +119,12 @@ func (e *Engine) Run(ctx context.Context) {
 		return
 	}
 	tasks.Go(func() { e.saveOnRequest(ctx) })
-	for pause(ctx, reconcileAfter) {
+	for backoff.Sleep(ctx, reconcileAfter) {
 		if e.Enabled() {
 			e.reconcile(ctx)
 		}
 		end := time.Now().UTC().Truncate(e.o.Interval).Add(e.o.Interval)
-		if !pause(ctx, time.Until(end)+closeAfter) || !e.Enabled() || e.version().End == end.Unix() || time.Since(end).Abs() > e.o.Interval/2 {
+		if !backoff.Sleep(ctx, time.Until(end)+closeAfter) || !e.Enabled() || e.version().End == end.Unix() || time.Since(end).Abs() > e.o.Interval/2 {
 			continue
 		}
 		if news := e.close(ctx, end.Add(-e.o.Interval)); news || end.Minute() == 0 {
@@ -141,13 +142,4 @@ func (e *Engine) close(ctx context.Context, start time.Time) (news bool) {
 	e.state.learn(in, set, notes.marks)
 	e.counter.favour(e.state)
 	return !slices.Equal(before, e.state.open())
-}
-
-// pause reports whether d passed before ctx ended.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-	return ctx.Err() == nil
 }

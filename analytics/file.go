@@ -10,12 +10,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
-	"os"
 	"path/filepath"
 	"time"
 
-	"weir/store"
+	"weir/internal/backoff"
+	"weir/internal/statefile"
 )
 
 const (
@@ -105,12 +104,8 @@ func (e *Engine) load() {
 	if e.o.Dir == "" {
 		return
 	}
-	data, err := os.ReadFile(e.path())
-	if err == nil {
-		err = e.decode(data)
-	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		err = errors.Join(err, os.Rename(e.path(), e.path()+".old"))
+	if err := statefile.Load(e.path(), e.decode); err != nil {
+		err = statefile.SetAside(e.path(), ".old", err)
 		e.o.Log.Warn("analytics starts over, and keeps its file with the ending .old", "file", e.path(), "error", err)
 	}
 }
@@ -136,7 +131,7 @@ func (e *Engine) SaveSoon() {
 }
 
 func (e *Engine) saveOnRequest(ctx context.Context) {
-	for ok := true; ok; ok = pause(ctx, savePause) {
+	for ok := true; ok; ok = backoff.Sleep(ctx, savePause) {
 		select {
 		case <-e.unsaved:
 			e.Save()
@@ -168,5 +163,5 @@ func (e *Engine) write() error {
 	if err != nil {
 		return err
 	}
-	return store.Replace(e.path(), data)
+	return statefile.Replace(e.path(), data)
 }

@@ -12,6 +12,8 @@ import (
 	"net/url"
 	"syscall"
 	"time"
+
+	"weir/internal/backoff"
 )
 
 // MaxCall is the most bytes in a request or a reply.
@@ -107,7 +109,7 @@ func (c *Cluster) dialCall(ctx context.Context, _, _ string) (net.Conn, error) {
 		if busy := errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET); !busy || wait > 200*time.Millisecond {
 			return nil, fmt.Errorf("%w: %w", ErrUnreachable, err)
 		}
-		c.transport.pause(wait)
+		backoff.Sleep(c.transport.ctx, wait)
 	}
 }
 

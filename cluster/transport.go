@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"weir/internal/backoff"
 )
 
 const (
@@ -138,7 +140,7 @@ func (t *transport) readPackets() {
 			if errors.Is(err, net.ErrClosed) {
 				return
 			}
-			t.pause(5 * time.Millisecond) // an ICMP error, or no memory: nothing to be done about either
+			backoff.Sleep(t.ctx, 5*time.Millisecond) // an ICMP error, or no memory: nothing to be done about either
 			continue
 		}
 		if n == 0 || n > maxPacket {
@@ -165,7 +167,7 @@ func (t *transport) accept() {
 			return
 		}
 		if err != nil {
-			t.pause(100 * time.Millisecond) // out of descriptors, most likely
+			backoff.Sleep(t.ctx, 100*time.Millisecond) // out of descriptors, most likely
 			continue
 		}
 		s := t.admit(conn, conn.RemoteAddr().(*net.TCPAddr).AddrPort().Addr().Unmap())
@@ -201,13 +203,6 @@ func (t *transport) route(s *stream) {
 	case calls <- s:
 	case <-t.ctx.Done():
 		s.Close()
-	}
-}
-
-func (t *transport) pause(d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-t.ctx.Done():
 	}
 }
 

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"time"
 	"unicode/utf8"
+
+	"weir/internal/backoff"
 )
 
 const (
@@ -60,7 +62,7 @@ func (s *Store) Change(ctx context.Context, c Commit, edit Edit) (*Commit, error
 		}
 		if err = s.write(ctx, state, next); errors.Is(err, ErrBehind) {
 			if lost < maxYields {
-				sleep(ctx, yieldFor)
+				backoff.Sleep(ctx, yieldFor)
 			}
 			continue
 		} else if err != nil {
@@ -149,7 +151,7 @@ func (s *Store) write(ctx context.Context, state *State, c content) error {
 
 	// If the reply was lost, look at which record has the number. While none has, sending it again is harmless.
 	for cause := err; err != nil; {
-		if !sleep(ctx, retryEvery/5) {
+		if !backoff.Sleep(ctx, retryEvery/5) {
 			return fmt.Errorf("%w: %v", ErrUncertain, cause) //nolint:errorlint // the cause must not match another sentinel
 		}
 		switch now, readErr := s.catchUp(ctx); {

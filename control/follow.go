@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"weir/internal/backoff"
 )
 
 const (
@@ -20,23 +22,13 @@ func (s *Store) follow() {
 	for s.life.Err() == nil {
 		state, err := s.Sync(s.life)
 		if err != nil {
-			sleep(s.life, retryEvery)
+			backoff.Sleep(s.life, retryEvery)
 			continue
 		}
 		ctx, cancel := context.WithTimeout(s.life, pollEvery)
 		s.log.Wait(ctx, last(state.records).N)
 		cancel()
-		sleep(s.life, 20*time.Millisecond) // batches a burst of changes, and paces a Wait that fails at once
-	}
-}
-
-// sleep reports whether d passed before ctx ended.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
+		backoff.Sleep(s.life, 20*time.Millisecond) // batches a burst of changes, and paces a Wait that fails at once
 	}
 }
 

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"weir/internal/backoff"
 )
 
 // Options configures a Store.
@@ -126,7 +128,7 @@ func (s *Store) save() {
 		if warned = failing; stopping {
 			return
 		}
-		sleep(s.life, 50*time.Millisecond) // a burst of changes shares one write
+		backoff.Sleep(s.life, 50*time.Millisecond) // a burst of changes shares one write
 		var retry <-chan time.Time
 		if failing {
 			retry = time.After(5 * pollEvery)

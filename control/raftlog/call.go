@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"weir/control"
+	"weir/internal/backoff"
 )
 
 // The values of opAppend and opTrim are stored in the log.
@@ -82,7 +83,7 @@ func (l *Log) do(ctx context.Context, c call) (result, error) {
 		}
 		l.refresh.fire()
 		why := s.obstacle()
-		if why != "" && try > 0 && !s.pending() || !pause(ctx, retryEvery, nil) { // the first survey may be outdated
+		if why != "" && try > 0 && !s.pending() || !backoff.Sleep(ctx, retryEvery) { // the first survey may be outdated
 			return result{}, fmt.Errorf("%w: %s", control.ErrAway, cmp.Or(why, "no leader has the support of a majority of the members"))
 		}
 	}

@@ -18,6 +18,7 @@ import (
 
 	"weir/cluster"
 	"weir/control"
+	"weir/internal/backoff"
 )
 
 // lab is a fleet on a simulated network, with real files. Each gateway's name is one letter, so "abc" lists three.
@@ -66,7 +67,7 @@ func (h *host) Reach(ctx context.Context, name, topic string, body []byte) ([]by
 		return nil, cluster.ErrUnreachable
 	}
 	travel := func() error {
-		pause(ctx, time.Millisecond, nil)
+		backoff.Sleep(ctx, time.Millisecond)
 		h.lab.mu.Lock()
 		cut := strings.Contains(h.lab.cut, name) != strings.Contains(h.lab.cut, h.name)
 		h.lab.mu.Unlock()

@@ -126,13 +126,3 @@ func (s *signal) fire() {
 		s.c = nil
 	}
 }
-
-// pause waits for d or for wake, which may be nil. It reports whether ctx is still running.
-func pause(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
-	select {
-	case <-time.After(d):
-	case <-wake:
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
-}

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"weir/internal/backoff"
 )
 
 // electionTimeout is the silence after which a follower campaigns and a leader steps down. Followers need up to three times as long
@@ -151,7 +153,7 @@ func (n *node) wait(ctx context.Context, term uint64, c call) bool {
 	ctx, cancel := context.WithTimeout(ctx, c.Wait)
 	defer cancel()
 	for n.leads(term) {
-		if grown := n.fsm.grown.next(); n.fsm.last() > c.N || !pause(ctx, tick, grown) {
+		if grown := n.fsm.grown.next(); n.fsm.last() > c.N || !backoff.SleepOrWake(ctx, tick, grown) {
 			return true
 		}
 	}
@@ -178,7 +180,7 @@ func (n *node) confirm(ctx context.Context, term uint64) bool {
 		if t.majorityAcked(term, mark) {
 			return true
 		}
-		pause(ctx, retryEvery, acked)
+		backoff.SleepOrWake(ctx, retryEvery, acked)
 	}
 	return false
 }
@@ -208,6 +210,6 @@ func (n *node) handOver(to string) {
 		return
 	}
 	for n.raft.Leader() == "" && ctx.Err() == nil { // the successor may need this node's vote
-		pause(ctx, 5*time.Millisecond, nil)
+		backoff.Sleep(ctx, 5*time.Millisecond)
 	}
 }

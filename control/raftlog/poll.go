@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"weir/cluster"
+	"weir/internal/backoff"
 )
 
 const pollEvery = time.Second
@@ -90,8 +91,8 @@ func (l *Log) poll(ctx context.Context, name string, p *peer) {
 		if l.heard.fire(); err != nil {
 			lose()
 		}
-		pause(ctx, retryEvery/2, nil)
-		pause(ctx, pollEvery, refresh)
+		backoff.Sleep(ctx, retryEvery/2)
+		backoff.SleepOrWake(ctx, pollEvery, refresh)
 	}
 }
 

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"slices"
 	"time"
+
+	"weir/internal/backoff"
 )
 
 const (
@@ -17,7 +19,7 @@ const (
 // supervise starts and stops this gateway's node, and lets a leader change the members.
 func (l *Log) supervise() {
 	for len(l.options.Network.Running()) == 0 {
-		if !pause(l.life, 10*time.Millisecond, nil) {
+		if !backoff.Sleep(l.life, 10*time.Millisecond) {
 			return
 		}
 	}
@@ -41,7 +43,7 @@ func (l *Log) supervise() {
 			refreshed = time.Now()
 			l.refresh.fire()
 		}
-		pause(l.life, tick, heard)
+		backoff.SleepOrWake(l.life, tick, heard)
 	}
 }
 

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"weir/internal/backoff"
 )
 
 const (
@@ -128,7 +130,7 @@ func (t *transport) insist(to raft.ServerID, term uint64, send func() error) err
 	<-t.started
 	for {
 		err := send()
-		if err == nil || !pause(t.node.life, tick, nil) || !t.node.leads(term) || !slices.Contains(union(t.node.servers()), string(to)) {
+		if err == nil || !backoff.Sleep(t.node.life, tick) || !t.node.leads(term) || !slices.Contains(union(t.node.servers()), string(to)) {
 			return err
 		}
 	}

@@ -36,6 +36,7 @@ var floors = map[string][]string{
 	"internal/failover":  {},
 	"internal/postgres":  {"internal/failover", "internal/outbound", "github.com/jackc/pgx/v5"},
 	"internal/rpc":       {},
+	"internal/statefile": {},
 	"internal/backoff":   {},
 	"internal/filewatch": {"github.com/fsnotify/fsnotify"},
 	"internal/pemfile":   {"internal/filewatch"},
@@ -66,11 +67,11 @@ var floors = map[string][]string{
 	"strict":    {"internal/...", "limiter", "golang.org/x", "github.com/redis/go-redis/v9"},
 	"cluster":   {"internal/...", "golang.org/x", "github.com/hashicorp/memberlist"},
 
-	"control":         {"store", "github.com/google/btree"},
+	"control":         {"internal/backoff", "store", "github.com/google/btree"},
 	"control/pglog":   {"control", "internal/..."},
 	"control/etcdlog": {"control", "internal/..."},
 	"control/conform": {"control"},
-	"control/raftlog": {"control", "cluster", "store", "github.com/hashicorp/raft"},
+	"control/raftlog": {"internal/backoff", "control", "cluster", "store", "github.com/hashicorp/raft"},
 	"control/seal":    {},
 
 	"simulate":           {"internal/...", "config", "gateway/policy", "gateway/request", "gateway/route", "limiter", "simulate/...", "telemetry", "tls"},
@@ -87,7 +88,7 @@ var floors = map[string][]string{
 	"telemetry/otlp": {"internal/...", "telemetry", "google.golang.org/protobuf"},
 
 	"analytics/baseline": {},
-	"analytics":          {"internal/rpc", "store", "analytics/anomaly", "analytics/baseline", "analytics/forecast", "control", "overlay", "usage"},
+	"analytics":          {"internal/backoff", "internal/statefile", "internal/rpc", "store", "analytics/anomaly", "analytics/baseline", "analytics/forecast", "control", "overlay", "usage"},
 
 	"overlay": {"config", "control", "control/seal", "store"},
 
@@ -96,7 +97,7 @@ var floors = map[string][]string{
 	"usage/books":     {"usage"},
 	"usage/filebooks": {"usage", "usage/books", "store"},
 	"usage/pgbooks":   {"usage", "usage/books", "internal/postgres"},
-	"usage/report":    {"internal/rpc", "store", "config", "telemetry", "usage", "usage/books"},
+	"usage/report":    {"internal/statefile", "internal/rpc", "store", "config", "telemetry", "usage", "usage/books"},
 	"usage/invoice":   {"internal/expr", "config", "usage", "usage/report"},
 
 	"usage":          {"internal/..."},

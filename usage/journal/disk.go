@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 	"slices"
 	"time"
+
+	"weir/internal/statefile"
 )
 
 const (
@@ -141,11 +143,7 @@ func (j *Journal) saveCursors(s *series) error {
 		return nil
 	}
 	text, _ := json.Marshal(cursors)
-	path := filepath.Join(j.dir(s), cursorsFile)
-	if err := os.WriteFile(path+".new", text, 0o600); err != nil {
-		return err
-	}
-	return os.Rename(path+".new", path)
+	return statefile.ReplaceUnsynced(filepath.Join(j.dir(s), cursorsFile), text)
 }
 
 // release unlocks a series, and deletes it unless it is in use.

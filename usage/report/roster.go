@@ -2,15 +2,13 @@ package report
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
 	"time"
 
-	"weir/store"
+	"weir/internal/statefile"
 	"weir/usage"
 )
 
@@ -102,12 +100,12 @@ func (r *roster) notePayers(probe usage.Payer, now time.Time) {
 // loadRoster reads the roster in dir, and notes that the gateway starts. After an error it returns a new one.
 func loadRoster(dir, name string, shared bool, now time.Time) (r roster, err error) {
 	if path := filepath.Join(dir, rosterFile); dir != "" {
-		var b []byte
-		if b, err = os.ReadFile(path); errors.Is(err, fs.ErrNotExist) {
-			err = nil
-		} else if err == nil && (json.Unmarshal(b, &r) != nil || r.Version != 1) {
-			err = fmt.Errorf("%s is damaged or from a later version: restore or remove it, and restart the gateway", path)
-		}
+		err = statefile.Load(path, func(text []byte) error {
+			if json.Unmarshal(text, &r) != nil || r.Version != 1 {
+				return fmt.Errorf("%s is damaged or from a later version: restore or remove it, and restart the gateway", path)
+			}
+			return nil
+		})
 	}
 	if err != nil || r.Gateways == nil {
 		r = roster{Version: 1, Name: name, Created: now, Shared: shared, Gateways: map[string]service{}}
@@ -133,5 +131,5 @@ func (r *roster) save(dir string) error {
 	if err != nil {
 		return err
 	}
-	return store.Replace(path, data)
+	return statefile.Replace(path, data)
 }

@@ -52,6 +52,7 @@ Times are local. The gateway keeps the last 1,000 events of each type until it s
 			return w.Flush()
 		},
 	}
+	c.AddCommand(setAsideCommand(), resendCommand(), discardCommand())
 	api.add(c)
 	c.Flags().StringSliceVar(&types, "type", nil, "list only these types, such as limit.reached or 'breaker.*'")
 	c.Flags().BoolVar(&asJSON, "json", false, "print CloudEvents, one a line")

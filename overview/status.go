@@ -242,6 +242,8 @@ func describe(c alerts.Condition) (s subject, what string) {
 		return named("Secret ", l["secret"]), "could not be renewed"
 	case "sink_failing":
 		return named("Sink ", l["sink"]), "is failing"
+	case "events_set_aside":
+		return named("Sink ", l["sink"]), "has events set aside"
 	case "settle_failing":
 		return subject{"limits", l["policy"], "Policy ", l["policy"]}, "cannot settle, and charges the estimate"
 	case "counts_crowded":

@@ -116,6 +116,11 @@ func (r *Rules) stores(after time.Duration) {
 		if s.Error != "" && !r.from.IsReceiver(s.Name) {
 			r.add("sink_failing", alerts.Warning, after, alerts.Labels{"sink": s.Name}, "sink %s is failing: %s", s.Name, s.Error)
 		}
+		if s.SetAside > 0 {
+			r.add("events_set_aside", alerts.Warning, 0, alerts.Labels{"sink": s.Name},
+				"sink %s has refused events, %d set aside: list them with weir events set-aside, then resend or discard them",
+				s.Name, s.SetAside)
+		}
 	}
 	for name, journal := range r.from.Journals {
 		if warnings := journal(); len(warnings) > 0 {

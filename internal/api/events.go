@@ -1,6 +1,7 @@
 package api
 
 import (
+	"fmt"
 	"strings"
 	"time"
 
@@ -15,6 +16,26 @@ var (
 		Summary: "List this gateway's latest events, newest first",
 	})
 
+	ListSetAside = endpoint[SetAsideQuery, SetAsideList](Spec{
+		Pattern: "GET /api/v1/events/set-aside",
+		Role:    Viewer,
+		Summary: "List the events that this gateway's sinks refused, oldest first for each sink",
+	})
+
+	ResendSetAside = endpoint[SetAsideChoice, Resent](Spec{
+		Pattern: "POST /api/v1/events/set-aside/resend",
+		Role:    Admin,
+		Summary: "Send set-aside events again, and wait up to 20 seconds for the outcome",
+		Audit:   "resend events",
+	})
+
+	DiscardSetAside = endpoint[SetAsideChoice, Discarded](Spec{
+		Pattern: "DELETE /api/v1/events/set-aside",
+		Role:    Admin,
+		Summary: "Delete set-aside events for good",
+		Audit:   "discard events",
+	})
+
 	GetSinks = endpoint[None, SinksView](Spec{
 		Pattern: "GET /api/v1/sinks",
 		Role:    Viewer,
@@ -23,6 +44,9 @@ var (
 )
 
 const maxEvents = 1000
+
+// ResendTimeout is how long ResendSetAside waits for the receivers.
+const ResendTimeout = 20 * time.Second
 
 // EventsQuery selects events.
 type EventsQuery struct {
@@ -39,6 +63,66 @@ func (q *EventsQuery) validate(*Call) error {
 	return nil
 }
 
+// SetAsideQuery selects set-aside events to list.
+type SetAsideQuery struct {
+	Sink  string   `query:"sink" doc:"kafka or webhook:NAME. Default: all sinks."`
+	IDs   []string `query:"id" doc:"An event's id; repeat it for up to 1000. Default: all events."`
+	Limit Limit    `query:"limit" default:"1000" min:"1" doc:"The most events to list."`
+}
+
+func (q *SetAsideQuery) validate(*Call) error { return checkEventIDs(q.IDs) }
+
+// SetAsideChoice selects set-aside events to resend or discard.
+type SetAsideChoice struct {
+	Sink string   `query:"sink" doc:"kafka or webhook:NAME. Default: all sinks."`
+	IDs  []string `query:"id" doc:"An event's id; repeat it for up to 1000."`
+	All  bool     `query:"all" doc:"Every event, instead of id."`
+}
+
+func (q *SetAsideChoice) validate(c *Call) error {
+	if q.All == (len(q.IDs) > 0) {
+		return BadRequest("Name the events with either id or all=true.")
+	}
+	if err := checkEventIDs(q.IDs); err != nil {
+		return err
+	}
+	c.Audit("sink", q.Sink, "ids", q.IDs)
+	return nil
+}
+
+func checkEventIDs(ids []string) error {
+	if len(ids) > maxEvents {
+		return BadRequest(fmt.Sprintf("One call takes at most %d ids.", maxEvents))
+	}
+	return nil
+}
+
+// SetAsideList is a list of set-aside events.
+type SetAsideList struct {
+	Total  int             `json:"total"` // including those beyond the limit
+	Events []SetAsideEvent `json:"events"`
+}
+
+// SetAsideEvent is an event that a sink refused while it took others.
+type SetAsideEvent struct {
+	Sink   string      `json:"sink"`
+	Event  event.Event `json:"event"`
+	Reason string      `json:"reason"` // the receiver's last response
+	Since  time.Time   `json:"since"`
+	Queued bool        `json:"queued"` // it waits to be sent again
+}
+
+// Resent is the outcome of sending set-aside events again.
+type Resent struct {
+	Delivered int          `json:"delivered"`
+	Left      SetAsideList `json:"left"` // refused again, or still queued
+}
+
+// Discarded is the number of set-aside events that were deleted.
+type Discarded struct {
+	Discarded int `json:"discarded"`
+}
+
 // SinksView is the response to GET /api/v1/sinks.
 type SinksView struct {
 	Sinks    []SinkView `json:"sinks"`
@@ -51,6 +135,7 @@ type SinkView struct {
 	LagSeconds  float64   `json:"lag_seconds"`
 	Pending     int64     `json:"pending"`
 	Dropped     uint64    `json:"dropped"`
+	SetAside    int64     `json:"set_aside,omitempty"`
 	LastSuccess time.Time `json:"last_success,omitzero"`
 	Error       string    `json:"error,omitempty"`
 }

@@ -3,6 +3,8 @@ package eventstream
 
 import (
 	"context"
+	"errors"
+	"net/http"
 	"path/filepath"
 	"time"
 
@@ -25,6 +27,7 @@ import (
 const (
 	closeTimeout    = 2 * time.Second // for working sinks to catch up at a stop, within shutdown_timeout
 	maxChangedPaths = 100             // in one event
+	maxLeftEvents   = 100             // listed in the response to a resend
 )
 
 // Sources are where events come from.
@@ -74,7 +77,55 @@ func (s *Stream) Routes() []api.Route {
 		api.Handle(api.ListEvents, func(_ *api.Call, q api.EventsQuery) ([]event.Event, error) {
 			return s.events.Recent(q.Types, q.Limit.Int()), nil
 		}),
+		api.Handle(api.ListSetAside, s.listSetAside),
+		api.Handle(api.ResendSetAside, s.resend),
+		api.Handle(api.DiscardSetAside, s.discard),
 	}
+}
+
+func (s *Stream) listSetAside(_ *api.Call, q api.SetAsideQuery) (api.SetAsideList, error) {
+	found, err := s.events.SetAside(events.Selection{Sink: q.Sink, IDs: q.IDs})
+	return setAsideList(found, q.Limit.Int()), withStatus(err)
+}
+
+func (s *Stream) resend(call *api.Call, q api.SetAsideChoice) (api.Resent, error) {
+	ctx, cancel := context.WithTimeout(call.Context(), api.ResendTimeout)
+	defer cancel()
+	delivered, left, err := s.events.Resend(ctx, events.Selection{Sink: q.Sink, IDs: q.IDs})
+	call.Audit("delivered", delivered)
+	return api.Resent{Delivered: delivered, Left: setAsideList(left, maxLeftEvents)}, withStatus(err)
+}
+
+func (s *Stream) discard(call *api.Call, q api.SetAsideChoice) (api.Discarded, error) {
+	discarded, err := s.events.Discard(call.Context(), events.Selection{Sink: q.Sink, IDs: q.IDs})
+	call.Audit("discarded", discarded)
+	return api.Discarded{Discarded: discarded}, withStatus(err)
+}
+
+// setAsideList counts all events, and lists the first limit.
+func setAsideList(found []events.SinkEvents, limit int) api.SetAsideList {
+	list := api.SetAsideList{Events: []api.SetAsideEvent{}}
+	for _, part := range found {
+		list.Total += len(part.Events)
+		for _, e := range part.Events[:min(len(part.Events), limit-len(list.Events))] {
+			list.Events = append(list.Events, api.SetAsideEvent{
+				Sink:   part.Sink,
+				Event:  e.Event,
+				Reason: e.Reason,
+				Since:  e.Since.UTC(),
+				Queued: e.Queued,
+			})
+		}
+	}
+	return list
+}
+
+// withStatus makes a 404 of an unknown sink or event.
+func withStatus(err error) error {
+	if errors.Is(err, events.ErrNoSuchItem) {
+		return &api.Problem{Status: http.StatusNotFound, Detail: err.Error()}
+	}
+	return err
 }
 
 // emitChange names what has changed but leaves out the values, which may be secrets.

@@ -48,11 +48,16 @@ func (r *Registry) view() api.SinksView {
 			LagSeconds:  s.Lag.Round(time.Millisecond).Seconds(),
 			Pending:     s.Pending,
 			Dropped:     s.Dropped,
+			SetAside:    s.SetAside,
 			LastSuccess: s.LastSuccess.UTC(),
 			Error:       s.Error,
 		})
 		if s.Error != "" {
 			v.Warnings = append(v.Warnings, fmt.Sprintf("sink %s is failing: %s", s.Name, s.Error))
+		}
+		if s.SetAside > 0 {
+			v.Warnings = append(v.Warnings,
+				fmt.Sprintf("sink %s has refused events, %d set aside: list them with weir events set-aside", s.Name, s.SetAside))
 		}
 		if s.Dropped > 0 {
 			v.Warnings = append(v.Warnings, fmt.Sprintf("sink %s has dropped %d items since the gateway started", s.Name, s.Dropped))

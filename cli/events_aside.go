@@ -1,0 +1,136 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"weir/internal/api"
+)
+
+const sinkUsage = "only the events of this sink: kafka or webhook:NAME"
+
+func setAsideCommand() *cobra.Command {
+	var flags apiFlags
+	var sink string
+	var limit int
+	var asJSON bool
+	c := &cobra.Command{
+		Use:   "set-aside [ID...]",
+		Short: "List the events that a webhook or Kafka refused",
+		Long: `List the events that a sink refused while it took others, oldest first for each sink. Times are local.
+Each gateway keeps its own until you resend or discard them.`,
+		Example: "  weir events set-aside\n  weir events set-aside --sink webhook:billing --json",
+		Args:    args(cobra.ArbitraryArgs),
+		RunE: func(cmd *cobra.Command, ids []string) error {
+			if limit < 1 {
+				return usageError{errors.New("set-aside: --limit must be at least 1")}
+			}
+			client, err := flags.connect()
+			if err != nil {
+				return err
+			}
+			query := api.SetAsideQuery{Sink: sink, IDs: ids, Limit: api.Limit(limit)}
+			list, err := api.ListSetAside.Call(cmd.Context(), client, query)
+			switch {
+			case err != nil:
+				return err
+			case asJSON:
+				return writeJSON(cmd.OutOrStdout(), list)
+			case list.Total == 0:
+				fmt.Fprintln(cmd.OutOrStdout(), "no events are set aside at this gateway")
+				return nil
+			}
+			return printSetAside(cmd.OutOrStdout(), list)
+		},
+	}
+	flags.add(c)
+	jsonFlag(c, &asJSON)
+	c.Flags().StringVar(&sink, "sink", "", sinkUsage)
+	c.Flags().IntVar(&limit, "limit", 1000, "list at most this many events")
+	return c
+}
+
+func resendCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use:   "resend {ID... | --all}",
+		Short: "Send set-aside events again",
+		Long: `Give set-aside events one more attempt, and wait up to 20 seconds for the outcome.
+Exits 0 if all are delivered, else 1. The others stay set aside.`,
+		Example: "  weir events resend 4QJ6TX2ZLBN7YV3KD5RWHC2MPA\n  weir events resend --all --sink webhook:billing",
+	}
+	return withChoice(c, func(client *api.Client, choice api.SetAsideChoice) error {
+		resent, err := api.ResendSetAside.Call(c.Context(), client, choice)
+		if err != nil {
+			return err
+		}
+		fmt.Fprintf(c.OutOrStdout(), "%d delivered\n", resent.Delivered)
+		if resent.Left.Total == 0 {
+			return nil
+		}
+		if err := printSetAside(c.OutOrStdout(), resent.Left); err != nil {
+			return err
+		}
+		return fmt.Errorf("%d still set aside", resent.Left.Total)
+	})
+}
+
+func discardCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use:     "discard {ID... | --all}",
+		Short:   "Delete set-aside events for good",
+		Example: "  weir events discard 4QJ6TX2ZLBN7YV3KD5RWHC2MPA\n  weir events discard --all --sink kafka",
+	}
+	return withChoice(c, func(client *api.Client, choice api.SetAsideChoice) error {
+		result, err := api.DiscardSetAside.Call(c.Context(), client, choice)
+		if err == nil {
+			fmt.Fprintf(c.OutOrStdout(), "%d discarded\n", result.Discarded)
+		}
+		return err
+	})
+}
+
+// withChoice makes c call run for the set-aside events that its command line names.
+func withChoice(c *cobra.Command, run func(*api.Client, api.SetAsideChoice) error) *cobra.Command {
+	var flags apiFlags
+	var choice api.SetAsideChoice
+	c.Args = args(func(_ *cobra.Command, ids []string) error {
+		if choice.All == (len(ids) > 0) {
+			return errors.New("give either the ids that weir events set-aside lists, or --all")
+		}
+		return nil
+	})
+	c.RunE = func(_ *cobra.Command, ids []string) error {
+		client, err := flags.connect()
+		if err != nil {
+			return err
+		}
+		choice.IDs = ids
+		return run(client, choice)
+	}
+	flags.add(c)
+	c.Flags().StringVar(&flags.note, "note", "", "reason, for the gateway's audit log")
+	c.Flags().StringVar(&choice.Sink, "sink", "", sinkUsage)
+	c.Flags().BoolVar(&choice.All, "all", false, "every set-aside event, instead of ids")
+	return c
+}
+
+func printSetAside(out io.Writer, list api.SetAsideList) error {
+	t := newTable(out, "SINK", "ID", "SINCE", "TYPE", "SUBJECT", "STATE", "REASON")
+	for _, e := range list.Events {
+		state := "refused"
+		if e.Queued {
+			state = "queued"
+		}
+		since := e.Since.Local().Format(time.DateTime)
+		t.row(e.Sink, e.Event.ID, since, e.Event.Type, cmp.Or(e.Event.Subject, "-"), state, e.Reason)
+	}
+	if more := list.Total - len(list.Events); more > 0 {
+		t.linef("and %d more: weir events set-aside --limit %d lists them", more, list.Total)
+	}
+	return t.flush()
+}

@@ -1,0 +1,118 @@
+package tests
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+)
+
+// pickyHook is a webhook that answers 400 to events that contain a text.
+type pickyHook struct {
+	*server
+	refuses atomic.Value // a string; the empty one is in every event
+	taken   lockedBuffer
+}
+
+// startWithPickyHook starts a gateway that sends limit.reached to the webhook "billing".
+func startWithPickyHook(t *testing.T, refuses string) (*weir, *pickyHook) {
+	h := new(pickyHook)
+	h.refuses.Store(refuses)
+	h.server = serve(t, func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		if strings.Contains(string(body), h.refuses.Load().(string)) {
+			http.Error(w, "unknown customer"+strings.Repeat(".", 500)+"the end", http.StatusBadRequest)
+			return
+		}
+		fmt.Fprintf(&h.taken, "%s\n", body)
+	})
+	return startWeir(t, eventsConfig+`
+listeners: [{name: web, address: "@web"}]
+routes: [{name: ok, respond: {status: 200}}]
+events: {webhooks: [{name: billing, url: "http://@hook", types: [limit.reached]}]}
+`, map[string]string{"hook": h.addr}), h
+}
+
+func (w *weir) awaitSinkMetric(name string, want float64) {
+	w.t.Helper()
+	eventually(w.t, 40*time.Second, fmt.Sprint(name, " = ", want), func() bool {
+		return w.metric(name, "webhook:billing") == want
+	})
+}
+
+func TestWebhookThatRefusesEverythingIsDown(t *testing.T) {
+	t.Parallel()
+	w, hook := startWithPickyHook(t, "")
+	tenants := []string{"acme", "beta", "zeta"}
+	for _, tenant := range tenants {
+		w.exceedPlan(tenant)
+	}
+	w.awaitSinkMetric("weir_sink_up", 0)
+	w.awaitSinkMetric("weir_sink_pending", 3)
+	w.ctl(t, "status", 0, "sink webhook:billing is failing", "400", "unknown customer", "0 dropped")
+	w.ctl(t, "events set-aside", 0, "no events are set aside")
+	if _, view := w.admin("GET", "/api/v1/sinks", ""); strings.Contains(view, "the end") {
+		t.Errorf("want only the start of the response in %s", view)
+	}
+
+	hook.refuses.Store("nothing at all")
+	w.awaitSinkMetric("weir_sink_pending", 0)
+	w.awaitSinkMetric("weir_sink_up", 1)
+	for _, tenant := range tenants {
+		if n := strings.Count(hook.taken.String(), `"subject":"`+tenant); n != 1 {
+			t.Errorf("the event of %s arrived %d times", tenant, n)
+		}
+	}
+}
+
+func TestRefusedEventIsSetAsideAndSentAgain(t *testing.T) {
+	t.Parallel()
+	const path = "/api/v1/events/set-aside"
+	w, hook := startWithPickyHook(t, `"subject":"bad`)
+	for _, tenant := range []string{"bad-1", "bad-2", "good"} {
+		w.exceedPlan(tenant)
+	}
+	w.awaitSinkMetric("weir_sink_set_aside", 2)
+	w.awaitSinkMetric("weir_sink_up", 1)
+	eventually(t, 10*time.Second, "the alert", w.alertsShow("events_set_aside"))
+	w.stop()
+
+	w = w.again()
+	w.awaitSinkMetric("weir_sink_set_aside", 2)
+	w.ctl(t, "status", 0, "2 set aside", "weir events set-aside")
+	w.ctl(t, "events set-aside", 0, "webhook:billing", "bad-1", "bad-2", "unknown customer")
+	w.ctl(t, "events set-aside --limit 1", 0, "and 1 more")
+	w.ctl(t, "events set-aside --sink kafka", 1, "there is no event sink")
+	var list struct {
+		Events []struct{ Event struct{ ID, Subject string } }
+	}
+	_, _, text := w.api("GET", path, "", 200)
+	noError(t, json.Unmarshal([]byte(text), &list))
+	ids := map[string]string{}
+	for _, e := range list.Events {
+		ids[e.Event.Subject] = e.Event.ID
+	}
+
+	// None of these may lose an event.
+	w.api("DELETE", path, "", 400)
+	w.api("DELETE", path+"?id=", "", 404)
+	w.api("DELETE", path+"?id=unknown&id="+ids["bad-1"], "", 404)
+	w.api("DELETE", path+"?all=true&id="+ids["bad-1"], "", 400)
+	w.api("DELETE", path+"?all=true&dry_run=true", "", 400)
+	w.ctl(t, "events discard", 2, "--all")
+	w.ctl(t, "events resend --all", 1, "0 delivered", "unknown customer", "2 still set aside")
+
+	hook.refuses.Store("nothing at all")
+	w.ctl(t, "events resend "+ids["bad-1"], 0, "1 delivered")
+	w.ctl(t, "events discard --all --sink webhook:billing", 0, "1 discarded")
+	w.stop()
+	w.again().ctl(t, "events set-aside", 0, "no events are set aside")
+	taken := hook.taken.String()
+	if strings.Count(taken, "\n") != 2 || !strings.Contains(taken, ids["bad-1"]) || !strings.Contains(taken, "good") {
+		t.Errorf("want the events of good and bad-1, got:\n%s", taken)
+	}
+}

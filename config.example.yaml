@@ -103,6 +103,7 @@ jwt:                            # token verification for jwt: dimensions, which 
   secret: ""                    # shared key of HS256, at least 32 characters: file:/run/secrets/jwt or ${VAR}, never in this file
   issuer: ""                    # iss that a token must have; empty: any
   audience: ""                  # aud that a token must have; empty: any
+  #headers: [{name: X-Api-Key, value: "${JWKS_KEY}"}] # sent to jwks_url
   ca: ""                        # PEM file to verify jwks_url with; default the system's
   cert: ""                      # PEM file; with key: the client certificate for jwks_url
   key: ""

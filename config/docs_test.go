@@ -110,7 +110,7 @@ default. Flags and variables override single values ([files.md](files.md#where-s
 		}
 		for i := range l.fields {
 			f := &l.fields[i]
-			inner, suffix := f.typ, ""
+			inner, suffix := pointedTo(f.typ), ""
 			if inner.Kind() == reflect.Slice {
 				inner, suffix = inner.Elem(), "[]"
 			}
@@ -126,8 +126,16 @@ default. Flags and variables override single values ([files.md](files.md#where-s
 	return b.String()
 }
 
+// pointedTo returns the type that t points to, or t if it is no pointer.
+func pointedTo(t reflect.Type) reflect.Type {
+	if t.Kind() == reflect.Pointer {
+		return t.Elem()
+	}
+	return t
+}
+
 func valueCell(f *field) string {
-	t, list := f.typ, ""
+	t, list := pointedTo(f.typ), ""
 	if t.Kind() == reflect.Slice {
 		t, list = t.Elem(), "list of "
 	}

@@ -135,7 +135,7 @@ func schemaPaths() []schemaPath {
 			f := &l.fields[i]
 			all = append(all, schemaPath{steps, f})
 			below := append(steps[:len(steps):len(steps)], f.key)
-			inner := f.typ
+			inner := pointedTo(f.typ)
 			if inner.Kind() == reflect.Slice {
 				inner, below = inner.Elem(), append(below, "[]")
 			}

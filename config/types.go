@@ -156,6 +156,9 @@ type JWT struct {
 	Issuer   string   `yaml:"issuer" doc:"iss that a token must have; empty: any"`
 	Audience string   `yaml:"audience" doc:"aud that a token must have; empty: any"`
 
+	// Headers is a pointer, so that JWT stays comparable.
+	Headers *[]OutboundHeader `yaml:"headers" sparse:"hash" doc:"sent with every request to jwks_url; at most 32"`
+
 	CA         string `yaml:"ca" sparse:"hash" doc:"PEM file to verify jwks_url with; default: the system's roots"`
 	Cert       string `yaml:"cert" sparse:"hash" doc:"PEM file; with key: the client certificate for jwks_url"`
 	Key        string `yaml:"key" sparse:"hash" doc:"PEM file"`

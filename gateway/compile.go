@@ -82,6 +82,9 @@ func (g *Gateway) compileVerifier(s *Snapshot, j *config.JWT) error {
 		Issuer:   j.Issuer,
 		Audience: j.Audience,
 	}
+	if j.Headers != nil {
+		o.Header = config.HTTPHeader(*j.Headers)
+	}
 	client := outbound.TLSOptions{CA: j.CA, Cert: j.Cert, Key: j.Key, ServerName: j.ServerName}
 	s.verifier = identity.Of(o, client)
 	if old := g.Snapshot(); old != nil && old.verifier == s.verifier {

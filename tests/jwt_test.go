@@ -289,3 +289,29 @@ func TestJWTFromURL(t *testing.T) {
 		t.Errorf("with the issuer down again: %d", resp.StatusCode)
 	}
 }
+
+func TestJWKSHeaders(t *testing.T) {
+	t.Parallel()
+	s := signerRS(t, "k")
+	keys := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("X-Api-Key") != "sesame-new" {
+			w.WriteHeader(http.StatusForbidden)
+			return
+		}
+		io.WriteString(w, keySet(t, s))
+	})
+	const headers = `headers: [{name: x-api-key, value: sesame-old}]`
+	w := startWeir(t, tokenConfig(`jwks_url: "http://`+keys.addr+`/keys", `+headers), nil)
+	token := s.token(t, map[string]any{"iss": "weir-test", "account": map[string]any{"id": "7"}})
+	unauthenticated(t, "with a wrong key", bearer(t, w, "/mine", token), 503)
+
+	w.rewrite(t, "sesame-old", "sesame-new")
+	eventually(t, 15*time.Second, "the keys", func() bool { return bearer(t, w, "/mine", token).StatusCode == 200 })
+	_, shown := w.admin("GET", "/api/v1/config", "")
+	if !strings.Contains(shown, "x-api-key") || strings.Contains(shown+w.log.String(), "sesame") {
+		t.Errorf("want the header's name, and no value, in the log and in %s", shown)
+	}
+
+	w.rewrite(t, "x-api-key", "content-length")
+	w.ctl(t, "reload", 1, "jwt.headers[0].name", "weir sets Content-Length itself")
+}

@@ -5,22 +5,18 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
-	"net/url"
 	"slices"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"weir/analytics"
+	"weir/internal/api"
 )
 
-const plannedEventsPath = "/api/v1/planned-events/"
-
 func anomaliesCommand() *cobra.Command {
-	var api apiFlags
+	var gw apiFlags
 	var all, asJSON bool
 	c := &cobra.Command{
 		Use: "anomalies", Short: "Show what is unusual in the traffic", Args: args(cobra.NoArgs),
@@ -28,8 +24,8 @@ func anomaliesCommand() *cobra.Command {
 Times are local. All gateways of a fleet give the same answer.`,
 		Example: "  weir anomalies\n  weir anomalies --all --json",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var r analytics.Report
-			if err := api.call(cmd.Context(), http.MethodGet, "/api/v1/anomalies?status=all", nil, &r); err != nil {
+			r, err := call(cmd.Context(), &gw, api.ListAnomalies, api.AnomaliesQuery{Status: []string{"all"}})
+			if err != nil {
 				return err
 			}
 			if !all {
@@ -44,13 +40,16 @@ Times are local. All gateways of a fleet give the same answer.`,
 			return printAnomalies(cmd.OutOrStdout(), &r)
 		},
 	}
-	api.add(c)
+	gw.add(c)
 	c.Flags().BoolVar(&all, "all", false, "also list older and planned anomalies, and those marked wrong")
-	c.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	jsonFlag(c, &asJSON)
+	byName := func(name string) api.EventPath { return api.EventPath{Name: name} }
+	byID := func(id string) api.IDPath { return api.IDPath{ID: id} }
 	c.AddCommand(planEventCommand(),
-		annotateCommand("unplan NAME", "Delete a planned event", http.MethodDelete, plannedEventsPath+"%s", "is no longer planned"),
-		annotateCommand("wrong ID", "Mark an anomaly as a false alarm", http.MethodPut, "/api/v1/anomalies/%s/wrong", "is marked wrong: its series need a stronger deviation for 90 days"),
-		annotateCommand("right ID", "Remove an anomaly's mark as a false alarm", http.MethodDelete, "/api/v1/anomalies/%s/wrong", "is no longer marked wrong"))
+		annotateCommand("unplan NAME", "Delete a planned event", api.CancelEvent, byName, "is no longer planned"),
+		annotateCommand("wrong ID", "Mark an anomaly as a false alarm", api.MarkAnomaly, byID,
+			"is marked wrong: its series need a stronger deviation for 90 days"),
+		annotateCommand("right ID", "Remove an anomaly's mark as a false alarm", api.UnmarkAnomaly, byID, "is no longer marked wrong"))
 	return c
 }
 
@@ -58,55 +57,61 @@ func printAnomalies(out io.Writer, r *analytics.Report) error {
 	if !r.Enabled {
 		return errors.New("analytics is off at this gateway: set analytics.enabled and usage.enabled")
 	}
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	w := newTable(out)
 	for _, a := range slices.Backward(r.Anomalies) {
-		fmt.Fprintf(w, "%s  %s  %s\n", a.ID, a.Status, oneLine(a.Describe(r.AsOf.Local())))
+		w.linef("%s  %s  %s", a.ID, a.Status, oneLine(a.Describe(r.AsOf.Local())))
 		for _, f := range a.Findings {
 			unit := fmt.Sprintf("in %d min", r.Interval/60)
 			if f.Metric == analytics.Latency {
 				unit = "ms"
 			}
-			fmt.Fprintf(w, "    %s %s\t%s\t%.0f %s\tusually %.0f (%.0f to %.0f)\n", f.Kind, oneLine(f.Name), f.Metric, f.Value, unit, f.Usual, f.Low, f.High)
+			w.row(fmt.Sprintf("    %s %s", f.Kind, oneLine(f.Name)), f.Metric, fmt.Sprintf("%.0f %s", f.Value, unit),
+				fmt.Sprintf("usually %.0f (%.0f to %.0f)", f.Usual, f.Low, f.High))
 		}
 	}
+	summary := fmt.Sprintf("Watching %d series.", r.Series)
 	if len(r.Anomalies) == 0 {
-		fmt.Fprint(w, "No anomalies. ")
+		summary = "No anomalies. " + summary
 	}
-	if fmt.Fprintf(w, "Watching %d series.", r.Series); r.Learning > 0 {
-		fmt.Fprintf(w, " %d are in their first two days, and raise no alarm yet.", r.Learning)
+	if r.Learning > 0 {
+		summary += fmt.Sprintf(" %d are in their first two days, and raise no alarm yet.", r.Learning)
 	} else if r.Series == 0 {
-		fmt.Fprintf(w, " They appear within %d minutes of the first request, and learn for two days.", r.Interval/60)
+		summary += fmt.Sprintf(" They appear within %d minutes of the first request, and learn for two days.", r.Interval/60)
 	}
-	if fmt.Fprintln(w); r.Replay {
-		fmt.Fprintln(w, "This gateway runs on a replay clock.")
+	w.linef("%s", summary)
+	if r.Replay {
+		w.linef("This gateway runs on a replay clock.")
 	}
 	for _, p := range r.Events {
-		fmt.Fprintf(w, "Planned: %s\t%s to %s\ttenant: %s\troute: %s\tmetrics: %s\n", p.Name, p.From.Local().Format(time.DateTime), p.Until.Local().Format(time.DateTime),
-			cmp.Or(oneLine(p.Tenant), "any"), cmp.Or(p.Route, "any"), cmp.Or(strings.Join(p.Metrics, ","), "any"))
+		w.row(fmt.Sprintf("Planned: %s", p.Name),
+			fmt.Sprintf("%s to %s", p.From.Local().Format(time.DateTime), p.Until.Local().Format(time.DateTime)),
+			fmt.Sprintf("tenant: %s", cmp.Or(oneLine(p.Tenant), "any")),
+			fmt.Sprintf("route: %s", cmp.Or(p.Route, "any")),
+			fmt.Sprintf("metrics: %s", cmp.Or(strings.Join(p.Metrics, ","), "any")))
 	}
-	return w.Flush()
+	return w.flush()
 }
 
 // annotateCommand makes one call whose path has the command's argument.
-func annotateCommand(use, short, method, path, done string) *cobra.Command {
-	var api apiFlags
+func annotateCommand[In any](use, short string, e api.Endpoint[In, api.None], request func(string) In, done string) *cobra.Command {
+	var gw apiFlags
 	c := &cobra.Command{
 		Use: use, Short: short, Long: short + ", for the whole fleet.", Example: "  weir anomalies " + use, Args: args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, names []string) error {
-			err := api.call(cmd.Context(), method, fmt.Sprintf(path, url.PathEscape(names[0])), nil)
+			_, err := call(cmd.Context(), &gw, e, request(names[0]))
 			if err == nil {
 				fmt.Fprintln(cmd.OutOrStdout(), names[0], done)
 			}
 			return err
 		},
 	}
-	api.add(c)
-	api.addNote(c)
+	gw.add(c)
+	gw.addNote(c)
 	return c
 }
 
 func planEventCommand() *cobra.Command {
-	var api apiFlags
+	var gw apiFlags
 	var event analytics.Event
 	var length time.Duration
 	c := &cobra.Command{
@@ -119,15 +124,16 @@ func planEventCommand() *cobra.Command {
 			}
 			event.Name, event.From = names[0], cmp.Or(event.From, time.Now().Truncate(time.Second))
 			event.Until = cmp.Or(event.Until, event.From.Add(length))
-			err := api.call(cmd.Context(), http.MethodPut, plannedEventsPath+url.PathEscape(event.Name), event)
+			request := api.PlannedEvent{EventPath: api.EventPath{Name: event.Name}, Body: event}
+			_, err := call(cmd.Context(), &gw, api.AnnounceEvent, request)
 			if err == nil {
 				fmt.Fprintf(cmd.OutOrStdout(), "%s is planned from %s until %s\n", event.Name, event.From.Format(time.RFC3339), event.Until.Format(time.RFC3339))
 			}
 			return err
 		},
 	}
-	api.add(c)
-	api.addNote(c)
+	gw.add(c)
+	gw.addNote(c)
 	c.Flags().Func("from", "the local `time` at which it begins, such as 2026-12-24 or '2026-12-24 18:00' (default now)", setLocalTime(&event.From))
 	c.Flags().Func("until", "the local `time` at which it ends", setLocalTime(&event.Until))
 	c.Flags().DurationVar(&length, "for", 0, "how long it lasts")

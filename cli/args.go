@@ -70,6 +70,9 @@ func writeJSON(w io.Writer, v any) error {
 	return e.Encode(v)
 }
 
+// writeBody prints a response body, indented.
+func writeBody(w io.Writer, body []byte) error { return writeJSON(w, json.RawMessage(body)) }
+
 // usageError is a mistake in the command line.
 type usageError struct{ error }
 

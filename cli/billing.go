@@ -4,47 +4,47 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/http"
 	"net/url"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"weir/internal/api"
 	"weir/usage/invoice"
 	"weir/usage/report"
 )
 
 // booksFlags are what weir usage and weir invoice have in common.
 type booksFlags struct {
-	api           apiFlags
+	gw            apiFlags
 	by, where     []string
 	format        string
 	asJSON, asCSV bool
 }
 
 func (f *booksFlags) add(c *cobra.Command, by string) {
-	f.api.add(c)
+	f.gw.add(c)
 	c.Flags().String("month", "", "a month such as 2026-12, or last (default this month)")
 	c.Flags().StringSliceVar(&f.by, "by", nil, by)
 	c.Flags().StringArrayVar(&f.where, "where", nil, "filter, such as tenant=acme; repeatable")
 	c.Flags().StringVar(&f.format, "format", "", "table, csv or json (default table)")
-	c.Flags().BoolVar(&f.asJSON, "json", false, "print JSON")
+	jsonFlag(c, &f.asJSON)
 	c.Flags().BoolVar(&f.asCSV, "csv", false, "print CSV")
 }
 
-// get settles the format, and asks the API path that is named like the command.
-func (f *booksFlags) get(cmd *cobra.Command, out any) error {
+// query settles the format, and returns the request that the flags describe.
+func (f *booksFlags) query(cmd *cobra.Command) (api.ReportQuery, error) {
 	format := strings.ToLower(f.format)
 	f.asJSON, f.asCSV = f.asJSON || format == "json", f.asCSV || format == "csv"
 	if !slices.Contains([]string{"", "table", "csv", "json"}, format) || f.asJSON && f.asCSV || format == "table" && (f.asJSON || f.asCSV) {
-		return usageError{fmt.Errorf("%s: choose one format: table, csv or json", cmd.Name())}
+		return api.ReportQuery{}, usageError{fmt.Errorf("%s: choose one format: table, csv or json", cmd.Name())}
 	}
 	params := url.Values{"by": f.by}
 	for _, name := range []string{"month", "from", "to"} {
 		if flag := cmd.Flag(name); flag != nil && flag.Changed {
 			if flag.Value.String() == "" {
-				return usageError{fmt.Errorf("%s: --%s is empty", cmd.Name(), name)}
+				return api.ReportQuery{}, usageError{fmt.Errorf("%s: --%s is empty", cmd.Name(), name)}
 			}
 			params.Set(name, flag.Value.String())
 		}
@@ -52,18 +52,18 @@ func (f *booksFlags) get(cmd *cobra.Command, out any) error {
 	for _, filter := range f.where {
 		name, value, ok := strings.Cut(filter, "=")
 		if !ok {
-			return usageError{fmt.Errorf("%s: --where takes NAME=VALUE, such as tenant=acme", cmd.Name())}
+			return api.ReportQuery{}, usageError{fmt.Errorf("%s: --where takes NAME=VALUE, such as tenant=acme", cmd.Name())}
 		}
 		params.Add("where."+strings.ToLower(name), value)
 	}
-	return f.api.call(cmd.Context(), http.MethodGet, "/api/v1/"+cmd.Name()+"?"+params.Encode(), nil, out)
+	return api.ReportQuery{Parameters: params}, nil
 }
 
-// print writes v or its table to standard output, and the gaps to standard error.
-func (f *booksFlags) print(cmd *cobra.Command, v any, t report.Table, gaps []report.Gap) (err error) {
+// print writes the body or its table to standard output, and the gaps to standard error.
+func (f *booksFlags) print(cmd *cobra.Command, body []byte, t report.Table, gaps []report.Gap) (err error) {
 	switch out := cmd.OutOrStdout(); {
 	case f.asJSON:
-		err = writeJSON(out, v)
+		err = writeBody(out, body)
 	case f.asCSV:
 		_, err = out.Write(t.CSV())
 	default:
@@ -85,11 +85,16 @@ Gateways whose usage may be missing are named on standard error.`,
   weir usage --where tenant=acme --by route,day --csv
   weir usage --from 2026-12-24 --to 2026-12-27 --by policy,hour --json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var r report.Report
-			if err := f.get(cmd, &r); err != nil {
+			query, err := f.query(cmd)
+			if err != nil {
 				return err
 			}
-			return f.print(cmd, r, r.Table(), r.Gaps)
+			reply, err := send(cmd.Context(), &f.gw, api.GetUsage, query)
+			if err != nil {
+				return err
+			}
+			r := reply.Value
+			return f.print(cmd, reply.Body, r.Table(), r.Gaps)
 		},
 	}
 	f.add(c, "dimensions, route, policy, hour or day; or total (default usage.by)")
@@ -112,15 +117,20 @@ If some usage may be missing from the books, the command says why and exits with
   weir invoice --month last --csv
   weir invoice --month 2026-12 --where tenant=acme --by hour`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var s invoice.Statement
-			if err := f.get(cmd, &s); err != nil {
+			query, err := f.query(cmd)
+			if err != nil {
 				return err
 			}
+			reply, err := send(cmd.Context(), &f.gw, api.GetInvoices, query)
+			if err != nil {
+				return err
+			}
+			s := reply.Value
 			table := s.TableWithTotals
 			if f.asCSV {
 				table = s.Table
 			}
-			if err := f.print(cmd, s, table(), s.Gaps); err != nil {
+			if err := f.print(cmd, reply.Body, table(), s.Gaps); err != nil {
 				return err
 			}
 			if !f.asCSV && !f.asJSON {

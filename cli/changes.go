@@ -2,28 +2,20 @@ package cli
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"strconv"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"weir/internal/api"
 	"weir/overlay"
 )
 
-// change is an entry of the history.
-type change struct {
-	overlay.Change
-	Diff []difference `json:"diff"`
-}
-
 func changesCommand() *cobra.Command {
-	var api apiFlags
+	var gw apiFlags
 	var asJSON bool
 	var limit int
 	c := &cobra.Command{
@@ -35,25 +27,25 @@ Rows without an ID are events at this gateway, such as reloads. They can't be un
 			if limit < 1 {
 				return usageError{errors.New("changes: --limit must be at least 1")}
 			}
-			var raw json.RawMessage
-			var rows []change
-			if err := api.callChanges(cmd.Context(), http.MethodGet, fmt.Sprint(changesPath, "?limit=", limit), nil, &raw, &rows); err != nil {
+			reply, err := sendRecent(cmd.Context(), &gw, api.ListChanges, api.ChangesQuery{Limit: api.Limit(limit)})
+			if err != nil {
 				return err
 			}
 			if asJSON {
-				return writeJSON(cmd.OutOrStdout(), raw)
+				return writeBody(cmd.OutOrStdout(), reply.Body)
 			}
-			return printChanges(cmd.OutOrStdout(), rows)
+			return printChanges(cmd.OutOrStdout(), reply.Value)
 		},
 	}
-	api.add(c)
-	c.Flags().BoolVar(&asJSON, "json", false, "print JSON, with old and new values")
+	gw.add(c)
+	jsonFlag(c, &asJSON)
+	c.Flag("json").Usage = "print JSON, with old and new values"
 	c.Flags().IntVar(&limit, "limit", 20, "list at most this many changes")
-	c.AddCommand(changesShowCommand(), undoCommand(&cobra.Command{
+	c.AddCommand(changesShowCommand(), undoCommand(api.RestoreChange, &cobra.Command{
 		Use: "restore N", Short: "Go back to the state right after change N",
 		Long:    "Undo every change after N, as one new change. Change N itself stays. N = 0 leaves only the configuration file's values.",
 		Example: "  weir changes restore 11 --dry-run\n  weir changes restore 11 --note 'back to this morning'",
-	}), undoCommand(&cobra.Command{
+	}), undoCommand(api.RevertChange, &cobra.Command{
 		Use: "revert N", Short: "Undo change N and keep the later ones",
 		Long:    "Undo only change N, as a new change. It fails if one of its policies or settings has changed since.",
 		Example: "  weir changes revert 12 --note 'too strict'",
@@ -61,7 +53,7 @@ Rows without an ID are events at this gateway, such as reloads. They can't be un
 	return c
 }
 
-func printChanges(out io.Writer, rows []change) error {
+func printChanges(out io.Writer, rows []overlay.Change) error {
 	cell := func(text string) string {
 		const width = 50
 		if runes := []rune(text); len(runes) > width {
@@ -69,8 +61,7 @@ func printChanges(out io.Writer, rows []change) error {
 		}
 		return cmp.Or(oneLine(text), "-")
 	}
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "ID\tTIME\tWHO\tACTION\tDETAIL\tNOTE")
+	w := newTable(out, "ID", "TIME", "WHO", "ACTION", "DETAIL", "NOTE")
 	for _, c := range rows {
 		id := "-"
 		if c.ID != 0 {
@@ -84,9 +75,9 @@ func printChanges(out io.Writer, rows []change) error {
 		if c.Result == "failed" {
 			c.Action += " (failed)"
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", id, c.Time.Local().Format(time.DateTime), cell(c.Who), cell(c.Action), cell(c.Detail), cell(c.Note))
+		w.row(id, c.Time.Local().Format(time.DateTime), cell(c.Who), cell(c.Action), cell(c.Detail), cell(c.Note))
 	}
-	return w.Flush()
+	return w.flush()
 }
 
 // changeNumber accepts one argument, and stores it in id.
@@ -100,21 +91,21 @@ func changeNumber(id *uint64) cobra.PositionalArgs {
 }
 
 func changesShowCommand() *cobra.Command {
-	var api apiFlags
+	var gw apiFlags
 	var asJSON bool
 	var id uint64
 	c := &cobra.Command{
 		Use: "show N", Short: "Show a change with its old and new values", Args: changeNumber(&id), Example: "  weir changes show 12",
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var raw json.RawMessage
-			var c change
-			if err := api.callChanges(cmd.Context(), http.MethodGet, changePath(id), nil, &raw, &c); err != nil {
+			reply, err := sendRecent(cmd.Context(), &gw, api.GetChange, api.ChangePath{ID: id})
+			if err != nil {
 				return err
 			}
+			c := reply.Value
 			out := cmd.OutOrStdout()
 			if asJSON {
-				return writeJSON(out, raw)
+				return writeBody(out, reply.Body)
 			}
 			for _, row := range [][2]string{
 				{"change", fmt.Sprint(c.ID)}, {"time", c.Time.Local().Format(time.RFC3339)}, {"who", c.Who}, {"from", c.From},
@@ -124,35 +115,36 @@ func changesShowCommand() *cobra.Command {
 					fmt.Fprintf(out, "%-10s %s\n", row[0], oneLine(row[1]))
 				}
 			}
-			printDiff(out, "", c.Diff)
+			printDiff(out, "", reply.Body)
 			return nil
 		},
 	}
-	api.add(c)
-	c.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	gw.add(c)
+	jsonFlag(c, &asJSON)
 	return c
 }
 
-// undoCommand completes restore or revert. The command's name is also the name of its API call.
-func undoCommand(c *cobra.Command) *cobra.Command {
-	var api apiFlags
+// undoCommand completes restore or revert.
+func undoCommand(e api.Endpoint[api.Undo, *overlay.Result], c *cobra.Command) *cobra.Command {
+	var gw apiFlags
 	var dryRun bool
 	var id uint64
 	c.Args, c.ValidArgsFunction = changeNumber(&id), cobra.NoFileCompletions
 	c.RunE = func(cmd *cobra.Command, _ []string) error {
-		o, err := api.commit(cmd.Context(), changePath(id)+"/"+c.Name(), nil, dryRun)
+		undo := api.Undo{Commit: api.Commit{DryRun: dryRun}, ChangePath: api.ChangePath{ID: id}}
+		o, err := commit(cmd.Context(), &gw, e, undo, dryRun)
 		if err != nil {
 			return err
 		}
 		out := cmd.OutOrStdout()
-		for _, item := range o.Items {
+		for _, item := range o.Value.Items {
 			if item.Result != "unchanged" {
-				fmt.Fprintf(out, "%-10s %s %s\n", item.verb(), item.Kind, item.Name)
+				fmt.Fprintf(out, "%-10s %s %s\n", verb(item), item.Kind, item.Name)
 			}
 		}
-		printDiff(out, "", o.Diff)
-		printWarnings(cmd.ErrOrStderr(), o.Warnings)
-		switch same := o.count("unchanged") == len(o.Items); {
+		printDiff(out, "", o.Body)
+		printWarnings(cmd.ErrOrStderr(), o.Value.Warnings)
+		switch same := count(o.Value, "unchanged") == len(o.Value.Items); {
 		case same && c.Name() == "restore" && id > 0:
 			fmt.Fprintf(out, "nothing to restore: everything is as it was right after change %d\nto undo change %[1]d itself, run: weir changes revert %[1]d\n", id)
 		case same:
@@ -160,12 +152,12 @@ func undoCommand(c *cobra.Command) *cobra.Command {
 		case dryRun:
 			fmt.Fprintln(out, dryRunDone)
 		default:
-			fmt.Fprintln(out, "saved as change", o.ID)
+			fmt.Fprintln(out, "saved as change", o.Value.ID)
 		}
 		return nil
 	}
-	api.add(c)
-	api.addNote(c)
+	gw.add(c)
+	gw.addNote(c)
 	c.Flags().BoolVar(&dryRun, "dry-run", false, dryRunUsage)
 	return c
 }

@@ -4,10 +4,12 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"weir/internal/api"
 )
 
 func TestFailedReloadIsOneRow(t *testing.T) {
-	admin, _ := script(t, map[string][]string{"GET " + changesPath: {`200 [{"action":"reload","result":"failed","detail":"two\nlines\u001b"}]`}})
+	admin, _ := script(t, map[string][]string{"GET " + api.ListChanges.Path(): {`200 [{"action":"reload","result":"failed","detail":"two\nlines\u001b"}]`}})
 	out, err := weir("changes", "--admin", admin)
 	if err != nil || !strings.Contains(out, "NOTE\n- ") || !strings.HasSuffix(out, "reload (failed)  two lines  -\n") {
 		t.Errorf("%q, %v", out, err)
@@ -18,7 +20,7 @@ func TestFailedReloadIsOneRow(t *testing.T) {
 func TestApplyCommitsOncePerStore(t *testing.T) {
 	const commit = `200 {"id":3,"time":"2026-01-01T00:00:00Z"}`
 	gateway := func(third string) (string, *[]string) {
-		return script(t, map[string][]string{"POST " + changesPath: {`200 {"id":3,"items":[{"name":"a","result":"changed"}]}`}, "GET " + changePath(3): {third}})
+		return script(t, map[string][]string{"POST " + api.ListChanges.Path(): {`200 {"id":3,"items":[{"name":"a","result":"changed"}]}`}, "GET /api/v1/changes/3": {third}})
 	}
 	for third, want := range map[string]int{commit: 0, `200 {"id":3,"time":"2026-01-02T00:00:00Z"}`: 1, "404": 1} {
 		first, _ := gateway(commit)

@@ -2,23 +2,20 @@ package cli
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
-	"net/http"
 	"slices"
 	"strings"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
-	"weir/admin"
+	"weir/internal/api"
 )
 
 func checkCommand() *cobra.Command {
-	var api apiFlags
+	var gw apiFlags
 	var key, endpoint string
 	var tokens int64
 	var metadata, policies []string
@@ -39,48 +36,41 @@ Set dimensions with -m; policies that need other dimensions do not apply. Exits 
 			if err != nil {
 				return err
 			}
-			check := admin.CheckRequest{Key: key, Metadata: values, Policies: policies}
+			check := api.CheckRequest{Key: key, Metadata: values, Policies: policies}
 			if cmd.Flags().Changed("tokens") {
 				check.Tokens = &tokens
 			}
-			body, err := json.Marshal(check)
+			reply, err := send(cmd.Context(), &gw, api.Check, api.Checks{Body: api.CheckBody{CheckRequest: &check}})
 			if err != nil {
 				return err
 			}
-			a, err := api.send(cmd.Context(), http.MethodPost, "/api/v1/check", body, nil)
-			if err != nil {
-				return err
-			}
-			if a.status >= 300 && a.status != http.StatusTooManyRequests {
-				return a.problem()
-			}
-			var result admin.CheckResult
-			if err := a.decode(&result); err != nil {
-				return err
+			result := reply.Value.CheckResult
+			if result == nil {
+				return gw.client.Foreign(reply.Status, api.Check.Path())
 			}
 			if asJSON {
-				err = writeJSON(cmd.OutOrStdout(), result)
+				err = writeBody(cmd.OutOrStdout(), reply.Body)
 			} else {
-				err = printCheck(cmd.OutOrStdout(), &result)
+				err = printCheck(cmd.OutOrStdout(), result)
 			}
 			if err == nil && !result.Allowed {
-				err = fmt.Errorf("%s may not spend %d: %s", key, cmp.Or(tokens, refusedCost(&result)), result.Reason)
+				err = fmt.Errorf("%s may not spend %d: %s", key, cmp.Or(tokens, refusedCost(result)), result.Reason)
 			}
 			return err
 		},
 	}
-	api.add(c)
 	c.Flags().StringVar(&key, "key", "", "the key to charge, such as user:12345")
 	c.Flags().Int64Var(&tokens, "tokens", 0, "units to spend instead of each policy's cost; 0 only shows what is left")
 	c.Flags().StringArrayVar(&policies, "policy", nil, "charge only this policy and its ancestors; repeatable")
 	c.Flags().StringArrayVarP(&metadata, "metadata", "m", nil, "value of a dimension, name=value; repeatable")
 	c.Flags().StringVar(&endpoint, "endpoint", "", "request path, for matching routes and policies")
-	c.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	jsonFlag(c, &asJSON)
+	gw.add(c) // after --key, which keeps its meaning
 	return c
 }
 
 // refusedCost returns the highest cost that a policy refused.
-func refusedCost(r *admin.CheckResult) (cost int64) {
+func refusedCost(r *api.CheckResult) (cost int64) {
 	for _, d := range r.Decisions {
 		if !d.Allowed {
 			cost = max(cost, d.Cost)
@@ -109,24 +99,24 @@ func parseMetadata(pairs []string, endpoint string) (map[string]string, error) {
 }
 
 // printCheck writes the answer to a check for people.
-func printCheck(out io.Writer, r *admin.CheckResult) error {
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+func printCheck(out io.Writer, r *api.CheckResult) error {
+	w := newTable(out)
 	switch {
 	case !r.Allowed && r.RetryAfterMS > 0:
-		fmt.Fprintf(w, "refused\t%s: next in %d ms\n", r.Key, r.RetryAfterMS)
+		w.row("refused", fmt.Sprintf("%s: next in %d ms", r.Key, r.RetryAfterMS))
 	case !r.Allowed && r.RetryAfterMS == -1:
-		fmt.Fprintf(w, "refused\t%s: until other requests finish\n", r.Key)
+		w.row("refused", fmt.Sprintf("%s: until other requests finish", r.Key))
 	case !r.Allowed && r.RetryAfterMS == -2:
-		fmt.Fprintf(w, "refused\t%s: that much is never allowed at once\n", r.Key)
+		w.row("refused", fmt.Sprintf("%s: that much is never allowed at once", r.Key))
 	case !r.Allowed:
-		fmt.Fprintf(w, "refused\t%s\n", r.Key)
+		w.row("refused", r.Key)
 	case len(r.Decisions) == 0:
-		fmt.Fprintf(w, "allowed\t%s: no policy applies\n", r.Key)
+		w.row("allowed", fmt.Sprintf("%s: no policy applies", r.Key))
 	default:
-		fmt.Fprintf(w, "allowed\t%s: %d left\n", r.Key, r.Remaining)
+		w.row("allowed", fmt.Sprintf("%s: %d left", r.Key, r.Remaining))
 	}
 	if r.WaitMS > 0 {
-		fmt.Fprintf(w, "wait\t%d ms first\n", r.WaitMS)
+		w.row("wait", fmt.Sprintf("%d ms first", r.WaitMS))
 	}
 	for _, d := range r.Decisions {
 		verdict := "allows"
@@ -137,16 +127,18 @@ func printCheck(out io.Writer, r *admin.CheckResult) error {
 		if d.Action != "" {
 			how += ", " + d.Action
 		}
-		fmt.Fprintf(w, "policy\t%s%s (%s): %s, %d left, limit %d\n", strings.Repeat("  ", d.Level), d.Policy, how, verdict, d.Remaining, d.Limit)
+		w.row("policy",
+			fmt.Sprintf("%s%s (%s): %s, %d left, limit %d", strings.Repeat("  ", d.Level), d.Policy, how, verdict,
+				d.Remaining, d.Limit))
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.Headers)) {
-		fmt.Fprintf(w, "header\t%s: %s\n", name, r.Headers[name])
+		w.row("header", fmt.Sprintf("%s: %s", name, r.Headers[name]))
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.Skipped)) {
-		fmt.Fprintf(w, "note\t%s does not apply: %s\n", name, r.Skipped[name])
+		w.row("note", fmt.Sprintf("%s does not apply: %s", name, r.Skipped[name]))
 	}
 	if len(r.Unknown) > 0 {
-		fmt.Fprintf(w, "note\tno dimension is called %s\n", strings.Join(r.Unknown, ", "))
+		w.row("note", fmt.Sprintf("no dimension is called %s", strings.Join(r.Unknown, ", ")))
 	}
-	return w.Flush()
+	return w.flush()
 }

@@ -14,11 +14,11 @@ import (
 	"unicode"
 
 	"weir/config"
+	"weir/internal/api"
+	"weir/overlay"
 )
 
 const (
-	changesPath = "/api/v1/changes"
-
 	dryRunUsage = "show what would change, and change nothing"
 	dryRunDone  = "dry run: nothing was changed"
 )
@@ -28,80 +28,71 @@ var (
 	errNothingChanged = errors.New("nothing was changed")
 )
 
-func changePath(id uint64) string { return fmt.Sprintf("%s/%d", changesPath, id) }
-
-// outcome is what a commit did, or would do.
-type outcome struct {
-	ID       uint64 // 0 if nothing was committed
-	Items    []outcomeItem
-	Diff     []difference
-	Warnings config.Faults
-
-	gateway *apiFlags
-}
-
-type outcomeItem struct{ Kind, Name, Result string }
-
-func (i outcomeItem) verb() string {
-	if i.Result == "changed" {
+// verb says what a commit does to an item.
+func verb(item overlay.Item) string {
+	if item.Result == "changed" {
 		return "updated"
 	}
-	return i.Result
+	return item.Result
 }
 
-// difference keeps its values as JSON, so that numbers and the order of keys print as sent.
-type difference struct {
-	Path     string
-	Old, New json.RawMessage
-}
+// commitReply is what a commit did, or would do.
+type commitReply = api.Reply[*overlay.Result]
 
-// commit posts body, which may be nil, to a path at or below changesPath.
-func (f *apiFlags) commit(ctx context.Context, path string, body any, dryRun bool) (*outcome, error) {
-	if dryRun {
-		path += "?dry_run=true"
-	}
-	o := &outcome{gateway: f}
-	err := f.callChanges(ctx, http.MethodPost, path, body, o)
+// commit sends a write to the history of changes. Its errors say whether anything may have changed.
+func commit[In any](ctx context.Context, f *apiFlags, e api.Endpoint[In, *overlay.Result], request In, dryRun bool) (commitReply, error) {
+	reply, err := sendRecent(ctx, f, e, request)
 	switch {
 	case errors.As(err, new(config.Faults)):
 		err = errors.Join(err, errNothingChanged)
 	case !dryRun && slices.ContainsFunc(lostReply, func(lost error) bool { return errors.Is(err, lost) }):
 		err = fmt.Errorf("%w\nthe change may have been made: check with weir changes", err)
 	}
-	return o, err
+	return reply, err
 }
 
 // lostReply lists the errors after which the gateway may have acted on the request.
 var lostReply = []error{context.DeadlineExceeded, io.EOF, io.ErrUnexpectedEOF, syscall.ECONNRESET}
 
-// callChanges is call for a path that came with the history of changes. An older gateway gives errNoChanges.
-func (f *apiFlags) callChanges(ctx context.Context, method, path string, in any, out ...any) error {
-	err := f.call(ctx, method, path, in, out...)
-	if errors.As(err, new(notFoundError)) {
-		index, failed := f.send(ctx, http.MethodGet, "/", nil, nil)
+// sendRecent is send for an endpoint that came with the history of changes. An older gateway gives errNoChanges.
+func sendRecent[In, Out any](ctx context.Context, f *apiFlags, e api.Endpoint[In, Out], request In) (api.Reply[Out], error) {
+	reply, err := send(ctx, f, e, request)
+	if api.HasStatus(err, http.StatusNotFound) {
+		index, _ := send(ctx, f, api.Index, api.None{}) // any response will do
 		switch {
-		case failed != nil:
-		case !bytes.HasPrefix(index.body, []byte("weir ")):
-			return index.foreign()
-		case !bytes.Contains(index.body, []byte(changesPath)):
-			return errNoChanges
+		case index.Status == 0:
+		case !bytes.HasPrefix(index.Body, []byte("weir ")):
+			err = f.client.Foreign(index.Status, api.Index.Path())
+		case !bytes.Contains(index.Body, []byte(api.ListChanges.Path())):
+			err = errNoChanges
 		}
 	}
-	return err
+	return reply, err
+}
+
+// revision is a commit that a gateway has made. An id of 0 means that nothing was committed.
+type revision struct {
+	gateway *apiFlags
+	id      uint64
 }
 
 // knownTo reports whether another gateway's history has this commit, as it does if the two share a store.
 // Comparing the logs' names would not do, because a copied control.db keeps its name.
-func (o *outcome) knownTo(ctx context.Context, other *apiFlags) bool {
-	var here, there change
-	return o.ID != 0 &&
-		other.call(ctx, http.MethodGet, changePath(o.ID), nil, &there) == nil &&
-		o.gateway.call(ctx, http.MethodGet, changePath(o.ID), nil, &here) == nil &&
-		here.Time.Equal(there.Time) && here.Node == there.Node && here.From == there.From
+func (r revision) knownTo(ctx context.Context, other *apiFlags) bool {
+	if r.id == 0 {
+		return false
+	}
+	there, err := call(ctx, other, api.GetChange, api.ChangePath{ID: r.id})
+	if err != nil {
+		return false
+	}
+	here, err := call(ctx, r.gateway, api.GetChange, api.ChangePath{ID: r.id})
+	return err == nil && here.Time.Equal(there.Time) && here.Node == there.Node && here.From == there.From
 }
 
-func (o *outcome) count(result string) (n int) {
-	for _, item := range o.Items {
+// count returns how many items of a commit have that result.
+func count(r *overlay.Result, result string) (n int) {
+	for _, item := range r.Items {
 		if item.Result == result {
 			n++
 		}
@@ -109,7 +100,16 @@ func (o *outcome) count(result string) (n int) {
 	return n
 }
 
-func printDiff(out io.Writer, prefix string, diff []difference) {
+// printDiff prints the diff of a change or a commit. It reads the response's body, so that numbers and the order of keys
+// print as they were sent.
+func printDiff(out io.Writer, prefix string, body []byte) {
+	var sent struct {
+		Diff []struct {
+			Path     string
+			Old, New json.RawMessage
+		}
+	}
+	_ = json.Unmarshal(body, &sent) // the client has decoded it before
 	value := func(raw json.RawMessage) string {
 		var b bytes.Buffer
 		if json.Compact(&b, raw) != nil || b.String() == "null" {
@@ -117,7 +117,7 @@ func printDiff(out io.Writer, prefix string, diff []difference) {
 		}
 		return b.String()
 	}
-	for _, d := range diff {
+	for _, d := range sent.Diff {
 		fmt.Fprintf(out, "%s  %s: %s -> %s\n", prefix, oneLine(d.Path), value(d.Old), value(d.New))
 	}
 }

@@ -4,13 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 
 	"github.com/spf13/cobra"
 
 	"weir/app"
 	"weir/cluster"
 	"weir/config"
+	"weir/internal/api"
 )
 
 // validation is what weir validate --json prints.
@@ -49,7 +49,7 @@ Warnings, such as an expired certificate or a route that can never match, leave 
 		},
 	}
 	configFlag(c)
-	c.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	jsonFlag(c, &asJSON)
 	return c
 }
 
@@ -61,13 +61,13 @@ func printWarnings(w io.Writer, warnings config.Faults) {
 }
 
 func reloadCommand() *cobra.Command {
-	var api apiFlags
+	var gw apiFlags
 	c := &cobra.Command{
 		Use: "reload", Short: "Make a running gateway read its file again", Args: args(cobra.NoArgs),
 		Example: "  weir reload --admin http://127.0.0.1:8080",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var answer app.Reloaded
-			if err := api.call(cmd.Context(), http.MethodPost, "/api/v1/config/reload", nil, &answer); err != nil {
+			answer, err := call(cmd.Context(), &gw, api.Reload, api.None{})
+			if err != nil {
 				return err
 			}
 			printWarnings(cmd.ErrOrStderr(), answer.Warnings)
@@ -75,7 +75,7 @@ func reloadCommand() *cobra.Command {
 			return nil
 		},
 	}
-	api.add(c)
+	gw.add(c)
 	return c
 }
 

@@ -2,19 +2,126 @@ package cli
 
 import (
 	"cmp"
+	"context"
+	cryptotls "crypto/tls"
+	"crypto/x509"
 	"errors"
+	"fmt"
+	"net/http"
 	"os"
 	"strings"
 
+	"github.com/spf13/cobra"
+
 	"weir/internal/api"
+	"weir/internal/outbound"
 	"weir/internal/textfile"
 )
 
-// connect returns a client for the gateway that the flags name. It opens no connection.
+const defaultAdmin = "http://127.0.0.1:8080"
+
+// accessFlags are what a command presents to a gateway, and what it trusts.
+type accessFlags struct {
+	token     string
+	note      string // goes with every write
+	tls       outbound.TLSOptions
+	tlsPrefix string // of the TLS flags' names, in a command that uses the plain names for something else
+}
+
+// addTLS adds the TLS flags. --key means --cert-key, unless c already has a --key.
+func (f *accessFlags) addTLS(c *cobra.Command) {
+	add := func(value *string, name, usage string) { c.Flags().StringVar(value, f.tlsPrefix+name, "", usage) }
+	add(&f.tls.CA, "cacert", "PEM file with the authorities to trust at the admin address (default $WEIR_CACERT)")
+	add(&f.tls.Cert, "cert", "PEM file with a client certificate for the admin address (default $WEIR_CERT)")
+	add(&f.tls.Key, "cert-key", "PEM file with that certificate's key (default $WEIR_KEY)")
+	add(&f.tls.ServerName, "server-name", "name to verify in the admin address's certificate (default $WEIR_SERVER_NAME)")
+	if c.Flags().Lookup("key") == nil {
+		add(&f.tls.Key, "key", "same as --cert-key")
+	}
+}
+
+func (f *accessFlags) addNote(c *cobra.Command) {
+	c.Flags().StringVar(&f.note, "note", "", "reason for the change, shown by weir changes")
+}
+
+// tlsOptions returns the TLS flags, with variables in place of those that are not given.
+func (f *accessFlags) tlsOptions() outbound.TLSOptions {
+	return outbound.TLSOptions{
+		CA:         cmp.Or(f.tls.CA, os.Getenv("WEIR_CACERT")),
+		Cert:       cmp.Or(f.tls.Cert, os.Getenv("WEIR_CERT")),
+		Key:        cmp.Or(f.tls.Key, os.Getenv("WEIR_KEY")),
+		ServerName: cmp.Or(f.tls.ServerName, os.Getenv("WEIR_SERVER_NAME")),
+	}
+}
+
+// apiFlags say how to reach a running gateway's admin API.
+type apiFlags struct {
+	accessFlags
+	admin  string
+	client *api.Client // set by connect
+}
+
+func (f *apiFlags) add(c *cobra.Command) {
+	c.Flags().StringVar(&f.admin, "admin", defaultAdmin, "admin address of a running gateway")
+	c.Flags().StringVar(&f.token, "token", "", "admin token (default $WEIR_TOKEN)")
+	f.addTLS(c)
+}
+
+// connect returns the client for the gateway that the flags name. It opens no connection.
 func (f *apiFlags) connect() (*api.Client, error) {
+	if f.client != nil {
+		return f.client, nil
+	}
 	token, err := textfile.Secret(cmp.Or(f.token, os.Getenv("WEIR_TOKEN")))
 	if err != nil || strings.ContainsAny(token, "\r\n") {
 		return nil, errors.New("the admin token must be one line of text: check --token or WEIR_TOKEN, and save its file as UTF-8")
 	}
-	return &api.Client{Address: f.admin, Token: token, Note: f.note}, nil
+	client := &api.Client{Address: f.admin, Token: token, Note: f.note}
+	if options := f.tlsOptions(); options != (outbound.TLSOptions{}) {
+		conf, err := outbound.TLSConfig(options)
+		if err != nil {
+			return nil, fmt.Errorf("TLS for the admin address: %w", err)
+		}
+		transport := &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: outbound.ForURL(conf, client.URL())}
+		client.HTTP = &http.Client{Transport: transport}
+	}
+	f.client = client
+	return client, nil
+}
+
+// singleUseClient returns an HTTP client that uses no proxy and keeps no connection.
+func singleUseClient(conf *cryptotls.Config) *http.Client {
+	return &http.Client{Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: conf}}
+}
+
+// unreachableError is an error that every other request to the gateway would meet too.
+type unreachableError struct{ error }
+
+func (e unreachableError) Unwrap() error { return e.error }
+
+// send is Endpoint.Send to the gateway that f names. Its errors say which flag helps.
+func send[In, Out any](ctx context.Context, f *apiFlags, e api.Endpoint[In, Out], request In) (api.Reply[Out], error) {
+	client, err := f.connect()
+	if err != nil {
+		return api.Reply[Out]{}, unreachableError{err}
+	}
+	reply, err := e.Send(ctx, client, request)
+	switch {
+	case errors.Is(err, api.ErrAddress):
+		return reply, usageError{err}
+	case errors.As(err, new(x509.UnknownAuthorityError)):
+		err = fmt.Errorf("%w\nto trust a private authority, pass its certificate with --%scacert", err, f.tlsPrefix)
+	case errors.As(err, new(x509.HostnameError)):
+		err = fmt.Errorf("%w\npass a name that the certificate has with --%sserver-name", err, f.tlsPrefix)
+	}
+	if errors.As(err, new(*api.UnreachableError)) {
+		err = unreachableError{err}
+	}
+	return reply, err
+}
+
+// call is send for a caller that needs only the decoded response.
+func call[In, Out any](ctx context.Context, f *apiFlags, e api.Endpoint[In, Out], request In) (Out, error) {
+	reply, err := send(ctx, f, e, request)
+	return reply.Value, err
 }

@@ -5,21 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"weir/app"
-	"weir/control"
+	"weir/internal/api"
 )
-
-const controlPath = "/api/v1/control"
 
 func controlCommand() *cobra.Command {
 	c := &cobra.Command{
@@ -32,37 +26,38 @@ func controlCommand() *cobra.Command {
 }
 
 func controlStatusCommand() *cobra.Command {
-	var api apiFlags
+	var gw apiFlags
 	var asJSON bool
 	c := &cobra.Command{
 		Use: "status", Short: "Show the store's health and each gateway's revision", Args: args(cobra.NoArgs),
 		Long:    "Show the store's health and each gateway's revision. Exits 0 if this gateway can make changes, else 1.",
 		Example: "  weir control status --admin http://10.0.0.1:8080",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var v app.ControlView
-			err := api.call(cmd.Context(), http.MethodGet, controlPath, nil, &v)
+			reply, err := send(cmd.Context(), &gw, api.GetControl, api.ControlQuery{})
 			if err != nil {
 				return err
 			}
-			if v.Health != app.HealthOK {
+			if reply.Value.Health != api.HealthOK {
 				err = errors.New("this gateway refuses changes")
 			}
 			if asJSON {
-				return errors.Join(err, writeJSON(cmd.OutOrStdout(), v))
+				return errors.Join(err, writeBody(cmd.OutOrStdout(), reply.Body))
 			}
-			return errors.Join(err, printControl(cmd.OutOrStdout(), &v))
+			return errors.Join(err, printControl(cmd.OutOrStdout(), &reply.Value))
 		},
 	}
-	api.add(c)
-	c.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	gw.add(c)
+	jsonFlag(c, &asJSON)
 	return c
 }
 
-func printControl(out io.Writer, v *app.ControlView) error {
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintf(w, "backend\t%s\nhealth\t%s since %s\n", v.Backend, v.Health, v.Since.Format(time.RFC3339))
+func printControl(out io.Writer, v *api.ControlView) error {
+	w := newTable(out)
+	w.row("backend", v.Backend)
+	w.row("health", fmt.Sprintf("%s since %s", v.Health, v.Since.Format(time.RFC3339)))
 	if v.Backend == "raft" {
-		fmt.Fprintf(w, "members\t%s\nleader\t%s\n", cmp.Or(strings.Join(v.Members, ", "), "none yet"), cmp.Or(v.Leader, "none"))
+		w.row("members", cmp.Or(strings.Join(v.Members, ", "), "none yet"))
+		w.row("leader", cmp.Or(v.Leader, "none"))
 	}
 	trimmed := "never"
 	if !v.Trimmed.IsZero() {
@@ -72,59 +67,59 @@ func printControl(out io.Writer, v *app.ControlView) error {
 	if v.Records == 1 {
 		records = "record"
 	}
-	fmt.Fprintf(w, "revision\t%d\nentries\t%d\nlog\t%d %s, %.1f KiB\ntrimmed\t%s\n", v.Revision, v.Entries, v.Records, records, float64(v.Bytes)/1024, trimmed)
+	w.row("revision", v.Revision)
+	w.row("entries", v.Entries)
+	w.row("log", fmt.Sprintf("%d %s, %.1f KiB", v.Records, records, float64(v.Bytes)/1024))
+	w.row("trimmed", trimmed)
 
-	fmt.Fprintln(w, "\nGATEWAY\tSTORE\tREVISION\tIN FORCE\tMISFITS")
+	w.linef("")
+	w.row("GATEWAY", "STORE", "REVISION", "IN FORCE", "MISFITS")
 	for _, g := range v.Gateways {
-		if g.Health == app.HealthUnreachable {
-			fmt.Fprintf(w, "%s\t%s\t-\t-\t-\n", g.Name, g.Health)
+		if g.Health == api.HealthUnreachable {
+			w.row(g.Name, g.Health, "-", "-", "-")
 			continue
 		}
 		if g.Separate {
 			g.Health = "separate (" + g.Store + ")"
 		}
-		fmt.Fprintf(w, "%s\t%s\t%d\t%d\t%d\n", g.Name, g.Health, g.Revision, g.Applied, g.MisfitCount)
+		w.row(g.Name, g.Health, g.Revision, g.Applied, g.MisfitCount)
 	}
 	for _, warning := range v.Warnings {
-		fmt.Fprintln(w, "warning:", warning)
+		w.linef("warning: %s", warning)
 	}
-	return w.Flush()
+	return w.flush()
 }
 
 func controlBackupCommand() *cobra.Command {
-	var api apiFlags
+	var gw apiFlags
 	c := &cobra.Command{
 		Use: "backup [FILE]", Short: "Save all API changes and their history", Args: args(cobra.MaximumNArgs(1)),
 		Long: `Save all API changes and their history to a file, or to standard output. Secrets stay encrypted.
 If the store is away or has lost changes, the backup holds the gateway's copy.`,
 		Example: "  weir control backup control.json",
 		RunE: func(cmd *cobra.Command, files []string) error {
-			a, err := api.send(cmd.Context(), http.MethodGet, controlPath+"/backup", nil, nil)
+			reply, err := send(cmd.Context(), &gw, api.BackupStore, api.None{})
 			if err != nil {
 				return err
 			}
-			if a.status != http.StatusOK {
-				return a.problem()
-			}
-			var b control.Backup
-			if err := cmp.Or(a.decode(&b), b.Check()); err != nil {
+			if err := reply.Value.Check(); err != nil {
 				return err
 			}
-			if warning := a.header.Get("Weir-Warning"); warning != "" {
+			if warning := reply.Header.Get(api.WarningHeader); warning != "" {
 				fmt.Fprintln(cmd.ErrOrStderr(), "warning:", warning)
 			}
 			if len(files) == 0 || files[0] == "-" {
-				_, err = cmd.OutOrStdout().Write(a.body)
+				_, err = cmd.OutOrStdout().Write(reply.Body)
 				return err
 			}
-			if err := replaceFile(files[0], a.body); err != nil {
+			if err := replaceFile(files[0], reply.Body); err != nil {
 				return fmt.Errorf("write %s: %w", files[0], err)
 			}
-			_, err = fmt.Fprintf(cmd.OutOrStdout(), "saved revision %d to %s\n", b.Revision, files[0])
+			_, err = fmt.Fprintf(cmd.OutOrStdout(), "saved revision %d to %s\n", reply.Value.Revision, files[0])
 			return err
 		},
 	}
-	api.add(c)
+	gw.add(c)
 	return c
 }
 
@@ -146,7 +141,7 @@ func replaceFile(path string, text []byte) error {
 }
 
 func controlRestoreCommand() *cobra.Command {
-	var api apiFlags
+	var gw apiFlags
 	var force bool
 	c := &cobra.Command{
 		Use: "restore [FILE]", Short: "Fill the store from a gateway's copy or a backup", Args: args(cobra.MaximumNArgs(1)),
@@ -168,39 +163,32 @@ which repairs a store that was emptied or rewound. All gateways follow. To undo 
 					return errors.New("the backup is empty: name a file that weir control backup wrote")
 				}
 			}
-			return replaceStore(cmd, &api, "/restore?force="+strconv.FormatBool(force), backup)
+			return replaceStore(cmd, &gw, api.RestoreStore, api.StoreRestore{Force: force, File: backup})
 		},
 	}
-	api.add(c)
-	api.addNote(c)
+	gw.add(c)
+	gw.addNote(c)
 	c.Flags().BoolVar(&force, "force", false, "use this gateway's copy although another gateway knows changes that it lacks")
 	return c
 }
 
 func controlAcceptCommand() *cobra.Command {
-	var api apiFlags
+	var gw apiFlags
 	c := &cobra.Command{
 		Use: "accept", Short: "Make all gateways follow a store that was emptied or rewound", Args: args(cobra.NoArgs),
 		Long: `Make all gateways follow a store that was emptied or rewound. They drop the changes that the store lacks.
 Each gateway saves what it had as control-REVISION.json in its node.data_dir.`,
 		Example: "  weir control accept --note 'the database was rolled back on purpose'",
-		RunE:    func(cmd *cobra.Command, _ []string) error { return replaceStore(cmd, &api, "/accept", nil) },
+		RunE:    func(cmd *cobra.Command, _ []string) error { return replaceStore(cmd, &gw, api.AcceptStore, api.None{}) },
 	}
-	api.add(c)
-	api.addNote(c)
+	gw.add(c)
+	gw.addNote(c)
 	return c
 }
 
-func replaceStore(cmd *cobra.Command, api *apiFlags, path string, body []byte) error {
-	a, err := api.send(cmd.Context(), http.MethodPost, controlPath+path, body, nil)
+func replaceStore[In any](cmd *cobra.Command, gw *apiFlags, e api.Endpoint[In, api.StoreReplaced], request In) error {
+	done, err := call(cmd.Context(), gw, e, request)
 	if err != nil {
-		return err
-	}
-	if a.status != http.StatusOK {
-		return a.problem()
-	}
-	var done app.StoreReplaced
-	if err := a.decode(&done); err != nil {
 		return err
 	}
 	for _, warning := range done.Warnings {

@@ -4,21 +4,18 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
-	"fmt"
-	"net/http"
-	"net/url"
 	"slices"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"weir/internal/api"
 	"weir/internal/event"
 )
 
 func eventsCommand() *cobra.Command {
-	var api apiFlags
+	var gw apiFlags
 	var types []string
 	var asJSON bool
 	var limit int
@@ -31,31 +28,31 @@ Times are local. The gateway keeps the last 1,000 events of each type until it s
 			if limit < 1 {
 				return usageError{errors.New("events: --limit must be at least 1")}
 			}
-			var list []event.Event
-			query := url.Values{"type": types, "limit": {fmt.Sprint(limit)}}
-			if err := api.call(cmd.Context(), http.MethodGet, "/api/v1/events?"+query.Encode(), nil, &list); err != nil {
+			list, err := call(cmd.Context(), &gw, api.ListEvents, api.EventsQuery{Types: types, Limit: api.Limit(limit)})
+			if err != nil {
 				return err
 			}
-			w := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 0, 2, ' ', 0)
-			if !asJSON {
-				fmt.Fprintln(w, "TIME\tTYPE\tSUBJECT\tDETAIL")
-			}
-			for _, e := range slices.Backward(list) {
-				if asJSON {
-					if err := json.NewEncoder(w).Encode(json.RawMessage(e.JSON())); err != nil { // on one line
+			slices.Reverse(list)
+			if asJSON {
+				for _, e := range list {
+					if err := json.NewEncoder(cmd.OutOrStdout()).Encode(json.RawMessage(e.JSON())); err != nil { // on one line
 						return err
 					}
-				} else {
-					fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", e.Time.Local().Format(time.DateTime), e.Type, cmp.Or(oneLine(e.Subject), "-"), oneLine(summarize(e)))
 				}
+				return nil
 			}
-			return w.Flush()
+			w := newTable(cmd.OutOrStdout(), "TIME", "TYPE", "SUBJECT", "DETAIL")
+			for _, e := range list {
+				w.row(e.Time.Local().Format(time.DateTime), e.Type, cmp.Or(oneLine(e.Subject), "-"), summarize(e))
+			}
+			return w.flush()
 		},
 	}
 	c.AddCommand(setAsideCommand(), resendCommand(), discardCommand())
-	api.add(c)
+	gw.add(c)
 	c.Flags().StringSliceVar(&types, "type", nil, "list only these types, such as limit.reached or 'breaker.*'")
-	c.Flags().BoolVar(&asJSON, "json", false, "print CloudEvents, one a line")
+	jsonFlag(c, &asJSON)
+	c.Flag("json").Usage = "print CloudEvents, one a line"
 	c.Flags().IntVar(&limit, "limit", 50, "list at most this many events")
 	return c
 }

@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
@@ -17,71 +16,77 @@ import (
 	"weir/gateway/explain"
 	"weir/gateway/policy"
 	"weir/gateway/pool"
+	"weir/internal/api"
 )
 
 // printExplanation writes an explanation for people.
 func printExplanation(out io.Writer, e *explain.Explanation) error {
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintf(w, "request\t%s %s%s from %s\n", e.Method, e.Host, e.Path, e.Client)
+	w := newTable(out)
+	w.row("request", fmt.Sprintf("%s %s%s from %s", e.Method, e.Host, e.Path, e.Client))
 	for _, r := range e.Considered {
 		why := "matches"
 		if !r.Matched {
 			why = "no: " + r.Why
 		}
-		fmt.Fprintf(w, "route\t%s: %s\n", r.Route, why)
+		w.row("route", fmt.Sprintf("%s: %s", r.Route, why))
 	}
 	for _, name := range slices.Sorted(maps.Keys(e.Dimensions)) {
-		fmt.Fprintf(w, "dimension\t%s = %s\n", name, e.Dimensions[name])
+		w.row("dimension", fmt.Sprintf("%s = %s", name, e.Dimensions[name]))
 	}
 	if e.Priority != "" && e.Priority != "normal" {
-		fmt.Fprintf(w, "priority\t%s\n", e.Priority)
+		w.row("priority", e.Priority)
 	}
 	for i := range e.Policies {
-		fmt.Fprintf(w, "policy\t%s\n", policyLine(&e.Policies[i]))
+		w.row("policy", policyLine(&e.Policies[i]))
 	}
 	for _, name := range slices.Sorted(maps.Keys(e.Switches)) {
-		fmt.Fprintf(w, "switch\t%s: %s\n", name, switchLine(e.Switches[name].On, e.Switches[name].Why))
+		w.row("switch", fmt.Sprintf("%s: %s", name, switchLine(e.Switches[name].On, e.Switches[name].Why)))
 	}
 	for _, p := range e.Pools {
 		panics := ""
 		if p.Panic {
 			panics = ", panic: all are used"
 		}
-		fmt.Fprintf(w, "pool\t%s (%.0f%%): %d of %d endpoints healthy%s; %d of %d seats in use, %d waiting; %d of %d tunnels\n", p.Pool, 100*p.Share, p.Healthy, len(p.Endpoints), panics, p.InUse, p.Seats, p.Waiting, p.Tunnels, p.MaxTunnels)
+		w.row("pool",
+			fmt.Sprintf("%s (%.0f%%): %d of %d endpoints healthy%s; %d of %d seats in use, %d waiting; %d of %d tunnels",
+				p.Pool, 100*p.Share, p.Healthy, len(p.Endpoints), panics, p.InUse, p.Seats, p.Waiting, p.Tunnels,
+				p.MaxTunnels))
 		if line := queueLine(&p.Queue); line != "" {
-			fmt.Fprintf(w, "queue\t%s\n", line)
+			w.row("queue", line)
 		}
 		if c := p.Call; c != nil {
-			fmt.Fprintf(w, "grpc\tdeadline %s; retries %s; failures %s\n", c.Deadline, c.Retries, c.Failures)
+			w.row("grpc", fmt.Sprintf("deadline %s; retries %s; failures %s", c.Deadline, c.Retries, c.Failures))
 		}
 		for _, ep := range p.Endpoints {
-			fmt.Fprintf(w, "endpoint\t%s: %s, breaker %s, %d in flight, %d tunnels\n", ep.Endpoint, ep.State, ep.Breaker, ep.InFlight, ep.Tunnels)
+			w.row("endpoint",
+				fmt.Sprintf("%s: %s, breaker %s, %d in flight, %d tunnels", ep.Endpoint, ep.State, ep.Breaker, ep.InFlight,
+					ep.Tunnels))
 		}
 	}
 	if st := e.Stream; st != nil {
-		fmt.Fprintf(w, "stream\tseat %s; idle timeout %s; longest life %s\n", st.Seat, st.Idle, st.Lifetime)
+		w.row("stream", fmt.Sprintf("seat %s; idle timeout %s; longest life %s", st.Seat, st.Idle, st.Lifetime))
 	}
 	if e.Cache != "" {
-		fmt.Fprintf(w, "cache\t%s\n", e.Cache)
+		w.row("cache", e.Cache)
 	}
 	for _, c := range e.Changes {
-		fmt.Fprintf(w, "changes\t%s\n", c)
+		w.row("changes", c)
 	}
 	if e.Answer != "" {
-		fmt.Fprintf(w, "answer\t%s\n", e.Answer)
+		w.row("answer", e.Answer)
 	}
 	if e.Upstream != "" {
-		fmt.Fprintf(w, "upstream\t%s\n", e.Upstream)
+		w.row("upstream", e.Upstream)
 	}
 	if e.Refusal != "" {
-		fmt.Fprintf(w, "grpc\trefusals %s\n", e.Refusal)
+		w.row("grpc", fmt.Sprintf("refusals %s", e.Refusal))
 	}
 	if e.Status != 0 {
-		fmt.Fprintf(w, "verdict\t%s: %d, %s\n", e.Verdict, e.Status, e.Detail)
+		w.row("verdict", fmt.Sprintf("%s: %d, %s", e.Verdict, e.Status, e.Detail))
 	} else {
-		fmt.Fprintf(w, "verdict\t%s\n", e.Verdict)
+		w.row("verdict", e.Verdict)
 	}
-	return w.Flush()
+	return w.flush()
 }
 
 // switchLine says whether a switch is on, and why.
@@ -148,7 +153,7 @@ func explainCommand() *cobra.Command {
 	var remote string
 	var headers []string
 	var asJSON bool
-	var api apiFlags
+	var gw apiFlags
 	c := &cobra.Command{
 		Use: "explain METHOD URL", Short: "Show what would happen to a request", Args: args(cobra.ExactArgs(2)),
 		Long: `Show what would happen to a request: its route, dimensions, policies and pools. Nothing is sent or charged.
@@ -168,8 +173,8 @@ Use -c for a file, or --admin for a running gateway. Listener settings such as r
 				if flag := config.ChangedFlag(cmd.Flags()); flag != "" {
 					return usageError{fmt.Errorf("explain: %s overrides a file and --admin asks a running gateway: give one of them", flag)}
 				}
-				e = new(explain.Explanation)
-				err = api.call(cmd.Context(), http.MethodPost, "/api/v1/explain", map[string]any{"method": a[0], "url": a[1], "headers": header, "remote": remote}, e)
+				request := api.ExplainRequest{Method: a[0], URL: a[1], Headers: headerValues(header), Remote: remote}
+				e, err = call(cmd.Context(), &gw, api.Explain, api.ExplainCall{Body: request})
 			} else {
 				var conf *config.Config
 				if conf, _, err = loadConfig(cmd); err == nil {
@@ -186,10 +191,10 @@ Use -c for a file, or --admin for a running gateway. Listener settings such as r
 		},
 	}
 	configFlag(c)
-	api.add(c)
+	gw.add(c)
 	c.Flags().StringArrayVarP(&headers, "header", "H", nil, "header field, as curl takes it")
 	c.Flags().StringVar(&remote, "remote", "", "address of the client (default 127.0.0.1)")
-	c.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	jsonFlag(c, &asJSON)
 	return c
 }
 
@@ -203,4 +208,12 @@ func parseHeaders(lines []string) (http.Header, error) {
 		h.Add(strings.TrimSpace(name), strings.TrimSpace(value))
 	}
 	return h, nil
+}
+
+func headerValues(header http.Header) map[string]api.Values {
+	values := map[string]api.Values{}
+	for name, list := range header {
+		values[name] = list
+	}
+	return values
 }

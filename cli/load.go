@@ -18,7 +18,7 @@ import (
 // loadFlags are the flags of weir load. Those that need no parsing go straight into options.
 type loadFlags struct {
 	options                           loadgen.Options
-	api                               apiFlags
+	gw                                apiFlags
 	headers                           []string
 	rate, body, tenants, distribution string
 	tls                               outbound.TLSOptions
@@ -55,9 +55,11 @@ The exit code is 1 if a URL never responded.`,
 	flags.StringVar(&f.tls.Key, "key", "", "PEM file with the client certificate's key")
 	flags.StringVar(&f.tls.ServerName, "server-name", "", "name to verify in the servers' certificates (default: each URL's host)")
 	flags.BoolVarP(&f.tls.Insecure, "insecure", "k", false, "accept any certificate from the URLs")
-	flags.StringVar(&f.api.admin, "admin", "", "admin address of a gateway, to compare the results with its policies")
-	flags.StringVar(&f.api.token, "token", "", "admin token (default $WEIR_TOKEN)")
-	flags.BoolVar(&f.asJSON, "json", false, "print JSON")
+	flags.StringVar(&f.gw.admin, "admin", "", "admin address of a gateway, to compare the results with its policies")
+	flags.StringVar(&f.gw.token, "token", "", "admin token (default $WEIR_TOKEN)")
+	f.gw.tlsPrefix = "admin-" // the plain names are for the URLs
+	f.gw.addTLS(c)
+	jsonFlag(c, &f.asJSON)
 	return c
 }
 
@@ -72,9 +74,9 @@ func (f *loadFlags) run(cmd *cobra.Command, urls []string) error {
 	}
 	ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	if f.api.admin != "" {
+	if f.gw.admin != "" {
 		var err error
-		if o.Limits, err = gatewayLimits(ctx, &f.api); err != nil {
+		if o.Limits, err = gatewayLimits(ctx, &f.gw); err != nil {
 			return err
 		}
 	}

@@ -8,26 +8,20 @@ import (
 	"net/url"
 	"time"
 
-	"weir/gateway/explain"
 	"weir/gateway/policy"
+	"weir/internal/api"
 	"weir/loadgen"
 )
 
-// policyShape is what a load's model needs to know about a policy beyond its explanation.
-type policyShape struct {
-	Name, Scope, Settle string
-	Dimensions          []string
-}
-
 // gatewayLimits returns a function that asks a gateway which limits apply to a request.
-func gatewayLimits(ctx context.Context, api *apiFlags) (loadgen.LimitsFunc, error) {
-	var list []policyShape
-	if err := api.call(ctx, http.MethodGet, "/api/v1/policies", nil, &list); err != nil {
+func gatewayLimits(ctx context.Context, gw *apiFlags) (loadgen.LimitsFunc, error) {
+	list, err := call(ctx, gw, api.Policies.List, api.ItemsQuery{})
+	if err != nil {
 		return nil, err
 	}
-	shapes := map[string]policyShape{}
+	shapes := map[string]api.PolicyKeys{}
 	for _, s := range list {
-		shapes[s.Name] = s
+		shapes[s.Name] = s.PolicyKeys
 	}
 	return func(method, target string, header http.Header) ([]loadgen.Limit, error) {
 		u, err := url.Parse(target)
@@ -37,21 +31,23 @@ func gatewayLimits(ctx context.Context, api *apiFlags) (loadgen.LimitsFunc, erro
 		gateway := u.Host
 		u.User, u.Host = nil, cmp.Or(header.Get("Host"), u.Host)
 		header.Del("Host")
-		var e explain.Explanation
-		if err := api.call(ctx, http.MethodPost, "/api/v1/explain", map[string]any{"method": method, "url": u.String(), "headers": header}, &e); err != nil {
+		request := api.ExplainRequest{Method: method, URL: u.String(), Headers: headerValues(header)}
+		e, err := call(ctx, gw, api.Explain, api.ExplainCall{Body: request})
+		if err != nil {
 			return nil, err
 		}
 		var limits []loadgen.Limit
 		for _, p := range e.Policies {
 			if p.Applies && p.Mode == "enforce" && p.Action != "tag" {
-				limits = append(limits, shapes[p.Policy].limit(&p, e.Dimensions, gateway, header))
+				limits = append(limits, modelLimit(shapes[p.Policy], &p, e.Dimensions, gateway, header))
 			}
 		}
 		return limits, nil
 	}, nil
 }
 
-func (s policyShape) limit(p *policy.Explained, dimensions map[string]string, gateway string, header http.Header) loadgen.Limit {
+// modelLimit describes a policy to the load's model.
+func modelLimit(s api.PolicyKeys, p *policy.Explained, dimensions map[string]string, gateway string, header http.Header) loadgen.Limit {
 	l := loadgen.Limit{
 		Policy: p.Policy, Algorithm: p.Algorithm, Bucket: p.Override,
 		Limit: float64(p.Limit), Burst: float64(p.Burst), Remaining: float64(p.Remaining), Cost: float64(p.Cost),

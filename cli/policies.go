@@ -9,11 +9,11 @@ import (
 	"io"
 	"net/http"
 	"slices"
-	"strconv"
 	"strings"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
+
+	"weir/internal/api"
 )
 
 func policiesCommand() *cobra.Command {
@@ -30,14 +30,6 @@ One address is enough for gateways that share a store. Repeat --admin to reach o
 	return c
 }
 
-// policyRow is what `policies ls` shows of a policy. Limit and Burst are numbers or shares.
-type policyRow struct {
-	Name, Algorithm, Window, Scope, Mode, Source string
-	Limit, Burst                                 any
-	Misfit                                       any
-	Dimensions                                   []string
-}
-
 func policiesLsCommand() *cobra.Command {
 	var fleet fleetFlags
 	var asJSON bool
@@ -48,30 +40,29 @@ func policiesLsCommand() *cobra.Command {
   weir policies ls --json | jq -r '.[].name'`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			out := cmd.OutOrStdout()
-			return fleet.each(func(api *apiFlags, prefix string) error {
-				var all json.RawMessage
-				var rows []policyRow
-				if err := api.call(cmd.Context(), http.MethodGet, "/api/v1/policies", nil, &all, &rows); err != nil {
+			return fleet.each(func(gw *apiFlags, prefix string) error {
+				reply, err := send(cmd.Context(), gw, api.Policies.List, api.ItemsQuery{})
+				if err != nil {
 					return err
 				}
 				if asJSON {
-					return writeJSON(out, all)
+					return writeBody(out, reply.Body)
 				}
 				if prefix != "" {
 					fmt.Fprintln(out, strings.TrimSpace(prefix))
 				}
-				return printPolicies(out, rows)
+				return printPolicies(out, reply.Value)
 			})
 		},
 	}
 	fleet.add(c)
-	c.Flags().BoolVar(&asJSON, "json", false, "print the full policies as JSON")
+	jsonFlag(c, &asJSON)
+	c.Flag("json").Usage = "print the full policies as JSON"
 	return c
 }
 
-func printPolicies(out io.Writer, rows []policyRow) error {
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "NAME\tALGORITHM\tLIMIT\tWINDOW\tBURST\tDIMENSIONS\tMODE\tSOURCE\tSCOPE")
+func printPolicies(out io.Writer, rows []api.Policy) error {
+	w := newTable(out, "NAME", "ALGORITHM", "LIMIT", "WINDOW", "BURST", "DIMENSIONS", "MODE", "SOURCE", "SCOPE")
 	for _, r := range rows {
 		if r.Misfit != nil {
 			r.Source += " (does not fit: see weir control status)"
@@ -80,10 +71,10 @@ func printPolicies(out io.Writer, rows []policyRow) error {
 		if r.Algorithm == "concurrency" {
 			window = "-"
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", r.Name, r.Algorithm, amount(r.Limit), cmp.Or(window, "-"), amount(r.Burst),
+		w.row(r.Name, r.Algorithm, amount(r.Limit), cmp.Or(window, "-"), amount(r.Burst),
 			cmp.Or(strings.Join(r.Dimensions, ","), "-"), r.Mode, r.Source, cmp.Or(r.Scope, "-"))
 	}
-	return w.Flush()
+	return w.flush()
 }
 
 // amount shows a limit or burst: "-" for one that the policy does not have.
@@ -100,25 +91,25 @@ func amount(v any) string {
 }
 
 func policiesGetCommand() *cobra.Command {
-	var api apiFlags
+	var gw apiFlags
 	c := &cobra.Command{
 		Use: "get NAME", Short: "Print a policy with its defaults", Args: args(cobra.ExactArgs(1)),
 		Long: `Print a policy as JSON, with its defaults filled in. You can pass the output to apply or paste it into a configuration file.`,
 		Example: `  weir policies get tenant-plan > tenant-plan.json
   weir policies apply -f tenant-plan.json --admin http://10.0.0.2:8080`,
 		RunE: func(cmd *cobra.Command, a []string) error {
-			var view json.RawMessage
-			if err := api.call(cmd.Context(), http.MethodGet, policyPath(a[0]), nil, &view); err != nil {
+			reply, err := send(cmd.Context(), &gw, api.Policies.Get, api.ItemQuery{Name: a[0]})
+			if err != nil {
 				return err
 			}
-			text, err := policyText(view)
+			text, err := policyText(reply.Body)
 			if err != nil {
 				return err
 			}
 			return writeJSON(cmd.OutOrStdout(), text)
 		},
 	}
-	api.add(c)
+	gw.add(c)
 	return c
 }
 
@@ -159,19 +150,15 @@ func policiesDeleteCommand() *cobra.Command {
 If one can't be deleted, the others still are, and the exit code is 1.`,
 		Example: "  weir policies delete user-in-tenant tenant-plan",
 		RunE: func(cmd *cobra.Command, names []string) error {
-			made := map[string][]*outcome{} // at earlier gateways, by policy
-			return fleet.each(func(api *apiFlags, prefix string) error {
+			made := map[string][]revision{} // at earlier gateways, by policy
+			return fleet.each(func(gw *apiFlags, prefix string) error {
 				return inTurn(names, func(name string) (again bool, err error) {
-					a, err := api.send(cmd.Context(), http.MethodDelete, policyPath(name), nil, nil)
-					if err != nil {
-						return false, err
-					}
-					shared := func(o *outcome) bool { return o.knownTo(cmd.Context(), api) }
-					if a.status < 300 {
-						id, _ := strconv.ParseUint(a.header.Get("Weir-Revision"), 10, 64) // an older gateway sends none
-						made[name] = append(made[name], &outcome{ID: id, gateway: api})
-					} else if a.status != http.StatusNotFound || !slices.ContainsFunc(made[name], shared) {
-						return a.status == http.StatusConflict, a.problem()
+					reply, err := send(cmd.Context(), gw, api.Policies.Delete, api.ItemPath{Name: name})
+					shared := func(r revision) bool { return r.knownTo(cmd.Context(), gw) }
+					if err == nil {
+						made[name] = append(made[name], revision{gw, reply.Revision()})
+					} else if reply.Status != http.StatusNotFound || !slices.ContainsFunc(made[name], shared) {
+						return reply.Status == http.StatusConflict, err
 					}
 					fmt.Fprintf(cmd.OutOrStdout(), "%s%-10s %s\n", prefix, "deleted", name)
 					return false, nil

@@ -5,11 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"os"
 	"slices"
 
 	"github.com/spf13/cobra"
 
+	"weir/internal/api"
 	"weir/overlay"
 )
 
@@ -39,8 +41,8 @@ Gateways that share a store get the change once. A gateway too old for weir chan
 			if b.prune && len(b.unread) == 0 && !slices.ContainsFunc(paths, isDir) {
 				return usageError{errors.New("policies apply: --prune deletes every policy that is not given, so it needs a directory: write -f DIR")}
 			}
-			err := fleet.each(func(api *apiFlags, prefix string) error {
-				return b.apply(cmd.Context(), api, cmd.OutOrStdout(), prefix)
+			err := fleet.each(func(gw *apiFlags, prefix string) error {
+				return b.apply(cmd.Context(), gw, cmd.OutOrStdout(), prefix)
 			})
 			return errors.Join(errors.Join(b.unread...), err)
 		},
@@ -63,59 +65,65 @@ type policyBatch struct {
 	sources       []policySource
 	unread        []error // with any of these, the other files are only checked
 	dryRun, prune bool
-	made          []*outcome // at earlier gateways
+	made          []madeCommit // at earlier gateways
 	warnings      io.Writer
 }
 
+// madeCommit is a commit, with the reply that reported it.
+type madeCommit struct {
+	revision
+	reply commitReply
+}
+
 // apply commits the batch at one gateway, unless its store has the commit already.
-func (b *policyBatch) apply(ctx context.Context, api *apiFlags, out io.Writer, prefix string) error {
+func (b *policyBatch) apply(ctx context.Context, gw *apiFlags, out io.Writer, prefix string) error {
 	body := overlay.Batch{Prune: b.prune && len(b.unread) == 0}
 	for _, s := range b.sources {
 		body.Policies = append(body.Policies, overlay.File{File: s.file, Text: string(s.text)})
 	}
 
 	// The dry run also brings the gateway up to date with its store.
-	o, err := api.commit(ctx, changesPath, body, true)
+	o, err := commit(ctx, gw, api.ApplyChanges, api.Changes{Commit: api.Commit{DryRun: true}, Body: body}, true)
 	switch old := errors.Is(err, errNoChanges); {
 	case len(b.unread) > 0 && (old || err == nil):
 		return errNothingChanged
 	case old && (b.dryRun || b.prune):
 		return fmt.Errorf("%w, or apply without --dry-run and --prune", err)
 	case old:
-		return (&applier{api: api, out: out, warnings: b.warnings, prefix: prefix}).run(ctx, b.sources)
+		return (&applier{gw: gw, out: out, warnings: b.warnings, prefix: prefix}).run(ctx, b.sources)
 	case err != nil:
 		return err
 	}
 
-	earlier := slices.IndexFunc(b.made, func(m *outcome) bool { return m.knownTo(ctx, api) })
+	earlier := slices.IndexFunc(b.made, func(m madeCommit) bool { return m.knownTo(ctx, gw) })
 	switch {
 	case earlier >= 0:
-		o = b.made[earlier]
-	case o.count("deleted") > 0 && o.count("changed")+o.count("unchanged") == 0:
+		o = b.made[earlier].reply
+	case count(o.Value, "deleted") > 0 && count(o.Value, "changed")+count(o.Value, "unchanged") == 0:
 		err = fmt.Errorf("--prune would delete every policy created through the API (%d), so nothing was changed. "+
-			"If this is the right directory, apply it without --prune first", o.count("deleted"))
+			"If this is the right directory, apply it without --prune first", count(o.Value, "deleted"))
 		if !b.dryRun {
 			return err
 		}
 	case !b.dryRun:
-		o, err = api.commit(ctx, changesPath, body, false)
-		if errors.As(err, new(tooLargeError)) && !b.prune {
+		o, err = commit(ctx, gw, api.ApplyChanges, api.Changes{Body: body}, false)
+		if api.HasStatus(err, http.StatusRequestEntityTooLarge) && !b.prune {
 			fmt.Fprintln(b.warnings, prefix+"warning: the files are valid but too large for one change, so they are applied one at a time")
-			return (&applier{api: api, out: out, warnings: b.warnings, prefix: prefix}).run(ctx, b.sources)
+			return (&applier{gw: gw, out: out, warnings: b.warnings, prefix: prefix}).run(ctx, b.sources)
 		}
 		if err != nil {
 			return err
 		}
-		b.made = append(b.made, o)
+		b.made = append(b.made, madeCommit{revision{gw, o.Value.ID}, o})
 	}
-	for _, item := range o.Items {
-		fmt.Fprintf(out, "%s%-10s %s\n", prefix, item.verb(), item.Name)
+	for _, item := range o.Value.Items {
+		fmt.Fprintf(out, "%s%-10s %s\n", prefix, verb(item), item.Name)
 	}
 	if earlier < 0 {
-		printWarnings(b.warnings, o.Warnings)
+		printWarnings(b.warnings, o.Value.Warnings)
 	}
 	if b.dryRun {
-		printDiff(out, prefix, o.Diff)
+		printDiff(out, prefix, o.Body)
 		fmt.Fprintln(out, prefix+dryRunDone)
 	}
 	return err

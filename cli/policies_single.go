@@ -8,14 +8,14 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
 
 	"weir/config"
+	"weir/internal/api"
 )
 
 // applier sends policies one at a time, if they are too large for one change or the gateway has no /api/v1/changes.
 type applier struct {
-	api      *apiFlags
+	gw       *apiFlags
 	out      io.Writer
 	warnings io.Writer
 	prefix   string
@@ -32,76 +32,64 @@ func (b *applier) run(ctx context.Context, sources []policySource) error {
 	})
 }
 
-// apply brings one policy in force. It is tried again when somebody else changes that at the same moment.
+// apply brings one policy in force. It tries again if another operator changes that policy at the same moment.
 func (b *applier) apply(ctx context.Context, s *policySource) (what string, err error) {
+	text := api.ItemText{Body: s.text}
 	for tries := 1; ; tries++ {
-		before := &apiResponse{status: http.StatusNotFound}
+		before := api.Reply[api.Policy]{Status: http.StatusNotFound}
 		if s.policy != "" {
-			if before, err = b.send(ctx, nil, http.MethodGet, policyPath(s.policy), nil); err != nil {
-				return "", err
-			}
+			before, err = send(ctx, b.gw, api.Policies.Get, api.ItemQuery{Name: s.policy})
 		}
-		var after *apiResponse
-		switch before.status {
-		case http.StatusOK:
-			after, err = b.send(ctx, s, http.MethodPut, policyPath(s.policy), before.header.Values("ETag"))
-		case http.StatusNotFound:
-			after, err = b.send(ctx, s, http.MethodPost, "/api/v1/policies", nil)
-		default:
-			return "", b.problem(before, s)
-		}
-		if err != nil {
-			return "", err
-		}
-		var written struct{ Warnings config.Faults }
-		if after.status < 300 && after.decode(&written) == nil {
-			printWarnings(b.warnings, written.Warnings)
-		}
+		isNew := before.Status == http.StatusNotFound
+		var after api.Reply[api.Policy]
 		switch {
-		case after.status == http.StatusCreated:
+		case isNew:
+			after, err = send(ctx, b.gw, api.Policies.Create, text)
+		case err != nil:
+			return "", s.locate(err)
+		default:
+			after, err = send(ctx, b.gw, api.Policies.Put, api.ItemUpdate{ItemPath: unchangedSince(before, s.policy), ItemText: text})
+		}
+		printWarnings(b.warnings, after.Value.Warnings)
+		meanwhile := after.Status == http.StatusPreconditionFailed || isNew && after.Status == http.StatusConflict
+		switch {
+		case err == nil && after.Status == http.StatusCreated:
 			return "created", nil
-		case after.status == http.StatusOK && sameVersion(before, after):
+		case err == nil && sameVersion(before.Body, after.Body):
 			return "unchanged", nil
-		case after.status == http.StatusOK:
+		case err == nil:
 			return "updated", nil
+		case isNew && after.Status == http.StatusNotFound: // the address has no policies at all
+			return "", unreachableError{err}
+		case !meanwhile || tries == 3:
+			return "", s.locate(err)
 		}
-		meanwhile := after.status == http.StatusPreconditionFailed || after.status == http.StatusConflict && before.status == http.StatusNotFound
-		if !meanwhile || tries == 3 {
-			return "", b.problem(after, s)
-		}
 	}
 }
 
-// sameVersion reports whether two responses show the same policy. What they say about it, such as warnings, may differ.
-func sameVersion(a, b *apiResponse) bool {
-	first, err := policyText(a.body)
-	second, _ := policyText(b.body)
-	return bytes.Equal(a.body, b.body) || err == nil && bytes.Equal(first, second)
+// unchangedSince names an item for a write that fails if the item has changed since it was read.
+func unchangedSince[Item any](read api.Reply[Item], name string) api.ItemPath {
+	return api.ItemPath{Condition: api.Condition{IfMatch: read.Header.Get("ETag")}, Name: name}
 }
 
-// send sends the text of s, nil: none. match is If-Match.
-func (b *applier) send(ctx context.Context, s *policySource, method, at string, match []string) (*apiResponse, error) {
-	var body []byte
-	var header http.Header
-	if s != nil {
-		body = s.text
-		header = http.Header{"Content-Type": {"application/yaml"}, "If-Match": match} // JSON is YAML
-	}
-	a, err := b.api.send(ctx, method, at, body, header)
-	if err != nil {
-		return nil, err
-	}
-	if a.status == http.StatusUnauthorized || a.status == http.StatusForbidden || a.status == http.StatusNotFound && method == http.MethodPost {
-		return nil, unreachableError{a.problem()}
-	}
-	return a, nil
+// sameVersion reports whether two response bodies show the same policy. What they say about it, such as warnings, may differ.
+func sameVersion(a, b []byte) bool {
+	first, err := policyText(a)
+	second, _ := policyText(b)
+	return err == nil && bytes.Equal(first, second)
 }
 
-// problem returns what a response says is wrong with s, with positions in its file.
-func (b *applier) problem(a *apiResponse, s *policySource) error {
-	faults, ok := errors.AsType[config.Faults](a.problem())
+// locate adds the file of s to an error that is about its policy.
+func (s *policySource) locate(err error) error {
+	switch {
+	case api.HasStatus(err, http.StatusUnauthorized), api.HasStatus(err, http.StatusForbidden):
+		return unreachableError{err}
+	case !errors.As(err, new(*api.StatusError)):
+		return err
+	}
+	faults, ok := errors.AsType[config.Faults](err)
 	if !ok {
-		return fmt.Errorf("%s: %w", s.file, a.problem())
+		return fmt.Errorf("%s: %w", s.file, err)
 	}
 	for i := range faults {
 		if f := &faults[i]; f.File == "body" || f.File == "" {
@@ -136,5 +124,3 @@ func inTurn[T any](all []T, do func(T) (again bool, err error)) error {
 		all = left
 	}
 }
-
-func policyPath(name string) string { return "/api/v1/policies/" + url.PathEscape(name) }

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"weir/config"
+	"weir/internal/api"
 )
 
 // TestPolicySamples: those of examples/policies fit the gateways of examples/local, show every algorithm, each says what it
@@ -102,7 +103,7 @@ func script(t *testing.T, answers map[string][]string) (admin string, asked *[]s
 
 // oldGateway is a script without /api/v1/changes. Finding that out takes two calls.
 func oldGateway(t *testing.T, answers map[string][]string) (admin string, asked *[]string) {
-	answers["POST "+changesPath], answers["GET /"] = []string{"404"}, []string{"200 weir 0.1.0"}
+	answers["POST "+api.ListChanges.Path()], answers["GET /"] = []string{"404"}, []string{"200 weir 0.1.0"}
 	return script(t, answers)
 }
 
@@ -120,7 +121,7 @@ func TestApplyTooLargeForOneChange(t *testing.T) {
 	dir := filepath.Dir(write(t, "name: a"))
 	for flag, applied := range map[string]bool{"--prune=false": true, "--prune": false} {
 		admin, asked := script(t, map[string][]string{
-			"POST " + changesPath: {"200 {}", "413"}, "GET /api/v1/policies/a": {"404"}, "POST /api/v1/policies": {"201"},
+			"POST " + api.ListChanges.Path(): {"200 {}", "413"}, "GET /api/v1/policies/a": {"404"}, "POST /api/v1/policies": {"201 {}"},
 		})
 		_, err := weir("policies", "apply", "-f", dir, flag, "--admin", admin)
 		if (err == nil) != applied || slices.Contains(*asked, "POST /api/v1/policies") != applied {
@@ -147,14 +148,14 @@ func TestApplyMeetsOthers(t *testing.T) {
 		}
 	}
 	f("created a b", "", 2, map[string][]string{get: {"404"}, post: {"201 {}"}})
-	f("updated a b", "", 2, map[string][]string{get: {"200 old"}, put: {"200 new"}})
-	f("unchanged a b", "", 2, map[string][]string{get: {"200 same"}, put: {"200 same"}})
-	f("updated a b", "", 4, map[string][]string{get: {"200 old", "200 other"}, put: {"412", "200 new"}})
-	f("created a b", "", 4, map[string][]string{get: {"200 old", "404"}, put: {"412"}, post: {"201 {}"}})
-	f("updated a b", "", 4, map[string][]string{get: {"404", "200 old"}, post: {"409"}, put: {"200 new"}})
-	f("", "has changed", 6, map[string][]string{get: {"200 old"}, put: {`412 {"detail":"has changed"}`}})
+	f("updated a b", "", 2, map[string][]string{get: {`200 {"mode":"old"}`}, put: {`200 {"mode":"new"}`}})
+	f("unchanged a b", "", 2, map[string][]string{get: {`200 {"mode":"same"}`}, put: {`200 {"mode":"same"}`}})
+	f("updated a b", "", 4, map[string][]string{get: {`200 {"mode":"old"}`, `200 {"mode":"other"}`}, put: {"412", `200 {"mode":"new"}`}})
+	f("created a b", "", 4, map[string][]string{get: {`200 {"mode":"old"}`, "404"}, put: {"412"}, post: {"201 {}"}})
+	f("updated a b", "", 4, map[string][]string{get: {"404", `200 {"mode":"old"}`}, post: {"409"}, put: {`200 {"mode":"new"}`}})
+	f("", "has changed", 6, map[string][]string{get: {`200 {"mode":"old"}`}, put: {`412 {"detail":"has changed"}`}})
 	f("", path+": no room", 6, map[string][]string{get: {"404"}, post: {`409 {"detail":"no room"}`}})
-	f("", path+": from the file", 2, map[string][]string{get: {"200 old"}, put: {`409 {"detail":"from the file"}`}})
+	f("", path+": from the file", 2, map[string][]string{get: {`200 {"mode":"old"}`}, put: {`409 {"detail":"from the file"}`}})
 	f("", path+":2:8: limit: no\n"+path+":1:1: odd\npolicy child:3:4: bad", 2, map[string][]string{get: {"404"}, post: {
 		`422 {"faults":[{"file":"body","line":2,"col":8,"path":"limit","message":"limit: no"},{"message":"odd"},{"file":"policy child","line":3,"col":4,"message":"bad"}]}`}})
 	f("", "not yours", 1, map[string][]string{get: {`403 {"detail":"not yours"}`}})
@@ -264,7 +265,7 @@ func TestPolicyText(t *testing.T) {
 }
 
 func TestPrintPolicies(t *testing.T) {
-	var rows []policyRow
+	var rows []api.Policy
 	if err := json.Unmarshal([]byte(`[{"name":"a","algorithm":"token_bucket","limit":1000000000,"window":"1s","burst":"20%","dimensions":["x","y"],"mode":"enforce","source":"api","scope":"cluster"},
 		{"name":"seats","algorithm":"concurrency","limit":7,"window":"1s","burst":0,"mode":"off","source":"file"},{"name":"c","burst":""}]`), &rows); err != nil {
 		t.Fatal(err)

@@ -3,17 +3,17 @@ package cli
 import (
 	"errors"
 	"fmt"
-	"net/http"
-	"net/url"
+	"slices"
 
 	"github.com/spf13/cobra"
 
-	"weir/app"
+	"weir/internal/api"
 )
 
 func purgeCommand() *cobra.Command {
 	var fleet fleetFlags
 	var all bool
+	var what api.Purge
 	c := &cobra.Command{
 		Use: "purge", Short: "Remove responses from the cache of running gateways", Args: args(cobra.NoArgs),
 		Long: `Remove cached responses by URL (all variants), URL prefix or tag, or all of them.
@@ -25,32 +25,31 @@ The gateway passes the purge on to its cluster. The printed count covers only th
   weir purge --prefix https://shop.example/p/ --admin http://10.0.0.1:8080
   weir purge --all`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			what := url.Values{}
-			for _, by := range []string{"url", "prefix", "tag"} {
-				if f := cmd.Flags().Lookup(by); f.Changed {
-					what.Set(by, f.Value.String())
-				}
-			}
+			given := slices.DeleteFunc([]string{"url", "prefix", "tag"}, func(name string) bool { return !cmd.Flag(name).Changed })
 			if all {
-				what.Set("all", "true")
+				what.All = "true"
+				given = append(given, "all")
 			}
-			if len(what) != 1 {
+			if len(given) != 1 {
 				return usageError{errors.New("purge: choose exactly one of --url, --prefix, --tag or --all")}
 			}
-			return fleet.each(func(api *apiFlags, prefix string) error {
-				var done app.Purged
-				if err := api.call(cmd.Context(), http.MethodDelete, "/api/v1/cache?"+what.Encode(), nil, &done); err != nil {
+			if what == (api.Purge{}) {
+				return fmt.Errorf("purge: --%s is empty", given[0])
+			}
+			return fleet.each(func(gw *apiFlags, prefix string) error {
+				done, err := call(cmd.Context(), gw, api.PurgeCache, what)
+				if err != nil {
 					return err
 				}
-				_, err := fmt.Fprintf(cmd.OutOrStdout(), "%spurged %d\n", prefix, done.Purged)
+				_, err = fmt.Fprintf(cmd.OutOrStdout(), "%spurged %d\n", prefix, done.Purged)
 				return err
 			})
 		},
 	}
 	fleet.add(c)
-	c.Flags().String("url", "", "purge this URL")
-	c.Flags().String("prefix", "", "purge URLs with this prefix")
-	c.Flags().String("tag", "", "purge responses with this tag")
+	c.Flags().StringVar(&what.URL, "url", "", "purge this URL")
+	c.Flags().StringVar(&what.Prefix, "prefix", "", "purge URLs with this prefix")
+	c.Flags().StringVar(&what.Tag, "tag", "", "purge responses with this tag")
 	c.Flags().BoolVar(&all, "all", false, "purge everything")
 	return c
 }

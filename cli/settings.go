@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"io/fs"
 	"net"
-	"net/http"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -19,13 +18,14 @@ import (
 
 	"weir/config"
 	"weir/control"
+	"weir/internal/api"
 	"weir/overlay"
 	"weir/store"
 	"weir/tls"
 )
 
 func configCommand() *cobra.Command {
-	var api apiFlags
+	var gw apiFlags
 	var asJSON, changed bool
 	c := &cobra.Command{
 		Use: "config [FILE]", Short: "Print the effective configuration and the source of each value", Args: args(cobra.MaximumNArgs(1)),
@@ -39,11 +39,11 @@ With --admin, print what a running gateway uses instead.
 			var settings []config.Setting
 			switch {
 			case !cmd.Flags().Changed("admin"):
-				settings, err = fileSettings(cmd, a, api.token)
+				settings, err = fileSettings(cmd, a, gw.token)
 			case len(a) > 0 || cmd.Flags().Changed("config") || config.ChangedFlag(cmd.Flags()) != "":
 				err = usageError{errors.New("config: --admin asks a running gateway: leave out the file and the flags that override it")}
 			default:
-				settings, err = gatewaySettings(cmd.Context(), &api)
+				settings, err = gatewaySettings(cmd.Context(), &gw)
 			}
 			if err != nil {
 				return err
@@ -63,21 +63,21 @@ With --admin, print what a running gateway uses instead.
 		},
 	}
 	configFlag(c)
-	api.add(c)
+	gw.add(c)
 	c.Flag("admin").DefValue = "" // the default is the file
 	c.Flags().BoolVar(&changed, "changed", false, "leave out the defaults")
-	c.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	jsonFlag(c, &asJSON)
 	return c
 }
 
-func gatewaySettings(ctx context.Context, api *apiFlags) (settings []config.Setting, err error) {
-	var raw json.RawMessage
-	if err := api.callChanges(ctx, http.MethodGet, "/api/v1/config/sources", nil, &raw); errors.Is(err, errNoChanges) {
+func gatewaySettings(ctx context.Context, gw *apiFlags) (settings []config.Setting, err error) {
+	reply, err := sendRecent(ctx, gw, api.ListSources, api.None{})
+	if errors.Is(err, errNoChanges) {
 		return nil, errors.New("this gateway's version does not report its sources: run weir config with its file")
 	} else if err != nil {
 		return nil, err
 	}
-	d := json.NewDecoder(bytes.NewReader(raw))
+	d := json.NewDecoder(bytes.NewReader(reply.Body))
 	d.UseNumber() // a float64 would print a million as 1e+06
 	err = d.Decode(&settings)
 	return settings, err
@@ -139,11 +139,11 @@ func askForState(ctx context.Context, conf *config.Config, token string) (*contr
 	if host == "" || net.ParseIP(host).IsUnspecified() {
 		host = "127.0.0.1"
 	}
-	transport := &http.Transport{DisableKeepAlives: true}
-	api := apiFlags{admin: net.JoinHostPort(host, port), token: token, client: &http.Client{Transport: transport}}
+	gw := apiFlags{accessFlags: accessFlags{token: token}, admin: net.JoinHostPort(host, port)}
+	var pinned *cryptotls.Config
 	for _, t := range conf.Admin.Tokens {
-		if api.token == "" && t.Role == "admin" {
-			api.token = string(t.Token)
+		if gw.token == "" && t.Role == "admin" {
+			gw.token = string(t.Token)
 		}
 	}
 	if conf.Admin.Cert != "" {
@@ -152,16 +152,21 @@ func askForState(ctx context.Context, conf *config.Config, token string) (*contr
 			return nil, err
 		}
 		// The certificate rarely names the listen address, so it is pinned instead.
-		api.admin = "https://" + api.admin
-		transport.TLSClientConfig = &cryptotls.Config{InsecureSkipVerify: true, VerifyConnection: func(s cryptotls.ConnectionState) error {
+		gw.admin = "https://" + gw.admin
+		pinned = &cryptotls.Config{InsecureSkipVerify: true, VerifyConnection: func(s cryptotls.ConnectionState) error {
 			if !s.PeerCertificates[0].Equal(pair.Leaf) {
 				return errors.New("its certificate is not the one in admin.cert")
 			}
 			return nil
 		}}
 	}
-	var backup control.Backup
-	if err := api.call(ctx, http.MethodGet, "/api/v1/control/backup", nil, &backup); err != nil {
+	client, err := gw.connect()
+	if err != nil {
+		return nil, err
+	}
+	client.HTTP = singleUseClient(pinned)
+	backup, err := api.BackupStore.Call(ctx, client, api.None{})
+	if err != nil {
 		return nil, err
 	}
 	return backup.State()

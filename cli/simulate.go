@@ -34,7 +34,7 @@ func (f *replayFlags) addTo(c *cobra.Command) {
 	flags.StringVar(&f.zone, "timezone", "UTC", "zone of the report, and of logged times that have none")
 	flags.StringSliceVar(&f.By, "by", nil, "the dimensions that name a client")
 	flags.StringP("config", "c", "", "a configuration with dimensions, routes and other policies")
-	flags.BoolVar(&f.json, "json", false, "print JSON")
+	jsonFlag(c, &f.json)
 	flags.StringVar(&f.html, "html", "", "also write the report to this HTML file")
 	flags.IntVar(&f.top, "top", 10, "clients to list in the text")
 }

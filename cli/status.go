@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	cryptotls "crypto/tls"
 	"errors"
@@ -10,13 +9,13 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"weir/app"
 	"weir/gateway/pool"
+	"weir/internal/api"
+	"weir/internal/outbound"
 	"weir/overview"
 )
 
@@ -26,8 +25,8 @@ type statusReport struct {
 	Error    string         `json:"error,omitempty"`
 	Note     string         `json:"note,omitempty"` // why only readiness is known
 	Pools    []pool.View    `json:"pools,omitzero"`
-	Redis    *app.RedisView `json:"redis,omitempty"`
-	Sinks    []app.SinkView `json:"sinks,omitempty"`
+	Redis    *api.RedisView `json:"redis,omitempty"`
+	Sinks    []api.SinkView `json:"sinks,omitempty"`
 	Warnings []string       `json:"warnings"`
 
 	Headline string             `json:"headline,omitempty"`
@@ -35,7 +34,7 @@ type statusReport struct {
 }
 
 func statusCommand() *cobra.Command {
-	var api apiFlags
+	var gw apiFlags
 	var asJSON bool
 	c := &cobra.Command{
 		Use: "status", Short: "Show a running gateway's health", Args: args(cobra.NoArgs),
@@ -44,7 +43,7 @@ Exits 0 if it is ready, else 1. Readiness needs no token; the rest does if the g
 		Example: "  weir status --admin http://127.0.0.1:8080\n  weir status --json",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			report := statusReport{Warnings: []string{}}
-			err := report.fetch(cmd.Context(), &api)
+			err := report.fetch(cmd.Context(), &gw)
 			if err != nil {
 				report.Error = err.Error()
 			}
@@ -57,69 +56,48 @@ Exits 0 if it is ready, else 1. Readiness needs no token; the rest does if the g
 			return report.print(cmd.OutOrStdout())
 		},
 	}
-	api.add(c)
-	c.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	gw.add(c)
+	jsonFlag(c, &asJSON)
 	return c
 }
 
 // fetch fills in as much as the gateway tells this caller.
-func (r *statusReport) fetch(ctx context.Context, api *apiFlags) error {
-	a, err := api.send(ctx, http.MethodGet, "/readyz", nil, nil)
-	var unverified *cryptotls.CertificateVerificationError
-	if errors.As(err, &unverified) || err == nil && a.wantsTLS() {
-		// A health check knows neither that the admin address speaks TLS nor the name in its certificate.
-		// On loopback, ask again without verifying. That request carries no token.
-		if u, bad := url.Parse(api.admin); bad == nil && isLoopback(u.Hostname()) {
-			u.Scheme = "https"
-			a, err = (&apiFlags{admin: u.String(), unverified: true}).send(ctx, http.MethodGet, "/readyz", nil, nil)
-			r.Note = "pools and Redis need a verified connection: use --admin https://NAME:PORT with a name in the certificate, and SSL_CERT_FILE for a private CA"
-		}
-	}
-	switch {
-	case err != nil:
+func (r *statusReport) fetch(ctx context.Context, gw *apiFlags) error {
+	if err := r.fetchReadiness(ctx, gw); err != nil || r.Note != "" {
 		return err
-	case a.status != http.StatusOK:
-		return a.problem()
-	case string(a.body) != "ready\n":
-		return a.foreign()
 	}
-	if r.Ready = true; r.Note != "" {
-		return nil
-	}
-
-	switch a, err = api.send(ctx, http.MethodGet, "/api/v1/pools", nil, nil); {
-	case err != nil:
-		return err
-	case a.status == http.StatusUnauthorized && a.anonymous:
+	pools, err := call(ctx, gw, api.ListPools, api.None{})
+	if api.HasStatus(err, http.StatusUnauthorized) && gw.client.Token == "" {
 		r.Note = "pools and Redis need a token: pass --token or set WEIR_TOKEN"
 		return nil
-	case a.status != http.StatusOK:
-		return a.problem()
 	}
-	if err := a.decode(&r.Pools); err != nil {
+	if err != nil {
 		return err
 	}
+	r.Pools = pools
 
-	var status overview.Status
-	if err := fetchOptional(ctx, api, "/api/v1/status", &status); err != nil {
+	status, err := callOptional(ctx, gw, api.GetStatus, api.None{})
+	if err != nil {
 		return err
 	}
-	r.Headline, r.Problems = status.Headline, status.Problems
+	r.Headline = status.Headline
+	r.Problems = status.Problems
 
-	var store app.ControlView
-	if err := fetchOptional(ctx, api, controlPath+"?local=true", &store); err != nil {
+	store, err := callOptional(ctx, gw, api.GetControl, api.ControlQuery{Local: true})
+	if err != nil {
 		return err
 	}
 	r.Warnings = append(r.Warnings, store.Warnings...)
 
-	var sinks app.SinksView
-	if err := fetchOptional(ctx, api, "/api/v1/sinks", &sinks); err != nil {
+	sinks, err := callOptional(ctx, gw, api.GetSinks, api.None{})
+	if err != nil {
 		return err
 	}
-	r.Sinks, r.Warnings = sinks.Sinks, append(r.Warnings, sinks.Warnings...)
+	r.Sinks = sinks.Sinks
+	r.Warnings = append(r.Warnings, sinks.Warnings...)
 
-	var redis app.RedisView
-	if err := fetchOptional(ctx, api, "/api/v1/redis", &redis); err != nil || !redis.Enabled {
+	redis, err := callOptional(ctx, gw, api.GetRedis, api.None{})
+	if err != nil || !redis.Enabled {
 		return err
 	}
 	r.Redis = &redis
@@ -137,39 +115,66 @@ func (r *statusReport) fetch(ctx context.Context, api *apiFlags) error {
 	return nil
 }
 
-// fetchOptional leaves out unchanged if an older gateway lacks the path.
-func fetchOptional(ctx context.Context, api *apiFlags, path string, out any) error {
-	a, err := api.send(ctx, http.MethodGet, path, nil, nil)
-	switch {
-	case err != nil, a.status == http.StatusNotFound:
-		return err
-	case a.status != http.StatusOK:
-		return a.problem()
+// fetchReadiness sets Ready, and Note if the connection is not fit for a token.
+func (r *statusReport) fetchReadiness(ctx context.Context, gw *apiFlags) error {
+	reply, err := send(ctx, gw, api.Ready, api.None{})
+	refusal, refused := errors.AsType[*api.StatusError](err)
+	needsTLS := refused && refusal.WantsTLS || errors.As(err, new(*cryptotls.CertificateVerificationError))
+	if needsTLS && gw.tlsOptions() == (outbound.TLSOptions{}) {
+		// A health check knows neither that the admin address speaks TLS nor the name in its certificate.
+		// On loopback, ask again without verifying. That request carries no token.
+		if u, bad := url.Parse(gw.client.URL()); bad == nil && isLoopback(u.Hostname()) {
+			u.Scheme = "https"
+			unverified := &api.Client{Address: u.String(), HTTP: singleUseClient(&cryptotls.Config{InsecureSkipVerify: true})}
+			reply, err = api.Ready.Send(ctx, unverified, api.None{})
+			r.Note = "pools and Redis need a verified connection: use --admin https://NAME:PORT with a name in the certificate, and --cacert for a private CA"
+		}
 	}
-	return a.decode(out)
+	if err != nil {
+		return err
+	}
+	if reply.Value != "ready\n" {
+		return gw.client.Foreign(reply.Status, api.Ready.Path())
+	}
+	r.Ready = true
+	return nil
+}
+
+// callOptional is call, but returns the zero value if an older gateway lacks the endpoint.
+func callOptional[In, Out any](ctx context.Context, gw *apiFlags, e api.Endpoint[In, Out], request In) (Out, error) {
+	response, err := call(ctx, gw, e, request)
+	if api.HasStatus(err, http.StatusNotFound) {
+		return response, nil
+	}
+	return response, err
 }
 
 func (r *statusReport) print(out io.Writer) error {
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "ready")
-	fmt.Fprintln(w, cmp.Or(r.Note, "POOL\tENDPOINT\tSTATE\tBREAKER\tIN FLIGHT\tTUNNELS\tREQUESTS\tFAILURES"))
+	w := newTable(out)
+	w.linef("ready")
+	if r.Note != "" {
+		w.linef("%s", r.Note)
+	} else {
+		w.row("POOL", "ENDPOINT", "STATE", "BREAKER", "IN FLIGHT", "TUNNELS", "REQUESTS", "FAILURES")
+	}
 	for _, p := range r.Pools {
 		for _, e := range p.Endpoints {
-			fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%d\t%d\t%d\t%d\n", p.Name, e.Name, e.State, e.Breaker, e.InFlight, e.Tunnels, e.Requests, e.Failures)
+			w.row(p.Name, e.Name, e.State, e.Breaker, e.InFlight, e.Tunnels, e.Requests, e.Failures)
 		}
 	}
 	if r.Redis != nil && r.Redis.Up {
-		fmt.Fprintf(w, "redis is up (%s)\n", r.Redis.Mode)
+		w.linef("redis is up (%s)", r.Redis.Mode)
 	}
 	for _, s := range r.Sinks {
 		last := "none yet"
 		if !s.LastSuccess.IsZero() {
 			last = s.LastSuccess.Format(time.RFC3339)
 		}
-		fmt.Fprintf(w, "sink %s: lag %.0fs, %d pending, %d dropped, last success %s\n", s.Name, s.LagSeconds, s.Pending, s.Dropped, last)
+		w.linef("sink %s: lag %.0fs, %d pending, %d dropped, last success %s", s.Name, s.LagSeconds, s.Pending,
+			s.Dropped, last)
 	}
 	for _, warning := range r.Warnings {
-		fmt.Fprintln(w, "warning:", warning)
+		w.linef("warning: %s", warning)
 	}
 	for _, p := range r.Problems {
 		label, since := "notice:", ""
@@ -179,10 +184,10 @@ func (r *statusReport) print(out io.Writer) error {
 		if !p.Since.IsZero() {
 			since = " (since " + p.Since.Local().Format("2 Jan 15:04:05") + ")"
 		}
-		fmt.Fprintln(w, label, strings.TrimSpace(p.Text+since+". "+p.Why))
+		w.linef("%s %s", label, strings.TrimSpace(p.Text+since+". "+p.Why))
 	}
 	if len(r.Problems) == 0 && r.Headline != "" {
-		fmt.Fprintln(w, r.Headline+".")
+		w.linef("%s", r.Headline+".")
 	}
-	return w.Flush()
+	return w.flush()
 }

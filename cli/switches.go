@@ -8,32 +8,12 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
 	"weir/config"
+	"weir/internal/api"
 )
-
-const switchesPath = "/api/v1/switches"
-
-// switchSettings are the keys of a switch that the API accepts.
-type switchSettings struct {
-	Name     string   `json:"name"`
-	State    string   `json:"state,omitempty"`
-	Share    string   `json:"share,omitempty"`
-	By       string   `json:"by,omitempty"`
-	OffAbove any      `json:"off_above,omitempty"` // a number or text
-	Routes   []string `json:"routes,omitempty"`
-}
-
-// switchRow is a switch as the API shows it.
-type switchRow struct {
-	switchSettings
-	Source, Why string
-	On          bool
-	Durable     *bool
-}
 
 func switchesCommand() *cobra.Command {
 	c := switchesListCommand()
@@ -45,7 +25,7 @@ func switchesCommand() *cobra.Command {
 }
 
 func switchesListCommand() *cobra.Command {
-	var api apiFlags
+	var gw apiFlags
 	var asJSON bool
 	c := &cobra.Command{
 		Use: "list [DIMENSION=VALUE...]", Aliases: []string{"ls"}, Short: "List the switches, and whether they are on for a caller",
@@ -59,39 +39,36 @@ func switchesListCommand() *cobra.Command {
 				}
 				caller.Set(name, value)
 			}
-			var all json.RawMessage
-			var rows []switchRow
-			target := url.URL{Path: switchesPath, RawQuery: caller.Encode()}
-			if err := api.call(cmd.Context(), http.MethodGet, target.String(), nil, &all, &rows); err != nil {
+			reply, err := send(cmd.Context(), &gw, api.Switches.List, api.ItemsQuery{Dimensions: caller})
+			if err != nil {
 				return err
 			}
 			if asJSON {
-				return writeJSON(cmd.OutOrStdout(), all)
+				return writeBody(cmd.OutOrStdout(), reply.Body)
 			}
-			return printSwitches(cmd, len(pairs) > 0, rows...)
+			return printSwitches(cmd, len(pairs) > 0, reply.Value...)
 		},
 	}
-	api.add(c)
-	c.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	gw.add(c)
+	jsonFlag(c, &asJSON)
 	return c
 }
 
-func printSwitches(cmd *cobra.Command, forCaller bool, rows ...switchRow) error {
-	w := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "NAME\tSTATE\tSHARE\tBY\tOFF ABOVE\tROUTES\tSOURCE\tNOW")
+func printSwitches(cmd *cobra.Command, forCaller bool, rows ...api.Switch) error {
+	w := newTable(cmd.OutOrStdout(), "NAME", "STATE", "SHARE", "BY", "OFF ABOVE", "ROUTES", "SOURCE", "NOW")
 	for _, r := range rows {
 		now := switchLine(r.On, r.Why)
-		if !forCaller && r.State == "on" && r.Share != "100%" { // on for some callers only
+		if !forCaller && r.Setting == "on" && r.Share != "100%" { // on for some callers only
 			now = r.Why
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%v\t%s\t%s\t%s\n", r.Name, r.State, r.Share, cmp.Or(r.By, "-"), r.OffAbove,
-			cmp.Or(strings.Join(r.Routes, ","), "all"), r.Source, now)
+		w.row(r.Name, r.Setting, r.Share, cmp.Or(r.By, "-"), r.OffAbove, cmp.Or(strings.Join(r.Routes, ","), "all"),
+			r.Source, now)
 	}
-	return w.Flush()
+	return w.flush()
 }
 
 func switchesSetCommand() *cobra.Command {
-	var api apiFlags
+	var gw apiFlags
 	var share, by, offAbove string
 	var routes []string
 	c := &cobra.Command{
@@ -106,10 +83,12 @@ The result overrides a switch of that name in the configuration file.`,
 			if len(a) == 1 && share == "" && offAbove == "" && !given("by") && !given("routes") {
 				return usageError{errors.New("nothing to set: add on, off, --share, --by, --off-above or --routes after the name")}
 			}
-			return setSwitch(cmd, &api, a[0], func(s *switchSettings) {
-				s.Share = cmp.Or(share, s.Share)
+			return setSwitch(cmd, &gw, a[0], func(s *api.SwitchKeys) {
+				if share != "" {
+					s.Share = share
+				}
 				if len(a) > 1 {
-					s.State = strings.ToLower(a[1])
+					s.Setting = strings.ToLower(a[1])
 				}
 				if given("by") {
 					s.By = by
@@ -123,8 +102,8 @@ The result overrides a switch of that name in the configuration file.`,
 			})
 		},
 	}
-	api.add(c)
-	api.addNote(c)
+	gw.add(c)
+	gw.addNote(c)
 	c.Flags().StringVar(&share, "share", "", "share of callers that have it on, such as 10%")
 	c.Flags().StringVar(&by, "by", "", "the dimension that identifies a caller")
 	c.Flags().StringVar(&offAbove, "off-above", "", "load at which it turns off, such as 0.8, or never")
@@ -133,39 +112,33 @@ The result overrides a switch of that name in the configuration file.`,
 }
 
 // setSwitch reads, edits and writes a switch. It fails if another operator changes the switch meanwhile.
-func setSwitch(cmd *cobra.Command, api *apiFlags, name string, edit func(*switchSettings)) error {
-	s, method, path, header := switchSettings{Name: name}, http.MethodPut, switchesPath+"/"+url.PathEscape(name), http.Header{}
-	a, err := api.send(cmd.Context(), http.MethodGet, path, nil, nil)
-	switch {
-	case err != nil:
-	case a.status == http.StatusNotFound:
-		method, path = http.MethodPost, switchesPath
-	case a.status >= 300:
-		err = a.problem()
-	default:
-		header["If-Match"], err = a.header.Values("ETag"), a.decode(&s)
+func setSwitch(cmd *cobra.Command, gw *apiFlags, name string, edit func(*api.SwitchKeys)) error {
+	before, err := send(cmd.Context(), gw, api.Switches.Get, api.ItemQuery{Name: name})
+	isNew := api.HasStatus(err, http.StatusNotFound)
+	if err != nil && !isNew {
+		return err
+	}
+	keys := before.Value.SwitchKeys
+	keys.Name = name
+	edit(&keys)
+	var text api.ItemText
+	text.Body, _ = json.Marshal(keys) // strings and decoded JSON cannot fail
+	var after api.Switch
+	if isNew {
+		after, err = call(cmd.Context(), gw, api.Switches.Create, text)
+	} else {
+		after, err = call(cmd.Context(), gw, api.Switches.Put, api.ItemUpdate{ItemPath: unchangedSince(before, name), ItemText: text})
 	}
 	if err != nil {
-		return err
+		return withoutPositions(err)
 	}
-	edit(&s)
-	body, _ := json.Marshal(s) // strings and decoded JSON cannot fail
-	if a, err = api.send(cmd.Context(), method, path, body, header); err != nil {
-		return err
-	} else if a.status >= 300 {
-		return withoutPositions(a.problem())
-	}
-	var row switchRow
-	if err := a.decode(&row); err != nil {
-		return err
-	}
-	if row.Durable != nil && !*row.Durable {
+	if !after.Durable {
 		fmt.Fprintln(cmd.ErrOrStderr(), "warning: this gateway cannot store changes, so a restart loses this one: see weir control status")
 	}
-	if method == http.MethodPost { // or a misspelled name would look like success
+	if isNew { // or a misspelled name would look like success
 		fmt.Fprintf(cmd.OutOrStdout(), "created a new switch, %s\n", name)
 	}
-	return printSwitches(cmd, false, row)
+	return printSwitches(cmd, false, after)
 }
 
 // withoutPositions removes line and column from the faults of a body that the user never saw.
@@ -182,20 +155,20 @@ func withoutPositions(err error) error {
 }
 
 func switchesDeleteCommand() *cobra.Command {
-	var api apiFlags
+	var gw apiFlags
 	c := &cobra.Command{
 		Use: "delete NAME", Aliases: []string{"rm"}, Short: "Delete a switch set through the API", Args: args(cobra.ExactArgs(1)),
 		Long:    "Delete a switch set through the API. If the configuration file has a switch of that name, that one applies again.",
 		Example: `  weir switches delete new-checkout --note "the old checkout is gone"`,
 		RunE: func(cmd *cobra.Command, a []string) error {
-			err := api.call(cmd.Context(), http.MethodDelete, switchesPath+"/"+url.PathEscape(a[0]), nil)
+			_, err := call(cmd.Context(), &gw, api.Switches.Delete, api.ItemPath{Name: a[0]})
 			if err == nil {
 				fmt.Fprintln(cmd.OutOrStdout(), "deleted", a[0])
 			}
 			return err
 		},
 	}
-	api.add(c)
-	api.addNote(c)
+	gw.add(c)
+	gw.addNote(c)
 	return c
 }

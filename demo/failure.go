@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"net/http"
 	"time"
+
+	"weir/internal/api"
 )
 
 func failure(s *stage) {
@@ -59,16 +61,19 @@ routes: [{name: api, pool: api}]`, s.serve(0).address)
 
 // createPolicy sends a policy to the first gateway, and checks that it reaches all of them.
 func (s *stage) createPolicy(gateways []*gateway, name, fields string) {
-	status := func(g *gateway, method, path, body string) int {
-		code, _, err := g.call(s.ctx, method, "/api/v1/policies"+path, body)
-		s.must(err)
-		return code
-	}
+	text := api.ItemText{Body: fmt.Appendf(nil, `{"name": %q, %s}`, name, fields)}
 	ok := s.await(patience, func() bool { // the store refuses changes during an election
-		return status(gateways[0], http.MethodPost, "", fmt.Sprintf(`{"name": %q, %s}`, name, fields)) < http.StatusInternalServerError
+		reply, err := api.Policies.Create.Send(s.ctx, gateways[0].client(), text)
+		if reply.Status == 0 {
+			s.must(err)
+		}
+		return reply.Status < http.StatusInternalServerError
 	})
 	for _, g := range gateways {
-		ok = ok && s.await(patience, func() bool { return status(g, http.MethodGet, "/"+name, "") == http.StatusOK })
+		ok = ok && s.await(patience, func() bool {
+			_, err := api.Policies.Get.Call(s.ctx, g.client(), api.ItemQuery{Name: name})
+			return err == nil
+		})
 	}
 	s.check(ok, "the new policy %q reaches %d gateways", name, len(gateways))
 }

@@ -4,13 +4,14 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
+
+	"weir/internal/api"
 )
 
 // baseConfig is the part of the configuration that no demonstration is about.
@@ -100,21 +101,8 @@ func (s *stage) kill(g *gateway) {
 
 var adminClient = &http.Client{Timeout: patience, Transport: &http.Transport{DisableKeepAlives: true, DisableCompression: true}}
 
-// call sends a request to the admin API.
-func (g *gateway) call(ctx context.Context, method, path, body string) (status int, answer string, err error) {
-	request, err := http.NewRequestWithContext(ctx, method, g.admin+path, strings.NewReader(body))
-	if err != nil {
-		return 0, "", err
-	}
-	request.Header.Set("Content-Type", "application/json")
-	response, err := adminClient.Do(request)
-	if err != nil {
-		return 0, "", fmt.Errorf("%s does not answer: %w", g.name, err)
-	}
-	defer response.Body.Close()
-	text, err := io.ReadAll(response.Body)
-	return response.StatusCode, string(text), err
-}
+// client returns a client for the admin API.
+func (g *gateway) client() *api.Client { return &api.Client{Address: g.admin, HTTP: adminClient} }
 
 // metrics is a page in the Prometheus text format.
 type metrics string
@@ -123,7 +111,7 @@ func (s *stage) metrics(g *gateway) metrics {
 	if g.final != "" {
 		return g.final
 	}
-	_, page, err := g.call(s.ctx, http.MethodGet, "/metrics", "")
+	page, err := api.Metrics.Call(s.ctx, g.client(), api.None{})
 	s.must(err)
 	return metrics(page)
 }

@@ -13,6 +13,7 @@ import (
 	"net/url"
 	"reflect"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -83,10 +84,21 @@ func (e Endpoint[Request, Response]) Send(ctx context.Context, c *Client, reques
 		return reply, c.statusError(reply.Status, reply.Body)
 	}
 	if !reply.decode() {
-		err = fmt.Errorf("%s is not the admin address of a weir gateway: it answers %s with something else", c.URL(), r.URL.Path)
-		return reply, &StatusError{Status: reply.Status, Foreign: true, error: err}
+		return reply, c.Foreign(reply.Status, r.URL.Path)
 	}
 	return reply, nil
+}
+
+// Foreign returns the *StatusError for a response to path that no gateway sends.
+func (c *Client) Foreign(status int, path string) error {
+	err := fmt.Errorf("%s is not the admin address of a weir gateway: it answers %s with something else", c.URL(), path)
+	return &StatusError{Status: status, Foreign: true, error: err}
+}
+
+// Revision returns the control store's revision, or 0 if the response names none.
+func (r *Reply[Response]) Revision() uint64 {
+	revision, _ := strconv.ParseUint(r.Header.Get(revisionHeader), 10, 64)
+	return revision
 }
 
 func (r *Reply[Response]) decode() (ok bool) {
@@ -94,8 +106,14 @@ func (r *Reply[Response]) decode() (ok bool) {
 		*text = Text(r.Body)
 		return true
 	}
+	if reflect.TypeFor[Response]().Kind() == reflect.Pointer && string(bytes.TrimSpace(r.Body)) == "null" {
+		return false
+	}
 	return r.Status == http.StatusNoContent || json.Unmarshal(r.Body, &r.Value) == nil
 }
+
+// An encodedBody is a request that may have its JSON body as text already.
+type encodedBody interface{ encodedBody() []byte }
 
 // encode builds the HTTP request. It leaves out parameters that have their zero value.
 func (c *Client) encode(ctx context.Context, s *Spec, request reflect.Value) (*http.Request, error) {
@@ -125,6 +143,10 @@ func (c *Client) encode(ctx context.Context, s *Spec, request reflect.Value) (*h
 		default:
 			query[f.name] = f.format(v)
 		}
+	}
+	if x, ok := request.Interface().(encodedBody); ok && x.encodedBody() != nil {
+		body = x.encodedBody()
+		header.Set("Content-Type", mediaJSON)
 	}
 	if c.Note != "" && s.Audit != "" {
 		query.Set("note", c.Note)

@@ -71,7 +71,11 @@ type ControlQuery struct {
 type StoreRestore struct {
 	Force bool            `query:"force" doc:"Restores this gateway's copy even if another gateway knows more."`
 	Body  *control.Backup `body:"json" doc:"A backup. Without one, the gateway's copy is restored."`
+
+	File []byte // a client may send a backup's text in place of Body, so that the gateway judges it unchanged
 }
+
+func (x StoreRestore) encodedBody() []byte { return x.File }
 
 func (x *StoreRestore) parseBody(body []byte) error {
 	x.Body = new(control.Backup)

@@ -39,6 +39,7 @@ type PolicyKeys struct {
 	Window     string   `json:"window,omitempty"`
 	Scope      string   `json:"scope,omitempty"`
 	Mode       string   `json:"mode,omitempty"`
+	Settle     string   `json:"settle,omitempty"`
 	Dimensions []string `json:"dimensions,omitempty"`
 }
 

@@ -90,13 +90,17 @@ func profileCPU(path string) (stop func(), err error) {
 	}, nil
 }
 
-// start activates the first configuration and starts the components. The sockets accept connections once it returns.
+// start activates the first configuration and starts the components. The sockets accept connections once it has succeeded.
 func (a *app) start() error {
 	defer close(a.started)
-	if err := a.config.Activate(); err != nil {
-		return err
+	err := a.config.Activate()
+	if err == nil {
+		err = a.components.Start(a.process.Stopping)
 	}
-	return a.components.Start(a.process.Stopping)
+	if err != nil {
+		a.beginStop() // the sockets may be open, and must serve nobody
+	}
+	return err
 }
 
 func (a *app) announce(o Options) {

@@ -32,8 +32,8 @@ type accessFlags struct {
 func (f *accessFlags) addTLS(c *cobra.Command) {
 	add := func(value *string, name, usage string) { c.Flags().StringVar(value, f.tlsPrefix+name, "", usage) }
 	add(&f.tls.CA, "cacert", "PEM file with the authorities to trust at the admin address (default $WEIR_CACERT)")
-	add(&f.tls.Cert, "cert", "PEM file with a client certificate for the admin address (default $WEIR_CERT)")
-	add(&f.tls.Key, "cert-key", "PEM file with that certificate's key (default $WEIR_KEY)")
+	add(&f.tls.Cert, "cert", "PEM file with a client certificate for the admin address (default $WEIR_CLIENT_CERT)")
+	add(&f.tls.Key, "cert-key", "PEM file with that certificate's key (default $WEIR_CLIENT_KEY)")
 	add(&f.tls.ServerName, "server-name", "name to verify in the admin address's certificate (default $WEIR_SERVER_NAME)")
 	if c.Flags().Lookup("key") == nil {
 		add(&f.tls.Key, "key", "same as --cert-key")
@@ -48,8 +48,8 @@ func (f *accessFlags) addNote(c *cobra.Command) {
 func (f *accessFlags) tlsOptions() outbound.TLSOptions {
 	return outbound.TLSOptions{
 		CA:         cmp.Or(f.tls.CA, os.Getenv("WEIR_CACERT")),
-		Cert:       cmp.Or(f.tls.Cert, os.Getenv("WEIR_CERT")),
-		Key:        cmp.Or(f.tls.Key, os.Getenv("WEIR_KEY")),
+		Cert:       cmp.Or(f.tls.Cert, os.Getenv("WEIR_CLIENT_CERT")),
+		Key:        cmp.Or(f.tls.Key, os.Getenv("WEIR_CLIENT_KEY")),
 		ServerName: cmp.Or(f.tls.ServerName, os.Getenv("WEIR_SERVER_NAME")),
 	}
 }
@@ -77,7 +77,7 @@ func (f *apiFlags) connect() (*api.Client, error) {
 		return nil, errors.New("the admin token must be one line of text: check --token or WEIR_TOKEN, and save its file as UTF-8")
 	}
 	client := &api.Client{Address: f.admin, Token: token, Note: f.note}
-	if options := f.tlsOptions(); options != (outbound.TLSOptions{}) {
+	if options := f.tlsOptions(); options != (outbound.TLSOptions{}) && !strings.HasPrefix(client.URL(), "http://") {
 		conf, err := outbound.TLSConfig(options)
 		if err != nil {
 			return nil, fmt.Errorf("TLS for the admin address: %w", err)

@@ -30,12 +30,8 @@ Each gateway keeps its own until you resend or discard them.`,
 			if limit < 1 {
 				return usageError{errors.New("set-aside: --limit must be at least 1")}
 			}
-			client, err := flags.connect()
-			if err != nil {
-				return err
-			}
 			query := api.SetAsideQuery{Sink: sink, IDs: ids, Limit: api.Limit(limit)}
-			list, err := api.ListSetAside.Call(cmd.Context(), client, query)
+			list, err := call(cmd.Context(), &flags, api.ListSetAside, query)
 			switch {
 			case err != nil:
 				return err
@@ -63,8 +59,8 @@ func resendCommand() *cobra.Command {
 Exits 0 if all are delivered, else 1. The others stay set aside.`,
 		Example: "  weir events resend 4QJ6TX2ZLBN7YV3KD5RWHC2MPA\n  weir events resend --all --sink webhook:billing",
 	}
-	return withChoice(c, func(client *api.Client, choice api.SetAsideChoice) error {
-		resent, err := api.ResendSetAside.Call(c.Context(), client, choice)
+	return withChoice(c, func(gw *apiFlags, choice api.SetAsideChoice) error {
+		resent, err := call(c.Context(), gw, api.ResendSetAside, choice)
 		if err != nil {
 			return err
 		}
@@ -85,8 +81,8 @@ func discardCommand() *cobra.Command {
 		Short:   "Delete set-aside events for good",
 		Example: "  weir events discard 4QJ6TX2ZLBN7YV3KD5RWHC2MPA\n  weir events discard --all --sink kafka",
 	}
-	return withChoice(c, func(client *api.Client, choice api.SetAsideChoice) error {
-		result, err := api.DiscardSetAside.Call(c.Context(), client, choice)
+	return withChoice(c, func(gw *apiFlags, choice api.SetAsideChoice) error {
+		result, err := call(c.Context(), gw, api.DiscardSetAside, choice)
 		if err == nil {
 			fmt.Fprintf(c.OutOrStdout(), "%d discarded\n", result.Discarded)
 		}
@@ -95,7 +91,7 @@ func discardCommand() *cobra.Command {
 }
 
 // withChoice makes c call run for the set-aside events that its command line names.
-func withChoice(c *cobra.Command, run func(*api.Client, api.SetAsideChoice) error) *cobra.Command {
+func withChoice(c *cobra.Command, run func(*apiFlags, api.SetAsideChoice) error) *cobra.Command {
 	var flags apiFlags
 	var choice api.SetAsideChoice
 	c.Args = args(func(_ *cobra.Command, ids []string) error {
@@ -105,12 +101,8 @@ func withChoice(c *cobra.Command, run func(*api.Client, api.SetAsideChoice) erro
 		return nil
 	})
 	c.RunE = func(_ *cobra.Command, ids []string) error {
-		client, err := flags.connect()
-		if err != nil {
-			return err
-		}
 		choice.IDs = ids
-		return run(client, choice)
+		return run(&flags, choice)
 	}
 	flags.add(c)
 	c.Flags().StringVar(&flags.note, "note", "", "reason, for the gateway's audit log")

@@ -120,7 +120,7 @@ func (r *statusReport) fetchReadiness(ctx context.Context, gw *apiFlags) error {
 	reply, err := send(ctx, gw, api.Ready, api.None{})
 	refusal, refused := errors.AsType[*api.StatusError](err)
 	needsTLS := refused && refusal.WantsTLS || errors.As(err, new(*cryptotls.CertificateVerificationError))
-	if needsTLS && gw.tlsOptions() == (outbound.TLSOptions{}) {
+	if needsTLS && gw.tls == (outbound.TLSOptions{}) {
 		// A health check knows neither that the admin address speaks TLS nor the name in its certificate.
 		// On loopback, ask again without verifying. That request carries no token.
 		if u, bad := url.Parse(gw.client.URL()); bad == nil && isLoopback(u.Hostname()) {

@@ -61,7 +61,7 @@ func printSwitches(cmd *cobra.Command, forCaller bool, rows ...api.Switch) error
 		if !forCaller && r.Setting == "on" && r.Share != "100%" { // on for some callers only
 			now = r.Why
 		}
-		w.row(r.Name, r.Setting, r.Share, cmp.Or(r.By, "-"), r.OffAbove, cmp.Or(strings.Join(r.Routes, ","), "all"),
+		w.row(r.Name, r.Setting, cmp.Or(r.Share, ""), cmp.Or(r.By, "-"), r.OffAbove, cmp.Or(strings.Join(r.Routes, ","), "all"),
 			r.Source, now)
 	}
 	return w.flush()

@@ -73,7 +73,7 @@ func (w *weir) statusSays(text string, want bool, fields ...string) {
 func answersWith(t *testing.T, status int, url string, fields ...string) {
 	t.Helper()
 	eventually(t, renewedWithin, fmt.Sprintf("%d from %s %v", status, url, fields), func() bool {
-		res, _, err := tryFetch(plainClient, "GET", url, "", fields...) //nolint:bodyclose // tryFetch has closed it
+		res, _, err := tryFetch(plainClient, "GET", url, "", fields...)
 		return err == nil && res.StatusCode == status
 	})
 }

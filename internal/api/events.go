@@ -66,7 +66,7 @@ func (q *EventsQuery) validate(*Call) error {
 // SetAsideQuery selects set-aside events to list.
 type SetAsideQuery struct {
 	Sink  string   `query:"sink" doc:"kafka or webhook:NAME. Default: all sinks."`
-	IDs   []string `query:"id" doc:"An event's id; repeat it for up to 1000. Default: all events."`
+	IDs   []string `query:"id" doc:"An event's id; repeat it for up to 400. Default: all events."`
 	Limit Limit    `query:"limit" default:"1000" min:"1" doc:"The most events to list."`
 }
 
@@ -75,7 +75,7 @@ func (q *SetAsideQuery) validate(*Call) error { return checkEventIDs(q.IDs) }
 // SetAsideChoice selects set-aside events to resend or discard.
 type SetAsideChoice struct {
 	Sink string   `query:"sink" doc:"kafka or webhook:NAME. Default: all sinks."`
-	IDs  []string `query:"id" doc:"An event's id; repeat it for up to 1000."`
+	IDs  []string `query:"id" doc:"An event's id; repeat it for up to 400."`
 	All  bool     `query:"all" doc:"Every event, instead of id."`
 }
 
@@ -86,13 +86,16 @@ func (q *SetAsideChoice) validate(c *Call) error {
 	if err := checkEventIDs(q.IDs); err != nil {
 		return err
 	}
-	c.Audit("sink", q.Sink, "ids", q.IDs)
+	c.Audit("sink", q.Sink, "ids", q.IDs, "note", c.Write.Note)
 	return nil
 }
 
+// maxEventIDs is how many ids fit the server's limit on a request's head.
+const maxEventIDs = 400
+
 func checkEventIDs(ids []string) error {
-	if len(ids) > maxEvents {
-		return BadRequest(fmt.Sprintf("One call takes at most %d ids.", maxEvents))
+	if len(ids) > maxEventIDs {
+		return BadRequest(fmt.Sprintf("One call takes at most %d ids.", maxEventIDs))
 	}
 	return nil
 }

@@ -70,6 +70,12 @@ type Process struct {
 	Tasks    *sync.WaitGroup // the gateway waits for these after Life has ended
 }
 
+// AwaitStart waits for the start to end. It returns false if the gateway must not serve: the start has failed, or it is stopping.
+func (p Process) AwaitStart() bool {
+	<-p.Started
+	return p.Stopping.Err() == nil
+}
+
 // Change is a prepared configuration. Exactly one of Commit and Undo is called, and either may be nil.
 type Change struct {
 	Commit   func() // can't fail

@@ -147,7 +147,10 @@ func (s *Socket) serve(ln net.Listener) *listener {
 	l := &listener{ln: ln, server: s.server.HTTPServer(), done: make(chan struct{})}
 	go func() {
 		defer close(l.done)
-		<-s.process.Started
+		if !s.process.AwaitStart() {
+			_ = ln.Close()
+			return
+		}
 		if err := l.server.Serve(ln); err != nil && !errors.Is(err, http.ErrServerClosed) {
 			s.process.Log.Error("admin server ended", "error", err)
 		}

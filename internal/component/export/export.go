@@ -17,7 +17,7 @@ import (
 const (
 	metricsGrace   = 500 * time.Millisecond
 	metricsTimeout = 2 * time.Second
-	spansGrace     = 300 * time.Millisecond
+	spansOverrun   = 800 * time.Millisecond // spans go last, so their grace is counted from the deadline
 	spansTimeout   = 3 * time.Second
 )
 
@@ -74,7 +74,7 @@ func (e *Exporters) closeMetrics(d component.Deadline) error {
 }
 
 func (e *Exporters) closeSpans(d component.Deadline) error {
-	ctx, cancel := d.Context(spansGrace, spansTimeout)
+	ctx, cancel := component.Deadline{Time: d.Add(spansOverrun)}.Context(0, spansTimeout)
 	defer cancel()
 	e.spans.Close(ctx)
 	return nil

@@ -129,7 +129,9 @@ func (ls *Listeners) use(conf *config.Config, added sockets) {
 }
 
 func (ls *Listeners) serve(s *socket) {
-	<-ls.process.Started
+	if !ls.process.AwaitStart() {
+		return // the drain closes the socket
+	}
 	err := s.mux.Serve(func(c *tls.Conn) { ls.gateway.ServeConn(c, *s.name.Load()) })
 	if err != nil && !errors.Is(err, net.ErrClosed) {
 		ls.process.Log.Error("listener ended", "address", s.ln.Addr().String(), "error", err)

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 
 	"weir/config"
@@ -16,11 +17,12 @@ import (
 // Logs is the component.
 type Logs struct {
 	component.Base
-	log     *slog.Logger
-	level   *slog.LevelVar
-	gateway *gateway.Gateway
-	access  atomic.Pointer[telemetry.AccessLog] // nil before the first configuration
-	options telemetry.AccessLogOptions          // that access was opened with
+	log      *slog.Logger
+	level    *slog.LevelVar
+	gateway  *gateway.Gateway
+	swapping sync.Mutex                          // keeps Reopen away from a log that is being replaced
+	access   atomic.Pointer[telemetry.AccessLog] // nil before the first configuration
+	options  telemetry.AccessLogOptions          // that access was opened with
 }
 
 // New returns the component. level controls log.
@@ -41,6 +43,8 @@ func (l *Logs) Prepare(conf *config.Config) (component.Change, error) {
 		return component.Change{}, err
 	}
 	commit := func() {
+		l.swapping.Lock()
+		defer l.swapping.Unlock()
 		setLevel()
 		l.options = o
 		l.access.Store(access)
@@ -69,6 +73,8 @@ func accessOptions(conf *config.Config, log *slog.Logger) telemetry.AccessLogOpt
 
 // Reopen lets go of an access log that has been rotated. Call it only after the first configuration is active.
 func (l *Logs) Reopen() {
+	l.swapping.Lock()
+	defer l.swapping.Unlock()
 	if err := l.access.Load().Reopen(); err != nil {
 		l.log.Error("access log", "error", err)
 	}

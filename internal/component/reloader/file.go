@@ -18,7 +18,7 @@ const byWatcher = "file change"
 
 // Activate makes the file that the gateway was started with its first configuration.
 func (r *Reloader) Activate() error {
-	r.logWarnings(r.process.Conf)
+	_ = r.logWarnings(r.process.Conf) // nobody waits for them
 	r.loading.Lock()
 	defer r.loading.Unlock()
 	_, err := r.applyLocked(r.process.Conf)

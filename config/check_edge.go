@@ -191,6 +191,7 @@ func (k *checker) checkPair(certPath, cert, keyPath, key string) *stdtls.Certifi
 		return nil
 	}
 	k.c.source.bundles[certPath] = bundle
+	k.c.source.tlsFiles = append(k.c.source.tlsFiles, cert, key)
 	return pair
 }
 
@@ -217,6 +218,7 @@ func (k *checker) checkRoots(path, file string) {
 		return
 	}
 	k.c.source.bundles[path] = bundle
+	k.c.source.tlsFiles = append(k.c.source.tlsFiles, file)
 }
 
 // minSecret is the least length of a key shared with who issues tokens, in bytes: that of a SHA-256.

@@ -25,6 +25,7 @@ type document struct {
 	expanded map[string]string // text of the file by what variables made of it
 	written  map[string]string // paths as the file has them, by where they were found
 
+	tlsFiles  []string              // certificates, keys and roots
 	secrets   map[string]SecretFile // by key
 	overrides map[string]override   // by key
 	ignored   []string              // variables that name a key but do not override it, each with the reason

@@ -26,6 +26,9 @@ func (c *Config) SecretFiles() []SecretFile {
 	return files
 }
 
+// TLSFiles returns the paths of the certificates, keys and roots that c names. WithSecrets validates them again.
+func (c *Config) TLSFiles() []string { return slices.Clone(c.source.tlsFiles) }
+
 // Reread returns f with the content that its file has now, and whether that differs.
 func (f SecretFile) Reread() (now SecretFile, changed bool, err error) {
 	data, problem := readBounded(f.Path, maxSecret)

@@ -52,6 +52,9 @@ func (d *dispatcher) nextBatch() []*item {
 	if d.down {
 		return []*item{d.items[0]}
 	}
+	if d.interrupted != nil { // their trial comes first, and takes nobody's turn
+		return d.interrupted
+	}
 	now := time.Now()
 	var suspects []*item
 	for _, it := range d.items {
@@ -172,9 +175,10 @@ func (d *dispatcher) attempt(ctx context.Context, items []*item, afterWitness bo
 	return failed
 }
 
-// schedule sets a failed event's next attempt. One that takes long to fail gets at most a fifth of the worker's time.
+// schedule sets a failed event's next attempt. One that takes long to fail, or that makes the worker pause, gets at most
+// a fifth of the worker's time.
 func (d *dispatcher) schedule(it *item, took time.Duration, afterWitness bool) {
-	pause := max(retrySuspect, 4*took)
+	pause := max(retrySuspect, 4*took, 5*sink.RetryAfter(it.last.Err))
 	if afterWitness {
 		it.trialAt = time.Now().Add(pause)
 	}

@@ -189,7 +189,10 @@ func TestBadEventsHoldUpNothing(t *testing.T) {
 				if got, _ := r.received(); len(got) != c.good {
 					t.Errorf("%d good events arrived", len(got))
 				}
-				r.after(t, s, 10*time.Second, state{got: c.good, aside: c.bad})
+				// Bad events that were first tried after the last good one need another witness.
+				time.Sleep(10 * time.Second)
+				emit(s, "good-later", "", 1)
+				r.after(t, s, 10*time.Second, state{got: c.good + 1, aside: c.bad})
 			}, r.target())
 		})
 	}
@@ -250,9 +253,21 @@ func TestEventThatAlwaysFails(t *testing.T) {
 				emit(s, fmt.Sprint("good", i, "-"), "", 2)
 				time.Sleep(time.Second)
 			}
-			r.after(t, s, 15*time.Second, state{got: 40, aside: 1})
+			r.after(t, s, 15*time.Second+60*retryAfter, state{got: 40, aside: 1})
 		}, r.target())
 	}
+}
+
+func TestRetryAfterForOneEventHoldsUpNoBacklog(t *testing.T) {
+	r := &receiver{rule: picky(sink.Failed), retryAfter: time.Minute}
+	session(t, t.TempDir(), func(t *testing.T, s *Stream) {
+		emit(s, "bad", "", 1)
+		emit(s, "good", "", 1000)
+		time.Sleep(6 * time.Minute)
+		if ids, _ := r.received(); len(ids) < 990 { // a few are kept as witnesses
+			t.Errorf("%d of 1000 good events have arrived", len(ids))
+		}
+	}, r.target())
 }
 
 // flapping returns receivers that take everything at some times and nothing at others.
@@ -325,6 +340,7 @@ func TestSetAsideSurvivesAndIsSentAgain(t *testing.T) {
 	r := &receiver{rule: picky(sink.Refused)}
 	session(t, dir, func(t *testing.T, s *Stream) {
 		emit(s, "bad", "", 3)
+		time.Sleep(time.Second) // each has failed before the witness
 		emit(s, "good", "", 1)
 		r.after(t, s, 10*time.Second, state{got: 1, aside: 3})
 	}, r.target())

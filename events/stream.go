@@ -125,7 +125,7 @@ func (s *Stream) Use(targets []Target) {
 	for _, w := range gone {
 		w.stop()
 		if stats := w.stats(); stats.Pending > 0 || stats.SetAside > 0 {
-			s.log.Warn("a sink was removed: its pending events are dropped, and its set-aside events stay on disk",
+			s.log.Warn("a sink was removed: the journal no longer keeps its pending events for it, and its set-aside events stay on disk",
 				"sink", w.name, "pending", stats.Pending, "set_aside", stats.SetAside)
 		}
 		w.reader.Remove()

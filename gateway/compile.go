@@ -97,8 +97,13 @@ func (g *Gateway) compileVerifier(s *Snapshot, j *config.JWT) error {
 	if o.TLS, err = outbound.TLSConfig(client); err != nil {
 		return err
 	}
-	s.Rules.Tokens, err = jwt.New(o)
-	return err
+	if s.Rules.Tokens, err = jwt.New(o); err != nil {
+		return err
+	}
+	if old := g.Snapshot(); old != nil { // the issuer may be down, or refuse a renewed header
+		s.Rules.Tokens.Inherit(old.Rules.Tokens)
+	}
+	return nil
 }
 
 // compileRoute compiles a route, and its conditions into rule.

@@ -28,6 +28,7 @@ const (
 	lastRetry    = time.Minute // up to this, or the refresh interval if that is shorter
 	earlyGap     = time.Second // least time between the starts of two fetches
 	maxRedirects = 3
+	maxRefusal   = 16 << 10 // bytes that are read of a refusal
 )
 
 // source is where public keys come from. One goroutine at a time refreshes it.
@@ -188,9 +189,31 @@ func (v *Verifier) fetch(ctx context.Context) ([]byte, error) {
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("fetch %s: answered %d", at, resp.StatusCode)
+		return nil, fmt.Errorf("fetch %s: answered %d%s", at, resp.StatusCode, v.reason(resp.Body))
 	}
 	return readSet(resp.Body, "fetch "+at)
+}
+
+// reason returns the start of a refusal's body after a colon, without the request's secrets.
+func (v *Verifier) reason(body io.Reader) string {
+	start, _ := io.ReadAll(io.LimitReader(body, maxRefusal)) // a part will do
+	excerpt := outbound.NewPoster(outbound.PostOptions{URL: v.o.JWKSURL, Header: v.o.Header}).Excerpt(string(start))
+	if excerpt == "" {
+		return ""
+	}
+	return ": " + excerpt
+}
+
+// Inherit gives v the keys that previous has fetched from the same URL, until v's own first fetch succeeds. Call it before Run.
+// previous may be nil.
+func (v *Verifier) Inherit(previous *Verifier) {
+	if previous == nil || previous.o.JWKSURL != v.o.JWKSURL {
+		return
+	}
+	previous.mu.Lock()
+	keys := previous.url.keys
+	previous.mu.Unlock()
+	v.install(v.url, keys)
 }
 
 // newClient returns the client that fetches keys if the options have none. It keeps no connection: minutes pass in between.

@@ -2,6 +2,7 @@ package strict
 
 import (
 	"context"
+	"crypto/tls"
 	"net"
 	"strings"
 
@@ -16,7 +17,11 @@ func (s *Store) dial(ctx context.Context, network, addr string) (net.Conn, error
 	if s.config.TLS != nil {
 		o.TLSConfig = outbound.ForHost(s.config.TLS, addr)
 	}
-	return redis.NewDialer(o)(ctx, network, addr)
+	conn, err := redis.NewDialer(o)(ctx, network, addr)
+	if secure, ok := conn.(*tls.Conn); ok && err == nil {
+		return watchedTLS{secure}, nil
+	}
+	return conn, err
 }
 
 // hasAlternatives reports whether there is more than one password to try. go-redis logs in with just one, in fewer

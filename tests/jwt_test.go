@@ -295,7 +295,7 @@ func TestJWKSHeaders(t *testing.T) {
 	s := signerRS(t, "k")
 	keys := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("X-Api-Key") != "sesame-new" {
-			w.WriteHeader(http.StatusForbidden)
+			http.Error(w, "no such key: "+r.Header.Get("X-Api-Key"), http.StatusForbidden)
 			return
 		}
 		io.WriteString(w, keySet(t, s))
@@ -310,6 +310,13 @@ func TestJWKSHeaders(t *testing.T) {
 	_, shown := w.admin("GET", "/api/v1/config", "")
 	if !strings.Contains(shown, "x-api-key") || strings.Contains(shown+w.log.String(), "sesame") {
 		t.Errorf("want the header's name, and no value, in the log and in %s", shown)
+	}
+
+	// A header that the issuer refuses leaves the keys as they are, and the log has the reason.
+	w.rewrite(t, "sesame-new", "sesame-early")
+	eventually(t, 15*time.Second, "a second refusal", func() bool { return strings.Count(w.log.String(), "403: no such key") >= 2 })
+	if status := bearer(t, w, "/mine", token).StatusCode; status != 200 {
+		t.Errorf("while the issuer refuses: %d", status)
 	}
 
 	w.rewrite(t, "x-api-key", "content-length")

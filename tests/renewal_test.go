@@ -164,6 +164,13 @@ routes: [{name: all, pool: app}]
 	answersWith(t, 502, w.url("/"))
 	shown.Store(new(second.pair("app", "127.0.0.1")))
 	answersWith(t, 200, w.url("/"))
+
+	// An unusable root is reported, though no connection has needed it yet.
+	roots := readPage(t, filepath.Join(v.dir, "ca.pem"))
+	v.set("ca.pem", "")
+	w.statusSays("pools[0].tls.ca keeps its previous value", true)
+	v.set("ca.pem", roots)
+	w.statusSays("keeps its previous value", false)
 }
 
 func TestKeySetAndLoadOverMutualTLS(t *testing.T) {
@@ -216,6 +223,12 @@ redis: {addresses: ["@redis"], password: "file:@volume/password", timeout: 2s,
 policies: [{name: all, limit: 100000, scope: strict, on_outage: closed}]
 `, map[string]string{"redis": r.addr, "volume": v.dir, "ca": ca.file, "cert": cert, "key": key})
 	answersWith(t, 200, w.url("/"))
+
+	// Idle connections that the server has closed cost no request.
+	restart("ends in a blank ")
+	if resp, body := fetch(t, "GET", w.url("/"), ""); resp.StatusCode != 200 {
+		t.Errorf("the first request after a restart of Redis: %d %s", resp.StatusCode, body)
+	}
 
 	// The file changes before the server does.
 	v.set("password", "second\n")

@@ -4,12 +4,16 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"sync"
+	"time"
 
 	"weir/internal/filewatch"
 )
 
 // maxSessions is how many TLS sessions a configuration and its clones remember.
 const maxSessions = 128
+
+// staleTickets is how long after a renewal a new session may still come from a handshake with the previous certificate.
+const staleTickets = 10 * time.Second
 
 // sessionCache forgets its sessions when the roots or the client certificate change. A resumed session would show
 // both sides the certificates of its first handshake.
@@ -19,6 +23,7 @@ type sessionCache struct {
 
 	mu       sync.Mutex
 	madeWith credentials
+	renewed  time.Time
 	sessions tls.ClientSessionCache
 }
 
@@ -37,6 +42,9 @@ func (c *sessionCache) Get(key string) (*tls.ClientSessionState, bool) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if c.sessions != nil && now.pair != c.madeWith.pair {
+		c.renewed = time.Now()
+	}
 	if c.sessions == nil || now != c.madeWith {
 		c.sessions = tls.NewLRUClientSessionCache(maxSessions)
 		c.madeWith = now
@@ -48,7 +56,7 @@ func (c *sessionCache) Get(key string) (*tls.ClientSessionState, bool) {
 func (c *sessionCache) Put(key string, session *tls.ClientSessionState) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.sessions != nil {
+	if c.sessions != nil && time.Since(c.renewed) > staleTickets {
 		c.sessions.Put(key, session)
 	}
 }

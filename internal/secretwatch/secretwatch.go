@@ -3,10 +3,14 @@
 // It rebuilds the configuration from the text that was last accepted, so it works while the file on disk is broken, and
 // it never activates an edit of that file. A secret that is unreadable, empty or invalid keeps its value, holds up no
 // other secret, and is a [Problem] until it is mended.
+//
+// Certificates, keys and roots follow their files by themselves, but only when a connection needs them. So an unusable one
+// is a Problem here too, before the next start fails on it.
 package secretwatch
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"maps"
 	"slices"
@@ -84,7 +88,7 @@ func (w *Watcher) Run(ctx context.Context) {
 	var rejected map[string]string
 	var tried time.Time
 	for {
-		var paths []string
+		paths := w.options.Active().TLSFiles()
 		for _, f := range w.options.Active().SecretFiles() {
 			paths = append(paths, f.Path)
 		}
@@ -106,7 +110,7 @@ func (w *Watcher) Run(ctx context.Context) {
 func (w *Watcher) refresh() map[string]string {
 	w.options.Reloading.Lock()
 	defer w.options.Reloading.Unlock()
-	rejected := map[string]string{}
+	rejected := unusableTLSFiles(w.options.Active())
 	var files []config.SecretFile
 	for _, f := range w.options.Active().SecretFiles() {
 		if now, changed, err := f.Reread(); err != nil {
@@ -124,6 +128,20 @@ func (w *Watcher) refresh() map[string]string {
 		}
 	}
 	return rejected
+}
+
+// unusableTLSFiles returns what is wrong with the certificates, keys and roots as they are on disk now, by key.
+func unusableTLSFiles(conf *config.Config) map[string]string {
+	causes := map[string]string{}
+	if len(conf.TLSFiles()) == 0 {
+		return causes
+	}
+	_, err := conf.WithSecrets()
+	faults, _ := errors.AsType[config.Faults](err)
+	for _, f := range faults {
+		causes[f.Path] = f.Message + "; until it is mended, no secret is renewed and the gateway cannot start"
+	}
+	return causes
 }
 
 func (w *Watcher) applyLocked(files ...config.SecretFile) error {

@@ -59,7 +59,7 @@ test: test-notice deps ## unit and black-box tests; installs the programs they n
 	@$(SUITES) unit blackbox
 
 test-notice:
-	@echo "A first run takes about 18 minutes on two cores, much of it to compile. For a short check, run make quick."
+	@echo "A first run takes about 20 minutes on two cores, much of it to compile. For a short check, run make quick."
 
 race: unit
 unit: deps ## unit and property tests, under the race detector

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"hash/maphash"
-	"iter"
 	"maps"
 	"slices"
 	"sync"
@@ -24,22 +23,9 @@ type Options struct {
 // MinSize is the smallest valid MaxSize.
 const MinSize = 1 << 20
 
-// memory is the part of otter.Cache that Cache uses. With the generic type in a field, every package that imports this one,
-// even indirectly, would compile all of otter again.
-type memory interface {
-	All() iter.Seq2[uint64, *resource]
-	CleanUp()
-	Compute(key uint64, change func(old *resource, found bool) (*resource, otter.ComputeOp)) (*resource, bool)
-	EstimatedSize() int
-	GetIfPresent(key uint64) (*resource, bool)
-	GetMaximum() uint64
-	SetMaximum(uint64)
-	WeightedSize() uint64
-}
-
 // A Cache holds responses. It is safe for concurrent use, has no goroutine, and needs no closing.
 type Cache struct {
-	mem    memory
+	mem    *otter.Cache[uint64, *resource]
 	seed   maphash.Seed
 	status []byte // "Cache-Status: " and the name
 

@@ -79,7 +79,7 @@ func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Optio
 	// The request path, and the cluster that it shares its counts with.
 	var usage *metering.Metering // needs the gateway, which needs its reports
 	hub := telemetry.NewHub()
-	certificates := new(listeners.Certificates)
+	certificates := listeners.NewCertificates(p)
 	cluster := fleet.New(conf, o.Version, log)
 	options := gateway.Options{Hub: hub, Log: log, HTTP01: certificates.HTTP01, Secret: identity.Secret}
 	options.OwnUsage = func(payer map[string]string, q url.Values) (*report.Report, error) { return usage.OwnUsage(payer, q) }
@@ -179,8 +179,9 @@ func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Optio
 		allSinks,
 		secretFiles,
 		a.logs,
+		a.listeners,
 		a.admin,
-		a.listeners, // last, because new certificates can't be undone
+		certificates, // last, because new certificates can't be undone
 	}
 	a.admin.SetRoutes(a.components.Routes())
 	hub.SetSources(a.components.Sources())

@@ -24,7 +24,11 @@ func (t *trace) add(call string) {
 	t.calls = append(t.calls, call)
 }
 
-func (t *trace) String() string { return strings.Join(t.calls, ", ") }
+func (t *trace) String() string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return strings.Join(t.calls, ", ")
+}
 
 type part struct {
 	Base

@@ -14,10 +14,16 @@ import (
 	"weir/tls"
 )
 
-// Certificates are the certificates that the listeners serve. The zero value has none. It is safe for concurrent use.
+// Certificates is the component that holds what the listeners serve. It must be the last to prepare, because new
+// certificates can't be undone. It is safe for concurrent use.
 type Certificates struct {
-	store atomic.Pointer[tls.Store] // nil until a listener speaks TLS
+	component.Base
+	process component.Process
+	store   atomic.Pointer[tls.Store] // nil until a listener speaks TLS
 }
+
+// NewCertificates returns the component, without certificates.
+func NewCertificates(p component.Process) *Certificates { return &Certificates{process: p} }
 
 // CheckCertificates reports why the certificates of conf can't be loaded.
 func CheckCertificates(conf *config.Config) error {
@@ -28,21 +34,26 @@ func CheckCertificates(conf *config.Config) error {
 	return err
 }
 
-// load reads the certificates, all or none. A store that exists serves them at once; use activates a new one.
-func (c *Certificates) load(p component.Process, conf *config.Config) (use func(), err error) {
+// Prepare loads the certificates, all or none. They are served at once.
+func (c *Certificates) Prepare(conf *config.Config) (change component.Change, err error) {
 	if !servesTLS(conf) {
-		return func() {}, nil
+		return change, nil
 	}
-	o := tlsOptions(conf, p.Log)
+	o := tlsOptions(conf, c.process.Log)
 	if s := c.store.Load(); s != nil {
-		return func() {}, s.Reload(o)
+		return change, s.Reload(o)
 	}
 	s, err := tls.NewStore(o)
-	return func() {
-		c.store.Store(s)
-		p.Tasks.Go(func() { s.Run(p.Life) })
-	}, err
+	if err != nil {
+		return change, err
+	}
+	c.store.Store(s)
+	change.Commit = func() { c.process.Tasks.Go(func() { s.Run(c.process.Life) }) }
+	return change, nil
 }
+
+// Observe implements component.Component.
+func (c *Certificates) Observe(s *telemetry.Sources) { s.Certificates = c.Expiries }
 
 // Served describes the certificates. ok is false if no listener has spoken TLS yet.
 func (c *Certificates) Served() (all []tls.CertInfo, ok bool) {

@@ -40,7 +40,7 @@ func (all sockets) close() {
 	}
 }
 
-// Listeners is the component. It must be the last to prepare, because new certificates can't be undone.
+// Listeners is the component that holds the sockets.
 type Listeners struct {
 	component.Base
 	process      component.Process
@@ -64,22 +64,13 @@ func (ls *Listeners) Address(l config.Listener) string {
 	return l.Address
 }
 
-// Prepare opens the new addresses and loads the certificates.
+// Prepare opens the new addresses.
 func (ls *Listeners) Prepare(conf *config.Config) (component.Change, error) {
 	added, err := ls.bind(conf)
 	if err != nil {
 		return component.Change{}, err
 	}
-	useCertificates, err := ls.certificates.load(ls.process, conf)
-	if err != nil {
-		added.close()
-		return component.Change{}, err
-	}
-	commit := func() {
-		useCertificates()
-		ls.use(conf, added)
-	}
-	return component.Change{Commit: commit, Undo: added.close}, nil
+	return component.Change{Commit: func() { ls.use(conf, added) }, Undo: added.close}, nil
 }
 
 // bind opens the addresses of conf that are not open yet, all or none.
@@ -181,10 +172,7 @@ func trusted(conf *config.Config) func(netip.Addr) bool {
 }
 
 // Observe implements component.Component.
-func (ls *Listeners) Observe(s *telemetry.Sources) {
-	s.Connections = ls.stats
-	s.Certificates = ls.certificates.Expiries
-}
+func (ls *Listeners) Observe(s *telemetry.Sources) { s.Connections = ls.stats }
 
 func (ls *Listeners) stats() (all []telemetry.ListenerStats) {
 	for _, s := range *ls.open.Load() {

@@ -18,7 +18,7 @@ import (
 	"weir/internal/textfile"
 )
 
-const defaultAdmin = "http://127.0.0.1:8080"
+const defaultAdmin = "127.0.0.1:8080"
 
 // accessFlags are what a command presents to a gateway, and what it trusts.
 type accessFlags struct {
@@ -62,7 +62,7 @@ type apiFlags struct {
 }
 
 func (f *apiFlags) add(c *cobra.Command) {
-	c.Flags().StringVar(&f.admin, "admin", defaultAdmin, "admin address of a running gateway")
+	c.Flags().StringVar(&f.admin, "admin", "http://"+defaultAdmin, "admin address of a running gateway")
 	c.Flags().StringVar(&f.token, "token", "", "admin token (default $WEIR_TOKEN)")
 	f.addTLS(c)
 }

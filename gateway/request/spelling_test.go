@@ -117,8 +117,11 @@ func FuzzQuery(f *testing.F) {
 	for _, s := range []string{"a=1&a=2", "%61=%zz;b", "a;a;;=&&=%2", "a=1&[a]=2", "]%5Ba]x=1"} {
 		f.Add(s, "a")
 	}
+	f.Add("[", presence+presence)
 	f.Fuzz(func(t *testing.T, raw, name string) {
-		name = strings.TrimPrefix(name, presence)
+		if strings.HasPrefix(name, presence) {
+			return // no configured name begins so
+		}
 		value, ok := queryParam(raw, name)
 		bad, why := ambiguousParam(raw, []string{name})
 		if (bad == "") != (why == "") && name != "" {

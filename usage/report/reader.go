@@ -3,7 +3,6 @@ package report
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -12,7 +11,6 @@ import (
 	"weir/internal/rpc"
 	"weir/telemetry"
 	"weir/usage"
-	"weir/usage/books"
 )
 
 // The calls between gateways.
@@ -141,28 +139,4 @@ func (r *Reader) status(ctx context.Context) status {
 		s.Gaps = append(s.Gaps, Gap{Kind: "lost", Detail: r.damage.Error()})
 	}
 	return s
-}
-
-// answer is what one set of books says to a query.
-type answer struct {
-	Sums    []usage.Sum
-	Refusal Invalid
-}
-
-// query reads the local books. Few queries run at once, however many gateways ask.
-func (r *Reader) query(ctx context.Context, q usage.Query) (answer, error) {
-	select {
-	case r.seats <- struct{}{}:
-		defer func() { <-r.seats }()
-	case <-ctx.Done():
-		return answer{}, ctx.Err()
-	}
-	switch sums, err := r.local.Query(ctx, q); {
-	case errors.As(err, new(*books.RangeError)):
-		return answer{Refusal: Invalid(err.Error())}, nil
-	case len(sums) > MaxRows:
-		return answer{Refusal: errTooMany}, nil
-	default:
-		return answer{Sums: sums}, err
-	}
 }

@@ -10,7 +10,6 @@ import (
 	"weir/usage"
 	"weir/usage/books"
 	"weir/usage/filebooks"
-	"weir/usage/invoice"
 	"weir/usage/report"
 )
 
@@ -63,10 +62,10 @@ func (m *Metering) OwnUsage(payer map[string]string, params url.Values) (*report
 
 // Routes implements component.Component.
 func (m *Metering) Routes() []api.Route {
-	return []api.Route{
+	routes := []api.Route{
 		api.HandleReport(api.GetUsage, m.report),
-		api.HandleReport(api.GetInvoices, m.invoices),
 	}
+	return append(routes, m.invoiceRoutes()...)
 }
 
 func (m *Metering) report(ctx context.Context, params url.Values) (*report.Report, error) {
@@ -79,22 +78,4 @@ func (m *Metering) report(ctx context.Context, params url.Values) (*report.Repor
 		return nil, err
 	}
 	return view.Report(ctx, q)
-}
-
-func (m *Metering) invoices(ctx context.Context, params url.Values) (*invoice.Statement, error) {
-	schema := m.schema()
-	prices := m.gateway.Snapshot().Conf.Prices
-	now := time.Now()
-	q, err := invoice.Parse(schema, params, now)
-	if err != nil {
-		return nil, err
-	}
-	view, err := m.reader.Survey(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if err := view.Check(ctx, q); err != nil {
-		return nil, err
-	}
-	return invoice.Make(ctx, view, prices, schema, q, now)
 }

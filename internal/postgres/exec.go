@@ -13,9 +13,10 @@ import (
 
 // Values of [Code].
 const (
-	UndefinedTable       = "42P01"
-	UniqueViolation      = "23505"
-	SerializationFailure = "40001"
+	UndefinedTable        = "42P01"
+	InsufficientPrivilege = "42501"
+	UniqueViolation       = "23505"
+	SerializationFailure  = "40001"
 )
 
 // ErrInDoubt marks a transaction that may be committed, now or later. After any other error, it had no effect.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"embed"
 	"fmt"
+	"strings"
 
 	"weir/internal/postgres"
 )
@@ -13,11 +14,23 @@ import (
 //go:embed migrations/*.sql
 var migrations embed.FS
 
+// An addition is a change that older gateways can ignore, so it leaves the version alone. It is applied once, by name.
+//
+//go:embed additions/*.sql
+var additions embed.FS
+
 const (
 	readVersion    = `SELECT coalesce(max(version), 0) FROM weir_usage_migrations`
 	createVersions = `CREATE TABLE IF NOT EXISTS weir_usage_migrations (version integer PRIMARY KEY, applied_at timestamptz NOT NULL DEFAULT now())`
 	applyOnce      = `DO $migration$ BEGIN
 		INSERT INTO weir_usage_migrations VALUES (%d) ON CONFLICT DO NOTHING;
+		IF FOUND THEN %s END IF;
+	END $migration$`
+
+	readAdditions   = `SELECT json_object_agg(name, true) FROM weir_usage_additions`
+	createAdditions = `CREATE TABLE IF NOT EXISTS weir_usage_additions (name text PRIMARY KEY, applied_at timestamptz NOT NULL DEFAULT now())`
+	addOnce         = `DO $migration$ BEGIN
+		INSERT INTO weir_usage_additions VALUES ('%s') ON CONFLICT DO NOTHING;
 		IF FOUND THEN %s END IF;
 	END $migration$`
 )
@@ -44,8 +57,36 @@ func migrate(ctx context.Context, db *postgres.DB) error {
 		version++
 		text, _ := migrations.ReadFile("migrations/" + file.Name())
 		if err := write(ctx, db, sql(createVersions), sql(fmt.Sprintf(applyOnce, version, text))); err != nil {
-			return fmt.Errorf("migrate the usage tables to version %d: %w", version, err)
+			return fmt.Errorf("migrate the usage tables to version %d: %w", version, advise(err))
+		}
+	}
+	return extend(ctx, db)
+}
+
+// extend applies the additions that the database lacks. It ignores those that this gateway does not know.
+func extend(ctx context.Context, db *postgres.DB) error {
+	var applied map[string]bool
+	if err := get(ctx, db, &applied, readAdditions); err != nil && postgres.Code(err) != postgres.UndefinedTable {
+		return advise(err)
+	}
+	files, _ := additions.ReadDir("additions") // embedded files are always there
+	for _, file := range files {
+		name := strings.TrimSuffix(file.Name(), ".sql")
+		if applied[name] {
+			continue
+		}
+		text, _ := additions.ReadFile("additions/" + file.Name())
+		if err := write(ctx, db, sql(createAdditions), sql(fmt.Sprintf(addOnce, name, text))); err != nil {
+			return fmt.Errorf("add %s to the usage tables: %w", name, advise(err))
 		}
 	}
 	return nil
+}
+
+// advise tells a user who may not change the schema what to do.
+func advise(err error) error {
+	if postgres.Code(err) != postgres.InsufficientPrivilege {
+		return err
+	}
+	return fmt.Errorf("%w: have the tables' owner run what `weir usage migrations` prints", err)
 }

@@ -489,6 +489,8 @@ redis:                          # the store for policies with scope: strict
 #    when: tenant != "demo"     # for whom: CEL over usage.by
 #    routes: []                 # default all
 #    policy: ""                 # price what this policy counted; default the totals
+#    former_routes: []          # renamed or removed routes whose usage is still to be priced
+#    former_policies: []        # earlier names of policy
 #    measure: units             # units | requests | successes | bytes_in | bytes_out
 #    currency: EUR
 #    included: 10000            # free each month
@@ -502,6 +504,10 @@ redis:                          # the store for policies with scope: strict
 #      - from: 2026-12-15       # in usage.timezone
 #        until: 2027-01-01
 #        price: 0.45
+
+#invoices:                      # the text of weir invoice --html
+#  seller: "Example Ltd\n1 High Street\nLondon"
+#  footer: Payable within 30 days.
 
 telemetry:
   access_log:                   # a line of JSON per request

@@ -14,6 +14,8 @@ var (
 	currencyForm = regexp.MustCompile(`^[A-Z]{3}$`)
 )
 
+const maxInvoiceText = 4 << 10
+
 // checkBilling checks the prices, and the routes that show callers their usage.
 func (k *checker) checkBilling() {
 	for i := range k.c.Routes {
@@ -23,6 +25,7 @@ func (k *checker) checkBilling() {
 	}
 	prices := k.c.Prices
 	k.checkNames("prices", len(prices), func(i int) string { return prices[i].Name })
+	byCondition := map[string][]int{} // the prices so far
 	for i, p := range prices {
 		path := fmt.Sprintf("prices[%d]", i)
 		k.checkPayerCondition(path+".when", p.When)
@@ -34,14 +37,52 @@ func (k *checker) checkBilling() {
 		if !currencyForm.MatchString(p.Currency) {
 			k.fault(path+".currency", "%s is not a currency code: write three capital letters, such as EUR", quote(p.Currency))
 		}
-		for j, route := range p.Routes {
-			k.checkReference(fmt.Sprintf("%s.routes[%d]", path, j), "route", route, &k.known.routes)
-		}
-		for _, above := range prices[:i] {
-			if above.Measure == p.Measure && above.Policy == p.Policy && (above.When == "" || above.When == p.When) &&
-				(len(above.Routes) == 0 || slices.Equal(above.Routes, p.Routes)) {
-				k.fault(path, "never applies, because %s matches first: move it above that price", quote(above.Name))
+		k.checkPricedNames(path, &p)
+		for _, j := range covering(byCondition, p.When) {
+			if prices[j].hides(&p) {
+				k.fault(path, "never applies, because %s matches first: move it above that price", quote(prices[j].Name))
 			}
+		}
+		byCondition[p.When] = append(byCondition[p.When], i)
+	}
+	for key, text := range map[string]string{"seller": k.c.Invoices.Seller, "footer": k.c.Invoices.Footer} {
+		if len(text) > maxInvoiceText {
+			k.fault("invoices."+key, "is longer than %d bytes: shorten it", maxInvoiceText)
+		}
+	}
+}
+
+// covering returns the positions of the entries that have no condition or this one, in order.
+func covering(byCondition map[string][]int, when string) []int {
+	if when == "" {
+		return byCondition[""]
+	}
+	return slices.Sorted(slices.Values(slices.Concat(byCondition[""], byCondition[when])))
+}
+
+// hides reports whether p takes all the usage that below would take from the same payer.
+func (p *Price) hides(below *Price) bool {
+	sameCounts := p.Measure == below.Measure && p.Policy == below.Policy &&
+		slices.Equal(p.FormerPolicies, below.FormerPolicies)
+	sameRoutes := slices.Equal(p.Routes, below.Routes) && slices.Equal(p.FormerRoutes, below.FormerRoutes)
+	return sameCounts && (sameRoutes || len(p.Routes)+len(p.FormerRoutes) == 0)
+}
+
+// checkPricedNames checks the routes and policies that a price names.
+func (k *checker) checkPricedNames(path string, p *Price) {
+	for j, route := range p.Routes {
+		if !k.known.routes.has(route) {
+			k.fault(fmt.Sprintf("%s.routes[%d]", path, j), "%s; if it was renamed or removed, move it to former_routes",
+				undefined("route", route, k.known.routes.list))
+		}
+	}
+	for j, name := range p.FormerPolicies {
+		path := fmt.Sprintf("%s.former_policies[%d]", path, j)
+		switch {
+		case !nameForm.MatchString(name):
+			k.fault(path, "%s is no name: write up to 128 letters, digits, _ . -", quote(name))
+		case name == p.Policy || slices.Contains(p.FormerPolicies[:j], name):
+			k.fault(path, "the policy %s is given twice: remove one", quote(name))
 		}
 	}
 }
@@ -99,7 +140,10 @@ func (k *checker) checkTiers(path, price string, tiers []Tier) {
 func (k *checker) checkPriceOverrides(path string, overrides []PriceOverride) {
 	from, until := make([]time.Time, len(overrides)), make([]time.Time, len(overrides))
 	priced := func(o PriceOverride) bool { return o.Price != "" || len(o.Tiers) > 0 }
+	byCondition := map[string][]int{} // the overrides so far
 	for i, o := range overrides {
+		earlier := covering(byCondition, o.When)
+		byCondition[o.When] = append(byCondition[o.When], i)
 		path := fmt.Sprintf("%s.overrides[%d]", path, i)
 		k.checkPayerCondition(path+".when", o.When)
 		k.checkTiers(path, o.Price, o.Tiers)
@@ -112,9 +156,10 @@ func (k *checker) checkPriceOverrides(path string, overrides []PriceOverride) {
 		case o.Until != "" && !until[i].After(from[i]):
 			k.fault(path+".until", "the override ends before it begins: write a time after %s", o.From)
 		}
-		for j, above := range overrides[:i] {
+		for _, j := range earlier {
+			above := overrides[j]
 			covers := !from[j].After(from[i]) && (above.Until == "" || o.Until != "" && !until[j].Before(until[i]))
-			if covers && (above.When == "" || above.When == o.When) && (priced(above) && priced(o) || above.Included != nil && o.Included != nil) {
+			if covers && (priced(above) && priced(o) || above.Included != nil && o.Included != nil) {
 				k.fault(path, "overrides[%d] always matches first: move this one above it", j)
 			}
 		}

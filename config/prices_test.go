@@ -4,20 +4,24 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestPriceFaults(t *testing.T) {
 	for terms, want := range map[string]string{
-		`price: 0.10, when: 'ip in ["a"] || "b" != ip'`: "<nil>",
-		`price: 1, when: 'ip.startsWith("10.")'`:        "only a hash",
-		`price: 1, when: 'host == "a"'`:                 "add it to usage.by",
-		`price: 1, when: 'request.path == "/"'`:         "don't keep requests",
-		`price: 1, routes: [x]`:                         "routes[0]",
-		`price: 1e-3`:                                   "plain decimal",
-		`included: 5`:                                   "no amount",
-		`tiers: [{up_to: 5, price: 1}]`:                 "beyond the last tier",
-		`tiers: [{price: 1}, {price: 2}]`:               "must rise",
-		`price: 1}, {name: q, currency: EUR, price: 2`:  "never applies",
+		`price: 0.10, when: 'ip in ["a"] || "b" != ip'`:                    "<nil>",
+		`price: 1, when: 'ip.startsWith("10.")'`:                           "only a hash",
+		`price: 1, when: 'host == "a"'`:                                    "add it to usage.by",
+		`price: 1, when: 'request.path == "/"'`:                            "don't keep requests",
+		`price: 1, routes: [x]`:                                            "routes[0]",
+		`price: 1, routes: [r, x]`:                                         "move it to former_routes",
+		`price: 1, former_routes: [x]}, {name: q, currency: EUR, price: 2`: "<nil>",
+		`price: 1, policy: a, former_policies: [a]`:                        "given twice",
+		`price: 1e-3`:                                  "plain decimal",
+		`included: 5`:                                  "no amount",
+		`tiers: [{up_to: 5, price: 1}]`:                "beyond the last tier",
+		`tiers: [{price: 1}, {price: 2}]`:              "must rise",
+		`price: 1}, {name: q, currency: EUR, price: 2`: "never applies",
 
 		`price: 1, overrides: [{from: "2026-12-15T09:30", price: 2}]`:                 "whole hours",
 		`price: 1, overrides: [{from: 2026-11, price: 2}, {from: 2026-12, price: 3}]`: "always matches first",
@@ -27,6 +31,31 @@ func TestPriceFaults(t *testing.T) {
 			"usage: {by: [ip], hash: [ip]}\nroutes: [{name: r, usage: true}]\nprices: [{name: p, currency: EUR, "+terms+"}]"), noEnv)
 		if !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s: got %v, want %s", terms, err, want)
+		}
+	}
+}
+
+func TestPoliciesThatChangeBillsAreWarnedOf(t *testing.T) {
+	for _, c := range []struct{ usage, policy, price, want string }{
+		{"", "cost: 50", "", "the highest cost"},
+		{"", "cost: 50, mode: off", "", "its cost is not billed"},
+		{"", "cost: 50", "measure: requests", ""},
+		{"", "mode: off", "", ""},
+		{"units: plan", "cost: 50", "", ""},
+		{"units: guard", "mode: off", "", "are not billed"},
+		{"units: guard", "mode: shadow", "", ""},
+		{"", "mode: off", "policy: guard", "are not billed"},
+		{"", "", "policy: plan, former_policies: [guard]", "billed twice"},
+	} {
+		conf, err := Parse("f", fmt.Appendf(nil, "listeners: [{name: w, address: ':8000'}]\nusage: {%s}\n"+
+			"routes: [{name: r, respond: {body: ok}}]\npolicies: [{name: plan, limit: 99}, {name: guard, limit: 99, %s}]\n"+
+			"prices: [{name: p, currency: EUR, price: 1, %s}]", c.usage, c.policy, c.price), noEnv)
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := conf.Warnings(time.Now())
+		if (len(got) == 0) != (c.want == "") || !strings.Contains(fmt.Sprint(got), c.want) {
+			t.Errorf("%+v: got %v", c, got)
 		}
 	}
 }

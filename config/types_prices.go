@@ -2,52 +2,58 @@ package config
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 )
 
 // Price says what some usage costs. Amounts stay text, so that no float ever holds them.
 type Price struct {
-	Name      string          `yaml:"name" required:"true" doc:"unique; shown on the invoice"`
-	When      string          `yaml:"when" doc:"for whom: CEL over the dimensions of usage.by; default every payer"`
-	Routes    []string        `yaml:"routes" doc:"the routes that it prices; default all"`
-	Policy    string          `yaml:"policy" doc:"prices what this policy counted, instead of the totals"`
-	Measure   string          `yaml:"measure" default:"units" enum:"units,requests,successes,bytes_in,bytes_out" doc:"what is priced; successes are requests less errors"`
-	Currency  string          `yaml:"currency" required:"true" doc:"ISO 4217 code, such as EUR"`
-	Included  int64           `yaml:"included" min:"0" doc:"free each month, for each payer"`
-	Price     string          `yaml:"price" doc:"a decimal such as 0.002; or use tiers"`
-	Per       int64           `yaml:"per" default:"1" min:"1" doc:"the quantity that prices are quoted for; a part of it costs its share"`
-	Tiers     []Tier          `yaml:"tiers" doc:"graduated prices, instead of price"`
-	Overrides []PriceOverride `yaml:"overrides" doc:"other terms for some payers or times. The first match that sets included decides it, and likewise the price or tiers"`
+	Name           string          `yaml:"name" json:"name,omitempty" required:"true" doc:"unique; shown on the invoice"`
+	When           string          `yaml:"when" json:"when,omitempty" doc:"for whom: CEL over the dimensions of usage.by; default every payer"`
+	Routes         []string        `yaml:"routes" json:"routes,omitempty" doc:"the routes that it prices; default all"`
+	Policy         string          `yaml:"policy" json:"policy,omitempty" doc:"prices what this policy counted, instead of the totals"`
+	FormerRoutes   []string        `yaml:"former_routes" json:"former_routes,omitempty" sparse:"hash" doc:"routes that were renamed or removed; it prices their usage too. Without routes, it prices only these"`
+	FormerPolicies []string        `yaml:"former_policies" json:"former_policies,omitempty" sparse:"hash" doc:"earlier names of policy; it prices what they counted too. Without policy, it prices only these"`
+	Measure        string          `yaml:"measure" json:"measure,omitempty" default:"units" enum:"units,requests,successes,bytes_in,bytes_out" doc:"what is priced; successes are requests less errors"`
+	Currency       string          `yaml:"currency" json:"currency,omitempty" required:"true" doc:"ISO 4217 code, such as EUR"`
+	Included       int64           `yaml:"included" json:"included,omitempty" min:"0" doc:"free each month, for each payer"`
+	Price          string          `yaml:"price" json:"price,omitempty" doc:"a decimal such as 0.002; or use tiers"`
+	Per            int64           `yaml:"per" json:"per,omitempty" default:"1" min:"1" doc:"the quantity that prices are quoted for; a part of it costs its share"`
+	Tiers          []Tier          `yaml:"tiers" json:"tiers,omitempty" doc:"graduated prices, instead of price"`
+	Overrides      []PriceOverride `yaml:"overrides" json:"overrides,omitempty" doc:"other terms for some payers or times. The first match that sets included decides it, and likewise the price or tiers"`
 }
 
 // Tier is the price of a part of a month's quantity.
 type Tier struct {
-	UpTo  int64  `yaml:"up_to" min:"0" doc:"the month's quantity at which the tier ends, counting what is included; the last tier has none"`
-	Price string `yaml:"price" required:"true" doc:"a decimal such as 0.002"`
+	UpTo  int64  `yaml:"up_to" json:"up_to,omitempty" min:"0" doc:"the month's quantity at which the tier ends, counting what is included; the last tier has none"`
+	Price string `yaml:"price" json:"price,omitempty" required:"true" doc:"a decimal such as 0.002"`
 }
 
 // PriceOverride replaces the terms of a price.
 type PriceOverride struct {
-	When     string `yaml:"when" doc:"for whom; default every payer of the price"`
-	From     string `yaml:"from" doc:"when it begins, in usage.timezone: 2026-12-15, or a full hour such as 2026-12-15T09:00"`
-	Until    string `yaml:"until" doc:"the first day or hour without it"`
-	Included *int64 `yaml:"included" min:"0" doc:"instead of the price's"`
-	Price    string `yaml:"price" doc:"instead of the price's own price or tiers"`
-	Tiers    []Tier `yaml:"tiers" doc:"instead of the price's own price or tiers"`
+	When     string `yaml:"when" json:"when,omitempty" doc:"for whom; default every payer of the price"`
+	From     string `yaml:"from" json:"from,omitempty" doc:"when it begins, in usage.timezone: 2026-12-15, or a full hour such as 2026-12-15T09:00"`
+	Until    string `yaml:"until" json:"until,omitempty" doc:"the first day or hour without it"`
+	Included *int64 `yaml:"included" json:"included,omitempty" min:"0" doc:"instead of the price's"`
+	Price    string `yaml:"price" json:"price,omitempty" doc:"instead of the price's own price or tiers"`
+	Tiers    []Tier `yaml:"tiers" json:"tiers,omitempty" doc:"instead of the price's own price or tiers"`
+}
+
+// Invoices is the text around the amounts of an invoice in HTML.
+type Invoices struct {
+	Seller string `yaml:"seller" doc:"your name, address and tax number, on as many lines as you like; at most 4 KiB"`
+	Footer string `yaml:"footer" doc:"text below the total, such as terms of payment; at most 4 KiB"`
 }
 
 // MinorUnits returns how many decimals the amounts of a currency have (ISO 4217).
 func MinorUnits(currency string) int {
-	for decimals, codes := range map[int]string{
-		0: "BIF CLP DJF GNF ISK JPY KMF KRW PYG RWF UGX UYI VND VUV XAF XOF XPF",
-		3: "BHD IQD JOD KWD LYD OMR TND",
-		4: "CLF UYW",
-	} {
-		if slices.Contains(strings.Fields(codes), currency) {
-			return decimals
-		}
+	switch currency {
+	case "BIF", "CLP", "DJF", "GNF", "ISK", "JPY", "KMF", "KRW", "PYG", "RWF", "UGX", "UYI", "VND", "VUV", "XAF", "XOF", "XPF":
+		return 0
+	case "BHD", "IQD", "JOD", "KWD", "LYD", "OMR", "TND":
+		return 3
+	case "CLF", "UYW":
+		return 4
 	}
 	return 2
 }

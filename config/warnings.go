@@ -55,6 +55,11 @@ func (c *Config) StoredWarnings() (all Faults) {
 			all = append(all, w)
 		}
 	}
+	for i, text := range c.PolicyBillingWarnings() {
+		if c.Policies[i].api {
+			all = append(all, Fault{File: "policy " + c.Policies[i].Name, Message: text})
+		}
+	}
 	return all
 }
 
@@ -103,6 +108,11 @@ func (c *Config) warnOfBilling(warn func(path, format string, args ...any)) {
 	for i, price := range c.Prices { // not a fault: the policy may be in the control store, or only in old books
 		if price.Policy != "" && !slices.ContainsFunc(c.Policies, func(p Policy) bool { return p.Name == price.Policy }) {
 			warn(fmt.Sprintf("prices[%d].policy", i), "the file has no policy %s, so this price may bill nothing: check the name", quote(price.Policy))
+		}
+	}
+	for i, text := range c.PolicyBillingWarnings() {
+		if !c.Policies[i].api {
+			warn(fmt.Sprintf("policies[%d]", i), "%s", text)
 		}
 	}
 }

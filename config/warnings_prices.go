@@ -1,0 +1,45 @@
+package config
+
+import (
+	"fmt"
+	"iter"
+)
+
+// PolicyBillingWarnings yields the position of each policy that may change a bill by accident, with the warning.
+func (c *Config) PolicyBillingWarnings() iter.Seq2[int, string] {
+	return func(yield func(int, string) bool) {
+		billsUnits := false // some price bills the units of the totals
+		priced := map[string]bool{}
+		former := map[string]bool{}
+		for i := range c.Prices {
+			p := &c.Prices[i]
+			priced[p.Policy] = true
+			billsUnits = billsUnits || p.Measure == "units" && p.Policy == "" && len(p.FormerPolicies) == 0
+			for _, name := range p.FormerPolicies {
+				former[name] = former[name] || p.Policy != ""
+			}
+		}
+		for i := range c.Policies {
+			p := &c.Policies[i]
+			off := p.Mode == "off"
+			maySetUnits := billsUnits && c.Usage.Units == "" && p.Algorithm != "concurrency" && (p.Cost != "1" || p.Settle != "")
+			var text string
+			switch {
+			case off && (priced[p.Name] || billsUnits && c.Usage.Units == p.Name):
+				text = "has mode: off, so it counts nothing and its requests are not billed: use mode: shadow to stop refusing"
+			case maySetUnits && p.Mode != "enforce":
+				text = fmt.Sprintf("has mode: %s, so its cost is not billed: name the policy that you bill in usage.units", p.Mode)
+			case maySetUnits:
+				text = "has a cost, and the highest cost among a request's policies is billed: " +
+					"name the policy that you bill in usage.units, or give the prices measure: requests"
+			case former[p.Name] && !off:
+				text = "still counts, though a price has it in former_policies, so a request may be billed twice: remove one"
+			default:
+				continue
+			}
+			if !yield(i, "the policy "+p.Name+" "+text) {
+				return
+			}
+		}
+	}
+}

@@ -32,7 +32,8 @@ func (id ID) hash() uint64 { return id.Payer.Lo ^ id.Item }
 // Meter sums requests until they are flushed. It is safe for concurrent use, with one Flush at a time.
 //
 // It tells a bounded number of recent payers apart, and counts the others as Overflow. A payer that has a place keeps it
-// while it is active. Payers whose requests are refused may take only half of the places.
+// while it is active. Payers whose requests are refused may take only half of the places. Known payers get further places:
+// see SetNamed and SetEarlier.
 type Meter struct {
 	shards   [1 << shardBits]shard
 	overflow atomic.Uint64
@@ -42,6 +43,8 @@ type Meter struct {
 	accounts map[PayerID]account
 	lists    map[string]string
 	most     int
+	taken    [ranks]int // places
+	known    known
 	minute   int64 // counts the minutes in which Flush ran
 }
 
@@ -49,6 +52,7 @@ type Meter struct {
 type account struct {
 	payer       Payer
 	first, last int64 // by Meter.minute
+	rank        rank
 }
 
 // shard is a hash table with linear probing, at most half full. Unlike a map, it reaches a cell with one cache miss,
@@ -170,15 +174,17 @@ func (m *Meter) admit(id PayerID, name func() Payer, refused bool) (Payer, bool)
 		return "", true
 	}
 	m.mu.Lock()
-	a, known := m.accounts[id]
-	if !known && m.hasRoomLocked(id, refused) {
-		a.first = m.minute
+	a, placed := m.accounts[id]
+	if !placed && (m.hasRoomLocked(refused) || !m.known.empty()) {
+		known := m.known
 		m.mu.Unlock()
-		a.payer = name()
+		payer := name()
+		r := known.rank(payer)
 		m.mu.Lock()
+		a, placed = m.placeLocked(id, payer, r, refused)
 	}
 	defer m.mu.Unlock()
-	if !known && !m.hasRoomLocked(id, refused) {
+	if !placed {
 		return "", false
 	}
 	a.last = m.minute
@@ -186,10 +192,23 @@ func (m *Meter) admit(id PayerID, name func() Payer, refused bool) (Payer, bool)
 	return a.payer, true
 }
 
-func (m *Meter) hasRoomLocked(id PayerID, refused bool) bool {
-	_, known := m.accounts[id] // another request of this payer may have been faster
-	n := len(m.accounts)
-	return known || n < m.most/2 || n < m.most && !refused
+func (m *Meter) hasRoomLocked(refused bool) bool {
+	n := m.taken[stranger]
+	return n < m.most/2 || n < m.most && !refused
+}
+
+// placeLocked returns a place for a payer, which the caller must store.
+func (m *Meter) placeLocked(id PayerID, payer Payer, r rank, refused bool) (account, bool) {
+	if a, placed := m.accounts[id]; placed { // another request of this payer was faster
+		return a, true
+	}
+	if m.hasRoomLocked(refused) {
+		r = stranger
+	} else if r == stranger || m.taken[r] >= m.most+m.known.places(r) {
+		return account{}, false
+	}
+	m.taken[r]++
+	return account{payer: payer, first: m.minute, rank: r}, true
 }
 
 // list returns policies as a string, and allocates only for a new list.
@@ -238,7 +257,11 @@ func (m *Meter) nextMinute() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	maps.DeleteFunc(m.accounts, func(_ PayerID, a account) bool {
-		return m.minute-a.last >= forgetRegular || m.minute-a.last >= forgetVisitor && a.last == a.first
+		idle := m.minute-a.last >= forgetRegular || m.minute-a.last >= forgetVisitor && a.last == a.first
+		if idle {
+			m.taken[a.rank]--
+		}
+		return idle
 	})
 	m.minute++
 }

@@ -189,3 +189,31 @@ func BenchmarkCount(b *testing.B) {
 		})
 	}
 }
+
+func TestKnownPayersSurviveAFlood(t *testing.T) {
+	m := meterFor(10)
+	m.SetNamed(map[string][]string{"tenant": {"acme", "beta"}})
+	m.SetEarlier([]uint64{Payer("tenant=old").Digest(), Payer("tenant=older").Digest()})
+	for _, minute := range []int{0, 10} { // the second time, with places that were given up
+		for i := range 100 {
+			count(m, "api", "made-up"+strconv.Itoa(minute+i), admitted)
+			count(m, "api", "acme\tuser="+strconv.Itoa(minute+i), admitted)
+		}
+		known := []string{"acme", "beta", "old", "older"}
+		for _, tenant := range known {
+			count(m, "api", tenant, Counts{Refused: 1})
+		}
+		sums := flush(m, minute)
+		for _, tenant := range known {
+			if _, found := sums[Key{Payer: Payer("tenant=" + tenant), Route: "api"}]; !found {
+				t.Errorf("minute %d: %s was crowded out", minute, tenant)
+			}
+		}
+		if payers, _ := m.Stats(); payers != 10+12+len(known) {
+			t.Errorf("minute %d: %d payers have a place", minute, payers)
+		}
+		for i := range 9 {
+			flush(m, minute+1+i)
+		}
+	}
+}

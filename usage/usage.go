@@ -98,6 +98,8 @@ type Query struct {
 	From, To time.Time         // To is excluded
 	By       []string          // what the sums are grouped by
 	Where    map[string]string // values as they are stored; a dimension that a payer lacks is ""
+	// Among lists the wanted values of some dimensions in By, to save work. The answer may have other values too.
+	Among map[string][]string `json:",omitempty"`
 }
 
 // Sum is one line of an answer. What the query does not group by is zero, and Payer has only the dimensions that it groups by.

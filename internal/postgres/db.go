@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"strings"
 	"sync/atomic"
@@ -26,10 +27,12 @@ const (
 // DB is one connection, which is made on demand and replaced when it breaks. Concurrent calls take turns.
 type DB struct {
 	dsn  *outbound.Credential
+	home *Home
 	turn chan struct{} // holds a token during a call, and guards the rest
 
 	conn      *pgconn.PgConn
 	connDSN   string // that conn was made with
+	askedPath string // the search_path in connDSN
 	host      int    // the last one that was the primary
 	listening string
 	notified  bool
@@ -41,11 +44,13 @@ func Open(dsn string) (*DB, error) {
 	if _, err := parse(dsn); err != nil {
 		return nil, err
 	}
-	return &DB{dsn: outbound.NewCredential(dsn, ""), turn: make(chan struct{}, 1)}, nil
+	return &DB{dsn: outbound.NewCredential(dsn, ""), home: new(Home), turn: make(chan struct{}, 1)}, nil
 }
 
 // Another returns a second connection that shares db's connection string, also after SetDSN.
-func (db *DB) Another() *DB { return &DB{dsn: db.dsn, turn: make(chan struct{}, 1)} }
+func (db *DB) Another() *DB {
+	return &DB{dsn: db.dsn, home: db.home, turn: make(chan struct{}, 1)}
+}
 
 // SetDSN replaces the connection string by one with the same [Target]. The next call connects with it. The previous
 // string stays in use while the server accepts only that. SetDSN does not wait for a call.
@@ -100,9 +105,13 @@ func (db *DB) connectToPrimary(ctx context.Context, dsn string, refused *atomic.
 	if err != nil {
 		return err
 	}
+	if hosts[0].shuffle {
+		db.host = rand.IntN(len(hosts))
+	}
+	db.askedPath = hosts[0].searchPath()
 	conns := make([]*pgconn.PgConn, len(hosts))
 	winner, err := failover.First(ctx, len(hosts), func(ctx context.Context, i int) (err error) {
-		conns[i], err = db.connect(ctx, hosts[(db.host+i)%len(hosts)])
+		conns[i], err = db.connect(ctx, hosts[(db.host+i)%len(hosts)].Config)
 		if code := Code(err); strings.HasPrefix(code, "28") || code == "08P01" { // PgBouncer sends the latter
 			refused.Store(true)
 		}
@@ -120,7 +129,6 @@ func (db *DB) connectToPrimary(ctx context.Context, dsn string, refused *atomic.
 
 func (db *DB) connect(ctx context.Context, config *pgconn.Config) (*pgconn.PgConn, error) {
 	config.ConnectTimeout = cmp.Or(config.ConnectTimeout, connectTimeout)
-	config.RuntimeParams["application_name"] = cmp.Or(config.RuntimeParams["application_name"], "weir")
 	config.ValidateConnect = requirePrimary
 	config.OnNotification = func(*pgconn.PgConn, *pgconn.Notification) { db.notified = true }
 

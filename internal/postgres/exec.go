@@ -55,9 +55,11 @@ func (r Row) Bigint(column int) uint64 {
 
 // settings apply to one transaction, so they are safe behind a pooler. The timeout keeps abandoned statements from piling up behind a lock.
 const settings = `SELECT set_config('lock_timeout', '2s', true),
+	set_config('search_path', coalesce(nullif($1::text, ''), quote_ident(current_schema()), ''), true),
 	CASE WHEN current_setting('synchronous_commit') IN ('off', 'local') THEN set_config('synchronous_commit', 'on', true) END`
 
 // Exec sends statements once, as one transaction with a synchronous commit. It returns the rows of the last one.
+// The statements see only the schema of db's [Home].
 func (db *DB) Exec(ctx context.Context, statements ...Statement) ([]Row, error) {
 	if err := db.acquire(ctx); err != nil {
 		return nil, err
@@ -66,10 +68,13 @@ func (db *DB) Exec(ctx context.Context, statements ...Statement) ([]Row, error) 
 	return db.execLocked(ctx, statements...)
 }
 
-func (db *DB) execLocked(ctx context.Context, statements ...Statement) (rows []Row, err error) {
+func (db *DB) execLocked(ctx context.Context, statements ...Statement) ([]Row, error) {
+	return db.sendLocked(ctx, append([]Statement{SQL(settings, []byte(db.home.path()))}, statements...)...)
+}
+
+func (db *DB) sendLocked(ctx context.Context, statements ...Statement) (rows []Row, err error) {
 	var batch pgconn.Batch
 	inBinary := []int16{1}
-	batch.ExecParams(settings, nil, nil, nil, nil)
 	for _, s := range statements {
 		batch.ExecParams(s.sql, s.args, nil, inBinary, inBinary)
 	}

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -18,7 +19,8 @@ const (
 	mediaText    = "text/plain; charset=utf-8"
 
 	revisionHeader = "Weir-Revision"
-	maxNote        = 4096 // bytes
+	maxNote        = 4096     // bytes
+	maxIndented    = 32 << 20 // bytes of JSON; indenting more would triple a response that only programs read
 )
 
 // Call is one request as its handler sees it.
@@ -111,9 +113,14 @@ func (c *Call) respond(response any) {
 
 // sendJSON marshals v first, so that a value that can't be marshalled panics with nothing sent, which gives 500.
 func sendJSON(w http.ResponseWriter, status int, media string, v any) {
-	body, err := json.MarshalIndent(v, "", "  ")
+	body, err := json.Marshal(v)
 	if err != nil {
 		panic("BUG: answer: " + err.Error())
+	}
+	if len(body) <= maxIndented {
+		var indented bytes.Buffer
+		_ = json.Indent(&indented, body, "", "  ") // it is valid
+		body = indented.Bytes()
 	}
 	sendBytes(w, status, media, append(body, '\n'))
 }

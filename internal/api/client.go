@@ -63,6 +63,11 @@ func (e Endpoint[Request, Response]) Send(ctx context.Context, c *Client, reques
 	if e.Method() != http.MethodGet {
 		timeout = writeTimeout
 	}
+	limit := int64(MaxBackup)
+	if e.Slow {
+		timeout = SlowTimeout + writeTimeout
+		limit = MaxSlowResponse
+	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	r, err := c.encode(ctx, e.Spec, reflect.ValueOf(request))
@@ -76,7 +81,7 @@ func (e Endpoint[Request, Response]) Send(ctx context.Context, c *Client, reques
 	defer func() { _ = response.Body.Close() }()
 	reply.Status = response.StatusCode
 	reply.Header = response.Header
-	reply.Body, err = io.ReadAll(io.LimitReader(response.Body, MaxBackup))
+	reply.Body, err = io.ReadAll(io.LimitReader(response.Body, limit))
 	if err != nil {
 		return reply, fmt.Errorf("read the answer of %s: %w", c.URL(), err)
 	}

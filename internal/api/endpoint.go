@@ -43,6 +43,9 @@ type Spec struct {
 	Media   []string // of the request body; default: application/json. "" allows a missing Content-Type, "*/*" anything
 	AtOnce  int      // calls that may be in progress, beyond which the answer is 503; default: any number
 
+	// Slow gives the call SlowTimeout instead of the usual timeouts, and lets its response be as large as MaxSlowResponse.
+	Slow bool
+
 	Lenient   bool // ignores unknown query parameters and an unexpected body, as released versions did
 	LogFaults bool // validation errors quote no request body, so the audit log may show them
 
@@ -125,6 +128,9 @@ func Handle[Request, Response any](e Endpoint[Request, Response], handler func(*
 		var request Request
 		if err := c.decode(&request); err != nil {
 			return err
+		}
+		if e.Slow {
+			defer c.allowSlow()()
 		}
 		response, err := handler(c, request)
 		c.audit(err)

@@ -26,6 +26,7 @@ var (
 		Pattern:  "GET /api/v1/invoice",
 		Role:     Viewer,
 		Summary:  "Price a month of usage",
+		Slow:     true,
 		Headers:  coverageHeaders,
 		AlsoText: tableMedia,
 	})

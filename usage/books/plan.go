@@ -1,6 +1,7 @@
 package books
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"time"
@@ -21,6 +22,13 @@ const MaxSums = 250_000
 
 // ErrTooMany refuses an answer of more than MaxSums.
 var ErrTooMany error = &RangeError{Reason: fmt.Sprintf("the answer has more than %d rows: shorten the range, filter it, or group by less", MaxSums)}
+
+// Scanner is books that answer a query of any size in bounded memory.
+type Scanner interface {
+	// Scan is like Query, but it passes the sums to visit, and may pass one in many parts.
+	// After an error, what was visited is not the whole answer.
+	Scan(ctx context.Context, q usage.Query, visit func(usage.Sum)) error
+}
 
 // Index says which sums a store has.
 type Index struct {

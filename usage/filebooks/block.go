@@ -72,6 +72,7 @@ func (c *cursor) field() (field cursor) {
 type reader struct {
 	query  *usage.Query // nil reads each row as it is
 	payers map[string]choice
+	visit  func(usage.Key, usage.Counts) // takes the rows instead of the sums; may be nil
 }
 
 // choice is what a query makes of a payer or a label.
@@ -80,7 +81,7 @@ type choice struct {
 	skip bool
 }
 
-func newReader(q *usage.Query) reader { return reader{q, map[string]choice{}} }
+func newReader(q *usage.Query) reader { return reader{query: q, payers: map[string]choice{}} }
 
 func (r reader) add(sums books.Sums, block cursor) error {
 	if len(block) < crc32.Size || binary.BigEndian.Uint32(block) != crc32.ChecksumIEEE(block[crc32.Size:]) {
@@ -99,6 +100,10 @@ func (r reader) add(sums books.Sums, block cursor) error {
 			counts := usage.Counts{Requests: rows.number(), Refused: rows.number(), Errors: rows.number(), Units: rows.number(),
 				BytesIn: rows.number(), BytesOut: rows.number(), Time: time.Duration(rows.number())}
 			if label.skip {
+				continue
+			}
+			if r.visit != nil {
+				r.visit(usage.Key{Payer: key.Payer, Route: label.Route, Policy: label.Policy}, counts)
 				continue
 			}
 			if sum == nil || key.Route != label.Route || key.Policy != label.Policy {

@@ -5,11 +5,8 @@
 package invoice
 
 import (
-	"cmp"
 	"context"
-	"fmt"
 	"maps"
-	"math"
 	"math/big"
 	"net/url"
 	"slices"
@@ -42,145 +39,148 @@ func Parse(s report.Schema, params url.Values, now time.Time) (usage.Query, erro
 	return q, err
 }
 
-// entry is a sum within one period of constant prices.
-type entry struct {
-	usage.Sum
-	period int
+// scanner is books that answer a query of any size. *report.View implements it.
+type scanner interface {
+	Scan(ctx context.Context, q usage.Query, visit func(usage.Sum)) error
 }
 
-// calculation makes one statement.
+// calculation makes one statement. It keeps no sums: its memory grows with the payers and their lines.
 type calculation struct {
 	*priceList
 	Statement
-	periods []time.Time // their starts, and the end of the last
+	accounts map[usage.Payer]*account
+	routes   []string
+	numbers  map[string]int      // the positions in routes
+	lists    map[string][]string // sorted routes, by the bytes of their set; lines share them
+	touched  []*meter            // those with pending quantities
 }
 
-// Make returns the invoices for a query from Parse.
+// Make returns the invoices for a query from Parse. It stops when ctx ends.
 func Make(ctx context.Context, books Books, prices []config.Price, s report.Schema, q usage.Query, now time.Time) (*Statement, error) {
-	list, err := compile(prices, s)
+	list, err := compile(ctx, prices, s)
 	if err != nil {
 		return nil, err
 	}
-	c := &calculation{list, Statement{From: q.From, To: q.To, Closed: !now.Before(q.To),
-		Invoices: []Invoice{}, Totals: map[string]string{}, Unpriced: []Unpriced{}}, list.cuts(q.From, q.To)}
-	entries, err := c.read(ctx, books, q)
-	if err != nil {
-		return nil, err
+	c := &calculation{
+		priceList: list,
+		accounts:  map[usage.Payer]*account{},
+		numbers:   map[string]int{},
+		lists:     map[string][]string{},
 	}
-	for _, payer := range slices.Sorted(maps.Keys(entries)) {
-		c.bill(payer, entries[payer])
-	}
-	c.Coverage = books.Coverage(q.From, q.To)
-	return &c.Statement, nil
-}
-
-// maxEntries bounds the memory of a calculation.
-const maxEntries = 5 * report.MaxRows
-
-// read returns each payer's totals, and its sums at the policies that have a price.
-func (c *calculation) read(ctx context.Context, books Books, q usage.Query) (map[usage.Payer][]entry, error) {
-	policies := map[string]bool{"": true}
-	for _, p := range c.prices {
-		policies[p.Policy] = true
-	}
-	entries, n := map[usage.Payer][]entry{}, 0
-	for policy := range policies {
-		part := usage.Query{By: append([]string{usage.ByPayer, usage.ByRoute}, q.By...), Where: maps.Clone(q.Where)}
-		if policy != "" {
-			part.Where[usage.ByPolicy] = policy
-		}
-		for i := range len(c.periods) - 1 {
-			part.From, part.To = c.periods[i], c.periods[i+1]
-			sums, err := books.Query(ctx, part)
-			if err != nil {
+	c.Statement = Statement{From: q.From, To: q.To, Closed: !now.Before(q.To), Invoices: []Invoice{}, Unpriced: []Unpriced{}}
+	cuts := list.cuts(q.From, q.To)
+	policies := list.policies()
+	for i := range len(cuts) - 1 {
+		for _, policy := range policies {
+			part := usage.Query{
+				From:  cuts[i],
+				To:    cuts[i+1],
+				By:    slices.Concat(s.By, []string{usage.ByRoute}, q.By),
+				Where: map[string]string{},
+			}
+			maps.Copy(part.Where, q.Where)
+			if policy != "" {
+				part.Where[usage.ByPolicy] = policy
+			}
+			if err := c.read(ctx, books, part, policy); err != nil {
 				return nil, err
 			}
-			if n += len(sums); n > maxEntries {
-				return nil, report.Invalid(fmt.Sprintf("the invoices rest on more than %d sums: filter by payer", maxEntries))
-			}
-			for _, s := range sums {
-				s.Policy = policy
-				entries[s.Payer] = append(entries[s.Payer], entry{s, i})
-			}
 		}
+		for _, m := range c.touched {
+			m.fill(c.tiers(m.price, cuts[i]), cuts[i], cuts[i+1], s.Zone)
+		}
+		c.touched = c.touched[:0]
 	}
-	return entries, nil
+	if err := c.bill(ctx); err != nil {
+		return nil, err
+	}
+	statement := c.Statement // lets the accounts go
+	statement.Coverage = books.Coverage(q.From, q.To)
+	return &statement, nil
 }
 
-// bill adds a payer's invoices and its unpriced usage to the statement.
-func (c *calculation) bill(payer usage.Payer, entries []entry) {
-	names, reason := maps.Collect(payer.All()), "no price matches"
-	prices, err := c.of(payer)
-	switch {
-	case payer == "" && len(c.By) > 0:
-		prices, reason = nil, "the requests name no payer"
-	case slices.Contains(slices.Collect(maps.Values(names)), usage.Overflow):
-		prices, reason = nil, "there were too many payers to tell apart"
-	case err != nil:
-		reason = err.Error()
-	}
-	slices.SortFunc(entries, func(a, b entry) int { return cmp.Or(a.period-b.period, a.Start.Compare(b.Start)) })
-
-	// Give each entry to the first price of each measure.
-	claimed := make([][]entry, len(prices))
-	totals, priced := map[string]usage.Counts{}, map[string]bool{} // by route
-	for _, e := range entries {
-		var measures []string
-		for i, p := range prices {
-			if p.Policy == e.Policy && (len(p.Routes) == 0 || slices.Contains(p.Routes, e.Route)) && !slices.Contains(measures, p.Measure) {
-				claimed[i], measures, priced[e.Route] = append(claimed[i], e), append(measures, p.Measure), true
-			}
+// read gives the sums of one policy, in a period of constant prices, to the payers' accounts.
+func (c *calculation) read(ctx context.Context, books Books, q usage.Query, policy string) error {
+	var payer usage.Payer
+	var a *account
+	visit := func(s usage.Sum) {
+		if a == nil || s.Payer != payer {
+			payer = s.Payer
+			a = c.accountOf(payer)
 		}
-		if e.Policy == "" {
-			e.Add(totals[e.Route])
-			totals[e.Route] = e.Counts
-		}
+		c.count(a, policy, &s)
 	}
-	for _, route := range slices.Sorted(maps.Keys(totals)) {
-		if t := totals[route]; !priced[route] && t.Requests > 0 {
-			c.Unpriced = append(c.Unpriced, Unpriced{names, route, t.Requests, t.Units, reason})
-		}
+	if large, ok := books.(scanner); ok {
+		return large.Scan(ctx, q, visit)
 	}
-
-	invoices := map[string]Invoice{} // by currency
-	for i, p := range prices {
-		for _, l := range c.lines(&p, claimed[i]) {
-			l.Amount = round(new(big.Rat).Mul(decimal(l.Price), big.NewRat(l.Quantity, l.Per)), p.Currency)
-			in := invoices[p.Currency]
-			invoices[p.Currency] = Invoice{names, p.Currency, append(in.Lines, l), add(in.Total, l.Amount, p.Currency)}
-			c.Totals[p.Currency] = add(c.Totals[p.Currency], l.Amount, p.Currency)
-		}
+	sums, err := books.Query(ctx, q)
+	for _, s := range sums {
+		visit(s)
 	}
-	for _, currency := range slices.Sorted(maps.Keys(invoices)) {
-		c.Invoices = append(c.Invoices, invoices[currency])
-	}
+	return err
 }
 
-// lines fills the tiers of a price with entries, which are in order of time.
-func (c *calculation) lines(p *config.Price, entries []entry) (lines []*Line) {
-	used, routes, last := int64(0), map[string]bool{}, new(Line)
-	for _, e := range entries {
-		routes[e.Route] = true
-		end := used + min(quantity(e.Counts, p.Measure), math.MaxInt64-used)
-		for i, tier := range c.tiers(p, c.periods[e.period]) {
-			n := min(end, tier.UpTo) - used
-			if n <= 0 {
-				continue
-			}
-			if last.Tier != i || last.Price != tier.Price {
-				last = &Line{Name: p.Name, Measure: p.Measure, Policy: p.Policy, Tier: i, From: c.periods[e.period], Price: tier.Price, Per: p.Per}
-				lines = append(lines, last)
-			}
-			used, last.Quantity, last.To = used+n, last.Quantity+n, c.periods[e.period+1]
-			if k := len(last.Trace) - 1; k >= 0 && last.Trace[k].Start.Equal(e.Start) {
-				last.Trace[k].Quantity += n
-			} else if !e.Start.IsZero() {
-				last.Trace = append(last.Trace, Part{e.Start.In(c.Zone), n})
+// maxUnpriced bounds the entries of Statement.Unpriced that name a payer. The rest are summed by route.
+const maxUnpriced = 100_000
+
+// bill writes the accounts' invoices and their unpriced usage into the statement.
+func (c *calculation) bill(ctx context.Context) error {
+	rest := make([]unclaimed, len(c.routes))
+	for _, payer := range slices.Sorted(maps.Keys(c.accounts)) {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		a := c.accounts[payer]
+		delete(c.accounts, payer)
+		names := maps.Collect(payer.All())
+		c.Invoices = append(c.Invoices, c.invoicesOf(a, names)...)
+		for route := range a.unclaimed {
+			if a.priced.Bit(route) == 1 {
+				a.unclaimed[route] = unclaimed{}
 			}
 		}
+		if len(c.Unpriced) < maxUnpriced {
+			c.listUnpriced(a.unclaimed, names, a.reason)
+			continue
+		}
+		for route, u := range a.unclaimed {
+			rest[route].add(u.requests, u.units)
+		}
 	}
-	for _, l := range lines {
-		l.Routes = slices.Sorted(maps.Keys(routes))
+	c.listUnpriced(rest, map[string]string{}, "the sum of all further payers: filter by payer to see one")
+	c.AddUp()
+	return nil
+}
+
+func (c *calculation) listUnpriced(byRoute []unclaimed, payer map[string]string, reason string) {
+	start := len(c.Unpriced)
+	for route, u := range byRoute {
+		if u.requests > 0 {
+			c.Unpriced = append(c.Unpriced,
+				Unpriced{Payer: payer, Route: c.routes[route], Requests: u.requests, Units: u.units, Reason: reason})
+		}
 	}
-	return lines
+	slices.SortFunc(c.Unpriced[start:], func(a, b Unpriced) int { return strings.Compare(a.Route, b.Route) })
+}
+
+// AddUp sets the amounts of the lines from their quantities and prices, and the totals from those amounts.
+func (s *Statement) AddUp() {
+	totals := map[string]*big.Rat{}
+	for i := range s.Invoices {
+		in := &s.Invoices[i]
+		total := new(big.Rat)
+		for _, l := range in.Lines {
+			l.Amount = round(new(big.Rat).Mul(decimal(l.Price), big.NewRat(l.Quantity, l.Per)), in.Currency)
+			total.Add(total, decimal(l.Amount))
+		}
+		in.Total = round(total, in.Currency)
+		if sum := totals[in.Currency]; sum != nil {
+			total.Add(total, sum)
+		}
+		totals[in.Currency] = total
+	}
+	s.Totals = map[string]string{}
+	for currency, total := range totals {
+		s.Totals[currency] = round(total, currency)
+	}
 }

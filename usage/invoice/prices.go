@@ -2,6 +2,8 @@ package invoice
 
 import (
 	"cmp"
+	"context"
+	"encoding/binary"
 	"fmt"
 	"math"
 	"math/big"
@@ -17,37 +19,65 @@ import (
 // priceList is the validated prices, with their conditions and times compiled.
 type priceList struct {
 	report.Schema
-	prices     []config.Price
-	conditions map[string]*expr.Program // by source
-	times      map[string]time.Time     // by text
-	clear      map[[2]string]string     // the values that conditions name, by dimension and stored value
+	prices    []config.Price
+	index     conditionIndex            // of the prices
+	overrides []conditionIndex          // of each price's overrides
+	times     map[string]time.Time      // by text
+	clear     map[dimensionValue]string // the values that conditions name, by stored value
+	plans     map[string]*plan          // by the positions of their prices and overrides
 }
 
-func compile(prices []config.Price, s report.Schema) (*priceList, error) {
-	l := &priceList{s, prices, map[string]*expr.Program{}, map[string]time.Time{}, map[[2]string]string{}}
+func compile(ctx context.Context, prices []config.Price, s report.Schema) (*priceList, error) {
+	l := &priceList{
+		Schema: s,
+		prices: prices,
+		times:  map[string]time.Time{"": {}},
+		clear:  map[dimensionValue]string{},
+		plans:  map[string]*plan{},
+	}
 	env, err := expr.NewEnv(s.By)
 	if err != nil {
 		return nil, err
 	}
+	compiled := map[string]*condition{"": nil}
+	var ofPrices []*condition
 	for _, p := range prices {
+		var conditions []*condition
 		for _, o := range append([]config.PriceOverride{{When: p.When}}, p.Overrides...) {
-			l.times[o.From], _ = config.ParseTime(o.From, s.Zone) // "" gives the zero time
-			l.times[o.Until], _ = config.ParseTime(o.Until, s.Zone)
-			if o.When == "" || l.conditions[o.When] != nil {
-				continue
+			if err := ctx.Err(); err != nil {
+				return nil, err
 			}
-			if l.conditions[o.When], err = env.Compile(o.When, expr.Bool); err != nil {
-				return nil, fmt.Errorf("price %s: %w", p.Name, err)
-			}
-			for _, name := range s.By {
-				values, _ := l.conditions[o.When].Compared(name)
-				for _, v := range values {
-					l.clear[[2]string{name, s.Stored(name, v)}] = v
+			l.addTime(o.From)
+			l.addTime(o.Until)
+			c, known := compiled[o.When]
+			if !known {
+				if c, err = compileCondition(env, s.By, o.When); err != nil {
+					return nil, fmt.Errorf("price %s: %w", p.Name, err)
 				}
+				compiled[o.When] = c
+				l.addValues(c)
 			}
+			conditions = append(conditions, c)
+		}
+		ofPrices = append(ofPrices, conditions[0])
+		l.overrides = append(l.overrides, indexConditions(conditions[1:]))
+	}
+	l.index = indexConditions(ofPrices)
+	return l, nil
+}
+
+func (l *priceList) addTime(text string) {
+	if _, known := l.times[text]; !known {
+		l.times[text], _ = config.ParseTime(text, l.Zone) // it passed validation
+	}
+}
+
+func (l *priceList) addValues(c *condition) {
+	for dimension, values := range c.named {
+		for _, value := range values {
+			l.clear[dimensionValue{dimension, l.Stored(l.By[dimension], value)}] = value
 		}
 	}
-	return l, nil
 }
 
 // cuts returns from, the times between at which a price changes, and to.
@@ -62,41 +92,91 @@ func (l *priceList) cuts(from, to time.Time) []time.Time {
 	return slices.CompactFunc(cuts, time.Time.Equal)
 }
 
-// payerValues shows a payer to conditions. Validation ensures that they read only dimensions.
-type payerValues struct {
-	expr.Request
-	values []string
+// policies returns the policies whose sums the prices need. The first is "", for the totals.
+func (l *priceList) policies() []string {
+	all := []string{""}
+	for i := range l.prices {
+		all = append(all, countedBy(&l.prices[i])...)
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
 }
 
-func (p payerValues) Dimension(i int) (string, bool) { return p.values[i], p.values[i] != "" }
+// countedBy returns the policies whose sums a price takes. "" stands for the totals.
+func countedBy(p *config.Price) []string {
+	if p.Policy == "" && len(p.FormerPolicies) > 0 {
+		return p.FormerPolicies
+	}
+	return append([]string{p.Policy}, p.FormerPolicies...)
+}
 
-// of returns the prices and overrides whose conditions hold for a payer. A condition that fails leaves the payer without prices.
-func (l *priceList) of(payer usage.Payer) (prices []config.Price, err error) {
-	var in payerValues
-	for _, name := range l.By {
+// plan is the prices and overrides whose conditions hold for some payers.
+type plan struct {
+	prices []config.Price
+	claims map[label][]int
+}
+
+// label is a route, by its number in a calculation, and a policy.
+type label struct {
+	route  int
+	policy string
+}
+
+// planOf returns a payer's plan. It fails if a condition does.
+func (l *priceList) planOf(payer usage.Payer) (*plan, error) {
+	values := make([]string, len(l.By))
+	for i, name := range l.By {
 		stored := payer.Get(name)
-		in.values = append(in.values, cmp.Or(l.clear[[2]string{name, stored}], stored))
+		values[i] = cmp.Or(l.clear[dimensionValue{i, stored}], stored)
 	}
-	holds := func(when string) bool {
-		if when == "" {
-			return true
-		}
-		ok, bad := l.conditions[when].Bool(in)
-		if bad != nil {
-			err = fmt.Errorf("the condition %s fails: %w", when, bad)
-		}
-		return ok
-	}
-	for _, p := range l.prices {
-		if holds(p.When) {
-			p.Overrides = slices.DeleteFunc(slices.Clone(p.Overrides), func(o config.PriceOverride) bool { return !holds(o.When) })
-			prices = append(prices, p)
-		}
-	}
+	prices, err := l.index.holding(values)
 	if err != nil {
 		return nil, err
 	}
-	return prices, nil
+	var key []byte
+	overrides := make([][]int, len(prices))
+	for n, i := range prices {
+		if overrides[n], err = l.overrides[i].holding(values); err != nil {
+			return nil, err
+		}
+		key = binary.AppendVarint(key, int64(-1-i))
+		for _, j := range overrides[n] {
+			key = binary.AppendVarint(key, int64(j))
+		}
+	}
+	if known := l.plans[string(key)]; known != nil {
+		return known, nil
+	}
+	made := &plan{claims: map[label][]int{}}
+	for n, i := range prices {
+		p := l.prices[i]
+		p.Overrides = nil
+		for _, j := range overrides[n] {
+			p.Overrides = append(p.Overrides, l.prices[i].Overrides[j])
+		}
+		made.prices = append(made.prices, p)
+	}
+	l.plans[string(key)] = made
+	return made, nil
+}
+
+// claim returns the first price of each measure that takes the sums of a label.
+func (pl *plan) claim(l label, route string) []int {
+	claims, known := pl.claims[l]
+	if known {
+		return claims
+	}
+	for i := range pl.prices {
+		p := &pl.prices[i]
+		allRoutes := len(p.Routes)+len(p.FormerRoutes) == 0
+		onRoute := allRoutes || slices.Contains(p.Routes, route) || slices.Contains(p.FormerRoutes, route)
+		taken := slices.ContainsFunc(claims, func(j int) bool { return pl.prices[j].Measure == p.Measure })
+		if onRoute && !taken && slices.Contains(countedBy(p), l.policy) {
+			claims = append(claims, i)
+		}
+	}
+	pl.claims[l] = claims
+	return claims
 }
 
 // tiers returns the terms of a payer's price at t. Tier 0 is what is included, and the last has no end.
@@ -146,8 +226,4 @@ func decimal(text string) *big.Rat {
 // round writes an amount in the minor units of its currency. Halves round up.
 func round(amount *big.Rat, currency string) string {
 	return amount.FloatString(config.MinorUnits(currency))
-}
-
-func add(a, b, currency string) string {
-	return round(new(big.Rat).Add(decimal(a), decimal(b)), currency)
 }

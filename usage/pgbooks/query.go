@@ -71,7 +71,7 @@ func (b *Books) Query(ctx context.Context, q usage.Query) (answer []usage.Sum, e
 	if err != nil || len(starts) == 0 {
 		return nil, err
 	}
-	rows, err := b.reader.Exec(ctx, sql(settings), selectSums(q, starts))
+	rows, err := b.reader.Exec(ctx, sql(settings), selectSums(q, starts, ""))
 	if err != nil {
 		return nil, err
 	}
@@ -81,33 +81,48 @@ func (b *Books) Query(ctx context.Context, q usage.Query) (answer []usage.Sum, e
 	if len(rows) > books.MaxSums {
 		return nil, books.ErrTooMany
 	}
-	lines, payers := map[time.Time]books.Sums{}, map[string]usage.Payer{}
+	lines := map[time.Time]books.Sums{}
+	err = visitRows(rows, starts, func(s usage.Sum) {
+		if lines[s.Start] == nil {
+			lines[s.Start] = books.Sums{}
+		}
+		lines[s.Start].At(s.Key).Add(s.Counts)
+	})
+	for start, sums := range lines {
+		answer = sums.AppendTo(answer, start)
+	}
+	return answer, err
+}
+
+// visitRows decodes the result of selectSums.
+func visitRows(rows []postgres.Row, starts map[int64]time.Time, visit func(usage.Sum)) error {
+	payers := map[string]usage.Payer{}
 	for _, row := range rows {
 		n := func(column int) int64 { return int64(row.Bigint(column)) }
-		start, stored := starts[n(0)], row[1]
+		stored := row[1]
 		payer, known := payers[string(stored)]
 		if !known {
 			var dimensions map[string]string
 			if err := json.Unmarshal(stored, &dimensions); err != nil {
-				return nil, fmt.Errorf("read weir_usage_payers: %w", err)
+				return fmt.Errorf("read weir_usage_payers: %w", err)
 			}
 			payer = usage.NewPayer(dimensions)
 			payers[string(stored)] = payer
 		}
-		if lines[start] == nil {
-			lines[start] = books.Sums{}
-		}
-		lines[start].At(usage.Key{Payer: payer, Route: string(row[2]), Policy: string(row[3])}).Add(usage.Counts{
-			Requests: n(4), Refused: n(5), Errors: n(6), Units: n(7), BytesIn: n(8), BytesOut: n(9), Time: time.Duration(n(10))})
+		visit(usage.Sum{
+			Key:   usage.Key{Payer: payer, Route: string(row[2]), Policy: string(row[3])},
+			Start: starts[n(0)],
+			Counts: usage.Counts{
+				Requests: n(4), Refused: n(5), Errors: n(6), Units: n(7), BytesIn: n(8), BytesOut: n(9), Time: time.Duration(n(10)),
+			},
+		})
 	}
-	for start, sums := range lines {
-		answer = sums.AppendTo(answer, start)
-	}
-	return answer, nil
+	return nil
 }
 
 // selectSums returns the statement for q. The names of dimensions and all values are arguments.
-func selectSums(q usage.Query, periods map[int64]time.Time) postgres.Statement {
+// payers is a further condition on payer_id, or empty.
+func selectSums(q usage.Query, periods map[int64]time.Time, payers string) postgres.Statement {
 	var args []any
 	arg := func(value string) string {
 		args = append(args, value)
@@ -138,6 +153,9 @@ func selectSums(q usage.Query, periods map[int64]time.Time) postgres.Statement {
 		table, where = "weir_usage_sums", where+" AND policy <> ''"
 	} else if books.Names(q, usage.ByRoute) {
 		table, where = "weir_usage_sums", where+" AND policy = ''"
+	}
+	if payers != "" {
+		where += " AND " + payers
 	}
 	for name, value := range q.Where {
 		switch {

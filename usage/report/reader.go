@@ -40,8 +40,10 @@ type Local struct {
 	Dir    string // for the roster; empty: none
 	Schema func() Schema
 	Query  func(context.Context, usage.Query) ([]usage.Sum, error)
-	Sync   func(context.Context) error // waits until the books have what was counted so far
-	Stats  func() telemetry.SinkStats  // of the delivery to the books
+	// Scan is Query without a bound on the answer. It may visit a key many times. nil: Query is used.
+	Scan  func(context.Context, usage.Query, func(usage.Sum)) error
+	Sync  func(context.Context) error // waits until the books have what was counted so far
+	Stats func() telemetry.SinkStats  // of the delivery to the books
 	// SharedID identifies the database that holds the books. It is nil if they are the gateway's own.
 	SharedID func(context.Context) (string, error)
 	HasFile  func() bool // reports whether the gateway's own books exist; nil if they are shared
@@ -53,6 +55,7 @@ type Reader struct {
 	local  Local
 	damage error         // of the roster's file, which is then left alone
 	seats  chan struct{} // for queries of the local books
+	scans  *scans
 
 	mu       sync.Mutex
 	roster   roster
@@ -73,6 +76,7 @@ func NewReader(local Local, peers Peers) *Reader {
 	})
 	rpc.Serve(peers, statusMethod, func(ctx context.Context, _ rpc.None) (status, error) { return r.status(ctx), nil })
 	rpc.Serve(peers, queryMethod, r.query)
+	r.scans = serveScans(peers, local)
 	return r
 }
 

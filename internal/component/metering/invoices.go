@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"weir/internal/api"
+	"weir/usage"
+	"weir/usage/books"
 	"weir/usage/invoice"
 )
 
@@ -29,4 +31,12 @@ func (m *Metering) invoices(ctx context.Context, params url.Values) (*invoice.St
 		return nil, err
 	}
 	return invoice.Make(ctx, view, prices, schema, q, now)
+}
+
+func (m *Metering) scan(ctx context.Context, q usage.Query, visit func(usage.Sum)) error {
+	kept, err := m.recorder.Books()
+	if err != nil {
+		return err
+	}
+	return kept.(books.Scanner).Scan(ctx, q, visit)
 }

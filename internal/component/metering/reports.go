@@ -22,6 +22,7 @@ func (m *Metering) local(conf *config.Config) report.Local {
 		Sync:   m.recorder.Sync,
 		Stats:  m.recorder.BooksStats,
 		Query:  m.query,
+		Scan:   m.scan,
 	}
 	if m.database != nil {
 		local.SharedID = m.sharedID

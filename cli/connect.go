@@ -82,7 +82,7 @@ func (f *apiFlags) connect() (*api.Client, error) {
 		if err != nil {
 			return nil, fmt.Errorf("TLS for the admin address: %w", err)
 		}
-		transport := &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: outbound.ForURL(conf, client.URL())}
+		transport := outbound.NewTransport(&http.Transport{Proxy: http.ProxyFromEnvironment}, conf)
 		client.HTTP = &http.Client{Transport: transport}
 	}
 	f.client = client

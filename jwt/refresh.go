@@ -197,7 +197,7 @@ func (v *Verifier) fetch(ctx context.Context) ([]byte, error) {
 // reason returns the start of a refusal's body after a colon, without the request's secrets.
 func (v *Verifier) reason(body io.Reader) string {
 	start, _ := io.ReadAll(io.LimitReader(body, maxRefusal)) // a part will do
-	excerpt := outbound.NewPoster(outbound.PostOptions{URL: v.o.JWKSURL, Header: v.o.Header}).Excerpt(string(start))
+	excerpt := outbound.Excerpt(string(start), v.o.Header)
 	if excerpt == "" {
 		return ""
 	}
@@ -216,6 +216,18 @@ func (v *Verifier) Inherit(previous *Verifier) {
 	v.install(v.url, keys)
 }
 
+// inheritFile gives v the keys that previous has read from the same file, and reports whether there are any.
+func (v *Verifier) inheritFile(previous *Verifier) bool {
+	if previous == nil || previous.o.JWKSFile != v.o.JWKSFile {
+		return false
+	}
+	previous.mu.Lock()
+	keys := previous.file.keys
+	previous.mu.Unlock()
+	v.install(v.file, keys)
+	return len(keys) > 0
+}
+
 // newClient returns the client that fetches keys if the options have none. It keeps no connection: minutes pass in between.
 func newClient(o *Options) *http.Client {
 	transport := &http.Transport{
@@ -226,9 +238,6 @@ func newClient(o *Options) *http.Client {
 		ResponseHeaderTimeout:  fetchTimeout,
 		MaxResponseHeaderBytes: 64 << 10,
 	}
-	if o.TLS != nil {
-		transport.TLSClientConfig = outbound.ForURL(o.TLS, o.JWKSURL)
-	}
 	redirect := func(req *http.Request, via []*http.Request) error {
 		if req.URL.Host != via[0].URL.Host { // the fields may hold a credential
 			for name := range o.Header {
@@ -237,7 +246,7 @@ func newClient(o *Options) *http.Client {
 		}
 		return checkRedirect(req, via)
 	}
-	return &http.Client{Timeout: fetchTimeout, Transport: transport, CheckRedirect: redirect}
+	return &http.Client{Timeout: fetchTimeout, Transport: outbound.NewTransport(transport, o.TLS), CheckRedirect: redirect}
 }
 
 func checkRedirect(req *http.Request, via []*http.Request) error {

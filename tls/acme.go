@@ -63,13 +63,12 @@ func openAuthority(o ACMEOptions, log *slog.Logger, former *acmeClient) (*acmeCl
 	if former != nil && former.o.equal(o) {
 		return former, nil
 	}
-	transport := &http.Transport{
+	transport := outbound.NewTransport(&http.Transport{
 		Proxy:               http.ProxyFromEnvironment,
-		TLSClientConfig:     outbound.ForURL(secure, o.Directory),
 		ForceAttemptHTTP2:   true,
 		TLSHandshakeTimeout: callTimeout,
 		IdleConnTimeout:     time.Minute,
-	}
+	}, secure)
 	life, end := context.WithCancel(context.Background())
 	a := &acmeClient{o: o, log: log, net: &cancelTransport{base: transport, life: life}, end: end}
 	a.manager = a.newManager(a.net)
@@ -302,7 +301,7 @@ func (w *responseRecorder) Write(b []byte) (int, error) { return w.body.Write(b)
 
 // cancelTransport makes calls until life ends; then calls in flight are cut and further ones fail.
 type cancelTransport struct {
-	base *http.Transport
+	base *outbound.Transport
 	life context.Context
 }
 

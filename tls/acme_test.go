@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"weir/internal/outbound"
 )
 
 // A certificate by TLS-ALPN-01, another by HTTP-01, both kept and used again after a restart without a new order.
@@ -226,7 +228,7 @@ func TestTransportEndsWithItsLife(t *testing.T) {
 	must(t, err)
 	defer ln.Close()
 	life, end := context.WithCancel(context.Background())
-	tr := &cancelTransport{base: &http.Transport{}, life: life}
+	tr := &cancelTransport{base: outbound.NewTransport(&http.Transport{}, nil), life: life}
 	got := make(chan error, 1)
 	go func() {
 		r, _ := http.NewRequest("GET", "http://"+ln.Addr().String(), nil)

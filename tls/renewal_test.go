@@ -33,7 +33,7 @@ func TestShortCertificatesSurviveAFailedRenewal(t *testing.T) {
 	store := acmeStore(t, ACMEOptions{Domains: domains, Directory: authority.directory, CAFile: api.file, CacheDir: cache}, log.logger())
 	store.timing.acmeRetry = 100 * time.Millisecond
 	var back atomic.Bool
-	store.view.Load().acme.net.base.Proxy = func(*http.Request) (*url.URL, error) {
+	store.view.Load().acme.net.base.Template.Proxy = func(*http.Request) (*url.URL, error) {
 		if !back.Load() {
 			return nil, errors.New("outage")
 		}

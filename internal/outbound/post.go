@@ -42,8 +42,9 @@ type PostOptions struct {
 type Poster struct {
 	Transport *http.Transport // may be adjusted before the first Post
 
-	options PostOptions
-	secrets *strings.Replacer
+	transport *Transport
+	options   PostOptions
+	secrets   *strings.Replacer
 }
 
 // NewPoster opens no connection. The poster uses the proxy that the environment names.
@@ -54,9 +55,7 @@ func NewPoster(o PostOptions) *Poster {
 		IdleConnTimeout:     time.Minute,
 		TLSHandshakeTimeout: o.Timeout,
 	}
-	if o.TLS != nil {
-		p.Transport.TLSClientConfig = ForURL(o.TLS, o.URL)
-	}
+	p.transport = NewTransport(p.Transport, o.TLS)
 	p.options.Header = http.Header{}
 	maps.Copy(p.options.Header, o.Header)
 	u, err := url.Parse(o.URL)
@@ -155,7 +154,7 @@ func (p *Poster) Post(ctx context.Context, header http.Header, body []byte) (Res
 	maps.Copy(req.Header, p.options.Header)
 	req.Host = cmp.Or(req.Header.Get("Host"), req.Host)
 
-	resp, err := p.Transport.RoundTrip(req)
+	resp, err := p.transport.RoundTrip(req)
 	if err != nil && connecting.Load() {
 		return Response{}, ConnectError{err}
 	}
@@ -170,7 +169,7 @@ func (p *Poster) Post(ctx context.Context, header http.Header, body []byte) (Res
 }
 
 // Close closes the idle connections. The poster stays usable.
-func (p *Poster) Close() { p.Transport.CloseIdleConnections() }
+func (p *Poster) Close() { p.transport.CloseIdleConnections() }
 
 // StatusError is a response that is not 2xx.
 type StatusError struct {
@@ -192,8 +191,15 @@ func (p *Poster) Refusal(r Response) error {
 }
 
 // Excerpt returns the first 200 characters of a receiver's text, on one printable line and without secrets.
-func (p *Poster) Excerpt(text string) string {
-	text = p.secrets.Replace(strings.ToValidUTF8(text, ""))
+func (p *Poster) Excerpt(text string) string { return excerpt(text, p.secrets) }
+
+// Excerpt is [Poster.Excerpt] for the response to any request whose secrets are the values of header.
+func Excerpt(text string, header http.Header) string {
+	return excerpt(text, redactor(secretsOf(PostOptions{Header: header}, nil)))
+}
+
+func excerpt(text string, secrets *strings.Replacer) string {
+	text = secrets.Replace(strings.ToValidUTF8(text, ""))
 	words := strings.FieldsFunc(text, func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) })
 	line := []rune(strings.Join(words, " "))
 	if len(line) > maxExcerpt {

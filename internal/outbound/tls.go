@@ -6,7 +6,7 @@
 // crypto/tls does not tell a verifier which IP address was dialed. So pass the configuration through one of these,
 // or a server that is addressed by IP is refused whenever ca is set and server_name is not:
 //
-//   - [ForURL] for the TLSClientConfig of an http.Transport
+//   - [NewTransport] for HTTP
 //   - [DialTLS] for a library that takes a dial function
 //   - [ForHost] for tls.Client
 package outbound
@@ -19,7 +19,6 @@ import (
 	"errors"
 	"log/slog"
 	"net"
-	"net/url"
 	"strings"
 
 	"weir/internal/filewatch"
@@ -106,28 +105,11 @@ func ForHost(c *tls.Config, address string) *tls.Config {
 	}
 	host, _, _ = strings.Cut(host, "%") // a certificate names no IPv6 zone
 	host = cmp.Or(c.ServerName, host)
-	c = expecting(c, host)
-	c.ServerName = host
-	return c
-}
-
-// ForURL returns a clone of c for an http.Transport that sends requests to rawURL. Unlike [ForHost], it lets the
-// transport reach other host names too, such as a proxy or the target of a redirect.
-func ForURL(c *tls.Config, rawURL string) *tls.Config {
-	u, err := url.Parse(rawURL)
-	if err != nil {
-		return c.Clone() // no request can be sent to it
-	}
-	host, _, _ := strings.Cut(u.Hostname(), "%")
-	return expecting(c, host)
-}
-
-// expecting returns a clone of c that verifies host if the handshake has no SNI.
-func expecting(c *tls.Config, host string) *tls.Config {
 	c = c.Clone()
+	c.ServerName = host
 	if verify := c.VerifyConnection; verify != nil {
 		c.VerifyConnection = func(state tls.ConnectionState) error {
-			state.ServerName = cmp.Or(state.ServerName, host)
+			state.ServerName = cmp.Or(state.ServerName, host) // an address is not sent as SNI
 			return verify(state)
 		}
 	}

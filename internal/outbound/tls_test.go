@@ -12,8 +12,6 @@ import (
 	"io"
 	"log/slog"
 	"net"
-	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -141,31 +139,6 @@ func TestServersAreVerified(t *testing.T) {
 		if c.ok && err != nil || !c.ok && !errors.As(err, &refusal) {
 			t.Errorf("%s: %v", name, err)
 		}
-	}
-}
-
-func TestTransportToAnAddress(t *testing.T) {
-	root := issue(t, nil, "root")
-	server := httptest.NewUnstartedServer(http.NotFoundHandler())
-	server.TLS = serverWith(issue(t, root, "s", "127.0.0.1"))
-	server.Config.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, slog.LevelError)
-	server.StartTLS()
-	defer server.Close()
-	client, err := TLSConfig(TLSOptions{CA: save(t, filepath.Join(t.TempDir(), "ca.pem"), root.certPEM)})
-	noError(t, err)
-	get := func(c *tls.Config) error {
-		res, err := (&http.Client{Transport: &http.Transport{TLSClientConfig: c, DisableKeepAlives: true}}).Get(server.URL)
-		if err != nil {
-			return err
-		}
-		return res.Body.Close()
-	}
-	noError(t, get(ForURL(client, server.URL)))
-	if err := get(client); !errors.Is(err, errUnknownHost) {
-		t.Errorf("a resumed session without a host: %v", err)
-	}
-	if err := get(ForURL(client, "https://127.0.0.2")); err == nil {
-		t.Error("a certificate for another address was accepted")
 	}
 }
 

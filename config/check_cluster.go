@@ -54,7 +54,7 @@ func (k *checker) checkCluster() {
 	}
 	if r.TLS && len(r.Addresses) > 0 {
 		k.checkRoots("redis.ca", r.CA)
-	} else if r.CA != "" {
+	} else if r.CA != "" && !k.c.source.renewal {
 		if _, problem := readBounded(r.CA, maxPEM); problem != "" {
 			k.fault("redis.ca", "%s", problem)
 		}

@@ -2,7 +2,6 @@ package config
 
 import (
 	"cmp"
-	stdtls "crypto/tls"
 	"encoding/json"
 	"fmt"
 	"net/netip"
@@ -123,10 +122,8 @@ func (k *checker) checkTLS() {
 		if c.Cert == "" || c.Key == "" {
 			continue // recorded as missing
 		}
-		pair := k.checkPair(path+".cert", c.Cert, path+".key", c.Key)
-		if pair != nil && pair.Leaf != nil && len(pair.Leaf.DNSNames)+len(pair.Leaf.IPAddresses) == 0 {
-			k.fault(path+".cert", "the certificate %s has no subject alternative names, and clients ignore the common name: issue it again with DNS names", c.Cert)
-		}
+		source := pemfile.Source{Cert: c.Cert, Key: c.Key}
+		k.checkPairFiles(TLSFile{Key: path + ".cert", Source: source, served: true}, path+".key")
 	}
 	k.checkACME()
 	k.checkRoots("tls.client_auth.ca", t.ClientAuth.CA)
@@ -166,59 +163,11 @@ func (k *checker) checkACME() {
 	k.checkServerName("tls.acme.server_name", a.ServerName)
 }
 
-// checkPair checks a certificate and its key, both or neither given. It returns the pair, or nil.
-func (k *checker) checkPair(certPath, cert, keyPath, key string) *stdtls.Certificate {
-	switch {
-	case cert == "" && key == "":
-		return nil
-	case cert == "":
-		k.fault(certPath, "is missing: a key needs its certificate")
-		return nil
-	case key == "":
-		k.fault(keyPath, "is missing: a certificate needs its key")
-		return nil
-	}
-	certPEM, certProblem := readBounded(cert, maxPEM)
-	k.report(certPath, certProblem)
-	keyPEM, keyProblem := readBounded(key, maxPEM)
-	k.report(keyPath, keyProblem)
-	if certProblem != "" || keyProblem != "" {
-		return nil
-	}
-	pair, bundle, err := pemfile.KeyPair(pemfile.File{Name: cert, Data: certPEM}, pemfile.File{Name: key, Data: keyPEM})
-	if err != nil {
-		k.fault(certPath, "%v", err)
-		return nil
-	}
-	k.c.source.bundles[certPath] = bundle
-	k.c.source.tlsFiles = append(k.c.source.tlsFiles, cert, key)
-	return pair
-}
-
 // checkServerName checks the name that a client verifies in a server's certificate.
 func (k *checker) checkServerName(path, name string) {
 	if name != "" && !isHost(name) {
 		k.fault(path, "%s is not a host name", quote(name))
 	}
-}
-
-// checkRoots checks a PEM file of certificates.
-func (k *checker) checkRoots(path, file string) {
-	if file == "" {
-		return
-	}
-	data, problem := readBounded(file, maxPEM)
-	if problem != "" {
-		k.fault(path, "%s", problem)
-		return
-	}
-	bundle, err := pemfile.Certificates(pemfile.File{Name: file, Data: data})
-	if err != nil {
-		k.fault(path, "%v", err)
-		return
-	}
-	k.c.source.bundles[path] = bundle
-	k.c.source.tlsFiles = append(k.c.source.tlsFiles, file)
 }
 
 // minSecret is the least length of a key shared with who issues tokens, in bytes: that of a SHA-256.
@@ -238,7 +187,7 @@ func (k *checker) checkJWT() {
 	if n := len(j.Secret); n > 0 && n < minSecret {
 		k.fault("jwt.secret", "the secret has %d characters: at least %d are needed, for example from openssl rand -hex 32", n, minSecret)
 	}
-	if j.JWKSFile != "" {
+	if j.JWKSFile != "" && !k.c.source.renewal {
 		k.report("jwt.jwks_file", keySetProblem(j.JWKSFile))
 	}
 	if j.JWKSURL != "" {

@@ -100,9 +100,9 @@ func (k *checker) checkRespond(r *Respond, path string) {
 	if r.Body != "" && r.File != "" {
 		k.fault(path+".file", "an answer has body or file, not both: remove one")
 	} else if r.File != "" {
-		data, problem := readBounded(r.File, maxRespond)
+		body, problem := k.c.source.responseBody(r.File)
 		k.report(path+".file", problem)
-		r.Body = string(data)
+		r.Body = body
 	}
 	if (r.Status == 204 || r.Status == 304) && (r.Body != "" || r.File != "") {
 		k.fault(path+".status", "an answer with status %d has no body: remove the body, or write status: 200", r.Status)

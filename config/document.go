@@ -3,14 +3,13 @@ package config
 import (
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
 	"sync"
 
 	"go.yaml.in/yaml/v3"
-
-	"weir/internal/pemfile"
 )
 
 // document is the text a Config came from.
@@ -25,13 +24,17 @@ type document struct {
 	expanded map[string]string // text of the file by what variables made of it
 	written  map[string]string // paths as the file has them, by where they were found
 
-	tlsFiles  []string              // certificates, keys and roots
+	// A renewal of secrets takes the other input files as they were, so that none can hold it up.
+	renewal  bool
+	found    map[string]string // where input files are, by their path as the file has it
+	bodies   map[string]string // of fixed responses, by where they were found
+	tlsFiles []TLSFile
+
 	secrets   map[string]SecretFile // by key
 	overrides map[string]override   // by key
 	ignored   []string              // variables that name a key but do not override it, each with the reason
 
 	// For Warnings, by the path of the key.
-	bundles   map[string]*pemfile.Bundle
 	untrimmed map[string]Secret // as saved, if they lost more than a file's final newline
 }
 
@@ -50,6 +53,17 @@ func (s *document) locate(path string) (n *yaml.Node, given bool) {
 // findFile returns where an input file is: at path as seen from the working directory, or else beside the configuration.
 // problem is set if it is in neither place, or path is PEM text; all other trouble is left to the code that reads the file.
 func (s *document) findFile(path string) (found, problem string) {
+	if found, known := s.found[path]; known {
+		return found, ""
+	}
+	found, problem = s.searchFile(path)
+	if problem == "" {
+		s.found[path] = found
+	}
+	return found, problem
+}
+
+func (s *document) searchFile(path string) (found, problem string) {
 	if strings.Contains(path, "-----BEGIN") { // it may be a private key, so no message may quote it
 		return path, "this is PEM text: save it in a file and give the file's path"
 	}
@@ -69,6 +83,27 @@ func (s *document) findFile(path string) (found, problem string) {
 		return path, fmt.Sprintf("there is no file %s in the working directory or in %s", path, s.dir)
 	}
 	return path, ""
+}
+
+// responseBody returns the file of a fixed response. It reads path, unless the content is known already.
+func (s *document) responseBody(path string) (body, problem string) {
+	if body, known := s.bodies[path]; known {
+		return body, ""
+	}
+	data, problem := readBounded(path, maxRespond)
+	if problem == "" {
+		s.bodies[path] = string(data)
+	}
+	return s.bodies[path], problem
+}
+
+// renew takes over the input files that previous has read.
+func (s *document) renew(previous *document) {
+	s.renewal = true
+	s.tlsFiles = previous.tlsFiles
+	maps.Copy(s.found, previous.found)
+	maps.Copy(s.written, previous.written)
+	maps.Copy(s.bodies, previous.bodies)
 }
 
 // readBounded reads a regular file of at most limit bytes. It returns what is wrong, or "".

@@ -9,8 +9,6 @@ import (
 	"slices"
 
 	"go.yaml.in/yaml/v3"
-
-	"weir/internal/pemfile"
 )
 
 // Parse reads a configuration from data alone, without overrides; [Source.Load] applies those. name is the file's path, or stands
@@ -30,7 +28,8 @@ type parser struct {
 	name string // for messages
 	env  func(string) (string, bool)
 
-	secrets map[string]SecretFile // by key; their files are not read again
+	secrets  map[string]SecretFile // by key; their files are not read again
+	previous *document             // set for a renewal of its secrets
 
 	text  []byte
 	lines int
@@ -65,10 +64,14 @@ func (p *parser) build(overrides map[string]override) (*Config, *faultList) {
 		expanded:  map[string]string{},
 		written:   map[string]string{},
 		secrets:   map[string]SecretFile{},
-		bundles:   map[string]*pemfile.Bundle{},
+		found:     map[string]string{},
+		bodies:    map[string]string{},
 		untrimmed: map[string]Secret{},
 	}
 	maps.Copy(c.source.secrets, p.secrets)
+	if p.previous != nil {
+		c.source.renew(p.previous)
+	}
 	faults := &faultList{file: p.name, lines: p.lines}
 	d := &decoder{env: p.env, source: c.source, faults: faults, expanded: c.source.expanded}
 	d.value(root, reflect.ValueOf(&c).Elem(), nil)

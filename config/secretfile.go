@@ -26,8 +26,8 @@ func (c *Config) SecretFiles() []SecretFile {
 	return files
 }
 
-// TLSFiles returns the paths of the certificates, keys and roots that c names. WithSecrets validates them again.
-func (c *Config) TLSFiles() []string { return slices.Clone(c.source.tlsFiles) }
+// IsRenewal reports whether c comes from [Config.WithSecrets], so that its other input files have not been checked again.
+func (c *Config) IsRenewal() bool { return c.source != nil && c.source.renewal }
 
 // Reread returns f with the content that its file has now, and whether that differs.
 func (f SecretFile) Reread() (now SecretFile, changed bool, err error) {
@@ -41,10 +41,11 @@ func (f SecretFile) Reread() (now SecretFile, changed bool, err error) {
 }
 
 // WithSecrets builds c again from the text and the overrides that it came from, with the content of files. All other
-// secrets keep their values. What [Config.With] and its kin added is not carried over. The error is [Faults].
+// secrets keep their values, and no file is read. What [Config.With] and its kin added is not carried over.
+// The error is [Faults].
 func (c *Config) WithSecrets(files ...SecretFile) (*Config, error) {
 	s := c.source
-	p := &parser{path: s.dir, name: s.name, env: s.env, secrets: maps.Clone(s.secrets)}
+	p := &parser{path: s.dir, name: s.name, env: s.env, secrets: maps.Clone(s.secrets), previous: s}
 	for _, f := range files {
 		p.secrets[f.Key] = f
 	}

@@ -9,6 +9,8 @@ import (
 
 	"weir/gateway/route"
 	"weir/internal/textfile"
+
+	"weir/internal/pemfile"
 )
 
 // Warnings returns likely mistakes in file order: unreadable, invalid or expiring certificates, doubtful secrets and scopes, and
@@ -19,8 +21,12 @@ func (c *Config) Warnings(now time.Time) Faults {
 		line, col := c.Pos(path)
 		w.add(place{line, col}, path, format, args...)
 	}
-	for _, path := range slices.Sorted(maps.Keys(c.source.bundles)) {
-		for _, text := range c.source.bundles[path].Warnings(now) {
+	bundles := map[string]*pemfile.Bundle{}
+	for _, f := range c.source.tlsFiles {
+		bundles[f.Key] = f.Content.Bundle
+	}
+	for _, path := range slices.Sorted(maps.Keys(bundles)) {
+		for _, text := range bundles[path].Warnings(now) {
 			warn(path, "%s", text)
 		}
 	}

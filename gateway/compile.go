@@ -38,7 +38,7 @@ func (g *Gateway) Compile(c *config.Config) (_ *Snapshot, err error) {
 		return nil, err
 	}
 	if s.Rules.UsesTokens {
-		if err := g.compileVerifier(s, &c.JWT); err != nil {
+		if err := g.compileVerifier(s, &c.JWT, c.IsRenewal()); err != nil {
 			return nil, fmt.Errorf("jwt: %w", err)
 		}
 	}
@@ -73,7 +73,7 @@ func (g *Gateway) Compile(c *config.Config) (_ *Snapshot, err error) {
 }
 
 // compileVerifier gives s the active token verifier if its settings are unchanged, or else a new one.
-func (g *Gateway) compileVerifier(s *Snapshot, j *config.JWT) error {
+func (g *Gateway) compileVerifier(s *Snapshot, j *config.JWT, renewal bool) error {
 	o := jwt.Options{
 		Secret:   string(j.Secret),
 		JWKSFile: j.JWKSFile,
@@ -90,6 +90,9 @@ func (g *Gateway) compileVerifier(s *Snapshot, j *config.JWT) error {
 	if old := g.Snapshot(); old != nil && old.verifier == s.verifier {
 		s.Rules.Tokens = old.Rules.Tokens
 		return nil
+	}
+	if old := g.Snapshot(); old != nil && renewal {
+		o.Previous = old.Rules.Tokens
 	}
 	o.Log = g.log
 	client.Log = g.log

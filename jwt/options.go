@@ -27,6 +27,8 @@ type Options struct {
 	TLS    *tls.Config // for JWKSURL, unless Client is set; nil trusts the system's roots
 	Header http.Header // sent to JWKSURL
 
+	Previous *Verifier // if JWKSFile is unusable, New starts with the keys that this one read from it; may be nil
+
 	Issuer   string // if not empty, iss must be this
 	Audience string // if not empty, aud must be this or hold it
 

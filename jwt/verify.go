@@ -77,6 +77,8 @@ func New(o Options) (*Verifier, error) {
 	if o.Audience != "" {
 		options = append(options, gojwt.WithAudience(o.Audience))
 	}
+	previous := o.Previous
+	o.Previous = nil // or each verifier would keep all earlier ones in memory
 	v := &Verifier{o: o, parser: gojwt.NewParser(options...), claims: gojwt.NewValidator(options...),
 		started: make(chan struct{}), stopped: make(chan struct{}),
 		good: newCache(goodEntries, goodBytes), bad: newCache(badEntries, badBytes)}
@@ -86,7 +88,7 @@ func New(o Options) (*Verifier, error) {
 		v.watcher = filewatch.New(o.JWKSFile)
 		info, _ := os.Stat(o.JWKSFile)
 		v.fileSeen.Store(&info)
-		if err := v.reload(context.Background(), v.file); err != nil {
+		if err := v.reload(context.Background(), v.file); err != nil && !v.inheritFile(previous) {
 			return nil, err
 		}
 	}

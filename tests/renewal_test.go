@@ -322,3 +322,47 @@ func TestRenewedEtcdPassword(t *testing.T) {
 	w.storesPolicy("three")
 	w.statusSays("keeps its previous value", false)
 }
+
+func TestBrokenFilesHoldUpNoSecret(t *testing.T) {
+	t.Parallel()
+	const first, second = "first-0123456789abcdef", "other-0123456789abcdef"
+	ca := newAuthority(t)
+	var shown atomic.Pointer[tls.Certificate]
+	shown.Store(new(ca.pair("app", "127.0.0.1")))
+	app := serveMutualTLS(t, ca, &shown, say("ok"))
+	cert, key := ca.issue("weir", "127.0.0.1")
+	const keySet = `{"keys":[{"kty":"OKP","crv":"Ed25519","x":"11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo"}]}`
+	v := newVolume(t, map[string]string{
+		"token": first, "jwt": tokenSecret + "1", "keys.json": keySet, "body": "fixed",
+		"ca.pem": readPage(t, ca.file), "cert.pem": readPage(t, cert), "key.pem": readPage(t, key),
+	})
+	const files = `ca: "@volume/ca.pem", cert: "@volume/cert.pem", key: "@volume/key.pem"`
+	tokens := `"@admin", tokens: [{name: ops, role: admin, token: "file:@volume/token"}]`
+	w := startWeir(t, strings.Replace(base, `"@admin"`, tokens, 1)+`
+alerts: {after: 0s}
+listeners: [{name: web, address: "@web"}, {name: secure, address: "@secure", tls: true}]
+tls: {certificates: [{cert: "@volume/cert.pem", key: "@volume/key.pem"}]}
+jwt: {secret: "file:@volume/jwt", jwks_file: "@volume/keys.json"}
+events: {webhooks: [{name: ops, url: "https://@app", `+files+`}]}
+pools: [{name: app, tls: {enabled: true, `+files+`}, endpoints: [{address: "@app"}]}]
+routes: [{name: fixed, match: {path: /fixed}, respond: {file: "@volume/body"}}, {name: all, pool: app}]
+dimensions: [{name: user, from: "jwt:sub"}]
+policies: [{name: all, dimensions: [user], limit: 1000}]
+`, map[string]string{"volume": v.dir, "app": app})
+	v.files = map[string]string{"token": second, "jwt": tokenSecret + "2", "keys.json": "{", "ca.pem": "", "cert.pem": "x"}
+	v.publish()
+
+	asSecond := "Authorization: Bearer " + second
+	answersWith(t, 200, w.adminURL("/api/v1/policies"), asSecond)
+	answersWith(t, 401, w.adminURL("/api/v1/policies"), "Authorization: Bearer "+first)
+	user := "Authorization: Bearer " + signerHS(tokenSecret+"2").token(t, map[string]any{"sub": "ann"})
+	answersWith(t, 200, w.url("/"), user)
+	answersWith(t, 200, w.url("/fixed"), user)
+	w.statusSays("pools[0].tls.ca keeps its previous value", true, asSecond)
+	w.statusSays("tls.certificates[0].cert keeps its previous value", true, asSecond)
+	res, body, err := tryFetch(plainClient, "PUT", w.adminURL("/api/v1/policies/new"), `{"limit":5}`, asSecond,
+		"Content-Type: application/json")
+	if err != nil || res.StatusCode != http.StatusCreated {
+		t.Errorf("a stored change: %s, %v", body, err)
+	}
+}

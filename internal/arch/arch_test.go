@@ -113,7 +113,7 @@ var floors = map[string][]string{
 	"alerts":          {"internal/...", "store"},
 	"alerts/receiver": {"internal/...", "alerts", "events/webhook"},
 
-	"internal/secretwatch": {"config", "internal/backoff", "internal/filewatch"},
+	"internal/secretwatch": {"config", "internal/backoff", "internal/filewatch", "internal/pemfile"},
 
 	"console": {},
 

@@ -16,45 +16,53 @@ const ChangedWarning = "changed certificate file needs attention"
 
 // FollowRoots loads a CA file and follows it. A change that cannot be used is logged once and ignored.
 func FollowRoots(path string, log *slog.Logger) (*filewatch.Value[x509.CertPool], error) {
-	return follow("CA", []string{path}, log, func() (*x509.CertPool, *Bundle, error) {
+	read := func() (Content, error) {
 		data, err := filewatch.Read("CA", path)
 		if err != nil {
-			return nil, nil, err
+			return Content{}, err
 		}
 		bundle, err := Certificates(File{Name: path, Data: data})
 		if err != nil {
-			return nil, nil, fmt.Errorf("CA: %w", err)
+			return Content{}, fmt.Errorf("CA: %w", err)
 		}
-		return bundle.Pool(), bundle, nil
-	})
+		return Content{Bundle: bundle}, nil
+	}
+	return follow("CA", Source{Cert: path}, log, read, func(c Content) *x509.CertPool { return c.Bundle.Pool() })
 }
 
 // FollowKeyPair loads a certificate chain with its key and follows both files. A change that cannot be used, such as
 // a certificate whose key is not written yet, is logged once and ignored. kind names the pair in the log.
 func FollowKeyPair(kind, cert, key string, log *slog.Logger) (*filewatch.Value[tls.Certificate], error) {
-	return follow(kind, []string{cert, key}, log, func() (*tls.Certificate, *Bundle, error) {
+	read := func() (Content, error) {
 		certData, err := filewatch.Read("certificate", cert)
 		if err != nil {
-			return nil, nil, err
+			return Content{}, err
 		}
 		keyData, err := filewatch.Read("key", key)
 		if err != nil {
-			return nil, nil, err
+			return Content{}, err
 		}
-		return KeyPair(File{Name: cert, Data: certData}, File{Name: key, Data: keyData})
-	})
+		pair, bundle, err := KeyPair(File{Name: cert, Data: certData}, File{Name: key, Data: keyData})
+		return Content{Bundle: bundle, Pair: pair}, err
+	}
+	return follow(kind, Source{Cert: cert, Key: key}, log, read, func(c Content) *tls.Certificate { return c.Pair })
 }
 
 func follow[T any](
-	kind string, paths []string, log *slog.Logger, read func() (*T, *Bundle, error),
+	kind string, source Source, log *slog.Logger, read func() (Content, error), value func(Content) *T,
 ) (*filewatch.Value[T], error) {
-	var latest atomic.Pointer[Bundle]
+	var latest atomic.Pointer[Bundle] // nil before the first load
 	load := func() (*T, error) {
-		value, bundle, err := read()
-		if err == nil {
-			latest.Store(bundle)
+		content, err := read()
+		if err != nil {
+			previous, ok := Kept(source)
+			if !ok || latest.Load() != nil {
+				return nil, err
+			}
+			content = previous
 		}
-		return value, err
+		latest.Store(content.Bundle)
+		return value(content), nil
 	}
 	report := func(_ *T, err error) {
 		if err != nil {
@@ -64,7 +72,7 @@ func follow[T any](
 		for _, warning := range latest.Load().Warnings(time.Now()) {
 			log.Warn(ChangedWarning, "warning", warning)
 		}
-		log.Info(kind+" picked up", "file", paths[0])
+		log.Info(kind+" picked up", "file", source.Cert)
 	}
-	return filewatch.NewValue(paths, load, report)
+	return filewatch.NewValue(source.Paths(), load, report)
 }

@@ -5,12 +5,11 @@
 // other secret, and is a [Problem] until it is mended.
 //
 // Certificates, keys and roots follow their files by themselves, but only when a connection needs them. So an unusable one
-// is a Problem here too, before the next start fails on it.
+// is a Problem here too, before the next start fails on it. Clients that are built meanwhile get its last usable content.
 package secretwatch
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"maps"
 	"slices"
@@ -22,10 +21,11 @@ import (
 	"weir/config"
 	"weir/internal/backoff"
 	"weir/internal/filewatch"
+	"weir/internal/pemfile"
 )
 
 // retryEvery is the time between two attempts at a rejected secret. The cause may lie elsewhere, such as in a
-// certificate that was half written.
+// disk that was busy.
 const retryEvery = 5 * time.Second
 
 // Options connects a Watcher to the gateway.
@@ -52,6 +52,7 @@ type Watcher struct {
 	options  Options
 	files    *filewatch.Watcher
 	problems atomic.Pointer[map[string]string] // causes by key
+	kept     map[pemfile.Source]bool           // given to pemfile.Keep; only Run uses it
 }
 
 // New returns a Watcher, which starts with Run.
@@ -85,10 +86,14 @@ func (w *Watcher) Run(ctx context.Context) {
 			}
 		})
 	})
+	defer w.keepOnly(nil)
 	var rejected map[string]string
 	var tried time.Time
 	for {
-		paths := w.options.Active().TLSFiles()
+		var paths []string
+		for _, f := range w.options.Active().TLSFiles() {
+			paths = append(paths, f.Source.Paths()...)
+		}
 		for _, f := range w.options.Active().SecretFiles() {
 			paths = append(paths, f.Path)
 		}
@@ -110,7 +115,7 @@ func (w *Watcher) Run(ctx context.Context) {
 func (w *Watcher) refresh() map[string]string {
 	w.options.Reloading.Lock()
 	defer w.options.Reloading.Unlock()
-	rejected := unusableTLSFiles(w.options.Active())
+	rejected := w.checkTLSFiles()
 	var files []config.SecretFile
 	for _, f := range w.options.Active().SecretFiles() {
 		if now, changed, err := f.Reread(); err != nil {
@@ -130,18 +135,33 @@ func (w *Watcher) refresh() map[string]string {
 	return rejected
 }
 
-// unusableTLSFiles returns what is wrong with the certificates, keys and roots as they are on disk now, by key.
-func unusableTLSFiles(conf *config.Config) map[string]string {
+// checkTLSFiles keeps the last usable content of each certificate, key and root. It returns what is wrong with them
+// as they are on disk now, by key.
+func (w *Watcher) checkTLSFiles() map[string]string {
 	causes := map[string]string{}
-	if len(conf.TLSFiles()) == 0 {
-		return causes
+	sources := map[pemfile.Source]bool{}
+	for _, f := range w.options.Active().TLSFiles() {
+		sources[f.Source] = true
+		f, err := f.Reread()
+		if err != nil {
+			causes[f.Key] = err.Error() + "; until it is mended, the gateway cannot reload or start"
+		}
+		if err == nil || !w.kept[f.Source] { // after an error, f has what the configuration was loaded with
+			pemfile.Keep(f.Source, f.Content)
+		}
 	}
-	_, err := conf.WithSecrets()
-	faults, _ := errors.AsType[config.Faults](err)
-	for _, f := range faults {
-		causes[f.Path] = f.Message + "; until it is mended, no secret is renewed and the gateway cannot start"
-	}
+	w.keepOnly(sources)
 	return causes
+}
+
+// keepOnly forgets the content of the files that are no longer among sources.
+func (w *Watcher) keepOnly(sources map[pemfile.Source]bool) {
+	for source := range w.kept {
+		if !sources[source] {
+			pemfile.Forget(source)
+		}
+	}
+	w.kept = sources
 }
 
 func (w *Watcher) applyLocked(files ...config.SecretFile) error {

@@ -36,7 +36,7 @@ func CheckCertificates(conf *config.Config) error {
 
 // Prepare loads the certificates, all or none. They are served at once.
 func (c *Certificates) Prepare(conf *config.Config) (change component.Change, err error) {
-	if !servesTLS(conf) {
+	if !servesTLS(conf) || conf.IsRenewal() { // no secret is among their settings, and they follow their files
 		return change, nil
 	}
 	o := tlsOptions(conf, c.process.Log)

@@ -143,7 +143,12 @@ func (r reader) payer(stored []byte) choice {
 		for name, want := range r.query.Where {
 			c.skip = c.skip || name != usage.ByRoute && name != usage.ByPolicy && c.Payer.Get(name) != want
 		}
-		c.Payer = c.Payer.Only(r.query.By)
+		for name, wanted := range r.query.Among {
+			c.skip = c.skip || !slices.Contains(wanted, c.Payer.Get(name))
+		}
+		if !c.skip {
+			c.Payer = c.Payer.Only(r.query.By)
+		}
 	}
 	r.payers[string(stored)] = c
 	return c

@@ -167,5 +167,10 @@ func selectSums(q usage.Query, periods map[int64]time.Time, payers string) postg
 			where += " AND payer_id IN (SELECT payer_id FROM weir_usage_payers WHERE coalesce(dimensions->>" + arg(name) + ", '') = " + arg(value) + ")"
 		}
 	}
+	for name, wanted := range q.Among {
+		list, _ := json.Marshal(wanted) // strings cannot fail
+		where += " AND payer_id IN (SELECT payer_id FROM weir_usage_payers WHERE coalesce(dimensions->>" + arg(name) +
+			", '') IN (SELECT json_array_elements_text(" + arg(string(list)) + "::json)))"
+	}
 	return sql(fmt.Sprintf(readSums, dimensions, strings.Join(groups, ", "), table, where, books.MaxSums+1), args...)
 }

@@ -18,18 +18,22 @@ const Round = 2 * time.Second
 
 // What callers may ask of one gateway.
 const (
-	roundQueries  = 40 // different questions in a round
-	payerQueries  = 4  // of those, from one payer
-	payerAnswers  = 40 // requests in a round from one payer
-	callerRows    = 2000
-	callerDays    = 366
-	callerTimeout = 10 * time.Second
+	roundQueries   = 250  // of the usage store in a round
+	roundQuestions = 2000 // different questions in a round
+	payerQueries   = 4    // of those, from one payer
+	payerAnswers   = 40   // requests in a round from one payer
+	batchPayers    = 250  // that share a query
+	seatTimeout    = 5 * time.Second
+	callerRows     = 2000
+	callerDays     = 366
+	callerTimeout  = 10 * time.Second
 )
 
 // ErrBusy asks a caller to come back after a Round.
 var ErrBusy = errors.New("too many questions about usage")
 
-// Callers shows payers their own usage. However many ask, it runs one query at a time. It is safe for concurrent use.
+// Callers shows payers their own usage. However many ask, it runs one query at a time.
+// Payers that wait with the same question share the next query. It is safe for concurrent use.
 type Callers struct {
 	reader *Reader
 	seat   chan struct{}
@@ -39,15 +43,30 @@ type Callers struct {
 }
 
 type round struct {
-	end     time.Time
-	view    *View // belongs to the holder of the seat
-	queries int
-	payers  map[usage.Payer]*asker
+	end       time.Time
+	view      *View // belongs to the holder of the seat
+	queries   int
+	questions int
+	payers    map[usage.Payer]*asker
+	waiting   map[string]*batch // that more payers can join, by question
 }
 
 type asker struct {
 	answers int
-	reports map[string]func() (*Report, error) // by question
+	batches map[string]*batch // by question
+}
+
+// batch is one question of several payers.
+type batch struct {
+	query  usage.Query // without Where
+	by     []string    // the payers' dimensions
+	payers []usage.Payer
+	read   func() map[usage.Payer]outcome // runs once
+}
+
+type outcome struct {
+	report *Report
+	err    error
 }
 
 // NewCallers returns Callers that read through r.
@@ -72,55 +91,154 @@ func (c *Callers) Report(ctx context.Context, payer map[string]string, params ur
 	for _, name := range schema.By {
 		q.Where[name] = schema.Stored(name, payer[name])
 	}
-	if report := c.admit(ctx, q); report != nil {
-		return report()
+	b := c.admit(ctx, q, schema.By)
+	if b == nil {
+		return nil, ErrBusy
 	}
-	return nil, ErrBusy
+	own := b.read()[usage.NewPayer(q.Where)]
+	return own.report, own.err
 }
 
-// admit returns the function that answers q once for the whole round, or nil if the round is full.
-func (c *Callers) admit(ctx context.Context, q usage.Query) func() (*Report, error) {
+// admit returns the batch that answers q once for the whole round, or nil if the round is full.
+func (c *Callers) admit(ctx context.Context, q usage.Query, by []string) *batch {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if now := time.Now(); !now.Before(c.round.end) {
-		c.round = &round{end: now.Add(Round), payers: map[usage.Payer]*asker{}}
+		c.round = &round{end: now.Add(Round), payers: map[usage.Payer]*asker{}, waiting: map[string]*batch{}}
 	}
-	r, payer, question := c.round, usage.NewPayer(q.Where), fmt.Sprint(q.From.Unix(), q.To.Unix(), q.By)
+	r := c.round
+	payer := usage.NewPayer(q.Where)
+	question := fmt.Sprint(q.From.Unix(), q.To.Unix(), q.By, by)
 	a := r.payers[payer]
 	if a == nil {
-		a = &asker{reports: map[string]func() (*Report, error){}}
+		a = &asker{batches: map[string]*batch{}}
 	}
-	if a.answers++; a.answers > payerAnswers {
+	a.answers++
+	if a.answers > payerAnswers {
 		return nil
 	}
-	if a.reports[question] == nil && r.queries < roundQueries && len(a.reports) < payerQueries {
-		r.queries++
-		r.payers[payer], a.reports[question] = a, sync.OnceValues(func() (*Report, error) { return c.read(ctx, r, q) })
+	if b := a.batches[question]; b != nil {
+		return b
 	}
-	return a.reports[question]
+	if len(a.batches) >= payerQueries || r.questions >= roundQuestions {
+		return nil
+	}
+	b := r.waiting[question]
+	if b == nil || len(b.payers) >= batchPayers {
+		if r.queries >= roundQueries {
+			return nil
+		}
+		r.queries++
+		b = &batch{query: usage.Query{From: q.From, To: q.To, By: q.By}, by: by}
+		b.read = sync.OnceValue(func() map[usage.Payer]outcome { return c.read(ctx, r, question, b) })
+		r.waiting[question] = b
+	}
+	b.payers = append(b.payers, payer)
+	a.batches[question] = b
+	r.payers[payer] = a
+	r.questions++
+	return b
 }
 
-func (c *Callers) read(ctx context.Context, r *round, q usage.Query) (_ *Report, err error) {
+// read waits for the seat, and answers the payers that have joined the batch by then.
+func (c *Callers) read(ctx context.Context, r *round, question string, b *batch) map[usage.Payer]outcome {
 	ctx, cancel := context.WithTimeout(ctx, callerTimeout)
 	defer cancel()
+	var err error
 	select {
 	case c.seat <- struct{}{}:
 		defer func() { <-c.seat }()
-	case <-time.After(Round):
-		return nil, ErrBusy
+	case <-time.After(seatTimeout):
+		err = ErrBusy
 	}
-	if r.view == nil {
-		if r.view, err = c.reader.Survey(ctx); err != nil {
-			return nil, err
+	if err == nil && r.view == nil {
+		r.view, err = c.reader.Survey(ctx)
+	}
+	c.mu.Lock()
+	if r.waiting[question] == b {
+		delete(r.waiting, question)
+	}
+	c.mu.Unlock()
+
+	outcomes := map[usage.Payer]outcome{}
+	if err == nil {
+		b.answer(ctx, r.view, b.payers, outcomes)
+		return outcomes
+	}
+	for _, payer := range b.payers {
+		outcomes[payer] = outcome{err: err}
+	}
+	return outcomes
+}
+
+// answer fills in the outcomes of some payers. If their query is refused, it halves them: one payer's size must not fail the others.
+func (b *batch) answer(ctx context.Context, view *View, payers []usage.Payer, into map[usage.Payer]outcome) {
+	q := b.queryFor(payers)
+	all, err := view.Report(ctx, q)
+	if half := len(payers) / 2; half > 0 && errors.As(err, new(Invalid)) {
+		b.answer(ctx, view, payers[:half], into)
+		b.answer(ctx, view, payers[half:], into)
+		return
+	}
+	if err != nil {
+		for _, payer := range payers {
+			into[payer] = outcome{err: err}
+		}
+		return
+	}
+	added := len(q.By) - len(b.query.By)
+	rows := map[usage.Payer][]Row{}
+	for _, row := range all.Rows {
+		payer := payers[0]
+		if len(payers) > 1 {
+			payer = b.payerOf(row)
+		}
+		rows[payer] = append(rows[payer], Row{columns: row.columns[added:], cells: row.cells[added:]})
+	}
+	for _, payer := range payers {
+		if len(rows[payer]) > callerRows {
+			into[payer] = outcome{err: errCallerRows}
+			continue
+		}
+		into[payer] = outcome{report: &Report{
+			From:     all.From,
+			To:       all.To,
+			By:       all.By[added:],
+			Rows:     append([]Row{}, rows[payer]...),
+			Coverage: Coverage{Complete: all.Complete},
+		}}
+	}
+}
+
+var errCallerRows = Invalid(fmt.Sprintf("the answer has more than %d rows: ask for a shorter time, or group by less", callerRows))
+
+// queryFor returns the batch's query for some payers. For several, it first groups by the dimensions that the question leaves out.
+func (b *batch) queryFor(payers []usage.Payer) usage.Query {
+	q := b.query
+	if len(payers) == 1 {
+		q.Where = map[string]string{}
+		for _, name := range b.by {
+			q.Where[name] = payers[0].Get(name)
+		}
+		return q
+	}
+	q.Among = map[string][]string{}
+	for _, name := range b.by {
+		for _, payer := range payers {
+			q.Among[name] = append(q.Among[name], payer.Get(name))
+		}
+		if !slices.Contains(q.By, name) {
+			q.By = append([]string{name}, q.By...)
 		}
 	}
-	report, err := r.view.Report(ctx, q)
-	if err != nil {
-		return nil, err
+	return q
+}
+
+// payerOf returns whose a row of several payers is.
+func (b *batch) payerOf(row Row) usage.Payer {
+	values := map[string]string{}
+	for _, name := range b.by {
+		values[name] = row.cells[slices.Index(row.columns, name)]
 	}
-	if len(report.Rows) > callerRows {
-		return nil, Invalid(fmt.Sprintf("the answer has more than %d rows: ask for a shorter time, or group by less", callerRows))
-	}
-	report.Coverage = Coverage{Complete: report.Complete}
-	return report, nil
+	return usage.NewPayer(values)
 }

@@ -178,10 +178,10 @@ func TestCallersAreBounded(t *testing.T) {
 		g.stuck = errors.New("slow")
 		callers := NewCallers(g.Reader)
 		for _, flood := range []struct{ payers, years, answers, queries int }{
-			{1, 1, payerAnswers, 1}, {1, 100, payerQueries, payerQueries}, {100, 1, roundQueries, roundQueries},
+			{1, 1, payerAnswers, 1}, {1, 100, payerQueries, payerQueries}, {300, 1, roundQueries, roundQueries},
 		} {
 			answers := 0
-			for i := range 100 {
+			for i := range 300 {
 				r, err := callers.Report(t.Context(), map[string]string{"tenant": fmt.Sprint("t", i%flood.payers)},
 					url.Values{"month": {fmt.Sprint(2000+i%flood.years, "-01")}, "tenant": {"other"}})
 				if errors.Is(err, ErrBusy) {

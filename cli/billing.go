@@ -98,6 +98,7 @@ Gateways whose usage may be missing are named on standard error.`,
 		},
 	}
 	f.add(c, "dimensions, route, policy, hour or day; or total (default usage.by)")
+	c.AddCommand(usageMigrationsCommand())
 	c.Flags().String("from", "", "the first day or hour, such as 2026-12-15 or 2026-12-15T09:00")
 	c.Flags().String("to", "", "the first day or hour that is left out")
 	return c

@@ -21,7 +21,7 @@ func controlCommand() *cobra.Command {
 		Example: "  weir control status\n  weir control backup control.json",
 		RunE:    func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	c.AddCommand(controlStatusCommand(), controlBackupCommand(), controlRestoreCommand(), controlAcceptCommand())
+	c.AddCommand(controlStatusCommand(), controlBackupCommand(), controlRestoreCommand(), controlAcceptCommand(), controlMigrationsCommand())
 	return c
 }
 

@@ -149,3 +149,9 @@ func batches[T interface{ size() int }](items []T) (runs [][]T) {
 	}
 	return runs
 }
+
+// LogOf returns the Log of the Position that a record belongs to, or "" if the record does not tell.
+func LogOf(r Record) string {
+	c, _ := decode(r) // a damaged record has no position
+	return c.Log
+}

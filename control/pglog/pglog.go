@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"sync/atomic"
+	"time"
 
 	"weir/control"
 	"weir/internal/failover"
@@ -36,7 +37,8 @@ const (
 type Log struct {
 	db, waiter *postgres.DB
 	fleet      []byte
-	hasTable   atomic.Bool // polling a missing table would fill the server's log with errors
+	hasTable   atomic.Bool               // polling a missing table would fill the server's log with errors
+	foundAt    atomic.Pointer[time.Time] // nil while no schema is known to have records of the fleet
 }
 
 // New returns the log of the named fleet. It does not use the network. The first Append creates the table if it is missing.
@@ -57,11 +59,30 @@ func (l *Log) UsesPreviousPassword() bool { return l.db.UsesPreviousDSN() }
 
 // Append implements [control.Log].
 func (l *Log) Append(ctx context.Context, n uint64, data []byte) error {
+	if l.settled() && n > 1 {
+		return l.insert(ctx, n, data)
+	}
+	at, err := l.locate(ctx)
+	if err == nil && n == 1 && at.exists && !at.keyed { // the dump's first record would collide with this one
+		err = errRestoring
+	}
+	if err != nil {
+		return fmt.Errorf("%w: %w", control.ErrAway, err)
+	}
+	if err := l.insert(ctx, n, data); err != nil {
+		return err
+	}
+	l.Home().Use(postgres.Place{ID: identify(control.Record{N: n, Data: data}), Schema: at.schema})
+	return nil
+}
+
+// insert writes a record, and creates the table if it is missing.
+func (l *Log) insert(ctx context.Context, n uint64, data []byte) error {
 	add := postgres.SQL(insert, l.fleet, postgres.Bigint(n), data)
 	rows, err := l.db.Exec(ctx, postgres.SQL(lock), add)
 	if postgres.Code(err) == postgres.UndefinedTable {
 		if rows, err = l.db.Exec(ctx, postgres.SQL(lock), postgres.SQL(schema), add); err != nil {
-			err = fmt.Errorf("create the table weir_control: %w", err)
+			err = fmt.Errorf("create the table weir_control: %w: have a DBA run what `weir control migrations` prints", err)
 		}
 	}
 	switch code := postgres.Code(err); {
@@ -79,21 +100,24 @@ func (l *Log) Append(ctx context.Context, n uint64, data []byte) error {
 
 // Read implements [control.Log]. A missing table is an empty log.
 func (l *Log) Read(ctx context.Context, from uint64) (page control.Page, err error) {
-	if !l.hasTable.Load() {
-		if rows, err := l.db.Exec(ctx, postgres.SQL(exists)); len(rows) == 0 {
+	if !l.settled() {
+		if at, err := l.locate(ctx); !at.exists {
 			return page, err
 		}
-		l.hasTable.Store(true)
 	}
 	rows, err := l.db.Exec(ctx, postgres.SQL(read, l.fleet, postgres.Bigint(from), postgres.Bigint(control.PageRecords), postgres.Bigint(control.MaxRecord)))
 	if postgres.Code(err) == postgres.UndefinedTable {
 		l.hasTable.Store(false)
+		l.foundAt.Store(nil)
 		return page, nil
 	}
 	for _, row := range rows {
 		if page.Last = row.Bigint(0); row[1] != nil {
 			page.Records = append(page.Records, control.Record{N: row.Bigint(1), Data: row[2]})
 		}
+	}
+	if err == nil && page.Last == 0 {
+		l.foundAt.Store(nil)
 	}
 	return page, err
 }

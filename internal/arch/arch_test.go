@@ -129,7 +129,7 @@ var floors = map[string][]string{
 
 	"app":  {"internal/alertrules", "internal/api", "internal/component/...", "config", "fleet", "gateway", "gateway/explain", "telemetry", "usage/report"},
 	"demo": {"internal/api", "loadgen"},
-	"cli":  {"alerts", "analytics/...", "internal/...", "internal/api", "admin", "app", "cluster", "config", "control", "demo", "overlay", "overview", "gateway/explain", "gateway/policy", "gateway/pool", "loadgen", "simulate", "store", "tls", "usage/invoice", "usage/report", "github.com/spf13/cobra"},
+	"cli":  {"alerts", "analytics/...", "internal/...", "internal/api", "admin", "app", "cluster", "config", "control", "control/pglog", "usage/pgbooks", "demo", "overlay", "overview", "gateway/explain", "gateway/policy", "gateway/pool", "loadgen", "simulate", "store", "tls", "usage/invoice", "usage/report", "github.com/spf13/cobra"},
 	"":     {"cli"},
 }
 

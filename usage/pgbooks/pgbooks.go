@@ -18,6 +18,8 @@ const (
 	settings = `SELECT set_config('tcp_keepalives_idle', '5', true), set_config('tcp_keepalives_interval', '2', true),
 		set_config('lock_timeout', '10s', true), set_config('jit', 'off', true)`
 	lock = `SELECT pg_advisory_xact_lock(x'77656972'::int, 2)` // the key spells "weir"
+
+	transactionTimeout = time.Minute
 )
 
 // Books implements usage.Books and books.Importer.
@@ -68,7 +70,7 @@ func sql(text string, args ...any) postgres.Statement {
 
 // exec bounds one transaction, so that a connection that goes silent during a long fold or import does not hold up records.
 func exec(ctx context.Context, db *postgres.DB, statements ...postgres.Statement) ([]postgres.Row, error) {
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	ctx, cancel := context.WithTimeout(ctx, transactionTimeout)
 	defer cancel()
 	return db.Exec(ctx, statements...)
 }

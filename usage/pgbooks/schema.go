@@ -2,38 +2,16 @@ package pgbooks
 
 import (
 	"context"
-	"embed"
+	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"weir/internal/postgres"
 )
 
-// A migration's version is its position by name. Once released, a migration never changes.
-//
-//go:embed migrations/*.sql
-var migrations embed.FS
-
-// An addition is a change that older gateways can ignore, so it leaves the version alone. It is applied once, by name.
-//
-//go:embed additions/*.sql
-var additions embed.FS
-
-const (
-	readVersion    = `SELECT coalesce(max(version), 0) FROM weir_usage_migrations`
-	createVersions = `CREATE TABLE IF NOT EXISTS weir_usage_migrations (version integer PRIMARY KEY, applied_at timestamptz NOT NULL DEFAULT now())`
-	applyOnce      = `DO $migration$ BEGIN
-		INSERT INTO weir_usage_migrations VALUES (%d) ON CONFLICT DO NOTHING;
-		IF FOUND THEN %s END IF;
-	END $migration$`
-
-	readAdditions   = `SELECT json_object_agg(name, true) FROM weir_usage_additions`
-	createAdditions = `CREATE TABLE IF NOT EXISTS weir_usage_additions (name text PRIMARY KEY, applied_at timestamptz NOT NULL DEFAULT now())`
-	addOnce         = `DO $migration$ BEGIN
-		INSERT INTO weir_usage_additions VALUES ('%s') ON CONFLICT DO NOTHING;
-		IF FOUND THEN %s END IF;
-	END $migration$`
-)
+// Home says which schema the books use, and what is amiss about the database.
+func (b *Books) Home() *postgres.Home { return b.writer.Home() }
 
 // ID returns a random name that is the same for all gateways that share these books.
 func (b *Books) ID(ctx context.Context) (id string, err error) {
@@ -43,50 +21,180 @@ func (b *Books) ID(ctx context.Context) (id string, err error) {
 	return id, err
 }
 
-// migrate brings the schema up to date, and refuses a newer one. Each call begins with it, because the database can be replaced at any time.
+// errRestoring marks tables that a restore may be filling.
+var errRestoring = errors.New("waiting for a restore")
+
+// migrate chooses the schema and brings its tables up to date. It refuses newer tables, and those that are being restored.
+// Each call begins with it, because the database can be replaced at any time.
 func migrate(ctx context.Context, db *postgres.DB) error {
-	var version int
-	if err := get(ctx, db, &version, readVersion); err != nil && postgres.Code(err) != postgres.UndefinedTable {
+	found, err := inspect(ctx, db)
+	if errors.Is(err, errRestoring) { // another gateway may have migrated between two of its queries
+		found, err = inspect(ctx, db)
+	}
+	if err != nil {
 		return err
 	}
-	files, _ := migrations.ReadDir("migrations") // embedded files are always there
-	if version > len(files) {
-		return fmt.Errorf("the usage tables have schema version %d, and this gateway knows only %d: upgrade it", version, len(files))
+	if err := found.apply(ctx, db); err != nil {
+		return err
 	}
-	for _, file := range files[version:] {
-		version++
-		text, _ := migrations.ReadFile("migrations/" + file.Name())
-		if err := write(ctx, db, sql(createVersions), sql(fmt.Sprintf(applyOnce, version, text))); err != nil {
-			return fmt.Errorf("migrate the usage tables to version %d: %w", version, advise(err))
+	if found.ID == "" {
+		if err := get(ctx, db, &found.ID, `SELECT id FROM weir_usage_identity`); err != nil {
+			return err
 		}
 	}
-	return extend(ctx, db)
+	db.Home().Use(postgres.Place{ID: found.ID, Schema: found.schema})
+	return nil
 }
 
-// extend applies the additions that the database lacks. It ignores those that this gateway does not know.
-func extend(ctx context.Context, db *postgres.DB) error {
-	var applied map[string]bool
-	if err := get(ctx, db, &applied, readAdditions); err != nil && postgres.Code(err) != postgres.UndefinedTable {
-		return advise(err)
+// contents is what one schema holds of the usage tables.
+type contents struct {
+	schema, user string
+	tables       map[string]postgres.Table
+
+	ID        string
+	Version   int
+	Additions []string
+}
+
+// inspect enters the schema of this gateway's tables. It fails unless they are whole, or may be created.
+func inspect(ctx context.Context, db *postgres.DB) (*contents, error) {
+	ctx, cancel := context.WithTimeout(ctx, transactionTimeout)
+	defer cancel()
+	layout, err := db.Layout(ctx, tableNames...)
+	if err != nil {
+		return nil, err
 	}
-	files, _ := additions.ReadDir("additions") // embedded files are always there
-	for _, file := range files {
-		name := strings.TrimSuffix(file.Name(), ".sql")
-		if applied[name] {
+	all := map[string]*contents{}
+	held := map[string]string{}
+	for _, schema := range layout.Usable {
+		c := &contents{schema: schema, user: layout.User, tables: layout.Tables[schema]}
+		if err := c.read(ctx, db); err != nil {
+			return nil, err
+		}
+		all[schema] = c
+		held[schema] = c.ID
+	}
+	home := db.Home()
+	choice, err := home.Choose(ctx, layout, held)
+	if err != nil {
+		return nil, home.Block(err)
+	}
+	if err := all[choice.Schema].check(ctx, home); err != nil {
+		return nil, home.Block(err)
+	}
+	if layout.Encoding != "UTF8" {
+		choice.Warnings = append(choice.Warnings, fmt.Sprintf("the database has the encoding %s, not UTF-8, so a payer's name can be garbled "+
+			"or stop all deliveries: move the tables to a database created with ENCODING 'UTF8'", layout.Encoding))
+	}
+	home.Enter(choice)
+	return all[choice.Schema], nil
+}
+
+// read fills in the identity and the ledgers, as far as their tables exist and may be read.
+func (c *contents) read(ctx context.Context, db *postgres.DB) error {
+	var columns []string
+	for _, part := range [...]struct{ table, query string }{
+		{identityTable, `(SELECT min(id::text) FROM %s) AS id`},
+		{versionsTable, `(SELECT max(version) FROM %s) AS version`},
+		{additionsTable, `ARRAY(SELECT name FROM %s) AS additions`},
+	} {
+		if c.tables[part.table].Readable {
+			columns = append(columns, fmt.Sprintf(part.query, postgres.Quote(c.schema)+"."+part.table))
+		}
+	}
+	if columns == nil {
+		return nil
+	}
+	return get(ctx, db, c, "SELECT c FROM (SELECT "+strings.Join(columns, ", ")+") AS c")
+}
+
+func (c *contents) has(s step) bool {
+	if s.version > 0 {
+		return s.version <= c.Version
+	}
+	return slices.Contains(c.Additions, s.name)
+}
+
+// check returns nil if the tables are whole, or if there are none and nobody misses them.
+func (c *contents) check(ctx context.Context, home *postgres.Home) error {
+	if len(c.tables) == 0 {
+		here := func(p postgres.Place) bool { return !p.Former }
+		if !slices.ContainsFunc(home.Own(), here) && !slices.ContainsFunc(home.Others(ctx), here) {
+			return nil
+		}
+		return fmt.Errorf("%w: the usage tables are gone from the schema %s: restore a dump, or start afresh with %s",
+			errRestoring, c.schema, c.command())
+	}
+	if c.Version > len(migrations) {
+		return fmt.Errorf("the usage tables have schema version %d, and this gateway knows only %d: upgrade it", c.Version, len(migrations))
+	}
+	lack := c.lack()
+	for _, name := range tableNames {
+		if table, exists := c.tables[name]; exists && !table.Readable && lack == "" {
+			return fmt.Errorf("%s may not read %s: have the tables' owner run %s", c.user, name, c.command())
+		}
+	}
+	if lack == "" && (c.ID == "" || c.Version == 0) {
+		lack = identityTable + " or " + versionsTable + " is empty"
+	}
+	if lack != "" {
+		return fmt.Errorf("%w: in the schema %s, %s: finish the restore, or drop all tables weir_usage_* and start afresh with %s",
+			errRestoring, c.schema, lack, c.command())
+	}
+	return nil
+}
+
+// lack names a table or key that is missing. A restore creates the tables, fills them, and adds the keys last.
+func (c *contents) lack() string {
+	for _, s := range steps {
+		for _, name := range tableNames {
+			keys, needed := s.tables[name]
+			switch table, exists := c.tables[name]; {
+			case needed && exists && table.Keys < keys:
+				return name + " lacks a key"
+			case needed && !exists && (s.version == 1 || c.has(s)):
+				return name + " is missing"
+			}
+		}
+	}
+	return ""
+}
+
+// command is the one that creates and updates these tables.
+func (c *contents) command() string {
+	return fmt.Sprintf("`weir usage migrations --schema %s --grant %s | psql DATABASE`", c.schema, c.user)
+}
+
+// apply runs the steps that the schema lacks, each in a transaction. It ignores additions that this gateway does not know.
+func (c *contents) apply(ctx context.Context, db *postgres.DB) error {
+	for _, s := range steps {
+		var statements []postgres.Statement
+		for _, text := range c.due(s) {
+			statements = append(statements, sql(text))
+		}
+		if statements == nil {
 			continue
 		}
-		text, _ := additions.ReadFile("additions/" + file.Name())
-		if err := write(ctx, db, sql(createAdditions), sql(fmt.Sprintf(addOnce, name, text))); err != nil {
-			return fmt.Errorf("add %s to the usage tables: %w", name, advise(err))
+		err := write(ctx, db, statements...)
+		if postgres.Code(err) == postgres.InsufficientPrivilege {
+			return db.Home().Block(fmt.Errorf("the usage tables need the migration %s: %w: have their owner run %s", s.name, err, c.command()))
+		}
+		if err != nil {
+			return fmt.Errorf("apply the migration %s to the usage tables: %w", s.name, err)
 		}
 	}
 	return nil
 }
 
-// advise tells a user who may not change the schema what to do.
-func advise(err error) error {
-	if postgres.Code(err) != postgres.InsufficientPrivilege {
-		return err
+// due returns what is left to do of a step.
+func (c *contents) due(s step) (statements []string) {
+	if !c.has(s) {
+		return s.statements
 	}
-	return fmt.Errorf("%w: have the tables' owner run what `weir usage migrations` prints", err)
+	for _, added := range s.columns {
+		if !slices.Contains(c.tables[added.table].Columns, added.name) {
+			statements = append(statements, added.restore())
+		}
+	}
+	return statements
 }

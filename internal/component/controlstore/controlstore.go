@@ -78,6 +78,7 @@ func Open(p component.Process, f *fleet.Fleet) (*Store, error) {
 		inMemory.Path = ""
 		s.store = control.Open(inMemory)
 	}
+	s.recognizeTables()
 	s.answerPeers()
 	return s, nil
 }

@@ -78,6 +78,9 @@ func (s *Store) view(c *api.Call, q api.ControlQuery) (api.ControlView, error) {
 	for _, g := range v.Gateways {
 		warnAbout(&v, g)
 	}
+	for _, w := range s.tableWarnings() {
+		warn(&v, "control.postgres: %s", w)
+	}
 	if slices.ContainsFunc(v.Gateways, rewound) {
 		warn(&v, "run `weir control restore` if the gateways are right, or `weir control accept` if the store is")
 	}

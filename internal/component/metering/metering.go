@@ -41,6 +41,7 @@ type Metering struct {
 	database *pgbooks.Books // nil without usage.postgres
 	reader   *report.Reader
 	callers  *report.Callers
+	upkeep   *upkeep
 }
 
 // New connects the meter to the journal and the usage store. It touches neither disk nor network.
@@ -55,6 +56,7 @@ func New(p component.Process, gw *gateway.Gateway, f *fleet.Fleet, secret [16]by
 	m.callers = report.NewCallers(m.reader)
 	all.Add(m.recorder.Sinks)
 	all.AddWarnings(m.recorder.Warnings)
+	m.upkeep = m.newUpkeep(f, all)
 	return m, nil
 }
 
@@ -120,6 +122,7 @@ func (m *Metering) Prepare(conf *config.Config) (component.Change, error) {
 
 func (m *Metering) follow(conf *config.Config) {
 	u := &conf.Usage
+	m.upkeep.follow()
 	if m.database != nil {
 		m.database.SetPassword(string(u.Postgres))
 	}
@@ -143,13 +146,15 @@ func (m *Metering) keepHashKey(dir string) {
 }
 
 // Start implements component.Component.
-func (m *Metering) Start(context.Context) error {
+func (m *Metering) Start(ctx context.Context) error {
 	m.recorder.Start()
+	m.upkeep.start(ctx)
 	return nil
 }
 
 // Run keeps the membership history. It abandons a write to a disk that hangs.
 func (m *Metering) Run(ctx context.Context) {
+	defer m.upkeep.wait()
 	done := make(chan struct{})
 	go func() {
 		defer close(done)

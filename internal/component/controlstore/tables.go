@@ -1,0 +1,60 @@
+package controlstore
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"weir/control/pglog"
+	"weir/internal/backoff"
+	"weir/internal/postgres"
+)
+
+const placesTimeout = time.Second // for the peers to tell which log they follow
+
+// home returns the schema of a store in PostgreSQL, or nil.
+func (s *Store) home() *postgres.Home {
+	if log, ok := s.backend.external.(*pglog.Log); ok {
+		return log.Home()
+	}
+	return nil
+}
+
+// recognizeTables lets a store in PostgreSQL tell this fleet's table by the log that this gateway or a peer has a copy of.
+func (s *Store) recognizeTables() {
+	home := s.home()
+	if home == nil {
+		return
+	}
+	home.Known = func() []postgres.Place { return []postgres.Place{{ID: s.store.State().Log}} }
+	home.Peers = func(ctx context.Context) (places []postgres.Place) {
+		ctx, cancel := context.WithTimeout(ctx, placesTimeout)
+		defer cancel()
+		for _, position := range s.positions(ctx) {
+			places = append(places, postgres.Place{ID: position.Log})
+		}
+		return places
+	}
+}
+
+// tableWarnings says what is amiss about the table in PostgreSQL.
+func (s *Store) tableWarnings() []string {
+	if home := s.home(); home != nil {
+		return home.Warnings()
+	}
+	return nil
+}
+
+// Run logs each new warning about the table in PostgreSQL.
+func (s *Store) Run(ctx context.Context) {
+	var logged []string
+	for s.home() != nil && backoff.Sleep(ctx, 200*time.Millisecond) {
+		warnings := s.tableWarnings()
+		for _, w := range warnings {
+			if !slices.Contains(logged, w) {
+				s.process.Log.Warn("control.postgres needs attention", "warning", w)
+			}
+		}
+		logged = warnings
+	}
+}

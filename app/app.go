@@ -140,6 +140,7 @@ func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Optio
 		ControlStore: store.Self,
 		Secrets:      secretFiles.Problems,
 		Sinks:        allSinks.Stats,
+		HeldEvents:   events.Held,
 		IsReceiver:   alerting.IsReceiver,
 		Journals:     map[string]func() []string{"usage": usage.Recorder().JournalWarnings, "events": events.JournalWarnings},
 		Certificates: certificates.Served,

@@ -23,7 +23,8 @@ func setAsideCommand() *cobra.Command {
 		Use:   "set-aside [ID...]",
 		Short: "List the events that a webhook or Kafka refused",
 		Long: `List the events that a sink refused while it took others, oldest first for each sink. Times are local.
-Each gateway keeps its own until you resend or discard them.`,
+Each gateway keeps its own until you resend or discard them. Events in the state "retrying" have failed, but the receiver
+may be at fault. The gateway goes on sending them, unless you discard them by id.`,
 		Example: "  weir events set-aside\n  weir events set-aside --sink webhook:billing --json",
 		Args:    args(cobra.ArbitraryArgs),
 		RunE: func(cmd *cobra.Command, ids []string) error {
@@ -39,7 +40,9 @@ Each gateway keeps its own until you resend or discard them.`,
 				return writeJSON(cmd.OutOrStdout(), list)
 			case list.Total == 0:
 				fmt.Fprintln(cmd.OutOrStdout(), "no events are set aside at this gateway")
-				return nil
+				if list.RetryingTotal == 0 {
+					return nil
+				}
 			}
 			return printSetAside(cmd.OutOrStdout(), list)
 		},
@@ -113,16 +116,28 @@ func withChoice(c *cobra.Command, run func(*apiFlags, api.SetAsideChoice) error)
 
 func printSetAside(out io.Writer, list api.SetAsideList) error {
 	t := newTable(out, "SINK", "ID", "SINCE", "TYPE", "SUBJECT", "STATE", "REASON")
-	for _, e := range list.Events {
-		state := "refused"
-		if e.Queued {
-			state = "queued"
-		}
+	row := func(e api.SetAsideEvent, state string) {
 		since := e.Since.Local().Format(time.DateTime)
 		t.row(e.Sink, e.Event.ID, since, e.Event.Type, cmp.Or(e.Event.Subject, "-"), state, e.Reason)
 	}
-	if more := list.Total - len(list.Events); more > 0 {
-		t.linef("and %d more: weir events set-aside --limit %d lists them", more, list.Total)
+	for _, e := range list.Events {
+		switch {
+		case e.SinkRemoved:
+			row(e, "sink removed")
+		case e.Queued:
+			row(e, "queued")
+		default:
+			row(e, "refused")
+		}
+	}
+	for _, e := range list.Retrying {
+		row(e, "retrying")
+	}
+	if more := list.Total + list.RetryingTotal - len(list.Events) - len(list.Retrying); more > 0 {
+		t.linef("and %d more: weir events set-aside --limit %d lists them", more, max(list.Total, list.RetryingTotal))
+	}
+	if list.RetryingTotal > 0 {
+		t.linef("retrying: the gateway goes on sending these; weir events discard ID gives one up, and --all does not")
 	}
 	return t.flush()
 }

@@ -3,6 +3,7 @@ package events
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -13,11 +14,13 @@ import (
 	"weir/internal/sink"
 )
 
-// Beyond either bound, a sink's oldest set-aside events are dropped.
+// At either bound, a sink sets no more events aside.
 const (
 	maxAsideEvents = 50_000
 	maxAsideBytes  = 32 << 20
 )
+
+var errAsideFull = errors.New("no more events can be set aside")
 
 // SetAside is an event that a sink refused while it took others.
 type SetAside struct {
@@ -35,18 +38,26 @@ type asideEntry struct {
 
 // asideStore holds one sink's set-aside events, in memory and on disk. It is safe for concurrent use.
 type asideStore struct {
-	files *asideFiles
+	sink   string
+	files  *asideFiles
+	urgent chan struct{} // wakes the sink's worker
 
 	mu      sync.Mutex
 	entries []*asideEntry // oldest first
 	ids     map[string]bool
 	keys    map[string]bool
+	bytes   int
 	waiting int           // entries that are queued
 	changed chan struct{} // closed and replaced at each change
 }
 
 func newAsideStore(dir, sinkName string, log *slog.Logger) *asideStore {
-	return &asideStore{files: newAsideFiles(dir, sinkName, log), changed: make(chan struct{})}
+	return &asideStore{
+		sink:    sinkName,
+		files:   newAsideFiles(dir, sinkName, log),
+		urgent:  make(chan struct{}, 1),
+		changed: make(chan struct{}),
+	}
 }
 
 func newAsideEntry(e SetAside, file string) *asideEntry {
@@ -55,11 +66,30 @@ func newAsideEntry(e SetAside, file string) *asideEntry {
 
 // load reads what earlier processes have set aside. If the disk is slow, it finishes in the background.
 func (s *asideStore) load(ctx context.Context) {
-	_ = s.files.do(ctx, func() error { // the warnings report a failure
-		found, err := s.files.readAll()
-		s.update(func(entries []*asideEntry) []*asideEntry { return append(found, entries...) })
+	_ = s.files.do(ctx, s.readNew) // the warnings report a failure
+}
+
+// readNew adds the events of the files that this process has not seen. Call it through files.do or files.run.
+func (s *asideStore) readNew() error {
+	found, err := s.files.readNew(s.has)
+	if len(found) == 0 {
 		return err
+	}
+	s.update(func(entries []*asideEntry) []*asideEntry {
+		entries = append(entries, found...)
+		slices.SortStableFunc(entries, func(a, b *asideEntry) int { return a.Since.Compare(b.Since) })
+		return entries
 	})
+	if slices.ContainsFunc(found, s.isQueued) {
+		sink.Signal(s.urgent)
+	}
+	return err
+}
+
+func (s *asideStore) isQueued(e *asideEntry) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return e.Queued
 }
 
 // update changes the entries in memory. change must not call the store.
@@ -69,10 +99,12 @@ func (s *asideStore) update(change func([]*asideEntry) []*asideEntry) {
 	s.entries = change(s.entries)
 	s.ids = make(map[string]bool, len(s.entries))
 	s.keys = map[string]bool{}
+	s.bytes = 0
 	s.waiting = 0
 	for _, e := range s.entries {
 		s.ids[e.Event.ID] = true
 		s.keys[e.Event.Key] = true
+		s.bytes += e.size
 		if e.Queued {
 			s.waiting++
 		}
@@ -81,43 +113,49 @@ func (s *asideStore) update(change func([]*asideEntry) []*asideEntry) {
 	s.changed = make(chan struct{})
 }
 
-// add returns once the events are on disk. It returns the number of older ones that had to go.
-func (s *asideStore) add(ctx context.Context, events []SetAside) (evicted int, err error) {
+// add stores the first events that fit, and returns their number once they are on disk. If that is not all of them,
+// the error is errAsideFull or the disk's.
+func (s *asideStore) add(ctx context.Context, events []SetAside) (added int, err error) {
 	file := time.Now().UTC().Format("20060102T150405.000000-") + rand.Text()[:8]
-	err = s.files.do(ctx, func() error {
-		events := slices.DeleteFunc(slices.Clone(events), func(e SetAside) bool { return s.has(e.Event.ID) })
-		if err := s.files.write(file, events); err != nil {
-			return err
+	fit := s.room(events)
+	if fit > 0 {
+		if err := s.files.do(ctx, func() error { return s.write(file, events[:fit]) }); err != nil {
+			return 0, err
 		}
-		s.update(func(entries []*asideEntry) []*asideEntry {
-			for _, e := range events {
-				entries = append(entries, newAsideEntry(e, file))
-			}
-			return entries
-		})
-		return nil
-	})
-	if err != nil {
-		return 0, err
 	}
-	excess := s.excess()
-	evicted, _ = s.edit(ctx, func(e *asideEntry) verdict { return removeIf(excess[e]) }) // the warnings report a failure
-	return evicted, nil
+	if fit < len(events) {
+		return fit, errAsideFull
+	}
+	return fit, nil
 }
 
-// excess returns the oldest entries beyond the bounds.
-func (s *asideStore) excess() map[*asideEntry]bool {
+// write saves the events that the store lacks in a new file.
+func (s *asideStore) write(file string, events []SetAside) error {
+	events = slices.DeleteFunc(slices.Clone(events), func(e SetAside) bool { return s.has(e.Event.ID) })
+	if err := s.files.write(file, events); err != nil {
+		return err
+	}
+	s.update(func(entries []*asideEntry) []*asideEntry {
+		for _, e := range events {
+			entries = append(entries, newAsideEntry(e, file))
+		}
+		return entries
+	})
+	return nil
+}
+
+// room returns how many of the first events fit within the bounds.
+func (s *asideStore) room(events []SetAside) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	excess := map[*asideEntry]bool{}
-	bytes := 0
-	for i, e := range slices.Backward(s.entries) {
-		bytes += e.size
-		if bytes > maxAsideBytes || len(s.entries)-i > maxAsideEvents {
-			excess[e] = true
+	bytes := s.bytes
+	for i, e := range events {
+		bytes += newAsideEntry(e, "").size
+		if bytes > maxAsideBytes || len(s.entries)+i >= maxAsideEvents {
+			return i
 		}
 	}
-	return excess
+	return len(events)
 }
 
 // verdict is what edit does with an entry.

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
-	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
@@ -32,9 +31,10 @@ type asideFile struct {
 // asideFiles is the directory of one sink's set-aside events. Each file has a name of its own, so two processes that
 // overlap during a restart do not overwrite each other's new events. It is safe for concurrent use.
 type asideFiles struct {
-	dir  string // empty keeps nothing
-	log  *slog.Logger
-	busy chan struct{} // held during I/O
+	dir   string // empty keeps nothing
+	log   *slog.Logger
+	busy  chan struct{}   // held during I/O
+	known map[string]bool // names of the files that this process has read or written; guarded by busy
 
 	mu         sync.Mutex
 	outdated   map[string]bool // files that differ from memory
@@ -43,22 +43,26 @@ type asideFiles struct {
 }
 
 func newAsideFiles(journalDir, sinkName string, log *slog.Logger) *asideFiles {
-	f := &asideFiles{log: log, busy: make(chan struct{}, 1), outdated: map[string]bool{}}
+	f := &asideFiles{log: log, busy: make(chan struct{}, 1), known: map[string]bool{}, outdated: map[string]bool{}}
 	if journalDir != "" {
-		f.dir = filepath.Join(journalDir, "set-aside", url.QueryEscape(strings.Replace(sinkName, ":", ".", 1)))
+		f.dir = filepath.Join(journalDir, "set-aside", asideDirName(sinkName))
 	}
 	return f
 }
 
-// do runs one piece of I/O at a time. It stops waiting if ctx ends or the disk hangs, and the work then goes on alone.
-func (f *asideFiles) do(ctx context.Context, work func() error) (err error) {
-	defer func() {
-		if ctx.Err() == nil {
-			f.mu.Lock()
-			defer f.mu.Unlock()
-			f.err = err
-		}
-	}()
+// do is run, and keeps the outcome for the warnings.
+func (f *asideFiles) do(ctx context.Context, work func() error) error {
+	err := f.run(ctx, work)
+	if ctx.Err() == nil {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		f.err = err
+	}
+	return err
+}
+
+// run runs one piece of I/O at a time. It stops waiting if ctx ends or the disk hangs, and the work then goes on alone.
+func (f *asideFiles) run(ctx context.Context, work func() error) error {
 	bounded, cancel := context.WithTimeoutCause(ctx, diskTimeout, fmt.Errorf("%s does not answer", f.dir))
 	defer cancel()
 	select {
@@ -79,8 +83,9 @@ func (f *asideFiles) do(ctx context.Context, work func() error) (err error) {
 	}
 }
 
-// readAll returns the events of all files, oldest first. It leaves a file that it cannot read as it is.
-func (f *asideFiles) readAll() (entries []*asideEntry, _ error) {
+// readNew returns the events of the files that are not known yet, except those that the caller has.
+// It leaves a file that it cannot read as it is.
+func (f *asideFiles) readNew(has func(id string) bool) (entries []*asideEntry, _ error) {
 	if f.dir == "" {
 		return nil, nil
 	}
@@ -91,11 +96,12 @@ func (f *asideFiles) readAll() (entries []*asideEntry, _ error) {
 	seen := map[string]bool{}
 	for _, file := range files {
 		name, ok := strings.CutSuffix(file.Name(), asideSuffix)
-		if !ok {
+		if !ok || f.known[name] {
 			continue
 		}
+		f.known[name] = true
 		for _, e := range f.read(filepath.Join(f.dir, file.Name())) {
-			if seen[e.Event.ID] {
+			if seen[e.Event.ID] || has(e.Event.ID) {
 				f.outdate(name)
 				continue
 			}
@@ -109,6 +115,9 @@ func (f *asideFiles) readAll() (entries []*asideEntry, _ error) {
 func (f *asideFiles) read(path string) []SetAside {
 	var content asideFile
 	text, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) { // another process has just removed it
+		return nil
+	}
 	if err == nil {
 		err = json.Unmarshal(text, &content)
 	}
@@ -132,11 +141,13 @@ func (f *asideFiles) write(name string, events []SetAside) error {
 	}
 	path := filepath.Join(f.dir, name+asideSuffix)
 	if len(events) == 0 {
-		if err := os.Remove(path); !errors.Is(err, fs.ErrNotExist) {
+		if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
+		delete(f.known, name)
 		return nil
 	}
+	f.known[name] = true
 	text, err := json.Marshal(asideFile{Version: asideVersion, Events: events})
 	if err != nil {
 		return err

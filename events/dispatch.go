@@ -40,6 +40,7 @@ type dispatcher struct {
 // blame is a strike, and the events that may share it.
 type blame struct {
 	since   int
+	before  tally
 	waiting map[*item]bool
 }
 
@@ -167,6 +168,7 @@ func (d *dispatcher) attempt(ctx context.Context, items []*item, afterWitness bo
 		}
 		if b := d.blamed[it.Key]; b.waiting[it] && !it.suspect() && outcome.Kind == sink.Refused {
 			d.strike(&it.attempts, b.since)
+			it.before = b.before
 		}
 		d.failed(&it.attempts, outcome, afterWitness)
 		d.schedule(it, time.Since(start), afterWitness)
@@ -259,13 +261,13 @@ func (d *dispatcher) retry(ctx context.Context, failed []*item) {
 			rest = append(rest, it)
 		}
 	}
-	struck := map[string]int{}
+	struck := map[string]*item{}
 	for len(rest) > 0 && !d.halted {
 		batch := rest[:min(len(rest), d.batch)]
 		again := d.attempt(ctx, batch, true)
 		for _, it := range again {
 			if it.suspect() && it.last.Kind == sink.Refused {
-				struck[it.Key] = it.since
+				struck[it.Key] = it
 			}
 		}
 		if slices.ContainsFunc(again, func(it *item) bool { return it.last.Kind != sink.Refused }) {
@@ -280,14 +282,14 @@ func (d *dispatcher) retry(ctx context.Context, failed []*item) {
 
 // blame lets the events that wait behind a struck one share its strike if they are refused too. They could not be
 // sent before the witness, and there may be no other. That does not apply if an event with their key was just taken.
-func (d *dispatcher) blame(struck map[string]int) {
+func (d *dispatcher) blame(struck map[string]*item) {
 	for _, it := range d.items {
 		if it.done {
 			delete(struck, it.Key)
 		}
 	}
-	for key, since := range struck {
-		d.blamed[key] = blame{since: since, waiting: map[*item]bool{}}
+	for key, it := range struck {
+		d.blamed[key] = blame{since: it.since, before: it.before, waiting: map[*item]bool{}}
 	}
 	for _, it := range d.items {
 		if _, ok := struck[it.Key]; ok && it.failures == 0 {
@@ -302,7 +304,7 @@ func (d *dispatcher) provenItems() (all []*item) {
 		return nil
 	}
 	for _, it := range d.items {
-		if d.proven(&it.attempts) {
+		if d.proven(&it.attempts) && d.hasAllowance(&it.attempts, len(all)) {
 			all = append(all, it)
 		}
 	}

@@ -1,6 +1,7 @@
 package events
 
 import (
+	"math"
 	"time"
 
 	"weir/internal/sink"
@@ -15,6 +16,9 @@ import (
 //
 // A receiver that fails at random can do that. It gives itself away when it takes an event that it has refused before,
 // which voids the evidence gathered until then.
+//
+// One lucky success would still strike all that waits. So the successes during an event's failures limit how many
+// events are set aside in that time: one success accounts for ten, two for a hundred, and so on.
 const (
 	// An event is set aside after this many strikes and failures, with nothing voided in between.
 	refusedStrikes  = 1
@@ -27,6 +31,8 @@ const (
 	// Later events with its key may be witnesses after an event has failed this often. Until then they keep their order.
 	refusedOvertake = 3
 	failedOvertake  = 8
+
+	asidePerSuccess = 10 // the factor by which each success raises that limit
 )
 
 // attempts is the record of an event's failures.
@@ -35,6 +41,10 @@ type attempts struct {
 	last     sink.Outcome
 	lastStep int
 	strikes  int
+
+	firstFailure time.Time
+	before       tally // at the first failure
+	successes    int   // of other events, between the first failure and the last
 
 	// The evidence that began at step since, which is 0 before the first strike.
 	since         int
@@ -69,10 +79,15 @@ func (a *attempts) mayBeOvertaken() bool {
 type evidence struct {
 	step   int
 	voided int // failures up to this step may be the receiver's fault
+	tally  tally
 }
+
+// tally counts the events that a worker has settled.
+type tally struct{ taken, setAside int }
 
 // taken records that the receiver took an event.
 func (e *evidence) taken(a *attempts) {
+	e.tally.taken++
 	if a.failures > 0 {
 		e.voided = max(e.voided, a.lastStep, e.step-1)
 	}
@@ -83,6 +98,13 @@ func (e *evidence) unreachable() { e.voided = e.step }
 
 // failed records a failure. afterWitness says that it came right after a witness was taken.
 func (e *evidence) failed(a *attempts, outcome sink.Outcome, afterWitness bool) {
+	if a.failures == 0 {
+		a.firstFailure = time.Now().UTC()
+	}
+	if a.failures == 0 && !a.suspect() { // a shared strike brings its own tally
+		a.before = e.tally
+	}
+	a.successes = e.tally.taken - a.before.taken
 	failedBefore := a.failures > 0 && (a.lastStep == e.step || a.lastStep > e.voided)
 	if afterWitness && failedBefore {
 		e.strike(a, a.lastStep)
@@ -106,10 +128,17 @@ func (e *evidence) strike(a *attempts, since int) {
 // needsWitness reports whether more failures alone cannot prove that the event is at fault.
 func (e *evidence) needsWitness(a *attempts) bool {
 	enough := a.since > e.voided && a.sinceStrikes >= a.choose(refusedStrikes, failedStrikes)
-	return !enough && a.strikes < certainStrikes
+	return !enough && a.strikes < certainStrikes || !e.hasAllowance(a, 0)
+}
+
+// hasAllowance reports whether the successes during an event's failures account for setting it aside after that many others.
+func (e *evidence) hasAllowance(a *attempts, others int) bool {
+	used := e.tally.setAside - a.before.setAside + others
+	return a.successes > 0 && float64(used) < math.Pow(asidePerSuccess, float64(a.successes))
 }
 
 // proven reports whether the event is at fault.
 func (e *evidence) proven(a *attempts) bool {
-	return a.strikes >= certainStrikes || !e.needsWitness(a) && a.sinceFailures >= a.choose(refusedFailures, failedFailures)
+	enough := a.strikes >= certainStrikes || a.sinceFailures >= a.choose(refusedFailures, failedFailures)
+	return enough && !e.needsWitness(a)
 }

@@ -189,10 +189,17 @@ func TestBadEventsHoldUpNothing(t *testing.T) {
 				if got, _ := r.received(); len(got) != c.good {
 					t.Errorf("%d good events arrived", len(got))
 				}
-				// Bad events that were first tried after the last good one need another witness.
-				time.Sleep(10 * time.Second)
-				emit(s, "good-later", "", 1)
-				r.after(t, s, 10*time.Second, state{got: c.good + 1, aside: c.bad})
+				// How many are set aside depends on which were tried before the last good one. The others are listed too.
+				time.Sleep(5 * time.Minute)
+				aside, retrying := listed(t, s)
+				if len(aside) == 0 || len(aside)+len(retrying) != c.bad {
+					t.Errorf("%d are set aside and %d retried", len(aside), len(retrying))
+				}
+				r.after(t, s, 0, state{got: c.good, aside: len(aside), pending: len(retrying), down: len(retrying) > 0})
+				if n, err := s.Discard(t.Context(), Selection{IDs: append(aside, retrying...)}); n != c.bad || err != nil {
+					t.Errorf("%d discarded, %v", n, err)
+				}
+				r.after(t, s, time.Second, state{got: c.good})
 			}, r.target())
 		})
 	}
@@ -200,7 +207,7 @@ func TestBadEventsHoldUpNothing(t *testing.T) {
 
 func TestRunLongerThanTheWindow(t *testing.T) {
 	r := &receiver{rule: picky(sink.Refused)}
-	sessionOf(t, "", 1<<30, func(t *testing.T, s *Stream) {
+	sessionOf(t, t.TempDir(), 1<<30, func(t *testing.T, s *Stream) {
 		large := Data{"text": strings.Repeat("x", 100<<10)}
 		const bad = 3 * maxWindowBytes / (100 << 10)
 		for i := range bad {
@@ -211,12 +218,18 @@ func TestRunLongerThanTheWindow(t *testing.T) {
 			time.Sleep(15 * time.Second)
 		}
 		st := s.Stats()[0]
-		if got, _ := r.received(); len(got) != 20 || st.Pending != 0 || st.Dropped == 0 || st.SetAside+int64(st.Dropped) != bad {
-			t.Errorf("got %v, %+v", got, st)
+		if st.Dropped > 0 || st.Pending < bad-st.SetAside || !strings.Contains(st.Error, "no more events can be set aside") {
+			t.Errorf("with a full store: %+v", st)
 		}
-		if st.SetAside*100<<10 > maxAsideBytes {
-			t.Errorf("%d events are beyond the bound", st.SetAside)
+		if room := maxAsideBytes - st.SetAside*100<<10; room < 0 || room > 1<<20 {
+			t.Errorf("%d events are set aside", st.SetAside)
 		}
+		discarded, _ := s.Discard(t.Context(), Selection{})
+		for i := range 5 {
+			emit(s, fmt.Sprint("later", i, "-"), "", 1)
+			time.Sleep(15 * time.Second)
+		}
+		r.after(t, s, time.Minute, state{got: 25, aside: bad - discarded})
 		_, _ = s.Discard(t.Context(), Selection{})
 	}, r.target())
 }
@@ -340,7 +353,7 @@ func TestSetAsideSurvivesAndIsSentAgain(t *testing.T) {
 	r := &receiver{rule: picky(sink.Refused)}
 	session(t, dir, func(t *testing.T, s *Stream) {
 		emit(s, "bad", "", 3)
-		time.Sleep(time.Second) // each has failed before the witness
+		r.after(t, s, time.Second, state{pending: 3, down: true})
 		emit(s, "good", "", 1)
 		r.after(t, s, 10*time.Second, state{got: 1, aside: 3})
 	}, r.target())

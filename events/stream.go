@@ -38,18 +38,18 @@ type Stream struct {
 	episodes episodes
 	gateway  string
 	journal  *journal.Journal
-	dir      string // of the journal
+	aside    *asideStores
 	workers  atomic.Pointer[[]*worker]
 }
 
-// New returns a stream without sinks. It does not touch the disk before it has one.
+// New returns a stream without sinks. It does not touch the disk before Use, and writes nothing without a sink.
 func New(gateway string, o journal.Options) *Stream {
 	s := &Stream{
 		recent:   recent{log: o.Log, byType: map[string]*history{}},
 		episodes: episodes{last: map[usage.Key]time.Time{}},
 		gateway:  gateway,
 		journal:  journal.New(o),
-		dir:      o.Dir,
+		aside:    newAsideStores(o.Dir, o.Log),
 	}
 	s.workers.Store(new([]*worker))
 	return s
@@ -99,7 +99,7 @@ func (s *Stream) publish(e event.Event) {
 }
 
 // Use replaces the sinks. A target takes over the backlog of the one with its name. If their settings are equal, the
-// old one keeps running. Otherwise it finishes its requests in flight first.
+// old one keeps running. Otherwise it finishes its requests in flight first. A removed sink's events are set aside.
 func (s *Stream) Use(targets []Target) {
 	gone := map[string]*worker{}
 	for _, w := range *s.workers.Load() {
@@ -110,7 +110,7 @@ func (s *Stream) Use(targets []Target) {
 		w := gone[t.Name]
 		delete(gone, t.Name)
 		if w == nil {
-			w = newWorker(t, s.journal, s.dir, s.log)
+			w = newWorker(t, s.journal, s.aside.of(t.Name), s.log)
 			added = append(added, w)
 		} else if !reflect.DeepEqual(w.target.Load().Settings, t.Settings) {
 			w.use(t)
@@ -122,13 +122,12 @@ func (s *Stream) Use(targets []Target) {
 		w.start()
 	}
 	s.workers.Store(&workers)
+	s.aside.start()
 	for _, w := range gone {
-		w.stop()
-		if stats := w.stats(); stats.Pending > 0 || stats.SetAside > 0 {
-			s.log.Warn("a sink was removed: the journal no longer keeps its pending events for it, and its set-aside events stay on disk",
-				"sink", w.name, "pending", stats.Pending, "set_aside", stats.SetAside)
+		if lost, err := w.retire(); lost > 0 {
+			s.log.Error("a removed sink's pending events cannot all be set aside, and the journal no longer keeps them for it",
+				"sink", w.name, "pending", lost, "error", err)
 		}
-		w.reader.Remove()
 	}
 }
 
@@ -157,6 +156,7 @@ func (s *Stream) Close(ctx context.Context) error {
 			break
 		}
 	}
+	s.aside.close()
 	var unsaved error
 	for _, w := range *s.workers.Load() {
 		w.stop()

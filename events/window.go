@@ -24,6 +24,7 @@ type item struct {
 	number uint64
 	size   int
 	done   bool // taken, set aside or no longer wanted
+	noRoom bool // it would be set aside, but the store is full
 
 	attempts
 }

@@ -1,7 +1,9 @@
 package events
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -26,14 +28,16 @@ const (
 
 // worker moves events from the journal to one sink. It outlives a change of the sink's settings.
 type worker struct {
-	name    string
-	target  atomic.Pointer[Target]
-	newest  atomic.Pointer[item] // the last event published for this sink
-	status  *sink.Status
-	aside   *asideStore
-	arrived chan struct{} // an event for this sink was published
-	urgent  chan struct{} // there are new settings, or events to send again
-	stop    func()        // ends the goroutine, and waits for it
+	name     string
+	target   atomic.Pointer[Target]
+	newest   atomic.Pointer[item] // the last event published for this sink
+	failing  atomic.Pointer[[]failingEvent]
+	discards chan discardRequest
+	status   *sink.Status
+	aside    *asideStore
+	arrived  chan struct{} // an event for this sink was published
+	urgent   chan struct{} // there are new settings, or events to send again or discard
+	stop     func()        // ends the goroutine, and waits for it
 
 	// Only the worker's goroutine uses the rest.
 	dispatcher
@@ -46,17 +50,19 @@ type worker struct {
 }
 
 // newWorker returns a worker that keeps its place in the journal, and waits for start.
-func newWorker(t Target, j *journal.Journal, dir string, log *slog.Logger) *worker {
+func newWorker(t Target, j *journal.Journal, aside *asideStore, log *slog.Logger) *worker {
 	w := &worker{
-		name:    t.Name,
-		status:  sink.NewStatus(t.Name, log, "events are delayed"),
-		aside:   newAsideStore(dir, t.Name, log),
-		arrived: make(chan struct{}, 1),
-		urgent:  make(chan struct{}, 1),
-		adopted: map[string]bool{},
-		ahead:   map[string]bool{},
+		name:     t.Name,
+		status:   sink.NewStatus(t.Name, log, "events are delayed"),
+		aside:    aside,
+		discards: make(chan discardRequest, 1),
+		arrived:  make(chan struct{}, 1),
+		urgent:   aside.urgent,
+		adopted:  map[string]bool{},
+		ahead:    map[string]bool{},
 	}
 	w.target.Store(&t)
+	w.failing.Store(new([]failingEvent))
 	w.dispatcher = dispatcher{
 		window:       newWindow(j, t.Name),
 		send:         w.deliver,
@@ -122,8 +128,11 @@ func (w *worker) published(e event.Event, number uint64) {
 
 // catchUp sends until nothing more is due, or the receiver is down.
 func (w *worker) catchUp(ctx context.Context) (result sink.Result) {
+	defer w.publishFailing()
 	for ctx.Err() == nil {
 		w.applyTarget()
+		w.applyDiscard()
+		w.publishFailing()
 		if all := warnings(w.journal.Stats()); all != nil {
 			w.status.Warn("events are at risk", "warnings", all)
 		}
@@ -169,7 +178,7 @@ func (w *worker) runStep(ctx context.Context, batch []*item, result *sink.Result
 	result.RetryAfter = sink.RetryAfter(w.failure.Err)
 	result.Again = result.RetryAfter
 	if w.down || w.stalled() {
-		w.status.Failed(w.failure.Err)
+		w.status.Failed(withListHint(w.failure))
 	}
 	if w.down {
 		result.Err = w.failure.Err
@@ -178,6 +187,14 @@ func (w *worker) runStep(ctx context.Context, batch []*item, result *sink.Result
 		}
 	}
 	return w.down || result.RetryAfter > 0
+}
+
+// withListHint says where refused events are listed, because a few bad ones with no other behind them look like an outage.
+func withListHint(failure sink.Outcome) error {
+	if failure.Kind != sink.Refused {
+		return failure.Err
+	}
+	return fmt.Errorf("%w; weir events set-aside lists the refused events", failure.Err)
 }
 
 // fill reads the journal until the window has that many events to send, or is full.
@@ -260,20 +277,22 @@ func (w *worker) setAside(ctx context.Context, items []*item) {
 	for i, it := range items {
 		refused[i] = SetAside{Event: it.Event, Reason: it.last.Err.Error(), Since: time.Now().UTC()}
 	}
-	evicted, err := w.aside.add(ctx, refused)
-	if err != nil {
+	added, err := w.aside.add(ctx, refused)
+	if errors.Is(err, errAsideFull) {
+		w.status.Warn("no more events can be set aside, so refused ones stay in the journal")
+	} else if err != nil {
 		w.saveAt = time.Now().Add(saveRetry)
 		w.status.Warn("refused events cannot be set aside, and stay in the journal", "error", err)
 		return
 	}
-	w.status.Warn("setting aside events that the receiver refuses",
-		"type", items[0].Type, "id", items[0].ID, "error", items[0].last.Err)
-	if evicted > 0 {
-		w.status.Dropped(evicted)
-		w.status.Warn("too many events are set aside, dropping the oldest")
+	if added > 0 {
+		w.status.Warn("setting aside events that the receiver refuses",
+			"type", items[0].Type, "id", items[0].ID, "error", items[0].last.Err)
 	}
-	for _, it := range items {
-		it.done = true
+	w.tally.setAside += added
+	for i, it := range items {
+		it.done = i < added
+		it.noRoom = !it.done
 	}
 	w.sweep()
 }
@@ -318,6 +337,7 @@ func (w *worker) stats() telemetry.SinkStats {
 	pending, oldest, dropped := w.backlog()
 	stats := w.status.Stats(pending, oldest)
 	stats.Dropped += dropped
+	stats.Error = cmp.Or(w.overflow(), stats.Error)
 	stats.SetAside = int64(w.aside.count())
 	return stats
 }

@@ -243,6 +243,9 @@ func describe(c alerts.Condition) (s subject, what string) {
 	case "sink_failing":
 		return named("Sink ", l["sink"]), "is failing"
 	case "events_set_aside":
+		if l["cause"] == "retrying" {
+			return named("Sink ", l["sink"]), "has events that keep failing"
+		}
 		return named("Sink ", l["sink"]), "has events set aside"
 	case "settle_failing":
 		return subject{"limits", l["policy"], "Policy ", l["policy"]}, "cannot settle, and charges the estimate"

@@ -54,7 +54,8 @@ func TestWebhookThatRefusesEverythingIsDown(t *testing.T) {
 	w.awaitSinkMetric("weir_sink_up", 0)
 	w.awaitSinkMetric("weir_sink_pending", 3)
 	w.ctl(t, "status", 0, "sink webhook:billing is failing", "400", "unknown customer", "0 dropped")
-	w.ctl(t, "events set-aside", 0, "no events are set aside")
+	w.ctl(t, "events set-aside", 0, "no events are set aside", "retrying", "unknown customer")
+	w.ctl(t, "events discard --all", 0, "0 discarded")
 	if _, view := w.admin("GET", "/api/v1/sinks", ""); strings.Contains(view, "the end") {
 		t.Errorf("want only the start of the response in %s", view)
 	}
@@ -115,4 +116,33 @@ func TestRefusedEventIsSetAsideAndSentAgain(t *testing.T) {
 	if strings.Count(taken, "\n") != 2 || !strings.Contains(taken, ids["bad-1"]) || !strings.Contains(taken, "good") {
 		t.Errorf("want the events of good and bad-1, got:\n%s", taken)
 	}
+}
+
+func TestRetriedEventsAreDiscardedOrOutliveTheirSink(t *testing.T) {
+	t.Parallel()
+	w, hook := startWithPickyHook(t, "")
+	w.exceedPlan("acme")
+	w.exceedPlan("beta")
+	var list struct {
+		Retrying []struct{ Event struct{ ID string } }
+	}
+	eventually(t, 40*time.Second, "two retried events", func() bool {
+		_, _, text := w.api("GET", "/api/v1/events/set-aside", "", 200)
+		noError(t, json.Unmarshal([]byte(text), &list))
+		return len(list.Retrying) == 2
+	})
+	w.ctl(t, "events discard "+list.Retrying[0].Event.ID, 0, "1 discarded")
+
+	const warning = "sink webhook:billing is removed, but has undelivered events, 1 in all"
+	w.rewrite(t, "name: billing", "name: other")
+	w.ctl(t, "reload", 0, warning)
+	w.ctl(t, "status", 0, warning)
+	w.statusSays(warning, true)
+	w.ctl(t, "events set-aside --sink webhook:billing", 0, "sink removed", list.Retrying[1].Event.ID)
+
+	hook.refuses.Store("nothing at all")
+	w.rewrite(t, "name: other", "name: billing")
+	w.ctl(t, "reload", 0)
+	eventually(t, 10*time.Second, "the event", func() bool { return strings.Contains(hook.taken.String(), list.Retrying[1].Event.ID) })
+	w.statusSays(warning, false)
 }

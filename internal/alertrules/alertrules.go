@@ -13,6 +13,7 @@ import (
 	"weir/analytics"
 	"weir/analytics/outlook"
 	"weir/config"
+	"weir/events"
 	"weir/fleet"
 	"weir/gateway"
 	"weir/internal/api"
@@ -35,6 +36,7 @@ type Sources struct {
 	ControlStore func() api.ControlGateway
 	Secrets      func() []secretwatch.Problem
 	Sinks        func() []telemetry.SinkStats
+	HeldEvents   func() []events.Held
 	IsReceiver   func(sink string) bool     // a failing alert receiver can't be told about itself
 	Journals     map[string]func() []string // the warnings of each journal, by its name
 	Certificates func() (served []tls.CertInfo, ok bool)
@@ -121,6 +123,13 @@ func (r *Rules) stores(after time.Duration) {
 				"sink %s has refused events, %d set aside: list them with weir events set-aside, then resend or discard them",
 				s.Name, s.SetAside)
 		}
+	}
+	for _, held := range r.from.HeldEvents() {
+		labels := alerts.Labels{"sink": held.Sink, "cause": "retrying"}
+		if held.Removed {
+			labels["cause"] = "removed"
+		}
+		r.add("events_set_aside", alerts.Warning, 0, labels, "%s", held.Text)
 	}
 	for name, journal := range r.from.Journals {
 		if warnings := journal(); len(warnings) > 0 {

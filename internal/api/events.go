@@ -76,7 +76,7 @@ func (q *SetAsideQuery) validate(*Call) error { return checkEventIDs(q.IDs) }
 type SetAsideChoice struct {
 	Sink string   `query:"sink" doc:"kafka or webhook:NAME. Default: all sinks."`
 	IDs  []string `query:"id" doc:"An event's id; repeat it for up to 400."`
-	All  bool     `query:"all" doc:"Every event, instead of id."`
+	All  bool     `query:"all" doc:"Every set-aside event, instead of id. Events that are still retried are not among them."`
 }
 
 func (q *SetAsideChoice) validate(c *Call) error {
@@ -104,6 +104,10 @@ func checkEventIDs(ids []string) error {
 type SetAsideList struct {
 	Total  int             `json:"total"` // including those beyond the limit
 	Events []SetAsideEvent `json:"events"`
+
+	// Events that have failed too, but are still retried. They have a limit of their own.
+	RetryingTotal int             `json:"retrying_total,omitempty"`
+	Retrying      []SetAsideEvent `json:"retrying,omitempty"`
 }
 
 // SetAsideEvent is an event that a sink refused while it took others.
@@ -113,6 +117,8 @@ type SetAsideEvent struct {
 	Reason string      `json:"reason"` // the receiver's last response
 	Since  time.Time   `json:"since"`
 	Queued bool        `json:"queued"` // it waits to be sent again
+
+	SinkRemoved bool `json:"sink_removed,omitempty"` // nothing is sent until a sink has that name again
 }
 
 // Resent is the outcome of sending set-aside events again.

@@ -125,7 +125,7 @@ var floors = map[string][]string{
 	"fleet":                  {"internal/...", "limiter", "cluster", "config", "gateway", "gateway/load", "gateway/policy", "gateway/quota", "telemetry"},
 	"internal/component":     {"internal/api", "config", "telemetry"},
 	"internal/component/...": {"internal/...", "internal/api", "internal/apiserver", "internal/component/...", "alerts/...", "analytics/...", "balancer", "config", "control/...", "events/...", "fleet", "gateway/...", "overlay", "overview", "simulate/...", "store", "strict", "telemetry/...", "tls", "usage/...", "golang.org/x"},
-	"internal/alertrules":    {"internal/...", "internal/api", "alerts", "analytics/...", "config", "fleet", "gateway", "telemetry", "tls"},
+	"internal/alertrules":    {"internal/...", "internal/api", "alerts", "analytics/...", "config", "events", "fleet", "gateway", "telemetry", "tls"},
 
 	"app":  {"internal/alertrules", "internal/api", "internal/component/...", "config", "fleet", "gateway", "gateway/explain", "telemetry", "usage/report"},
 	"demo": {"internal/api", "loadgen"},

@@ -59,16 +59,34 @@ func New(p component.Process, from Sources, all *sinks.Registry) *Stream {
 	from.Usage.Minutes("events", s.events.Minute)
 	all.Add(s.events.Stats)
 	all.AddWarnings(s.events.Warnings)
+	all.AddWarnings(s.heldWarnings)
 	return s
 }
 
 // JournalWarnings says what an operator should fix before events are lost.
 func (s *Stream) JournalWarnings() []string { return s.events.Warnings() }
 
+// Held returns the sinks with events that keep failing, and the removed sinks that have left events.
+func (s *Stream) Held() []events.Held { return s.events.Held() }
+
+func (s *Stream) heldWarnings() (all []string) {
+	for _, held := range s.Held() {
+		all = append(all, held.Text)
+	}
+	return all
+}
+
 // Prepare reads the sinks' TLS files. It opens no connection.
 func (s *Stream) Prepare(conf *config.Config) (component.Change, error) {
 	targets, err := Targets(conf, s.process.Log)
-	return component.Change{Commit: func() { s.events.Use(targets) }}, err
+	if err != nil {
+		return component.Change{}, err
+	}
+	change := component.Change{Commit: func() { s.events.Use(targets) }}
+	for _, warning := range s.events.RemovalWarnings(targets) {
+		change.Warnings = append(change.Warnings, config.Fault{Message: "events: " + warning})
+	}
+	return change, nil
 }
 
 // Routes implements component.Component.
@@ -97,7 +115,9 @@ func (s *Stream) resend(call *api.Call, q api.SetAsideChoice) (api.Resent, error
 }
 
 func (s *Stream) discard(call *api.Call, q api.SetAsideChoice) (api.Discarded, error) {
-	discarded, err := s.events.Discard(call.Context(), events.Selection{Sink: q.Sink, IDs: q.IDs})
+	ctx, cancel := context.WithTimeout(call.Context(), api.ResendTimeout)
+	defer cancel()
+	discarded, err := s.events.Discard(ctx, events.Selection{Sink: q.Sink, IDs: q.IDs})
 	call.Audit("discarded", discarded)
 	return api.Discarded{Discarded: discarded}, withStatus(err)
 }
@@ -107,23 +127,35 @@ func setAsideList(found []events.SinkEvents, limit int) api.SetAsideList {
 	list := api.SetAsideList{Events: []api.SetAsideEvent{}}
 	for _, part := range found {
 		list.Total += len(part.Events)
-		for _, e := range part.Events[:min(len(part.Events), limit-len(list.Events))] {
-			list.Events = append(list.Events, api.SetAsideEvent{
-				Sink:   part.Sink,
-				Event:  e.Event,
-				Reason: e.Reason,
-				Since:  e.Since.UTC(),
-				Queued: e.Queued,
-			})
-		}
+		list.Events = appendEvents(list.Events, part, part.Events, limit)
+		list.RetryingTotal += len(part.Retrying)
+		list.Retrying = appendEvents(list.Retrying, part, part.Retrying, limit)
 	}
 	return list
 }
 
-// withStatus makes a 404 of an unknown sink or event.
+// appendEvents appends a sink's events until list has limit.
+func appendEvents(list []api.SetAsideEvent, of events.SinkEvents, all []events.SetAside, limit int) []api.SetAsideEvent {
+	for _, e := range all[:min(len(all), limit-len(list))] {
+		list = append(list, api.SetAsideEvent{
+			Sink:        of.Sink,
+			Event:       e.Event,
+			Reason:      e.Reason,
+			Since:       e.Since.UTC(),
+			Queued:      e.Queued,
+			SinkRemoved: of.Removed,
+		})
+	}
+	return list
+}
+
+// withStatus makes a 404 of an unknown sink or event, and a 503 of a sink that is busy.
 func withStatus(err error) error {
 	if errors.Is(err, events.ErrNoSuchItem) {
 		return &api.Problem{Status: http.StatusNotFound, Detail: err.Error()}
+	}
+	if errors.Is(err, context.DeadlineExceeded) {
+		return &api.Problem{Status: http.StatusServiceUnavailable, Detail: err.Error()}
 	}
 	return err
 }

@@ -11,12 +11,12 @@ import (
 	"weir/internal/rpc"
 )
 
-const (
-	readingsTopic = "forecast.readings.1"
-	patience      = 2 * time.Second // for the other gateways, and again for the store
-)
+const patience = 2 * time.Second // for the other gateways, and again for the store
 
-var reportMethod = rpc.JSONMethod[Query, Report]("forecast.report.1")
+var (
+	readingsMethod = rpc.BytesMethod("forecast.readings.1") // a response's encoding depends on its request
+	reportMethod   = rpc.JSONMethod[Query, Report]("forecast.report.1")
+)
 
 // Sources connect an Outlook to its gateway.
 type Sources struct {
@@ -42,7 +42,9 @@ type Outlook struct {
 func New(from Sources) *Outlook {
 	o := &Outlook{from: from, outdated: make(chan struct{}, 1)}
 	o.state = state{from.Now().Round(0), map[quota.Bucket]*track{}}
-	from.Fleet.Handle(readingsTopic, func(_ context.Context, call []byte) ([]byte, error) { return o.read(0).encode(call) })
+	rpc.Serve(from.Fleet, readingsMethod, func(_ context.Context, call []byte) ([]byte, error) {
+		return o.read(0).encode(call)
+	})
 	rpc.Serve(from.Fleet, reportMethod, func(ctx context.Context, q Query) (Report, error) {
 		report, _ := o.update(ctx, q)
 		return report, nil

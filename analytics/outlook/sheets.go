@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"weir/gateway/quota"
+	"weir/internal/rpc"
 )
 
 // A gateway's readings can be a megabyte of JSON, and seldom change while it is idle. So a call lists the SHA-256 of the sheets that
@@ -68,8 +69,8 @@ func (o *Outlook) askSheets(ctx context.Context) (sheets map[string]sheet, unrea
 		call = append(call, s.sum[:]...)
 	}
 	sheets = map[string]sheet{}
-	for _, reply := range o.from.Fleet.AskAll(ctx, readingsTopic, call) {
-		s, err := decodeSheet(reply.Body, o.sheets[reply.Node])
+	for _, reply := range rpc.CallAll(ctx, o.from.Fleet, readingsMethod, call) {
+		s, err := decodeSheet(reply.Value, o.sheets[reply.Node])
 		if reply.Err != nil || err != nil {
 			unreached = append(unreached, reply.Node)
 			continue

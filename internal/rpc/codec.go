@@ -59,3 +59,8 @@ func Gob[T any]() Codec[T] {
 func JSONMethod[Q, A any](topic string) Method[Q, A] {
 	return Method[Q, A]{Topic: topic, Request: JSON[Q](), Response: JSON[A]()}
 }
+
+// BytesMethod returns a method whose callers and handler encode the bodies themselves.
+func BytesMethod(topic string) Method[[]byte, []byte] {
+	return Method[[]byte, []byte]{Topic: topic, Request: Bytes(), Response: Bytes()}
+}

@@ -18,14 +18,17 @@ import (
 	"weir/internal/component/reloader"
 	"weir/internal/component/sinks"
 	"weir/internal/event"
+	"weir/internal/rpc"
 	"weir/telemetry"
 )
 
 const (
-	topic        = "alerts"
 	sinkPrefix   = "alerts:"       // precedes a receiver's name among the sinks
 	closeTimeout = 2 * time.Second // for messages in progress at a stop, within shutdown_timeout
 )
+
+// exchange carries the notifiers' reports, which package alerts encodes.
+var exchange = rpc.BytesMethod("alerts")
 
 // Sources are what alerting reads.
 type Sources struct {
@@ -55,15 +58,15 @@ func New(p component.Process, from Sources, all *sinks.Registry) *Alerting {
 		o.AskAll = a.askAll
 	}
 	a.notifier = alerts.New(o)
-	from.Fleet.Handle(topic, a.notifier.Answer)
+	rpc.Serve(from.Fleet, exchange, a.notifier.Answer)
 	all.Add(a.receiverStats)
 	return a
 }
 
 func (a *Alerting) askAll(ctx context.Context, body []byte) (replies [][]byte) {
-	for _, reply := range a.from.Fleet.AskAll(ctx, topic, body) {
+	for _, reply := range rpc.CallAll(ctx, a.from.Fleet, exchange, body) {
 		if reply.Err == nil {
-			replies = append(replies, reply.Body)
+			replies = append(replies, reply.Value)
 		}
 	}
 	return replies

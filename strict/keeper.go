@@ -88,9 +88,7 @@ func (s *Store) look() {
 			s.trouble.Store(nil)
 			return
 		}
-		if strings.Contains(err.Error(), "tls: certificate required") { // crypto/tls exports no type for an alert
-			err = fmt.Errorf("%w: set redis.cert and redis.key", err)
-		}
+		err = s.withTLSHint(err)
 		troubles = append(troubles, addr+": "+err.Error())
 		errs = append(errs, err)
 	}

@@ -3,8 +3,13 @@ package strict
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
 	"net"
 	"strings"
+	"syscall"
 
 	"github.com/redis/go-redis/v9"
 
@@ -22,6 +27,25 @@ func (s *Store) dial(ctx context.Context, network, addr string) (net.Conn, error
 		return watchedTLS{secure}, nil
 	}
 	return conn, err
+}
+
+// withTLSHint adds the setting that may mend a failed connection.
+func (s *Store) withTLSHint(err error) error {
+	hungUp := errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)
+	var hint string
+	switch {
+	case s.config.TLS == nil && hungUp:
+		hint = "if this Redis expects TLS, set redis.tls: true"
+	case errors.As(err, new(x509.UnknownAuthorityError)):
+		hint = "set redis.ca to the file of the CA that signed its certificate"
+	case errors.As(err, new(x509.HostnameError)):
+		hint = "set redis.server_name to a name in its certificate"
+	case strings.Contains(err.Error(), "tls: certificate required"): // crypto/tls exports no type for an alert
+		hint = "set redis.cert and redis.key"
+	default:
+		return err
+	}
+	return fmt.Errorf("%w: %s", err, hint)
 }
 
 // hasAlternatives reports whether there is more than one password to try. go-redis logs in with just one, in fewer

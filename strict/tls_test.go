@@ -53,9 +53,15 @@ func TestTLS(t *testing.T) {
 	c := Config{Addresses: []string{s.addr()}, Password: "sesame", TLS: &tls.Config{RootCAs: roots}}
 	take(t, opened(t, c, nil), Ask{Policy: policy(t, 1, bucketOf(1, time.Second, 1)), Key: key(1), N: 1})
 
-	c.TLS = &tls.Config{RootCAs: x509.NewCertPool()}
-	stranger := started(t, c, nil)
-	until(t, 5*time.Second, "the certificate is refused", func() bool { return strings.Contains(stranger.Trouble(), "certificate") })
+	for hint, secure := range map[string]*tls.Config{
+		"redis.tls":         nil,
+		"redis.ca":          {RootCAs: x509.NewCertPool()},
+		"redis.server_name": {RootCAs: roots, ServerName: "other.test"},
+	} {
+		c.TLS = secure
+		stranger := started(t, c, nil)
+		until(t, 5*time.Second, "a hint at "+hint, func() bool { return strings.Contains(stranger.Trouble(), hint) })
+	}
 }
 
 // TestClientCertificate leaves tls-auth-clients at its default, in each of Redis's modes.

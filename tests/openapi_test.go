@@ -27,7 +27,8 @@ type contract struct {
 }
 
 type operation struct {
-	Responses map[string]struct{ Content map[string]any }
+	Parameters []struct{ Name string }
+	Responses  map[string]struct{ Content map[string]any }
 }
 
 // parseContract also forbids the members that a schema doesn't name. The served document allows them, for later versions.
@@ -169,6 +170,27 @@ func TestOpenAPI(t *testing.T) {
 			if resp, body := w.call(method, path, "", "Authorization: "+token); resp.StatusCode != 200 {
 				t.Errorf("%s: %d %s", line, resp.StatusCode, body)
 			}
+		}
+	}
+
+	// A read of switches takes dimensions, and one of policies does not.
+	for path, want := range map[string]int{"/api/v1/policies": 0, "/api/v1/switches": 1} {
+		if got := c.paths[path]["get"].Parameters; len(got) != want {
+			t.Errorf("GET %s has the parameters %v", path, got)
+		}
+	}
+
+	// The document and the gateway agree on a policy's text.
+	c.mu.Lock()
+	text, err := c.compiler.Compile("openapi.json#/paths/~1api~1v1~1policies~1%7Bname%7D/put/requestBody/content/application~1json/schema")
+	c.mu.Unlock()
+	noError(t, err)
+	for _, body := range []string{`{"limit":5,"window":"1m"}`, `{"limit":5,"window":"soon"}`, `{"limit":5,"limt":5}`} {
+		value, err := jsonschema.UnmarshalJSON(strings.NewReader(body))
+		noError(t, err)
+		resp, _ := w.call("PUT", "/api/v1/policies/typed", body, "Authorization: "+token, "Content-Type: application/json")
+		if err := text.Validate(value); (err == nil) != (resp.StatusCode < 300) {
+			t.Errorf("%s gets %d, and the document says %v", body, resp.StatusCode, err)
 		}
 	}
 

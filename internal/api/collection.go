@@ -8,9 +8,16 @@ import (
 
 // The collections of stored items.
 var (
-	Policies = collection[Policy]("policy", "policies")
-	Switches = collection[Switch]("switch", "switches")
+	Policies = collection[Policy](itemKind{noun: "policy", plural: "policies", configType: "Policy"})
+	Switches = collection[Switch](itemKind{noun: "switch", plural: "switches", configType: "Switch", perCaller: true})
 )
+
+// itemKind describes a kind of stored item.
+type itemKind struct {
+	noun, plural string
+	configType   string // the type of package config that has its keys
+	perCaller    bool   // a read evaluates it for a caller's dimension values
+}
 
 // Collection is the endpoints of one kind of stored item. List is the type of a list of Item.
 type Collection[List, Item any] struct {
@@ -25,7 +32,7 @@ type Collection[List, Item any] struct {
 
 // ItemsQuery reads a collection.
 type ItemsQuery struct {
-	Dimensions url.Values `query:"*" doc:"For switches: the dimension values of the caller to evaluate them for."`
+	Dimensions url.Values `query:"*" doc:"The dimension values of the caller to evaluate it for."`
 }
 
 // ItemQuery reads an item.
@@ -56,44 +63,49 @@ var etagHeaders = map[string]string{
 	revisionHeader: revisionHeaders[revisionHeader],
 }
 
-func collection[Item any](noun, plural string) Collection[[]Item, Item] {
-	all := " /api/v1/" + plural
+func collection[Item any](kind itemKind) Collection[[]Item, Item] {
+	noun := kind.noun
+	all := " /api/v1/" + kind.plural
 	one := all + "/{name}"
 	media := append([]string{mediaJSON}, yamlMedia...) // JSON is YAML too, so one decoder takes both
 	return Collection[[]Item, Item]{
 		noun: noun,
 		List: endpoint[ItemsQuery, []Item](Spec{
-			Pattern: "GET" + all,
-			Role:    Viewer,
-			Summary: "List the " + plural,
-			Headers: revisionHeaders,
-			Lenient: true,
+			Pattern:      "GET" + all,
+			Role:         Viewer,
+			Summary:      "List the " + kind.plural,
+			Headers:      revisionHeaders,
+			Lenient:      true,
+			noDimensions: !kind.perCaller,
 		}),
 		Create: endpoint[ItemText, Item](Spec{
-			Pattern:  "POST" + all,
-			Role:     Admin,
-			Summary:  "Create a " + noun,
-			Audit:    "create " + noun,
-			Statuses: []int{http.StatusCreated},
-			Headers:  etagHeaders,
-			Media:    media,
+			Pattern:    "POST" + all,
+			Role:       Admin,
+			Summary:    "Create a " + noun,
+			Audit:      "create " + noun,
+			Statuses:   []int{http.StatusCreated},
+			Headers:    etagHeaders,
+			Media:      media,
+			configType: kind.configType,
 		}),
 		Get: endpoint[ItemQuery, Item](Spec{
-			Pattern:  "GET" + one,
-			Role:     Viewer,
-			Summary:  "Show a " + noun,
-			Statuses: []int{http.StatusOK, http.StatusNotModified},
-			Headers:  etagHeaders,
-			Lenient:  true,
+			Pattern:      "GET" + one,
+			Role:         Viewer,
+			Summary:      "Show a " + noun,
+			Statuses:     []int{http.StatusOK, http.StatusNotModified},
+			Headers:      etagHeaders,
+			Lenient:      true,
+			noDimensions: !kind.perCaller,
 		}),
 		Put: endpoint[ItemUpdate, Item](Spec{
-			Pattern:  "PUT" + one,
-			Role:     Admin,
-			Summary:  "Create or replace a " + noun,
-			Audit:    "put " + noun,
-			Statuses: []int{http.StatusOK, http.StatusCreated},
-			Headers:  etagHeaders,
-			Media:    media,
+			Pattern:    "PUT" + one,
+			Role:       Admin,
+			Summary:    "Create or replace a " + noun,
+			Audit:      "put " + noun,
+			Statuses:   []int{http.StatusOK, http.StatusCreated},
+			Headers:    etagHeaders,
+			Media:      media,
+			configType: kind.configType,
 		}),
 		Delete: endpoint[ItemPath, None](Spec{
 			Pattern: "DELETE" + one,

@@ -50,6 +50,10 @@ type Spec struct {
 	LogFaults bool // validation errors quote no request body, so the audit log may show them
 
 	request, response reflect.Type
+
+	// For the OpenAPI document.
+	configType   string // a text body has the keys of this type of package config
+	noDimensions bool   // the parameters of an ItemsQuery have no effect
 }
 
 // Method returns the HTTP method.

@@ -59,7 +59,7 @@ func operation(s *Spec, types schemas) object {
 	for _, f := range fieldsOf(s.request) {
 		if f.in == inBody {
 			op["requestBody"] = requestBody(s, f, types)
-		} else {
+		} else if f.name != allParameters || !s.noDimensions {
 			parameters = append(parameters, parameter(f))
 		}
 	}
@@ -131,9 +131,13 @@ func requestBody(s *Spec, f field, types schemas) object {
 	case f.name == "json":
 		content[mediaJSON] = object{"schema": types.of(f.Type)}
 	default:
+		schema := object{"type": "object", "additionalProperties": true}
+		if s.configType != "" {
+			schema = types.itemText(s.configType)
+		}
 		for _, media := range []string{mediaJSON, yamlMedia[0]} {
 			if slices.Contains(s.Media, media) {
-				content[media] = object{"schema": object{"type": "object", "additionalProperties": true}}
+				content[media] = object{"schema": schema}
 			}
 		}
 	}

@@ -9,7 +9,8 @@ shift 2
 
 if ! git cat-file -e "$since^{commit}" 2>/dev/null; then
   echo "golangci-lint: NOT CHECKED: this checkout lacks commit $since; use a full clone, or git fetch --unshallow"
-  exit 0
+  if [ -e .git ] || [ -n "${CI:-}" ]; then exit 1; fi
+  exit 0 # a source archive has no history to fetch
 fi
 
 # Its cache keeps the paths of findings. Shared with another checkout, it would name files that the diff lacks, and hide them.

@@ -89,7 +89,14 @@ func TestCheck(t *testing.T) {
 			t.Errorf("%s: got %v and %q, want %v and %q", what, err, &out, wantErr, want)
 		}
 	}
-	expect("no history", nil, "NOT CHECKED")
+	t.Setenv("CI", "true")
+	expect("an archive in CI", errNoHistory, "NOT CHECKED")
+	t.Setenv("CI", "")
+	expect("an archive", nil, "NOT CHECKED")
+	if _, err := output(checkout, "git", "init", "-q"); err != nil {
+		t.Fatal(err)
+	}
+	expect("a clone without the commit", errNoHistory, "git fetch --unshallow")
 
 	const commit = "git init -q && git add . && git -c user.name=a -c user.email=a@example.com commit -qm first"
 	if _, err := output(checkout, "sh", "-c", commit); err != nil {

@@ -21,6 +21,14 @@ import (
 
 var errIncompatible = errors.New("the Go API has changed: keep each name, or leave a forwarder in deprecated.go")
 
+var errNoHistory = errors.New("a released commit is missing")
+
+// needsHistory reports whether a missing commit is a failure. It is none in a source archive, which has no history to fetch.
+func needsHistory(checkout string) bool {
+	_, err := os.Stat(filepath.Join(checkout, ".git"))
+	return err == nil || os.Getenv("CI") != ""
+}
+
 func main() {
 	if len(os.Args) < 3 {
 		fmt.Fprintln(os.Stderr, "usage: api CHECKOUT COMMIT...")
@@ -42,6 +50,9 @@ func check(out io.Writer, checkout, acceptedDir string, commits []string) error 
 	for _, commit := range commits {
 		if _, err := output(checkout, "git", "cat-file", "-e", commit+"^{commit}"); err != nil {
 			fmt.Fprintf(out, "apidiff: NOT CHECKED: this checkout lacks commit %s; use a full clone, or git fetch --unshallow\n", commit)
+			if needsHistory(checkout) {
+				result = errNoHistory
+			}
 			continue
 		}
 		released, err := loadCommit(checkout, commit)

@@ -146,7 +146,8 @@ func controlRestoreCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "restore [FILE]", Short: "Fill the store from a gateway's copy or a backup", Args: args(cobra.MaximumNArgs(1)),
 		Long: `Replace everything in the store with a backup (- reads standard input). Without a file, use the gateway's own copy,
-which repairs a store that was emptied or rewound. All gateways follow. To undo a change, use weir changes instead.`,
+which repairs a store that was emptied or rewound. All gateways follow. To undo a change, use weir changes instead.
+Changes that the backup lacks leave the history too. Each gateway saves what it had as control-REVISION.json in its node.data_dir.`,
 		Example: "  weir control restore --note 'etcd was rebuilt'\n  weir control restore control.json",
 		RunE: func(cmd *cobra.Command, files []string) (err error) {
 			var backup []byte

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -149,6 +150,11 @@ func callOptional[In, Out any](ctx context.Context, gw *apiFlags, e api.Endpoint
 	return response, err
 }
 
+// isProblem reports whether one of the problems already says what a warning does.
+func (r *statusReport) isProblem(warning string) bool {
+	return slices.ContainsFunc(r.Problems, func(p overview.Problem) bool { return strings.Contains(p.Why, warning) })
+}
+
 func (r *statusReport) print(out io.Writer) error {
 	w := newTable(out)
 	w.linef("ready")
@@ -174,7 +180,9 @@ func (r *statusReport) print(out io.Writer) error {
 			s.Dropped, last)
 	}
 	for _, warning := range r.Warnings {
-		w.linef("warning: %s", warning)
+		if !r.isProblem(warning) {
+			w.linef("warning: %s", warning)
+		}
 	}
 	for _, p := range r.Problems {
 		label, since := "notice:", ""
@@ -184,7 +192,11 @@ func (r *statusReport) print(out io.Writer) error {
 		if !p.Since.IsZero() {
 			since = " (since " + p.Since.Local().Format("2 Jan 15:04:05") + ")"
 		}
-		w.linef("%s %s", label, strings.TrimSpace(p.Text+since+". "+p.Why))
+		line := p.Text + since + ". " + p.Why
+		if p.Title[2] == "Sink " && strings.HasPrefix(p.Why, "sink "+p.Title[0]+" ") { // Why says all of it
+			line = p.Why + since
+		}
+		w.linef("%s %s", label, strings.TrimSpace(line))
 	}
 	if len(r.Problems) == 0 && r.Headline != "" {
 		w.linef("%s", r.Headline+".")

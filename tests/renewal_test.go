@@ -107,6 +107,7 @@ policies: [{name: all, dimensions: [user], limit: 1000}]
 	answersWith(t, 401, w.adminURL("/api/v1/policies"), asFirst)
 	w.statusSays("keeps its previous value", false, asSecond)
 	w.statusSays("could not reload", true, asSecond)
+	w.ctl(t, "changes --token "+second, 0, "secret file: jwt.secret", "secret file: admin.tokens[0].token")
 	if log := w.log.String(); strings.Contains(log, second) || !strings.Contains(log, "changed secret is not used") {
 		t.Errorf("log: %s", log)
 	}

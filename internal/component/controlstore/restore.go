@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 
 	"weir/control"
@@ -33,11 +34,41 @@ func (s *Store) restore(c *api.Call, x api.StoreRestore) (v api.StoreReplaced, e
 		}
 	}
 	commit := s.applier.CommitOf(c.Write, "restore store", fmt.Sprintf("from %s at revision %d", source, backup.Revision))
+	previous := s.store.State()
 	done, err := s.store.Restore(ctx, commit, backup)
 	if err != nil {
 		return v, err
 	}
-	return s.replaced(c, done, peers), nil
+	v = s.replaced(c, done, peers)
+	if dropped := droppedChanges(previous, backup); dropped > 0 {
+		v.Warnings = append(v.Warnings, s.droppedWarning(dropped, previous.Revision))
+	}
+	return v, nil
+}
+
+// droppedChanges counts the latest changes of state that a backup lacks.
+func droppedChanges(state *control.State, backup *control.Backup) (n int) {
+	kept := map[string]bool{}
+	for _, commit := range backup.History {
+		kept[commit.ID] = true
+	}
+	for _, commit := range slices.Backward(state.History()) {
+		if kept[commit.ID] {
+			break
+		}
+		n++
+	}
+	return n
+}
+
+// droppedWarning says what a restore has dropped, and where this gateway has saved it.
+func (s *Store) droppedWarning(changes int, revision uint64) string {
+	text := fmt.Sprintf("the backup lacks the latest changes, %d in all, so they have left the store and its history", changes)
+	saved := s.backend.path(fmt.Sprintf("control-%d.json", revision))
+	if _, err := os.Stat(saved); err != nil {
+		return text + "; this gateway has saved no copy of them"
+	}
+	return text + "; the previous state is saved at this gateway as " + saved + ": restore that file to go back"
 }
 
 // ownCopy returns the gateway's copy for a restore. It refuses if the store is healthy or, unless force is set, if a peer

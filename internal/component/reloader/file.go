@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -14,7 +15,10 @@ import (
 	"weir/telemetry"
 )
 
-const byWatcher = "file change"
+const (
+	byWatcher = "file change"
+	bySecret  = "secret file"
+)
 
 // Activate makes the file that the gateway was started with its first configuration.
 func (r *Reloader) Activate() error {
@@ -120,14 +124,27 @@ func (r *Reloader) Locker() sync.Locker { return &r.loading }
 // It does not read the configuration file, so a failed reload stays failed.
 func (r *Reloader) RenewSecretsLocked(file *config.Config) error {
 	last := r.lastReload.Load()
+	renewed := renewedKeys(r.Active().Base, file)
 	if _, err := r.applyLocked(file); err != nil {
 		return err
 	}
-	r.Record(&api.Write{From: "secret file"}, overlay.Change{Action: "reload", Config: r.LastReload().Hash}, nil)
+	change := overlay.Change{Action: "reload", Config: r.LastReload().Hash, Detail: bySecret + ": " + strings.Join(renewed, ", ")}
+	r.Record(&api.Write{From: bySecret}, change, nil)
 	if !last.ReloadOK {
 		r.lastReload.Store(last)
 	}
 	return nil
+}
+
+// renewedKeys returns the keys of the secrets that were read anew for next.
+func renewedKeys(was, next *config.Config) (keys []string) {
+	before := was.SecretFiles()
+	for _, f := range next.SecretFiles() {
+		if !slices.Contains(before, f) {
+			keys = append(keys, f.Key)
+		}
+	}
+	return keys
 }
 
 // logWarnings logs the overrides and the warnings of a configuration, and returns the warnings.

@@ -1,9 +1,7 @@
 package cli
 
 import (
-	"errors"
 	"fmt"
-	"maps"
 	"net/url"
 	"slices"
 	"strings"
@@ -11,7 +9,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"weir/internal/api"
-	"weir/usage/invoice"
 	"weir/usage/report"
 )
 
@@ -28,6 +25,10 @@ func (f *booksFlags) add(c *cobra.Command, by string) {
 	c.Flags().String("month", "", "a month such as 2026-12, or last (default this month)")
 	c.Flags().StringSliceVar(&f.by, "by", nil, by)
 	c.Flags().StringArrayVar(&f.where, "where", nil, "filter, such as tenant=acme; repeatable")
+	f.addFormats(c)
+}
+
+func (f *booksFlags) addFormats(c *cobra.Command) {
 	c.Flags().StringVar(&f.format, "format", "", "table, csv or json (default table)")
 	jsonFlag(c, &f.asJSON)
 	c.Flags().BoolVar(&f.asCSV, "csv", false, "print CSV")
@@ -69,10 +70,14 @@ func (f *booksFlags) print(cmd *cobra.Command, body []byte, t report.Table, gaps
 	default:
 		_, err = out.Write(t.Text())
 	}
+	warnOfGaps(cmd, gaps)
+	return err
+}
+
+func warnOfGaps(cmd *cobra.Command, gaps []report.Gap) {
 	for _, g := range gaps {
 		cmd.PrintErrf("incomplete: %s (%s): %s\n", g.Gateway, g.Kind, g.Detail)
 	}
-	return err
 }
 
 func usageCommand() *cobra.Command {
@@ -102,69 +107,4 @@ Gateways whose usage may be missing are named on standard error.`,
 	c.Flags().String("from", "", "the first day or hour, such as 2026-12-15 or 2026-12-15T09:00")
 	c.Flags().String("to", "", "the first day or hour that is left out")
 	return c
-}
-
-// maxUnpriced bounds the warnings about usage without a price.
-const maxUnpriced = 20
-
-func invoiceCommand() *cobra.Command {
-	var f booksFlags
-	var allow bool
-	c := &cobra.Command{
-		Use: "invoice", Short: "Show what each payer owes for a month", Args: args(cobra.NoArgs),
-		Long: `Apply the gateway's prices to a month of the fleet's usage. Usage without a price is listed on standard error.
-If some usage may be missing from the books, the command says why and exits with 1.`,
-		Example: `  weir invoice --month 2026-12
-  weir invoice --month last --csv
-  weir invoice --month 2026-12 --where tenant=acme --by hour`,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			query, err := f.query(cmd)
-			if err != nil {
-				return err
-			}
-			reply, err := send(cmd.Context(), &f.gw, api.GetInvoices, query)
-			if err != nil {
-				return err
-			}
-			s := reply.Value
-			table := s.TableWithTotals
-			if f.asCSV {
-				table = s.Table
-			}
-			if err := f.print(cmd, reply.Body, table(), s.Gaps); err != nil {
-				return err
-			}
-			if !f.asCSV && !f.asJSON {
-				for _, currency := range slices.Sorted(maps.Keys(s.Totals)) {
-					fmt.Fprintf(cmd.OutOrStdout(), "total %s %s\n", s.Totals[currency], currency)
-				}
-				if !s.Closed {
-					fmt.Fprintln(cmd.OutOrStdout(), "The month is not over yet.")
-				}
-			}
-			if !f.asJSON {
-				warnUnpriced(cmd, s.Unpriced)
-			}
-			if !s.Complete && !allow {
-				return errors.New("the books are incomplete, so amounts may be wrong: fix what is listed above, or pass --allow-incomplete")
-			}
-			return nil
-		},
-	}
-	f.add(c, "hour or day: show the usage behind each line")
-	c.Flags().BoolVar(&allow, "allow-incomplete", false, "exit with 0 even if usage may be missing")
-	return c
-}
-
-func warnUnpriced(cmd *cobra.Command, all []invoice.Unpriced) {
-	for _, u := range all[:min(len(all), maxUnpriced)] {
-		cmd.PrintErr("unpriced: ")
-		for _, name := range slices.Sorted(maps.Keys(u.Payer)) {
-			cmd.PrintErrf("%s=%q ", name, u.Payer[name])
-		}
-		cmd.PrintErrf("route=%s requests=%d units=%d: %s\n", u.Route, u.Requests, u.Units, u.Reason)
-	}
-	if len(all) > maxUnpriced {
-		cmd.PrintErrf("unpriced: %d more; --json lists all\n", len(all)-maxUnpriced)
-	}
 }

@@ -25,10 +25,10 @@ var (
 	GetInvoices = endpoint[ReportQuery, *invoice.Statement](Spec{
 		Pattern:  "GET /api/v1/invoice",
 		Role:     Viewer,
-		Summary:  "Price a month of usage",
+		Summary:  "Show a closed month's invoices, or price an open month",
 		Slow:     true,
 		Headers:  coverageHeaders,
-		AlsoText: tableMedia,
+		AlsoText: append([]string{"text/html"}, tableMedia...),
 	})
 )
 
@@ -45,23 +45,35 @@ const maxUnreached = 50
 
 // ReportQuery selects usage.
 type ReportQuery struct {
-	Format     string     `query:"format" doc:"json, csv or table. Accept: text/csv also selects CSV."`
-	Parameters url.Values `query:"*" doc:"The period, the grouping and the filters: see docs/usage.md and docs/billing.md."`
+	Format     string     `query:"format" doc:"json, csv, table, or html for one payer's invoice. Accept: text/csv also selects CSV."`
+	Parameters url.Values `query:"*" doc:"The period, the grouping and the filters: see docs/billing.md and docs/invoices.md."`
 }
 
 func (q *ReportQuery) validate(c *Call) error {
 	q.Parameters.Del("format")
 	q.Format = strings.ToLower(q.Format)
 	switch q.Format {
-	case "json", "csv", "table":
+	case "json", "csv", "table", "html":
 	case "":
 		if strings.HasPrefix(c.r.Header.Get("Accept"), "text/csv") {
 			q.Format = "csv"
 		}
 	default:
-		return BadRequest("format must be json, csv or table, not " + Quote(q.Format) + ".")
+		return badFormat(q.Format)
 	}
 	return nil
+}
+
+func badFormat(format string) error {
+	return BadRequest("format must be json, csv or table, not " + Quote(format) + ". An invoice also comes as html.")
+}
+
+// ReportProblem gives 400 for a report.Invalid, and 503 for any other error.
+func ReportProblem(err error) error {
+	if errors.As(err, new(report.Invalid)) {
+		return BadRequest(err.Error())
+	}
+	return &Problem{Status: http.StatusServiceUnavailable, Detail: err.Error()}
 }
 
 // Tabular is a report that can be shown as a table.
@@ -71,15 +83,16 @@ type Tabular interface {
 }
 
 // HandleReport is Handle for a report in JSON, CSV or a table. Headers say whether it is complete, since CSV can't.
-// A report.Invalid from read gives 400, and any other error 503.
+// Errors of read go through ReportProblem.
 func HandleReport[T Tabular](e Endpoint[ReportQuery, T], read func(context.Context, url.Values) (T, error)) Route {
 	return Handle(e, func(c *Call, q ReportQuery) (T, error) {
-		result, err := read(c.Context(), q.Parameters)
-		if errors.As(err, new(report.Invalid)) {
-			return result, BadRequest(err.Error())
+		var result T
+		if _, ok := any(result).(printable); !ok && q.Format == "html" {
+			return result, badFormat(q.Format)
 		}
+		result, err := read(c.Context(), q.Parameters)
 		if err != nil {
-			return result, &Problem{Status: http.StatusServiceUnavailable, Detail: err.Error()}
+			return result, ReportProblem(err)
 		}
 		coverage := result.Covered()
 		c.Header().Set("Weir-Complete", strconv.FormatBool(coverage.Complete))
@@ -91,6 +104,8 @@ func HandleReport[T Tabular](e Endpoint[ReportQuery, T], read func(context.Conte
 			c.send("text/csv; charset=utf-8", result.Table().CSV())
 		case "table":
 			c.send(mediaText, result.Table().Text())
+		case "html":
+			return result, c.sendPage(any(result).(printable))
 		}
 		return result, nil
 	})

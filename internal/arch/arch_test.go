@@ -94,11 +94,12 @@ var floors = map[string][]string{
 
 	"telemetry/influx": {"internal/...", "telemetry"},
 
-	"usage/books":     {"usage"},
-	"usage/filebooks": {"usage", "usage/books", "store"},
-	"usage/pgbooks":   {"usage", "usage/books", "internal/postgres"},
-	"usage/report":    {"cluster", "internal/statefile", "internal/rpc", "store", "config", "telemetry", "usage", "usage/books"},
-	"usage/invoice":   {"internal/expr", "config", "usage", "usage/report"},
+	"usage/books":      {"usage"},
+	"usage/filebooks":  {"usage", "usage/books", "store"},
+	"usage/pgbooks":    {"usage", "usage/books", "internal/postgres"},
+	"usage/report":     {"cluster", "internal/statefile", "internal/rpc", "store", "config", "telemetry", "usage", "usage/books"},
+	"internal/billing": {"internal/backoff", "internal/expr", "internal/rpc", "internal/statefile", "cluster", "config", "usage", "usage/books", "usage/invoice", "usage/report"},
+	"usage/invoice":    {"internal/expr", "config", "usage", "usage/report"},
 
 	"usage":          {"internal/..."},
 	"usage/journal":  {"internal/..."},
@@ -124,7 +125,7 @@ var floors = map[string][]string{
 
 	"fleet":                  {"internal/...", "limiter", "cluster", "config", "gateway", "gateway/load", "gateway/policy", "gateway/quota", "telemetry"},
 	"internal/component":     {"internal/api", "config", "telemetry"},
-	"internal/component/...": {"internal/...", "internal/api", "internal/apiserver", "internal/component/...", "alerts/...", "analytics/...", "balancer", "config", "control/...", "events/...", "fleet", "gateway/...", "overlay", "overview", "simulate/...", "store", "strict", "telemetry/...", "tls", "usage/...", "golang.org/x"},
+	"internal/component/...": {"internal/...", "internal/billing", "internal/api", "internal/apiserver", "internal/component/...", "alerts/...", "analytics/...", "balancer", "config", "control/...", "events/...", "fleet", "gateway/...", "overlay", "overview", "simulate/...", "store", "strict", "telemetry/...", "tls", "usage/...", "golang.org/x"},
 	"internal/alertrules":    {"internal/...", "internal/api", "alerts", "analytics/...", "config", "events", "fleet", "gateway", "telemetry", "tls"},
 
 	"app":  {"internal/alertrules", "internal/api", "internal/component/...", "config", "fleet", "gateway", "gateway/explain", "telemetry", "usage/report"},
@@ -134,7 +135,7 @@ var floors = map[string][]string{
 }
 
 // upper are the internal packages that stand above the request path, so internal/... does not include them.
-var upper = []string{"internal/api", "internal/apiserver", "internal/component", "internal/alertrules"}
+var upper = []string{"internal/billing", "internal/api", "internal/apiserver", "internal/component", "internal/alertrules"}
 
 // stages are the floors of the request path, lowest first. Each may import the ones before it, and what the whole path stands on.
 var stages = [][]string{

@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"weir/usage"
+	"weir/usage/books"
 )
 
 const day = 24 * time.Hour
@@ -111,7 +112,16 @@ func (m *model) ask(b usage.Books, q usage.Query) error {
 	if !maps.Equal(got, want) || len(sums) != len(want) {
 		m.Fatalf("%+v: %d sums (-want +got):\n%s", q, len(sums), cmp.Diff(want, got))
 	}
-	return nil
+	clear(got)
+	err = b.(books.Scanner).Scan(m.Context(), q, func(part usage.Sum) {
+		line, _ := m.line(q, part.Key, part.Start)
+		part.Add(got[line])
+		got[line] = part.Counts
+	})
+	if err == nil && !maps.Equal(got, want) {
+		m.Fatalf("%+v: the scan (-want +got):\n%s", q, cmp.Diff(want, got))
+	}
+	return err
 }
 
 // audit compares all days.

@@ -163,9 +163,8 @@ func (c *calculation) listUnpriced(byRoute []unclaimed, payer map[string]string,
 	slices.SortFunc(c.Unpriced[start:], func(a, b Unpriced) int { return strings.Compare(a.Route, b.Route) })
 }
 
-// AddUp sets the amounts of the lines from their quantities and prices, and the totals from those amounts.
+// AddUp sets the amounts of the lines from their quantities and prices, and all totals from those amounts.
 func (s *Statement) AddUp() {
-	totals := map[string]*big.Rat{}
 	for i := range s.Invoices {
 		in := &s.Invoices[i]
 		total := new(big.Rat)
@@ -174,13 +173,21 @@ func (s *Statement) AddUp() {
 			total.Add(total, decimal(l.Amount))
 		}
 		in.Total = round(total, in.Currency)
-		if sum := totals[in.Currency]; sum != nil {
-			total.Add(total, sum)
+	}
+	s.AddTotals()
+}
+
+// AddTotals sets Totals from the totals of the invoices.
+func (s *Statement) AddTotals() {
+	sums := map[string]*big.Rat{}
+	for _, in := range s.Invoices {
+		if sums[in.Currency] == nil {
+			sums[in.Currency] = new(big.Rat)
 		}
-		totals[in.Currency] = total
+		sums[in.Currency].Add(sums[in.Currency], decimal(in.Total))
 	}
 	s.Totals = map[string]string{}
-	for currency, total := range totals {
-		s.Totals[currency] = round(total, currency)
+	for currency, sum := range sums {
+		s.Totals[currency] = round(sum, currency)
 	}
 }

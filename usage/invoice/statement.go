@@ -6,11 +6,13 @@ import (
 	"strconv"
 	"time"
 
+	"weir/config"
 	"weir/usage/report"
 )
 
 // Statement is a month's invoices, and the body of GET /api/v1/invoice. Amounts are decimal text.
 type Statement struct {
+	Month    string            `json:"month,omitempty"`
 	From     time.Time         `json:"from"`
 	To       time.Time         `json:"to"`
 	Closed   bool              `json:"closed"` // the month is over
@@ -18,10 +20,29 @@ type Statement struct {
 	Totals   map[string]string `json:"totals"` // by currency
 	Unpriced []Unpriced        `json:"unpriced"`
 	report.Coverage
+	Notices []Notice `json:"notices,omitempty"`
+	Closing *Closing `json:"closing,omitempty"` // nil: the invoices are drafts
+	Seller  string   `json:"seller,omitempty"`
+	Footer  string   `json:"footer,omitempty"`
+}
+
+// Notice is something that the sender of the invoices should know. Unlike a gap, it leaves the statement complete.
+type Notice struct {
+	Kind   string `json:"kind"` // repriced, renamed, units, late, short or closing
+	Detail string `json:"detail"`
+}
+
+// Closing says when a month's invoices became final, and which prices made them.
+type Closing struct {
+	At     time.Time      `json:"at"`
+	By     string         `json:"by,omitempty"` // the name of the admin token
+	Note   string         `json:"note,omitempty"`
+	Prices []config.Price `json:"prices"`
 }
 
 // Invoice is what one payer owes in one currency.
 type Invoice struct {
+	Number   string            `json:"number,omitempty"` // once the month is closed
 	Payer    map[string]string `json:"payer"`
 	Currency string            `json:"currency"`
 	Lines    []*Line           `json:"lines"`
@@ -41,6 +62,7 @@ type Line struct {
 	Price    string    `json:"price"`
 	Per      int64     `json:"per"`
 	Amount   string    `json:"amount"`
+	Late     string    `json:"late,omitempty"` // the closed month that the usage belongs to
 	Trace    []Part    `json:"trace,omitempty"`
 }
 
@@ -65,32 +87,46 @@ func (s *Statement) Table() report.Table { return s.table(false) }
 // TableWithTotals is Table with a row for each invoice's total.
 func (s *Statement) TableWithTotals() report.Table { return s.table(true) }
 
+// table has the columns number and late only if some row needs them.
 func (s *Statement) table(totals bool) report.Table {
 	all := map[string]string{}
+	anyLate := false
 	for _, in := range s.Invoices {
 		maps.Copy(all, in.Payer)
+		anyLate = anyLate || slices.ContainsFunc(in.Lines, func(l *Line) bool { return l.Late != "" })
 	}
 	dimensions := slices.Sorted(maps.Keys(all))
-	t := report.Table{slices.Concat(dimensions, []string{"name", "tier", "from", "to", "quantity", "measure", "price", "per", "amount", "currency"})}
-	number := func(n int64) string { return strconv.FormatInt(n, 10) }
+	var t report.Table
+	row := func(payer []string, number, late string, cells ...string) {
+		cells = slices.Concat(payer, cells)
+		if s.Closing != nil {
+			cells = append(cells, number)
+		}
+		if anyLate {
+			cells = append(cells, late)
+		}
+		t = append(t, cells)
+	}
+	row(dimensions, "number", "late", "name", "tier", "from", "to", "quantity", "measure", "price", "per", "amount", "currency")
+	text := func(n int64) string { return strconv.FormatInt(n, 10) }
 	for _, in := range s.Invoices {
 		var payer []string
 		for _, name := range dimensions {
 			payer = append(payer, in.Payer[name])
 		}
-		row := func(cells ...string) { t = append(t, slices.Concat(payer, cells)) }
 		for _, l := range in.Lines {
 			tier := "included"
 			if l.Tier > 0 {
 				tier = strconv.Itoa(l.Tier)
 			}
-			row(l.Name, tier, moment(l.From), moment(l.To), number(l.Quantity), l.Measure, l.Price, number(l.Per), l.Amount, in.Currency)
+			row(payer, in.Number, l.Late,
+				l.Name, tier, moment(l.From), moment(l.To), text(l.Quantity), l.Measure, l.Price, text(l.Per), l.Amount, in.Currency)
 			for _, p := range l.Trace {
-				row(l.Name, "trace", p.Start.Format(time.RFC3339), "", number(p.Quantity), l.Measure, "", "", "", "")
+				row(payer, in.Number, "", l.Name, "trace", p.Start.Format(time.RFC3339), "", text(p.Quantity), l.Measure, "", "", "", "")
 			}
 		}
 		if totals {
-			row("total", "", "", "", "", "", "", "", in.Total, in.Currency)
+			row(payer, in.Number, "", "total", "", "", "", "", "", "", "", in.Total, in.Currency)
 		}
 	}
 	return t

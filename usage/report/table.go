@@ -16,6 +16,13 @@ type Table [][]string
 // formula finds the start of a formula. Spreadsheets in many locales also begin a cell at a semicolon.
 var formula = regexp.MustCompile(`(^|[;\t\r\n])([\s"]*[-=+@＝＋－＠])`)
 
+var negative = regexp.MustCompile(`^-[0-9]+(\.[0-9]+)?$`)
+
+// isFigure reports whether a column is one in which an invoice may have a negative number.
+func isFigure(header []string, column int) bool {
+	return column < len(header) && (header[column] == "quantity" || header[column] == "amount")
+}
+
 // CSV returns the table with an apostrophe before anything that a spreadsheet would run.
 func (t Table) CSV() []byte {
 	var b bytes.Buffer
@@ -23,7 +30,10 @@ func (t Table) CSV() []byte {
 	for _, row := range t {
 		cells := make([]string, len(row))
 		for i, cell := range row {
-			cells[i] = formula.ReplaceAllString(cell, "$1'$2")
+			cells[i] = cell
+			if strings.ContainsAny(cell, "-=+@＝＋－＠") && !(isFigure(t[0], i) && negative.MatchString(cell)) {
+				cells[i] = formula.ReplaceAllString(cell, "$1'$2")
+			}
 		}
 		_ = w.Write(cells) // a buffer takes everything
 	}

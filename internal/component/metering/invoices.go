@@ -2,35 +2,40 @@ package metering
 
 import (
 	"context"
-	"net/url"
+	"errors"
+	"net/http"
 	"time"
 
+	"weir/config"
+	"weir/fleet"
 	"weir/internal/api"
+	"weir/internal/billing"
+	"weir/internal/component"
 	"weir/usage"
 	"weir/usage/books"
 	"weir/usage/invoice"
 )
 
-func (m *Metering) invoiceRoutes() []api.Route {
-	return []api.Route{api.HandleReport(api.GetInvoices, m.invoices)}
+// handOverTimeout is the longest that a stop waits for the other gateways to copy the closed months.
+const handOverTimeout = 2 * time.Second
+
+func (m *Metering) newBiller(f *fleet.Fleet) *billing.Biller {
+	o := billing.Options{
+		Gateway: m.process.Conf.Node.Name,
+		DataDir: m.process.Conf.Node.DataDir,
+		Peers:   f,
+		Config:  func() *config.Config { return m.gateway.Snapshot().Conf },
+		Schema:  m.schema,
+		Survey:  m.surveyForInvoices,
+	}
+	if m.database != nil {
+		o.Database = m.database
+	}
+	return billing.New(o)
 }
 
-func (m *Metering) invoices(ctx context.Context, params url.Values) (*invoice.Statement, error) {
-	schema := m.schema()
-	prices := m.gateway.Snapshot().Conf.Prices
-	now := time.Now()
-	q, err := invoice.Parse(schema, params, now)
-	if err != nil {
-		return nil, err
-	}
-	view, err := m.reader.Survey(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if err := view.Check(ctx, q); err != nil {
-		return nil, err
-	}
-	return invoice.Make(ctx, view, prices, schema, q, now)
+func (m *Metering) surveyForInvoices(ctx context.Context, _, _ time.Time) (billing.Usage, error) {
+	return m.reader.Survey(ctx)
 }
 
 func (m *Metering) scan(ctx context.Context, q usage.Query, visit func(usage.Sum)) error {
@@ -39,4 +44,42 @@ func (m *Metering) scan(ctx context.Context, q usage.Query, visit func(usage.Sum
 		return err
 	}
 	return kept.(books.Scanner).Scan(ctx, q, visit)
+}
+
+// handOverInvoices is a step of the shutdown. It abandons a disk that hangs.
+func (m *Metering) handOverInvoices(d component.Deadline) error {
+	ctx, cancel := d.Context(component.FleetGrace, handOverTimeout)
+	defer cancel()
+	go func() {
+		defer cancel()
+		m.biller.HandOver(ctx)
+	}()
+	<-ctx.Done()
+	return nil
+}
+
+func (m *Metering) invoiceRoutes() []api.Route {
+	return []api.Route{
+		api.HandleReport(api.GetInvoices, m.biller.Invoices),
+		api.Handle(api.CloseMonth, m.closeMonth),
+	}
+}
+
+func (m *Metering) closeMonth(c *api.Call, r api.CloseRequest) (*invoice.Statement, error) {
+	c.Audit("month", r.Month, "early", r.Early, "allow_incomplete", r.AllowIncomplete)
+	s, err := m.biller.Close(c.Context(), billing.Order{
+		Month:           r.Month,
+		Early:           r.Early,
+		AllowIncomplete: r.AllowIncomplete,
+		By:              c.Write.Who,
+		Note:            c.Write.Note,
+	})
+	if errors.As(err, new(billing.Refusal)) {
+		return nil, &api.Problem{Status: http.StatusConflict, Detail: err.Error()}
+	}
+	if err != nil {
+		return nil, api.ReportProblem(err)
+	}
+	c.Audit("closed", s.Month, "invoices", len(s.Invoices), "complete", s.Complete)
+	return s, nil
 }

@@ -5,11 +5,13 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
+	"sync"
 	"time"
 
 	"weir/config"
 	"weir/fleet"
 	"weir/gateway"
+	"weir/internal/billing"
 	"weir/internal/component"
 	"weir/internal/component/sinks"
 	"weir/internal/postgres"
@@ -42,6 +44,7 @@ type Metering struct {
 	reader   *report.Reader
 	callers  *report.Callers
 	upkeep   *upkeep
+	biller   *billing.Biller
 }
 
 // New connects the meter to the journal and the usage store. It touches neither disk nor network.
@@ -57,6 +60,8 @@ func New(p component.Process, gw *gateway.Gateway, f *fleet.Fleet, secret [16]by
 	all.Add(m.recorder.Sinks)
 	all.AddWarnings(m.recorder.Warnings)
 	m.upkeep = m.newUpkeep(f, all)
+	m.biller = m.newBiller(f)
+	all.AddWarnings(m.biller.Warnings)
 	return m, nil
 }
 
@@ -158,6 +163,9 @@ func (m *Metering) Run(ctx context.Context) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
+		var invoices sync.WaitGroup
+		defer invoices.Wait()
+		invoices.Go(func() { m.biller.Run(ctx) })
 		m.reader.Run(ctx, m.process.Log)
 	}()
 	<-ctx.Done()
@@ -192,6 +200,7 @@ func (m *Metering) Shutdown() []component.Step {
 	}
 	return []component.Step{
 		{In: component.HandOver, Through: component.Leave, Do: closeRecorder},
+		{In: component.HandOver, Through: component.Save, Do: m.handOverInvoices},
 		{In: component.Save, Do: retire},
 	}
 }

@@ -1,0 +1,157 @@
+// Package billing closes months, and says what else a reader of an invoice must know.
+//
+// A closed month and each version of the prices is a document that never changes. Its name describes it and holds its checksum.
+// Every gateway copies all documents into its data directory, and into the database if there is one, so any copy restores the others.
+//
+// Closing adds one document, provided that no other was added since the invoices were numbered. The database decides that.
+// Without one, the closing gateway holds a lease at every running gateway. Gateways that can't reach each other may still both
+// close a month, if both are told to accept incomplete usage. Both documents are then kept, and the month says so.
+package billing
+
+import (
+	"context"
+	"fmt"
+	"net/url"
+	"sync"
+	"time"
+
+	"weir/config"
+	"weir/internal/rpc"
+	"weir/usage"
+	"weir/usage/invoice"
+	"weir/usage/report"
+)
+
+// Usage is the fleet's usage as one survey found it. *report.View implements it.
+type Usage interface {
+	invoice.Books
+	Scan(ctx context.Context, q usage.Query, visit func(usage.Sum)) error
+	Check(ctx context.Context, q usage.Query) error
+}
+
+// Peers is the cluster.
+type Peers interface {
+	rpc.Server
+	rpc.Caller
+	Running() []string
+}
+
+// Database keeps documents for all gateways that share it. *pgbooks.Books implements it.
+type Database interface {
+	Documents(ctx context.Context) ([]string, error)
+	Document(ctx context.Context, name string) ([]byte, error)
+	PutDocument(ctx context.Context, name string, content []byte) error
+	// AddDocument stores a document, unless there is one whose name has the prefix and is not known. The result says which.
+	AddDocument(ctx context.Context, name string, content []byte, prefix string, known []string) (added bool, err error)
+}
+
+// Options connect a Biller to its gateway.
+type Options struct {
+	Gateway  string
+	DataDir  string   // empty: none
+	Database Database // nil: none
+	Peers    Peers
+	Config   func() *config.Config // the active one, with the policies from the API
+	Schema   func() report.Schema
+	Survey   func(ctx context.Context, from, to time.Time) (Usage, error)
+}
+
+// Biller serves a gateway's invoices. It is safe for concurrent use.
+type Biller struct {
+	Options
+	dir      *directory
+	lease    lease
+	copying  turn
+	noting   turn   // guards recorded
+	recorded string // the checksum of the last terms that are known to be stored
+
+	mu       sync.Mutex
+	conf     *config.Config // that terms were taken from
+	terms    *version
+	troubles []string // with the documents
+	doubts   []string // about open months
+}
+
+// New returns a biller that answers other gateways at once. It touches neither disk nor network.
+func New(o Options) *Biller {
+	b := &Biller{Options: o, dir: directoryIn(o.DataDir), copying: make(turn, 1), noting: make(turn, 1)}
+	b.serve()
+	return b
+}
+
+// turn is a mutex whose wait can be cancelled.
+type turn chan struct{}
+
+func (t turn) take(ctx context.Context) error {
+	select {
+	case t <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func (t turn) release() { <-t }
+
+const monthLayout = "2006-01"
+
+// monthAfter returns the name of the month that is n months after another.
+func monthAfter(month string, n int) string {
+	start, _ := time.Parse(monthLayout, month) // names come from Format or parseEntry
+	return start.AddDate(0, n, 0).Format(monthLayout)
+}
+
+// Invoices answers GET /api/v1/invoice: with the stored invoices of a closed month, or with a draft.
+func (b *Biller) Invoices(ctx context.Context, params url.Values) (*invoice.Statement, error) {
+	q, err := invoice.Parse(b.Schema(), params, time.Now())
+	if err != nil {
+		return nil, err
+	}
+	c := b.refresh(ctx)
+	if len(c.closingsOf(q.From.Format(monthLayout))) > 0 {
+		return b.stored(ctx, c, q)
+	}
+	d, err := b.draft(ctx, c, q, false)
+	if err != nil {
+		return nil, err
+	}
+	return d.Statement, nil
+}
+
+// finding is a notice that may also make a statement incomplete.
+type finding struct {
+	invoice.Notice
+	wrongSum bool
+}
+
+func notice(kind, format string, args ...any) finding {
+	return finding{Notice: invoice.Notice{Kind: kind, Detail: fmt.Sprintf(format, args...)}}
+}
+
+func wrongSum(kind, format string, args ...any) finding {
+	f := notice(kind, format, args...)
+	f.wrongSum = true
+	return f
+}
+
+// The kinds of findings.
+const (
+	kindRepriced = "repriced"
+	kindRenamed  = "renamed"
+	kindUnits    = "units"
+	kindLate     = "late"
+	kindShort    = "short"
+	kindClosing  = "closing"
+)
+
+// tell adds findings to a statement: as a gap if the sum is wrong, otherwise as a notice.
+func (b *Biller) tell(s *invoice.Statement, findings ...finding) {
+	for _, f := range findings {
+		if !f.wrongSum {
+			s.Notices = append(s.Notices, f.Notice)
+			continue
+		}
+		s.Complete = false
+		s.Gaps = append(s.Gaps, report.Gap{Gateway: b.Gateway, Kind: f.Kind, Detail: f.Detail})
+	}
+}

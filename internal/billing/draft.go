@@ -1,0 +1,108 @@
+package billing
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"weir/config"
+	"weir/usage"
+	"weir/usage/invoice"
+	"weir/usage/report"
+)
+
+// draft is an open month's statement, with what closing it would store.
+type draft struct {
+	*invoice.Statement
+	prices []config.Price
+	header header
+}
+
+// draft prices an open month, adds the late usage of closed months, and says what edits did to it.
+func (b *Biller) draft(ctx context.Context, c *catalog, q usage.Query, closing bool) (*draft, error) {
+	month := q.From.Format(monthLayout)
+	conf := b.Config()
+	schema := b.Schema()
+	d := &draft{prices: conf.Prices}
+	d.header = header{By: schema.By, Zone: schema.Zone.String(), Seen: map[string]usage.Counts{}}
+
+	// After a change of usage.timezone, a month still begins where the closed one before it ended.
+	if before := c.closingsOf(monthAfter(month, -1)); len(before) > 0 {
+		var h header
+		if c.read(ctx, before[0], &h, nil) == nil { // the search for late usage reports an error
+			q.From = h.Statement.To.In(schema.Zone)
+		}
+	}
+	view, err := b.Survey(ctx, q.From, q.To)
+	if err != nil {
+		return nil, err
+	}
+	if err := view.Check(ctx, q); err != nil {
+		return nil, err
+	}
+	if closing { // before the sums, so that what arrives between the two makes the totals differ later
+		if d.header.Seen[month], err = totalOf(ctx, view, q.From, q.To); err != nil {
+			return nil, err
+		}
+	}
+	if d.Statement, err = invoice.Make(ctx, view, conf.Prices, d.header.notingHashes(schema), q, time.Now()); err != nil {
+		return nil, err
+	}
+	d.Month = month
+	d.Seller = conf.Invoices.Seller
+	d.Footer = conf.Invoices.Footer
+
+	findings := c.findings(month)
+	late, err := b.addLate(ctx, c, view, d, q, closing)
+	if err != nil {
+		return nil, err
+	}
+	edits, err := b.review(ctx, c, view, conf, q)
+	if err != nil {
+		return nil, err
+	}
+	d.Coverage = view.Coverage(q.From, q.To) // a store may have failed since Make
+	if len(d.Unreached) > 0 {
+		clear(d.header.Seen)
+	}
+	b.tell(d.Statement, slices.Concat(findings, late, edits)...)
+	return d, nil
+}
+
+// findings returns what an open month must say about the closed ones.
+func (c *catalog) findings(month string) (found []finding) {
+	for _, err := range c.failures {
+		found = append(found, wrongSum(kindClosing, "the month may be closed already, or have late usage: %v", err))
+	}
+	for _, f := range c.flaws() {
+		switch {
+		case f.hole && month < f.months[0]:
+			found = append(found, wrongSum(kindClosing, "the month may be closed already: %s", f.detail))
+		case c.concernsLatest(f):
+			found = append(found, notice(kindClosing, "%s", f.detail))
+		}
+	}
+	return found
+}
+
+// notingHashes returns a schema that notes in h the values that it stores in another form.
+func (h *header) notingHashes(s report.Schema) report.Schema {
+	stored := s.Stored
+	h.Hashes = map[string]map[string]string{}
+	s.Stored = func(dimension, value string) string {
+		hash := stored(dimension, value)
+		if hash != value {
+			if h.Hashes[dimension] == nil {
+				h.Hashes[dimension] = map[string]string{}
+			}
+			h.Hashes[dimension][value] = hash
+		}
+		return hash
+	}
+	return s
+}
+
+func totalOf(ctx context.Context, view Usage, from, to time.Time) (total usage.Counts, err error) {
+	err = view.Scan(ctx, usage.Query{From: from, To: to}, func(s usage.Sum) { total.Add(s.Counts) })
+	return total, err
+}

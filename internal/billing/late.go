@@ -1,0 +1,288 @@
+package billing
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"weir/usage"
+	"weir/usage/invoice"
+	"weir/usage/report"
+)
+
+// lateMonths is how far back an invoice looks for late usage.
+const lateMonths = 24
+
+// invoiceKey identifies an invoice within its month.
+type invoiceKey struct {
+	payer    usage.Payer
+	currency string
+}
+
+func (k invoiceKey) compare(o invoiceKey) int {
+	return cmp.Or(cmp.Compare(k.payer, o.payer), cmp.Compare(k.currency, o.currency))
+}
+
+// meterKey identifies what one payer used at one price.
+type meterKey struct {
+	invoiceKey
+	name string
+}
+
+// lineKey identifies the part of that which fell into one tier at one rate.
+type lineKey struct {
+	meterKey
+	tier  int
+	price string
+}
+
+func invoiceKeyOf(in *invoice.Invoice) invoiceKey {
+	return invoiceKey{usage.NewPayer(in.Payer), in.Currency}
+}
+
+func keyOf(in *invoice.Invoice, l *invoice.Line) lineKey {
+	return lineKey{meterKey{invoiceKeyOf(in), l.Name}, l.Tier, l.Price}
+}
+
+// balance is the quantities of a closed month that were used and not billed.
+type balance map[lineKey]*invoice.Line
+
+func (bal balance) add(in *invoice.Invoice, l *invoice.Line, sign int64) {
+	key := keyOf(in, l)
+	line := bal[key]
+	if line == nil {
+		line = new(*l)
+		line.Quantity = 0
+		bal[key] = line
+	}
+	line.Quantity += sign * l.Quantity
+	if line.Quantity == 0 {
+		delete(bal, key)
+	}
+}
+
+// lateSearch finds the usage of closed months that no invoice has.
+type lateSearch struct {
+	*Biller
+	catalog *catalog
+	view    Usage
+	draft   *draft
+	where   map[string]string
+	headers map[string]*header // by name
+
+	lines    map[invoiceKey][]*invoice.Line
+	findings []finding
+}
+
+// addLate adds late usage to the month after the last closed one. So only one draft shows it, and one closing bills it.
+// If that month is passed over, the next that is closed takes it.
+func (b *Biller) addLate(ctx context.Context, c *catalog, view Usage, d *draft, q usage.Query, closing bool) ([]finding, error) {
+	months := c.months()
+	if len(months) == 0 {
+		return nil, nil
+	}
+	next := monthAfter(months[len(months)-1], 1)
+	if d.Month < next || d.Month > next && !closing {
+		return nil, nil
+	}
+	s := &lateSearch{
+		Biller:  b,
+		catalog: c,
+		view:    view,
+		draft:   d,
+		where:   q.Where,
+		headers: map[string]*header{},
+		lines:   map[invoiceKey][]*invoice.Line{},
+	}
+	if d.Month > next {
+		s.findings = append(s.findings, notice(kindClosing, "%s is still open", next))
+	}
+	oldest := monthAfter(d.Month, -lateMonths)
+	for _, month := range months {
+		if month < oldest {
+			continue
+		}
+		switch err := s.search(ctx, month); {
+		case err == nil:
+		case ctx.Err() != nil:
+			return nil, ctx.Err()
+		case !errors.As(err, new(report.Invalid)):
+			s.findings = append(s.findings, wrongSum(kindLate, "late usage of %s can't be found: %v", month, err))
+		case month == months[len(months)-1]: // older months are expected to be folded or deleted
+			s.findings = append(s.findings, notice(kindLate, "late usage of %s can't be found any more: %v", month, err))
+		}
+	}
+	addLines(d.Statement, s.lines)
+	return s.findings, nil
+}
+
+func (s *lateSearch) header(ctx context.Context, e entry) (*header, error) {
+	if s.headers[e.name] == nil {
+		h := new(header)
+		if err := s.catalog.read(ctx, e, h, nil); err != nil {
+			return nil, err
+		}
+		s.headers[e.name] = h
+	}
+	return s.headers[e.name], nil
+}
+
+// search prices a closed month again, and takes away what was billed for it, then or since.
+func (s *lateSearch) search(ctx context.Context, month string) error {
+	closings := s.catalog.closingsOf(month)
+	h, err := s.header(ctx, closings[0])
+	if err != nil {
+		return err
+	}
+	total, err := totalOf(ctx, s.view, h.Statement.From, h.Statement.To)
+	if err != nil {
+		return err
+	}
+	latest, err := s.header(ctx, s.catalog.closings[len(s.catalog.closings)-1])
+	if err != nil {
+		return err
+	}
+	if seen, ok := latest.Seen[month]; ok && seen == total {
+		s.draft.header.Seen[month] = total
+		return nil
+	}
+
+	again, err := s.priceAgain(ctx, s.view, h, usage.Query{Where: s.where})
+	if err != nil {
+		return err
+	}
+	open := balance{}
+	for _, in := range again.Invoices {
+		for _, l := range in.Lines {
+			open.add(&in, l, 1)
+		}
+	}
+	if err := s.subtractBilled(ctx, open, month); err != nil {
+		return err
+	}
+	s.settle(open, month, h)
+	if n := s.unpriced(again.Unpriced) - s.unpriced(h.Statement.Unpriced); n > 0 {
+		s.findings = append(s.findings, notice(kindLate, "%d requests arrived late for %s, and its prices don't cover them", n, month))
+	}
+	s.draft.header.Seen[month] = total
+	return nil
+}
+
+func (s *lateSearch) unpriced(all []invoice.Unpriced) (requests int64) {
+	for _, u := range all {
+		if selects(usage.Query{Where: s.where}, u.Payer) {
+			requests += u.Requests
+		}
+	}
+	return requests
+}
+
+func (s *lateSearch) subtractBilled(ctx context.Context, open balance, month string) error {
+	for _, e := range s.catalog.closings {
+		if e.month < month {
+			continue
+		}
+		h, err := s.header(ctx, e)
+		if err != nil {
+			return err
+		}
+		if e.month != month && !slices.Contains(h.Late, month) {
+			continue
+		}
+		err = s.catalog.read(ctx, e, new(header), func(in invoice.Invoice) {
+			for _, l := range in.Lines {
+				if cmp.Or(l.Late, e.month) == month && selects(usage.Query{Where: s.where}, in.Payer) {
+					open.add(&in, l, -1)
+				}
+			}
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// settle turns a balance into late lines. Where a payer has no more at a price than was billed, nothing is given back.
+func (s *lateSearch) settle(open balance, month string, h *header) {
+	net := map[meterKey]int64{}
+	for key, l := range open {
+		net[key.meterKey] += l.Quantity
+	}
+	var short []string
+	var late, moved int
+	for _, key := range slices.SortedFunc(maps.Keys(open), compareLines) {
+		l := open[key]
+		if net[key.meterKey] <= 0 {
+			if l.Quantity < 0 {
+				short = append(short, fmt.Sprintf("%q lacks %d %s at %s", key.payer, -l.Quantity, l.Measure, key.name))
+			}
+			continue
+		}
+		l.Late = month
+		l.From = h.Statement.From
+		l.To = h.Statement.To
+		s.lines[key.invoiceKey] = append(s.lines[key.invoiceKey], l)
+		late++
+		if l.Quantity < 0 {
+			moved++
+		}
+	}
+	if late > 0 {
+		s.draft.header.Late = append(s.draft.header.Late, month)
+		s.findings = append(s.findings, notice(kindLate, "usage arrived after %s was closed: it is billed here, at that month's prices", month))
+		for _, g := range s.view.Coverage(h.Statement.From, h.Statement.To).Gaps {
+			if g.Kind == "copied" {
+				s.findings = append(s.findings, wrongSum(kindLate, "the late usage of %s may be counted twice: %s: %s", month, g.Gateway, g.Detail))
+			}
+		}
+	}
+	if moved > 0 {
+		s.findings = append(s.findings, notice(kindLate,
+			"%d late lines of %s are negative: their quantity now falls into another tier or rate, where it is billed instead", moved, month))
+	}
+	if len(short) > 0 {
+		s.findings = append(s.findings, notice(kindShort,
+			"the usage store has less of %s than was billed, and nothing is credited: %s", month, some(short)))
+	}
+}
+
+func compareLines(a, b lineKey) int {
+	return cmp.Or(a.compare(b.invoiceKey), cmp.Compare(a.name, b.name), cmp.Compare(a.tier, b.tier), cmp.Compare(a.price, b.price))
+}
+
+// some joins the first few of a list.
+func some(list []string) string {
+	const most = 5
+	if len(list) <= most {
+		return strings.Join(list, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(list[:most], ", "), len(list)-most)
+}
+
+// addLines appends lines to the invoices of a statement, and begins those that it lacks.
+func addLines(s *invoice.Statement, lines map[invoiceKey][]*invoice.Line) {
+	if len(lines) == 0 {
+		return
+	}
+	all := map[invoiceKey]invoice.Invoice{}
+	for _, in := range s.Invoices {
+		all[invoiceKeyOf(&in)] = in
+	}
+	for key, late := range lines {
+		all[key] = invoice.Invoice{
+			Payer:    maps.Collect(key.payer.All()),
+			Currency: key.currency,
+			Lines:    append(all[key].Lines, late...),
+		}
+	}
+	s.Invoices = s.Invoices[:0]
+	for _, key := range slices.SortedFunc(maps.Keys(all), invoiceKey.compare) {
+		s.Invoices = append(s.Invoices, all[key])
+	}
+	s.AddUp()
+}

@@ -1,0 +1,100 @@
+package billing
+
+import (
+	"context"
+	"errors"
+	"net/url"
+	"slices"
+	"sync"
+	"time"
+
+	"weir/config"
+	"weir/usage/invoice"
+	"weir/usage/report"
+)
+
+const (
+	refreshEvery = 15 * time.Second
+	inspectEvery = time.Hour
+)
+
+// Run keeps the copies of documents and the warnings up to date until ctx ends.
+func (b *Biller) Run(ctx context.Context) {
+	var conf *config.Config
+	var others, inspected []string
+	var refreshAt, inspectAt time.Time
+	for tick := time.Tick(250 * time.Millisecond); ctx.Err() == nil; {
+		edited := b.Config() != conf
+		if edited || !slices.Equal(others, b.others()) || !time.Now().Before(refreshAt) {
+			conf = b.Config()
+			others = b.others()
+			c := b.refresh(ctx)
+			refreshAt = time.Now().Add(refreshEvery)
+			documents := c.closingNames()
+			for _, e := range c.prices {
+				documents = append(documents, e.name)
+			}
+			if edited || !slices.Equal(inspected, documents) || !time.Now().Before(inspectAt) {
+				inspected = documents
+				inspectAt = time.Time{}
+				if b.inspect(ctx, c, conf) == nil { // an outage of the usage store has its own warning
+					inspectAt = time.Now().Add(inspectEvery)
+				}
+			}
+		}
+		select {
+		case <-ctx.Done():
+		case <-tick:
+		}
+	}
+}
+
+// inspect looks for what makes the sum of this month or the last one wrong, while it is open.
+func (b *Biller) inspect(ctx context.Context, c *catalog, conf *config.Config) error {
+	var doubts []string
+	for i, text := range conf.PolicyBillingWarnings() {
+		if conf.Policies[i].Mode == "off" {
+			doubts = append(doubts, "invoices: "+text)
+		}
+	}
+	for _, which := range []string{"last", ""} {
+		q, err := invoice.Parse(b.Schema(), url.Values{"month": {which}}, time.Now())
+		if err != nil {
+			return err
+		}
+		month := q.From.Format(monthLayout)
+		if len(conf.Prices) == 0 || len(c.closingsOf(month)) > 0 {
+			continue
+		}
+		history, _ := b.history(ctx, c, conf, q.From) // refresh warns of a document that can't be read
+		survey := sync.OnceValues(func() (Usage, error) { return b.Survey(ctx, q.From, q.To) })
+		findings, err := lostPrices(ctx, survey, history, conf, q)
+		if err != nil && !errors.As(err, new(report.Invalid)) { // a month that is partly deleted has no invoices
+			return err
+		}
+		for _, f := range findings {
+			if f.wrongSum {
+				doubts = append(doubts, "the invoices of "+month+" are wrong: "+f.Detail)
+			}
+		}
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.doubts = doubts
+	return nil
+}
+
+// Warnings returns what makes an open month's sum wrong, and what is amiss with the closed ones. It does not wait.
+func (b *Biller) Warnings() []string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return slices.Concat(b.doubts, b.troubles)
+}
+
+// HandOver records the last edit, and has the other gateways copy what only this one has. Call it before leaving the cluster.
+func (b *Biller) HandOver(ctx context.Context) {
+	if names, _ := b.dir.Documents(ctx); len(names) > 0 || len(b.Config().Prices) > 0 {
+		b.refresh(ctx)
+		b.spread(ctx)
+	}
+}

@@ -1,0 +1,115 @@
+package billing
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"weir/usage"
+	"weir/usage/invoice"
+	"weir/usage/report"
+)
+
+// stored returns the invoices of a closed month that q selects. It needs the usage store only for a trace.
+func (b *Biller) stored(ctx context.Context, c *catalog, q usage.Query) (*invoice.Statement, error) {
+	month := q.From.Format(monthLayout)
+	closings := c.closingsOf(month)
+	headers := make([]header, len(closings))
+	invoices := []invoice.Invoice{}
+	for i, e := range closings {
+		err := c.read(ctx, e, &headers[i], func(in invoice.Invoice) {
+			if selects(q, in.Payer) {
+				invoices = append(invoices, in)
+			}
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	h := &headers[0]
+	for _, name := range slices.Sorted(maps.Keys(q.Where)) {
+		if !slices.Contains(h.By, name) {
+			return nil, report.Invalid(fmt.Sprintf("the invoices of %s have no %.64q: they are by %v", month, name, h.By))
+		}
+	}
+	s := h.Statement
+	s.Closed = !time.Now().Before(s.To)
+	s.Invoices = invoices
+	s.Unpriced = slices.DeleteFunc(s.Unpriced, func(u invoice.Unpriced) bool { return !selects(q, u.Payer) })
+	s.AddTotals()
+	for _, f := range c.flaws() {
+		if slices.Contains(f.months, month) {
+			found := notice(kindClosing, "%s", f.detail)
+			found.wrongSum = len(closings) > 1
+			b.tell(&s, found)
+		}
+	}
+	if len(q.By) > 0 {
+		return &s, b.trace(ctx, &s, h, q)
+	}
+	return &s, nil
+}
+
+func selects(q usage.Query, payer map[string]string) bool {
+	for name, value := range q.Where {
+		if payer[name] != value {
+			return false
+		}
+	}
+	return true
+}
+
+// priceAgain prices what the usage store has now of a closed month, as the month was priced when it was closed.
+func (b *Biller) priceAgain(ctx context.Context, view Usage, h *header, q usage.Query) (*invoice.Statement, error) {
+	schema := b.Schema()
+	schema.By = h.By
+	if zone, err := time.LoadLocation(h.Zone); err == nil {
+		schema.Zone = zone
+	}
+	schema.Stored = func(dimension, value string) string {
+		if hash, ok := h.Hashes[dimension][value]; ok {
+			return hash
+		}
+		return value
+	}
+	q.From = h.Statement.From.In(schema.Zone)
+	q.To = h.Statement.To.In(schema.Zone)
+	return invoice.Make(ctx, view, h.Statement.Closing.Prices, schema, q, time.Now())
+}
+
+// trace adds the hours or days to the lines whose usage is still what was billed.
+func (b *Biller) trace(ctx context.Context, s *invoice.Statement, h *header, q usage.Query) error {
+	view, err := b.Survey(ctx, s.From, s.To)
+	if err != nil {
+		return err
+	}
+	again, err := b.priceAgain(ctx, view, h, q)
+	if err != nil {
+		return err
+	}
+	type exactLine struct {
+		lineKey
+		from, quantity int64
+	}
+	traces := map[exactLine][]invoice.Part{}
+	for _, in := range again.Invoices {
+		for _, l := range in.Lines {
+			traces[exactLine{keyOf(&in, l), l.From.Unix(), l.Quantity}] = l.Trace
+		}
+	}
+	untraced := 0
+	for _, in := range s.Invoices {
+		for _, l := range in.Lines {
+			l.Trace = traces[exactLine{keyOf(&in, l), l.From.Unix(), l.Quantity}]
+			if l.Trace == nil && l.Late == "" {
+				untraced++
+			}
+		}
+	}
+	if untraced > 0 {
+		b.tell(s, notice(kindLate, "%d lines have no trace, because their usage has changed since the month was closed", untraced))
+	}
+	return nil
+}

@@ -1,0 +1,146 @@
+package billing
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"weir/config"
+)
+
+// terms are the parts of a configuration that decide a bill.
+type terms struct {
+	Prices []config.Price `json:"prices"`
+	Routes []string       `json:"routes"`
+	Units  string         `json:"units,omitempty"` // usage.units, if a price depends on it
+	// Policies describes how each policy counts whose counts or costs are billed.
+	Policies map[string]string `json:"policies,omitempty"`
+	Warnings []string          `json:"warnings,omitempty"`
+}
+
+// version is terms from some time on.
+type version struct {
+	terms
+	since   time.Time // zero: this gateway has them, and the fleet's last edit differs
+	skipped int       // versions before it that were not read
+	content []byte    // the document; only for this gateway's terms
+}
+
+func termsOf(conf *config.Config) terms {
+	t := terms{Prices: conf.Prices, Policies: map[string]string{}}
+	if len(conf.Prices) == 0 {
+		return t
+	}
+	for i := range conf.Routes {
+		t.Routes = append(t.Routes, conf.Routes[i].Name)
+	}
+	slices.Sort(t.Routes)
+	priced := map[string]bool{}
+	byCost := false // the highest cost is billed
+	for _, p := range conf.Prices {
+		priced[p.Policy] = true
+		if p.Measure == "units" && p.Policy == "" && len(p.FormerPolicies) == 0 {
+			t.Units = conf.Usage.Units
+			byCost = t.Units == ""
+		}
+	}
+	for i := range conf.Policies {
+		p := &conf.Policies[i]
+		setsUnits := byCost && p.Mode == "enforce" && p.Algorithm != "concurrency" && (p.Cost != "1" || p.Settle != "")
+		if priced[p.Name] || p.Name == t.Units || setsUnits {
+			t.Policies[p.Name] = fmt.Sprintf("off=%t cost=%q settle=%q when=%q routes=%q", p.Mode == "off", p.Cost, p.Settle, p.When, p.Routes)
+		}
+	}
+	for _, text := range conf.PolicyBillingWarnings() {
+		t.Warnings = append(t.Warnings, text)
+	}
+	return t
+}
+
+// versionOf returns the terms of a configuration, with their document.
+func (b *Biller) versionOf(conf *config.Config) *version {
+	b.mu.Lock()
+	known := b.terms
+	same := b.conf == conf
+	b.mu.Unlock()
+	if same {
+		return known
+	}
+	v := &version{terms: termsOf(conf)}
+	v.content, _ = encode(context.Background(), v.terms, nil) // strings and numbers can't fail
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.conf = conf
+	b.terms = v
+	return v
+}
+
+// record stores this gateway's terms once, if they are not the fleet's latest, and adds them to c.
+// So a gateway that lags behind an edit does not undo it in the history.
+func (b *Biller) record(ctx context.Context, c *catalog) error {
+	if b.dir.path == "" && b.Database == nil {
+		return nil
+	}
+	if err := b.noting.take(ctx); err != nil {
+		return err
+	}
+	defer b.noting.release()
+	v := b.versionOf(b.Config())
+	sum := checksum(v.content)
+	if sum == b.recorded {
+		return nil
+	}
+	at := time.Now()
+	if n := len(c.prices); n > 0 && c.prices[n-1].at.After(at) { // another gateway's clock is ahead
+		at = c.prices[n-1].at.Add(time.Millisecond)
+	}
+	isLatest := len(c.prices) > 0 && c.prices[len(c.prices)-1].checksum == sum
+	// A gateway that never had prices, such as one that only proxies, has not removed the fleet's.
+	neverPriced := len(v.Prices) == 0 && b.recorded == ""
+	if neverPriced {
+		return nil
+	}
+	if !isLatest {
+		name := pricesName(at, v.content)
+		keeper, err := b.keep(ctx, name, v.content)
+		if err != nil {
+			return fmt.Errorf("record the prices, so that a later edit is noticed: %w", err)
+		}
+		c.add(name, keeper)
+		c.sort()
+	}
+	b.recorded = sum
+	return nil
+}
+
+// maxVersions bounds the versions that one statement reads: the first, and the latest ones.
+const maxVersions = 32
+
+// history returns the terms from a time on. The last are those of conf.
+func (b *Biller) history(ctx context.Context, c *catalog, conf *config.Config, from time.Time) (list []version, unread []finding) {
+	entries := c.pricesSince(from)
+	skipped := max(len(entries)-maxVersions, 0)
+	if skipped > 0 {
+		entries = slices.Concat(entries[:1], entries[1+skipped:])
+	}
+	current := b.versionOf(conf)
+	sum := checksum(current.content)
+	for i, e := range entries {
+		v := version{since: e.at}
+		if i == 1 {
+			v.skipped = skipped
+		}
+		if e.checksum == sum {
+			v.terms = current.terms
+		} else if err := c.read(ctx, e, &v.terms, nil); err != nil {
+			unread = append(unread, notice(kindRepriced, "an edit may have repriced the month: %v", err))
+			continue
+		}
+		list = append(list, v)
+	}
+	if len(entries) == 0 || entries[len(entries)-1].checksum != sum {
+		list = append(list, version{terms: current.terms})
+	}
+	return list, unread
+}

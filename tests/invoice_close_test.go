@@ -1,0 +1,106 @@
+package tests
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"weir/tests/servers"
+)
+
+const closingConfig = `
+admin: {address: "@admin"}
+listeners: [{name: web, address: "@web"}]
+dimensions: [{name: tenant, from: "header:x-tenant"}]
+routes: [{name: search, respond: {body: ok}}]
+prices: [{name: dear, routes: [search], currency: EUR, price: 2}, {name: rest, currency: EUR, price: 0.01}]
+invoices: {seller: "Example Ltd"}
+`
+
+// middayZone returns a zone in which the month does not end within the next hours, and the names of this month and the next.
+func middayZone(t *testing.T) (zone, month, next string) {
+	zone = fmt.Sprintf("Etc/GMT%+d", time.Now().UTC().Hour()-12)
+	location, err := time.LoadLocation(zone)
+	noError(t, err)
+	now := time.Now().In(location)
+	return zone, now.Format("2006-01"), now.AddDate(0, 0, 32-now.Day()).Format("2006-01")
+}
+
+func TestClosedMonthOutlivesItsGateway(t *testing.T) {
+	t.Parallel()
+	zone, month, next := middayZone(t)
+	config := closingConfig + `node: {name: "@node"}
+cluster: {enabled: true, name: test, bind: "@cluster", join: [@seeds], key: "@key"}
+usage: {by: [tenant], timezone: ` + zone + "}"
+	f := startFleetOf(t, nil, config, weirBin, weirBin)
+	a, b := f.nodes[0], f.nodes[1]
+	a.asTenant(t, "acme", "/", 200)
+	b.asTenant(t, "acme", "/", 200)
+	b.asTenant(t, "<b>", "/", 200)
+	a.ctl(t, "invoice --where tenant=acme --html", 0, "This is a draft", "4.00 EUR")
+	a.ctl(t, "invoice close --month "+month, 1, "--early")
+	a.ctl(t, "invoice close --early --month "+month, 0, month+"-000002", "total 6.00 EUR")
+	b.ctl(t, "invoice close --early --csv --month "+month, 0, "4.00,EUR,"+month+"-000002")
+	eventually(t, 5*time.Second, "the audit log has the change", func() bool { return strings.Contains(a.log.String(), "close month") })
+
+	a.asTenant(t, "acme", "/", 200)
+	b.ctl(t, "invoice --json --month "+next, 0, `"late": "`+month+`"`, `"EUR": "2.00"`)
+	a.stop()
+	b.ctl(t, "invoice", 0, month+"-000001", "total 6.00 EUR", "final")
+	b.ctl(t, "invoice --html", 1, "--out")
+	b.ctl(t, "invoice --html --out pages", 0, month+"-000002_acme.html")
+	if page := readPage(t, filepath.Join(b.dir, "pages", month+"-000001_%3Cb%3E.html")); !strings.Contains(page, "&lt;b&gt;") || strings.Contains(page, "acme") {
+		t.Error(page)
+	}
+	if status, page := b.admin("GET", "/api/v1/invoice?tenant=acme&format=html", ""); status != 200 || !strings.Contains(page, "Example Ltd") {
+		t.Error(status, page)
+	}
+	b.apiShows("GET", "usage?format=html", "", 400)
+}
+
+func TestClosedMonthMovesToPostgresAndSurvivesARestore(t *testing.T) {
+	t.Parallel()
+	pg := servers.StartPostgres(t)
+	zone, month, _ := middayZone(t)
+	config := closingConfig + "node: {name: \"@node\", data_dir: data}\nusage: {by: [tenant], timezone: " + zone
+	shared := config + fmt.Sprintf(", postgres: %q}", servers.DSN(pg.Addr))
+	a := startWeir(t, config+"}", map[string]string{"node": "a"})
+	a.asTenant(t, "acme", "/", 200)
+	a.ctl(t, "invoice close --early --month "+month, 0, month+"-000001")
+	a.stop()
+	a.writeConfig(shared)
+	a = a.again()
+	a.ctl(t, "invoice", 0, month+"-000001")
+
+	b := startWeir(t, shared, map[string]string{"node": "b"})
+	b.ctl(t, "invoice", 0, month+"-000001", "total 2.00 EUR")
+	a.stop()
+	pg.SQL("DELETE FROM weir_usage_invoices")
+	b.ctl(t, "invoice close --month last --allow-incomplete", 0, "final")
+	noError(t, os.RemoveAll(filepath.Join(b.dir, "data", "invoices")))
+	b.ctl(t, "invoice", 0, month+"-000001", "total 2.00 EUR")
+}
+
+func TestInvoiceAfterRouteRename(t *testing.T) {
+	t.Parallel()
+	zone, _, _ := middayZone(t)
+	config := closingConfig + "node: {name: a, data_dir: data}\nusage: {by: [tenant], timezone: " + zone + "}"
+	w := startWeir(t, config, nil)
+	w.asTenant(t, "acme", "/", 200)
+	w.stop()
+	w.writeConfig(strings.ReplaceAll(config, "search", "find"))
+	w = w.again()
+	w.ctl(t, "invoice", 1, "give that price former_routes: [search]", "from 2.00 EUR to 0.01 EUR")
+	warned := func() bool {
+		_, body := w.admin("GET", "/api/v1/sinks", "")
+		return strings.Contains(body, "former_routes: [search]")
+	}
+	eventually(t, 20*time.Second, "the status warns", warned)
+	w.rewrite(t, "routes: [find]", "routes: [find], former_routes: [search]")
+	w.apiShows("POST", "config/reload", "", 200)
+	w.ctl(t, "invoice", 0, "total 2.00 EUR")
+	eventually(t, 20*time.Second, "the warning ends", func() bool { return !warned() })
+}

@@ -1,0 +1,158 @@
+package tests
+
+import (
+	"bytes"
+	"context"
+	"flag"
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"runtime"
+	"strings"
+	"testing"
+	"time"
+
+	"weir/tests/servers"
+	"weir/usage"
+	"weir/usage/books"
+	"weir/usage/filebooks"
+	"weir/usage/pgbooks"
+)
+
+var (
+	invoiceReport = flag.String("invoice-report", "", "measure large invoices, and write the report to this file")
+	invoicePayers = flag.Int("invoice-payers", 100_000, "payers in that measurement")
+)
+
+const invoiceReportHead = `# Invoices: time and memory
+
+Written by ~make bench-invoices~ on %d cores, load average %s at the start.
+
+Each of %d payers uses each of 40 routes on one day of the month. Every further day of such traffic is read as well.
+A tenth of the payers have terms of their own: half by a price, and half by an override.
+Time is that of the whole command, with ~--csv~. CPU and the growth of resident memory are those of the gateway that is asked, without PostgreSQL's.
+Memory includes the pages of ~usage.db~ that were read. ~BENCHFLAGS=-invoice-payers=N~ measures another size.
+
+| Usage is in | Step | Time, s | CPU, s | Memory, MB |
+|---|---|--:|--:|--:|
+`
+
+func TestInvoiceSize(t *testing.T) {
+	if *invoiceReport == "" {
+		t.Skip("run make bench-invoices")
+	}
+	payers := *invoicePayers
+	load, _ := os.ReadFile("/proc/loadavg")
+	report := fmt.Sprintf(invoiceReportHead, runtime.NumCPU(), strings.Fields(string(load))[0], payers)
+	config := manyPrices(payers)
+
+	dir := t.TempDir()
+	file, err := filebooks.Open(dir, books.Options{})
+	noError(t, err)
+	fillLastMonth(t, file, payers)
+	clustered := config + `usage: {by: [tenant]}
+cluster: {enabled: true, name: test, bind: "@cluster", join: ["@seed"], key: "` + fleetKey + `"}`
+	seed := freeAddr(t)
+	a := startWeir(t, clustered, map[string]string{"node": "a", "data": dir, "cluster": seed, "seed": seed})
+	b := startWeir(t, clustered, map[string]string{"node": "b", "data": t.TempDir(), "seed": seed})
+	f := &fleet{t: t, nodes: []*weir{a, b}}
+	eventually(t, time.Minute, "the gateways know each other", func() bool { return f.view(0).complete(2) && f.view(1).complete(2) })
+	report += b.measureInvoices(t, "another gateway's file", "draft", payers)
+	report += a.measureInvoices(t, "the file", "draft", payers)
+	report += a.measureCancelled(t, "the file")
+	report += a.measureInvoices(t, "the file", "close", payers)
+	report += a.measureInvoices(t, "the file", "closed month", payers)
+	a.stop()
+	b.stop()
+
+	pg := servers.StartPostgres(t)
+	database, err := pgbooks.Open(pg.DSN, books.Options{})
+	noError(t, err)
+	fillLastMonth(t, database, payers)
+	pg.SQL("ANALYZE")
+	c := startWeir(t, config+fmt.Sprintf("usage: {by: [tenant], postgres: %q}", pg.DSN), map[string]string{"node": "c", "data": t.TempDir()})
+	report += c.measureInvoices(t, "PostgreSQL", "draft", payers)
+	report += c.measureCancelled(t, "PostgreSQL")
+	report += c.measureInvoices(t, "PostgreSQL", "close", payers)
+	noError(t, os.WriteFile(*invoiceReport, []byte(strings.ReplaceAll(report, "~", "`")), 0o644))
+}
+
+// manyPrices returns a configuration in which a tenth of the payers pay 2 EUR for a request, and the others 1 EUR.
+func manyPrices(payers int) string {
+	var b strings.Builder
+	b.WriteString(`node: {name: "@node", data_dir: "@data"}
+admin: {address: "@admin"}
+listeners: [{name: web, address: "@web"}]
+dimensions: [{name: tenant, from: "header:x-tenant"}]
+routes:
+`)
+	for r := range 40 {
+		fmt.Fprintf(&b, "  - {name: route-%d, match: {path: /%[1]d}, respond: {body: ok}}\n", r)
+	}
+	b.WriteString("prices:\n")
+	for i := range payers / 20 {
+		fmt.Fprintf(&b, "  - {name: own-%d, when: tenant == \"tenant-%[1]d\", currency: EUR, price: 2}\n", i)
+	}
+	b.WriteString("  - name: calls\n    currency: EUR\n    price: 1\n    overrides:\n")
+	for i := range payers / 20 {
+		fmt.Fprintf(&b, "      - {when: tenant == \"tenant-%d\", price: 2}\n", payers/20+i)
+	}
+	return b.String()
+}
+
+// fillLastMonth counts one request of each payer on each route, and closes the store.
+func fillLastMonth(t *testing.T, store usage.Books, payers int) {
+	now := time.Now().UTC()
+	record := usage.Record{Journal: "bench", Minute: time.Date(now.Year(), now.Month()-1, 15, 12, 0, 0, 0, time.UTC)}
+	for p := range payers {
+		for r := range 40 {
+			record.Rows = append(record.Rows, usage.Row{
+				Key:    usage.Key{Payer: usage.Payer(fmt.Sprint("tenant=tenant-", p)), Route: fmt.Sprint("route-", r)},
+				Counts: usage.Counts{Requests: 1, Units: 1, BytesIn: 500, BytesOut: 4000, Time: 20 * time.Millisecond},
+			})
+		}
+		batch := 200_000
+		if _, isFile := store.(*filebooks.Books); isFile { // it rewrites the day for each large record
+			batch = 2_000_000
+		}
+		if len(record.Rows) >= batch || p == payers-1 {
+			record.Number++
+			noError(t, store.Take(t.Context(), []usage.Record{record}))
+			record.Rows = record.Rows[:0]
+		}
+	}
+	noError(t, store.Close())
+}
+
+func (w *weir) measureInvoices(t *testing.T, store, step string, payers int) string {
+	args := []string{"invoice"}
+	if step == "close" {
+		args = append(args, "close")
+	}
+	args = append(args, "--month", "last", "--csv", "--allow-incomplete", "--admin", w.addr("admin"))
+	var out []byte
+	var err error
+	began := time.Now()
+	cpu := w.cpu()
+	peak := w.peak(func() { out, err = exec.CommandContext(t.Context(), weirBin, args...).Output() })
+	noError(t, err)
+	if own, plain := bytes.Count(out, []byte(",80.00,EUR")), bytes.Count(out, []byte(",40.00,EUR")); own != payers/10 || own+plain != payers {
+		t.Errorf("%s, %s: %d invoices at their own price, %d at the general one", store, step, own, plain)
+	}
+	return fmt.Sprintf("| %s | %s | %.1f | %.1f | %d |\n", store, step, time.Since(began).Seconds(), (w.cpu() - cpu).Seconds(), peak/1e6)
+}
+
+// measureCancelled leaves after a second, and measures what the gateway does in the five seconds after that.
+func (w *weir) measureCancelled(t *testing.T, store string) string {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+	defer cancel()
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, w.adminURL("/api/v1/invoice?month=last"), nil)
+	noError(t, err)
+	if response, err := http.DefaultClient.Do(r); err == nil {
+		noError(t, response.Body.Close())
+	}
+	cpu := w.cpu()
+	time.Sleep(5 * time.Second)
+	return fmt.Sprintf("| %s | the 5 s after a request is cancelled | | %.1f | |\n", store, (w.cpu() - cpu).Seconds())
+}

@@ -113,6 +113,8 @@ func send[In, Out any](ctx context.Context, f *apiFlags, e api.Endpoint[In, Out]
 		err = fmt.Errorf("%w\nto trust a private authority, pass its certificate with --%scacert", err, f.tlsPrefix)
 	case errors.As(err, new(x509.HostnameError)):
 		err = fmt.Errorf("%w\npass a name that the certificate has with --%sserver-name", err, f.tlsPrefix)
+	case err != nil && strings.Contains(err.Error(), "tls: certificate required"): // crypto/tls exports no type for an alert
+		err = fmt.Errorf("%w\npass a client certificate with --%scert and --%[2]scert-key", err, f.tlsPrefix)
 	}
 	if errors.As(err, new(*api.UnreachableError)) {
 		err = unreachableError{err}

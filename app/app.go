@@ -143,6 +143,7 @@ func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Optio
 		HeldEvents:   events.Held,
 		IsReceiver:   alerting.IsReceiver,
 		Journals:     map[string]func() []string{"usage": usage.Recorder().JournalWarnings, "events": events.JournalWarnings},
+		UsageGaps:    usage.Gaps,
 		Certificates: certificates.Served,
 	})
 	alerts := alerting.New(p, alerting.Sources{

@@ -77,6 +77,9 @@ func (f *booksFlags) print(cmd *cobra.Command, body []byte, t report.Table, gaps
 func warnOfGaps(cmd *cobra.Command, gaps []report.Gap) {
 	for _, g := range gaps {
 		cmd.PrintErrf("incomplete: %s (%s): %s\n", g.Gateway, g.Kind, g.Detail)
+		if g.Fix != "" {
+			cmd.PrintErrf("  to do: %s\n", g.Fix)
+		}
 	}
 }
 
@@ -103,7 +106,7 @@ Gateways whose usage may be missing are named on standard error.`,
 		},
 	}
 	f.add(c, "dimensions, route, policy, hour or day; or total (default usage.by)")
-	c.AddCommand(usageMigrationsCommand())
+	c.AddCommand(gapsCommand(), acceptCommand(), importCommand(), usageMigrationsCommand())
 	c.Flags().String("from", "", "the first day or hour, such as 2026-12-15 or 2026-12-15T09:00")
 	c.Flags().String("to", "", "the first day or hour that is left out")
 	return c

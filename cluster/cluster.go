@@ -48,6 +48,7 @@ type Cluster struct {
 	queue     *queue
 	log       *asyncLog
 	count     counters
+	strangers strangers
 
 	credentials atomic.Pointer[credentials]
 	client      *http.Transport

@@ -133,6 +133,7 @@ func (d delegate) welcome(n *memberlist.Node) error {
 func (d delegate) NotifyConflict(old, other *memberlist.Node) {
 	c := d.c
 	c.count.conflicts.Add(1)
+	c.strangers.note(addrPort(other.Addr, other.Port), old.Name)
 	if old.Name == c.cfg.Name {
 		c.contest()
 		c.log.once("conflict "+old.Name, slog.LevelError, "the name of this node is taken: it cannot join until the other node with that name is gone. Give each node its own name",

@@ -107,15 +107,21 @@ func (r *rejoiner) letBe(a netip.AddrPort, reached, contested bool) {
 // join reports whether the address was reached, whatever came of it.
 func (r *rejoiner) join(a netip.AddrPort) (reached bool) {
 	c := r.c
-	unreachable := c.transport.watch(a)
+	end := c.transport.watch(a)
 	c.count.rejoins.Add(1)
 	_, err := c.list.Join([]string{a.String()})
-	reached = !unreachable()
-	if err != nil && !c.closing() {
-		c.count.rejoinErrors.Add(1)
-		c.log.once("join "+a.String(), slog.LevelWarn, "cannot join a node", "address", a, "error", err)
+	attempt := end()
+	if err == nil || c.closing() {
+		return !attempt.unreachable
 	}
-	return reached
+	c.count.rejoinErrors.Add(1)
+	c.log.once("join "+a.String(), slog.LevelWarn, "cannot join a node", "address", a, "error", err)
+	if attempt.answered.Load() {
+		c.strangers.note(a, "")
+	} else {
+		c.strangers.forget(a)
+	}
+	return !attempt.unreachable
 }
 
 // missing returns the addresses of the seeds and of dead members without those of members, but for the ones that came back. When

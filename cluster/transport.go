@@ -45,8 +45,8 @@ type transport struct {
 
 	mu    sync.Mutex
 	open  map[*stream]struct{}
-	perIP map[netip.Addr]int      // accepted connections
-	dials map[netip.AddrPort]bool // addresses being joined: whether the last attempt got no connection
+	perIP map[netip.Addr]int          // accepted connections
+	dials map[netip.AddrPort]*attempt // by the address being joined
 
 	sent, received     traffic // packets
 	streamOut, inBytes atomic.Uint64
@@ -65,7 +65,7 @@ func listen(cfg *Config) (*transport, error) {
 	}
 	t := &transport{
 		packets: make(chan *memberlist.Packet), streams: make(chan net.Conn), calls: make(chan *stream),
-		open: map[*stream]struct{}{}, perIP: map[netip.Addr]int{}, dials: map[netip.AddrPort]bool{},
+		open: map[*stream]struct{}{}, perIP: map[netip.Addr]int{}, dials: map[netip.AddrPort]*attempt{},
 	}
 	for try := 0; ; try++ { // the free port of one protocol may be taken in the other
 		err = t.bind(bind)
@@ -254,11 +254,12 @@ func (t *transport) uncountLocked(s *stream) {
 // stream is a connection with a bound on what is read from it.
 type stream struct {
 	net.Conn
-	t      *transport
-	ip     netip.Addr // under t.mu; valid while the connection counts in perIP
-	unread []byte     // what route has looked at
-	left   atomic.Int64
-	once   sync.Once
+	t       *transport
+	ip      netip.Addr // under t.mu; valid while the connection counts in perIP
+	unread  []byte     // what route has looked at
+	left    atomic.Int64
+	joining *attempt // nil unless the connection is made to join
+	once    sync.Once
 }
 
 func (s *stream) Read(b []byte) (int, error) {
@@ -274,6 +275,9 @@ func (s *stream) Read(b []byte) (int, error) {
 	n, err := s.Conn.Read(b[:min(int64(len(b)), left)])
 	s.left.Add(-int64(n))
 	s.t.inBytes.Add(uint64(n))
+	if n > 0 && s.joining != nil {
+		s.joining.answered.Store(true)
+	}
 	return n, err
 }
 
@@ -325,11 +329,12 @@ func (t *transport) DialAddressTimeout(a memberlist.Address, timeout time.Durati
 	if err != nil {
 		return nil, err
 	}
-	conn, err := t.dial(netip.AddrPortFrom(to.Addr().Unmap(), to.Port()), min(timeout, dialTimeout))
+	conn, joining, err := t.dial(netip.AddrPortFrom(to.Addr().Unmap(), to.Port()), min(timeout, dialTimeout))
 	if err != nil {
 		return nil, err
 	}
 	s := t.admit(conn, netip.Addr{})
+	s.joining = joining
 	if t.ctx.Err() != nil { // Shutdown may have gone through the open ones already
 		s.Close()
 		return nil, net.ErrClosed
@@ -337,7 +342,8 @@ func (t *transport) DialAddressTimeout(a memberlist.Address, timeout time.Durati
 	return s, nil
 }
 
-func (t *transport) dial(to netip.AddrPort, timeout time.Duration) (net.Conn, error) {
+// dial also returns the attempt to join that address, if there is one.
+func (t *transport) dial(to netip.AddrPort, timeout time.Duration) (net.Conn, *attempt, error) {
 	var conn net.Conn
 	err := errors.New("cut by a test")
 	if !t.blocked(to) {
@@ -345,23 +351,31 @@ func (t *transport) dial(to netip.AddrPort, timeout time.Duration) (net.Conn, er
 		conn, err = d.DialContext(t.ctx, "tcp", to.String())
 	}
 	t.mu.Lock()
-	if _, ok := t.dials[to]; ok {
-		t.dials[to] = err != nil
+	defer t.mu.Unlock()
+	joining := t.dials[to]
+	if joining != nil {
+		joining.unreachable = err != nil
 	}
-	t.mu.Unlock()
-	return conn, err
+	return conn, joining, err
 }
 
-// watch makes dial note for to whether it got a connection; the func returned ends that and reports it.
-func (t *transport) watch(to netip.AddrPort) (unreachable func() bool) {
+// attempt is what became of the connections for one join.
+type attempt struct {
+	unreachable bool        // the last dial failed; under transport.mu until the attempt ends
+	answered    atomic.Bool // the other side sent something
+}
+
+// watch notes what becomes of connections to an address, until end is called.
+func (t *transport) watch(to netip.AddrPort) (end func() *attempt) {
+	joining := new(attempt)
 	t.mu.Lock()
-	t.dials[to] = false
+	t.dials[to] = joining
 	t.mu.Unlock()
-	return func() bool {
+	return func() *attempt {
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		defer delete(t.dials, to)
-		return t.dials[to]
+		delete(t.dials, to)
+		return joining
 	}
 }
 

@@ -106,6 +106,9 @@ func (c *Config) warnOfSecrets(warn func(path, format string, args ...any)) {
 
 // warnOfBilling finds credentials that the books would keep, and prices that may never apply.
 func (c *Config) warnOfBilling(warn func(path, format string, args ...any)) {
+	if c.Cluster.Enabled && len(c.Prices) > 0 && c.Usage.Postgres == "" {
+		warn("prices", "each gateway keeps its usage in its own data_dir, so invoices lack that of a gateway that is gone: set usage.postgres")
+	}
 	for i, name := range c.Usage.By {
 		if c.Usage.Enabled && slices.Contains(c.CredentialDimensions(), name) && !slices.Contains(c.HashedPayers(), name) {
 			warn(fmt.Sprintf("usage.by[%d]", i), "%s looks like a credential, and the books, events and log get it in clear text: add it to usage.hash", name)

@@ -93,6 +93,24 @@ func (f *Fleet) Lost() (names []string) {
 	return names
 }
 
+// Strangers returns the gateways that answer but can't join.
+func (f *Fleet) Strangers() []cluster.Stranger {
+	if f == nil || f.joined.Load() == nil {
+		return nil
+	}
+	return f.joined.Load().Strangers()
+}
+
+// Address returns where the other gateways reach this one. It is empty before Join.
+func (f *Fleet) Address() string {
+	for _, m := range f.members() {
+		if m.Self {
+			return m.Address.String()
+		}
+	}
+	return ""
+}
+
 func (f *Fleet) members() []cluster.Member {
 	if f == nil || f.joined.Load() == nil {
 		return nil

@@ -255,6 +255,8 @@ func describe(c alerts.Condition) (s subject, what string) {
 		return named("", "quota.db"), "cannot be written"
 	case "counts_unshared":
 		return named("Gateway ", l["peer"]), "does not share exact counts"
+	case "usage_gap":
+		return named("The usage of ", l["peer"]), "is incomplete"
 	case "journal":
 		return named("The ", l["journal"]), "journal needs attention"
 	case "certificate_expiring":

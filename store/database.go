@@ -36,6 +36,8 @@ type database struct {
 	name string // for messages
 	lost string // for messages: what moving the file away costs
 
+	newest int64 // the highest version that the caller reads, if it is above version
+
 	mu     sync.Mutex
 	db     *bbolt.DB
 	file   *os.File // holds the lock
@@ -143,10 +145,14 @@ func (s *database) begun(tx *bbolt.Tx) (bool, error) {
 		}
 		return false, nil
 	}
-	if v := meta.Get(versionKey); !bytes.Equal(v, number(version)) {
-		return false, fmt.Errorf("%s has the format %x, this gateway knows %d: start the version that wrote it, or move it away; %s", s.path, v, version, s.lost)
+	v := meta.Get(versionKey)
+	newest := max(version, s.newest)
+	for known := int64(version); known <= newest; known++ {
+		if bytes.Equal(v, number(known)) {
+			return true, nil
+		}
 	}
-	return true, nil
+	return false, fmt.Errorf("%s has the format %x, this gateway knows %d: start the version that wrote it, or move it away; %s", s.path, v, newest, s.lost)
 }
 
 func begin(tx *bbolt.Tx) error {

@@ -12,7 +12,12 @@ type Tables struct{ database }
 
 // OpenTables opens or creates the file, with the locking and checks of [Open]. Errors call it name, and lost says what moving it away costs.
 func OpenTables(path, name, lost string) (*Tables, error) {
-	t := &Tables{database{path: path, name: name, lost: lost}}
+	return OpenTablesUpTo(version, path, name, lost)
+}
+
+// OpenTablesUpTo is OpenTables for a file that may have any version from 1 to newest. A new file has version 1.
+func OpenTablesUpTo(newest int64, path, name, lost string) (*Tables, error) {
+	t := &Tables{database{path: path, name: name, lost: lost, newest: newest}}
 	if err := t.open(); err != nil {
 		return nil, err
 	}
@@ -76,7 +81,19 @@ func (t *Tx) Delete(table string, prefix []byte) {
 		keys = append(keys, key)
 	}
 	for _, key := range keys {
-		t.write(table, func(b *bbolt.Bucket) error { return b.Delete(key) })
+		t.DeleteKey(table, key)
+	}
+}
+
+// DeleteKey removes one key.
+func (t *Tx) DeleteKey(table string, key []byte) {
+	t.write(table, func(b *bbolt.Bucket) error { return b.Delete(key) })
+}
+
+// SetVersion sets the file's version. Programs that know only lower ones then refuse the file.
+func (t *Tx) SetVersion(n int64) {
+	if !bytes.Equal(t.Get(string(metaName), versionKey), number(n)) {
+		t.Put(string(metaName), versionKey, number(n))
 	}
 }
 

@@ -56,6 +56,7 @@ var (
 
 	usagePayers       = desc("usage_payers", "Recent payers in memory, at most `usage.payers`.")
 	usageOverflow     = desc("usage_overflow_total", "Requests counted as `weir:overflow` because there were too many payers.")
+	usageGaps         = desc("usage_gaps", "Gaps in the fleet's usage of this month and the last that nobody has accepted.")
 	usageJournalBytes = desc("usage_journal_bytes", "Size of the usage records that wait for a sink.")
 	usageJournalFull  = desc("usage_journal_full_ratio", "How full the usage journal is. At 1 it drops its oldest records.")
 	usageJournalUp    = desc("usage_journal_up", "Is 0 if the usage journal cannot be written, else 1.")

@@ -20,6 +20,7 @@ type UsageStats struct {
 	JournalBytes   int64
 	JournalFull    float64 // from 0 to 1
 	JournalFailing bool
+	Gaps           int // open ones, in this month and the last
 }
 
 func (s sink) sinks(all []SinkStats) {
@@ -36,6 +37,7 @@ func (s sink) sinks(all []SinkStats) {
 func (s sink) usage(st UsageStats) {
 	s.gauge(usagePayers, float64(st.Payers))
 	s.counter(usageOverflow, st.Overflow)
+	s.gauge(usageGaps, float64(st.Gaps))
 	s.gauge(usageJournalBytes, float64(st.JournalBytes))
 	s.gauge(usageJournalFull, st.JournalFull)
 	s.gauge(usageJournalUp, oneIf(!st.JournalFailing))

@@ -106,7 +106,7 @@ func TestLongUsageOnABadDisk(t *testing.T) {
 			stopped.signal(syscall.SIGTERM)
 			stopped.endsWithin(5 * time.Second)
 			c.mend(d)
-			if code := stopped.wait(10 * time.Second); code != 0 || !strings.Contains(stopped.log.String(), "usage records were not saved") {
+			if code := stopped.wait(10 * time.Second); code != 1 || !strings.Contains(stopped.log.String(), "usage is lost") {
 				t.Errorf("exit code %d\n%s", code, stopped.log.String())
 			}
 			stopMetered(w)

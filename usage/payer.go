@@ -55,6 +55,16 @@ func (p Payer) Get(dimension string) string {
 	return ""
 }
 
+// Includes reports whether p has all of o's dimensions, with the same values.
+func (p Payer) Includes(o Payer) bool {
+	for name, value := range o.All() {
+		if p.Get(name) != value {
+			return false
+		}
+	}
+	return true
+}
+
 // Only returns the payer without the dimensions that by does not name. ByPayer names them all.
 func (p Payer) Only(by []string) Payer {
 	if slices.Contains(by, ByPayer) {

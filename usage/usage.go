@@ -66,6 +66,21 @@ type Record struct {
 	Rows    []Row     // their keys may overlap
 }
 
+// Requests returns how many requests the record has admitted, and how many of them it counts as Overflow.
+func (r *Record) Requests() (all, overflow int64) {
+	for i := range r.Rows {
+		row := &r.Rows[i]
+		if row.Policy != "" && !strings.HasPrefix(row.Policy, PolicySeparator) {
+			continue // not among the totals
+		}
+		all += row.Requests
+		if strings.HasSuffix(string(row.Payer), "="+Overflow) {
+			overflow += row.Requests
+		}
+	}
+	return all, overflow
+}
+
 // Sink takes records.
 type Sink interface {
 	// Take stores the records durably, or returns an error. They may be of several journals, and are in order within each.
@@ -100,6 +115,8 @@ type Query struct {
 	Where    map[string]string // values as they are stored; a dimension that a payer lacks is ""
 	// Among lists the wanted values of some dimensions in By, to save work. The answer may have other values too.
 	Among map[string][]string `json:",omitempty"`
+	// Skip names the parts of a file to leave out, because another store has them too.
+	Skip []string `json:",omitempty"`
 }
 
 // Sum is one line of an answer. What the query does not group by is zero, and Payer has only the dimensions that it groups by.

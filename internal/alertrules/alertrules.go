@@ -21,6 +21,7 @@ import (
 	"weir/internal/secretwatch"
 	"weir/telemetry"
 	"weir/tls"
+	"weir/usage/report"
 )
 
 // acmeTimeout is how long a domain may wait for its first certificate without an alert.
@@ -39,6 +40,7 @@ type Sources struct {
 	HeldEvents   func() []events.Held
 	IsReceiver   func(sink string) bool     // a failing alert receiver can't be told about itself
 	Journals     map[string]func() []string // the warnings of each journal, by its name
+	UsageGaps    func() []report.Gap
 	Certificates func() (served []tls.CertInfo, ok bool)
 }
 
@@ -60,6 +62,7 @@ func (r *Rules) Conditions() []alerts.Condition {
 	r.stores(conf.Alerts.After)
 	r.settles(conf.Alerts.After)
 	r.counts(conf)
+	r.gaps(conf.Alerts.After)
 	r.certificates(conf)
 	r.analytics()
 	return r.found
@@ -169,6 +172,17 @@ func (r *Rules) counts(conf *config.Config) {
 	for _, name := range unshared.Older {
 		r.add("counts_unshared", alerts.Warning, upgradeTakes, alerts.Labels{"peer": name},
 			"gateway %s runs an older version of weir, so shared counts are not exact: upgrade it", name)
+	}
+}
+
+// gaps adds one condition for each gateway and kind of gap.
+func (r *Rules) gaps(after time.Duration) {
+	seen := map[[2]string]bool{}
+	for _, g := range r.from.UsageGaps() {
+		if cause := [2]string{g.Gateway, g.Kind}; !seen[cause] {
+			seen[cause] = true
+			r.add("usage_gap", alerts.Critical, after, alerts.Labels{"peer": g.Gateway, "cause": g.Kind}, "%s", g)
+		}
 	}
 }
 

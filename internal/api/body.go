@@ -31,17 +31,25 @@ var yamlMedia = []string{
 // anyMedia allows every Content-Type.
 const anyMedia = "*/*"
 
-// read returns r's body as UTF-8, if it fits limit and has one of the media types. The type "" allows a missing Content-Type.
+// read returns r's body as UTF-8, if it fits limit and has one of the media types.
 func read(w http.ResponseWriter, r *http.Request, limit int64, media []string) ([]byte, error) {
+	if err := checkMedia(w, r, media); err != nil {
+		return nil, err
+	}
+	return readAny(w, r, limit)
+}
+
+// checkMedia refuses a body that has none of the media types. The type "" allows a missing Content-Type.
+func checkMedia(w http.ResponseWriter, r *http.Request, media []string) error {
 	sent := r.Header.Get("Content-Type")
 	got, _, err := mime.ParseMediaType(sent)
 	readable := err == nil || sent == ""
 	if slices.Contains(media, anyMedia) || readable && slices.Contains(media, got) {
-		return readAny(w, r, limit)
+		return nil
 	}
 	w.Header().Set("Accept", strings.Join(media, ", "))
 	detail := fmt.Sprintf("Content-Type must be %s, not %s.", strings.Join(media, " or "), Quote(sent))
-	return nil, &Problem{Status: http.StatusUnsupportedMediaType, Detail: detail}
+	return &Problem{Status: http.StatusUnsupportedMediaType, Detail: detail}
 }
 
 func readAny(w http.ResponseWriter, r *http.Request, limit int64) ([]byte, error) {

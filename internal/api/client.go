@@ -126,11 +126,15 @@ func (c *Client) encode(ctx context.Context, s *Spec, request reflect.Value) (*h
 	query := url.Values{}
 	header := http.Header{}
 	var body []byte
+	var stream io.Reader
 	for _, f := range fieldsOf(request.Type()) {
 		v := request.FieldByIndex(f.Index)
 		switch {
 		case f.in == inPath:
 			path = strings.Replace(path, "{"+f.name+"}", url.PathEscape(f.format(v)[0]), 1)
+		case f.in == inBody && f.name == "stream":
+			stream = v.Interface().(io.Reader)
+			header.Set("Content-Type", s.Media[0])
 		case f.in == inBody && f.name == "text":
 			body = v.Bytes()
 			header.Set("Content-Type", s.Media[0])
@@ -159,7 +163,10 @@ func (c *Client) encode(ctx context.Context, s *Spec, request reflect.Value) (*h
 	if c.Token != "" {
 		header.Set("Authorization", "Bearer "+c.Token)
 	}
-	r, err := http.NewRequestWithContext(ctx, s.Method(), strings.TrimSuffix(c.URL(), "/")+path, bytes.NewReader(body))
+	if stream == nil {
+		stream = bytes.NewReader(body)
+	}
+	r, err := http.NewRequestWithContext(ctx, s.Method(), strings.TrimSuffix(c.URL(), "/")+path, stream)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrAddress, err)
 	}

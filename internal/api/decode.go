@@ -102,6 +102,10 @@ func (c *Call) decodeBody(request any, f field, v reflect.Value) error {
 	if v.Kind() == reflect.Pointer && c.r.ContentLength == 0 { // the body is optional
 		return nil
 	}
+	if f.name == "stream" {
+		v.Set(reflect.ValueOf(http.MaxBytesReader(c.w, c.r.Body, c.spec.MaxBody)))
+		return checkMedia(c.w, c.r, c.spec.Media)
+	}
 	body, err := read(c.w, c.r, c.spec.MaxBody, c.spec.Media)
 	if err != nil {
 		return err

@@ -126,6 +126,8 @@ func requestBody(s *Spec, f field, types schemas) object {
 	optional := f.Type.Kind() == reflect.Pointer
 	content := object{}
 	switch {
+	case f.name == "stream":
+		content[s.Media[0]] = object{"schema": object{"type": "string", "format": "binary"}}
 	case f.name == "json" && optional:
 		content[mediaJSON] = object{"schema": types.of(f.Type.Elem())}
 	case f.name == "json":

@@ -114,6 +114,9 @@ var floors = map[string][]string{
 	"alerts":          {"internal/...", "store"},
 	"alerts/receiver": {"internal/...", "alerts", "events/webhook"},
 
+	"internal/usagearchive": {},
+	"internal/proof":        {"internal/backoff", "internal/rpc", "internal/statefile", "cluster", "usage", "usage/...", "golang.org/x/sys"},
+
 	"internal/secretwatch": {"config", "internal/backoff", "internal/filewatch", "internal/pemfile"},
 
 	"console": {},
@@ -125,8 +128,8 @@ var floors = map[string][]string{
 
 	"fleet":                  {"internal/...", "limiter", "cluster", "config", "gateway", "gateway/load", "gateway/policy", "gateway/quota", "telemetry"},
 	"internal/component":     {"internal/api", "config", "telemetry"},
-	"internal/component/...": {"internal/...", "internal/billing", "internal/api", "internal/apiserver", "internal/component/...", "alerts/...", "analytics/...", "balancer", "config", "control/...", "events/...", "fleet", "gateway/...", "overlay", "overview", "simulate/...", "store", "strict", "telemetry/...", "tls", "usage/...", "golang.org/x"},
-	"internal/alertrules":    {"internal/...", "internal/api", "alerts", "analytics/...", "config", "events", "fleet", "gateway", "telemetry", "tls"},
+	"internal/component/...": {"internal/...", "internal/billing", "internal/api", "internal/proof", "internal/apiserver", "internal/component/...", "alerts/...", "analytics/...", "balancer", "config", "control/...", "events/...", "fleet", "gateway/...", "overlay", "overview", "simulate/...", "store", "strict", "telemetry/...", "tls", "usage/...", "golang.org/x"},
+	"internal/alertrules":    {"internal/...", "internal/api", "alerts", "analytics/...", "config", "events", "fleet", "gateway", "telemetry", "tls", "usage/report"},
 
 	"app":  {"internal/alertrules", "internal/api", "internal/component/...", "config", "fleet", "gateway", "gateway/explain", "telemetry", "usage/report"},
 	"demo": {"internal/api", "loadgen"},
@@ -135,7 +138,7 @@ var floors = map[string][]string{
 }
 
 // upper are the internal packages that stand above the request path, so internal/... does not include them.
-var upper = []string{"internal/billing", "internal/api", "internal/apiserver", "internal/component", "internal/alertrules"}
+var upper = []string{"internal/billing", "internal/api", "internal/apiserver", "internal/component", "internal/alertrules", "internal/proof"}
 
 // stages are the floors of the request path, lowest first. Each may import the ones before it, and what the whole path stands on.
 var stages = [][]string{

@@ -221,10 +221,7 @@ func move(m *model, server *servers.Postgres) {
 	must(m, os.WriteFile(path, copies[1], 0o600))
 	m.audit(filebooks.MoveTo(dir, target))
 	must(m, os.WriteFile(path, copies[0], 0o600))
-	if err := filebooks.MoveTo(dir, target).Take(ctx, nil); err == nil || !strings.Contains(err.Error(), "count twice") {
-		m.Errorf("an older copy of the file: %v", err)
-	}
-	m.audit(target)
+	m.audit(filebooks.MoveTo(dir, target)) // an older copy adds nothing
 }
 
 func TestClockChanges(t *testing.T) {

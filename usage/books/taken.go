@@ -1,10 +1,8 @@
 package books
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
@@ -14,24 +12,17 @@ import (
 // Journal says which records of a journal a store has. Its JSON is a stored format.
 type Journal struct {
 	Gateway string      `json:"gateway"`
-	Taken   [][2]uint64 `json:"taken"` // the first and last number of each run, in order
+	Taken   [][2]uint64 `json:"taken"`            // the first and last number of each run, in order
+	Ranges  []Range     `json:"ranges,omitempty"` // describe Taken, except what older versions took
 }
 
 // Add notes the numbers from first to last, and reports whether any is new.
 func (j *Journal) Add(first, last uint64) bool {
-	var runs [][2]uint64
-	for _, run := range j.Taken {
-		switch {
-		case run[0] <= first && last <= run[1]:
-			return false
-		case run[1]+1 < first || last+1 < run[0]:
-			runs = append(runs, run)
-		default:
-			first, last = min(first, run[0]), max(last, run[1])
-		}
+	added := Numbers{{first, last}}
+	if len(added.Minus(j.Taken)) == 0 {
+		return false
 	}
-	j.Taken = append(runs, [2]uint64{first, last})
-	slices.SortFunc(j.Taken, func(a, b [2]uint64) int { return cmp.Compare(a[0], b[0]) })
+	j.Taken = added.Plus(j.Taken)
 	return true
 }
 
@@ -51,7 +42,13 @@ func JournalsOf(records []usage.Record) Journals {
 func (js Journals) Take(records []usage.Record, zone *time.Location) map[Period]*usage.Adder {
 	hours := map[Period]*usage.Adder{}
 	for _, r := range records {
-		if !js[r.Journal].Add(r.Number, r.Number) || len(r.Rows) == 0 {
+		j := js[r.Journal]
+		if !j.Add(r.Number, r.Number) {
+			continue
+		}
+		requests, _ := r.Requests()
+		j.describe(Range{First: r.Number, Last: r.Number, From: r.Minute.Unix(), To: r.Minute.Unix(), Requests: requests})
+		if len(r.Rows) == 0 {
 			continue
 		}
 		p := Period{DayOf(r.Minute, zone), HourOf(r.Minute, zone)}

@@ -1,7 +1,7 @@
 // Package filebooks keeps one gateway's usage in a file.
 //
-// Each hour and each day is one block of sums. Take only appends a small block, and every few minutes merges those into the large ones.
-// A query reads both kinds.
+// Each hour and each day is one block of sums for each run of the gateway. Take only appends a small block, and every few minutes
+// merges those into the large ones. A query reads both kinds.
 package filebooks
 
 import (
@@ -11,6 +11,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"weir/store"
@@ -20,6 +21,7 @@ import (
 
 const (
 	fileName = "usage.db"
+	version  = 2 // has parts, which version 1 would count twice when it merges blocks
 	lost     = "this gateway's recorded usage is then lost"
 
 	// Take merges the recent blocks when they reach either bound.
@@ -29,11 +31,16 @@ const (
 
 // The tables. A span is its start and end, and a period is its day's span and its own. Numbers have 8 bytes, big endian.
 const (
-	merged   = "sums"     // period → block
-	recent   = "recent"   // hour's period, serial number → block that neither the hour nor its day has yet
+	merged   = "sums"     // period, part → block
+	recent   = "recent"   // hour's period, serial number, part → block that neither the hour nor its day has yet
 	folded   = "folded"   // day's span → nothing
 	deleted  = "deleted"  // day's span → nothing
 	journals = "journals" // name → books.Journal as JSON
+)
+
+const (
+	periodKeySize = 32
+	serialSize    = 8
 )
 
 func spanKey(s books.Span) []byte {
@@ -46,7 +53,9 @@ func spanOf(key []byte) books.Span {
 
 func periodKey(p books.Period) []byte { return append(spanKey(p.Day), spanKey(p.Span)...) }
 
-// Books implements usage.Books.
+func periodOf(key []byte) books.Period { return books.Period{Day: spanOf(key), Span: spanOf(key[16:])} }
+
+// Books implements usage.Books and books.Inventory.
 type Books struct {
 	file    *store.Tables
 	options books.Options
@@ -65,7 +74,9 @@ func Open(dir string, options books.Options) (*Books, error) {
 // Exist reports whether dir may have books. It is false only if they are certainly missing.
 func Exist(dir string) bool { return exists(filepath.Join(dir, fileName)) }
 
-func openFile(path string) (*store.Tables, error) { return store.OpenTables(path, "usage books", lost) }
+func openFile(path string) (*store.Tables, error) {
+	return store.OpenTablesUpTo(version, path, "usage books", lost)
+}
 
 // Close closes the file.
 func (b *Books) Close() error { return b.file.Close() }
@@ -81,15 +92,17 @@ func (b *Books) Take(_ context.Context, records []usage.Record) error {
 		for _, block := range tx.Scan(recent, nil) {
 			blocks, size = blocks+1, size+len(block)
 		}
-		for hour, sums := range taken.Take(records, b.options.Location()) {
-			block := encode(sums.Rows())
-			blocks, size = blocks+1, size+len(block)
-			tx.Put(recent, binary.BigEndian.AppendUint64(periodKey(hour), uint64(blocks)), block)
+		for part := range taken {
+			own := slices.DeleteFunc(slices.Clone(records), func(r usage.Record) bool { return r.Journal != part })
+			for hour, sums := range taken.Take(own, b.options.Location()) {
+				block := encode(sums.Rows())
+				blocks++
+				size += len(block)
+				key := binary.BigEndian.AppendUint64(periodKey(hour), uint64(blocks))
+				tx.Put(recent, append(key, part...), block)
+			}
 		}
-		for name, journal := range taken {
-			text, _ := json.Marshal(journal) // strings and numbers cannot fail
-			tx.Put(journals, []byte(name), text)
-		}
+		writeJournals(tx, taken)
 		if blocks < maxRecentBlocks && size < maxRecentBytes {
 			return nil
 		}
@@ -115,25 +128,30 @@ func readJournals(tx *store.Tx, into books.Journals) error {
 // merge adds the recent blocks to their hours and days.
 func merge(tx *store.Tx) error {
 	r := newReader(nil)
-	for _, p := range periods(tx, recent) {
-		sums := books.Sums{}
-		if err := r.read(tx, p, sums); err != nil {
-			return err
+	for part, periods := range periodsByPart(tx, recent) {
+		for _, p := range periods {
+			sums := books.Sums{}
+			if err := r.read(tx, p, only(part), sums); err != nil {
+				return err
+			}
+			tx.Put(merged, mergedKey(p, part), encode(sums.Rows()))
 		}
-		tx.Put(merged, periodKey(p), encode(sums.Rows()))
 	}
 	tx.Delete(recent, nil)
 	return nil
 }
 
-// read adds all blocks of a period to sums.
-func (r reader) read(tx *store.Tx, p books.Period, sums books.Sums) error {
+// read adds a period's blocks of the selected parts to sums.
+func (r reader) read(tx *store.Tx, p books.Period, selected selection, sums books.Sums) error {
 	prefixes := map[string][]byte{merged: periodKey(p), recent: periodKey(p)}
 	if p.IsDay() {
 		prefixes[recent] = spanKey(p.Day)
 	}
 	for table, prefix := range prefixes {
-		for _, block := range tx.Scan(table, prefix) {
+		for key, block := range tx.Scan(table, prefix) {
+			if !selected(partOf(table, key)) {
+				continue
+			}
 			if err := r.add(sums, block); err != nil {
 				return err
 			}
@@ -147,7 +165,7 @@ func periods(tx *store.Tx, tables ...string) (list []books.Period) {
 	seen := map[books.Period]bool{}
 	for _, table := range tables {
 		for key := range tx.Scan(table, nil) {
-			own := books.Period{Day: spanOf(key), Span: spanOf(key[16:])}
+			own := periodOf(key)
 			for _, p := range [...]books.Period{own.WholeDay(), own} {
 				if !seen[p] {
 					seen[p], list = true, append(list, p)
@@ -177,10 +195,11 @@ func (b *Books) Query(ctx context.Context, q usage.Query) (answer []usage.Sum, e
 			return err
 		}
 		r := newReader(&q)
+		selected := except(q.Skip)
 		for start, periods := range plan {
 			sums := books.Sums{}
 			for _, p := range periods {
-				if err := cmp.Or(ctx.Err(), r.read(tx, p, sums)); err != nil {
+				if err := cmp.Or(ctx.Err(), r.read(tx, p, selected, sums)); err != nil {
 					return err
 				}
 				if len(answer)+len(sums) > books.MaxSums {

@@ -30,7 +30,7 @@ func (b *Books) LargestPayers(ctx context.Context, from, to time.Time, n int) (m
 		}
 		sums := books.Sums{}
 		r := newReader(&usage.Query{By: []string{usage.ByPayer}})
-		if err := b.file.View(func(tx *store.Tx) error { return r.read(tx, p, sums) }); err != nil {
+		if err := b.file.View(func(tx *store.Tx) error { return r.read(tx, p, except(nil), sums) }); err != nil {
 			return nil, err
 		}
 		for key, counts := range sums {

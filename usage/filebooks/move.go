@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"time"
 
-	"weir/store"
 	"weir/usage"
 	"weir/usage/books"
 )
@@ -48,6 +47,18 @@ func (m *mover) Fold(ctx context.Context, now time.Time) error {
 	return m.Importer.Fold(ctx, now)
 }
 
+// Held implements books.Inventory, if the target does.
+func (m *mover) Held(ctx context.Context, names ...string) (books.Journals, error) {
+	target, ok := m.Importer.(books.Inventory)
+	if !ok {
+		return nil, errors.ErrUnsupported
+	}
+	if err := m.finish(ctx); err != nil {
+		return nil, err
+	}
+	return target.Held(ctx, names...)
+}
+
 func (m *mover) finish(ctx context.Context) error {
 	select {
 	case m.turn <- struct{}{}:
@@ -67,7 +78,7 @@ func (m *mover) finish(ctx context.Context) error {
 func (m *mover) step(ctx context.Context) error {
 	switch moving := m.path + ".moving"; {
 	case exists(moving):
-		if err := export(ctx, moving, m.Importer); err != nil {
+		if err := export(ctx, moving, m.Importer.Import); err != nil {
 			return fmt.Errorf("now named %s: %w", filepath.Base(moving), err)
 		}
 		return os.Rename(moving, m.path+".moved-"+time.Now().UTC().Format("20060102T150405.000"))
@@ -88,25 +99,4 @@ func (m *mover) step(ctx context.Context) error {
 func exists(path string) bool {
 	_, err := os.Stat(path)
 	return !errors.Is(err, fs.ErrNotExist)
-}
-
-func export(ctx context.Context, path string, target books.Importer) error {
-	file, err := openFile(path)
-	if err != nil {
-		return err
-	}
-	defer file.Close()
-	return file.View(func(tx *store.Tx) error {
-		h := books.History{Index: index(tx), Journals: books.Journals{}, Read: func(p books.Period) (books.Sums, error) {
-			sums := books.Sums{}
-			return sums, newReader(nil).read(tx, p, sums)
-		}}
-		for name := range tx.Scan(journals, nil) {
-			h.Journals[string(name)] = new(books.Journal)
-		}
-		if err := readJournals(tx, h.Journals); err != nil {
-			return err
-		}
-		return target.Import(ctx, h)
-	})
 }

@@ -17,10 +17,11 @@ func (b *Books) Scan(ctx context.Context, q usage.Query, visit func(usage.Sum)) 
 			return err
 		}
 		r := newReader(&q)
+		selected := except(q.Skip)
 		for start, periods := range plan {
 			r.visit = func(key usage.Key, counts usage.Counts) { visit(usage.Sum{Key: key, Start: start, Counts: counts}) }
 			for _, p := range periods {
-				if err := cmp.Or(r.read(tx, p, nil), ctx.Err()); err != nil {
+				if err := cmp.Or(r.read(tx, p, selected, nil), ctx.Err()); err != nil {
 					return err
 				}
 			}

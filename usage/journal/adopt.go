@@ -53,6 +53,9 @@ func (j *Journal) load(s *series) (segments []*segment, err error) {
 	if text, err := os.ReadFile(filepath.Join(j.dir(s), cursorsFile)); err == nil && json.Unmarshal(text, &cursors) == nil && cursors != nil {
 		s.cursors = cursors
 	}
+	j.mu.Lock()
+	j.skipRetainedLocked(s, j.readers...)
+	j.mu.Unlock()
 	files, err := os.ReadDir(j.dir(s))
 	for _, f := range files {
 		g := &segment{series: s}

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"syscall"
 	"time"
 
 	"weir/internal/statefile"
@@ -79,7 +80,11 @@ func (j *Journal) save(closing bool) {
 	}
 
 	j.mu.Lock()
-	j.err, j.busySince = err, time.Time{}
+	j.err = err
+	j.busySince = time.Time{}
+	if errors.Is(err, syscall.ENOSPC) {
+		j.makeRoomLocked()
+	}
 	j.mu.Unlock()
 }
 

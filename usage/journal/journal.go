@@ -30,7 +30,7 @@ const (
 type Options struct {
 	Dir      string // created with the first entry; "" keeps entries only in memory
 	MaxBytes int64
-	Retain   time.Duration // how long acknowledged entries are kept for Rewind, if there is room
+	Retain   time.Duration // how long acknowledged entries are kept for Rewind, in up to a quarter of MaxBytes
 	Log      *slog.Logger
 }
 
@@ -172,16 +172,6 @@ func (j *Journal) dropLocked(s *segment) {
 	}
 	s.data = nil
 	j.segments, j.obsolete = slices.Delete(j.segments, i, i+1), append(j.obsolete, s)
-}
-
-// reclaimLocked drops the segments that all readers have acknowledged.
-func (j *Journal) reclaimLocked() {
-	for _, s := range slices.Clone(j.segments) {
-		if !j.wantedLocked(s) && max(0, time.Since(s.until)) >= j.options.Retain {
-			j.dropLocked(s)
-		}
-	}
-	signal(j.wake)
 }
 
 // wantedLocked reports whether a reader has yet to acknowledge some of s.

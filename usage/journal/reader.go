@@ -22,6 +22,9 @@ func (j *Journal) Reader(name string) *Reader {
 	defer j.mu.Unlock()
 	r := &Reader{journal: j, name: name, ready: make(chan struct{}, 1)}
 	j.readers = append(j.readers, r)
+	for _, s := range j.all {
+		j.skipRetainedLocked(s, r)
+	}
 	return r
 }
 
@@ -102,7 +105,9 @@ func (r *Reader) Ack(e Entry) {
 	defer j.mu.Unlock()
 	for _, s := range j.all {
 		if s.name == e.Series && e.Number > s.cursors[r.name] {
-			s.cursors[r.name], s.moved = e.Number, true
+			s.cursors[r.name] = e.Number
+			s.moved = true
+			j.noteAcknowledgedLocked(s)
 		}
 	}
 	j.reclaimLocked()

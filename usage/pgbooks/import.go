@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -16,7 +17,15 @@ const (
 	readParts = `SELECT json_object_agg(part, true) FROM weir_usage_imports WHERE history = $1::text`
 	addPart   = `INSERT INTO weir_usage_imports VALUES ($1::text, $2::text)` // the primary key refuses a repeat
 	partRows  = 10_000                                                       // keeps transactions short; stored part names depend on it
+
+	// While an import runs, each of its journals is a part of this history.
+	unfinished     = "unfinished"
+	markUnfinished = `INSERT INTO weir_usage_imports SELECT '` + unfinished + `', json_object_keys($1::json) ON CONFLICT DO NOTHING`
+	markFinished   = `DELETE FROM weir_usage_imports WHERE history = '` + unfinished + `' AND part IN (SELECT json_object_keys($1::json))`
 )
+
+// errHeld ends the import of a history whose records the database has.
+var errHeld = errors.New("the database has these records")
 
 // Import implements books.Importer. The records that a history holds identify it.
 func (b *Books) Import(ctx context.Context, h books.History) error {
@@ -28,7 +37,10 @@ func (b *Books) Import(ctx context.Context, h books.History) error {
 	if err := get(ctx, b.writer, &job.done, readParts, job.id); err != nil {
 		return err
 	}
-	if err := job.journals(ctx); err != nil {
+	switch err := job.journals(ctx); {
+	case errors.Is(err, errHeld):
+		return nil
+	case err != nil:
 		return err
 	}
 	for _, p := range h.Periods {
@@ -36,7 +48,7 @@ func (b *Books) Import(ctx context.Context, h books.History) error {
 			return err
 		}
 	}
-	return nil
+	return write(ctx, b.writer, sql(markFinished, h.Journals))
 }
 
 type importJob struct {
@@ -57,15 +69,14 @@ func (job importJob) journals(ctx context.Context) error {
 		stored[name] = &books.Journal{Gateway: j.Gateway}
 	}
 	return job.changeJournals(ctx, stored, func() ([]postgres.Statement, error) {
-		for name, j := range job.history.Journals {
-			for _, run := range j.Taken {
-				if slices.ContainsFunc(stored[name].Taken, func(has [2]uint64) bool { return has[0] <= run[1] && run[0] <= has[1] }) {
-					return nil, fmt.Errorf("PostgreSQL already has some of its records (journal %s), which would count twice: move the file away", name)
-				}
-				stored[name].Add(run[0], run[1])
-			}
+		switch lacking := stored.Lacks(job.history.Journals); {
+		case lacking == 0:
+			return nil, errHeld
+		case lacking < job.history.Journals.Size():
+			return nil, errors.New("PostgreSQL already has some of its records, which would count twice: move the file away")
 		}
-		statements := []postgres.Statement{sql(addPart, job.id, part)}
+		stored.Merge(job.history.Journals)
+		statements := []postgres.Statement{sql(addPart, job.id, part), sql(markUnfinished, job.history.Journals)}
 		if end := job.history.DeletedBefore; end != 0 {
 			statements = append(statements, sql(markDeleted, end))
 		}

@@ -15,10 +15,10 @@ import (
 const (
 	readJournals = `SELECT json_object_agg(journal, j) FROM weir_usage_journals j WHERE journal = ANY (ARRAY(SELECT json_object_keys($1::json)))`
 	// If a journal has changed since it was read, the NULL undoes the transaction. A write that timed out can still commit in between.
-	swapJournal = `INSERT INTO weir_usage_journals (journal, gateway, taken)
+	swapJournal = `INSERT INTO weir_usage_journals (journal, gateway, taken, ranges)
 		SELECT $1::text, $2::text, CASE coalesce((SELECT taken FROM weir_usage_journals WHERE journal = $1), 'null')
-			WHEN $3::json::jsonb THEN $4::json::jsonb END
-		ON CONFLICT (journal) DO UPDATE SET taken = excluded.taken, taken_at = now()`
+			WHEN $3::json::jsonb THEN $4::json::jsonb END, $5::json::jsonb
+		ON CONFLICT (journal) DO UPDATE SET taken = excluded.taken, ranges = excluded.ranges, taken_at = now()`
 	notNullViolation = "23502"
 
 	// Units stop here, as in usage.Counts. A client may choose its cost, and an overflow would block all later records.
@@ -78,7 +78,7 @@ func (b *Books) changeJournals(ctx context.Context, journals books.Journals, cha
 	}
 	var swaps []postgres.Statement
 	for name, j := range journals {
-		swaps = append(swaps, sql(swapJournal, name, j.Gateway, before[name], j.Taken))
+		swaps = append(swaps, sql(swapJournal, name, j.Gateway, before[name], j.Taken, j.Ranges))
 	}
 	err = write(ctx, b.writer, append(swaps, statements...)...)
 	if postgres.Code(err) == notNullViolation {

@@ -103,14 +103,7 @@ func (r *Recorder) sendToBooks(ctx context.Context, from *journal.Reader, entrie
 	}
 	more, _ := from.After(entries[len(entries)-1]) // the end of a file need not cost a transaction; the next Read reports an error
 	entries = append(entries, more...)
-	d, records := acquireDecoder(), make([]usage.Record, len(entries))
-	defer d.release()
-	for i, e := range entries {
-		if records[i], err = d.record(e); err != nil {
-			return nil, err
-		}
-	}
-	return &entries[len(entries)-1], books.Take(ctx, records)
+	return &entries[len(entries)-1], send(ctx, books, entries)
 }
 
 // fold folds the books at the start, and then every hour.

@@ -95,6 +95,9 @@ func (r *Recorder) runRound(ctx context.Context, d *delivery) sink.Result {
 	d.mu.Unlock()
 	defer close(this.done)
 
+	if d == r.books {
+		r.rewind()
+	}
 	taken, err := r.catchUp(ctx, d)
 	this.err = err
 	switch {

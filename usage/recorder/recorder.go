@@ -62,6 +62,7 @@ type Recorder struct {
 	mu         sync.Mutex
 	deliveries []*delivery
 	hooks      []func(usage.Record)
+	resend     map[string]uint64 // see Resend
 	overflow   uint64
 	overflowAt time.Time
 }

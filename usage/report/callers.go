@@ -152,7 +152,7 @@ func (c *Callers) read(ctx context.Context, r *round, question string, b *batch)
 		err = ErrBusy
 	}
 	if err == nil && r.view == nil {
-		r.view, err = c.reader.Survey(ctx)
+		r.view, err = c.reader.survey(ctx, false)
 	}
 	c.mu.Lock()
 	if r.waiting[question] == b {

@@ -25,6 +25,7 @@ func (v *View) Query(ctx context.Context, q usage.Query) (sums []usage.Sum, err 
 	each(ctx, queryTimeout, v.keepers, func(ctx context.Context, _ int, name string) {
 		var a answer
 		var bad error
+		q := v.queryFor(name, q)
 		if name == v.reader.local.Name {
 			a, bad = v.reader.query(ctx, q)
 		} else {

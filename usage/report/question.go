@@ -32,8 +32,8 @@ type Schema struct {
 	Off    bool                                 // the gateway does not count
 }
 
-// probe returns a payer that is equal for schemas that store payers alike.
-func (s Schema) probe() usage.Payer {
+// Probe returns a payer that is equal for schemas that store payers alike.
+func (s Schema) Probe() usage.Payer {
 	values := map[string]string{}
 	for _, name := range s.By {
 		values[name] = s.Stored(name, "probe")

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"weir/internal/rpc"
@@ -47,6 +48,7 @@ type Local struct {
 	// SharedID identifies the database that holds the books. It is nil if they are the gateway's own.
 	SharedID func(context.Context) (string, error)
 	HasFile  func() bool // reports whether the gateway's own books exist; nil if they are shared
+	Proof    Proof       // optional
 }
 
 // Reader reads the books of a fleet, and answers the Readers of the other gateways. It is safe for concurrent use.
@@ -56,6 +58,8 @@ type Reader struct {
 	damage error         // of the roster's file, which is then left alone
 	seats  chan struct{} // for queries of the local books
 	scans  *scans
+
+	changed atomic.Bool // the roster is to be saved soon
 
 	mu       sync.Mutex
 	roster   roster
@@ -67,14 +71,18 @@ type Reader struct {
 // NewReader returns a gateway's reader.
 func NewReader(local Local, peers Peers) *Reader {
 	r := &Reader{peers: peers, local: local, seats: make(chan struct{}, 2)}
-	r.roster, r.damage = loadRoster(local.Dir, local.Name, local.SharedID != nil, time.Now().UTC())
+	now := time.Now().UTC()
+	r.roster, r.damage = loadRoster(local.Dir, local.Name, local.SharedID != nil, now)
+	if r.roster.Created.Equal(now) || !r.roster.Proven.IsZero() {
+		r.noteProof(now)
+	}
 	r.noteFile()
 	self := r.roster.Gateways[local.Name]
 	r.oldest = earlier(self.Delivered, self.Last)
 	rpc.Serve(peers, rosterMethod, func(_ context.Context, theirs map[string]service) (map[string]service, error) {
 		return r.merge(theirs).Gateways, nil
 	})
-	rpc.Serve(peers, statusMethod, func(ctx context.Context, _ rpc.None) (status, error) { return r.status(ctx), nil })
+	rpc.Serve(peers, statusMethod, r.statusForPeer)
 	rpc.Serve(peers, queryMethod, r.query)
 	r.scans = serveScans(peers, local)
 	return r
@@ -103,13 +111,24 @@ type status struct {
 	Probe  usage.Payer // equal for gateways that store payers alike
 	Gaps   []Gap
 	Roster roster
+	Proves bool // it has a Proof
+}
+
+// statusForPeer adds the gaps of the last audit, which an older gateway can't find.
+func (r *Reader) statusForPeer(ctx context.Context, _ rpc.None) (status, error) {
+	s := r.status(ctx)
+	if s.Proves {
+		lasting := slices.DeleteFunc(r.local.Proof.Open(), func(g Gap) bool { return g.ID == "" })
+		s.Gaps = append(s.Gaps, lasting...)
+	}
+	return s, nil
 }
 
 func (r *Reader) status(ctx context.Context) status {
 	l, now := r.local.Schema(), time.Now().UTC()
 	flushing, cancel := context.WithTimeout(ctx, flushTimeout)
 	defer cancel()
-	s := status{Books: "own " + r.local.Name, Zone: l.Zone.String(), Off: l.Off, Probe: l.probe()}
+	s := status{Books: "own " + r.local.Name, Zone: l.Zone.String(), Off: l.Off, Probe: l.Probe(), Proves: r.local.Proof != nil}
 	if err := r.local.Sync(flushing); err != nil {
 		st := r.local.Stats()
 		s.Gaps = []Gap{{Kind: "undelivered", From: now.Add(-st.Lag - time.Minute),
@@ -131,13 +150,17 @@ func (r *Reader) status(ctx context.Context) status {
 		}
 	}
 	r.notePayers()
-	if s.Roster = r.merge(map[string]service{r.local.Name: self}); !s.Roster.Moved.IsZero() {
+	if len(s.Gaps) == 0 {
+		r.noteProof(now)
+	}
+	s.Roster = r.merge(map[string]service{r.local.Name: self})
+	if !s.Roster.Moved.IsZero() {
 		s.Gaps = append(s.Gaps, Gap{Kind: "lost", From: s.Roster.Created, To: s.Roster.Moved,
 			Detail: "its usage before " + s.Roster.Moved.Format(time.RFC3339) + " is in another database or usage.db"})
 	}
-	if at := s.Roster.Renamed; !at.IsZero() {
+	if at := s.Roster.renamedAt(s.Probe); !at.IsZero() {
 		s.Gaps = append(s.Gaps, Gap{Kind: renamed, From: s.Roster.Created, To: at,
-			Detail: "usage.by, hash or hash_key changed at " + at.Format(time.RFC3339) + ", so a payer may get two invoices or miss its own prices"})
+			Detail: "usage.by, hash or hash_key was different before " + at.Format(time.RFC3339) + ", so a payer may get two invoices or miss its own prices"})
 	}
 	if r.damage != nil {
 		s.Gaps = append(s.Gaps, Gap{Kind: "lost", Detail: r.damage.Error()})

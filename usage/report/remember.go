@@ -46,7 +46,7 @@ func (r *Reader) noteDrops() uint64 {
 	st, now := r.local.Stats(), time.Now().UTC()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if st.Dropped > r.dropped {
+	if st.Dropped > r.dropped && r.roster.Proven.IsZero() {
 		from := earlier(r.oldest, now.Add(-st.Lag)).Add(-time.Minute).Truncate(time.Hour)
 		r.roster.note(r.local.Name, service{Dropped: map[int64]time.Time{from.Unix(): now}})
 		r.dropped = st.Dropped
@@ -58,6 +58,17 @@ func (r *Reader) noteDrops() uint64 {
 // NoteLoss records that the books lack some of this gateway's usage since from.
 func (r *Reader) NoteLoss(from time.Time) {
 	r.merge(map[string]service{r.local.Name: {Dropped: map[int64]time.Time{from.Unix(): time.Now().UTC()}}})
+}
+
+// noteProof records that the Proof, if there is one, knows every run of this data directory.
+func (r *Reader) noteProof(now time.Time) {
+	if r.local.Proof == nil {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.roster.Proven = earlier(r.roster.Proven, now)
+	r.roster.note(r.local.Name, service{Proven: r.roster.Created})
 }
 
 func (r *Reader) noteBooks(id string) {
@@ -79,7 +90,7 @@ func (r *Reader) noteFile() {
 func (r *Reader) notePayers() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.roster.notePayers(r.local.Schema().probe(), time.Now().UTC())
+	r.roster.notePayers(r.local.Schema().Probe(), time.Now().UTC())
 }
 
 // Run keeps the roster up to date until ctx ends.
@@ -89,8 +100,13 @@ func (r *Reader) Run(ctx context.Context, log *slog.Logger) {
 	var due time.Time
 	var saved uint64
 	for tick := time.Tick(time.Second); ctx.Err() == nil; {
-		if others, dropped := r.others(), r.noteDrops(); dropped != saved || !slices.Equal(others, known) || !time.Now().Before(due) {
-			known, saved, due = others, dropped, time.Now().Add(rosterEvery)
+		others := r.others()
+		dropped := r.noteDrops()
+		changed := r.changed.Swap(false) || dropped != saved || !slices.Equal(others, known)
+		if changed || !time.Now().Before(due) {
+			known = others
+			saved = dropped
+			due = time.Now().Add(rosterEvery)
 			if r.local.SharedID != nil {
 				r.status(ctx) // notes how far delivery has come
 			}

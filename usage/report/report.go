@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -27,18 +28,24 @@ type Coverage struct {
 	Complete  bool     `json:"complete"`
 	Unreached []string `json:"unreached,omitzero"` // gateways; Gaps has the reasons
 	Gaps      []Gap    `json:"gaps,omitzero"`
+	Accepted  []Gap    `json:"accepted,omitempty"` // gaps that an operator has closed
 }
 
 // Covered returns the coverage of the answer that embeds c.
 func (c Coverage) Covered() Coverage { return c }
 
-// Gap says why some of a gateway's usage may be missing.
+// Gap says why some of a gateway's usage may be missing. docs/usage-gaps.md lists the kinds.
 type Gap struct {
 	Gateway string    `json:"gateway"`
-	Kind    string    `json:"kind"` // unreached, undelivered, dropped, lost, copied, settings or payers
+	Kind    string    `json:"kind"`
 	Detail  string    `json:"detail"`
 	From    time.Time `json:"from,omitzero"` // zero: unbounded
 	To      time.Time `json:"to,omitzero"`
+
+	ID       string      `json:"id,omitempty"`       // empty if the gap can't be accepted, because it ends with its cause
+	Requests int64       `json:"requests,omitempty"` // known to be missing
+	Fix      string      `json:"fix,omitempty"`      // what to do
+	Accepted *Acceptance `json:"accepted,omitempty"`
 }
 
 // measures are the columns that follow those of Report.By.
@@ -104,7 +111,7 @@ func (v *View) Report(ctx context.Context, q usage.Query) (*Report, error) {
 		}
 		return order
 	})
-	r := &Report{From: q.From, To: q.To, By: append([]string{}, q.By...), Rows: []Row{}, Coverage: v.coverage(q.From, q.To, renamed)}
+	r := &Report{From: q.From, To: q.To, By: append([]string{}, q.By...), Rows: []Row{}, Coverage: v.coverage(q.From, q.To, harmless(q)...)}
 	columns := r.columns()
 	for _, s := range sums {
 		var cells []string
@@ -117,6 +124,17 @@ func (v *View) Report(ctx context.Context, q usage.Query) (*Report, error) {
 		r.Rows = append(r.Rows, Row{columns, cells})
 	}
 	return r, nil
+}
+
+// harmless returns the kinds of gaps that can't make the answer to q wrong. These kinds only give requests to the wrong payer.
+func harmless(q usage.Query) []string {
+	switch {
+	case len(q.Among) > 0 || slices.ContainsFunc(slices.Collect(maps.Keys(q.Where)), isDimension):
+		return nil
+	case slices.ContainsFunc(q.By, isDimension):
+		return []string{renamed}
+	}
+	return []string{renamed, overflow}
 }
 
 func (v *View) label(s usage.Sum, name string) string {

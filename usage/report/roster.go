@@ -27,8 +27,9 @@ type roster struct {
 	Shared   bool               `json:"shared"`           // its books are in a database
 	Moved    time.Time          `json:"moved,omitzero"`   // when it last went on without its earlier books
 	Books    string             `json:"books,omitempty"`  // the database's ID, or ownBooks
-	Probe    usage.Payer        `json:"probe,omitempty"`  // see Schema.probe
+	Probe    usage.Payer        `json:"probe,omitempty"`  // see Schema.Probe
 	Renamed  time.Time          `json:"renamed,omitzero"` // when its payers last got other names
+	Proven   time.Time          `json:"proven,omitzero"`  // when a Proof took over; Moved, Probe and Renamed no longer change
 	Gateways map[string]service `json:"gateways"`
 }
 
@@ -50,6 +51,7 @@ type service struct {
 	Started   time.Time `json:"started,omitzero"`   // its latest start
 	Delivered time.Time `json:"delivered,omitzero"` // shared books have everything before this
 	Retired   time.Time `json:"retired,omitzero"`   // it stopped, and others can read all its usage
+	Proven    time.Time `json:"proven,omitzero"`    // a Proof knows its runs from this time on
 
 	Dropped map[int64]time.Time `json:"dropped,omitempty"` // the ends of spans with lost records, by their start in Unix seconds
 }
@@ -77,13 +79,22 @@ func (r *roster) note(name string, n service) {
 	for from, to := range n.Dropped {
 		dropped[from] = later(dropped[from], to)
 	}
-	r.Gateways[name] = service{earlier(s.First, n.First), later(s.Last, n.Last), earlier(s.Created, n.Created),
-		later(s.Started, n.Started), later(s.Delivered, n.Delivered), later(s.Retired, n.Retired), dropped}
+	r.Gateways[name] = service{
+		First:     earlier(s.First, n.First),
+		Last:      later(s.Last, n.Last),
+		Created:   earlier(s.Created, n.Created),
+		Started:   later(s.Started, n.Started),
+		Delivered: later(s.Delivered, n.Delivered),
+		Retired:   later(s.Retired, n.Retired),
+		Proven:    earlier(s.Proven, n.Proven),
+		Dropped:   dropped,
+	}
 }
 
 // noteBooks records which books the gateway uses, or that it has none. Only its own books move along to a database.
 func (r *roster) noteBooks(id string, now time.Time) {
-	if r.Books != "" && r.Books != id && (r.Books != ownBooks || id == "") {
+	replaced := r.Books != "" && r.Books != id && (r.Books != ownBooks || id == "")
+	if replaced && r.Proven.IsZero() {
 		r.Moved = now
 	}
 	r.Books = id
@@ -91,21 +102,42 @@ func (r *roster) noteBooks(id string, now time.Time) {
 
 // notePayers records how the gateway names payers.
 func (r *roster) notePayers(probe usage.Payer, now time.Time) {
+	if !r.Proven.IsZero() {
+		return
+	}
 	if r.Probe != "" && r.Probe != probe {
 		r.Renamed = now
 	}
 	r.Probe = probe
 }
 
+// renamedAt returns the time before which payers had other names than under probe, as far as no Proof knows them.
+func (r *roster) renamedAt(probe usage.Payer) time.Time {
+	if !r.Proven.IsZero() && r.Probe != "" && !r.Probe.Includes(probe) {
+		return r.Proven
+	}
+	return r.Renamed
+}
+
+// readRoster reads the roster in dir. It has no Gateways if there is none.
+func readRoster(dir string) (r roster, err error) {
+	path := filepath.Join(dir, rosterFile)
+	err = statefile.Load(path, func(text []byte) error {
+		if json.Unmarshal(text, &r) != nil || r.Version != 1 {
+			return fmt.Errorf("%s is damaged or from a later version: restore or remove it, and restart the gateway", path)
+		}
+		return nil
+	})
+	if r.Gateways == nil && r.Name != "" {
+		r.Gateways = map[string]service{}
+	}
+	return r, err
+}
+
 // loadRoster reads the roster in dir, and notes that the gateway starts. After an error it returns a new one.
 func loadRoster(dir, name string, shared bool, now time.Time) (r roster, err error) {
-	if path := filepath.Join(dir, rosterFile); dir != "" {
-		err = statefile.Load(path, func(text []byte) error {
-			if json.Unmarshal(text, &r) != nil || r.Version != 1 {
-				return fmt.Errorf("%s is damaged or from a later version: restore or remove it, and restart the gateway", path)
-			}
-			return nil
-		})
+	if dir != "" {
+		r, err = readRoster(dir)
 	}
 	if err != nil || r.Gateways == nil {
 		r = roster{Version: 1, Name: name, Created: now, Shared: shared, Gateways: map[string]service{}}
@@ -113,7 +145,7 @@ func loadRoster(dir, name string, shared bool, now time.Time) (r roster, err err
 	if r.Name != name { // a new container often has a new host name, and inherits the books
 		r.note(r.Name, service{Retired: now})
 	}
-	if r.Shared && !shared { // in the other direction the books move along
+	if r.Shared && !shared && r.Proven.IsZero() { // in the other direction the books move along
 		r.Moved = now
 	}
 	r.Name, r.Shared = name, shared

@@ -42,7 +42,7 @@ func (v *View) Scan(ctx context.Context, q usage.Query, visit func(usage.Sum)) e
 	answers := make([][]byte, len(v.keepers))
 	errs := make([]error, len(v.keepers))
 	each(ctx, scanTimeout, v.keepers, func(ctx context.Context, i int, name string) {
-		answers[i], errs[i] = v.reader.scans.fetch(ctx, name, q)
+		answers[i], errs[i] = v.reader.scans.fetch(ctx, name, v.queryFor(name, q))
 	})
 	if err := ctx.Err(); err != nil {
 		return err

@@ -15,6 +15,7 @@ import (
 	"weir/internal/component"
 	"weir/internal/component/sinks"
 	"weir/internal/postgres"
+	"weir/internal/proof"
 	"weir/store"
 	"weir/telemetry"
 	"weir/usage"
@@ -27,8 +28,8 @@ import (
 )
 
 const (
-	closeTimeout = 3 * time.Second  // the longest that a stop waits for the sinks and the journal
-	replayWindow = 15 * time.Minute // of delivered records, which a database may lose in a failover
+	closeTimeout = 3 * time.Second // the longest that a stop waits for the sinks and the journal
+	journalDir   = "usage-journal"
 )
 
 // Metering is the component.
@@ -41,6 +42,7 @@ type Metering struct {
 
 	recorder *recorder.Recorder
 	database *pgbooks.Books // nil without usage.postgres
+	proof    *proof.Keeper
 	reader   *report.Reader
 	callers  *report.Callers
 	upkeep   *upkeep
@@ -55,10 +57,12 @@ func New(p component.Process, gw *gateway.Gateway, f *fleet.Fleet, secret [16]by
 		return nil, err
 	}
 	m.recorder = recorder.New(o)
+	m.proof = m.newProof(f)
 	m.reader = report.NewReader(m.local(p.Conf), f)
 	m.callers = report.NewCallers(m.reader)
 	all.Add(m.recorder.Sinks)
 	all.AddWarnings(m.recorder.Warnings)
+	all.AddWarnings(func() []string { return m.proof.Warnings(m.zone) })
 	m.upkeep = m.newUpkeep(f, all)
 	m.biller = m.newBiller(f)
 	all.AddWarnings(m.biller.Warnings)
@@ -73,9 +77,9 @@ func (m *Metering) recorderOptions(conf *config.Config) (o recorder.Options, err
 		Meter:   m.gateway.Policies.Meter,
 		Journal: journal.Options{MaxBytes: int64(u.Journal), Log: m.process.Log},
 	}
-	kept := books.Options{Zone: m.zone, KeepHours: u.Keep.Hours, KeepDays: u.Keep.Days, OnGap: m.onGap}
+	kept := books.Options{Zone: m.zone, KeepHours: u.Keep.Hours, KeepDays: u.Keep.Days}
 	if dir != "" {
-		o.Journal.Dir = filepath.Join(dir, "usage-journal")
+		o.Journal.Dir = filepath.Join(dir, journalDir)
 		o.OpenBooks = func() (usage.Books, error) { return filebooks.Open(dir, kept) }
 		o.HasBooks = func() bool { return filebooks.Exist(dir) }
 	}
@@ -85,7 +89,6 @@ func (m *Metering) recorderOptions(conf *config.Config) (o recorder.Options, err
 	if m.database, err = pgbooks.Open(string(u.Postgres), kept); err != nil {
 		return o, fmt.Errorf("usage.postgres: %w", err)
 	}
-	o.Journal.Retain = replayWindow
 	o.HasBooks = func() bool { return true }
 	o.OpenBooks = func() (usage.Books, error) {
 		if dir == "" {
@@ -94,16 +97,6 @@ func (m *Metering) recorderOptions(conf *config.Config) (o recorder.Options, err
 		return filebooks.MoveTo(dir, m.database), nil
 	}
 	return o, nil
-}
-
-// onGap sends again what the usage store has lost.
-func (m *Metering) onGap(gap books.Gap) {
-	m.process.Log.Error("the books lack records; sending those that the journal still has", "gap", gap.String())
-	m.recorder.Replay()
-	reported := m.recorder.BooksStats().Dropped > 0 // reports know of dropped records already
-	if !m.recorder.CanReplay(gap.Journal, gap.First) && !reported {
-		m.reader.NoteLoss(journal.Began(gap.Journal))
-	}
 }
 
 // Recorder returns the recorder, for those who consume its records.
@@ -127,6 +120,7 @@ func (m *Metering) Prepare(conf *config.Config) (component.Change, error) {
 
 func (m *Metering) follow(conf *config.Config) {
 	u := &conf.Usage
+	m.configureProof()
 	m.upkeep.follow()
 	if m.database != nil {
 		m.database.SetPassword(string(u.Postgres))
@@ -153,49 +147,58 @@ func (m *Metering) keepHashKey(dir string) {
 // Start implements component.Component.
 func (m *Metering) Start(ctx context.Context) error {
 	m.recorder.Start()
+	m.proof.Start(ctx, m.process.Life)
 	m.upkeep.start(ctx)
 	return nil
 }
 
-// Run keeps the membership history. It abandons a write to a disk that hangs.
+// Run keeps the membership history and the ledger of runs. It abandons a write to a disk that hangs.
 func (m *Metering) Run(ctx context.Context) {
 	defer m.upkeep.wait()
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		var invoices sync.WaitGroup
-		defer invoices.Wait()
-		invoices.Go(func() { m.biller.Run(ctx) })
-		m.reader.Run(ctx, m.process.Log)
-	}()
+	survey := func(ctx context.Context) { _, _ = m.reader.Survey(ctx) } // the store's sink reports the error
+	var tasks sync.WaitGroup
+	tasks.Go(func() { m.reader.Run(ctx, m.process.Log) })
+	tasks.Go(func() { m.proof.Run(ctx) })
+	tasks.Go(func() { m.biller.Run(ctx) })
+	tasks.Go(func() { m.proof.Watch(ctx, survey) })
 	<-ctx.Done()
-	select {
-	case <-done:
-	case <-time.After(component.DiskGrace):
-	}
+	component.Within(component.DiskGrace, tasks.Wait)
 }
 
 // Observe implements component.Component.
-func (m *Metering) Observe(s *telemetry.Sources) { s.Usage = m.recorder.Stats }
+func (m *Metering) Observe(s *telemetry.Sources) {
+	s.Usage = func() telemetry.UsageStats {
+		stats := m.recorder.Stats()
+		stats.Gaps = len(m.Gaps())
+		return stats
+	}
+}
 
-// Shutdown saves the last counts. With a shared usage store, it then tells the fleet about the last delivery.
+// Shutdown saves the last counts, and then tells the fleet about them. It fails if usage that somebody bills by is lost.
 func (m *Metering) Shutdown() []component.Step {
 	closed := make(chan struct{})
 	closeRecorder := func(d component.Deadline) error {
 		defer close(closed)
-		if err := m.recorder.Close(d.Left(component.DiskGrace, closeTimeout)); err != nil {
-			m.process.Log.Error("some usage records were not saved", "error", err)
-		}
-		return nil
-	}
-	retire := func(component.Deadline) error {
-		if m.database == nil {
+		err := m.recorder.Close(d.Left(component.DiskGrace, closeTimeout))
+		if err == nil {
 			return nil
 		}
+		m.process.Log.Error("some usage records were not saved", "error", err)
+		if !m.proof.Billed() {
+			return nil
+		}
+		return fmt.Errorf("usage is lost, because it reached neither its sinks nor the journal: %w", err)
+	}
+	retire := func(component.Deadline) error {
 		<-closed
 		ctx, cancel := context.WithTimeout(context.Background(), component.FleetGrace)
 		defer cancel()
-		m.reader.Retire(ctx)
+		var telling sync.WaitGroup
+		defer telling.Wait()
+		telling.Go(func() { m.reader.Retire(ctx) })
+		if err := m.proof.End(ctx); err != nil {
+			m.process.Log.Warn("the last count of this run was not saved, so reports will have a gap", "error", err)
+		}
 		return nil
 	}
 	return []component.Step{

@@ -3,6 +3,7 @@ package metering
 import (
 	"context"
 	"net/url"
+	"slices"
 	"time"
 
 	"weir/config"
@@ -19,7 +20,8 @@ func (m *Metering) local(conf *config.Config) report.Local {
 		Name:   conf.Node.Name,
 		Dir:    conf.Node.DataDir,
 		Schema: m.schema,
-		Sync:   m.recorder.Sync,
+		Sync:   m.proof.Checkpoint,
+		Proof:  m.proof,
 		Stats:  m.recorder.BooksStats,
 		Query:  m.query,
 		Scan:   m.scan,
@@ -66,7 +68,7 @@ func (m *Metering) Routes() []api.Route {
 	routes := []api.Route{
 		api.HandleReport(api.GetUsage, m.report),
 	}
-	return append(routes, m.invoiceRoutes()...)
+	return slices.Concat(routes, m.gapRoutes(), m.invoiceRoutes())
 }
 
 func (m *Metering) report(ctx context.Context, params url.Values) (*report.Report, error) {

@@ -4,4 +4,4 @@ CREATE TABLE weir_usage_runs (
     changed bigint NOT NULL
 );
 CREATE INDEX ON weir_usage_runs (changed);
-ALTER TABLE weir_usage_journals ADD COLUMN spans jsonb;
+ALTER TABLE weir_usage_journals ADD COLUMN ranges jsonb;

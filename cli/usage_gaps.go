@@ -1,0 +1,146 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"weir/internal/api"
+	"weir/internal/usagearchive"
+	"weir/usage/report"
+)
+
+func gapsCommand() *cobra.Command {
+	var flags apiFlags
+	var query api.GapsQuery
+	var asJSON bool
+	c := &cobra.Command{
+		Use:   "gaps",
+		Short: "List what the fleet's usage may lack, and what to do",
+		Long: `Compare the usage stores with what the gateways have served, and list each difference with what to do about it.
+An invoice is complete if no open gap touches its month.`,
+		Example: "  weir usage gaps\n  weir usage gaps --month last --all --json",
+		Args:    args(cobra.NoArgs),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			list, err := call(cmd.Context(), &flags, api.ListGaps, query)
+			switch {
+			case err != nil:
+				return err
+			case asJSON:
+				return writeJSON(cmd.OutOrStdout(), list)
+			case len(list.Gaps) == 0:
+				fmt.Fprintln(cmd.OutOrStdout(), "no gaps are open")
+			}
+			printGaps(cmd.OutOrStdout(), list.Gaps)
+			return nil
+		},
+	}
+	flags.add(c)
+	jsonFlag(c, &asJSON)
+	c.Flags().StringVar(&query.Month, "month", "", "a month such as 2026-12, or last (default all months)")
+	c.Flags().BoolVar(&query.All, "all", false, "also list accepted gaps")
+	return c
+}
+
+func acceptCommand() *cobra.Command {
+	var flags apiFlags
+	c := &cobra.Command{
+		Use:   "accept ID... --note TEXT",
+		Short: "Close gaps, and bill without their usage",
+		Long: `Close gaps for the whole fleet. Reports and invoices are then complete, and list the gaps with your name and note.
+A gap that grows is open again. Usage that turns up later still counts.`,
+		Example: `  weir usage accept 3fa9c2e1d0 --note "gw-2 ran out of memory; one second is not billed"`,
+		Args:    args(cobra.MinimumNArgs(1)),
+		RunE: func(cmd *cobra.Command, ids []string) error {
+			if strings.TrimSpace(flags.note) == "" {
+				return usageError{errors.New("accept: say with --note why the usage is given up")}
+			}
+			list, err := call(cmd.Context(), &flags, api.AcceptGaps, api.GapChoice{IDs: ids})
+			printGaps(cmd.OutOrStdout(), list.Gaps)
+			return err
+		},
+	}
+	flags.add(c)
+	c.Flags().StringVar(&flags.note, "note", "", "why the usage is given up; it stays with the gap")
+	return c
+}
+
+func importCommand() *cobra.Command {
+	var flags apiFlags
+	var asJSON bool
+	c := &cobra.Command{
+		Use:   "import DATA_DIR",
+		Short: "Take in the usage of a gateway that is gone",
+		Long: `Send the usage in a data directory on this machine to a running gateway, which adds it to its usage store.
+Each record counts once, however often you import it. The directory is only read, and no gateway may be running on it.`,
+		Example: "  weir usage import /mnt/gw-2/data --admin https://gw-1:8080",
+		Args:    args(cobra.ExactArgs(1)),
+		RunE: func(cmd *cobra.Command, dirs []string) error {
+			result, err := importUsage(cmd, &flags, dirs[0])
+			if err != nil {
+				return err
+			}
+			out := cmd.OutOrStdout()
+			if asJSON {
+				return writeJSON(out, result)
+			}
+			if result.Records == 0 {
+				fmt.Fprintf(out, "the fleet already has all usage of %s\n", cmp.Or(result.Gateway, dirs[0]))
+			} else {
+				fmt.Fprintf(out, "imported the usage of %s; new records: %d\n", cmp.Or(result.Gateway, dirs[0]), result.Records)
+			}
+			for _, month := range result.Closed {
+				fmt.Fprintf(out, "imported the closed invoices of %s\n", month)
+			}
+			if len(result.Gaps) > 0 {
+				fmt.Fprintln(out, "these gaps are still open:")
+				printGaps(out, result.Gaps)
+			}
+			return nil
+		},
+	}
+	flags.add(c)
+	jsonFlag(c, &asJSON)
+	c.Flags().StringVar(&flags.note, "note", "", "reason, for the gateway's audit log")
+	return c
+}
+
+func importUsage(cmd *cobra.Command, flags *apiFlags, dir string) (api.ImportedUsage, error) {
+	names, err := usagearchive.List(dir)
+	if err != nil {
+		return api.ImportedUsage{}, err
+	}
+	archive, w := io.Pipe()
+	unread := make(chan error, 1)
+	go func() {
+		err := usagearchive.Write(w, dir, names)
+		unread <- err
+		w.CloseWithError(err)
+	}()
+	result, err := call(cmd.Context(), flags, api.ImportUsage, api.UsageArchive{Tar: archive})
+	_ = archive.Close() // ends the writer
+	if bad := <-unread; bad != nil && !errors.Is(bad, io.ErrClosedPipe) {
+		return result, bad
+	}
+	return result, err
+}
+
+// printGaps gives each gap a paragraph, because its text is too long for a table.
+func printGaps(out io.Writer, gaps []report.Gap) {
+	for i, g := range gaps {
+		if i > 0 {
+			fmt.Fprintln(out)
+		}
+		fmt.Fprintf(out, "%-10s  %s (%s)\n  %s\n", cmp.Or(g.ID, "-"), g.Gateway, g.Kind, g.Detail)
+		if a := g.Accepted; a != nil {
+			fmt.Fprintf(out, "  accepted by %s at %s: %s\n", a.By, a.At.Format(time.RFC3339), a.Note)
+		} else {
+			fmt.Fprintf(out, "  to do: %s\n", g.Fix)
+		}
+	}
+}

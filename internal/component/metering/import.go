@@ -1,0 +1,110 @@
+package metering
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"weir/internal/api"
+	"weir/internal/usagearchive"
+	"weir/usage"
+	"weir/usage/books"
+	"weir/usage/filebooks"
+	"weir/usage/recorder"
+	"weir/usage/report"
+)
+
+func (m *Metering) importUsage(c *api.Call, archive api.UsageArchive) (result api.ImportedUsage, err error) {
+	parent := cmp.Or(m.process.Conf.Node.DataDir, os.TempDir())
+	if err := os.MkdirAll(parent, 0o700); err != nil {
+		return result, unavailable(err)
+	}
+	dir, err := os.MkdirTemp(parent, ".import-")
+	if err != nil {
+		return result, unavailable(err)
+	}
+	defer func() { _ = os.RemoveAll(dir) }() // it is only a copy
+	err = usagearchive.Extract(archive.Tar, dir)
+	if errors.Is(err, usagearchive.ErrInvalid) {
+		return result, api.BadRequest(err.Error())
+	}
+	if err != nil {
+		return result, unavailable(err)
+	}
+
+	result.Gateway = report.LastName(dir)
+	result.Records, err = m.importDir(c.Context(), dir)
+	c.Audit("gateway", result.Gateway, "records", result.Records, "note", c.Write.Note)
+	if err != nil {
+		return result, unavailable(err)
+	}
+	if result.Closed, err = m.biller.Import(c.Context(), dir); err != nil {
+		return result, unavailable(err)
+	}
+	view, err := m.reader.Survey(c.Context())
+	if err != nil {
+		return result, unavailable(err)
+	}
+	result.Gaps = slices.DeleteFunc(view.Gaps(), func(g report.Gap) bool { return g.Accepted != nil })
+	return result, nil
+}
+
+// importDir takes in a copy of a data directory, and returns how many records were new to the fleet.
+func (m *Metering) importDir(ctx context.Context, dir string) (uint64, error) {
+	if _, err := m.reader.Survey(ctx); err != nil {
+		return 0, err
+	}
+	kept, err := m.recorder.Books()
+	if err != nil {
+		return 0, err
+	}
+	in := &intake{store: kept, fleet: m.proof.FleetHolds()}
+	if filebooks.Exist(dir) {
+		if err := filebooks.Export(ctx, dir, in.takePart); err != nil {
+			return in.records, fmt.Errorf("import usage.db: %w", err)
+		}
+	}
+	if err := recorder.Drain(ctx, filepath.Join(dir, journalDir), in, m.process.Log); err != nil {
+		return in.records, fmt.Errorf("import the journal: %w", err)
+	}
+	return in.records, errors.Join(m.proof.Adopt(ctx, dir), m.reader.Adopt(ctx, dir))
+}
+
+// intake gives a store what no store of the fleet has.
+type intake struct {
+	store   usage.Books
+	fleet   books.Journals // grows with what is taken
+	records uint64
+}
+
+func (in *intake) takePart(ctx context.Context, h books.History) error {
+	lacking := in.fleet.Lacks(h.Journals)
+	if lacking == 0 {
+		return nil
+	}
+	if err := in.store.(books.Inventory).Import(ctx, h); err != nil {
+		return err
+	}
+	in.fleet.Merge(h.Journals)
+	in.records += lacking
+	return nil
+}
+
+// Take implements usage.Sink.
+func (in *intake) Take(ctx context.Context, records []usage.Record) error {
+	records = slices.DeleteFunc(records, func(r usage.Record) bool {
+		return len(books.Numbers{{r.Number, r.Number}}.Minus(in.fleet.Taken(r.Journal))) == 0
+	})
+	if len(records) == 0 {
+		return nil
+	}
+	if err := in.store.Take(ctx, records); err != nil {
+		return err
+	}
+	in.records += uint64(len(records))
+	return nil
+}

@@ -1,0 +1,71 @@
+package proof
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"weir/usage/books"
+	"weir/usage/journal"
+	"weir/usage/report"
+)
+
+// holding is the records that one store has.
+type holding struct {
+	report.Store
+	journals books.Journals
+}
+
+// countOnce decides which store counts each record. It returns the records that count, and the parts of files that queries must
+// skip. Records that two stores have, and that neither can skip, are a gap.
+func countOnce(stores []holding, now time.Time) (held books.Journals, skip map[string][]string, gaps []gap) {
+	if len(stores) == 1 {
+		return stores[0].journals, nil, nil
+	}
+	type part struct {
+		holding
+		name string
+		size uint64
+	}
+	var parts []part
+	for _, s := range stores {
+		for name, records := range s.journals.Parts() {
+			p := part{holding: holding{s.Store, records}, name: name, size: records.Size()}
+			if s.Shared {
+				p.size = ^uint64(0) // a database can't skip anything
+			}
+			parts = append(parts, p)
+		}
+	}
+	slices.SortFunc(parts, func(a, b part) int { return cmp.Or(cmp.Compare(b.size, a.size), cmp.Compare(a.Keeper, b.Keeper)) })
+
+	held = books.Journals{}
+	skip = map[string][]string{}
+	for _, p := range parts {
+		fresh := held.Lacks(p.journals)
+		if fresh == 0 && !p.Shared {
+			skip[p.Keeper] = append(skip[p.Keeper], p.name)
+			continue
+		}
+		if fresh < p.journals.Size() {
+			gaps = append(gaps, twice(p.Keeper, p.journals, now))
+		}
+		held.Merge(p.journals)
+	}
+	return held, skip, gaps
+}
+
+// twice returns the gap for records of which some count in another store too.
+func twice(keeper string, records books.Journals, now time.Time) gap {
+	first := slices.Min(slices.Collect(maps.Keys(records)))
+	g := gap{source: first, cause: "its usage store and another one both have some records, which count twice"}
+	g.Gateway = keeper
+	g.Kind = kindCopied
+	g.From = journal.Began(first)
+	g.To = now
+	if ranges := records[first].Ranges; len(ranges) > 0 {
+		g.To = time.Unix(ranges[len(ranges)-1].To, 0).UTC().Add(time.Minute)
+	}
+	return g
+}

@@ -1,0 +1,154 @@
+package proof
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"weir/usage"
+)
+
+// clockSkew is how far the clocks of two gateways may differ.
+const clockSkew = 5 * time.Second
+
+// sighting is an incident, with the gateway that it concerns.
+type sighting struct {
+	incident
+	gateway string
+	run     string // that noted it
+}
+
+// incidentGaps returns the times in which counts are wrong, although the stores may hold all records.
+// An incident that goes on through several runs, or that several gateways have noted, is one gap.
+func (e *evidence) incidentGaps() (gaps []gap) {
+	all := e.sightings()
+	began := e.billingBegan(all)
+	var before *sighting // the last one, if it is a gap
+	for i := range all {
+		s := &all[i]
+		if !e.matters(s, began) {
+			before = nil
+			continue
+		}
+		gaps = extend(gaps, s.gap(), before != nil && s.follows(before, gaps[len(gaps)-1].To))
+		before = s
+	}
+	return gaps
+}
+
+// sightings returns all incidents, sorted by gateway, kind and time.
+func (e *evidence) sightings() (all []sighting) {
+	for name, known := range e.known {
+		if known.Run == nil {
+			continue
+		}
+		for _, x := range known.Run.Incidents {
+			s := sighting{incident: x, gateway: known.Run.Gateway, run: name}
+			if x.Kind == kindUnjoined {
+				s.gateway = cmp.Or(x.Twin, x.Subject)
+			}
+			all = append(all, s)
+		}
+	}
+	slices.SortStableFunc(all, func(a, b sighting) int {
+		return cmp.Or(cmp.Compare(a.gateway, b.gateway), cmp.Compare(a.Kind, b.Kind), a.From.Compare(b.From), cmp.Compare(a.run, b.run))
+	})
+	return all
+}
+
+// follows reports whether s continues the gap of before, which ends at end.
+func (s *sighting) follows(before *sighting, end time.Time) bool {
+	sameCause := s.gateway == before.gateway && s.Kind == before.Kind && s.Subject == before.Subject
+	return sameCause && (s.Kind == kindPayers || s.From.Sub(end) <= incidentPause)
+}
+
+// beginnings say when a fleet first counted, and first named payers. What it served before that was never meant to be billed.
+type beginnings struct{ counted, named time.Time }
+
+func (e *evidence) billingBegan(all []sighting) beginnings {
+	b := beginnings{counted: e.now, named: e.now}
+	for _, known := range e.known {
+		if r := known.Run; r != nil && r.Learned {
+			b.counted = earliest(b.counted, r.Began)
+		}
+	}
+	for _, s := range all {
+		if s.Kind != kindPayers {
+			continue
+		}
+		b.counted = earliest(b.counted, s.From)
+		if s.Subject != "" {
+			b.named = earliest(b.named, s.From)
+		}
+	}
+	return b
+}
+
+// matters reports whether an incident is a gap.
+func (e *evidence) matters(s *sighting, began beginnings) bool {
+	switch s.Kind {
+	case kindPayers:
+		return !usage.Payer(s.Subject).Includes(usage.Payer(e.probe)) && (s.Subject != "" || s.To.After(began.named))
+	case kindOff:
+		return s.To.After(began.counted)
+	case kindUnjoined:
+		return !e.knowsRunAt(s.Subject, s.From) || !e.knowsRunAt(s.Subject, s.To)
+	}
+	return true
+}
+
+// knowsRunAt reports whether the ledger has the run that had an address at some time. That run's own gaps then say what is missing.
+func (e *evidence) knowsRunAt(address string, at time.Time) bool {
+	for _, known := range e.known {
+		r := known.Run
+		if r == nil || r.Address != address || r.Began.After(at.Add(clockSkew)) {
+			continue
+		}
+		margin := lastWordWithin
+		if r.Ended {
+			margin = time.Second
+		}
+		if at.Before(r.Seen.Add(margin)) {
+			return true
+		}
+	}
+	return false
+}
+
+func (s *sighting) gap() gap {
+	g := gap{source: fmt.Sprint(s.run, " ", s.Subject, " ", s.From.UnixNano()), extent: s.Requests}
+	g.Gateway = s.gateway
+	g.Kind = s.Kind
+	g.From = s.From
+	g.To = s.To
+	g.Requests = s.Requests
+	switch s.Kind {
+	case kindPayers:
+		g.cause = "usage.by, hash or hash_key was different (usage.by was [" + dimensions(s.Subject) + "])"
+	case kindOverflow:
+		g.cause = "there were more payers than usage.payers, so some were counted as " + usage.Overflow
+	case kindOff:
+		g.cause = "usage.enabled was false"
+	case kindRestored:
+		g.cause = "its data directory is a copy, so any gateway that ran after the copy was made is forgotten"
+	case kindUnproven:
+		g.cause = s.Subject + " was damaged, so nothing proves that the usage store is whole"
+	case kindUnjoined:
+		g.cause = "the gateway at " + s.Subject + " answers, but has another cluster.key or cluster.name"
+		if s.Twin != "" {
+			g.cause = "a second gateway named " + s.Twin + " runs at " + s.Subject + ", and can't join"
+		}
+	}
+	return g
+}
+
+// dimensions lists the dimensions of a probe.
+func dimensions(probe string) string {
+	var names []string
+	for name := range usage.Payer(probe).All() {
+		names = append(names, name)
+	}
+	return strings.Join(names, ", ")
+}

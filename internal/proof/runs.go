@@ -1,0 +1,207 @@
+package proof
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"weir/usage/books"
+)
+
+// lastWordWithin is how long a run may have outlived the last heartbeat that reached the ledger.
+const lastWordWithin = 30 * time.Second
+
+// evidence is all that an audit has gathered.
+type evidence struct {
+	now        time.Time
+	known      entries
+	held       books.Journals
+	probe      string           // how payers are named now
+	answered   map[string]reply // by gateway
+	silent     map[string]error // members of the cluster that did not answer
+	alive      map[string]bool  // runs that have answered, or shown a heartbeat
+	unread     map[string]bool  // the data directories whose stores could not be read
+	noDatabase bool             // a shared store could not be read
+}
+
+// runs returns the names of the known runs, sorted by gateway and start.
+func (e *evidence) runs() []string {
+	names := slices.DeleteFunc(slices.Collect(maps.Keys(e.known)), func(name string) bool { return e.known[name].Run == nil })
+	slices.SortFunc(names, func(a, b string) int {
+		x, y := e.known[a].Run, e.known[b].Run
+		return cmp.Or(cmp.Compare(x.Gateway, y.Gateway), x.Began.Compare(y.Began), cmp.Compare(a, b))
+	})
+	return names
+}
+
+// runGaps returns the records that no store holds, and the runs whose final count is unknown.
+// A loss that goes on through several runs of a gateway is one gap.
+func (e *evidence) runGaps() (gaps []gap) {
+	var before *run
+	var intact bool   // the stores have an earlier record of this gateway
+	var unbroken bool // the last gap reaches up to this run
+	for _, name := range e.runs() {
+		r := e.known[name].Run
+		if before == nil || before.Gateway != r.Gateway || before.Dir != r.Dir {
+			intact = false
+			unbroken = false
+		}
+		before = r
+		taken := e.held.Taken(name)
+		intact = intact || len(taken) > 0
+		missing := e.missing(name)
+		for _, numbers := range missing {
+			g := e.recordGap(name, numbers, len(missing) == 1, intact)
+			gaps = extend(gaps, g, unbroken && numbers[0] == 1)
+		}
+		lostEnd := len(missing) > 0 && missing.Last() >= r.Records
+		unbroken = lostEnd || unbroken && len(taken) == 0
+		if g, open := e.openEnd(name); open {
+			gaps = extend(gaps, g, unbroken && g.Kind == kindUnreached)
+			unbroken = g.Kind == kindUnreached
+		}
+	}
+	return gaps
+}
+
+// extend adds g to gaps. If g adjoins the last gap and has its kind, that one grows instead.
+func extend(gaps []gap, g gap, adjoins bool) []gap {
+	if !adjoins || gaps[len(gaps)-1].Kind != g.Kind {
+		return append(gaps, g)
+	}
+	last := &gaps[len(gaps)-1]
+	last.To = latest(last.To, g.To)
+	last.Requests += g.Requests
+	last.extent += g.extent
+	last.uncounted = last.uncounted || g.uncounted
+	last.cause = g.cause
+	return gaps
+}
+
+// missing returns the records of a run that no store holds, unless its gateway's status explains them.
+func (e *evidence) missing(name string) books.Numbers {
+	r := e.known[name].Run
+	taken := e.held.Taken(name)
+	count := max(r.Records, taken.Last())
+	if count == 0 || e.unread[r.Dir] || r.Shared && e.noDatabase {
+		return nil
+	}
+	missing := books.Numbers{{1, count}}.Minus(taken)
+	if len(missing) > 0 && e.waits(name) {
+		return nil
+	}
+	return missing
+}
+
+// waits reports whether a gateway that could not deliver has the run's records in its journal.
+func (e *evidence) waits(name string) bool {
+	for _, r := range e.answered {
+		if slices.Contains(r.Waiting, name) {
+			return true
+		}
+	}
+	return false
+}
+
+// recordGap returns the gap for a range of records. If it is the run's only one, its number of requests is known.
+func (e *evidence) recordGap(name string, numbers [2]uint64, only, intact bool) gap {
+	r := e.known[name].Run
+	g := gap{source: fmt.Sprint(name, " ", numbers[0]), extent: int64(numbers[1] - numbers[0] + 1)}
+	g.Gateway = r.Gateway
+	g.From = cmp.Or(r.First, r.Began)
+	g.To = earliest(r.Last.Add(time.Minute), r.Seen)
+	requests := r.Requests
+	j := cmp.Or(e.held[name], new(books.Journal))
+	for _, has := range j.Ranges {
+		requests -= has.Requests
+		if has.Last < numbers[0] {
+			g.From = time.Unix(has.To, 0).UTC()
+		}
+		if has.First == numbers[1]+1 {
+			g.To = time.Unix(has.From, 0).UTC().Add(time.Minute)
+		}
+	}
+	taken := e.held.Taken(name)
+	counted := taken.Last() <= r.Records && j.Described().Size() == taken.Size()
+	g.uncounted = !only || r.Learned || !counted
+	if !g.uncounted {
+		g.Requests = requests
+	}
+
+	arrived := numbers[0] <= r.Delivered
+	switch {
+	case e.alive[name] && !arrived:
+		g.Kind = kindUndelivered
+		g.cause = "its records have yet to reach the usage store"
+		g.source = ""
+	case !e.present(r) && !(r.Shared && arrived):
+		g.Kind, g.cause = e.absence(r)
+	case !arrived:
+		g.Kind = kindDropped
+		g.cause = "its records reached neither the journal nor the usage store, as when the disk is full or read-only"
+	case intact:
+		g.Kind = kindDropped
+		g.cause = "the usage store lacks records, as after a restore, or a full or damaged journal"
+	default:
+		g.Kind = kindLost
+		g.cause = "the usage store was emptied or replaced"
+	}
+	return g
+}
+
+// present reports whether a run's data directory is in use at a gateway that has answered, or was imported.
+func (e *evidence) present(r *run) bool {
+	for _, a := range e.answered {
+		if a.Dir == r.Dir {
+			return true
+		}
+	}
+	imported := e.known[importedPrefix+r.Dir].EndedBy
+	return !r.Seen.After(imported)
+}
+
+// absence returns the kind and the cause of a gap in a data directory that can't be read.
+func (e *evidence) absence(r *run) (kind, cause string) {
+	if successor := e.known[e.answered[r.Gateway].Cursor.Run].Run; successor != nil && successor.Began.After(r.Seen) {
+		return kindLost, "it restarted without its data_dir"
+	}
+	if err := e.silent[r.Gateway]; err != nil {
+		return kindUnreached, err.Error()
+	}
+	return kindUnreached, "it is gone, and was last seen at " + r.Seen.Format(time.RFC3339)
+}
+
+// openEnd returns the gap of a run that has neither a final count nor a sign of life.
+func (e *evidence) openEnd(name string) (g gap, open bool) {
+	r := e.known[name].Run
+	if r.Ended || e.alive[name] {
+		return g, false
+	}
+	g = gap{source: name + " end", extent: 1, uncounted: true}
+	g.Gateway = r.Gateway
+	g.From = r.Seen
+	g.To = r.Seen.Add(lastWordWithin)
+	if endedBy := e.known[endedPrefix+name].EndedBy; endedBy.After(r.Seen) {
+		g.Kind = kindKilled
+		g.cause = "it ended without saving its last count, as after kill -9, a power failure or a disk that can't be written"
+		g.To = endedBy
+		return g, true
+	}
+	g.Kind, g.cause = e.absence(r)
+	if e.silent[r.Gateway] != nil && e.latestOf(r) {
+		g.To = latest(g.To, e.now) // it may be cut off, and still serve
+	}
+	return g, true
+}
+
+// latestOf reports whether no run of the same gateway began after r.
+func (e *evidence) latestOf(r *run) bool {
+	for _, other := range e.known {
+		if o := other.Run; o != nil && o.Gateway == r.Gateway && o.Began.After(r.Seen) {
+			return false
+		}
+	}
+	return true
+}

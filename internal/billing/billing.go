@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"net/url"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"weir/config"
@@ -60,14 +61,13 @@ type Options struct {
 type Biller struct {
 	Options
 	dir      *directory
+	terms    atomic.Pointer[version] // of the last configuration that was asked about
 	lease    lease
 	copying  turn
 	noting   turn   // guards recorded
 	recorded string // the checksum of the last terms that are known to be stored
 
 	mu       sync.Mutex
-	conf     *config.Config // that terms were taken from
-	terms    *version
 	troubles []string // with the documents
 	doubts   []string // about open months
 }

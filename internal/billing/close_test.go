@@ -222,3 +222,26 @@ func TestFirstFormatOpens(t *testing.T) {
 		a.shows("2027-01", "acme=10.00 (2026-12: 1 at 1) ?late ?repriced")
 	})
 }
+
+func TestDocumentsHaveNoClearValueOfAHashedPayer(t *testing.T) {
+	inBubble(t, func(f *fleet) {
+		f.hashed = []string{"tenant"}
+		conf := `prices: [{name: own, when: 'tenant == "secret-1"', currency: EUR, price: 2}, ` +
+			`{name: p, currency: EUR, price: 1, overrides: [{when: 'tenant in ["secret-2"]', price: 3}]}]`
+		a := f.start("a", f.TempDir(), conf)
+		hash := a.Schema().Stored("tenant", "secret-2")
+		f.use("", hash, "search", 1)
+		a.closes(Order{Month: "2000-01", Early: true}, "2000-01-000001 "+hash+"=3.00")
+		c := a.look(f.Context())
+		for _, e := range slices.Concat(c.closings, c.prices) {
+			var first any
+			err := c.read(f.Context(), e, &first, nil)
+			if text := fmt.Sprint(first); err != nil || strings.Contains(text, "secret") || !strings.Contains(text, hash) {
+				f.Error(text, err)
+			}
+		}
+		f.key = "another"
+		f.use("", hash, "search", 1)
+		a.shows("2000-02", hash+"=3.00 (2000-01: 1 at 3) ?late")
+	})
+}

@@ -76,10 +76,9 @@ func (e entry) verify(content []byte) error {
 
 // header is the first line of a closed month.
 type header struct {
-	Statement invoice.Statement            `json:"statement"` // without its invoices
-	By        []string                     `json:"by"`
-	Zone      string                       `json:"zone"`
-	Hashes    map[string]map[string]string `json:"hashes,omitempty"` // of the values that prices name, by dimension
+	Statement invoice.Statement `json:"statement"` // without its invoices
+	By        []string          `json:"by"`
+	Zone      string            `json:"zone"`
 	// Seen has the totals of each month whose usage was all billed by now. While they stay the same, nothing is late.
 	Seen map[string]usage.Counts `json:"seen"`
 	Late []string                `json:"late,omitempty"` // the earlier months that have lines here

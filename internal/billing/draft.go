@@ -8,7 +8,6 @@ import (
 	"weir/config"
 	"weir/usage"
 	"weir/usage/invoice"
-	"weir/usage/report"
 )
 
 // draft is an open month's statement, with what closing it would store.
@@ -23,7 +22,11 @@ func (b *Biller) draft(ctx context.Context, c *catalog, q usage.Query, closing b
 	month := q.From.Format(monthLayout)
 	conf := b.Config()
 	schema := b.Schema()
-	d := &draft{prices: conf.Prices}
+	current, err := b.versionOf(conf)
+	if err != nil {
+		return nil, err
+	}
+	d := &draft{prices: current.Prices}
 	d.header = header{By: schema.By, Zone: schema.Zone.String(), Seen: map[string]usage.Counts{}}
 
 	// After a change of usage.timezone, a month still begins where the closed one before it ended.
@@ -45,7 +48,7 @@ func (b *Biller) draft(ctx context.Context, c *catalog, q usage.Query, closing b
 			return nil, err
 		}
 	}
-	if d.Statement, err = invoice.Make(ctx, view, conf.Prices, d.header.notingHashes(schema), q, time.Now()); err != nil {
+	if d.Statement, err = invoice.Make(ctx, view, conf.Prices, schema, q, time.Now()); err != nil {
 		return nil, err
 	}
 	d.Month = month
@@ -57,7 +60,7 @@ func (b *Biller) draft(ctx context.Context, c *catalog, q usage.Query, closing b
 	if err != nil {
 		return nil, err
 	}
-	edits, err := b.review(ctx, c, view, conf, q)
+	edits, err := b.review(ctx, c, view, current, q)
 	if err != nil {
 		return nil, err
 	}
@@ -83,23 +86,6 @@ func (c *catalog) findings(month string) (found []finding) {
 		}
 	}
 	return found
-}
-
-// notingHashes returns a schema that notes in h the values that it stores in another form.
-func (h *header) notingHashes(s report.Schema) report.Schema {
-	stored := s.Stored
-	h.Hashes = map[string]map[string]string{}
-	s.Stored = func(dimension, value string) string {
-		hash := stored(dimension, value)
-		if hash != value {
-			if h.Hashes[dimension] == nil {
-				h.Hashes[dimension] = map[string]string{}
-			}
-			h.Hashes[dimension][value] = hash
-		}
-		return hash
-	}
-	return s
 }
 
 func totalOf(ctx context.Context, view Usage, from, to time.Time) (total usage.Counts, err error) {

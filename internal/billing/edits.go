@@ -20,9 +20,9 @@ import (
 const maxCompared = 5
 
 // review says what edits of the configuration did to an open month.
-func (b *Biller) review(ctx context.Context, c *catalog, view Usage, conf *config.Config, q usage.Query) ([]finding, error) {
-	history, findings := b.history(ctx, c, conf, q.From)
-	lost, err := lostPrices(ctx, func() (Usage, error) { return view, nil }, history, conf, q)
+func (b *Biller) review(ctx context.Context, c *catalog, view Usage, current *version, q usage.Query) ([]finding, error) {
+	history, findings := c.history(ctx, current, q.From)
+	lost, err := lostPrices(ctx, func() (Usage, error) { return view, nil }, history, current.conf, q)
 	if err != nil {
 		return nil, err
 	}
@@ -111,7 +111,7 @@ func asOf(prices []config.Price, t time.Time) (earlier []config.Price) {
 
 // effectOf prices the usage from before an edit with and without it.
 func (b *Biller) effectOf(ctx context.Context, view Usage, e edit, q usage.Query) ([]finding, error) {
-	schema := b.Schema()
+	schema := forStoredPrices(b.Schema())
 	usedBefore := usage.Query{From: q.From, To: e.until, Where: q.Where}
 	before, err := invoice.Make(ctx, view, e.before, schema, usedBefore, time.Now())
 	if errors.As(err, new(report.Invalid)) { // its hours are folded

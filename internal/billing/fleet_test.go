@@ -28,6 +28,8 @@ type fleet struct {
 	gateways map[string]*gateway
 	sums     []usage.Sum // Start is when they were used
 	gaps     []report.Gap
+	hashed   []string
+	key      string
 }
 
 func newFleet(t *testing.T) *fleet { return &fleet{T: t, gateways: map[string]*gateway{}} }
@@ -54,7 +56,7 @@ func (f *fleet) start(name, dataDir, conf string) *gateway {
 		Peers:   g,
 		Config:  g.conf.Load,
 		Schema: func() report.Schema {
-			return report.Schema{Zone: time.UTC, By: []string{"tenant"}, Stored: func(_, value string) string { return value }}
+			return report.Schema{Zone: time.UTC, By: []string{"tenant"}, Stored: usage.NewScheme(nil, f.hashed, f.key).Stored}
 		},
 		Survey: func(context.Context, time.Time, time.Time) (Usage, error) { return f, nil },
 	})

@@ -51,6 +51,10 @@ func (b *Biller) Run(ctx context.Context) {
 
 // inspect looks for what makes the sum of this month or the last one wrong, while it is open.
 func (b *Biller) inspect(ctx context.Context, c *catalog, conf *config.Config) error {
+	current, err := b.versionOf(conf)
+	if err != nil {
+		return err
+	}
 	var doubts []string
 	for i, text := range conf.PolicyBillingWarnings() {
 		if conf.Policies[i].Mode == "off" {
@@ -66,7 +70,7 @@ func (b *Biller) inspect(ctx context.Context, c *catalog, conf *config.Config) e
 		if len(conf.Prices) == 0 || len(c.closingsOf(month)) > 0 {
 			continue
 		}
-		history, _ := b.history(ctx, c, conf, q.From) // refresh warns of a document that can't be read
+		history, _ := c.history(ctx, current, q.From) // refresh warns of a document that can't be read
 		survey := sync.OnceValues(func() (Usage, error) { return b.Survey(ctx, q.From, q.To) })
 		findings, err := lostPrices(ctx, survey, history, conf, q)
 		if err != nil && !errors.As(err, new(report.Invalid)) { // a month that is partly deleted has no invoices

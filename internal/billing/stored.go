@@ -68,15 +68,9 @@ func (b *Biller) priceAgain(ctx context.Context, view Usage, h *header, q usage.
 	if zone, err := time.LoadLocation(h.Zone); err == nil {
 		schema.Zone = zone
 	}
-	schema.Stored = func(dimension, value string) string {
-		if hash, ok := h.Hashes[dimension][value]; ok {
-			return hash
-		}
-		return value
-	}
 	q.From = h.Statement.From.In(schema.Zone)
 	q.To = h.Statement.To.In(schema.Zone)
-	return invoice.Make(ctx, view, h.Statement.Closing.Prices, schema, q, time.Now())
+	return invoice.Make(ctx, view, h.Statement.Closing.Prices, forStoredPrices(schema), q, time.Now())
 }
 
 // trace adds the hours or days to the lines whose usage is still what was billed.

@@ -3,6 +3,7 @@ package billing
 import (
 	"context"
 	"fmt"
+	"reflect"
 	"slices"
 	"time"
 
@@ -24,7 +25,11 @@ type version struct {
 	terms
 	since   time.Time // zero: this gateway has them, and the fleet's last edit differs
 	skipped int       // versions before it that were not read
-	content []byte    // the document; only for this gateway's terms
+
+	// Only for this gateway's terms:
+	content []byte // the document
+	conf    *config.Config
+	hashing string
 }
 
 func termsOf(conf *config.Config) terms {
@@ -59,21 +64,23 @@ func termsOf(conf *config.Config) terms {
 }
 
 // versionOf returns the terms of a configuration, with their document.
-func (b *Biller) versionOf(conf *config.Config) *version {
-	b.mu.Lock()
-	known := b.terms
-	same := b.conf == conf
-	b.mu.Unlock()
-	if same {
-		return known
+func (b *Biller) versionOf(conf *config.Config) (v *version, err error) {
+	known := b.terms.Load()
+	if known != nil && known.conf == conf {
+		return known, nil
 	}
-	v := &version{terms: termsOf(conf)}
-	v.content, _ = encode(context.Background(), v.terms, nil) // strings and numbers can't fail
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.conf = conf
-	b.terms = v
-	return v
+	schema := b.Schema()
+	v = &version{terms: termsOf(conf), conf: conf, hashing: hashing(schema)}
+	if known != nil && known.hashing == v.hashing && reflect.DeepEqual(known.conf.Prices, conf.Prices) {
+		v.Prices = known.Prices
+	} else if v.Prices, err = withHashes(conf.Prices, schema); err != nil {
+		return nil, err
+	}
+	if v.content, err = encode(context.Background(), v.terms, nil); err != nil {
+		return nil, err
+	}
+	b.terms.Store(v)
+	return v, nil
 }
 
 // record stores this gateway's terms once, if they are not the fleet's latest, and adds them to c.
@@ -86,7 +93,10 @@ func (b *Biller) record(ctx context.Context, c *catalog) error {
 		return err
 	}
 	defer b.noting.release()
-	v := b.versionOf(b.Config())
+	v, err := b.versionOf(b.Config())
+	if err != nil {
+		return err
+	}
 	sum := checksum(v.content)
 	if sum == b.recorded {
 		return nil
@@ -117,14 +127,13 @@ func (b *Biller) record(ctx context.Context, c *catalog) error {
 // maxVersions bounds the versions that one statement reads: the first, and the latest ones.
 const maxVersions = 32
 
-// history returns the terms from a time on. The last are those of conf.
-func (b *Biller) history(ctx context.Context, c *catalog, conf *config.Config, from time.Time) (list []version, unread []finding) {
+// history returns the terms from a time on. The last are the current ones.
+func (c *catalog) history(ctx context.Context, current *version, from time.Time) (list []version, unread []finding) {
 	entries := c.pricesSince(from)
 	skipped := max(len(entries)-maxVersions, 0)
 	if skipped > 0 {
 		entries = slices.Concat(entries[:1], entries[1+skipped:])
 	}
-	current := b.versionOf(conf)
 	sum := checksum(current.content)
 	for i, e := range entries {
 		v := version{since: e.at}

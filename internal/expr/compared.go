@@ -1,6 +1,11 @@
 package expr
 
 import (
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
 	"strings"
 
 	"cel.dev/cel-go/cel"
@@ -27,6 +32,48 @@ func (p *Program) Compared(dimension string) (literals []string, only bool) {
 	if err != nil {
 		return nil, false
 	}
+	nodes, only := compared(checked, dimension)
+	for _, n := range nodes {
+		s, _ := n.AsLiteral().Value().(string)
+		literals = append(literals, s)
+	}
+	return literals, only
+}
+
+// stringLiteral matches each way of writing a string in CEL.
+var stringLiteral = regexp.MustCompile(`^(?s:[rR](""".*?"""|'''.*?'''|"[^"]*"|'[^']*')|` +
+	`"""(\\.|[^\\])*?"""|'''(\\.|[^\\])*?'''|"(\\.|[^"\\])*"|'(\\.|[^'\\])*')`)
+
+// ReplaceCompared returns the source with other strings in place of those that Compared returns for the dimensions.
+func (p *Program) ReplaceCompared(dimensions []string, with func(dimension, literal string) string) (string, error) {
+	checked, err := p.env.check(p.src, p.kind)
+	if err != nil {
+		return "", err
+	}
+	replacements := map[int]string{} // by position in runes
+	for _, dimension := range dimensions {
+		nodes, _ := compared(checked, dimension)
+		for _, n := range nodes {
+			if s, ok := n.AsLiteral().Value().(string); ok {
+				place, _ := checked.NativeRep().SourceInfo().GetOffsetRange(n.ID())
+				replacements[int(place.Start)] = strconv.Quote(with(dimension, s))
+			}
+		}
+	}
+	source := p.src
+	runes := []rune(source)
+	for _, position := range slices.Backward(slices.Sorted(maps.Keys(replacements))) {
+		start := len(string(runes[:position]))
+		old := stringLiteral.FindString(source[start:])
+		if old == "" {
+			return "", fmt.Errorf("column %d: no string begins here", position+1)
+		}
+		source = source[:start] + replacements[position] + source[start+len(old):]
+	}
+	return source, nil
+}
+
+func compared(checked *cel.Ast, dimension string) (literals []ast.Expr, only bool) {
 	for _, n := range ast.MatchDescendants(ast.NavigateAST(checked.NativeRep()), ast.KindMatcher(ast.IdentKind)) {
 		if strings.TrimPrefix(n.AsIdent(), ".") != dimension {
 			continue
@@ -46,8 +93,7 @@ func (p *Program) Compared(dimension string) (literals []string, only bool) {
 		}
 		for _, other := range others {
 			if other.Kind() == ast.LiteralKind {
-				s, _ := other.AsLiteral().Value().(string)
-				literals = append(literals, s)
+				literals = append(literals, other)
 			} else if other.ID() != n.ID() {
 				return nil, false
 			}

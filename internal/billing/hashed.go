@@ -1,0 +1,62 @@
+package billing
+
+import (
+	"fmt"
+	"slices"
+
+	"weir/config"
+	"weir/internal/expr"
+	"weir/usage"
+	"weir/usage/report"
+)
+
+// withHashes returns prices whose conditions name hashed payers by their hashes. A clear value may be an API key,
+// so no document has one. Such prices also keep their meaning if usage.hash_key changes.
+func withHashes(prices []config.Price, s report.Schema) ([]config.Price, error) {
+	const probe = "probe"
+	hashed := slices.DeleteFunc(slices.Clone(s.By), func(name string) bool { return s.Stored(name, probe) == probe })
+	if len(hashed) == 0 {
+		return prices, nil
+	}
+	env, err := expr.NewEnv(s.By)
+	if err != nil {
+		return nil, err
+	}
+	replace := func(when *string) error {
+		if *when == "" {
+			return nil
+		}
+		program, err := env.Compile(*when, expr.Bool)
+		if err == nil {
+			*when, err = program.ReplaceCompared(hashed, s.Stored)
+		}
+		return err
+	}
+	prices = slices.Clone(prices)
+	for i := range prices {
+		p := &prices[i]
+		p.Overrides = slices.Clone(p.Overrides)
+		err := replace(&p.When)
+		for j := 0; j < len(p.Overrides) && err == nil; j++ {
+			err = replace(&p.Overrides[j].When)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("hash the payers of the price %s: %w", p.Name, err)
+		}
+	}
+	return prices, nil
+}
+
+// forStoredPrices returns the schema for prices from withHashes.
+func forStoredPrices(s report.Schema) report.Schema {
+	s.Stored = usage.NewScheme(s.By, nil, "").Stored
+	return s
+}
+
+// hashing is equal for schemas that make the same of prices in withHashes.
+func hashing(s report.Schema) (probes string) {
+	for _, name := range s.By {
+		probes += name + "=" + s.Stored(name, "probe") + "\t"
+	}
+	return probes
+}

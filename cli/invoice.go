@@ -129,6 +129,9 @@ func (f *invoiceFlags) printStatement(cmd *cobra.Command, reply api.Reply[*invoi
 		err = f.print(cmd, nil, s.TableWithTotals(), s.Gaps)
 		printTotals(cmd, s)
 	}
+	for _, g := range s.Accepted {
+		cmd.PrintErrf("accepted: %s (%s): %s\n", g.Gateway, g.Kind, g.Detail)
+	}
 	for _, n := range s.Notices {
 		cmd.PrintErrf("%s: %s\n", n.Kind, n.Detail)
 	}

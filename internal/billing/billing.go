@@ -54,7 +54,7 @@ type Options struct {
 	Peers    Peers
 	Config   func() *config.Config // the active one, with the policies from the API
 	Schema   func() report.Schema
-	Survey   func(ctx context.Context, from, to time.Time) (Usage, error)
+	Survey   func(context.Context) (Usage, error)
 }
 
 // Biller serves a gateway's invoices. It is safe for concurrent use.

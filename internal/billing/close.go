@@ -120,6 +120,9 @@ func refuseIncomplete(month string, gaps []report.Gap) error {
 	lines := []string{month + " is incomplete, so amounts may be wrong: fix this, or pass --allow-incomplete"}
 	for _, g := range gaps[:min(len(gaps), maxReasons)] {
 		lines = append(lines, fmt.Sprintf("incomplete: %s (%s): %s", g.Gateway, g.Kind, g.Detail))
+		if g.Fix != "" {
+			lines = append(lines, "  to do: "+g.Fix)
+		}
 	}
 	if len(gaps) > maxReasons {
 		lines = append(lines, fmt.Sprintf("incomplete: %d more; weir invoice lists all", len(gaps)-maxReasons))

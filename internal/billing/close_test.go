@@ -31,6 +31,7 @@ func TestClosedMonthNeverChanges(t *testing.T) {
 		time.Sleep(aMonth)
 		f.gaps = []report.Gap{{Gateway: "b", Kind: "lost", Detail: "its disk"}}
 		a.closes(january, "error: b (lost): its disk")
+		f.accepted = f.gaps
 		f.gaps = nil
 
 		const want = "2000-01-000001 acme=20.00 2000-01-000002 zeta=95.00"
@@ -42,12 +43,13 @@ func TestClosedMonthNeverChanges(t *testing.T) {
 		a.shows("2000-01&tennant=acme", `error: no "tennant"`)
 		a.edit(strings.Replace(plainConfig, "price: 1}", "price: 7}", 1))
 		f.sums = nil
+		f.accepted = nil
 		f.gaps = []report.Gap{{Kind: "lost"}}
 		a.closes(january, want)
 
 		b := f.start("b", f.TempDir(), "")
 		delete(f.gateways, "a")
-		if s := b.shows("2000-01", want); s.Closing.Prices[0].Tiers[0].Price != "1" || !s.Closed {
+		if s := b.shows("2000-01", want); s.Closing.Prices[0].Tiers[0].Price != "1" || !s.Closed || len(s.Accepted) != 1 {
 			f.Errorf("%+v", s.Closing)
 		}
 	})

@@ -36,7 +36,7 @@ func (b *Biller) draft(ctx context.Context, c *catalog, q usage.Query, closing b
 			q.From = h.Statement.To.In(schema.Zone)
 		}
 	}
-	view, err := b.Survey(ctx, q.From, q.To)
+	view, err := b.Survey(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -28,6 +28,7 @@ type fleet struct {
 	gateways map[string]*gateway
 	sums     []usage.Sum // Start is when they were used
 	gaps     []report.Gap
+	accepted []report.Gap
 	hashed   []string
 	key      string
 }
@@ -58,7 +59,7 @@ func (f *fleet) start(name, dataDir, conf string) *gateway {
 		Schema: func() report.Schema {
 			return report.Schema{Zone: time.UTC, By: []string{"tenant"}, Stored: usage.NewScheme(nil, f.hashed, f.key).Stored}
 		},
-		Survey: func(context.Context, time.Time, time.Time) (Usage, error) { return f, nil },
+		Survey: func(context.Context) (Usage, error) { return f, nil },
 	})
 	f.mu.Lock()
 	f.gateways[name] = g
@@ -145,7 +146,7 @@ func (f *fleet) Query(context.Context, usage.Query) ([]usage.Sum, error) {
 func (f *fleet) Check(context.Context, usage.Query) error { return nil }
 
 func (f *fleet) Coverage(_, _ time.Time) report.Coverage {
-	return report.Coverage{Complete: len(f.gaps) == 0, Gaps: slices.Clone(f.gaps)}
+	return report.Coverage{Complete: len(f.gaps) == 0, Gaps: slices.Clone(f.gaps), Accepted: f.accepted}
 }
 
 // brief writes a statement as "number tenant=total", with its late quantities, and the kinds of its gaps (!) and notices (?).

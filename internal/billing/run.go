@@ -71,7 +71,7 @@ func (b *Biller) inspect(ctx context.Context, c *catalog, conf *config.Config) e
 			continue
 		}
 		history, _ := c.history(ctx, current, q.From) // refresh warns of a document that can't be read
-		survey := sync.OnceValues(func() (Usage, error) { return b.Survey(ctx, q.From, q.To) })
+		survey := sync.OnceValues(func() (Usage, error) { return b.Survey(ctx) })
 		findings, err := lostPrices(ctx, survey, history, conf, q)
 		if err != nil && !errors.As(err, new(report.Invalid)) { // a month that is partly deleted has no invoices
 			return err

@@ -75,7 +75,7 @@ func (b *Biller) priceAgain(ctx context.Context, view Usage, h *header, q usage.
 
 // trace adds the hours or days to the lines whose usage is still what was billed.
 func (b *Biller) trace(ctx context.Context, s *invoice.Statement, h *header, q usage.Query) error {
-	view, err := b.Survey(ctx, s.From, s.To)
+	view, err := b.Survey(ctx)
 	if err != nil {
 		return err
 	}

@@ -26,16 +26,12 @@ func (m *Metering) newBiller(f *fleet.Fleet) *billing.Biller {
 		Peers:   f,
 		Config:  func() *config.Config { return m.gateway.Snapshot().Conf },
 		Schema:  m.schema,
-		Survey:  m.surveyForInvoices,
+		Survey:  func(ctx context.Context) (billing.Usage, error) { return m.reader.Survey(ctx) },
 	}
 	if m.database != nil {
 		o.Database = m.database
 	}
 	return billing.New(o)
-}
-
-func (m *Metering) surveyForInvoices(ctx context.Context, _, _ time.Time) (billing.Usage, error) {
-	return m.reader.Survey(ctx)
 }
 
 func (m *Metering) scan(ctx context.Context, q usage.Query, visit func(usage.Sum)) error {

@@ -189,10 +189,10 @@ func TestBadEventsHoldUpNothing(t *testing.T) {
 				if got, _ := r.received(); len(got) != c.good {
 					t.Errorf("%d good events arrived", len(got))
 				}
-				// How many are set aside depends on which were tried before the last good one. The others are listed too.
+				// None is set aside while one that was first tried after the last good event looks like an outage. All are listed.
 				time.Sleep(5 * time.Minute)
 				aside, retrying := listed(t, s)
-				if len(aside) == 0 || len(aside)+len(retrying) != c.bad {
+				if len(aside)+len(retrying) != c.bad {
 					t.Errorf("%d are set aside and %d retried", len(aside), len(retrying))
 				}
 				r.after(t, s, 0, state{got: c.good, aside: len(aside), pending: len(retrying), down: len(retrying) > 0})

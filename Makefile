@@ -117,7 +117,7 @@ bench-control: bench-tools ## the control store: propagation, kills, partitions,
 bench-books: ## a month of usage in the file and in PostgreSQL: size, queries, folding → docs/bench/books.md (about 12 min, 4 GB of disk)
 	$(GO) test ./usage/books -run '^TestReport$$' -count 1 -timeout 60m -report $(CURDIR)/docs/bench/books.md $(BENCHFLAGS)
 
-bench-invoices: ## invoices for 100,000 payers on 40 routes: time and memory → docs/bench/invoices.md (about 5 min, 3 GB of disk)
+bench-invoices: ## invoices for 100,000 payers on 40 routes: time and memory → docs/bench/invoices.md (about 9 min)
 	$(GO) test ./tests -run '^TestInvoiceSize$$' -count 1 -timeout 60m -invoice-report $(CURDIR)/docs/bench/invoices.md $(BENCHFLAGS)
 
 bench-usage: bench-tools ## CPU per request with books, events and traces, beside BEFORE or a build without them → docs/bench/usage.md (about 25 min)

@@ -35,6 +35,9 @@ func TestPostgres(t *testing.T) {
 	run("limited role", limitedRole)
 	run("bad network", badNetwork)
 	run("pooler", pooler)
+	run("second fleet", secondFleet)
+	run("restored dump", restoredDump)
+	run("script", script)
 	run("synchronous standby", synchronousStandby)
 	run("lossy failover", lossyFailover)
 }

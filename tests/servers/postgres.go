@@ -86,6 +86,15 @@ func (p *Postgres) SQL(statements string) string {
 	return p.run(p.program("psql"), "-XAtq", "-c", statements, p.DSN)
 }
 
+// Tool runs one of PostgreSQL's programs, such as pg_dump, and returns its output. Files belong in [Postgres.File].
+func (p *Postgres) Tool(name string, args ...string) string {
+	p.t.Helper()
+	return p.run(append([]string{p.program(name)}, args...)...)
+}
+
+// File returns a path that the programs may write to.
+func (p *Postgres) File(name string) string { return filepath.Join(p.dir, name) }
+
 // Standby starts a standby with the server's present data. It receives no later writes. SELECT pg_promote() makes it a primary.
 func (p *Postgres) Standby() *Postgres {
 	s := newPostgres(p.t)
@@ -101,7 +110,7 @@ func (p *Postgres) Pooler() string {
 	_, target, _ := net.SplitHostPort(p.Addr)
 	_, port, _ := net.SplitHostPort(b.Addr)
 	config := "[databases]\npostgres = host=127.0.0.1 user=weir port=" + target +
-		"\n[pgbouncer]\npool_mode = transaction\nauth_type = any\nunix_socket_dir =\nlisten_addr = 127.0.0.1\nlisten_port = " + port + "\n"
+		"\n[pgbouncer]\npool_mode = transaction\nauth_type = any\nignore_startup_parameters = options\nunix_socket_dir =\nlisten_addr = 127.0.0.1\nlisten_port = " + port + "\n"
 	must(p.t, os.WriteFile(b.data(), []byte(config), 0o644))
 	program, _ := exec.LookPath("pgbouncer")
 	b.args = []string{cmp.Or(program, "/usr/sbin/pgbouncer"), b.data()}

@@ -61,6 +61,7 @@ func conform(t *testing.T, empty func(*testing.T) opener) {
 		t.Run(zone, func(t *testing.T) { lifetime(newModel(t, zone, date), empty(t)) })
 	}
 	t.Run("changed zone", func(t *testing.T) { changedZone(newModel(t, "UTC", "2026-12-01"), empty(t)) })
+	t.Run("some payers", func(t *testing.T) { somePayers(t, empty(t)(books.Options{})) })
 	t.Run("huge costs", func(t *testing.T) { hugeCosts(newModel(t, "UTC", "2026-12-01"), empty(t)(books.Options{})) })
 }
 

@@ -61,7 +61,9 @@ type batch struct {
 	query  usage.Query // without Where
 	by     []string    // the payers' dimensions
 	payers []usage.Payer
-	read   func() map[usage.Payer]outcome // runs once
+
+	done     chan struct{} // closed when outcomes is set
+	outcomes map[usage.Payer]outcome
 }
 
 type outcome struct {
@@ -95,7 +97,8 @@ func (c *Callers) Report(ctx context.Context, payer map[string]string, params ur
 	if b == nil {
 		return nil, ErrBusy
 	}
-	own := b.read()[usage.NewPayer(q.Where)]
+	<-b.done
+	own := b.outcomes[usage.NewPayer(q.Where)]
 	return own.report, own.err
 }
 
@@ -129,8 +132,11 @@ func (c *Callers) admit(ctx context.Context, q usage.Query, by []string) *batch 
 			return nil
 		}
 		r.queries++
-		b = &batch{query: usage.Query{From: q.From, To: q.To, By: q.By}, by: by}
-		b.read = sync.OnceValue(func() map[usage.Payer]outcome { return c.read(ctx, r, question, b) })
+		b = &batch{query: usage.Query{From: q.From, To: q.To, By: q.By}, by: by, done: make(chan struct{})}
+		go func() { // its callers wait for it
+			defer close(b.done)
+			b.outcomes = c.read(ctx, r, question, b)
+		}()
 		r.waiting[question] = b
 	}
 	b.payers = append(b.payers, payer)

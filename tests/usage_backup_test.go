@@ -17,6 +17,7 @@ listeners: [{name: web, address: "@web"}]
 dimensions: [{name: tenant, from: "header:x-tenant"}]
 routes: [{name: api, respond: {body: ok}}]
 usage: {by: [tenant], postgres: "@dsn"}
+prices: [{name: calls, currency: EUR, price: 1}]
 `
 
 // operator follows the procedures of docs/usage-stores.md.
@@ -82,6 +83,14 @@ func (o *operator) backUp(heading string) {
 	o.hasAll()
 	o.follow(heading)
 	o.serve(5)
+	o.hasAll()
+}
+
+func TestBackupOfTheUsageFile(t *testing.T) {
+	t.Parallel()
+	o := newOperator(t, "")
+	o.backUp("Back up the file")
+	o.follow("Restore the file")
 	o.hasAll()
 }
 

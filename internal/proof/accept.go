@@ -67,7 +67,7 @@ func (k *Keeper) Adopt(ctx context.Context, dataDir string) error {
 		r := f.entry.Run
 		theirs.merge(entries{
 			f.name:                 f.entry,
-			importedPrefix + r.Dir: {Version: f.entry.Version, EndedBy: r.Seen.Add(lastWordWithin)},
+			importedPrefix + r.Dir: {Version: f.entry.Version, EndedBy: r.Seen.Add(lastWordWithin), Into: k.name},
 		})
 		if !r.Ended {
 			theirs.merge(entries{endedPrefix + f.name: {Version: f.entry.Version, EndedBy: r.Seen.Add(lastWordWithin)}})

@@ -23,6 +23,7 @@ type entry struct {
 	Version  int64       `json:"version"`
 	Run      *run        `json:"run,omitempty"`
 	EndedBy  time.Time   `json:"ended_by,omitzero"` // when a run without a final count was found dead
+	Into     string      `json:"into,omitempty"`    // the run that imported a data directory
 	Accepted *acceptance `json:"accepted,omitempty"`
 }
 

@@ -138,6 +138,9 @@ func (e *evidence) recordGap(name string, numbers [2]uint64, only, intact bool) 
 		g.source = ""
 	case !e.present(r) && !(r.Shared && arrived):
 		g.Kind, g.cause = e.absence(r)
+	case e.absentImporter(r) != nil:
+		g.Kind = kindUnreached
+		g.cause = "it was imported at " + e.absentImporter(r).Gateway + ", whose data directory is out of reach"
 	case !arrived:
 		g.Kind = kindDropped
 		g.cause = "its records reached neither the journal nor the usage store, as when the disk is full or read-only"
@@ -151,15 +154,34 @@ func (e *evidence) recordGap(name string, numbers [2]uint64, only, intact bool) 
 	return g
 }
 
-// present reports whether a run's data directory is in use at a gateway that has answered, or was imported.
-func (e *evidence) present(r *run) bool {
+// inUse reports whether a run's data directory is in use at a gateway that has answered.
+func (e *evidence) inUse(r *run) bool {
 	for _, a := range e.answered {
 		if a.Dir == r.Dir {
 			return true
 		}
 	}
-	imported := e.known[importedPrefix+r.Dir].EndedBy
-	return !r.Seen.After(imported)
+	return false
+}
+
+// present reports whether a run's data directory is in use, or was imported.
+func (e *evidence) present(r *run) bool {
+	return e.inUse(r) || !r.Seen.After(e.known[importedPrefix+r.Dir].EndedBy)
+}
+
+// absentImporter returns the run that imported r's usage into its file, if that file is out of reach. It follows imports of imports.
+func (e *evidence) absentImporter(r *run) *run {
+	for seen := map[string]bool{}; !e.inUse(r) && !seen[r.Dir]; {
+		seen[r.Dir] = true
+		r = e.known[e.known[importedPrefix+r.Dir].Into].Run
+		if r == nil || r.Shared {
+			return nil
+		}
+		if !e.present(r) {
+			return r
+		}
+	}
+	return nil
 }
 
 // absence returns the kind and the cause of a gap in a data directory that can't be read.

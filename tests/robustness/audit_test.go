@@ -28,6 +28,7 @@ func (f *fleet) audit() {
 		}
 	}
 	wg.Wait()
+	f.auditInvoices()
 }
 
 // spendAll spends ever smaller amounts until each gateway has refused a single unit. Otherwise it returns the last call.

@@ -11,5 +11,8 @@
 // two differ only by requests in flight and by the exceptions that docs/cluster.md states, so they are equal once the load stops.
 // Each run ends by spending every key to its last unit.
 //
+// Invoices are judged by the same calls. The file usage has the operations on usage, and invoices has their invariants. An operation
+// that may leave a gap records its gateway and kinds, and any other gap is a violation.
+//
 // docs/testing.md says how to run the suite and how to add to it.
 package robustness

@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"weir/tests/servers"
 )
 
 // fleet is the gateways of one run, with the steps that operations are made of. Only the test's goroutine uses it.
@@ -22,15 +24,21 @@ type fleet struct {
 	endPlan  func()
 	binary   string // for gateways that start from now on
 	released bool
+	store    store
+	database *servers.Postgres // nil with the file
 
 	members []*gateway // those that run, or will again
 	all     []*gateway // also those that are gone
+	retired []*gateway // those that are gone, and not yet imported
 }
 
 // create adds a member with a new name and an empty disk. It doesn't start it.
 func (f *fleet) create() *gateway {
 	name := fmt.Sprint("g", len(f.all)+1)
 	g := &gateway{name: name, dir: filepath.Join(f.dir, name), web: freeAddr(f.t), admin: freeAddr(f.t), gossip: freeAddr(f.t)}
+	if f.database != nil {
+		g.database = f.database.DSN
+	}
 	must(f.t, os.Mkdir(g.dir, 0o700))
 	f.members = append(f.members, g)
 	f.all = append(f.all, g)
@@ -96,11 +104,13 @@ func (f *fleet) kill(g *gateway) {
 	f.load.remove(g)
 	g.signal(f.t, syscall.SIGKILL)
 	g.awaitExit(f.t)
+	f.excuse(g, "killed")
 }
 
 // forget removes a member that has ended and won't come back.
 func (f *fleet) forget(g *gateway) {
 	f.members = slices.DeleteFunc(f.members, func(m *gateway) bool { return m == g })
+	f.leave(g)
 }
 
 func (f *fleet) retire(g *gateway) {

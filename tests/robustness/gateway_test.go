@@ -33,13 +33,17 @@ type gateway struct {
 	binary             string
 	released           bool // binary is of an earlier release
 	join               []string
+	database           string // connection string; empty with the file
+
+	imported []*gateway // whose usage it has taken in
+	mended   []func()   // end the excuses that an import of its data directory ends
 
 	cmd    *exec.Cmd // nil while it doesn't run
 	exited chan struct{}
 }
 
 func (g *gateway) String() string    { return g.name }
-func (g *gateway) quotaFile() string { return filepath.Join(g.dir, "data", "quota.db") }
+func (g *gateway) quotaFile() string { return filepath.Join(g.dataDir(), "quota.db") }
 func (g *gateway) logFile() string   { return filepath.Join(g.dir, "log") }
 
 func (g *gateway) writeConfig(t *testing.T, upstream string, p plan) {
@@ -51,9 +55,10 @@ listeners: [{name: web, address: %q, limits: {connections_per_ip: 4000}}]
 cluster: {enabled: true, bind: %q, join: ["%s"], key: c2hhcmVkLWJ5LXRoZS1nYXRld2F5cy1vZi1hLXRlc3Q=}
 dimensions: [{name: tenant, from: "header:x-tenant"}, {name: plan, from: "header:x-plan"}]
 pools: [{name: app, endpoints: [{address: %q}]}]
-`, g.name, g.admin, g.web, g.gossip, strings.Join(g.join, `", "`), upstream)
+usage: {by: [tenant], postgres: %q}
+`, g.name, g.admin, g.web, g.gossip, strings.Join(g.join, `", "`), upstream, g.database)
 	path := filepath.Join(g.dir, "config.yaml")
-	must(t, os.WriteFile(path+".new", []byte(text+p.file(!g.released)), 0o600))
+	must(t, os.WriteFile(path+".new", []byte(text+prices+p.file(!g.released)), 0o600))
 	must(t, os.Rename(path+".new", path))
 }
 

@@ -61,6 +61,7 @@ const (
 	mayApply eventKind = "plan"     // some gateway may have the plan
 	noted    eventKind = "step"     // for the reader only
 	upgrades eventKind = "upgrades" // released gateways serve, so calls count but aren't judged
+	mayLack  eventKind = "may lack" // invoices may have gaps in a gateway's usage
 )
 
 // event is something that the run did.
@@ -72,13 +73,15 @@ type event struct {
 	plan    plan
 	text    string
 
-	keepsDisks bool // of upgrades
+	keepsDisks bool     // of upgrades
+	gaps       []string // of mayLack: their kinds
 }
 
 // history is the record of a run. Invariants read it once the load has stopped.
 type history struct {
 	start  time.Time
 	events []*event // only the test's goroutine writes them
+	bills  []bill   // likewise
 
 	mu    sync.Mutex
 	calls map[counter][]call

@@ -35,11 +35,25 @@ var operations = []operation{
 	{"restore a backup of quota.db", 2, restoreBackup},
 	{"copy quota.db to another gateway", 2, copyQuotaFile},
 	{"ask each gateway", 3, askEach},
+	{"ask for the invoices", 3, askForInvoice},
+	{"empty a journal", 3, loseJournal},
+	{"retire a gateway and import it", 3, retireAndImport},
+}
+
+// storeOperations need a certain usage store.
+var storeOperations = map[store][]operation{
+	file: {
+		{"restore a backup of usage.db", 4, restoreUsageFile},
+		{"copy usage.db to a new gateway", 3, copyUsageFile},
+	},
+	postgres: {
+		{"restore a dump", 7, restoreDump},
+	},
 }
 
 func (f *fleet) draw() operation {
 	var urn []operation
-	for _, o := range operations {
+	for _, o := range slices.Concat(operations, storeOperations[f.store]) {
 		urn = append(urn, slices.Repeat([]operation{o}, o.weight)...)
 	}
 	return urn[f.random.IntN(len(urn))]
@@ -111,6 +125,7 @@ func killAndReplace(f *fleet) {
 	g := f.pick()
 	f.kill(g)
 	f.forget(g)
+	f.excuseUntilImport(g, g, "unreached")
 	f.start(f.create())
 }
 

@@ -13,6 +13,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"weir/tests/servers"
 )
 
 const (
@@ -44,7 +46,7 @@ func TestRobustness(t *testing.T) {
 	for seed := first; seed < first+number(t, "SEEDS", 3); seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			t.Parallel()
-			f := newFleet(t, seed)
+			f := newFleet(t, seed, storeOf(seed))
 			f.start(f.create(), f.create(), f.create())
 			f.load.start(seed, 900)
 			for range operationsPerSeed {
@@ -58,16 +60,16 @@ func TestRobustness(t *testing.T) {
 }
 
 // TestRollingUpgrade replaces the last release under load. That release isn't exact, so only what happens after the upgrade is
-// judged, but against all that was ever granted.
+// judged, but against all that was ever granted. One upgrade has the file and the other PostgreSQL; the next seed swaps them.
 func TestRollingUpgrade(t *testing.T) {
 	prepare(t)
 	released := releasedBinary(t)
 	t.Parallel()
-	for _, upgrade := range []operation{{name: "kept disks", run: rollingRestart}, {name: "new names and empty disks", run: rollingUpdate}} {
+	for i, upgrade := range []operation{{name: "kept disks", run: rollingRestart}, {name: "new names and empty disks", run: rollingUpdate}} {
 		t.Run(upgrade.name, func(t *testing.T) {
 			t.Parallel()
 			seed := number(t, "SEED", 1)
-			f := newFleet(t, seed)
+			f := newFleet(t, seed, storeOf(seed+uint64(i)))
 			current := f.binary
 			upgraded := f.history.begin(event{kind: upgrades, keepsDisks: upgrade.name == "kept disks"})
 			f.binary, f.released = released, true
@@ -80,6 +82,7 @@ func TestRollingUpgrade(t *testing.T) {
 			time.Sleep(newsTime)
 			upgraded()
 			f.do(operation{name: "ask each gateway", run: askEach})
+			f.do(operation{name: "ask for the invoices", run: askForInvoice})
 			f.do(operation{name: "rolling restart", run: rollingRestart})
 			f.audit()
 		})
@@ -104,14 +107,21 @@ func number(t *testing.T, variable string, standard uint64) uint64 {
 }
 
 // newFleet returns a fleet without gateways. Its history is judged when the test ends, however that happens.
-func newFleet(t *testing.T, seed uint64) *fleet {
+func newFleet(t *testing.T, seed uint64, s store) *fleet {
 	binary, err := currentBinary()
 	must(t, err)
 	awaitQuietDay()
 	dir, err := os.MkdirTemp("", fmt.Sprintf("weir-robustness-%d-", seed))
 	must(t, err)
+	var database *servers.Postgres
+	if s == postgres {
+		database = servers.StartPostgres(t)
+	}
 	h := newHistory()
 	f := &fleet{t: t, dir: dir, random: rand.New(rand.NewPCG(seed, 0)), history: h, load: newLoad(h), plan: firstPlan(), binary: binary}
+	f.store = s
+	f.database = database
+	h.note("usage is in %s", s)
 	f.endPlan = h.begin(event{kind: mayApply, plan: f.plan})
 	t.Cleanup(func() {
 		for _, g := range f.all {
@@ -144,7 +154,7 @@ func (f *fleet) do(o operation) {
 // verdict judges the history and the logs. After a failure it prints what was done, and keeps the files.
 func (f *fleet) verdict(seed uint64) {
 	t := f.t
-	violations := judge(f.history)
+	violations := slices.Concat(judgeBills(f.history), judge(f.history))
 	for _, v := range violations[:min(len(violations), maxViolations)] {
 		t.Error(v)
 	}
@@ -164,7 +174,14 @@ func (f *fleet) verdict(seed uint64) {
 			outcomes[c.outcome]++
 		}
 	}
-	t.Log(outcomes)
+	gaps := map[string]int{}
+	for _, b := range f.history.bills {
+		lines = append(lines, b.String())
+		for _, g := range b.Gaps {
+			gaps[g.Kind]++
+		}
+	}
+	t.Logf("%v; %d invoices from %s, with gaps %v", outcomes, len(f.history.bills), f.store, gaps)
 	if !t.Failed() {
 		must(t, os.RemoveAll(f.dir))
 		return
@@ -180,7 +197,7 @@ func (h *history) story() string {
 	var b strings.Builder
 	fmt.Fprintln(&b, "begun at", h.start.UTC().Format(time.RFC3339Nano))
 	for _, e := range h.events {
-		text := strings.Join(strings.Fields(fmt.Sprintln(e.kind, e.gateway, e.policy, e.text)), " ")
+		text := strings.Join(strings.Fields(fmt.Sprintln(e.kind, e.gateway, e.policy, e.text, strings.Join(e.gaps, ", "))), " ")
 		switch e.kind {
 		case began:
 			text = e.text

@@ -55,6 +55,7 @@ func (r *rejoiner) run(ctx context.Context, first chan<- struct{}) {
 }
 
 func (r *rejoiner) turn(ctx context.Context) {
+	defer r.c.strangers.beginTurn()()
 	now := mono.Now()
 	r.c.table.prune(now)
 	if n := r.c.deaths.Load(); n != r.deaths { // the cluster may be split: what was let be is needed again

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"maps"
 	"net/netip"
 	"slices"
@@ -26,6 +27,37 @@ type Stranger struct {
 type strangers struct {
 	mu     sync.Mutex
 	recent map[netip.AddrPort]Stranger
+	looked chan struct{} // is closed after the rejoiner's next turn; nil if nobody waits
+}
+
+// beginTurn returns the function that ends a turn of the rejoiner.
+func (s *strangers) beginTurn() (end func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	looked := s.looked
+	s.looked = nil
+	return func() {
+		if looked != nil {
+			close(looked)
+		}
+	}
+}
+
+// Rejoin tries the addresses that are no members, and waits until that is done or ctx ends. Strangers is then up to date.
+func (c *Cluster) Rejoin(ctx context.Context) {
+	s := &c.strangers
+	s.mu.Lock()
+	if s.looked == nil {
+		s.looked = make(chan struct{})
+	}
+	looked := s.looked
+	s.mu.Unlock()
+	c.rejoinSoon()
+	select {
+	case <-looked:
+	case <-ctx.Done():
+	case <-c.ctx.Done():
+	}
 }
 
 func (s *strangers) note(a netip.AddrPort, twin string) {

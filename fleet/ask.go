@@ -101,6 +101,13 @@ func (f *Fleet) Strangers() []cluster.Stranger {
 	return f.joined.Load().Strangers()
 }
 
+// Rejoin tries the addresses of cluster.join that are no members, and waits until that is done or ctx ends.
+func (f *Fleet) Rejoin(ctx context.Context) {
+	if f != nil && f.joined.Load() != nil {
+		f.joined.Load().Rejoin(ctx)
+	}
+}
+
 // Address returns where the other gateways reach this one. It is empty before Join.
 func (f *Fleet) Address() string {
 	for _, m := range f.members() {

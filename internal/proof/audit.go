@@ -22,6 +22,8 @@ const (
 	// A patient audit looks in the database for the next heartbeat of such a run.
 	heartbeatWait = heartbeatEvery + 2*time.Second
 	heartbeatPoll = 250 * time.Millisecond
+	// A patient audit first tries the addresses that are no members. One that doesn't answer in this time is no stranger.
+	rejoinWait = 500 * time.Millisecond
 )
 
 // Audit implements report.Proof.
@@ -68,6 +70,9 @@ func (k *Keeper) audit(ctx context.Context, c report.Census) *audited {
 		alive:  map[string]bool{},
 		unread: map[string]bool{},
 	}
+	if c.Patient {
+		k.lookForStrangers(ctx)
+	}
 	gaps := k.gatherLedgers(ctx, c, e)
 	// The counts are older than the stores' answers, so a store that is up to date holds at least that much.
 	e.known = k.ledger.all()
@@ -81,6 +86,19 @@ func (k *Keeper) audit(ctx context.Context, c report.Census) *audited {
 	}
 	slices.SortStableFunc(gaps, func(a, b gap) int { return cmp.Or(cmp.Compare(a.Gateway, b.Gateway), a.From.Compare(b.From)) })
 	return &audited{gaps: gaps, held: held, skip: skip}
+}
+
+// lookForStrangers also finds a gateway that has only just started.
+func (k *Keeper) lookForStrangers(ctx context.Context) {
+	looking, cancel := context.WithTimeout(ctx, rejoinWait)
+	defer cancel()
+	k.Peers.Rejoin(looking)
+	if len(k.Peers.Strangers()) == 0 {
+		return
+	}
+	delivering, cancel := context.WithTimeout(ctx, rejoinWait)
+	defer cancel()
+	_ = k.Checkpoint(delivering) // puts them into the ledger; the census has reported the store's errors
 }
 
 // passing returns a gap that ends with its cause, and so can't be accepted.

@@ -27,6 +27,7 @@ type Peers interface {
 	report.Peers
 	Address() string
 	Strangers() []cluster.Stranger
+	Rejoin(context.Context)
 }
 
 // Options configures a Keeper.

@@ -48,7 +48,8 @@ func (o *ownRun) count(record usage.Record) {
 	if record.Minute.After(r.Last) {
 		r.Last = record.Minute
 	}
-	counted := incident{From: record.Minute, To: earliest(now, record.Minute.Add(time.Minute))}
+	counted := incident{To: earliest(now, record.Minute.Add(time.Minute))}
+	counted.From = earliest(latest(record.Minute, o.since), counted.To)
 	if requests > 0 {
 		counted.Kind = kindPayers
 		counted.Subject = string(o.settings.Probe)

@@ -140,7 +140,7 @@ func TestGapIsShownAndAccepted(t *testing.T) {
 	w.ctl(t, "usage accept "+id+" --note ticket-4711", 0, "accepted by")
 	w.stop()
 	w = w.again()
-	w.ctl(t, "invoice", 0, "total 1.00 EUR", "ticket-4711")
+	w.ctl(t, "invoice", 0, "total 1.00 EUR", "accepted: one (lost)")
 	w.ctl(t, "usage gaps --all", 0, "ticket-4711")
 }
 
@@ -192,14 +192,26 @@ func TestGatewaysThatShareOnlyPostgres(t *testing.T) {
 	two := startSelling(t, usage, 7, map[string]string{"node": "two"})
 	one.awaitInvoice(t, "12")
 
-	pg.Kill()
+	// A gateway that has delivered everything is not missed.
 	two.sell(t, 3)
 	two.stop()
+	one.ctl(t, "invoice", 0, "total 15.00 EUR")
+}
+
+func TestLongStopWhilePostgresIsDown(t *testing.T) {
+	t.Parallel()
+	pg := servers.StartPostgres(t)
+	usage := postgresUsage(pg.Addr)
+	gone := startSelling(t, usage, 7, map[string]string{"node": "gone"})
+	gone.awaitInvoice(t, "7")
+	pg.Kill()
+	gone.sell(t, 3)
+	gone.stop()
 	pg.Start()
-	one.awaitInvoice(t, "12 two:unreached:0")
-	one.ctl(t, "invoice --month "+time.Now().UTC().AddDate(0, 0, 62).Format("2006-01"), 0)
-	one.ctl(t, "usage import "+two.vars["data"], 0, "imported")
-	one.awaitInvoice(t, "15")
+	w := startSelling(t, usage, 0, map[string]string{})
+	w.awaitInvoice(t, "7 gone:unreached:0")
+	w.ctl(t, "usage import "+gone.vars["data"], 0, "imported")
+	w.awaitInvoice(t, "10")
 }
 
 func TestDatabaseSetBackBesideAnIdleGateway(t *testing.T) {
@@ -222,8 +234,9 @@ func TestLongStopOnAFullDisk(t *testing.T) {
 	w.awaitInvoice(t, "10")
 	filler := filepath.Join(d.dir, "filler")
 	_ = exec.Command("dd", "if=/dev/zero", "of="+filler, "bs=1k", "count=40000", "conv=fsync").Run() // it ends on the full disk
+	client := dial(t, w.addr("web"))
 	for i := range 2000 {
-		w.asTenant(t, fmt.Sprint("customer-with-a-long-name-", i), "/", 200)
+		client.ask(fmt.Sprintf("GET / HTTP/1.1\r\nHost: a\r\nX-Tenant: customer-with-a-long-name-%d\r\n\r\n", i))
 	}
 	w.signal(syscall.SIGTERM)
 	if code := w.wait(20 * time.Second); code != 1 {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"weir/usage/report"
@@ -24,11 +23,10 @@ func (k *Keeper) Accept(ctx context.Context, ids []string, by, note string) ([]r
 	news := entries{}
 	var accepted []report.Gap
 	for _, id := range ids {
-		i := slices.IndexFunc(last, func(g gap) bool { return g.ID == id })
-		if i < 0 || id == "" {
+		g, found := find(last, id)
+		if !found {
 			return nil, UnknownGapError(id)
 		}
-		g := last[i]
 		if g.Accepted == nil {
 			g.Accepted = &report.Acceptance{By: by, At: now, Note: note}
 			g.Fix = ""
@@ -42,6 +40,22 @@ func (k *Keeper) Accept(ctx context.Context, ids []string, by, note string) ([]r
 		return nil, fmt.Errorf("the acceptance holds only until this gateway stops, because it was not saved: %w", err)
 	}
 	return accepted, nil
+}
+
+// find returns the gap with an ID. If only its earlier part is accepted, it returns the whole gap, which is open.
+func find(gaps []gap, id string) (whole gap, found bool) {
+	for _, g := range gaps {
+		if g.ID != id || id == "" {
+			continue
+		}
+		if found {
+			g.From = whole.From
+			g.describe()
+		}
+		whole = g
+		found = true
+	}
+	return whole, found
 }
 
 func (k *Keeper) recordNow(ctx context.Context, news entries) error {

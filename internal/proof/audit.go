@@ -76,14 +76,13 @@ func (k *Keeper) audit(ctx context.Context, c report.Census) *audited {
 	gaps := k.gatherLedgers(ctx, c, e)
 	// The counts are older than the stores' answers, so a store that is up to date holds at least that much.
 	e.known = k.ledger.all()
+	e.sightings = sightings(e.known)
 	e.now = time.Now().UTC()
 	stores, unreadable := k.gatherStores(ctx, c, e)
 	held, skip, copied := countOnce(stores, e.now)
 	e.held = held
 	gaps = slices.Concat(gaps, unreadable, copied, e.censusGaps(c.Gaps), e.runGaps(), e.incidentGaps())
-	for i := range gaps {
-		gaps[i].finish(e.known)
-	}
+	gaps = finish(gaps, e.known)
 	slices.SortStableFunc(gaps, func(a, b gap) int { return cmp.Or(cmp.Compare(a.Gateway, b.Gateway), a.From.Compare(b.From)) })
 	return &audited{gaps: gaps, held: held, skip: skip}
 }
@@ -226,7 +225,7 @@ func (e *evidence) censusGaps(found []report.Gap) (gaps []gap) {
 		case f.To.IsZero():
 			g.Fix = remedies[kindUndelivered]
 		default:
-			g.source = fmt.Sprint(f.Gateway, " ", f.From.Unix())
+			g.source = fmt.Sprint(f.Gateway, " ", f.Kind, " ", f.From.Unix())
 			g.extent = f.To.Unix()
 		}
 		gaps = append(gaps, g)

@@ -64,7 +64,7 @@ func (d *disk) load(alone bool) error {
 	if len(found) > 0 {
 		last := slices.MaxFunc(found, func(a, b foundRun) int { return cmp.Compare(a.entry.Version, b.entry.Version) })
 		d.identity = cmp.Or(d.identity, last.entry.Run.Dir)
-		if alone && last.copied && last.entry.Run.Ended {
+		if last.copied && last.entry.Run.Ended {
 			d.own.note(incident{Kind: kindRestored, From: last.entry.Run.Seen, To: now})
 		}
 	}
@@ -81,7 +81,8 @@ func (d *disk) adopt(found []foundRun, known entries) {
 	now := time.Now().UTC()
 	for _, f := range found {
 		d.ledger.merge(entries{f.name: f.entry})
-		if _, noted := known[endedPrefix+f.name]; !f.alive && !f.entry.Run.Ended && !noted {
+		noted := known[endedPrefix+f.name].EndedBy.After(f.entry.Run.Seen)
+		if !f.alive && !f.entry.Run.Ended && !noted {
 			d.ledger.merge(entries{endedPrefix + f.name: {Version: now.UnixNano(), EndedBy: now}})
 		}
 	}

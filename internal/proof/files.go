@@ -31,6 +31,9 @@ const (
 
 	// runFileSize is taken at the start and then overwritten, so that a full disk can't keep a count from being saved.
 	runFileSize = 16 << 10
+
+	// blankVersion is that of a run whose file says nothing. It is above what Keeper.learn makes, and below a run's own word.
+	blankVersion = 1 << 40
 )
 
 type ledgerFile struct {
@@ -91,7 +94,7 @@ func findRuns(dir, except, gateway string) (found []foundRun, err error) {
 		err = cmp.Or(err, bad)
 		var f runFile
 		if json.NewDecoder(bytes.NewReader(text)).Decode(&f) != nil || f.Format != fileFormat || f.Run == nil {
-			f = runFile{entry: entry{Version: 1, Run: &run{Gateway: gateway, Began: began, Seen: began}}}
+			f = runFile{entry: entry{Version: blankVersion, Run: &run{Gateway: gateway, Began: began, Seen: began}}}
 		}
 		born := birth(path)
 		copied := f.Birth != 0 && born != 0 && f.Birth != born

@@ -1,6 +1,7 @@
 package proof
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
@@ -40,37 +41,53 @@ var remedies = map[string]string{
 	kindCopied:      "stop the gateway that has the copy, and move its usage.db away",
 	kindUnjoined:    "correct its cluster.key, cluster.name or node.name; if it is gone, run weir usage import DATA_DIR",
 	kindOverflow:    "raise usage.payers, or bill by a dimension that clients can't make up",
-	kindOff:         "set usage.enabled to true",
-	kindPayers:      "put the earlier usage.by, hash and hash_key back, or look for payers with two invoices",
+	kindOff:         "make sure that usage.enabled is true now",
+	kindPayers:      "if that was the right setting, put it back; otherwise look for payers with two invoices",
 	kindSettings:    "give all gateways the same usage: settings",
 }
 
 // gap is a report.Gap in the making.
 type gap struct {
 	report.Gap
-	source    string // with Kind, it makes the ID; empty if the gap can't be accepted
+	source    string // makes the ID, which is the same at each gateway; empty if the gap can't be accepted
 	extent    int64  // an acceptance holds while this doesn't grow
 	cause     string // begins Detail; empty if Detail is complete
 	uncounted bool   // more than Requests may be missing
 }
 
-// finish fills in ID, Detail, Fix and Accepted.
-func (g *gap) finish(known entries) {
+// finish fills in ID, Detail, Fix and Accepted. Of a gap whose cause went on after it was accepted, the later time is open.
+func finish(gaps []gap, known entries) (finished []gap) {
+	for _, g := range gaps {
+		if g.source != "" {
+			sum := sha256.Sum256([]byte(g.source))
+			g.ID = hex.EncodeToString(sum[:5])
+		}
+		a := known[acceptedPrefix+g.ID].Accepted
+		lasting := g.source != "" && g.Requests == 0 && (g.Kind == kindOff || g.Kind == kindUnjoined)
+		switch {
+		case a == nil:
+		case lasting && g.To.After(a.To):
+			finished = append(finished, gap{Gap: a.Gap})
+			g.From = a.To
+		case g.extent <= a.Extent:
+			g.Accepted = a.Accepted
+		}
+		g.describe()
+		finished = append(finished, g)
+	}
+	return finished
+}
+
+func (g *gap) describe() {
 	if g.cause != "" {
 		g.Detail = g.cause + ": " + g.amount()
 	}
-	if g.Fix == "" {
-		g.Fix = remedies[g.Kind]
-	}
-	if g.source == "" {
-		return
-	}
-	sum := sha256.Sum256([]byte(g.Kind + " " + g.source))
-	g.ID = hex.EncodeToString(sum[:5])
-	g.Fix += "; to bill without it, run weir usage accept " + g.ID + " --note TEXT"
-	if a := known[acceptedPrefix+g.ID].Accepted; a != nil && g.extent <= a.Extent {
-		g.Accepted = a.Accepted
+	g.Fix = cmp.Or(g.Fix, remedies[g.Kind])
+	switch {
+	case g.Accepted != nil:
 		g.Fix = ""
+	case g.ID != "":
+		g.Fix += "; to bill without it, run weir usage accept " + g.ID + " --note TEXT"
 	}
 }
 

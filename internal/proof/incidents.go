@@ -23,7 +23,7 @@ type sighting struct {
 // incidentGaps returns the times in which counts are wrong, although the stores may hold all records.
 // An incident that goes on through several runs, or that several gateways have noted, is one gap.
 func (e *evidence) incidentGaps() (gaps []gap) {
-	all := e.sightings()
+	all := e.sightings
 	began := e.billingBegan(all)
 	var before *sighting // the last one, if it is a gap
 	for i := range all {
@@ -39,8 +39,8 @@ func (e *evidence) incidentGaps() (gaps []gap) {
 }
 
 // sightings returns all incidents, sorted by gateway, kind and time.
-func (e *evidence) sightings() (all []sighting) {
-	for name, known := range e.known {
+func sightings(ledger entries) (all []sighting) {
+	for name, known := range ledger {
 		if known.Run == nil {
 			continue
 		}
@@ -93,10 +93,42 @@ func (e *evidence) matters(s *sighting, began beginnings) bool {
 		return !usage.Payer(s.Subject).Includes(usage.Payer(e.probe)) && (s.Subject != "" || s.To.After(began.named))
 	case kindOff:
 		return s.To.After(began.counted)
+	case kindRestored:
+		return !e.witnessed(s)
 	case kindUnjoined:
 		return !e.knowsRunAt(s.Subject, s.From) || !e.knowsRunAt(s.Subject, s.To)
 	}
 	return true
+}
+
+// witnessed reports whether the ledger knows more than a restored data directory does. It then has any run that the directory forgot.
+func (e *evidence) witnessed(restored *sighting) bool {
+	self := e.known[restored.run].Run
+	for name, known := range e.known {
+		r := known.Run
+		if r == nil || r.Learned || name == restored.run || !r.Began.Before(self.Began) {
+			continue
+		}
+		forgotten := r.Dir == self.Dir && r.Began.After(restored.From)
+		ranOn := r.Seen.After(self.Began) && !slices.ContainsFunc(r.Incidents, func(x incident) bool { return x.Kind == kindRestored })
+		if forgotten || ranOn {
+			return true
+		}
+	}
+	return false
+}
+
+// strangerOf finds out whether a run still serves, but can't join.
+func (e *evidence) strangerOf(r *run) (sighting, bool) {
+	if r.Ended || r.Address == "" {
+		return sighting{}, false
+	}
+	for _, s := range e.sightings {
+		if s.Kind == kindUnjoined && s.Subject == r.Address && e.now.Sub(s.To) < lastWordWithin && e.now.Sub(r.Seen) < lastWordWithin {
+			return s, true
+		}
+	}
+	return sighting{}, false
 }
 
 // knowsRunAt reports whether the ledger has the run that had an address at some time. That run's own gaps then say what is missing.
@@ -118,7 +150,7 @@ func (e *evidence) knowsRunAt(address string, at time.Time) bool {
 }
 
 func (s *sighting) gap() gap {
-	g := gap{source: fmt.Sprint(s.run, " ", s.Subject, " ", s.From.UnixNano()), extent: s.Requests}
+	g := gap{source: fmt.Sprint(s.run, " ", s.Kind, " ", s.Subject, " ", s.From.UnixNano()), extent: s.Requests}
 	g.Gateway = s.gateway
 	g.Kind = s.Kind
 	g.From = s.From

@@ -83,6 +83,18 @@ func TestAccidentsOfTheDisk(t *testing.T) {
 	}
 }
 
+func TestRestoredDirectoryOfAClusterOfOne(t *testing.T) {
+	inFleet(t, true, func(f *fleet) {
+		g := f.start("a", "")
+		if birth(g.dir) == 0 {
+			f.Skip("this file system keeps no time of creation")
+		}
+		g.serve("acme", 10)
+		g.stop()
+		f.start("a", f.copyOf(g.dir)).expect("", "10 a:restored:0")
+	})
+}
+
 func TestSnapshotOfARunningGateway(t *testing.T) {
 	inFleet(t, false, func(f *fleet) {
 		g := f.start("a", "")
@@ -103,6 +115,31 @@ func TestEmptyFileOfARun(t *testing.T) {
 		g.expect("", "0 a:killed:0")
 		g.expect("2026-11", "0")
 	})
+}
+
+// On a full disk, the store may take some records of a run whose own files stay empty.
+func TestStoreDoesNotVouchForARun(t *testing.T) {
+	inFleet(t, false, func(f *fleet) {
+		g := f.start("a", "")
+		g.serve("acme", 10)
+		g.stop()
+		f.must(os.Remove(filepath.Join(g.dir, dirName, ledgerName)))
+		f.must(os.Truncate(g.keeper.disk.file.path, 0))
+		f.start("a", g.dir).expect("", "10 a:killed:0")
+	})
+}
+
+func TestBacklogHidesNoOlderLoss(t *testing.T) {
+	november := time.Date(2026, 11, 20, 0, 0, 0, 0, time.UTC)
+	r := &run{Gateway: "a", Records: 9, Delivered: 8, First: november, Last: november.Add(month), Seen: november.Add(month)}
+	e := evidence{
+		known:    entries{"run": {Run: r}},
+		answered: map[string]reply{"a": {Waiting: []string{"run"}}},
+		alive:    map[string]bool{"run": true},
+	}
+	if gaps := e.runGaps(); len(gaps) != 1 || !gaps[0].From.Equal(november) {
+		t.Errorf("got %+v", gaps)
+	}
 }
 
 func TestPeersKnowWhatADirectoryForgot(t *testing.T) {
@@ -134,12 +171,13 @@ func TestKilledGatewayTouchesItsOwnTime(t *testing.T) {
 		if warnings := a.keeper.Warnings(time.UTC); len(warnings) != 1 || !strings.Contains(warnings[0], "at least 50 requests") {
 			f.Errorf("warnings: %q", warnings)
 		}
-		f.start("b", "").expect("last", "0 b:lost:50 b:lost:0")
+		a.accept(a.expect("last", "0 b:unreached:50"), "gone")
+		f.start("b", "").expect("last", "0 (gone)") // a new gateway with its name
 	})
 }
 
 func TestCopiedStoreCountsOnce(t *testing.T) {
-	for whole, kind := range map[bool]string{false: "unreached", true: "dropped"} {
+	for _, whole := range []bool{false, true} {
 		inFleet(t, true, func(f *fleet) {
 			a := f.start("a", "")
 			a.serve("acme", 60)
@@ -154,7 +192,7 @@ func TestCopiedStoreCountsOnce(t *testing.T) {
 			a.expect("", "100")
 			b.expect("", "100")
 			a.stop()
-			b.expect("", "70 a:"+kind+":30")
+			b.expect("", "70 a:unreached:30")
 		})
 	}
 }
@@ -222,6 +260,20 @@ func TestCountingOffForAWhile(t *testing.T) {
 			g.serve("acme", 1)
 			g.expect("", want)
 		}
+	})
+}
+
+func TestAcceptanceDoesNotCoverTheFuture(t *testing.T) {
+	inFleet(t, false, func(f *fleet) {
+		g := f.start("a", "")
+		g.serve("acme", 1)
+		g.keeper.Configure(Settings{Probe: billing.Probe, Off: true})
+		time.Sleep(time.Minute)
+		g.accept(g.expect("", "1 a:off:0"), "first")
+		time.Sleep(time.Minute)
+		g.keeper.Configure(billing)
+		g.accept(g.expect("", "1 a:off:0 (first)"), "all")
+		g.expect("", "1 (all)")
 	})
 }
 

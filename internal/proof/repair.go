@@ -10,8 +10,10 @@ import (
 	"weir/usage/journal"
 )
 
-// learnEvery is how often the ledger looks for runs that only the store knows.
-const learnEvery = time.Hour
+const (
+	learnEvery     = time.Hour // the ledger looks for runs that only the store knows
+	restartOverlap = time.Hour // a run may go on after its gateway's next one has begun
+)
 
 // repairs is the state of Keeper.deliver.
 type repairs struct {
@@ -82,7 +84,14 @@ func (k *Keeper) learn(ctx context.Context) error {
 	}
 	self := k.own.entry().Run
 	learned := entries{}
-	for name, j := range held {
+	next := map[string]time.Time{} // by gateway: when the following run began
+	for _, name := range slices.Backward(slices.Sorted(maps.Keys(held))) {
+		j := held[name]
+		last := self.Seen
+		if began, ok := next[j.Gateway]; ok {
+			last = earliest(last, began.Add(restartOverlap))
+		}
+		next[j.Gateway] = journal.Began(name)
 		if name == k.name {
 			continue
 		}
@@ -95,7 +104,7 @@ func (k *Keeper) learn(ctx context.Context) error {
 			Ended:   true,
 			Learned: true,
 			Records: held.Taken(name).Last(),
-			Last:    self.Seen,
+			Last:    last,
 		}
 		r.First = r.Began
 		r.Delivered = r.Records

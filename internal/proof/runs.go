@@ -17,6 +17,7 @@ const lastWordWithin = 30 * time.Second
 type evidence struct {
 	now        time.Time
 	known      entries
+	sightings  []sighting
 	held       books.Journals
 	probe      string           // how payers are named now
 	answered   map[string]reply // by gateway
@@ -59,8 +60,9 @@ func (e *evidence) runGaps() (gaps []gap) {
 		lostEnd := len(missing) > 0 && missing.Last() >= r.Records
 		unbroken = lostEnd || unbroken && len(taken) == 0
 		if g, open := e.openEnd(name); open {
-			gaps = extend(gaps, g, unbroken && g.Kind == kindUnreached)
-			unbroken = g.Kind == kindUnreached
+			absent := g.Kind != kindKilled
+			gaps = extend(gaps, g, unbroken && absent)
+			unbroken = absent
 		}
 	}
 	return gaps
@@ -80,7 +82,7 @@ func extend(gaps []gap, g gap, adjoins bool) []gap {
 	return gaps
 }
 
-// missing returns the records of a run that no store holds, unless its gateway's status explains them.
+// missing returns the records of a run that no store holds, unless its store could not be read.
 func (e *evidence) missing(name string) books.Numbers {
 	r := e.known[name].Run
 	taken := e.held.Taken(name)
@@ -88,11 +90,7 @@ func (e *evidence) missing(name string) books.Numbers {
 	if count == 0 || e.unread[r.Dir] || r.Shared && e.noDatabase {
 		return nil
 	}
-	missing := books.Numbers{{1, count}}.Minus(taken)
-	if len(missing) > 0 && e.waits(name) {
-		return nil
-	}
-	return missing
+	return books.Numbers{{1, count}}.Minus(taken)
 }
 
 // waits reports whether a gateway that could not deliver has the run's records in its journal.
@@ -132,7 +130,7 @@ func (e *evidence) recordGap(name string, numbers [2]uint64, only, intact bool) 
 
 	arrived := numbers[0] <= r.Delivered
 	switch {
-	case e.alive[name] && !arrived:
+	case !arrived && (e.alive[name] || e.waits(name)):
 		g.Kind = kindUndelivered
 		g.cause = "its records have yet to reach the usage store"
 		g.source = ""
@@ -156,8 +154,8 @@ func (e *evidence) recordGap(name string, numbers [2]uint64, only, intact bool) 
 
 // inUse reports whether a run's data directory is in use at a gateway that has answered.
 func (e *evidence) inUse(r *run) bool {
-	for _, a := range e.answered {
-		if a.Dir == r.Dir {
+	for name, a := range e.answered {
+		if a.Dir == r.Dir && (name == r.Gateway || e.succeeds(a, r)) { // otherwise it is a clone
 			return true
 		}
 	}
@@ -184,9 +182,18 @@ func (e *evidence) absentImporter(r *run) *run {
 	return nil
 }
 
+// succeeds reports whether a gateway that has answered began after r was last seen.
+func (e *evidence) succeeds(a reply, r *run) bool {
+	current := e.known[a.Cursor.Run].Run
+	return current != nil && current.Began.After(r.Seen)
+}
+
 // absence returns the kind and the cause of a gap in a data directory that can't be read.
 func (e *evidence) absence(r *run) (kind, cause string) {
-	if successor := e.known[e.answered[r.Gateway].Cursor.Run].Run; successor != nil && successor.Began.After(r.Seen) {
+	if s, ok := e.strangerOf(r); ok {
+		return kindUnjoined, s.gap().cause
+	}
+	if e.succeeds(e.answered[r.Gateway], r) {
 		return kindLost, "it restarted without its data_dir"
 	}
 	if err := e.silent[r.Gateway]; err != nil {

@@ -3,6 +3,7 @@ package books
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 )
 
@@ -103,6 +104,9 @@ func (js Journals) Parts() map[string]Journals {
 	}
 	return parts
 }
+
+// ErrOverlap refuses to import sums of which a store has some, because sums can't be split into records again.
+var ErrOverlap = errors.New("the usage store already has some of its records, which would count twice")
 
 // Inventory is a store that can say which records it has, and take in the history of another.
 type Inventory interface {

@@ -78,7 +78,11 @@ func (m *mover) finish(ctx context.Context) error {
 func (m *mover) step(ctx context.Context) error {
 	switch moving := m.path + ".moving"; {
 	case exists(moving):
-		if err := export(ctx, moving, m.Importer.Import); err != nil {
+		err := export(ctx, moving, m.Importer.Import)
+		if errors.Is(err, books.ErrOverlap) {
+			err = fmt.Errorf("%w: move the file away", err)
+		}
+		if err != nil {
 			return fmt.Errorf("now named %s: %w", filepath.Base(moving), err)
 		}
 		return os.Rename(moving, m.path+".moved-"+time.Now().UTC().Format("20060102T150405.000"))

@@ -112,7 +112,7 @@ func (b *Books) Import(ctx context.Context, h books.History) error {
 			forget(tx, held, part, earlier)
 		}
 		if held.Lacks(h.Journals) < h.Journals.Size() {
-			return fmt.Errorf("%s has some of its records and others too, so they would count twice", fileName)
+			return books.ErrOverlap
 		}
 		held.Merge(h.Journals)
 		maps.DeleteFunc(held, func(name string, _ *books.Journal) bool { return h.Journals[name] == nil })

@@ -73,7 +73,7 @@ func (job importJob) journals(ctx context.Context) error {
 		case lacking == 0:
 			return nil, errHeld
 		case lacking < job.history.Journals.Size():
-			return nil, errors.New("PostgreSQL already has some of its records, which would count twice: move the file away")
+			return nil, books.ErrOverlap
 		}
 		stored.Merge(job.history.Journals)
 		statements := []postgres.Statement{sql(addPart, job.id, part), sql(markUnfinished, job.history.Journals)}

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"weir/internal/api"
 	"weir/internal/usagearchive"
@@ -18,12 +19,26 @@ import (
 	"weir/usage/report"
 )
 
+// importPrefix begins the name of the directory that an archive is unpacked into.
+const importPrefix = ".import-"
+
+// removeLeftovers deletes what an import left in a data directory when its gateway was killed.
+func removeLeftovers(dataDir string) {
+	list, _ := os.ReadDir(dataDir) // without a directory there are none
+	for _, item := range list {
+		if strings.HasPrefix(item.Name(), importPrefix) {
+			_ = os.RemoveAll(filepath.Join(dataDir, item.Name())) // the next import tries again
+		}
+	}
+}
+
 func (m *Metering) importUsage(c *api.Call, archive api.UsageArchive) (result api.ImportedUsage, err error) {
 	parent := cmp.Or(m.process.Conf.Node.DataDir, os.TempDir())
 	if err := os.MkdirAll(parent, 0o700); err != nil {
 		return result, unavailable(err)
 	}
-	dir, err := os.MkdirTemp(parent, ".import-")
+	removeLeftovers(m.process.Conf.Node.DataDir)
+	dir, err := os.MkdirTemp(parent, importPrefix)
 	if err != nil {
 		return result, unavailable(err)
 	}
@@ -71,7 +86,7 @@ func (m *Metering) importDir(ctx context.Context, dir string) (uint64, error) {
 	if err := recorder.Drain(ctx, filepath.Join(dir, journalDir), in, m.process.Log); err != nil {
 		return in.records, fmt.Errorf("import the journal: %w", err)
 	}
-	return in.records, errors.Join(m.proof.Adopt(ctx, dir), m.reader.Adopt(ctx, dir))
+	return in.records, errors.Join(m.proof.Adopt(ctx, dir), m.reader.Adopt(ctx, dir), in.skipped)
 }
 
 // intake gives a store what no store of the fleet has.
@@ -79,6 +94,7 @@ type intake struct {
 	store   usage.Books
 	fleet   books.Journals // grows with what is taken
 	records uint64
+	skipped error // why some parts were left out
 }
 
 func (in *intake) takePart(ctx context.Context, h books.History) error {
@@ -86,7 +102,12 @@ func (in *intake) takePart(ctx context.Context, h books.History) error {
 	if lacking == 0 {
 		return nil
 	}
-	if err := in.store.(books.Inventory).Import(ctx, h); err != nil {
+	err := in.store.(books.Inventory).Import(ctx, h)
+	if errors.Is(err, books.ErrOverlap) {
+		in.skipped = fmt.Errorf("a part of usage.db was left out, and the rest is imported: %w", err)
+		return nil
+	}
+	if err != nil {
 		return err
 	}
 	in.fleet.Merge(h.Journals)

@@ -28,8 +28,9 @@ import (
 )
 
 const (
-	closeTimeout = 3 * time.Second // the longest that a stop waits for the sinks and the journal
-	journalDir   = "usage-journal"
+	closeTimeout  = 3 * time.Second        // the longest that a stop waits for the sinks and the journal
+	hangUpTimeout = 100 * time.Millisecond // for a query that is still running then
+	journalDir    = "usage-journal"
 )
 
 // Metering is the component.
@@ -92,12 +93,17 @@ func (m *Metering) recorderOptions(conf *config.Config) (o recorder.Options, err
 	o.HasBooks = func() bool { return true }
 	o.OpenBooks = func() (usage.Books, error) {
 		if dir == "" {
-			return m.database, nil
+			return keptOpen{m.database}, nil
 		}
-		return filebooks.MoveTo(dir, m.database), nil
+		return filebooks.MoveTo(dir, keptOpen{m.database}), nil
 	}
 	return o, nil
 }
+
+// keptOpen is the database as the recorder gets it. The run's final count is written after the recorder has closed.
+type keptOpen struct{ *pgbooks.Books }
+
+func (keptOpen) Close() error { return nil }
 
 // Recorder returns the recorder, for those who consume its records.
 func (m *Metering) Recorder() *recorder.Recorder { return m.recorder }
@@ -189,9 +195,13 @@ func (m *Metering) Shutdown() []component.Step {
 		}
 		return fmt.Errorf("usage is lost, because it reached neither its sinks nor the journal: %w", err)
 	}
-	retire := func(component.Deadline) error {
+	retire := func(d component.Deadline) error {
 		<-closed
-		ctx, cancel := context.WithTimeout(context.Background(), component.FleetGrace)
+		timeout := component.FleetGrace
+		if m.database != nil {
+			timeout = d.Left(component.FleetGrace, closeTimeout)
+		}
+		ctx, cancel := context.WithTimeout(context.Background(), timeout)
 		defer cancel()
 		var telling sync.WaitGroup
 		defer telling.Wait()
@@ -201,9 +211,16 @@ func (m *Metering) Shutdown() []component.Step {
 		}
 		return nil
 	}
+	disconnect := func(component.Deadline) error {
+		if m.database != nil {
+			component.Within(hangUpTimeout, func() { _ = m.database.Close() }) // what it took is durable already
+		}
+		return nil
+	}
 	return []component.Step{
 		{In: component.HandOver, Through: component.Leave, Do: closeRecorder},
 		{In: component.HandOver, Through: component.Save, Do: m.handOverInvoices},
 		{In: component.Save, Do: retire},
+		{In: component.Disconnect, Do: disconnect},
 	}
 }

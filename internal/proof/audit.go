@@ -24,6 +24,9 @@ const (
 	heartbeatPoll = 250 * time.Millisecond
 	// A patient audit first tries the addresses that are no members. One that doesn't answer in this time is no stranger.
 	rejoinWait = 500 * time.Millisecond
+	// A run serves a moment before all peers list it as a member. A patient audit waits for one that is younger than this.
+	joinsWithin = 2 * time.Second
+	joinPoll    = 20 * time.Millisecond
 )
 
 // Audit implements report.Proof.
@@ -72,6 +75,7 @@ func (k *Keeper) audit(ctx context.Context, c report.Census) *audited {
 	}
 	if c.Patient {
 		k.lookForStrangers(ctx)
+		k.awaitNewcomers(ctx)
 	}
 	gaps := k.gatherLedgers(ctx, c, e)
 	// The counts are older than the stores' answers, so a store that is up to date holds at least that much.
@@ -98,6 +102,22 @@ func (k *Keeper) lookForStrangers(ctx context.Context) {
 	delivering, cancel := context.WithTimeout(ctx, rejoinWait)
 	defer cancel()
 	_ = k.Checkpoint(delivering) // puts them into the ledger; the census has reported the store's errors
+}
+
+// awaitNewcomers waits until the runs that have only just begun are members. The survey then starts again, and asks them too.
+func (k *Keeper) awaitNewcomers(ctx context.Context) {
+	for name, x := range k.ledger.all() {
+		r := x.Run
+		if r == nil || r.Ended || r.Address == "" || name == k.name {
+			continue
+		}
+		until := earliest(r.Began, time.Now()).Add(joinsWithin)
+		for time.Now().Before(until) && !slices.Contains(k.Peers.Running(), r.Gateway) {
+			if !backoff.Sleep(ctx, joinPoll) {
+				return
+			}
+		}
+	}
 }
 
 // passing returns a gap that ends with its cause, and so can't be accepted.

@@ -32,7 +32,15 @@ type View struct {
 
 // Survey has every gateway flush its counts, and finds out where the books are and what they lack.
 // It fails only if no books can be read.
-func (r *Reader) Survey(ctx context.Context) (*View, error) { return r.survey(ctx, true) }
+func (r *Reader) Survey(ctx context.Context) (*View, error) {
+	asked := r.others()
+	v, err := r.survey(ctx, true)
+	joined := slices.ContainsFunc(r.others(), func(name string) bool { return !slices.Contains(asked, name) })
+	if err == nil && joined { // it would be taken for gone
+		return r.survey(ctx, true)
+	}
+	return v, err
+}
 
 // survey is Survey. Unless it is patient, it takes on trust the last seconds of gateways that it can't call.
 func (r *Reader) survey(ctx context.Context, patient bool) (*View, error) {

@@ -198,7 +198,7 @@ func (r *statusReport) print(out io.Writer) error {
 		}
 		w.linef("%s %s", label, strings.TrimSpace(line))
 	}
-	if len(r.Problems) == 0 && r.Headline != "" {
+	if len(r.Problems) == 0 && len(r.Warnings) == 0 && r.Headline != "" {
 		w.linef("%s", r.Headline+".")
 	}
 	return w.flush()

@@ -26,3 +26,16 @@ func TestStatusSaysASinksProblemOnce(t *testing.T) {
 		t.Error(text)
 	}
 }
+
+func TestStatusIsNotWellUnderAWarning(t *testing.T) {
+	for _, warnings := range [][]string{nil, {"the invoices of 2026-12 are wrong"}} {
+		report := statusReport{Headline: "All is well", Warnings: warnings}
+		var out strings.Builder
+		if err := report.print(&out); err != nil {
+			t.Fatal(err)
+		}
+		if strings.Contains(out.String(), "All is well") != (warnings == nil) {
+			t.Error(out.String())
+		}
+	}
+}

@@ -17,6 +17,7 @@ import (
 	"weir/fleet"
 	"weir/gateway"
 	"weir/internal/api"
+	"weir/internal/billing"
 	"weir/internal/mono"
 	"weir/internal/secretwatch"
 	"weir/telemetry"
@@ -181,7 +182,8 @@ func (r *Rules) gaps(after time.Duration) {
 	for _, g := range r.from.UsageGaps() {
 		if cause := [2]string{g.Gateway, g.Kind}; !seen[cause] {
 			seen[cause] = true
-			r.add("usage_gap", alerts.Critical, after, alerts.Labels{"peer": g.Gateway, "cause": g.Kind}, "%s", g)
+			r.add("usage_gap", alerts.Critical, after, alerts.Labels{"peer": g.Gateway, "cause": g.Kind},
+				"%s", billing.Describe(g))
 		}
 	}
 }

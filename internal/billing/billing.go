@@ -68,8 +68,8 @@ type Biller struct {
 	recorded string // the checksum of the last terms that are known to be stored
 
 	mu       sync.Mutex
-	troubles []string // with the documents
-	doubts   []string // about open months
+	troubles concerns // with the documents
+	doubts   concerns // about open months
 }
 
 // New returns a biller that answers other gateways at once. It touches neither disk nor network.
@@ -122,16 +122,26 @@ func (b *Biller) Invoices(ctx context.Context, params url.Values) (*invoice.Stat
 type finding struct {
 	invoice.Notice
 	wrongSum bool
+	fix      string // what to do
 }
 
 func notice(kind, format string, args ...any) finding {
 	return finding{Notice: invoice.Notice{Kind: kind, Detail: fmt.Sprintf(format, args...)}}
 }
 
-func wrongSum(kind, format string, args ...any) finding {
+func wrongSum(kind, fix, format string, args ...any) finding {
 	f := notice(kind, format, args...)
 	f.wrongSum = true
+	f.fix = fix
 	return f
+}
+
+// text returns the finding with what to do.
+func (f finding) text() string {
+	if f.fix == "" {
+		return f.Detail
+	}
+	return f.Detail + ": " + f.fix
 }
 
 // The kinds of findings.
@@ -148,10 +158,10 @@ const (
 func (b *Biller) tell(s *invoice.Statement, findings ...finding) {
 	for _, f := range findings {
 		if !f.wrongSum {
-			s.Notices = append(s.Notices, f.Notice)
+			s.Notices = append(s.Notices, invoice.Notice{Kind: f.Kind, Detail: f.text()})
 			continue
 		}
 		s.Complete = false
-		s.Gaps = append(s.Gaps, report.Gap{Gateway: b.Gateway, Kind: f.Kind, Detail: f.Detail})
+		s.Gaps = append(s.Gaps, report.Gap{Gateway: b.Gateway, Kind: f.Kind, Detail: f.Detail, Fix: f.fix})
 	}
 }

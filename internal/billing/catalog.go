@@ -165,7 +165,9 @@ func (c *catalog) read(ctx context.Context, e entry, first any, visit func(invoi
 type flaw struct {
 	months []string // that are next to it
 	hole   bool
+	twice  bool // one month was closed twice
 	detail string
+	fix    string
 }
 
 // flaws finds the numbers that are missing or were given twice, and the months that were closed twice.
@@ -173,9 +175,12 @@ func (c *catalog) flaws() (found []flaw) {
 	next := int64(1)
 	for i, e := range c.closings {
 		if e.first > next {
-			detail := fmt.Sprintf("the invoices numbered %d to %d, closed before %s, are missing: "+
-				"restore them with weir usage import, from a backup of any data_dir", next, e.first-1, e.month)
-			found = append(found, flaw{months: []string{e.month}, hole: true, detail: detail})
+			found = append(found, flaw{
+				months: []string{e.month},
+				hole:   true,
+				detail: fmt.Sprintf("the invoices numbered %d to %d, closed before %s, are missing", next, e.first-1, e.month),
+				fix:    "restore them with weir usage import, from a backup of any data_dir",
+			})
 		}
 		next = max(next, e.first+e.count)
 		for _, other := range c.closings[:i] {
@@ -188,9 +193,13 @@ func (c *catalog) flaws() (found []flaw) {
 			default:
 				continue
 			}
-			detail := fmt.Sprintf("%s, at %s and at %s, by gateways that did not know of each other: "+
-				"look for customers that were billed twice", what, other.at.Format(time.RFC3339), e.at.Format(time.RFC3339))
-			found = append(found, flaw{months: []string{other.month, e.month}, detail: detail})
+			found = append(found, flaw{
+				months: []string{other.month, e.month},
+				twice:  other.month == e.month,
+				detail: fmt.Sprintf("%s, at %s and at %s, by gateways that did not know of each other",
+					what, other.at.Format(time.RFC3339), e.at.Format(time.RFC3339)),
+				fix: "look for customers that were billed twice",
+			})
 		}
 	}
 	return found
@@ -210,16 +219,20 @@ func (b *Biller) refresh(ctx context.Context) *catalog {
 		return c
 	}
 	defer b.copying.release()
-	var troubles []string
+	var troubles concerns
 	for _, e := range slices.Concat(c.closings, c.prices) {
 		err = cmp.Or(err, b.copy(ctx, c, e))
 	}
 	if err != nil {
-		troubles = append(troubles, "invoices: "+err.Error())
+		troubles.warn(err.Error())
 	}
 	for _, f := range c.flaws() {
-		if c.concernsLatest(f) {
-			troubles = append(troubles, "invoices: "+f.detail)
+		switch {
+		case !c.concernsLatest(f):
+		case f.hole || f.twice:
+			troubles.addGap(wrongSum(kindClosing, f.fix, "invoices: %s", f.detail))
+		default:
+			troubles.warn(f.detail + ": " + f.fix)
 		}
 	}
 	if ctx.Err() == nil {

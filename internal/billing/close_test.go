@@ -158,6 +158,7 @@ func TestMonthClosedTwiceSaysSo(t *testing.T) {
 		}
 		b.shows("2000-01", "2000-01-000001 acme=1.00 2000-01-000001 acme=1.00 !closing")
 		b.warns("closed twice")
+		b.alerts("closing")
 	})
 }
 
@@ -189,6 +190,7 @@ func TestDamagedAndMissingMonths(t *testing.T) {
 		}
 		a.closes(january, "error: numbered 1 to 1")
 		a.warns("are missing")
+		a.alerts("closing")
 	})
 }
 

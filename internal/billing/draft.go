@@ -8,6 +8,7 @@ import (
 	"weir/config"
 	"weir/usage"
 	"weir/usage/invoice"
+	"weir/usage/report"
 )
 
 // draft is an open month's statement, with what closing it would store.
@@ -15,6 +16,7 @@ type draft struct {
 	*invoice.Statement
 	prices []config.Price
 	header header
+	late   report.Coverage // of the late usage
 }
 
 // draft prices an open month, adds the late usage of closed months, and says what edits did to it.
@@ -65,6 +67,7 @@ func (b *Biller) draft(ctx context.Context, c *catalog, q usage.Query, closing b
 		return nil, err
 	}
 	d.Coverage = view.Coverage(q.From, q.To) // a store may have failed since Make
+	d.addLateGaps()
 	if len(d.Unreached) > 0 {
 		clear(d.header.Seen)
 	}
@@ -75,14 +78,15 @@ func (b *Biller) draft(ctx context.Context, c *catalog, q usage.Query, closing b
 // findings returns what an open month must say about the closed ones.
 func (c *catalog) findings(month string) (found []finding) {
 	for _, err := range c.failures {
-		found = append(found, wrongSum(kindClosing, "the month may be closed already, or have late usage: %v", err))
+		found = append(found, wrongSum(kindClosing, "see weir status there, and ask again when it answers",
+			"the month may be closed already, or have late usage: %v", err))
 	}
 	for _, f := range c.flaws() {
 		switch {
 		case f.hole && month < f.months[0]:
-			found = append(found, wrongSum(kindClosing, "the month may be closed already: %s", f.detail))
+			found = append(found, wrongSum(kindClosing, f.fix, "the month may be closed already: %s", f.detail))
 		case c.concernsLatest(f):
-			found = append(found, notice(kindClosing, "%s", f.detail))
+			found = append(found, notice(kindClosing, "%s: %s", f.detail, f.fix))
 		}
 	}
 	return found

@@ -66,14 +66,24 @@ func (v *version) start() time.Time {
 	return v.since
 }
 
+// priceEdits returns the edits that may have repriced q's month. It leaves out those that were undone, or only follow a rename.
 func priceEdits(history []version, q usage.Query) (edits []edit) {
 	zone := q.From.Location()
+	current := history[len(history)-1].Prices
+	prices := followRenames(&history[0], current)
 	for i := 1; i < len(history); i++ {
 		v := &history[i]
-		e := edit{before: history[i-1].Prices, after: v.Prices, what: editOf(v, zone)}
+		e := edit{before: prices, after: followRenames(v, current), what: editOf(v, zone)}
 		e.until = time.Unix(min(books.HourOf(v.start(), zone).End, q.To.Unix()), 0).In(zone)
-		if e.until.After(q.From) && !reflect.DeepEqual(asOf(e.before, e.until), asOf(e.after, e.until)) {
-			edits = append(edits, e)
+		prices = e.after
+		if !e.until.After(q.From) {
+			continue
+		}
+		edits = append(edits, e)
+		result := asOf(e.after, e.until)
+		isRestored := func(earlier edit) bool { return reflect.DeepEqual(asOf(earlier.before, e.until), result) }
+		if undone := slices.IndexFunc(edits, isRestored); undone >= 0 {
+			edits = edits[:undone]
 		}
 	}
 	if merged := len(edits) - maxCompared; merged > 0 {

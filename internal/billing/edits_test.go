@@ -49,14 +49,63 @@ func TestRenamedRoute(t *testing.T) {
 		f.use("", "acme", "find", 10)
 		a.shows("2000-01", "acme=1.00 !renamed ?repriced")
 		a.warns("give that price former_routes: [search]")
+		a.alerts("renamed")
 		a.closes(Order{Month: "2000-01", Early: true}, "error: the route search is gone")
 		a.shows("2000-02", "")
 		a.edit(conf("find", "former_routes: [search],"))
-		a.shows("2000-01", "acme=100.00 ?repriced ?repriced")
+		a.shows("2000-01", "acme=100.00")
 		a.warns("")
+		a.alerts()
 
 		delete(f.gateways, "a")
 		f.start("without-history", f.TempDir(), conf("find", "")).shows("2000-01", "acme=1.00 ?renamed")
+	})
+}
+
+func TestEditsThatCancelOutLeaveNoNotice(t *testing.T) {
+	priced := func(terms string) string { return "prices: [{name: p, currency: EUR, " + terms + "}]" }
+	inBubble(t, func(f *fleet) {
+		a := f.start("a", f.TempDir(), priced("price: 1"))
+		f.use("", "acme", "search", 10)
+		a.edit(priced("price: 2"))
+		a.edit(priced("price: 3"))
+		a.edit(priced("price: 2"))
+		a.shows("2000-01", "acme=20.00 ?repriced")
+		a.edit(priced("price: 1, overrides: [{from: 2000-01-02, price: 2}]"))
+		a.shows("2000-01", "acme=10.00")
+	})
+}
+
+func TestRenameHidesNoOtherEdit(t *testing.T) {
+	conf := func(name, routes string) string {
+		return fmt.Sprintf("routes: [{name: %s, match: {path: /a}, respond: {body: ok}}, {name: other, respond: {body: ok}}]\n"+
+			"prices: [{name: %[1]s, currency: EUR, price: 1, %s}]", name, routes)
+	}
+	inBubble(t, func(f *fleet) {
+		a := f.start("a", f.TempDir(), conf("search", "routes: [search]"))
+		f.use("", "acme", "search", 10)
+		f.use("", "acme", "other", 5)
+		a.edit(conf("find", "routes: [find]"))
+		f.use("", "acme", "find", 1)
+		a.edit(conf("find", "routes: [find], former_routes: [search]"))
+		a.shows("2000-01", "acme=11.00")
+		a.edit(conf("find", "routes: [find, other], former_routes: [search]"))
+		a.shows("2000-01", "acme=16.00 ?repriced")
+	})
+}
+
+func TestRouteRenamedAtOneGateway(t *testing.T) {
+	conf := func(route string) string {
+		return fmt.Sprintf("routes: [{name: %s, respond: {body: ok}}]\nprices: [{name: p, routes: [%[1]s], currency: EUR, price: 1}]", route)
+	}
+	inBubble(t, func(f *fleet) {
+		a := f.start("a", f.TempDir(), conf("v1"))
+		b := f.start("b", f.TempDir(), conf("v1"))
+		f.use("", "acme", "v1", 10)
+		b.edit(conf("v2"))
+		f.use("", "acme", "v2", 5)
+		a.warns("give all gateways the same configuration")
+		b.warns("former_routes: [v1]")
 	})
 }
 
@@ -75,7 +124,7 @@ func TestRenamedPolicy(t *testing.T) {
 		a.shows("2000-01", "acme=0.00 !renamed ?units ?units ?repriced")
 		a.warns("former_policies: [old]")
 		a.edit(conf("new", "policy: new, former_policies: [old]"))
-		a.shows("2000-01", "acme=100.00 ?units ?units ?repriced ?repriced")
+		a.shows("2000-01", "acme=100.00 ?units ?units")
 		a.warns("")
 	})
 }

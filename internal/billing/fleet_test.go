@@ -17,6 +17,7 @@ import (
 	"weir/cluster"
 	"weir/config"
 	"weir/usage"
+	"weir/usage/books"
 	"weir/usage/invoice"
 	"weir/usage/report"
 )
@@ -29,6 +30,7 @@ type fleet struct {
 	sums     []usage.Sum // Start is when they were used
 	gaps     []report.Gap
 	accepted []report.Gap
+	index    books.Index // decides which queries are refused
 	hashed   []string
 	key      string
 }
@@ -123,6 +125,9 @@ func (f *fleet) use(day, tenant, route string, n int64, policies ...string) {
 }
 
 func (f *fleet) Scan(ctx context.Context, q usage.Query, visit func(usage.Sum)) error {
+	if _, err := f.index.Plan(q, time.UTC); err != nil {
+		return report.Invalid(err.Error())
+	}
 	for _, s := range f.sums {
 		byPolicy := slices.Contains(q.By, usage.ByPolicy)
 		tenant, filters := q.Where["tenant"]
@@ -145,8 +150,12 @@ func (f *fleet) Query(context.Context, usage.Query) ([]usage.Sum, error) {
 
 func (f *fleet) Check(context.Context, usage.Query) error { return nil }
 
-func (f *fleet) Coverage(_, _ time.Time) report.Coverage {
-	return report.Coverage{Complete: len(f.gaps) == 0, Gaps: slices.Clone(f.gaps), Accepted: f.accepted}
+func (f *fleet) Coverage(from, to time.Time) report.Coverage {
+	touching := func(gaps []report.Gap) []report.Gap {
+		return slices.DeleteFunc(slices.Clone(gaps), func(g report.Gap) bool { return !g.Touches(from, to) })
+	}
+	gaps := touching(f.gaps)
+	return report.Coverage{Complete: len(gaps) == 0, Gaps: gaps, Accepted: touching(f.accepted)}
 }
 
 // brief writes a statement as "number tenant=total", with its late quantities, and the kinds of its gaps (!) and notices (?).
@@ -165,6 +174,9 @@ func brief(s *invoice.Statement, err error) string {
 	}
 	for _, g := range s.Gaps {
 		words = append(words, "!"+g.Kind)
+		if g.Fix == "" && slices.Contains([]string{kindRenamed, kindLate, kindClosing}, g.Kind) {
+			words = append(words, "without a fix")
+		}
 	}
 	for _, n := range s.Notices {
 		words = append(words, "?"+n.Kind)
@@ -206,6 +218,21 @@ func (g *gateway) warns(want string) {
 	}
 	if got := strings.Join(g.Warnings(), "\n"); !strings.Contains(got, want) || want == "" && got != "" {
 		g.fleet.Errorf("the warnings are %q, want %q", got, want)
+	}
+}
+
+// alerts checks the kinds of the gateway's gaps, and that each is also a warning.
+func (g *gateway) alerts(want ...string) {
+	g.fleet.Helper()
+	var kinds []string
+	for _, gap := range g.Gaps() {
+		kinds = append(kinds, gap.Kind)
+		if gap.Fix == "" || !slices.Contains(g.Warnings(), Describe(gap)) {
+			g.fleet.Errorf("the gap is %+v, and the warnings are %q", gap, g.Warnings())
+		}
+	}
+	if !slices.Equal(kinds, want) {
+		g.fleet.Errorf("the gaps are %q, want %q", kinds, want)
 	}
 }
 

@@ -111,14 +111,18 @@ func (b *Biller) addLate(ctx context.Context, c *catalog, view Usage, d *draft, 
 		case ctx.Err() != nil:
 			return nil, ctx.Err()
 		case !errors.As(err, new(report.Invalid)):
-			s.findings = append(s.findings, wrongSum(kindLate, "late usage of %s can't be found: %v", month, err))
-		case month == months[len(months)-1]: // older months are expected to be folded or deleted
+			s.findings = append(s.findings, wrongSum(kindLate, "see weir status, mend the cause, and ask again",
+				"late usage of %s can't be found: %v", month, err))
+		case !isDeleted(err) || month == months[len(months)-1]: // older months are expected to be deleted
 			s.findings = append(s.findings, notice(kindLate, "late usage of %s can't be found any more: %v", month, err))
 		}
 	}
 	addLines(d.Statement, s.lines)
 	return s.findings, nil
 }
+
+// isDeleted reports whether a store refused because a month is past its retention. Between gateways, a refusal is only text.
+func isDeleted(refusal error) bool { return strings.Contains(refusal.Error(), "usage.keep.days") }
 
 func (s *lateSearch) header(ctx context.Context, e entry) (*header, error) {
 	if s.headers[e.name] == nil {
@@ -138,6 +142,10 @@ func (s *lateSearch) search(ctx context.Context, month string) error {
 	if err != nil {
 		return err
 	}
+	missing, err := s.findGaps(ctx, month, h)
+	if err != nil {
+		return err
+	}
 	total, err := totalOf(ctx, s.view, h.Statement.From, h.Statement.To)
 	if err != nil {
 		return err
@@ -152,6 +160,9 @@ func (s *lateSearch) search(ctx context.Context, month string) error {
 	}
 
 	again, err := s.priceAgain(ctx, s.view, h, usage.Query{Where: s.where})
+	if errors.As(err, new(report.Invalid)) {
+		return s.cannotPrice(ctx, month, total, err)
+	}
 	if err != nil {
 		return err
 	}
@@ -164,11 +175,47 @@ func (s *lateSearch) search(ctx context.Context, month string) error {
 	if err := s.subtractBilled(ctx, open, month); err != nil {
 		return err
 	}
-	s.settle(open, month, h)
+	if short := s.settle(open, month, h); len(short) > 0 && !missing { // a gap says it better
+		s.findings = append(s.findings, notice(kindShort,
+			"the usage store has less of %s than was billed, and nothing is credited: %s", month, some(short)))
+	}
 	if n := s.unpriced(again.Unpriced) - s.unpriced(h.Statement.Unpriced); n > 0 {
 		s.findings = append(s.findings, notice(kindLate, "%d requests arrived late for %s, and its prices don't cover them", n, month))
 	}
 	s.draft.header.Seen[month] = total
+	return nil
+}
+
+// cannotPrice tells of a month whose totals have changed, and which the store can no longer split as its prices need.
+// Usage that is known to be unbilled makes the statement incomplete, until a month is closed with that gap.
+func (s *lateSearch) cannotPrice(ctx context.Context, month string, total usage.Counts, refusal error) error {
+	var billed usage.Counts
+	known := false
+	for _, e := range s.catalog.closings {
+		if e.month < month {
+			continue
+		}
+		h, err := s.header(ctx, e)
+		if err != nil {
+			return err
+		}
+		if seen, ok := h.Seen[month]; ok {
+			billed = seen
+			known = true
+		}
+	}
+	s.draft.header.Seen[month] = total
+	switch {
+	case !known:
+		s.findings = append(s.findings, notice(kindLate, "late usage of %s can't be found any more: %v", month, refusal))
+	case total.Requests > billed.Requests || total.Units > billed.Units:
+		fix := "bill it by hand from weir usage --month " + month + ", and close this month with --allow-incomplete"
+		s.findings = append(s.findings, wrongSum(kindLate, fix, "%d requests and %d units arrived late for %s, and can't be priced: %v",
+			max(total.Requests-billed.Requests, 0), max(total.Units-billed.Units, 0), month, refusal))
+	case total != billed:
+		s.draft.header.Seen[month] = billed // what comes back is not late
+		s.findings = append(s.findings, notice(kindShort, "the usage store has less of %s than was billed, and nothing is credited", month))
+	}
 	return nil
 }
 
@@ -208,12 +255,12 @@ func (s *lateSearch) subtractBilled(ctx context.Context, open balance, month str
 }
 
 // settle turns a balance into late lines. Where a payer has no more at a price than was billed, nothing is given back.
-func (s *lateSearch) settle(open balance, month string, h *header) {
+// It describes what the store lacks of the billed quantities.
+func (s *lateSearch) settle(open balance, month string, h *header) (short []string) {
 	net := map[meterKey]int64{}
 	for key, l := range open {
 		net[key.meterKey] += l.Quantity
 	}
-	var short []string
 	var late, moved int
 	for _, key := range slices.SortedFunc(maps.Keys(open), compareLines) {
 		l := open[key]
@@ -237,7 +284,8 @@ func (s *lateSearch) settle(open balance, month string, h *header) {
 		s.findings = append(s.findings, notice(kindLate, "usage arrived after %s was closed: it is billed here, at that month's prices", month))
 		for _, g := range s.view.Coverage(h.Statement.From, h.Statement.To).Gaps {
 			if g.Kind == "copied" {
-				s.findings = append(s.findings, wrongSum(kindLate, "the late usage of %s may be counted twice: %s: %s", month, g.Gateway, g.Detail))
+				s.findings = append(s.findings, wrongSum(kindLate, cmp.Or(g.Fix, "move one copy of usage.db away"),
+					"the late usage of %s may be counted twice: %s: %s", month, g.Gateway, g.Detail))
 			}
 		}
 	}
@@ -245,10 +293,7 @@ func (s *lateSearch) settle(open balance, month string, h *header) {
 		s.findings = append(s.findings, notice(kindLate,
 			"%d late lines of %s are negative: their quantity now falls into another tier or rate, where it is billed instead", moved, month))
 	}
-	if len(short) > 0 {
-		s.findings = append(s.findings, notice(kindShort,
-			"the usage store has less of %s than was billed, and nothing is credited: %s", month, some(short)))
-	}
+	return short
 }
 
 func compareLines(a, b lineKey) int {

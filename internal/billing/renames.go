@@ -3,6 +3,7 @@ package billing
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -90,13 +91,58 @@ func lostPrices(ctx context.Context, survey func() (Usage, error), history []ver
 		}
 		for _, name := range slices.Sorted(maps.Keys(dropped)) {
 			if requests[name] > 0 {
-				findings = append(findings, wrongSum(kindRenamed,
-					"the %s %s is gone, so its %d requests lost the price %s: give that price %s: [%[2]s]",
-					n.by, name, requests[name], dropped[name], n.key))
+				findings = append(findings, n.lostPrice(history, name, dropped[name], requests[name]))
 			}
 		}
 	}
 	return findings, nil
+}
+
+// lostPrice says that a name with usage has no price here. If the fleet's last edit prices it, this gateway lags behind that edit.
+func (n naming) lostPrice(history []version, name, price string, requests int64) finding {
+	last := len(history) - 1
+	names := func(p config.Price) bool { return slices.Contains(n.named(&p), name) }
+	if history[last].since.IsZero() && slices.ContainsFunc(history[last-1].Prices, names) {
+		return wrongSum(kindRenamed, "give all gateways the same configuration",
+			"another gateway's configuration has the %s %s and this one lacks it, so its %d requests lack the price %s",
+			n.by, name, requests, price)
+	}
+	return wrongSum(kindRenamed, fmt.Sprintf("give that price %s: [%s]", n.key, name),
+		"the %s %s is gone, so its %d requests lost the price %s", n.by, name, requests, price)
+}
+
+// followRenames returns a version's prices as if the renames that the current prices declare had always been declared.
+func followRenames(v *version, current []config.Price) []config.Price {
+	byName := map[string]*config.Price{}
+	byFormerRoute := map[string]*config.Price{}
+	for i := range current {
+		byName[current[i].Name] = &current[i]
+		for _, route := range current[i].FormerRoutes {
+			byFormerRoute[route] = &current[i]
+		}
+	}
+	prices := slices.Clone(v.Prices)
+	for i := range prices {
+		p := &prices[i]
+		now := byName[p.Name]
+		for _, route := range p.Routes { // the price may have been renamed with its route
+			now = cmp.Or(now, byFormerRoute[route])
+		}
+		if now == nil {
+			continue
+		}
+		if len(now.FormerRoutes) > 0 && len(p.Routes) > 0 {
+			// A route that the version had, and did not give this price, was no other name of its routes.
+			otherNames := slices.DeleteFunc(routesOf(now), func(route string) bool { return slices.Contains(v.Routes, route) })
+			p.Routes = slices.Compact(slices.Sorted(slices.Values(slices.Concat(routesOf(p), otherNames))))
+			p.FormerRoutes = nil
+		}
+		if now.Policy != "" && len(now.FormerPolicies) > 0 && slices.Contains(policiesOf(now), p.Policy) {
+			p.Policy = now.Policy
+			p.FormerPolicies = now.FormerPolicies
+		}
+	}
+	return prices
 }
 
 // missingPolicies finds prices whose policy no longer counts. The sum is wrong if the policy went during the month.
@@ -107,8 +153,8 @@ func missingPolicies(history []version, exists map[string]bool, q usage.Query) (
 			continue
 		}
 		said[p.Policy] = true
-		f := notice(kindRenamed, "there is no policy %s, so the price %s bills no new requests: "+
-			"give that price former_policies: [%[1]s], with the new name as its policy or with none", p.Policy, p.Name)
+		f := notice(kindRenamed, "there is no policy %s, so the price %s bills no new requests", p.Policy, p.Name)
+		f.fix = "give that price former_policies: [" + p.Policy + "], with the new name as its policy or with none"
 		endedLater := false
 		for i := 1; i < len(history); i++ {
 			if history[i-1].Policies[p.Policy] != "" && history[i].Policies[p.Policy] == "" {

@@ -55,10 +55,10 @@ func (b *Biller) inspect(ctx context.Context, c *catalog, conf *config.Config) e
 	if err != nil {
 		return err
 	}
-	var doubts []string
+	var doubts concerns
 	for i, text := range conf.PolicyBillingWarnings() {
 		if conf.Policies[i].Mode == "off" {
-			doubts = append(doubts, "invoices: "+text)
+			doubts.warn(text)
 		}
 	}
 	for _, which := range []string{"last", ""} {
@@ -78,7 +78,7 @@ func (b *Biller) inspect(ctx context.Context, c *catalog, conf *config.Config) e
 		}
 		for _, f := range findings {
 			if f.wrongSum {
-				doubts = append(doubts, "the invoices of "+month+" are wrong: "+f.Detail)
+				doubts.addGap(wrongSum(f.Kind, f.fix, "the invoices of %s are wrong: %s", month, f.Detail))
 			}
 		}
 	}
@@ -86,13 +86,6 @@ func (b *Biller) inspect(ctx context.Context, c *catalog, conf *config.Config) e
 	defer b.mu.Unlock()
 	b.doubts = doubts
 	return nil
-}
-
-// Warnings returns what makes an open month's sum wrong, and what is amiss with the closed ones. It does not wait.
-func (b *Biller) Warnings() []string {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return slices.Concat(b.doubts, b.troubles)
 }
 
 // HandOver records the last edit, and has the other gateways copy what only this one has. Call it before leaving the cluster.

@@ -42,6 +42,7 @@ func (b *Biller) stored(ctx context.Context, c *catalog, q usage.Query) (*invoic
 	for _, f := range c.flaws() {
 		if slices.Contains(f.months, month) {
 			found := notice(kindClosing, "%s", f.detail)
+			found.fix = f.fix
 			found.wrongSum = len(closings) > 1
 			b.tell(&s, found)
 		}

@@ -65,8 +65,8 @@ func (m *Metering) configureProof() {
 	m.recorder.SetRetain(retain)
 }
 
-// Gaps returns the open gaps of this month and the last, as the latest audit has found them.
-func (m *Metering) Gaps() []report.Gap { return m.proof.Recent(m.zone) }
+// Gaps returns the open gaps of this month and the last, as the latest audit has found them, and the wrong sums of invoices.
+func (m *Metering) Gaps() []report.Gap { return slices.Concat(m.proof.Recent(m.zone), m.biller.Gaps()) }
 
 func (m *Metering) gapRoutes() []api.Route {
 	return []api.Route{

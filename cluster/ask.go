@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"weir/internal/backoff"
+	"weir/internal/rpc"
 )
 
 // MaxCall is the most bytes in a request or a reply.
@@ -29,7 +30,7 @@ const (
 var (
 	ErrUnreachable = errors.New("it is unreachable")
 	ErrOld         = errors.New("it runs an older version of weir")
-	ErrNoHandler   = errors.New("it is not configured for this")
+	ErrNoHandler   = rpc.ErrNoHandler
 )
 
 // peerKey holds the peer in a request's context, for dialCall.

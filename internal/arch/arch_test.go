@@ -97,7 +97,7 @@ var floors = map[string][]string{
 	"usage/books":      {"usage"},
 	"usage/filebooks":  {"usage", "usage/books", "store"},
 	"usage/pgbooks":    {"usage", "usage/books", "internal/postgres"},
-	"usage/report":     {"cluster", "internal/statefile", "internal/rpc", "store", "config", "telemetry", "usage", "usage/books"},
+	"usage/report":     {"internal/statefile", "internal/rpc", "store", "config", "telemetry", "usage", "usage/books"},
 	"internal/billing": {"internal/backoff", "internal/expr", "internal/rpc", "internal/statefile", "cluster", "config", "usage", "usage/books", "usage/invoice", "usage/report"},
 	"usage/invoice":    {"internal/expr", "config", "usage", "usage/report"},
 

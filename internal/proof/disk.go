@@ -28,6 +28,7 @@ type disk struct {
 
 	mu       sync.Mutex // held during I/O
 	file     ownFile
+	spare    ownFile // see spareDir
 	loaded   bool
 	identity string
 	written  time.Time // the time of the ledger's file when it was last read or written
@@ -56,7 +57,7 @@ func (d *disk) load(alone bool) error {
 	} else if err != nil {
 		return err
 	}
-	found, err := findRuns(d.dir, d.name, self.Gateway)
+	found, err := d.findRunsLocked()
 	if err != nil {
 		return err
 	}
@@ -93,11 +94,15 @@ func (d *disk) saveCount(sync bool) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	e := d.own.entry()
-	idle := e.Run.Records == d.counted && !d.own.current().Billed
+	billed := d.own.current().Billed
+	idle := e.Run.Records == d.counted && !billed
 	if idle && (!e.Run.Ended || d.file.lock == nil) {
 		return nil
 	}
 	if err := d.file.write(e, sync); err != nil {
+		if billed {
+			d.saveSpareLocked(e, sync)
+		}
 		return err
 	}
 	d.counted = e.Run.Records
@@ -111,7 +116,7 @@ func (d *disk) saveLedger(insist bool) error {
 	if !d.loaded {
 		return fmt.Errorf("%s was not read", d.dir)
 	}
-	found, err := findRuns(d.dir, d.name, d.own.entry().Run.Gateway)
+	found, err := d.findRunsLocked()
 	if err != nil {
 		return err
 	}
@@ -131,7 +136,7 @@ func (d *disk) saveLedger(insist bool) error {
 	d.news = news
 	for _, f := range found {
 		if !f.alive && d.file.lock != nil { // the next start needs one file, to see whether the directory is a copy
-			_ = os.Remove(filepath.Join(d.dir, f.name+runSuffix)) // one that stays is merged again
+			_ = os.Remove(f.path) // one that stays is merged again
 		}
 	}
 	return nil
@@ -184,6 +189,7 @@ func (d *disk) close() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.file.close()
+	d.spare.close()
 }
 
 // onDisk runs work unless there is no data directory. It abandons the work when ctx ends, because a disk may hang.

@@ -68,6 +68,7 @@ func readLedger(dir string) (f ledgerFile, err error) {
 // foundRun is the file of another run.
 type foundRun struct {
 	name   string
+	path   string
 	entry  entry
 	alive  bool
 	copied bool // the file is not the one that the run wrote
@@ -98,7 +99,7 @@ func findRuns(dir, except, gateway string) (found []foundRun, err error) {
 		}
 		born := birth(path)
 		copied := f.Birth != 0 && born != 0 && f.Birth != born
-		found = append(found, foundRun{name: name, entry: f.entry, alive: alive, copied: copied})
+		found = append(found, foundRun{name: name, path: path, entry: f.entry, alive: alive, copied: copied})
 	}
 	return found, err
 }

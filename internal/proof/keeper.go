@@ -83,6 +83,7 @@ func New(o Options) *Keeper {
 		dir := filepath.Join(o.DataDir, dirName)
 		k.disk = &disk{dir: dir, name: k.name, ledger: k.ledger, own: k.own}
 		k.disk.file.path = filepath.Join(dir, k.name+runSuffix)
+		k.disk.spare.path = filepath.Join(spareDir(dir), k.name+runSuffix)
 	}
 	if o.Database != nil {
 		k.shared = newSharedLedger(o.Database, k.ledger, k.name)

@@ -117,6 +117,23 @@ func TestEmptyFileOfARun(t *testing.T) {
 	})
 }
 
+func TestRunThatCannotWriteItsDirectory(t *testing.T) {
+	t.Setenv("TMPDIR", t.TempDir())
+	inFleet(t, false, func(f *fleet) {
+		dir := f.TempDir()
+		obstacle := filepath.Join(dir, dirName)
+		f.must(os.WriteFile(obstacle, nil, 0o600))
+		g := f.start("a", dir)
+		g.serve("acme", 10)
+		if warnings := g.keeper.Warnings(time.UTC); len(warnings) != 1 || g.keeper.End(f.Context()) == nil {
+			f.Errorf("warnings: %q", warnings)
+		}
+		g.end()
+		f.must(errors.Join(os.Remove(obstacle), os.Remove(filepath.Join(dir, "usage.db"))))
+		f.start("a", dir).expect("", "0 a:lost:10")
+	})
+}
+
 // On a full disk, the store may take some records of a run whose own files stay empty.
 func TestStoreDoesNotVouchForARun(t *testing.T) {
 	inFleet(t, false, func(f *fleet) {

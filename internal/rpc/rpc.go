@@ -3,7 +3,13 @@
 // Gateways of different versions call each other, so a released method keeps its topic and its codecs.
 package rpc
 
-import "context"
+import (
+	"context"
+	"errors"
+)
+
+// ErrNoHandler is the error of a call that the other gateway does not serve, for instance because it is older.
+var ErrNoHandler = errors.New("it is not configured for this")
 
 // Method is a topic with the encodings of its request Q and its response A.
 type Method[Q, A any] struct {

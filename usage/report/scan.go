@@ -8,7 +8,6 @@ import (
 	"sync"
 	"time"
 
-	gossip "weir/cluster"
 	"weir/internal/rpc"
 	"weir/usage"
 	"weir/usage/books"
@@ -146,7 +145,7 @@ func (s *scans) fetch(ctx context.Context, name string, q usage.Query) ([]byte, 
 	for request := (scanRequest{Query: q}); ; {
 		page, err := rpc.Call(ctx, s.peers, scanMethod, name, request)
 		switch {
-		case errors.Is(err, gossip.ErrNoHandler):
+		case errors.Is(err, rpc.ErrNoHandler):
 			return s.fetchFromOlder(ctx, name, q)
 		case err != nil:
 			return nil, err

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	gossip "weir/cluster"
+	"weir/internal/rpc"
 	"weir/usage"
 )
 
@@ -31,7 +31,7 @@ func TestScanCountsEachStoreOnce(t *testing.T) {
 			}
 			return nil
 		}
-		older.handlers[scanMethod.Topic] = func(context.Context, []byte) ([]byte, error) { return nil, gossip.ErrNoHandler }
+		older.handlers[scanMethod.Topic] = func(context.Context, []byte) ([]byte, error) { return nil, rpc.ErrNoHandler }
 		broken.scans.local.Scan = func(_ context.Context, _ usage.Query, visit func(usage.Sum)) error {
 			visit(usage.Sum{Counts: usage.Counts{Requests: 1000}})
 			return errors.New("half-way")

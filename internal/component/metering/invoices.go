@@ -44,6 +44,9 @@ func (m *Metering) scan(ctx context.Context, q usage.Query, visit func(usage.Sum
 
 // handOverInvoices is a step of the shutdown. It abandons a disk that hangs.
 func (m *Metering) handOverInvoices(d component.Deadline) error {
+	if m.gateway.Snapshot() == nil {
+		return nil // the start has failed
+	}
 	ctx, cancel := d.Context(component.FleetGrace, handOverTimeout)
 	defer cancel()
 	go func() {

@@ -27,11 +27,7 @@ import (
 	"weir/usage/report"
 )
 
-const (
-	closeTimeout  = 3 * time.Second        // the longest that a stop waits for the sinks and the journal
-	hangUpTimeout = 100 * time.Millisecond // for a query that is still running then
-	journalDir    = "usage-journal"
-)
+const journalDir = "usage-journal"
 
 // Metering is the component.
 type Metering struct {
@@ -177,50 +173,5 @@ func (m *Metering) Observe(s *telemetry.Sources) {
 		stats := m.recorder.Stats()
 		stats.Gaps = len(m.Gaps())
 		return stats
-	}
-}
-
-// Shutdown saves the last counts, and then tells the fleet about them. It fails if usage that somebody bills by is lost.
-func (m *Metering) Shutdown() []component.Step {
-	closed := make(chan struct{})
-	closeRecorder := func(d component.Deadline) error {
-		defer close(closed)
-		err := m.recorder.Close(d.Left(component.DiskGrace, closeTimeout))
-		if err == nil {
-			return nil
-		}
-		m.process.Log.Error("some usage records were not saved", "error", err)
-		if !m.proof.Billed() {
-			return nil
-		}
-		return fmt.Errorf("usage is lost, because it reached neither its sinks nor the journal: %w", err)
-	}
-	retire := func(d component.Deadline) error {
-		<-closed
-		timeout := component.FleetGrace
-		if m.database != nil {
-			timeout = d.Left(component.FleetGrace, closeTimeout)
-		}
-		ctx, cancel := context.WithTimeout(context.Background(), timeout)
-		defer cancel()
-		var telling sync.WaitGroup
-		defer telling.Wait()
-		telling.Go(func() { m.reader.Retire(ctx) })
-		if err := m.proof.End(ctx); err != nil {
-			m.process.Log.Warn("the last count of this run was not saved, so reports will have a gap", "error", err)
-		}
-		return nil
-	}
-	disconnect := func(component.Deadline) error {
-		if m.database != nil {
-			component.Within(hangUpTimeout, func() { _ = m.database.Close() }) // what it took is durable already
-		}
-		return nil
-	}
-	return []component.Step{
-		{In: component.HandOver, Through: component.Leave, Do: closeRecorder},
-		{In: component.HandOver, Through: component.Save, Do: m.handOverInvoices},
-		{In: component.Save, Do: retire},
-		{In: component.Disconnect, Do: disconnect},
 	}
 }

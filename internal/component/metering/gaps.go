@@ -89,7 +89,7 @@ func (m *Metering) listGaps(c *api.Call, q api.GapsQuery) (api.GapList, error) {
 	if err != nil {
 		return api.GapList{}, unavailable(err)
 	}
-	gaps := slices.DeleteFunc(view.Gaps(), func(g report.Gap) bool {
+	gaps := slices.DeleteFunc(append(view.Gaps(), m.biller.Gaps()...), func(g report.Gap) bool {
 		return g.Accepted != nil && !q.All || q.Month != "" && !g.Touches(month.From, month.To)
 	})
 	return api.GapList{Gaps: gaps}, nil

@@ -71,7 +71,7 @@ blackbox: deps ## the real binary against real peers
 test-long: deps ## long simulations and measurements: fleets, overload, accuracy, bandwidth
 	@$(SUITES) long
 
-robustness: ## real gateways under load and random operations, about 20 s a seed (SEEDS=30, the first is SEED=1)
+robustness: deps ## real gateways under load and random operations, about 20 s a seed (SEEDS=30, the first is SEED=1)
 	SEEDS=$(or $(SEEDS),3) SEED=$(SEED) $(GO) test -pgo=off ./tests/robustness -count 1 -timeout 0 -v
 
 test-install: deps ## install the last commit from a clone, the tarball and the .deb, in temporary directories

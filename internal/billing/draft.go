@@ -50,7 +50,8 @@ func (b *Biller) draft(ctx context.Context, c *catalog, q usage.Query, closing b
 			return nil, err
 		}
 	}
-	if d.Statement, err = invoice.Make(ctx, view, conf.Prices, schema, q, time.Now()); err != nil {
+	d.Statement, err = invoice.Make(ctx, view, conf.Prices, schema, q, time.Now())
+	if err != nil {
 		return nil, err
 	}
 	d.Month = month

@@ -76,7 +76,8 @@ func (b *Biller) versionOf(conf *config.Config) (v *version, err error) {
 	} else if v.Prices, err = withHashes(conf.Prices, schema); err != nil {
 		return nil, err
 	}
-	if v.content, err = encode(context.Background(), v.terms, nil); err != nil {
+	v.content, err = encode(context.Background(), v.terms, nil)
+	if err != nil {
 		return nil, err
 	}
 	b.terms.Store(v)

@@ -159,7 +159,8 @@ func (o *ownFile) create() (err error) {
 	hidden := o.path + ".new"
 	_ = os.WriteFile(hidden, bytes.Repeat([]byte{' '}, runFileSize), 0o600) // on a full disk, even an empty file helps
 	o.close()
-	if o.lock, err = lock(hidden, syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
+	o.lock, err = lock(hidden, syscall.LOCK_EX|syscall.LOCK_NB)
+	if err != nil {
 		return fmt.Errorf("%s cannot be created", o.path)
 	}
 	o.birth = birth(hidden)

@@ -101,17 +101,35 @@ func (e *evidence) matters(s *sighting, began beginnings) bool {
 	return true
 }
 
-// witnessed reports whether the ledger knows more than a restored data directory does. It then has any run that the directory forgot.
+// witnessed reports whether the ledger knows more than a restored data directory does. It then has any run that the directory
+// forgot. A gateway that ran beside the restored one vouches for that, unless it is new or was restored too.
 func (e *evidence) witnessed(restored *sighting) bool {
 	self := e.known[restored.run].Run
-	for name, known := range e.known {
+	alsoRestored := map[string]bool{}
+	for _, s := range e.sightings {
+		if s.Kind == kindRestored && s.To.After(restored.From) {
+			alsoRestored[s.gateway] = true
+		}
+	}
+	older := map[string]bool{} // data directories that were in use before the restore
+	beside := map[string]bool{}
+	for _, known := range e.known {
 		r := known.Run
-		if r == nil || r.Learned || name == restored.run || !r.Began.Before(self.Began) {
+		if r == nil || r.Learned {
 			continue
 		}
-		forgotten := r.Dir == self.Dir && r.Began.After(restored.From)
-		ranOn := r.Seen.After(self.Began) && !slices.ContainsFunc(r.Incidents, func(x incident) bool { return x.Kind == kindRestored })
-		if forgotten || ranOn {
+		if r.Began.Before(self.Began) {
+			older[r.Dir] = true
+			if r.Dir == self.Dir && r.Began.After(restored.From) {
+				return true // a forgotten run
+			}
+		}
+		if r.Began.Before(self.Seen) && r.Seen.After(self.Began) && !alsoRestored[r.Gateway] {
+			beside[r.Dir] = true
+		}
+	}
+	for dir := range beside {
+		if older[dir] {
 			return true
 		}
 	}
@@ -120,11 +138,11 @@ func (e *evidence) witnessed(restored *sighting) bool {
 
 // strangerOf finds out whether a run still serves, but can't join.
 func (e *evidence) strangerOf(r *run) (sighting, bool) {
-	if r.Ended || r.Address == "" {
+	if r.Ended || e.now.Sub(r.Seen) >= lastWordWithin {
 		return sighting{}, false
 	}
 	for _, s := range e.sightings {
-		if s.Kind == kindUnjoined && s.Subject == r.Address && e.now.Sub(s.To) < lastWordWithin && e.now.Sub(r.Seen) < lastWordWithin {
+		if s.Kind == kindUnjoined && s.Subject == r.Address && e.now.Sub(s.To) < lastWordWithin {
 			return s, true
 		}
 	}

@@ -95,6 +95,22 @@ func TestRestoredDirectoryOfAClusterOfOne(t *testing.T) {
 	})
 }
 
+func TestOriginalVouchesForItsClone(t *testing.T) {
+	inFleet(t, true, func(f *fleet) {
+		a := f.start("a", "")
+		if birth(a.dir) == 0 {
+			f.Skip("this file system keeps no time of creation")
+		}
+		a.serve("acme", 10)
+		a.stop()
+		b := f.start("b", f.copyOf(a.dir))
+		f.start("new", "")
+		b.expect("", "10 b:restored:0")
+		f.start("a", a.dir)
+		b.expect("", "10")
+	})
+}
+
 func TestSnapshotOfARunningGateway(t *testing.T) {
 	inFleet(t, false, func(f *fleet) {
 		g := f.start("a", "")

@@ -97,6 +97,9 @@ func (s *sharedLedger) write(ctx context.Context) error {
 			return err
 		}
 	}
+	for key := range lacking {
+		s.stored[key] = changed[key].Version
+	}
 	s.written = cursor
 	return nil
 }

@@ -57,7 +57,8 @@ func (m *Metering) importUsage(c *api.Call, archive api.UsageArchive) (result ap
 	if err != nil {
 		return result, unavailable(err)
 	}
-	if result.Closed, err = m.biller.Import(c.Context(), dir); err != nil {
+	result.Closed, err = m.biller.Import(c.Context(), dir)
+	if err != nil {
 		return result, unavailable(err)
 	}
 	view, err := m.reader.Survey(c.Context())

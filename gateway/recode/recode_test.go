@@ -76,6 +76,7 @@ func TestChangedLength(t *testing.T) {
 func FuzzHeadEdit(f *testing.F) {
 	f.Add("Vary: a\r\nvary:Accept-Encoding \r\nETag: \"1\"\r\nContent-Length: 3\r\n", true, true, byte(1))
 	f.Add("ETag: x\r\nEtag: W/\"\"\r\nContent-Encoding: identity\r\nTransfer-Encoding: chunked\r\n", false, true, byte(2))
+	f.Add("Content-Length:0\r\n", true, false, byte(0))
 	changing, compressing := compile(f, removing), compile(f, removing+", compress: {enabled: true, min_size: 1}")
 	f.Fuzz(func(t *testing.T, lines string, vary, changed bool, coding byte) {
 		lim := http1.Limits{Bytes: 1 << 20, Fields: 1 << 12}
@@ -84,6 +85,9 @@ func FuzzHeadEdit(f *testing.F) {
 		buf := []byte("HTTP/1.1 200 OK\r\n" + lines + "\r\n")
 		if n, fault := h.ParseResponse(buf, lim); fault != http1.None || n != len(buf) {
 			return
+		}
+		if h.Length == 0 && !changed {
+			return // an empty body is below min_size, so its head is not edited
 		}
 		route := changing
 		if vary {

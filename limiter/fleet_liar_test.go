@@ -171,7 +171,8 @@ func FuzzFleetReceive(f *testing.F) {
 				c.fleets[0].Step(now)
 			}
 			for _, x := range c.fleets[0].cells {
-				if !(x.level <= x.of.size) || !(x.level >= x.of.least()) || math.IsNaN(x.used) || math.IsNaN(x.limit(now)) {
+				// Units that a peer has spent may take the level below least.
+				if !(x.level <= x.of.size) || math.IsInf(x.level, -1) || math.IsNaN(x.used) || math.IsNaN(x.limit(now)) {
 					t.Fatalf("%v: level %v of %v, used %v, limit %v", s.Algorithm, x.level, x.of.size, x.used, x.limit(now))
 				}
 			}

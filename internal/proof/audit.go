@@ -135,9 +135,7 @@ func (k *Keeper) gatherLedgers(ctx context.Context, c report.Census, e *evidence
 	var failed map[string]error
 	e.answered, failed = k.exchange(calling, c.Provers[1:], k.ledger.pick(k.name))
 	e.answered[k.Gateway] = k.state()
-	for name, err := range failed {
-		e.silent[name] = err
-	}
+	maps.Copy(e.silent, failed)
 	for name, r := range e.answered {
 		e.alive[r.Cursor.Run] = true
 		stuck := func(g report.Gap) bool { return g.Gateway == name && g.Kind == kindUndelivered }

@@ -38,7 +38,8 @@ type disk struct {
 	counted  uint64 // records in the run's file
 }
 
-// load reads what earlier runs have left, once. alone says that nothing but this directory knows of them.
+// load reads the ledger and the files of earlier runs. It does nothing once it has succeeded.
+// If alone is set, the ledger has no other copy, so a damaged one is a gap.
 func (d *disk) load(alone bool) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -72,19 +73,20 @@ func (d *disk) load(alone bool) error {
 	d.identity = cmp.Or(d.identity, self.Dir)
 	d.own.update(func(r *run) { r.Dir = d.identity })
 	d.ledger.merge(stored.Entries)
-	d.adopt(found, stored.Entries)
+	d.adopt(found)
 	d.loaded = true
 	return nil
 }
 
 // adopt merges the files of other runs. A run that has died without its final count has ended by now.
-func (d *disk) adopt(found []foundRun, known entries) {
+func (d *disk) adopt(found []foundRun) {
 	now := time.Now().UTC()
 	for _, f := range found {
 		d.ledger.merge(entries{f.name: f.entry})
-		noted := known[endedPrefix+f.name].EndedBy.After(f.entry.Run.Seen)
+		key := endedPrefix + f.name
+		noted := d.ledger.pick(key)[key].EndedBy.After(f.entry.Run.Seen)
 		if !f.alive && !f.entry.Run.Ended && !noted {
-			d.ledger.merge(entries{endedPrefix + f.name: {Version: now.UnixNano(), EndedBy: now}})
+			d.ledger.merge(entries{key: {Version: now.UnixNano(), EndedBy: now}})
 		}
 	}
 }
@@ -120,9 +122,7 @@ func (d *disk) saveLedger(insist bool) error {
 	if err != nil {
 		return err
 	}
-	if len(found) > 0 {
-		d.adopt(found, d.ledger.all())
-	}
+	d.adopt(found)
 	changes, news := d.ledger.progress()
 	due := d.file.lock != nil && changes != d.changes && time.Since(d.savedAt) >= saveEvery
 	if news == d.news && !due && !insist {

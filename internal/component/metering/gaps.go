@@ -76,10 +76,6 @@ func (m *Metering) gapRoutes() []api.Route {
 	}
 }
 
-func unavailable(err error) error {
-	return &api.Problem{Status: http.StatusServiceUnavailable, Detail: err.Error()}
-}
-
 func (m *Metering) listGaps(c *api.Call, q api.GapsQuery) (api.GapList, error) {
 	month, err := m.schema().Parse(url.Values{"month": {q.Month}}, time.Now())
 	if err != nil {
@@ -87,7 +83,7 @@ func (m *Metering) listGaps(c *api.Call, q api.GapsQuery) (api.GapList, error) {
 	}
 	view, err := m.reader.Survey(c.Context())
 	if err != nil {
-		return api.GapList{}, unavailable(err)
+		return api.GapList{}, api.ReportProblem(err)
 	}
 	gaps := slices.DeleteFunc(append(view.Gaps(), m.biller.Gaps()...), func(g report.Gap) bool {
 		return g.Accepted != nil && !q.All || q.Month != "" && !g.Touches(month.From, month.To)
@@ -97,14 +93,14 @@ func (m *Metering) listGaps(c *api.Call, q api.GapsQuery) (api.GapList, error) {
 
 func (m *Metering) acceptGaps(c *api.Call, q api.GapChoice) (api.GapList, error) {
 	if _, err := m.reader.Survey(c.Context()); err != nil {
-		return api.GapList{}, unavailable(err)
+		return api.GapList{}, api.ReportProblem(err)
 	}
 	gaps, err := m.proof.Accept(c.Context(), q.IDs, c.Write.Who, c.Write.Note)
 	if errors.As(err, new(proof.UnknownGapError)) {
 		return api.GapList{}, &api.Problem{Status: http.StatusNotFound, Detail: err.Error()}
 	}
 	if err != nil {
-		return api.GapList{}, unavailable(err)
+		return api.GapList{}, api.ReportProblem(err)
 	}
 	return api.GapList{Gaps: gaps}, nil
 }

@@ -35,12 +35,12 @@ func removeLeftovers(dataDir string) {
 func (m *Metering) importUsage(c *api.Call, archive api.UsageArchive) (result api.ImportedUsage, err error) {
 	parent := cmp.Or(m.process.Conf.Node.DataDir, os.TempDir())
 	if err := os.MkdirAll(parent, 0o700); err != nil {
-		return result, unavailable(err)
+		return result, api.ReportProblem(err)
 	}
 	removeLeftovers(m.process.Conf.Node.DataDir)
 	dir, err := os.MkdirTemp(parent, importPrefix)
 	if err != nil {
-		return result, unavailable(err)
+		return result, api.ReportProblem(err)
 	}
 	defer func() { _ = os.RemoveAll(dir) }() // it is only a copy
 	err = usagearchive.Extract(archive.Tar, dir)
@@ -48,22 +48,22 @@ func (m *Metering) importUsage(c *api.Call, archive api.UsageArchive) (result ap
 		return result, api.BadRequest(err.Error())
 	}
 	if err != nil {
-		return result, unavailable(err)
+		return result, api.ReportProblem(err)
 	}
 
 	result.Gateway = report.LastName(dir)
 	result.Records, err = m.importDir(c.Context(), dir)
 	c.Audit("gateway", result.Gateway, "records", result.Records, "note", c.Write.Note)
 	if err != nil {
-		return result, unavailable(err)
+		return result, api.ReportProblem(err)
 	}
 	result.Closed, err = m.biller.Import(c.Context(), dir)
 	if err != nil {
-		return result, unavailable(err)
+		return result, api.ReportProblem(err)
 	}
 	view, err := m.reader.Survey(c.Context())
 	if err != nil {
-		return result, unavailable(err)
+		return result, api.ReportProblem(err)
 	}
 	result.Gaps = slices.DeleteFunc(view.Gaps(), func(g report.Gap) bool { return g.Accepted != nil })
 	return result, nil

@@ -595,6 +595,7 @@ alerts:                         # weir alerts lists them even without a receiver
   after: 30s                    # trouble with a pool, a store or a sink must last this long
   resolve_after: 1m             # and any trouble must be gone this long
   certificate: 336h             # notice before a certificate expires
+  failed_share: 5%              # a route is failing if more of its requests fail
 
 headers:                        # response headers that tell clients about limits
   ratelimit: draft10            # RateLimit and RateLimit-Policy of draft-ietf-httpapi-ratelimit-headers-10; or off

@@ -13,6 +13,7 @@ type Alerts struct {
 	After        Duration   `yaml:"after" default:"30s" max:"24h" doc:"how long trouble with a pool, a store or a sink must last before it is an alert"`
 	ResolveAfter Duration   `yaml:"resolve_after" default:"1m" min:"1s" max:"24h" doc:"how long the trouble must be gone before its alert ends"`
 	Certificate  Duration   `yaml:"certificate" default:"336h" doc:"how long before a certificate expires its alert begins"`
+	FailedShare  Percent    `yaml:"failed_share" default:"5%" sparse:"hash" doc:"a route is failing if more than this share of its requests fail; 100% turns that off"`
 }
 
 // Receiver is a destination of alerts.

@@ -77,6 +77,7 @@ type Route struct {
 	duration histogram
 	in, out  Counter
 	grpc     [len(grpcNames)]atomic.Uint64
+	failures [failureCauses]atomic.Uint64
 
 	Tunnels      Lasting // WebSockets and other tunnels
 	EventStreams Lasting // uses only Out

@@ -125,6 +125,9 @@ func (s sink) cells(h *Hub) {
 		if s.histogram(httpDuration, &r.duration, name) {
 			s.counter(httpIn, r.in.Value(), name)
 			s.counter(httpOut, r.out.Value(), name)
+			for cause, n := range r.failed() { // also at 0, or rate() would miss the first failures
+				s.counter(httpFailures, n, name, failureNames[cause])
+			}
 		}
 		s.lasting(&r.Tunnels, &r.EventStreams, name)
 	}
@@ -262,6 +265,7 @@ func (s sink) store(st StoreStats) {
 	s.counter(redisCalls, st.Calls-st.Failed, "answered")
 	s.counter(redisCalls, st.Failed, "failed")
 	s.counter(redisDropped, st.Dropped)
+	s.counter(redisLosses, st.Losses)
 	buckets, n := make(map[float64]uint64, len(st.Bounds)), uint64(0)
 	for i, b := range st.Bounds {
 		n += st.Latency[i]
@@ -294,6 +298,7 @@ func (s sink) tokens(t TokenStats) {
 	s.counter(tokenChecks, t.Checked, "checked")
 	s.gauge(tokenKeys, float64(t.Keys))
 	s.counter(tokenFailures, t.RefreshFailures)
+	s.gauge(tokenStale, oneIf(t.Stale))
 }
 
 func (s sink) listeners(all []ListenerStats) {

@@ -17,6 +17,7 @@ var (
 	httpDuration   = desc("http_request_duration_seconds", "Time from the request's head to the last byte of the response.", "route")
 	httpIn         = desc("http_request_bytes_total", "Request body bytes received.", "route")
 	httpOut        = desc("http_response_bytes_total", "Response body bytes sent.", "route")
+	httpFailures   = desc("http_failures_total", "Failed requests and gRPC calls, by reason: error_response (of an endpoint), no_response or gateway. Shed requests and fixed responses don't count.", "route", "reason")
 	grpcResponses  = desc("grpc_responses_total", "gRPC calls, by the status that the client got. Calls that broke off are not counted.", "route", "code")
 	tunnels        = desc("tunnels", "Open WebSockets and other tunnels.", "route")
 	tunnelBytes    = desc("tunnel_bytes_total", "Tunnel bytes from clients (in) and to clients (out).", "route", "direction")
@@ -125,6 +126,7 @@ var (
 	redisUp       = desc("redis_up", "Is 1 if Redis responds and accepts writes, else 0.")
 	redisCalls    = desc("redis_calls_total", "Redis calls for strict policies.", "result")
 	redisDuration = desc("redis_call_duration_seconds", "Duration of answered Redis calls.")
+	redisLosses   = desc("redis_data_losses_total", "Times that a Redis server was found to have lost its data, and so the counts of strict policies.")
 	redisDropped  = desc("redis_corrections_dropped_total", "Cost corrections and seat releases that could not be sent to Redis.")
 
 	cacheRequests  = desc("cache_requests_total", "Requests on cached routes, by result: hit, coalesced, stale, rescued, miss, revalidated, pass or unavailable.", "route", "result")
@@ -145,6 +147,7 @@ var (
 
 	tokenChecks   = desc("jwt_checks_total", "Token lookups: cached as valid (good), cached as invalid (bad), or verified anew (checked).", "result")
 	tokenKeys     = desc("jwt_keys", "Keys available for verifying tokens.")
+	tokenStale    = desc("jwt_keys_stale", "Is 1 if the last attempt to load keys from the file or the URL failed, else 0.")
 	tokenFailures = desc("jwt_refresh_failures_total", "Failed attempts to load keys from a file or URL.")
 
 	connections         = desc("connections", "Open client connections.", "listener")

@@ -48,6 +48,7 @@ type TokenStats struct {
 	Keys               int
 	Good, Bad, Checked uint64 // cached as valid, cached as invalid, verified anew
 	RefreshFailures    uint64
+	Stale              bool // the last attempt to load keys failed
 }
 
 // ListenerStats counts a listener's connections. The reasons in Refused must come from a fixed list.
@@ -118,6 +119,7 @@ type StoreStats struct {
 	Bounds                 []time.Duration
 	Latency                []uint64 // calls per bucket of Bounds, plus one bucket for slower calls
 	LatencySum             time.Duration
+	Losses                 uint64 // times that a server had lost its data
 }
 
 // GateStats describes a pool's seats and queue.

@@ -26,6 +26,7 @@ type Traffic struct {
 	Requests, ServerErrors uint64
 	Latencies              Latencies
 	Refusals               map[string]uint64 // by reason
+	Failures               uint64            // as counted by Route.Fail
 }
 
 // FollowTraffic returns a function that reports the traffic of all routes since its last call. Calls must not overlap.
@@ -38,6 +39,7 @@ func (h *Hub) FollowTraffic() func() Traffic {
 			next[r] = is
 			sum.Requests += is.Requests - was.Requests
 			sum.ServerErrors += is.ServerErrors - was.ServerErrors
+			sum.Failures += is.Failures - was.Failures
 			for i, n := range is.Latencies {
 				sum.Latencies[i] += n - was.Latencies[i]
 			}
@@ -52,6 +54,7 @@ func (h *Hub) FollowTraffic() func() Traffic {
 }
 
 func (r *Route) traffic() (t Traffic) {
+	t.Failures = r.failed().Total()
 	for m := range r.requests {
 		t.ServerErrors += r.requests[m][classOf(500)].Load()
 	}

@@ -7,9 +7,12 @@ import (
 )
 
 // AlertKinds lists what an alert can be about.
-var AlertKinds = []string{"anomaly", "breaker_open", "certificate_expiring", "certificate_invalid", "control_store", "counts_crowded",
-	"counts_unsaved", "counts_unshared", "events_set_aside", "journal", "pool_down", "pool_full", "quota_running_out",
-	"redis_down", "secret_stale", "settle_failing", "sink_failing", "usage_gap"}
+var AlertKinds = []string{
+	"anomaly", "breaker_open", "certificate_expiring", "certificate_invalid", "control_store", "counts_crowded",
+	"counts_lost", "counts_unsaved", "counts_unshared", "events_set_aside", "journal", "jwks_failing", "pool_down",
+	"pool_full", "quota_running_out", "redis_down", "route_failing", "secret_stale", "settle_failing", "sink_failing",
+	"usage_gap",
+}
 
 // CheckAlertKind returns an error unless kind is in AlertKinds.
 func CheckAlertKind(kind string) error {

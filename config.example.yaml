@@ -86,7 +86,8 @@ dimensions:                     # request properties that identify a client, for
   # built in: ip (IPv4 address, IPv6 /64), host, path, method, route, key (of a check by the API; a dimension of that name replaces it)
   - name: api_key               # unique; lower-case letters, digits, _
     from: header:x-api-key
-    secret: true                # true: the value is never logged in clear text
+    secret: true                # true: every output shows a hash of the value, also the usage store
+    public: false               # true: show the value, although the dimension looks like a credential
   - name: user_id
     from: header:x-user-id      # clients can forge this header: have a trusted proxy set it
   - name: tenant

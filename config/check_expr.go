@@ -49,6 +49,9 @@ func (k *checker) checkDimensions() {
 		k.checkDimensionName(path+".name", d.Name, first, i)
 		k.checkFrom(path+".from", d)
 		k.checkText(path+".default", d.Default)
+		if d.Public && (d.Secret || slices.Contains(k.c.Usage.Hash, d.Name)) {
+			k.fault(path+".public", "the dimension is also secret, or in usage.hash: remove one of the two")
+		}
 		if _, twice := first[d.Name]; !twice && dimensionForm.MatchString(d.Name) {
 			if !k.known.dimensions.has(d.Name) {
 				k.known.dimensions.add(d.Name)

@@ -64,6 +64,7 @@ func (c *Config) With(extras []Extra, without ...string) (*Config, error) {
 	var all Faults
 	for i := range texts {
 		if faults, ok := texts[i].faults.err().(Faults); ok && len(all) < maxFaults {
+			texts[i].faults.hideSecrets(c.Secrets().Hider(&out.Policies[first+i]))
 			all = append(all, faults...)
 		}
 	}

@@ -98,6 +98,15 @@ func (l *faultList) mark(path string) {
 	l.paths[path] = true
 }
 
+// hideSecrets passes the messages through hide. They reach logs, and the status if a reload fails.
+func (l *faultList) hideSecrets(hide func(string) string) {
+	for i, f := range l.list {
+		if message, ok := strings.CutPrefix(f.Message, f.Path); ok {
+			l.list[i].Message = f.Path + hide(message)
+		}
+	}
+}
+
 // err returns the faults in file order, or nil if there are none.
 func (l *faultList) err() error {
 	if len(l.list) == 0 {

@@ -79,6 +79,7 @@ func (p *parser) build(overrides map[string]override) (*Config, *faultList) {
 		c.Node.Name, _ = os.Hostname()
 	}
 	if check(&c, root, faults); faults.err() != nil {
+		faults.hideSecrets(c.Secrets().Hider(&c))
 		return nil, faults
 	}
 	return &c, faults

@@ -1,11 +1,9 @@
 package config
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -32,10 +30,10 @@ func (o object) MarshalJSON() ([]byte, error) {
 	return []byte("{" + strings.Join(members, ",") + "}"), nil
 }
 
-// Redacted returns the effective configuration for marshalling as JSON, with the file's keys and units. Secrets appear as "[redacted]",
-// file contents as their path, and variables in header values as ${NAME}.
+// Redacted returns the effective configuration for marshalling as JSON, with the file's keys and units. What [Secrets] hides
+// appears as "[redacted]" or as the ${NAME} that it comes from, and file contents appear as their path.
 func (c *Config) Redacted() any {
-	return dumper{Secret.String, c.source.expanded}.dump(reflect.ValueOf(c).Elem())
+	return redactor{Secrets: c.Secrets()}.tree("", plainly.dump(reflect.ValueOf(c).Elem()), false)
 }
 
 // MarshalJSON writes Redacted.
@@ -43,8 +41,7 @@ func (c *Config) MarshalJSON() ([]byte, error) { return json.Marshal(c.Redacted(
 
 // dumper turns values into objects, lists, strings, numbers and bools.
 type dumper struct {
-	secret   func(Secret) string
-	expanded map[string]string // text of the file by what it was expanded to; header values are shown as the former
+	secret func(Secret) string
 }
 
 // plainly shows what defaults and constants of the schema are.
@@ -98,7 +95,6 @@ func (d dumper) dumpStruct(v reflect.Value) any {
 	}
 	o := make(object, 0, len(l.fields))
 	respond, isRespond := v.Interface().(Respond)
-	header, isHeader := v.Interface().(HeaderValue)
 	policy, _ := v.Interface().(Policy)
 	for i := range l.fields {
 		f := &l.fields[i]
@@ -114,10 +110,6 @@ func (d dumper) dumpStruct(v reflect.Value) any {
 			continue
 		}
 		if isRespond && f.key == "body" && respond.File != "" {
-			continue
-		}
-		if text, ok := d.expanded[header.Value]; ok && isHeader && f.key == "value" {
-			o = append(o, member{f.key, text})
 			continue
 		}
 		o = append(o, member{f.key, d.dump(value)})
@@ -148,11 +140,7 @@ type Setting struct {
 	Source string `json:"source"` // a flag, a variable, file:line, or "default"
 }
 
-var credentialName = regexp.MustCompile(`(?i)authorization|cookie|key|token|secret|password`)
-
-// Settings lists every value with its source, and says which variables name a key but were ignored. It hides more than Redacted:
-// the values of fields named like credentials or of a secret dimension, the queries of URLs that weir calls, and whatever variables put
-// into fields, bodies and conditions.
+// Settings lists every value of Redacted with its source, and says which variables name a key but were ignored.
 func (c *Config) Settings() (all []Setting, ignored []string) {
 	return c.SettingsOver(func(string) string { return "" })
 }
@@ -168,8 +156,6 @@ func (c *Config) SettingsOver(over func(path string) string) (all []Setting, ign
 
 // Values is Settings without the sources.
 func (c *Config) Values() (all []Setting) {
-	secretWeights := c.Backpressure != nil &&
-		slices.ContainsFunc(c.Dimensions, func(d Dimension) bool { return d.Secret && d.Name == c.Backpressure.Queue.By })
 	var walk func(path string, value any)
 	walk = func(path string, value any) {
 		if list, _ := value.([]any); len(list) > 0 {
@@ -183,19 +169,6 @@ func (c *Config) Values() (all []Setting) {
 			all = append(all, Setting{Key: path, Value: value})
 		}
 		for _, m := range o {
-			switch text, _ := m.value.(string); {
-			case text == "":
-			case m.key == "value" && o[0].key != "value" && credentialName.MatchString(fmt.Sprint(o[0].value)):
-				m.value = redacted
-			case secretWeights && strings.HasPrefix(path, "backpressure.queue.weights["):
-				m.value = redacted
-			case m.key == "jwks_url" || m.key == "path" && strings.HasSuffix(path, ".health.active"):
-				if before, _, ok := strings.Cut(text, "?"); ok {
-					m.value = before + "?" + redacted
-				}
-			case slices.Contains([]string{"value", "regex", "json", "body", "when", "from"}, m.key):
-				m.value = cmp.Or(c.source.expanded[text], text)
-			}
 			walk(under(path, m.key), m.value)
 		}
 	}

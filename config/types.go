@@ -70,7 +70,7 @@ type Admin struct {
 type Token struct {
 	Name  string `yaml:"name" required:"true" doc:"unique; shown in the audit log"`
 	Token Secret `yaml:"token" required:"true" doc:"at least 16 characters: ${VAR} or file:/path"`
-	Role  string `yaml:"role" default:"viewer" enum:"admin,checker,viewer" doc:"viewer can only read; checker can also spend through POST /api/v1/check; admin can make changes"`
+	Role  string `yaml:"role" default:"viewer" enum:"admin,checker,viewer,metrics" doc:"metrics can only read /metrics; viewer can only read; checker can also spend through POST /api/v1/check; admin can make changes"`
 }
 
 // Listener is an address that takes requests.
@@ -144,7 +144,8 @@ type Dimension struct {
 	Name    string `yaml:"name" required:"true" doc:"unique; small letters, digits, _"`
 	From    string `yaml:"from" required:"true" doc:"client_ip | client_ip:V4,V6 (prefix lengths) | header:N | cookie:N | query:N | jwt:CLAIM | cert:cn | host | path | method | route | expr: CEL"`
 	Default string `yaml:"default" doc:"value when the request has none; without it the dimension is absent"`
-	Secret  bool   `yaml:"secret" doc:"true: the value is never logged in clear text"`
+	Secret  bool   `yaml:"secret" doc:"true: every output shows a hash of the value, also the usage store. Outside the usage store, so it does for a dimension that looks like a credential"`
+	Public  bool   `yaml:"public" sparse:"view" doc:"true: the value is shown, although the dimension or its source looks like a credential"`
 }
 
 // JWT configures token verification. Keys may come from several sources at once.

@@ -42,7 +42,9 @@ func (c *Config) Warnings(now time.Time) Faults {
 			warn(fmt.Sprintf("policies[%d].scope", i), "policy %s: %s", p.Name, p.warning)
 		}
 	}
-	_ = w.err() // sorts them
+	if w.err() != nil { // it also sorts them
+		w.hideSecrets(c.Secrets().Hider(c))
+	}
 	for i, f := range w.list {
 		if o, ok := c.source.overrides[f.Path]; ok {
 			w.list[i] = Fault{File: o.from, Path: f.Path, Message: f.Message}
@@ -110,8 +112,8 @@ func (c *Config) warnOfBilling(warn func(path, format string, args ...any)) {
 		warn("prices", "each gateway keeps its usage in its own data_dir, so invoices lack that of a gateway that is gone: set usage.postgres")
 	}
 	for i, name := range c.Usage.By {
-		if c.Usage.Enabled && slices.Contains(c.CredentialDimensions(), name) && !slices.Contains(c.HashedPayers(), name) {
-			warn(fmt.Sprintf("usage.by[%d]", i), "%s looks like a credential, and the books, events and log get it in clear text: add it to usage.hash", name)
+		if c.Usage.Enabled && c.Secrets().Dimension(name) && !slices.Contains(c.HashedPayers(), name) {
+			warn(fmt.Sprintf("usage.by[%d]", i), "%s looks like a credential, and the usage store, invoices and usage events get it in clear text: add it to usage.hash", name)
 		}
 	}
 	for i, price := range c.Prices { // not a fault: the policy may be in the control store, or only in old books

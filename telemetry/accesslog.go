@@ -27,12 +27,14 @@ type AccessLogOptions struct {
 	Output      string       // stdout, stderr, off, or the path of a file to append to
 	Sample      float64      // share of requests written, 0 to 1
 	SecretQuery []string     // names of query parameters whose values are secret
+	Credentials bool         // so are those that are named like a credential
+	PublicQuery []string     // except for these
 	Log         *slog.Logger // optional; reports when writes start failing and when they recover
 }
 
 // AccessLog writes a line per request. Wants, Log and Dropped are safe for concurrent use and never wait for the output.
 type AccessLog struct {
-	secretQuery []string
+	secretQuery secretParams
 	always      bool   // every request is wanted
 	threshold   uint64 // of 2^64: the share of requests wanted
 
@@ -53,7 +55,8 @@ func OpenAccessLog(o AccessLogOptions) (*AccessLog, error) {
 	if !(o.Sample >= 0 && o.Sample <= 1) {
 		return nil, fmt.Errorf("access log: sample %v is not between 0 and 1", o.Sample)
 	}
-	l := &AccessLog{secretQuery: o.SecretQuery, always: o.Sample == 1, threshold: uint64(o.Sample*(1<<63)) << 1}
+	l := &AccessLog{always: o.Sample == 1, threshold: uint64(o.Sample*(1<<63)) << 1}
+	l.secretQuery = secretParams{names: o.SecretQuery, credentials: o.Credentials, public: o.PublicQuery}
 	l.scratch.New = func() any { return new([]byte) }
 	if o.Output == "off" {
 		return l, nil

@@ -101,7 +101,7 @@ func TestAHalfFullBufferIsWrittenAtOnce(t *testing.T) {
 		var o output
 		l := logTo(&o, new(bytes.Buffer))
 		e := someEntry()
-		for size := len(appendEntry(nil, e, nil)); size < logBuffer/2+1000; size += len(appendEntry(nil, e, nil)) {
+		for size := len(appendEntry(nil, e, secretParams{})); size < logBuffer/2+1000; size += len(appendEntry(nil, e, secretParams{})) {
 			l.Log(e)
 		}
 		synctest.Wait()
@@ -116,7 +116,7 @@ func TestAStuckOutputCostsLinesAndNotTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := output{block: make(chan struct{})}
 		l := logTo(&o, new(bytes.Buffer))
-		line := uint64(len(appendEntry(nil, someEntry(), nil)))
+		line := uint64(len(appendEntry(nil, someEntry(), secretParams{})))
 		start := time.Now()
 		const sent = 10_000
 		l.Log(someEntry())
@@ -148,7 +148,7 @@ func TestAStuckOutputCostsLinesAndNotTime(t *testing.T) {
 
 func TestAFailingOutputIsReportedOnceAndMended(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		line := string(appendEntry(nil, someEntry(), nil))
+		line := string(appendEntry(nil, someEntry(), secretParams{}))
 		o := output{full: errors.New("no space left"), room: len(line) + 10}
 		var complaints bytes.Buffer
 		l := logTo(&o, &complaints)

@@ -30,7 +30,7 @@ func someEntry() *Entry {
 func TestLine(t *testing.T) {
 	f := func(e *Entry, secret []string, want string) {
 		t.Helper()
-		if got := string(appendEntry(nil, e, secret)); got != want+"\n" {
+		if got := string(appendEntry(nil, e, secretParams{names: secret})); got != want+"\n" {
 			t.Errorf("got  %swant %s", got, want)
 		}
 	}
@@ -79,7 +79,7 @@ func TestString(t *testing.T) {
 func TestRedactQuery(t *testing.T) {
 	f := func(q, want string, names ...string) {
 		t.Helper()
-		if got := redactQuery(q, names); got != want {
+		if got := redactQuery(q, secretParams{names: names}); got != want {
 			t.Errorf("%s %v: got %s, want %s", q, names, got, want)
 		}
 	}
@@ -148,7 +148,7 @@ func TestEveryLineIsOneLineOfJSON(t *testing.T) {
 			RequestID: text.Draw(t, "id"), BytesIn: rapid.Int64().Draw(t, "in"),
 			Dimensions: []EntryDimension{{Name: "d" + text.Draw(t, "name"), Value: text.Draw(t, "value")}, {Name: "e", Value: "v"}},
 		}
-		checkLine(t, appendEntry(nil, e, []string{"a", "key"}), e)
+		checkLine(t, appendEntry(nil, e, secretParams{names: []string{"a", "key"}}), e)
 	})
 }
 
@@ -159,7 +159,7 @@ func FuzzLine(f *testing.F) {
 	f.Fuzz(func(t *testing.T, path, query, agent, value string, status int) {
 		e := &Entry{Path: path, Query: query, UserAgent: agent, Host: value, Method: agent, Referer: query, Status: status,
 			Dimensions: []EntryDimension{{Name: "a", Value: value}}, Charges: []EntryCharge{{value, 1}}}
-		line := appendEntry(nil, e, []string{"key"})
+		line := appendEntry(nil, e, secretParams{names: []string{"key"}})
 		checkLine(t, line, e)
 		if len(line) > 128<<10 {
 			t.Fatalf("%d bytes", len(line))

@@ -3,6 +3,8 @@ package telemetry
 import (
 	"io"
 	"log/slog"
+
+	"weir/internal/printable"
 )
 
 // NewLogger returns the gateway's own log and a handle for changing its level. It panics unless level is debug, info, warn or error, and
@@ -17,7 +19,7 @@ func NewLogger(level, format string, w io.Writer) (*slog.Logger, *slog.LevelVar)
 	case "text":
 		return slog.New(slog.NewTextHandler(w, o)), v
 	case "json":
-		return slog.New(slog.NewJSONHandler(w, o)), v
+		return slog.New(slog.NewJSONHandler(printable.JSONWriter{To: w}, o)), v
 	}
 	panic("BUG: log format: " + format)
 }

@@ -44,6 +44,8 @@ var floors = map[string][]string{
 	"internal/h2":        {"internal/http1", "internal/mono", "internal/socket", "golang.org/x/net"},
 	"internal/h2/h2test": {"golang.org/x/net"},
 
+	"internal/credential":  {},
+	"internal/printable":   {},
 	"internal/packed":      {},
 	"analytics/csvseries":  {"internal/textfile"},
 	"analytics/evaluation": {},

@@ -16,6 +16,7 @@ type checker struct {
 	faults *faultList
 	over   bool // root is a section that is laid over one that is right: what it does not give need not be checked
 
+	hints hints
 	pools nameSet
 	known *known // filled by checkDimensions and before; nil: the names are not known
 }
@@ -44,6 +45,9 @@ func (k *checker) given(path string) bool {
 
 // faultyBelow says whether a value inside the one at path has a fault.
 func (k *checker) faultyBelow(path string) bool {
+	if k.faults.full() {
+		return true // nothing more is recorded, and the scan would be long
+	}
 	for p := range k.faults.paths {
 		if strings.HasPrefix(p, path) {
 			return true
@@ -82,7 +86,7 @@ func (k *checker) checkNames(list string, n int, name func(int) string) {
 // checkReference checks that something defines a name. what is pool, route, or dimension.
 func (k *checker) checkReference(path, what, name string, known *nameSet) {
 	if !known.has(name) {
-		k.fault(path, "%s", undefined(what, name, known.list))
+		k.fault(path, "%s", k.hints.undefined(what, name, known.list))
 	}
 }
 

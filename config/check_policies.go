@@ -100,7 +100,7 @@ func (b *policySet) checkNamed(i int, what string, names []string, known *nameSe
 		}
 		key := fmt.Sprintf("%ss[%d]", what, j)
 		if !known.has(name) {
-			b.fault(i, key, "%s", undefined(what, name, known.list))
+			b.fault(i, key, "%s", b.hints.undefined(what, name, known.list))
 		}
 		if seen[name] {
 			b.fault(i, key, "the %s %s is given twice: remove one", what, quote(name))
@@ -121,7 +121,7 @@ func (b *policySet) checkExpressions(i int) {
 	if p.When != "" && t.has("when") {
 		compile("when", p.When, expr.Bool)
 	}
-	for j := range p.Overrides {
+	for j := range min(len(p.Overrides), maxVariants) { // checkNumbers refuses more
 		if when := p.Overrides[j].When; when != "" {
 			compile(fmt.Sprintf("overrides[%d].when", j), when, expr.Bool)
 		}
@@ -215,6 +215,11 @@ func (b *policySet) checkShares(i int) {
 // checkNumbers checks every limit and burst that a policy may have.
 func (b *policySet) checkNumbers(i int) {
 	p := &b.policies[i]
+	if len(p.Overrides) >= maxVariants {
+		b.fault(i, "overrides", "the policy has %d overrides, and the limit is %d, which make %d limits with its own: "+
+			"let one condition name several values, or split the policy", len(p.Overrides), maxVariants-1, maxVariants)
+		return
+	}
 	if n := b.variants(i); n > maxVariants {
 		b.fault(i, "overrides", "with the overrides of its ancestors these make %d limits, at most %d can be: write fewer, or numbers of units instead of shares", n, maxVariants)
 		return

@@ -25,7 +25,7 @@ func (k *checker) checkBilling() {
 	}
 	prices := k.c.Prices
 	k.checkNames("prices", len(prices), func(i int) string { return prices[i].Name })
-	byCondition := map[string][]int{} // the prices so far
+	earlier := map[priceScope]map[string][]int{} // by their condition
 	for i, p := range prices {
 		path := fmt.Sprintf("prices[%d]", i)
 		k.checkPayerCondition(path+".when", p.When)
@@ -38,12 +38,22 @@ func (k *checker) checkBilling() {
 			k.fault(path+".currency", "%s is not a currency code: write three capital letters, such as EUR", quote(p.Currency))
 		}
 		k.checkPricedNames(path, &p)
-		for _, j := range covering(byCondition, p.When) {
+		scope := priceScope{p.Policy, fmt.Sprint(p.Routes, p.FormerRoutes)}
+		allRoutes := priceScope{p.Policy, "[] []"}
+		above := slices.Concat(covering(earlier[scope], p.When), covering(earlier[allRoutes], p.When))
+		slices.Sort(above)
+		for _, j := range above {
 			if prices[j].hides(&p) {
 				k.fault(path, "never applies, because %s matches first: move it above that price", quote(prices[j].Name))
+				break
 			}
 		}
-		byCondition[p.When] = append(byCondition[p.When], i)
+		if earlier[scope] == nil {
+			earlier[scope] = map[string][]int{}
+		}
+		if !k.faults.paths[path] { // what a hidden price hides is hidden already
+			earlier[scope][p.When] = append(earlier[scope][p.When], i)
+		}
 	}
 	for key, text := range map[string]string{"seller": k.c.Invoices.Seller, "footer": k.c.Invoices.Footer} {
 		if len(text) > maxInvoiceText {
@@ -51,6 +61,9 @@ func (k *checker) checkBilling() {
 		}
 	}
 }
+
+// priceScope groups the prices that may hide each other.
+type priceScope struct{ policy, routes string }
 
 // covering returns the positions of the entries that have no condition or this one, in order.
 func covering(byCondition map[string][]int, when string) []int {
@@ -73,7 +86,7 @@ func (k *checker) checkPricedNames(path string, p *Price) {
 	for j, route := range p.Routes {
 		if !k.known.routes.has(route) {
 			k.fault(fmt.Sprintf("%s.routes[%d]", path, j), "%s; if it was renamed or removed, move it to former_routes",
-				undefined("route", route, k.known.routes.list))
+				k.hints.undefined("route", route, k.known.routes.list))
 		}
 	}
 	for j, name := range p.FormerPolicies {

@@ -12,9 +12,6 @@ import (
 	"weir/internal/textfile"
 )
 
-// maxAliased bounds how many values the aliases of a file may stand for.
-const maxAliased = 1_000_000
-
 // decoder fills structs from nodes by their tags. It never stops at a fault.
 type decoder struct {
 	env      func(string) (string, bool)
@@ -23,8 +20,6 @@ type decoder struct {
 	faults   *faultList
 	verbatim bool     // the text comes from the network: variables are text, and no files are read
 	path     []string // of the value being decoded: routes, [2], match
-	aliased  int      // values decoded through aliases so far
-	inAlias  int      // how many aliases deep the current value is
 }
 
 // where returns the current path as text.
@@ -38,23 +33,7 @@ func (d *decoder) fault(n *yaml.Node, format string, args ...any) {
 
 // value decodes n into v. A null leaves the default.
 func (d *decoder) value(n *yaml.Node, v reflect.Value, f *field) {
-	if n.Kind == yaml.AliasNode {
-		d.inAlias++
-		defer func() { d.inAlias-- }()
-		alias := n
-		if n = follow(n); n == nil {
-			d.fault(alias, "aliases are nested too deeply")
-			return
-		}
-	}
-	if d.inAlias > 0 {
-		if d.aliased++; d.aliased > maxAliased {
-			if d.aliased == maxAliased+1 {
-				d.fault(n, "the aliases of this file stand for more than %d values: write them out", maxAliased)
-			}
-			return
-		}
-	}
+	n = follow(n)
 	if n.Style&yaml.TaggedStyle != 0 {
 		d.fault(n, "the tag %s is not used here: remove it", n.Tag)
 		return
@@ -173,17 +152,10 @@ func (d *decoder) merges(n *yaml.Node, v reflect.Value, l *layout, given map[str
 				continue
 			}
 			if depth >= maxMerge {
-				d.fault(n.Content[i+1], "merge keys are nested too deeply")
+				d.fault(n.Content[i+1], "merge keys are nested more than %d deep, which is the limit", maxMerge)
 				return
 			}
-			d.aliased += len(m.Content) / 2
-			if d.aliased > maxAliased {
-				d.fault(n.Content[i+1], "the aliases of this file stand for more than %d values: write them out", maxAliased)
-				return
-			}
-			d.inAlias++
 			d.pairs(m, v, l, given, depth+1)
-			d.inAlias--
 		}
 	}
 }
@@ -232,6 +204,10 @@ func (d *decoder) list(n *yaml.Node, v reflect.Value, f *field) {
 			example = "a list whose items start with -"
 		}
 		d.fault(n, "%s where a list is wanted: write %s", describe(n), example)
+		return
+	}
+	if limit := maxItems(f.key, v.Type().Elem()); len(n.Content) > limit {
+		d.fault(n, "the list has %d items, and the limit is %d", len(n.Content), limit)
 		return
 	}
 	items := reflect.MakeSlice(v.Type(), 0, min(len(n.Content), 64)) // grown as items turn out to be good

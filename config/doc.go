@@ -13,7 +13,7 @@
 //
 // ${NAME} and ${NAME:-default} are environment variables if NAME is upper case; $${ is a literal ${. They are expanded in decoded
 // values, so they cannot change the file's structure. A lower-case ${name} is a dimension or regex group in templates, and a fault
-// elsewhere. Anchors, aliases and merge keys work as in YAML 1.1, and their expansion is bounded.
+// elsewhere. Anchors, aliases and merge keys work as in YAML 1.1, within the limits of bounds.go.
 //
 // # Changes through the API
 //

@@ -1,8 +1,8 @@
 package config
 
 import (
+	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"os"
 	"path/filepath"
@@ -10,6 +10,8 @@ import (
 	"sync"
 
 	"go.yaml.in/yaml/v3"
+
+	"weir/internal/textfile"
 )
 
 // document is the text a Config came from.
@@ -118,17 +120,12 @@ func readBounded(path string, limit int64) ([]byte, string) {
 	if !info.Mode().IsRegular() {
 		return nil, fmt.Sprintf("%s is not a regular file", path)
 	}
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, fileProblem(path, err)
-	}
-	defer func() { _ = f.Close() }()
-	data, err := io.ReadAll(io.LimitReader(f, limit+1))
-	if err != nil {
-		return nil, fileProblem(path, err)
-	}
-	if int64(len(data)) > limit {
+	data, err := textfile.ReadFile(path, limit)
+	if errors.Is(err, textfile.ErrTooLarge) {
 		return nil, fmt.Sprintf("the file %s is larger than %s", path, Size(limit))
+	}
+	if err != nil {
+		return nil, fileProblem(path, err)
 	}
 	return data, ""
 }

@@ -27,6 +27,7 @@ type policySet struct {
 	names    []string
 	index    map[string]int // the first policy of that name
 	known    *known
+	hints    hints
 	allowed  [][]Numbers // what each may allow; nil until it is asked for
 }
 
@@ -126,7 +127,7 @@ func (b *policySet) inherit() {
 			}
 			j, ok := b.index[parent]
 			if !ok {
-				b.fault(at, "parent", "%s", undefined("policy", parent, b.names))
+				b.fault(at, "parent", "%s", b.hints.undefined("policy", parent, b.names))
 				b.text(at).broken = true
 				break
 			}

@@ -42,9 +42,20 @@ func namesOf[T any](list []T, name func(*T) string) (all nameSet) {
 	return all
 }
 
+// maxCompared bounds the names that one check compares with misspelled ones. Further faults get no suggestion.
+const maxCompared = 200_000
+
+// hints suggests names for those that nothing defines.
+type hints struct{ compared int }
+
 // undefined says that nothing defines a name. what is pool, route, dimension or policy.
-func undefined(what, name string, known []string) string {
-	advice, list := didYouMean(name, known), strings.Replace(what+"s", "ys", "ies", 1)
+func (h *hints) undefined(what, name string, known []string) string {
+	var advice string
+	if h.compared < maxCompared {
+		h.compared += len(known)
+		advice = didYouMean(name, known)
+	}
+	list := strings.Replace(what+"s", "ys", "ies", 1)
 	switch {
 	case advice != "":
 	case len(known) == 0:

@@ -31,6 +31,7 @@ func ParseLimits(files []Source, implied []Dimension) (*Config, error) {
 	}
 	var policies []Policy
 	var texts []policyText
+	index := map[string]int{} // of the first policy of each name
 	for _, f := range files {
 		faults := &faultList{file: f.Name, body: policyBody}
 		lists = append(lists, faults)
@@ -40,6 +41,10 @@ func ParseLimits(files []Source, implied []Dimension) (*Config, error) {
 		} else if rest != nil {
 			k.root, k.faults = rest, faults
 			decode(rest, &c, faults)
+		}
+		if len(policies)+len(nodes) > maxSections {
+			faults.add(start, "", "there are %d policies, and the limit is %d", len(policies)+len(nodes), maxSections)
+			return nil, faults.err()
 		}
 		for _, n := range nodes {
 			p, t := policyDefaults(), policyText{node: cmp.Or(follow(n), n), faults: &faultList{file: f.Name}}
@@ -52,11 +57,16 @@ func ParseLimits(files []Source, implied []Dimension) (*Config, error) {
 			}
 			decode(n, &p, t.faults)
 			lists = append(lists, t.faults)
-			if i := slices.IndexFunc(policies, func(o Policy) bool { return o.Name == p.Name }); i >= 0 && texts[i].faults.file != f.Name && p.Name != unnamed {
+			i, named := index[p.Name]
+			if named && texts[i].faults.file != f.Name && p.Name != unnamed {
 				policies[i], texts[i] = p, t
-			} else {
-				policies, texts = append(policies, p), append(texts, t)
+				continue
 			}
+			if !named {
+				index[p.Name] = len(policies)
+			}
+			policies = append(policies, p)
+			texts = append(texts, t)
 		}
 	}
 
@@ -86,7 +96,7 @@ func ParseLimits(files []Source, implied []Dimension) (*Config, error) {
 	b.check()
 	var all Faults
 	for _, l := range lists {
-		all = append(all, l.list...)
+		all = append(all, l.list[:min(len(l.list), maxFaults-len(all))]...)
 	}
 	if len(all) > 0 {
 		return nil, all
@@ -96,6 +106,9 @@ func ParseLimits(files []Source, implied []Dimension) (*Config, error) {
 
 // imply defines a dimension unless it exists.
 func (c *Config) imply(d Dimension) {
+	if len(c.Dimensions) > maxDimensions { // checkDimensions refuses them
+		return
+	}
 	if dimensionForm.MatchString(d.Name) && !slices.Contains(BuiltinDimensions, d.Name) && !slices.Contains(templateNames, d.Name) &&
 		!slices.ContainsFunc(c.Dimensions, func(o Dimension) bool { return o.Name == d.Name }) {
 		d.From = cmp.Or(d.From, "header:x-"+strings.ReplaceAll(d.Name, "_", "-"))

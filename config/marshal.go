@@ -148,8 +148,12 @@ func (c *Config) Settings() (all []Setting, ignored []string) {
 // SettingsOver is Settings for a file with values laid over it. over returns the source of such a value, and "" for all others.
 func (c *Config) SettingsOver(over func(path string) string) (all []Setting, ignored []string) {
 	all = c.Values()
+	policies := make(map[string]int, len(c.Policies))
+	for i := range c.Policies {
+		policies[c.Policies[i].Name] = i
+	}
 	for i := range all {
-		all[i].Source = c.origin(all[i].Key, over)
+		all[i].Source = c.origin(all[i].Key, over, policies)
 	}
 	return all, c.source.ignored
 }
@@ -176,8 +180,9 @@ func (c *Config) Values() (all []Setting) {
 	return all
 }
 
-// origin returns the source of the value at path. An inherited value has the source of the original.
-func (c *Config) origin(path string, over func(string) string) string {
+// origin returns the source of the value at path. An inherited value has the source of the original. policies has the
+// index of each policy, by its name.
+func (c *Config) origin(path string, over func(string) string, policies map[string]int) string {
 	if from := over(path); from != "" {
 		return from
 	}
@@ -192,17 +197,20 @@ func (c *Config) origin(path string, over func(string) string) string {
 		}, "text")
 		return from
 	}
+	if !strings.HasPrefix(path, "pools[") && !strings.HasPrefix(path, "policies[") { // only pools and policies inherit, and scanning is slow
+		return "default"
+	}
 	var i int
 	var key string
 	if _, err := fmt.Sscanf(path, "pools[%d].breaker.%s", &i, &key); err == nil {
-		return c.origin("backpressure.circuit_breaker."+key, over)
+		return c.origin("backpressure.circuit_breaker."+key, over, policies)
 	}
 	if _, err := fmt.Sscanf(path, "policies[%d].%s", &i, &key); err == nil {
 		f := layoutOf(policyType).byKey[steps(key)[0]]
 		value := func(i int) any { return reflect.ValueOf(c.Policies[i]).Field(f.index).Interface() }
-		parent := slices.IndexFunc(c.Policies, func(p Policy) bool { return p.Name == c.Policies[i].Parent })
-		if parent >= 0 && reflect.DeepEqual(value(i), value(parent)) {
-			return c.origin(fmt.Sprintf("policies[%d].%s", parent, key), over)
+		parent, inherits := policies[c.Policies[i].Parent]
+		if inherits && reflect.DeepEqual(value(i), value(parent)) {
+			return c.origin(fmt.Sprintf("policies[%d].%s", parent, key), over, policies)
 		}
 	}
 	return "default"

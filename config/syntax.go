@@ -16,12 +16,17 @@ import (
 	"weir/internal/textfile"
 )
 
-// maxFile bounds a configuration file.
-const maxFile = 64 << 20
-
 // readTree reads data into the root node of its only document. It returns nil, and records why, if data is not one YAML
-// or JSON document in a Unicode encoding.
+// or JSON document in a Unicode encoding, or exceeds a limit of bounds.go.
 func readTree(data []byte, faults *faultList) *yaml.Node {
+	root := parseTree(data, faults)
+	if root == nil || !checkExpansion(root, faults) {
+		return nil
+	}
+	return root
+}
+
+func parseTree(data []byte, faults *faultList) *yaml.Node {
 	if len(data) > maxFile {
 		faults.add(start, "", "the file has %s: at most %s are read", Size(len(data)), Size(maxFile))
 		return nil
@@ -33,6 +38,9 @@ func readTree(data []byte, faults *faultList) *yaml.Node {
 	}
 	if bytes.IndexByte(data, '\r') >= 0 {
 		data = bytes.ReplaceAll(bytes.ReplaceAll(data, []byte("\r\n"), []byte("\n")), []byte("\r"), []byte("\n"))
+	}
+	if !checkLength(data, faults) {
+		return nil
 	}
 	if json.Valid(data) && utf8.Valid(data) {
 		if root := (&jsonReader{data, start}).next(); !isNull(root) {
@@ -152,7 +160,7 @@ var plain = []struct{ says, means string }{
 	{"invalid Unicode character escape", "YAML has no surrogate pairs: write the character itself, or one escape such as \\U0001F600"},
 	{"expected alphabetic or numeric", "a value that starts with * or &: put it in quotes"},
 	{"found a tab character", "a tab in the indentation: use spaces"},
-	{"exceeded max depth", "brackets are nested too deep"},
+	{"exceeded max depth", "brackets or indentations are nested more than 10000 deep, which is the limit"},
 }
 
 // addSyntax records an error of the YAML library with the place it means.

@@ -116,8 +116,9 @@ func (c *Config) warnOfBilling(warn func(path, format string, args ...any)) {
 			warn(fmt.Sprintf("usage.by[%d]", i), "%s looks like a credential, and the usage store, invoices and usage events get it in clear text: add it to usage.hash", name)
 		}
 	}
+	policies := namesOf(c.Policies, func(p *Policy) string { return p.Name })
 	for i, price := range c.Prices { // not a fault: the policy may be in the control store, or only in old books
-		if price.Policy != "" && !slices.ContainsFunc(c.Policies, func(p Policy) bool { return p.Name == price.Policy }) {
+		if price.Policy != "" && !policies.has(price.Policy) {
 			warn(fmt.Sprintf("prices[%d].policy", i), "the file has no policy %s, so this price may bill nothing: check the name", quote(price.Policy))
 		}
 	}
@@ -156,10 +157,11 @@ func (c *Config) warnOfRoutes(warn func(path, format string, args ...any)) {
 		}
 		warn(fmt.Sprintf("routes[%d]", i), "no request reaches the route %s: %s in line %d %s", r.Name, first.Name, line, why)
 	}
+	parents := namesOf(c.Policies, func(p *Policy) string { return p.Parent })
 	for i := range c.Policies {
 		p := &c.Policies[i]
 		idle := len(p.Routes) > 0 && !slices.ContainsFunc(p.Routes, func(name string) bool { return !unreachable[name] })
-		if idle && !p.api && !slices.ContainsFunc(c.Policies, func(o Policy) bool { return o.Parent == p.Name }) {
+		if idle && !p.api && !parents.has(p.Name) {
 			warn(fmt.Sprintf("policies[%d].routes", i), "the policy %s limits nothing: no request reaches its routes", p.Name)
 		}
 	}

@@ -94,43 +94,6 @@ func (f *field) refuses(value string, ok bool) string {
 	return fmt.Sprintf("%s is not %q", f.name, f.value)
 }
 
-// Unreachable maps each rule that can never match to the earlier rule that shadows it. It misses rules shadowed only by several
-// rules together, or by one with a When.
-func (t *Table) Unreachable() map[int]int {
-	found := map[int]int{}
-	wide := map[string][]int{} // rules without When by the first segment of their path; "" is those that take any
-	for i := range t.rules {
-		r := &t.rules[i]
-		first := r.path.first()
-		cover := -1
-		for _, list := range [][]int{wide[""], wide[first]} {
-			for _, j := range list {
-				if (cover < 0 || j < cover) && t.rules[j].covers(r) {
-					cover = j
-					break
-				}
-			}
-			if first == "" {
-				break
-			}
-		}
-		if cover >= 0 {
-			found[i] = cover
-		} else if r.when == nil {
-			wide[first] = append(wide[first], i)
-		}
-	}
-	return found
-}
-
-// first returns the segment with which every path of p begins, or "" if there is no such segment.
-func (p *pattern) first() string {
-	if len(p.segments) == 0 || p.segments[0].param {
-		return ""
-	}
-	return p.segments[0].text
-}
-
 // covers reports whether every request that o takes is one that r, which has no when, would take.
 func (r *rule) covers(o *rule) bool {
 	for i := range o.hosts {

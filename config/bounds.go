@@ -1,0 +1,145 @@
+package config
+
+import (
+	"bytes"
+	"reflect"
+
+	"go.yaml.in/yaml/v3"
+)
+
+// Limits on a YAML or JSON text. Within them, reading it costs time and memory in proportion to its size.
+const (
+	maxFile         = 64 << 20
+	maxLines        = 2_000_000
+	maxValues       = 1_000_000 // keys and list items; each takes up to 500 bytes while the text is read
+	maxKeysTogether = 1_000     // of one mapping, with those that it merges; finding a key scans them
+	maxSections     = 100_000   // items of a list of routes, policies and the like
+	maxPeers        = 10_000    // listeners, admin tokens or members
+	maxAliased = 1_000_000 // values that aliases stand for
+	maxAliasedBytes = 256 << 20 // of those values
+)
+
+// maxItems returns how long the list under a key may be.
+func maxItems(key string, item reflect.Type) int {
+	switch {
+	case key == "listeners", key == "tokens", key == "members": // each is compared with all others
+		return maxPeers
+	case isKeys(item):
+		return maxSections
+	}
+	return maxValues
+}
+
+// checkLength refuses a text with too many lines or values, before a parser allocates their nodes.
+func checkLength(data []byte, faults *faultList) (ok bool) {
+	if bytes.Count(data, []byte("\n")) > maxLines {
+		faults.add(start, "", "the text has more than %d lines, which is the limit", maxLines)
+		return false
+	}
+	if at := findValue(data, maxValues+1); at >= 0 {
+		faults.add(placeAt(data, at), "", "the text has more than %d keys and list items, which is the limit", maxValues)
+		return false
+	}
+	return true
+}
+
+// findValue returns the offset of the nth key or list item, or -1. It goes by punctuation alone, also in strings and
+// comments, so that no spelling hides a value from it.
+func findValue(data []byte, n int) int {
+	afterKey := false
+	for i, c := range data {
+		switch c {
+		case ',':
+			if !afterKey { // otherwise it ends a pair, which its colon has counted
+				n--
+			}
+			afterKey = false
+		case '[', '{':
+			n--
+			afterKey = false
+		case ':', '-', '?':
+			endsWord := i+1 == len(data) || data[i+1] <= ' ' || data[i+1] >= 0x80 // YAML has line breaks beyond ASCII
+			if endsWord || c == ':' && i > 0 && bytes.IndexByte([]byte("\"'}] \t\n"), data[i-1]) >= 0 {
+				n--
+				afterKey = c == ':'
+			}
+		}
+		if n == 0 {
+			return i
+		}
+	}
+	return -1
+}
+
+// extent is the size of a node with its aliases written out.
+type extent struct {
+	values int
+	bytes  int
+	keys   int // of a mapping, with those that it merges; of a list, those of its items
+}
+
+// expansion measures a tree in one pass.
+type expansion struct {
+	faults  *faultList
+	anchors map[*yaml.Node]extent // that have been measured
+	aliased extent
+}
+
+// checkExpansion refuses a tree whose aliases or merge keys stand for too much, or for themselves. Code that follows aliases
+// relies on it.
+func checkExpansion(root *yaml.Node, faults *faultList) (ok bool) {
+	x := expansion{faults: faults, anchors: map[*yaml.Node]extent{}}
+	_, ok = x.measure(root)
+	return ok
+}
+
+func (x *expansion) measure(n *yaml.Node) (total extent, ok bool) {
+	if n.Kind == yaml.AliasNode {
+		return x.measureAlias(n)
+	}
+	total = extent{values: 1, bytes: len(n.Value)}
+	for i, child := range n.Content {
+		e, ok := x.measure(child)
+		if !ok {
+			return total, false
+		}
+		total.bytes += e.bytes
+		if n.Kind == yaml.MappingNode && i%2 == 0 {
+			total.keys++
+			total.values += e.values - 1 // a key may be a list
+			continue
+		}
+		total.values += e.values
+		if n.Kind == yaml.SequenceNode {
+			total.keys += max(e.keys, 1)
+		} else if isMerge(follow(n.Content[i-1])) {
+			total.keys += e.keys
+		}
+	}
+	if n.Kind == yaml.MappingNode && total.keys > maxKeysTogether {
+		x.faults.add(placeOf(n), "", "more than %d keys stand together here, with those that << merges, which is the limit: "+
+			"merge each anchor once", maxKeysTogether)
+		return total, false
+	}
+	if n.Anchor != "" {
+		x.anchors[n] = total
+	}
+	return total, true
+}
+
+func (x *expansion) measureAlias(n *yaml.Node) (e extent, ok bool) {
+	e, complete := x.anchors[n.Alias]
+	x.aliased.values += e.values
+	x.aliased.bytes += e.bytes
+	switch {
+	case !complete:
+		x.faults.add(placeOf(n), "", "the alias *%s stands inside its own anchor: write out what it stands for", n.Value)
+	case x.aliased.values > maxAliased:
+		x.faults.add(placeOf(n), "", "the aliases of this file stand for more than %d values, which is the limit: use fewer", maxAliased)
+	case x.aliased.bytes > maxAliasedBytes:
+		x.faults.add(placeOf(n), "", "the aliases of this file stand for more than %v, which is the limit: use fewer", Size(maxAliasedBytes))
+	default:
+		return e, true
+	}
+	return e, false
+}

@@ -22,6 +22,7 @@ node:                           # this gateway's identity and local resources
 admin:                          # API, /metrics, /livez, /readyz: never on a listener
   address: 127.0.0.1:8080       # off loopback: tokens are required, and either cert and key, or insecure: true
   recording: 16MiB              # memory for the last hour's traffic, on which the API tries other limits; or off
+  connections: 16384            # open at once; beyond that the longest idle one is closed
   #tokens:                      # bearer tokens; none needed on loopback
   #  - name: ops                # unique; shown in the audit log
   #    token: file:/run/secrets/ops # at least 16 characters, from a file or ${VAR}: never in this file
@@ -373,6 +374,8 @@ policies:                       # limits: every one that applies is charged, all
 #    memory: 90%                # share of the memory available to this process
 #    queue_delay: 50ms          # shortest recent wait for a pool, which reveals a standing queue; longer tolerates bursts but adds delay
 #    inflight: auto             # requests in progress or waiting; auto is the capacity of all pools and their queues
+#    network: off               # bytes per second that the link carries in each direction: 119MiB for 1 Gbit/s
+#    network_interface: ""      # the interface that network measures; default: the busiest
 #  load_shedding:               # refuses requests with 503 before they queue, lowest priority first; if omitted, nothing is shed
 #    shedding_rate: 0.1         # how fast the shed share grows and shrinks: higher reacts sooner, lower swings less; 0 is off
 #    priority_levels: [{level: 1, multiplier: 0.1}, {level: 2, multiplier: 0.5}, {level: 3, multiplier: 1}] # high, normal, low; critical is never shed
@@ -534,6 +537,7 @@ telemetry:
     level: info                 # debug | info | warn | error
     format: text                # text | json
   tracing:                      # export of spans; traceparent is passed on in any case
+    environment: false          # true reads OpenTelemetry's OTEL_* variables, for the keys that the file does not give
     otlp: ""                    # URL of an OTLP collector, such as http://127.0.0.1:4318
     protocol: auto              # http | grpc; auto means grpc for port 4317
     sample: 1%                  # share of requests traced, unless their traceparent decides

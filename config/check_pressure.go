@@ -65,7 +65,11 @@ func (k *checker) gives(key string) bool { return !k.over || lookup(k.root, key,
 func (k *checker) checkSignals(b *Backpressure, path string) {
 	s := &b.Signals
 	sheds := b.LoadShedding != nil && b.LoadShedding.SheddingRate > 0
-	if s.CPU != 0 || s.Memory != 0 || s.QueueDelay != 0 || s.InFlight >= 0 || (!sheds && len(b.Degrade) == 0) || k.faultyBelow(under(path, "signals")) {
+	if s.NetworkInterface != "" && s.Network == 0 && !k.faultyBelow(under(path, "signals")) {
+		k.fault(under(path, "signals.network_interface"), "nothing is measured without a capacity: write network: 119MiB for a link of 1 Gbit/s")
+	}
+	anyOn := s.CPU != 0 || s.Memory != 0 || s.QueueDelay != 0 || s.InFlight >= 0 || s.Network != 0
+	if anyOn || (!sheds && len(b.Degrade) == 0) || k.faultyBelow(under(path, "signals")) {
 		return
 	}
 	const alone = "every signal is off, so load is always 0 and it never begins: give signals too, with one of them on"

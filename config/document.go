@@ -36,6 +36,8 @@ type document struct {
 	overrides map[string]override   // by key
 	ignored   []string              // variables that name a key but do not override it, each with the reason
 
+	otel otelNotes
+
 	// For Warnings, by the path of the key.
 	untrimmed map[string]Secret // as saved, if they lost more than a file's final newline
 }

@@ -91,6 +91,7 @@ func check(c *Config, root *yaml.Node, faults *faultList) {
 	c.known = k.known
 	k.pools = namesOf(c.Pools, func(p *Pool) string { return p.Name })
 	k.known.routes = namesOf(c.Routes, func(r *Route) string { return r.Name })
+	k.readOTelEnvironment()
 	k.findFiles()
 	k.checkDimensions()
 	k.checkJWT()
@@ -115,6 +116,7 @@ func check(c *Config, root *yaml.Node, faults *faultList) {
 		k.checkRoute(&c.Routes[i], fmt.Sprintf("routes[%d]", i))
 	}
 	k.checkNames("routes", len(c.Routes), func(i int) string { return c.Routes[i].Name })
+	k.stretchTimeouts()
 	k.checkShaping()
 	k.checkSwitches()
 	k.checkPolicies()

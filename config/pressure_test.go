@@ -60,7 +60,7 @@ func TestPressureValues(t *testing.T) {
 	}
 	b := c.Backpressure
 	f("threshold", float64(b.LoadThreshold), 0.75)
-	f("signals", b.Signals, Signals{0, 0.875, 5 * time.Millisecond, 10})
+	f("signals", b.Signals, Signals{CPU: 0, Memory: 0.875, QueueDelay: 5 * time.Millisecond, InFlight: 10})
 	f("multipliers", []float64{b.LoadShedding.Multiplier(0), b.LoadShedding.Multiplier(1), b.LoadShedding.Multiplier(2), b.LoadShedding.Multiplier(3)}, []float64{0, 0.001, 0, 1})
 	f("concurrency", b.Concurrency, Concurrency{"gradient", 1, 100, 10})
 	f("weights", b.Queue.Weights, []QueueWeight{{"gold", 4}, {"2", 1000}})

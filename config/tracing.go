@@ -20,7 +20,13 @@ type Tracing struct {
 	Cert       string             `yaml:"cert" doc:"PEM file; with key: the client certificate for the collector"`
 	Key        string             `yaml:"key" doc:"PEM file"`
 	ServerName string             `yaml:"server_name" sparse:"hash" doc:"the name to send and to verify in the collector's certificate; default: the host that is dialed"`
+
+	Environment bool `yaml:"environment" sparse:"hash" doc:"true reads OpenTelemetry's OTEL_* variables, for the keys that the file does not give"`
 }
+
+// ExactOTLPPath reports whether even an empty path in the collector's URL is meant as it is. That is so in
+// OTEL_EXPORTER_OTLP_TRACES_ENDPOINT.
+func (c *Config) ExactOTLPPath() bool { return c.source != nil && c.source.otel.exactPath }
 
 // TracingAttribute is a resource attribute of spans.
 type TracingAttribute struct {
@@ -40,24 +46,30 @@ func (t *Tracing) GRPC() bool {
 	return t.Protocol == "grpc" || t.Protocol == "auto" && err == nil && u.Port() == "4317"
 }
 
+// urlProblem returns what is wrong with the collector's URL, or "". It never quotes the URL, which may hold a password.
+func (t *Tracing) urlProblem() string {
+	switch u, err := url.Parse(t.OTLP); {
+	case err != nil, u.Scheme != "http" && u.Scheme != "https", u.Hostname() == "":
+		return "is not a collector's URL: write http://HOST:4318, or http://HOST:4317 for gRPC; https:// adds TLS"
+	case u.User != nil || u.RawQuery != "":
+		return "the URL has a user or a query: move credentials to telemetry.tracing.headers"
+	case t.GRPC() && len(u.Path) > 1:
+		return "a gRPC collector's URL has no path: remove it, or write protocol: http"
+	case u.Scheme == "http" && (t.CA != "" || t.Cert != ""):
+		return "an http:// URL does not use ca or cert: write https://"
+	case u.Scheme == "http":
+		return plainURLProblem("", "", t.ServerName)
+	}
+	return ""
+}
+
 func (k *checker) checkTracing() {
 	const at = "telemetry.tracing."
 	t := &k.c.Telemetry.Tracing
 	if t.OTLP == "" {
 		return
 	}
-	switch u, err := url.Parse(t.OTLP); { // no message quotes the URL, which may hold a password
-	case err != nil, u.Scheme != "http" && u.Scheme != "https", u.Hostname() == "":
-		k.fault(at+"otlp", "is not a collector's URL: write http://HOST:4318, or http://HOST:4317 for gRPC; https:// adds TLS")
-	case u.User != nil || u.RawQuery != "":
-		k.fault(at+"otlp", "the URL has a user or a query: move credentials to telemetry.tracing.headers")
-	case t.GRPC() && len(u.Path) > 1:
-		k.fault(at+"otlp", "a gRPC collector's URL has no path: remove it, or write protocol: http")
-	case u.Scheme == "http" && (t.CA != "" || t.Cert != ""):
-		k.fault(at+"otlp", "an http:// URL does not use ca or cert: write https://")
-	case u.Scheme == "http":
-		k.report(at+"otlp", plainURLProblem("", "", t.ServerName))
-	}
+	k.report(at+"otlp", t.urlProblem())
 	k.checkHeaderSyntax(at, t.Headers)
 	k.checkClientTLS(at, t.CA, t.Cert, t.Key, t.ServerName)
 }

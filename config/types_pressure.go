@@ -23,6 +23,9 @@ type Signals struct {
 	Memory     Percent  `yaml:"memory" default:"90%" min:"1%" max:"100%" words:"off=0" doc:"share of the memory available to this process"`
 	QueueDelay Duration `yaml:"queue_delay" default:"50ms" min:"1ms" max:"1m" words:"off=0" doc:"shortest recent wait for a pool, which reveals a standing queue; longer tolerates bursts but adds delay"`
 	InFlight   int      `yaml:"inflight" default:"auto" min:"1" max:"10000000" words:"auto=0,off=-1" doc:"requests in progress or waiting; auto is the capacity of all pools and their queues"`
+
+	Network          Size   `yaml:"network" default:"off" min:"1KiB" words:"off=0" sparse:"view" doc:"bytes per second that the link carries in each direction: 119MiB for 1 Gbit/s. Linux only"`
+	NetworkInterface string `yaml:"network_interface" sparse:"view" doc:"the interface that network measures, such as eth0; default: the busiest. Loopback counts only if all listeners are on it"`
 }
 
 // LoadShedding is how requests are shed.
@@ -40,7 +43,7 @@ type PriorityLevel struct {
 // Concurrency is how many requests a pool has in progress. Initial is 0 for auto.
 type Concurrency struct {
 	Algorithm string `yaml:"algorithm" default:"fixed" enum:"gradient,vegas,aimd,fixed" doc:"fixed (default): connections.max per endpoint. gradient adapts to response times, vegas to the upstream's queue length, aimd to failures only"`
-	Min       int    `yaml:"min" default:"8" min:"1" max:"1000000" doc:"lower bound; unused by fixed"`
+	Min       int    `yaml:"min" default:"8" min:"1" max:"1000000" doc:"lower bound; unused by fixed. Only a server that answers 503 when it is full takes the limit below the default"`
 	Max       int    `yaml:"max" default:"4096" min:"1" max:"1000000" doc:"upper bound, capped by connections.max per endpoint; unused by fixed"`
 	Initial   int    `yaml:"initial" default:"auto" min:"1" max:"1000000" words:"auto=0" doc:"starting value, from min to max; unused by fixed"`
 }

@@ -100,8 +100,8 @@ type Connections struct {
 
 // PoolTimeout bounds an endpoint's response time.
 type PoolTimeout struct {
-	ResponseHeader Duration `yaml:"response_header" default:"30s" doc:"from the end of the request to the response's header; 0s is unlimited"`
-	Idle           Duration `yaml:"idle" default:"60s" doc:"between two pieces of a response body; 0s is unlimited"`
+	ResponseHeader Duration `yaml:"response_header" default:"30s" doc:"from the end of the request to the response's header; 0s is unlimited. The default rises to the longest timeout of the pool's routes"`
+	Idle           Duration `yaml:"idle" default:"60s" doc:"between two pieces of a response body; 0s is unlimited. The default rises to the longest timeout of the pool's routes"`
 	Total          Duration `yaml:"total" default:"0s" doc:"one attempt with its body; 0s is unlimited"`
 }
 
@@ -115,7 +115,7 @@ type Route struct {
 	Redirect *Redirect     `yaml:"redirect" doc:"a redirect, instead of pool"`
 	Usage    bool          `yaml:"usage" doc:"true: shows callers their own usage and limits, instead of pool. Only policies that name the route apply"`
 	Priority Priority      `yaml:"priority" doc:"decides which requests are served first under load; fixed, or taken from the request"`
-	Timeout  Duration      `yaml:"timeout" default:"30s" doc:"from the end of the request to the response's header, all attempts; 0s is unlimited"`
+	Timeout  Duration      `yaml:"timeout" default:"30s" doc:"from the end of the request to the response's header, all attempts; 0s is unlimited. The default rises to a longer timeout of the pool, unless another route uses that"`
 	Rewrite  Rewrite       `yaml:"rewrite" doc:"method, path, query and host that the upstream sees"`
 	Request  Transform     `yaml:"request" doc:"changes to the request's headers and JSON body"`
 	Response Transform     `yaml:"response" doc:"changes to the response's headers and JSON body"`
@@ -149,7 +149,7 @@ type CORS struct {
 // Stream bounds long-lived responses and tunnels.
 type Stream struct {
 	IdleTimeout *Duration `yaml:"idle_timeout" doc:"longest silence. Overrides the listener's limits.idle_timeout for tunnels and the pool's timeout.idle for responses; 0s is unlimited"`
-	MaxLifetime Duration  `yaml:"max_lifetime" default:"0s" doc:"after this, WebSockets close with 1001 and event streams end, so clients reconnect. Other streams are cut; 0s is unlimited"`
+	MaxLifetime Duration  `yaml:"max_lifetime" default:"0s" doc:"after this, WebSockets close with 1001 and event streams end, so clients reconnect. Other streams, such as the answer to a POST, are cut; 0s is unlimited"`
 }
 
 // Match holds a route's conditions. A request must meet all of them.

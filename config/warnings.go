@@ -37,6 +37,10 @@ func (c *Config) Warnings(now time.Time) Faults {
 	c.warnOfSecrets(warn)
 	c.warnOfBilling(warn)
 	c.warnOfRoutes(warn)
+	c.warnOfTimeouts(warn)
+	if problems := c.source.otel.warnings; problems != nil {
+		warn("telemetry.tracing.environment", "%s", strings.Join(problems, "; "))
+	}
 	for i := range c.Policies {
 		if p := &c.Policies[i]; p.warning != "" && !p.api {
 			warn(fmt.Sprintf("policies[%d].scope", i), "policy %s: %s", p.Name, p.warning)

@@ -3,6 +3,7 @@ package shaping
 import (
 	"errors"
 	"fmt"
+	"iter"
 	"math"
 	"runtime/debug"
 	"runtime/metrics"
@@ -23,7 +24,10 @@ const (
 	Signals    = 5
 )
 
-var signalNames = [Signals]string{"cpu", "memory", "queue_delay", "inflight", "peers"}
+// Network is the bytes per second on the link. It has no place in arrays of Signals: see [Meter.SetNetwork] and [Load.All].
+const Network Signal = Signals
+
+var signalNames = [...]string{"cpu", "memory", "queue_delay", "inflight", "peers", "network"}
 
 // String is the signal's name in the configuration and in metrics.
 func (s Signal) String() string { return signalNames[s] }
@@ -63,6 +67,7 @@ type LoadConfig struct {
 	QueueDelay time.Duration // longer keeps the upstream busy, shorter keeps latency low; clients hardly notice 50 ms
 	InFlight   int           // requests, or InFlightAuto
 	Global     bool          // the fleet's mean pressure counts
+	Network    float64       // bytes per second
 }
 
 // Validate checks c. Its errors use the configuration's key names.
@@ -81,6 +86,9 @@ func (c LoadConfig) Validate() error {
 	if c.InFlight < InFlightAuto {
 		errs = append(errs, fmt.Errorf("inflight is %d: use auto, a positive number of requests, or off", c.InFlight))
 	}
+	if !(c.Network >= 0) {
+		errs = append(errs, fmt.Errorf("network is %v: use a positive number of bytes per second, or off", c.Network))
+	}
 	if c == (LoadConfig{Global: c.Global}) {
 		errs = append(errs, errors.New("all signals are off: leave one on, or leave backpressure out"))
 	}
@@ -94,6 +102,8 @@ func (c LoadConfig) full(s Signal) float64 {
 		return c.CPU
 	case Memory:
 		return c.Memory
+	case Network:
+		return c.Network
 	case QueueDelay:
 		return c.QueueDelay.Seconds()
 	case InFlight:
@@ -107,7 +117,7 @@ func (c LoadConfig) full(s Signal) float64 {
 
 // Part is one signal's contribution to the load.
 type Part struct {
-	Value float64 // in the signal's unit, CPU smoothed
+	Value float64 // in the signal's unit, CPU and network smoothed
 	Load  float64 // Value divided by the signal's limit
 	Raw   float64 // the same without smoothing
 	On    bool
@@ -122,6 +132,20 @@ type Load struct {
 	Worst Signal  // the signal that sets Level
 	Known bool    // at least one signal is known
 	Parts [Signals]Part
+
+	Network Part
+}
+
+// All returns every signal with its part, including Network.
+func (l *Load) All() iter.Seq2[Signal, Part] {
+	return func(yield func(Signal, Part) bool) {
+		for s, p := range &l.Parts {
+			if !yield(Signal(s), p) {
+				return
+			}
+		}
+		yield(Network, l.Network)
+	}
 }
 
 // MaxLevel caps Load.Level.
@@ -131,21 +155,26 @@ const MaxLevel = 2
 func (l *Load) Pressure() float64 { return min(1, l.Level) }
 
 const (
-	cpuSmoothing = time.Second     // time constant of the CPU's moving average
+	cpuSmoothing = time.Second     // time constant of the moving averages of CPU and network
 	staleAfter   = 5 * time.Second // how long the last good reading counts. When descriptors run out, under overload of all times, /proc cannot be opened
 )
 
 // Meter combines the signals into one load: the highest ratio of a signal to its limit. Not safe for concurrent use.
 //
-// Only CPU is noisy enough to be smoothed, over 1 s. Peers count by their mean, because a fleet's capacity is the sum of its
+// Only CPU and network are noisy enough to be smoothed, over 1 s. Peers count by their mean, because a fleet's capacity is the sum of its
 // nodes'. The maximum would let one overloaded node make the whole fleet shed. Nodes must send Own instead of Level, or their load
 // would echo back.
 type Meter struct {
 	config LoadConfig
 	at     mono.Time
-	parts  [Signals]Part
-	goodAt [Signals]mono.Time
+	parts  [len(signalNames)]Part
+	goodAt [len(signalNames)]mono.Time
+
+	network Reading
 }
+
+// SetNetwork gives the reading of Network to the following ticks.
+func (m *Meter) SetNetwork(r Reading) { m.network = r }
 
 // NewMeter returns a meter without readings.
 func NewMeter(c LoadConfig) (*Meter, error) {
@@ -171,7 +200,7 @@ func (m *Meter) Tick(now mono.Time, r *Readings) Load {
 	m.at = now
 	var l Load
 	worst := 0.0
-	for s := range Signal(Signals) {
+	for _, s := range [...]Signal{CPU, Memory, QueueDelay, InFlight, Network, Peers} {
 		p := &m.parts[s]
 		full := m.config.full(s)
 		if full == 0 {
@@ -179,7 +208,11 @@ func (m *Meter) Tick(now mono.Time, r *Readings) Load {
 			continue
 		}
 		p.On = true
-		m.take(s, r[s], elapsed)
+		if s == Network {
+			m.take(s, m.network, elapsed)
+		} else {
+			m.take(s, r[s], elapsed)
+		}
 		p.Load, p.Raw = p.Value/full, p.Raw/full
 		if !p.Known {
 			continue
@@ -193,7 +226,8 @@ func (m *Meter) Tick(now mono.Time, r *Readings) Load {
 			l.Own = l.Level // Peers is the last
 		}
 	}
-	l.Parts = m.parts
+	l.Parts = [Signals]Part(m.parts[:Signals])
+	l.Network = m.parts[Network]
 	return l
 }
 
@@ -210,7 +244,7 @@ func (m *Meter) take(s Signal, r Reading, elapsed time.Duration) {
 		return
 	}
 	p.Raw = r.Value
-	if s == CPU && p.Known {
+	if (s == CPU || s == Network) && p.Known {
 		r.Value = p.Value + (r.Value-p.Value)*-math.Expm1(-elapsed.Seconds()/cpuSmoothing.Seconds())
 	}
 	p.Value, p.Known, m.goodAt[s] = r.Value, true, m.at

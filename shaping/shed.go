@@ -21,7 +21,7 @@ import (
 // The control is multiplicative, so one gain works from 1.1 to 10 times capacity. PIE (RFC 8033), which is additive, needs a table
 // of gains.
 //
-// For CPU, memory, requests in flight and peers, x is the load over its target. The target rises from Threshold to 1 with the share
+// For CPU, memory, network, requests in flight and peers, x is the load over its target. The target rises from Threshold to 1 with the share
 // that is shed. A load that does not respond, such as retained memory, settles at a share of (load-Threshold)/(1-Threshold).
 //
 // A queue already integrates the error, and integrating it again would oscillate. If its delay d grows at r seconds per second, 1+r
@@ -140,17 +140,17 @@ func (s *Shedder) Tick(now mono.Time, l *Load) {
 func (s *Shedder) excessLocked(l *Load, ticks float64) float64 {
 	worst, known := math.Inf(-1), false
 	aim := s.config.Threshold + (1-s.config.Threshold)*-math.Expm1(-s.depth)
-	for i, p := range &l.Parts {
+	for signal, p := range l.All() {
 		if !p.On || !p.Known {
 			continue
 		}
 		known = true
-		if Signal(i) == QueueDelay {
+		if signal == QueueDelay {
 			worst = max(worst, s.queueLocked(p, aim, ticks))
 			continue
 		}
 		x := min(math.Ln2, max(leastExcess, math.Log(p.Raw/aim))) // the last reading, for the control smooths by itself
-		if Signal(i) == CPU {
+		if signal == CPU {
 			x = min(x, cpuDepth-s.depth)
 		}
 		worst = max(worst, x)

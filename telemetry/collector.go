@@ -337,9 +337,9 @@ func (s sink) gates(all []GateStats) {
 
 func (s sink) load(l LoadStats) {
 	s.gauge(loadLevel, l.Level, "all")
-	for i, p := range l.Node.Parts {
+	for signal, p := range l.Node.All() {
 		if p.On && p.Known {
-			s.gauge(loadLevel, p.Load, shaping.Signal(i).String())
+			s.gauge(loadLevel, p.Load, signal.String())
 		}
 	}
 	for _, p := range l.Pools {

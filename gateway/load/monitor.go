@@ -69,6 +69,9 @@ type Settings struct {
 	node, pool   shaping.LoadConfig
 	shed         shaping.ShedConfig // Rate 0: nothing is shed
 	levels       []shaping.DegradeLevel
+
+	networkInterface string
+	onlyLoopback     bool // all listeners are on it
 }
 
 // Compile compiles the backpressure section of conf. Without one, only switches can depend on load.
@@ -85,6 +88,9 @@ func Compile(conf *config.Config) (*Settings, error) {
 	s := &Settings{enabled: true, onlySwitches: conf.Backpressure == nil, hints: b.Global,
 		node: shaping.LoadConfig{CPU: float64(b.Signals.CPU), Memory: float64(b.Signals.Memory), InFlight: max(0, b.Signals.InFlight), Global: global},
 		pool: shaping.LoadConfig{QueueDelay: b.Signals.QueueDelay, Global: global}}
+	s.node.Network = float64(b.Signals.Network)
+	s.networkInterface = b.Signals.NetworkInterface
+	s.onlyLoopback = onlyLoopback(conf.Listeners)
 	if b.Signals.InFlight == 0 {
 		s.pool.InFlight = shaping.InFlightAuto
 	}
@@ -115,12 +121,13 @@ type Monitor struct {
 	log      *slog.Logger
 	current  atomic.Pointer[installed]
 	peers    peers
-	node     gauge         // of CPU, memory and all requests in flight
+	node     gauge         // of CPU, memory, network and all requests in flight
 	degraded atomic.Uint32 // Features
 	worst    atomic.Uint64 // the highest load of the node and its pools, as float bits
 
 	mu       sync.Mutex // guards the following, and changes to any gauge
 	machine  *shaping.Machine
+	network  network
 	degrader *shaping.Degrader
 }
 
@@ -210,6 +217,7 @@ func (m *Monitor) Tick(now mono.Time) {
 
 	var r shaping.Readings
 	r[shaping.CPU], r[shaping.Memory] = m.machine.Read(now)
+	m.readNetworkLocked(&s.Settings, now)
 	r[shaping.InFlight].Value = float64(requests)
 	r[shaping.Peers].Value = m.peers.mean(wholeNode, m.node.last().Own)
 	if l := m.node.tick(now, &r); l.Level > worst {

@@ -22,7 +22,7 @@ type View struct {
 
 // SignalView is one load signal.
 type SignalView struct {
-	Value float64 `json:"value"` // share, seconds of queue_delay, or requests of inflight
+	Value float64 `json:"value"` // share, seconds of queue_delay, requests of inflight, or bytes per second of network
 	Load  float64 `json:"load"`  // Value as a share of its limit
 	Known bool    `json:"known"`
 	Error string  `json:"error,omitempty"`
@@ -52,8 +52,7 @@ func (v *View) add(l shaping.Load, pool string) {
 	if l.Known && l.Level > 0 && round3(l.Level) >= v.Level {
 		v.Worst, v.Pool = l.Worst.String(), pool
 	}
-	for s := range shaping.Signal(shaping.Signals) {
-		p := l.Parts[s]
+	for s, p := range l.All() {
 		if !p.On || s == shaping.Peers && pool != wholeNode {
 			continue
 		}

@@ -30,7 +30,12 @@ type Options struct {
 	TLS      *tls.Config
 	Timeout  time.Duration     // of one call
 	Resource map[string]string // attributes of the gateway, such as service.name
+
+	ExactPath bool // an empty path is used as it is
 }
+
+// tracesPath is where OTLP over HTTP takes spans by default.
+const tracesPath = "/v1/traces"
 
 // Collector is a receiver of spans.
 type Collector struct {
@@ -52,8 +57,8 @@ func NewCollector(o Options) (*Collector, error) {
 		encoding = "Grpc-Encoding"
 		header.Set("Content-Type", "application/grpc")
 		header.Set("Te", "trailers")
-	} else if u.Path == "" || u.Path == "/" {
-		u.Path = "/v1/traces"
+	} else if !o.ExactPath && (u.Path == "" || u.Path == "/") {
+		u.Path = tracesPath
 	}
 	if o.Gzip {
 		header.Set(encoding, "gzip")
@@ -93,6 +98,8 @@ func (c *Collector) send(ctx context.Context, spans []byte) outcome {
 	switch {
 	case err != nil:
 		return outcome{err: err, retry: true}
+	case resp.Status == http.StatusNotFound && !c.o.GRPC:
+		return outcome{err: c.notFound(resp)}
 	case !resp.OK():
 		return outcome{
 			err:   c.explained(fmt.Sprint("the collector answered with status ", resp.Status), reason(resp)),
@@ -119,6 +126,15 @@ func (c *Collector) send(ctx context.Context, spans []byte) outcome {
 		body, _ = io.ReadAll(io.LimitReader(z, maxResponse))
 	}
 	return c.accepted(body)
+}
+
+// notFound explains a 404, which usually means that the URL's path is incomplete.
+func (c *Collector) notFound(resp outbound.Response) error {
+	err := c.explained("the collector answered with status 404", reason(resp))
+	if strings.HasSuffix(c.o.URL, tracesPath) {
+		return fmt.Errorf("%w; is this its OTLP port, usually 4318, and does it take traces?", err)
+	}
+	return fmt.Errorf("%w; the URL's path is used as it is written, and most collectors want it to end in %s", err, tracesPath)
 }
 
 // reason returns why a call failed. A collector sends a Status message, but a proxy before it sends text.

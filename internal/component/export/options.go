@@ -57,12 +57,13 @@ func NewCollector(conf *config.Config, version string, log *slog.Logger) (*otlp.
 		return nil, fmt.Errorf("telemetry.tracing: %w", err)
 	}
 	o := otlp.Options{
-		URL:     t.OTLP,
-		GRPC:    t.GRPC(),
-		Gzip:    t.Gzip,
-		Header:  config.HTTPHeader(t.Headers),
-		TLS:     secure,
-		Timeout: t.Timeout,
+		URL:       t.OTLP,
+		ExactPath: conf.ExactOTLPPath(),
+		GRPC:      t.GRPC(),
+		Gzip:      t.Gzip,
+		Header:    config.HTTPHeader(t.Headers),
+		TLS:       secure,
+		Timeout:   t.Timeout,
 		Resource: map[string]string{
 			"service.name":        t.Service,
 			"service.version":     version,

@@ -1,0 +1,121 @@
+package config
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+	"time"
+)
+
+// usualTimeout is the default of a route's timeout.
+var usualTimeout = layoutOf(reflect.TypeFor[Route]()).defaults.Interface().(Route).Timeout
+
+// longer returns the longer of two timeouts, where 0 is unlimited.
+func longer(a, b time.Duration) time.Duration {
+	if a == 0 || b == 0 {
+		return 0
+	}
+	return max(a, b)
+}
+
+// shorter reports whether timeout a ends before b, where 0 is unlimited.
+func shorter(a, b time.Duration) bool { return longer(a, b) != a }
+
+// answeringPools returns the indexes of the pools whose responses r may send to its clients.
+func (r *Route) answeringPools(byName map[string]int) (pools []int) {
+	names := []string{r.Pool, r.Fallback.Pool}
+	for _, part := range r.Split {
+		names = append(names, part.Pool)
+	}
+	for _, name := range names {
+		if i, defined := byName[name]; defined && name != "" {
+			pools = append(pools, i)
+		}
+	}
+	return pools
+}
+
+func (c *Config) poolIndexes() map[string]int {
+	byName := make(map[string]int, len(c.Pools))
+	for i := range c.Pools {
+		byName[c.Pools[i].Name] = i
+	}
+	return byName
+}
+
+// stretchTimeouts raises the default timeouts that would undercut a longer one in the file. It changes no value that the
+// file gives.
+func (k *checker) stretchTimeouts() {
+	c := k.c
+	byName := c.poolIndexes()
+
+	// A pool's defaults follow the longest timeout among its routes.
+	hasSlowRoute := make([]bool, len(c.Pools))
+	for i := range c.Routes {
+		r := &c.Routes[i]
+		if !shorter(usualTimeout, r.Timeout) {
+			continue
+		}
+		for _, p := range r.answeringPools(byName) {
+			hasSlowRoute[p] = true
+			t := &c.Pools[p].Timeout
+			if !k.given(fmt.Sprintf("pools[%d].timeout.response_header", p)) {
+				t.ResponseHeader = longer(t.ResponseHeader, r.Timeout)
+			}
+			if !k.given(fmt.Sprintf("pools[%d].timeout.idle", p)) {
+				t.Idle = max(t.Idle, r.Timeout) // a route without a timeout still notices a stalled response
+			}
+		}
+	}
+
+	// A route's default follows its pools. If a pool has a slow route, its long timeouts are meant for that one.
+	for i := range c.Routes {
+		r := &c.Routes[i]
+		for _, p := range r.answeringPools(byName) {
+			need := c.headTime(&c.Pools[p])
+			if !hasSlowRoute[p] && shorter(r.Timeout, need) && !k.given(fmt.Sprintf("routes[%d].timeout", i)) {
+				r.Timeout = need
+			}
+		}
+	}
+}
+
+// headTime returns the route timeout that lets a request use p's timeouts in full. The wait for a seat or a connection is
+// added only if it could take all the time.
+func (c *Config) headTime(p *Pool) time.Duration {
+	head := longer(p.Timeout.ResponseHeader, usualTimeout)
+	_, wait := c.Queue(p)
+	wait = max(wait, p.Connections.DialTimeout)
+	if head != 0 && wait >= head {
+		return wait + head
+	}
+	return head
+}
+
+// warnOfTimeouts finds long timeouts of routes that a pool's own timeout ends earlier.
+func (c *Config) warnOfTimeouts(warn func(path, format string, args ...any)) {
+	byName := c.poolIndexes()
+	for i := range c.Routes {
+		r := &c.Routes[i]
+		if r.Timeout <= usualTimeout {
+			continue
+		}
+		path := fmt.Sprintf("routes[%d].timeout", i)
+		if _, given := c.source.locate(path); !given {
+			continue
+		}
+		for _, index := range r.answeringPools(byName) {
+			p := &c.Pools[index]
+			key, limit := "response_header", p.Timeout.ResponseHeader
+			if shorter(p.Timeout.Total, limit) {
+				key, limit = "total", p.Timeout.Total
+			}
+			_, wait := c.Queue(p)
+			triesAgain := slices.Contains(p.Retry.On, "timeout") || r.Fallback.Pool != ""
+			if limit != 0 && limit+wait < r.Timeout && !triesAgain {
+				warn(path, "requests end after %s, the timeout.%s of pool %s: raise that, or leave it out", formatDuration(limit), key, p.Name)
+				break
+			}
+		}
+	}
+}

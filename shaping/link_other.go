@@ -1,0 +1,12 @@
+//go:build !linux
+
+package shaping
+
+import (
+	"errors"
+	"runtime"
+)
+
+func readInterfaces() (map[string]linkBytes, error) {
+	return nil, errors.New("not known on " + runtime.GOOS)
+}

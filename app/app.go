@@ -145,6 +145,8 @@ func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Optio
 		Journals:     map[string]func() []string{"usage": usage.Recorder().JournalWarnings, "events": events.JournalWarnings},
 		UsageGaps:    usage.Gaps,
 		Certificates: certificates.Served,
+		ACMEFailure:  certificates.ACMEFailure,
+		Outcomes:     hub.Outcomes,
 	})
 	alerts := alerting.New(p, alerting.Sources{
 		Conditions: rules.Conditions,
@@ -159,6 +161,7 @@ func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Optio
 		Config:     a.config,
 		Forecasts:  analysis.Forecasts(),
 		Conditions: alerts.Holding,
+		Warnings:   []func() []string{store.Warnings, allSinks.Warnings, requests.RedisWarnings},
 	})
 
 	a.logs = logging.New(log, level, gw)

@@ -4,7 +4,6 @@ import (
 	"context"
 	cryptotls "crypto/tls"
 	"errors"
-	"fmt"
 	"io"
 	"net/http"
 	"net/url"
@@ -30,6 +29,7 @@ type statusReport struct {
 	Sinks    []api.SinkView `json:"sinks,omitempty"`
 	Warnings []string       `json:"warnings"`
 
+	Level    *int               `json:"level,omitempty"` // nil if only readiness is known
 	Headline string             `json:"headline,omitempty"`
 	Problems []overview.Problem `json:"problems,omitzero"`
 }
@@ -37,29 +37,60 @@ type statusReport struct {
 func statusCommand() *cobra.Command {
 	var gw apiFlags
 	var asJSON bool
+	var failOn string
 	c := &cobra.Command{
 		Use: "status", Short: "Show a running gateway's health", Args: args(cobra.NoArgs),
 		Long: `Show whether a running gateway is ready, what is wrong, and the state of its pools, sinks, Redis and the control store.
-Exits 0 if it is ready, else 1. Readiness needs no token; the rest does if the gateway has admin.tokens.`,
-		Example: "  weir status --admin http://127.0.0.1:8080\n  weir status --json",
+Exits 0 if it is ready, else 1. With --fail-on, it also exits 1 if something is wrong.
+Readiness needs no token; the rest does if the gateway has admin.tokens.`,
+		Example: "  weir status --admin http://127.0.0.1:8080\n  weir status --json\n  weir status --fail-on problem",
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if _, ok := failLevels[failOn]; !ok && failOn != "" {
+				return usageError{errors.New("--fail-on is problem or notice")}
+			}
 			report := statusReport{Warnings: []string{}}
 			err := report.fetch(cmd.Context(), &gw)
 			if err != nil {
 				report.Error = err.Error()
 			}
+			report.heedWarnings()
 			if asJSON {
-				return errors.Join(err, writeJSON(cmd.OutOrStdout(), report))
+				err = errors.Join(err, writeJSON(cmd.OutOrStdout(), report))
+			} else if err == nil {
+				err = report.print(cmd.OutOrStdout())
 			}
-			if err != nil {
+			if err != nil || failOn == "" {
 				return err
 			}
-			return report.print(cmd.OutOrStdout())
+			return report.check(failLevels[failOn])
 		},
 	}
 	gw.add(c)
 	jsonFlag(c, &asJSON)
+	c.Flags().StringVar(&failOn, "fail-on", "", "exit 1 also at this `level`: problem (requests suffer), or notice (anything but routine)")
 	return c
+}
+
+// failLevels are the values of --fail-on.
+var failLevels = map[string]int{"notice": overview.Notable, "problem": overview.Serious}
+
+// heedWarnings keeps the headline from saying that all is well under a warning, as an older gateway's does.
+func (r *statusReport) heedWarnings() {
+	if len(r.Warnings) > 0 && r.Level != nil && *r.Level == overview.Well {
+		r.Level = new(overview.Notable)
+		r.Headline = r.Warnings[0]
+	}
+}
+
+// check returns an error if the status has reached a level, or is unknown.
+func (r *statusReport) check(level int) error {
+	if r.Level == nil {
+		return errors.New("--fail-on needs more than readiness: " + r.Note)
+	}
+	if *r.Level >= level {
+		return errors.New(r.Headline)
+	}
+	return nil
 }
 
 // fetch fills in as much as the gateway tells this caller.
@@ -81,6 +112,7 @@ func (r *statusReport) fetch(ctx context.Context, gw *apiFlags) error {
 	if err != nil {
 		return err
 	}
+	r.Level = &status.Level
 	r.Headline = status.Headline
 	r.Problems = status.Problems
 
@@ -105,14 +137,7 @@ func (r *statusReport) fetch(ctx context.Context, gw *apiFlags) error {
 	if !redis.Up {
 		r.Warnings = append(r.Warnings, "redis is down, so the strict limits that it cannot serve follow on_outage: "+redis.Error)
 	}
-	for _, s := range redis.Servers {
-		switch {
-		case s.Eviction == "" && s.Up:
-			r.Warnings = append(r.Warnings, fmt.Sprintf("redis %s does not report its maxmemory-policy in INFO: make sure it is noeviction", s.Address))
-		case s.Eviction != "" && s.Eviction != "noeviction":
-			r.Warnings = append(r.Warnings, fmt.Sprintf("redis %s has maxmemory-policy %s, and an evicted key resets its limit: set maxmemory-policy noeviction", s.Address, s.Eviction))
-		}
-	}
+	r.Warnings = append(r.Warnings, redis.EvictionWarnings()...)
 	return nil
 }
 
@@ -152,7 +177,9 @@ func callOptional[In, Out any](ctx context.Context, gw *apiFlags, e api.Endpoint
 
 // isProblem reports whether one of the problems already says what a warning does.
 func (r *statusReport) isProblem(warning string) bool {
-	return slices.ContainsFunc(r.Problems, func(p overview.Problem) bool { return strings.Contains(p.Why, warning) })
+	return slices.ContainsFunc(r.Problems, func(p overview.Problem) bool {
+		return p.Warning == "" && strings.Contains(p.Why, warning)
+	})
 }
 
 func (r *statusReport) print(out io.Writer) error {
@@ -185,6 +212,9 @@ func (r *statusReport) print(out io.Writer) error {
 		}
 	}
 	for _, p := range r.Problems {
+		if slices.Contains(r.Warnings, p.Warning) {
+			continue
+		}
 		label, since := "notice:", ""
 		if p.Level == overview.Serious {
 			label = "problem:"
@@ -198,7 +228,8 @@ func (r *statusReport) print(out io.Writer) error {
 		}
 		w.linef("%s %s", label, strings.TrimSpace(line))
 	}
-	if len(r.Problems) == 0 && len(r.Warnings) == 0 && r.Headline != "" {
+	routine := !slices.ContainsFunc(r.Problems, func(p overview.Problem) bool { return !p.Routine })
+	if routine && len(r.Warnings) == 0 && r.Headline != "" {
 		w.linef("%s", r.Headline+".")
 	}
 	return w.flush()

@@ -39,3 +39,17 @@ func TestStatusIsNotWellUnderAWarning(t *testing.T) {
 		}
 	}
 }
+
+func TestStatusFailsOnALevel(t *testing.T) {
+	warned := statusReport{Level: new(overview.Well), Headline: "All is well", Warnings: []string{"redis may evict keys"}}
+	warned.heedWarnings()
+	if err := warned.check(overview.Notable); err == nil || err.Error() != "redis may evict keys" {
+		t.Errorf("a warning gives %v under the headline %q", err, warned.Headline)
+	}
+	if err := warned.check(overview.Serious); err != nil {
+		t.Errorf("a warning counts as a problem: %v", err)
+	}
+	if unknown := (statusReport{Ready: true}); unknown.check(overview.Serious) == nil {
+		t.Error("a status that is unknown passes")
+	}
+}

@@ -125,7 +125,14 @@ func (g *Gateway) TokenStats() (telemetry.TokenStats, bool) {
 		return telemetry.TokenStats{}, false
 	}
 	s := v.Stats()
-	return telemetry.TokenStats{Keys: s.Keys, Good: s.Hits, Bad: s.BadHits, Checked: s.Misses, RefreshFailures: s.RefreshFailures}, true
+	return telemetry.TokenStats{
+		Keys:            s.Keys,
+		Good:            s.Hits,
+		Bad:             s.BadHits,
+		Checked:         s.Misses,
+		RefreshFailures: s.RefreshFailures,
+		Stale:           s.FileError != "" || s.URLError != "",
+	}, true
 }
 
 // Unready says why requests cannot be served, or returns "".

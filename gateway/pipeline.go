@@ -292,6 +292,10 @@ func (g *Gateway) settle(x *exchange) {
 		metrics.ObserveGRPC(out.Code.Number())
 		failed = failed || out.Code.ServerError()
 	}
+	if cause, counts := x.failure(); counts {
+		metrics.Fail(cause)
+		failed = true
+	}
 
 	// The books, the log and the trace.
 	x.record(end)

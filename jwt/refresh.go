@@ -35,9 +35,9 @@ const (
 type source struct {
 	name    string // in logs
 	read    func(context.Context) ([]byte, error)
-	sum     digest // of the active text
-	failing bool
-	keys    []key // guarded by Verifier.mu
+	sum     digest                 // of the active text
+	failure atomic.Pointer[string] // why the last refresh failed; nil if it did not
+	keys    []key                  // guarded by Verifier.mu
 
 	asked chan struct{}                 // a token waits for a refresh; capacity 1
 	next  atomic.Pointer[chan struct{}] // closed at the end of the refresh that starts next
@@ -47,6 +47,14 @@ func newSource(name string, read func(context.Context) ([]byte, error)) *source 
 	s := &source{name: name, read: read, asked: make(chan struct{}, 1)}
 	s.next.Store(new(make(chan struct{})))
 	return s
+}
+
+// lastError returns why the last refresh failed, or "".
+func (s *source) lastError() string {
+	if failure := s.failure.Load(); failure != nil {
+		return *failure
+	}
+	return ""
 }
 
 // Run keeps the keys up to date until ctx ends; it leaves no goroutine behind. Start it once.
@@ -108,13 +116,11 @@ func (v *Verifier) refresh(ctx context.Context, s *source) (ok bool) {
 		return false // shutting down
 	case err != nil:
 		v.failures.Add(1)
-		if !s.failing {
-			s.failing = true
+		if s.failure.Swap(new(err.Error())) == nil {
 			v.o.Log.Error("cannot refresh token keys, keeping the previous ones", "source", s.name, "error", err)
 		}
 		return false
-	case s.failing:
-		s.failing = false
+	case s.failure.Swap(nil) != nil:
 		v.o.Log.Info("token keys can be read again", "source", s.name)
 	}
 	return true

@@ -57,6 +57,8 @@ type Stats struct {
 	Bytes           int64     // cache memory
 	RefreshFailures uint64    // times the file or the URL gave no keys
 	LastRefresh     time.Time // when the file or the URL last gave keys, new or not; zero: never
+	FileError       string    // why the last attempt to load the file failed; empty if it did not
+	URLError        string    // likewise, for the URL
 }
 
 // New returns a Verifier with o's secret and key file loaded. It rejects invalid options, a weak secret, and a file without usable
@@ -88,8 +90,11 @@ func New(o Options) (*Verifier, error) {
 		v.watcher = filewatch.New(o.JWKSFile)
 		info, _ := os.Stat(o.JWKSFile)
 		v.fileSeen.Store(&info)
-		if err := v.reload(context.Background(), v.file); err != nil && !v.inheritFile(previous) {
-			return nil, err
+		if err := v.reload(context.Background(), v.file); err != nil {
+			if !v.inheritFile(previous) {
+				return nil, err
+			}
+			v.file.failure.Store(new(err.Error()))
 		}
 	}
 	return v, nil
@@ -242,6 +247,8 @@ func (v *Verifier) Stats() Stats {
 		Keys: len(ring.keys), Hits: v.hits.Load(), BadHits: v.badHits.Load(), Misses: v.misses.Load(),
 		Entries: v.good.entries() + v.bad.entries(), Bytes: v.good.bytes.Load() + v.bad.bytes.Load(),
 		RefreshFailures: v.failures.Load(),
+		FileError:       v.file.lastError(),
+		URLError:        v.url.lastError(),
 	}
 	if len(ring.secrets) > 0 {
 		s.Keys++

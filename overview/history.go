@@ -52,6 +52,7 @@ func (r *recorder) record(t telemetry.Traffic, now time.Time) {
 	broken := refused(verdict.BreakerOpen, verdict.NoEndpoint, verdict.UpstreamError, verdict.UpstreamTimeout, verdict.Internal, verdict.NoStore, verdict.Loop)
 	errors := less(t.ServerErrors, r.early)
 	c.Failed, r.early = max(broken, less(errors, c.NoRoom)), less(c.NoRoom, errors)
+	c.Failed = max(c.Failed, t.Failures) // gRPC calls fail with status 200
 	c.Served = less(t.Requests, c.Limited+c.NoRoom+c.Failed)
 
 	// A flood of instant refusals would hide how long the other requests take. They are taken to be the fastest.

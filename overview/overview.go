@@ -49,6 +49,7 @@ type Health struct {
 	ConfigAge    time.Duration // since the last reload or change
 	ReloadFailed time.Time     // zero if the last one succeeded
 	Conditions   []alerts.Held
+	Warnings     []string // as weir status prints them
 }
 
 // traffic is what a gateway tells its peers about requests. It has only the policies that they share.

@@ -3,6 +3,7 @@ package overview
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -77,6 +78,29 @@ func TestHeadlines(t *testing.T) {
 		"1 Pool p is full at b": func(f *facts) {
 			f.health["b"].Conditions = []alerts.Held{{Condition: alerts.Condition{Kind: "pool_full", Labels: map[string]string{"pool": "p"}}, Since: f.now.Add(-time.Minute)}}
 		},
+		"0 All is well [acme has used up its quota q]": func(f *facts) { f.keys = usedUp("acme") },
+		"2 The fleet has used up its quota q":          func(f *facts) { f.keys = usedUp("acme", "") },
+		"1 Quota q is used up by most of its keys":     func(f *facts) { f.keys = usedUp("a", "b", "c", "d", "e") },
+		"0 All is well [a has used up its quota q]": func(f *facts) {
+			f.keys = usedUp("a", "b", "c", "d", "e")
+			f.keys = append(f.keys, slices.Repeat([]Key{{Activity: policy.Activity{Policy: "q"}}}, 5)...)
+		},
+		"1 Gateway b has a warning [Gateway b has a warning acme has": func(f *facts) {
+			f.keys = usedUp("acme")
+			f.health["b"].Warnings = []string{"the invoices of 2026-12 are wrong"}
+		},
+		"1 Sink k is failing [Sink k is failing]": func(f *facts) {
+			const text = "sink k is failing: no broker"
+			sink := alerts.Condition{Kind: "sink_failing", Labels: alerts.Labels{"sink": "k"}, Summary: text}
+			f.health["b"].Conditions = []alerts.Held{{Condition: sink}}
+			f.health["b"].Warnings = []string{text}
+		},
+		"0 All is well [Gateway b has crashed": func(f *facts) {
+			f.members = []fleet.MemberView{
+				{Name: "c", State: "alive", Since: noon},
+				{Name: "b", State: "dead", Since: noon.Add(-time.Minute)},
+			}
+		},
 		"2 Redis is unavailable": func(f *facts) {
 			f.health["b"].Conditions = []alerts.Held{{Condition: alerts.Condition{Kind: "redis_down", Severity: alerts.Critical}}}
 		},
@@ -86,8 +110,20 @@ func TestHeadlines(t *testing.T) {
 			pools:  []busyPool{{View: pool.View{Name: "p", Endpoints: make([]pool.EndpointView, 2)}}}}
 		change(&f)
 		s := f.status()
-		expect(t, want, s.Level, s.Headline)
+		var texts []string
+		for _, p := range s.Problems {
+			texts = append(texts, p.Text)
+		}
+		expect(t, want, s.Level, s.Headline, texts)
 	}
+}
+
+// usedUp returns keys that have used up the quota q.
+func usedUp(names ...string) (keys []Key) {
+	for _, name := range names {
+		keys = append(keys, Key{Activity: policy.Activity{Policy: "q", Key: name, Algorithm: "quota"}, Severity: Serious})
+	}
+	return keys
 }
 
 type troubledFleet struct{}

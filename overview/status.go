@@ -47,6 +47,9 @@ type Problem struct {
 	Text  string    `json:"text"`
 	Why   string    `json:"why"`
 	Since time.Time `json:"since,omitzero"`
+
+	Routine bool   `json:"routine,omitempty"` // it needs no operator, and sets neither the headline nor the level
+	Warning string `json:"warning,omitempty"` // the gateway's warning that it repeats
 }
 
 // Status says what is wrong.
@@ -88,12 +91,22 @@ func (f *facts) status() Status {
 	f.judgeGateways()
 	f.judgeConditions()
 	f.judgeLimits()
-	slices.SortStableFunc(f.found, func(a, b Problem) int { return b.Level - a.Level })
-	s := Status{f.node, Well, "All is well", f.found, f.unreachable}
-	if len(f.found) > 0 {
-		s.Level, s.Headline = f.found[0].Level, f.found[0].Text
+	f.judgeWarnings()
+	slices.SortStableFunc(f.found, func(a, b Problem) int { return b.weight() - a.weight() })
+	s := Status{Node: f.node, Level: Well, Headline: "All is well", Problems: f.found, Unreachable: f.unreachable}
+	if len(f.found) > 0 && !f.found[0].Routine {
+		s.Level = f.found[0].Level
+		s.Headline = f.found[0].Text
 	}
 	return s
+}
+
+// weight is the level that a problem gives to the status.
+func (p Problem) weight() int {
+	if p.Routine {
+		return Well
+	}
+	return p.Level
 }
 
 // subject is what a problem is about, and where the console shows it.
@@ -101,8 +114,15 @@ type subject struct{ area, page, prefix, name string }
 
 func (f *facts) add(level int, s subject, what string, since time.Time, why ...string) {
 	href, name := strings.TrimSuffix("#/"+s.area+"/"+url.PathEscape(s.page), "/"), printable(s.name)
-	f.found = append(f.found, Problem{level, s.area, href, [3]string{name, what, s.prefix}, s.prefix + name + " " + what, sentences(why...),
-		since.UTC().Truncate(time.Second)})
+	f.found = append(f.found, Problem{
+		Level: level,
+		Area:  s.area,
+		Href:  href,
+		Title: [3]string{name, what, s.prefix},
+		Text:  s.prefix + name + " " + what,
+		Why:   sentences(why...),
+		Since: since.UTC().Truncate(time.Second),
+	})
 }
 
 // held returns since when a condition of a pool has held at a gateway, or the zero time.
@@ -185,8 +205,12 @@ func (f *facts) judgeGateways() {
 	if len(members) == 0 {
 		members = []fleet.MemberView{{Name: f.node}}
 	}
+	successors := successors(members)
 	for _, m := range members {
 		switch s, h := (subject{"fleet", "", "Gateway ", m.Name}), f.health[m.Name]; {
+		case successors[m.Name] != "":
+			f.add(Notable, s, "has crashed or is cut off", m.Since, successors[m.Name]+" has joined since")
+			f.found[len(f.found)-1].Routine = true
 		case m.State == "dead":
 			f.add(Serious, s, "has crashed or is cut off", m.Since, "The numbers here lack its traffic")
 		case slices.Contains(f.unreachable, m.Name):
@@ -198,6 +222,24 @@ func (f *facts) judgeGateways() {
 			f.add(Notable, s, "runs another configuration", time.Time{}, "Routes or limits may depend on where a request arrives")
 		}
 	}
+}
+
+// successors returns, for each dead gateway that has one, a gateway that joined after its death. An orchestrator replaces
+// a gateway under a new name, and the dead one stays listed for ten minutes.
+func successors(members []fleet.MemberView) map[string]string {
+	members = slices.Clone(members)
+	slices.SortFunc(members, func(a, b fleet.MemberView) int { return a.Since.Compare(b.Since) })
+	found := map[string]string{}
+	var dead []string
+	for _, m := range members {
+		if m.State == "dead" {
+			dead = append(dead, m.Name)
+		} else if m.State == "alive" && !m.Self && len(dead) > 0 {
+			found[dead[0]] = m.Name
+			dead = dead[1:]
+		}
+	}
+	return found
 }
 
 // judgeConditions adds the conditions of package alerts, each once for all gateways that see it.
@@ -238,6 +280,12 @@ func describe(c alerts.Condition) (s subject, what string) {
 		return named("", "The control store"), "is failing"
 	case "redis_down":
 		return named("", "Redis"), "is unavailable"
+	case "route_failing":
+		return subject{"pools", "", "Route ", l["route"]}, "is failing"
+	case "jwks_failing":
+		return named("", "jwt."+l["source"]), "gives no keys"
+	case "counts_lost":
+		return named("", "Redis"), "has lost strict counts"
 	case "secret_stale":
 		return named("Secret ", l["secret"]), "could not be renewed"
 	case "sink_failing":
@@ -285,23 +333,12 @@ func (f *facts) judgeLimits() {
 			over = append(over, k)
 		}
 	}
-	about := func(k *Key) subject { return subject{"limits", k.Policy, "", cmp.Or(k.Key, "The fleet")} }
 	if len(over) > 0 {
 		k := over[0]
-		f.add(Notable, about(k), "is over its limit: "+number(k.Rate1m.Refused)+"/s refused", k.LimitedSince, k.Advice, "The policy is "+k.Policy,
+		f.add(Notable, aboutKey(k), "is over its limit: "+number(k.Rate1m.Refused)+"/s refused", k.LimitedSince, k.Advice, "The policy is "+k.Policy,
 			count(len(over)-1, "more key is limited", "more keys are limited"))
 	}
-	if len(quotas) > 0 {
-		never := new(f.now.AddDate(100, 0, 0))
-		k := slices.MinFunc(quotas, func(a, b *Key) int {
-			return cmp.Or(b.Severity-a.Severity, cmp.Or(a.RunsOut, never).Compare(*cmp.Or(b.RunsOut, never)))
-		})
-		what := "is running out of its quota "
-		if k.Severity == Serious {
-			what = "has used up its quota "
-		}
-		f.add(k.Severity, about(k), what+k.Policy, k.LimitedSince, k.Advice, count(len(quotas)-1, "more quota is short", "more quotas are short"))
-	}
+	f.judgeQuotas(quotas)
 	rest := slices.DeleteFunc(f.policies, func(p policyRate) bool { return !p.Refuses || p.rate.Refused == 0 || explained[p.Policy] })
 	if len(rest) > 0 {
 		p := slices.MaxFunc(rest, func(a, b policyRate) int { return cmp.Compare(a.rate.Refused, b.rate.Refused) })

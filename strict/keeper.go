@@ -412,7 +412,8 @@ func (n *node) probe(v *view, down bool) error {
 		return err
 	}
 	n.offset.Store(now - time.Now().UnixMicro())
-	if down { // it may have restarted; spare the first requests a round trip
+	defer n.checkMarker(ctx, key+":m") // last, so that it takes no time from the probe
+	if down {                          // it may have restarted; spare the first requests a round trip
 		return n.client.ScriptLoad(ctx, script).Err()
 	}
 	return nil

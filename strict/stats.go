@@ -31,6 +31,7 @@ type Stats struct {
 	Trouble string // why it is not up
 	Mode    string // standalone | sentinel | cluster; empty if not known yet
 	Servers []Server
+	Loss    Loss
 
 	Latency    [len(Bounds) + 1]uint64 // answers by how long they took
 	LatencySum time.Duration
@@ -67,6 +68,7 @@ func (s *Store) Stats() Stats {
 		LatencySum: time.Duration(c.latencySum.Load()),
 		Up:         s.Up(),
 		Trouble:    s.Trouble(),
+		Loss:       s.losses.read(),
 	}
 	for i := range c.latency {
 		st.Latency[i] = c.latency[i].Load()

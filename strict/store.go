@@ -64,6 +64,7 @@ type Store struct {
 	log    *slog.Logger
 	stats  counters
 	held   heldSeats
+	losses losses
 	clock  func() int64 // tests: the server's clock, in microseconds
 
 	password   *outbound.Credential

@@ -145,19 +145,23 @@ func TestRaisedQuotaLeavesEveryStatus(t *testing.T) {
 		t.Helper()
 		time.Sleep(time.Second)
 		for i, w := range f.nodes {
-			var status struct{ Headline string }
-			if w.decodeAdmin("GET", "status", &status); status.Headline != want {
+			var status struct {
+				Headline string
+				Problems []struct{ Text string }
+			}
+			w.decodeAdmin("GET", "status", &status)
+			if got := fmt.Sprint(status); got != want {
 				_, keys := w.admin("GET", "/api/v1/keys", "")
-				t.Errorf("gateway %d says %q, want %q; keys: %s", i, status.Headline, want, keys)
+				t.Errorf("gateway %d says %q, want %q; keys: %s", i, got, want, keys)
 			}
 		}
 	}
 	eventually(t, 10*time.Second, "the quota is used up", func() bool { return f.nodes[1].passes("q", "acme", 5) == 0 })
-	says("acme has used up its quota q")
+	says("{All is well [{acme has used up its quota q}]}")
 	for _, w := range f.nodes {
 		w.rewrite(t, "overrides: []", `overrides: [{when: 'user == "acme"', limit: 1000000000}]`)
 		w.ctl(t, "reload", 0)
 	}
 	f.nodes[0].passes("q", "acme", 1)
-	says("All is well")
+	says("{All is well []}")
 }

@@ -29,6 +29,7 @@ const (
 	maxAnswer     = 1 << 20                // bytes of an ACME answer
 	maxPoll       = 5 * time.Second        // between two looks at an order; an authority may ask for more
 	minPause      = 500 * time.Millisecond // between two looks at a certificate that is about to expire
+	failureMemory = 65 * time.Second       // a Manager repeats a failed order's error for a minute
 	callTimeout   = 30 * time.Second       // of one call to the authority
 )
 
@@ -45,6 +46,8 @@ type acmeClient struct {
 	net     *cancelTransport
 	end     context.CancelFunc
 	certs   map[string]*atomic.Pointer[stdtls.Certificate] // by domain; the map never changes
+
+	failures sync.Map // by domain: why the last order failed, as a string
 }
 
 // openAuthority returns former if the options are unchanged, or else a new client with the certificates that its cache
@@ -72,6 +75,7 @@ func openAuthority(o ACMEOptions, log *slog.Logger, former *acmeClient) (*acmeCl
 	life, end := context.WithCancel(context.Background())
 	a := &acmeClient{o: o, log: log, net: &cancelTransport{base: transport, life: life}, end: end}
 	a.manager = a.newManager(a.net)
+	a.manager.Cache = new(memoryCache)
 	if o.CacheDir != "" {
 		if err := checkCacheDir(o.CacheDir); err != nil {
 			end()
@@ -104,9 +108,6 @@ func checkCacheDir(dir string) error {
 
 // cached returns the domain's certificate from the cache if it is there and good, or nil.
 func (a *acmeClient) cached(domain string) *stdtls.Certificate {
-	if a.manager.Cache == nil {
-		return nil
-	}
 	text, err := a.manager.Cache.Get(context.Background(), domain)
 	if err != nil {
 		return nil
@@ -153,16 +154,22 @@ func (a *acmeClient) run(ctx context.Context, t timing) {
 // keep publishes the domain's certificate, now and whenever it has been renewed. The less time the certificate has left, the
 // more often keep looks and retries.
 func (a *acmeClient) keep(ctx context.Context, domain string, places chan struct{}, t timing) {
-	retry := backoff.Backoff{Min: t.acmeRetry}
+	retry := newOrderRetry(t)
+	var blockedUntil time.Time // the Manager makes no new order before then
 	for first := true; ctx.Err() == nil; first = false {
 		places <- struct{}{}
-		cert, err := obtain(a.manager, domain)
-		if err == nil {
-			a.publish(domain, cert)
-			// The first look has only just started autocert's own renewal.
-			if !first && a.manager.Cache != nil && overdue(a.certificate(domain), time.Now()) {
-				err = a.reorder(domain)
+		var err error
+		if time.Now().After(blockedUntil) {
+			var cert *stdtls.Certificate
+			if cert, err = obtain(a.manager, domain); err == nil {
+				a.publish(domain, cert)
+			} else {
+				blockedUntil = time.Now().Add(failureMemory)
 			}
+		}
+		// The first look has only just started autocert's own renewal.
+		if cert := a.certificate(domain); err == nil && !first && (cert == nil || overdue(cert, time.Now())) {
+			err = a.reorder(domain)
 		}
 		<-places
 		var left time.Duration
@@ -174,15 +181,13 @@ func (a *acmeClient) keep(ctx context.Context, domain string, places chan struct
 		case ctx.Err() != nil:
 			return
 		case err != nil:
-			retry.Max = time.Hour
-			if left > 0 {
-				retry.Max = min(retry.Max, max(left/4, minPause))
-			}
-			pause = retry.Next()
-			a.log.Error("no certificate from the acme authority: check that the domain's DNS leads here and ports 80 or 443 are reachable",
-				"domain", domain, "error", err, "retry", pause)
+			failure := explainOrder(err)
+			pause = retry.next(failure, left)
+			a.failures.Store(domain, fmt.Sprintf("%s (%v)", failure.advice, err))
+			a.log.Error("no certificate from the acme authority: "+failure.advice, "domain", domain, "error", err, "retry", pause)
 		default:
-			retry.Reset()
+			retry = newOrderRetry(t)
+			a.failures.Delete(domain)
 		}
 		backoff.Sleep(ctx, pause)
 	}
@@ -194,8 +199,9 @@ func overdue(c *stdtls.Certificate, now time.Time) bool {
 	return c.Leaf.NotAfter.Sub(now) < min(c.Leaf.NotAfter.Sub(c.Leaf.NotBefore)/6, 15*24*time.Hour)
 }
 
-// reorder orders and publishes a certificate now. After a failed renewal autocert waits 30 to 60 minutes, however little time is
-// left, and cannot be hurried. So a second Manager makes the order; the first finds its challenges and its result in the cache.
+// reorder orders and publishes a certificate now. autocert waits a minute after a failed order, and 30 to 60 minutes after a
+// failed renewal, and cannot be hurried. So a second Manager makes the order; the first finds its challenges and its
+// result in the cache.
 func (a *acmeClient) reorder(domain string) error {
 	life, end := context.WithCancel(a.net.life)
 	defer end()
@@ -207,19 +213,6 @@ func (a *acmeClient) reorder(domain string) error {
 		a.publish(domain, cert)
 	}
 	return err
-}
-
-// cacheWithout hides one domain's certificate, so that a Manager orders a new one.
-type cacheWithout struct {
-	autocert.Cache
-	domain string
-}
-
-func (c cacheWithout) Get(ctx context.Context, key string) ([]byte, error) {
-	if key == c.domain {
-		return nil, autocert.ErrCacheMiss
-	}
-	return c.Cache.Get(ctx, key)
 }
 
 func (a *acmeClient) newManager(transport *cancelTransport) *autocert.Manager {
@@ -323,7 +316,7 @@ func (t *cancelTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	res.Body = io.NopCloser(bytes.NewReader(body))
-	if s := res.Header.Get("Retry-After"); s != "" {
+	if s := res.Header.Get("Retry-After"); s != "" && res.StatusCode != http.StatusTooManyRequests {
 		if n, err := strconv.Atoi(s); err != nil || n > int(maxPoll/time.Second) {
 			res.Header.Set("Retry-After", strconv.Itoa(int(maxPoll/time.Second)))
 		}
@@ -333,8 +326,8 @@ func (t *cancelTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 
 // backoff says how long the client waits before it repeats a call that the authority could not answer; negative gives up,
 // and keep tries again later.
-func (a *acmeClient) backoff(n int, _ *http.Request, _ *http.Response) time.Duration {
-	if n > 4 || a.net.life.Err() != nil {
+func (a *acmeClient) backoff(n int, _ *http.Request, res *http.Response) time.Duration {
+	if n > 4 || res != nil && res.StatusCode == http.StatusTooManyRequests || a.net.life.Err() != nil {
 		return -1
 	}
 	return min(time.Duration(n)*time.Second, maxPoll)

@@ -16,7 +16,7 @@ import (
 type timing struct {
 	rotate    time.Duration // between two ticket keys
 	acmePoll  time.Duration // longest time between two looks at what autocert renewed
-	acmeRetry time.Duration // after the first failed order; doubles up to an hour. autocert remembers a failure for a minute
+	acmeRetry time.Duration // after the first order that the authority refuses; doubles up to an hour
 }
 
 var defaultTiming = timing{rotate: 12 * time.Hour, acmePoll: 10 * time.Minute, acmeRetry: 2 * time.Minute}

@@ -5,8 +5,7 @@ import { Changes } from './changes.js';
 import { href, name, t, table } from './el.js';
 import { age, ms, num, percent } from './format.js';
 import { h } from './lib/preact.js';
-import { problemRow } from './now.js';
-import { loaded } from './parts.js';
+import { loaded, problemRow } from './parts.js';
 
 export function Fleet() {
   const cluster = useData('cluster');

@@ -6,7 +6,7 @@ import { href, keyName, name, nothing, t, table } from './el.js';
 import { age, count, ms, num, percent, perSecond, sentence, when } from './format.js';
 import { elapsed, gauge, keyGauge, poolGauge, refused } from './gauge.js';
 import { h } from './lib/preact.js';
-import { loaded } from './parts.js';
+import { loaded, problemLink, problemRow } from './parts.js';
 import { isOut, isWell, useRankedPools } from './pools.js';
 import { Strips } from './strips.js';
 
@@ -28,7 +28,9 @@ function Headline() {
   const served = useData('history').value?.served;
   const calm =
     served && (served.some(Boolean) ? `Serving ${count(served.at(-1) ?? 0, 'request')} a second.` : 'No recent requests. Traffic appears here within seconds.');
-  return loaded(useData('status'), ({ level, headline, unreachable, problems: [worst, ...rest] }) => {
+  return loaded(useData('status'), ({ level, headline, unreachable, problems }) => {
+    const worst = level ? problems[0] : undefined; // routine notices make no headline
+    const rest = problems.slice(worst ? 1 : 0);
     const folded = rest.slice(PROBLEM_ROWS);
     return t(
       `section.state.level${level}`,
@@ -43,12 +45,6 @@ function Headline() {
     );
   });
 }
-
-/** @param {Problem} problem */
-const problemLink = ({ href, title: [subject, rest, prefix] }) => t('a', { href }, prefix, name(subject), ` ${rest}`);
-
-/** @param {Problem} p */
-export const problemRow = p => t('li', problemLink(p), t('span.why', p.why), t('span.for', p.since && age(p.since)));
 
 function Traffic() {
   const reading = useData('history');

@@ -1,5 +1,6 @@
 import { call, refresh, session } from './api.js';
-import { t } from './el.js';
+import { name, t } from './el.js';
+import { age } from './format.js';
 import { useLayoutEffect, useRef, useState } from './lib/hooks.js';
 
 /** @import { Child } from './el.js' */
@@ -67,3 +68,9 @@ export function Confirm({ label, question, method, path }) {
     error && t('span.failed', { role: 'alert' }, error),
   );
 }
+
+/** @param {Problem} problem */
+export const problemLink = ({ href, title: [subject, rest, prefix] }) => t('a', { href }, prefix, name(subject), ` ${rest}`);
+
+/** @param {Problem} p */
+export const problemRow = p => t('li', problemLink(p), t('span.why', p.why), t('span.for', p.since && age(p.since)));

@@ -6,7 +6,7 @@ import { age, count, ms, num, percent, span } from './format.js';
 import { gauge, poolGauge } from './gauge.js';
 import { useLayoutEffect, useState } from './lib/hooks.js';
 import { h } from './lib/preact.js';
-import { Confirm, loaded, useFocus, useOrder, useSearch } from './parts.js';
+import { Confirm, loaded, problemRow, useFocus, useOrder, useSearch } from './parts.js';
 
 /** @typedef {Pool & {level: number, problem?: Problem}} RankedPool */
 
@@ -36,7 +36,9 @@ export function Pools({ item }) {
     const found = search.matches(pool.name) ? undefined : pool.endpoints.filter(e => search.matches(e.address));
     return found?.length === 0 ? [] : h(PoolSection, { key: pool.name, pool, found, here: pool.name === item });
   });
-  const list = [t('h1', 'Pools'), h(Load, {}), t('div.tools', search.field), sections.length ? sections : nothing('No pool matches.')];
+  const problems = useData('status').value?.problems.filter(p => p.href === '#/pools') ?? []; // of routes, and of the gateway's load
+  const failing = problems.length > 0 && t('ul.problems', problems.map(problemRow));
+  const list = [t('h1', 'Pools'), failing, h(Load, {}), t('div.tools', search.field), sections.length ? sections : nothing('No pool matches.')];
   return t(
     'div.inner',
     loaded(useData('pools'), pools => (pools.length ? list : firstPool())),

@@ -72,6 +72,7 @@ type transfer struct {
 	upload   *upload
 	coder    *recode.Coder
 	feed     *tunnel.Feed
+	web      *grpc.WebStatus // of a gRPC-Web response
 }
 
 // Outcome is what became of an exchange, for metrics and the log.
@@ -79,6 +80,7 @@ type Outcome struct {
 	tunnel.Result                // BytesIn counts only in a tunnel
 	Status        int            // sent to the client; 0 before that
 	Code          grpc.Code      // likewise
+	WebCode       grpc.Code      // of an endpoint's gRPC-Web response
 	Reason        verdict.Reason // why the client did not get its pool's whole response
 	Failure       string         // who broke the response off, and why
 }

@@ -78,6 +78,7 @@ func (r *Relay) Deliver() {
 		r.tunnel()
 		return
 	}
+	r.watchWeb(from)
 	if up := r.upload; up != nil {
 		if up.await(0) || up.allRead.Load() && up.await(lastPiece) {
 			r.stopUpload()
@@ -108,6 +109,9 @@ func (r *Relay) Deliver() {
 	}
 	if held {
 		r.Bill.Piece(whole, int64(len(whole)))
+		if r.web != nil {
+			r.web.Take(whole)
+		}
 		if r.Cache.Filling {
 			r.Cache.Fill(whole)
 		}
@@ -163,6 +167,9 @@ func (r *Relay) sendStream() {
 			return
 		}
 		r.Visit.CallPiece()
+		if r.web != nil {
+			r.web.Take(piece)
+		}
 		r.Bill.Piece(piece, r.BytesOut+int64(len(piece)))
 		if r.Cache.Filling {
 			r.Cache.Fill(piece)
@@ -242,6 +249,9 @@ func (r *Relay) arrived() {
 	r.Bill.Trailers(&r.conn.Body.Trailers)
 	r.Visit.CallEnd(&r.conn.Body.Trailers)
 	r.Code = r.Visit.Result.Code
+	if r.web != nil {
+		r.WebCode = r.web.Code()
+	}
 }
 
 // sendWhole sends r.head with a body that is in memory.

@@ -28,6 +28,9 @@ import (
 // acmeTimeout is how long a domain may wait for its first certificate without an alert.
 const acmeTimeout = 10 * time.Minute
 
+// lossShownFor is how long a loss of counts is reported. Nothing can bring them back.
+const lossShownFor = 10 * time.Minute
+
 // Sources are what the rules read. None may use the disk or the network.
 type Sources struct {
 	Conf         func() *config.Config
@@ -43,13 +46,16 @@ type Sources struct {
 	Journals     map[string]func() []string // the warnings of each journal, by its name
 	UsageGaps    func() []report.Gap
 	Certificates func() (served []tls.CertInfo, ok bool)
+	ACMEFailure  func(domain string) string
+	Outcomes     func() map[string]telemetry.Outcomes // by route
 }
 
 // Rules evaluates the rules. It is not safe for concurrent use.
 type Rules struct {
-	from   Sources
-	queued map[string]uint64 // by pool: requests that had found no free concurrency permit, as of the last evaluation
-	found  []alerts.Condition
+	from    Sources
+	queued  map[string]uint64       // by pool: requests that had found no free concurrency permit, as of the last evaluation
+	windows map[string]*routeWindow // by route
+	found   []alerts.Condition
 }
 
 // New returns the rules for a gateway.
@@ -59,7 +65,10 @@ func New(from Sources) *Rules { return &Rules{from: from} }
 func (r *Rules) Conditions() []alerts.Condition {
 	conf := r.from.Conf()
 	r.found = nil
-	r.pools(conf.Alerts.After)
+	down := r.pools(conf.Alerts.After)
+	r.routes(conf, down)
+	r.tokenKeys(conf.Alerts.After)
+	r.redis(conf)
 	r.stores(conf.Alerts.After)
 	r.settles(conf.Alerts.After)
 	r.counts(conf)
@@ -74,7 +83,9 @@ func (r *Rules) add(kind, severity string, after time.Duration, labels alerts.La
 	r.found = append(r.found, alerts.Condition{Kind: kind, Severity: severity, After: after, Labels: labels, Summary: summary})
 }
 
-func (r *Rules) pools(after time.Duration) {
+// pools returns those that have no healthy endpoint.
+func (r *Rules) pools(after time.Duration) (down map[string]bool) {
+	down = map[string]bool{}
 	pools := r.from.Gateway.Snapshot().Pools
 	for _, p := range pools.Stats() {
 		drained := 0
@@ -87,6 +98,7 @@ func (r *Rules) pools(after time.Duration) {
 			}
 		}
 		if p.Healthy == 0 && (drained == 0 || drained < len(p.Endpoints)) {
+			down[p.Name] = true
 			r.add("pool_down", alerts.Critical, after, alerts.Labels{"pool": p.Name}, "pool %s has no healthy endpoint", p.Name)
 		}
 	}
@@ -104,15 +116,46 @@ func (r *Rules) pools(after time.Duration) {
 		}
 	}
 	r.queued = queued
+	return down
+}
+
+func (r *Rules) tokenKeys(after time.Duration) {
+	verifier := r.from.Gateway.Snapshot().Rules.Tokens
+	if verifier == nil {
+		return
+	}
+	stats := verifier.Stats()
+	severity := alerts.Warning
+	outcome := "the previous keys stay, and tokens signed with a new one are refused"
+	if stats.Keys == 0 {
+		severity = alerts.Critical
+		outcome = "no token can be checked"
+	}
+	for _, source := range [][2]string{{"jwks_file", stats.FileError}, {"jwks_url", stats.URLError}} {
+		if key, failure := source[0], source[1]; failure != "" {
+			r.add("jwks_failing", severity, after, alerts.Labels{"source": key},
+				"jwt.%s gives no keys, so %s: %s", key, outcome, failure)
+		}
+	}
+}
+
+func (r *Rules) redis(conf *config.Config) {
+	stats, ok := r.from.Gateway.Policies.StoreStats()
+	if ok && !stats.Up {
+		r.add("redis_down", alerts.Critical, conf.Alerts.After, nil, "Redis is unavailable: %s", stats.Trouble)
+	}
+	lasting := func(p config.Policy) bool { return p.Scope == "strict" && p.Counts() && p.Algorithm != "concurrency" }
+	if time.Since(stats.Loss.Last) < lossShownFor && slices.ContainsFunc(conf.Policies, lasting) {
+		r.add("counts_lost", alerts.Critical, 0, nil,
+			"Redis %s was found to have lost data at %s, so strict quotas and windows allow again what was spent: turn on appendonly",
+			stats.Loss.Address, stats.Loss.Last.UTC().Format("15:04:05 MST"))
+	}
 }
 
 func (r *Rules) stores(after time.Duration) {
 	if self := r.from.ControlStore(); self.Error != "" || self.FileError != "" {
 		r.add("control_store", alerts.Critical, after, nil,
 			"%s", cmp.Or(self.Error, "control.db cannot be written: "+self.FileError))
-	}
-	if redis, ok := r.from.Gateway.Policies.StoreStats(); ok && !redis.Up {
-		r.add("redis_down", alerts.Critical, after, nil, "Redis is unavailable: %s", redis.Trouble)
 	}
 	for _, p := range r.from.Secrets() {
 		r.add("secret_stale", alerts.Warning, after, alerts.Labels{"secret": p.Key},
@@ -209,25 +252,29 @@ func (r *Rules) certificates(conf *config.Config) {
 	for _, c := range served {
 		name := c.File
 		notice := conf.Alerts.Certificate
+		cause := ""
 		if c.Source == "acme" { // renewal begins with a third of the lifetime left
 			name = c.Names[0]
 			notice = min(notice, c.Lifetime/6)
+			if failure := r.from.ACMEFailure(name); failure != "" {
+				cause = "; " + failure
+			}
 		}
 		labels := alerts.Labels{"certificate": name}
 		end := c.NotAfter.UTC().Format("2 January 2006 at 15:04 MST")
 		if time.Until(c.NotAfter) < notice {
-			r.add("certificate_expiring", alerts.Warning, 0, labels, "certificate %s expires on %s", name, end)
+			r.add("certificate_expiring", alerts.Warning, 0, labels, "certificate %s expires on %s%s", name, end, cause)
 		}
 		if time.Until(c.NotAfter) < 0 {
 			r.found[len(r.found)-1].Faint = true // "resolved" would mislead
-			r.add("certificate_invalid", alerts.Critical, 0, labels, "certificate %s expired on %s", name, end)
+			r.add("certificate_invalid", alerts.Critical, 0, labels, "certificate %s expired on %s%s", name, end, cause)
 		}
 	}
 	for _, domain := range conf.TLS.ACME.Domains {
 		has := func(c tls.CertInfo) bool { return c.Source == "acme" && strings.EqualFold(c.Names[0], domain) }
 		if conf.TLS.ACME.Enabled && !slices.ContainsFunc(served, has) {
 			r.add("certificate_invalid", alerts.Critical, acmeTimeout, alerts.Labels{"certificate": domain},
-				"ACME has issued no certificate for %s: see the log", domain)
+				"ACME has issued no certificate for %s: %s", domain, cmp.Or(r.from.ACMEFailure(domain), "the first order is under way"))
 		}
 	}
 }

@@ -63,6 +63,20 @@ type RedisView struct {
 	Servers []RedisServerView `json:"servers"`
 }
 
+// EvictionWarnings names the servers that may evict keys.
+func (v RedisView) EvictionWarnings() (all []string) {
+	for _, s := range v.Servers {
+		switch {
+		case s.Eviction == "" && s.Up:
+			all = append(all, "redis "+s.Address+" does not report its maxmemory-policy in INFO: make sure it is noeviction")
+		case s.Eviction != "" && s.Eviction != "noeviction":
+			all = append(all, "redis "+s.Address+" has maxmemory-policy "+s.Eviction+
+				", and an evicted key resets its limit: set maxmemory-policy noeviction")
+		}
+	}
+	return all
+}
+
 // RedisServerView is one server in a RedisView.
 type RedisServerView struct {
 	Address  string `json:"address"`

@@ -31,6 +31,7 @@ type Sources struct {
 	Config     *reloader.Reloader
 	Forecasts  *outlook.Outlook
 	Conditions func() []alerts.Held // that hold at this gateway
+	Warnings   []func() []string    // none may use the disk or the network
 }
 
 // Dashboard is the component.
@@ -61,6 +62,9 @@ func New(p component.Process, from Sources) *Dashboard {
 func (d *Dashboard) health() overview.Health {
 	active := d.from.Config.Active()
 	h := overview.Health{Config: active.FleetHash(), ConfigAge: time.Since(active.Since), Conditions: d.from.Conditions()}
+	for _, warnings := range d.from.Warnings {
+		h.Warnings = append(h.Warnings, warnings()...)
+	}
 	if last := d.from.Config.LastReload(); !last.ReloadOK {
 		h.ReloadFailed = last.ReloadedAt
 	}

@@ -64,6 +64,14 @@ func (c *Certificates) Served() (all []tls.CertInfo, ok bool) {
 	return s.Certificates(), true
 }
 
+// ACMEFailure says why the last order for a domain failed, or returns "".
+func (c *Certificates) ACMEFailure(domain string) string {
+	if s := c.store.Load(); s != nil {
+		return s.ACMEFailure(domain)
+	}
+	return ""
+}
+
 // Expiries returns when each certificate expires.
 func (c *Certificates) Expiries() (all []telemetry.CertExpiry) {
 	served, _ := c.Served()

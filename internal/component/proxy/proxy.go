@@ -72,6 +72,7 @@ func (p *Proxy) redisStats() (telemetry.StoreStats, bool) {
 		Bounds:     strict.Bounds[:],
 		Latency:    s.Latency[:],
 		LatencySum: s.LatencySum,
+		Losses:     s.Loss.Times,
 	}, enabled
 }
 
@@ -86,6 +87,9 @@ func (p *Proxy) Routes() []api.Route {
 		api.CheckRoute(limits{p.gateway}),
 	}
 }
+
+// RedisWarnings says what an operator should change about Redis's settings.
+func (p *Proxy) RedisWarnings() []string { return p.redis().EvictionWarnings() }
 
 func (p *Proxy) redis() api.RedisView {
 	stats, enabled := p.gateway.Policies.StoreStats()

@@ -3,6 +3,7 @@ package sinks
 
 import (
 	"fmt"
+	"sync"
 	"time"
 
 	"weir/internal/api"
@@ -15,6 +16,18 @@ type Registry struct {
 	component.Base
 	stats    []func() []telemetry.SinkStats
 	warnings []func() []string
+
+	mu    sync.Mutex
+	drops map[string]drops // by sink
+}
+
+// dropsShownFor is how long a warning outlasts a sink's last dropped item. The count stays in the sink's state.
+const dropsShownFor = 10 * time.Minute
+
+// drops is a sink's count of dropped items, and when that was seen to rise.
+type drops struct {
+	count uint64
+	at    time.Time
 }
 
 // Add adds a group of sinks.
@@ -28,8 +41,32 @@ func (r *Registry) Stats() (all []telemetry.SinkStats) {
 	for _, stats := range r.stats {
 		all = append(all, stats()...)
 	}
+	r.noteDrops(all)
 	return all
 }
+
+// noteDrops relies on the alert rules, which read the sinks once a second.
+func (r *Registry) noteDrops(all []telemetry.SinkStats) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	seen := map[string]drops{}
+	for _, s := range all {
+		seen[s.Name] = r.drops[s.Name]
+		if s.Dropped != seen[s.Name].count {
+			seen[s.Name] = drops{s.Dropped, time.Now()}
+		}
+	}
+	r.drops = seen
+}
+
+func (r *Registry) droppedLately(sink string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return time.Since(r.drops[sink].at) < dropsShownFor
+}
+
+// Warnings says what an operator should fix about the sinks and their journals.
+func (r *Registry) Warnings() []string { return r.view().Warnings }
 
 // Observe implements component.Component.
 func (r *Registry) Observe(s *telemetry.Sources) { s.Sinks = r.Stats }
@@ -59,7 +96,7 @@ func (r *Registry) view() api.SinksView {
 			v.Warnings = append(v.Warnings,
 				fmt.Sprintf("sink %s has refused events, %d set aside: list them with weir events set-aside", s.Name, s.SetAside))
 		}
-		if s.Dropped > 0 {
+		if s.Dropped > 0 && r.droppedLately(s.Name) {
 			v.Warnings = append(v.Warnings, fmt.Sprintf("sink %s has dropped %d items since the gateway started", s.Name, s.Dropped))
 		}
 	}

@@ -1,0 +1,131 @@
+package alertrules
+
+import (
+	"slices"
+	"time"
+
+	"weir/alerts"
+	"weir/config"
+	"weir/telemetry"
+)
+
+// A route is judged by its last minute. At low traffic, the window reaches back for more requests.
+const (
+	shortestWindow = time.Minute
+	longestWindow  = 5 * time.Minute
+	windowRequests = 100
+
+	minFailures = 5 // fewer are strays, whatever their share
+
+	// A route has recovered after this many requests in this time, if enough of them should have failed and didn't.
+	recoveryRequests = 10
+	recoveryTime     = 5 * time.Second
+)
+
+// failureAdvice explains each telemetry.Failure.
+var failureAdvice = [len(telemetry.Failures{})]string{
+	telemetry.ErrorResponse: "its endpoints respond with server errors: see the application's log",
+	telemetry.NoResponse:    "its endpoints are unreachable, too slow or break off: see weir status and the access log",
+	telemetry.GatewayError:  "the gateway itself cannot serve them: see the reason in the access log",
+}
+
+// sample is the requests that ended between two evaluations.
+type sample struct {
+	at time.Time
+	telemetry.Outcomes
+}
+
+// routeWindow holds a route's recent requests, the oldest first.
+type routeWindow struct {
+	last    telemetry.Outcomes // the counters, as of the last evaluation
+	samples []sample
+	sum     telemetry.Outcomes // of samples
+}
+
+// observe adds what the counters have gained.
+func (w *routeWindow) observe(counters telemetry.Outcomes, now time.Time) {
+	if counters.Requests < w.last.Requests || counters.Failed.Total() < w.last.Failed.Total() { // a new route of that name
+		*w = routeWindow{}
+	}
+	if counters != w.last {
+		gained := minus(counters, w.last)
+		w.samples = append(w.samples, sample{now, gained})
+		w.sum = minus(counters, minus(w.last, w.sum))
+		w.last = counters
+	}
+	for len(w.samples) > 0 {
+		age := now.Sub(w.samples[0].at)
+		needed := w.sum.Requests-w.samples[0].Requests < windowRequests
+		if age < shortestWindow || needed && age < longestWindow {
+			break
+		}
+		w.drop(1)
+	}
+}
+
+func minus(a, b telemetry.Outcomes) telemetry.Outcomes {
+	a.Requests -= b.Requests
+	for cause, n := range b.Failed {
+		a.Failed[cause] -= n
+	}
+	return a
+}
+
+// drop forgets the oldest samples.
+func (w *routeWindow) drop(n int) {
+	for _, s := range w.samples[:n] {
+		w.sum = minus(w.sum, s.Outcomes)
+	}
+	w.samples = w.samples[n:]
+}
+
+// failing reports whether more than the tolerated share fail. It first forgets failures that the route has recovered
+// from, so that the problem does not outlast its cause by a whole window.
+func (w *routeWindow) failing(tolerated float64, now time.Time) bool {
+	total := float64(w.sum.Failed.Total())
+	if total < minFailures || min(1, total/float64(w.sum.Requests)) <= tolerated {
+		return false
+	}
+	var requests, failed float64 // after the sample in hand
+	for i, s := range slices.Backward(w.samples) {
+		expected := requests * (total - failed) / (float64(w.sum.Requests) - requests)
+		enough := requests >= recoveryRequests && now.Sub(s.at) >= recoveryTime && expected >= minFailures
+		if enough && failed <= tolerated*requests && failed <= expected/minFailures {
+			w.drop(i + 1)
+			return false
+		}
+		requests += float64(s.Requests)
+		failed += float64(s.Failed.Total())
+	}
+	return true
+}
+
+// routes adds the routes that fail. down holds the pools without a healthy endpoint, which have their own alert.
+func (r *Rules) routes(conf *config.Config, down map[string]bool) {
+	now := time.Now()
+	outcomes := r.from.Outcomes()
+	windows := make(map[string]*routeWindow, len(r.windows))
+	for i := range conf.Routes {
+		route := &conf.Routes[i]
+		w := r.windows[route.Name]
+		if w == nil {
+			w = new(routeWindow)
+		}
+		windows[route.Name] = w
+		w.observe(outcomes[route.Name], now)
+		inSplit := slices.ContainsFunc(route.Split, func(s config.Split) bool { return s.Weight > 0 && down[s.Pool] })
+		unanswered := 2*w.sum.Failed[telemetry.NoResponse] > w.sum.Failed.Total()
+		if (down[route.Pool] || inSplit) && unanswered {
+			w.drop(len(w.samples))
+		}
+		if !w.failing(float64(conf.Alerts.FailedShare), now) {
+			continue
+		}
+		failed := min(w.sum.Failed.Total(), w.sum.Requests)
+		commonest := slices.Index(w.sum.Failed[:], slices.Max(w.sum.Failed[:]))
+		r.add("route_failing", alerts.Critical, conf.Alerts.After, alerts.Labels{"route": route.Name},
+			"route %s failed %.0f %% of its last %d requests, because %s",
+			route.Name, max(1, 100*float64(failed)/float64(w.sum.Requests)), w.sum.Requests, failureAdvice[commonest])
+	}
+	r.windows = windows
+}

@@ -1,0 +1,120 @@
+package tls
+
+import (
+	stdtls "crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"golang.org/x/crypto/acme"
+
+	"weir/internal/backoff"
+)
+
+const (
+	firstOutageRetry = time.Second
+	lastOutageRetry  = 10 * time.Second
+	// An authority that responds with errors may count each order against its limits. So once it has done that for
+	// longErrors, it is asked only every lastErrorRetry.
+	longErrors     = 5 * time.Minute
+	lastErrorRetry = time.Minute
+	maxRateLimit   = 24 * time.Hour // of a Retry-After that is honoured
+)
+
+// orderFailure explains why an order failed.
+type orderFailure struct {
+	advice     string
+	outage     bool          // the authority is unreachable or broken, so the order may soon succeed
+	responded  bool          // with a 5xx
+	retryAfter time.Duration // what a rate limit asks for
+}
+
+func explainOrder(err error) orderFailure {
+	refusal, refused := errors.AsType[*acme.Error](err)
+	call, unanswered := errors.AsType[*url.Error](err)
+	switch {
+	case refused && isRateLimit(refusal):
+		wait, _ := acme.RateLimit(refusal)
+		return orderFailure{advice: "the authority's rate limit is reached", retryAfter: min(wait, maxRateLimit)}
+	case refused && refusal.StatusCode >= http.StatusInternalServerError:
+		advice := fmt.Sprintf("the authority is failing with status %d", refusal.StatusCode)
+		return orderFailure{advice: advice, outage: true, responded: true}
+	case refused:
+		return orderFailure{advice: "the authority refuses the request: check tls.acme.directory, email and domains"}
+	case unanswered:
+		return orderFailure{advice: explainCall(call), outage: true}
+	case errors.As(err, new(*acme.OrderError)), strings.Contains(err.Error(), "no viable challenge"): // autocert has no type for it
+		return orderFailure{advice: "check that the domain's DNS leads here and ports 80 or 443 are reachable"}
+	}
+	return orderFailure{advice: "the order failed: check that tls.acme.directory is an ACME directory"}
+}
+
+func isRateLimit(refusal *acme.Error) bool {
+	_, limited := acme.RateLimit(refusal)
+	return limited || refusal.StatusCode == http.StatusTooManyRequests
+}
+
+func explainCall(err *url.Error) string {
+	switch {
+	case errors.As(err, new(*net.DNSError)):
+		return "the authority's name cannot be resolved: check tls.acme.directory and this machine's resolver"
+	case errors.As(err, new(*stdtls.CertificateVerificationError)):
+		return "the authority's certificate is not trusted: check tls.acme.ca and tls.acme.server_name"
+	case errors.As(err, new(stdtls.RecordHeaderError)):
+		return "the authority does not speak TLS: check tls.acme.directory"
+	case err.Timeout():
+		return "the authority does not respond in time: check that this machine may connect to it"
+	}
+	return "the authority cannot be reached: check tls.acme.directory, and that this machine may connect to it"
+}
+
+// orderRetry spaces one domain's attempts. Outages and refusals back off separately, so that an outage in between does
+// not hasten the next validation.
+type orderRetry struct {
+	outage, refusal backoff.Backoff
+	errorsSince     time.Time
+}
+
+func newOrderRetry(t timing) orderRetry {
+	return orderRetry{
+		outage:  backoff.Backoff{Min: min(firstOutageRetry, t.acmeRetry)},
+		refusal: backoff.Backoff{Min: t.acmeRetry},
+	}
+}
+
+// next returns the pause after a failure. left is the life of the certificate in use, or not positive without one.
+func (r *orderRetry) next(f orderFailure, left time.Duration) time.Duration {
+	longest := time.Hour
+	if left > 0 {
+		longest = min(longest, max(left/4, minPause))
+	}
+	if !f.outage {
+		r.outage.Reset()
+		r.errorsSince = time.Time{}
+		r.refusal.Max = longest
+		return max(r.refusal.Next(), f.retryAfter)
+	}
+	if f.responded && r.errorsSince.IsZero() {
+		r.errorsSince = time.Now()
+	}
+	r.outage.Max = min(longest, lastOutageRetry)
+	if f.responded && time.Since(r.errorsSince) > longErrors {
+		r.outage.Max = min(longest, lastErrorRetry)
+	}
+	return r.outage.Next()
+}
+
+// ACMEFailure says why the last order for a domain failed, and what to check. It is empty if none has, or after a success.
+func (s *Store) ACMEFailure(domain string) string {
+	a := s.view.Load().acme
+	if a == nil {
+		return ""
+	}
+	cause, _ := a.failures.Load(strings.ToLower(domain))
+	text, _ := cause.(string)
+	return text
+}

@@ -181,22 +181,27 @@ func (x *exchange) answerItself() verdict.Verdict {
 		return x.reply(h, nil)
 	case c.Redirect != nil:
 		h := x.begin(c.Redirect.Status)
-		h.End(x.Route.Transform.Redirect.Append(h.Open("Location"), &x.request))
+		to, v := x.Route.Transform.AppendLocation(h.Open("Location"), &x.request)
+		if v.Refuses() {
+			return v
+		}
+		h.End(to)
 		x.relay.AddFields(h)
 		return x.reply(h, nil)
 	default:
-		return x.respond(c.Respond)
+		return x.respond(c.Respond, 0)
 	}
 }
 
 // answerByFallback sends the route's fixed fallback in place of a refusal, which is still what metrics and the log show.
 func (x *exchange) answerByFallback(v verdict.Verdict) verdict.Verdict {
 	x.relay.Reason, x.limit, x.substituted = v.Reason, v.Limit, true
-	return x.respond(x.Route.Conf.Fallback.Respond)
+	return x.respond(x.Route.Conf.Fallback.Respond, v.RetryAfter())
 }
 
-// respond sends a response that the configuration spells out.
-func (x *exchange) respond(c *config.Respond) verdict.Verdict {
+// respond sends a response that the configuration spells out. An error gets a Retry-After of retryAfter seconds, unless that
+// is 0 or the route sets its own.
+func (x *exchange) respond(c *config.Respond, retryAfter int64) verdict.Verdict {
 	h := x.begin(c.Status)
 	for _, f := range c.Headers {
 		h.Add(f.Name, f.Value)
@@ -205,6 +210,9 @@ func (x *exchange) respond(c *config.Respond) verdict.Verdict {
 		h.Add("Content-Type", "text/plain; charset=utf-8")
 	}
 	x.relay.AddFields(h)
+	if retryAfter > 0 && c.Status >= http.StatusBadRequest && h.Next("retry-after", 0) < 0 {
+		h.AddInt("Retry-After", retryAfter)
+	}
 	return x.reply(h, unsafe.Slice(unsafe.StringData(c.Body), len(c.Body))) // only read
 }
 

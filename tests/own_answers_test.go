@@ -125,8 +125,8 @@ routes:
 		v.expect("GET / | Max-Forwards: 0", 200, "Saw-Max-Forwards: 0")
 
 		const parent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
-		v.expect("GET / | Tracestate: a=b | Traceparent: "+parent, 200, "Saw-Tracestate: a=b")
-		v.expect("GET / | Tracestate: a=b | Traceparent: "+strings.ToUpper(parent), 200, "Saw-Tracestate: ")
+		v.expect("GET / | Tracestate: a=b | Traceparent: "+parent, 200, "Saw-Tracestate: a=b", "Saw-Traceparent: "+parent)
+		v.expect("GET / | Tracestate: a=b | Traceparent: "+strings.ToUpper(parent), 200, "Saw-Tracestate: ", "Saw-Traceparent: ")
 		v.expect("GET / | Tracestate: a=b", 200, "Saw-Tracestate: ")
 	})
 }

@@ -79,6 +79,9 @@ func (x *Exchange) Begin(head *http1.Head) {
 
 	x.chunked = x.left < 0 && x.Head.Minor == 1
 	untilClose := x.left < 0 && !x.chunked
+	if untilClose && head.Status != http.StatusSwitchingProtocols {
+		x.ch.unframed.Store(true)
+	}
 	// An unread request body is dropped later, if it is short or chunked and the client is going to send it.
 	x.keepAlive = x.keepAlive && !untilClose && !x.ch.closing.Load() && x.body.Left() <= dropBytes && !x.expect
 	head.Chunked = x.chunked
@@ -134,6 +137,8 @@ func (x *Exchange) End(trailers *http1.Head) error {
 		return x.flush(trailers)
 	case x.left > 0:
 		x.keepAlive = false
+	case x.left < 0:
+		defer x.ch.unframed.Store(false)
 	}
 	return x.Flush()
 }

@@ -156,7 +156,7 @@ func (s *Server) Drain(ctx context.Context) (lost int) {
 		if c.state.Load()&phaseMask != phaseTunnel {
 			lost++
 		}
-		c.kill(false)
+		c.kill(c.unframed.Load())
 		c.endWait(c.state.Load())
 	}
 	for sess := range s.sessions {

@@ -188,7 +188,11 @@ func (e *Explanation) follow(s *gateway.Snapshot, visit *pool.Visit) verdict.Ver
 	case c.Respond != nil:
 		e.Answer = fmt.Sprintf("respond %d", c.Respond.Status)
 	case c.Redirect != nil:
-		e.Answer = fmt.Sprintf("redirect %d to %s", c.Redirect.Status, rt.Transform.Redirect.Append(nil, r))
+		to, refusal := rt.Transform.AppendLocation(nil, r)
+		if refusal.Refuses() {
+			return cmp.Or(v, refusal)
+		}
+		e.Answer = fmt.Sprintf("redirect %d to %s", c.Redirect.Status, to)
 	}
 	if e.Answer != "" {
 		return v

@@ -136,7 +136,7 @@ func (r *Relay) Deliver() {
 func (r *Relay) sendStream() {
 	body := &r.conn.Body
 	if body.Left() < 0 && tunnel.IsEventStream(r.Response) {
-		r.feed = r.Tunnels.StartFeed(r.place(), &r.conn.Conn, &r.route.Metrics.EventStreams, r.Visit.HeadAt, r.route.Conf.Stream.MaxLifetime)
+		r.feed = r.startFeed()
 	}
 	r.Client.Begin(&r.head)
 	for {
@@ -157,7 +157,7 @@ func (r *Relay) sendStream() {
 			r.arrived()
 			r.finish(&body.Trailers)
 			return
-		case r.Ended != tunnel.NotEnded: // to the client it looks like the endpoint's own end
+		case r.Ended != tunnel.NotEnded && r.feed.Resumable(): // to the client it looks like the endpoint's own end
 			r.Bill.Correct(r.BytesOut, false)
 			r.Client.CloseAfter()
 			r.finish(&noTrailers)
@@ -181,6 +181,16 @@ func (r *Relay) sendStream() {
 			return
 		}
 	}
+}
+
+// startFeed starts watching an event stream. Only a plain GET is a subscription: EventSource sends nothing else, and no other
+// request is safe to repeat.
+func (r *Relay) startFeed() *tunnel.Feed {
+	from, stats, lifetime := &r.conn.Conn, &r.route.Metrics.EventStreams, r.route.Conf.Stream.MaxLifetime
+	if r.Request.Method() == http.MethodGet && r.SentMethod() == http.MethodGet {
+		return r.Tunnels.StartFeed(r.place(), from, stats, r.Visit.HeadAt, lifetime)
+	}
+	return r.Tunnels.StartAnswer(from, stats, r.Visit.HeadAt, lifetime)
 }
 
 // DeliverStored sends the cache's response. It refuses one whose JSON can't be changed as the route says.

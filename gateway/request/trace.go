@@ -16,6 +16,7 @@ type Trace struct {
 	Parent    [8]byte // the client's span; zero if the trace starts here
 	Span      [8]byte // the request's own span, if Recording
 	Flags     byte    // as endpoints get them
+	Continued bool    // the client sent a valid traceparent
 	HasState  bool    // the client's tracestate is valid, and is sent on
 	Sampled   bool    // the request's spans will be exported
 	Recording bool    // they may be, so Stages is filled
@@ -56,6 +57,7 @@ func (r *Request) readTrace() {
 		t.ID, t.Parent, t.Flags, continued = telemetry.ParseTraceparent(v)
 		t.Flags &= telemetry.FlagSampled | telemetry.FlagRandom // unknown flags must not be sent on
 	}
+	t.Continued = continued
 	if !continued {
 		t.ID = telemetry.NewTraceID()
 	} else if _, ok := r.Known(http1.Tracestate); ok {
@@ -92,11 +94,16 @@ func (r *Request) Tracestate() string {
 
 // AppendTraceparent appends the traceparent for an endpoint. It names the current attempt's span, or the request's outside of one.
 func (r *Request) AppendTraceparent(dst []byte) []byte {
-	span := r.Trace.Span
-	if !r.Trace.Recording {
+	var span [8]byte
+	switch {
+	case r.Trace.Recording && r.Stage().Name == StageAttempt:
+		span = r.Stage().Span
+	case r.Trace.Recording:
+		span = r.Trace.Span
+	case r.NoSpans && r.Trace.Continued: // the endpoint's spans must not hang from one that is never exported
+		span = r.Trace.Parent
+	default:
 		span = telemetry.NewSpanID()
-	} else if s := r.Stage(); s.Name == StageAttempt {
-		span = s.Span
 	}
 	return telemetry.AppendTraceparent(dst, r.Trace.ID, span, r.Trace.Flags)
 }

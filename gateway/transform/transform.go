@@ -28,6 +28,8 @@ type Route struct {
 	conf *config.Route
 	rewrite
 	unwanted [len(ours)]bool // Request sets or removes it
+
+	redirectsByHost bool // Redirect reads the request's host
 }
 
 // The fields that the gateway vouches for.
@@ -70,7 +72,9 @@ func Compile(c *config.Route, rules *request.Rules) (t *Route, err error) {
 	}
 	t.QueryDimensions = slices.Clone(t.Dimensions)
 	if c.Redirect != nil {
+		before := len(t.Dimensions)
 		t.Redirect = template(c.Redirect.To)
+		t.redirectsByHost = slices.Contains(t.Dimensions[before:], rules.Index("host"))
 	}
 
 	fields := func(c *config.Transform) (f Fields) {
@@ -231,7 +235,7 @@ func (o *Outgoing) Build(h *http1.Head, without Fields) {
 	if !t.unwanted[hops] { // Via could end loops too, but servers stop compressing for it
 		h.End(append(h.Open("Weir-Hops"), '1'+r.Hops))
 	}
-	if !t.unwanted[traceparent] {
+	if r.Tracing != nil && !t.unwanted[traceparent] {
 		h.End(r.AppendTraceparent(h.Open("traceparent")))
 	}
 
@@ -283,9 +287,11 @@ func (o *Outgoing) Forwards(i int) bool {
 	}
 	replaced := false
 	switch f.Known {
-	case http1.Host, http1.ContentLength, http1.Expect, http1.XRequestID, http1.XForwardedFor, http1.Traceparent, http1.WeirLimited, http1.WeirDegraded,
-		http1.WeirSwitches, http1.WeirHops:
+	case http1.Host, http1.ContentLength, http1.Expect, http1.XRequestID, http1.XForwardedFor,
+		http1.WeirLimited, http1.WeirDegraded, http1.WeirSwitches, http1.WeirHops:
 		return false
+	case http1.Traceparent: // a gateway without a collector takes no part in the trace
+		replaced = r.Tracing != nil || !r.Trace.Continued
 	case http1.Tracestate: // it belongs to the client's trace
 		replaced = !r.Trace.HasState || o.Route.unwanted[traceparent]
 	case http1.MaxForwards:

@@ -12,12 +12,13 @@ import (
 	"weir/telemetry"
 )
 
-// Feed watches an event stream of unknown length while the caller relays it. The gateway may end one anywhere, because clients
-// drop an incomplete event and reconnect. Its methods belong to the relaying goroutine.
+// Feed watches an event stream of unknown length while the caller relays it. The gateway may end a subscription anywhere,
+// because its client drops an incomplete event and reconnects. Its methods belong to the relaying goroutine.
 type Feed struct {
 	registry *Registry
 	endpoint *conn.Conn
 	stats    *telemetry.Lasting
+	answer   bool // see StartAnswer
 
 	text, before bool // whether the current line, and the previous one, have any text
 	cr           bool // the last byte was a CR
@@ -36,16 +37,27 @@ func IsEventStream(response *http1.Head) bool {
 	return len(v) >= n && http1.EqualFold(v[:n], typ) && (len(v) == n || v[n] == ';' || v[n] == ' ')
 }
 
-// StartFeed starts watching the event stream that is read from endpoint. A lifetime of 0 is unlimited.
+// StartFeed starts watching the subscription that is read from endpoint. A lifetime of 0 is unlimited.
 func (r *Registry) StartFeed(p Place, endpoint *conn.Conn, stats *telemetry.Lasting, began mono.Time, lifetime time.Duration) *Feed {
-	f := &Feed{registry: r, endpoint: endpoint, stats: stats, leaveAt: mono.Never}
+	f := r.StartAnswer(endpoint, stats, began, lifetime)
+	f.answer = false
+	r.add(feeds, f, p)
+	return f
+}
+
+// StartAnswer is StartFeed for an event stream that its client can't resume, such as a model's answer to a POST. No shutdown
+// or reload ends it early.
+func (r *Registry) StartAnswer(endpoint *conn.Conn, stats *telemetry.Lasting, began mono.Time, lifetime time.Duration) *Feed {
+	f := &Feed{registry: r, endpoint: endpoint, stats: stats, answer: true, leaveAt: mono.Never}
 	if lifetime > 0 {
 		f.leaveAt, f.because = began.Add(lifetime), Lifetime
 	}
 	stats.Begin()
-	r.add(feeds, f, p)
 	return f
 }
+
+// Resumable reports whether the client can pick the stream up again, so that an early end may look like the endpoint's own.
+func (f *Feed) Resumable() bool { return !f.answer }
 
 // End stops watching. Call it once, before the endpoint's connection is released.
 func (f *Feed) End() {

@@ -67,7 +67,7 @@ const farewellRate = 500
 
 // windows says in which part of the available time each kind ends. Event streams go later: their clients lose nothing by staying,
 // and some finish by themselves meanwhile.
-var windows = [...]struct{ from, to float64 }{tunnels: {0, 0.6}, feeds: {0.5, 0.9}}
+var windows = [...]struct{ from, to float64 }{tunnels: {0, 0.6}, feeds: {0.75, 0.9}}
 
 func portion(d time.Duration, share float64) time.Duration { return time.Duration(float64(d) * share) }
 

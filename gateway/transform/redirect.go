@@ -1,0 +1,29 @@
+package transform
+
+import (
+	"strings"
+
+	"weir/gateway/request"
+	"weir/gateway/verdict"
+	"weir/internal/http1"
+)
+
+// AppendLocation appends where the route redirects r to. It refuses a request that lacks what the URL's host is made of.
+func (t *Route) AppendLocation(dst []byte, r *request.Request) ([]byte, verdict.Verdict) {
+	if t.redirectsByHost && r.Host() == "" {
+		return dst, verdict.Bad("this route redirects, and the request has no Host to redirect to")
+	}
+	with := t.Redirect.Append(dst, r)
+	if lacksHost(http1.View(with[len(dst):])) {
+		return dst, verdict.Bad("this route redirects, and the request lacks the value that names the host to redirect to")
+	}
+	return with, verdict.Verdict{}
+}
+
+// lacksHost reports whether a web URL has a place for a host, and that host or its first label is empty. Browsers would take
+// the start of the path for the host. Other schemes, such as those of apps, need none.
+func lacksHost(url string) bool {
+	scheme, rest, found := strings.Cut(url, "//")
+	isWeb := scheme == "" || strings.EqualFold(scheme, "http:") || strings.EqualFold(scheme, "https:")
+	return found && isWeb && (rest == "" || strings.IndexByte("/?#:.", rest[0]) >= 0)
+}

@@ -93,7 +93,7 @@ func settingRoutes(c Controller) []api.Route {
 		[]api.Route{api.Show(api.ListSources, c.Sources)},
 		api.Policies.Untyped().Routes(policies),
 		api.Switches.Untyped().Routes(switches),
-		api.BackpressureRoutes[any](c),
+		api.BackpressureRoutes[any](c, nil),
 		api.DrainRoutes(c.Drain),
 		api.HistoryRoutes(c),
 	)

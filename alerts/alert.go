@@ -12,7 +12,8 @@ import (
 	"maps"
 	"strings"
 	"time"
-	"unicode"
+
+	"weir/internal/printable"
 )
 
 // Severities, and the states of an alert.
@@ -52,20 +53,16 @@ func (c Condition) cleaned() Condition {
 	labels := Labels{}
 	for name, value := range c.Labels {
 		if value != "" {
-			labels[name] = printable(value)
+			labels[name] = bounded(value)
 		}
 	}
-	c.Labels, c.Summary = labels, printable(c.Summary)
+	c.Labels, c.Summary = labels, bounded(c.Summary)
 	return c
 }
 
-func printable(text string) string {
-	return strings.Map(func(r rune) rune {
-		if unicode.IsPrint(r) {
-			return r
-		}
-		return ' '
-	}, fmt.Sprintf("%.*s", maxText, text))
+// bounded returns the start of a text on one line, with its control characters escaped.
+func bounded(text string) string {
+	return printable.Text(strings.ReplaceAll(fmt.Sprintf("%.*s", maxText, text), "\n", " "))
 }
 
 // AllLabels returns the labels together with kind and severity.

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"weir/internal/credential"
 	"weir/internal/event"
 )
 
@@ -42,7 +43,7 @@ func (r SilenceRequest) Silence(now time.Time) (s Silence, err error) {
 		switch {
 		case !slices.Contains(labelNames, name):
 			err = fmt.Errorf("no alert has the label %.60q: write one of %s", name, strings.Join(labelNames, ", "))
-		case value == "" || value != printable(value):
+		case value == "" || value != bounded(value):
 			err = fmt.Errorf("%s needs a value of 1 to %d printable characters", name, maxText)
 		case name == "kind" && !strings.HasSuffix(value, "*"):
 			err = event.CheckAlertKind(value)
@@ -72,6 +73,7 @@ func (r SilenceRequest) Silence(now time.Time) (s Silence, err error) {
 func newID() string { return strings.ToLower(rand.Text()[:12]) }
 
 func matches(pattern, value string) bool {
+	pattern, value = credential.Shorten(pattern), credential.Shorten(value)
 	prefix, wild := strings.CutSuffix(pattern, "*")
 	return value == pattern || wild && value != "" && strings.HasPrefix(value, prefix)
 }

@@ -47,6 +47,16 @@ type Settings struct {
 	By                []string          // the dimensions of a tenant
 	Routes            map[string]string // each route's pool, or ""
 	Policies, Pools   map[string]bool
+
+	// Shown returns a tenant's name without the secrets in it, and leaves such a name as it is. It may be nil.
+	Shown func(tenant string) string
+}
+
+func (set *Settings) shown(tenant string) string {
+	if set.Shown == nil {
+		return tenant
+	}
+	return set.Shown(tenant)
 }
 
 // Interval is what the whole fleet counted.

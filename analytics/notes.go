@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"weir/control"
+	"weir/internal/credential"
 	"weir/overlay"
 )
 
@@ -43,7 +44,7 @@ type Event struct {
 // explains is false for an incident that outlasts the event.
 func (p *Event) explains(inc *incident, interval time.Duration) bool {
 	return inc.Began.Add(interval).After(p.From) && inc.Began.Before(p.Until) && !inc.Last.After(p.Until.Add(calmEnough*interval)) &&
-		(p.Tenant == "" || p.Tenant == inc.Tenant) && (p.Route == "" || p.Route == inc.Route) &&
+		(p.Tenant == "" || credential.Shorten(p.Tenant) == credential.Shorten(inc.Tenant)) && (p.Route == "" || p.Route == inc.Route) &&
 		(len(p.Metrics) == 0 || slices.Contains(p.Metrics, inc.Metric))
 }
 
@@ -81,8 +82,10 @@ func (m mark) covers(f *Finding) bool {
 	return i >= 0 && f.At.Sub(m.Until) < noteLife && f.factor() < margin*m.Findings[i].factor()
 }
 
-func (all marks) cover(f *Finding) bool {
-	return slices.ContainsFunc(all, func(m mark) bool { return m.covers(f) })
+// cover also looks for f as it is shown, since marks are made from reports.
+func (all marks) cover(f *Finding, set *Settings) bool {
+	shown := set.shownFindings([]Finding{*f})
+	return slices.ContainsFunc(all, func(m mark) bool { return m.covers(f) || m.covers(&shown[0]) })
 }
 
 // notes is a decoded state of the control store.
@@ -114,6 +117,7 @@ func decodeAll[T any](state *control.State, prefix string) []T {
 // Announce returns the edit that creates or replaces a planned event. It begins now unless it says otherwise.
 func (e *Engine) Announce(p Event) control.Edit {
 	p.From = cmp.Or(p.From, e.Now().Truncate(time.Second))
+	p.Tenant = e.o.Settings().shown(p.Tenant)
 	return func(state *control.State) (map[string]string, error) {
 		if err := p.check(e.o.Settings()); err != nil {
 			return nil, fmt.Errorf("%w event: %w", ErrInvalid, err)

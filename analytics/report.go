@@ -35,7 +35,11 @@ func (e *Engine) Report() Report {
 	e.mu.RLock()
 	defer e.mu.RUnlock()
 	s := e.state
-	r := Report{Enabled: set.Enabled, Replay: e.replaying(), Interval: int(s.Interval.Seconds()), Missing: s.Missing, Anomalies: []Anomaly{}, Events: notes.events}
+	r := Report{Enabled: set.Enabled, Replay: e.replaying(), Interval: int(s.Interval.Seconds()), Missing: s.Missing, Anomalies: []Anomaly{}}
+	r.Events = slices.Clone(notes.events)
+	for i := range r.Events {
+		r.Events[i].Tenant = set.shown(r.Events[i].Tenant)
+	}
 	if !set.Enabled || s.Version.End == 0 {
 		return r
 	}
@@ -46,10 +50,15 @@ func (e *Engine) Report() Report {
 		}
 	}
 	for _, inc := range slices.Backward(s.Incidents) {
+		inc := *inc
+		first := inc.Findings[0]
+		inc.Tenant = set.shown(inc.Tenant)
+		inc.Findings = set.shownFindings(inc.shown())
 		a := inc.Anomaly
-		a.Status, a.Summary, a.Findings = Open, a.Describe(now), a.shown()
-		switch event := slices.IndexFunc(notes.events, func(p Event) bool { return p.explains(inc, s.Interval) }); {
-		case slices.ContainsFunc(notes.marks, func(m mark) bool { return m.ID == a.ID && m.covers(&a.Findings[0]) }):
+		a.Status = Open
+		a.Summary = a.Describe(now)
+		switch event := slices.IndexFunc(r.Events, func(p Event) bool { return p.explains(&inc, s.Interval) }); {
+		case slices.ContainsFunc(notes.marks, func(m mark) bool { return m.ID == a.ID && (marks{m}).cover(&first, set) }):
 			a.Status = Wrong
 		case event >= 0:
 			a.Status, a.Event = Planned, notes.events[event].Name
@@ -59,6 +68,16 @@ func (e *Engine) Report() Report {
 		r.Anomalies = append(r.Anomalies, a)
 	}
 	return r
+}
+
+// shownFindings takes the secrets out of the names of tenants, in place.
+func (set *Settings) shownFindings(findings []Finding) []Finding {
+	for i, f := range findings {
+		if f.Kind == tenant {
+			findings[i].Name = set.shown(f.Name)
+		}
+	}
+	return findings
 }
 
 // Current returns the anomalies that go on and are neither planned nor marked wrong. Only their ID and Began never change.

@@ -62,7 +62,7 @@ func (s *state) learn(in *Interval, set *Settings, marks marks) {
 				if odd = f.lasts(set); odd {
 					inc.add(f, in)
 				}
-			case series.begins(&f, in.Complete, set) && w.Learned >= warmUp && !(f.drop() && in.unreached) && !marks.cover(&f):
+			case series.begins(&f, in.Complete, set) && w.Learned >= warmUp && !(f.drop() && in.unreached) && !marks.cover(&f, set):
 				s.place(&f, open).add(f, in)
 				odd, open = true, s.open()
 			}

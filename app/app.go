@@ -150,6 +150,7 @@ func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Optio
 	})
 	alerts := alerting.New(p, alerting.Sources{
 		Conditions: rules.Conditions,
+		Gateway:    gw,
 		Fleet:      cluster,
 		Config:     a.config,
 		Store:      store.Control(),

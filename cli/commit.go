@@ -11,10 +11,10 @@ import (
 	"slices"
 	"strings"
 	"syscall"
-	"unicode"
 
 	"weir/config"
 	"weir/internal/api"
+	"weir/internal/printable"
 	"weir/overlay"
 )
 
@@ -124,5 +124,9 @@ func printDiff(out io.Writer, prefix string, body []byte) {
 
 // oneLine keeps another user's text from breaking a table or steering the terminal.
 func oneLine(text string) string {
-	return strings.Join(strings.FieldsFunc(text, unicode.IsControl), " ")
+	return printable.Text(strings.Join(strings.FieldsFunc(text, isLineOrTab), " "))
+}
+
+func isLineOrTab(r rune) bool {
+	return r == '\n' || r == '\r' || r == '\t'
 }

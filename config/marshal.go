@@ -158,7 +158,12 @@ func (c *Config) SettingsOver(over func(path string) string) (all []Setting, ign
 }
 
 // Values is Settings without the sources.
-func (c *Config) Values() (all []Setting) {
+func (c *Config) Values() []Setting { return valuesIn(c.Redacted()) }
+
+// Unredacted is Values with conditions, variables and header values in clear text. It is for comparing, never for showing.
+func (c *Config) Unredacted() []Setting { return valuesIn(plainly.dump(reflect.ValueOf(c).Elem())) }
+
+func valuesIn(tree any) (all []Setting) {
 	var walk func(path string, value any)
 	walk = func(path string, value any) {
 		if list, _ := value.([]any); len(list) > 0 {
@@ -175,7 +180,7 @@ func (c *Config) Values() (all []Setting) {
 			walk(under(path, m.key), m.value)
 		}
 	}
-	walk("", c.Redacted())
+	walk("", tree)
 	return all
 }
 

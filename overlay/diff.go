@@ -98,7 +98,11 @@ func DiffFiles(old, conf *config.Config) []Difference {
 	narrow(f, "pools", &a.Pools, &b.Pools, func(p *config.Pool) string { return p.Name })
 	narrow(f, "policies", &a.Policies, &b.Policies, func(p *config.Policy) string { return p.Name })
 	narrow(f, "switches", &a.Switches, &b.Switches, func(s *config.Switch) string { return s.Name })
-	all := append(f.whole, differences(f.values(&a), f.values(&b), true)...)
+	all := f.whole
+	was, now := f.values(a.Values()), f.values(b.Values())
+	for _, d := range differences(f.values(a.Unredacted()), f.values(b.Unredacted()), false) {
+		all = append(all, Difference{Path: d.Path, Old: config.Redact(d.Path, was[d.Path]), New: config.Redact(d.Path, now[d.Path])})
+	}
 	if len(all) > maxFileDiff {
 		all = append(all[:maxFileDiff:maxFileDiff], Difference{Path: "…", New: "more differences are not listed"})
 	}
@@ -133,9 +137,9 @@ func narrow[T any](f *fileDiff, section string, old, now *[]T, name func(*T) str
 	}
 }
 
-func (f *fileDiff) values(conf *config.Config) map[string]any {
+func (f *fileDiff) values(settings []config.Setting) map[string]any {
 	values := map[string]any{}
-	for _, s := range conf.Values() {
+	for _, s := range settings {
 		if item, rest, _ := strings.Cut(s.Key, "."); f.names[item] != "" {
 			s.Key = f.names[item] + "." + rest
 		}

@@ -1,6 +1,7 @@
 package overlay
 
 import (
+	"bytes"
 	"errors"
 	"maps"
 	"slices"
@@ -141,6 +142,9 @@ func (d *Draft) value(key string) (_ string, err error) {
 	text := d.texts[key]
 	if text == nil {
 		return "", nil
+	}
+	if bytes.Contains(text, []byte("[redacted]")) {
+		return "", errors.New("the text has [redacted] in place of a secret: write the secret itself")
 	}
 	kind, _ := split(key)
 	spec := kind.spec()

@@ -13,6 +13,7 @@ import (
 	"weir/alerts"
 	"weir/fleet"
 	"weir/gateway/load"
+	"weir/internal/printable"
 )
 
 // The levels of a problem.
@@ -113,7 +114,7 @@ func (p Problem) weight() int {
 type subject struct{ area, page, prefix, name string }
 
 func (f *facts) add(level int, s subject, what string, since time.Time, why ...string) {
-	href, name := strings.TrimSuffix("#/"+s.area+"/"+url.PathEscape(s.page), "/"), printable(s.name)
+	href, name := strings.TrimSuffix("#/"+s.area+"/"+url.PathEscape(s.page), "/"), printable.Text(s.name)
 	f.found = append(f.found, Problem{
 		Level: level,
 		Area:  s.area,

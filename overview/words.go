@@ -5,7 +5,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
-	"unicode"
+
+	"weir/internal/printable"
 )
 
 // number has a decimal below 10, and never shows a small value as 0.
@@ -53,15 +54,5 @@ func sentences(parts ...string) (text string) {
 			text += " " + strings.TrimSuffix(p, ".") + "."
 		}
 	}
-	return printable(strings.TrimSpace(text))
-}
-
-// printable makes text safe for a terminal. Clients choose the names of keys.
-func printable(text string) string {
-	return strings.Map(func(r rune) rune {
-		if unicode.IsPrint(r) {
-			return r
-		}
-		return unicode.ReplacementChar
-	}, text)
+	return printable.Text(strings.TrimSpace(text))
 }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"weir/gateway/quota"
+	"weir/internal/credential"
 	"weir/limiter"
 )
 
@@ -133,7 +134,8 @@ func (h *history) observe(byNode map[string][]quota.Reading, now time.Time, q Qu
 		}
 		h.followed = append(h.followed, Followed{Quota: f, Bucket: b, AtRisk: t.AtRisk,
 			Variant: t.Last.Variant, Noticed: t.Last.Noticed, Seen: t.Last.Seen})
-		if (q.Policy == "" || q.Policy == f.Policy) && (q.Key == "" || q.Key == f.Key || slices.Contains(q.Hashes, b.Hash)) {
+		sameKey := credential.Shorten(q.Key) == credential.Shorten(f.Key) || slices.Contains(q.Hashes, b.Hash)
+		if (q.Policy == "" || q.Policy == f.Policy) && (q.Key == "" || sameKey) {
 			selected = append(selected, f)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"weir/config"
 	"weir/gateway"
 	"weir/gateway/policy"
 	"weir/gateway/pool"
@@ -152,7 +153,8 @@ func (e *Explanation) follow(s *gateway.Snapshot, visit *pool.Visit) verdict.Ver
 
 	// Route.
 	for _, step := range s.Table.Explain(r) {
-		e.Considered = append(e.Considered, Rule{s.Routes[step.Rule].Conf.Name, step.Matched, step.Why})
+		c := s.Routes[step.Rule].Conf
+		e.Considered = append(e.Considered, Rule{c.Name, step.Matched, whyNot(s, &c.Match, step.Why)})
 	}
 	m, v := s.Match(r)
 	e.Route = r.Route
@@ -164,6 +166,7 @@ func (e *Explanation) follow(s *gateway.Snapshot, visit *pool.Visit) verdict.Ver
 		return v
 	}
 	rt, c := m.Route, m.Route.Conf
+	hide := s.Rules.Secrets.Hider(c)
 
 	// Caller and limits.
 	e.Dimensions = map[string]string{}
@@ -192,7 +195,7 @@ func (e *Explanation) follow(s *gateway.Snapshot, visit *pool.Visit) verdict.Ver
 		if refusal.Refuses() {
 			return cmp.Or(v, refusal)
 		}
-		e.Answer = fmt.Sprintf("redirect %d to %s", c.Redirect.Status, to)
+		e.Answer = fmt.Sprintf("redirect %d to %s", c.Redirect.Status, hide(string(to)))
 	}
 	if e.Answer != "" {
 		return v
@@ -221,7 +224,7 @@ func (e *Explanation) follow(s *gateway.Snapshot, visit *pool.Visit) verdict.Ver
 	var sent http1.Head
 	out.Build(&sent, transform.Fields{})
 	host, _ := sent.Get(http1.Host)
-	e.Upstream = fmt.Sprintf("%s %s (Host: %s)", sent.Method(), sent.Target(), host)
+	e.Upstream = fmt.Sprintf("%s %s (Host: %s)", sent.Method(), hide(string(sent.Target())), host)
 	if out.SentMethod() != r.Method() {
 		e.Changes = []string{fmt.Sprintf("method %s becomes %s", r.Method(), out.SentMethod())}
 	}
@@ -240,6 +243,16 @@ func (e *Explanation) follow(s *gateway.Snapshot, visit *pool.Visit) verdict.Ver
 		e.Stream.Idle = orNone(*d)
 	}
 	return v
+}
+
+// whyNot returns why a route did not match, without the secret that a header or parameter should have been.
+func whyNot(s *gateway.Snapshot, m *config.Match, why string) string {
+	kind, rest, _ := strings.Cut(why, " ")
+	name, rest, _ := strings.Cut(rest, " ")
+	if failure, _, quotes := strings.Cut(rest, `"`); quotes && kind != "method" && s.Rules.Secrets.Field(name) {
+		return fmt.Sprintf(`%s %s %s"[redacted]"`, kind, name, failure)
+	}
+	return s.Rules.Secrets.Hider(m)(why)
 }
 
 // orNone is d in words.
@@ -268,7 +281,15 @@ func Routes(s *gateway.Snapshot) []RouteView {
 	views := make([]RouteView, 0, len(s.Routes))
 	for _, r := range s.Routes {
 		c, m := r.Conf, &r.Conf.Match
-		v := RouteView{Name: c.Name, Hosts: m.Hosts, Path: m.Path, Methods: m.Methods, When: m.When, Policies: s.Policies.Names(c.Name), Timeout: c.Timeout.String()}
+		v := RouteView{
+			Name:     c.Name,
+			Hosts:    m.Hosts,
+			Path:     s.Rules.Secrets.Path(m.Path),
+			Methods:  m.Methods,
+			When:     s.Rules.Secrets.Expression(m.When),
+			Policies: s.Policies.Names(c.Name),
+			Timeout:  c.Timeout.String(),
+		}
 		for _, t := range r.Targets {
 			v.Pools = append(v.Pools, t.Pool.Name)
 		}

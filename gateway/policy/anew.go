@@ -39,12 +39,12 @@ func (s *Set) Anew(old *Set, whole *config.Config) (warnings config.Faults) {
 		}
 		for _, v := range p.variants {
 			if !slices.ContainsFunc(was.variants, func(from *variant) bool { return v.keeps(from) }) {
-				warn("policy %s: counts start anew for %s%s", p.Name, v.requests(), p.howToKeep())
+				warn("policy %s: counts start anew for %s%s", p.Name, s.requestsOf(v), p.howToKeep())
 			}
 		}
 		for _, from := range was.variants {
 			if !slices.ContainsFunc(p.variants, func(v *variant) bool { return v.keeps(from) }) {
-				warn("policy %s: what was spent by %s no longer counts", p.Name, from.requests())
+				warn("policy %s: what was spent by %s no longer counts", p.Name, old.requestsOf(from))
 			}
 		}
 	}
@@ -108,11 +108,11 @@ func (s *Set) changeOf(p, was *policy, old *Set) string {
 	return "its parent"
 }
 
-// requests says which requests a variant is for.
-func (v *variant) requests() string {
+// requestsOf says which requests a variant is for.
+func (s *Set) requestsOf(v *variant) string {
 	for ; v != nil; v = v.base {
 		if v.row > 0 {
-			return "requests with " + v.policy.Overrides[v.row-1].When
+			return "requests with " + s.overrideText(v)
 		}
 	}
 	return "requests without an override"

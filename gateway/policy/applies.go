@@ -146,10 +146,10 @@ func (p *policy) condition(row int) *expr.Program {
 	return p.conditions[row-1]
 }
 
-// overrideText returns the condition of the variant's override, or "".
-func (v *variant) overrideText() string {
+// overrideText returns the condition of a variant's override as it may be shown, or "".
+func (s *Set) overrideText(v *variant) string {
 	if v.row > 0 {
-		return v.policy.Overrides[v.row-1].When
+		return s.rules.Secrets.Expression(v.policy.Overrides[v.row-1].When)
 	}
 	return ""
 }

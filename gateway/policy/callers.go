@@ -2,8 +2,6 @@ package policy
 
 import (
 	"cmp"
-	"encoding/binary"
-	"encoding/hex"
 	"math"
 	"slices"
 	"strings"
@@ -11,8 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"weir/config"
 	"weir/gateway/request"
+	"weir/internal/credential"
 	"weir/internal/mono"
 	"weir/limiter"
 )
@@ -184,6 +182,7 @@ func (c *callers) follow(name string, v *variant, k limiter.Key, now mono.Time) 
 
 // named returns copies of the buckets that have that name, or whose caller has it.
 func (c *callers) named(name string, now mono.Time) (found []bucket) {
+	name = credential.Shorten(name)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, w := range c.list {
@@ -336,13 +335,6 @@ func (c *callers) retain(variants map[string]*variant) {
 	c.least = 0 // new callers start from there
 }
 
-// hidesMoreThan reports whether a dimension is secret in s that was not in old.
-func (s *Set) hidesMoreThan(old *Set) bool {
-	return old.conf != nil && slices.ContainsFunc(old.conf.Dimensions, func(was config.Dimension) bool {
-		return !was.Secret && slices.ContainsFunc(s.conf.Dimensions, func(d config.Dimension) bool { return d.Secret && d.Name == was.Name })
-	})
-}
-
 // busiest returns the n callers with the most recent requests, the busiest first.
 func (c *callers) busiest(n int) []caller {
 	c.mu.Lock()
@@ -357,41 +349,4 @@ func (c *callers) busiest(n int) []caller {
 		return cmp.Or(cmp.Compare(b.weight, a.weight), strings.Compare(a.name, b.name))
 	})
 	return all[:min(n, len(all))]
-}
-
-// callerName returns the name of r's sender at p, in r.Scratch: the dimension `key` if there is one, or else the values of p's
-// dimensions. A policy without dimensions has no callers.
-func callerName(r *request.Request, p *policy) (name []byte, byKey bool) {
-	if key := r.Rules.Key; len(p.dims) > 0 && !r.Rules.Dimensions[key].Secret {
-		if _, ok := r.Dimension(key); ok {
-			return joinValues(r, []int{key}), true
-		}
-	}
-	return joinValues(r, p.dims), false
-}
-
-// joinValues returns r's values of dims as a name, in r.Scratch.
-func joinValues(r *request.Request, dims []int) []byte {
-	b := r.Scratch[:0]
-	for i, d := range dims {
-		v, _ := r.Dimension(d)
-		b = appendName(b, i, r.Rules, d, v)
-	}
-	r.Scratch = b
-	return b
-}
-
-// appendName appends part i of a caller's name, which is a value of dim. Parts are joined by colons, and secrets are hashed.
-func appendName(b []byte, i int, rules *request.Rules, dim int, value string) []byte {
-	if i > 0 {
-		b = append(b, ':')
-	}
-	if !rules.Dimensions[dim].Secret {
-		return append(b, value...)
-	}
-	n := len(b)
-	b = limiter.AppendPart(b, value)
-	var hash [8]byte
-	binary.BigEndian.PutUint64(hash[:], rules.Hasher.Sum(b[n:]).Lo)
-	return hex.AppendEncode(append(b[:n], '#'), hash[:6])
 }

@@ -53,7 +53,7 @@ func (s *Set) Explain(r *request.Request) (e Explanation) {
 			continue
 		}
 		if row := entry / p.columns; row > 0 {
-			x.Override = p.Overrides[row-1].When
+			x.Override = s.rules.Secrets.Expression(p.Overrides[row-1].When)
 		}
 		uses[i].estimate(r)
 		x.Cost = uses[i].n

@@ -1,7 +1,6 @@
 package policy
 
 import (
-	"cmp"
 	"encoding/binary"
 	"hash/maphash"
 
@@ -22,7 +21,8 @@ func policyItem(name string) uint64 { return maphash.String(policySeed, name) }
 // compilePayers compiles the usage section.
 func (s *Set) compilePayers() {
 	u := &s.conf.Usage
-	s.Payers = usage.NewScheme(u.By, s.conf.HashedPayers(), cmp.Or(string(u.HashKey), s.registry.HashKey))
+	s.Payers = usage.NewScheme(u.By, s.conf.HashedPayers(), s.conf.NamesKey(s.registry.HashKey))
+	s.rules.AppendHash = s.Payers.AppendHash
 	s.payerSalt = binary.BigEndian.Uint64([]byte(identity.Of(u.By, s.conf.HashedPayers(), string(u.HashKey))))
 	s.billedPolicy = u.Units
 	if u.Enabled {

@@ -3,16 +3,15 @@ package policy
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"math"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 
 	"weir/gateway/quota"
 	"weir/gateway/request"
+	"weir/internal/credential"
 	"weir/internal/mono"
 	"weir/limiter"
 	"weir/strict"
@@ -105,39 +104,15 @@ func (sp *spenders) remember(readings []quota.Reading) {
 
 // named returns the followed quotas whose key is shown by that name.
 func (sp *spenders) named(name string) (found []quota.Reading) {
+	name = credential.Shorten(name)
 	sp.mu.Lock()
 	defer sp.mu.Unlock()
 	for _, r := range sp.followed {
-		if r.Key == name && name != "" {
+		if credential.Shorten(r.Key) == name && name != "" {
 			found = append(found, r)
 		}
 	}
 	return found
-}
-
-// spenderName joins the values of p's dimensions. It hashes secrets, and what the books hash.
-func (s *Set) spenderName(r *request.Request, p *policy) string {
-	parts := make([]string, len(p.dims))
-	for i, d := range p.dims {
-		if v, _ := r.Dimension(d); slices.Contains(s.payerDims, d) {
-			parts[i] = s.Payers.Stored(p.Dimensions[i], v)
-		} else {
-			parts[i] = string(appendName(nil, 0, s.rules, d, v))
-		}
-	}
-	name := strings.Join(parts, ":")
-	return strings.Clone(strings.ToValidUTF8(name[:min(len(name), maxNameBytes)], "?"))
-}
-
-// showsSecret reports whether a spender was named before one of p's dimensions became secret or hashed.
-func (s *Set) showsSecret(p *policy, name string) bool {
-	hashes := strings.Count(":"+name, ":#")
-	for i, d := range p.dims {
-		if s.rules.Dimensions[d].Secret || slices.Contains(s.payerDims, d) && slices.Contains(s.conf.Usage.Hash, p.Dimensions[i]) {
-			hashes--
-		}
-	}
-	return hashes < 0
 }
 
 func (s *Set) bucketOf(v *variant, k limiter.Key) quota.Bucket {
@@ -202,9 +177,9 @@ func (s *Set) ReadQuotas(ctx context.Context, known []quota.Reading) (readings [
 		r, v := counted[i], sightings[i].v
 		p, now := v.policy, mono.Now()
 		r.Policy, r.Limit, r.Period, r.Zone = p.Name, v.Limit, p.window, cmp.Or(p.Timezone, "UTC")
-		r.Variant, r.Override = v.share, v.overrideText()
+		r.Variant, r.Override = v.share, s.overrideText(v)
 		if s.showsSecret(p, r.Key) {
-			r.Key = fmt.Sprintf("%s%012x", quota.Renamed, r.Hash.Lo>>16)
+			r.Key = s.renamed(p, &r)
 		}
 		r.Start, r.End = v.spec.Calendar.Around(now.Wall())
 		if v.strict == nil {

@@ -25,6 +25,10 @@ type Rules struct {
 	Errors      *telemetry.Counter // expressions that could not be evaluated
 	Hasher      limiter.Hasher     // of dimension values
 	HidesClient bool               // a dimension that holds the client's address is Hashed
+	Secrets     *config.Secrets
+
+	// AppendHash appends the hash that stands for a secret value in every output. Compiling the policies sets it.
+	AppendHash func(b []byte, value string) []byte
 
 	index       map[string]int // of Dimensions, by name
 	trusted     []netip.Prefix
@@ -115,10 +119,11 @@ func NewRules(c *config.Config, hasher limiter.Hasher, errs *telemetry.Counter) 
 			s.GuardHeader(s.tokenField)
 		}
 	}
-	hashed := slices.Concat(c.CredentialDimensions(), c.Usage.Hash)
+	s.Secrets = c.Secrets()
 	for i := range s.Dimensions {
 		d := &s.Dimensions[i]
-		d.Hashed = slices.Contains(hashed, d.Name)
+		d.Secret = s.Secrets.Dimension(d.Name)
+		d.Hashed = d.Secret
 		s.HidesClient = s.HidesClient || d.Hashed && (d.from == fromIP || d.from == fromClientIP)
 	}
 	s.Key, s.keepEscapes = s.index["key"], comparesEscapes(c)

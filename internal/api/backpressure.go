@@ -41,8 +41,9 @@ type BackpressureSettings[View any] interface {
 	DropBackpressure(*Write) (view View, etag string, err error)
 }
 
-// BackpressureRoutes returns the routes of the backpressure section.
-func BackpressureRoutes[View any](s BackpressureSettings[View]) []Route {
+// BackpressureRoutes returns the routes of the backpressure section. forReader may be nil. It takes the secrets out of
+// a view for a caller who is no admin.
+func BackpressureRoutes[View any](s BackpressureSettings[View], forReader func(View) View) []Route {
 	write := func(c *Call, change func() (View, string, error)) (view View, err error) {
 		err = c.Require(func() string {
 			_, etag := s.Backpressure()
@@ -60,6 +61,9 @@ func BackpressureRoutes[View any](s BackpressureSettings[View]) []Route {
 			c.SetRevision(s.Revision())
 			view, etag := s.Backpressure()
 			c.setETag(etag, nil)
+			if c.who.Role < Admin && forReader != nil {
+				return forReader(view), nil
+			}
 			return view, nil
 		}),
 		Handle(Endpoint[BackpressureKeys, View](SetBackpressure), func(c *Call, x BackpressureKeys) (View, error) {

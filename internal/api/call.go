@@ -11,6 +11,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"weir/internal/printable"
 )
 
 const (
@@ -122,7 +124,7 @@ func sendJSON(w http.ResponseWriter, status int, media string, v any) {
 		_ = json.Indent(&indented, body, "", "  ") // it is valid
 		body = indented.Bytes()
 	}
-	sendBytes(w, status, media, append(body, '\n'))
+	sendBytes(w, status, media, append(printable.JSON(body), '\n'))
 }
 
 func sendBytes(w http.ResponseWriter, status int, media string, body []byte) {

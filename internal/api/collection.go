@@ -143,7 +143,9 @@ type ItemSource[List, Item any] struct {
 	// Open returns the items as a caller with those dimension values sees them. Any error gives 400.
 	Open     func(dimensions map[string]string) (Items[List, Item], error)
 	Revision func() uint64
-	Volatile bool // an item can change while its ETag stays, so a read is never answered with 304
+	// ForReader returns the items as a caller who is no admin may see them. If it is nil, that caller sees the same.
+	ForReader func(Items[List, Item]) Items[List, Item]
+	Volatile  bool // an item can change while its ETag stays, so a read is never answered with 304
 }
 
 // Routes returns the collection's routes.
@@ -163,7 +165,7 @@ type itemHandlers[List, Item any] struct {
 	noun, path string
 }
 
-func (h itemHandlers[List, Item]) open(query url.Values) (Items[List, Item], error) {
+func (h itemHandlers[List, Item]) open(c *Call, query url.Values) (Items[List, Item], error) {
 	dimensions := map[string]string{}
 	for name := range query {
 		dimensions[name] = query.Get(name)
@@ -172,13 +174,16 @@ func (h itemHandlers[List, Item]) open(query url.Values) (Items[List, Item], err
 	if err != nil {
 		return nil, BadRequest(err.Error())
 	}
+	if c.who.Role < Admin && h.ForReader != nil {
+		return h.ForReader(items), nil
+	}
 	return items, nil
 }
 
 // openToWrite also reads If-Match.
 func (h itemHandlers[List, Item]) openToWrite(c *Call, name string) (Items[List, Item], error) {
 	c.Audit(h.noun, name)
-	items, err := h.open(nil)
+	items, err := h.open(c, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -189,7 +194,7 @@ func (h itemHandlers[List, Item]) openToWrite(c *Call, name string) (Items[List,
 }
 
 func (h itemHandlers[List, Item]) list(c *Call, q ItemsQuery) (list List, err error) {
-	items, err := h.open(q.Dimensions)
+	items, err := h.open(c, q.Dimensions)
 	if err != nil {
 		return list, err
 	}
@@ -198,7 +203,7 @@ func (h itemHandlers[List, Item]) list(c *Call, q ItemsQuery) (list List, err er
 }
 
 func (h itemHandlers[List, Item]) get(c *Call, q ItemQuery) (item Item, err error) {
-	items, err := h.open(q.Dimensions)
+	items, err := h.open(c, q.Dimensions)
 	if err != nil {
 		return item, err
 	}
@@ -212,7 +217,7 @@ func (h itemHandlers[List, Item]) get(c *Call, q ItemQuery) (item Item, err erro
 
 // create also gives a Location with 409, so that the client knows where to PUT its text.
 func (h itemHandlers[List, Item]) create(c *Call, x ItemText) (item Item, err error) {
-	items, err := h.open(nil)
+	items, err := h.open(c, nil)
 	if err != nil {
 		return item, err
 	}

@@ -13,14 +13,17 @@ type Role uint8
 
 // The roles, lowest first.
 const (
-	Public Role = iota // needs no token
+	Public  Role = iota // needs no token
+	Scraper             // may only read /metrics
 	Viewer
 	Checker // may also spend through POST /api/v1/check
 	Admin
 )
 
 // String returns the role as admin.tokens spells it.
-func (r Role) String() string { return [...]string{"public", "viewer", "checker", "admin"}[r] }
+func (r Role) String() string {
+	return [...]string{"public", "metrics", "viewer", "checker", "admin"}[r]
+}
 
 // None is the type of a request without parameters, and of a response without a body (204).
 type None struct{}
@@ -108,6 +111,10 @@ type Route struct {
 // Serve answers a request. It checks the caller's role, and writes changes and refusals to log.
 func (route Route) Serve(w http.ResponseWriter, r *http.Request, who Caller, log *slog.Logger) {
 	c := &Call{spec: route.Spec, w: w, r: r, who: who, log: log, status: route.Statuses[0], action: route.Audit}
+	if who.Role == Scraper && route.Role > Scraper {
+		SendProblem(w, c.forbid("may only read /metrics; this", route.Role.String()))
+		return
+	}
 	if who.Role < route.Role {
 		SendProblem(w, c.forbid("may only read; this", "admin"))
 		return

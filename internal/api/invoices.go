@@ -18,12 +18,12 @@ type CloseRequest struct {
 	AllowIncomplete bool   `query:"allow_incomplete" doc:"Close the month even if usage may be missing."`
 }
 
-// printable is a report that can be shown as a page.
-type printable interface {
+// paged is a report that can be shown as a page.
+type paged interface {
 	HTML() ([]byte, error)
 }
 
-func (c *Call) sendPage(p printable) error {
+func (c *Call) sendPage(p paged) error {
 	page, err := p.HTML()
 	if err != nil {
 		return ReportProblem(err)

@@ -10,7 +10,7 @@ var (
 
 	Ready = endpoint[None, Text](Spec{Pattern: "GET /readyz", Role: Public, Summary: "Readiness probe; a 503 says why not"})
 
-	Metrics = endpoint[None, Text](Spec{Pattern: "GET /metrics", Role: Viewer, Summary: "Metrics for Prometheus"})
+	Metrics = endpoint[None, Text](Spec{Pattern: "GET /metrics", Role: Scraper, Summary: "Metrics for Prometheus"})
 
 	GetVersion = endpoint[None, Version](Spec{Pattern: "GET /api/v1/version", Role: Viewer, Summary: "Show the version"})
 
@@ -20,10 +20,10 @@ var (
 		Summary: "Describe this API in OpenAPI 3.1",
 	})
 
-	WhoAmI = endpoint[None, Identity](Spec{Pattern: "GET /api/v1/whoami", Role: Viewer, Summary: "Show the caller's role"})
+	WhoAmI = endpoint[None, Identity](Spec{Pattern: "GET /api/v1/whoami", Role: Scraper, Summary: "Show the caller's role"})
 
 	// ShortWhoAmI is WhoAmI at its second path.
-	ShortWhoAmI = endpoint[None, Identity](Spec{Pattern: "GET /whoami", Role: Viewer, Summary: WhoAmI.Summary})
+	ShortWhoAmI = endpoint[None, Identity](Spec{Pattern: "GET /whoami", Role: Scraper, Summary: WhoAmI.Summary})
 )
 
 // Version describes the running program.

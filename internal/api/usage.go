@@ -87,7 +87,7 @@ type Tabular interface {
 func HandleReport[T Tabular](e Endpoint[ReportQuery, T], read func(context.Context, url.Values) (T, error)) Route {
 	return Handle(e, func(c *Call, q ReportQuery) (T, error) {
 		var result T
-		if _, ok := any(result).(printable); !ok && q.Format == "html" {
+		if _, ok := any(result).(paged); !ok && q.Format == "html" {
 			return result, badFormat(q.Format)
 		}
 		result, err := read(c.Context(), q.Parameters)
@@ -105,7 +105,7 @@ func HandleReport[T Tabular](e Endpoint[ReportQuery, T], read func(context.Conte
 		case "table":
 			c.send(mediaText, result.Table().Text())
 		case "html":
-			return result, c.sendPage(any(result).(printable))
+			return result, c.sendPage(any(result).(paged))
 		}
 		return result, nil
 	})

@@ -26,6 +26,8 @@ func credentials(tokens []config.Token) []credential {
 		switch t.Role {
 		case "admin":
 			c.role = api.Admin
+		case "metrics":
+			c.role = api.Scraper
 		case "checker":
 			c.role = api.Checker
 		}

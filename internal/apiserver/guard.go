@@ -52,6 +52,9 @@ func (n *settings) foreign(r *http.Request) string {
 			return "Without admin.tokens the Host must be an IP address or localhost, not " + api.Quote(r.Host) + "."
 		}
 	}
+	if followsLink(r) && console.Handler(r) != nil {
+		return ""
+	}
 	switch site := r.Header.Get("Sec-Fetch-Site"); site {
 	case "", "same-origin", "none":
 	default:
@@ -64,6 +67,11 @@ func (n *settings) foreign(r *http.Request) string {
 		}
 	}
 	return ""
+}
+
+// followsLink reports whether a browser opens r as a page of its own, which the site that links to it can't read.
+func followsLink(r *http.Request) bool {
+	return r.Header.Get("Sec-Fetch-Mode") == "navigate" && r.Header.Get("Sec-Fetch-Dest") == "document"
 }
 
 func fromLoopback(r *http.Request) bool {

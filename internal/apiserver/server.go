@@ -4,7 +4,7 @@
 // Every request passes these checks in order:
 //
 //  1. Without tokens, the peer must be on loopback, and Host must be an IP address or localhost (403). This stops DNS rebinding.
-//  2. Cross-site browser requests are refused, by Sec-Fetch-Site or Origin (403).
+//  2. Cross-site browser requests are refused, by Sec-Fetch-Site or Origin (403). Only a link to the console is not.
 //  3. With tokens, all but /livez, /readyz and the console's files need a bearer token (401). Hashes are compared in constant time.
 //  4. The path (404) and the method (405) must exist.
 //  5. The role must suffice (403).

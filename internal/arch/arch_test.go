@@ -49,7 +49,7 @@ var floors = map[string][]string{
 	"internal/packed":      {},
 	"analytics/csvseries":  {"internal/textfile"},
 	"analytics/evaluation": {},
-	"analytics/outlook":    {"internal/rpc", "analytics/forecast", "fleet", "gateway/quota", "limiter"},
+	"analytics/outlook":    {"internal/credential", "internal/rpc", "analytics/forecast", "fleet", "gateway/quota", "limiter"},
 	"analytics/anomaly":    {"internal/packed"},
 	"analytics/forecast":   {"internal/packed"},
 
@@ -78,7 +78,7 @@ var floors = map[string][]string{
 
 	"simulate":           {"internal/...", "config", "gateway/policy", "gateway/request", "gateway/route", "limiter", "simulate/...", "telemetry", "tls"},
 	"simulate/traffic":   {"internal/mono"},
-	"simulate/accesslog": {"internal/textfile", "gateway/compress"},
+	"simulate/accesslog": {"internal/printable", "internal/textfile", "gateway/compress"},
 
 	"loadgen": {"internal/outbound", "golang.org/x/net", "github.com/valyala/fasthttp"},
 
@@ -90,7 +90,7 @@ var floors = map[string][]string{
 	"telemetry/otlp": {"internal/...", "telemetry", "google.golang.org/protobuf"},
 
 	"analytics/baseline": {},
-	"analytics":          {"internal/backoff", "internal/statefile", "internal/rpc", "store", "analytics/anomaly", "analytics/baseline", "analytics/forecast", "control", "overlay", "usage"},
+	"analytics":          {"internal/credential", "internal/backoff", "internal/statefile", "internal/rpc", "store", "analytics/anomaly", "analytics/baseline", "analytics/forecast", "control", "overlay", "usage"},
 
 	"overlay": {"config", "control", "control/seal", "store"},
 
@@ -111,7 +111,7 @@ var floors = map[string][]string{
 	"events/kafka":   {"internal/...", "github.com/twmb/franz-go"},
 	"events/webhook": {"internal/..."},
 
-	"overview": {"internal/rpc", "internal/mono", "alerts", "analytics/outlook", "fleet", "gateway/...", "telemetry"},
+	"overview": {"internal/printable", "internal/rpc", "internal/mono", "alerts", "analytics/outlook", "fleet", "gateway/...", "telemetry"},
 
 	"alerts":          {"internal/...", "store"},
 	"alerts/receiver": {"internal/...", "alerts", "events/webhook"},

@@ -2,6 +2,7 @@ package billing
 
 import (
 	"context"
+	"crypto/sha256"
 	"fmt"
 	"reflect"
 	"slices"
@@ -41,6 +42,13 @@ func termsOf(conf *config.Config) terms {
 		t.Routes = append(t.Routes, conf.Routes[i].Name)
 	}
 	slices.Sort(t.Routes)
+	secrets := conf.Secrets()
+	stored := func(expression string) string { // terms are only compared, so a digest can stand for a secret
+		if secrets.Expression(expression) == expression {
+			return expression
+		}
+		return fmt.Sprintf("sha256:%x", sha256.Sum256([]byte(expression)))
+	}
 	priced := map[string]bool{}
 	byCost := false // the highest cost is billed
 	for _, p := range conf.Prices {
@@ -54,7 +62,8 @@ func termsOf(conf *config.Config) terms {
 		p := &conf.Policies[i]
 		setsUnits := byCost && p.Mode == "enforce" && p.Algorithm != "concurrency" && (p.Cost != "1" || p.Settle != "")
 		if priced[p.Name] || p.Name == t.Units || setsUnits {
-			t.Policies[p.Name] = fmt.Sprintf("off=%t cost=%q settle=%q when=%q routes=%q", p.Mode == "off", p.Cost, p.Settle, p.When, p.Routes)
+			t.Policies[p.Name] = fmt.Sprintf("off=%t cost=%q settle=%q when=%q routes=%q",
+				p.Mode == "off", stored(p.Cost), stored(p.Settle), stored(p.When), p.Routes)
 		}
 	}
 	for _, text := range conf.PolicyBillingWarnings() {

@@ -13,6 +13,7 @@ import (
 	"weir/config"
 	"weir/control"
 	"weir/fleet"
+	"weir/gateway"
 	"weir/internal/api"
 	"weir/internal/component"
 	"weir/internal/component/reloader"
@@ -33,6 +34,7 @@ var exchange = rpc.BytesMethod("alerts")
 // Sources are what alerting reads.
 type Sources struct {
 	Conditions func() []alerts.Condition // that hold at this gateway
+	Gateway    *gateway.Gateway
 	Fleet      *fleet.Fleet
 	Config     *reloader.Reloader
 	Store      *control.Store

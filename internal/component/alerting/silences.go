@@ -3,6 +3,7 @@ package alerting
 import (
 	"encoding/json"
 	"fmt"
+	"strings"
 	"time"
 
 	"weir/alerts"
@@ -35,11 +36,26 @@ func readSilences(state *control.State) (live []alerts.Silence, expired map[stri
 
 func (a *Alerting) silences() []alerts.Silence {
 	live, _ := readSilences(a.from.Store.State())
+	for _, s := range live {
+		a.hideKeys(s.Match) // a dimension may have become secret since
+	}
 	return live
+}
+
+// hideKeys replaces the secret values among a silence's labels by the hashes that alerts have.
+func (a *Alerting) hideKeys(match alerts.Labels) {
+	s := a.from.Gateway.Snapshot()
+	if key := match["key"]; key != "" && !strings.HasSuffix(key, "*") {
+		match["key"] = s.Policies.QuotaName(strings.TrimSuffix(match["policy"], "*"), key)
+	}
+	if tenant := match["tenant"]; tenant != "" && !strings.HasSuffix(tenant, "*") {
+		match["tenant"] = s.Policies.NameOf(s.Conf.Usage.By, tenant)
+	}
 }
 
 func (a *Alerting) silence(c *api.Call, x api.NewSilence) (alerts.Silence, error) {
 	s := x.Silence
+	a.hideKeys(s.Match)
 	return s, a.from.Config.Annotate(c.Write, "silence", s.ID, func(state *control.State) (map[string]string, error) {
 		live, values := readSilences(state)
 		if len(live) >= maxSilences {

@@ -28,6 +28,11 @@ func (e *Editor) backpressure(l *overlay.Layer) (view api.Backpressure, etag str
 	}, r.ETag()
 }
 
+func (e *Editor) backpressureForReader(view api.Backpressure) api.Backpressure {
+	view.Keys = e.gateway.Snapshot().Rules.Secrets.View(view.Keys)
+	return view
+}
+
 // SetBackpressure lays the keys in body over those of the file.
 func (e *Editor) SetBackpressure(w *api.Write, body []byte) (view api.Backpressure, etag string, err error) {
 	plan, err := e.config.Edit(w, "set backpressure", "", func(d *overlay.Draft) error {

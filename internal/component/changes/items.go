@@ -13,9 +13,11 @@ import (
 
 // items implements api.Items for one kind of stored item.
 type items[Item any] struct {
-	config *reloader.Reloader
-	kind   overlay.Kind
-	show   func(overlay.Resource, api.Origin) Item // may add state that is no part of the ETag
+	config  *reloader.Reloader
+	secrets *config.Secrets
+	kind    overlay.Kind
+	show    func(overlay.Resource, api.Origin) Item // may add state that is no part of the ETag
+	reader  bool                                    // the caller can't edit them
 }
 
 func (e *Editor) policies(map[string]string) (api.Items[[]api.Policy, api.Policy], error) {
@@ -27,7 +29,7 @@ func (e *Editor) policies(map[string]string) (api.Items[[]api.Policy, api.Policy
 		}
 		return p
 	}
-	return items[api.Policy]{e.config, overlay.Policy, show}, nil
+	return items[api.Policy]{config: e.config, secrets: e.gateway.Snapshot().Rules.Secrets, kind: overlay.Policy, show: show}, nil
 }
 
 func (e *Editor) switches(dimensions map[string]string) (api.Items[[]api.Switch, api.Switch], error) {
@@ -40,10 +42,20 @@ func (e *Editor) switches(dimensions map[string]string) (api.Items[[]api.Switch,
 		}
 		return api.Switch{Keys: r.View, Origin: origin, State: states[r.Name]}
 	}
-	return items[api.Switch]{e.config, overlay.Switch, show}, err
+	return items[api.Switch]{config: e.config, secrets: snap.Rules.Secrets, kind: overlay.Switch, show: show}, err
 }
 
+func forReader[Item any](all api.Items[[]Item, Item]) api.Items[[]Item, Item] {
+	c := all.(items[Item])
+	c.reader = true
+	return c
+}
+
+// view leaves the secrets only in what the caller may edit and send back.
 func (c items[Item]) view(r overlay.Resource, warnings config.Faults) Item {
+	if c.reader || !r.FromAPI {
+		r.View = c.secrets.View(r.View)
+	}
 	origin := api.Origin{Source: "file", Durable: true, Misfit: r.Misfit, Warnings: warnings}
 	if r.FromAPI {
 		origin.Source = "api"

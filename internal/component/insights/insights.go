@@ -95,6 +95,10 @@ func (in *Insights) settings() *analytics.Settings {
 	d := in.derived.Load()
 	if d == nil || d.from != conf {
 		d = &derivedSettings{conf, settingsOf(conf)}
+		d.settings.Shown = func(tenant string) string {
+			s := in.from.Gateway.Snapshot()
+			return s.Policies.NameOf(s.Conf.Usage.By, tenant)
+		}
 		in.derived.Store(d)
 	}
 	return d.settings

@@ -4,7 +4,6 @@ package logging
 import (
 	"log/slog"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -34,8 +33,9 @@ func New(log *slog.Logger, level *slog.LevelVar, gw *gateway.Gateway) *Logs {
 func (l *Logs) Prepare(conf *config.Config) (component.Change, error) {
 	setLevel := func() { _ = l.level.UnmarshalText([]byte(conf.Telemetry.Log.Level)) } // config has checked it
 	o := accessOptions(conf, l.log)
-	same := o.Output == l.options.Output && o.Sample == l.options.Sample && slices.Equal(o.SecretQuery, l.options.SecretQuery)
-	if same && l.access.Load() != nil {
+	sameOutput := o.Output == l.options.Output && o.Sample == l.options.Sample
+	sameSecrets := slices.Equal(o.SecretQuery, l.options.SecretQuery) && slices.Equal(o.PublicQuery, l.options.PublicQuery)
+	if sameOutput && sameSecrets && l.access.Load() != nil {
 		return component.Change{Commit: setLevel}, nil
 	}
 	access, err := telemetry.OpenAccessLog(o)
@@ -62,12 +62,8 @@ func closeLog(access *telemetry.AccessLog) {
 func accessOptions(conf *config.Config, log *slog.Logger) telemetry.AccessLogOptions {
 	c := &conf.Telemetry.AccessLog
 	o := telemetry.AccessLogOptions{Output: c.Output, Sample: float64(c.Sample), Log: log}
-	for _, d := range conf.Dimensions {
-		name, inQuery := strings.CutPrefix(d.From, "query:")
-		if inQuery && (d.Secret || slices.Contains(conf.Usage.Hash, d.Name)) {
-			o.SecretQuery = append(o.SecretQuery, name)
-		}
-	}
+	o.Credentials = true
+	o.SecretQuery, o.PublicQuery = conf.Secrets().Fields()
 	return o
 }
 

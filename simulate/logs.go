@@ -14,6 +14,7 @@ import (
 	"weir/gateway/request"
 	"weir/gateway/route"
 	"weir/internal/http1"
+	"weir/internal/printable"
 	"weir/simulate/accesslog"
 	"weir/tls"
 )
@@ -129,6 +130,9 @@ func Read(in Input) (*Log, error) {
 	if err := rd.checkFields("the log", in.By, rd.formats...); err != nil {
 		return nil, err
 	}
+	if err := rd.checkUnknown(sum); err != nil {
+		return nil, err
+	}
 	rd.Requests, rd.read = joinFiles(rd.files), Source{sum.Files, sum.Continued, sum.Unread}
 	for _, w := range sum.Warnings {
 		rd.warn("%s", w.Text)
@@ -141,7 +145,7 @@ func Read(in Input) (*Log, error) {
 	}
 	for i, h := range rd.habits {
 		product, _, _ := bytes.Cut(h.agent, []byte("/"))
-		rd.Senders[i].What = strings.Trim(printable(string(h.path), 40)+", "+printable(string(product), 20), ", ")
+		rd.Senders[i].What = strings.Trim(printable.Cut(string(h.path), 40)+", "+printable.Cut(string(product), 20), ", ")
 	}
 	if !slices.ContainsFunc(rd.Asks, func(a Ask) bool { return len(a.Steps) > 0 }) {
 		return rd.Log, rd.checkValues()

@@ -13,7 +13,9 @@ import (
 
 	"weir/gateway/policy"
 	"weir/gateway/request"
+	"weir/internal/credential"
 	"weir/internal/http1"
+	"weir/internal/printable"
 	"weir/limiter"
 	"weir/simulate/accesslog"
 )
@@ -186,11 +188,9 @@ func (rd *reader) sender() int {
 
 // shown returns a copy of a value that is safe in a report. Reports are passed around, so they don't hold whole credentials.
 func shown(d *request.Dimension, v string) string {
-	switch sum := sha256.Sum256([]byte(v)); {
-	case d.Secret:
+	if d.Secret && !credential.IsHash(v) { // weir's own log has hashes
+		sum := sha256.Sum256([]byte(v))
 		return fmt.Sprintf("sha256:%x", sum[:6])
-	case d.Hashed && len(v) >= 16:
-		return fmt.Sprintf("%s… sha256:%x", printable(v[:4], 4), sum[:6])
 	}
-	return printable(v, 100)
+	return printable.Cut(v, 100)
 }

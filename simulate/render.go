@@ -6,7 +6,6 @@ import (
 	"strings"
 	"text/tabwriter"
 	"time"
-	"unicode"
 
 	"weir/config"
 )
@@ -162,18 +161,4 @@ func count(n int, noun string) string {
 		noun += "s"
 	}
 	return number(n) + " " + noun
-}
-
-// printable returns a shortened copy of text from a log, without characters that could control a terminal.
-func printable(s string, most int) string {
-	r := []rune(s)
-	if len(r) > most {
-		r = append(r[:most-1], '…')
-	}
-	for i, c := range r {
-		if !unicode.IsPrint(c) {
-			r[i] = '?'
-		}
-	}
-	return string(r)
 }

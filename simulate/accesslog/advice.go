@@ -22,6 +22,8 @@ func (f *Format) Advice(field Field) string {
 	nginx, apache := strings.Replace(v[0], "NAME", strings.ReplaceAll(name, "-", "_"), 1), strings.Replace(v[1], "NAME", name, 1)
 	server, _, _ := strings.Cut(f.Name, "-")
 	switch {
+	case f.joined[field] != "":
+		return fmt.Sprintf("the format has it in %s, whose parts can't be told apart: log a space between them", f.joined[field])
 	case server == "weir":
 		return `record the log while a policy uses that dimension, for example in shadow mode: weir then writes it under "dimensions"`
 	case server == "haproxy" && (kind == "header" || field == Host):
@@ -30,7 +32,7 @@ func (f *Format) Advice(field Field) string {
 		return fmt.Sprintf("add %%REQ(%s)%% to Envoy's format, then pass that format with --format, or %s", strings.ToUpper(name), mapping)
 	case server == "traefik" && kind == "header":
 		return fmt.Sprintf("set Traefik's accessLog.format to json and accessLog.fields.headers.names.%s to keep", name)
-	case !known, server == "alb", server == "cloudfront", server == "apigateway", server == "haproxy", server == "envoy":
+	case !known, server == "alb", server == "cloudfront", server == "w3c", server == "apigateway", server == "haproxy", server == "envoy":
 		return "log it, and name its column with " + mapping
 	case f.pattern == nil, server == "guessed":
 		return fmt.Sprintf("log it (%s in nginx), or name its column with %s", nginx, mapping)
@@ -46,5 +48,5 @@ func (f *Format) names() string {
 			names = append(names, c.name)
 		}
 	}
-	return printable([]byte(strings.Join(names, ", ")))
+	return excerpt([]byte(strings.Join(names, ", ")))
 }

@@ -15,6 +15,7 @@ type clock struct {
 	hour, zone []byte // as logged
 	base       int64  // what they mean, in Unix seconds
 	zoneless   bool   // a time had no zone
+	iso        []byte // a dotted time, rewritten
 }
 
 // isCommonTime reports whether b starts like 18/Dec/2026:16:19:48.
@@ -25,7 +26,7 @@ func isISOTime(b []byte) bool { return len(b) >= 19 && b[4] == b[7] && b[13] == 
 
 // timeLength returns how many bytes at the start of b surely belong to a time.
 func timeLength(b []byte) int {
-	if !isCommonTime(b) && !isISOTime(b) {
+	if !isCommonTime(b) && !isISOTime(b) && !isDottedTime(b) {
 		return 0
 	}
 	n := 19
@@ -43,8 +44,13 @@ func (c *clock) parse(b []byte) (int64, bool) {
 	n := len("2026-12-18T16")
 	if isCommonTime(b) {
 		n = len("18/Dec/2026:16")
-	} else if !isISOTime(b) {
-		return unixTime(b)
+	} else if !isISOTime(b) || isDottedTime(b) {
+		var dotted bool
+		c.iso, dotted = appendISO(c.iso[:0], b)
+		if !dotted {
+			return unixTime(b)
+		}
+		b = c.iso
 	}
 	second, nanos, zone := decimal(b[n+4:])
 	if b[n+1]-'0' > 5 || !isDigit(b[n+2]) || !isDigit(b[n+4]) || second > 60 {
@@ -118,18 +124,4 @@ func unixTime(b []byte) (int64, bool) {
 		unit, seconds = unit/1000, seconds/1000
 	}
 	return whole*unit + billionths*unit/1e9, len(b) > 0 && len(rest) == 0 && seconds <= lastSecond
-}
-
-// parseDuration reads a number of units, or a text such as 12ms. It returns 0 for anything else.
-func parseDuration(b []byte, unit time.Duration) time.Duration {
-	const longest = 365 * 24 * time.Hour
-	whole, billionths, rest := decimal(b)
-	if len(rest) > 0 && len(rest) < len(b) {
-		d, _ := time.ParseDuration(string(b))
-		return min(d, longest)
-	}
-	if float64(whole)*float64(unit) > float64(longest) {
-		return 0
-	}
-	return time.Duration(whole)*unit + time.Duration(billionths)*unit/1e9
 }

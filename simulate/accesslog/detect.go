@@ -12,8 +12,9 @@ import (
 )
 
 const (
-	common   = `$remote_addr $_ $remote_user [$time_local] "$request" $status $body_bytes_sent`
-	combined = common + ` "$http_referer" "$http_user_agent"`
+	common    = `$remote_addr $_ $remote_user [$time_local] "$request" $status $body_bytes_sent`
+	combined  = common + ` "$http_referer" "$http_user_agent"`
+	afterUser = ` [$time_local] "$request" $status $body_bytes_sent "$http_referer" "$http_user_agent"`
 
 	sampleLines = 100 // judge the formats
 	maxPrefix   = 8   // words; RFC 5424's header has 7
@@ -22,6 +23,9 @@ const (
 // layouts are the built-in text formats. A layout stands before those that also match its lines.
 var layouts = []struct{ name, layout string }{
 	{"vhost_combined", `$host:$server_port ` + combined},
+	{"host_before_time", `$remote_addr $_ $remote_user $host` + afterUser},
+	{"host_after_address", `$remote_addr $host $_ $remote_user` + afterUser},
+	{"lighttpd", `$remote_addr $host $remote_user` + afterUser},
 	{"ingress-nginx", combined + ` $request_length $request_time [$proxy_upstream_name]`},
 	{"traefik", combined + ` $RequestCount "$router" "$_" ${duration_ms}ms`},
 	{"kong", combined + ` kong_request_id: `},
@@ -36,7 +40,7 @@ var layouts = []struct{ name, layout string }{
 
 // Formats returns the names that Options.Format accepts.
 func Formats() []string {
-	names := []string{"auto", "nginx", "apache", "csv", "cloudfront", "json", "jsonl"}
+	names := []string{"auto", "nginx", "apache", "csv", "cloudfront", "w3c", "json", "jsonl"}
 	for _, l := range layouts {
 		names = append(names, l.name)
 	}
@@ -77,7 +81,7 @@ func candidates(lines [][]byte, o *Options) ([]*Format, error) {
 		}
 	}
 	for _, header := range lines[:min(len(lines), 10)] { // titles may stand above it
-		for _, separator := range []byte("\t,;|") {
+		for _, separator := range []byte("\t,;| ") {
 			if f := newTable(header, separator, o); f != nil && header[0] != '{' {
 				all = append(all, f)
 			}
@@ -120,7 +124,7 @@ func detect(lines [][]byte, o *Options) (*Format, error) {
 		f.pattern.needed = f.named("status")[0].cell + 1 // servers mix the common format and its extensions in one file
 		f.skipTail()
 	}
-	return f, nil
+	return f, f.survey(sample)
 }
 
 // choose returns the first format that reads about as many lines as any other, or nil.
@@ -132,7 +136,7 @@ func choose(all []*Format, sample [][]byte, wary bool) (best *Format) {
 			f.prefix = prefix
 			n := 0
 			for _, line := range sample {
-				if f.parse(line, &r) != unread && (f.pattern == nil || f.plausible(wary)) {
+				if f.parse(line, &r) != unread && (f.pattern == nil || f.plausible(line, wary)) {
 					n++
 				}
 			}
@@ -147,12 +151,21 @@ func choose(all []*Format, sample [][]byte, wary bool) (best *Format) {
 	return best
 }
 
-var hostName = regexp.MustCompile(`^[\w.-]*$`)
+var (
+	hostName = regexp.MustCompile(`^[\w.-]*$`)
+	domain   = regexp.MustCompile(`^(?:localhost|[\w-]+(?:\.[\w-]+)*\.[a-zA-Z][\w-]*)(?::\d+)?$`)
+)
 
 // plausible reports whether the values of the current line seem to be in the right cells.
-func (f *Format) plausible(wary bool) bool {
+func (f *Format) plausible(line []byte, wary bool) bool {
 	client, user := f.value(f.client), f.value(f.find(User))
 	if bytes.HasSuffix(user, []byte(" -")) || hasPrefix(user, "- ") || bytes.Contains(user, []byte(" - ")) || bytes.Contains(client, []byte(" ")) {
+		return false
+	}
+	if !isAddress(client) && slices.ContainsFunc(firstWords(line, f.prefix), isAddress) { // the prefix has taken the client
+		return false
+	}
+	if hasBareHost(f.Name) && !(isAddress(client) && isHost(f.value(f.find(Host)))) {
 		return false
 	}
 	if f.Name == "vhost_combined" && f.value(f.named("server_port")) == nil { // a syslog tag also ends in a colon
@@ -166,6 +179,18 @@ func (f *Format) plausible(wary bool) bool {
 	return !wary || isAddress(client) || hostName.Match(client)
 }
 
+func firstWords(line []byte, n int) [][]byte {
+	words := bytes.Fields(line[:min(len(line), 512)])
+	return words[:min(len(words), n)]
+}
+
+// hasBareHost reports whether nothing but its looks sets a layout's host apart from a user.
+func hasBareHost(layout string) bool {
+	return strings.HasPrefix(layout, "host_") || layout == "lighttpd"
+}
+
+func isHost(b []byte) bool { return domain.Match(b) || isAddress(b) }
+
 func isAddress(b []byte) bool {
 	_, err := netip.ParseAddr(string(b))
 	return err == nil
@@ -177,6 +202,7 @@ var token = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|\[[^\]]*\]|[^\s,|="\[]+=?`)
 func guesses(sample [][]byte, o *Options) (all []*Format) {
 	for _, line := range sample[:min(len(sample), 5)] {
 		found, n := map[string]bool{}, 0
+		host := "" // the column that looks like one
 		layout := token.ReplaceAllStringFunc(string(line), func(s string) string {
 			if strings.HasSuffix(s, "=") {
 				return s
@@ -200,11 +226,18 @@ func guesses(sample [][]byte, o *Options) (all []*Format) {
 			if name == "" || found[name] {
 				name = fmt.Sprint("col", n)
 			}
+			if host == "" && !found["request"] && domain.Match(v) {
+				host = name
+			}
 			found[name] = true
 			return opening + "${" + name + "}" + closing
 		})
 		if found["remote_addr"] && found["time"] && found["status"] && n < maxMembers {
-			all = append(all, newPattern("guessed", layout, o))
+			f := newPattern("guessed", layout, o)
+			if host != "" {
+				f.columns = append(f.columns, column{meaning: meaningOf("host"), cell: f.named(host)[0].cell})
+			}
+			all = append(all, f)
 		}
 	}
 	return all
@@ -212,15 +245,18 @@ func guesses(sample [][]byte, o *Options) (all []*Format) {
 
 // undetected explains why no format reads the sample.
 func undetected(all []*Format, sample [][]byte, o *Options) error {
-	line := printable(sample[len(sample)/2])
+	line := excerpt(sample[len(sample)/2])
 	if first := sample[0]; string(first) == "{" || hasPrefix(first, "[{") {
 		return errors.New("JSON needs one object a line: convert the file with jq -c '.[]' for an array, or with jq -c . otherwise")
 	}
 	for _, f := range all {
+		f.prefix = 0
 		switch {
 		case f.pattern != nil || len(f.cells) == 0:
 		case len(f.time) == 0:
 			return fmt.Errorf("no column is known to be the time: name it with --map time=COLUMN (the log has %s)", f.names())
+		case f.parse(sample[len(sample)/2], new(Record)) == unread && len(f.flaws) > 0:
+			return fmt.Errorf("%s. A row is: %s", f.flaws[0], line)
 		default:
 			return fmt.Errorf("no row fits the columns and has a time such as 2026-12-18T16:19:48Z or a Unix time: convert the times, or name their column with --map time=COLUMN. A row is: %s", line)
 		}
@@ -228,5 +264,5 @@ func undetected(all []*Format, sample [][]byte, o *Options) error {
 	if o.Format != "" {
 		return fmt.Errorf("no line matches --format: correct it, or leave it out to have the format detected. A line is: %s", line)
 	}
-	return fmt.Errorf("unknown log format: pass the server's log_format or LogFormat line with --format, or name a table's columns with --map time=COLUMN,ip=COLUMN. The first line is: %s", printable(sample[0]))
+	return fmt.Errorf("unknown log format: pass the server's log_format or LogFormat line with --format, or name a table's columns with --map time=COLUMN,ip=COLUMN. The first line is: %s", excerpt(sample[0]))
 }

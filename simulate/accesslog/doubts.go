@@ -55,10 +55,10 @@ func (s *span) add(n int64) {
 	s.high = max(s.high, n)
 }
 
-// warn adds a warning. Damage and repetition are reported for each file, the other kinds once.
+// warn adds a warning. Damage and repetition are reported for each file, bad values for each field, and the other kinds once.
 func (d *doubts) warn(kind, format string, args ...any) {
 	s := d.summary
-	if kind == "truncated" || kind == "repeated" || !slices.ContainsFunc(s.Warnings, func(w Warning) bool { return w.Kind == kind }) {
+	if kind == "truncated" || kind == "repeated" || kind == "bad_value" || !slices.ContainsFunc(s.Warnings, func(w Warning) bool { return w.Kind == kind }) {
 		s.Warnings = append(s.Warnings, Warning{kind, fmt.Sprintf(format, args...)})
 	}
 }
@@ -147,11 +147,12 @@ func (d *doubts) finishFile(f *Format, requests int) {
 func (d *doubts) finish() {
 	s := d.summary
 	if s.Requests >= fewRequests && d.lead*10 >= d.votes*9 {
-		d.warn("one_address", "nearly all requests come from one address, %s: if that is a load balancer, log X-Forwarded-For and pass --map ip=http_x_forwarded_for", printable(d.leader))
+		d.warn("one_address", "nearly all requests come from one address, %s: if that is a load balancer, log X-Forwarded-For and pass --map ip=http_x_forwarded_for", excerpt(d.leader))
 	}
 	if d.anonymous*20 > d.votes {
 		d.warn("no_address", "about %d %% of the requests have no client address: limits by ip cannot tell them apart", 100*d.anonymous/d.votes)
 	}
+	d.warnOfFlaws()
 	if s.Unread > 0 {
 		e := s.Examples[0]
 		d.warn("unread", "%d of %d lines were not understood; the first is %s:%d: %s", s.Unread, s.Unread+s.Requests, e.File, e.Line, e.Text)

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"weir/internal/printable"
 	"weir/internal/textfile"
 )
 
@@ -96,17 +97,15 @@ func trim(line []byte) []byte {
 	return line
 }
 
-// printable shortens a line, and replaces what a terminal would act on.
-func printable(line []byte) string {
-	const limit = 240
-	s := strings.Map(func(r rune) rune {
-		if r < ' ' && r != '\t' || r >= 0x7f && r < 0xa0 {
+// excerpt returns the start of a line, without what a terminal would act on.
+func excerpt(line []byte) string {
+	return printable.Cut(strings.Map(func(r rune) rune {
+		switch {
+		case r == '\t':
+			return ' '
+		case r < ' ':
 			return '?'
 		}
 		return r
-	}, string(line[:min(len(line), limit)]))
-	if len(line) > limit {
-		s += "…"
-	}
-	return s
+	}, string(line[:min(len(line), 1000)])), 240)
 }

@@ -16,20 +16,25 @@ type Format struct {
 	// and the whole file when Read has returned.
 	Open bool
 
-	options *Options
-	split   func(line []byte) bool // fills cells
-	pattern *pattern               // nil for JSON and tables
-	header  string                 // of a table
-	prefix  int                    // words before each line, such as a syslog header
-	mark    byte                   // starts an escape
-	ends    bool                   // times are those of the requests' ends
-	unit    time.Duration          // of durations whose name has none; 0 is a second
-	clock   clock
+	options   *Options
+	split     func(line []byte) bool // fills cells
+	pattern   *pattern               // nil for JSON and tables
+	header    string                 // of a table
+	separator byte                   // of a table
+	prefix    int                    // words before each line, such as a syslog header
+	mark      byte                   // starts an escape
+	ends      bool                   // times are those of the requests' ends
+	unit      time.Duration          // of durations whose name has none; 0 is a second
+	clock     clock
+	numbers   numbers
+	joined    map[Field]string // fields that a pasted format has only in a run of variables
+	wholeMS   bool             // a duration without a point is in milliseconds
 
 	columns []column
 	bound   int // how many columns bind has seen
 	wanted  [][]column
 	details [][]column
+	amounts []int // of wanted: costs and sizes
 
 	time, date, duration, status, client, rate, sequence, message []column
 
@@ -37,6 +42,9 @@ type Format struct {
 	hasMark   bool     // the current line may have escapes
 	scratch   []byte   // its unescaped values
 	fractions bool     // a time had a fraction of a second
+
+	flaws      []flawedValue // of the current line
+	noDuration bool          // the current line lacks the duration that the format has
 }
 
 // column is one way to read a cell. A cell may have several, such as a request line's method and path.
@@ -149,8 +157,12 @@ func (f *Format) bind() {
 	f.time = append(f.time, f.date...)
 	f.ends = f.ends || f.named("request_time") != nil // nginx
 	f.wanted, f.details, f.bound = nil, nil, len(f.columns)
-	for _, field := range f.options.Want {
+	f.amounts = nil
+	for i, field := range f.options.Want {
 		f.wanted = append(f.wanted, f.find(field))
+		if field == Cost || field == BytesIn || field == BytesOut {
+			f.amounts = append(f.amounts, i)
+		}
 	}
 	for _, field := range f.options.Details {
 		f.details = append(f.details, f.find(field))
@@ -203,6 +215,9 @@ func (f *Format) unescaped(b []byte, c *column) []byte {
 	if bytes.IndexByte(b, f.mark) < 0 || f.mark == '%' && (c.field == Path || c.field == Query) {
 		return b
 	}
+	if f.mark == '+' && c.field != UserAgent { // IIS writes a plus for a space, which only there is rarely a plus
+		return b
+	}
 	at := len(f.scratch)
 	f.scratch = unescape(f.scratch, b, f.mark)
 	if f.mark == '%' && c.field == UserAgent { // CloudFront may encode it twice
@@ -222,6 +237,7 @@ const (
 
 // parse reads a line into r.
 func (f *Format) parse(line []byte, r *Record) outcome {
+	f.flaws = f.flaws[:0]
 	for range f.prefix {
 		line = bytes.TrimLeft(after(line, ' '), " ")
 	}
@@ -239,12 +255,36 @@ func (f *Format) parse(line []byte, r *Record) outcome {
 	if !f.parseTimes(r) {
 		return unread
 	}
-	r.Status = max(0, digits(status[:min(3, len(status))]))
+	r.Status = digits(status[:min(3, len(status))])
+	if r.Status < 0 && !isUnknown(status) {
+		f.flaw(Status, status, notAStatus)
+	}
+	r.Status = max(0, r.Status)
 	r.Values = r.Values[:0]
 	for _, columns := range f.wanted {
 		r.Values = append(r.Values, f.value(columns))
 	}
+	for _, i := range f.amounts {
+		r.Values[i] = f.amount(f.options.Want[i], r.Values[i])
+	}
 	return request
+}
+
+// isUnknown reports whether a number is the -1 that HAProxy and ALB log for a request that ended early.
+func isUnknown(b []byte) bool { return string(b) == "-1" }
+
+// amount returns a cost or size as digits, or nothing.
+func (f *Format) amount(field Field, text []byte) []byte {
+	if text == nil || isUnknown(text) {
+		return nil
+	}
+	at := len(f.scratch)
+	var why flaw
+	f.scratch, why = f.numbers.appendAmount(f.scratch, text)
+	if why != "" {
+		f.flaw(field, text, why)
+	}
+	return f.scratch[at:]
 }
 
 func (f *Format) parseTimes(r *Record) (ok bool) {
@@ -255,26 +295,44 @@ func (f *Format) parseTimes(r *Record) (ok bool) {
 	if f.hasMark {
 		text = f.unescaped(text, c)
 	}
-	if day, _ := f.raw(f.date); day != nil && len(text) > 2 && text[2] == ':' {
-		f.scratch = append(append(append(f.scratch[:0], day...), ' '), text...)
-		text = f.scratch
+	if day, _ := f.raw(f.date); day != nil && (byteAt(text, 1) == ':' || byteAt(text, 2) == ':') {
+		hour := before(text, ':')
+		at := len(f.scratch)
+		f.scratch = appendTwoDigits(append(append(f.scratch, day...), ' '), hour)
+		f.scratch = append(f.scratch, text[len(hour):]...)
+		text = f.scratch[at:]
 	}
 	if r.Time, ok = f.clock.parse(text); !ok {
+		f.flaw(Time, text, "") // the cause is looked for only if it is shown
 		return false
 	}
 	exact := r.Time%1e9 != 0
 	f.fractions, r.Duration = f.fractions || exact, 0
 	took, d := f.raw(f.duration)
-	if d == nil {
+	f.noDuration = f.duration != nil && (d == nil || isUnknown(took))
+	if d == nil || f.noDuration {
 		return true
 	}
-	r.Duration = parseDuration(took, cmp.Or(d.unit, f.unit, time.Second))
+	unit := cmp.Or(d.unit, f.unit, time.Second)
+	if f.wholeMS && d.unit == 0 && bytes.IndexByte(took, '.') < 0 {
+		unit = time.Millisecond
+	}
+	var why flaw
+	r.Duration, why = f.numbers.duration(took, unit)
+	if why != "" {
+		f.flaw(Duration, took, why)
+	}
 	if f.ends && !c.start {
 		back := r.Duration
-		if !f.fractions && bytes.IndexByte(text, '.') < 0 {
+		if !f.fractions && !hasFraction(text) {
 			back = back.Round(time.Second) // a millisecond must not move the request into the second before
 		}
 		r.Time = max(0, r.Time-int64(back))
 	}
 	return true
+}
+
+// hasFraction reports whether a time has a point other than those of a date such as 14.03.2026.
+func hasFraction(text []byte) bool {
+	return bytes.IndexByte(text[bytes.IndexByte(text, ':')+1:], '.') >= 0
 }

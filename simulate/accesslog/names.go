@@ -46,7 +46,7 @@ var meanings = func() map[string]meaning {
 	add(meaning{field: IP, cut: beforePort}, "client_and_port")
 	add(meaning{field: User}, "user remote_user user_id username ClientUsername cs-username consumer.username consumer.id authenticated_entity.id")
 	add(meaning{field: Method}, "method request_method request.method httpMethod cs-method ClientRequestMethod")
-	add(meaning{field: Host, cut: address}, "host http_host request.host RequestHost authority x-host-header vhost server_name domainName ClientRequestHost")
+	add(meaning{field: Host, cut: address}, "host http_host request.host RequestHost authority x-host-header cs-host vhost server_name domainName ClientRequestHost")
 	add(meaning{field: Query, cut: bareQuery}, "query args query_string cs-uri-query")
 	add(meaning{field: requestLine}, "request request_line")
 	add(meaning{field: Path, cut: pathOf}, "request_uri request.uri path RequestPath uri url cs-uri-stem resourcePath ClientRequestURI")

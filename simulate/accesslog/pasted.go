@@ -43,14 +43,11 @@ func pasted(o *Options) (*Format, error) {
 	if strings.HasPrefix(layout, "{") && name != "apache" && jsonMember.MatchString(layout) {
 		return pastedJSON(layout, *o), nil
 	}
+	layout, lost := skipJoined(layout)
 	f := newPattern(name+"-custom", layout, o)
+	f.joined = lost
 	if !f.Has(Time) {
 		return nil, fmt.Errorf("--format has no time: %s", f.Advice(Time))
-	}
-	for i, s := range f.pattern.steps[:len(f.cells)-1] {
-		if s.literal == "" {
-			return nil, fmt.Errorf("--format has nothing between its variables %d and %d: replace both with one variable", i+1, i+2)
-		}
 	}
 	return f, nil
 }

@@ -21,6 +21,7 @@ type step struct {
 	shape, next shape
 	literal     string
 	keep        bool // the literal is the start of the next variable
+	joined      bool // a number that the next variable follows at once
 }
 
 // pattern splits lines by a layout in nginx's notation. It never backtracks, and ignores what follows the layout.
@@ -53,6 +54,7 @@ func newPattern(name, layout string, o *Options) *Format {
 			if last.literal == "" && meaningOf(name).field == Path { // $host$request_uri
 				last.literal, last.keep = "/", true
 			}
+			last.joined = last.literal == ""
 		}
 		p.steps = append(p.steps, s)
 		f.addCell(name)
@@ -79,7 +81,7 @@ func (s shape) starts(b []byte) bool {
 	case number:
 		return len(b) == 0 || isDigit(b[0]) || b[0] == '-' || b[0] == '+' || b[0] == '"' || b[0] == ' '
 	case moment:
-		return isCommonTime(b) || isISOTime(b) || len(b) >= 10 && digits(b[:10]) >= 0
+		return isCommonTime(b) || isISOTime(b) || isDottedTime(b) || len(b) >= 10 && digits(b[:10]) >= 0
 	}
 	return true
 }
@@ -119,6 +121,9 @@ func (p *pattern) take(b []byte, from, to int) bool {
 
 // end returns the length of the step's value at the start of b, or -1.
 func (s *step) end(b []byte) int {
+	if s.joined {
+		return numberLength(b)
+	}
 	if s.literal == "" {
 		if s.shape == number {
 			return len(before(b, ' '))
@@ -146,6 +151,17 @@ func (s *step) end(b []byte) int {
 			return at
 		}
 	}
+}
+
+// numberLength returns the length of the number or dash at the start of b.
+func numberLength(b []byte) (n int) {
+	if byteAt(b, 0) == '-' {
+		return 1
+	}
+	for isDigit(byteAt(b, n)) || byteAt(b, n) == '.' && isDigit(byteAt(b, n+1)) {
+		n++
+	}
+	return n
 }
 
 // hasPrefix is faster than bytes.HasPrefix for the few bytes of a literal.

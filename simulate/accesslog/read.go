@@ -91,6 +91,11 @@ func (r *reader) stream(name string, packed io.Reader) error {
 	source := &salvage{content, err}
 	r.buffer.Reset(source)
 	head, err := asText(r.buffer)
+	text := r.buffer
+	if unwrap := wrapperOf(linesOf(head)); unwrap != nil {
+		text = bufio.NewReaderSize(&unwrapped{from: r.buffer, unwrap: unwrap}, bufferSize)
+		head, _ = text.Peek(bufferSize) // salvage keeps the error
+	}
 	var f *Format
 	if err == nil {
 		f, err = detect(linesOf(head), r.options)
@@ -99,7 +104,9 @@ func (r *reader) stream(name string, packed io.Reader) error {
 		if err := r.begin(name, f); err != nil {
 			return err
 		}
-		r.lines(name, f, maphash.Bytes(seed, head), source)
+		if err := r.lines(name, text, maphash.Bytes(seed, head), source); err != nil {
+			return err
+		}
 	}
 	if source.err != nil && source.err != io.EOF {
 		r.doubts.warn("truncated", "%s is cut off or damaged (%v): only the lines before that count", name, source.err)
@@ -141,8 +148,9 @@ func (r *reader) checkMap() error {
 	return fmt.Errorf("--map %s=%s: the log has no such column; it has %s", field, r.unmapped[field], r.format.names())
 }
 
-// lines reads the file in the buffer. It skips the lines that a file with the same start has delivered.
-func (r *reader) lines(name string, f *Format, start uint64, source *salvage) {
+// lines reads a file in the format that begin got. It skips the lines that a file with the same start has delivered.
+func (r *reader) lines(name string, text *bufio.Reader, start uint64, source *salvage) error {
+	f := r.format
 	first := r.starts[start]
 	if first == nil {
 		first = &original{name: name}
@@ -154,16 +162,22 @@ func (r *reader) lines(name string, f *Format, start uint64, source *salvage) {
 	had, number, inTitle := r.Requests, 0, f.header != ""
 	r.doubts.file, r.doubts.names = fileDoubts{name: name}, append(r.doubts.names, name)
 	for {
-		raw, err := r.buffer.ReadSlice('\n')
+		raw, err := text.ReadSlice('\n')
 		if len(raw) == 0 || err == io.EOF && source.err != io.EOF {
 			break
 		}
 		for err == bufio.ErrBufferFull {
 			raw = []byte("(a line of more than 1 MiB)")
-			_, err = r.buffer.ReadSlice('\n')
+			_, err = text.ReadSlice('\n')
 		}
 		line := trim(raw)
 		inTitle = inTitle && string(line) != f.header
+		if next := f.changedBy(line); next != nil && !inTitle {
+			if err := r.begin(name, next); err != nil {
+				return err
+			}
+			f, record.format = next, next
+		}
 		if number++; number <= first.lines || len(line) == 0 {
 			continue
 		}
@@ -171,6 +185,7 @@ func (r *reader) lines(name string, f *Format, start uint64, source *salvage) {
 		case result == request && line[0] != '#':
 			r.Requests++
 			r.doubts.observe(f, line, record.Time)
+			r.countFlaws(f, name, number)
 			r.each(&record)
 		case hasPrefix(raw, ` "`) && f.pattern != nil:
 			r.Continued++
@@ -178,7 +193,7 @@ func (r *reader) lines(name string, f *Format, start uint64, source *salvage) {
 			r.Other++
 		default:
 			if r.Unread++; len(r.Examples) < maxExamples {
-				r.Examples = append(r.Examples, Example{name, number, printable(line)})
+				r.Examples = append(r.Examples, Example{name, number, f.example(line)})
 			}
 		}
 	}
@@ -186,6 +201,7 @@ func (r *reader) lines(name string, f *Format, start uint64, source *salvage) {
 	r.Files = append(r.Files, File{name, f.Name, r.Requests - had})
 	r.doubts.finishFile(f, r.Requests-had)
 	_ = r.checkMap() // a later JSON file may still have the column
+	return nil
 }
 
 // noise matches comments, empty rows, and the messages that nginx, Apache, Envoy and weir write to the same stream in a container.

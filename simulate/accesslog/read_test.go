@@ -125,7 +125,7 @@ func TestErrors(t *testing.T) {
 		{Options{Format: "ngnix"}, line, "use one of alb,"},
 		{Options{Format: "envoy"}, line, "no line matches"},
 		{Options{Format: "$remote_addr"}, line, "add $msec"},
-		{Options{Format: "$msec $a$b"}, line, "nothing between"},
+		{Options{Format: "$a$msec $b"}, line, "$a$msec, whose parts"},
 		{mapping("ip=addr"), line, "no such column"},
 		{mapping("ip=addr"), weirLine, "no such column"},
 		{Options{Begin: func(string, *Format) error { return io.ErrClosedPipe }}, line, "closed pipe"},

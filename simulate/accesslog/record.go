@@ -59,7 +59,7 @@ type Record struct {
 	Time     int64         // when the request began, in Unix nanoseconds
 	Duration time.Duration // 0 if unknown
 	Status   int           // 0 if unknown
-	Values   [][]byte      // one for each of Options.Want, unescaped; empty if absent or "-"
+	Values   [][]byte      // one for each of Options.Want, unescaped; empty if absent or "-". Costs and sizes are digits
 
 	format *Format
 }
@@ -96,6 +96,7 @@ type Summary struct {
 	Examples     []Example // the first few of those
 	WholeSeconds bool      // the logged times have no fractions
 	Warnings     []Warning
+	Unknown      map[Field]*Unknown // of durations, statuses, and the costs and sizes that are wanted
 }
 
 // Share returns the share of the requests that were understood, from 0 to 1.
@@ -117,6 +118,6 @@ type Example struct {
 
 // Warning is a reason to doubt results from these logs.
 type Warning struct {
-	Kind string `json:"kind"` // sampled, repeated, made_up_times, whole_seconds, one_address, no_address, no_zone, truncated, unread or guessed
+	Kind string `json:"kind"` // sampled, repeated, made_up_times, whole_seconds, one_address, no_address, no_zone, truncated, unread, bad_value or guessed
 	Text string `json:"text"`
 }

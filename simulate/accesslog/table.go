@@ -6,14 +6,24 @@ import (
 	"time"
 )
 
+const w3cHeader = "#Fields:"
+
 // newTable returns the format of a table with this header: CSV with any usual separator, or W3C's "#Fields:". It returns nil
 // if the header names no time.
 func newTable(header []byte, separator byte, o *Options) *Format {
 	f := newFormat("csv", '"', o)
 	names := splitRow(nil, bytes.TrimLeft(header, "# "), separator)
-	if fields, ok := bytes.CutPrefix(header, []byte("#Fields:")); ok {
+	fields, w3c := bytes.CutPrefix(header, []byte(w3cHeader))
+	if w3c {
 		f.Name, f.mark, f.ends, f.clock.location = "cloudfront", '%', true, time.UTC
 		names = bytes.Fields(fields)
+	}
+	if separator == ' ' {
+		if !w3c {
+			return nil
+		}
+		f.Name, f.mark = "w3c", '+'
+		f.wholeMS = true // the standard has seconds with a fraction, and IIS has milliseconds
 	}
 	if len(names) > maxMembers {
 		return nil
@@ -24,7 +34,7 @@ func newTable(header []byte, separator byte, o *Options) *Format {
 	if !f.Has(Time) && !f.Has(date) {
 		return nil
 	}
-	f.header = string(header)
+	f.header, f.separator = string(header), separator
 	var row [][]byte
 	f.split = func(line []byte) bool {
 		row = splitRow(row[:0], line, separator)
@@ -35,6 +45,14 @@ func newTable(header []byte, separator byte, o *Options) *Format {
 		return len(row) <= len(f.cells) // more cells mean that values have shifted
 	}
 	return f
+}
+
+// changedBy returns the format that a W3C log has from this line on, or nil if it stays. IIS writes a header whenever it starts.
+func (f *Format) changedBy(line []byte) *Format {
+	if !hasPrefix(line, w3cHeader) || !strings.HasPrefix(f.header, w3cHeader) || string(line) == f.header {
+		return nil
+	}
+	return newTable(line, f.separator, f.options)
 }
 
 // splitRow appends a row's cells to the empty row, without their quotes. A misplaced quote gives no cells.

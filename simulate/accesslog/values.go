@@ -130,6 +130,10 @@ func unescape(dst, b []byte, mark byte) []byte {
 	for {
 		plain := before(b, mark)
 		dst, b = append(dst, plain...), b[len(plain):]
+		if mark == '+' && len(b) > 0 {
+			dst, b = append(dst, ' '), b[1:]
+			continue
+		}
 		if len(b) < 2 {
 			return append(dst, b...)
 		}

@@ -88,7 +88,7 @@ func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Optio
 	}
 	gw := gateway.New(options)
 	requests := proxy.New(gw, cluster)
-	quotas := quotadir.New(p, gw, identity)
+	quotas := quotadir.New(p, gw, cluster, identity)
 
 	// The configuration: the file, with the control store over it.
 	store, err := controlstore.Open(p, cluster)
@@ -107,6 +107,7 @@ func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Optio
 		Validate:   Validate,
 	})
 	store.SetApplier(a.config)
+	requests.RequireReady(a.config.Unready)
 
 	// What the gateway records and reports.
 	allSinks := new(sinks.Registry)

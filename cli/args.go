@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"weir/config"
+	"weir/internal/textfile"
 )
 
 // defaultFiles are tried in order when the command line names no configuration.
@@ -62,6 +63,18 @@ func findConfig(cmd *cobra.Command, named ...string) (config.Source, error) {
 		return config.Source{}, fmt.Errorf("standard input has more than %d MiB", maxStdin>>20)
 	}
 	return config.Source{Name: "<stdin>", Text: text, Flags: cmd.Flags()}, nil
+}
+
+// readInput returns the content of a file, or of standard input for -. Its errors name the input, and the limit if that is exceeded.
+func readInput(cmd *cobra.Command, name string, limit int64) ([]byte, error) {
+	if name != "-" {
+		return textfile.ReadFile(name, limit)
+	}
+	data, err := textfile.ReadAll(cmd.InOrStdin(), limit)
+	if err != nil {
+		return nil, fmt.Errorf("standard input: %w", err)
+	}
+	return data, nil
 }
 
 func writeJSON(w io.Writer, v any) error {

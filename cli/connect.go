@@ -26,10 +26,13 @@ type accessFlags struct {
 	note      string // goes with every write
 	tls       outbound.TLSOptions
 	tlsPrefix string // of the TLS flags' names, in a command that uses the plain names for something else
+
+	command *cobra.Command // prints warnings; may be nil
 }
 
 // addTLS adds the TLS flags. --key means --cert-key, unless c already has a --key.
 func (f *accessFlags) addTLS(c *cobra.Command) {
+	f.command = c
 	add := func(value *string, name, usage string) { c.Flags().StringVar(value, f.tlsPrefix+name, "", usage) }
 	add(&f.tls.CA, "cacert", "PEM file with the authorities to trust at the admin address (default $WEIR_CACERT)")
 	add(&f.tls.Cert, "cert", "PEM file with a client certificate for the admin address (default $WEIR_CLIENT_CERT)")
@@ -59,6 +62,7 @@ type apiFlags struct {
 	accessFlags
 	admin  string
 	client *api.Client // set by connect
+	warned bool        // that a change is not durable
 }
 
 func (f *apiFlags) add(c *cobra.Command) {
@@ -106,6 +110,9 @@ func send[In, Out any](ctx context.Context, f *apiFlags, e api.Endpoint[In, Out]
 		return api.Reply[Out]{}, unreachableError{err}
 	}
 	reply, err := e.Send(ctx, client, request)
+	if e.Method() != http.MethodGet {
+		f.warnOnce(reply.Header.Get(api.WarningHeader))
+	}
 	switch {
 	case errors.Is(err, api.ErrAddress):
 		return reply, usageError{err}
@@ -120,6 +127,14 @@ func send[In, Out any](ctx context.Context, f *apiFlags, e api.Endpoint[In, Out]
 		err = unreachableError{err}
 	}
 	return reply, err
+}
+
+// warnOnce prints the first warning about this gateway's changes.
+func (f *apiFlags) warnOnce(warning string) {
+	if warning != "" && !f.warned && f.command != nil {
+		f.warned = true
+		f.command.PrintErrln("warning:", oneLine(warning))
+	}
 }
 
 // call is send for a caller that needs only the decoded response.

@@ -92,10 +92,11 @@ func printControl(out io.Writer, v *api.ControlView) error {
 
 func controlBackupCommand() *cobra.Command {
 	var gw apiFlags
+	var force bool
 	c := &cobra.Command{
 		Use: "backup [FILE]", Short: "Save all API changes and their history", Args: args(cobra.MaximumNArgs(1)),
 		Long: `Save all API changes and their history to a file, or to standard output. Secrets stay encrypted.
-If the store is away or has lost changes, the backup holds the gateway's copy.`,
+If the store is away or has lost changes, the backup holds the gateway's copy. An empty backup never replaces a file with entries.`,
 		Example: "  weir control backup control.json",
 		RunE: func(cmd *cobra.Command, files []string) error {
 			reply, err := send(cmd.Context(), &gw, api.BackupStore, api.None{})
@@ -112,6 +113,11 @@ If the store is away or has lost changes, the backup holds the gateway's copy.`,
 				_, err = cmd.OutOrStdout().Write(reply.Body)
 				return err
 			}
+			if !force {
+				if err := checkReplaces(files[0], reply.Value); err != nil {
+					return err
+				}
+			}
 			if err := replaceFile(files[0], reply.Body); err != nil {
 				return fmt.Errorf("write %s: %w", files[0], err)
 			}
@@ -120,6 +126,7 @@ If the store is away or has lost changes, the backup holds the gateway's copy.`,
 		},
 	}
 	gw.add(c)
+	c.Flags().BoolVar(&force, "force", false, "replace a backup with entries although the store is empty")
 	return c
 }
 
@@ -152,11 +159,7 @@ Changes that the backup lacks leave the history too. Each gateway saves what it 
 		RunE: func(cmd *cobra.Command, files []string) (err error) {
 			var backup []byte
 			if len(files) > 0 {
-				if files[0] == "-" {
-					backup, err = io.ReadAll(cmd.InOrStdin())
-				} else {
-					backup, err = os.ReadFile(files[0])
-				}
+				backup, err = readInput(cmd, files[0], api.MaxBackup)
 				if err != nil {
 					return err
 				}

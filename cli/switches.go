@@ -132,8 +132,8 @@ func setSwitch(cmd *cobra.Command, gw *apiFlags, name string, edit func(*api.Swi
 	if err != nil {
 		return withoutPositions(err)
 	}
-	if !after.Durable {
-		fmt.Fprintln(cmd.ErrOrStderr(), "warning: this gateway cannot store changes, so a restart loses this one: see weir control status")
+	if !after.Durable { // an older gateway sends no warning
+		gw.warnOnce("this gateway cannot store changes, so a restart loses this one: see weir control status")
 	}
 	if isNew { // or a misspelled name would look like success
 		fmt.Fprintf(cmd.OutOrStdout(), "created a new switch, %s\n", name)

@@ -143,7 +143,7 @@ func (s *Store) write(ctx context.Context, state *State, c content) error {
 	send := func() error {
 		ctx, cancel := context.WithTimeout(ctx, writeTimeout/2)
 		defer cancel()
-		return s.log.Append(ctx, r.N, r.Data)
+		return s.append(ctx, r.N, r.Data)
 	}
 	if err = send(); errors.Is(err, ErrBehind) || errors.Is(err, ErrAway) {
 		return err

@@ -8,6 +8,7 @@ import (
 	"math"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,21 +19,25 @@ import (
 // diskPatience is how long a change waits for a disk that does not answer.
 const diskPatience = 2 * time.Second
 
+const afterLoss = "changes made through the API are then lost, unless a shared store or a backup has them"
+
 // File is the Log of a single gateway, and every gateway's copy of a shared log. The file is created by the first record.
 // If it cannot be opened, or the disk hangs, the records live in memory and Err says why.
 type File struct {
-	path string
-	err  atomic.Pointer[error]
+	path   string
+	err    atomic.Pointer[error]
+	unread error // why the records of an existing file are missing; set before the File is shared
 
 	mu      sync.Mutex // never held for longer than diskPatience
 	records []Record
 	grown   chan struct{} // closed by the next record
 	behind  bool          // records has some that the disk lacks
 
-	io     sync.Mutex // held while the disk is used
-	disk   *store.Log // nil until the file is open
-	saved  Record     // the last one on disk
-	closed atomic.Bool
+	io      sync.Mutex   // held while the disk is used
+	disk    *store.Log   // nil until the file is open
+	saved   Record       // the last one on disk
+	refused atomic.Int64 // the size of the record that the disk has refused last, until it takes one
+	closed  atomic.Bool
 }
 
 // openError marks a failure to open the file, as opposed to a failed write.
@@ -44,11 +49,28 @@ func OpenFile(path string) *File {
 	if path == "" {
 		f.setErr(errors.New("node.data_dir is empty"))
 	} else if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
-		f.records, err = f.openLocked()
-		f.setErr(err)
+		f.setErr(f.read(err == nil))
 	}
 	f.behind = f.Err() != nil
 	return f
+}
+
+// read opens the file and takes its records. Of a file that cannot be written, it takes only the records.
+func (f *File) read(exists bool) (err error) {
+	f.unread = store.CheckNotEmptied(f.path)
+	if f.unread != nil {
+		return f.unread
+	}
+	f.records, err = f.openLocked()
+	if err == nil || !exists {
+		return err
+	}
+	var readErr error
+	f.records, readErr = store.ReadLog(f.path, afterLoss)
+	if readErr != nil && !errors.Is(readErr, store.ErrLocked) { // a locked file is another gateway's
+		f.unread = readErr
+	}
+	return err
 }
 
 // Err returns why records do not reach the disk, or nil.
@@ -62,7 +84,7 @@ func (f *File) Err() error {
 func (f *File) setErr(err error) { f.err.Store(&err) }
 
 func (f *File) openLocked() ([]Record, error) {
-	disk, err := store.OpenLog(f.path, "changes made through the API are then lost, unless a shared store or a backup has them")
+	disk, err := store.OpenLog(f.path, afterLoss)
 	if err != nil {
 		return nil, err
 	}
@@ -92,8 +114,10 @@ func (f *File) Append(_ context.Context, n uint64, data []byte) error {
 		select {
 		case err = <-done:
 			if err != nil && !errors.As(err, new(openError)) {
-				return fmt.Errorf("%w: %w", ErrAway, err)
+				f.refused.Store(int64(len(data)))
+				return fmt.Errorf("%w: write %s: %w", ErrRefused, f.path, err)
 			}
+			f.refused.Store(0)
 		case <-time.After(diskPatience):
 			err = fmt.Errorf("%s: the disk has not answered for %v", f.path, diskPatience)
 		}
@@ -103,6 +127,24 @@ func (f *File) Append(_ context.Context, n uint64, data []byte) error {
 	f.records = records
 	close(f.grown)
 	f.grown = make(chan struct{})
+	return nil
+}
+
+// CheckWrite implements WriteChecker. It uses the disk only after that has refused a record.
+func (f *File) CheckWrite(context.Context) error {
+	size := f.refused.Load()
+	if size == 0 {
+		return nil
+	}
+	f.io.Lock()
+	defer f.io.Unlock()
+	if f.closed.Load() {
+		return fs.ErrClosed
+	}
+	if err := f.disk.CheckWrite(int(size)); err != nil {
+		return fmt.Errorf("%w: write %s: %w", ErrRefused, f.path, err)
+	}
+	f.refused.CompareAndSwap(size, 0)
 	return nil
 }
 
@@ -200,8 +242,17 @@ func (f *File) load() *State {
 	if err == nil {
 		return state
 	}
-	f.setErr(errors.Join(fmt.Errorf("read %s: %w", f.path, err), f.disk.Close()))
-	f.disk, f.records, f.behind = nil, nil, true
+	f.unread = fmt.Errorf("read %s: %w", f.path, err)
+	if errors.Is(err, ErrRewound) {
+		f.unread = fmt.Errorf("%s is %w: %s", f.path, store.ErrDamaged, strings.TrimPrefix(err.Error(), ErrRewound.Error()+": "))
+	}
+	f.setErr(f.unread)
+	if f.disk != nil {
+		_ = f.disk.Close() // nothing was written
+	}
+	f.disk = nil
+	f.records = nil
+	f.behind = true
 	return emptyState()
 }
 

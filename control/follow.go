@@ -37,6 +37,9 @@ func (s *Store) Sync(ctx context.Context) (*State, error) { return s.sync(ctx, f
 
 // sync also compares the log with the peers: at first, after a failure, while it is empty, and before a write that follows a pause.
 func (s *Store) sync(ctx context.Context, toWrite bool) (*State, error) {
+	if err := s.Lost(); err != nil && s.options.Shared == nil {
+		return nil, err
+	}
 	s.mu.Lock()
 	witnessed := s.trouble == nil && !s.witnessed.IsZero() && (!toWrite || time.Since(s.witnessed) < pollEvery)
 	s.mu.Unlock()
@@ -55,6 +58,9 @@ func (s *Store) sync(ctx context.Context, toWrite bool) (*State, error) {
 			s.witnessed = time.Now()
 			s.mu.Unlock()
 		}
+	}
+	if err == nil {
+		s.recovered(false)
 	}
 	if ctx.Err() == nil { // a caller that gave up says nothing about the store
 		s.report(err)
@@ -212,6 +218,7 @@ func (s *Store) Seed(records []Record) error {
 	state, err := replay(records)
 	if was := s.State(); err == nil && was.Revision == 0 {
 		s.replace(was, state)
+		s.recovered(false)
 	}
 	return err
 }

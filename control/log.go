@@ -44,6 +44,8 @@ var (
 	ErrAway = errors.New("the control store is unavailable")
 	// ErrRestoring is the ErrAway of a log that ends in the middle of a restore.
 	ErrRestoring = fmt.Errorf("%w: a restore is in progress; if it was interrupted, run it again", ErrAway)
+	// ErrRefused is the ErrAway of a store that can be read and takes no changes, as when it is full or rights are missing.
+	ErrRefused = fmt.Errorf("%w for changes", ErrAway)
 	// ErrUncertain means that a change was sent and may still take effect.
 	ErrUncertain = errors.New("the control store failed during the write, so the change may or may not take effect")
 	// ErrRewound means that the store contradicts what a gateway knows. Nothing was written.

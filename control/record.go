@@ -88,11 +88,14 @@ func (c content) encode() ([]byte, error) {
 	if err != nil || len(text) <= compressAbove {
 		return text, err
 	}
+	if len(text) > maxContent {
+		return nil, ErrTooLarge
+	}
 	var packed bytes.Buffer
 	w := gzip.NewWriter(&packed)
 	_, _ = w.Write(text) // a buffer takes everything
 	_ = w.Close()
-	if len(text) > maxContent || packed.Len() > MaxRecord {
+	if packed.Len() > MaxRecord {
 		return nil, ErrTooLarge
 	}
 	return packed.Bytes(), nil

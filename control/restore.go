@@ -103,13 +103,18 @@ func (s *Store) startEpoch(ctx context.Context, c Commit, b *Backup, end Record)
 
 	for i, data := range records {
 		ctx, cancel := context.WithTimeout(s.life, pageTimeout)
-		err := s.log.Append(ctx, h.Floor+uint64(i), data)
+		err := s.append(ctx, h.Floor+uint64(i), data)
 		cancel()
 		if errors.Is(err, ErrBehind) || errors.Is(err, ErrAway) {
 			return nil, fmt.Errorf("%w: the restore was interrupted, run it again: %w", ErrAway, err)
 		} else if err != nil {
 			return nil, fmt.Errorf("%w: run the restore again: %w", ErrUncertain, err)
 		}
+	}
+	if s.options.Shared == nil && s.Lost() != nil { // the records are in memory so far
+		s.recovered(true)
+		s.setAsideIfDue()
+		s.file.flush()
 	}
 	// The restore is committed. The next read and the next trim make up for a failure here.
 	_, _ = s.Sync(ctx)

@@ -21,6 +21,9 @@ type Options struct {
 	// It keeps a gateway without a copy from believing a store that others know to be rewound.
 	Peers func(context.Context) map[string]Position
 	Log   *slog.Logger
+	// GuardFile keeps a file that cannot be read from passing for an empty one: see [Store.Lost]. Without a shared log,
+	// changes are then refused with ErrRewound.
+	GuardFile bool
 }
 
 // Store is one gateway's view of a log. It is safe for concurrent use.
@@ -31,15 +34,20 @@ type Store struct {
 	state   atomic.Pointer[State]
 	writing chan struct{} // holds a token while this gateway writes
 	trimDue chan struct{}
+	saveDue chan struct{} // although the state is the same
 
 	contradicted atomic.Pointer[State] // the log has forked from this state, which a later trim must not hide
+
+	lost        atomic.Pointer[error]
+	replaceFile atomic.Bool // the file is to be moved away before the next write
 
 	life  context.Context
 	stop  context.CancelFunc
 	tasks sync.WaitGroup
 
 	mu        sync.Mutex // serializes new states, and guards the rest
-	trouble   error
+	trouble   error      // of the last read
+	refusal   error      // of the last write or check
 	since     time.Time
 	witnessed time.Time // when the peers last agreed with the log
 }
@@ -48,11 +56,13 @@ type Store struct {
 func Open(o Options) *Store {
 	o.History = cmp.Or(o.History, 10_000)
 	s := &Store{options: o, log: o.Shared, file: OpenFile(o.Path), writing: make(chan struct{}, 1), trimDue: make(chan struct{}, 1), since: time.Now()}
+	s.saveDue = make(chan struct{}, 1)
 	s.life, s.stop = context.WithCancel(context.Background())
 	s.state.Store(s.file.load())
 	if s.log == nil {
 		s.log = s.file
 	}
+	s.noticeLoss()
 	return s
 }
 
@@ -60,6 +70,9 @@ func Open(o Options) *Store {
 func (s *Store) Start() {
 	if s.options.Shared != nil {
 		s.tasks.Go(s.follow)
+	}
+	if log, ok := s.log.(WriteChecker); ok {
+		s.tasks.Go(func() { s.watchWrites(log) })
 	}
 	s.tasks.Go(s.save)
 	s.tasks.Go(s.trimWhenDue)
@@ -84,8 +97,8 @@ func (s *Store) Durable() bool { return s.options.Shared != nil || s.file.Err() 
 // Status is a store's health and size.
 type Status struct {
 	Position
-	Err     error     // nil, or wraps ErrAway or ErrRewound
-	Since   time.Time // when Err last changed between those three
+	Err     error     // nil, or wraps ErrAway, ErrRefused or ErrRewound
+	Since   time.Time // when Err last changed between those
 	FileErr error     // why control.db is not written
 	Entries int
 	Records int
@@ -93,7 +106,7 @@ type Status struct {
 	Trimmed time.Time // zero if never
 }
 
-// Status returns what the last read of the log found. It does not use the network.
+// Status returns what the last read and the last write of the log found. It does not use the network.
 func (s *Store) Status() Status {
 	state := s.State()
 	status := Status{Position: state.Position, FileErr: s.file.Err(), Entries: state.entries.Len(), Records: len(state.records), Trimmed: state.Trimmed}
@@ -102,7 +115,7 @@ func (s *Store) Status() Status {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	status.Err, status.Since = s.trouble, s.since
+	status.Err, status.Since = cmp.Or(s.trouble, s.refusal), s.since
 	return status
 }
 
@@ -113,12 +126,13 @@ func (s *Store) save() {
 		stopping := s.life.Err() != nil
 		state := s.State()
 		if s.options.Shared != nil {
+			s.setAsideIfDue()
 			s.file.mirror(state.records)
 		}
 		err := s.file.Err()
 		failing := err != nil && (s.options.Path != "" || state.Revision > 0)
 		switch {
-		case !failing || warned:
+		case !failing || warned || s.Lost() != nil:
 		case s.Durable():
 			s.options.Log.Warn("control.db is not written: after a restart, this gateway needs the control store or another gateway", "error", err)
 		default:
@@ -136,6 +150,7 @@ func (s *Store) save() {
 		select {
 		case <-state.replaced:
 		case <-retry:
+		case <-s.saveDue:
 		case <-s.life.Done():
 		}
 	}

@@ -26,8 +26,13 @@ type File struct {
 
 // Apply drafts all of a batch.
 func (d *Draft) Apply(b *Batch, find Endpoints) (err error) {
+	if err := b.checkSize(); err != nil {
+		return err
+	}
 	for _, name := range b.DeletePolicies {
-		err = cmp.Or(err, d.Delete(Policy, name))
+		if err := d.Delete(Policy, name); err != nil {
+			return err
+		}
 	}
 	d.putFiles(b.Policies)
 	if b.Prune {

@@ -128,7 +128,9 @@ func changedKeys(was, now *control.State) (keys []string) {
 
 // fit brings the stored values of keys into force, or else their newest versions that fit. All keys start as misfits.
 func (l *Layer) fit(keys []string, try Trial) {
-	for len(keys) > 0 {
+	keys = l.rejectSurplus(keys)
+	left := maxEffort
+	for len(keys) > 0 && left > 0 {
 		before := l.Conf
 		entries := make([]control.Entry, len(keys))
 		for i, key := range keys {
@@ -136,9 +138,9 @@ func (l *Layer) fit(keys []string, try Trial) {
 			entries[i].Key = key
 		}
 		slices.SortStableFunc(entries, func(a, b control.Entry) int { return cmp.Compare(a.Revision, b.Revision) })
-		l.admitMost(entries, try)
+		l.admitMost(entries, try, &left)
 		keys = slices.DeleteFunc(keys, func(key string) bool { return l.misfits[key].err == nil })
-		if l.Conf == before {
+		if l.Conf == before && left > 0 {
 			l.fallBack(keys, try)
 		}
 		if l.Conf == before { // otherwise an admitted entry may be the parent that another lacked
@@ -148,14 +150,17 @@ func (l *Layer) fit(keys []string, try Trial) {
 }
 
 // admitMost admits entries together or else in halves, and records why single ones fail.
-func (l *Layer) admitMost(entries []control.Entry, try Trial) {
+func (l *Layer) admitMost(entries []control.Entry, try Trial, left *effort) {
 	switch err := l.admit(entries, try); {
 	case err == nil:
 	case len(entries) == 1:
+		left.spend(l, entries)
 		l.misfits[entries[0].Key] = misfit{l.inForce(entries[0].Key), err}
+	case !left.spend(l, entries):
+		l.rejectAll(entries, err)
 	default:
-		l.admitMost(entries[:len(entries)/2], try)
-		l.admitMost(entries[len(entries)/2:], try)
+		l.admitMost(entries[:len(entries)/2], try, left)
+		l.admitMost(entries[len(entries)/2:], try, left)
 	}
 }
 
@@ -224,6 +229,9 @@ func hideQuotes(err error) {
 func label(key string) string { return strings.Replace(key, "/", " ", 1) }
 
 func fault(key, message string) error { return config.Faults{{File: label(key), Message: message}} }
+
+// HasMisfits reports whether any stored value is not in force.
+func (l *Layer) HasMisfits() bool { return len(l.misfits) > 0 }
 
 // Misfits returns the misfits in the order of their keys.
 func (l *Layer) Misfits() (all []Misfit) {

@@ -1,6 +1,7 @@
 package overlay
 
 import (
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -76,4 +77,21 @@ func Offline(base *config.Config, state *control.State) *Layer {
 		secret, _ = store.Secret(base.Node.DataDir, secret) // without it, sealed values are misfits
 	}
 	return New(base, state, secret[:], nil)
+}
+
+// Undecrypted returns the misfits that no key of this gateway opens.
+func (l *Layer) Undecrypted() (entries []control.Entry) {
+	for _, key := range slices.Sorted(maps.Keys(l.misfits)) {
+		e := l.State.Get(key)
+		if _, err := l.keys.open(key, e.Value); err != nil {
+			entries = append(entries, e)
+		}
+	}
+	return entries
+}
+
+// StillUndecrypted reports whether the store still has an entry from Undecrypted, and no key opens it.
+func (l *Layer) StillUndecrypted(e control.Entry) bool {
+	_, err := l.keys.open(e.Key, e.Value)
+	return err != nil && l.State.Get(e.Key).Value == e.Value
 }

@@ -14,7 +14,10 @@ import (
 // Policy is the kind of policy/NAME: the keys that were written, as canonical JSON without the name.
 const Policy Kind = "policy"
 
-const maxPolicies = 10_000
+const (
+	maxPolicies   = 10_000
+	maxFileFaults = 1000 // of one batch
+)
 
 var policyKind = kindSpec{
 	prefix:     Policy,
@@ -166,6 +169,9 @@ func (p *Plan) Touched() *config.Config {
 // putFiles goes on after a fault, so that one answer has the faults of all files.
 func (d *Draft) putFiles(files []File) {
 	for i, f := range files {
+		if len(d.faults) >= maxFileFaults {
+			return
+		}
 		file, text := cmp.Or(f.File, fmt.Sprintf("policies[%d]", i)), []byte(f.Text)
 		name := config.ExtraName(text)
 		key := Policy.key(name)

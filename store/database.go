@@ -219,7 +219,7 @@ func (s *database) doubt(id int, err error) error {
 }
 
 func (s *database) damaged(err error) error {
-	return fmt.Errorf("%s is damaged (%w): move it away and restart the gateway to create a new one; %s", s.path, err, s.lost)
+	return fmt.Errorf("%s is %w (%w): move it away and restart the gateway to create a new one; %s", s.path, ErrDamaged, err, s.lost)
 }
 
 func number(n int64) []byte { return binary.BigEndian.AppendUint64(nil, uint64(n)) }

@@ -11,7 +11,10 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-var logName = []byte("log")
+var (
+	logName   = []byte("log")
+	trialName = []byte("trial") // exists only during CheckWrite
+)
 
 // Log is a file of numbered records. It is safe for concurrent use.
 //
@@ -28,6 +31,9 @@ type LogRecord struct {
 // OpenLog opens or creates a log, with the locking and checks of [Open]. lost tells the reader of an error what moving the file away costs.
 func OpenLog(path, lost string) (*Log, error) {
 	l := &Log{database{path: path, name: "log", lost: lost}}
+	if err := l.create(); err != nil {
+		return nil, err
+	}
 	if err := l.open(); err != nil {
 		return nil, err
 	}
@@ -97,6 +103,21 @@ func (l *Log) Write(dropFrom, dropTo uint64, records ...LogRecord) error {
 		}
 		return nil
 	})
+}
+
+// CheckWrite writes size bytes and removes them again, to learn whether a record of that size would fit.
+func (l *Log) CheckWrite(size int) error {
+	err := l.update(func(tx *bbolt.Tx) error {
+		b, err := tx.CreateBucketIfNotExists(trialName)
+		if err != nil {
+			return err
+		}
+		return b.Put(trialName, make([]byte, size+pageSize))
+	})
+	if err != nil {
+		return err
+	}
+	return l.update(func(tx *bbolt.Tx) error { return tx.DeleteBucket(trialName) })
 }
 
 // Close closes and unlocks the file.

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"sync/atomic"
 	"time"
+
+	"go.etcd.io/bbolt"
 )
 
 const (
@@ -42,6 +44,9 @@ func Open(dir string) (*Store, error) {
 		days:     map[policyID]int64{},
 		touched:  map[policyID]struct{}{},
 	}
+	if err := s.create(); err != nil {
+		return nil, err
+	}
 	if err := s.open(); err != nil {
 		return nil, err
 	}
@@ -53,6 +58,20 @@ func Open(dir string) (*Store, error) {
 func (s *Store) Close() error {
 	err := s.flush()
 	return s.close(err)
+}
+
+// HasRecords reports whether any policy has a [Record].
+func (s *Store) HasRecords() (has bool, err error) {
+	err = s.view(func(tx *bbolt.Tx) error {
+		return tx.ForEach(func(name []byte, b *bbolt.Bucket) error {
+			if len(name) == len(policyID{}) && b != nil {
+				first, _ := b.Cursor().First()
+				has = has || first != nil
+			}
+			return nil
+		})
+	})
+	return has, err
 }
 
 // Skipped returns the number of invalid records that Load has skipped.

@@ -153,7 +153,7 @@ func (c *client) post(ctx context.Context, endpoint, method string, request obje
 	}
 	res, err := c.transport.RoundTrip(req)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", endpoint, err)
+		return nil, fmt.Errorf("%s: %w%s", endpoint, err, c.likelyCause(endpoint, err))
 	}
 	if res.StatusCode != http.StatusOK {
 		defer res.Body.Close()

@@ -7,6 +7,7 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
+	"errors"
 	"net"
 	"os"
 	"path/filepath"
@@ -14,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"weir/control"
 	"weir/control/conform"
 	"weir/tests/servers"
 )
@@ -46,6 +48,7 @@ func TestCertificatesAndPasswords(t *testing.T) {
 	}
 	conform.Refuses(t, open(t, Options{}, e.URL), 1, "unknown authority")
 	conform.Refuses(t, as("", "right"), 1, e.URL)
+	conform.Refuses(t, open(t, Options{}, strings.Replace(e.URL, "https:", "http:", 1)), 1, "write https://")
 	conform.Appends(t, as(named, "unused"), 1)
 
 	for _, command := range []string{"user add root:root", "user grant-role root root", "user add weir:right", "role add weir",
@@ -56,7 +59,12 @@ func TestCertificatesAndPasswords(t *testing.T) {
 	conform.Refuses(t, as(named, "right"), 2, "without a common name")
 	conform.Refuses(t, as(nameless, "wrong"), 2, "control.password")
 	conform.Refuses(t, l, 2, "needs readwrite")
+	for _, command := range []string{"role add reader", "role grant-permission reader --prefix read /weir/", "user grant-role weir reader"} {
+		e.Ctl(strings.Fields("--user=root:root " + command)...)
+	}
+	wantCheck(t, l, control.ErrRefused)
 	e.Ctl("--user=root:root", "user", "grant-role", "weir", "weir")
+	wantCheck(t, l, nil)
 	conform.Wakes(t, l, 2, func() { conform.Appends(t, l, 2) })
 
 	// Each use extends a token, so the test cannot poll for its expiry.
@@ -69,5 +77,21 @@ func TestCertificatesAndPasswords(t *testing.T) {
 	}
 	if err := l.Trim(t.Context(), 3); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestLikelyCause(t *testing.T) {
+	for _, c := range []struct{ endpoint, cert, err, want string }{
+		{"https://e", "", "remote error: tls: bad certificate", "set control.cert"},
+		{"https://e", "", "remote error: tls: certificate required", "set control.cert"},
+		{"https://e", "c.pem", "remote error: tls: bad certificate", "--trusted-ca-file"},
+		{"http://e", "", `malformed HTTP response "\x15\x03\x01\x00\x02"`, "write https://"},
+		{"http://e", "", `malformed HTTP response "\x00\x00\x06\x04"`, "--listen-client-http-urls"},
+		{"https://e", "", "tls: first record does not look like a TLS handshake", "write http://"},
+	} {
+		client := &client{options: Options{Cert: c.cert}}
+		if got := client.likelyCause(c.endpoint, errors.New(c.err)); !strings.Contains(got, c.want) {
+			t.Errorf("%s: got %q, want %q", c.err, got, c.want)
+		}
 	}
 }

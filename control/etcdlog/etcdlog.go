@@ -107,7 +107,7 @@ func (l *Log) Append(ctx context.Context, n uint64, data []byte) error {
 	if e, ok := errors.AsType[*refusal](err); ok && e.final() {
 		// etcd may apply the write that fills it, and still answer that it has no space.
 		if now, readErr := l.head(ctx); readErr == nil && now.last < n {
-			return fmt.Errorf("%w: %w", control.ErrAway, err)
+			return fmt.Errorf("%w: %w", control.ErrRefused, err)
 		}
 	}
 	return err

@@ -84,6 +84,7 @@ func TestNoSpace(t *testing.T) {
 		last++
 	}
 	conform.Refuses(t, l, last+1, "alarm disarm")
+	wantCheck(t, l, control.ErrRefused)
 	conform.EndsAt(t, l, last)
 	if err := l.Trim(t.Context(), last); err != nil {
 		t.Fatal(err)
@@ -92,6 +93,11 @@ func TestNoSpace(t *testing.T) {
 	e.Ctl("compact", "--physical", fmt.Sprint(revision))
 	e.Ctl("defrag")
 	e.Ctl("alarm", "disarm")
+	before, _ := e.Status()
+	wantCheck(t, l, nil)
+	if after, _ := e.Status(); after != before {
+		t.Errorf("the check has moved etcd from revision %d to %d", before, after)
+	}
 	conform.Appends(t, l, last+1)
 }
 
@@ -100,5 +106,12 @@ func TestOtherServersAreNoEmptyLog(t *testing.T) {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "{}", status) }))
 		conform.Refuses(t, open(t, Options{}, server.URL), 1, advice)
 		server.Close()
+	}
+}
+
+func wantCheck(t *testing.T, l *Log, want error) {
+	t.Helper()
+	if err := l.CheckWrite(t.Context()); !errors.Is(err, want) {
+		t.Errorf("CheckWrite: %v, want %v", err, want)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 )
 
@@ -56,4 +57,33 @@ func (e *refusal) Error() string {
 		return e.Message + ": use the client URL of etcd 3.4 or later, with enable-grpc-gateway: true"
 	}
 	return e.Message
+}
+
+// likelyCause returns advice to append to the error of a request that got no response, or "". Neither crypto/tls nor net/http
+// has types for these errors.
+func (c *client) likelyCause(endpoint string, err error) string {
+	says := func(texts ...string) bool {
+		return slices.ContainsFunc(texts, func(text string) bool { return strings.Contains(err.Error(), text) })
+	}
+	plain := strings.HasPrefix(endpoint, "http://")
+	refusesCertificate := says("tls: bad certificate", "tls: certificate required", "tls: unknown certificate", "tls: expired certificate")
+	switch {
+	case refusesCertificate && c.options.Cert == "":
+		return ": etcd wants a client certificate: set control.cert and control.key"
+	case refusesCertificate:
+		return ": etcd refuses the client certificate in control.cert: it must be valid now, allow client authentication, " +
+			"and come from an authority in etcd's --trusted-ca-file"
+	case says("malformed HTTP") && plain && says(`"\x15\x03`):
+		return ": etcd speaks TLS there: write https:// in control.etcd"
+	case says("malformed HTTP"):
+		return ": this port speaks only gRPC, TLS or another protocol: check the scheme in control.etcd, and name etcd's client port, " +
+			"or that of --listen-client-http-urls if it is set"
+	case says("does not look like a TLS handshake"):
+		return ": etcd speaks no TLS there: write http:// in control.etcd"
+	case says("x509: certificate signed by unknown authority"):
+		return ": put the authority of etcd's certificate in control.ca"
+	case plain && says("EOF", "connection reset"):
+		return ": if etcd is running, it may speak TLS there: write https:// in control.etcd"
+	}
+	return ""
 }

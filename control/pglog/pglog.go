@@ -38,6 +38,7 @@ type Log struct {
 	db, waiter *postgres.DB
 	fleet      []byte
 	hasTable   atomic.Bool               // polling a missing table would fill the server's log with errors
+	refused    atomic.Bool               // the server has refused the last record
 	foundAt    atomic.Pointer[time.Time] // nil while no schema is known to have records of the fleet
 }
 
@@ -92,9 +93,13 @@ func (l *Log) insert(ctx context.Context, n uint64, data []byte) error {
 		return control.ErrBehind
 	case code == postgres.UniqueViolation, code == postgres.SerializationFailure: // a stricter isolation level hid the other writer's row
 		return control.ErrBehind
+	case isRefusal(err):
+		l.refused.Store(true)
+		return fmt.Errorf("%w: %w", control.ErrRefused, err)
 	case err != nil:
 		return fmt.Errorf("%w: %w", control.ErrAway, err)
 	}
+	l.refused.Store(false)
 	return nil
 }
 

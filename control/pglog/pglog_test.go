@@ -33,6 +33,7 @@ func TestPostgres(t *testing.T) {
 	run("conformance", conformance)
 	run("first writers", firstWriters)
 	run("limited role", limitedRole)
+	run("refused writes", refusedWrites)
 	run("bad network", badNetwork)
 	run("pooler", pooler)
 	run("second fleet", secondFleet)
@@ -97,6 +98,37 @@ func limitedRole(t *testing.T, pg *servers.Postgres) {
 		t.Error(err)
 	}
 	conform.EndsAt(t, open(t, pg.DSN, "sample"), 7) // another fleet is untouched
+}
+
+func refusedWrites(t *testing.T, pg *servers.Postgres) {
+	pg.SQL("CREATE ROLE writer LOGIN; REVOKE CREATE ON SCHEMA public FROM PUBLIC")
+	dsn := strings.Replace(pg.DSN, "weir@", "writer@", 1)
+	l := open(t, dsn, "weir")
+	refuses := func(l *Log, text string) {
+		t.Helper()
+		if err := l.CheckWrite(t.Context()); !errors.Is(err, control.ErrRefused) || !strings.Contains(err.Error(), text) {
+			t.Errorf("CheckWrite: %v, want %q", err, text)
+		}
+	}
+	refuses(l, "may not create")
+	pg.SQL(schema + "; GRANT SELECT ON weir_control TO writer")
+	refuses(l, "may not insert")
+	pg.SQL("GRANT INSERT ON weir_control TO writer")
+	conform.Appends(t, l, 1)
+
+	pg.SQL("ALTER TABLE weir_control ADD CONSTRAINT no_room CHECK (n < 2)") // as a full disk, it shows only in a write
+	conform.Refuses(t, l, 2, "no_room")
+	refuses(l, "no_room")
+	pg.SQL("ALTER TABLE weir_control DROP CONSTRAINT no_room")
+	if err := l.CheckWrite(t.Context()); err != nil {
+		t.Errorf("CheckWrite after the repair: %v", err)
+	}
+	conform.EndsAt(t, l, 1)
+
+	pg.SQL("ALTER ROLE writer SET default_transaction_read_only = on")
+	if err := open(t, dsn, "weir").CheckWrite(t.Context()); err == nil || !strings.Contains(err.Error(), "read") {
+		t.Errorf("CheckWrite of a read-only server: %v", err)
+	}
 }
 
 func badNetwork(t *testing.T, pg *servers.Postgres) {

@@ -62,6 +62,7 @@ type disk struct {
 	dir           string
 	file          *store.Log
 	failed        atomic.Pointer[error]
+	refused       atomic.Int64 // bytes of the write that failed
 
 	mu    sync.Mutex
 	state state
@@ -151,6 +152,9 @@ func (d *disk) err() error {
 func (d *disk) write(dropFrom, dropTo uint64, records ...store.LogRecord) error {
 	if d.err() == nil {
 		if err := d.file.Write(dropFrom, dropTo, records...); err != nil {
+			for _, r := range records {
+				d.refused.Add(int64(len(r.Data)))
+			}
 			d.failed.Store(new(fmt.Errorf("write to %s: %w", d.dir, err)))
 		}
 	}

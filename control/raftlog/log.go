@@ -57,6 +57,7 @@ type Log struct {
 	// Only the supervisor uses these.
 	disk    *disk
 	retryAt time.Time // for an unusable directory
+	refused int64     // bytes that it must take before it counts as usable again
 
 	mu      sync.Mutex
 	members []string // sorted

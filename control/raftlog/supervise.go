@@ -3,6 +3,7 @@ package raftlog
 import (
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -97,10 +98,26 @@ func (l *Log) tendDisk(s *survey) {
 		return
 	}
 	var err error
-	if l.disk, err = openDisk(o.Dir, o.Name); err == nil && l.disk.state.Group != "" {
+	l.disk, err = openDisk(o.Dir, o.Name)
+	if err == nil {
+		err = l.checkRoom()
+	}
+	if err == nil && l.disk.state.Group != "" {
 		err = l.start()
 	}
 	l.setDiskErr(err)
+}
+
+// checkRoom repeats the size of a failed write. A full disk opens and serves reads, so the member would seem healthy.
+func (l *Log) checkRoom() error {
+	if l.refused == 0 {
+		return nil
+	}
+	if err := l.disk.file.CheckWrite(int(l.refused)); err != nil {
+		return fmt.Errorf("write to %s: %w", l.options.Dir, err)
+	}
+	l.refused = 0
+	return nil
 }
 
 func (l *Log) start() error {
@@ -124,6 +141,9 @@ func (l *Log) setDiskErr(err error) {
 		l.options.Log.Error("the raft directory is unusable: this gateway serves requests and follows changes, but does not vote", "error", err)
 	}
 	l.retryAt = time.Now().Add(diskRetry)
+	if l.disk != nil {
+		l.refused = max(l.refused, l.disk.refused.Load())
+	}
 	_ = l.closeDisk() // err says more
 }
 

@@ -34,6 +34,7 @@ var (
 		Audit:   "restore the control store",
 		MaxBody: MaxBackup,
 		Media:   []string{mediaJSON, anyMedia},
+		AtOnce:  2, // each may take MaxBackup several times over
 	})
 
 	AcceptStore = endpoint[None, StoreReplaced](Spec{
@@ -44,7 +45,7 @@ var (
 	})
 )
 
-// WarningHeader says why a backup may lack changes.
+// WarningHeader says why a backup may lack changes, or that a restart loses a change.
 const WarningHeader = "Weir-Warning"
 
 // BackupRoute returns the route of BackupStore.
@@ -102,6 +103,7 @@ type StoreReplaced struct {
 const (
 	HealthOK          = "ok"
 	HealthAway        = "away"
+	HealthRefusing    = "refusing" // the store can be read, and takes no changes
 	HealthRewound     = "rewound"
 	HealthUnreachable = "unreachable" // the gateway itself did not answer
 )

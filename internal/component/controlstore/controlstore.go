@@ -54,7 +54,7 @@ func Open(p component.Process, f *fleet.Fleet) (*Store, error) {
 	if err := b.openExternal(p.Conf, p.Log); err != nil {
 		return nil, err
 	}
-	o := control.Options{Path: b.path("control.db"), History: b.conf.History, Shared: b.external, Log: p.Log}
+	o := control.Options{Path: b.path("control.db"), History: b.conf.History, Shared: b.external, Log: p.Log, GuardFile: true}
 	if b.conf.Backend() == "raft" {
 		b.raft = raftlog.Open(raftlog.Options{
 			Name:    b.node,

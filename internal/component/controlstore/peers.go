@@ -90,7 +90,8 @@ func (s *Store) seed(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, seedTimeout)
 	defer cancel()
 	peers := slices.DeleteFunc(s.sharingPeers(ctx), func(g api.ControlGateway) bool { return g.Revision == 0 })
-	if i := slices.IndexFunc(peers, func(g api.ControlGateway) bool { return g.Health == api.HealthOK }); i >= 0 {
+	follows := func(g api.ControlGateway) bool { return g.Health == api.HealthOK || g.Health == api.HealthRefusing }
+	if i := slices.IndexFunc(peers, follows); i >= 0 {
 		log := peers[i].Log // a peer with another log has brought a copy from elsewhere
 		peers = slices.DeleteFunc(peers, func(g api.ControlGateway) bool { return g.Log != log })
 	}

@@ -34,11 +34,19 @@ func (s *Store) self(status control.Status) api.ControlGateway {
 		g.Health = api.HealthAway
 		g.Error = status.Err.Error()
 	}
+	if errors.Is(status.Err, control.ErrRefused) {
+		g.Health = api.HealthRefusing
+	}
 	if errors.Is(status.Err, control.ErrRewound) {
 		g.Health = api.HealthRewound
 	}
 	if status.FileErr != nil && s.backend.dir != "" { // an empty node.data_dir is a choice
 		g.FileError = cmp.Or(s.hung, status.FileErr).Error()
+	}
+	if s.backend.raft != nil && g.Error == "" {
+		if err := s.backend.raft.Status().Err; err != nil {
+			g.Error = "this member does not vote: " + err.Error()
+		}
 	}
 	return g
 }
@@ -81,7 +89,7 @@ func (s *Store) view(c *api.Call, q api.ControlQuery) (api.ControlView, error) {
 	for _, w := range s.tableWarnings() {
 		warn(&v, "control.postgres: %s", w)
 	}
-	if slices.ContainsFunc(v.Gateways, rewound) {
+	if slices.ContainsFunc(v.Gateways, rewound) && s.store.Lost() == nil { // that error has its own advice
 		warn(&v, "run `weir control restore` if the gateways are right, or `weir control accept` if the store is")
 	}
 	return v, nil
@@ -105,7 +113,7 @@ func (s *Store) addRaft(v *api.ControlView, self api.ControlGateway, local bool)
 	if raft.Waiting != "" && !strings.Contains(self.Error, raft.Waiting) {
 		warn(v, "raft: %s", raft.Waiting)
 	}
-	if raft.Err != nil {
+	if raft.Err != nil && !strings.Contains(self.Error, raft.Err.Error()) {
 		warn(v, "raft: %v", raft.Err)
 	}
 }
@@ -124,7 +132,7 @@ func warnAbout(v *api.ControlView, g api.ControlGateway) {
 	if g.Error != "" {
 		warn(v, "%s: %s", g.Name, g.Error)
 	}
-	if g.FileError != "" {
+	if g.FileError != "" && !strings.Contains(g.Error, strings.TrimPrefix(g.FileError, "open log: ")) {
 		warn(v, "%s does not write control.db: %s", g.Name, g.FileError)
 	}
 	for _, m := range g.Misfits {

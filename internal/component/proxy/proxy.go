@@ -2,6 +2,7 @@
 package proxy
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,10 +24,14 @@ type Proxy struct {
 	component.Base
 	gateway *gateway.Gateway
 	fleet   *fleet.Fleet
+	unready func() string
 }
 
 // New returns the component for gw.
 func New(gw *gateway.Gateway, f *fleet.Fleet) *Proxy { return &Proxy{gateway: gw, fleet: f} }
+
+// RequireReady keeps the gateway unready while why returns a reason. Call it once, while the gateway is being built.
+func (p *Proxy) RequireReady(why func() string) { p.unready = why }
 
 // Run implements component.Component.
 func (p *Proxy) Run(ctx context.Context) { p.gateway.Run(ctx) }
@@ -79,7 +84,7 @@ func (p *Proxy) redisStats() (telemetry.StoreStats, bool) {
 // Routes implements component.Component.
 func (p *Proxy) Routes() []api.Route {
 	return []api.Route{
-		api.Readiness(p.gateway.Unready),
+		api.Readiness(func() string { return cmp.Or(p.gateway.Unready(), p.unready()) }),
 		api.Show(api.ListRoutes, func() []explain.RouteView { return explain.Routes(p.gateway.Snapshot()) }),
 		api.Show(api.GetRedis, p.redis),
 		api.Handle(api.Explain, p.explain),

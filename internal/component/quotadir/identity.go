@@ -23,6 +23,7 @@ const diskTimeout = 5 * time.Second
 type Identity struct {
 	Secret     [16]byte // keys the gateway's hashes
 	formerName string   // of the gateway that used the directory last, if known
+	secretLost bool     // the directory has a quota.db and no secret
 }
 
 // ReadIdentity reads the node's secret from its directory, or makes a new one. Without quotas it writes nothing and
@@ -43,6 +44,9 @@ func ReadIdentity(conf *config.Config, log *slog.Logger) (Identity, error) {
 	}
 	switch {
 	case err == nil:
+		if kept.secretLost {
+			log.Warn("the node's secret is missing, so hashed payers get other names unless usage.hash_key is set", "file", filepath.Join(dir, "secret"))
+		}
 		return kept, nil
 	case required:
 		return fresh, err
@@ -53,10 +57,17 @@ func ReadIdentity(conf *config.Config, log *slog.Logger) (Identity, error) {
 
 // readIdentity returns fresh if dir has no secret. If save is set, it writes that secret there.
 func readIdentity(dir string, fresh Identity, save bool) (Identity, error) {
-	if _, err := os.Stat(filepath.Join(dir, "secret")); err != nil && !save {
-		if errors.Is(err, fs.ErrNotExist) {
-			return fresh, nil
-		}
+	_, err := os.Stat(filepath.Join(dir, "secret"))
+	missing := errors.Is(err, fs.ErrNotExist)
+	if _, noQuotas := os.Stat(filepath.Join(dir, quotaFile)); missing && noQuotas == nil {
+		fresh.secretLost = true
+		fresh.formerName = report.LastName(dir)
+		return fresh, nil // a new secret is saved once the quotas have proved not to need the old one
+	}
+	if missing && !save {
+		return fresh, nil
+	}
+	if err != nil && !save {
 		return fresh, err
 	}
 	secret, err := store.Secret(dir, fresh.Secret)

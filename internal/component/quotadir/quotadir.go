@@ -4,11 +4,11 @@ package quotadir
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"math"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 
 	"weir/config"
 	"weir/fleet"
@@ -16,7 +16,7 @@ import (
 	"weir/gateway/quota"
 	"weir/internal/api"
 	"weir/internal/component"
-	"weir/store"
+	"weir/internal/rpc"
 )
 
 // Dir is the component. Calls of Load must not overlap.
@@ -24,14 +24,22 @@ type Dir struct {
 	component.Base
 	process  component.Process
 	gateway  *gateway.Gateway
+	fleet    *fleet.Fleet
 	identity Identity
 	path     string // empty until a quota needs the store
 	unusable string // a directory that windows alone don't try again
+
+	failure atomic.Pointer[error]
+	awaited atomic.Pointer[string] // the directory whose emptied file waits for the counts of another gateway
 }
 
 // New returns the component for gw's counts. It touches no disk.
-func New(p component.Process, gw *gateway.Gateway, identity Identity) *Dir {
-	return &Dir{process: p, gateway: gw, identity: identity}
+func New(p component.Process, gw *gateway.Gateway, f *fleet.Fleet, identity Identity) *Dir {
+	d := &Dir{process: p, gateway: gw, fleet: f, identity: identity}
+	rpc.Serve(f, intactMethod, func(context.Context, rpc.None) (bool, error) {
+		return gw.Snapshot() != nil && d.Unready() == "", nil
+	})
+	return d
 }
 
 // IsQuota reports whether p is a quota that counts.
@@ -88,9 +96,14 @@ func (d *Dir) open(ctx context.Context, conf *config.Config) (opened bool, err e
 	quotas := d.gateway.Policies.Quotas
 	err = quotas.Open(ctx, func() (quota.Store, error) {
 		quotas.SetGateway(fleet.ID(cmp.Or(d.identity.formerName, conf.Node.Name)))
-		return openStore(dir, d.identity.Secret)
+		return d.openStore(dir, conf)
 	})
 	if err != nil && required {
+		select {
+		case <-d.process.Started: // the change that wants a quota is refused
+		default:
+			d.failure.Store(new(err))
+		}
 		return false, fmt.Errorf("%w: quotas cannot be kept in %s: %w", api.ErrUnavailable, dir, err)
 	}
 	if err != nil {
@@ -99,22 +112,8 @@ func (d *Dir) open(ctx context.Context, conf *config.Config) (opened bool, err e
 		return false, nil
 	}
 	d.path = filepath.Clean(dir)
+	d.failure.Store(nil)
 	return true, nil
-}
-
-func openStore(dir string, secret [16]byte) (quota.Store, error) {
-	kept, err := store.Secret(dir, secret)
-	if err != nil {
-		return nil, err
-	}
-	if kept != secret {
-		return nil, errors.New("they were saved under another secret than this process uses: restart it")
-	}
-	s, err := store.Open(dir)
-	if err != nil {
-		return nil, err // and not s, which would be an interface that is not nil
-	}
-	return s, nil
 }
 
 // release closes a store that was opened for a configuration that did not become active.

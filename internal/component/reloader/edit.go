@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"weir/config"
 	"weir/control"
@@ -54,6 +55,7 @@ func (r *Reloader) Edit(w *api.Write, action, detail string, edit func(*overlay.
 	plan.Warnings = append(plan.Warnings, anew...)
 	plan.Durable = r.Durable()
 	if commit != nil {
+		r.warnUnlessDurable(w)
 		plan.ID = commit.Revision
 		plan.Log = r.options.Store.State().Log
 	}
@@ -67,8 +69,20 @@ func (r *Reloader) Annotate(w *api.Write, action, detail string, edit control.Ed
 	if commit != nil {
 		r.ApplyStore()
 		w.SetRevision(commit.Revision)
+		r.warnUnlessDurable(w)
 	}
 	return err
+}
+
+// warnUnlessDurable tells the author of a change that a restart loses it.
+func (r *Reloader) warnUnlessDurable(w *api.Write) {
+	if r.Durable() {
+		return
+	}
+	if err := r.options.Store.Status().FileErr; err != nil {
+		cause := strings.Join(strings.Fields(err.Error()), " ")
+		w.Warn("the change is in force but not durable, so a restart loses it: control.db is not written: " + cause)
+	}
 }
 
 // tryPlan reports whether this gateway can run a plan, and which counts would start anew. It leaves out the untouched

@@ -3,7 +3,6 @@ package reloader
 import (
 	"cmp"
 	"crypto/sha256"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -11,6 +10,8 @@ import (
 
 	"weir/config"
 	"weir/internal/api"
+	"weir/internal/filewatch"
+	"weir/internal/textfile"
 	"weir/overlay"
 	"weir/telemetry"
 )
@@ -18,6 +19,8 @@ import (
 const (
 	byWatcher = "file change"
 	bySecret  = "secret file"
+
+	maxFile = filewatch.MaxSize // a larger file is refused when it is loaded
 )
 
 // Activate makes the file that the gateway was started with its first configuration.
@@ -52,7 +55,7 @@ func (r *Reloader) applyLocked(file *config.Config) (warnings config.Faults, err
 func (r *Reloader) fileChanged() {
 	r.loading.Lock()
 	defer r.loading.Unlock()
-	text, err := os.ReadFile(r.options.Source.Name)
+	text, err := textfile.ReadFile(r.options.Source.Name, maxFile)
 	if err != nil || r.lastFile != sha256.Sum256(text) {
 		_, _ = r.reloadLocked(&api.Write{From: byWatcher}) // it has logged any error
 	}
@@ -67,7 +70,7 @@ func (r *Reloader) Reload(w *api.Write) (*api.Reloaded, error) {
 
 func (r *Reloader) reloadLocked(w *api.Write) (*api.Reloaded, error) {
 	source := r.options.Source
-	if text, err := os.ReadFile(source.Name); err == nil {
+	if text, err := textfile.ReadFile(source.Name, maxFile); err == nil {
 		r.lastFile = sha256.Sum256(text)
 	}
 	previousFile := r.Active().Base

@@ -52,6 +52,9 @@ type Reloader struct {
 	onInstall  []func()
 	began      time.Time
 
+	beganLost   bool                            // control.db could not be read
+	undecrypted atomic.Pointer[[]control.Entry] // at the start
+
 	// loading allows one configuration to be prepared at a time. It is never held while waiting for the control store.
 	loading  sync.Mutex
 	lastFile [sha256.Size]byte // when it was last read; guarded by loading, like untold
@@ -73,6 +76,7 @@ type Active struct {
 // New returns a Reloader without an active configuration.
 func New(p component.Process, o Options) *Reloader {
 	r := &Reloader{process: p, options: o, began: time.Now(), committing: make(chan struct{}, 1)}
+	r.beganLost = o.Store.Lost() != nil
 	r.lastReload.Store(new(telemetry.ConfigInfo))
 	return r
 }

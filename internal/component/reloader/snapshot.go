@@ -128,6 +128,7 @@ func (r *Reloader) publish(l *overlay.Layer) {
 	})
 	if was == nil {
 		r.logNews(nil, nil, l)
+		r.noticeLostSecret(l)
 		return
 	}
 	r.logNews(was.Conf.StoredWarnings(), was.Misfits(), l)

@@ -1,0 +1,137 @@
+package quotadir
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"weir/config"
+	"weir/gateway/quota"
+	"weir/internal/backoff"
+	"weir/internal/rpc"
+	"weir/store"
+)
+
+const (
+	quotaFile = "quota.db"
+	// emptiedFile stands beside a quota.db that was found empty, until another gateway has supplied the counts.
+	emptiedFile = "quota.db.emptied"
+
+	reset = "to restart all quota usage from zero, remove it and restart the gateway"
+
+	askEvery = time.Second
+)
+
+// intactMethod asks a gateway whether it has its counts.
+var intactMethod = rpc.Method[rpc.None, bool]{Topic: "quotas.intact", Request: rpc.Empty(), Response: rpc.JSON[bool]()}
+
+// Failure returns why the quotas' file could not be opened at the start, until it has been opened.
+func (d *Dir) Failure() error {
+	if err := d.failure.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+// Unready says why the gateway lacks its counts, or returns "".
+func (d *Dir) Unready() string {
+	dir := d.awaited.Load()
+	if dir == nil {
+		return ""
+	}
+	return fmt.Sprintf("%s was emptied, and no other gateway has supplied its counts yet: start one that has them; or, %s",
+		filepath.Join(*dir, quotaFile), reset)
+}
+
+// openStore opens the store in dir, unless it has lost counts that conf needs.
+func (d *Dir) openStore(dir string, conf *config.Config) (quota.Store, error) {
+	if err := d.checkNotEmptied(dir, conf); err != nil {
+		return nil, err
+	}
+	s, err := store.Open(dir)
+	if err != nil {
+		return nil, err // and not s, which would be an interface that is not nil
+	}
+	if err := d.keepSecret(dir, s); err != nil {
+		return nil, errors.Join(err, s.Close())
+	}
+	return s, nil
+}
+
+// checkNotEmptied refuses an emptied file, unless other gateways have all its quotas. Then the gateway waits for one of them.
+func (d *Dir) checkNotEmptied(dir string, conf *config.Config) error {
+	path := filepath.Join(dir, quotaFile)
+	marker := filepath.Join(dir, emptiedFile)
+	if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) || !HasQuota(conf) {
+		_ = os.Remove(marker) // a reset; there is seldom one to remove
+		return nil
+	}
+	if _, err := os.Stat(marker); err != nil && store.CheckNotEmptied(path) == nil {
+		return nil
+	}
+	hasOwn := slices.ContainsFunc(conf.Policies, func(p config.Policy) bool { return IsQuota(p) && p.Scope == "local" })
+	if hasOwn || d.fleet == nil {
+		return fmt.Errorf("%s has been emptied: put a copy back; or, %s", path, reset)
+	}
+	if err := os.WriteFile(marker, nil, 0o600); err != nil {
+		return err
+	}
+	d.awaited.Store(&dir)
+	return nil
+}
+
+// keepSecret saves the node's secret. Counts don't depend on it, but the records of older versions do.
+func (d *Dir) keepSecret(dir string, s *store.Store) error {
+	if d.identity.secretLost {
+		if has, err := s.HasRecords(); err != nil {
+			return err
+		} else if has {
+			return fmt.Errorf("%s is missing, and %s has usage that is useless without it: put the secret back; or, to restart "+
+				"all quota usage from zero, remove %[2]s and restart the gateway", filepath.Join(dir, "secret"), filepath.Join(dir, quotaFile))
+		}
+	}
+	kept, err := store.Secret(dir, d.identity.Secret)
+	if err == nil && kept != d.identity.Secret {
+		return errors.New("they were saved under another secret than this process uses: restart it")
+	}
+	return err
+}
+
+// Start implements component.Component. The gateway has tried to join the cluster by now.
+func (d *Dir) Start(ctx context.Context) error {
+	if !d.findCounts(ctx) {
+		d.process.Log.Error("this gateway is not ready", "why", d.Unready())
+	}
+	return nil
+}
+
+// Run waits for a gateway that has the counts of an emptied file.
+func (d *Dir) Run(ctx context.Context) {
+	for backoff.Sleep(ctx, askEvery) {
+		d.findCounts(ctx)
+	}
+}
+
+// findCounts reports whether the gateway has its counts, or is in touch with one that has. That one sends them by itself.
+func (d *Dir) findCounts(ctx context.Context) bool {
+	dir := d.awaited.Load()
+	if dir == nil {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, askEvery)
+	defer cancel()
+	for _, reply := range rpc.CallAll(ctx, d.fleet, intactMethod, rpc.None{}) {
+		if reply.Value {
+			d.process.Log.Warn("quota.db was emptied: its counts come from the other gateways", "gateway", reply.Node)
+			d.awaited.Store(nil)
+			_ = os.Remove(filepath.Join(*dir, emptiedFile)) // if it stays, the next start asks again
+			return true
+		}
+	}
+	return false
+}

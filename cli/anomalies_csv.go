@@ -5,9 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"math"
-	"os"
 	"slices"
 	"time"
 
@@ -46,16 +44,13 @@ func (f *csvFlags) run(cmd *cobra.Command) (err error) {
 	if f.Dates != "" && f.Dates != "dmy" && f.Dates != "mdy" {
 		return usageError{errors.New("anomalies: --dates must be dmy or mdy")}
 	}
-	var data []byte
+	data, err := readInput(cmd, f.file, csvseries.MaxBytes)
+	if err != nil {
+		return err
+	}
 	name := f.file
 	if name == "-" {
 		name = "standard input"
-		data, err = io.ReadAll(cmd.InOrStdin())
-	} else {
-		data, err = os.ReadFile(name)
-	}
-	if err != nil {
-		return err
 	}
 	points, notes, err := csvseries.Read(data, f.Options)
 	if err != nil {

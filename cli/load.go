@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"weir/internal/outbound"
+	"weir/internal/textfile"
 	"weir/loadgen"
 )
 
@@ -130,11 +131,15 @@ func (f *loadFlags) parse() (err error) {
 	return o.Check()
 }
 
+// maxLoadBody bounds the file of --body, which is kept in memory.
+const maxLoadBody = 256 << 20
+
 func (f *loadFlags) readFiles() (err error) {
 	o := &f.options
 	o.Body = []byte(f.body)
 	if path, ok := strings.CutPrefix(f.body, "@"); ok {
-		if o.Body, err = os.ReadFile(path); err != nil {
+		o.Body, err = textfile.ReadFile(path, maxLoadBody)
+		if err != nil {
 			return fmt.Errorf("--body: %w", err)
 		}
 	}

@@ -22,52 +22,78 @@ type policySource struct {
 	text   []byte
 }
 
-// maxSource bounds what is read of a file: more than any policy has, so that the gateway says that it is too long.
-const maxSource = 1 << 20
+// Limits on the policy files of one command.
+const (
+	maxSource      = 1 << 20  // of a file with one policy; the gateway has a lower limit, and names it
+	maxSources     = 64 << 20 // of all files together
+	maxSourceFiles = 100_000
+)
 
-// readPolicies reads files, directories and stdin, in order and each once, and returns what could not be read.
+// readPolicies reads files, directories and stdin, in order and each once, and returns what could not be read. A file may have
+// maxBytes.
 func readPolicies(paths []string, stdin io.Reader, maxBytes int64) (sources []policySource, failed []error) {
-	read := func(name string, open func() (io.ReadCloser, error)) {
-		if slices.ContainsFunc(sources, func(s policySource) bool { return s.file == name }) {
-			return
-		}
-		f, err := open()
-		if err != nil {
-			failed = append(failed, err)
-			return
-		}
-		defer f.Close() //nolint:errcheck // it is only read
-		text, err := io.ReadAll(io.LimitReader(f, maxBytes))
-		if err == nil {
-			text, err = textfile.Decode(text)
-		}
-		s := policySource{name, config.ExtraName(text), text}
-		twin := slices.IndexFunc(sources, func(o policySource) bool { return s.policy != "" && o.policy == s.policy })
-		switch {
-		case err != nil:
-			failed = append(failed, fmt.Errorf("%s: %w", name, err))
-		case !utf8.Valid(text): // JSON would carry replacement characters to the gateway
-			failed = append(failed, config.CheckBytes(name, text))
-		case twin >= 0:
-			failed = append(failed, fmt.Errorf("%s: the policy %s is in %s too: each needs a name of its own", name, s.policy, sources[twin].file))
-		default:
-			sources = append(sources, s)
-		}
-	}
+	r := policyReader{maxBytes: maxBytes, read: map[string]bool{}, fileOf: map[string]string{}}
 	for _, p := range paths {
 		if p == "-" {
-			read("stdin", func() (io.ReadCloser, error) { return io.NopCloser(stdin), nil })
+			r.add("stdin", func() (io.ReadCloser, error) { return io.NopCloser(stdin), nil })
 			continue
 		}
 		files, err := policyFiles(p)
 		if err != nil {
-			failed = append(failed, err)
+			r.failed = append(r.failed, err)
+		}
+		if len(r.read)+len(files) > maxSourceFiles {
+			return nil, []error{fmt.Errorf("%s: there are more than %d files, which is the limit", p, maxSourceFiles)}
 		}
 		for _, f := range files {
-			read(f, func() (io.ReadCloser, error) { return os.Open(f) })
+			r.add(f, func() (io.ReadCloser, error) { return os.Open(f) })
+			if r.size > maxSources {
+				return nil, []error{fmt.Errorf("%s: the files together are larger than the limit of %s", p, textfile.FormatSize(maxSources))}
+			}
 		}
 	}
-	return sources, failed
+	return r.sources, r.failed
+}
+
+// policyReader collects the policy files of one command.
+type policyReader struct {
+	maxBytes int64
+	size     int               // of all files so far
+	read     map[string]bool   // by file
+	fileOf   map[string]string // by policy
+	sources  []policySource
+	failed   []error
+}
+
+func (r *policyReader) add(name string, open func() (io.ReadCloser, error)) {
+	if r.read[name] {
+		return
+	}
+	r.read[name] = true
+	f, err := open()
+	if err != nil {
+		r.failed = append(r.failed, err)
+		return
+	}
+	defer f.Close() //nolint:errcheck // it is only read
+	text, err := textfile.ReadAll(f, r.maxBytes)
+	r.size += len(text)
+	if err == nil {
+		text, err = textfile.Decode(text)
+	}
+	policy := config.ExtraName(text)
+	twin, taken := r.fileOf[policy]
+	switch {
+	case err != nil:
+		r.failed = append(r.failed, fmt.Errorf("%s: %w", name, err))
+	case !utf8.Valid(text): // JSON would carry replacement characters to the gateway
+		r.failed = append(r.failed, config.CheckBytes(name, text))
+	case taken && policy != "":
+		r.failed = append(r.failed, fmt.Errorf("%s: the policy %s is in %s too: each needs a name of its own", name, policy, twin))
+	default:
+		r.fileOf[policy] = name
+		r.sources = append(r.sources, policySource{name, policy, text})
+	}
 }
 
 // policyFiles returns the files that a path stands for: itself, or those of a directory, by name.

@@ -53,12 +53,21 @@ type table struct {
 
 // Read returns the points in the file's order. The notes say what it skipped or assumed.
 func Read(data []byte, o Options) (points []Point, notes []string, err error) {
+	if len(data) > MaxBytes {
+		return nil, nil, fmt.Errorf("%w of %s: %s", textfile.ErrTooLarge, textfile.FormatSize(MaxBytes), shorten)
+	}
 	if data, err = textfile.Decode(data); err != nil {
 		return nil, nil, err
 	}
 	text := strings.NewReplacer("\r\n", "\n", "\r", "\n", "\u00a0", " ", "\u202f", " ", "\u2212", "-").Replace(string(data))
+	if err := checkLines(text); err != nil {
+		return nil, nil, err
+	}
 	var t *table
 	for _, comma := range "\t;|, " {
+		if err := checkCells(text, comma); err != nil {
+			return nil, nil, err
+		}
 		if t = split(text, comma); t != nil {
 			break
 		}

@@ -53,9 +53,12 @@ func checkMedia(w http.ResponseWriter, r *http.Request, media []string) error {
 }
 
 func readAny(w http.ResponseWriter, r *http.Request, limit int64) ([]byte, error) {
+	if r.ContentLength > limit {
+		return nil, bodyTooLarge(limit)
+	}
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, limit))
-	if tooLarge := (*http.MaxBytesError)(nil); errors.As(err, &tooLarge) {
-		return nil, &Problem{Status: http.StatusRequestEntityTooLarge, Detail: fmt.Sprintf("The body is larger than %d bytes.", limit)}
+	if errors.As(err, new(*http.MaxBytesError)) {
+		return nil, bodyTooLarge(limit)
 	}
 	if err == nil {
 		body, err = textfile.Decode(body)

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"weir/config"
+	"weir/internal/textfile"
 )
 
 const (
@@ -81,7 +82,7 @@ func (e Endpoint[Request, Response]) Send(ctx context.Context, c *Client, reques
 	defer func() { _ = response.Body.Close() }()
 	reply.Status = response.StatusCode
 	reply.Header = response.Header
-	reply.Body, err = io.ReadAll(io.LimitReader(response.Body, limit))
+	reply.Body, err = textfile.ReadAll(response.Body, limit)
 	if err != nil {
 		return reply, fmt.Errorf("read the answer of %s: %w", c.URL(), err)
 	}

@@ -103,6 +103,9 @@ func (c *Call) decodeBody(request any, f field, v reflect.Value) error {
 		return nil
 	}
 	if f.name == "stream" {
+		if c.r.ContentLength > c.spec.MaxBody {
+			return bodyTooLarge(c.spec.MaxBody)
+		}
 		v.Set(reflect.ValueOf(http.MaxBytesReader(c.w, c.r.Body, c.spec.MaxBody)))
 		return checkMedia(c.w, c.r, c.spec.Media)
 	}
@@ -113,6 +116,9 @@ func (c *Call) decodeBody(request any, f field, v reflect.Value) error {
 	if f.name == "text" {
 		v.SetBytes(body)
 		return nil
+	}
+	if err := checkValues(body); err != nil {
+		return err
 	}
 	if p, ok := request.(bodyParser); ok {
 		return p.parseBody(body)

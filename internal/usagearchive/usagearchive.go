@@ -17,6 +17,8 @@ import (
 const (
 	storeFile = "usage.db"
 	maxFiles  = 200_000
+	maxBytes  = 64 << 30 // of all files; a sparse file is larger than its part of the archive
+	maxOther  = 64 << 20 // of a file other than the store, because those are read whole
 )
 
 // patterns find the files of a data directory. The journal's cursors stay behind, so that all its records are read.
@@ -94,6 +96,7 @@ var ErrInvalid = errors.New("the body is not a tar archive of a data directory's
 // Extract unpacks an archive into an empty directory. It skips files with other names, and calls a half-moved store usage.db.
 func Extract(r io.Reader, dir string) error {
 	archive := tar.NewReader(r)
+	room := int64(maxBytes)
 	for files := 0; files <= maxFiles; {
 		h, err := archive.Next()
 		switch {
@@ -111,6 +114,13 @@ func Extract(r io.Reader, dir string) error {
 		if name == storeFile+".moving" {
 			name = storeFile
 		}
+		if h.Size > room {
+			return fmt.Errorf("%w: its files are larger than the limit of %d GiB", ErrInvalid, maxBytes>>30)
+		}
+		if h.Size > maxOther && name != storeFile {
+			return fmt.Errorf("%w: %s is larger than the limit of %d MiB", ErrInvalid, name, maxOther>>20)
+		}
+		room -= h.Size
 		if err := create(filepath.Join(dir, name), archive); err != nil {
 			return err
 		}

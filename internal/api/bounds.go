@@ -1,0 +1,60 @@
+package api
+
+import (
+	"fmt"
+	"net/http"
+
+	"weir/internal/textfile"
+)
+
+// Limits on the values of a JSON body. Each takes many times its text once it is decoded.
+const (
+	maxItems   = 1_000_000 // of all its lists together
+	maxMembers = 100_000   // of one object
+	maxNesting = 10_000    // as in encoding/json
+)
+
+func tooLarge(format string, args ...any) *Problem {
+	return &Problem{Status: http.StatusRequestEntityTooLarge, Detail: fmt.Sprintf(format, args...)}
+}
+
+func bodyTooLarge(limit int64) *Problem {
+	return tooLarge("The body is larger than %d bytes: the limit of this call is %s.", limit, textfile.FormatSize(limit))
+}
+
+// checkValues refuses JSON with too many values, without decoding it. Syntax errors are left to the decoder.
+func checkValues(body []byte) error {
+	items := 0
+	var open []int // for each open bracket, the members so far; -1 for a list
+	for i := 0; i < len(body); i++ {
+		switch c := body[i]; {
+		case c == '"':
+			for i++; i < len(body) && body[i] != '"'; i++ {
+				if body[i] == '\\' {
+					i++
+				}
+			}
+		case c == '[':
+			open = append(open, -1)
+			items++
+		case c == '{':
+			open = append(open, 1)
+		case len(open) == 0:
+		case c == ']', c == '}':
+			open = open[:len(open)-1]
+		case c == ',' && open[len(open)-1] < 0:
+			items++
+		case c == ',':
+			open[len(open)-1]++
+		}
+		switch {
+		case items > maxItems:
+			return tooLarge("The body has more than %d list items, which is the limit.", maxItems)
+		case len(open) > maxNesting:
+			return BadRequest(fmt.Sprintf("The body is nested more than %d deep, which is the limit.", maxNesting))
+		case len(open) > 0 && open[len(open)-1] > maxMembers:
+			return tooLarge("An object in the body has more than %d keys, which is the limit.", maxMembers)
+		}
+	}
+	return nil
+}

@@ -74,7 +74,7 @@ func TestHeadlines(t *testing.T) {
 		"2 Pool p has no endpoint left":          func(f *facts) { f.pools[0].Endpoints = []pool.EndpointView{out} },
 		"2 Pool p is full: 1,200 requests wait":  func(f *facts) { f.pools[0].Waiting, f.pools[0].Queue.DelayMS = 1200, 80 },
 		"2 Pool p fails 25 %":                    func(f *facts) { f.pools[0].requests, f.pools[0].failures = 8, 2 },
-		"1 \ufffd[2J is over its limit":          func(f *facts) { f.keys = []Key{{Activity: policy.Activity{Key: "\x1b[2J"}, Severity: Notable}} },
+		"1 \\u001b[2J is over its limit":         func(f *facts) { f.keys = []Key{{Activity: policy.Activity{Key: "\x1b[2J"}, Severity: Notable}} },
 		"1 Pool p is full at b": func(f *facts) {
 			f.health["b"].Conditions = []alerts.Held{{Condition: alerts.Condition{Kind: "pool_full", Labels: map[string]string{"pool": "p"}}, Since: f.now.Add(-time.Minute)}}
 		},

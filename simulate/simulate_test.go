@@ -199,7 +199,7 @@ func TestReportsHideKeysAndEscapeText(t *testing.T) {
 		t.Fatal(err)
 	}
 	has := func(s string) bool { return strings.Contains(page.String(), s) }
-	if !has("live… sha256:") || !has("/&lt;script&gt;?") || slices.ContainsFunc([]string{"0123456789", "<script", "%!", "://"}, has) {
+	if !has("sha256:") || !has(`/&lt;script&gt;\u001b`) || slices.ContainsFunc([]string{"live", "0123456789", "<script", "%!", "://"}, has) {
 		t.Error(page.String())
 	}
 }

@@ -304,7 +304,7 @@ func TestCheckSaysHowLongToWait(t *testing.T) {
 }
 
 func TestNamesAreForgottenWhenTheyBecomeSecret(t *testing.T) {
-	g := newRegistry(t, strings.Replace(callersYAML, ", secret: true", "", 1))
+	g := newRegistry(t, strings.Replace(callersYAML, "secret: true", "public: true", 1))
 	spend(g, 1, map[string]string{"x-token": "s3cret"})
 	expect(t, "callers before", len(g.current.Load().Summary().Busiest), 1)
 	reload(t, g, callersYAML)
@@ -313,15 +313,15 @@ func TestNamesAreForgottenWhenTheyBecomeSecret(t *testing.T) {
 
 func TestQuotaNamesAreHashedWhenTheyBecomeSecret(t *testing.T) {
 	const yaml = `
-dimensions: [{name: token, from: "header:x-token", secret: %t}, {name: user, from: "header:x-user", default: ann}]
+dimensions: [{name: token, from: "header:x-token", %s: true}, {name: user, from: "header:x-user", default: ann}]
 usage: {by: [user], hash: [user], hash_key: sixteen-characters}
 policies: [{name: monthly, dimensions: [user, token], algorithm: quota, limit: 10, window: month}]
 `
-	g := newRegistry(t, fmt.Sprintf(yaml, false))
+	g := newRegistry(t, fmt.Sprintf(yaml, "public"))
 	spend(g, 1, map[string]string{"x-token": "s3cret"})
 	known := g.current.Load().ReadQuotas(t.Context(), nil)
 	before := known[0].Key
-	reload(t, g, fmt.Sprintf(yaml, true))
+	reload(t, g, fmt.Sprintf(yaml, "secret"))
 	after := min(before, g.current.Load().ReadQuotas(t.Context(), known)[0].Key) // as forecasts choose
 	if !strings.HasSuffix(before, ":s3cret") || strings.Contains(after, "s3cret") {
 		t.Errorf("%q became %q", before, after)

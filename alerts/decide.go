@@ -96,6 +96,7 @@ func (n *Notifier) decideLocked(reports []report, now time.Time) (changed []Aler
 	for _, r := range reports {
 		silences, heard[r.Name] = append(silences, r.Silences...), true
 	}
+	n.fleetSilences = active(silences, now)
 	firing := n.ledger.in(Firing)
 	holding := gather(reports, firing, silences, now)
 	fresh, missed := maps.Clone(holding), map[string]time.Time{}

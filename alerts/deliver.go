@@ -27,6 +27,10 @@ type Receiver struct {
 	Batch   int                                  // alerts in one Send, at most
 	Pause   time.Duration                        // between two calls of Send
 	Refresh time.Duration                        // how often firing alerts are sent again; 0 means never
+
+	// Silence is for a receiver that repeats alerts by itself. It gets all silences of the fleet when they change, and
+	// every Refresh. Its copies must end within SilenceLease of the last call. Optional.
+	Silence func(context.Context, []Silence) error
 }
 
 // Delivery is the state of a receiver.
@@ -48,6 +52,7 @@ type worker struct {
 	stop      func()        // ends the loop after the message in flight; nil until it runs
 	failures  int           // in a row
 	refreshed time.Time
+	mirror    mirror
 }
 
 // Use applies a configuration. A receiver with a new name is told about the alerts that are firing.
@@ -107,6 +112,7 @@ func (n *Notifier) startDeliveries() {
 // sendDue sends messages until none is due, one must be repeated, or ctx ends.
 func (n *Notifier) sendDue(ctx context.Context, w *worker) (result sink.Result) {
 	for {
+		n.mirrorSilences(w)
 		r, batch := n.next(w)
 		if len(batch) == 0 {
 			return result
@@ -169,6 +175,9 @@ func (n *Notifier) deliveriesLocked() []Delivery {
 	for _, w := range n.workers {
 		stats := w.status.Stats(0, time.Time{})
 		d := Delivery{Name: w.Name, Dropped: stats.Dropped, LastSuccess: stats.LastSuccess.UTC(), Error: stats.Error}
+		if d.Error == "" && w.mirror.err != nil {
+			d.Error = w.mirror.err.Error()
+		}
 		for _, e := range n.ledger.Entries {
 			pending := e.pending(w.Name)
 			since := e.Ended
@@ -195,12 +204,15 @@ type TestResult struct {
 const TestKind = "test"
 
 // Test sends one message from this gateway to the named receiver, or to all if name is empty. It ignores kinds and silences.
+// A success ends the receiver's failure, which would otherwise last until the next alert.
 func (n *Notifier) Test(ctx context.Context, name string) []TestResult {
 	var receivers []Receiver
+	var statuses []*sink.Status
 	n.mu.Lock()
 	for _, w := range n.workers {
 		if name == "" || name == w.Name {
 			receivers = append(receivers, w.Receiver)
+			statuses = append(statuses, w.status)
 		}
 	}
 	n.mu.Unlock()
@@ -213,6 +225,8 @@ func (n *Notifier) Test(ctx context.Context, name string) []TestResult {
 		sending.Go(func() {
 			if err := r.Send(ctx, []Alert{a}); err != nil {
 				results[i].Error = err.Error()
+			} else {
+				statuses[i].Clear()
 			}
 		})
 	}

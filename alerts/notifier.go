@@ -36,21 +36,22 @@ type Notifier struct {
 	saved   []byte
 	unsaved bool
 
-	mu           sync.Mutex
-	ledger       ledger
-	workers      []*worker
-	resolveAfter time.Duration
-	conditions   []Condition
-	holding      []Held
-	silences     []Silence
-	streaks      map[string]streak    // by condition
-	missed       map[string]time.Time // by alert: since when the sender has not seen its condition
-	sender       report               // the last one that outranked this gateway
-	heard        time.Time            // when that came
-	led          time.Time            // when this gateway last acted as the sender
-	started      time.Time
-	unshared     bool // the ledger has new alerts that the other gateways may lack
-	closing      bool
+	mu            sync.Mutex
+	ledger        ledger
+	workers       []*worker
+	resolveAfter  time.Duration
+	conditions    []Condition
+	holding       []Held
+	silences      []Silence
+	fleetSilences []Silence            // as the sender last gathered them
+	streaks       map[string]streak    // by condition
+	missed        map[string]time.Time // by alert: since when the sender has not seen its condition
+	sender        report               // the last one that outranked this gateway
+	heard         time.Time            // when that came
+	led           time.Time            // when this gateway last acted as the sender
+	started       time.Time
+	unshared      bool // the ledger has new alerts that the other gateways may lack
+	closing       bool
 }
 
 // New returns a notifier that does nothing before Start.

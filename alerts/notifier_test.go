@@ -208,3 +208,61 @@ func TestBadSilences(t *testing.T) {
 		}
 	}
 }
+
+func TestReceiverGetsTheSilences(t *testing.T) {
+	inWorld(t, func(w *world) {
+		r := Receiver{Name: "ops", Batch: 1, Refresh: 20 * time.Second}
+		r.Send = func(_ context.Context, batch []Alert) error {
+			w.do(func() { w.got = append(w.got, batch[0].Summary) })
+			return nil
+		}
+		r.Silence = func(_ context.Context, silences []Silence) (err error) {
+			w.do(func() {
+				w.got = append(w.got, fmt.Sprint(len(silences)))
+				if w.refuse != "" {
+					err = errors.New(w.refuse)
+				}
+			})
+			return err
+		}
+		a := w.start("a")
+		a.Use([]Receiver{r}, time.Second)
+		w.start("b") // which has the same silence
+		w.expect("", 30)
+		w.do(func() {
+			w.silences = []Silence{{ID: "s", Match: Labels{"pool": "api"}, Until: time.Now().Add(time.Hour)}}
+		})
+		w.expect("1, 1", 30)
+		w.do(func() {
+			w.silences = nil
+			w.refuse = "forbidden"
+		})
+		w.expect("web, 0", 4, full("web")) // b reports the silence for another second
+		if got := a.View().Receivers[0].Error; got != "silences are not passed on: forbidden" {
+			w.Errorf("the receiver's error is %q", got)
+		}
+		w.do(func() { w.refuse = "" })
+		w.expect("0", 4, full("web"))
+		if got := a.View().Receivers[0].Error; got != "" {
+			w.Errorf("the error stays: %s", got)
+		}
+	})
+}
+
+func TestTestMessageEndsAReceiversFailure(t *testing.T) {
+	inWorld(t, func(w *world) {
+		a := w.start("a")
+		a.Use([]Receiver{{Name: "ops", Batch: 1, Send: func(_ context.Context, batch []Alert) error {
+			if batch[0].Kind == TestKind {
+				return nil
+			}
+			return ErrRejected
+		}}}, time.Second)
+		w.pass(10, full("api"))
+		before := a.View().Receivers[0].Error
+		a.Test(w.Context(), "")
+		if after := a.View().Receivers[0].Error; before == "" || after != "" {
+			w.Errorf("the error was %q, and is %q", before, after)
+		}
+	})
+}

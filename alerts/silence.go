@@ -15,7 +15,13 @@ import (
 
 const maxSilence = 366 * 24 * time.Hour
 
-var labelNames = []string{"kind", "severity", "anomaly", "certificate", "endpoint", "gateway", "journal", "key", "overflow", "policy", "pool", "route", "sink", "tenant"}
+// SilenceLease is how long a receiver's copy of a silence may last without being renewed.
+const SilenceLease = time.Hour
+
+var labelNames = []string{
+	"kind", "severity", "anomaly", "cause", "certificate", "endpoint", "gateway", "journal", "key", "overflow", "peer",
+	"policy", "pool", "route", "secret", "sink", "source", "tenant",
+}
 
 // Silence holds back the first message of the alerts that have all its labels.
 type Silence struct {

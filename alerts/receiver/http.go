@@ -56,12 +56,15 @@ func Webhook(o webhook.Options, fleet string) alerts.Receiver {
 }
 
 // Alertmanager posts to API version 2. The labels of an alert are the same from every gateway, so refreshing it notifies no receiver.
+// Alertmanager sends reminders by itself, so it gets the silences too.
 func Alertmanager(o webhook.Options, fleet string) alerts.Receiver {
+	var silence func(context.Context, []alerts.Silence) error
 	if u, err := url.Parse(o.URL); err == nil {
 		u.Path = strings.TrimSuffix(strings.TrimRight(u.Path, "/"), alertmanagerPath) + alertmanagerPath
 		o.URL = u.String()
+		silence = newSilenceMirror(o, *u, fleet).sync
 	}
-	return alerts.Receiver{Batch: math.MaxInt, Refresh: 20 * time.Second, Send: poster(o, "application/json", func(batch []alerts.Alert) any {
+	send := poster(o, "application/json", func(batch []alerts.Alert) any {
 		var list []map[string]any
 		for _, a := range batch {
 			labels := a.AllLabels()
@@ -75,7 +78,8 @@ func Alertmanager(o webhook.Options, fleet string) alerts.Receiver {
 				"annotations": alerts.Labels{"summary": a.Summary, "gateways": strings.Join(a.Gateways, ", "), "id": a.ID}})
 		}
 		return list
-	})}
+	})
+	return alerts.Receiver{Batch: math.MaxInt, Refresh: 20 * time.Second, Send: send, Silence: silence}
 }
 
 // slackEscaper keeps a tenant's name from mentioning people. A zero-width space follows each @.

@@ -30,11 +30,12 @@ const (
 
 // PostOptions describe an HTTP receiver.
 type PostOptions struct {
-	URL       string        // a user and password in it become basic authentication
-	SecretURL bool          // the URL's path and query may hold a token
-	Header    http.Header   // on every request; the values count as secrets
-	TLS       *tls.Config   // nil trusts the system's roots
-	Timeout   time.Duration // for one request with its response; 0 means none
+	URL         string        // a user and password in it become basic authentication
+	SecretURL   bool          // the URL's path and query may hold a token
+	Header      http.Header   // on every request; the values count as secrets
+	TLS         *tls.Config   // nil trusts the system's roots
+	Timeout     time.Duration // for one request with its response; 0 means none
+	MaxResponse int64         // bytes of a body that are read; 0 means 64 KiB
 }
 
 // Poster sends POST requests to one URL. It follows no redirect, which could take the credentials elsewhere.
@@ -113,7 +114,7 @@ func redactor(secrets []string) *strings.Replacer {
 	return strings.NewReplacer(pairs...)
 }
 
-// Response is a receiver's response, with up to 64 KiB of its body.
+// Response is a receiver's response, with the start of its body.
 type Response struct {
 	Status     int
 	Header     http.Header // with the trailers
@@ -134,6 +135,11 @@ func (e ConnectError) Unwrap() error { return e.Err }
 // Post sends one request with the protocol's header, over which the configured one wins.
 // It returns an error only if there is no response.
 func (p *Poster) Post(ctx context.Context, header http.Header, body []byte) (Response, error) {
+	return p.Call(ctx, http.MethodPost, p.options.URL, header, body)
+}
+
+// Call is Post with any method, and another URL of the same receiver.
+func (p *Poster) Call(ctx context.Context, method, address string, header http.Header, body []byte) (Response, error) {
 	if timeout := p.options.Timeout; timeout > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no response within %v: %w", timeout, context.DeadlineExceeded))
@@ -144,7 +150,7 @@ func (p *Poster) Post(ctx context.Context, header http.Header, body []byte) (Res
 		GetConn: func(string) { connecting.Store(true) },
 		GotConn: func(httptrace.GotConnInfo) { connecting.Store(false) },
 	})
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, p.options.URL, bytes.NewReader(body))
+	req, err := http.NewRequestWithContext(ctx, method, address, bytes.NewReader(body))
 	if err != nil {
 		return Response{}, ConnectError{errors.New("the URL is invalid")} // err would quote it
 	}
@@ -163,7 +169,7 @@ func (p *Poster) Post(ctx context.Context, header http.Header, body []byte) (Res
 	}
 	defer resp.Body.Close()
 	r := Response{Status: resp.StatusCode, Header: resp.Header, RetryAfter: retryAfter(resp.Header.Get("Retry-After"))}
-	r.Body, r.BodyErr = io.ReadAll(io.LimitReader(resp.Body, maxResponse))
+	r.Body, r.BodyErr = io.ReadAll(io.LimitReader(resp.Body, cmp.Or(p.options.MaxResponse, maxResponse)))
 	maps.Copy(r.Header, resp.Trailer)
 	return r, nil
 }

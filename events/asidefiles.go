@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -93,6 +94,7 @@ func (f *asideFiles) readNew(has func(id string) bool) (entries []*asideEntry, _
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
+	f.forgetRemoved(files)
 	seen := map[string]bool{}
 	for _, file := range files {
 		name, ok := strings.CutSuffix(file.Name(), asideSuffix)
@@ -110,6 +112,15 @@ func (f *asideFiles) readNew(has func(id string) bool) (entries []*asideEntry, _
 		}
 	}
 	return entries, err
+}
+
+// forgetRemoved ends the warning about each unreadable file that is no longer among files.
+func (f *asideFiles) forgetRemoved(files []fs.DirEntry) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.unreadable = slices.DeleteFunc(f.unreadable, func(path string) bool {
+		return !slices.ContainsFunc(files, func(file fs.DirEntry) bool { return file.Name() == filepath.Base(path) })
+	})
 }
 
 func (f *asideFiles) read(path string) []SetAside {
@@ -194,7 +205,7 @@ func (f *asideFiles) warnings() (all []string) {
 		all = append(all, fmt.Sprintf("set-aside events cannot be read or saved: %v: check node.data_dir", f.err))
 	}
 	if len(f.unreadable) > 0 {
-		all = append(all, fmt.Sprintf("the set-aside events in %s cannot be read: repair or remove that file, and restart", f.unreadable[0]))
+		all = append(all, fmt.Sprintf("the set-aside events in %s cannot be read: remove that file, or repair it and restart", f.unreadable[0]))
 	}
 	return all
 }

@@ -81,6 +81,8 @@ func (w *worker) retire() (lost int64, err error) {
 			err = addErr
 		}
 	}
-	lost, _, _ = w.backlog()
+	if err != nil {
+		lost, _, _ = w.backlog()
+	}
 	return lost, err
 }

@@ -39,6 +39,7 @@ type Stream struct {
 	gateway  string
 	journal  *journal.Journal
 	aside    *asideStores
+	keeper   sinkKeeper
 	workers  atomic.Pointer[[]*worker]
 }
 
@@ -50,6 +51,7 @@ func New(gateway string, o journal.Options) *Stream {
 		gateway:  gateway,
 		journal:  journal.New(o),
 		aside:    newAsideStores(o.Dir, o.Log),
+		keeper:   sinkKeeper{path: sinkListPath(o.Dir), changed: make(chan struct{}, 1)},
 	}
 	s.workers.Store(new([]*worker))
 	return s
@@ -117,6 +119,7 @@ func (s *Stream) Use(targets []Target) {
 		}
 		workers = append(workers, w)
 	}
+	ready := s.startKeeper()
 	for _, w := range added { // all readers exist by now, so none misses what another acknowledges
 		s.journal.Start()
 		w.start()
@@ -124,10 +127,16 @@ func (s *Stream) Use(targets []Target) {
 	s.workers.Store(&workers)
 	s.aside.start()
 	for _, w := range gone {
-		if lost, err := w.retire(); lost > 0 {
-			s.log.Error("a removed sink's pending events cannot all be set aside, and the journal no longer keeps them for it",
-				"sink", w.name, "pending", lost, "error", err)
-		}
+		s.retire(w)
+	}
+	ready()
+}
+
+// retire sets a removed sink's pending events aside, and logs those that it cannot.
+func (s *Stream) retire(w *worker) {
+	if lost, err := w.retire(); lost > 0 {
+		s.log.Error("a removed sink's pending events cannot all be set aside, and the journal no longer keeps them for it",
+			"sink", w.name, "pending", lost, "error", err)
 	}
 }
 
@@ -155,6 +164,9 @@ func (s *Stream) Close(ctx context.Context) error {
 		if !backoff.Sleep(ctx, 5*time.Millisecond) {
 			break
 		}
+	}
+	if s.keeper.stop != nil {
+		s.keeper.stop()
 	}
 	s.aside.close()
 	var unsaved error

@@ -41,9 +41,10 @@ type worker struct {
 
 	// Only the worker's goroutine uses the rest.
 	dispatcher
-	active *Target
-	sender sink.EventSender
-	saveAt time.Time // after a failure of the disk: when to set events aside again
+	active   *Target
+	previous bool // only the previous process had the sink, so this one's events are not for it
+	sender   sink.EventSender
+	saveAt   time.Time // after a failure of the disk: when to set events aside again
 	// adopted has the ids of usage events from earlier processes, whose last minute may be published again.
 	adopted map[string]bool
 	ahead   map[string]bool // ids of witnesses that were taken before the window reached them
@@ -218,6 +219,9 @@ func (w *worker) wanted(it *item, err error) bool {
 	if err != nil {
 		w.status.Dropped(1)
 		w.status.Warn("dropping a damaged entry of the event journal", "error", err)
+		return false
+	}
+	if w.previous && it.series == w.journal.Series() {
 		return false
 	}
 	if w.ahead[it.ID] {

@@ -41,7 +41,7 @@ type DB struct {
 
 // Open checks a connection string in either of libpq's forms. It does not use the network, and its errors do not quote the string.
 func Open(dsn string) (*DB, error) {
-	if _, err := parse(dsn); err != nil {
+	if err := Check(dsn); err != nil {
 		return nil, err
 	}
 	return &DB{dsn: outbound.NewCredential(dsn, ""), home: new(Home), turn: make(chan struct{}, 1)}, nil
@@ -101,7 +101,7 @@ func (db *DB) reconnect(ctx context.Context) (err error) {
 
 // connectToPrimary sets db.conn. It sets refused if a server refuses the credentials.
 func (db *DB) connectToPrimary(ctx context.Context, dsn string, refused *atomic.Bool) error {
-	hosts, err := parse(dsn) // reads renewed certificates and password files
+	hosts, err := usable.parse(dsn) // reads renewed certificates and password files
 	if err != nil {
 		return err
 	}

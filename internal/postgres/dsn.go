@@ -78,6 +78,9 @@ var checkedOption = regexp.MustCompile(`\b(sslmode|sslcertmode|sslcert|sslkey|ss
 func withoutValues(err error) error {
 	text := err.Error()
 	reason := text[strings.LastIndex(text, "`")+1:] // follows the quoted connection string
+	if err := unusableFile(reason); err != nil {
+		return err
+	}
 	if name := checkedOption.FindString(reason); name != "" && !strings.Contains(reason, "failed to parse as") {
 		return fmt.Errorf("the option %s is refused, so %w", name, errSyntax)
 	}
@@ -112,7 +115,7 @@ func misread(dsn string) bool {
 // Target names the tables that a connection string leads to: its hosts, database, user and session options. The user
 // counts because it selects the default schema. Passwords, TLS and timeouts do not. A bad string is its own target.
 func Target(dsn string) string {
-	hosts, err := parse(dsn)
+	hosts, err := usable.parse(dsn)
 	if dsn == "" || err != nil {
 		return dsn
 	}

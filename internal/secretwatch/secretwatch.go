@@ -39,6 +39,8 @@ type Options struct {
 	Apply func(*config.Config) error
 	// Refused returns the keys of the passwords that a server refuses while it accepts the previous one.
 	Refused func() []string
+	// Unusable returns, by key, what is wrong with the files that a secret names. It may be nil.
+	Unusable func() map[string]string
 }
 
 // Problem says why a secret still has its previous value. It never quotes a secret.
@@ -181,6 +183,9 @@ func (w *Watcher) applyLocked(files ...config.SecretFile) error {
 // publish replaces the problems, and logs those that begin or end.
 func (w *Watcher) publish(rejected map[string]string) {
 	now := map[string]string{}
+	if w.options.Unusable != nil {
+		maps.Copy(now, w.options.Unusable())
+	}
 	for _, key := range w.options.Refused() {
 		now[key] = "the server refuses the new password: set it there, or correct it here"
 	}

@@ -8,6 +8,7 @@ import (
 	"weir/config"
 	"weir/internal/component"
 	"weir/internal/component/reloader"
+	"weir/internal/postgres"
 	"weir/internal/secretwatch"
 )
 
@@ -43,7 +44,22 @@ func New(log *slog.Logger, r *reloader.Reloader, check func(was, next *config.Co
 		Reloading: r.Locker(),
 		Apply:     apply,
 		Refused:   refused,
+		Unusable:  func() map[string]string { return unusableFiles(r.Active().Base) },
 	})}
+}
+
+// unusableFiles checks the certificates and keys that connection strings name.
+func unusableFiles(conf *config.Config) map[string]string {
+	causes := map[string]string{}
+	for key, dsn := range map[string]config.Secret{"usage.postgres": conf.Usage.Postgres, "control.postgres": conf.Control.Postgres} {
+		if dsn == "" {
+			continue
+		}
+		if err := postgres.Check(string(dsn)); err != nil {
+			causes[key] = err.Error() + "; until it is mended, the gateway cannot reload or start"
+		}
+	}
+	return causes
 }
 
 // Run implements component.Component.

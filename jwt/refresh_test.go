@@ -184,8 +184,12 @@ func TestFile(t *testing.T) {
 		write(t, path, []byte(`{"keys":[{"kty"`)) // half-written
 		pass(time.Minute)
 		expect(t, v, first, "")
+		broken := v.Stats().FileError
 		write(t, path, set(jwk(two, "2")))
 		pass(filewatch.Poll + filewatch.Settle)
+		if mended := v.Stats().FileError; !strings.Contains(broken, path) || mended != "" {
+			t.Errorf("the error was %q, and is %q", broken, mended)
+		}
 		expect(t, v, first, unknownKey)
 		expect(t, v, second, "")
 		if l.count(failed) != 1 || l.count(again) != 1 || l.count("keys loaded") != 3 {

@@ -77,7 +77,7 @@
 // A server's breaker opens after three failed batches in a row. It opens at once on a refused connection, or a reply such as
 // LOADING, READONLY, OOM or NOAUTH. Queued and new calls then fail without using the network, so only calls in flight wait for a
 // timeout. Every 100 to 500 ms a probe runs the policies' commands on scratch keys, and success closes the breaker. A healthy
-// server is probed once a second. Each probe advances a marker, which shows when the server has lost data (Stats.Loss).
+// server is probed once a second. With quotas or long windows, each probe advances a marker that shows a loss of data.
 //
 // After ErrAway the chain may have been charged, but at most once. Seats in a late reply are released. Other units are not, because
 // the request may have been admitted.

@@ -337,6 +337,7 @@ func (s *Store) Expect(policies []*Policy) {
 		kinds = []byte{'t'}
 	}
 	s.kinds.Store(new(string(kinds)))
+	s.lasting.Store(slices.ContainsFunc(policies, (*Policy).lasts))
 }
 
 // probe tests all servers at once and moves their breakers. Busy servers are tested too: requests that are over their limit
@@ -412,8 +413,10 @@ func (n *node) probe(v *view, down bool) error {
 		return err
 	}
 	n.offset.Store(now - time.Now().UnixMicro())
-	defer n.checkMarker(ctx, key+":m") // last, so that it takes no time from the probe
-	if down {                          // it may have restarted; spare the first requests a round trip
+	if s.lasting.Load() {
+		defer n.checkMarker(ctx, key+":m") // last, so that it takes no time from the probe
+	}
+	if down { // it may have restarted; spare the first requests a round trip
 		return n.client.ScriptLoad(ctx, script).Err()
 	}
 	return nil

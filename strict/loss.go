@@ -5,6 +5,8 @@ import (
 	"crypto/rand"
 	"sync"
 	"time"
+
+	"weir/limiter"
 )
 
 // markerLife is how long a marker outlasts the last probe. After a longer outage, a loss goes unnoticed.
@@ -23,6 +25,11 @@ type Loss struct {
 	Times   uint64
 	Last    time.Time // zero if never
 	Address string    // of the last server
+}
+
+// lasts reports whether p is a quota, or a window of a minute or more.
+func (p *Policy) lasts() bool {
+	return p.spec.Algorithm == limiter.Quota || p.length >= time.Minute.Microseconds()
 }
 
 type marker struct {

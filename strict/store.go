@@ -74,6 +74,7 @@ type Store struct {
 	trouble atomic.Pointer[string] // why there is no view
 	stale   atomic.Bool            // somebody was sent elsewhere
 	kinds   atomic.Pointer[string] // of the policies in force, for probes
+	lasting atomic.Bool            // one of them counts for long enough that a loss of data matters
 	outages outageLog              // while there is no view
 
 	mu     sync.Mutex

@@ -144,8 +144,7 @@ func (r *Rules) redis(conf *config.Config) {
 	if ok && !stats.Up {
 		r.add("redis_down", alerts.Critical, conf.Alerts.After, nil, "Redis is unavailable: %s", stats.Trouble)
 	}
-	lasting := func(p config.Policy) bool { return p.Scope == "strict" && p.Counts() && p.Algorithm != "concurrency" }
-	if time.Since(stats.Loss.Last) < lossShownFor && slices.ContainsFunc(conf.Policies, lasting) {
+	if time.Since(stats.Loss.Last) < lossShownFor {
 		r.add("counts_lost", alerts.Critical, 0, nil,
 			"Redis %s was found to have lost data at %s, so strict quotas and windows allow again what was spent: turn on appendonly",
 			stats.Loss.Address, stats.Loss.Last.UTC().Format("15:04:05 MST"))

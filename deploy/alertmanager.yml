@@ -10,3 +10,7 @@ inhibit_rules:
   - source_matchers: ['alertname="WeirPoolDown"']
     target_matchers: ['severity="warning"']
     equal: [pool]
+  # Both fire for an application's 5xx.
+  - source_matchers: ['alertname="WeirRouteFailing"']
+    target_matchers: ['alertname="WeirServerErrors"']
+    equal: [route]

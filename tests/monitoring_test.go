@@ -26,6 +26,33 @@ func TestLongPrometheusRules(t *testing.T) {
 	}
 }
 
+// The manual recommends an alert in a sentence that begins with "Alert on" or "Alert when", or in the block after it.
+func TestRulesHaveTheAlertsThatTheManualRecommends(t *testing.T) {
+	t.Parallel()
+	rules := readPage(t, "../deploy/prometheus/rules.yml")
+	advice := regexp.MustCompile("(?s)Alert (?:on|when) .*?(?:\n\n```.*?```|\n\n|$)")
+	condition := regexp.MustCompile("(weir_\\w+)(?:\\[\\w+\\]\\)|`)? (==|<|>|is) ([\\d.]*\\d)")
+	pages, _ := filepath.Glob("../docs/*.md")
+	for _, page := range pages {
+		for _, text := range advice.FindAllString(readPage(t, page), -1) {
+			conditions := condition.FindAllStringSubmatch(text, -1)
+			if len(conditions) != strings.Count(text, "weir_") || len(conditions) == 0 {
+				t.Errorf("%s: cannot read the conditions in %q", page, text)
+			}
+			for _, c := range conditions {
+				threshold := regexp.QuoteMeta(strings.Replace(c[2], "is", "==", 1) + " " + c[3])
+				if !regexp.MustCompile(`alert: \w+\n +expr: .*\b` + c[1] + `\b.* ` + threshold + `\n`).MatchString(rules) {
+					t.Errorf("%s recommends an alert on %s, which rules.yml lacks", page, c[0])
+				}
+			}
+		}
+	}
+	_, alerts, _ := strings.Cut(rules, "name: weir-alerts")
+	if short := regexp.MustCompile(`\[(\d+s|[12]m)\]|(rate|_)1m`).FindString(alerts); short != "" {
+		t.Errorf("an alert uses %s, which is too short for a scrape once a minute", short)
+	}
+}
+
 func TestLongMonitoring(t *testing.T) {
 	t.Parallel()
 	const start, stop = "scripts/monitoring.sh start", "scripts/monitoring.sh stop"
@@ -46,6 +73,7 @@ redis: {addresses: ["127.0.0.1:6379"]}
 `, strings.NewReplacer(
 		"\nlisteners:", "\nlisteners:\n  - {name: secure, address: \"127.0.0.1:1${WEIR_PORT}\", tls: true}",
 		"\ncontrol:", "\n# control:", // saves an election
+		"pool: demo}", "pool: demo, cache: {enabled: true}}",
 		"\npolicies:", `
 policies:
   - {name: exact, limit: 1, scope: strict, when: "request.path == '/exact'"}

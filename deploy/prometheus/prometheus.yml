@@ -1,4 +1,4 @@
-# These intervals suit a demonstration. The rules work with up to 15s.
+# These intervals suit a demonstration. The alerts work with up to 1m, which is the default.
 global: {scrape_interval: 2s, evaluation_interval: 2s}
 
 rule_files: [rules.yml]

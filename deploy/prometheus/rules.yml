@@ -1,6 +1,7 @@
 groups:
   - name: weir-recording
     rules:
+      # For graphs. A rate over a minute has data only if you scrape at least every 30s.
       - record: route:weir_http_requests:rate1m
         expr: sum by (route) (rate(weir_http_requests_total[1m]))
       - record: route:weir_http_errors:ratio_rate1m
@@ -15,6 +16,21 @@ groups:
         expr: |
           sum by (policy, mode) (rate(weir_limiter_decisions_total{decision="refused"}[1m]))
             / (sum by (policy, mode) (rate(weir_limiter_decisions_total[1m])) > 0)
+      # For the alerts. Three minutes hold two samples at Prometheus's default interval, even if a scrape fails.
+      - record: route:weir_http_requests:rate3m
+        expr: sum by (route) (rate(weir_http_requests_total[3m]))
+      - record: route:weir_http_errors:ratio_rate3m
+        expr: |
+          (sum by (route) (rate(weir_http_requests_total{code="5xx"}[3m])) or 0 * route:weir_http_requests:rate3m)
+            / (route:weir_http_requests:rate3m > 0)
+      - record: route:weir_http_failures:ratio_rate3m
+        expr: sum by (route) (rate(weir_http_failures_total[3m])) / (route:weir_http_requests:rate3m > 0)
+      - record: pool:weir_upstream_duration_seconds:p99_3m
+        expr: histogram_quantile(0.99, sum by (pool, le) (rate(weir_upstream_duration_seconds_bucket[3m])))
+      - record: policy_mode:weir_limiter_refused:ratio_rate3m
+        expr: |
+          sum by (policy, mode) (rate(weir_limiter_decisions_total{decision="refused"}[3m]))
+            / (sum by (policy, mode) (rate(weir_limiter_decisions_total[3m])) > 0)
 
   # Each expression ends with its threshold. TestLongMonitoring removes that, and expects data from healthy gateways.
   - name: weir-alerts
@@ -30,17 +46,22 @@ groups:
         labels: {severity: critical}
         annotations: {summary: "The job weir has no targets."}
       - alert: WeirServerErrors
-        expr: route:weir_http_errors:ratio_rate1m > 0.05
+        expr: route:weir_http_errors:ratio_rate3m > 0.05
         for: 5m
         labels: {severity: critical}
         annotations: {summary: "Over 5% of the requests on route {{ $labels.route }} end in 5xx."}
+      - alert: WeirRouteFailing
+        expr: route:weir_http_failures:ratio_rate3m > 0.05
+        for: 5m
+        labels: {severity: critical}
+        annotations: {summary: "Over 5% of the requests or gRPC calls on route {{ $labels.route }} fail."}
       - alert: WeirPoolDown
         expr: max by (pool) (weir_upstream_healthy) == 0
         for: 1m
         labels: {severity: critical}
         annotations: {summary: "Pool {{ $labels.pool }} has no healthy endpoint."}
       - alert: WeirPoolSlow
-        expr: pool:weir_upstream_duration_seconds:p99_1m > 2
+        expr: pool:weir_upstream_duration_seconds:p99_3m > 2
         for: 10m
         labels: {severity: warning}
         annotations: {summary: "Over 1% of the attempts in pool {{ $labels.pool }} take more than 2 s."}
@@ -50,22 +71,22 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "The breaker of {{ $labels.endpoint }} in pool {{ $labels.pool }} does not close."}
       - alert: WeirShedding
-        expr: sum by (pool) (rate(weir_shed_total[1m])) > 0
+        expr: sum by (pool) (rate(weir_shed_total[3m])) > 0
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "Requests for pool {{ $labels.pool }} are shed because of overload."}
       - alert: WeirQueueRefusing
-        expr: sum by (pool) (rate(weir_queue_refused_total[1m])) > 0
+        expr: sum by (pool) (rate(weir_queue_refused_total[3m])) > 0
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "Requests get no seat in pool {{ $labels.pool }}."}
       - alert: WeirPolicyRefusingMost
-        expr: max by (policy) (policy_mode:weir_limiter_refused:ratio_rate1m{mode!="shadow"}) > 0.5
+        expr: max by (policy) (policy_mode:weir_limiter_refused:ratio_rate3m{mode!="shadow"}) > 0.5
         for: 15m
         labels: {severity: warning}
         annotations: {summary: "Policy {{ $labels.policy }} refuses over half of its requests."}
       - alert: WeirLimiterMemoryFull
-        expr: sum by (instance) (rate(weir_limiter_overflow_total[1m])) > 0
+        expr: sum by (instance) (rate(weir_limiter_overflow_total[3m])) > 0
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "Keys share buckets on {{ $labels.instance }}. Raise node.limiter_memory."}
@@ -79,11 +100,35 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations: {summary: "Gateway {{ $labels.instance }} cannot use Redis for strict limits."}
+      - alert: WeirRedisLostData
+        expr: increase(weir_redis_data_losses_total[10m]) > 0
+        labels: {severity: critical}
+        annotations: {summary: "Gateway {{ $labels.instance }} found that Redis has lost the counts of strict limits."}
+      - alert: WeirTokenKeysStale
+        expr: weir_jwt_keys_stale == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "Gateway {{ $labels.instance }} cannot load the keys for tokens."}
       - alert: WeirControlStoreDown
         expr: weir_control_up == 0
         for: 2m
         labels: {severity: critical}
         annotations: {summary: "Gateway {{ $labels.instance }} cannot make changes. See weir control status."}
+      - alert: WeirControlStoreRewound
+        expr: weir_control_rewound == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "The control store of {{ $labels.instance }} has lost changes. See weir control status."}
+      - alert: WeirControlMisfits
+        expr: weir_control_misfits > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "Stored changes do not fit the file of {{ $labels.instance }}. See weir control status."}
+      - alert: WeirControlFileFailing
+        expr: weir_control_file_ok == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations: {summary: "Gateway {{ $labels.instance }} cannot write control.db."}
       - alert: WeirReloadFailed
         expr: weir_config_reload_success == 0
         for: 5m
@@ -94,11 +139,39 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "Deliveries to {{ $labels.sink }} fail."}
+      - alert: WeirSinkLagging
+        expr: max by (sink) (weir_sink_lag_seconds) > 300
+        for: 2m
+        labels: {severity: warning}
+        annotations: {summary: "Items wait over 5 minutes for {{ $labels.sink }}."}
+      - alert: WeirSinkDropping
+        expr: sum by (sink) (increase(weir_sink_dropped_total[1h])) > 0
+        labels: {severity: warning}
+        annotations: {summary: "Items for {{ $labels.sink }} were dropped in the last hour."}
+      - alert: WeirUsageJournalGrowing
+        expr: weir_usage_journal_full_ratio > 0.25
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "The usage journal of {{ $labels.instance }} is over a quarter full."}
       - alert: WeirUsageJournalFilling
         expr: weir_usage_journal_full_ratio > 0.8
         for: 1m
         labels: {severity: critical}
         annotations: {summary: "The usage journal of {{ $labels.instance }} is over 80% full."}
+      - alert: WeirUsageJournalFailing
+        expr: weir_usage_journal_up == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "The usage journal of {{ $labels.instance }} cannot be written."}
+      - alert: WeirUsageGaps
+        expr: max(weir_usage_gaps) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations: {summary: "The usage of this month or the last is incomplete. See weir usage gaps."}
+      - alert: WeirUsageOverflow
+        expr: increase(weir_usage_overflow_total[1h]) > 0
+        labels: {severity: warning}
+        annotations: {summary: "Gateway {{ $labels.instance }} has too many payers to count each. Raise usage.payers."}
       - alert: WeirCertificateExpiring
         expr: (min by (certificate) (weir_tls_certificate_expiry_seconds) - time()) / 86400 < 7
         for: 5m

@@ -1,203 +1,340 @@
 # promtool test rules rules_test.yml
+# Scrapes and evaluations are a minute apart, as Prometheus's are by default.
 # Trouble begins at 10m in each case. The alert must wait, and then fire.
 rule_files: [rules.yml]
-evaluation_interval: 30s
+evaluation_interval: 1m
 group_eval_order: [weir-recording, weir-alerts]
 tests:
-  - interval: 30s
+  - interval: 1m
     input_series:
-      - {series: 'up{job="weir",instance="a"}', values: 1x19 0x60}
-      - {series: 'up{job="other",instance="b"}', values: 0x80}
+      - {series: 'up{job="weir",instance="a"}', values: 1x9 0x30}
+      - {series: 'up{job="other",instance="b"}', values: 0x40}
     alert_rule_test:
-      - {alertname: WeirGatewayDown, eval_time: 10m30s}
+      - {alertname: WeirGatewayDown, eval_time: 10m}
       - alertname: WeirGatewayDown
         eval_time: 12m
         exp_alerts:
           - exp_labels: {severity: critical, instance: a}
             exp_annotations: {summary: "Prometheus cannot scrape a."}
 
-  - interval: 30s
+  - interval: 1m
     input_series:
-      - {series: 'up{job="weir"}', values: 1x19 stale}
+      - {series: 'up{job="weir"}', values: 1x9 stale}
     alert_rule_test:
-      - {alertname: WeirNoGateways, eval_time: 14m30s}
+      - {alertname: WeirNoGateways, eval_time: 14m}
       - alertname: WeirNoGateways
         eval_time: 16m
         exp_alerts:
           - exp_labels: {severity: critical}
             exp_annotations: {summary: "The job weir has no targets."}
 
-  - interval: 30s
+  - interval: 1m
     input_series:
-      - {series: 'weir_http_requests_total{route="r",code="2xx"}', values: 0+270x80}
-      - {series: 'weir_http_requests_total{route="r",code="5xx"}', values: _x20 30+30x60}
+      - {series: 'weir_http_requests_total{route="r",code="2xx"}', values: 0+270x40}
+      - {series: 'weir_http_requests_total{route="r",code="5xx"}', values: _x10 30+30x30}
     alert_rule_test:
-      - {alertname: WeirServerErrors, eval_time: 14m30s}
+      - {alertname: WeirServerErrors, eval_time: 14m}
       - alertname: WeirServerErrors
-        eval_time: 16m
+        eval_time: 18m
         exp_alerts:
           - exp_labels: {severity: critical, route: r}
             exp_annotations: {summary: "Over 5% of the requests on route r end in 5xx."}
 
-  - interval: 30s
+  - interval: 1m
     input_series:
-      - {series: 'weir_upstream_healthy{pool="api",endpoint="e"}', values: 1x19 0x60}
-      - {series: 'weir_upstream_healthy{pool="api",endpoint="f"}', values: 0x80}
+      - {series: 'weir_upstream_healthy{pool="api",endpoint="e"}', values: 1x9 0x30}
+      - {series: 'weir_upstream_healthy{pool="api",endpoint="f"}', values: 0x40}
     alert_rule_test:
-      - {alertname: WeirPoolDown, eval_time: 10m30s}
+      - {alertname: WeirPoolDown, eval_time: 10m}
       - alertname: WeirPoolDown
         eval_time: 12m
         exp_alerts:
           - exp_labels: {severity: critical, pool: api}
             exp_annotations: {summary: "Pool api has no healthy endpoint."}
 
-  - interval: 30s
+  - interval: 1m
     input_series:
-      - {series: 'weir_upstream_duration_seconds_bucket{pool="api",le="1"}', values: 0+30x19 570x60}
-      - {series: 'weir_upstream_duration_seconds_bucket{pool="api",le="5"}', values: 0+30x80}
-      - {series: 'weir_upstream_duration_seconds_bucket{pool="api",le="+Inf"}', values: 0+30x80}
+      - {series: 'weir_upstream_duration_seconds_bucket{pool="api",le="1"}', values: 0+30x9 270x30}
+      - {series: 'weir_upstream_duration_seconds_bucket{pool="api",le="5"}', values: 0+30x40}
+      - {series: 'weir_upstream_duration_seconds_bucket{pool="api",le="+Inf"}', values: 0+30x40}
     alert_rule_test:
-      - {alertname: WeirPoolSlow, eval_time: 19m30s}
+      - {alertname: WeirPoolSlow, eval_time: 19m}
       - alertname: WeirPoolSlow
-        eval_time: 21m
+        eval_time: 23m
         exp_alerts:
           - exp_labels: {severity: warning, pool: api}
             exp_annotations: {summary: "Over 1% of the attempts in pool api take more than 2 s."}
 
-  - interval: 30s
+  - interval: 1m
     input_series:
-      - {series: 'weir_breaker_state{pool="api",endpoint="e"}', values: 0x19 2x5 1 2x50}
+      - {series: 'weir_breaker_state{pool="api",endpoint="e"}', values: 0x9 2x2 1 2x25}
     alert_rule_test:
-      - {alertname: WeirBreakerOpen, eval_time: 14m30s}
+      - {alertname: WeirBreakerOpen, eval_time: 14m}
       - alertname: WeirBreakerOpen
         eval_time: 16m
         exp_alerts:
           - exp_labels: {severity: warning, pool: api, endpoint: e}
             exp_annotations: {summary: "The breaker of e in pool api does not close."}
 
-  - interval: 30s
+  - interval: 1m
     input_series:
-      - {series: 'weir_shed_total{pool="api"}', values: 0x19 30+30x60}
+      - {series: 'weir_shed_total{pool="api"}', values: 0x9 30+30x30}
     alert_rule_test:
-      - {alertname: WeirShedding, eval_time: 14m30s}
+      - {alertname: WeirShedding, eval_time: 14m}
       - alertname: WeirShedding
         eval_time: 16m
         exp_alerts:
           - exp_labels: {severity: warning, pool: api}
             exp_annotations: {summary: "Requests for pool api are shed because of overload."}
 
-  - interval: 30s
+  - interval: 1m
     input_series:
-      - {series: 'weir_queue_refused_total{pool="api"}', values: 0x19 30+30x60}
+      - {series: 'weir_queue_refused_total{pool="api"}', values: 0x9 30+30x30}
     alert_rule_test:
-      - {alertname: WeirQueueRefusing, eval_time: 14m30s}
+      - {alertname: WeirQueueRefusing, eval_time: 14m}
       - alertname: WeirQueueRefusing
         eval_time: 16m
         exp_alerts:
           - exp_labels: {severity: warning, pool: api}
             exp_annotations: {summary: "Requests get no seat in pool api."}
 
-  - interval: 30s
+  - interval: 1m
     input_series:
-      - {series: 'weir_limiter_decisions_total{policy="p",mode="enforce",decision="allowed"}', values: 0+10x80}
-      - {series: 'weir_limiter_decisions_total{policy="p",mode="enforce",decision="refused"}', values: 0x19 30+30x60}
-      - {series: 'weir_limiter_decisions_total{policy="q",mode="shadow",decision="refused"}', values: 0x19 30+30x60}
+      - {series: 'weir_limiter_decisions_total{policy="p",mode="enforce",decision="allowed"}', values: 0+10x40}
+      - {series: 'weir_limiter_decisions_total{policy="p",mode="enforce",decision="refused"}', values: 0x9 30+30x30}
+      - {series: 'weir_limiter_decisions_total{policy="q",mode="shadow",decision="refused"}', values: 0x9 30+30x30}
     alert_rule_test:
-      - {alertname: WeirPolicyRefusingMost, eval_time: 24m30s}
+      - {alertname: WeirPolicyRefusingMost, eval_time: 24m}
       - alertname: WeirPolicyRefusingMost
-        eval_time: 26m
+        eval_time: 28m
         exp_alerts:
           - exp_labels: {severity: warning, policy: p}
             exp_annotations: {summary: "Policy p refuses over half of its requests."}
 
-  - interval: 30s
+  - interval: 1m
     input_series:
-      - {series: 'weir_limiter_overflow_total{instance="a"}', values: 0x19 30+30x60}
+      - {series: 'weir_limiter_overflow_total{instance="a"}', values: 0x9 30+30x30}
     alert_rule_test:
-      - {alertname: WeirLimiterMemoryFull, eval_time: 14m30s}
+      - {alertname: WeirLimiterMemoryFull, eval_time: 14m}
       - alertname: WeirLimiterMemoryFull
         eval_time: 16m
         exp_alerts:
           - exp_labels: {severity: warning, instance: a}
             exp_annotations: {summary: "Keys share buckets on a. Raise node.limiter_memory."}
 
-  - interval: 30s
+  - interval: 1m
     input_series:
-      - {series: 'weir_cluster_share{instance="a"}', values: 1x19 0.5x60}
+      - {series: 'weir_cluster_share{instance="a"}', values: 1x9 0.5x30}
     alert_rule_test:
-      - {alertname: WeirGatewayCutOff, eval_time: 11m30s}
+      - {alertname: WeirGatewayCutOff, eval_time: 11m}
       - alertname: WeirGatewayCutOff
         eval_time: 13m
         exp_alerts:
           - exp_labels: {severity: warning, instance: a}
             exp_annotations: {summary: "Gateway a reaches less than half of its cluster."}
 
-  - interval: 30s
+  - interval: 1m
     input_series:
-      - {series: 'weir_redis_up{instance="a"}', values: 1x19 0x60}
+      - {series: 'weir_redis_up{instance="a"}', values: 1x9 0x30}
     alert_rule_test:
-      - {alertname: WeirRedisDown, eval_time: 10m30s}
+      - {alertname: WeirRedisDown, eval_time: 10m}
       - alertname: WeirRedisDown
         eval_time: 12m
         exp_alerts:
           - exp_labels: {severity: critical, instance: a}
             exp_annotations: {summary: "Gateway a cannot use Redis for strict limits."}
 
-  - interval: 30s
+  - interval: 1m
     input_series:
-      - {series: 'weir_control_up{instance="a"}', values: 1x19 0x60}
+      - {series: 'weir_control_up{instance="a"}', values: 1x9 0x30}
     alert_rule_test:
-      - {alertname: WeirControlStoreDown, eval_time: 11m30s}
+      - {alertname: WeirControlStoreDown, eval_time: 11m}
       - alertname: WeirControlStoreDown
         eval_time: 13m
         exp_alerts:
           - exp_labels: {severity: critical, instance: a}
             exp_annotations: {summary: "Gateway a cannot make changes. See weir control status."}
 
-  - interval: 30s
+  - interval: 1m
     input_series:
-      - {series: 'weir_config_reload_success{instance="a"}', values: 1x19 0x60}
+      - {series: 'weir_config_reload_success{instance="a"}', values: 1x9 0x30}
     alert_rule_test:
-      - {alertname: WeirReloadFailed, eval_time: 14m30s}
+      - {alertname: WeirReloadFailed, eval_time: 14m}
       - alertname: WeirReloadFailed
         eval_time: 16m
         exp_alerts:
           - exp_labels: {severity: warning, instance: a}
             exp_annotations: {summary: "Gateway a runs an older configuration than its file."}
 
-  - interval: 30s
+  - interval: 1m
     input_series:
-      - {series: 'weir_sink_up{sink="s"}', values: 1x19 0x60}
+      - {series: 'weir_sink_up{sink="s"}', values: 1x9 0x30}
     alert_rule_test:
-      - {alertname: WeirSinkFailing, eval_time: 14m30s}
+      - {alertname: WeirSinkFailing, eval_time: 14m}
       - alertname: WeirSinkFailing
         eval_time: 16m
         exp_alerts:
           - exp_labels: {severity: warning, sink: s}
             exp_annotations: {summary: "Deliveries to s fail."}
 
-  - interval: 30s
+  - interval: 1m
     input_series:
-      - {series: 'weir_usage_journal_full_ratio{instance="a"}', values: 0.7x19 0.9x60}
+      - {series: 'weir_usage_journal_full_ratio{instance="a"}', values: 0.7x9 0.9x30}
     alert_rule_test:
-      - {alertname: WeirUsageJournalFilling, eval_time: 10m30s}
+      - {alertname: WeirUsageJournalFilling, eval_time: 10m}
       - alertname: WeirUsageJournalFilling
         eval_time: 12m
         exp_alerts:
           - exp_labels: {severity: critical, instance: a}
             exp_annotations: {summary: "The usage journal of a is over 80% full."}
 
-  - interval: 30s
+  - interval: 1m
     input_series:
-      - {series: 'weir_tls_certificate_expiry_seconds{certificate="c"}', values: 605399x80}
+      - {series: 'weir_tls_certificate_expiry_seconds{certificate="c"}', values: 605399x40}
     alert_rule_test:
-      - {alertname: WeirCertificateExpiring, eval_time: 14m30s}
+      - {alertname: WeirCertificateExpiring, eval_time: 14m}
       - alertname: WeirCertificateExpiring
         eval_time: 16m
         exp_alerts:
           - exp_labels: {severity: warning, certificate: c}
             exp_annotations: {summary: "Certificate c has less than a week left."}
 
+  - interval: 1m
+    input_series:
+      - {series: 'weir_http_requests_total{route="r",code="2xx"}', values: 0+60x40}
+      - {series: 'weir_http_failures_total{route="r",reason="error_response"}', values: 0x9 30+30x30}
+      - {series: 'weir_http_requests_total{route="stray",code="2xx"}', values: 0+1x40}
+      - {series: 'weir_http_failures_total{route="stray",reason="error_response"}', values: 0x9 1x30}
+    alert_rule_test:
+      - {alertname: WeirRouteFailing, eval_time: 14m}
+      - alertname: WeirRouteFailing
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: critical, route: r}
+            exp_annotations: {summary: "Over 5% of the requests or gRPC calls on route r fail."}
+
+  - interval: 1m
+    input_series:
+      - {series: 'weir_redis_data_losses_total{instance="a"}', values: 0x9 1x30}
+    alert_rule_test:
+      - {alertname: WeirRedisLostData, eval_time: 9m}
+      - alertname: WeirRedisLostData
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: a}
+            exp_annotations: {summary: "Gateway a found that Redis has lost the counts of strict limits."}
+
+  - interval: 1m
+    input_series:
+      - {series: 'weir_jwt_keys_stale{instance="a"}', values: 0x9 1x30}
+    alert_rule_test:
+      - {alertname: WeirTokenKeysStale, eval_time: 14m}
+      - alertname: WeirTokenKeysStale
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations: {summary: "Gateway a cannot load the keys for tokens."}
+
+  - interval: 1m
+    input_series:
+      - {series: 'weir_control_rewound{instance="a"}', values: 0x9 1x30}
+    alert_rule_test:
+      - {alertname: WeirControlStoreRewound, eval_time: 10m}
+      - alertname: WeirControlStoreRewound
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: a}
+            exp_annotations: {summary: "The control store of a has lost changes. See weir control status."}
+
+  - interval: 1m
+    input_series:
+      - {series: 'weir_control_misfits{instance="a"}', values: 0x9 1x30}
+    alert_rule_test:
+      - {alertname: WeirControlMisfits, eval_time: 14m}
+      - alertname: WeirControlMisfits
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations: {summary: "Stored changes do not fit the file of a. See weir control status."}
+
+  - interval: 1m
+    input_series:
+      - {series: 'weir_control_file_ok{instance="a"}', values: 1x9 0x30}
+    alert_rule_test:
+      - {alertname: WeirControlFileFailing, eval_time: 11m}
+      - alertname: WeirControlFileFailing
+        eval_time: 13m
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: a}
+            exp_annotations: {summary: "Gateway a cannot write control.db."}
+
+  - interval: 1m
+    input_series:
+      - {series: 'weir_sink_lag_seconds{sink="s"}', values: 9x9 301x30}
+    alert_rule_test:
+      - {alertname: WeirSinkLagging, eval_time: 11m}
+      - alertname: WeirSinkLagging
+        eval_time: 13m
+        exp_alerts:
+          - exp_labels: {severity: warning, sink: s}
+            exp_annotations: {summary: "Items wait over 5 minutes for s."}
+
+  - interval: 1m
+    input_series:
+      - {series: 'weir_sink_dropped_total{sink="s"}', values: 0x9 1x30}
+    alert_rule_test:
+      - {alertname: WeirSinkDropping, eval_time: 9m}
+      - alertname: WeirSinkDropping
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: warning, sink: s}
+            exp_annotations: {summary: "Items for s were dropped in the last hour."}
+
+  - interval: 1m
+    input_series:
+      - {series: 'weir_usage_journal_full_ratio{instance="a"}', values: 0.2x9 0.3x30}
+    alert_rule_test:
+      - {alertname: WeirUsageJournalGrowing, eval_time: 14m}
+      - alertname: WeirUsageJournalGrowing
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations: {summary: "The usage journal of a is over a quarter full."}
+
+  - interval: 1m
+    input_series:
+      - {series: 'weir_usage_journal_up{instance="a"}', values: 1x9 0x30}
+    alert_rule_test:
+      - {alertname: WeirUsageJournalFailing, eval_time: 10m}
+      - alertname: WeirUsageJournalFailing
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: a}
+            exp_annotations: {summary: "The usage journal of a cannot be written."}
+
+  - interval: 1m
+    input_series:
+      - {series: 'weir_usage_gaps{instance="a"}', values: 0x9 1x30}
+    alert_rule_test:
+      - {alertname: WeirUsageGaps, eval_time: 14m}
+      - alertname: WeirUsageGaps
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations: {summary: "The usage of this month or the last is incomplete. See weir usage gaps."}
+
+  - interval: 1m
+    input_series:
+      - {series: 'weir_usage_overflow_total{instance="a"}', values: 0x9 1x30}
+    alert_rule_test:
+      - {alertname: WeirUsageOverflow, eval_time: 9m}
+      - alertname: WeirUsageOverflow
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations: {summary: "Gateway a has too many payers to count each. Raise usage.payers."}
+
+  # The rules for graphs need more frequent scrapes.
   # Rates add up across gateways. A route without errors has the ratio 0, and an idle route has none.
   - interval: 30s
     input_series:

@@ -212,8 +212,9 @@ func TestBadSilences(t *testing.T) {
 func TestReceiverGetsTheSilences(t *testing.T) {
 	inWorld(t, func(w *world) {
 		r := Receiver{Name: "ops", Batch: 1, Refresh: 20 * time.Second}
+		var first sync.Once // the others are refreshes
 		r.Send = func(_ context.Context, batch []Alert) error {
-			w.do(func() { w.got = append(w.got, batch[0].Summary) })
+			first.Do(func() { w.do(func() { w.got = append(w.got, batch[0].Summary) }) })
 			return nil
 		}
 		r.Silence = func(_ context.Context, silences []Silence) (err error) {

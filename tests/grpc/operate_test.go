@@ -242,6 +242,9 @@ func TestRetry(t *testing.T) {
 	never := metadata.Pairs("grpc-retry-pushback-ms", "-1")
 	bad.trailer.Store(&never)
 	f("with a pushback of -1", 10)
+	until(t, "only those calls count as the route's failures", func() bool {
+		return strings.Contains(get(t, admin+"/metrics"), `weir_http_failures_total{reason="error_response",route="all"} 10`+"\n")
+	})
 	bad.trailer.Store(nil)
 	begun := metadata.Pairs("x-begun", "1")
 	bad.header.Store(&begun)

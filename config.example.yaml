@@ -35,7 +35,8 @@ listeners:                      # addresses that accept requests
   - name: web                   # unique; letters, digits, _ . -
     address: ":8000"            # host:port, [::1]:port, or :port for every address of this machine
     tls: false                  # true: certificates from tls: below, chosen by SNI
-    http2: true                 # also serve HTTP/2: by ALPN over TLS, by prior knowledge in clear text
+    engine: auto                # what serves HTTP/1: native | fasthttp; auto is native on Linux, and fasthttp elsewhere
+    http2: true # also serve HTTP/2: by ALPN over TLS, by prior knowledge in clear text
     http3: false                # not available in this version
     proxy_protocol: false       # true: PROXY protocol v1 or v2, required from trusted_proxies and refused from others
     redirect_https: false       # redirect requests to https:// with 308, except ACME challenges and requests that reached a trusted proxy over HTTPS

@@ -15,7 +15,7 @@ const (
 	maxKeysTogether = 1_000     // of one mapping, with those that it merges; finding a key scans them
 	maxSections     = 100_000   // items of a list of routes, policies and the like
 	maxPeers        = 10_000    // listeners, admin tokens or members
-	maxAliased = 1_000_000 // values that aliases stand for
+	maxAliased      = 1_000_000 // values that aliases stand for
 	maxAliasedBytes = 256 << 20 // of those values
 )
 

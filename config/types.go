@@ -80,6 +80,7 @@ type Listener struct {
 	Name          string         `yaml:"name" required:"true" doc:"unique; letters, digits, _ . -"`
 	Address       string         `yaml:"address" required:"true" doc:"host:port, [::1]:port or :port"`
 	TLS           bool           `yaml:"tls" doc:"true: certificates from tls: by SNI"`
+	Engine        string         `yaml:"engine" default:"auto" enum:"auto,native,fasthttp" sparse:"hash" doc:"what serves HTTP/1; auto is native on Linux, and fasthttp elsewhere"`
 	HTTP2         bool           `yaml:"http2" default:"true" doc:"also serve HTTP/2: by ALPN over TLS, by prior knowledge in clear text"`
 	HTTP3         bool           `yaml:"http3" later:"HTTP/3 is not available in this version: write http3: false" doc:"HTTP/3"`
 	ProxyProtocol bool           `yaml:"proxy_protocol" doc:"PROXY protocol v1 and v2, required from trusted_proxies and refused from others"`

@@ -19,6 +19,7 @@ import (
 	"weir/gateway/transform"
 	"weir/gateway/tunnel"
 	"weir/gateway/verdict"
+	"weir/internal/fastedge"
 	"weir/internal/identity"
 	"weir/internal/mono"
 	"weir/internal/outbound"
@@ -34,6 +35,7 @@ func (g *Gateway) Compile(c *config.Config) (_ *Snapshot, err error) {
 			s.Discard()
 		}
 	}()
+	s.listeners.UseEngine("fasthttp", fastedge.Shared())
 	if s.Rules, err = request.NewRules(c, g.hasher, g.hub.ExpressionErrors()); err != nil {
 		return nil, err
 	}

@@ -4,6 +4,8 @@ import (
 	"crypto/tls"
 	"errors"
 	"syscall"
+
+	"weir/internal/socket"
 )
 
 // watchedTLS lets go-redis notice that an idle TLS connection was closed, as it does for plain TCP. Otherwise the next
@@ -25,5 +27,5 @@ func (c watchedTLS) SyscallConn() (syscall.RawConn, error) {
 type endOnly struct{ syscall.RawConn }
 
 func (r endOnly) Read(check func(fd uintptr) bool) error {
-	return r.RawConn.Read(func(fd uintptr) bool { return !hungUp(fd) || check(fd) })
+	return r.RawConn.Read(func(fd uintptr) bool { return !socket.HungUpFD(fd) || check(fd) })
 }

@@ -188,9 +188,9 @@ routes: [{name: all, pool: up}]
 	}
 	wg.Wait()
 	each := int64(1 << 62)
-	for range 10 { // the collector gives back over some seconds
+	for range 12 { // the collector gives back over some seconds
 		each = min(each, (w.rss()-before)/n)
-		if each <= 8<<10 {
+		if each <= 2500 {
 			break
 		}
 		time.Sleep(500 * time.Millisecond)

@@ -37,6 +37,9 @@ func buildAndRun(m *testing.M) int {
 	if raced {
 		args = append(args, "-race")
 	}
+	if tags := os.Getenv("WEIR_TAGS"); tags != "" {
+		args = append(args, "-tags", tags)
+	}
 
 	if out, err := exec.Command("go", append(args, "weir")...).CombinedOutput(); err != nil {
 		fmt.Fprintf(os.Stderr, "go build weir: %v\n%s", err, out)

@@ -108,7 +108,7 @@ func (w *weir) expand(text string) string {
 func (w *weir) writeConfig(text string) {
 	w.t.Helper()
 	tmp := w.config + ".new"
-	if err := os.WriteFile(tmp, []byte(w.expand(text)), 0o644); err != nil {
+	if err := os.WriteFile(tmp, []byte(withEngine(w.expand(text))), 0o644); err != nil {
 		w.t.Fatal(err)
 	}
 	if err := os.Rename(tmp, w.config); err != nil {

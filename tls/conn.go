@@ -21,7 +21,22 @@ type Conn struct {
 	ServerName string            // by SNI, as sent; "" if none or in clear text
 	ClientCert *x509.Certificate // verified leaf, or nil
 	Raw        *net.TCPConn      // the underlying connection; nil on a non-TCP listener
+
+	mux      *Mux
+	opts     *MuxOptions
+	client   netip.Addr // whom the connection counts for
+	detached *bool      // tells the running handler's goroutine to leave the connection open
 }
+
+// Detachable reports whether the handler may call Detach.
+func (c *Conn) Detachable() bool { return c.opts != nil && c.opts.Detachable }
+
+// Detach lets the connection outlive its handler, which must return without touching it again. It counts as open until a handler
+// returns that has not detached it.
+func (c *Conn) Detach() { *c.detached = true }
+
+// Resume runs another handler for a detached connection, in a new goroutine.
+func (c *Conn) Resume(handle func(*Conn)) { go c.mux.run(c, handle) }
 
 func newConn(c net.Conn) *Conn {
 	raw, _ := c.(*net.TCPConn)

@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"golang.org/x/crypto/acme"
+
+	"weir/internal/socket"
 )
 
 const defaultHandshakeTimeout = 10 * time.Second
@@ -35,6 +37,8 @@ type MuxOptions struct {
 	// Connections limits open connections per listener, and PerIP per client; 0 is unlimited. A client is an IPv4 address or the first
 	// IPv6Prefix bits (default 64), after any PROXY header. Trusted proxies are exempt from PerIP.
 	Connections, PerIP, IPv6Prefix int
+
+	Detachable bool // handlers may call Conn.Detach
 
 	Log *slog.Logger
 }
@@ -199,7 +203,10 @@ func (m *Mux) admit(nc net.Conn, handle func(*Conn)) {
 		return
 	}
 	m.tasks.Add(1)
-	go m.run(c, o, key, handle)
+	c.mux = m
+	c.opts = o
+	c.client = key
+	go m.run(c, handle)
 }
 
 // trusts reports whether a is a proxy that is believed.
@@ -215,19 +222,24 @@ func (o *MuxOptions) clientOf(a netip.Addr) netip.Addr {
 	return clientKey(a, o.IPv6Prefix)
 }
 
-// run is the life of a connection. Its frame lives as long as an idle connection does: what needs stack is in prepare.
-func (m *Mux) run(c *Conn, o *MuxOptions, key netip.Addr, handle func(*Conn)) {
+// run is the life of a connection, or its part from Resume to the next Detach. Its frame lives as long as an idle connection does:
+// what needs stack is in prepare.
+func (m *Mux) run(c *Conn, handle func(*Conn)) {
+	o, fresh, detached := c.opts, c.detached == nil, false
+	c.detached = &detached
 	defer func() {
 		if p := recover(); p != nil {
-			c.Close()
+			_ = c.Close() // whatever state it is in
 			o.Log.Error("panic in a connection", "panic", p, "stack", string(debug.Stack()))
 		}
-		m.clients.leave(key)
-		m.open.Add(-1)
-		m.endTask()
+		if !detached {
+			m.clients.leave(c.client)
+			m.open.Add(-1)
+			m.endTask()
+		}
 	}()
-	if (o.ProxyProtocol || o.TLS != nil) && !m.prepare(c, o, &key) {
-		c.Close()
+	if fresh && (o.ProxyProtocol || o.TLS != nil) && !m.prepare(c, o, &c.client) {
+		_ = c.Close() // nothing was served
 		return
 	}
 	handle(c)
@@ -308,6 +320,9 @@ func (m *Mux) shake(c *Conn, o *MuxOptions) bool {
 			io.WriteString(record.Conn, httpOnHTTPS)
 		}
 		return false
+	}
+	if c.Raw != nil {
+		socket.AckNow(c.Raw) // nothing answers the client's Finished, so its first request would wait 40 ms for a delayed ACK
 	}
 	c.secure(t)
 	return c.Protocol != acme.ALPNProto

@@ -4,8 +4,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"golang.org/x/sys/unix"
-
 	"weir/gateway/conn"
 	"weir/gateway/request"
 	"weir/internal/h2"
@@ -28,7 +26,8 @@ type channel struct {
 
 	state    atomic.Uint64             // number<<phaseBits | phase
 	swept    uint64                    // state at the last sweep; owned by the sweep
-	peeked   uint64                    // the idle state in which the sweep last looked for a half-close
+	rests    atomic.Uint64             // the idle state that the sweep has last found to last
+	parked   *connection               // the channel itself, while it has no goroutine; guarded by Server.mu
 	upstream atomic.Pointer[conn.Conn] // what phaseWaiting waits for
 	ending   sync.Mutex                // held while another goroutine ends that wait
 	closing  atomic.Bool               // no request may follow the current one
@@ -63,7 +62,7 @@ func (c *channel) endWait(state uint64) {
 }
 
 // gone reports whether the client has closed its side.
-func (c *channel) gone() (gone bool) {
+func (c *channel) gone() bool {
 	switch {
 	case c.stream != nil:
 		return c.stream.IsGone()
@@ -74,15 +73,7 @@ func (c *channel) gone() (gone bool) {
 	case c.nc.Raw == nil:
 		return false
 	}
-	raw, err := c.nc.Raw.SyscallConn()
-	if err != nil {
-		return false
-	}
-	err = raw.Control(func(fd uintptr) { // a peek would find TLS's close_notify alert, not the end of the stream
-		n, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLRDHUP}}, 0)
-		gone = n > 0 && err == nil
-	})
-	return gone || err != nil
+	return socket.HungUp(c.nc.Raw) // a peek would find TLS's close_notify alert, not the end of the stream
 }
 
 // kill ends the channel at once. It bypasses TLS, whose goodbye would look like a clean end. With reset, unsent bytes are dropped

@@ -53,10 +53,12 @@ type current struct {
 	blame     verdict.Reason // why the request was refused or its body broke off
 	expect    bool           // the client waits for 100 Continue
 	isHEAD    bool
-	keepAlive bool  // another request may follow
-	linger    bool  // if not: the client may still be sending
-	left      int64 // of the response body; -1 if unknown
-	chunked   bool  // the response body is sent in HTTP/1 chunks
+	keepAlive bool    // another request may follow
+	linger    bool    // if not: the client may still be sending
+	left      int64   // of the response body; -1 if unknown
+	chunked   bool    // the response body is sent in HTTP/1 chunks
+	blocked   bool    // the last write of it had to wait
+	encode    Encoder // of whole responses; may be nil
 }
 
 // readerWatch is the state of watching a client read a streamed response. See Exchange.flush.
@@ -195,6 +197,20 @@ func (x *Exchange) Buffer() ([]byte, error) {
 		return nil, nil
 	}
 	return x.body.Next()
+}
+
+// Gather reads what has arrived of a body of known length, up to http1.HugeBuffer, and reports whether all is here. It never waits.
+func (x *Exchange) Gather() bool {
+	c, left := x.ch, x.body.Left()
+	if x.body.Here() {
+		return left > 0
+	}
+	if left < 0 || left > http1.HugeBuffer || x.expect || c.Raw() == nil {
+		return false
+	}
+	c.rd.Resize(int(left))
+	c.rd.Grew(c.ReadNow(c.rd.Room()))
+	return x.body.Here()
 }
 
 // awaitBody calls read, which waits for the client and returns how many bytes came, and charges the wait to the allowance.

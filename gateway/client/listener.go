@@ -15,6 +15,7 @@ import (
 // Listener is a compiled listener. It is immutable.
 type Listener struct {
 	*config.Listener
+	engine  Engine // nil: the native loop
 	head    http1.Limits
 	slowest bodyLimits
 	floods  [len(floodNames)]*telemetry.Counter
@@ -25,6 +26,15 @@ var floodNames = [...]string{h2.TooManyResets: "resets", h2.TooManyFrames: "cont
 
 // Listeners holds the listeners of one configuration by name.
 type Listeners map[string]*Listener
+
+// UseEngine has e serve the listeners that ask for the engine of that name. Call it before SetListeners.
+func (all Listeners) UseEngine(name string, e Engine) {
+	for _, l := range all {
+		if l.EngineName() == name {
+			l.engine = e
+		}
+	}
+}
 
 // Compile compiles the listeners of a validated configuration.
 func Compile(conf *config.Config, hub *telemetry.Hub) Listeners {

@@ -3,7 +3,6 @@ package client
 import (
 	"bytes"
 	"net/http"
-	"time"
 
 	"weir/gateway/conn"
 	"weir/gateway/verdict"
@@ -48,8 +47,11 @@ func (x *Exchange) Respond(head *http1.Head, body []byte, now mono.Time) error {
 	} else {
 		head.Length = int64(len(body))
 	}
-	x.Begin(head)
-	x.out, x.left = append(x.out, body...), 0
+	if !x.encoded(head, body) {
+		x.Begin(head)
+		x.out = append(x.out, body...)
+	}
+	x.left = 0
 	if c := x.ch; c.polling.Load() { // Poll holds the socket open, and it usually takes everything: no lock, no deadline
 		n, _ := socket.Send(c.fd, x.out) // the next write repeats an error
 		if x.out = x.out[:copy(x.out, x.out[n:])]; len(x.out) == 0 {
@@ -58,6 +60,22 @@ func (x *Exchange) Respond(head *http1.Head, body []byte, now mono.Time) error {
 	}
 	why := x.limitWrite(now)
 	return timeoutAs(why, x.send(nil))
+}
+
+// encoded has the connection's engine encode a whole response, and reports whether it did.
+func (x *Exchange) encoded(head *http1.Head, body []byte) (ok bool) {
+	if x.encode == nil || x.isHEAD || x.Head.Minor == 0 || http1.NoBody(head.Status) {
+		return false
+	}
+	x.keepAlive = x.mayKeep()
+	x.out, ok = x.encode(x.out[:0], head, body, x.keepAlive)
+	return ok
+}
+
+// mayKeep reports whether another request may follow. An unread request body is dropped later, if it is short or chunked and the
+// client is going to send it.
+func (x *Exchange) mayKeep() bool {
+	return x.keepAlive && !x.ch.closing.Load() && x.body.Left() <= dropBytes && !x.expect
 }
 
 // Begin starts a streamed response. head is built with BeginResponse, and its Length is -1 if unknown. Begin copies it and adds
@@ -82,8 +100,7 @@ func (x *Exchange) Begin(head *http1.Head) {
 	if untilClose && head.Status != http.StatusSwitchingProtocols {
 		x.ch.unframed.Store(true)
 	}
-	// An unread request body is dropped later, if it is short or chunked and the client is going to send it.
-	x.keepAlive = x.keepAlive && !untilClose && !x.ch.closing.Load() && x.body.Left() <= dropBytes && !x.expect
+	x.keepAlive = !untilClose && x.mayKeep()
 	head.Chunked = x.chunked
 	b := head.AppendFraming(append(x.out[:0], head.Buf...))
 	switch {
@@ -100,24 +117,43 @@ func (x *Exchange) Begin(head *http1.Head) {
 
 // Write adds a piece of the response body, and flushes once a buffer's worth has gathered.
 func (x *Exchange) Write(piece []byte) error {
-	switch {
-	case len(piece) == 0, x.left == 0:
+	if len(piece) == 0 || x.left == 0 {
 		return nil
-	case x.chunked:
-		x.out = http1.AppendChunk(x.out, piece)
-	default:
-		x.out = append(x.out, piece...)
 	}
-	if x.left > 0 {
-		if x.left -= int64(len(piece)); x.left < 0 {
-			panic("BUG: a response body is longer than its head says")
+	if x.left > 0 && int64(len(piece)) > x.left {
+		panic("BUG: a response body is longer than its head says")
+	}
+	if len(x.out)+len(piece) >= http1.LargeBuffer && !x.chunked && x.ch.Raw() != nil {
+		x.took(piece)
+		return x.flushWith(piece, nil) // without a copy
+	}
+	for len(piece) > 0 {
+		part := piece[:min(len(piece), http1.LargeBuffer)]
+		piece = piece[len(part):]
+		if x.chunked {
+			x.out = http1.AppendChunk(x.out, part)
+		} else {
+			x.out = append(x.out, part...)
+		}
+		x.took(part)
+		if len(x.out) < http1.LargeBuffer {
+			continue
+		}
+		if err := x.flush(nil); err != nil {
+			return err
 		}
 	}
-	if len(x.out) < http1.LargeBuffer {
-		return nil
-	}
-	return x.flush(nil)
+	return nil
 }
+
+func (x *Exchange) took(piece []byte) {
+	if x.left > 0 {
+		x.left -= int64(len(piece))
+	}
+}
+
+// KeepsUp reports whether the client has taken the last piece of the response at once, over a connection that needs no copy of it.
+func (x *Exchange) KeepsUp() bool { return !x.blocked && x.ch.Raw() != nil }
 
 // Flush sends what has gathered. A client that reads too slowly is cut, and the error is ErrSilent or ErrTooSlow.
 func (x *Exchange) Flush() error {
@@ -179,10 +215,13 @@ func (x *Exchange) Switch(head *http1.Head) (*conn.Conn, []byte, error) {
 func (x *Exchange) ReleaseBuffer() { x.ch.rd.Release() }
 
 // send writes what has gathered. An HTTP/2 stream ends with it if nothing is left of the body.
-func (x *Exchange) send(trailers *http1.Head) (err error) {
+func (x *Exchange) send(trailers *http1.Head) error { return x.sendWith(nil, trailers) }
+
+// sendWith is send with a piece that follows, which only HTTP/1 takes.
+func (x *Exchange) sendWith(piece []byte, trailers *http1.Head) (err error) {
 	switch {
 	case !x.HTTP2:
-		_, err = x.ch.Write(x.out)
+		_, err = x.ch.WritePair(x.out, piece)
 	case x.pending.Status != 0:
 		err = x.ch.stream.send(&x.pending, x.out, trailers, x.left == 0)
 		x.pending.Status = 0
@@ -194,93 +233,4 @@ func (x *Exchange) send(trailers *http1.Head) (err error) {
 		x.keepAlive, x.linger = false, false
 	}
 	return err
-}
-
-const (
-	slowReader  = 200 * time.Millisecond // a client that holds up its response for this long is a slow reader
-	lookAtWrite = time.Second            // between two looks at a write that stays blocked
-)
-
-// flush is send for a streamed response. A timer looks at a write that blocks. It reports a slow reader, and cuts one whose
-// allowance is spent.
-//
-// A write deadline can't do that. TLS can't resume after one, and the kernel wakes a writer only when a third of the send buffer
-// is free, which takes a steady slow reader minutes.
-func (x *Exchange) flush(trailers *http1.Head) error {
-	w, now, n := &x.watch, mono.Now(), int64(max(1, len(x.out)))
-	w.mu.Lock()
-	if w.charged == 0 {
-		w.allowance = x.slowest().forDownload(x.ch.Final)
-	}
-	w.lag = max(0, w.lag-now.Sub(w.charged))
-	w.writing, w.looked, w.charged = true, false, now
-	if w.timer == nil {
-		w.timer = time.AfterFunc(slowReader, x.lookAtReader)
-	} else {
-		w.timer.Reset(slowReader)
-	}
-	w.mu.Unlock()
-
-	x.ch.WriteBy(0)
-	err := x.send(trailers)
-
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.timer.Stop()
-	w.writing = false
-	if err == nil && w.cut == nil {
-		credited := min(w.early, n-1) // a write that ends also ends the silence
-		w.early -= credited
-		x.chargeReaderLocked(n - credited)
-	}
-	if w.cut != nil {
-		x.keepAlive = false
-		return w.cut
-	}
-	return err
-}
-
-// lookAtReader runs on the timer, and credits the client with what it took since the last look.
-func (x *Exchange) lookAtReader() {
-	w := &x.watch
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if !w.writing || w.cut != nil {
-		return
-	}
-	var acked, framed, moved int64
-	starved := false // of window: what the socket carries then belongs to other streams
-	if x.Conn.Raw != nil {
-		acked = conn.BytesAcked(x.Conn.Raw)
-	}
-	if x.HTTP2 {
-		framed, starved = x.ch.stream.Progress()
-	}
-	if w.looked {
-		if moved = framed - w.framed; !starved {
-			moved = max(moved, acked-w.acked)
-		}
-	}
-	w.looked, w.acked, w.framed = true, acked, framed
-	w.early += moved
-	if left := x.chargeReaderLocked(moved); left > 0 {
-		w.timer.Reset(min(left, lookAtWrite))
-	}
-}
-
-// chargeReaderLocked accounts for the wait until now, in which the client took n bytes, and returns how long it has left.
-func (x *Exchange) chargeReaderLocked(n int64) time.Duration {
-	w, now := &x.watch, mono.Now()
-	waited := now.Sub(w.charged)
-	w.charged = now
-	w.spend(waited, n)
-	if w.lag += waited; w.lag >= slowReader && x.OnSlowReader != nil {
-		x.OnSlowReader(now) // under the lock on purpose: it keeps the owner inside flush
-	}
-	left, why := w.left()
-	if left <= 0 {
-		w.cut = why
-		x.ch.kill(true)
-	}
-	return left
 }

@@ -2,7 +2,7 @@
 // each to the pipeline as an [Exchange]. It frames responses, cuts clients that are too slow, drops unread bodies, and drains.
 // It knows no routes, pools or policies.
 //
-// A request allocates nothing, and an idle connection holds no buffer. A cleartext keep-alive request that arrives in one piece
+// A request allocates nothing, and an idle connection holds no buffer, in clear text not even a goroutine. A cleartext keep-alive request that arrives in one piece
 // costs two system calls.
 package client
 
@@ -44,7 +44,8 @@ type Server struct {
 	channels map[*channel]string // with their listeners' names
 	sessions map[*session]struct{}
 	emptied  chan struct{} // closed and replaced when the last connection of a draining server ends
-	cut      bool          // a Drain has already cut connections and waited for them
+	parking  parking
+	cut      bool // a Drain has already cut connections and waited for them
 }
 
 // session is an HTTP/2 connection.
@@ -99,11 +100,12 @@ func (s *Server) remove(c *channel, sess *session) {
 // manyIdle is how many idle connections are worth a forced collection.
 const manyIdle = 1024
 
-// Sweep ends the exchanges whose clients have left while waiting for an endpoint, and the connections whose half-close came
-// together with their last request. One goroutine calls it a few times a second.
+// Sweep ends the exchanges whose clients have left while waiting for an endpoint, and parks idle connections. That also ends
+// those whose half-close came together with their last request. One goroutine calls it a few times a second.
 func (s *Server) Sweep() {
 	s.mu.Lock()
 	var waiting, resting []*channel
+	soon := mono.Now().Add(parkMargin)
 	idle, all := len(s.sessions), len(s.channels)+len(s.sessions) // a busy session counts through its streams
 	for c := range s.channels {
 		state := c.state.Load()
@@ -112,8 +114,12 @@ func (s *Server) Sweep() {
 		} else if state&phaseMask == phaseIdle || state&phaseMask == phaseTunnel {
 			idle++
 		}
-		if state == c.swept && state&phaseMask == phaseIdle && state != c.peeked && c.polling.Load() {
-			resting, c.peeked = append(resting, c), state
+		if state == c.swept && state&phaseMask == phaseIdle && state != c.rests.Load() && c.polling.Load() {
+			c.rests.Store(state)
+			resting = append(resting, c)
+		}
+		if c.parked != nil && c.ReadDue() < soon {
+			s.resumeLocked(c)
 		}
 		c.swept = state
 	}
@@ -124,9 +130,7 @@ func (s *Server) Sweep() {
 		}
 	}
 	for _, c := range resting {
-		if c.gone() {
-			c.Reread()
-		}
+		c.Reread()
 	}
 	// Only a collection shrinks the stacks that requests have grown. Idle connections allocate nothing, so it could be minutes away.
 	switch {
@@ -194,6 +198,9 @@ func (s *Server) DrainListener(name string) {
 			continue
 		}
 		c.closing.Store(true)
+		if c.parked != nil {
+			s.resumeLocked(c)
+		}
 		switch c.state.Load() & phaseMask {
 		case phaseIdle:
 			c.Wake()

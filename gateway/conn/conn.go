@@ -8,10 +8,8 @@ package conn
 import (
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"os"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -35,6 +33,7 @@ type Conn struct {
 	Reads int  // counts read calls; owned by the reader
 
 	writer            *rawWriter   // nil unless this is a cleartext socket
+	reader            *rawReader   // nil until ReadNow
 	readDue, writeDue atomic.Int64 // mono.Time; 0 is none
 	writeArmed        mono.Time    // the underlying write deadline; owned by the writer
 	readArmed         atomic.Int64 // the underlying read deadline
@@ -42,8 +41,12 @@ type Conn struct {
 	aborted, woken    atomic.Bool
 }
 
-// UseRaw declares that c is the cleartext socket raw, which makes writes cheaper and allows an IdleReader.
+// UseRaw declares that c is the cleartext socket raw, which makes writes cheaper and allows an IdleReader. It does
+// so only on Linux.
 func (c *Conn) UseRaw(raw syscall.RawConn) {
+	if !socket.Direct {
+		return
+	}
 	c.writer = &rawWriter{raw: raw}
 	c.writer.try = c.writer.attempt
 }
@@ -209,15 +212,19 @@ func (c *Conn) armWrite() mono.Time {
 }
 
 // Write writes all of p, until the write deadline.
-func (c *Conn) Write(p []byte) (done int, err error) {
+func (c *Conn) Write(p []byte) (int, error) { return c.WritePair(p, nil) }
+
+// WritePair writes a and then b, until the write deadline. With UseRaw that takes one system call.
+func (c *Conn) WritePair(a, b []byte) (done int, err error) {
 	for {
 		due, n := c.armWrite(), 0
 		if c.writer != nil {
-			n, err = c.writer.Write(p[done:])
+			n, err = c.writer.writePair(a, b)
 		} else {
-			n, err = c.Conn.Write(p[done:])
+			n, err = writeInTurn(c.Conn, a, b)
 		}
 		done += n
+		a, b = Skip(a, b, n)
 		if err == nil || c.Final || !errors.Is(err, os.ErrDeadlineExceeded) {
 			return done, err
 		}
@@ -227,149 +234,4 @@ func (c *Conn) Write(p []byte) (done int, err error) {
 			return done, err
 		}
 	}
-}
-
-// rawWriter writes to a socket with socket.Send.
-type rawWriter struct {
-	raw  syscall.RawConn
-	rest []byte
-	err  error
-	try  func(fd uintptr) bool // attempt, bound once
-}
-
-// attempt returns false to wait until the socket accepts more.
-func (w *rawWriter) attempt(fd uintptr) bool {
-	for len(w.rest) > 0 {
-		switch n, err := socket.Send(fd, w.rest); err {
-		case 0:
-			w.rest = w.rest[n:]
-		case syscall.EAGAIN:
-			return false
-		default:
-			w.err = err
-			return true
-		}
-	}
-	return true
-}
-
-// Write behaves like net.Conn's.
-func (w *rawWriter) Write(p []byte) (int, error) {
-	w.rest, w.err = p, nil
-	err := w.raw.Write(w.try)
-	if err == nil {
-		err = w.err
-	}
-	n := len(p) - len(w.rest)
-	w.rest = nil
-	return n, err
-}
-
-// IdleReader reads from a cleartext socket without holding a buffer while it waits.
-type IdleReader struct {
-	c       *Conn
-	room    func() []byte
-	release func()
-	try     func(fd uintptr) bool // attempt, bound once
-	unsent  []byte                // of SendAndRead
-	n       int
-	err     error
-	tries   int
-	skip    int // reads before the next yield
-	backoff int // reads skipped after the last useless yield
-}
-
-const maxBackoff = 32
-
-// NewIdleReader returns a reader that calls room for a buffer before each attempt, and release if the socket was empty.
-// It returns nil unless UseRaw was called.
-func (c *Conn) NewIdleReader(room func() []byte, release func()) *IdleReader {
-	if c.writer == nil {
-		return nil
-	}
-	r := &IdleReader{c: c, room: room, release: release}
-	r.try = r.attempt
-	return r
-}
-
-// Read waits for bytes and returns how many it put into the buffer. The end of the stream is io.EOF.
-//
-// It yields to other goroutines first. A busy peer's bytes have usually arrived by the next turn, which saves an empty read and
-// often the wait: about a tenth of a proxied request's CPU. It yields less and less often while that doesn't help.
-func (r *IdleReader) Read() (int, error) {
-	r.c.Reads++
-	if r.skip > 0 {
-		r.skip--
-		return r.wait()
-	}
-	runtime.Gosched()
-	r.tries = 0
-	n, err := r.wait()
-	if r.tries > 1 {
-		r.backoff = min(max(1, 2*r.backoff), maxBackoff)
-		r.skip = r.backoff
-	} else {
-		r.backoff = 0
-	}
-	return n, err
-}
-
-// recheckAfter bounds how long SendAndRead trusts the poller, which doesn't report what arrived before the call. That matters
-// only if the peer has just half-closed: one that has closed answers the request with a reset.
-const recheckAfter = time.Second
-
-// SendAndRead writes request, and then reads like Read. A reply can only follow the request, so it skips the read that would
-// find nothing and goes straight to the poller. The caller must have reason to think that the socket is empty.
-func (r *IdleReader) SendAndRead(request []byte, now mono.Time) (int, error) {
-	c := r.c
-	c.Reads++
-	if left := mono.Time(c.readArmed.Load()).Sub(now); left <= 0 || left > recheckAfter {
-		c.arming.Lock()
-		c.armLocked(now.Add(recheckAfter))
-		c.arming.Unlock()
-	}
-	r.unsent = request
-	n, err := r.wait()
-	rest := r.unsent
-	r.unsent = nil
-	if err != nil || len(rest) == 0 {
-		return n, err
-	}
-	if _, err := c.Write(rest); err != nil {
-		return 0, errors.New(err.Error()) // not wrapped: a write timeout must not pass for a read timeout
-	}
-	return r.wait()
-}
-
-func (r *IdleReader) wait() (int, error) {
-	r.n, r.err = 0, nil
-	if err := r.c.Poll(r.try); err != nil {
-		return 0, err
-	}
-	return r.n, r.err
-}
-
-// attempt returns false to wait until the socket is readable.
-func (r *IdleReader) attempt(fd uintptr) bool {
-	if len(r.unsent) > 0 {
-		if n, err := socket.Send(fd, r.unsent); err == 0 {
-			r.unsent = r.unsent[n:]
-		} else if err != syscall.EAGAIN {
-			r.err = err
-		}
-		return len(r.unsent) > 0
-	}
-	r.tries++
-	switch n, err := socket.Recv(fd, r.room(), 0); {
-	case err == syscall.EAGAIN:
-		r.release()
-		return false
-	case err != 0:
-		r.err = err
-	case n == 0:
-		r.err = io.EOF
-	default:
-		r.n = n
-	}
-	return true
 }

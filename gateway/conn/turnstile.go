@@ -1,13 +1,10 @@
 package conn
 
 import (
-	"encoding/binary"
-	"os"
 	"runtime"
 	"sync/atomic"
-	"syscall"
 
-	"golang.org/x/sys/unix"
+	"weir/internal/socket"
 )
 
 // Turnstile lets requests in progress go before new ones when the CPU is saturated.
@@ -20,10 +17,8 @@ import (
 type Turnstile struct {
 	passed  chan struct{} // holds two batches, so that nobody waits while the poller keeps up
 	turning atomic.Bool
-	event   syscall.RawConn // an eventfd; the collector closes it
-	sent    bool
-	run     func()                // turn, bound once
-	try     func(fd uintptr) bool // signal, bound once
+	round   socket.Round
+	run     func() // turn, bound once
 }
 
 // The batch grows with the cores, but two of them must fit into a pool of the default size.
@@ -32,15 +27,14 @@ const (
 	maxBatch     = 512
 )
 
-// NewTurnstile returns a turnstile. Without a file descriptor to spare it returns nil, which admits everything.
+// NewTurnstile returns a turnstile. Without Linux or a file descriptor to spare it returns nil, which admits everything.
 func NewTurnstile() *Turnstile {
-	fd, err := unix.Eventfd(0, unix.EFD_NONBLOCK|unix.EFD_CLOEXEC)
-	if err != nil {
+	round := socket.NewRound()
+	if round == nil {
 		return nil
 	}
-	t := &Turnstile{passed: make(chan struct{}, 2*min(batchPerCore*runtime.GOMAXPROCS(0), maxBatch))}
-	t.event, _ = os.NewFile(uintptr(fd), "turnstile").SyscallConn() // fails only for a nil file
-	t.run, t.try = t.turn, t.signal
+	t := &Turnstile{round: round, passed: make(chan struct{}, 2*min(batchPerCore*runtime.GOMAXPROCS(0), maxBatch))}
+	t.run = t.turn
 	return t
 }
 
@@ -63,23 +57,10 @@ func (t *Turnstile) claim() bool {
 // turn makes room for a batch after each round of the poller, for as long as that is needed.
 func (t *Turnstile) turn() {
 	for again := true; again; again = t.claim() {
-		t.sent = false
-		t.event.Read(t.try) //nolint:errcheck // then the batch is admitted early
+		t.round.Wait()
 		for range min(len(t.passed), cap(t.passed)/2) {
 			<-t.passed
 		}
 		t.turning.Store(false)
 	}
-}
-
-// signal sends the event, and returns true once the poller has delivered it. Every write is an event, so nobody reads the counter.
-func (t *Turnstile) signal(fd uintptr) bool {
-	if t.sent {
-		return true
-	}
-	t.sent = true
-	var one [8]byte
-	binary.NativeEndian.PutUint64(one[:], 1)
-	_, err := unix.Write(int(fd), one[:])
-	return err != nil
 }

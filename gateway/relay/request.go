@@ -231,6 +231,18 @@ var (
 	errSwitched   = errors.New("the endpoint switched to a protocol that was not asked for")
 )
 
+// wholeBody returns the request body if it can go out with the head. One that is too long to be stored can if it has arrived,
+// which saves the goroutine of an upload. Like an upload, it is sent only once.
+func (r *Relay) wholeBody() ([]byte, bool) {
+	if r.stored || r.touched || r.Upload.Paced() || !r.conn.TakesLongBody() || !r.Client.Gather() {
+		return r.Stored()
+	}
+	body, _ := r.Client.NextHere() // Prepare has checked its length
+	r.touched = true
+	r.Bill.RequestPiece(body)
+	return body, true
+}
+
 // roundTrip sends the request over r.conn and reads the head of the response.
 func (r *Relay) roundTrip() (pool.Result, error) {
 	c, u, v := r.Client, r.conn, r.Visit
@@ -238,14 +250,14 @@ func (r *Relay) roundTrip() (pool.Result, error) {
 	// Send a stored body with its head. Any other streams beside this goroutine, and its end starts the clock for the response.
 	r.BuildRequest(&r.head)
 	u.WriteBy(v.Begun.Add(v.Pool.Stall()))
-	if r.stored || v.ByClient {
+	body, whole := r.wholeBody()
+	if whole || v.ByClient {
 		u.ReadBy(v.Pool.HeadDue(v.Begun, v.Due))
 	}
-	body, _ := r.Stored()
-	if err := u.Send(&r.head, body, c.Trailers(), r.stored); err != nil {
+	if err := u.Send(&r.head, body, c.Trailers(), whole); err != nil {
 		return pool.Result{Fault: pool.FaultReset, Sent: true, Error: err.Error()}, err
 	}
-	if !r.stored {
+	if !whole {
 		if c.Continue() != nil {
 			return r.failed(errClientLeft)
 		}

@@ -141,6 +141,9 @@ func (r *Relay) sendStream() {
 	r.Client.Begin(&r.head)
 	for {
 		piece, err := body.NextHere()
+		if err == http1.ErrMore && r.readAhead() {
+			continue
+		}
 		if err == http1.ErrMore {
 			if r.coder.Encoding() && !r.write(r.coder.Flush()) || !r.sent(r.Client.Flush()) {
 				return
@@ -177,10 +180,35 @@ func (r *Relay) sendStream() {
 		if r.coder.Encoding() {
 			piece = r.coder.Encode(piece)
 		}
+		if body.Done() && r.head.Length > 0 && !r.coder.Encoding() && !r.Download.Paced() {
+			r.sendLast(piece)
+			return
+		}
 		if !r.write(piece) {
 			return
 		}
 	}
+}
+
+// sendLast sends the piece that completes a response of known length. As in finish, the bill comes first.
+func (r *Relay) sendLast(piece []byte) {
+	r.arrived()
+	r.Bill.End(r.BytesOut + int64(len(piece)))
+	if r.write(piece) && r.sent(r.Client.End(nil)) {
+		r.release(true)
+	}
+}
+
+// readAhead reports whether more of the response body has arrived, which can then share a write with what came before.
+func (r *Relay) readAhead() bool {
+	r.setReadDeadline(0)
+	if !r.conn.ReadAhead(r.Client.KeepsUp() && !r.Download.Paced()) {
+		return false
+	}
+	if r.BytesOut > http1.HugeBuffer {
+		r.Bill.Progress(0, r.BytesOut)
+	}
+	return true
 }
 
 // startFeed starts watching an event stream. Only a plain GET is a subscription: EventSource sends nothing else, and no other

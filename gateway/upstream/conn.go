@@ -46,6 +46,7 @@ type Conn struct {
 	peeker   *conn.Peeker
 	idler    *conn.IdleReader // nil with TLS
 	unsent   []byte           // the request, if ReadHead is to send it
+	body     []byte           // follows unsent
 	identity string           // of the Dial that made it
 	since    mono.Time        // when it last entered or left the idle list; 0 if it is new
 }
@@ -56,7 +57,7 @@ func (c *Conn) HTTP2() bool { return c.stream != nil }
 // Send sends a built head, whose Length or Chunked gives the framing. If whole, body and trailers (or nil) are the rest of the
 // request, and ReadHead must follow at once. Otherwise body is its first piece, or empty.
 //
-// Send uses the spare capacity of head.Buf, so leave head alone until ReadHead returns. It can be sent again afterwards.
+// Send uses the spare capacity of head.Buf, so leave head and body alone until ReadHead returns. It can be sent again afterwards.
 // Most failures show only in ReadHead.
 func (c *Conn) Send(head *http1.Head, body []byte, trailers *http1.Head, whole bool) error {
 	c.Reads, c.persistent = 0, false
@@ -66,17 +67,23 @@ func (c *Conn) Send(head *http1.Head, body []byte, trailers *http1.Head, whole b
 		return nil
 	}
 	b := append(head.AppendFraming(head.Buf), '\r', '\n')
-	if !c.chunked {
+	var apart []byte // a body that is too long to be worth a copy
+	switch {
+	case c.chunked && whole:
+		b = http1.AppendLastChunk(http1.AppendChunk(b, body), trailers)
+	case c.chunked:
+		b = http1.AppendChunk(b, body)
+	case len(body) > http1.SmallBuffer && c.idler != nil:
+		apart = body
+	default:
 		b = append(b, body...)
-	} else if b = http1.AppendChunk(b, body); whole {
-		b = http1.AppendLastChunk(b, trailers)
 	}
 	head.Buf = b[:len(head.Buf)]
 	if whole && c.idler != nil && c.since != 0 { // on a new connection the server may have spoken first
-		c.unsent = b
+		c.unsent, c.body = b, apart
 		return nil
 	}
-	_, err := c.Conn.Write(b)
+	_, err := c.WritePair(b, apart)
 	return err
 }
 
@@ -143,8 +150,8 @@ func (c *Conn) readHTTP1() (err error) {
 	n := 0
 	switch { // wait for the first bytes without holding a buffer
 	case c.unsent != nil:
-		n, err = c.idler.SendAndRead(c.unsent, c.since)
-		c.unsent = nil
+		n, err = c.idler.SendPairAndRead(c.unsent, c.body, c.since)
+		c.unsent, c.body = nil, nil
 	case c.idler != nil && c.rd.Buffered() == 0:
 		n, err = c.idler.Read()
 	}
@@ -153,6 +160,26 @@ func (c *Conn) readHTTP1() (err error) {
 	}
 	c.rd.Grew(n)
 	return c.rd.ReadResponse(&c.head, Limits)
+}
+
+// TakesLongBody reports whether Send may get a whole body of up to http1.HugeBuffer. If the endpoint answers before it has read
+// that, ReadHead still finds the response.
+func (c *Conn) TakesLongBody() bool { return c.idler != nil && c.since != 0 }
+
+// ReadAhead reads what has arrived of a body of known length, if that is probably something, and reports whether it was. Call it
+// when Body has nothing more here. It never waits. With fast, it takes more memory to save system calls.
+func (c *Conn) ReadAhead(fast bool) bool {
+	left := c.Body.Left()
+	if c.idler == nil || left <= 0 || !c.rd.Filled() {
+		return false
+	}
+	if !fast {
+		left = min(left, http1.LargeBuffer)
+	}
+	c.rd.Resize(int(min(left, http1.HugeBuffer)))
+	n := c.ReadNow(c.rd.Room())
+	c.rd.Grew(n)
+	return n > 0
 }
 
 // SkipBody makes Body empty, for a HEAD request that was sent with another method. The connection is then not reused.

@@ -140,7 +140,7 @@ var floors = map[string][]string{
 }
 
 // upper are the internal packages that stand above the request path, so internal/... does not include them.
-var upper = []string{"internal/billing", "internal/api", "internal/apiserver", "internal/component", "internal/alertrules", "internal/proof"}
+var upper = []string{"internal/fastedge", "internal/billing", "internal/api", "internal/apiserver", "internal/component", "internal/alertrules", "internal/proof"}
 
 // stages are the floors of the request path, lowest first. Each may import the ones before it, and what the whole path stands on.
 var stages = [][]string{
@@ -148,7 +148,7 @@ var stages = [][]string{
 	{"gateway/verdict", "gateway/upstream"},
 	{"gateway/request", "gateway/probe"},
 	{"gateway/client", "gateway/policy", "gateway/load", "gateway/pace", "gateway/switches"},
-	{"gateway/pool", "gateway/tunnel"},
+	{"gateway/pool", "gateway/tunnel", "internal/fastedge"},
 	{"gateway/transform"}, {"gateway/recode"}, {"gateway/caching"}, {"gateway/relay"}, {"gateway"}, {"gateway/explain"},
 }
 
@@ -161,6 +161,7 @@ func init() {
 		}
 		below = slices.Concat(below, floor)
 	}
+	floors["internal/fastedge"] = []string{"internal/http1", "internal/mono", "gateway/client", "github.com/valyala/fasthttp"}
 }
 
 // owners says which package is the only one to import a big dependency.
@@ -180,7 +181,6 @@ var owners = map[string]string{
 	"github.com/jackc/pgx/v5":             "internal/postgres",
 	"github.com/twmb/franz-go":            "events/kafka",
 	"go.etcd.io/bbolt":                    "store",
-	"github.com/valyala/fasthttp":         "loadgen",
 	"github.com/redis/go-redis/v9":        "strict",
 	"github.com/hashicorp/memberlist":     "cluster",
 	"github.com/hashicorp/raft":           "control/raftlog",
@@ -341,7 +341,7 @@ func TestBreachesAreSeen(t *testing.T) {
 	f("weir/internal/component/proxy", "weir/app", 1)
 	f("weir/app", "weir/usage/recorder", 1) // it only wires
 	f("weir/gateway", "weir/admin", 1)
-	f("weir/gateway", "github.com/valyala/fasthttp", 2)
+	f("weir/gateway", "github.com/valyala/fasthttp", 1)
 	f("weir/gateway", "cel.dev/cel-go/cel", 2)
 	f("weir/tls", "golang.org/x/crypto/acme/autocert", 0)
 	f("weir/gateway", "golang.org/x/crypto/acme", 1)

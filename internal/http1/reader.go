@@ -7,14 +7,17 @@ import (
 )
 
 // Buffer sizes: a head is read into a small buffer; a body that does not fit behind its head moves on into a large one.
+// A huge one is for a long body that moves fast.
 const (
 	SmallBuffer = 4 << 10
 	LargeBuffer = 32 << 10
+	HugeBuffer  = 128 << 10
 )
 
 var (
 	small = sync.Pool{New: func() any { return new([SmallBuffer]byte) }}
 	large = sync.Pool{New: func() any { return new([LargeBuffer]byte) }}
+	huge  = sync.Pool{New: func() any { return new([HugeBuffer]byte) }}
 )
 
 // AcquireBuffer returns a buffer of at least n bytes with undefined content.
@@ -24,6 +27,8 @@ func AcquireBuffer(n int) []byte {
 		return small.Get().(*[SmallBuffer]byte)[:]
 	case n <= LargeBuffer:
 		return large.Get().(*[LargeBuffer]byte)[:]
+	case n <= HugeBuffer:
+		return huge.Get().(*[HugeBuffer]byte)[:]
 	}
 	return make([]byte, n)
 }
@@ -35,6 +40,8 @@ func ReleaseBuffer(b []byte) {
 		small.Put((*[SmallBuffer]byte)(b[:SmallBuffer]))
 	case LargeBuffer:
 		large.Put((*[LargeBuffer]byte)(b[:LargeBuffer]))
+	case HugeBuffer:
+		huge.Put((*[HugeBuffer]byte)(b[:HugeBuffer]))
 	}
 }
 
@@ -69,6 +76,32 @@ func (r *Reader) Room() []byte {
 
 // Grew records that n bytes were read into Room.
 func (r *Reader) Grew(n int) { r.w += n }
+
+// Resize moves the unconsumed bytes of a body into a buffer of the size that AcquireBuffer has for n, unless they are in one.
+// n must be above Buffered. Views of consumed body bytes become invalid.
+func (r *Reader) Resize(n int) {
+	size := LargeBuffer
+	if n > LargeBuffer {
+		size = max(n, HugeBuffer)
+	}
+	if !r.held && len(r.buf) == size {
+		r.w = copy(r.buf, r.buf[r.r:r.w])
+		r.r = 0
+		return
+	}
+	b := AcquireBuffer(size)
+	r.w = copy(b, r.buf[r.r:r.w])
+	r.r = 0
+	if r.held {
+		r.pinned, r.held = r.buf, false
+	} else {
+		ReleaseBuffer(r.buf)
+	}
+	r.buf = b
+}
+
+// Filled reports whether the last read has filled the buffer, so that more has probably arrived.
+func (r *Reader) Filled() bool { return r.buf != nil && r.w == len(r.buf) }
 
 // Fill reads once. A nil error means that at least one byte arrived.
 func (r *Reader) Fill() error {

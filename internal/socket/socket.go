@@ -1,35 +1,47 @@
-// Package socket reads and writes non-blocking sockets with recvfrom(2) and sendto(2). On Linux they are cheaper than read(2) and
-// write(2), which go through the file layer (ADR 005). They cannot block, so they bypass the scheduler too. The caller waits
-// through its syscall.RawConn.
+// Package socket is what the request path needs of an operating system beyond package net.
+//
+// On Linux it reads and writes non-blocking sockets itself, which is cheaper than read(2) and write(2) with their file layer
+// (ADR 005). Those calls cannot block, so they bypass the scheduler too. The caller waits through its syscall.RawConn.
+// On other systems, and on Linux with the build tag portable, [Direct] is false, and callers use their net.Conn.
 package socket
 
-import (
-	"syscall"
-	"unsafe"
+import "syscall"
+
+// State is what a read would find.
+type State uint8
+
+// The states of a socket.
+const (
+	Empty    State = iota // the read would wait
+	Readable              // it would return bytes
+	Ended                 // the peer has closed its side, or the connection is broken
 )
 
-// Recv reads what the socket has into p, which must not be empty. It returns 0 at the end of the stream, EAGAIN if there is nothing yet.
-func Recv(fd uintptr, p []byte, flags int) (int, syscall.Errno) {
-	for {
-		n, _, err := syscall.RawSyscall6(syscall.SYS_RECVFROM, fd, uintptr(unsafe.Pointer(unsafe.SliceData(p))), uintptr(len(p)), uintptr(flags), 0, 0)
-		if err == 0 {
-			return int(n), 0
-		}
-		if err != syscall.EINTR {
-			return 0, err
-		}
+// HungUp reports whether the peer has closed its side, even if bytes are waiting, such as TLS's close_notify.
+func HungUp(c syscall.Conn) bool {
+	raw, err := c.SyscallConn()
+	if err != nil {
+		return false
 	}
+	ended := false
+	err = raw.Control(func(fd uintptr) { ended = HungUpFD(fd) })
+	return ended || err != nil
 }
 
-// Send writes as much of p as fits, or returns EAGAIN. A closed peer causes EPIPE without a signal.
-func Send(fd uintptr, p []byte) (int, syscall.Errno) {
-	for {
-		n, _, err := syscall.RawSyscall6(syscall.SYS_SENDTO, fd, uintptr(unsafe.Pointer(unsafe.SliceData(p))), uintptr(len(p)), syscall.MSG_NOSIGNAL, 0, 0)
-		if err == 0 {
-			return int(n), 0
-		}
-		if err != syscall.EINTR {
-			return 0, err
-		}
-	}
+// Set waits for many sockets with one goroutine.
+type Set interface {
+	// Add has Wait report a socket once, as soon as it is readable or has ended.
+	Add(fd uintptr) error
+	// Remove undoes Add. The socket must still be open.
+	Remove(fd uintptr)
+	// Wait appends the sockets that have become ready. It returns none after Close. One goroutine may call it at a time.
+	Wait(ready []uintptr) []uintptr
+	// Close ends Wait. Add and Remove must not follow.
+	Close()
+}
+
+// Round waits for Go's poller to go round once. It belongs to one goroutine at a time.
+type Round interface {
+	// Wait returns when the poller has reported the sockets that were ready before the call.
+	Wait()
 }

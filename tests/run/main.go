@@ -19,9 +19,11 @@ import (
 
 // The black-box tests in tests/ are assigned to suites by name.
 const (
-	longTests    = `^Test(Long|Fleet|Overload|Fair|Priorities|Bandwidth|Accuracy|Flood|ManyPolicies)`
-	installTests = `^TestInstall`
-	smokeTests   = `^Test(Wire|Routes|Limited|Admin|PolicyAPI|CacheHit|Tunnel|ALPN|JWT)$`
+	longTests       = `^Test(Long|Fleet|Overload|Fair|Priorities|Bandwidth|Accuracy|Flood|ManyPolicies)`
+	installTests    = `^TestInstall`
+	connectionTests = `^Test(Wire|Connection|Idle|Descriptors|S(low|teady)Clients|Streams|ClientGone|Tunnel|Shutdown|Reload|Refused|Malformed|Pauses|` +
+		`SlowReaders|SilentUpload|ProxyProtocol|ALPN)`
+	smokeTests = `^Test(Wire|Routes|Limited|Admin|PolicyAPI|CacheHit|Tunnel|ALPN|JWT)$`
 )
 
 // longPackages hold nothing but long simulations.
@@ -81,6 +83,10 @@ func runSuites(r *runner, names []string) error {
 	blackbox := func(reruns int, flags ...string) job {
 		return job{packages: []string{"./tests"}, flags: append(flags, "-count=1", "-parallel=10"), reruns: reruns}
 	}
+	fasthttp := blackbox(8, "-run="+connectionTests)
+	fasthttp.env = []string{"WEIR_ENGINE=fasthttp"}
+	portable := blackbox(8, "-run="+smokeTests)
+	portable.env = []string{"WEIR_TAGS=portable"}
 	robustness := job{packages: []string{"./tests/robustness"}, flags: []string{"-count=1"}, env: []string{"SEEDS=3"}}
 	counts := job{packages: []string{"./internal/escrow"}, flags: []string{"-count=1", "-run=^TestAgainstOneCounter$"}, env: []string{"ESCROW_SEEDS=1000"}}
 	simulated := job{packages: slow, flags: []string{"-run=" + slowSimulations}}
@@ -90,6 +96,7 @@ func runSuites(r *runner, names []string) error {
 		"unit":     {{packages: unit, flags: []string{"-race", "-skip=" + simulationTests.String(), atOnce}}, {packages: plain, flags: []string{"-run=" + plainTests}}},
 		"blackbox": {blackbox(8, "-skip="+longTests+"|"+installTests)},
 		"long":     {blackbox(4, "-run="+longTests), {packages: simulations}, simulated, counts, robustness},
+		"engines":  {fasthttp, portable},
 		"install":  {blackbox(0, "-run="+installTests)},
 	}
 	for _, dir := range testModules() {
@@ -97,7 +104,7 @@ func runSuites(r *runner, names []string) error {
 	}
 
 	if len(names) == 0 || slices.ContainsFunc(names, func(name string) bool { return suites[name] == nil }) {
-		return fmt.Errorf("name one or more suites: quick, unit, blackbox, long, install (got %q)", names)
+		return fmt.Errorf("name one or more suites: quick, unit, blackbox, engines, long, install (got %q)", names)
 	}
 	for _, name := range names {
 		fmt.Fprintf(r.out, "\n== %s tests (%.0fs so far)\n", name, time.Since(r.start).Seconds())

@@ -17,6 +17,7 @@ import (
 	"weir/config"
 	"weir/gateway"
 	"weir/internal/component"
+	ossocket "weir/internal/socket"
 	"weir/telemetry"
 	"weir/tls"
 )
@@ -81,7 +82,7 @@ func (ls *Listeners) bind(conf *config.Config) (sockets, error) {
 		if open[l.Address] != nil {
 			continue
 		}
-		ln, err := net.Listen("tcp", l.Address)
+		ln, err := ossocket.Listen(l.Address)
 		if err != nil {
 			added.close()
 			return nil, fmt.Errorf("%s: listener %s: %w", conf.Where(fmt.Sprintf("listeners[%d].address", i)), l.Name, err)
@@ -142,6 +143,7 @@ func (ls *Listeners) muxOptions(conf *config.Config, l *config.Listener, isNew b
 		Connections:      connections,
 		PerIP:            l.Limits.ConnectionsPerIP,
 		IPv6Prefix:       l.Limits.IPv6Prefix,
+		Detachable:       true,
 		Log:              ls.process.Log,
 	}
 	if l.TLS {

@@ -1,0 +1,51 @@
+package client
+
+import (
+	"errors"
+	"net/http"
+	"os"
+
+	"weir/gateway/verdict"
+	"weir/internal/http1"
+)
+
+// accept notes what a well-formed head asks for.
+func (x *Exchange) accept() {
+	h := x.Head
+	x.isHEAD, x.body.Max = string(h.Method()) == http.MethodHead, int64(x.Listener.Limits.Body)
+	if h.Minor == 0 {
+		return
+	}
+	if h.UpgradeOpt && x.body.Done() {
+		// A tunnel that carries HTTP or TLS would take requests past routes and limits.
+		to, ok := h.Get(http1.Upgrade)
+		starts := func(s string) bool { return len(to) >= len(s) && http1.EqualFold(to[:len(s)], s) }
+		x.Upgrade = ok && http1.Token(to) && !http1.EqualFold(to, "h2c") && !http1.EqualFold(to, "h2") && !starts("tls") && !starts("http")
+	}
+	switch v, ok := h.Get(http1.Expect); {
+	case !ok:
+	case http1.EqualFold(v, "100-continue"):
+		x.expect = !x.body.Done() && x.ch.rd.Buffered() == 0
+	default:
+		x.keepAlive = false
+		x.Refusal = verdict.Verdict{Reason: verdict.BadRequest, Status: http.StatusExpectationFailed, Detail: "only Expect: 100-continue is supported"}
+	}
+}
+
+// reject prepares the refusal of a head that is malformed or late. It returns false for other errors, which get no response.
+func (x *Exchange) reject(err error) bool {
+	v := verdict.Verdict{Reason: verdict.BadRequest, Detail: err.Error(), Close: true}
+	switch fault, malformed := errors.AsType[http1.Fault](err); {
+	case fault == http1.TargetTooLong:
+		v.Reason, v.Status = verdict.TooLarge, http.StatusRequestURITooLong
+	case fault.TooLarge():
+		v.Reason, v.Status = verdict.TooLarge, http.StatusRequestHeaderFieldsTooLarge
+	case errors.Is(err, os.ErrDeadlineExceeded):
+		v.Reason, v.Detail = verdict.RequestTimeout, "the header did not arrive in time"
+	case !malformed:
+		return false
+	}
+	x.parsed.Reset() // none of it can be trusted
+	x.Refusal, x.Malformed = v, true
+	return true
+}

@@ -1,0 +1,75 @@
+package client
+
+import (
+	"time"
+
+	"weir/internal/mono"
+	"weir/internal/socket"
+	"weir/tls"
+)
+
+// parkMargin is how long before its idle timeout a connection has a goroutine again, which then waits for the exact time.
+const parkMargin = time.Second
+
+// parking holds the idle connections that have given up their goroutine, whose stack is most of their memory. One goroutine
+// waits for them all, for as long as there are any. Server.mu guards it.
+type parking struct {
+	set  socket.Set // nil while it is empty
+	byFD map[uintptr]*channel
+}
+
+// park reports whether c is parked. Its goroutine must then leave it alone.
+func (s *Server) park(c *connection) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if c.closing.Load() || c.killed.Load() || c.ReadDue() < mono.Now().Add(2*parkMargin) || !c.nc.Detachable() {
+		return false
+	}
+	p := &s.parking
+	if p.set == nil {
+		p.set = socket.NewSet()
+		if p.set == nil {
+			return false
+		}
+		p.byFD = map[uintptr]*channel{}
+		go s.watchParked(p.set) // it ends with the last of them, at the latest in Drain
+	}
+	if p.set.Add(c.fd) != nil {
+		p.closeIfEmpty()
+		return false
+	}
+	c.nc.Detach()
+	c.parked = c
+	p.byFD[c.fd] = &c.channel
+	return true
+}
+
+func (p *parking) closeIfEmpty() {
+	if len(p.byFD) == 0 {
+		p.set.Close()
+		*p = parking{}
+	}
+}
+
+// watchParked resumes the connections that have something to read.
+func (s *Server) watchParked(set socket.Set) {
+	for ready := set.Wait(nil); len(ready) > 0; ready = set.Wait(ready[:0]) {
+		s.mu.Lock()
+		for _, fd := range ready {
+			if c := s.parking.byFD[fd]; c != nil {
+				s.resumeLocked(c)
+			}
+		}
+		s.mu.Unlock()
+	}
+}
+
+// resumeLocked gives a parked connection a goroutine again.
+func (s *Server) resumeLocked(ch *channel) {
+	c, p := ch.parked, &s.parking
+	ch.parked = nil
+	p.set.Remove(c.fd)
+	delete(p.byFD, c.fd)
+	p.closeIfEmpty()
+	c.nc.Resume(func(*tls.Conn) { c.run() })
+}

@@ -1,0 +1,40 @@
+//go:build !linux || portable
+
+package socket
+
+import (
+	"net"
+	"syscall"
+)
+
+// Direct says whether Recv, Send, SendPair and Disconnect may be called.
+const Direct = false
+
+const notDirect = "BUG: a direct call where socket.Direct is false"
+
+// Recv needs Direct.
+func Recv(uintptr, []byte, int) (int, syscall.Errno) { panic(notDirect) }
+
+// Send needs Direct.
+func Send(uintptr, []byte) (int, syscall.Errno) { panic(notDirect) }
+
+// SendPair needs Direct.
+func SendPair(uintptr, []byte, []byte) (int, syscall.Errno) { panic(notDirect) }
+
+// Disconnect needs Direct.
+func Disconnect(uintptr, bool) { panic(notDirect) }
+
+// Listen listens for TCP connections.
+func Listen(address string) (net.Listener, error) { return net.Listen("tcp", address) }
+
+// AckNow leaves the time of the next ACK to the system.
+func AckNow(syscall.Conn) {}
+
+// BytesAcked returns 0: this system doesn't say how many bytes the peer has acknowledged.
+func BytesAcked(syscall.Conn) int64 { return 0 }
+
+// NewSet returns nil: here each idle connection keeps its goroutine.
+func NewSet() Set { return nil }
+
+// NewRound returns nil: other pollers promise no order.
+func NewRound() Round { return nil }

@@ -1,0 +1,60 @@
+//go:build !portable
+
+package socket
+
+import (
+	"context"
+	"errors"
+	"net"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// The keep-alive probes of clients' connections, as package net sets them.
+const (
+	keepAliveSeconds = 15
+	keepAliveProbes  = 9
+)
+
+// Listen listens for TCP connections. They inherit the listener's keep-alive settings, which saves four system calls for each.
+func Listen(address string) (net.Listener, error) {
+	config := net.ListenConfig{KeepAlive: -1, Control: func(_, _ string, raw syscall.RawConn) error {
+		var refused error
+		err := raw.Control(func(fd uintptr) {
+			refused = errors.Join(
+				unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_KEEPALIVE, 1),
+				unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_KEEPIDLE, keepAliveSeconds),
+				unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_KEEPINTVL, keepAliveSeconds),
+				unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_KEEPCNT, keepAliveProbes),
+			)
+		})
+		return errors.Join(err, refused)
+	}}
+	config.SetMultipathTCP(false) // older kernels refuse these settings for it
+	return config.Listen(context.Background(), "tcp", address)
+}
+
+// AckNow acknowledges what has arrived at once. A peer with Nagle's algorithm waits for that before it sends more.
+func AckNow(c syscall.Conn) {
+	control(c, func(fd uintptr) {
+		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_QUICKACK, 1) // then the ACK comes as late as usual
+	})
+}
+
+// BytesAcked returns how many bytes the peer has acknowledged, or 0 if the system doesn't say.
+func BytesAcked(c syscall.Conn) (n int64) {
+	control(c, func(fd uintptr) {
+		if info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
+			n = int64(info.Bytes_acked)
+		}
+	})
+	return n
+}
+
+// control runs f unless c is closed.
+func control(c syscall.Conn, f func(fd uintptr)) {
+	if raw, err := c.SyscallConn(); err == nil {
+		_ = raw.Control(f)
+	}
+}

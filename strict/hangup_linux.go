@@ -1,9 +1,0 @@
-package strict
-
-import "golang.org/x/sys/unix"
-
-// hungUp reports whether the peer has closed a socket, even if bytes are waiting in it.
-func hungUp(fd uintptr) bool {
-	n, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLRDHUP}}, 0)
-	return err == nil && n > 0
-}

@@ -68,6 +68,12 @@ unit: deps ## unit and property tests, under the race detector
 blackbox: deps ## the real binary against real peers
 	@$(SUITES) blackbox
 
+test-engines: deps ## the connection tests with engine: fasthttp, and the quick black-box tests without the code for Linux
+	@$(SUITES) engines
+
+soak-sockets: ## raw sockets that pipeline, abort and idle, against both engines (SOAK=10m)
+	SOAK=$(or $(SOAK),10m) $(GO) test -pgo=off ./tests -run '^TestLongRawSockets$$' -count 1 -timeout 0 -v
+
 test-long: deps ## long simulations and measurements: fleets, overload, accuracy, bandwidth
 	@$(SUITES) long
 
@@ -86,8 +92,8 @@ bin/jaeger: tests/servers/testdata/jaeger/go.mod
 test-console: console/node_modules $(if $(WEIR_BIN),,build) ## the console in Chromium; part of test-long
 	cd console && node --test-reporter=spec test/browser.js
 
-test-all: deps ## test, test-long and test-install, with one summary
-	@$(SUITES) unit blackbox long install
+test-all: deps ## test, test-engines, test-long and test-install, with one summary
+	@$(SUITES) unit blackbox engines long install
 
 fuzz: ## every fuzz target for FUZZTIME (30s) each; FUZZCOVER=weir builds faster, without coverage of dependencies
 	FUZZCOVER=$(FUZZCOVER) ./scripts/fuzz.sh $(FUZZTIME)
@@ -97,9 +103,12 @@ bench-tools: build
 	cd tests/peers && CGO_ENABLED=0 $(GO) build -trimpath -o ../../bin/barefasthttp ./barefasthttp
 
 # Benchmarks are built for x86 servers from about 2015 on; the reports say so. `make build` is portable.
-bench bench-protocols bench-reload bench-fleet bench-limiter bench-usage: export GOAMD64 := $(or $(GOAMD64),v3)
+bench bench-h1 bench-protocols bench-reload bench-fleet bench-limiter bench-usage: export GOAMD64 := $(or $(GOAMD64),v3)
 
-bench: bench-tools ## CPU per request beside nginx, haproxy and bare fasthttp → docs/bench/h1.md (BEFORE=commit or binary adds an earlier weir)
+bench: bench-tools ## CPU per request of both engines for many loads, beside nginx and haproxy → docs/bench/edge.md (about 20 min; BEFORE=commit or binary adds an earlier weir)
+	$(BENCH) edge -rounds 7 -duration 2s -out docs/bench/edge.md -before "$(BEFORE)" $(BENCHFLAGS)
+
+bench-h1: bench-tools ## a large configuration and latency at half load, beside nginx, haproxy and bare fasthttp → docs/bench/h1.md
 	$(BENCH) h1 -out docs/bench/h1.md -before "$(BEFORE)" $(BENCHFLAGS)
 
 bench-protocols: bench-tools ## HTTP/2, gRPC and cache hits beside nginx and haproxy → docs/bench/protocols.md (about 5 min)

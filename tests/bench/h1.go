@@ -161,7 +161,11 @@ func measure(ctx context.Context, opt *options, sc scenario) (*table, error) {
 	load := sc.load
 	if load == nil {
 		load = func(ctx context.Context, opt *options, l *leg, d time.Duration) (wrkResult, error) {
-			return runWrk(ctx, opt.loadCore, "http://"+l.address+requestPath, opt.conns, d, script)
+			scheme := "http://"
+			if sc.settings.TLS {
+				scheme = "https://"
+			}
+			return runWrk(ctx, opt.loadCore, scheme+l.address+requestPath, opt.conns, d, script)
 		}
 	}
 	t := &table{name: sc.name, about: sc.about, peer: sc.peer}

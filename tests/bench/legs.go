@@ -44,6 +44,15 @@ type settings struct {
 	NoRecording bool    // traffic is not kept for what-ifs
 	Kafka       string  // a broker for events; with it, books by tenant are kept on disk
 	OTLP        string  // a collector for 1 % of the traces
+
+	// For bench edge, which has templates of its own.
+	Edge    bool
+	Engine  string // of weir's listener
+	HTTP3   bool   // weir's listener has it
+	Bare    bool   // nginx adds no headers
+	Log     bool   // every request is logged
+	Bytes   int    // of the upstream's responses; 0: a short one
+	Threads int    // of the gateway; 0: one
 }
 
 // other is a policy that never applies: it belongs to an extra route, or to a tenant that no request is of.
@@ -91,7 +100,10 @@ func newRig(ctx context.Context, opt *options, set settings) (*rig, error) {
 		return r, err
 	}
 	if set.Large {
-		if err := os.WriteFile(filepath.Join(dir, "large.json"), bytes.Repeat([]byte("0123456789abcdef"), 1<<10), 0o644); err != nil {
+		set.Bytes = 16 << 10
+	}
+	if set.Bytes > 0 {
+		if err := os.WriteFile(filepath.Join(dir, "large.json"), bytes.Repeat([]byte("0123456789abcdef"), set.Bytes/16), 0o644); err != nil {
 			return nil, err
 		}
 	}
@@ -123,6 +135,9 @@ func (r *rig) start(ctx context.Context, name string, core, port int, env []stri
 
 // write fills a template into a file of the scratch directory and returns its path.
 func (r *rig) write(file, name string, set settings) (string, error) {
+	if set.Edge && name != "upstream.conf" {
+		name = "edge-" + name
+	}
 	t, err := template.ParseFS(templates, "templates/"+name)
 	if err != nil {
 		return "", err
@@ -155,9 +170,14 @@ func (r *rig) gateway(ctx context.Context, name string, set settings, env ...str
 	if name == legBefore {
 		kind, binary, other = "weir", r.opt.before, true
 	}
+	set.Threads = max(1, set.Threads)
+	set.Bare = kind == legBareNginx
+	if kind == legFastHTTP {
+		set.Engine = kind
+	}
 	switch kind {
-	case "nginx":
-		file, err := r.write("nginx.conf", "nginx.conf", set)
+	case "nginx", legBareNginx:
+		file, err := r.write(kind+".conf", "nginx.conf", set)
 		if err != nil {
 			return nil, err
 		}
@@ -174,12 +194,12 @@ func (r *rig) gateway(ctx context.Context, name string, set settings, env ...str
 			binary = r.opt.bare
 		}
 		args = []string{binary, "-listen", local(set.Listen), "-upstream", local(set.Upstream)}
-	case "weir":
+	case "weir", legFastHTTP:
 		file, err := r.write(fmt.Sprintf("weir-%d.yaml", set.Listen), "weir.yaml", set)
 		if err != nil {
 			return nil, err
 		}
-		env = append(env, "GOMAXPROCS=1")
+		env = append(env, fmt.Sprint("GOMAXPROCS=", set.Threads))
 		if !other {
 			binary = r.opt.weir
 		}

@@ -1,6 +1,7 @@
 // Command bench measures weir beside its peers on one machine, in one run.
 //
-//	bench h1      CPU per request, throughput and latency beside nginx, haproxy and a bare fasthttp proxy
+//	bench edge    CPU per request for many loads, and what connections cost, beside nginx and haproxy
+//	bench h1 CPU per request, throughput and latency beside nginx, haproxy and a bare fasthttp proxy
 //	bench protocols  HTTP/2, gRPC and cache hits beside nginx and haproxy
 //	bench reload  reload of 10,000 routes and 1,000 policies under load
 //	bench pgo     a CPU profile of weir under the load of h1, for profile-guided optimisation
@@ -65,16 +66,20 @@ func main() {
 	}
 }
 
-var errUsage = errors.New("usage: bench h1|protocols|reload|fleet|control|usage|soak|idle|pgo|load [flags]; bench h1 -h tells the flags")
+var errUsage = errors.New("usage: bench edge|h1|protocols|reload|fleet|control|usage|soak|idle|pgo|load [flags]; bench h1 -h tells the flags")
 
 func run(ctx context.Context, args []string) error {
 	if len(args) == 0 {
 		return errUsage
 	}
 	opt := &options{loadBefore: machine.LoadAverage(), legs: list{"weir", "nginx", "haproxy", "barefasthttp"}, scenarios: list{"pass", "refuse", "latency", "policies"}}
+	if args[0] == "edge" {
+		opt.legs = list{"weir", "nginx", legFastHTTP, "haproxy", legBareNginx}
+		opt.scenarios = nil
+	}
 	flags := flag.NewFlagSet(args[0], flag.ContinueOnError)
 	flags.StringVar(&opt.weir, "weir", "bin/weir", "the weir binary")
-	flags.StringVar(&opt.before, "before", "", "an earlier weir to compare with: a binary, or a commit to build (h1, protocols, usage)")
+	flags.StringVar(&opt.before, "before", "", "an earlier weir to compare with: a binary, or a commit to build (edge, h1, protocols, usage)")
 	flags.StringVar(&opt.bare, "bare", "bin/barefasthttp", "the bare fasthttp proxy")
 	flags.Var(&opt.legs, "legs", "gateways to run; weir=PATH is weir from another binary")
 	flags.Var(&opt.scenarios, "scenarios", "what to measure")
@@ -101,6 +106,13 @@ func run(ctx context.Context, args []string) error {
 		opt.legs = slices.Insert(opt.legs, slices.Index(opt.legs, "weir")+1, legBefore)
 	}
 	switch args[0] {
+	case "edge":
+		return runEdge(ctx, opt)
+	case "handshakes":
+		if len(opt.targets) != 1 {
+			return errUsage
+		}
+		return runHandshakes(opt.targets[0], opt.duration)
 	case "h1":
 		return runH1(ctx, opt)
 	case "protocols":

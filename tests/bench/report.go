@@ -20,7 +20,7 @@ type loads struct {
 }
 
 func h1Loads(opt *options) loads {
-	return loads{fmt.Sprintf("The first tables use wrk at full speed, with %d keep-alive connections.", opt.conns), []string{wrkVersion()}, "bench"}
+	return loads{fmt.Sprintf("The first tables use wrk at full speed, with %d keep-alive connections.", opt.conns), []string{wrkVersion()}, "bench-h1"}
 }
 
 func wrkVersion() string {

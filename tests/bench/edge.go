@@ -1,0 +1,128 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// The legs of bench edge, beside weir, nginx, haproxy and legBefore.
+const (
+	legFastHTTP  = "fasthttp"
+	legBareNginx = "nginx-bare" // with limit_req alone
+)
+
+// edgeLoad is one row of the table.
+type edgeLoad struct {
+	key, name string
+	settings  settings
+	conns     int // 0: -conns
+	script    string
+	load      loader // nil: wrk
+}
+
+func edgeLoads() []edgeLoad {
+	policies := manyPolicies()["weir, 1,000 policies"]
+	return []edgeLoad{
+		{key: "get", name: "GET, 64 connections"},
+		{key: "log", name: "the same with a JSON access log", settings: settings{Log: true}},
+		{key: "tls", name: "TLS keep-alive, 1.3 kB of browser headers", settings: settings{TLS: true}, script: browserScript},
+		{key: "policies", name: "10,000 keys, 1,000 policies", settings: policies, script: clientsScript},
+		{key: "post16", name: "16 kB POST", script: postScript(16_000)},
+		{key: "post64", name: "64 kB POST", script: postScript(64_000)},
+		{key: "get32", name: "32 kB response", settings: settings{Bytes: 32_000}},
+		{key: "get1m", name: "1 MB download", settings: settings{Bytes: 1_000_000}},
+		{key: "refused", name: "refused with 429", settings: settings{Refuse: true}},
+		{key: "close", name: "a connection per request", script: `wrk.headers["Connection"] = "close"`},
+		{key: "handshake", name: "a full TLS handshake per request", settings: settings{TLS: true}, load: loadHandshakes},
+		{key: "many", name: "1,000 connections", conns: 1000},
+		{key: "cores", name: "two cores, shared with the load", settings: settings{Threads: 2}},
+		{key: "h2", name: "HTTP/2 over TLS", settings: settings{HTTP2: true, TLS: true}, load: h2Load("https://", false)},
+		{key: "grpc", name: "gRPC, unary", settings: settings{HTTP2: true, GRPC: true}, load: h2Load("http://", true)},
+	}
+}
+
+func postScript(bytes int) string {
+	return fmt.Sprintf("wrk.method = \"POST\"\nwrk.body = string.rep(\"x\", %d)\n", bytes)
+}
+
+var browserScript = `
+wrk.headers["User-Agent"] = "Mozilla/5.0 (X11; Linux x86_64) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/140.0.0.0 Safari/537.36"
+wrk.headers["Accept"] = "text/html,application/xhtml+xml,application/xml;q=0.9,image/avif,image/webp,*/*;q=0.8"
+wrk.headers["Accept-Encoding"] = "gzip, deflate, br, zstd"
+wrk.headers["Accept-Language"] = "en-US,en;q=0.9"
+wrk.headers["Referer"] = "https://app.example.com/orders?page=2"
+wrk.headers["Sec-Fetch-Dest"] = "empty"
+wrk.headers["Sec-Fetch-Mode"] = "cors"
+wrk.headers["Sec-Fetch-Site"] = "same-site"
+wrk.headers["Cookie"] = "session=" .. string.rep("0123456789", 75)
+`
+
+// runEdge measures every load at every gateway, and writes one table.
+func runEdge(ctx context.Context, opt *options) error {
+	var tables []*table
+	for _, l := range edgeLoads() {
+		if !opt.wants(l.key) {
+			continue
+		}
+		t, err := l.measure(ctx, *opt)
+		if err != nil {
+			fmt.Print(edgeTable(opt, tables)) // what is known so far; the file is not written
+			return fmt.Errorf("%s: %w", l.name, err)
+		}
+		tables = append(tables, t)
+	}
+	connections, err := measureConnections(ctx, opt)
+	if err != nil {
+		return err
+	}
+	return publish(opt, heading(opt, "The edge: weir beside nginx and HAProxy")+edgeTable(opt, tables)+connections+edgeMethod(opt))
+}
+
+// wants reports whether -scenarios is absent or has key.
+func (opt *options) wants(key string) bool {
+	return len(opt.scenarios) == 0 || slices.Contains(opt.scenarios, key)
+}
+
+func (l edgeLoad) measure(ctx context.Context, opt options) (*table, error) {
+	sc := scenario{name: l.name, settings: l.settings, legs: opt.legs, script: l.script, load: l.load, verify: noErrors}
+	sc.settings.Edge = true
+	if l.settings.Refuse {
+		sc.verify = nearlyAllRefused
+	}
+	if l.settings.HTTP2 { // the engine serves only HTTP/1
+		sc.legs = slices.DeleteFunc(slices.Clone(sc.legs), func(leg string) bool { return leg == legFastHTTP })
+	}
+	if l.settings.Threads > 1 {
+		opt.gatewayCore, opt.loadCore = -1, -1
+	}
+	opt.conns = cmp.Or(l.conns, opt.conns)
+	return measure(ctx, &opt, sc)
+}
+
+func edgeMethod(opt *options) string {
+	var versions strings.Builder
+	for _, leg := range opt.legs {
+		if leg != legFastHTTP && leg != legBareNginx {
+			fmt.Fprintf(&versions, "- %s\n", versionOfLeg(opt, leg))
+		}
+	}
+	return fmt.Sprintf(`
+## Method
+
+The gateway has one core, and the load and the upstream share the other. All gateways run side by side and are loaded in turn, in %d
+rounds of %s. CPU is the user and kernel time of all a gateway's processes, divided by the completed requests. A ratio is the median of
+the rounds' ratios, with the lowest and highest in brackets. An unexpected response or a socket error fails the run.
+
+weir has its defaults and one limit per key. nginx and HAProxy do the same work: they limit by the same key, and add the same request and
+response headers. nginx has buffers that keep every body in memory. "nginx, bare" has `+"`limit_req`"+` and no added headers. Access logs are
+off outside their row. In the row of 1,000 policies, the peers have only the one that applies.
+
+%s- load: %s, h2load
+
+Repeat with `+"`make bench`"+`.
+`, opt.rounds, opt.duration.Round(time.Second), versions.String(), wrkVersion())
+}

@@ -1,0 +1,33 @@
+node: {name: bench, data_dir: ""}
+admin: {address: "127.0.0.1:{{.Admin}}"}
+listeners:
+  - name: web
+    address: "127.0.0.1:{{.Listen}}"
+    tls: {{.TLS}}
+    limits: {connections: 20000, connections_per_ip: 20000}
+{{- if .Engine}}
+    engine: {{.Engine}}
+{{- end}}
+{{- if .HTTP3}}
+    http3: true
+{{- end}}
+{{- if .TLS}}
+tls: {certificates: [{cert: "{{.Dir}}/cert.pem", key: "{{.Dir}}/key.pem"}]}
+{{- end}}
+dimensions:
+  - {name: api_key, from: "header:x-api-key"}
+  - {name: tenant, from: "header:x-tenant"}
+pools: [{name: api, endpoints: [{address: "127.0.0.1:{{.Upstream}}"}]{{if .GRPC}}, protocol: h2c{{end}}}]
+routes:
+{{- range .Extra}}
+  - {name: extra-{{.}}, match: {hosts: [extra.example.com], path: "/{{.}}/*"}, pool: api}
+{{- end}}
+  - {name: api, pool: api}
+policies:
+  - {name: key, dimensions: [api_key], limit: {{if .Refuse}}1, window: 1h{{else}}1000000, window: 1s{{end}}}
+{{- range .Others}}
+  - {name: other-{{.N}}, dimensions: [api_key], limit: 1000000, window: 1s, {{if .ByValue}}when: "tenant == 'nobody-{{.N}}'"{{else}}routes: [extra-{{.Route}}]{{end}}}
+{{- end}}
+telemetry:
+  access_log: {output: "{{if .Log}}{{.Dir}}/weir-{{.Listen}}.log{{else}}off{{end}}"}
+  log: {level: warn}

@@ -65,7 +65,7 @@ type Admin struct {
 
 	Recording Size `yaml:"recording" default:"16MiB" min:"1MiB" max:"256MiB" words:"off=0" doc:"memory for the last hour's traffic, on which the API tries other limits"`
 
-	Connections int `yaml:"connections" default:"16384" min:"16" max:"1000000" sparse:"hash" doc:"open at once, and at most half of the limit on open files. Beyond that the longest idle one is closed, so probes and scrapes get through"`
+	Connections int `yaml:"connections" default:"16384" min:"16" max:"1000000" sparse:"hash" doc:"open at once, and at most two thirds of the limit on open files. Beyond that the longest idle one is closed, so probes and scrapes get through"`
 }
 
 // Token lets its bearer use the admin API.

@@ -11,8 +11,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/net/netutil"
-
 	"weir/config"
 	"weir/internal/api"
 	"weir/internal/apiserver"
@@ -22,9 +20,8 @@ import (
 )
 
 const (
-	maxConnections = 256                    // at one address
-	closeTimeout   = time.Second            // for responses in progress
-	closeGrace     = 100 * time.Millisecond // for them, even if shutdown_timeout is used up
+	closeTimeout = time.Second            // for responses in progress
+	closeGrace   = 100 * time.Millisecond // for them, even if shutdown_timeout is used up
 )
 
 // Socket is the component.
@@ -34,6 +31,8 @@ type Socket struct {
 	metrics      http.Handler
 	localAddress string
 	server       *apiserver.Server
+	connections  connections // at all addresses
+	calls        turns
 
 	address string // as it is configured
 	cert    atomic.Pointer[filewatch.Value[tls.Certificate]]
@@ -43,7 +42,13 @@ type Socket struct {
 
 // New returns the component. localAddress is a second address without TLS, or empty. Call SetRoutes before Prepare.
 func New(p component.Process, metrics http.Handler, localAddress string) *Socket {
-	return &Socket{process: p, metrics: metrics, localAddress: localAddress}
+	return &Socket{
+		process:      p,
+		metrics:      queueScrapes(metrics),
+		localAddress: localAddress,
+		connections:  connections{log: p.Log},
+		calls:        make(turns, maxCalls),
+	}
 }
 
 // SetRoutes says what to serve.
@@ -68,6 +73,7 @@ func (s *Socket) Prepare(conf *config.Config) (change component.Change, err erro
 			Version: s.process.Version,
 		})
 		s.cert.Store(cert)
+		s.connections.setLimit(conf.Admin.Connections)
 	}
 	if conf.Admin.Address == s.address {
 		if (cert == nil) != (s.cert.Load() == nil) {
@@ -75,7 +81,7 @@ func (s *Socket) Prepare(conf *config.Config) (change component.Change, err erro
 		}
 		return component.Change{Commit: reconfigure}, nil
 	}
-	ln, err := listen(conf.Admin.Address)
+	ln, err := s.listen(conf.Admin.Address)
 	if err != nil {
 		return change, fmt.Errorf("%s: admin: %w", conf.Where("admin.address"), err)
 	}
@@ -93,12 +99,12 @@ func (s *Socket) Prepare(conf *config.Config) (change component.Change, err erro
 	return change, nil
 }
 
-func listen(address string) (net.Listener, error) {
+func (s *Socket) listen(address string) (net.Listener, error) {
 	ln, err := net.Listen("tcp", address)
 	if err != nil {
 		return nil, err
 	}
-	return netutil.LimitListener(ln, maxConnections), nil
+	return s.connections.watch(ln), nil
 }
 
 // certificate returns the admin address's certificate, which follows its files.
@@ -115,7 +121,7 @@ func (s *Socket) Start(ctx context.Context) error {
 	if s.localAddress == "" || ctx.Err() != nil {
 		return nil //nolint:nilerr // a gateway that is stopping opens nothing
 	}
-	ln, err := listen(s.localAddress)
+	ln, err := s.listen(s.localAddress)
 	if err != nil {
 		return fmt.Errorf("--local-admin: %w", err)
 	}
@@ -145,6 +151,7 @@ type listener struct {
 
 func (s *Socket) serve(ln net.Listener) *listener {
 	l := &listener{ln: ln, server: s.server.HTTPServer(), done: make(chan struct{})}
+	admit(l.server, s.calls)
 	go func() {
 		defer close(l.done)
 		if !s.process.AwaitStart() {

@@ -2,6 +2,7 @@ package balancer
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"time"
@@ -68,6 +69,8 @@ func (p *Pool) probed(e *Endpoint, key string, err error, now mono.Time) time.Du
 		p.unlock()
 		return hurried(c.Interval)
 	}
+	_, rejected := errors.AsType[RejectedProbe](err)
+	e.answering.running.Store(rejected || err == nil)
 	recovered := false
 	if err == nil {
 		e.good, e.bad = e.good+1, 0

@@ -24,7 +24,7 @@ type Miss uint8
 
 const (
 	OK          Miss = iota
-	NoEndpoint       // none is healthy, or there is none at all
+	NoEndpoint       // none is healthy or answers, or there is none at all
 	BreakerOpen      // all that are healthy have their breaker open
 	NoRoom           // those whose breaker is not open have MaxConnections in flight
 )
@@ -45,6 +45,8 @@ type Lease struct {
 	good     bool // as a Success that did not break yet
 	tunnel   bool
 	done     bool
+
+	serverError bool
 }
 
 // Endpoint returns the leased endpoint, even after Done, or nil.
@@ -61,6 +63,11 @@ func (l *Lease) Report(o Outcome, ttfb time.Duration, now mono.Time) {
 	if o == Ignore {
 		l.cancel()
 		return
+	}
+	if l.serverError {
+		e.answering.note(Failure, now)
+	} else {
+		e.answering.note(o, now)
 	}
 	switch l.good = o == Success; o {
 	case Success:
@@ -130,7 +137,8 @@ func (l *Lease) Done(now mono.Time) {
 
 // Lease picks a healthy endpoint that has room, and takes a breaker permit. It prefers endpoints not in tried, which may be nil.
 // hint is the key's hash for RingHash and Maglev. The lease is empty unless Miss is OK. If all breakers are open it still returns
-// an endpoint, unless failed connections opened them. It does not allocate, and takes no lock while breakers are closed.
+// an endpoint, unless failed connections opened them. If all fail their probes, it returns one that answers requests.
+// It does not allocate, and takes no lock while breakers are closed.
 func (p *Pool) Lease(hint uint64, tried *Set, now mono.Time) (Lease, Miss) {
 	return p.lease(hint, tried, false, now)
 }
@@ -164,6 +172,9 @@ func (p *Pool) lease(hint uint64, tried *Set, fallback bool, now mono.Time) (Lea
 		}
 	}
 	a := picker{v: v, seq: &p.seq, hint: hint, tried: tried, now: now}
+	if v.down {
+		return a.despiteProbes(fallback)
+	}
 	return a.lastResort(fallback)
 }
 
@@ -283,6 +294,11 @@ func (p *Pool) Peek(fallback bool, now mono.Time) Miss {
 				return OK
 			}
 			m = BreakerOpen
+		}
+	}
+	for _, e := range v.failingProbes {
+		if e.answering.trusted(now) {
+			return OK
 		}
 	}
 	return m

@@ -84,6 +84,8 @@ func (e *Endpoint) absenceLocked() (reason string, until mono.Time) {
 	switch {
 	case e.draining:
 		return "drained by an operator", 0
+	case e.unhealthy && e.pool.view.Load().down && e.answering.trusted(e.pool.hooks.Now()):
+		return "health check failed: " + e.whyUnhealthy + "; it still gets requests, as no endpoint is healthy", 0
 	case e.unhealthy:
 		return "health check failed: " + e.whyUnhealthy, 0
 	case e.ejected:

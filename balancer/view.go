@@ -33,6 +33,8 @@ type view struct {
 	healthy int
 	panics  bool
 	down    bool // probes find no endpoint healthy
+
+	failingProbes []*Endpoint // if down: all that are not draining
 }
 
 // tier is a set of endpoints that are picked from as one.
@@ -80,6 +82,9 @@ func (p *Pool) rebuildLocked(now mono.Time) *view {
 		}
 	}
 	v.healthy, v.down = healthy, in > 0 && well == 0
+	if v.down {
+		v.failingProbes = slices.DeleteFunc(slices.Clone(p.members), func(e *Endpoint) bool { return e.draining })
+	}
 	v.panics = well > 0 && float64(healthy) < p.cfg.Panic*float64(in)
 	usable := func(e *Endpoint) bool {
 		switch {

@@ -13,7 +13,7 @@ type Sample uint8
 const (
 	Success Sample = iota // answered: its latency counts
 	Ignore                // says nothing: it never reached the upstream, or its client left
-	Drop                  // a sign of overload: a timeout, a reset or the upstream's 503
+	Drop                  // a sign of overload: a timeout, a reset, or a 503 with Retry-After
 )
 
 // Observation describes a request that has released its seat.
@@ -22,6 +22,7 @@ type Observation struct {
 	InFlight int           // seats in use at release, including this one
 	Sample   Sample
 	Now      mono.Time
+	Refused  bool // see Seat.LeaveRefused; estimators go by Sample alone
 }
 
 // Estimator finds how many concurrent requests an upstream can handle. It reads no clock. Not safe for concurrent use.

@@ -23,6 +23,7 @@ type GateConfig struct {
 	MaxLength int           // queue length; 0 disables the queue
 	MaxWait   time.Duration // longest wait; 0 disables the queue
 	Aging     time.Duration // wait after which a lower band shares every 16th seat; 0 is never
+	Floor     int           // refusals by the upstream don't take an adaptive limit below this
 }
 
 // Gate limits concurrent requests and queues the rest fairly. Safe for concurrent use.
@@ -213,7 +214,15 @@ func (g *Gate) restLocked() {
 
 // Leave releases the seat and reports k and rtt to the estimator. Under contention the estimator may miss successes, but never
 // drops. Further calls do nothing. It does not allocate, and locks only for waiters or an estimator.
-func (s *Seat) Leave(k Sample, rtt time.Duration, now mono.Time) {
+func (s *Seat) Leave(k Sample, rtt time.Duration, now mono.Time) { s.giveBack(k, false, rtt, now) }
+
+// LeaveRefused is Leave for a request that the upstream refused, as it would when it is full. Such refusals cap an adaptive
+// limit at the upstream's size, even below the estimator's minimum.
+func (s *Seat) LeaveRefused(k Sample, rtt time.Duration, now mono.Time) {
+	s.giveBack(k, true, rtt, now)
+}
+
+func (s *Seat) giveBack(k Sample, refused bool, rtt time.Duration, now mono.Time) {
 	g := s.gate
 	if g == nil {
 		return
@@ -221,7 +230,7 @@ func (s *Seat) Leave(k Sample, rtt time.Duration, now mono.Time) {
 	s.gate = nil
 	used := g.release(now)
 	if t := g.tuner.Load(); t != nil {
-		g.observe(t, Observation{RTT: rtt, InFlight: used, Sample: k, Now: now})
+		g.observe(t, Observation{RTT: rtt, InFlight: used, Sample: k, Now: now, Refused: refused})
 	}
 }
 
@@ -283,7 +292,8 @@ func (g *Gate) Reshape(c GateConfig, now mono.Time) {
 	if t != nil {
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		t.limit = t.resume.limit(c.Estimator.Limit())
+		t.floor = c.Floor
+		t.limit = t.ceiling.limit(t.resume.limit(c.Estimator.Limit()), t.floor)
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -391,6 +401,8 @@ type tuner struct {
 	mu        sync.Mutex
 	estimator Estimator
 	resume    resume
+	ceiling   ceiling
+	floor     int
 	limit     int
 }
 
@@ -402,7 +414,8 @@ func (g *Gate) observe(t *tuner, o Observation) {
 		return
 	}
 	defer t.mu.Unlock()
-	if limit := t.resume.observe(t.estimator, o, t.limit); limit != t.limit {
+	t.ceiling.observe(o)
+	if limit := t.ceiling.limit(t.resume.observe(t.estimator, o, t.limit), t.floor); limit != t.limit {
 		t.limit = limit
 		g.follow(t, o.Now)
 	}
@@ -431,7 +444,7 @@ func (g *Gate) withTuner(f func(*tuner), now mono.Time) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	f(t)
-	t.limit = t.resume.limit(t.estimator.Limit())
+	t.limit = t.ceiling.limit(t.resume.limit(t.estimator.Limit()), t.floor)
 	g.follow(t, now)
 	return true
 }

@@ -126,6 +126,9 @@ func (p *Pool) compile(conf *config.Config, log *slog.Logger) (err error) {
 	if b := conf.Backpressure; b != nil && b.Concurrency.Algorithm != "fixed" {
 		most := min(b.Concurrency.Max, p.gateConf.Limit)
 		p.tuning = &shaping.EstimatorConfig{Min: min(b.Concurrency.Min, most), Max: most, Initial: min(b.Concurrency.Initial, most)}
+		if b.Concurrency.Min != shaping.DefaultMin { // the default must not keep a small server overloaded
+			p.gateConf.Floor = b.Concurrency.Min
+		}
 		if p.tuning.Algorithm, err = shaping.ParseAlgorithm(b.Concurrency.Algorithm); err != nil {
 			return err
 		}

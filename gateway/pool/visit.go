@@ -170,6 +170,9 @@ func (v *Visit) Report(r Result, response *http1.Head) {
 		v.Request.Enter(request.StageResponse, v.HeadAt)
 	}
 	took := v.HeadAt.Sub(v.Begun)
+	if r.Status >= http.StatusInternalServerError || r.Code.Known() && r.Code.ServerError() {
+		v.lease.ServerError()
+	}
 	if r.Code != grpc.Awaited {
 		v.lease.Report(v.outcome(), took, v.HeadAt)
 	}
@@ -354,13 +357,19 @@ func (v *Visit) leaveSlot() {
 
 // LeaveSeat gives back the seat, if the request has one.
 func (v *Visit) LeaveSeat(now mono.Time) {
-	if v.seat != (shaping.Seat{}) {
+	switch r := &v.Result; {
+	case v.seat == shaping.Seat{}:
+	case r.Status == http.StatusServiceUnavailable || r.Code == grpc.Unavailable:
+		// The earlier attempts held the seat too, and were probably refused as quickly.
+		v.seat.LeaveRefused(v.sample(), v.HeadAt.Sub(v.Begun)*time.Duration(v.Tries), now)
+	default:
 		v.seat.Leave(v.sample(), v.HeadAt.Sub(v.Begun), now)
 	}
 }
 
 // sample is what the last attempt says about the endpoints' load. A 503 counts only if it asks for a rest, as others may be about
-// the request. Streamed uploads are ignored: their duration depends mostly on the client.
+// the request; the gate judges those by their pattern.
+// Streamed uploads are ignored: their duration depends mostly on the client.
 func (v *Visit) sample() shaping.Sample {
 	switch r := &v.Result; {
 	case v.HeadAt == 0 || !r.Sent || v.clientTimedOut() || !v.Client.Replayable():

@@ -14,6 +14,7 @@ import (
 	"net/url"
 	"strings"
 
+	"weir/balancer"
 	"weir/config"
 	"weir/gateway/grpc"
 	"weir/gateway/upstream"
@@ -65,9 +66,16 @@ func (c *Check) Run(ctx context.Context, name, address string) error {
 		return err
 	}
 	defer resp.Body.Close()
+	if err := c.judge(resp); err != nil {
+		return balancer.RejectedProbe{Err: err}
+	}
+	return nil
+}
 
-	if active.GRPC != nil {
-		return judgeGRPC(resp, active.GRPC.Service)
+// judge returns why a probe's response is not a good one.
+func (c *Check) judge(resp *http.Response) error {
+	if call := c.pool.Health.Active.GRPC; call != nil {
+		return judgeGRPC(resp, call.Service)
 	}
 	io.Copy(io.Discard, io.LimitReader(resp.Body, 64<<10)) //nolint:errcheck // only the status counts
 	for _, r := range c.expect {

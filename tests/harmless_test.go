@@ -1,0 +1,159 @@
+package tests
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+)
+
+// TestLongCheckClients has 10,000 clients keep their connections. Each is served twice, and probes and scrapes get through.
+func TestLongCheckClients(t *testing.T) {
+	if testing.Short() || raced {
+		t.Skip("10,000 connections") // not parallel, as this process has only so many files
+	}
+	w := startWeir(t, onePool+"policies: [{name: each, dimensions: [key], limit: 100}]\n", nil)
+	conns := make([]net.Conn, 10000)
+	t.Cleanup(func() {
+		for _, c := range conns {
+			if c != nil {
+				_ = c.Close()
+			}
+		}
+	})
+	check := func(i int, br *bufio.Reader) (err error) {
+		if conns[i] == nil {
+			if conns[i], err = net.DialTimeout("tcp", w.addr("admin"), 10*time.Second); err != nil {
+				return err
+			}
+		}
+		const request = "POST /api/v1/check HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n" +
+			"Content-Length: 15\r\n\r\n" + `{"key":"%05d"}`
+		_ = conns[i].SetDeadline(time.Now().Add(20 * time.Second))
+		_, _ = fmt.Fprintf(conns[i], request, i) // the read tells
+		br.Reset(conns[i])
+		if resp := readResponse(br, false); resp.status != http.StatusOK {
+			return fmt.Errorf("%+v", resp)
+		}
+		return nil
+	}
+	for range 2 {
+		const workers = 8
+		var wg sync.WaitGroup
+		for first := range workers {
+			wg.Go(func() {
+				br := bufio.NewReader(nil)
+				for i := first; i < len(conns) && !t.Failed(); i += workers {
+					if err := check(i, br); err != nil {
+						t.Errorf("client %d: %v", i, err)
+					}
+				}
+			})
+		}
+		wg.Wait()
+		for _, path := range []string{"/livez", "/readyz", "/metrics"} {
+			if resp := dial(t, w.addr("admin")).ask("GET " + path + " HTTP/1.1\r\nHost: localhost\r\n\r\n"); resp.status != http.StatusOK {
+				t.Errorf("%s: %+v", path, resp)
+			}
+		}
+	}
+	t.Logf("the gateway takes %d MiB", w.rss()>>20)
+}
+
+// TestBrokenHealthCheck keeps the only endpoint in use while it answers requests.
+func TestBrokenHealthCheck(t *testing.T) {
+	t.Parallel()
+	var maintenance atomic.Bool
+	up := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/healthz" || maintenance.Load() {
+			w.WriteHeader(http.StatusServiceUnavailable)
+		}
+	})
+	w := startWeir(t, strings.Replace(onePool, `"@up"}]`, `"@up"}], health: {active: {path: /healthz}}`, 1),
+		map[string]string{"up": up.addr})
+	eventually(t, 10*time.Second, "the probes fail", func() bool {
+		_, pools := w.admin("GET", "/api/v1/pools", "")
+		return strings.Contains(pools, "status 503; it still gets requests")
+	})
+	v := visitor{w, w.client(), w.url("")}
+	v.expect("GET /", http.StatusOK)
+	maintenance.Store(true)
+	eventually(t, 20*time.Second, "the endpoint is out", func() bool {
+		resp, _ := v.ask("GET", "/") //nolint:bodyclose // ask closes it
+		return reasonOf(resp) == "no_endpoint"
+	})
+}
+
+// TestNetworkLoad overfills a link of 1 KiB a second, which here is loopback.
+func TestNetworkLoad(t *testing.T) {
+	t.Parallel()
+	up := serve(t, say(strings.Repeat("x", 10000)))
+	w := startWeir(t, onePool+"backpressure: {signals: {cpu: off, memory: off, network: 1KiB}, load_shedding: {}}\n",
+		map[string]string{"up": up.addr})
+	v := visitor{w, w.client(), w.url("")}
+	eventually(t, 10*time.Second, "requests are shed", func() bool {
+		resp, _ := v.ask("GET", "/") //nolint:bodyclose // ask closes it
+		return reasonOf(resp) == "shed"
+	})
+	if load := w.metric("weir_load", `signal="network"`); load < 1 {
+		t.Errorf("the network's load is %v", load)
+	}
+}
+
+// TestLongServerThatRefuses runs the guide's overload recipe before a server with four workers, at three times its capacity.
+func TestLongServerThatRefuses(t *testing.T) {
+	t.Parallel()
+	workers := make(chan struct{}, 4)
+	up := serve(t, func(w http.ResponseWriter, _ *http.Request) {
+		select {
+		case workers <- struct{}{}:
+			time.Sleep(200 * time.Millisecond)
+			<-workers
+		default:
+			w.WriteHeader(http.StatusServiceUnavailable)
+		}
+	})
+	w := startWeir(t, base+`
+listeners: [{name: web, address: "@web"}]
+pools: [{name: api, endpoints: [{address: "@up"}]}]
+dimensions: [{name: tenant, from: "header:x-tenant", default: anonymous}]
+backpressure: {concurrency: {algorithm: gradient}, queue: {by: tenant, max_wait: 1s}, load_shedding: {}}
+routes:
+  - {name: checkout, match: {path: /checkout/*}, pool: api, priority: critical}
+  - {name: rest, pool: api}
+`, map[string]string{"up": up.addr})
+	const perSecond, warmUp, critical = 60, 6, 60
+	var served atomic.Int64
+	var requests sync.WaitGroup
+	tick := time.Tick(time.Second / perSecond)
+	for i := -warmUp * perSecond; i < 10*critical; i++ {
+		<-tick
+		path := "/browse"
+		if i%10 == 0 {
+			path = "/checkout/1"
+		}
+		requests.Go(func() {
+			resp, err := plainClient.Post(w.url(path), "text/plain", nil)
+			if err != nil {
+				t.Error(err)
+				return
+			}
+			_, _ = io.Copy(io.Discard, resp.Body)
+			_ = resp.Body.Close()
+			if i >= 0 && i%10 == 0 && resp.StatusCode == http.StatusOK {
+				served.Add(1)
+			}
+		})
+	}
+	requests.Wait()
+	t.Logf("%d of %d critical requests were served", served.Load(), critical)
+	if 100*served.Load() < 85*critical {
+		t.Error("that is less than 85 %")
+	}
+}

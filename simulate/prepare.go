@@ -29,6 +29,9 @@ func (rd *reader) compile(in Input) (err error) {
 	if err = rd.choosePolicies(in.Only); err != nil {
 		return err
 	}
+	if err = checkSize(rd.conf); err != nil {
+		return err
+	}
 	rd.conf.Node.LimiterMemory = bucketBytes
 	if rd.rules, err = request.NewRules(rd.conf, limiter.Hasher{}, new(telemetry.Counter)); err != nil {
 		return err
@@ -55,6 +58,22 @@ func (rd *reader) compile(in Input) (err error) {
 		return err
 	}
 	return rd.chooseClients(in.By)
+}
+
+// maxLimits bounds the limits of one replay, each of which has limiters of its own.
+const maxLimits = 10_000
+
+func checkSize(conf *config.Config) error {
+	limits := 0
+	for i := range conf.Policies {
+		if p := &conf.Policies[i]; p.Mode != "off" {
+			limits += 1 + len(p.Overrides)
+		}
+	}
+	if limits > maxLimits {
+		return fmt.Errorf("there are %d policies and overrides to try, and the limit is %d: name some with --only", limits, maxLimits)
+	}
+	return nil
 }
 
 // choosePolicies sets each policy's mode for the replay.

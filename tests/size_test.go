@@ -41,6 +41,7 @@ func TestFilesBeyondTheirLimit(t *testing.T) {
 	for name, text := range map[string]string{
 		"merges.yaml": merges,
 		"list.yaml":   "policies: [" + strings.Repeat("1,", 7_500_000) + "]",
+		"many.yaml":   numberedText(3, "- {name: p#, limit: 1, overrides: ["+strings.Repeat("{when: 'true', limit: 2},", 3400)+"]}\n"),
 		"rows.csv":    strings.Repeat("1,1\n", 3_000_000),
 		"access.log":  `192.0.2.1 - - [10/Oct/2026:13:55:36 +0000] "GET / HTTP/1.1" 200 1` + "\n",
 		"huge":        "",
@@ -56,13 +57,14 @@ func TestFilesBeyondTheirLimit(t *testing.T) {
 		"simulate access.log --policy merges.yaml": "more than 1000 keys",
 		"simulate access.log --policy list.yaml":   "more than 1000000 keys and list items",
 		"simulate access.log --policy huge":        "limit of 64 MiB",
+		"simulate access.log --policy many.yaml":   "the limit is 10000",
 		"anomalies --csv rows.csv":                 "more than 2000000 lines",
 		"anomalies --csv huge":                     "limit of 64 MiB",
 		"anomalies --csv /dev/zero":                "limit of 64 MiB",
 		"control restore huge" + nobody:            "limit of 256 MiB",
 		"policies apply -f huge" + nobody:          "limit of 1 MiB",
 	} {
-		argv := append(capped(t, 512, 1), strings.Fields(command)...)
+		argv := append(capped(t, 512, 2), strings.Fields(command)...)
 		cmd := exec.CommandContext(t.Context(), argv[0], argv[1:]...)
 		cmd.Dir = dir
 		out, err := cmd.CombinedOutput()

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"weir/config"
 	"weir/control"
 )
 
@@ -49,6 +50,9 @@ type effort int
 const (
 	maxEffort    effort = 100_000_000 // enough for maxPolicies of which every other one is a misfit
 	switchEffort        = 200         // an attempt decodes all switches again
+	listEffort          = 10          // and lists all entries
+	trialEffort         = 1000        // a trial compiles a policy
+	largeTrial          = 5000        // policies; smaller trials are free, so that a failing disk doesn't use up the effort
 )
 
 // spend charges a failed attempt with some entries, and reports whether further ones are allowed.
@@ -59,9 +63,23 @@ func (e *effort) spend(l *Layer, entries []control.Entry) bool {
 		return kind == Switch
 	}
 	if slices.ContainsFunc(entries, isSwitch) {
-		*e -= effort(len(l.Conf.Switches) * switchEffort)
+		*e -= effort(len(l.Conf.Switches)*switchEffort + len(l.misfits)*listEffort)
 	}
 	return *e > 0
+}
+
+// charging returns a Trial that charges e for the large configurations that try refuses.
+func (e *effort) charging(try Trial) Trial {
+	if try == nil {
+		return nil
+	}
+	return func(conf *config.Config) error {
+		err := try(conf)
+		if err != nil && len(conf.Policies) > largeTrial {
+			*e -= effort(len(conf.Policies) * trialEffort)
+		}
+		return err
+	}
 }
 
 // rejectAll makes misfits of entries that have failed together with cause.

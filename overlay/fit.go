@@ -130,6 +130,7 @@ func changedKeys(was, now *control.State) (keys []string) {
 func (l *Layer) fit(keys []string, try Trial) {
 	keys = l.rejectSurplus(keys)
 	left := maxEffort
+	try = left.charging(try)
 	for len(keys) > 0 && left > 0 {
 		before := l.Conf
 		entries := make([]control.Entry, len(keys))

@@ -117,7 +117,7 @@ func TestLargeStoreLoads(t *testing.T) {
 	entries := numberedText(10_000, `{"key": "policy/p#", "value": "{\"limit\":5,\"mode\":\"off\"}", "revision": 1, "created": 1},`) +
 		numberedText(90_000, `{"key": "later-kind/#", "value": "x", "revision": 1, "created": 1},`) +
 		`{"key": "policy/surplus", "value": "{\"limit\":5}", "revision": 1, "created": 2}`
-	w.apiShows("POST", "/api/v1/control/restore", backupOf(entries), 200, "100001")
-	w.apiShows("GET", "/api/v1/control?local=true", "", 200, "policy/surplus", "the limit is 10000")
-	w.apiShows("GET", "/api/v1/config/sources", "", 200, "policies[9999].limit")
+	w.apiShows("POST", "control/restore", backupOf(entries), 200, "100001")
+	w.apiShows("GET", "control?local=true", "", 200, "policy/surplus", "the limit is 10000")
+	w.apiShows("GET", "config/sources", "", 200, "policies[9999].limit")
 }

@@ -30,7 +30,14 @@ const (
 // intactMethod asks a gateway whether it has its counts.
 var intactMethod = rpc.Method[rpc.None, bool]{Topic: "quotas.intact", Request: rpc.Empty(), Response: rpc.JSON[bool]()}
 
-// Failure returns why the quotas' file could not be opened at the start, until it has been opened.
+// lostError marks counts that were saved and cannot be read any more.
+type lostError struct{ error }
+
+func isLoss(err error) bool {
+	return errors.As(err, new(lostError)) || errors.Is(err, store.ErrDamaged)
+}
+
+// Failure returns how the quotas' file had lost its counts at the start, until it has been opened.
 func (d *Dir) Failure() error {
 	if err := d.failure.Load(); err != nil {
 		return *err
@@ -76,7 +83,7 @@ func (d *Dir) checkNotEmptied(dir string, conf *config.Config) error {
 	}
 	hasOwn := slices.ContainsFunc(conf.Policies, func(p config.Policy) bool { return IsQuota(p) && p.Scope == "local" })
 	if hasOwn || d.fleet == nil {
-		return fmt.Errorf("%s has been emptied: put a copy back; or, %s", path, reset)
+		return lostError{fmt.Errorf("%s has been emptied: put a copy back; or, %s", path, reset)}
 	}
 	if err := os.WriteFile(marker, nil, 0o600); err != nil {
 		return err
@@ -91,8 +98,8 @@ func (d *Dir) keepSecret(dir string, s *store.Store) error {
 		if has, err := s.HasRecords(); err != nil {
 			return err
 		} else if has {
-			return fmt.Errorf("%s is missing, and %s has usage that is useless without it: put the secret back; or, to restart "+
-				"all quota usage from zero, remove %[2]s and restart the gateway", filepath.Join(dir, "secret"), filepath.Join(dir, quotaFile))
+			return lostError{fmt.Errorf("%s is missing, and %s has usage that is useless without it: put the secret back; or, to restart "+
+				"all quota usage from zero, remove %[2]s and restart the gateway", filepath.Join(dir, "secret"), filepath.Join(dir, quotaFile))}
 		}
 	}
 	kept, err := store.Secret(dir, d.identity.Secret)

@@ -98,12 +98,14 @@ func (d *Dir) open(ctx context.Context, conf *config.Config) (opened bool, err e
 		quotas.SetGateway(fleet.ID(cmp.Or(d.identity.formerName, conf.Node.Name)))
 		return d.openStore(dir, conf)
 	})
-	if err != nil && required {
+	if required && isLoss(err) {
 		select {
 		case <-d.process.Started: // the change that wants a quota is refused
 		default:
 			d.failure.Store(new(err))
 		}
+	}
+	if err != nil && required {
 		return false, fmt.Errorf("%w: quotas cannot be kept in %s: %w", api.ErrUnavailable, dir, err)
 	}
 	if err != nil {

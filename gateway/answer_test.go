@@ -132,7 +132,7 @@ func TestTraceWithoutCollector(t *testing.T) {
 				if parent != "" {
 					fields = append(fields, "Traceparent: "+parent)
 				}
-				resp, _ := p.ask(t, sent{method: "POST", path: "/", fields: fields}) //nolint:bodyclose // ask closes it
+				resp, _ := p.ask(t, sent{method: "POST", path: "/", fields: fields})
 				if got := resp.Header.Get("Saw"); got != want {
 					t.Errorf("%q, %s: the endpoint saw %s", parent, kind, got)
 				}

@@ -85,7 +85,7 @@ func TestBrokenHealthCheck(t *testing.T) {
 	v.expect("GET /", http.StatusOK)
 	maintenance.Store(true)
 	eventually(t, 20*time.Second, "the endpoint is out", func() bool {
-		resp, _ := v.ask("GET", "/") //nolint:bodyclose // ask closes it
+		resp, _ := v.ask("GET", "/")
 		return reasonOf(resp) == "no_endpoint"
 	})
 }
@@ -98,7 +98,7 @@ func TestNetworkLoad(t *testing.T) {
 		map[string]string{"up": up.addr})
 	v := visitor{w, w.client(), w.url("")}
 	eventually(t, 10*time.Second, "requests are shed", func() bool {
-		resp, _ := v.ask("GET", "/") //nolint:bodyclose // ask closes it
+		resp, _ := v.ask("GET", "/")
 		return reasonOf(resp) == "shed"
 	})
 	if load := w.metric("weir_load", `signal="network"`); load < 1 {

@@ -62,7 +62,7 @@ func TestLongNodeSDK(t *testing.T) {
 	}
 	f := func(w *weir, want string, fields ...string) []string {
 		t.Helper()
-		_, body := fetch(t, "GET", w.url("/"), "", fields...) //nolint:bodyclose // fetch closes it
+		_, body := fetch(t, "GET", w.url("/"), "", fields...)
 		found := regexp.MustCompile(want).FindStringSubmatch(body)
 		if found == nil {
 			t.Fatalf("%q: the application says %s, want %s", fields, body, want)

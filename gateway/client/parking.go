@@ -16,6 +16,19 @@ const parkMargin = time.Second
 type parking struct {
 	set  socket.Set // nil while it is empty
 	byFD map[uintptr]*channel
+
+	swept, noted int // how many it held at the last call of hasGrown, and when that was last true
+}
+
+// hasGrown reports whether many more connections are parked than the last time that it was true, and no more are coming.
+func (p *parking) hasGrown() bool {
+	n := len(p.byFD)
+	grown := n <= p.swept && n >= p.noted+max(manyIdle, p.noted/4)
+	p.swept = n
+	if grown {
+		p.noted = n
+	}
+	return grown
 }
 
 // park reports whether c is parked. Its goroutine must then leave it alone.

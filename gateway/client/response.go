@@ -53,7 +53,12 @@ func (x *Exchange) Respond(head *http1.Head, body []byte, now mono.Time) error {
 	}
 	x.left = 0
 	if c := x.ch; c.polling.Load() { // Poll holds the socket open, and it usually takes everything: no lock, no deadline
-		n, _ := socket.Send(c.fd, x.out) // the next write repeats an error
+		var n int // the next write repeats an error
+		if !x.keepAlive && !x.linger && x.body.Done() {
+			n = socket.SendLast(c.fd, x.out)
+		} else {
+			n, _ = socket.Send(c.fd, x.out)
+		}
 		if x.out = x.out[:copy(x.out, x.out[n:])]; len(x.out) == 0 {
 			return nil
 		}

@@ -78,6 +78,9 @@ func (s *Server) newConnection(nc *tls.Conn, l *Listener) *connection {
 // run serves requests until the connection ends or is parked.
 func (c *connection) run() {
 	s, parked := c.srv, false
+	if c.readable != nil {
+		growStack(0)
+	}
 	defer func() {
 		if !parked {
 			s.open.Add(-1)
@@ -93,7 +96,7 @@ func (c *connection) run() {
 			}
 		case !arrived:
 			c.over = true
-		case c.number == 1 && c.startsHTTP2():
+		case c.number == 1 && c.x == nil && c.startsHTTP2():
 			s.serveHTTP2(c.nc, c.listener, &c.channel)
 			return
 		case c.readable == nil && c.listener.engine != nil:
@@ -108,6 +111,15 @@ func (c *connection) run() {
 	}
 	c.rd.Release()
 	_ = c.Close() // the client has its responses
+}
+
+// growStack gives a new goroutine the stack that a request needs. Growing it later means adjusting every frame, which costs
+// a connection with one request 8 % of its CPU.
+//
+//go:noinline
+func growStack(i int) byte {
+	var room [12 << 10]byte
+	return room[i]
 }
 
 // Read is the source of c.rd. Inside Poll it returns http1.ErrMore.
@@ -196,7 +208,8 @@ func (c *connection) serveReadable(fd uintptr) (stop bool) {
 			break
 		}
 		c.rd.Grew(n)
-		if c.over = n == 0; c.over || c.number == 1 { // the first bytes may be HTTP/2's
+		c.over = n == 0
+		if c.over || c.number == 1 && room[0] == h2.Preface[0] { // these bytes may be HTTP/2's
 			return true
 		}
 		for c.rd.Buffered() > 0 {

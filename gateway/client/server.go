@@ -123,6 +123,7 @@ func (s *Server) Sweep() {
 		}
 		c.swept = state
 	}
+	settled := s.parking.hasGrown()
 	s.mu.Unlock()
 	for _, c := range waiting {
 		if c.gone() {
@@ -134,7 +135,7 @@ func (s *Server) Sweep() {
 	}
 	// Only a collection shrinks the stacks that requests have grown. Idle connections allocate nothing, so it could be minutes away.
 	switch {
-	case all >= manyIdle && all > s.shrunk+s.shrunk/2 && idle > all-all/8:
+	case settled, all >= manyIdle && all > s.shrunk+s.shrunk/2 && idle > all-all/8:
 		debug.FreeOSMemory()
 		s.shrunk = all
 	case all < s.shrunk/2:

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Direct says whether Recv, Send, SendPair and Disconnect may be called.
+// Direct says whether Recv, the functions that send, and Disconnect may be called.
 const Direct = true
 
 // Recv reads what the socket has into p, which must not be empty. It returns 0 at the end of the stream, EAGAIN if there is nothing yet.
@@ -26,9 +26,20 @@ func Recv(fd uintptr, p []byte, flags int) (int, syscall.Errno) {
 }
 
 // Send writes as much of p as fits, or returns EAGAIN. A closed peer causes EPIPE without a signal.
-func Send(fd uintptr, p []byte) (int, syscall.Errno) {
+func Send(fd uintptr, p []byte) (int, syscall.Errno) { return send(fd, p, syscall.MSG_NOSIGNAL) }
+
+// SendLast is Send, and ends the sending side if all of p fits. Its last bytes and the end then share a packet.
+func SendLast(fd uintptr, p []byte) int {
+	n, _ := send(fd, p, syscall.MSG_NOSIGNAL|syscall.MSG_MORE)
+	if n == len(p) {
+		_, _, _ = syscall.RawSyscall(syscall.SYS_SHUTDOWN, fd, syscall.SHUT_WR, 0) // it fails only if the peer has gone
+	}
+	return n
+}
+
+func send(fd uintptr, p []byte, flags uintptr) (int, syscall.Errno) {
 	for {
-		n, _, err := syscall.RawSyscall6(syscall.SYS_SENDTO, fd, uintptr(unsafe.Pointer(unsafe.SliceData(p))), uintptr(len(p)), syscall.MSG_NOSIGNAL, 0, 0)
+		n, _, err := syscall.RawSyscall6(syscall.SYS_SENDTO, fd, uintptr(unsafe.Pointer(unsafe.SliceData(p))), uintptr(len(p)), flags, 0, 0)
 		if err == 0 {
 			return int(n), 0
 		}

@@ -7,7 +7,7 @@ import (
 	"syscall"
 )
 
-// Direct says whether Recv, Send, SendPair and Disconnect may be called.
+// Direct says whether Recv, the functions that send, and Disconnect may be called.
 const Direct = false
 
 const notDirect = "BUG: a direct call where socket.Direct is false"
@@ -17,6 +17,9 @@ func Recv(uintptr, []byte, int) (int, syscall.Errno) { panic(notDirect) }
 
 // Send needs Direct.
 func Send(uintptr, []byte) (int, syscall.Errno) { panic(notDirect) }
+
+// SendLast needs Direct.
+func SendLast(uintptr, []byte) int { panic(notDirect) }
 
 // SendPair needs Direct.
 func SendPair(uintptr, []byte, []byte) (int, syscall.Errno) { panic(notDirect) }

@@ -37,7 +37,8 @@ listeners:                      # addresses that accept requests
     tls: false                  # true: certificates from tls: below, chosen by SNI
     engine: auto                # what serves HTTP/1: native | fasthttp; auto is native on Linux, and fasthttp elsewhere
     http2: true # also serve HTTP/2: by ALPN over TLS, by prior knowledge in clear text
-    http3: false                # not available in this version
+    http3: false                # true, with tls: also serve HTTP/3 on this address by UDP, and announce it in Alt-Svc
+    http3_port: auto            # the UDP port that Alt-Svc names, if clients reach this listener at another
     proxy_protocol: false       # true: PROXY protocol v1 or v2, required from trusted_proxies and refused from others
     redirect_https: false       # redirect requests to https:// with 308, except ACME challenges and requests that reached a trusted proxy over HTTPS
     redirect_port: 443          # the port to redirect to

@@ -23,6 +23,9 @@ import (
 func printExplanation(out io.Writer, e *explain.Explanation) error {
 	w := newTable(out)
 	w.row("request", fmt.Sprintf("%s %s%s from %s", e.Method, e.Host, e.Path, e.Client))
+	for _, name := range e.HTTP3 {
+		w.row("protocol", fmt.Sprintf("listener %s also serves HTTP/3, and announces it in Alt-Svc", name))
+	}
 	for _, r := range e.Considered {
 		why := "matches"
 		if !r.Matched {

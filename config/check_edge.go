@@ -91,6 +91,9 @@ func (k *checker) checkListener(l *Listener, path string) {
 	if l.TLS && len(k.c.TLS.Certificates) == 0 && !k.c.TLS.ACME.Enabled {
 		k.fault(path+".tls", "there is no certificate to show: write tls: {certificates: [{cert: …, key: …}]} or tls: {acme: {enabled: true, domains: […]}} at the top level too")
 	}
+	if l.HTTP3 && !l.TLS {
+		k.fault(path+".http3", "HTTP/3 is always encrypted: write tls: true on this listener too")
+	}
 	if l.TLS && l.RedirectHTTPS {
 		k.fault(path+".redirect_https", "this listener speaks TLS already and would redirect for ever: write redirect_https: true on the one without tls")
 	}

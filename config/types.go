@@ -82,7 +82,8 @@ type Listener struct {
 	TLS           bool           `yaml:"tls" doc:"true: certificates from tls: by SNI"`
 	Engine        string         `yaml:"engine" default:"auto" enum:"auto,native,fasthttp" sparse:"hash" doc:"what serves HTTP/1; auto is native on Linux, and fasthttp elsewhere"`
 	HTTP2         bool           `yaml:"http2" default:"true" doc:"also serve HTTP/2: by ALPN over TLS, by prior knowledge in clear text"`
-	HTTP3         bool           `yaml:"http3" later:"HTTP/3 is not available in this version: write http3: false" doc:"HTTP/3"`
+	HTTP3         bool           `yaml:"http3" doc:"also serve HTTP/3, on the same address by UDP, and announce it in Alt-Svc; needs tls"`
+	HTTP3Port     int            `yaml:"http3_port" default:"auto" min:"1" max:"65535" words:"auto=0" sparse:"hash" doc:"UDP port that Alt-Svc sends clients to. auto: the port that the connection came to"`
 	ProxyProtocol bool           `yaml:"proxy_protocol" doc:"PROXY protocol v1 and v2, required from trusted_proxies and refused from others"`
 	RedirectHTTPS bool           `yaml:"redirect_https" doc:"redirect requests to https:// with 308, except ACME challenges and requests that reached a trusted proxy over HTTPS"`
 	RedirectPort  int            `yaml:"redirect_port" default:"443" min:"1" max:"65535" doc:"port that redirect_https sends clients to"`
@@ -102,7 +103,7 @@ type ListenerLimits struct {
 	BodyMinRate      Size     `yaml:"body_min_rate" default:"1KiB" doc:"bytes per second that a client must send or read on average; 0 is no minimum"`
 	BodyGrace        Duration `yaml:"body_grace" default:"auto" min:"1s" max:"1h" words:"auto=0" doc:"how far a client may fall behind body_min_rate. auto: twice body_timeout, or 5s if that is auto and the rate is over 1KiB"`
 	BodyTimeout      Duration `yaml:"body_timeout" default:"auto" min:"10ms" max:"24h" words:"auto=0" doc:"longest silence of a client while it sends or reads a body. auto: 60s, in some cases longer (docs/proxying.md)"`
-	Streams          int      `yaml:"streams" default:"100" min:"1" max:"10000" doc:"concurrent HTTP/2 requests per connection; further ones are refused and can be retried"`
+	Streams          int      `yaml:"streams" default:"100" min:"1" max:"10000" doc:"concurrent HTTP/2 or HTTP/3 requests per connection; further ones wait, or are refused and can be retried"`
 	Resets           int      `yaml:"resets" default:"500" min:"10" max:"10000000" doc:"burst of HTTP/2 requests that a client may cancel before its connection is closed. It refills by a tenth per second, and by one per answered request"`
 	ControlFrames    int      `yaml:"control_frames" default:"2000" min:"100" max:"10000000" doc:"burst of HTTP/2 control frames (pings, settings, resets) that a client may send before its connection is closed. It refills by half per second"`
 }

@@ -27,6 +27,7 @@ import (
 	"weir/gateway/recode"
 	"weir/gateway/tunnel"
 	"weir/gateway/verdict"
+	"weir/internal/h3"
 	"weir/internal/mono"
 	"weir/limiter"
 	"weir/predict"
@@ -104,6 +105,9 @@ func (g *Gateway) Snapshot() *Snapshot { return g.snapshot.Load() }
 
 // ServeConn serves the requests of a connection and closes it. listener is the name in the configuration.
 func (g *Gateway) ServeConn(c *tls.Conn, listener string) { g.clients.ServeConn(c, listener) }
+
+// ServeHTTP3 serves the requests of a QUIC connection until it ends.
+func (g *Gateway) ServeHTTP3(c *h3.Conn, listener string) { g.clients.ServeHTTP3(c, listener) }
 
 // SetAccessLog changes where requests are logged, and returns the log used so far, which the caller closes.
 func (g *Gateway) SetAccessLog(l *telemetry.AccessLog) (old *telemetry.AccessLog) {

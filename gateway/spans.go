@@ -86,7 +86,11 @@ func (x *exchange) addRequestSpan(s *otlp.Spans, span otlp.Span, e *telemetry.En
 	s.Text("url.scheme", x.relay.Scheme())
 	s.Text("url.path", e.Path)
 	s.Text("url.query", withoutValues(e.Query))
-	s.Text("network.protocol.version", strings.Replace(strings.TrimPrefix(e.Proto, "HTTP/"), "2.0", "2", 1))
+	version := strings.TrimPrefix(e.Proto, "HTTP/")
+	if version != "1.0" {
+		version = strings.TrimSuffix(version, ".0")
+	}
+	s.Text("network.protocol.version", version)
 	if !r.Rules.HidesClient {
 		s.Text("client.address", r.ClientText())
 	}

@@ -8,6 +8,7 @@ PATH=$PATH:/usr/sbin:/sbin
 wanted=(make:make gcc:gcc curl:curl git:git nginx:nginx-light haproxy:haproxy redis-server:redis-server redis-cli:redis-tools kcat:kcat wrk:wrk h2load:nghttp2-client ip:iproute2 taskset:util-linux mkfs.ext4:e2fsprogs etcd:etcd-server etcdctl:etcd-client pgbouncer:pgbouncer)
 wanted+=(influxd:influxdb victoria-metrics:victoria-metrics prometheus-alertmanager:prometheus-alertmanager)
 wanted+=(prometheus:prometheus)
+wanted+=(gtlsclient:ngtcp2-client)
 wanted+=(node:nodejs npm:npm chromium:chromium)
 
 packages=()

@@ -308,6 +308,11 @@ func (s sink) listeners(all []ListenerStats) {
 		for reason, n := range l.Refused {
 			s.counter(connectionsRefused, n, l.Name, reason)
 		}
+		if h := l.HTTP3; h != nil {
+			s.gauge(http3Connections, float64(h.Open), l.Name)
+			s.counter(http3Requests, h.Requests, l.Name)
+			s.counter(http3Retries, h.Retries, l.Name)
+		}
 	}
 }
 

@@ -31,7 +31,7 @@ var referenceSections = []struct{ title, words string }{
 	{"Alerts", "alerts"},
 	{"Cache and compression", "cache compress"},
 	{"WebSockets and event streams", "tunnel tunnels websocket event events"},
-	{"Listeners", "connections http2 tls"},
+	{"Listeners", "connections http2 http3 tls"},
 	{"The gateway itself", "config access panics"},
 }
 

@@ -57,6 +57,14 @@ type ListenerStats struct {
 	Open     int64
 	Accepted uint64
 	Refused  map[string]uint64
+	HTTP3    *HTTP3Stats // nil without HTTP/3
+}
+
+// HTTP3Stats is HTTP/3's part of a listener's work.
+type HTTP3Stats struct {
+	Open     int
+	Requests uint64
+	Retries  uint64
 }
 
 // CertExpiry is when a certificate expires. Name is its file or host name.

@@ -47,7 +47,7 @@ func someSources() Sources {
 			return []PacingStats{{Rule: "files", Direction: "download", PacersStats: shaping.PacersStats{Bytes: 1000, Waits: 4, Flows: 2}}}
 		},
 		Connections: func() []ListenerStats {
-			return []ListenerStats{{Name: "web", Open: 3, Accepted: 9, Refused: map[string]uint64{"connections": 2}}}
+			return []ListenerStats{{Name: "web", Open: 3, Accepted: 9, Refused: map[string]uint64{"connections": 2}, HTTP3: &HTTP3Stats{Open: 1}}}
 		},
 		Certificates: func() []CertExpiry { return []CertExpiry{{Name: "a\xffb", NotAfter: time.Unix(1_700_000_000, 0)}} },
 		Config: func() ConfigInfo {

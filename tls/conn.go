@@ -17,7 +17,7 @@ type Conn struct {
 
 	Secure     bool              // TLS ends here
 	Offloaded  bool              // the trusted proxy that sent the PROXY header terminated TLS
-	Protocol   string            // by ALPN: "", "http/1.1" or "h2"
+	Protocol   string            // by ALPN: "", "http/1.1", "h2" or "h3"
 	ServerName string            // by SNI, as sent; "" if none or in clear text
 	ClientCert *x509.Certificate // verified leaf, or nil
 	Raw        *net.TCPConn      // the underlying connection; nil on a non-TCP listener
@@ -58,8 +58,14 @@ func plain(a netip.AddrPort) netip.AddrPort {
 
 // secure fills in what the handshake told.
 func (c *Conn) secure(t *stdtls.Conn) {
-	s := t.ConnectionState()
-	c.Conn, c.Secure, c.Protocol, c.ServerName = t, true, s.NegotiatedProtocol, s.ServerName
+	c.Conn = t
+	c.noteHandshake(t.ConnectionState())
+}
+
+func (c *Conn) noteHandshake(s stdtls.ConnectionState) {
+	c.Secure = true
+	c.Protocol = s.NegotiatedProtocol
+	c.ServerName = s.ServerName
 	if len(s.VerifiedChains) > 0 {
 		c.ClientCert = s.VerifiedChains[0][0]
 	}

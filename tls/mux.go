@@ -187,18 +187,9 @@ func transient(err error) bool {
 // admit checks the bounds that can be checked before a byte is read, and starts the connection's goroutine.
 func (m *Mux) admit(nc net.Conn, handle func(*Conn)) {
 	o := m.opts.Load()
-	m.accepted.Add(1)
-	if n := m.open.Add(1); o.Connections > 0 && n > int64(o.Connections) {
-		m.open.Add(-1)
-		m.limit.Add(1)
-		nc.Close()
-		return
-	}
 	c := newConn(nc)
 	key := o.clientOf(c.Remote.Addr())
-	if !m.clients.enter(key, o.PerIP) {
-		m.open.Add(-1)
-		m.perIP.Add(1)
+	if !m.enter(o, key) {
 		nc.Close()
 		return
 	}
@@ -207,6 +198,21 @@ func (m *Mux) admit(nc net.Conn, handle func(*Conn)) {
 	c.opts = o
 	c.client = key
 	go m.run(c, handle)
+}
+
+// enter counts a new connection of a client, or its refusal if that is over a limit.
+func (m *Mux) enter(o *MuxOptions, client netip.Addr) bool {
+	m.accepted.Add(1)
+	switch n := m.open.Add(1); {
+	case o.Connections > 0 && n > int64(o.Connections):
+		m.limit.Add(1)
+	case !m.clients.enter(client, o.PerIP):
+		m.perIP.Add(1)
+	default:
+		return true
+	}
+	m.open.Add(-1)
+	return false
 }
 
 // trusts reports whether a is a proxy that is believed.

@@ -70,8 +70,7 @@ type connKey struct{}
 func (n *names) find(hello *stdtls.ClientHelloInfo) []*stdtls.Certificate {
 	name := strings.ToLower(hello.ServerName)
 	if name == "" {
-		c := hello.Context().Value(connKey{}).(*Conn)
-		if certs := n.byAddress[c.Local.Addr().Unmap().WithZone("")]; certs != nil {
+		if certs := n.byAddress[dialedAddress(hello)]; certs != nil {
 			return certs
 		}
 		return n.unnamed
@@ -146,6 +145,7 @@ func (v *view) configure() {
 		SessionTicketsDisabled: true,
 		GetCertificate:         func(*stdtls.ClientHelloInfo) (*stdtls.Certificate, error) { return nil, nil },
 	}
+	v.configureQUIC()
 	if v.acme != nil {
 		v.challenge = &stdtls.Config{
 			MinVersion:             stdtls.VersionTLS12,

@@ -23,6 +23,7 @@ type view struct {
 
 	server, refusal, challenge *stdtls.Config
 	serverH2                   *stdtls.Config // server, with h2
+	serverH3, refusalH3        *stdtls.Config // for QUIC
 }
 
 // Store holds certificates, ticket keys and the client CA. It is safe for concurrent use, and handshakes don't lock it.

@@ -12,12 +12,12 @@ import (
 	"weir/tls"
 )
 
-// channel carries one exchange at a time: it is an HTTP/1 connection or an HTTP/2 stream. One goroutine serves it. The atomics
-// are for sweeps and drains.
+// channel carries one exchange at a time: it is an HTTP/1 connection or a stream of HTTP/2 or HTTP/3. One goroutine serves it.
+// The atomics are for sweeps and drains.
 type channel struct {
 	conn.Conn
 	nc       *tls.Conn
-	stream   *stream // nil for HTTP/1
+	stream   framer // nil for HTTP/1
 	rd       http1.Reader
 	peer     request.PeerText
 	listener *Listener
@@ -35,6 +35,14 @@ type channel struct {
 	fd       uintptr                   // the socket, while polling
 	killed   atomic.Bool
 	unframed atomic.Bool // the response ends with the connection, so a plain close would make it look complete
+}
+
+// framer is an HTTP/2 or HTTP/3 stream, which frames a response by itself.
+type framer interface {
+	send(head *http1.Head, data []byte, trailers *http1.Head, end bool) error
+	Progress() (sent int64, starved bool)
+	IsGone() bool
+	Reset()
 }
 
 // What a channel is doing.

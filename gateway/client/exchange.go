@@ -32,6 +32,8 @@ type Exchange struct {
 	out     []byte     // unsent response bytes; on HTTP/2 only those of the body
 	pending http1.Head // an unsent HTTP/2 response head, if Status is set
 	watch   readerWatch
+
+	advertised *http1.Head // see advertise; nil until it is needed
 }
 
 // current is the part of an Exchange that is cleared between requests.
@@ -40,8 +42,8 @@ type current struct {
 	Conn      *tls.Conn
 	Peer      *request.PeerText
 	Listener  *Listener
-	Start     mono.Time // when the head was complete
-	HTTP2     bool
+	Start     mono.Time       // when the head was complete
+	HTTP2     bool            // or HTTP/3: the request has a stream of its own
 	Upgrade   bool            // the client asks for a tunnel; an extended CONNECT looks like its HTTP/1 form
 	Refusal   verdict.Verdict // if it refuses, the request must not be served
 	Malformed bool            // the head was bad or late, and Head is empty
@@ -325,7 +327,7 @@ func (x *Exchange) lingerIfNeeded() {
 	if !x.linger && (x.body.Done() || x.Malformed) {
 		return
 	}
-	if s := c.stream; s != nil {
+	if s, ok := c.stream.(*stream); ok {
 		// RFC 9113 allows a reset right after the response, and gRPC clients expect it. But curl 7.88 then loses the response.
 		if t, _ := x.Head.Lookup("content-type"); grpc.IsType(http1.View(t)) || s.IsConnect() || !s.Reopen() {
 			return

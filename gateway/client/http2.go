@@ -27,8 +27,8 @@ func (s *Server) serveHTTP2(nc *tls.Conn, l *Listener, from *channel) {
 		read = bytes.Clone(from.rd.Bytes())
 		from.rd.Release()
 	}
-	sess := &session{nc: nc, listener: l}
-	sess.Conn = h2.New(nc.Conn, read, &h2.Options{
+	sess := &session{transport: nc.Raw, nc: nc, listener: l}
+	hc := h2.New(nc.Conn, read, &h2.Options{
 		Handle:  func(st *h2.Stream) { s.serveStream(sess, st.Owner.(*channel)) },
 		Acquire: func() *h2.Stream { return streams.Get().(*h2.Stream) },
 		Release: func(st *h2.Stream) { streams.Put(st) },
@@ -40,6 +40,7 @@ func (s *Server) serveHTTP2(nc *tls.Conn, l *Listener, from *channel) {
 		Streams: l.Limits.Streams, Resets: l.Limits.Resets, ControlFrames: l.Limits.ControlFrames,
 		HeadTimeout: l.Limits.HeaderTimeout, IdleTimeout: l.Limits.IdleTimeout, Stall: sessionStall,
 	})
+	sess.drainer = hc
 	s.mu.Lock()
 	delete(s.channels, from)
 	nc.SetDeadline(time.Time{}) //nolint:errcheck // the next read reports it
@@ -50,7 +51,7 @@ func (s *Server) serveHTTP2(nc *tls.Conn, l *Listener, from *channel) {
 		sess.Drain()
 	}
 
-	if flood, frame := sess.Serve(); flood != h2.NoFlood {
+	if flood, frame := hc.Serve(); flood != h2.NoFlood {
 		l.floods[flood].Inc()
 		if suppressed, ok := s.floods.Allow(mono.Now()); ok {
 			s.opts.Log.Warn("closed an HTTP/2 connection because of a flood",
@@ -69,7 +70,7 @@ var streams = sync.Pool{New: func() any {
 
 // serveStream serves the request of an HTTP/2 stream. Package h2 resets the stream afterwards if the response is incomplete.
 func (s *Server) serveStream(sess *session, c *channel) {
-	st := c.stream
+	st := c.stream.(*stream)
 	if st.IsGone() {
 		return
 	}

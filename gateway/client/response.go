@@ -73,7 +73,7 @@ func (x *Exchange) encoded(head *http1.Head, body []byte) (ok bool) {
 		return false
 	}
 	x.keepAlive = x.mayKeep()
-	x.out, ok = x.encode(x.out[:0], head, body, x.keepAlive)
+	x.out, ok = x.encode(x.out[:0], x.advertise(head), body, x.keepAlive)
 	return ok
 }
 
@@ -93,6 +93,7 @@ func (x *Exchange) Begin(head *http1.Head) {
 	if x.isHEAD || http1.NoBody(head.Status) {
 		x.left = 0
 	}
+	head = x.advertise(head)
 	if x.HTTP2 {
 		p := &x.pending
 		p.Buf, p.Fields = append(p.Buf[:0], head.Buf...), append(p.Fields[:0], head.Fields...)

@@ -1,4 +1,4 @@
-// Package client is the gateway's side towards clients. It reads requests from HTTP/1 connections and HTTP/2 streams, and hands
+// Package client is the gateway's side towards clients. It reads requests from HTTP/1 connections and HTTP/2 or HTTP/3 streams, and hands
 // each to the pipeline as an [Exchange]. It frames responses, cuts clients that are too slow, drops unread bodies, and drains.
 // It knows no routes, pools or policies.
 //
@@ -9,6 +9,7 @@ package client
 import (
 	"cmp"
 	"context"
+	"io"
 	"log/slog"
 	"runtime/debug"
 	"sync"
@@ -16,7 +17,6 @@ import (
 	"time"
 
 	"weir/gateway/conn"
-	"weir/internal/h2"
 	"weir/internal/mono"
 	"weir/telemetry"
 	"weir/tls"
@@ -48,11 +48,15 @@ type Server struct {
 	cut      bool // a Drain has already cut connections and waited for them
 }
 
-// session is an HTTP/2 connection.
+// drainer is a connection that can be ended by GOAWAY.
+type drainer interface{ Drain() }
+
+// session is an HTTP/2 or HTTP/3 connection.
 type session struct {
-	*h2.Conn
-	nc       *tls.Conn
-	listener *Listener // as it was when the connection began
+	drainer
+	transport io.Closer // ends it at once
+	nc        *tls.Conn
+	listener  *Listener // as it was when the connection began
 }
 
 // New returns a server without listeners.
@@ -165,7 +169,7 @@ func (s *Server) Drain(ctx context.Context) (lost int) {
 		c.endWait(c.state.Load())
 	}
 	for sess := range s.sessions {
-		sess.nc.Raw.Close()
+		sess.transport.Close()
 	}
 	waited := s.cut
 	s.cut = waited || len(s.channels)+len(s.sessions) > 0

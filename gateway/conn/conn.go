@@ -199,6 +199,9 @@ func (c *Conn) Poll(try func(fd uintptr) bool) error {
 // FinalSlack is how long before its deadline a write may time out if Final is set.
 const FinalSlack = time.Second
 
+// ArmWrite applies the write deadline, for a write that doesn't go through c.
+func (c *Conn) ArmWrite() { c.armWrite() }
+
 // armWrite prepares a write and returns its deadline.
 func (c *Conn) armWrite() mono.Time {
 	due, armed := mono.Time(c.writeDue.Load()), c.writeArmed

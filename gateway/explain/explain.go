@@ -56,6 +56,7 @@ type Explanation struct {
 	Changes    []string                  `json:"changes,omitempty"`      // of method and bodies, for people
 	Answer     string                    `json:"answer,omitempty"`       // of a route that answers itself
 	Upstream   string                    `json:"upstream,omitempty"`     // request line and host that the endpoint would get
+	HTTP3      []string                  `json:"http3,omitempty"`        // of an https URL: the listeners that also serve it by HTTP/3
 }
 
 // Rule is a route that was considered.
@@ -81,6 +82,11 @@ func Request(g *gateway.Gateway, s *gateway.Snapshot, q Question) (*Explanation,
 	r, v := request.Parse(s.Rules, from, head)
 	r.Upgrade = q.Header.Get("Upgrade") != ""
 	e := &Explanation{Verdict: "pass", Method: cmp.Or(q.Method, "GET"), Host: r.Host(), Path: r.NormalPath, Client: r.Client.String()}
+	for i := range s.Conf.Listeners {
+		if l := &s.Conf.Listeners[i]; l.HTTP3 && from.Secure {
+			e.HTTP3 = append(e.HTTP3, l.Name)
+		}
+	}
 	if !v.Refuses() {
 		v = e.follow(s, &pool.Visit{Request: r, Begun: r.Start, Degraded: g.Pools.Load.Degraded()})
 	}

@@ -132,9 +132,14 @@ func (r *Request) ClientText() string { return r.Peer.of(r.Client).full }
 // ID returns the request id.
 func (r *Request) ID() string { return http1.View(r.id[:r.idLen]) }
 
+// IsHTTP3 reports whether the request came by HTTP/3. The field HTTP2 is set for both protocols.
+func (r *Request) IsHTTP3() bool { return r.HTTP2 && r.Conn != nil && r.Conn.Protocol == "h3" }
+
 // Proto returns the protocol's name.
 func (r *Request) Proto() string {
 	switch {
+	case r.IsHTTP3():
+		return "HTTP/3.0"
 	case r.HTTP2:
 		return "HTTP/2.0"
 	case r.Head.Minor == 0:

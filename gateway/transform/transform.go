@@ -246,7 +246,11 @@ func (o *Outgoing) Build(h *http1.Head, without Fields) {
 	if n, counts := r.MaxForwards(); counts && !slices.Contains(t.Request.Drop, "max-forwards") {
 		h.End(strconv.AppendUint(h.Open("Max-Forwards"), n-1, 10))
 	}
-	t.AddVia(h, r.HTTP2, in.Minor)
+	if t.conf.Via && r.IsHTTP3() {
+		h.Add("Via", "3 weir")
+	} else {
+		t.AddVia(h, r.HTTP2, in.Minor)
+	}
 	o.Bill.AddTags(h)
 	if off := o.Visit.Degraded; off != 0 {
 		h.Add("Weir-Degraded", off.String())

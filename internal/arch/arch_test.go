@@ -42,6 +42,7 @@ var floors = map[string][]string{
 	"internal/pemfile":   {"internal/filewatch"},
 	"internal/outbound":  {"internal/backoff", "internal/filewatch", "internal/pemfile"},
 	"internal/h2":        {"internal/http1", "internal/mono", "internal/socket", "golang.org/x/net"},
+	"internal/h3":        {"internal/h2", "internal/http1", "github.com/quic-go"},
 	"internal/h2/h2test": {"golang.org/x/net"},
 
 	"internal/credential":  {},
@@ -170,6 +171,7 @@ var owners = map[string]string{
 	"github.com/fsnotify/fsnotify":        "internal/filewatch",
 	"github.com/prometheus/client_golang": "telemetry",
 	"golang.org/x/crypto/acme":            "tls",
+	"github.com/quic-go":                  "internal/h3",
 	"github.com/pires/go-proxyproto":      "tls",
 	"github.com/klauspost/compress":       "gateway/compress",
 	"github.com/andybalholm/brotli":       "gateway/compress",

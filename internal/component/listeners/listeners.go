@@ -48,12 +48,14 @@ type Listeners struct {
 	gateway      *gateway.Gateway
 	certificates *Certificates
 	open         atomic.Pointer[sockets] // a commit replaces the map, and never changes it
+	udp          udpSockets
 }
 
 // New returns the component, which hands connections to gw.
 func New(p component.Process, gw *gateway.Gateway, certificates *Certificates) *Listeners {
 	ls := &Listeners{process: p, gateway: gw, certificates: certificates}
 	ls.open.Store(&sockets{})
+	ls.udp.all = map[string]*udpSocket{}
 	return ls
 }
 
@@ -71,7 +73,17 @@ func (ls *Listeners) Prepare(conf *config.Config) (component.Change, error) {
 	if err != nil {
 		return component.Change{}, err
 	}
-	return component.Change{Commit: func() { ls.use(conf, added) }, Undo: added.close}, nil
+	undo := func() {
+		added.close()
+		ls.udp.stopUnused()
+	}
+	tcp := maps.Clone(*ls.open.Load())
+	maps.Copy(tcp, added)
+	if err := ls.udp.bind(conf, tcp); err != nil {
+		undo()
+		return component.Change{}, err
+	}
+	return component.Change{Commit: func() { ls.use(conf, added) }, Undo: undo}, nil
 }
 
 // bind opens the addresses of conf that are not open yet, all or none.
@@ -111,6 +123,7 @@ func (ls *Listeners) use(conf *config.Config, added sockets) {
 		}
 	}
 	ls.open.Store(&open)
+	ls.useHTTP3(conf, open)
 	maps.DeleteFunc(unused, func(address string, _ *socket) bool { return open[address] != nil })
 	unused.close()
 	for _, s := range unused {
@@ -177,7 +190,7 @@ func trusted(conf *config.Config) func(netip.Addr) bool {
 func (ls *Listeners) Observe(s *telemetry.Sources) { s.Connections = ls.stats }
 
 func (ls *Listeners) stats() (all []telemetry.ListenerStats) {
-	for _, s := range *ls.open.Load() {
+	for address, s := range *ls.open.Load() {
 		m := s.mux.Stats()
 		refused := map[string]uint64{
 			"limit":          m.RefusedLimit,
@@ -185,7 +198,13 @@ func (ls *Listeners) stats() (all []telemetry.ListenerStats) {
 			"handshake":      m.RefusedHandshake,
 			"proxy_protocol": m.RefusedProxyProtocol,
 		}
-		all = append(all, telemetry.ListenerStats{Name: *s.name.Load(), Open: m.Open, Accepted: m.Accepted, Refused: refused})
+		all = append(all, telemetry.ListenerStats{
+			Name:     *s.name.Load(),
+			Open:     m.Open,
+			Accepted: m.Accepted,
+			Refused:  refused,
+			HTTP3:    ls.udp.stats(address),
+		})
 	}
 	return all
 }
@@ -216,7 +235,9 @@ func (ls *Listeners) Shutdown() []component.Step {
 func (ls *Listeners) drain(ctx context.Context) (cut int) {
 	open := *ls.open.Load()
 	open.close()
+	awaitUDP := ls.udp.stop()
 	cut = ls.gateway.Drain(ctx)
+	awaitUDP(ctx)
 	for _, s := range open {
 		_ = s.mux.Wait(ctx) // Drain has counted what is left
 	}

@@ -1,0 +1,90 @@
+package tls
+
+import (
+	stdtls "crypto/tls"
+	"errors"
+	"net"
+	"net/netip"
+)
+
+// A listener's QUIC connections don't pass through its Mux, but they share its limits, counters and certificates.
+
+// NewQUICConn describes a QUIC connection. It has only addresses and TLS state: nothing can be read from it.
+func NewQUICConn(remote, local netip.AddrPort, state stdtls.ConnectionState) *Conn {
+	c := &Conn{Remote: plain(remote), Local: plain(local)}
+	c.noteHandshake(state)
+	return c
+}
+
+// HasRoom reports whether Admit would agree now. It counts nothing.
+func (m *Mux) HasRoom(client netip.Addr) bool {
+	o := m.opts.Load()
+	if o.needsHeader(client) || o.Connections > 0 && m.open.Load() >= int64(o.Connections) {
+		return false
+	}
+	key := o.clientOf(client)
+	m.clients.mu.Lock()
+	defer m.clients.mu.Unlock()
+	return o.PerIP <= 0 || m.clients.open[key] < o.PerIP
+}
+
+// Admit counts a QUIC connection until leave is called, or refuses it.
+func (m *Mux) Admit(client netip.Addr) (leave func(), ok bool) {
+	o := m.opts.Load()
+	if o.needsHeader(client) {
+		m.accepted.Add(1)
+		m.proxy.Add(1)
+		return nil, false
+	}
+	key := o.clientOf(client)
+	if !m.enter(o, key) {
+		return nil, false
+	}
+	return func() {
+		m.clients.leave(key)
+		m.open.Add(-1)
+	}, true
+}
+
+// needsHeader reports whether a peer must send a PROXY header, which QUIC can't carry. Without it, the clients behind a load balancer
+// would share its address and be trusted like it.
+func (o *MuxOptions) needsHeader(peer netip.Addr) bool { return o.ProxyProtocol && o.trusts(peer) }
+
+// CountFailedHandshake counts a QUIC handshake that has failed.
+func (m *Mux) CountFailedHandshake() { m.handshake.Add(1) }
+
+// QUICConfig is GetConfigForClient for HTTP/3. It follows reloads and renewals.
+func (m *Mux) QUICConfig(hello *stdtls.ClientHelloInfo) (*stdtls.Config, error) {
+	store := m.opts.Load().TLS
+	if store == nil {
+		return nil, errors.New("the listener no longer speaks TLS")
+	}
+	v := store.view.Load()
+	if other, err := v.choose(hello); other != nil || err != nil {
+		return v.refusalH3, err
+	}
+	return v.serverH3, nil
+}
+
+// configureQUIC derives HTTP/3's configurations from the others.
+func (v *view) configureQUIC() {
+	v.refusalH3 = v.refusal.Clone()
+	v.refusalH3.NextProtos = []string{"h3"}
+	v.serverH3 = v.server.Clone()
+	v.serverH3.NextProtos = []string{"h3"}
+	v.serverH3.GetConfigForClient = nil
+	// By default, crypto/tls would use the ticket keys of the socket's own configuration, and not the store's.
+	v.serverH3.WrapSession = v.server.EncryptTicket
+	v.serverH3.UnwrapSession = v.server.DecryptTicket
+}
+
+// dialedAddress returns the address that a handshake has come to.
+func dialedAddress(hello *stdtls.ClientHelloInfo) netip.Addr {
+	if c, ok := hello.Context().Value(connKey{}).(*Conn); ok {
+		return c.Local.Addr().Unmap().WithZone("")
+	}
+	if udp, ok := hello.Conn.LocalAddr().(*net.UDPAddr); ok {
+		return plain(udp.AddrPort()).Addr()
+	}
+	return netip.Addr{}
+}

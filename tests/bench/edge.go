@@ -37,10 +37,11 @@ func edgeLoads() []edgeLoad {
 		{key: "get1m", name: "1 MB download", settings: settings{Bytes: 1_000_000}},
 		{key: "refused", name: "refused with 429", settings: settings{Refuse: true}},
 		{key: "close", name: "a connection per request", script: `wrk.headers["Connection"] = "close"`},
-		{key: "handshake", name: "a full TLS handshake per request", settings: settings{TLS: true}, load: loadHandshakes},
+		{key: "handshake", name: "a full TLS handshake per request", settings: settings{TLS: true}, load: ownLoad("handshakes")},
 		{key: "many", name: "1,000 connections", conns: 1000},
 		{key: "cores", name: "two cores, shared with the load", settings: settings{Threads: 2}},
 		{key: "h2", name: "HTTP/2 over TLS", settings: settings{HTTP2: true, TLS: true}, load: h2Load("https://", false)},
+		{key: "h3", name: "HTTP/3", settings: settings{HTTP3: true, TLS: true}, load: ownLoad("h3load")},
 		{key: "grpc", name: "gRPC, unary", settings: settings{HTTP2: true, GRPC: true}, load: h2Load("http://", true)},
 	}
 }
@@ -96,6 +97,9 @@ func (l edgeLoad) measure(ctx context.Context, opt options) (*table, error) {
 	if l.settings.HTTP2 { // the engine serves only HTTP/1
 		sc.legs = slices.DeleteFunc(slices.Clone(sc.legs), func(leg string) bool { return leg == legFastHTTP })
 	}
+	if l.settings.HTTP3 { // nginx 1.22 has none
+		sc.legs = []string{"weir"}
+	}
 	if l.settings.Threads > 1 {
 		opt.gatewayCore, opt.loadCore = -1, -1
 	}
@@ -121,7 +125,7 @@ weir has its defaults and one limit per key. nginx and HAProxy do the same work:
 response headers. nginx has buffers that keep every body in memory. "nginx, bare" has `+"`limit_req`"+` and no added headers. Access logs are
 off outside their row. In the row of 1,000 policies, the peers have only the one that applies.
 
-%s- load: %s, h2load
+%s- load: %s, h2load, and quic-go's client for HTTP/3
 
 Repeat with `+"`make bench`"+`.
 `, opt.rounds, opt.duration.Round(time.Second), versions.String(), wrkVersion())

@@ -85,13 +85,20 @@ func runHandshakes(address string, d time.Duration) error {
 	return errors.Join(failures...)
 }
 
-func loadHandshakes(ctx context.Context, opt *options, l *leg, d time.Duration) (wrkResult, error) {
+// ownLoad returns a loader that runs a subcommand of this program, which prints how many requests were answered.
+func ownLoad(subcommand string) loader {
+	return func(ctx context.Context, opt *options, l *leg, d time.Duration) (wrkResult, error) {
+		return runOwnLoad(ctx, opt, subcommand, l, d)
+	}
+}
+
+func runOwnLoad(ctx context.Context, opt *options, subcommand string, l *leg, d time.Duration) (wrkResult, error) {
 	self, err := os.Executable()
 	if err != nil {
 		return wrkResult{}, err
 	}
 	var out bytes.Buffer
-	cmd := pinned(ctx, opt.loadCore, self, "handshakes", "-targets", l.address, "-duration", d.String())
+	cmd := pinned(ctx, opt.loadCore, self, subcommand, "-targets", l.address, "-duration", d.String())
 	cmd.Stdout, cmd.Stderr = &out, os.Stderr
 	if err := startPreferred(cmd); err != nil {
 		return wrkResult{}, err

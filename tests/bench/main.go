@@ -113,6 +113,11 @@ func run(ctx context.Context, args []string) error {
 			return errUsage
 		}
 		return runHandshakes(opt.targets[0], opt.duration)
+	case "h3load":
+		if len(opt.targets) != 1 {
+			return errUsage
+		}
+		return runH3load(ctx, opt.targets[0], opt.duration)
 	case "h1":
 		return runH1(ctx, opt)
 	case "protocols":

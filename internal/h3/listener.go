@@ -108,7 +108,7 @@ func (l *Listener) Serve(log *slog.Logger) error {
 	defer l.endLife()
 
 	transport := &quic.Transport{Conn: l.socket, VerifySourceAddress: l.wantsProof, ConnContext: l.beginHandshake}
-	defer transport.Close()
+	defer transport.Close() //nolint:errcheck // it is going away
 	certificates := &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		return l.opts.Load().Gate.QUICConfig(hello)
 	}}
@@ -118,7 +118,7 @@ func (l *Listener) Serve(log *slog.Logger) error {
 	if err != nil {
 		return err
 	}
-	defer ln.Close()
+	defer ln.Close() //nolint:errcheck // it refuses the handshakes that are left, and never fails
 	for {
 		qc, err := ln.Accept(l.life)
 		if errors.Is(err, context.Canceled) {

@@ -8,17 +8,20 @@ import (
 	"io/fs"
 	"net/netip"
 	"os"
+	"path/filepath"
 
 	"github.com/spf13/cobra"
 
 	"weir/config"
+	"weir/internal/system"
 	"weir/internal/textfile"
 )
 
 // defaultFiles are tried in order when the command line names no configuration.
-var defaultFiles = []string{"config.yaml", "/etc/weir/config.yaml"}
+var defaultFiles = []string{"config.yaml", filepath.Join(system.ConfigDir(), "config.yaml")}
 
-var errNoConfig = errors.New("there is no file config.yaml here or in /etc/weir: name one with -c FILE, or create one with weir init")
+var errNoConfig = fmt.Errorf("there is no file config.yaml here or in %s: name one with -c FILE, or create one with weir init",
+	system.ConfigDir())
 
 // maxStdin bounds a configuration on standard input.
 const maxStdin = 64 << 20
@@ -28,7 +31,7 @@ const precedence = `A setting comes from a flag (--node.name), else a variable (
 Every key with a single value outside a list has such a flag and variable.`
 
 func configFlag(c *cobra.Command) {
-	c.Flags().StringP("config", "c", "", "configuration file, or - for standard input (default config.yaml, here or in /etc/weir)")
+	c.Flags().StringP("config", "c", "", "configuration file, or - for standard input (default config.yaml, here or in "+system.ConfigDir()+")")
 	config.AddFlags(c.Flags(), "node.name", "node.data_dir", "admin.address", "telemetry.log.level")
 }
 

@@ -8,13 +8,12 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"slices"
 	"strings"
-	"syscall"
 
 	"weir/config"
 	"weir/internal/api"
 	"weir/internal/printable"
+	"weir/internal/system"
 	"weir/overlay"
 )
 
@@ -45,14 +44,17 @@ func commit[In any](ctx context.Context, f *apiFlags, e api.Endpoint[In, *overla
 	switch {
 	case errors.As(err, new(config.Faults)):
 		err = errors.Join(err, errNothingChanged)
-	case !dryRun && slices.ContainsFunc(lostReply, func(lost error) bool { return errors.Is(err, lost) }):
+	case !dryRun && lostReply(err):
 		err = fmt.Errorf("%w\nthe change may have been made: check with weir changes", err)
 	}
 	return reply, err
 }
 
-// lostReply lists the errors after which the gateway may have acted on the request.
-var lostReply = []error{context.DeadlineExceeded, io.EOF, io.ErrUnexpectedEOF, syscall.ECONNRESET}
+// lostReply reports whether the gateway may have acted on a request that ended with err.
+func lostReply(err error) bool {
+	ended := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
+	return ended || errors.Is(err, context.DeadlineExceeded) || system.IsReset(err)
+}
 
 // sendRecent is send for an endpoint that came with the history of changes. An older gateway gives errNoChanges.
 func sendRecent[In, Out any](ctx context.Context, f *apiFlags, e api.Endpoint[In, Out], request In) (api.Reply[Out], error) {

@@ -9,11 +9,11 @@ import (
 	"net"
 	"os"
 	"strings"
-	"syscall"
 
 	"github.com/spf13/cobra"
 
 	"weir/app"
+	"weir/internal/system"
 )
 
 // starter is the built-in example, and what weir init writes.
@@ -41,7 +41,7 @@ func printNextSteps(admin string) {
 		flag = " --admin " + admin
 	}
 	fmt.Fprintf(os.Stderr, `
-There is no config.yaml here or in /etc/weir, so the built-in example is running. In another terminal, try:
+There is no config.yaml here or in ` + system.ConfigDir() + `, so the built-in example is running. In another terminal, try:
 
   curl -i http://127.0.0.1:8000/hello        # echoes your request
   curl -i http://127.0.0.1:8000/limited/x    # repeat it: over 5 requests in 10 s get 429
@@ -99,7 +99,7 @@ func runCommand() *cobra.Command {
 			}
 			return nil
 		}),
-		Long: `Start the gateway. Without -c it reads config.yaml, here or in /etc/weir. If there is none, it runs a built-in example
+		Long: `Start the gateway. Without -c it reads config.yaml, here or in ` + system.ConfigDir() + `. If there is none, it runs a built-in example
 on 127.0.0.1:8000.
 
 It reloads when the file changes, on SIGHUP, and by POST /api/v1/config/reload; a file with faults changes nothing.
@@ -119,7 +119,7 @@ SIGTERM and SIGINT let requests in flight finish, then stop it.
 			} else if err != nil {
 				return err
 			}
-			if err = app.Run(cmd.Context(), o); example && errors.Is(err, syscall.EADDRINUSE) {
+			if err = app.Run(cmd.Context(), o); example && system.IsAddressInUse(err) {
 				err = fmt.Errorf("%w\nrun weir init, then choose a free port in the config.yaml that it writes", err)
 			}
 			return err

@@ -10,11 +10,11 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"syscall"
 	"time"
 
 	"weir/internal/backoff"
 	"weir/internal/rpc"
+	"weir/internal/system"
 )
 
 // MaxCall is the most bytes in a request or a reply.
@@ -107,7 +107,7 @@ func (c *Cluster) dialCall(ctx context.Context, _, _ string) (net.Conn, error) {
 			return conn, nil
 		}
 		// A node hangs up while it has too many handshakes in progress.
-		if busy := errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET); !busy || wait > 200*time.Millisecond {
+		if busy := errors.Is(err, io.EOF) || system.IsReset(err); !busy || wait > 200*time.Millisecond {
 			return nil, fmt.Errorf("%w: %w", ErrUnreachable, err)
 		}
 		backoff.Sleep(c.transport.ctx, wait)

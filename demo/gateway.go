@@ -57,7 +57,7 @@ func (s *stage) launch(config string) *gateway {
 	defer log.Close()
 	cmd := s.sandbox.command(s.ctx, slices.Concat(s.Gateway, []string{"-c", name + ".yaml"}))
 	cmd.Stderr = log
-	s.must(cmd.Start())
+	s.must(s.sandbox.group.start(cmd))
 	life, exited := context.WithCancelCause(context.Background())
 	s.tasks.Go(func() { exited(cmd.Wait()) })
 	g := &gateway{name: name, logFile: log.Name(), life: life, stop: func() { _ = cmd.Process.Kill() }}

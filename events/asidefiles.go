@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"weir/internal/system"
 	"weir/store"
 )
 
@@ -166,10 +167,7 @@ func (f *asideFiles) write(name string, events []SetAside) error {
 	if err := store.Replace(path, text); err != nil {
 		return err
 	}
-	if dir, err := os.Open(f.dir); err == nil {
-		_ = dir.Sync() // not every file system can
-		_ = dir.Close()
-	}
+	_ = system.SyncDir(f.dir) // the file is written all the same
 	return nil
 }
 

@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"sync"
-	"syscall"
 	"time"
 
 	"weir/cluster"
 	"weir/gateway/policy"
 	"weir/internal/escrow"
 	"weir/internal/mono"
+	"weir/internal/system"
 )
 
 const (
@@ -76,7 +76,7 @@ func (f *Fleet) callCounts(ctx context.Context, c escrow.Call) {
 	}
 	g := f.policies
 	if err != nil {
-		g.Counts.Failed(c.To, older || errors.Is(err, syscall.ECONNREFUSED), g.CountsNow())
+		g.Counts.Failed(c.To, older || system.IsRefused(err), g.CountsNow())
 		return
 	}
 	g.Counts.Replied(c.To, reply, g.CountsNow()) //nolint:errcheck // it counts as a failed call, and Status shows the silence

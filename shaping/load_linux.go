@@ -1,3 +1,5 @@
+//go:build !portable
+
 package shaping
 
 import (
@@ -10,10 +12,10 @@ import (
 	"runtime"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
 	"weir/internal/mono"
+	"weir/internal/system"
 )
 
 // memoryEvery is how often memory is read: memory.stat costs the kernel up to milliseconds on large machines.
@@ -63,19 +65,10 @@ func NewMachine(root fs.FS) *Machine {
 	if root == nil {
 		root = os.DirFS("/")
 	}
-	m := &Machine{root: root, self: ownCPU, golang: readGoMemory, spent: map[string]cpuUse{}}
+	m := &Machine{root: root, self: system.CPUTime, golang: readGoMemory, spent: map[string]cpuUse{}}
 	m.procs = func() int { return min(runtime.GOMAXPROCS(0), runtime.NumCPU()) }
 	m.cpu, m.memory, m.groupsErr = findGroups(root)
 	return m
-}
-
-// ownCPU is precise to the microsecond, where /proc/self/stat counts in hundredths of a second.
-func ownCPU() (time.Duration, error) {
-	var u syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
-		return 0, fmt.Errorf("getrusage: %w", err)
-	}
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano()), nil
 }
 
 // Read returns CPU utilization since the last call, and current memory utilization. The first call has no CPU reading.

@@ -1,3 +1,5 @@
+//go:build !portable
+
 package shaping
 
 import (
@@ -10,6 +12,7 @@ import (
 	"time"
 
 	"weir/internal/mono"
+	"weir/internal/system"
 )
 
 // recorded is a copy of a recorded tree that a test may change.
@@ -191,8 +194,8 @@ func TestGoMemoryLimit(t *testing.T) {
 func TestThisMachine(t *testing.T) {
 	m := NewMachine(nil)
 	m.Read(mono.Now())
-	for start, _ := ownCPU(); ; {
-		if used, err := ownCPU(); err != nil || used > start+20*time.Millisecond {
+	for start, _ := system.CPUTime(); ; {
+		if used, err := system.CPUTime(); err != nil || used > start+20*time.Millisecond {
 			break
 		}
 	}

@@ -1,4 +1,4 @@
-//go:build !linux
+//go:build !linux || portable
 
 package shaping
 
@@ -6,23 +6,46 @@ import (
 	"errors"
 	"io/fs"
 	"runtime"
+	"time"
 
 	"weir/internal/mono"
+	"weir/internal/system"
 )
 
-// Machine reads how much CPU and memory this process uses of what it may use. On this system it knows no CPU, and memory only if GOMEMLIMIT is set.
-// Not safe for concurrent use.
-type Machine struct{}
+var errNoMemoryLimit = errors.New("memory: not known on " + runtime.GOOS + " without GOMEMLIMIT")
+
+// Machine reads this process's CPU and memory utilization. Not safe for concurrent use.
+//
+// CPU is the process's use of GOMAXPROCS or of the machine's processors. Memory is live memory over GOMEMLIMIT, and unknown without that.
+type Machine struct {
+	at    mono.Time     // of the last reading
+	usage time.Duration // CPU time until then
+	known bool          // there was one
+}
 
 // NewMachine returns a reader of this system; the root has no meaning here.
 func NewMachine(fs.FS) *Machine { return &Machine{} }
 
-// Read returns the shares used.
-func (m *Machine) Read(mono.Time) (cpu, memory Reading) {
-	cpu = Unread(errors.New("cpu: not known on " + runtime.GOOS))
+// Read returns CPU utilization since the last call, and current memory utilization. The first call has no CPU reading.
+func (m *Machine) Read(now mono.Time) (cpu, memory Reading) {
+	cpu = reading(m.readCPU(now))
 	g := readGoMemory()
 	if g.limit == 0 {
-		return cpu, Unread(errors.New("memory: not known on " + runtime.GOOS + " without GOMEMLIMIT"))
+		return cpu, Unread(errNoMemoryLimit)
 	}
 	return cpu, Reading{Value: float64(g.needed) / float64(g.limit)}
+}
+
+func (m *Machine) readCPU(now mono.Time) (float64, error) {
+	usage, err := system.CPUTime()
+	if err != nil {
+		return 0, err
+	}
+	last := *m
+	*m = Machine{at: now, usage: usage, known: true}
+	if !last.known || now <= last.at {
+		return 0, errFirst
+	}
+	processors := min(runtime.GOMAXPROCS(0), runtime.NumCPU())
+	return float64(usage-last.usage) / float64(now.Sub(last.at)) / float64(processors), nil
 }

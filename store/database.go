@@ -9,10 +9,12 @@ import (
 	"path/filepath"
 	"runtime/debug"
 	"sync"
-	"syscall"
 	"time"
 
 	"go.etcd.io/bbolt"
+
+	"weir/internal/filelock"
+	"weir/internal/system"
 )
 
 const (
@@ -67,7 +69,7 @@ func (s *database) open() error {
 		err = s.update(begin)
 	}
 	if err == nil {
-		err = syncDir(dir)
+		err = system.SyncDir(dir)
 	}
 	if err == nil {
 		return nil
@@ -99,7 +101,7 @@ func (s *database) close(err error) error {
 
 // openFile opens, locks and checks the file before bbolt reads it.
 func (s *database) openFile(path string, flag int, mode os.FileMode) (*os.File, error) {
-	f, err := os.OpenFile(path, flag, mode)
+	f, err := filelock.Open(path, flag, mode)
 	if err != nil {
 		return nil, err
 	}
@@ -166,7 +168,7 @@ func begin(tx *bbolt.Tx) error {
 // abandon gives up the file without bbolt, which may hold its own locks for ever. The memory map stays until the process
 // ends, and keeps the lock of the file unless that is given up by name.
 func (s *database) abandon() error {
-	syscall.Flock(int(s.file.Fd()), syscall.LOCK_UN) //nolint:errcheck // it may be closed
+	_ = filelock.Unlock(s.file) // it may be closed
 	return s.file.Close()
 }
 
@@ -227,28 +229,15 @@ func number(n int64) []byte { return binary.BigEndian.AppendUint64(nil, uint64(n
 // lock takes the exclusive lock of f, or returns ErrLocked after lockWait.
 func lock(f *os.File) error {
 	for end := time.Now().Add(lockWait); ; {
-		err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
+		err := filelock.TryLock(f)
 		switch {
 		case err == nil:
 			return nil
-		case err != syscall.EWOULDBLOCK && err != syscall.EINTR:
+		case !errors.Is(err, filelock.ErrBusy):
 			return fmt.Errorf("lock %s: %w", f.Name(), err)
 		case time.Now().After(end):
 			return ErrLocked
 		}
 		<-time.After(lockPoll)
 	}
-}
-
-// syncDir makes the names in dir durable. Some file systems cannot, and say EINVAL.
-func syncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	defer d.Close()
-	if err := d.Sync(); err != nil && !errors.Is(err, syscall.EINVAL) {
-		return err
-	}
-	return nil
 }

@@ -6,9 +6,10 @@ import (
 	"errors"
 	"math"
 	"os"
-	"syscall"
 
 	"go.etcd.io/bbolt"
+
+	"weir/internal/filelock"
 )
 
 var (
@@ -42,13 +43,13 @@ func OpenLog(path, lost string) (*Log, error) {
 
 // ReadLog returns all records of the log at path, and creates or changes nothing. It returns ErrLocked at once if a gateway has the file open.
 func ReadLog(path, lost string) ([]LogRecord, error) {
-	f, err := os.Open(path)
+	f, err := filelock.Open(path, os.O_RDONLY, 0)
 	if err != nil {
 		return nil, err
 	}
 	l := &Log{database{path: path, name: "log", lost: lost, file: f}}
 	defer l.abandon() //nolint:errcheck // the file is only read, and may be closed already
-	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_SH|syscall.LOCK_NB); errors.Is(err, syscall.EWOULDBLOCK) {
+	if errors.Is(filelock.TryLockShared(f), filelock.ErrBusy) {
 		return nil, ErrLocked
 	}
 	if empty, err := l.inspect(); empty || err != nil {

@@ -6,6 +6,9 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"weir/internal/filelock"
+	"weir/internal/system"
 )
 
 // Secret returns the 16 bytes in dir/secret. If the file is missing, it is created atomically (0600, dir 0700) from fresh, which
@@ -51,7 +54,7 @@ func makeSecret(dir, path string, secret [16]byte) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
-	f, err := os.OpenFile(path+".new", os.O_RDWR|os.O_CREATE, 0o600)
+	f, err := filelock.Open(path+".new", os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return err
 	}
@@ -77,5 +80,5 @@ func makeSecret(dir, path string, secret [16]byte) error {
 	if err := os.Rename(f.Name(), path); err != nil {
 		return err
 	}
-	return syncDir(dir)
+	return system.SyncDir(dir)
 }

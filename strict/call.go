@@ -8,10 +8,11 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"weir/internal/system"
 )
 
 // ErrAway means that Redis gave no usable reply in time. The chain was charged at most once.
@@ -141,7 +142,7 @@ func judge(err error) verdict {
 		}
 		return fine
 	}
-	if errors.Is(err, syscall.ECONNREFUSED) {
+	if system.IsRefused(err) {
 		return refusing
 	}
 	return slow

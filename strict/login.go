@@ -9,11 +9,11 @@ import (
 	"io"
 	"net"
 	"strings"
-	"syscall"
 
 	"github.com/redis/go-redis/v9"
 
 	"weir/internal/outbound"
+	"weir/internal/system"
 )
 
 // dial connects to a server, and verifies its certificate against the address that was dialed.
@@ -31,7 +31,7 @@ func (s *Store) dial(ctx context.Context, network, addr string) (net.Conn, error
 
 // withTLSHint adds the setting that may mend a failed connection.
 func (s *Store) withTLSHint(err error) error {
-	hungUp := errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)
+	hungUp := errors.Is(err, io.EOF) || system.IsReset(err)
 	var hint string
 	switch {
 	case s.config.TLS == nil && hungUp:

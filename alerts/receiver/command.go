@@ -9,10 +9,10 @@ import (
 	"log/slog"
 	"os"
 	"os/exec"
-	"syscall"
 	"time"
 
 	"weir/alerts"
+	"weir/internal/system"
 )
 
 // Command runs a program for each message, with the alert as JSON on standard input. The program does not inherit the gateway's
@@ -23,7 +23,7 @@ func Command(argv []string, timeout time.Duration, log *slog.Logger) alerts.Rece
 		defer cancel()
 		a, cmd := batch[0], exec.CommandContext(ctx, argv[0], argv[1:]...)
 		cmd.Env = []string{"ALERT_ID=" + a.ID, "ALERT_STATE=" + a.State, "ALERT_KIND=" + a.Kind, "ALERT_SEVERITY=" + a.Severity, "ALERT_SUMMARY=" + a.Summary}
-		for _, name := range []string{"PATH", "HOME", "LANG", "TZ"} {
+		for _, name := range system.BasicEnv {
 			if value, ok := os.LookupEnv(name); ok {
 				cmd.Env = append(cmd.Env, name+"="+value)
 			}
@@ -31,9 +31,8 @@ func Command(argv []string, timeout time.Duration, log *slog.Logger) alerts.Rece
 		var stderr tail
 		text, _ := json.Marshal(a) // strings and times
 		cmd.Stdin, cmd.Stderr = bytes.NewReader(append(text, '\n')), &stderr
-		cmd.SysProcAttr, cmd.WaitDelay = &syscall.SysProcAttr{Setpgid: true}, 200*time.Millisecond
-		cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) } // its children too
-		switch err := cmd.Run(); {
+		cmd.WaitDelay = 200 * time.Millisecond
+		switch err := system.RunInGroup(cmd); {
 		case err == nil, errors.Is(err, exec.ErrWaitDelay):
 			return nil
 		case ctx.Err() != nil:

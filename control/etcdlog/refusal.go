@@ -82,7 +82,7 @@ func (c *client) likelyCause(endpoint string, err error) string {
 		return ": etcd speaks no TLS there: write http:// in control.etcd"
 	case says("x509: certificate signed by unknown authority"):
 		return ": put the authority of etcd's certificate in control.ca"
-	case plain && says("EOF", "connection reset"):
+	case plain && says("EOF", "connection reset", "forcibly closed"):
 		return ": if etcd is running, it may speak TLS there: write https:// in control.etcd"
 	}
 	return ""

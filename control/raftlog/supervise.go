@@ -80,7 +80,14 @@ func (l *Log) retire(n *node) {
 	l.options.Log.Info("this gateway is no longer a member of the control store, and follows it")
 	l.node.Store(nil)
 	n.close()
-	l.setDiskErr(errors.Join(l.disk.erase(), os.Remove(filepath.Join(l.options.Dir, logFile)), l.closeDisk()))
+	path := filepath.Join(l.options.Dir, logFile)
+	eraseErr := l.disk.erase()
+	removeErr := os.Remove(path)
+	closeErr := l.closeDisk()
+	if removeErr != nil { // Windows keeps a file that is mapped into memory
+		removeErr = os.Remove(path)
+	}
+	l.setDiskErr(errors.Join(eraseErr, removeErr, closeErr))
 }
 
 // tendDisk opens the directory if it is needed or has a log. After a failure it closes it, and tries again later.

@@ -127,7 +127,8 @@ type Monitor struct {
 
 	mu       sync.Mutex // guards the following, and changes to any gauge
 	machine  *shaping.Machine
-	network  network
+	link     shaping.Link
+	unread   unreadSignals
 	degrader *shaping.Degrader
 }
 
@@ -220,9 +221,11 @@ func (m *Monitor) Tick(now mono.Time) {
 	m.readNetworkLocked(&s.Settings, now)
 	r[shaping.InFlight].Value = float64(requests)
 	r[shaping.Peers].Value = m.peers.mean(wholeNode, m.node.last().Own)
-	if l := m.node.tick(now, &r); l.Level > worst {
+	l := m.node.tick(now, &r)
+	if l.Level > worst {
 		worst, signal = l.Level, l.Worst.String()
 	}
+	m.unread.check(m.log, l, now)
 
 	m.worst.Store(math.Float64bits(worst))
 	change := m.degrader.Tick(now, worst)

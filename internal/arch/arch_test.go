@@ -24,6 +24,8 @@ const module = "weir"
 var floors = map[string][]string{
 	"internal/mono":      {},
 	"internal/socket":    {"golang.org/x/sys"},
+	"internal/system":    {"golang.org/x/sys"},
+	"internal/filelock":  {"golang.org/x/sys"},
 	"internal/http1":     {},
 	"internal/jsonpick":  {},
 	"internal/expr":      {"internal/jsonpick", "cel.dev/cel-go"},
@@ -34,7 +36,7 @@ var floors = map[string][]string{
 	"internal/textfile":  {},
 	"internal/event":     {},
 	"internal/failover":  {},
-	"internal/postgres":  {"internal/failover", "internal/outbound", "github.com/jackc/pgx/v5"},
+	"internal/postgres":  {"internal/system", "internal/failover", "internal/outbound", "github.com/jackc/pgx/v5"},
 	"internal/rpc":       {},
 	"internal/statefile": {},
 	"internal/backoff":   {},
@@ -101,7 +103,7 @@ var floors = map[string][]string{
 	"usage/filebooks":  {"usage", "usage/books", "store"},
 	"usage/pgbooks":    {"usage", "usage/books", "internal/postgres"},
 	"usage/report":     {"internal/statefile", "internal/rpc", "store", "config", "telemetry", "usage", "usage/books"},
-	"internal/billing": {"internal/backoff", "internal/expr", "internal/rpc", "internal/statefile", "cluster", "config", "usage", "usage/books", "usage/invoice", "usage/report"},
+	"internal/billing": {"internal/system", "internal/backoff", "internal/expr", "internal/rpc", "internal/statefile", "cluster", "config", "usage", "usage/books", "usage/invoice", "usage/report"},
 	"usage/invoice":    {"internal/expr", "config", "usage", "usage/report"},
 
 	"usage":          {"internal/..."},
@@ -117,8 +119,8 @@ var floors = map[string][]string{
 	"alerts":          {"internal/...", "store"},
 	"alerts/receiver": {"internal/...", "alerts", "events/webhook"},
 
-	"internal/usagearchive": {},
-	"internal/proof":        {"internal/backoff", "internal/rpc", "internal/statefile", "cluster", "usage", "usage/...", "golang.org/x/sys"},
+	"internal/usagearchive": {"internal/filelock"},
+	"internal/proof":        {"internal/filelock", "internal/system", "internal/backoff", "internal/rpc", "internal/statefile", "cluster", "usage", "usage/...", "golang.org/x/sys"},
 
 	"internal/secretwatch": {"config", "internal/backoff", "internal/filewatch", "internal/pemfile"},
 
@@ -135,7 +137,7 @@ var floors = map[string][]string{
 	"internal/alertrules":    {"internal/...", "internal/api", "internal/billing", "alerts", "analytics/...", "config", "events", "fleet", "gateway", "telemetry", "tls", "usage/report"},
 
 	"app":  {"internal/alertrules", "internal/api", "internal/component/...", "config", "fleet", "gateway", "gateway/explain", "telemetry", "usage/report"},
-	"demo": {"internal/api", "loadgen"},
+	"demo": {"internal/system", "internal/api", "loadgen"},
 	"cli":  {"alerts", "analytics/...", "internal/...", "internal/api", "admin", "app", "cluster", "config", "control", "control/pglog", "usage/pgbooks", "demo", "overlay", "overview", "gateway/explain", "gateway/policy", "gateway/pool", "loadgen", "simulate", "store", "tls", "usage/invoice", "usage/report", "github.com/spf13/cobra"},
 	"":     {"cli"},
 }

@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"weir/internal/statefile"
+	"weir/internal/system"
 )
 
 var errNoDirectory = errors.New("the gateway has no node.data_dir")
@@ -78,10 +79,7 @@ func (d *directory) PutDocument(_ context.Context, name string, content []byte) 
 	}
 	d.intact.Store(name, true)
 	for _, path := range []string{d.path, filepath.Dir(d.path)} {
-		if dir, err := os.Open(path); err == nil {
-			_ = dir.Sync() // the new name must outlast a power failure; not every file system can promise that
-			_ = dir.Close()
-		}
+		_ = system.SyncDir(path) // the new name must outlast a power failure; not every file system can promise that
 	}
 	return nil
 }

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,6 +15,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"weir/internal/system"
 )
 
 // limited lists the options of libpq that weir lacks, with the values that ask for nothing.
@@ -148,7 +149,7 @@ func (p parameters) takeTCPOptions(c *pgconn.Config) error {
 		Interval: time.Duration(numbers["keepalives_interval"]) * time.Second,
 		Count:    numbers["keepalives_count"],
 	}
-	if milliseconds := numbers["tcp_user_timeout"]; milliseconds > 0 && runtime.GOOS == "linux" { // libpq also ignores it elsewhere
+	if milliseconds := numbers["tcp_user_timeout"]; milliseconds > 0 {
 		dialer.Control = func(network, _ string, conn syscall.RawConn) error {
 			return setUserTimeout(network, conn, milliseconds)
 		}
@@ -157,15 +158,13 @@ func (p parameters) takeTCPOptions(c *pgconn.Config) error {
 	return nil
 }
 
-const tcpUserTimeout = 0x12 // Linux's TCP_USER_TIMEOUT
-
 func setUserTimeout(network string, conn syscall.RawConn, milliseconds int) error {
 	if network == "unix" {
 		return nil
 	}
 	var refused error
 	err := conn.Control(func(fd uintptr) {
-		refused = syscall.SetsockoptInt(int(fd), syscall.IPPROTO_TCP, tcpUserTimeout, milliseconds)
+		refused = system.SetUserTimeout(fd, milliseconds)
 	})
 	return errors.Join(err, refused)
 }

@@ -1,3 +1,5 @@
+//go:build !portable
+
 package proof
 
 import "golang.org/x/sys/unix"

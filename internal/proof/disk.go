@@ -10,9 +10,9 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
-	"syscall"
 	"time"
 
+	"weir/internal/filelock"
 	"weir/internal/statefile"
 )
 
@@ -153,7 +153,7 @@ func (d *disk) writeLedgerLocked() error {
 	if err := os.WriteFile(lockPath, nil, 0o600); err != nil {
 		return err
 	}
-	held, err := lock(lockPath, syscall.LOCK_EX)
+	held, err := lock(lockPath, filelock.Lock)
 	if err != nil {
 		return err
 	}

@@ -10,8 +10,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 
+	"weir/internal/filelock"
 	"weir/internal/statefile"
 	"weir/usage/journal"
 )
@@ -87,7 +87,7 @@ func findRuns(dir, except, gateway string) (found []foundRun, err error) {
 			continue
 		}
 		path := filepath.Join(dir, item.Name())
-		alive := isLocked(path) // before the content, which is final once the lock is free
+		alive := filelock.Held(path) // before the content, which is final once the lock is free
 		text, bad := os.ReadFile(path)
 		if errors.Is(bad, fs.ErrNotExist) {
 			continue
@@ -105,23 +105,15 @@ func findRuns(dir, except, gateway string) (found []foundRun, err error) {
 }
 
 // lock locks a file until the returned one is closed. It opens the file only to read, so the disk can still be remounted.
-func lock(path string, how int) (*os.File, error) {
-	f, err := os.Open(path)
+func lock(path string, take func(*os.File) error) (*os.File, error) {
+	f, err := filelock.Open(path, os.O_RDONLY, 0)
 	if err != nil {
 		return nil, err
 	}
-	if err := syscall.Flock(int(f.Fd()), how); err != nil {
+	if err := take(f); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
 	return f, nil
-}
-
-func isLocked(path string) bool {
-	f, err := lock(path, syscall.LOCK_SH|syscall.LOCK_NB)
-	if err == nil {
-		_ = f.Close() // it was only read
-	}
-	return errors.Is(err, syscall.EWOULDBLOCK)
 }
 
 // ownFile is the file of this process's run.
@@ -159,7 +151,7 @@ func (o *ownFile) create() (err error) {
 	hidden := o.path + ".new"
 	_ = os.WriteFile(hidden, bytes.Repeat([]byte{' '}, runFileSize), 0o600) // on a full disk, even an empty file helps
 	o.close()
-	o.lock, err = lock(hidden, syscall.LOCK_EX|syscall.LOCK_NB)
+	o.lock, err = lock(hidden, filelock.TryLock)
 	if err != nil {
 		return fmt.Errorf("%s cannot be created", o.path)
 	}

@@ -5,7 +5,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"syscall"
+
+	"weir/internal/system"
 )
 
 // spareDir returns the directory for the files of runs that can't write to their data directory. It is among the system's temporary
@@ -18,21 +19,11 @@ func spareDir(dir string) string {
 	return filepath.Join(os.TempDir(), fmt.Sprintf("weir-usage-runs-%d-%x", os.Getuid(), sum[:8]))
 }
 
-// private reports whether dir is a directory that only this user can use. Anybody can create a name among the temporary files.
-func private(dir string) bool {
-	info, err := os.Lstat(dir)
-	if err != nil || !info.IsDir() || info.Mode().Perm() != 0o700 {
-		return false
-	}
-	stat, ok := info.Sys().(*syscall.Stat_t)
-	return ok && int(stat.Uid) == os.Getuid()
-}
-
 // saveSpareLocked writes the run's file to the spare directory, as far as that is possible.
 func (d *disk) saveSpareLocked(e entry, sync bool) {
 	dir := filepath.Dir(d.spare.path)
-	_ = os.Mkdir(dir, 0o700) // private decides
-	if private(dir) {
+	_ = os.Mkdir(dir, 0o700) // anybody may have taken the name, so the next line decides
+	if system.IsPrivateDir(dir) {
 		_ = d.spare.write(e, sync) // the caller reports that the data directory has failed
 	}
 }
@@ -41,7 +32,7 @@ func (d *disk) saveSpareLocked(e entry, sync bool) {
 func (d *disk) findRunsLocked() ([]foundRun, error) {
 	gateway := d.own.entry().Run.Gateway
 	found, err := findRuns(d.dir, d.name, gateway)
-	if dir := filepath.Dir(d.spare.path); private(dir) {
+	if dir := filepath.Dir(d.spare.path); system.IsPrivateDir(dir) {
 		spare, _ := findRuns(dir, d.name, gateway) // these are a last resort
 		found = append(found, spare...)
 	}

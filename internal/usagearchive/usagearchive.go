@@ -11,7 +11,8 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"syscall"
+
+	"weir/internal/filelock"
 )
 
 const (
@@ -39,7 +40,7 @@ func List(dataDir string) (names []string, err error) {
 			return nil, err
 		}
 		for _, name := range found {
-			if locked(filepath.Join(dataDir, name)) {
+			if filelock.Held(filepath.Join(dataDir, name)) {
 				return nil, fmt.Errorf("a gateway is running on %s: stop it first, or let it join the cluster", dataDir)
 			}
 			if carried.MatchString(name) {
@@ -51,15 +52,6 @@ func List(dataDir string) (names []string, err error) {
 		return nil, fmt.Errorf("%s has no %s, usage-journal or usage-runs: name a gateway's node.data_dir", dataDir, storeFile)
 	}
 	return names, nil
-}
-
-func locked(path string) bool {
-	f, err := os.Open(path)
-	if err != nil {
-		return false // Write reports it
-	}
-	defer func() { _ = f.Close() }() // it was only read
-	return errors.Is(syscall.Flock(int(f.Fd()), syscall.LOCK_SH|syscall.LOCK_NB), syscall.EWOULDBLOCK)
 }
 
 // Write writes the archive of some files that List has found. It changes nothing in dataDir.

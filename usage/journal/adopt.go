@@ -9,7 +9,8 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"syscall"
+
+	"weir/internal/filelock"
 )
 
 var seriesName = regexp.MustCompile(`^\d{8}T\d{6}-[A-Z2-7]{16}$`)
@@ -26,7 +27,7 @@ func (j *Journal) adopt(unreadable map[string]bool) {
 		segments, err := j.load(s)
 		if err != nil {
 			_ = s.lock.Close()
-			if !errors.Is(err, syscall.EWOULDBLOCK) && !errors.Is(err, fs.ErrNotExist) && !unreadable[name] {
+			if !errors.Is(err, filelock.ErrBusy) && !errors.Is(err, fs.ErrNotExist) && !unreadable[name] {
 				unreadable[name] = true
 				j.options.Log.Error("part of a journal cannot be read, and is left as it is", "error", err)
 			}
@@ -100,11 +101,11 @@ func (j *Journal) countDamage(s *segment, entries []Entry) {
 
 // lock locks a directory until the returned file is closed or the process ends.
 func lock(dir string) (*os.File, error) {
-	f, err := os.OpenFile(filepath.Join(dir, lockFile), os.O_RDWR|os.O_CREATE, 0o600)
+	f, err := filelock.Open(filepath.Join(dir, lockFile), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return nil, err
 	}
-	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
+	if err := filelock.TryLock(f); err != nil {
 		_ = f.Close()
 		return nil, fmt.Errorf("lock %s: %w", f.Name(), err)
 	}

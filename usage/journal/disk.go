@@ -10,10 +10,11 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"syscall"
 	"time"
 
+	"weir/internal/filelock"
 	"weir/internal/statefile"
+	"weir/internal/system"
 )
 
 const (
@@ -82,7 +83,7 @@ func (j *Journal) save(closing bool) {
 	j.mu.Lock()
 	j.err = err
 	j.busySince = time.Time{}
-	if errors.Is(err, syscall.ENOSPC) {
+	if system.IsDiskFull(err) {
 		j.makeRoomLocked()
 	}
 	j.mu.Unlock()
@@ -111,7 +112,7 @@ func (j *Journal) write(s *segment) error {
 		return err
 	}
 	if from == 0 {
-		syncDir(j.dir(s.series))
+		_ = system.SyncDir(j.dir(s.series)) // the entries are written all the same
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -122,20 +123,29 @@ func (j *Journal) write(s *segment) error {
 }
 
 // create makes the directory of the journal's own series. It is hidden until it is locked, so that no other process adopts it.
+// Windows can't rename it then. There another process may adopt and delete it while it is empty, and the next write tries again.
 func (j *Journal) create() (err error) {
-	dir, hidden := j.dir(j.own), filepath.Join(j.options.Dir, "."+j.own.name)
-	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
+	dir, first := j.dir(j.own), filepath.Join(j.options.Dir, "."+j.own.name)
+	if filelock.PinsDirectory {
+		first = dir
+	}
+	_, err = os.Stat(dir)
+	adopted := filelock.PinsDirectory && err == nil && j.own.lock == nil
+	if !adopted && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if err := os.MkdirAll(hidden, 0o700); err != nil {
+	if err := os.MkdirAll(first, 0o700); err != nil {
 		return err
 	}
 	_ = j.own.lock.Close() // of an earlier attempt, if any
-	if j.own.lock, err = lock(hidden); err != nil {
+	if j.own.lock, err = lock(first); err != nil {
 		return err
 	}
-	defer syncDir(j.options.Dir)
-	return os.Rename(hidden, dir)
+	if first != dir {
+		err = os.Rename(first, dir)
+	}
+	_ = system.SyncDir(j.options.Dir) // the directory is usable all the same
+	return err
 }
 
 // saveCursors does not sync: a lost cursor only makes its reader see entries again.
@@ -163,11 +173,4 @@ func (j *Journal) release(s *series, inUse bool) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.all = slices.DeleteFunc(j.all, func(o *series) bool { return o == s })
-}
-
-// syncDir makes a new name durable, on file systems that can sync a directory.
-func syncDir(dir string) {
-	if f, err := os.Open(dir); err == nil {
-		_, _ = f.Sync(), f.Close()
-	}
 }

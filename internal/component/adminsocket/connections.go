@@ -2,13 +2,13 @@ package adminsocket
 
 import (
 	"container/list"
-	"errors"
 	"log/slog"
 	"net"
 	"os"
 	"sync"
-	"syscall"
 	"time"
+
+	"weir/internal/system"
 )
 
 const (
@@ -45,7 +45,7 @@ func (cs *connections) setLimit(configured int) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	cs.limit = configured
-	if files, known := openFileLimit(); known {
+	if files, known := system.OpenFileLimit(); known {
 		cs.limit = min(configured, files/3*2)
 	}
 }
@@ -206,7 +206,7 @@ func (l *countedListener) Accept() (net.Conn, error) {
 		if err == nil {
 			return l.all.add(nc), nil
 		}
-		if !errors.Is(err, syscall.EMFILE) || !l.all.freeFile() {
+		if !system.IsOutOfFiles(err) || !l.all.freeFile() {
 			return nil, err
 		}
 	}

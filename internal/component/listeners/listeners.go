@@ -11,13 +11,13 @@ import (
 	"net/netip"
 	"slices"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"weir/config"
 	"weir/gateway"
 	"weir/internal/component"
 	ossocket "weir/internal/socket"
+	"weir/internal/system"
 	"weir/telemetry"
 	"weir/tls"
 )
@@ -172,11 +172,11 @@ const descriptorReserve = 96
 // descriptorRoom returns how many client connections the open-file limit allows. A quarter is left for endpoints, as most
 // clients are idle. Hitting the limit would lock out the admin API too.
 func descriptorRoom() int {
-	var r syscall.Rlimit
-	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &r); err != nil {
+	files, known := system.OpenFileLimit()
+	if !known {
 		return math.MaxInt
 	}
-	return max(8, int(min(r.Cur, math.MaxInt32)-descriptorReserve)*3/4)
+	return max(8, (files-descriptorReserve)*3/4)
 }
 
 func trusted(conf *config.Config) func(netip.Addr) bool {

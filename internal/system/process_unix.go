@@ -1,0 +1,18 @@
+//go:build unix
+
+package system
+
+import (
+	"os/exec"
+	"syscall"
+)
+
+// BasicEnv names the environment variables that any program may expect. They hold no secrets.
+var BasicEnv = []string{"PATH", "HOME", "LANG", "TZ"}
+
+// RunInGroup is cmd.Run, but the end of cmd's context kills the program's children too.
+func RunInGroup(cmd *exec.Cmd) error {
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
+	return cmd.Run()
+}

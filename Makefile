@@ -49,7 +49,7 @@ bin/weir:
 uninstall: ## remove what install put there
 	packaging/install.sh "$(TARGET)" --remove
 
-package: ## a .deb and a tarball with a static binary, in dist/ (GOARCH=arm64 for another processor)
+package: ## a .deb, and archives for Linux, macOS and Windows, in dist/ (SYSTEMS=linux for fewer; GOARCH=arm64 for another Linux)
 	packaging/package.sh "$(VERSION)"
 
 quick: ## short unit tests and a few black-box tests; needs only Go
@@ -199,7 +199,10 @@ lint-all: ## gofmt, go vet and staticcheck on all code
 lint-new: ## golangci-lint on the code that is new since the last release (its first build takes minutes)
 	@GO=$(GO) scripts/lint-new.sh $(GOLANGCI) $(firstword $(RELEASES)) $(MODULES)
 
-lint: lint-console lint-api lint-all lint-new ## all four, in all modules, tests included
+lint-systems: ## compile weir for macOS, Windows and FreeBSD
+	$(GO) run ./tests/systems $(foreach system,darwin windows freebsd,$(system)/amd64 $(system)/arm64)
+
+lint: lint-console lint-api lint-all lint-new lint-systems ## all five, in all modules, tests included
 
 fmt: ## gofmt every file
 	gofmt -w $(SOURCES)

@@ -41,7 +41,7 @@ func printNextSteps(admin string) {
 		flag = " --admin " + admin
 	}
 	fmt.Fprintf(os.Stderr, `
-There is no config.yaml here or in ` + system.ConfigDir() + `, so the built-in example is running. In another terminal, try:
+There is no config.yaml here or in %[3]s, so the built-in example is running. In another terminal, try:
 
   curl -i http://127.0.0.1:8000/hello        # echoes your request
   curl -i http://127.0.0.1:8000/limited/x    # repeat it: over 5 requests in 10 s get 429
@@ -52,7 +52,7 @@ To put your own API behind it, stop it with Ctrl-C, then:
   %[1]s init    # writes this example to config.yaml for you to edit
   %[1]s run
 
-`, os.Args[0], flag)
+`, os.Args[0], flag, system.ConfigDir())
 	if _, err := os.Stat("config.yml"); err == nil {
 		fmt.Fprintf(os.Stderr, "config.yml was not read. To use it: %s run -c config.yml\n\n", os.Args[0])
 	}

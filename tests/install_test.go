@@ -19,7 +19,7 @@ func TestInstall(t *testing.T) {
 	dir := t.TempDir()
 	build := exec.CommandContext(t.Context(), "bash", "-exc", `
 		git clone -q --depth 1 "file://$0" clone
-		make -C clone install package PREFIX="$PWD/my prefix" DESTDIR= VERSION=v1.2.0-rc1
+		make -C clone install package SYSTEMS=linux PREFIX="$PWD/my prefix" DESTDIR= VERSION=v1.2.0-rc1
 		cp -r "my prefix" removed
 		make -C clone uninstall DESTDIR="$PWD" PREFIX=/removed
 		test -z "$(find removed -type f)"

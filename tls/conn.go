@@ -35,8 +35,8 @@ func (c *Conn) Detachable() bool { return c.opts != nil && c.opts.Detachable }
 // returns that has not detached it.
 func (c *Conn) Detach() { *c.detached = true }
 
-// Resume runs another handler for a detached connection, in a new goroutine.
-func (c *Conn) Resume(handle func(*Conn)) { go c.mux.run(c, handle) }
+// Resume runs another handler for a detached connection, in another goroutine.
+func (c *Conn) Resume(handle func(*Conn)) { c.mux.start(job{c, handle}) }
 
 func newConn(c net.Conn) *Conn {
 	raw, _ := c.(*net.TCPConn)

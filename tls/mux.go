@@ -66,6 +66,8 @@ type Mux struct {
 	ln      net.Listener
 	opts    atomic.Pointer[MuxOptions]
 	clients clients
+	jobs    chan job // to the spare goroutines
+	spare   atomic.Int32
 
 	closing   sync.Once
 	closed    chan struct{}
@@ -82,7 +84,7 @@ type Mux struct {
 
 // NewMux returns a Mux for ln, which it owns from now on. It accepts nothing before [Mux.Serve].
 func NewMux(ln net.Listener, o MuxOptions) *Mux {
-	m := &Mux{ln: ln, closed: make(chan struct{}), idle: make(chan struct{}, 1), clients: clients{open: map[netip.Addr]int{}}}
+	m := &Mux{ln: ln, jobs: make(chan job), closed: make(chan struct{}), idle: make(chan struct{}, 1), clients: clients{open: map[netip.Addr]int{}}}
 	m.opts.Store(o.normalize())
 	return m
 }
@@ -190,7 +192,7 @@ func (m *Mux) admit(nc net.Conn, handle func(*Conn)) {
 	c.mux = m
 	c.opts = o
 	c.client = key
-	go m.run(c, handle)
+	m.start(job{c, handle})
 }
 
 // enter counts a new connection of a client, or its refusal if that is over a limit.

@@ -78,9 +78,6 @@ func (s *Server) newConnection(nc *tls.Conn, l *Listener) *connection {
 // run serves requests until the connection ends or is parked.
 func (c *connection) run() {
 	s, parked := c.srv, false
-	if c.readable != nil {
-		growStack(0)
-	}
 	defer func() {
 		if !parked {
 			s.open.Add(-1)
@@ -111,15 +108,6 @@ func (c *connection) run() {
 	}
 	c.rd.Release()
 	_ = c.Close() // the client has its responses
-}
-
-// growStack gives a new goroutine the stack that a request needs. Growing it later means adjusting every frame, which costs
-// a connection with one request 8 % of its CPU.
-//
-//go:noinline
-func growStack(i int) byte {
-	var room [12 << 10]byte
-	return room[i]
 }
 
 // Read is the source of c.rd. Inside Poll it returns http1.ErrMore.
@@ -168,7 +156,7 @@ func (c *connection) await() bool {
 		} else {
 			err = c.readFirst()
 		}
-		if err == conn.ErrWoken { //nolint:errorlint // never wrapped
+		if err == conn.ErrWoken {
 			c.limitIdle()
 		} else if err != nil || c.killed.Load() {
 			c.over = true
@@ -261,8 +249,8 @@ func (c *connection) readRequest() bool {
 		x.keepAlive = !x.Head.Close && (x.Head.Minor == 1 || x.Head.KeepAlive)
 		x.body.Request(x.Head, &c.rd, c.listener.head)
 		x.accept()
-	case err == http1.BadVersion && c.foreign(x.Head.Buf), !x.reject(err): //nolint:errorlint // never wrapped
-		c.over = err != http1.ErrMore //nolint:errorlint // likewise
+	case err == http1.BadVersion && c.foreign(x.Head.Buf), !x.reject(err):
+		c.over = err != http1.ErrMore
 		x.release()
 		return false
 	default:

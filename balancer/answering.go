@@ -63,12 +63,24 @@ func (a *answering) takeTrial(now mono.Time) bool {
 // probes.
 func (l *Lease) ServerError() { l.serverError = true }
 
+// FailsProbes reports whether no endpoint passes its probes.
+func (p *Pool) FailsProbes(now mono.Time) bool {
+	v := p.view.Load()
+	if now >= v.next {
+		v = p.refresh(now)
+	}
+	return v.down
+}
+
 // despiteProbes leases an endpoint that answers requests, though all have failed their probes.
 func (a *picker) despiteProbes(fallback bool) (Lease, Miss) {
 	ends, miss := a.v.failingProbes, NoEndpoint
 	start := int(mix(a.hint) % uint64(len(ends)))
-	for i := range ends {
+	for i := range 2 * len(ends) { // first those that the request has not tried
 		e := ends[(start+i)%len(ends)]
+		if tried := a.tried != nil && a.tried.Has(e); tried != (i >= len(ends)) {
+			continue
+		}
 		if !e.answering.trusted(a.now) && !e.answering.takeTrial(a.now) {
 			continue
 		}

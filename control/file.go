@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"math"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -49,7 +50,8 @@ func OpenFile(path string) *File {
 	if path == "" {
 		f.setErr(errors.New("node.data_dir is empty"))
 	} else if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
-		f.setErr(f.read(err == nil))
+		_, noDirectory := os.Stat(filepath.Dir(path))
+		f.setErr(f.read(err == nil || errors.Is(err, fs.ErrPermission) && noDirectory == nil)) // it may be another user's
 	}
 	f.behind = f.Err() != nil
 	return f

@@ -152,6 +152,9 @@ func (c *ceiling) observe(o Observation) {
 		return
 	case o.Refused:
 		c.noteRefusal(o)
+	case o.Sample != Success && c.seats > 0 && o.Now.Sub(c.refusedAt) > ceilingLasts: // uploads alone end no window
+		*c = ceiling{}
+		return
 	case w.start == 0 || o.Sample != Success:
 		return
 	default:

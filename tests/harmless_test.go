@@ -157,3 +157,20 @@ routes:
 		t.Error("that is less than 85 %")
 	}
 }
+
+func TestFailedProbesSwitchToAStandby(t *testing.T) {
+	t.Parallel()
+	primary := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/healthz" {
+			w.WriteHeader(http.StatusServiceUnavailable)
+		}
+	})
+	w := startWeir(t, base+`
+listeners: [{name: web, address: "@web"}]
+pools: [{name: up, endpoints: [{address: "@up"}], health: {active: {path: /healthz}}}]
+routes: [{name: all, pool: up, fallback: {on: [no_endpoint], respond: {status: 200, body: standby}}}]`, map[string]string{"up": primary.addr})
+	eventually(t, 10*time.Second, "the standby answers", func() bool {
+		_, body := fetch(t, "GET", w.url("/"), "")
+		return body == "standby"
+	})
+}

@@ -215,6 +215,13 @@ func (x *Exchange) Gather() bool {
 	return x.body.Here()
 }
 
+// ReleaseBody gives up the memory of a long body that was read to its end. Its pieces become invalid.
+func (x *Exchange) ReleaseBody() {
+	if x.body.Done() && !x.body.Chunked() { // trailers would be in it
+		x.ch.rd.ReleaseBody()
+	}
+}
+
 // awaitBody calls read, which waits for the client and returns how many bytes came, and charges the wait to the allowance.
 func (x *Exchange) awaitBody(read func() (int, error)) error {
 	if x.Continue() != nil {

@@ -8,6 +8,13 @@ import (
 	"weir/tls"
 )
 
+// An idle cleartext connection of the native engine gives up its goroutine in four steps:
+//
+//  1. Two sweeps find it in the same idle state. The second stores that state in channel.rests, and has Poll try again.
+//  2. serveReadable finds nothing to read and the same state. It sets resting, and ends Poll. rested keeps it from doing so twice.
+//  3. run calls park, which sets channel.parked, and the goroutine ends. If park declines, Poll goes on.
+//  4. Bytes, a drain or a near idle timeout lead to resumeLocked, and run starts anew.
+
 // parkMargin is how long before its idle timeout a connection has a goroutine again, which then waits for the exact time.
 const parkMargin = time.Second
 

@@ -88,7 +88,8 @@ func (c *connection) run() {
 		switch arrived := c.await(); {
 		case c.resting:
 			c.resting = false
-			if parked = s.park(c); parked {
+			parked = s.park(c)
+			if parked {
 				return
 			}
 		case !arrived:
@@ -135,7 +136,8 @@ func (c *connection) expectRequest() {
 // A new one also waits briefly, as its client is about to send.
 func (c *connection) limitIdle() {
 	wait := c.listener.Limits.IdleTimeout
-	switch c.Idle = !c.closing.Load(); {
+	c.Idle = !c.closing.Load()
+	switch {
 	case c.Idle:
 	case c.number == 1:
 		wait = min(wait, drainHead)

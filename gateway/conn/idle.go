@@ -18,7 +18,6 @@ type IdleReader struct {
 	release func()
 	try     func(fd uintptr) bool // attempt, bound once
 	unsent  []byte                // of SendAndRead
-	body    []byte                // follows unsent
 	n       int
 	err     error
 	tries   int
@@ -68,11 +67,6 @@ const recheckAfter = time.Second
 // SendAndRead writes request, and then reads like Read. A reply can only follow the request, so it skips the read that would
 // find nothing and goes straight to the poller. The caller must have reason to think that the socket is empty.
 func (r *IdleReader) SendAndRead(request []byte, now mono.Time) (int, error) {
-	return r.SendPairAndRead(request, nil, now)
-}
-
-// SendPairAndRead is SendAndRead for a request in two parts.
-func (r *IdleReader) SendPairAndRead(head, body []byte, now mono.Time) (int, error) {
 	c := r.c
 	c.Reads++
 	if left := mono.Time(c.readArmed.Load()).Sub(now); left <= 0 || left > recheckAfter {
@@ -80,17 +74,14 @@ func (r *IdleReader) SendPairAndRead(head, body []byte, now mono.Time) (int, err
 		c.armLocked(now.Add(recheckAfter))
 		c.arming.Unlock()
 	}
-	r.unsent, r.body = head, body
+	r.unsent = request
 	n, err := r.wait()
-	head, body = r.unsent, r.body
-	r.unsent, r.body = nil, nil
-	if err != nil || len(head)+len(body) == 0 {
+	rest := r.unsent
+	r.unsent = nil
+	if err != nil || len(rest) == 0 {
 		return n, err
 	}
-	if _, err := c.WritePair(head, body); err != nil {
-		if n := c.ReadNow(r.room()); n > 0 { // the peer has answered without reading all
-			return n, nil
-		}
+	if _, err := c.Write(rest); err != nil {
 		return 0, errors.New(err.Error()) // not wrapped: a write timeout must not pass for a read timeout
 	}
 	return r.wait()
@@ -107,12 +98,12 @@ func (r *IdleReader) wait() (int, error) {
 // attempt returns false to wait until the socket is readable.
 func (r *IdleReader) attempt(fd uintptr) bool {
 	if len(r.unsent) > 0 {
-		if n, err := socket.SendPair(fd, r.unsent, r.body); err == 0 {
-			r.unsent, r.body = Skip(r.unsent, r.body, n)
+		if n, err := socket.Send(fd, r.unsent); err == 0 {
+			r.unsent = r.unsent[n:]
 		} else if err != syscall.EAGAIN {
 			r.err = err
 		}
-		return len(r.unsent)+len(r.body) > 0
+		return len(r.unsent) > 0
 	}
 	r.tries++
 	switch n, err := socket.Recv(fd, r.room(), 0); {

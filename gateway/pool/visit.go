@@ -40,6 +40,8 @@ type Visit struct {
 	Degraded load.Features // switched off when the request arrived
 	Begun    mono.Time     // when the current attempt began; waits in the pool move it forward
 
+	HasStandby bool // a fallback answers if no endpoint is healthy, so failed probes have the last word
+
 	Deadline
 	Pool     *Pool         // nil before Enter
 	Queued   time.Duration // spent waiting for seats
@@ -152,6 +154,9 @@ func (v *Visit) Lease(hasFallback bool) (*upstream.Endpoint, verdict.Verdict) {
 
 // pick leases the endpoint of the next attempt.
 func (v *Visit) pick(now mono.Time) (miss balancer.Miss) {
+	if v.HasStandby && v.Pool.balancer.FailsProbes(now) {
+		return balancer.NoEndpoint
+	}
 	if v.hasFallback {
 		v.next, miss = v.Pool.balancer.LeaseWithFallback(v.hash, &v.tried, now)
 	} else {
@@ -359,7 +364,7 @@ func (v *Visit) leaveSlot() {
 func (v *Visit) LeaveSeat(now mono.Time) {
 	switch r := &v.Result; {
 	case v.seat == shaping.Seat{}:
-	case r.Status == http.StatusServiceUnavailable || r.Code == grpc.Unavailable:
+	case (r.Status == http.StatusServiceUnavailable || r.Code == grpc.Unavailable) && v.Client.Replayable(): // uploads are no samples
 		// The earlier attempts held the seat too, and were probably refused as quickly.
 		v.seat.LeaveRefused(v.sample(), v.HeadAt.Sub(v.Begun)*time.Duration(v.Tries), now)
 	default:

@@ -231,16 +231,23 @@ var (
 	errSwitched   = errors.New("the endpoint switched to a protocol that was not asked for")
 )
 
-// wholeBody returns the request body if it can go out with the head. One that is too long to be stored can if it has arrived,
-// which saves the goroutine of an upload. Like an upload, it is sent only once.
-func (r *Relay) wholeBody() ([]byte, bool) {
-	if r.stored || r.touched || r.Upload.Paced() || !r.conn.TakesLongBody() || !r.Client.Gather() {
-		return r.Stored()
+// send sends r.head and as much of the body as is at hand. Unless that is all, an upload must go on, beginning with rest.
+func (r *Relay) send() (rest []byte, all bool, err error) {
+	c, u := r.Client, r.conn
+	if r.stored || r.touched || r.Upload.Paced() || !u.CanSendNow() || !c.Gather() {
+		body, _ := r.Stored()
+		return r.kept, r.stored, u.Send(&r.head, body, c.Trailers(), r.stored)
 	}
-	body, _ := r.Client.NextHere() // Prepare has checked its length
+
+	// The body is too long to be stored, but it has arrived. That usually saves the goroutine of an upload.
+	body, _ := c.NextHere() // Prepare has checked its length
 	r.touched = true
 	r.Bill.RequestPiece(body)
-	return body, true
+	rest, err = u.SendNow(&r.head, body)
+	if len(rest) == 0 {
+		c.ReleaseBody()
+	}
+	return rest, len(rest) == 0, err
 }
 
 // roundTrip sends the request over r.conn and reads the head of the response.
@@ -250,11 +257,11 @@ func (r *Relay) roundTrip() (pool.Result, error) {
 	// Send a stored body with its head. Any other streams beside this goroutine, and its end starts the clock for the response.
 	r.BuildRequest(&r.head)
 	u.WriteBy(v.Begun.Add(v.Pool.Stall()))
-	body, whole := r.wholeBody()
+	rest, whole, err := r.send()
 	if whole || v.ByClient {
 		u.ReadBy(v.Pool.HeadDue(v.Begun, v.Due))
 	}
-	if err := u.Send(&r.head, body, c.Trailers(), whole); err != nil {
+	if err != nil {
 		return pool.Result{Fault: pool.FaultReset, Sent: true, Error: err.Error()}, err
 	}
 	if !whole {
@@ -262,7 +269,7 @@ func (r *Relay) roundTrip() (pool.Result, error) {
 			return r.failed(errClientLeft)
 		}
 		r.touched, r.upload = true, &upload{done: make(chan struct{})}
-		go r.runUpload(r.upload, u)
+		go r.runUpload(r.upload, u, rest)
 	}
 
 	// Wait for the response. Interim ones go to the client, except 100 Continue.
@@ -406,7 +413,7 @@ func (u *upload) await(d time.Duration) bool {
 
 // runUpload copies the request body to the endpoint. It keeps a short chunked body for a retry. For that it even reads on when an
 // HTTP/2 stream takes no more, as the endpoint may have refused the stream unseen.
-func (r *Relay) runUpload(up *upload, to *upstream.Conn) {
+func (r *Relay) runUpload(up *upload, to *upstream.Conn, first []byte) {
 	defer close(up.done)
 	defer func() {
 		if p := recover(); p != nil {
@@ -418,7 +425,7 @@ func (r *Relay) runUpload(up *upload, to *upstream.Conn) {
 	unwanted := func() bool { return c.ReadAborted() || c.Gone() }
 	var failed, err error // of writing, and of reading
 	keeping := c.Chunked()
-	for piece := r.kept; err == nil; {
+	for piece := first; err == nil; {
 		for len(piece) > 0 && failed == nil {
 			n := r.Upload.Next(len(piece), nil, unwanted)
 			if n == 0 {
@@ -447,6 +454,7 @@ func (r *Relay) runUpload(up *upload, to *upstream.Conn) {
 		to.WriteBy(mono.Now().Add(p.Stall()))
 		failed = to.End(c.Trailers())
 	}
+	c.ReleaseBody()
 	up.sent, up.kept = failed == nil, keeping && c.Done()
 
 	// The time for the response runs from now, unless it has begun already.

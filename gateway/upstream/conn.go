@@ -46,7 +46,6 @@ type Conn struct {
 	peeker   *conn.Peeker
 	idler    *conn.IdleReader // nil with TLS
 	unsent   []byte           // the request, if ReadHead is to send it
-	body     []byte           // follows unsent
 	identity string           // of the Dial that made it
 	since    mono.Time        // when it last entered or left the idle list; 0 if it is new
 }
@@ -57,34 +56,34 @@ func (c *Conn) HTTP2() bool { return c.stream != nil }
 // Send sends a built head, whose Length or Chunked gives the framing. If whole, body and trailers (or nil) are the rest of the
 // request, and ReadHead must follow at once. Otherwise body is its first piece, or empty.
 //
-// Send uses the spare capacity of head.Buf, so leave head and body alone until ReadHead returns. It can be sent again afterwards.
+// Send uses the spare capacity of head.Buf, so leave head alone until ReadHead returns. It can be sent again afterwards.
 // Most failures show only in ReadHead.
 func (c *Conn) Send(head *http1.Head, body []byte, trailers *http1.Head, whole bool) error {
-	c.Reads, c.persistent = 0, false
-	c.chunked, c.toHead = head.Chunked, string(head.Method()) == http.MethodHead
+	c.begin(head)
 	if c.stream != nil {
 		c.stream.send(head, body, trailers, whole)
 		return nil
 	}
 	b := append(head.AppendFraming(head.Buf), '\r', '\n')
-	var apart []byte // a body that is too long to be worth a copy
-	switch {
-	case c.chunked && whole:
-		b = http1.AppendLastChunk(http1.AppendChunk(b, body), trailers)
-	case c.chunked:
-		b = http1.AppendChunk(b, body)
-	case len(body) > http1.SmallBuffer && c.idler != nil:
-		apart = body
-	default:
+	if !c.chunked {
 		b = append(b, body...)
+	} else if b = http1.AppendChunk(b, body); whole {
+		b = http1.AppendLastChunk(b, trailers)
 	}
 	head.Buf = b[:len(head.Buf)]
 	if whole && c.idler != nil && c.since != 0 { // on a new connection the server may have spoken first
-		c.unsent, c.body = b, apart
+		c.unsent = b
 		return nil
 	}
-	_, err := c.WritePair(b, apart)
+	_, err := c.Conn.Write(b)
 	return err
+}
+
+func (c *Conn) begin(head *http1.Head) {
+	c.Reads = 0
+	c.persistent = false
+	c.chunked = head.Chunked
+	c.toHead = string(head.Method()) == http.MethodHead
 }
 
 // chunkBuffers hold a piece of a request body with its chunk framing.
@@ -150,8 +149,8 @@ func (c *Conn) readHTTP1() (err error) {
 	n := 0
 	switch { // wait for the first bytes without holding a buffer
 	case c.unsent != nil:
-		n, err = c.idler.SendPairAndRead(c.unsent, c.body, c.since)
-		c.unsent, c.body = nil, nil
+		n, err = c.idler.SendAndRead(c.unsent, c.since)
+		c.unsent = nil
 	case c.idler != nil && c.rd.Buffered() == 0:
 		n, err = c.idler.Read()
 	}
@@ -162,9 +161,21 @@ func (c *Conn) readHTTP1() (err error) {
 	return c.rd.ReadResponse(&c.head, Limits)
 }
 
-// TakesLongBody reports whether Send may get a whole body of up to http1.HugeBuffer. If the endpoint answers before it has read
-// that, ReadHead still finds the response.
-func (c *Conn) TakesLongBody() bool { return c.idler != nil && c.since != 0 }
+// CanSendNow reports whether SendNow may be called.
+func (c *Conn) CanSendNow() bool { return c.idler != nil }
+
+// SendNow is Send for a long body of known length. It sends as much of that as the socket takes without waiting, and returns the
+// rest for Write. An endpoint may answer before it has read everything, so the caller must not wait for that either.
+func (c *Conn) SendNow(head *http1.Head, body []byte) (rest []byte, err error) {
+	c.begin(head)
+	b := append(head.AppendFraming(head.Buf), '\r', '\n')
+	head.Buf = b[:len(head.Buf)]
+	b, rest = conn.Skip(b, body, c.WriteNow(b, body))
+	if len(b) > 0 {
+		_, err = c.Conn.Write(b)
+	}
+	return rest, err
+}
 
 // ReadAhead reads what has arrived of a body of known length, if that is probably something, and reports whether it was. Call it
 // when Body has nothing more here. It never waits. With fast, it takes more memory to save system calls.

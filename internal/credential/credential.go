@@ -25,6 +25,9 @@ func Named(name string) bool {
 		}
 	}
 	lower := buf[:n]
+	if string(lower) == "sig" {
+		return true
+	}
 	for i := range lower {
 		if rest := lower[i:]; beginsWithAny(rest, marks[:]) && !isLookalike(rest) {
 			return true

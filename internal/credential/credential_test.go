@@ -5,7 +5,7 @@ import "testing"
 func TestNamed(t *testing.T) {
 	for want, names := range map[bool][]string{
 		true: {"Authorization", "x-api-key", "apikey", "JSESSIONID", "access_token", "X-Amz-Signature", "passwd", "ACME_KEY",
-			"proxy-authorisation", "author_token", "Cookie"},
+			"proxy-authorisation", "author_token", "Cookie", "sig"},
 		false: {"", "tenant", "x-max-tokens", "author", "authors", "author_id", "keywords", "passenger", "user_id"},
 	} {
 		for _, name := range names {

@@ -185,6 +185,15 @@ func (r *Reader) Unpin() {
 	}
 }
 
+// ReleaseBody frees the buffer if it holds neither a head nor unconsumed bytes.
+func (r *Reader) ReleaseBody() {
+	if !r.held && r.r == r.w {
+		ReleaseBuffer(r.buf)
+		r.buf = nil
+		r.r, r.w = 0, 0
+	}
+}
+
 // Release frees the buffers, and drops unconsumed bytes.
 func (r *Reader) Release() {
 	r.Unpin()

@@ -77,7 +77,7 @@ func (e *expressions) compile(src string, kind expr.Kind) string {
 		return ""
 	}
 	if _, err := e.env.Compile(src, kind); err != nil {
-		return fmt.Sprintf("the expression %s: %v", quote(src), err)
+		return fmt.Sprintf("%s%s: %v", brokenExpression, quote(src), err)
 	}
 	return ""
 }
@@ -88,7 +88,10 @@ func (e *expressions) compileSettle(src string) string {
 		return ""
 	}
 	if _, err := e.env.CompileSettle(src); err != nil {
-		return fmt.Sprintf("the expression %s: %v", quote(src), err)
+		return fmt.Sprintf("%s%s: %v", brokenExpression, quote(src), err)
 	}
 	return ""
 }
+
+// brokenExpression begins the message about an expression that does not compile.
+const brokenExpression = "the expression "

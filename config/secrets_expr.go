@@ -76,6 +76,9 @@ func (s *Secrets) Expression(expression string) string {
 }
 
 func (r redactor) expression(expression string) string {
+	if r.literal != nil && (len(r.dimensions) > 0 || r.readIn(expression)) {
+		redactor{Secrets: r.Secrets, found: r.literal}.hideLiterals(celToken.FindAllString(expression, -1), false)
+	}
 	written := r.written(expression)
 	if !r.readIn(expression) {
 		return written

@@ -110,6 +110,8 @@ policies: [{name: p, limit: 1, window: 1s, when: 'api_key in ["${ONE}", "PLANT15
 
 func TestFaultsHaveNoSecret(t *testing.T) {
 	for _, text := range []string{
+		`policies: [{name: p, limit: 1, window: 1s, when: 'apikey in ["${ONE}", "PLANTed"]'}]`,
+		`policies: [{name: p, limit: 1, window: 1s, when: 'api_key = "PLANTed"'}]`,
 		`policies: [{name: p, limit: 1, window: 1s, when: 'api_key == PLANT_live_1234'}]`,
 		`policies: [{name: p, limit: 1, window: 1s, when: 'api_key == "${ONE}'}]`,
 		`routes: [{name: a, respond: {}, match: {headers: [{name: cookie, regex: "PLANT-1234("}]}}]`,

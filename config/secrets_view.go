@@ -33,7 +33,8 @@ var (
 // redactor hides secrets, and can report each.
 type redactor struct {
 	*Secrets
-	found func(secret string) // may be nil
+	found   func(secret string) // may be nil
+	literal func(text string)   // gets the literals of every expression that might concern a secret; may be nil
 }
 
 // hide returns what stands for a secret.
@@ -202,38 +203,55 @@ const (
 // Hider returns a function that takes the secrets of part out of free text, such as a message. part points to a Config or to one
 // of its sections or items.
 func (s *Secrets) Hider(part any) func(text string) string {
-	byPrefix := map[string][]string{}
-	found := func(secret string) {
-		if len(secret) < minHidden || len(secret) < knownPrefix && !strings.ContainsFunc(secret, unicode.IsDigit) {
-			return
+	secrets, literals := secretSet{}, secretSet{}
+	r := redactor{Secrets: s, literal: literals.add, found: func(secret string) {
+		if len(secret) >= knownPrefix || strings.ContainsFunc(secret, unicode.IsDigit) {
+			secrets.add(secret)
 		}
-		quoted := strconv.Quote(secret)
-		for _, form := range []string{secret, quoted[1 : len(quoted)-1], url.QueryEscape(secret)} {
-			if prefix := form[:min(len(form), knownPrefix)]; !slices.Contains(byPrefix[prefix], form) {
-				byPrefix[prefix] = append(byPrefix[prefix], form)
-			}
-		}
-	}
-	redactor{Secrets: s, found: found}.tree("", plainly.dump(reflect.ValueOf(part).Elem()), false)
+	}}
+	r.tree("", plainly.dump(reflect.ValueOf(part).Elem()), false)
 	return func(text string) string {
-		var shown strings.Builder
-		for text != "" {
-			if n := secretLength(text, byPrefix); n > 0 {
-				shown.WriteString(redacted)
-				text = text[n:]
-			} else {
-				shown.WriteByte(text[0])
-				text = text[1:]
-			}
+		if strings.Contains(text, brokenExpression) { // it may have misspelled the secret dimension
+			text = literals.hide(text)
 		}
-		return shown.String()
+		return secrets.hide(text)
 	}
 }
 
-// secretLength returns how many bytes of a secret text begins with, or 0.
-func secretLength(text string, byPrefix map[string][]string) (longest int) {
+// secretSet holds secrets by their first bytes.
+type secretSet map[string][]string
+
+// add adds a secret as it is, as messages quote it, and as a URL has it.
+func (set secretSet) add(secret string) {
+	if len(secret) < minHidden {
+		return
+	}
+	quoted := strconv.Quote(secret)
+	for _, form := range []string{secret, quoted[1 : len(quoted)-1], url.QueryEscape(secret)} {
+		if prefix := form[:min(len(form), knownPrefix)]; !slices.Contains(set[prefix], form) {
+			set[prefix] = append(set[prefix], form)
+		}
+	}
+}
+
+func (set secretSet) hide(text string) string {
+	var shown strings.Builder
+	for text != "" {
+		if n := set.lengthAt(text); n > 0 {
+			shown.WriteString(redacted)
+			text = text[n:]
+		} else {
+			shown.WriteByte(text[0])
+			text = text[1:]
+		}
+	}
+	return shown.String()
+}
+
+// lengthAt returns how many bytes of a secret text begins with, or 0.
+func (set secretSet) lengthAt(text string) (longest int) {
 	for size := minHidden; size <= min(knownPrefix, len(text)); size++ {
-		for _, secret := range byPrefix[text[:size]] {
+		for _, secret := range set[text[:size]] {
 			n := size
 			for n < min(len(secret), len(text)) && secret[n] == text[n] {
 				n++

@@ -130,7 +130,7 @@ func Read(in Input) (*Log, error) {
 	if err := rd.checkFields("the log", in.By, rd.formats...); err != nil {
 		return nil, err
 	}
-	if err := rd.checkUnknown(sum); err != nil {
+	if err := rd.checkUnknown(sum, in.Options.Map["cost"] != ""); err != nil {
 		return nil, err
 	}
 	rd.Requests, rd.read = joinFiles(rd.files), Source{sum.Files, sum.Continued, sum.Unread}

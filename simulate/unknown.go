@@ -9,7 +9,7 @@ import (
 )
 
 // checkUnknown refuses a log in which over 5 % of the values that a policy needs can't be read. Fewer are among its warnings.
-func (rd *reader) checkUnknown(sum *accesslog.Summary) error {
+func (rd *reader) checkUnknown(sum *accesslog.Summary, mapsCost bool) error {
 	needed := slices.Clone(rd.want)
 	if rd.byStatus {
 		needed = append(needed, accesslog.Status)
@@ -22,9 +22,14 @@ func (rd *reader) checkUnknown(sum *accesslog.Summary) error {
 		case u == nil:
 		case 20*u.Unreadable > sum.Requests:
 			return fmt.Errorf("the %s of %s can't be read; the first is %s", f, count(u.Unreadable, "request"), u.First)
-		case u.Absent > 0:
-			rd.warn("the log has no %s for %s, so it counts as 0", f, count(u.Absent, "request"))
+		case u.Absent > 0 && f == accesslog.Cost:
+			rd.warn("the log has no cost for %s, so each pays the policy's estimate", count(u.Absent, "request"))
+		case u.Absent > 0 && f == accesslog.Duration:
+			rd.warn("the log has no duration for %s, so each counts as 0", count(u.Absent, "request"))
 		}
+	}
+	if mapsCost && !slices.Contains(rd.want, accesslog.Cost) && !slices.Contains(rd.want, accesslog.Dimension("cost")) {
+		rd.warn("no policy uses the log's cost: it stands in for a settle that reads the response")
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"os"
 	"os/exec"
+	"strings"
 	"time"
 
 	"weir/alerts"
@@ -38,10 +39,20 @@ func Command(argv []string, timeout time.Duration, log *slog.Logger) alerts.Rece
 		case ctx.Err() != nil:
 			return fmt.Errorf("the command did not finish within %v", timeout)
 		default:
-			log.Warn("an alert command failed", "program", argv[0], "stderr", string(stderr)) // not in the error, which every viewer can read
+			log.Warn("an alert command failed", "program", argv[0], "stderr", withoutArguments(string(stderr), argv[1:])) // not in the error, which every viewer can read
 			return fmt.Errorf("the command failed: %w; the gateway's log has its output", err)
 		}
 	}}
+}
+
+// withoutArguments hides a command's longer arguments in its output, since they may be secrets.
+func withoutArguments(output string, arguments []string) string {
+	for _, argument := range arguments {
+		if len(argument) >= 8 {
+			output = strings.ReplaceAll(output, argument, "[redacted]")
+		}
+	}
+	return output
 }
 
 // tail keeps the end of what is written to it.

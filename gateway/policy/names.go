@@ -111,27 +111,25 @@ func (s *Set) NameOf(dimensions []string, values string) string {
 }
 
 // QuotaName returns the name that alerts give the key of a quota. policy begins its name, and may be empty. Of several quotas,
-// one that the key has used decides. Otherwise they must agree, or the key is returned as it is.
-func (s *Set) QuotaName(policy, key string) string {
-	names := map[string]bool{}
+// one that the key has used decides. Otherwise they must agree on whether the key is secret, or it is not certain.
+func (s *Set) QuotaName(policy, key string) (name string, certain bool) {
+	name, certain = key, true
+	first := true
 	for _, p := range s.policies {
 		if p.Algorithm != "quota" || !strings.HasPrefix(p.Name, policy) || s.byName[policy] != nil && p.Name != policy {
 			continue
 		}
 		for _, values := range splits(key, len(p.dims)) {
-			name := s.NameOf(p.Dimensions, key)
+			own := s.NameOf(p.Dimensions, key)
 			if p.hasBucket(values) {
-				return name
+				return own, true
 			}
-			names[name] = true
+			certain = certain && (first || own == name)
+			first = false
+			name = own
 		}
 	}
-	for name := range names {
-		if len(names) == 1 {
-			return name
-		}
-	}
-	return key
+	return name, certain
 }
 
 func (p *policy) hasBucket(values []string) bool {

@@ -47,7 +47,7 @@ var timeFlaws = []struct {
 	why  flaw
 }{
 	{regexp.MustCompile(`^\d[.,]\d+E\+?\d+$`), "was rounded by a spreadsheet: export the column as text, or with all its digits"},
-	{regexp.MustCompile(`^\d{1,2}[/-]\d{1,2}[/-]\d{2,4}\b`), "may have the day or the month first: write dates as 2026-03-14 or 14.03.2026"},
+	{regexp.MustCompile(`^\d{1,2}[/-]\d{1,2}[/-]\d{2,4}\b`), "is in a form that has the day or the month first, by country: write dates as 2026-03-14 or 14.03.2026"},
 	{regexp.MustCompile(`^\d{1,2}\.\d{1,2}\.\d\d\b`), "has a year of two digits: write dates as 2026-03-14 or 14.03.2026"},
 	{regexp.MustCompile(`(?i)[ap]m$`), "is on a 12-hour clock: write hours from 0 to 23"},
 	{regexp.MustCompile(`^[\d./-]{8,10}(?:[ T,]+\d\d?:\d\d)?$`), "has no seconds: format the column as yyyy-mm-dd hh:mm:ss.000 before you export it"},

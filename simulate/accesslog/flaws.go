@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 )
 
 // flawedValue is a value of the current line that can't be read.
@@ -44,6 +45,11 @@ func (s *Summary) countFlaws(f *Format, file string, line int) {
 	if f.noDuration {
 		s.unknown(Duration).Absent++
 	}
+	for _, i := range f.amounts {
+		if f.wanted[i] != nil && f.value(f.wanted[i]) == nil {
+			s.unknown(f.options.Want[i]).Absent++
+		}
+	}
 	for _, v := range f.flaws {
 		u := s.unknown(v.field)
 		u.Unreadable++
@@ -76,7 +82,8 @@ func (d *doubts) warnOfFlaws() {
 func (f *Format) survey(lines [][]byte) error {
 	var r Record
 	var times span
-	var example flawedValue
+	var example, tiny flawedValue
+	var longest time.Duration
 	for _, line := range lines {
 		if f.parse(line, &r) != request {
 			continue
@@ -85,7 +92,11 @@ func (f *Format) survey(lines [][]byte) error {
 		if text, _ := f.raw(f.time); example.text == nil {
 			example = flawedValue{Time, text, serialDate}
 		}
-		took, _ := f.raw(f.duration)
+		took, c := f.raw(f.duration)
+		longest = max(longest, r.Duration)
+		if c != nil && c.unit == 0 && r.Duration > 0 && len(took) > len("0.000001") && f.Name == "csv" {
+			tiny = flawedValue{Duration, took, dayFraction}
+		}
 		f.numbers.learn(took)
 		for _, i := range f.amounts {
 			f.numbers.learn(f.value(f.wanted[i]))
@@ -93,6 +104,9 @@ func (f *Format) survey(lines [][]byte) error {
 	}
 	if times.low > firstSerialDate && times.high < lastSerialDate && !isDigits(example.text) {
 		return fmt.Errorf("%s", example)
+	}
+	if tiny.text != nil && longest < time.Millisecond {
+		return fmt.Errorf("%s", tiny)
 	}
 	return nil
 }

@@ -241,6 +241,9 @@ func (f *Format) parse(line []byte, r *Record) outcome {
 	for range f.prefix {
 		line = bytes.TrimLeft(after(line, ' '), " ")
 	}
+	if f.prefix > 0 {
+		line = bytes.TrimPrefix(line, []byte("\x1b[0m")) // ends the colour of a container's name
+	}
 	if !f.split(line) {
 		return unread
 	}

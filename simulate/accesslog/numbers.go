@@ -14,8 +14,9 @@ const (
 	notANumber   flaw = "is no number"
 	notADuration flaw = "is no duration such as 2.5, 2.5 s, 250ms or 00:00:02.5"
 	notAStatus   flaw = "is no status such as 200"
-	twoReadings  flaw = "may have a decimal comma or a thousands separator: export numbers without thousands separators, and with a point"
+	twoReadings  flaw = "may have decimals or a thousands separator: export numbers without thousands separators"
 	noHours      flaw = "may be hours and minutes, or minutes and seconds: export durations in seconds"
+	dayFraction  flaw = "looks like a spreadsheet's fraction of a day: export seconds, or pass --map duration_s=COLUMN if it is in seconds"
 	tooLong      flaw = "is more than a year: name the column's unit, as in --map duration_ms=COLUMN"
 )
 
@@ -30,7 +31,8 @@ var durationUnits = map[string]time.Duration{
 
 // numbers reads the numbers of one file.
 type numbers struct {
-	decimalComma bool // a value has shown that the file's commas are decimal ones
+	semicolons                 bool // separate its columns, as where the comma is a decimal one
+	decimalComma, decimalPoint bool // a value has shown which it has
 }
 
 // isGrouped reports whether b starts like 1,500 or 12,345,678, with that separator. It returns the length of that part.
@@ -48,17 +50,25 @@ func isGrouped(b []byte, separator byte) (length int, ok bool) {
 
 // learn looks at a value before the file is read.
 func (n *numbers) learn(b []byte) {
-	i := bytes.IndexByte(b, ',')
-	_, grouped := isGrouped(b, ',')
-	if i > 0 && digits(b[:i]) >= 0 && isDigit(byteAt(b, i+1)) && !grouped {
-		n.decimalComma = true
+	n.decimalComma = n.decimalComma || showsDecimal(b, ',', '.')
+	n.decimalPoint = n.decimalPoint || showsDecimal(b, '.', ',')
+}
+
+// showsDecimal reports whether b is a number in which mark can only begin the decimals.
+func showsDecimal(b []byte, mark, other byte) bool {
+	if length, grouped := isGrouped(b, other); grouped {
+		return byteAt(b, length) == mark && isDigit(byteAt(b, length+1))
 	}
+	i := bytes.IndexByte(b, mark)
+	_, grouped := isGrouped(b, mark)
+	return i > 0 && digits(b[:i]) >= 0 && isDigit(byteAt(b, i+1)) && !grouped
 }
 
 // number reads the number at the start of b, which may have thousands separators.
 func (n *numbers) number(b []byte) (whole, billionths int64, rest []byte, why flaw) {
 	separator, point := byte(','), byte('.')
-	if n.decimalComma {
+	_, groupedByPoint := isGrouped(b, '.')
+	if n.decimalComma || n.semicolons && !n.decimalPoint && groupedByPoint {
 		separator, point = point, separator
 	}
 	length, grouped := isGrouped(b, separator)
@@ -84,6 +94,9 @@ func (n *numbers) number(b []byte) (whole, billionths int64, rest []byte, why fl
 // appendAmount appends a cost or a size as a whole number. A fraction is rounded up, as the gateway does.
 func (n *numbers) appendAmount(dst, b []byte) ([]byte, flaw) {
 	whole, billionths, rest, why := n.number(bytes.TrimPrefix(b, []byte("+")))
+	if byteAt(rest, 0) == 'E' { // a spreadsheet's, which has kept enough digits for an amount
+		whole, billionths, rest = decimal(bytes.ReplaceAll(bytes.ToLower(b), []byte(","), []byte(".")))
+	}
 	switch {
 	case why != "":
 		return dst, why

@@ -189,7 +189,7 @@ func (r *reader) lines(name string, text *bufio.Reader, start uint64, source *sa
 			r.each(&record)
 		case hasPrefix(raw, ` "`) && f.pattern != nil:
 			r.Continued++
-		case result == other, inTitle, string(line) == f.header, isNoise(line):
+		case result == other, inTitle, string(line) == f.header, isNoise(line), bytes.HasSuffix(raw, []byte(stderrEnd)):
 			r.Other++
 		default:
 			if r.Unread++; len(r.Examples) < maxExamples {

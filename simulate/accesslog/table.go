@@ -35,6 +35,7 @@ func newTable(header []byte, separator byte, o *Options) *Format {
 		return nil
 	}
 	f.header, f.separator = string(header), separator
+	f.numbers.semicolons = separator == ';'
 	var row [][]byte
 	f.split = func(line []byte) bool {
 		row = splitRow(row[:0], line, separator)

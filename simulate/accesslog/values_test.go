@@ -17,7 +17,7 @@ func dockerLine(stream, text string) string {
 func TestLogsAsPeopleHaveThem(t *testing.T) {
 	const (
 		at      = "2026-12-18T16:19:48.123456789+00:00 "
-		notice  = "2026/12/18 16:19:48 [notice] 1#1: start"
+		notice  = "the application has started"
 		request = ` "GET /a?b HTTP/1.1" 200 3 "-" "curl"`
 		iis     = "#Software: Microsoft Internet Information Services 10.0\r\n#Version: 1.0\r\n#Date: 2026-12-18 16:19:00\r\n"
 		withAPI = "16:19:48 200 192.0.2.7||GET|api.test|/a|b|curl"
@@ -83,6 +83,8 @@ func TestAmounts(t *testing.T) {
 	for costs, want := range map[string]string{
 		"1500.0|0.2|1,500,000|1,500.00|1.5e3": "1500 1 1500000 1500 1500",
 		"1,500|2,5|1.500,0|1.500":             "2 3 1500 ", // one value shows that the comma is a decimal one
+		"1.500|1.500.000|1,5E+03":             " 1500000 1500",
+		"1.500,00|1.500":                      "1500 ",
 		"1,500|7|many":                        " 7 ",
 	} {
 		log := "time;cost\n1797610788;" + strings.ReplaceAll(costs, "|", "\n1797610788;")
@@ -95,6 +97,13 @@ func TestAmounts(t *testing.T) {
 		if warned != slices.Contains(got, "") {
 			t.Errorf("%s: %+v", costs, s.Warnings)
 		}
+	}
+}
+
+func TestFractionsOfADayAreRefused(t *testing.T) {
+	_, _, err := readText("time,duration\n1797610788,0.0000289\n1797610789,0.0000012", Options{})
+	if err == nil || !strings.Contains(err.Error(), "fraction of a day") {
+		t.Error(err)
 	}
 }
 

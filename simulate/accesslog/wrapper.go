@@ -29,16 +29,17 @@ func wrapperOf(lines [][]byte) wrapper {
 
 // docker reads a line of Docker's json-file driver: {"log":"text\n","stream":"stdout","time":"…"}.
 func docker(line, scratch []byte) (text []byte, stderr, whole, ok bool) {
-	const start = `{"log":"`
-	if !hasPrefix(line, start) {
+	start := skipBlanks(line, len(`{"log":`))
+	if !hasPrefix(line, `{"log":`) || byteAt(line, start) != '"' {
 		return nil, false, false, false
 	}
-	end := stringEnd(line, len(start)-1)
-	if end < 0 || !hasPrefix(line[end:], `,"stream":"std`) {
+	end := stringEnd(line, start)
+	if end < 0 {
 		return nil, false, false, false
 	}
-	text, whole = bytes.CutSuffix(unescape(scratch, line[len(start):end-1], '\\'), []byte("\n"))
-	return text, hasPrefix(line[end:], `,"stream":"stderr`), whole, true
+	_, stream, ok := bytes.Cut(line[end:], []byte(`"stream":`))
+	text, whole = bytes.CutSuffix(unescape(scratch, line[start+1:end-1], '\\'), []byte("\n"))
+	return text, hasPrefix(bytes.TrimLeft(stream, " "), `"stderr`), whole, ok
 }
 
 // cri reads a line of containerd or CRI-O: a time, the stream, F or P for a whole line or a part, and the text.
@@ -52,6 +53,9 @@ func cri(line, _ []byte) (text []byte, stderr, whole, ok bool) {
 	tag := before(before(rest, ' '), ':')
 	return after(rest, ' '), stderr, string(tag) == "F", string(tag) == "F" || string(tag) == "P"
 }
+
+// stderrEnd ends the lines from stderr. Those that are no requests are the program's own messages.
+const stderrEnd = "\x01\n"
 
 // unwrapped is a log without its wrappers. Lines without one pass as they are.
 type unwrapped struct {
@@ -97,7 +101,11 @@ func (u *unwrapped) take(line []byte) {
 	}
 	u.ready = nil
 	if whole {
-		u.ready = append(*parts, '\n')
+		end := "\n"
+		if stderr {
+			end = stderrEnd
+		}
+		u.ready = append(*parts, end...)
 		*parts = u.ready[:0]
 	}
 }

@@ -37,25 +37,37 @@ func readSilences(state *control.State) (live []alerts.Silence, expired map[stri
 func (a *Alerting) silences() []alerts.Silence {
 	live, _ := readSilences(a.from.Store.State())
 	for _, s := range live {
-		a.hideKeys(s.Match) // a dimension may have become secret since
+		_ = a.hideKeys(s.Match) // a dimension may have become secret since
 	}
 	return live
 }
 
-// hideKeys replaces the secret values among a silence's labels by the hashes that alerts have.
-func (a *Alerting) hideKeys(match alerts.Labels) {
+// hideKeys replaces the secret values among a silence's labels by the hashes that alerts have. It leaves one that it can't replace,
+// and returns an error.
+func (a *Alerting) hideKeys(match alerts.Labels) error {
 	s := a.from.Gateway.Snapshot()
-	if key := match["key"]; key != "" && !strings.HasSuffix(key, "*") {
-		match["key"] = s.Policies.QuotaName(strings.TrimSuffix(match["policy"], "*"), key)
-	}
 	if tenant := match["tenant"]; tenant != "" && !strings.HasSuffix(tenant, "*") {
 		match["tenant"] = s.Policies.NameOf(s.Conf.Usage.By, tenant)
 	}
+	key, isPrefix := strings.CutSuffix(match["key"], "*")
+	name, certain := s.Policies.QuotaName(strings.TrimSuffix(match["policy"], "*"), key)
+	switch {
+	case key == "" || strings.HasPrefix(key, "#") || certain && name == key:
+	case !certain:
+		return fmt.Errorf("%w: some quotas keep their keys secret and some don't: add the label policy", api.ErrInvalid)
+	case isPrefix:
+		return fmt.Errorf("%w: alerts have only the hashes of these keys, so a prefix matches none: name a whole key", api.ErrInvalid)
+	default:
+		match["key"] = name
+	}
+	return nil
 }
 
 func (a *Alerting) silence(c *api.Call, x api.NewSilence) (alerts.Silence, error) {
 	s := x.Silence
-	a.hideKeys(s.Match)
+	if err := a.hideKeys(s.Match); err != nil {
+		return alerts.Silence{}, err
+	}
 	return s, a.from.Config.Annotate(c.Write, "silence", s.ID, func(state *control.State) (map[string]string, error) {
 		live, values := readSilences(state)
 		if len(live) >= maxSilences {

@@ -17,7 +17,7 @@ node: {name: "@node", data_dir: data}
 admin: {address: "@admin"}
 listeners: [{name: web, address: "@web"}]
 cluster: {enabled: true, name: test, bind: "@cluster", join: [@seeds], key: "@key"}
-dimensions: [{name: tenant, from: "header:x-tenant"}, {name: token, from: "header:x-tenant", secret: true}]
+dimensions: [{name: tenant, from: "header:x-tenant", public: true}, {name: token, from: "header:x-tenant", secret: true}]
 routes: [{name: api, respond: {body: ok}}]
 redis: {addresses: [%q], timeout: 2s}
 policies:

@@ -11,6 +11,7 @@ BENCHFLAGS  ?=
 BEFORE      ?=
 CHECKOUT    ?= .
 LOADFLAGS   ?= -duration 5s -rate 150
+LINT_TARGETS ?= $(foreach system,darwin windows freebsd,$(system)/amd64 $(system)/arm64)
 
 # The released commits, the last one first.
 RELEASES = c28d375 b332318
@@ -200,7 +201,7 @@ lint-new: ## golangci-lint on the code that is new since the last release (its f
 	@GO=$(GO) scripts/lint-new.sh $(GOLANGCI) $(firstword $(RELEASES)) $(MODULES)
 
 lint-systems: ## compile weir for macOS, Windows and FreeBSD
-	$(GO) run ./tests/systems $(foreach system,darwin windows freebsd,$(system)/amd64 $(system)/arm64)
+	$(GO) run ./tests/systems $(LINT_TARGETS)
 
 lint: lint-console lint-api lint-all lint-new lint-systems ## all five, in all modules, tests included
 

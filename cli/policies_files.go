@@ -75,7 +75,7 @@ func (r *policyReader) add(name string, open func() (io.ReadCloser, error)) {
 		r.failed = append(r.failed, err)
 		return
 	}
-	defer f.Close() //nolint:errcheck // it is only read
+	defer f.Close()
 	text, err := textfile.ReadAll(f, r.maxBytes)
 	r.size += len(text)
 	if err == nil {

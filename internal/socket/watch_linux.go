@@ -43,7 +43,7 @@ func (s *epoll) Wait(ready []uintptr) []uintptr {
 	n := 0
 	_ = s.raw.Read(func(fd uintptr) bool { // it fails after Close
 		var err error = unix.EINTR
-		for err == unix.EINTR { //nolint:errorlint // a bare Errno
+		for err == unix.EINTR {
 			n, err = unix.EpollWait(int(fd), s.events[:], 0)
 		}
 		return n > 0

@@ -61,11 +61,11 @@ func TestJoinedFieldIsNamed(t *testing.T) {
 
 func TestDurations(t *testing.T) {
 	var n numbers
-	for text, want := range map[string]time.Duration{
+	for text, want := range map[string]int64{
 		"2.5": 2500, "2,5": 2500, "2.5 s": 2500, "2500ms": 2500, "2,500.0 ms": 2500, "0,250": 250, "1m30s": 90_000, "+3": 3000, "2.5e-1": 250,
 		"00:00:02.5": 2500, "1:02:03": 3_723_000, "00:02,5": 2500, "0.100, 0.200 : 0.300": 600, "0.100, -": 100, "2 seconds": 2000,
 	} {
-		if got, why := n.duration([]byte(text), time.Second); got != want*time.Millisecond || why != "" {
+		if got, why := n.duration([]byte(text), time.Second); got != time.Duration(want)*time.Millisecond || why != "" {
 			t.Errorf("%s: %v, %s", text, got, why)
 		}
 	}

@@ -147,7 +147,7 @@ func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Optio
 		UsageGaps:    usage.Gaps,
 		Certificates: certificates.Served,
 		ACMEFailure:  certificates.ACMEFailure,
-		Outcomes:     hub.Outcomes,
+		Outcomes:     gw.Outcomes,
 	})
 	alerts := alerting.New(p, alerting.Sources{
 		Conditions: rules.Conditions,

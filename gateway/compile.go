@@ -115,6 +115,7 @@ func (g *Gateway) compileVerifier(s *Snapshot, j *config.JWT, renewal bool) erro
 func (g *Gateway) compileRoute(s *Snapshot, c *config.Route, rule *route.Rule) (_ *Route, err error) {
 	r := &Route{Route: relay.Route{Conf: c, Metrics: g.hub.Route(c.Name)}, shaping: s.Shaping.ForRoute(c.Name),
 		mirror: s.Pools.Get(c.Mirror.Pool), fallback: s.Pools.Get(c.Fallback.Pool)}
+	r.judged = s.judgedCounter(c.Name, g.Snapshot())
 	if r.Transform, err = transform.Compile(c, s.Rules); err != nil {
 		return nil, err
 	}

@@ -269,6 +269,7 @@ func (g *Gateway) settle(x *exchange) {
 
 	// The seat goes first, so that a request which waits for this one in the cache finds it free.
 	visit.Leave(end)
+	works := x.showsRouteWorks()
 	cached := ""
 	if x.cache.Route != nil {
 		cached = x.cache.Close()
@@ -293,7 +294,11 @@ func (g *Gateway) settle(x *exchange) {
 		metrics.ObserveGRPC(out.Code.Number())
 		failed = failed || out.Code.ServerError()
 	}
-	if cause, counts := x.failure(); counts {
+	cause, counts := x.failure()
+	if x.Route != nil && (counts || works) {
+		x.Route.judged.Add(1)
+	}
+	if counts {
 		metrics.Fail(cause)
 		failed = true
 	}

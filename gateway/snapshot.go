@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"math/rand/v2"
+	"sync/atomic"
 
 	"weir/config"
 	"weir/gateway/cache"
@@ -33,6 +34,7 @@ type Snapshot struct {
 	cache     *cache.Cache // nil: no route has one
 	verifier  string       // the identity of Rules.Tokens
 	noRoute   *telemetry.Route
+	judged    map[string]*atomic.Uint64 // by route: see Gateway.Outcomes
 }
 
 // Discard frees a snapshot that will not be installed.
@@ -53,6 +55,8 @@ type Route struct {
 	priority         request.Priority
 	priorityFrom     *request.Dimension // nil: all requests have the route's
 	mirror, fallback *pool.Pool         // may be nil
+
+	judged *atomic.Uint64 // see Gateway.Outcomes
 }
 
 // Target is a pool of a route, with its share of the requests.

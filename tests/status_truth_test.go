@@ -77,6 +77,22 @@ routes:
 	w.ctl(t, "status --fail-on notice", 0, "All is well")
 }
 
+func TestRefusalsDoNotHideFailures(t *testing.T) {
+	t.Parallel()
+	up := serve(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusInternalServerError) })
+	w := startWeir(t, alertsConfig+`
+listeners: [{name: web, address: "@web"}]
+alerts: {after: 1s}
+pools: [{name: api, endpoints: [{address: "@up"}]}]
+routes: [{name: all, pool: api}]
+policies: [{name: plan, limit: 5, window: 24h}]
+`, map[string]string{"up": up.addr})
+	for range 150 {
+		fetch(t, "GET", w.url("/"), "")
+	}
+	eventually(t, 10*time.Second, "the route has an alert", w.alertsShow("route all failed 100 % of its last 5 requests"))
+}
+
 func TestBrokenKeyFileIsAProblem(t *testing.T) {
 	t.Parallel()
 	const keys = `{"keys":[{"kty":"OKP","crv":"Ed25519","x":"11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo"}]}`

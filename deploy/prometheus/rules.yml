@@ -23,8 +23,23 @@ groups:
         expr: |
           (sum by (route) (rate(weir_http_requests_total{code="5xx"}[3m])) or 0 * route:weir_http_requests:rate3m)
             / (route:weir_http_requests:rate3m > 0)
+      # Refusals have no route label. A route's are taken to be its errors that aren't failures, up to the number of all refusals.
+      - record: route:weir_refusals:rate3m
+        expr: |
+          clamp(
+            sum by (route) (
+              rate(weir_http_requests_total{code=~"4xx|5xx"}[3m])
+                or rate(weir_grpc_responses_total{code!="OK"}[3m])
+                or -rate(weir_http_failures_total[3m])),
+            0, scalar(sum(rate(weir_refusals_total{reason=~"limited|queue_full|queue_timeout|shed|unauthenticated|bad_request|too_large"}[3m])) or vector(0)))
+      # Refusals and cache hits say nothing about the application, so they are left out.
       - record: route:weir_http_failures:ratio_rate3m
-        expr: sum by (route) (rate(weir_http_failures_total[3m])) / (route:weir_http_requests:rate3m > 0)
+        expr: |
+          clamp_max(
+            sum by (route) (rate(weir_http_failures_total[3m]))
+              / (sum by (route) (rate(weir_http_requests_total[3m]) or -rate(weir_cache_requests_total{result=~"hit|stale"}[3m]))
+                - route:weir_refusals:rate3m > 0),
+            1)
       - record: pool:weir_upstream_duration_seconds:p99_3m
         expr: histogram_quantile(0.99, sum by (pool, le) (rate(weir_upstream_duration_seconds_bucket[3m])))
       - record: policy_mode:weir_limiter_refused:ratio_rate3m

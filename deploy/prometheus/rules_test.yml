@@ -213,6 +213,38 @@ tests:
           - exp_labels: {severity: critical, route: r}
             exp_annotations: {summary: "Over 5% of the requests or gRPC calls on route r fail."}
 
+  # Refusals and cache hits don't hide failures.
+  - interval: 1m
+    input_series:
+      - {series: 'weir_refusals_total{reason="limited"}', values: 0+1200x20}
+      - {series: 'weir_http_requests_total{route="http",code="4xx"}', values: 0+600x20}
+      - {series: 'weir_http_requests_total{route="http",code="5xx"}', values: 0+15x20}
+      - {series: 'weir_http_failures_total{route="http",reason="error_response"}', values: 0+15x20}
+      - {series: 'weir_http_requests_total{route="grpc",code="2xx"}', values: 0+615x20}
+      - {series: 'weir_grpc_responses_total{route="grpc",code="RESOURCE_EXHAUSTED"}', values: 0+600x20}
+      - {series: 'weir_grpc_responses_total{route="grpc",code="INTERNAL"}', values: 0+15x20}
+      - {series: 'weir_http_failures_total{route="grpc",reason="error_response"}', values: 0+15x20}
+      - {series: 'weir_http_requests_total{route="cached",code="2xx"}', values: 0+600x20}
+      - {series: 'weir_cache_requests_total{route="cached",result="hit"}', values: 0+600x20}
+      - {series: 'weir_http_requests_total{route="cached",code="5xx"}', values: 0+15x20}
+      - {series: 'weir_http_failures_total{route="cached",reason="error_response"}', values: 0+15x20}
+    promql_expr_test:
+      - expr: route:weir_http_failures:ratio_rate3m + 0
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{route="http"}', value: 1}
+          - {labels: '{route="grpc"}', value: 1}
+          - {labels: '{route="cached"}', value: 1}
+
+  # An application's own 404s are no refusals.
+  - interval: 1m
+    input_series:
+      - {series: 'weir_http_requests_total{route="r",code="4xx"}', values: 0+600x20}
+      - {series: 'weir_http_requests_total{route="r",code="5xx"}', values: 0+15x20}
+      - {series: 'weir_http_failures_total{route="r",reason="error_response"}', values: 0+15x20}
+    alert_rule_test:
+      - {alertname: WeirRouteFailing, eval_time: 15m}
+
   - interval: 1m
     input_series:
       - {series: 'weir_redis_data_losses_total{instance="a"}', values: 0x9 1x30}

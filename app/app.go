@@ -5,6 +5,7 @@
 package app
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"net/url"
@@ -107,7 +108,7 @@ func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Optio
 		Validate:   Validate,
 	})
 	store.SetApplier(a.config)
-	requests.RequireReady(a.config.Unready)
+	requests.RequireReady(func() string { return cmp.Or(a.config.Unready(), usage.Unready()) })
 
 	// What the gateway records and reports.
 	allSinks := new(sinks.Registry)

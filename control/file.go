@@ -29,6 +29,8 @@ type File struct {
 	err    atomic.Pointer[error]
 	unread error // why the records of an existing file are missing; set before the File is shared
 
+	displaced atomic.Pointer[error] // why a restart would not find the open file
+
 	mu      sync.Mutex // never held for longer than diskPatience
 	records []Record
 	grown   chan struct{} // closed by the next record
@@ -77,7 +79,10 @@ func (f *File) read(exists bool) (err error) {
 
 // Err returns why records do not reach the disk, or nil.
 func (f *File) Err() error {
-	if err := f.err.Load(); err != nil {
+	if err := f.err.Load(); err != nil && *err != nil {
+		return *err
+	}
+	if err := f.displaced.Load(); err != nil {
 		return *err
 	}
 	return nil
@@ -265,5 +270,6 @@ func (f *File) Close() error {
 	if f.closed.Store(true); f.disk == nil {
 		return nil
 	}
+	_, _ = f.disk.Renew() // for a file that was removed since watchFile last looked
 	return f.disk.Close()
 }

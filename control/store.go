@@ -41,6 +41,8 @@ type Store struct {
 	lost        atomic.Pointer[error]
 	replaceFile atomic.Bool // the file is to be moved away before the next write
 
+	beganMissing bool // the file had entries, and was gone at the start
+
 	life  context.Context
 	stop  context.CancelFunc
 	tasks sync.WaitGroup
@@ -63,6 +65,7 @@ func Open(o Options) *Store {
 		s.log = s.file
 	}
 	s.noticeLoss()
+	s.noticeMissing()
 	return s
 }
 
@@ -75,6 +78,7 @@ func (s *Store) Start() {
 		s.tasks.Go(func() { s.watchWrites(log) })
 	}
 	s.tasks.Go(s.save)
+	s.tasks.Go(s.watchFile)
 	s.tasks.Go(s.trimWhenDue)
 }
 
@@ -139,6 +143,7 @@ func (s *Store) save() {
 			s.options.Log.Warn("control.db is not written: changes made through the API are lost at a restart", "error", err)
 		}
 		s.file.flush() // after the warning, because a disk may hang
+		s.markUse(state)
 		if warned = failing; stopping {
 			return
 		}

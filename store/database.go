@@ -39,11 +39,14 @@ type database struct {
 	lost string // for messages: what moving the file away costs
 
 	newest int64 // the highest version that the caller reads, if it is above version
+	renews bool  // the file is written again if it is removed while open
 
 	mu     sync.Mutex
 	db     *bbolt.DB
 	file   *os.File // holds the lock
 	failed error    // why the file cannot be used any more
+
+	renewed bool // since the last call of renew
 }
 
 // open opens or creates the file and its directory.
@@ -183,11 +186,19 @@ func (s *database) guarded(f func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if p := recover(); p != nil {
-			s.failed = s.damaged(fmt.Errorf("%v", p))
+			s.failed = s.damaged(causeOf(p))
 			err = s.failed
 		}
 	}()
 	return f()
+}
+
+// causeOf describes a panic. One with an address is a fault in the memory map.
+func causeOf(panicked any) error {
+	if _, fault := panicked.(interface{ Addr() uintptr }); fault {
+		return errors.New("it was truncated while in use, or the disk cannot read it")
+	}
+	return fmt.Errorf("%v", panicked)
 }
 
 func (s *database) view(f func(*bbolt.Tx) error) error {
@@ -197,6 +208,9 @@ func (s *database) view(f func(*bbolt.Tx) error) error {
 // update runs f in a transaction, which is durable when it returns nil.
 func (s *database) update(f func(*bbolt.Tx) error) error {
 	return s.guarded(func() error {
+		if err := s.renewLocked(); err != nil {
+			return err
+		}
 		var id int
 		err := s.db.Update(func(tx *bbolt.Tx) error {
 			id = tx.ID()

@@ -31,7 +31,7 @@ type LogRecord struct {
 
 // OpenLog opens or creates a log, with the locking and checks of [Open]. lost tells the reader of an error what moving the file away costs.
 func OpenLog(path, lost string) (*Log, error) {
-	l := &Log{database{path: path, name: "log", lost: lost}}
+	l := &Log{database{path: path, name: "log", lost: lost, renews: true}}
 	if err := l.create(); err != nil {
 		return nil, err
 	}

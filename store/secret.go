@@ -37,8 +37,8 @@ func readSecret(path string) (secret [16]byte, err error) {
 		return secret, err
 	}
 	if !info.Mode().IsRegular() || info.Size() != int64(len(secret)) {
-		return secret, fmt.Errorf("%s is not a file of %d bytes: restore it, or remove it and %s and restart the gateway; %s",
-			path, len(secret), filepath.Join(filepath.Dir(path), fileName), lost)
+		return secret, fmt.Errorf("%s is not a file of %d bytes: restore it, or remove it and restart the gateway; "+
+			"that keeps the counts in %s, and the gateway says if anything else needs the old secret", path, len(secret), fileName)
 	}
 	b, err := os.ReadFile(path)
 	if err != nil {

@@ -39,7 +39,7 @@ func Open(dir string) (*Store, error) {
 		return nil, errors.New("open quota store: no directory given")
 	}
 	s := &Store{
-		database: database{path: filepath.Join(dir, fileName), name: "quota store", lost: lost},
+		database: database{path: filepath.Join(dir, fileName), name: "quota store", lost: lost, renews: true},
 		today:    func() int64 { return time.Now().Unix() / (24 * 3600) },
 		days:     map[policyID]int64{},
 		touched:  map[policyID]struct{}{},

@@ -196,3 +196,47 @@ func TestLostSecret(t *testing.T) {
 		}
 	}
 }
+
+func TestFilesRemovedWhileRunning(t *testing.T) {
+	t.Parallel()
+	w := startWeir(t, storedLimitsConfig, nil)
+	w.api("PUT", "/api/v1/policies/plan", fmt.Sprintf(monthlyQuota, "local"), 201)
+	w.answers(200)
+	noError(t, os.Remove(w.dataFile("quota.db")))
+	noError(t, os.Remove(w.dataFile("control.db")))
+	w.stop()
+	w.again().answers(429)
+}
+
+func TestMissingControlFile(t *testing.T) {
+	t.Parallel()
+	w := startWeir(t, storedLimitsConfig, nil)
+	w.api("PUT", "/api/v1/policies/plan", `{"limit": 1, "window": "1h"}`, 201)
+	w.stop()
+	noError(t, os.Remove(w.dataFile("control.db")))
+	w = w.again()
+	w.ctl(t, "status", 0, "control.db is missing", "weir control restore FILE")
+	w.ctl(t, "control accept", 0, "entries: 0")
+	eventually(t, 10*time.Second, "the warning ends", func() bool { return !w.statusShows("control.db is missing")() })
+}
+
+func TestLostSecretOfHashedPayers(t *testing.T) {
+	t.Parallel()
+	withUsage := func(keys string) string { return strings.Replace(storedLimitsConfig, "enabled: false", keys, 1) }
+	w := startWeir(t, withUsage("by: [api_key]"), nil)
+	w.answers(200)
+	eventually(t, 10*time.Second, "the secret is saved", func() bool {
+		_, err := os.Stat(w.dataFile("usage-key.sha256"))
+		return err == nil
+	})
+	w.stop()
+	noError(t, os.Rename(w.dataFile("secret"), w.dataFile("copy")))
+	w = w.againUnready(w.dataFile("secret"), "usage.hash_key")
+	w.stop()
+	noError(t, os.Rename(w.dataFile("copy"), w.dataFile("secret")))
+	w = w.again()
+	w.stop()
+	noError(t, os.Remove(w.dataFile("secret")))
+	w.writeConfig(withUsage("by: [api_key], hash_key: 0123456789abcdef"))
+	w.again().answers(200)
+}

@@ -1,6 +1,7 @@
 package quota
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -205,13 +206,28 @@ func (w *writer) ended() bool {
 	}
 }
 
+// renewFile has a store write its file again if that was removed, also while no count changes.
+func (w *writer) renewFile() error {
+	s, ok := w.store.(*store.Store)
+	if !ok {
+		return nil
+	}
+	return w.disk(func() error {
+		renewed, err := s.Renew()
+		if renewed {
+			w.log.Warn("quota.db was removed while in use, and has been written again: to reset the quotas, stop the gateway first")
+		}
+		return err
+	})
+}
+
 // save writes what has changed. After a failure the counts stay pending for the next call.
 func (w *writer) save() error {
 	if !w.active.Load() {
 		return nil
 	}
 	now := mono.Now()
-	err := errors.Join(w.saveRecords(), w.saveCounts())
+	err := cmp.Or(errors.Join(w.saveRecords(), w.saveCounts()), w.renewFile())
 	switch {
 	case err == nil && w.failing:
 		w.log.Info("quotas are being saved again")

@@ -176,7 +176,8 @@ func (s *sighting) gap() gap {
 	g.Requests = s.Requests
 	switch s.Kind {
 	case kindPayers:
-		g.cause = "usage.by, hash or hash_key was different (usage.by was [" + dimensions(s.Subject) + "])"
+		g.cause = "usage.by, hash or hash_key was different (usage.by was [" + dimensions(s.Subject) + "]), " +
+			"or the file secret in data_dir was lost"
 	case kindOverflow:
 		g.cause = "there were more payers than usage.payers, so some were counted as " + usage.Overflow
 	case kindOff:

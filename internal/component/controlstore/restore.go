@@ -105,14 +105,14 @@ func (s *Store) accept(c *api.Call, _ api.None) (v api.StoreReplaced, err error)
 	return s.replaced(c, done, peers), nil
 }
 
-// needsDecision returns nil if the store contradicts this gateway or a peer.
+// needsDecision returns nil if the store contradicts this gateway or a peer, or its file is missing.
 func (s *Store) needsDecision(ctx context.Context, peers []api.ControlGateway) error {
 	switch _, err := s.store.Sync(ctx); {
 	case errors.Is(err, control.ErrRewound), errors.Is(err, control.ErrRestoring):
 		return nil
 	case err != nil:
 		return err
-	case slices.ContainsFunc(peers, rewound):
+	case slices.ContainsFunc(peers, rewound), s.store.Missing() != nil:
 		return nil
 	}
 	return fmt.Errorf("%w: the control store is healthy, and no reachable gateway knows a change that it lacks", api.ErrConflict)

@@ -86,6 +86,9 @@ func (s *Store) view(c *api.Call, q api.ControlQuery) (api.ControlView, error) {
 	for _, g := range v.Gateways {
 		warnAbout(&v, g)
 	}
+	if err := s.store.Missing(); err != nil {
+		warn(&v, "%v", err)
+	}
 	for _, w := range s.tableWarnings() {
 		warn(&v, "control.postgres: %s", w)
 	}

@@ -16,7 +16,6 @@ import (
 	"weir/internal/component/sinks"
 	"weir/internal/postgres"
 	"weir/internal/proof"
-	"weir/store"
 	"weir/telemetry"
 	"weir/usage"
 	"weir/usage/books"
@@ -34,7 +33,7 @@ type Metering struct {
 	component.Base
 	process component.Process
 	gateway *gateway.Gateway
-	secret  [16]byte // the node's, which keys the hashes of billing accounts
+	hashKey *hashKey
 	zone    *time.Location
 
 	recorder *recorder.Recorder
@@ -46,9 +45,9 @@ type Metering struct {
 	biller   *billing.Biller
 }
 
-// New connects the meter to the journal and the usage store. It touches neither disk nor network.
+// New connects the meter to the journal and the usage store. It writes nothing, and uses no network.
 func New(p component.Process, gw *gateway.Gateway, f *fleet.Fleet, secret [16]byte, all *sinks.Registry) (*Metering, error) {
-	m := &Metering{process: p, gateway: gw, secret: secret, zone: p.Conf.Usage.Location()}
+	m := &Metering{process: p, gateway: gw, hashKey: newHashKey(p, secret), zone: p.Conf.Usage.Location()}
 	o, err := m.recorderOptions(p.Conf)
 	if err != nil {
 		return nil, err
@@ -58,6 +57,7 @@ func New(p component.Process, gw *gateway.Gateway, f *fleet.Fleet, secret [16]by
 	m.reader = report.NewReader(m.local(p.Conf), f)
 	m.callers = report.NewCallers(m.reader)
 	all.Add(m.recorder.Sinks)
+	all.AddWarnings(m.hashKey.warnings)
 	all.AddWarnings(m.recorder.Warnings)
 	all.AddWarnings(func() []string { return m.proof.Warnings(m.zone) })
 	m.upkeep = m.newUpkeep(f, all)
@@ -130,20 +130,7 @@ func (m *Metering) follow(conf *config.Config) {
 	if dir := m.process.Conf.Node.DataDir; u.Enabled && conf.Node.DataDir != dir {
 		m.process.Log.Warn("usage stays in the previous node.data_dir until a restart", "directory", dir)
 	}
-	if u.Enabled && u.HashKey == "" && len(conf.HashedPayers()) > 0 {
-		go m.keepHashKey(conf.Node.DataDir) // abandoned if the disk hangs
-	}
-}
-
-// keepHashKey saves the node's secret.
-func (m *Metering) keepHashKey(dir string) {
-	kept, err := store.Secret(dir, m.secret)
-	if err == nil && kept != m.secret {
-		err = fmt.Errorf("%s has the secret of another gateway", dir)
-	}
-	if err != nil {
-		m.process.Log.Error("hashed payers will get other names after a restart: set usage.hash_key", "error", err)
-	}
+	m.hashKey.follow(conf)
 }
 
 // Start implements component.Component.

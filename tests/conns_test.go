@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
 	"sync"
 	"testing"
 	"time"
@@ -187,17 +188,20 @@ routes: [{name: all, pool: up}]
 		})
 	}
 	wg.Wait()
-	each := int64(1 << 62)
+	each, most := int64(1<<62), int64(4<<10)
+	if os.Getenv("WEIR_ENGINE") == "fasthttp" { // its connections keep their goroutines
+		most = 16 << 10
+	}
 	for range 12 { // the collector gives back over some seconds
 		each = min(each, (w.rss()-before)/n)
-		if each <= 2500 {
+		if each <= most {
 			break
 		}
 		time.Sleep(500 * time.Millisecond)
 	}
 	t.Logf("%d bytes of resident memory per idle connection; %d upstream connections", each, u.open())
-	if each > 8<<10 {
-		t.Errorf("%d bytes per idle connection, want at most %d", each, 8<<10)
+	if each > most {
+		t.Errorf("%d bytes per idle connection, want at most %d", each, most)
 	}
 	if open := u.open(); open > 100 {
 		t.Errorf("%d idle clients hold %d upstream connections", n, open)

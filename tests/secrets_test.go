@@ -159,7 +159,7 @@ func TestNoOutputHasASecret(t *testing.T) {
 		t.Errorf("the silence does not match the alert's hash: %s", silence)
 	}
 	p.must("POST", "silences", `{"match":{"key":"PLANT-not-seen-yet"},"for":"1h"}`, asAdmin)
-	if resp, answer := p.call("POST", "/api/v1/silences", `{"match":{"key":"PLANT*"},"for":"1h"}`, asAdmin, asJSON); resp.StatusCode != 422 {
+	if resp, answer := p.call("POST", "/api/v1/silences", `{"match":{"key":"PLANT*"},"for":"1h"}`, asAdmin, asJSON); resp.StatusCode != 400 {
 		t.Errorf("a silence for the start of a secret: %d %s", resp.StatusCode, answer)
 	}
 	p.must("PUT", "planned-events/sale", `{"until":"2100-01-01T00:00:00Z","tenant":"PLANT-1+mail.test"}`, asAdmin)

@@ -297,6 +297,7 @@ func (x *Exchange) Fault(err error) verdict.Verdict {
 	switch fault, malformed := errors.AsType[http1.Fault](err); {
 	case fault == http1.BodyTooLarge:
 		v.Reason = verdict.TooLarge
+		v.Detail += " of " + config.Size(x.body.Max).String()
 	case malformed:
 		v.Reason = verdict.BadRequest
 	case err == ErrSilent, err == ErrTooSlow:

@@ -2,6 +2,7 @@ package client
 
 import (
 	"errors"
+	"fmt"
 	"net/http"
 	"os"
 
@@ -40,6 +41,7 @@ func (x *Exchange) reject(err error) bool {
 		v.Reason, v.Status = verdict.TooLarge, http.StatusRequestURITooLong
 	case fault.TooLarge():
 		v.Reason, v.Status = verdict.TooLarge, http.StatusRequestHeaderFieldsTooLarge
+		v.Detail += fmt.Sprintf(": the limit is %v and %d fields", x.Listener.Limits.HeaderBytes, x.Listener.Limits.Headers)
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		v.Reason, v.Detail = verdict.RequestTimeout, "the header did not arrive in time"
 	case !malformed:

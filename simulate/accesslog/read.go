@@ -96,6 +96,9 @@ func (r *reader) stream(name string, packed io.Reader) error {
 		text = bufio.NewReaderSize(&unwrapped{from: r.buffer, unwrap: unwrap}, bufferSize)
 		head, _ = text.Peek(bufferSize) // salvage keeps the error
 	}
+	if err == nil && len(head) == bufferSize && bytes.IndexByte(head, '\n') < 0 {
+		err = errors.New("the first line is longer than the limit of 1 MiB")
+	}
 	var f *Format
 	if err == nil {
 		f, err = detect(linesOf(head), r.options)

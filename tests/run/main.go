@@ -21,7 +21,7 @@ import (
 const (
 	longTests       = `^Test(Long|Fleet|Overload|Fair|Priorities|Bandwidth|Accuracy|Flood|ManyPolicies)`
 	installTests    = `^TestInstall`
-	connectionTests = `^Test(Wire|Connection|Idle|Descriptors|S(low|teady)Clients|Streams|ClientGone|Tunnel|Shutdown|Reload|Refused|Malformed|Pauses|` +
+	connectionTests = `^Test(Wire|Connection|Idle|Descriptors|S(low|teady)Clients|Streams|ClientGone|Tunnel|Shutdown|Reload|RefusedUpload|Malformed|Pauses|` +
 		`SlowReaders|SilentUpload|ProxyProtocol|ALPN)`
 	smokeTests = `^Test(Wire|Routes|Limited|Admin|PolicyAPI|CacheHit|Tunnel|ALPN|JWT)$`
 )

@@ -73,7 +73,7 @@ test-engines: deps ## the connection tests with engine: fasthttp, and the quick 
 	@$(SUITES) engines
 
 soak-sockets: ## raw sockets that pipeline, abort and idle, against both engines (SOAK=10m)
-	SOAK=$(or $(SOAK),10m) $(GO) test -pgo=off ./tests -run '^TestLongRawSockets$$' -count 1 -timeout 0 -v
+	SOAK=$(or $(SOAK),10m) $(GO) test ./tests -run '^TestLongRawSockets$$' -count 1 -timeout 0 -v
 
 test-long: deps ## long simulations and measurements: fleets, overload, accuracy, bandwidth
 	@$(SUITES) long
@@ -178,7 +178,7 @@ structure: ## files that a request enters, rings of files, lines of code (CHECKO
 	@$(GO) run ./tests/structure "$(CHECKOUT)"
 
 # With the profile, each tool would analyze every dependency twice.
-lint-api lint-all lint-new fuzz: export GOFLAGS := -pgo=off $(shell $(GO) env GOFLAGS 2>/dev/null)
+lint-api lint-all lint-new fuzz soak-sockets: export GOFLAGS := -pgo=off $(shell $(GO) env GOFLAGS 2>/dev/null)
 
 console/node_modules: console/package-lock.json
 	@command -v npm >/dev/null || { echo "checking the console needs Node.js and npm: run make deps" >&2; exit 1; }

@@ -11,7 +11,7 @@ import (
 func TestFailedReloadIsOneRow(t *testing.T) {
 	admin, _ := script(t, map[string][]string{"GET " + api.ListChanges.Path(): {`200 [{"action":"reload","result":"failed","detail":"two\nlines\u001b"}]`}})
 	out, err := weir("changes", "--admin", admin)
-	if err != nil || !strings.Contains(out, "NOTE\n- ") || !strings.HasSuffix(out, "reload (failed)  two lines  -\n") {
+	if err != nil || !strings.Contains(out, "NOTE\n- ") || !strings.HasSuffix(out, "reload (failed)  two lines\\u001b  -\n") {
 		t.Errorf("%q, %v", out, err)
 	}
 }

@@ -87,7 +87,10 @@ func (r redactor) query(target string) string {
 
 // called hides the user and the query of a URL or path that weir calls.
 func (r redactor) called(target string) string {
-	target = urlUserInfo.ReplaceAllStringFunc(r.written(target), func(user string) string {
+	if written := r.written(target); variable.FindString(written) != written { // a variable for the whole only says where it is
+		target = written
+	}
+	target = urlUserInfo.ReplaceAllStringFunc(target, func(user string) string {
 		return "://" + r.hide(strings.Trim(user, ":/@")) + "@"
 	})
 	if before, query, ok := strings.Cut(target, "?"); ok {

@@ -153,6 +153,9 @@ func TestTagsAndViolations(t *testing.T) {
 }
 
 func TestChargeDoesNotAllocate(t *testing.T) {
+	if raceEnabled {
+		t.Skip("the race detector empties pools")
+	}
 	g := newRegistry(t, callersYAML)
 	c := &call{method: "GET", path: "/", fields: map[string]string{"x-tenant": "a", "x-user": "u", "x-token": "s"}}
 	r, b, h := c.request(g), new(Bill), new(http1.Head)

@@ -70,7 +70,7 @@ func TestTimeouts(t *testing.T) {
 }
 
 func TestFarewellIsSpread(t *testing.T) {
-	for n, spread := range map[int]time.Duration{500: time.Second, 5000: 4 * time.Second} {
+	for n, spread := range map[int]time.Duration{500: time.Second, 5000: 1500 * time.Millisecond} {
 		synctest.Test(t, func(t *testing.T) {
 			var r Registry
 			nc, _ := net.Pipe()
@@ -83,7 +83,8 @@ func TestFarewellIsSpread(t *testing.T) {
 			r.Farewell(func(p Place) bool { return p.Route == "" }, 10*time.Second, Reload)
 			slices.SortFunc(all, func(a, b *Feed) int { return int(a.leaveAt - b.leaveAt) })
 			first, last := all[0].leaveAt.Sub(now), all[n-1].leaveAt.Sub(now)
-			if first < 5*time.Second || last > 5*time.Second+spread || last-first < spread*9/10 {
+			const from = 7500 * time.Millisecond
+			if first < from || last > from+spread || last-first < spread*9/10 {
 				t.Errorf("%d feeds end from %v to %v", n, first, last)
 			}
 			if _, err := c.Read(make([]byte, 1)); all[0].Ended(err) != Reload || stays.Ended(err) != NotEnded {

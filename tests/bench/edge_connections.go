@@ -130,7 +130,7 @@ func idleBytes(l *leg, conf *cryptotls.Config) (float64, error) {
 				return 0, err
 			}
 		}
-		time.Sleep(idleSettles) //nolint:forbidigo // the collector gives memory back meanwhile
+		time.Sleep(idleSettles) // the collector gives memory back meanwhile
 		return residentMiB(l.server.pid())
 	}
 	const warm = 100

@@ -28,7 +28,7 @@ func runH3load(ctx context.Context, address string, d time.Duration) error {
 			TLSClientConfig:    &cryptotls.Config{InsecureSkipVerify: true, ServerName: "api.example.com"},
 			DisableCompression: true,
 		}
-		defer conn.Close()
+		defer func() { _ = conn.Close() }() // the load is over
 		for s := range h2Streams {
 			failure := &failures[c*h2Streams+s]
 			all.Go(func() {

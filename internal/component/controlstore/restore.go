@@ -113,7 +113,7 @@ func (s *Store) needsDecision(ctx context.Context, peers []api.ControlGateway) e
 	case err != nil:
 		return err
 	case slices.ContainsFunc(peers, rewound), s.store.Missing() != nil:
-		return nil
+		return nil //nolint:nilerr // a missing file is what the operator decides on
 	}
 	return fmt.Errorf("%w: the control store is healthy, and no reachable gateway knows a change that it lacks", api.ErrConflict)
 }

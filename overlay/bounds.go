@@ -47,12 +47,13 @@ func (l *Layer) rejectSurplus(keys []string) []string {
 // without a bound the work would grow with the square of the entries. The unit is one policy in force.
 type effort int
 
+const maxEffort effort = 100_000_000 // enough for maxPolicies of which every other one is a misfit
+
 const (
-	maxEffort    effort = 100_000_000 // enough for maxPolicies of which every other one is a misfit
-	switchEffort        = 200         // an attempt decodes all switches again
-	listEffort          = 10          // and lists all entries
-	trialEffort         = 1000        // a trial compiles a policy
-	largeTrial          = 5000        // policies; smaller trials are free, so that a failing disk doesn't use up the effort
+	switchEffort = 200  // an attempt decodes all switches again
+	listEffort   = 10   // and lists all entries
+	trialEffort  = 1000 // a trial compiles a policy
+	largeTrial   = 5000 // policies; smaller trials are free, so that a failing disk doesn't use up the effort
 )
 
 // spend charges a failed attempt with some entries, and reports whether further ones are allowed.

@@ -161,11 +161,11 @@ func measure(ctx context.Context, opt *options, sc scenario) (*table, error) {
 	load := sc.load
 	if load == nil {
 		load = func(ctx context.Context, opt *options, l *leg, d time.Duration) (wrkResult, error) {
-			scheme := "http://"
-			if sc.settings.TLS {
-				scheme = "https://"
+			url := "http://" + l.address
+			if sc.settings.TLS { // wrk sends the host as the server name, even an address
+				url = "https://" + strings.Replace(l.address, "127.0.0.1", "localhost", 1)
 			}
-			return runWrk(ctx, opt.loadCore, scheme+l.address+requestPath, opt.conns, d, script)
+			return runWrk(ctx, opt.loadCore, url+requestPath, opt.conns, d, script)
 		}
 	}
 	t := &table{name: sc.name, about: sc.about, peer: sc.peer}

@@ -12,7 +12,7 @@ import (
 	"weir/tls"
 )
 
-// channel carries one exchange at a time: it is an HTTP/1 connection or a stream of HTTP/2 or HTTP/3. One goroutine serves it.
+// channel is an HTTP/1 connection, an HTTP/2 stream or an HTTP/3 stream. One goroutine serves it, one exchange at a time.
 // The atomics are for sweeps and drains.
 type channel struct {
 	conn.Conn

@@ -75,7 +75,9 @@ func (s *Server) serveStream(sess *session, c *channel) {
 		return
 	}
 	st.Renew()
-	c.nc, c.listener, c.config = sess.nc, sess.listener, nil
+	c.nc = sess.nc
+	c.listener = sess.listener
+	c.config = nil
 	c.number++
 	c.enter(phaseActive)
 	s.add(c)

@@ -22,7 +22,8 @@ func (x *Exchange) flush(trailers *http1.Head) error { return x.flushWith(nil, t
 
 // flushWith is flush with a piece that follows, which only HTTP/1 takes.
 func (x *Exchange) flushWith(piece []byte, trailers *http1.Head) error {
-	w, now, n := &x.watch, mono.Now(), int64(max(1, len(x.out)+len(piece)))
+	w, now := &x.watch, mono.Now()
+	n := int64(max(1, len(x.out)+len(piece)))
 	if sent := x.ch.WriteNow(x.out, piece); sent > 0 {
 		var unsent []byte
 		unsent, piece = conn.Skip(x.out, piece, sent)
@@ -89,7 +90,8 @@ func (x *Exchange) lookAtReader() {
 			moved = max(moved, acked-w.acked)
 		}
 	}
-	w.looked, w.acked, w.framed = true, acked, framed
+	w.looked = true
+	w.acked, w.framed = acked, framed
 	w.early += moved
 	if left := x.chargeReaderLocked(moved); left > 0 {
 		w.timer.Reset(min(left, lookAtWrite))
@@ -102,7 +104,8 @@ func (x *Exchange) chargeReaderLocked(n int64) time.Duration {
 	waited := now.Sub(w.charged)
 	w.charged = now
 	w.spend(waited, n)
-	if w.lag += waited; w.lag >= slowReader && x.OnSlowReader != nil {
+	w.lag += waited
+	if w.lag >= slowReader && x.OnSlowReader != nil {
 		x.OnSlowReader(now) // under the lock on purpose: it keeps the owner inside flush
 	}
 	left, why := w.left()

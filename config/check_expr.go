@@ -33,7 +33,7 @@ const maxDimensions = 58
 
 // checkDimensions checks names and sources, and makes the names known.
 func (k *checker) checkDimensions() {
-	for _, name := range BuiltinDimensions {
+	for _, name := range slices.Concat(BuiltinDimensions, k.c.CallerDimensions()) {
 		k.known.dimensions.add(name)
 	}
 	first, own := map[string]int{}, 0

@@ -22,6 +22,8 @@ type Config struct {
 	Pools           []Pool        `yaml:"pools" doc:"sets of endpoints that answer requests"`
 	Routes          []Route       `yaml:"routes" doc:"which request goes where; the first match in file order wins"`
 	Policies        []Policy      `yaml:"policies" doc:"limits"`
+	Plans           []Plan        `yaml:"plans" sparse:"view" doc:"what customers may use, and what that costs"`
+	Customers       []Customer    `yaml:"customers" sparse:"view" doc:"customers and their API keys, besides those made through the API"`
 	Backpressure    *Backpressure `yaml:"backpressure" doc:"queues, shedding and adaptive concurrency. Without it, connections.max limits concurrency, queues order by priority only, and nothing is shed"`
 	Shaping         []Shaping     `yaml:"shaping" doc:"bandwidth per flow"`
 	Switches        []Switch      `yaml:"switches" doc:"feature toggles of your applications; endpoints get those that are on in Weir-Switches"`

@@ -39,6 +39,12 @@ type PriceOverride struct {
 	Tiers    []Tier `yaml:"tiers" json:"tiers,omitempty" doc:"instead of the price's own price or tiers"`
 }
 
+// Fee is what a plan costs each month.
+type Fee struct {
+	Amount   string `yaml:"amount" json:"amount" required:"true" doc:"a decimal such as 49 or 9.90"`
+	Currency string `yaml:"currency" json:"currency" required:"true" doc:"ISO 4217 code, such as EUR"`
+}
+
 // Invoices is the text around the amounts of an invoice in HTML.
 type Invoices struct {
 	Seller string `yaml:"seller" doc:"your name, address and tax number, on as many lines as you like; at most 4 KiB"`

@@ -127,6 +127,8 @@ type Route struct {
 	Stream   Stream        `yaml:"stream" doc:"time limits for WebSockets, other tunnels, event streams and responses of unknown length"`
 	Body     *Size         `yaml:"body" min:"0" doc:"request body limit, instead of the listener's; 0 is unlimited"`
 
+	Auth *RouteAuth `yaml:"auth" sparse:"view" doc:"how callers prove who they are; without it, the route is open to all"`
+
 	BodyMinRate *Size     `yaml:"body_min_rate" min:"0" doc:"instead of the listener's limits.body_min_rate"`
 	BodyGrace   *Duration `yaml:"body_grace" min:"1s" max:"1h" words:"auto=0" doc:"instead of the listener's limits.body_grace"`
 	BodyTimeout *Duration `yaml:"body_timeout" min:"10ms" max:"24h" words:"auto=0" doc:"instead of the listener's limits.body_timeout"`

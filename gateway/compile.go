@@ -191,6 +191,7 @@ func (g *Gateway) Install(s *Snapshot) {
 		g.log.Error("BUG: a shaping rule passed validation and cannot be changed", "error", err)
 	}
 	g.Cache.Install(s.cache, s.Conf)
+	g.installCustomers(s.Conf)
 	if old := g.Snapshot(); old == nil || old.Rules.Tokens != s.Rules.Tokens {
 		g.stopKeys()
 		if s.Rules.Tokens != nil {

@@ -27,6 +27,7 @@ import (
 	"weir/gateway/recode"
 	"weir/gateway/tunnel"
 	"weir/gateway/verdict"
+	"weir/internal/customer"
 	"weir/internal/h3"
 	"weir/internal/mono"
 	"weir/limiter"
@@ -54,15 +55,16 @@ type Options struct {
 // Gateway serves requests. It is safe for concurrent use.
 type Gateway struct {
 	// The state that outlives a reload.
-	Policies *policy.Registry
-	Pools    *pool.Registry
-	Cache    *caching.Registry
-	Traces   *otlp.Exporter
-	Needs    predict.Memory
-	shaping  pace.Registry
-	tunnels  tunnel.Registry
-	recoding recode.Memory
-	clients  *client.Server
+	Customers *customer.Directory
+	Policies  *policy.Registry
+	Pools     *pool.Registry
+	Cache     *caching.Registry
+	Traces    *otlp.Exporter
+	Needs     predict.Memory
+	shaping   pace.Registry
+	tunnels   tunnel.Registry
+	recoding  recode.Memory
+	clients   *client.Server
 
 	snapshot atomic.Pointer[Snapshot]
 	access   atomic.Pointer[telemetry.AccessLog]
@@ -82,6 +84,7 @@ type Gateway struct {
 func New(o Options) *Gateway {
 	g := &Gateway{hub: o.Hub, log: o.Log, http01: o.HTTP01, ownUsage: o.OwnUsage, hasher: limiter.NewHasher(o.Secret), stopKeys: func() {},
 		Policies: policy.NewRegistry(o.Hub, o.Log, o.Fleet), Pools: pool.NewRegistry(o.Hub, o.Log, new(conn.FloodLog), o.Resolve), Cache: caching.NewRegistry()}
+	g.Customers = new(customer.Directory)
 	g.clients = client.New(client.Options{Serve: g.handle, Hub: o.Hub, Log: o.Log})
 	g.Policies.HashKey = string(o.Secret[:])
 	g.Policies.Counts.SetHome(g.hasher.Sum([]byte("home")).Lo)

@@ -65,7 +65,11 @@ func (g *Gateway) serve(x *exchange) (v verdict.Verdict) {
 	}
 
 	// Which route? A CORS preflight ends here, before it needs a token or costs anything. (package route)
-	if x.Match, v = x.snapshot.Match(req); !x.Preflight && (x.Route == nil || !x.Route.Conf.Usage) {
+	x.Match, v = x.snapshot.Match(req)
+	if !v.Refuses() && !x.Preflight && x.Route.Conf.Auth != nil {
+		v = g.prove(req)
+	}
+	if !x.Preflight && (x.Route == nil || !x.Route.Conf.Usage) {
 		x.bill.Open(x.snapshot.Policies, req)
 	}
 	if v.Refuses() {

@@ -62,6 +62,7 @@ type Facts struct {
 
 	// Set by the pipeline.
 	Route    string // "" until it is known
+	Caller   Caller
 	Priority Priority
 
 	host, path string
@@ -265,6 +266,12 @@ func (r *Request) Value(d *Dimension) (v string) {
 		if r.Authenticate(); r.token.claims != nil {
 			v, _ = r.token.claims.Claim(d.arg)
 		}
+	case fromCustomer:
+		v = r.Caller.Name
+	case fromPlan:
+		v = r.Caller.Plan
+	case fromKeyID:
+		v = r.Caller.KeyID
 	case fromExpr:
 		var err error
 		if v, err = d.prog.String(r); err != nil {

@@ -60,10 +60,15 @@ const (
 	fromExpr
 	fromKey // the caller's name in a check
 	fromJWT
+	fromCustomer
+	fromPlan
+	fromKeyID
 )
 
 var sources = map[string]source{"client_ip": fromClientIP, "header": fromHeader, "cookie": fromCookie, "query": fromQuery, "cert": fromCertCN,
 	"host": fromHost, "path": fromPath, "method": fromMethod, "route": fromRoute, "expr": fromExpr, "jwt": fromJWT}
+
+var callerSources = map[string]source{"customer": fromCustomer, "plan": fromPlan, "key_id": fromKeyID}
 
 // Dimension is a named property of a request.
 type Dimension struct {
@@ -85,6 +90,9 @@ func NewRules(c *config.Config, hasher limiter.Hasher, errs *telemetry.Counter) 
 			{Name: "method", from: fromMethod}, {Name: "route", from: fromRoute}}}
 	if !slices.ContainsFunc(c.Dimensions, func(d config.Dimension) bool { return d.Name == "key" }) {
 		s.Dimensions = append(s.Dimensions, Dimension{Name: "key", from: fromKey})
+	}
+	for _, name := range c.CallerDimensions() {
+		s.Dimensions = append(s.Dimensions, Dimension{Name: name, from: callerSources[name]})
 	}
 	builtIn := len(s.Dimensions)
 	if builtIn+len(c.Dimensions) > maxDimensions {

@@ -100,6 +100,7 @@ func check(c *Config, root *yaml.Node, faults *faultList) {
 	k.checkInflux()
 	k.checkControl()
 	k.checkUsage()
+	k.checkCustomers()
 	k.checkAnalytics()
 	k.checkBilling()
 	k.checkTracing()

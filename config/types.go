@@ -74,7 +74,7 @@ type Admin struct {
 type Token struct {
 	Name  string `yaml:"name" required:"true" doc:"unique; shown in the audit log"`
 	Token Secret `yaml:"token" required:"true" doc:"at least 16 characters: ${VAR} or file:/path"`
-	Role  string `yaml:"role" default:"viewer" enum:"admin,checker,viewer,metrics" doc:"metrics can only read /metrics; viewer can only read; checker can also spend through POST /api/v1/check; admin can make changes"`
+	Role  string `yaml:"role" default:"viewer" enum:"admin,checker,viewer,metrics,customers" doc:"metrics can only read /metrics; customers can only manage customers and their keys; viewer can only read; checker can also spend through POST /api/v1/check; admin can make changes"`
 }
 
 // Listener is an address that takes requests.

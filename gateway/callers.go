@@ -3,7 +3,6 @@ package gateway
 import (
 	"time"
 
-	"weir/config"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
 	"weir/internal/customer"
@@ -18,17 +17,4 @@ func (g *Gateway) prove(req *request.Request) verdict.Verdict {
 	}
 	req.Caller = request.Caller{Name: key.Customer.Name, Customer: key.Customer, Plan: key.Customer.Plan, KeyID: key.ID}
 	return verdict.Verdict{}
-}
-
-// installCustomers gives the directory the customers of the file.
-func (g *Gateway) installCustomers(c *config.Config) {
-	all := map[*customer.Customer][]string{}
-	for _, listed := range c.Customers {
-		var hashes []string
-		for _, key := range listed.Keys {
-			hashes = append(hashes, key.SHA256)
-		}
-		all[&customer.Customer{Name: listed.Name, Plan: listed.Plan}] = hashes
-	}
-	g.Customers.Replace(all)
 }

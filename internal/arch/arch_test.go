@@ -47,6 +47,8 @@ var floors = map[string][]string{
 	"internal/h3":        {"internal/h2", "internal/http1", "github.com/quic-go"},
 	"internal/h2/h2test": {"golang.org/x/net"},
 
+	"internal/customer": {},
+
 	"internal/credential":  {},
 	"internal/printable":   {},
 	"internal/packed":      {},

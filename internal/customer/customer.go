@@ -1,15 +1,23 @@
 // Package customer knows a gateway's customers and their API keys. It does no I/O and reads no clock.
 package customer
 
-import "time"
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+)
 
 // Customer is somebody who calls the API and pays for it. It is immutable: a change makes a new value.
 type Customer struct {
 	Name      string
 	Plan      string // "": none
 	Suspended bool
+	Deleted   bool     // only Billable yields such a customer
 	Limits    []Limit  // its own, which come before the plan's
-	History   []Period // oldest first; empty if the plan has never been another
+	History   []Period // oldest first; empty for a customer of the file that has no dates
 }
 
 // Limit is a customer's own limit for one policy.
@@ -24,4 +32,49 @@ type Limit struct {
 type Period struct {
 	From time.Time
 	Plan string // "": none, or the customer was deleted
+}
+
+// Limits on names, in bytes.
+const (
+	MaxName  = 128
+	maxScope = 128
+)
+
+// MaxScopes bounds the scopes of a key.
+const MaxScopes = 64
+
+// CheckName returns an error unless name can be a customer's. It allows what tokens and certificates use as ids.
+func CheckName(name string) error {
+	allowed := func(r rune) bool {
+		return unicode.In(r, unicode.Letter, unicode.Number, unicode.Mark) || strings.ContainsRune("_.-@+|:/=~#&',() ", r)
+	}
+	first, _ := utf8.DecodeRuneInString(name)
+	switch {
+	case name == "":
+		return errors.New("the customer's name is missing")
+	case len(name) > MaxName:
+		return fmt.Errorf("the name %.40q… has %d bytes, and the limit is %d", name, len(name), MaxName)
+	case strings.ContainsFunc(name, func(r rune) bool { return !allowed(r) }):
+		return fmt.Errorf("%+q is no customer's name: write letters, digits, spaces and _ . - @ + | : / = ~ # & ' , ( )", name)
+	case !unicode.In(first, unicode.Letter, unicode.Number) && first != '_' && first != '-', strings.HasSuffix(name, " "):
+		return fmt.Errorf("%q is no customer's name: begin with a letter, a digit, _ or -, and end without a space", name)
+	case strings.HasPrefix(name, "weir:"):
+		return fmt.Errorf("%q is no customer's name: weir: begins the names that usage reports keep for themselves", name)
+	}
+	return nil
+}
+
+// CheckScopes returns an error unless a key can have these scopes. They have the form of OAuth scopes, without commas.
+func CheckScopes(scopes []string) error {
+	if len(scopes) > MaxScopes {
+		return fmt.Errorf("%d scopes are too many: the limit is %d", len(scopes), MaxScopes)
+	}
+	unfit := func(r rune) bool { return r <= ' ' || r > '~' || strings.ContainsRune(`"\,`, r) }
+	for _, scope := range scopes {
+		if scope == "" || len(scope) > maxScope || strings.ContainsFunc(scope, unfit) {
+			return fmt.Errorf("%.40q is no scope: write 1 to %d ASCII characters without spaces, commas or quotes, such as orders:read",
+				scope, maxScope)
+		}
+	}
+	return nil
 }

@@ -1,10 +1,11 @@
 package customer
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
+	"crypto/subtle"
 	"iter"
 	"maps"
+	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -27,52 +28,202 @@ const (
 	Revoked
 )
 
-// Directory finds customers by name and by key. The zero value is empty. It is safe for concurrent use, and reading allocates nothing.
+// Directory finds customers by name and by key. The zero value is empty. It is safe for concurrent use, and a look-up allocates nothing.
+//
+// It has two sources, the file and the control store. Of two customers with one name, the file's applies. Of two keys with one id,
+// the store's applies, so that a key of the file can be revoked at once. A key of either source may belong to a customer of the other.
 type Directory struct {
-	tables atomic.Pointer[tables]
+	stored [shards]shard
+	listed atomic.Pointer[map[number]*key] // the file's keys
+
+	incomplete atomic.Bool
+
+	// writing is held by each change. It guards the accounts' stored and keys, and file. No request waits for it.
+	writing sync.Mutex
+	file    map[string]*Customer
+
+	mu       sync.RWMutex // changes of these also hold writing
+	accounts map[string]*account
+	plans    map[string]int
 }
 
-type tables struct {
-	customers map[string]*Customer
-	keys      map[[sha256.Size]byte]Key
+// shards spreads the requests of many cores over several locks.
+const shards = 64
+
+type shard struct {
+	mu   sync.RWMutex
+	keys map[number]*key
+	_    [32]byte // fills the cache line
 }
 
-// Replace sets the customers, each with the SHA-256 hashes of its keys in hexadecimal.
-func (d *Directory) Replace(all map[*Customer][]string) {
-	t := &tables{customers: map[string]*Customer{}, keys: map[[sha256.Size]byte]Key{}}
-	for c, hashes := range all {
-		t.customers[c.Name] = c
-		for _, text := range hashes {
-			if hash, err := hex.DecodeString(text); err == nil && len(hash) == sha256.Size {
-				t.keys[[sha256.Size]byte(hash)] = Key{ID: text[:12], Customer: c}
-			}
-		}
-	}
-	d.tables.Store(t)
+// account is what the directory has under a customer's name. Keys point to it, so a change of the customer leaves them alone.
+type account struct {
+	name   string
+	active atomic.Pointer[Customer] // the file's, or else stored; nil if only keys name it
+	stored *Customer
+	keys   []*key // of both sources
 }
 
-// Verify looks up a key as a client sent it. Key is set unless the result is Unknown.
+// key is immutable, except for used and position.
+type key struct {
+	hash     Hash
+	id       string
+	owner    *account
+	terms    *terms
+	used     atomic.Uint32 // Unix time of the last use; 0: never
+	position int32         // in owner.keys
+}
+
+// terms are apart from key, because most keys have none and can share noTerms.
+type terms struct {
+	scopes  []string
+	expires time.Time
+	revoked bool
+}
+
+var noTerms terms
+
+// Verify looks up a key as a client sent it, and notes the use of a valid one. Key is set unless the result is Unknown.
+// The key of a suspended customer is Valid.
 func (d *Directory) Verify(secret string, now time.Time) (Key, Result) {
-	if t := d.tables.Load(); t != nil {
-		if k, ok := t.keys[sha256.Sum256([]byte(secret))]; ok {
-			return k, Valid
-		}
+	k, found, result := d.judge(secret, now)
+	if result == Valid {
+		k.noteUse(uint32(now.Unix()))
 	}
-	return Key{}, Unknown
+	return found, result
+}
+
+// Peek is Verify for a question about a key, such as weir explain. It notes no use.
+func (d *Directory) Peek(secret string, now time.Time) (Key, Result) {
+	_, found, result := d.judge(secret, now)
+	return found, result
+}
+
+func (d *Directory) judge(secret string, now time.Time) (*key, Key, Result) {
+	hash := HashOf(secret)
+	k := d.find(numberAt(hash[:]))
+	if k == nil || secret == "" || subtle.ConstantTimeCompare(hash[:], k.hash[:]) == 0 {
+		return nil, Key{}, Unknown
+	}
+	found := Key{ID: k.id, Customer: k.owner.active.Load(), Scopes: k.terms.scopes}
+	switch {
+	case found.Customer == nil:
+		return nil, Key{}, Unknown
+	case k.terms.revoked, found.Customer.Deleted:
+		return k, found, Revoked
+	case !k.terms.expires.IsZero() && !now.Before(k.terms.expires):
+		return k, found, Expired
+	}
+	return k, found, Valid
+}
+
+// find returns the key that applies under an id, or nil.
+func (d *Directory) find(n number) *key {
+	s := &d.stored[n%shards]
+	s.mu.RLock()
+	k := s.keys[n]
+	s.mu.RUnlock()
+	if k != nil {
+		return k
+	}
+	return d.fileKeys()[n]
+}
+
+func (d *Directory) fileKeys() map[number]*key {
+	if listed := d.listed.Load(); listed != nil {
+		return *listed
+	}
+	return nil
 }
 
 // Customer returns the customer of that name, or nil if there is none or it was deleted.
 func (d *Directory) Customer(name string) *Customer {
-	if t := d.tables.Load(); t != nil {
-		return t.customers[name]
+	d.mu.RLock()
+	a := d.accounts[name]
+	d.mu.RUnlock()
+	if a == nil {
+		return nil
+	}
+	if c := a.active.Load(); c != nil && !c.Deleted {
+		return c
 	}
 	return nil
 }
 
 // Billable yields every customer that may owe something, in no order. That includes deleted ones, whose last period has no plan.
 func (d *Directory) Billable() iter.Seq[*Customer] {
-	if t := d.tables.Load(); t != nil {
-		return maps.Values(t.customers)
+	d.writing.Lock()
+	defer d.writing.Unlock()
+	all := make([]*Customer, 0, len(d.accounts))
+	for _, a := range d.accounts {
+		if c := a.active.Load(); c != nil {
+			all = append(all, c)
+		}
 	}
-	return func(func(*Customer) bool) {}
+	return slices.Values(all)
+}
+
+// Plans returns how many customers have each plan. "" counts those without one. Its cost grows only with the plans.
+func (d *Directory) Plans() map[string]int {
+	d.mu.RLock()
+	defer d.mu.RUnlock()
+	return maps.Clone(d.plans)
+}
+
+// Incomplete reports whether the directory lacks the control store's state, so that an unknown key may well be valid.
+func (d *Directory) Incomplete() bool { return d.incomplete.Load() }
+
+// SetIncomplete sets what Incomplete reports.
+func (d *Directory) SetIncomplete(incomplete bool) { d.incomplete.Store(incomplete) }
+
+// InFile reports whether the file defines a customer of that name.
+func (d *Directory) InFile(name string) bool {
+	d.writing.Lock()
+	defer d.writing.Unlock()
+	return d.file[name] != nil
+}
+
+// Shadowed returns the sorted names of the stored customers that the file defines too.
+func (d *Directory) Shadowed() (names []string) {
+	d.writing.Lock()
+	defer d.writing.Unlock()
+	for name := range d.file {
+		if stored := d.accounts[name].stored; stored != nil && !stored.Deleted {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// KeysOf returns the sorted ids of the keys that name a customer, whether they are valid or not.
+func (d *Directory) KeysOf(name string) (ids []string) {
+	d.writing.Lock()
+	if a := d.accounts[name]; a != nil {
+		for _, k := range a.keys {
+			ids = append(ids, k.id)
+		}
+	}
+	d.writing.Unlock()
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
+
+// FileKeys returns the sorted ids of the file's keys.
+func (d *Directory) FileKeys() (ids []string) {
+	for _, k := range d.fileKeys() {
+		ids = append(ids, k.id)
+	}
+	slices.Sort(ids)
+	return ids
+}
+
+// FileKey returns the file's key with that id.
+func (d *Directory) FileKey(id string) (KeySpec, bool) {
+	n, ok := parseID(id)
+	k := d.fileKeys()[n]
+	if !ok || k == nil {
+		return KeySpec{}, false
+	}
+	return KeySpec{ID: k.id, Hash: k.hash, Customer: k.owner.name, Scopes: k.terms.scopes, Expires: k.terms.expires}, true
 }

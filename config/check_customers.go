@@ -1,0 +1,111 @@
+package config
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"weir/internal/customer"
+)
+
+// customerChecker checks the file's customers, which may be many.
+type customerChecker struct {
+	*checker
+	zone            *time.Location
+	plans, policies nameSet
+	keys            map[string]string // the path of each key, by its id
+}
+
+func (k *checker) checkCustomers() {
+	if len(k.c.Customers) == 0 {
+		return
+	}
+	cc := &customerChecker{
+		checker:  k,
+		zone:     k.c.Usage.Location(),
+		plans:    namesOf(k.c.Plans, func(p *Plan) string { return p.Name }),
+		policies: namesOf(k.c.Policies, func(p *Policy) string { return p.Name }),
+		keys:     map[string]string{},
+	}
+	first := map[string]string{}
+	for i := range k.c.Customers {
+		c := &k.c.Customers[i]
+		path := fmt.Sprintf("customers[%d]", i)
+		if err := customer.CheckName(c.Name); err != nil {
+			k.fault(path+".name", "%v", err)
+		} else if other, twice := first[c.Name]; twice {
+			k.fault(path+".name", "the name %s is taken: %s has it in line %d: choose another", quote(c.Name), other, k.line(other+".name"))
+		} else {
+			first[c.Name] = path
+		}
+		cc.checkHistory(c, path)
+		cc.checkLimits(c, path)
+		for j := range c.Keys {
+			cc.checkKey(&c.Keys[j], fmt.Sprintf("%s.keys[%d]", path, j))
+		}
+	}
+}
+
+// time returns the time at path, or zero if there is none.
+func (k *customerChecker) time(path, text string) time.Time {
+	if text == "" {
+		return time.Time{}
+	}
+	t, err := ParseTime(text, k.zone)
+	if err != nil {
+		k.fault(path, "%v", err)
+	}
+	return t
+}
+
+func (k *customerChecker) checkHistory(c *Customer, path string) {
+	var previous time.Time
+	period := func(planPath, plan, fromPath, from string) {
+		if plan != "" {
+			k.checkReference(planPath, "plan", plan, &k.plans)
+		}
+		t := k.time(fromPath, from)
+		if !t.IsZero() && !t.After(previous) {
+			k.fault(fromPath, "%s is not after the start of the plan before: list former_plans oldest first, and all before since", quote(from))
+		}
+		previous = t
+	}
+	for i, former := range c.FormerPlans {
+		at := fmt.Sprintf("%s.former_plans[%d]", path, i)
+		period(at+".plan", former.Plan, at+".from", former.From)
+	}
+	period(path+".plan", c.Plan, path+".since", c.Since)
+	if len(c.FormerPlans) > 0 && c.Since == "" {
+		k.fault(path+".former_plans", "the last of these plans has no end: write since: with the day on which the customer changed")
+	}
+}
+
+func (k *customerChecker) checkLimits(c *Customer, path string) {
+	for i, l := range c.Limits {
+		at := fmt.Sprintf("%s.limits[%d]", path, i)
+		k.time(at+".until", l.Until)
+		k.checkReference(at+".policy", "policy", l.Policy, &k.policies)
+		if slices.ContainsFunc(c.Limits[:i], func(earlier CustomerLimit) bool { return earlier.Policy == l.Policy }) {
+			k.fault(at+".policy", "the customer has a limit for %s already: keep one of the two", quote(l.Policy))
+		}
+	}
+}
+
+func (k *customerChecker) checkKey(key *CustomerKey, path string) {
+	k.time(path+".expires", key.Expires)
+	if err := customer.CheckScopes(key.Scopes); err != nil {
+		k.fault(path+".scopes", "%v", err)
+	}
+	hash, err := customer.ParseHash(key.SHA256)
+	other, twice := k.keys[hash.ID()]
+	switch {
+	case err != nil:
+		k.fault(path+".sha256", "%v", err)
+	case hash == customer.HashOf(""):
+		k.fault(path+".sha256", "this is the hash of an empty text: hash the key again")
+	case twice:
+		k.fault(path+".sha256", "the key %s is listed twice: %s has it in line %d", hash.ID(), other, k.line(other+".sha256"))
+	default:
+		k.keys[hash.ID()] = path
+	}
+}

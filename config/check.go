@@ -126,6 +126,7 @@ func (k *checker) findFiles() {
 		find(&c.TLS.Certificates[i].Key, "tls.certificates[%d].key", i)
 	}
 	c.Events.findFiles(find)
+	c.findAuthFiles(find)
 	for i := range c.Alerts.Receivers {
 		r := &c.Alerts.Receivers[i]
 		find.tlsFiles(fmt.Sprintf("alerts.receivers[%d].", i), &r.CA, &r.Cert, &r.Key)

@@ -37,13 +37,17 @@ func (k *checker) checkDimensions() {
 		k.known.dimensions.add(name)
 	}
 	first, own := map[string]int{}, 0
+	ofCaller := k.c.CallerDimensions()
 	for i := range k.c.Dimensions {
 		d := &k.c.Dimensions[i]
 		path := fmt.Sprintf("dimensions[%d]", i)
 		if d.Name != keyDimension {
 			own++
 		}
-		if own == maxDimensions+1 && d.Name != keyDimension {
+		if most := maxDimensions - len(ofCaller); own == most+1 && d.Name != keyDimension && len(ofCaller) > 0 {
+			k.fault(path, "more than %d dimensions are not possible beside %s, which come with auth, plans and customers: "+
+				"remove those that no policy, pool, template or expression names", most, strings.Join(ofCaller, ", "))
+		} else if own == most+1 && d.Name != keyDimension {
 			k.fault(path, "more than %d dimensions are not possible: remove those that no policy, pool, template or expression names", maxDimensions)
 		}
 		k.checkDimensionName(path+".name", d.Name, first, i)
@@ -148,7 +152,7 @@ func (k *checker) checkFrom(path string, d *Dimension) {
 		k.fault(path, "%s needs a claim: write for example jwt:sub", quote(d.From))
 	case arg == "":
 		k.fault(path, "%s needs a name: write %s:NAME", quote(d.From), kind)
-	case kind == "jwt" && !k.c.JWT.hasKeys() && !k.faultyBelow("jwt"):
+	case kind == "jwt" && !k.c.JWT.hasKeys() && len(k.c.AuthSettings().Issuers) == 0 && !k.faultyBelow("jwt"):
 		k.fault(path, "nothing says whom to believe: write jwt: {jwks_url: …}, jwks_file or secret at the top level too")
 	case (kind == "header" || kind == "cookie") && !isToken(arg):
 		k.fault(path, "%s is no name of a %s: letters, digits and !#$%%&'*+-.^_`|~", quote(arg), kind)

@@ -95,6 +95,7 @@ func check(c *Config, root *yaml.Node, faults *faultList) {
 	k.findFiles()
 	k.checkDimensions()
 	k.checkJWT()
+	k.checkAuth()
 	k.checkAdmin()
 	k.checkCluster()
 	k.checkInflux()

@@ -29,6 +29,11 @@ func (c *Config) Secrets() *Secrets {
 	if c.JWT.Header != "" {
 		s.fields = []string{strings.ToLower(c.JWT.Header)}
 	}
+	for i := range c.Routes {
+		if a := c.Routes[i].Auth; a != nil {
+			s.addFields(a.Key.Header, a.Key.Query)
+		}
+	}
 	for _, d := range c.Dimensions {
 		if kind, _, _ := strings.Cut(d.From, ":"); d.Public && kind != "expr" {
 			s.public = append(s.public, d.fields()...)
@@ -50,6 +55,15 @@ func (c *Config) Secrets() *Secrets {
 		}
 	}
 	return s
+}
+
+// addFields marks headers or query parameters as secret. It skips empty names.
+func (s *Secrets) addFields(names ...string) {
+	for _, name := range names {
+		if name = strings.ToLower(name); name != "" && !slices.Contains(s.fields, name) {
+			s.fields = append(s.fields, name)
+		}
+	}
 }
 
 // fields returns the headers and query parameters that d reads, in lower case.

@@ -19,6 +19,7 @@ type Config struct {
 	TLS             TLS           `yaml:"tls" doc:"certificates and client authentication for listeners with tls: true"`
 	Dimensions      []Dimension   `yaml:"dimensions" doc:"request properties that identify a client, for policies, hash_on and header templates"`
 	JWT             JWT           `yaml:"jwt" doc:"token verification for jwt: dimensions, which need secret, jwks_file or jwks_url; a bad token gets 401"`
+	Auth            *Auth         `yaml:"auth" sparse:"view" doc:"token issuers, and the limit on failures, for routes with auth"`
 	Pools           []Pool        `yaml:"pools" doc:"sets of endpoints that answer requests"`
 	Routes          []Route       `yaml:"routes" doc:"which request goes where; the first match in file order wins"`
 	Policies        []Policy      `yaml:"policies" doc:"limits"`

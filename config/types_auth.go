@@ -1,11 +1,120 @@
 package config
 
-import "slices"
+import (
+	"reflect"
+	"slices"
+)
+
+// Auth is what all routes with auth share.
+type Auth struct {
+	Issuers       []Issuer `yaml:"issuers" doc:"whose tokens routes with require: [jwt] accept, besides those of the top-level jwt"`
+	Failures      int      `yaml:"failures" default:"30" min:"1" max:"1000000" doc:"wrong keys, tokens and passwords per address and failure_window that get 401; further ones get 429. Valid ones still pass"`
+	FailureWindow Duration `yaml:"failure_window" default:"1m" min:"1s" max:"24h" doc:"the time in which an address regains all of failures"`
+}
+
+// Issuer is an identity provider that signs tokens.
+type Issuer struct {
+	Name     string `yaml:"name" required:"true" doc:"unique; letters, digits, _ . -"`
+	Issuer   string `yaml:"issuer" required:"true" doc:"the iss of its tokens. Without jwks_url, jwks_file and secret, its keys are found by OpenID discovery at this URL"`
+	Audience string `yaml:"audience" doc:"aud that a token must have; empty accepts the tokens for any other API too"`
+	Customer string `yaml:"customer" default:"sub" doc:"the claim that names the customer; dots select nested claims"`
+	Prefix   string `yaml:"prefix" doc:"put before that claim's value, so that one issuer can't name the customers of another"`
+
+	JWKSURL  string           `yaml:"jwks_url" doc:"URL of public keys: https, or http on loopback"`
+	JWKSFile string           `yaml:"jwks_file" doc:"file of public keys, a JSON Web Key Set"`
+	Secret   Secret           `yaml:"secret" untrimmed:"true" doc:"shared key of HS256 tokens, at least 32 characters: ${VAR} or file:/path"`
+	Refresh  Duration         `yaml:"refresh" default:"5m" min:"10s" max:"24h" doc:"how often keys are reloaded; shorter drops a revoked key sooner, but fetches more often"`
+	Headers  []OutboundHeader `yaml:"headers" doc:"sent with every request for keys; at most 32"`
+
+	CA         string `yaml:"ca" doc:"PEM file to verify the provider with; default: the system's roots"`
+	Cert       string `yaml:"cert" doc:"PEM file; with key: the client certificate for the provider"`
+	Key        string `yaml:"key" doc:"PEM file"`
+	ServerName string `yaml:"server_name" doc:"name to verify in the certificate; default: the host"`
+}
+
+// Discovers reports whether the issuer's keys are found by OpenID discovery.
+func (i *Issuer) Discovers() bool { return i.JWKSURL == "" && i.JWKSFile == "" && i.Secret == "" }
 
 // RouteAuth says how the callers of a route prove who they are.
 type RouteAuth struct {
-	Require []string `yaml:"require" required:"true" doc:"proofs of which a request needs one: key, jwt, mtls, basic or forward"`
+	Require       []string `yaml:"require" required:"true" doc:"proofs of which a request needs one: key, jwt, mtls, basic or forward"`
+	Optional      bool     `yaml:"optional" doc:"true: a request without proof passes as anonymous, and is counted by its address. A wrong proof is still 401"`
+	AnonymousPlan string   `yaml:"anonymous_plan" doc:"the plan of anonymous callers; default: none"`
+	Scopes        []string `yaml:"scopes" doc:"scopes that a key or token must all have, or it gets 403"`
+
+	UnknownCustomer string `yaml:"unknown_customer" default:"allow" enum:"allow,deny" doc:"for a token, certificate, user or service that names no existing customer. allow: it passes under that name; deny: 403"`
+	DefaultPlan     string `yaml:"default_plan" doc:"the plan of such callers; default: none"`
+	KeepCredentials bool   `yaml:"keep_credentials" doc:"true: the endpoint also gets the API key or password"`
+
+	Key     KeyAuth      `yaml:"key" doc:"where the API key is; default: X-Api-Key, or a bearer value"`
+	JWT     TokenAuth    `yaml:"jwt" doc:"which tokens are accepted"`
+	MTLS    CertAuth     `yaml:"mtls" doc:"how a client certificate names the customer; tls.client_auth verifies it"`
+	Basic   *BasicAuth   `yaml:"basic" doc:"users and passwords; the user names the customer"`
+	Forward *ForwardAuth `yaml:"forward" doc:"another service decides"`
 }
+
+// Accepts reports whether a route takes a kind of proof. a may be nil.
+func (a *RouteAuth) Accepts(proof string) bool { return a != nil && slices.Contains(a.Require, proof) }
+
+// KeyAuth says where API keys are. The first place that a request fills counts.
+type KeyAuth struct {
+	Header string `yaml:"header" doc:"a header field; Authorization means a bearer value"`
+	Query  string `yaml:"query" doc:"a query parameter"`
+	Cookie string `yaml:"cookie" doc:"a cookie"`
+}
+
+// TokenAuth narrows the tokens that a route accepts.
+type TokenAuth struct {
+	Issuers  []string `yaml:"issuers" doc:"names from auth.issuers; default: all of them, and the top-level jwt"`
+	Claims   []Claim  `yaml:"claims" doc:"claims that a token must all have, or it gets 403"`
+	Customer string   `yaml:"customer" doc:"the claim that names the customer; default: the issuer's, or sub"`
+}
+
+// Claim is a claim that a token must have.
+type Claim struct {
+	Name   string   `yaml:"name" required:"true" doc:"dots select nested claims, as in realm_access.roles"`
+	Values []string `yaml:"values" doc:"the claim must be one of these, or be a list with one of them; default: any value"`
+}
+
+// CertAuth says how a client certificate names the customer.
+type CertAuth struct {
+	Customer string `yaml:"customer" default:"cn" enum:"cn,o,ou,dns,email,uri" doc:"a field of the subject, or the first alternative name of that type"`
+}
+
+// BasicAuth configures HTTP basic authentication.
+type BasicAuth struct {
+	File  string `yaml:"file" required:"true" doc:"written by htpasswd -B, at most 16MiB; changes are picked up"`
+	Realm string `yaml:"realm" default:"weir" doc:"what browsers show when they ask for the password"`
+}
+
+// ForwardAuth configures a service that decides about requests.
+type ForwardAuth struct {
+	URL             string   `yaml:"url" required:"true" doc:"gets a GET for each request. 2xx lets the request pass; 3xx and 4xx go to the client"`
+	Timeout         Duration `yaml:"timeout" default:"2s" min:"10ms" max:"1m" doc:"for one call; after it, on_outage applies"`
+	Cache           Duration `yaml:"cache" default:"0s" max:"1h" doc:"how long a 2xx is remembered for identical calls. Longer saves calls, but a logout takes that long"`
+	OnOutage        string   `yaml:"on_outage" default:"closed" enum:"closed,open" doc:"when the service fails or gives 5xx. closed: refuse with 503; open: the request passes as anonymous"`
+	RequestHeaders  []string `yaml:"request_headers" default:"Authorization,Cookie,X-Api-Key,Accept,User-Agent,X-Requested-With" doc:"the client's header fields that the service gets"`
+	ResponseHeaders []string `yaml:"response_headers" doc:"fields of the service's 2xx that the endpoint gets, and that clients can't send"`
+	Customer        string   `yaml:"customer" doc:"the field of the service's 2xx that names the customer; without one, callers are counted by address"`
+
+	Headers []OutboundHeader `yaml:"headers" doc:"sent with every call; at most 32"`
+
+	CA         string `yaml:"ca" doc:"PEM file to verify the service with; default: the system's roots"`
+	Cert       string `yaml:"cert" doc:"PEM file; with key: the client certificate for the service"`
+	Key        string `yaml:"key" doc:"PEM file"`
+	ServerName string `yaml:"server_name" doc:"name to verify in the certificate; default: the host"`
+}
+
+// AuthSettings returns the auth section, or its defaults if the file has none.
+func (c *Config) AuthSettings() Auth {
+	if c.Auth != nil {
+		return *c.Auth
+	}
+	return layoutOf(reflect.TypeFor[Auth]()).defaults.Interface().(Auth)
+}
+
+// HasTokenKeys reports whether the top-level jwt section can verify tokens.
+func (c *Config) HasTokenKeys() bool { return c.JWT.hasKeys() }
 
 // callerDimensions describe a proven caller. A file that defines one of these names keeps its own meaning of it.
 var callerDimensions = []string{"customer", "plan", "key_id"}

@@ -257,6 +257,8 @@ type RouteCache struct {
 	IgnoreClient         bool     `yaml:"ignore_client" default:"true" doc:"ignore the client's Cache-Control, except no-store and only-if-cached. With false, any client can bypass the cache with no-cache or max-age"`
 	IgnoreCookies        bool     `yaml:"ignore_cookies" doc:"true stores responses with Set-Cookie, and responses without a lifetime to requests with Cookie. Use it only where cookies change nothing"`
 	Coalesce             bool     `yaml:"coalesce" default:"true" doc:"concurrent requests for the same response share one upstream request"`
+
+	Shared bool `yaml:"shared" sparse:"view" doc:"true: on a route with auth, one caller may get another's response. Otherwise each has its own, unless key names customer or plan"`
 }
 
 // QueryRewrite changes the query that the upstream sees: remove, then set, then add.

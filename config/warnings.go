@@ -37,6 +37,7 @@ func (c *Config) Warnings(now time.Time) Faults {
 	c.warnOfSecrets(warn)
 	c.warnOfBilling(warn)
 	c.warnOfRoutes(warn)
+	c.warnOfAuth(warn)
 	c.warnOfTimeouts(warn)
 	if problems := c.source.otel.warnings; problems != nil {
 		warn("telemetry.tracing.environment", "%s", strings.Join(problems, "; "))
@@ -65,6 +66,11 @@ func (c *Config) StoredWarnings() (all Faults) {
 	for i := range c.Policies {
 		if w, ok := c.Policies[i].Warning(); ok && c.Policies[i].api {
 			all = append(all, w)
+		}
+		if p := &c.Policies[i]; p.api {
+			if text := c.unprovenWarning(p); text != "" {
+				all = append(all, Fault{File: "policy " + p.Name, Message: text})
+			}
 		}
 	}
 	for i, text := range c.PolicyBillingWarnings() {

@@ -2,7 +2,6 @@ package gateway
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -20,10 +19,7 @@ import (
 	"weir/gateway/tunnel"
 	"weir/gateway/verdict"
 	"weir/internal/fastedge"
-	"weir/internal/identity"
 	"weir/internal/mono"
-	"weir/internal/outbound"
-	"weir/jwt"
 )
 
 // Compile turns a validated configuration into a snapshot. It changes nothing that is in force, and the result may be discarded.
@@ -39,10 +35,8 @@ func (g *Gateway) Compile(c *config.Config) (_ *Snapshot, err error) {
 	if s.Rules, err = request.NewRules(c, g.hasher, g.hub.ExpressionErrors()); err != nil {
 		return nil, err
 	}
-	if s.Rules.UsesTokens {
-		if err := g.compileVerifier(s, &c.JWT, c.IsRenewal()); err != nil {
-			return nil, fmt.Errorf("jwt: %w", err)
-		}
+	if s.Auth, err = g.auth.Compile(c, s.Rules, g.activeAuth()); err != nil {
+		return nil, err
 	}
 	if s.Pools, err = g.Pools.Compile(c, s.Rules); err != nil {
 		return nil, err
@@ -74,43 +68,6 @@ func (g *Gateway) Compile(c *config.Config) (_ *Snapshot, err error) {
 	return s, nil
 }
 
-// compileVerifier gives s the active token verifier if its settings are unchanged, or else a new one.
-func (g *Gateway) compileVerifier(s *Snapshot, j *config.JWT, renewal bool) error {
-	o := jwt.Options{
-		Secret:   string(j.Secret),
-		JWKSFile: j.JWKSFile,
-		JWKSURL:  j.JWKSURL,
-		Refresh:  j.Refresh,
-		Issuer:   j.Issuer,
-		Audience: j.Audience,
-	}
-	if j.Headers != nil {
-		o.Header = config.HTTPHeader(*j.Headers)
-	}
-	client := outbound.TLSOptions{CA: j.CA, Cert: j.Cert, Key: j.Key, ServerName: j.ServerName}
-	s.verifier = identity.Of(o, client)
-	if old := g.Snapshot(); old != nil && old.verifier == s.verifier {
-		s.Rules.Tokens = old.Rules.Tokens
-		return nil
-	}
-	if old := g.Snapshot(); old != nil && renewal {
-		o.Previous = old.Rules.Tokens
-	}
-	o.Log = g.log
-	client.Log = g.log
-	var err error
-	if o.TLS, err = outbound.TLSConfig(client); err != nil {
-		return err
-	}
-	if s.Rules.Tokens, err = jwt.New(o); err != nil {
-		return err
-	}
-	if old := g.Snapshot(); old != nil { // the issuer may be down, or refuse a renewed header
-		s.Rules.Tokens.Inherit(old.Rules.Tokens)
-	}
-	return nil
-}
-
 // compileRoute compiles a route, and its conditions into rule.
 func (g *Gateway) compileRoute(s *Snapshot, c *config.Route, rule *route.Rule) (_ *Route, err error) {
 	r := &Route{Route: relay.Route{Conf: c, Metrics: g.hub.Route(c.Name)}, shaping: s.Shaping.ForRoute(c.Name),
@@ -119,6 +76,8 @@ func (g *Gateway) compileRoute(s *Snapshot, c *config.Route, rule *route.Rule) (
 	if r.Transform, err = transform.Compile(c, s.Rules); err != nil {
 		return nil, err
 	}
+	r.Auth = s.Auth.ForRoute(c.Name)
+	r.Transform.Withhold(s.Auth.Withheld(s.Conf, c), s.Rules)
 	reads := append([]int{s.Pools.QueueBy}, r.Transform.Dimensions...) // the dimensions that the route depends on
 
 	var matchedBy []int
@@ -192,14 +151,7 @@ func (g *Gateway) Install(s *Snapshot) {
 	}
 	g.Cache.Install(s.cache, s.Conf)
 	g.installCustomers(s.Conf)
-	if old := g.Snapshot(); old == nil || old.Rules.Tokens != s.Rules.Tokens {
-		g.stopKeys()
-		if s.Rules.Tokens != nil {
-			ctx, stop := context.WithCancel(context.Background())
-			g.stopKeys = stop
-			g.keys.Go(func() { s.Rules.Tokens.Run(ctx) })
-		}
-	}
+	g.auth.Install(s.Auth, g.activeAuth())
 
 	// One pointer changes.
 	g.snapshot.Store(s)

@@ -128,6 +128,9 @@ func (x *exchange) describe(e *entry, end mono.Time, cached string) {
 	if v.Pool != nil {
 		e.Pool = v.Pool.Name
 	}
+	if r.Caller.Proof != request.NotAsked {
+		x.describeCaller(e)
+	}
 	if x.limit != nil {
 		e.Policy = x.limit.Policy
 	}

@@ -27,6 +27,7 @@ import (
 	"weir/gateway/recode"
 	"weir/gateway/tunnel"
 	"weir/gateway/verdict"
+	"weir/internal/auth"
 	"weir/internal/customer"
 	"weir/internal/h3"
 	"weir/internal/mono"
@@ -61,6 +62,7 @@ type Gateway struct {
 	Cache     *caching.Registry
 	Traces    *otlp.Exporter
 	Needs     predict.Memory
+	auth      *auth.Registry
 	shaping   pace.Registry
 	tunnels   tunnel.Registry
 	recoding  recode.Memory
@@ -76,15 +78,14 @@ type Gateway struct {
 	hasher   limiter.Hasher
 
 	installing sync.Mutex
-	stopKeys   func() // ends the refreshing of token keys
-	keys       sync.WaitGroup
 }
 
 // New returns a gateway without a configuration; Install gives it one. Run must run until Close.
 func New(o Options) *Gateway {
-	g := &Gateway{hub: o.Hub, log: o.Log, http01: o.HTTP01, ownUsage: o.OwnUsage, hasher: limiter.NewHasher(o.Secret), stopKeys: func() {},
+	g := &Gateway{hub: o.Hub, log: o.Log, http01: o.HTTP01, ownUsage: o.OwnUsage, hasher: limiter.NewHasher(o.Secret),
 		Policies: policy.NewRegistry(o.Hub, o.Log, o.Fleet), Pools: pool.NewRegistry(o.Hub, o.Log, new(conn.FloodLog), o.Resolve), Cache: caching.NewRegistry()}
 	g.Customers = new(customer.Directory)
+	g.auth = auth.NewRegistry(g.Customers, o.Log)
 	g.clients = client.New(client.Options{Serve: g.handle, Hub: o.Hub, Log: o.Log})
 	g.Policies.HashKey = string(o.Secret[:])
 	g.Policies.Counts.SetHome(g.hasher.Sum([]byte("home")).Lo)
@@ -155,6 +156,7 @@ func (g *Gateway) Unready() string {
 
 // Run does the periodic work until ctx ends.
 func (g *Gateway) Run(ctx context.Context) {
+	recheck := time.Tick(recheckEvery)
 	for sweep, measure := time.Tick(250*time.Millisecond), time.Tick(load.TickEvery); ; {
 		select {
 		case <-ctx.Done():
@@ -164,6 +166,8 @@ func (g *Gateway) Run(ctx context.Context) {
 			if s := g.Snapshot(); s != nil {
 				s.Switches.Tick(mono.Now(), g.Pools.Load.Level(), g.log)
 			}
+		case <-recheck:
+			g.recheckCallers()
 		case <-sweep:
 			g.clients.Sweep()
 			now := mono.Now()
@@ -191,8 +195,7 @@ func (g *Gateway) DrainListener(name string) {
 func (g *Gateway) Close() {
 	g.installing.Lock()
 	defer g.installing.Unlock()
-	g.stopKeys()
+	g.auth.Close(g.activeAuth())
 	g.Pools.Close()
 	g.Policies.Close()
-	g.keys.Wait()
 }

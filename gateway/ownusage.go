@@ -26,7 +26,7 @@ func (g *Gateway) showUsage(x *exchange) verdict.Verdict {
 	}
 	payer := map[string]string{}
 	for _, name := range by {
-		value, ok := r.Dimension(r.Rules.Index(name))
+		value, ok := r.PayerValue(r.Rules.Index(name))
 		if !ok {
 			return verdict.Verdict{Reason: verdict.Unauthenticated, Detail: "the request has no " + name}
 		}

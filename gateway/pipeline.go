@@ -13,6 +13,7 @@ import (
 	"weir/gateway/load"
 	"weir/gateway/pool"
 	"weir/gateway/relay"
+	"weir/gateway/request"
 	"weir/gateway/verdict"
 	"weir/internal/http1"
 	"weir/internal/mono"
@@ -66,8 +67,10 @@ func (g *Gateway) serve(x *exchange) (v verdict.Verdict) {
 
 	// Which route? A CORS preflight ends here, before it needs a token or costs anything. (package route)
 	x.Match, v = x.snapshot.Match(req)
-	if !v.Refuses() && !x.Preflight && x.Route.Conf.Auth != nil {
-		v = g.prove(req)
+
+	// Who calls? (package auth)
+	if !v.Refuses() && !x.Preflight && x.Route.Auth != nil {
+		v = x.Route.Auth.Prove(req)
 	}
 	if !x.Preflight && (x.Route == nil || !x.Route.Conf.Usage) {
 		x.bill.Open(x.snapshot.Policies, req)
@@ -135,6 +138,9 @@ func (g *Gateway) serve(x *exchange) (v verdict.Verdict) {
 
 		// The pool has answered. Send that, unless the cache has something better. (package relay)
 		if !v.Refuses() {
+			if req.Caller.Proof == request.Preflight {
+				return x.relayPreflight()
+			}
 			next := caching.Deliver
 			if x.snapshot.cache != nil {
 				next = x.cache.Received(g.Cache, &relay.Outgoing, relay.Response)
@@ -256,7 +262,7 @@ func (g *Gateway) mirror(x *exchange) {
 		held = int64(len(body))
 	}
 	if stored && !x.request.Upgrade && g.recoding.Hold(held) {
-		t := x.client.Trailers()
+		t := x.relay.FilterTrailers(x.client.Trailers())
 		b := &pool.Background{Head: new(http1.Head), Body: bytes.Clone(body), Done: func() { g.recoding.Hold(-held) },
 			Trailers: &http1.Head{Buf: bytes.Clone(t.Buf), Fields: slices.Clone(t.Fields)}}
 		x.relay.BuildRequest(b.Head)

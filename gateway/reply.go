@@ -3,7 +3,6 @@ package gateway
 import (
 	"math/rand/v2"
 	"net/http"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -71,7 +70,7 @@ func (x *exchange) refuse(v verdict.Verdict) {
 		if ms, ok := pushback(v, pool.ClientDeadline(r).Sub(mono.Now())); ok {
 			h.AddInt("Grpc-Retry-Pushback-Ms", ms)
 		}
-		b = append(b, v.Reason.Title()...)
+		b = append(b, x.title(v)...)
 		if v.Limit != nil {
 			b = appendAll(b, ": policy ", v.Limit.Policy, " allows ", v.Limit.Allows)
 		} else if v.Detail != "" {
@@ -79,10 +78,13 @@ func (x *exchange) refuse(v verdict.Verdict) {
 		}
 		h.End(grpc.AppendMessage(h.Open("Grpc-Message"), http1.View(b)))
 		b = b[:0]
+	case r.Credentials.Service.Refuses():
+		h = x.begin(r.Credentials.Service.Status)
+		b = append(b, r.Credentials.Service.Body...)
 	case strings.HasPrefix(accept, "text/plain"):
 		h = x.begin(v.HTTPStatus())
 		h.Add("Content-Type", "text/plain; charset=utf-8")
-		b = append(b, v.Reason.Title()...)
+		b = append(b, x.title(v)...)
 		if v.Limit != nil {
 			b = appendAll(b, " (policy ", v.Limit.Policy, ")")
 		} else if v.Detail != "" {
@@ -96,7 +98,7 @@ func (x *exchange) refuse(v verdict.Verdict) {
 		if v.Reason == verdict.Limited {
 			kind = "https://iana.org/assignments/http-problem-types#quota-exceeded"
 		}
-		b = strconv.AppendInt(appendAll(b, `{"type":"`, kind, `","title":"`, v.Reason.Title(), `","status":`), int64(h.Status), 10)
+		b = strconv.AppendInt(appendAll(b, `{"type":"`, kind, `","title":"`, x.title(v), `","status":`), int64(h.Status), 10)
 		b = appendAll(b, `,"reason":"`, v.Reason.String(), `"`)
 		if v.Limit != nil {
 			b = appendAll(b, `,"detail":"policy `, v.Limit.Policy, " allows ", v.Limit.Allows, `","violated-policies":[`)
@@ -115,8 +117,9 @@ func (x *exchange) refuse(v verdict.Verdict) {
 	if seconds := v.RetryAfter(); seconds > 0 {
 		h.AddInt("Retry-After", seconds)
 	}
-	if v.HTTPStatus() == http.StatusUnauthorized && (x.Route == nil || !slices.Contains(x.Route.Transform.Refusal.Drop, "www-authenticate")) {
-		h.Add("WWW-Authenticate", `Bearer error="invalid_token"`)
+	x.addChallenge(h, v)
+	if out.Code == grpc.NoCall {
+		x.relay.AddServiceFields(h)
 	}
 	if x.snapshot.Conf.Headers.Reason {
 		reason := append(h.Open("Weir-Reason"), v.Reason.String()...)

@@ -16,6 +16,7 @@ import (
 	"weir/gateway/route"
 	"weir/gateway/switches"
 	"weir/gateway/verdict"
+	"weir/internal/auth"
 	"weir/telemetry"
 )
 
@@ -23,6 +24,7 @@ import (
 type Snapshot struct {
 	Conf     *config.Config
 	Rules    *request.Rules
+	Auth     *auth.Set
 	Table    *route.Table
 	Routes   []*Route // in the order of Table's rules
 	Policies *policy.Set
@@ -32,7 +34,6 @@ type Snapshot struct {
 
 	listeners client.Listeners
 	cache     *cache.Cache // nil: no route has one
-	verifier  string       // the identity of Rules.Tokens
 	noRoute   *telemetry.Route
 	judged    map[string]*atomic.Uint64 // by route: see Gateway.Outcomes
 }
@@ -43,6 +44,7 @@ func (s *Snapshot) Discard() { s.Pools.Discard() }
 // Route is a compiled route.
 type Route struct {
 	relay.Route
+	Auth       *auth.Route    // nil: the route is open to all
 	Targets    []Target       // none: the route answers by itself
 	Cache      *caching.Route // nil: none
 	Switches   switches.Route // nil: none

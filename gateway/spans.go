@@ -100,6 +100,10 @@ func (x *exchange) addRequestSpan(s *otlp.Spans, span otlp.Span, e *telemetry.En
 
 	s.Text("weir.request_id", e.RequestID)
 	s.Text("weir.route", e.Route)
+	s.Text("weir.auth", e.Auth)
+	s.Text("weir.customer", e.Customer)
+	s.Text("weir.plan", e.Plan)
+	s.Text("weir.key_id", e.KeyID)
 	s.Text("weir.pool", e.Pool)
 	s.Text("weir.endpoint", e.Endpoint)
 	s.Text("weir.cache", e.Cache)

@@ -17,6 +17,8 @@
 // known public key verifies waits up to 4 s for a refresh. Waiting tokens share one fetch, and fetches start at least a second
 // apart. Tokens with known keys never wait.
 //
+// With [Options.Discover], each fetch first reads the issuer's OpenID configuration, so the keys may move to another URL.
+//
 // If a source is unreachable, broken or has no usable key, the old keys stay. A valid set replaces the previous one, so removed
 // keys stop working at once.
 //
@@ -28,7 +30,7 @@
 //
 // # What this package does not do
 //
-// It does not parse the Authorization header, use OpenID discovery, check revocation or certificate chains, or decrypt JWE. It
+// It does not parse the Authorization header, check revocation or certificate chains, or decrypt JWE. It
 // ignores jti, sub and typ, and supports no other algorithms. It accepts both forms of an ECDSA signature, (r, s) and (r, n-s). So
 // identify callers by claims, never by a token's bytes.
 package jwt

@@ -35,6 +35,9 @@ const (
 // ErrNoKeys means that no public key has been loaded yet. The token may be valid.
 var ErrNoKeys error = noKeys
 
+// ErrExpired means that the token has a valid signature, and has expired.
+var ErrExpired error = expired
+
 // curable reports whether fetching the keys again may help. A new key without a kid, or with a reused one, shows as a bad
 // signature.
 func (f fault) curable() bool { return f == unknownKey || f == noKeys || f == badSignature }

@@ -24,6 +24,9 @@ type Options struct {
 	JWKSURL  string        // https (or http) URL of public keys
 	Refresh  time.Duration // fetch interval, at least 1 s; 0 means 5 min. Shorter drops revoked keys sooner but loads the issuer
 
+	// Discover says that JWKSURL is the OpenID configuration of Issuer, which names the URL of the keys. See [DiscoveryURL].
+	Discover bool
+
 	TLS    *tls.Config // for JWKSURL, unless Client is set; nil trusts the system's roots
 	Header http.Header // sent to JWKSURL
 

@@ -175,15 +175,23 @@ func (v *Verifier) logKeys(source string, keys int, skipped []error) {
 
 // fetch gets the JWK Set at the URL.
 func (v *Verifier) fetch(ctx context.Context) ([]byte, error) {
+	if v.o.Discover {
+		return v.discover(ctx)
+	}
+	return v.get(ctx, v.o.JWKSURL, v.o.Header)
+}
+
+// get returns the JSON document at a URL.
+func (v *Verifier) get(ctx context.Context, address string, header http.Header) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, v.o.JWKSURL, nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {
 		return nil, errors.New("the JWKS URL is malformed")
 	}
 	at := shown(req.URL)
 	req.Header.Set("Accept", "application/jwk-set+json, application/json")
-	maps.Copy(req.Header, v.o.Header)
+	maps.Copy(req.Header, header)
 	req.Host = cmp.Or(req.Header.Get("Host"), req.Host)
 	resp, err := v.o.Client.Do(req)
 	if err != nil {

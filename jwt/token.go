@@ -16,6 +16,7 @@ const maxClaims = 32 << 10
 // Token holds the claims of a verified token. It is immutable.
 type Token struct {
 	claims []claim // sorted by path, no two alike
+	lists  []claim // of strings, which are joined by listSeparator
 	weight int64   // bytes it takes
 }
 
@@ -33,6 +34,41 @@ func (t *Token) Claim(name string) (string, bool) {
 	return t.claims[i].value, true
 }
 
+// listSeparator stands between the items of a list. An item that has it is left out.
+const listSeparator = "\x00"
+
+// Has reports whether a claim is value, or is a list with that string. An empty value stands for any. It does not allocate.
+func (t *Token) Has(name, value string) bool {
+	if got, ok := t.Claim(name); ok {
+		return value == "" || got == value
+	}
+	for _, l := range t.lists {
+		if l.path != name {
+			continue
+		}
+		for item := range strings.SplitSeq(l.value, listSeparator) {
+			if value == "" || item == value {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// AppendScopes appends the token's scopes. They are in the claim scope or scp, as a list or separated by spaces.
+func (t *Token) AppendScopes(dst []string) []string {
+	for _, name := range [...]string{"scope", "scp"} {
+		text, _ := t.Claim(name)
+		if i := slices.IndexFunc(t.lists, func(l claim) bool { return l.path == name }); i >= 0 {
+			text = t.lists[i].value
+		}
+		for scope := range strings.FieldsFuncSeq(text, func(c rune) bool { return c <= ' ' || c == 0x7f }) {
+			dst = append(dst, scope)
+		}
+	}
+	return dst
+}
+
 // leaf is a claim on its way into a Token.
 type leaf struct {
 	claim
@@ -44,6 +80,9 @@ type flattener struct {
 	path   []byte
 	leaves []leaf
 	room   int
+
+	lists     []claim
+	listBytes int // at most maxClaims; further lists are left out
 }
 
 // newToken returns the token with these claims. It keeps nothing of them.
@@ -71,7 +110,25 @@ func newToken(claims map[string]any) (*Token, bool) {
 		rest = rest[n+len(l.value):]
 	}
 	t.weight = int64(unsafe.Sizeof(*t)) + int64(len(t.claims))*int64(unsafe.Sizeof(claim{})) + int64(text.Cap())
+	t.lists = f.lists
+	t.weight += int64(f.listBytes)
 	return t, true
+}
+
+// list adds the strings of a list.
+func (f *flattener) list(items []any) {
+	var texts []string
+	for _, item := range items {
+		if text, _ := item.(string); text != "" && !strings.Contains(text, listSeparator) {
+			texts = append(texts, text)
+		}
+	}
+	joined := strings.Join(texts, listSeparator)
+	size := len(f.path) + len(joined) + int(unsafe.Sizeof(claim{}))
+	if joined != "" && f.listBytes+size <= maxClaims {
+		f.listBytes += size
+		f.lists = append(f.lists, claim{string(f.path), joined})
+	}
 }
 
 // object adds what is in m, longer names before their own beginnings. It reports whether there was room.
@@ -95,6 +152,8 @@ func (f *flattener) value(v any, depth int) bool {
 	case map[string]any:
 		f.path = append(f.path, '.')
 		return f.object(v, depth+1)
+	case []any:
+		f.list(v)
 	case string:
 		text = v
 	case bool:

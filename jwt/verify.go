@@ -107,8 +107,7 @@ func (v *Verifier) Verify(token string) (*Token, error) {
 		return nil, tooLong
 	}
 	ring := v.ring.Load()
-	// SHA-256 writes nothing to its input, and []byte(token) would copy it.
-	sum := digest(sha256.Sum256(unsafe.Slice(unsafe.StringData(token), len(token))))
+	sum := digestOf(token)
 	now := v.o.Now().UnixNano()
 	// Fast path.
 	if e := v.good.find(&sum, ring.generation, now); e != nil {
@@ -144,6 +143,22 @@ func (v *Verifier) Verify(token string) (*Token, error) {
 	}
 	v.good.put(e)
 	return t, nil
+}
+
+// Remembered returns the token's claims if Verify has found it valid and that still holds, or else nil. It checks nothing anew.
+func (v *Verifier) Remembered(token string) *Token {
+	sum := digestOf(token)
+	e := v.good.find(&sum, v.ring.Load().generation, v.o.Now().UnixNano())
+	if e == nil {
+		return nil
+	}
+	v.hits.Add(1)
+	return e.token
+}
+
+func digestOf(token string) digest {
+	// SHA-256 writes nothing to its input, and []byte(token) would copy it.
+	return sha256.Sum256(unsafe.Slice(unsafe.StringData(token), len(token)))
 }
 
 // check verifies a token with the keys of ring and returns it with its exp, if it has one, or why it is no good.

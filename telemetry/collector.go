@@ -68,6 +68,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 		}
 	})
 	collectOptional(s, src.Tokens, s.tokens)
+	collect(s, src.Auth, s.authSources)
 	collectOptional(s, src.Cluster, s.cluster)
 	collect(s, src.Control, s.control)
 	collectOptional(s, src.Cache, s.cache)
@@ -299,6 +300,13 @@ func (s sink) tokens(t TokenStats) {
 	s.gauge(tokenKeys, float64(t.Keys))
 	s.counter(tokenFailures, t.RefreshFailures)
 	s.gauge(tokenStale, oneIf(t.Stale))
+}
+
+func (s sink) authSources(all []AuthSourceStats) {
+	for _, a := range all {
+		s.gauge(authSourceUp, oneIf(a.Error == ""), a.Kind, a.Name)
+		s.counter(authSourceFailures, a.Failures, a.Kind, a.Name)
+	}
 }
 
 func (s sink) listeners(all []ListenerStats) {

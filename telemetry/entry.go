@@ -24,6 +24,8 @@ type Entry struct {
 	Route, Pool, Endpoint     string
 	Policy, Reason            string // the refusing policy, and the Weir-Reason token
 	RequestID, TraceID        string
+	Auth                      string     // how the caller proved who it is, or anonymous
+	Customer, Plan, KeyID     string     // of that caller
 	Client                    netip.Addr // after the rules for trusted proxies
 	BytesIn, BytesOut         int64      // always; of the bodies
 	MessagesIn, MessagesOut   int64      // WebSocket messages, or events
@@ -110,6 +112,10 @@ func appendEntry(dst []byte, e *Entry, secretQuery secretParams) []byte {
 	}
 	dst = appendField(dst, `,"ended":`, e.Ended, maxWord)
 	dst = appendField(dst, `,"route":`, e.Route, maxWord)
+	dst = appendField(dst, `,"auth":`, e.Auth, maxWord)
+	dst = appendField(dst, `,"customer":`, e.Customer, maxHost)
+	dst = appendField(dst, `,"plan":`, e.Plan, maxWord)
+	dst = appendField(dst, `,"key_id":`, e.KeyID, maxWord)
 	dst = appendField(dst, `,"pool":`, e.Pool, maxWord)
 	dst = appendField(dst, `,"endpoint":`, e.Endpoint, maxHost)
 	if e.Attempts != 0 {

@@ -150,6 +150,9 @@ var (
 	tokenStale    = desc("jwt_keys_stale", "Is 1 if the last attempt to load keys from the file or the URL failed, else 0.")
 	tokenFailures = desc("jwt_refresh_failures_total", "Failed attempts to load keys from a file or URL.")
 
+	authSourceUp       = desc("auth_source_up", "Is 0 if the last attempt to use a token issuer, htpasswd file or forward-auth service failed, else 1.", "kind", "name")
+	authSourceFailures = desc("auth_source_failures_total", "Failed attempts to use a token issuer, htpasswd file or forward-auth service.", "kind", "name")
+
 	connections         = desc("connections", "Open client connections.", "listener")
 	connectionsAccepted = desc("connections_accepted_total", "Client connections accepted and kept.", "listener")
 	connectionsRefused  = desc("connections_refused_total", "Client connections closed right after accept.", "listener", "reason")

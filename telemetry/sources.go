@@ -15,6 +15,7 @@ type Sources struct {
 	Limiters         func() []LimiterStats
 	LimiterMemory    func() (used, most int64) // bytes
 	Tokens           func() (stats TokenStats, ok bool)
+	Auth             func() []AuthSourceStats
 	Cluster          func() (stats ClusterStats, ok bool)
 	Store            func() (stats StoreStats, ok bool)
 	Control          func() ControlStats
@@ -49,6 +50,16 @@ type TokenStats struct {
 	Good, Bad, Checked uint64 // cached as valid, cached as invalid, verified anew
 	RefreshFailures    uint64
 	Stale              bool // the last attempt to load keys failed
+}
+
+// AuthSourceStats describes something that routes with auth depend on.
+type AuthSourceStats struct {
+	Kind     string // issuer, htpasswd or forward
+	Name     string // of the issuer; or the file, or the URL without its query
+	Failures uint64
+	Error    string // why the last attempt failed; empty if it did not
+	Outcome  string // what that means for requests, in words
+	Refuses  bool   // all requests that depend on it are refused
 }
 
 // ListenerStats counts a listener's connections. The reasons in Refused must come from a fixed list.

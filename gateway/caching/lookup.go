@@ -101,9 +101,31 @@ func (l *Lookup) open(route *Route, out *transform.Outgoing) bool {
 	if len(r.Switches) > 0 {
 		l.key.Add(http1.View(r.Switches), true)
 	}
-	l.query = cache.Query{Request: out, Key: &l.key, Policy: &route.policy, Now: out.Visit.Begun, Known: r.Identified(), Bypass: bypass,
+	known := r.Identified()
+	if route.private {
+		l.addCaller(r)
+		known = known || r.Caller.Proof == request.ByService // the service may know more of the caller than it has said
+	}
+	l.query = cache.Query{Request: out, Key: &l.key, Policy: &route.policy, Now: out.Visit.Begun, Known: known, Bypass: bypass,
 		Loaded: out.Visit.Degraded&load.Revalidation != 0}
 	return true
+}
+
+// addCaller adds to the key all that the endpoint learns of the caller. So anonymous callers share their responses.
+func (l *Lookup) addCaller(r *request.Request) {
+	c := &r.Caller
+	for _, part := range [...]string{c.Proof.String(), c.Name, c.Plan, c.KeyID} {
+		l.key.Add(part, true)
+	}
+	for _, scope := range r.Credentials.Scopes {
+		l.key.Add(scope, true)
+	}
+	if s := r.Credentials.Service; s != nil {
+		for _, f := range s.Endpoint {
+			l.key.Add(f.Name, true)
+			l.key.Add(f.Value, true)
+		}
+	}
 }
 
 // setURL makes l.key the key of the URL that the client asked for. A trusted proxy says by which scheme and host.

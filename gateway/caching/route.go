@@ -1,6 +1,7 @@
 package caching
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -20,6 +21,7 @@ import (
 type Route struct {
 	Key []int // dimensions that tell callers apart
 
+	private  bool // each proven caller has its own responses
 	store    *cache.Cache
 	policy   cache.Policy
 	identity string // of all that gives a stored response its meaning, so a changed route finds nothing
@@ -59,13 +61,15 @@ func NewRoute(store *cache.Cache, c *config.Route, rules *request.Rules, t *tran
 	for _, d := range k.Key {
 		r.Key = append(r.Key, rules.Index(d))
 	}
+	r.private = c.Auth != nil && !k.Shared && !slices.ContainsFunc(r.Key, rules.IsCallerDimension)
 	r.Key = append(r.Key, t.QueryDimensions...) // another query gets another response
 
 	changeable := int64(0) // a route that changes JSON stores only what it can change
 	if re.ChangesResponse() {
 		changeable = re.Response.Limit
 	}
-	r.identity = identity.Of(c.Name, c.Pool, c.Split, c.Rewrite, c.Request, t.Response.Drop, changeable, k.IgnoreCookies, rules.Meaning(k.Key...))[:16]
+	r.identity = identity.Of(c.Name, c.Pool, c.Split, c.Rewrite, c.Request, t.Response.Drop, changeable, k.IgnoreCookies, rules.Meaning(k.Key...),
+		c.Auth != nil, r.private)[:16]
 	for i, name := range resultNames {
 		r.results[i] = hub.CacheRequests(c.Name, name)
 	}

@@ -38,7 +38,7 @@ func (s *Set) compilePayers() {
 func (s *Set) Payer(r *request.Request) usage.Payer {
 	values := map[string]string{}
 	for i, name := range s.conf.Usage.By {
-		if v, ok := r.Dimension(s.payerDims[i]); ok {
+		if v, ok := r.PayerValue(s.payerDims[i]); ok {
 			values[name] = s.Payers.Stored(name, v)
 		}
 	}
@@ -77,7 +77,7 @@ func (b *Bill) FindPayer() {
 func (b *Bill) payerKey() limiter.Key {
 	s, r := b.set, b.asker
 	for i := range b.uses {
-		if u := &b.uses[i]; u.p.keyGroup == s.payerGroup && r.Route != "" {
+		if u := &b.uses[i]; u.p.keyGroup == s.payerGroup && r.Route != "" && !r.Caller.Nameless() {
 			return u.key
 		}
 	}
@@ -85,6 +85,7 @@ func (b *Bill) payerKey() limiter.Key {
 	for _, d := range s.payerDims {
 		v, _ := r.Dimension(d)
 		r.SetDimension(d, v) // so that the name built later matches the hash; only a request with a route does this itself
+		v, _ = r.PayerValue(d)
 		r.Scratch = limiter.AppendPart(r.Scratch, v)
 	}
 	return s.rules.Hasher.Sum(r.Scratch)

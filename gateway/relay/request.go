@@ -51,9 +51,10 @@ type Relay struct {
 	Tunnels *tunnel.Registry // its OnPanic also reports a panic in an upload
 
 	transfer
-	head  http1.Head // being sent, in either direction
-	kept  []byte     // the start of a chunked request body, or a changed one
-	small []byte     // a response body that goes out with its head
+	permit tunnel.Permit // held while a customer's stream or tunnel runs
+	head   http1.Head    // being sent, in either direction
+	kept   []byte        // the start of a chunked request body, or a changed one
+	small  []byte        // a response body that goes out with its head
 }
 
 // transfer is the part of a Relay that Reset clears.
@@ -236,7 +237,7 @@ func (r *Relay) send() (rest []byte, all bool, err error) {
 	c, u := r.Client, r.conn
 	if r.stored || r.touched || r.Upload.Paced() || !u.CanSendNow() || !c.Gather() {
 		body, _ := r.Stored()
-		return r.kept, r.stored, u.Send(&r.head, body, c.Trailers(), r.stored)
+		return r.kept, r.stored, u.Send(&r.head, body, r.FilterTrailers(c.Trailers()), r.stored)
 	}
 
 	// The body is too long to be stored, but it has arrived. That usually saves the goroutine of an upload.
@@ -369,6 +370,9 @@ func (r *Relay) release(reuse bool) {
 	if r.feed != nil {
 		r.feed.End()
 	}
+	if r.permit.Held() && r.permit.Release() {
+		r.spoiled = true
+	}
 	if r.conn != nil {
 		r.conn.Release(reuse && !r.spoiled)
 	}
@@ -452,7 +456,7 @@ func (r *Relay) runUpload(up *upload, to *upstream.Conn, first []byte) {
 	}
 	if failed == nil {
 		to.WriteBy(mono.Now().Add(p.Stall()))
-		failed = to.End(c.Trailers())
+		failed = to.End(r.FilterTrailers(c.Trailers()))
 	}
 	c.ReleaseBody()
 	up.sent, up.kept = failed == nil, keeping && c.Done()

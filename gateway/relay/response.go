@@ -138,8 +138,15 @@ func (r *Relay) sendStream() {
 	if body.Left() < 0 && tunnel.IsEventStream(r.Response) {
 		r.feed = r.startFeed()
 	}
+	if body.Left() < 0 {
+		r.holdPermit(&r.conn.Conn)
+	}
 	r.Client.Begin(&r.head)
 	for {
+		if r.permit.Revoked() {
+			r.cut(conn.ErrAborted, false)
+			return
+		}
 		piece, err := body.NextHere()
 		if err == http1.ErrMore && r.readAhead() {
 			continue
@@ -187,6 +194,13 @@ func (r *Relay) sendStream() {
 		if !r.write(piece) {
 			return
 		}
+	}
+}
+
+// holdPermit has a customer's stream or tunnel ended once its key is revoked or it is suspended. endpoint is nil for a tunnel.
+func (r *Relay) holdPermit(endpoint *conn.Conn) {
+	if c := r.Request.Caller.Customer; c != nil {
+		r.permit.Hold(r.Tunnels, c.Name, r.Request.Credentials.Key, endpoint)
 	}
 }
 
@@ -266,6 +280,7 @@ var noTrailers http1.Head
 // AddFields adds the fields of the limits and of the route to a response.
 func (r *Relay) AddFields(h *http1.Head) {
 	r.AddLimits(h)
+	r.AddServiceFields(h)
 	r.Route.Response.AddTo(h, r.Request)
 	if r.Route.CORS != nil {
 		r.Route.CORS.AddFields(h, r.Request)
@@ -370,6 +385,9 @@ func (r *Relay) sent(err error) bool {
 func (r *Relay) cut(err error, byClient bool) {
 	r.Bill.Correct(r.BytesOut, byClient && r.readOn(readOnAlone))
 	switch wrong := r.stopUpload(); {
+	case r.permit.Revoked():
+		r.Reason, r.Ended = verdict.Forbidden, tunnel.Revoked
+		r.Failure = "gateway: the key or the customer is no longer valid"
 	case wrong.Refuses() && (err == errClientLeft || errors.Is(err, conn.ErrAborted)): // the request body broke off first
 		r.Reason, r.Failure = wrong.Reason, wrong.EndedBy()
 	case err == client.ErrSilent, err == client.ErrTooSlow:
@@ -464,7 +482,9 @@ func (r *Relay) place() tunnel.Place {
 func (r *Relay) tunnel() {
 	c, v, stream := r.Client, r.Visit, &r.route.Conf.Stream
 	v.BecomeTunnel(v.HeadAt)
-	near, early, err := c.Switch(r.copyHead(&transform.Fields{}, false))
+	head := r.copyHead(&transform.Fields{}, false)
+	r.AddServiceFields(head)
+	near, early, err := c.Switch(head)
 	if !r.sent(err) {
 		return
 	}
@@ -472,6 +492,9 @@ func (r *Relay) tunnel() {
 	o := tunnel.Options{Place: r.place(), Client: near, Endpoint: &r.conn.Conn, FromClient: early, FromEndpoint: bytes.Clone(r.conn.Buffered()),
 		Upload: &r.Upload, Download: &r.Download, Stats: &r.route.Metrics.Tunnels, WebSocket: http1.EqualFold(protocol, "websocket"), KillClient: c.Kill,
 		Began: v.Begun, Idle: *cmp.Or(stream.IdleTimeout, &c.Listener.Limits.IdleTimeout), Lifetime: stream.MaxLifetime, OnBytes: r.Bill.Progress}
+	if r.holdPermit(nil); r.permit.Held() {
+		o.Permit = &r.permit
+	}
 	if total := v.Pool.Conf.Timeout.Total; total > 0 && (o.Lifetime == 0 || total < o.Lifetime) {
 		o.Lifetime = total
 	}

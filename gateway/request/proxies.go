@@ -102,6 +102,7 @@ func (s *Rules) isTrusted(a netip.Addr) bool {
 type PeerText struct {
 	addr         netip.Addr
 	full, prefix string
+	anonymous    string // the dimension customer of a nameless caller; made when it is needed
 }
 
 func (t *PeerText) of(a netip.Addr) *PeerText {
@@ -110,6 +111,7 @@ func (t *PeerText) of(a netip.Addr) *PeerText {
 	}
 	if t.addr != a || t.full == "" {
 		a = a.Unmap()
+		t.anonymous = ""
 		t.addr, t.full, t.prefix = a, a.String(), a.String()
 		if p, err := a.Prefix(64); a.Is6() && err == nil {
 			t.prefix = p.Addr().String()

@@ -4,6 +4,7 @@ package request
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"math/bits"
 	"net/http"
@@ -30,6 +31,9 @@ type Request struct {
 	Switches []byte  // the names of those that are on, as Weir-Switches lists them
 	Stages   []Stage // valid while Trace.Recording
 
+	Credentials Credentials
+
+	query     []byte // holds RawQuery after RemoveParams
 	values    [maxDimensions]string
 	rewritten []byte // holds host and path if they are not as sent
 }
@@ -66,6 +70,7 @@ type Facts struct {
 	Priority Priority
 
 	host, path string
+	sentQuery  string // RawQuery before RemoveParams changed it, or ""
 	announced  string // the method of the request to come, while the route of a preflight is looked for
 	id         [40]byte
 	idLen      int
@@ -98,13 +103,17 @@ func (p Priority) String() string { return priorityNames[p-Unspecified] }
 // Reset makes r ready for another request.
 func (r *Request) Reset() {
 	clear(r.values[:bits.Len64(r.has)])
+	if r.Caller.Proof != NotAsked {
+		r.Credentials = Credentials{Scopes: r.Credentials.Scopes[:0]}
+	}
 	r.Facts, r.Switches = Facts{}, r.Switches[:0]
 }
 
 // Detach copies the request out of the connection's read buffer, which can then be released.
 func (r *Request) Detach() {
 	r.Head.Buf = bytes.Clone(r.Head.Buf)
-	for _, s := range [...]*string{&r.host, &r.path, &r.Authority, &r.SentPath, &r.NormalPath, &r.RawQuery} {
+	r.Credentials.Key = ""
+	for _, s := range [...]*string{&r.host, &r.path, &r.Authority, &r.SentPath, &r.NormalPath, &r.RawQuery, &r.sentQuery} {
 		*s = strings.Clone(*s)
 	}
 	for i := range bits.Len64(r.has) {
@@ -150,7 +159,9 @@ func (r *Request) Proto() string {
 }
 
 // Query returns the first query parameter of that name, decoded.
-func (r *Request) Query(name string) (string, bool) { return queryParam(r.RawQuery, name) }
+func (r *Request) Query(name string) (string, bool) {
+	return queryParam(cmp.Or(r.sentQuery, r.RawQuery), name)
+}
 
 // Header returns the first header field of that lower-case name; for Cookie all of them, as one list.
 func (r *Request) Header(name string) (string, bool) {
@@ -246,8 +257,7 @@ func (r *Request) Value(d *Dimension) (v string) {
 	case fromHeader:
 		v, _ = r.Header(d.arg)
 	case fromCookie:
-		list, _ := r.Header("cookie")
-		v = cookie(list, d.arg)
+		v = r.Cookie(d.arg)
 	case fromQuery:
 		v, _ = r.Query(d.arg)
 	case fromCertCN:
@@ -267,7 +277,7 @@ func (r *Request) Value(d *Dimension) (v string) {
 			v, _ = r.token.claims.Claim(d.arg)
 		}
 	case fromCustomer:
-		v = r.Caller.Name
+		v = r.customerValue()
 	case fromPlan:
 		v = r.Caller.Plan
 	case fromKeyID:
@@ -291,20 +301,25 @@ type bearer struct {
 	fault   error
 }
 
+// Token returns the request's token, unchecked, or "".
+func (r *Request) Token() string {
+	v, _ := r.Header(r.Rules.tokenField)
+	v = strings.TrimSpace(v)
+	switch scheme, rest, spaced := strings.Cut(v, " "); {
+	case spaced && strings.EqualFold(scheme, "bearer"):
+		return strings.TrimSpace(rest)
+	case spaced && r.Rules.tokenField == "authorization": // another scheme
+		return ""
+	}
+	return v
+}
+
 // Authenticate checks the request's token, once. A request without one passes.
 func (r *Request) Authenticate() verdict.Verdict {
 	t := &r.token
 	if !t.checked && r.Rules.Tokens != nil {
 		t.checked = true
-		v, _ := r.Header(r.Rules.tokenField)
-		v = strings.TrimSpace(v)
-		switch scheme, rest, spaced := strings.Cut(v, " "); {
-		case spaced && strings.EqualFold(scheme, "bearer"):
-			v = strings.TrimSpace(rest)
-		case spaced && r.Rules.tokenField == "authorization": // another scheme
-			v = ""
-		}
-		if v != "" {
+		if v := r.Token(); v != "" {
 			if r.Trace.Recording && r.Stage().Name == StageLimits {
 				r.TimeStages()
 				r.EnterNow(StageToken)

@@ -31,6 +31,7 @@ type Rules struct {
 	AppendHash func(b []byte, value string) []byte
 
 	index       map[string]int // of Dimensions, by name
+	ofCaller    uint64         // a bit for each dimension that the proof can change
 	trusted     []netip.Prefix
 	tokenField  string
 	keepEscapes bool     // an expression looks for %40 or the like in the path, and would never find it decoded
@@ -127,6 +128,7 @@ func NewRules(c *config.Config, hasher limiter.Hasher, errs *telemetry.Counter) 
 			s.GuardHeader(s.tokenField)
 		}
 	}
+	s.findCallerDimensions()
 	s.Secrets = c.Secrets()
 	for i := range s.Dimensions {
 		d := &s.Dimensions[i]

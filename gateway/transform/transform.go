@@ -29,6 +29,10 @@ type Route struct {
 	rewrite
 	unwanted [len(ours)]bool // Request sets or removes it
 
+	withheld     Fields // the client's credentials, and fields that would forge an identity
+	guardsCaller bool   // the route has auth, or withholds fields
+	keyCookie    string // the cookie that holds an API key; "": none
+
 	redirectsByHost bool // Redirect reads the request's host
 }
 
@@ -102,6 +106,9 @@ func Compile(c *config.Route, rules *request.Rules) (t *Route, err error) {
 	}
 	if c.CORS != nil {
 		t.CORS, t.Response.Drop = compileCORS(c.CORS), append(t.Response.Drop, corsFields...)
+	}
+	if c.Auth != nil {
+		t.compileAuth(c.Auth)
 	}
 
 	for _, h := range t.Response.add {
@@ -251,6 +258,9 @@ func (o *Outgoing) Build(h *http1.Head, without Fields) {
 	} else {
 		t.AddVia(h, r.HTTP2, in.Minor)
 	}
+	if r.Caller.Proof != request.NotAsked {
+		o.addCaller(h)
+	}
 	o.Bill.AddTags(h)
 	if off := o.Visit.Degraded; off != 0 {
 		h.Add("Weir-Degraded", off.String())
@@ -292,7 +302,7 @@ func (o *Outgoing) Forwards(i int) bool {
 	replaced := false
 	switch f.Known {
 	case http1.Host, http1.ContentLength, http1.Expect, http1.XRequestID, http1.XForwardedFor,
-		http1.WeirLimited, http1.WeirDegraded, http1.WeirSwitches, http1.WeirHops:
+		http1.WeirLimited, http1.WeirDegraded, http1.WeirSwitches, http1.WeirHops, http1.WeirCaller:
 		return false
 	case http1.Traceparent: // a gateway without a collector takes no part in the trace
 		replaced = r.Tracing != nil || !r.Trace.Continued
@@ -307,6 +317,9 @@ func (o *Outgoing) Forwards(i int) bool {
 	default:
 		replaced = o.WantsJSON && http1.EqualFold(r.Head.Name(i), "accept-encoding")
 	}
+	if o.Route.guardsCaller && o.withholds(r.Head.Name(i)) {
+		return false
+	}
 	return !replaced && !r.Deceives(i) && !o.Route.Request.Drops(r.Head.Name(i))
 }
 
@@ -318,6 +331,7 @@ func (o *Outgoing) FieldValue(name string, n int) (string, bool) {
 	// A field that the gateway may write itself is read from the finished head. That is slow, and few responses vary by one.
 	h, known := o.Request.Head, http1.KnownName(name)
 	built := known != http1.Other && known != http1.Accept || name == "via" || o.WantsJSON && name == "accept-encoding"
+	built = built || o.Request.Credentials.Service != nil || o.Route.keyCookie != "" && name == "cookie"
 	if built {
 		h = new(http1.Head)
 		o.Build(h, Fields{})

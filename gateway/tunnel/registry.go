@@ -24,6 +24,7 @@ const (
 	Lifetime
 	Shutdown
 	Reload
+	Revoked // see Permit
 )
 
 // endings holds the word for the access log, and the reason in a Close frame.
@@ -32,6 +33,7 @@ var endings = [...]struct{ word, reason string }{
 	Lifetime: {"lifetime", "open for as long as may be"},
 	Shutdown: {"shutdown", "going away"},
 	Reload:   {"reload", "no longer here"},
+	Revoked:  {"revoked", "the key or the customer is no longer valid"},
 }
 
 // String returns the word for the access log. It is empty for NotEnded.
@@ -49,6 +51,9 @@ type Registry struct {
 	open     [2]map[member]Place // by kind
 	draining bool
 	lateEnd  [2]mono.Time // by kind: the end of those that start during a drain
+
+	permitsMu sync.Mutex
+	permits   map[*Permit]struct{}
 }
 
 // The kinds of members.

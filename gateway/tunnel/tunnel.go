@@ -27,6 +27,7 @@ type Options struct {
 	WebSocket                bool
 	Began                    mono.Time
 	Idle, Lifetime           time.Duration // 0 is unlimited
+	Permit                   *Permit       // nil unless it is held
 
 	// KillClient ends a blocked write to the client, which Close alone does not on TLS or HTTP/2.
 	KillClient func()
@@ -85,6 +86,9 @@ func (r *Registry) Run(o Options) Result {
 	t.armLocked()
 	t.mu.Unlock()
 	r.add(tunnels, t, t.Place)
+	if o.Permit != nil {
+		o.Permit.attach(t)
+	}
 
 	var in sync.WaitGroup
 	in.Go(t.in.run)

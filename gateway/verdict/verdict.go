@@ -34,6 +34,7 @@ const (
 	NoStore
 	Shed
 	Loop
+	Forbidden
 	Reasons // how many there are
 )
 
@@ -61,6 +62,7 @@ var table = [Reasons]struct {
 	Loop:            {"loop", "The request is going round in a loop", 508, grpc.Internal},
 	NoStore:         {"no_store", "The store of a limit does not answer", 503, grpc.Unavailable},
 	Unauthenticated: {"unauthenticated", "The token is not valid", 401, grpc.Unauthenticated},
+	Forbidden:       {"forbidden", "The caller may not do this", 403, grpc.PermissionDenied},
 }
 
 // String returns the reason's token; empty for Pass.
@@ -166,7 +168,7 @@ func (v Verdict) RetryWait() (wait, spread time.Duration, ok bool) {
 			return time.Second, 2 * time.Second, true
 		}
 		return grpc.Never, 0, true
-	case NoRoute, BadRequest, TooLarge, Internal, Loop:
+	case NoRoute, BadRequest, TooLarge, Internal, Loop, Forbidden:
 		return grpc.Never, 0, true
 	}
 	return 0, 0, false

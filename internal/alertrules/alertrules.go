@@ -68,6 +68,7 @@ func (r *Rules) Conditions() []alerts.Condition {
 	down := r.pools(conf.Alerts.After)
 	r.routes(conf, down)
 	r.tokenKeys(conf.Alerts.After)
+	r.authSources(conf.Alerts.After)
 	r.redis(conf)
 	r.stores(conf.Alerts.After)
 	r.settles(conf.Alerts.After)
@@ -135,6 +136,20 @@ func (r *Rules) tokenKeys(after time.Duration) {
 		if key, failure := source[0], source[1]; failure != "" {
 			r.add("jwks_failing", severity, after, alerts.Labels{"source": key},
 				"jwt.%s gives no keys, so %s: %s", key, outcome, failure)
+		}
+	}
+}
+
+func (r *Rules) authSources(after time.Duration) {
+	kinds := map[string]string{"issuer": "the token issuer", "htpasswd": "the password file", "forward": "the forward-auth service"}
+	for _, s := range r.from.Gateway.Snapshot().Auth.Sources() {
+		severity := alerts.Warning
+		if s.Refuses {
+			severity = alerts.Critical
+		}
+		if s.Error != "" {
+			r.add("auth_failing", severity, after, alerts.Labels{"source": s.Name},
+				"%s %s fails, so %s: %s", kinds[s.Kind], s.Name, s.Outcome, s.Error)
 		}
 	}
 }

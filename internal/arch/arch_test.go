@@ -49,6 +49,7 @@ var floors = map[string][]string{
 
 	"internal/customer": {},
 
+	"internal/htpasswd":    {"internal/textfile", "golang.org/x/crypto/bcrypt"},
 	"internal/credential":  {},
 	"internal/printable":   {},
 	"internal/packed":      {},
@@ -145,14 +146,14 @@ var floors = map[string][]string{
 }
 
 // upper are the internal packages that stand above the request path, so internal/... does not include them.
-var upper = []string{"internal/fastedge", "internal/billing", "internal/api", "internal/apiserver", "internal/component", "internal/alertrules", "internal/proof"}
+var upper = []string{"internal/auth", "internal/fastedge", "internal/billing", "internal/api", "internal/apiserver", "internal/component", "internal/alertrules", "internal/proof"}
 
 // stages are the floors of the request path, lowest first. Each may import the ones before it, and what the whole path stands on.
 var stages = [][]string{
 	{"gateway/grpc", "gateway/conn", "gateway/quota"},
 	{"gateway/verdict", "gateway/upstream"},
 	{"gateway/request", "gateway/probe"},
-	{"gateway/client", "gateway/policy", "gateway/load", "gateway/pace", "gateway/switches"},
+	{"gateway/client", "gateway/policy", "gateway/load", "gateway/pace", "gateway/switches", "internal/auth"},
 	{"gateway/pool", "gateway/tunnel", "internal/fastedge"},
 	{"gateway/transform"}, {"gateway/recode"}, {"gateway/caching"}, {"gateway/relay"}, {"gateway"}, {"gateway/explain"},
 }

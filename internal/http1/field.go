@@ -29,6 +29,7 @@ const (
 	WeirLimited
 	WeirDegraded
 	WeirSwitches
+	WeirCaller // any of the fields that tell an endpoint who called
 	Accept
 	Date
 	Connection
@@ -71,6 +72,7 @@ var names = [...]struct {
 	{"proxy-authorization", ProxyAuthorization}, {"grpc-timeout", GRPCTimeout}, {"x-request-timeout", XRequestTimeout},
 	{"weir-limited", WeirLimited}, {"weir-degraded", WeirDegraded}, {"tracestate", Tracestate}, {"max-forwards", MaxForwards}, {"weir-hops", WeirHops},
 	{"weir-switches", WeirSwitches},
+	{"weir-customer", WeirCaller}, {"weir-plan", WeirCaller}, {"weir-key-id", WeirCaller}, {"weir-scopes", WeirCaller}, {"weir-auth", WeirCaller},
 }
 
 const longestName = len("proxy-authorization")

@@ -64,6 +64,7 @@ func (p *Proxy) Observe(s *telemetry.Sources) {
 	s.Load = gw.Pools.Load.Stats
 	s.Cache = gw.Cache.Stats
 	s.Tokens = gw.TokenStats
+	s.Auth = func() []telemetry.AuthSourceStats { return gw.Snapshot().Auth.Sources() }
 	s.Store = p.redisStats
 }
 

@@ -1,0 +1,253 @@
+package config
+
+import (
+	"cmp"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+
+	"weir/internal/expr"
+	"weir/internal/htpasswd"
+)
+
+var proofs = []string{"key", "jwt", "mtls", "basic", "forward"}
+
+// findAuthFiles finds the input files of issuers and of the routes' auth.
+func (c *Config) findAuthFiles(find fileFinder) {
+	issuers := c.AuthSettings().Issuers
+	for i := range issuers {
+		s := &issuers[i]
+		find(&s.JWKSFile, "auth.issuers[%d].jwks_file", i)
+		find.tlsFiles(fmt.Sprintf("auth.issuers[%d].", i), &s.CA, &s.Cert, &s.Key)
+	}
+	for i := range c.Routes {
+		a := c.Routes[i].Auth
+		if a != nil && a.Basic != nil {
+			find(&a.Basic.File, "routes[%d].auth.basic.file", i)
+		}
+		if a != nil && a.Forward != nil {
+			find.tlsFiles(fmt.Sprintf("routes[%d].auth.forward.", i), &a.Forward.CA, &a.Forward.Cert, &a.Forward.Key)
+		}
+	}
+}
+
+// checkAuth checks the issuers, and what routes say about their callers.
+func (k *checker) checkAuth() {
+	issuers := k.c.AuthSettings().Issuers
+	for i := range issuers {
+		k.checkIssuer(&issuers[i], fmt.Sprintf("auth.issuers[%d].", i))
+	}
+	k.checkNames("auth.issuers", len(issuers), func(i int) string { return issuers[i].Name })
+
+	ofCaller := k.c.dimensionsOfCaller()
+	for i := range k.c.Routes {
+		r, path := &k.c.Routes[i], fmt.Sprintf("routes[%d].", i)
+		if name := k.c.firstRead(r.Match.When, expr.Bool, ofCaller); name != "" {
+			k.fault(path+"match.when", "%s is known only after the route is chosen and its auth has run: list the route in a plan's routes, or use the condition in a policy", name)
+		}
+		if r.Auth != nil {
+			k.checkRouteAuth(r.Auth, path+"auth.")
+		} else if r.Cache.Shared {
+			k.fault(path+"cache.shared", "the route has no auth, so all its callers share responses already: remove it")
+		}
+	}
+}
+
+// dimensionsOfCaller returns the built-in dimensions of a proven caller, and those that are computed from them.
+func (c *Config) dimensionsOfCaller() []string {
+	names := c.CallerDimensions()
+	for _, d := range c.Dimensions {
+		if source, ok := strings.CutPrefix(d.From, "expr:"); ok && c.firstRead(strings.TrimSpace(source), expr.String, names) != "" {
+			names = append(names, d.Name)
+		}
+	}
+	return names
+}
+
+// firstRead returns the first of the dimensions that an expression reads, or "". A broken expression reads none.
+func (c *Config) firstRead(source string, kind expr.Kind, dimensions []string) string {
+	if source == "" || len(dimensions) == 0 || c.known.exprs.env == nil {
+		return ""
+	}
+	program, err := c.known.exprs.env.Compile(source, kind)
+	if err != nil {
+		return ""
+	}
+	for _, i := range program.Uses() {
+		if name := c.known.dimensions.list[i]; slices.Contains(dimensions, name) {
+			return name
+		}
+	}
+	return ""
+}
+
+func (k *checker) checkIssuer(s *Issuer, path string) {
+	if n := len(s.Secret); n > 0 && n < minSecret {
+		k.fault(path+"secret", "the secret has %d characters: at least %d are needed, for example from openssl rand -hex 32", n, minSecret)
+	}
+	if s.JWKSFile != "" && !k.c.source.renewal {
+		k.report(path+"jwks_file", keySetProblem(s.JWKSFile))
+	}
+	fetched := s.JWKSURL
+	if fetched != "" {
+		k.report(path+"jwks_url", keyURLProblem(fetched))
+	} else if s.Discovers() && s.Issuer != "" && !k.faultyBelow(path) {
+		fetched = s.Issuer
+		if keyURLProblem(fetched) != "" || strings.ContainsAny(fetched, "?#") {
+			k.fault(path+"issuer", "OpenID discovery needs an https URL without user or query, or http on 127.0.0.1: "+
+				"write one such as https://login.example.com, or add jwks_url, jwks_file or secret")
+		}
+	}
+	if !strings.HasPrefix(strings.ToLower(fetched), "https://") && cmp.Or(s.CA, s.Cert, s.Key, s.ServerName) != "" {
+		k.fault(path+"issuer", "ca, cert, key and server_name apply only to keys from an https:// URL: write one, or remove them")
+	}
+	if s.Customer == "" {
+		k.fault(path+"customer", "is empty: write the claim that names the customer, such as sub")
+	}
+	k.checkText(path+"prefix", s.Prefix)
+	k.checkOutboundHeaders(path, s.Headers, false)
+	k.checkClientTLS(path, s.CA, s.Cert, s.Key, s.ServerName)
+}
+
+func (k *checker) checkRouteAuth(a *RouteAuth, path string) {
+	if len(a.Require) == 0 && !k.faultyBelow(path) {
+		k.fault(path+"require", "is empty: write some of %s", strings.Join(proofs, ", "))
+	}
+	for i, proof := range a.Require {
+		if !slices.Contains(proofs, proof) {
+			advice := cmp.Or(didYouMean(proof, proofs), ": write one of "+strings.Join(proofs, ", "))
+			k.fault(fmt.Sprintf("%srequire[%d]", path, i), "%s is no kind of proof%s", quote(proof), advice)
+		}
+	}
+	for _, proof := range proofs {
+		if k.given(path+proof) && !a.Accepts(proof) && !k.faultyBelow(path+"require") {
+			k.fault(path+proof, "require does not list %s, so this has no effect: add it there, or remove this", proof)
+		}
+	}
+	k.checkScopes(a, path)
+	k.checkAuthPlans(a, path)
+	k.checkFieldName(path+"key.header", a.Key.Header)
+	if a.Key.Cookie != "" && !isToken(a.Key.Cookie) {
+		k.fault(path+"key.cookie", "%s is no name of a cookie: write letters, digits, _ and -", quote(a.Key.Cookie))
+	}
+	if strings.EqualFold(a.Key.Header, "cookie") {
+		k.fault(path+"key.header", "a request may have many cookies: write cookie: NAME")
+	}
+	if a.Accepts("jwt") {
+		k.checkTokenAuth(&a.JWT, path)
+	}
+	if a.Accepts("mtls") && k.c.TLS.ClientAuth.Mode == "none" {
+		k.fault(path+"require", "no client ever shows a certificate: write tls: {client_auth: {mode: request, ca: …}} too")
+	}
+	if a.Accepts("basic") {
+		k.checkBasicAuth(a.Basic, path+"basic")
+	}
+	if a.Accepts("forward") {
+		k.checkForwardAuth(a.Forward, path+"forward")
+	}
+}
+
+func (k *checker) checkScopes(a *RouteAuth, path string) {
+	for i, scope := range a.Scopes {
+		if scope == "" || strings.ContainsFunc(scope, func(c rune) bool { return c <= ' ' || c > '~' || c == '"' || c == '\\' }) {
+			k.fault(fmt.Sprintf("%sscopes[%d]", path, i), "%s is no scope: write one for each item, in ASCII without blanks or quotes", quote(scope))
+		}
+	}
+	if len(a.Scopes) > 0 && !a.Accepts("key") && !a.Accepts("jwt") && !k.faultyBelow(path+"require") {
+		k.fault(path+"scopes", "only keys and tokens have scopes: add key or jwt to require, or remove this")
+	}
+}
+
+func (k *checker) checkAuthPlans(a *RouteAuth, path string) {
+	plans := namesOf(k.c.Plans, func(p *Plan) string { return p.Name })
+	if a.AnonymousPlan != "" {
+		k.checkReference(path+"anonymous_plan", "plan", a.AnonymousPlan, &plans)
+		if !a.Optional && (a.Forward == nil || a.Forward.OnOutage != "open") {
+			k.fault(path+"anonymous_plan", "the route has no anonymous callers: write optional: true too, or remove this")
+		}
+	}
+	if a.DefaultPlan != "" {
+		k.checkReference(path+"default_plan", "plan", a.DefaultPlan, &plans)
+		if a.UnknownCustomer == "deny" {
+			k.fault(path+"default_plan", "is for unknown customers, which the route denies: remove this, or unknown_customer")
+		}
+	}
+}
+
+// checkFieldName checks the name of a header field that proof is read from or written to. It may be empty.
+func (k *checker) checkFieldName(path, name string) {
+	switch lower := strings.ToLower(name); {
+	case name == "":
+	case !isToken(name):
+		k.fault(path, "%s is no name of a header field: write letters, digits and -", quote(name))
+	case lower == "host" || slices.Contains(wireHeaders, lower):
+		k.fault(path, "%s describes the message or its connection: name another field", quote(name))
+	}
+}
+
+func (k *checker) checkTokenAuth(t *TokenAuth, path string) {
+	issuers := namesOf(k.c.AuthSettings().Issuers, func(s *Issuer) string { return s.Name })
+	if len(issuers.list) == 0 && !k.c.JWT.hasKeys() && !k.faultyBelow("jwt") && !k.faultyBelow("auth") {
+		k.fault(path+"require", "nothing says whose tokens to accept: write auth: {issuers: [{name: …, issuer: https://…}]} at the top level")
+		return
+	}
+	for i, claim := range t.Claims {
+		if slices.Contains(claim.Values, "") {
+			k.fault(fmt.Sprintf("%sjwt.claims[%d].values", path, i), "has an empty value, which no claim has: remove it")
+		}
+	}
+	for i, name := range t.Issuers {
+		k.checkReference(fmt.Sprintf("%sjwt.issuers[%d]", path, i), "issuer", name, &issuers)
+	}
+}
+
+func (k *checker) checkBasicAuth(b *BasicAuth, path string) {
+	if b == nil {
+		k.fault(path, "is missing: write basic: {file: …}, with a file from htpasswd -B")
+		return
+	}
+	if strings.ContainsFunc(b.Realm, func(c rune) bool { return c < ' ' || c > '~' || c == '"' || c == '\\' }) {
+		k.fault(path+".realm", "%s can't be sent to clients: write ASCII without quotes or backslashes", quote(b.Realm))
+	}
+	if b.File == "" || k.c.source.renewal || k.faultyBelow(path+".file") {
+		return
+	}
+	if _, problem := readBounded(b.File, htpasswd.MaxSize); problem != "" {
+		k.report(path+".file", problem)
+	} else if _, err := htpasswd.Load(b.File); err != nil {
+		k.fault(path+".file", "%v", err)
+	}
+}
+
+func (k *checker) checkForwardAuth(f *ForwardAuth, path string) {
+	if f == nil {
+		k.fault(path, "is missing: write forward: {url: …}")
+		return
+	}
+	path += "."
+	switch u, err := url.Parse(f.URL); {
+	case f.URL == "": // recorded as missing
+	case err != nil || u.Hostname() == "" || u.Scheme != "http" && u.Scheme != "https":
+		k.fault(path+"url", "is no URL: write one such as http://auth.internal:4180/verify")
+	case u.User != nil:
+		k.fault(path+"url", "has a user or password, which is shown where secrets are not: send them in headers")
+	case u.Scheme == "http":
+		k.report(path+"url", plainURLProblem(f.CA, f.Cert, f.ServerName))
+	}
+	for i, name := range f.RequestHeaders {
+		k.checkFieldName(fmt.Sprintf("%srequest_headers[%d]", path, i), name)
+	}
+	for i, name := range f.ResponseHeaders {
+		at := fmt.Sprintf("%sresponse_headers[%d]", path, i)
+		k.checkFieldName(at, name)
+		if lower := strings.ToLower(name); strings.HasPrefix(lower, "weir-") {
+			k.fault(at, "weir sets %s itself: to name the customer, write customer: FIELD", name)
+		} else if lower == "set-cookie" {
+			k.fault(at, "Set-Cookie always goes to the client: remove it here")
+		}
+	}
+	k.checkFieldName(path+"customer", f.Customer)
+	k.checkOutboundHeaders(path, f.Headers, false)
+	k.checkClientTLS(path, f.CA, f.Cert, f.Key, f.ServerName)
+}

@@ -1,0 +1,47 @@
+package config
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// warnOfAuth finds issuers that accept too much, and limits by customer on routes that don't know their customers.
+func (c *Config) warnOfAuth(warn func(path, format string, args ...any)) {
+	for i, s := range c.AuthSettings().Issuers {
+		if s.Audience == "" {
+			warn(fmt.Sprintf("auth.issuers[%d]", i), "tokens that %s made for any other API are accepted too: write audience", s.Name)
+		}
+	}
+	for i := range c.Policies {
+		if text := c.unprovenWarning(&c.Policies[i]); text != "" && !c.Policies[i].api {
+			warn(fmt.Sprintf("policies[%d].dimensions", i), "%s", text)
+		}
+	}
+}
+
+// unprovenWarning says on which routes a policy counts by a caller that nobody proves, or returns "".
+func (c *Config) unprovenWarning(p *Policy) string {
+	ofCaller := c.CallerDimensions()
+	by := slices.IndexFunc(p.Dimensions, func(name string) bool { return slices.Contains(ofCaller, name) })
+	if by < 0 || p.Mode == "off" {
+		return ""
+	}
+	var open []string
+	for i := range c.Routes {
+		r := &c.Routes[i]
+		proxies := r.Pool != "" || len(r.Split) > 0
+		if r.Auth == nil && (slices.Contains(p.Routes, r.Name) || len(p.Routes) == 0 && proxies) {
+			open = append(open, r.Name)
+		}
+	}
+	if len(open) == 0 {
+		return ""
+	}
+	const shown = 5
+	if len(open) > shown {
+		open = append(open[:shown], "…")
+	}
+	return fmt.Sprintf("the policy %s counts by %s, so it neither limits nor bills the routes without auth (%s): "+
+		"give them auth, or list the policy's routes", p.Name, p.Dimensions[by], strings.Join(open, ", "))
+}

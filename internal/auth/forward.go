@@ -1,0 +1,263 @@
+package auth
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"weir/config"
+	"weir/gateway/request"
+	"weir/gateway/verdict"
+	"weir/internal/credential"
+	"weir/internal/http1"
+	"weir/internal/identity"
+	"weir/internal/mono"
+	"weir/internal/outbound"
+	"weir/limiter"
+	"weir/telemetry"
+)
+
+const (
+	maxServiceConns  = 1024     // to one service; further calls wait for one, within their timeout
+	maxServiceHeader = 64 << 10 // bytes of a response's head
+	maxServiceBody   = 64 << 10 // bytes of a refusal's body; a longer one is left out
+
+	// outageShownFor is how long a failed call is reported if no other call follows.
+	outageShownFor = 10 * time.Minute
+)
+
+// refusalFields are the fields of a service's refusal that the client gets.
+var refusalFields = []string{"Location", "Set-Cookie", "Www-Authenticate", "Content-Type", "Content-Language", "Retry-After"}
+
+// service is a forward-auth service. It is safe for concurrent use.
+type service struct {
+	conf   *config.ForwardAuth
+	name   string   // its URL without the query
+	sent   []string // the client's fields that it gets, in lower case
+	poster *outbound.Poster
+	log    *slog.Logger
+	grants grantCache
+
+	outage   atomic.Pointer[outage] // nil unless the last call failed
+	failures atomic.Uint64
+}
+
+type outage struct {
+	cause string
+	at    mono.Time
+}
+
+// service returns the service with these settings. One that the previous set has keeps its connections and its cache.
+func (s *Set) service(c *config.ForwardAuth, previous *Set) (*service, error) {
+	header := config.HTTPHeader(c.Headers)
+	id := identity.Of(*c, header) // c prints its secrets redacted
+	if known := cmp.Or(s.services[id], previous.services[id]); known != nil {
+		s.services[id] = known
+		return known, nil
+	}
+	u, err := url.Parse(c.URL)
+	if err != nil {
+		return nil, errors.New("forward.url is malformed")
+	}
+	log := s.registry.log
+	secure, err := outbound.TLSConfig(outbound.TLSOptions{CA: c.CA, Cert: c.Cert, Key: c.Key, ServerName: c.ServerName, Log: log})
+	if err != nil {
+		return nil, err
+	}
+	f := &service{conf: c, name: u.Scheme + "://" + u.Host + u.EscapedPath(), log: log}
+	for _, name := range c.RequestHeaders {
+		f.sent = append(f.sent, strings.ToLower(name))
+	}
+	slices.Sort(f.sent)
+	f.sent = slices.Compact(f.sent)
+	f.poster = outbound.NewPoster(outbound.PostOptions{URL: c.URL, Header: header, TLS: secure, Timeout: c.Timeout, MaxResponse: maxServiceBody + 1})
+	t := f.poster.Transport
+	t.Proxy = nil // like an endpoint, and the calls hold credentials
+	t.MaxConnsPerHost, t.MaxIdleConnsPerHost = maxServiceConns, maxServiceConns
+	t.MaxResponseHeaderBytes = maxServiceHeader
+	s.services[id] = f
+	return f, nil
+}
+
+// askService lets the route's service decide.
+func (a *attempt) askService() verdict.Verdict {
+	if a.dry {
+		a.caller.Proof, a.caller.Plan = request.ByService, a.conf.DefaultPlan
+		return verdict.Verdict{}
+	}
+	call, hasCredential := a.service.describe(a.req)
+	sum := digestOf(call)
+	if grant := a.service.grants.get(sum, mono.Now()); grant != nil {
+		return a.admitGranted(grant)
+	}
+
+	var turn turn
+	if hasCredential {
+		if v := turn.await(a.set.registry.guard.serviceGuesses, a.address()); v.Refuses() {
+			return v
+		}
+	}
+	response, err := a.service.call(call, sum)
+	wrong := hasCredential && err == nil && response.Status == http.StatusUnauthorized
+	if hasCredential && !wrong {
+		turn.refund()
+	}
+	switch {
+	case err != nil && a.conf.Forward.OnOutage == "open":
+		return a.admitAnonymous()
+	case err != nil:
+		return unavailable("the authentication service does not answer")
+	case !response.Refuses():
+		return a.admitGranted(response)
+	}
+
+	asksToLogIn := response.Status == http.StatusUnauthorized || response.Status < http.StatusBadRequest
+	if asksToLogIn && a.conf.Optional && !hasCredential {
+		return a.admitAnonymous()
+	}
+	if wrong {
+		if v := a.set.registry.guard.fail(a.address(), &a.set.failures); v.Refuses() {
+			return v
+		}
+	}
+	a.req.Credentials.Service = response
+	if !asksToLogIn {
+		return forbidden("the authentication service refuses the request")
+	}
+	if !slices.ContainsFunc(response.Client, func(f request.Field) bool { return f.Name == "Www-Authenticate" }) && response.Status == http.StatusUnauthorized {
+		a.req.Credentials.Challenge = a.challenges.missing
+	}
+	return verdict.Verdict{Reason: verdict.Unauthenticated, Detail: "the authentication service does not know the caller"}
+}
+
+// admitGranted admits a request that the service has let pass.
+func (a *attempt) admitGranted(grant *request.ServiceResponse) verdict.Verdict {
+	a.req.Credentials.Service = grant
+	switch {
+	case grant.Customer != "":
+		return a.admitNamed(request.ByService, grant.Customer)
+	case a.conf.UnknownCustomer == "deny":
+		return forbidden("the authentication service has named no customer")
+	}
+	a.caller.Proof, a.caller.Plan = request.ByService, a.conf.DefaultPlan
+	return verdict.Verdict{}
+}
+
+// describe returns the fields of the call about a request, and whether one is a credential other than a cookie. Cookies don't
+// count, since browsers also have some that prove nothing.
+func (s *service) describe(r *request.Request) (call []request.Field, hasCredential bool) {
+	uri, scheme := r.SentPath, "http"
+	if r.HasQuery {
+		uri += "?" + r.RawQuery
+	}
+	if r.HTTPS {
+		scheme = "https"
+	}
+	call = []request.Field{
+		{Name: "X-Forwarded-Method", Value: r.Method()},
+		{Name: "X-Forwarded-Proto", Value: scheme},
+		{Name: "X-Forwarded-Host", Value: r.Authority},
+		{Name: "X-Forwarded-Uri", Value: uri},
+		{Name: "X-Forwarded-For", Value: r.ClientText()},
+	}
+	own := len(call)
+	for _, name := range s.sent {
+		if slices.ContainsFunc(call[:own], func(f request.Field) bool { return strings.EqualFold(f.Name, name) }) {
+			continue
+		}
+		if value, ok := r.Header(name); ok {
+			call = append(call, request.Field{Name: name, Value: value})
+			hasCredential = hasCredential || name != "cookie" && credential.Named(name)
+		}
+	}
+	return call, hasCredential
+}
+
+// digestOf returns the cache key of a call. It covers all that the service learns of the request.
+func digestOf(call []request.Field) digest {
+	var text []byte
+	for _, f := range call {
+		text = limiter.AppendPart(limiter.AppendPart(text, f.Name), f.Value)
+	}
+	return sha256.Sum256(text)
+}
+
+// call asks the service, and remembers a grant. The error says why there is no decision.
+func (s *service) call(call []request.Field, sum digest) (*request.ServiceResponse, error) {
+	header := make(http.Header, len(call))
+	for _, f := range call {
+		header.Set(f.Name, strings.Clone(f.Value)) // the transport may outlive the request's buffer
+	}
+	got, err := s.poster.Call(context.Background(), http.MethodGet, s.conf.URL, header, nil)
+	if err == nil && (got.Status < http.StatusOK || got.Status >= http.StatusInternalServerError) {
+		err = fmt.Errorf("it answered %d", got.Status) // its body may quote the client's credential
+	}
+	if s.record(err); err != nil {
+		return nil, err
+	}
+
+	response := &request.ServiceResponse{Status: got.Status}
+	if response.Refuses() {
+		response.Client = fieldsOf(got.Header, refusalFields)
+		if got.BodyErr == nil && len(got.Body) <= maxServiceBody && !http1.NoBody(got.Status) {
+			response.Body = got.Body
+		}
+		return response, nil
+	}
+	response.Customer = got.Header.Get(s.conf.Customer)
+	response.Endpoint = fieldsOf(got.Header, s.conf.ResponseHeaders)
+	response.Client = fieldsOf(got.Header, []string{"Set-Cookie"})
+
+	// A cookie is for one client, and others may send the same fields.
+	forbidsStoring := strings.Contains(strings.ToLower(strings.Join(got.Header.Values("Cache-Control"), ",")), "no-store")
+	if s.conf.Cache > 0 && len(response.Client) == 0 && !forbidsStoring {
+		s.grants.put(sum, response, mono.Now().Add(s.conf.Cache))
+	}
+	return response, nil
+}
+
+// fieldsOf returns the fields of those names, spelled as net/http does.
+func fieldsOf(h http.Header, names []string) (fields []request.Field) {
+	for _, name := range names {
+		name = http.CanonicalHeaderKey(name)
+		for _, value := range h[name] {
+			fields = append(fields, request.Field{Name: name, Value: value})
+		}
+	}
+	return fields
+}
+
+// record notes the result of a call, and logs the start and the end of an outage.
+func (s *service) record(err error) {
+	if err == nil {
+		if s.outage.Load() != nil && s.outage.Swap(nil) != nil {
+			s.log.Info("the forward-auth service answers again", "url", s.name)
+		}
+		return
+	}
+	s.failures.Add(1)
+	cause := s.poster.Excerpt(err.Error())
+	if s.outage.Swap(&outage{cause: cause, at: mono.Now()}) == nil {
+		s.log.Error("the forward-auth service fails", "url", s.name, "on_outage", s.conf.OnOutage, "error", cause)
+	}
+}
+
+func (s *service) stats(now mono.Time) telemetry.AuthSourceStats {
+	stats := telemetry.AuthSourceStats{Kind: "forward", Name: s.name, Failures: s.failures.Load(), Outcome: "its requests pass as anonymous"}
+	if o := s.outage.Load(); o != nil && now.Sub(o.at) < outageShownFor {
+		stats.Error = o.cause
+		if s.conf.OnOutage == "closed" {
+			stats.Outcome, stats.Refuses = "its requests get 503", true
+		}
+	}
+	return stats
+}

@@ -1,0 +1,142 @@
+package auth
+
+import (
+	"fmt"
+	"hash/maphash"
+	"runtime"
+	"sync/atomic"
+	"time"
+
+	"weir/config"
+	"weir/gateway/verdict"
+	"weir/internal/mono"
+	"weir/limiter"
+)
+
+// Two limits apply to each address, at each gateway.
+//
+// The failure limit turns 401 into 429. It can't stop guessing, because a valid proof passes it, and so tells itself apart.
+//
+// The guess limits do. A proof that could be guessed, and is not known to be valid, waits for a turn before it is checked. A valid
+// one gets its turn back, and is remembered. So only the first use of a password or short key can suffer from a neighbour's flood.
+var (
+	keyGuessRate      = limiter.Rate{N: 10, Per: time.Second, Burst: 1000}
+	passwordGuessRate = limiter.Rate{N: 1, Per: time.Second, Burst: 50}
+)
+
+const (
+	maxTurnWait   = 2 * time.Second
+	maxBcryptWait = 5 * time.Second
+	limiterBytes  = 8 << 20 // for each limit: about 140,000 addresses, beyond which new ones share buckets
+	knownKeySlots = 1 << 16
+)
+
+// guard bounds what clients without valid proof can make the gateway do. It is safe for concurrent use.
+type guard struct {
+	failures, keyGuesses, passwordGuesses, serviceGuesses *limiter.Limiter
+
+	bcrypts   chan struct{} // has a value for each running check of a password
+	seed      maphash.Seed
+	knownKeys *[knownKeySlots]atomic.Uint64 // hashes of short keys that exist; a new one replaces whatever is in its slot
+}
+
+func newGuard() *guard {
+	return &guard{
+		failures:        newLimiter(limiter.Rate{N: 1, Per: time.Second, Burst: 1}, 0), // until setLimit
+		keyGuesses:      newLimiter(keyGuessRate, maxTurnWait),
+		passwordGuesses: newLimiter(passwordGuessRate, maxTurnWait),
+		serviceGuesses:  newLimiter(keyGuessRate, maxTurnWait),
+		bcrypts:         make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)),
+		seed:            maphash.MakeSeed(),
+		knownKeys:       new([knownKeySlots]atomic.Uint64),
+	}
+}
+
+func newLimiter(rate limiter.Rate, wait time.Duration) *limiter.Limiter {
+	l, err := limiter.New("auth", limiter.Spec{Algorithm: limiter.TokenBucket, Rate: rate, MaxWait: wait}, limiter.Options{MaxBytes: limiterBytes})
+	if err != nil {
+		panic("BUG: auth: " + err.Error())
+	}
+	return l
+}
+
+// failureLimit is auth.failures.
+type failureLimit struct {
+	rate limiter.Rate
+	text verdict.Limit
+}
+
+func newFailureLimit(c config.Auth) failureLimit {
+	n := int64(c.Failures)
+	return failureLimit{
+		rate: limiter.Rate{N: n, Per: c.FailureWindow, Burst: n},
+		text: limitText("auth.failures", fmt.Sprintf("%d wrong keys, tokens or passwords per %v", n, c.FailureWindow)),
+	}
+}
+
+func limitText(name, allows string) verdict.Limit {
+	return verdict.Limit{Policy: name, Quoted: `"` + name + `"`, Allows: allows}
+}
+
+var guessLimit = limitText("auth.guesses", "only a few unknown passwords or short keys per second from one address")
+
+func (g *guard) setLimit(l failureLimit, now mono.Time) {
+	if err := g.failures.SetSpec(limiter.Spec{Algorithm: limiter.TokenBucket, Rate: l.rate}, now); err != nil {
+		panic("BUG: auth.failures passed validation: " + err.Error())
+	}
+}
+
+// address returns the key of the client's buckets. Explained requests share one, as their address is only claimed.
+func (a *attempt) address() limiter.Key {
+	if a.dry {
+		return a.req.Hash("explain")
+	}
+	return a.req.Hash(a.req.Network())
+}
+
+// fail counts a wrong proof, and refuses if the address has had too many.
+func (g *guard) fail(address limiter.Key, limit *failureLimit) verdict.Verdict {
+	if d := g.failures.Take(address, 1, mono.Now()); !d.OK {
+		return verdict.Verdict{Reason: verdict.Limited, Limit: &limit.text, Retry: d.Retry}
+	}
+	return verdict.Verdict{}
+}
+
+// turn is the right to check one guess. The zero value is ready for await.
+type turn struct{ charge *limiter.Charge }
+
+// await waits for a turn, or refuses if that would take too long.
+func (t *turn) await(guesses *limiter.Limiter, address limiter.Key) verdict.Verdict {
+	t.charge = new(limiter.Charge)
+	t.charge.Add(guesses, address, 1)
+	if t.charge.Take(mono.Now()) >= 0 {
+		return verdict.Verdict{Reason: verdict.Limited, Limit: &guessLimit, Retry: t.charge.Decisions()[0].Retry}
+	}
+	time.Sleep(t.charge.Wait())
+	return verdict.Verdict{}
+}
+
+// refund gives the turn back, as the proof was no wrong guess.
+func (t *turn) refund() { t.charge.Refund(mono.Now()) }
+
+func (g *guard) knowsKey(secret string) bool {
+	hash := maphash.String(g.seed, secret)
+	return g.knownKeys[hash%knownKeySlots].Load() == hash
+}
+
+func (g *guard) rememberKey(secret string) {
+	hash := maphash.String(g.seed, secret)
+	g.knownKeys[hash%knownKeySlots].Store(hash)
+}
+
+// beginBcrypt waits until fewer passwords are being checked than half the processors. If it reports true, call endBcrypt.
+func (g *guard) beginBcrypt() bool {
+	select {
+	case g.bcrypts <- struct{}{}:
+		return true
+	case <-time.After(maxBcryptWait):
+		return false
+	}
+}
+
+func (g *guard) endBcrypt() { <-g.bcrypts }

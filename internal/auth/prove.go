@@ -1,0 +1,185 @@
+package auth
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+
+	"weir/gateway/request"
+	"weir/gateway/verdict"
+	"weir/internal/http1"
+	"weir/internal/printable"
+)
+
+// maxName is the length limit of a customer's name from a token, certificate, user or service, in bytes.
+const maxName = 256
+
+// attempt is the proof of one request.
+type attempt struct {
+	*Route
+	req    *request.Request
+	caller request.Caller
+	dry    bool // the request is only explained: no service is called, and no failure counted
+}
+
+// Prove finds out who calls, sets the request's Caller and Credentials, and says whether that caller may use the route. It may
+// wait: for new token keys, for a turn to check a password, or for a forward-auth service.
+func (r *Route) Prove(req *request.Request) verdict.Verdict {
+	a := attempt{Route: r, req: req}
+	return a.run()
+}
+
+// Explain is Prove for a request that is only described. It passes what a forward-auth service would decide.
+func (r *Route) Explain(req *request.Request) verdict.Verdict {
+	a := attempt{Route: r, req: req, dry: true}
+	return a.run()
+}
+
+func (a *attempt) run() verdict.Verdict {
+	a.caller.Proof = request.Unproven
+	v := a.prove()
+	if a.keyParams != nil && !a.conf.KeepCredentials {
+		a.req.RemoveParams(a.keyParams)
+	}
+	if a.caller.UsedAuthorization {
+		a.req.SetToken(nil) // a key is no bad token
+	}
+	a.caller.UsedAuthorization = a.caller.UsedAuthorization && !a.conf.KeepCredentials
+	a.req.SetCaller(a.caller)
+	return v
+}
+
+// prove tries the proofs in a fixed order. The first that the request carries decides.
+func (a *attempt) prove() verdict.Verdict {
+	scheme, credential := a.authorization()
+	if key := a.placedKey(); key != "" {
+		a.caller.UsedAuthorization = credential == key // some SDKs send it twice
+		if v, known := a.proveKey(key); known {
+			return v
+		}
+		return a.guessedWrong(unknownKey)
+	}
+
+	// A bearer value that is no known key or token may still be meant for a forward-auth service, or for the endpoint.
+	var unknown verdict.Verdict
+	if a.keyAsBearer && credential != "" && http1.EqualFold(scheme, "bearer") {
+		v, known := a.proveKey(credential)
+		if known {
+			a.caller.UsedAuthorization = true
+			return v
+		}
+		unknown = v
+	}
+	if token := a.token(); token != "" {
+		v, known := a.proveToken(token)
+		if known {
+			return v
+		}
+		if !unknown.Refuses() || a.mayBeToken(token) {
+			unknown = v
+		}
+	}
+
+	switch {
+	case a.passwords != nil && http1.EqualFold(scheme, "basic"):
+		a.caller.UsedAuthorization = true
+		return a.provePassword(credential)
+	case a.certificate && a.req.Conn.ClientCert != nil:
+		return a.proveCertificate(a.req.Conn.ClientCert)
+	case !unknown.Refuses() && a.isPreflight():
+		a.caller.Proof = request.Preflight
+		return verdict.Verdict{}
+	case a.service != nil:
+		return a.askService()
+	case unknown.Refuses():
+		return a.guessedWrong(unknown.Detail)
+	case a.conf.Optional:
+		return a.admitAnonymous()
+	}
+	a.req.Credentials.Challenge = a.challenges.missing
+	return verdict.Verdict{Reason: verdict.Unauthenticated, Detail: a.missing}
+}
+
+// authorization returns the two parts of the Authorization field.
+func (a *attempt) authorization() (scheme, credential string) {
+	field, _ := a.req.Header("authorization")
+	scheme, credential, _ = strings.Cut(field, " ")
+	return scheme, strings.TrimSpace(credential)
+}
+
+// isPreflight reports whether the request is a CORS preflight that the endpoint answers. Browsers send those without proof.
+func (a *attempt) isPreflight() bool {
+	r := a.req
+	if !a.passesPreflights || r.Method() != http.MethodOptions || !r.Bodiless || r.Upgrade {
+		return false
+	}
+	return r.Next("origin", 0) >= 0 && r.Next("access-control-request-method", 0) >= 0
+}
+
+func (a *attempt) admitAnonymous() verdict.Verdict {
+	a.caller.Proof, a.caller.Plan = request.Anonymous, a.conf.AnonymousPlan
+	return verdict.Verdict{}
+}
+
+// admitNamed admits the customer that a valid token, certificate or password, or a service, has named.
+func (a *attempt) admitNamed(proof request.Proof, name string) verdict.Verdict {
+	if len(name) > maxName || printable.Text(name) != name || strings.TrimSpace(name) != name || strings.HasPrefix(name, request.AnonymousPrefix) {
+		return forbidden("the caller's name can't be a customer's: it is too long, reserved, or has hidden characters")
+	}
+	a.caller.Proof, a.caller.Name = proof, name
+	customers := a.set.registry.customers
+	switch c := customers.Customer(name); {
+	case c != nil:
+		a.caller.Customer, a.caller.Plan = c, c.Plan
+	case customers.Incomplete() && (a.set.hasPlans || a.conf.UnknownCustomer == "deny"):
+		return unavailable(notLoaded)
+	case a.conf.UnknownCustomer == "deny":
+		return forbidden("the caller is no customer")
+	default:
+		a.caller.Plan = a.conf.DefaultPlan
+	}
+	return a.checkSuspension()
+}
+
+func (a *attempt) checkSuspension() verdict.Verdict {
+	if c := a.caller.Customer; c != nil && c.Suspended {
+		return forbidden("the customer is suspended")
+	}
+	return verdict.Verdict{}
+}
+
+// checkScopes refuses a key or token that lacks one of the route's scopes.
+func (a *attempt) checkScopes() verdict.Verdict {
+	for _, scope := range a.conf.Scopes {
+		if !slices.Contains(a.req.Credentials.Scopes, scope) {
+			a.req.Credentials.Challenge = a.challenges.scope
+			return forbidden("the route needs the scope " + scope)
+		}
+	}
+	return verdict.Verdict{}
+}
+
+// invalid refuses a proof that is no guess, such as an expired one. It is never limited, so its owner always learns why.
+func (a *attempt) invalid(detail string) verdict.Verdict {
+	a.req.Credentials.Challenge = a.challenges.invalid
+	return verdict.Verdict{Reason: verdict.Unauthenticated, Detail: detail}
+}
+
+// guessedWrong refuses a wrong proof, and counts it for the client's address.
+func (a *attempt) guessedWrong(detail string) verdict.Verdict {
+	if !a.dry {
+		if v := a.set.registry.guard.fail(a.address(), &a.set.failures); v.Refuses() {
+			return v
+		}
+	}
+	return a.invalid(detail)
+}
+
+func forbidden(detail string) verdict.Verdict {
+	return verdict.Verdict{Reason: verdict.Forbidden, Detail: detail}
+}
+
+// unavailable refuses a request whose proof can't be checked now. It may be valid.
+func unavailable(detail string) verdict.Verdict {
+	return verdict.Verdict{Reason: verdict.Unauthenticated, Status: http.StatusServiceUnavailable, Detail: detail}
+}

@@ -1,0 +1,198 @@
+package auth
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"weir/config"
+	"weir/gateway/request"
+	"weir/gateway/verdict"
+	"weir/internal/identity"
+	"weir/internal/outbound"
+	"weir/jwt"
+	"weir/telemetry"
+)
+
+// issuer is one of auth.issuers, or the top-level jwt section.
+type issuer struct {
+	name     string // "" for the top-level section
+	iss      string // "": any
+	claim    string // that names the customer
+	prefix   string
+	verifier *jwt.Verifier
+	identity string // of the verifier's settings
+}
+
+// allIssuers returns a new list, with the top-level section last.
+func (s *Set) allIssuers() []*issuer {
+	all := slices.Clone(s.issuers)
+	if s.topLevel != nil {
+		all = append(all, s.topLevel)
+	}
+	return all
+}
+
+func (s *Set) compileIssuers(c *config.Config, rules *request.Rules, previous *Set) (err error) {
+	for _, conf := range c.AuthSettings().Issuers {
+		var old *issuer
+		if i := slices.IndexFunc(previous.issuers, func(o *issuer) bool { return o.name == conf.Name }); i >= 0 {
+			old = previous.issuers[i]
+		}
+		from, err := s.compileIssuer(&conf, old, c.IsRenewal())
+		if err != nil {
+			return fmt.Errorf("issuer %s: %w", conf.Name, err)
+		}
+		s.issuers = append(s.issuers, from)
+	}
+
+	required := slices.ContainsFunc(c.Routes, func(r config.Route) bool { return r.Auth.Accepts("jwt") })
+	if !c.HasTokenKeys() || !required && !rules.UsesTokens {
+		return nil
+	}
+	if s.topLevel, err = s.compileIssuer(asIssuer(&c.JWT), previous.topLevel, c.IsRenewal()); err != nil {
+		return fmt.Errorf("jwt: %w", err)
+	}
+	rules.Tokens = s.topLevel.verifier
+	return nil
+}
+
+// asIssuer returns the top-level jwt section in the form of an issuer.
+func asIssuer(j *config.JWT) *config.Issuer {
+	conf := &config.Issuer{
+		Issuer:     j.Issuer,
+		Audience:   j.Audience,
+		Customer:   "sub",
+		JWKSURL:    j.JWKSURL,
+		JWKSFile:   j.JWKSFile,
+		Secret:     j.Secret,
+		Refresh:    j.Refresh,
+		CA:         j.CA,
+		Cert:       j.Cert,
+		Key:        j.Key,
+		ServerName: j.ServerName,
+	}
+	if j.Headers != nil {
+		conf.Headers = *j.Headers
+	}
+	return conf
+}
+
+// compileIssuer keeps the verifier of old, which may be nil, if its settings are unchanged.
+func (s *Set) compileIssuer(c *config.Issuer, old *issuer, renewal bool) (from *issuer, err error) {
+	o := jwt.Options{
+		Secret:   string(c.Secret),
+		JWKSFile: c.JWKSFile,
+		JWKSURL:  c.JWKSURL,
+		Refresh:  c.Refresh,
+		Issuer:   c.Issuer,
+		Audience: c.Audience,
+		Header:   config.HTTPHeader(c.Headers),
+	}
+	if c.Discovers() {
+		o.Discover, o.JWKSURL = true, jwt.DiscoveryURL(c.Issuer)
+	}
+	client := outbound.TLSOptions{CA: c.CA, Cert: c.Cert, Key: c.Key, ServerName: c.ServerName}
+	from = &issuer{name: c.Name, iss: c.Issuer, claim: c.Customer, prefix: c.Prefix, identity: identity.Of(o, client)}
+	if old != nil && old.identity == from.identity {
+		from.verifier = old.verifier
+		return from, nil
+	}
+	if old != nil && renewal {
+		o.Previous = old.verifier
+	}
+	o.Log = s.registry.log
+	if c.Name != "" {
+		o.Log = o.Log.With("issuer", c.Name)
+	}
+	client.Log = o.Log
+	if o.TLS, err = outbound.TLSConfig(client); err != nil {
+		return nil, err
+	}
+	if from.verifier, err = jwt.New(o); err != nil {
+		return nil, err
+	}
+	if old != nil { // the issuer may be down, or refuse a renewed header
+		from.verifier.Inherit(old.verifier)
+	}
+	return from, nil
+}
+
+func (i *issuer) stats() telemetry.AuthSourceStats {
+	s := i.verifier.Stats()
+	stats := telemetry.AuthSourceStats{
+		Kind:     "issuer",
+		Name:     i.name,
+		Failures: s.RefreshFailures,
+		Error:    cmp.Or(s.URLError, s.FileError),
+		Outcome:  "the previous keys stay, and tokens signed with a new one are refused",
+	}
+	if stats.Error != "" && s.Keys == 0 {
+		stats.Outcome, stats.Refuses = "its tokens get 503", true
+	}
+	return stats
+}
+
+// token returns the request's token if the route accepts any, or "".
+func (a *attempt) token() string {
+	if a.issuers == nil {
+		return ""
+	}
+	return a.req.Token()
+}
+
+// proveToken checks a token. It reports false for what is no token of the route's issuers, which the caller must count if nothing
+// else proves the request.
+func (a *attempt) proveToken(text string) (v verdict.Verdict, known bool) {
+	for _, from := range a.issuers {
+		if token := from.verifier.Remembered(text); token != nil {
+			return a.admitToken(token, from), true
+		}
+	}
+	iss, ok := jwt.ClaimedIssuer(text)
+	if !ok {
+		return verdict.Verdict{Reason: verdict.Unauthenticated, Detail: "the bearer value is no signed JWT of at most 8 KiB"}, false
+	}
+	var first error
+	for _, from := range a.issuers { // several may have one iss, with different audiences
+		if from.iss != iss && from.iss != "" {
+			continue
+		}
+		token, err := from.verifier.Verify(text)
+		if err == nil {
+			return a.admitToken(token, from), true
+		}
+		first = cmp.Or(first, err)
+	}
+	switch {
+	case first == nil:
+		return verdict.Verdict{Reason: verdict.Unauthenticated, Detail: "the token is from another issuer"}, false
+	case errors.Is(first, jwt.ErrNoKeys):
+		return unavailable(first.Error()), true
+	case errors.Is(first, jwt.ErrExpired):
+		return a.invalid(first.Error()), true
+	}
+	return a.guessedWrong(first.Error()), true
+}
+
+// admitToken judges a valid token.
+func (a *attempt) admitToken(token *jwt.Token, from *issuer) verdict.Verdict {
+	a.req.SetToken(token)
+	a.req.Credentials.Scopes = token.AppendScopes(a.req.Credentials.Scopes)
+	claim := cmp.Or(a.conf.JWT.Customer, from.claim)
+	name, ok := token.Claim(claim)
+	if !ok {
+		return forbidden("the token lacks the claim " + claim + ", which names the customer")
+	}
+	if v := a.admitNamed(request.ByToken, from.prefix+name); v.Refuses() {
+		return v
+	}
+	for _, want := range a.conf.JWT.Claims {
+		has := func(value string) bool { return token.Has(want.Name, value) }
+		if len(want.Values) == 0 && !has("") || len(want.Values) > 0 && !slices.ContainsFunc(want.Values, has) {
+			return forbidden("the token lacks a value of the claim " + want.Name + " that the route accepts")
+		}
+	}
+	return a.checkScopes()
+}

@@ -27,7 +27,7 @@ func TestAdvisedValuesAreAccepted(t *testing.T) {
 		if typ.Kind() == reflect.Pointer {
 			typ = typ.Elem()
 		}
-		if isKeys(typ) || typ.Kind() == reflect.Slice || typ.Kind() == reflect.Interface {
+		if isKeys(typ) || typ.Kind() == reflect.Slice || typ.Kind() == reflect.Map || typ.Kind() == reflect.Interface {
 			continue
 		}
 		for _, slip := range slips {

@@ -97,6 +97,7 @@ func (k *checker) checkListener(l *Listener, path string) {
 	if l.TLS && l.RedirectHTTPS {
 		k.fault(path+".redirect_https", "this listener speaks TLS already and would redirect for ever: write redirect_https: true on the one without tls")
 	}
+	k.checkRanges(path, l.Allow, l.Deny)
 	if l.ProxyProtocol && len(k.c.TrustedProxies) == 0 && !k.faults.paths["trusted_proxies"] {
 		k.fault(path+".proxy_protocol", "nobody is trusted to send it: write trusted_proxies: [the load balancer's CIDR] too")
 	}

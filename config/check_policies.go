@@ -229,11 +229,14 @@ func (b *policySet) checkNumbers(i int) {
 		if o >= 0 {
 			at = fmt.Sprintf("overrides[%d].", o)
 		}
+		if limit, burst := p.amounts(o); limit.Units < 0 && burst != limit {
+			b.fault(i, at+"burst", "a limit of %v has no burst: leave burst out", limit)
+		}
 		for _, n := range b.numbersBy(i, o) {
 			if p.Algorithm == "sliding_window" && n.Limit > maxSliding {
 				b.fault(i, at+"limit", "a limit of %d is more than the %d that a sliding window counts to: write less, or another algorithm", n.Limit, maxSliding)
 			}
-			if !p.bursts() || p.Window.Every == 0 || n.Limit == 0 { // a missing limit is already recorded
+			if !p.bursts() || p.Window.Every == 0 || n.Limit <= 0 { // a missing limit is already recorded
 				continue
 			}
 			r := limiter.Rate{N: n.Limit, Per: p.Window.Every, Burst: n.Burst}
@@ -311,9 +314,8 @@ func (b *policySet) checkScope(i int) {
 	case p.Scope == "strict" && !b.known.stored:
 		b.fault(i, "scope", "scope: strict needs a store: write redis: {addresses: [\"127.0.0.1:6379\"]}")
 	}
-	const most = 1 << 46 // counts are told in 1/256 units, in floating point
-	if p.Scope == "cluster" && p.Limit.Units > most {
-		b.fault(i, "limit", "%d is too much for scope: cluster, which counts to %d", p.Limit.Units, int64(most))
+	if p.Scope == "cluster" && p.Limit.Units > maxShared {
+		b.fault(i, "limit", "%d is too much for scope: cluster, which counts to %d", p.Limit.Units, int64(maxShared))
 	}
 }
 

@@ -46,6 +46,8 @@ func (d *decoder) value(n *yaml.Node, v reflect.Value, f *field) {
 		d.structure(n, v, f)
 	case v.Kind() == reflect.Slice:
 		d.list(n, v, f)
+	case v.Kind() == reflect.Map:
+		d.named(n, v, f)
 	case v.Kind() == reflect.Pointer:
 		fresh := reflect.New(v.Type().Elem())
 		if fresh.Elem().Kind() == reflect.Struct {

@@ -113,6 +113,8 @@ default. Flags and variables override single values ([files.md](files.md#where-s
 			inner, suffix := pointedTo(f.typ), ""
 			if inner.Kind() == reflect.Slice {
 				inner, suffix = inner.Elem(), "[]"
+			} else if inner.Kind() == reflect.Map {
+				inner, suffix = inner.Elem(), ".NAME"
 			}
 			if inner.Kind() == reflect.Pointer {
 				inner = inner.Elem()
@@ -146,7 +148,7 @@ func valueCell(f *field) string {
 		amountType: "number or share", ratioType: "number", windowType: "duration or period"}[t]
 	if name == "" {
 		name = map[reflect.Kind]string{reflect.String: "text", reflect.Bool: "true or false", reflect.Int: "number", reflect.Int64: "number",
-			reflect.Struct: "keys", reflect.Interface: "keys"}[t.Kind()]
+			reflect.Map: "keys by name", reflect.Struct: "keys", reflect.Interface: "keys"}[t.Kind()]
 	}
 	if f.enum != nil {
 		name = "`" + strings.Join(f.enum, "` `") + "`"

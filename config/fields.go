@@ -14,6 +14,11 @@ func isKeys(t reflect.Type) bool {
 	return t.Kind() == reflect.Struct && t != amountType && t != windowType
 }
 
+// sortedKeys returns the keys of a map by name.
+func sortedKeys(m reflect.Value) []reflect.Value {
+	return slices.SortedFunc(slices.Values(m.MapKeys()), func(a, b reflect.Value) int { return strings.Compare(a.String(), b.String()) })
+}
+
 // field is what the tags of a struct's field say.
 type field struct {
 	index     int
@@ -40,6 +45,14 @@ type field struct {
 type word struct {
 	text  string
 	value int64
+}
+
+// wordValue returns a word as JSON has it. One that YAML reads as a number is a number.
+func wordValue(text string) any {
+	if n, err := strconv.ParseInt(text, 10, 64); err == nil {
+		return n
+	}
+	return text
 }
 
 // layout is the fields of one struct in file order, and its value with every default filled in.
@@ -95,7 +108,7 @@ func layoutOf(t reflect.Type) *layout {
 
 // isDefault reports whether the field f of struct v has its default. It is comparable, or a list without a default.
 func (l *layout) isDefault(v reflect.Value, f *field) bool {
-	if f.typ.Kind() == reflect.Slice {
+	if f.typ.Kind() == reflect.Slice || f.typ.Kind() == reflect.Map {
 		return v.Field(f.index).Len() == 0
 	}
 	return v.Field(f.index).Equal(l.defaults.Field(f.index))
@@ -136,7 +149,9 @@ func (f *field) set(v reflect.Value, text string) string {
 		if w.text != text {
 			continue
 		}
-		if v.CanFloat() {
+		if v.Type() == amountType {
+			v.Set(reflect.ValueOf(Amount{Units: w.value}))
+		} else if v.CanFloat() {
 			v.SetFloat(float64(w.value))
 		} else {
 			v.SetInt(w.value)
@@ -158,6 +173,9 @@ func (f *field) set(v reflect.Value, text string) string {
 
 // wordFor returns the word that v is written as, or "".
 func (f *field) wordFor(v reflect.Value) string {
+	if v.Type() == amountType {
+		v = v.Field(0)
+	}
 	for _, w := range f.words {
 		if (v.CanFloat() && v.Float() == float64(w.value)) || (v.CanInt() && v.Int() == w.value) {
 			return w.text

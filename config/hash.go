@@ -62,6 +62,12 @@ func (d *digester) add(v reflect.Value) {
 		for i := range v.Len() {
 			d.add(v.Index(i))
 		}
+	case reflect.Map:
+		d.number(v.Len())
+		for _, key := range sortedKeys(v) {
+			d.add(key)
+			d.add(v.MapIndex(key))
+		}
 	case reflect.Pointer:
 		if v.IsNil() {
 			d.open = append(d.open, '-')

@@ -116,10 +116,12 @@ func check(c *Config, root *yaml.Node, faults *faultList) {
 	k.checkNames("pools", len(c.Pools), func(i int) string { return c.Pools[i].Name })
 	for i := range c.Routes {
 		k.checkRoute(&c.Routes[i], fmt.Sprintf("routes[%d]", i))
+		k.checkRanges(fmt.Sprintf("routes[%d]", i), c.Routes[i].Allow, c.Routes[i].Deny)
 	}
 	k.checkNames("routes", len(c.Routes), func(i int) string { return c.Routes[i].Name })
 	k.stretchTimeouts()
 	k.checkShaping()
 	k.checkSwitches()
 	k.checkPolicies()
+	k.checkPlans()
 }

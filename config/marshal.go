@@ -24,7 +24,7 @@ func (o object) MarshalJSON() ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		members[i] = `"` + m.key + `":` + string(value) // keys come from the tags and need no escaping
+		members[i] = `"` + m.key + `":` + string(value) // keys are tags or names, and need no escaping
 	}
 	return []byte("{" + strings.Join(members, ",") + "}"), nil
 }
@@ -75,6 +75,12 @@ func (d dumper) dump(v reflect.Value) any {
 			list[i] = d.dump(v.Index(i))
 		}
 		return list
+	case reflect.Map:
+		o := object{}
+		for _, key := range sortedKeys(v) {
+			o = append(o, member{key.String(), d.dump(v.MapIndex(key))})
+		}
+		return o
 	case reflect.Int, reflect.Int64:
 		return v.Int()
 	case reflect.Float64:
@@ -101,11 +107,14 @@ func (d dumper) dumpStruct(v reflect.Value) any {
 		if (f.later != "" && f.enum == nil) || (value.Kind() == reflect.Pointer && value.IsNil()) || (value.Type() == amountType && value.IsZero()) {
 			continue
 		}
+		if f.key == "burst" && value.Type() == amountType && value.Field(0).Int() < 0 { // it follows a limit that has none
+			continue
+		}
 		if f.sparse == "view" && l.isDefault(v, f) && !policy.unshared {
 			continue
 		}
 		if text := f.wordFor(value); text != "" {
-			o = append(o, member{f.key, text})
+			o = append(o, member{f.key, wordValue(text)})
 			continue
 		}
 		if isRespond && f.key == "body" && respond.File != "" {

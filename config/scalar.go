@@ -341,6 +341,12 @@ func (a Amount) String() string {
 	if a.Share != 0 {
 		return a.Share.String()
 	}
+	switch a.Units {
+	case Unlimited:
+		return "unlimited"
+	case ZeroLimit:
+		return "0"
+	}
 	return strconv.FormatInt(a.Units, 10)
 }
 

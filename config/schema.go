@@ -97,7 +97,7 @@ func valueSchema(f *field, t reflect.Type, defs schema) schema {
 		plain, words := *f, []any{}
 		plain.words = nil
 		for _, w := range f.words {
-			words = append(words, w.text)
+			words = append(words, wordValue(w.text))
 		}
 		return schema{"anyOf": []schema{valueSchema(&plain, t, defs), {"enum": words}}}
 	}
@@ -133,6 +133,9 @@ func valueSchema(f *field, t reflect.Type, defs schema) schema {
 	case reflect.Slice:
 		element := field{key: f.key, typ: t.Elem()}
 		return schema{"type": "array", "items": valueSchema(&element, t.Elem(), defs)}
+	case reflect.Map:
+		element := field{key: f.key, typ: t.Elem()}
+		return schema{"type": "object", "additionalProperties": valueSchema(&element, t.Elem(), defs)}
 	case reflect.Bool:
 		return orVariable(schema{"type": "boolean"})
 	case reflect.Int, reflect.Int64:

@@ -138,6 +138,8 @@ func schemaPaths() []schemaPath {
 			inner := pointedTo(f.typ)
 			if inner.Kind() == reflect.Slice {
 				inner, below = inner.Elem(), append(below, "[]")
+			} else if inner.Kind() == reflect.Map {
+				inner, below = inner.Elem(), append(below, "a-name")
 			}
 			if inner.Kind() == reflect.Pointer {
 				inner = inner.Elem()

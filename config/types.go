@@ -91,6 +91,9 @@ type Listener struct {
 	RedirectHTTPS bool           `yaml:"redirect_https" doc:"redirect requests to https:// with 308, except ACME challenges and requests that reached a trusted proxy over HTTPS"`
 	RedirectPort  int            `yaml:"redirect_port" default:"443" min:"1" max:"65535" doc:"port that redirect_https sends clients to"`
 	Limits        ListenerLimits `yaml:"limits" doc:"limits on connections and requests"`
+
+	Allow *[]string `yaml:"allow" sparse:"view" doc:"client addresses and CIDR ranges; all others get 403"`
+	Deny  *[]string `yaml:"deny" sparse:"view" doc:"client addresses and CIDR ranges that get 403, even if allow has them"`
 }
 
 // ListenerLimits bounds a listener's connections and requests.

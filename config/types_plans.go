@@ -1,9 +1,54 @@
 package config
 
+import "slices"
+
 // Plan is what a customer may use, and what that costs.
 type Plan struct {
-	Name string `yaml:"name" required:"true" doc:"unique; letters, digits, _ . -"`
+	Name     string               `yaml:"name" required:"true" doc:"unique; letters, digits, _ . -"`
+	Limits   map[string]PlanLimit `yaml:"limits" doc:"by the name of a policy: numbers instead of the policy's own. A customer's own limit and the policy's overrides come first"`
+	Routes   []string             `yaml:"routes" doc:"the routes that its callers may use, besides those without auth or with usage: true; empty means every route"`
+	Priority string               `yaml:"priority" enum:"critical,high,normal,low" doc:"queue priority instead of the route's; a policy's priority may raise it"`
+	Weight   *int                 `yaml:"weight" min:"1" max:"1000" doc:"each of its customers' share of a pool's queue, instead of backpressure.queue.default_weight"`
 
 	Fee    *Fee    `yaml:"fee" doc:"charged each month, and prorated by day"`
 	Prices []Price `yaml:"prices" doc:"what usage costs under this plan; they come before the top-level prices"`
+}
+
+// PlanLimit is a plan's numbers for one policy.
+type PlanLimit struct {
+	Limit int64  `yaml:"limit" required:"true" min:"1" max:"1000000000000000" words:"unlimited=-1,0=-2" doc:"units per window of the policy; 0 refuses every request"`
+	Burst *int64 `yaml:"burst" min:"1" max:"1000000000000000" doc:"bucket size; defaults to limit. For token_bucket, leaky_bucket and adaptive"`
+}
+
+// The limits that are no positive number of units. They stand in PlanLimit.Limit, in the Limit of an Override, and in Numbers.
+const (
+	Unlimited = -1 // written unlimited
+	ZeroLimit = -2 // written 0; the number 0 means that the key was left out
+)
+
+// Numbers returns the limit and the burst.
+func (l PlanLimit) Numbers() Numbers {
+	if l.Burst == nil {
+		return Numbers{Limit: l.Limit, Burst: l.Limit}
+	}
+	return Numbers{Limit: l.Limit, Burst: *l.Burst}
+}
+
+// Replaced returns what p makes of a plan's or a customer's numbers: it ignores a burst that it has no use for.
+func (p *Policy) Replaced(n Numbers) Numbers {
+	if n.Limit < 0 || n.Burst <= 0 || !p.bursts() {
+		n.Burst = n.Limit
+	}
+	return n
+}
+
+// QueueBy returns the dimension whose values each get a fair share of a queue, or "". Weights in plans make it the customer.
+func (c *Config) QueueBy() string {
+	if c.Backpressure != nil && c.Backpressure.Queue.By != "" {
+		return c.Backpressure.Queue.By
+	}
+	if slices.ContainsFunc(c.Plans, func(p Plan) bool { return p.Weight != nil }) {
+		return "customer"
+	}
+	return ""
 }

@@ -42,12 +42,12 @@ type Policy struct {
 // Override is a different limit for requests that meet When.
 type Override struct {
 	When  string `yaml:"when" required:"true" doc:"CEL giving a bool"`
-	Limit Amount `yaml:"limit" required:"true" min:"1" max:"1000000000000000" doc:"units per window, or a share of the parent's"`
+	Limit Amount `yaml:"limit" required:"true" min:"1" max:"1000000000000000" words:"unlimited=-1,0=-2" doc:"units per window, or a share of the parent's. unlimited exempts the request, and 0 refuses it"`
 	Burst Amount `yaml:"burst" min:"1" max:"1000000000000000" doc:"bucket size, in units or as a share of the parent's; defaults to limit"`
 	Name  string `yaml:"name" sparse:"view" doc:"keeps the override's buckets when its condition is edited; unique in the policy; letters, digits, _ . -"`
 }
 
-// Numbers are a limit and a burst in units.
+// Numbers are a limit and a burst in units. Both are Unlimited or ZeroLimit if the limit is.
 type Numbers struct{ Limit, Burst int64 }
 
 // Numbers returns the limit and burst under an override (-1 for none), with shares resolved against parent. Shares round down, to at
@@ -56,8 +56,11 @@ func (p *Policy) Numbers(override int, parent Numbers) Numbers {
 	limit, burst := p.amounts(override)
 	n := Numbers{Limit: limit.of(parent.Limit)}
 	n.Burst = n.Limit
-	if p.bursts() {
+	if p.bursts() && n.Limit >= 0 {
 		n.Burst = burst.of(parent.Burst)
+	}
+	if n.Limit > 0 && n.Burst < 0 { // a share of a parent that has no burst
+		n.Burst = n.Limit
 	}
 	return n
 }
@@ -115,6 +118,9 @@ func (p *Policy) bursts() bool {
 func (a Amount) of(n int64) int64 {
 	if a.Share == 0 {
 		return a.Units
+	}
+	if n < 0 { // a share of unlimited or of 0 is the same
+		return n
 	}
 	share := min(uint64(math.Round(float64(a.Share)*shareUnit)), shareUnit)
 	hi, lo := bits.Mul64(uint64(max(n, 0)), share)

@@ -38,6 +38,7 @@ func (c *Config) Warnings(now time.Time) Faults {
 	c.warnOfBilling(warn)
 	c.warnOfRoutes(warn)
 	c.warnOfAuth(warn)
+	c.warnOfPlans(warn)
 	c.warnOfTimeouts(warn)
 	if problems := c.source.otel.warnings; problems != nil {
 		warn("telemetry.tracing.environment", "%s", strings.Join(problems, "; "))

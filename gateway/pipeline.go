@@ -91,6 +91,9 @@ func (g *Gateway) serve(x *exchange) (v verdict.Verdict) {
 		}
 	}
 	req.Priority = route.Priority(req)
+	if v = x.snapshot.Policies.ApplyPlan(req, route.Conf); v.Refuses() {
+		return v
+	}
 	if v = x.bill.Charge(route.policies, req, x.client); v.Refuses() {
 		if v.Reason == verdict.Limited && route.FallsBack[v.Reason] && route.fallback == nil {
 			return x.answerByFallback(v)

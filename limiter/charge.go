@@ -46,6 +46,9 @@ func (c *Charge) AddSoft(l *Limiter, k Key, n int64) { c.plan(l, k, n, true) }
 // that don't fit beside it to retry Soon.
 func (c *Charge) Estimate() { c.steps[len(c.steps)-1].estimate = true }
 
+// Under gives the step that was added last the numbers of a tier.
+func (c *Charge) Under(t *Tier) { c.steps[len(c.steps)-1].tier = t }
+
 func (c *Charge) plan(l *Limiter, k Key, n int64, soft bool) {
 	checkUnits(n)
 	if c.state != planned {
@@ -230,7 +233,7 @@ func (c *Charge) Step(i int) (l *Limiter, k Key, n int64) {
 func (c *Charge) Correct(i int, n int64, now mono.Time) {
 	checkUnits(n)
 	p := &c.steps[i]
-	if c.state != charged || p.seats || !p.spent && (p.soft && p.n > 0) {
+	if c.state != charged || p.seats || p.tier.closed() || !p.spent && (p.soft && p.n > 0) {
 		return
 	}
 	switch {

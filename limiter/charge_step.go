@@ -8,6 +8,7 @@ import (
 // step is one limiter's part of a Charge. Its methods go to the limiter's count if it has one, and otherwise to a shard.
 type step struct {
 	limiter  *Limiter
+	tier     *Tier
 	key      Key
 	n        int64
 	soft     bool // never refuses
@@ -24,23 +25,30 @@ type step struct {
 
 // take spends the step's units and sets d, or returns the waiter of a count.
 func (p *step) take(now mono.Time, d *Decision) *escrow.Waiter {
+	if p.tier.closed() {
+		*d = closedDecision(p.n)
+		return nil
+	}
 	if c := p.limiter.count; c != nil {
 		p.seats = p.limiter.spec.Load().Algorithm == Concurrency
 		return c.take(p, now, d)
 	}
 	s, h := p.limiter.shard(p.key)
-	s.take(p.key, h, p.n, now, d, &p.spending)
+	s.take(p.key, h, p.tier, p.n, now, d, &p.spending)
 	p.seats = s.seats
 	return nil
 }
 
 // stands returns whether the step would pass, and what is left with nothing spent.
 func (p *step) stands(now mono.Time) Decision {
+	if p.tier.closed() {
+		return closedDecision(p.n)
+	}
 	if c := p.limiter.count; c != nil {
-		return c.stands(p.key, p.n, now)
+		return c.stands(p.key, p.tier, p.n, now)
 	}
 	s, h := p.limiter.shard(p.key)
-	return s.stands(p.key, h, p.n, now)
+	return s.stands(p.key, h, p.tier, p.n, now)
 }
 
 // back gives back all that the step has spent.
@@ -87,11 +95,11 @@ func (p *step) charge(n int64, now mono.Time) {
 		return
 	}
 	s, h := p.limiter.shard(p.key)
-	sp := s.debit(p.key, h, n, p.shared && p.spent, now)
+	sp := s.debit(p.key, h, p.tier, n, p.shared && p.spent, now)
 	switch {
 	case !p.spent:
 		p.spending, p.own, p.more = sp, n, 0
-	case p.more > 0 && sp.shared == p.later.shared && sp.gen == p.later.gen:
+	case p.more > 0 && sp.shared == p.later.shared && sp.gen == p.later.gen && sp.tier == p.later.tier:
 		p.more += n // under the older mark, which gives back less
 	default:
 		p.later, p.more = sp, n

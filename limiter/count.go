@@ -106,9 +106,12 @@ func newRule(s Spec, epoch int64) *rule {
 	return r
 }
 
-func (c *count) request(k Key, n int64, now mono.Time) escrow.Request {
+func (c *count) request(k Key, t *Tier, n int64, now mono.Time) escrow.Request {
 	rule := c.rule.Load()
 	r := escrow.Request{Key: escrow.Key(k), Units: n, Limit: rule.limit, Now: c.table.Time(now)}
+	if t != nil {
+		r.Limit = t.rate.N
+	}
 	switch {
 	case rule.windows != nil:
 		r.Until = c.table.Time(rule.windows.periods.at(now).end)
@@ -119,7 +122,7 @@ func (c *count) request(k Key, n int64, now mono.Time) escrow.Request {
 }
 
 // Period returns a request for nothing, which tells the period that a limiter of a CountTable counts in now.
-func (l *Limiter) Period(now mono.Time) escrow.Request { return l.count.request(Key{}, 0, now) }
+func (l *Limiter) Period(now mono.Time) escrow.Request { return l.count.request(Key{}, nil, 0, now) }
 
 func decisionOf(r *escrow.Request, out *escrow.Result) Decision {
 	d := Decision{OK: out.Outcome == escrow.Granted, Left: max(0, r.Limit-out.Used)}
@@ -146,14 +149,14 @@ func decisionOf(r *escrow.Request, out *escrow.Result) Decision {
 }
 
 // stands returns the decision for n units, with Left and Reset as they are with nothing spent.
-func (c *count) stands(k Key, n int64, now mono.Time) Decision {
-	r := c.request(k, n, now)
+func (c *count) stands(k Key, t *Tier, n int64, now mono.Time) Decision {
+	r := c.request(k, t, n, now)
 	out := c.table.Peek(&r)
 	return decisionOf(&r, &out)
 }
 
-func (c *count) peek(k Key, n int64, now mono.Time) Decision {
-	r := c.request(k, n, now)
+func (c *count) peek(k Key, t *Tier, n int64, now mono.Time) Decision {
+	r := c.request(k, t, n, now)
 	out := c.table.Peek(&r)
 	if out.Outcome == escrow.Granted && n > 0 {
 		out.Used += n
@@ -165,10 +168,10 @@ func (c *count) peek(k Key, n int64, now mono.Time) Decision {
 // take spends a step's units. If it returns a waiter, the step is not decided yet; call finish.
 func (c *count) take(p *step, now mono.Time, d *Decision) *escrow.Waiter {
 	if p.n == 0 {
-		*d = c.stands(p.key, 0, now)
+		*d = c.stands(p.key, p.tier, 0, now)
 		return nil
 	}
-	r := c.request(p.key, p.n, now)
+	r := c.request(p.key, p.tier, p.n, now)
 	r.Open, r.Soft = p.estimate, p.soft
 	var out escrow.Result
 	c.table.Take(&r, &out)
@@ -178,7 +181,7 @@ func (c *count) take(p *step, now mono.Time, d *Decision) *escrow.Waiter {
 }
 
 func (c *count) finish(p *step, w *escrow.Waiter, now mono.Time, d *Decision) {
-	r := c.request(p.key, p.n, now)
+	r := c.request(p.key, p.tier, p.n, now)
 	out := c.table.Finish(w)
 	*d = decisionOf(&r, &out)
 	p.hold = out.Hold
@@ -199,7 +202,7 @@ func (c *count) give(p *step, n int64, undo bool) {
 
 // charge is step.charge for a count.
 func (c *count) charge(p *step, n int64, now mono.Time) {
-	r := c.request(p.key, n, now)
+	r := c.request(p.key, p.tier, n, now)
 	switch hold := c.table.Debit(&r); {
 	case !p.spent:
 		p.hold = hold

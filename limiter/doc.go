@@ -82,6 +82,19 @@
 // Concurrency allows N units at once, which a [Charge] releases when it is settled. Retry is Unknown; [Limiter.Await] signals when
 // to try again.
 //
+// # Tiers
+//
+// A [Tier] gives a request other numbers than the limiter's. A key has one bucket under all tiers. Windows and counts are kept in
+// units, so the limit is just an argument. A token or leaky bucket remembers the tier that it was last asked under, and the next
+// request under another one converts its debt in units: a key that has spent 5 of 5 has 5 left of 10.
+//
+// A slower bucket may be too small for the debt. Cutting the debt would give units away, and paying it at the slow rate could take
+// years. So the bucket goes on refilling at its old rate, and refuses, until the debt fits. That takes no longer than the old bucket
+// needs to refill.
+//
+// In a fleet, records carry the tier's numbers, so a node that has never seen a key computes the same level. A node follows the tier
+// of a peer whose count grows. Keys without room for a bucket have the limiter's own numbers.
+//
 // # Shared limits
 //
 // A [Fleet] enforces one limit on N nodes, and no request waits for the network. It is made for rates: buckets, and windows of

@@ -12,27 +12,46 @@ import (
 
 // frames packs what w has; a regular step has one even if there is nothing, to be heard.
 func (f *Fleet) frames(now mono.Time, regular bool, w *recordBatch) (frames [][]byte) {
-	slices.SortStableFunc(w.records, func(a, b record) int { return cmp.Compare(a.limit, b.limit) })
+	slices.SortStableFunc(w.records, func(a, b record) int {
+		return cmp.Or(cmp.Compare(a.limit, b.limit), cmp.Compare(a.tier.N, b.tier.N), cmp.Compare(a.tier.Burst, b.tier.Burst))
+	})
 	rest := w.records
 	for first := true; first || len(rest) > 0; first = false {
 		b := f.head(now, regular)
-		for len(rest) > 0 && len(b)+sectionHead+recordLen <= MaxFrame {
-			limit := rest[0].limit
-			b = binary.LittleEndian.AppendUint64(b, limit)
-			at, n := len(b), 0
-			b = append(b, 0)
-			for len(rest) > 0 && rest[0].limit == limit && len(b)+recordLen <= MaxFrame && n < 255 {
-				b = rest[0].append(b)
-				rest = rest[1:]
-				n++
-			}
-			b[at] = byte(n)
+		for len(rest) > 0 && len(b)+sectionHead+rest[0].room() <= MaxFrame {
+			b, rest = appendSection(b, rest)
 		}
 		frames = append(frames, b)
 	}
 	f.stats.Frames += uint64(len(frames))
 	f.stats.Records += uint64(len(w.records))
 	return frames
+}
+
+// room returns the bytes that r takes at the start of a section.
+func (r *record) room() int {
+	if r.tier == (Rate{}) {
+		return recordLen
+	}
+	return 2 * recordLen
+}
+
+// appendSection appends the first records that have the same limit and tier, as far as they fit the frame, and returns the rest.
+func appendSection(b []byte, records []record) (frame []byte, rest []record) {
+	limit, tier := records[0].limit, records[0].tier
+	at := len(b) + sectionHead - 1 // of the number of records
+	if tier == (Rate{}) {
+		b = append(binary.LittleEndian.AppendUint64(b, limit), 0)
+	} else {
+		b = append(binary.LittleEndian.AppendUint64(b, limit^tierMark), 1)
+		b = tierRecord(tier).append(b)
+	}
+	for len(records) > 0 && records[0].limit == limit && records[0].tier == tier && len(b)+recordLen <= MaxFrame {
+		b = records[0].append(b)
+		b[at]++
+		records = records[1:]
+	}
+	return b, records
 }
 
 func (f *Fleet) head(now mono.Time, regular bool) []byte {
@@ -95,10 +114,18 @@ func (f *Fleet) Receive(frame []byte, now mono.Time) error {
 		if len(b) < sectionHead || len(b) < sectionHead+int(b[8])*recordLen {
 			return errFrame
 		}
-		l, n := f.limiters[le.Uint64(b)], int(b[8])
-		for b = b[sectionHead:]; n > 0; n-- {
+		limit, n := le.Uint64(b), int(b[8])
+		b = b[sectionHead:]
+		l := f.limiters[limit]
+		var r record
+		if l == nil && n > 0 {
+			l = f.limiters[limit^tierMark]
+			r.read(b)
+			r.tier = r.asTier()
+			b, n = b[recordLen:], n-1
+		}
+		for ; n > 0; n-- {
 			if l != nil { // else another configuration
-				var r record
 				r.read(b)
 				l.hear(f, i, &r, incarnation, seq, now)
 			}
@@ -113,11 +140,14 @@ func (l *Limiter) hear(f *Fleet, i int, r *record, incarnation, seq uint32, now 
 	s, _ := l.shard(r.key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	m, ok := s.meter.(*shares)
+	if s.common == nil {
+		return
+	}
+	tier, ok := s.heardTier(r.tier)
 	if !ok {
 		return
 	}
-	c := s.hotLocked(m, r.key, now)
+	e, c := s.heardCellLocked(r.key, tier, now)
 	if c == nil {
 		f.stats.NoRoom++
 		return
@@ -128,6 +158,10 @@ func (l *Limiter) hear(f *Fleet, i int, r *record, incarnation, seq uint32, now 
 	if q.known && !q.hearsay && q.incarnation == incarnation && seq <= q.seq {
 		return // an old one: the newer stands
 	}
+	if c.of.tier != r.tier {
+		s.reconcileLocked(e, q, r, tier, now)
+	}
+	m := c.of
 	count := float64(r.count) / 256
 	same := q.known && q.incarnation == incarnation && q.life == r.life && (q.window == r.window || m.kind != kindFixed)
 	if same && !q.rebase && !q.hearsay {

@@ -41,9 +41,8 @@ func (m *shares) cellBytes() int64 {
 	return n
 }
 
-// takeShared is take of a limit that a fleet shares. The shard is locked.
-func (s *shard) takeShared(m *shares, k Key, h uint64, n int64, now mono.Time, d *Decision, sp *spending) {
-	e := s.findLocked(k, h)
+// takeShared is take of a limit that a fleet shares. The shard is locked, and e is k's entry or nil.
+func (s *shard) takeShared(m *shares, e *entry, k Key, h uint64, n int64, now mono.Time, d *Decision, sp *spending) {
 	b := &s.unknown
 	if e != nil {
 		b = &e.bucket
@@ -89,7 +88,7 @@ func (s *shard) takeShared(m *shares, k Key, h uint64, n int64, now mono.Time, d
 	}
 	if sp != nil {
 		mark.from = max(mark.from, now)
-		*sp = spending{mark, s.gen, shared}
+		*sp = spending{mark: mark, gen: s.gen, shared: shared}
 	}
 }
 
@@ -113,7 +112,7 @@ func (s *shard) takeHot(c *cell, e *entry, n int64, now mono.Time, d *Decision, 
 		c.call()
 	}
 	if sp != nil {
-		*sp = spending{mark, s.gen, false}
+		*sp = spending{mark: mark, gen: s.gen}
 	}
 }
 
@@ -187,21 +186,6 @@ func (c *cell) account(bytes int64) {
 	c.bytes = bytes
 }
 
-// hotLocked returns the cell of k, which a peer told of; k gets one if there is room.
-func (s *shard) hotLocked(m *shares, k Key, now mono.Time) *cell {
-	h := mix(k)
-	e := s.findLocked(k, h)
-	if e == nil {
-		if e = s.enterLocked(k, h, now); e == nil {
-			return nil
-		}
-	}
-	if c := s.cell(&e.bucket); c != nil {
-		return c
-	}
-	return s.heatLocked(m, e, now)
-}
-
 // peer returns what the peer of that number said of c.
 func (c *cell) peer(i int) *peerLine {
 	if i >= len(c.peers) {
@@ -214,12 +198,12 @@ func (c *cell) peer(i int) *peerLine {
 func (s *shard) heat(now mono.Time, which func(owed float64, m *shares) bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	m := s.common
-	if m == nil {
+	if s.common == nil {
 		return
 	}
 	for slot := range s.used {
-		if e := s.at(slot); e.last != hot && which(m.owed(&s.rings, &e.bucket, now), m) {
+		e := s.at(slot)
+		if m := s.meterOf(e).(*shares); e.last != hot && which(m.owed(&s.rings, &e.bucket, now), m) {
 			s.heatLocked(m, e, now)
 		}
 	}

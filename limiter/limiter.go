@@ -42,6 +42,7 @@ type Limiter struct {
 	max    atomic.Int64
 	epoch  int64
 	spec   atomic.Pointer[Spec]
+	scale  atomic.Pointer[[2]float64] // see ScaleTiers
 	shards []shard
 	shift  uint8 // hash to shard
 
@@ -151,7 +152,9 @@ func (l *Limiter) reshare(now mono.Time) {
 	m := l.meter(l.Spec())
 	for i := range l.shards {
 		if m, ok := m.(*shares); ok {
-			l.shards[i].heat(now, func(owed float64, _ *shares) bool { return m.n > 1 && 2*owed > float64(m.part) })
+			l.shards[i].heat(now, func(owed float64, old *shares) bool {
+				return m.n > 1 && 2*owed > float64(m.part)*(old.size/m.size) // a tier has another size
+			})
 		}
 		l.shards[i].change(m, now)
 	}
@@ -252,7 +255,7 @@ func (l *Limiter) Take(k Key, n int64, now mono.Time) (d Decision) {
 		return c.decisions[0]
 	}
 	s, h := l.shard(k)
-	s.take(k, h, n, now, &d, nil)
+	s.take(k, h, nil, n, now, &d, nil)
 	if n > 0 {
 		s.count(d.OK)
 	}
@@ -260,13 +263,19 @@ func (l *Limiter) Take(k Key, n int64, now mono.Time) (d Decision) {
 }
 
 // Peek returns the decision that Take would make, without spending, creating or counting anything.
-func (l *Limiter) Peek(k Key, n int64, now mono.Time) Decision {
+func (l *Limiter) Peek(k Key, n int64, now mono.Time) Decision { return l.PeekUnder(nil, k, n, now) }
+
+// PeekUnder is Peek with the numbers of a tier.
+func (l *Limiter) PeekUnder(t *Tier, k Key, n int64, now mono.Time) Decision {
 	checkUnits(n)
+	if t.closed() {
+		return closedDecision(n)
+	}
 	if l.count != nil {
-		return l.count.peek(k, n, now)
+		return l.count.peek(k, t, n, now)
 	}
 	s, h := l.shard(k)
-	return s.peek(k, h, n, now)
+	return s.peek(k, h, t, n, now)
 }
 
 // Count records for Counts a decision that was made elsewhere. It spends nothing, but creates k's bucket if there is room.
@@ -295,13 +304,13 @@ func (l *Limiter) Count(k Key, allowed bool, now mono.Time) {
 // refunds of requests in flight in the same shard.
 func (l *Limiter) Reset(k Key, now mono.Time) bool {
 	if l.count != nil {
-		return l.count.table.Reset(new(l.count.request(k, 0, now)))
+		return l.count.table.Reset(new(l.count.request(k, nil, 0, now)))
 	}
 	s, h := l.shard(k)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	e := s.findLocked(k, h)
-	if e == nil || s.seats || s.idle(&e.bucket, now) {
+	if e == nil || s.seats || s.meterOf(e).idle(&e.bucket, now) {
 		return false
 	}
 	if c := s.cell(&e.bucket); c != nil {
@@ -353,7 +362,7 @@ func (l *Limiter) Changed(each func(k Key, window, used int64)) {
 // Spent returns what k has spent of its current fixed window or quota through this node.
 func (l *Limiter) Spent(k Key, now mono.Time) int64 {
 	if l.count != nil {
-		return l.count.table.Own(new(l.count.request(k, 0, now)))
+		return l.count.table.Own(new(l.count.request(k, nil, 0, now)))
 	}
 	s, h := l.shard(k)
 	s.mu.Lock()

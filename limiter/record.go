@@ -13,6 +13,9 @@ import (
 //	then sections: limit 8 · how many records 1 · records of 35 bytes:
 //	key 16 · count in 1/256 units 8 · slope 2 · demand 2 · level in 1/8192 of the size 2 · age in 10 ms 2 · life 2 · window 1
 //
+// A section for keys under a tier has the limit XOR tierMark. Its first record holds only the tier's N and burst in place of the key,
+// and its period in place of the count.
+//
 // Slope and demand are 2^(x/2048)/256, in steps of 0.03 %; 0 is none. The sender goes by what it wrote, so that all compute alike.
 const (
 	frameVersion = 1
@@ -57,6 +60,7 @@ var steps = func() (s [2048]float64) {
 // record is what a frame says of a key.
 type record struct {
 	limit  uint64
+	tier   Rate // zero: the limit's own numbers
 	key    Key
 	count  uint64
 	slope  uint16
@@ -65,6 +69,16 @@ type record struct {
 	age    uint16
 	life   uint16
 	window uint8
+}
+
+// tierRecord returns the record that begins a section for a tier.
+func tierRecord(t Rate) *record {
+	return &record{key: Key{Hi: uint64(t.N), Lo: uint64(t.Burst)}, count: uint64(t.Per)}
+}
+
+// asTier is the inverse of tierRecord.
+func (r *record) asTier() Rate {
+	return Rate{N: int64(r.key.Hi), Per: time.Duration(r.count), Burst: int64(r.key.Lo)}
 }
 
 // lifetime is how long the sender has had its cell.

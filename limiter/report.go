@@ -182,7 +182,7 @@ func (c *cell) active() bool {
 func (w *recordBatch) add(c *cell, now mono.Time) {
 	after := c.level - (c.told.on(now) - c.self.on(now)) // when this is known to all
 	w.records = append(w.records, record{
-		limit: c.of.id, key: c.key, count: uint64(max(0, c.told.c) * 256), slope: c.wroteS, demand: c.wroteD,
+		limit: c.of.id, tier: c.of.tier, key: c.key, count: uint64(max(0, c.told.c) * 256), slope: c.wroteS, demand: c.wroteD,
 		level: int16(max(-levelRange, min(levelRange, after/c.of.size*8192))),
 		age:   uint16(min(maxAge, now.Sub(c.born)/(10*time.Millisecond))),
 		life:  c.life, window: c.of.epoch(c),

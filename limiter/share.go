@@ -33,6 +33,7 @@ type shares struct {
 	whole  meter // of the whole limit, for its windows
 	fleet  *Fleet
 	id     uint64
+	tier   Rate // zero: the numbers are the limiter's own
 }
 
 // hot is the last of a bucket whose x is the number of its cell.

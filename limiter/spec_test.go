@@ -228,7 +228,7 @@ func TestEveryAlgorithmIsItsModel(t *testing.T) {
 			},
 			"debit": func(t *rapid.T) {
 				if n := 1 + draw(t); spec.Algorithm != Concurrency {
-					sp := s.debit(k, h, n, false, now)
+					sp := s.debit(k, h, nil, n, false, now)
 					all = append(all, held{sp, o.spend(n, now), n})
 				}
 			},

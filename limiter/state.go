@@ -13,7 +13,8 @@ import (
 //	version 1 · node 8 · then keys: limit 8 · key 16 · level 8 · charged in the window 8 · refill 8 · window 8 · age 8 · lines 2,
 //	sub-windows 2, and per line: node 8 · incarnation 4 · life 2 · count 8 · slope 4 · demand 4; per sub-window, from the oldest: charged 4
 //
-// Numbers are floating point.
+// Numbers are floating point. A key under a tier is preceded by a key without lines for the limit XOR tierMark, which begins with the
+// tier's record.
 const (
 	stateVersion = 1
 	stateHead    = 9
@@ -35,7 +36,7 @@ func (f *Fleet) State(most int, now mono.Time) []byte {
 	}
 	b := binary.LittleEndian.AppendUint64([]byte{stateVersion}, f.self)
 	f.each(func(c *cell) {
-		if len(b)+stateKey+(1+len(c.peers))*stateLine+4*len(c.win.ring) <= most {
+		if len(b)+c.stateHeads()*stateKey+(1+len(c.peers))*stateLine+4*len(c.win.ring) <= most {
 			c.advance(now)
 			if c.of.kind == kindSliding && c.used-c.told.on(now) > 0.5 {
 				f.tell(c, now, &f.unsent) // so that what comes back is counted by all alike
@@ -46,8 +47,20 @@ func (f *Fleet) State(most int, now mono.Time) []byte {
 	return b
 }
 
+// stateHeads returns how many keys of a state c takes.
+func (c *cell) stateHeads() int {
+	if c.of.tier == (Rate{}) {
+		return 1
+	}
+	return 2
+}
+
 func (f *Fleet) appendState(b []byte, c *cell, now mono.Time) []byte {
 	le := binary.LittleEndian
+	if c.stateHeads() > 1 {
+		b = tierRecord(c.of.tier).append(le.AppendUint64(b, c.of.id^tierMark))
+		b = append(b, make([]byte, stateKey-8-recordLen)...)
+	}
 	f64 := func(v float64) { b = le.AppendUint64(b, math.Float64bits(v)) }
 	f32 := func(v float64) { b = le.AppendUint32(b, math.Float32bits(float32(v))) }
 	b = le.AppendUint64(le.AppendUint64(le.AppendUint64(b, c.of.id), c.key.Hi), c.key.Lo)
@@ -91,6 +104,7 @@ func (f *Fleet) Merge(state []byte, now mono.Time) error {
 		return errFrame
 	}
 	le := binary.LittleEndian
+	var tier record // of the next key
 	for b := state[stateHead:]; len(b) > 0; {
 		if len(b) < stateKey {
 			return errFrame
@@ -101,7 +115,11 @@ func (f *Fleet) Merge(state []byte, now mono.Time) error {
 			return errFrame
 		}
 		if l := f.limiters[le.Uint64(b)]; l != nil {
-			l.learn(f, b[:end], now)
+			l.learn(f, b[:end], tier.asTier(), now)
+		}
+		tier = record{}
+		if f.limiters[le.Uint64(b)^tierMark] != nil {
+			tier.read(b[8:])
 		}
 		b = b[end:]
 	}
@@ -109,24 +127,31 @@ func (f *Fleet) Merge(state []byte, now mono.Time) error {
 }
 
 // learn takes in what a state says of one key.
-func (l *Limiter) learn(f *Fleet, b []byte, now mono.Time) {
+func (l *Limiter) learn(f *Fleet, b []byte, numbers Rate, now mono.Time) {
 	le := binary.LittleEndian
 	f64 := func(at int) float64 { return math.Float64frombits(le.Uint64(b[at:])) }
 	k := Key{Hi: le.Uint64(b[8:]), Lo: le.Uint64(b[16:])}
 	s, _ := l.shard(k)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	m, ok := s.meter.(*shares)
+	if s.common == nil {
+		return
+	}
+	tier, ok := s.heardTier(numbers)
 	if !ok {
 		return
 	}
-	c := s.hotLocked(m, k, now)
+	_, c := s.heardCellLocked(k, tier, now)
 	if c == nil {
 		f.stats.NoRoom++
 		return
 	}
 	c.advance(now)
+	m := c.of
 	level, refill := f64(24), f64(40)
+	if m.tier != numbers {
+		level += m.size - s.meterUnder(tier).(*shares).size
+	}
 	if !finite(level) || !finite(refill) || !finite(f64(32)) {
 		return
 	}

@@ -41,6 +41,9 @@ type shard struct {
 	seats  bool  // the meter is one of seats
 	owner  *Limiter
 
+	tiers map[*entry]*tierMeter // of the keys that have other numbers than the limiter's
+	heard *tierMeter            // the last that a peer has sent
+
 	bytes, limit int64 // of chunks, index and rings: there are, there may be
 	budget       *Budget
 
@@ -95,7 +98,7 @@ func (s *shard) roomLocked(now mono.Time) int {
 	for range min(reclaim, s.used) {
 		slot := s.hand
 		s.hand = (slot + 1) % s.used
-		if e := s.at(slot); s.idle(&e.bucket, now) && !s.untoldLocked(e, now) {
+		if e := s.at(slot); s.meterOf(e).idle(&e.bucket, now) && !s.untoldLocked(e, now) {
 			return slot
 		}
 	}
@@ -130,7 +133,10 @@ func (s *shard) insertLocked(k Key, h uint64, now mono.Time) *entry {
 		if s.tracked && s.at(slot).last != 0 { // its window is over
 			s.changed--
 		}
-		s.inherit(&s.unknown, &s.at(slot).bucket)
+		if s.tierOf(s.at(slot)) == nil { // the marks of a tier never fit the limiter's own meter
+			s.inherit(&s.unknown, &s.at(slot).bucket)
+		}
+		s.setTierLocked(s.at(slot), nil)
 		s.drop(&s.rings, &s.at(slot).bucket)
 		s.forward(&s.rings, &s.unknown, now) // the key that goes was idle at now, not at any time before
 		s.evictions++
@@ -191,30 +197,48 @@ func (s *shard) unlinkLocked(slot int) {
 
 // spending is what a take leaves behind for whoever gives it back.
 type spending struct {
-	mark   mark   // of the meter
-	gen    uint32 // of the shard
-	shared bool   // the bucket of unknown keys paid
+	mark   mark       // of the meter
+	tier   *tierMeter // of the bucket
+	gen    uint32     // of the shard
+	shared bool       // the bucket of unknown keys paid
 }
 
 // take spends n units and sets d to the answer: one that is passed up costs as much as the arithmetic. Unless sp is nil, it is set to what
 // was spent.
-func (s *shard) take(k Key, h uint64, n int64, now mono.Time, d *Decision, sp *spending) {
+func (s *shard) take(k Key, h uint64, tier *Tier, n int64, now mono.Time, d *Decision, sp *spending) {
 	if n == 0 {
-		*d = s.peek(k, h, n, now)
+		*d = s.peek(k, h, tier, n, now)
 		return
 	}
 	s.mu.Lock()
-	if m := s.common; m != nil {
-		s.takeShared(m, k, h, n, now, d, sp)
-		s.mu.Unlock()
-		return
+	t := s.prepareLocked(tier)
+	e, wait := s.enterTierLocked(k, h, t, now)
+	if e == nil {
+		t = nil // the overflow bucket has the limiter's own numbers
 	}
-	e, shared := s.findLocked(k, h), false
-	b := &s.unknown
+	m := s.meterUnder(t)
+	switch {
+	case wait > 0:
+		*d = overhung(m, n, wait)
+		e.count(&e.refused)
+	case s.common != nil:
+		s.takeShared(m.(*shares), e, k, h, n, now, d, sp)
+	default:
+		s.takeAlone(m, e, k, h, n, now, d, sp)
+	}
+	if sp != nil {
+		sp.tier = t
+	}
+	s.mu.Unlock()
+}
+
+// takeAlone is take of a limit that is not shared. The shard is locked, and e is k's entry or nil.
+func (s *shard) takeAlone(m meter, e *entry, k Key, h uint64, n int64, now mono.Time, d *Decision, sp *spending) {
+	b, shared := &s.unknown, false
 	if e != nil {
 		b = &e.bucket
 	}
-	*d = s.decide(&s.rings, b, n, now)
+	*d = m.decide(&s.rings, b, n, now)
 	switch {
 	case !d.OK && e != nil:
 		e.count(&e.refused)
@@ -230,11 +254,10 @@ func (s *shard) take(k Key, h uint64, n int64, now mono.Time, d *Decision, sp *s
 			shared = true
 			s.overflow++
 		}
-		if mark := s.spend(&s.rings, b, n, now); sp != nil {
-			*sp = spending{mark, s.gen, shared}
+		if mark := m.spend(&s.rings, b, n, now); sp != nil {
+			*sp = spending{mark: mark, gen: s.gen, shared: shared}
 		}
 	}
-	s.mu.Unlock()
 }
 
 // enterLocked gives k, which has none, an entry, or returns nil if there is no room.
@@ -284,29 +307,33 @@ func (s *shard) changedLocked(list []entry) []entry {
 }
 
 // stands is peek, except that Left and Reset describe the bucket with nothing spent.
-func (s *shard) stands(k Key, h uint64, n int64, now mono.Time) Decision {
+func (s *shard) stands(k Key, h uint64, tier *Tier, n int64, now mono.Time) Decision {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	e := s.findLocked(k, h)
-	d, rest := s.peekLocked(e, n, now), s.peekLocked(e, 0, now)
+	d, rest := s.peekLocked(e, tier, n, now), s.peekLocked(e, tier, 0, now)
 	d.Left, d.Reset = rest.Left, rest.Reset
 	return d
 }
 
 // peek returns the decision that take would make.
-func (s *shard) peek(k Key, h uint64, n int64, now mono.Time) Decision {
+func (s *shard) peek(k Key, h uint64, tier *Tier, n int64, now mono.Time) Decision {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.peekLocked(s.findLocked(k, h), n, now)
+	return s.peekLocked(s.findLocked(k, h), tier, n, now)
 }
 
-func (s *shard) peekLocked(e *entry, n int64, now mono.Time) (d Decision) {
+func (s *shard) peekLocked(e *entry, tier *Tier, n int64, now mono.Time) (d Decision) {
+	t := s.prepareLocked(tier)
+	if s.tierOf(e).numbers() != t.numbers() {
+		return s.peekOtherLocked(e, s.meterUnder(t), n, now)
+	}
 	if e == nil {
 		return s.decide(&s.rings, &s.unknown, n, now)
 	}
 	c := s.cell(&e.bucket)
 	if c == nil {
-		return s.decide(&s.rings, &e.bucket, n, now)
+		return s.meterUnder(t).decide(&s.rings, &e.bucket, n, now)
 	}
 	if c.win.end != 0 && now >= c.win.end {
 		c.draw(now) // the entitlement ends with the window
@@ -328,8 +355,8 @@ func (s *shard) give(k Key, h uint64, n int64, sp *spending, undo bool, now mono
 	} else if e := s.findLocked(k, h); e != nil {
 		if c := s.cell(&e.bucket); c != nil {
 			c.give(n, &sp.mark, now)
-		} else {
-			void = s.meter.give(&s.rings, &e.bucket, n, &sp.mark, now)
+		} else if m := s.meterOf(e); s.tierOf(e).numbers() == sp.tier.numbers() || !renumbered(m, m) {
+			void = m.give(&s.rings, &e.bucket, n, &sp.mark, now)
 		}
 		if undo && e.allowed > 0 && e.allowed < math.MaxUint32 {
 			e.allowed--
@@ -343,20 +370,24 @@ func (s *shard) give(k Key, h uint64, n int64, sp *spending, undo bool, now mono
 }
 
 // debit charges n units more to k, whatever is left. A key without an entry gets one, if there is room.
-func (s *shard) debit(k Key, h uint64, n int64, shared bool, now mono.Time) spending {
+func (s *shard) debit(k Key, h uint64, tier *Tier, n int64, shared bool, now mono.Time) spending {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !shared {
 		e := s.findLocked(k, h)
+		if e == nil || s.meterOf(e).idle(&e.bucket, now) { // otherwise a later request may have brought a newer tier
+			e, _ = s.enterTierLocked(k, h, s.prepareLocked(tier), now)
+		}
 		if e == nil {
 			e = s.insertLocked(k, h, now)
 		}
 		if e != nil {
 			s.touchLocked(e)
-			if m := s.common; m != nil {
-				return spending{mark: s.debitShared(m, e, n, now), gen: s.gen}
+			t := s.tierOf(e)
+			if m, ok := s.meterUnder(t).(*shares); ok {
+				return spending{mark: s.debitShared(m, e, n, now), tier: t, gen: s.gen}
 			}
-			return spending{mark: s.spend(&s.rings, &e.bucket, n, now), gen: s.gen}
+			return spending{mark: s.meterUnder(t).spend(&s.rings, &e.bucket, n, now), tier: t, gen: s.gen}
 		}
 		s.overflow++
 	}
@@ -394,12 +425,20 @@ func (s *shard) uncount(k Key, h uint64) {
 // change converts every bucket to the numbers of m.
 func (s *shard) change(m meter, now mono.Time) {
 	s.mu.Lock()
+	derived := map[Rate]*tierMeter{}
 	for slot := range s.used {
 		e := s.at(slot)
+		from, to := s.meterOf(e), m
+		if t := s.tierOf(e); t != nil {
+			if derived[t.rate] == nil {
+				derived[t.rate] = s.owner.derive(m, t.rate)
+			}
+			s.tiers[e], to = derived[t.rate], derived[t.rate].meter
+		}
 		if c := s.cell(&e.bucket); c != nil {
-			c.convert(m.(*shares), now)
+			c.convert(to.(*shares), now)
 		} else {
-			m.convert(&s.rings, s.meter, &e.bucket, now)
+			to.convert(&s.rings, from, &e.bucket, now)
 		}
 		s.touchLocked(e)
 	}

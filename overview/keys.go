@@ -49,7 +49,7 @@ func (b *Board) fleetKeys(others answers[traffic]) []Key {
 		quotas, set := b.from.Quotas(), b.from.Policies()
 		for _, q := range quotas {
 			if a, ok := set.Idle(q.Policy, q.Bucket, q.Key); ok && time.Now().Before(q.Resets) {
-				a.Variant = q.Variant
+				a.Variant, a.Caller = q.Variant, q.Caller
 				a.Watched, a.Seen = q.Noticed, q.Seen
 				idle = append(idle, a)
 			}
@@ -105,6 +105,7 @@ func add(k *policy.Activity, a policy.Activity) {
 	k.Key = min(k.Key, a.Key) // each gateway hashes a secret in its own way
 	if a.Seen.After(k.Seen) { // the latest request says which limit applies
 		k.Variant, k.Seen = a.Variant, a.Seen
+		k.Caller = a.Caller
 	}
 	k.Allowed, k.Refused, k.Spent1m = k.Allowed+a.Allowed, k.Refused+a.Refused, k.Spent1m+a.Spent1m
 	k.Rate1m, k.Rate1h = plus(k.Rate1m, a.Rate1m), plus(k.Rate1h, a.Rate1h)

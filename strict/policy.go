@@ -57,6 +57,16 @@ func NewPolicy(id uint64, spec limiter.Spec) (*Policy, error) {
 	return nil, fmt.Errorf("%v has no strict form: every gateway finds its own rate", spec.Algorithm)
 }
 
+// With returns p with another limit and burst. It counts in the same keys, so what they have spent stays spent.
+func (p *Policy) With(spec limiter.Spec) (*Policy, error) {
+	other, err := NewPolicy(p.id, spec)
+	if err != nil {
+		return nil, err
+	}
+	other.former = p.former
+	return other, nil
+}
+
 // countable refuses a limit that is not exact in a float64.
 func (p *Policy) countable() error {
 	if p.spec.Rate.N > maxUnits {

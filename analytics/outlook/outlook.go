@@ -67,6 +67,7 @@ func (h *history) follow(readings []quota.Reading, now time.Time) {
 			h.Tracks[r.Bucket] = newTrack(r, now)
 		case t != nil && r.Seen.After(t.Last.Seen):
 			t.Last.Variant, t.Last.Seen = r.Variant, r.Seen
+			t.Last.Caller = r.Caller
 		}
 	}
 	h.trimLocked()
@@ -133,7 +134,7 @@ func (h *history) observe(byNode map[string][]quota.Reading, now time.Time, q Qu
 			h.atRisk = append(h.atRisk, f)
 		}
 		h.followed = append(h.followed, Followed{Quota: f, Bucket: b, AtRisk: t.AtRisk,
-			Variant: t.Last.Variant, Noticed: t.Last.Noticed, Seen: t.Last.Seen})
+			Variant: t.Last.Variant, Caller: t.Last.Caller, Noticed: t.Last.Noticed, Seen: t.Last.Seen})
 		sameKey := credential.Shorten(q.Key) == credential.Shorten(f.Key) || slices.Contains(q.Hashes, b.Hash)
 		if (q.Policy == "" || q.Policy == f.Policy) && (q.Key == "" || sameKey) {
 			selected = append(selected, f)
@@ -163,6 +164,7 @@ type Followed struct {
 	AtRisk bool
 
 	Variant       uint64 // as in quota.Reading
+	Caller        quota.Caller
 	Noticed, Seen time.Time
 }
 

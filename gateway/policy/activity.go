@@ -46,6 +46,7 @@ type Activity struct {
 	Watched   time.Time    `json:"-"` // since when
 	Variant   uint64       `json:"-"` // of the policy, with the override that applies to the key
 	Seen      time.Time    `json:"-"` // of the last request that is known
+	Caller    quota.Caller `json:"-"` // of that request
 }
 
 // Remainder is the units that a bucket has left. It is negative, and null in JSON, if that is unknown.
@@ -118,29 +119,31 @@ func (s *Set) Activity(now mono.Time) (all []Activity) {
 		if last == nil {
 			continue
 		}
-		v, id := s.applying(last, b.values), s.bucketOf(last, b.key)
+		v, id := s.forCaller(s.applying(last, b.values), b.caller), s.bucketOf(last, b.key)
 		if i, ok := index[id]; ok { // several callers of a check may share a bucket
 			if seen := b.seen.Wall(); seen.After(all[i].Seen) {
 				all[i].Seen = seen
+				all[i].Caller = b.caller
 				all[i].setVariant(v)
 			}
 			continue
 		}
-		if v.count != last.count || len(all) == maxActive {
+		if v.count != last.count || v.exempt || len(all) == maxActive {
 			continue
 		}
 		a, t := v.activity(id, b.name), b.trend
 		allowed, refused, _ := v.limiter.Counts(b.key)
 		a.Allowed, a.Refused = uint64(allowed), uint64(refused)
 		a.Watched, a.Seen = b.first.Wall(), b.seen.Wall()
+		a.Caller = b.caller
 		a.Cost, a.Spent1m = b.cost, b.rate.Allowed*b.cost
 		a.Rate1m = b.rate
 		a.Rate1h = Rates{t.decisions.Allowed / max(t.seconds, 1), t.decisions.Refused / max(t.seconds, 1)}
 		if b.rate.Refused > 0 {
 			a.LimitedSince = t.limited.Wall().UTC().Truncate(time.Second)
 		}
-		if v.strict == nil {
-			a.setLeft(v.limiter.Peek(b.key, 0, now))
+		if !v.inStore() {
+			a.setLeft(v.peek(b.key, 0, now))
 		}
 		index[id] = len(all)
 		all = append(all, a)
@@ -158,7 +161,7 @@ func (s *Set) Refresh(merged []Activity, now mono.Time) (all []Activity) {
 		last := s.variantOf(a.Policy, a.Variant, a.Bucket.Identity)
 		if last == nil || s.bucketOf(last, a.Bucket.Hash) != a.Bucket { // of a gateway with another configuration
 			all = append(all, a)
-		} else if v := keys.applying(last, a.Key, a.Bucket.Hash); v.count == last.count {
+		} else if v := keys.applying(last, a.Key, a.Bucket.Hash, a.Caller); v.count == last.count && !v.exempt {
 			known = append(known, a)
 			sightings = append(sightings, sighting{v: v, key: a.Bucket.Hash, first: a.Watched, last: a.Seen})
 		}
@@ -171,10 +174,10 @@ func (s *Set) Refresh(merged []Activity, now mono.Time) (all []Activity) {
 		}
 		a, v := known[i], sightings[i].v
 		a.setVariant(v)
-		if v.strict != nil {
+		if v.inStore() {
 			stored, storedAt = append(stored, use{v: v, key: a.Bucket.Hash}), append(storedAt, len(all))
 		} else if !v.sharesRate() {
-			a.setLeft(v.limiter.Peek(a.Bucket.Hash, 0, now))
+			a.setLeft(v.peek(a.Bucket.Hash, 0, now))
 		}
 		all = append(all, a)
 	}
@@ -218,7 +221,7 @@ func (a *Activity) setLeft(d limiter.Decision) {
 func (a *Activity) setVariant(v *variant) {
 	a.Variant = v.share
 	a.Limit, a.Burst = v.Limit, v.Burst
-	if r := v.spec.Rate; !v.policy.seats && v.policy.Algorithm != "quota" {
+	if r := v.spec.Rate; !v.policy.seats && v.policy.Algorithm != "quota" && v.Limit > 0 {
 		a.PerSecond = float64(r.N) / r.Per.Seconds()
 	}
 }

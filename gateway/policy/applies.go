@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"weir/gateway/quota"
 	"weir/gateway/request"
 	"weir/internal/expr"
 	"weir/limiter"
@@ -62,17 +63,17 @@ type resolver struct {
 	literals map[*policy]map[limiter.Key][]string
 }
 
-// applying returns the variant that applies now to a key that was last seen under another, or the same.
-func (rs *resolver) applying(last *variant, name string, k limiter.Key) *variant {
+// applying returns the variant that applies now to a key that was last seen under another, or the same. It has the caller's numbers.
+func (rs *resolver) applying(last *variant, name string, k limiter.Key, caller quota.Caller) *variant {
 	p := last.policy
-	if len(p.table) == 1 {
-		return last
+	if len(p.table) == 1 && !slices.Contains(p.dims, rs.set.customerDim) {
+		return rs.set.forCaller(last, caller)
 	}
 	values := p.valuesOf(name, k)
 	if values == nil {
 		values = rs.literalsOf(p)[k]
 	}
-	return rs.set.applying(last, values)
+	return rs.set.forCaller(rs.set.applying(last, values), rs.set.callerOf(p, values, caller))
 }
 
 // literalsOf returns the values that p's overrides look for, by their hash. So a key is recognized even if its name is hashed.

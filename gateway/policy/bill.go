@@ -134,7 +134,7 @@ func (b *Bill) add(u *use) {
 	b.probes = b.probes || u.probes
 	b.uneven = b.uneven || u.n != b.uses[0].n
 	b.priced = b.priced || b.set.prices(u.p)
-	if u.v.strict == nil {
+	if !u.v.inStore() {
 		u.addTo(&b.local)
 		return
 	}
@@ -146,7 +146,7 @@ func (b *Bill) add(u *use) {
 	step := remoteStep{use: *u, at: b.local.Len()}
 	step.n = u.needs()
 	r.steps = append(r.steps, step)
-	r.asks = append(r.asks, strict.Ask{Policy: u.v.strict, Key: u.key, N: step.n, Soft: u.p.soft})
+	r.asks = append(r.asks, strict.Ask{Policy: u.v.strict, Key: u.key, N: step.n, Soft: u.v.soft})
 	r.answers = append(r.answers, strict.Answer{})
 	b.local.AddSoft(u.v.limiter, u.key, 0)
 }
@@ -174,7 +174,7 @@ func (b *Bill) decisions() []limiter.Decision {
 
 func (b *Bill) longestWait(ds []limiter.Decision) (wait time.Duration, by *policy) {
 	for i := range ds {
-		if ds[i].Wait > wait && !b.uses[i].p.soft {
+		if ds[i].Wait > wait && !b.uses[i].v.soft {
 			wait, by = ds[i].Wait, b.uses[i].p
 		}
 	}
@@ -191,7 +191,7 @@ func (b *Bill) count(r *request.Request, ds []limiter.Decision, refused int) {
 	}
 	for i := range b.uses {
 		p := b.uses[i].p
-		if b.uses[i].v.spec.Algorithm == limiter.Quota {
+		if v := b.uses[i].v; v.spec.Algorithm == limiter.Quota && v.Limit > 0 {
 			b.set.noteSpender(r, &b.uses[i], &ds[i])
 		}
 		switch counts := refused < 0 || p.shadow; {
@@ -329,7 +329,7 @@ func (b *Bill) addFields(h *http1.Head, ds []limiter.Decision) {
 		shown := append(make([]int, 0, maxShown), tight)
 		buf := append(h.Open("RateLimit-Policy"), b.uses[tight].v.field...)
 		for i := range ds {
-			if i != tight && !b.uses[i].p.soft && ds[i].Left != notAsked && len(shown) < maxShown {
+			if i != tight && !b.uses[i].v.soft && ds[i].Left != notAsked && len(shown) < maxShown {
 				shown, buf = append(shown, i), append(append(buf, ", "...), b.uses[i].v.field...)
 			}
 		}
@@ -357,7 +357,7 @@ func (b *Bill) tightest(ds []limiter.Decision) int {
 	t := -1
 	for i := range ds {
 		switch d, u := &ds[i], &b.uses[i]; {
-		case u.p.soft || d.Left == notAsked:
+		case u.v.soft || d.Left == notAsked:
 		case t < 0, !d.OK && ds[t].OK,
 			d.OK == ds[t].OK && float64(d.Left)*float64(b.uses[t].v.Burst) < float64(ds[t].Left)*float64(u.v.Burst):
 			t = i
@@ -395,7 +395,7 @@ func (b *Bill) AddTags(h *http1.Head) {
 func (b *Bill) AppendViolated(buf []byte, first *verdict.Limit) []byte {
 	buf = append(buf, first.Quoted...)
 	for i, d := range b.decisions() {
-		if u := &b.uses[i]; !d.OK && !u.p.soft && u.p.Name != first.Policy {
+		if u := &b.uses[i]; !d.OK && !u.v.soft && u.p.Name != first.Policy {
 			buf = append(append(buf, ','), u.v.text.Quoted...)
 		}
 	}

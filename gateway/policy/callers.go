@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"weir/gateway/quota"
 	"weir/gateway/request"
 	"weir/internal/credential"
 	"weir/internal/mono"
@@ -58,7 +59,8 @@ type caller struct {
 
 // bucket is the recent history of one of a caller's buckets.
 type bucket struct {
-	v       *variant // that applied last
+	v       *variant     // that applied last
+	caller  quota.Caller // of the last sampled request
 	key     limiter.Key
 	samples []sample // ascending, at most rateSamples
 	name    string   // the values of the policy's dimensions; empty until a request is sampled
@@ -114,7 +116,8 @@ func (c *callers) note(r *request.Request, uses []use, n uint64) {
 
 // note takes a sampled request. Unless the caller is named by the dimension `key`, its name is the bucket's too.
 func (b *bucket) note(r *request.Request, u use, caller string, byKey bool) {
-	b.v, b.seen = u.v, r.Start
+	b.v, b.seen = u.v.listed, r.Start
+	b.caller = keepCaller(r, b.caller)
 	if b.name != "" {
 		b.cost += (float64(u.n) - b.cost) / 16
 		return
@@ -169,7 +172,7 @@ func (c *callers) follow(name string, v *variant, k limiter.Key, now mono.Time) 
 	defer c.mu.Unlock()
 	w := c.watchLocked([]byte(name), now)
 	w.asked = now
-	latest := cmp.Or(w.watch(v, k, now), &bucket{v: v, key: k})
+	latest := cmp.Or(w.watch(v, k, now), &bucket{v: v.listed, key: k})
 	for _, other := range c.list { // requests may use it under another name
 		for _, b := range other.buckets {
 			if b.seen > latest.seen && b.is(v, k) {
@@ -249,7 +252,7 @@ func (w *caller) watch(v *variant, k limiter.Key, now mono.Time) (b *bucket) {
 		}
 	}
 	if len(w.buckets) < maxBuckets {
-		b = &bucket{v: v, key: k}
+		b = &bucket{v: v.listed, key: k}
 		b.look(now)
 		w.buckets = append(w.buckets, b)
 	}

@@ -106,7 +106,7 @@ func (s *Set) Check(q CheckQuestion, findRoute func(*request.Request)) CheckAnsw
 			a.Policy, a.Limit, a.Decision = u.p.Name, u.v.Limit, ds[i]
 		}
 		a.Decisions = append(a.Decisions, CheckDecision{Policy: u.p.Name, Level: u.p.Depth, Mode: u.p.Mode, Action: u.p.Action,
-			Limit: u.v.Limit, Allowed: ds[i].OK, Left: ds[i].Left, Cost: costs[i]})
+			Limit: u.v.Limit, Allowed: ds[i].OK, Left: u.v.shown(ds[i].Left), Cost: costs[i]})
 	}
 	a.Fields = b.fields(ds)
 	return a
@@ -140,7 +140,7 @@ func (s *Set) routeOf(r *request.Request) *Route {
 
 // planNamed is plan for the named policies alone. Their routes matter only if r is routed.
 func (s *Set) planNamed(r *request.Request, names []string, routed bool) (uses []use, skipped map[string]string) {
-	named := selection{}
+	named := selection{set: s}
 	skipped = map[string]string{}
 	for _, name := range names {
 		switch p := s.byName[name]; {
@@ -174,7 +174,7 @@ func (b *Bill) takeWithoutSeats(costs []int64, now mono.Time) (ds []limiter.Deci
 		} else {
 			u.n = costs[i]
 		}
-		if refused < 0 && u.p.seats && !u.p.soft && !ds[i].OK {
+		if refused < 0 && u.p.seats && !u.v.soft && !ds[i].OK {
 			refused = i
 		}
 		b.add(u)
@@ -236,13 +236,16 @@ func CheckEndpoint(endpoint string) error {
 
 // peek returns the decision that n units would get, without spending them.
 func (s *Set) peek(u use, n int64, now mono.Time) limiter.Decision {
-	if u.v.strict != nil && s.store != nil {
+	if u.v.inStore() && s.store != nil {
 		answers := []strict.Answer{{}}
 		if _, err := s.store.Peek(context.Background(), []strict.Ask{{Policy: u.v.strict, Key: u.key, N: n}}, answers); err == nil {
 			return answers[0].Decision
 		}
 	}
-	return u.v.limiter.Peek(u.key, n, now)
+	if u.v.exempt && u.v.uncounted {
+		return limiter.Decision{OK: true}
+	}
+	return u.v.peek(u.key, n, now)
 }
 
 // Millis returns d in milliseconds, rounded up; -1 for limiter.Unknown and -2 for limiter.Never.

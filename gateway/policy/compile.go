@@ -26,6 +26,7 @@ func (g *Registry) Compile(c *config.Config, rules *request.Rules) (s *Set, err 
 	s.counters, s.byFormerShare = map[uint64]*counter{}, map[uint64]*variant{}
 	maps.Copy(s.keyGroups, old.keyGroups)
 	s.compilePayers()
+	s.compilePlans()
 	rules.GuardName("weir-limited")
 	var fresh []*policy
 	order := 0
@@ -69,7 +70,7 @@ func (g *Registry) Compile(c *config.Config, rules *request.Rules) (s *Set, err 
 	}
 
 	// Index the policies for all routes. A route that has its own starts from those.
-	s.anyRoute = &Route{set: s, selection: selection{policies: s.policies}}
+	s.anyRoute = &Route{selection: selection{set: s, policies: s.policies}}
 	for i, p := range s.policies {
 		if len(p.Routes) == 0 {
 			s.anyRoute.everywhere.add(i, p.when, rules)
@@ -230,7 +231,7 @@ func (p *policy) compileTable() (err error) {
 func (p *policy) compileVariant(row int, base *variant) (v *variant, err error) {
 	var parent config.Numbers
 	if base != nil {
-		parent = base.Numbers
+		parent = base.declared
 	}
 	n := p.Numbers(row-1, parent)
 	algorithm, ok := limiter.AlgorithmOf(p.Algorithm)
@@ -250,7 +251,13 @@ func (p *policy) compileVariant(row int, base *variant) (v *variant, err error) 
 		}
 	}
 	v = &variant{Numbers: n, policy: p, row: row, base: base, spec: spec}
-	if err := spec.Validate(); err != nil || p.off {
+	v.listed = v
+	v.declared = n
+	v.soft = p.soft
+	if n.Limit < 0 {
+		v.setNumbers(n)
+	}
+	if err := v.spec.Validate(); err != nil || p.off {
 		return v, err
 	}
 	v.describe()
@@ -279,8 +286,13 @@ var periodSeconds = map[string]int64{"hour": 3600, "day": 24 * 3600, "week": 7 *
 func (v *variant) describe() {
 	p, q := v.policy, v.Limit
 	v.text = verdict.Limit{Policy: p.Name, Quoted: strconv.Quote(p.Name), Allows: fmt.Sprintf("%d per %s", q, p.window)}
+	if q == 0 {
+		v.text.Allows = "this caller nothing"
+	}
 	if p.seats {
-		v.text.Allows = fmt.Sprintf("%d at once", q)
+		if q != 0 {
+			v.text.Allows = fmt.Sprintf("%d at once", q)
+		}
 		v.field = fmt.Sprintf(`%q;q=%d;qu="concurrent-requests"`, p.Name, q)
 		return
 	}

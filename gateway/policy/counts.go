@@ -77,7 +77,7 @@ func (g *Registry) installCounts(s *Set) {
 		use := escrow.Use{
 			Shared:   g.fleet != nil && p.gossips(),
 			Volatile: !isQuota && p.Scope != "cluster",
-			Limit:    v.Limit,
+			Limit:    max(v.Limit, 1),
 			MaxBytes: s.countBytes(),
 			Formers:  c.formers,
 		}

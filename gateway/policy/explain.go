@@ -23,7 +23,8 @@ type Explained struct {
 	Algorithm    string `json:"algorithm"`
 	Mode         string `json:"mode"`
 	Action       string `json:"action"`
-	Limit        int64  `json:"limit"`
+	Limit        int64  `json:"limit"`                // -1: unlimited, as are Burst and Remaining then
+	LimitFrom    string `json:"limit_from,omitempty"` // plan or customer, if the numbers are not the policy's
 	Window       string `json:"window,omitempty"`
 	Burst        int64  `json:"burst"`
 	Cost         int64  `json:"cost"`
@@ -37,6 +38,7 @@ type Explained struct {
 // Explain says which policies apply to r, and why the others of its route don't. It spends nothing, but raises r.Priority as Charge does.
 func (s *Set) Explain(r *request.Request) (e Explanation) {
 	uses := s.ForRoute(r.Route).plan(nil, r)
+	entitled := s.entitlementOf(r.Caller.Plan, r.Caller.Customer)
 	first := len(uses) // that refuses
 	for _, p := range s.policies {
 		i := p.indexIn(uses)
@@ -44,9 +46,10 @@ func (s *Set) Explain(r *request.Request) (e Explanation) {
 			continue
 		}
 		entry := p.pick(r)
-		v := p.table[entry]
+		v := s.variantFor(p.table[entry], entitled, r.Start)
 		x := Explained{Policy: p.Name, Level: p.Depth, Applies: i >= 0, Algorithm: p.Algorithm, Mode: p.Mode, Action: p.Action,
 			Limit: v.Limit, Window: p.window, Burst: v.Burst}
+		_, x.LimitFrom = entitled.numbers(v.listed, r.Start)
 		if !x.Applies {
 			x.Why = p.whyNot(r)
 			e.Policies = append(e.Policies, x)
@@ -59,7 +62,7 @@ func (s *Set) Explain(r *request.Request) (e Explanation) {
 		x.Cost = uses[i].n
 		d := s.peek(uses[i], uses[i].needs(), r.Start)
 		x.Allowed = d.OK
-		x.Remaining = s.peek(uses[i], 0, r.Start).Left
+		x.Remaining = v.shown(s.peek(uses[i], 0, r.Start).Left)
 		x.WaitMS = Millis(d.Wait)
 		x.RetryAfterMS = Millis(d.Retry)
 		x.ResetMS = Millis(d.Reset)
@@ -67,7 +70,7 @@ func (s *Set) Explain(r *request.Request) (e Explanation) {
 
 		r.Priority = max(r.Priority, p.priority)
 		e.WantsJSON = e.WantsJSON || p.settle != nil && p.settle.Needs().JSON
-		if queues := p.retriesFor > 0 && d.Retry <= p.retriesFor && d.Retry != limiter.Never; !d.OK && !p.soft && !queues {
+		if queues := p.retriesFor > 0 && d.Retry <= p.retriesFor && d.Retry != limiter.Never; !d.OK && !v.soft && !queues {
 			first = min(first, i)
 			l := &uses[first].v.text
 			e.Verdict = verdict.Verdict{Reason: verdict.Limited, Limit: l, Detail: "policy " + l.Policy + " allows " + l.Allows, Retry: max(e.Verdict.Retry, d.Retry)}

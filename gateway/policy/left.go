@@ -17,14 +17,20 @@ type Left struct {
 }
 
 // Left returns the enforced limits of r's sender on all routes, and spends nothing.
-// It omits limits that all callers share, and those with a bucket for each route, path or method.
+// It omits limits that all callers share, those with a bucket for each route, path or method, and those that the
+// sender is exempt from.
 func (s *Set) Left(r *request.Request) []Left {
 	all := []Left{}
 	for _, p := range s.policies {
 		if p.soft || len(p.dims) == 0 && p.when == nil || slices.ContainsFunc(p.dims, s.perRequest) {
 			continue
 		}
-		for _, u := range p.apply(nil, r, nil) {
+		uses := p.apply(nil, r, nil)
+		s.entitle(uses, r)
+		for _, u := range uses {
+			if u.v.exempt {
+				continue
+			}
 			d := s.peek(u, 0, mono.Now())
 			if p.when != nil && !holds(p.when, r, true) {
 				// The condition may hold for the caller's other requests. Its bucket shows that it has.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"weir/gateway/quota"
 	"weir/internal/mono"
 	"weir/limiter"
 )
@@ -36,11 +37,12 @@ type KeyReply struct {
 type KeyRef struct {
 	Policy         string
 	Variant, Count uint64
-	Hash           limiter.Key // as the gateway Node has it
-	Node           string      // set with scope: local, where each gateway may hash in its own way
-	Values         []string    // of the dimensions, for the other gateways' hashes; only for local buckets, and if known
-	Name           string      // for display
-	Seen           time.Time   // of the last request that is known to have used the variant
+	Hash           limiter.Key  // as the gateway Node has it
+	Node           string       // set with scope: local, where each gateway may hash in its own way
+	Values         []string     // of the dimensions, for the other gateways' hashes; only for local buckets, and if known
+	Name           string       // for display
+	Seen           time.Time    // of the last request that is known to have used the variant
+	Caller         quota.Caller // whose numbers apply
 }
 
 // Serve replies to a call of another gateway, or of this one. It does no I/O.
@@ -102,10 +104,14 @@ func (s *Set) variantOfRef(ref KeyRef) *variant {
 	return s.variantOf(ref.Policy, ref.Variant, ref.Count)
 }
 
-// resolve returns the variant and the hash that ref has at this gateway, or nil.
+// resolve returns the variant, with the caller's numbers, and the hash that ref has at this gateway, or nil.
 func (s *Set) resolve(ref KeyRef) (*variant, limiter.Key) {
 	v := s.variantOfRef(ref)
-	if v != nil && len(ref.Values) > 0 {
+	if v == nil {
+		return nil, ref.Hash
+	}
+	v = s.forCaller(v, ref.Caller)
+	if len(ref.Values) > 0 {
 		return v, v.policy.hash(ref.Values)
 	}
 	return v, ref.Hash
@@ -118,6 +124,7 @@ func (s *Set) appendRef(refs []KeyRef, last *variant, values []string, ref KeyRe
 		return refs
 	}
 	ref.Policy, ref.Variant, ref.Count = v.policy.Name, v.share, v.count
+	ref.Caller = s.callerOf(v.policy, values, ref.Caller)
 	ref.Node = s.bucketOf(v, ref.Hash).Node
 	if ref.Node != "" && v.counter == nil {
 		ref.Values = values
@@ -133,17 +140,18 @@ func (s *Set) find(key string, now mono.Time) (refs []KeyRef) {
 		if _, _, ok := v.limiter.Counts(ref.Hash); ok {
 			b := callers.follow(ref.Name, v, ref.Hash, now)
 			ref.Seen = wallOrZero(b.seen)
+			ref.Caller = b.caller
 			refs = s.appendRef(refs, cmp.Or(s.current(b.v), v), values, ref)
 		}
 	})
 	for _, b := range callers.named(key, now) {
 		if v := s.current(b.v); v != nil {
-			refs = s.appendRef(refs, v, b.knownValues(key), KeyRef{Hash: b.key, Name: key, Seen: wallOrZero(b.seen)})
+			refs = s.appendRef(refs, v, b.knownValues(key), KeyRef{Hash: b.key, Name: key, Seen: wallOrZero(b.seen), Caller: b.caller})
 		}
 	}
 	for _, r := range s.registry.spenders.named(key) {
 		if v := s.variantOf(r.Policy, r.Variant, r.Identity); v != nil {
-			refs = s.appendRef(refs, v, v.policy.valuesOf(key, r.Hash), KeyRef{Hash: r.Hash, Name: key, Seen: r.Seen})
+			refs = s.appendRef(refs, v, v.policy.valuesOf(key, r.Hash), KeyRef{Hash: r.Hash, Name: key, Seen: r.Seen, Caller: r.Caller})
 		}
 	}
 	return refs
@@ -162,7 +170,7 @@ func (s *Set) findInStore(key string) (refs []KeyRef) {
 		uses[i].v, uses[i].key = s.resolve(ref)
 	}
 	for i, d := range s.peekStore(uses) {
-		if d.Left < uses[i].v.Burst {
+		if d.Left < uses[i].v.spec.Rate.Burst {
 			refs = append(refs, candidates[i])
 		}
 	}

@@ -65,14 +65,21 @@ type policy struct {
 	tape  atomic.Pointer[traffic.Tape] // set by Install
 }
 
-// variant is a policy with the numbers of one override, or of none. It has its own buckets, so a bucket never mixes numbers.
-// A count has no numbers, so variants can share it.
+// variant is a policy with the numbers of one override, or of none. It has its own buckets.
+// A count has no numbers, so variants can share it. Plans and customers get copies with their numbers; see numbers.go.
 type variant struct {
-	config.Numbers
-	policy *policy
-	row    int      // in the policy's table
-	base   *variant // of the parent, if the numbers are a share of that
-	spec   limiter.Spec
+	config.Numbers // as views show them
+	policy         *policy
+	row            int      // in the policy's table
+	base           *variant // of the parent, if the numbers are a share of that
+	spec           limiter.Spec
+
+	listed    *variant       // in the policy's table: itself, or the one that it is a copy of
+	declared  config.Numbers // as the configuration or the customer has them
+	tier      *limiter.Tier  // nil: the numbers are the limiter's
+	exempt    bool           // the limit is unlimited
+	soft      bool           // it is exempt, or its policy never refuses
+	uncounted bool           // nothing is spent: the limit is 0, or it is exempt from a rate
 
 	identity    string
 	share       uint64   // the start of identity
@@ -165,6 +172,7 @@ func (ix *index) each(r *request.Request, visit func(candidate)) {
 
 // selection is the policies that may apply on one route.
 type selection struct {
+	set             *Set
 	policies        []*policy // all of the configuration; the indexes refer to it
 	everywhere, own index
 }
@@ -188,6 +196,7 @@ func (s *selection) plan(uses []use, r *request.Request) []use {
 			break
 		}
 	}
+	s.set.entitle(uses, r)
 	return uses
 }
 
@@ -269,11 +278,15 @@ func (p *policy) covers(route string) bool {
 
 // addTo plans the use as the next step of c.
 func (u *use) addTo(c *limiter.Charge) {
-	if u.p.soft {
+	switch {
+	case u.v.exempt && u.v.uncounted:
+		c.AddSoft(u.v.limiter, u.key, 0)
+	case u.v.soft:
 		c.AddSoft(u.v.limiter, u.key, u.needs())
-	} else {
+	default:
 		c.Add(u.v.limiter, u.key, u.needs())
 	}
+	c.Under(u.v.tier)
 	if u.p.settle != nil {
 		c.Estimate()
 	}

@@ -13,6 +13,7 @@ import (
 	"weir/config"
 	"weir/gateway/quota"
 	"weir/gateway/request"
+	"weir/internal/customer"
 	"weir/internal/escrow"
 	"weir/internal/mono"
 	"weir/limiter"
@@ -35,6 +36,8 @@ type Registry struct {
 	Meter   *usage.Meter    // the caller flushes it
 	HashKey string          // stands in for usage.hash_key; set it before Compile
 	Needs   *predict.Memory // of adaptive limits; optional, set it before Tick
+
+	Customers *customer.Directory // tells views which plan a customer has; set it before Install
 
 	hub     *telemetry.Hub
 	log     *slog.Logger
@@ -82,6 +85,10 @@ type Set struct {
 	redis     storeConfig
 	store     *strict.Store // nil: strict policies follow on_outage
 
+	plans       map[string]*plan
+	customerDim int // the built-in dimension, or -1
+	copies      copies
+
 	formers       []quota.Former
 	byFormerShare map[uint64]*variant
 }
@@ -91,7 +98,6 @@ type Route struct {
 	WantsToken bool // some policy depends on a token, so a bad token must be refused
 
 	selection
-	set *Set
 }
 
 // NewRegistry returns a registry without policies. If fleet is nil, policies with scope: cluster count locally.
@@ -101,6 +107,7 @@ func NewRegistry(hub *telemetry.Hub, log *slog.Logger, fleet *limiter.Fleet) *Re
 	g.Counts = escrow.NewNode(rand.Uint64(), g.budget.ForCounts())
 	g.Quotas.Keep(g.Counts)
 	g.Meter = usage.NewMeter()
+	g.Customers = new(customer.Directory)
 	g.life, g.stop = context.WithCancel(context.Background())
 	g.current.Store(new(Set))
 	return g
@@ -256,6 +263,7 @@ func (g *Registry) adapt(now mono.Time, every time.Duration, load float64) {
 			if f, burst := a.Factors(); max(math.Abs(f/a.applied-1), math.Abs(burst/a.burst-1)) > 0.01 || f == 1 || f == limiter.MinFactor || f == limiter.MaxFactor {
 				spec := v.spec
 				spec.Rate = scaled(spec.Rate, f, burst)
+				v.limiter.ScaleTiers(f, burst)
 				if v.limiter.SetSpec(spec, now) == nil { // a rate too extreme to scale stays as it is
 					a.applied, a.burst = f, burst
 				}

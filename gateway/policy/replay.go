@@ -71,7 +71,10 @@ func (pl *Planner) Plan(r *request.Request, named bool, a Answer) []Step {
 	steps := make([]Step, len(pl.uses))
 	for i, u := range pl.uses {
 		u.estimate(r)
-		steps[i] = Step{Limit: pl.index[u.v], Key: u.key, Units: u.needs(), Settled: u.n}
+		steps[i] = Step{Limit: pl.index[u.v.listed], Key: u.key, Units: u.needs(), Settled: u.n}
+		if u.v.listed.Limit == 0 && u.needs() > 0 {
+			steps[i].Units = u.v.listed.spec.Rate.Burst + 1 // no Spec has a limit of 0, so ask for more than it ever has
+		}
 		if u.p.settle == nil {
 			continue
 		}

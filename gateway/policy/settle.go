@@ -170,9 +170,11 @@ func (b *Bill) reprice(at stage, now mono.Time) {
 
 // correctStep changes what the use i has spent to n units.
 func (b *Bill) correctStep(i int, n int64, now mono.Time) {
-	if b.uses[i].v.strict != nil {
+	switch v := b.uses[i].v; {
+	case v.uncounted:
+	case v.strict != nil:
 		b.remote.correct(i, n, now)
-	} else {
+	default:
 		b.local.Correct(i, n, now)
 	}
 }

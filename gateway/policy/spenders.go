@@ -31,6 +31,7 @@ type spenders struct {
 type spender struct {
 	name     string
 	policy   string
+	caller   quota.Caller
 	variant  uint64    // the share of the one that applied last
 	at, seen mono.Time // of the first request, and of the first under that variant
 	before   int64
@@ -55,13 +56,14 @@ func (s *Set) noteSpender(r *request.Request, u *use, d *limiter.Decision) {
 	b := s.bucketOf(u.v, u.key)
 	if known, ok := sp.all[b]; ok {
 		known.variant, known.seen = u.v.share, r.Start
+		known.caller = keepCaller(r, known.caller)
 		sp.all[b] = known
 		return
 	}
 	if sp.all == nil {
 		sp.all = map[quota.Bucket]spender{}
 	}
-	sp.all[b] = spender{name: s.spenderName(r, u.p), policy: u.p.Name, variant: u.v.share,
+	sp.all[b] = spender{name: s.spenderName(r, u.p), policy: u.p.Name, variant: u.v.share, caller: keepCaller(r, quota.Caller{}),
 		at: r.Start, seen: r.Start, before: max(0, used-u.n), fullness: fullness}
 	if len(sp.all) >= 2*quota.MaxFollowed {
 		sp.halveLocked()
@@ -132,11 +134,12 @@ func (s *Set) withSpenders(known []quota.Reading) []quota.Reading {
 		s.followMove(r)
 		if sp, ok := fresh[r.Bucket]; ok {
 			r.Variant, r.Seen = sp.variant, sp.seen.Wall()
+			r.Caller = sp.caller
 			delete(fresh, r.Bucket)
 		}
 	}
 	for b, sp := range fresh {
-		known = append(known, quota.Reading{Bucket: b, Policy: sp.policy, Key: sp.name, Variant: sp.variant,
+		known = append(known, quota.Reading{Bucket: b, Policy: sp.policy, Key: sp.name, Variant: sp.variant, Caller: sp.caller,
 			Noticed: sp.at.Wall(), Seen: sp.seen.Wall(), Before: sp.before, Total: sp.before})
 	}
 
@@ -148,13 +151,15 @@ func (s *Set) withSpenders(known []quota.Reading) []quota.Reading {
 	for _, b := range s.registry.callers.active() {
 		if r := index[s.bucketOf(b.v, b.key)]; r != nil && b.seen.Wall().After(r.Seen) {
 			r.Variant, r.Seen = b.v.share, b.seen.Wall()
+			r.Caller = b.caller
 		}
 	}
 	return known
 }
 
 // ReadQuotas reads the known buckets again, and those that requests have used since the last call. It omits buckets that this
-// gateway does not count, and those that their keys have left. It asks the store of strict policies until ctx ends or the store fails.
+// gateway does not count, those that their keys have left, and those whose limit is 0 or unlimited.
+// It asks the store of strict policies until ctx ends or the store fails.
 func (s *Set) ReadQuotas(ctx context.Context, known []quota.Reading) (readings []quota.Reading) {
 	var counted []quota.Reading
 	var sightings []sighting
@@ -164,7 +169,7 @@ func (s *Set) ReadQuotas(ctx context.Context, known []quota.Reading) (readings [
 		if last == nil || last.policy.Algorithm != "quota" || s.bucketOf(last, r.Hash) != r.Bucket {
 			continue
 		}
-		if v := keys.applying(last, r.Key, r.Hash); v.count == last.count {
+		if v := keys.applying(last, r.Key, r.Hash, r.Caller); v.count == last.count && v.Limit > 0 {
 			counted = append(counted, r)
 			sightings = append(sightings, sighting{v: v, key: r.Hash, first: r.Noticed, last: r.Seen})
 		}
@@ -183,7 +188,7 @@ func (s *Set) ReadQuotas(ctx context.Context, known []quota.Reading) (readings [
 		}
 		r.Start, r.End = v.spec.Calendar.Around(now.Wall())
 		if v.strict == nil {
-			r.Own, r.Total = 0, v.Limit-v.limiter.Peek(r.Hash, 0, now).Left // the total is exact, so it needs no parts
+			r.Own, r.Total = 0, v.Limit-v.peek(r.Hash, 0, now).Left // the total is exact, so it needs no parts
 		} else if r.Unread = !storeUp || ctx.Err() != nil; !r.Unread {
 			answers := []strict.Answer{{}}
 			_, err := s.store.Peek(context.Background(), []strict.Ask{{Policy: v.strict, Key: r.Hash}}, answers)

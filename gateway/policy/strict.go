@@ -110,7 +110,7 @@ func (r *remote) outage(b *Bill, now mono.Time) int {
 			r.decisions[st.at] = limiter.Decision{OK: true, Left: st.v.Limit}
 		case "closed":
 			r.decisions[st.at] = limiter.Decision{Retry: outageRetry}
-			if r.closed = !st.p.soft; r.closed {
+			if r.closed = !st.v.soft; r.closed {
 				return st.at
 			}
 		default:

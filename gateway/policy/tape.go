@@ -37,6 +37,9 @@ func (b *Bill) tapeArrival(r *request.Request, ds []limiter.Decision, refused in
 	check := b.req == nil // it has no end
 	for i := range b.uses {
 		u, d := &b.uses[i], &ds[i]
+		if u.v.tier != nil { // a simulation of the policy's own numbers says nothing about this caller
+			continue
+		}
 		tape := u.p.tape.Load()
 		if refused >= 0 && i != refused || check && u.n == 0 || tape == nil || !tape.Wants(u.track()) {
 			continue

@@ -33,7 +33,7 @@ type PolicyUsage struct {
 	Mode         string      `json:"mode"`
 	Algorithm    string      `json:"algorithm"`
 	Scope        string      `json:"scope"`
-	Limit        int64       `json:"limit"`
+	Limit        int64       `json:"limit"` // -1: unlimited, as are Burst and Remaining then
 	Window       string      `json:"window,omitempty"`
 	Burst        int64       `json:"burst"`
 	Remaining    int64       `json:"remaining"`
@@ -152,8 +152,8 @@ func (s *Set) read(ref KeyRef, now mono.Time) (part KeyPart) {
 	b := s.registry.callers.follow(ref.Name, v, k, now)
 	part.Rate1s, part.Rate1m = b.over(1), b.over(rateSamples-1)
 	if v.sharesRate() {
-		d := v.limiter.Peek(k, 0, now)
-		part.Spent, part.Reset = v.limiter.Spec().Rate.Burst-d.Left, d.Reset
+		d := v.peek(k, 0, now)
+		part.Spent, part.Reset = v.limiter.BurstUnder(v.tier)-d.Left, d.Reset
 		part.Own = v.limiter.Cold(k)
 	}
 	return part
@@ -161,7 +161,7 @@ func (s *Set) read(ref KeyRef, now mono.Time) (part KeyPart) {
 
 // sharesRate reports whether gateways share v as a rate. Unlike with a count, no single one of them may know what is left.
 func (v *variant) sharesRate() bool {
-	return v.strict == nil && v.limiter.Shared() && !v.policy.Counts()
+	return v.strict == nil && v.limiter.Shared() && !v.policy.Counts() && !v.uncounted
 }
 
 // addUp describes a bucket from the parts of the gateways, by name.
@@ -185,11 +185,12 @@ func (s *Set) addUp(ref KeyRef, parts map[string]KeyPart) PolicyUsage {
 		}
 	}
 	if v.sharesRate() {
-		u.Remaining, u.ResetAfterMS = max(0, v.limiter.Spec().Rate.Burst-own-told), Millis(reset)
+		u.Remaining, u.ResetAfterMS = max(0, v.limiter.BurstUnder(v.tier)-own-told), Millis(reset)
 	} else {
 		d := s.peek(use{v: v, key: k}, 0, mono.Now())
 		u.Remaining, u.ResetAfterMS = d.Left, Millis(d.Reset)
 	}
+	u.Remaining = v.shown(u.Remaining)
 	return u
 }
 

@@ -91,15 +91,17 @@ type fairness struct {
 
 // class returns the request's band, flow and weight in the queue.
 func (f *fairness) class(r *request.Request) shaping.Class {
-	c := shaping.Class{Band: load.Band(r.Priority), Weight: f.defaultWeight}
+	c := shaping.Class{Band: load.Band(r.Priority), Weight: cmp.Or(r.Weight, f.defaultWeight)}
 	if f.by < 0 {
 		return c
 	}
-	if v, ok := r.Dimension(f.by); ok {
+	if v, ok := r.PayerValue(f.by); ok {
 		c.Flow = r.Hash(v).Lo
 		if w, ok := f.weights[v]; ok {
 			c.Weight = w
 		}
+	} else if r.Weight > 0 { // anonymous callers share one flow for each plan, or many addresses would outweigh the customers
+		c.Flow = ^r.Hash(r.Caller.Plan).Lo
 	}
 	return c
 }

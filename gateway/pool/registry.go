@@ -79,9 +79,9 @@ func (s *Set) Discard() {
 
 // Compile compiles the pools and the backpressure section of conf. It changes nothing that is in force.
 func (r *Registry) Compile(conf *config.Config, rules *request.Rules) (s *Set, err error) {
-	f, b := fairness{by: -1, defaultWeight: 1}, conf.Backpressure
+	f, b := fairness{by: rules.Index(conf.QueueBy()), defaultWeight: 1}, conf.Backpressure
 	if b != nil {
-		f = fairness{rules.Index(b.Queue.By), map[string]uint16{}, uint16(b.Queue.DefaultWeight)}
+		f = fairness{f.by, map[string]uint16{}, uint16(b.Queue.DefaultWeight)}
 		for _, w := range b.Queue.Weights {
 			f.weights[w.Value] = uint16(w.Weight)
 		}

@@ -38,4 +38,8 @@ type Reading struct {
 
 	Variant uint64    // of the policy, with the override that applies to the key
 	Seen    time.Time // of a recent request
+	Caller  Caller    // of that request
 }
+
+// Caller names a customer and its plan, which may give a bucket other numbers than its policy's. Either may be empty.
+type Caller struct{ Customer, Plan string }

@@ -68,6 +68,7 @@ type Facts struct {
 	Route    string // "" until it is known
 	Caller   Caller
 	Priority Priority
+	Weight   uint16 // in a pool's fair queue; 0: the default
 
 	host, path string
 	sentQuery  string // RawQuery before RemoveParams changed it, or ""

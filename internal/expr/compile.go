@@ -118,6 +118,8 @@ func callFault(call ast.CallExpr) (fault, bool) {
 		if pattern := args[len(args)-1]; pattern.Kind() != ast.LiteralKind {
 			return fault{pattern.ID(), "a regular expression must be a literal string: write the pattern itself in matches()"}, true
 		}
+	case "cidr":
+		return cidrFault(args[len(args)-1])
 	case "replace":
 		with := args[1]
 		if with.Kind() == ast.LiteralKind {

@@ -91,6 +91,7 @@ func NewEnv(dimensions []string) (*Env, error) {
 	opts := []cel.EnvOption{
 		ext.Strings(),
 		cel.OptionalTypes(),
+		cidrLibrary(),
 		cel.ASTValidators(cel.ValidateRegexLiterals(), cel.ValidateDurationLiterals(), cel.ValidateTimestampLiterals()),
 		cel.ParserExpressionSizeLimit(maxSource),
 		cel.ParserRecursionLimit(maxNesting),

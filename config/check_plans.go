@@ -1,0 +1,87 @@
+package config
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"weir/limiter"
+)
+
+// checkPlans checks the names, routes and limits of plans. Policies must have what they inherit.
+func (k *checker) checkPlans() {
+	k.checkNames("plans", len(k.c.Plans), func(i int) string { return k.c.Plans[i].Name })
+	policies := k.c.policiesByName()
+	for i := range k.c.Plans {
+		plan, path := &k.c.Plans[i], fmt.Sprintf("plans[%d]", i)
+		if len(plan.Routes) == 0 && k.given(path+".routes") {
+			k.fault(path+".routes", "an empty list would allow every route: leave routes out, or name the routes")
+		}
+		for j, name := range plan.Routes {
+			k.checkReference(fmt.Sprintf("%s.routes[%d]", path, j), "route", name, &k.known.routes)
+		}
+		for _, name := range slices.Sorted(maps.Keys(plan.Limits)) {
+			k.checkPlanLimit(path+".limits."+name, plan.Limits[name], policies[name])
+		}
+	}
+}
+
+// checkPlanLimit checks that a policy can count to a plan's numbers. p is nil if the file lacks it: it may be in the control store.
+func (k *checker) checkPlanLimit(path string, l PlanLimit, p *Policy) {
+	switch {
+	case l.Limit < 0 && l.Burst != nil:
+		k.fault(path+".burst", "a limit of %v has no burst: leave burst out", Amount{Units: l.Limit})
+	case p == nil || l.Limit <= 0:
+	case l.Burst != nil && !p.bursts():
+		k.fault(path+".burst", "%s has no burst, only token_bucket, leaky_bucket and adaptive have one: leave burst out", p.Algorithm)
+	case p.Algorithm == "sliding_window" && l.Limit > maxSliding:
+		k.fault(path+".limit", "a limit of %d is more than the %d that a sliding window counts to: write less, or unlimited",
+			l.Limit, maxSliding)
+	case l.Limit > maxShared:
+		k.fault(path+".limit", "%d is more than the %d that a plan counts to: write less, or unlimited", l.Limit, int64(maxShared))
+	case l.Burst != nil && *l.Burst > maxShared:
+		k.fault(path+".burst", "%d is more than the %d that a plan counts to: write less", *l.Burst, int64(maxShared))
+	case l.Burst != nil && p.Window.Every > 0:
+		if err := (limiter.Rate{N: l.Limit, Per: p.Window.Every, Burst: *l.Burst}).Validate(); err != nil {
+			k.fault(path+".burst", "%v: write a smaller burst", err)
+		}
+	}
+}
+
+// maxShared is the most that gateways count together: counts are told in 1/256 units, in floating point.
+const maxShared = 1 << 46
+
+func (c *Config) policiesByName() map[string]*Policy {
+	if len(c.Plans) == 0 {
+		return nil
+	}
+	all := make(map[string]*Policy, len(c.Policies))
+	for i := range c.Policies {
+		all[c.Policies[i].Name] = &c.Policies[i]
+	}
+	return all
+}
+
+// warnOfPlans finds the limits of plans that have no effect, or another than it seems.
+func (c *Config) warnOfPlans(warn func(path, format string, args ...any)) {
+	policies := c.policiesByName()
+	names := slices.Sorted(maps.Keys(policies))
+	var hints hints
+	for i := range c.Plans {
+		plan := &c.Plans[i]
+		for _, name := range slices.Sorted(maps.Keys(plan.Limits)) {
+			path := fmt.Sprintf("plans[%d].limits.%s", i, name)
+			switch p := policies[name]; {
+			case p == nil:
+				warn(path, "plan %s: this limit has no effect unless the control store has the policy; %s",
+					plan.Name, hints.undefined("policy", name, names))
+			case len(p.Dimensions) == 0:
+				warn(path, "plan %s: policy %s has one count for all callers: write dimensions: [customer] there for one each",
+					plan.Name, name)
+			case len(p.Dimensions) > 1 && slices.Contains(p.Dimensions, "plan") && slices.Contains(c.CallerDimensions(), "plan"):
+				warn(path, "plan %s: policy %s counts by plan, so a change of plan starts a new count: remove plan from its dimensions",
+					plan.Name, name)
+			}
+		}
+	}
+}

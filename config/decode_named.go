@@ -1,0 +1,67 @@
+package config
+
+import (
+	"reflect"
+
+	"go.yaml.in/yaml/v3"
+)
+
+// named decodes a mapping whose keys are names that the user chose, into a map of structs.
+func (d *decoder) named(n *yaml.Node, v reflect.Value, f *field) {
+	if n.Kind != yaml.MappingNode {
+		d.fault(n, "%s where keys are wanted: write %s: {name: {%s: …}}", describe(n), f.key, layoutOf(v.Type().Elem()).keys[0])
+		return
+	}
+	v.Set(reflect.MakeMap(v.Type()))
+	d.namedPairs(n, v, 0)
+}
+
+// namedPairs adds the keys of one mapping that v lacks: its own first, then those that merge keys bring in.
+func (d *decoder) namedPairs(n *yaml.Node, v reflect.Value, depth int) {
+	lines := map[string]int{}
+	var merged []*yaml.Node
+	for i := 0; i+1 < len(n.Content); i += 2 {
+		key, value := follow(n.Content[i]), n.Content[i+1]
+		switch {
+		case key == nil || key.Kind != yaml.ScalarNode:
+			d.fault(n.Content[i], "a key is a plain word: write key: value")
+		case isMerge(key):
+			merged = append(merged, mergeSources(value)...)
+		case !nameForm.MatchString(key.Value):
+			d.fault(key, "%s is no name: write up to 128 letters, digits, _ . -", quote(key.Value))
+		case lines[key.Value] > 0:
+			d.fault(key, "the key %s is given twice, first in line %d: remove one", quote(key.Value), lines[key.Value])
+		default:
+			lines[key.Value] = placeOf(key).line
+			d.namedValue(key.Value, value, v)
+		}
+	}
+	for _, from := range merged {
+		switch m := follow(from); {
+		case m == nil || m.Kind != yaml.MappingNode:
+			d.fault(from, "<< wants an alias of keys: write <<: *name")
+		case depth >= maxMerge:
+			d.fault(from, "merge keys are nested more than %d deep, which is the limit", maxMerge)
+		default:
+			d.namedPairs(m, v, depth+1)
+		}
+	}
+}
+
+// namedValue decodes the value of a name, unless the map has it already.
+func (d *decoder) namedValue(name string, n *yaml.Node, m reflect.Value) {
+	key, l := reflect.ValueOf(name), layoutOf(m.Type().Elem())
+	if m.MapIndex(key).IsValid() {
+		return
+	}
+	item := reflect.New(m.Type().Elem()).Elem()
+	item.Set(l.defaults)
+	d.path = append(d.path, name)
+	if isNull(follow(n)) {
+		d.fault(n, "is empty: write %s: {%s: …}, or remove it", name, l.keys[0])
+	} else {
+		d.value(n, item, &field{key: name, typ: item.Type()})
+	}
+	d.path = d.path[:len(d.path)-1]
+	m.SetMapIndex(key, item)
+}

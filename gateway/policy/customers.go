@@ -1,0 +1,106 @@
+package policy
+
+import (
+	"slices"
+	"time"
+
+	"weir/gateway/quota"
+	"weir/gateway/request"
+	"weir/internal/customer"
+	"weir/internal/mono"
+)
+
+// CustomerLimit is what one policy allows a customer.
+type CustomerLimit struct {
+	Policy       string    `json:"policy"`
+	Limit        int64     `json:"limit"` // -1: unlimited
+	Burst        int64     `json:"burst"`
+	Window       string    `json:"window,omitempty"`
+	From         string    `json:"from"`           // policy, plan, customer or override
+	Until        time.Time `json:"until,omitzero"` // when the customer's own limit ends
+	Scope        string    `json:"scope"`          // with local, Remaining is this gateway's
+	Per          []string  `json:"per,omitempty"`  // the dimensions, if the policy has no single count for the customer
+	Remaining    Remainder `json:"remaining"`      // null if unlimited, with Per, or while Redis does not answer
+	ResetAfterMS int64     `json:"reset_after_ms"` // -1: when other requests end
+}
+
+// CustomerLimits returns the enforced policies that count by customer, or have other numbers for this one. It spends nothing, and
+// needs no request to have come by this gateway. peers may be nil.
+func (s *Set) CustomerLimits(peers Peers, c *customer.Customer) []CustomerLimit {
+	r := request.Blank(s.rules, "GET", mono.Now())
+	r.Caller = request.Caller{Name: c.Name, Customer: c, Plan: c.Plan}
+	e := s.entitlementOf(c.Plan, c)
+	all := []CustomerLimit{}
+	var refs []KeyRef
+	var refAt []int // in all
+	for _, p := range s.policies {
+		if p.soft || p.when != nil && readsOnly(p.when, s.callerDims()) && !holds(p.when, r, true) {
+			continue
+		}
+		listed := p.table[s.pickByKey(p, r, s.callerDims(), 0)]
+		_, from := e.numbers(listed, r.Start)
+		if from == fromPolicy && !slices.Contains(p.dims, s.customerDim) {
+			continue
+		}
+		v := s.variantFor(listed, e, r.Start)
+		l := CustomerLimit{Policy: p.Name, Limit: v.Limit, Burst: v.Burst, Window: p.window, From: from, Scope: p.Scope, Remaining: notAsked}
+		switch own := e.ownLimit(p.Name, r.Start); {
+		case v.row > 0:
+			l.From = "override"
+		case own != nil:
+			l.Until = own.Until
+		case from == fromPolicy:
+			l.From = "policy"
+		}
+		switch {
+		case !slices.Equal(p.dims, []int{s.customerDim}):
+			l.Per = p.Dimensions
+		case !v.exempt:
+			ref := KeyRef{Policy: p.Name, Variant: v.share, Count: v.count, Hash: p.hash([]string{c.Name}), Name: c.Name}
+			ref.Caller = quota.Caller{Customer: c.Name, Plan: c.Plan}
+			refs, refAt = append(refs, ref), append(refAt, len(all))
+		}
+		all = append(all, l)
+	}
+	s.fillRemainders(peers, refs, func(i int, left, resetMS int64) {
+		all[refAt[i]].Remaining, all[refAt[i]].ResetAfterMS = Remainder(left), resetMS
+	})
+	return all
+}
+
+// callerDims returns the built-in dimensions that are the same for all of a customer's requests.
+func (s *Set) callerDims() (dims []int) {
+	for _, name := range s.conf.CallerDimensions() {
+		if name == "customer" || name == "plan" {
+			dims = append(dims, s.rules.Index(name))
+		}
+	}
+	return dims
+}
+
+// fillRemainders calls set for each bucket whose remainder is known. Only shared rates need the other gateways.
+func (s *Set) fillRemainders(peers Peers, refs []KeyRef, set func(i int, left, resetMS int64)) {
+	var replies []KeyReply
+	sharesRate := func(ref KeyRef) bool { return s.variantOfRef(ref).sharesRate() }
+	if peers != nil && slices.ContainsFunc(refs, sharesRate) {
+		replies, _ = peers(KeyCall{Read: refs})
+	}
+	for i, ref := range refs {
+		v, k := s.resolve(ref)
+		if v.inStore() {
+			for _, d := range s.peekStore([]use{{v: v, key: k}}) {
+				set(i, d.Left, Millis(d.Reset))
+			}
+			continue
+		}
+		v.recall(framed([]string{ref.Name}), k, mono.Now())
+		parts := map[string]KeyPart{s.conf.Node.Name: s.read(ref, mono.Now())}
+		for _, reply := range replies {
+			if i < len(reply.Parts) {
+				parts[reply.Node] = reply.Parts[i]
+			}
+		}
+		u := s.addUp(ref, parts)
+		set(i, u.Remaining, u.ResetAfterMS)
+	}
+}

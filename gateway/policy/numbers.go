@@ -1,0 +1,228 @@
+package policy
+
+import (
+	"math"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"weir/config"
+	"weir/gateway/quota"
+	"weir/gateway/request"
+	"weir/internal/customer"
+	"weir/internal/mono"
+	"weir/limiter"
+)
+
+// This file finds the numbers that a policy has for a caller. The first of these applies:
+//
+//  1. an override whose condition holds
+//  2. the customer's own limit
+//  3. the limit of the caller's plan
+//  4. the policy's own
+//
+// A share is taken of what the parent has for the same caller. Only an override may count apart: under the others a key has one
+// bucket, and the numbers are an argument of each charge.
+
+// Unlimited is the limit, the burst and the remainder that views show for a caller who is exempt.
+const Unlimited = config.Unlimited
+
+// Where a caller's numbers come from.
+const (
+	fromPolicy   = ""
+	fromPlan     = "plan"
+	fromCustomer = "customer"
+)
+
+// entitlement is what may give a caller other numbers. Both parts may be nil.
+type entitlement struct {
+	plan *plan
+	own  []customer.Limit
+}
+
+func (s *Set) entitlementOf(planName string, c *customer.Customer) (e entitlement) {
+	if planName != "" {
+		e.plan = s.plans[planName]
+	}
+	if c != nil {
+		e.own = c.Limits
+	}
+	return e
+}
+
+// ownLimit returns the customer's limit for a policy, or nil if it has none or that has ended.
+func (e entitlement) ownLimit(policy string, now mono.Time) *customer.Limit {
+	for i := range e.own {
+		if l := &e.own[i]; l.Policy == policy && (l.Until.IsZero() || now.Wall().Before(l.Until)) {
+			return l
+		}
+	}
+	return nil
+}
+
+// numbers returns what a variant of a policy's table has for this caller.
+func (e entitlement) numbers(v *variant, now mono.Time) (n config.Numbers, from string) {
+	p := v.policy
+	if v.row == 0 {
+		if l := e.ownLimit(p.Name, now); l != nil {
+			n = config.Numbers{Limit: l.Limit, Burst: l.Burst}
+			if n.Limit == 0 {
+				n.Limit = config.ZeroLimit
+			}
+			return p.Replaced(n), fromCustomer
+		}
+		if e.plan != nil {
+			if n, ok := e.plan.limits[p.Name]; ok {
+				return p.Replaced(n), fromPlan
+			}
+		}
+	}
+	if v.base != nil {
+		if parent, from := e.numbers(v.base, now); from != fromPolicy {
+			return p.Numbers(v.row-1, parent), from
+		}
+	}
+	return v.declared, fromPolicy
+}
+
+// entitle gives the uses the numbers of r's caller.
+func (s *Set) entitle(uses []use, r *request.Request) {
+	e := s.entitlementOf(r.Caller.Plan, r.Caller.Customer)
+	if e.plan == nil && len(e.own) == 0 {
+		return
+	}
+	for i := range uses {
+		uses[i].v = s.variantFor(uses[i].v, e, r.Start)
+	}
+}
+
+// variantFor returns a variant of a policy's table with a caller's numbers.
+func (s *Set) variantFor(v *variant, e entitlement, now mono.Time) *variant {
+	n, _ := e.numbers(v, now)
+	if n == v.declared {
+		return v
+	}
+	return s.copies.get(v, n)
+}
+
+// forCaller is variantFor for a caller that is known by name. The directory says which plan a customer has by now.
+func (s *Set) forCaller(v *variant, c quota.Caller) *variant {
+	var known *customer.Customer
+	if c.Customer != "" && s.registry.Customers != nil {
+		known = s.registry.Customers.Customer(c.Customer)
+	}
+	if known != nil {
+		c.Plan = known.Plan
+	}
+	return s.variantFor(v.listed, s.entitlementOf(c.Plan, known), mono.Now())
+}
+
+// callerOf returns the caller that was seen last, or else the customer that a key's values name. values may be nil.
+func (s *Set) callerOf(p *policy, values []string, last quota.Caller) quota.Caller {
+	if i := slices.Index(p.dims, s.customerDim); i >= 0 && i < len(values) && last == (quota.Caller{}) {
+		return quota.Caller{Customer: values[i]}
+	}
+	return last
+}
+
+// keepCaller returns r's caller in strings that outlive r. It reuses those of last.
+func keepCaller(r *request.Request, last quota.Caller) quota.Caller {
+	if last.Customer == r.Caller.Name && last.Plan == r.Caller.Plan {
+		return last
+	}
+	return quota.Caller{Customer: strings.Clone(r.Caller.Name), Plan: strings.Clone(r.Caller.Plan)}
+}
+
+// setNumbers gives v numbers that are an argument of each charge. v.spec must have the policy's algorithm and window.
+func (v *variant) setNumbers(n config.Numbers) {
+	v.declared = n
+	v.exempt = n.Limit == config.Unlimited
+	v.soft = v.policy.soft || v.exempt
+	v.uncounted = n.Limit == config.ZeroLimit || v.exempt && !v.policy.Counts()
+	switch {
+	case n.Limit == config.ZeroLimit:
+		v.Numbers = config.Numbers{}
+		v.tier = limiter.NewTier(v.spec, 0, 0)
+		v.spec.Rate.N, v.spec.Rate.Burst = 1, 1 // a valid spec, which nothing is charged by
+	case v.exempt:
+		v.Numbers = n
+		v.tier = limiter.NewTier(v.spec, math.MaxInt64, math.MaxInt64)
+		v.spec.Rate = v.tier.Rate()
+	default:
+		v.tier = limiter.NewTier(v.spec, n.Limit, n.Burst)
+		v.spec.Rate = v.tier.Rate()
+		v.Numbers = config.Numbers{Limit: v.spec.Rate.N, Burst: v.spec.Rate.Burst}
+	}
+}
+
+// withNumbers returns a copy of v with other numbers, which counts in the same buckets.
+func (v *variant) withNumbers(n config.Numbers) *variant {
+	c := *v
+	c.setNumbers(n)
+	c.describe()
+	if v.strict != nil && !c.uncounted {
+		var err error
+		if c.strict, err = v.strict.With(c.spec); err != nil { // a rate too fine for Redis keeps the policy's numbers
+			c = *v
+			c.declared = n
+		}
+	}
+	return &c
+}
+
+// inStore reports whether the store of strict policies decides about v.
+func (v *variant) inStore() bool { return v.strict != nil && !v.uncounted }
+
+// peek is the decision of v's limiter for n units.
+func (v *variant) peek(k limiter.Key, n int64, now mono.Time) limiter.Decision {
+	return v.limiter.PeekUnder(v.tier, k, n, now)
+}
+
+// shown returns what views show as the remainder of a bucket that has so many units left.
+func (v *variant) shown(left int64) int64 {
+	switch {
+	case v.exempt:
+		return Unlimited
+	case v.Limit == 0:
+		return 0
+	}
+	return left
+}
+
+const (
+	copySlots = 1 << 14
+	copyWays  = 8 // slots in which a copy may be
+)
+
+// copies caches variants with other numbers, so that a request allocates none. Copies hold no counts, so any may be dropped.
+// The zero value is empty.
+type copies struct {
+	slots atomic.Pointer[[copySlots]atomic.Pointer[variant]]
+}
+
+func (c *copies) get(v *variant, n config.Numbers) *variant {
+	if c.slots.Load() == nil {
+		c.slots.CompareAndSwap(nil, new([copySlots]atomic.Pointer[variant]))
+	}
+	const spread = 0x9e3779b97f4a7c15
+	hash := ((v.share^uint64(n.Limit))*spread ^ uint64(n.Burst)) * spread
+	ways := c.slots.Load()[(hash>>32)%(copySlots/copyWays)*copyWays:][:copyWays]
+	free := -1
+	for i := range ways {
+		known := ways[i].Load()
+		if known == nil {
+			free = i
+			break
+		}
+		if known.listed == v && known.declared == n {
+			return known
+		}
+	}
+	if free < 0 {
+		free = rand.N(copyWays)
+	}
+	fresh := v.withNumbers(n)
+	ways[free].Store(fresh)
+	return fresh
+}

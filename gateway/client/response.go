@@ -47,24 +47,40 @@ func (x *Exchange) Respond(head *http1.Head, body []byte, now mono.Time) error {
 	} else {
 		head.Length = int64(len(body))
 	}
-	if !x.encoded(head, body) {
+	if x.encoded(head, body) {
+		body = nil
+	} else {
 		x.Begin(head)
-		x.out = append(x.out, body...)
 	}
 	x.left = 0
-	if c := x.ch; c.polling.Load() { // Poll holds the socket open, and it usually takes everything: no lock, no deadline
-		var n int // the next write repeats an error
-		if !x.keepAlive && !x.linger && x.body.Done() {
-			n = socket.SendLast(c.fd, x.out)
-		} else {
-			n, _ = socket.Send(c.fd, x.out)
-		}
-		if x.out = x.out[:copy(x.out, x.out[n:])]; len(x.out) == 0 {
+	if x.ch.polling.Load() {
+		body = x.sendNow(body)
+		if len(x.out)+len(body) == 0 {
 			return nil
 		}
 	}
+	x.out = append(x.out, body...)
 	why := x.limitWrite(now)
 	return timeoutAs(why, x.send(nil))
+}
+
+// sendNow sends what the socket takes of x.out and body, and returns the rest of body. It needs no lock and no deadline, because
+// Poll holds the socket open. The next write repeats an error.
+func (x *Exchange) sendNow(body []byte) []byte {
+	last := !x.keepAlive && !x.linger && x.body.Done()
+	if last || len(body) <= http1.SmallBuffer { // a short copy costs less than a second vector
+		x.out = append(x.out, body...)
+		body = nil
+	}
+	var n int
+	if last {
+		n = socket.SendLast(x.ch.fd, x.out)
+	} else {
+		n, _ = socket.SendPair(x.ch.fd, x.out, body)
+	}
+	unsent, body := conn.Skip(x.out, body, n)
+	x.out = x.out[:copy(x.out, unsent)]
+	return body
 }
 
 // encoded has the connection's engine encode a whole response, and reports whether it did.
@@ -129,7 +145,7 @@ func (x *Exchange) Write(piece []byte) error {
 	if x.left > 0 && int64(len(piece)) > x.left {
 		panic("BUG: a response body is longer than its head says")
 	}
-	if len(x.out)+len(piece) >= http1.LargeBuffer && !x.chunked && x.ch.Raw() != nil {
+	if len(x.out)+len(piece) >= http1.LargeBuffer/2 && !x.chunked && x.ch.Raw() != nil {
 		x.took(piece)
 		return x.flushWith(piece, nil) // without a copy
 	}
@@ -160,6 +176,15 @@ func (x *Exchange) took(piece []byte) {
 
 // KeepsUp reports whether the client has taken the last piece of the response at once, over a connection that needs no copy of it.
 func (x *Exchange) KeepsUp() bool { return !x.blocked && x.ch.Raw() != nil }
+
+// Splice lets move send a part of a body of known length straight to the client's socket, and returns its results. Flush must come
+// first, and KeepsUp must hold.
+func (x *Exchange) Splice(move func(client *conn.Conn) (sent int, arrived bool)) (sent int, arrived bool) {
+	sent, arrived = move(&x.ch.Conn)
+	x.left -= int64(sent)
+	x.creditReader(int64(sent))
+	return sent, arrived
+}
 
 // Flush sends what has gathered. A client that reads too slowly is cut, and the error is ErrSilent or ErrTooSlow.
 func (x *Exchange) Flush() error {

@@ -22,7 +22,7 @@ func (x *Exchange) flush(trailers *http1.Head) error { return x.flushWith(nil, t
 
 // flushWith is flush with a piece that follows, which only HTTP/1 takes.
 func (x *Exchange) flushWith(piece []byte, trailers *http1.Head) error {
-	w, now := &x.watch, mono.Now()
+	w := &x.watch
 	n := int64(max(1, len(x.out)+len(piece)))
 	if sent := x.ch.WriteNow(x.out, piece); sent > 0 {
 		var unsent []byte
@@ -31,17 +31,13 @@ func (x *Exchange) flushWith(piece []byte, trailers *http1.Head) error {
 	}
 	x.blocked = len(x.out)+len(piece) > 0 || x.HTTP2
 
-	w.mu.Lock()
-	if w.charged == 0 {
-		w.allowance = x.slowest().forDownload(x.ch.Final)
-	}
-	w.lag = max(0, w.lag-now.Sub(w.charged))
-	w.charged = now
 	if !x.blocked {
-		w.spend(0, n)
-		w.mu.Unlock()
+		x.creditReader(n)
 		return nil
 	}
+
+	w.mu.Lock()
+	x.excuseReaderLocked()
 	w.writing, w.looked = true, false
 	if w.timer == nil {
 		w.timer = time.AfterFunc(slowReader, x.lookAtReader)
@@ -67,6 +63,24 @@ func (x *Exchange) flushWith(piece []byte, trailers *http1.Head) error {
 		return w.cut
 	}
 	return err
+}
+
+// creditReader notes that the client has taken n bytes at once.
+func (x *Exchange) creditReader(n int64) {
+	x.watch.mu.Lock()
+	defer x.watch.mu.Unlock()
+	x.excuseReaderLocked()
+	x.watch.spend(0, n)
+}
+
+// excuseReaderLocked accounts for the time since the last write, in which the client held nothing up.
+func (x *Exchange) excuseReaderLocked() {
+	w, now := &x.watch, mono.Now()
+	if w.charged == 0 {
+		w.allowance = x.slowest().forDownload(x.ch.Final)
+	}
+	w.lag = max(0, w.lag-now.Sub(w.charged))
+	w.charged = now
 }
 
 // lookAtReader runs on the timer, and credits the client with what it took since the last look.

@@ -90,8 +90,7 @@ func (r *rawReader) attempt(fd uintptr) { r.n, _ = socket.Recv(fd, r.room, 0) }
 // ReadNow reads what has arrived without waiting, and returns how much that was. It reads nothing without UseRaw, after Abort, or past the
 // read deadline. The next read says why, and finds the end of a connection that has failed.
 func (c *Conn) ReadNow(p []byte) int {
-	due := c.ReadDue()
-	if c.writer == nil || c.aborted.Load() || due != 0 && mono.Now() >= due {
+	if !c.mayReadNow() {
 		return 0
 	}
 	if c.reader == nil {
@@ -103,4 +102,20 @@ func (c *Conn) ReadNow(p []byte) int {
 	_ = c.writer.raw.Control(r.try) // a closed socket has nothing
 	r.room = nil
 	return r.n
+}
+
+func (c *Conn) mayReadNow() bool {
+	due := c.ReadDue()
+	return c.writer != nil && !c.aborted.Load() && (due == 0 || mono.Now() < due)
+}
+
+// SpliceNow is ReadNow, but passes the bytes on to another connection with UseRaw. See [socket.Splice].
+func (c *Conn) SpliceNow(to *Conn, n int, spill func() []byte) (sent, spilled int) {
+	if !c.mayReadNow() {
+		return 0, 0
+	}
+	_ = c.writer.raw.Control(func(source uintptr) { // a closed socket moves nothing
+		_ = to.writer.raw.Control(func(target uintptr) { sent, spilled = socket.Splice(source, target, n, spill) })
+	})
+	return sent, spilled
 }

@@ -22,6 +22,9 @@ func (b *Bill) WantsTrailers() bool { return b.resp.wantsTrailers && b.WantsResp
 // to Keep, or leaving early would be a way to pay less.
 func (b *Bill) Keeping() bool { return b.resp.keeping }
 
+// WantsPieces reports whether Piece looks at the bytes that it is given.
+func (b *Bill) WantsPieces() bool { return b.resp.keeping || b.resp.counting }
+
 // Begin takes the head of a response as the endpoint or the cache gave it. fields must stay valid until End or Correct.
 func (b *Bill) Begin(status int, fields Fields) {
 	if !b.WantsResponse() {

@@ -54,7 +54,6 @@ type Relay struct {
 	permit tunnel.Permit // held while a customer's stream or tunnel runs
 	head   http1.Head    // being sent, in either direction
 	kept   []byte        // the start of a chunked request body, or a changed one
-	small  []byte        // a response body that goes out with its head
 }
 
 // transfer is the part of a Relay that Reset clears.

@@ -148,7 +148,14 @@ func (r *Relay) sendStream() {
 			return
 		}
 		piece, err := body.NextHere()
-		if err == http1.ErrMore && r.readAhead() {
+		if err == http1.ErrMore && r.maySplice() {
+			if !r.sent(r.Client.Flush()) {
+				return
+			}
+			if r.Client.KeepsUp() && r.splice() {
+				continue
+			}
+		} else if err == http1.ErrMore && r.readAhead() {
 			continue
 		}
 		if err == http1.ErrMore {
@@ -211,6 +218,25 @@ func (r *Relay) sendLast(piece []byte) {
 	if r.write(piece) && r.sent(r.Client.End(nil)) {
 		r.release(true)
 	}
+}
+
+// maySplice reports whether the rest of the response body is long, goes from socket to socket, and needs to be seen by nothing.
+func (r *Relay) maySplice() bool {
+	if !r.conn.CanSplice() || !r.Client.KeepsUp() {
+		return false
+	}
+	changed := r.coder.Encoding() || r.Download.Paced() || r.head.Length < 0
+	watched := r.Cache.Filling || r.web != nil || r.Bill.WantsPieces()
+	return !changed && !watched
+}
+
+// splice passes on what has arrived of the response body without copying it, and reports whether that was anything.
+func (r *Relay) splice() bool {
+	r.setReadDeadline(0)
+	sent, arrived := r.Client.Splice(r.conn.SpliceTo)
+	r.BytesOut += int64(sent)
+	r.Bill.Progress(0, r.BytesOut)
+	return arrived
 }
 
 // readAhead reports whether more of the response body has arrived, which can then share a write with what came before.
@@ -314,8 +340,7 @@ func (r *Relay) sendWhole(body []byte, trailers *http1.Head, now mono.Time) {
 		// The usual case: one write. The endpoint has done its part, however long the client takes for that.
 		r.Bill.End(int64(len(body)))
 		if r.conn != nil {
-			r.small = append(r.small[:0], body...)
-			body = r.small
+			defer http1.ReleaseBuffer(r.conn.LendBuffer())
 			r.release(true)
 			r.Visit.Release(now)
 		}
@@ -507,7 +532,7 @@ func (r *Relay) tunnel() {
 	}
 
 	// A tunnel may live for days, so it lets go of its buffers unless the bill still needs the heads.
-	r.head, r.kept, r.small = http1.Head{}, nil, nil
+	r.head, r.kept = http1.Head{}, nil
 	if !r.Bill.WantsResponse() {
 		r.Request.Detach()
 		c.ReleaseBuffer()

@@ -193,6 +193,25 @@ func (c *Conn) ReadAhead(fast bool) bool {
 	return n > 0
 }
 
+// SpliceTo is ReadAhead for a long body that nothing needs to see. It passes what has arrived straight on to a client, except the
+// end of the body. What the client doesn't take at once is left in Body. It reports whether anything had arrived.
+func (c *Conn) SpliceTo(client *conn.Conn) (sent int, arrived bool) {
+	n := min(c.Body.Left()-1, http1.HugeBuffer)
+	sent, spilled := c.SpliceNow(client, int(n), func() []byte {
+		c.rd.Resize(http1.HugeBuffer)
+		return c.rd.Room()
+	})
+	c.Body.Bypass(sent)
+	c.rd.Grew(spilled)
+	return sent, sent+spilled > 0
+}
+
+// CanSplice reports whether SpliceTo may be called, and is worth its two system calls.
+func (c *Conn) CanSplice() bool { return c.idler != nil && c.Body.Left() > 2*http1.LargeBuffer }
+
+// LendBuffer keeps the last piece of Body valid beyond Release, which must come next. Pass the result to [http1.ReleaseBuffer].
+func (c *Conn) LendBuffer() []byte { return c.rd.Lend() }
+
 // SkipBody makes Body empty, for a HEAD request that was sent with another method. The connection is then not reused.
 func (c *Conn) SkipBody() {
 	c.Body.Response(&c.head, &c.rd, Limits, true)

@@ -188,6 +188,12 @@ func (b *Body) next(fill func(*Body) error) ([]byte, error) {
 	return p, nil
 }
 
+// Bypass notes that n bytes of a body of known length, but not its last, have left the connection without passing the reader.
+func (b *Body) Bypass(n int) {
+	b.left -= int64(n)
+	b.read += int64(n)
+}
+
 func (b *Body) take(p []byte) {
 	b.rd.Discard(len(p))
 	b.read += int64(len(p))

@@ -53,6 +53,8 @@ type Reader struct {
 	r, w   int
 	held   bool   // views of the current head point into buf
 	stream bool   // src is an HTTP/2 stream, so buf holds only body bytes
+	wide   bool   // the last message needed a large buffer and fitted one, so the next begins in one
+	lent   bool   // see Lend
 	pinned []byte // the buffer those views point into, once reading moved on
 }
 
@@ -121,6 +123,8 @@ func (r *Reader) Fill() error {
 
 func (r *Reader) makeRoom() {
 	switch {
+	case r.buf == nil && r.wide:
+		r.buf, r.r, r.w = AcquireBuffer(LargeBuffer), 0, 0
 	case r.buf == nil:
 		r.buf, r.r, r.w = AcquireBuffer(SmallBuffer), 0, 0
 	case r.held && r.w == r.r: // a body begins that is not all here
@@ -164,6 +168,7 @@ func (r *Reader) readHead(h *Head, lim Limits, request bool) error {
 			if n > 0 {
 				r.r += n
 				r.held = true
+				r.wide = h.Length > int64(SmallBuffer-n) && h.Length <= int64(LargeBuffer-n)
 				return nil
 			}
 		}
@@ -194,11 +199,19 @@ func (r *Reader) ReleaseBody() {
 	}
 }
 
+// Lend returns the buffer that Bytes points into, and makes the next Release leave it to the caller. Nothing may be read until then.
+func (r *Reader) Lend() []byte {
+	r.lent = true
+	return r.buf
+}
+
 // Release frees the buffers, and drops unconsumed bytes.
 func (r *Reader) Release() {
 	r.Unpin()
-	if r.buf != nil {
+	if r.buf != nil && !r.lent {
 		ReleaseBuffer(r.buf)
-		r.buf, r.r, r.w = nil, 0, 0
 	}
+	r.buf = nil
+	r.r, r.w = 0, 0
+	r.lent = false
 }

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Direct says whether Recv, the functions that send, and Disconnect may be called.
+// Direct says whether Recv, the functions that send, Splice and Disconnect may be called.
 const Direct = true
 
 // Recv reads what the socket has into p, which must not be empty. It returns 0 at the end of the stream, EAGAIN if there is nothing yet.

@@ -7,7 +7,7 @@ import (
 	"syscall"
 )
 
-// Direct says whether Recv, the functions that send, and Disconnect may be called.
+// Direct says whether Recv, the functions that send, Splice and Disconnect may be called.
 const Direct = false
 
 const notDirect = "BUG: a direct call where socket.Direct is false"
@@ -23,6 +23,9 @@ func SendLast(uintptr, []byte) int { panic(notDirect) }
 
 // SendPair needs Direct.
 func SendPair(uintptr, []byte, []byte) (int, syscall.Errno) { panic(notDirect) }
+
+// Splice needs Direct.
+func Splice(uintptr, uintptr, int, func() []byte) (sent, spilled int) { panic(notDirect) }
 
 // Disconnect needs Direct.
 func Disconnect(uintptr, bool) { panic(notDirect) }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/maphash"
+	"iter"
 	"maps"
 	"slices"
 	"sync"
@@ -23,9 +24,21 @@ type Options struct {
 // MinSize is the smallest valid MaxSize.
 const MinSize = 1 << 20
 
+// memory is an *otter.Cache. If a field named that generic type, every package above this one would compile it again.
+type memory interface {
+	GetIfPresent(hash uint64) (*resource, bool)
+	Compute(hash uint64, change func(old *resource, found bool) (*resource, otter.ComputeOp)) (*resource, bool)
+	All() iter.Seq2[uint64, *resource]
+	CleanUp()
+	SetMaximum(weight uint64)
+	GetMaximum() uint64
+	WeightedSize() uint64
+	EstimatedSize() int
+}
+
 // A Cache holds responses. It is safe for concurrent use, has no goroutine, and needs no closing.
 type Cache struct {
-	mem    *otter.Cache[uint64, *resource]
+	mem    memory
 	seed   maphash.Seed
 	status []byte // "Cache-Status: " and the name
 

@@ -83,7 +83,7 @@ type Set struct {
 	anyRoute  *Route              // for all others
 	fixed     int64               // bytes that the limiters take when empty
 	redis     storeConfig
-	store     *strict.Store // nil: strict policies follow on_outage
+	store     strictStore // nil: strict policies follow on_outage
 
 	plans       map[string]*plan
 	customerDim int // the built-in dimension, or -1

@@ -14,6 +14,21 @@ import (
 	"weir/strict"
 )
 
+// strictStore is a *strict.Store. If a field named that type, every package above this one would compile the Redis client's
+// 700 methods again, for a generic type inside it.
+type strictStore interface {
+	Take(ctx context.Context, asks []strict.Ask, answers []strict.Answer) (refusedBy int, err error)
+	Peek(ctx context.Context, asks []strict.Ask, answers []strict.Answer) (refusedBy int, err error)
+	Correct(a *strict.Ask, m *strict.Mark, delta int64)
+	Release(a *strict.Ask, m *strict.Mark)
+	Forget(ctx context.Context, p *strict.Policy, k, group limiter.Key) error
+	Expect(policies []*strict.Policy)
+	AcceptedPassword() string
+	UsesPreviousPassword() bool
+	Stats() strict.Stats
+	Close(ctx context.Context) error
+}
+
 const (
 	notAsked     = -1                     // Decision.Left of a policy that the store was not asked about
 	outageRetry  = time.Second            // when to come back after a refusal by on_outage: closed
@@ -24,7 +39,7 @@ const (
 
 // remote is the part of a bill that the store decides: the policies with scope: strict.
 type remote struct {
-	store     *strict.Store // nil counts as an outage
+	store     strictStore // nil counts as an outage
 	steps     []remoteStep
 	asks      []strict.Ask       // by step
 	answers   []strict.Answer    // by step
@@ -223,7 +238,7 @@ func (g *Registry) UsesPreviousPassword() bool {
 }
 
 // open connects to the store, and waits briefly for it to answer.
-func (c *storeConfig) open(log *slog.Logger) *strict.Store {
+func (c *storeConfig) open(log *slog.Logger) strictStore {
 	store, err := strict.Open(c.Config, log.With("part", "redis"))
 	if err != nil {
 		log.Error("BUG: the redis configuration passed validation and cannot be used", "error", err)
@@ -236,7 +251,7 @@ func (c *storeConfig) open(log *slog.Logger) *strict.Store {
 }
 
 // retireStore closes a store after its grace period, or as soon as life ends.
-func retireStore(life context.Context, s *strict.Store) {
+func retireStore(life context.Context, s strictStore) {
 	for begun := time.Now(); life.Err() == nil && (time.Since(begun) < storeGrace || s.Stats().Held > 0 && time.Since(begun) < seatGrace); {
 		select {
 		case <-life.Done():

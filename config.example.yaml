@@ -26,7 +26,7 @@ admin:                          # API, /metrics, /livez, /readyz: never on a lis
   #tokens:                      # bearer tokens; none needed on loopback
   #  - name: ops                # unique; shown in the audit log
   #    token: file:/run/secrets/ops # at least 16 characters, from a file or ${VAR}: never in this file
-  #    role: viewer             # viewer can only read; checker can also spend through POST /api/v1/check; admin can make changes
+  #    role: viewer             # viewer can only read; checker can also spend through POST /api/v1/check; admin can make changes; customers can only manage customers and keys
   cert: ""                      # PEM file; with key the admin address speaks TLS
   key: ""                       # PEM file
   insecure: false               # true: tokens may cross the network in clear text
@@ -430,6 +430,24 @@ cache:                          # memory shared by all routes with cache: {enabl
 
 compress:                       # memory shared by all routes with compress: {enabled: true}
   max_memory: 128MiB            # memory for all active compressors, 0.8MiB to 5MiB each; when it runs out, responses are sent uncompressed
+
+#customers:                     # besides those made with weir customers create; see docs/customers.md
+#  - name: acme                 # unique; an email address or a token's subject will do
+#    plan: gold                 # one of plans
+#    since: 2026-12-15          # when that plan began; without it, invoices take the plan for every month
+#    former_plans:              # the plans before since, oldest first
+#      - plan: free             # one of plans
+#        from: 2026-03-01       # when it began
+#    suspended: false           # true refuses its requests with 403
+#    limits:                    # its own limits, which come before the plan's
+#      - policy: monthly        # the policy's name
+#        limit: 5000            # instead of the plan's or the policy's
+#        burst: 0               # default: as limit
+#        until: 2027-02-01      # default: never
+#    keys:                      # weir api-keys generate prints a key and its hash
+#      - sha256: ${ACME_KEY_SHA256} # 64 hexadecimal digits
+#        scopes: [orders:read]  # what the key may do
+#        expires: 2028-01-01    # default: never
 
 cluster:                        # shares the limits of scope: cluster among gateways
   enabled: false

@@ -21,6 +21,7 @@ import (
 	"weir/internal/component/alerting"
 	"weir/internal/component/changes"
 	"weir/internal/component/controlstore"
+	"weir/internal/component/customers"
 	"weir/internal/component/dashboard"
 	"weir/internal/component/eventstream"
 	"weir/internal/component/export"
@@ -108,7 +109,6 @@ func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Optio
 		Validate:   Validate,
 	})
 	store.SetApplier(a.config)
-	requests.RequireReady(func() string { return cmp.Or(a.config.Unready(), usage.Unready()) })
 
 	// What the gateway records and reports.
 	allSinks := new(sinks.Registry)
@@ -122,6 +122,15 @@ func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Optio
 		Usage:        usage.Recorder(),
 		Certificates: certificates,
 	}, allSinks)
+	callers := customers.New(p, customers.Sources{
+		Gateway:  gw,
+		Fleet:    cluster,
+		Config:   a.config,
+		Store:    store,
+		Invoices: usage.Invoices,
+		Emit:     events.Emit,
+	})
+	requests.RequireReady(func() string { return cmp.Or(a.config.Unready(), usage.Unready(), callers.Unready()) })
 	analysis, err := insights.New(p, insights.Sources{
 		Gateway: gw,
 		Fleet:   cluster,
@@ -164,7 +173,7 @@ func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Optio
 		Config:     a.config,
 		Forecasts:  analysis.Forecasts(),
 		Conditions: alerts.Holding,
-		Warnings:   []func() []string{store.Warnings, allSinks.Warnings, requests.RedisWarnings},
+		Warnings:   []func() []string{store.Warnings, allSinks.Warnings, requests.RedisWarnings, callers.Warnings},
 	})
 
 	a.logs = logging.New(log, level, gw)
@@ -176,6 +185,7 @@ func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Optio
 		exporters,
 		events,
 		alerts,
+		callers,
 		a.config, // compiles and loads quotas, so the cheap refusals come before it
 		usage,    // starts after events has subscribed
 		quotas,

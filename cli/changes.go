@@ -18,16 +18,17 @@ func changesCommand() *cobra.Command {
 	var gw apiFlags
 	var asJSON bool
 	var limit int
+	var only string
 	c := &cobra.Command{
 		Use: "changes", Short: "Show who changed what, and take changes back", Args: args(unknownCommand),
-		Long: `List the changes made through the API, newest first. They cover policies, backpressure, drains and switches. Times are local.
-Rows without an ID are events at this gateway, such as reloads. They can't be undone.`,
+		Long: `List the changes made through the API, newest first. They cover policies, backpressure, drains, switches, customers and keys.
+Times are local. Rows without an ID are events at this gateway, such as reloads. They can't be undone.`,
 		Example: "  weir changes --limit 50\n  weir changes show 12\n  weir changes revert 12 --note 'too strict'",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if limit < 1 {
 				return usageError{errors.New("changes: --limit must be at least 1")}
 			}
-			reply, err := sendRecent(cmd.Context(), &gw, api.ListChanges, api.ChangesQuery{Limit: api.Limit(limit)})
+			reply, err := sendRecent(cmd.Context(), &gw, api.ListChanges, api.ChangesQuery{Limit: api.Limit(limit), Only: only})
 			if err != nil {
 				return err
 			}
@@ -41,9 +42,11 @@ Rows without an ID are events at this gateway, such as reloads. They can't be un
 	jsonFlag(c, &asJSON)
 	c.Flag("json").Usage = "print JSON, with old and new values"
 	c.Flags().IntVar(&limit, "limit", 20, "list at most this many changes")
+	c.Flags().StringVar(&only, "only", "", "customers: only changes of customers and their keys; config: all others")
 	c.AddCommand(changesShowCommand(), undoCommand(api.RestoreChange, &cobra.Command{
 		Use: "restore N", Short: "Go back to the state right after change N",
-		Long:    "Undo every change after N, as one new change. Change N itself stays. N = 0 leaves only the configuration file's values.",
+		Long: `Undo every change after N, as one new change. Change N itself stays. N = 0 leaves only the configuration file's values.
+If the configuration has changed since N, customers and their keys stay as they are unless you add --customers.`,
 		Example: "  weir changes restore 11 --dry-run\n  weir changes restore 11 --note 'back to this morning'",
 	}), undoCommand(api.RevertChange, &cobra.Command{
 		Use: "revert N", Short: "Undo change N and keep the later ones",
@@ -127,11 +130,11 @@ func changesShowCommand() *cobra.Command {
 // undoCommand completes restore or revert.
 func undoCommand(e api.Endpoint[api.Undo, *overlay.Result], c *cobra.Command) *cobra.Command {
 	var gw apiFlags
-	var dryRun bool
+	var dryRun, customers, reviveKeys bool
 	var id uint64
 	c.Args, c.ValidArgsFunction = changeNumber(&id), cobra.NoFileCompletions
 	c.RunE = func(cmd *cobra.Command, _ []string) error {
-		undo := api.Undo{Commit: api.Commit{DryRun: dryRun}, ChangePath: api.ChangePath{ID: id}}
+		undo := api.Undo{Commit: api.Commit{DryRun: dryRun}, ChangePath: api.ChangePath{ID: id}, Customers: customers, ReviveKeys: reviveKeys}
 		o, err := commit(cmd.Context(), &gw, e, undo, dryRun)
 		if err != nil {
 			return err
@@ -145,7 +148,7 @@ func undoCommand(e api.Endpoint[api.Undo, *overlay.Result], c *cobra.Command) *c
 		printDiff(out, "", o.Body)
 		printWarnings(cmd.ErrOrStderr(), o.Value.Warnings)
 		switch same := count(o.Value, "unchanged") == len(o.Value.Items); {
-		case same && c.Name() == "restore" && id > 0:
+		case same && c.Name() == "restore" && id > 0 && len(o.Value.Warnings) == 0:
 			fmt.Fprintf(out, "nothing to restore: everything is as it was right after change %d\nto undo change %[1]d itself, run: weir changes revert %[1]d\n", id)
 		case same:
 			fmt.Fprintln(out, "nothing to", c.Name())
@@ -159,5 +162,9 @@ func undoCommand(e api.Endpoint[api.Undo, *overlay.Result], c *cobra.Command) *c
 	gw.add(c)
 	gw.addNote(c)
 	c.Flags().BoolVar(&dryRun, "dry-run", false, dryRunUsage)
+	c.Flags().BoolVar(&reviveKeys, "revive-keys", false, "let API keys work again that were revoked, rotated out or removed")
+	if c.Name() == "restore" {
+		c.Flags().BoolVar(&customers, "customers", false, "undo the changes of customers and keys too, which deletes those created since")
+	}
 	return c
 }

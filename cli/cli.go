@@ -70,6 +70,7 @@ func rootCommand(version string) *cobra.Command {
 	root.AddCommand(runCommand(), initCommand(), validateCommand(), configCommand(), explainCommand(), checkCommand(), policiesCommand(), loadCommand(),
 		changesCommand(), purgeCommand(), switchesCommand(), forecastCommand(), statusCommand(), controlCommand(), usageCommand(), invoiceCommand(),
 		eventsCommand(), alertsCommand(), withCSV(anomaliesCommand()), reloadCommand(), versionCommand(), schemaCommand(), keygenCommand(), manCommand())
+	root.AddCommand(customersCommand(), apiKeysCommand())
 	root.AddCommand(simulateCommand(), suggestCommand())
 	root.AddCommand(demoCommand())
 	return root

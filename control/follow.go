@@ -84,6 +84,9 @@ func (s *Store) report(err error) {
 	if s.trouble = err; changed {
 		s.since = time.Now()
 	}
+	if err == nil {
+		s.confirmed = time.Now()
+	}
 	s.mu.Unlock()
 	switch log, revision := s.options.Log, s.State().Revision; {
 	case !changed:
@@ -221,4 +224,24 @@ func (s *Store) Seed(records []Record) error {
 		s.recovered(false)
 	}
 	return err
+}
+
+// Learn takes newer [State.Records] of another gateway, for the time in which this one can't read the log. They may begin with the
+// last record that this gateway knows, or else must be complete.
+func (s *Store) Learn(records []Record) error {
+	was := s.State()
+	if holds(records, last(was.records)) {
+		_, err := s.advance(records)
+		return err
+	}
+	state, err := replay(records)
+	if err != nil || !state.ahead(was.Position) {
+		return err
+	}
+	if err := s.mayReplace(was, state.header); err != nil {
+		return err
+	}
+	s.keepDiscarded(was, state)
+	s.replace(was, state)
+	return nil
 }

@@ -25,7 +25,8 @@ type Commit struct {
 	Note     string    `json:"note,omitempty"`
 	Changes  []Change  `json:"changes,omitempty"` // by key; set by the Store
 
-	record uint64
+	record   uint64
+	archived bool // see archivePrefix
 }
 
 // Change is a key's value before and after a commit. An empty value means that the key is absent.
@@ -131,10 +132,12 @@ const overhead = 64
 
 func (e Entry) size() int { return overhead + len(e.Key) + len(e.Value) }
 
+func (c Change) size() int { return overhead + len(c.Key) + len(c.Old) + len(c.New) }
+
 func (c *Commit) size() int {
 	n := 4*overhead + len(c.Note) + len(c.Detail)
 	for _, ch := range c.Changes {
-		n += overhead + len(ch.Key) + len(ch.Old) + len(ch.New)
+		n += ch.size()
 	}
 	return n
 }

@@ -60,7 +60,37 @@ func (s *Store) Restore(ctx context.Context, c Commit, b *Backup) (*Commit, erro
 	if err != nil {
 		return nil, err
 	}
+	if s.options.Keep != nil {
+		_, _ = s.Sync(ctx) // a store that needs a restore may not be readable
+	}
 	return s.startEpoch(ctx, c, b, last(page.Records))
+}
+
+// KeepAction is the action of the commits that hold what Options.Keep returned.
+const KeepAction = "keep from before the restore"
+
+// withKept returns b with further commits for what Options.Keep takes over. c describes the restore.
+func (s *Store) withKept(b *Backup, c Commit) (*Backup, error) {
+	if s.options.Keep == nil {
+		return b, nil
+	}
+	state, err := b.State()
+	if err != nil {
+		return nil, err
+	}
+	changes, err := state.changes(s.options.Keep(s.State(), state))
+	if err != nil || len(changes) == 0 {
+		return b, err
+	}
+	state.history = slices.Clip(state.history)
+	for _, run := range batches(changes) {
+		kept := Commit{Author: c.Author, From: c.From, Node: c.Node, Action: KeepAction, Changes: run}
+		state.Revision++
+		kept.stamp(state.Revision)
+		state.history = append(state.history, &kept)
+		state.apply(&kept)
+	}
+	return state.Backup(), nil
 }
 
 // startEpoch writes b directly after the record end, and fails if another writer was first.
@@ -69,6 +99,9 @@ func (s *Store) startEpoch(ctx context.Context, c Commit, b *Backup, end Record)
 		return nil, err
 	}
 	defer s.unlock()
+	if b, err = s.withKept(b, c); err != nil {
+		return nil, err
+	}
 
 	// The new position is above every known one. The clock also puts it above the epochs of gateways that are down.
 	head, _ := decode(end) // an empty or damaged log has no position

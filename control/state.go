@@ -17,9 +17,11 @@ type State struct {
 	entries *btree.BTreeG[Entry] // copy on write, so a change costs O(log n)
 
 	// A state's successor appends to the same arrays, beyond this state's length.
-	history     []*Commit
-	historySize int
-	records     []Record // from Floor on
+	history []*Commit
+	archive []*Commit // as the records from Floor on have them, perhaps twice
+	records []Record  // from Floor on
+
+	liveCommits, liveSize int // of the history without the archived commits
 
 	replaced chan struct{}
 }
@@ -41,8 +43,18 @@ func (s *State) Entries(prefix string) iter.Seq[Entry] {
 	}
 }
 
-// History returns the commits that have not been trimmed, oldest first. Revisions may skip after a Restore or Accept.
+// History returns the commits that have not been trimmed, oldest first. Revisions may skip after a Restore or Accept,
+// and where routine commits were trimmed.
 func (s *State) History() []*Commit { return slices.Clip(s.history) }
+
+// Since returns the commits of the history that are newer than p's revision. whole reports that they are all that lies between
+// p and this state.
+func (s *State) Since(p Position) (commits []*Commit, whole bool) {
+	i, _ := slices.BinarySearchFunc(s.history, p.Revision+1, func(c *Commit, n uint64) int { return cmp.Compare(c.Revision, n) })
+	commits = slices.Clip(s.history[i:])
+	stripped := len(commits) > 0 && commits[0].archived
+	return commits, p.Log == s.Log && p.Revision+uint64(len(commits)) == s.Revision && !stripped
+}
 
 // Records returns the log that gives this state, for [Store.Seed].
 func (s *State) Records() []Record { return slices.Clip(s.records) }
@@ -99,27 +111,38 @@ func (s *State) extend(records []Record) (*State, error) {
 		}
 		for _, commit := range c.Commits {
 			commit.record = r.N
-			next.history, next.historySize = append(next.history, commit), next.historySize+commit.size()
-			for _, ch := range commit.Changes {
-				if ch.New == "" {
-					next.entries.Delete(Entry{Key: ch.Key})
-				} else {
-					next.entries.ReplaceOrInsert(Entry{ch.Key, ch.New, commit.Revision, ch.Created, r.N})
-				}
-			}
+			next.history = append(next.history, commit)
+			next.liveCommits++
+			next.liveSize += commit.size()
+			next.apply(commit)
 		}
 		for _, e := range c.Carried {
 			e.record = r.N
-			next.entries.ReplaceOrInsert(e)
+			if commit := archived(e); commit != nil {
+				next.archive = append(next.archive, commit)
+			} else {
+				next.entries.ReplaceOrInsert(e)
+			}
 		}
 		next.header, next.records = c.header, append(next.records, r)
 	}
 	if next.Partial {
 		return nil, ErrRestoring
 	}
-	next.records = since(next.records, next.Floor)
-	for len(next.history) > 0 && next.history[0].record < next.Floor {
-		next.history, next.historySize = next.history[1:], next.historySize-next.history[0].size()
+	if next.Floor != s.Floor {
+		next.records = slices.Clone(since(next.records, next.Floor)) // frees the trimmed ones
+		next.dropBelowFloor()
 	}
 	return &next, nil
+}
+
+// apply writes a commit's changes to the entries of a state that is not yet shared.
+func (s *State) apply(c *Commit) {
+	for _, ch := range c.Changes {
+		if ch.New == "" {
+			s.entries.Delete(Entry{Key: ch.Key})
+		} else {
+			s.entries.ReplaceOrInsert(Entry{Key: ch.Key, Value: ch.New, Revision: c.Revision, Created: ch.Created, record: c.record})
+		}
+	}
 }

@@ -24,6 +24,13 @@ type Options struct {
 	// GuardFile keeps a file that cannot be read from passing for an empty one: see [Store.Lost]. Without a shared log,
 	// changes are then refused with ErrRewound.
 	GuardFile bool
+
+	// Routine reports whether a key is one of many that change often. Commits of such keys don't count against History,
+	// so they push no others out. About half as many of them are kept. It may be nil.
+	Routine func(key string) bool
+	// Keep returns the values that a Restore or Accept takes over from what this gateway knows. They are committed with it,
+	// under KeepAction. It may be nil.
+	Keep func(known, restored *State) map[string]string
 }
 
 // Store is one gateway's view of a log. It is safe for concurrent use.
@@ -52,6 +59,7 @@ type Store struct {
 	refusal   error      // of the last write or check
 	since     time.Time
 	witnessed time.Time // when the peers last agreed with the log
+	confirmed time.Time // when the log last confirmed the state
 }
 
 // Open returns a store with the state that the file holds. It does not use the network.
@@ -94,6 +102,14 @@ func (s *Store) Close() error {
 
 // State returns what this gateway knows. It never waits.
 func (s *Store) State() *State { return s.state.Load() }
+
+// Confirmed returns when the log last confirmed that State is up to date, and the error of the last read. The time is zero
+// until then. A shared log is read at least every 2 seconds.
+func (s *Store) Confirmed() (time.Time, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.confirmed, s.trouble
+}
 
 // Durable reports whether changes survive a restart.
 func (s *Store) Durable() bool { return s.options.Shared != nil || s.file.Err() == nil }

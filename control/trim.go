@@ -24,27 +24,41 @@ func (s *Store) trimWhenDue() {
 	}
 }
 
-// nextFloor returns the record of the oldest commit to keep. It returns 0 until the history is a quarter over its bounds.
-func (s *State) nextFloor(keep int) uint64 {
-	if len(s.history) <= keep+keep/4 && s.historySize <= maxHistorySize+maxHistorySize/4 {
+// maxRoutineSize bounds the bytes of a history that has routine commits. It is low, because they come with many entries.
+const maxRoutineSize = 4 << 20
+
+// nextFloor returns the record of the oldest commit to keep where it is. It returns 0 until the history is a quarter over its bounds.
+//
+// With routine commits the bounds are lower. The other commits are then archived before a gateway of an older release, which
+// would drop them, sees a reason to trim.
+func (s *State) nextFloor(o *Options) uint64 {
+	rest, size := s.history[len(s.history)-s.liveCommits:], s.liveSize
+	keep, keepSize := max(1, o.History/2), maxRoutineSize
+	over := func() bool { return len(rest) > keep+keep/4 || size > keepSize+keepSize/4 }
+	if !over() {
 		return 0
 	}
-	rest, size := s.history, s.historySize
-	for len(rest) > keep || size > maxHistorySize && len(rest) > 1 {
+	if !slices.ContainsFunc(rest, func(c *Commit) bool { return o.withoutRoutine(c) != c }) {
+		keep, keepSize = o.History, maxHistorySize
+	}
+	if !over() {
+		return 0
+	}
+	for len(rest) > keep || size > keepSize && len(rest) > 1 {
 		rest, size = rest[1:], size-rest[0].size()
 	}
 	return rest[0].record
 }
 
-// trim repeats the entries that only old records hold, raises the floor, and removes what lies below it.
+// trim repeats the entries that only old records hold, archives commits, raises the floor, and removes what lies below it.
 // The log is whole after each step.
 func (s *Store) trim(ctx context.Context) error {
 	began := s.State()
-	floor := began.nextFloor(s.options.History)
+	floor := began.nextFloor(&s.options)
 	if floor <= began.Floor {
 		return nil
 	}
-	var old []Entry
+	old := began.toArchive(floor, &s.options)
 	for e := range began.Entries("") {
 		if e.record < floor {
 			old = append(old, e)

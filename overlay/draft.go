@@ -24,6 +24,10 @@ type Draft struct {
 	files  map[string]string // what faults call a text, by its label
 	secret map[string]bool   // keys that must be sealed whatever the file says
 	faults config.Faults     // of the files that were left out
+
+	undoing   UndoOptions
+	customers map[string]string // stored values of customers and keys, which are no part of the configuration
+	warnings  config.Faults
 }
 
 // Plan is a validated commit.
@@ -85,6 +89,7 @@ func (d *Draft) plan() (p *Plan, err error) {
 		Next:   l.clone(),
 		Result: Result{Log: l.State.Log, Store: l.Base.Control.Backend(), Items: []Item{}, Diff: []Difference{}},
 	}
+	p.Warnings = d.warnings
 	p.Next.Conf, err = l.with(d.texts)
 	if err != nil {
 		return nil, err
@@ -102,6 +107,7 @@ func (d *Draft) plan() (p *Plan, err error) {
 			return nil, fault(key, err.Error())
 		}
 	}
+	d.planCustomers(p)
 	return p, nil
 }
 

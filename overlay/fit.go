@@ -111,7 +111,7 @@ func after(state *control.State, revision uint64) []*control.Commit {
 
 // changedKeys returns the sorted keys that may differ between two states.
 func changedKeys(was, now *control.State) (keys []string) {
-	if commits := after(now, was.Revision); was.Log == now.Log && was.Revision+uint64(len(commits)) == now.Revision {
+	if commits, whole := now.Since(was.Position); whole {
 		for _, c := range commits {
 			for _, ch := range c.Changes {
 				if known(ch.Key) {

@@ -8,6 +8,7 @@ import (
 
 	"weir/control"
 	"weir/control/seal"
+	"weir/internal/customerstore"
 )
 
 // Change is a commit, or an event at this gateway, as the API shows it.
@@ -34,6 +35,7 @@ func (l *Layer) describe(c *control.Commit) Change {
 			out.Diff = append(out.Diff, l.diff(ch.Key, ch.Old, ch.New)...)
 		}
 	}
+	out.Diff = append(out.Diff, customersDiff(c.Changes)...)
 	if n := len(c.Changes); out.Detail == "" && n > 0 {
 		if out.Detail = label(c.Changes[0].Key); n > 1 {
 			out.Detail += fmt.Sprintf(" and %d more", n-1)
@@ -76,13 +78,26 @@ func (j *Journal) Add(l *Layer, event Change) {
 
 // Changes returns up to limit commits and events, newest first. If before is not 0, they precede the commit with that revision.
 func (j *Journal) Changes(l *Layer, limit int, before uint64) []Change {
+	return j.changes(l, l.State.History(), limit, before)
+}
+
+// ChangesOf is Changes for only the commits of customers and keys, or for all but those.
+func (j *Journal) ChangesOf(l *Layer, customers bool, limit int, before uint64) []Change {
+	commits := slices.DeleteFunc(slices.Clone(l.State.History()), func(c *control.Commit) bool { return customerstore.Only(c) != customers })
+	if customers {
+		return new(Journal).changes(l, commits, limit, before)
+	}
+	return j.changes(l, commits, limit, before)
+}
+
+func (j *Journal) changes(l *Layer, commits []*control.Commit, limit int, before uint64) []Change {
 	j.mu.Lock()
 	events := slices.DeleteFunc(slices.Clone(j.events), func(e Change) bool { return before > 0 && e.after >= before })
 	j.mu.Unlock()
-	commits, all := l.State.History(), []Change{}
+	all := []Change{}
 	c, e := len(commits)-1, len(events)-1
-	if before > 0 {
-		c -= len(after(l.State, before-1))
+	for before > 0 && c >= 0 && commits[c].Revision >= before {
+		c--
 	}
 	for len(all) < limit && max(c, e) >= 0 {
 		if c < 0 || e >= 0 && events[e].after >= commits[c].Revision {
@@ -94,8 +109,16 @@ func (j *Journal) Changes(l *Layer, limit int, before uint64) []Change {
 	return all
 }
 
-// Restore returns every entry to what it was right after change id. 0 is the empty store.
+// Restore returns every entry to what it was right after change id. 0 is the empty store. [UndoOptions] says when that includes
+// customers and keys.
 func (d *Draft) Restore(id uint64) error {
+	if err := d.restoreConfiguration(id); err != nil {
+		return err
+	}
+	return d.restoreCustomers(id)
+}
+
+func (d *Draft) restoreConfiguration(id uint64) error {
 	if id == 0 {
 		for _, spec := range kinds {
 			if spec.prefix.configures() {
@@ -117,7 +140,7 @@ func (d *Draft) Revert(id uint64) error {
 		return err
 	}
 	for _, ch := range c.Changes {
-		if d.l.keys.same(ch.Key, ch.New, d.l.stored(ch.Key).Value) {
+		if now := d.l.stored(ch.Key).Value; d.l.keys.same(ch.Key, ch.New, now) || sameCustomer(ch.Key, ch.New, now) {
 			continue
 		}
 		for _, later := range slices.Backward(after(d.l.State, id)) {
@@ -127,7 +150,10 @@ func (d *Draft) Revert(id uint64) error {
 			}
 		}
 	}
-	return d.undo(c)
+	if err := d.undo(c); err != nil {
+		return err
+	}
+	return d.undoCustomers(c)
 }
 
 // undo drafts the values from before the commits.

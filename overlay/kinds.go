@@ -16,6 +16,8 @@ var kinds = []*kindSpec{
 	{prefix: Silence},
 	{prefix: PlannedEvent},
 	{prefix: WrongAnomaly},
+	{prefix: Customer, section: "customers"},
+	{prefix: APIKey, section: "api-keys"},
 }
 
 // Kind is the part of a key before the first slash.

@@ -133,10 +133,11 @@ func (d *Draft) Require(kind Kind, name, ifMatch string) error {
 	return stale
 }
 
-// RequireRevision checks an If-Match against the revision of the whole store.
+// RequireRevision checks an If-Match against the revision of the whole store. Call it after the edits, because changes of
+// customers and keys count only if the draft has some too.
 func (d *Draft) RequireRevision(ifMatch string) error {
 	now := strconv.FormatUint(d.l.State.Revision, 10)
-	if ifMatch == "" || ifMatch == "*" || ifMatch == now {
+	if ifMatch == "" || ifMatch == "*" || ifMatch == now || d.onlyCustomersSince(ifMatch) {
 		return nil
 	}
 	return &StaleError{ETag: now, Change: d.l.lastChange(known), problem: "the store is at revision " + now}

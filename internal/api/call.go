@@ -13,6 +13,7 @@ import (
 	"unicode/utf8"
 
 	"weir/internal/printable"
+	"weir/overlay"
 )
 
 const (
@@ -142,6 +143,7 @@ type Write struct {
 	Note    string
 	IfMatch string // empty, "*" or an unquoted ETag
 	DryRun  bool
+	Undo    overlay.UndoOptions
 
 	answer http.Header
 }

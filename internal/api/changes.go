@@ -71,6 +71,7 @@ const maxChanges = 100_000
 type ChangesQuery struct {
 	Limit  Limit  `query:"limit" default:"100" doc:"At most 100000."`
 	Before uint64 `query:"before" default:"0" doc:"Only changes before this revision; 0 means all."`
+	Only   string `query:"only" default:"all" enum:"all,customers,config" doc:"customers: only changes of customers and their keys. config: all others."`
 }
 
 // ChangePath names a change by its revision.
@@ -111,9 +112,12 @@ func (x *Changes) validate(c *Call) error {
 type Undo struct {
 	Commit
 	ChangePath
+	Customers  bool `query:"customers" doc:"A restore that undoes configuration undoes the changes of customers and keys too."`
+	ReviveKeys bool `query:"revive_keys" doc:"API keys that were revoked, rotated out or removed work again."`
 }
 
 func (x *Undo) validate(c *Call) error {
+	c.Write.Undo = overlay.UndoOptions{Customers: x.Customers, ReviveKeys: x.ReviveKeys}
 	c.action += " " + strconv.FormatUint(x.ID, 10)
 	return nil
 }
@@ -126,6 +130,11 @@ type History interface {
 	Apply(*Write, *overlay.Batch) (*overlay.Result, error)
 	RestoreChange(w *Write, id uint64) (*overlay.Result, error)
 	RevertChange(w *Write, id uint64) (*overlay.Result, error)
+}
+
+// A dividedHistory can list the changes of customers and keys apart from the others.
+type dividedHistory interface {
+	ChangesOf(customers bool, limit int, before uint64) []overlay.Change
 }
 
 // HistoryRoutes returns the routes below /api/v1/changes.
@@ -145,7 +154,11 @@ func HistoryRoutes(h History) []Route {
 	return []Route{
 		Handle(ListChanges, func(c *Call, q ChangesQuery) ([]overlay.Change, error) {
 			c.SetRevision(h.Revision())
-			return h.Changes(min(q.Limit.Int(), maxChanges), q.Before), nil
+			limit := min(q.Limit.Int(), maxChanges)
+			if divided, ok := h.(dividedHistory); ok && q.Only != "all" {
+				return divided.ChangesOf(q.Only == "customers", limit, q.Before), nil
+			}
+			return h.Changes(limit, q.Before), nil
 		}),
 		Handle(GetChange, func(_ *Call, p ChangePath) (overlay.Change, error) { return h.Change(p.ID) }),
 		Handle(ApplyChanges, func(c *Call, x Changes) (*overlay.Result, error) {

@@ -11,10 +11,11 @@ import (
 // Role is what a caller may do. A higher role includes the lower ones.
 type Role uint8
 
-// The roles, lowest first.
+// The roles, lowest first. Registrar stands apart: it may call only the endpoints that are ForRegistrar.
 const (
-	Public  Role = iota // needs no token
-	Scraper             // may only read /metrics
+	Public    Role = iota // needs no token
+	Scraper               // may only read /metrics
+	Registrar             // may only manage customers and their keys
 	Viewer
 	Checker // may also spend through POST /api/v1/check
 	Admin
@@ -22,7 +23,7 @@ const (
 
 // String returns the role as admin.tokens spells it.
 func (r Role) String() string {
-	return [...]string{"public", "metrics", "viewer", "checker", "admin"}[r]
+	return [...]string{"public", "metrics", "customers", "viewer", "checker", "admin"}[r]
 }
 
 // None is the type of a request without parameters, and of a response without a body (204).
@@ -37,6 +38,8 @@ type Spec struct {
 	Role    Role   // the lowest role that may call it
 	Summary string
 	Audit   string // the action that the audit log names; empty: calls are not logged
+
+	ForRegistrar bool // the role Registrar may call it too
 
 	Statuses []int             // that carry the response type, the usual one first; default: 200, or 204 for None
 	Headers  map[string]string // describes response headers, by name
@@ -115,7 +118,12 @@ func (route Route) Serve(w http.ResponseWriter, r *http.Request, who Caller, log
 		SendProblem(w, c.forbid("may only read /metrics; this", route.Role.String()))
 		return
 	}
-	if who.Role < route.Role {
+	isRegistrars := who.Role == Registrar && (route.ForRegistrar || route.Role == Public)
+	if who.Role == Registrar && !isRegistrars {
+		SendProblem(w, c.forbid("may only manage customers and their keys; this", route.Role.String()))
+		return
+	}
+	if who.Role < route.Role && !isRegistrars {
 		SendProblem(w, c.forbid("may only read; this", "admin"))
 		return
 	}

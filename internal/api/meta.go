@@ -20,10 +20,10 @@ var (
 		Summary: "Describe this API in OpenAPI 3.1",
 	})
 
-	WhoAmI = endpoint[None, Identity](Spec{Pattern: "GET /api/v1/whoami", Role: Scraper, Summary: "Show the caller's role"})
+	WhoAmI = endpoint[None, Identity](Spec{Pattern: "GET /api/v1/whoami", Role: Scraper, ForRegistrar: true, Summary: "Show the caller's role"})
 
 	// ShortWhoAmI is WhoAmI at its second path.
-	ShortWhoAmI = endpoint[None, Identity](Spec{Pattern: "GET /whoami", Role: Scraper, Summary: WhoAmI.Summary})
+	ShortWhoAmI = endpoint[None, Identity](Spec{Pattern: "GET /whoami", Role: Scraper, ForRegistrar: true, Summary: WhoAmI.Summary})
 )
 
 // Version describes the running program.

@@ -53,6 +53,9 @@ func operation(s *Spec, types schemas) object {
 	}
 	if s.Role > Public {
 		op["description"] = "Needs the role " + s.Role.String() + "."
+		if s.ForRegistrar {
+			op["description"] = "Needs the role " + s.Role.String() + ", or " + Registrar.String() + "."
+		}
 		op["security"] = []object{{"token": []string{}}}
 	}
 	parameters := []object{}

@@ -28,6 +28,8 @@ func credentials(tokens []config.Token) []credential {
 			c.role = api.Admin
 		case "metrics":
 			c.role = api.Scraper
+		case "customers":
+			c.role = api.Registrar
 		case "checker":
 			c.role = api.Checker
 		}

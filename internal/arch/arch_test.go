@@ -99,7 +99,10 @@ var floors = map[string][]string{
 	"analytics/baseline": {},
 	"analytics":          {"internal/credential", "internal/backoff", "internal/statefile", "internal/rpc", "store", "analytics/anomaly", "analytics/baseline", "analytics/forecast", "control", "overlay", "usage"},
 
-	"overlay": {"config", "control", "control/seal", "store"},
+	"internal/customerstore": {"control", "internal/customer"},
+	"internal/keycsv":        {"config", "internal/customer"},
+
+	"overlay": {"internal/customerstore", "config", "control", "control/seal", "store"},
 
 	"telemetry/influx": {"internal/...", "telemetry"},
 

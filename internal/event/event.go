@@ -24,9 +24,19 @@ const (
 	ConfigChanged      = "weir.config.changed"
 	CertificateRenewed = "weir.certificate.renewed"
 	UsageMinute        = "weir.usage.minute"
+	CustomerCreated    = "weir.customer.created"
+	CustomerChanged    = "weir.customer.changed"
+	CustomerDeleted    = "weir.customer.deleted"
+	KeyCreated         = "weir.key.created"
+	KeyChanged         = "weir.key.changed"
+	KeyRevoked         = "weir.key.revoked"
+	KeysImported       = "weir.key.imported"
 )
 
-var types = []string{LimitReached, BreakerOpened, BreakerClosed, EndpointOut, EndpointBack, ConfigChanged, CertificateRenewed, UsageMinute}
+var types = []string{
+	LimitReached, BreakerOpened, BreakerClosed, EndpointOut, EndpointBack, ConfigChanged, CertificateRenewed, UsageMinute,
+	CustomerCreated, CustomerChanged, CustomerDeleted, KeyCreated, KeyChanged, KeyRevoked, KeysImported,
+}
 
 // Event is a CloudEvent 1.0 with the partitioning extension.
 type Event struct {

@@ -47,6 +47,11 @@ func (e *Editor) Changes(limit int, before uint64) []overlay.Change {
 	return e.config.Changes(limit, before)
 }
 
+// ChangesOf lists only the changes of customers and keys, or all but those.
+func (e *Editor) ChangesOf(customers bool, limit int, before uint64) []overlay.Change {
+	return e.config.ChangesOf(customers, limit, before)
+}
+
 // Change implements api.History.
 func (e *Editor) Change(id uint64) (overlay.Change, error) { return e.config.Active().Change(id) }
 
@@ -79,7 +84,9 @@ func (e *Editor) drain(w *api.Write, pool, endpoint string, drained bool) error 
 // commit makes an edit whose If-Match is the store's revision.
 func (e *Editor) commit(w *api.Write, action, detail string, edit func(*overlay.Draft) error) (*overlay.Result, error) {
 	plan, err := e.config.Edit(w, action, detail, func(d *overlay.Draft) error {
-		return cmp.Or(d.RequireRevision(w.IfMatch), edit(d))
+		d.SetUndoOptions(w.Undo)
+		err := edit(d)
+		return cmp.Or(d.RequireRevision(w.IfMatch), err)
 	})
 	if err != nil {
 		return nil, err

@@ -15,6 +15,7 @@ import (
 	"weir/internal/api"
 	"weir/internal/backoff"
 	"weir/internal/component"
+	"weir/internal/customerstore"
 	"weir/overlay"
 	"weir/telemetry"
 )
@@ -55,6 +56,10 @@ func Open(p component.Process, f *fleet.Fleet) (*Store, error) {
 		return nil, err
 	}
 	o := control.Options{Path: b.path("control.db"), History: b.conf.History, Shared: b.external, Log: p.Log, GuardFile: true}
+	o.Routine = customerstore.Holds
+	o.Keep = func(known, restored *control.State) map[string]string {
+		return customerstore.Keep(known, restored, time.Now())
+	}
 	if b.conf.Backend() == "raft" {
 		b.raft = raftlog.Open(raftlog.Options{
 			Name:    b.node,
@@ -85,6 +90,9 @@ func Open(p component.Process, f *fleet.Fleet) (*Store, error) {
 
 // Control returns the store itself.
 func (s *Store) Control() *control.Store { return s.store }
+
+// Shared reports whether other gateways can write to the store.
+func (s *Store) Shared() bool { return s.backend.shared() }
 
 // SetApplier says who activates the store's state. An Applier needs the open store, so it can't be an argument of Open.
 func (s *Store) SetApplier(a Applier) { s.applier = a }

@@ -101,18 +101,55 @@ func (s *Store) seed(ctx context.Context) error {
 	best := slices.MaxFunc(peers, func(g, h api.ControlGateway) int {
 		return cmp.Or(cmp.Compare(g.Epoch, h.Epoch), cmp.Compare(g.Revision, h.Revision))
 	})
-	var records []control.Record
-	for from := uint64(1); from != 0; {
-		page, err := rpc.Call(ctx, s.fleet, recordsMethod, best.Name, from)
-		if err != nil {
-			return err
-		}
-		records = append(records, page.Records...)
-		from = page.Next
+	records, err := s.recordsOf(ctx, best.Name, 1)
+	if err != nil {
+		return err
 	}
 	if err := s.store.Seed(records); err != nil {
 		return err
 	}
 	s.process.Log.Info("took the copy of the control store from another gateway", "gateway", best.Name, "revision", s.store.State().Revision)
 	return nil
+}
+
+// recordsOf returns a peer's copy, from the record with that number on.
+func (s *Store) recordsOf(ctx context.Context, peer string, from uint64) (records []control.Record, err error) {
+	for from != 0 {
+		page, err := rpc.Call(ctx, s.fleet, recordsMethod, peer, from)
+		if err != nil {
+			return nil, err
+		}
+		records = append(records, page.Records...)
+		from = page.Next
+	}
+	return records, nil
+}
+
+// LearnFromPeers takes the changes that a reachable gateway has and this one lacks, without asking the store.
+// current reports that this gateway then knows as much as one that can read the store.
+func (s *Store) LearnFromPeers(ctx context.Context) (current bool) {
+	ctx, cancel := context.WithTimeout(ctx, seedTimeout)
+	defer cancel()
+	for _, g := range s.sharingPeers(ctx) {
+		follows := g.Health == api.HealthOK || g.Health == api.HealthRefusing
+		state := s.store.State()
+		records := state.Records()
+		var from uint64
+		switch {
+		case len(records) == 0: // seedWhileEmpty chooses the first copy
+			return false
+		case g.Log == state.Log && g.Revision > state.Revision:
+			from = records[len(records)-1].N
+		case g.Epoch > state.Epoch && follows:
+			from = 1
+		default:
+			current = current || follows && g.Log == state.Log
+			continue
+		}
+		newer, err := s.recordsOf(ctx, g.Name, from)
+		if err == nil && s.store.Learn(newer) == nil {
+			current = current || follows
+		}
+	}
+	return current
 }

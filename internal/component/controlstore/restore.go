@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 
 	"weir/control"
 	"weir/internal/api"
+	"weir/internal/customerstore"
 )
 
 // backup returns the latest state. If the store can't confirm it, it returns the gateway's copy.
@@ -42,6 +44,10 @@ func (s *Store) restore(c *api.Call, x api.StoreRestore) (v api.StoreReplaced, e
 	v = s.replaced(c, done, peers)
 	if dropped := droppedChanges(previous, backup); dropped > 0 {
 		v.Warnings = append(v.Warnings, s.droppedWarning(dropped, previous.Revision))
+	}
+	isKey := func(e control.Entry) bool { return strings.HasPrefix(e.Key, customerstore.KeyPrefix) }
+	if previous.Revision == 0 && slices.ContainsFunc(backup.Entries, isKey) {
+		v.Warnings = append(v.Warnings, "this gateway knew nothing newer than the backup: revoke again the API keys that were revoked after it was made")
 	}
 	return v, nil
 }

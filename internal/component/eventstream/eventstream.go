@@ -63,6 +63,9 @@ func New(p component.Process, from Sources, all *sinks.Registry) *Stream {
 	return s
 }
 
+// Emit publishes an event of another component.
+func (s *Stream) Emit(e event.Event, data events.Data) { s.events.Emit(e, data) }
+
 // JournalWarnings says what an operator should fix before events are lost.
 func (s *Stream) JournalWarnings() []string { return s.events.Warnings() }
 

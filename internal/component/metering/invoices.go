@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"net/url"
 	"time"
 
 	"weir/config"
@@ -55,6 +56,11 @@ func (m *Metering) handOverInvoices(d component.Deadline) error {
 	}()
 	<-ctx.Done()
 	return nil
+}
+
+// Invoices returns a month's invoices, for the parameters of GET /api/v1/invoice.
+func (m *Metering) Invoices(ctx context.Context, params url.Values) (*invoice.Statement, error) {
+	return m.biller.Invoices(ctx, params)
 }
 
 func (m *Metering) invoiceRoutes() []api.Route {

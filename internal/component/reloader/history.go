@@ -5,7 +5,9 @@ import (
 	"strings"
 	"time"
 
+	"weir/control"
 	"weir/internal/api"
+	"weir/internal/customerstore"
 	"weir/overlay"
 )
 
@@ -32,15 +34,25 @@ func (r *Reloader) Changes(limit int, before uint64) []overlay.Change {
 	return r.journal.Changes(r.Active().Layer, limit, before)
 }
 
+// ChangesOf is Changes for only the commits of customers and keys, or for all but those.
+func (r *Reloader) ChangesOf(customers bool, limit int, before uint64) []overlay.Change {
+	return r.journal.ChangesOf(r.Active().Layer, customers, limit, before)
+}
+
 // reportCommits reports the commits that this process wrote, so the fleet reports each once. It finds them in the history,
 // because a write that times out may still be committed.
 func (r *Reloader) reportCommits(was, now *overlay.Layer) {
 	for _, commit := range now.State.History() {
-		if commit.Revision > was.State.Revision && commit.Node == now.Base.Node.Name && commit.Time.After(r.began) {
+		if commit.Revision > was.State.Revision && r.Wrote(commit) && !customerstore.Only(commit) { // those have events of their own
 			change, _ := now.Change(commit.Revision)
 			r.report("store", commit.ID, change)
 		}
 	}
+}
+
+// Wrote reports whether this process wrote a commit.
+func (r *Reloader) Wrote(c *control.Commit) bool {
+	return c.Node == r.Conf().Node.Name && c.Time.After(r.began)
 }
 
 func (r *Reloader) report(subject, id string, c overlay.Change) {

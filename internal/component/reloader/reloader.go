@@ -50,6 +50,7 @@ type Reloader struct {
 	journal    overlay.Journal
 	onChange   []func(subject, id string, c overlay.Change)
 	onInstall  []func()
+	onStore    []func()
 	began      time.Time
 
 	beganLost   bool                            // control.db could not be read
@@ -89,6 +90,10 @@ func (r *Reloader) OnChange(f func(subject, id string, c overlay.Change)) {
 
 // OnInstall has f called whenever another configuration becomes active. Call it only while the gateway is being built.
 func (r *Reloader) OnInstall(f func()) { r.onInstall = append(r.onInstall, f) }
+
+// OnStore has f called before the store's state is activated, for what follows the store beside the configuration.
+// Call it only while the gateway is being built.
+func (r *Reloader) OnStore(f func()) { r.onStore = append(r.onStore, f) }
 
 // Active returns the active configuration, or nil before the first.
 func (r *Reloader) Active() *Active { return r.active.Load() }

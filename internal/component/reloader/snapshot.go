@@ -120,6 +120,12 @@ func (r *Reloader) addsQuota(conf *config.Config) bool {
 
 // publish records that l is installed, and reports what is new in it.
 func (r *Reloader) publish(l *overlay.Layer) {
+	if was := r.Active(); was != nil && l.DiffersOnlyInCustomers(was.Layer) {
+		same := *was
+		same.Layer = l
+		r.active.Store(&same)
+		return
+	}
 	was := r.active.Swap(&Active{
 		Layer:     l,
 		Since:     time.Now(),

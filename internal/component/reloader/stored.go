@@ -28,6 +28,9 @@ func (r *Reloader) Applied() (uint64, []overlay.Misfit) {
 
 // ApplyStore activates the control store's current state.
 func (r *Reloader) ApplyStore() {
+	for _, f := range r.onStore {
+		f()
+	}
 	r.advance(func(l *overlay.Layer, try overlay.Trial) *overlay.Layer {
 		return l.Follow(r.options.Store.State(), try)
 	})

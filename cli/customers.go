@@ -1,0 +1,324 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"weir/internal/api"
+)
+
+func customersCommand() *cobra.Command {
+	c := customersListCommand()
+	c.Use = "customers"
+	c.Aliases = nil
+	c.Short = "Show and change customers"
+	c.Args = args(unknownCommand)
+	c.Example = "  weir customers create acme --plan free\n  weir customers set acme --plan gold\n  weir customers show acme"
+	c.AddCommand(customersCreateCommand(), customersListCommand(), customersShowCommand(), customersSetCommand(),
+		suspensionCommand("suspend", "Refuse a customer's requests with 403; its keys and its fee stay", true),
+		suspensionCommand("resume", "End a customer's suspension", false), customersDeleteCommand())
+	return c
+}
+
+// sendCustomers is send for an endpoint of customers or keys. It says if the gateway is too old, or if a change may have been made.
+func sendCustomers[In, Out any](ctx context.Context, f *apiFlags, e api.Endpoint[In, Out], request In) (api.Reply[Out], error) {
+	reply, err := send(ctx, f, e, request)
+	switch {
+	case api.HasStatus(err, http.StatusNotFound) && strings.Contains(err.Error(), "GET / lists all paths"):
+		err = errors.New("this gateway's version has no customers: upgrade it, or name another with --admin")
+	case e.Method() != http.MethodGet && lostReply(err):
+		err = fmt.Errorf("%w\nthe change may have been made: check with weir changes", err)
+	}
+	return reply, err
+}
+
+func printNotes(cmd *cobra.Command, warnings []string) {
+	for _, w := range warnings {
+		cmd.PrintErrln("warning:", oneLine(w))
+	}
+}
+
+// moment prints a time as the gateway sent it, in usage.timezone.
+func moment(t time.Time, ifZero string) string {
+	if t.IsZero() {
+		return ifZero
+	}
+	return t.Format("2006-01-02 15:04:05 Z07:00")
+}
+
+// pageFlags select a part of a long list.
+type pageFlags struct {
+	limit int
+	after string
+	all   bool
+}
+
+func (p *pageFlags) add(c *cobra.Command) {
+	c.Flags().IntVar(&p.limit, "limit", 100, "list at most this many")
+	c.Flags().StringVar(&p.after, "after", "", "begin after this one, as the previous page says")
+	c.Flags().BoolVar(&p.all, "all", false, "list all, however many")
+}
+
+// each calls fetch for one page after the other, and returns where the list goes on. fetch returns the page's size and next.
+func (p *pageFlags) each(fetch func(api.Paging) (n int, next string, err error)) (next string, err error) {
+	if p.limit < 1 {
+		return "", usageError{errors.New("--limit must be at least 1")}
+	}
+	next = p.after
+	for left := p.limit; left > 0 || p.all; {
+		paging := api.Paging{After: next, Limit: api.MaxPage}
+		if !p.all {
+			paging.Limit = api.Limit(min(left, api.MaxPage))
+		}
+		var n int
+		if n, next, err = fetch(paging); err != nil || next == "" {
+			return "", err
+		}
+		left -= n
+	}
+	return next, nil
+}
+
+func printMore(cmd *cobra.Command, next string) {
+	if next != "" {
+		cmd.PrintErrf("there are more: add --after %q for the next page, or --all\n", next)
+	}
+}
+
+func customersListCommand() *cobra.Command {
+	var gw apiFlags
+	var q api.CustomersQuery
+	var pages pageFlags
+	var asJSON bool
+	c := &cobra.Command{
+		Use: "list", Aliases: []string{"ls"}, Short: "List the customers", Args: args(cobra.NoArgs),
+		Example: "  weir customers list --plan gold\n  weir customers list --search example.com --all",
+		RunE: func(cmd *cobra.Command, _ []string) (err error) {
+			all := api.CustomerPage{Customers: []api.Customer{}}
+			all.Next, err = pages.each(func(paging api.Paging) (int, string, error) {
+				q.Paging = paging
+				reply, err := sendCustomers(cmd.Context(), &gw, api.ListCustomers, q)
+				all.Customers = append(all.Customers, reply.Value.Customers...)
+				all.Total = reply.Value.Total
+				return len(reply.Value.Customers), reply.Value.Next, err
+			})
+			if err != nil {
+				return err
+			}
+			if asJSON {
+				return writeJSON(cmd.OutOrStdout(), all)
+			}
+			defer printMore(cmd, all.Next)
+			return printCustomers(cmd, all.Customers...)
+		},
+	}
+	gw.add(c)
+	pages.add(c)
+	jsonFlag(c, &asJSON)
+	c.Flags().StringVar(&q.Search, "search", "", "only names that contain this, in any letter case")
+	c.Flags().StringVar(&q.Plan, "plan", "", "only customers with this plan")
+	c.Flags().BoolVar(&q.Suspended, "suspended", false, "only suspended customers")
+	return c
+}
+
+func customerState(c api.Customer) string {
+	if c.Suspended {
+		return "suspended"
+	}
+	return "active"
+}
+
+func ownLimits(c api.Customer) (all []string) {
+	for _, policy := range slices.Sorted(maps.Keys(c.Limits)) {
+		l := c.Limits[policy]
+		text := fmt.Sprint(policy, "=", l.Limit)
+		if l.Burst > 0 {
+			text += fmt.Sprint(" with burst ", l.Burst)
+		}
+		if !l.Until.IsZero() {
+			text += " until " + moment(l.Until, "")
+		}
+		all = append(all, text)
+	}
+	return all
+}
+
+func printCustomers(cmd *cobra.Command, rows ...api.Customer) error {
+	w := newTable(cmd.OutOrStdout(), "NAME", "PLAN", "STATE", "SOURCE", "OWN LIMITS")
+	for _, c := range rows {
+		w.row(c.Name, cmp.Or(c.Plan, "-"), customerState(c), c.Source, cmp.Or(strings.Join(ownLimits(c), ", "), "-"))
+	}
+	return w.flush()
+}
+
+// customerWrite is what the commands that create or change a customer share.
+type customerWrite struct {
+	gw     apiFlags
+	asJSON bool
+}
+
+func (w *customerWrite) add(c *cobra.Command) {
+	w.gw.add(c)
+	w.gw.addNote(c)
+	jsonFlag(c, &w.asJSON)
+}
+
+func (w *customerWrite) print(cmd *cobra.Command, reply api.Reply[api.Customer], err error) error {
+	if err != nil {
+		return withoutPositions(err)
+	}
+	printNotes(cmd, reply.Value.Warnings)
+	if w.asJSON {
+		return writeBody(cmd.OutOrStdout(), reply.Body)
+	}
+	return printCustomers(cmd, reply.Value)
+}
+
+func (w *customerWrite) change(cmd *cobra.Command, name string, change api.CustomerChange) error {
+	update := api.CustomerUpdate{CustomerPath: api.CustomerPath{Name: name}, Body: change}
+	reply, err := sendCustomers(cmd.Context(), &w.gw, api.ChangeCustomer, update)
+	return w.print(cmd, reply, err)
+}
+
+// termsFlags set a customer's plan and own limits.
+type termsFlags struct {
+	plan, until    string
+	limits, bursts []string
+}
+
+func (f *termsFlags) add(c *cobra.Command) {
+	c.Flags().StringVar(&f.plan, "plan", "", `one of the file's plans; "" means none`)
+	c.Flags().StringSliceVar(&f.limits, "limit", nil, "the customer's own limit as POLICY=NUMBER, or POLICY=plan to remove it; may be repeated")
+	c.Flags().StringSliceVar(&f.bursts, "burst", nil, "the burst of such a limit as POLICY=NUMBER (default as the limit)")
+	c.Flags().StringVar(&f.until, "until", "", "when these limits end: the start of a day in usage.timezone, a time, or a duration such as 30d")
+}
+
+func (f *termsFlags) change(cmd *cobra.Command) (change api.CustomerChange, err error) {
+	if cmd.Flags().Changed("plan") {
+		change.Plan = &f.plan
+	}
+	change.Limits = map[string]*api.LimitChange{}
+	setsLimit := false
+	for _, pair := range f.limits {
+		policy, text, _ := strings.Cut(pair, "=")
+		if strings.EqualFold(text, "plan") {
+			change.Limits[policy] = nil
+			continue
+		}
+		n, err := strconv.ParseInt(text, 10, 64)
+		if err != nil || n < 0 {
+			return change, usageError{fmt.Errorf("--limit %q: write POLICY=NUMBER such as monthly=5000, or POLICY=plan to remove it", pair)}
+		}
+		change.Limits[policy] = &api.LimitChange{Limit: &n, Until: f.until}
+		setsLimit = true
+	}
+	for _, pair := range f.bursts {
+		policy, text, _ := strings.Cut(pair, "=")
+		n, err := strconv.ParseInt(text, 10, 64)
+		if err != nil || n < 1 || change.Limits[policy] == nil {
+			return change, usageError{fmt.Errorf("--burst %q: write POLICY=NUMBER, together with --limit for that policy", pair)}
+		}
+		change.Limits[policy].Burst = n
+	}
+	if f.until != "" && !setsLimit {
+		return change, usageError{errors.New("--until ends the customer's own limits, and not its plan: add --limit POLICY=NUMBER")}
+	}
+	return change, nil
+}
+
+// customerName accepts one argument that is not empty.
+var customerName = args(cobra.MatchAll(cobra.ExactArgs(1), func(_ *cobra.Command, a []string) error {
+	if a[0] == "" {
+		return errors.New("the customer's name is empty")
+	}
+	return nil
+}))
+
+func customersCreateCommand() *cobra.Command {
+	var w customerWrite
+	var terms termsFlags
+	c := &cobra.Command{
+		Use: "create NAME", Short: "Create a customer", Args: customerName,
+		Example: "  weir customers create acme --plan free\n  weir customers create ada@example.com --plan gold",
+		RunE: func(cmd *cobra.Command, a []string) error {
+			change, err := terms.change(cmd)
+			if err != nil {
+				return err
+			}
+			creation := api.CustomerCreation{Body: api.NewCustomer{Name: a[0], CustomerChange: change}}
+			reply, err := sendCustomers(cmd.Context(), &w.gw, api.CreateCustomer, creation)
+			return w.print(cmd, reply, err)
+		},
+	}
+	w.add(c)
+	terms.add(c)
+	return c
+}
+
+func customersSetCommand() *cobra.Command {
+	var w customerWrite
+	var terms termsFlags
+	c := &cobra.Command{
+		Use: "set NAME", Short: "Change a customer's plan or own limits", Args: customerName,
+		Long: "Change a customer's plan or own limits. What you leave out stays as it is, and what the customer has spent stays spent.",
+		Example: `  weir customers set acme --plan gold
+  weir customers set acme --limit monthly=5000 --until 2027-02-01
+  weir customers set acme --limit monthly=plan`,
+		RunE: func(cmd *cobra.Command, a []string) error {
+			change, err := terms.change(cmd)
+			if err != nil {
+				return err
+			}
+			if change.Plan == nil && len(change.Limits) == 0 {
+				return usageError{errors.New("nothing to set: add --plan or --limit after the name")}
+			}
+			return w.change(cmd, a[0], change)
+		},
+	}
+	w.add(c)
+	terms.add(c)
+	return c
+}
+
+func suspensionCommand(verb, short string, suspended bool) *cobra.Command {
+	var w customerWrite
+	c := &cobra.Command{
+		Use: verb + " NAME", Short: short, Args: customerName, Example: "  weir customers " + verb + " acme --note 'invoice 2026-11'",
+		RunE: func(cmd *cobra.Command, a []string) error {
+			return w.change(cmd, a[0], api.CustomerChange{Suspended: &suspended})
+		},
+	}
+	w.add(c)
+	return c
+}
+
+func customersDeleteCommand() *cobra.Command {
+	var gw apiFlags
+	c := &cobra.Command{
+		Use: "delete NAME", Aliases: []string{"rm"}, Short: "Delete a customer and revoke its keys", Args: customerName,
+		Long:    "Delete a customer and revoke its keys. Its fee ends, and what it owes stays on the invoices.",
+		Example: "  weir customers delete acme --note 'contract ended'",
+		RunE: func(cmd *cobra.Command, a []string) error {
+			reply, err := sendCustomers(cmd.Context(), &gw, api.DeleteCustomer, api.CustomerPath{Name: a[0]})
+			if err != nil {
+				return err
+			}
+			printNotes(cmd, reply.Value.Warnings)
+			fmt.Fprintf(cmd.OutOrStdout(), "deleted %s; keys revoked: %d\n", oneLine(a[0]), reply.Value.RevokedKeys)
+			return nil
+		},
+	}
+	gw.add(c)
+	gw.addNote(c)
+	return c
+}

@@ -1,0 +1,158 @@
+package api
+
+import (
+	"net/http"
+	"time"
+)
+
+// MaxKeyTable bounds an import, in bytes.
+const MaxKeyTable = 64 << 20
+
+// The endpoints of customers' API keys. Only the response that creates a key holds it.
+var (
+	ListAPIKeys = endpoint[APIKeysQuery, APIKeyPage](Spec{
+		Pattern:      "GET /api/v1/api-keys",
+		Role:         Viewer,
+		ForRegistrar: true,
+		Summary:      "List API keys, by id",
+	})
+
+	GetAPIKey = endpoint[APIKeyPath, APIKey](Spec{
+		Pattern:      "GET /api/v1/api-keys/{key}",
+		Role:         Viewer,
+		ForRegistrar: true,
+		Summary:      "Show the API key with that id",
+	})
+
+	CreateAPIKey = endpoint[APIKeyCreation, IssuedKey](Spec{
+		Pattern:      "POST /api/v1/api-keys",
+		Role:         Admin,
+		ForRegistrar: true,
+		Summary:      "Create an API key, and show it once",
+		Audit:        "create api-key",
+		Statuses:     []int{http.StatusCreated},
+		Headers:      revisionHeaders,
+	})
+
+	RevokeAPIKey = endpoint[APIKeyPath, APIKey](Spec{
+		Pattern:      "POST /api/v1/api-keys/{key}/revoke",
+		Role:         Admin,
+		ForRegistrar: true,
+		Summary:      "Revoke the API key with that id",
+		Audit:        "revoke api-key",
+		Headers:      revisionHeaders,
+	})
+
+	RotateAPIKey = endpoint[APIKeyRotation, IssuedKey](Spec{
+		Pattern:      "POST /api/v1/api-keys/{key}/rotate",
+		Role:         Admin,
+		ForRegistrar: true,
+		Summary:      "Replace the API key with that id; it works on for an overlap",
+		Audit:        "rotate api-key",
+		Statuses:     []int{http.StatusCreated},
+		Headers:      revisionHeaders,
+	})
+
+	ImportAPIKeys = endpoint[APIKeyImport, ImportedKeys](Spec{
+		Pattern:      "POST /api/v1/api-keys/import",
+		Role:         Admin,
+		ForRegistrar: true,
+		Summary:      "Import keys or their SHA-256 hashes from CSV, and create their customers",
+		Audit:        "import api-keys",
+		Headers:      revisionHeaders,
+		MaxBody:      MaxKeyTable,
+		Media:        []string{"text/csv", anyMedia},
+		AtOnce:       2,
+		Slow:         true,
+	})
+)
+
+// The states of an API key.
+const (
+	KeyActive  = "active"
+	KeyExpired = "expired"
+	KeyRevoked = "revoked"
+)
+
+// APIKeysQuery selects keys.
+type APIKeysQuery struct {
+	Customer string `query:"customer" doc:"Only the keys of this customer."`
+	Search   string `query:"search" doc:"A part of the key's id, its name or its customer's, in any letter case."`
+	State    string `query:"state" default:"all" enum:"all,active,expired,revoked"`
+	Paging
+}
+
+// APIKeyPath names a key by its id. Logs leave out a parameter called key, because a caller may send the key itself by mistake.
+type APIKeyPath struct {
+	ID string `path:"key"`
+}
+
+// APIKeyCreation asks for a key.
+type APIKeyCreation struct {
+	Body NewAPIKey `body:"json"`
+}
+
+// NewAPIKey describes a key to create.
+type NewAPIKey struct {
+	Customer string   `json:"customer"`
+	Name     string   `json:"name,omitempty"`
+	Scopes   []string `json:"scopes,omitempty"`
+	Expires  string   `json:"expires,omitempty"` // a date or time in usage.timezone, or a duration such as 90d
+}
+
+// APIKeyRotation asks to replace a key.
+type APIKeyRotation struct {
+	APIKeyPath
+	Body *Rotation `body:"json"`
+}
+
+// Rotation says how long two keys work. Each is a date or time in usage.timezone, or a duration.
+type Rotation struct {
+	Overlap string `json:"overlap,omitempty"` // of the old key; default: 24h; 0 revokes it
+	Expires string `json:"expires,omitempty"` // of the new key, or never; default: it lasts as long as the old one was meant to
+}
+
+// APIKeyImport is a table of keys.
+type APIKeyImport struct {
+	Plan   string `query:"plan" doc:"The plan of new customers whose rows name none."`
+	DryRun bool   `query:"dry_run" doc:"Checks the table, and imports nothing."`
+	Body   []byte `body:"text" doc:"CSV with the columns customer, key or sha256, and optionally plan, name, scopes and expires."`
+}
+
+// APIKey describes a key.
+type APIKey struct {
+	ID         string    `json:"id"`
+	Customer   string    `json:"customer"`
+	Name       string    `json:"name,omitempty"`
+	Scopes     []string  `json:"scopes,omitempty"`
+	State      string    `json:"state"` // active, expired or revoked
+	Created    time.Time `json:"created,omitzero"`
+	Expires    time.Time `json:"expires,omitzero"`
+	Revoked    time.Time `json:"revoked,omitzero"`
+	LastUsed   time.Time `json:"last_used,omitzero"` // at any gateway
+	ReplacedBy string    `json:"replaced_by,omitempty"`
+	Source     string    `json:"source"` // api, import or file
+	Warnings   []string  `json:"warnings,omitempty"`
+}
+
+// APIKeyPage is a part of the list of keys.
+type APIKeyPage struct {
+	Keys     []APIKey `json:"keys"`
+	Next     string   `json:"next,omitempty"` // absent on the last page
+	Warnings []string `json:"warnings,omitempty"`
+}
+
+// IssuedKey is a key that was just made.
+type IssuedKey struct {
+	Key string `json:"key"` // the secret, which no gateway keeps
+	APIKey
+	Replaces *APIKey `json:"replaces,omitempty"`
+}
+
+// ImportedKeys says what an import did, or would do.
+type ImportedKeys struct {
+	Keys      int      `json:"keys"`      // added
+	Customers int      `json:"customers"` // created
+	Known     int      `json:"known"`     // keys that were there already, and stay as they are
+	Warnings  []string `json:"warnings,omitempty"`
+}

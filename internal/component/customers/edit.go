@@ -1,0 +1,295 @@
+package customers
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"weir/config"
+	"weir/control"
+	"weir/internal/api"
+	"weir/internal/customer"
+	"weir/internal/customerstore"
+)
+
+// revokedAtOnce bounds the keys that one commit revokes, so that it fits a record whatever their scopes.
+const revokedAtOnce = 1000
+
+// values are the entries that an edit writes.
+type values = map[string]string
+
+// commit makes an edit of the latest state. The directory has at least that state while edit runs, and the commit afterwards.
+func (r *Registry) commit(c *api.Call, action, detail string, edit func(*control.State, time.Time) (values, error)) error {
+	err := r.from.Config.Annotate(c.Write, action, detail, func(state *control.State) (values, error) {
+		r.follow()
+		return edit(state, time.Now())
+	})
+	r.follow()
+	return err
+}
+
+// invalid returns the 422 for a field of the request.
+func invalid(field string, err error) error {
+	return &api.Problem{
+		Status: http.StatusUnprocessableEntity,
+		Detail: field + ": " + err.Error(),
+		Faults: config.Faults{{Path: field, Message: err.Error()}},
+	}
+}
+
+func noCustomer(name string) error {
+	return fmt.Errorf("%w: there is no customer %s: weir customers list --search TEXT finds one", api.ErrNotFound, api.Quote(name))
+}
+
+func inFile(name string) error {
+	return fmt.Errorf("%w: the customer %q comes from the configuration file: change it there", api.ErrConflict, name)
+}
+
+func (r *Registry) createCustomer(c *api.Call, x api.CustomerCreation) (view api.Customer, err error) {
+	name := x.Body.Name
+	if err := customer.CheckName(name); err != nil {
+		return view, invalid("name", err)
+	}
+	c.Audit("customer", name)
+	err = r.commit(c, "create customer", name, func(state *control.State, now time.Time) (values, error) {
+		stored := customerstore.CustomerIn(state, name)
+		if r.directory.InFile(name) {
+			return nil, inFile(name)
+		}
+		if stored.Exists() {
+			return nil, fmt.Errorf("%w: the customer %q exists already: weir customers set changes it", api.ErrConflict, name)
+		}
+		stored, err := r.changed(stored, x.Body.CustomerChange, now)
+		if err != nil {
+			return nil, err
+		}
+		view = r.customerView(stored.Named(name), now)
+		if stored.Plan() == "" && len(r.conf().Plans) > 0 {
+			view.Warnings = append(view.Warnings, "the customer has no plan, so only the policies' own limits apply and it pays no fee")
+		}
+		if ids := r.workingKeys(state, name, now); len(ids) > 0 {
+			view.Warnings = append(view.Warnings, "keys of a former customer of this name in the file work again: "+some(ids))
+		}
+		return values{customerstore.CustomerPrefix + name: stored.Encode()}, nil
+	})
+	if err == nil {
+		c.Header().Set("Location", api.ListCustomers.Path()+"/"+url.PathEscape(name))
+	}
+	return view, err
+}
+
+func (r *Registry) changeCustomer(c *api.Call, x api.CustomerUpdate) (view api.Customer, err error) {
+	c.Audit("customer", x.Name)
+	action := "change customer"
+	if change := x.Body; change.Suspended != nil && change.Plan == nil && len(change.Limits) == 0 {
+		action = "resume customer"
+		if *change.Suspended {
+			action = "suspend customer"
+		}
+	}
+	err = r.commit(c, action, x.Name, func(state *control.State, now time.Time) (values, error) {
+		stored := customerstore.CustomerIn(state, x.Name)
+		if r.directory.InFile(x.Name) {
+			return nil, inFile(x.Name)
+		}
+		if !stored.Exists() {
+			return nil, noCustomer(x.Name)
+		}
+		stored, err := r.changed(stored, x.Body, now)
+		if err != nil {
+			return nil, err
+		}
+		view = r.customerView(stored.Named(x.Name), now)
+		return values{customerstore.CustomerPrefix + x.Name: stored.Encode()}, nil
+	})
+	return view, err
+}
+
+// changed returns a customer after a change. It creates one that does not exist.
+func (r *Registry) changed(c customerstore.Customer, change api.CustomerChange, now time.Time) (customerstore.Customer, error) {
+	plan := c.Plan()
+	if change.Plan != nil {
+		plan = *change.Plan
+		if err := r.checkPlan(plan); err != nil {
+			return c, invalid("plan", err)
+		}
+	}
+	periods := len(c.History)
+	c = c.WithPlan(plan, now)
+	if len(c.History) > max(periods, customerstore.MaxPeriods) {
+		return c, fmt.Errorf("%w: the customer has changed its plan %d times in two years, which is the limit: check what changes it so often",
+			api.ErrConflict, customerstore.MaxPeriods)
+	}
+	if change.Suspended != nil {
+		c.Suspended = *change.Suspended
+	}
+	replaced := func(l customerstore.Limit) bool {
+		_, given := change.Limits[l.Policy]
+		return given || hasEnded(l.Until, now)
+	}
+	had := c.Limits
+	c.Limits = slices.DeleteFunc(slices.Clone(had), replaced)
+	for _, policy := range slices.Sorted(maps.Keys(change.Limits)) {
+		l, err := r.limitOf(policy, change.Limits[policy], now)
+		isOwn := slices.ContainsFunc(had, func(l customerstore.Limit) bool { return l.Policy == policy })
+		switch {
+		case change.Limits[policy] == nil && (isOwn || err == nil): // it can be removed after its policy was
+		case err != nil:
+			return c, invalid("limits", err)
+		default:
+			c.Limits = append(c.Limits, l)
+		}
+	}
+	slices.SortFunc(c.Limits, func(a, b customerstore.Limit) int { return cmp.Compare(a.Policy, b.Policy) })
+	return c, nil
+}
+
+func hasEnded(until, now time.Time) bool { return !until.IsZero() && !now.Before(until) }
+
+// checkPlan returns an error unless this gateway's file has the plan. "" is no plan.
+func (r *Registry) checkPlan(plan string) error {
+	if plan == "" || hasPlan(r.conf(), plan) {
+		return nil
+	}
+	var names []string
+	for _, p := range r.conf().Plans {
+		names = append(names, p.Name)
+	}
+	return undefined("plan", plan, names, "define it under plans: in the file")
+}
+
+// undefined says that this gateway has nothing of that name, and what it has.
+func undefined(what, name string, known []string, otherwise string) error {
+	const most = 30
+	advice := "there are " + strings.Join(known[:min(len(known), most)], ", ")
+	if len(known) == 0 {
+		advice = otherwise
+	} else if len(known) > most {
+		advice += fmt.Sprintf(" and %d more", len(known)-most)
+	}
+	return fmt.Errorf("this gateway has no %s %s: %s", what, api.Quote(name), advice)
+}
+
+// limitOf validates a customer's own limit. Of a nil change, it checks only the policy.
+func (r *Registry) limitOf(policy string, change *api.LimitChange, now time.Time) (l customerstore.Limit, err error) {
+	policies := r.conf().Policies
+	i := slices.IndexFunc(policies, func(p config.Policy) bool { return p.Name == policy })
+	if i < 0 {
+		var names []string
+		for _, p := range policies {
+			names = append(names, p.Name)
+		}
+		return l, undefined("policy", policy, names, "define one with dimensions: [customer]")
+	}
+	switch {
+	case change == nil:
+		return l, nil
+	case change.Limit == nil:
+		return l, fmt.Errorf(`%s has no limit: write {"limit": 5000}, or null to remove it`, policy)
+	case *change.Limit < 0 || change.Burst < 0:
+		return l, fmt.Errorf("%s: a limit or burst can't be negative", policy)
+	}
+	l = customerstore.Limit{Policy: policy, Limit: *change.Limit, Burst: change.Burst}
+	if l.Until, err = r.parseEnd(change.Until, now); err != nil {
+		return l, fmt.Errorf("%s: until: %w", policy, err)
+	}
+	return l, nil
+}
+
+// parseEnd reads a future time in usage.timezone, or a duration from now. "" and never give the zero time.
+func (r *Registry) parseEnd(text string, now time.Time) (time.Time, error) {
+	if text == "" || strings.EqualFold(text, "never") {
+		return time.Time{}, nil
+	}
+	end, err := config.ParseTime(text, r.zone)
+	if d, ok := parseSpan(text); ok {
+		end = customerstore.Time(customerstore.Unix(now.Add(d)))
+		if d <= 0 {
+			return end, errors.New("the duration must be longer than 0")
+		}
+	} else if err != nil {
+		return end, fmt.Errorf("%s is neither a time nor a duration: write 2027-02-01, 2027-02-01T09:00, 30d or 12h", api.Quote(text))
+	}
+	if !end.After(now) {
+		return end, fmt.Errorf("%s has passed: a date means the start of that day in %s", end.In(r.zone).Format(time.DateTime), r.zone)
+	}
+	if end.UTC().Year() > 9999 { // JSON has no such time
+		return time.Time{}, nil
+	}
+	return end.UTC(), nil
+}
+
+// parseSpan reads a duration such as 90m, or a number of days such as 30d.
+func parseSpan(text string) (time.Duration, bool) {
+	if number, ok := strings.CutSuffix(strings.ToLower(text), "d"); ok {
+		days, err := strconv.ParseUint(number, 10, 16)
+		return time.Duration(days) * 24 * time.Hour, err == nil
+	}
+	d, err := time.ParseDuration(strings.ToLower(text))
+	return d, err == nil
+}
+
+// workingKeys returns the ids of a customer's stored keys that have not ended.
+func (r *Registry) workingKeys(state *control.State, name string, now time.Time) []string {
+	return slices.DeleteFunc(r.directory.KeysOf(name), func(id string) bool {
+		k, ok := customerstore.KeyIn(state, id)
+		return !ok || k.Customer != name || k.EndedBy(now)
+	})
+}
+
+// deleteCustomer revokes the keys first. Very many take several commits, of which the last deletes the customer.
+func (r *Registry) deleteCustomer(c *api.Call, x api.CustomerPath) (done api.DeletedCustomer, err error) {
+	c.Audit("customer", x.Name)
+	done.Name = x.Name
+	var ids []string
+	edit := func(state *control.State, now time.Time) (values, error) {
+		stored := customerstore.CustomerIn(state, x.Name)
+		switch listed := r.directory.InFile(x.Name); {
+		case listed && !stored.Exists():
+			return nil, inFile(x.Name)
+		case !stored.Exists():
+			return nil, noCustomer(x.Name)
+		case listed:
+			done.Warnings = []string{"the file has a customer of this name, which stays and keeps the keys"}
+		default:
+			ids = r.workingKeys(state, x.Name, now)
+		}
+		changed := values{}
+		for _, id := range ids[:min(len(ids), revokedAtOnce)] {
+			k, _ := customerstore.KeyIn(state, id)
+			k.Revoked = now.Unix()
+			changed[customerstore.KeyPrefix+id] = k.Encode()
+		}
+		if len(ids) <= revokedAtOnce {
+			changed[customerstore.CustomerPrefix+x.Name] = stored.Delete(now).Encode()
+		}
+		return changed, nil
+	}
+	for {
+		if err := r.commit(c, "delete customer", x.Name, edit); err != nil {
+			return done, partly(err, done.RevokedKeys, "keys were revoked before that")
+		}
+		done.RevokedKeys += min(len(ids), revokedAtOnce)
+		if len(ids) <= revokedAtOnce {
+			return done, nil
+		}
+	}
+}
+
+// partly returns the error of a write of several commits, which says how far it came.
+func partly(err error, n int, what string) error {
+	if n == 0 {
+		return err
+	}
+	p := api.ProblemOf(err)
+	p.Faults = nil
+	p.Detail = fmt.Sprintf("%v; %d %s: repeat the call to finish", err, n, what)
+	return p
+}

@@ -1,0 +1,89 @@
+package customers
+
+import (
+	"fmt"
+	"strings"
+
+	"weir/control"
+	"weir/events"
+	"weir/internal/customerstore"
+	"weir/internal/event"
+)
+
+const importAction = "import api-keys"
+
+// report emits an event for each customer and key that a commit changes. They name a key's id, and never its hash.
+func (r *Registry) report(c *control.Commit) {
+	emit := func(id, eventType, subject string, data events.Data) {
+		data["action"] = c.Action
+		data["who"] = c.Author
+		data["note"] = c.Note
+		data["revision"] = c.Revision
+		r.from.Emit(event.Event{Type: eventType, Subject: subject, ID: id, Time: c.Time}, data)
+	}
+	switch c.Action {
+	case customerstore.PruneAction:
+		return
+	case importAction:
+		keys := 0
+		for _, ch := range c.Changes {
+			if strings.HasPrefix(ch.Key, customerstore.KeyPrefix) {
+				keys++
+			}
+		}
+		emit(c.ID, event.KeysImported, "import", events.Data{"keys": keys, "customers": len(c.Changes) - keys})
+		return
+	}
+	for i, ch := range c.Changes {
+		if !customerstore.Holds(ch.Key) || customerstore.View(ch.Key, ch.Old) == customerstore.View(ch.Key, ch.New) {
+			continue
+		}
+		describe := keyEvent
+		if strings.HasPrefix(ch.Key, customerstore.CustomerPrefix) {
+			describe = customerEvent
+		}
+		eventType, subject, data := describe(ch)
+		emit(fmt.Sprint(c.ID, "-", i), eventType, subject, data)
+	}
+}
+
+func customerEvent(ch control.Change) (eventType, name string, data events.Data) {
+	name = strings.TrimPrefix(ch.Key, customerstore.CustomerPrefix)
+	was, _ := customerstore.DecodeCustomer(ch.Old) // a damaged entry was no customer
+	now, _ := customerstore.DecodeCustomer(ch.New)
+	data = events.Data{"customer": name, "plan": now.Plan(), "previous_plan": was.Plan(), "suspended": now.Suspended}
+	switch {
+	case !was.Exists():
+		return event.CustomerCreated, name, data
+	case !now.Exists():
+		return event.CustomerDeleted, name, data
+	}
+	return event.CustomerChanged, name, data
+}
+
+func keyEvent(ch control.Change) (eventType, name string, data events.Data) {
+	id := strings.TrimPrefix(ch.Key, customerstore.KeyPrefix)
+	was, _ := customerstore.DecodeKey(id, ch.Old) // an absent or damaged entry is the zero key
+	now, _ := customerstore.DecodeKey(id, ch.New)
+	name = now.Customer
+	eventType = event.KeyChanged
+	switch {
+	case ch.New == "":
+		name = was.Customer
+		if was.Origin != customerstore.FromFile {
+			eventType = event.KeyRevoked
+		}
+	case now.Revoked != 0 && was.Revoked == 0:
+		eventType = event.KeyRevoked
+	case ch.Old == "":
+		eventType = event.KeyCreated
+	}
+	data = events.Data{"customer": name, "key_id": id}
+	if now.Expires != 0 {
+		data["expires"] = customerstore.Time(now.Expires)
+	}
+	if now.ReplacedBy != "" {
+		data["replaced_by"] = now.ReplacedBy
+	}
+	return eventType, name, data
+}

@@ -1,0 +1,198 @@
+package customers
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"weir/control"
+	"weir/internal/api"
+	"weir/internal/customer"
+	"weir/internal/customerstore"
+	"weir/internal/keycsv"
+)
+
+const defaultOverlap = "24h"
+
+// keyID returns the id that a request names. It never quotes anything else, which may be a key.
+func keyID(c *api.Call, p api.APIKeyPath) (string, error) {
+	if !customer.IsID(p.ID) {
+		return "", api.BadRequest("A key's id has 12 hexadecimal digits: GET /api/v1/api-keys lists them.")
+	}
+	id := strings.ToLower(p.ID)
+	c.Audit("key_id", id)
+	return id, nil
+}
+
+func noKey(id string) error {
+	return fmt.Errorf("%w: there is no API key with the id %s: weir api-keys list shows them", api.ErrNotFound, id)
+}
+
+// keyIn returns the key that applies under an id: the store's, or else the file's.
+func (r *Registry) keyIn(state *control.State, id string) (customerstore.Key, bool) {
+	if k, ok := customerstore.KeyIn(state, id); ok {
+		return k, true
+	}
+	listed, ok := r.directory.FileKey(id)
+	return customerstore.Key{
+		Hash:     listed.Hash[:],
+		Customer: listed.Customer,
+		Scopes:   listed.Scopes,
+		Expires:  customerstore.Unix(listed.Expires),
+		Origin:   customerstore.FromFile,
+	}, ok
+}
+
+// issue completes k with a secret whose id is free.
+func (r *Registry) issue(state *control.State, k customerstore.Key, now time.Time) (issued api.IssuedKey, value string) {
+	for {
+		secret := customer.NewSecret()
+		hash := customer.HashOf(secret)
+		if _, taken := r.keyIn(state, hash.ID()); taken {
+			continue
+		}
+		k.Hash = hash[:]
+		k.Created = now.Unix()
+		return api.IssuedKey{Key: secret, APIKey: r.keyView(k, now)}, k.Encode()
+	}
+}
+
+// checkOwner returns an error unless a customer can get keys.
+func (r *Registry) checkOwner(state *control.State, name string) error {
+	if r.directory.InFile(name) || customerstore.CustomerIn(state, name).Exists() {
+		return nil
+	}
+	return fmt.Errorf("%w: there is no customer %s: create it first, with weir customers create", api.ErrNotFound, api.Quote(name))
+}
+
+func (r *Registry) createKey(c *api.Call, x api.APIKeyCreation) (issued api.IssuedKey, err error) {
+	wanted := x.Body
+	if err := customer.CheckName(wanted.Customer); err != nil {
+		return issued, invalid("customer", err)
+	}
+	c.Audit("customer", wanted.Customer)
+	if err := keycsv.CheckName(wanted.Name); err != nil {
+		return issued, invalid("name", err)
+	}
+	if err := customer.CheckScopes(wanted.Scopes); err != nil {
+		return issued, invalid("scopes", err)
+	}
+	expires, err := r.parseEnd(wanted.Expires, time.Now())
+	if err != nil {
+		return issued, invalid("expires", err)
+	}
+	k := customerstore.Key{Customer: wanted.Customer, Name: wanted.Name, Scopes: distinct(wanted.Scopes), Expires: customerstore.Unix(expires)}
+	err = r.commit(c, "create api-key", "for "+k.Customer, func(state *control.State, now time.Time) (values, error) {
+		if err := r.checkOwner(state, k.Customer); err != nil {
+			return nil, err
+		}
+		var value string
+		issued, value = r.issue(state, k, now)
+		return values{customerstore.KeyPrefix + issued.ID: value}, nil
+	})
+	if err != nil {
+		return api.IssuedKey{}, err
+	}
+	c.Audit("key_id", issued.ID)
+	if owner := r.directory.Customer(k.Customer); owner != nil && owner.Suspended {
+		issued.Warnings = []string{"the customer is suspended, so its requests get 403 until it is resumed"}
+	}
+	return issued, nil
+}
+
+func distinct(scopes []string) []string { return slices.Compact(slices.Sorted(slices.Values(scopes))) }
+
+// revokeKey also revokes a key of the file, so that a leak need not wait for a deployment.
+func (r *Registry) revokeKey(c *api.Call, p api.APIKeyPath) (view api.APIKey, err error) {
+	id, err := keyID(c, p)
+	if err != nil {
+		return view, err
+	}
+	err = r.commit(c, "revoke api-key", id, func(state *control.State, now time.Time) (values, error) {
+		k, ok := r.keyIn(state, id)
+		if !ok {
+			return nil, noKey(id)
+		}
+		k.Revoked = cmp.Or(k.Revoked, now.Unix())
+		view = r.keyView(k, now)
+		return values{customerstore.KeyPrefix + id: k.Encode()}, nil
+	})
+	return view, err
+}
+
+func (r *Registry) rotateKey(c *api.Call, x api.APIKeyRotation) (issued api.IssuedKey, err error) {
+	id, err := keyID(c, x.APIKeyPath)
+	if err != nil {
+		return issued, err
+	}
+	how := *cmp.Or(x.Body, new(api.Rotation))
+	err = r.commit(c, "rotate api-key", id, func(state *control.State, now time.Time) (values, error) {
+		old, ok := r.keyIn(state, id)
+		if !ok {
+			return nil, noKey(id)
+		}
+		if err := cmp.Or(checkRotation(old), r.checkOwner(state, old.Customer)); err != nil {
+			return nil, err
+		}
+		next, err := r.successor(old, how.Expires, now)
+		if err != nil {
+			return nil, invalid("expires", err)
+		}
+		if old, err = r.endAfter(old, cmp.Or(how.Overlap, defaultOverlap), now); err != nil {
+			return nil, invalid("overlap", err)
+		}
+		var value string
+		issued, value = r.issue(state, next, now)
+		old.ReplacedBy = issued.ID
+		issued.Replaces = new(r.keyView(old, now))
+		return values{customerstore.KeyPrefix + issued.ID: value, customerstore.KeyPrefix + id: old.Encode()}, nil
+	})
+	if err != nil {
+		return api.IssuedKey{}, err
+	}
+	c.Audit("new_key_id", issued.ID)
+	return issued, nil
+}
+
+func checkRotation(old customerstore.Key) error {
+	switch {
+	case old.ReplacedBy != "":
+		return fmt.Errorf("%w: the key %s was replaced by %s already: rotate that one", api.ErrConflict, old.ID(), old.ReplacedBy)
+	case old.Revoked != 0:
+		return fmt.Errorf("%w: the key %s is revoked: weir api-keys create makes another", api.ErrConflict, old.ID())
+	case old.Origin == customerstore.FromFile:
+		return fmt.Errorf("%w: the key %s comes from the configuration file: add another there, and give this one expires",
+			api.ErrConflict, old.ID())
+	}
+	return nil
+}
+
+// successor describes the key that replaces old. Unless expires says otherwise, it lasts as long as old was meant to.
+func (r *Registry) successor(old customerstore.Key, expires string, now time.Time) (customerstore.Key, error) {
+	end, err := r.parseEnd(expires, now)
+	next := customerstore.Key{Customer: old.Customer, Name: old.Name, Scopes: old.Scopes, Expires: customerstore.Unix(end)}
+	if expires != "" || old.Expires == 0 {
+		return next, err
+	}
+	if old.Expires <= old.Created {
+		return next, errors.New("the key had expired when it was imported: say when the new one expires, or never")
+	}
+	next.Expires = min(now.Unix()+old.Expires-old.Created, customerstore.LastSecond)
+	return next, nil
+}
+
+// endAfter returns a key that works no longer than the overlap.
+func (r *Registry) endAfter(k customerstore.Key, overlap string, now time.Time) (customerstore.Key, error) {
+	if d, ok := parseSpan(overlap); ok && d == 0 {
+		k.Revoked = now.Unix()
+		return k, nil
+	}
+	end, err := r.parseEnd(overlap, now)
+	if seconds := customerstore.Unix(end); k.Expires == 0 || seconds != 0 && seconds < k.Expires {
+		k.Expires = seconds
+	}
+	return k, err
+}

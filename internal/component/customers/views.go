@@ -1,0 +1,294 @@
+package customers
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"iter"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"weir/config"
+	"weir/control"
+	"weir/gateway/policy"
+	"weir/gateway/request"
+	"weir/internal/api"
+	"weir/internal/customer"
+	"weir/internal/customerstore"
+	"weir/internal/mono"
+	"weir/usage/invoice"
+)
+
+const (
+	maxShownKeys = 100
+	billTimeout  = 15 * time.Second
+	syncTimeout  = 500 * time.Millisecond
+)
+
+// latest returns the state for a read, which then sees what was just written at another gateway. If the store is away, that is
+// this gateway's copy. Without even that, an empty list would be wrong.
+func (r *Registry) latest(ctx context.Context) (*control.State, error) {
+	if _, err := r.store.Confirmed(); err == nil && r.from.Store.Shared() {
+		ctx, cancel := context.WithTimeout(ctx, syncTimeout)
+		defer cancel()
+		_, _ = r.store.Sync(ctx)
+	}
+	r.follow()
+	if why := r.lacksState(); why != "" {
+		return nil, fmt.Errorf("%w: %s", api.ErrUnavailable, why)
+	}
+	return r.state(), nil
+}
+
+// local returns a time in usage.timezone, in which operators write them.
+func (r *Registry) local(t time.Time) time.Time {
+	if t.IsZero() || t.Year() >= 9999 { // an offset could lead beyond what JSON holds
+		return t.UTC()
+	}
+	return t.In(r.zone)
+}
+
+func (r *Registry) customerView(c *customer.Customer, now time.Time) api.Customer {
+	view := api.Customer{Name: c.Name, Plan: c.Plan, Suspended: c.Suspended, Source: "api", Limits: map[string]api.CustomerLimit{}}
+	if r.directory.InFile(c.Name) {
+		view.Source = "file"
+	}
+	if n := len(c.History); n > 0 {
+		view.Since = r.local(c.History[n-1].From)
+	}
+	if err := r.checkPlan(c.Plan); err != nil {
+		view.Warnings = append(view.Warnings, err.Error())
+	}
+	for _, l := range c.Limits {
+		if hasEnded(l.Until, now) {
+			continue
+		}
+		view.Limits[l.Policy] = api.CustomerLimit{Limit: l.Limit, Burst: l.Burst, Until: r.local(l.Until)}
+		if _, err := r.limitOf(l.Policy, &api.LimitChange{Limit: &l.Limit, Burst: l.Burst}, now); err != nil {
+			view.Warnings = append(view.Warnings, "an own limit has no effect: "+err.Error())
+		}
+	}
+	return view
+}
+
+func (r *Registry) keyView(k customerstore.Key, now time.Time) api.APIKey {
+	view := api.APIKey{
+		ID:         k.ID(),
+		Customer:   k.Customer,
+		Name:       k.Name,
+		Scopes:     k.Scopes,
+		State:      stateOf(k, now),
+		Created:    r.local(customerstore.Time(k.Created)),
+		Expires:    r.local(customerstore.Time(k.Expires)),
+		Revoked:    r.local(customerstore.Time(k.Revoked)),
+		LastUsed:   r.local(r.directory.LastUse(k.ID())),
+		ReplacedBy: k.ReplacedBy,
+		Source:     cmp.Or(k.Origin, "api"),
+	}
+	if view.State == api.KeyActive && r.directory.Customer(k.Customer) == nil {
+		view.Warnings = []string{"the key is refused, because this gateway has no such customer"}
+	}
+	return view
+}
+
+func stateOf(k customerstore.Key, now time.Time) string {
+	switch {
+	case k.Revoked != 0:
+		return api.KeyRevoked
+	case k.EndedBy(now):
+		return api.KeyExpired
+	}
+	return api.KeyActive
+}
+
+// keyViews describes keys with their last use at any gateway.
+func (r *Registry) keyViews(ctx context.Context, keys []customerstore.Key) (views []api.APIKey, warnings []string) {
+	var ids []string
+	for _, k := range keys {
+		ids = append(ids, k.ID())
+	}
+	warnings = r.uses.refresh(ctx, ids)
+	views = []api.APIKey{}
+	for _, k := range keys {
+		views = append(views, r.keyView(k, time.Now()))
+	}
+	return views, warnings
+}
+
+func contains(text, lowerPart string) bool {
+	return lowerPart == "" || strings.Contains(strings.ToLower(text), lowerPart)
+}
+
+func (r *Registry) listCustomers(c *api.Call, q api.CustomersQuery) (page api.CustomerPage, err error) {
+	if _, err := r.latest(c.Context()); err != nil {
+		return page, err
+	}
+	search := strings.ToLower(q.Search)
+	var found []*customer.Customer
+	for one := range r.directory.Billable() {
+		otherPlan := q.Plan != "" && one.Plan != q.Plan
+		if one.Deleted || otherPlan || q.Suspended && !one.Suspended || !contains(one.Name, search) {
+			continue
+		}
+		page.Total++
+		if one.Name > q.After {
+			found = append(found, one)
+		}
+	}
+	slices.SortFunc(found, func(a, b *customer.Customer) int { return strings.Compare(a.Name, b.Name) })
+	if len(found) > q.Size() {
+		found = found[:q.Size()]
+		page.Next = found[len(found)-1].Name
+	}
+	page.Customers = []api.Customer{}
+	for _, one := range found {
+		page.Customers = append(page.Customers, r.customerView(one, time.Now()))
+	}
+	return page, nil
+}
+
+// allIDs yields the ids of the store's keys and the file's, in order and each once.
+func (r *Registry) allIDs(state *control.State) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		listed := r.directory.FileKeys()
+		for e := range state.Entries(customerstore.KeyPrefix) {
+			id := strings.TrimPrefix(e.Key, customerstore.KeyPrefix)
+			for ; len(listed) > 0 && listed[0] <= id; listed = listed[1:] {
+				if listed[0] != id && !yield(listed[0]) {
+					return
+				}
+			}
+			if !yield(id) {
+				return
+			}
+		}
+		slices.Values(listed)(yield)
+	}
+}
+
+func (r *Registry) listKeys(c *api.Call, q api.APIKeysQuery) (page api.APIKeyPage, err error) {
+	state, err := r.latest(c.Context())
+	if err != nil {
+		return page, err
+	}
+	ids := r.allIDs(state)
+	if q.Customer != "" {
+		own := r.directory.KeysOf(q.Customer)
+		if len(own) == 0 && r.directory.Customer(q.Customer) == nil {
+			return page, noCustomer(q.Customer)
+		}
+		ids = slices.Values(own)
+	}
+	search := strings.ToLower(q.Search)
+	now := time.Now()
+	var keys []customerstore.Key
+	for id := range ids {
+		if id <= q.After {
+			continue
+		}
+		k, ok := r.keyIn(state, id)
+		matches := contains(id, search) || contains(k.Customer, search) || contains(k.Name, search)
+		if !ok || !matches || q.State != "all" && q.State != stateOf(k, now) {
+			continue
+		}
+		if len(keys) == q.Size() {
+			page.Next = keys[len(keys)-1].ID()
+			break
+		}
+		keys = append(keys, k)
+	}
+	page.Keys, page.Warnings = r.keyViews(c.Context(), keys)
+	return page, nil
+}
+
+func (r *Registry) showKey(c *api.Call, p api.APIKeyPath) (view api.APIKey, err error) {
+	id, err := keyID(c, p)
+	if err != nil {
+		return view, err
+	}
+	state, err := r.latest(c.Context())
+	if err != nil {
+		return view, err
+	}
+	k, ok := r.keyIn(state, id)
+	if !ok {
+		return view, noKey(id)
+	}
+	views, warnings := r.keyViews(c.Context(), []customerstore.Key{k})
+	view = views[0]
+	view.Warnings = append(view.Warnings, warnings...)
+	return view, nil
+}
+
+func (r *Registry) showCustomer(c *api.Call, p api.CustomerPath) (view api.CustomerDetails, err error) {
+	state, err := r.latest(c.Context())
+	if err != nil {
+		return view, err
+	}
+	found := r.directory.Customer(p.Name)
+	if found == nil {
+		return view, noCustomer(p.Name)
+	}
+	now := time.Now()
+	view.Customer = r.customerView(found, now)
+	view.History = []api.PlanPeriod{}
+	for _, period := range found.History {
+		view.History = append(view.History, api.PlanPeriod{From: r.local(period.From), Plan: period.Plan})
+	}
+
+	var working, ended []customerstore.Key
+	for _, id := range r.directory.KeysOf(p.Name) {
+		if k, ok := r.keyIn(state, id); ok && k.EndedBy(now) {
+			ended = append(ended, k)
+		} else if ok {
+			working = append(working, k)
+		}
+	}
+	keys := slices.Concat(working, ended)
+	var warnings []string
+	view.KeyCount = len(keys)
+	view.Keys, warnings = r.keyViews(c.Context(), keys[:min(len(keys), maxShownKeys)])
+	view.Warnings = append(view.Warnings, warnings...)
+	view.Left = r.left(found)
+	view.Bill = r.bill(c.Context(), p.Name, now)
+	return view, nil
+}
+
+// left returns what a customer has left at each policy that has one count for it.
+func (r *Registry) left(c *customer.Customer) []policy.Left {
+	snap := r.from.Gateway.Snapshot()
+	byCustomer := map[string]bool{}
+	if slices.Contains(snap.Conf.CallerDimensions(), "customer") {
+		for _, p := range snap.Conf.Policies {
+			byCustomer[p.Name] = countsByCustomer(&p)
+		}
+	}
+	req := request.Blank(snap.Rules, "GET", mono.Now())
+	req.Caller = request.Caller{Name: c.Name, Customer: c, Plan: c.Plan}
+	return slices.DeleteFunc(snap.Policies.Left(req), func(l policy.Left) bool { return !byCustomer[l.Policy] })
+}
+
+func countsByCustomer(p *config.Policy) bool {
+	isOther := func(name string) bool { return name != "customer" && name != "plan" }
+	return slices.Contains(p.Dimensions, "customer") && !slices.ContainsFunc(p.Dimensions, isOther)
+}
+
+func (r *Registry) bill(ctx context.Context, name string, now time.Time) api.CustomerBill {
+	bill := api.CustomerBill{Month: now.In(r.zone).Format("2006-01"), Invoices: []invoice.Invoice{}}
+	if !slices.Contains(r.conf().Usage.By, "customer") {
+		bill.Error = "usage is not counted by customer: write usage: {by: [customer]}"
+		return bill
+	}
+	ctx, cancel := context.WithTimeout(ctx, billTimeout)
+	defer cancel()
+	statement, err := r.from.Invoices(ctx, url.Values{"month": {bill.Month}, "where.customer": {name}})
+	if err != nil {
+		bill.Error = err.Error()
+		return bill
+	}
+	bill.Invoices = append(bill.Invoices, statement.Invoices...)
+	bill.Complete = statement.Complete
+	return bill
+}

@@ -23,20 +23,28 @@ func (k *checker) checkBilling() {
 			k.fault(fmt.Sprintf("routes[%d].usage", i), "the route needs books that tell callers apart: enable usage, and name a dimension in usage.by")
 		}
 	}
-	prices := k.c.Prices
-	k.checkNames("prices", len(prices), func(i int) string { return prices[i].Name })
+	k.checkPrices("prices", k.c.Prices)
+	k.checkPlanPrices()
+	for key, text := range map[string]string{"seller": k.c.Invoices.Seller, "footer": k.c.Invoices.Footer} {
+		if len(text) > maxInvoiceText {
+			k.fault("invoices."+key, "is longer than %d bytes: shorten it", maxInvoiceText)
+		}
+	}
+}
+
+// checkPrices checks the prices of one list.
+func (k *checker) checkPrices(list string, prices []Price) {
+	k.checkNames(list, len(prices), func(i int) string { return prices[i].Name })
 	earlier := map[priceScope]map[string][]int{} // by their condition
 	for i, p := range prices {
-		path := fmt.Sprintf("prices[%d]", i)
+		path := fmt.Sprintf("%s[%d]", list, i)
 		k.checkPayerCondition(path+".when", p.When)
 		k.checkTiers(path, p.Price, p.Tiers)
 		k.checkPriceOverrides(path, p.Overrides)
 		if p.Price == "" && len(p.Tiers) == 0 && !k.faultyBelow(path) {
 			k.fault(path, "has no amount: write price: 0.002, or tiers")
 		}
-		if !currencyForm.MatchString(p.Currency) {
-			k.fault(path+".currency", "%s is not a currency code: write three capital letters, such as EUR", quote(p.Currency))
-		}
+		k.checkCurrency(path+".currency", p.Currency)
 		k.checkPricedNames(path, &p)
 		scope := priceScope{p.Policy, fmt.Sprint(p.Routes, p.FormerRoutes)}
 		allRoutes := priceScope{p.Policy, "[] []"}
@@ -55,10 +63,17 @@ func (k *checker) checkBilling() {
 			earlier[scope][p.When] = append(earlier[scope][p.When], i)
 		}
 	}
-	for key, text := range map[string]string{"seller": k.c.Invoices.Seller, "footer": k.c.Invoices.Footer} {
-		if len(text) > maxInvoiceText {
-			k.fault("invoices."+key, "is longer than %d bytes: shorten it", maxInvoiceText)
-		}
+}
+
+func (k *checker) checkCurrency(path, code string) {
+	if !currencyForm.MatchString(code) {
+		k.fault(path, "%s is not a currency code: write three capital letters, such as EUR", quote(code))
+	}
+}
+
+func (k *checker) checkAmount(path, text string) {
+	if text != "" && !decimalForm.MatchString(text) {
+		k.fault(path, "%s is not a price: write a plain decimal such as 0.002, with at most 18 digits on each side", quote(text))
 	}
 }
 
@@ -117,6 +132,8 @@ func (k *checker) checkPayerCondition(path, when string) {
 		switch name := k.known.dimensions.list[i]; {
 		case name == "route":
 			k.fault(path, "the condition chooses payers: list routes under the price's routes")
+		case k.c.BillsPlans() && name != customerDimension:
+			k.fault(path, "with plans, invoices are by customer, so a condition can't use %s: put the price under a plan", name)
 		case !slices.Contains(k.c.Usage.By, name):
 			k.fault(path, "the books don't keep %s: add it to usage.by", name)
 		case slices.Contains(k.c.HashedPayers(), name):
@@ -128,19 +145,14 @@ func (k *checker) checkPayerCondition(path, when string) {
 }
 
 func (k *checker) checkTiers(path, price string, tiers []Tier) {
-	decimal := func(path, text string) {
-		if text != "" && !decimalForm.MatchString(text) {
-			k.fault(path+".price", "%s is not a price: write a plain decimal such as 0.002, with at most 18 digits on each side", quote(text))
-		}
-	}
-	decimal(path, price)
+	k.checkAmount(path+".price", price)
 	if price != "" && len(tiers) > 0 {
 		k.fault(path+".tiers", "price and tiers exclude each other: keep one")
 	}
 	var below int64
 	for i, t := range tiers {
 		path := fmt.Sprintf("%s.tiers[%d]", path, i)
-		decimal(path, t.Price)
+		k.checkAmount(path+".price", t.Price)
 		if last := i == len(tiers)-1; last && t.UpTo != 0 {
 			k.fault(path+".up_to", "usage beyond the last tier would have no price: remove up_to, or add a tier without it")
 		} else if !last && t.UpTo <= below {

@@ -93,6 +93,7 @@ func check(c *Config, root *yaml.Node, faults *faultList) {
 	k.known.routes = namesOf(c.Routes, func(r *Route) string { return r.Name })
 	k.readOTelEnvironment()
 	k.findFiles()
+	k.defaultPayer()
 	k.checkDimensions()
 	k.checkJWT()
 	k.checkAuth()

@@ -21,6 +21,8 @@ type Price struct {
 	Per            int64           `yaml:"per" json:"per,omitempty" default:"1" min:"1" doc:"the quantity that prices are quoted for; a part of it costs its share"`
 	Tiers          []Tier          `yaml:"tiers" json:"tiers,omitempty" doc:"graduated prices, instead of price"`
 	Overrides      []PriceOverride `yaml:"overrides" json:"overrides,omitempty" doc:"other terms for some payers or times. The first match that sets included decides it, and likewise the price or tiers"`
+
+	Plan string `json:"plan,omitempty"` // set by [Config.AllPrices]
 }
 
 // Tier is the price of a part of a month's quantity.
@@ -43,6 +45,16 @@ type PriceOverride struct {
 type Fee struct {
 	Amount   string `yaml:"amount" json:"amount" required:"true" doc:"a decimal such as 49 or 9.90"`
 	Currency string `yaml:"currency" json:"currency" required:"true" doc:"ISO 4217 code, such as EUR"`
+
+	Overrides []FeeOverride `yaml:"overrides" json:"overrides,omitempty" doc:"another amount for some customers or days; the first match wins"`
+}
+
+// FeeOverride replaces the amount of a fee.
+type FeeOverride struct {
+	When   string `yaml:"when" json:"when,omitempty" doc:"for whom: CEL over customer; default every customer of the plan"`
+	From   string `yaml:"from" json:"from,omitempty" doc:"its first day, in usage.timezone, such as 2027-02-01"`
+	Until  string `yaml:"until" json:"until,omitempty" doc:"the first day without it"`
+	Amount string `yaml:"amount" json:"amount" required:"true" doc:"instead of the fee's"`
 }
 
 // Invoices is the text around the amounts of an invoice in HTML.

@@ -11,7 +11,7 @@ import (
 // Usage says who pays for requests, and where the books are kept.
 type Usage struct {
 	Enabled  bool      `yaml:"enabled" default:"true" doc:"false stops counting; the books stay readable"`
-	By       []string  `yaml:"by" doc:"dimensions that say who pays, such as [tenant]; default: count by route and policy only"`
+	By       []string  `yaml:"by" doc:"dimensions that say who pays, such as [tenant]; default: [customer] with plans, otherwise only route and policy are counted"`
 	Units    string    `yaml:"units" doc:"the policy whose cost is a request's units; default: the highest cost among its policies, or 1"`
 	Timezone string    `yaml:"timezone" restart:"true" default:"UTC" doc:"time zone of the books' hours, days and months, such as Europe/Berlin. Needs a restart"`
 	Postgres Secret    `yaml:"postgres" doc:"connection string of the database for the books: ${VAR} or file:/path; default: a file in data_dir. Another host, database or user needs a restart"`

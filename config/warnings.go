@@ -119,8 +119,12 @@ func (c *Config) warnOfSecrets(warn func(path, format string, args ...any)) {
 
 // warnOfBilling finds credentials that the books would keep, and prices that may never apply.
 func (c *Config) warnOfBilling(warn func(path, format string, args ...any)) {
-	if c.Cluster.Enabled && len(c.Prices) > 0 && c.Usage.Postgres == "" {
-		warn("prices", "each gateway keeps its usage in its own data_dir, so invoices lack that of a gateway that is gone: set usage.postgres")
+	if c.Cluster.Enabled && len(c.AllPrices()) > 0 && c.Usage.Postgres == "" {
+		path := "prices"
+		if len(c.Prices) == 0 {
+			path = "plans"
+		}
+		warn(path, "each gateway keeps its usage in its own data_dir, so invoices lack that of a gateway that is gone: set usage.postgres")
 	}
 	for i, name := range c.Usage.By {
 		if c.Usage.Enabled && c.Secrets().Dimension(name) && !slices.Contains(c.HashedPayers(), name) {
@@ -128,11 +132,18 @@ func (c *Config) warnOfBilling(warn func(path, format string, args ...any)) {
 		}
 	}
 	policies := namesOf(c.Policies, func(p *Policy) string { return p.Name })
-	for i, price := range c.Prices { // not a fault: the policy may be in the control store, or only in old books
-		if price.Policy != "" && !policies.has(price.Policy) {
-			warn(fmt.Sprintf("prices[%d].policy", i), "the file has no policy %s, so this price may bill nothing: check the name", quote(price.Policy))
+	warnOfPolicies := func(list string, prices []Price) {
+		for i, price := range prices { // not a fault: the policy may be in the control store, or only in old books
+			if price.Policy != "" && !policies.has(price.Policy) {
+				warn(fmt.Sprintf("%s[%d].policy", list, i), "the file has no policy %s, so this price may bill nothing: check the name", quote(price.Policy))
+			}
 		}
 	}
+	warnOfPolicies("prices", c.Prices)
+	for i := range c.Plans {
+		warnOfPolicies(fmt.Sprintf("plans[%d].prices", i), c.Plans[i].Prices)
+	}
+	c.warnOfUnbilledFees(warn)
 	for i, text := range c.PolicyBillingWarnings() {
 		if !c.Policies[i].api {
 			warn(fmt.Sprintf("policies[%d]", i), "%s", text)

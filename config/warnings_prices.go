@@ -11,8 +11,7 @@ func (c *Config) PolicyBillingWarnings() iter.Seq2[int, string] {
 		billsUnits := false // some price bills the units of the totals
 		priced := map[string]bool{}
 		former := map[string]bool{}
-		for i := range c.Prices {
-			p := &c.Prices[i]
+		for _, p := range c.AllPrices() {
 			priced[p.Policy] = true
 			billsUnits = billsUnits || p.Measure == "units" && p.Policy == "" && len(p.FormerPolicies) == 0
 			for _, name := range p.FormerPolicies {

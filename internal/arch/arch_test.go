@@ -106,12 +106,13 @@ var floors = map[string][]string{
 
 	"telemetry/influx": {"internal/...", "telemetry"},
 
-	"usage/books":      {"usage"},
-	"usage/filebooks":  {"usage", "usage/books", "store"},
-	"usage/pgbooks":    {"usage", "usage/books", "internal/postgres"},
-	"usage/report":     {"internal/statefile", "internal/rpc", "store", "config", "telemetry", "usage", "usage/books"},
-	"internal/billing": {"internal/system", "internal/backoff", "internal/expr", "internal/rpc", "internal/statefile", "cluster", "config", "usage", "usage/books", "usage/invoice", "usage/report"},
-	"usage/invoice":    {"internal/expr", "config", "usage", "usage/report"},
+	"usage/books":           {"usage"},
+	"usage/filebooks":       {"usage", "usage/books", "store"},
+	"usage/pgbooks":         {"usage", "usage/books", "internal/postgres"},
+	"usage/report":          {"internal/statefile", "internal/rpc", "store", "config", "telemetry", "usage", "usage/books"},
+	"internal/subscription": {"internal/customer"},
+	"internal/billing":      {"internal/customer", "internal/subscription", "internal/system", "internal/backoff", "internal/expr", "internal/rpc", "internal/statefile", "cluster", "config", "usage", "usage/books", "usage/invoice", "usage/report"},
+	"usage/invoice":         {"internal/customer", "internal/subscription", "internal/expr", "config", "usage", "usage/report"},
 
 	"usage":          {"internal/..."},
 	"usage/journal":  {"internal/..."},

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"weir/config"
+	"weir/internal/customer"
 	"weir/internal/rpc"
 	"weir/usage"
 	"weir/usage/invoice"
@@ -48,13 +49,14 @@ type Database interface {
 
 // Options connect a Biller to its gateway.
 type Options struct {
-	Gateway  string
-	DataDir  string   // empty: none
-	Database Database // nil: none
-	Peers    Peers
-	Config   func() *config.Config // the active one, with the policies from the API
-	Schema   func() report.Schema
-	Survey   func(context.Context) (Usage, error)
+	Gateway   string
+	DataDir   string   // empty: none
+	Database  Database // nil: none
+	Peers     Peers
+	Config    func() *config.Config // the active one, with the policies from the API
+	Schema    func() report.Schema
+	Customers *customer.Directory
+	Survey    func(context.Context) (Usage, error)
 }
 
 // Biller serves a gateway's invoices. It is safe for concurrent use.
@@ -103,7 +105,7 @@ func monthAfter(month string, n int) string {
 
 // Invoices answers GET /api/v1/invoice: with the stored invoices of a closed month, or with a draft.
 func (b *Biller) Invoices(ctx context.Context, params url.Values) (*invoice.Statement, error) {
-	q, err := invoice.Parse(b.Schema(), params, time.Now())
+	q, err := invoice.Parse(b.schema(), params, time.Now())
 	if err != nil {
 		return nil, err
 	}
@@ -149,6 +151,7 @@ const (
 	kindRepriced = "repriced"
 	kindRenamed  = "renamed"
 	kindUnits    = "units"
+	kindPlan     = "plan"
 	kindLate     = "late"
 	kindShort    = "short"
 	kindClosing  = "closing"

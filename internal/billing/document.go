@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"time"
 
+	"weir/internal/subscription"
 	"weir/usage"
 	"weir/usage/invoice"
 )
@@ -82,6 +83,8 @@ type header struct {
 	// Seen has the totals of each month whose usage was all billed by now. While they stay the same, nothing is late.
 	Seen map[string]usage.Counts `json:"seen"`
 	Late []string                `json:"late,omitempty"` // the earlier months that have lines here
+
+	Subscriptions *subscription.List `json:"subscriptions,omitempty"` // nil: no plan cost anything
 }
 
 // encode returns a document. A line without routes has those of the line before it.
@@ -99,7 +102,7 @@ func encode(ctx context.Context, first any, invoices []invoice.Invoice) ([]byte,
 		}
 		in.Lines = slices.Clone(in.Lines)
 		for i, l := range in.Lines {
-			if slices.Equal(l.Routes, routes) {
+			if routes != nil && slices.Equal(l.Routes, routes) {
 				short := *l
 				short.Routes = nil
 				in.Lines[i] = &short

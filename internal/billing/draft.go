@@ -23,7 +23,7 @@ type draft struct {
 func (b *Biller) draft(ctx context.Context, c *catalog, q usage.Query, closing bool) (*draft, error) {
 	month := q.From.Format(monthLayout)
 	conf := b.Config()
-	schema := b.Schema()
+	schema := b.schema()
 	current, err := b.versionOf(conf)
 	if err != nil {
 		return nil, err
@@ -50,7 +50,8 @@ func (b *Biller) draft(ctx context.Context, c *catalog, q usage.Query, closing b
 			return nil, err
 		}
 	}
-	d.Statement, err = invoice.Make(ctx, view, conf.Prices, schema, q, time.Now())
+	d.header.Subscriptions = b.subscriptions(conf, q)
+	d.Statement, err = invoice.MakeWithPlans(ctx, view, conf.AllPrices(), d.header.Subscriptions, schema, q, time.Now())
 	if err != nil {
 		return nil, err
 	}
@@ -58,12 +59,12 @@ func (b *Biller) draft(ctx context.Context, c *catalog, q usage.Query, closing b
 	d.Seller = conf.Invoices.Seller
 	d.Footer = conf.Invoices.Footer
 
-	findings := c.findings(month)
+	findings := slices.Concat(c.findings(month), b.planFindings(conf, d.header.Subscriptions))
 	late, err := b.addLate(ctx, c, view, d, q, closing)
 	if err != nil {
 		return nil, err
 	}
-	edits, err := b.review(ctx, c, view, current, q)
+	edits, err := b.review(ctx, c, view, current, d.header.Subscriptions, q)
 	if err != nil {
 		return nil, err
 	}

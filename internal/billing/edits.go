@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"weir/config"
+	"weir/internal/subscription"
 	"weir/usage"
 	"weir/usage/books"
 	"weir/usage/invoice"
@@ -20,7 +21,7 @@ import (
 const maxCompared = 5
 
 // review says what edits of the configuration did to an open month.
-func (b *Biller) review(ctx context.Context, c *catalog, view Usage, current *version, q usage.Query) ([]finding, error) {
+func (b *Biller) review(ctx context.Context, c *catalog, view Usage, current *version, customers *subscription.List, q usage.Query) ([]finding, error) {
 	history, findings := c.history(ctx, current, q.From)
 	lost, err := lostPrices(ctx, func() (Usage, error) { return view, nil }, history, current.conf, q)
 	if err != nil {
@@ -30,9 +31,9 @@ func (b *Biller) review(ctx context.Context, c *catalog, view Usage, current *ve
 	if err != nil {
 		return nil, err
 	}
-	findings = slices.Concat(findings, lost, unknown, unitChanges(history, q))
+	findings = slices.Concat(findings, lost, unknown, unitChanges(history, q), b.forgottenPlans(history, q))
 	for _, e := range priceEdits(history, q) {
-		f, err := b.effectOf(ctx, view, e, q)
+		f, err := b.effectOf(ctx, view, e, customers, q)
 		if err != nil {
 			return nil, err
 		}
@@ -120,17 +121,17 @@ func asOf(prices []config.Price, t time.Time) (earlier []config.Price) {
 }
 
 // effectOf prices the usage from before an edit with and without it.
-func (b *Biller) effectOf(ctx context.Context, view Usage, e edit, q usage.Query) ([]finding, error) {
-	schema := forStoredPrices(b.Schema())
+func (b *Biller) effectOf(ctx context.Context, view Usage, e edit, customers *subscription.List, q usage.Query) ([]finding, error) {
+	schema := forStoredPrices(b.schema())
 	usedBefore := usage.Query{From: q.From, To: e.until, Where: q.Where}
-	before, err := invoice.Make(ctx, view, e.before, schema, usedBefore, time.Now())
+	before, err := invoice.MakeWithPlans(ctx, view, e.before, customers, schema, usedBefore, time.Now())
 	if errors.As(err, new(report.Invalid)) { // its hours are folded
 		usedBefore.To = time.Unix(books.DayOf(e.until.Add(-time.Second), schema.Zone).End, 0)
-		before, err = invoice.Make(ctx, view, e.before, schema, usedBefore, time.Now())
+		before, err = invoice.MakeWithPlans(ctx, view, e.before, customers, schema, usedBefore, time.Now())
 	}
 	var after *invoice.Statement
 	if err == nil {
-		after, err = invoice.Make(ctx, view, e.after, schema, usedBefore, time.Now())
+		after, err = invoice.MakeWithPlans(ctx, view, e.after, customers, schema, usedBefore, time.Now())
 	}
 	if err != nil {
 		return []finding{notice(kindRepriced, "%s may have repriced the month: %v", e.what, err)}, ctx.Err()

@@ -16,6 +16,7 @@ import (
 
 	"weir/cluster"
 	"weir/config"
+	"weir/internal/customer"
 	"weir/usage"
 	"weir/usage/books"
 	"weir/usage/invoice"
@@ -25,17 +26,21 @@ import (
 // fleet is gateways in memory with one usage store. In a synctest bubble its time begins with January 2000.
 type fleet struct {
 	*testing.T
-	mu       sync.Mutex
-	gateways map[string]*gateway
-	sums     []usage.Sum // Start is when they were used
-	gaps     []report.Gap
-	accepted []report.Gap
-	index    books.Index // decides which queries are refused
-	hashed   []string
-	key      string
+	mu        sync.Mutex
+	gateways  map[string]*gateway
+	sums      []usage.Sum // Start is when they were used
+	gaps      []report.Gap
+	accepted  []report.Gap
+	index     books.Index // decides which queries are refused
+	hashed    []string
+	key       string
+	by        string // the payers' dimension
+	customers customer.Directory
 }
 
-func newFleet(t *testing.T) *fleet { return &fleet{T: t, gateways: map[string]*gateway{}} }
+func newFleet(t *testing.T) *fleet {
+	return &fleet{T: t, gateways: map[string]*gateway{}, by: "tenant"}
+}
 
 type gateway struct {
 	*Biller
@@ -54,12 +59,13 @@ func (f *fleet) start(name, dataDir, conf string) *gateway {
 	g := &gateway{fleet: f, handlers: map[string]func(context.Context, []byte) ([]byte, error){}}
 	g.load(conf)
 	g.Biller = New(Options{
-		Gateway: name,
-		DataDir: dataDir,
-		Peers:   g,
-		Config:  g.conf.Load,
+		Gateway:   name,
+		DataDir:   dataDir,
+		Peers:     g,
+		Customers: &f.customers,
+		Config:    g.conf.Load,
 		Schema: func() report.Schema {
-			return report.Schema{Zone: time.UTC, By: []string{"tenant"}, Stored: usage.NewScheme(nil, f.hashed, f.key).Stored}
+			return report.Schema{Zone: time.UTC, By: []string{f.by}, Stored: usage.NewScheme(nil, f.hashed, f.key).Stored}
 		},
 		Survey: func(context.Context) (Usage, error) { return f, nil },
 	})
@@ -72,7 +78,10 @@ func (f *fleet) start(name, dataDir, conf string) *gateway {
 
 func (g *gateway) load(text string) {
 	g.fleet.Helper()
-	const head = "listeners: [{name: w, address: ':8000'}]\ndimensions: [{name: tenant, from: 'header:t'}]\nusage: {by: [tenant]}\n"
+	head := "listeners: [{name: w, address: ':8000'}]\n"
+	if g.fleet.by == "tenant" {
+		head += "dimensions: [{name: tenant, from: 'header:t'}]\nusage: {by: [tenant]}\n"
+	}
 	conf, err := config.Parse("test", []byte(head+text), func(string) (string, bool) { return "", false })
 	if err != nil {
 		g.fleet.Fatal(err)
@@ -119,7 +128,7 @@ func (f *fleet) use(day, tenant, route string, n int64, policies ...string) {
 		at = time.Now()
 	}
 	for _, policy := range append(policies, "") {
-		key := usage.Key{Payer: usage.Payer("tenant=" + tenant), Route: route, Policy: policy}
+		key := usage.Key{Payer: usage.Payer(f.by + "=" + tenant), Route: route, Policy: policy}
 		f.sums = append(f.sums, usage.Sum{Key: key, Start: at, Counts: usage.Counts{Requests: n, Units: n}})
 	}
 }
@@ -130,9 +139,9 @@ func (f *fleet) Scan(ctx context.Context, q usage.Query, visit func(usage.Sum)) 
 	}
 	for _, s := range f.sums {
 		byPolicy := slices.Contains(q.By, usage.ByPolicy)
-		tenant, filters := q.Where["tenant"]
+		tenant, filters := q.Where[f.by]
 		switch {
-		case s.Start.Before(q.From), !s.Start.Before(q.To), filters && s.Payer.Get("tenant") != tenant:
+		case s.Start.Before(q.From), !s.Start.Before(q.To), filters && s.Payer.Get(f.by) != tenant:
 		case byPolicy && s.Policy == "", !byPolicy && s.Policy != q.Where[usage.ByPolicy]:
 		default:
 			if !slices.Contains(q.By, usage.ByDay) {
@@ -165,7 +174,7 @@ func brief(s *invoice.Statement, err error) string {
 	}
 	var words []string
 	for _, in := range s.Invoices {
-		words = append(words, strings.TrimSpace(in.Number+" "+in.Payer["tenant"]+"="+in.Total))
+		words = append(words, strings.TrimSpace(in.Number+" "+in.Payer["tenant"]+in.Payer["customer"]+"="+in.Total))
 		for _, l := range in.Lines {
 			if l.Late != "" {
 				words = append(words, fmt.Sprintf("(%s: %d at %s)", l.Late, l.Quantity, l.Price))

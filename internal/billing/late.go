@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"weir/config"
 	"weir/usage"
 	"weir/usage/invoice"
 	"weir/usage/report"
@@ -154,7 +155,7 @@ func (s *lateSearch) search(ctx context.Context, month string) error {
 	if err != nil {
 		return err
 	}
-	if seen, ok := latest.Seen[month]; ok && seen == total {
+	if seen, ok := latest.Seen[month]; ok && seen == total && !h.mayGainFees() {
 		s.draft.header.Seen[month] = total
 		return nil
 	}
@@ -254,7 +255,8 @@ func (s *lateSearch) subtractBilled(ctx context.Context, open balance, month str
 	return nil
 }
 
-// settle turns a balance into late lines. Where a payer has no more at a price than was billed, nothing is given back.
+// settle turns a balance into late lines. Where a payer has no more at a price than was billed, nothing is given back,
+// unless a change of plan is the reason.
 // It describes what the store lacks of the billed quantities.
 func (s *lateSearch) settle(open balance, month string, h *header) (short []string) {
 	net := map[meterKey]int64{}
@@ -264,7 +266,8 @@ func (s *lateSearch) settle(open balance, month string, h *header) (short []stri
 	var late, moved int
 	for _, key := range slices.SortedFunc(maps.Keys(open), compareLines) {
 		l := open[key]
-		if net[key.meterKey] <= 0 {
+		changedPlan := l.Plan != "" && (l.Measure == config.FeeMeasure || net[key.meterKey] == 0)
+		if net[key.meterKey] <= 0 && !changedPlan {
 			if l.Quantity < 0 {
 				short = append(short, fmt.Sprintf("%q lacks %d %s at %s", key.payer, -l.Quantity, l.Measure, key.name))
 			}
@@ -275,7 +278,7 @@ func (s *lateSearch) settle(open balance, month string, h *header) (short []stri
 		l.To = h.Statement.To
 		s.lines[key.invoiceKey] = append(s.lines[key.invoiceKey], l)
 		late++
-		if l.Quantity < 0 {
+		if l.Quantity < 0 && l.Measure != config.FeeMeasure {
 			moved++
 		}
 	}

@@ -34,6 +34,9 @@ func (b *Biller) Run(ctx context.Context) {
 			for _, e := range c.prices {
 				documents = append(documents, e.name)
 			}
+			if b.Customers.Incomplete() {
+				documents = append(documents, "no customers") // look again when they have come
+			}
 			if edited || !slices.Equal(inspected, documents) || !time.Now().Before(inspectAt) {
 				inspected = documents
 				inspectAt = time.Time{}
@@ -62,12 +65,12 @@ func (b *Biller) inspect(ctx context.Context, c *catalog, conf *config.Config) e
 		}
 	}
 	for _, which := range []string{"last", ""} {
-		q, err := invoice.Parse(b.Schema(), url.Values{"month": {which}}, time.Now())
+		q, err := invoice.Parse(b.schema(), url.Values{"month": {which}}, time.Now())
 		if err != nil {
 			return err
 		}
 		month := q.From.Format(monthLayout)
-		if len(conf.Prices) == 0 || len(c.closingsOf(month)) > 0 {
+		if len(current.Prices) == 0 || len(c.closingsOf(month)) > 0 {
 			continue
 		}
 		history, _ := c.history(ctx, current, q.From) // refresh warns of a document that can't be read
@@ -76,7 +79,7 @@ func (b *Biller) inspect(ctx context.Context, c *catalog, conf *config.Config) e
 		if err != nil && !errors.As(err, new(report.Invalid)) { // a month that is partly deleted has no invoices
 			return err
 		}
-		for _, f := range findings {
+		for _, f := range slices.Concat(findings, b.planFindings(conf, b.subscriptions(conf, q))) {
 			if f.wrongSum {
 				doubts.addGap(wrongSum(f.Kind, f.fix, "the invoices of %s are wrong: %s", month, f.Detail))
 			}
@@ -90,7 +93,7 @@ func (b *Biller) inspect(ctx context.Context, c *catalog, conf *config.Config) e
 
 // HandOver records the last edit, and has the other gateways copy what only this one has. Call it before leaving the cluster.
 func (b *Biller) HandOver(ctx context.Context) {
-	if names, _ := b.dir.Documents(ctx); len(names) > 0 || len(b.Config().Prices) > 0 {
+	if names, _ := b.dir.Documents(ctx); len(names) > 0 || len(b.Config().AllPrices()) > 0 {
 		b.refresh(ctx)
 		b.spread(ctx)
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"weir/config"
 	"weir/usage"
 	"weir/usage/invoice"
 	"weir/usage/report"
@@ -64,14 +65,14 @@ func selects(q usage.Query, payer map[string]string) bool {
 
 // priceAgain prices what the usage store has now of a closed month, as the month was priced when it was closed.
 func (b *Biller) priceAgain(ctx context.Context, view Usage, h *header, q usage.Query) (*invoice.Statement, error) {
-	schema := b.Schema()
+	schema := b.schema()
 	schema.By = h.By
 	if zone, err := time.LoadLocation(h.Zone); err == nil {
 		schema.Zone = zone
 	}
 	q.From = h.Statement.From.In(schema.Zone)
 	q.To = h.Statement.To.In(schema.Zone)
-	return invoice.Make(ctx, view, h.Statement.Closing.Prices, forStoredPrices(schema), q, time.Now())
+	return invoice.MakeWithPlans(ctx, view, h.Statement.Closing.Prices, b.subscriptionsOf(h, q), forStoredPrices(schema), q, time.Now())
 }
 
 // trace adds the hours or days to the lines whose usage is still what was billed.
@@ -98,7 +99,7 @@ func (b *Biller) trace(ctx context.Context, s *invoice.Statement, h *header, q u
 	for _, in := range s.Invoices {
 		for _, l := range in.Lines {
 			l.Trace = traces[exactLine{keyOf(&in, l), l.From.Unix(), l.Quantity}]
-			if l.Trace == nil && l.Late == "" {
+			if l.Trace == nil && l.Late == "" && l.Measure != config.FeeMeasure {
 				untraced++
 			}
 		}

@@ -19,6 +19,8 @@ type terms struct {
 	// Policies describes how each policy counts whose counts or costs are billed.
 	Policies map[string]string `json:"policies,omitempty"`
 	Warnings []string          `json:"warnings,omitempty"`
+	// Customers has the plans of the file's customers.
+	Customers map[string]string `json:"customers,omitempty"`
 }
 
 // version is terms from some time on.
@@ -34,8 +36,8 @@ type version struct {
 }
 
 func termsOf(conf *config.Config) terms {
-	t := terms{Prices: conf.Prices, Policies: map[string]string{}}
-	if len(conf.Prices) == 0 {
+	t := terms{Prices: conf.AllPrices(), Policies: map[string]string{}}
+	if len(t.Prices) == 0 {
 		return t
 	}
 	for i := range conf.Routes {
@@ -51,7 +53,7 @@ func termsOf(conf *config.Config) terms {
 	}
 	priced := map[string]bool{}
 	byCost := false // the highest cost is billed
-	for _, p := range conf.Prices {
+	for _, p := range t.Prices {
 		priced[p.Policy] = true
 		if p.Measure == "units" && p.Policy == "" && len(p.FormerPolicies) == 0 {
 			t.Units = conf.Usage.Units
@@ -78,11 +80,12 @@ func (b *Biller) versionOf(conf *config.Config) (v *version, err error) {
 	if known != nil && known.conf == conf {
 		return known, nil
 	}
-	schema := b.Schema()
+	schema := b.schema()
 	v = &version{terms: termsOf(conf), conf: conf, hashing: hashing(schema)}
-	if known != nil && known.hashing == v.hashing && reflect.DeepEqual(known.conf.Prices, conf.Prices) {
+	v.Customers = filePlans(conf, schema)
+	if known != nil && known.hashing == v.hashing && reflect.DeepEqual(known.conf.AllPrices(), v.Prices) {
 		v.Prices = known.Prices
-	} else if v.Prices, err = withHashes(conf.Prices, schema); err != nil {
+	} else if v.Prices, err = withHashes(v.Prices, schema); err != nil {
 		return nil, err
 	}
 	v.content, err = encode(context.Background(), v.terms, nil)

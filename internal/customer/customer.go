@@ -30,8 +30,8 @@ type Limit struct {
 
 // Period says which plan a customer had, from a moment until the next period.
 type Period struct {
-	From time.Time
-	Plan string // "": none, or the customer was deleted
+	From time.Time `json:"from,omitzero"`
+	Plan string    `json:"plan,omitempty"` // "": none, or the customer was deleted
 }
 
 // Limits on names, in bytes.

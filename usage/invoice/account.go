@@ -9,16 +9,28 @@ import (
 	"time"
 
 	"weir/config"
+	"weir/internal/subscription"
 	"weir/usage"
 )
 
 // account is what one payer has used so far in a calculation. Routes are numbered by the calculation.
 type account struct {
-	plan      *plan
+	tariff    *tariff
 	reason    string      // why usage is unpriced
-	meters    []*meter    // for each price of the plan; nil until it takes something
+	meters    []*meter    // for each price of the tariff; nil until it takes something
 	priced    big.Int     // the set of routes on which some price took something
 	unclaimed []unclaimed // by route: the totals that no price took
+
+	schedule subscription.Schedule // nil: it has no plan in this month
+	changing bool                  // the plan is not the same on all days
+}
+
+// meter returns the meter of the tariff's price i.
+func (a *account) meter(i int) *meter {
+	if a.meters[i] == nil {
+		a.meters[i] = &meter{price: &a.tariff.prices[i], schedule: a.schedule}
+	}
+	return a.meters[i]
 }
 
 type unclaimed struct{ requests, units int64 }
@@ -38,6 +50,9 @@ type meter struct {
 	pending []Part  // of the current period; one without a Start, unless there is a trace
 	used    int64
 	lines   []*Line
+
+	schedule  subscription.Schedule // the account's
+	byDefault bool                  // it took usage under a route's default plan
 }
 
 func (c *calculation) accountOf(payer usage.Payer) *account {
@@ -54,19 +69,19 @@ func (c *calculation) accountOf(payer usage.Payer) *account {
 	case slices.ContainsFunc(c.By, func(name string) bool { return payer.Get(name) == usage.Overflow }):
 		a.reason = "there were too many payers to tell apart"
 	default:
-		a.plan, err = c.planOf(payer)
+		a.tariff, err = c.tariffOf(payer)
 	}
 	if err != nil {
 		a.reason = err.Error()
 	}
-	if a.plan != nil {
-		a.meters = make([]*meter, len(a.plan.prices))
+	if a.tariff != nil {
+		a.meters = make([]*meter, len(a.tariff.prices))
 	}
 	return a
 }
 
 // count gives a sum to the first price of each measure.
-func (c *calculation) count(a *account, policy string, s *usage.Sum) {
+func (c *calculation) count(a *account, policy string, s *usage.Sum, traced bool) {
 	route, known := c.numbers[s.Route]
 	if !known {
 		route = len(c.routes)
@@ -74,24 +89,29 @@ func (c *calculation) count(a *account, policy string, s *usage.Sum) {
 		c.routes = append(c.routes, s.Route)
 	}
 	var claims []int
-	if a.plan != nil {
-		claims = a.plan.claim(label{route, policy}, s.Route)
+	var plan string
+	var byDefault bool
+	if a.tariff != nil {
+		plan, byDefault = c.planFor(a, s)
+		claims = a.tariff.claim(label{route, policy, plan}, s.Route)
 	}
-	if len(claims) == 0 && policy == "" {
+	if len(claims) == 0 && policy == "" && !c.known[plan] { // a plan covers what it has no price for
 		if missing := route + 1 - len(a.unclaimed); missing > 0 {
 			a.unclaimed = append(a.unclaimed, make([]unclaimed, missing)...)
 		}
 		a.unclaimed[route].add(s.Requests, s.Units)
 	}
+	var start time.Time
+	if traced {
+		start = s.Start
+	}
 	for _, i := range claims {
-		if a.meters[i] == nil {
-			a.meters[i] = &meter{price: &a.plan.prices[i]}
-		}
-		m := a.meters[i]
+		m := a.meter(i)
+		m.byDefault = m.byDefault || byDefault
 		if len(m.pending) == 0 {
 			c.touched = append(c.touched, m)
 		}
-		m.add(s.Start, quantity(s.Counts, m.price.Measure))
+		m.add(start, quantity(s.Counts, m.price.Measure))
 		m.routes.SetBit(&m.routes, route, 1)
 		a.priced.SetBit(&a.priced, route, 1)
 	}
@@ -135,7 +155,7 @@ func (m *meter) lineFor(tier int, price string, from time.Time) *Line {
 		return m.lines[n-1]
 	}
 	p := m.price
-	l := &Line{Name: p.Name, Measure: p.Measure, Policy: p.Policy, Tier: tier, From: from, Price: price, Per: p.Per}
+	l := &Line{Name: p.Name, Plan: p.Plan, Measure: p.Measure, Policy: p.Policy, Tier: tier, From: from, Price: price, Per: p.Per}
 	m.lines = append(m.lines, l)
 	return l
 }
@@ -164,6 +184,7 @@ func (c *calculation) routesIn(set *big.Int) []string {
 	key := string(set.Bytes())
 	list := c.lists[key]
 	if list == nil {
+		list = []string{} // a fee has no routes
 		for route := range set.BitLen() {
 			if set.Bit(route) == 1 {
 				list = append(list, c.routes[route])

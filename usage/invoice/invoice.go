@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"weir/config"
+	"weir/internal/subscription"
 	"weir/usage"
 	"weir/usage/report"
 )
@@ -47,6 +48,7 @@ type scanner interface {
 // calculation makes one statement. It keeps no sums: its memory grows with the payers and their lines.
 type calculation struct {
 	*priceList
+	plans
 	Statement
 	accounts map[usage.Payer]*account
 	routes   []string
@@ -57,6 +59,13 @@ type calculation struct {
 
 // Make returns the invoices for a query from Parse. It stops when ctx ends.
 func Make(ctx context.Context, books Books, prices []config.Price, s report.Schema, q usage.Query, now time.Time) (*Statement, error) {
+	return MakeWithPlans(ctx, books, prices, nil, s, q, now)
+}
+
+// MakeWithPlans is Make for the prices of [config.Config.AllPrices]. Unless customers is nil, the payers of s must be customers.
+func MakeWithPlans(
+	ctx context.Context, books Books, prices []config.Price, customers *subscription.List, s report.Schema, q usage.Query, now time.Time,
+) (*Statement, error) {
 	list, err := compile(ctx, prices, s)
 	if err != nil {
 		return nil, err
@@ -68,6 +77,9 @@ func Make(ctx context.Context, books Books, prices []config.Price, s report.Sche
 		lists:     map[string][]string{},
 	}
 	c.Statement = Statement{From: q.From, To: q.To, Closed: !now.Before(q.To), Invoices: []Invoice{}, Unpriced: []Unpriced{}}
+	if customers != nil {
+		c.subscribe(*customers, q)
+	}
 	cuts := list.cuts(q.From, q.To)
 	policies := list.policies()
 	for i := range len(cuts) - 1 {
@@ -82,12 +94,12 @@ func Make(ctx context.Context, books Books, prices []config.Price, s report.Sche
 			if policy != "" {
 				part.Where[usage.ByPolicy] = policy
 			}
-			if err := c.read(ctx, books, part, policy); err != nil {
+			if err := c.read(ctx, books, part, policy, len(q.By) > 0); err != nil {
 				return nil, err
 			}
 		}
 		for _, m := range c.touched {
-			m.fill(c.tiers(m.price, cuts[i]), cuts[i], cuts[i+1], s.Zone)
+			c.fill(m, cuts[i], cuts[i+1])
 		}
 		c.touched = c.touched[:0]
 	}
@@ -100,16 +112,35 @@ func Make(ctx context.Context, books Books, prices []config.Price, s report.Sche
 }
 
 // read gives the sums of one policy, in a period of constant prices, to the payers' accounts.
-func (c *calculation) read(ctx context.Context, books Books, q usage.Query, policy string) error {
+// Only the customers whose plan changes are read by day.
+func (c *calculation) read(ctx context.Context, books Books, q usage.Query, policy string, traced bool) error {
 	var payer usage.Payer
 	var a *account
+	byDay := false
 	visit := func(s usage.Sum) {
 		if a == nil || s.Payer != payer {
 			payer = s.Payer
 			a = c.accountOf(payer)
 		}
-		c.count(a, policy, &s)
+		if traced || a.changing == byDay {
+			c.count(a, policy, &s, traced)
+		}
 	}
+	if err := scan(ctx, books, q, visit); err != nil || traced || len(c.changing) == 0 {
+		return err
+	}
+	byDay = true
+	q.By = append(slices.Clip(q.By), usage.ByDay)
+	if len(c.changing) <= maxAmong {
+		q.Among = map[string][]string{subscription.Dimension: c.changing}
+	}
+	return scan(ctx, books, q, visit)
+}
+
+// maxAmong bounds the customers that a query names. A file compares each payer with all of them.
+const maxAmong = 1000
+
+func scan(ctx context.Context, books Books, q usage.Query, visit func(usage.Sum)) error {
 	if large, ok := books.(scanner); ok {
 		return large.Scan(ctx, q, visit)
 	}

@@ -24,16 +24,16 @@ type priceList struct {
 	overrides []conditionIndex          // of each price's overrides
 	times     map[string]time.Time      // by text
 	clear     map[dimensionValue]string // the values that conditions name, by stored value
-	plans     map[string]*plan          // by the positions of their prices and overrides
+	tariffs   map[string]*tariff        // by the positions of their prices and overrides
 }
 
 func compile(ctx context.Context, prices []config.Price, s report.Schema) (*priceList, error) {
 	l := &priceList{
-		Schema: s,
-		prices: prices,
-		times:  map[string]time.Time{"": {}},
-		clear:  map[dimensionValue]string{},
-		plans:  map[string]*plan{},
+		Schema:  s,
+		prices:  prices,
+		times:   map[string]time.Time{"": {}},
+		clear:   map[dimensionValue]string{},
+		tariffs: map[string]*tariff{},
 	}
 	env, err := expr.NewEnv(s.By)
 	if err != nil {
@@ -110,20 +110,21 @@ func countedBy(p *config.Price) []string {
 	return append([]string{p.Policy}, p.FormerPolicies...)
 }
 
-// plan is the prices and overrides whose conditions hold for some payers.
-type plan struct {
+// tariff is the prices and overrides whose conditions hold for some payers.
+type tariff struct {
 	prices []config.Price
 	claims map[label][]int
 }
 
-// label is a route, by its number in a calculation, and a policy.
+// label is a route, by its number in a calculation, a policy, and the payer's plan at the time.
 type label struct {
 	route  int
 	policy string
+	plan   string
 }
 
-// planOf returns a payer's plan. It fails if a condition does.
-func (l *priceList) planOf(payer usage.Payer) (*plan, error) {
+// tariffOf returns a payer's tariff. It fails if a condition does.
+func (l *priceList) tariffOf(payer usage.Payer) (*tariff, error) {
 	values := make([]string, len(l.By))
 	for i, name := range l.By {
 		stored := payer.Get(name)
@@ -144,10 +145,10 @@ func (l *priceList) planOf(payer usage.Payer) (*plan, error) {
 			key = binary.AppendVarint(key, int64(j))
 		}
 	}
-	if known := l.plans[string(key)]; known != nil {
+	if known := l.tariffs[string(key)]; known != nil {
 		return known, nil
 	}
-	made := &plan{claims: map[label][]int{}}
+	made := &tariff{claims: map[label][]int{}}
 	for n, i := range prices {
 		p := l.prices[i]
 		p.Overrides = nil
@@ -156,47 +157,54 @@ func (l *priceList) planOf(payer usage.Payer) (*plan, error) {
 		}
 		made.prices = append(made.prices, p)
 	}
-	l.plans[string(key)] = made
+	l.tariffs[string(key)] = made
 	return made, nil
 }
 
 // claim returns the first price of each measure that takes the sums of a label.
-func (pl *plan) claim(l label, route string) []int {
-	claims, known := pl.claims[l]
+func (t *tariff) claim(l label, route string) []int {
+	claims, known := t.claims[l]
 	if known {
 		return claims
 	}
-	for i := range pl.prices {
-		p := &pl.prices[i]
+	for i := range t.prices {
+		p := &t.prices[i]
 		allRoutes := len(p.Routes)+len(p.FormerRoutes) == 0
 		onRoute := allRoutes || slices.Contains(p.Routes, route) || slices.Contains(p.FormerRoutes, route)
-		taken := slices.ContainsFunc(claims, func(j int) bool { return pl.prices[j].Measure == p.Measure })
-		if onRoute && !taken && slices.Contains(countedBy(p), l.policy) {
+		taken := slices.ContainsFunc(claims, func(j int) bool { return t.prices[j].Measure == p.Measure })
+		applies := p.Measure != config.FeeMeasure && (p.Plan == "" || p.Plan == l.plan)
+		if applies && onRoute && !taken && slices.Contains(countedBy(p), l.policy) {
 			claims = append(claims, i)
 		}
 	}
-	pl.claims[l] = claims
+	t.claims[l] = claims
 	return claims
 }
 
-// tiers returns the terms of a payer's price at t. Tier 0 is what is included, and the last has no end.
-func (l *priceList) tiers(p *config.Price, t time.Time) []config.Tier {
-	included, price, tiers := p.Included, p.Price, p.Tiers
+// termsAt returns a payer's price with the overrides that hold at t.
+func (l *priceList) termsAt(p *config.Price, t time.Time) config.Price {
+	terms := *p
 	for _, o := range slices.Backward(p.Overrides) {
 		if t.Before(l.times[o.From]) || o.Until != "" && !t.Before(l.times[o.Until]) {
 			continue
 		}
 		if o.Included != nil {
-			included = *o.Included
+			terms.Included = *o.Included
 		}
 		if o.Price != "" || len(o.Tiers) > 0 {
-			price, tiers = o.Price, o.Tiers
+			terms.Price, terms.Tiers = o.Price, o.Tiers
 		}
 	}
-	if price != "" {
-		tiers = []config.Tier{{Price: price}}
+	return terms
+}
+
+// tiers returns the tiers of a payer's price at t. Tier 0 is what is included, and the last has no end.
+func (l *priceList) tiers(p *config.Price, t time.Time) []config.Tier {
+	terms := l.termsAt(p, t)
+	if terms.Price != "" {
+		terms.Tiers = []config.Tier{{Price: terms.Price}}
 	}
-	tiers = append([]config.Tier{{UpTo: included, Price: "0"}}, tiers...)
+	tiers := append([]config.Tier{{UpTo: terms.Included, Price: "0"}}, terms.Tiers...)
 	tiers[len(tiers)-1].UpTo = math.MaxInt64
 	return tiers
 }

@@ -28,7 +28,7 @@ type Statement struct {
 
 // Notice is something that the sender of the invoices should know. Unlike a gap, it leaves the statement complete.
 type Notice struct {
-	Kind   string `json:"kind"` // repriced, renamed, units, late, short or closing
+	Kind   string `json:"kind"` // repriced, renamed, units, plan, late, short or closing
 	Detail string `json:"detail"`
 }
 
@@ -52,7 +52,8 @@ type Invoice struct {
 // Line is the quantity that fell into one tier while its price stayed the same.
 type Line struct {
 	Name     string    `json:"name"`
-	Measure  string    `json:"measure"`
+	Plan     string    `json:"plan,omitempty"` // whose fee or price it is
+	Measure  string    `json:"measure"`        // days: a fee, where Per is the days of the month
 	Policy   string    `json:"policy,omitempty"`
 	Routes   []string  `json:"routes"` // those that the price counted in the month
 	Tier     int       `json:"tier"`   // 0: included

@@ -51,7 +51,7 @@ func (m *Metering) held(ctx context.Context, names ...string) (books.Journals, e
 
 // billed reports whether somebody depends on a configuration's usage.
 func billed(conf *config.Config) bool {
-	return len(conf.Prices) > 0 || conf.Usage.Enabled && len(conf.Usage.By) > 0
+	return len(conf.AllPrices()) > 0 || conf.Usage.Enabled && len(conf.Usage.By) > 0
 }
 
 // configureProof follows the active configuration.
@@ -59,7 +59,7 @@ func (m *Metering) configureProof() {
 	conf := m.gateway.Snapshot().Conf
 	m.proof.Configure(proof.Settings{Probe: m.schema().Probe(), Off: !conf.Usage.Enabled, Billed: billed(conf)})
 	retain := time.Duration(0)
-	if m.database != nil || len(conf.Prices) > 0 {
+	if m.database != nil || len(conf.AllPrices()) > 0 {
 		retain = replayWindow
 	}
 	m.recorder.SetRetain(retain)

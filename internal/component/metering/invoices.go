@@ -22,12 +22,13 @@ const handOverTimeout = 2 * time.Second
 
 func (m *Metering) newBiller(f *fleet.Fleet) *billing.Biller {
 	o := billing.Options{
-		Gateway: m.process.Conf.Node.Name,
-		DataDir: m.process.Conf.Node.DataDir,
-		Peers:   f,
-		Config:  func() *config.Config { return m.gateway.Snapshot().Conf },
-		Schema:  m.schema,
-		Survey:  func(ctx context.Context) (billing.Usage, error) { return m.reader.Survey(ctx) },
+		Gateway:   m.process.Conf.Node.Name,
+		DataDir:   m.process.Conf.Node.DataDir,
+		Peers:     f,
+		Customers: m.gateway.Customers,
+		Config:    func() *config.Config { return m.gateway.Snapshot().Conf },
+		Schema:    m.schema,
+		Survey:    func(ctx context.Context) (billing.Usage, error) { return m.reader.Survey(ctx) },
 	}
 	if m.database != nil {
 		o.Database = m.database

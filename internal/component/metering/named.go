@@ -54,7 +54,7 @@ func namedValues(conf *config.Config) map[string][]string {
 }
 
 func expressions(conf *config.Config) (all []string) {
-	for _, p := range conf.Prices {
+	for _, p := range conf.AllPrices() {
 		all = append(all, p.When)
 		for _, o := range p.Overrides {
 			all = append(all, o.When)

@@ -1,0 +1,123 @@
+package config
+
+import (
+	"fmt"
+	"slices"
+)
+
+// customerDimension names the payer where there are plans.
+const customerDimension = "customer"
+
+// FeeMeasure is the Measure of the price that stands for a plan's fee.
+const FeeMeasure = "days"
+
+// BillsPlans reports whether some plan has a fee or prices.
+func (c *Config) BillsPlans() bool {
+	return slices.ContainsFunc(c.Plans, func(p Plan) bool { return p.Fee != nil || len(p.Prices) > 0 })
+}
+
+// InvoiceBy returns the dimensions that say who gets an invoice. With plans that cost something, a customer gets only one.
+func (c *Config) InvoiceBy() []string {
+	if c.BillsPlans() {
+		return []string{customerDimension}
+	}
+	return c.Usage.By
+}
+
+// AllPrices returns the prices of the plans, and then Prices. Each plan begins with its fee, which has no Price if the plan is free.
+// The names include the plan's, so they are unique.
+func (c *Config) AllPrices() []Price {
+	if !c.BillsPlans() {
+		return c.Prices
+	}
+	var all []Price
+	for _, plan := range c.Plans {
+		all = append(all, plan.feeAsPrice())
+		for _, p := range plan.Prices {
+			p.Plan = plan.Name
+			p.Name = plan.Name + ": " + p.Name
+			all = append(all, p)
+		}
+	}
+	return append(all, c.Prices...)
+}
+
+func (p *Plan) feeAsPrice() Price {
+	price := Price{Name: p.Name + " plan", Plan: p.Name, Measure: FeeMeasure}
+	if p.Fee == nil {
+		return price
+	}
+	price.Price = p.Fee.Amount
+	price.Currency = p.Fee.Currency
+	for _, o := range p.Fee.Overrides {
+		price.Overrides = append(price.Overrides, PriceOverride{When: o.When, From: o.From, Until: o.Until, Price: o.Amount})
+	}
+	return price
+}
+
+// defaultPayer makes the customer the payer where there are plans, unless the file says otherwise.
+func (k *checker) defaultPayer() {
+	if len(k.c.Plans) > 0 && len(k.c.Usage.By) == 0 && !k.given("usage.by") {
+		k.c.Usage.By = []string{customerDimension}
+	}
+}
+
+// checkPlanPrices checks the fees and prices of the plans.
+func (k *checker) checkPlanPrices() {
+	if k.c.BillsPlans() && !slices.Contains(k.c.Usage.By, customerDimension) {
+		k.fault("usage.by", "plans with a fee or prices bill customers: add customer, or remove usage.by")
+	}
+	for i := range k.c.Plans {
+		plan, path := &k.c.Plans[i], fmt.Sprintf("plans[%d]", i)
+		k.checkPrices(path+".prices", plan.Prices)
+		currency := ""
+		if plan.Fee != nil {
+			k.checkFee(path+".fee", plan)
+			currency = plan.Fee.Currency
+		}
+		for j, p := range plan.Prices {
+			if currency == "" {
+				currency = p.Currency
+			}
+			if p.Currency != currency {
+				k.fault(fmt.Sprintf("%s.prices[%d].currency", path, j),
+					"the plan is in %s, and an invoice has one currency: write %s", currency, currency)
+			}
+		}
+	}
+}
+
+func (k *checker) checkFee(path string, plan *Plan) {
+	k.checkAmount(path+".amount", plan.Fee.Amount)
+	k.checkCurrency(path+".currency", plan.Fee.Currency)
+	for i, o := range plan.Fee.Overrides {
+		path := fmt.Sprintf("%s.overrides[%d]", path, i)
+		k.checkAmount(path+".amount", o.Amount)
+		k.checkDay(path+".from", o.From)
+		k.checkDay(path+".until", o.Until)
+	}
+	if !k.faultyBelow(path) {
+		k.checkPriceOverrides(path, plan.feeAsPrice().Overrides)
+	}
+}
+
+// checkDay checks the time at which a fee changes.
+func (k *checker) checkDay(path, text string) {
+	t := k.checkHour(path, text)
+	if !t.IsZero() && t.Add(-1).Day() == t.Day() {
+		k.fault(path, "a fee counts whole days of usage.timezone: write %s", t.Format("2006-01-02"))
+	}
+}
+
+// warnOfUnbilledFees finds the fees of plans that callers have without being customers.
+func (c *Config) warnOfUnbilledFees(warn func(path, format string, args ...any)) {
+	hasFee := func(name string) bool {
+		return slices.ContainsFunc(c.Plans, func(p Plan) bool { return p.Name == name && p.Fee != nil })
+	}
+	for i := range c.Routes {
+		if a := c.Routes[i].Auth; a != nil && hasFee(a.DefaultPlan) {
+			warn(fmt.Sprintf("routes[%d].auth.default_plan", i),
+				"only customers that have the plan %s themselves pay its fee: create them, or choose a plan without one", a.DefaultPlan)
+		}
+	}
+}

@@ -1,0 +1,94 @@
+// Package subscription says which plan a customer is billed by on each day of a month. It does no I/O and reads no clock.
+//
+// A day has one plan: of those that the customer had at some moment of it, the one with the highest fee, or else the latest.
+// So an upgrade counts from its own day, and a downgrade from the next.
+package subscription
+
+import (
+	"math/big"
+	"slices"
+	"time"
+
+	"weir/internal/customer"
+)
+
+// Dimension is the payer's dimension that names the customer.
+const Dimension = "customer"
+
+// List has the plans of all customers in one month. Closed months store it.
+type List struct {
+	Periods  map[string][]customer.Period `json:"periods"`            // by the customer's name in the usage store
+	Defaults map[string]string            `json:"defaults,omitempty"` // by route: the plan of a caller that has none
+}
+
+// Month is the beginnings of a month's days, and then its end.
+type Month []time.Time
+
+// MonthOf returns the calendar month in zone that begins at from, or within a day of it.
+func MonthOf(from time.Time, zone *time.Location) Month {
+	year, month, _ := from.Add(48 * time.Hour).In(zone).Date()
+	days := time.Date(year, month+1, 0, 12, 0, 0, 0, zone).Day()
+	starts := make(Month, days+1)
+	for i := range starts {
+		starts[i] = DayStart(time.Date(year, month, i+1, 12, 0, 0, 0, zone))
+	}
+	return starts
+}
+
+// DayStart returns the first moment of t's day in t's zone. Summer time may make that later than midnight.
+func DayStart(t time.Time) time.Time {
+	year, month, day := t.Date()
+	start := time.Date(year, month, day, 0, 0, 0, 0, t.Location())
+	if start.Day() != day {
+		_, start = start.ZoneBounds()
+	}
+	return start
+}
+
+// Days returns how many days the month has.
+func (m Month) Days() int { return len(m) - 1 }
+
+// DayOf returns the day, from 0, that t falls on, or the nearest.
+func (m Month) DayOf(t time.Time) int {
+	next, exact := slices.BinarySearchFunc(m, t, time.Time.Compare)
+	if exact {
+		next++
+	}
+	return min(max(next-1, 0), m.Days()-1)
+}
+
+// Schedule has a customer's plan for each day of a month; "" is none.
+type Schedule []string
+
+// Schedule returns the plans of the days. fee returns what a plan costs the customer on a day.
+func (m Month) Schedule(periods []customer.Period, fee func(plan string, day time.Time) *big.Rat) Schedule {
+	plans := make(Schedule, m.Days())
+	for day := range plans {
+		for _, p := range customer.During(periods, m[day], m[day+1]) {
+			if best := plans[day]; best == "" || p.Plan != "" && fee(p.Plan, m[day]).Cmp(fee(best, m[day])) >= 0 {
+				plans[day] = p.Plan
+			}
+		}
+	}
+	return plans
+}
+
+// Span returns how many days have a plan, and the first and the last of them.
+func (s Schedule) Span(plan string) (days, first, last int) {
+	for day, name := range s {
+		if name != plan {
+			continue
+		}
+		if days == 0 {
+			first = day
+		}
+		last = day
+		days++
+	}
+	return days, first, last
+}
+
+// Steady reports whether all days have the same plan.
+func (s Schedule) Steady() bool {
+	return !slices.ContainsFunc(s, func(plan string) bool { return plan != s[0] })
+}

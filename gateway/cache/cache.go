@@ -27,7 +27,6 @@ const MinSize = 1 << 20
 // memory is an *otter.Cache. If a field named that generic type, every package above this one would compile it again.
 type memory interface {
 	GetIfPresent(hash uint64) (*resource, bool)
-	Compute(hash uint64, change func(old *resource, found bool) (*resource, otter.ComputeOp)) (*resource, bool)
 	All() iter.Seq2[uint64, *resource]
 	CleanUp()
 	SetMaximum(weight uint64)
@@ -107,7 +106,8 @@ func (c *Cache) room(p *Policy) int64 {
 // update replaces what is stored under a hash by what change makes of it, in one step: nothing if that is nil. change gets nil
 // if there is nothing, must not call the cache, and returns what it got to leave all as it is.
 func (c *Cache) update(hash uint64, change func(*resource) *resource) {
-	c.mem.Compute(hash, func(old *resource, found bool) (*resource, otter.ComputeOp) {
+	mem := c.mem.(*otter.Cache[uint64, *resource]) // through the interface, the closures would be allocated
+	mem.Compute(hash, func(old *resource, found bool) (*resource, otter.ComputeOp) {
 		if !found {
 			old = nil
 		}

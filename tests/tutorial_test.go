@@ -1,0 +1,78 @@
+package tests
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// tutorialStep is a command of a tutorial, and the lines that the tutorial shows of its output.
+type tutorialStep struct {
+	command string
+	shown   []string
+}
+
+func tutorialSteps(page string) (steps []tutorialStep) {
+	for line := range strings.Lines(codeBlocks(page, "console")) {
+		line = strings.TrimSpace(line)
+		if command, ok := strings.CutPrefix(line, "$ "); ok {
+			steps = append(steps, tutorialStep{command: command})
+		} else {
+			last := &steps[len(steps)-1]
+			last.shown = append(last.shown, line)
+		}
+	}
+	return steps
+}
+
+// check wants the shown lines as whole lines of the output, in their order. Blanks may differ, and … stands for anything.
+func (s tutorialStep) check(t *testing.T, output string) {
+	t.Helper()
+	tidy := func(line string) string { return strings.Join(strings.Fields(line), " ") }
+	rest := s.shown
+	for line := range strings.Lines(output) {
+		if len(rest) == 0 {
+			break
+		}
+		pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta(tidy(rest[0])), "…", ".*") + "$"
+		if regexp.MustCompile(pattern).MatchString(tidy(line)) {
+			rest = rest[1:]
+		}
+	}
+	if len(rest) > 0 {
+		t.Fatalf("%s: no line %q in\n%s", s.command, rest[0], output)
+	}
+}
+
+// followTutorial saves a page's YAML as config.yaml, and runs its commands. Variables last from one command to the next.
+func followTutorial(t *testing.T, path string) {
+	page := readPage(t, path)
+	term := isolatedTerminal(t)
+	noError(t, os.WriteFile(filepath.Join(term.dir, "config.yaml"), []byte(codeBlocks(page, "yaml")), 0o600))
+	term.run("weir validate --json", 0, `"warnings": []`)
+	scratch := t.TempDir()
+	variables, output := filepath.Join(scratch, "variables"), filepath.Join(scratch, "output")
+	noError(t, os.WriteFile(variables, nil, 0o600))
+	steps := tutorialSteps(page)
+	if len(steps) == 0 {
+		t.Fatal(path, "has no commands")
+	}
+	for _, step := range steps {
+		if step.command == "weir run" {
+			log, _ := term.start(step.command, "msg=ready")
+			step.check(t, log)
+			continue
+		}
+		term.run(fmt.Sprintf(`set -aeo pipefail; trap 'cat %[1]s >&3' EXIT; exec 3>&1 >%[1]s 2>&1; . %[2]s; %[3]s; export -p >%[2]s`,
+			output, variables, step.command), 0)
+		step.check(t, readPage(t, output))
+	}
+}
+
+func TestTutorialSellAnAPI(t *testing.T) {
+	t.Parallel()
+	followTutorial(t, "../docs/sell-an-api.md")
+}

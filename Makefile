@@ -184,7 +184,7 @@ console/node_modules: console/package-lock.json
 	@command -v npm >/dev/null || { echo "checking the console needs Node.js and npm: run make deps" >&2; exit 1; }
 	cd console && npm ci
 
-tests/testdata/otel/node_modules: tests/testdata/otel/package-lock.json
+tests/testdata/%/node_modules: tests/testdata/%/package-lock.json
 	cd $(<D) && npm ci --ignore-scripts --no-audit --no-fund
 
 lint-console: console/node_modules ## the console's linter and types

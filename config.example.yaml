@@ -113,6 +113,25 @@ jwt:                            # token verification for jwt: dimensions, which 
   key: ""
   server_name: ""               # name to verify in the certificate; default the host
 
+#auth:                          # what all routes with auth share (docs/authentication.md)
+#  failures: 30                 # wrong keys, tokens and passwords per address and failure_window; further ones get 429
+#  failure_window: 1m
+#  issuers:                     # whose tokens routes with require: [jwt] accept, besides those of jwt above
+#    - name: login
+#      issuer: https://login.example.com # the iss of its tokens; its keys are found by OpenID discovery
+#      audience: https://api.example.com # aud that a token must have
+#      customer: sub            # the claim that names the customer
+#      prefix: ""               # put before that claim's value, so that one issuer can't name the customers of another
+#      jwks_url: ""             # instead of discovery: jwks_url, jwks_file or secret, as under jwt
+#      jwks_file: ""
+#      secret: ""
+#      refresh: 5m
+#      headers: []              # sent with every request for keys
+#      ca: ""                   # PEM file to verify the provider with; default the system's
+#      cert: ""                 # PEM file; with key: the client certificate for the provider
+#      key: ""
+#      server_name: ""
+
 pools:                          # sets of endpoints that answer the same requests
   - name: echo
     demo: {}                    # a built-in upstream that echoes requests as JSON, for trying things out; replaces endpoints
@@ -287,6 +306,7 @@ routes:                         # the first match wins; weir explain shows which
       ignore_client: true       # ignore the client's Cache-Control, except no-store and only-if-cached. With false, any client can bypass the cache with no-cache or max-age
       ignore_cookies: false     # true stores responses with Set-Cookie, and responses without a lifetime to requests with Cookie. Use it only where cookies change nothing
       coalesce: true            # concurrent requests for the same response share one upstream request
+      shared: false             # true: on a route with auth, one caller may get another's response
     compress:                   # compresses responses for clients that accept it. Avoid it where responses mix secrets with request data (BREACH)
       enabled: false
       algorithms: [zstd, br, gzip] # zstd | br | gzip; the order breaks ties in the client's preference. Put br first for the smallest bodies
@@ -312,6 +332,28 @@ routes:                         # the first match wins; weir explain shows which
     #body_timeout: 5m
     encoded_slash: false        # true: %2F inside a path segment is allowed, and sent on as it came: npm's scoped packages, GitLab, RabbitMQ
     via: false                  # true: add Via to requests and responses; some servers don't compress then
+    #auth:                      # how callers prove who they are; without it, the route is open to all
+    #  require: [key]           # proofs of which a request needs one: key | jwt | mtls | basic | forward
+    #  optional: false          # true: a request without proof passes as anonymous, and is counted by its address
+    #  anonymous_plan: ""       # the plan of anonymous callers
+    #  scopes: []               # scopes that a key or token must all have
+    #  unknown_customer: allow  # allow | deny: for a token, certificate, user or service that names no existing customer
+    #  default_plan: ""         # the plan of such callers
+    #  keep_credentials: false  # true: the endpoint also gets the API key or password
+    #  key: {header: "", query: "", cookie: ""} # where the API key is; default X-Api-Key, or a bearer value
+    #  #jwt: {issuers: [login], claims: [{name: groups, values: [ops]}], customer: sub}
+    #  #mtls: {customer: cn}    # cn | o | ou | dns | email | uri
+    #  #basic: {file: users.htpasswd, realm: weir} # written by htpasswd -B
+    #  #forward:
+    #  #  url: http://127.0.0.1:4180/verify # gets a GET for each request. 2xx lets it pass; 3xx and 4xx go to the client
+    #  #  timeout: 2s
+    #  #  cache: 0s             # how long a 2xx is remembered for identical calls
+    #  #  on_outage: closed     # closed: 503 while the service fails; open: requests pass as anonymous
+    #  #  request_headers: [Authorization, Cookie] # the client's fields that the service gets
+    #  #  response_headers: []  # fields of its 2xx that the endpoint gets
+    #  #  customer: X-Auth-User # the field of its 2xx that names the customer
+    #  #  headers: []           # sent with every call
+    #  #  ca: ""                # with cert, key and server_name: for an https URL
     #cors:                      # lets scripts from other origins use the route. The gateway answers preflights itself, and no limit counts them
     #  origins: ["https://app.example.com"] # also https://*.example.com, or "*" for every origin
     #  methods: []              # default GET, HEAD, POST, PUT, PATCH, DELETE

@@ -47,6 +47,7 @@ func Explain(conf *config.Config, q explain.Question) (*explain.Explanation, err
 		return nil, err
 	}
 	defer snap.Discard()
+	gw.Customers.SetFile(conf.FileCustomers())
 	e, err := explain.Request(gw, snap, q)
 	if err != nil {
 		return nil, err

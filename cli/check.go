@@ -12,31 +12,37 @@ import (
 	"github.com/spf13/cobra"
 
 	"weir/internal/api"
+	"weir/internal/textfile"
 )
 
 func checkCommand() *cobra.Command {
 	var gw apiFlags
-	var key, endpoint string
+	var key, customer, apiKey, endpoint string
 	var tokens int64
 	var metadata, policies []string
 	var asJSON bool
 	c := &cobra.Command{
-		Use: "check --key KEY", Short: "Charge a key against a running gateway's limits", Args: args(cobra.NoArgs),
+		Use: "check --key KEY | --customer NAME | --api-key KEY", Short: "Charge a key against a running gateway's limits", Args: args(cobra.NoArgs),
 		Long: `Charge a key against a running gateway's limits, like POST /api/v1/check.
 Each policy is paid its cost, or else --tokens; --tokens 0 only shows what is left.
+With --customer or --api-key, that customer is charged, under its plan.
 Set dimensions with -m; policies that need other dimensions do not apply. Exits 0 if allowed, otherwise 1.`,
 		Example: `  weir check --key user:12345 -m user_id=12345 -m tenant=acme
+  weir check --customer acme --endpoint /api/data
   weir check --key acme --policy tenant-monthly -m tenant=acme -m method=POST
   weir check --key user:12345 --tokens 0 -m user_id=12345 --endpoint /api/data --json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if key == "" {
+			if key+customer+apiKey == "" {
 				return usageError{errors.New("check: the key is missing. Write --key, for example --key user:12345")}
 			}
 			values, err := parseMetadata(metadata, endpoint)
 			if err != nil {
 				return err
 			}
-			check := api.CheckRequest{Key: key, Metadata: values, Policies: policies}
+			check := api.CheckRequest{Key: key, Metadata: values, Policies: policies, Customer: customer}
+			if check.APIKey, err = readAPIKey(cmd, apiKey); err != nil {
+				return err
+			}
 			if cmd.Flags().Changed("tokens") {
 				check.Tokens = &tokens
 			}
@@ -53,13 +59,17 @@ Set dimensions with -m; policies that need other dimensions do not apply. Exits 
 			} else {
 				err = printCheck(cmd.OutOrStdout(), result)
 			}
-			if err == nil && !result.Allowed {
-				err = fmt.Errorf("%s may not spend %d: %s", key, cmp.Or(tokens, refusedCost(result)), result.Reason)
+			if err == nil && result.Status != 0 {
+				err = fmt.Errorf("%s may not call: %s", checked(result), result.Reason)
+			} else if err == nil && !result.Allowed {
+				err = fmt.Errorf("%s may not spend %d: %s", checked(result), cmp.Or(tokens, refusedCost(result)), result.Reason)
 			}
 			return err
 		},
 	}
 	c.Flags().StringVar(&key, "key", "", "the key to charge, such as user:12345")
+	c.Flags().StringVar(&customer, "customer", "", "the customer to charge")
+	c.Flags().StringVar(&apiKey, "api-key", "", "an API key whose customer is charged; - reads it from standard input")
 	c.Flags().Int64Var(&tokens, "tokens", 0, "units to spend instead of each policy's cost; 0 only shows what is left")
 	c.Flags().StringArrayVar(&policies, "policy", nil, "charge only this policy and its ancestors; repeatable")
 	c.Flags().StringArrayVarP(&metadata, "metadata", "m", nil, "value of a dimension, name=value; repeatable")
@@ -67,6 +77,35 @@ Set dimensions with -m; policies that need other dimensions do not apply. Exits 
 	jsonFlag(c, &asJSON)
 	gw.add(c) // after --key, which keeps its meaning
 	return c
+}
+
+// readAPIKey returns the value of --api-key, which is standard input for -.
+func readAPIKey(cmd *cobra.Command, flag string) (string, error) {
+	if flag != "-" {
+		return flag, nil
+	}
+	const limit = 64 << 10
+	saved, err := textfile.ReadAll(cmd.InOrStdin(), limit)
+	if err != nil {
+		return "", fmt.Errorf("read the API key: %w", err)
+	}
+	key, err := textfile.Secret(string(saved))
+	if err == nil && key == "" {
+		err = usageError{errors.New("--api-key -: standard input is empty")}
+	}
+	return key, err
+}
+
+// checked names whom a check was about.
+func checked(r *api.CheckResult) string { return cmp.Or(r.Key, r.Customer, "the caller") }
+
+// callerLine describes a customer for people.
+func callerLine(customer, plan, keyID string) string {
+	line := customer + ", plan " + cmp.Or(plan, "none")
+	if keyID != "" {
+		line += ", key " + keyID
+	}
+	return line
 }
 
 // refusedCost returns the highest cost that a policy refused.
@@ -100,20 +139,25 @@ func parseMetadata(pairs []string, endpoint string) (map[string]string, error) {
 
 // printCheck writes the answer to a check for people.
 func printCheck(out io.Writer, r *api.CheckResult) error {
-	w := newTable(out)
+	w, name := newTable(out), checked(r)
 	switch {
+	case r.Status != 0:
+		w.row("refused", fmt.Sprintf("%s: %d, %s", name, r.Status, r.Reason))
 	case !r.Allowed && r.RetryAfterMS > 0:
-		w.row("refused", fmt.Sprintf("%s: next in %d ms", r.Key, r.RetryAfterMS))
+		w.row("refused", fmt.Sprintf("%s: next in %d ms", name, r.RetryAfterMS))
 	case !r.Allowed && r.RetryAfterMS == -1:
-		w.row("refused", fmt.Sprintf("%s: until other requests finish", r.Key))
+		w.row("refused", fmt.Sprintf("%s: until other requests finish", name))
 	case !r.Allowed && r.RetryAfterMS == -2:
-		w.row("refused", fmt.Sprintf("%s: that much is never allowed at once", r.Key))
+		w.row("refused", fmt.Sprintf("%s: that much is never allowed at once", name))
 	case !r.Allowed:
-		w.row("refused", r.Key)
+		w.row("refused", name)
 	case len(r.Decisions) == 0:
-		w.row("allowed", fmt.Sprintf("%s: no policy applies", r.Key))
+		w.row("allowed", fmt.Sprintf("%s: no policy applies", name))
 	default:
-		w.row("allowed", fmt.Sprintf("%s: %d left", r.Key, r.Remaining))
+		w.row("allowed", fmt.Sprintf("%s: %d left", name, r.Remaining))
+	}
+	if r.Customer != "" {
+		w.row("customer", callerLine(r.Customer, r.Plan, r.KeyID))
 	}
 	if r.WaitMS > 0 {
 		w.row("wait", fmt.Sprintf("%d ms first", r.WaitMS))

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -32,6 +33,15 @@ func printExplanation(out io.Writer, e *explain.Explanation) error {
 			why = "no: " + r.Why
 		}
 		w.row("route", fmt.Sprintf("%s: %s", r.Route, why))
+	}
+	if c := e.Caller; c != nil {
+		w.row("auth", fmt.Sprintf("%s; the route accepts %s", cmp.Or(c.Proof, "no valid proof"), strings.Join(c.Accepted, ", ")))
+		if c.Customer != "" {
+			w.row("customer", callerLine(c.Customer, c.Plan, c.KeyID))
+		}
+		if c.Note != "" {
+			w.row("note", c.Note)
+		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(e.Dimensions)) {
 		w.row("dimension", fmt.Sprintf("%s = %s", name, e.Dimensions[name]))
@@ -153,7 +163,7 @@ func policyLine(p *policy.Explained) string {
 }
 
 func explainCommand() *cobra.Command {
-	var remote string
+	var remote, customer, apiKey string
 	var headers []string
 	var asJSON bool
 	var gw apiFlags
@@ -168,6 +178,9 @@ Use -c for a file, or --admin for a running gateway. Listener settings such as r
 			if err != nil {
 				return err
 			}
+			if apiKey, err = readAPIKey(cmd, apiKey); err != nil {
+				return err
+			}
 			var e *explain.Explanation
 			if cmd.Flags().Changed("admin") && cmd.Flags().Changed("config") {
 				return usageError{errors.New("explain: -c reads a file and --admin asks a running gateway: give one of them")}
@@ -177,11 +190,13 @@ Use -c for a file, or --admin for a running gateway. Listener settings such as r
 					return usageError{fmt.Errorf("explain: %s overrides a file and --admin asks a running gateway: give one of them", flag)}
 				}
 				request := api.ExplainRequest{Method: a[0], URL: a[1], Headers: headerValues(header), Remote: remote}
+				request.Customer, request.APIKey = customer, apiKey
 				e, err = call(cmd.Context(), &gw, api.Explain, api.ExplainCall{Body: request})
 			} else {
 				var conf *config.Config
 				if conf, _, err = loadConfig(cmd); err == nil {
-					e, err = app.Explain(conf, explain.Question{Method: a[0], URL: a[1], Header: header, Remote: remote})
+					q := explain.Question{Method: a[0], URL: a[1], Header: header, Remote: remote, Customer: customer, APIKey: apiKey}
+					e, err = app.Explain(conf, q)
 				}
 			}
 			if err != nil {
@@ -197,6 +212,9 @@ Use -c for a file, or --admin for a running gateway. Listener settings such as r
 	gw.add(c)
 	c.Flags().StringArrayVarP(&headers, "header", "H", nil, "header field, as curl takes it")
 	c.Flags().StringVar(&remote, "remote", "", "address of the client (default 127.0.0.1)")
+	c.Flags().StringVar(&customer, "customer", "", "take the request as this customer's, whatever proof it has; -c knows only the file's")
+	c.Flags().StringVar(&apiKey, "api-key", "", "take the request as having this API key; - reads it from standard input")
+	c.MarkFlagsMutuallyExclusive("customer", "api-key")
 	jsonFlag(c, &asJSON)
 	return c
 }

@@ -1,6 +1,8 @@
 package gateway
 
 import (
+	"crypto/sha256"
+	"fmt"
 	"io"
 	"path/filepath"
 	"runtime"
@@ -128,4 +130,47 @@ func TestProxyAllocates(t *testing.T) {
 	f("chunked answer", get, chunks, "0\r\n\r\n", 0, "200")
 	f("path to normalise, host in capitals", strings.Replace("GET /a/./b//c%41"+head, "api", "API", 1), answer, "{}", 0.01, "200")
 	f("small body", strings.Replace("POST /a"+head, "\r\n\r\n", "\r\nContent-Length: 4\r\n\r\n\r\n\r\n", 1), answer, "{}", 0, "200")
+}
+
+// TestKeyAllocates holds a request with an API key, a plan and limits by customer to no allocation, wherever the key is.
+func TestKeyAllocates(t *testing.T) {
+	if raceEnabled {
+		t.Skip("the race detector allocates")
+	}
+	const (
+		long, short = "a-key-of-more-than-twenty-characters", "short"
+		whole       = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}"
+	)
+	yaml := fmt.Sprintf(`
+plans: [{name: gold}]
+customers: [{name: acme, plan: gold, keys: [{sha256: "%x", scopes: [read]}, {sha256: "%x", scopes: [read]}]}]
+routes:
+  - {name: placed, match: {path: /placed}, pool: api, auth: {require: [key], key: {query: k, cookie: c}}}
+  - {name: api, pool: api, auth: {require: [key], scopes: [read], optional: true}}
+policies: [{name: rate, dimensions: [customer], limit: 100000000}]
+usage: {by: [customer]}
+`, sha256.Sum256([]byte(long)), sha256.Sum256([]byte(short)))
+	g := newGateway(t, poolYAML("", plainUpstream(t, whole))+yaml)
+	log, err := telemetry.OpenAccessLog(telemetry.AccessLogOptions{Output: filepath.Join(t.TempDir(), "log"), Sample: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	g.SetAccessLog(log)
+	t.Cleanup(func() { log.Close() })
+
+	k := dial(t, g)
+	f := func(target, field string) {
+		t.Helper()
+		request, end := []byte("GET "+target+" HTTP/1.1\r\nHost: a\r\n"+field+"\r\n\r\n"), []byte("{}")
+		var last []byte
+		if n := allocations(500, func() { last = k.roundTrip(request, end) }); n > 0.05 || !strings.HasPrefix(string(last), "HTTP/1.1 200") {
+			t.Errorf("%s with %s: %v allocations per request, %q", target, field, n, last)
+		}
+	}
+	f("/", "X-Api-Key: "+long)
+	f("/", "X-Api-Key: "+short)
+	f("/", "Authorization: Bearer "+long)
+	f("/placed?a=1&k="+long, "Accept: */*")
+	f("/placed", "Cookie: a=1; c="+long)
+	f("/", "Accept: */*")
 }

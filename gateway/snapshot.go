@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"sync/atomic"
 
@@ -137,5 +138,13 @@ func (s *Snapshot) Match(r *request.Request) (m Match, v verdict.Verdict) {
 
 // Check charges a request that is only described. See [policy.Set.Check].
 func (s *Snapshot) Check(q policy.CheckQuestion) policy.CheckAnswer {
+	if d, ok := s.Rules.Lookup("customer"); ok && s.Rules.IsCallerDimension(d) {
+		q.Customer = cmp.Or(q.Customer, q.Metadata["customer"])
+	}
+	if q.Customer != "" || q.APIKey != "" {
+		q.Admit = func(r *request.Request) verdict.Verdict {
+			return s.Auth.Assume(r, q.Customer, q.APIKey, q.ByCost || q.Tokens > 0)
+		}
+	}
 	return s.Policies.Check(q, func(r *request.Request) { s.Match(r) })
 }

@@ -285,6 +285,8 @@ func describe(c alerts.Condition) (s subject, what string) {
 		return subject{"pools", "", "Route ", l["route"]}, "is failing"
 	case "jwks_failing":
 		return named("", "jwt."+l["source"]), "gives no keys"
+	case "auth_failing":
+		return named("Authentication by ", l["source"]), "is failing"
 	case "counts_lost":
 		return named("", "Redis"), "has lost strict counts"
 	case "secret_stale":

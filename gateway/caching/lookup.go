@@ -101,11 +101,10 @@ func (l *Lookup) open(route *Route, out *transform.Outgoing) bool {
 	if len(r.Switches) > 0 {
 		l.key.Add(http1.View(r.Switches), true)
 	}
-	known := r.Identified()
 	if route.private {
 		l.addCaller(r)
-		known = known || r.Caller.Proof == request.ByService // the service may know more of the caller than it has said
 	}
+	known := r.Identified() || r.Caller.Proof == request.ByService // the service may know more of the caller than it has said
 	l.query = cache.Query{Request: out, Key: &l.key, Policy: &route.policy, Now: out.Visit.Begun, Known: known, Bypass: bypass,
 		Loaded: out.Visit.Degraded&load.Revalidation != 0}
 	return true

@@ -61,7 +61,8 @@ func NewRoute(store *cache.Cache, c *config.Route, rules *request.Rules, t *tran
 	for _, d := range k.Key {
 		r.Key = append(r.Key, rules.Index(d))
 	}
-	r.private = c.Auth != nil && !k.Shared && !slices.ContainsFunc(r.Key, rules.IsCallerDimension)
+	groupsCallers := func(d int) bool { return rules.IsCallerDimension(d) && rules.Dimensions[d].Name != "key_id" }
+	r.private = c.Auth != nil && !k.Shared && !slices.ContainsFunc(r.Key, groupsCallers)
 	r.Key = append(r.Key, t.QueryDimensions...) // another query gets another response
 
 	changeable := int64(0) // a route that changes JSON stores only what it can change

@@ -32,6 +32,9 @@ type Question struct {
 	URL    string // absolute, or a path
 	Header http.Header
 	Remote string // address of the client; empty is 127.0.0.1
+
+	// One of these, if set, stands in for the request's proof.
+	Customer, APIKey string
 }
 
 // Explanation is what would become of a request.
@@ -45,6 +48,7 @@ type Explanation struct {
 	Client     string                    `json:"client"`
 	Route      string                    `json:"route,omitempty"`
 	Considered []Rule                    `json:"considered,omitempty"` // routes whose host and path match, in order
+	Caller     *Caller                   `json:"caller,omitempty"`     // on a route with auth
 	Dimensions map[string]string         `json:"dimensions,omitempty"`
 	Priority   string                    `json:"priority,omitempty"`
 	Switches   map[string]switches.State `json:"switches,omitempty"`
@@ -57,6 +61,16 @@ type Explanation struct {
 	Answer     string                    `json:"answer,omitempty"`       // of a route that answers itself
 	Upstream   string                    `json:"upstream,omitempty"`     // request line and host that the endpoint would get
 	HTTP3      []string                  `json:"http3,omitempty"`        // of an https URL: the listeners that also serve it by HTTP/3
+}
+
+// Caller is who the request has proven to be. The customer and the key's id are also set for a key that is no longer valid.
+type Caller struct {
+	Accepted []string `json:"accepted"`        // the proofs that the route accepts
+	Proof    string   `json:"proof,omitempty"` // one of those, anonymous, or assumed
+	Customer string   `json:"customer,omitempty"`
+	Plan     string   `json:"plan,omitempty"`
+	KeyID    string   `json:"key_id,omitempty"`
+	Note     string   `json:"note,omitempty"`
 }
 
 // Rule is a route that was considered.
@@ -88,7 +102,7 @@ func Request(g *gateway.Gateway, s *gateway.Snapshot, q Question) (*Explanation,
 		}
 	}
 	if !v.Refuses() {
-		v = e.follow(s, &pool.Visit{Request: r, Begun: r.Start, Degraded: g.Pools.Load.Degraded()})
+		v = e.follow(s, &q, &pool.Visit{Request: r, Begun: r.Start, Degraded: g.Pools.Load.Degraded()})
 	}
 	if v.Refuses() {
 		e.Verdict, e.Status, e.Detail = v.Reason.String(), v.HTTPStatus(), v.Detail
@@ -154,7 +168,7 @@ func (q *Question) wire() (string, *tls.Conn, error) {
 var unsendable = regexp.MustCompile(`[^!-~]`)
 
 // follow describes each stage of the request's way, and returns the first refusal. It goes on after one where it can.
-func (e *Explanation) follow(s *gateway.Snapshot, visit *pool.Visit) verdict.Verdict {
+func (e *Explanation) follow(s *gateway.Snapshot, q *Question, visit *pool.Visit) verdict.Verdict {
 	r := visit.Request
 
 	// Route.
@@ -175,6 +189,11 @@ func (e *Explanation) follow(s *gateway.Snapshot, visit *pool.Visit) verdict.Ver
 	hide := s.Rules.Secrets.Hider(c)
 
 	// Caller and limits.
+	if rt.Auth != nil {
+		if v = e.prove(s, rt, q, r); v.Refuses() {
+			return v
+		}
+	}
 	e.Dimensions = map[string]string{}
 	for i, d := range s.Rules.Dimensions {
 		if value, ok := r.Dimension(i); ok && d.Secret {
@@ -251,6 +270,29 @@ func (e *Explanation) follow(s *gateway.Snapshot, visit *pool.Visit) verdict.Ver
 	return v
 }
 
+// prove finds the caller on a route with auth.
+func (e *Explanation) prove(s *gateway.Snapshot, rt *gateway.Route, q *Question, r *request.Request) (v verdict.Verdict) {
+	if q.Customer != "" || q.APIKey != "" {
+		v = s.Auth.Assume(r, q.Customer, q.APIKey, false)
+	} else {
+		v = rt.Auth.Explain(r)
+	}
+	c := &r.Caller
+	e.Caller = &Caller{Accepted: rt.Conf.Auth.Require, Proof: c.Proof.String(), Customer: c.Name, Plan: c.Plan, KeyID: c.KeyID}
+	if c.Name != "" && s.Rules.Secrets.Dimension("customer") {
+		e.Caller.Customer = "[redacted]"
+	}
+	switch {
+	case c.Proof == request.ByService:
+		e.Caller.Note = "the forward-auth service would decide; it was not called"
+	case c.Proof == request.Preflight:
+		e.Caller.Note = "a CORS preflight needs no proof"
+	case c.Proof > request.Anonymous && c.Customer == nil:
+		e.Caller.Note = "there is no customer of that name"
+	}
+	return v
+}
+
 // whyNot returns why a route did not match, without the secret that a header or parameter should have been.
 func whyNot(s *gateway.Snapshot, m *config.Match, why string) string {
 	kind, rest, _ := strings.Cut(why, " ")
@@ -280,6 +322,7 @@ type RouteView struct {
 	Answers  string   `json:"answers,omitempty"` // respond or redirect
 	Policies []string `json:"policies,omitempty"`
 	Timeout  string   `json:"timeout"`
+	Auth     []string `json:"auth,omitempty"` // the proofs that it accepts
 }
 
 // Routes returns the routes of s, in the order in which they are tried.
@@ -295,6 +338,9 @@ func Routes(s *gateway.Snapshot) []RouteView {
 			When:     s.Rules.Secrets.Expression(m.When),
 			Policies: s.Policies.Names(c.Name),
 			Timeout:  c.Timeout.String(),
+		}
+		if c.Auth != nil {
+			v.Auth = c.Auth.Require
 		}
 		for _, t := range r.Targets {
 			v.Pools = append(v.Pools, t.Pool.Name)

@@ -26,6 +26,11 @@ type CheckQuestion struct {
 	Metadata map[string]string // values of dimensions by name; endpoint: the path; method, host
 	ByCost   bool              // pay each policy's cost, and ignore Tokens
 	Policies []string          // charge only these and their ancestors; empty: all that apply
+
+	// The caller, whose plan applies: the owner of APIKey, or else Customer. Package gateway looks it up, and sets Admit.
+	Customer, APIKey string
+	// Admit, if set, gives the request its caller once its route is known. If it refuses, nothing is charged.
+	Admit func(*request.Request) verdict.Verdict
 }
 
 // CheckAnswer is the result of a check, with each policy's decision.
@@ -39,6 +44,9 @@ type CheckAnswer struct {
 	Unknown   []string          // names in the metadata that mean nothing here, sorted
 	Skipped   map[string]string // why a named policy does not apply, by its name
 	Fields    map[string]string // the RateLimit header fields that a request would get
+
+	Caller  request.Caller
+	Refusal verdict.Verdict // why the caller may not call at all
 }
 
 // CheckDecision is what one policy says.
@@ -62,6 +70,14 @@ func (s *Set) Check(q CheckQuestion, findRoute func(*request.Request)) CheckAnsw
 	a.Unknown = q.describe(r)
 	if e := q.Metadata["endpoint"]; e != "" && CheckEndpoint(e) == nil && r.SetTarget([]byte(e)) == nil {
 		findRoute(r)
+	}
+	if q.Admit != nil {
+		a.Refusal = q.Admit(r)
+		a.Caller = r.Caller
+		if a.Refusal.Refuses() {
+			return a
+		}
+		q.describe(r) // a new caller has cleared the claims
 	}
 	b := &Bill{charged: charged{set: s, req: r}}
 	if len(q.Policies) > 0 {
@@ -119,10 +135,11 @@ func (q *CheckQuestion) describe(r *request.Request) (unknown []string) {
 		r.SetDimension(r.Rules.Key, q.Key)
 	}
 	for _, name := range slices.Sorted(maps.Keys(q.Metadata)) {
-		if d, ok := r.Rules.Lookup(name); ok {
-			r.Assume(d, q.Metadata[name])
-		} else if name != "endpoint" {
+		switch d, ok := r.Rules.Lookup(name); {
+		case !ok && name != "endpoint":
 			unknown = append(unknown, name)
+		case ok && (q.Admit == nil || !r.Rules.IsCallerDimension(d)):
+			r.Assume(d, q.Metadata[name])
 		}
 	}
 	return unknown

@@ -39,10 +39,14 @@ type CheckResponse struct {
 
 // CheckRequest asks whether a key may spend. Metadata holds dimension values, and the path as endpoint.
 type CheckRequest struct {
-	Key      string            `json:"key"`              // who: 1 to 1,024 bytes
+	Key      string            `json:"key,omitempty"`    // who: 1 to 1,024 bytes; not needed with Customer or APIKey
 	Tokens   *int64            `json:"tokens,omitempty"` // 0 to 1,000,000,000; nil: each policy's cost; 0 spends nothing and tells what is left
 	Metadata map[string]string `json:"metadata,omitempty"`
 	Policies []string          `json:"policies,omitempty"` // up to 64; only these and their ancestors are charged
+
+	// One of these names a customer, whose plan then applies.
+	Customer string `json:"customer,omitempty"`
+	APIKey   string `json:"api_key,omitempty"`
 }
 
 // spends reports whether the answer may change what is left.
@@ -64,6 +68,11 @@ type CheckResult struct {
 
 	Skipped map[string]string `json:"skipped,omitempty"` // why a named policy does not apply, by its name
 	Headers map[string]string `json:"headers,omitempty"` // the RateLimit fields that a request would get
+
+	Customer string `json:"customer,omitempty"`
+	Plan     string `json:"plan,omitempty"`
+	KeyID    string `json:"key_id,omitempty"`
+	Status   int    `json:"status,omitempty"` // of a caller that may not call at all: the status that a request would get
 }
 
 // CheckDecision is one policy's decision. Level is 0 for a policy without a parent.

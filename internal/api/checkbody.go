@@ -38,6 +38,8 @@ type sentCheck struct {
 	Tokens   *int64             `json:"tokens"`
 	Metadata map[string]*scalar `json:"metadata"`
 	Policies []string           `json:"policies"`
+	Customer string             `json:"customer"`
+	APIKey   string             `json:"api_key"`
 }
 
 // parseChecks returns the checks of a body and whether they stood in a list, or what is wrong with it.
@@ -47,15 +49,17 @@ func parseChecks(body []byte) (checks []CheckRequest, many bool, err error) {
 		Tokens   *int64             `json:"tokens"`
 		Metadata map[string]*scalar `json:"metadata"`
 		Policies []string           `json:"policies"`
+		Customer string             `json:"customer"`
+		APIKey   string             `json:"api_key"`
 		Checks   *json.RawMessage   `json:"checks"`
 	}
 	if err := decodeJSON(body, &form); err != nil {
 		return nil, false, BadRequest(malformed, place(body, err))
 	}
-	sent := []sentCheck{{Key: form.Key, Tokens: form.Tokens, Metadata: form.Metadata, Policies: form.Policies}}
+	sent := []sentCheck{{Key: form.Key, Tokens: form.Tokens, Metadata: form.Metadata, Policies: form.Policies, Customer: form.Customer, APIKey: form.APIKey}}
 	many = form.Checks != nil
 	if many {
-		if form.Key != nil || form.Tokens != nil || form.Metadata != nil || form.Policies != nil {
+		if form.Key != nil || form.Tokens != nil || form.Metadata != nil || form.Policies != nil || form.Customer+form.APIKey != "" {
 			return nil, true, BadRequest("Send one check, with key, or a list of them in checks, not both.")
 		}
 		if sent, err = listOf(*form.Checks); err != nil {
@@ -111,7 +115,12 @@ func listOf(list []byte) ([]sentCheck, error) {
 
 // request returns b as Limits takes it, and its faults with path before each field.
 func (b *sentCheck) request(path string) (c CheckRequest, faults []config.Fault) {
+	c.Customer, c.APIKey = b.Customer, b.APIKey
+	if b.Customer != "" && b.APIKey != "" {
+		faults = append(faults, config.Fault{Path: path + "customer", Message: "api_key names the customer already: send one of them"})
+	}
 	switch {
+	case (b.Key == nil || *b.Key == "") && b.Customer+b.APIKey != "":
 	case b.Key == nil || *b.Key == "":
 		faults = append(faults, config.Fault{Path: path + "key", Message: `is missing: name the client, for example "user:12345"`})
 	case len(*b.Key) > maxKey:

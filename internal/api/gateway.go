@@ -96,6 +96,10 @@ type ExplainRequest struct {
 	URL     string            `json:"url"`
 	Headers map[string]Values `json:"headers"`
 	Remote  string            `json:"remote"`
+
+	// One of these, if set, stands in for the request's proof.
+	Customer string `json:"customer,omitempty"`
+	APIKey   string `json:"api_key,omitempty"`
 }
 
 func (e *ExplainCall) validate(c *Call) error {

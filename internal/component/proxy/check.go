@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"cmp"
 	"fmt"
 
 	"weir/config"
@@ -8,6 +9,9 @@ import (
 	"weir/gateway/policy"
 	"weir/internal/api"
 )
+
+// never is the retry_after_ms of a check that waiting does not help.
+const never = -2
 
 // limits implements api.Limits.
 type limits struct{ gateway *gateway.Gateway }
@@ -24,6 +28,7 @@ func (l limits) CheckFault(r api.CheckRequest) error {
 
 func (l limits) Check(r api.CheckRequest) api.CheckResult {
 	q := policy.CheckQuestion{Key: r.Key, Metadata: r.Metadata, Policies: r.Policies, ByCost: r.Tokens == nil}
+	q.Customer, q.APIKey = r.Customer, r.APIKey
 	if r.Tokens != nil {
 		q.Tokens = *r.Tokens
 	}
@@ -39,8 +44,15 @@ func (l limits) Check(r api.CheckRequest) api.CheckResult {
 		Skipped:      answer.Skipped,
 		Headers:      answer.Fields,
 		Decisions:    make([]api.CheckDecision, 0, len(answer.Decisions)),
+		Customer:     answer.Caller.Name,
+		Plan:         answer.Caller.Plan,
+		KeyID:        answer.Caller.KeyID,
 	}
-	switch {
+	switch refusal := answer.Refusal; {
+	case refusal.Refuses():
+		result.Reason = refusal.Reason.String() + "; " + refusal.Detail
+		result.Status = refusal.HTTPStatus()
+		result.RetryAfterMS = cmp.Or(refusal.RetryAfter()*1000, never)
 	case !answer.Allowed:
 		result.Reason = fmt.Sprintf("limited; policy=%q", answer.Policy)
 		result.RetryAfterMS = policy.Millis(answer.Decision.Retry)

@@ -108,6 +108,7 @@ func (p *Proxy) redis() api.RedisView {
 
 func (p *Proxy) explain(_ *api.Call, x api.ExplainCall) (*explain.Explanation, error) {
 	q := explain.Question{Method: x.Body.Method, URL: x.Body.URL, Header: http.Header{}, Remote: x.Body.Remote}
+	q.Customer, q.APIKey = x.Body.Customer, x.Body.APIKey
 	for name, values := range x.Body.Headers {
 		for _, v := range values {
 			q.Header.Add(name, v)

@@ -1,0 +1,241 @@
+package tests
+
+import (
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+)
+
+func basicField(user, password string) string {
+	return "Authorization: Basic " + base64.StdEncoding.EncodeToString([]byte(user+":"+password))
+}
+
+// awaitStatus waits until weir status says text, or with shown false until it no longer does.
+func (w *weir) awaitStatus(text string, shown bool) {
+	w.t.Helper()
+	eventually(w.t, 20*time.Second, fmt.Sprintf("weir status shows %q: %v", text, shown), func() bool {
+		out, _ := exec.Command(weirBin, "status", "--admin", w.adminURL("")).CombinedOutput() // it exits with 1 for trouble
+		return strings.Contains(strings.Join(strings.Fields(string(out)), " "), text) == shown
+	})
+}
+
+// TestAuthHtpasswd uses a file that Apache's htpasswd writes and changes.
+func TestAuthHtpasswd(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "users")
+	htpasswd := func(flags string, args ...string) {
+		t.Helper()
+		if out, err := exec.Command("htpasswd", append([]string{flags, file}, args...)...).CombinedOutput(); err != nil {
+			t.Fatalf("%v (`make deps` installs htpasswd)\n%s", err, out)
+		}
+	}
+	htpasswd("-cbB", "acme", "first:pässword")
+	htpasswd("-bB", "ann", "hers")
+	w := startWeir(t, authBase+`
+alerts: {after: 0s}
+routes: [{name: api, pool: up, auth: {require: [basic], basic: {file: "@users", realm: Staff}}}]
+`, map[string]string{"up": serve(t, showRequest).addr, "users": file})
+	get := func(user, password string) seen { t.Helper(); return w.send(t, "GET", "/", basicField(user, password)) }
+	await := func(user, password, status string) {
+		t.Helper()
+		eventually(t, 10*time.Second, user+" gets "+status, func() bool {
+			time.Sleep(200 * time.Millisecond) // wrong passwords are limited
+			return strings.HasPrefix(get(user, password).text, status)
+		})
+	}
+
+	// More first requests at once than an address may guess: they share one check.
+	var clients sync.WaitGroup
+	for range 80 {
+		clients.Go(func() { get("ann", "hers").has("Weir-Customer: ann") })
+	}
+	clients.Wait()
+	w.send(t, "GET", "/").has("status 401", `Www-Authenticate: Basic realm="Staff", charset="UTF-8"`)
+	get("acme", "first:pässword").has("Weir-Customer: acme", "Weir-Plan: gold", "Weir-Auth: basic").lacks("Authorization")
+	get("acme", "hers").has("status 401")
+	get("nobody", "hers").has("status 401")
+
+	htpasswd("-bB", "acme", "second")
+	await("acme", "first:pässword", "status 401")
+	get("acme", "second").has("status 200")
+	htpasswd("-D", "ann")
+	await("ann", "hers", "status 401")
+
+	// Without -B, htpasswd writes MD5.
+	htpasswd("-b", "bob", "his")
+	w.awaitStatus("an MD5 hash", true)
+	get("acme", "second").has("status 200")
+	out, _ := exec.Command(weirBin, "validate", "-c", w.config).CombinedOutput()
+	seen{t, string(out)}.has(`users:2: the password of "bob" is an MD5 hash`, "htpasswd -B").lacks("$apr1$")
+	htpasswd("-bB", "bob", "his")
+	await("bob", "his", "status 200")
+	w.awaitStatus("an MD5 hash", false)
+}
+
+// decide is a forward-auth service that goes by the session cookie.
+func decide(w http.ResponseWriter, r *http.Request) {
+	switch session := strings.TrimPrefix(r.Header.Get("Cookie"), "session="); {
+	case r.Header.Get("Authorization") != "":
+		w.Header().Set("WWW-Authenticate", `Bearer realm="service"`)
+		w.WriteHeader(http.StatusUnauthorized)
+	case session == "":
+		w.Header().Set("Set-Cookie", "state=1")
+		http.Redirect(w, r, "https://login.example/?back="+r.Header.Get("X-Forwarded-Uri"), http.StatusFound)
+	case session == "slow":
+		<-r.Context().Done()
+	case session == "broken":
+		w.WriteHeader(http.StatusBadGateway)
+	case session == "banned":
+		http.Error(w, "not you", http.StatusForbidden)
+	case session == "old":
+		w.Header().Set("Set-Cookie", "session=renewed")
+	default:
+		w.Header().Set("X-User", session)
+		w.Header().Set("X-Private", "of the service")
+	}
+}
+
+func TestAuthForward(t *testing.T) {
+	t.Parallel()
+	service := serve(t, decide)
+	const forward = `url: "http://@service/verify", timeout: 1s, cache: 1h, customer: X-User, response_headers: [X-User, X-Role]`
+	w := startWeir(t, authBase+`
+alerts: {after: 0s}
+routes:
+  - {name: public, match: {path: /public}, pool: up}
+  - {name: optional, match: {path: /optional}, pool: up, auth: {require: [forward], optional: true, forward: {`+forward+`}}}
+  - {name: open, match: {path: /open}, pool: up, auth: {require: [forward], forward: {`+forward+`, on_outage: open}}}
+  - {name: app, pool: up, auth: {require: [key, forward], forward: {`+forward+`}}}
+`, map[string]string{"up": serve(t, showRequest).addr, "service": service.addr})
+	get := func(path, session string, fields ...string) seen {
+		t.Helper()
+		return w.send(t, "GET", path, append(fields, "Cookie: session="+session)...)
+	}
+	calls := func(want int64, f func()) {
+		t.Helper()
+		before := service.hits.Load()
+		if f(); service.hits.Load()-before != want {
+			t.Errorf("%d calls, want %d", service.hits.Load()-before, want)
+		}
+	}
+
+	forged := []string{"X-User: forged", "X_User: forged", "X-Role: forged", "X-Forwarded-Uri: /forged"}
+	get("/", "acme", forged...).has("X-User: acme", "Weir-Customer: acme", "Weir-Plan: gold", "Weir-Auth: forward").lacks("forged", "X-Private")
+	get("/public", "", forged...).has("status 200").lacks("forged")
+	calls(0, func() { get("/", "", append(forged, "X-Api-Key: "+acmeKey)...).has("Weir-Auth: key").lacks("forged") })
+	get("/page?a=1", "").has("status 302", "Location: https://login.example/?back=/page?a=1", "Set-Cookie: state=1").lacks("target")
+	get("/", "banned").has("status 403", "not you")
+	get("/", "frozen").has("status 403", "suspended")
+	get("/", "", "Authorization: Bearer x").has("status 401", `Bearer realm="service"`).lacks(`realm="weir"`, "invalid_token")
+	get("/optional", "").has("Weir-Auth: anonymous")
+	get("/optional", "", "Authorization: Bearer x").has("status 401")
+
+	// Only an identical call is answered from the cache, and never with a cookie.
+	calls(0, func() { get("/", "acme").has("X-User: acme") })
+	calls(1, func() { get("/", "ann").has("X-User: ann") })
+	calls(1, func() { get("/?a", "acme") })
+	calls(1, func() { w.send(t, "DELETE", "/", "Cookie: session=acme") })
+	for range 2 {
+		calls(1, func() { get("/", "old").has("status 200", "Set-Cookie: session=renewed") })
+	}
+
+	// The service is slow, broken, and then down.
+	get("/", "slow").has("status 503", "Retry-After")
+	get("/", "broken").has("status 503")
+	service.kill()
+	get("/", "bob").has("status 503").lacks(service.addr)
+	get("/", "acme").has("status 200")
+	w.awaitStatus("connection refused", true)
+	if up := w.metric("weir_auth_source_up", `kind="forward"`); up != 0 {
+		t.Errorf("weir_auth_source_up is %v", up)
+	}
+	get("/open", "bob", forged...).has("Weir-Auth: anonymous").lacks("forged")
+	service.start()
+	get("/", "bob").has("status 200")
+	w.awaitStatus("connection refused", false)
+}
+
+// startProvider runs testdata/oidc/provider.mjs, which signs with the first of the keys.
+func startProvider(t *testing.T, address, dir string, keys ...string) (stop func()) {
+	t.Helper()
+	_, port, _ := net.SplitHostPort(address)
+	provider := exec.Command("node", append([]string{"testdata/oidc/provider.mjs", port, dir}, keys...)...)
+	provider.Stderr = t.Output()
+	provider.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	noError(t, provider.Start())
+	stop = sync.OnceFunc(func() {
+		_ = provider.Process.Signal(os.Kill)
+		_ = provider.Wait()
+	})
+	t.Cleanup(stop)
+	eventually(t, time.Minute, "the provider listens", func() bool {
+		c, err := net.Dial("tcp", address)
+		return err == nil && c.Close() == nil
+	})
+	return stop
+}
+
+// TestLongOIDCProvider finds the keys of the npm package oidc-provider by discovery. The provider starts late, and rotates its key.
+func TestLongOIDCProvider(t *testing.T) {
+	t.Parallel()
+	if out, err := exec.Command("make", "-s", "-C", "..", "tests/testdata/oidc/node_modules").CombinedOutput(); err != nil {
+		t.Fatalf("%v (`make deps` installs node and npm)\n%s", err, out)
+	}
+	address, keys := freeAddr(t), t.TempDir()
+	token := func(resource, scope string) string {
+		t.Helper()
+		_, body := fetch(t, "POST", "http://"+address+"/token", "grant_type=client_credentials&resource="+resource+"&scope="+scope,
+			basicField("acme", "secret"), "Content-Type: application/x-www-form-urlencoded")
+		var got struct {
+			Token string `json:"access_token"`
+		}
+		if err := json.Unmarshal([]byte(body), &got); err != nil || got.Token == "" {
+			t.Fatalf("no token: %s", body)
+		}
+		return "Authorization: Bearer " + got.Token
+	}
+	const api = "https://api.example"
+	stop := startProvider(t, address, keys, "old")
+	old := token(api, "read")
+	stop()
+
+	w := startWeir(t, authBase+`
+alerts: {after: 0s}
+auth: {issuers: [{name: login, issuer: "http://@provider", audience: "`+api+`", refresh: 10s}]}
+routes: [{name: api, pool: up, auth: {require: [jwt], scopes: [read]}}]
+`, map[string]string{"up": serve(t, showRequest).addr, "provider": address})
+	get := func(field string) seen { t.Helper(); return w.send(t, "GET", "/", field) }
+	get(old).has("status 503", "Retry-After")
+	w.awaitStatus("its tokens get 503", true)
+	if up := w.metric("weir_auth_source_up", `name="login"`); up != 0 {
+		t.Errorf("weir_auth_source_up is %v", up)
+	}
+
+	stop = startProvider(t, address, keys, "old")
+	get(old).has("Weir-Customer: acme", "Weir-Plan: gold", "Weir-Scopes: read")
+	get(token(api, "write")).has("status 403", "insufficient_scope")
+	get(token("https://another.example", "read")).has("status 401", "audience")
+	stop()
+	get(old).has("status 200")
+
+	// The first token of a new key passes. Those of the old key do as long as it is published.
+	stop = startProvider(t, address, keys, "new", "old")
+	fresh := token(api, "read")
+	get(fresh).has("status 200")
+	get(old).has("status 200")
+	stop()
+	startProvider(t, address, keys, "new")
+	eventually(t, 30*time.Second, "the old key is dropped", func() bool { return strings.HasPrefix(get(old).text, "status 401") })
+	get(fresh).has("status 200")
+	w.awaitStatus("token issuer", false)
+}

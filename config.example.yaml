@@ -341,19 +341,22 @@ routes:                         # the first match wins; weir explain shows which
     #  default_plan: ""         # the plan of such callers
     #  keep_credentials: false  # true: the endpoint also gets the API key or password
     #  key: {header: "", query: "", cookie: ""} # where the API key is; default X-Api-Key, or a bearer value
-    #  #jwt: {issuers: [login], claims: [{name: groups, values: [ops]}], customer: sub}
-    #  #mtls: {customer: cn}    # cn | o | ou | dns | email | uri
-    #  #basic: {file: users.htpasswd, realm: weir} # written by htpasswd -B
-    #  #forward:
-    #  #  url: http://127.0.0.1:4180/verify # gets a GET for each request. 2xx lets it pass; 3xx and 4xx go to the client
-    #  #  timeout: 2s
-    #  #  cache: 0s             # how long a 2xx is remembered for identical calls
-    #  #  on_outage: closed     # closed: 503 while the service fails; open: requests pass as anonymous
-    #  #  request_headers: [Authorization, Cookie] # the client's fields that the service gets
-    #  #  response_headers: []  # fields of its 2xx that the endpoint gets
-    #  #  customer: X-Auth-User # the field of its 2xx that names the customer
-    #  #  headers: []           # sent with every call
-    #  #  ca: ""                # with cert, key and server_name: for an https URL
+    #  jwt: {issuers: [login], claims: [{name: groups, values: [ops]}], customer: sub}
+    #  mtls: {customer: cn}    # cn | o | ou | dns | email | uri
+    #  basic: {file: users.htpasswd, realm: weir} # written by htpasswd -B
+    #  forward:
+    #    url: http://127.0.0.1:4180/verify # gets a GET for each request. 2xx lets it pass; 3xx and 4xx go to the client
+    #    timeout: 2s
+    #    cache: 0s             # how long a 2xx is remembered for identical calls
+    #    on_outage: closed     # closed: 503 while the service fails; open: requests pass as anonymous
+    #    request_headers: [Authorization, Cookie] # the client's fields that the service gets
+    #    response_headers: []  # fields of its 2xx that the endpoint gets
+    #    customer: X-Auth-User # the field of its 2xx that names the customer
+    #    headers: []           # sent with every call
+    #    ca: ""                # PEM file to verify the service with; default the system's
+    #    cert: ""              # PEM file; with key: the client certificate for the service
+    #    key: ""
+    #    server_name: ""
     #cors:                      # lets scripts from other origins use the route. The gateway answers preflights itself, and no limit counts them
     #  origins: ["https://app.example.com"] # also https://*.example.com, or "*" for every origin
     #  methods: []              # default GET, HEAD, POST, PUT, PATCH, DELETE

@@ -14,8 +14,8 @@ import (
 // unnamed is the name of a policy that is alone in its file and has none.
 const unnamed = "unnamed"
 
-// ParseLimits reads only what decides limits: policies, dimensions, trusted proxies and the conditions of routes. It needs no
-// certificates, secrets or stores, and its result can't run a gateway. The error is [Faults].
+// ParseLimits reads only what decides limits: policies, plans, dimensions, trusted proxies and the conditions of routes. It needs
+// no certificates, secrets or stores, and its result can't run a gateway. The error is [Faults].
 //
 // Each file holds a policy, a list of policies, or a configuration. A policy replaces one of the same name in an earlier file.
 // Dimensions that no file defines are taken from implied, or else from a header: api_key from X-Api-Key.
@@ -109,6 +109,9 @@ func (c *Config) imply(d Dimension) {
 	if len(c.Dimensions) > maxDimensions { // checkDimensions refuses them
 		return
 	}
+	if slices.Contains(c.CallerDimensions(), d.Name) {
+		return
+	}
 	if dimensionForm.MatchString(d.Name) && !slices.Contains(BuiltinDimensions, d.Name) && !slices.Contains(templateNames, d.Name) &&
 		!slices.ContainsFunc(c.Dimensions, func(o Dimension) bool { return o.Name == d.Name }) {
 		d.From = cmp.Or(d.From, "header:x-"+strings.ReplaceAll(d.Name, "_", "-"))
@@ -131,13 +134,17 @@ func splitLimits(root *yaml.Node, faults *faultList) (policies []*yaml.Node, res
 	} else if given && !isNull(list) {
 		faults.add(placeOf(list), "policies", "%s where a list is wanted: begin each policy with a dash", describe(list))
 	}
-	if rest = withKeys(root, "dimensions", "routes", "trusted_proxies"); len(rest.Content) == 0 {
+	if rest = withKeys(root, "dimensions", "routes", "trusted_proxies", "plans"); len(rest.Content) == 0 {
 		return policies, nil
 	}
 	if routes, given := locate(rest, "routes"); given && routes.Kind == yaml.SequenceNode {
 		for i, r := range routes.Content {
 			if r = follow(r); r != nil && r.Kind == yaml.MappingNode {
 				routes.Content[i] = withKeys(r, "name", "match", "usage", "encoded_slash")
+				if auth := lookup(r, "auth", 0); auth != nil && auth.Kind == yaml.MappingNode { // it brings the caller's dimensions
+					key := &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: "auth"}
+					routes.Content[i].Content = append(routes.Content[i].Content, key, withKeys(auth, "require"))
+				}
 			}
 		}
 	}

@@ -141,10 +141,15 @@ func (s *Snapshot) Check(q policy.CheckQuestion) policy.CheckAnswer {
 	if d, ok := s.Rules.Lookup("customer"); ok && s.Rules.IsCallerDimension(d) {
 		q.Customer = cmp.Or(q.Customer, q.Metadata["customer"])
 	}
+	var m Match
 	if q.Customer != "" || q.APIKey != "" {
 		q.Admit = func(r *request.Request) verdict.Verdict {
-			return s.Auth.Assume(r, q.Customer, q.APIKey, q.ByCost || q.Tokens > 0)
+			v := s.Auth.Assume(r, q.Customer, q.APIKey, q.ByCost || q.Tokens > 0)
+			if v.Refuses() || m.Route == nil || m.Route.Auth == nil {
+				return v
+			}
+			return s.Policies.ApplyPlan(r, m.Route.Conf)
 		}
 	}
-	return s.Policies.Check(q, func(r *request.Request) { s.Match(r) })
+	return s.Policies.Check(q, func(r *request.Request) { m, _ = s.Match(r) })
 }

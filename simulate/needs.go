@@ -83,7 +83,7 @@ func (n needs) dimension(name string) []field {
 			return nil
 		}
 	}
-	if from == "key" || strings.HasPrefix(from, "jwt:") || strings.HasPrefix(from, "cert:") {
+	if from == "key" || slices.Contains(n.conf.CallerDimensions(), name) || strings.HasPrefix(from, "jwt:") || strings.HasPrefix(from, "cert:") {
 		return n.oneOf(logged)
 	}
 	return n.source(from)

@@ -144,9 +144,17 @@ func (rd *reader) chooseFields() {
 	for _, d := range slices.Concat(rd.by...) {
 		rd.dimension(rd.rules.Dimensions[d].Name)
 	}
+	if rd.readsPlans() {
+		rd.dimension("plan")
+	}
 	if rd.routes(); len(rd.conf.TrustedProxies) > 0 {
 		rd.source("header:x-forwarded-for")
 	}
+}
+
+// readsPlans reports whether each request gets the limits of the plan that the log names for it.
+func (rd *reader) readsPlans() bool {
+	return len(rd.conf.Plans) > 0 && slices.Contains(rd.conf.CallerDimensions(), "plan")
 }
 
 // begin prepares for a file. A format with fixed fields is checked at once; in JSON, a field may still appear in any later line.
@@ -154,6 +162,9 @@ func (rd *reader) begin(file string, f *accesslog.Format, by []string) error {
 	rd.has, rd.formats, rd.files = f.Has, append(rd.formats, f), append(rd.files, nil)
 	if !f.Has(accesslog.Status) {
 		rd.warn("the log has no statuses, so every request counts as answered well")
+	}
+	if rd.readsPlans() && !f.Open && !f.Has(accesslog.Dimension("plan")) {
+		rd.warn("the log names no plans, so every request gets the policies' own limits: add --map plan=COLUMN")
 	}
 	mustMatch := len(rd.conf.Routes) > 0 && slices.Contains(rd.want, accesslog.Route) && !f.Has(accesslog.Route)
 	if matches, hasPath := mustMatch || len(rd.routes()) == 0, f.Has(accesslog.Path); matches != rd.matches || hasPath != rd.hasPath {

@@ -127,7 +127,11 @@ func (rd *reader) rebuild(r *accesslog.Record) bool {
 		switch kind, name, _ := strings.Cut(string(f), ":"); {
 		case v == "", f == accesslog.Query:
 		case kind == "dimension":
-			req.SetDimension(rd.rules.Index(name), v)
+			d := rd.rules.Index(name)
+			req.SetDimension(d, v)
+			if name == "plan" && rd.rules.IsCallerDimension(d) {
+				req.Caller.Plan = v
+			}
 		case kind == "cookie":
 			rd.head.Add("cookie", name+"="+v)
 		case kind == "query":

@@ -203,6 +203,9 @@ func (e *Explanation) follow(s *gateway.Snapshot, q *Question, visit *pool.Visit
 		}
 	}
 	r.Priority = rt.Priority(r)
+	if v = s.Policies.ApplyPlan(r, c); v.Refuses() {
+		return v
+	}
 	limits := s.Policies.Explain(r)
 	e.Policies, e.Priority, v = limits.Policies, r.Priority.String(), limits.Verdict
 	if rt.WantsToken {

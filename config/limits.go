@@ -141,7 +141,7 @@ func splitLimits(root *yaml.Node, faults *faultList) (policies []*yaml.Node, res
 		for i, r := range routes.Content {
 			if r = follow(r); r != nil && r.Kind == yaml.MappingNode {
 				routes.Content[i] = withKeys(r, "name", "match", "usage", "encoded_slash")
-				if auth := lookup(r, "auth", 0); auth != nil && auth.Kind == yaml.MappingNode { // it brings the caller's dimensions
+				if auth := follow(lookup(r, "auth", 0)); auth != nil && auth.Kind == yaml.MappingNode { // it brings the caller's dimensions
 					key := &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: "auth"}
 					routes.Content[i].Content = append(routes.Content[i].Content, key, withKeys(auth, "require"))
 				}

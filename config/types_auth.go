@@ -58,7 +58,7 @@ func (a *RouteAuth) Accepts(proof string) bool { return a != nil && slices.Conta
 
 // KeyAuth says where API keys are. The first place that a request fills counts.
 type KeyAuth struct {
-	Header string `yaml:"header" doc:"a header field; Authorization means a bearer value"`
+	Header string `yaml:"header" doc:"a header field; Authorization may have any scheme before the key, or none"`
 	Query  string `yaml:"query" doc:"a query parameter"`
 	Cookie string `yaml:"cookie" doc:"a cookie"`
 }

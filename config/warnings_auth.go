@@ -13,6 +13,13 @@ func (c *Config) warnOfAuth(warn func(path, format string, args ...any)) {
 			warn(fmt.Sprintf("auth.issuers[%d]", i), "tokens that %s made for any other API are accepted too: write audience", s.Name)
 		}
 	}
+	customersPay := slices.Contains(c.Usage.By, "customer") && slices.Contains(c.CallerDimensions(), "customer")
+	for i := range c.Routes {
+		if r := &c.Routes[i]; r.Usage && r.Auth == nil && customersPay {
+			warn(fmt.Sprintf("routes[%d]", i), "the route %s shows usage by customer, so without auth it answers only 401: "+
+				"write auth: {require: [key]}", r.Name)
+		}
+	}
 	for i := range c.Policies {
 		if text := c.unprovenWarning(&c.Policies[i]); text != "" && !c.Policies[i].api {
 			warn(fmt.Sprintf("policies[%d].dimensions", i), "%s", text)

@@ -156,7 +156,9 @@ func (g *Gateway) Unready() string {
 
 // Run does the periodic work until ctx ends.
 func (g *Gateway) Run(ctx context.Context) {
-	recheck := time.Tick(recheckEvery)
+	var rechecks sync.WaitGroup
+	defer rechecks.Wait()
+	rechecks.Go(func() { g.recheckCallers(ctx) })
 	for sweep, measure := time.Tick(250*time.Millisecond), time.Tick(load.TickEvery); ; {
 		select {
 		case <-ctx.Done():
@@ -166,8 +168,6 @@ func (g *Gateway) Run(ctx context.Context) {
 			if s := g.Snapshot(); s != nil {
 				s.Switches.Tick(mono.Now(), g.Pools.Load.Level(), g.log)
 			}
-		case <-recheck:
-			g.recheckCallers()
 		case <-sweep:
 			g.clients.Sweep()
 			now := mono.Now()

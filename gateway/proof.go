@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"context"
 	"net/http"
 	"slices"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"weir/gateway/request"
 	"weir/gateway/verdict"
 	"weir/internal/auth"
+	"weir/internal/backoff"
 	"weir/internal/http1"
 )
 
@@ -24,12 +26,13 @@ func (g *Gateway) activeAuth() *auth.Set {
 	return nil
 }
 
-// recheckCallers ends the tunnels and streams of callers that have lost their right.
-// It also follows the password files.
-func (g *Gateway) recheckCallers() {
-	g.tunnels.Recheck(g.Customers, time.Now())
-	if active := g.activeAuth(); active != nil {
-		active.FollowFiles()
+// recheckCallers ends the tunnels and streams of callers that have lost their right, and follows the password files, until ctx ends.
+func (g *Gateway) recheckCallers(ctx context.Context) {
+	for backoff.Sleep(ctx, recheckEvery) {
+		g.tunnels.Recheck(g.Customers, time.Now())
+		if active := g.activeAuth(); active != nil {
+			active.FollowFiles()
+		}
 	}
 }
 

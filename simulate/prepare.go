@@ -39,6 +39,9 @@ func (rd *reader) compile(in Input) (err error) {
 	if rd.planner, err = policy.NewPlanner(rd.conf, rd.rules); err != nil {
 		return err
 	}
+	if rd.readsPlans() {
+		rd.planner.AddPlans()
+	}
 	if rd.Limits = rd.planner.Limits; len(rd.Limits) == 0 {
 		return errors.New("there is no policy to try, or all have mode: off: write for example {name: per-client, dimensions: [ip], limit: 60, window: 1m}")
 	}

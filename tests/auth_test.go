@@ -106,6 +106,7 @@ func TestAuthKeys(t *testing.T) {
 routes:
   - {name: open, match: {path: /open}, pool: up}
   - {name: scoped, match: {path: /scoped}, pool: up, auth: {require: [key], scopes: [write]}}
+  - {name: bare, match: {path: /bare}, pool: up, auth: {require: [key], key: {header: Authorization}}}
   - {name: kept, match: {path: /kept}, pool: up, auth: {require: [key], keep_credentials: true}}
   - {name: cors, match: {path: /cors}, pool: up, auth: {require: [key]}, cors: {origins: ["https://app.example"]}}
   - name: placed
@@ -125,6 +126,8 @@ routes:
 	}
 	get("/", "X-Api-Key: "+acmeKey, "Authorization: Bearer "+acmeKey).has("status 200").lacks(acmeKey)
 	get("/", "X-Api-Key: "+acmeKey, "Authorization: Bearer its-own").has("Authorization: Bearer its-own")
+	get("/bare", "Authorization: "+acmeKey).has("status 200").lacks(acmeKey)
+	get("/bare", "Authorization: Token "+acmeKey).has("status 200").lacks(acmeKey)
 	get("/kept", "X-Api-Key: "+acmeKey).has("X-Api-Key: " + acmeKey)
 	get("/placed", "X-Access: "+acmeKey).has("Weir-Customer: acme").lacks(acmeKey)
 	get("/placed?a=1&k=" + acmeKey + "&b=2").has("target /placed?a=1&b=2\n").lacks(acmeKey)
@@ -207,7 +210,7 @@ policies: [{name: daily, dimensions: [customer], limit: 2, window: 8760h, algori
 
 	var report string
 	eventually(t, 15*time.Second, "the usage of acme", func() bool {
-		_, report = w.admin("GET", "/api/v1/usage?group=customer", "")
+		_, report = w.admin("GET", "/api/v1/usage?by=customer", "")
 		return strings.Contains(report, "acme")
 	})
 	seen{t, report}.lacks("anonymous", "192.0.2")

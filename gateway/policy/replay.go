@@ -39,8 +39,14 @@ type Planner struct {
 	Limits []Limit
 
 	set   *Set
-	index map[*variant]int // of Limits
+	index map[numbered]int // of Limits
 	uses  []use
+}
+
+// numbered identifies a variant of a policy's table with some caller's numbers.
+type numbered struct {
+	listed *variant
+	config.Numbers
 }
 
 // NewPlanner compiles the policies of a validated configuration.
@@ -51,14 +57,32 @@ func NewPlanner(c *config.Config, rules *request.Rules) (*Planner, error) {
 	if err != nil {
 		return nil, err
 	}
-	pl := &Planner{set: set, index: map[*variant]int{}}
-	for _, p := range set.policies {
-		for _, v := range p.variants {
-			pl.index[v] = len(pl.Limits)
+	pl := &Planner{set: set}
+	pl.list(nil)
+	return pl, nil
+}
+
+// AddPlans gives Limits the numbers of each plan, so that a request is replayed under its caller's. Call it before Plan.
+func (pl *Planner) AddPlans() { pl.list(pl.set.conf.Plans) }
+
+// list fills Limits, policy by policy.
+func (pl *Planner) list(plans []config.Plan) {
+	pl.Limits, pl.index = nil, map[numbered]int{}
+	add := func(v *variant) {
+		id := numbered{v.listed, v.declared}
+		if _, listed := pl.index[id]; !listed {
+			pl.index[id] = len(pl.Limits)
 			pl.Limits = append(pl.Limits, v.limit())
 		}
 	}
-	return pl, nil
+	for _, p := range pl.set.policies {
+		for _, v := range p.variants {
+			add(v)
+			for i := range plans {
+				add(pl.set.variantFor(v, pl.set.entitlementOf(plans[i].Name, nil), 0))
+			}
+		}
+	}
 }
 
 // Plan returns the steps of a request, in the order in which a Bill takes them. If named, only policies that name its route apply.
@@ -71,9 +95,13 @@ func (pl *Planner) Plan(r *request.Request, named bool, a Answer) []Step {
 	steps := make([]Step, len(pl.uses))
 	for i, u := range pl.uses {
 		u.estimate(r)
-		steps[i] = Step{Limit: pl.index[u.v.listed], Key: u.key, Units: u.needs(), Settled: u.n}
-		if u.v.listed.Limit == 0 && u.needs() > 0 {
-			steps[i].Units = u.v.listed.spec.Rate.Burst + 1 // no Spec has a limit of 0, so ask for more than it ever has
+		v := u.v
+		if _, listed := pl.index[numbered{v.listed, v.declared}]; !listed {
+			v = v.listed
+		}
+		steps[i] = Step{Limit: pl.index[numbered{v.listed, v.declared}], Key: u.key, Units: u.needs(), Settled: u.n}
+		if v.Limit == 0 && u.needs() > 0 {
+			steps[i].Units = v.spec.Rate.Burst + 1 // no Spec has a limit of 0, so ask for more than it ever has
 		}
 		if u.p.settle == nil {
 			continue

@@ -92,6 +92,13 @@ func (r *Request) SetCaller(c Caller) {
 // SetToken fixes the token that dimensions read claims from; nil is none. SetCaller must follow.
 func (r *Request) SetToken(t *jwt.Token) { r.token = bearer{checked: true, claims: t} }
 
+// IgnoreAuthorization says that Authorization holds a key or password, which must not be refused as a bad token.
+func (r *Request) IgnoreAuthorization() {
+	if r.Rules.tokenField == "authorization" {
+		r.SetToken(nil)
+	}
+}
+
 // PayerValue is Dimension for the usage store. Nameless callers have no customer there, or each address would get an invoice.
 func (r *Request) PayerValue(i int) (string, bool) {
 	if r.Caller.Nameless() && r.Rules.Dimensions[i].from == fromCustomer {
@@ -156,7 +163,8 @@ func (r *Request) RemoveParams(names []string) {
 		}
 		kept = append(kept, piece...)
 	}
-	if r.query = kept; removed {
+	r.query = kept
+	if removed {
 		r.sentQuery = r.RawQuery
 		r.RawQuery, r.HasQuery = http1.View(kept), len(kept) > 0
 	}

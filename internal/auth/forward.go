@@ -36,7 +36,9 @@ const (
 )
 
 // refusalFields are the fields of a service's refusal that the client gets.
-var refusalFields = []string{"Location", "Set-Cookie", "Www-Authenticate", "Content-Type", "Content-Language", "Retry-After"}
+var refusalFields = []string{
+	"Location", "Set-Cookie", "Www-Authenticate", "Retry-After", "Content-Type", "Content-Encoding", "Content-Language",
+}
 
 // service is a forward-auth service. It is safe for concurrent use.
 type service struct {
@@ -79,7 +81,13 @@ func (s *Set) service(c *config.ForwardAuth, previous *Set) (*service, error) {
 	}
 	slices.Sort(f.sent)
 	f.sent = slices.Compact(f.sent)
-	f.poster = outbound.NewPoster(outbound.PostOptions{URL: c.URL, Header: header, TLS: secure, Timeout: c.Timeout, MaxResponse: maxServiceBody + 1})
+	f.poster = outbound.NewPoster(outbound.PostOptions{
+		URL:         c.URL,
+		Header:      header,
+		TLS:         secure,
+		Timeout:     c.Timeout,
+		MaxResponse: maxServiceBody + 1,
+	})
 	t := f.poster.Transport
 	t.Proxy = nil // like an endpoint, and the calls hold credentials
 	t.MaxConnsPerHost, t.MaxIdleConnsPerHost = maxServiceConns, maxServiceConns
@@ -133,7 +141,8 @@ func (a *attempt) askService() verdict.Verdict {
 	if !asksToLogIn {
 		return forbidden("the authentication service refuses the request")
 	}
-	if !slices.ContainsFunc(response.Client, func(f request.Field) bool { return f.Name == "Www-Authenticate" }) && response.Status == http.StatusUnauthorized {
+	challenges := slices.ContainsFunc(response.Client, func(f request.Field) bool { return f.Name == "Www-Authenticate" })
+	if response.Status == http.StatusUnauthorized && !challenges {
 		a.req.Credentials.Challenge = a.challenges.missing
 	}
 	return verdict.Verdict{Reason: verdict.Unauthenticated, Detail: "the authentication service does not know the caller"}
@@ -201,7 +210,8 @@ func (s *service) call(call []request.Field, sum digest) (*request.ServiceRespon
 	if err == nil && (got.Status < http.StatusOK || got.Status >= http.StatusInternalServerError) {
 		err = fmt.Errorf("it answered %d", got.Status) // its body may quote the client's credential
 	}
-	if s.record(err); err != nil {
+	s.record(err)
+	if err != nil {
 		return nil, err
 	}
 

@@ -1,12 +1,14 @@
 package auth
 
 import (
+	"cmp"
 	"strings"
 	"time"
 
 	"weir/gateway/request"
 	"weir/gateway/verdict"
 	"weir/internal/customer"
+	"weir/internal/http1"
 )
 
 // strongKey is the length from which a key is taken to be beyond guessing. Those that weir makes are longer.
@@ -29,6 +31,17 @@ func (a *attempt) placedKey() (key string) {
 		key = a.req.Cookie(a.conf.Key.Cookie)
 	}
 	return key
+}
+
+// authorizationKey returns what may be a key in the two parts of the Authorization field, or "".
+func (a *attempt) authorizationKey(scheme, credential string) string {
+	switch {
+	case a.keyAsBearer && http1.EqualFold(scheme, "bearer"):
+		return credential
+	case a.anyScheme && !http1.EqualFold(scheme, "basic"):
+		return cmp.Or(credential, scheme)
+	}
+	return ""
 }
 
 // proveKey checks an API key. It reports false for an unknown one, which the caller must count if nothing else proves the request.

@@ -28,6 +28,7 @@ type passwordFile struct {
 	salt     string // of the digests
 	failure  atomic.Pointer[string]
 	failures atomic.Uint64
+	empty    atomic.Bool
 
 	mu       sync.Mutex
 	checking map[digest]*passwordCheck
@@ -66,6 +67,7 @@ func (s *Set) passwordFile(path string, previous *Set) (f *passwordFile, err err
 		next, err := loadUsers(path, &last)
 		if err == nil {
 			last = *next
+			f.empty.Store(len(next.byName) == 0)
 		}
 		return next, err
 	}
@@ -108,6 +110,8 @@ func (f *passwordFile) stats() telemetry.AuthSourceStats {
 	stats := telemetry.AuthSourceStats{Kind: "htpasswd", Name: f.path, Failures: f.failures.Load(), Outcome: "the previous users stay"}
 	if failure := f.failure.Load(); failure != nil {
 		stats.Error = *failure
+	} else if f.empty.Load() {
+		stats.Error, stats.Outcome = "it has no users", "every password gets 401"
 	}
 	return stats
 }

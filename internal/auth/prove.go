@@ -42,7 +42,7 @@ func (a *attempt) run() verdict.Verdict {
 		a.req.RemoveParams(a.keyParams)
 	}
 	if a.caller.UsedAuthorization {
-		a.req.SetToken(nil) // a key is no bad token
+		a.req.IgnoreAuthorization()
 	}
 	a.caller.UsedAuthorization = a.caller.UsedAuthorization && !a.conf.KeepCredentials
 	a.req.SetCaller(a.caller)
@@ -53,7 +53,7 @@ func (a *attempt) run() verdict.Verdict {
 func (a *attempt) prove() verdict.Verdict {
 	scheme, credential := a.authorization()
 	if key := a.placedKey(); key != "" {
-		a.caller.UsedAuthorization = credential == key // some SDKs send it twice
+		a.caller.UsedAuthorization = credential == key || scheme == key // some SDKs send it twice
 		if v, known := a.proveKey(key); known {
 			return v
 		}
@@ -62,8 +62,8 @@ func (a *attempt) prove() verdict.Verdict {
 
 	// A bearer value that is no known key or token may still be meant for a forward-auth service, or for the endpoint.
 	var unknown verdict.Verdict
-	if a.keyAsBearer && credential != "" && http1.EqualFold(scheme, "bearer") {
-		v, known := a.proveKey(credential)
+	if key := a.authorizationKey(scheme, credential); key != "" {
+		v, known := a.proveKey(key)
 		if known {
 			a.caller.UsedAuthorization = true
 			return v
@@ -123,7 +123,8 @@ func (a *attempt) admitAnonymous() verdict.Verdict {
 
 // admitNamed admits the customer that a valid token, certificate or password, or a service, has named.
 func (a *attempt) admitNamed(proof request.Proof, name string) verdict.Verdict {
-	if len(name) > maxName || printable.Text(name) != name || strings.TrimSpace(name) != name || strings.HasPrefix(name, request.AnonymousPrefix) {
+	plain := len(name) <= maxName && printable.Text(name) == name && strings.TrimSpace(name) == name
+	if !plain || strings.HasPrefix(name, request.AnonymousPrefix) {
 		return forbidden("the caller's name can't be a customer's: it is too long, reserved, or has hidden characters")
 	}
 	a.caller.Proof, a.caller.Name = proof, name

@@ -7,6 +7,7 @@ import (
 
 	"weir/config"
 	"weir/gateway/request"
+	"weir/internal/credential"
 )
 
 // Route is the auth of one route. It is immutable.
@@ -19,6 +20,7 @@ type Route struct {
 	keyHeader   string   // in lower case; "": none
 	keyParams   []string // none, or one
 	keyAsBearer bool
+	anyScheme   bool // a key in Authorization need not be a bearer value
 	issuers     []*issuer
 	certificate bool
 	passwords   *passwordFile
@@ -57,7 +59,11 @@ func (s *Set) compileRoute(c *config.Config, conf *config.Route, rules *request.
 		if r.service, err = s.service(a.Forward, previous); err != nil {
 			return nil, err
 		}
-		rules.GuardHeader("authorization")
+		for _, name := range r.service.sent {
+			if credential.Named(name) { // the service sees only the first
+				rules.GuardHeader(name)
+			}
+		}
 	}
 	r.withheld = append(r.withheld, vouchedFields(c, conf)...)
 	r.describeProofs()
@@ -69,7 +75,7 @@ func (r *Route) compileKey(k *config.KeyAuth) {
 	case *k == config.KeyAuth{}:
 		r.keyHeader, r.keyAsBearer = "x-api-key", true
 	case header == "authorization":
-		r.keyAsBearer = true
+		r.keyAsBearer, r.anyScheme = true, true
 	default:
 		r.keyHeader = header
 	}

@@ -1,0 +1,46 @@
+package config
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+)
+
+const keyRoute = "pools: [{name: api, demo: {}}]\nroutes:\n  - {name: api, match: {path: /api}, pool: api, auth: {require: [key], key: {query: k}}}\n"
+
+func TestAuthWarnings(t *testing.T) {
+	f := func(text, want string) {
+		t.Helper()
+		got := fmt.Sprint(mustParse(t, keyRoute+text).Warnings(time.Now()))
+		if warned := strings.Contains(got, "auth"); warned != (want != "") || !strings.Contains(got, want) {
+			t.Errorf("%s: got %q, want %q", text, got, want)
+		}
+	}
+	const open = "  - {name: open, pool: api}\n"
+	f(open+"policies: [{name: p, dimensions: [customer], limit: 1}]", "routes without auth (open)")
+	f(open+"policies: [{name: p, dimensions: [customer], limit: 1, routes: [api]}]", "")
+	f(open+"policies: [{name: p, dimensions: [customer], limit: 1}]\ndimensions: [{name: customer, from: 'header:c'}]", "")
+	f("  - {name: health, respond: {}}\npolicies: [{name: p, dimensions: [customer], limit: 1}]", "")
+	f("  - {name: mine, usage: true}\nusage: {by: [customer]}", "answers only 401")
+	f("auth: {issuers: [{name: a, issuer: 'https://a.example'}]}", "write audience")
+}
+
+func TestCallerDimensionsCountTowardsTheLimit(t *testing.T) {
+	text := keyRoute + "dimensions:\n"
+	for i := range maxDimensions - len(callerDimensions) {
+		text += fmt.Sprintf("  - {name: d%d, from: host}\n", i)
+	}
+	mustParse(t, text)
+	_, err := Parse("x", []byte(text+"  - {name: last, from: host}\n"), noEnv)
+	if err == nil || !strings.Contains(err.Error(), "more than 55 dimensions are not possible beside customer, plan, key_id") {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestKeysAreSecretAndTheirIDsAreNot(t *testing.T) {
+	s := mustParse(t, keyRoute+"dimensions: [{name: short, from: 'expr: key_id + plan'}]").Secrets()
+	if !s.Field("k") || s.Dimension("key_id") || s.Dimension("short") {
+		t.Errorf("secret fields %v, dimensions %v", s.fields, s.dimensions)
+	}
+}

@@ -416,5 +416,9 @@ policies: [{name: daily, dimensions: [customer], limit: 2, window: 8760h, algori
 	}
 	log := filepath.Join(w.dir, "access.log")
 	noError(t, os.WriteFile(log, []byte(lines.String()), 0o600))
-	run("", "simulate", "--log", log, "-c", w.config, "--json").has("exit 0", `"refused": 2`, "other").lacks(`"refused": 4`)
+	run("", "simulate", "--log", log, "-c", w.config, "--json").has("exit 0", `"client": "other"`).lacks("acme")
+	config, err := os.ReadFile(w.config)
+	noError(t, err)
+	exempt := strings.Replace(string(config), "{name: free}", "{name: free, limits: {daily: {limit: unlimited}}}", 1)
+	run(exempt, "simulate", "--log", log, "--policy", "-", "--json").has("exit 0", `"clients": []`)
 }

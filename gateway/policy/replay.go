@@ -79,7 +79,9 @@ func (pl *Planner) list(plans []config.Plan) {
 		for _, v := range p.variants {
 			add(v)
 			for i := range plans {
-				add(pl.set.variantFor(v, pl.set.entitlementOf(plans[i].Name, nil), 0))
+				if planned := pl.set.variantFor(v, pl.set.entitlementOf(plans[i].Name, nil), 0); !planned.exempt {
+					add(planned)
+				}
 			}
 		}
 	}
@@ -100,6 +102,10 @@ func (pl *Planner) Plan(r *request.Request, named bool, a Answer) []Step {
 			v = v.listed
 		}
 		steps[i] = Step{Limit: pl.index[numbered{v.listed, v.declared}], Key: u.key, Units: u.needs(), Settled: u.n}
+		if u.v.exempt {
+			steps[i].Units, steps[i].Settled = 0, 0
+			continue
+		}
 		if v.Limit == 0 && u.needs() > 0 {
 			steps[i].Units = v.spec.Rate.Burst + 1 // no Spec has a limit of 0, so ask for more than it ever has
 		}

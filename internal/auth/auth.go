@@ -11,7 +11,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -50,6 +49,7 @@ type Set struct {
 	topLevel *issuer                  // the top-level jwt section; nil if it has no keys or nothing uses it
 	files    map[string]*passwordFile // by path
 	services map[string]*service      // by the identity of their settings
+	health   map[string]*health       // by name
 }
 
 // Compile compiles the auth of c, and gives rules the verifier of the top-level jwt section. It starts nothing. previous is
@@ -65,6 +65,7 @@ func (g *Registry) Compile(c *config.Config, rules *request.Rules, previous *Set
 		hasPlans: len(c.Plans) > 0,
 		files:    map[string]*passwordFile{},
 		services: map[string]*service{},
+		health:   map[string]*health{},
 	}
 	if err := s.compileIssuers(c, rules, previous); err != nil {
 		return nil, err
@@ -138,18 +139,13 @@ func (s *Set) Sources() []telemetry.AuthSourceStats {
 	for _, file := range s.files {
 		all = append(all, file.stats())
 	}
-	byURL := map[string]telemetry.AuthSourceStats{} // routes may call one service with different settings
+	refusing := map[*health]bool{}
 	for _, service := range s.services {
-		one := service.stats(mono.Now())
-		other := byURL[one.Name]
-		failures := one.Failures + other.Failures
-		if one.Error == "" && other.Error != "" || other.Refuses {
-			one = other
-		}
-		one.Failures = failures
-		byURL[one.Name] = one
+		refusing[service.health] = refusing[service.health] || service.conf.OnOutage == "closed"
 	}
-	all = slices.AppendSeq(all, maps.Values(byURL))
+	for h, refuses := range refusing {
+		all = append(all, h.stats(refuses, mono.Now()))
+	}
 	slices.SortFunc(all, func(a, b telemetry.AuthSourceStats) int { return strings.Compare(a.Kind+a.Name, b.Kind+b.Name) })
 	return all
 }

@@ -6,13 +6,10 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net/http"
 	"net/url"
 	"slices"
 	"strings"
-	"sync/atomic"
-	"time"
 
 	"weir/config"
 	"weir/gateway/request"
@@ -23,16 +20,12 @@ import (
 	"weir/internal/mono"
 	"weir/internal/outbound"
 	"weir/limiter"
-	"weir/telemetry"
 )
 
 const (
 	maxServiceConns  = 1024     // to one service; further calls wait for one, within their timeout
 	maxServiceHeader = 64 << 10 // bytes of a response's head
 	maxServiceBody   = 64 << 10 // bytes of a refusal's body; a longer one is left out
-
-	// outageShownFor is how long a failed call is reported if no other call follows.
-	outageShownFor = 10 * time.Minute
 )
 
 // refusalFields are the fields of a service's refusal that the client gets.
@@ -43,19 +36,10 @@ var refusalFields = []string{
 // service is a forward-auth service. It is safe for concurrent use.
 type service struct {
 	conf   *config.ForwardAuth
-	name   string   // its URL without the query
 	sent   []string // the client's fields that it gets, in lower case
 	poster *outbound.Poster
-	log    *slog.Logger
+	health *health
 	grants grantCache
-
-	outage   atomic.Pointer[outage] // nil unless the last call failed
-	failures atomic.Uint64
-}
-
-type outage struct {
-	cause string
-	at    mono.Time
 }
 
 // service returns the service with these settings. One that the previous set has keeps its connections and its cache.
@@ -63,7 +47,7 @@ func (s *Set) service(c *config.ForwardAuth, previous *Set) (*service, error) {
 	header := config.HTTPHeader(c.Headers)
 	id := identity.Of(*c, header) // c prints its secrets redacted
 	if known := cmp.Or(s.services[id], previous.services[id]); known != nil {
-		s.services[id] = known
+		s.services[id], s.health[known.health.name] = known, known.health
 		return known, nil
 	}
 	u, err := url.Parse(c.URL)
@@ -75,7 +59,9 @@ func (s *Set) service(c *config.ForwardAuth, previous *Set) (*service, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := &service{conf: c, name: u.Scheme + "://" + u.Host + u.EscapedPath(), log: log}
+	name := u.Scheme + "://" + u.Host + u.EscapedPath()
+	s.health[name] = cmp.Or(s.health[name], previous.health[name], &health{name: name, log: log})
+	f := &service{conf: c, health: s.health[name]}
 	for _, name := range c.RequestHeaders {
 		f.sent = append(f.sent, strings.ToLower(name))
 	}
@@ -210,10 +196,11 @@ func (s *service) call(call []request.Field, sum digest) (*request.ServiceRespon
 	if err == nil && (got.Status < http.StatusOK || got.Status >= http.StatusInternalServerError) {
 		err = fmt.Errorf("it answered %d", got.Status) // its body may quote the client's credential
 	}
-	s.record(err)
 	if err != nil {
+		s.health.failed(s.poster.Excerpt(err.Error()), mono.Now())
 		return nil, err
 	}
+	s.health.answered()
 
 	response := &request.ServiceResponse{Status: got.Status}
 	if response.Refuses() {
@@ -244,30 +231,4 @@ func fieldsOf(h http.Header, names []string) (fields []request.Field) {
 		}
 	}
 	return fields
-}
-
-// record notes the result of a call, and logs the start and the end of an outage.
-func (s *service) record(err error) {
-	if err == nil {
-		if s.outage.Load() != nil && s.outage.Swap(nil) != nil {
-			s.log.Info("the forward-auth service answers again", "url", s.name)
-		}
-		return
-	}
-	s.failures.Add(1)
-	cause := s.poster.Excerpt(err.Error())
-	if s.outage.Swap(&outage{cause: cause, at: mono.Now()}) == nil {
-		s.log.Error("the forward-auth service fails", "url", s.name, "on_outage", s.conf.OnOutage, "error", cause)
-	}
-}
-
-func (s *service) stats(now mono.Time) telemetry.AuthSourceStats {
-	stats := telemetry.AuthSourceStats{Kind: "forward", Name: s.name, Failures: s.failures.Load(), Outcome: "its requests pass as anonymous"}
-	if o := s.outage.Load(); o != nil && now.Sub(o.at) < outageShownFor {
-		stats.Error = o.cause
-		if s.conf.OnOutage == "closed" {
-			stats.Outcome, stats.Refuses = "its requests get 503", true
-		}
-	}
-	return stats
 }

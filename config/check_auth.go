@@ -120,8 +120,15 @@ func (k *checker) checkRouteAuth(a *RouteAuth, path string) {
 			k.fault(fmt.Sprintf("%srequire[%d]", path, i), "%s is no kind of proof%s", quote(proof), advice)
 		}
 	}
+	configured := map[string]bool{
+		"key":     a.Key != KeyAuth{},
+		"jwt":     len(a.JWT.Issuers)+len(a.JWT.Claims) > 0 || a.JWT.Customer != "",
+		"mtls":    a.MTLS.Customer != "cn",
+		"basic":   a.Basic != nil,
+		"forward": a.Forward != nil,
+	}
 	for _, proof := range proofs {
-		if k.given(path+proof) && !a.Accepts(proof) && !k.faultyBelow(path+"require") {
+		if configured[proof] && !a.Accepts(proof) && !k.faultyBelow(path+"require") {
 			k.fault(path+proof, "require does not list %s, so this has no effect: add it there, or remove this", proof)
 		}
 	}

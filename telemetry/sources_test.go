@@ -54,6 +54,9 @@ func someSources() Sources {
 			return ConfigInfo{Hash: "abc", ReloadOK: true, ReloadedAt: time.Unix(1_600_000_000, 0)}
 		},
 		LimiterMemory: func() (int64, int64) { return 400, 1 << 20 },
+		Auth: func() []AuthSourceStats {
+			return []AuthSourceStats{{Kind: "issuer", Name: "login", Failures: 1}}
+		},
 		Tokens: func() (TokenStats, bool) {
 			return TokenStats{Keys: 2, Good: 7, Bad: 1, Checked: 3, RefreshFailures: 1}, true
 		},

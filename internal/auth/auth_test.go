@@ -49,6 +49,7 @@ func newFixture(t *testing.T) *fixture {
 	file := filepath.Join(t.TempDir(), "users")
 	must(os.WriteFile(file, fmt.Appendf(nil, "ann:%s\nbob:%s\n", hash, hash), 0o600))
 	c, err := config.Parse("test", fmt.Appendf(nil, `
+listeners: [{name: web, address: "127.0.0.1:8000"}]
 customers: [{name: acme, keys: [{sha256: "%x"}, {sha256: "%x"}, {sha256: "%x"}]}]
 routes: [{name: api, respond: {}, auth: {require: [key, basic], basic: {file: %q}}}]
 `, sha256.Sum256([]byte("used")), sha256.Sum256([]byte("unused")), sha256.Sum256([]byte(longKey)), file), os.LookupEnv)

@@ -15,3 +15,4 @@ routes:
     auth: {require: [forward], forward: {url: "auth:4180", response_headers: [Weir-Customer, Content-Length]}}
   - {name: g, respond: {}, match: {when: 'customer == "acme"'}}
   - {name: h, respond: {}, match: {when: 'paying == "yes"'}, cache: {shared: true}}
+listeners: [{name: web, address: ":8000"}]

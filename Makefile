@@ -229,7 +229,7 @@ deploy-policies: build ## the policies of examples/policies to those three gatew
 load-test: build ## 5 s of load on the three gateways, compared with their policies (LOADFLAGS="-duration 20s -rate 500")
 	@./scripts/load-test.sh $(LOADFLAGS)
 
-demos: build ## all eight demonstrations, then a table of their results (about 2 min)
+demos: build ## all nine demonstrations, then a table of their results (about 2 min)
 	@bin/weir demo all
 
 clean: ## remove what was built

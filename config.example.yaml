@@ -42,6 +42,8 @@ listeners:                      # addresses that accept requests
     proxy_protocol: false       # true: PROXY protocol v1 or v2, required from trusted_proxies and refused from others
     redirect_https: false       # redirect requests to https:// with 308, except ACME challenges and requests that reached a trusted proxy over HTTPS
     redirect_port: 443          # the port to redirect to
+    #allow: [10.0.0.0/8]        # client addresses and CIDR ranges; all others get 403 (docs/blocks.md)
+    #deny: [10.9.0.0/16]        # these get 403, even if allow has them
     limits:                     # lower limits are safer; higher ones serve more clients behind one address
       connections: 50000        # open at once; more are closed at accept
       connections_per_ip: 1024  # open at once per address; many users may share one (NAT)
@@ -330,6 +332,8 @@ routes:                         # the first match wins; weir explain shows which
     #body_min_rate: 0           # these three: instead of the listener's limits
     #body_grace: 5m
     #body_timeout: 5m
+    #allow: [10.0.0.0/8]        # client addresses and CIDR ranges; all others get 403 (docs/blocks.md)
+    #deny: [10.9.0.0/16]        # these get 403, even if allow has them
     encoded_slash: false        # true: %2F inside a path segment is allowed, and sent on as it came: npm's scoped packages, GitLab, RabbitMQ
     via: false                  # true: add Via to requests and responses; some servers don't compress then
     #auth:                      # how callers prove who they are; without it, the route is open to all
@@ -390,7 +394,7 @@ policies:                       # limits: every one that applies is charged, all
     overrides:                  # different limits for some requests; the first match wins. Not inherited
       - when: request.headers[?"x-plan"].orValue("") == "gold" # rely only on headers that you set yourself
         name: gold              # optional: keeps the override's buckets when its condition is edited
-        limit: 5000
+        limit: 5000             # or unlimited, which exempts the request; or 0, which refuses it
         burst: 10000            # bucket size, in units or as a share of the parent's; defaults to limit
   - name: per-user              # no burst over the edge of a minute
     dimensions: [user_id]

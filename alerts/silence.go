@@ -20,7 +20,7 @@ const SilenceLease = time.Hour
 
 var labelNames = []string{
 	"kind", "severity", "anomaly", "cause", "certificate", "endpoint", "gateway", "journal", "key", "overflow", "peer",
-	"policy", "pool", "route", "secret", "sink", "source", "tenant",
+	"plan", "policy", "pool", "route", "secret", "sink", "source", "tenant",
 }
 
 // Silence holds back the first message of the alerts that have all its labels.

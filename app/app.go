@@ -19,6 +19,7 @@ import (
 	"weir/internal/component"
 	"weir/internal/component/adminsocket"
 	"weir/internal/component/alerting"
+	"weir/internal/component/blocks"
 	"weir/internal/component/changes"
 	"weir/internal/component/controlstore"
 	"weir/internal/component/customers"
@@ -186,6 +187,7 @@ func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Optio
 		events,
 		alerts,
 		callers,
+		blocks.New(gw, a.config, store.Control()),
 		a.config, // compiles and loads quotas, so the cheap refusals come before it
 		usage,    // starts after events has subscribed
 		quotas,

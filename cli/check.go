@@ -153,11 +153,16 @@ func printCheck(out io.Writer, r *api.CheckResult) error {
 		w.row("refused", name)
 	case len(r.Decisions) == 0:
 		w.row("allowed", fmt.Sprintf("%s: no policy applies", name))
+	case r.Limit < 0:
+		w.row("allowed", name+": unlimited")
 	default:
 		w.row("allowed", fmt.Sprintf("%s: %d left", name, r.Remaining))
 	}
 	if r.Customer != "" {
 		w.row("customer", callerLine(r.Customer, r.Plan, r.KeyID))
+	}
+	if r.Block != nil {
+		w.row("block", blockLine(r.Block))
 	}
 	if r.WaitMS > 0 {
 		w.row("wait", fmt.Sprintf("%d ms first", r.WaitMS))
@@ -171,9 +176,11 @@ func printCheck(out io.Writer, r *api.CheckResult) error {
 		if d.Action != "" {
 			how += ", " + d.Action
 		}
-		w.row("policy",
-			fmt.Sprintf("%s%s (%s): %s, %d left, limit %d", strings.Repeat("  ", d.Level), d.Policy, how, verdict,
-				d.Remaining, d.Limit))
+		left := fmt.Sprintf("%d left, limit %d", d.Remaining, d.Limit)
+		if d.Limit < 0 {
+			left = "unlimited"
+		}
+		w.row("policy", fmt.Sprintf("%s%s (%s): %s, %s", strings.Repeat("  ", d.Level), d.Policy, how, verdict, left))
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.Headers)) {
 		w.row("header", fmt.Sprintf("%s: %s", name, r.Headers[name]))

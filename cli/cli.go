@@ -72,6 +72,7 @@ func rootCommand(version string) *cobra.Command {
 		eventsCommand(), alertsCommand(), withCSV(anomaliesCommand()), reloadCommand(), versionCommand(), schemaCommand(), keygenCommand(), manCommand())
 	root.AddCommand(customersCommand(), apiKeysCommand())
 	root.AddCommand(simulateCommand(), suggestCommand())
+	root.AddCommand(blockCommand(), unblockCommand(), blocksCommand())
 	root.AddCommand(demoCommand())
 	return root
 }

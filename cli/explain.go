@@ -43,6 +43,12 @@ func printExplanation(out io.Writer, e *explain.Explanation) error {
 			w.row("note", c.Note)
 		}
 	}
+	if len(e.DeniedBy) > 0 {
+		w.row("denied", "by the listeners "+strings.Join(e.DeniedBy, ", "))
+	}
+	if e.Block != nil {
+		w.row("block", blockLine(e.Block))
+	}
 	for _, name := range slices.Sorted(maps.Keys(e.Dimensions)) {
 		w.row("dimension", fmt.Sprintf("%s = %s", name, e.Dimensions[name]))
 	}
@@ -139,6 +145,12 @@ func policyLine(p *policy.Explained) string {
 	if p.Window == "" {
 		of = fmt.Sprintf("%d at once", p.Limit)
 	}
+	if p.Limit == policy.Unlimited {
+		of = "unlimited"
+	}
+	if p.LimitFrom != "" {
+		of += ", by the " + p.LimitFrom
+	}
 	if p.Override != "" {
 		of += ", as " + p.Override
 	}
@@ -150,6 +162,10 @@ func policyLine(p *policy.Explained) string {
 		how += ", " + p.Action
 	}
 	switch {
+	case p.Limit == policy.Unlimited:
+		return fmt.Sprintf("%s (%s): allows (%s)", p.Policy, how, of)
+	case p.Limit == 0 && !p.Allowed:
+		return fmt.Sprintf("%s (%s): refuses always (%s)", p.Policy, how, of)
 	case p.Allowed && p.WaitMS > 0:
 		return fmt.Sprintf("%s (%s): allows after %d ms, %d of %d left (%s)", p.Policy, how, p.WaitMS, p.Remaining, p.Burst, of)
 	case p.Allowed:

@@ -5,6 +5,7 @@ import (
 	"os"
 	"reflect"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -46,6 +47,9 @@ func TestExampleHasEveryKey(t *testing.T) {
 func anyHas(n *yaml.Node, steps []string) bool {
 	if len(steps) == 0 {
 		return true
+	}
+	if steps[0] == anyName {
+		return slices.ContainsFunc(n.Content, func(value *yaml.Node) bool { return anyHas(value, steps[1:]) })
 	}
 	switch n.Kind {
 	case yaml.SequenceNode:

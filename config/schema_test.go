@@ -125,6 +125,9 @@ func (p schemaPath) with(key string, value any) any {
 	return v
 }
 
+// anyName stands in a path for a key that the user chooses.
+const anyName = "a-name"
+
 // schemaPaths returns every key of the file.
 func schemaPaths() []schemaPath {
 	var all []schemaPath
@@ -139,7 +142,7 @@ func schemaPaths() []schemaPath {
 			if inner.Kind() == reflect.Slice {
 				inner, below = inner.Elem(), append(below, "[]")
 			} else if inner.Kind() == reflect.Map {
-				inner, below = inner.Elem(), append(below, "a-name")
+				inner, below = inner.Elem(), append(below, anyName)
 			}
 			if inner.Kind() == reflect.Pointer {
 				inner = inner.Elem()

@@ -24,6 +24,7 @@ var All = []Demo{
 	{"adaptive", "a limit follows what the server can take", adaptive},
 	{"backpressure", "a breaker and load shedding protect the servers", backpressure},
 	{"tenants", "a noisy tenant hurts only itself", tenants},
+	{"customers", "a customer changes plans, and what it spent stays spent", customers},
 	{"hierarchy", "limits nest: user, tenant, platform", hierarchy},
 	{"shaping", "bursts are smoothed, and bandwidth is shared", shaping},
 	{"failure", "a limit survives a lost store, a split and a crash", failure},

@@ -19,13 +19,14 @@ import (
 	"weir/gateway/tunnel"
 	"weir/gateway/verdict"
 	"weir/internal/fastedge"
+	"weir/internal/iprange"
 	"weir/internal/mono"
 )
 
 // Compile turns a validated configuration into a snapshot. It changes nothing that is in force, and the result may be discarded.
 // State that exists under the same identity is taken over as it is; Install gives it the new numbers.
 func (g *Gateway) Compile(c *config.Config) (_ *Snapshot, err error) {
-	s := &Snapshot{Conf: c, listeners: client.Compile(c, g.hub), noRoute: g.hub.Route("")}
+	s := &Snapshot{Conf: c, listeners: client.Compile(c, g.hub), noRoute: g.hub.Route(""), Blocks: &g.Blocks}
 	defer func() {
 		if err != nil {
 			s.Discard()
@@ -36,6 +37,9 @@ func (g *Gateway) Compile(c *config.Config) (_ *Snapshot, err error) {
 		return nil, err
 	}
 	if s.Auth, err = g.auth.Compile(c, s.Rules, g.activeAuth()); err != nil {
+		return nil, err
+	}
+	if err = s.compileListenerRanges(); err != nil {
 		return nil, err
 	}
 	if s.Pools, err = g.Pools.Compile(c, s.Rules); err != nil {
@@ -73,6 +77,9 @@ func (g *Gateway) compileRoute(s *Snapshot, c *config.Route, rule *route.Rule) (
 	r := &Route{Route: relay.Route{Conf: c, Metrics: g.hub.Route(c.Name)}, shaping: s.Shaping.ForRoute(c.Name),
 		mirror: s.Pools.Get(c.Mirror.Pool), fallback: s.Pools.Get(c.Fallback.Pool)}
 	r.judged = s.judgedCounter(c.Name, g.Snapshot())
+	if r.ranges, err = iprange.NewFilter(c.Allow, c.Deny); err != nil {
+		return nil, err
+	}
 	if r.Transform, err = transform.Compile(c, s.Rules); err != nil {
 		return nil, err
 	}

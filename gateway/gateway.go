@@ -28,6 +28,7 @@ import (
 	"weir/gateway/tunnel"
 	"weir/gateway/verdict"
 	"weir/internal/auth"
+	"weir/internal/blocklist"
 	"weir/internal/customer"
 	"weir/internal/h3"
 	"weir/internal/mono"
@@ -57,6 +58,7 @@ type Options struct {
 type Gateway struct {
 	// The state that outlives a reload.
 	Customers *customer.Directory
+	Blocks    blocklist.List
 	Policies  *policy.Registry
 	Pools     *pool.Registry
 	Cache     *caching.Registry

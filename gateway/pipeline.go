@@ -61,6 +61,9 @@ func (g *Gateway) serve(x *exchange) (v verdict.Verdict) {
 			return x.reply(x.begin(http.StatusOK), proof)
 		}
 	}
+	if v = x.snapshot.AdmitAtListener(req, x.client.Listener.Name); v.Refuses() {
+		return v
+	}
 	if x.client.Listener.RedirectHTTPS && !req.Conn.Secure && !req.HTTPS {
 		return x.redirectToHTTPS()
 	}
@@ -68,9 +71,15 @@ func (g *Gateway) serve(x *exchange) (v verdict.Verdict) {
 	// Which route? A CORS preflight ends here, before it needs a token or costs anything. (package route)
 	x.Match, v = x.snapshot.Match(req)
 
-	// Who calls? (package auth)
+	// Who calls? An address is refused before its proof costs anything, and other blocks follow the proof. (packages blocklist and auth)
+	if denied, _ := x.snapshot.AdmitAddress(req, x.Route); denied.Refuses() && !v.Close {
+		v = denied
+	}
 	if !v.Refuses() && !x.Preflight && x.Route.Auth != nil {
 		v = x.Route.Auth.Prove(req)
+	}
+	if !v.Refuses() && !x.Preflight {
+		v, _ = x.snapshot.AdmitCaller(req)
 	}
 	if !x.Preflight && (x.Route == nil || !x.Route.Conf.Usage) {
 		x.bill.Open(x.snapshot.Policies, req)

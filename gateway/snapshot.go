@@ -18,6 +18,8 @@ import (
 	"weir/gateway/switches"
 	"weir/gateway/verdict"
 	"weir/internal/auth"
+	"weir/internal/blocklist"
+	"weir/internal/iprange"
 	"weir/telemetry"
 )
 
@@ -32,6 +34,9 @@ type Snapshot struct {
 	Pools    *pool.Set
 	Shaping  *pace.Set
 	Switches *switches.Set
+	Blocks   *blocklist.List // the gateway's, which changes without a new snapshot
+
+	listenerRanges map[string]*iprange.Filter // by name; nil if no listener has any
 
 	listeners client.Listeners
 	cache     *cache.Cache // nil: no route has one
@@ -53,6 +58,7 @@ type Route struct {
 	WantsToken bool           // something depends on a token, so a bad one is refused
 	FallsBack  [verdict.Reasons]bool
 
+	ranges           *iprange.Filter // nil: every address
 	policies         *policy.Route
 	shaping          *pace.Rule // nil: none
 	priority         request.Priority
@@ -151,5 +157,17 @@ func (s *Snapshot) Check(q policy.CheckQuestion) policy.CheckAnswer {
 			return s.Policies.ApplyPlan(r, m.Route.Conf)
 		}
 	}
-	return s.Policies.Check(q, func(r *request.Request) { m, _ = s.Match(r) })
+	var block *blocklist.Block
+	q.Screen = func(r *request.Request) (v verdict.Verdict) {
+		if r.Client.IsValid() { // the check names an address
+			v, block = s.AdmitAddress(r, m.Route)
+		}
+		if !v.Refuses() {
+			v, block = s.AdmitCaller(r)
+		}
+		return v
+	}
+	answer := s.Policies.Check(q, func(r *request.Request) { m, _ = s.Match(r) })
+	answer.Block = block.View(s.Rules)
+	return answer
 }

@@ -27,6 +27,7 @@ type Draft struct {
 
 	undoing   UndoOptions
 	customers map[string]string // stored values of customers and keys, which are no part of the configuration
+	blocks    map[string]string // likewise of blocks
 	warnings  config.Faults
 }
 
@@ -108,6 +109,7 @@ func (d *Draft) plan() (p *Plan, err error) {
 		}
 	}
 	d.planCustomers(p)
+	d.planBlocks(p)
 	return p, nil
 }
 

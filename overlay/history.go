@@ -36,6 +36,7 @@ func (l *Layer) describe(c *control.Commit) Change {
 		}
 	}
 	out.Diff = append(out.Diff, customersDiff(c.Changes)...)
+	l.describeBlocks(&out, c.Changes)
 	if n := len(c.Changes); out.Detail == "" && n > 0 {
 		if out.Detail = label(c.Changes[0].Key); n > 1 {
 			out.Detail += fmt.Sprintf(" and %d more", n-1)
@@ -115,7 +116,11 @@ func (d *Draft) Restore(id uint64) error {
 	if err := d.restoreConfiguration(id); err != nil {
 		return err
 	}
-	return d.restoreCustomers(id)
+	if err := d.restoreCustomers(id); err != nil {
+		return err
+	}
+	d.restoreBlocks(id)
+	return nil
 }
 
 func (d *Draft) restoreConfiguration(id uint64) error {
@@ -153,6 +158,7 @@ func (d *Draft) Revert(id uint64) error {
 	if err := d.undo(c); err != nil {
 		return err
 	}
+	d.undoBlocks(c)
 	return d.undoCustomers(c)
 }
 

@@ -16,6 +16,7 @@ var kinds = []*kindSpec{
 	{prefix: Silence},
 	{prefix: PlannedEvent},
 	{prefix: WrongAnomaly},
+	{prefix: Block, section: "blocks"},
 	{prefix: Customer, section: "customers"},
 	{prefix: APIKey, section: "api-keys"},
 }

@@ -298,6 +298,12 @@ func describe(c alerts.Condition) (s subject, what string) {
 			return named("Sink ", l["sink"]), "has events that keep failing"
 		}
 		return named("Sink ", l["sink"]), "has events set aside"
+	case "plan_missing":
+		return subject{"limits", l["plan"], "Plan ", l["plan"]}, "is missing from the file, so its customers get the policies' own limits"
+	case "plan_limit_idle":
+		return subject{"limits", l["plan"], "Plan ", l["plan"]}, "names the policy " + l["policy"] + ", which does not exist"
+	case "blocks_inactive":
+		return subject{"limits", "", "A block", ""}, "has no effect; weir blocks says why"
 	case "settle_failing":
 		return subject{"limits", l["policy"], "Policy ", l["policy"]}, "cannot settle, and charges the estimate"
 	case "counts_crowded":

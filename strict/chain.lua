@@ -41,15 +41,19 @@ function gcra.args(s)
   end
 end
 
--- convert makes what is owed at another rate as many units of this one, rounded up.
-local function convert(b, from, to)
+-- convert makes what is owed at another rate as many units of this one, rounded up. A debt that a slower bucket can't hold
+-- refills at its old rate until it fits; a refusal stores nothing, so that goes on. A faster rate is stored even by a refusal.
+local function convert(b, from, to, full)
   b.g, b.gf, b.born = 0, 0, now
   if not later(b.tat, b.f, now, 0) then return end
   local op, on = string.match(from, '^(%d+)/(%d+)$')
   local np, nn = string.match(to, '^(%d+)/(%d+)$')
   local owed = b.tat - now
   if b.f > 0 then owed = owed + 1 end
+  local was = owed
   owed = math.ceil(owed * on / op * np / nn * (1 + 2 ^ -40))
+  b.faster = owed < was
+  if owed > was and owed > full + 1 then owed = math.min(owed, math.ceil(full + 1 + was * (1 - full / owed))) end
   b.tat, b.f = now + math.min(owed, LONGEST), 0
 end
 
@@ -62,7 +66,7 @@ function gcra.load(key, s)
       b.tat, b.f, b.g, b.gf, b.born = tonumber(tat), tonumber(f), tonumber(g), tonumber(gf), tonumber(born)
       last = tonumber(last)
       if last > now then b.tat, b.born = b.tat - (last - now), now end -- the clock was set back
-      if tag ~= s.tag then convert(b, tag, s.tag) end
+      if tag ~= s.tag then convert(b, tag, s.tag, s.full) end
       if b.tat < now then b.tat, b.f = now, 0 end
     end
   end
@@ -517,6 +521,13 @@ if refused > 0 then -- the others say how they stand with nothing spent
     local b = buckets[s.key]
     if i ~= refused then
       put(i, s.kind.raw(b, s, s.n == 0 or not s.never and s.kind.fits(b, s, true), true))
+    end
+  end
+  for i = 1, #steps do
+    local b = buckets[steps[i].key]
+    if b.faster and mode == 'take' then
+      b.tat, b.f, b.faster = b.tat0, b.f0, false
+      save(b, steps[i])
     end
   end
 elseif mode == 'take' then

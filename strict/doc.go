@@ -25,9 +25,9 @@
 // The script only adds, subtracts and compares such pairs; the gateway supplies exact costs. Package limiter's bound therefore
 // holds exactly: Burst + T·N/Per units in any interval T.
 //
-// When a policy changes, debt is kept in units, rounded up by a relative 2^-40 and to a microsecond. Unlike in package limiter, it
-// is not capped at a smaller burst. During a rolling reload old and new limits alternate, and each switch would give away a burst.
-// A bucket deep in debt rejects until it has refilled, or until [Store.Forget].
+// When a key's numbers change, debt is kept in units, rounded up by a relative 2^-40 and to a microsecond. It is not cut to a smaller
+// burst: during a rolling reload old and new limits alternate, and each switch would give away a burst. A debt that a slower bucket
+// can't hold goes on refilling at its old rate, and the bucket rejects until the debt fits, or until [Store.Forget].
 //
 // Refunds follow package limiter's derivation, with the refunded total kept exactly. A Mark refunds nothing after a change of
 // policy or clock, or once its bucket has expired.

@@ -69,6 +69,8 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	})
 	collectOptional(s, src.Tokens, s.tokens)
 	collect(s, src.Auth, s.authSources)
+	collect(s, src.Plans, s.plans)
+	collect(s, src.Blocks, s.blocks)
 	collectOptional(s, src.Cluster, s.cluster)
 	collect(s, src.Control, s.control)
 	collectOptional(s, src.Cache, s.cache)
@@ -307,6 +309,18 @@ func (s sink) authSources(all []AuthSourceStats) {
 		s.gauge(authSourceUp, oneIf(a.Error == ""), a.Kind, a.Name)
 		s.counter(authSourceFailures, a.Failures, a.Kind, a.Name)
 	}
+}
+
+func (s sink) plans(p PlanStats) {
+	for plan, customers := range p.Missing {
+		s.gauge(planMissing, float64(customers), plan)
+	}
+	s.gauge(planLimitsIdle, float64(p.IdleLimits))
+}
+
+func (s sink) blocks(b BlockStats) {
+	s.gauge(blocks, float64(b.Active), "active")
+	s.gauge(blocks, float64(b.Inactive), "inactive")
 }
 
 func (s sink) listeners(all []ListenerStats) {

@@ -16,6 +16,8 @@ type Sources struct {
 	LimiterMemory    func() (used, most int64) // bytes
 	Tokens           func() (stats TokenStats, ok bool)
 	Auth             func() []AuthSourceStats
+	Plans            func() PlanStats
+	Blocks           func() BlockStats
 	Cluster          func() (stats ClusterStats, ok bool)
 	Store            func() (stats StoreStats, ok bool)
 	Control          func() ControlStats
@@ -61,6 +63,15 @@ type AuthSourceStats struct {
 	Outcome  string // what that means for requests, in words
 	Refuses  bool   // all requests that depend on it are refused
 }
+
+// PlanStats describes what customers don't get of their plans.
+type PlanStats struct {
+	Missing    map[string]int // customers, by a plan that the file lacks
+	IdleLimits int            // of plans, for policies that don't exist
+}
+
+// BlockStats counts the blocks that have not ended.
+type BlockStats struct{ Active, Inactive int }
 
 // ListenerStats counts a listener's connections. The reasons in Refused must come from a fixed list.
 type ListenerStats struct {

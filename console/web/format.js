@@ -58,6 +58,7 @@ export const seconds = (window = '') => [...window.matchAll(/([\d.]+)(ms|s|m|h)/
 
 /** Writes an amount in a limit's unit: 100/s, 4 at once, 50M per month. @param {Limit} limit */
 export function allowance(limit, amount = limit.limit) {
+  if (amount === 'unlimited' || amount === -1) return 'unlimited';
   if (typeof amount === 'string') return `${amount} of ${limit.parent}`;
   if (limit.algorithm === 'concurrency') return `${num(amount)} at once`;
   return num(amount) + (WINDOWS[seconds(limit.window)] ?? ` per ${limit.window}`);

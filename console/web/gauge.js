@@ -35,6 +35,7 @@ export const refused = key => key.rate_1m?.refused ?? 0;
 
 /** Returns what a key used and what it was refused, as shares of its limit. @param {Key} key */
 export function fill(key) {
+  if (key.limit === 0) return { used: 1, over: 0 };
   if (!isRate(key)) return { used: key.remaining === null ? NaN : 1 - key.remaining / key.limit, over: 0 };
   const allowed = key.rate_1m?.allowed ?? 0;
   const cost = allowed && key.spent_1m ? key.spent_1m / allowed : 1;

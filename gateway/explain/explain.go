@@ -21,6 +21,7 @@ import (
 	"weir/gateway/switches"
 	"weir/gateway/transform"
 	"weir/gateway/verdict"
+	"weir/internal/blocklist"
 	"weir/internal/http1"
 	"weir/internal/mono"
 	"weir/tls"
@@ -49,6 +50,8 @@ type Explanation struct {
 	Route      string                    `json:"route,omitempty"`
 	Considered []Rule                    `json:"considered,omitempty"` // routes whose host and path match, in order
 	Caller     *Caller                   `json:"caller,omitempty"`     // on a route with auth
+	Block      *blocklist.View           `json:"block,omitempty"`      // that refuses the request
+	DeniedBy   []string                  `json:"denied_by,omitempty"`  // the listeners whose allow or deny refuse the client
 	Dimensions map[string]string         `json:"dimensions,omitempty"`
 	Priority   string                    `json:"priority,omitempty"`
 	Switches   map[string]switches.State `json:"switches,omitempty"`
@@ -178,6 +181,9 @@ func (e *Explanation) follow(s *gateway.Snapshot, q *Question, visit *pool.Visit
 	}
 	m, v := s.Match(r)
 	e.Route = r.Route
+	if denied := e.admitAddress(s, r, m.Route); denied.Refuses() {
+		return denied
+	}
 	if v.Refuses() {
 		return v
 	}
@@ -201,6 +207,11 @@ func (e *Explanation) follow(s *gateway.Snapshot, q *Question, visit *pool.Visit
 		} else if ok {
 			e.Dimensions[d.Name] = value
 		}
+	}
+	v, block := s.AdmitCaller(r)
+	e.Block = block.View(s.Rules)
+	if v.Refuses() {
+		return v
 	}
 	r.Priority = rt.Priority(r)
 	if v = s.Policies.ApplyPlan(r, c); v.Refuses() {
@@ -270,6 +281,22 @@ func (e *Explanation) follow(s *gateway.Snapshot, q *Question, visit *pool.Visit
 	if d := c.Stream.IdleTimeout; d != nil {
 		e.Stream.Idle = orNone(*d)
 	}
+	return v
+}
+
+// admitAddress applies ranges and blocks to the client's address. A question names no listener, so listeners refuse only if all do.
+func (e *Explanation) admitAddress(s *gateway.Snapshot, r *request.Request, rt *gateway.Route) (v verdict.Verdict) {
+	for i := range s.Conf.Listeners {
+		name := s.Conf.Listeners[i].Name
+		if v = s.AdmitAtListener(r, name); v.Refuses() {
+			e.DeniedBy = append(e.DeniedBy, name)
+		}
+	}
+	if v.Refuses() && len(e.DeniedBy) == len(s.Conf.Listeners) {
+		return v
+	}
+	v, block := s.AdmitAddress(r, rt)
+	e.Block = block.View(s.Rules)
 	return v
 }
 

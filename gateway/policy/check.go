@@ -12,6 +12,7 @@ import (
 	"weir/gateway/request"
 	"weir/gateway/route"
 	"weir/gateway/verdict"
+	"weir/internal/blocklist"
 	"weir/internal/http1"
 	"weir/internal/mono"
 	"weir/limiter"
@@ -31,6 +32,8 @@ type CheckQuestion struct {
 	Customer, APIKey string
 	// Admit, if set, gives the request its caller once its route is known. If it refuses, nothing is charged.
 	Admit func(*request.Request) verdict.Verdict
+	// Screen, if set, follows Admit. It applies blocks and address ranges. If it refuses, nothing is charged.
+	Screen func(*request.Request) verdict.Verdict
 }
 
 // CheckAnswer is the result of a check, with each policy's decision.
@@ -47,6 +50,7 @@ type CheckAnswer struct {
 
 	Caller  request.Caller
 	Refusal verdict.Verdict // why the caller may not call at all
+	Block   *blocklist.View // that refuses; package gateway sets it
 }
 
 // CheckDecision is what one policy says.
@@ -78,6 +82,12 @@ func (s *Set) Check(q CheckQuestion, findRoute func(*request.Request)) CheckAnsw
 			return a
 		}
 		q.describe(r) // a new caller has cleared the claims
+	}
+	if q.Screen != nil {
+		a.Refusal = q.Screen(r)
+		if a.Refusal.Refuses() {
+			return a
+		}
 	}
 	b := &Bill{charged: charged{set: s, req: r}}
 	if len(q.Policies) > 0 {

@@ -68,6 +68,9 @@ func (s *Set) ApplyPlan(r *request.Request, route *config.Route) verdict.Verdict
 	return verdict.Verdict{}
 }
 
+// HasPlan reports whether the configuration has a plan.
+func (s *Set) HasPlan(name string) bool { return s.plans[name] != nil }
+
 // MissingPlans returns how many customers have each plan that the configuration lacks. They get the policies' own numbers.
 func (s *Set) MissingPlans() map[string]int {
 	missing := s.registry.Customers.Plans()

@@ -25,6 +25,7 @@ type strictStore interface {
 	Expect(policies []*strict.Policy)
 	AcceptedPassword() string
 	UsesPreviousPassword() bool
+	Wait(ctx context.Context) error
 	Stats() strict.Stats
 	Close(ctx context.Context) error
 }

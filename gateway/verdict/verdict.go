@@ -35,6 +35,7 @@ const (
 	Shed
 	Loop
 	Forbidden
+	Blocked
 	Reasons // how many there are
 )
 
@@ -63,6 +64,7 @@ var table = [Reasons]struct {
 	NoStore:         {"no_store", "The store of a limit does not answer", 503, grpc.Unavailable},
 	Unauthenticated: {"unauthenticated", "The token is not valid", 401, grpc.Unauthenticated},
 	Forbidden:       {"forbidden", "The caller may not do this", 403, grpc.PermissionDenied},
+	Blocked:         {"blocked", "The request is blocked", 403, grpc.PermissionDenied},
 }
 
 // String returns the reason's token; empty for Pass.
@@ -168,7 +170,7 @@ func (v Verdict) RetryWait() (wait, spread time.Duration, ok bool) {
 			return time.Second, 2 * time.Second, true
 		}
 		return grpc.Never, 0, true
-	case NoRoute, BadRequest, TooLarge, Internal, Loop, Forbidden:
+	case NoRoute, BadRequest, TooLarge, Internal, Loop, Forbidden, Blocked:
 		return grpc.Never, 0, true
 	}
 	return 0, 0, false

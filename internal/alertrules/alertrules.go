@@ -72,6 +72,8 @@ func (r *Rules) Conditions() []alerts.Condition {
 	r.redis(conf)
 	r.stores(conf.Alerts.After)
 	r.settles(conf.Alerts.After)
+	r.plans(conf.Alerts.After)
+	r.blocks(conf.Alerts.After)
 	r.counts(conf)
 	r.gaps(conf.Alerts.After)
 	r.certificates(conf)

@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"weir/config"
+	"weir/internal/blocklist"
 )
 
 // Check lets a service without a gateway in front spend against the limits. Spending needs the role checker, so that a
@@ -73,6 +74,8 @@ type CheckResult struct {
 	Plan     string `json:"plan,omitempty"`
 	KeyID    string `json:"key_id,omitempty"`
 	Status   int    `json:"status,omitempty"` // of a caller that may not call at all: the status that a request would get
+
+	Block *blocklist.View `json:"block,omitempty"` // that refuses; its note is not for the caller
 }
 
 // CheckDecision is one policy's decision. Level is 0 for a policy without a parent.

@@ -102,7 +102,7 @@ var floors = map[string][]string{
 	"internal/customerstore": {"control", "internal/customer"},
 	"internal/keycsv":        {"config", "internal/customer"},
 
-	"overlay": {"internal/customerstore", "config", "control", "control/seal", "store"},
+	"overlay": {"internal/blocklist", "internal/customerstore", "config", "control", "control/seal", "store"},
 
 	"telemetry/influx": {"internal/...", "telemetry"},
 
@@ -134,30 +134,30 @@ var floors = map[string][]string{
 
 	"console": {},
 
-	"internal/api": {"internal/...", "alerts", "analytics/...", "config", "control", "fleet", "gateway/...", "overlay", "overview", "simulate", "usage/invoice", "usage/report"},
+	"internal/api": {"internal/...", "internal/blocklist", "alerts", "analytics/...", "config", "control", "fleet", "gateway/...", "overlay", "overview", "simulate", "usage/invoice", "usage/report"},
 
 	"internal/apiserver": {"internal/api", "internal/textfile", "config", "console"},
 	"admin":              {"internal/...", "internal/api", "internal/apiserver", "analytics", "alerts", "usage/invoice", "usage/report", "config", "control", "overlay"},
 
 	"fleet":                  {"internal/...", "limiter", "cluster", "config", "gateway", "gateway/load", "gateway/policy", "gateway/quota", "telemetry"},
 	"internal/component":     {"internal/api", "config", "telemetry"},
-	"internal/component/...": {"internal/...", "internal/billing", "internal/api", "internal/proof", "internal/apiserver", "internal/component/...", "alerts/...", "analytics/...", "balancer", "config", "control/...", "events/...", "fleet", "gateway/...", "overlay", "overview", "simulate/...", "store", "strict", "telemetry/...", "tls", "usage/...", "golang.org/x"},
+	"internal/component/...": {"internal/...", "internal/blocklist", "internal/billing", "internal/api", "internal/proof", "internal/apiserver", "internal/component/...", "alerts/...", "analytics/...", "balancer", "config", "control/...", "events/...", "fleet", "gateway/...", "overlay", "overview", "simulate/...", "store", "strict", "telemetry/...", "tls", "usage/...", "golang.org/x"},
 	"internal/alertrules":    {"internal/...", "internal/api", "internal/billing", "alerts", "analytics/...", "config", "events", "fleet", "gateway", "telemetry", "tls", "usage/report"},
 
 	"app":  {"internal/alertrules", "internal/api", "internal/component/...", "config", "fleet", "gateway", "gateway/explain", "telemetry", "usage/report"},
 	"demo": {"internal/system", "internal/api", "loadgen"},
-	"cli":  {"alerts", "analytics/...", "internal/...", "internal/api", "admin", "app", "cluster", "config", "control", "control/pglog", "usage/pgbooks", "demo", "overlay", "overview", "gateway/explain", "gateway/policy", "gateway/pool", "loadgen", "simulate", "store", "tls", "usage/invoice", "usage/report", "github.com/spf13/cobra"},
+	"cli":  {"alerts", "analytics/...", "internal/...", "internal/blocklist", "internal/api", "admin", "app", "cluster", "config", "control", "control/pglog", "usage/pgbooks", "demo", "overlay", "overview", "gateway/explain", "gateway/policy", "gateway/pool", "loadgen", "simulate", "store", "tls", "usage/invoice", "usage/report", "github.com/spf13/cobra"},
 	"":     {"cli"},
 }
 
 // upper are the internal packages that stand above the request path, so internal/... does not include them.
-var upper = []string{"internal/auth", "internal/fastedge", "internal/billing", "internal/api", "internal/apiserver", "internal/component", "internal/alertrules", "internal/proof"}
+var upper = []string{"internal/auth", "internal/blocklist", "internal/fastedge", "internal/billing", "internal/api", "internal/apiserver", "internal/component", "internal/alertrules", "internal/proof"}
 
 // stages are the floors of the request path, lowest first. Each may import the ones before it, and what the whole path stands on.
 var stages = [][]string{
 	{"gateway/grpc", "gateway/conn", "gateway/quota"},
 	{"gateway/verdict", "gateway/upstream"},
-	{"gateway/request", "gateway/probe"},
+	{"gateway/request", "gateway/probe"}, {"internal/blocklist"},
 	{"gateway/client", "gateway/policy", "gateway/load", "gateway/pace", "gateway/switches", "internal/auth"},
 	{"gateway/pool", "gateway/tunnel", "internal/fastedge"},
 	{"gateway/transform"}, {"gateway/recode"}, {"gateway/caching"}, {"gateway/relay"}, {"gateway"}, {"gateway/explain"},

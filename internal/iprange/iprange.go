@@ -29,14 +29,6 @@ func Parse(text string) (netip.Prefix, error) {
 	return p, nil
 }
 
-// String returns a range in CIDR notation, and a single address without its length.
-func String(p netip.Prefix) string {
-	if p.IsSingleIP() {
-		return p.Addr().String()
-	}
-	return p.String()
-}
-
 // Table maps ranges to values. A look-up costs one map access for each prefix length in use, however many ranges there are. The zero
 // value is empty. Look-ups may run concurrently once the table is filled.
 type Table[V any] struct {

@@ -28,7 +28,8 @@ func edgeLoads() []edgeLoad {
 	policies := manyPolicies()["weir, 1,000 policies"]
 	return []edgeLoad{
 		{key: "get", name: "GET, 64 connections"},
-		{key: "log", name: "the same with a JSON access log", settings: settings{Log: true}},
+		{key: "key", name: "the same with an API key and a plan", settings: settings{Key: true}},
+		{key: "log", name: "GET with a JSON access log", settings: settings{Log: true}},
 		{key: "tls", name: "TLS keep-alive, 1.3 kB of browser headers", settings: settings{TLS: true}, script: browserScript},
 		{key: "policies", name: "10,000 keys, 1,000 policies", settings: policies, script: clientsScript},
 		{key: "post16", name: "16 kB POST", script: postScript(16_000)},
@@ -97,6 +98,9 @@ func (l edgeLoad) measure(ctx context.Context, opt options) (*table, error) {
 	if l.settings.HTTP2 { // the engine serves only HTTP/1
 		sc.legs = slices.DeleteFunc(slices.Clone(sc.legs), func(leg string) bool { return leg == legFastHTTP })
 	}
+	if l.settings.Key { // the last release has no customers
+		sc.legs = slices.DeleteFunc(slices.Clone(sc.legs), func(leg string) bool { return leg == legBefore })
+	}
 	if l.settings.HTTP3 { // nginx 1.22 has none
 		sc.legs = []string{"weir"}
 	}
@@ -123,7 +127,8 @@ the rounds' ratios, with the lowest and highest in brackets. An unexpected respo
 
 weir has its defaults and one limit per key. nginx and HAProxy do the same work: they limit by the same key, and add the same request and
 response headers. nginx has buffers that keep every body in memory. "nginx, bare" has `+"`limit_req`"+` and no added headers. Access logs are
-off outside their row. In the row of 1,000 policies, the peers have only the one that applies.
+off outside their row. In the row of 1,000 policies, the peers have only the one that applies. In the row with an API
+key, only weir checks the key.
 
 %s- load: %s, h2load, and quic-go's client for HTTP/3
 

@@ -50,6 +50,7 @@ type settings struct {
 	Engine  string // of weir's listener
 	HTTP3   bool   // weir's listener has it
 	Bare    bool   // nginx adds no headers
+	Key     bool   // weir checks the API key, and takes the limit from its customer's plan
 	Log     bool   // every request is logged
 	Bytes   int    // of the upstream's responses; 0: a short one
 	Threads int    // of the gateway; 0: one

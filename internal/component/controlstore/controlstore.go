@@ -14,6 +14,7 @@ import (
 	"weir/fleet"
 	"weir/internal/api"
 	"weir/internal/backoff"
+	"weir/internal/blocklist"
 	"weir/internal/component"
 	"weir/internal/customerstore"
 	"weir/overlay"
@@ -56,7 +57,7 @@ func Open(p component.Process, f *fleet.Fleet) (*Store, error) {
 		return nil, err
 	}
 	o := control.Options{Path: b.path("control.db"), History: b.conf.History, Shared: b.external, Log: p.Log, GuardFile: true}
-	o.Routine = customerstore.Holds
+	o.Routine = func(key string) bool { return customerstore.Holds(key) || blocklist.Holds(key) }
 	o.Keep = func(known, restored *control.State) map[string]string {
 		return customerstore.Keep(known, restored, time.Now())
 	}

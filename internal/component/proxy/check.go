@@ -47,6 +47,7 @@ func (l limits) Check(r api.CheckRequest) api.CheckResult {
 		Customer:     answer.Caller.Name,
 		Plan:         answer.Caller.Plan,
 		KeyID:        answer.Caller.KeyID,
+		Block:        answer.Block,
 	}
 	switch refusal := answer.Refusal; {
 	case refusal.Refuses():
@@ -60,6 +61,10 @@ func (l limits) Check(r api.CheckRequest) api.CheckResult {
 		result.Reason = "no policy applies"
 	}
 	for _, d := range answer.Decisions {
+		if answer.Allowed && answer.Policy == "" && d.Limit == policy.Unlimited {
+			result.Limit, result.Remaining = policy.Unlimited, policy.Unlimited
+			result.Reason = ""
+		}
 		one := api.CheckDecision{Policy: d.Policy, Level: d.Level, Allowed: d.Allowed, Limit: d.Limit, Remaining: d.Left, Mode: d.Mode}
 		if !d.Allowed {
 			one.Cost = d.Cost

@@ -66,6 +66,10 @@ func (p *Proxy) Observe(s *telemetry.Sources) {
 	s.Tokens = gw.TokenStats
 	s.Auth = func() []telemetry.AuthSourceStats { return gw.Snapshot().Auth.Sources() }
 	s.Store = p.redisStats
+	s.Plans = func() telemetry.PlanStats {
+		policies := gw.Snapshot().Policies
+		return telemetry.PlanStats{Missing: policies.MissingPlans(), IdleLimits: len(policies.IdleLimits())}
+	}
 }
 
 func (p *Proxy) redisStats() (telemetry.StoreStats, bool) {

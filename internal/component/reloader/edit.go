@@ -105,10 +105,18 @@ func (r *Reloader) tryPlan(plan *overlay.Plan) (anew config.Faults, err error) {
 
 // keepSecret writes the node's secret before the first value that needs it.
 func (r *Reloader) keepSecret(l *overlay.Layer, values map[string]string) error {
-	if !l.NeedsSecret(values) || !r.Durable() {
+	if !l.NeedsSecret(values) {
 		return nil
 	}
-	dir := l.Base.Node.DataDir
+	return r.KeepSecret()
+}
+
+// KeepSecret writes the node's secret for a change that depends on it, unless a restart loses that change too.
+func (r *Reloader) KeepSecret() error {
+	if !r.Durable() {
+		return nil
+	}
+	dir := r.Conf().Node.DataDir
 	exists := func(name string) bool {
 		_, err := os.Stat(filepath.Join(dir, name))
 		return err == nil

@@ -22,9 +22,17 @@ routes:
 {{- range .Extra}}
   - {name: extra-{{.}}, match: {hosts: [extra.example.com], path: "/{{.}}/*"}, pool: api}
 {{- end}}
+{{- if .Key}}
+  - {name: api, pool: api, auth: {require: [key]}}
+plans: [{name: gold, limits: {key: {limit: 1000000}}}]
+customers: [{name: acme, plan: gold, keys: [{sha256: 1bf20fcf05331220a6460816e31453196070783e2a9b5555982d57cbe6c57b58}]}] # of the load's key
+policies:
+  - {name: key, dimensions: [customer], limit: 1, window: 1s}
+{{- else}}
   - {name: api, pool: api}
 policies:
   - {name: key, dimensions: [api_key], limit: {{if .Refuse}}1, window: 1h{{else}}1000000, window: 1s{{end}}}
+{{- end}}
 {{- range .Others}}
   - {name: other-{{.N}}, dimensions: [api_key], limit: 1000000, window: 1s, {{if .ByValue}}when: "tenant == 'nobody-{{.N}}'"{{else}}routes: [extra-{{.Route}}]{{end}}}
 {{- end}}

@@ -1,0 +1,64 @@
+package gateway
+
+import (
+	"fmt"
+
+	"weir/gateway/request"
+	"weir/gateway/verdict"
+	"weir/internal/blocklist"
+	"weir/internal/iprange"
+)
+
+// This file refuses requests by allow and deny ranges, and by blocks. A caller learns neither which block it is, nor its note or end.
+
+var (
+	deniedAtListener = verdict.Verdict{Reason: verdict.Blocked, Detail: "this address may not use this listener", Close: true}
+	deniedAtRoute    = verdict.Verdict{Reason: verdict.Blocked, Detail: "this address may not use this route"}
+	blocked          = verdict.Verdict{Reason: verdict.Blocked, Detail: "the operator has blocked this request"}
+)
+
+func (s *Snapshot) compileListenerRanges() error {
+	for i := range s.Conf.Listeners {
+		l := &s.Conf.Listeners[i]
+		filter, err := iprange.NewFilter(l.Allow, l.Deny)
+		if err != nil {
+			return fmt.Errorf("listener %s: %w", l.Name, err)
+		}
+		if filter == nil {
+			continue
+		}
+		if s.listenerRanges == nil {
+			s.listenerRanges = map[string]*iprange.Filter{}
+		}
+		s.listenerRanges[l.Name] = filter
+	}
+	return nil
+}
+
+// AdmitAtListener applies a listener's allow and deny ranges to the client's address.
+func (s *Snapshot) AdmitAtListener(r *request.Request, listener string) verdict.Verdict {
+	if !s.listenerRanges[listener].Admits(r.Client) {
+		return deniedAtListener
+	}
+	return verdict.Verdict{}
+}
+
+// AdmitAddress applies the route's ranges and the blocks of addresses. route may be nil. The block is nil unless one refuses.
+func (s *Snapshot) AdmitAddress(r *request.Request, route *Route) (verdict.Verdict, *blocklist.Block) {
+	if route != nil && !route.ranges.Admits(r.Client) {
+		return deniedAtRoute, nil
+	}
+	return verdictOf(s.Blocks.OfAddress(r))
+}
+
+// AdmitCaller applies the blocks of all other dimensions. It follows the proof, which some of them come from.
+func (s *Snapshot) AdmitCaller(r *request.Request) (verdict.Verdict, *blocklist.Block) {
+	return verdictOf(s.Blocks.OfValues(r))
+}
+
+func verdictOf(b *blocklist.Block) (verdict.Verdict, *blocklist.Block) {
+	if b == nil {
+		return verdict.Verdict{}, nil
+	}
+	return blocked, b
+}

@@ -1,0 +1,44 @@
+package request
+
+import (
+	"errors"
+	"net/netip"
+	"strings"
+)
+
+// IsAddress reports whether d is the client's address, or its network.
+func (d *Dimension) IsAddress() bool { return d.from == fromIP || d.from == fromClientIP }
+
+// Network returns the addresses that have the same value of an address dimension as a.
+func (d *Dimension) Network(a netip.Addr) netip.Prefix {
+	bits := d.bits
+	if d.from == fromIP {
+		bits = [2]int{32, 64}
+	}
+	n := bits[0]
+	if a.Is6() {
+		n = bits[1]
+	}
+	p, _ := a.Prefix(n) // the length fits the family
+	return p
+}
+
+// DefinesKey reports whether requests have the dimension key, and not only checks.
+func (s *Rules) DefinesKey() bool { return s.Dimensions[s.Key].from != fromKey }
+
+// Canonical returns the value that dimension i has for requests that an operator describes by text.
+func (s *Rules) Canonical(i int, text string) (string, error) {
+	r := Blank(s, "GET", 0)
+	switch s.Dimensions[i].from {
+	case fromMethod:
+		return strings.ToUpper(text), nil
+	case fromPath:
+		if !strings.HasPrefix(text, "/") || strings.Contains(text, "?") || r.SetTarget([]byte(text)) != nil {
+			return "", errors.New("the value is no path: write one such as /v1/export, without a query")
+		}
+		return strings.Clone(r.Path()), nil
+	}
+	r.Assume(i, text)
+	value, _ := r.Dimension(i)
+	return value, nil
+}

@@ -1,0 +1,38 @@
+package alertrules
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"weir/alerts"
+)
+
+// plans reports the plans and limits that customers pay for and don't get.
+func (r *Rules) plans(after time.Duration) {
+	policies := r.from.Gateway.Snapshot().Policies
+	missing := policies.MissingPlans()
+	for _, plan := range slices.Sorted(maps.Keys(missing)) {
+		r.add("plan_missing", alerts.Warning, after, alerts.Labels{"plan": plan},
+			"the file lacks the plan %s, so its customers (%d) get the policies' own limits on every route: add it under plans, "+
+				"or find them with weir customers list --plan %[1]s and give them another", plan, missing[plan])
+	}
+	for _, l := range policies.IdleLimits() {
+		r.add("plan_limit_idle", alerts.Warning, after, alerts.Labels{"plan": l.Plan, "policy": l.Policy},
+			"plan %s has a limit for the policy %s, which neither the file nor the control store has: create the policy, "+
+				"or correct the name in the plan", l.Plan, l.Policy)
+	}
+}
+
+// blocks reports the blocks that this gateway can't apply.
+func (r *Rules) blocks(after time.Duration) {
+	problems := r.from.Gateway.Blocks.Problems(r.from.Gateway.Snapshot().Rules, time.Now())
+	total := 0
+	for _, n := range problems {
+		total += n
+	}
+	if total > 0 {
+		r.add("blocks_inactive", alerts.Warning, after, alerts.Labels{},
+			"blocks have no effect (%d; weir blocks names them), one because %s", total, slices.Min(slices.Collect(maps.Keys(problems))))
+	}
+}

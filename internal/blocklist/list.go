@@ -1,0 +1,133 @@
+package blocklist
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"slices"
+	"sync/atomic"
+
+	"weir/gateway/request"
+	"weir/internal/credential"
+	"weir/internal/iprange"
+)
+
+// List is a gateway's blocks. A look-up allocates nothing, and its cost does not grow with their number. The zero value is empty.
+// It is safe for concurrent use.
+type List struct {
+	table atomic.Pointer[table] // nil: there are none
+}
+
+type table struct {
+	all        []*Block
+	ranges     iprange.Table[*Block]
+	dimensions []*dimension
+}
+
+// dimension is the blocks of one dimension's values.
+type dimension struct {
+	name    string
+	values  map[string]*Block
+	digests map[[sha256.Size]byte]*Block
+	hashes  map[string]*Block
+}
+
+// Set replaces the blocks. It keeps the slice.
+func (l *List) Set(all []*Block) {
+	if len(all) == 0 {
+		l.table.Store(nil)
+		return
+	}
+	t := &table{all: all}
+	for _, b := range all {
+		if p, ok := b.Range(); ok {
+			t.ranges.Set(p, b)
+		} else {
+			t.dimension(b.Dimension).add(b)
+		}
+	}
+	l.table.Store(t)
+}
+
+func (t *table) dimension(name string) *dimension {
+	if i := slices.IndexFunc(t.dimensions, func(d *dimension) bool { return d.name == name }); i >= 0 {
+		return t.dimensions[i]
+	}
+	d := &dimension{name: name, values: map[string]*Block{}, digests: map[[sha256.Size]byte]*Block{}, hashes: map[string]*Block{}}
+	t.dimensions = append(t.dimensions, d)
+	return d
+}
+
+func (d *dimension) add(b *Block) {
+	switch digest, _ := hex.DecodeString(b.Digest); {
+	case len(digest) == sha256.Size:
+		d.digests[[sha256.Size]byte(digest)] = b
+	case b.Hashed():
+		d.hashes[b.Value] = b
+	default:
+		d.values[b.Value] = b
+	}
+}
+
+// All returns the blocks, including those that have ended. The caller must not change them.
+func (l *List) All() []*Block {
+	if t := l.table.Load(); t != nil {
+		return t.all
+	}
+	return nil
+}
+
+// OfAddress returns the block of r's client address, or nil. It needs no proof of who calls.
+func (l *List) OfAddress(r *request.Request) *Block {
+	t := l.table.Load()
+	if t == nil {
+		return nil
+	}
+	if b, ok := t.ranges.Find(r.Client, func(b *Block) bool { return lasts(b, r) }); ok {
+		return b
+	}
+	return t.find(r, true)
+}
+
+// OfValues returns the block of one of r's other dimensions, or nil.
+func (l *List) OfValues(r *request.Request) *Block {
+	if t := l.table.Load(); t != nil {
+		return t.find(r, false)
+	}
+	return nil
+}
+
+func (t *table) find(r *request.Request, addresses bool) *Block {
+	for _, d := range t.dimensions {
+		i, ok := r.Rules.Lookup(d.name)
+		if !ok || r.Rules.Dimensions[i].IsAddress() != addresses {
+			continue
+		}
+		if value, ok := r.Dimension(i); ok {
+			if b := d.find(r, value); b != nil {
+				return b
+			}
+		}
+	}
+	return nil
+}
+
+func (d *dimension) find(r *request.Request, value string) *Block {
+	if b := d.values[value]; lasts(b, r) {
+		return b
+	}
+	if len(d.digests) > 0 {
+		if b := d.digests[digestOf(value)]; lasts(b, r) {
+			return b
+		}
+	}
+	if len(d.hashes) > 0 {
+		r.Scratch = r.Rules.AppendHash(r.Scratch[:0], value)
+		if b := d.hashes[string(r.Scratch[:credential.ShortHash])]; lasts(b, r) {
+			return b
+		}
+	}
+	return nil
+}
+
+// lasts reports whether there is a block that had not ended when r arrived.
+func lasts(b *Block, r *request.Request) bool { return b != nil && !b.Ended(r.Start.Wall()) }

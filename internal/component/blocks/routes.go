@@ -1,0 +1,181 @@
+package blocks
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"weir/control"
+	"weir/gateway/request"
+	"weir/internal/api"
+	"weir/internal/blocklist"
+	"weir/internal/customer"
+)
+
+// Routes implements component.Component.
+func (b *Blocks) Routes() []api.Route {
+	return []api.Route{
+		api.Show(api.ListBlocks, b.list),
+		api.Handle(api.CreateBlock, b.block),
+		api.Handle(api.DeleteBlock, b.deleteByID),
+		api.Handle(api.Unblock, b.unblock),
+	}
+}
+
+func (b *Blocks) list() []blocklist.View {
+	views, rules, now := []blocklist.View{}, b.gateway.Snapshot().Rules, time.Now()
+	for _, block := range b.gateway.Blocks.All() {
+		if !block.Ended(now) {
+			views = append(views, *block.View(rules))
+		}
+	}
+	slices.SortStableFunc(views, func(x, y blocklist.View) int { return y.Since.Compare(x.Since) })
+	return views
+}
+
+// parse reads what an operator wants to block.
+func (b *Blocks) parse(rules *request.Rules, dimension, value string) (*blocklist.Block, error) {
+	block, err := blocklist.New(rules, dimension, value)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", api.ErrInvalid, err)
+	}
+	if key, result := b.gateway.Customers.Peek(block.Value, time.Now()); result != customer.Unknown {
+		return nil, fmt.Errorf("%w: the value is an API key, which a block would show: write key_id=%s, or revoke the key", api.ErrInvalid, key.ID)
+	}
+	return block, nil
+}
+
+func (b *Blocks) block(c *api.Call, x api.NewBlock) (blocklist.View, error) {
+	rules, now := b.gateway.Snapshot().Rules, time.Now()
+	block, err := b.parse(rules, x.Body.Dimension, x.Body.Value)
+	if err != nil {
+		return blocklist.View{}, err
+	}
+	block.Since = now.UTC().Truncate(time.Millisecond)
+	block.Until = x.Body.Until.UTC().Truncate(time.Millisecond)
+	block.Who, block.Note = c.Write.Who, c.Write.Note
+	c.Audit("name", block.ID())
+	if conf := b.config.Conf(); block.Hashed() && conf.NamesKey("") == "" && conf.Node.DataDir != "" { // hashes go by the node's secret
+		if err := b.config.KeepSecret(); err != nil {
+			c.Write.Warn("a restart changes the hash that outputs show, because the gateway can't keep its secret: set usage.hash_key")
+		}
+	}
+	var replaced *blocklist.Block
+	err = b.config.Annotate(c.Write, "block", "", func(state *control.State) (map[string]string, error) {
+		all, values, others := b.in(state), map[string]string{}, 0
+		replaced = nil
+		for key, old := range all {
+			switch {
+			case old.Ended(now):
+			case old.Same(block, rules):
+				values[key], replaced = "", old
+			default:
+				others++
+			}
+		}
+		if others >= blocklist.Max {
+			return nil, fmt.Errorf("%w: there are %d blocks, which is the limit: end some, block wider ranges, or list addresses under "+
+				"deny in the file", api.ErrConflict, others)
+		}
+		if len(all) >= 2*blocklist.Max { // short blocks come faster than Run removes them
+			maps.Copy(values, endedBefore(all, now))
+		}
+		if replaced != nil && replaced.Digest != "" { // it outlasts a change of the hash key
+			block.Digest, block.HashKey = replaced.Digest, ""
+		}
+		values[blocklist.Prefix+block.ID()] = block.Encode()
+		return values, nil
+	})
+	if err != nil {
+		return blocklist.View{}, err
+	}
+	if replaced != nil && !block.Until.IsZero() && !replaced.Ended(block.Until) {
+		c.Write.Warn("this replaces a block that would have lasted longer")
+	}
+	b.warnIfUnmatched(c.Write, rules, block)
+	return *block.View(rules), nil
+}
+
+// warnIfUnmatched says when a block names something that no request is likely to have.
+func (b *Blocks) warnIfUnmatched(w *api.Write, rules *request.Rules, block *blocklist.Block) {
+	conf := b.config.Conf()
+	builtIn := slices.Contains(conf.CallerDimensions(), block.Dimension)
+	p, isRange := block.Range()
+	switch {
+	case block.Hashed():
+	case isRange && slices.ContainsFunc(conf.Trusted(), p.Overlaps):
+		w.Warn("the range has trusted proxies: requests that they forward count by their client's address")
+	case builtIn && block.Dimension == "customer" && b.gateway.Customers.Customer(block.Value) == nil:
+		w.Warn("there is no such customer: the block applies only if a token, a certificate or a later customer has that name")
+	case builtIn && block.Dimension == "plan" && !b.gateway.Snapshot().Policies.HasPlan(block.Value):
+		w.Warn("this gateway's file has no such plan")
+	case block.Dimension == "key" && !rules.DefinesKey():
+		w.Warn("only checks have the dimension key: block an API key by its key_id")
+	}
+}
+
+func (b *Blocks) deleteByID(c *api.Call, p api.IDPath) (blocklist.View, error) {
+	missing := fmt.Errorf("%w: there is no block %.60q", api.ErrNotFound, p.ID)
+	return b.remove(c, missing, func(block *blocklist.Block) bool { return block.ID() == p.ID })
+}
+
+func (b *Blocks) unblock(c *api.Call, x api.UnblockCall) (blocklist.View, error) {
+	rules := b.gateway.Snapshot().Rules
+	wanted, err := b.parse(rules, x.Body.Dimension, x.Body.Value)
+	if err != nil { // the dimension may have left the file, or be secret no longer
+		return b.remove(c, err, func(block *blocklist.Block) bool {
+			return block.Dimension == x.Body.Dimension && block.Shown(rules) == x.Body.Value
+		})
+	}
+	hint := "weir blocks lists those that are"
+	wider := b.wider(wanted)
+	if wider != nil {
+		hint = "it is a part of the blocked range " + wider.Shown(rules)
+	}
+	missing := fmt.Errorf("%w: %s=%s is not blocked by itself: %s", api.ErrNotFound, wanted.Dimension, wanted.Value, hint)
+	view, err := b.remove(c, missing, func(block *blocklist.Block) bool { return block.Same(wanted, rules) })
+	if err == nil && wider != nil {
+		c.Write.Warn("it stays blocked: " + hint)
+	}
+	return view, err
+}
+
+// wider returns a block whose range has all of another's, and more; or nil.
+func (b *Blocks) wider(than *blocklist.Block) *blocklist.Block {
+	inner, ok := than.Range()
+	if !ok {
+		return nil
+	}
+	now := time.Now()
+	for _, block := range b.gateway.Blocks.All() {
+		if p, ok := block.Range(); ok && p.Bits() < inner.Bits() && p.Contains(inner.Addr()) && !block.Ended(now) {
+			return block
+		}
+	}
+	return nil
+}
+
+// remove ends the blocks that match, and returns one of them, or else the error missing.
+func (b *Blocks) remove(c *api.Call, missing error, match func(*blocklist.Block) bool) (blocklist.View, error) {
+	var removed *blocklist.Block
+	err := b.config.Annotate(c.Write, "unblock", "", func(state *control.State) (map[string]string, error) {
+		values, now := map[string]string{}, time.Now()
+		removed = nil
+		for key, block := range b.in(state) {
+			if !block.Ended(now) && match(block) {
+				values[key], removed = "", cmp.Or(removed, block)
+			}
+		}
+		if removed == nil {
+			return nil, missing
+		}
+		return values, nil
+	})
+	if err != nil {
+		return blocklist.View{}, err
+	}
+	c.Audit("name", removed.ID())
+	return *removed.View(b.gateway.Snapshot().Rules), nil
+}

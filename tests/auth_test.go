@@ -319,7 +319,13 @@ routes:
 // TestAuthEndsStreams takes away one customer's key and suspends another. Their tunnel and streams end, and a third one's go on.
 func TestAuthEndsStreams(t *testing.T) {
 	t.Parallel()
+	uploading := make(chan struct{})
 	up := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPost {
+			close(uploading)
+			_, _ = io.Copy(io.Discard, r.Body)
+			return
+		}
 		if r.Header.Get("Upgrade") == "" {
 			_ = http.NewResponseController(w).Flush()
 			<-r.Context().Done()
@@ -351,6 +357,9 @@ func TestAuthEndsStreams(t *testing.T) {
 	const upgrade = "Connection: Upgrade\r\nUpgrade: echo\r\n"
 	ending := []chan struct{}{open(acmeKey, ""), open(acmeKey, upgrade), open(shortKey, ""), open(shortKey, upgrade)}
 	staying := []chan struct{}{open(otherKey, ""), open(otherKey, upgrade)}
+	upload := dial(t, w.addr("web"))
+	noError(t, upload.send("POST / HTTP/1.1\r\nHost: a\r\nX-Api-Key: "+acmeKey+"\r\nTransfer-Encoding: chunked\r\n\r\n1\r\nx\r\n"))
+	<-uploading
 
 	config = strings.Replace(config, "plan: gold\n", "plan: gold\n    suspended: true\n", 1)
 	w.writeConfig(strings.Replace(config, sha256Of(shortKey), sha256Of("another"), 1))
@@ -361,7 +370,10 @@ func TestAuthEndsStreams(t *testing.T) {
 			t.Fatalf("stream %d goes on", i)
 		}
 	}
-	eventually(t, 5*time.Second, "the log says why", func() bool { return strings.Count(w.log.String(), `"ended":"revoked"`) == len(ending) })
+	if got := upload.read(5*time.Second, false); got.status != http.StatusForbidden {
+		t.Errorf("the upload got %d, %v", got.status, got.err)
+	}
+	eventually(t, 5*time.Second, "the log says why", func() bool { return strings.Count(w.log.String(), `"ended":"revoked"`) == len(ending)+1 })
 	for i, ended := range staying {
 		select {
 		case <-ended:

@@ -268,6 +268,9 @@ func (r *Relay) roundTrip() (pool.Result, error) {
 		if c.Continue() != nil {
 			return r.failed(errClientLeft)
 		}
+		if c.Chunked() { // it may never end, as a gRPC client stream
+			r.holdPermit(&u.Conn)
+		}
 		r.touched, r.upload = true, &upload{done: make(chan struct{})}
 		go r.runUpload(r.upload, u, rest)
 	}
@@ -339,6 +342,10 @@ func (r *Relay) failed(err error) (pool.Result, error) {
 	}
 	if v := r.stopUpload(); v.Refuses() {
 		result.Fault, result.Client, result.Error = pool.FaultClient, v, v.EndedBy()
+	}
+	if r.permit.Revoked() {
+		result.Fault, result.Client, result.Error = pool.FaultClient, revoked, revoked.EndedBy()
+		r.Ended = tunnel.Revoked
 	}
 	return result, err
 }

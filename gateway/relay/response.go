@@ -204,10 +204,13 @@ func (r *Relay) sendStream() {
 	}
 }
 
+var revoked = verdict.Verdict{Reason: verdict.Forbidden, Detail: "the key or the customer is no longer valid", Close: true}
+
 // holdPermit has a customer's stream or tunnel ended once its key is revoked or it is suspended. endpoint is nil for a tunnel.
+// It may be called again for the same exchange.
 func (r *Relay) holdPermit(endpoint *conn.Conn) {
-	if c := r.Request.Caller.Customer; c != nil {
-		r.permit.Hold(r.Tunnels, c.Name, r.Request.Credentials.Key, endpoint)
+	if r.Request.Caller.Name != "" {
+		r.permit.Hold(r.Tunnels, r.Request, endpoint)
 	}
 }
 
@@ -412,7 +415,7 @@ func (r *Relay) cut(err error, byClient bool) {
 	switch wrong := r.stopUpload(); {
 	case r.permit.Revoked():
 		r.Reason, r.Ended = verdict.Forbidden, tunnel.Revoked
-		r.Failure = "gateway: the key or the customer is no longer valid"
+		r.Failure = revoked.EndedBy()
 	case wrong.Refuses() && (err == errClientLeft || errors.Is(err, conn.ErrAborted)): // the request body broke off first
 		r.Reason, r.Failure = wrong.Reason, wrong.EndedBy()
 	case err == client.ErrSilent, err == client.ErrTooSlow:

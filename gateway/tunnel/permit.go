@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"weir/gateway/conn"
+	"weir/gateway/request"
 	"weir/internal/customer"
 	"weir/internal/http1"
 	"weir/internal/mono"
@@ -21,16 +22,17 @@ type Permit struct {
 
 	mu       sync.Mutex
 	customer string
+	existed  bool       // the customer, when the permit began; a token may name one that doesn't
 	key      []byte     // empty if the proof was no API key
 	tunnel   member     // what Recheck ends: this,
 	endpoint *conn.Conn // or else the read from this
 }
 
-// Hold starts watching a response that is read from endpoint, or the tunnel whose Options get p. key may be empty.
-func (p *Permit) Hold(r *Registry, customer, key string, endpoint *conn.Conn) {
+// Hold starts watching a response that is read from endpoint, or the tunnel whose Options get p. The caller has a name.
+func (p *Permit) Hold(r *Registry, req *request.Request, endpoint *conn.Conn) {
 	p.mu.Lock()
-	p.customer = customer
-	p.key = append(p.key[:0], key...)
+	p.customer, p.existed = req.Caller.Name, req.Caller.Customer != nil
+	p.key = append(p.key[:0], req.Credentials.Key...)
 	p.endpoint = endpoint
 	p.mu.Unlock()
 
@@ -99,7 +101,10 @@ func (p *Permit) recheck(d *customer.Directory, now time.Time) {
 func (p *Permit) validLocked(d *customer.Directory, now time.Time) bool {
 	if len(p.key) == 0 {
 		c := d.Customer(p.customer)
-		return c != nil && !c.Suspended
+		if c == nil {
+			return !p.existed
+		}
+		return !c.Suspended
 	}
 	key, result := d.Verify(http1.View(p.key), now)
 	return result == customer.Valid && !key.Customer.Suspended

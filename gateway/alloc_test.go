@@ -142,7 +142,7 @@ func TestKeyAllocates(t *testing.T) {
 		whole       = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}"
 	)
 	yaml := fmt.Sprintf(`
-plans: [{name: gold}]
+plans: [{name: gold, weight: 2, priority: high, limits: {rate: {limit: 999999999}}}]
 customers: [{name: acme, plan: gold, keys: [{sha256: "%x", scopes: [read]}, {sha256: "%x", scopes: [read]}]}]
 routes:
   - {name: placed, match: {path: /placed}, pool: api, auth: {require: [key], key: {query: k, cookie: c}}}

@@ -303,6 +303,9 @@ func describe(c alerts.Condition) (s subject, what string) {
 	case "plan_limit_idle":
 		return subject{"limits", l["plan"], "Plan ", l["plan"]}, "names the policy " + l["policy"] + ", which does not exist"
 	case "blocks_inactive":
+		if l["peer"] != "" {
+			return subject{"limits", "", "Gateway ", l["peer"]}, "runs an older version, which ignores blocks"
+		}
 		return subject{"limits", "", "A block", ""}, "has no effect; weir blocks says why"
 	case "settle_failing":
 		return subject{"limits", l["policy"], "Policy ", l["policy"]}, "cannot settle, and charges the estimate"

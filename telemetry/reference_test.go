@@ -20,7 +20,7 @@ const referenceIntro = "# Metrics\n\n" +
 // referenceSections groups metrics by the first word of their name.
 var referenceSections = []struct{ title, words string }{
 	{"Requests", "http grpc refusals"},
-	{"Limits and tokens", "limiter expression jwt auth"},
+	{"Limits and tokens", "limiter expression jwt auth plan blocks"},
 	{"Cluster and Redis", "cluster redis"},
 	{"Control store", "control"},
 	{"Pools and endpoints", "upstream breaker mirrors"},

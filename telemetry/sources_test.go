@@ -54,6 +54,8 @@ func someSources() Sources {
 			return ConfigInfo{Hash: "abc", ReloadOK: true, ReloadedAt: time.Unix(1_600_000_000, 0)}
 		},
 		LimiterMemory: func() (int64, int64) { return 400, 1 << 20 },
+		Plans:         func() PlanStats { return PlanStats{Missing: map[string]int{"gold": 2}} },
+		Blocks:        func() BlockStats { return BlockStats{Active: 1} },
 		Auth: func() []AuthSourceStats {
 			return []AuthSourceStats{{Kind: "issuer", Name: "login", Failures: 1}}
 		},

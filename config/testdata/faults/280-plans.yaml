@@ -1,4 +1,4 @@
-listeners: [{name: web, address: ":8080", allow: [], deny: [10.1.2.3/8, office]}]
+listeners: [{name: web, address: ":8000", allow: [], deny: [10.1.2.3/8, office]}]
 routes: [{name: api, respond: {body: ok}, allow: [10.0.0.0/33]}]
 policies:
   - {name: rate, dimensions: [customer], limit: 10, overrides: [{when: 'cidr(ip, "10/8")', limit: unlimited, burst: 5}]}

@@ -415,6 +415,20 @@ policies:                       # limits: every one that applies is charged, all
     timezone: UTC               # time zone of a quota's calendar, such as Europe/Berlin
     shared_count: false         # true: a key has one count under all overrides, so it keeps what it spent when its plan changes
 
+#plans:                         # what customers may use, and what that costs (docs/plans.md)
+#  - name: gold                 # unique
+#    limits:                    # by the name of a policy: numbers instead of the policy's own
+#      monthly: {limit: 5000000} # or unlimited, or 0
+#      per-api-key: {limit: 5000, burst: 10000}
+#    routes: [everything]       # those with auth that its callers may use; default all
+#    priority: high             # instead of the route's: critical | high | normal | low
+#    weight: 5                  # each customer's share of a pool's queue, 1 to 1000
+#    fee:                       # charged each month, and prorated by day
+#      amount: 49
+#      currency: EUR
+#      overrides: [{when: customer == "acme", from: 2027-01-01, until: 2027-04-01, amount: 29}]
+#    prices: []                 # what usage costs under this plan; they come before the top-level prices
+
 # Without backpressure, each endpoint takes connections.max requests at once. The rest wait by priority, and nothing is shed.
 # The values below are the defaults, except for load_shedding, concurrency.algorithm,
 # queue.by, queue.weights and degrade, which are off unless you set them.

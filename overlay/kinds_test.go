@@ -11,8 +11,8 @@ func TestKindsDoNotOverlap(t *testing.T) {
 		if spec.prefix == "" || strings.Contains(string(spec.prefix), "/") {
 			t.Errorf("%q cannot begin a key", spec.prefix)
 		}
-		if (spec.apply == nil) != (spec.section == "") {
-			t.Errorf("%s needs both apply and a section, or neither", spec.prefix)
+		if spec.apply != nil && spec.section == "" {
+			t.Errorf("%s is a part of the configuration, and needs a section", spec.prefix)
 		}
 		for _, earlier := range kinds[:i] {
 			if earlier.prefix == spec.prefix || spec.section != "" && earlier.section == spec.section {

@@ -132,7 +132,7 @@ func (k *Key) judge(now time.Time) {
 	} else if k.Remaining >= 0 {
 		k.Used = round(1 - float64(k.Remaining)/float64(max(1, k.Limit)))
 	}
-	if k.Limit == 0 {
+	if k.Limit == 0 && k.PerSecond == 0 {
 		k.Severity, k.Advice = Notable, "Its limit is 0, so it is always refused."
 	} else if k.Algorithm == "quota" {
 		k.Severity, k.Advice = k.judgeQuota()

@@ -212,14 +212,15 @@ func TestEveryMetricIsShownOnce(t *testing.T) {
 
 func TestLabelsAreBounded(t *testing.T) {
 	allowed := set([]string{"route", "policy", "pool", "endpoint", "reason", "priority", "code", "method", "node", "switch",
-		"signal", "feature", "rule", "decision", "result", "mode", "hash", "listener", "certificate", "le", "state", "direction", "kind", "backend", "sink"})
+		"signal", "feature", "rule", "decision", "result", "mode", "hash", "listener", "certificate", "le", "state", "direction", "kind", "backend", "sink", "plan"})
 	families, err := observed().registry.Gather()
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, f := range families {
 		for _, m := range f.GetMetric() {
-			allowed["key"] = f.GetName() == "weir_control_misfit" // at most 100 entries of the store, never a client's key
+			allowed["key"] = f.GetName() == "weir_control_misfit"                 // at most 100 entries of the store, never a client's key
+			allowed["name"] = strings.HasPrefix(f.GetName(), "weir_auth_source_") // from the configuration
 			for _, l := range m.GetLabel() {
 				if strings.HasPrefix(f.GetName(), "weir_") && !allowed[l.GetName()] {
 					t.Errorf("%s has the label %s", f.GetName(), l.GetName())

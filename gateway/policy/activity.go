@@ -221,6 +221,7 @@ func (a *Activity) setLeft(d limiter.Decision) {
 func (a *Activity) setVariant(v *variant) {
 	a.Variant = v.share
 	a.Limit, a.Burst = v.Limit, v.Burst
+	a.PerSecond = 0
 	if r := v.spec.Rate; !v.policy.seats && v.policy.Algorithm != "quota" && v.Limit > 0 {
 		a.PerSecond = float64(r.N) / r.Per.Seconds()
 	}

@@ -36,7 +36,7 @@ func limited(t testing.TB, spent []int64, rates []limiter.Rate, shadows ...int) 
 			l.Take(key, 1, 0)
 		}
 		p := &policy{Policy: &config.Policy{Name: name, Window: config.Window{Every: r.Per}}, soft: slices.Contains(shadows, i)}
-		v := &variant{policy: p, limiter: l, Numbers: config.Numbers{Limit: r.N, Burst: r.Burst}}
+		v := &variant{policy: p, limiter: l, soft: p.soft, Numbers: config.Numbers{Limit: r.N, Burst: r.Burst}}
 		v.describe()
 		x.uses = append(x.uses, use{p: p, v: v, key: key, n: 1})
 		x.add(&x.uses[i])

@@ -171,7 +171,7 @@ fleet-table: ## limits shared by 3, 10 and 30 nodes, in simulation → docs/benc
 	$(GO) test ./tests/fleetsim -run '^TestFleetTable$$' -count 1 -timeout 20m -fleet-table $(CURDIR)/docs/bench/fleet-sim.md
 
 pgo: bench-tools ## refresh default.pgo from the load of the benchmark, and build with it
-	$(BENCH) pgo -rounds 12 -duration 10s -out default.pgo $(BENCHFLAGS)
+	$(BENCH) pgo -rounds 2 -duration 10s -out default.pgo $(BENCHFLAGS)
 	$(MAKE) build
 
 structure: ## files that a request enters, rings of files, lines of code (CHECKOUT=another directory)

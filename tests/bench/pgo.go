@@ -5,52 +5,65 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"slices"
 )
 
-// runPGO loads weir with one client and with many, and writes the CPU profile that it leaves at exit.
+// profiledLoads are the rows of bench edge that the compiler optimizes for.
+var profiledLoads = []string{"get", "policies", "key", "log", "post16", "get32", "refused", "close"}
+
+// runPGO runs each of those loads, and writes the sum of the CPU profiles that weir leaves at exit.
 func runPGO(ctx context.Context, opt *options) error {
 	if opt.out == "" {
 		return errors.New("pgo: -out must name the profile to write")
 	}
-	r, err := newRig(ctx, opt, settings{})
-	if r != nil {
-		defer r.close()
+	args := []string{"tool", "pprof", "-proto", "-output", opt.out}
+	for _, l := range edgeLoads() {
+		if !slices.Contains(profiledLoads, l.key) {
+			continue
+		}
+		l.settings.Edge = true
+		r, err := newRig(ctx, opt, l.settings)
+		if r != nil {
+			defer r.close() // its directory has the profile
+		}
+		if err != nil {
+			return err
+		}
+		profile, err := r.profile(ctx, l.settings, l.script)
+		if err != nil {
+			return fmt.Errorf("%s: %w", l.name, err)
+		}
+		args = append(args, profile)
 	}
-	if err != nil {
-		return err
+	if out, err := exec.CommandContext(ctx, "go", args...).CombinedOutput(); err != nil {
+		return fmt.Errorf("pgo: merge the profiles: %w: %s", err, out)
 	}
-	profile, err := r.profile(ctx, settings{}, "", clientsScript)
-	if err != nil {
-		return err
-	}
-	data, err := os.ReadFile(profile)
-	if err != nil {
-		return fmt.Errorf("pgo: weir left no profile: %w", err)
-	}
-	if len(data) == 0 {
-		return errors.New("pgo: the profile is empty")
-	}
-	return os.WriteFile(opt.out, data, 0o644)
+	return nil
 }
 
-// profile loads weir for rounds × duration, and returns the path of its CPU profile. The rounds take wrk's scripts in turn; "" is none.
-func (r *rig) profile(ctx context.Context, set settings, scripts ...string) (string, error) {
+// profile loads weir for rounds × duration, and returns the path of its CPU profile. script is wrk's; "" is none.
+func (r *rig) profile(ctx context.Context, set settings, script string) (string, error) {
 	path := filepath.Join(r.dir, "cpu.pprof")
 	l, err := r.gateway(ctx, "weir", set, "WEIR_CPUPROFILE="+path)
 	if err != nil {
 		return "", err
 	}
-	for round := range r.opt.rounds {
-		file := ""
-		if script := scripts[round%len(scripts)]; script != "" {
-			file = filepath.Join(r.dir, "requests.lua")
-			if err := os.WriteFile(file, []byte(script), 0o644); err != nil {
-				return "", err
-			}
+	file := ""
+	if script != "" {
+		file = filepath.Join(r.dir, "requests.lua")
+		if err := os.WriteFile(file, []byte(script), 0o644); err != nil {
+			return "", err
 		}
+	}
+	verify := noErrors
+	if set.Refuse {
+		verify = nearlyAllRefused
+	}
+	for range r.opt.rounds {
 		res, err := runWrk(ctx, r.opt.loadCore, "http://"+l.address+requestPath, r.opt.conns, r.opt.duration, file)
-		if err = errors.Join(err, noErrors(res)); err != nil {
+		if err = errors.Join(err, verify(res)); err != nil {
 			return "", err
 		}
 	}

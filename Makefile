@@ -124,6 +124,9 @@ bench-fleet: bench-tools ## gateways that share limits: error, excess, failures,
 bench-control: bench-tools ## the control store: propagation, kills, partitions, lost disks → docs/bench/control.md (about 4 min)
 	$(BENCH) control -out docs/bench/control.md $(BENCHFLAGS)
 
+bench-customers: bench-tools ## 100,000 API keys on three gateways: start, memory, how fast changes hold → docs/bench/customers.md (about 4 min)
+	$(BENCH) customers -out docs/bench/customers.md $(BENCHFLAGS)
+
 bench-books: ## a month of usage in the file and in PostgreSQL: size, queries, folding → docs/bench/books.md (about 12 min, 4 GB of disk)
 	$(GO) test ./usage/books -run '^TestReport$$' -count 1 -timeout 60m -report $(CURDIR)/docs/bench/books.md $(BENCHFLAGS)
 

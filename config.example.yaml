@@ -503,7 +503,7 @@ compress:                       # memory shared by all routes with compress: {en
 #        from: 2026-03-01       # when it began
 #    suspended: false           # true refuses its requests with 403
 #    limits:                    # its own limits, which come before the plan's
-#      - policy: monthly        # the policy's name
+#      monthly:                 # the policy's name
 #        limit: 5000            # instead of the plan's or the policy's
 #        burst: 0               # default: as limit
 #        until: 2027-02-01      # default: never

@@ -176,6 +176,7 @@ func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Optio
 		Conditions: alerts.Holding,
 		Warnings:   []func() []string{store.Warnings, allSinks.Warnings, requests.RedisWarnings, callers.Warnings},
 	})
+	callers.SetLimits(overview.Board().CustomerLimits)
 
 	a.logs = logging.New(log, level, gw)
 	a.admin = adminsocket.New(p, hub.Handler(), o.LocalAdmin)

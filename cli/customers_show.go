@@ -2,12 +2,15 @@ package cli
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"weir/gateway/policy"
 	"weir/internal/api"
 )
 
@@ -26,12 +29,24 @@ func customersShowCommand() *cobra.Command {
 			if asJSON {
 				return writeBody(cmd.OutOrStdout(), reply.Body)
 			}
+			markUnknown(reply.Value.Left, reply.Body)
 			return printCustomerDetails(cmd.OutOrStdout(), reply.Value)
 		},
 	}
 	gw.add(c)
 	jsonFlag(c, &asJSON)
 	return c
+}
+
+// markUnknown makes the remainders negative that the response has as null. Decoding has left them at 0.
+func markUnknown(limits []policy.CustomerLimit, body []byte) {
+	var sent struct{ Left []struct{ Remaining *int64 } }
+	_ = json.Unmarshal(body, &sent) // the client has decoded it before
+	for i, l := range sent.Left {
+		if l.Remaining == nil {
+			limits[i].Remaining = -1
+		}
+	}
 }
 
 func printCustomerDetails(out io.Writer, c api.CustomerDetails) error {
@@ -64,19 +79,32 @@ func printCustomerDetails(out io.Writer, c api.CustomerDetails) error {
 
 	if len(c.Left) > 0 {
 		w.linef("")
-		w.row("POLICY", "LIMIT", "PER", "LEFT", "FULL IN")
+		w.row("POLICY", "LIMIT", "PER", "SET BY", "LEFT", "FULL IN")
 	}
 	for _, l := range c.Left {
-		full := "-"
-		if l.ResetMS > 0 {
-			full = (time.Duration(l.ResetMS+999) * time.Millisecond).Truncate(time.Second).String()
-		}
-		w.row(l.Policy, l.Limit, cmp.Or(l.Window, "-"), l.Remaining, full)
+		addLimitRow(w, l)
 	}
 
 	w.linef("")
 	addBillRows(w, c.Bill)
 	return w.flush()
+}
+
+func addLimitRow(w *table, l policy.CustomerLimit) {
+	limit, left := fmt.Sprint(l.Limit), fmt.Sprint(l.Remaining)
+	switch {
+	case l.Limit == policy.Unlimited:
+		limit, left = "unlimited", "-"
+	case len(l.Per) > 0:
+		left = "counted by " + strings.Join(l.Per, ", ")
+	case l.Remaining < 0:
+		left = "unknown"
+	}
+	full := "-"
+	if l.ResetAfterMS > 0 {
+		full = (time.Duration(l.ResetAfterMS+999) * time.Millisecond).Truncate(time.Second).String()
+	}
+	w.row(l.Policy, limit, cmp.Or(l.Window, "-"), l.From, left, full)
 }
 
 func addBillRows(w *table, bill api.CustomerBill) {

@@ -63,7 +63,7 @@ func summarize(e event.Event) string {
 	_ = json.Unmarshal(e.Data, &data)
 	_ = json.Unmarshal(data["total"], &data) // only usage has it
 	var facts []string
-	for _, name := range []string{"policy", "route", "cause", "detail", "action", "who", "revision", "not_after", "requests", "refused", "units"} {
+	for _, name := range []string{"policy", "route", "cause", "detail", "key_id", "plan", "action", "who", "revision", "not_after", "requests", "refused", "units"} {
 		if value := string(data[name]); value != "" && value != `""` {
 			facts = append(facts, name+"="+value)
 		}

@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -81,13 +82,10 @@ func (k *customerChecker) checkHistory(c *Customer, path string) {
 }
 
 func (k *customerChecker) checkLimits(c *Customer, path string) {
-	for i, l := range c.Limits {
-		at := fmt.Sprintf("%s.limits[%d]", path, i)
-		k.time(at+".until", l.Until)
-		k.checkReference(at+".policy", "policy", l.Policy, &k.policies)
-		if slices.ContainsFunc(c.Limits[:i], func(earlier CustomerLimit) bool { return earlier.Policy == l.Policy }) {
-			k.fault(at+".policy", "the customer has a limit for %s already: keep one of the two", quote(l.Policy))
-		}
+	for _, policy := range slices.Sorted(maps.Keys(c.Limits)) {
+		at := path + ".limits." + policy
+		k.time(at+".until", c.Limits[policy].Until)
+		k.checkReference(at, "policy", policy, &k.policies)
 	}
 }
 

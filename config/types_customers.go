@@ -1,6 +1,8 @@
 package config
 
 import (
+	"maps"
+	"slices"
 	"time"
 
 	"weir/internal/customer"
@@ -8,13 +10,13 @@ import (
 
 // Customer is a customer that the file defines.
 type Customer struct {
-	Name        string          `yaml:"name" required:"true" doc:"unique; up to 128 bytes, such as acme, an email address or the subject of a token"`
-	Plan        string          `yaml:"plan" doc:"one of plans"`
-	Since       string          `yaml:"since" doc:"when that plan began, in usage.timezone, such as 2026-12-15; without it, invoices take the plan for every month"`
-	FormerPlans []FormerPlan    `yaml:"former_plans" doc:"the plans before since, oldest first; invoices need them until their months are closed"`
-	Suspended   bool            `yaml:"suspended" doc:"true refuses its requests with 403"`
-	Limits      []CustomerLimit `yaml:"limits" doc:"its own limits, which come before the plan's"`
-	Keys        []CustomerKey   `yaml:"keys" doc:"its API keys"`
+	Name        string                   `yaml:"name" required:"true" doc:"unique; up to 128 bytes, such as acme, an email address or the subject of a token"`
+	Plan        string                   `yaml:"plan" doc:"one of plans"`
+	Since       string                   `yaml:"since" doc:"when that plan began, in usage.timezone, such as 2026-12-15; without it, invoices take the plan for every month"`
+	FormerPlans []FormerPlan             `yaml:"former_plans" doc:"the plans before since, oldest first; invoices need them until their months are closed"`
+	Suspended   bool                     `yaml:"suspended" doc:"true refuses its requests with 403"`
+	Limits      map[string]CustomerLimit `yaml:"limits" doc:"by the name of a policy: its own limits, which come before the plan's"`
+	Keys        []CustomerKey            `yaml:"keys" doc:"its API keys"`
 }
 
 // FormerPlan is a plan that a customer had, until the next one began.
@@ -25,10 +27,9 @@ type FormerPlan struct {
 
 // CustomerLimit is a customer's own limit for one policy.
 type CustomerLimit struct {
-	Policy string `yaml:"policy" required:"true" doc:"the policy's name"`
-	Limit  int64  `yaml:"limit" required:"true" min:"0" doc:"instead of the plan's or the policy's limit"`
-	Burst  int64  `yaml:"burst" min:"0" doc:"instead of the plan's or the policy's burst; default: as limit"`
-	Until  string `yaml:"until" doc:"when it ends, in usage.timezone; default: never"`
+	Limit int64  `yaml:"limit" required:"true" min:"0" max:"70368744177664" doc:"instead of the plan's or the policy's limit; 0 refuses every request"`
+	Burst int64  `yaml:"burst" min:"0" max:"70368744177664" doc:"instead of the plan's or the policy's burst; default: as limit"`
+	Until string `yaml:"until" doc:"when it ends, in usage.timezone; default: never"`
 }
 
 // CustomerKey is an API key that the file defines.
@@ -56,8 +57,9 @@ func (c *Config) FileCustomers() (customers []*customer.Customer, keys []custome
 		if listed.Since != "" {
 			one.History = append(one.History, customer.Period{From: at(listed.Since), Plan: listed.Plan})
 		}
-		for _, l := range listed.Limits {
-			one.Limits = append(one.Limits, customer.Limit{Policy: l.Policy, Limit: l.Limit, Burst: l.Burst, Until: at(l.Until)})
+		for _, policy := range slices.Sorted(maps.Keys(listed.Limits)) {
+			l := listed.Limits[policy]
+			one.Limits = append(one.Limits, customer.Limit{Policy: policy, Limit: l.Limit, Burst: l.Burst, Until: at(l.Until)})
 		}
 		for _, key := range listed.Keys {
 			hash, _ := customer.ParseHash(key.SHA256) // checked at loading

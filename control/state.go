@@ -116,7 +116,7 @@ func (s *State) extend(records []Record) (*State, error) {
 			next.liveSize += commit.size()
 			next.apply(commit)
 		}
-		for _, e := range c.Carried {
+		for _, e := range slices.Backward(c.Carried) { // see apply
 			e.record = r.N
 			if commit := archived(e); commit != nil {
 				next.archive = append(next.archive, commit)
@@ -137,8 +137,9 @@ func (s *State) extend(records []Record) (*State, error) {
 }
 
 // apply writes a commit's changes to the entries of a state that is not yet shared.
+// It goes from the highest key down: the tree then splits off nodes without spare capacity, which halves its memory.
 func (s *State) apply(c *Commit) {
-	for _, ch := range c.Changes {
+	for _, ch := range slices.Backward(c.Changes) {
 		if ch.New == "" {
 			s.entries.Delete(Entry{Key: ch.Key})
 		} else {

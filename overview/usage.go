@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"weir/gateway/policy"
+	"weir/internal/customer"
 	"weir/internal/rpc"
 )
 
@@ -19,6 +20,11 @@ var keyMethod = rpc.Method[policy.KeyCall, policy.KeyReply]{
 // Usage returns what a key has spent in the whole fleet, as [policy.Set.UsageAmong] does. It asks the peers twice.
 func (b *Board) Usage(key string) (*policy.Usage, error) {
 	return b.from.Policies().UsageAmong(b.callPeers, key)
+}
+
+// CustomerLimits returns what a customer has left in the whole fleet, as [policy.Set.CustomerLimits] does.
+func (b *Board) CustomerLimits(c *customer.Customer) []policy.CustomerLimit {
+	return b.from.Policies().CustomerLimits(b.callPeers, c)
 }
 
 // Reset clears what a key has spent at all gateways, as [policy.Set.ResetAmong] does. It asks the peers twice.

@@ -138,11 +138,11 @@ type CustomerPage struct {
 // CustomerDetails is all that the fleet knows of a customer.
 type CustomerDetails struct {
 	Customer
-	History  []PlanPeriod  `json:"history"`
-	Keys     []APIKey      `json:"keys"` // at most 100, those that work first
-	KeyCount int           `json:"key_count"`
-	Left     []policy.Left `json:"left"`
-	Bill     CustomerBill  `json:"bill"`
+	History  []PlanPeriod           `json:"history"`
+	Keys     []APIKey               `json:"keys"` // at most 100, those that work first
+	KeyCount int                    `json:"key_count"`
+	Left     []policy.CustomerLimit `json:"left"`
+	Bill     CustomerBill           `json:"bill"`
 }
 
 // PlanPeriod says which plan a customer had, until the next period.

@@ -122,7 +122,7 @@ var floors = map[string][]string{
 	"events/kafka":   {"internal/...", "github.com/twmb/franz-go"},
 	"events/webhook": {"internal/..."},
 
-	"overview": {"internal/printable", "internal/rpc", "internal/mono", "alerts", "analytics/outlook", "fleet", "gateway/...", "telemetry"},
+	"overview": {"internal/customer", "internal/printable", "internal/rpc", "internal/mono", "alerts", "analytics/outlook", "fleet", "gateway/...", "telemetry"},
 
 	"alerts":          {"internal/...", "store"},
 	"alerts/receiver": {"internal/...", "alerts", "events/webhook"},

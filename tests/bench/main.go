@@ -7,6 +7,7 @@
 //	bench pgo     a CPU profile of weir under the load of h1, for profile-guided optimisation
 //	bench fleet   gateways that share limits: what they admit, send each other and cost
 //	bench control  the control store under failures
+//	bench customers  100,000 API keys: start, memory, and how fast changes hold
 //	bench usage   CPU per request with books, events and traces
 //	bench soak    the books beside the clients' counts, through outages
 //	bench idle    what idle WebSockets and event streams take of memory
@@ -66,7 +67,7 @@ func main() {
 	}
 }
 
-var errUsage = errors.New("usage: bench edge|h1|protocols|reload|fleet|control|usage|soak|idle|pgo|load [flags]; bench h1 -h tells the flags")
+var errUsage = errors.New("usage: bench edge|h1|protocols|reload|fleet|control|customers|usage|soak|idle|pgo|load [flags]; bench h1 -h tells the flags")
 
 func run(ctx context.Context, args []string) error {
 	if len(args) == 0 {
@@ -133,6 +134,8 @@ func run(ctx context.Context, args []string) error {
 		return runFleet(ctx, opt)
 	case "control":
 		return runControl(ctx, opt)
+	case "customers":
+		return runCustomers(ctx, opt)
 	case "usage":
 		return runUsage(ctx, opt)
 	case "soak":

@@ -14,5 +14,7 @@
 // Invoices are judged by the same calls. The file usage has the operations on usage, and invoices has their invariants. An operation
 // that may leave a gap records its gateway and kinds, and any other gap is a violation.
 //
+// The file customers has a run in which the tenants are customers, with keys and plans.
+//
 // docs/testing.md says how to run the suite and how to add to it.
 package robustness

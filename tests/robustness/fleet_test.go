@@ -26,6 +26,7 @@ type fleet struct {
 	released bool
 	store    store
 	database *servers.Postgres // nil with the file
+	control  string            // connection string of a shared control store; only a fleet with customers has one
 
 	members []*gateway // those that run, or will again
 	all     []*gateway // also those that are gone
@@ -36,6 +37,7 @@ type fleet struct {
 func (f *fleet) create() *gateway {
 	name := fmt.Sprint("g", len(f.all)+1)
 	g := &gateway{name: name, dir: filepath.Join(f.dir, name), web: freeAddr(f.t), admin: freeAddr(f.t), gossip: freeAddr(f.t)}
+	g.control = f.control
 	if f.database != nil {
 		g.database = f.database.DSN
 	}

@@ -34,6 +34,7 @@ type gateway struct {
 	released           bool // binary is of an earlier release
 	join               []string
 	database           string // connection string; empty with the file
+	control            string // likewise, of the control store
 
 	imported []*gateway // whose usage it has taken in
 	mended   []func()   // end the excuses that an import of its data directory ends
@@ -48,6 +49,10 @@ func (g *gateway) logFile() string   { return filepath.Join(g.dir, "log") }
 
 func (g *gateway) writeConfig(t *testing.T, upstream string, p plan) {
 	t.Helper()
+	payer, rest := "tenant", p.file(!g.released)
+	if g.control != "" {
+		payer, rest = "customer", p.sellingFile(g.control)
+	}
 	text := fmt.Sprintf(`node: {name: %s, data_dir: data}
 admin: {address: %q}
 telemetry: {access_log: {output: "off"}}
@@ -55,14 +60,14 @@ listeners: [{name: web, address: %q, limits: {connections_per_ip: 4000}}]
 cluster: {enabled: true, bind: %q, join: ["%s"], key: c2hhcmVkLWJ5LXRoZS1nYXRld2F5cy1vZi1hLXRlc3Q=}
 dimensions: [{name: tenant, from: "header:x-tenant"}, {name: plan, from: "header:x-plan"}]
 pools: [{name: app, endpoints: [{address: %q}]}]
-usage: {by: [tenant], postgres: %q}
-`, g.name, g.admin, g.web, g.gossip, strings.Join(g.join, `", "`), upstream, g.database)
+usage: {by: [%s], postgres: %q}
+`, g.name, g.admin, g.web, g.gossip, strings.Join(g.join, `", "`), upstream, payer, g.database)
 	path := filepath.Join(g.dir, "config.yaml")
-	must(t, os.WriteFile(path+".new", []byte(text+prices+p.file(!g.released)), 0o600))
+	must(t, os.WriteFile(path+".new", []byte(text+prices+rest), 0o600))
 	must(t, os.Rename(path+".new", path))
 }
 
-// applyPolicies sends the plan's API policies. Each gateway has a control store of its own.
+// applyPolicies sends the plan's API policies. Unless it has customers, each gateway has a control store of its own.
 func (g *gateway) applyPolicies(t *testing.T, p plan) {
 	t.Helper()
 	var files []map[string]string

@@ -82,6 +82,7 @@ type history struct {
 	start  time.Time
 	events []*event // only the test's goroutine writes them
 	bills  []bill   // likewise
+	ended  endedKeys
 
 	mu    sync.Mutex
 	calls map[counter][]call

@@ -27,7 +27,7 @@ type statement struct {
 }
 
 type invoice struct {
-	Payer struct{ Tenant string }
+	Payer struct{ Tenant, Customer string }
 	Lines []line
 }
 
@@ -57,7 +57,7 @@ func (b bill) allGaps() []gap { return slices.Concat(b.Gaps, b.Accepted) }
 func (b bill) billed(tenant, measure string) (quantity int64) {
 	for _, i := range b.Invoices {
 		for _, l := range i.Lines {
-			if l.Measure == measure && (tenant == "" || i.Payer.Tenant == tenant) {
+			if l.Measure == measure && (tenant == "" || i.Payer.Tenant == tenant || i.Payer.Customer == tenant) {
 				quantity += l.Quantity
 			}
 		}

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -24,6 +25,7 @@ const (
 type tenant struct {
 	name  string
 	every time.Duration
+	key   atomic.Pointer[apiKey] // nil unless the fleet has customers
 
 	mu    sync.RWMutex // calls hold it for reading, and a reset for writing
 	epoch int
@@ -34,7 +36,11 @@ func (t *tenant) headers(cost int64) map[string]string {
 	if t.name == goldTenant {
 		plan = "gold"
 	}
-	return map[string]string{"x-tenant": t.name, "x-plan": plan, "x-cost": fmt.Sprint(cost)}
+	headers := map[string]string{"x-tenant": t.name, "x-plan": plan, "x-cost": fmt.Sprint(cost)}
+	if key := t.key.Load(); key != nil {
+		headers["x-api-key"] = key.Key
+	}
+	return headers
 }
 
 // order is what a request asks for.
@@ -154,14 +160,14 @@ var remainingField = regexp.MustCompile(`;r=(\d+)`)
 // send makes one request and records it. A request that finds no listener is left out of the history.
 func (l *load) send(g *gateway, t *tenant, o order) call {
 	req, _ := http.NewRequest("POST", "http://"+g.web+"/"+o.policy, nil) // the URL is valid
-	for name, value := range t.headers(o.cost) {
-		req.Header.Set(name, value)
-	}
 	req.Header.Set("x-used", fmt.Sprint(o.used))
 	req.Header.Set("x-hold", o.hold.String())
 
 	c := l.newCall(g, t, o.policy)
 	defer t.mu.RUnlock()
+	for name, value := range t.headers(o.cost) {
+		req.Header.Set(name, value)
+	}
 	c.cost, c.used = o.cost, o.used
 	resp, err := client.Do(req)
 	c.to = l.history.now()

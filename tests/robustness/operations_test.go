@@ -52,8 +52,12 @@ var storeOperations = map[store][]operation{
 }
 
 func (f *fleet) draw() operation {
+	return f.drawFrom(slices.Concat(operations, storeOperations[f.store]))
+}
+
+func (f *fleet) drawFrom(operations []operation) operation {
 	var urn []operation
-	for _, o := range slices.Concat(operations, storeOperations[f.store]) {
+	for _, o := range operations {
 		urn = append(urn, slices.Repeat([]operation{o}, o.weight)...)
 	}
 	return urn[f.random.IntN(len(urn))]

@@ -6,6 +6,7 @@ package customers
 import (
 	"context"
 	"net/url"
+	"runtime/debug"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -16,6 +17,7 @@ import (
 	"weir/events"
 	"weir/fleet"
 	"weir/gateway"
+	"weir/gateway/policy"
 	"weir/internal/api"
 	"weir/internal/component"
 	"weir/internal/component/controlstore"
@@ -44,6 +46,7 @@ type Registry struct {
 	store     *control.Store
 	directory *customer.Directory
 	uses      *lastUses
+	limits    func(*customer.Customer) []policy.CustomerLimit
 	zone      *time.Location // of usage.timezone, which needs a restart
 
 	// following guards follower and unrevoked. Nothing waits for a disk or the network while it is held.
@@ -67,6 +70,12 @@ func New(p component.Process, from Sources) *Registry {
 	r.uses = newLastUses(p, r.directory, from.Fleet)
 	from.Config.OnStore(r.follow)
 	return r
+}
+
+// SetLimits says who knows what a customer has left. That needs the component's warnings, so it can't be one of the Sources.
+// Call it once, while the gateway is being built.
+func (r *Registry) SetLimits(limits func(*customer.Customer) []policy.CustomerLimit) {
+	r.limits = limits
 }
 
 // Routes implements component.Component.
@@ -93,6 +102,10 @@ func (r *Registry) Start(ctx context.Context) error {
 	}
 	r.follow()
 	r.directory.SetIncomplete(r.lacksState() != "")
+	component.Within(time.Second, func() { r.uses.load() }) // a disk may hang
+	if r.store.Status().Entries >= rowsAtOnce {
+		debug.FreeOSMemory() // reading so many entries takes several times their memory
+	}
 	return nil
 }
 

@@ -22,11 +22,17 @@ import (
 // revokedAtOnce bounds the keys that one commit revokes, so that it fits a record whatever their scopes.
 const revokedAtOnce = 1000
 
+// maxOwnLimit is the most that gateways can count together.
+const maxOwnLimit = 1 << 46
+
 // values are the entries that an edit writes.
 type values = map[string]string
 
 // commit makes an edit of the latest state. The directory has at least that state while edit runs, and the commit afterwards.
 func (r *Registry) commit(c *api.Call, action, detail string, edit func(*control.State, time.Time) (values, error)) error {
+	if err := r.store.Missing(); err != nil { // a commit would end that state, and a sign-up must not decide to drop all other keys
+		return fmt.Errorf("%w: %w", api.ErrUnavailable, err)
+	}
 	err := r.from.Config.Annotate(c.Write, action, detail, func(state *control.State) (values, error) {
 		r.follow()
 		return edit(state, time.Now())
@@ -193,8 +199,10 @@ func (r *Registry) limitOf(policy string, change *api.LimitChange, now time.Time
 		return l, nil
 	case change.Limit == nil:
 		return l, fmt.Errorf(`%s has no limit: write {"limit": 5000}, or null to remove it`, policy)
-	case *change.Limit < 0 || change.Burst < 0:
-		return l, fmt.Errorf("%s: a limit or burst can't be negative", policy)
+	case min(*change.Limit, change.Burst) < 0 || max(*change.Limit, change.Burst) > maxOwnLimit:
+		return l, fmt.Errorf("%s: a limit or burst is a number from 0 to %d", policy, int64(maxOwnLimit))
+	case change.Burst > 0 && policies[i].Replaced(config.Numbers{Limit: *change.Limit, Burst: change.Burst}).Burst != change.Burst:
+		return l, fmt.Errorf("%s: %s has no burst: leave it out", policy, policies[i].Algorithm)
 	}
 	l = customerstore.Limit{Policy: policy, Limit: *change.Limit, Burst: change.Burst}
 	if l.Until, err = r.parseEnd(change.Until, now); err != nil {

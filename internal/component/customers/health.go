@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -96,12 +95,6 @@ func (r *Registry) Warnings() (all []string) {
 		add("cut off from the control store since %s: it learns of new, revoked and suspended API keys and customers only from "+
 			"the gateways that it reaches", since)
 	}
-	counts := r.directory.Plans()
-	for _, plan := range slices.Sorted(maps.Keys(counts)) {
-		if plan != "" && !hasPlan(r.conf(), plan) {
-			add("%s", missingPlan(plan, counts[plan]))
-		}
-	}
 	if names := r.directory.Shadowed(); len(names) > 0 {
 		add("the file and the control store both have the customers %s, and the file's apply: weir customers delete NAME removes "+
 			"the stored one and keeps its keys", some(names))
@@ -120,8 +113,8 @@ func hasPlan(conf *config.Config, name string) bool {
 }
 
 func missingPlan(plan string, customers int) string {
-	return fmt.Sprintf("the file lacks the plan %q of %s: add it under plans:, or find them with weir customers list --plan %[1]s "+
-		"and give them another", plan, count(customers, "customer"))
+	return fmt.Sprintf("the file lacks the plan %q of %s, so the policies' own limits apply to them: add it under plans:, "+
+		"or find them with weir customers list --plan %[1]s and give them another", plan, count(customers, "customer"))
 }
 
 func count(n int, noun string) string {

@@ -76,12 +76,11 @@ func (u *lastUses) refresh(ctx context.Context, ids []string) (warnings []string
 }
 
 func (u *lastUses) run(ctx context.Context) {
-	for u.directory.Incomplete() { // the uses of unknown keys would be dropped
+	for !u.load() {
 		if !backoff.Sleep(ctx, watchEvery) {
 			return
 		}
 	}
-	u.load()
 	for {
 		round, cancel := context.WithTimeout(ctx, shareTimeout)
 		u.sync(round)
@@ -100,12 +99,16 @@ func (u *lastUses) path() string {
 	return ""
 }
 
-func (u *lastUses) load() {
+// load reads the file once. It returns false while the directory lacks its keys, whose uses would be dropped.
+func (u *lastUses) load() (done bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
+	if u.loaded || u.directory.Incomplete() {
+		return u.loaded
+	}
 	u.loaded = true
 	if u.path() == "" {
-		return
+		return true
 	}
 	err := statefile.Load(u.path(), func(content []byte) error {
 		uses, ok := bytes.CutPrefix(content, []byte(usesHeader))
@@ -120,6 +123,7 @@ func (u *lastUses) load() {
 	if err != nil {
 		u.process.Log.Warn("when API keys were last used before this start is known only as far as other gateways know it", "error", err)
 	}
+	return true
 }
 
 // sync sends the uses since the last call, and saves all. The first call sends all keys, and so learns of their uses elsewhere.

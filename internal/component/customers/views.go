@@ -12,12 +12,9 @@ import (
 
 	"weir/config"
 	"weir/control"
-	"weir/gateway/policy"
-	"weir/gateway/request"
 	"weir/internal/api"
 	"weir/internal/customer"
 	"weir/internal/customerstore"
-	"weir/internal/mono"
 	"weir/usage/invoice"
 )
 
@@ -68,6 +65,11 @@ func (r *Registry) customerView(c *customer.Customer, now time.Time) api.Custome
 		view.Limits[l.Policy] = api.CustomerLimit{Limit: l.Limit, Burst: l.Burst, Until: r.local(l.Until)}
 		if _, err := r.limitOf(l.Policy, &api.LimitChange{Limit: &l.Limit, Burst: l.Burst}, now); err != nil {
 			view.Warnings = append(view.Warnings, "an own limit has no effect: "+err.Error())
+		}
+		isShared := func(p config.Policy) bool { return p.Name == l.Policy && len(p.Dimensions) == 0 }
+		if slices.ContainsFunc(r.conf().Policies, isShared) {
+			view.Warnings = append(view.Warnings,
+				"the policy "+l.Policy+" has one count for all callers: write dimensions: [customer] there for one each")
 		}
 	}
 	return view
@@ -251,28 +253,9 @@ func (r *Registry) showCustomer(c *api.Call, p api.CustomerPath) (view api.Custo
 	view.KeyCount = len(keys)
 	view.Keys, warnings = r.keyViews(c.Context(), keys[:min(len(keys), maxShownKeys)])
 	view.Warnings = append(view.Warnings, warnings...)
-	view.Left = r.left(found)
+	view.Left = r.limits(found)
 	view.Bill = r.bill(c.Context(), p.Name, now)
 	return view, nil
-}
-
-// left returns what a customer has left at each policy that has one count for it.
-func (r *Registry) left(c *customer.Customer) []policy.Left {
-	snap := r.from.Gateway.Snapshot()
-	byCustomer := map[string]bool{}
-	if slices.Contains(snap.Conf.CallerDimensions(), "customer") {
-		for _, p := range snap.Conf.Policies {
-			byCustomer[p.Name] = countsByCustomer(&p)
-		}
-	}
-	req := request.Blank(snap.Rules, "GET", mono.Now())
-	req.Caller = request.Caller{Name: c.Name, Customer: c, Plan: c.Plan}
-	return slices.DeleteFunc(snap.Policies.Left(req), func(l policy.Left) bool { return !byCustomer[l.Policy] })
-}
-
-func countsByCustomer(p *config.Policy) bool {
-	isOther := func(name string) bool { return name != "customer" && name != "plan" }
-	return slices.Contains(p.Dimensions, "customer") && !slices.ContainsFunc(p.Dimensions, isOther)
 }
 
 func (r *Registry) bill(ctx context.Context, name string, now time.Time) api.CustomerBill {

@@ -59,6 +59,9 @@ func New(p component.Process, from Sources) *Dashboard {
 	return d
 }
 
+// Board returns the fleet's view.
+func (d *Dashboard) Board() *overview.Board { return d.board }
+
 func (d *Dashboard) health() overview.Health {
 	active := d.from.Config.Active()
 	h := overview.Health{Config: active.FleetHash(), ConfigAge: time.Since(active.Since), Conditions: d.from.Conditions()}

@@ -1,0 +1,44 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os/exec"
+	"strings"
+)
+
+// beforeCustomers is a release that shares the control store, and knows nothing of customers.
+const beforeCustomers = "c28d375"
+
+// runCustomers measures gateways with 100,000 API keys, with the promised bounds. It writes the report even if one is missed.
+func runCustomers(ctx context.Context, opt *options) (err error) {
+	released := opt.before
+	if released == "" {
+		if released, err = earlierBinary(ctx, opt.repo, beforeCustomers); err != nil {
+			return err
+		}
+	}
+	flags := []string{"-run=^TestLongCustomers", "-parallel=1"}
+	tables, failed := runScenarios(ctx, opt.repo, flags, "WEIR_FLEET_FULL=1", "WEIR_RELEASED_BIN="+released)
+	verify, err := exec.CommandContext(ctx, "go", "test", "-C", opt.repo, "-run=^$", "-bench=Verify", "./internal/customer").CombinedOutput()
+	failed = errors.Join(failed, err)
+
+	var b strings.Builder
+	b.WriteString(heading(opt, "Customers and API keys") + customersMethod + "\n")
+	if failed != nil {
+		b.WriteString("**A test failed in this run.**\n\n")
+	}
+	for _, t := range tables {
+		fmt.Fprintf(&b, "## %s\n\n%s\n", t.name, t.markdown())
+	}
+	fmt.Fprintf(&b, "## Checking one key of 100,000\n\n```console\n$ go test -run '^$' -bench Verify ./internal/customer\n%s```\n", verify)
+	return errors.Join(failed, publish(opt, b.String()))
+}
+
+const customersMethod = `Three gateways agree by Raft, and share one machine with their clients. The keys are imported from CSV. Start and memory are
+measured once, at one gateway. Memory is the difference from a start before the import. Resident memory also has the pages of control.db and the Raft log, and the collector's headroom.
+
+Each gateway is then offered 500 requests a second, with all keys in turn. Each kind of change is measured 60 times, from sending it
+until a client sees it at all three gateways. Repeat with ` + "`make bench-customers`" + `.
+`

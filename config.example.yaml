@@ -417,9 +417,7 @@ policies:                       # limits: every one that applies is charged, all
 
 #plans:                         # what customers may use, and what that costs (docs/plans.md)
 #  - name: gold                 # unique
-#    limits:                    # by the name of a policy: numbers instead of the policy's own
-#      monthly: {limit: 5000000} # or unlimited, or 0
-#      per-api-key: {limit: 5000, burst: 10000}
+#    limits: {monthly: {limit: unlimited}, per-api-key: {limit: 5000, burst: 10000}} # by policy, instead of its own; also 0
 #    routes: [everything]       # those with auth that its callers may use; default all
 #    priority: high             # instead of the route's: critical | high | normal | low
 #    weight: 5                  # each customer's share of a pool's queue, 1 to 1000

@@ -134,11 +134,11 @@ func TestBlocks(t *testing.T) {
 func TestBlocksHoldInAFleet(t *testing.T) {
 	t.Parallel()
 	config := strings.Replace(fleetConfig, "respond: {body: ok}", "respond: {body: ok}, auth: {require: [key]}", 1)
-	f := startFleetWithKeys(t, config+"customers:\n"+plannedCustomer("acme", ""))
+	f := startFleetWithKeys(t, config+"customers:\n"+strings.Replace(plannedCustomer("acmes-key", ""), "acmes-key", "acme", 1))
 	everywhere := func(want string) {
 		t.Helper()
 		for _, w := range f.nodes {
-			eventually(t, 10*time.Second, want, func() bool { return w.gets("/", "198.51.100.1", "X-Api-Key: acme") == want })
+			eventually(t, 10*time.Second, want, func() bool { return w.gets("/", "198.51.100.1", "X-Api-Key: acmes-key") == want })
 		}
 	}
 	everywhere("200")

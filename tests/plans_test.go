@@ -115,7 +115,7 @@ func TestChangeOfPlanKeepsWhatWasSpentInAFleet(t *testing.T) {
 	// The third gateway has had no request of acme.
 	idle.ctl(t, "customers set acme --limit p1=130 --limit p3=130", 0)
 	awaitTerms(t, "/1", 130, all...)
-	for _, path := range []string{"/api/v1/customers/acme", "/api/v1/keys/acme"} {
+	for _, path := range []string{"/api/v1/customers/acme", "/api/v1/metrics?key=acme"} {
 		eventually(t, 10*time.Second, path+" has 30 left of 130, twice", func() bool {
 			_, body := idle.admin("GET", path, "")
 			return strings.Count(body, `"remaining": 30,`) == 2

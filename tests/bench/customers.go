@@ -37,7 +37,8 @@ func runCustomers(ctx context.Context, opt *options) (err error) {
 }
 
 const customersMethod = `Three gateways agree by Raft, and share one machine with their clients. The keys are imported from CSV. Start and memory are
-measured once, at one gateway. Memory is the difference from a start before the import. Resident memory also has the pages of control.db and the Raft log, and the collector's headroom.
+measured once, at one gateway. Memory is the difference from a start before the import. Resident memory also has the pages
+of control.db and the Raft log, and the collector's headroom.
 
 Each gateway is then offered 500 requests a second, with all keys in turn. Each kind of change is measured 60 times, from sending it
 until a client sees it at all three gateways. Repeat with ` + "`make bench-customers`" + `.

@@ -3,7 +3,7 @@ routes: [{name: api, respond: {body: ok}}]
 policies: [{name: monthly, dimensions: [customer], limit: 10}]
 plans: [{name: free}, {name: gold}]
 customers:
-  - {name: "=acme", plan: gol, limits: {montly: {limit: 5, until: soon}}}
+  - {name: "=acme", plan: gol, limits: {downloads: {limit: 5, until: soon}}}
   - {name: ada@example.com, plan: gold, former_plans: [{plan: free, from: 2026-03-01}]}
   - {name: ada@example.com, plan: gold, since: 2026-02-01, former_plans: [{plan: free, from: 2026-03-01}]}
   - name: keys

@@ -43,7 +43,7 @@ type RouteAuth struct {
 	Scopes        []string `yaml:"scopes" doc:"scopes that a key or token must all have, or it gets 403"`
 
 	UnknownCustomer string `yaml:"unknown_customer" default:"allow" enum:"allow,deny" doc:"for a token, certificate, user or service that names no existing customer. allow: it passes under that name; deny: 403"`
-	DefaultPlan     string `yaml:"default_plan" doc:"the plan of such callers; default: none"`
+	DefaultPlan     string `yaml:"default_plan" doc:"the plan of such callers, and of customers that have none"`
 	KeepCredentials bool   `yaml:"keep_credentials" doc:"true: the endpoint also gets the API key or password"`
 
 	Key     KeyAuth      `yaml:"key" doc:"where the API key is; default: X-Api-Key, or a bearer value"`

@@ -92,7 +92,7 @@ func (a *attempt) admitKey(key customer.Key, result customer.Result) verdict.Ver
 		return a.invalid("the API key is revoked")
 	}
 	a.caller.Proof = request.ByKey
-	a.caller.Customer, a.caller.Plan = key.Customer, key.Customer.Plan
+	a.caller.Customer, a.caller.Plan = key.Customer, cmp.Or(key.Customer.Plan, a.conf.DefaultPlan)
 	a.req.Credentials.Scopes = append(a.req.Credentials.Scopes, key.Scopes...)
 	if v := a.checkSuspension(); v.Refuses() {
 		return v

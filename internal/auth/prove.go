@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"cmp"
 	"net/http"
 	"slices"
 	"strings"
@@ -131,7 +132,7 @@ func (a *attempt) admitNamed(proof request.Proof, name string) verdict.Verdict {
 	customers := a.set.registry.customers
 	switch c := customers.Customer(name); {
 	case c != nil:
-		a.caller.Customer, a.caller.Plan = c, c.Plan
+		a.caller.Customer, a.caller.Plan = c, cmp.Or(c.Plan, a.conf.DefaultPlan)
 	case customers.Incomplete() && (a.set.hasPlans || a.conf.UnknownCustomer == "deny"):
 		return unavailable(notLoaded)
 	case a.conf.UnknownCustomer == "deny":

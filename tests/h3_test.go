@@ -531,3 +531,42 @@ fetch('/report', {method: 'POST', body: size + ' ' + refused.status});
 		t.Error("the page reports nothing")
 	}
 }
+
+// The heads of requests need flow-control credit too, so unread uploads must not take all of a connection's.
+func TestHTTP3WaitingUploadsBlockNoOtherRequest(t *testing.T) {
+	t.Parallel()
+	const uploads = 12
+	r := startH3(t, "http3: true", func(http.ResponseWriter, *http.Request) {})
+	r.writeConfig(strings.Replace(fmt.Sprintf(h3Config, "http3: true"), "window: 1h}", "window: 20s, action: queue, max_wait: 10m, burst: 1}", 1))
+	if status, answer := r.admin("POST", "/api/v1/config/reload", ""); status != 200 {
+		t.Fatal(answer)
+	}
+	client, _ := r.connect()
+	var sent atomic.Int64
+	for range 1 + uploads { // all but the first wait at the limit
+		go func() {
+			body := io.TeeReader(io.LimitReader(rand.NewChaCha8([32]byte{}), 1<<20), writerFunc(func(p []byte) { sent.Add(int64(len(p))) }))
+			req, _ := http.NewRequestWithContext(t.Context(), "PUT", "https://a.test/limited", body)
+			if resp, err := client.Do(req); err == nil {
+				_ = resp.Body.Close()
+			}
+		}()
+	}
+	eventually(t, 10*time.Second, "the uploads stall", func() bool {
+		before := sent.Load()
+		time.Sleep(300 * time.Millisecond)
+		return before > uploads<<14 && sent.Load() == before
+	})
+	other := *client
+	other.Timeout = 5 * time.Second
+	resp, err := other.Get("https://a.test/")
+	noError(t, err)
+	noError(t, resp.Body.Close())
+}
+
+type writerFunc func([]byte)
+
+func (f writerFunc) Write(p []byte) (int, error) {
+	f(p)
+	return len(p), nil
+}

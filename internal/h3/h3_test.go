@@ -56,7 +56,7 @@ func describe(s *Stream) {
 	s.Send(nil, []byte(text), nil, true)
 }
 
-func listen(t *testing.T) *Listener {
+func listen(t testing.TB) *Listener {
 	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
 	about := &x509.Certificate{NotAfter: time.Now().Add(time.Hour)}
 	der := must(x509.CreateCertificate(rand.Reader, about, about, key.Public(), key))

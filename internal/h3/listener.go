@@ -130,8 +130,16 @@ func (l *Listener) Serve(log *slog.Logger) error {
 	}
 }
 
+// A stream's window grows only while its body is read quickly. The connection has credit for all windows that have not grown,
+// since heads need credit too: uploads that wait in a queue must not keep other requests from being sent.
+const (
+	streamWindow    = 32 << 10
+	maxStreamWindow = 2 << 20
+)
+
 func (l *Listener) quicConfig(*quic.ClientInfo) (*quic.Config, error) {
 	o := l.opts.Load()
+	credit := uint64(o.Streams)*streamWindow + 4*maxStreamWindow
 	return &quic.Config{
 		Allow0RTT:                      false, // early data can be replayed
 		HandshakeIdleTimeout:           o.HandshakeTimeout,
@@ -140,10 +148,10 @@ func (l *Listener) quicConfig(*quic.ClientInfo) (*quic.Config, error) {
 		MaxIncomingStreams:             int64(o.Streams),
 		MaxIncomingUniStreams:          8, // HTTP/3 needs three
 		RequireStreamCreditRelease:     true,
-		InitialStreamReceiveWindow:     256 << 10,
-		MaxStreamReceiveWindow:         2 << 20,
-		InitialConnectionReceiveWindow: 2 << 20,
-		MaxConnectionReceiveWindow:     8 << 20,
+		InitialStreamReceiveWindow:     streamWindow,
+		MaxStreamReceiveWindow:         maxStreamWindow,
+		InitialConnectionReceiveWindow: credit,
+		MaxConnectionReceiveWindow:     credit,
 	}, nil
 }
 

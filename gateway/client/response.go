@@ -180,6 +180,9 @@ func (x *Exchange) KeepsUp() bool { return !x.blocked && x.ch.Raw() != nil }
 // Splice lets move send a part of a body of known length straight to the client's socket, and returns its results. Flush must come
 // first, and KeepsUp must hold.
 func (x *Exchange) Splice(move func(client *conn.Conn) (sent int, arrived bool)) (sent int, arrived bool) {
+	if x.left <= 0 || len(x.out) > 0 {
+		panic("BUG: a splice that is not the next part of a body of known length")
+	}
 	sent, arrived = move(&x.ch.Conn)
 	x.left -= int64(sent)
 	x.creditReader(int64(sent))

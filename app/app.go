@@ -131,6 +131,7 @@ func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Optio
 		Invoices: usage.Invoices,
 		Emit:     events.Emit,
 	})
+	usage.DoubtCustomers = callers.Doubt
 	requests.RequireReady(func() string { return cmp.Or(a.config.Unready(), usage.Unready(), callers.Unready()) })
 	analysis, err := insights.New(p, insights.Sources{
 		Gateway: gw,

@@ -57,6 +57,9 @@ type Options struct {
 	Schema    func() report.Schema
 	Customers *customer.Directory
 	Survey    func(context.Context) (Usage, error)
+
+	// DoubtCustomers says why Customers may lack a change from before a time, or returns "".
+	DoubtCustomers func(until time.Time) string
 }
 
 // Biller serves a gateway's invoices. It is safe for concurrent use.

@@ -13,7 +13,6 @@ import (
 	"strconv"
 	"time"
 
-	"weir/internal/subscription"
 	"weir/usage"
 	"weir/usage/invoice"
 )
@@ -84,7 +83,7 @@ type header struct {
 	Seen map[string]usage.Counts `json:"seen"`
 	Late []string                `json:"late,omitempty"` // the earlier months that have lines here
 
-	Subscriptions *subscription.List `json:"subscriptions,omitempty"` // nil: no plan cost anything
+	Plans map[string][]byte `json:"plans,omitempty"` // billedPlans as documents, by month; none if no plan cost anything
 }
 
 // encode returns a document. A line without routes has those of the line before it.

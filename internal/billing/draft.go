@@ -50,8 +50,14 @@ func (b *Biller) draft(ctx context.Context, c *catalog, q usage.Query, closing b
 			return nil, err
 		}
 	}
-	d.header.Subscriptions = b.subscriptions(conf, q)
-	d.Statement, err = invoice.MakeWithPlans(ctx, view, conf.AllPrices(), d.header.Subscriptions, schema, q, time.Now())
+	history, unread := c.history(ctx, current, q.From)
+	customers := b.subscriptions(history, q)
+	if closing && customers != nil {
+		if err := d.header.storePlans(ctx, month, billedPlans{Customers: customers}); err != nil {
+			return nil, err
+		}
+	}
+	d.Statement, err = invoice.MakeWithPlans(ctx, view, conf.AllPrices(), customers, schema, q, time.Now())
 	if err != nil {
 		return nil, err
 	}
@@ -59,12 +65,12 @@ func (b *Biller) draft(ctx context.Context, c *catalog, q usage.Query, closing b
 	d.Seller = conf.Invoices.Seller
 	d.Footer = conf.Invoices.Footer
 
-	findings := slices.Concat(c.findings(month), b.planFindings(conf, d.header.Subscriptions))
+	findings := slices.Concat(c.findings(month), b.planFindings(history, conf, q))
 	late, err := b.addLate(ctx, c, view, d, q, closing)
 	if err != nil {
 		return nil, err
 	}
-	edits, err := b.review(ctx, c, view, current, d.header.Subscriptions, q)
+	edits, err := b.review(ctx, view, history, conf, customers, q)
 	if err != nil {
 		return nil, err
 	}
@@ -73,7 +79,7 @@ func (b *Biller) draft(ctx context.Context, c *catalog, q usage.Query, closing b
 	if len(d.Unreached) > 0 {
 		clear(d.header.Seen)
 	}
-	b.tell(d.Statement, slices.Concat(findings, late, edits)...)
+	b.tell(d.Statement, slices.Concat(findings, late, unread, edits)...)
 	return d, nil
 }
 

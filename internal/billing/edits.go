@@ -21,9 +21,10 @@ import (
 const maxCompared = 5
 
 // review says what edits of the configuration did to an open month.
-func (b *Biller) review(ctx context.Context, c *catalog, view Usage, current *version, customers *subscription.List, q usage.Query) ([]finding, error) {
-	history, findings := c.history(ctx, current, q.From)
-	lost, err := lostPrices(ctx, func() (Usage, error) { return view, nil }, history, current.conf, q)
+func (b *Biller) review(
+	ctx context.Context, view Usage, history []version, conf *config.Config, customers *subscription.List, q usage.Query,
+) ([]finding, error) {
+	lost, err := lostPrices(ctx, func() (Usage, error) { return view, nil }, history, conf, q)
 	if err != nil {
 		return nil, err
 	}
@@ -31,7 +32,7 @@ func (b *Biller) review(ctx context.Context, c *catalog, view Usage, current *ve
 	if err != nil {
 		return nil, err
 	}
-	findings = slices.Concat(findings, lost, unknown, unitChanges(history, q), b.forgottenPlans(history, q))
+	findings := slices.Concat(lost, unknown, unitChanges(history, q), changedDefaults(history, q), b.forgottenPlans(history, q))
 	for _, e := range priceEdits(history, q) {
 		f, err := b.effectOf(ctx, view, e, customers, q)
 		if err != nil {

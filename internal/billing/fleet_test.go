@@ -36,6 +36,7 @@ type fleet struct {
 	key       string
 	by        string // the payers' dimension
 	customers customer.Directory
+	doubt     string // about the customers
 }
 
 func newFleet(t *testing.T) *fleet {
@@ -67,7 +68,8 @@ func (f *fleet) start(name, dataDir, conf string) *gateway {
 		Schema: func() report.Schema {
 			return report.Schema{Zone: time.UTC, By: []string{f.by}, Stored: usage.NewScheme(nil, f.hashed, f.key).Stored}
 		},
-		Survey: func(context.Context) (Usage, error) { return f, nil },
+		DoubtCustomers: func(time.Time) string { return f.doubt },
+		Survey:         func(context.Context) (Usage, error) { return f, nil },
 	})
 	f.mu.Lock()
 	f.gateways[name] = g

@@ -72,6 +72,7 @@ type lateSearch struct {
 	catalog *catalog
 	view    Usage
 	draft   *draft
+	closing bool // the draft will be stored
 	where   map[string]string
 	headers map[string]*header // by name
 
@@ -95,6 +96,7 @@ func (b *Biller) addLate(ctx context.Context, c *catalog, view Usage, d *draft, 
 		catalog: c,
 		view:    view,
 		draft:   d,
+		closing: closing,
 		where:   q.Where,
 		headers: map[string]*header{},
 		lines:   map[invoiceKey][]*invoice.Line{},
@@ -155,12 +157,16 @@ func (s *lateSearch) search(ctx context.Context, month string) error {
 	if err != nil {
 		return err
 	}
-	if seen, ok := latest.Seen[month]; ok && seen == total && !h.mayGainFees() {
+	if seen, ok := latest.Seen[month]; ok && seen == total && !h.hadDaysToCome(latest) {
 		s.draft.header.Seen[month] = total
 		return nil
 	}
 
-	again, err := s.priceAgain(ctx, s.view, h, usage.Query{Where: s.where})
+	plans, err := s.plans(ctx, h, latest)
+	if err != nil {
+		return err
+	}
+	again, err := s.priceAgain(ctx, s.view, h, plans, usage.Query{Where: s.where})
 	if errors.As(err, new(report.Invalid)) {
 		return s.cannotPrice(ctx, month, total, err)
 	}

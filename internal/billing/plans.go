@@ -3,7 +3,6 @@ package billing
 import (
 	"maps"
 	"slices"
-	"time"
 
 	"weir/config"
 	"weir/internal/customer"
@@ -21,22 +20,29 @@ func (b *Biller) schema() report.Schema {
 	return s
 }
 
+func (t *terms) billsPlans() bool {
+	return slices.ContainsFunc(t.Prices, func(p config.Price) bool { return p.Plan != "" })
+}
+
 // subscriptions returns the plans that customers have in q's month, or nil if no plan costs anything.
-func (b *Biller) subscriptions(conf *config.Config, q usage.Query) *subscription.List {
-	if !conf.BillsPlans() {
+// A route that is gone keeps the default plan that it had.
+func (b *Biller) subscriptions(history []version, q usage.Query) *subscription.List {
+	if !history[len(history)-1].billsPlans() {
 		return nil
 	}
-	list := b.customersIn(q)
-	for i := range conf.Routes {
-		if r := &conf.Routes[i]; r.Auth != nil && r.Auth.DefaultPlan != "" {
-			list.Defaults[r.Name] = r.Auth.DefaultPlan
+	list := &subscription.List{Periods: b.periodsIn(q), Defaults: map[string]string{}}
+	for _, v := range history {
+		for _, route := range v.Routes {
+			delete(list.Defaults, route)
 		}
+		maps.Copy(list.Defaults, v.Defaults)
 	}
 	return list
 }
 
-func (b *Biller) customersIn(q usage.Query) *subscription.List {
-	list := &subscription.List{Periods: map[string][]customer.Period{}, Defaults: map[string]string{}}
+// periodsIn returns the periods of the customers that have a plan in q's month, by their names in the usage store.
+func (b *Biller) periodsIn(q usage.Query) map[string][]customer.Period {
+	all := map[string][]customer.Period{}
 	stored := b.Schema().Stored
 	wanted, filtered := q.Where[subscription.Dimension]
 	for c := range b.Customers.Billable() {
@@ -46,60 +52,34 @@ func (b *Biller) customersIn(q usage.Query) *subscription.List {
 		}
 		periods := customer.During(c.Periods(), q.From, q.To)
 		if slices.ContainsFunc(periods, func(p customer.Period) bool { return p.Plan != "" }) {
-			list.Periods[name] = periods
+			all[name] = periods
 		}
 	}
-	return list
-}
-
-// subscriptionsOf returns the plans of a closed month as they were billed. If it was closed early, later changes count too,
-// from the day after the closing at the earliest. So no usage that was billed moves to another plan.
-func (b *Biller) subscriptionsOf(h *header, q usage.Query) *subscription.List {
-	if !h.mayGainFees() {
-		return h.Subscriptions
-	}
-	closed := h.Statement.Closing.At.In(q.From.Location())
-	nextDay := subscription.DayStart(subscription.DayStart(closed).Add(36 * time.Hour))
-	list := &subscription.List{Periods: maps.Clone(h.Subscriptions.Periods), Defaults: h.Subscriptions.Defaults}
-	for name, periods := range b.customersIn(q).Periods {
-		billed := list.Periods[name]
-		if billed == nil {
-			if periods[0].From.After(closed) {
-				list.Periods[name] = periods
-			}
-			continue
-		}
-		merged := slices.Clone(customer.During(billed, q.From, nextDay))
-		for _, p := range customer.During(periods, nextDay, q.To) {
-			if p.From.Before(nextDay) {
-				p.From = nextDay
-			}
-			merged = append(merged, p)
-		}
-		list.Periods[name] = merged
-	}
-	return list
-}
-
-// mayGainFees reports whether the month was closed early, so that customers may have come, gone or changed their plans in it since.
-func (h *header) mayGainFees() bool {
-	return h.Subscriptions != nil && h.Statement.Closing.At.Before(h.Statement.To)
+	return all
 }
 
 // planFindings says why the customers' plans can't be billed as they are.
-func (b *Biller) planFindings(conf *config.Config, list *subscription.List) (findings []finding) {
-	if list == nil {
+func (b *Biller) planFindings(history []version, conf *config.Config, q usage.Query) (findings []finding) {
+	if !slices.ContainsFunc(history, func(v version) bool { return v.billsPlans() }) {
 		return nil
 	}
-	if b.Customers.Incomplete() {
-		findings = append(findings, wrongSum(kindPlan, "see weir status, and ask again when the control store answers",
-			"this gateway lacks the control store's customers, so their plans are not billed"))
+	if why := b.DoubtCustomers(q.To); why != "" {
+		findings = append(findings, wrongSum(kindPlan, "see weir status, mend the cause, and ask again",
+			"this gateway may not know the customers' plans: %s", why))
 	}
+	defined := map[string]bool{}
+	for _, plan := range conf.Plans {
+		defined[plan.Name] = true
+	}
+	return append(findings, missingPlans(b.periodsIn(q), defined)...)
+}
+
+// missingPlans finds the plans that customers have and that are not defined.
+func missingPlans(customers map[string][]customer.Period, defined map[string]bool) (findings []finding) {
 	missing := map[string][]string{} // the customers, by plan
-	for name, periods := range list.Periods {
+	for name, periods := range customers {
 		for _, p := range periods {
-			defined := slices.ContainsFunc(conf.Plans, func(plan config.Plan) bool { return plan.Name == p.Plan })
-			if p.Plan != "" && !defined {
+			if p.Plan != "" && !defined[p.Plan] {
 				missing[p.Plan] = append(missing[p.Plan], name)
 			}
 		}
@@ -112,27 +92,61 @@ func (b *Biller) planFindings(conf *config.Config, list *subscription.List) (fin
 	return findings
 }
 
-// filePlans returns the plans of the file's customers, by their names in the usage store.
-func filePlans(conf *config.Config, s report.Schema) map[string]string {
-	if !conf.BillsPlans() || len(conf.Customers) == 0 {
-		return nil
+// notePlans adds the file's customers and the routes' default plans to the terms.
+func (t *terms) notePlans(conf *config.Config, s report.Schema) {
+	if !conf.BillsPlans() {
+		return
 	}
-	plans := map[string]string{}
+	t.Customers = map[string]string{}
 	for _, c := range conf.Customers {
 		if c.Plan != "" {
-			plans[s.Stored(subscription.Dimension, c.Name)] = c.Plan
+			t.Customers[s.Stored(subscription.Dimension, c.Name)] = c.Plan
 		}
 	}
-	return plans
+	t.Defaults = map[string]string{}
+	for i := range conf.Routes {
+		if r := &conf.Routes[i]; r.Auth != nil && r.Auth.DefaultPlan != "" {
+			t.Defaults[r.Name] = r.Auth.DefaultPlan
+		}
+	}
+}
+
+// earlierVersions returns the versions before the current one that held at some time of q's month.
+func earlierVersions(history []version, q usage.Query) (earlier []version) {
+	for i, v := range history[:len(history)-1] {
+		if v.since.Before(q.To) && history[i+1].start().After(q.From) {
+			earlier = append(earlier, v)
+		}
+	}
+	return earlier
+}
+
+// changedDefaults finds the routes whose default plan was another earlier in q's month.
+func changedDefaults(history []version, q usage.Query) []finding {
+	current := &history[len(history)-1]
+	var changed []string
+	for _, v := range earlierVersions(history, q) {
+		for route, plan := range v.Defaults {
+			if current.Defaults[route] != plan && slices.Contains(current.Routes, route) {
+				changed = append(changed, route)
+			}
+		}
+	}
+	if len(changed) == 0 {
+		return nil
+	}
+	slices.Sort(changed)
+	return []finding{notice(kindRepriced, "default_plan has changed on %s, and the new one prices the whole month", some(slices.Compact(changed)))}
 }
 
 // forgottenPlans finds the customers that an earlier file gave a plan in q's month, and that now seem never to have had it.
 func (b *Biller) forgottenPlans(history []version, q usage.Query) []finding {
-	forgotten := map[string]string{} // the customers, by "NAME on PLAN"
-	for i, v := range history[:len(history)-1] {
-		if v.since.Before(q.To) && history[i+1].start().After(q.From) {
-			for name, plan := range v.Customers {
-				forgotten[name+" on "+plan] = name
+	wanted, filtered := q.Where[subscription.Dimension]
+	forgotten := map[string]bool{} // "NAME on PLAN"
+	for _, v := range earlierVersions(history, q) {
+		for name, plan := range v.Customers {
+			if !filtered || name == wanted {
+				forgotten[name+" on "+plan] = true
 			}
 		}
 	}
@@ -145,8 +159,6 @@ func (b *Biller) forgottenPlans(history []version, q usage.Query) []finding {
 			delete(forgotten, stored(subscription.Dimension, c.Name)+" on "+p.Plan)
 		}
 	}
-	wanted, filtered := q.Where[subscription.Dimension]
-	maps.DeleteFunc(forgotten, func(_, name string) bool { return filtered && name != wanted })
 	if len(forgotten) == 0 {
 		return nil
 	}

@@ -100,10 +100,17 @@ func TestTopLevelPricesTakeWhatAPlanLeaves(t *testing.T) {
 
 func TestDefaultPlanPricesUnknownCustomers(t *testing.T) {
 	conf := strings.Replace(plansConfig, "search, respond", "search, auth: {require: [jwt], default_plan: free}, respond", 1)
-	withPlans(t, conf+"jwt: {secret: "+strings.Repeat("s", 32)+"}", func(f *fleet, g *gateway) {
+	conf += "jwt: {secret: " + strings.Repeat("s", 32) + "}"
+	withPlans(t, conf, func(f *fleet, g *gateway) {
 		f.subscribe("acme", "2000-01-31T00 gold")
 		f.use("2000-01-02", "acme", "search", 305)
 		f.use("2000-01-02", "stranger", "search", 312)
+		g.shows("2000-01", "acme=15.00 stranger=2.00")
+		g.edit(strings.Replace(conf, "default_plan: free", "default_plan: silver", 1))
+		g.shows("2000-01", "acme=10.00 ?repriced")
+		g.edit(conf)
+		renamed := strings.Replace(conf, "name: search", "name: find", 1)
+		g.edit(strings.ReplaceAll(renamed, "routes: [search]", "routes: [find], former_routes: [search]"))
 		g.shows("2000-01", "acme=15.00 stranger=2.00")
 	})
 }
@@ -126,7 +133,7 @@ func TestPlansThatCannotBeBilledSaySo(t *testing.T) {
 		g.shows("2000-01", "acme=10.00 !plan")
 		g.warns("has no plan platinum")
 		g.shows("2000-02", "acme=310.00")
-		f.customers.SetIncomplete(true)
+		f.doubt = "it is cut off"
 		g.shows("2000-02", "acme=310.00 !plan")
 	})
 }
@@ -171,5 +178,54 @@ func TestChangesAfterAnEarlyClosingAreBilledOnce(t *testing.T) {
 		g.closes(Order{Month: "2000-02"}, "2000-02-000002 acme=400.00 (2000-01: 10 at 310) (2000-01: -10 at 31) "+
 			"2000-02-000003 new=330.00 (2000-01: 2 at 310) ?late")
 		g.shows("2000-03", "acme=310.00 new=310.00")
+	})
+}
+
+func TestMonthClosedEarlySettlesOnceItIsOver(t *testing.T) {
+	withPlans(t, plansConfig, func(f *fleet, g *gateway) {
+		f.subscribe("acme", "1999-06-01T00 gold")
+		f.subscribe("idle", "2000-01-03T00")
+		time.Sleep(20*24*time.Hour + time.Hour)
+		g.closes(Order{Month: "2000-01", Early: true}, "2000-01-000001 acme=310.00")
+		g.edit(plansConfig + "  - {name: platinum, fee: {amount: 620, currency: EUR}}\n")
+		f.subscribe("acme", "1999-06-01T00 gold", "2000-01-31T09 platinum", "2000-02-01T00")
+		f.subscribe("idle", "2000-01-03T00", "2000-01-30T09 silver", "2000-02-01T00")
+		time.Sleep(2 * aMonth)
+		g.closes(Order{Month: "2000-02"},
+			"2000-02-000002 acme=10.00 (2000-01: -1 at 310) (2000-01: 1 at 620) 2000-02-000003 idle=2.00 (2000-01: 2 at 31) ?late")
+		f.subscribe("acme", "1999-06-01T00 free") // the history is lost
+		f.use("2000-01-31", "acme", "search", 1)
+		g.shows("2000-03", "")
+	})
+}
+
+func TestLosingTheOnlyPaidPlanIsAGap(t *testing.T) {
+	const rest = "routes: [{name: search, respond: {body: ok}}]\nprices: [{name: calls, currency: EUR, price: 1}]\nplans:\n  - {name: free}\n"
+	withPlans(t, rest, func(f *fleet, g *gateway) {
+		g.edit(rest + "  - {name: gold, fee: {amount: 31, currency: EUR}}\n")
+		f.subscribe("acme", "1999-06-01T00 gold")
+		g.edit(rest)
+		g.shows("2000-01", "!plan")
+	})
+}
+
+func TestLeavingAPlanWithPricesPaysForItsDay(t *testing.T) {
+	withPlans(t, plansConfig+"  - {name: gratis}\n", func(f *fleet, g *gateway) {
+		f.subscribe("acme", "2000-01-09T00 free", "2000-01-09T23 gratis")
+		f.use("2000-01-09", "acme", "search", 15)
+		g.shows("2000-01", "acme=5.00")
+	})
+}
+
+func TestHashedCustomersKeepTheirPlans(t *testing.T) {
+	withPlans(t, plansConfig, func(f *fleet, g *gateway) {
+		f.hashed, f.key = []string{"customer"}, "0123456789abcdef"
+		hash := g.Schema().Stored("customer", "acme")
+		f.subscribe("acme", "2000-01-31T00 gold")
+		f.use("2000-01-31", hash, "search", 102)
+		time.Sleep(aMonth)
+		g.closes(Order{Month: "2000-01"}, "2000-01-000001 "+hash+"=11.00")
+		f.use("2000-01-31", hash, "search", 2)
+		g.shows("2000-02&customer=acme", hash+"=311.00 (2000-01: 2 at 0.5) ?late")
 	})
 }

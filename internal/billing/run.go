@@ -34,9 +34,7 @@ func (b *Biller) Run(ctx context.Context) {
 			for _, e := range c.prices {
 				documents = append(documents, e.name)
 			}
-			if b.Customers.Incomplete() {
-				documents = append(documents, "no customers") // look again when they have come
-			}
+			documents = append(documents, b.DoubtCustomers(time.Now())) // look again when a doubt comes or goes
 			if edited || !slices.Equal(inspected, documents) || !time.Now().Before(inspectAt) {
 				inspected = documents
 				inspectAt = time.Time{}
@@ -79,7 +77,7 @@ func (b *Biller) inspect(ctx context.Context, c *catalog, conf *config.Config) e
 		if err != nil && !errors.As(err, new(report.Invalid)) { // a month that is partly deleted has no invoices
 			return err
 		}
-		for _, f := range slices.Concat(findings, b.planFindings(conf, b.subscriptions(conf, q))) {
+		for _, f := range slices.Concat(findings, b.planFindings(history, conf, q)) {
 			if f.wrongSum {
 				doubts.addGap(wrongSum(f.Kind, f.fix, "the invoices of %s are wrong: %s", month, f.Detail))
 			}

@@ -64,15 +64,19 @@ func selects(q usage.Query, payer map[string]string) bool {
 }
 
 // priceAgain prices what the usage store has now of a closed month, as the month was priced when it was closed.
-func (b *Biller) priceAgain(ctx context.Context, view Usage, h *header, q usage.Query) (*invoice.Statement, error) {
+func (b *Biller) priceAgain(ctx context.Context, view Usage, h *header, plans billedPlans, q usage.Query) (*invoice.Statement, error) {
 	schema := b.schema()
+	if plans.Customers != nil && h.Zone != schema.Zone.String() {
+		return nil, report.Invalid("its plans count days in " + h.Zone + ", and usage.timezone has changed since")
+	}
 	schema.By = h.By
 	if zone, err := time.LoadLocation(h.Zone); err == nil {
 		schema.Zone = zone
 	}
 	q.From = h.Statement.From.In(schema.Zone)
 	q.To = h.Statement.To.In(schema.Zone)
-	return invoice.MakeWithPlans(ctx, view, h.Statement.Closing.Prices, b.subscriptionsOf(h, q), forStoredPrices(schema), q, time.Now())
+	prices := slices.Concat(plans.Added, h.Statement.Closing.Prices)
+	return invoice.MakeWithPlans(ctx, view, prices, plans.Customers, forStoredPrices(schema), q, time.Now())
 }
 
 // trace adds the hours or days to the lines whose usage is still what was billed.
@@ -81,7 +85,11 @@ func (b *Biller) trace(ctx context.Context, s *invoice.Statement, h *header, q u
 	if err != nil {
 		return err
 	}
-	again, err := b.priceAgain(ctx, view, h, q)
+	plans, err := h.plansOf(ctx, s.Month)
+	if err != nil {
+		return err
+	}
+	again, err := b.priceAgain(ctx, view, h, plans, q)
 	if err != nil {
 		return err
 	}

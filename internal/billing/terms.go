@@ -21,6 +21,8 @@ type terms struct {
 	Warnings []string          `json:"warnings,omitempty"`
 	// Customers has the plans of the file's customers.
 	Customers map[string]string `json:"customers,omitempty"`
+	// Defaults has the default plans of routes.
+	Defaults map[string]string `json:"defaults,omitempty"`
 }
 
 // version is terms from some time on.
@@ -82,7 +84,7 @@ func (b *Biller) versionOf(conf *config.Config) (v *version, err error) {
 	}
 	schema := b.schema()
 	v = &version{terms: termsOf(conf), conf: conf, hashing: hashing(schema)}
-	v.Customers = filePlans(conf, schema)
+	v.notePlans(conf, schema)
 	if known != nil && known.hashing == v.hashing && reflect.DeepEqual(known.conf.AllPrices(), v.Prices) {
 		v.Prices = known.Prices
 	} else if v.Prices, err = withHashes(v.Prices, schema); err != nil {

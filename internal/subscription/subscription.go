@@ -1,7 +1,7 @@
 // Package subscription says which plan a customer is billed by on each day of a month. It does no I/O and reads no clock.
 //
-// A day has one plan: of those that the customer had at some moment of it, the one with the highest fee, or else the latest.
-// So an upgrade counts from its own day, and a downgrade from the next.
+// A day has one plan: of those that the customer had at some moment of it, the one with the highest fee. With equal
+// fees it is one that has prices, and then the latest. So an upgrade counts from its own day, and a downgrade from the next.
 package subscription
 
 import (
@@ -60,12 +60,23 @@ func (m Month) DayOf(t time.Time) int {
 // Schedule has a customer's plan for each day of a month; "" is none.
 type Schedule []string
 
-// Schedule returns the plans of the days. fee returns what a plan costs the customer on a day.
-func (m Month) Schedule(periods []customer.Period, fee func(plan string, day time.Time) *big.Rat) Schedule {
+// Cost is what a plan costs a customer on some day.
+type Cost struct {
+	Fee       *big.Rat
+	HasPrices bool
+}
+
+func (c Cost) less(other Cost) bool {
+	order := c.Fee.Cmp(other.Fee)
+	return order < 0 || order == 0 && !c.HasPrices && other.HasPrices
+}
+
+// Schedule returns the plans of the days.
+func (m Month) Schedule(periods []customer.Period, cost func(plan string, day time.Time) Cost) Schedule {
 	plans := make(Schedule, m.Days())
 	for day := range plans {
 		for _, p := range customer.During(periods, m[day], m[day+1]) {
-			if best := plans[day]; best == "" || p.Plan != "" && fee(p.Plan, m[day]).Cmp(fee(best, m[day])) >= 0 {
+			if best := plans[day]; best == "" || p.Plan != "" && !cost(p.Plan, m[day]).less(cost(best, m[day])) {
 				plans[day] = p.Plan
 			}
 		}

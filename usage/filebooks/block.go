@@ -70,7 +70,8 @@ func (c *cursor) field() (field cursor) {
 
 // reader adds blocks to sums.
 type reader struct {
-	query  *usage.Query // nil reads each row as it is
+	query  *usage.Query        // nil reads each row as it is
+	among  map[string][]string // the query's, sorted
 	payers map[string]choice
 	visit  func(usage.Key, usage.Counts) // takes the rows instead of the sums; may be nil
 }
@@ -81,7 +82,15 @@ type choice struct {
 	skip bool
 }
 
-func newReader(q *usage.Query) reader { return reader{query: q, payers: map[string]choice{}} }
+func newReader(q *usage.Query) reader {
+	r := reader{query: q, among: map[string][]string{}, payers: map[string]choice{}}
+	if q != nil {
+		for name, wanted := range q.Among {
+			r.among[name] = slices.Sorted(slices.Values(wanted))
+		}
+	}
+	return r
+}
 
 func (r reader) add(sums books.Sums, block cursor) error {
 	if len(block) < crc32.Size || binary.BigEndian.Uint32(block) != crc32.ChecksumIEEE(block[crc32.Size:]) {
@@ -143,8 +152,9 @@ func (r reader) payer(stored []byte) choice {
 		for name, want := range r.query.Where {
 			c.skip = c.skip || name != usage.ByRoute && name != usage.ByPolicy && c.Payer.Get(name) != want
 		}
-		for name, wanted := range r.query.Among {
-			c.skip = c.skip || !slices.Contains(wanted, c.Payer.Get(name))
+		for name, wanted := range r.among {
+			_, found := slices.BinarySearch(wanted, c.Payer.Get(name))
+			c.skip = c.skip || !found
 		}
 		if !c.skip {
 			c.Payer = c.Payer.Only(r.query.By)

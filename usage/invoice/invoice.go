@@ -131,14 +131,9 @@ func (c *calculation) read(ctx context.Context, books Books, q usage.Query, poli
 	}
 	byDay = true
 	q.By = append(slices.Clip(q.By), usage.ByDay)
-	if len(c.changing) <= maxAmong {
-		q.Among = map[string][]string{subscription.Dimension: c.changing}
-	}
+	q.Among = map[string][]string{subscription.Dimension: c.changing}
 	return scan(ctx, books, q, visit)
 }
-
-// maxAmong bounds the customers that a query names. A file compares each payer with all of them.
-const maxAmong = 1000
 
 func scan(ctx context.Context, books Books, q usage.Query, visit func(usage.Sum)) error {
 	if large, ok := books.(scanner); ok {

@@ -41,6 +41,8 @@ func (c *calculation) subscribe(list subscription.List, q usage.Query) {
 		}
 		a := c.accountOf(usage.NewPayer(map[string]string{subscription.Dimension: name}))
 		if a.tariff == nil {
+			payer := map[string]string{subscription.Dimension: name}
+			c.Unpriced = append(c.Unpriced, Unpriced{Payer: payer, Reason: "its fee is not billed: " + a.reason})
 			continue
 		}
 		a.schedule = c.scheduleOf(a.tariff, periods)
@@ -53,12 +55,18 @@ func (c *calculation) subscribe(list subscription.List, q usage.Query) {
 }
 
 func (c *calculation) scheduleOf(t *tariff, periods []customer.Period) subscription.Schedule {
-	schedule := c.month.Schedule(periods, func(plan string, day time.Time) *big.Rat {
-		isFee := func(p config.Price) bool { return p.Plan == plan && p.Measure == config.FeeMeasure }
-		if i := slices.IndexFunc(t.prices, isFee); i >= 0 {
-			return decimal(c.termsAt(&t.prices[i], day).Price)
+	schedule := c.month.Schedule(periods, func(plan string, day time.Time) subscription.Cost {
+		cost := subscription.Cost{Fee: new(big.Rat)}
+		for i := range t.prices {
+			switch p := &t.prices[i]; {
+			case p.Plan != plan:
+			case p.Measure == config.FeeMeasure:
+				cost.Fee = decimal(c.termsAt(p, day).Price)
+			default:
+				cost.HasPrices = true
+			}
 		}
-		return new(big.Rat)
+		return cost
 	})
 	text := strings.Join(schedule, " ")
 	if c.schedules[text] == nil {

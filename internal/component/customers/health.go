@@ -81,6 +81,20 @@ func (r *Registry) Unready() string {
 	return ""
 }
 
+// Doubt says why the directory may lack a change of a customer from before a time, or returns "".
+func (r *Registry) Doubt(until time.Time) string {
+	if why := r.lacksState(); why != "" {
+		return why
+	}
+	if have := r.applied.Load(); have != nil && len(have.damaged) > 0 {
+		return "stored entries can't be read: " + some(have.damaged)
+	}
+	if confirmed, err := r.store.Confirmed(); err != nil && r.from.Store.Shared() && confirmed.Before(until) {
+		return "it is cut off from the control store"
+	}
+	return ""
+}
+
 // Warnings says what an operator should know about customers and keys at this gateway. It uses no disk and no network.
 func (r *Registry) Warnings() (all []string) {
 	add := func(format string, args ...any) { all = append(all, fmt.Sprintf(format, args...)) }

@@ -29,6 +29,8 @@ func (m *Metering) newBiller(f *fleet.Fleet) *billing.Biller {
 		Config:    func() *config.Config { return m.gateway.Snapshot().Conf },
 		Schema:    m.schema,
 		Survey:    func(ctx context.Context) (billing.Usage, error) { return m.reader.Survey(ctx) },
+
+		DoubtCustomers: func(until time.Time) string { return m.DoubtCustomers(until) },
 	}
 	if m.database != nil {
 		o.Database = m.database

@@ -31,6 +31,10 @@ const journalDir = "usage-journal"
 // Metering is the component.
 type Metering struct {
 	component.Base
+
+	// DoubtCustomers must be set before the start. See [billing.Options].
+	DoubtCustomers func(until time.Time) string
+
 	process component.Process
 	gateway *gateway.Gateway
 	hashKey *hashKey

@@ -241,6 +241,9 @@ var customerName = args(cobra.MatchAll(cobra.ExactArgs(1), func(_ *cobra.Command
 	if a[0] == "" {
 		return errors.New("the customer's name is empty")
 	}
+	if strings.Trim(a[0], "./") == "" { // a URL would swallow it
+		return fmt.Errorf("%q is no customer's name", a[0])
+	}
 	return nil
 }))
 

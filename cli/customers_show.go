@@ -123,6 +123,9 @@ func addBillRows(w *table, bill api.CustomerBill) {
 		}
 		w.row("total so far", "", fmt.Sprint(invoice.Total, " ", invoice.Currency))
 	}
+	if bill.Closed {
+		w.linef("the month is closed: what has been added since is on the next month's invoice")
+	}
 	if !bill.Complete {
 		w.linef("the bill may lack usage: weir invoice says why")
 	}

@@ -109,6 +109,21 @@ func (k *checker) checkDay(path, text string) {
 	}
 }
 
+// warnOfShiftedQuotas finds customers' monthly quotas that begin at another time than their invoices.
+func (c *Config) warnOfShiftedQuotas(warn func(path, format string, args ...any)) {
+	if !c.BillsPlans() {
+		return
+	}
+	for i := range c.Policies {
+		p := &c.Policies[i]
+		monthly := p.Algorithm == "quota" && p.Window.Calendar == "month" && slices.Contains(p.Dimensions, customerDimension)
+		if monthly && !p.api && p.Timezone != c.Usage.Timezone {
+			warn(fmt.Sprintf("policies[%d].timezone", i),
+				"the quota's months are in %s, and those of invoices in %s: write timezone: %[2]s", p.Timezone, c.Usage.Timezone)
+		}
+	}
+}
+
 // warnOfUnbilledFees finds the fees of plans that callers have without being customers.
 func (c *Config) warnOfUnbilledFees(warn func(path, format string, args ...any)) {
 	hasFee := func(name string) bool {

@@ -113,6 +113,14 @@ func (c *Config) AuthSettings() Auth {
 	return layoutOf(reflect.TypeFor[Auth]()).defaults.Interface().(Auth)
 }
 
+// AdmitsUnknownCustomers reports whether some route lets a caller pass under a name that is no customer's.
+func (c *Config) AdmitsUnknownCustomers() bool {
+	return slices.ContainsFunc(c.Routes, func(r Route) bool {
+		isNamed := func(proof string) bool { return proof != "key" }
+		return r.Auth != nil && r.Auth.UnknownCustomer != "deny" && slices.ContainsFunc(r.Auth.Require, isNamed)
+	})
+}
+
 // HasTokenKeys reports whether the top-level jwt section can verify tokens.
 func (c *Config) HasTokenKeys() bool { return c.JWT.hasKeys() }
 

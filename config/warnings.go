@@ -144,6 +144,7 @@ func (c *Config) warnOfBilling(warn func(path, format string, args ...any)) {
 		warnOfPolicies(fmt.Sprintf("plans[%d].prices", i), c.Plans[i].Prices)
 	}
 	c.warnOfUnbilledFees(warn)
+	c.warnOfShiftedQuotas(warn)
 	for i, text := range c.PolicyBillingWarnings() {
 		if !c.Policies[i].api {
 			warn(fmt.Sprintf("policies[%d]", i), "%s", text)

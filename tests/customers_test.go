@@ -300,3 +300,33 @@ func TestStoredCustomersOpen(t *testing.T) {
 	w.ctl(t, "customers show acme", 0, "monthly=5000")
 	w.ctl(t, "changes revert 1", 0, "deleted    policy early")
 }
+
+func TestOlderControlFileIsReported(t *testing.T) {
+	t.Parallel()
+	w := startWeir(t, customersConfig, nil)
+	w.output(t, "customers create acme --plan free")
+	w.stop()
+	older, err := os.ReadFile(w.dataFile("control.db"))
+	noError(t, err)
+	w = w.again()
+	w.output(t, "customers create later --plan gold")
+	eventually(t, 5*time.Second, "the position is saved", func() bool {
+		position, _ := os.ReadFile(w.dataFile("control-position"))
+		return strings.Contains(string(position), `"revision":2`)
+	})
+	w.stop()
+	noError(t, os.WriteFile(w.dataFile("control.db"), older, 0o600))
+	w = w.again()
+	w.awaitStatus("control.db is an older copy", true)
+}
+
+func TestWhatKeepsACustomerFromItsLimitsShows(t *testing.T) {
+	t.Parallel()
+	w := startWeir(t, customersConfig, nil)
+	w.output(t, "customers create acme --plan free --limit monthly=7")
+	w.output(t, "block customer=acme --for 1h")
+	w.ctl(t, "customers show acme", 0, "customer=acme is blocked")
+	w.writeConfig(strings.ReplaceAll(customersConfig, "monthly", "renamed"))
+	w.output(t, "reload")
+	w.awaitStatus("there is no policy monthly, so the own limits of acme have no effect", true)
+}

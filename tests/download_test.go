@@ -80,9 +80,8 @@ func TestDownloadsArriveWholeAndAreCounted(t *testing.T) {
 	for _, length := range lengths {
 		total += clients * length
 	}
-	eventually(t, 10*time.Second, fmt.Sprint("the usage has ", total, " bytes"), func() bool {
-		_, report := w.admin("GET", "/api/v1/usage?format=csv", "")
-		return strings.Contains(report, fmt.Sprintf(",%d,", total))
+	eventually(t, 10*time.Second, fmt.Sprint(total, " bytes are counted"), func() bool {
+		return w.metric("weir_http_response_bytes_total", `route="all"`) == float64(total)
 	})
 }
 

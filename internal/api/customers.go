@@ -156,6 +156,7 @@ type CustomerBill struct {
 	Month    string            `json:"month"`
 	Invoices []invoice.Invoice `json:"invoices"`
 	Complete bool              `json:"complete"`
+	Closed   bool              `json:"closed"`          // the month was closed early, so the next invoice has the rest of it
 	Error    string            `json:"error,omitempty"` // why there is no bill
 }
 

@@ -70,7 +70,7 @@ func (s *lateSearch) plans(ctx context.Context, h, latest *header) (billedPlans,
 	q := usage.Query{From: h.Statement.From, To: h.Statement.To, Where: s.where}
 	closed := last.Statement.Closing.At.In(s.schema().Zone)
 	now := s.periodsIn(q)
-	plans.follow(now, closed, q)
+	plans.follow(now, closed, q, onlyKnownCustomers(s.Config()))
 	defined := plans.addPrices(h.Statement.Closing.Prices, s.draft.prices)
 	s.findings = append(s.findings, missingPlans(now, defined)...)
 	if s.closing {
@@ -80,9 +80,17 @@ func (s *lateSearch) plans(ctx context.Context, h, latest *header) (billedPlans,
 }
 
 // follow takes the customers' periods from the day after a closing on. So no usage that was billed moves to another plan.
-func (p *billedPlans) follow(now map[string][]customer.Period, closed time.Time, q usage.Query) {
+// With onlyKnown, a customer that came after the closing has no such usage, and counts from its first day.
+func (p *billedPlans) follow(now map[string][]customer.Period, closed time.Time, q usage.Query, onlyKnown bool) {
 	nextDay := subscription.DayStart(subscription.DayStart(closed).Add(36 * time.Hour))
 	for name, periods := range now {
+		switch isNew := p.Customers.Periods[name] == nil; {
+		case isNew && periods[0].From.IsZero(): // the file doesn't say when it came
+			continue
+		case isNew && onlyKnown && periods[0].From.After(closed):
+			p.Customers.Periods[name] = periods
+			continue
+		}
 		merged := slices.Clone(customer.During(p.Customers.Periods[name], q.From, nextDay))
 		for _, period := range customer.During(periods, nextDay, q.To) {
 			if period.From.Before(nextDay) {

@@ -51,7 +51,7 @@ func (b *Biller) draft(ctx context.Context, c *catalog, q usage.Query, closing b
 		}
 	}
 	history, unread := c.history(ctx, current, q.From)
-	customers := b.subscriptions(history, q)
+	customers, undated := b.subscriptions(history, q)
 	if closing && customers != nil {
 		if err := d.header.storePlans(ctx, month, billedPlans{Customers: customers}); err != nil {
 			return nil, err
@@ -65,7 +65,10 @@ func (b *Biller) draft(ctx context.Context, c *catalog, q usage.Query, closing b
 	d.Seller = conf.Invoices.Seller
 	d.Footer = conf.Invoices.Footer
 
-	findings := slices.Concat(c.findings(month), b.planFindings(history, conf, q))
+	findings := slices.Concat(c.findings(month), b.planFindings(history, conf, q), undated, b.lostCustomers(conf, d.Statement))
+	if closing {
+		findings = append(findings, stalePrices(history, q)...)
+	}
 	late, err := b.addLate(ctx, c, view, d, q, closing)
 	if err != nil {
 		return nil, err

@@ -96,6 +96,20 @@ func priceEdits(history []version, q usage.Query) (edits []edit) {
 	return edits
 }
 
+// stalePrices keeps a gateway that lags behind an edit of the month's prices from making its own final.
+func stalePrices(history []version, q usage.Query) []finding {
+	last := len(history) - 1
+	if last == 0 || !history[last].since.IsZero() {
+		return nil
+	}
+	own, fleet := &history[last], &history[last-1]
+	if reflect.DeepEqual(asOf(own.Prices, q.To), asOf(fleet.Prices, q.To)) {
+		return nil
+	}
+	return []finding{wrongSum(kindRepriced, "give this gateway the newer file, or restart it if its own is the right one",
+		"this gateway's prices differ from the fleet's last edit, made at %s", fleet.since.In(q.From.Location()).Format(time.RFC3339))}
+}
+
 // asOf returns prices without what they say about t and later.
 func asOf(prices []config.Price, t time.Time) (earlier []config.Price) {
 	isLater := func(text string) bool {
@@ -141,9 +155,13 @@ func (b *Biller) effectOf(ctx context.Context, view Usage, e edit, customers *su
 	if changed == 0 {
 		return nil, nil
 	}
+	what := "usage"
+	if customers != nil {
+		what = "usage and the fees of the days"
+	}
 	return []finding{notice(kindRepriced,
-		"%s repriced the usage before %s from %s to %s (invoices changed: %d); an override with from changes only later usage",
-		e.what, usedBefore.To.In(schema.Zone).Format(time.RFC3339), amounts(before), amounts(after), changed)}, nil
+		"%s repriced the %s before %s from %s to %s (invoices changed: %d); an override with from changes only later usage",
+		e.what, what, usedBefore.To.In(schema.Zone).Format(time.RFC3339), amounts(before), amounts(after), changed)}, nil
 }
 
 func changedInvoices(before, after *invoice.Statement) (changed int) {

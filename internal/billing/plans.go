@@ -8,6 +8,7 @@ import (
 	"weir/internal/customer"
 	"weir/internal/subscription"
 	"weir/usage"
+	"weir/usage/invoice"
 	"weir/usage/report"
 )
 
@@ -26,9 +27,9 @@ func (t *terms) billsPlans() bool {
 
 // subscriptions returns the plans that customers have in q's month, or nil if no plan costs anything.
 // A route that is gone keeps the default plan that it had.
-func (b *Biller) subscriptions(history []version, q usage.Query) *subscription.List {
+func (b *Biller) subscriptions(history []version, q usage.Query) (*subscription.List, []finding) {
 	if !history[len(history)-1].billsPlans() {
-		return nil
+		return nil, nil
 	}
 	list := &subscription.List{Periods: b.periodsIn(q), Defaults: map[string]string{}}
 	for _, v := range history {
@@ -37,7 +38,57 @@ func (b *Biller) subscriptions(history []version, q usage.Query) *subscription.L
 		}
 		maps.Copy(list.Defaults, v.Defaults)
 	}
-	return list
+	return list, dropLaterCustomers(list, history, q)
+}
+
+// dropLaterCustomers removes the customers without dates that came into the file after q's month.
+func dropLaterCustomers(list *subscription.List, history []version, q usage.Query) []finding {
+	var later []string
+	for name, periods := range list.Periods {
+		hadIt := func(v version) bool { return v.start().Before(q.To) && v.Customers[name] != "" }
+		if periods[0].From.IsZero() && !slices.ContainsFunc(history, hadIt) {
+			later = append(later, name)
+			delete(list.Periods, name)
+		}
+	}
+	if len(later) == 0 {
+		return nil
+	}
+	slices.Sort(later)
+	f := notice(kindPlan, "no file is known to have had %s in this month, so no plan is billed to them", some(later))
+	f.fix = "give since to any that was a customer then"
+	return []finding{f}
+}
+
+// onlyKnownCustomers reports whether all usage that names a customer comes from one that the directory had.
+func onlyKnownCustomers(conf *config.Config) bool {
+	hasAuth := slices.ContainsFunc(conf.Routes, func(r config.Route) bool { return r.Auth != nil })
+	return hasAuth && !conf.AdmitsUnknownCustomers() && slices.Contains(conf.CallerDimensions(), subscription.Dimension)
+}
+
+// lostCustomers finds usage of customers that the directory has lost, as it does by a restore.
+func (b *Biller) lostCustomers(conf *config.Config, s *invoice.Statement) []finding {
+	if !conf.BillsPlans() || !onlyKnownCustomers(conf) {
+		return nil
+	}
+	lost := map[string]bool{}
+	for _, in := range s.Invoices {
+		lost[in.Payer[subscription.Dimension]] = true
+	}
+	for _, u := range s.Unpriced {
+		lost[u.Payer[subscription.Dimension]] = true
+	}
+	delete(lost, "")
+	delete(lost, usage.Overflow)
+	stored := b.Schema().Stored
+	for c := range b.Customers.Billable() {
+		delete(lost, stored(subscription.Dimension, c.Name))
+	}
+	if len(lost) == 0 {
+		return nil
+	}
+	return []finding{wrongSum(kindPlan, "restore the control store, or list them in the file with since, and close the month",
+		"there is usage of customers that this gateway doesn't know, so their plans are not billed: %s", some(slices.Sorted(maps.Keys(lost))))}
 }
 
 // periodsIn returns the periods of the customers that have a plan in q's month, by their names in the usage store.

@@ -229,3 +229,43 @@ func TestHashedCustomersKeepTheirPlans(t *testing.T) {
 		g.shows("2000-02&customer=acme", hash+"=311.00 (2000-01: 2 at 0.5) ?late")
 	})
 }
+
+func TestGatewayWithOldPricesClosesNoMonth(t *testing.T) {
+	withPlans(t, plansConfig, func(f *fleet, g *gateway) {
+		f.subscribe("acme", "1999-06-01T00 silver")
+		g.edit(plansConfig)
+		raised := strings.Replace(plansConfig, "amount: 31,", "amount: 62,", 1)
+		f.start("b", f.TempDir(), raised).edit(raised)
+		time.Sleep(aMonth)
+		g.closes(Order{Month: "2000-01"}, "error: differ from the fleet's last edit")
+		g.edit(raised)
+		g.closes(Order{Month: "2000-01"}, "2000-01-000001 acme=62.00 ?repriced")
+	})
+}
+
+func TestUsageOfALostCustomerIsAGap(t *testing.T) {
+	conf := strings.Replace(plansConfig, "search, respond", "search, auth: {require: [key]}, respond", 1)
+	withPlans(t, conf, func(f *fleet, g *gateway) {
+		f.use("2000-01-01", "lost", "search", 1)
+		g.shows("2000-01", "!plan")
+		f.subscribe("lost", "2000-01-01T00 silver")
+		g.shows("2000-01", "lost=31.00")
+
+		// With keys alone, a customer that comes after an early closing can have no billed usage.
+		g.closes(Order{Month: "2000-01", Early: true}, "2000-01-000001 lost=31.00")
+		f.subscribe("new", "2000-01-01T09 free", "2000-02-01T00")
+		f.use("2000-01-01", "new", "search", 311)
+		g.shows("2000-02&customer=new", "new=1.00 (2000-01: 310 at 0) (2000-01: 1 at 1) ?late")
+	})
+}
+
+func TestFileCustomerIsNotBilledBeforeTheFileHadIt(t *testing.T) {
+	withPlans(t, plansConfig, func(f *fleet, g *gateway) {
+		g.edit(plansConfig)
+		time.Sleep(aMonth)
+		g.edit(plansConfig + "customers: [{name: acme, plan: silver}]")
+		f.customers.SetFile(g.Config().FileCustomers())
+		g.shows("2000-01", "?plan")
+		g.shows("2000-02", "acme=31.00")
+	})
+}

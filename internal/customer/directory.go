@@ -45,6 +45,7 @@ type Directory struct {
 	mu       sync.RWMutex // changes of these also hold writing
 	accounts map[string]*account
 	plans    map[string]int
+	limited  map[string]int // by policy
 }
 
 // shards spreads the requests of many cores over several locks.
@@ -168,6 +169,13 @@ func (d *Directory) Plans() map[string]int {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
 	return maps.Clone(d.plans)
+}
+
+// LimitedPolicies returns how many customers have their own limit for each policy, also one that has ended.
+func (d *Directory) LimitedPolicies() map[string]int {
+	d.mu.RLock()
+	defer d.mu.RUnlock()
+	return maps.Clone(d.limited)
 }
 
 // Incomplete reports whether the directory lacks the control store's state, so that an unknown key may well be valid.

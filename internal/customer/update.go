@@ -122,6 +122,7 @@ func (d *Directory) accountLocked(name string) *account {
 	if d.accounts == nil {
 		d.accounts = map[string]*account{}
 		d.plans = map[string]int{}
+		d.limited = map[string]int{}
 	}
 	d.accounts[name] = a
 	return a
@@ -146,8 +147,15 @@ func (d *Directory) countLocked(c *Customer, change int) {
 	if c == nil || c.Deleted {
 		return
 	}
-	d.plans[c.Plan] += change
-	if d.plans[c.Plan] == 0 {
-		delete(d.plans, c.Plan)
+	addCount(d.plans, c.Plan, change)
+	for _, l := range c.Limits {
+		addCount(d.limited, l.Policy, change)
+	}
+}
+
+func addCount(counts map[string]int, name string, change int) {
+	counts[name] += change
+	if counts[name] == 0 {
+		delete(counts, name)
 	}
 }

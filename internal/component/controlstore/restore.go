@@ -70,6 +70,9 @@ func droppedChanges(state *control.State, backup *control.Backup) (n int) {
 // droppedWarning says what a restore has dropped, and where this gateway has saved it.
 func (s *Store) droppedWarning(changes int, revision uint64) string {
 	text := fmt.Sprintf("the backup lacks the latest changes, %d in all, so they have left the store and its history", changes)
+	if len(s.process.Conf.CallerDimensions()) > 0 {
+		text += "; that includes later customers, changes of plan, suspensions and blocks"
+	}
 	saved := s.backend.path(fmt.Sprintf("control-%d.json", revision))
 	if _, err := os.Stat(saved); err != nil {
 		return text + "; this gateway has saved no copy of them"

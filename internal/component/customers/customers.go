@@ -46,6 +46,7 @@ type Registry struct {
 	store     *control.Store
 	directory *customer.Directory
 	uses      *lastUses
+	rewind    rewindGuard
 	limits    func(*customer.Customer) []policy.CustomerLimit
 	zone      *time.Location // of usage.timezone, which needs a restart
 
@@ -67,6 +68,7 @@ type applied struct {
 func New(p component.Process, from Sources) *Registry {
 	r := &Registry{process: p, from: from, store: from.Store.Control(), directory: from.Gateway.Customers, zone: p.Conf.Usage.Location()}
 	r.follower.Directory = r.directory
+	r.rewind.process = p
 	r.uses = newLastUses(p, r.directory, from.Fleet)
 	from.Config.OnStore(r.follow)
 	return r

@@ -1,9 +1,11 @@
 package customers
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -47,6 +49,9 @@ func (r *Registry) watchStore(ctx context.Context) {
 			r.from.Store.LearnFromPeers(ctx)
 		}
 		r.directory.SetIncomplete(r.lacksState() != "")
+		if r.needsStore() && !r.from.Store.Shared() {
+			r.rewind.follow(r.store.State().Position)
+		}
 	}
 }
 
@@ -83,7 +88,7 @@ func (r *Registry) Unready() string {
 
 // Doubt says why the directory may lack a change of a customer from before a time, or returns "".
 func (r *Registry) Doubt(until time.Time) string {
-	if why := r.lacksState(); why != "" {
+	if why := cmp.Or(r.lacksState(), r.rewind.problem()); why != "" {
 		return why
 	}
 	if have := r.applied.Load(); have != nil && len(have.damaged) > 0 {
@@ -109,6 +114,10 @@ func (r *Registry) Warnings() (all []string) {
 		add("cut off from the control store since %s: it learns of new, revoked and suspended API keys and customers only from "+
 			"the gateways that it reaches", since)
 	}
+	if text := r.rewind.problem(); text != "" {
+		add("%s", text)
+	}
+	all = append(all, r.idleLimits()...)
 	if names := r.directory.Shadowed(); len(names) > 0 {
 		add("the file and the control store both have the customers %s, and the file's apply: weir customers delete NAME removes "+
 			"the stored one and keeps its keys", some(names))
@@ -120,6 +129,31 @@ func (r *Registry) Warnings() (all []string) {
 		add("a restart forgets when API keys were last used: %v", err)
 	}
 	return all
+}
+
+// idleLimits names the customers whose own limits are for a policy that is gone.
+func (r *Registry) idleLimits() (warnings []string) {
+	gone := r.directory.LimitedPolicies()
+	for i := range r.conf().Policies {
+		delete(gone, r.conf().Policies[i].Name)
+	}
+	if len(gone) == 0 {
+		return nil
+	}
+	names := map[string][]string{} // by policy
+	for c := range r.directory.Billable() {
+		for _, l := range c.Limits {
+			if gone[l.Policy] > 0 && !c.Deleted && !hasEnded(l.Until, time.Now()) {
+				names[l.Policy] = append(names[l.Policy], c.Name)
+			}
+		}
+	}
+	for _, policy := range slices.Sorted(maps.Keys(names)) {
+		slices.Sort(names[policy])
+		warnings = append(warnings, fmt.Sprintf("there is no policy %s, so the own limits of %s have no effect: set them for its "+
+			"new name, and remove these with weir customers set NAME --limit %[1]s=plan", policy, some(names[policy])))
+	}
+	return warnings
 }
 
 func hasPlan(conf *config.Config, name string) bool {

@@ -12,9 +12,11 @@ import (
 
 	"weir/config"
 	"weir/control"
+	"weir/gateway/request"
 	"weir/internal/api"
 	"weir/internal/customer"
 	"weir/internal/customerstore"
+	"weir/internal/mono"
 	"weir/usage/invoice"
 )
 
@@ -253,9 +255,22 @@ func (r *Registry) showCustomer(c *api.Call, p api.CustomerPath) (view api.Custo
 	view.KeyCount = len(keys)
 	view.Keys, warnings = r.keyViews(c.Context(), keys[:min(len(keys), maxShownKeys)])
 	view.Warnings = append(view.Warnings, warnings...)
+	view.Warnings = append(view.Warnings, r.blocked(found)...)
 	view.Left = r.limits(found)
 	view.Bill = r.bill(c.Context(), p.Name, now)
 	return view, nil
+}
+
+// blocked returns a warning if a block refuses all of a customer's requests.
+func (r *Registry) blocked(c *customer.Customer) []string {
+	rules := r.from.Gateway.Snapshot().Rules
+	req := request.Blank(rules, "", mono.Now())
+	req.SetCaller(request.Caller{Name: c.Name, Customer: c, Plan: c.Plan, Proof: request.ByKey})
+	b := r.from.Gateway.Blocks.OfValues(req)
+	if b == nil || b.Dimension != "customer" && b.Dimension != "plan" {
+		return nil
+	}
+	return []string{fmt.Sprintf("%s=%s is blocked, so its requests get 403: see weir blocks", b.Dimension, b.Shown(rules))}
 }
 
 func (r *Registry) bill(ctx context.Context, name string, now time.Time) api.CustomerBill {
@@ -273,5 +288,6 @@ func (r *Registry) bill(ctx context.Context, name string, now time.Time) api.Cus
 	}
 	bill.Invoices = append(bill.Invoices, statement.Invoices...)
 	bill.Complete = statement.Complete
+	bill.Closed = statement.Closing != nil
 	return bill
 }

@@ -93,7 +93,7 @@ type Connections struct {
 	Tunnels      int       `yaml:"tunnels" default:"10000" min:"0" max:"1000000" doc:"extra connections that hold no seat: WebSockets, other tunnels, and responses to slow readers. Further tunnels get 503; 0 allows none"`
 	Queue        *int      `yaml:"queue" min:"0" max:"1000000" doc:"requests that may wait for the pool, instead of backpressure.queue.max_length (without backpressure: 1024); 0: none, refused at once"`
 	QueueTimeout *Duration `yaml:"queue_timeout" max:"10m" doc:"longest wait in the queue; overrides backpressure.queue.max_wait (500ms without backpressure)"`
-	Idle         int       `yaml:"idle" default:"512" min:"0" max:"1000000" doc:"kept open when not in use"`
+	Idle         int       `yaml:"idle" default:"512" min:"0" max:"1000000" doc:"kept open when not in use; further ones close after a second without use, or with 0 at once"`
 	IdleTimeout  Duration  `yaml:"idle_timeout" default:"30s" min:"10ms" max:"24h" doc:"closed after this long without use"`
 	DialTimeout  Duration  `yaml:"dial_timeout" default:"1s" min:"1ms" max:"10m" doc:"TCP and TLS handshake"`
 }

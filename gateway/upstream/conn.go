@@ -10,6 +10,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"weir/gateway/conn"
 	"weir/internal/h2"
@@ -270,7 +271,7 @@ type idleConns struct {
 func (l *idleConns) put(c *Conn) {
 	c.since = mono.Now()
 	l.mu.Lock()
-	keep := !l.closed && len(l.conns) < l.dial.Load().idle
+	keep := !l.closed && l.dial.Load().idle > 0
 	if keep {
 		l.conns = append(l.conns, c)
 	}
@@ -291,12 +292,18 @@ func (l *idleConns) pop() (c *Conn) {
 	return c
 }
 
-// expire closes the connections that became idle before t. With mono.Never it also closes those that are released later.
-func (l *idleConns) expire(t mono.Time) {
+// surplusLasts is how long connections beyond connections.idle stay open. Under a load that comes in waves, closing them at
+// once would mean dialing them again a few milliseconds later.
+const surplusLasts = time.Second
+
+// expire closes the connections that became idle before t, and the surplus that did so before surplusBy. With mono.Never it also
+// closes those that are released later.
+func (l *idleConns) expire(t, surplusBy mono.Time) {
 	l.mu.Lock()
 	l.closed = l.closed || t == mono.Never
+	surplus := len(l.conns) - l.dial.Load().idle
 	n := 0
-	for n < len(l.conns) && l.conns[n].since < t {
+	for n < len(l.conns) && (l.conns[n].since < t || n < surplus && l.conns[n].since < surplusBy) {
 		n++
 	}
 	old := slices.Clone(l.conns[:n])

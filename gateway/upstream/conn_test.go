@@ -213,6 +213,25 @@ func TestReleaseUnread(t *testing.T) {
 	}
 }
 
+func TestSurplusConnectionsLastASecond(t *testing.T) {
+	e := fixedEndpoint(t, hello)
+	var all []*Conn
+	for range 6 {
+		all = append(all, get(t, e))
+	}
+	released := mono.Now()
+	for _, c := range all {
+		must(t, c.Send(post(0), nil, nil, true))
+		finish(t, c, nil)
+	}
+	if e.Expire(released); e.Idle() != 6 {
+		t.Errorf("%d are idle at first", e.Idle())
+	}
+	if e.Expire(mono.Now().Add(2 * surplusLasts)); e.Idle() != 4 {
+		t.Errorf("%d are idle later, and connections.idle is 4", e.Idle())
+	}
+}
+
 func TestNoAllocationsAndLastRequest(t *testing.T) {
 	for _, e := range []*Endpoint{fixedEndpoint(t, hello), endpoint(t, "h2c", false, indexedEndpoint(t))} {
 		h, b := post(0), []byte(nil)

@@ -250,11 +250,13 @@ func (e *Endpoint) Idle() int {
 }
 
 // Expire closes HTTP/1 connections that have been idle too long. HTTP/2 connections do that themselves.
-func (e *Endpoint) Expire(now mono.Time) { e.idle.expire(now.Add(-e.o.Dial.Load().idleTimeout)) }
+func (e *Endpoint) Expire(now mono.Time) {
+	e.idle.expire(now.Add(-e.o.Dial.Load().idleTimeout), now.Add(-surplusLasts))
+}
 
 // Close closes idle connections now, and the others when their exchanges end.
 func (e *Endpoint) Close() {
-	e.idle.expire(mono.Never)
+	e.idle.expire(mono.Never, mono.Never)
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for _, l := range e.links {

@@ -11,6 +11,7 @@ import (
 	"weir/internal/auth"
 	"weir/internal/backoff"
 	"weir/internal/http1"
+	"weir/internal/mono"
 )
 
 // This file holds what the pipeline does about proof, beside the step itself.
@@ -29,9 +30,9 @@ func (g *Gateway) activeAuth() *auth.Set {
 // recheckCallers ends the tunnels and streams of callers that have lost their right, and follows the password files, until ctx ends.
 func (g *Gateway) recheckCallers(ctx context.Context) {
 	for backoff.Sleep(ctx, recheckEvery) {
-		g.tunnels.Recheck(g.Customers, time.Now())
-		if active := g.activeAuth(); active != nil {
-			active.FollowFiles()
+		if s := g.Snapshot(); s != nil {
+			g.tunnels.Recheck(g.Customers, s.Blocks, s.Rules, mono.Now())
+			s.Auth.FollowFiles()
 		}
 	}
 }

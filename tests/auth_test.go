@@ -316,11 +316,9 @@ routes:
 	get("/").has("status 401", "Www-Authenticate: Certificate", "a client certificate")
 }
 
-// TestAuthEndsStreams takes away one customer's key and suspends another. Their tunnel and streams end, and a third one's go on.
-func TestAuthEndsStreams(t *testing.T) {
-	t.Parallel()
-	uploading := make(chan struct{})
-	up := serve(t, func(w http.ResponseWriter, r *http.Request) {
+// endless is an endpoint that never ends a tunnel, a response or an upload. It closes uploading when the one upload begins.
+func endless(uploading chan struct{}) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodPost {
 			close(uploading)
 			_, _ = io.Copy(io.Discard, r.Body)
@@ -335,52 +333,77 @@ func TestAuthEndsStreams(t *testing.T) {
 		defer c.Close()
 		fmt.Fprintf(c, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: echo\r\nSeen: %q\r\n\r\n", r.Header)
 		_, _ = io.Copy(c, c)
-	})
-	config := authBase + "routes: [{name: api, pool: up, auth: {require: [key]}}]\n"
-	w := startWeir(t, config, map[string]string{"up": up.addr})
-	open := func(key, fields string) (ended chan struct{}) {
+	}
+}
+
+// openStream is a response or a tunnel of the endpoint endless.
+type openStream struct {
+	header http.Header
+	ended  chan struct{}
+}
+
+// openStreams opens a response and a tunnel. Their requests have these fields.
+func (w *weir) openStreams(t *testing.T, fields ...string) (streams []openStream) {
+	t.Helper()
+	for _, upgrade := range []string{"", "Connection: Upgrade\r\nUpgrade: echo\r\n"} {
 		c := dial(t, w.addr("web"))
-		noError(t, c.send("GET / HTTP/1.1\r\nHost: a\r\nWeir-Plan: forged\r\nX-Api-Key: "+key+"\r\n"+fields+"\r\n"))
+		noError(t, c.send("GET / HTTP/1.1\r\nHost: a\r\n"+upgrade+strings.Join(fields, "\r\n")+"\r\n\r\n"))
 		in := bufio.NewReader(c.c)
 		resp, err := http.ReadResponse(in, nil)
 		noError(t, err)
-		if fields != "" {
-			seen{t, resp.Header.Get("Seen")}.has("Weir-Customer").lacks(key, "forged")
-		}
-		ended = make(chan struct{})
-		go func() {
-			_, _ = io.Copy(io.Discard, in)
-			close(ended)
-		}()
-		return ended
+		streams = append(streams, watchStream(resp.Header, in))
 	}
-	const upgrade = "Connection: Upgrade\r\nUpgrade: echo\r\n"
-	ending := []chan struct{}{open(acmeKey, ""), open(acmeKey, upgrade), open(shortKey, ""), open(shortKey, upgrade)}
-	staying := []chan struct{}{open(otherKey, ""), open(otherKey, upgrade)}
+	return streams
+}
+
+func watchStream(header http.Header, body io.Reader) openStream {
+	s := openStream{header: header, ended: make(chan struct{})}
+	go func() {
+		_, _ = io.Copy(io.Discard, body)
+		close(s.ended)
+	}()
+	return s
+}
+
+// expectEnds waits for the end of some streams. The others must go on.
+func expectEnds(t *testing.T, ending, staying []openStream) {
+	t.Helper()
+	for i, s := range ending {
+		select {
+		case <-s.ended:
+		case <-time.After(patience(10 * time.Second)):
+			t.Fatalf("stream %d goes on", i)
+		}
+	}
+	for i, s := range staying {
+		select {
+		case <-s.ended:
+			t.Errorf("stream %d has ended, and should go on", i)
+		default:
+		}
+	}
+}
+
+// TestAuthEndsStreams takes away one customer's key and suspends another. Their tunnel and streams end, and a third one's go on.
+func TestAuthEndsStreams(t *testing.T) {
+	t.Parallel()
+	uploading := make(chan struct{})
+	config := authBase + "routes: [{name: api, pool: up, auth: {require: [key]}}]\n"
+	w := startWeir(t, config, map[string]string{"up": serve(t, endless(uploading)).addr})
+	ending := append(w.openStreams(t, "X-Api-Key: "+acmeKey, "Weir-Plan: forged"), w.openStreams(t, "X-Api-Key: "+shortKey)...)
+	seen{t, ending[1].header.Get("Seen")}.has("Weir-Customer").lacks(acmeKey, "forged")
+	staying := w.openStreams(t, "X-Api-Key: "+otherKey)
 	upload := dial(t, w.addr("web"))
 	noError(t, upload.send("POST / HTTP/1.1\r\nHost: a\r\nX-Api-Key: "+acmeKey+"\r\nTransfer-Encoding: chunked\r\n\r\n1\r\nx\r\n"))
 	<-uploading
 
 	config = strings.Replace(config, "plan: gold\n", "plan: gold\n    suspended: true\n", 1)
 	w.writeConfig(strings.Replace(config, sha256Of(shortKey), sha256Of("another"), 1))
-	for i, ended := range ending {
-		select {
-		case <-ended:
-		case <-time.After(patience(10 * time.Second)):
-			t.Fatalf("stream %d goes on", i)
-		}
-	}
-	if got := upload.read(5*time.Second, false); got.status != http.StatusForbidden {
+	if got := upload.read(patience(10*time.Second), false); got.status != http.StatusForbidden {
 		t.Errorf("the upload got %d, %v", got.status, got.err)
 	}
 	eventually(t, 5*time.Second, "the log says why", func() bool { return strings.Count(w.log.String(), `"ended":"revoked"`) == len(ending)+1 })
-	for i, ended := range staying {
-		select {
-		case <-ended:
-			t.Errorf("stream %d of a valid key has ended", i)
-		default:
-		}
-	}
+	expectEnds(t, ending, staying)
 }
 
 // TestAuthCommands asks about customers with explain and check, and replays their log with simulate.

@@ -131,6 +131,30 @@ func TestBlocks(t *testing.T) {
 	w.ctl(t, "unblock user=eve", 0)
 }
 
+// TestBlocksEndStreams blocks a range and a secret value on a route without auth.
+func TestBlocksEndStreams(t *testing.T) {
+	t.Parallel()
+	uploading := make(chan struct{})
+	w := startWeir(t, authBase+`
+trusted_proxies: [127.0.0.0/8]
+dimensions: [{name: token, from: "header:x-token"}]
+routes: [{name: all, pool: up}]
+`, map[string]string{"up": serve(t, endless(uploading)).addr})
+	ending := append(w.openStreams(t, "X-Forwarded-For: 203.0.113.9"), w.openStreams(t, "X-Token: stolen")...)
+	staying := w.openStreams(t, "X-Forwarded-For: 198.51.100.1", "X-Token: honest")
+	upload := dial(t, w.addr("web"))
+	noError(t, upload.send("POST / HTTP/1.1\r\nHost: a\r\nX-Token: stolen\r\nTransfer-Encoding: chunked\r\n\r\n1\r\nx\r\n"))
+	<-uploading
+
+	w.ctl(t, "block ip=203.0.113.0/24", 0)
+	w.ctl(t, "block token=stolen", 0)
+	if got := upload.read(patience(10*time.Second), false); got.status != http.StatusForbidden {
+		t.Errorf("the upload got %d, %v", got.status, got.err)
+	}
+	eventually(t, 5*time.Second, "the log says why", func() bool { return strings.Count(w.log.String(), `"ended":"blocked"`) == len(ending)+1 })
+	expectEnds(t, ending, staying)
+}
+
 func TestBlocksHoldInAFleet(t *testing.T) {
 	t.Parallel()
 	config := strings.Replace(fleetConfig, "respond: {body: ok}", "respond: {body: ok}, auth: {require: [key]}", 1)

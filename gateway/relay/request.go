@@ -51,7 +51,7 @@ type Relay struct {
 	Tunnels *tunnel.Registry // its OnPanic also reports a panic in an upload
 
 	transfer
-	permit tunnel.Permit // held while a customer's stream or tunnel runs
+	permit tunnel.Permit // held while a stream or tunnel runs
 	head   http1.Head    // being sent, in either direction
 	kept   []byte        // the start of a chunked request body, or a changed one
 }
@@ -269,7 +269,7 @@ func (r *Relay) roundTrip() (pool.Result, error) {
 			return r.failed(errClientLeft)
 		}
 		if c.Chunked() { // it may never end, as a gRPC client stream
-			r.holdPermit(&u.Conn)
+			r.permit.Hold(r.Tunnels, r.Request, &u.Conn)
 		}
 		r.touched, r.upload = true, &upload{done: make(chan struct{})}
 		go r.runUpload(r.upload, u, rest)
@@ -343,9 +343,10 @@ func (r *Relay) failed(err error) (pool.Result, error) {
 	if v := r.stopUpload(); v.Refuses() {
 		result.Fault, result.Client, result.Error = pool.FaultClient, v, v.EndedBy()
 	}
-	if r.permit.Revoked() {
-		result.Fault, result.Client, result.Error = pool.FaultClient, revoked, revoked.EndedBy()
-		r.Ended = tunnel.Revoked
+	if why := r.permit.Lost(); why != tunnel.NotEnded {
+		v := lostPermit[why]
+		result.Fault, result.Client, result.Error = pool.FaultClient, v, v.EndedBy()
+		r.Ended = why
 	}
 	return result, err
 }
@@ -376,7 +377,7 @@ func (r *Relay) release(reuse bool) {
 	if r.feed != nil {
 		r.feed.End()
 	}
-	if r.permit.Held() && r.permit.Release() {
+	if r.permit.Held() && r.permit.Release() != tunnel.NotEnded {
 		r.spoiled = true
 	}
 	if r.conn != nil {

@@ -139,11 +139,11 @@ func (r *Relay) sendStream() {
 		r.feed = r.startFeed()
 	}
 	if body.Left() < 0 {
-		r.holdPermit(&r.conn.Conn)
+		r.permit.Hold(r.Tunnels, r.Request, &r.conn.Conn)
 	}
 	r.Client.Begin(&r.head)
 	for {
-		if r.permit.Revoked() {
+		if r.permit.Lost() != tunnel.NotEnded {
 			r.cut(conn.ErrAborted, false)
 			return
 		}
@@ -204,14 +204,10 @@ func (r *Relay) sendStream() {
 	}
 }
 
-var revoked = verdict.Verdict{Reason: verdict.Forbidden, Detail: "the key or the customer is no longer valid", Close: true}
-
-// holdPermit has a customer's stream or tunnel ended once its key is revoked or it is suspended. endpoint is nil for a tunnel.
-// It may be called again for the same exchange.
-func (r *Relay) holdPermit(endpoint *conn.Conn) {
-	if r.Request.Caller.Name != "" {
-		r.permit.Hold(r.Tunnels, r.Request, endpoint)
-	}
+// lostPermit is the verdict on a stream that has lost its permit, by the cause.
+var lostPermit = [...]verdict.Verdict{
+	tunnel.Revoked: {Reason: verdict.Forbidden, Detail: "the key or the customer is no longer valid", Close: true},
+	tunnel.Blocked: {Reason: verdict.Blocked, Detail: "the operator has blocked this request", Close: true},
 }
 
 // sendLast sends the piece that completes a response of known length. As in finish, the bill comes first.
@@ -413,9 +409,10 @@ func (r *Relay) sent(err error) bool {
 func (r *Relay) cut(err error, byClient bool) {
 	r.Bill.Correct(r.BytesOut, byClient && r.readOn(readOnAlone))
 	switch wrong := r.stopUpload(); {
-	case r.permit.Revoked():
-		r.Reason, r.Ended = verdict.Forbidden, tunnel.Revoked
-		r.Failure = revoked.EndedBy()
+	case r.permit.Lost() != tunnel.NotEnded:
+		r.Ended = r.permit.Lost()
+		v := lostPermit[r.Ended]
+		r.Reason, r.Failure = v.Reason, v.EndedBy()
 	case wrong.Refuses() && (err == errClientLeft || errors.Is(err, conn.ErrAborted)): // the request body broke off first
 		r.Reason, r.Failure = wrong.Reason, wrong.EndedBy()
 	case err == client.ErrSilent, err == client.ErrTooSlow:
@@ -520,10 +517,6 @@ func (r *Relay) tunnel() {
 	o := tunnel.Options{Place: r.place(), Client: near, Endpoint: &r.conn.Conn, FromClient: early, FromEndpoint: bytes.Clone(r.conn.Buffered()),
 		Upload: &r.Upload, Download: &r.Download, Stats: &r.route.Metrics.Tunnels, WebSocket: http1.EqualFold(protocol, "websocket"), KillClient: c.Kill,
 		Began: v.Begun, Idle: *cmp.Or(stream.IdleTimeout, &c.Listener.Limits.IdleTimeout), Lifetime: stream.MaxLifetime, OnBytes: r.Bill.Progress}
-	r.holdPermit(nil)
-	if r.permit.Held() {
-		o.Permit = &r.permit
-	}
 	if total := v.Pool.Conf.Timeout.Total; total > 0 && (o.Lifetime == 0 || total < o.Lifetime) {
 		o.Lifetime = total
 	}
@@ -537,8 +530,13 @@ func (r *Relay) tunnel() {
 
 	// A tunnel may live for days, so it lets go of its buffers unless the bill still needs the heads.
 	r.head, r.kept = http1.Head{}, nil
-	if !r.Bill.WantsResponse() {
+	detaches := !r.Bill.WantsResponse()
+	if detaches {
 		r.Request.Detach()
+	}
+	r.permit.Hold(r.Tunnels, r.Request, nil) // with the views that last
+	o.Permit = &r.permit
+	if detaches {
 		c.ReleaseBuffer()
 		r.conn.Shrink()
 	}

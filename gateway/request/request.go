@@ -113,8 +113,8 @@ func (r *Request) Reset() {
 // Detach copies the request out of the connection's read buffer, which can then be released.
 func (r *Request) Detach() {
 	r.Head.Buf = bytes.Clone(r.Head.Buf)
-	r.Credentials.Key = ""
-	for _, s := range [...]*string{&r.host, &r.path, &r.Authority, &r.SentPath, &r.NormalPath, &r.RawQuery, &r.sentQuery} {
+	views := [...]*string{&r.host, &r.path, &r.Authority, &r.SentPath, &r.NormalPath, &r.RawQuery, &r.sentQuery, &r.Credentials.Key}
+	for _, s := range views {
 		*s = strings.Clone(*s)
 	}
 	for i := range bits.Len64(r.has) {

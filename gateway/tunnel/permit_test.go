@@ -1,37 +1,94 @@
 package tunnel
 
 import (
+	"net/netip"
+	"os"
 	"testing"
 	"time"
 
+	"weir/config"
 	"weir/gateway/request"
+	"weir/internal/blocklist"
 	"weir/internal/customer"
+	"weir/internal/mono"
+	"weir/limiter"
+	"weir/telemetry"
+	"weir/tls"
 )
+
+func rulesWith(t *testing.T, dimensions string) *request.Rules {
+	t.Helper()
+	c, err := config.Parse("test", []byte(`
+listeners: [{name: web, address: "127.0.0.1:8000"}]
+routes: [{name: api, respond: {}, auth: {require: [key]}}]
+dimensions: `+dimensions), os.LookupEnv)
+	if err != nil {
+		t.Fatal(err)
+	}
+	rules, err := request.NewRules(c, limiter.Hasher{}, new(telemetry.Counter))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return rules
+}
 
 // TestRecheckNamedCallers covers the callers that a token, certificate, user or service has named.
 func TestRecheckNamedCallers(t *testing.T) {
+	rules := rulesWith(t, "[]")
 	active, suspended := &customer.Customer{Name: "acme"}, &customer.Customer{Name: "acme", Suspended: true}
-	f := func(before, after *customer.Customer, want bool) {
+	f := func(before, after *customer.Customer, want Ending) {
 		t.Helper()
 		var (
 			registry  Registry
 			directory customer.Directory
 			permit    Permit
-			r         request.Request
 		)
+		r := request.Blank(rules, "GET", 0)
 		r.Caller = request.Caller{Name: "acme", Customer: before}
-		permit.Hold(&registry, &r, nil)
+		permit.Hold(&registry, r, nil)
 		if after != nil {
 			directory.PutCustomer(after)
 		}
-		registry.Recheck(&directory, time.Time{})
-		if revoked := permit.Release(); revoked != want || permit.Revoked() || len(registry.permits) != 0 {
-			t.Errorf("from %+v to %+v: revoked is %v, with %d permits left", before, after, revoked, len(registry.permits))
+		registry.Recheck(&directory, new(blocklist.List), rules, 0)
+		if lost := permit.Release(); lost != want || permit.Lost() != NotEnded || len(registry.permits) != 0 {
+			t.Errorf("from %+v to %+v: ended as %q, with %d permits left", before, after, lost, len(registry.permits))
 		}
 	}
-	f(active, active, false)
-	f(active, suspended, true)
-	f(active, nil, true)
-	f(nil, nil, false)
-	f(nil, suspended, true)
+	f(active, active, NotEnded)
+	f(active, suspended, Revoked)
+	f(active, nil, Revoked)
+	f(nil, nil, NotEnded)
+	f(nil, suspended, Revoked)
+}
+
+// TestRecheckBlocks blocks one of two open streams. The dimension user is defined only after they began.
+func TestRecheckBlocks(t *testing.T) {
+	began, later := rulesWith(t, "[]"), rulesWith(t, `[{name: user, from: "header:x-user"}]`)
+	f := func(block blocklist.Block, want Ending) {
+		t.Helper()
+		var (
+			registry   Registry
+			blocks     blocklist.List
+			eve, other Permit
+		)
+		hold := func(p *Permit, address, name, field string) {
+			from := &tls.Conn{Remote: netip.AddrPortFrom(netip.MustParseAddr(address), 1)}
+			r, _ := request.Parse(began, from, "GET / HTTP/1.1\r\nHost: a\r\n"+field+"\r\n\r\n")
+			r.Route = "api"
+			r.SetCaller(request.Caller{Name: name})
+			p.Hold(&registry, r, nil)
+		}
+		hold(&eve, "203.0.113.9", "eve-inc", "X-User: eve")
+		hold(&other, "198.51.100.1", "", "Accept: */*")
+		blocks.Set([]*blocklist.Block{&block})
+		registry.Recheck(new(customer.Directory), &blocks, later, mono.Now().Add(time.Hour))
+		if eve.Lost() != want || other.Lost() != NotEnded {
+			t.Errorf("%+v: the streams end as %q and %q", block, eve.Lost(), other.Lost())
+		}
+	}
+	f(blocklist.Block{Dimension: "ip", Value: "203.0.113.0/24"}, Blocked)
+	f(blocklist.Block{Dimension: "customer", Value: "eve-inc"}, Blocked)
+	f(blocklist.Block{Dimension: "user", Value: "eve"}, Blocked)
+	f(blocklist.Block{Dimension: "user", Value: "ann"}, NotEnded)
+	f(blocklist.Block{Dimension: "user", Value: "eve", Until: time.Now().Add(time.Minute)}, NotEnded)
 }

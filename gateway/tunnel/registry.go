@@ -25,6 +25,7 @@ const (
 	Shutdown
 	Reload
 	Revoked // see Permit
+	Blocked // likewise
 )
 
 // endings holds the word for the access log, and the reason in a Close frame.
@@ -34,6 +35,7 @@ var endings = [...]struct{ word, reason string }{
 	Shutdown: {"shutdown", "going away"},
 	Reload:   {"reload", "no longer here"},
 	Revoked:  {"revoked", "the key or the customer is no longer valid"},
+	Blocked:  {"blocked", "blocked by the operator"},
 }
 
 // String returns the word for the access log. It is empty for NotEnded.

@@ -27,7 +27,7 @@ type Options struct {
 	WebSocket                bool
 	Began                    mono.Time
 	Idle, Lifetime           time.Duration // 0 is unlimited
-	Permit                   *Permit       // nil unless it is held
+	Permit                   *Permit       // may be nil
 
 	// KillClient ends a blocked write to the client, which Close alone does not on TLS or HTTP/2.
 	KillClient func()

@@ -118,10 +118,10 @@ func (g *Gateway) serve(x *exchange) (v verdict.Verdict) {
 		return x.answerItself()
 	}
 
-	// The route's timeout and its bandwidth count from the end of any wait at a limit. (package pace)
+	// The route's timeout and its bandwidth count from the end of any wait for the proof or at a limit. (package pace)
 	relay.WantsJSON = x.bill.WantsJSON()
 	visit.Begun = req.Start
-	if x.bill.Waited() > 0 {
+	if route.Auth != nil || x.bill.Waited() > 0 {
 		visit.Begun = mono.Now()
 	}
 	if route.shaping != nil {

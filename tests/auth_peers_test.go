@@ -1,11 +1,13 @@
 package tests
 
 import (
+	"crypto/tls"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -43,7 +45,9 @@ func TestAuthHtpasswd(t *testing.T) {
 	htpasswd("-bB", "ann", "hers")
 	w := startWeir(t, authBase+`
 alerts: {after: 0s}
-routes: [{name: api, pool: up, auth: {require: [basic], basic: {file: "@users", realm: Staff}}}]
+routes:
+  - {name: kept, match: {path: /kept}, pool: up, auth: {require: [basic], basic: {file: "@users"}, keep_credentials: true}}
+  - {name: api, pool: up, auth: {require: [key, basic], basic: {file: "@users", realm: Staff}}}
 `, map[string]string{"up": serve(t, showRequest).addr, "users": file})
 	get := func(user, password string) seen { t.Helper(); return w.send(t, "GET", "/", basicField(user, password)) }
 	await := func(user, password, status string) {
@@ -64,6 +68,8 @@ routes: [{name: api, pool: up, auth: {require: [basic], basic: {file: "@users", 
 	get("acme", "first:pässword").has("Weir-Customer: acme", "Weir-Plan: gold", "Weir-Auth: basic").lacks("Authorization")
 	get("acme", "hers").has("status 401")
 	get("nobody", "hers").has("status 401")
+	w.send(t, "GET", "/", basicField("ann", "hers"), "X-Api-Key: "+acmeKey).has("Weir-Auth: key").lacks("Authorization")
+	w.send(t, "GET", "/kept", basicField("ann", "hers"), basicField("acme", "")).has(basicField("ann", "hers")).lacks(basicField("acme", ""))
 
 	htpasswd("-bB", "acme", "second")
 	await("acme", "first:pässword", "status 401")
@@ -163,6 +169,55 @@ routes:
 	service.start()
 	get("/", "bob").has("status 200")
 	w.awaitStatus("connection refused", false)
+}
+
+// TestAuthForwardLeavesTheEndpointItsTime has a service that takes longer than the route's timeout.
+func TestAuthForwardLeavesTheEndpointItsTime(t *testing.T) {
+	t.Parallel()
+	service := serve(t, func(http.ResponseWriter, *http.Request) { time.Sleep(2500 * time.Millisecond) })
+	w := startWeir(t, authBase+`
+routes: [{name: app, pool: up, timeout: 2s, auth: {require: [forward], forward: {url: "http://@service/", timeout: 1m}}}]
+`, map[string]string{"up": serve(t, showRequest).addr, "service": service.addr})
+	w.send(t, "GET", "/").has("status 200", "Weir-Auth: forward")
+}
+
+func TestAuthForwardOverTLS(t *testing.T) {
+	t.Parallel()
+	ca, stranger := newAuthority(t), newAuthority(t)
+	cert, key := ca.issue("weir", "weir")
+	service := httptest.NewUnstartedServer(http.HandlerFunc(decide))
+	service.TLS = &tls.Config{
+		Certificates: []tls.Certificate{ca.pair("service", "auth.test")},
+		ClientAuth:   tls.RequireAndVerifyClientCert,
+		ClientCAs:    ca.pool,
+	}
+	service.Config.ErrorLog = quiet
+	service.StartTLS()
+	t.Cleanup(service.Close)
+	route := func(name, settings string) string {
+		forward := `{url: "https://@service/", timeout: 30s, customer: X-User, ` + settings + "}"
+		return fmt.Sprintf("  - {name: %s, match: {path: /%[1]s}, pool: up, auth: {require: [forward], forward: %s}}\n", name, forward)
+	}
+	const pair = `cert: "@cert", key: "@key"`
+	w := startWeir(t, authBase+"routes:\n"+
+		route("right", `ca: "@ca", server_name: auth.test, `+pair)+
+		route("wrong-name", `ca: "@ca", `+pair)+
+		route("unknown-authority", `ca: "@stranger", server_name: auth.test, `+pair)+
+		route("no-certificate", `ca: "@ca", server_name: auth.test`),
+		map[string]string{
+			"up":       serve(t, showRequest).addr,
+			"service":  service.Listener.Addr().String(),
+			"ca":       ca.file,
+			"stranger": stranger.file,
+			"cert":     cert,
+			"key":      key,
+		})
+	w.send(t, "GET", "/right", "Cookie: session=acme").has("status 200", "Weir-Customer: acme")
+	w.send(t, "GET", "/right", "Cookie: session=banned").has("status 403", "not you")
+	for _, path := range []string{"/wrong-name", "/no-certificate", "/unknown-authority"} {
+		w.send(t, "GET", path, "Cookie: session=acme").has("status 503")
+	}
+	w.awaitStatus("certificate signed by unknown authority", true)
 }
 
 // startProvider runs testdata/oidc/provider.mjs, which signs with the first of the keys.

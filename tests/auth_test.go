@@ -129,6 +129,7 @@ routes:
 	get("/bare", "Authorization: "+acmeKey).has("status 200").lacks(acmeKey)
 	get("/bare", "Authorization: Token "+acmeKey).has("status 200").lacks(acmeKey)
 	get("/kept", "X-Api-Key: "+acmeKey).has("X-Api-Key: " + acmeKey)
+	get("/kept", "X-Api-Key: "+acmeKey, "X-Api-Key: unchecked").has("status 200").lacks("unchecked")
 	get("/placed", "X-Access: "+acmeKey).has("Weir-Customer: acme").lacks(acmeKey)
 	get("/placed?a=1&k=" + acmeKey + "&b=2").has("target /placed?a=1&b=2\n").lacks(acmeKey)
 	get("/placed?%6b=" + acmeKey).has("target /placed\n")
@@ -162,6 +163,7 @@ routes:
 	w.send(t, "OPTIONS", "/cors", preflight...).has("status 204", "Access-Control-Allow-Headers: x-api-key")
 	w.send(t, "OPTIONS", "/", preflight...).has("status 200", "Access-Control-Allow-Origin: https://endpoint.example").lacks("target")
 	w.send(t, "OPTIONS", "/").has("status 401")
+	w.send(t, "OPTIONS", "/", append(preflight, "X-HTTP-Method-Override: DELETE")...).has("status 401")
 	get("/cors", preflight[0]).has("status 401", "Access-Control-Allow-Origin: https://app.example", ", WWW-Authenticate")
 	get("/cors", preflight[0], "X-Api-Key: "+frozenKey).has("status 403", "Access-Control-Allow-Origin: https://app.example")
 
@@ -237,6 +239,41 @@ routes:
 	get("/shared", acmeKey).lacks("; hit")
 	get("/shared", otherKey).has("; hit")
 	get("/shared", "wrong").has("status 401")
+}
+
+// TestAuthCacheKeepsUsersApart has two users of one customer, whose endpoint reads their token, certificate or cookie.
+func TestAuthCacheKeepsUsersApart(t *testing.T) {
+	t.Parallel()
+	ca := newAuthority(t)
+	cert, key := ca.issue("server", "127.0.0.1")
+	service := serve(t, func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("X-Org", "acme") })
+	w := startWeir(t, strings.Replace(authBase, `"@web"`, `"@web", tls: true`, 1)+`
+tls: {certificates: [{cert: "@cert", key: "@key"}], client_auth: {mode: request, ca: "@ca"}}
+jwt: {secret: "`+tokenSecret+`"}
+routes:
+  - name: api
+    pool: up
+    cache: {enabled: true}
+    auth: {require: [jwt, mtls, forward], jwt: {customer: org}, forward: {url: "http://@service/", customer: X-Org}}
+`, map[string]string{"up": serve(t, showRequest).addr, "service": service.addr, "cert": cert, "key": key, "ca": ca.file})
+	user := func(field string, pairs ...tls.Certificate) func() seen {
+		transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: ca.pool, Certificates: pairs}}
+		t.Cleanup(transport.CloseIdleConnections)
+		return func() seen {
+			return see(t, &http.Client{Transport: transport}, "GET", "https://"+w.addr("web")+"/?cacheable", field)
+		}
+	}
+	token := func(sub string) string {
+		return "Authorization: Bearer " + signerHS(tokenSecret).token(t, map[string]any{"sub": sub, "org": "acme"})
+	}
+	for _, get := range []func() seen{
+		user(token("ann")), user(token("bob")),
+		user("Accept: */*", ca.pair("ann", "acme")), user("Accept: */*", ca.pair("bob", "acme")),
+		user("Cookie: session=ann"), user("Cookie: session=bob"),
+	} {
+		get().has("Weir-Customer: acme").lacks("; hit")
+		get().has("; hit")
+	}
 }
 
 func TestAuthIssuers(t *testing.T) {

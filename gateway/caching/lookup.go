@@ -116,6 +116,9 @@ func (l *Lookup) addCaller(r *request.Request) {
 	for _, part := range [...]string{c.Proof.String(), c.Name, c.Plan, c.KeyID} {
 		l.key.Add(part, true)
 	}
+	if sum, ok := r.ProofDigest(); ok {
+		l.key.Add(http1.View(sum[:]), true)
+	}
 	for _, scope := range r.Credentials.Scopes {
 		l.key.Add(scope, true)
 	}

@@ -1,6 +1,7 @@
 package request
 
 import (
+	"crypto/sha256"
 	"math/bits"
 	"strings"
 
@@ -62,6 +63,22 @@ type Credentials struct {
 	Scopes    []string // of the key or token; Reset keeps the memory
 	Challenge []string // values of WWW-Authenticate, for a refusal
 	Service   *ServiceResponse
+	Call      [sha256.Size]byte // the digest of all that the service was told
+}
+
+// ProofDigest tells apart the callers that share a customer's name, such as two users of one organisation. Those of a key or
+// a password need none: the key's id or the user is exact.
+func (r *Request) ProofDigest() (sum [sha256.Size]byte, ok bool) {
+	switch r.Caller.Proof {
+	case ByToken:
+		r.Scratch = append(r.Scratch[:0], r.Token()...)
+		return sha256.Sum256(r.Scratch), true
+	case ByCertificate:
+		return sha256.Sum256(r.Conn.ClientCert.Raw), true
+	case ByService:
+		return r.Credentials.Call, true
+	}
+	return sum, false
 }
 
 // ServiceResponse is what a forward-auth service said. It is immutable.

@@ -5,6 +5,8 @@ import (
 	"encoding/base64"
 	"fmt"
 	"log/slog"
+	"net/http"
+	"net/http/httptest"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -38,6 +40,12 @@ type fixture struct {
 
 func newFixture(t *testing.T) *fixture {
 	t.Helper()
+	return fixtureWith(t, "require: [key, basic]")
+}
+
+// fixtureWith takes the route's auth, except for basic.
+func fixtureWith(t *testing.T, auth string) *fixture {
+	t.Helper()
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -51,8 +59,8 @@ func newFixture(t *testing.T) *fixture {
 	c, err := config.Parse("test", fmt.Appendf(nil, `
 listeners: [{name: web, address: "127.0.0.1:8000"}]
 customers: [{name: acme, keys: [{sha256: "%x"}, {sha256: "%x"}, {sha256: "%x"}]}]
-routes: [{name: api, respond: {}, auth: {require: [key, basic], basic: {file: %q}}}]
-`, sha256.Sum256([]byte("used")), sha256.Sum256([]byte("unused")), sha256.Sum256([]byte(longKey)), file), os.LookupEnv)
+routes: [{name: api, respond: {}, auth: {%s, basic: {file: %q}}}]
+`, sha256.Sum256([]byte("used")), sha256.Sum256([]byte("unused")), sha256.Sum256([]byte(longKey)), auth, file), os.LookupEnv)
 	must(err)
 
 	f := &fixture{customers: new(customer.Directory)}
@@ -115,6 +123,27 @@ func TestGuessesAreBounded(t *testing.T) {
 	}
 	run(keyGuessRate, func(i int) string { return fmt.Sprint("X-Api-Key: ", i) }, "X-Api-Key: used", "X-Api-Key: unused")
 	run(passwordGuessRate, func(i int) string { return login("ann", fmt.Sprint(i)) }, login("ann", "right"), login("bob", "right"))
+}
+
+func TestGuessesAtAServiceSpareAcceptedCredentials(t *testing.T) {
+	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("Authorization") != "Bearer right" {
+			w.WriteHeader(http.StatusUnauthorized)
+		}
+	}))
+	defer service.Close()
+	f := fixtureWith(t, fmt.Sprintf("require: [basic, forward], forward: {url: %q, timeout: 1m}", service.URL))
+	f.guard.serviceGuesses = newLimiter(limiter.Rate{N: 1, Per: time.Hour, Burst: 1}, 0)
+	expect := func(token string, want verdict.Reason) {
+		t.Helper()
+		if v := f.prove("192.0.2.1", "Authorization: Bearer "+token); v.Reason != want {
+			t.Errorf("%s: %+v, want %v", token, v, want)
+		}
+	}
+	expect("right", verdict.Pass)
+	expect("wrong", verdict.Unauthenticated)
+	expect("wrong", verdict.Limited)
+	expect("right", verdict.Pass)
 }
 
 func TestBusyProcessorsHoldUpOnlyNewPasswords(t *testing.T) {

@@ -88,21 +88,24 @@ func (a *attempt) askService() verdict.Verdict {
 		a.caller.Proof, a.caller.Plan = request.ByService, a.conf.DefaultPlan
 		return verdict.Verdict{}
 	}
-	call, hasCredential := a.service.describe(a.req)
+	call, credentials := a.service.describe(a.req)
 	sum := digestOf(call)
+	a.req.Credentials.Call = sum
 	if grant := a.service.grants.get(sum, mono.Now()); grant != nil {
 		return a.admitGranted(grant)
 	}
 
+	guard, hasCredential := a.set.registry.guard, credentials != ""
+	guessable := hasCredential && !guard.knows(credentials)
 	var turn turn
-	if hasCredential {
-		if v := turn.await(a.set.registry.guard.serviceGuesses, a.address()); v.Refuses() {
+	if guessable {
+		if v := turn.await(guard.serviceGuesses, a.address()); v.Refuses() {
 			return v
 		}
 	}
 	response, err := a.service.call(call, sum)
 	wrong := hasCredential && err == nil && response.Status == http.StatusUnauthorized
-	if hasCredential && !wrong {
+	if guessable && !wrong {
 		turn.refund()
 	}
 	switch {
@@ -111,6 +114,9 @@ func (a *attempt) askService() verdict.Verdict {
 	case err != nil:
 		return unavailable("the authentication service does not answer")
 	case !response.Refuses():
+		if guessable {
+			guard.remember(credentials)
+		}
 		return a.admitGranted(response)
 	}
 
@@ -119,7 +125,7 @@ func (a *attempt) askService() verdict.Verdict {
 		return a.admitAnonymous()
 	}
 	if wrong {
-		if v := a.set.registry.guard.fail(a.address(), &a.set.failures); v.Refuses() {
+		if v := guard.fail(a.address(), &a.set.failures); v.Refuses() {
 			return v
 		}
 	}
@@ -147,9 +153,9 @@ func (a *attempt) admitGranted(grant *request.ServiceResponse) verdict.Verdict {
 	return verdict.Verdict{}
 }
 
-// describe returns the fields of the call about a request, and whether one is a credential other than a cookie. Cookies don't
+// describe returns the fields of the call about a request, and the credentials among them as one text, or "". Cookies don't
 // count, since browsers also have some that prove nothing.
-func (s *service) describe(r *request.Request) (call []request.Field, hasCredential bool) {
+func (s *service) describe(r *request.Request) (call []request.Field, credentials string) {
 	uri, scheme := r.SentPath, "http"
 	if r.HasQuery {
 		uri += "?" + r.RawQuery
@@ -171,10 +177,12 @@ func (s *service) describe(r *request.Request) (call []request.Field, hasCredent
 		}
 		if value, ok := r.Header(name); ok {
 			call = append(call, request.Field{Name: name, Value: value})
-			hasCredential = hasCredential || name != "cookie" && credential.Named(name)
+			if name != "cookie" && credential.Named(name) {
+				credentials += name + ": " + value + "\n"
+			}
 		}
 	}
-	return call, hasCredential
+	return call, credentials
 }
 
 // digestOf returns the cache key of a call. It covers all that the service learns of the request.

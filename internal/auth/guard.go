@@ -18,7 +18,7 @@ import (
 // The failure limit turns 401 into 429. It can't stop guessing, because a valid proof passes it, and so tells itself apart.
 //
 // The guess limits do. A proof that could be guessed, and is not known to be valid, waits for a turn before it is checked. A valid
-// one gets its turn back, and is remembered. So only the first use of a password or short key can suffer from a neighbour's flood.
+// one gets its turn back, and is remembered. So only the first use of such a proof can suffer from a neighbour's flood.
 var (
 	keyGuessRate      = limiter.Rate{N: 10, Per: time.Second, Burst: 1000}
 	passwordGuessRate = limiter.Rate{N: 1, Per: time.Second, Burst: 50}
@@ -28,16 +28,19 @@ const (
 	maxTurnWait   = 2 * time.Second
 	maxBcryptWait = 5 * time.Second
 	limiterBytes  = 8 << 20 // for each limit: about 140,000 addresses, beyond which new ones share buckets
-	knownKeySlots = 1 << 16
+	knownSlots    = 1 << 16
 )
 
 // guard bounds what clients without valid proof can make the gateway do. It is safe for concurrent use.
 type guard struct {
 	failures, keyGuesses, passwordGuesses, serviceGuesses *limiter.Limiter
 
-	bcrypts   chan struct{} // has a value for each running check of a password
-	seed      maphash.Seed
-	knownKeys *[knownKeySlots]atomic.Uint64 // hashes of short keys that exist; a new one replaces whatever is in its slot
+	bcrypts chan struct{} // has a value for each running check of a password
+	seed    maphash.Seed
+
+	// known has the hashes of short keys that exist, and of credentials that a service has accepted. A new one replaces whatever
+	// is in its slot.
+	known *[knownSlots]atomic.Uint64
 }
 
 func newGuard() *guard {
@@ -48,7 +51,7 @@ func newGuard() *guard {
 		serviceGuesses:  newLimiter(keyGuessRate, maxTurnWait),
 		bcrypts:         make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)),
 		seed:            maphash.MakeSeed(),
-		knownKeys:       new([knownKeySlots]atomic.Uint64),
+		known:           new([knownSlots]atomic.Uint64),
 	}
 }
 
@@ -78,7 +81,7 @@ func limitText(name, allows string) verdict.Limit {
 	return verdict.Limit{Policy: name, Quoted: `"` + name + `"`, Allows: allows}
 }
 
-var guessLimit = limitText("auth.guesses", "only a few unknown passwords or short keys per second from one address")
+var guessLimit = limitText("auth.guesses", "only a few unknown credentials per second from one address")
 
 func (g *guard) setLimit(l failureLimit, now mono.Time) {
 	if err := g.failures.SetSpec(limiter.Spec{Algorithm: limiter.TokenBucket, Rate: l.rate}, now); err != nil {
@@ -119,14 +122,15 @@ func (t *turn) await(guesses *limiter.Limiter, address limiter.Key) verdict.Verd
 // refund gives the turn back, as the proof was no wrong guess.
 func (t *turn) refund() { t.charge.Refund(mono.Now()) }
 
-func (g *guard) knowsKey(secret string) bool {
+// knows reports whether a secret was remembered, and so is no guess.
+func (g *guard) knows(secret string) bool {
 	hash := maphash.String(g.seed, secret)
-	return g.knownKeys[hash%knownKeySlots].Load() == hash
+	return g.known[hash%knownSlots].Load() == hash
 }
 
-func (g *guard) rememberKey(secret string) {
+func (g *guard) remember(secret string) {
 	hash := maphash.String(g.seed, secret)
-	g.knownKeys[hash%knownKeySlots].Store(hash)
+	g.known[hash%knownSlots].Store(hash)
 }
 
 // beginBcrypt waits until fewer passwords are being checked than half the processors. If it reports true, call endBcrypt.

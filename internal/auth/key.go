@@ -47,7 +47,7 @@ func (a *attempt) authorizationKey(scheme, credential string) string {
 // proveKey checks an API key. It reports false for an unknown one, which the caller must count if nothing else proves the request.
 func (a *attempt) proveKey(secret string) (v verdict.Verdict, known bool) {
 	guard := a.set.registry.guard
-	guessable := len(secret) < strongKey && !guard.knowsKey(secret)
+	guessable := len(secret) < strongKey && !guard.knows(secret)
 	var turn turn
 	if guessable {
 		if v = turn.await(guard.keyGuesses, a.address()); v.Refuses() {
@@ -63,7 +63,7 @@ func (a *attempt) proveKey(secret string) (v verdict.Verdict, known bool) {
 	}
 	if guessable {
 		turn.refund()
-		guard.rememberKey(secret)
+		guard.remember(secret)
 	}
 	a.req.Credentials.Key = secret
 	return a.admitKey(key, result), true

@@ -38,6 +38,7 @@ func (r *Route) Explain(req *request.Request) verdict.Verdict {
 
 func (a *attempt) run() verdict.Verdict {
 	a.caller.Proof = request.Unproven
+	a.req.Caller = a.caller // so that Reset clears the credentials also after a panic
 	v := a.prove()
 	if a.keyParams != nil && !a.conf.KeepCredentials {
 		a.req.RemoveParams(a.keyParams)
@@ -53,8 +54,12 @@ func (a *attempt) run() verdict.Verdict {
 // prove tries the proofs in a fixed order. The first that the request carries decides.
 func (a *attempt) prove() verdict.Verdict {
 	scheme, credential := a.authorization()
+	hasPassword := a.passwords != nil && http1.EqualFold(scheme, "basic")
+	a.caller.UsedAuthorization = hasPassword // also if another proof decides
 	if key := a.placedKey(); key != "" {
-		a.caller.UsedAuthorization = credential == key || scheme == key // some SDKs send it twice
+		if credential == key || scheme == key { // some SDKs send it twice
+			a.caller.UsedAuthorization = true
+		}
 		if v, known := a.proveKey(key); known {
 			return v
 		}
@@ -82,8 +87,7 @@ func (a *attempt) prove() verdict.Verdict {
 	}
 
 	switch {
-	case a.passwords != nil && http1.EqualFold(scheme, "basic"):
-		a.caller.UsedAuthorization = true
+	case hasPassword:
 		return a.provePassword(credential)
 	case a.certificate && a.req.Conn.ClientCert != nil:
 		return a.proveCertificate(a.req.Conn.ClientCert)
@@ -114,8 +118,12 @@ func (a *attempt) isPreflight() bool {
 	if !a.passesPreflights || r.Method() != http.MethodOptions || !r.Bodiless || r.Upgrade {
 		return false
 	}
-	return r.Next("origin", 0) >= 0 && r.Next("access-control-request-method", 0) >= 0
+	has := func(name string) bool { return r.Next(name, 0) >= 0 }
+	return has("origin") && has("access-control-request-method") && !slices.ContainsFunc(methodOverrides, has)
 }
+
+// methodOverrides are fields that make some endpoints take a request for one of another method. No browser's preflight has them.
+var methodOverrides = []string{"x-http-method-override", "x-http-method", "x-method-override"}
 
 func (a *attempt) admitAnonymous() verdict.Verdict {
 	a.caller.Proof, a.caller.Plan = request.Anonymous, a.conf.AnonymousPlan

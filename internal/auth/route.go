@@ -65,6 +65,12 @@ func (s *Set) compileRoute(c *config.Config, conf *config.Route, rules *request.
 			}
 		}
 	}
+	if a.KeepCredentials { // an endpoint must not read a second key or user, which nobody has checked
+		if r.keyHeader != "" {
+			rules.GuardHeader(r.keyHeader)
+		}
+		rules.GuardHeader("authorization")
+	}
 	r.withheld = append(r.withheld, vouchedFields(c, conf)...)
 	r.describeProofs()
 	return r, nil

@@ -35,7 +35,10 @@ routes:
 	var ending, staying []openStream
 	f := func(proto string, client *http.Client, origin string) {
 		t.Log(proto)
-		get := func(path string, fields ...string) seen { t.Helper(); return see(t, client, "GET", origin+path, fields...) }
+		get := func(path string, fields ...string) seen {
+			t.Helper()
+			return see(t, client, "GET", origin+path, fields...)
+		}
 		send := func(r *http.Request, user string) *http.Response {
 			r.Header.Set("X-Api-Key", acmeKey)
 			r.Header.Set("X-User", user)

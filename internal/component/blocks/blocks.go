@@ -101,14 +101,21 @@ func (b *Blocks) in(state *control.State) map[string]*blocklist.Block {
 // Run removes ended blocks from the store. They need no commit to end, so a failure only leaves them for the next round.
 func (b *Blocks) Run(ctx context.Context) {
 	for backoff.Sleep(ctx, pruneEvery+rand.N(pruneEvery)) {
-		before := time.Now().Add(-keptFor)
-		if slices.ContainsFunc(b.gateway.Blocks.All(), func(block *blocklist.Block) bool { return block.Ended(before) }) {
-			w := &api.Write{Who: b.config.Conf().Node.Name}
-			_, _ = b.store.Change(ctx, b.config.CommitOf(w, "prune blocks", "they have ended"), func(state *control.State) (map[string]string, error) {
-				return endedBefore(b.in(state), before), nil
-			})
-		}
+		_ = b.prune(ctx, time.Now())
 	}
+}
+
+// prune removes at most maxPruned of the blocks that ended keptFor ago.
+func (b *Blocks) prune(ctx context.Context, now time.Time) error {
+	before := now.Add(-keptFor)
+	if !slices.ContainsFunc(b.gateway.Blocks.All(), func(block *blocklist.Block) bool { return block.Ended(before) }) {
+		return nil
+	}
+	commit := b.config.CommitOf(&api.Write{Who: b.config.Conf().Node.Name}, "prune blocks", "they have ended")
+	_, err := b.store.Change(ctx, commit, func(state *control.State) (map[string]string, error) {
+		return endedBefore(b.in(state), before), nil
+	})
+	return err
 }
 
 // endedBefore returns the values that delete the blocks which had ended by then.

@@ -63,30 +63,9 @@ func (b *Blocks) block(c *api.Call, x api.NewBlock) (blocklist.View, error) {
 		}
 	}
 	var replaced *blocklist.Block
-	err = b.config.Annotate(c.Write, "block", "", func(state *control.State) (map[string]string, error) {
-		all, values, others := b.in(state), map[string]string{}, 0
-		replaced = nil
-		for key, old := range all {
-			switch {
-			case old.Ended(now):
-			case old.Same(block, rules):
-				values[key], replaced = "", old
-			default:
-				others++
-			}
-		}
-		if others >= blocklist.Max {
-			return nil, fmt.Errorf("%w: there are %d blocks, which is the limit: end some, block wider ranges, or list addresses under "+
-				"deny in the file", api.ErrConflict, others)
-		}
-		if len(all) >= 2*blocklist.Max { // short blocks come faster than Run removes them
-			maps.Copy(values, endedBefore(all, now))
-		}
-		if replaced != nil && replaced.Digest != "" { // it outlasts a change of the hash key
-			block.Digest, block.HashKey = replaced.Digest, ""
-		}
-		values[blocklist.Prefix+block.ID()] = block.Encode()
-		return values, nil
+	err = b.config.Annotate(c.Write, "block", "", func(state *control.State) (values map[string]string, err error) {
+		values, replaced, err = add(b.in(state), block, rules, now)
+		return values, err
 	})
 	if err != nil {
 		return blocklist.View{}, err
@@ -96,6 +75,36 @@ func (b *Blocks) block(c *api.Call, x api.NewBlock) (blocklist.View, error) {
 	}
 	b.warnIfUnmatched(c.Write, rules, block)
 	return *block.View(rules), nil
+}
+
+// add returns the values that store a block beside all the others, and the block of the same thing that it replaces, or nil.
+func add(all map[string]*blocklist.Block, block *blocklist.Block, rules *request.Rules, now time.Time) (
+	values map[string]string, replaced *blocklist.Block, err error,
+) {
+	values = map[string]string{}
+	others := 0
+	for key, old := range all {
+		switch {
+		case old.Ended(now):
+		case old.Same(block, rules):
+			values[key] = ""
+			replaced = old
+		default:
+			others++
+		}
+	}
+	if others >= blocklist.Max {
+		return nil, nil, fmt.Errorf("%w: there are %d blocks, which is the limit: end some, block wider ranges, or list addresses "+
+			"under deny in the file", api.ErrConflict, others)
+	}
+	if len(all) >= 2*blocklist.Max { // short blocks come faster than Run removes them
+		maps.Copy(values, endedBefore(all, now))
+	}
+	if replaced != nil && replaced.Digest != "" { // it outlasts a change of the hash key
+		block.Digest, block.HashKey = replaced.Digest, ""
+	}
+	values[blocklist.Prefix+block.ID()] = block.Encode()
+	return values, replaced, nil
 }
 
 // warnIfUnmatched says when a block names something that no request is likely to have.

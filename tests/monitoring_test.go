@@ -71,6 +71,7 @@ tls: {certificates: [{cert: %q, key: %q}]}
 backpressure: {concurrency: {algorithm: gradient}, queue: {by: tenant}, load_shedding: {}}
 redis: {addresses: ["127.0.0.1:6379"]}
 jwt: {secret: 0123456789abcdef0123456789abcdef}
+auth: {issuers: [{name: login, issuer: login, audience: api, secret: 0123456789abcdef0123456789abcdef}]}
 `, strings.NewReplacer(
 		"\nlisteners:", "\nlisteners:\n  - {name: secure, address: \"127.0.0.1:1${WEIR_PORT}\", tls: true}",
 		"\ncontrol:", "\n# control:", // saves an election

@@ -269,6 +269,18 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'weir_auth_source_up{instance="a", kind="issuer", name="login"}', values: 1x9 0x30}
+      - {series: 'weir_auth_source_up{instance="a", kind="htpasswd", name="users"}', values: 1x40}
+    alert_rule_test:
+      - {alertname: WeirAuthSourceFailing, eval_time: 11m}
+      - alertname: WeirAuthSourceFailing
+        eval_time: 13m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a, kind: issuer, name: login}
+            exp_annotations: {summary: "Gateway a cannot check callers with login."}
+
+  - interval: 1m
+    input_series:
       - {series: 'weir_control_rewound{instance="a"}', values: 0x9 1x30}
     alert_rule_test:
       - {alertname: WeirControlStoreRewound, eval_time: 10m}

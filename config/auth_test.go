@@ -24,6 +24,21 @@ func TestAuthWarnings(t *testing.T) {
 	f("  - {name: health, respond: {}}\npolicies: [{name: p, dimensions: [customer], limit: 1}]", "")
 	f("  - {name: mine, usage: true}\nusage: {by: [customer]}", "answers only 401")
 	f("auth: {issuers: [{name: a, issuer: 'https://a.example'}]}", "write audience")
+
+	const bySubject = issuerAndSubject + "policies: [{name: p, dimensions: [subject], limit: 1}]\n"
+	f(bySubject, "routes without auth that requires jwt (api)")
+	f(bySubject+"jwt: {jwks_url: 'https://a.example/keys', issuer: a, audience: api}", "")
+}
+
+const issuerAndSubject = `auth: {issuers: [{name: a, issuer: "https://a.example", audience: api}]}
+dimensions: [{name: subject, from: "jwt:sub"}]
+`
+
+func TestRoutesCannotMatchOnClaimsOfIssuers(t *testing.T) {
+	text := keyRoute + "  - {name: admin, match: {when: 'subject == \"root\"'}, pool: api, auth: {require: [jwt]}}\n" + issuerAndSubject
+	if _, err := Parse("x", []byte(text), noEnv); err == nil || !strings.Contains(err.Error(), "subject is known only after the route is chosen") {
+		t.Errorf("got %v", err)
+	}
 }
 
 func TestCallerDimensionsCountTowardsTheLimit(t *testing.T) {

@@ -54,11 +54,24 @@ func (k *checker) checkAuth() {
 	}
 }
 
-// dimensionsOfCaller returns the built-in dimensions of a proven caller, and those that are computed from them.
+// dimensionsOfCaller returns the dimensions that only a route's auth fills, and those that are computed from them.
 func (c *Config) dimensionsOfCaller() []string {
-	names := c.CallerDimensions()
+	names := slices.Concat(c.CallerDimensions(), c.issuerDimensions())
 	for _, d := range c.Dimensions {
 		if source, ok := strings.CutPrefix(d.From, "expr:"); ok && c.firstRead(strings.TrimSpace(source), expr.String, names) != "" {
+			names = append(names, d.Name)
+		}
+	}
+	return names
+}
+
+// issuerDimensions returns the dimensions that only routes which require jwt have: the claims, if only auth.issuers verifies tokens.
+func (c *Config) issuerDimensions() (names []string) {
+	if c.JWT.hasKeys() || len(c.AuthSettings().Issuers) == 0 {
+		return nil
+	}
+	for _, d := range c.Dimensions {
+		if strings.HasPrefix(d.From, "jwt:") {
 			names = append(names, d.Name)
 		}
 	}

@@ -29,16 +29,22 @@ func (c *Config) warnOfAuth(warn func(path, format string, args ...any)) {
 
 // unprovenWarning says on which routes a policy counts by a caller that nobody proves, or returns "".
 func (c *Config) unprovenWarning(p *Policy) string {
-	ofCaller := c.CallerDimensions()
+	ofToken := c.issuerDimensions()
+	ofCaller := slices.Concat(c.CallerDimensions(), ofToken)
 	by := slices.IndexFunc(p.Dimensions, func(name string) bool { return slices.Contains(ofCaller, name) })
 	if by < 0 || p.Mode == "off" {
 		return ""
+	}
+	needsToken, lacking := slices.Contains(ofToken, p.Dimensions[by]), "auth"
+	if needsToken {
+		lacking = "auth that requires jwt"
 	}
 	var open []string
 	for i := range c.Routes {
 		r := &c.Routes[i]
 		proxies := r.Pool != "" || len(r.Split) > 0
-		if r.Auth == nil && (slices.Contains(p.Routes, r.Name) || len(p.Routes) == 0 && proxies) {
+		unproven := r.Auth == nil || needsToken && !r.Auth.Accepts("jwt")
+		if unproven && (slices.Contains(p.Routes, r.Name) || len(p.Routes) == 0 && proxies) {
 			open = append(open, r.Name)
 		}
 	}
@@ -49,6 +55,6 @@ func (c *Config) unprovenWarning(p *Policy) string {
 	if len(open) > shown {
 		open = append(open[:shown], "…")
 	}
-	return fmt.Sprintf("the policy %s counts by %s, so it neither limits nor bills the routes without auth (%s): "+
-		"give them auth, or list the policy's routes", p.Name, p.Dimensions[by], strings.Join(open, ", "))
+	return fmt.Sprintf("the policy %s counts by %s, so it neither limits nor bills the routes without %s (%s): "+
+		"give them auth, or list the policy's routes", p.Name, p.Dimensions[by], lacking, strings.Join(open, ", "))
 }

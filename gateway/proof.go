@@ -11,7 +11,6 @@ import (
 	"weir/internal/auth"
 	"weir/internal/backoff"
 	"weir/internal/http1"
-	"weir/internal/mono"
 )
 
 // This file holds what the pipeline does about proof, beside the step itself.
@@ -31,7 +30,7 @@ func (g *Gateway) activeAuth() *auth.Set {
 func (g *Gateway) recheckCallers(ctx context.Context) {
 	for backoff.Sleep(ctx, recheckEvery) {
 		if s := g.Snapshot(); s != nil {
-			g.tunnels.Recheck(g.Customers, s.Blocks, s.Rules, mono.Now())
+			g.tunnels.Recheck(g.Customers, s.Blocks, s.Rules, time.Now())
 			s.Auth.FollowFiles()
 		}
 	}

@@ -1,9 +1,6 @@
 package request
 
-import (
-	"weir/internal/http1"
-	"weir/internal/mono"
-)
+import "weir/internal/http1"
 
 // Saved is enough of a request for another goroutine to work out its dimensions. It holds views, so it dies with the request.
 type Saved struct {
@@ -20,15 +17,14 @@ func (s *Saved) Save(r *Request) {
 // Caller returns the saved request's caller.
 func (s *Saved) Caller() *Caller { return &s.facts.Caller }
 
-// Restore makes r the saved request, as if it arrived now under rules. r keeps its own Peer.
-func (r *Request) Restore(s *Saved, rules *Rules, now mono.Time) {
+// Restore makes r the saved request, as rules read it. r keeps its own Peer.
+func (r *Request) Restore(s *Saved, rules *Rules) {
 	peer := r.Peer
 	r.Reset()
 	r.Facts = s.facts
 	r.Head = &s.head
 	r.Peer = peer
 	r.Rules = rules
-	r.Start = now
 	r.known, r.has = 0, 0
 	r.token.checked = true // a first check could wait for the issuer
 }

@@ -83,32 +83,32 @@ func (p *Permit) Release() (lost Ending) {
 }
 
 // Recheck ends the tunnels and streams that are blocked, whose key is no longer valid, or whose customer is suspended or deleted.
-func (r *Registry) Recheck(customers *customer.Directory, blocks *blocklist.List, rules *request.Rules, now mono.Time) {
+func (r *Registry) Recheck(customers *customer.Directory, blocks *blocklist.List, rules *request.Rules, now time.Time) {
 	r.permitsMu.Lock()
 	held := slices.Collect(maps.Keys(r.permits))
 	r.permitsMu.Unlock()
 
-	again := request.Blank(rules, "GET", now)
+	again := request.Blank(rules, "GET", 0)
 	judge := func(h *holder) Ending {
-		if !h.hasValidCaller(customers, now.Wall()) {
+		if !h.hasValidCaller(customers, now) {
 			return Revoked
 		}
 		if len(blocks.All()) == 0 {
 			return NotEnded
 		}
-		again.Restore(&h.request, rules, now)
+		again.Restore(&h.request, rules)
 		if blocks.OfAddress(again) != nil || blocks.OfValues(again) != nil {
 			return Blocked
 		}
 		return NotEnded
 	}
 	for _, p := range held {
-		p.recheck(judge, now)
+		p.recheck(judge)
 	}
 }
 
 // recheck holds the lock while it judges, since the views die after Release.
-func (p *Permit) recheck(judge func(*holder) Ending, now mono.Time) {
+func (p *Permit) recheck(judge func(*holder) Ending) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !p.active {
@@ -120,7 +120,7 @@ func (p *Permit) recheck(judge func(*holder) Ending, now mono.Time) {
 	}
 	p.lost.Store(uint32(why))
 	if p.tunnel != nil {
-		p.tunnel.leaveBy(now, why)
+		p.tunnel.leaveBy(mono.Now(), why)
 	} else if p.endpoint != nil {
 		p.endpoint.Abort()
 	}

@@ -10,7 +10,6 @@ import (
 	"weir/gateway/request"
 	"weir/internal/blocklist"
 	"weir/internal/customer"
-	"weir/internal/mono"
 	"weir/limiter"
 	"weir/telemetry"
 	"weir/tls"
@@ -49,7 +48,7 @@ func TestRecheckNamedCallers(t *testing.T) {
 		if after != nil {
 			directory.PutCustomer(after)
 		}
-		registry.Recheck(&directory, new(blocklist.List), rules, 0)
+		registry.Recheck(&directory, new(blocklist.List), rules, time.Time{})
 		if lost := permit.Release(); lost != want || permit.Lost() != NotEnded || len(registry.permits) != 0 {
 			t.Errorf("from %+v to %+v: ended as %q, with %d permits left", before, after, lost, len(registry.permits))
 		}
@@ -81,7 +80,7 @@ func TestRecheckBlocks(t *testing.T) {
 		hold(&eve, "203.0.113.9", "eve-inc", "X-User: eve")
 		hold(&other, "198.51.100.1", "", "Accept: */*")
 		blocks.Set([]*blocklist.Block{&block})
-		registry.Recheck(new(customer.Directory), &blocks, later, mono.Now().Add(time.Hour))
+		registry.Recheck(new(customer.Directory), &blocks, later, time.Time{})
 		if eve.Lost() != want || other.Lost() != NotEnded {
 			t.Errorf("%+v: the streams end as %q and %q", block, eve.Lost(), other.Lost())
 		}
@@ -90,5 +89,5 @@ func TestRecheckBlocks(t *testing.T) {
 	f(blocklist.Block{Dimension: "customer", Value: "eve-inc"}, Blocked)
 	f(blocklist.Block{Dimension: "user", Value: "eve"}, Blocked)
 	f(blocklist.Block{Dimension: "user", Value: "ann"}, NotEnded)
-	f(blocklist.Block{Dimension: "user", Value: "eve", Until: time.Now().Add(time.Minute)}, NotEnded)
+	f(blocklist.Block{Dimension: "user", Value: "eve", Until: time.Unix(1, 0)}, NotEnded)
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"weir/gateway/request"
 	"weir/internal/credential"
@@ -82,7 +83,7 @@ func (l *List) OfAddress(r *request.Request) *Block {
 	if t == nil {
 		return nil
 	}
-	if b, ok := t.ranges.Find(r.Client, func(b *Block) bool { return lasts(b, r) }); ok {
+	if b, ok := t.ranges.Find(r.Client, lasts); ok {
 		return b
 	}
 	return t.find(r, true)
@@ -112,22 +113,23 @@ func (t *table) find(r *request.Request, addresses bool) *Block {
 }
 
 func (d *dimension) find(r *request.Request, value string) *Block {
-	if b := d.values[value]; lasts(b, r) {
+	if b := d.values[value]; lasts(b) {
 		return b
 	}
 	if len(d.digests) > 0 {
-		if b := d.digests[digestOf(value)]; lasts(b, r) {
+		if b := d.digests[digestOf(value)]; lasts(b) {
 			return b
 		}
 	}
 	if len(d.hashes) > 0 {
 		r.Scratch = r.Rules.AppendHash(r.Scratch[:0], value)
-		if b := d.hashes[string(r.Scratch[:credential.ShortHash])]; lasts(b, r) {
+		if b := d.hashes[string(r.Scratch[:credential.ShortHash])]; lasts(b) {
 			return b
 		}
 	}
 	return nil
 }
 
-// lasts reports whether there is a block that had not ended when r arrived.
-func lasts(b *Block, r *request.Request) bool { return b != nil && !b.Ended(r.Start.Wall()) }
+// lasts reports whether there is a block that has not ended. It reads the wall clock, as the API does: a request's monotonic time
+// strays from that when the clock is set or the machine sleeps.
+func lasts(b *Block) bool { return b != nil && !b.Ended(time.Now()) }

@@ -89,7 +89,8 @@ func TestWhatABlockCovers(t *testing.T) {
 			if l.refuses(r) != c.want {
 				t.Errorf("%+v, with ip secret: %t", c, rules == hidden)
 			}
-			l.All()[0].Until = r.Start.Wall()
+			r.Start = r.Start.Add(-8 * time.Hour) // the monotonic clock stood still while the machine slept
+			l.All()[0].Until = time.Now()
 			if l.refuses(r) {
 				t.Errorf("%s outlasts its end", c.block)
 			}

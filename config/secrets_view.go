@@ -10,6 +10,7 @@ import (
 	"unicode"
 
 	"weir/internal/credential"
+	"weir/internal/customer"
 )
 
 // This file takes the secrets out of a configuration that is shown.
@@ -99,6 +100,15 @@ func (r redactor) called(target string) string {
 	return target
 }
 
+// keyID shortens an API key's hash to its id. The whole hash would confirm a guess of the key.
+func (r redactor) keyID(text string) string {
+	hash, err := customer.ParseHash(text)
+	if err != nil {
+		return r.hide(text)
+	}
+	return hash.ID() + "…"
+}
+
 // fromCredential reports whether a variable that is named like a credential went into a value.
 func (r redactor) fromCredential(value string) bool {
 	if r.source == nil {
@@ -148,6 +158,8 @@ func (r redactor) member(section, key, text string, secretValue bool, name strin
 		return r.value(text)
 	case slices.Contains(urlKeys, key) || key == "path" && section == "active":
 		return r.called(text)
+	case key == "sha256" && section == "keys":
+		return r.keyID(text)
 	case key == "to" || key == "prefix":
 		return r.query(r.written(text))
 	case slices.Contains(valueKeys, key) || slices.Contains(dataKeys, key) || r.fromCredential(text):

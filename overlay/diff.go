@@ -91,13 +91,15 @@ func differences(was, now map[string]any, redact bool) (all []Difference) {
 // maxFileDiff bounds the differences that are kept of a reload.
 const maxFileDiff = 200
 
-// DiffFiles compares two configurations. It matches routes, pools, policies and switches by name.
+// DiffFiles compares two configurations. It matches routes, pools, policies, switches, plans and customers by name.
 func DiffFiles(old, conf *config.Config) []Difference {
 	a, b, f := *old, *conf, &fileDiff{names: map[string]string{}}
 	narrow(f, "routes", &a.Routes, &b.Routes, func(r *config.Route) string { return r.Name })
 	narrow(f, "pools", &a.Pools, &b.Pools, func(p *config.Pool) string { return p.Name })
 	narrow(f, "policies", &a.Policies, &b.Policies, func(p *config.Policy) string { return p.Name })
 	narrow(f, "switches", &a.Switches, &b.Switches, func(s *config.Switch) string { return s.Name })
+	narrow(f, "plans", &a.Plans, &b.Plans, func(p *config.Plan) string { return p.Name })
+	narrow(f, "customers", &a.Customers, &b.Customers, func(c *config.Customer) string { return c.Name })
 	all := f.whole
 	was, now := f.values(a.Values()), f.values(b.Values())
 	for _, d := range differences(f.values(a.Unredacted()), f.values(b.Unredacted()), false) {

@@ -8,7 +8,9 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"runtime"
 	"slices"
+	"sync"
 	"time"
 )
 
@@ -120,6 +122,22 @@ func decode(r Record) (c content, err error) {
 		return c, fmt.Errorf("%w: record %d is damaged", ErrRewound, r.N)
 	}
 	return c, nil
+}
+
+// decodeAll is decode for each record. It uses all cores, because decoding is most of the time that a large store takes to open.
+func decodeAll(records []Record) ([]content, []error) {
+	contents, errs := make([]content, len(records)), make([]error, len(records))
+	workers := min(len(records), runtime.GOMAXPROCS(0))
+	var tasks sync.WaitGroup
+	for first := range workers {
+		tasks.Go(func() {
+			for i := first; i < len(records); i += workers {
+				contents[i], errs[i] = decode(records[i])
+			}
+		})
+	}
+	tasks.Wait()
+	return contents, errs
 }
 
 func hash(data []byte) string {

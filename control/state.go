@@ -101,11 +101,12 @@ func replay(records []Record) (*State, error) {
 func (s *State) extend(records []Record) (*State, error) {
 	next := *s
 	next.entries, next.replaced = s.entries.Clone(), make(chan struct{})
-	for _, r := range records {
-		c, err := decode(r)
-		if err != nil {
-			return nil, err
+	contents, errs := decodeAll(records)
+	for i, r := range records {
+		if errs[i] != nil {
+			return nil, errs[i]
 		}
+		c := contents[i]
 		if before := last(next.records); before.N > 0 && (r.N != before.N+1 || c.Previous != hash(before.Data)) {
 			return nil, fmt.Errorf("%w: record %d does not follow record %d", ErrRewound, r.N, before.N)
 		}

@@ -20,12 +20,12 @@ type Customer struct {
 	History   []Period // oldest first; empty for a customer of the file that has no dates
 }
 
-// Limit is a customer's own limit for one policy.
+// Limit is a customer's own limit for one policy. The control store holds its JSON, and that of Period.
 type Limit struct {
-	Policy string
-	Limit  int64
-	Burst  int64     // 0: as Limit
-	Until  time.Time // zero: for ever
+	Policy string    `json:"policy"`
+	Limit  int64     `json:"limit"`
+	Burst  int64     `json:"burst,omitempty"` // 0: as Limit
+	Until  time.Time `json:"until,omitzero"`  // zero: for ever
 }
 
 // Period says which plan a customer had, from a moment until the next period.

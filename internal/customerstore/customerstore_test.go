@@ -138,14 +138,17 @@ func TestPrunedKeyStaysEnded(t *testing.T) {
 	backup := w.store.State().Backup()
 	w.putKey("generated", Key{Customer: "acme", Revoked: w.now.Unix()})
 	w.putKey("imported", Key{Customer: "acme", Revoked: w.now.Unix(), Origin: Imported})
+	w.putKey("in the file too", Key{Customer: "acme", Revoked: w.now.Unix()})
+	file := new(customer.Directory)
+	file.SetFile(nil, []customer.KeySpec{{Hash: customer.HashOf("in the file too"), Customer: "acme"}})
 	for days, want := range map[time.Duration]int{89: 0, 91: 1, 801: 2} {
-		if got := Outdated(w.store.State(), w.now.Add(days*day)); len(got) != want {
+		if got := Outdated(w.store.State(), file, w.now.Add(days*day)); len(got) != want {
 			t.Errorf("after %d days, these are outdated: %v", days, got)
 		}
 	}
 
 	w.now = w.now.Add(91 * day)
-	w.commit(PruneAction, Outdated(w.store.State(), w.now))
+	w.commit(PruneAction, Outdated(w.store.State(), file, w.now))
 	if undone, err := Undo(w.store.State(), w.store.State().History()[3:], false, w.now); err != nil || len(undone.Values) > 0 {
 		t.Errorf("an undo writes %v, %v", undone.Values, err)
 	}
@@ -164,5 +167,29 @@ func TestDamagedEntryAffectsOnlyItself(t *testing.T) {
 	f.Follow(w.store.State())
 	if _, result := f.Directory.Verify("good", w.now); result != customer.Valid || len(f.Damaged()) != 2 {
 		t.Errorf("the result is %d, and damaged are %v", result, f.Damaged())
+	}
+}
+
+// BenchmarkStart measures what 100,000 customers with a key each add to a gateway's start.
+func BenchmarkStart(b *testing.B) {
+	w := newWorld(b)
+	for commit := range 20 {
+		values := map[string]string{}
+		for i := range 5000 {
+			name := fmt.Sprint("customer-", commit, "-", i)
+			hash := customer.HashOf(name)
+			values[CustomerPrefix+name] = Customer{}.WithPlan("free", w.now).Encode()
+			values[KeyPrefix+hash.ID()] = Key{Hash: hash[:], Customer: name, Created: w.now.Unix(), Origin: Imported}.Encode()
+		}
+		w.commit("", values)
+	}
+	records := w.store.State().Records()
+	for b.Loop() {
+		started := newWorld(b).store
+		if err := started.Seed(records); err != nil {
+			b.Fatal(err)
+		}
+		f := Follower{Directory: new(customer.Directory)}
+		f.Follow(started.State())
 	}
 }

@@ -35,24 +35,10 @@ func Only(c *control.Commit) bool {
 
 // Customer is the value of customer/NAME. The zero value is a customer that has never existed.
 type Customer struct {
-	Suspended bool     `json:"suspended,omitempty"`
-	Deleted   bool     `json:"deleted,omitempty"` // the entry stays for the invoices
-	Limits    []Limit  `json:"limits,omitempty"`  // sorted by policy
-	History   []Period `json:"history"`           // the last period has the current plan
-}
-
-// Limit is a stored customer.Limit.
-type Limit struct {
-	Policy string    `json:"policy"`
-	Limit  int64     `json:"limit"`
-	Burst  int64     `json:"burst,omitempty"`
-	Until  time.Time `json:"until,omitzero"`
-}
-
-// Period is a stored customer.Period.
-type Period struct {
-	From time.Time `json:"from"`
-	Plan string    `json:"plan,omitempty"`
+	Suspended bool              `json:"suspended,omitempty"`
+	Deleted   bool              `json:"deleted,omitempty"` // the entry stays for the invoices
+	Limits    []customer.Limit  `json:"limits,omitempty"`  // sorted by policy
+	History   []customer.Period `json:"history"`           // the last period has the current plan
 }
 
 const (
@@ -99,9 +85,9 @@ func (c Customer) Exists() bool { return len(c.History) > 0 && !c.Deleted }
 // Plan returns the current plan.
 func (c Customer) Plan() string { return c.latest().Plan }
 
-func (c Customer) latest() Period {
+func (c Customer) latest() customer.Period {
 	if len(c.History) == 0 {
-		return Period{}
+		return customer.Period{}
 	}
 	return c.History[len(c.History)-1]
 }
@@ -124,7 +110,7 @@ func (c Customer) Delete(now time.Time) Customer {
 }
 
 // historyWith appends a period. It begins after the last one, even if this gateway's clock is behind that of the last writer.
-func (c Customer) historyWith(plan string, now time.Time) []Period {
+func (c Customer) historyWith(plan string, now time.Time) []customer.Period {
 	from := now.UTC().Truncate(time.Millisecond)
 	if last := c.latest().From; !from.After(last) {
 		from = last.Add(time.Millisecond)
@@ -133,19 +119,12 @@ func (c Customer) historyWith(plan string, now time.Time) []Period {
 	for len(kept) > 1 && now.Sub(kept[1].From) > keepPeriods {
 		kept = kept[1:]
 	}
-	return append(slices.Clone(kept), Period{From: from, Plan: plan})
+	return append(slices.Clone(kept), customer.Period{From: from, Plan: plan})
 }
 
-// Named returns the customer as a directory holds it.
+// Named returns the customer as a directory holds it. The two share their slices, which no change writes to.
 func (c Customer) Named(name string) *customer.Customer {
-	named := &customer.Customer{Name: name, Plan: c.Plan(), Suspended: c.Suspended, Deleted: c.Deleted}
-	for _, l := range c.Limits {
-		named.Limits = append(named.Limits, customer.Limit(l))
-	}
-	for _, p := range c.History {
-		named.History = append(named.History, customer.Period(p))
-	}
-	return named
+	return &customer.Customer{Name: name, Plan: c.Plan(), Suspended: c.Suspended, Deleted: c.Deleted, Limits: c.Limits, History: c.History}
 }
 
 // Key is the value of api-key/ID. Its times are Unix seconds, which keeps 100,000 entries small.
@@ -233,15 +212,15 @@ func View(key, value string) string {
 		if !c.Exists() {
 			return ""
 		}
-		limits := map[string]Limit{}
+		limits := map[string]customer.Limit{}
 		for _, l := range c.Limits {
 			limits[l.Policy] = l
 		}
 		return encode(struct {
-			Name      string           `json:"name"`
-			Plan      string           `json:"plan,omitempty"`
-			Suspended bool             `json:"suspended,omitempty"`
-			Limits    map[string]Limit `json:"limits,omitempty"`
+			Name      string                    `json:"name"`
+			Plan      string                    `json:"plan,omitempty"`
+			Suspended bool                      `json:"suspended,omitempty"`
+			Limits    map[string]customer.Limit `json:"limits,omitempty"`
 		}{Name: name, Plan: c.Plan(), Suspended: c.Suspended, Limits: limits})
 	}
 	k, ok := keyOf(key, value)

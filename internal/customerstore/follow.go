@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"weir/control"
 	"weir/internal/customer"
@@ -13,7 +14,9 @@ import (
 type Follower struct {
 	Directory *customer.Directory
 
-	state   *control.State
+	state *control.State
+
+	mu      sync.Mutex // guards damaged while Follow compares
 	damaged map[string]bool
 }
 
@@ -38,19 +41,25 @@ func (f *Follower) Follow(state *control.State) {
 			return
 		}
 	}
-	for _, prefix := range []string{CustomerPrefix, KeyPrefix} {
-		for e := range state.Entries(prefix) {
-			if was == nil || was.Get(e.Key).Value != e.Value {
-				f.Put(e.Key, e.Value)
-			}
+	var tasks sync.WaitGroup // decoding all entries is a good part of a gateway's start
+	tasks.Go(func() { f.compare(was, state, CustomerPrefix) })
+	f.compare(was, state, KeyPrefix)
+	tasks.Wait()
+}
+
+// compare puts the entries with a prefix that differ between two states. was may be nil.
+func (f *Follower) compare(was, state *control.State, prefix string) {
+	for e := range state.Entries(prefix) {
+		if was == nil || was.Get(e.Key).Value != e.Value {
+			f.Put(e.Key, e.Value)
 		}
-		if was == nil {
-			continue
-		}
-		for e := range was.Entries(prefix) {
-			if state.Get(e.Key).Value == "" {
-				f.Put(e.Key, "")
-			}
+	}
+	if was == nil {
+		return
+	}
+	for e := range was.Entries(prefix) {
+		if state.Get(e.Key).Value == "" {
+			f.Put(e.Key, "")
 		}
 	}
 }
@@ -63,6 +72,8 @@ func (f *Follower) Put(key, value string) {
 	} else if id, ok := strings.CutPrefix(key, KeyPrefix); ok {
 		err = f.putKey(id, value)
 	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
 	delete(f.damaged, key)
 	if err != nil && value != "" {
 		if f.damaged == nil {

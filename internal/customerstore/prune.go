@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"weir/control"
+	"weir/internal/customer"
 )
 
 // PruneAction is the action of a commit that removes what Outdated returns. It can't be undone.
@@ -17,15 +18,19 @@ const (
 )
 
 // Outdated returns the deletions of entries that nothing needs any more: customers that can't be billed, and generated keys that
-// ended long ago. Other keys stay, because a file or a repeated import would bring them back.
-func Outdated(state *control.State, now time.Time) map[string]string {
+// ended long ago. Other keys stay, because a file or a repeated import would bring them back. So do those that d's file lists.
+func Outdated(state *control.State, d *customer.Directory, now time.Time) map[string]string {
 	values := map[string]string{}
 	for e := range state.Entries(KeyPrefix) {
 		if !mayEnd(e.Value) || len(values) == maxPruned {
 			continue
 		}
 		k, _ := keyOf(e.Key, e.Value)
-		if end := cmp.Or(k.Revoked, k.Expires); k.Origin == "" && end != 0 && now.Sub(Time(end)) > keepEndedKeys {
+		_, listed := d.FileKey(strings.TrimPrefix(e.Key, KeyPrefix))
+		if listed || k.Origin != "" {
+			continue
+		}
+		if end := cmp.Or(k.Revoked, k.Expires); end != 0 && now.Sub(Time(end)) > keepEndedKeys {
 			values[e.Key] = ""
 		}
 	}

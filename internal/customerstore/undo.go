@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"weir/control"
+	"weir/internal/customer"
 )
 
 // Undone is the outcome of Undo.
@@ -101,7 +102,8 @@ func Keep(known, restored *control.State, now time.Time) map[string]string {
 		if err != nil || wanted.latest().From.After(current.latest().From) { // the backup knows more
 			continue
 		}
-		earlier := slices.DeleteFunc(slices.Clone(wanted.History), func(p Period) bool { return !p.From.Before(current.History[0].From) })
+		isKnown := func(p customer.Period) bool { return !p.From.Before(current.History[0].From) }
+		earlier := slices.DeleteFunc(slices.Clone(wanted.History), isKnown)
 		current.History = append(earlier, current.History...)
 		values[e.Key] = current.become(wanted, now).Encode()
 	}

@@ -25,6 +25,9 @@ const revokedAtOnce = 1000
 // maxOwnLimit is the most that gateways can count together.
 const maxOwnLimit = 1 << 46
 
+// inheritedKeys begins the warning for a new customer whose name still has stored keys. That lets a customer move out of the file.
+const inheritedKeys = "keys of a former customer of the same name in the file work again: "
+
 // values are the entries that an edit writes.
 type values = map[string]string
 
@@ -81,7 +84,7 @@ func (r *Registry) createCustomer(c *api.Call, x api.CustomerCreation) (view api
 			view.Warnings = append(view.Warnings, "the customer has no plan, so only the policies' own limits apply and it pays no fee")
 		}
 		if ids := r.workingKeys(state, name, now); len(ids) > 0 {
-			view.Warnings = append(view.Warnings, "keys of a former customer of this name in the file work again: "+some(ids))
+			view.Warnings = append(view.Warnings, inheritedKeys+some(ids))
 		}
 		return values{customerstore.CustomerPrefix + name: stored.Encode()}, nil
 	})
@@ -136,7 +139,7 @@ func (r *Registry) changed(c customerstore.Customer, change api.CustomerChange, 
 	if change.Suspended != nil {
 		c.Suspended = *change.Suspended
 	}
-	replaced := func(l customerstore.Limit) bool {
+	replaced := func(l customer.Limit) bool {
 		_, given := change.Limits[l.Policy]
 		return given || hasEnded(l.Until, now)
 	}
@@ -144,7 +147,7 @@ func (r *Registry) changed(c customerstore.Customer, change api.CustomerChange, 
 	c.Limits = slices.DeleteFunc(slices.Clone(had), replaced)
 	for _, policy := range slices.Sorted(maps.Keys(change.Limits)) {
 		l, err := r.limitOf(policy, change.Limits[policy], now)
-		isOwn := slices.ContainsFunc(had, func(l customerstore.Limit) bool { return l.Policy == policy })
+		isOwn := slices.ContainsFunc(had, func(l customer.Limit) bool { return l.Policy == policy })
 		switch {
 		case change.Limits[policy] == nil && (isOwn || err == nil): // it can be removed after its policy was
 		case err != nil:
@@ -153,7 +156,7 @@ func (r *Registry) changed(c customerstore.Customer, change api.CustomerChange, 
 			c.Limits = append(c.Limits, l)
 		}
 	}
-	slices.SortFunc(c.Limits, func(a, b customerstore.Limit) int { return cmp.Compare(a.Policy, b.Policy) })
+	slices.SortFunc(c.Limits, func(a, b customer.Limit) int { return cmp.Compare(a.Policy, b.Policy) })
 	return c, nil
 }
 
@@ -184,7 +187,7 @@ func undefined(what, name string, known []string, otherwise string) error {
 }
 
 // limitOf validates a customer's own limit. Of a nil change, it checks only the policy.
-func (r *Registry) limitOf(policy string, change *api.LimitChange, now time.Time) (l customerstore.Limit, err error) {
+func (r *Registry) limitOf(policy string, change *api.LimitChange, now time.Time) (l customer.Limit, err error) {
 	policies := r.conf().Policies
 	i := slices.IndexFunc(policies, func(p config.Policy) bool { return p.Name == policy })
 	if i < 0 {
@@ -204,7 +207,7 @@ func (r *Registry) limitOf(policy string, change *api.LimitChange, now time.Time
 	case change.Burst > 0 && policies[i].Replaced(config.Numbers{Limit: *change.Limit, Burst: change.Burst}).Burst != change.Burst:
 		return l, fmt.Errorf("%s: %s has no burst: leave it out", policy, policies[i].Algorithm)
 	}
-	l = customerstore.Limit{Policy: policy, Limit: *change.Limit, Burst: change.Burst}
+	l = customer.Limit{Policy: policy, Limit: *change.Limit, Burst: change.Burst}
 	if l.Until, err = r.parseEnd(change.Until, now); err != nil {
 		return l, fmt.Errorf("%s: until: %w", policy, err)
 	}

@@ -35,6 +35,7 @@ type importOutcome struct {
 
 	ended, short int      // keys
 	otherPlan    []string // customers
+	inherited    []string // ids of stored keys whose customer has left the file
 }
 
 func (o *importOutcome) fault(row keycsv.Row, format string, args ...any) {
@@ -155,7 +156,7 @@ func (im *keyImport) addKey(o *importOutcome, state *control.State, row keycsv.R
 	case exists && known.Customer != row.Customer:
 		o.fault(row, "the key %s belongs to the customer %q already", id, known.Customer)
 		return false
-	case exists && (known.Origin != customerstore.FromFile || known.Revoked != 0): // a key of the file can move to the store
+	case exists && (known.Origin != customerstore.FromFile || known.EndedBy(now)): // a working key of the file can move to the store
 		o.Known++
 		if known.EndedBy(now) {
 			o.ended++
@@ -207,6 +208,7 @@ func (im *keyImport) addCustomer(o *importOutcome, state *control.State, row key
 	}
 	o.values[customerstore.CustomerPrefix+row.Customer] = stored.WithPlan(plan, now).Encode()
 	o.Customers++
+	o.inherited = append(o.inherited, r.workingKeys(state, row.Customer, now)...)
 	return true
 }
 
@@ -220,6 +222,9 @@ func (o *importOutcome) warnings() []string {
 	}
 	if o.otherPlan != nil {
 		all = append(all, "existing customers keep their plans, although the table names others: "+some(o.otherPlan))
+	}
+	if o.inherited != nil {
+		all = append(all, inheritedKeys+some(o.inherited))
 	}
 	return all
 }

@@ -70,9 +70,9 @@ func (r *Registry) revokeAgain(ctx context.Context) {
 
 func (r *Registry) prune(ctx context.Context) {
 	outdated := func(state *control.State) (map[string]string, error) {
-		return customerstore.Outdated(state, time.Now()), nil
+		return customerstore.Outdated(state, r.directory, time.Now()), nil
 	}
-	for len(customerstore.Outdated(r.store.State(), time.Now())) > 0 {
+	for len(customerstore.Outdated(r.store.State(), r.directory, time.Now())) > 0 {
 		if _, err := r.store.Change(ctx, r.ownCommit(customerstore.PruneAction), outdated); err != nil {
 			return // the store reports its own failures
 		}

@@ -46,7 +46,7 @@ Times are local. Rows without an ID are events at this gateway, such as reloads.
 	c.AddCommand(changesShowCommand(), undoCommand(api.RestoreChange, &cobra.Command{
 		Use: "restore N", Short: "Go back to the state right after change N",
 		Long: `Undo every change after N, as one new change. Change N itself stays. N = 0 leaves only the configuration file's values.
-If the configuration has changed since N, customers and their keys stay as they are unless you add --customers.`,
+Customers and their keys stay as they are, unless N and all later changes are theirs or you add --customers.`,
 		Example: "  weir changes restore 11 --dry-run\n  weir changes restore 11 --note 'back to this morning'",
 	}), undoCommand(api.RevertChange, &cobra.Command{
 		Use: "revert N", Short: "Undo change N and keep the later ones",

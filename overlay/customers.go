@@ -26,8 +26,8 @@ const maxCustomerDiffs = 20
 
 // UndoOptions say how far Restore and Revert go with customers and keys.
 type UndoOptions struct {
-	// Customers makes Restore undo their changes along with those of the configuration. Otherwise it does so only if the
-	// configuration has none, so that taking back a policy doesn't delete everybody who has signed up since.
+	// Customers makes Restore undo their changes along with those of the configuration. Otherwise it does so only if the named
+	// change and all later ones are theirs, so that taking back a policy doesn't delete everybody who has signed up since.
 	Customers bool
 	// ReviveKeys lets keys work again that were revoked, rotated out or removed.
 	ReviveKeys bool
@@ -65,7 +65,7 @@ func changesAny(commits []*control.Commit, of func(key string) bool) bool {
 
 func (d *Draft) restoreCustomers(id uint64) error {
 	commits := after(d.l.State, id)
-	if !d.undoing.Customers && (id == 0 || changesAny(commits, known)) {
+	if !d.undoing.Customers && (id == 0 || slices.ContainsFunc(after(d.l.State, id-1), goesBeyondCustomers)) {
 		if changesAny(commits, customerstore.Holds) {
 			d.warn("customers and API keys stay as they are: --customers undoes their changes too, and deletes those created since")
 		}

@@ -161,6 +161,7 @@ func TestUndoRevivesNoKeyUnasked(t *testing.T) {
 	w.apiShows("PUT", "policies/strict", `{"limit": 1000}`, 201)
 	w.ctl(t, "customers create late --plan gold", 0)
 	late := w.output(t, "api-keys create --customer late")
+	w.ctl(t, "changes restore 9", 0, "nothing to restore", "--customers") // a mistake for revert 9
 	w.ctl(t, "changes restore 8", 0, "deleted    policy strict", "--customers")
 	w.keyGets(t, 200, late)
 	if listed := w.output(t, "changes --only config"); strings.Contains(listed, "api-key") || !strings.Contains(listed, "put policy") {
@@ -262,6 +263,29 @@ func TestCustomersInTheFile(t *testing.T) {
 	w.keyGets(t, 401, key)
 	w.ctl(t, "changes revert 4 --revive-keys", 0)
 	w.keyGets(t, 200, key)
+
+	// An import revives no key that has expired in the file.
+	const expired = "an-expired-key-0123456789"
+	w.rewrite(t, "keys: [", fmt.Sprintf("keys: [{sha256: %q, expires: 2026-01-01}, ", keyHashOf(expired)))
+	w.apiShows("POST", "config/reload", "", 200)
+	noError(t, os.WriteFile(filepath.Join(w.dir, "keys.csv"), []byte("customer,key\nacme,"+expired), 0o600))
+	w.ctl(t, "api-keys import keys.csv", 0, "new keys: 0", "without effect: 1 key")
+	w.keyGets(t, 401, expired)
+
+	for _, path := range []string{"config", "config/sources", "changes"} {
+		if _, text := w.admin("GET", "/api/v1/"+path, ""); strings.Contains(text, keyHashOf(key)[:16]) || !strings.Contains(text, keyIDOf(key)) {
+			t.Errorf("%s must show a key's id, and not its hash: %s", path, text)
+		}
+	}
+
+	// The stored key follows a customer that moves from the file to the store.
+	w.rewrite(t, "name: acme", "name: other")
+	w.apiShows("POST", "config/reload", "", 200)
+	w.apiShows("GET", "changes", "", 200, `"customers.other"`)
+	w.keyGets(t, 401, stored)
+	noError(t, os.WriteFile(filepath.Join(w.dir, "keys.csv"), []byte("customer,key\nacme,a-further-key-0123456789"), 0o600))
+	w.ctl(t, "api-keys import keys.csv --plan free", 0, "work again: "+keyIDOf(stored))
+	w.keyGets(t, 200, stored)
 }
 
 func TestUnreadyWithoutTheKeys(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -125,6 +126,24 @@ func TestChangeOfPlanKeepsWhatWasSpentInAFleet(t *testing.T) {
 		if n := passesWithKey(t, key, path, 40, idle); n != 30 {
 			t.Errorf("%s: %d of the last 30 pass", path, n)
 		}
+	}
+}
+
+// A gateway that does not answer keeps its allowance of each count. That must leave room in a plan far below the policy's limit.
+func TestSmallPlanBesideASilentGateway(t *testing.T) {
+	t.Parallel()
+	const key = "a-customer-on-trial-0123456789"
+	routes := `routes: [{name: api, respond: {body: ok}, auth: {require: [key]}}]
+policies: [{name: monthly, dimensions: [customer], algorithm: quota, window: month, limit: 1000000, scope: cluster}]
+plans: [{name: trial, limits: {monthly: {limit: 600}}}]
+customers:
+` + plannedCustomer(key, "plan: trial") + plannedCustomer("a-customer-without-a-plan", "suspended: false")
+	f := startFleetOf(t, nil, strings.Replace(fleetConfig, "routes: [{name: all, respond: {body: ok}}]\n", routes, 1), weirBin, weirBin, weirBin)
+	passesWithKey(t, "a-customer-without-a-plan", "/", 6, f.nodes...) // the gateways have met by then
+	f.nodes[2].signal(syscall.SIGSTOP)
+	defer f.nodes[2].signal(syscall.SIGCONT)
+	if n := passesWithKey(t, key, "/", 3, f.nodes[0]); n != 3 {
+		t.Errorf("%d of its first 3 requests pass", n)
 	}
 }
 

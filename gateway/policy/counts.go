@@ -77,7 +77,7 @@ func (g *Registry) installCounts(s *Set) {
 		use := escrow.Use{
 			Shared:   g.fleet != nil && p.gossips(),
 			Volatile: !isQuota && p.Scope != "cluster",
-			Limit:    max(v.Limit, 1),
+			Limit:    s.lowestLimit(v, now), // or a silent gateway's standing allowance could be all of a small plan
 			MaxBytes: s.countBytes(),
 			Formers:  c.formers,
 		}

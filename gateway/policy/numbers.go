@@ -2,10 +2,12 @@ package policy
 
 import (
 	"math"
+	"math/bits"
 	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"weir/config"
 	"weir/gateway/quota"
@@ -84,6 +86,17 @@ func (e entitlement) numbers(v *variant, now mono.Time) (n config.Numbers, from 
 		}
 	}
 	return v.declared, fromPolicy
+}
+
+// lowestLimit returns the lowest number of units that v has for itself or under a plan, and at least 1.
+func (s *Set) lowestLimit(v *variant, now mono.Time) int64 {
+	lowest := max(v.Limit, 1)
+	for _, p := range s.plans {
+		if n, _ := (entitlement{plan: p}).numbers(v, now); n.Limit > 0 {
+			lowest = min(lowest, n.Limit)
+		}
+	}
+	return lowest
 }
 
 // entitle gives the uses the numbers of r's caller.
@@ -191,38 +204,57 @@ func (v *variant) shown(left int64) int64 {
 }
 
 const (
-	copySlots = 1 << 14
-	copyWays  = 8 // slots in which a copy may be
+	firstCopySlots = 1 << 10
+	maxCopySlots   = 1 << 18
+	copyWays       = 8 // slots in which a copy may be
+	keepCopies     = time.Hour
 )
 
 // copies caches variants with other numbers, so that a request allocates none. Copies hold no counts, so any may be dropped.
-// The zero value is empty.
+// It grows with the numbers that are in use. The zero value is empty.
 type copies struct {
-	slots atomic.Pointer[[copySlots]atomic.Pointer[variant]]
+	slots   atomic.Pointer[[]atomic.Pointer[variant]]
+	cleared mono.Time // only tick uses it
 }
 
 func (c *copies) get(v *variant, n config.Numbers) *variant {
-	if c.slots.Load() == nil {
-		c.slots.CompareAndSwap(nil, new([copySlots]atomic.Pointer[variant]))
+	slots := c.slots.Load()
+	if slots == nil {
+		slots = c.replace(nil, firstCopySlots)
 	}
 	const spread = 0x9e3779b97f4a7c15
 	hash := ((v.share^uint64(n.Limit))*spread ^ uint64(n.Burst)) * spread
-	ways := c.slots.Load()[(hash>>32)%(copySlots/copyWays)*copyWays:][:copyWays]
-	free := -1
+	set, _ := bits.Mul64(hash, uint64(len(*slots)/copyWays))
+	ways := (*slots)[set*copyWays:][:copyWays]
 	for i := range ways {
 		known := ways[i].Load()
 		if known == nil {
-			free = i
-			break
+			known = v.withNumbers(n)
+			ways[i].Store(known)
 		}
 		if known.listed == v && known.declared == n {
 			return known
 		}
 	}
-	if free < 0 {
-		free = rand.N(copyWays)
+	if len(*slots) < maxCopySlots {
+		c.replace(slots, 16*len(*slots))
 	}
 	fresh := v.withNumbers(n)
-	ways[free].Store(fresh)
+	ways[rand.N(copyWays)].Store(fresh)
 	return fresh
+}
+
+// replace returns empty slots. They take the place of old, unless another request was first.
+func (c *copies) replace(old *[]atomic.Pointer[variant], size int) *[]atomic.Pointer[variant] {
+	slots := make([]atomic.Pointer[variant], size)
+	c.slots.CompareAndSwap(old, &slots)
+	return &slots
+}
+
+// tick empties the cache now and then, or it would keep every limit that a customer ever had.
+func (c *copies) tick(now mono.Time) {
+	if now.Sub(c.cleared) >= keepCopies {
+		c.cleared = now
+		c.slots.Store(nil)
+	}
 }

@@ -185,3 +185,27 @@ plans: [{name: gold, limits: {rate: {limit: 1000000}}}]
 	}
 	expect(t, "allocations", testing.AllocsPerRun(200, serve), 0)
 }
+
+func TestEachCustomerWithItsOwnLimit(t *testing.T) {
+	g := newRegistry(t, fmt.Sprintf(plansYAML, "window: 24h", somePlans))
+	s := g.current.Load()
+	listed := s.byName["p"].table[0]
+	own := []customer.Limit{{Policy: "p"}}
+	const customers = 100_000
+	lookUp := func() {
+		own[0].Limit = own[0].Limit%customers + 1
+		if v := s.variantFor(listed, entitlement{own: own}, 0); v.Limit != own[0].Limit || v.limiter != listed.limiter {
+			t.Fatalf("a limit of %d became %d", own[0].Limit, v.Limit)
+		}
+	}
+	for range 2 * customers {
+		lookUp()
+	}
+	expect(t, "allocations", testing.AllocsPerRun(customers, lookUp), 0)
+
+	acme := acmeOn("free", customer.Limit{Policy: "p", Limit: 13})
+	expect(t, "its own", passing(g, acme), 13)
+	g.Tick(mono.Now().Add(keepCopies), 0)
+	expect(t, "the copies are dropped", s.copies.slots.Load() == nil, true)
+	expect(t, "what was spent stays spent", passing(g, acme), 0)
+}

@@ -217,6 +217,7 @@ func (g *Registry) Tick(now mono.Time, load float64) {
 		g.adapt(now, every, min(load, 1))
 	}
 	g.callers.tick(now)
+	g.current.Load().copies.tick(now)
 	g.Quotas.Watch(now)
 	g.crowding.tick(g.current.Load(), now)
 	if g.fleet == nil {

@@ -99,6 +99,44 @@ func TestLongCustomersCutOff(t *testing.T) {
 	}
 }
 
+// Keys and revocations in etcd outlast records of the largest size, trims, a restore, an outage and a lost disk.
+func TestLongCustomersInEtcd(t *testing.T) {
+	t.Parallel()
+	server := servers.StartEtcd(t, 1)[0]
+	f := startKeyedFleet(t, nil, fmt.Sprintf("{etcd: [%q], history: 10}", server.URL))
+	f.create(0, "early")
+	keys := make([]string, 10_000)
+	table := []byte("customer,key\n")
+	for i := range keys {
+		keys[i] = rand.Text()
+		table = fmt.Appendf(table, "customer-%d,%s\n", i, keys[i])
+	}
+	noError(t, os.WriteFile(filepath.Join(f.nodes[0].dir, "keys.csv"), table, 0o600))
+	f.nodes[0].output(t, "api-keys import keys.csv --plan free")
+	f.nodes[1].ctl(t, "control backup backup.json", 0)
+	revoked, valid := keys[:8], keys[len(keys)-8:]
+	for i, key := range revoked {
+		f.write(i%3, "POST", "api-keys/"+keyIDOf(key)+"/revoke", "")
+	}
+	f.until(controlPatience, "the import is trimmed", func() bool {
+		status, _ := f.nodes[2].admin("GET", "/api/v1/changes/2", "")
+		return status == 404
+	})
+	f.nodes[2].ctl(t, "changes show 1", 0, "p-early")
+	f.nodes[1].ctl(t, "control restore backup.json", 0)
+	late := f.write(0, "POST", "api-keys", `{"customer": "customer-0"}`)
+	f.keyGets(200, late.Key, 0, 1, 2)
+
+	server.Kill()
+	f.nodes[2].stop()
+	noError(t, os.RemoveAll(filepath.Join(f.nodes[2].dir, "data")))
+	f.nodes[2] = f.nodes[2].again()
+	for _, w := range f.nodes {
+		w.keyGets(t, 200, valid...)
+		w.keyGets(t, 401, revoked...)
+	}
+}
+
 // A gateway of the last release shares the store. Neither its trims nor its restore lose a key, a revocation or a policy's history.
 func TestLongCustomersBesideTheLastRelease(t *testing.T) {
 	released := os.Getenv("WEIR_RELEASED_BIN")

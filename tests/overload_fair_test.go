@@ -62,16 +62,37 @@ func TestFairFlood(t *testing.T) {
 	})
 }
 
-// TestFairWeights has tenants of weights 4, 2 and 1 ask for more than there is: they are served in that proportion.
-func TestFairWeights(t *testing.T) {
-	steadily(t, func(r *trial) {
-		m := newMill(t, millWorkers, millService)
-		w := startOverload(t, m, map[string]string{"rest": `
+const weightedQueue = `
 backpressure:
   signals: {cpu: "off", memory: "off"}
   concurrency: {algorithm: gradient, min: 4, max: 1000}
-  queue: {by: tenant, weights: [{value: gold, weight: 4}, {value: silver, weight: 2}], max_wait: 500ms, max_length: 1024}
-`})
+  queue: {%smax_wait: 500ms, max_length: 1024}
+`
+
+// TestFairWeights has tenants of weights 4, 2 and 1 ask for more than there is: they are served in that proportion.
+func TestFairWeights(t *testing.T) {
+	weights := "by: tenant, weights: [{value: gold, weight: 4}, {value: silver, weight: 2}], "
+	servedByWeight(t, "Weights", map[string]string{"rest": fmt.Sprintf(weightedQueue, weights)}, tenantAsk)
+}
+
+// TestFairPlans is TestFairWeights for customers whose plans have the weights.
+func TestFairPlans(t *testing.T) {
+	const suffix = "-customer-0123456789"
+	rest := fmt.Sprintf(weightedQueue, "") + "plans: [{name: gold, weight: 4}, {name: silver, weight: 2}, {name: bronze}]\ncustomers:\n"
+	for _, plan := range []string{"gold", "silver", "bronze"} {
+		rest += plannedCustomer(plan+suffix, "plan: "+plan)
+	}
+	parts := map[string]string{"route": "timeout: 30s, auth: {require: [key]}", "rest": rest}
+	servedByWeight(t, "Plans with the weights", parts, func(plan string, rate float64) ask {
+		return ask{who: plan, fields: []string{"X-Api-Key: " + plan + suffix}, rate: constantly(rate)}
+	})
+}
+
+// servedByWeight expects the shares 4, 2 and 1 for gold, silver and bronze. parts are those of startOverload.
+func servedByWeight(t *testing.T, title string, parts map[string]string, askOf func(name string, rate float64) ask) {
+	steadily(t, func(r *trial) {
+		m := newMill(t, millWorkers, millService)
+		w := startOverload(t, m, parts)
 		tenants := []struct {
 			name   string
 			weight float64
@@ -79,13 +100,13 @@ backpressure:
 		settle, end := either(time.Second, 2*time.Second), either(4*time.Second, 30*time.Second)
 		c := &crowd{addr: w.addr("web"), patience: clientPatience}
 		for _, x := range tenants {
-			c.asks = append(c.asks, tenantAsk(x.name, m.capacity()))
+			c.asks = append(c.asks, askOf(x.name, m.capacity()))
 		}
 		r.load(c, end)
 		total := c.goodput(settle, end)
 		for _, x := range tenants {
 			got, want := c.goodput(settle, end, x.name)/total, x.weight/7
-			r.row("Weights 4 : 2 : 1, each asks for the whole capacity", "tenant | weight | due | got | off by", x.name, x.weight, share(want), share(got), percent(got/want-1))
+			r.row(title+" 4 : 2 : 1, each asks for the whole capacity", "tenant | weight | due | got | off by", x.name, x.weight, share(want), share(got), percent(got/want-1))
 			r.expect(math.Abs(got/want-1) <= either(0.08, 0.05), "%s has %s, due are %s", x.name, share(got), share(want))
 		}
 		r.expect(total >= either(0.9, 0.95)*m.capacity(), "goodput is %s of the capacity", share(total/m.capacity()))

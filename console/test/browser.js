@@ -88,6 +88,26 @@ const cases = {
     await gateway.kill();
   },
 
+  async 'a caller who is exempt, and one whose limit is 0'() {
+    const overrides = [
+      { when: 'request.path == "/free"', limit: 'unlimited' },
+      { when: 'request.path == "/shut"', limit: 0 },
+    ];
+    const gateway = await startGateway('extremes', {
+      routes: [{ name: 'all', respond: { body: 'ok' } }],
+      policies: [{ name: 'daily', dimensions: ['ip'], algorithm: 'quota', limit: 5, window: 'day', overrides }],
+    });
+    await page.goto(`${gateway.url}/#/explain?url=/free`);
+    await see('.way .line', /unlimited\s*passes/);
+    await go('explain?url=/shut');
+    await see('.way .gauge[aria-label^="100"]');
+    await fetch(`http://${gateway.address}/shut`);
+    await go('limits/daily');
+    await see('.detail', 'unlimited if');
+    await see('.detail .keys .gauge[aria-label^="100"]');
+    await gateway.kill();
+  },
+
   async 'a drain takes one address of a host name'() {
     const gateway = await startLarge();
     await page.route('**/v1/pools', async route => {

@@ -3,8 +3,10 @@ package robustness
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"sync"
@@ -16,6 +18,9 @@ import (
 
 // soldPolicy is the policy whose higher limit comes from the plan gold. Its members are the customers that have that plan.
 const soldPolicy = "quota"
+
+// goldFee is what the plan gold costs a month.
+const goldFee = 49
 
 // TestCustomers makes each tenant a customer with a key, in a control store that the fleet shares. The model stays the same: a
 // change of plan is a change of the customer's limit, and a valid key that is refused is a request without an answer.
@@ -79,8 +84,8 @@ func (p plan) sellingFile(control string) string {
 	return text + fmt.Sprintf(`control: {postgres: %q}
 plans:
   - {name: free}
-  - {name: gold, limits: {%s: {limit: %d}}, fee: {amount: 49, currency: EUR}}
-`, control, soldPolicy, sold.higherLimit())
+  - {name: gold, limits: {%s: {limit: %d}}, fee: {amount: %d, currency: EUR}}
+`, control, soldPolicy, sold.higherLimit(), goldFee)
 }
 
 func planOf(p policy, tenant string) string {
@@ -248,11 +253,17 @@ func (l *load) tryEndedKey(g *gateway, key *apiKey) {
 
 // judgeCustomers returns the violations of the invariants that only a fleet with customers has.
 func judgeCustomers(h *history) (violations []string) {
+	if len(h.ended.keys) == 0 { // a run with customers begins by revoking a key
+		return nil
+	}
 	violations = slices.Clone(h.ended.passed)
-	if len(h.ended.keys) > 0 && h.ended.refused == 0 {
+	if h.ended.refused == 0 {
 		violations = append(violations, "no revoked key was ever refused")
 	}
 	for _, b := range h.bills {
+		if billed, due := b.fees(), h.feesDue(b); b.err == nil && !maps.Equal(billed, due) {
+			violations = append(violations, fmt.Sprintf("%v\n\tbreaks %q: billed are %v, and due %v", b, "fees are exact", billed, due))
+		}
 		invoices := map[string]int{}
 		for _, i := range b.Invoices {
 			invoices[i.Payer.Customer]++
@@ -262,4 +273,77 @@ func judgeCustomers(h *history) (violations []string) {
 		}
 	}
 	return violations
+}
+
+// fees returns the amounts of each customer's fees.
+func (b bill) fees() map[string]string {
+	fees := map[string]string{}
+	for _, i := range b.Invoices {
+		for _, l := range i.Lines {
+			if l.Measure == "days" {
+				fees[i.Payer.Customer] += l.Amount
+			}
+		}
+	}
+	return fees
+}
+
+// feesDue is the model of fees. A run lies within one day, on which no plan changes during a bill. A customer pays for that day if it
+// has had gold, and for the rest of the month if it still has.
+func (h *history) feesDue(b bill) map[string]string {
+	year, month, today := h.start.UTC().Date()
+	days := time.Date(year, month+1, 0, 0, 0, 0, 0, time.UTC).Day()
+	due := map[string]string{}
+	for _, e := range h.during(mayApply, span{0, b.from}) {
+		paid := 1
+		if e.overlaps(b.span) {
+			paid += days - today
+		}
+		for _, name := range e.plan.find(soldPolicy).members {
+			due[name] = fmt.Sprintf("%.2f", float64(goldFee*paid)/float64(days))
+		}
+	}
+	return due
+}
+
+// TestJudgeCustomers shows that each invariant of customers can fail. On 21 June, the customer leaves gold after a minute.
+func TestJudgeCustomers(t *testing.T) {
+	for _, c := range []struct {
+		name   string
+		status int // for the revoked key
+		at     time.Duration
+		fees   []string // one invoice each
+		broken string
+	}{
+		{name: "ten days", status: 401, fees: []string{"16.33"}},
+		{name: "one day", status: 403, at: time.Hour, fees: []string{"1.63"}},
+		{name: "the key passes", status: 200, fees: []string{"16.33"}, broken: "no revoked key passes"},
+		{name: "the key is limited", status: 429, fees: []string{"16.33"}, broken: "no revoked key passes"},
+		{name: "the change is missed", status: 401, at: time.Hour, fees: []string{"16.33"}, broken: "fees are exact"},
+		{name: "no fee", status: 401, broken: "fees are exact"},
+		{name: "two invoices", status: 401, fees: []string{"16.33", ""}, broken: "one invoice a month"},
+	} {
+		gold, free := firstPlan().find(soldPolicy), firstPlan().find(soldPolicy)
+		gold.members, free.members = []string{"acme"}, nil
+		h := newHistory()
+		h.start = time.Date(2026, 6, 21, 12, 0, 0, 0, time.UTC)
+		h.events = []*event{
+			{kind: mayApply, span: span{0, time.Minute}, plan: firstPlan().with(gold)},
+			{kind: mayApply, span: span{time.Minute, forever}, plan: firstPlan().with(free)},
+		}
+		h.bills = []bill{{span: span{c.at, c.at}}}
+		for _, amount := range c.fees {
+			i := invoice{Lines: []line{{Measure: "days", Amount: amount}}}
+			i.Payer.Customer = "acme"
+			h.bills[0].Invoices = append(h.bills[0].Invoices, i)
+		}
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(c.status) }))
+		key := &apiKey{Key: "revoked"}
+		h.endKey(key)
+		(&load{history: h}).tryEndedKey(&gateway{web: server.Listener.Addr().String()}, key)
+		server.Close()
+		if told := strings.Join(judgeCustomers(h), "\n"); (told == "") != (c.broken == "") || !strings.Contains(told, c.broken) {
+			t.Errorf("%s: violations are %q", c.name, told)
+		}
+	}
 }

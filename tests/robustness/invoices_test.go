@@ -34,6 +34,7 @@ type invoice struct {
 type line struct {
 	Measure  string
 	Quantity int64
+	Amount   string
 }
 
 type gap struct {
@@ -229,7 +230,7 @@ func TestJudgeBills(t *testing.T) {
 			request.outcome = unknown
 			h.add(request)
 		}
-		i := invoice{Lines: []line{{"requests", c.billed}, {"units", c.billed}}}
+		i := invoice{Lines: []line{{Measure: "requests", Quantity: c.billed}, {Measure: "units", Quantity: c.billed}}}
 		i.Payer.Tenant = "t0"
 		s := statement{Complete: (len(c.gaps) == 0) != c.lies, Gaps: c.gaps, Accepted: c.accepted, Invoices: []invoice{i}}
 		h.bills = []bill{{span: span{time.Minute, time.Minute}, statement: s, allAccepted: c.allAccepted}}

@@ -537,7 +537,7 @@ func TestHTTP3WaitingUploadsBlockNoOtherRequest(t *testing.T) {
 	t.Parallel()
 	const uploads = 12
 	r := startH3(t, "http3: true", func(http.ResponseWriter, *http.Request) {})
-	r.writeConfig(strings.Replace(fmt.Sprintf(h3Config, "http3: true"), "window: 1h}", "window: 20s, action: queue, max_wait: 10m, burst: 1}", 1))
+	r.writeConfig(strings.Replace(fmt.Sprintf(h3Config, "http3: true"), "window: 1h}", "window: 5s, action: queue, max_wait: 1m, burst: 1}", 1))
 	if status, answer := r.admin("POST", "/api/v1/config/reload", ""); status != 200 {
 		t.Fatal(answer)
 	}

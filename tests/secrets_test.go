@@ -1,6 +1,7 @@
 package tests
 
 import (
+	"compress/gzip"
 	"fmt"
 	"io"
 	"net/http"
@@ -118,7 +119,15 @@ func (p *planted) await(path, text string) {
 func startPlanted(t *testing.T) *planted {
 	p := new(planted)
 	sink := serve(t, func(_ http.ResponseWriter, r *http.Request) {
-		body, _ := io.ReadAll(r.Body)
+		var content io.Reader = r.Body
+		if r.Header.Get("Content-Encoding") == "gzip" {
+			unpacked, err := gzip.NewReader(r.Body)
+			if err != nil {
+				return // the sender has gone
+			}
+			content = unpacked
+		}
+		body, _ := io.ReadAll(content)
 		if !strings.Contains(r.URL.Path, "traces") { // spans are data for a program, and hold what clients chose
 			p.received.Write(body)
 		} else {

@@ -74,7 +74,7 @@ type Gateway struct {
 	access   atomic.Pointer[telemetry.AccessLog]
 	hub      *telemetry.Hub
 	log      *slog.Logger
-	refusals [verdict.Reasons]*telemetry.Counter
+	refusals [verdict.AllReasons]*telemetry.Counter
 	http01   func(path, host string) ([]byte, bool)
 	ownUsage OwnUsage
 	hasher   limiter.Hasher
@@ -94,7 +94,7 @@ func New(o Options) *Gateway {
 	g.Policies.Needs, g.Pools.Needs = &g.Needs, &g.Needs
 	g.Traces = otlp.NewExporter(o.Log)
 	g.tunnels.OnPanic = g.panicked
-	for r := verdict.Pass + 1; r < verdict.Reasons; r++ {
+	for r := verdict.Pass + 1; r < verdict.AllReasons; r++ {
 		g.refusals[r] = o.Hub.Refusal(r.String())
 	}
 	return g

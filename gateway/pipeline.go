@@ -175,7 +175,7 @@ func (g *Gateway) serve(x *exchange) (v verdict.Verdict) {
 		case x.cache.Rescue(v):
 			relay.Reason, x.substituted = v.Reason, true
 			return g.serveStored(x)
-		case x.fellBack || !route.FallsBack[v.Reason]:
+		case x.fellBack || !route.fallsBackOn(v.Reason):
 			return v
 		case route.fallback == nil:
 			return x.answerByFallback(v)

@@ -74,6 +74,11 @@ type Target struct {
 	Share float64
 }
 
+// fallsBackOn is FallsBack for any reason. A caller who may not call gets no fallback.
+func (r *Route) fallsBackOn(reason verdict.Reason) bool {
+	return reason < verdict.Reasons && r.FallsBack[reason]
+}
+
 // pick chooses a pool by share.
 func (r *Route) pick() *pool.Pool {
 	last := len(r.Targets) - 1

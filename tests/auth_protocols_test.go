@@ -62,14 +62,14 @@ routes:
 		trailed, err := http.NewRequest("POST", origin, io.MultiReader(strings.NewReader("of unknown length")))
 		noError(t, err)
 		trailed.Trailer = http.Header{"Weir-Customer": {"forged"}, "X-Api-Key": {"forged"}, "Sum": {"1"}}
-		shown, err := io.ReadAll(send(trailed, "ann").Body)
+		shown, err := io.ReadAll(send(trailed, "ann").Body) //nolint:bodyclose // send closes it
 		noError(t, err)
 		seen{t, string(shown)}.has("Weir-Customer: acme", "Sum: 1").lacks("forged")
 
 		open := func(user string) openStream {
 			r, err := http.NewRequest("GET", origin+"/endless", nil)
 			noError(t, err)
-			resp := send(r, user)
+			resp := send(r, user) //nolint:bodyclose // send closes it
 			return watchStream(resp.Header, resp.Body)
 		}
 		ending = append(ending, open("eve"))

@@ -386,7 +386,7 @@ func (w *weir) openStreams(t *testing.T, fields ...string) (streams []openStream
 		c := dial(t, w.addr("web"))
 		noError(t, c.send("GET / HTTP/1.1\r\nHost: a\r\n"+upgrade+strings.Join(fields, "\r\n")+"\r\n\r\n"))
 		in := bufio.NewReader(c.c)
-		resp, err := http.ReadResponse(in, nil)
+		resp, err := http.ReadResponse(in, nil) //nolint:bodyclose // dial closes the connection
 		noError(t, err)
 		streams = append(streams, watchStream(resp.Header, in))
 	}

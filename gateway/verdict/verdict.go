@@ -36,11 +36,14 @@ const (
 	Loop
 	Forbidden
 	Blocked
-	Reasons // how many there are
+	AllReasons // how many there are
 )
 
+// Reasons is how many reasons come before Forbidden. It is the length of arrays in the released API, so it never grows.
+const Reasons = Forbidden
+
 // Only a request that may be sent again as it is gets grpc.Unavailable.
-var table = [Reasons]struct {
+var table = [AllReasons]struct {
 	token, title string
 	status       int
 	code         grpc.Code

@@ -115,7 +115,7 @@ func (t *turn) await(guesses *limiter.Limiter, address limiter.Key) verdict.Verd
 	if t.charge.Take(mono.Now()) >= 0 {
 		return verdict.Verdict{Reason: verdict.Limited, Limit: &guessLimit, Retry: t.charge.Decisions()[0].Retry}
 	}
-	time.Sleep(t.charge.Wait())
+	time.Sleep(t.charge.Wait()) //nolint:forbidigo // the limiter has scheduled this turn, and bounds the wait
 	return verdict.Verdict{}
 }
 

@@ -27,13 +27,13 @@ func TestDirectoryAgainstMaps(t *testing.T) {
 		for range 30 {
 			switch n, s := name(), secret(); rapid.IntRange(0, 4).Draw(t, "operation") {
 			case 0:
-				stored[n] = &Customer{Name: n, Plan: plan(), Deleted: flip() && flip()}
+				stored[n] = &Customer{Name: n, Plan: plan(), Deleted: rapid.IntRange(0, 3).Draw(t, "one in four") == 0}
 				d.PutCustomer(stored[n])
 			case 1:
 				delete(stored, n)
 				d.RemoveCustomer(n)
 			case 2:
-				spec := KeySpec{Hash: HashOf(s), Customer: n, Revoked: flip() && flip()}
+				spec := KeySpec{Hash: HashOf(s), Customer: n, Revoked: rapid.IntRange(0, 3).Draw(t, "one in four") == 0}
 				if flip() {
 					spec.Expires = noon.Add(time.Duration(rapid.IntRange(0, 1).Draw(t, "expires")))
 				}

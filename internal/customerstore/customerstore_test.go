@@ -141,8 +141,8 @@ func TestPrunedKeyStaysEnded(t *testing.T) {
 	w.putKey("in the file too", Key{Customer: "acme", Revoked: w.now.Unix()})
 	file := new(customer.Directory)
 	file.SetFile(nil, []customer.KeySpec{{Hash: customer.HashOf("in the file too"), Customer: "acme"}})
-	for days, want := range map[time.Duration]int{89: 0, 91: 1, 801: 2} {
-		if got := Outdated(w.store.State(), file, w.now.Add(days*day)); len(got) != want {
+	for days, want := range map[int]int{89: 0, 91: 1, 801: 2} {
+		if got := Outdated(w.store.State(), file, w.now.Add(time.Duration(days)*day)); len(got) != want {
 			t.Errorf("after %d days, these are outdated: %v", days, got)
 		}
 	}

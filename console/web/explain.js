@@ -97,7 +97,9 @@ function limitStep(policies, passes) {
   const rows = applied.map(p => {
     const retry = p.retry_after_ms ?? 0;
     const over = holdsBack(p) ? `${passes ? 'waits' : p.action === 'queue' ? 'full' : 'refuses'}${retry > 0 ? ` for ${span(retry)}` : ''}` : 'over, but passes';
-    const verdict = p.allowed ? t('strong.num', p.wait_ms ? `waits for ${span(p.wait_ms)}` : p.limit < 0 ? 'passes' : `${num(p.remaining)} left`) : t('strong.num.limited', over);
+    const verdict = p.allowed
+      ? t('strong.num', p.wait_ms ? `waits for ${span(p.wait_ms)}` : p.limit < 0 ? 'passes' : `${num(p.remaining)} left`)
+      : t('strong.num.limited', over);
     return t(
       'li',
       t('div.line', t('a.grow', { href: href('limits', p.policy) }, name(p.policy)), t('span.by', allowance(p)), verdict),

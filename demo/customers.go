@@ -17,7 +17,9 @@ plans:
   - {name: free}
   - {name: gold, limits: {monthly: {limit: 300}}, fee: {amount: 49, currency: EUR}}`, s.serve(0).address)
 	s.plot(100, nil)
-	first, second, third := gateways[0].client(), gateways[1].client(), gateways[2].client()
+	first := gateways[0].client()
+	second := gateways[1].client()
+	third := gateways[2].client()
 	acme := api.CustomerPath{Name: "acme"}
 	change := func(c api.CustomerChange) {
 		_, err := api.ChangeCustomer.Call(s.ctx, second, api.CustomerUpdate{CustomerPath: acme, Body: c})

@@ -25,7 +25,9 @@ func (b *Blocks) Routes() []api.Route {
 }
 
 func (b *Blocks) list() []blocklist.View {
-	views, rules, now := []blocklist.View{}, b.gateway.Snapshot().Rules, time.Now()
+	views := []blocklist.View{}
+	rules := b.gateway.Snapshot().Rules
+	now := time.Now()
 	for _, block := range b.gateway.Blocks.All() {
 		if !block.Ended(now) {
 			views = append(views, *block.View(rules))

@@ -17,11 +17,12 @@ node:                           # this gateway's identity and local resources
   name: ""                      # default: the host name; shown in metrics and logs
   zone: ""                      # endpoints in this zone are preferred: lower latency, but less even load
   data_dir: ./data              # directory for state that survives a restart (ACME certificates, quotas); "" keeps nothing on disk
-  limiter_memory: 256MiB        # memory for all buckets; one policy or override takes a quarter at most. When it is full, new clients share buckets and limited clients stay limited
+  #limiter_memory: 256MiB       # memory for all buckets; one policy or override takes a quarter at most. When it is full, new clients share buckets and limited clients stay limited
 
 admin:                          # API, /metrics, /livez, /readyz: never on a listener
   address: 127.0.0.1:8080       # off loopback: tokens are required, and either cert and key, or insecure: true
-  recording: 16MiB              # memory for the last hour's traffic, on which the API tries other limits; or off
+  #probe_address: ":8081"       # only /livez, /readyz and /metrics, without a token or TLS
+  #recording: 16MiB             # memory for the last hour's traffic, on which the API tries other limits; or off
   connections: 16384            # open at once; beyond that the longest idle one is closed
   #tokens:                      # bearer tokens; none needed on loopback
   #  - name: ops                # unique; shown in the audit log
@@ -487,10 +488,10 @@ policies:                       # limits: every one that applies is charged, all
 
 cache:                          # memory shared by all routes with cache: {enabled: true}
   enabled: true                 # false turns caching off for every route and empties the cache
-  max_size: 256MiB              # total size, including headers, keys and responses being fetched; the least requested are evicted first
+  #max_size: 256MiB             # total size, including headers, keys and responses being fetched; the least requested are evicted first
 
 compress:                       # memory shared by all routes with compress: {enabled: true}
-  max_memory: 128MiB            # memory for all active compressors, 0.8MiB to 5MiB each; when it runs out, responses are sent uncompressed
+  #max_memory: 128MiB           # memory for all active compressors, 0.8MiB to 5MiB each; when it runs out, responses are sent uncompressed
 
 #customers:                     # besides those made with weir customers create; see docs/customers.md
 #  - name: acme                 # unique; an email address or a token's subject will do
@@ -596,7 +597,7 @@ redis:                          # the store for policies with scope: strict
 
 telemetry:
   access_log:                   # a line of JSON per request
-    output: stdout              # stdout | stderr | off | a file's path
+    #output: stdout             # stdout | stderr | off | a file's path
     format: json
     sample: 100%                # share of requests logged; refusals and 5xx are always logged
   influx:                       # pushes metrics to InfluxDB, VictoriaMetrics or Telegraf
@@ -688,4 +689,5 @@ headers:                        # response headers that tell clients about limit
   legacy: false                 # true: X-RateLimit-Limit, -Remaining and -Reset as well
   reason: true                  # Weir-Reason on refusals
 
+shutdown_delay: auto            # how long SIGTERM keeps serving while unready; auto: 5s in a Kubernetes pod, else 0s
 shutdown_timeout: 30s           # how long SIGTERM waits for requests in flight

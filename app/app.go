@@ -30,6 +30,7 @@ import (
 	"weir/internal/component/listeners"
 	"weir/internal/component/logging"
 	"weir/internal/component/membership"
+	"weir/internal/component/memory"
 	"weir/internal/component/metering"
 	"weir/internal/component/proxy"
 	"weir/internal/component/quotadir"
@@ -37,6 +38,8 @@ import (
 	"weir/internal/component/secrets"
 	"weir/internal/component/simulator"
 	"weir/internal/component/sinks"
+	"weir/internal/component/supervisor"
+	"weir/internal/systemd"
 	"weir/telemetry"
 	"weir/usage/report"
 )
@@ -65,11 +68,14 @@ type app struct {
 	logs      *logging.Logs
 	listeners *listeners.Listeners
 	admin     *adminsocket.Socket
+	requests  *proxy.Proxy
+	service   *supervisor.Supervisor
 }
 
 // newApp builds the components for conf, which was loaded from file. It opens no socket.
 func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Options, logTo io.Writer) (*app, error) {
 	log, level := telemetry.NewLogger(conf.Telemetry.Log.Level, conf.Telemetry.Log.Format, logTo)
+	memoryLimit := memory.New(log)
 	identity, err := quotadir.ReadIdentity(conf, log)
 	if err != nil {
 		return nil, err
@@ -77,6 +83,8 @@ func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Optio
 	a := &app{started: make(chan struct{})}
 	p := component.Process{Conf: conf, Version: o.Version, Log: log, Life: life, Started: a.started, Tasks: new(sync.WaitGroup)}
 	p.Stopping, a.beginStop = context.WithCancel(life)
+	p.Sockets = systemd.Inherit()
+	p.Unready = func() string { return a.requests.Unready() }
 	a.process = p
 
 	// The request path, and the cluster that it shares its counts with.
@@ -91,6 +99,7 @@ func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Optio
 	}
 	gw := gateway.New(options)
 	requests := proxy.New(gw, cluster)
+	a.requests = requests
 	quotas := quotadir.New(p, gw, cluster, identity)
 
 	// The configuration: the file, with the control store over it.
@@ -110,6 +119,7 @@ func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Optio
 		Validate:   Validate,
 	})
 	store.SetApplier(a.config)
+	a.service = supervisor.New(p, a.config.LastReload)
 
 	// What the gateway records and reports.
 	allSinks := new(sinks.Registry)
@@ -175,7 +185,7 @@ func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Optio
 		Config:     a.config,
 		Forecasts:  analysis.Forecasts(),
 		Conditions: alerts.Holding,
-		Warnings:   []func() []string{store.Warnings, allSinks.Warnings, requests.RedisWarnings, callers.Warnings},
+		Warnings:   []func() []string{store.Warnings, allSinks.Warnings, requests.RedisWarnings, callers.Warnings, a.service.Warnings},
 	})
 	callers.SetLimits(overview.Board().CustomerLimits)
 
@@ -200,6 +210,8 @@ func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Optio
 		overview,
 		allSinks,
 		secretFiles,
+		memoryLimit,
+		a.service,
 		a.logs,
 		a.listeners,
 		a.admin,

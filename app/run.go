@@ -12,6 +12,7 @@ import (
 	"weir/config"
 	"weir/internal/api"
 	"weir/internal/component"
+	"weir/internal/systemd"
 )
 
 // Options configures Run.
@@ -36,7 +37,7 @@ func Run(ctx context.Context, o Options) error {
 	defer stopProfile()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	a, err := newApp(ctx, conf, file, o, os.Stderr)
+	a, err := newApp(ctx, conf, file, o, systemd.WithPriorities(os.Stderr))
 	if err != nil {
 		return err
 	}
@@ -62,6 +63,10 @@ func Run(ctx context.Context, o Options) error {
 		case s := <-signals:
 			if s != syscall.SIGHUP {
 				a.process.Log.Info("stopping", "signal", s.String(), "timeout", a.config.Conf().ShutdownTimeout)
+				systemd.Stopping()
+				if s == syscall.SIGTERM {
+					a.delayStop(signals)
+				}
 				return a.stopOn(signals, cancel)
 			}
 			select {
@@ -123,8 +128,41 @@ func (a *app) onHangups(ctx context.Context, hangups <-chan struct{}) {
 		case <-ctx.Done():
 			return
 		case <-hangups:
-			a.logs.Reopen()                                    // log rotation must work even if the reload fails
-			_, _ = a.config.Reload(&api.Write{From: "SIGHUP"}) // it has logged any error
+			a.service.Reload(func() {
+				a.logs.Reopen()                                    // log rotation must work even if the reload fails
+				_, _ = a.config.Reload(&api.Write{From: "SIGHUP"}) // it has logged any error
+			})
+		}
+	}
+}
+
+// podDelay is the automatic shutdown_delay in Kubernetes, which sends SIGTERM before it has taken a pod out of its Services.
+const podDelay = 5 * time.Second
+
+// delayStop keeps serving for shutdown_delay while the gateway is unready. Ctrl-C ends the delay.
+func (a *app) delayStop(signals <-chan os.Signal) {
+	delay := a.config.Conf().ShutdownDelay
+	if automatic := delay < 0; automatic && os.Getenv("KUBERNETES_SERVICE_HOST") != "" {
+		delay = podDelay
+	}
+	select {
+	case <-a.started:
+	default:
+		return // it has had no traffic
+	}
+	if delay <= 0 {
+		return
+	}
+	a.process.Log.Info("serving on while unready", "shutdown_delay", delay)
+	a.requests.Leave()
+	for over := time.After(delay); ; {
+		select {
+		case <-over:
+			return
+		case s := <-signals:
+			if s == syscall.SIGINT {
+				return
+			}
 		}
 	}
 }

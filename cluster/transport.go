@@ -117,15 +117,32 @@ func advertised(s string, bound netip.AddrPort) (netip.AddrPort, error) {
 	if err != nil {
 		return at, fmt.Errorf("cluster: addresses of this machine: %w", err)
 	}
-	for _, private := range []bool{true, false} {
-		for _, a := range addrs {
-			p, err := netip.ParsePrefix(a.String())
-			if err == nil && p.Addr().IsGlobalUnicast() && p.Addr().IsPrivate() == private && (bound.Addr().Is6() || p.Addr().Is4()) {
-				return netip.AddrPortFrom(p.Addr().Unmap(), bound.Port()), nil
-			}
-		}
+	if ip, found := reachable(addrs, bound.Addr().Is4()); found {
+		return netip.AddrPortFrom(ip, bound.Port()), nil
 	}
 	return at, errors.New("cluster: this machine has no address to advertise: set advertise")
+}
+
+// reachable picks the first of a machine's addresses that is private, or else public. With prefer4, IPv6 comes last.
+// A socket on 0.0.0.0 accepts both families.
+func reachable(addrs []net.Addr, prefer4 bool) (best netip.Addr, found bool) {
+	rank := func(ip netip.Addr) (r int) {
+		if prefer4 && !ip.Is4() {
+			r += 2
+		}
+		if !ip.IsPrivate() {
+			r++
+		}
+		return r
+	}
+	for _, a := range addrs {
+		p, err := netip.ParsePrefix(a.String())
+		ip := p.Addr().Unmap()
+		if err == nil && ip.IsGlobalUnicast() && (!best.IsValid() || rank(ip) < rank(best)) {
+			best = ip
+		}
+	}
+	return best, best.IsValid()
 }
 
 func (t *transport) readPackets() {

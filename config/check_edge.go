@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/netip"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -55,12 +56,27 @@ func (k *checker) checkListeners() {
 	}
 	k.checkNames("listeners", len(c.Listeners), func(i int) string { return c.Listeners[i].Name })
 	type taken struct {
-		addr address
-		path string
+		addr        address
+		owner, path string
 	}
 	var all []taken
 	if addr, problem := parseAddress(c.Admin.Address, false); problem == "" {
-		all = append(all, taken{addr, "admin"})
+		all = append(all, taken{addr, "admin", "admin.address"})
+	}
+	take := func(text, owner, path string) bool {
+		addr, problem := parseAddress(text, false)
+		if problem != "" {
+			k.fault(path, "%s", problem)
+			return false
+		}
+		if i := slices.IndexFunc(all, func(t taken) bool { return addr.collides(t.addr) }); i >= 0 {
+			k.fault(path, "%s is taken by %s in line %d: choose another port", quote(text), all[i].owner, k.line(all[i].path))
+		}
+		all = append(all, taken{addr, owner, path})
+		return true
+	}
+	if c.Admin.ProbeAddress != "" {
+		take(c.Admin.ProbeAddress, "admin.probe_address", "admin.probe_address")
 	}
 	for i := range c.Listeners {
 		l := &c.Listeners[i]
@@ -68,19 +84,9 @@ func (k *checker) checkListeners() {
 		if l.Address == "" {
 			continue // recorded as missing
 		}
-		addr, problem := parseAddress(l.Address, false)
-		if problem != "" {
-			k.fault(path+".address", "%s", problem)
-			continue
+		if take(l.Address, path, path+".address") {
+			k.checkListener(l, path)
 		}
-		for _, t := range all {
-			if addr.collides(t.addr) {
-				k.fault(path+".address", "%s is taken by %s in line %d: choose another port", quote(l.Address), t.path, k.line(t.path+".address"))
-				break
-			}
-		}
-		all = append(all, taken{addr, path})
-		k.checkListener(l, path)
 	}
 	for i, cidr := range c.TrustedProxies {
 		k.checkCIDR(fmt.Sprintf("trusted_proxies[%d]", i), cidr)

@@ -33,6 +33,7 @@ type document struct {
 	tlsFiles []TLSFile
 
 	secrets   map[string]SecretFile // by key
+	given     map[string]bool       // see Config.Given
 	overrides map[string]override   // by key
 	ignored   []string              // variables that name a key but do not override it, each with the reason
 

@@ -68,6 +68,7 @@ func (p *parser) build(overrides map[string]override) (*Config, *faultList) {
 		bodies:    map[string]string{},
 		untrimmed: map[string]Secret{},
 	}
+	c.source.given = givenKeys(root)
 	maps.Copy(c.source.secrets, p.secrets)
 	if p.previous != nil {
 		c.source.renew(p.previous)

@@ -41,6 +41,17 @@ func singleValues(t reflect.Type, path string) map[string]*field {
 	return all
 }
 
+// givenKeys returns those of overridable that a tree sets.
+func givenKeys(root *yaml.Node) map[string]bool {
+	keys := map[string]bool{}
+	for key := range overridable {
+		if _, given := locate(root, key); given {
+			keys[key] = true
+		}
+	}
+	return keys
+}
+
 func variableFor(key string) string {
 	return "WEIR_" + strings.ToUpper(strings.ReplaceAll(key, ".", "_"))
 }

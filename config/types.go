@@ -42,6 +42,7 @@ type Config struct {
 	Alerts          Alerts        `yaml:"alerts" doc:"tells you when trouble begins and ends"`
 	Headers         Headers       `yaml:"headers" doc:"response headers that tell clients about limits"`
 	ShutdownTimeout Duration      `yaml:"shutdown_timeout" default:"30s" doc:"how long SIGTERM waits for requests in flight"`
+	ShutdownDelay   Duration      `yaml:"shutdown_delay" default:"auto" max:"1h" words:"auto=-1" sparse:"hash" doc:"how long a gateway keeps serving after SIGTERM while it is unready, so that load balancers can take it out. shutdown_timeout begins afterwards. auto: 5s in a Kubernetes pod, else 0s"`
 
 	Drains map[string]map[string]bool // set through the API: by pool, then by endpoint name or address
 
@@ -55,7 +56,7 @@ type Node struct {
 	Zone    string `yaml:"zone" doc:"endpoints in this zone are preferred: lower latency, but less even load"`
 	DataDir string `yaml:"data_dir" default:"./data" doc:"directory for state that survives a restart (ACME certificates, quotas, usage); \"\" keeps nothing on disk"`
 
-	LimiterMemory Size `yaml:"limiter_memory" default:"256MiB" min:"1MiB" doc:"memory for all buckets; one policy or override takes a quarter at most. When it is full, new clients share buckets and limited clients stay limited"`
+	LimiterMemory Size `yaml:"limiter_memory" default:"256MiB" min:"1MiB" doc:"memory for all buckets; one policy or override takes a quarter at most. When it is full, new clients share buckets and limited clients stay limited. The default shrinks to fit a container"`
 }
 
 // Admin is the operator's listener.
@@ -69,6 +70,8 @@ type Admin struct {
 	Recording Size `yaml:"recording" default:"16MiB" min:"1MiB" max:"256MiB" words:"off=0" doc:"memory for the last hour's traffic, on which the API tries other limits"`
 
 	Connections int `yaml:"connections" default:"16384" min:"16" max:"1000000" sparse:"hash" doc:"open at once, and at most two thirds of the limit on open files. Beyond that the longest idle one is closed, so probes and scrapes get through"`
+
+	ProbeAddress string `yaml:"probe_address" sparse:"hash" doc:"a second address that serves only /livez, /readyz and /metrics, without a token or TLS; default none"`
 }
 
 // Token lets its bearer use the admin API.
@@ -194,7 +197,7 @@ type Telemetry struct {
 
 // AccessLog is the log of requests.
 type AccessLog struct {
-	Output string  `yaml:"output" default:"stdout" doc:"stdout | stderr | off | a file's path"`
+	Output string  `yaml:"output" default:"stdout" doc:"stdout | stderr | off | a file's path. Under systemd, the default is access.log in the unit's LogsDirectory, if it has one"`
 	Format string  `yaml:"format" default:"json" enum:"json" doc:"one JSON object a line"`
 	Sample Percent `yaml:"sample" default:"100%" doc:"share of requests logged; refusals and 5xx are always logged"`
 }
@@ -250,6 +253,9 @@ func (c *Config) Pos(path string) (line, col int) {
 	p := placeOf(n)
 	return p.line, p.col
 }
+
+// Given reports whether the file, a flag or a variable sets a key that has a single value and is not inside a list.
+func (c *Config) Given(key string) bool { return c.source != nil && c.source.given[key] }
 
 // Where returns the position of the value at path as file:line:col, or the flag or variable that gave it.
 func (c *Config) Where(path string) string {

@@ -243,7 +243,7 @@ type Priority struct {
 // Cache is the response memory shared by all routes.
 type Cache struct {
 	Enabled bool `yaml:"enabled" default:"true" doc:"false turns caching off for every route and empties the cache"`
-	MaxSize Size `yaml:"max_size" default:"256MiB" min:"1MiB" doc:"total size, including headers, keys and responses being fetched; the least requested are evicted first"`
+	MaxSize Size `yaml:"max_size" default:"256MiB" min:"1MiB" doc:"total size, including headers, keys and responses being fetched; the least requested are evicted first. The default shrinks to fit a container"`
 }
 
 // RouteCache configures a route's response cache.
@@ -304,7 +304,7 @@ func (t *JSONTransform) Empty() bool { return len(t.Set)+len(t.Rename)+len(t.Rem
 
 // Compress bounds the compression of all routes.
 type Compress struct {
-	MaxMemory Size `yaml:"max_memory" default:"128MiB" min:"8MiB" doc:"memory for all active compressors, 0.8MiB to 5MiB each; when it runs out, responses are sent uncompressed"`
+	MaxMemory Size `yaml:"max_memory" default:"128MiB" min:"8MiB" doc:"memory for all active compressors, 0.8MiB to 5MiB each; when it runs out, responses are sent uncompressed. The default shrinks to fit a container"`
 }
 
 // RouteCompress is how a route's responses are compressed.

@@ -150,7 +150,7 @@ func (g *Gateway) Unready() string {
 	switch {
 	case g.Snapshot() == nil:
 		return "no configuration yet"
-	case g.clients.Draining():
+	case g.clients.Draining() || g.clients.Leaving():
 		return "draining"
 	}
 	return ""
@@ -178,6 +178,9 @@ func (g *Gateway) Run(ctx context.Context) {
 		}
 	}
 }
+
+// Leave turns the gateway unready and asks its clients to reconnect, while it keeps serving. Drain follows.
+func (g *Gateway) Leave() { g.clients.Leave() }
 
 // Drain lets the requests in flight finish, and ends tunnels and event streams over part of the time that ctx has. It returns when no
 // connection is left. If ctx ends first, it cuts the rest and returns how many requests that cost.

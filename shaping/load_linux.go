@@ -239,6 +239,18 @@ func (m *Machine) readMemory() (float64, error) {
 
 const noMemoryLimit = 1<<64 - 1
 
+// MemoryLimit returns the lowest limit of the enclosing cgroups, in bytes. It ignores one that it can't read.
+func (m *Machine) MemoryLimit() (bytes int64, limited bool) {
+	const unlimited = 1 << 62 // cgroup v1 has a huge number for no limit
+	lowest := uint64(unlimited)
+	for _, dir := range m.memory.dirs {
+		if limit, err := m.memoryLimit(dir); err == nil {
+			lowest = min(lowest, limit)
+		}
+	}
+	return int64(lowest), lowest < unlimited
+}
+
 // memoryLimit is what the group may use, noMemoryLimit if nothing is said.
 func (m *Machine) memoryLimit(dir string) (uint64, error) {
 	names := []string{"memory.max", "memory.high"}

@@ -36,6 +36,9 @@ func (m *Machine) Read(now mono.Time) (cpu, memory Reading) {
 	return cpu, Reading{Value: float64(g.needed) / float64(g.limit)}
 }
 
+// MemoryLimit reports that no limit is known on this system.
+func (*Machine) MemoryLimit() (bytes int64, limited bool) { return 0, false }
+
 func (m *Machine) readCPU(now mono.Time) (float64, error) {
 	usage, err := system.CPUTime()
 	if err != nil {

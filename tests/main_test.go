@@ -28,6 +28,7 @@ func buildAndRun(m *testing.M) int {
 		return 1
 	}
 	defer os.RemoveAll(dir)
+	_ = os.Unsetenv("KUBERNETES_SERVICE_HOST") // in a pod, every gateway would delay its shutdown
 	if err := dependOnSources(".."); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1

@@ -44,14 +44,14 @@ func (g *Registry) Compile(conf *config.Config) (*cache.Cache, error) {
 	if store := g.store.Load(); store != nil {
 		return store, nil
 	}
-	return cache.New(cache.Options{MaxSize: int64(conf.Cache.MaxSize)})
+	return cache.New(cache.Options{MaxSize: int64(conf.Budgets().Cache)})
 }
 
 // Install puts the store that Compile returned in force.
 func (g *Registry) Install(store *cache.Cache, conf *config.Config) {
 	g.store.Store(store)
 	if store != nil {
-		store.Resize(int64(conf.Cache.MaxSize))
+		store.Resize(int64(conf.Budgets().Cache))
 	}
 }
 

@@ -31,6 +31,7 @@ type channel struct {
 	upstream atomic.Pointer[conn.Conn] // what phaseWaiting waits for
 	ending   sync.Mutex                // held while another goroutine ends that wait
 	closing  atomic.Bool               // no request may follow the current one
+	last     atomic.Bool               // the next response asks the client to reconnect
 	polling  atomic.Bool               // the goroutine is inside Poll, so it can't read, and Close would wait for it
 	fd       uintptr                   // the socket, while polling
 	killed   atomic.Bool

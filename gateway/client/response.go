@@ -96,7 +96,7 @@ func (x *Exchange) encoded(head *http1.Head, body []byte) (ok bool) {
 // mayKeep reports whether another request may follow. An unread request body is dropped later, if it is short or chunked and the
 // client is going to send it.
 func (x *Exchange) mayKeep() bool {
-	return x.keepAlive && !x.ch.closing.Load() && x.body.Left() <= dropBytes && !x.expect
+	return x.keepAlive && !x.ch.closing.Load() && !x.ch.last.Load() && x.body.Left() <= dropBytes && !x.expect
 }
 
 // Begin starts a streamed response. head is built with BeginResponse, and its Length is -1 if unknown. Begin copies it and adds

@@ -36,6 +36,7 @@ type Server struct {
 	turnstile *conn.Turnstile
 	open      atomic.Int64 // connections that pass the turnstile
 	floods    conn.FloodLog
+	leaving   atomic.Bool
 	draining  atomic.Bool
 	cutting   atomic.Bool
 	shrunk    int // connections at the last forced collection; owned by Sweep
@@ -57,6 +58,7 @@ type session struct {
 	transport io.Closer // ends it at once
 	nc        *tls.Conn
 	listener  *Listener // as it was when the connection began
+	sweeps    int       // that it has seen while the server is leaving; guarded by Server.mu
 }
 
 // New returns a server without listeners.
@@ -87,6 +89,7 @@ func (s *Server) add(c *channel) {
 	defer s.mu.Unlock()
 	s.channels[c] = c.listener.Name
 	c.closing.Store(s.Draining())
+	c.last.Store(s.Leaving())
 }
 
 // remove forgets a channel or a session; the other is nil.
@@ -107,6 +110,7 @@ const manyIdle = 1024
 // Sweep ends the exchanges whose clients have left while waiting for an endpoint, and parks idle connections. That also ends
 // those whose half-close came together with their last request. One goroutine calls it a few times a second.
 func (s *Server) Sweep() {
+	s.dismissSessions()
 	s.mu.Lock()
 	var waiting, resting []*channel
 	soon := mono.Now().Add(parkMargin)

@@ -65,7 +65,7 @@ func (s *Set) compileCount(v *variant, old *Set) (err error) {
 }
 
 // countBytes is how much memory one counter may take.
-func (s *Set) countBytes() int64 { return int64(s.conf.Node.LimiterMemory) / 4 * 3 }
+func (s *Set) countBytes() int64 { return int64(s.conf.Budgets().Limiter) / 4 * 3 }
 
 // installCounts puts the counters of s to use, with what their keys have spent under other identities.
 func (g *Registry) installCounts(s *Set) {

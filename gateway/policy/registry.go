@@ -115,16 +115,22 @@ func NewRegistry(hub *telemetry.Hub, log *slog.Logger, fleet *limiter.Fleet) *Re
 
 // LoadQuotas restores the saved counts, and what older versions saved of the quotas in s. Call undo if s is not installed after all.
 func (g *Registry) LoadQuotas(ctx context.Context, s *Set) (undo func(), err error) {
-	memory := int64(s.conf.Node.LimiterMemory) - s.fixed
+	memory := s.tableBytes()
 	if g.current.Load().conf != nil {
 		memory = max(memory, g.budget.Most()) // the policies in force keep their room
 	}
 	return g.Quotas.Restore(ctx, s.formers, memory)
 }
 
+// tableBytes is how much memory the buckets and counts of all policies may take.
+func (s *Set) tableBytes() int64 {
+	budget := int64(s.conf.Budgets().Limiter)
+	return max(budget-s.fixed, budget/2)
+}
+
 // bucketBytes is how much memory the buckets of one variant may take.
 func (s *Set) bucketBytes() int64 {
-	return max(int64(s.conf.Node.LimiterMemory)/4, limiter.MinMaxBytes)
+	return max(int64(s.conf.Budgets().Limiter)/4, limiter.MinMaxBytes)
 }
 
 // Install makes s ready for requests: limiters that stay keep their counts and get the new numbers. It may wait half a second for a
@@ -140,7 +146,7 @@ func (g *Registry) Install(s *Set) (retire func()) {
 		s.store = s.redis.open(g.log)
 	}
 	g.Quotas.Install(nil)
-	g.budget.Set(int64(s.conf.Node.LimiterMemory) - s.fixed)
+	g.budget.Set(s.tableBytes())
 
 	g.installCounts(s)
 	g.installTapes(s)

@@ -20,7 +20,7 @@ func (g *Registry) installTapes(s *Set) {
 			}
 		}
 	}
-	tapes := g.traffic.Install(ids, int64(s.conf.Admin.Recording), mono.Now())
+	tapes := g.traffic.Install(ids, int64(s.conf.Budgets().Recording), mono.Now())
 	for i, p := range s.policies {
 		p.tape.Store(tapes[ids[i]])
 	}

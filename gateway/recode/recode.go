@@ -62,7 +62,7 @@ func Compile(conf *config.Config, c *config.Route, rules *request.Rules, memory 
 	if c.Request.JSON.Empty() && c.Response.JSON.Empty() && !c.Compress.Enabled {
 		return nil, nil
 	}
-	r = &Route{memory: memory, maxEncoders: int64(conf.Compress.MaxMemory)}
+	r = &Route{memory: memory, maxEncoders: int64(conf.Budgets().Compress)}
 	document := func(c *config.JSONTransform) *Document {
 		if c.Empty() {
 			return nil

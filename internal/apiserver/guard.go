@@ -20,10 +20,7 @@ func (s *Server) guard(next http.Handler) http.Handler {
 		n := s.settings.Load()
 		a := &trackedWriter{ResponseWriter: w}
 		defer a.recoverPanic(n, r)
-		h := w.Header()
-		h.Set("Cache-Control", "no-store")
-		h.Set("X-Content-Type-Options", "nosniff")
-		h.Set("Content-Security-Policy", "default-src 'none'; frame-ancestors 'none'")
+		setSafeHeaders(w.Header())
 
 		if why := n.foreign(r); why != "" {
 			refuse(a, http.StatusForbidden, why)
@@ -40,6 +37,12 @@ func (s *Server) guard(next http.Handler) http.Handler {
 		}
 		next.ServeHTTP(a, r.WithContext(context.WithValue(r.Context(), callerKey{}, who)))
 	})
+}
+
+func setSafeHeaders(h http.Header) {
+	h.Set("Cache-Control", "no-store")
+	h.Set("X-Content-Type-Options", "nosniff")
+	h.Set("Content-Security-Policy", "default-src 'none'; frame-ancestors 'none'")
 }
 
 // foreign says why r must not be answered whoever sent it, or "".

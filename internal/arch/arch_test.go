@@ -25,6 +25,7 @@ var floors = map[string][]string{
 	"internal/mono":      {},
 	"internal/socket":    {"golang.org/x/sys"},
 	"internal/system":    {"golang.org/x/sys"},
+	"internal/systemd":   {"github.com/coreos/go-systemd/v22"},
 	"internal/filelock":  {"golang.org/x/sys"},
 	"internal/http1":     {},
 	"internal/jsonpick":  {},
@@ -140,11 +141,11 @@ var floors = map[string][]string{
 	"admin":              {"internal/...", "internal/api", "internal/apiserver", "analytics", "alerts", "usage/invoice", "usage/report", "config", "control", "overlay"},
 
 	"fleet":                  {"internal/...", "limiter", "cluster", "config", "gateway", "gateway/load", "gateway/policy", "gateway/quota", "telemetry"},
-	"internal/component":     {"internal/api", "config", "telemetry"},
-	"internal/component/...": {"internal/...", "internal/blocklist", "internal/billing", "internal/api", "internal/proof", "internal/apiserver", "internal/component/...", "alerts/...", "analytics/...", "balancer", "config", "control/...", "events/...", "fleet", "gateway/...", "overlay", "overview", "simulate/...", "store", "strict", "telemetry/...", "tls", "usage/...", "golang.org/x"},
+	"internal/component":     {"internal/api", "internal/backoff", "internal/systemd", "config", "telemetry"},
+	"internal/component/...": {"internal/...", "internal/blocklist", "internal/billing", "internal/api", "internal/proof", "internal/apiserver", "internal/component/...", "alerts/...", "analytics/...", "balancer", "config", "control/...", "events/...", "fleet", "gateway/...", "overlay", "overview", "shaping", "simulate/...", "store", "strict", "telemetry/...", "tls", "usage/...", "golang.org/x"},
 	"internal/alertrules":    {"internal/...", "internal/api", "internal/billing", "alerts", "analytics/...", "config", "events", "fleet", "gateway", "telemetry", "tls", "usage/report"},
 
-	"app":  {"internal/alertrules", "internal/api", "internal/component/...", "config", "fleet", "gateway", "gateway/explain", "telemetry", "usage/report"},
+	"app":  {"internal/systemd", "internal/alertrules", "internal/api", "internal/component/...", "config", "fleet", "gateway", "gateway/explain", "telemetry", "usage/report"},
 	"demo": {"internal/system", "internal/api", "loadgen"},
 	"cli":  {"alerts", "analytics/...", "internal/...", "internal/blocklist", "internal/api", "admin", "app", "cluster", "config", "control", "control/pglog", "usage/pgbooks", "demo", "overlay", "overview", "gateway/explain", "gateway/policy", "gateway/pool", "loadgen", "simulate", "store", "tls", "usage/invoice", "usage/report", "github.com/spf13/cobra"},
 	"":     {"cli"},

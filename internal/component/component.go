@@ -16,9 +16,12 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"time"
 
 	"weir/config"
 	"weir/internal/api"
+	"weir/internal/backoff"
+	"weir/internal/systemd"
 	"weir/telemetry"
 )
 
@@ -68,6 +71,25 @@ type Process struct {
 	Life     context.Context // ends when the shutdown is over
 	Started  <-chan struct{} // closed when the last Start has returned
 	Tasks    *sync.WaitGroup // the gateway waits for these after Life has ended
+
+	Sockets *systemd.Sockets // to use instead of opening their addresses
+	Unready func() string    // says why the gateway should get no traffic, or returns ""; call it once Started is closed
+}
+
+const (
+	readyTimeout = 10 * time.Second
+	readyPoll    = 20 * time.Millisecond
+)
+
+// AwaitReady waits until a gateway that has started is ready or stopping, but no longer than 10 s.
+func (p Process) AwaitReady() {
+	ctx, cancel := context.WithTimeout(p.Stopping, readyTimeout)
+	defer cancel()
+	for p.Unready() != "" {
+		if !backoff.Sleep(ctx, readyPoll) {
+			return
+		}
+	}
 }
 
 // AwaitStart waits for the start to end. It returns false if the gateway must not serve: the start has failed, or it is stopping.
@@ -88,6 +110,15 @@ type List []Component
 
 // Prepare prepares all components as one transaction. If one fails, it undoes those before it.
 func (l List) Prepare(conf *config.Config) (Change, error) {
+	var steps []func(*config.Config) (Change, error)
+	for _, c := range l {
+		steps = append(steps, c.Prepare)
+	}
+	return PrepareAll(conf, steps...)
+}
+
+// PrepareAll is List.Prepare for the parts of one component.
+func PrepareAll(conf *config.Config, steps ...func(*config.Config) (Change, error)) (Change, error) {
 	var changes []Change
 	all := Change{
 		Commit: func() {
@@ -105,8 +136,8 @@ func (l List) Prepare(conf *config.Config) (Change, error) {
 			}
 		},
 	}
-	for _, component := range l {
-		change, err := component.Prepare(conf)
+	for _, prepare := range steps {
+		change, err := prepare(conf)
 		if err != nil {
 			all.Undo()
 			return Change{}, err

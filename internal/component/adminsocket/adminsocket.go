@@ -1,4 +1,4 @@
-// Package adminsocket serves the admin API at the configured address, which a reload can move.
+// Package adminsocket serves the admin API and the probes at the configured addresses, which a reload can move.
 package adminsocket
 
 import (
@@ -38,6 +38,9 @@ type Socket struct {
 	cert    atomic.Pointer[filewatch.Value[tls.Certificate]]
 	current atomic.Pointer[listener]
 	local   atomic.Pointer[listener]
+
+	probeAddress string
+	probes       atomic.Pointer[listener]
 }
 
 // New returns the component. localAddress is a second address without TLS, or empty. Call SetRoutes before Prepare.
@@ -57,8 +60,13 @@ func (s *Socket) SetRoutes(routes []api.Route) { s.server = apiserver.New(routes
 // Address returns the address that the API is served at.
 func (s *Socket) Address() string { return s.current.Load().ln.Addr().String() }
 
-// Prepare loads the certificate, and opens the address if it has changed.
-func (s *Socket) Prepare(conf *config.Config) (change component.Change, err error) {
+// Prepare implements component.Component.
+func (s *Socket) Prepare(conf *config.Config) (component.Change, error) {
+	return component.PrepareAll(conf, s.prepareAPI, s.prepareProbes)
+}
+
+// prepareAPI loads the certificate, and opens the address if it has changed.
+func (s *Socket) prepareAPI(conf *config.Config) (change component.Change, err error) {
 	var cert *filewatch.Value[tls.Certificate]
 	if conf.Admin.Cert != "" {
 		if cert, err = pemfile.FollowKeyPair("admin certificate", conf.Admin.Cert, conf.Admin.Key, s.process.Log); err != nil {
@@ -92,15 +100,18 @@ func (s *Socket) Prepare(conf *config.Config) (change component.Change, err erro
 	change.Commit = func() {
 		reconfigure()
 		s.address = conf.Admin.Address
-		if old := s.current.Swap(s.serve(ln)); old != nil {
-			s.process.Tasks.Go(func() { old.close(closeTimeout) }) // a reload that came by API is still to be answered there
-		}
+		s.retire(s.current.Swap(s.serve(ln, s.server.HTTPServer())))
 	}
 	return change, nil
 }
 
+// retire closes an address in the background: a reload that came by API is still to be answered there. old may be nil.
+func (s *Socket) retire(old *listener) {
+	s.process.Tasks.Go(func() { old.close(closeTimeout) })
+}
+
 func (s *Socket) listen(address string) (net.Listener, error) {
-	ln, err := net.Listen("tcp", address)
+	ln, err := s.process.Sockets.Listen(address, func(a string) (net.Listener, error) { return net.Listen("tcp", a) })
 	if err != nil {
 		return nil, err
 	}
@@ -125,7 +136,7 @@ func (s *Socket) Start(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("--local-admin: %w", err)
 	}
-	s.local.Store(s.serve(ln))
+	s.local.Store(s.serve(ln, s.server.HTTPServer()))
 	return nil
 }
 
@@ -134,6 +145,7 @@ func (s *Socket) Shutdown() []component.Step {
 	closeAll := func(d component.Deadline) error {
 		s.current.Load().close(d.Left(closeGrace, closeTimeout))
 		s.local.Load().close(closeGrace)
+		s.probes.Load().close(closeGrace)
 		return nil
 	}
 	return []component.Step{
@@ -149,8 +161,8 @@ type listener struct {
 	done   chan struct{}
 }
 
-func (s *Socket) serve(ln net.Listener) *listener {
-	l := &listener{ln: ln, server: s.server.HTTPServer(), done: make(chan struct{})}
+func (s *Socket) serve(ln net.Listener, server *http.Server) *listener {
+	l := &listener{ln: ln, server: server, done: make(chan struct{})}
 	admit(l.server, s.calls)
 	go func() {
 		defer close(l.done)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"weir/internal/api"
+	"weir/internal/apiserver"
 )
 
 const (
@@ -55,7 +56,7 @@ func admit(server *http.Server, calls turns) {
 		c := r.Context().Value(connKey{}).(*conn)
 		defer c.rest()
 		switch path := r.URL.Path; {
-		case path == "/livez" || path == "/readyz" || path == "/metrics":
+		case apiserver.IsProbe(path):
 			if !c.begin() {
 				c.rest()
 			}

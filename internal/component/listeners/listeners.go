@@ -94,7 +94,7 @@ func (ls *Listeners) bind(conf *config.Config) (sockets, error) {
 		if open[l.Address] != nil {
 			continue
 		}
-		ln, err := ossocket.Listen(l.Address)
+		ln, err := ls.process.Sockets.Listen(l.Address, ossocket.Listen)
 		if err != nil {
 			added.close()
 			return nil, fmt.Errorf("%s: listener %s: %w", conf.Where(fmt.Sprintf("listeners[%d].address", i)), l.Name, err)
@@ -119,7 +119,7 @@ func (ls *Listeners) use(conf *config.Config, added sockets) {
 		s.name.Store(&l.Name)
 		s.mux.Reconfigure(ls.muxOptions(conf, l, isNew))
 		if isNew {
-			ls.process.Tasks.Go(func() { ls.serve(s) })
+			ls.process.Tasks.Go(func() { ls.serve(s, ls.process.Sockets.Has(l.Address)) })
 		}
 	}
 	ls.open.Store(&open)
@@ -133,9 +133,12 @@ func (ls *Listeners) use(conf *config.Config, added sockets) {
 	}
 }
 
-func (ls *Listeners) serve(s *socket) {
+func (ls *Listeners) serve(s *socket, inherited bool) {
 	if !ls.process.AwaitStart() {
 		return // the drain closes the socket
+	}
+	if inherited {
+		ls.process.AwaitReady() // clients have queued up there during the restart, and would get 503
 	}
 	err := s.mux.Serve(func(c *tls.Conn) { ls.gateway.ServeConn(c, *s.name.Load()) })
 	if err != nil && !errors.Is(err, net.ErrClosed) {

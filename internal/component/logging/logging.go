@@ -3,6 +3,8 @@ package logging
 
 import (
 	"log/slog"
+	"os"
+	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -10,6 +12,7 @@ import (
 	"weir/config"
 	"weir/gateway"
 	"weir/internal/component"
+	"weir/internal/systemd"
 	"weir/telemetry"
 )
 
@@ -61,10 +64,20 @@ func closeLog(access *telemetry.AccessLog) {
 
 func accessOptions(conf *config.Config, log *slog.Logger) telemetry.AccessLogOptions {
 	c := &conf.Telemetry.AccessLog
-	o := telemetry.AccessLogOptions{Output: c.Output, Sample: float64(c.Sample), Log: log}
+	o := telemetry.AccessLogOptions{Output: accessOutput(conf), Sample: float64(c.Sample), Log: log}
 	o.Credentials = true
 	o.SecretQuery, o.PublicQuery = conf.Secrets().Fields()
 	return o
+}
+
+// accessOutput keeps requests out of the journal by default. They would bury the gateway's own messages, and use up the
+// journal's rate limit, which then drops those too.
+func accessOutput(conf *config.Config) string {
+	dirs := filepath.SplitList(os.Getenv("LOGS_DIRECTORY"))
+	if conf.Given("telemetry.access_log.output") || len(dirs) == 0 || !systemd.StdoutIsJournal() {
+		return conf.Telemetry.AccessLog.Output
+	}
+	return filepath.Join(dirs[0], "access.log")
 }
 
 // Reopen lets go of an access log that has been rotated. Call it only after the first configuration is active.

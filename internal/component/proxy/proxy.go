@@ -33,6 +33,12 @@ func New(gw *gateway.Gateway, f *fleet.Fleet) *Proxy { return &Proxy{gateway: gw
 // RequireReady keeps the gateway unready while why returns a reason. Call it once, while the gateway is being built.
 func (p *Proxy) RequireReady(why func() string) { p.unready = why }
 
+// Unready says why the gateway should get no traffic, or returns "".
+func (p *Proxy) Unready() string { return cmp.Or(p.gateway.Unready(), p.unready()) }
+
+// Leave turns the gateway unready and asks its clients to reconnect, while it keeps serving.
+func (p *Proxy) Leave() { p.gateway.Leave() }
+
 // Run implements component.Component.
 func (p *Proxy) Run(ctx context.Context) { p.gateway.Run(ctx) }
 
@@ -89,7 +95,7 @@ func (p *Proxy) redisStats() (telemetry.StoreStats, bool) {
 // Routes implements component.Component.
 func (p *Proxy) Routes() []api.Route {
 	return []api.Route{
-		api.Readiness(func() string { return cmp.Or(p.gateway.Unready(), p.unready()) }),
+		api.Readiness(p.Unready),
 		api.Show(api.ListRoutes, func() []explain.RouteView { return explain.Routes(p.gateway.Snapshot()) }),
 		api.Show(api.GetRedis, p.redis),
 		api.Handle(api.Explain, p.explain),

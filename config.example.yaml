@@ -199,6 +199,26 @@ pools:                          # sets of endpoints that answer the same request
   #    idle: 60s                # between two pieces of a response body: longer for quiet event streams; 0s is unlimited
   #    total: 0s                # one attempt with its body; 0s is unlimited
 
+  # Pools whose endpoints are discovered: see docs/discovery.md
+  #- name: orders
+  #  discovery:                 # replaces endpoints
+  #    kubernetes:              # the ready pods of a Service, from its EndpointSlices
+  #      service: orders
+  #      namespace: ""          # default the gateway's own
+  #      port: http             # name of a port of the Service, or the number that its pods listen on; default its only port
+  #      family: auto           # which address of dual-stack pods is used: ipv4 | ipv6; auto is IPv4, unless this machine has only IPv6
+  #      api_server: ""         # URL, for a gateway outside the cluster; default the pod's own cluster, with its service account
+  #      token_file: ""         # file with a bearer token for api_server
+  #      ca: ""                 # PEM file to verify api_server with; default the system's
+  #      cert: ""               # PEM file; with key: the client certificate for api_server
+  #      key: ""
+  #- name: stock
+  #  discovery:
+  #    srv:                     # DNS SRV records, with their priorities and weights
+  #      name: stock.service.consul
+  #      nameserver: 127.0.0.1:8600 # IP:port; default the system's
+  #      refresh: 5s            # time between look-ups; shorter follows changes sooner, but sends more queries
+
   # A gRPC pool: see docs/grpc.md
   #- name: calls
   #  endpoints:

@@ -1,6 +1,7 @@
 package balancer
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"net/netip"
@@ -53,6 +54,9 @@ type Config struct {
 	Breaker        BreakerConfig
 	Budget         BudgetConfig
 	MaxConnections int // leases in flight per endpoint; 0 is unlimited
+
+	// Resolved holds addresses that the caller has looked up. A host name starts with them, until Run has resolved it.
+	Resolved map[string][]netip.Addr
 }
 
 // EndpointConfig is an IP address, or a host name that expands to one endpoint per address.
@@ -60,7 +64,12 @@ type EndpointConfig struct {
 	Address string // host:port
 	Weight  int    // 1 to 1000; every address of a host name has it
 	Zone    string
+
+	Name     string // host:port that a discovered address stands for; "" is Address
+	Priority int    // a higher number gets only the requests that no lower one can take
 }
+
+func (c *EndpointConfig) name() string { return cmp.Or(c.Name, c.Address) }
 
 // ActiveConfig configures health probes.
 type ActiveConfig struct {

@@ -5,8 +5,8 @@
 //
 // # Picking
 //
-// Leases read an immutable view, which is replaced when membership or health changes. The view has two tiers: the local zone, and
-// the other usable endpoints. They merge in panic mode, or when less than 70 % of the local zone is usable. A lease looks in each
+// Leases read an immutable view, which is replaced when membership or health changes. Each priority has two tiers: the local zone,
+// and the other usable endpoints. They merge in panic mode, or when less than 70 % of the local zone is usable. A lease looks in each
 // tier for an untried endpoint with room and a willing breaker, then among those already tried. Consistent hashing covers all
 // members and filters by health, so a failing endpoint moves only its own keys.
 //
@@ -65,5 +65,5 @@
 // # What this package does not do
 //
 // It leaves connections, probes and DNS to hooks. It does not queue, decide whether an attempt may be retried, or interpret status
-// codes. It has no wire format for peers, and reads no SRV records or DNS weights.
+// codes. It has no wire format for peers, and discovers nothing: the caller passes each new list to Reconfigure.
 package balancer

@@ -41,7 +41,10 @@ type Endpoint struct {
 }
 
 // attrs are what a Reconfigure may change.
-type attrs struct{ name, zone string }
+type attrs struct {
+	name, zone string
+	priority   int
+}
 
 // healthState is what an endpoint's usability follows from.
 type healthState struct {
@@ -72,6 +75,8 @@ func (e *Endpoint) Name() string { return e.attrs.Load().name }
 // Zone returns the zone as configured.
 func (e *Endpoint) Zone() string { return e.attrs.Load().zone }
 
+func (e *Endpoint) priority() int { return e.attrs.Load().priority }
+
 // ID returns a number that no other endpoint of this process has.
 func (e *Endpoint) ID() uint64 { return e.id }
 
@@ -94,7 +99,7 @@ func (p *Pool) newEndpoint(address string, s *parsedEndpoint, c *Config, now mon
 
 // describe sets what comes from the configuration and reports whether that changed how often e is picked.
 func (e *Endpoint) describe(s *parsedEndpoint) (changed bool) {
-	next := attrs{name: s.Address, zone: s.Zone}
+	next := attrs{name: s.name(), zone: s.Zone, priority: s.Priority}
 	old := e.attrs.Load()
 	if old == nil || *old != next {
 		e.attrs.Store(&next)

@@ -15,7 +15,7 @@ const (
 	PanicEnded                         // no endpoint
 	DrainBegan                         // by the operator
 	DrainEnded                         // by the operator
-	ResolveFailed                      // once per outage; Name is the host, and its last addresses are kept
+	ResolveFailed                      // once per outage; Name is the host, which keeps its addresses unless it no longer exists
 	ResolveRecovered                   // Name is the host
 	RestBegan                          // at the endpoint's request; Detail has the duration
 )

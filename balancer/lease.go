@@ -2,6 +2,7 @@ package balancer
 
 import (
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"weir/internal/mono"
@@ -288,13 +289,14 @@ func (a *picker) lastResort(fallback bool) (Lease, Miss) {
 // Peek returns the Miss that Lease or LeaseWithFallback would, ignoring MaxConnections. It changes nothing.
 func (p *Pool) Peek(fallback bool, now mono.Time) Miss {
 	v, m := p.view.Load(), NoEndpoint
-	for _, ends := range [...][]*Endpoint{v.tiers[preferred].ends, v.tiers[other].ends, v.resting} {
-		for _, e := range ends {
-			if e.breaker.Ready(now) || !fallback && !e.breaker.unreachable.Load() {
-				return OK
-			}
-			m = BreakerOpen
+	for i, e := range v.all {
+		if v.rank[i] == unusable && !slices.Contains(v.resting, e) {
+			continue
 		}
+		if e.breaker.Ready(now) || !fallback && !e.breaker.unreachable.Load() {
+			return OK
+		}
+		m = BreakerOpen
 	}
 	for _, e := range v.failingProbes {
 		if e.answering.trusted(now) {

@@ -86,6 +86,7 @@ func (p *Pool) configure(c Config, first bool, now mono.Time) error {
 	}
 	c.Endpoints = slices.Clone(c.Endpoints)
 	p.update.Lock()
+	slowly := len(p.members) > 0 // a pool's first endpoints start at full weight
 	answers := make(map[string]*resolution)
 	for _, s := range sites {
 		if s.host == "" || answers[s.host] != nil {
@@ -94,10 +95,16 @@ func (p *Pool) configure(c Config, first bool, now mono.Time) error {
 		if answers[s.host] = p.answers[s.host]; answers[s.host] == nil {
 			answers[s.host] = &resolution{host: s.host, first: first}
 		}
+		if a, known := answers[s.host], c.Resolved[s.host]; !a.answered && len(known) > 0 {
+			a.addrs = sortedAddrs(known)
+			slowly = slowly && !a.first
+			a.first = false
+		}
 	}
 	p.sites, p.answers = sites, answers
-	m := p.gather(&c, !first, now)
+	m := p.gather(&c, slowly, now)
 	p.mu.Lock()
+	p.noteLookupsLocked()
 	old := p.cfg
 	p.cfg = c
 	p.budget.cfg.Store(&c.Budget)
@@ -248,7 +255,8 @@ func (p *Pool) Find(address string) (name string, resolved []string, err error) 
 		}
 	}
 	for _, e := range p.cfg.Endpoints {
-		names[e.Address] = e.Address
+		names[e.Address] = e.name()
+		names[e.name()] = e.name()
 	}
 	if names[address] == "" {
 		err = fmt.Errorf("pool %s has no endpoint %q; it has %s", p.name, address, cmp.Or(strings.Join(slices.Sorted(maps.Keys(names)), ", "), "none"))

@@ -20,14 +20,12 @@ type picker struct {
 	force bool // only breakers that a failed connection opened count
 }
 
-// pick returns an endpoint that could be taken at this moment, or nil: untried before tried, preferred before other.
+// pick returns an endpoint that could be taken at this moment, or nil: untried before tried, then tier by tier.
 func (a *picker) pick() *Endpoint {
 	for {
 		for r := range a.v.tiers {
-			if t := &a.v.tiers[r]; len(t.ends) > 0 {
-				if e := a.pickFrom(t); e != nil {
-					return e
-				}
+			if e := a.pickFrom(&a.v.tiers[r]); e != nil {
+				return e
 			}
 		}
 		if a.tried == nil || a.tried.n == 0 {

@@ -32,14 +32,17 @@ type Pool struct {
 	drained map[string]bool // see SetDrains
 	lookup  *lookup
 	index   map[string]*Endpoint // members by address
+	lookups []LookupStats        // of answers, by host; replaced, never changed in place
 }
 
 // resolution is what a host name stands for.
 type resolution struct {
-	host    string
-	addrs   []netip.Addr // sorted
-	first   bool         // the pool began with this host and has not resolved it yet: no slow start
-	failing bool
+	host     string
+	addrs    []netip.Addr // sorted
+	first    bool         // the pool began with this host and has not resolved it yet: no slow start
+	answered bool         // Run has got addresses, or has learned that there are none
+	problem  string       // why the last look-up gave no addresses
+	stale    bool         // it failed, so addrs is older
 }
 
 // nudge tells Run to look again.
@@ -54,7 +57,8 @@ func (p *Pool) nudge() {
 func (p *Pool) Budget() *Budget { return &p.budget }
 
 // Hooks connect a pool to the outside. Probe is required for active health and Resolve for host names; the rest may be nil. None
-// runs under a lock that guards health or leases. Attach must not call Reconfigure or SetDrains.
+// runs under a lock that guards health or leases. Attach must not call Reconfigure or SetDrains. If Resolve fails, the name
+// keeps its addresses, unless the error is a [net.DNSError] with IsNotFound.
 type Hooks struct {
 	Probe   func(ctx context.Context, e *Endpoint) error                                // nil is a good probe
 	Resolve func(ctx context.Context, host string) ([]netip.Addr, time.Duration, error) // addresses and their time to live; 0 is 5 s

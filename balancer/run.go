@@ -2,6 +2,9 @@ package balancer
 
 import (
 	"context"
+	"errors"
+	"maps"
+	"net"
 	"net/netip"
 	"slices"
 	"sync"
@@ -127,41 +130,73 @@ func (p *Pool) resolve(ctx context.Context, a *resolution) {
 	}
 }
 
-// resolved takes an answer. A failed or empty one keeps the last.
+// resolved takes an answer, and reports whether it has addresses. A name that does not exist loses its addresses, which
+// other servers may get next. Any other failure keeps them.
 func (p *Pool) resolved(a *resolution, addrs []netip.Addr, err error, now mono.Time) (ok bool) {
-	ok = err == nil && len(addrs) > 0
-	next := make([]netip.Addr, len(addrs))
-	for i := range addrs {
-		next[i] = addrs[i].Unmap()
+	var next []netip.Addr
+	problem := ""
+	switch {
+	case err != nil:
+		problem = err.Error()
+	case len(addrs) == 0:
+		problem = "no addresses"
+	default:
+		next = sortedAddrs(addrs)
 	}
-	slices.SortFunc(next, netip.Addr.Compare)
-	next = slices.Compact(next)
+	ok = problem == ""
+	dnsError, _ := errors.AsType[*net.DNSError](err)
+	gone := dnsError != nil && dnsError.IsNotFound
+	stale := !ok && !gone
+
 	p.update.Lock()
 	if p.answers[a.host] != a { // no longer configured
 		p.update.Unlock()
 		return ok
 	}
-	turned := a.failing == ok
-	a.failing = !ok
+	turned := ok != (a.problem == "") || stale != a.stale
+	a.problem = problem
+	a.stale = stale
+	a.answered = a.answered || !stale
+	changed := !stale && !slices.Equal(next, a.addrs)
 	var m membership
-	if ok && !slices.Equal(next, a.addrs) {
-		slowly := !a.first
-		a.addrs, a.first = next, false
-		m = p.gather(&p.cfg, slowly, now)
-		p.mu.Lock()
+	if changed {
+		a.addrs = next
+		m = p.gather(&p.cfg, !a.first, now)
+		a.first = false
+	}
+	p.mu.Lock()
+	p.noteLookupsLocked()
+	if changed {
 		p.joinLocked(&m)
 		p.rebuildLocked(now)
-		p.mu.Unlock()
 	}
+	p.mu.Unlock()
 	p.update.Unlock()
 	p.settle(m.gone)
 	switch {
 	case turned && ok:
 		p.tell(ResolveRecovered, a.host, "", "")
-	case turned && err != nil:
-		p.tell(ResolveFailed, a.host, "", err.Error())
 	case turned:
-		p.tell(ResolveFailed, a.host, "", "no addresses")
+		p.tell(ResolveFailed, a.host, "", problem)
 	}
 	return ok
+}
+
+// sortedAddrs returns a sorted copy of addrs, without duplicates.
+func sortedAddrs(addrs []netip.Addr) []netip.Addr {
+	sorted := make([]netip.Addr, len(addrs))
+	for i, a := range addrs {
+		sorted[i] = a.Unmap()
+	}
+	slices.SortFunc(sorted, netip.Addr.Compare)
+	return slices.Compact(sorted)
+}
+
+// noteLookupsLocked copies the state of the host names for Stats. The caller holds update too.
+func (p *Pool) noteLookupsLocked() {
+	p.lookups = nil
+	for _, host := range slices.Sorted(maps.Keys(p.answers)) {
+		a := p.answers[host]
+		p.lookups = append(p.lookups, LookupStats{Source: host, Problem: a.problem, Stale: a.stale})
+	}
 }

@@ -1,6 +1,7 @@
 package balancer
 
 import (
+	"slices"
 	"time"
 
 	"weir/internal/mono"
@@ -14,6 +15,14 @@ type PoolStats struct {
 	Panic          bool // too few are healthy: all are used
 	RetriesRefused uint64
 	Endpoints      []EndpointStats // in the order of the configuration
+	Lookups        []LookupStats   // of the host names
+}
+
+// LookupStats is the outcome of the last look-up of a host name, or of another source of endpoints.
+type LookupStats struct {
+	Source  string
+	Problem string // why it has given no endpoints; "" if it has
+	Stale   bool   // it failed, so the pool keeps the endpoints from before
 }
 
 // EndpointStats is a snapshot of an endpoint. Counters start when it joins the pool.
@@ -47,7 +56,7 @@ func (p *Pool) Stats() PoolStats {
 	defer p.mu.Unlock()
 	v := p.view.Load()
 	s := PoolStats{Name: p.name, Balance: v.balance, Healthy: v.healthy, Panic: v.panics,
-		RetriesRefused: p.budget.refused.Load(), Endpoints: make([]EndpointStats, len(p.members))}
+		RetriesRefused: p.budget.refused.Load(), Endpoints: make([]EndpointStats, len(p.members)), Lookups: slices.Clone(p.lookups)}
 	for i, e := range p.members {
 		s.Endpoints[i] = e.statsLocked()
 	}

@@ -2,6 +2,7 @@ package balancer
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	"weir/internal/mono"
@@ -10,11 +11,10 @@ import (
 // zoneShare is how much of our zone must be healthy for it to be preferred.
 const zoneShare = 0.7
 
-// Ranks of an endpoint in a view.
+// An endpoint's rank in a view is its tier. Each priority has two: our zone, and the others.
 const (
-	preferred = iota // picked first
-	other            // well, but in another zone
-	unusable
+	maxPriorities = 8 // further ones share the last tiers
+	unusable      = 2 * maxPriorities
 )
 
 // view is what leases are picked from: immutable, replaced whole when membership or health changes.
@@ -27,7 +27,7 @@ type view struct {
 	next    mono.Time   // when an ejection or a rest ends and the view is due for renewal
 	all     []*Endpoint // members, in the order of the configuration
 	rank    []uint8     // of all
-	tiers   [2]tier     // by rank
+	tiers   []tier      // in the order of their ranks; none is empty
 	lookup  *lookup     // of ring and maglev, over all; nil for others
 	resting []*Endpoint // well, but in no tier
 	healthy int
@@ -85,10 +85,12 @@ func (p *Pool) rebuildLocked(now mono.Time) *view {
 	if v.down {
 		v.failingProbes = slices.DeleteFunc(slices.Clone(p.members), func(e *Endpoint) bool { return e.draining })
 	}
-	v.panics = well > 0 && float64(healthy) < p.cfg.Panic*float64(in)
+	// A standby that has taken over must not cause a panic, which would send its requests back to the failed endpoints.
+	serving, failedOver := p.servingPriorityLocked()
+	v.panics = well > 0 && float64(healthy) < p.cfg.Panic*float64(in-failedOver)
 	usable := func(e *Endpoint) bool {
 		switch {
-		case e.draining:
+		case e.draining, e.priority() < serving:
 			return false
 		case v.panics:
 			return true
@@ -110,11 +112,35 @@ func (p *Pool) rebuildLocked(now mono.Time) *view {
 	return v
 }
 
-// fillTiers ranks the members. Our zone is preferred if enough of it is usable, not counting
+// servingPriorityLocked returns the lowest priority that has a healthy endpoint, and how many endpoints of lower ones are
+// out without being drained. If no endpoint is healthy, all priorities serve.
+func (p *Pool) servingPriorityLocked() (serving, failedOver int) {
+	serving = math.MaxInt
+	for _, e := range p.members {
+		if !e.draining && !e.unhealthy && !e.ejected {
+			serving = min(serving, e.priority())
+		}
+	}
+	if serving == math.MaxInt {
+		return math.MinInt, 0
+	}
+	for _, e := range p.members {
+		if !e.draining && e.priority() < serving {
+			failedOver++
+		}
+	}
+	return serving, failedOver
+}
+
+// fillTiers ranks the members by priority, then by zone. Our zone is preferred if enough of it is usable, not counting
 // what is draining, and there is no panic.
 func (v *view) fillTiers(zone string, usable func(*Endpoint) bool) {
 	ours, oursUsable := 0, 0
+	var priorities []int
 	for _, e := range v.all {
+		if usable(e) {
+			priorities = append(priorities, e.priority())
+		}
 		if zone != "" && !e.draining && e.Zone() == zone {
 			ours++
 			if usable(e) {
@@ -122,20 +148,27 @@ func (v *view) fillTiers(zone string, usable func(*Endpoint) bool) {
 			}
 		}
 	}
+	slices.Sort(priorities)
+	priorities = slices.Compact(priorities)
 	prefer := !v.panics && oursUsable > 0 && float64(oursUsable) >= zoneShare*float64(ours)
-	var ends [2][]*Endpoint
+	var ends [unusable][]*Endpoint
 	for i, e := range v.all {
-		switch {
-		case !usable(e):
+		if !usable(e) {
 			v.rank[i] = unusable
 			continue
-		case prefer && e.Zone() != zone:
-			v.rank[i] = other
 		}
-		ends[v.rank[i]] = append(ends[v.rank[i]], e)
+		place, _ := slices.BinarySearch(priorities, e.priority())
+		rank := 2 * min(place, maxPriorities-1)
+		if prefer && e.Zone() != zone {
+			rank++
+		}
+		v.rank[i] = uint8(rank)
+		ends[rank] = append(ends[rank], e)
 	}
-	for r := range ends {
-		v.tiers[r] = newTier(uint8(r), ends[r])
+	for rank := range ends {
+		if len(ends[rank]) > 0 {
+			v.tiers = append(v.tiers, newTier(uint8(rank), ends[rank]))
+		}
 	}
 }
 

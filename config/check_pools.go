@@ -12,6 +12,10 @@ func (k *checker) checkPool(p *Pool, path string) {
 	switch {
 	case p.Demo != nil && len(p.Endpoints) > 0:
 		k.fault(path+".demo", "a pool has demo or endpoints, not both: remove one")
+	case p.Discovery != nil && (p.Demo != nil || len(p.Endpoints) > 0):
+		k.fault(path+".discovery", "a pool has only one of discovery, endpoints and demo: remove the others")
+	case p.Discovery != nil:
+		k.checkDiscovery(p.Discovery, path+".discovery")
 	case p.Demo == nil && len(p.Endpoints) == 0:
 		k.fault(path+".endpoints", "the pool has nobody to ask: write endpoints: [{address: \"127.0.0.1:9001\"}], or demo: {} for the built-in echo")
 	}

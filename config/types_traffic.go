@@ -9,6 +9,7 @@ type Pool struct {
 	Protocol    string      `yaml:"protocol" default:"http1" enum:"http1,h2,h2c,auto" doc:"http1; h2: HTTP/2 over TLS; h2c: HTTP/2 in clear text; auto: negotiated over TLS, otherwise HTTP/1"`
 	TLS         PoolTLS     `yaml:"tls" doc:"TLS towards the endpoints"`
 	Endpoints   []Endpoint  `yaml:"endpoints" doc:"the upstream servers"`
+	Discovery   *Discovery  `yaml:"discovery" sparse:"view" doc:"finds the upstream servers and follows their changes; replaces endpoints"`
 	SlowStart   Duration    `yaml:"slow_start" default:"0s" max:"1h" doc:"how long a new or returning endpoint takes to reach its full weight"`
 	Health      Health      `yaml:"health" doc:"health checks"`
 	Breaker     Breaker     `yaml:"breaker" doc:"per-endpoint circuit breaker; omitted keys come from backpressure.circuit_breaker"`

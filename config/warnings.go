@@ -90,8 +90,11 @@ func (c *Config) warnOfStores(warn func(path, format string, args ...any)) {
 		}
 	}
 	for i, name := range c.Control.Members {
-		if strings.Contains(name, ":") && !strings.Contains(c.Node.Name, ":") {
-			warn(fmt.Sprintf("control.members[%d]", i), "%s looks like an address: write the gateway's node.name", quote(name))
+		switch path := fmt.Sprintf("control.members[%d]", i); {
+		case strings.Contains(name, ":") && !strings.Contains(c.Node.Name, ":"):
+			warn(path, "%s looks like an address: write the gateway's node.name", quote(name))
+		case strings.Contains(name, ".") && !strings.Contains(c.Node.Name, "."):
+			warn(path, "%s looks like a DNS name or an IP address: write the gateway's node.name, which in a pod is the pod's name", quote(name))
 		}
 	}
 }

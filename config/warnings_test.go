@@ -43,12 +43,14 @@ policies:
 
 func TestWarningsOfStores(t *testing.T) {
 	const base = "listeners: [{name: web, address: ':8000'}]\nroutes: [{name: all, respond: {body: ok}}]\ncluster: {enabled: true}\n"
+	const node = "\nnode: {name: gw}" // the host name may have dots
 	for text, want := range map[string]string{
 		`control: {postgres: ""}`:            "",
 		`control: {postgres: "${NO_DSN:-}"}`: "4:21: control.postgres: the value is empty, so this gateway uses its own file in node.data_dir",
+		`control: {members: [weir-0.peers]}`: `4:21: control.members[0]: "weir-0.peers" looks like a DNS name or an IP address: write the gateway's node.name, which in a pod is the pod's name`,
 		`control: {members: ["gw:7946"]}`:    `4:21: control.members[0]: "gw:7946" looks like an address: write the gateway's node.name`,
 	} {
-		if got := warned(t, base+text, time.Now()); got != want {
+		if got := warned(t, base+text+node, time.Now()); got != want {
 			t.Errorf("%s\n got %s\nwant %s", text, got, want)
 		}
 	}

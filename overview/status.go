@@ -159,7 +159,7 @@ func (f *facts) judgePool(p busyPool) {
 	case all > 0 && drained == all:
 		f.add(Notable, s, "is drained", since, "No endpoint takes new requests")
 	case out+drained == all:
-		f.add(Serious, s, "has no endpoint left", since, reason)
+		f.add(Serious, s, "has no endpoint left", since, cmp.Or(reason, p.LookupProblem()))
 	case p.refused > 0 && !full.IsZero():
 		f.add(Serious, s, isFull, full, seats+" and refuses "+number(p.refused)+" requests a second", lost, shed)
 	case p.Waiting > 0 && p.Queue.DelayMS > slowQueueMS || shed != "":
@@ -283,6 +283,8 @@ func describe(c alerts.Condition) (s subject, what string) {
 		return named("", "Redis"), "is unavailable"
 	case "route_failing":
 		return subject{"pools", "", "Route ", l["route"]}, "is failing"
+	case "discovery_failing":
+		return subject{"pools", l["pool"], "Pool ", l["pool"]}, "can't look up its endpoints"
 	case "jwks_failing":
 		return named("", "jwt."+l["source"]), "gives no keys"
 	case "auth_failing":

@@ -198,6 +198,9 @@ func (s sink) poolStats(all []balancer.PoolStats) {
 	for _, p := range all {
 		s.gauge(upstreamPanic, oneIf(p.Panic), p.Name)
 		s.counter(upstreamRetriesRefused, p.RetriesRefused, p.Name)
+		for _, l := range p.Lookups {
+			s.gauge(upstreamDiscoveryUp, oneIf(!l.Stale), p.Name, l.Source)
+		}
 		for _, e := range p.Endpoints {
 			s.gauge(upstreamHealthy, oneIf(e.Healthy), p.Name, e.Address)
 			s.gauge(upstreamInflight, float64(e.InFlight), p.Name, e.Address)

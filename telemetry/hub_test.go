@@ -221,6 +221,7 @@ func TestLabelsAreBounded(t *testing.T) {
 		for _, m := range f.GetMetric() {
 			allowed["key"] = f.GetName() == "weir_control_misfit"                 // at most 100 entries of the store, never a client's key
 			allowed["name"] = strings.HasPrefix(f.GetName(), "weir_auth_source_") // from the configuration
+			allowed["source"] = f.GetName() == "weir_upstream_discovery_up"       // likewise
 			for _, l := range m.GetLabel() {
 				if strings.HasPrefix(f.GetName(), "weir_") && !allowed[l.GetName()] {
 					t.Errorf("%s has the label %s", f.GetName(), l.GetName())

@@ -80,6 +80,7 @@ var (
 	upstreamInflight       = desc("upstream_inflight", "Attempts in progress at an endpoint.", "pool", "endpoint")
 	upstreamTunnels        = desc("upstream_tunnels", "Open WebSockets and other tunnels to an endpoint. Includes slow readers that have given up their seat.", "pool", "endpoint")
 	upstreamPanic          = desc("upstream_panic", "Is 1 if a pool uses all endpoints because too few are healthy, else 0.", "pool")
+	upstreamDiscoveryUp    = desc("upstream_discovery_up", "Is 0 while a pool's host name or discovery source can't be looked up, so that its last endpoints are kept; else 1.", "pool", "source")
 	upstreamRetriesRefused = desc("upstream_retries_refused_total", "Retries that the retry budget did not allow.", "pool")
 	breakerState           = desc("breaker_state", "State of an endpoint's circuit breaker: 0 closed, 1 half open, 2 open.", "pool", "endpoint")
 	breakerTransitions     = desc("breaker_transitions_total", "State changes of an endpoint's circuit breaker.", "pool", "endpoint")

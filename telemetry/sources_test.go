@@ -15,7 +15,8 @@ import (
 func someSources() Sources {
 	return Sources{
 		Pools: func() []balancer.PoolStats {
-			return []balancer.PoolStats{{Name: "api", Panic: true, RetriesRefused: 6, Endpoints: []balancer.EndpointStats{
+			lookups := []balancer.LookupStats{{Source: "Service shop/api", Stale: true}}
+			return []balancer.PoolStats{{Name: "api", Panic: true, RetriesRefused: 6, Lookups: lookups, Endpoints: []balancer.EndpointStats{
 				{Address: "127.0.0.1:9001", Healthy: true, BreakerState: "closed", InFlight: 7, Tunnels: 5},
 				{Address: "127.0.0.1:9002", BreakerState: "open", BreakerTransitions: 3},
 				{Address: "127.0.0.1:9003", BreakerState: "half_open"},

@@ -19,6 +19,7 @@ import (
 	"weir/gateway/probe"
 	"weir/gateway/request"
 	"weir/gateway/upstream"
+	"weir/internal/discovery"
 	"weir/internal/mono"
 	"weir/predict"
 	"weir/shaping"
@@ -33,15 +34,16 @@ type Pool struct {
 
 	*state
 	fairness
-	sheds      bool // load shedding is configured
-	maxTunnels int
-	retryOn    retryOn
-	balance    balancer.Config
-	drains     map[string]bool
-	gateConf   shaping.GateConfig
-	tuning     *shaping.EstimatorConfig // nil: the number of seats is fixed
-	dial       *upstream.Dial
-	check      *probe.Check
+	sheds    bool // load shedding is configured
+	retryOn  retryOn
+	balance  balancer.Config
+	drains   map[string]bool
+	gateConf shaping.GateConfig       // for one endpoint; see sized
+	tuning   *shaping.EstimatorConfig // as configured; nil: the number of seats is fixed
+	dial     *upstream.Dial
+	check    *probe.Check
+	watcher  *discovery.Watcher // nil: the endpoints are configured
+	sourceID string             // identifies the watcher's settings
 }
 
 // state is the part of a pool that survives a reload.
@@ -51,6 +53,7 @@ type state struct {
 	gate       *shaping.Gate
 	forecast   predict.Gate
 	load       *load.Pool
+	maxTunnels atomic.Int64 // slots
 	tunnels    atomic.Int64 // slots in use
 	readers    atomic.Int64 // slots in use by responses that wait for slow readers
 	retries    *telemetry.Counter
@@ -59,10 +62,13 @@ type state struct {
 	liveDial   atomic.Pointer[upstream.Dial]
 	liveCheck  atomic.Pointer[probe.Check]
 
-	// Only Install writes these.
+	stop func() // ends probing and resolving, and waits for that; nil until Install
+
+	// applying orders the changes by Install and by discovery. It guards:
+	applying  sync.Mutex
+	active    *Pool             // the installed version; nil before the first
 	estimator shaping.Estimator // of the gate's seats; nil if their number is fixed
 	algorithm shaping.Algorithm // of the estimator
-	stop      func()            // ends probing and resolving, and waits for that; nil until the pool is installed
 
 	mu        sync.Mutex
 	endpoints map[uint64]*endpoint // by the balancer's id

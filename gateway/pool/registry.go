@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"net/netip"
 	"sync"
 	"sync/atomic"
@@ -18,6 +17,7 @@ import (
 	"weir/gateway/probe"
 	"weir/gateway/request"
 	"weir/gateway/upstream"
+	"weir/internal/discovery"
 	"weir/internal/identity"
 	"weir/internal/mono"
 	"weir/predict"
@@ -48,7 +48,7 @@ type Registry struct {
 // NewRegistry returns a registry without pools. resolve looks up the host names of endpoints; nil means the system's resolver.
 func NewRegistry(hub *telemetry.Hub, log *slog.Logger, floods *conn.FloodLog, resolve func(context.Context, string) ([]string, error)) *Registry {
 	if resolve == nil {
-		resolve = net.DefaultResolver.LookupHost
+		resolve = discovery.LookupHost
 	}
 	r := &Registry{Load: load.NewMonitor(log), hub: hub, log: log, floods: floods, resolve: resolve, sending: map[*upstream.Conn]struct{}{}}
 	r.current.Store(&Set{})
@@ -62,7 +62,10 @@ type Set struct {
 	pools  []*Pool
 	byName map[string]*Pool
 	load   *load.Settings
-	demos  []*demo // that Compile has started, until Install
+
+	// What Compile has made for this set alone, until Install.
+	demos    []*demo
+	watchers []*discovery.Watcher
 }
 
 // Get returns the pool of that name, or nil.
@@ -73,6 +76,9 @@ func (s *Set) Discard() {
 	if s != nil {
 		for _, d := range s.demos {
 			d.close()
+		}
+		for _, w := range s.watchers {
+			w.Stop()
 		}
 	}
 }
@@ -100,6 +106,7 @@ func (r *Registry) Compile(conf *config.Config, rules *request.Rules) (s *Set, e
 			s.Discard()
 			return nil, fmt.Errorf("pool %s: %w", c.Name, err)
 		}
+		r.bindWatcher(p, s)
 		s.pools, s.byName[c.Name] = append(s.pools, p), p
 	}
 	return s, nil
@@ -118,14 +125,11 @@ func (p *Pool) compile(conf *config.Config, log *slog.Logger) (err error) {
 		return err
 	}
 
-	// Seats, queue and tunnel slots.
-	n := max(1, len(c.Endpoints))
-	p.maxTunnels = c.Connections.Tunnels * n
-	p.gateConf = shaping.GateConfig{Limit: c.Connections.Max * n, Aging: conf.Aging(c)}
+	// Seats and queue.
+	p.gateConf = shaping.GateConfig{Limit: c.Connections.Max, Aging: conf.Aging(c)}
 	p.gateConf.MaxLength, p.gateConf.MaxWait = conf.Queue(c)
 	if b := conf.Backpressure; b != nil && b.Concurrency.Algorithm != "fixed" {
-		most := min(b.Concurrency.Max, p.gateConf.Limit)
-		p.tuning = &shaping.EstimatorConfig{Min: min(b.Concurrency.Min, most), Max: most, Initial: min(b.Concurrency.Initial, most)}
+		p.tuning = &shaping.EstimatorConfig{Min: b.Concurrency.Min, Max: b.Concurrency.Max, Initial: b.Concurrency.Initial}
 		if b.Concurrency.Min != shaping.DefaultMin { // the default must not keep a small server overloaded
 			p.gateConf.Floor = b.Concurrency.Min
 		}
@@ -158,6 +162,20 @@ func (p *Pool) compile(conf *config.Config, log *slog.Logger) (err error) {
 	return err
 }
 
+// sized returns the settings of the gate and of its estimator, and the number of tunnel slots, for a number of endpoints.
+func (p *Pool) sized(endpoints int) (gate shaping.GateConfig, tuning *shaping.EstimatorConfig, tunnels int64) {
+	endpoints = max(1, endpoints)
+	gate = p.gateConf
+	gate.Limit *= endpoints
+	if p.tuning != nil {
+		tuning = new(*p.tuning)
+		tuning.Max = min(tuning.Max, gate.Limit)
+		tuning.Min = min(tuning.Min, tuning.Max)
+		tuning.Initial = min(tuning.Initial, tuning.Max)
+	}
+	return gate, tuning, int64(p.Conf.Connections.Tunnels * endpoints)
+}
+
 // bind gives p the state in force that has its identity, or a new one.
 func (r *Registry) bind(p *Pool, s *Set) (err error) {
 	id := identity.Of("pool", p.Name, p.Conf.TLS.Enabled)
@@ -167,8 +185,10 @@ func (r *Registry) bind(p *Pool, s *Set) (err error) {
 	if old := r.current.Load().Get(p.Name); old != nil && old.identity == id {
 		p.state = old.state
 	} else {
-		p.state = &state{identity: id, gate: shaping.NewGate(p.gateConf), retries: r.hub.Retry(p.Name), queueWaits: r.hub.Queue(p.Name),
+		gate, _, tunnels := p.sized(len(p.Conf.Endpoints))
+		p.state = &state{identity: id, gate: shaping.NewGate(gate), retries: r.hub.Retry(p.Name), queueWaits: r.hub.Queue(p.Name),
 			endpoints: map[uint64]*endpoint{}}
+		p.maxTunnels.Store(tunnels)
 		p.liveDial.Store(p.dial)
 		if p.Conf.Demo != nil {
 			if p.demo, err = startDemo(p.Conf.Demo); err != nil {
@@ -197,16 +217,8 @@ func (r *Registry) hooks(pool string, s *state) balancer.Hooks {
 			return s.liveCheck.Load().Run(ctx, e.Name(), e.Address())
 		},
 		Resolve: func(ctx context.Context, host string) (addrs []netip.Addr, ttl time.Duration, err error) {
-			found, err := r.resolve(ctx, host)
-			if err != nil {
-				return nil, 0, err
-			}
-			for _, text := range found {
-				if a, err := netip.ParseAddr(text); err == nil {
-					addrs = append(addrs, a.Unmap())
-				}
-			}
-			return addrs, 0, nil
+			addrs, err = r.lookUpHost(ctx, host)
+			return addrs, 0, err
 		},
 		Attach: func(e *balancer.Endpoint) any {
 			o := upstream.Options{Pool: pool, Name: e.Name(), Address: e.Address(), Dial: &s.liveDial, Log: r.log, Floods: r.floods}
@@ -242,27 +254,63 @@ func (r *Registry) Install(s *Set, now mono.Time) (retire func()) {
 	var names []string
 	var loads []*load.Pool
 	for _, p := range s.pools {
-		if err := errors.Join(p.installGate(now), p.installBalancer(now)); err != nil {
+		if err := p.install(now); err != nil {
 			r.log.Error("BUG: a pool passed validation but cannot be installed", "pool", p.Name, "error", err)
 		}
 		names, loads = append(names, p.Name), append(loads, p.load)
 	}
 	r.Load.Install(s.load, loads)
-	s.demos = nil
+	s.demos, s.watchers = nil, nil
 	old := r.current.Swap(s)
 	return func() {
 		r.hub.RetainPools(names)
 		for _, p := range old.pools {
 			if next := s.Get(p.Name); next == nil || next.state != p.state {
 				r.background.Go(p.retire)
+			} else if p.watcher != nil && p.watcher != next.watcher {
+				r.background.Go(p.watcher.Stop)
 			}
 		}
 	}
 }
 
-// installGate resizes the gate. Its estimator keeps what it has learned unless the algorithm changes.
-func (p *Pool) installGate(now mono.Time) (err error) {
-	switch t := p.tuning; {
+// install makes p the active version of its pool. It starts discovery, probing and resolving, unless they are running.
+func (p *Pool) install(now mono.Time) error {
+	p.liveDial.Store(p.dial)
+	p.liveCheck.Store(p.check)
+	p.balancer.SetDrains(p.drains)
+	p.applying.Lock()
+	p.active = p
+	err := p.applyLocked(now)
+	p.applying.Unlock()
+	if p.watcher != nil {
+		p.watcher.Start()
+	}
+	if p.stop == nil {
+		var running sync.WaitGroup
+		ctx, cancel := context.WithCancel(context.Background())
+		running.Go(func() { p.balancer.Run(ctx) })
+		p.stop = func() {
+			cancel()
+			running.Wait()
+		}
+	}
+	return err
+}
+
+// applyLocked gives the gate and the balancer the settings of p, with its present endpoints. The caller holds applying.
+func (p *Pool) applyLocked(now mono.Time) error {
+	balance := p.balance
+	balance.Endpoints = p.endpointConfigs()
+	return errors.Join(p.resizeLocked(len(balance.Endpoints), now), p.balancer.Reconfigure(balance, now))
+}
+
+// resizeLocked fits seats and tunnel slots to a number of endpoints. The gate's estimator keeps what it has learned unless
+// the algorithm changes.
+func (p *Pool) resizeLocked(endpoints int, now mono.Time) (err error) {
+	conf, t, tunnels := p.sized(endpoints)
+	p.maxTunnels.Store(tunnels)
+	switch {
 	case t == nil:
 		p.estimator = nil
 	case p.estimator != nil && p.algorithm == t.Algorithm:
@@ -271,40 +319,24 @@ func (p *Pool) installGate(now mono.Time) (err error) {
 		p.algorithm = t.Algorithm
 		p.estimator, err = shaping.NewEstimator(*t)
 	}
-	if conf := p.gateConf; err == nil {
+	if err == nil {
 		conf.Estimator = p.estimator
 		p.gate.Reshape(conf, now)
 	}
 	return err
 }
 
-// installBalancer starts probing and resolving, or reconfigures a balancer that is running.
-func (p *Pool) installBalancer(now mono.Time) error {
-	p.liveDial.Store(p.dial)
-	p.liveCheck.Store(p.check)
-	b := p.balancer
-	b.SetDrains(p.drains)
-	if p.stop != nil {
-		return b.Reconfigure(p.balance, now)
-	}
-	var running sync.WaitGroup
-	ctx, cancel := context.WithCancel(context.Background())
-	running.Go(func() { b.Run(ctx) })
-	p.stop = func() {
-		cancel()
-		running.Wait()
-	}
-	return nil
-}
-
 // retire ends a pool. Requests in flight keep their connections.
-func (s *state) retire() {
-	s.stop()
-	for _, e := range s.attached() {
+func (p *Pool) retire() {
+	if p.watcher != nil {
+		p.watcher.Stop()
+	}
+	p.stop()
+	for _, e := range p.attached() {
 		e.conns.Close()
 	}
-	if s.demo != nil {
-		s.demo.close()
+	if p.demo != nil {
+		p.demo.close()
 	}
 }
 

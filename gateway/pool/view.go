@@ -33,6 +33,24 @@ type View struct {
 	MaxTunnels int            `json:"max_tunnels"`
 	Queue      QueueView      `json:"queue"`
 	Endpoints  []EndpointView `json:"endpoints"`
+	Lookups    []LookupView   `json:"lookups,omitempty"` // of its host names, or its discovery
+}
+
+// LookupView is the last look-up of a host name or a discovery source, as the admin API shows it.
+type LookupView struct {
+	Source  string `json:"source"`
+	Problem string `json:"problem,omitempty"` // why it has given no endpoints
+	Stale   bool   `json:"stale"`             // it failed, so the pool keeps the endpoints from before
+}
+
+// LookupProblem returns the first problem of the pool's look-ups, or "".
+func (v View) LookupProblem() string {
+	for _, l := range v.Lookups {
+		if l.Problem != "" {
+			return l.Source + ": " + l.Problem
+		}
+	}
+	return ""
 }
 
 // EndpointView is an endpoint as the admin API shows it.
@@ -99,7 +117,7 @@ func (s *Set) Queues() []QueueView { return each(s, (*Pool).queueView) }
 
 // Stats returns the metrics of the pools' endpoints.
 func (s *Set) Stats() []balancer.PoolStats {
-	return each(s, func(p *Pool) balancer.PoolStats { return p.balancer.Stats() })
+	return each(s, (*Pool).stats)
 }
 
 // GateStats returns the metrics of the pools' seats and queues.
@@ -108,9 +126,12 @@ func (s *Set) GateStats() []telemetry.GateStats {
 }
 
 func (p *Pool) view() View {
-	s, q, attached := p.balancer.Stats(), p.queueView(), p.attached()
+	s, q, attached := p.stats(), p.queueView(), p.attached()
 	v := View{Name: s.Name, Balance: s.Balance.String(), Healthy: s.Healthy, Panic: s.Panic, Seats: q.Limit, InUse: q.InFlight,
-		Waiting: q.Waiting, Tunnels: int(p.tunnels.Load()), MaxTunnels: p.maxTunnels, Queue: q, Endpoints: make([]EndpointView, 0, len(s.Endpoints))}
+		Waiting: q.Waiting, Tunnels: int(p.tunnels.Load()), MaxTunnels: int(p.maxTunnels.Load()), Queue: q, Endpoints: make([]EndpointView, 0, len(s.Endpoints))}
+	for _, l := range s.Lookups {
+		v.Lookups = append(v.Lookups, LookupView(l))
+	}
 	for i, e := range s.Endpoints {
 		v.Endpoints = append(v.Endpoints, EndpointView{Name: e.Name, Address: e.Address, Zone: e.Zone, Weight: e.Weight, State: e.State,
 			Since: e.Since.Wall().UTC().Format(time.RFC3339), Breaker: e.BreakerState, InFlight: e.InFlight, Tunnels: e.Tunnels,

@@ -345,7 +345,7 @@ func (v *Visit) BecomeTunnel(now mono.Time) {
 func (v *Visit) HasSlot() bool { return v.slot != nil }
 
 func (v *Visit) takeSlot(count *atomic.Int64) bool {
-	if count.Add(1) > int64(v.Pool.maxTunnels) {
+	if count.Add(1) > v.Pool.maxTunnels.Load() {
 		count.Add(-1)
 		return false
 	}

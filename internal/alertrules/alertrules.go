@@ -100,6 +100,12 @@ func (r *Rules) pools(after time.Duration) (down map[string]bool) {
 					"pool %s: the breaker of %s is open", p.Name, e.Address)
 			}
 		}
+		for _, l := range p.Lookups {
+			if l.Stale {
+				r.add("discovery_failing", alerts.Warning, after, alerts.Labels{"pool": p.Name, "source": l.Source},
+					"pool %s keeps the endpoints that it last found, because %s can't be looked up: %s", p.Name, l.Source, l.Problem)
+			}
+		}
 		if p.Healthy == 0 && (drained == 0 || drained < len(p.Endpoints)) {
 			down[p.Name] = true
 			r.add("pool_down", alerts.Critical, after, alerts.Labels{"pool": p.Name}, "pool %s has no healthy endpoint", p.Name)

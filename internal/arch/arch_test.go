@@ -51,6 +51,8 @@ var floors = map[string][]string{
 
 	"internal/customer": {},
 
+	"internal/discovery": {"internal/backoff", "internal/outbound", "internal/printable", "internal/textfile"},
+
 	"internal/htpasswd":    {"internal/textfile", "golang.org/x/crypto/bcrypt"},
 	"internal/credential":  {},
 	"internal/printable":   {},

@@ -62,7 +62,7 @@ func (r *Reloader) installing(l *overlay.Layer, c compiled) component.Change {
 }
 
 // Prepare lays the store over a new file, and compiles the result. Entries that are not active yet can't make it fail.
-// Only Options.PrepareAll may call it.
+// It waits for the first look-ups of new endpoints. Only Options.PrepareAll may call it.
 func (r *Reloader) Prepare(file *config.Config) (component.Change, error) {
 	was := r.Active()
 	l, c, err := r.layOverLocked(file, nil)
@@ -75,7 +75,9 @@ func (r *Reloader) Prepare(file *config.Config) (component.Change, error) {
 	if err != nil {
 		return component.Change{}, err
 	}
-	return r.installing(l, c), nil
+	change := r.installing(l, c)
+	change.Warnings = r.options.Gateway.Pools.LookUp(r.process.Stopping, c.Pools)
+	return change, nil
 }
 
 func (r *Reloader) layOverLocked(file *config.Config, try overlay.Trial) (l *overlay.Layer, c compiled, err error) {

@@ -1,0 +1,175 @@
+// Package discovery finds a pool's endpoints in Kubernetes EndpointSlices or in DNS SRV records, and follows their changes.
+//
+// An answer always counts, even one without endpoints: their old addresses may belong to another application by now.
+// A source that can't be asked leaves the last list in place, and the [State] says why.
+package discovery
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+)
+
+const (
+	// maxEndpoints bounds the list of one source.
+	maxEndpoints = 10000
+
+	// The bounds of the pause after a failure.
+	minRetry = 500 * time.Millisecond
+	maxRetry = 5 * time.Second
+)
+
+// Endpoint is a server that a source has found.
+type Endpoint struct {
+	Address  netip.AddrPort
+	Host     string // the DNS name that its certificate should have
+	Zone     string
+	Weight   int // 1 to 1000
+	Priority int // the lowest is preferred
+}
+
+// State is what is known about a source's endpoints.
+type State struct {
+	Endpoints []Endpoint // sorted by address, which is unique; must not be changed
+	Problem   string     // why the list is stale or empty, and what to do; "" if it is neither
+	Stale     bool       // the source can't be asked, so Endpoints may be outdated
+}
+
+// Source is where endpoints come from. [Kubernetes] and [SRV] make one.
+type Source interface {
+	// String says what is looked up. Sources with the same text should find the same endpoints.
+	String() string
+	// follow reports to w until ctx ends.
+	follow(ctx context.Context, w *Watcher)
+}
+
+// Watcher follows a source. It is safe for concurrent use.
+type Watcher struct {
+	source  Source
+	log     *slog.Logger
+	changed func()
+
+	life     context.Context
+	end      func()
+	starting sync.Once
+	running  sync.WaitGroup
+	answered chan struct{} // closed when the first look-up has ended
+
+	mu    sync.Mutex
+	state State
+}
+
+// NewWatcher returns a watcher that does nothing until Start. It calls changed, on its own goroutine, after each change of its list.
+func NewWatcher(source Source, log *slog.Logger, changed func()) *Watcher {
+	w := &Watcher{source: source, log: log.With("source", source.String()), changed: changed, answered: make(chan struct{})}
+	w.life, w.end = context.WithCancel(context.Background())
+	w.state = State{Problem: "the first look-up has not ended", Stale: true}
+	return w
+}
+
+// Inherit takes over the list of previous, if that looks up the same thing. So a wrong new credential counts as an outage.
+// Call it before Start.
+func (w *Watcher) Inherit(previous *Watcher) {
+	if previous != nil && previous.String() == w.String() {
+		w.state.Endpoints = previous.State().Endpoints
+	}
+}
+
+// String says what is looked up.
+func (w *Watcher) String() string { return w.source.String() }
+
+// Start begins to follow the source. Further calls do nothing.
+func (w *Watcher) Start() {
+	w.starting.Do(func() {
+		w.running.Go(func() { w.source.follow(w.life, w) })
+	})
+}
+
+// Await returns when the first look-up has ended with any result, or when ctx ends.
+func (w *Watcher) Await(ctx context.Context) {
+	select {
+	case <-w.answered:
+	case <-ctx.Done():
+	}
+}
+
+// Stop ends the watcher for good, and waits for that.
+func (w *Watcher) Stop() {
+	w.end()
+	w.running.Wait()
+}
+
+// State returns the latest state.
+func (w *Watcher) State() State {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.state
+}
+
+// answer is what a source has found.
+type answer struct {
+	endpoints []Endpoint
+	whyEmpty  string // used if there are no endpoints
+	doubt     error  // why the list may be or become outdated
+}
+
+// found records an answer. Of endpoints with one address, that with the lowest priority counts.
+func (w *Watcher) found(a answer) {
+	list := slices.Clone(a.endpoints)
+	slices.SortFunc(list, func(x, y Endpoint) int {
+		return cmp.Or(x.Address.Compare(y.Address), x.Priority-y.Priority, cmp.Compare(x.Host, y.Host), cmp.Compare(x.Zone, y.Zone))
+	})
+	list = slices.CompactFunc(list, func(x, y Endpoint) bool { return x.Address == y.Address })
+	switch {
+	case len(list) > maxEndpoints:
+		w.failed(fmt.Errorf("it has %d endpoints, and a pool takes at most %d: split the service", len(list), maxEndpoints))
+	case a.doubt != nil:
+		w.publish(State{Endpoints: list, Problem: a.doubt.Error(), Stale: true})
+	case len(list) == 0:
+		w.publish(State{Problem: a.whyEmpty})
+	default:
+		w.publish(State{Endpoints: list})
+	}
+}
+
+// failed records that the source could not be asked.
+func (w *Watcher) failed(err error) {
+	w.publish(State{Endpoints: w.State().Endpoints, Problem: err.Error(), Stale: true})
+}
+
+// publish replaces the state. Only the source's goroutine calls it.
+func (w *Watcher) publish(next State) {
+	if w.life.Err() != nil { // stopping makes look-ups fail
+		return
+	}
+	w.mu.Lock()
+	previous := w.state
+	w.state = next
+	w.mu.Unlock()
+
+	first := false
+	select {
+	case <-w.answered:
+	default:
+		first = true
+		close(w.answered)
+	}
+	differs := !slices.Equal(previous.Endpoints, next.Endpoints)
+	switch {
+	case next.Stale && (first || !previous.Stale):
+		w.log.Warn("discovery fails, keeping the last endpoints", "endpoints", len(next.Endpoints), "error", next.Problem)
+	case next.Stale:
+	case next.Problem != "" && next.Problem != previous.Problem:
+		w.log.Warn("discovery finds no endpoint", "why", next.Problem)
+	case differs || previous.Stale:
+		w.log.Info("endpoints discovered", "endpoints", len(next.Endpoints))
+	}
+	if differs {
+		w.changed()
+	}
+}

@@ -1,0 +1,8 @@
+apiVersion: v2
+name: weir
+description: A fleet of weir API gateways that share their limits
+type: application
+version: 0.1.0
+appVersion: devel
+kubeVersion: ">=1.27.0-0"
+keywords: [api-gateway, rate-limiting, quotas, metering]

@@ -1,0 +1,80 @@
+{{/* The name of the workload, and the prefix of all other names. It is short enough for their suffixes. */}}
+{{- define "weir.name" -}}
+{{- $name := ternary .Release.Name (printf "%s-weir" .Release.Name) (contains "weir" .Release.Name) -}}
+{{- .Values.fullnameOverride | default $name | trunc 40 | trimSuffix "-" -}}
+{{- end -}}
+
+{{- define "weir.selector" -}}
+app.kubernetes.io/name: weir
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+app.kubernetes.io/component: gateway
+{{- end -}}
+
+{{- define "weir.labels" -}}
+{{ include "weir.selector" . }}
+app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
+app.kubernetes.io/managed-by: {{ .Release.Service }}
+helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
+{{- end -}}
+
+{{- define "weir.image" -}}
+{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
+{{- end -}}
+
+{{- define "weir.secretName" -}}
+{{ .Values.existingSecret | default (include "weir.name" .) }}
+{{- end -}}
+
+{{- define "weir.serviceAccountName" -}}
+{{ .Values.serviceAccount.name | default (include "weir.name" .) }}
+{{- end -}}
+
+{{/* The Secret with the connection string of PostgreSQL. Empty if the fleet uses Raft. */}}
+{{- define "weir.postgresSecret" -}}
+{{- if and .Values.postgres.url .Values.postgres.existingSecret -}}
+{{- fail "postgres: set url or existingSecret, not both" -}}
+{{- else if .Values.postgres.url -}}
+{{ include "weir.name" . }}-postgres
+{{- else -}}
+{{ .Values.postgres.existingSecret }}
+{{- end -}}
+{{- end -}}
+
+{{/* The admin token, for the weir commands that run in a pod. */}}
+{{- define "weir.tokenVariable" -}}
+name: WEIR_TOKEN
+valueFrom:
+  secretKeyRef: {name: {{ include "weir.secretName" . | quote }}, key: admin-token}
+{{- end -}}
+
+{{/* The listeners' ports, as a YAML list of name, port, servicePort and protocol. */}}
+{{- define "weir.ports" -}}
+{{- range (include "weir.config" . | fromYaml).listeners }}
+{{- $port := .address | toString | splitList ":" | last }}
+{{- if not (regexMatch "^[1-9][0-9]*$" $port) }}
+{{- fail (printf "config.listeners: the address of %v needs a port that the chart can read, such as \":8000\"" .name) }}
+{{- end }}
+{{- if has $port (list "7946" "8080" "8081") }}
+{{- fail (printf "config.listeners: the chart uses the port %s itself: give %v another, such as \":8000\"" $port .name) }}
+{{- end }}
+{{- $name := regexReplaceAll "[^a-z0-9]+" (toString .name | lower) "-" | trimAll "-" }}
+{{- $servicePort := get $.Values.service.ports (toString .name) | default $port }}
+- {name: {{ quote $name }}, port: {{ $port }}, servicePort: {{ $servicePort }}, protocol: TCP}
+{{- if .http3 }}
+- {name: {{ $name }}-quic, port: {{ $port }}, servicePort: {{ $servicePort }}, protocol: UDP}
+{{- end }}
+{{- end }}
+{{- end -}}
+
+{{/* The namespaces of this cluster in which pools discover a Service, separated by blanks. */}}
+{{- define "weir.discoveredNamespaces" -}}
+{{- $namespaces := list -}}
+{{- range .Values.config.pools -}}
+{{- with (.discovery).kubernetes -}}
+{{- if not .api_server -}}
+{{- $namespaces = append $namespaces (.namespace | default $.Release.Namespace) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- $namespaces | uniq | sortAlpha | join " " -}}
+{{- end -}}

@@ -84,6 +84,9 @@ robustness: deps ## real gateways under load and random operations, about 20 s a
 test-install: deps ## install the last commit from a clone, the tarball and the .deb, in temporary directories
 	@$(SUITES) install
 
+test-kubernetes: ## the Helm chart and discovery in a real cluster on this machine; needs root, and names the programs that it lacks
+	TEST_KUBERNETES=1 $(GO) test -pgo=off ./tests/kubernetes -count 1 -parallel 8 -timeout 20m -v
+
 test-jaeger: $(if $(JAEGER_BIN),,bin/jaeger) ## find a slow request in Jaeger; building that takes minutes (JAEGER_BIN=path uses yours)
 	JAEGER_BIN="$(abspath $(or $(JAEGER_BIN),bin/jaeger))" $(GO) test ./tests -run '^TestJaeger$$' -count 1 -v
 

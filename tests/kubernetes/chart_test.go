@@ -1,0 +1,136 @@
+//go:build linux
+
+package kubernetes
+
+import (
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"go.yaml.in/yaml/v3"
+
+	"weir/tests/tutorial"
+)
+
+func render(t *testing.T, values string) (string, error) {
+	return run("helm", "template", "weir", chart, "--namespace", "edge", "--values", save(t, "values.yaml", values))
+}
+
+// validate runs weir validate on the configuration in a release's manifests, with keys in place of the mounted Secrets.
+func validate(t *testing.T, manifests, podIP string) {
+	t.Helper()
+	var config string
+	for decoder := yaml.NewDecoder(strings.NewReader(manifests)); ; {
+		var manifest struct{ Data map[string]string }
+		err := decoder.Decode(&manifest)
+		if err == io.EOF {
+			break
+		}
+		must(t, err)
+		config += manifest.Data["config.yaml"]
+	}
+	secrets := t.TempDir()
+	for _, name := range []string{"admin-token", "cluster-key", "seal-key", "hash-key"} {
+		must(t, writeFile(filepath.Join(secrets, "weir", name), []byte(mustRun(t, "weir", "keygen")), 0o600))
+	}
+	must(t, writeFile(filepath.Join(secrets, "postgres", "uri"), []byte("postgres://weir@db/weir"), 0o600))
+	cmd := exec.Command("weir", "validate", "--json", "-c", save(t, "config.yaml", strings.ReplaceAll(config, "/var/run/secrets", secrets)))
+	cmd.Env = []string{"POD_NAME=weir-0", "POD_IP=" + podIP}
+	out, err := output(cmd)
+	must(t, err)
+	if !strings.Contains(out, `"warnings": []`) {
+		t.Error(out)
+	}
+}
+
+func TestChartRenders(t *testing.T) {
+	needHelm(t)
+	mustRun(t, "helm", "lint", "--strict", chart)
+	const route = "routes: [{name: all, respond: {body: ok}}]"
+	for name, c := range map[string]struct {
+		values     string
+		has, lacks []string
+	}{
+		"default": {
+			has:   []string{"kind: StatefulSet", "kind: Secret", "kind: PodDisruptionBudget", "terminationGracePeriodSeconds: 45"},
+			lacks: []string{"kind: Role", "automountServiceAccountToken: true", "kind: ServiceMonitor", "kind: Job"},
+		},
+		"existing secrets": {
+			values: "{replicas: null, existingSecret: keys, postgres: {existingSecret: db-app}, importUsage: {pods: [3]}, serviceMonitor: {enabled: true}}",
+			has:    []string{"kind: Deployment", `secretName: "keys"`, `secretName: "db-app"`, "kind: ServiceMonitor"},
+			lacks:  []string{"kind: Secret", "kind: StatefulSet", "kind: Job", "members:", "replicas:"},
+		},
+		"one gateway": {
+			values: "{replicas: 1, raft: {members: 1}, restartOnChange: false, importUsage: {pods: [0, 1]}}",
+			has:    []string{"claimName: data-weir-1"},
+			lacks:  []string{"checksum/config", "claimName: data-weir-0"},
+		},
+		"own listeners and tokens": {
+			values: `
+service: {ports: {Public_API: 443}}
+config:
+  listeners: [{name: Public_API, address: "[::]:8443"}, {name: inner, address: ":9000"}]
+  admin: {tokens: [{name: reader, token: "file:/var/run/secrets/weir/hash-key"}]}
+  usage: {enabled: false}
+  ` + route,
+			has:   []string{`"public-api", port: 443, targetPort: 8443`, "port: 9000, targetPort: 9000", "name: reader", "name: helm", "enabled: false"},
+			lacks: []string{"8000", "name: demo"},
+		},
+		"words that YAML 1.1 changes": {
+			values: `
+config:
+  telemetry: {access_log: {output: off}}
+  pools: [{name: api, discovery: {kubernetes: {service: api}}, retry: {on: [connect]}}]
+  routes: [{name: all, pool: api}]
+  policies: [{name: big, limit: 5000000000, window: 1s, mode: off}]`,
+			has: []string{`output: "off"`, `"on":`, "limit: 5000000000", "kind: Role", "automountServiceAccountToken: true"},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			manifests, err := render(t, c.values)
+			must(t, err)
+			for _, text := range c.has {
+				if !strings.Contains(manifests, text) {
+					t.Errorf("the manifests lack %q", text)
+				}
+			}
+			for _, text := range c.lacks {
+				if strings.Contains(manifests, text) {
+					t.Errorf("the manifests have %q", text)
+				}
+			}
+			validate(t, manifests, "fd00::5")
+		})
+	}
+}
+
+func TestChartRefusesFaults(t *testing.T) {
+	needHelm(t)
+	for values, want := range map[string]string{
+		"replica: 5":                                         "replica",
+		"raft: {members: 2}":                                 "members",
+		"replicas: null":                                     "only a fleet with PostgreSQL",
+		"replicas: 2":                                        "lower raft.members first",
+		"postgres: {url: a, existingSecret: b}":              "not both",
+		"config: {cluster: {bind: ':1'}}":                    "config.cluster.bind: the chart sets this key",
+		"config: {shutdown_timeout: 5m}":                     "use the value shutdown",
+		"config: {listeners: [{name: a, address: ':8080'}]}": "uses the port 8080 itself",
+		"config: {listeners: [{name: a, address: '${AT}'}]}": "needs a port",
+	} {
+		if _, err := render(t, values); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want an error with %q", values, err, want)
+		}
+	}
+}
+
+func TestDocumentedValues(t *testing.T) {
+	needHelm(t)
+	page, err := os.ReadFile("../../docs/kubernetes.md")
+	must(t, err)
+	manifests, err := render(t, tutorial.CodeBlocks(string(page), "yaml helm"))
+	must(t, err)
+	validate(t, manifests, "10.0.0.5")
+}

@@ -43,6 +43,7 @@ listeners:                      # addresses that accept requests
     proxy_protocol: false       # true: PROXY protocol v1 or v2, required from trusted_proxies and refused from others
     redirect_https: false       # redirect requests to https:// with 308, except ACME challenges and requests that reached a trusted proxy over HTTPS
     redirect_port: 443          # the port to redirect to
+    #decide: nginx              # decide for others instead of proxying: nginx | traefik | caddy | check (docs/forward-auth.md) | rls (docs/rls.md)
     #allow: [10.0.0.0/8]        # client addresses and CIDR ranges; all others get 403 (docs/blocks.md)
     #deny: [10.9.0.0/16]        # these get 403, even if allow has them
     limits:                     # lower limits are safer; higher ones serve more clients behind one address
@@ -389,6 +390,23 @@ routes:                         # the first match wins; weir explain shows which
     #  expose_headers: []       # response header fields that scripts may read, besides Retry-After, RateLimit, RateLimit-Policy and Weir-Reason
     #  credentials: false       # true: cookies and client certificates may be sent; not with origin "*"
     #  max_age: 10m             # how long browsers remember a preflight, up to 24h
+
+#rls:                           # rules for Envoy's rate limit service, which listeners with decide: rls serve (docs/rls.md)
+#  - domain: shop               # as in Envoy's rate limit filter
+#    headers: true              # Envoy adds the RateLimit fields and Retry-After to its response
+#    request_limits: true       # a limit in a descriptor replaces the rule's, and needs no rule
+#    rules:
+#      - match:                 # all entries of a descriptor, in order
+#          - key: api_key       # without value: any value, each counted apart
+#          - key: path
+#            value: /export/*   # * stands for any text
+#            shared: true       # all values that match are counted together
+#        policy: per-api-key    # without one, the descriptor is not limited
+#        overdraw: false        # true: hits are charged even if the call is refused
+#        name: exports          # Envoy gets it as the limit's name
+#      - match: [staff]
+#        unlimited: true        # instead of policy
+#        replaces: [exports]    # rules that don't apply to a call that matches this one
 
 policies:                       # limits: every one that applies is charged, all or nothing
   - name: try-me                # small enough to see a 429: 5 at once, then one every 2 s

@@ -98,7 +98,7 @@ func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Optio
 		options.Fleet = cluster.Limits
 	}
 	gw := gateway.New(options)
-	requests := proxy.New(gw, cluster)
+	requests := proxy.New(gw, cluster, log)
 	a.requests = requests
 	quotas := quotadir.New(p, gw, cluster, identity)
 

@@ -73,6 +73,7 @@ func rootCommand(version string) *cobra.Command {
 	root.AddCommand(customersCommand(), apiKeysCommand())
 	root.AddCommand(simulateCommand(), suggestCommand())
 	root.AddCommand(blockCommand(), unblockCommand(), blocksCommand())
+	root.AddCommand(translateCommand())
 	root.AddCommand(demoCommand())
 	return root
 }

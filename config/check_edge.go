@@ -86,6 +86,7 @@ func (k *checker) checkListeners() {
 		}
 		if take(l.Address, path, path+".address") {
 			k.checkListener(l, path)
+			k.checkDecide(l, path)
 		}
 	}
 	for i, cidr := range c.TrustedProxies {

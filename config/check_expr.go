@@ -117,7 +117,8 @@ const fromForms = "client_ip, header:NAME, cookie:NAME, query:NAME, jwt:CLAIM, c
 
 // checkFrom checks the source of a dimension. Expressions may name the dimensions above them.
 func (k *checker) checkFrom(path string, d *Dimension) {
-	if d.From == "" || slices.Contains(sourcesAlone, d.From) {
+	isDescriptor := d.From == DescriptorDimension && d.Name == DescriptorDimension
+	if d.From == "" || isDescriptor || slices.Contains(sourcesAlone, d.From) {
 		return
 	}
 	kind, arg, hasArg := strings.Cut(d.From, ":")

@@ -326,7 +326,7 @@ type unconditional struct {
 }
 
 // always says whether a request on a policy's routes is always charged for it, if its dimensions have a value.
-func (p *Policy) always() bool { return p.Mode != "off" && p.When == "" }
+func (p *Policy) always() bool { return p.Mode != "off" && p.When == "" && !p.byDescriptor }
 
 // add adds policy i with its ancestors, but not those of besides.
 func (a *unconditional) add(b *policySet, i int, besides *unconditional) {

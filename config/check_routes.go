@@ -44,7 +44,9 @@ func (k *checker) checkTarget(r *Route, path string) {
 	}
 	switch len(ways) {
 	case 0:
-		k.fault(path, "the route goes nowhere: write one of pool, split, respond and redirect")
+		if !k.c.hasForwardAuth() && !k.c.decides(DecideCheck) {
+			k.fault(path, "the route goes nowhere: write one of pool, split, respond and redirect")
+		}
 	case 1:
 	default:
 		k.fault(path+"."+ways[1], "a route goes one way, and this one has %s: keep one", strings.Join(ways, " and "))

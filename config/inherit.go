@@ -173,6 +173,7 @@ func (b *policySet) take(i int) {
 			b.takeFrom(i, &b.policies[j])
 		}
 	}
+	p.byDescriptor = b.known.descriptor && slices.Contains(p.Dimensions, DescriptorDimension)
 	usual := policyDefaults()
 	unless := func(applies bool, key string, drop func()) {
 		if !applies && t.given&policyBit(key) == 0 {

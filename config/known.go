@@ -30,6 +30,7 @@ type known struct {
 	exprs      expressions
 	clustered  bool // there is a cluster
 	stored     bool // there is a store of strict policies
+	descriptor bool // the dimension descriptor is that of rls
 }
 
 // namesOf returns the names of a list that are not empty.

@@ -95,6 +95,7 @@ func check(c *Config, root *yaml.Node, faults *faultList) {
 	k.readOTelEnvironment()
 	k.findFiles()
 	k.defaultPayer()
+	k.implyDescriptor()
 	k.checkDimensions()
 	k.checkJWT()
 	k.checkAuth()
@@ -126,4 +127,6 @@ func check(c *Config, root *yaml.Node, faults *faultList) {
 	k.checkSwitches()
 	k.checkPolicies()
 	k.checkPlans()
+	k.checkRLS()
+	k.implyRequestLimits()
 }

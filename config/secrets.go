@@ -39,6 +39,7 @@ func (c *Config) Secrets() *Secrets {
 			s.public = append(s.public, d.fields()...)
 		}
 	}
+	s.addDescriptor(c)
 	for grown := true; grown; { // one dimension can make another secret
 		grown = false
 		for _, d := range c.Dimensions {
@@ -55,6 +56,28 @@ func (c *Config) Secrets() *Secrets {
 		}
 	}
 	return s
+}
+
+// addDescriptor makes the dimension descriptor secret if a rule counts by an entry that is.
+func (s *Secrets) addDescriptor(c *Config) {
+	declared := func(name string) (d Dimension) {
+		if i := slices.IndexFunc(c.Dimensions, func(d Dimension) bool { return d.Name == name }); i >= 0 {
+			d = c.Dimensions[i]
+		}
+		return d
+	}
+	isSecret := func(e RLSEntry) bool {
+		d := declared(RLSDimension(e.Key))
+		isConstant := e.Shared || e.Key == "generic_key" // Envoy's name for a value of its own configuration
+		return !isConstant && !d.Public && (d.Secret || credential.Named(e.Key) || s.Dimension(RLSDimension(e.Key)))
+	}
+	for i := range c.RLS {
+		hasSecret := slices.ContainsFunc(c.RLS[i].Rules, func(r RLSRule) bool { return slices.ContainsFunc(r.Match, isSecret) })
+		if hasSecret && !declared(DescriptorDimension).Public {
+			s.dimensions = append(s.dimensions, DescriptorDimension)
+			return
+		}
+	}
 }
 
 // addFields marks headers or query parameters as secret. It skips empty names.

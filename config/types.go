@@ -23,6 +23,7 @@ type Config struct {
 	Pools           []Pool        `yaml:"pools" doc:"sets of endpoints that answer requests"`
 	Routes          []Route       `yaml:"routes" doc:"which request goes where; the first match in file order wins"`
 	Policies        []Policy      `yaml:"policies" doc:"limits"`
+	RLS             []RLSDomain   `yaml:"rls" sparse:"view" doc:"rules for Envoy's rate limit service, which listeners with decide: rls serve"`
 	Plans           []Plan        `yaml:"plans" sparse:"view" doc:"what customers may use, and what that costs"`
 	Customers       []Customer    `yaml:"customers" sparse:"view" doc:"customers and their API keys, besides those made through the API"`
 	Backpressure    *Backpressure `yaml:"backpressure" doc:"queues, shedding and adaptive concurrency. Without it, connections.max limits concurrency, queues order by priority only, and nothing is shed"`
@@ -95,6 +96,8 @@ type Listener struct {
 	RedirectPort  int            `yaml:"redirect_port" default:"443" min:"1" max:"65535" doc:"port that redirect_https sends clients to"`
 	Limits        ListenerLimits `yaml:"limits" doc:"limits on connections and requests"`
 
+	Decide string `yaml:"decide" enum:"nginx,traefik,caddy,rls,check" sparse:"view" doc:"the listener decides for others instead of proxying. nginx, traefik, caddy: that proxy's forward auth. rls: Envoy's rate limit service. check: POST /api/v1/check"`
+
 	Allow *[]string `yaml:"allow" sparse:"view" doc:"client addresses and CIDR ranges; all others get 403"`
 	Deny  *[]string `yaml:"deny" sparse:"view" doc:"client addresses and CIDR ranges that get 403, even if allow has them"`
 }
@@ -155,7 +158,7 @@ type ClientAuth struct {
 // Dimension is a named property of a request.
 type Dimension struct {
 	Name    string `yaml:"name" required:"true" doc:"unique; small letters, digits, _"`
-	From    string `yaml:"from" required:"true" doc:"client_ip | client_ip:V4,V6 (prefix lengths) | header:N | cookie:N | query:N | jwt:CLAIM | cert:cn | host | path | method | route | expr: CEL"`
+	From    string `yaml:"from" required:"true" doc:"client_ip | client_ip:V4,V6 (prefix lengths) | header:N | cookie:N | query:N | jwt:CLAIM | cert:cn | host | path | method | route | descriptor | expr: CEL"`
 	Default string `yaml:"default" doc:"value when the request has none; without it the dimension is absent"`
 	Secret  bool   `yaml:"secret" doc:"true: every output shows a hash of the value, also the usage store. Outside the usage store, so it does for a dimension that looks like a credential"`
 	Public  bool   `yaml:"public" sparse:"view" doc:"true: the value is shown, although the dimension or its source looks like a credential"`

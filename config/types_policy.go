@@ -37,6 +37,8 @@ type Policy struct {
 	unshared bool   // it turns off its parent's shared_count
 	warning  string // about its scope
 	reading  *byte  // shared by copies; see Same
+
+	byDescriptor bool
 }
 
 // Override is a different limit for requests that meet When.

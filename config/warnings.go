@@ -40,6 +40,7 @@ func (c *Config) Warnings(now time.Time) Faults {
 	c.warnOfAuth(warn)
 	c.warnOfPlans(warn)
 	c.warnOfTimeouts(warn)
+	c.warnOfDeciding(warn)
 	if problems := c.source.otel.warnings; problems != nil {
 		warn("telemetry.tracing.environment", "%s", strings.Join(problems, "; "))
 	}
@@ -157,7 +158,7 @@ func (c *Config) warnOfBilling(warn func(path, format string, args ...any)) {
 
 // warnOfRoutes finds routes that never match, and what only they would use.
 func (c *Config) warnOfRoutes(warn func(path, format string, args ...any)) {
-	if len(c.Routes) == 0 {
+	if len(c.Routes) == 0 && c.needsRoutes() {
 		warn("routes", "there is no route, so every request is answered with 404: write routes: [{name: all, pool: …}]")
 		return
 	}

@@ -42,7 +42,7 @@ func (c *Config) unprovenWarning(p *Policy) string {
 	var open []string
 	for i := range c.Routes {
 		r := &c.Routes[i]
-		proxies := r.Pool != "" || len(r.Split) > 0
+		proxies := r.Pool != "" || len(r.Split) > 0 || r.OnlyDecides()
 		unproven := r.Auth == nil || needsToken && !r.Auth.Accepts("jwt")
 		if unproven && (slices.Contains(p.Routes, r.Name) || len(p.Routes) == 0 && proxies) {
 			open = append(open, r.Name)

@@ -14,6 +14,7 @@ import (
 var (
 	deniedAtListener = verdict.Verdict{Reason: verdict.Blocked, Detail: "this address may not use this listener", Close: true}
 	deniedAtRoute    = verdict.Verdict{Reason: verdict.Blocked, Detail: "this address may not use this route"}
+	notProxied       = verdict.Verdict{Reason: verdict.NoRoute, Detail: "the route has no pool, so only listeners that decide can use it"}
 	blocked          = verdict.Verdict{Reason: verdict.Blocked, Detail: "the operator has blocked this request"}
 )
 

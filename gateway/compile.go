@@ -54,6 +54,8 @@ func (g *Gateway) Compile(c *config.Config) (_ *Snapshot, err error) {
 	if s.cache, err = g.Cache.Compile(c); err != nil {
 		return nil, err
 	}
+	s.rls = g.compileRLS(c)
+	s.descriptor, _ = s.Rules.Lookup(config.DescriptorDimension)
 	var oldSwitches *switches.Set
 	if old := g.Snapshot(); old != nil {
 		oldSwitches = old.Switches
@@ -108,11 +110,13 @@ func (g *Gateway) compileRoute(s *Snapshot, c *config.Route, rule *route.Rule) (
 			pools, reads = append(pools, p), append(reads, p.HashOn)
 		}
 	}
+	r.onlyDecides = c.OnlyDecides()
+
+	// A switch's dimension is not added to reads: a new switch must not make a public route refuse bad tokens.
+	if (r.Targets != nil || r.onlyDecides) && !slices.Contains(r.Transform.Request.Drop, "weir-switches") {
+		r.Switches = s.Switches.ForRoute(c.Name)
+	}
 	if r.Targets != nil {
-		// A switch's dimension is not added to reads: a new switch must not make a public route refuse bad tokens.
-		if !slices.Contains(r.Transform.Request.Drop, "weir-switches") {
-			r.Switches = s.Switches.ForRoute(c.Name)
-		}
 		if r.Recode, err = recode.Compile(s.Conf, c, s.Rules, &g.recoding, g.hub); err != nil {
 			return nil, err
 		} else if r.Recode != nil {
@@ -168,6 +172,9 @@ func (g *Gateway) Install(s *Snapshot) {
 	routes := map[string]bool{"": true}
 	for _, r := range s.Routes {
 		routes[r.Conf.Name] = true
+	}
+	for _, d := range s.rls {
+		routes[d.route] = true
 	}
 	g.tunnels.Farewell(func(p tunnel.Place) bool { return !routes[p.Route] }, s.Conf.ShutdownTimeout, tunnel.Reload)
 	g.hub.RetainRoutes(slices.Collect(maps.Keys(routes)))

@@ -32,6 +32,10 @@ type exchange struct {
 
 	head http1.Head // of a response of the gateway's own
 	body []byte
+
+	// Of listeners that decide; nil until they are needed.
+	described *described
+	call      *rlsCall
 }
 
 // progress is what the pipeline itself remembers of a request.
@@ -42,6 +46,11 @@ type progress struct {
 	fellBack    bool           // to another pool
 	substituted bool           // a stale or fixed response stood in for the pool's
 	fromCache   bool           // a stored response was sent, or part of it
+
+	forwardAuth bool             // the request is one that another proxy describes
+	usesCall    bool             // it is a gRPC call on a listener with decide: rls
+	metrics     *telemetry.Route // of that call's domain, or nil
+	status      int              // of a response of the gateway's own, as the client is to get it
 }
 
 // open returns the exchange for a client's request, under the configuration in force.

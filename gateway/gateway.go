@@ -12,6 +12,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"net/http"
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
@@ -77,6 +78,7 @@ type Gateway struct {
 	refusals [verdict.AllReasons]*telemetry.Counter
 	http01   func(path, host string) ([]byte, bool)
 	ownUsage OwnUsage
+	deciding Deciding
 	hasher   limiter.Hasher
 
 	installing sync.Mutex
@@ -87,6 +89,7 @@ func New(o Options) *Gateway {
 	g := &Gateway{hub: o.Hub, log: o.Log, http01: o.HTTP01, ownUsage: o.OwnUsage, hasher: limiter.NewHasher(o.Secret),
 		Policies: policy.NewRegistry(o.Hub, o.Log, o.Fleet), Pools: pool.NewRegistry(o.Hub, o.Log, new(conn.FloodLog), o.Resolve), Cache: caching.NewRegistry()}
 	g.Customers = g.Policies.Customers
+	g.deciding = Deciding{Check: http.NotFoundHandler(), Unready: g.Unready}
 	g.auth = auth.NewRegistry(g.Customers, o.Log)
 	g.clients = client.New(client.Options{Serve: g.handle, Hub: o.Hub, Log: o.Log})
 	g.Policies.HashKey = string(o.Secret[:])

@@ -2,11 +2,13 @@ package gateway
 
 import (
 	"bytes"
+	"cmp"
 	"math/rand/v2"
 	"net/http"
 	"slices"
 	"strings"
 
+	"weir/config"
 	"weir/gateway/caching"
 	"weir/gateway/client"
 	"weir/gateway/grpc"
@@ -44,7 +46,15 @@ func (g *Gateway) serve(x *exchange) (v verdict.Verdict) {
 	// Who is asking, and for what? (package request)
 	visit.Degraded = g.Pools.Load.Degraded()
 	req.Identify()
-	if !x.client.Malformed {
+	listener := x.client.Listener
+	x.forwardAuth = listener.ForwardAuth()
+	switch {
+	case x.client.Malformed:
+	case x.forwardAuth: // another proxy asks about its client's request
+		if v = x.rebuildRequest(); v.Refuses() {
+			return v
+		}
+	default:
 		v = req.ReadTarget()
 	}
 	if !v.Refuses() {
@@ -55,21 +65,33 @@ func (g *Gateway) serve(x *exchange) (v verdict.Verdict) {
 		return v
 	}
 
+	// Envoy's rate limit service and checks describe their requests in a body.
+	switch listener.Decide {
+	case config.DecideRLS:
+		return g.serveRLS(x)
+	case config.DecideCheck:
+		return g.serveCheck(x)
+	}
+
 	// A cleartext listener answers ACME challenges and redirects to HTTPS before any route is asked.
-	if g.http01 != nil && !req.Conn.Secure && strings.HasPrefix(req.NormalPath, "/.well-known/acme-challenge/") {
+	cleartext := !req.Conn.Secure && !x.forwardAuth
+	if g.http01 != nil && cleartext && strings.HasPrefix(req.NormalPath, "/.well-known/acme-challenge/") {
 		if proof, ok := g.http01(req.NormalPath, req.Host()); ok {
 			return x.reply(x.begin(http.StatusOK), proof)
 		}
 	}
-	if v = x.snapshot.AdmitAtListener(req, x.client.Listener.Name); v.Refuses() {
+	if v = x.snapshot.AdmitAtListener(req, listener.Name); v.Refuses() {
 		return v
 	}
-	if x.client.Listener.RedirectHTTPS && !req.Conn.Secure && !req.HTTPS {
+	if listener.RedirectHTTPS && cleartext && !req.HTTPS {
 		return x.redirectToHTTPS()
 	}
 
 	// Which route? A CORS preflight ends here, before it needs a token or costs anything. (package route)
 	x.Match, v = x.snapshot.Match(req)
+	if !v.Refuses() && x.Route.onlyDecides && !x.forwardAuth {
+		v = notProxied
+	}
 
 	// Who calls? An address is refused before its proof costs anything, and other blocks follow the proof. (packages blocklist and auth)
 	if denied, _ := x.snapshot.AdmitAddress(req, x.Route); denied.Refuses() && !v.Close {
@@ -89,6 +111,9 @@ func (g *Gateway) serve(x *exchange) (v verdict.Verdict) {
 	}
 	route := x.Route
 	relay.Use(&route.Route)
+	if x.Preflight && x.forwardAuth {
+		return x.letPass()
+	}
 	if x.Preflight {
 		return x.answerItself()
 	}
@@ -104,13 +129,16 @@ func (g *Gateway) serve(x *exchange) (v verdict.Verdict) {
 		return v
 	}
 	if v = x.bill.Charge(route.policies, req, x.client); v.Refuses() {
-		if v.Reason == verdict.Limited && route.FallsBack[v.Reason] && route.fallback == nil {
+		if v.Reason == verdict.Limited && route.FallsBack[v.Reason] && route.fallback == nil && !x.forwardAuth {
 			return x.answerByFallback(v)
 		}
 		return v
 	}
 
-	// A question about the caller's usage, a fixed response or a redirect ends here.
+	// Another proxy's call, a question about the caller's usage, a fixed response or a redirect ends here.
+	if x.forwardAuth {
+		return x.answerProxy()
+	}
 	if route.Conf.Usage {
 		return g.showUsage(x)
 	}
@@ -303,7 +331,7 @@ func (g *Gateway) settle(x *exchange) {
 	}
 
 	// Metrics.
-	metrics, failed := x.snapshot.noRoute, out.Reason != verdict.Pass
+	metrics, failed := cmp.Or(x.metrics, x.snapshot.noRoute), out.Reason != verdict.Pass
 	if x.Route != nil {
 		metrics = x.Route.Metrics
 	}
@@ -333,6 +361,9 @@ func (g *Gateway) settle(x *exchange) {
 	x.bill.Reset()
 	visit.Reset()
 	req.Reset()
+	if x.usesCall {
+		x.call.reset()
+	}
 	x.progress = progress{}
 }
 
@@ -344,6 +375,9 @@ func (x *exchange) record(end mono.Time) {
 		return
 	}
 	used := usage.Counts{Requests: 1, BytesIn: out.BytesIn, BytesOut: out.BytesOut, Time: end.Sub(x.request.Start)}
+	if x.client.Listener.Decide != "" { // the request itself went elsewhere
+		used = usage.Counts{Requests: 1}
+	}
 	if cutOff := broke && out.Failure != "" && !x.substituted && !x.fellBack; cutOff || out.Status >= 500 || out.Code.Known() && out.Code.ServerError() {
 		used.Errors = 1
 	}

@@ -22,7 +22,12 @@ import (
 // begin starts the head of a response that the gateway makes itself.
 func (x *exchange) begin(status int) *http1.Head {
 	x.request.EnterNow(request.StageResponse)
-	x.head.BeginResponse(status, http.StatusText(status))
+	x.status = status
+	sent := x.statusForProxy(status)
+	x.head.BeginResponse(sent, http.StatusText(sent))
+	if sent != status {
+		x.head.AddInt("Weir-Status", int64(status))
+	}
 	relay.AddDate(&x.head)
 	return &x.head
 }
@@ -30,7 +35,7 @@ func (x *exchange) begin(status int) *http1.Head {
 // reply sends such a response, and returns Pass: the request is answered.
 func (x *exchange) reply(h *http1.Head, body []byte) verdict.Verdict {
 	out := &x.relay.Outcome
-	out.Status = h.Status
+	out.Status = x.status
 	if out.Reason == verdict.UpstreamError || out.Reason == verdict.UpstreamTimeout {
 		// 502 or 504, also if gRPC or a fallback sends another status.
 		x.bill.Failed(verdict.Verdict{Reason: out.Reason}.HTTPStatus(), h, int64(len(body)))
@@ -61,8 +66,10 @@ func (x *exchange) refuse(v verdict.Verdict) {
 	var h *http1.Head
 	b := x.body[:0]
 	accept, _ := r.Known(http1.Accept)
-	switch asked, _ := r.Header("content-type"); {
-	case r.HTTP2 && grpc.IsType(asked), strings.HasPrefix(asked, "application/grpc-web"):
+	asked, _ := r.Header("content-type")
+	isCall := r.HTTP2 && grpc.IsType(asked) || strings.HasPrefix(asked, "application/grpc-web")
+	switch {
+	case isCall && !x.forwardAuth: // another proxy would take this 200 for consent
 		h, out.Code = x.begin(http.StatusOK), v.GRPCStatus()
 		asked, _, _ = strings.Cut(asked, ";")
 		h.Add("Content-Type", asked)
@@ -81,7 +88,7 @@ func (x *exchange) refuse(v verdict.Verdict) {
 	case r.Credentials.Service.Refuses():
 		h = x.begin(r.Credentials.Service.Status)
 		b = append(b, r.Credentials.Service.Body...)
-	case strings.HasPrefix(accept, "text/plain"):
+	case strings.HasPrefix(accept, "text/plain") && !x.forNginx():
 		h = x.begin(v.HTTPStatus())
 		h.Add("Content-Type", "text/plain; charset=utf-8")
 		b = append(b, x.title(v)...)
@@ -98,7 +105,7 @@ func (x *exchange) refuse(v verdict.Verdict) {
 		if v.Reason == verdict.Limited {
 			kind = "https://iana.org/assignments/http-problem-types#quota-exceeded"
 		}
-		b = strconv.AppendInt(appendAll(b, `{"type":"`, kind, `","title":"`, x.title(v), `","status":`), int64(h.Status), 10)
+		b = strconv.AppendInt(appendAll(b, `{"type":"`, kind, `","title":"`, x.title(v), `","status":`), int64(x.status), 10)
 		b = appendAll(b, `,"reason":"`, v.Reason.String(), `"`)
 		if v.Limit != nil {
 			b = appendAll(b, `,"detail":"policy `, v.Limit.Policy, " allows ", v.Limit.Allows, `","violated-policies":[`)
@@ -110,6 +117,7 @@ func (x *exchange) refuse(v verdict.Verdict) {
 			b = strconv.AppendQuote(append(b, `,"detail":`...), v.Detail)
 		}
 		b = appendAll(b, `,"request_id":"`, r.ID(), "\"}\n")
+		x.addBodyField(h, b)
 	}
 
 	h.Add("Cache-Control", "no-store")

@@ -38,6 +38,9 @@ type Snapshot struct {
 
 	listenerRanges map[string]*iprange.Filter // by name; nil if no listener has any
 
+	rls        map[string]*rlsDomain // by name
+	descriptor int                   // the index of that dimension, if there are domains
+
 	listeners client.Listeners
 	cache     *cache.Cache // nil: no route has one
 	noRoute   *telemetry.Route
@@ -58,6 +61,7 @@ type Route struct {
 	WantsToken bool           // something depends on a token, so a bad one is refused
 	FallsBack  [verdict.Reasons]bool
 
+	onlyDecides      bool            // it has no target
 	ranges           *iprange.Filter // nil: every address
 	policies         *policy.Route
 	shaping          *pace.Rule // nil: none
@@ -162,6 +166,9 @@ func (s *Snapshot) Check(q policy.CheckQuestion) policy.CheckAnswer {
 			return s.Policies.ApplyPlan(r, m.Route.Conf)
 		}
 	}
+	if q.Admit == nil && len(q.Headers) > 0 {
+		q.Admit = func(r *request.Request) verdict.Verdict { return s.proveByHeaders(r, m.Route) }
+	}
 	var block *blocklist.Block
 	q.Screen = func(r *request.Request) (v verdict.Verdict) {
 		if r.Client.IsValid() { // the check names an address
@@ -175,4 +182,24 @@ func (s *Snapshot) Check(q policy.CheckQuestion) policy.CheckAnswer {
 	answer := s.Policies.Check(q, func(r *request.Request) { m, _ = s.Match(r) })
 	answer.Block = block.View(s.Rules)
 	return answer
+}
+
+// proveByHeaders finds the caller of a check in its header fields, as a listener would. route may be nil.
+func (s *Snapshot) proveByHeaders(r *request.Request, route *Route) (v verdict.Verdict) {
+	if route == nil {
+		if s.Policies.ForRoute("").WantsToken {
+			v = r.Authenticate()
+		}
+		return v
+	}
+	if route.Auth != nil {
+		v = route.Auth.Prove(r)
+	}
+	if !v.Refuses() && route.WantsToken {
+		v = r.Authenticate()
+	}
+	if v.Refuses() {
+		return v
+	}
+	return s.Policies.ApplyPlan(r, route.Conf)
 }

@@ -36,6 +36,13 @@ type Mark struct {
 	seat  uint64
 }
 
+// Covering turns the mark of a step of 0 units into one under which the key's last n units can be given back. Of a sliding window,
+// that covers only the current sub-window.
+func (m Mark) Covering(n int64) Mark {
+	m.n = n
+	return m
+}
+
 // seatID is unique among what this process holds; the store's own part is in front.
 func seatID(n uint64) string { return processID + strconv.FormatUint(n, 36) }
 

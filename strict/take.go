@@ -181,7 +181,7 @@ func (t *chainCall) fill(c *call, refused int) {
 			continue
 		}
 		a.Decision = st.Policy.decide(raw, st.N, c.reply.now)
-		if a.OK && st.N > 0 && c.mode == modeTake && refused < 0 {
+		if a.OK && (st.N > 0 || st.Policy.kind != 'c') && c.mode == modeTake && refused < 0 {
 			a.Mark = st.Policy.mark(raw, st.N, c.reply.now, st.mark.seat)
 			if st.Policy.kind == 'c' {
 				t.s.held.add(st.mark.seat, st.key, st.N)

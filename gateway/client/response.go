@@ -64,6 +64,13 @@ func (x *Exchange) Respond(head *http1.Head, body []byte, now mono.Time) error {
 	return timeoutAs(why, x.send(nil))
 }
 
+// RespondWithTrailers sends a whole HTTP/2 or HTTP/3 response with trailers in one write.
+func (x *Exchange) RespondWithTrailers(head *http1.Head, body []byte, trailers *http1.Head) error {
+	why := x.limitWrite(mono.Now())
+	head.Length = -1
+	return timeoutAs(why, x.ch.stream.send(head, body, trailers, true))
+}
+
 // sendNow sends what the socket takes of x.out and body, and returns the rest of body. It needs no lock and no deadline, because
 // Poll holds the socket open. The next write repeats an error.
 func (x *Exchange) sendNow(body []byte) []byte {

@@ -225,6 +225,8 @@ func (e *Explanation) follow(s *gateway.Snapshot, q *Question, visit *pool.Visit
 	switch {
 	case m.LastHop:
 		e.Answer = "204, as Max-Forwards is 0"
+	case c.OnlyDecides():
+		e.Answer = "the proxy that asks may send it on"
 	case c.Usage:
 		e.Answer = "the caller's usage"
 	case c.Respond != nil:
@@ -377,6 +379,8 @@ func Routes(s *gateway.Snapshot) []RouteView {
 		}
 		if c.Respond != nil {
 			v.Answers = fmt.Sprintf("respond %d", c.Respond.Status)
+		} else if c.OnlyDecides() {
+			v.Answers = "decision"
 		} else if c.Usage {
 			v.Answers = "usage"
 		} else if c.Redirect != nil {

@@ -46,6 +46,8 @@ type Bill struct {
 	local  limiter.Charge // a step for each use
 	remote *remote        // allocated on first use
 	resp   response       // used only if correctable
+
+	summary []limiter.Decision // of the uses, after ChargeHits
 }
 
 // charged is the part of a Bill that Reset zeroes.
@@ -53,6 +55,7 @@ type charged struct {
 	set           *Set
 	req           *request.Request
 	arrived       mono.Time // if some use is taped
+	deadline      mono.Time // of a wait for the other gateways; 0: cluster.max_wait
 	waited        time.Duration
 	delayedBy     string
 	gone          bool // the client left while it waited
@@ -109,11 +112,7 @@ func (b *Bill) Charge(route *Route, r *request.Request, c Client) verdict.Verdic
 	b.count(r, ds, refused)
 	b.set.registry.callers.sample(r, b.uses)
 	if refused >= 0 {
-		u := &b.uses[refused]
-		if b.strict && b.remote.closed {
-			return verdict.Verdict{Reason: verdict.NoStore, Detail: "policy " + u.p.Name + " is decided in a store that does not answer"}
-		}
-		return verdict.Verdict{Reason: verdict.Limited, Limit: &u.v.text, Retry: ds[refused].Retry}
+		return b.refusal(refused, ds[refused].Retry)
 	}
 
 	// Buckets admit ahead of time: wait for the turn they gave.
@@ -126,6 +125,15 @@ func (b *Bill) Charge(route *Route, r *request.Request, c Client) verdict.Verdic
 		}
 	}
 	return verdict.Verdict{}
+}
+
+// refusal returns the verdict of use i, which has refused.
+func (b *Bill) refusal(i int, retry time.Duration) verdict.Verdict {
+	u := &b.uses[i]
+	if b.strict && b.remote.closed {
+		return verdict.Verdict{Reason: verdict.NoStore, Detail: "policy " + u.p.Name + " is decided in a store that does not answer"}
+	}
+	return verdict.Verdict{Reason: verdict.Limited, Limit: &u.v.text, Retry: retry}
 }
 
 // add plans the next step. If the store decides it, an empty local step keeps its place.
@@ -168,6 +176,9 @@ func (b *Bill) take(now mono.Time) int {
 func (b *Bill) decisions() []limiter.Decision {
 	if b.strict {
 		return b.remote.decisions
+	}
+	if len(b.summary) > 0 {
+		return b.summary
 	}
 	return b.local.Decisions()
 }
@@ -312,6 +323,7 @@ func (b *Bill) Reset() {
 		b.resp = response{}
 	}
 	b.local.Reset()
+	b.summary = b.summary[:0]
 	clear(b.uses)
 	b.uses, b.charged = b.uses[:0], charged{}
 }

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/net/http/httpguts"
+
 	"weir/gateway/request"
 	"weir/gateway/route"
 	"weir/gateway/verdict"
@@ -25,6 +27,7 @@ type CheckQuestion struct {
 	Key      string            // the caller's name: the dimension `key`, unless Metadata sets it
 	Tokens   int64             // units; 0 peeks
 	Metadata map[string]string // values of dimensions by name; endpoint: the path; method, host
+	Headers  map[string]string // the request's header fields, which CheckHeaders has accepted
 	ByCost   bool              // pay each policy's cost, and ignore Tokens
 	Policies []string          // charge only these and their ancestors; empty: all that apply
 
@@ -71,6 +74,7 @@ type CheckDecision struct {
 func (s *Set) Check(q CheckQuestion, findRoute func(*request.Request)) CheckAnswer {
 	a, now := CheckAnswer{Decisions: []CheckDecision{}}, mono.Now()
 	r := request.Blank(s.rules, cmp.Or(q.Metadata["method"], "GET"), now)
+	r.AssumeHeaders(q.Headers)
 	a.Unknown = q.describe(r)
 	if e := q.Metadata["endpoint"]; e != "" && CheckEndpoint(e) == nil && r.SetTarget([]byte(e)) == nil {
 		findRoute(r)
@@ -138,8 +142,8 @@ func (s *Set) Check(q CheckQuestion, findRoute func(*request.Request)) CheckAnsw
 	return a
 }
 
-// describe gives r the key and the metadata, and returns the names that mean nothing. r has no header fields, so claims too come
-// from the metadata.
+// describe gives r the key and the metadata, and returns the names that mean nothing. The metadata wins over header fields and
+// claims.
 func (q *CheckQuestion) describe(r *request.Request) (unknown []string) {
 	if q.Key != "" {
 		r.SetDimension(r.Rules.Key, q.Key)
@@ -259,6 +263,30 @@ func CheckEndpoint(endpoint string) error {
 	path, _, _ := strings.Cut(endpoint, "?")
 	_, err := route.Normalize(nil, []byte(path))
 	return err
+}
+
+// maxCheckHeaders is how many header fields a check may have.
+const maxCheckHeaders = 100
+
+// CheckHeaders returns an error unless a request could have the header fields of a check.
+func CheckHeaders(headers map[string]string) error {
+	if len(headers) > maxCheckHeaders {
+		return fmt.Errorf("has %d fields, but at most %d are allowed", len(headers), maxCheckHeaders)
+	}
+	seen := map[string]bool{}
+	for name, value := range headers {
+		lower := strings.ToLower(name)
+		switch {
+		case len(name) > 256 || !httpguts.ValidHeaderFieldName(name):
+			return fmt.Errorf("%.130q is no name of a header field", name)
+		case !httpguts.ValidHeaderFieldValue(value):
+			return fmt.Errorf("the value of %s has a control character", name)
+		case seen[lower]:
+			return fmt.Errorf("%s is given twice: join its values", lower)
+		}
+		seen[lower] = true
+	}
+	return nil
 }
 
 // peek returns the decision that n units would get, without spending them.

@@ -24,6 +24,7 @@ func (g *Registry) Compile(c *config.Config, rules *request.Rules) (s *Set, err 
 	s = &Set{registry: g, conf: c, rules: rules, routes: map[string]*Route{}, keyGroups: map[string]int{},
 		variants: make(map[string]*variant, len(old.variants)), byName: make(map[string]*policy, len(c.Policies))}
 	s.counters, s.byFormerShare = map[uint64]*counter{}, map[uint64]*variant{}
+	s.forLimits = map[time.Duration]string{}
 	maps.Copy(s.keyGroups, old.keyGroups)
 	s.compilePayers()
 	s.compilePlans()
@@ -72,7 +73,10 @@ func (g *Registry) Compile(c *config.Config, rules *request.Rules) (s *Set, err 
 	// Index the policies for all routes. A route that has its own starts from those.
 	s.anyRoute = &Route{selection: selection{set: s, policies: s.policies}}
 	for i, p := range s.policies {
-		if len(p.Routes) == 0 {
+		if p.CountsRequestLimits() {
+			s.forLimits[p.length()] = p.Name
+		}
+		if len(p.Routes) == 0 && !p.ByDescriptor() {
 			s.anyRoute.everywhere.add(i, p.when, rules)
 			s.anyRoute.WantsToken = s.anyRoute.WantsToken || p.wantsToken
 		}

@@ -158,7 +158,11 @@ func (b *Bill) takeFrom(c *limiter.Charge, now mono.Time) (refused int) {
 		return refused
 	}
 	began := mono.Now()
-	timeout := time.NewTimer(b.set.conf.Cluster.MaxWait)
+	longest := b.set.conf.Cluster.MaxWait
+	if b.deadline != 0 {
+		longest = b.deadline.Sub(began)
+	}
+	timeout := time.NewTimer(longest)
 	defer timeout.Stop()
 	for late := false; c.Waiting() != nil; refused = c.Resume(mono.Now()) {
 		l, _, _ := c.Step(refused)

@@ -183,6 +183,11 @@ func (s *selection) plan(uses []use, r *request.Request) []use {
 	add := func(c candidate) { uses = s.policies[c.item].apply(uses, r, c.when) }
 	s.everywhere.each(r, add)
 	s.own.each(r, add)
+	return s.set.complete(uses, r)
+}
+
+// complete adds the ancestors of the uses, sorts all of them, and gives them the caller's numbers.
+func (s *Set) complete(uses []use, r *request.Request) []use {
 	for _, found := range uses {
 		for p := found.p.parent; p != nil && p.indexIn(uses) < 0; p = p.parent {
 			if !p.off {
@@ -196,7 +201,7 @@ func (s *selection) plan(uses []use, r *request.Request) []use {
 			break
 		}
 	}
-	s.set.entitle(uses, r)
+	s.entitle(uses, r)
 	return uses
 }
 
@@ -273,7 +278,7 @@ func (p *policy) units(r *request.Request) int64 {
 
 // covers reports whether p is configured for a route.
 func (p *policy) covers(route string) bool {
-	return len(p.Routes) == 0 || slices.Contains(p.Routes, route)
+	return !p.ByDescriptor() && (len(p.Routes) == 0 || slices.Contains(p.Routes, route))
 }
 
 // addTo plans the use as the next step of c.

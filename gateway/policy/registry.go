@@ -85,6 +85,8 @@ type Set struct {
 	redis     storeConfig
 	store     strictStore // nil: strict policies follow on_outage
 
+	forLimits map[time.Duration]string // the policies that count the limits in descriptors, by window
+
 	plans       map[string]*plan
 	customerDim int // the built-in dimension, or -1
 	copies      copies

@@ -162,6 +162,15 @@ func (r *remote) correct(at int, n int64, now mono.Time) {
 	}
 }
 
+// credit gives the bill's policy at n units back that earlier requests spent. The store must have been asked for 0 units.
+func (r *remote) credit(at int, n int64) {
+	for i := range r.steps {
+		if r.steps[i].at == at {
+			r.store.Correct(&r.asks[i], new(r.answers[i].Mark.Covering(n)), -n)
+		}
+	}
+}
+
 // end gives back the seats, and with refund the units too. Only the first call does anything.
 func (r *remote) end(refund bool, now mono.Time) {
 	switch {

@@ -16,6 +16,24 @@ func Blank(rules *Rules, method string, now mono.Time) *Request {
 	return r
 }
 
+// AssumeHeaders gives a blank request valid header fields. It comes before Assume.
+func (r *Request) AssumeHeaders(headers map[string]string) {
+	for name, value := range headers {
+		value = strings.Trim(value, " \t")
+		r.Head.Add(name, value)
+		if strings.EqualFold(name, "host") {
+			r.SetHost([]byte(value))
+		}
+	}
+}
+
+// Offer gives dimension i a value, unless it has one.
+func (r *Request) Offer(i int, value string) {
+	if r.has&(1<<i) == 0 {
+		r.SetDimension(i, value)
+	}
+}
+
 // Assume gives dimension i of a blank request a value, unless that is empty. Hosts and addresses are read as at a listener: an
 // address counts by the dimension's prefix, and the other dimensions of the client's address follow it. The value of ip wins there.
 func (r *Request) Assume(i int, value string) {

@@ -59,7 +59,7 @@ const (
 	fromMethod
 	fromRoute
 	fromExpr
-	fromKey // the caller's name in a check
+	fromKey // no request has it: the caller's name in a check, or a descriptor
 	fromJWT
 	fromCustomer
 	fromPlan
@@ -67,7 +67,8 @@ const (
 )
 
 var sources = map[string]source{"client_ip": fromClientIP, "header": fromHeader, "cookie": fromCookie, "query": fromQuery, "cert": fromCertCN,
-	"host": fromHost, "path": fromPath, "method": fromMethod, "route": fromRoute, "expr": fromExpr, "jwt": fromJWT}
+	"host": fromHost, "path": fromPath, "method": fromMethod, "route": fromRoute, "expr": fromExpr, "jwt": fromJWT,
+	config.DescriptorDimension: fromKey}
 
 var callerSources = map[string]source{"customer": fromCustomer, "plan": fromPlan, "key_id": fromKeyID}
 

@@ -258,16 +258,7 @@ func (o *Outgoing) Build(h *http1.Head, without Fields) {
 	} else {
 		t.AddVia(h, r.HTTP2, in.Minor)
 	}
-	if r.Caller.Proof != request.NotAsked {
-		o.addCaller(h)
-	}
-	o.Bill.AddTags(h)
-	if off := o.Visit.Degraded; off != 0 {
-		h.Add("Weir-Degraded", off.String())
-	}
-	if len(r.Switches) > 0 {
-		h.Add("Weir-Switches", http1.View(r.Switches))
-	}
+	o.AddDecision(h)
 	if o.WantsJSON && t.conf.Response.JSON.Empty() {
 		h.Add("Accept-Encoding", "identity")
 	}
@@ -282,6 +273,21 @@ func (o *Outgoing) Build(h *http1.Head, without Fields) {
 		protocol, _ := in.Get(http1.Upgrade)
 		h.Add("Connection", "Upgrade")
 		h.Add("Upgrade", http1.View(protocol))
+	}
+}
+
+// AddDecision adds the fields that tell an endpoint what the gateway has found: the caller, tags, degradation and switches.
+func (o *Outgoing) AddDecision(h *http1.Head) {
+	r := o.Request
+	if r.Caller.Proof != request.NotAsked {
+		o.addCaller(h)
+	}
+	o.Bill.AddTags(h)
+	if off := o.Visit.Degraded; off != 0 {
+		h.Add("Weir-Degraded", off.String())
+	}
+	if len(r.Switches) > 0 {
+		h.Add("Weir-Switches", http1.View(r.Switches))
 	}
 }
 

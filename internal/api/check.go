@@ -40,9 +40,10 @@ type CheckResponse struct {
 
 // CheckRequest asks whether a key may spend. Metadata holds dimension values, and the path as endpoint.
 type CheckRequest struct {
-	Key      string            `json:"key,omitempty"`    // who: 1 to 1,024 bytes; not needed with Customer or APIKey
+	Key      string            `json:"key,omitempty"`    // who: 1 to 1,024 bytes; not needed with Customer, APIKey or Headers
 	Tokens   *int64            `json:"tokens,omitempty"` // 0 to 1,000,000,000; nil: each policy's cost; 0 spends nothing and tells what is left
 	Metadata map[string]string `json:"metadata,omitempty"`
+	Headers  map[string]string `json:"headers,omitempty"`  // up to 100 header fields of the request, read as at a listener
 	Policies []string          `json:"policies,omitempty"` // up to 64; only these and their ancestors are charged
 
 	// One of these names a customer, whose plan then applies.

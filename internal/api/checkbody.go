@@ -37,6 +37,7 @@ type sentCheck struct {
 	Key      *string            `json:"key"`
 	Tokens   *int64             `json:"tokens"`
 	Metadata map[string]*scalar `json:"metadata"`
+	Headers  map[string]string  `json:"headers"`
 	Policies []string           `json:"policies"`
 	Customer string             `json:"customer"`
 	APIKey   string             `json:"api_key"`
@@ -48,6 +49,7 @@ func parseChecks(body []byte) (checks []CheckRequest, many bool, err error) {
 		Key      *string            `json:"key"`
 		Tokens   *int64             `json:"tokens"`
 		Metadata map[string]*scalar `json:"metadata"`
+		Headers  map[string]string  `json:"headers"`
 		Policies []string           `json:"policies"`
 		Customer string             `json:"customer"`
 		APIKey   string             `json:"api_key"`
@@ -57,9 +59,10 @@ func parseChecks(body []byte) (checks []CheckRequest, many bool, err error) {
 		return nil, false, BadRequest(malformed, place(body, err))
 	}
 	sent := []sentCheck{{Key: form.Key, Tokens: form.Tokens, Metadata: form.Metadata, Policies: form.Policies, Customer: form.Customer, APIKey: form.APIKey}}
+	sent[0].Headers = form.Headers
 	many = form.Checks != nil
 	if many {
-		if form.Key != nil || form.Tokens != nil || form.Metadata != nil || form.Policies != nil || form.Customer+form.APIKey != "" {
+		if form.Key != nil || form.Tokens != nil || form.Metadata != nil || form.Headers != nil || form.Policies != nil || form.Customer+form.APIKey != "" {
 			return nil, true, BadRequest("Send one check, with key, or a list of them in checks, not both.")
 		}
 		if sent, err = listOf(*form.Checks); err != nil {
@@ -120,7 +123,7 @@ func (b *sentCheck) request(path string) (c CheckRequest, faults []config.Fault)
 		faults = append(faults, config.Fault{Path: path + "customer", Message: "api_key names the customer already: send one of them"})
 	}
 	switch {
-	case (b.Key == nil || *b.Key == "") && b.Customer+b.APIKey != "":
+	case (b.Key == nil || *b.Key == "") && (b.Customer+b.APIKey != "" || len(b.Headers) > 0):
 	case b.Key == nil || *b.Key == "":
 		faults = append(faults, config.Fault{Path: path + "key", Message: `is missing: name the client, for example "user:12345"`})
 	case len(*b.Key) > maxKey:
@@ -136,6 +139,7 @@ func (b *sentCheck) request(path string) (c CheckRequest, faults []config.Fault)
 		faults = append(faults, config.Fault{Path: path + "policies", Message: message})
 	}
 	c.Tokens = b.Tokens
+	c.Headers = b.Headers
 	c.Policies = b.Policies
 	c.Metadata = make(map[string]string, len(b.Metadata))
 	for name, value := range b.Metadata {

@@ -133,6 +133,8 @@ var floors = map[string][]string{
 	"internal/usagearchive": {"internal/filelock"},
 	"internal/proof":        {"internal/filelock", "internal/system", "internal/backoff", "internal/rpc", "internal/statefile", "cluster", "usage", "usage/...", "golang.org/x/sys"},
 
+	"internal/rls": {"config", "internal/http1", "google.golang.org/protobuf"},
+
 	"internal/secretwatch": {"config", "internal/backoff", "internal/filewatch", "internal/pemfile"},
 
 	"console": {},

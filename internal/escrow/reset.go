@@ -39,3 +39,35 @@ func (t *Table) Reset(r *Request) (forgave bool) {
 	}
 	return true
 }
+
+// Credit gives back up to r.Units of what a key has spent at any node, the newest first. If two nodes return units of the same line
+// at the same moment, only the larger return counts.
+func (t *Table) Credit(r *Request) {
+	s := t.shard(r.Key)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	tm := t.terms.Load()
+	e := s.entries[r.Key]
+	if e == nil || tm.Kind == Concurrent {
+		return
+	}
+	left, own := r.Units, t.node.author(tm)
+	lines := e.counting(tm.Kind, r)
+	for _, ownLines := range [...]bool{true, false} { // no other node is likely to change those
+		for i := len(lines) - 1; i >= 0 && left > 0; i-- {
+			l := &lines[i]
+			units := min(left, l.net(), maxReturned-l.returned)
+			if units <= 0 || (l.origin == own) != ownLines {
+				continue
+			}
+			left -= units
+			l.returned += units
+			l.version = unpublished
+			s.changedLocked(e, l.until)
+		}
+	}
+	if tm.Shared && left < r.Units {
+		s.shareLocked(e, tm)
+		s.hurryLocked(e)
+	}
+}

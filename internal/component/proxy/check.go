@@ -20,6 +20,9 @@ func (l limits) CheckFault(r api.CheckRequest) error {
 	if err := policy.CheckEndpoint(r.Metadata["endpoint"]); err != nil {
 		return fmt.Errorf("endpoint: %w", err)
 	}
+	if err := policy.CheckHeaders(r.Headers); err != nil {
+		return config.Fault{Path: "headers", Message: err.Error()}
+	}
 	if err := l.gateway.Snapshot().Policies.CheckNames(r.Policies); err != nil {
 		return config.Fault{Path: "policies", Message: err.Error()}
 	}
@@ -28,6 +31,7 @@ func (l limits) CheckFault(r api.CheckRequest) error {
 
 func (l limits) Check(r api.CheckRequest) api.CheckResult {
 	q := policy.CheckQuestion{Key: r.Key, Metadata: r.Metadata, Policies: r.Policies, ByCost: r.Tokens == nil}
+	q.Headers = r.Headers
 	q.Customer, q.APIKey = r.Customer, r.APIKey
 	if r.Tokens != nil {
 		q.Tokens = *r.Tokens

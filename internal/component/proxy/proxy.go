@@ -6,14 +6,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 
 	"weir/balancer"
+	"weir/config"
 	"weir/fleet"
 	"weir/gateway"
 	"weir/gateway/caching"
 	"weir/gateway/explain"
 	"weir/internal/api"
+	"weir/internal/apiserver"
 	"weir/internal/component"
 	"weir/strict"
 	"weir/telemetry"
@@ -25,10 +28,22 @@ type Proxy struct {
 	gateway *gateway.Gateway
 	fleet   *fleet.Fleet
 	unready func() string
+	log     *slog.Logger
+	checks  *apiserver.Server // answers on listeners with decide: check
 }
 
 // New returns the component for gw.
-func New(gw *gateway.Gateway, f *fleet.Fleet) *Proxy { return &Proxy{gateway: gw, fleet: f} }
+func New(gw *gateway.Gateway, f *fleet.Fleet, log *slog.Logger) *Proxy {
+	p := &Proxy{gateway: gw, fleet: f, log: log}
+	p.checks = apiserver.New([]api.Route{api.CheckRoute(limits{gw})}, apiserver.Options{})
+	gw.SetDeciding(gateway.Deciding{Check: p.checks.HTTPServer().Handler, Unready: p.Unready})
+	return p
+}
+
+// Prepare gives the checks on listeners the admin tokens.
+func (p *Proxy) Prepare(conf *config.Config) (component.Change, error) {
+	return component.Change{Commit: func() { p.checks.Reconfigure(apiserver.Options{Tokens: conf.Admin.Tokens, Log: p.log}) }}, nil
+}
 
 // RequireReady keeps the gateway unready while why returns a reason. Call it once, while the gateway is being built.
 func (p *Proxy) RequireReady(why func() string) { p.unready = why }

@@ -1,0 +1,149 @@
+package config
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+)
+
+const (
+	rlsListener   = "listeners: [{name: l, address: \"127.0.0.1:8081\", decide: rls}]\n"
+	nginxListener = "listeners: [{name: l, address: \"127.0.0.1:8081\", decide: nginx}]\ntrusted_proxies: [127.0.0.1/32]\n"
+	onePolicy     = "policies: [{name: p, dimensions: [descriptor], limit: 1}]\n"
+)
+
+func rlsRules(rules string) string { return "rls: [{domain: d, rules: [" + rules + "]}]\n" }
+
+func TestDecidingFaults(t *testing.T) {
+	for text, want := range map[string]string{
+		`listeners: [{name: l, address: ":1", decide: caddy}]`:                                  "only a trusted proxy may ask",
+		`listeners: [{name: l, address: ":1", decide: check}]`:                                  "role: checker",
+		`listeners: [{name: l, address: ":1", decide: rls}]`:                                    "there are no rules",
+		"listeners: [{name: l, address: \":1\"}]\nroutes: [{name: r}]":                          "the route goes nowhere",
+		rlsListener + rlsRules("{match: [a], policy: q}") + onePolicy:                           `there is no policy "q"`,
+		rlsListener + rlsRules("{match: [a]}, {match: [{key: a}]}"):                             "matches the same entries",
+		rlsListener + rlsRules("{match: []}"):                                                   "match",
+		rlsListener + rlsRules("{match: [a], replaces: [b]}"):                                   "no rule of this domain has the name",
+		rlsListener + rlsRules("{match: [a], policy: p, unlimited: true}") + onePolicy:          "not both",
+		rlsListener + rlsRules("{match: [a]}") + "dimensions: [{name: descriptor, from: host}]": "rls needs the name",
+
+		rlsListener + rlsRules("{match: [a], policy: p}") + "policies: [{name: p, dimensions: [ip], limit: 1}]": "would never apply",
+		"listeners: [{name: l, address: \":1\", decide: check}]\n" +
+			"admin: {tokens: [{name: a, token: abcdefghijklmnopqrst, role: checker}]}": "in clear text",
+	} {
+		if _, err := Parse("f", []byte(text), noEnv); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s\ngot %v, want %q", text, err, want)
+		}
+	}
+}
+
+func TestDecidingWarnings(t *testing.T) {
+	route := nginxListener + "routes: [{name: r}]\n"
+	rule := rlsListener + rlsRules("{match: [a], policy: p}")
+	for text, want := range map[string]string{
+		route:            "",
+		rule + onePolicy: "",
+		`listeners: [{name: l, address: "127.0.0.1:1", decide: check}]`: "",
+
+		route + "policies: [{name: p, algorithm: concurrency, limit: 1}]":          "holds no seat",
+		route + "policies: [{name: p, limit: 1, settle: response.bytes}]":          "charges only its cost",
+		route + "prices: [{name: b, measure: bytes_out, currency: EUR, price: 1}]": "counts 0 bytes",
+		nginxListener + "routes: [{name: r, timeout: 1s, rewrite: {prefix: /a}}]":  "can't apply timeout, rewrite",
+		rule + "policies: [{name: p, limit: 1, action: queue, max_wait: 1s}]":      "never wait",
+		rlsListener + rlsRules("{match: [a]}") + onePolicy:                         "limits nothing",
+		strings.Replace(rule, "127.0.0.1", "", 1) + onePolicy:                      "whoever reaches",
+	} {
+		c, err := Parse("f", []byte(text), noEnv)
+		if err != nil {
+			t.Errorf("%s\n%v", text, err)
+			continue
+		}
+		got := c.Warnings(time.Time{})
+		if want == "" && len(got) > 0 || want != "" && (len(got) != 1 || !strings.Contains(got[0].Message, want)) {
+			t.Errorf("%s\ngot %v, want %q", text, []Fault(got), want)
+		}
+	}
+}
+
+func TestDescriptorWithACredentialIsSecret(t *testing.T) {
+	for key, want := range map[string]bool{"api_key": true, "generic_key": false, "user": false} {
+		c, err := Parse("f", []byte(rlsListener+rlsRules("{match: ["+key+"]}")), noEnv)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := c.Secrets().Dimension(DescriptorDimension); got != want {
+			t.Errorf("%s: secret is %v", key, got)
+		}
+	}
+}
+
+func importText(t *testing.T, texts ...string) (*Config, Faults) {
+	t.Helper()
+	var files []Source
+	for _, text := range texts {
+		files = append(files, Source{Name: "f", Text: []byte(text)})
+	}
+	text, notes, err := ImportRatelimit(files, "cluster")
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, err := Parse("imported", text, noEnv)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if warnings := c.Warnings(time.Time{}); len(warnings) > 0 {
+		t.Errorf("warnings: %v", warnings)
+	}
+	return c, notes
+}
+
+// Values stay the text that they are, and each gets a policy of its own. There are more than one request may be charged for.
+func TestImportRatelimitKeepsValues(t *testing.T) {
+	values := []string{"${HOME}", "$${x}", "a b", "a/b", "a.b", "a-b", "null", "true", "200", "1e3", "é\"'\n#", "{x: y}", strings.Repeat("x", 300)}
+	for i := range maxAlways {
+		values = append(values, fmt.Sprint("v", i))
+	}
+	file := "\ufeffdomain: rls\r\ndescriptors:\r\n"
+	for _, v := range values {
+		file += fmt.Sprintf("- {key: k, value: %q, rate_limit: {unit: MINUTE, requests_per_unit: 5}}\r\n", v)
+	}
+	c, _ := importText(t, file, "domain: rls\ndescriptors: [{key: status, value: 200}]")
+	for i, v := range append(values, "200") {
+		if got := c.RLS[0].Rules[i].Match[0].Value; got != v {
+			t.Errorf("%q became %q", v, got)
+		}
+	}
+	if p := &c.Policies[0]; p.Window.Every != time.Minute || p.Limit.Units != 5 || p.CountsRequestLimits() {
+		t.Errorf("got %+v", p)
+	}
+}
+
+func TestImportRatelimitSaysWhatIsLeftOut(t *testing.T) {
+	_, notes := importText(t, `domain: d
+descriptors:
+  - {key: a, detailed_metric: true}
+  - {key: b, quota_mode: true, metadata: {x: [1]}, rate_limit: {unit: week, requests_per_unit: 1, replaces: [{name: gone}]}}
+`)
+	for _, want := range []string{"f:3:5: metrics by value", "quota_mode is imported as", "metadata is left out", `replaces "gone"`} {
+		if !strings.Contains(notes.Error(), want) {
+			t.Errorf("no %q in\n%v", want, notes)
+		}
+	}
+}
+
+func TestImportRatelimitFaults(t *testing.T) {
+	for text, want := range map[string]string{
+		"descriptors: []":                    "is missing: write domain",
+		"- a":                                "no file of ratelimit",
+		"apiVersion: v1\nkind: ConfigMap":    "of a ConfigMap",
+		"domain: d\ndescriptors: [{kye: a}]": "f:2:16",
+
+		"domain: d\ndescriptors: [{key: a}, {key: a}]":                "twice",
+		"domain: d\ndescriptors: [{key: a, rate_limit: {unit: eon}}]": `"eon" is no unit`,
+	} {
+		if _, _, err := ImportRatelimit([]Source{{Name: "f", Text: []byte(text)}}, "local"); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s\ngot %v, want %q", text, err, want)
+		}
+	}
+}

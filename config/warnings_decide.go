@@ -1,0 +1,135 @@
+package config
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+)
+
+// This file names what can't apply when weir only decides. It then sees neither bodies nor responses.
+
+// proxyOnlyKeys are the keys of a route that need the request to pass through weir.
+var proxyOnlyKeys = []string{
+	"pool", "split", "usage", "priority", "timeout", "rewrite", "request", "response", "cache", "compress", "mirror", "fallback",
+	"hold", "stream", "body", "body_min_rate", "body_grace", "body_timeout", "via",
+}
+
+type warnFunc = func(path, format string, args ...any)
+
+// needsRoutes reports whether some listener answers 404 without a route.
+func (c *Config) needsRoutes() bool { return c.decides("") || c.hasForwardAuth() }
+
+// warnOfDeciding finds what deciding listeners can't apply, and rules that nothing uses.
+func (c *Config) warnOfDeciding(warn warnFunc) {
+	if c.hasForwardAuth() {
+		c.warnOfForwardAuth(warn)
+	}
+	if len(c.RLS) > 0 {
+		c.warnOfRLS(warn)
+	}
+}
+
+// warnOfForwardAuth looks at the routes that only another proxy uses. Beside a listener that proxies, those have no target.
+func (c *Config) warnOfForwardAuth(warn warnFunc) {
+	onlyDecides := !c.decides("")
+	var decided nameSet
+	for i := range c.Routes {
+		if r := &c.Routes[i]; onlyDecides || r.OnlyDecides() {
+			decided.add(r.Name)
+			c.warnOfDecidedRoute(r, fmt.Sprintf("routes[%d]", i), warn)
+		}
+	}
+	covers := func(routes []string) bool {
+		return len(routes) == 0 && len(decided.list) > 0 || slices.ContainsFunc(routes, decided.has)
+	}
+	for i := range c.Policies {
+		if p := &c.Policies[i]; !p.api && p.Mode != "off" && !p.byDescriptor && covers(p.Routes) {
+			warnOfUnseenEnd(p, fmt.Sprintf("policies[%d]", i), "forward auth", warn)
+		}
+	}
+	for i := range c.Shaping {
+		if covers(c.Shaping[i].Routes) {
+			warn(fmt.Sprintf("shaping[%d]", i), "forward auth sees no bodies, so this rule does not limit their bandwidth: limit it in the proxy")
+		}
+	}
+	warnOfPrices := func(list string, prices []Price) {
+		for i, p := range prices {
+			if p.Measure != "units" && p.Measure != "requests" && covers(p.Routes) {
+				warn(fmt.Sprintf("%s[%d].measure", list, i), "forward auth sees no bodies or responses, so it counts 0 bytes, and every request as a success: price units or requests")
+			}
+		}
+	}
+	warnOfPrices("prices", c.Prices)
+	for i := range c.Plans {
+		warnOfPrices(fmt.Sprintf("plans[%d].prices", i), c.Plans[i].Prices)
+	}
+	for i, d := range c.Dimensions {
+		if onlyDecides && strings.HasPrefix(d.From, "cert:") {
+			warn(fmt.Sprintf("dimensions[%d].from", i), "forward auth never sees a client's certificate: have the proxy put its name into a header field")
+		}
+	}
+}
+
+func (c *Config) warnOfDecidedRoute(r *Route, path string, warn warnFunc) {
+	l, v := layoutOf(reflect.TypeFor[Route]()), reflect.ValueOf(r).Elem()
+	var idle []string
+	for _, key := range proxyOnlyKeys {
+		if _, given := c.source.locate(path + "." + key); given && !v.Field(l.byKey[key].index).IsZero() {
+			idle = append(idle, key)
+		}
+	}
+	if r.Respond != nil && r.Respond.Status < 300 {
+		idle = append(idle, "respond with a status of 2xx")
+	}
+	if len(idle) > 0 {
+		warn(path, "forward auth only lets a request pass or not, so the route %s can't apply %s: move that to the proxy", r.Name, strings.Join(idle, ", "))
+	}
+	if r.Auth.Accepts("mtls") {
+		warn(path+".auth", "forward auth never sees a client's certificate, so mtls proves nobody: require another proof")
+	}
+}
+
+// warnOfUnseenEnd finds what a policy needs the end of a request for.
+func warnOfUnseenEnd(p *Policy, path, asker string, warn warnFunc) {
+	switch {
+	case p.Algorithm == "concurrency":
+		warn(path+".algorithm", "%s does not say when a request ends, so the policy %s holds no seat for it: limit a rate there", asker, p.Name)
+	case p.Settle != "":
+		warn(path+".settle", "%s shows no response, so the policy %s charges only its cost: remove settle there", asker, p.Name)
+	}
+}
+
+func (c *Config) warnOfRLS(warn warnFunc) {
+	if !c.decides(DecideRLS) {
+		warn("rls", "no listener serves these rules: write decide: rls on one")
+	}
+	for i := range c.Listeners {
+		l := &c.Listeners[i]
+		addr, _ := parseAddress(l.Address, false)
+		guarded := addr.isLoopback() || l.Allow != nil || l.TLS && c.TLS.ClientAuth.Mode == "require"
+		if l.Decide == DecideRLS && !guarded {
+			warn(fmt.Sprintf("listeners[%d]", i), "whoever reaches %s can spend and refund any limit: write allow: [the CIDR of your proxies], or require client certificates", l.Address)
+		}
+	}
+	var charged nameSet
+	for i := range c.RLS {
+		for _, r := range c.RLS[i].Rules {
+			charged.add(r.Policy)
+		}
+	}
+	parents := namesOf(c.Policies, func(p *Policy) string { return p.Parent })
+	for i := range c.Policies {
+		p, path := &c.Policies[i], fmt.Sprintf("policies[%d]", i)
+		switch {
+		case p.api || p.Mode == "off":
+		case charged.has(p.Name):
+			warnOfUnseenEnd(p, path, "Envoy", warn)
+			if p.Action == "queue" {
+				warn(path+".action", "Envoy's calls never wait, so the policy %s refuses them at once: write action: reject", p.Name)
+			}
+		case p.byDescriptor && !p.CountsRequestLimits() && !parents.has(p.Name):
+			warn(path, "the policy %s counts by descriptor, and no rls rule names it, so it limits nothing", p.Name)
+		}
+	}
+}

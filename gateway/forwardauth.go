@@ -1,0 +1,137 @@
+package gateway
+
+import (
+	"bytes"
+	"net/http"
+	"strings"
+
+	"weir/config"
+	"weir/gateway/verdict"
+	"weir/internal/http1"
+	"weir/tls"
+)
+
+// This file serves the forward auth of nginx, Traefik and Caddy. The request that the proxy describes takes the usual way through
+// serve, up to the limits. The proxy lets a request pass on any 2xx, so only letPass may send one.
+
+// family names, in lower case, the fields in which a proxy describes its client's request. A proxy passes on a client's fields of
+// another family, so those mean nothing.
+type family struct{ method, target, host string }
+
+var (
+	nginxFamily     = family{"x-original-method", "x-original-uri", "host"}
+	forwardedFamily = family{"x-forwarded-method", "x-forwarded-uri", "x-forwarded-host"}
+)
+
+// described is the memory of a rebuilt request, which its exchange reuses.
+type described struct {
+	text []byte
+	head http1.Head
+	conn tls.Conn // without the proxy's certificate, which proves nothing about its client
+}
+
+// rebuildRequest replaces the proxy's request by the one that it describes, and reads its target.
+func (x *exchange) rebuildRequest() verdict.Verdict {
+	r, asked := &x.request, x.request.Head
+	if !r.Trusted {
+		return verdict.Verdict{Reason: verdict.Blocked, Detail: "only trusted_proxies may ask this listener", Close: true}
+	}
+	f := forwardedFamily
+	if x.client.Listener.Decide == config.DecideNginx {
+		f = nginxFamily
+	}
+	var method, target, host, clients []byte
+	for _, field := range [...]struct {
+		name  string
+		value *[]byte
+	}{{f.method, &method}, {f.target, &target}, {f.host, &host}, {"x-forwarded-for", &clients}} {
+		i := asked.Next(field.name, 0)
+		if i < 0 || len(asked.Value(i)) == 0 || field.value != &clients && asked.Next(field.name, i+1) >= 0 {
+			x.relay.Failure = "the proxy must send one " + field.name + " field, as in the recipe for " + x.client.Listener.Decide
+			return verdict.Verdict{Reason: verdict.Internal, Detail: x.relay.Failure}
+		}
+		*field.value = asked.Value(i)
+	}
+
+	if x.described == nil {
+		x.described = new(described)
+	}
+	d := x.described
+	b := append(append(append(d.text[:0], method...), ' '), target...)
+	b = append(append(append(b, " HTTP/1.1\r\nHost: "...), host...), "\r\n"...)
+	for i := range asked.Fields {
+		if field := &asked.Fields[i]; !field.Hop && field.Known != http1.Host {
+			b = asked.AppendField(b, i)
+		}
+	}
+	d.text = append(b, "\r\n"...)
+	d.head.Reset()
+	if n, fault := d.head.ParseRequest(d.text, http1.Limits{Bytes: len(d.text), Fields: len(asked.Fields) + 1}); n == 0 {
+		return verdict.Bad(fault.Error())
+	}
+	d.conn = tls.Conn{Remote: r.Conn.Remote, Local: r.Conn.Local, Secure: r.HTTPS}
+	r.Head, r.Conn = &d.head, &d.conn
+	r.Upgrade = false
+	r.Bodiless = false // it is unknown, so no preflight passes for having none
+
+	if v := r.ReadTarget(); v.Refuses() {
+		return v
+	}
+	return x.refuseDeception(target)
+}
+
+// refuseDeception refuses what weir would mend before it sent the request on. The proxy won't, and its endpoint could then serve
+// another path or caller than the limits have seen.
+func (x *exchange) refuseDeception(target []byte) verdict.Verdict {
+	r := &x.request
+	if path, _, _ := bytes.Cut(target, []byte("?")); string(path) != r.SentPath {
+		return verdict.Bad("the request target must be a path without . and .. segments")
+	}
+	for i := range r.Head.Fields {
+		if r.Deceives(i) {
+			return verdict.Bad("a header field that limits go by is repeated, or spelled in another way")
+		}
+	}
+	return verdict.Verdict{}
+}
+
+// answerProxy ends the way of a request that is within its limits. A route's redirect or fixed error goes to the client.
+func (x *exchange) answerProxy() verdict.Verdict {
+	c := x.Route.Conf
+	if c.Redirect != nil || c.Respond != nil && c.Respond.Status >= http.StatusMultipleChoices {
+		return x.answerItself()
+	}
+	if x.Route.Switches != nil {
+		x.Route.Switches.Decide(&x.request)
+	}
+	return x.letPass()
+}
+
+// letPass tells the proxy to send the request on, with the fields for its endpoint and its client.
+func (x *exchange) letPass() verdict.Verdict {
+	h := x.begin(http.StatusOK)
+	h.Add("Cache-Control", "no-store")
+	x.relay.AddDecision(h)
+	x.relay.AddLimits(h)
+	x.relay.AddServiceFields(h)
+	return x.reply(h, nil)
+}
+
+// statusForProxy returns the status under which the proxy passes on a response. nginx makes a 500 of anything but 2xx, 401 and 403.
+func (x *exchange) statusForProxy(status int) int {
+	if x.forNginx() && status >= http.StatusMultipleChoices && status != http.StatusUnauthorized {
+		return http.StatusForbidden
+	}
+	return status
+}
+
+func (x *exchange) forNginx() bool {
+	return x.forwardAuth && x.client.Listener.Decide == config.DecideNginx
+}
+
+// addBodyField repeats the JSON of a refusal in a field, because nginx does not read the body.
+func (x *exchange) addBodyField(h *http1.Head, body []byte) {
+	if x.forNginx() {
+		h.Add("Weir-Body", strings.TrimSuffix(http1.View(body), "\n"))
+	}
+}

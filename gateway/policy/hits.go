@@ -1,0 +1,311 @@
+package policy
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"weir/config"
+	"weir/gateway/request"
+	"weir/gateway/verdict"
+	"weir/internal/mono"
+	"weir/limiter"
+)
+
+// This file charges the descriptors of a call to Envoy's rate limit service. Unlike a request's policies, each has its own
+// dimensions, cost and result.
+
+// maxHitUnits bounds the cost of a hit, like the limits of the configuration.
+const maxHitUnits = 1_000_000_000_000_000
+
+// Hit is what one descriptor asks of one policy and its ancestors. It can be reused after Reset.
+type Hit struct {
+	Request request.Request // has the descriptor's dimensions
+	Ask
+	Result
+
+	bill      Bill
+	decisions []limiter.Decision // of the bill's uses, as they stand in the end
+	refused   int                // the use that refused, or -1
+	forced    bool               // it was charged without the consent of the other gateways
+}
+
+// Ask is the part of a Hit that the caller sets.
+type Ask struct {
+	Policy   string
+	Hits     uint64 // each pays the policy's cost; 0 only looks
+	Credit   bool   // the hits are given back
+	Overdraw bool   // the hits are charged even if the call is refused
+	HasLimit bool   // Limit replaces the policy's numbers, and is enforced also in shadow mode
+	Limit    int64
+}
+
+// Result describes the limit that refused a hit, or else its tightest one.
+type Result struct {
+	Applies bool // some policy does; otherwise the rest is zero
+	Over    bool
+	Allows  int64 // per Window; Unlimited if the key is exempt
+	Window  time.Duration
+	Left    int64
+	ResetIn int64 // seconds; -1: unknown
+}
+
+// Reset makes h ready for another descriptor.
+func (h *Hit) Reset() {
+	h.bill.Reset()
+	h.Request.Reset()
+	h.Ask, h.Result = Ask{}, Result{}
+}
+
+// Spends reports whether the hit asks for units.
+func (a *Ask) Spends() bool { return a.Hits > 0 && !a.Credit }
+
+// PolicyForLimit returns the policy that counts a descriptor's own limit: the rule's if it has that window, so that the key
+// keeps its count, or else the one that is set aside for the window. It returns "" if there is none.
+func (s *Set) PolicyForLimit(ofRule string, window time.Duration) string {
+	if p := s.byName[ofRule]; p != nil && !p.off && p.length() == window {
+		return ofRule
+	}
+	return s.forLimits[window]
+}
+
+// length returns the policy's window, with a month of 30 days. It is 0 for seats.
+func (p *policy) length() time.Duration {
+	if p.seats {
+		return 0
+	}
+	if p.Window.Calendar != "" {
+		return time.Duration(periodSeconds[p.Window.Calendar]) * time.Second
+	}
+	return p.Window.Every
+}
+
+// ChargeHits decides the hits of one call, in order, and returns the first refusal. If there is one, or if blocked is set, only the
+// hits with Overdraw stay charged. Afterwards b stands for the whole call in header fields, the log and the usage store.
+//
+// Nothing queues. A shared count waits for the other gateways until deadline at most, and then goes by what this gateway knows.
+func (b *Bill) ChargeHits(s *Set, hits []*Hit, blocked bool, deadline mono.Time) (v verdict.Verdict) {
+	for _, h := range hits {
+		h.take(s, deadline)
+		if h.refused >= 0 && !v.Refuses() {
+			v = h.bill.refusal(h.refused, h.decisions[h.refused].Retry)
+			b.refusedBy = h.bill.uses[h.refused].p
+		}
+	}
+	b.set = s
+	b.uneven = true // so that Record looks at each use
+	for _, h := range hits {
+		h.finish(v.Refuses() || blocked)
+		b.waited += h.bill.waited
+		b.priced = b.priced || h.bill.priced
+		b.summary = append(b.summary, h.decisions...)
+		b.uses = append(b.uses, h.bill.uses...)
+	}
+	return v
+}
+
+// plan finds the uses of h, with their costs.
+func (h *Hit) plan(s *Set) {
+	b, r := &h.bill, &h.Request
+	p := s.byName[h.Policy]
+	if p == nil || p.off {
+		return
+	}
+	b.set = s
+	b.uses = s.complete(p.apply(b.uses[:0], r, p.when), r)
+	for i := range b.uses {
+		u := &b.uses[i]
+		if u.p == p && h.HasLimit {
+			u.v = s.withLimit(u.v.listed, h.Limit)
+		}
+		if h.Spends() {
+			u.n = h.cost(u.p)
+		}
+		b.add(u)
+	}
+}
+
+// cost returns the units of the hits at a policy.
+func (h *Hit) cost(p *policy) int64 {
+	each := p.units(&h.Request)
+	if each > 0 && h.Hits > uint64(maxHitUnits/each) {
+		return maxHitUnits
+	}
+	return each * int64(h.Hits)
+}
+
+// withLimit returns a copy of v that enforces another limit.
+func (s *Set) withLimit(v *variant, limit int64) *variant {
+	if limit == 0 {
+		limit = config.ZeroLimit
+	}
+	v = s.copies.get(v, config.Numbers{Limit: limit, Burst: limit})
+	if v.soft {
+		v = new(*v)
+		v.soft = false
+	}
+	return v
+}
+
+// take charges h if it fits, and sets its decisions and refused.
+func (h *Hit) take(s *Set, deadline mono.Time) {
+	b, now := &h.bill, h.Request.Start
+	h.decisions = h.decisions[:0]
+	h.refused, h.forced = -1, false
+	if h.plan(s); len(b.uses) == 0 {
+		return
+	}
+	b.deadline = deadline
+	h.refused = b.take(now)
+	h.decisions = append(h.decisions, b.decisions()...)
+	switch {
+	case h.Credit:
+		h.credit(now)
+	case h.Hits == 0:
+		h.findOverdraft(now)
+	case h.refused < 0:
+		h.refuseWaiting(now)
+	case b.waited > 0 && h.decisions[h.refused].Retry == limiter.Soon && h.fitsKnownCounts():
+		// The other gateways have not answered in time. Envoy would let the request pass uncounted if we waited on.
+		b.local.Again()
+		h.overdraw(mono.Now())
+		h.decisions[h.refused].OK = true
+		h.refused = -1
+		h.forced = true
+	}
+}
+
+func (h *Hit) fitsKnownCounts() bool {
+	for i, u := range h.bill.uses {
+		if d := &h.decisions[i]; !u.v.soft && d.Left != notAsked && d.Left < u.n {
+			return false
+		}
+	}
+	return true
+}
+
+// refuseWaiting refuses a hit that a bucket has admitted ahead of its turn.
+func (h *Hit) refuseWaiting(now mono.Time) {
+	if wait, by := h.bill.longestWait(h.decisions); wait > 0 {
+		h.refund(now)
+		h.refused = by.indexIn(h.bill.uses)
+		d := &h.decisions[h.refused]
+		d.OK, d.Left = false, 0
+		d.Retry = wait
+	}
+}
+
+// findOverdraft refuses a look at a key that has spent more than its limit. Under a limit of one more, such a key has nothing left.
+func (h *Hit) findOverdraft(now mono.Time) {
+	s := h.bill.set
+	for i, u := range h.bill.uses {
+		d := &h.decisions[i]
+		if d.Left != 0 || u.v.exempt {
+			continue
+		}
+		if !u.v.uncounted {
+			u.v = s.copies.get(u.v.listed, config.Numbers{Limit: u.v.Limit + 1, Burst: u.v.Burst + 1})
+			if s.peek(u, 0, now).Left > 0 {
+				continue
+			}
+		}
+		d.OK, d.Retry = false, d.Reset
+		if h.refused < 0 && !h.bill.uses[i].v.soft {
+			h.refused = i
+		}
+	}
+}
+
+// credit gives the hits back. It follows a take of 0 units.
+func (h *Hit) credit(now mono.Time) {
+	b := &h.bill
+	h.refused = -1
+	for i, u := range b.uses {
+		d, n := &h.decisions[i], h.cost(u.p)
+		switch {
+		case u.v.uncounted:
+		case u.v.inStore() && b.remote.chargedBy == byStore:
+			b.remote.credit(i, n)
+			d.Left = min(d.Left+n, u.v.Burst)
+		default:
+			u.v.limiter.Credit(u.key, n, now)
+			*d = u.v.peek(u.key, 0, now)
+		}
+	}
+}
+
+// refund gives back what take has charged.
+func (h *Hit) refund(now mono.Time) {
+	for i, u := range h.bill.uses {
+		if d := &h.decisions[i]; d.OK && d.Left != notAsked {
+			d.Left = min(d.Left+u.n, u.v.Burst)
+		}
+	}
+	h.bill.Refund(now)
+}
+
+var bills = sync.Pool{New: func() any { return new(Bill) }}
+
+// overdraw charges what take did not: all uses after a refusal, or else the soft ones that did not fit.
+func (h *Hit) overdraw(now mono.Time) {
+	if h.refused < 0 && !slices.ContainsFunc(h.decisions, func(d limiter.Decision) bool { return !d.OK }) {
+		return
+	}
+	// A charge of 0 units always succeeds, and can be corrected beyond the limit.
+	rest := bills.Get().(*Bill)
+	defer bills.Put(rest)
+	defer rest.Reset()
+	rest.set = h.bill.set
+	for _, u := range h.bill.uses {
+		u.n = 0
+		rest.uses = append(rest.uses, u)
+		rest.add(&u)
+	}
+	rest.take(now)
+	for i, u := range h.bill.uses {
+		if d := &h.decisions[i]; h.refused >= 0 || !d.OK {
+			rest.correctStep(i, u.n, now)
+			d.Left = max(0, rest.decisions()[i].Left-u.n)
+		}
+	}
+	rest.Settle(now)
+}
+
+// finish settles a hit once the call's outcome is known, counts it, and sets its Result.
+func (h *Hit) finish(callRefused bool) {
+	b, r := &h.bill, &h.Request
+	if len(b.uses) == 0 {
+		return
+	}
+	kept := !callRefused || h.Overdraw || h.forced
+	switch {
+	case !h.Spends(), h.forced:
+	case h.Overdraw:
+		h.overdraw(r.Start)
+	case !kept && h.refused < 0:
+		h.refund(r.Start)
+	}
+	if h.Spends() && (kept || h.refused >= 0) {
+		b.count(r, h.decisions, h.refused)
+		b.set.registry.callers.sample(r, b.uses)
+	}
+	b.Settle(r.Start)
+
+	shown := h.refused
+	if shown < 0 {
+		shown = max(0, b.tightest(h.decisions))
+	}
+	v, d := b.uses[shown].v, &h.decisions[shown]
+	h.Result = Result{
+		Applies: true,
+		Over:    h.refused >= 0,
+		Allows:  v.Limit,
+		Window:  v.policy.length(),
+		Left:    v.shown(max(0, d.Left)),
+		ResetIn: resetSeconds(d),
+	}
+	if v.spec.Algorithm == limiter.FixedWindow { // it ends whether or not the key has spent anything
+		elapsed := time.Duration(b.set.registry.epoch+int64(r.Start)) % h.Window
+		h.ResetIn = verdict.RoundUp(h.Window-elapsed, time.Second)
+	}
+}

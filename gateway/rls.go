@@ -1,0 +1,346 @@
+package gateway
+
+import (
+	"cmp"
+	"errors"
+	"io"
+	"math"
+	"net/http"
+
+	"weir/config"
+	"weir/gateway/grpc"
+	"weir/gateway/policy"
+	"weir/gateway/request"
+	"weir/gateway/verdict"
+	"weir/internal/credential"
+	"weir/internal/http1"
+	"weir/internal/mono"
+	"weir/internal/rls"
+	"weir/telemetry"
+)
+
+// This file answers Envoy's rate limit service on a listener with decide: rls.
+
+// rlsDomain is a compiled domain.
+type rlsDomain struct {
+	*config.RLSDomain
+	rules   *rls.Rules
+	route   string // what metrics, the log and the usage store show as the route of its calls
+	metrics *telemetry.Route
+}
+
+func (g *Gateway) compileRLS(c *config.Config) map[string]*rlsDomain {
+	domains := make(map[string]*rlsDomain, len(c.RLS))
+	for i := range c.RLS {
+		d := &c.RLS[i]
+		route := "rls:" + d.Domain
+		domains[d.Domain] = &rlsDomain{RLSDomain: d, rules: rls.NewRules(d.Rules), route: route, metrics: g.hub.Route(route)}
+	}
+	return domains
+}
+
+// rlsCall is the memory of a call, which its exchange reuses.
+type rlsCall struct {
+	rls.Request
+	body     []byte
+	keys     []byte // holds the values of the dimension descriptor
+	rules    []*config.RLSRule
+	statuses []rls.Status
+	hits     []*policy.Hit
+	asked    []int // for each hit in use, its descriptor
+
+	// What a descriptor's request has in place of a connection's.
+	head http1.Head
+	peer request.PeerText
+}
+
+// keptHits is how many hits an exchange keeps for its next call.
+const keptHits = 16
+
+// reset follows the call's log entry, which reads its values.
+func (c *rlsCall) reset() {
+	for _, h := range c.hits {
+		h.Reset()
+	}
+	if len(c.hits) > keptHits || cap(c.body) > http1.LargeBuffer {
+		*c = rlsCall{}
+	}
+	c.keys = c.keys[:0]
+	c.rules = c.rules[:0]
+	c.statuses = c.statuses[:0]
+	c.asked = c.asked[:0]
+}
+
+// serveRLS answers a gRPC call. Health checks come from anywhere, so the listener's ranges don't apply to them.
+func (g *Gateway) serveRLS(x *exchange) verdict.Verdict {
+	r := &x.request
+	if !r.HTTP2 || !r.IsGRPC() || r.Method() != http.MethodPost {
+		return verdict.Verdict{Reason: verdict.NoRoute, Detail: "this listener serves only Envoy's rate limit service, by gRPC"}
+	}
+	if r.NormalPath != rls.HealthCheck {
+		if v := x.snapshot.AdmitAtListener(r, x.client.Listener.Name); v.Refuses() {
+			return v
+		}
+		if r.NormalPath != rls.ShouldRateLimit {
+			return verdict.Verdict{Reason: verdict.NoRoute, Detail: "this listener serves only " + rls.ShouldRateLimit + " and " + rls.HealthCheck}
+		}
+	}
+	if x.call == nil {
+		x.call = new(rlsCall)
+	}
+	c := x.call
+	x.usesCall = true
+	var v verdict.Verdict
+	if c.body, v = x.readBody(c.body[:0], rls.MaxMessage); v.Refuses() {
+		return v
+	}
+	if r.NormalPath == rls.HealthCheck {
+		return g.answerHealthCheck(x)
+	}
+	if err := c.Decode(c.body); err != nil {
+		return x.failCall(grpc.InvalidArgument, err)
+	}
+
+	x.head.Reset()
+	c.statuses = append(c.statuses, make([]rls.Status, len(c.Descriptors))...)
+	if d := x.snapshot.rls[c.Domain]; d != nil {
+		r.Route, x.metrics = d.route, d.metrics
+		blocked, err := g.planHits(x, d)
+		if err != nil {
+			return x.failCall(grpc.FailedPrecondition, err)
+		}
+		v = x.chargeHits(d, blocked)
+	} else {
+		x.relay.Failure = "no rls rules have this call's domain"
+	}
+	x.body = rls.AppendResponse(x.body[:0], c.statuses, &x.head)
+	x.answerCall(x.body)
+	if v.Refuses() { // metrics and the log show what the client gets
+		x.relay.Status, x.relay.Reason = v.HTTPStatus(), v.Reason
+		x.limit = v.Limit
+	}
+	return verdict.Verdict{}
+}
+
+// readBody appends the whole request body to b.
+func (x *exchange) readBody(b []byte, limit int64) ([]byte, verdict.Verdict) {
+	x.client.SetBodyLimit(limit)
+	for !x.client.Done() {
+		piece, err := x.client.Next()
+		if err == io.EOF {
+			break
+		}
+		if err != nil {
+			return b, x.client.Fault(err)
+		}
+		b = append(b, piece...)
+	}
+	return b, verdict.Verdict{}
+}
+
+// planHits finds the rule of each descriptor, and makes a hit for each that has a policy. It reports whether one is blocked.
+func (g *Gateway) planHits(x *exchange, domain *rlsDomain) (isBlocked bool, err error) {
+	c := x.call
+	for i := range c.Descriptors {
+		c.rules = append(c.rules, domain.rules.Match(c.Descriptors[i].Entries))
+	}
+	c.dropReplaced(domain)
+	for i := range c.Descriptors {
+		d, rule := &c.Descriptors[i], c.rules[i]
+		ask := policy.Ask{Hits: d.Hits, Credit: d.Negative, Overdraw: true}
+		if rule != nil && rule.Policy != "" {
+			ask.Policy, ask.Overdraw = rule.Policy, rule.Overdraw
+		}
+		if domain.RequestLimits && d.HasLimit() {
+			ask.HasLimit, ask.Limit = true, int64(d.Limit)
+			ask.Policy = x.snapshot.Policies.PolicyForLimit(ask.Policy, d.Window)
+			if ask.Policy == "" {
+				return false, errors.New("no policy counts a descriptor's limit per " + d.Window.String() +
+					": add one like " + config.RequestLimitPrefix + "1m with that window")
+			}
+			c.rules[i] = nil // the limit takes the rule's place
+		}
+
+		h := c.nextHit()
+		if !g.describeHit(x, &h.Request, i, rule != nil) {
+			c.statuses[i].Over, isBlocked = true, true
+			h.Reset()
+			continue
+		}
+		if ask.Policy == "" {
+			if rule != nil && rule.Unlimited {
+				c.statuses[i].Remaining = math.MaxUint32
+			}
+			h.Reset()
+			continue
+		}
+		h.Ask = ask
+		c.asked = append(c.asked, i)
+	}
+	return isBlocked, nil
+}
+
+// dropReplaced forgets the rules that others replace. A descriptor with its own limit neither replaces nor is replaced.
+func (c *rlsCall) dropReplaced(domain *rlsDomain) {
+	hasOwn := func(i int) bool { return domain.RequestLimits && c.Descriptors[i].HasLimit() }
+	for i := range c.rules {
+		if hasOwn(i) {
+			c.rules[i] = nil
+		}
+	}
+	rls.DropReplaced(c.rules)
+	for i := range c.rules {
+		if hasOwn(i) {
+			c.rules[i] = domain.rules.Match(c.Descriptors[i].Entries)
+		}
+	}
+}
+
+// nextHit returns the first hit that is not in use.
+func (c *rlsCall) nextHit() *policy.Hit {
+	if len(c.asked) == len(c.hits) {
+		c.hits = append(c.hits, new(policy.Hit))
+	}
+	return c.hits[len(c.asked)]
+}
+
+// describeHit gives r the dimensions of descriptor i. The call's own request gets those that it lacks, for the log and the usage
+// store. It reports false if a block or a suspension refuses the descriptor.
+func (g *Gateway) describeHit(x *exchange, r *request.Request, i int, hasRule bool) (admitted bool) {
+	c, call := x.call, &x.request
+	entries := c.Descriptors[i].Entries
+	r.Facts = request.Facts{Rules: call.Rules, Head: &c.head, Conn: call.Conn, Peer: &c.peer, Start: call.Start, Route: call.Route}
+	for _, e := range entries {
+		if d, ok := r.Rules.Lookup(e.Key); ok && e.Key == "customer" && e.Value != "" && r.Rules.IsCallerDimension(d) {
+			r.SetCaller(g.callerNamed(e.Value))
+		}
+	}
+	if call.Caller.Name == "" && r.Caller.Name != "" {
+		call.SetCaller(r.Caller)
+	}
+	for j, e := range entries {
+		d, ok := r.Rules.Lookup(config.RLSDimension(e.Key))
+		if ok && e.Value != "" && d != x.snapshot.descriptor {
+			r.Assume(d, e.Value)
+			value, _ := r.Dimension(d)
+			call.Offer(d, value)
+		}
+		if !hasRule && credential.Named(e.Key) { // no rule has made the dimension secret
+			entries[j].Value = string(r.Rules.AppendHash(nil, e.Value))
+		}
+	}
+	at := len(c.keys)
+	c.keys = rls.AppendKey(c.keys, c.Domain, entries, c.rules[i])
+	key := http1.View(c.keys[at:])
+	r.SetDimension(x.snapshot.descriptor, key)
+	call.Offer(x.snapshot.descriptor, key)
+
+	v, _ := x.snapshot.AdmitCaller(r)
+	if !v.Refuses() && r.Client.IsValid() {
+		v, _ = x.snapshot.AdmitAddress(r, nil)
+	}
+	suspended := r.Caller.Customer != nil && r.Caller.Customer.Suspended
+	return !v.Refuses() && !suspended
+}
+
+// callerNamed returns the customer that Envoy vouches for. One that the directory lacks has no plan.
+func (g *Gateway) callerNamed(name string) request.Caller {
+	caller := request.Caller{Name: name, Proof: request.Assumed, Customer: g.Customers.Customer(name)}
+	if caller.Customer != nil {
+		caller.Plan = caller.Customer.Plan
+	}
+	return caller
+}
+
+// chargeHits charges the call's hits, and sets their statuses and the header fields for Envoy.
+func (x *exchange) chargeHits(domain *rlsDomain, isBlocked bool) verdict.Verdict {
+	c, r := x.call, &x.request
+	hits := c.hits[:len(c.asked)]
+	v := x.bill.ChargeHits(x.snapshot.Policies, hits, isBlocked, x.callDeadline())
+	if isBlocked {
+		v = cmp.Or(v, blocked)
+	}
+
+	onlyLooks := true
+	for i := range c.Descriptors {
+		onlyLooks = onlyLooks && (c.Descriptors[i].Hits == 0 || c.Descriptors[i].Negative)
+	}
+	if !onlyLooks {
+		x.bill.Open(x.snapshot.Policies, r)
+		x.bill.FindPayer()
+	}
+	for n, h := range hits {
+		i := c.asked[n]
+		switch {
+		case !h.Applies:
+		case h.Allows == policy.Unlimited:
+			c.statuses[i].Remaining = math.MaxUint32
+		default:
+			c.statuses[i] = rls.Status{Over: h.Over, Remaining: h.Left, HasLimit: true, Limit: h.Allows, Window: h.Window, Reset: h.ResetIn}
+			if rule := c.rules[i]; rule != nil {
+				c.statuses[i].Name = rule.Name
+			}
+		}
+	}
+	if domain.Headers {
+		x.bill.AddFields(&x.head)
+		if seconds := v.RetryAfter(); seconds > 0 {
+			x.head.AddInt("Retry-After", seconds)
+		}
+	}
+	return v
+}
+
+// callDeadline returns until when a call may wait for the other gateways: half of the time that Envoy gives it, or 0 if it sets none.
+func (x *exchange) callDeadline() mono.Time {
+	text, _ := x.request.Known(http1.GRPCTimeout)
+	if timeout, ok := grpc.ParseTimeout(text); ok {
+		return x.request.Start.Add(min(timeout/2, x.snapshot.Conf.Cluster.MaxWait))
+	}
+	return 0
+}
+
+// answerHealthCheck says what /readyz says. Besides its own names, the service has the one that envoyproxy/ratelimit answers to.
+func (g *Gateway) answerHealthCheck(x *exchange) verdict.Verdict {
+	service, err := rls.DecodeHealthCheck(x.call.body)
+	switch {
+	case err != nil:
+		return x.failCall(grpc.InvalidArgument, err)
+	case service != "" && service != rls.Service && service != "ratelimit":
+		return x.failCall(grpc.NotFound, errors.New("there is no such service"))
+	}
+	x.body = rls.AppendHealth(x.body[:0], g.deciding.Unready() == "")
+	x.answerCall(x.body)
+	return verdict.Verdict{}
+}
+
+var callSucceeded = func() (trailers http1.Head) {
+	trailers.Add("grpc-status", "0")
+	return trailers
+}()
+
+// answerCall ends a gRPC call with a message.
+func (x *exchange) answerCall(body []byte) {
+	x.head.BeginResponse(http.StatusOK, "")
+	x.head.Add("content-type", "application/grpc")
+	out := &x.relay.Outcome
+	out.Status, out.Code = http.StatusOK, grpc.OK
+	if x.client.RespondWithTrailers(&x.head, body, &callSucceeded) == nil {
+		out.BytesOut = int64(len(body))
+	}
+}
+
+// failCall ends a gRPC call that can't be served as it is.
+func (x *exchange) failCall(code grpc.Code, err error) verdict.Verdict {
+	if errors.Is(err, rls.ErrCompressed) {
+		code = grpc.Unimplemented
+	}
+	out := &x.relay.Outcome
+	out.Reason, out.Code = verdict.BadRequest, code
+	out.Failure = err.Error()
+	h := x.begin(http.StatusOK)
+	h.Add("Content-Type", "application/grpc")
+	h.AddInt("Grpc-Status", int64(code.Number()))
+	h.End(grpc.AppendMessage(h.Open("Grpc-Message"), out.Failure))
+	return x.reply(h, nil)
+}

@@ -125,7 +125,7 @@ descriptors:
   - {key: a, detailed_metric: true}
   - {key: b, quota_mode: true, metadata: {x: [1]}, rate_limit: {unit: week, requests_per_unit: 1, replaces: [{name: gone}]}}
 `)
-	for _, want := range []string{"f:3:5: metrics by value", "quota_mode is imported as", "metadata is left out", `replaces "gone"`} {
+	for _, want := range []string{"f:3:5: descriptors[0]: metrics by value", "quota_mode is imported as", "metadata is left out", `replaces "gone"`} {
 		if !strings.Contains(notes.Error(), want) {
 			t.Errorf("no %q in\n%v", want, notes)
 		}

@@ -25,7 +25,7 @@ func (x *exchange) begin(status int) *http1.Head {
 	x.status = status
 	sent := x.statusForProxy(status)
 	x.head.BeginResponse(sent, http.StatusText(sent))
-	if sent != status {
+	if x.forNginx() && status >= http.StatusMultipleChoices {
 		x.head.AddInt("Weir-Status", int64(status))
 	}
 	relay.AddDate(&x.head)

@@ -48,10 +48,14 @@ func (s tutorialStep) check(t *testing.T, output string) {
 }
 
 // followTutorial saves a page's YAML as config.yaml, and runs its commands. Variables last from one command to the next.
-func followTutorial(t *testing.T, path string) {
+// prepare saves the other files that the page asks for.
+func followTutorial(t *testing.T, path string, prepare ...func(terminal)) {
 	page := readPage(t, path)
 	term := isolatedTerminal(t)
 	noError(t, os.WriteFile(filepath.Join(term.dir, "config.yaml"), []byte(codeBlocks(page, "yaml")), 0o600))
+	for _, f := range prepare {
+		f(term)
+	}
 	term.run("weir validate --json", 0, `"warnings": []`)
 	scratch := t.TempDir()
 	variables, output := filepath.Join(scratch, "variables"), filepath.Join(scratch, "output")

@@ -126,7 +126,7 @@ func TestMain(m *testing.M) {
 }
 
 // start runs the gateway until the test ends.
-func start(t *testing.T, dir, conf string) {
+func start(t *testing.T, dir, conf string) *os.Process {
 	cmd := exec.Command(binary, "run", "-c", conf)
 	cmd.Dir, cmd.Stderr = dir, os.Stderr
 	if err := cmd.Start(); err != nil {
@@ -138,6 +138,7 @@ func start(t *testing.T, dir, conf string) {
 			t.Errorf("the gateway ended with %v", err)
 		}
 	})
+	return cmd.Process
 }
 
 // freePorts returns ports that nobody listens on, outside the range that outgoing connections use: one of them could take it meanwhile.

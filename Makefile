@@ -139,6 +139,9 @@ bench-invoices: ## invoices for 100,000 payers on 40 routes: time and memory →
 bench-usage: bench-tools ## CPU per request with books, events and traces, beside BEFORE or a build without them → docs/bench/usage.md (about 25 min)
 	$(BENCH) usage -rounds 30 -duration 2s -before "$(or $(BEFORE),9bb6998)" -out docs/bench/usage.md $(BENCHFLAGS)
 
+bench-decisions: bench-tools ## CPU per decision for Envoy, forward auth and checks, beside the check of BEFORE or c28d375 → docs/bench/decisions.md (about 2 min)
+	$(BENCH) decisions -rounds 7 -duration 2s -before "$(or $(BEFORE),c28d375)" -out docs/bench/decisions.md $(BENCHFLAGS)
+
 soak-usage: bench-tools ## the books beside the clients' counts while servers and a gateway are killed → docs/bench/usage-soak.md (about 6 min)
 	$(BENCH) soak -out docs/bench/usage-soak.md
 

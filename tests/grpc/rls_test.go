@@ -317,9 +317,9 @@ func TestRulesAreOrdinaryPolicies(t *testing.T) {
 	}
 
 	for path, want := range map[string]string{
-		"/api/v1/keys/shop,user=ann":  `"policy": "users"`,
-		"/metrics":                    `route="rls:shop"`,
-		"/api/v1/usage?customer=acme": `"units": 2`,
+		"/api/v1/metrics?key=shop,user=ann": `"policy": "users"`,
+		"/metrics":                          `route="rls:shop"`,
+		"/api/v1/usage?customer=acme":       `"units": 2`,
 	} {
 		until(t, path+" has "+want, func() bool { return strings.Contains(get(t, d.admin+path), want) })
 	}

@@ -1,0 +1,219 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"weir/tests/bench/stats"
+)
+
+const (
+	decisionsInFlight = "32"
+	decisionsGoal     = 0.35 // of the CPU of an earlier weir's check
+)
+
+// decisionsConfig has one policy for each way to ask. They are alike, and never refuse.
+const decisionsConfig = `
+node: {name: bench, data_dir: ""}
+admin: {address: "%s"}
+telemetry: {access_log: {output: "off"}}
+dimensions: [{name: user, from: "header:x-user"}]
+policies:
+  - {name: by-user, dimensions: [user], algorithm: fixed_window, limit: 1000000000, window: 8760h}
+`
+
+const earlierListeners = `routes: [{name: all, respond: {body: ok}}]
+listeners: [{name: web, address: "%s"}]
+`
+
+const decidingListeners = `  - {name: by-descriptor, dimensions: [descriptor], algorithm: fixed_window, limit: 1000000000, window: 8760h}
+rls: [{domain: shop, rules: [{match: [client], policy: by-descriptor, overdraw: true}]}]
+routes: [{name: all}]
+trusted_proxies: [127.0.0.1/32]
+listeners:
+  - {name: rls, address: "%s", decide: rls}
+  - {name: auth, address: "%s", decide: nginx}
+  - {name: check, address: "%s", decide: check}
+`
+
+// asking is one way to ask for decisions.
+type asking struct {
+	name    string
+	gateway *server
+	admin   string   // its address
+	policy  string   // that must count each call
+	load    []string // arguments of h2load
+	micros  []float64
+}
+
+// runDecisions measures the CPU of a decision by each interface, beside the check of an earlier weir. It fails if Envoy's call misses
+// decisionsGoal, or if a policy has not counted the calls.
+func runDecisions(ctx context.Context, opt *options) error {
+	if opt.before == "" {
+		return errors.New("-before is missing: name the weir whose check is the yardstick")
+	}
+	dir, err := os.MkdirTemp("", "weir-bench-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir) //nolint:errcheck // a leftover in the temporary directory harms nobody
+	var earlierAdmin, web, admin, rls, auth, check string
+	for _, address := range []*string{&earlierAdmin, &web, &admin, &rls, &auth, &check} {
+		port, err := freePort()
+		if err != nil {
+			return err
+		}
+		*address = local(port)
+	}
+	for name, text := range map[string]string{
+		"earlier.yaml": fmt.Sprintf(decisionsConfig+earlierListeners, earlierAdmin, web),
+		"weir.yaml":    fmt.Sprintf(decisionsConfig+decidingListeners, admin, rls, auth, check),
+		"check.json":   `{"key": "ann", "metadata": {"user": "ann"}}`,
+		"rls.bin":      rateLimitRequest("shop", "client", "ann"),
+	} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			return err
+		}
+	}
+	earlier, err := startServer(ctx, "the earlier weir", opt.gatewayCore, earlierAdmin, nil, opt.before, "run", "-c", filepath.Join(dir, "earlier.yaml"))
+	if err != nil {
+		return err
+	}
+	defer earlier.stop()
+	weir, err := startServer(ctx, "weir", opt.gatewayCore, admin, nil, opt.weir, "run", "-c", filepath.Join(dir, "weir.yaml"))
+	if err != nil {
+		return err
+	}
+	defer weir.stop()
+
+	checkAt := func(address string) []string {
+		return []string{"--h1", "-c", decisionsInFlight, "-d", filepath.Join(dir, "check.json"), "-H", "content-type: application/json",
+			"http://" + address + "/api/v1/check"}
+	}
+	envoy := []string{"-c1", "-m", decisionsInFlight, "-d", filepath.Join(dir, "rls.bin"), "-H", "content-type: application/grpc",
+		"-H", "te: trailers", "-H", "grpc-timeout: 20m", "http://" + rls + "/envoy.service.ratelimit.v3.RateLimitService/ShouldRateLimit"}
+	nginx := []string{"--h1", "-c", decisionsInFlight, "-H", "x-original-method: GET", "-H", "x-original-uri: /orders",
+		"-H", "x-forwarded-for: 192.0.2.1", "-H", "x-user: ann", "http://" + auth + "/"}
+	ways := []*asking{
+		{name: "earlier weir, `check` at the admin address", gateway: earlier, admin: earlierAdmin, policy: "by-user", load: checkAt(earlierAdmin)},
+		{name: "Envoy's rate limit service", gateway: weir, admin: admin, policy: "by-descriptor", load: envoy},
+		{name: "forward auth", gateway: weir, admin: admin, policy: "by-user", load: nginx},
+		{name: "`check` on a listener", gateway: weir, admin: admin, policy: "by-user", load: checkAt(check)},
+		{name: "`check` at the admin address", gateway: weir, admin: admin, policy: "by-user", load: checkAt(admin)},
+	}
+	for round := -1; round < opt.rounds; round++ { // the first warms up
+		for _, a := range ways {
+			micros, err := a.measure(ctx, opt)
+			if err != nil {
+				return fmt.Errorf("%s: %w", a.name, err)
+			}
+			if round >= 0 {
+				a.micros = append(a.micros, micros)
+			}
+		}
+	}
+
+	ratio := stats.Of(pairwise(ways[1].micros, ways[0].micros, over)).Median
+	if err := publish(opt, renderDecisions(opt, ways, ratio)); err != nil {
+		return err
+	}
+	if ratio > decisionsGoal {
+		return fmt.Errorf("a decision for Envoy costs %.2f of the earlier check, and the goal is %.2f", ratio, decisionsGoal)
+	}
+	return nil
+}
+
+// rateLimitRequest is the body of a gRPC call with one descriptor of one entry. Its parts must be short.
+func rateLimitRequest(domain, key, value string) string {
+	field := func(number byte, content string) string {
+		return string([]byte{number<<3 | 2, byte(len(content))}) + content
+	}
+	m := field(1, domain) + field(2, field(1, field(1, key)+field(2, value)))
+	return string(binary.BigEndian.AppendUint32([]byte{0}, uint32(len(m)))) + m
+}
+
+// measure runs the load once, and returns the gateway's CPU time for a decision.
+func (a *asking) measure(ctx context.Context, opt *options) (micros float64, err error) {
+	countBefore, err := a.allowed()
+	if err != nil {
+		return 0, err
+	}
+	before, err := readCPU(a.gateway.pid())
+	if err != nil {
+		return 0, err
+	}
+	var out bytes.Buffer
+	cmd := pinned(ctx, opt.loadCore, append([]string{"h2load", "-t1", "-D" + wrkSeconds(opt.duration)}, a.load...)...)
+	cmd.Stdout, cmd.Stderr = &out, &out
+	if err := startPreferred(cmd); err != nil {
+		return 0, err
+	}
+	if err := cmd.Wait(); err != nil {
+		return 0, fmt.Errorf("h2load: %w: %s", err, out.String())
+	}
+	after, cpuErr := readCPU(a.gateway.pid())
+	result, loadErr := parseH2load(out.String(), opt.duration)
+	countAfter, countErr := a.allowed()
+	if err := cmp.Or(cpuErr, loadErr, countErr); err != nil {
+		return 0, err
+	}
+	if counted := countAfter - countBefore; result.NonOK+result.SocketErrors > 0 || counted < result.Requests {
+		return 0, fmt.Errorf("the policy allowed %d of %d calls: %s", counted, result.Requests, out.String())
+	}
+	return after.Sub(before).Total.Seconds() * 1e6 / float64(result.Requests), nil
+}
+
+// allowed returns how many calls the policy has allowed.
+func (a *asking) allowed() (int64, error) {
+	resp, err := http.Get("http://" + a.admin + "/api/v1/metrics")
+	if err != nil {
+		return 0, err
+	}
+	defer resp.Body.Close() //nolint:errcheck // it was only read
+	var summary struct {
+		Policies []struct {
+			Policy  string
+			Allowed int64
+		}
+	}
+	if err := json.NewDecoder(resp.Body).Decode(&summary); err != nil {
+		return 0, err
+	}
+	for _, p := range summary.Policies {
+		if p.Policy == a.policy {
+			return p.Allowed, nil
+		}
+	}
+	return 0, fmt.Errorf("the gateway shows no policy %s", a.policy)
+}
+
+func renderDecisions(opt *options, ways []*asking, ratio float64) string {
+	var b strings.Builder
+	b.WriteString(heading(opt, "Deciding for other proxies"))
+	fmt.Fprintf(&b, "Written by `make bench-decisions`. %s; %s.\n\n", versionOfLeg(opt, "weir"), versionOfLeg(opt, legBefore))
+	fmt.Fprintf(&b, "A decision for Envoy costs **%.2f** of the CPU of the earlier weir's `POST /api/v1/check`. The goal is at most %.2f.\n\n",
+		ratio, decisionsGoal)
+	b.WriteString("| Interface | CPU per decision, µs | Lowest to highest | Share of the earlier check |\n|---|--:|--:|--:|\n")
+	for _, a := range ways {
+		spread := stats.Of(a.micros)
+		share := stats.Of(pairwise(a.micros, ways[0].micros, over)).Median
+		fmt.Fprintf(&b, "| %s | %.1f | %.1f to %.1f | %.2f |\n", a.name, spread.Median, spread.Min, spread.Max, share)
+	}
+	fmt.Fprintf(&b, `
+The figures are medians of %d rounds of %v, and shares are taken within each round. They are the gateway's user and kernel time on one core,
+with h2load on another. One key of a fixed window is asked for, with %s calls in flight: on one HTTP/2 connection for Envoy, and on
+one HTTP/1.1 connection each for the others. Responses carry the RateLimit fields, the access log is off, and the policy must have counted
+every call.
+`, opt.rounds, opt.duration.Round(time.Second), decisionsInFlight)
+	return b.String()
+}

@@ -3,6 +3,7 @@ package gateway
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"io"
 	"math"
 	"net/http"
@@ -111,7 +112,7 @@ func (g *Gateway) serveRLS(x *exchange) verdict.Verdict {
 		}
 		v = x.chargeHits(d, blocked)
 	} else {
-		x.relay.Failure = "no rls rules have this call's domain"
+		x.relay.Failure = fmt.Sprintf("rls has no domain %.64q, so the call is not limited", c.Domain)
 	}
 	x.body = rls.AppendResponse(x.body[:0], c.statuses, &x.head)
 	x.answerCall(x.body)
@@ -155,8 +156,7 @@ func (g *Gateway) planHits(x *exchange, domain *rlsDomain) (isBlocked bool, err 
 			ask.HasLimit, ask.Limit = true, int64(d.Limit)
 			ask.Policy = x.snapshot.Policies.PolicyForLimit(ask.Policy, d.Window)
 			if ask.Policy == "" {
-				return false, errors.New("no policy counts a descriptor's limit per " + d.Window.String() +
-					": add one like " + config.RequestLimitPrefix + "1m with that window")
+				return false, fmt.Errorf("no policy counts a descriptor's limit per %v: add one like rls.1m with that window", d.Window)
 			}
 			c.rules[i] = nil // the limit takes the rule's place
 		}

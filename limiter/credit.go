@@ -23,7 +23,8 @@ func (l *Limiter) Credit(k Key, n int64, now mono.Time) {
 	s.touchLocked(e)
 	if c := s.cell(&e.bucket); c != nil {
 		c.advance(now)
-		c.give(min(n, int64(c.used)), &mark{at: c.win.number, from: now}, now)
+		spent := min(c.used, c.of.size-c.left(now))
+		c.give(min(n, int64(spent)), &mark{at: c.win.number, from: now}, now)
 		return
 	}
 	m := s.meterOf(e)

@@ -26,6 +26,7 @@ routes:
   - {name: paid, match: {path: "/paid/*"}, auth: {require: [key]}}
   - {name: gold, match: {path: /gold}, auth: {require: [key]}}
   - {name: closed, match: {path: /closed}, respond: {status: 403}}
+  - {name: moved, match: {path: /moved}, redirect: {to: "https://new.test/", status: 302}}
   - {name: inside, match: {path: /inside}, deny: [127.0.0.2]}
   - {name: browser, match: {path: /browser}, auth: {require: [key]}, cors: {origins: ["https://app.test"]}}
   - {name: open, match: {path: "/open/*"}}
@@ -100,7 +101,9 @@ func startRecipe(t *testing.T, proxy, weir, endpoint string) (address string) {
 // clientAt sends its requests from a loopback address.
 func clientAt(ip string) *http.Client {
 	dialer := &net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(ip)}}
-	return &http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DialContext: dialer.DialContext, DisableKeepAlives: true}}
+	client := *plainClient
+	client.Transport = &http.Transport{DialContext: dialer.DialContext, DisableKeepAlives: true}
+	return &client
 }
 
 func TestForwardAuthRecipes(t *testing.T) {
@@ -161,6 +164,8 @@ func testRecipe(t *testing.T, proxy string) {
 	ask(404, "GET", "/login")
 	ask(403, "GET", "/inside")
 	ask(403, "GET", "/closed")
+	h, _ = ask(302, "GET", "/moved")
+	has("a redirect", h.Get("Location"), "https://new.test/")
 	if proxy != "traefik" { // which resolves the dots for the endpoint too
 		ask(400, "GET", "/paid/../open/a")
 	}
@@ -190,13 +195,11 @@ func testRecipe(t *testing.T, proxy string) {
 	ask(401, "OPTIONS", "/paid/a", preflight...)
 
 	// Metrics and usage show what the client got.
-	if n := w.metric("weir_requests_total", `route="login"`, `code="429"`); n != 3 {
-		t.Errorf("%v requests with 429 in the metrics, want 3", n)
+	if n := w.metric("weir_http_requests_total", `route="login"`, `code="4xx"`); n != 3 {
+		t.Errorf("%v refusals in the metrics, want 3", n)
 	}
-	var usage string
-	defer func() { t.Log(usage) }()
 	eventually(t, 30*time.Second, "acme's usage is counted", func() bool {
-		_, usage = w.admin("GET", "/api/v1/usage?customer=acme&route=paid", "")
+		_, usage := w.admin("GET", "/api/v1/usage?customer=acme&route=paid", "")
 		return strings.Contains(usage, `"requests": 2`) && strings.Contains(usage, `"refused": 1`)
 	})
 

@@ -98,10 +98,27 @@ func (b *Bill) ChargeHits(s *Set, hits []*Hit, blocked bool, deadline mono.Time)
 		h.finish(v.Refuses() || blocked)
 		b.waited += h.bill.waited
 		b.priced = b.priced || h.bill.priced
-		b.summary = append(b.summary, h.decisions...)
-		b.uses = append(b.uses, h.bill.uses...)
+		for i := range h.bill.uses {
+			b.summarize(h.bill.uses[i], h.decisions[i])
+		}
 	}
 	return v
+}
+
+// summarize adds a hit's use to the bill of its call. A policy stands there once, with all its units and its tightest key.
+func (b *Bill) summarize(u use, d limiter.Decision) {
+	u.taped = false // the hit's own bill ends the recording
+	i := u.p.indexIn(b.uses)
+	if i < 0 {
+		b.uses = append(b.uses, u)
+		b.summary = append(b.summary, d)
+		return
+	}
+	b.uses[i].n += u.n
+	if was := b.summary[i]; was.OK && (!d.OK || d.Left < was.Left) {
+		b.uses[i].v = u.v
+		b.summary[i] = d
+	}
 }
 
 // plan finds the uses of h, with their costs.

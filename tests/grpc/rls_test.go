@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net"
 	"net/http"
 	"os"
@@ -231,12 +232,14 @@ var algorithms = map[string]string{
 func TestEveryAlgorithmAndScope(t *testing.T) {
 	for _, scope := range []string{"local", "cluster", "strict"} {
 		t.Run(scope, func(t *testing.T) {
+			algorithms := maps.Clone(algorithms)
 			config := rlsListener + "telemetry: {access_log: {output: \"off\"}}\n"
 			switch scope {
 			case "cluster":
 				config += clusterAt(freePorts(t, 1)[0])
 			case "strict":
 				config += startRedis(t)
+				delete(algorithms, "adaptive") // it has no strict form
 			}
 			rules := "{match: [seats], policy: seats}"
 			policies := "{name: seats, dimensions: [descriptor], algorithm: concurrency, limit: 5, scope: " + scope + "}"
@@ -316,10 +319,11 @@ func TestRulesAreOrdinaryPolicies(t *testing.T) {
 		t.Errorf("the header fields are %v", fields)
 	}
 
+	d.want("OK 6, OK 4", hits(1, "customer", "acme"), hits(1, "customer", "acme"))
 	for path, want := range map[string]string{
 		"/api/v1/metrics?key=shop,user=ann": `"policy": "users"`,
 		"/metrics":                          `route="rls:shop"`,
-		"/api/v1/usage?customer=acme":       `"units": 2`,
+		"/api/v1/usage?customer=acme":       `"units": 6`,
 	} {
 		until(t, path+" has "+want, func() bool { return strings.Contains(get(t, d.admin+path), want) })
 	}
@@ -365,8 +369,10 @@ func TestCallsThatCannotBeServed(t *testing.T) {
 func TestFleetSharesDescriptors(t *testing.T) {
 	const config = rlsListener + `
 telemetry: {access_log: {output: "off"}}
-rls: [{domain: shop, rules: [{match: [user], policy: users}]}]
-policies: [{name: users, dimensions: [descriptor], algorithm: fixed_window, limit: 100, window: 24h, scope: cluster}]
+rls: [{domain: shop, rules: [{match: [user], policy: users}, {match: [rate], policy: rate}]}]
+policies:
+  - {name: users, dimensions: [descriptor], algorithm: fixed_window, limit: 100, window: 24h, scope: cluster}
+  - {name: rate, dimensions: [descriptor], limit: 100, window: 24h, scope: cluster}
 `
 	awayFromMidnight()
 	ports := freePorts(t, 2)
@@ -397,6 +403,27 @@ policies: [{name: users, dimensions: [descriptor], algorithm: fixed_window, limi
 	// One gateway gives back what the other has charged.
 	b.want("OK 100", hits(-1, "user", "first"))
 	a.settles("OK 100", "user", "first")
+
+	// A shared rate gets back what was spent, and no more.
+	spendRate := func(calls int) (passed int) {
+		for range calls {
+			if r, _ := a.call(10*time.Second, shop(hits(1, "rate", "a"))); r.GetOverallCode() == rls.RateLimitResponse_OK {
+				passed++
+			}
+		}
+		return passed
+	}
+	spent := 0
+	until(t, "most of the rate is spent", func() bool {
+		spent += spendRate(1)
+		return spent == 80
+	})
+	if _, err := a.call(10*time.Second, shop(hits(-1000, "rate", "a"))); err != nil {
+		t.Fatal(err)
+	}
+	if n := spendRate(300); n < 50 || n > 110 {
+		t.Errorf("%d calls passed a rate of 100 that was given back", n)
+	}
 
 	// A gateway that does not answer delays no call beyond its timeout, and the call is counted.
 	if err := b.process.Signal(syscall.SIGSTOP); err != nil {

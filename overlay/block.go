@@ -91,24 +91,3 @@ func (d *Draft) undoBlocks(commits ...*control.Commit) {
 	}
 	maps.DeleteFunc(d.blocks, func(key, value string) bool { return d.l.State.Get(key).Value == value })
 }
-
-// planBlocks adds the drafted blocks to p.
-func (d *Draft) planBlocks(p *Plan) {
-	var changes []control.Change
-	for _, key := range slices.Sorted(maps.Keys(d.blocks)) {
-		ch := control.Change{Key: key, Old: d.l.State.Get(key).Value, New: d.blocks[key]}
-		_, id := split(key)
-		item := Item{Kind: Block, Name: id, Result: "changed"}
-		if ch.Old == "" {
-			item.Result = "created"
-		} else if ch.New == "" {
-			item.Result = "deleted"
-		}
-		p.Items = append(p.Items, item)
-		p.Values[key] = ch.New
-		changes = append(changes, ch)
-	}
-	var described Change
-	d.l.describeBlocks(&described, changes)
-	p.Diff = append(p.Diff, described.Diff...)
-}

@@ -24,13 +24,15 @@ const (
 // maxCustomerDiffs bounds the customers and keys whose differences one commit shows. An import has thousands.
 const maxCustomerDiffs = 20
 
-// UndoOptions say how far Restore and Revert go with customers and keys.
+// UndoOptions say how far Restore and Revert go beyond the configuration.
 type UndoOptions struct {
 	// Customers makes Restore undo their changes along with those of the configuration. Otherwise it does so only if the named
 	// change and all later ones are theirs, so that taking back a policy doesn't delete everybody who has signed up since.
 	Customers bool
 	// ReviveKeys lets keys work again that were revoked, rotated out or removed.
 	ReviveKeys bool
+	// Annotations makes Revert undo a change of silences, planned events or marks of false alarms.
+	Annotations bool
 }
 
 // SetUndoOptions applies to the Restore or Revert that follows.

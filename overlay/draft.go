@@ -2,6 +2,7 @@ package overlay
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"maps"
 	"slices"
@@ -19,16 +20,18 @@ var (
 
 // Draft collects the edits of one commit.
 type Draft struct {
-	l      *Layer
-	texts  texts
-	files  map[string]string // what faults call a text, by its label
-	secret map[string]bool   // keys that must be sealed whatever the file says
-	faults config.Faults     // of the files that were left out
+	l        *Layer
+	texts    texts
+	files    map[string]string // what faults call a text, by its label
+	secret   map[string]bool   // keys that must be sealed whatever the file says
+	replaced map[string]string // the file's items that drafted ones replace, for the diff
+	faults   config.Faults     // of the files that were left out
 
-	undoing   UndoOptions
-	customers map[string]string // stored values of customers and keys, which are no part of the configuration
-	blocks    map[string]string // likewise of blocks
-	warnings  config.Faults
+	undoing     UndoOptions
+	customers   map[string]string // stored values of customers and keys, which are no part of the configuration
+	blocks      map[string]string // likewise of blocks
+	annotations map[string]string // likewise of silences, planned events and marks
+	warnings    config.Faults
 }
 
 // Plan is a validated commit.
@@ -59,7 +62,7 @@ type Item struct {
 
 // Plan validates what edit drafts against l. It changes nothing.
 func (l *Layer) Plan(edit func(*Draft) error) (*Plan, error) {
-	d := &Draft{l: l, texts: texts{}, files: map[string]string{}, secret: map[string]bool{}}
+	d := &Draft{l: l, texts: texts{}, files: map[string]string{}, secret: map[string]bool{}, replaced: map[string]string{}}
 	if err := edit(d); err != nil {
 		return nil, err
 	}
@@ -109,7 +112,8 @@ func (d *Draft) plan() (p *Plan, err error) {
 		}
 	}
 	d.planCustomers(p)
-	d.planBlocks(p)
+	d.planEntries(p, d.blocks)
+	d.planEntries(p, d.annotations)
 	return p, nil
 }
 
@@ -140,9 +144,26 @@ func (d *Draft) planEntry(p *Plan, key string) error {
 	p.Items = append(p.Items, item)
 	if value != old {
 		p.Values[key] = value
-		p.Diff = append(p.Diff, l.diff(key, old, value)...)
+		p.Diff = append(p.Diff, l.diff(key, cmp.Or(old, d.replaced[key]), value)...)
 	}
 	return nil
+}
+
+// planEntries adds drafted entries that are no part of the configuration to p.
+func (d *Draft) planEntries(p *Plan, values map[string]string) {
+	changes := d.l.changesTo(values)
+	for _, ch := range changes {
+		kind, name := split(ch.Key)
+		item := Item{Kind: kind, Name: name, Result: "changed"}
+		if ch.Old == "" {
+			item.Result = "created"
+		} else if ch.New == "" {
+			item.Result = "deleted"
+		}
+		p.Items = append(p.Items, item)
+		p.Values[ch.Key] = ch.New
+	}
+	p.Diff = append(p.Diff, d.l.Diff(values)...)
 }
 
 // value returns a valid text as the store keeps it.

@@ -2,6 +2,7 @@ package overlay
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -36,6 +37,7 @@ func (l *Layer) describe(c *control.Commit) Change {
 		}
 	}
 	out.Diff = append(out.Diff, customersDiff(c.Changes)...)
+	out.Diff = append(out.Diff, l.annotationsDiff(c.Changes)...)
 	l.describeBlocks(&out, c.Changes)
 	if n := len(c.Changes); out.Detail == "" && n > 0 {
 		if out.Detail = label(c.Changes[0].Key); n > 1 {
@@ -43,6 +45,21 @@ func (l *Layer) describe(c *control.Commit) Change {
 		}
 	}
 	return out
+}
+
+// Diff returns what the history would show of a commit of these values.
+func (l *Layer) Diff(values map[string]string) []Difference {
+	return l.describe(&control.Commit{Changes: l.changesTo(values)}).Diff
+}
+
+// changesTo returns the values that differ from the stored ones, sorted by key.
+func (l *Layer) changesTo(values map[string]string) (changes []control.Change) {
+	for _, key := range slices.Sorted(maps.Keys(values)) {
+		if old := l.State.Get(key).Value; old != values[key] {
+			changes = append(changes, control.Change{Key: key, Old: old, New: values[key]})
+		}
+	}
+	return changes
 }
 
 func (l *Layer) commit(id uint64) (*control.Commit, error) {
@@ -159,6 +176,9 @@ func (d *Draft) Revert(id uint64) error {
 		return err
 	}
 	d.undoBlocks(c)
+	if d.undoing.Annotations {
+		d.undoAnnotations(c)
+	}
 	return d.undoCustomers(c)
 }
 

@@ -13,9 +13,9 @@ var kinds = []*kindSpec{
 	&backpressureKind,
 	&switchKind,
 	&policyKind,
-	{prefix: Silence},
-	{prefix: PlannedEvent},
-	{prefix: WrongAnomaly},
+	{prefix: Silence, section: "silences"},
+	{prefix: PlannedEvent, section: "planned-events"},
+	{prefix: WrongAnomaly, section: "anomalies"},
 	{prefix: Block, section: "blocks"},
 	{prefix: Customer, section: "customers"},
 	{prefix: APIKey, section: "api-keys"},
@@ -24,8 +24,8 @@ var kinds = []*kindSpec{
 // Kind is the part of a key before the first slash.
 type Kind string
 
-// These kinds are no part of the configuration. Their features read and write the values. The history lists their commits without
-// a diff, and restore and revert leave them alone.
+// These kinds are no part of the configuration. Their features read and write the values. Restore leaves them alone, and so
+// does Revert without [UndoOptions].Annotations.
 const (
 	Silence      Kind = "silence"
 	PlannedEvent Kind = "planned-event"

@@ -143,6 +143,22 @@ func (d *Draft) RequireRevision(ifMatch string) error {
 	return &StaleError{ETag: now, Change: d.l.lastChange(known), problem: "the store is at revision " + now}
 }
 
+// RequireUnchanged returns a [StaleError] if a commit after a revision has changed one of the keys of values.
+func (l *Layer) RequireUnchanged(revision uint64, values map[string]string) error {
+	written := func(key string) bool {
+		_, ok := values[key]
+		return ok
+	}
+	commits, whole := l.State.Since(control.Position{Log: l.State.Log, Revision: revision})
+	switch {
+	case changesAny(commits, written):
+		return &StaleError{Change: l.lastChange(written), problem: fmt.Sprint("it was changed after revision ", revision)}
+	case !whole:
+		return &StaleError{problem: fmt.Sprintf("the history doesn't lead from revision %d to now: repeat the dry run", revision)}
+	}
+	return nil
+}
+
 func (l *Layer) lastChange(of func(key string) bool) *Change {
 	for _, c := range slices.Backward(l.State.History()) {
 		if slices.ContainsFunc(c.Changes, func(ch control.Change) bool { return of(ch.Key) }) {

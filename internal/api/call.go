@@ -105,6 +105,8 @@ func (c *Call) send(media string, body []byte) {
 func (c *Call) respond(response any) {
 	switch text, isText := response.(Text); {
 	case c.answered:
+	case c.spec.previews && c.Write.DryRun:
+		sendJSON(c.w, http.StatusOK, mediaJSON, c.Write.Preview)
 	case c.status == http.StatusNoContent || c.status == http.StatusNotModified:
 		c.w.WriteHeader(c.status)
 	case isText:
@@ -144,6 +146,9 @@ type Write struct {
 	IfMatch string // empty, "*" or an unquoted ETag
 	DryRun  bool
 	Undo    overlay.UndoOptions
+
+	UnchangedSince *uint64 // if set, the write fails if one of its entries has changed after that revision
+	Preview        Preview // the commit of a dry run fills it in
 
 	answer http.Header
 }

@@ -74,6 +74,9 @@ func (c *Call) query(fields []field) (url.Values, error) {
 	case slices.Contains(known, allParameters):
 		return query, nil
 	}
+	for _, f := range c.spec.previewFields() {
+		known = append(known, f.name)
+	}
 	for name := range query {
 		if name != "note" && !slices.Contains(known, name) {
 			return nil, BadRequest(fmt.Sprintf("This call takes %s, not %s.", strings.Join(known, " and "), Quote(name)))
@@ -92,7 +95,11 @@ func (c *Call) beginWrite(fields []field, query url.Values) error {
 		return nil
 	}
 	takesDryRun := slices.ContainsFunc(fields, func(f field) bool { return f.name == "dry_run" })
-	if query.Has("dry_run") && !takesDryRun {
+	if c.spec.previews {
+		if err := c.readPreviewQuery(query); err != nil {
+			return err
+		}
+	} else if query.Has("dry_run") && !takesDryRun {
 		return BadRequest("This call has no dry run; POST /api/v1/changes has.")
 	}
 	return c.Write.setNote(cmp.Or(c.r.Header.Get("Weir-Note"), query.Get("note")))

@@ -56,6 +56,7 @@ type Spec struct {
 	LogFaults bool // validation errors quote no request body, so the audit log may show them
 
 	request, response reflect.Type
+	previews          bool // see Route.WithPreview
 
 	// For the OpenAPI document.
 	configType   string // a text body has the keys of this type of package config

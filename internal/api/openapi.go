@@ -59,7 +59,7 @@ func operation(s *Spec, types schemas) object {
 		op["security"] = []object{{"token": []string{}}}
 	}
 	parameters := []object{}
-	for _, f := range fieldsOf(s.request) {
+	for _, f := range append(fieldsOf(s.request), s.previewFields()...) {
 		if f.in == inBody {
 			op["requestBody"] = requestBody(s, f, types)
 		} else if f.name != allParameters || !s.noDimensions {
@@ -181,6 +181,13 @@ func responses(s *Spec, types schemas) object {
 			response["content"] = content
 		}
 		all[strconv.Itoa(status)] = response
+	}
+	if s.previews {
+		schema := types.of(reflect.TypeFor[Preview]())
+		if slices.Contains(s.Statuses, http.StatusOK) {
+			schema = object{"anyOf": []any{content[mediaJSON].(object)["schema"], schema}}
+		}
+		all["200"] = object{"description": "OK; after dry_run, a preview.", "headers": headers, "content": object{mediaJSON: object{"schema": schema}}}
 	}
 	return all
 }

@@ -135,8 +135,8 @@ func (a *Alerting) Routes() []api.Route {
 		api.Show(api.GetAlerts, a.notifier.View),
 		api.Handle(api.TestAlert, a.test),
 		api.Show(api.ListSilences, func() []alerts.Silence { return a.notifier.View().Silences }),
-		api.Handle(api.CreateSilence, a.silence),
-		api.Handle(api.DeleteSilence, a.unsilence),
+		api.Handle(api.CreateSilence, a.silence).WithPreview(),
+		api.Handle(api.DeleteSilence, a.unsilence).WithPreview(),
 	}
 }
 

@@ -18,9 +18,9 @@ import (
 func (b *Blocks) Routes() []api.Route {
 	return []api.Route{
 		api.Show(api.ListBlocks, b.list),
-		api.Handle(api.CreateBlock, b.block),
-		api.Handle(api.DeleteBlock, b.deleteByID),
-		api.Handle(api.Unblock, b.unblock),
+		api.Handle(api.CreateBlock, b.block).WithPreview(),
+		api.Handle(api.DeleteBlock, b.deleteByID).WithPreview(),
+		api.Handle(api.Unblock, b.unblock).WithPreview(),
 	}
 }
 

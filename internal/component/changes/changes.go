@@ -30,11 +30,15 @@ func New(config *reloader.Reloader, gw *gateway.Gateway) *Editor {
 func (e *Editor) Routes() []api.Route {
 	policies := api.ItemSource[[]api.Policy, api.Policy]{Open: e.policies, Revision: e.Revision, ForReader: forReader[api.Policy]}
 	switches := api.ItemSource[[]api.Switch, api.Switch]{Open: e.switches, Revision: e.Revision, Volatile: true}
+	var previewed []api.Route
+	for _, route := range append(api.DrainRoutes(e.drain), api.Handle(api.AmendPolicy, e.amendPolicy), api.Handle(api.AmendSwitch, e.amendSwitch)) {
+		previewed = append(previewed, route.WithPreview())
+	}
 	return slices.Concat(
 		api.Policies.Routes(policies),
 		api.Switches.Routes(switches),
 		api.BackpressureRoutes(e, e.backpressureForReader),
-		api.DrainRoutes(e.drain),
+		previewed,
 		api.HistoryRoutes(e),
 	)
 }
@@ -79,6 +83,33 @@ func (e *Editor) drain(w *api.Write, pool, endpoint string, drained bool) error 
 		return d.Drain(overlay.Draining{Pool: pool, Address: endpoint, Drained: &drained}, e.gateway.Snapshot().Pools.Endpoint)
 	})
 	return err
+}
+
+func (e *Editor) amendPolicy(c *api.Call, x api.PolicyAmendment) (*overlay.Result, error) {
+	return e.amend(c, overlay.Policy, x.Name, func(d *overlay.Draft) error { return d.AmendPolicy(x.Name, x.Body) })
+}
+
+func (e *Editor) amendSwitch(c *api.Call, x api.SwitchAmendment) (*overlay.Result, error) {
+	return e.amend(c, overlay.Switch, x.Name, func(d *overlay.Draft) error { return d.AmendSwitch(x.Name, x.Body) })
+}
+
+// amend makes an edit of one item, whose If-Match is that item's ETag.
+func (e *Editor) amend(c *api.Call, kind overlay.Kind, name string, edit func(*overlay.Draft) error) (*overlay.Result, error) {
+	c.Audit(string(kind), name)
+	err := c.Require(func() string {
+		item, _ := e.config.Active().Get(kind, name)
+		return item.ETag()
+	})
+	if err != nil {
+		return nil, err
+	}
+	plan, err := e.config.Edit(c.Write, "change "+string(kind), name, func(d *overlay.Draft) error {
+		return cmp.Or(edit(d), d.Require(kind, name, c.Write.IfMatch))
+	})
+	if err != nil {
+		return nil, err
+	}
+	return &plan.Result, nil
 }
 
 // commit makes an edit whose If-Match is the store's revision.

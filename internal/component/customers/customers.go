@@ -85,13 +85,13 @@ func (r *Registry) Routes() []api.Route {
 	return []api.Route{
 		api.Handle(api.ListCustomers, r.listCustomers),
 		api.Handle(api.GetCustomer, r.showCustomer),
-		api.Handle(api.CreateCustomer, r.createCustomer),
-		api.Handle(api.ChangeCustomer, r.changeCustomer),
+		api.Handle(api.CreateCustomer, r.createCustomer).WithPreview(),
+		api.Handle(api.ChangeCustomer, r.changeCustomer).WithPreview(),
 		api.Handle(api.DeleteCustomer, r.deleteCustomer),
 		api.Handle(api.ListAPIKeys, r.listKeys),
 		api.Handle(api.GetAPIKey, r.showKey),
-		api.Handle(api.CreateAPIKey, r.createKey),
-		api.Handle(api.RevokeAPIKey, r.revokeKey),
+		api.Handle(api.CreateAPIKey, r.createKey).WithPreview(),
+		api.Handle(api.RevokeAPIKey, r.revokeKey).WithPreview(),
 		api.Handle(api.RotateAPIKey, r.rotateKey),
 		api.Handle(api.ImportAPIKeys, r.importKeys),
 	}

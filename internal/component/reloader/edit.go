@@ -43,6 +43,9 @@ func (r *Reloader) Edit(w *api.Write, action, detail string, edit func(*overlay.
 			r.ApplyStore()
 			err = attempt(state)
 		}
+		if err == nil && w.UnchangedSince != nil {
+			err = plan.Next.RequireUnchanged(*w.UnchangedSince, plan.Values)
+		}
 		if err != nil || w.DryRun {
 			return nil, err
 		}
@@ -59,19 +62,49 @@ func (r *Reloader) Edit(w *api.Write, action, detail string, edit func(*overlay.
 		plan.ID = commit.Revision
 		plan.Log = r.options.Store.State().Log
 	}
+	if w.DryRun {
+		w.Preview = api.Preview{Revision: plan.Next.State.Revision, Diff: plan.Diff}
+		for _, warning := range plan.Warnings {
+			w.Preview.Warnings = append(w.Preview.Warnings, warning.Message)
+		}
+	}
 	w.SetRevision(cmp.Or(plan.ID, plan.Next.State.Revision))
 	return plan, nil
 }
 
 // Annotate commits entries that are no part of the configuration, such as silences.
 func (r *Reloader) Annotate(w *api.Write, action, detail string, edit control.Edit) error {
-	commit, err := r.options.Store.Change(w.Context, r.CommitOf(w, action, detail), edit)
+	commit, err := r.options.Store.Change(w.Context, r.CommitOf(w, action, detail), r.guarded(w, edit))
 	if commit != nil {
 		r.ApplyStore()
 		w.SetRevision(commit.Revision)
 		r.warnUnlessDurable(w)
 	}
 	return err
+}
+
+// guarded returns an edit that obeys the write's condition, and only fills in its preview in a dry run.
+func (r *Reloader) guarded(w *api.Write, edit control.Edit) control.Edit {
+	if !w.DryRun && w.UnchangedSince == nil {
+		return edit
+	}
+	return func(state *control.State) (map[string]string, error) {
+		values, err := edit(state)
+		if err != nil {
+			return nil, err
+		}
+		layer := r.Active().Follow(state, nil)
+		if w.UnchangedSince != nil {
+			if err := layer.RequireUnchanged(*w.UnchangedSince, values); err != nil {
+				return nil, err
+			}
+		}
+		if w.DryRun {
+			w.Preview = api.Preview{Revision: state.Revision, Diff: append([]overlay.Difference{}, layer.Diff(values)...)}
+			return nil, nil
+		}
+		return values, nil
+	}
 }
 
 // warnUnlessDurable tells the author of a change that a restart loses it.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"weir/config"
 	"weir/internal/api"
 )
 
@@ -142,6 +143,9 @@ func ownLimits(c api.Customer) (all []string) {
 	for _, policy := range slices.Sorted(maps.Keys(c.Limits)) {
 		l := c.Limits[policy]
 		text := fmt.Sprint(policy, "=", l.Limit)
+		if l.Limit == config.Unlimited {
+			text = policy + "=unlimited"
+		}
 		if l.Burst > 0 {
 			text += fmt.Sprint(" with burst ", l.Burst)
 		}
@@ -198,7 +202,7 @@ type termsFlags struct {
 
 func (f *termsFlags) add(c *cobra.Command) {
 	c.Flags().StringVar(&f.plan, "plan", "", `one of the file's plans; "" means none`)
-	c.Flags().StringSliceVar(&f.limits, "limit", nil, "the customer's own limit as POLICY=NUMBER, or POLICY=plan to remove it; may be repeated")
+	c.Flags().StringSliceVar(&f.limits, "limit", nil, "the customer's own limit as POLICY=NUMBER or POLICY=unlimited, or POLICY=plan to remove it; may be repeated")
 	c.Flags().StringSliceVar(&f.bursts, "burst", nil, "the burst of such a limit as POLICY=NUMBER (default as the limit)")
 	c.Flags().StringVar(&f.until, "until", "", "when these limits end: the start of a day in usage.timezone, a time, or a duration such as 30d")
 }
@@ -216,7 +220,9 @@ func (f *termsFlags) change(cmd *cobra.Command) (change api.CustomerChange, err 
 			continue
 		}
 		n, err := strconv.ParseInt(text, 10, 64)
-		if err != nil || n < 0 {
+		if strings.EqualFold(text, "unlimited") {
+			n = config.Unlimited
+		} else if err != nil || n < 0 {
 			return change, usageError{fmt.Errorf("--limit %q: write POLICY=NUMBER such as monthly=5000, or POLICY=plan to remove it", pair)}
 		}
 		change.Limits[policy] = &api.LimitChange{Limit: &n, Until: f.until}

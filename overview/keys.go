@@ -20,14 +20,19 @@ type Key struct {
 	Severity int        `json:"severity"`
 	Advice   string     `json:"advice"`
 	RunsOut  *time.Time `json:"runs_out,omitempty"`
+	Gateways int        `json:"gateways,omitempty"` // from KeysOfFleet: how many count it separately, if others do
 
 	forecast *outlook.Followed
 }
 
 // Keys returns at most limit keys of a policy, or of all if name is empty. The most refused come first, or else the fullest.
 func (b *Board) Keys(name string, fullest bool, limit int) (keys []*Key, unreachable []string) {
-	others, keys := b.traffic.gather(), []*Key{}
-	all := b.fleetKeys(others)
+	others := b.traffic.gather()
+	return selectKeys(b.fleetKeys(others), name, fullest, limit), others.unreachable
+}
+
+func selectKeys(all []Key, name string, fullest bool, limit int) []*Key {
+	keys := []*Key{}
 	for i := range all {
 		if name == "" || all[i].Policy == name {
 			keys = append(keys, &all[i])
@@ -36,7 +41,7 @@ func (b *Board) Keys(name string, fullest bool, limit int) (keys []*Key, unreach
 	if fullest {
 		slices.SortStableFunc(keys, func(a, b *Key) int { return cmp.Compare(b.Used, a.Used) })
 	}
-	return keys[:min(limit, len(keys))], others.unreachable
+	return keys[:min(limit, len(keys))]
 }
 
 func (b *Board) fleetKeys(others answers[traffic]) []Key {
@@ -93,11 +98,13 @@ func judgeKeys(all []policy.Activity, quotas []outlook.Followed, now time.Time) 
 	for i := range keys {
 		keys[i].judge(now)
 	}
-	slices.SortFunc(keys, func(a, b Key) int {
-		return cmp.Or(cmp.Compare(b.Rate1m.Refused, a.Rate1m.Refused), b.Severity-a.Severity, cmp.Compare(b.Used, a.Used),
-			cmp.Compare(a.Policy, b.Policy), cmp.Compare(a.Key, b.Key))
-	})
+	slices.SortFunc(keys, mostRefusedFirst)
 	return keys
+}
+
+func mostRefusedFirst(a, b Key) int {
+	return cmp.Or(cmp.Compare(b.Rate1m.Refused, a.Rate1m.Refused), b.Severity-a.Severity, cmp.Compare(b.Used, a.Used),
+		cmp.Compare(a.Policy, b.Policy), cmp.Compare(a.Key, b.Key))
 }
 
 // add adds another gateway's part of a bucket to k.

@@ -52,12 +52,13 @@ type Health struct {
 	Warnings     []string // as weir status prints them
 }
 
-// traffic is what a gateway tells its peers about requests. It has only the policies that they share.
+// traffic is what a gateway tells its peers about requests. Policies and Keys have only the policies that they share.
 type traffic struct {
 	Now      time.Time
 	Steps    series
 	Policies map[string]policy.Rates
 	Keys     []policy.Activity
+	Local    []policy.Activity // the first keys of the policies with scope: local
 }
 
 // Board is one gateway's overview. It is safe for concurrent use.
@@ -115,6 +116,8 @@ func (b *Board) shared() traffic {
 	for _, a := range b.ownKeys() {
 		if a.Bucket.Node == "" {
 			t.Keys = append(t.Keys, a)
+		} else if len(t.Local) < maxLocalKeys {
+			t.Local = append(t.Local, a)
 		}
 	}
 	t.Now = time.Now()

@@ -61,7 +61,7 @@ func (b *Board) Status() Status {
 	others := b.traffic.gather()
 	asking.Wait()
 	health.current[b.from.Node] = new(b.from.Health())
-	f := facts{now: time.Now(), node: b.from.Node, pools: b.busyPools(), load: b.from.Load(), keys: b.fleetKeys(others),
+	f := facts{now: time.Now(), node: b.from.Node, pools: b.busyPools(), load: b.from.Load(), keys: b.withLocalKeys(others),
 		policies: b.policyRates(others.current), members: b.from.Fleet.View(nil).Members, health: health.current, unreachable: others.unreachable}
 	return f.status()
 }
@@ -270,7 +270,25 @@ func (f *facts) judgeConditions() {
 			where = "Seen at " + strings.Join(c.nodes, ", ")
 		}
 		f.add(level, s, what, c.Since, c.Summary, where)
+		if href := ownPage(c.Condition); href != "" {
+			f.found[len(f.found)-1].Href = href
+		}
 	}
+}
+
+// ownPage returns where the console shows a condition, if that is not in its area.
+func ownPage(c alerts.Condition) string {
+	switch c.Kind {
+	case "anomaly":
+		return "#/alerts/" + url.PathEscape(c.Labels["anomaly"])
+	case "route_failing":
+		return "#/routes"
+	case "usage_gap":
+		return "#/usage"
+	case "plan_missing", "plan_limit_idle":
+		return "#/customers?plan=" + url.QueryEscape(c.Labels["plan"])
+	}
+	return ""
 }
 
 // describe returns a condition's title. Pools and quotas have none, because judgePool and judgeLimits cover them.

@@ -81,6 +81,11 @@ func TestLongAnomaliesOfAFleet(t *testing.T) {
 	nodes[1].ctl(t, "anomalies", 0, "tenant acme, route all: ", "× the usual requests since", "usually 15")
 	eventually(t, 20*time.Second, "an alert", nodes[2].alertsShow(`"tenant": "acme"`))
 	id := nodes[0].anomalies().Anomalies[0].ID
+	var chart analytics.Chart
+	noError(t, json.Unmarshal([]byte(nodes[2].expectCall(200, "GET anomalies/"+id, "")), &chart))
+	if hours := chart.Series[0]; len(hours) != 49 || hours[47].Value > 20 || hours[48].Value < 290 || hours[47].Usual.Value < 10 {
+		t.Errorf("the series is %+v", hours)
+	}
 	eventually(t, 20*time.Second, "the store takes the mark", func() bool {
 		status, _ := nodes[0].admin("PUT", "/api/v1/anomalies/"+id+"/wrong", "")
 		return status == 204
@@ -99,6 +104,7 @@ func TestAnomaliesOnTheFirstDay(t *testing.T) {
 	w := startWeir(t, fleetConfig[:strings.Index(fleetConfig, "cluster:")], map[string]string{"node": "a"})
 	w.ctl(t, "anomalies", 0, "No anomalies", "two days")
 	w.ctl(t, "anomalies wrong 123", 1, "not found")
+	w.expectCall(404, "GET anomalies/123", "")
 	w.ctl(t, "anomalies unplan x", 1, "not found")
 	w.ctl(t, "anomalies plan x", 2, "--until or --for")
 	w.ctl(t, "anomalies plan x --until soon", 2, "write a time")

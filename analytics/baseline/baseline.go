@@ -53,7 +53,8 @@ func (h *History) Add(hour int64, value float64, odd bool) {
 	c.Mean += (v - c.Mean) / float32(c.N)
 }
 
-func (h *History) at(hour int64) Hour {
+// At returns an hour. Its N is 0 if nothing is known of it.
+func (h *History) At(hour int64) Hour {
 	if hour < 0 || hour > h.Last || hour <= h.Last-kept {
 		return Hour{}
 	}
@@ -70,7 +71,7 @@ func (h *History) Weekly(hour int64) (Band, int) { return h.following(hour, week
 func (h *History) following(hour, period, periods int64) (Band, int) {
 	b, n := h.band(hour, period, periods)
 	was, known := h.band(hour-day, period, periods)
-	if y := h.at(hour - day); y.N > 0 && known > 0 {
+	if y := h.At(hour - day); y.N > 0 && known > 0 {
 		down, up := (float64(y.Mean)+1)/(was.upper+1), (float64(y.Mean)+1)/(was.lower+1)
 		b = b.Widen(Band{Low: max(0, (b.Low+1)*down-1), High: (b.High+1)*up - 1})
 	} else if y.Odd {
@@ -86,8 +87,8 @@ func (h *History) Risen(hour int64) float64 {
 	ratios, peak := make([]float64, 0, 3*day), 0.0
 	for at := hour - half - 3*day; at < hour-half; at++ {
 		was, known := h.band(at, week, 3)
-		if ratio := (float64(h.at(at).Mean) + 1) / (was.upper + 1); known > 0 && ratio >= 2 {
-			ratios, peak = append(ratios, ratio), max(peak, float64(h.at(at).High))
+		if ratio := (float64(h.At(at).Mean) + 1) / (was.upper + 1); known > 0 && ratio >= 2 {
+			ratios, peak = append(ratios, ratio), max(peak, float64(h.At(at).High))
 		}
 	}
 	if len(ratios) < half {
@@ -102,8 +103,8 @@ func (h *History) band(hour, period, periods int64) (Band, int) {
 	clean, odd := make([]Hour, 0, 7), make([]Hour, 0, 7)
 	for i := range periods {
 		at := hour - (i+1)*period
-		c := h.at(at)
-		for _, near := range [...]Hour{h.at(at - 1), h.at(at + 1)} {
+		c := h.At(at)
+		for _, near := range [...]Hour{h.At(at - 1), h.At(at + 1)} {
 			if near.N > 0 && (c.Odd || !near.Odd) {
 				c.Low, c.High = min(c.Low, near.Low), max(c.High, near.High)
 			}

@@ -20,6 +20,12 @@ var (
 		Summary: "List what is unusual in the fleet",
 	})
 
+	GetAnomaly = endpoint[IDPath, analytics.Chart](Spec{
+		Pattern: "GET /api/v1/anomalies/{id}",
+		Role:    Viewer,
+		Summary: "Show an anomaly with its series by the hour, beside what is usual",
+	})
+
 	MarkAnomaly = endpoint[IDPath, None](Spec{
 		Pattern: "PUT /api/v1/anomalies/{id}/wrong",
 		Role:    Admin,

@@ -105,7 +105,7 @@ type CustomerChange struct {
 
 // LimitChange replaces a customer's own limit for a policy.
 type LimitChange struct {
-	Limit *int64 `json:"limit"`
+	Limit *int64 `json:"limit"` // -1: unlimited
 	Burst int64  `json:"burst,omitempty"`
 	Until string `json:"until,omitempty"` // a date or time in usage.timezone, or a duration such as 30d
 }
@@ -123,7 +123,7 @@ type Customer struct {
 
 // CustomerLimit is a customer's own limit for a policy.
 type CustomerLimit struct {
-	Limit int64     `json:"limit"`
+	Limit int64     `json:"limit"` // -1: unlimited
 	Burst int64     `json:"burst,omitempty"`
 	Until time.Time `json:"until,omitzero"`
 }

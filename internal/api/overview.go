@@ -64,6 +64,7 @@ type KeysQuery struct {
 	Policy string `query:"policy" doc:"Only the keys of this policy."`
 	Sort   string `query:"sort" default:"refused" enum:"refused,used"`
 	Limit  Limit  `query:"limit" default:"100" min:"1"`
+	Fleet  bool   `query:"fleet" doc:"Policies with scope: local also have the other gateways' keys, in one item for each key."`
 }
 
 // Fullest reports whether the keys are sorted by how much they have used.

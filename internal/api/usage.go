@@ -22,6 +22,12 @@ var (
 		AlsoText: tableMedia,
 	})
 
+	GetTopUsage = endpoint[TopQuery, TopUsage](Spec{
+		Pattern: "GET /api/v1/usage/top",
+		Role:    Viewer,
+		Summary: "Report only the rows of the fleet's usage that have the most requests, refused ones included",
+	})
+
 	GetInvoices = endpoint[ReportQuery, *invoice.Statement](Spec{
 		Pattern:  "GET /api/v1/invoice",
 		Role:     Viewer,
@@ -62,6 +68,23 @@ func (q *ReportQuery) validate(c *Call) error {
 		return badFormat(q.Format)
 	}
 	return nil
+}
+
+// TopQuery selects usage, and says how many rows to keep.
+type TopQuery struct {
+	Limit      Limit      `query:"limit" default:"100" min:"1"`
+	Parameters url.Values `query:"*" doc:"The period, the grouping and the filters, as for GET /api/v1/usage."`
+}
+
+func (q *TopQuery) validate(*Call) error {
+	q.Parameters.Del("limit")
+	return nil
+}
+
+// TopUsage is the busiest rows of a report.
+type TopUsage struct {
+	report.Report
+	Total int `json:"total"` // rows of the whole report
 }
 
 func badFormat(format string) error {

@@ -92,6 +92,20 @@ func (r *Report) Table() Table {
 	return t
 }
 
+// Busiest returns the report with only the n rows that have the most requests, refused ones included.
+func (r *Report) Busiest(n int) Report {
+	asked := func(row Row) int64 {
+		requests, _ := strconv.ParseInt(row.cells[len(r.By)], 10, 64)
+		refused, _ := strconv.ParseInt(row.cells[len(r.By)+1], 10, 64)
+		return requests + refused
+	}
+	top := *r
+	top.Rows = slices.Clone(r.Rows)
+	slices.SortStableFunc(top.Rows, func(a, b Row) int { return cmp.Compare(asked(b), asked(a)) })
+	top.Rows = top.Rows[:min(n, len(top.Rows))]
+	return top
+}
+
 // Report answers q, sorted by what it groups by.
 func (v *View) Report(ctx context.Context, q usage.Query) (*Report, error) {
 	if err := v.Check(ctx, q); err != nil {

@@ -202,8 +202,8 @@ func (r *Registry) limitOf(policy string, change *api.LimitChange, now time.Time
 		return l, nil
 	case change.Limit == nil:
 		return l, fmt.Errorf(`%s has no limit: write {"limit": 5000}, or null to remove it`, policy)
-	case min(*change.Limit, change.Burst) < 0 || max(*change.Limit, change.Burst) > maxOwnLimit:
-		return l, fmt.Errorf("%s: a limit or burst is a number from 0 to %d", policy, int64(maxOwnLimit))
+	case *change.Limit < config.Unlimited || change.Burst < 0 || max(*change.Limit, change.Burst) > maxOwnLimit:
+		return l, fmt.Errorf("%s: a limit or burst is a number from 0 to %d; a limit of -1 is unlimited", policy, int64(maxOwnLimit))
 	case change.Burst > 0 && policies[i].Replaced(config.Numbers{Limit: *change.Limit, Burst: change.Burst}).Burst != change.Burst:
 		return l, fmt.Errorf("%s: %s has no burst: leave it out", policy, policies[i].Algorithm)
 	}

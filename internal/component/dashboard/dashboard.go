@@ -95,7 +95,11 @@ func (d *Dashboard) keys(c *api.Call, q api.KeysQuery) ([]*overview.Key, error) 
 	if q.Policy != "" && !slices.ContainsFunc(d.from.Config.Conf().Policies, named) {
 		return nil, fmt.Errorf("%w: there is no policy %.60q; GET /api/v1/policies lists them", api.ErrInvalid, q.Policy)
 	}
-	keys, unreachable := d.board.Keys(q.Policy, q.Fullest(), q.Limit.Int())
+	list := d.board.Keys
+	if q.Fleet {
+		list = d.board.KeysOfFleet
+	}
+	keys, unreachable := list(q.Policy, q.Fullest(), q.Limit.Int())
 	c.SetUnreachable(unreachable)
 	return keys, nil
 }

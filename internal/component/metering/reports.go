@@ -67,6 +67,7 @@ func (m *Metering) OwnUsage(payer map[string]string, params url.Values) (*report
 func (m *Metering) Routes() []api.Route {
 	routes := []api.Route{
 		api.HandleReport(api.GetUsage, m.report),
+		api.Handle(api.GetTopUsage, m.top),
 	}
 	return slices.Concat(routes, m.gapRoutes(), m.invoiceRoutes())
 }
@@ -81,4 +82,12 @@ func (m *Metering) report(ctx context.Context, params url.Values) (*report.Repor
 		return nil, err
 	}
 	return view.Report(ctx, q)
+}
+
+func (m *Metering) top(c *api.Call, q api.TopQuery) (api.TopUsage, error) {
+	whole, err := m.report(c.Context(), q.Parameters)
+	if err != nil {
+		return api.TopUsage{}, api.ReportProblem(err)
+	}
+	return api.TopUsage{Report: whole.Busiest(q.Limit.Int()), Total: len(whole.Rows)}, nil
 }

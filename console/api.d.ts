@@ -2,24 +2,61 @@
 
 /** GET /api/v1/NAME */
 interface Responses {
-  backpressure: { load_threshold?: number; load?: { known: boolean; level: number; signals: Record<string, { known: boolean; load: number }> } };
+  alerts: {
+    alerts: Alert[];
+    resolved: Alert[];
+    silences: Silence[];
+    receivers: { name: string; pending: number; error?: string }[];
+  };
+  anomalies: { enabled: boolean; series: number; series_learning: number; anomalies: AnomalySummary[] };
+  backpressure: {
+    load_threshold?: number;
+    load?: { known: boolean; level: number; signals: Record<string, { known: boolean; load: number }> };
+  };
+  blocks: Block[];
   changes: Change[];
   cluster: Cluster;
-  config: { dimensions: { name: string; from: string; secret: boolean }[] | null };
+  config: {
+    dimensions: { name: string; from: string; secret: boolean }[] | null;
+    plans?: { name: string }[];
+    usage: { by: string[] | null; timezone: string };
+  };
   control: Control;
+  customers: { customers: CustomerSummary[]; total: number; next?: string };
   forecast: { quotas: Quota[] };
-  history: { step_s: number; until: string; nodes?: string[] } & Record<'served' | 'limited' | 'no_room' | 'failed' | 'p99_ms', Series>;
+  history: { step_s: number; until: string; nodes?: string[] } & Record<
+    'served' | 'limited' | 'no_room' | 'failed' | 'p99_ms',
+    Series
+  >;
   keys: Key[];
   metrics: { policies: { policy: string; rate_1m?: Rate | null }[] };
   policies: Policy[];
   pools: Pool[];
-  routes: { path?: string; hosts?: string[]; methods?: string[]; policies?: string[] }[];
+  routes: Route[];
   status: { node: string; level: number; headline: string; unreachable?: string[]; problems: Problem[] };
+  switches: Switch[];
+  usage: UsageReport;
+  'usage/gaps': { gaps: Gap[] };
+  'usage/top': UsageReport & { total: number };
   whoami: { name: string; role: string };
+}
+
+/** GET /api/v1/NAME/ID */
+interface Items {
+  anomalies: AnomalyChart;
+  'api-keys': APIKey;
+  customers: CustomerDetails;
 }
 type Series = (number | null)[];
 type Rate = { allowed: number; refused: number };
-type Problem = { level: number; area: string; href: string; title: [name: string, rest: string, prefix: string]; why: string; since?: string };
+type Problem = {
+  level: number;
+  area: string;
+  href: string;
+  title: [name: string, rest: string, prefix: string];
+  why: string;
+  since?: string;
+};
 type Limit = { algorithm: string; mode: string; limit: number | string; window?: string; parent?: string };
 interface Policy extends Limit {
   name: string;
@@ -44,8 +81,19 @@ interface Key extends Limit {
   rate_1m?: Rate | null;
   spent_1m?: number;
   advice?: string;
+  gateways?: number;
 }
-type Quota = { policy: string; key: string; summary: string; used: number; limit: number; exhausted: boolean; resets: string; runs_out: string | null };
+type Quota = {
+  policy: string;
+  key: string;
+  summary: string;
+  used: number;
+  limit: number;
+  exhausted: boolean;
+  resets: string;
+  runs_out: string | null;
+  hours_watched: number;
+};
 type Seats = { seats: number; seats_in_use: number; healthy: number; endpoints: Endpoint[] };
 interface Pool extends Seats {
   name: string;
@@ -66,7 +114,16 @@ interface Endpoint {
   rate_1m?: { requests: number; failures: number };
 }
 type Cluster = { enabled: boolean; share: number; members?: Member[] };
-type Member = { name: string; self?: boolean; state: string; since: string; config?: string; lag_ms: number; rtt_ms?: number; lost_frames: number };
+type Member = {
+  name: string;
+  self?: boolean;
+  state: string;
+  since: string;
+  config?: string;
+  lag_ms: number;
+  rtt_ms?: number;
+  lost_frames: number;
+};
 interface Control {
   backend: string;
   health: string;
@@ -75,7 +132,9 @@ interface Control {
   warnings: string[] | null;
   gateways: { name: string; health: string; applied: number; misfit_count: number }[];
 }
+type Difference = { path: string; old: unknown; new: unknown };
 interface Change {
+  id?: number;
   time: string;
   who: string;
   node: string;
@@ -83,8 +142,120 @@ interface Change {
   result: string;
   detail?: string;
   note?: string;
-  diff?: { path: string; old: unknown; new: unknown }[];
+  diff?: Difference[];
 }
+type Route = { name: string; path?: string; when?: string; answers?: string } & Partial<
+  Record<'hosts' | 'methods' | 'pools' | 'policies' | 'auth', string[]>
+>;
+type Switch = {
+  name: string;
+  state: string;
+  share: string;
+  by: string;
+  off_above: number | string;
+  routes?: string[];
+  source: string;
+  why: string;
+  misfit?: object;
+};
+type Block = {
+  id: string;
+  dimension: string;
+  value: string;
+  since: string;
+  until?: string;
+  who: string;
+  note?: string;
+  problem?: string;
+};
+
+interface CustomerSummary {
+  name: string;
+  plan: string;
+  suspended: boolean;
+  limits?: Record<string, { limit: number }>;
+  since?: string;
+  source: string;
+  warnings?: string[];
+}
+interface CustomerDetails extends CustomerSummary {
+  history: { from: string; plan: string }[];
+  keys: APIKey[];
+  key_count: number;
+  left: Left[];
+  bill: { month: string; invoices: Invoice[]; complete: boolean; closed: boolean; error?: string };
+}
+type APIKey = {
+  id: string;
+  customer: string;
+  name?: string;
+  scopes?: string[];
+  state: string;
+  expires?: string;
+  last_used?: string;
+};
+interface Left {
+  policy: string;
+  limit: number;
+  burst: number;
+  window?: string;
+  from: string;
+  until?: string;
+  scope: string;
+  per?: string[];
+  remaining: number | null;
+  reset_after_ms: number;
+}
+type Invoice = { number?: string; currency: string; lines: InvoiceLine[]; total: string };
+type InvoiceLine = {
+  name: string;
+  measure: string;
+  tier: number;
+  quantity: number;
+  price: string;
+  per: number;
+  amount: string;
+  late?: string;
+};
+
+type Measure = 'requests' | 'refused' | 'errors' | 'duration_ms';
+type UsageRow = Record<Measure, number> & Record<string, string>;
+type UsageReport = { from: string; to: string; rows: UsageRow[]; complete: boolean };
+type Gap = {
+  id?: string;
+  gateway: string;
+  kind: string;
+  detail: string;
+  requests?: number;
+  fix?: string;
+  accepted?: Record<'by' | 'at' | 'note', string>;
+};
+
+type Alert = {
+  id: string;
+  kind: string;
+  labels: Record<string, string>;
+  severity: string;
+  summary: string;
+  began: string;
+  ended?: string;
+  silenced_by?: string;
+};
+type Silence = { id: string; match: Record<string, string>; until: string; who: string; note?: string };
+type AnomalySummary = {
+  id: string;
+  status: string;
+  summary: string;
+  began: string;
+  ended?: string;
+  tenant?: string;
+  event?: string;
+  findings: Finding[];
+};
+type AnomalyChart = AnomalySummary & { interval_seconds: number; series: AnomalyPoint[][] };
+type AnomalyPoint = { hour: string; value: number; usual?: Usual };
+type Usual = { value: number; low: number; high: number };
+type Finding = Usual & { kind: string; name: string; metric: string; usual: number };
 
 /** POST /api/v1/policies/NAME/simulate */
 interface Simulation {
@@ -96,7 +267,15 @@ interface Simulation {
   pool?: { name: string; more_per_s: number; full: boolean };
   covered: { seconds: number; notes?: string[] };
 }
-type SimulatedKey = { key: string; limit: number; requests: number; refused_now: number; refused_then: number; asked: number[]; passed: number[] };
+type SimulatedKey = {
+  key: string;
+  limit: number;
+  requests: number;
+  refused_now: number;
+  refused_then: number;
+  asked: number[];
+  passed: number[];
+};
 
 /** POST /api/v1/explain */
 interface Explanation {

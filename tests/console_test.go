@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestLongConsole runs console/test/browser.js, which drives Chromium against gateways of its own.
+// TestLongConsole runs the tests in console/test, which drive Chromium against gateways of their own.
 func TestLongConsole(t *testing.T) {
 	t.Parallel()
 	cmd := exec.Command("make", "-s", "-C", "..", "test-console")

@@ -1,55 +1,15 @@
 // The console in Chromium, against real gateways. The tests share one page and run in order.
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
-import axe from 'axe-core';
-import { ADMIN, MARKUP, SIZES, startBrowser, startFleet, startGateway, startLarge, stop, until, VIEWER } from './rig.js';
+import { click, confirm, count, go, inspect, login, page, runCases, see, seeDiff } from './page.js';
+import { ADMIN, MARKUP, startFleet, startGateway, startLarge, until, VIEWER } from './rig.js';
 
-let page;
 let fleet;
 
-const see = (selector, hasText) => page.locator(selector, { hasText }).first().waitFor();
-const click = (selector, hasText) => page.locator(selector, { hasText }).first().click();
-const count = selector => page.locator(selector).count();
-const go = place =>
-  page.evaluate(hash => {
-    location.hash = hash;
-  }, `#/${place}`);
-
-async function login(token) {
-  await page.fill('[type=password]', token);
-  await page.keyboard.press('Enter');
+async function start() {
+  fleet = await startFleet();
 }
 
-// Checks accessibility, contrast in both themes, and the fit at each size. SHOTS names a directory for screenshots.
-async function inspect(name) {
-  if (!(await page.evaluate('!!window.axe'))) await page.evaluate(axe.source);
-  for (const [colorScheme, runOnly] of [
-    ['dark', ['color-contrast']],
-    ['light', ['wcag2a', 'wcag2aa']],
-  ]) {
-    await page.emulateMedia({ colorScheme });
-    const violations = await page.evaluate(options => window.axe.run(options).then(r => r.violations), {
-      runOnly,
-      preload: false,
-      resultTypes: ['violations'],
-    });
-    assert.deepEqual(
-      violations.map(v => `${name}, ${colorScheme}: ${v.id}: ${v.nodes[0].html}`),
-      [],
-    );
-  }
-  for (const size of SIZES) {
-    await page.setViewportSize(size);
-    await until(`${name} fits ${size.width} px`, () => page.evaluate('document.documentElement.scrollWidth <= innerWidth'));
-    for (const colorScheme of process.env.SHOTS ? ['dark', 'light'] : []) {
-      await page.emulateMedia({ colorScheme });
-      await page.screenshot({ path: `${process.env.SHOTS}/${name}-${size.width}-${colorScheme}.png` });
-    }
-  }
-  assert.equal(await count('img, b'), 0, 'markup in a name became an element');
-}
-
-const cases = {
+runCases('console', start, {
   async 'loading, then a gateway that never answers'() {
     const gateway = await startGateway('empty', { routes: [{ name: 'all', respond: { body: 'ok' } }] });
     const held = new Promise(resolve => page.route('**/status', resolve, { times: 1 }));
@@ -66,9 +26,20 @@ const cases = {
   async 'empty views'() {
     await see('.state', 'No recent requests');
     await see('.nothing', 'No quota');
-    for (const [view, title] of Object.entries({ limits: 'No limits yet', 'pools/%': 'No pools', fleet: 'One gateway' })) {
+    for (const [view, title] of Object.entries({
+      limits: 'No limits yet',
+      'pools/%': 'No pools',
+      fleet: 'One gateway',
+      customers: 'No customers yet',
+      'customers/nobody': 'no customer',
+      switches: 'No switches',
+      alerts: 'No alert is firing',
+      'alerts/0': 'not found',
+      usage: 'No requests in this period',
+      changes: 'No changes yet',
+    })) {
       await go(view);
-      await see('h1', title);
+      await see('main', title);
     }
   },
 
@@ -117,7 +88,7 @@ const cases = {
     await page.goto(`${gateway.url}/#/pools`);
     await click('button', '20 healthy endpoints');
     await click('button', 'Drain');
-    await page.keyboard.press('Enter');
+    await confirm(/drained/);
     await see('.statecell', 'draining');
     assert.equal(await count('.statecell.well'), 19);
     await page.unrouteAll({ behavior: 'wait' });
@@ -129,11 +100,11 @@ const cases = {
     await page.goto(`${gateway.url}/#/limits`);
     await click('button', 'Show all 500');
     assert.equal(await count('.policies tbody tr'), 500);
-    await page.fill('[type=search]', 'POLICY-499');
+    await page.fill('main [type=search]', 'POLICY-499');
     assert.equal(await count('.policies tbody tr'), 1);
     await go('pools');
     await see('button', '20 healthy endpoints');
-    await page.fill('[type=search]', '127.0.0.1');
+    await page.fill('main [type=search]', '127.0.0.1');
     assert.equal(await count('.endpoints tbody tr'), 200);
     await gateway.kill();
   },
@@ -147,14 +118,17 @@ const cases = {
     await identified;
     await see('.statecell', 'connection refused');
     await see('.load', 'threshold is 80');
-    assert.equal(await count('.ask'), 0);
+    assert.equal(await count('.action'), 0);
     assert.equal(await page.evaluate('localStorage.length + sessionStorage.length + document.cookie.length'), 0);
   },
 
   async 'Now shows the headline, traffic, keys and forecasts'() {
     await page.goto(fleet[0].url);
     await login(ADMIN);
-    await until('the headlines match', async () => (await page.locator('.state h1').textContent()) === (await fleet[0].api('status')).headline);
+    await until(
+      'the headlines match',
+      async () => (await page.locator('.state h1').textContent()) === (await fleet[0].api('status')).headline,
+    );
     await see('.strip-labels', /Served[1-9].*Over a limit[1-9]/);
     await see('.keys:not(.quotas)', MARKUP);
     await see('.quotas li', /globex.*of 20,000/);
@@ -163,10 +137,16 @@ const cases = {
 
   async 'the keyboard follows the page'() {
     await page.focus('.skip');
-    for (const label of ['Now', 'Limits', 'Pools', 'Explain', 'Fleet', 'Pause']) {
+    await page.keyboard.press('Tab');
+    await see('.search :focus');
+    for (const label of 'Pause Now Customers Limits Routes Pools Switches Alerts Usage Changes Fleet Explain'.split(
+      ' ',
+    )) {
       await page.keyboard.press('Tab');
       assert.match(
-        await page.evaluate('document.activeElement.textContent + getComputedStyle(document.activeElement).outlineStyle'),
+        await page.evaluate(
+          'document.activeElement.textContent + getComputedStyle(document.activeElement).outlineStyle',
+        ),
         RegExp(`${label}.*solid`),
       );
     }
@@ -189,7 +169,7 @@ const cases = {
   },
 
   async 'a limited key leads to its explanation'() {
-    await page.locator('.detail .keys li', { hasText: MARKUP }).locator('a').click();
+    await page.locator('.detail .keys li', { hasText: MARKUP }).locator('a', { hasText: 'Explain' }).click();
     await see('.way dd', MARKUP);
     await page.fill('textarea', 'no colon');
     await click('button', 'Explain');
@@ -205,34 +185,47 @@ const cases = {
   },
 
   async 'a drain asks first, and reaches the other gateways'() {
-    const reaches = state => until(state, async () => (await fleet[1].api('pools')).find(p => p.name === 'search').endpoints[0].state === state);
-    await until('the store has a leader', async () => (await fleet[0].api('control')).health === 'ok');
+    const reaches = state =>
+      until(
+        state,
+        async () => (await fleet[1].api('pools')).find(p => p.name === 'search').endpoints[0].state === state,
+      );
     await go('pools/search');
-    await page.locator('.pool', { hasText: 'search' }).locator('.ask button').press('Enter');
-    await see('.ask', 'last healthy endpoint');
+    await see('.pool .action');
     await inspect('pools');
+    await page.locator('.pool', { hasText: 'search' }).locator('.action').press('Enter');
+    await see('dialog', 'last healthy endpoint');
     await click('button', 'Cancel');
     await see('button.quiet:focus', 'Drain');
     await page.keyboard.press('Enter');
-    await see('.ask', 'last healthy endpoint');
+    await seeDiff(/drainedunsettrue/);
     await reaches('healthy');
     await page.keyboard.press('Enter');
     await reaches('draining');
     await see('button:focus', 'Put back');
     await page.keyboard.press('Enter');
+    await seeDiff(/drainedtrueunset/);
     await page.keyboard.press('Enter');
     await reaches('healthy');
   },
 
-  async 'Fleet shows members, the store and changes'() {
+  async 'a policy of the file gives the lines to paste'() {
     await go('limits/plan');
+    await page.locator('.detail .keys li', { hasText: 'globex' }).getByText('Exempt').click();
+    await see('dialog pre', `when: 'tenant == "globex"'`);
+    await page.keyboard.press('Escape');
+  },
+
+  async 'Fleet shows members and the store, and Changes a reset'() {
     await click('button', 'Reset');
+    await see('dialog .final', 'cannot be undone');
     const [reset] = await Promise.all([page.waitForResponse('**/keys/*'), page.keyboard.press('Enter')]);
     assert.ok((await reset.json()).buckets > 0);
+    await go('changes');
+    await see('.changes', /reset key.*drain.*by ops/);
     await go('fleet');
     await see('h1', '3 of 3 gateways agree');
     await see('.store', /raft store is ok at revision [1-9]/);
-    await see('.changes', /reset key.*drain.*by ops/);
     await inspect('fleet');
   },
 
@@ -245,20 +238,4 @@ const cases = {
     await fleet[0].start();
     await see('main:not(.old) .store tr', /gw-3unreachable/);
   },
-};
-
-test('console', async t => {
-  t.after(stop);
-  const faults = [];
-  fleet = await startFleet();
-  page = await (await startBrowser(faults))();
-  for (const [name, run] of Object.entries(cases)) {
-    let passed = false;
-    await t.test(name, async () => {
-      await run();
-      passed = true;
-    });
-    assert.deepEqual(faults, []);
-    if (!passed) assert.fail(`The page shows:\n${await page.innerText('body')}`);
-  }
 });

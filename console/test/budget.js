@@ -14,7 +14,10 @@ function report(what, value, budget) {
 
 async function cpuPercent({ pid }) {
   const nanoseconds = () =>
-    readdirSync(`/proc/${pid}/task`).reduce((sum, id) => sum + parseInt(readFileSync(`/proc/${pid}/task/${id}/schedstat`, 'utf8'), 10), 0);
+    readdirSync(`/proc/${pid}/task`).reduce(
+      (sum, id) => sum + parseInt(readFileSync(`/proc/${pid}/task/${id}/schedstat`, 'utf8'), 10),
+      0,
+    );
   const before = nanoseconds();
   await sleep(SECONDS * 1000);
   return (nanoseconds() - before) / SECONDS / 1e7;
@@ -37,8 +40,12 @@ async function coldLoad(page, url) {
 }
 
 try {
-  console.log(`# The console's budgets\n\n\`make bench-console\` on ${cpus().length} × ${cpus()[0].model}, load average ${loadavg()[0]}.`);
-  console.log(`One gateway with 500 policies, 200 endpoints and 20 requests/s. Medians of ${LOADS} uncached loads; CPU over ${SECONDS} s.\n`);
+  console.log(
+    `# The console's budgets\n\n\`make bench-console\` on ${cpus().length} × ${cpus()[0].model}, load average ${loadavg()[0]}.`,
+  );
+  console.log(
+    `One gateway with 500 policies, 200 endpoints and 20 requests/s. Medians of ${LOADS} uncached loads; CPU over ${SECONDS} s.\n`,
+  );
   console.log('| | measured | budget |\n|---|--:|--:|');
   const gateway = await startLarge();
   const open = await startBrowser();

@@ -1,5 +1,5 @@
 // Real gateways, their upstreams and load, and a browser. Everything binds to loopback, and stop() ends it all.
-import { execSync, spawn } from 'node:child_process';
+import { execFileSync, execSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import http from 'node:http';
@@ -17,7 +17,7 @@ export const SIZES = [
   { width: 1440, height: 900 },
 ];
 
-const PATIENCE = 60e3;
+const PATIENCE = Number(process.env.PATIENCE ?? 60e3);
 const binary = resolve(process.env.WEIR_BIN ?? '../bin/weir');
 const cleanups = [];
 
@@ -48,11 +48,19 @@ async function freeAddress() {
   return address;
 }
 
-const upstream = async () => ({ address: await listen(http.createServer((_, response) => response.end('ok')).unref()) });
-const times = (length, make) => Array.from({ length }, (_, i) => make(i));
+const answer = (request, response) =>
+  response.setHeader('x-switches', request.headers['weir-switches'] ?? '').end('ok');
+export const upstream = async () => ({ address: await listen(http.createServer(answer).unref()) });
+export const times = (length, make) => Array.from({ length }, (_, i) => make(i));
 
-export async function startGateway(name, config) {
+/** Starts a gateway. `past` is the input of testdata/pastusage.go. */
+export async function startGateway(name, config, { env, past } = {}) {
   const cwd = mkdtempSync(join(tmpdir(), 'weir-console-'));
+  if (past)
+    execFileSync('go', ['run', 'testdata/pastusage.go', join(cwd, 'data')], {
+      cwd: new URL('.', import.meta.url),
+      input: JSON.stringify(past),
+    });
   const [admin, address] = [await freeAddress(), await freeAddress()];
   const own = {
     node: { name },
@@ -65,10 +73,31 @@ export async function startGateway(name, config) {
   const gateway = {
     url: `http://${admin}`,
     address,
-    api: path => fetch(`http://${admin}/api/v1/${path}`, { headers: { authorization: `Bearer ${ADMIN}` } }).then(r => r.json()),
+    /** Calls the admin API. A body that is text is CSV. */
+    async api(path, method = 'GET', body = undefined) {
+      const csv = typeof body === 'string';
+      const headers = { authorization: `Bearer ${ADMIN}`, 'content-type': csv ? 'text/csv' : 'application/json' };
+      const response = await fetch(`${gateway.url}/api/v1/${path}`, {
+        method,
+        headers,
+        body: csv ? body : JSON.stringify(body),
+      });
+      if (!response.ok) throw new Error(`${method} ${path}: ${await response.text()}`);
+      return response.status === 204 ? null : response.json();
+    },
+    /** Sends a client's request, and returns its status. */
+    async status(path, headers) {
+      const response = await fetch(`http://${address}${path}`, { headers });
+      await response.arrayBuffer();
+      return response.status;
+    },
     async start() {
       let log = '';
-      gateway.process = spawn(binary, ['run', '-c', 'weir.yaml'], { cwd, timeout: 600e3 });
+      gateway.process = spawn(binary, ['run', '-c', 'weir.yaml'], {
+        cwd,
+        env: { ...process.env, ...env },
+        timeout: 600e3,
+      });
       gateway.process.stderr.on('data', text => {
         log += text;
       });
@@ -88,15 +117,15 @@ export async function startGateway(name, config) {
   return gateway;
 }
 
-// Sends one request for each entry of tenants, ten times a second, for at most ten minutes.
-function load(gateways, tenants, path) {
+/** Sends one request for each entry of tenants, ten times a second, for at most ten minutes. The field carries the entry. */
+export function load(gateways, tenants, path, field = 'x-tenant') {
   const agent = new http.Agent({ keepAlive: true, maxSockets: 4 });
   let sent = 0;
   const timer = setInterval(() => {
     if (sent > 6000 * tenants.length) return;
     for (const tenant of tenants) {
       const url = `http://${gateways[sent++ % gateways.length].address}${path(sent)}`;
-      http.get(url, { agent, headers: { 'x-tenant': tenant } }, r => r.resume()).on('error', () => {}); // tests kill gateways
+      http.get(url, { agent, headers: { [field]: tenant } }, r => r.resume()).on('error', () => {}); // tests kill gateways
     }
   }, 100);
   cleanups.push(() => clearInterval(timer));
@@ -105,19 +134,31 @@ function load(gateways, tenants, path) {
 const dimensions = [{ name: 'tenant', from: 'header:x-tenant' }];
 const perTenant = { dimensions: ['tenant'], window: '1s' };
 
-/** Three gateways with tokens. One endpoint is down, and two tenants are over their limit. */
-export async function startFleet() {
+/** Starts three gateways that have tokens and share a control store. The first has the past. */
+export async function startMembers(own, { env, past } = {}) {
   const members = ['gw-1', 'gw-2', 'gw-3'];
   const binds = await Promise.all(members.map(freeAddress));
-  const config = {
-    admin: {
-      tokens: [
-        { name: 'ops', token: ADMIN, role: 'admin' },
-        { name: 'guest', token: VIEWER },
-      ],
-    },
-    dimensions,
+  const tokens = [
+    { name: 'ops', token: ADMIN, role: 'admin' },
+    { name: 'guest', token: VIEWER },
+  ];
+  const config = i => ({
+    ...own,
+    admin: { tokens },
     control: { members },
+    cluster: { enabled: true, bind: binds[i], join: binds },
+  });
+  const gateways = await Promise.all(
+    members.map((name, i) => startGateway(name, config(i), { env, past: i === 0 && past })),
+  );
+  await until('the store has a leader', async () => (await gateways[0].api('control')).health === 'ok');
+  return gateways;
+}
+
+/** A fleet in which one endpoint is down, and two tenants are over their limit. */
+export async function startFleet() {
+  const config = {
+    dimensions,
     backpressure: { load_threshold: 0.8 },
     pools: [
       {
@@ -134,7 +175,7 @@ export async function startFleet() {
       { ...perTenant, name: 'costly', limit: 1, window: '1h', when: 'request.method == "POST"' },
     ],
   };
-  const gateways = await Promise.all(members.map((name, i) => startGateway(name, { ...config, cluster: { enabled: true, bind: binds[i], join: binds } })));
+  const gateways = await startMembers(config);
   load(gateways, [...times(4, () => 'globex'), 'acme', MARKUP, MARKUP], () => '/orders/1');
   return gateways;
 }
@@ -146,7 +187,13 @@ export async function startLarge() {
     dimensions,
     pools: times(10, i => ({ name: `pool-${i}`, endpoints })),
     routes: times(25, i => ({ name: `r${i}`, match: { path: `/${i}` }, pool: `pool-${i % 10}` })),
-    policies: times(500, i => ({ ...perTenant, name: `policy-${i}`, limit: 10 + i, window: '1m', routes: [`r${i % 25}`] })),
+    policies: times(500, i => ({
+      ...perTenant,
+      name: `policy-${i}`,
+      limit: 10 + i,
+      window: '1m',
+      routes: [`r${i % 25}`],
+    })),
   });
   load([gateway], ['acme', 'globex'], n => `/${n % 25}`);
   return gateway;
@@ -171,7 +218,10 @@ export async function startBrowser(faults = []) {
     const page = await browser.newPage({ viewport: SIZES.at(-1) });
     page.setDefaultTimeout(PATIENCE);
     page.on('pageerror', e => faults.push(e.stack));
-    page.on('console', m => m.type() === 'error' && !m.text().startsWith('Failed to load resource') && faults.push(m.text()));
+    page.on(
+      'console',
+      m => m.type() === 'error' && !m.text().startsWith('Failed to load resource') && faults.push(m.text()),
+    );
     return page;
   };
 }

@@ -1,10 +1,30 @@
 // Polls the calls that the visible components use. Each call has its own schedule, so a slow one never holds up the others.
 import { useLayoutEffect } from './lib/hooks.js';
 
-/** Seconds between calls; the default is 5. @type {Partial<Record<keyof Responses, number>>} */
-const EVERY = { status: 2, pools: 3, backpressure: 3, forecast: 15, policies: 15, whoami: 60, routes: 300, config: 300 };
+/** Seconds between calls; the default is 5. Each question about usage makes all gateways deliver theirs. @type {Record<string, number>} */
+const EVERY = {
+  status: 2,
+  pools: 3,
+  backpressure: 3,
+  alerts: 10,
+  forecast: 15,
+  policies: 15,
+  blocks: 15,
+  customers: 15,
+  anomalies: 15,
+  usage: 60,
+  'usage/gaps': 60,
+  whoami: 60,
+  routes: 60,
+  'usage/top': 300,
+  config: 300,
+};
 
-/** @template T @typedef {{value?: T, error?: string}} Reading */
+/** Responses that are kept after their page was left. */
+const KEPT = 50;
+
+/** @template T @typedef {{value?: T, error?: string, path?: string}} Reading */
+/** @typedef {Error & {status?: number, change?: Change}} Failure */
 /** @typedef {Reading<any> & {path: string, every: number, due: number, readers: number, pending?: Promise<unknown>}} Source */
 
 /** @type {Map<string, Source>} */
@@ -13,20 +33,41 @@ const sources = new Map();
 /** `at` is when the status last arrived, and `failures` counts the attempts since. The token lives only here. */
 export const session = { at: 0, failures: 0, token: '', denied: false, paused: false, onChange() {} };
 
-/** @type {(method: string, path: string, body?: object) => Promise<any>} */
-export const call = async (method, path, body) => {
+/** Returns a response with a good status, or throws a Failure. @type {(method: string, path: string, body?: object) => Promise<Response>} */
+const request = async (method, path, body) => {
   const { token } = session;
   const headers = new Headers(body && { 'content-type': 'application/json' });
   // Header values are bytes, and the gateway compares the token's UTF-8.
   if (token) headers.set('authorization', `Bearer ${String.fromCharCode(...new TextEncoder().encode(token))}`);
   const signal = AbortSignal.timeout(path === 'status' ? 8000 : 30000);
-  const response = await fetch(new URL(`../api/v1/${path}`, import.meta.url), { method, headers, body: JSON.stringify(body), signal }).catch(() => {
+  const response = await fetch(new URL(`../api/v1/${path}`, import.meta.url), {
+    method,
+    headers,
+    body: JSON.stringify(body),
+    signal,
+  }).catch(() => {
     throw new Error('The gateway does not answer.');
   });
   if (response.status === 401 && token === session.token) session.denied = true;
-  if (response.ok) return response.json();
+  if (response.ok) return response;
   const problem = await response.json().catch(() => ({}));
-  throw new Error(problem.detail ?? `The response has status ${response.status}.`);
+  throw Object.assign(new Error(problem.detail ?? `The response has status ${response.status}.`), {
+    status: response.status,
+    change: problem.change,
+  });
+};
+
+/** @type {(method: string, path: string, body?: object) => Promise<any>} */
+export const call = async (method, path, body) => (await request(method, path, body)).json();
+
+/** @param {string} path */
+export const fetchPage = async path => (await request('GET', path)).blob();
+
+/** Makes a write. @type {(method: string, path: string, body?: object) => Promise<{value: any, revision: string | null, warning: string | null}>} */
+export const send = async (method, path, body) => {
+  const response = await request(method, path, body);
+  const value = response.status === 204 ? null : await response.json();
+  return { value, revision: response.headers.get('weir-revision'), warning: response.headers.get('weir-warning') };
 };
 
 /** @param {Source} source */
@@ -71,23 +112,28 @@ export function login(token) {
   session.onChange();
 }
 
-/**
- * Returns a call's latest response, and keeps it fresh while the component is shown.
- * @type {<K extends keyof Responses>(name: K, query?: string) => Reading<Responses[K]>}
- */
-export const useData = (name, query) => {
-  const path = query ? `${name}?${query}` : name;
-  const source = sources.get(path) ?? { path, every: EVERY[name] ?? 5, due: 0, readers: 0 };
-  sources.set(path, source);
+/** Returns a path's latest response, and keeps it fresh while the component is shown. @type {(path: string | null, every?: number) => Reading<any>} */
+const useSource = (path, every = 5) => {
+  const source = path === null ? undefined : (sources.get(path) ?? { path, every, due: 0, readers: 0 });
+  if (source) sources.set(source.path, source);
   useLayoutEffect(() => {
+    if (!source) return;
     source.readers++;
     poll();
     return () => {
       source.readers--;
+      if (!source.readers && sources.size > KEPT) sources.delete(source.path);
     };
   }, [source]);
-  return source;
+  return source ?? {};
 };
+
+/** Reads /api/v1/NAME. A query of null asks nothing yet. @type {<K extends keyof Responses>(name: K, query?: string | null) => Reading<Responses[K]>} */
+export const useData = (name, query) =>
+  useSource(query === null ? null : name + (query ? `?${query}` : ''), EVERY[name]);
+
+/** Reads /api/v1/NAME/ID. @type {<K extends keyof Items>(name: K, id: string | null) => Reading<Items[K]>} */
+export const useItem = (name, id) => useSource(id === null ? null : `${name}/${encodeURIComponent(id)}`, EVERY[name]);
 
 /** Only hides buttons: the gateway decides in any case. */
 export const useAdmin = () => useData('whoami').value?.role === 'admin';

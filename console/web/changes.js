@@ -1,38 +1,58 @@
+// Who changed what? Each change can be undone from here.
+
 import { useData } from './api.js';
+import { act, undo } from './dialog.js';
+import { diffTable } from './diff.js';
 import { name, nothing, t } from './el.js';
 import { when } from './format.js';
-import { loaded } from './parts.js';
+import { useState } from './lib/hooks.js';
+import { loaded, useChoice } from './parts.js';
 
-const DIFF_ROWS = 8;
+const PAGE = 20;
+const KINDS = { All: 'all', Configuration: 'config', Customers: 'customers' };
 
-/** @param {unknown} value */
-const show = value => (value == null ? 'unset' : typeof value === 'string' ? value : JSON.stringify(value, null, 1));
+export const useChanges = (only = 'all', limit = PAGE) => useData('changes', `only=${only}&limit=${limit}`);
 
-export const useChanges = () => useData('changes', 'limit=20');
-
-/** Lists who changed what. @param {{brief: boolean}} props */
-export function Changes({ brief }) {
-  return loaded(useChanges(), changes => {
-    const rows = (brief ? changes.slice(0, 3) : changes).map(c =>
-      t('li', t('time', { dateTime: c.time, title: c.time }, when(c.time)), t('div', headline(c), !brief && details(c))),
-    );
-    return rows.length ? t('ul.changes', rows) : nothing('No changes yet.');
-  });
+export function Changes() {
+  const [only, choice] = useChoice('Kind', KINDS);
+  const [limit, setLimit] = useState(PAGE);
+  const content = loaded(useChanges(only, limit), changes => [
+    list(changes, true),
+    changes.length === limit && t('button', { onClick: () => setLimit(limit * 3) }, 'Show older changes'),
+  ]);
+  return t('div.inner.reading', t('h1', 'Changes'), t('div.tools', choice), content);
 }
 
-/** @param {Change} c */
-const headline = c =>
-  t(
-    'p',
-    t('strong', c.action),
-    c.result === 'done' ? c.detail && [' ', name(c.detail)] : t('strong.failed', ' failed'),
-    t('span.per', ' by ', name(c.who), c.node && c.node !== c.who && ` on ${c.node}`),
+export const LatestChanges = () => loaded(useChanges(), changes => list(changes.slice(0, 3), false));
+
+/** @type {(changes: Change[], detailed: boolean) => import('./el.js').Child} */
+const list = (changes, detailed) => {
+  const rows = changes.map(c =>
+    t(
+      'li',
+      { key: c.id ?? c.time },
+      when(c.time),
+      t('div', t('p', headline(c)), detailed && details(c)),
+      undoButton(c),
+    ),
   );
+  return rows.length ? t('ul.changes', rows) : nothing('No changes yet.');
+};
+
+/** A reload has no id, and a revoked API key stays revoked. @param {Change} c */
+const undoButton = c =>
+  !!c.id && !!c.diff?.length && c.action !== 'revoke api-key' && act(undo(c.id, headline(c), c.diff));
+
+/** @param {Change} c */
+const headline = c => [
+  t('strong', c.action),
+  c.result === 'done' ? c.detail && [' ', name(c.detail)] : t('strong.failed', ' failed'),
+  t('span.per', ' by ', name(c.who), c.node && c.node !== c.who && ` on ${c.node}`, !!c.id && `, change ${c.id}`),
+];
 
 /** @param {Change} change */
-const details = ({ result, detail, note, diff = [] }) => [
+const details = ({ result, detail, note, diff }) => [
   result !== 'done' && t('p.fault', detail),
   note && t('p', t('q', note)),
-  diff.slice(0, DIFF_ROWS).map(d => t('p.why', t('code', d.path), `: ${show(d.old)} → ${show(d.new)}`)),
-  diff.length > DIFF_ROWS && t('p.why', `and ${diff.length - DIFF_ROWS} more`),
+  diff && diffTable(diff),
 ];

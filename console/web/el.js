@@ -7,10 +7,16 @@ import { h } from './lib/preact.js';
 const hidden = /(?![\t\n\u200c\u200d])[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]|(?<![^\0-~])[\u200c\u200d]/gu;
 
 /** Writes hidden characters as escapes, so that one name can't pass for another. @param {string} text */
-export const escaped = text => text.replace(hidden, c => c.replace(/[\s\S]/g, unit => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`));
+export const escaped = text =>
+  text.replace(hidden, c => c.replace(/[\s\S]/g, unit => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`));
 
 /** @type {(child: Child | Props) => unknown} */
-const shown = child => (typeof child === 'string' ? escaped(child) : Array.isArray(child) ? child.map(c => shown(/** @type {Child} */ (c))) : child);
+const shown = child =>
+  typeof child === 'string'
+    ? escaped(child)
+    : Array.isArray(child)
+      ? child.map(c => shown(/** @type {Child} */ (c)))
+      : child;
 
 /**
  * Makes an element: t('td.num', {title}, child, …). Strings become text, never markup.
@@ -20,7 +26,11 @@ export const t = (selector, first, ...children) => {
   const [tag, ...classes] = selector.split('.');
   const props = first?.constructor === Object ? /** @type {Props} */ (first) : null;
   const content = (props ? children : [first, ...children]).map(shown);
-  return h(tag, { ...props, class: [...classes, props?.class].filter(Boolean).join(' ') || undefined }, /** @type {Child[]} */ (content));
+  return h(
+    tag,
+    { ...props, class: [...classes, props?.class].filter(Boolean).join(' ') || undefined },
+    /** @type {Child[]} */ (content),
+  );
 };
 
 /** Shows a name from outside in its own writing direction. The title has the whole of a cut name. @param {string} text */
@@ -32,8 +42,12 @@ export const keyName = key => name(key || 'all requests', 'key');
 /** @type {(view: string, item: string) => string} */
 export const href = (view, item) => `#/${view}/${encodeURIComponent(item)}`;
 
+/** Escapes the values in a path of the API: path`customers/${name}`. @type {(parts: TemplateStringsArray, ...values: string[]) => string} */
+export const path = (parts, ...values) => String.raw(parts, ...values.map(encodeURIComponent));
+
 /** @type {(kind: string, heads: Child[], rows: Child[]) => Child} */
-export const table = (kind, heads, rows) => t('table.rows', { class: kind, role: 'table' }, t('thead', t('tr', heads)), t('tbody', rows));
+export const table = (kind, heads, rows) =>
+  t('table.rows', { class: kind, role: 'table' }, t('thead', t('tr', heads)), t('tbody', rows));
 
 /** Lists terms with their values, and skips the empty ones. @param {[string, Child][]} pairs */
 export const facts = pairs =>

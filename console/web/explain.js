@@ -18,6 +18,7 @@ export function Explain({ query }) {
     url: query.get('url') ?? '/',
     headers: query.getAll('h').join('\n'),
     remote: query.get('remote') ?? '',
+    customer: query.get('customer') ?? '',
   });
   const [answer, setAnswer] = useState(nothing('Describe a request to see its route, its limits and its pool.'));
   const ask = async () => call('POST', 'explain', { ...form, headers: parseHeaders(form.headers) });
@@ -33,7 +34,12 @@ export function Explain({ query }) {
     if (query.has('url')) onSubmit();
   }, []);
   /** @type {(field: keyof form) => import('./el.js').Props} */
-  const bind = field => ({ value: form[field], spellcheck: false, autocapitalize: 'none', onInput: e => setForm({ ...form, [field]: e.target.value }) });
+  const bind = field => ({
+    value: form[field],
+    spellcheck: false,
+    autocapitalize: 'none',
+    onInput: e => setForm({ ...form, [field]: e.target.value }),
+  });
   const methods = METHODS.map(method => t('option', method));
   const fields = [
     t(
@@ -43,11 +49,17 @@ export function Explain({ query }) {
     ),
     t('label', t('span', 'Headers, one per line'), t('textarea', { ...bind('headers'), rows: 4 })),
     t('label', t('span', 'Client address, if not yours'), t('input', bind('remote'))),
+    t('label', t('span', 'Customer, in place of its API key'), t('input', bind('customer'))),
     t('button.do', 'Explain'),
   ];
   return t(
     'div.inner.explain',
-    t('section', t('h1', 'Explain a request'), t('p.why', 'Nothing is sent, and nothing is spent.'), t('form', { onSubmit }, fields)),
+    t(
+      'section',
+      t('h1', 'Explain a request'),
+      t('p.why', 'Nothing is sent, and nothing is spent.'),
+      t('form', { onSubmit }, fields),
+    ),
     t('section.answer', { 'aria-live': 'polite' }, answer),
   );
 }
@@ -69,7 +81,9 @@ const step = (state, title, ...body) => t('li', { class: state }, t('h3', title)
 /** @param {Explanation} e */
 function steps(e) {
   const passes = e.verdict === 'pass';
-  const dimensions = Object.entries(e.dimensions ?? {}).filter(([id]) => !['host', 'method', 'path', 'route'].includes(id));
+  const dimensions = Object.entries(e.dimensions ?? {}).filter(
+    ([id]) => !['host', 'method', 'path', 'route'].includes(id),
+  );
   const skipped = e.considered?.map(c => !c.matched && t('p.why', 'Not ', name(c.route), c.why && `: ${c.why}`));
   return [
     passes ? t('h2.verdict', 'It passes') : t('h2.verdict.stops', `It is refused with ${e.status}`),
@@ -77,7 +91,8 @@ function steps(e) {
     t(
       'ol.way',
       e.route ? step('ok', ['Route ', name(e.route)], skipped) : step('stop', 'No route', skipped),
-      dimensions.length > 0 && step('ok', 'Counts for', facts(dimensions.map(([id, value]) => [id, name(value, 'key')]))),
+      dimensions.length > 0 &&
+        step('ok', 'Counts for', facts(dimensions.map(([id, value]) => [id, name(value, 'key')]))),
       e.route && limitStep(e.policies ?? [], passes),
       passes && e.cache && step('ok', `Cache: ${e.cache}`),
       e.pools?.map(pool => poolStep(pool, passes)),
@@ -96,13 +111,23 @@ function limitStep(policies, passes) {
   const skipped = policies.filter(p => !p.applies).map(p => t('li', name(p.policy), `: ${p.why}`));
   const rows = applied.map(p => {
     const retry = p.retry_after_ms ?? 0;
-    const over = holdsBack(p) ? `${passes ? 'waits' : p.action === 'queue' ? 'full' : 'refuses'}${retry > 0 ? ` for ${span(retry)}` : ''}` : 'over, but passes';
+    const over = holdsBack(p)
+      ? `${passes ? 'waits' : p.action === 'queue' ? 'full' : 'refuses'}${retry > 0 ? ` for ${span(retry)}` : ''}`
+      : 'over, but passes';
     const verdict = p.allowed
-      ? t('strong.num', p.wait_ms ? `waits for ${span(p.wait_ms)}` : p.limit < 0 ? 'passes' : `${num(p.remaining)} left`)
+      ? t(
+          'strong.num',
+          p.wait_ms ? `waits for ${span(p.wait_ms)}` : p.limit < 0 ? 'passes' : `${num(p.remaining)} left`,
+        )
       : t('strong.num.limited', over);
     return t(
       'li',
-      t('div.line', t('a.grow', { href: href('limits', p.policy) }, name(p.policy)), t('span.by', allowance(p)), verdict),
+      t(
+        'div.line',
+        t('a.grow', { href: href('limits', p.policy) }, name(p.policy)),
+        t('span.by', allowance(p)),
+        verdict,
+      ),
       gauge({ used: p.limit ? 1 - p.remaining / (p.burst || p.limit) : 1, full: !p.allowed }),
     );
   });
@@ -119,8 +144,16 @@ const poolStep = ({ pool, share, endpoints, seats, seats_in_use, queue }, passes
   step(
     passes ? 'ok' : 'later',
     ['Pool ', name(pool), share < 1 && ` (${percent(share)})`],
-    t('p', `${endpoints.filter(isWell).length} of ${endpoints.length} endpoints healthy, ${num(seats_in_use)} of ${num(seats)} seats in use.`),
+    t(
+      'p',
+      `${endpoints.filter(isWell).length} of ${endpoints.length} endpoints healthy, ${num(seats_in_use)} of ${num(seats)} seats in use.`,
+    ),
     queue &&
       !queue.at_once &&
-      t('p', queue.refused ? `The pool would refuse it: ${queue.refused}.` : `It would wait behind ${count(queue.before ?? 0, 'request')}.`),
+      t(
+        'p',
+        queue.refused
+          ? `The pool would refuse it: ${queue.refused}.`
+          : `It would wait behind ${count(queue.before ?? 0, 'request')}.`,
+      ),
   );

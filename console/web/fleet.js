@@ -1,7 +1,6 @@
-// Do the gateways agree, and who changed what?
+// Do the gateways agree?
 
 import { useData } from './api.js';
-import { Changes } from './changes.js';
 import { href, name, t, table } from './el.js';
 import { age, ms, num, percent } from './format.js';
 import { h } from './lib/preact.js';
@@ -9,22 +8,26 @@ import { loaded, problemRow } from './parts.js';
 
 export function Fleet() {
   const cluster = useData('cluster');
-  const problems = useData('status').value?.problems.filter(p => p.area === 'fleet') ?? [];
+  const problems = useData('status').value?.problems.filter(p => p.href === '#/fleet') ?? [];
   return t(
     'div.inner',
     loaded(cluster, membership),
     problems.length > 0 && t('ul.problems', problems.map(problemRow)),
     t(
       'div.two.even',
-      t('section', t('h2', 'Changes'), h(Changes, { brief: false })),
-      t('div', t('section.store', t('h2', 'Control store'), loaded(useData('control'), store)), cluster.value?.enabled && h(Excess, {})),
+      t('section.store', t('h2', 'Control store'), loaded(useData('control'), store)),
+      cluster.value?.enabled && h(Excess, {}),
     ),
   );
 }
 
 /** @param {Cluster} cluster */
 function membership({ enabled, share, members = [] }) {
-  if (!enabled) return [t('h1', 'One gateway'), t('p.lead', 'To share limits among several, add a ', t('code', 'cluster'), ' section to the configuration.')];
+  if (!enabled)
+    return [
+      t('h1', 'One gateway'),
+      t('p.lead', 'To share limits among several, add a ', t('code', 'cluster'), ' section to the configuration.'),
+    ];
   const own = members.find(m => m.self)?.config;
   const differs = (/** @type {Member} */ m) => m.config && m.config !== own;
   const agreeing = members.filter(m => m.state === 'alive' && !differs(m)).length;
@@ -49,7 +52,11 @@ function membership({ enabled, share, members = [] }) {
   );
   return [
     t('h1', members.length > 1 ? `${agreeing} of ${members.length} gateways agree` : 'No other gateway is in reach'),
-    share < 1 && t('p.lead.failed', `This gateway hears too few of the others, and spends only ${percent(share)} of each shared limit.`),
+    share < 1 &&
+      t(
+        'p.lead.failed',
+        `This gateway hears too few of the others, and spends only ${percent(share)} of each shared limit.`,
+      ),
     table('members', heads, rows),
   ];
 }
@@ -81,10 +88,19 @@ function Excess() {
   const shared = (useData('policies').value ?? []).flatMap(p => (p.excess ? { policy: p.name, ...p.excess } : []));
   const worst = shared.sort((a, b) => b.seen - a.seen).slice(0, 10);
   const rows = worst.map(p =>
-    t('tr', t('th', t('a', { href: href('limits', p.policy) }, name(p.policy))), t('td.num', num(p.bound)), t('td.num', num(p.seen))),
+    t(
+      'tr',
+      t('th', t('a', { href: href('limits', p.policy) }, name(p.policy))),
+      t('td.num', num(p.bound)),
+      t('td.num', num(p.seen)),
+    ),
   );
   return (
     rows.length > 0 &&
-    t('section', t('h2', 'Largest excess over shared limits'), table('', [t('th', 'Policy'), t('th.num', 'Possible'), t('th.num', 'Seen')], rows))
+    t(
+      'section',
+      t('h2', 'Largest excess over shared limits'),
+      table('', [t('th', 'Policy'), t('th.num', 'Possible'), t('th.num', 'Seen')], rows),
+    )
   );
 }

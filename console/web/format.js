@@ -1,4 +1,6 @@
 // Numbers, units and times. A dash means unknown, and 0 means zero.
+import { t } from './el.js';
+
 const whole = new Intl.NumberFormat('en', { maximumFractionDigits: 0 });
 const compact = new Intl.NumberFormat('en', { notation: 'compact', maximumSignificantDigits: 3 });
 
@@ -11,6 +13,12 @@ export const num = x => {
   if (x > 0 && x < 0.05) return '<0.1';
   return x < 10 ? String(+x.toFixed(1)) : whole.format(x);
 };
+
+/** Writes every digit, for invoices. @param {number} x */
+export const exact = x => whole.format(x);
+
+/** @param {number} limit */
+export const amount = limit => (limit < 0 ? 'unlimited' : num(limit));
 
 /** @type {(x: number | null | undefined, suffix: string) => string} */
 const unit = (x, suffix) => (Number.isFinite(x) ? num(x) + suffix.replace(' ', '\u00a0') : '–');
@@ -41,9 +49,30 @@ export const age = time => span(Date.now() - Date.parse(time));
 /** @param {string | number} time */
 export const clock = time => new Date(time).toTimeString().slice(0, 8);
 
-/** Adds the date after 20 hours. @param {string} time */
-export const when = time =>
-  Date.now() - Date.parse(time) < 20 * 3600e3 ? clock(time) : `${new Date(time).toDateString().slice(4, 10)}, ${clock(time).slice(0, 5)}`;
+/** @param {string | number} time */
+export const dateTime = time => {
+  const date = new Date(time);
+  const year = date.getFullYear() === new Date().getFullYear() ? undefined : 'numeric';
+  return `${date.toLocaleDateString('en', { month: 'short', day: 'numeric', year })}, ${clock(time).slice(0, 5)}`;
+};
+
+/** Writes a time's date as the gateway has it, in usage.timezone. @param {string} time */
+export const day = time =>
+  new Date(time.slice(0, 10)).toLocaleDateString('en', { dateStyle: 'medium', timeZone: 'UTC' });
+
+/** Adds the date beyond 20 hours from now. @param {string} time */
+export const when = (time, withSeconds = true) => {
+  const near =
+    Math.abs(Date.now() - Date.parse(time)) < 20 * 3600e3 &&
+    (Date.parse(time) < Date.now() || new Date(time).getDate() === new Date().getDate());
+  return t('time', { dateTime: time, title: time }, near ? clock(time).slice(0, withSeconds ? 8 : 5) : dateTime(time));
+};
+
+/** Returns the date in a time zone, such as 2027-02-01. @param {string} [zone] */
+export const today = zone => new Date().toLocaleDateString('sv', { timeZone: zone === 'Local' ? undefined : zone });
+
+/** @type {(date: string, days: number) => string} */
+export const dayAfter = (date, days) => new Date(Date.parse(date) + days * 86400e3).toISOString().slice(0, 10);
 
 /** @param {string} text */
 export const sentence = text => text.charAt(0).toUpperCase() + text.slice(1).replace(/\.?$/, '.');
@@ -54,12 +83,13 @@ const SECONDS = { ms: 0.001, s: 1, m: 60, h: 3600 };
 const WINDOWS = { 1: '/s', 60: '/min', 3600: '/h' };
 
 /** Reads a window such as 1m30s. */
-export const seconds = (window = '') => [...window.matchAll(/([\d.]+)(ms|s|m|h)/g)].reduce((sum, [, x, u]) => sum + Number(x) * SECONDS[u], 0);
+export const seconds = (window = '') =>
+  [...window.matchAll(/([\d.]+)(ms|s|m|h)/g)].reduce((sum, [, x, u]) => sum + Number(x) * SECONDS[u], 0);
 
-/** Writes an amount in a limit's unit: 100/s, 4 at once, 50M per month. @param {Limit} limit */
+/** Writes an amount in a limit's unit: 100/s, 4 at once, 50M per month. @param {Omit<Limit, 'algorithm' | 'mode'> & {algorithm?: string}} limit */
 export function allowance(limit, amount = limit.limit) {
   if (amount === 'unlimited' || amount === -1) return 'unlimited';
   if (typeof amount === 'string') return `${amount} of ${limit.parent}`;
-  if (limit.algorithm === 'concurrency') return `${num(amount)} at once`;
+  if (limit.algorithm === 'concurrency' || !limit.window) return `${num(amount)} at once`;
   return num(amount) + (WINDOWS[seconds(limit.window)] ?? ` per ${limit.window}`);
 }

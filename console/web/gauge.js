@@ -39,12 +39,18 @@ export function fill(key) {
   if (!isRate(key)) return { used: key.remaining === null ? NaN : 1 - key.remaining / key.limit, over: 0 };
   const allowed = key.rate_1m?.allowed ?? 0;
   const cost = allowed && key.spent_1m ? key.spent_1m / allowed : 1;
-  const share = (cost * seconds(key.window)) / key.limit;
+  const share = (cost * seconds(key.window)) / key.limit / (key.gateways ?? 1); // the rates are sums, and each gateway has the limit
   return { used: allowed * share, over: refused(key) * share };
 }
 
 /** @param {Key} key */
-export const keyGauge = key => gauge({ ...fill(key), kind: key.mode === 'shadow' ? 'shadow' : 'limited', mark: elapsed(key.window, key.reset_after_ms) });
+export const keyGauge = key =>
+  gauge({
+    ...fill(key),
+    kind: key.mode === 'shadow' ? 'shadow' : 'limited',
+    mark: elapsed(key.window, key.reset_after_ms),
+  });
 
 /** @param {Pool} pool */
-export const poolGauge = pool => gauge({ used: pool.seats_in_use / pool.seats, over: pool.waiting / pool.seats, kind: 'noroom' });
+export const poolGauge = pool =>
+  gauge({ used: pool.seats_in_use / pool.seats, over: pool.waiting / pool.seats, kind: 'noroom' });

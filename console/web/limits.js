@@ -1,9 +1,10 @@
 // How much of each limit is used?
 
 import { useData } from './api.js';
+import { Blocks } from './blocks.js';
 import { href, keyName, name, nothing, t, table } from './el.js';
 import { allowance, perSecond } from './format.js';
-import { fill, keyGauge } from './gauge.js';
+import { fill, keyGauge, refused } from './gauge.js';
 import { useState } from './lib/hooks.js';
 import { h } from './lib/preact.js';
 import { loaded, useOrder, useSearch } from './parts.js';
@@ -29,9 +30,11 @@ export function Limits({ item }) {
   return t(
     'div.inner',
     loaded(useData('policies'), policies => {
-      if (!policies.length) return firstLimit();
+      if (!policies.length) return [firstLimit(), h(Blocks, {})];
       const policy = policies.find(p => p.name === item);
-      const detail = policy ? h(PolicyDetail, { key: item, policy }) : nothing('There is no such policy.', t('a', { href: '#/fleet' }, 'See the changes'));
+      const detail = policy
+        ? h(PolicyDetail, { key: item, policy })
+        : nothing('There is no such policy.', t('a', { href: '#/changes' }, 'See the changes'));
       return t(
         'div.master',
         { class: item && 'opened' },
@@ -57,14 +60,32 @@ function List({ policies, item }) {
   const [filter, setFilter] = useState('All');
   const [length, setLength] = useState(FIRST_ROWS);
   const refusals = new Map(useData('metrics').value?.policies.map(m => [m.policy, m.rate_1m?.refused]));
-  const busiest = (useData('keys', 'sort=used&limit=200').value ?? []).toSorted((a, b) => demand(b) - demand(a));
+  const busiest = (useData('keys', 'fleet=true&sort=used&limit=200').value ?? []).toSorted(
+    (a, b) => demand(b) - demand(a),
+  );
   const keys = Map.groupBy(busiest, key => key.policy);
-  const unsorted = policies.map(p => ({ ...p, refused: refusals.get(p.name), keys: keys.get(p.name) ?? [] }));
-  const rows = useOrder(unsorted, '.policies', (a, b) => (b.refused ?? 0) - (a.refused ?? 0) || demand(b.keys[0]) - demand(a.keys[0]));
-  const found = rows.filter(FILTERS[filter]).filter(row => [row.name, ...row.dimensions, ...row.keys.map(k => k.key)].some(search.matches));
+  // The rate of a policy with scope: local is only this gateway's, and its keys are the fleet's.
+  const refusedBy = (/** @type {string} */ id) =>
+    keys.has(id)
+      ? Math.max(refusals.get(id) ?? 0, keys.get(id)?.reduce((sum, key) => sum + refused(key), 0) ?? 0)
+      : refusals.get(id);
+  const unsorted = policies.map(p => ({ ...p, refused: refusedBy(p.name), keys: keys.get(p.name) ?? [] }));
+  const rows = useOrder(
+    unsorted,
+    '.policies',
+    (a, b) => (b.refused ?? 0) - (a.refused ?? 0) || demand(b.keys[0]) - demand(a.keys[0]),
+  );
+  const found = rows
+    .filter(FILTERS[filter])
+    .filter(row => [row.name, ...row.dimensions, ...row.keys.map(k => k.key)].some(search.matches));
 
   const filters = Object.entries(FILTERS).map(([label, test]) =>
-    t('button', { 'aria-pressed': filter === label, onClick: () => setFilter(label) }, `${label} `, t('span.count', rows.filter(test).length)),
+    t(
+      'button',
+      { 'aria-pressed': filter === label, onClick: () => setFilter(label) },
+      `${label} `,
+      t('span.count', rows.filter(test).length),
+    ),
   );
   const heads = [t('th', 'Policy'), t('th.mid', 'Allows'), t('th.wide', 'Busiest key'), t('th.num', 'Refused')];
   /** @param {Row} row */
@@ -72,7 +93,11 @@ function List({ policies, item }) {
     t(
       'tr',
       { key: row.name, class: row.name === item && 'here' },
-      t('th', t('a', { href: href('limits', row.name), 'aria-current': row.name === item }, name(row.name)), row.mode !== 'enforce' && t('span.tag', row.mode)),
+      t(
+        'th',
+        t('a', { href: href('limits', row.name), 'aria-current': row.name === item }, name(row.name)),
+        row.mode !== 'enforce' && t('span.tag', row.mode),
+      ),
       t('td.mid', allowance(row), t('span.per', row.dimensions.length ? ` per ${row.dimensions.at(-1)}` : ' for all')),
       t('td', row.keys.length ? [keyGauge(row.keys[0]), t('span.per', keyName(row.keys[0].key))] : '–'),
       t('td.num', { class: FILTERS.Refusing(row) && 'limited' }, perSecond(row.refused)),
@@ -83,5 +108,6 @@ function List({ policies, item }) {
     t('div.tools', search.field, t('div.choice', { role: 'group', 'aria-label': 'Filter' }, filters)),
     found.length ? table('policies', heads, found.slice(0, length).map(draw)) : nothing('No policy matches.'),
     found.length > length && t('button', { onClick: () => setLength(Infinity) }, `Show all ${found.length}`),
+    h(Blocks, {}),
   );
 }

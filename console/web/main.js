@@ -1,6 +1,10 @@
 // The frame around the views: navigation, the token, and a gateway that is gone.
 
+import { Alerts } from './alerts.js';
 import { login, poll, refresh, session, useData } from './api.js';
+import { Changes } from './changes.js';
+import { Customers } from './customers.js';
+import { Changing } from './dialog.js';
 import { name, t } from './el.js';
 import { Explain } from './explain.js';
 import { Fleet } from './fleet.js';
@@ -11,43 +15,96 @@ import { Limits } from './limits.js';
 import { Now } from './now.js';
 import { useFocus } from './parts.js';
 import { Pools } from './pools.js';
+import { Routes } from './routes.js';
+import { Search } from './search.js';
+import { Switches } from './switches.js';
+import { Usage } from './usage.js';
 
 /** @type {{id: string, title: string, View: import('preact').FunctionComponent<{item: string, query: URLSearchParams}>}[]} */
-const VIEWS = Object.entries({ Now, Limits, Pools, Explain, Fleet }).map(([title, View]) => ({ id: title.toLowerCase(), title, View }));
+const VIEWS = Object.entries({
+  Now,
+  Customers,
+  Limits,
+  Routes,
+  Pools,
+  Switches,
+  Alerts,
+  Usage,
+  Changes,
+  Fleet,
+  Explain,
+}).map(([title, View]) => ({
+  id: title.toLowerCase(),
+  title,
+  View,
+}));
 
 /** Reads #/VIEW/ITEM?QUERY. */
 function place() {
   const [, id, item = '', query = ''] = location.hash.match(/^#\/(\w+)\/?([^?]*)(.*)/) ?? [];
   // Unlike decodeURIComponent, URLSearchParams accepts a stray percent sign.
-  return { view: VIEWS.find(v => v.id === id) ?? VIEWS[0], item: new URLSearchParams(`=${item}`).get('') ?? '', query: new URLSearchParams(query) };
+  return {
+    view: VIEWS.find(v => v.id === id) ?? VIEWS[0],
+    item: new URLSearchParams(`=${item}`).get('') ?? '',
+    query: new URLSearchParams(query),
+  };
 }
 
 function Shell() {
   const { value: status, error } = useData('status');
+  const firing = useData('alerts').value?.alerts.filter(a => !a.silenced_by) ?? [];
   const { view, item, query } = place();
   const ready = session.at > 0 && !session.denied;
   const stale = ready && session.failures > 0;
   const retry = t('button', { onClick: refresh }, 'Try now');
-  document.title = (session.failures ? '✕ ' : status?.level === 2 ? '● ' : '') + [view.title, status?.node, 'weir'].filter(Boolean).join(' – ');
+  document.title =
+    (session.failures ? '✕ ' : status?.level === 2 ? '● ' : '') +
+    [view.title, status?.node, 'weir'].filter(Boolean).join(' – ');
 
   function content() {
     if (ready) return h(view.View, { key: view.id + query, item, query });
     if (session.denied) return h(Login, {});
     if (session.failures)
-      return t('div.inner.narrow', t('h1', error), t('p', 'Check ', t('code', 'weir status'), ' and the log. This page keeps trying.'), t('p', retry));
+      return t(
+        'div.inner.narrow',
+        t('h1', error),
+        t('p', 'Check ', t('code', 'weir status'), ' and the log. This page keeps trying.'),
+        t('p', retry),
+      );
     return t('p.inner.why.waiting', { role: 'status' }, 'Asking the gateway…');
   }
   const links = VIEWS.map(({ id, title }) => {
-    const problems = status?.problems.filter(p => p.area === id) ?? [];
-    const badge = problems.length > 0 && t(`span.badge.level${problems[0].level}`, problems.length, t('span.unseen', ' to look at'));
+    const problems = status?.problems.filter(p => p.href.startsWith(`#/${id}`)) ?? [];
+    const levels = id === 'alerts' ? firing.map(a => (a.severity === 'critical' ? 2 : 1)) : problems.map(p => p.level);
+    const badge =
+      levels.length > 0 && t(`span.badge.level${Math.max(...levels)}`, levels.length, t('span.unseen', ' to look at'));
     return t('a', { href: `#/${id}`, 'aria-current': id === view.id && 'page' }, title, badge);
   });
-  const pause = t('button.live', { onClick: togglePause }, t('span.clock', { class: stale && 'old' }, clock(session.at)), session.paused ? 'Resume' : 'Pause');
+  const pause = t(
+    'button.live',
+    { onClick: togglePause },
+    t('span.clock', { class: stale && 'old' }, clock(session.at)),
+    session.paused ? 'Resume' : 'Pause',
+  );
   return [
     t('button.skip', { onClick: () => document.querySelector('main')?.focus() }, 'Skip to content'),
-    t('header.top', t('div.inner', t('span.brand', 'weir'), ready && status && [t('span.node', name(status.node)), t('nav', links), pause])),
-    stale && t('div.gone', { role: 'alert' }, t('div.inner', t('p', t('strong', error), ` What you see is from ${clock(session.at)}.`), retry)),
+    t(
+      'header.top',
+      t(
+        'div.inner',
+        t('span.brand', 'weir'),
+        ready && status && [t('span.node', name(status.node)), h(Search, {}), pause],
+      ),
+      ready && t('nav.inner', links),
+    ),
+    stale &&
+      t(
+        'div.gone',
+        { role: 'alert' },
+        t('div.inner', t('p', t('strong', error), ` What you see is from ${clock(session.at)}.`), retry),
+      ),
     t('main', { tabIndex: -1, class: stale && 'old' }, content()),
+    ready && h(Changing, {}),
   ];
 }
 
@@ -69,7 +126,11 @@ function Login() {
     t('h1', 'This gateway needs a token'),
     t('p', 'Enter one of its ', t('code', 'admin.tokens'), '. The page forgets it when you reload or close the tab.'),
     session.token && t('p.fault', { role: 'alert' }, 'The gateway does not know that token.'),
-    t('label', t('span', 'Token'), t('input', { ref: useFocus(true), type: 'password', required: true, onInput: e => setToken(e.target.value) })),
+    t(
+      'label',
+      t('span', 'Token'),
+      t('input', { ref: useFocus(true), type: 'password', required: true, onInput: e => setToken(e.target.value) }),
+    ),
     t('button.do', 'Open'),
   );
 }
@@ -81,8 +142,9 @@ session.onChange = () => {
   frame = requestAnimationFrame(draw);
 };
 addEventListener('hashchange', () => {
-  if (!place().item) scrollTo(0, 0);
+  if (place().view.id !== 'limits' || !place().item) scrollTo(0, 0); // a policy opens beside its list
   draw();
+  document.querySelector('nav [aria-current=page]')?.scrollIntoView({ block: 'nearest', inline: 'center' });
 });
 document.body.replaceChildren();
 draw();

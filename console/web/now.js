@@ -1,12 +1,14 @@
 // Is anything wrong, why, and since when?
 
 import { useData } from './api.js';
-import { Changes, useChanges } from './changes.js';
+import { LatestChanges, useChanges } from './changes.js';
 import { href, keyName, name, nothing, t, table } from './el.js';
 import { age, count, ms, num, percent, perSecond, sentence, when } from './format.js';
 import { elapsed, gauge, keyGauge, poolGauge, refused } from './gauge.js';
+import { KeyActions, keyHref } from './keyactions.js';
 import { h } from './lib/preact.js';
-import { loaded, problemLink, problemRow } from './parts.js';
+import { heading, loaded, problemLink, problemRow, useOrder } from './parts.js';
+import { advice } from './policy.js';
 import { isOut, isWell, useRankedPools } from './pools.js';
 import { Strips } from './strips.js';
 
@@ -19,15 +21,18 @@ export const Now = () => [
     h(Traffic, {}),
     t('section', t('h2', 'Over a limit now'), h(Limited, {})),
     t('section', t('h2', 'Pools'), h(PoolList, {})),
-    t('section', t('h2', 'Quotas that run out first'), h(Quotas, {})),
-    t('section.all', t('h2', 'Latest changes'), h(Changes, { brief: true })),
+    t('section.tall', t('h2', 'Quotas that run out first'), h(Quotas, {})),
+    t('section', t('h2', 'Latest changes'), h(LatestChanges, {})),
   ),
 ];
 
 function Headline() {
   const served = useData('history').value?.served;
   const calm =
-    served && (served.some(Boolean) ? `Serving ${count(served.at(-1) ?? 0, 'request')} a second.` : 'No recent requests. Traffic appears here within seconds.');
+    served &&
+    (served.some(Boolean)
+      ? `Serving ${count(served.at(-1) ?? 0, 'request')} a second.`
+      : 'No recent requests. Traffic appears here within seconds.');
   return loaded(useData('status'), ({ level, headline, unreachable, problems }) => {
     const worst = level ? problems[0] : undefined; // routine notices make no headline
     const rest = problems.slice(worst ? 1 : 0);
@@ -37,10 +42,15 @@ function Headline() {
       t(
         'div.inner',
         t('h1', worst ? problemLink(worst) : headline),
-        t('p.why', worst ? [worst.why, worst.since && ` Since ${when(worst.since)}, ${age(worst.since)} ago.`] : calm),
+        t(
+          'p.why',
+          worst ? [worst.why, worst.since && [' Since ', when(worst.since), `, ${age(worst.since)} ago.`]] : calm,
+        ),
         rest.length > 0 && t('ul.problems', rest.slice(0, PROBLEM_ROWS).map(problemRow)),
-        folded.length > 0 && t('details', t('summary', `${folded.length} more`), t('ul.problems', folded.map(problemRow))),
-        !!unreachable?.length && t('p.why.after', `The numbers leave out ${unreachable.join(', ')}, which did not answer.`),
+        folded.length > 0 &&
+          t('details', t('summary', `${folded.length} more`), t('ul.problems', folded.map(problemRow))),
+        !!unreachable?.length &&
+          t('p.why.after', `The numbers leave out ${unreachable.join(', ')}, which did not answer.`),
       ),
     );
   });
@@ -48,7 +58,11 @@ function Headline() {
 
 function Traffic() {
   const reading = useData('history');
-  const marks = (useChanges().value ?? []).map(c => ({ time: c.time, bad: c.result !== 'done', text: c.result === 'done' ? c.action : `${c.action} failed` }));
+  const marks = (useChanges('config').value ?? []).map(c => ({
+    time: c.time,
+    bad: c.result !== 'done',
+    text: c.result === 'done' ? c.action : `${c.action} failed`,
+  }));
   for (const pool of useData('pools').value ?? []) {
     const out = pool.endpoints
       .filter(isOut)
@@ -72,8 +86,19 @@ function Traffic() {
         { label: 'Slowest 1 %', kind: 'plain', values: unknown.concat(history.p99_ms), format: ms },
       ];
       return [
-        t('h2', `Last ${minutes > 1 ? `${minutes} minutes` : 'minute'}`, t('span.per', ` on ${count(history.nodes?.length ?? 1, 'gateway')}`)),
-        h(Strips, { signals, stepMs: history.step_s * 1000, until: Date.parse(history.until), marks: marks.slice(0, 8) }),
+        heading(
+          [
+            `Last ${minutes > 1 ? `${minutes} minutes` : 'minute'}`,
+            t('span.per', ` on ${count(history.nodes?.length ?? 1, 'gateway')}`),
+          ],
+          t('a.link', { href: '#/usage' }, 'Last 31 days'),
+        ),
+        h(Strips, {
+          signals,
+          stepMs: history.step_s * 1000,
+          until: Date.parse(history.until),
+          marks: marks.slice(0, 8),
+        }),
       ];
     }),
   );
@@ -92,30 +117,45 @@ function PoolList() {
         t(`td.num.level${pool.level}`, `${pool.endpoints.filter(isWell).length} of ${pool.endpoints.length}`),
       ),
     );
-  const heads = [t('th', 'Pool'), t('th.wide', 'Seats and queue'), t('th.num.rare', 'In use'), t('th.num', 'Endpoints')];
+  const heads = [
+    t('th', 'Pool'),
+    t('th.wide', 'Seats and queue'),
+    t('th.num.rare', 'In use'),
+    t('th.num', 'Endpoints'),
+  ];
   return loaded(useData('pools'), () => (rows.length ? table('', heads, rows) : nothing('No pools.')));
 }
 
+/** A key has one row, whichever policies and gateways refuse it. */
 function Limited() {
-  return loaded(useData('keys', 'sort=refused&limit=50'), keys => {
-    const over = keys.filter(refused).sort((a, b) => a.mode.localeCompare(b.mode));
-    return over.length ? t('ul.keys', over.slice(0, 4).map(limitedRow)) : nothing('No key is over a limit.');
-  });
-}
-
-/** @param {Key} k */
-const limitedRow = k =>
-  t(
-    'li',
-    t(
-      'div.line',
-      t('a.grow', { href: href('limits', k.policy) }, keyName(k.key)),
-      t('span.by', 'by ', name(k.policy)),
-      t('strong.num', { class: k.mode !== 'shadow' && 'limited' }, perSecond(refused(k))),
-    ),
-    keyGauge(k),
-    t('p.why', k.mode === 'shadow' && 'Shadow: only counted. ', k.advice),
+  const policies = useData('policies').value;
+  const reading = useData('keys', 'fleet=true&sort=refused&limit=50');
+  const policyOf = (/** @type {Key} */ k) => policies?.find(p => p.name === k.policy);
+  const over = (reading.value ?? []).filter(refused).sort((a, b) => a.mode.localeCompare(b.mode));
+  const groups = [...Map.groupBy(over, k => `${policyOf(k)?.dimensions} ${k.key || k.policy}`)].map(
+    ([id, keys], rank) => ({ name: id, keys, rank }),
   );
+  const rows = useOrder(groups, '.now .over', (a, b) => a.rank - b.rank).map(({ name: id, keys }) => {
+    const [k] = keys;
+    const policy = policyOf(k);
+    const rate = keys.reduce((sum, other) => sum + (other.mode === k.mode ? refused(other) : 0), 0);
+    return t(
+      'li',
+      { key: id },
+      t(
+        'div.line',
+        t('a.grow', { href: keyHref(policies, k) }, keyName(k.key)),
+        t('span.by', 'by ', name(keys.map(other => other.policy).join(', '))),
+        t('strong.num', { class: k.mode !== 'shadow' && 'limited' }, perSecond(rate)),
+      ),
+      keyGauge(k),
+      advice(k, policy && h(KeyActions, { policy, value: k.key })),
+    );
+  });
+  return loaded(reading, () =>
+    rows.length ? t('ul.keys.over', rows.slice(0, 4)) : nothing('No key is over a limit.'),
+  );
+}
 
 function Quotas() {
   const policies = useData('policies').value;
@@ -124,12 +164,26 @@ function Quotas() {
   const row = q =>
     t(
       'li',
-      t('div.line', t('a.grow', { href: href('limits', q.policy) }, keyName(q.key)), t('span.by', `${percent(q.used / q.limit)} of ${num(q.limit)}`)),
-      gauge({ used: q.used / q.limit, full: q.exhausted, mark: elapsed(policies?.find(p => p.name === q.policy)?.window, Date.parse(q.resets) - Date.now()) }),
-      t('p.why', { class: (q.exhausted || q.runs_out) && 'limited' }, sentence(q.summary.replace(`${q.key || q.policy} `, ''))),
+      t(
+        'div.line',
+        t('a.grow', { href: keyHref(policies, q) }, keyName(q.key)),
+        t('span.by', `${percent(q.used / q.limit)} of ${num(q.limit)}`),
+      ),
+      gauge({
+        used: q.used / q.limit,
+        full: q.exhausted,
+        mark: elapsed(policies?.find(p => p.name === q.policy)?.window, Date.parse(q.resets) - Date.now()),
+      }),
+      t(
+        'p.why',
+        { class: (q.exhausted || q.runs_out) && 'limited' },
+        sentence(q.summary.replace(`${q.key || q.policy} `, '')),
+      ),
     );
   return loaded(useData('forecast'), ({ quotas }) => {
-    const first = quotas.toSorted((a, b) => end(a) - end(b)).slice(0, 3);
+    const soonest = quotas.toSorted((a, b) => end(a) - end(b));
+    const byKey = Map.groupBy(soonest, q => `${q.policy} ${q.key}`); // with scope: local, each gateway has a forecast
+    const first = [...byKey.values()].slice(0, 3).map(([q]) => q);
     return first.length ? t('ul.keys.quotas', first.map(row)) : nothing('No quota is in use.');
   });
 }

@@ -1,23 +1,33 @@
-import { call, refresh, session } from './api.js';
+import { session } from './api.js';
 import { name, t } from './el.js';
 import { age } from './format.js';
-import { useLayoutEffect, useRef, useState } from './lib/hooks.js';
+import { useEffect, useLayoutEffect, useRef, useState } from './lib/hooks.js';
 
 /** @import { Child } from './el.js' */
 /** @import { Reading } from './api.js' */
 
 /** Draws a response. Loading, failed and stale data each look different. @type {<T>(reading: Reading<T>, draw: (value: T) => Child) => Child} */
 export const loaded = ({ value, error }, draw) => {
-  if (value === undefined) return error || session.failures ? t('p.missing', error || 'Not loaded.') : t('p.why.waiting', { role: 'status' }, 'Loading…');
+  if (value === undefined)
+    return error || session.failures
+      ? t('p.missing', error || 'Not loaded.')
+      : t('p.why.waiting', { role: 'status' }, 'Loading…');
   return [error && !session.failures && t('p.fault', `This is out of date. ${error}`), draw(value)];
 };
 
 /** Returns a search field and its filter. @param {string} label */
-export function useSearch(label) {
-  const [text, setText] = useState('');
+export function useSearch(label, initial = '') {
+  const [text, setText] = useState(initial);
+  useEffect(() => setText(initial), [initial]);
   return {
     text,
-    field: t('input', { type: 'search', placeholder: label, 'aria-label': label, value: text, onInput: e => setText(e.target.value) }),
+    field: t('input', {
+      type: 'search',
+      placeholder: label,
+      'aria-label': label,
+      value: text,
+      onInput: e => setText(e.target.value),
+    }),
     matches: (/** @type {string} */ candidate) => candidate.toLowerCase().includes(text.trim().toLowerCase()),
   };
 }
@@ -31,7 +41,9 @@ export const useOrder = (rows, within, compare) => {
   if (!ranks.current.size || !document.querySelector(`${within}:is(:hover, :focus-within)`)) {
     ranks.current = new Map(rows.toSorted(compare).map((row, i) => [row.name, i]));
   }
-  return rows.toSorted((a, b) => (ranks.current.get(a.name) ?? rows.length) - (ranks.current.get(b.name) ?? rows.length));
+  return rows.toSorted(
+    (a, b) => (ranks.current.get(a.name) ?? rows.length) - (ranks.current.get(b.name) ?? rows.length),
+  );
 };
 
 /** Returns a ref whose element takes the focus when `wanted` becomes true. @param {boolean} wanted */
@@ -43,34 +55,39 @@ export function useFocus(wanted) {
   return ref;
 }
 
-/** A button that says what is at stake before it makes a change. @param {{label: string, question: string, method: string, path: string}} props */
-export function Confirm({ label, question, method, path }) {
-  const [step, setStep] = useState('new');
-  const [error, setError] = useState('');
-  const button = useFocus(step === 'closed');
-  const asking = step === 'asking';
-  useLayoutEffect(() => setStep(was => (was === 'asking' ? 'closed' : was)), [path]); // the question was about another change
-  /** @param {MouseEvent} event */
-  async function onClick(event) {
-    if (step === 'busy' || event.detail > 1) return; // a double click confirms nothing
-    setError('');
-    setStep(asking ? 'busy' : 'asking');
-    if (!asking) return;
-    await call(method, path).then(refresh, e => setError(e.message));
-    setStep('closed');
-  }
-  return t(
-    'span.ask',
-    { onKeyDown: e => asking && e.key === 'Escape' && setStep('closed') },
-    asking && t('span', { role: 'alert' }, question),
-    t('button', { ref: button, class: asking ? 'do' : 'quiet', 'aria-disabled': step === 'busy', onClick }, label),
-    asking && t('button', { onClick: () => setStep('closed') }, 'Cancel'),
-    error && t('span.failed', { role: 'alert' }, error),
+/** Returns text once the typing has paused. @param {string} text */
+export function useSettled(text) {
+  const [settled, setSettled] = useState(text);
+  useEffect(() => {
+    const timer = setTimeout(() => setSettled(text), 150);
+    return () => clearTimeout(timer);
+  }, [text]);
+  return settled;
+}
+
+/** Returns the chosen option, at first the first, and its buttons. @type {<T>(label: string, options: Record<string, T>) => [T, Child]} */
+export const useChoice = (label, options) => {
+  const [chosen, choose] = useState(Object.keys(options)[0]);
+  const buttons = Object.keys(options).map(id =>
+    t('button', { 'aria-pressed': id === chosen, onClick: () => choose(id) }, id),
   );
+  return [options[chosen], t('div.choice', { role: 'group', 'aria-label': label }, buttons)];
+};
+
+/** A section's heading, with its buttons at the end of the line. @type {(title: Child, ...more: Child[]) => Child} */
+export const heading = (title, ...more) => t('div.heading', t('h2', title), more);
+
+/** Browsers have a clipboard only on loopback and with TLS. @param {{text: string}} props */
+export function Copy({ text }) {
+  const [copied, setCopied] = useState('');
+  const onClick = () => navigator.clipboard.writeText(text).then(() => setCopied(text));
+  const ref = useFocus(!!document.querySelector('dialog[open]'));
+  return isSecureContext ? t('button.do', { ref, onClick }, copied === text ? 'Copied' : 'Copy') : null;
 }
 
 /** @param {Problem} problem */
-export const problemLink = ({ href, title: [subject, rest, prefix] }) => t('a', { href }, prefix, name(subject), ` ${rest}`);
+export const problemLink = ({ href, title: [subject, rest, prefix] }) =>
+  t('a', { href }, prefix, name(subject), ` ${rest}`);
 
 /** @param {Problem} p */
 export const problemRow = p => t('li', problemLink(p), t('span.why', p.why), t('span.for', p.since && age(p.since)));

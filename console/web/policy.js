@@ -1,33 +1,52 @@
 // One policy: its keys and its settings.
 
-import { useAdmin, useData } from './api.js';
-import { facts, keyName, name, nothing, t } from './el.js';
+import { useData } from './api.js';
+import { act } from './dialog.js';
+import { facts, href, keyName, name, nothing, t } from './el.js';
 import { allowance, num } from './format.js';
 import { fill, isRate, keyGauge, refused } from './gauge.js';
+import { customerOf, KeyActions, partsOf, reset } from './keyactions.js';
 import { useState } from './lib/hooks.js';
 import { h } from './lib/preact.js';
-import { Confirm, loaded, useFocus, useOrder } from './parts.js';
+import { loaded, useFocus, useOrder } from './parts.js';
 import { WhatIf } from './whatif.js';
 
 /** @param {{policy: Policy}} props */
 export function PolicyDetail({ policy: p }) {
   const who = p.dimensions.length ? `Each ${p.dimensions.join(' and ')} gets` : 'All requests share';
   const burst = Number(p.burst) > Number(p.limit) ? `, in bursts of up to ${num(Number(p.burst))}` : '';
-  const rest = p.mode === 'shadow' ? 'is counted and passes' : { reject: 'gets 429', queue: `waits up to ${p.max_wait}`, tag: 'passes with a tag' }[p.action];
+  const rest =
+    p.mode === 'shadow'
+      ? 'is counted and passes'
+      : { reject: 'gets 429', queue: `waits up to ${p.max_wait}`, tag: 'passes with a tag' }[p.action];
   return [
     t('h1', { ref: useFocus(true), tabIndex: -1 }, name(p.name), p.mode !== 'enforce' && t('span.tag', p.mode)),
-    t('p.lead', p.mode === 'off' ? 'This policy is off, and limits nothing.' : `${who} ${allowance(p)}${burst}. The rest ${rest}.`),
+    t(
+      'p.lead',
+      p.mode === 'off'
+        ? 'This policy is off, and limits nothing.'
+        : `${who} ${allowance(p)}${burst}. The rest ${rest}.`,
+    ),
     t('h2', 'Busiest keys'),
     h(Keys, { policy: p }),
-    p.mode !== 'off' && isRate(p) && typeof p.limit === 'number' && h(WhatIf, { key: `${p.limit} ${p.burst}`, policy: p }),
+    p.mode !== 'off' &&
+      isRate(p) &&
+      typeof p.limit === 'number' &&
+      h(WhatIf, { key: `${p.limit} ${p.burst}`, policy: p }),
     t('h2', 'Settings'),
     facts([
       ['Algorithm', p.algorithm.replace('_', ' ')],
       ['Counts', { local: 'on each gateway', cluster: 'across all gateways', strict: 'exactly, in Redis' }[p.scope]],
       ['Routes', p.routes.join(', ') || 'all'],
       ['When', p.when && t('code', p.when)],
-      ['Overrides', p.overrides.length > 0 && p.overrides.map(o => t('p', `${allowance(p, o.limit)} if `, t('code', o.when)))],
-      ['Set in', p.source === 'file' ? 'the configuration file' : p.durable ? 'the control store' : 'memory, until a restart'],
+      [
+        'Overrides',
+        p.overrides.length > 0 && p.overrides.map(o => t('p', `${allowance(p, o.limit)} if `, t('code', o.when))),
+      ],
+      [
+        'Set in',
+        p.source === 'file' ? 'the configuration file' : p.durable ? 'the control store' : 'memory, until a restart',
+      ],
     ]),
   ];
 }
@@ -35,19 +54,43 @@ export function PolicyDetail({ policy: p }) {
 /** @param {{policy: Policy}} props */
 function Keys({ policy }) {
   const [length, setLength] = useState(4);
-  const resettable = useAdmin() && policy.algorithm !== 'concurrency'; // seats are freed only by their requests
-  const reading = useData('keys', `policy=${encodeURIComponent(policy.name)}&limit=50`);
+  const resettable = policy.algorithm !== 'concurrency'; // seats are freed only by their requests
+  const reading = useData('keys', `fleet=true&policy=${encodeURIComponent(policy.name)}&limit=50`);
   const named = (reading.value ?? []).map(k => ({ ...k, name: `${k.key} ${k.limit}` }));
   const keys = useOrder(named, '.detail .keys', (a, b) => refused(b) - refused(a) || fill(b).used - fill(a).used);
-  const question = 'Clear what it has spent in every policy, quotas included?';
   const rows = keys.slice(0, length).map(k => {
-    const reset = resettable && k.key && h(Confirm, { label: 'Reset', question, method: 'DELETE', path: `keys/${encodeURIComponent(k.key)}` });
-    const actions = refused(k) > 0 && [h(ExplainLink, { policy, value: k.key }), reset];
-    return t('li', { key: k.name }, t('div.line', t('span.grow', keyName(k.key)), t('span.by', spending(k)), actions), keyGauge(k), t('p.why', k.advice));
+    const customer = customerOf(policy.dimensions, k.key);
+    const key = t(customer ? 'a.grow' : 'span.grow', { href: customer && href('customers', customer) }, keyName(k.key));
+    const actions = (refused(k) > 0 || k.remaining === 0) && [
+      h(ExplainLink, { policy, value: k.key }),
+      resettable && k.key && act(reset(k.key, spending(k))),
+      h(KeyActions, { policy, value: k.key }),
+    ];
+    return t(
+      'li',
+      { key: k.name },
+      t('div.line', key, t('span.by', spending(k), Number(k.gateways) > 1 && ' at each')),
+      keyGauge(k),
+      advice(k, actions),
+    );
   });
-  const more = keys.length > length && t('button', { onClick: () => setLength(Infinity) }, `Show ${keys.length - length} more`);
+  const more =
+    keys.length > length && t('button', { onClick: () => setLength(Infinity) }, `Show ${keys.length - length} more`);
   return loaded(reading, () => (rows.length ? [t('ul.keys', rows), more] : nothing('No recent requests.')));
 }
+
+/** Says whether a key should be limited, beside what can be done about it. @type {(key: Key, actions: import('./el.js').Child) => import('./el.js').Child} */
+export const advice = (key, actions) =>
+  t(
+    'div.line.advice',
+    t(
+      'p.why',
+      key.mode === 'shadow' && 'Shadow: only counted. ',
+      key.advice,
+      Number(key.gateways) > 1 && ` Seen at ${key.gateways} gateways.`,
+    ),
+    actions,
+  );
 
 /** @param {Key} key */
 function spending(key) {
@@ -61,14 +104,16 @@ function spending(key) {
 function ExplainLink({ policy, value }) {
   const dimensions = useData('config').value?.dimensions;
   const route = useData('routes').value?.find(r => r.policies?.includes(policy.name) && !r.path?.startsWith('~'));
-  const values = policy.dimensions.length > 1 ? value.split(':') : [value];
-  if (!route || values.length !== policy.dimensions.length) return null;
+  const parts = partsOf(policy.dimensions, value);
+  if (!route || !parts.length) return null;
   const url = (route.hosts ? `http://${route.hosts[0]}` : '') + (route.path ?? '/').replace(/:\w+/g, '1');
   const query = new URLSearchParams({ method: route.methods?.[0] ?? 'GET', url: url.replaceAll('*', 'x') });
-  for (const [i, id] of policy.dimensions.entries()) {
+  for (const [id, part] of parts) {
     const dimension = dimensions?.find(d => d.name === id);
-    if (id === 'ip') query.set('remote', values[i].split('/')[0]);
-    else if (dimension?.from.startsWith('header:') && !dimension.secret) query.append('h', `${dimension.from.replace('header:', '')}: ${values[i]}`);
+    if (id === 'ip') query.set('remote', part.split('/')[0]);
+    else if (id === 'customer') query.set('customer', part);
+    else if (dimension?.from.startsWith('header:') && !dimension.secret)
+      query.append('h', `${dimension.from.replace('header:', '')}: ${part}`);
     else return null;
   }
   return t('a.link', { href: `#/explain?${query}` }, 'Explain');

@@ -1,12 +1,13 @@
 // Which endpoints are out, why, and how full is each pool?
 
 import { useAdmin, useData } from './api.js';
-import { href, name, nothing, t, table } from './el.js';
+import { act } from './dialog.js';
+import { href, name, nothing, path, t, table } from './el.js';
 import { age, count, ms, num, percent, span } from './format.js';
 import { gauge, poolGauge } from './gauge.js';
 import { useLayoutEffect, useState } from './lib/hooks.js';
 import { h } from './lib/preact.js';
-import { Confirm, loaded, problemRow, useFocus, useOrder, useSearch } from './parts.js';
+import { loaded, problemRow, useFocus, useOrder, useSearch } from './parts.js';
 
 /** @typedef {Pool & {level: number, problem?: Problem}} RankedPool */
 
@@ -36,9 +37,15 @@ export function Pools({ item }) {
     const found = search.matches(pool.name) ? undefined : pool.endpoints.filter(e => search.matches(e.address));
     return found?.length === 0 ? [] : h(PoolSection, { key: pool.name, pool, found, here: pool.name === item });
   });
-  const problems = useData('status').value?.problems.filter(p => p.href === '#/pools') ?? []; // of routes, and of the gateway's load
+  const problems = useData('status').value?.problems.filter(p => p.href === '#/pools') ?? []; // of the gateway's load
   const failing = problems.length > 0 && t('ul.problems', problems.map(problemRow));
-  const list = [t('h1', 'Pools'), failing, h(Load, {}), t('div.tools', search.field), sections.length ? sections : nothing('No pool matches.')];
+  const list = [
+    t('h1', 'Pools'),
+    failing,
+    h(Load, {}),
+    t('div.tools', search.field),
+    sections.length ? sections : nothing('No pool matches.'),
+  ];
   return t(
     'div.inner',
     loaded(useData('pools'), pools => (pools.length ? list : firstPool())),
@@ -58,10 +65,16 @@ function Load() {
   if (!load?.known) return null;
   const signals = Object.entries(SIGNALS).map(([id, label]) => {
     const signal = load.signals[id];
-    return signal?.known && t('li', t('span', label), gauge({ used: signal.load, over: signal.load - 1, kind: 'noroom' }));
+    return (
+      signal?.known && t('li', t('span', label), gauge({ used: signal.load, over: signal.load - 1, kind: 'noroom' }))
+    );
   });
   const level = t('strong', { class: load.level >= 1 && 'failed' }, percent(load.level));
-  return t('div.load', t('p', 'This gateway’s load is ', level, !!threshold && `; its threshold is ${percent(threshold)}`), t('ul', signals));
+  return t(
+    'div.load',
+    t('p', 'This gateway’s load is ', level, !!threshold && `; its threshold is ${percent(threshold)}`),
+    t('ul', signals),
+  );
 }
 
 /** A healthy pool stays folded. @param {{pool: RankedPool, found?: Endpoint[], here: boolean}} props */
@@ -72,11 +85,18 @@ function PoolSection({ pool, found, here }) {
   const needed = here || pool.level || unwell ? Math.max(FIRST_ROWS, unwell) : 0;
   useLayoutEffect(() => setLength(n => Math.max(n, needed)), [needed]);
   // A host name stands for all of its addresses, so a row that shares one goes by its address.
-  const distinct = (/** @type {Endpoint} */ e) => (pool.endpoints.some(o => o !== e && o.name === e.name) ? { ...e, name: e.address } : e);
-  const endpoints = useOrder(pool.endpoints.map(distinct), '.endpoints', (a, b) => +isOut(b) - +isOut(a) || +isWell(a) - +isWell(b));
+  const distinct = (/** @type {Endpoint} */ e) =>
+    pool.endpoints.some(o => o !== e && o.name === e.name) ? { ...e, name: e.address } : e;
+  const endpoints = useOrder(
+    pool.endpoints.map(distinct),
+    '.endpoints',
+    (a, b) => +isOut(b) - +isOut(a) || +isWell(a) - +isWell(b),
+  );
   const rows = (found?.map(distinct) ?? endpoints.slice(0, length)).map(e => endpointRow(pool, e, admin));
   const hidden = found ? 0 : endpoints.length - rows.length;
-  const queued = Object.entries(pool.queue?.waiting_by_priority ?? {}).flatMap(([priority, n]) => (n ? `${n} ${priority}` : []));
+  const queued = Object.entries(pool.queue?.waiting_by_priority ?? {}).flatMap(([priority, n]) =>
+    n ? `${n} ${priority}` : [],
+  );
   const heads = [
     t('th', 'Endpoint'),
     t('th', 'State'),
@@ -88,7 +108,11 @@ function PoolSection({ pool, found, here }) {
   const verdict = pool.problem && t(`span.is.level${pool.level}`, ` ${pool.problem.title[1]}`);
   return t(
     `section.pool.level${pool.level}`,
-    t('header', t('h2', { ref: useFocus(here), tabIndex: -1 }, name(pool.name), verdict), t('p.why', pool.problem?.why)),
+    t(
+      'header',
+      t('h2', { ref: useFocus(here), tabIndex: -1 }, name(pool.name), verdict),
+      t('p.why', pool.problem?.why),
+    ),
     poolGauge(pool),
     t(
       'p.seats',
@@ -110,25 +134,46 @@ const endpointRow = (pool, e, admin) => {
   const failing = e.rate_1m?.requests ? Math.min(1, e.rate_1m.failures / e.rate_1m.requests) : null;
   const retry = Date.parse(e.retry_at ?? '') - Date.now();
   const state = e.state === 'healthy' ? `breaker ${e.breaker.replace('_', ' ')}` : e.state;
-  const why = [e.state !== 'healthy' && ` for ${age(e.since)}`, e.reason && `: ${e.reason}`, retry > 0 && `; next try in ${span(retry)}`];
+  const why = [
+    e.state !== 'healthy' && ` for ${age(e.since)}`,
+    e.reason && `: ${e.reason}`,
+    retry > 0 && `; next try in ${span(retry)}`,
+  ];
   return t(
     'tr',
     { key: e.name },
     t('th', name(e.address, 'key'), e.zone && t('span.per', ` ${e.zone}`)),
-    isWell(e) ? t('td.statecell.well', 'healthy') : t('td.statecell', t('strong', { class: isOut(e) && 'failed' }, state), t('span.why', why)),
+    isWell(e)
+      ? t('td.statecell.well', 'healthy')
+      : t('td.statecell', t('strong', { class: isOut(e) && 'failed' }, state), t('span.why', why)),
     t('td.num', { 'data-label': 'In progress' }, num(e.in_flight)),
     t('td.num', { 'data-label': 'Latency' }, ms(e.ewma_ms)),
     t('td.num', { 'data-label': 'Failures', class: Number(failing) > 0.05 && 'failed' }, percent(failing)),
-    admin && t('td.act', drainButton(pool, e)),
+    admin && t('td.act', act(drain(pool, e))),
   );
 };
 
-/** @type {(pool: Pool, e: Endpoint) => import('./el.js').Child} */
-const drainButton = (pool, e) => {
-  const path = `pools/${encodeURIComponent(pool.name)}/endpoints/${encodeURIComponent(e.name)}`;
-  if (e.state === 'draining') return h(Confirm, { label: 'Put back', question: 'Send it requests again?', method: 'POST', path: `${path}/ready` });
-  let question = 'Stop new requests to it?';
-  if (isWell(e) && pool.waiting) question = 'The pool is already full.';
-  if (isWell(e) && pool.endpoints.filter(isWell).length === 1) question = 'It is the last healthy endpoint.';
-  return h(Confirm, { label: 'Drain', question, method: 'POST', path: `${path}/drain` });
+/** @type {(pool: Pool, e: Endpoint) => import('./dialog.js').Action} */
+const drain = (pool, e) => {
+  const url = path`pools/${pool.name}/endpoints/${e.name}`;
+  if (e.state === 'draining') {
+    const request = () => /** @type {import('./dialog.js').Request} */ (['POST', `${url}/ready`]);
+    return {
+      label: 'Put back',
+      title: `Put ${e.name} back`,
+      stake: 'It gets requests again.',
+      request,
+      done: `${e.name} is back.`,
+    };
+  }
+  let stake = 'It gets no new requests.';
+  if (isWell(e) && pool.waiting) stake += ' The pool is already full.';
+  if (isWell(e) && pool.endpoints.filter(isWell).length === 1) stake += ' It is the last healthy endpoint.';
+  return {
+    label: 'Drain',
+    title: `Drain ${e.name}`,
+    stake,
+    request: () => ['POST', `${url}/drain`],
+    done: `${e.name} is draining.`,
+  };
 };

@@ -1,17 +1,23 @@
 // What would another limit have done to the recorded traffic?
 
 import { call } from './api.js';
-import { keyName, t } from './el.js';
+import { act } from './dialog.js';
+import { keyName, path, t } from './el.js';
 import { allowance, num, percent, perSecond, span } from './format.js';
 import { useEffect, useRef, useState } from './lib/hooks.js';
-import { loaded } from './parts.js';
+import { h } from './lib/preact.js';
+import { Copy, loaded } from './parts.js';
 
 /** @param {{policy: Policy}} props */
 export function WhatIf({ policy }) {
-  const current = { limit: Number(policy.limit), burst: policy.algorithm.endsWith('window') ? undefined : Number(policy.burst) || undefined };
+  const current = {
+    limit: Number(policy.limit),
+    burst: policy.algorithm.endsWith('window') ? undefined : Number(policy.burst) || undefined,
+  };
   const [trial, setTrial] = useState(current);
-  const [reading, setReading] = useState(/** @type {import('./api.js').Reading<Simulation> & {changed?: boolean}} */ ({}));
-  const [copied, setCopied] = useState('');
+  const [reading, setReading] = useState(
+    /** @type {import('./api.js').Reading<Simulation> & {changed?: boolean}} */ ({}),
+  );
   const queue = useRef(/** @type {Promise<unknown>} */ (Promise.resolve()));
   const changed = trial.limit !== current.limit || trial.burst !== current.burst;
   useEffect(() => {
@@ -32,7 +38,6 @@ export function WhatIf({ policy }) {
   }, [trial]);
 
   const yaml = `limit: ${trial.limit}${trial.burst ? `, burst: ${trial.burst}` : ''}`;
-  const copy = () => navigator.clipboard.writeText(yaml).then(() => setCopied(yaml));
   return t(
     'section.whatif',
     t('h2', 'Try another limit on recent traffic'),
@@ -45,19 +50,32 @@ export function WhatIf({ policy }) {
     changed &&
       t(
         'div.line.act',
-        isSecureContext && t('button.do', { onClick: copy }, copied === yaml ? 'Copied' : 'Copy'),
+        policy.source === 'file'
+          ? [h(Copy, { text: yaml }), t('span.why', 'For the file:')]
+          : act(apply(policy, trial), 'do'),
         t('code.grow', yaml),
         t('button', { onClick: () => setTrial(current) }, 'Start over'),
       ),
   );
 }
 
+/** @type {(policy: Policy, trial: {limit: number, burst?: number}) => import('./dialog.js').Action} */
+const apply = (policy, trial) => ({
+  label: 'Apply',
+  title: `Set ${policy.name} to ${allowance(policy, trial.limit)}`,
+  stake: 'It applies at once. Plans, overrides and customers that have their own numbers keep them.',
+  request: () => ['PATCH', path`policies/${policy.name}`, trial],
+  done: `${policy.name} allows ${allowance(policy, trial.limit)}.`,
+});
+
 /**
  * A slider from a tenth to ten times the current value, and a field for an exact one.
  * @type {(label: string, current: number, value: number, set: (value: number) => void) => import('./el.js').Child}
  */
 const dial = (label, current, value, set) => {
-  const scale = Array.from({ length: 41 }, (_, i) => (i === 20 ? current : Math.ceil(+(current * 10 ** (i / 20 - 1)).toPrecision(2))));
+  const scale = Array.from({ length: 41 }, (_, i) =>
+    i === 20 ? current : Math.ceil(+(current * 10 ** (i / 20 - 1)).toPrecision(2)),
+  );
   const stops = [...new Set(scale)];
   const position = stops.findLastIndex(stop => stop <= value);
   return t(

@@ -1,0 +1,323 @@
+// The daily work in Chromium, against a fleet that sells an API. Each change is judged by what clients get afterwards.
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { click, confirm, count, go, inspect, login, page, runCases, see, seeDiff } from './page.js';
+import { ADMIN, until, VIEWER } from './rig.js';
+import { ABUSER, CROWD, keyOf, NEIGHBOUR, PAST_DAYS, startCrowd, startShop, usedOn } from './shop.js';
+
+const MOST_CLICKS = 5;
+
+let shop;
+
+/** Does a job from the first page, and counts the clicks that the page gets. */
+const job = steps => async t => {
+  await go('now');
+  await page.evaluate(() => {
+    window.clicks = 0;
+    document.onclick = e => {
+      if (e.isTrusted) window.clicks++;
+    };
+  });
+  await steps();
+  const clicks = await page.evaluate('clicks');
+  t.diagnostic(`${clicks} clicks`);
+  assert.ok(clicks > 0 && clicks <= MOST_CLICKS, `${clicks} clicks`);
+};
+
+async function find(customer) {
+  await click('.search input');
+  await page.keyboard.type(customer);
+  await click('[role=option]', customer);
+  await see('h1', customer);
+}
+
+const press = (row, hasText, label) =>
+  page.locator(row, { hasText }).getByRole('button', { name: label, exact: true }).first().click();
+
+async function undo(diff) {
+  await click('.notice button', 'Undo');
+  await confirm(diff);
+}
+
+/** Waits until each gateway has answered a request with that status. */
+async function everywhere(status, path, headers) {
+  for (const gateway of shop.gateways)
+    await until(`${path} gets ${status}`, async () => (await gateway.status(path, headers)) === status);
+}
+
+const ordersGet = (status, customer, key = keyOf(customer)) => everywhere(status, '/orders/1', { 'x-api-key': key });
+const from = address => ({ 'x-forwarded-for': address });
+
+/** Returns how many of 20 logins at once pass. */
+async function logins(address) {
+  const statuses = await Promise.all(
+    Array.from({ length: 20 }, () => shop.gateways[2].status('/login', from(address))),
+  );
+  return statuses.filter(status => status === 200).length;
+}
+
+async function start() {
+  shop = await startShop();
+}
+
+runCases('daily work', start, {
+  async 'a viewer sees a customer, and gets no buttons'() {
+    await page.goto(`${shop.gateways[0].url}/#/customers/acme`);
+    const identified = page.waitForResponse('**/whoami');
+    await login(VIEWER);
+    await identified;
+    await see('.api-keys', 'production');
+    assert.equal(await count('.action'), 0);
+    await page.reload();
+    await login(ADMIN);
+  },
+
+  'job: look into an anomaly': job(async () => {
+    await click('.state a', 'The traffic of globex is unusual');
+    await see('h1', /globex.*× the usual requests/);
+    await see('.strip-labels', /Seen150Usual\d/);
+    assert.match(await page.getAttribute('.band', 'd'), /^M\d/);
+    await inspect('anomaly');
+    await click('button', 'Mark as false alarm');
+    await confirm(/false_alarm.*true/);
+    await see('h1 .tag', 'false alarm');
+    const open = async () => (await shop.gateways[1].api('anomalies?status=open')).anomalies.length;
+    await until('the mark reaches the others', async () => (await open()) === 0);
+    for (const requests of [6, 6, 6, 150]) await shop.hour(requests);
+    assert.equal(await open(), 0, 'the same traffic raised an alarm again');
+  }),
+
+  'job: raise a customer’s limit': job(async () => {
+    shop.abuse(); // not before, because it would be an anomaly too
+    assert.equal(await shop.order('initech', 25), 20);
+    await find('initech');
+    await see('.left li', /monthly0 left.*Used up/);
+    await see('.refusals', /monthly5/);
+    await press('.left li', 'monthly', 'Raise limit');
+    await page.fill('[name=limit]', '30');
+    await seeDiff(/limitunset30.*untilunset\w+ 1, /);
+    await inspect('raise');
+    await confirm();
+    await see('.left li', /10 left.*30 per month, its own limit until/);
+    await shop.settled();
+    assert.equal(await shop.order('initech', 15), 10);
+  }),
+
+  'job: see a customer’s bill': job(async () => {
+    assert.equal(await shop.order('ada@example.com', 120), 120);
+    await find('ada@example.com');
+    await see('.invoice tr', /calls120 units at 0.01 each1\.20/);
+    const [{ total }] = (await shop.gateways[2].api('invoice?customer=ada@example.com')).invoices;
+    await see('.total', `${total} EUR`);
+    const [download] = await Promise.all([page.waitForEvent('download'), click('button', 'Download')]);
+    assert.ok(readFileSync(await download.path(), 'utf8').includes(total));
+  }),
+
+  'job: block an abuser': job(async () => {
+    await see('.over li', /203.0.113.7.*3 gateways/);
+    assert.equal(await page.locator('.over li', { hasText: ABUSER }).count(), 1);
+    await press('.over li', ABUSER, 'Block');
+    await confirm(`ip=${ABUSER}`);
+    await everywhere(403, '/status', from(ABUSER));
+    await everywhere(200, '/status', from(NEIGHBOUR));
+  }),
+
+  'job: undo a change': job(async () => {
+    await click('nav a', 'Changes');
+    await see('.changes li', ABUSER);
+    await inspect('changes');
+    await press('.changes li', ABUSER, 'Undo');
+    await confirm(/ip=203.0.113.7unset/);
+    await everywhere(200, '/status', from(ABUSER));
+  }),
+
+  async 'a month of usage, by day'() {
+    await go('customers/acme');
+    await see('.strip-plot');
+    await inspect('customer');
+    await page.press('.strip-plot', 'Home');
+    await see('.strip-labels', `Served${usedOn(PAST_DAYS).toLocaleString('en')}Refused`);
+    await go('usage');
+    await see('.busiest tbody tr:first-child', 'acme');
+    await inspect('usage');
+    await click('button', '24 hours');
+    await see('.strip-plot[aria-valuemax="23"]');
+    await go('routes');
+    await see('.routes tr', /login.*app.*logins[1-9]/);
+    await inspect('routes');
+  },
+
+  async 'a change made meanwhile is not overwritten, by a change or by its Undo'() {
+    const theirs = limit => shop.gateways[1].api('customers/hooli', 'PATCH', { limits: { monthly: { limit } } });
+    const stored = async () => (await shop.gateways[2].api('customers/hooli')).limits.monthly.limit;
+    await go('customers/hooli');
+    await press('.left li', 'monthly', 'Raise limit');
+    await seeDiff(/unset40/);
+    await theirs(77);
+    await click('dialog .do');
+    await see('dialog [role=alert]', 'ops has changed this meanwhile');
+    assert.equal(await stored(), 77);
+    await confirm(/7740/);
+    await theirs(88);
+    await click('.notice button', 'Undo');
+    await see('dialog .failed', /changed the customer hooli again/);
+    await see('dialog .do[aria-disabled=true]');
+    await page.keyboard.press('Escape');
+    assert.equal(await stored(), 88);
+  },
+
+  async 'by keyboard alone: find a customer, suspend it, and undo that'() {
+    async function tabTo(label) {
+      for (let i = 0; (await page.evaluate('document.activeElement.textContent')) !== label; i++) {
+        assert.ok(i < 40, `Tab does not reach ${label}`);
+        await page.keyboard.press('Tab');
+      }
+      await page.keyboard.press('Enter');
+    }
+    await go('fleet');
+    await page.keyboard.press('/');
+    await page.keyboard.type('acme');
+    await page.keyboard.press('Enter');
+    await see('h1:focus', 'acme');
+    await see('button', 'Suspend');
+    await tabTo('Suspend');
+    await seeDiff(/suspendedunsettrue/);
+    await page.keyboard.press('Enter');
+    await ordersGet(403, 'acme');
+    await see('button:focus', 'Resume');
+    await tabTo('Undo');
+    await seeDiff(/suspendedtrueunset/);
+    await page.keyboard.press('Enter');
+    await ordersGet(200, 'acme');
+  },
+
+  async 'a plan changes, and an API key is created and revoked'() {
+    await go('customers/initech');
+    await click('button', 'Back to plan');
+    await confirm(/30unset/);
+    await click('button', 'Change plan');
+    await see('dialog', 'This changes nothing');
+    await page.selectOption('[name=plan]', 'gold');
+    await confirm(/planfreegold/);
+    await ordersGet(200, 'initech');
+    await click('button', 'Create API key');
+    await page.fill('[name=name]', 'ci');
+    await confirm(/nameunsetci/);
+    const key = await page.textContent('dialog pre');
+    await inspect('key');
+    await click('dialog button', 'Close');
+    await ordersGet(200, 'initech', key);
+    await press('.api-keys tr', /ciactive/, 'Revoke');
+    await see('dialog .final', 'cannot be undone');
+    await confirm(/revoked/);
+    await see('.notice', /revoked.Dismiss/);
+    await ordersGet(401, 'initech', key);
+  },
+
+  async 'an exemption, and a what-if that is applied'() {
+    await go('limits/logins');
+    await press('.detail .keys li', NEIGHBOUR, 'Exempt');
+    await confirm(/unlimited.*ip == "198.51.100.4"/);
+    await until('it is exempt', async () => (await logins(NEIGHBOUR)) === 20);
+    await undo(/unlimitedunset/);
+    await until('it is limited again', async () => (await logins(NEIGHBOUR)) < 20);
+    for (const field of await page.locator('.dial .number').all()) await field.fill('500');
+    await see('.whatif .lead', /would have refused 0\s%/);
+    await click('button', 'Apply');
+    await confirm(/limit2500/);
+    await until('the limit is higher', async () => (await logins(ABUSER)) === 20);
+  },
+
+  async 'a customer is exempt until a date'() {
+    await shop.order('umbrella', 30);
+    await go('limits/monthly');
+    await press('.detail .keys li', 'umbrella', 'Exempt');
+    await confirm(/unlimited.*until/);
+    await ordersGet(200, 'umbrella');
+    await undo(/unlimitedunset/);
+    await ordersGet(429, 'umbrella');
+  },
+
+  async 'a block by hand, and its end'() {
+    await click('button', 'Add block');
+    await page.fill('[name=value]', '10.1.2.3/8');
+    await see('dialog .failed', '10.0.0.0/8');
+    await page.fill('[name=value]', '192.0.2.0/24');
+    await confirm('ip=192.0.2.0/24');
+    await everywhere(403, '/status', from('192.0.2.9'));
+    await press('.blocks li', '192.0.2.0/24', 'Unblock');
+    await confirm();
+    await everywhere(200, '/status', from('192.0.2.9'));
+  },
+
+  async 'an alert is silenced'() {
+    const silenced = async () =>
+      (await shop.gateways[2].api('alerts')).alerts.some(a => a.labels.key === 'umbrella' && a.silenced_by);
+    await go('alerts');
+    await press('.firing li', 'umbrella', 'Silence');
+    await confirm(/keyunsetumbrella/);
+    await until('it is silenced', silenced);
+    await see('.silences', 'key=umbrella');
+    await inspect('alerts');
+    await undo(/keyumbrellaunset/);
+    await until('it is heard again', async () => !(await silenced()));
+  },
+
+  async 'a switch is turned off'() {
+    const seen = async () => (await fetch(`http://${shop.gateways[2].address}/login`)).headers.get('x-switches');
+    await until('it is on', async () => (await seen()) === 'passkeys');
+    await go('switches');
+    await press('.switches li', 'passkeys', 'Turn off');
+    await confirm(/stateonoff/);
+    await until('it is off', async () => (await seen()) === '');
+    await inspect('switches');
+    await undo();
+    await until('it is on again', async () => (await seen()) === 'passkeys');
+  },
+
+  async 'the gap that a killed gateway leaves is accepted'() {
+    await shop.gateways[2].kill();
+    await shop.gateways[2].start();
+    await until('there is a gap', async () =>
+      (await shop.gateways[0].api('usage/gaps')).gaps.some(gap => gap.kind === 'killed'),
+    );
+    await go('usage');
+    await press('.gaps li', 'killed', 'Accept');
+    await page.fill('[name=note]', 'ticket 4711');
+    await confirm(/openaccepted/);
+    await see('.gaps li', /accepted.*By ops.*ticket 4711/);
+    assert.equal(
+      (await shop.gateways[1].api('usage/gaps?all=true')).gaps.find(gap => gap.kind === 'killed').accepted.by,
+      'ops',
+    );
+  },
+
+  async '100,000 customers'() {
+    await Promise.all(shop.gateways.map(gateway => gateway.kill()));
+    const gateway = await startCrowd();
+    const sizes = [];
+    page.on(
+      'response',
+      response =>
+        response.url().startsWith(`${gateway.url}/api/`) && sizes.push(Number(response.headers()['content-length'])),
+    );
+    await page.goto(`${gateway.url}/#/customers`);
+    await see('main', '100K customers');
+    await inspect('customers');
+    await click('button', 'Next');
+    await see('.customers tbody tr:first-child', 'customer-00050');
+    assert.equal(await count('.customers tbody tr'), 50);
+    await go('usage');
+    await see('.busiest tbody tr:first-child', `customer-${CROWD - 2}`);
+    await see('main', 'and 99,979 more');
+    await click('.search input');
+    await page.keyboard.type('mer'); // every name has it, and this customer is the last of them
+    await see('[role=option]:first-child', /^mercustomer, free/);
+    await inspect('search');
+    await page.keyboard.press('Enter');
+    await click('button', 'Suspend');
+    await confirm(/suspended/);
+    assert.equal(await gateway.status('/orders/1', { 'x-api-key': keyOf('mer') }), 403);
+    assert.ok(Math.max(...sizes) < 100e3, `a response has ${Math.max(...sizes)} bytes`);
+  },
+});

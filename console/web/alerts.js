@@ -1,0 +1,128 @@
+// What is firing, what is silenced, and what is unusual?
+
+import { Anomalies, Anomaly } from './anomaly.js';
+import { useData } from './api.js';
+import { act } from './dialog.js';
+import { href, name, nothing, path, t } from './el.js';
+import { age, count, sentence, when } from './format.js';
+import { h } from './lib/preact.js';
+import { loaded } from './parts.js';
+
+/** @import { Action } from './dialog.js' */
+
+const RESOLVED_ROWS = 8;
+
+/** @param {{item: string}} props */
+export const Alerts = ({ item }) => t('div.inner', item ? h(Anomaly, { key: item, id: item }) : h(Overview, {}));
+
+function Overview() {
+  return loaded(useData('alerts'), ({ alerts, resolved, silences, receivers }) => {
+    const rank = (/** @type {Alert} */ a) => (a.silenced_by ? 2 : +(a.severity !== 'critical'));
+    const firing = alerts.toSorted((a, b) => rank(a) - rank(b)).map(alertRow);
+    const recent = resolved.slice(-RESOLVED_ROWS).reverse().map(alertRow);
+    return [
+      t('h1', alerts.length ? `${count(alerts.length, 'alert')} firing` : 'No alert is firing'),
+      !receivers.length &&
+        t('p.why.after', 'Nobody is told of alerts: add ', t('code', 'alerts.receivers'), ' to the configuration.'),
+      receivers.map(
+        r =>
+          r.error &&
+          t(
+            'p.failed.after',
+            'The receiver ',
+            name(r.name),
+            ` fails, and ${count(r.pending, 'message')} wait: ${r.error}`,
+          ),
+      ),
+      t(
+        'div.two',
+        t(
+          'div',
+          firing.length > 0 && [t('h2', 'Firing'), t('ul.keys.firing', firing)],
+          t('h2', 'Resolved'),
+          recent.length ? t('ul.keys', recent) : nothing('None lately.'),
+        ),
+        t(
+          'div',
+          t('h2', 'Anomalies'),
+          h(Anomalies, {}),
+          t('h2', 'Silences'),
+          silences.length ? t('ul.keys.silences', silences.map(silenceRow)) : nothing('None.'),
+        ),
+      ),
+    ];
+  });
+}
+
+/** Returns the page that shows an alert's cause. @param {Record<string, string>} labels */
+function cause({ anomaly, policy, pool, route }) {
+  if (anomaly) return href('alerts', anomaly);
+  if (policy) return href('limits', policy);
+  return pool ? href('pools', pool) : route && href('routes', route);
+}
+
+/** @param {Alert} a */
+function alertRow(a) {
+  const page = cause(a.labels);
+  const quiet = a.ended || a.silenced_by;
+  const summary = sentence(a.summary);
+  return t(
+    'li',
+    { key: a.id },
+    t('div.line', t('p.summary', page ? t('a', { href: page }, summary) : summary), !quiet && act(silence(a))),
+    t(
+      'p.why',
+      t(
+        'span',
+        { class: !quiet && (a.severity === 'critical' ? 'failed' : 'limited') },
+        a.silenced_by && !a.ended ? 'silenced' : a.severity,
+      ),
+      ', ',
+      t('code', a.kind),
+      a.ended
+        ? [', from ', when(a.began), ' to ', when(a.ended)]
+        : [', since ', when(a.began), `, for ${age(a.began)}`],
+    ),
+  );
+}
+
+/** @param {Silence} s */
+const matchOf = s =>
+  Object.entries(s.match)
+    .map(pair => pair.join('='))
+    .join(' ');
+
+/** @param {Silence} s */
+const silenceRow = s =>
+  t(
+    'li',
+    { key: s.id },
+    t('div.line', t('span.grow', name(matchOf(s), 'key')), act(unsilence(s))),
+    t('p.why', 'Until ', when(s.until), ', by ', name(s.who), s.note && [': ', t('q', s.note)]),
+  );
+
+/** @type {(a: Alert) => Action} */
+const silence = a => ({
+  label: 'Silence',
+  title: `Silence this ${a.kind} alert`,
+  stake: `${sentence(a.summary)} It stays listed, and is sent again only if it outlasts the silence.`,
+  fields: [
+    {
+      name: 'length',
+      label: 'For',
+      value: '2h',
+      options: [2, 8, 24, 168].map(hours => [`${hours}h`, hours < 24 ? `${hours} hours` : count(hours / 24, 'day')]),
+    },
+  ],
+  request: ({ length }) => ['POST', 'silences', { match: { ...a.labels, kind: a.kind }, for: length }],
+  done: 'The alert is silenced.',
+});
+
+/** @type {(s: Silence) => Action} */
+const unsilence = s => ({
+  label: 'End silence',
+  title: 'End this silence',
+  stake: 'The alerts that it covers are sent again.',
+  request: () => ['DELETE', path`silences/${s.id}`],
+  done: 'The silence has ended.',
+});

@@ -1,0 +1,169 @@
+// What is unusual, drawn against what is usual.
+
+import { useData, useItem } from './api.js';
+import { act } from './dialog.js';
+import { href, name, nothing, path, t, table } from './el.js';
+import { dateTime, ms, num, sentence, span, when } from './format.js';
+import { block, customerOf, partsOf } from './keyactions.js';
+import { useState } from './lib/hooks.js';
+import { h } from './lib/preact.js';
+import { loaded, useFocus } from './parts.js';
+import { Strips } from './strips.js';
+
+const HOUR = 3600e3;
+
+/** @type {Record<string, string>} */
+const KINDS = { requests: 'served', refusals: 'limited', errors: 'failed', latency: 'plain' };
+
+/** Leaves out the summary's times, which are not the reader's. @param {AnomalySummary} a */
+const title = a => sentence(a.summary.replace(/^(.*) (since|from) .*$/, '$1')).slice(0, -1);
+
+/** @param {AnomalySummary} a */
+const period = a =>
+  a.ended ? ['From ', when(a.began, false), ' to ', when(a.ended, false)] : ['Since ', when(a.began, false)];
+
+/** @param {AnomalySummary} a */
+const status = a => t('span.tag', a.status === 'wrong' ? 'false alarm' : a.status);
+
+export function Anomalies() {
+  return loaded(
+    useData('anomalies', 'status=all&limit=20'),
+    ({ enabled, anomalies, series, series_learning: learning }) => {
+      const rows = anomalies.map(a =>
+        t(
+          'li',
+          { key: a.id },
+          t('p.summary', t('a', { href: href('alerts', a.id) }, title(a))),
+          t('p.why', period(a), status(a)),
+        ),
+      );
+      if (rows.length) return t('ul.keys.anomalies', rows);
+      if (!enabled) return nothing('Analytics is off.');
+      return nothing(
+        'Nothing is unusual.',
+        learning > 0 || !series
+          ? 'A series is judged once it has been watched for two days.'
+          : `Watching ${num(series)} series.`,
+      );
+    },
+  );
+}
+
+/** @param {{id: string}} props */
+export function Anomaly({ id }) {
+  return [
+    t('a.link', { href: '#/alerts' }, 'All alerts'),
+    loaded(useItem('anomalies', id), anomaly => h(Detail, { anomaly })),
+  ];
+}
+
+/** @param {{anomaly: AnomalyChart}} props */
+function Detail({ anomaly: a }) {
+  const [chosen, choose] = useState(0);
+  const by = useData('config').value?.usage.by ?? [];
+  const [client] = partsOf(by, a.tenant ?? '');
+  const customer = customerOf(by, a.tenant ?? '');
+  const shown = Math.min(chosen, a.findings.length - 1);
+  const finding = a.findings[shown];
+  const rows = a.findings.map((f, i) => {
+    const format = formatOf(f);
+    return t(
+      'tr',
+      { class: i === shown && 'here' },
+      t('th', t('button.quiet', { 'aria-pressed': i === shown, onClick: () => choose(i) }, `${f.kind} `, name(f.name))),
+      t('td.rare', f.metric),
+      t('td.num', t('strong', format(f.value))),
+      t('td.num', format(f.usual)),
+      t('td.num.rare', `${format(f.low)} to ${format(f.high)}`),
+    );
+  });
+  const heads = [
+    t('th', 'Series'),
+    t('th.rare', 'Of'),
+    t('th.num', 'Seen'),
+    t('th.num', 'Usual'),
+    t('th.num.rare', 'Usual range'),
+  ];
+  return t(
+    'div.anomaly',
+    t(
+      'div.title',
+      t('h1', { ref: useFocus(true), tabIndex: -1 }, title(a), status(a)),
+      client && act(block(client[0], client[1]), ''),
+      act(mark(a), ''),
+    ),
+    t(
+      'p.lead',
+      period(a),
+      '.',
+      a.event && [' It is planned: ', name(a.event), '.'],
+      customer && [' ', t('a', { href: href('customers', customer) }, 'See the customer'), '.'],
+    ),
+    t(
+      'h2',
+      `${sentence(finding.metric).slice(0, -1)} of ${finding.kind} `,
+      name(finding.name),
+      t('span.per', ` in ${span(a.interval_seconds * 1000)}`),
+    ),
+    chart(finding, a.series[shown], a.began),
+    t(
+      'p.why.after',
+      'The line is each hour’s most unusual interval. The grey band is the usual range, and the dashes are the usual value.',
+    ),
+    t('h2', 'Where it shows'),
+    table('findings', heads, rows),
+  );
+}
+
+/** @param {Finding} finding */
+const formatOf = finding => (finding.metric === 'latency' ? ms : num);
+
+/** @type {(finding: Finding, points: AnomalyPoint[], began: string) => import('./el.js').Child} */
+const chart = (finding, points, began) => {
+  if (points.length < 2) return nothing('The hours around it are no longer known.');
+  const byHour = new Map(points.map(p => [Date.parse(p.hour), p]));
+  const first = Math.min(...byHour.keys());
+  const until = Math.max(...byHour.keys()) + 2 * HOUR; // so that the latest hour is clear of the edge
+  const hours = Array.from({ length: (until - first) / HOUR + 1 }, (_, i) => byHour.get(first + i * HOUR));
+  const values = hours.map(p => p?.value ?? null);
+  const signal = {
+    label: 'Seen',
+    kind: KINDS[finding.metric],
+    values,
+    usual: hours.map(p => p?.usual),
+    overall: finding.value,
+    format: formatOf(finding),
+  };
+  return h(Strips, {
+    signals: [signal],
+    stepMs: HOUR,
+    until,
+    label: dateTime,
+    row: 240,
+    marks: [{ time: began, text: 'began', bad: false }],
+  });
+};
+
+/** @type {(a: AnomalySummary) => import('./dialog.js').Action} */
+const mark = a => {
+  const url = path`anomalies/${a.id}/wrong`;
+  if (a.status === 'wrong') {
+    const stake = 'Its series raise an alarm as easily as before.';
+    return {
+      label: 'Remove mark',
+      title: 'Count this anomaly as real',
+      stake,
+      request: () => ['DELETE', url],
+      done: 'The mark is removed.',
+    };
+  }
+  const stake =
+    'Its alert ends. For 90 days, its series raise an alarm only for a deviation that is 1.5 times as strong.';
+  return {
+    label: 'Mark as false alarm',
+    title: 'Mark this anomaly as a false alarm',
+    stake,
+    request: () => ['PUT', url],
+    done: 'The anomaly is marked.',
+  };
+};

@@ -1,0 +1,168 @@
+// One customer: its plan, what it has left, what it used and owes, and its API keys.
+
+import { useData, useItem } from './api.js';
+import { unblock } from './blocks.js';
+import { changePlan, createKey, endOwnLimit, raiseLimit, revokeKey, suspendOrResume } from './customeractions.js';
+import { act } from './dialog.js';
+import { href, name, nothing, t, table } from './el.js';
+import { age, allowance, count, day, num, percent, sentence, span, when } from './format.js';
+import { elapsed, gauge } from './gauge.js';
+import { MONTH, UsageChart, usePeriod } from './history.js';
+import { Bill } from './invoice.js';
+import { h } from './lib/preact.js';
+import { heading, loaded, useFocus } from './parts.js';
+
+/** @type {Record<string, string>} */
+const SET_BY = {
+  policy: 'the policy’s limit',
+  plan: 'by its plan',
+  customer: 'its own limit',
+  override: 'by an override of the policy',
+};
+
+/** @param {{id: string}} props */
+export function Customer({ id }) {
+  const page = loaded(useItem('customers', id), customer => [
+    h(Head, { customer }),
+    t(
+      'div.two',
+      t('section', t('h2', 'What is left'), h(Limits, { customer })),
+      h(Bill, { customer }),
+      t(
+        'section',
+        t('h2', 'Usage by day', t('span.per', ' in the last 31 days')),
+        h(UsageChart, { range: MONTH, where: { customer: id }, brief: true }),
+      ),
+      t('section', t('h2', 'Refusals', t('span.per', ' in the last 31 days')), h(Refusals, { id })),
+      t('section.all', heading('API keys', act(createKey(customer))), apiKeys(customer)),
+    ),
+  ]);
+  return t('div.inner.customer', t('a.link', { href: '#/customers' }, 'All customers'), page);
+}
+
+/** @param {{customer: CustomerDetails}} props */
+function Head({ customer: c }) {
+  const plans = (useData('config').value?.plans ?? []).map(p => p.name);
+  const block = useData('blocks').value?.find(b => b.dimension === 'customer' && b.value === c.name);
+  const former = c.history.slice(0, -1).findLast(period => period.plan);
+  const title = t(
+    'h1',
+    { ref: useFocus(true), tabIndex: -1 },
+    name(c.name),
+    c.suspended && t('span.tag', 'suspended'),
+    block && t('span.tag', 'blocked'),
+  );
+  return [
+    t(
+      'div.title',
+      title,
+      block && act(unblock(block), ''),
+      c.source !== 'file' && [act(changePlan(c, plans), ''), act(suspendOrResume(c), '')],
+    ),
+    t(
+      'p.lead',
+      c.plan ? ['Plan ', t('strong', name(c.plan))] : 'No plan',
+      c.since && ` since ${day(c.since)}`,
+      former && ['; before, ', name(former.plan)],
+      c.suspended ? '. Its requests get 403.' : '.',
+      c.source === 'file' && ' It is in the configuration file: change its plan and limits there.',
+    ),
+    c.warnings?.map(warning => t('p.limited', sentence(warning))),
+  ];
+}
+
+/** @param {{customer: CustomerDetails}} props */
+function Limits({ customer: c }) {
+  const zone = useData('config').value?.usage.timezone;
+  const quotas = useData('forecast', `key=${encodeURIComponent(c.name)}`).value?.quotas;
+  const isQuota = (/** @type {Left} */ l) => +(elapsed(l.window, 0) !== undefined);
+  const rows = c.left
+    .toSorted((a, b) => isQuota(b) - isQuota(a))
+    .map(l => {
+      const forecast = quotas?.find(q => q.policy === l.policy && q.limit === l.limit);
+      const changeable = c.source !== 'file' && l.from !== 'override'; // an override comes before an own limit
+      const used = l.remaining !== null && 1 - l.remaining / Math.max(1, l.burst);
+      return t(
+        'li',
+        { key: l.policy },
+        t(
+          'div.line',
+          t(
+            'span.grow',
+            t('a', { href: href('limits', l.policy) }, name(l.policy)),
+            l.remaining !== null && t('strong.left', `${num(l.remaining)} left`),
+          ),
+          changeable && [l.from === 'customer' && act(endOwnLimit(c, l.policy)), act(raiseLimit(c, l, zone))],
+        ),
+        used !== false && gauge({ used, full: l.remaining === 0, mark: elapsed(l.window, l.reset_after_ms) }),
+        t('p.why', terms(l), ' ', !!isQuota(l) && outlook(l, forecast)),
+      );
+    });
+  return rows.length ? t('ul.keys.left', rows) : nothing('No policy counts by customer.');
+}
+
+/** @param {Left} l */
+const terms = l => [
+  sentence(
+    `${allowance(l)}${l.per ? ` for each ${l.per.join(' and ')}` : ''}, ${SET_BY[l.from]}${l.until ? ` until ${day(l.until)}` : ''}`,
+  ),
+  l.scope === 'local' && ' Each gateway counts alone.',
+];
+
+/** Says when a quota runs out. @type {(l: Left, forecast?: Quota) => import('./el.js').Child} */
+const outlook = (l, forecast) => {
+  if (l.remaining === null || l.limit === 0) return null;
+  const resets = l.reset_after_ms > 0 ? `resets in ${span(l.reset_after_ms)}` : 'resets with its period';
+  if (l.remaining === 0) return t('span.limited', `Used up; it ${resets}.`);
+  if (!forecast?.runs_out) return forecast ? `It should last until it ${resets}.` : `It ${resets}.`;
+  const guess = forecast.hours_watched < 24 ? ', by a rough guess' : '';
+  return t('span.limited', 'It runs out around ', when(forecast.runs_out, false), `${guess}, and ${resets}.`);
+};
+
+/** @param {{id: string}} props */
+function Refusals({ id }) {
+  const period = usePeriod(MONTH, { customer: id });
+  return loaded(useData('usage', period && `${period}&by=policy`), ({ rows }) => {
+    const refusing = rows.filter(r => r.refused).sort((a, b) => b.refused - a.refused);
+    /** @param {UsageRow} r */
+    const row = r =>
+      t(
+        'tr',
+        t('th', t('a', { href: href('limits', r.policy) }, name(r.policy))),
+        t('td.num.limited', num(r.refused)),
+        t('td.num', percent(r.refused / (r.requests + r.refused))),
+      );
+    const heads = [t('th', 'Policy'), t('th.num', 'Refused'), t('th.num', 'Of its requests')];
+    return refusing.length ? table('refusals', heads, refusing.map(row)) : nothing('No limit has refused it.');
+  });
+}
+
+/** @param {CustomerDetails} customer */
+function apiKeys({ keys, key_count: total }) {
+  if (!total) return nothing('No API keys.');
+  const working = keys.filter(k => k.state === 'active').length;
+  const heads = [
+    t('th', 'Id'),
+    t('th', 'Name'),
+    t('th.rare', 'Scopes'),
+    t('th', 'State'),
+    t('th.rare', 'Last used'),
+    t('th', t('span.unseen', 'Change')),
+  ];
+  const rows = keys.map(k =>
+    t(
+      'tr',
+      { key: k.id, class: k.state !== 'active' && 'why' },
+      t('th', name(k.id, 'key')),
+      t('td', name(k.name ?? '')),
+      t('td.rare', name(k.scopes?.join(' ') ?? '')),
+      t('td', k.state, k.state === 'active' && k.expires && ` until ${day(k.expires)}`),
+      t('td.rare', k.last_used ? `${age(k.last_used)} ago` : 'never'),
+      t('td.num', k.state === 'active' && act(revokeKey(k, working === 1))),
+    ),
+  );
+  return [
+    table('api-keys', heads, rows),
+    total > keys.length && t('p.why', `${count(total - keys.length, 'more key')}: weir api-keys list shows all.`),
+  ];
+}

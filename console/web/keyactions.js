@@ -1,0 +1,130 @@
+// What an admin can do about a key that is limited: exempt it, block it, or clear what it has spent.
+
+import { useData } from './api.js';
+import { act } from './dialog.js';
+import { href, path } from './el.js';
+import { dayAfter, today } from './format.js';
+
+/** @import { Action, Field } from './dialog.js' */
+
+/** Dimensions that many clients share, so that blocking a value shuts them all out. */
+const SHARED = ['host', 'method', 'path', 'route', 'plan'];
+
+/** @param {string} value */
+const isHash = value => /^#[0-9a-f]{12,}$/.test(value);
+
+/** Returns a key's value of each dimension, or nothing if a colon in a value leaves that open. @type {(dimensions: string[], key: string) => string[][]} */
+export const partsOf = (dimensions, key) => {
+  const values = dimensions.length > 1 ? key.split(':') : [key];
+  return key && values.length === dimensions.length ? dimensions.map((id, i) => [id, values[i]]) : [];
+};
+
+/** @type {(dimensions: string[] | undefined, key: string) => string | undefined} */
+export const customerOf = (dimensions, key) =>
+  partsOf(dimensions ?? [], key).find(([id, value]) => id === 'customer' && !isHash(value))?.[1];
+
+/** Returns the page of a key's customer, or else of its policy. @type {(policies: Policy[] | undefined, k: {policy: string, key: string}) => string} */
+export const keyHref = (policies, { policy, key }) => {
+  const customer = customerOf(policies?.find(p => p.name === policy)?.dimensions, key);
+  return customer ? href('customers', customer) : href('limits', policy);
+};
+
+/** @param {{policy: Policy, value: string}} props */
+export function KeyActions({ policy, value }) {
+  const zone = useData('config').value?.usage.timezone;
+  const parts = partsOf(policy.dimensions, value);
+  const customer = customerOf(policy.dimensions, value);
+  const client = parts.find(([id]) => !SHARED.includes(id));
+  const comparable = parts.length > 0 && !parts.some(([, part]) => isHash(part)); // a condition needs the clear value
+  return [
+    customer ? act(exemptCustomer(customer, policy.name, zone)) : comparable && act(exempt(policy, parts)),
+    client ? act(block(client[0], client[1])) : value && !parts.length && act(blockAny(policy.dimensions, value)),
+  ];
+}
+
+/** @type {(zone: string | undefined, value: string) => Field} */
+export const untilField = (zone, value) => ({
+  name: 'until',
+  label: 'Until',
+  type: 'date',
+  value,
+  hint: `The start of that day in ${zone}. Empty: no end.`,
+});
+
+/** @type {(customer: string, policy: string, zone?: string) => Action} */
+const exemptCustomer = (customer, policy, zone) => ({
+  label: 'Exempt',
+  title: `Exempt ${customer} from ${policy}`,
+  stake: 'This policy refuses none of its requests meanwhile. They are billed as usual.',
+  fields: [untilField(zone, dayAfter(today(zone), 7))],
+  request: ({ until }) => ['PATCH', path`customers/${customer}`, { limits: { [policy]: { limit: -1, until } } }],
+  done: `${customer} is exempt from ${policy}.`,
+});
+
+/** Writes text for a condition. A client chose it, so nothing in it may read as a variable of the file. @param {string} text */
+const quoted = text => JSON.stringify(text).replaceAll('$', '\\u0024');
+
+/** @type {(policy: Policy, parts: string[][]) => Action} */
+const exempt = (policy, parts) => {
+  const key = parts.map(([, value]) => value).join(':');
+  const when = parts.map(([id, value]) => `${id} == ${quoted(value)}`).join(' && ');
+  const action = { label: 'Exempt', title: `Exempt ${key} from ${policy.name}` };
+  if (policy.source === 'file') {
+    const paste = `overrides:\n  - when: '${when.replaceAll("'", "''")}'\n    limit: unlimited`;
+    return { ...action, stake: 'This policy is in the configuration file. Make this its first override there:', paste };
+  }
+  return {
+    ...action,
+    stake: 'This policy refuses none of its requests, until you undo that. Other policies still apply.',
+    request: () => ['PATCH', path`policies/${policy.name}`, { exempt: when }],
+    done: `${key} is exempt from ${policy.name}.`,
+  };
+};
+
+/** @type {Field} */
+const LENGTH = {
+  name: 'length',
+  label: 'For',
+  value: '24h',
+  options: [
+    ['1h', '1 hour'],
+    ['24h', '1 day'],
+    ['7d', '7 days'],
+    ['30d', '30 days'],
+    ['', 'as long as nobody ends it'],
+  ],
+};
+
+/** @type {(dimension: string, value: string) => Action} */
+export const block = (dimension, value) => ({
+  label: 'Block',
+  title: `Block ${dimension} ${value}`,
+  stake: 'All its requests get 403, on every route. Its open streams end.',
+  fields: [LENGTH],
+  request: ({ length }) => ['POST', 'blocks', { dimension, value, for: length }],
+  done: `${value} is blocked.`,
+});
+
+/** @type {(dimensions: string[], value?: string) => Action} */
+export const blockAny = (dimensions, value) => ({
+  ...block('', ''),
+  title: 'Block a client',
+  fields: [
+    { name: 'dimension', label: 'By', value: dimensions[0], options: dimensions.map(id => [id]) },
+    { name: 'value', label: 'Value, or address range', value, required: true },
+    LENGTH,
+  ],
+  request: ({ dimension, value, length }) => ['POST', 'blocks', { dimension, value, for: length }],
+  done: 'The block is active.',
+});
+
+/** @type {(key: string, spent: string) => Action} */
+export const reset = (key, spent) => ({
+  label: 'Reset',
+  title: `Reset ${key}`,
+  stake: 'Clears what it has spent in every policy, quotas included. Its usage and its bill stay.',
+  diff: [{ path: 'spent', old: spent, new: 0 }],
+  request: () => ['DELETE', path`keys/${key}`],
+  final: 'The counts are gone.',
+  done: `${key} starts anew.`,
+});

@@ -1,0 +1,72 @@
+// Where do requests go, under which limits, and how did each route do in the last day?
+
+import { useData } from './api.js';
+import { href, name, nothing, t, table } from './el.js';
+import { DAY, usePeriod } from './history.js';
+import { useState } from './lib/hooks.js';
+import { loaded, problemRow, useSearch } from './parts.js';
+import { usageCells, usageHeads } from './usage.js';
+
+const FIRST_ROWS = 60;
+const POLICIES = 3; // that a row names
+
+/** @type {(view: string, names: string[]) => import('./el.js').Child} */
+const links = (view, names) => names.map((id, i) => [i > 0 && ', ', t('a', { href: href(view, id) }, name(id))]);
+
+/** @param {Route} route */
+const pattern = route =>
+  [route.methods?.join(' '), `${route.hosts?.join(', ') ?? ''}${route.path ?? '/*'}`].filter(Boolean).join(' ');
+
+/** @param {{item: string}} props */
+export function Routes({ item }) {
+  const search = useSearch('Route, host, path or pool', item);
+  const [length, setLength] = useState(FIRST_ROWS);
+  const period = usePeriod(DAY);
+  const usage = useData('usage', period && `${period}&by=route`).value;
+  const byRoute = new Map(usage?.rows.map(row => [row.route, row]));
+  const problems = useData('status').value?.problems.filter(p => p.href === '#/routes') ?? [];
+  /** @param {Route} route */
+  function row(route) {
+    const policies = route.policies ?? [];
+    return t(
+      'tr',
+      { key: route.name },
+      t(
+        'th',
+        t('a', { href: `#/usage?${new URLSearchParams({ route: route.name })}` }, name(route.name)),
+        t('p.why', name(pattern(route), 'key')),
+        route.when && t('p.why', name(`if ${route.when}`, 'key')),
+      ),
+      t('td.rare', route.pools ? links('pools', route.pools) : route.answers),
+      t('td.rare', route.auth?.join(' or ') ?? t('span.why', 'open')),
+      t(
+        'td.rare',
+        policies.length ? links('limits', policies.slice(0, POLICIES)) : t('span.why', 'none'),
+        policies.length > POLICIES && ` and ${policies.length - POLICIES} more`,
+      ),
+      usageCells(byRoute.get(route.name) ?? (usage ? { requests: 0, refused: 0, errors: 0 } : {})),
+    );
+  }
+  const heads = [
+    t('th', 'Route'),
+    t('th.rare', 'Goes to'),
+    t('th.rare', 'Needs'),
+    t('th.rare', 'Policies'),
+    usageHeads(),
+  ];
+  const content = loaded(useData('routes'), routes => {
+    const found = routes.filter(route => [route.name, pattern(route), ...(route.pools ?? [])].some(search.matches));
+    return [
+      found.length ? table('routes', heads, found.slice(0, length).map(row)) : nothing('No route matches.'),
+      found.length > length && t('button', { onClick: () => setLength(Infinity) }, `Show all ${found.length}`),
+    ];
+  });
+  return t(
+    'div.inner',
+    t('h1', 'Routes'),
+    t('p.why.after', 'The numbers are the fleet’s requests in the last 24 hours.'),
+    problems.length > 0 && t('ul.problems', problems.map(problemRow)),
+    t('div.tools', search.field),
+    content,
+  );
+}

@@ -1,0 +1,95 @@
+// What did the fleet serve in the last month, to whom, and is any of it missing?
+
+import { useData } from './api.js';
+import { act } from './dialog.js';
+import { href, name, nothing, path, t, table } from './el.js';
+import { count, num, percent, sentence, when } from './format.js';
+import { RANGES, UsageChart, usePeriod } from './history.js';
+import { customerOf } from './keyactions.js';
+import { h } from './lib/preact.js';
+import { loaded, useChoice } from './parts.js';
+
+const BUSIEST = 20;
+
+/** @param {{query: URLSearchParams}} props */
+export function Usage({ query }) {
+  const [range, choice] = useChoice('Period', RANGES);
+  const route = query.get('route');
+  const where = route ? { route } : undefined;
+  return t(
+    'div.inner',
+    t('div.title', t('h1', 'Usage', route && [' of route ', name(route)]), choice),
+    t(
+      'div.two',
+      t('section.all', h(UsageChart, { range, where })),
+      h(Busiest, { range, where }),
+      t('section', t('h2', 'Gaps in usage'), h(Gaps, {})),
+    ),
+  );
+}
+
+/** @param {{range: import('./history.js').Range, where?: Record<string, string>}} props */
+function Busiest({ range, where }) {
+  const payer = useData('config').value?.usage.by;
+  const by = payer?.length ? payer : ['route'];
+  const period = usePeriod(range, where);
+  /** @param {UsageRow} r */
+  function row(r) {
+    const values = by.map(id => r[id]);
+    const key = values.some(Boolean) ? name(values.join(':')) : t('span.why', `without ${by.join(' or ')}`);
+    const customer = customerOf(['customer'], r.customer);
+    return t('tr', t('th', customer ? t('a', { href: href('customers', customer) }, key) : key), usageCells(r));
+  }
+  const content = loaded(useData('usage/top', period && `${period}&by=${by}&limit=${BUSIEST}`), ({ rows, total }) => [
+    rows.length
+      ? table('busiest', [t('th', sentence(by.join(', ')).slice(0, -1)), usageHeads()], rows.map(row))
+      : nothing('No requests in this period.'),
+    total > rows.length && t('p.why.after', `and ${num(total - rows.length)} more`),
+  ]);
+  return t('section', t('h2', 'The busiest', t('span.per', ' at all gateways together')), content);
+}
+
+export const usageHeads = () => [t('th.num', 'Served'), t('th.num', 'Refused'), t('th.num.rare', 'Failed')];
+
+/** @param {Partial<Record<Measure, number>>} usage */
+export const usageCells = ({ requests, refused, errors }) => [
+  t('td.num', num(requests)),
+  t('td.num', { class: refused && 'limited' }, num(refused)),
+  t('td.num.rare', { class: errors && 'failed' }, percent(errors && requests ? errors / requests : errors)),
+];
+
+function Gaps() {
+  /** @param {Gap} gap */
+  const row = gap =>
+    t(
+      'li',
+      t(
+        'div.line',
+        t('span.grow', name(gap.gateway, 'key'), t('span.tag', gap.accepted ? 'accepted' : gap.kind)),
+        gap.id && !gap.accepted && act(accept(gap)),
+      ),
+      t('p', { class: gap.accepted ? 'why' : 'failed' }, sentence(gap.detail)),
+      t(
+        'p.why',
+        gap.accepted
+          ? ['By ', name(gap.accepted.by), ', ', when(gap.accepted.at), ': ', t('q', gap.accepted.note)]
+          : gap.fix && sentence(gap.fix),
+      ),
+    );
+  return loaded(useData('usage/gaps', 'all=true'), ({ gaps }) => {
+    const openFirst = gaps.toSorted((a, b) => +!!a.accepted - +!!b.accepted);
+    return gaps.length ? t('ul.keys.gaps', openFirst.map(row)) : nothing('None. The usage store has every request.');
+  });
+}
+
+/** @type {(gap: Gap) => import('./dialog.js').Action} */
+const accept = gap => ({
+  label: 'Accept',
+  title: `Accept the gap of ${gap.gateway}`,
+  stake: `Invoices count as complete without ${gap.requests ? count(gap.requests, 'request') : 'this usage'}. If the usage turns up, it still counts.`,
+  diff: [{ path: `gaps.${gap.id}`, old: 'open', new: 'accepted' }],
+  needsNote: true,
+  request: () => ['POST', path`usage/gaps/accept?id=${gap.id ?? ''}`],
+  final: 'Reports list the gap with your name and reason.',
+  done: 'The gap is accepted.',
+});

@@ -111,6 +111,18 @@ func TestAChangeSinceThePreviewIsKept(t *testing.T) {
 	}
 }
 
+func TestADiffHidesASilencedValueThatBecameSecret(t *testing.T) {
+	t.Parallel()
+	w := startWeir(t, previewingGateway+"usage: {by: [customer, user]}\n", nil)
+	w.expectCall(201, "POST silences", `{"match": {"tenant": "acme:lovelace"}, "for": "1h"}`)
+	w.expectCall(200, "GET changes/1", "", "acme:lovelace")
+	w.rewrite(t, `x-user"}`, `x-user", secret: true}`)
+	w.ctl(t, "reload", 0)
+	if change := w.expectCall(200, "GET changes/1", "", "[redacted]"); strings.Contains(change, "lovelace") {
+		t.Errorf("the history shows a secret value: %s", change)
+	}
+}
+
 func TestExemptions(t *testing.T) {
 	t.Parallel()
 	w := startWeir(t, previewingGateway+"customers:\n"+plannedCustomer("listed", "plan: free"), nil)

@@ -1,7 +1,7 @@
 // The console in Chromium, against real gateways. The tests share one page and run in order.
 import assert from 'node:assert/strict';
 import { click, confirm, count, go, inspect, login, page, runCases, see, seeDiff } from './page.js';
-import { ADMIN, MARKUP, startFleet, startGateway, startLarge, until, VIEWER } from './rig.js';
+import { ADMIN, load, MARKUP, startFleet, startGateway, startLarge, until, VIEWER } from './rig.js';
 
 let fleet;
 
@@ -76,6 +76,26 @@ runCases('console', start, {
     await go('limits/daily');
     await see('.detail', 'unlimited if');
     await see('.detail .keys .gauge[aria-label^="100"]');
+    await gateway.kill();
+  },
+
+  async 'odd keys are exempt exactly, or not at all'() {
+    const gateway = await startGateway('odd', {
+      dimensions: [{ name: 'user', from: 'header:x-user' }],
+      routes: [{ name: 'all', respond: { body: 'ok' } }],
+    });
+    await gateway.api('policies', 'POST', { name: 'rate', dimensions: ['route', 'user'], limit: 1, window: '1h' });
+    const odd = `a:b "c" \\ $\{HOME}`;
+    const long = 'L'.repeat(300);
+    load([gateway], [odd, long], () => '/', 'x-user');
+    await page.goto(`${gateway.url}/#/limits/rate`);
+    const buttons = text => page.locator('.detail .keys li', { hasText: text }).locator('.action');
+    await buttons('HOME').getByText('Exempt').click();
+    await confirm(/unlimited/);
+    assert.equal(await gateway.status('/', { 'x-user': odd }), 200);
+    await buttons('LLL').getByText('Block').click();
+    await see('dialog', 'does not show its values exactly');
+    assert.equal(await buttons('LLL').getByText('Exempt').count(), 0);
     await gateway.kill();
   },
 

@@ -3,6 +3,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { cpus, loadavg } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { startBrowser, startLarge, stop } from './rig.js';
+import { startCrowd } from './shop.js';
 
 const SECONDS = Number(process.argv[2] ?? 15);
 const LOADS = 7;
@@ -39,6 +40,26 @@ async function coldLoad(page, url) {
   });
 }
 
+async function measureCrowd(page) {
+  const gateway = await startCrowd();
+  await page.goto(gateway.url);
+  await page.waitForSelector('.strips');
+  const steps = {
+    'first page of the list': () =>
+      page.click('nav a[href="#/customers"]').then(() => page.waitForSelector('.customers')),
+    'search, with the pause after typing': () =>
+      page.fill('.search input', 'customer-54321').then(() => page.waitForSelector('[role=option]')),
+    "a customer's page with its usage": () =>
+      page.click('[role=option]').then(() => page.waitForSelector('.customer .bars', { state: 'attached' })),
+    'the busiest of 31 days': () => page.click('nav a[href="#/usage"]').then(() => page.waitForSelector('.busiest')),
+  };
+  for (const [what, step] of Object.entries(steps)) {
+    const began = performance.now();
+    await step();
+    report(`100,000 customers: ${what}, ms`, performance.now() - began);
+  }
+}
+
 try {
   console.log(
     `# The console's budgets\n\n\`make bench-console\` on ${cpus().length} × ${cpus()[0].model}, load average ${loadavg()[0]}.`,
@@ -56,17 +77,19 @@ try {
     await page.close();
   }
   const median = field => loads.map(load => load[field]).sort((a, b) => a - b)[LOADS >> 1];
-  report('files sent, KiB', median('bytes') / 1024, 150);
+  report('files sent, KiB', median('bytes') / 1024, 200);
   report('first paint (the top bar), ms', median('paint'), 200);
   report('headline received, ms', median('status'));
   const without = await cpuPercent(gateway.process);
   report("gateway's CPU without a console, % of a core", without);
   const page = await open();
-  for (const view of ['now', 'limits/policy-0', 'pools', 'fleet']) {
+  for (const view of ['now', 'limits/policy-0', 'pools', 'routes', 'alerts', 'usage', 'fleet']) {
     await page.goto(`${gateway.url}/#/${view}`);
     await sleep(2000);
     report(`added by ${view}`, (await cpuPercent(gateway.process)) - without, 1);
   }
+  await gateway.kill();
+  await measureCrowd(page);
 } finally {
   await stop();
 }

@@ -31,7 +31,10 @@ export async function confirm(diff) {
   await page.locator('dialog form').waitFor({ state: 'detached' });
 }
 
-/** Runs all of axe-core's rules in both themes, and checks the fit at each size. SHOTS names a directory for screenshots. */
+/**
+ * Runs all of axe-core's rules in both themes, and checks the fit at each size. SHOTS names a directory for
+ * screenshots.
+ */
 export async function inspect(name) {
   if (!(await page.evaluate('!!window.axe'))) await page.evaluate(axe.source);
   await until(`${name} has loaded`, async () => (await count('.waiting')) === 0);

@@ -117,7 +117,10 @@ export async function startGateway(name, config, { env, past } = {}) {
   return gateway;
 }
 
-/** Sends one request for each entry of tenants, ten times a second, for at most ten minutes. The field carries the entry. */
+/**
+ * Sends one request for each entry of tenants, ten times a second, for at most ten minutes. The field carries the
+ * entry.
+ */
 export function load(gateways, tenants, path, field = 'x-tenant') {
   const agent = new http.Agent({ keepAlive: true, maxSockets: 4 });
   let sent = 0;
@@ -199,7 +202,10 @@ export async function startLarge() {
   return gateway;
 }
 
-/** Returns a function that opens a page in a fresh profile. Exceptions and violations of the content policy go to faults. */
+/**
+ * Returns a function that opens a page in a fresh profile. Exceptions and violations of the content policy go to
+ * faults.
+ */
 export async function startBrowser(faults = []) {
   const browser = await chromium.launch({
     executablePath: process.env.CHROMIUM ?? execSync('command -v chromium', { encoding: 'utf8' }).trim(),

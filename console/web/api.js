@@ -1,7 +1,11 @@
-// Polls the calls that the visible components use. Each call has its own schedule, so a slow one never holds up the others.
+// Polls the calls that the visible components use. Each call has its own schedule, so a slow one never holds up the
+// others.
 import { useLayoutEffect } from './lib/hooks.js';
 
-/** Seconds between calls; the default is 5. Each question about usage makes all gateways deliver theirs. @type {Record<string, number>} */
+/**
+ * Seconds between calls; the default is 5. Each question about usage makes all gateways deliver theirs.
+ * @type {Record<string, number>}
+ */
 const EVERY = {
   status: 2,
   pools: 3,
@@ -25,7 +29,10 @@ const KEPT = 50;
 
 /** @template T @typedef {{value?: T, error?: string, path?: string}} Reading */
 /** @typedef {Error & {status?: number, change?: Change}} Failure */
-/** @typedef {Reading<any> & {path: string, every: number, due: number, readers: number, pending?: Promise<unknown>}} Source */
+/**
+ * @typedef {Reading<any> & {path: string, every: number, due: number, readers: number, pending?: Promise<unknown>}}
+ *   Source
+ */
 
 /** @type {Map<string, Source>} */
 const sources = new Map();
@@ -33,7 +40,10 @@ const sources = new Map();
 /** `at` is when the status last arrived, and `failures` counts the attempts since. The token lives only here. */
 export const session = { at: 0, failures: 0, token: '', denied: false, paused: false, onChange() {} };
 
-/** Returns a response with a good status, or throws a Failure. @type {(method: string, path: string, body?: object) => Promise<Response>} */
+/**
+ * Returns a response with a good status, or throws a Failure.
+ * @type {(method: string, path: string, body?: object) => Promise<Response>}
+ */
 const request = async (method, path, body) => {
   const { token } = session;
   const headers = new Headers(body && { 'content-type': 'application/json' });
@@ -63,7 +73,11 @@ export const call = async (method, path, body) => (await request(method, path, b
 /** @param {string} path */
 export const fetchPage = async path => (await request('GET', path)).blob();
 
-/** Makes a write. @type {(method: string, path: string, body?: object) => Promise<{value: any, revision: string | null, warning: string | null}>} */
+/**
+ * Makes a write.
+ * @type {(method: string, path: string, body?: object) => Promise<{value: any, revision: string | null, warning:
+ *   string | null}>}
+ */
 export const send = async (method, path, body) => {
   const response = await request(method, path, body);
   const value = response.status === 204 ? null : await response.json();
@@ -112,12 +126,17 @@ export function login(token) {
   session.onChange();
 }
 
-/** Returns a path's latest response, and keeps it fresh while the component is shown. @type {(path: string | null, every?: number) => Reading<any>} */
+/**
+ * Returns a path's latest response, and keeps it fresh while the component is shown.
+ * @type {(path: string | null, every?: number) => Reading<any>}
+ */
 const useSource = (path, every = 5) => {
   const source = path === null ? undefined : (sources.get(path) ?? { path, every, due: 0, readers: 0 });
   if (source) sources.set(source.path, source);
   useLayoutEffect(() => {
     if (!source) return;
+    // A page that is opened again gets news, unless it was left a moment ago.
+    if (!source.readers && every > 5 && every <= 60) source.due -= (every - 5) * 1000;
     source.readers++;
     poll();
     return () => {
@@ -128,7 +147,10 @@ const useSource = (path, every = 5) => {
   return source ?? {};
 };
 
-/** Reads /api/v1/NAME. A query of null asks nothing yet. @type {<K extends keyof Responses>(name: K, query?: string | null) => Reading<Responses[K]>} */
+/**
+ * Reads /api/v1/NAME. A query of null asks nothing yet.
+ * @type {<K extends keyof Responses>(name: K, query?: string | null) => Reading<Responses[K]>}
+ */
 export const useData = (name, query) =>
   useSource(query === null ? null : name + (query ? `?${query}` : ''), EVERY[name]);
 

@@ -28,12 +28,7 @@ export function Customer({ id }) {
       'div.two',
       t('section', t('h2', 'What is left'), h(Limits, { customer })),
       h(Bill, { customer }),
-      t(
-        'section',
-        t('h2', 'Usage by day', t('span.per', ' in the last 31 days')),
-        h(UsageChart, { range: MONTH, where: { customer: id }, brief: true }),
-      ),
-      t('section', t('h2', 'Refusals', t('span.per', ' in the last 31 days')), h(Refusals, { id })),
+      h(Used, { id }),
       t('section.all', heading('API keys', act(createKey(customer))), apiKeys(customer)),
     ),
   ]);
@@ -112,12 +107,34 @@ const terms = l => [
 /** Says when a quota runs out. @type {(l: Left, forecast?: Quota) => import('./el.js').Child} */
 const outlook = (l, forecast) => {
   if (l.remaining === null || l.limit === 0) return null;
-  const resets = l.reset_after_ms > 0 ? `resets in ${span(l.reset_after_ms)}` : 'resets with its period';
+  if (l.remaining === l.limit) return 'Nothing is spent yet.';
+  const resets = `resets in ${span(l.reset_after_ms)}`;
   if (l.remaining === 0) return t('span.limited', `Used up; it ${resets}.`);
   if (!forecast?.runs_out) return forecast ? `It should last until it ${resets}.` : `It ${resets}.`;
   const guess = forecast.hours_watched < 24 ? ', by a rough guess' : '';
   return t('span.limited', 'It runs out around ', when(forecast.runs_out, false), `${guess}, and ${resets}.`);
 };
+
+/** @param {{id: string}} props */
+function Used({ id }) {
+  const usage = useData('config').value?.usage;
+  if (usage && !usage.by?.includes('customer')) {
+    return t(
+      'section.all',
+      t('h2', 'Usage by day'),
+      nothing('Usage is not counted by customer.', 'Add customer to ', t('code', 'usage.by'), '.'),
+    );
+  }
+  const period = () => t('span.per', ' in the last 31 days');
+  return [
+    t(
+      'section',
+      t('h2', 'Usage by day', period()),
+      h(UsageChart, { range: MONTH, where: { customer: id }, brief: true }),
+    ),
+    t('section', t('h2', 'Refusals', period()), h(Refusals, { id })),
+  ];
+}
 
 /** @param {{id: string}} props */
 function Refusals({ id }) {

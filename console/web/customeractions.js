@@ -53,7 +53,10 @@ export const suspendOrResume = c => {
   return { label: 'Suspend', title: `Suspend ${c.name}`, stake, request, done: `${c.name} is suspended.` };
 };
 
-/** Proposes twice the limit: until the month ends for a monthly quota, and else for a week. @type {(c: CustomerSummary, l: Left, zone?: string) => Action} */
+/**
+ * Proposes twice the limit: until the month ends for a monthly quota, and else for a week.
+ * @type {(c: CustomerSummary, l: Left, zone?: string) => Action}
+ */
 export const raiseLimit = (c, l, zone) => {
   const nextMonth = dayAfter(`${today(zone).slice(0, 8)}01`, 31).replace(/\d\d$/, '01');
   const twice = (/** @type {number} */ n) => (n > 0 ? 2 * n : '');

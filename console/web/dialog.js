@@ -9,7 +9,10 @@ import { h } from './lib/preact.js';
 import { Copy } from './parts.js';
 
 /** @import { Child } from './el.js' */
-/** @typedef {{name: string, label: string, value?: string | number, type?: string, options?: string[][], required?: boolean, hint?: string}} Field */
+/**
+ * @typedef {{name: string, label: string, value?: string | number, type?: string, options?: string[][], required?:
+ *   boolean, hint?: string}} Field
+ */
 /** @typedef {Record<string, string>} Values */
 /** @typedef {[method: string, path: string, body?: object]} Request */
 
@@ -23,6 +26,7 @@ import { Copy } from './parts.js';
  * @property {string} [paste] instead of a request: what to put into the configuration file
  * @property {Difference[]} [diff] only for a call that has no dry run
  * @property {string} [final] why there is no Undo
+ * @property {Action} [otherwise] what to propose if the store lacks what the request names
  * @property {boolean} [needsNote]
  * @property {string} [done] what the page says afterwards
  */
@@ -30,8 +34,6 @@ import { Copy } from './parts.js';
 /** @typedef {{asked?: string, diff?: Difference[], revision?: number, warnings?: string[], error?: string}} Preview */
 
 const TYPING_MS = 250;
-const WIDTH = 560;
-const ROOM = 520; // pixels that a dialog has below its top edge, at least
 
 /** @type {{action: Action, near: DOMRect} | undefined} */
 let open;
@@ -44,28 +46,33 @@ addEventListener('hashchange', () => {
   document.querySelector('dialog')?.close();
 });
 
+/** @type {(action: Action, near: DOMRect) => void} */
+const propose = (action, near) => {
+  open = { action, near };
+  session.onChange();
+};
+
 /** A button that proposes an action. Viewers don't get it. @type {(action: Action, kind?: string) => Child} */
 export const act = (action, kind = 'quiet') => h(ActionButton, { action, kind });
 
 /** @param {{action: Action, kind: string}} props */
 function ActionButton({ action, kind }) {
-  /** @param {PointerEvent & {target: HTMLElement}} e */
-  function onClick(e) {
-    open = { action, near: e.target.getBoundingClientRect() };
-    session.onChange();
-  }
+  const onClick = (/** @type {{target: HTMLElement}} */ e) => propose(action, e.target.getBoundingClientRect());
   return useAdmin()
     ? t('button.action', { class: kind, 'aria-haspopup': 'dialog', title: action.title, onClick }, action.label)
     : null;
 }
 
-/** The gateway refuses to undo what somebody has changed again. @type {(id: number | string, what: Child, diff: Difference[]) => Action} */
+/**
+ * The gateway refuses to undo what somebody has changed again.
+ * @type {(id: number | string, what: Child, diff: Difference[]) => Action}
+ */
 export const undo = (id, what, diff) => ({
   label: 'Undo',
   title: `Undo change ${id}`,
   stake: what,
   request: () => ['POST', `changes/${id}/revert?annotations=true`],
-  final: diff.some(d => d.path.startsWith('api-keys.') && d.old == null)
+  final: diff.some(d => /^api-keys\..*\.customer$/.test(d.path) && d.old == null)
     ? 'An API key that this removes never works again.'
     : undefined,
   done: `Change ${id} is undone.`,
@@ -103,11 +110,8 @@ function Dialog({ action, near }) {
     open = undefined;
     session.onChange();
   }
-  const style = {
-    '--x': `${Math.max(16, Math.min(near.left, innerWidth - WIDTH - 32))}px`,
-    '--y': `${Math.max(16, Math.min(near.bottom + 8, innerHeight - ROOM))}px`,
-  };
-  let content = /** @type {Child} */ (h(Form, { action, close, onSecret: setSecret }));
+  const style = { '--x': `${near.left}px`, '--y': `${near.bottom + 8}px` };
+  let content = /** @type {Child} */ (h(Form, { key: action, action, close, onSecret: setSecret }));
   if (secret)
     content = handOver('Copy the API key now. No gateway keeps it, so nobody can show it again.', secret, close);
   if (action.paste) content = handOver(action.stake, action.paste, close);
@@ -126,14 +130,20 @@ const handOver = (why, text, close) => [
   t('div.buttons', h(Copy, { text }), t('button', { onClick: close }, 'Close')),
 ];
 
-/** Makes an action's call, with further parameters. @type {(action: Action, values: Values, more: Values) => ReturnType<typeof send>} */
+/**
+ * Makes an action's call, with further parameters.
+ * @type {(action: Action, values: Values, more: Values) => ReturnType<typeof send>}
+ */
 const submit = (action, values, more) => {
   const [method, path, body] = action.request?.(values) ?? ['', ''];
   const query = new URLSearchParams({ ...more, ...(values.note && { note: values.note }) });
   return send(method, `${path}${path.includes('?') ? '&' : '?'}${query}`, body);
 };
 
-/** Returns what the action would change with these values. `attempt` asks again. @type {(action: Action, values: Values, attempt: number) => Preview} */
+/**
+ * Returns what the action would change with these values. `attempt` asks again.
+ * @type {(action: Action, values: Values, attempt: number) => Preview}
+ */
 const usePreview = (action, values, attempt) => {
   const [preview, setPreview] = useState(/** @type {Preview} */ ({}));
   const asked = JSON.stringify([values, attempt]);
@@ -147,7 +157,10 @@ const usePreview = (action, values, attempt) => {
           const warnings = [warning, ...(value.warnings ?? [])].filter(Boolean).map(w => w.message ?? w);
           return { diff: value.diff, revision: value.revision, warnings };
         })
-        .catch(e => ({ error: e.message }))
+        .catch(e => {
+          if (wanted && open && action.otherwise && [404, 409].includes(e.status)) propose(action.otherwise, open.near);
+          return { error: e.message };
+        })
         .then(result => wanted && setPreview({ ...result, asked }));
     const timer = setTimeout(ask, preview.asked ? TYPING_MS : 0);
     return () => {

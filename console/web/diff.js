@@ -1,10 +1,13 @@
-import { t, table } from './el.js';
+import { t } from './el.js';
 import { dateTime } from './format.js';
 
 const MOST_ROWS = 6;
 
 /** The gateway draws these ids anew for the change itself, so a preview leaves them out. */
 const DRAWN_ID = /^(api-keys|silences)\.\w+/;
+
+/** The path of what a block names. */
+const BLOCK = /^blocks\.\w+$/;
 
 /** @type {(path: string, value: unknown) => string} */
 const show = (path, value) => {
@@ -22,11 +25,16 @@ function commonStart(paths) {
   return steps.join('.');
 }
 
-/** Draws old and new values. A preview has them all. @type {(diff: Difference[], preview?: boolean) => import('./el.js').Child} */
+/**
+ * Draws old and new values. A preview has them all.
+ * @type {(diff: Difference[], preview?: boolean) => import('./el.js').Child}
+ */
 export const diffTable = (diff, preview) => {
   const telling = diff.filter(d => !/^customers\..*\.limits\..*\.policy$/.test(d.path)); // the path has the policy too
   const shown = preview ? telling : telling.slice(0, MOST_ROWS);
-  const paths = shown.map(d => (preview && d.old == null ? d.path.replace(DRAWN_ID, '$1') : d.path));
+  const paths = shown.map(d =>
+    (preview && d.old == null ? d.path.replace(DRAWN_ID, '$1') : d.path).replace(BLOCK, '$&.client'),
+  );
   const start = commonStart(paths);
   const rows = shown.map((d, i) =>
     t(
@@ -37,7 +45,12 @@ export const diffTable = (diff, preview) => {
     ),
   );
   return [
-    table('diff', [t('th', start ? t('code', start) : 'Setting'), t('th', 'Before'), t('th', 'After')], rows),
+    t(
+      'table.rows.diff',
+      start && t('caption', t('code', start)),
+      t('thead', t('tr', t('th', 'Setting'), t('th', 'Before'), t('th', 'After'))),
+      t('tbody', rows),
+    ),
     telling.length > shown.length && t('p.why', `and ${telling.length - shown.length} more`),
   ];
 };

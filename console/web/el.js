@@ -1,7 +1,10 @@
 import { h } from './lib/preact.js';
 
 /** @typedef {import('preact').VNode<any> | string | number | boolean | null | undefined | unknown[]} Child */
-/** @typedef {{[name: string]: unknown, [handler: `on${string}`]: (e: PointerEvent & KeyboardEvent & {target: HTMLInputElement}) => unknown}} Props */
+/**
+ * @typedef {{[name: string]: unknown, [handler: `on${string}`]: (e: PointerEvent & KeyboardEvent & {target:
+ *   HTMLInputElement}) => unknown}} Props
+ */
 
 // Characters that reorder text or can't be seen. Joiners belong to words in some scripts, and to emoji.
 const hidden = /(?![\t\n\u200c\u200d])[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]|(?<![^\0-~])[\u200c\u200d]/gu;
@@ -33,7 +36,10 @@ export const t = (selector, first, ...children) => {
   );
 };
 
-/** Shows a name from outside in its own writing direction. The title has the whole of a cut name. @param {string} text */
+/**
+ * Shows a name from outside in its own writing direction. The title has the whole of a cut name.
+ * @param {string} text
+ */
 export const name = (text, kind = '') => t('bdi.name', { class: kind, title: escaped(text) }, text);
 
 /** A policy without dimensions has one empty key. @param {string} key */
@@ -42,7 +48,10 @@ export const keyName = key => name(key || 'all requests', 'key');
 /** @type {(view: string, item: string) => string} */
 export const href = (view, item) => `#/${view}/${encodeURIComponent(item)}`;
 
-/** Escapes the values in a path of the API: path`customers/${name}`. @type {(parts: TemplateStringsArray, ...values: string[]) => string} */
+/**
+ * Escapes the values in a path of the API: path`customers/${name}`.
+ * @type {(parts: TemplateStringsArray, ...values: string[]) => string}
+ */
 export const path = (parts, ...values) => String.raw(parts, ...values.map(encodeURIComponent));
 
 /** @type {(kind: string, heads: Child[], rows: Child[]) => Child} */

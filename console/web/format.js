@@ -86,7 +86,10 @@ const WINDOWS = { 1: '/s', 60: '/min', 3600: '/h' };
 export const seconds = (window = '') =>
   [...window.matchAll(/([\d.]+)(ms|s|m|h)/g)].reduce((sum, [, x, u]) => sum + Number(x) * SECONDS[u], 0);
 
-/** Writes an amount in a limit's unit: 100/s, 4 at once, 50M per month. @param {Omit<Limit, 'algorithm' | 'mode'> & {algorithm?: string}} limit */
+/**
+ * Writes an amount in a limit's unit: 100/s, 4 at once, 50M per month.
+ * @param {Omit<Limit, 'algorithm' | 'mode'> & {algorithm?: string}} limit
+ */
 export function allowance(limit, amount = limit.limit) {
   if (amount === 'unlimited' || amount === -1) return 'unlimited';
   if (typeof amount === 'string') return `${amount} of ${limit.parent}`;

@@ -21,7 +21,10 @@ export function gauge({ used, over = 0, kind = 'limited', mark, full }) {
   );
 }
 
-/** Returns how much of a quota's period has passed. @type {(window: string | undefined, leftMs: number) => number | undefined} */
+/**
+ * Returns how much of a quota's period has passed.
+ * @type {(window: string | undefined, leftMs: number) => number | undefined}
+ */
 export const elapsed = (window, leftMs) => {
   const hours = { hour: 1, day: 24, week: 168, month: 730.5 }[window ?? ''];
   return hours && clamp(1 - leftMs / (hours * 3600e3));

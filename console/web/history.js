@@ -18,7 +18,10 @@ export const DAY = { by: 'hour', steps: 24 };
 /** @type {Record<string, Range>} */
 export const RANGES = { '31 days': MONTH, '7 days': { by: 'hour', steps: 168 }, '24 hours': DAY };
 
-/** Returns the query for a range that ends now. Days are those of usage.timezone. @type {(range: Range, where?: Record<string, string>) => string | null} */
+/**
+ * Returns the query for a range that ends now. Days are those of usage.timezone.
+ * @type {(range: Range, where?: Record<string, string>) => string | null}
+ */
 export const usePeriod = ({ by, steps }, where = {}) => {
   const zone = useData('config').value?.usage.timezone;
   if (!zone) return null;
@@ -38,9 +41,9 @@ export function UsageChart({ range, where, brief }) {
     const start = (/** @type {string} */ time) => Date.parse(range.by === 'day' ? time.slice(0, 10) : time);
     const first = start(report.from);
     const rows = new Map(report.rows.map(row => [start(row[range.by]), row]));
-    const steps = Array.from({ length: Math.round((start(report.to) - first) / stepMs) }, (_, i) =>
-      rows.get(first + i * stepMs),
-    );
+    const whole = Math.round((start(report.to) - first) / stepMs);
+    const length = range.by === 'day' ? whole : Math.min(whole, Math.ceil((Date.now() - first) / stepMs));
+    const steps = Array.from({ length }, (_, i) => rows.get(first + i * stepMs));
     const sum = (/** @type {Measure} */ id) => report.rows.reduce((total, row) => total + row[id], 0);
     /** @type {(label: string, kind: string, id: Measure) => import('./strips.js').Signal} */
     const counted = (label, kind, id) => ({

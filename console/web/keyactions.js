@@ -9,21 +9,37 @@ import { dayAfter, today } from './format.js';
 
 /** Dimensions that many clients share, so that blocking a value shuts them all out. */
 const SHARED = ['host', 'method', 'path', 'route', 'plan'];
+const WITHOUT_COLON = ['method', 'route', 'plan', 'key_id'];
 
 /** @param {string} value */
 const isHash = value => /^#[0-9a-f]{12,}$/.test(value);
 
-/** Returns a key's value of each dimension, or nothing if a colon in a value leaves that open. @type {(dimensions: string[], key: string) => string[][]} */
+/** The gateway cuts a key at 256 bytes, and replaces what is not UTF-8. @param {string} key */
+const isWhole = key => new TextEncoder().encode(key).length < 256 && !key.includes('\ufffd');
+
+/**
+ * Returns a key's value of each dimension, or nothing if the key leaves that open.
+ * @type {(dimensions: string[], key: string) => string[][]}
+ */
 export const partsOf = (dimensions, key) => {
-  const values = dimensions.length > 1 ? key.split(':') : [key];
-  return key && values.length === dimensions.length ? dimensions.map((id, i) => [id, values[i]]) : [];
+  const values = key.split(':');
+  const free = dimensions.filter(id => !WITHOUT_COLON.includes(id));
+  const extra = values.length - dimensions.length;
+  if (extra > 0 && free.length === 1) {
+    const at = dimensions.indexOf(free[0]);
+    values.splice(at, extra + 1, values.slice(at, at + extra + 1).join(':'));
+  }
+  return key && isWhole(key) && values.length === dimensions.length ? dimensions.map((id, i) => [id, values[i]]) : [];
 };
 
 /** @type {(dimensions: string[] | undefined, key: string) => string | undefined} */
 export const customerOf = (dimensions, key) =>
   partsOf(dimensions ?? [], key).find(([id, value]) => id === 'customer' && !isHash(value))?.[1];
 
-/** Returns the page of a key's customer, or else of its policy. @type {(policies: Policy[] | undefined, k: {policy: string, key: string}) => string} */
+/**
+ * Returns the page of a key's customer, or else of its policy.
+ * @type {(policies: Policy[] | undefined, k: {policy: string, key: string}) => string}
+ */
 export const keyHref = (policies, { policy, key }) => {
   const customer = customerOf(policies?.find(p => p.name === policy)?.dimensions, key);
   return customer ? href('customers', customer) : href('limits', policy);
@@ -34,11 +50,13 @@ export function KeyActions({ policy, value }) {
   const zone = useData('config').value?.usage.timezone;
   const parts = partsOf(policy.dimensions, value);
   const customer = customerOf(policy.dimensions, value);
-  const client = parts.find(([id]) => !SHARED.includes(id));
+  const client = parts.find(([id, part]) => part && !SHARED.includes(id));
   const comparable = parts.length > 0 && !parts.some(([, part]) => isHash(part)); // a condition needs the clear value
+  const byOverride = comparable ? exempt(policy, parts) : undefined;
+  const exemption = customer ? { ...exemptCustomer(customer, policy.name, zone), otherwise: byOverride } : byOverride;
   return [
-    customer ? act(exemptCustomer(customer, policy.name, zone)) : comparable && act(exempt(policy, parts)),
-    client ? act(block(client[0], client[1])) : value && !parts.length && act(blockAny(policy.dimensions, value)),
+    exemption && act(exemption),
+    client ? act(block(client[0], client[1])) : value && !parts.length && act(blockUnclear(policy.dimensions)),
   ];
 }
 
@@ -61,7 +79,10 @@ const exemptCustomer = (customer, policy, zone) => ({
   done: `${customer} is exempt from ${policy}.`,
 });
 
-/** Writes text for a condition. A client chose it, so nothing in it may read as a variable of the file. @param {string} text */
+/**
+ * Writes text for a condition. A client chose it, so nothing in it may read as a variable of the file.
+ * @param {string} text
+ */
 const quoted = text => JSON.stringify(text).replaceAll('$', '\\u0024');
 
 /** @type {(policy: Policy, parts: string[][]) => Action} */
@@ -105,17 +126,24 @@ export const block = (dimension, value) => ({
   done: `${value} is blocked.`,
 });
 
-/** @type {(dimensions: string[], value?: string) => Action} */
-export const blockAny = (dimensions, value) => ({
+/** @type {(dimensions: string[]) => Action} */
+export const blockAny = dimensions => ({
   ...block('', ''),
   title: 'Block a client',
   fields: [
     { name: 'dimension', label: 'By', value: dimensions[0], options: dimensions.map(id => [id]) },
-    { name: 'value', label: 'Value, or address range', value, required: true },
+    { name: 'value', label: 'Value, or address range', required: true },
     LENGTH,
   ],
   request: ({ dimension, value, length }) => ['POST', 'blocks', { dimension, value, for: length }],
   done: 'The block is active.',
+});
+
+/** @type {(dimensions: string[]) => Action} */
+const blockUnclear = dimensions => ({
+  ...blockAny([...new Set([...dimensions.filter(id => !SHARED.includes(id)), 'ip'])]),
+  stake:
+    'This key does not show its values exactly. Enter one, or the address from the access log. Its requests get 403.',
 });
 
 /** @type {(key: string, spent: string) => Action} */

@@ -20,7 +20,10 @@ import { Search } from './search.js';
 import { Switches } from './switches.js';
 import { Usage } from './usage.js';
 
-/** @type {{id: string, title: string, View: import('preact').FunctionComponent<{item: string, query: URLSearchParams}>}[]} */
+/**
+ * @type {{id: string, title: string, View: import('preact').FunctionComponent<{item: string, query:
+ *   URLSearchParams}>}[]}
+ */
 const VIEWS = Object.entries({
   Now,
   Customers,

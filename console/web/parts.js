@@ -6,7 +6,10 @@ import { useEffect, useLayoutEffect, useRef, useState } from './lib/hooks.js';
 /** @import { Child } from './el.js' */
 /** @import { Reading } from './api.js' */
 
-/** Draws a response. Loading, failed and stale data each look different. @type {<T>(reading: Reading<T>, draw: (value: T) => Child) => Child} */
+/**
+ * Draws a response. Loading, failed and stale data each look different.
+ * @type {<T>(reading: Reading<T>, draw: (value: T) => Child) => Child}
+ */
 export const loaded = ({ value, error }, draw) => {
   if (value === undefined)
     return error || session.failures
@@ -65,7 +68,10 @@ export function useSettled(text) {
   return settled;
 }
 
-/** Returns the chosen option, at first the first, and its buttons. @type {<T>(label: string, options: Record<string, T>) => [T, Child]} */
+/**
+ * Returns the chosen option, at first the first, and its buttons.
+ * @type {<T>(label: string, options: Record<string, T>) => [T, Child]}
+ */
 export const useChoice = (label, options) => {
   const [chosen, choose] = useState(Object.keys(options)[0]);
   const buttons = Object.keys(options).map(id =>

@@ -79,7 +79,10 @@ function Keys({ policy }) {
   return loaded(reading, () => (rows.length ? [t('ul.keys', rows), more] : nothing('No recent requests.')));
 }
 
-/** Says whether a key should be limited, beside what can be done about it. @type {(key: Key, actions: import('./el.js').Child) => import('./el.js').Child} */
+/**
+ * Says whether a key should be limited, beside what can be done about it.
+ * @type {(key: Key, actions: import('./el.js').Child) => import('./el.js').Child}
+ */
 export const advice = (key, actions) =>
   t(
     'div.line.advice',
@@ -100,7 +103,10 @@ function spending(key) {
     : `${num(used * key.limit)} of ${allowance(key)}`;
 }
 
-/** Links to a request like the key's own, if the key consists of addresses and public headers. @param {{policy: Policy, value: string}} props */
+/**
+ * Links to a request like the key's own, if the key consists of addresses and public headers.
+ * @param {{policy: Policy, value: string}} props
+ */
 function ExplainLink({ policy, value }) {
   const dimensions = useData('config').value?.dimensions;
   const route = useData('routes').value?.find(r => r.policies?.includes(policy.name) && !r.path?.startsWith('~'));

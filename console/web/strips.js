@@ -19,7 +19,8 @@ const LINE = 14;
 
 /**
  * The pointer and the arrow keys select the step that the numbers show. `until` is the time of the last one.
- * @param {{signals: Signal[], stepMs: number, until: number, marks?: Mark[], label?: (time: number) => string, bars?: boolean, row?: number}} props
+ * @param {{signals: Signal[], stepMs: number, until: number, marks?: Mark[], label?: (time: number) => string,
+ *   bars?: boolean, row?: number}} props
  */
 export function Strips({ signals, stepMs, until, marks = [], label = clock, bars = false, row = 50 }) {
   const ref = useRef(/** @type {HTMLElement | null} */ (null));
@@ -106,7 +107,10 @@ export function Strips({ signals, stepMs, until, marks = [], label = clock, bars
 
 /** @typedef {{top: number, height: number, width: number, x: (step: number) => number, bar: number}} Frame */
 
-/** Draws one signal at its own scale. Unknown values leave gaps. @type {(signal: Signal, frame: Frame) => import('./el.js').Child} */
+/**
+ * Draws one signal at its own scale. Unknown values leave gaps.
+ * @type {(signal: Signal, frame: Frame) => import('./el.js').Child}
+ */
 const strip = ({ values, kind, format, usual }, { top, height, width, x, bar }) => {
   const peak = Math.max(10, ...values.map(Number), ...(usual ?? []).map(u => u?.high ?? 0));
   const magnitude = 10 ** Math.floor(Math.log10(peak));
@@ -118,7 +122,10 @@ const strip = ({ values, kind, format, usual }, { top, height, width, x, bar }) 
     series
       .map((v, i) => (v == null ? '' : series[i - 1] == null ? `M${x(i)} ${y(v)}h-1` : `L${x(i)} ${y(v)}`))
       .join('');
-  /** Fills what lies between two series. @type {(high: (number | null | undefined)[], low: (step: number) => number) => string} */
+  /**
+   * Fills what lies between two series.
+   * @type {(high: (number | null | undefined)[], low: (step: number) => number) => string}
+   */
   const area = (high, low) =>
     high
       .map((v, i) =>

@@ -36,7 +36,9 @@ function Busiest({ range, where }) {
   /** @param {UsageRow} r */
   function row(r) {
     const values = by.map(id => r[id]);
-    const key = values.some(Boolean) ? name(values.join(':')) : t('span.why', `without ${by.join(' or ')}`);
+    const key = values.some(Boolean)
+      ? name(values.filter(Boolean).join(', '))
+      : t('span.why', `without ${by.join(' or ')}`);
     const customer = customerOf(['customer'], r.customer);
     return t('tr', t('th', customer ? t('a', { href: href('customers', customer) }, key) : key), usageCells(r));
   }

@@ -50,12 +50,13 @@ export function WhatIf({ policy }) {
     changed &&
       t(
         'div.line.act',
-        policy.source === 'file'
-          ? [h(Copy, { text: yaml }), t('span.why', 'For the file:')]
-          : act(apply(policy, trial), 'do'),
+        policy.source === 'file' ? h(Copy, { text: yaml }) : act(apply(policy, trial), 'do'),
         t('code.grow', yaml),
         t('button', { onClick: () => setTrial(current) }, 'Start over'),
       ),
+    changed &&
+      policy.source === 'file' &&
+      t('p.why.after', 'This policy is in the configuration file: paste the values there.'),
   );
 }
 

@@ -37,7 +37,6 @@ func (l *Layer) describe(c *control.Commit) Change {
 		}
 	}
 	out.Diff = append(out.Diff, customersDiff(c.Changes)...)
-	out.Diff = append(out.Diff, l.annotationsDiff(c.Changes)...)
 	l.describeBlocks(&out, c.Changes)
 	if n := len(c.Changes); out.Detail == "" && n > 0 {
 		if out.Detail = label(c.Changes[0].Key); n > 1 {
@@ -47,9 +46,10 @@ func (l *Layer) describe(c *control.Commit) Change {
 	return out
 }
 
-// Diff returns what the history would show of a commit of these values.
+// Diff returns what a commit of these values would change. Unlike the history, it also shows annotations.
 func (l *Layer) Diff(values map[string]string) []Difference {
-	return l.describe(&control.Commit{Changes: l.changesTo(values)}).Diff
+	changes := l.changesTo(values)
+	return append(l.describe(&control.Commit{Changes: changes}).Diff, l.annotationsDiff(changes)...)
 }
 
 // changesTo returns the values that differ from the stored ones, sorted by key.

@@ -24,8 +24,8 @@ var kinds = []*kindSpec{
 // Kind is the part of a key before the first slash.
 type Kind string
 
-// These kinds are no part of the configuration. Their features read and write the values. Restore leaves them alone, and so
-// does Revert without [UndoOptions].Annotations.
+// These kinds are no part of the configuration. Their features read and write the values. The history lists their commits without
+// a diff. Restore leaves them alone, and so does Revert without [UndoOptions].Annotations.
 const (
 	Silence      Kind = "silence"
 	PlannedEvent Kind = "planned-event"

@@ -115,11 +115,12 @@ func TestADiffHidesASilencedValueThatBecameSecret(t *testing.T) {
 	t.Parallel()
 	w := startWeir(t, previewingGateway+"usage: {by: [customer, user]}\n", nil)
 	w.expectCall(201, "POST silences", `{"match": {"tenant": "acme:lovelace"}, "for": "1h"}`)
-	w.expectCall(200, "GET changes/1", "", "acme:lovelace")
+	const undo = "POST changes/1/revert?annotations=true&dry_run=true"
+	w.expectCall(200, undo, "", "acme:lovelace")
 	w.rewrite(t, `x-user"}`, `x-user", secret: true}`)
 	w.ctl(t, "reload", 0)
-	if change := w.expectCall(200, "GET changes/1", "", "[redacted]"); strings.Contains(change, "lovelace") {
-		t.Errorf("the history shows a secret value: %s", change)
+	if change := w.expectCall(200, undo, "", "[redacted]"); strings.Contains(change, "lovelace") {
+		t.Errorf("the diff shows a secret value: %s", change)
 	}
 }
 

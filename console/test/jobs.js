@@ -259,7 +259,9 @@ runCases('daily work', start, {
     await until('it is silenced', silenced);
     await see('.silences', 'key=umbrella');
     await inspect('alerts');
-    await undo(/keyumbrellaunset/);
+    await go('changes');
+    await press('.changes li', 'silence', 'Undo');
+    await confirm(/keyumbrellaunset/);
     await until('it is heard again', async () => !(await silenced()));
   },
 

@@ -11,6 +11,9 @@ import { loaded, useChoice } from './parts.js';
 const PAGE = 20;
 const KINDS = { All: 'all', Configuration: 'config', Customers: 'customers' };
 
+/** The history has no diff for silences, marks and planned events, nor for their undoing. */
+const WITHOUT_DIFF = ['silence', 'unsilence', 'mark wrong', 'unmark', 'announce', 'cancel', 'revert'];
+
 export const useChanges = (only = 'all', limit = PAGE) => useData('changes', `only=${only}&limit=${limit}`);
 
 export function Changes() {
@@ -40,8 +43,10 @@ const list = (changes, detailed) => {
 };
 
 /** A reload has no id, and a revoked API key stays revoked. @param {Change} c */
-const undoButton = c =>
-  !!c.id && !!c.diff?.length && c.action !== 'revoke api-key' && act(undo(c.id, headline(c), c.diff));
+function undoButton(c) {
+  const undoable = (!!c.diff?.length || WITHOUT_DIFF.includes(c.action)) && c.action !== 'revoke api-key';
+  return !!c.id && undoable && act(undo(c.id, headline(c), c.diff ?? []));
+}
 
 /** @param {Change} c */
 const headline = c => [

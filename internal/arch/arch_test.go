@@ -105,7 +105,7 @@ var floors = map[string][]string{
 	"internal/customerstore": {"control", "internal/customer"},
 	"internal/keycsv":        {"config", "internal/customer"},
 
-	"overlay": {"internal/blocklist", "internal/customerstore", "config", "control", "control/seal", "store"},
+	"overlay": {"internal/blocklist", "internal/credential", "internal/customerstore", "config", "control", "control/seal", "store"},
 
 	"telemetry/influx": {"internal/...", "telemetry"},
 

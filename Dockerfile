@@ -1,26 +1,32 @@
 # docker build -t weir .
-# docker run -p 8000:8000 -v ./config.yaml:/etc/weir/config.yaml:ro weir
-FROM golang:1.26-bookworm AS build
+# docker run --stop-timeout 40 -p 8000:8000 -v ./config.yaml:/etc/weir/config.yaml:ro weir
+
+# Any image with Go, a shell and CA certificates will do, such as a copy in your own registry.
+ARG BASE_IMAGE=golang:1.26-bookworm
+
+FROM ${BASE_IMAGE} AS build
 ARG VERSION=devel
 WORKDIR /src
 COPY . .
-# Modules and compiled packages are kept between builds (needs BuildKit).
+# Modules and compiled packages are kept between builds (needs BuildKit or Buildah). /weir is a link, for commands that name it.
 RUN --mount=type=cache,target=/go/pkg/mod --mount=type=cache,target=/root/.cache/go-build \
-    CGO_ENABLED=0 go build -trimpath -ldflags "-X main.version=${VERSION}" -o /out/weir . \
- && mkdir -p /out/var/lib/weir /out/etc/weir \
+    CGO_ENABLED=0 go build -trimpath -ldflags "-X main.version=${VERSION}" -o /out/usr/local/bin/weir . \
+ && ln -s usr/local/bin/weir /out/weir \
+ && mkdir -p /out/etc/weir /out/etc/ssl/certs /data \
  && cp config.example.yaml /out/etc/weir/config.yaml \
- && chown -R 65532:65532 /out/var/lib/weir
+ && cp /etc/ssl/certs/ca-certificates.crt /out/etc/ssl/certs/
 
 FROM scratch
-COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/ca-certificates.crt
 COPY --from=build /out/ /
+COPY --from=build --chown=65532:65532 /data /var/lib/weir
+ENV PATH=/usr/local/bin
 USER 65532:65532
-# node.data_dir (./data) lies here: ACME certificates outlive the container in a volume.
+# node.data_dir (./data) lies here: quotas, usage and certificates outlive the container in a volume.
 WORKDIR /var/lib/weir
 VOLUME /var/lib/weir
 # The listener of the example configuration. The admin address stays on the container's loopback.
 EXPOSE 8000
 STOPSIGNAL SIGTERM
-HEALTHCHECK --interval=10s --timeout=3s --start-period=5s CMD ["/weir", "status", "--admin", "http://127.0.0.1:8080"]
-ENTRYPOINT ["/weir"]
+HEALTHCHECK --interval=10s --timeout=3s --start-period=5s CMD ["weir", "status", "--admin", "http://127.0.0.1:8080"]
+ENTRYPOINT ["weir"]
 CMD ["run", "-c", "/etc/weir/config.yaml"]

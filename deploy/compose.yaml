@@ -5,6 +5,7 @@ name: weir
 x-weir: &weir
   build: ..
   network_mode: host
+  stop_grace_period: 40s # above shutdown_timeout; Docker's 10s would cut requests and lose their usage
   command: [run, -c, /etc/weir/gateway.yaml]
   volumes: ["../examples/local:/etc/weir:ro"]
 
@@ -12,19 +13,19 @@ services:
   upstream:
     <<: *weir
     command: [run, -c, /etc/weir/upstream.yaml]
-    healthcheck: {test: [CMD, /weir, status, --admin, "127.0.0.1:9081"]}
+    healthcheck: {test: [CMD, weir, status, --admin, "127.0.0.1:9081"]}
   gateway-1:
     <<: *weir
     environment: {WEIR_NODE: gateway-1, WEIR_PORT: 8001, WEIR_ADMIN_PORT: 8081, WEIR_CLUSTER_PORT: 7941}
-    healthcheck: {test: [CMD, /weir, status, --admin, "127.0.0.1:8081"]}
+    healthcheck: {test: [CMD, weir, status, --admin, "127.0.0.1:8081"]}
   gateway-2:
     <<: *weir
     environment: {WEIR_NODE: gateway-2, WEIR_PORT: 8002, WEIR_ADMIN_PORT: 8082, WEIR_CLUSTER_PORT: 7942}
-    healthcheck: {test: [CMD, /weir, status, --admin, "127.0.0.1:8082"]}
+    healthcheck: {test: [CMD, weir, status, --admin, "127.0.0.1:8082"]}
   gateway-3:
     <<: *weir
     environment: {WEIR_NODE: gateway-3, WEIR_PORT: 8003, WEIR_ADMIN_PORT: 8083, WEIR_CLUSTER_PORT: 7943}
-    healthcheck: {test: [CMD, /weir, status, --admin, "127.0.0.1:8083"]}
+    healthcheck: {test: [CMD, weir, status, --admin, "127.0.0.1:8083"]}
 
   prometheus:
     image: prom/prometheus:v3.5.0

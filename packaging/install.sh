@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Installs a weir binary with its man page, shell completions and example configuration, or removes them.
+# Installs a weir binary with its man page, shell completions and manual, or removes them.
 #
 #   packaging/install.sh PREFIX BINARY [NATIVE]   NATIVE is a weir that runs here, if BINARY is for another processor
 #   packaging/install.sh PREFIX --remove
@@ -29,6 +29,10 @@ put 644 share/man/man1/weir.1.gz man_page
 put 644 share/bash-completion/completions/weir "$native" completion bash
 put 644 share/fish/vendor_completions.d/weir.fish "$native" completion fish
 put 644 share/zsh/site-functions/_weir "$native" completion zsh
-put 644 share/doc/weir/config.example.yaml cat config.example.yaml
 put 644 share/doc/weir/changelog.gz gzip -9nc CHANGELOG.md
 put 644 share/doc/weir/copyright cat LICENSE
+
+# The manual, with the files that its pages link to.
+packaging/manual.sh | while read -r file; do
+  put 644 "share/doc/weir/$file" cat "$file"
+done

@@ -79,7 +79,7 @@ zipfile() {
   build "$1" "$2"
   mkdir "$stage/$name"
   mv "$stage/weir" "$stage/$name/weir.exe"
-  cp config.example.yaml CHANGELOG.md LICENSE "$stage/$name"
+  packaging/manual.sh | tar -cf - -T - | tar -xf - -C "$stage/$name"
   "$native" completion powershell >"$stage/$name/completion.ps1"
   rm -f "dist/$name.zip" # zip would add to it
   (cd "$stage" && zip -qrX "../$name.zip" "$name")

@@ -26,6 +26,7 @@ func TestInstall(t *testing.T) {
 		mkdir tarball
 		tar -xzf clone/dist/*.tar.gz -C tarball --strip-components=1
 		mv clone/dist/weir_1.2.0~rc1_*.deb weir.deb
+		git -C clone archive --prefix=source/ HEAD | tar -x
 		rm -rf clone`, checkout)
 	build.Dir = dir
 	if out, err := build.CombinedOutput(); err != nil {
@@ -34,6 +35,8 @@ func TestInstall(t *testing.T) {
 	t.Run("clone", func(t *testing.T) { checkInstalled(t, dir+"/my prefix") })
 	t.Run("tarball", func(t *testing.T) { checkInstalled(t, dir+"/tarball") })
 	t.Run("deb", func(t *testing.T) { checkPackage(t, dir) })
+	t.Run("systemd", func(t *testing.T) { checkSystemd(t, dir) })
+	t.Run("image", func(t *testing.T) { checkImage(t, dir+"/source") })
 }
 
 // checkInstalled checks the files under a prefix, and that the binary there proxies to nginx and enforces a limit.
@@ -41,6 +44,7 @@ func checkInstalled(t *testing.T, prefix string) {
 	term := terminal{t: t, dir: prefix}
 	term.run("bin/weir version", 0, "v1.2.0-rc1")
 	term.run("bin/weir validate share/doc/weir/config.example.yaml", 0)
+	term.run("cd share/doc/weir && ls docs/README.md docs/tutorials/*.md docs/images/*.png deploy/compose.yaml", 0)
 	term.run("zcat share/man/man1/weir.1.gz", 0, ".TH", "validate")
 	term.run("source share/bash-completion/completions/weir && complete -p weir && ls share/zsh/*/_weir share/fish/*/weir.fish", 0)
 

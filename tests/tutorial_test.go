@@ -3,6 +3,7 @@ package tests
 import (
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -11,15 +12,18 @@ import (
 
 // tutorialStep is a command of a tutorial, and the lines that the tutorial shows of its output.
 type tutorialStep struct {
+	prompt  string // what stands before the $, such as a machine's name
 	command string
 	shown   []string
 }
 
+var promptLine = regexp.MustCompile(`^([\w-]*)\$ (.*)`)
+
 func tutorialSteps(page string) (steps []tutorialStep) {
 	for line := range strings.Lines(codeBlocks(page, "console")) {
 		line = strings.TrimSpace(line)
-		if command, ok := strings.CutPrefix(line, "$ "); ok {
-			steps = append(steps, tutorialStep{command: command})
+		if m := promptLine.FindStringSubmatch(line); m != nil {
+			steps = append(steps, tutorialStep{prompt: m[1], command: m[2]})
 		} else {
 			last := &steps[len(steps)-1]
 			last.shown = append(last.shown, line)
@@ -70,13 +74,25 @@ func followTutorial(t *testing.T, path string, prepare ...func(terminal)) {
 			step.check(t, log)
 			continue
 		}
-		term.run(fmt.Sprintf(`set -aeo pipefail; trap 'cat %[1]s >&3' EXIT; exec 3>&1 >%[1]s 2>&1; . %[2]s; %[3]s; export -p >%[2]s`,
-			output, variables, step.command), 0)
+		term.run(fmt.Sprintf(`set -aeo pipefail; trap 'cat %[1]s >&3' EXIT; exec 3>&1 >%[1]s 2>&1; . %[2]s
+			{ %[3]s
+			} 3>&-; export -p >%[2]s`, output, variables, step.command), 0)
 		step.check(t, readPage(t, output))
 	}
 }
 
 func TestTutorialSellAnAPI(t *testing.T) {
 	t.Parallel()
-	followTutorial(t, "../docs/sell-an-api.md")
+	followTutorial(t, "../docs/tutorials/sell-an-api.md")
+}
+
+func TestTutorialProtectABackend(t *testing.T) {
+	t.Parallel()
+	if _, err := exec.LookPath("python3"); err != nil {
+		t.Skip("python3 is not installed")
+	}
+	const path = "../docs/tutorials/protect-a-backend.md"
+	followTutorial(t, path, func(term terminal) {
+		noError(t, os.WriteFile(filepath.Join(term.dir, "backend.py"), []byte(codeBlocks(readPage(t, path), "python")), 0o600))
+	})
 }

@@ -1,0 +1,80 @@
+package tests
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+)
+
+// buildImage builds the Dockerfile in $PWD. Its base has this machine's Go, shell and certificates, so nothing is pulled.
+// It shares Go's caches with the machine, and may not download.
+const buildImage = `
+base=$(buildah from scratch)
+root=$(buildah mount "$base")
+mkdir -p "$root"/{bin,tmp,etc/ssl/certs}
+cp /etc/ssl/certs/ca-certificates.crt "$root/etc/ssl/certs"
+for program in $(type -P sh ln mkdir cp); do
+	cp -L "$program" "$root/bin"
+	cp -L --parents $(ldd "$program" | grep -o '/[^ ]*') "$root"
+done
+buildah config --env PATH=/bin:/host/go/bin --env GOCACHE=/host/cache --env GOMODCACHE=/host/modules \
+	--env GOPROXY=off --env GOTOOLCHAIN=local --env GOFLAGS="$(go env GOFLAGS)" "$base"
+buildah commit --quiet "$base" localhost/go
+buildah build --quiet --pull-never --format docker --tag localhost/weir --build-arg BASE_IMAGE=localhost/go --build-arg VERSION=v1.2.0-rc1 \
+	--volume "$(go env GOROOT):/host/go:ro" --volume "$(go env GOCACHE):/host/cache" --volume "$(go env GOMODCACHE):/host/modules:ro" .
+buildah from --name weir localhost/weir`
+
+// checkImage builds the image from a source tree, and runs it as a container runtime would: its own command, user and health check.
+func checkImage(t *testing.T, source string) {
+	t.Parallel()
+	if _, err := exec.LookPath("buildah"); err != nil {
+		t.Skip("buildah is not installed")
+	}
+	term := isolatedTerminal(t)
+	storage := term.dir + "/storage.conf"
+	settings := fmt.Sprintf("[storage]\ndriver = \"vfs\"\ngraphroot = \"%s/graph\"\nrunroot = \"%[1]s/run\"\n", term.dir)
+	noError(t, os.WriteFile(storage, []byte(settings), 0o600))
+	buildah := "env BUILDAH_ISOLATION=chroot CONTAINERS_STORAGE_CONF=" + storage + " TMPDIR=" + term.dir + " "
+
+	build := exec.CommandContext(t.Context(), "bash", "-c", buildah+`bash -exc "$0"`, buildImage)
+	build.Dir = source
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	buildah += "buildah "
+	term.run(buildah+"inspect --type image localhost/weir >image.json", 0)
+	var image struct {
+		Docker struct {
+			Config struct {
+				Entrypoint, Cmd []string
+				Healthcheck     struct{ Test []string }
+			}
+		}
+	}
+	noError(t, json.Unmarshal([]byte(readPage(t, term.dir+"/image.json")), &image))
+	config := image.Docker.Config
+
+	term.run("mkdir volume && cp -a $("+buildah+"mount weir)/var/lib/weir/. volume", 0) // as Docker fills a new volume
+	inside := buildah + "run --volume " + term.dir + "/volume:/var/lib/weir weir -- "
+	term.run(inside+"weir version", 0, "v1.2.0-rc1")
+	term.run(inside+"/weir version", 0, "v1.2.0-rc1")
+	term.start(inside+strings.Join(append(config.Entrypoint, config.Cmd...), " "), "msg=ready")
+	term.run(`ss -Hltnp 'sport = :8000' | grep -oP 'pid=\K\d+' >pid && grep Uid /proc/$(cat pid)/status`, 0, "65532")
+	var pid int
+	_, err := fmt.Sscan(readPage(t, term.dir+"/pid"), &pid)
+	noError(t, err)
+	gateway, err := os.FindProcess(pid)
+	noError(t, err)
+	t.Cleanup(func() { _ = gateway.Kill() })
+
+	term.run("curl -si localhost:8000/", 0, "200 OK")
+	term.run(inside+strings.Join(config.Healthcheck.Test[1:], " "), 0, "ready")
+	noError(t, gateway.Signal(syscall.SIGTERM))
+	eventually(t, 10*time.Second, "the gateway has stopped", func() bool { return gateway.Signal(syscall.Signal(0)) != nil })
+	term.run("test -s volume/data/usage.db", 0)
+}

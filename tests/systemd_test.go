@@ -1,0 +1,148 @@
+package tests
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+)
+
+// boot runs systemd in a container named $0. Its root is this machine's, under an overlay in memory, and its home is $PWD.
+// Only basic.target starts, so none of this machine's services does. It gets cgroups of its own below $CGROUP.
+const boot = `
+mount -t tmpfs none /run
+mkdir /run/root
+mount --bind -o ro / /run/root
+for hierarchy in /sys/fs/cgroup{,/systemd,/unified}; do
+	if [ -e $hierarchy/cgroup.procs ]; then
+		mkdir $hierarchy/$CGROUP
+		echo $$ >$hierarchy/$CGROUP/cgroup.procs
+	fi
+done
+exec systemd-nspawn --quiet --directory /run/root --volatile=overlay --machine "$0" --register=no --keep-unit --console=pipe \
+	--link-journal=no --resolv-conf=off --bind "$PWD:/root" --bind-ro "$PWD/hosts:/etc/hosts" --tmpfs /var/log \
+	--boot -- --unit=basic.target systemd.hostname="$0"`
+
+// machine is a container with a real systemd, in a network namespace of the test.
+type machine struct {
+	terminal
+	name  string
+	enter string // runs a command inside
+}
+
+// bootMachines starts gw-1, gw-2 and so on. They find each other by name, and share home as /root.
+func bootMachines(t *testing.T, n int, home string) (all []machine) {
+	for _, program := range []string{"systemd-nspawn", "dpkg"} {
+		if _, err := exec.LookPath(program); err != nil {
+			t.Skip(program + " is not installed")
+		}
+	}
+	spaces := newNetwork(t, n).spaces
+	hosts := "127.0.0.1 localhost\n"
+	for i, s := range spaces {
+		hosts += fmt.Sprintf("%s gw-%d\n", s.addr(), i+1)
+	}
+	noError(t, os.WriteFile(filepath.Join(home, "hosts"), []byte(hosts), 0o644))
+	for i, s := range spaces {
+		all = append(all, bootMachine(terminal{t: t, dir: home, in: s}, fmt.Sprint("gw-", i+1)))
+	}
+	return all
+}
+
+func bootMachine(term terminal, name string) machine {
+	t := term.t
+	cgroup := fmt.Sprintf("weir-test-%d-%s", os.Getpid(), name)
+	var log lockedBuffer
+	cmd := exec.Command("unshare", "--mount", "bash", "-ec", boot, name)
+	cmd.Dir = term.dir
+	cmd.Env = append(os.Environ(), "CGROUP="+cgroup)
+	cmd.Stdout, cmd.Stderr = &log, &log
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
+	noError(t, term.in.do(cmd.Start))
+	ended := make(chan struct{})
+	go func() {
+		_ = cmd.Wait() // it ends by a signal
+		close(ended)
+	}()
+	t.Cleanup(func() {
+		_ = cmd.Process.Signal(syscall.SIGTERM)
+		<-ended
+		term.run("find /sys/fs/cgroup{,/systemd,/unified}/"+cgroup+" -depth -type d -delete 2>/dev/null; true", 0)
+	})
+
+	m := machine{terminal: term, name: name}
+	eventually(t, time.Minute, name+" has booted", func() bool {
+		select {
+		case <-ended:
+			t.Skipf("no container with systemd runs here: %s", log.String())
+		default:
+		}
+		init, _ := exec.Command("pgrep", "--parent", fmt.Sprint(cmd.Process.Pid), "--exact", "systemd").Output()
+		m.enter = "nsenter --all --target " + strings.TrimSpace(string(init)) + " env --chdir=/root PATH=/usr/sbin:/usr/bin "
+		return len(init) > 0 && term.command(t.Context(), m.enter+"systemctl is-active basic.target").Run() == nil
+	})
+	return m
+}
+
+// run is terminal.run inside the machine, as root. It returns the output.
+func (m machine) run(line string, code int, want ...string) string {
+	m.t.Helper()
+	script := filepath.Join(m.dir, "command")
+	noError(m.t, os.WriteFile(script, []byte(line), 0o600))
+	m.terminal.run("set -o pipefail; "+m.enter+"bash -eo pipefail command 2>&1 | tee output", code, want...)
+	return readPage(m.t, filepath.Join(m.dir, "output"))
+}
+
+// checkSystemd follows the tutorial with dir/weir.deb on three machines, and then tries the unit's promises.
+func checkSystemd(t *testing.T, dir string) {
+	t.Parallel()
+	page := readPage(t, "../docs/tutorials/fleet-with-systemd.md")
+	home := t.TempDir()
+	noError(t, os.Link(dir+"/weir.deb", home+"/weir.deb"))
+	noError(t, os.WriteFile(home+"/config.yaml", []byte(codeBlocks(page, "yaml")), 0o644))
+	machines := bootMachines(t, 3, home)
+	machines[0].run("touch variables-gw-{1,2,3}", 0)
+	for _, m := range machines {
+		m.run("rm -f /usr/sbin/policy-rc.d", 0) // of a build machine; it forbids packages to restart services
+	}
+	for _, step := range tutorialSteps(page) {
+		ran := false
+		for _, m := range machines {
+			if step.prompt == m.name || step.prompt == "each" {
+				step.check(t, m.run(fmt.Sprintf(". ./variables-%s\n%s\nexport -p >variables-%[1]s", m.name, step.command), 0))
+				ran = true
+			}
+		}
+		if !ran {
+			t.Fatalf("no machine is called %q", step.prompt)
+		}
+	}
+
+	checkRestart(machines[0], machines[1])
+	checkLogs(machines[0])
+}
+
+// checkRestart restarts and upgrades a gateway while another machine sends it requests without an API key.
+func checkRestart(m, client machine) {
+	traffic := startLoadIn(client.in, "http://"+m.in.addr()+":8000/", 4, 100)
+	m.run("sleep 0.5; systemctl restart weir; dpkg -i weir.deb; sleep 0.5", 0)
+	if total, _, seen := traffic.stop(); total == 0 || !strings.HasPrefix(seen, fmt.Sprintf("%d × 401 ", total)) {
+		m.t.Errorf("of %d requests, not all got 401: %s", total, seen)
+	}
+}
+
+// checkLogs wants requests in a rotated file, and a failed reload in the journal and the status.
+func checkLogs(m machine) {
+	m.run("journalctl -u weir >journal; grep msg=ready journal; test $(grep -c request_id journal) = 0", 0)
+	m.run(`grep -q request_id /var/log/weir/access.log
+		logrotate --force /etc/logrotate.d/weir
+		until [ -s /var/log/weir/access.log ]; do curl -s localhost:8000; sleep 0.2; done
+		test -s /var/log/weir/access.log.1`, 0)
+	m.run("echo 'wrong: 1' >>/etc/weir/config.yaml; systemctl reload weir", 1)
+	m.run("until systemctl show weir | grep 'StatusText=.*the last reload failed'; do sleep 0.2; done", 0)
+	m.run("journalctl -u weir -p err", 0, "reload failed")
+}

@@ -81,7 +81,7 @@ test-long: deps ## long simulations and measurements: fleets, overload, accuracy
 robustness: deps ## real gateways under load and random operations, about 20 s a seed (SEEDS=30, the first is SEED=1)
 	SEEDS=$(or $(SEEDS),3) SEED=$(SEED) $(GO) test -pgo=off ./tests/robustness -count 1 -timeout 0 -v
 
-test-install: deps ## install the last commit from a clone, the tarball and the .deb, in temporary directories
+test-install: deps ## install the last commit from a clone, the tarball and the .deb; run it under systemd, and as an image
 	@$(SUITES) install
 
 test-kubernetes: ## the Helm chart and discovery in a real cluster on this machine; needs root, and names the programs that it lacks
@@ -213,6 +213,9 @@ lint-systems: ## compile weir for macOS, Windows and FreeBSD
 	$(GO) run ./tests/systems $(LINT_TARGETS)
 
 lint: lint-console lint-api lint-all lint-new lint-systems ## all five, in all modules, tests included
+
+reference: ## write the manual's references from the code: configuration, metrics, commands and API
+	$(GO) test -pgo=off ./config ./telemetry ./cli ./app -run '^TestReference$$' -update
 
 fmt: ## gofmt every file
 	gofmt -w $(SOURCES)

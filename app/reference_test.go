@@ -1,0 +1,193 @@
+package app
+
+import (
+	"cmp"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"path"
+	"slices"
+	"strings"
+	"testing"
+
+	"weir/config"
+	"weir/internal/api"
+	"weir/internal/apiserver"
+)
+
+var update = flag.Bool("update", false, "write docs/api.md")
+
+// TestReference holds docs/api.md to the OpenAPI document, and to the comments of the types behind it.
+func TestReference(t *testing.T) {
+	const page = "../docs/api.md"
+	conf, err := config.Source{Text: []byte(`{node: {data_dir: ""}, listeners: [{name: web, address: "127.0.0.1:0"}]}`)}.Load()
+	if err != nil {
+		t.Fatal(err)
+	}
+	a, err := newApp(t.Context(), conf, nil, Options{}, io.Discard)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = a.stop(0) }()
+	routes := apiserver.New(a.components.Routes(), apiserver.Options{}).Routes()
+	text, err := json.Marshal(api.OpenAPI(routes, ""))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var d document
+	if err := json.Unmarshal(text, &d); err != nil {
+		t.Fatal(err)
+	}
+	got := d.markdown(readComments(t, ".."))
+	if *update {
+		if err := os.WriteFile(page, []byte(got), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if want, err := os.ReadFile(page); err != nil || got != string(want) {
+		t.Errorf("%s is not what the endpoints say (%v): run make reference", page, err)
+	}
+}
+
+// document is what the reference shows of an OpenAPI document.
+type document struct {
+	Paths      map[string]map[string]operation
+	Components struct{ Schemas map[string]schema }
+}
+
+type operation struct {
+	Summary, Description string
+	Parameters           []struct {
+		Name, In, Description string
+		Schema                schema
+	}
+	RequestBody *message
+	Responses   map[string]message
+}
+
+type message struct {
+	Description string
+	Content     map[string]struct{ Schema schema }
+}
+
+type schema struct {
+	Ref                  string `json:"$ref"`
+	Type                 any
+	Format, Description  string
+	Default              any
+	Enum                 []any
+	AnyOf                []schema
+	Items                *schema
+	Properties           map[string]schema
+	AdditionalProperties json.RawMessage
+}
+
+func (s schema) String() string {
+	var choices []string
+	for _, alternative := range s.AnyOf {
+		choices = append(choices, alternative.String())
+	}
+	for _, value := range s.Enum {
+		choices = append(choices, fmt.Sprintf("`%v`", value))
+	}
+	var values schema
+	switch {
+	case s.Ref != "":
+		return fmt.Sprintf("[%s](#%s)", path.Base(s.Ref), strings.ToLower(path.Base(s.Ref)))
+	case choices != nil:
+		return strings.Join(choices, " or ")
+	case s.Items != nil:
+		return "list of " + s.Items.String()
+	case s.Properties != nil:
+		return "`{" + strings.Join(slices.Sorted(maps.Keys(s.Properties)), ", ") + "}`"
+	case json.Unmarshal(s.AdditionalProperties, &values) == nil:
+		return "map of " + values.String()
+	case s.Format == "date-time":
+		return "time"
+	case s.Type == nil:
+		return "any"
+	}
+	return strings.ReplaceAll(strings.Trim(fmt.Sprint(s.Type), "[]"), " ", " or ")
+}
+
+func (m message) String() string {
+	var forms []string
+	for _, media := range slices.Sorted(maps.Keys(m.Content)) {
+		if media == "application/json" {
+			forms = append(forms, m.Content[media].Schema.String())
+		} else {
+			forms = append(forms, "`"+media+"`")
+		}
+	}
+	return cmp.Or(strings.Join(forms, ", or "), "no body")
+}
+
+func row(b *strings.Builder, cells ...string) {
+	for _, cell := range cells {
+		b.WriteString("| " + strings.NewReplacer("|", `\|`, "\n", " ").Replace(cell) + " ")
+	}
+	b.WriteString("|\n")
+}
+
+func (d document) markdown(comments comments) string {
+	var index, calls strings.Builder
+	anchor := strings.NewReplacer(" ", "-", "/", "", "{", "", "}", "", ".", "")
+	for _, at := range slices.Sorted(maps.Keys(d.Paths)) {
+		for _, method := range slices.Sorted(maps.Keys(d.Paths[at])) {
+			title := strings.ToUpper(method) + " " + at
+			op := d.Paths[at][method]
+			row(&index, fmt.Sprintf("[`%s`](#%s)", title, strings.ToLower(anchor.Replace(title))), op.Summary)
+			fmt.Fprintf(&calls, "\n### %s\n\n%s", title, op.markdown())
+		}
+	}
+	var types strings.Builder
+	for _, name := range slices.Sorted(maps.Keys(d.Components.Schemas)) {
+		s := d.Components.Schemas[name]
+		fmt.Fprintf(&types, "\n### %s\n\n", name)
+		if len(s.Properties) == 0 {
+			types.WriteString(s.String() + "\n")
+			continue
+		}
+		if s.Description != "" {
+			types.WriteString(s.Description + "\n\n")
+		}
+		types.WriteString("| Field | Value | Meaning |\n|---|---|---|\n")
+		for _, field := range slices.Sorted(maps.Keys(s.Properties)) {
+			p := s.Properties[field]
+			row(&types, "`"+field+"`", p.String(), cmp.Or(p.Description, comments.of(strings.TrimSuffix(name, "Input"), field)))
+		}
+	}
+	return "# API reference\n\nMade from the code by `make reference`. `GET /api/v1/openapi.json` has the same for client generators, and\n" +
+		"[Admin API](admin.md) explains tokens and changes. An error is a [Problem](#problem). A call that changes something takes its\n" +
+		"reason in the parameter `note` or the header `Weir-Note`.\n\n| Call | Purpose |\n|---|---|\n" +
+		index.String() + "\n## Calls\n" + calls.String() + "\n## Types\n" + types.String()
+}
+
+func (op operation) markdown() string {
+	var b, parameters strings.Builder
+	fmt.Fprintf(&b, "%s. %s\n\n", strings.TrimSuffix(op.Summary, "."), cmp.Or(op.Description, "Needs no token."))
+	if op.RequestBody != nil {
+		fmt.Fprintf(&b, "- Request: %s. %s\n", op.RequestBody, op.RequestBody.Description)
+	}
+	for _, status := range slices.Sorted(maps.Keys(op.Responses)) {
+		if status != "default" {
+			fmt.Fprintf(&b, "- %s: %s\n", status, op.Responses[status])
+		}
+	}
+	for _, p := range op.Parameters {
+		value := p.Schema.String()
+		if p.Schema.Default != nil {
+			value += fmt.Sprintf("; default `%v`", p.Schema.Default)
+		}
+		if p.Name != "note" && (p.In != "path" || p.Description != "") {
+			row(&parameters, "`"+p.Name+"`", p.In, value, p.Description)
+		}
+	}
+	if parameters.Len() > 0 {
+		b.WriteString("\n| Parameter | In | Value | Meaning |\n|---|---|---|---|\n" + parameters.String())
+	}
+	return b.String()
+}

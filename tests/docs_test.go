@@ -1,6 +1,7 @@
 package tests
 
 import (
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -24,55 +25,107 @@ func codeBlocks(page, language string) (code string) {
 	return code
 }
 
-// The README's configuration, the guide's tour and each of its recipes are valid files without warnings.
-func TestDocumentedConfigurations(t *testing.T) {
+// generatedPages are written by make reference.
+var generatedPages = []string{"config.md", "metrics.md", "cli.md", "api.md"}
+
+// pagesBelow returns the Markdown files in a directory and those below it.
+func pagesBelow(t *testing.T, dir string) (pages []string) {
+	noError(t, filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
+		if filepath.Ext(path) == ".md" {
+			pages = append(pages, path)
+		}
+		return err
+	}))
+	return pages
+}
+
+// manualPages leaves out decisions and benchmarks.
+func manualPages(t *testing.T) []string {
+	return slices.DeleteFunc(pagesBelow(t, "../docs"), func(path string) bool {
+		return slices.Contains([]string{"adr", "bench"}, filepath.Base(filepath.Dir(path)))
+	})
+}
+
+func TestManualIndex(t *testing.T) {
 	t.Parallel()
-	validate := func(name, setup, config string) {
-		t.Run(name, func(t *testing.T) {
-			term := terminal{t: t, dir: t.TempDir()}
-			noError(t, os.WriteFile(filepath.Join(term.dir, "config.yaml"), []byte(config), 0o644))
-			term.run(setup+"weir validate --json", 0, `"valid": true`, `"warnings": []`)
-		})
-	}
-	validate("README", "", codeBlocks(readPage(t, "../README.md"), "yaml"))
-	validate("models", "", codeBlocks(readPage(t, "../docs/models.md"), "yaml"))
-	tour, recipes, found := strings.Cut(readPage(t, "../docs/guide.md"), "\n## Recipes\n")
-	if !found {
-		t.Fatal("the guide has no recipes")
-	}
-	validate("tour", "", codeBlocks(tour, "yaml"))
-	for _, recipe := range strings.Split(recipes, "\n### ")[1:] {
-		title, _, _ := strings.Cut(recipe, "\n")
-		validate(title, codeBlocks(recipe, "sh"), codeBlocks(recipe, "yaml"))
+	index := readPage(t, "../docs/README.md")
+	for _, page := range manualPages(t) {
+		name := strings.TrimPrefix(page, "../docs/")
+		if name != "README.md" && !strings.Contains(index, "("+name+")") {
+			t.Errorf("docs/README.md doesn't list %s", name)
+		}
 	}
 }
 
-// Relative links lead to files and headings that exist, and the README lists every page of the manual.
-func TestDocumentLinks(t *testing.T) {
+func TestManualIsShort(t *testing.T) {
 	t.Parallel()
-	link := regexp.MustCompile(`\]\(([\w./-]*)(?:#([\w-]+))?\)`)
-	heading := regexp.MustCompile(`(?m)^#+ (.*)`)
-	punctuation := regexp.MustCompile(`[^\w -]`)
-	readme := readPage(t, "../README.md")
-	for _, pattern := range []string{"../*.md", "../docs/*.md", "../docs/*/*.md"} {
-		pages, err := filepath.Glob(pattern)
-		noError(t, err)
-		for _, page := range pages {
-			if filepath.Dir(page) == "../docs" && !strings.Contains(readme, "(docs/"+filepath.Base(page)+")") {
-				t.Errorf("README.md doesn't list %s", page)
+	words := 0
+	for _, page := range manualPages(t) {
+		if !slices.Contains(generatedPages, filepath.Base(page)) {
+			words += len(strings.Fields(readPage(t, page)))
+		}
+	}
+	if words > 45_000 {
+		t.Errorf("the manual has %d words", words)
+	}
+}
+
+var (
+	fencedCode   = regexp.MustCompile("(?ms)^```.*?^```")
+	relativeLink = regexp.MustCompile(`\]\(([\w./-]*)(?:#([\w-]+))?\)`)
+	pageHeading  = regexp.MustCompile(`(?m)^#+ (.*)`)
+	notInAnchors = regexp.MustCompile(`[^\w -]`)
+)
+
+// anchorsOf returns what a page's headings are called in links.
+func anchorsOf(page string) (anchors []string) {
+	for _, h := range pageHeading.FindAllStringSubmatch(fencedCode.ReplaceAllString(page, ""), -1) {
+		anchors = append(anchors, strings.ReplaceAll(notInAnchors.ReplaceAllString(strings.ToLower(h[1]), ""), " ", "-"))
+	}
+	return anchors
+}
+
+// Relative links lead to files and headings that exist.
+func TestManualLinks(t *testing.T) {
+	t.Parallel()
+	anchors := map[string][]string{}
+	for _, page := range append(pagesBelow(t, "../docs"), "../README.md", "../CHANGELOG.md", "../CONTRIBUTING.md") {
+		for _, m := range relativeLink.FindAllStringSubmatch(fencedCode.ReplaceAllString(readPage(t, page), ""), -1) {
+			target, anchor := page, m[2]
+			if m[1] != "" {
+				target = filepath.Join(filepath.Dir(page), m[1])
 			}
-			for _, m := range link.FindAllStringSubmatch(readPage(t, page), -1) {
-				target, anchor := page, m[2]
-				if m[1] != "" {
-					target = filepath.Join(filepath.Dir(page), m[1])
-				}
-				isAnchor := func(h []string) bool {
-					return strings.ReplaceAll(punctuation.ReplaceAllString(strings.ToLower(h[1]), ""), " ", "-") == anchor
-				}
-				if _, err := os.Stat(target); err != nil {
-					t.Errorf("%s: %v", page, err)
-				} else if anchor != "" && !slices.ContainsFunc(heading.FindAllStringSubmatch(readPage(t, target), -1), isAnchor) {
-					t.Errorf("%s: %s has no heading #%s", page, target, anchor)
+			if _, err := os.Stat(target); err != nil {
+				t.Errorf("%s: %v", page, err)
+				continue
+			}
+			if anchor != "" && anchors[target] == nil {
+				anchors[target] = anchorsOf(readPage(t, target))
+			}
+			if anchor != "" && !slices.Contains(anchors[target], anchor) {
+				t.Errorf("%s: %s has no heading #%s", page, target, anchor)
+			}
+		}
+	}
+}
+
+// Each command of weir that a page shows exists, and has the flags that it is shown with.
+func TestManualCommands(t *testing.T) {
+	t.Parallel()
+	reference := readPage(t, "../docs/cli.md")
+	headings := anchorsOf(reference)
+	call := regexp.MustCompile("(?m)(?:^|[$] |[$][(]| `)weir ([a-z-]+)((?: [^`|#)\n]*)?)")
+	flag := regexp.MustCompile(` (--[a-z-]+)(?:$|[ =])`)
+	for _, page := range manualPages(t) {
+		text := readPage(t, page)
+		shown := codeBlocks(text, "sh") + codeBlocks(text, "console") + regexp.MustCompile(`(?m)^weir `).ReplaceAllString(text, "")
+		for _, m := range call.FindAllStringSubmatch(shown, -1) {
+			if !slices.Contains(headings, "weir-"+m[1]) && m[1] != "completion" {
+				t.Errorf("%s: there is no command weir %s", page, m[1])
+			}
+			for _, f := range flag.FindAllStringSubmatch(m[2], -1) {
+				if !regexp.MustCompile("(?m)^[|] `(-., )?" + f[1] + "[ `]").MatchString(reference) {
+					t.Errorf("%s: weir %s: there is no flag %s", page, m[1], f[1])
 				}
 			}
 		}

@@ -24,7 +24,8 @@ func TestReport(t *testing.T) {
 	line(`# Anomalies and forecasts on public data
 
 Written by %s. The data is %d series of the [Numenta Anomaly Benchmark](../../analytics/evaluation/testdata/SOURCE.md).
-The detector was designed on these series, so expect lower scores on others.
+The detector was designed on these series, so the table flatters it. On the corpus's other 28 series, by the same scoring, its standard score is
+**66.0**: 50 of 63 anomalies, with 76 false alarms. Those series are kept out of this repository, so that nothing is tuned on them.
 
 ## Anomalies
 

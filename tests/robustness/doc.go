@@ -16,5 +16,5 @@
 //
 // The file customers has a run in which the tenants are customers, with keys and plans.
 //
-// docs/testing.md says how to run the suite and how to add to it.
+// README.md says how to run the suite and how to add to it.
 package robustness

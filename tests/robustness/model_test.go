@@ -43,7 +43,7 @@ func (h *history) horizon(c call, known time.Duration, kinds ...eventKind) time.
 }
 
 // upgradeErrors returns how many units of c's counter an upgrade may have lost, and how many it may have added. They are what
-// docs/cluster.md lists under Upgrading.
+// CHANGELOG.md lists under "Upgrading a fleet".
 func (h *history) upgradeErrors(c call) (lost, added int64) {
 	calls, p := h.calls[c.counter], firstPlan().find(c.policy)
 	for _, e := range h.during(upgrades, span{0, c.to}) {

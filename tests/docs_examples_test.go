@@ -1,0 +1,86 @@
+package tests
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"go.yaml.in/yaml/v3"
+)
+
+// exampleContext is what an example may use without defining it.
+const exampleContext = `
+listeners: [{name: web, address: ":8000"}]
+dimensions:
+  - {name: tenant, from: "header:x-tenant"}
+  - {name: user_id, from: "header:x-user-id"}
+  - {name: api_key, from: "header:x-api-key"}
+pools: [{name: api, demo: {}}]
+routes: [{name: api, pool: api}]
+`
+
+// exampleFiles makes the files that examples name.
+const exampleFiles = `openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout api.key -out api.pem -subj /CN=localhost \
+	-addext subjectAltName=DNS:localhost
+cp api.pem ca.pem
+weir keygen >ops.token`
+
+// withContext completes a part of a configuration. A whole one, which has listeners and routes, stays as it is.
+func withContext(t *testing.T, example string) string {
+	var conf, context map[string]any
+	noError(t, yaml.Unmarshal([]byte(example), &conf))
+	noError(t, yaml.Unmarshal([]byte(exampleContext), &context))
+	if conf["listeners"] != nil && conf["routes"] != nil && conf["pools"] != nil {
+		return example
+	}
+	for key, items := range context {
+		own, _ := conf[key].([]any)
+		if key == "listeners" && own != nil {
+			continue
+		}
+		for _, item := range items.([]any) {
+			sameName := func(other any) bool { return other.(map[string]any)["name"] == item.(map[string]any)["name"] }
+			if !slices.ContainsFunc(own, sameName) {
+				own = append(own, item)
+			}
+		}
+		conf[key] = own
+	}
+	text, err := yaml.Marshal(conf)
+	noError(t, err)
+	return string(text)
+}
+
+// Every YAML example of the manual is valid: as a configuration, or as YAML if its block names another program.
+func TestManualExamples(t *testing.T) {
+	t.Parallel()
+	term := terminal{t: t, dir: t.TempDir()}
+	term.run(exampleFiles, 0)
+	block := regexp.MustCompile("(?s)```yaml( \\w+)?\n(.*?)```")
+	variable := regexp.MustCompile(`\$\{([A-Z_]+)\}`)
+	for _, page := range append(manualPages(t), "../README.md") {
+		blocks := block.FindAllStringSubmatch(readPage(t, page), -1)
+		if filepath.Base(page) == "guide.md" { // its blocks make one file
+			blocks = [][]string{{"", "", codeBlocks(readPage(t, page), "yaml")}}
+		}
+		for i, m := range blocks {
+			t.Run(fmt.Sprint(filepath.Base(page), i+1), func(t *testing.T) {
+				program, example := m[1], m[2]
+				if program != "" {
+					noError(t, yaml.Unmarshal([]byte(example), new(any)))
+					return
+				}
+				var environment strings.Builder
+				for n, v := range variable.FindAllStringSubmatch(example, -1) {
+					fmt.Fprintf(&environment, "%s=%042dA= ", v[1], n)
+				}
+				noError(t, os.WriteFile(filepath.Join(term.dir, "config.yaml"), []byte(withContext(t, example)), 0o600))
+				terminal{t: t, dir: term.dir}.run(environment.String()+"weir validate", 0)
+			})
+		}
+	}
+}

@@ -191,7 +191,14 @@ func (r *statusReport) print(out io.Writer) error {
 		w.row("POOL", "ENDPOINT", "STATE", "BREAKER", "IN FLIGHT", "TUNNELS", "REQUESTS", "FAILURES")
 	}
 	for _, p := range r.Pools {
+		sharing := map[string]int{}
 		for _, e := range p.Endpoints {
+			sharing[e.Name]++
+		}
+		for _, e := range p.Endpoints {
+			if sharing[e.Name] > 1 { // as do the pods of a Service
+				e.Name = e.Address
+			}
 			w.row(p.Name, e.Name, e.State, e.Breaker, e.InFlight, e.Tunnels, e.Requests, e.Failures)
 		}
 	}

@@ -47,7 +47,7 @@ routes:
 	}
 	kubectl("create", "role", "discovery", "--verb=list,watch", "--resource=endpointslices")
 	kubectl("create", "rolebinding", "discovery", "--role=discovery", "--serviceaccount="+namespace+":gateway")
-	awaitOutput(t, status, "All is well")
+	awaitOutput(t, status, "All is well", "10.244.") // each pod by its address
 	awaitOutput(t, fetch("http://"+admin+"/api/v1/pools"), "orders.outside.svc:9000", "zone-a")
 
 	cut()

@@ -116,13 +116,13 @@ func liveThroughChanges(t *testing.T, namespace string, raftMembers int, flags .
 			t.Errorf("%s got %d before and %d after the changes, of a quota of %d", tenant, before, after, smallQuota)
 		}
 	}
-	response, err := post(newConnections, url+"/large", "steady")
-	traffic.record(response, err)
+	rateLimit, err := post(newConnections, url+"/large", "steady")
 	must(t, err)
-	if got, want := response.Header.Get("RateLimit"), fmt.Sprintf(";r=%d;", largeQuota-traffic.passed); !strings.Contains(got, want) {
-		t.Errorf("after %d requests, RateLimit is %s", traffic.passed, got)
+	steady := traffic.passed + 1
+	if !strings.Contains(rateLimit, fmt.Sprintf(";r=%d;", largeQuota-steady)) {
+		t.Errorf("after %d requests, RateLimit is %s", steady, rateLimit)
 	}
-	return r, map[string]int64{"light": smallQuota, "heavy": smallQuota, "steady": int64(traffic.passed)}
+	return r, map[string]int64{"light": smallQuota, "heavy": smallQuota, "steady": int64(steady)}
 }
 
 // checkInvoice wants a complete invoice with just those quantities, and a fleet that has nothing to report.

@@ -4,6 +4,7 @@ package kubernetes
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -20,21 +21,30 @@ const (
 	maxLoadTime = 10 * time.Minute
 )
 
-// post sends a request that no client or gateway may repeat. It returns the response with its body closed.
-func post(transport http.RoundTripper, url, tenant string) (*http.Response, error) {
+var errLimited = errors.New("429 Too Many Requests")
+
+// post sends a request that no client or gateway may repeat, and returns its RateLimit field. Any status but 200 is an error.
+func post(transport http.RoundTripper, url, tenant string) (rateLimit string, err error) {
 	request, err := http.NewRequest(http.MethodPost, url, strings.NewReader("x"))
 	if err != nil {
-		return nil, err
+		return "", err
 	}
 	request.Header.Set("X-Tenant", tenant)
 	client := http.Client{Transport: transport, Timeout: 20 * time.Second}
 	response, err := client.Do(request)
 	if err != nil {
-		return nil, err
+		return "", err
 	}
 	defer response.Body.Close()
-	_, err = io.Copy(io.Discard, response.Body)
-	return response, err
+	switch response.StatusCode {
+	case http.StatusOK:
+		_, err = io.Copy(io.Discard, response.Body)
+	case http.StatusTooManyRequests:
+		err = errLimited
+	default:
+		err = fmt.Errorf("%s: %s", response.Status, response.Header.Get("Weir-Reason"))
+	}
+	return response.Header.Get("RateLimit"), err
 }
 
 // url returns the address of the release's Service, so that requests need no look-up.
@@ -48,12 +58,10 @@ func (r *release) url() string {
 func spend(t *testing.T, url, tenant string, requests int) (passed int) {
 	t.Helper()
 	for range requests {
-		response, err := post(newConnections, url, tenant)
-		must(t, err)
-		if response.StatusCode == http.StatusOK {
+		if _, err := post(newConnections, url, tenant); err == nil {
 			passed++
-		} else if response.StatusCode != http.StatusTooManyRequests {
-			t.Fatalf("%s: %s", response.Status, response.Header.Get("Weir-Reason"))
+		} else if !errors.Is(err, errLimited) {
+			t.Fatal(err)
 		}
 	}
 	return passed
@@ -81,17 +89,15 @@ func startLoad(t *testing.T, url, tenant string) *load {
 		clients.Go(func() {
 			defer transport.CloseIdleConnections()
 			for ; ctx.Err() == nil; time.Sleep(loadPause) {
-				l.record(post(transport, url, tenant))
+				_, err := post(transport, url, tenant)
+				l.record(err)
 			}
 		})
 	}
 	return l
 }
 
-func (l *load) record(response *http.Response, err error) {
-	if err == nil && response.StatusCode != http.StatusOK {
-		err = fmt.Errorf("%s: %s", response.Status, response.Header.Get("Weir-Reason"))
-	}
+func (l *load) record(err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err != nil {

@@ -30,20 +30,27 @@ type SRVOptions struct {
 
 // SRV returns a source that polls SRV records (RFC 2782), and resolves their targets.
 func SRV(o SRVOptions) Source {
-	s := &srv{SRVOptions: o, query: o.Name, resolver: net.DefaultResolver}
+	s := &srv{SRVOptions: o, query: o.Name, recordResolver: net.DefaultResolver, targetResolver: net.DefaultResolver}
 	if o.Nameserver != "" {
-		s.query = strings.TrimSuffix(o.Name, ".") + "." // the system's search list is not meant for this server
-		s.resolver = &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
-			return new(net.Dialer).DialContext(ctx, network, o.Nameserver)
-		}}
+		s.query = strings.TrimSuffix(o.Name, ".") + "."    // the system's search list is not meant for this server
+		s.recordResolver = resolverAt(o.Nameserver, "tcp") // by UDP, Consul leaves records out without saying so
+		s.targetResolver = resolverAt(o.Nameserver, "")
 	}
 	return s
 }
 
+// resolverAt returns a resolver that asks one server. Without a network, it uses UDP, and TCP for truncated answers.
+func resolverAt(server, network string) *net.Resolver {
+	return &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, usual, _ string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, cmp.Or(network, usual), server)
+	}}
+}
+
 type srv struct {
 	SRVOptions
-	query    string
-	resolver *net.Resolver
+	query          string
+	recordResolver *net.Resolver
+	targetResolver *net.Resolver
 }
 
 func (s *srv) String() string { return "SRV " + s.Name }
@@ -79,7 +86,7 @@ func (s *srv) poll(ctx context.Context, w *Watcher) {
 func (s *srv) records(ctx context.Context) ([]*net.SRV, error) {
 	ctx, cancel := context.WithTimeout(ctx, dnsTimeout)
 	defer cancel()
-	return confirmed(s.resolver, func(r *net.Resolver) ([]*net.SRV, error) {
+	return confirmed(s.recordResolver, func(r *net.Resolver) ([]*net.SRV, error) {
 		_, records, err := r.LookupSRV(ctx, "", "", s.query)
 		return records, err
 	})
@@ -133,7 +140,7 @@ func (s *srv) resolveTargets(ctx context.Context, records []*net.SRV, previous [
 
 // resolve returns a target's addresses of one family, so that a dual-stack server counts once.
 func (s *srv) resolve(ctx context.Context, target string) ([]netip.Addr, error) {
-	all, err := confirmed(s.resolver, func(r *net.Resolver) ([]netip.Addr, error) { return r.LookupNetIP(ctx, "ip", target) })
+	all, err := confirmed(s.targetResolver, func(r *net.Resolver) ([]netip.Addr, error) { return r.LookupNetIP(ctx, "ip", target) })
 	wantIPv4 := !hasOnlyIPv6()
 	isUnwanted := func(a netip.Addr) bool { return a.Unmap().Is4() != wantIPv4 }
 	if wanted := slices.DeleteFunc(slices.Clone(all), isUnwanted); len(wanted) > 0 {

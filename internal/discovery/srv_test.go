@@ -1,7 +1,9 @@
 package discovery
 
 import (
+	"encoding/binary"
 	"fmt"
+	"io"
 	"net"
 	"strings"
 	"sync"
@@ -21,28 +23,60 @@ type nameserver struct {
 }
 
 func newNameserver(t *testing.T, records ...net.SRV) *nameserver {
-	conn, err := net.ListenPacket("udp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	s := &nameserver{PacketConn: conn, records: records}
-	t.Cleanup(func() { conn.Close() })
-	go func() {
-		buffer := make([]byte, 1500)
-		for {
-			n, client, err := conn.ReadFrom(buffer)
-			if err != nil {
-				return
-			}
-			var m dnsmessage.Message
-			if m.Unpack(buffer[:n]) == nil {
-				s.answer(&m)
-				packed, _ := m.Pack()
-				conn.WriteTo(packed, client)
-			}
+	for range 100 { // the TCP port may be taken for UDP
+		listener, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
 		}
-	}()
-	return s
+		t.Cleanup(func() { listener.Close() })
+		if conn, err := net.ListenPacket("udp", listener.Addr().String()); err == nil {
+			t.Cleanup(func() { conn.Close() })
+			s := &nameserver{PacketConn: conn, records: records}
+			go s.serveUDP()
+			go s.serveTCP(listener)
+			return s
+		}
+	}
+	t.Fatal("no free port")
+	return nil
+}
+
+// serveUDP sends three records at most, like Consul.
+func (s *nameserver) serveUDP() {
+	for query := make([]byte, 1500); ; {
+		n, client, err := s.ReadFrom(query)
+		if err != nil {
+			return
+		}
+		s.WriteTo(s.reply(query[:n], 3), client)
+	}
+}
+
+func (s *nameserver) serveTCP(listener net.Listener) {
+	for {
+		conn, err := listener.Accept()
+		if err != nil {
+			return
+		}
+		var length uint16
+		binary.Read(conn, binary.BigEndian, &length)
+		query := make([]byte, length)
+		io.ReadFull(conn, query)
+		reply := s.reply(query, 100)
+		conn.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(reply))), reply...))
+		conn.Close()
+	}
+}
+
+func (s *nameserver) reply(query []byte, maxRecords int) []byte {
+	var m dnsmessage.Message
+	if m.Unpack(query) != nil {
+		return nil
+	}
+	s.answer(&m)
+	m.Answers = m.Answers[:min(len(m.Answers), maxRecords)]
+	packed, _ := m.Pack()
+	return packed
 }
 
 func (s *nameserver) answer(m *dnsmessage.Message) {

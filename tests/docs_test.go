@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"weir/tests/tutorial"
 )
 
 func readPage(t *testing.T, path string) string {
@@ -18,12 +20,7 @@ func readPage(t *testing.T, path string) string {
 }
 
 // codeBlocks joins a page's code blocks in one language.
-func codeBlocks(page, language string) (code string) {
-	for _, m := range regexp.MustCompile("(?s)```"+language+"\n(.*?)```").FindAllStringSubmatch(page, -1) {
-		code += m[1]
-	}
-	return code
-}
+var codeBlocks = tutorial.CodeBlocks
 
 // generatedPages are written by make reference.
 var generatedPages = []string{"config.md", "metrics.md", "cli.md", "api.md"}

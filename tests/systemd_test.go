@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"weir/tests/tutorial"
 )
 
 // boot runs systemd in a container named $0. Its root is this machine's, under an overlay in memory, and its home is $PWD.
@@ -109,16 +111,16 @@ func checkSystemd(t *testing.T, dir string) {
 	for _, m := range machines {
 		m.run("rm -f /usr/sbin/policy-rc.d", 0) // of a build machine; it forbids packages to restart services
 	}
-	for _, step := range tutorialSteps(page) {
+	for _, step := range tutorial.Steps(t, page) {
 		ran := false
 		for _, m := range machines {
-			if step.prompt == m.name || step.prompt == "each" {
-				step.check(t, m.run(fmt.Sprintf(". ./variables-%s\n%s\nexport -p >variables-%[1]s", m.name, step.command), 0))
+			if step.Prompt == m.name || step.Prompt == "each" {
+				step.Check(t, m.run(fmt.Sprintf(". ./variables-%s\n%s\nexport -p >variables-%[1]s", m.name, step.Command), 0))
 				ran = true
 			}
 		}
 		if !ran {
-			t.Fatalf("no machine is called %q", step.prompt)
+			t.Fatalf("no machine is called %q", step.Prompt)
 		}
 	}
 

@@ -71,7 +71,8 @@ export function runCases(title, start, cases) {
   test(title, async t => {
     t.after(stop);
     const faults = [];
-    [page] = await Promise.all([startBrowser(faults).then(open => open()), start()]);
+    await start();
+    page = await (await startBrowser(faults))();
     for (const [name, run] of Object.entries(cases)) {
       let passed = false;
       await t.test(name, async sub => {

@@ -17,7 +17,7 @@ export const SIZES = [
   { width: 1440, height: 900 },
 ];
 
-const PATIENCE = Number(process.env.PATIENCE ?? 60e3);
+const PATIENCE = 60e3;
 const binary = resolve(process.env.WEIR_BIN ?? '../bin/weir');
 const cleanups = [];
 
@@ -32,7 +32,8 @@ export async function until(what, check) {
 }
 
 // These ports are below those of the Go tests and of outgoing connections.
-let port = 10100 + (process.pid % 1500);
+// Test files run side by side, so each takes its own range.
+let port = 10100 + (process.pid % 13) * 120;
 async function listen(server) {
   const address = `127.0.0.1:${++port}`;
   return once(server.listen(port, '127.0.0.1'), 'listening').then(

@@ -34,6 +34,7 @@ import { Copy } from './parts.js';
 /** @typedef {{asked?: string, diff?: Difference[], revision?: number, warnings?: string[], error?: string}} Preview */
 
 const TYPING_MS = 250;
+const SETTLING_MS = 1500; // until alerts and the other gateways have followed a change
 
 /** @type {{action: Action, near: DOMRect} | undefined} */
 let open;
@@ -209,6 +210,7 @@ function Form({ action, close, onSecret }) {
     }
     setBusy(false);
     refresh();
+    setTimeout(refresh, SETTLING_MS);
     session.onChange();
   }
 

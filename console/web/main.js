@@ -9,7 +9,7 @@ import { name, t } from './el.js';
 import { Explain } from './explain.js';
 import { Fleet } from './fleet.js';
 import { clock } from './format.js';
-import { useState } from './lib/hooks.js';
+import { useLayoutEffect, useState } from './lib/hooks.js';
 import { h, render } from './lib/preact.js';
 import { Limits } from './limits.js';
 import { Now } from './now.js';
@@ -63,6 +63,10 @@ function Shell() {
   document.title =
     (session.failures ? '✕ ' : status?.level === 2 ? '● ' : '') +
     [view.title, status?.node, 'weir'].filter(Boolean).join(' – ');
+
+  useLayoutEffect(() => {
+    document.querySelector('nav [aria-current=page]')?.scrollIntoView({ block: 'nearest', inline: 'center' });
+  }, [view, ready]);
 
   function content() {
     if (ready) return h(view.View, { key: view.id + query, item, query });
@@ -147,7 +151,6 @@ session.onChange = () => {
 addEventListener('hashchange', () => {
   if (place().view.id !== 'limits' || !place().item) scrollTo(0, 0); // a policy opens beside its list
   draw();
-  document.querySelector('nav [aria-current=page]')?.scrollIntoView({ block: 'nearest', inline: 'center' });
 });
 document.body.replaceChildren();
 draw();

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/url"
 
+	"weir/gateway/client"
 	"weir/gateway/verdict"
 	"weir/internal/http1"
 )
@@ -13,10 +14,7 @@ import (
 // This file serves POST /api/v1/check on a listener with decide: check. The admin API's own handler answers, so tokens, bodies
 // and errors are the same at both addresses.
 
-const (
-	checkPath    = "/api/v1/check"
-	maxCheckBody = 1 << 20 // as at the admin address
-)
+const checkPath = "/api/v1/check"
 
 // Deciding is what listeners that decide need from outside the request path.
 type Deciding struct {
@@ -35,17 +33,13 @@ func (g *Gateway) serveCheck(x *exchange) verdict.Verdict {
 	if r.NormalPath != checkPath {
 		return verdict.Verdict{Reason: verdict.NoRoute, Detail: "this listener serves only POST " + checkPath}
 	}
-	body, v := x.readBody(nil, maxCheckBody)
-	if v.Refuses() {
-		return v
-	}
 	call := &http.Request{
 		Method:        r.Method(),
 		URL:           &url.URL{Path: checkPath, RawQuery: r.RawQuery},
 		Host:          r.Authority,
 		Header:        make(http.Header, len(r.Head.Fields)),
-		Body:          io.NopCloser(bytes.NewReader(body)),
-		ContentLength: int64(len(body)),
+		Body:          io.NopCloser(&bodyReader{client: x.client}),
+		ContentLength: x.client.Left(),
 		RemoteAddr:    r.Conn.Remote.String(),
 	}
 	for i := range r.Head.Fields {
@@ -62,6 +56,24 @@ func (g *Gateway) serveCheck(x *exchange) verdict.Verdict {
 		}
 	}
 	return x.reply(h, answer.Bytes())
+}
+
+// bodyReader reads a request body on demand, so that none is kept for a client without a token.
+type bodyReader struct {
+	client *client.Exchange
+	piece  []byte
+}
+
+func (r *bodyReader) Read(p []byte) (n int, err error) {
+	if len(r.piece) == 0 {
+		if r.client.Done() {
+			return 0, io.EOF
+		}
+		r.piece, err = r.client.Next()
+	}
+	n = copy(p, r.piece)
+	r.piece = r.piece[n:]
+	return n, err
 }
 
 // bufferedResponse is an http.ResponseWriter that keeps the response.

@@ -269,6 +269,8 @@ func TestCheckOnAListener(t *testing.T) {
 	check(checker, `{"metadata": {"endpoint": "/paid/a"}, "headers": {"x-api-key": "wrong"}}`, 429, `"status": 401`)
 	check(checker, `{"headers": {"x-user": "a\r\nb"}}`, 422, "control character")
 	check(checker, `{"key": `, 400)
+	check(checker, `{"key": "k"}`+strings.Repeat(" ", 1<<19), 200)
+	check(checker, `{"key": "k"}`+strings.Repeat(" ", 1<<20), 413)
 	for _, path := range []string{"/", "/metrics", "/api/v1/policies", "/open/a"} {
 		if resp, _ := fetch(t, "GET", w.url(path), "", "Authorization: Bearer "+checker); resp.StatusCode != 404 {
 			t.Errorf("GET %s: %d", path, resp.StatusCode)

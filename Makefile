@@ -151,7 +151,7 @@ bench-analytics: ## the anomaly detector and the forecaster on public series →
 bench-simulate: ## log lines per CPU-second in weir simulate → docs/bench/simulate.md (about 20 s)
 	$(GO) test -pgo=default.pgo ./simulate -run '^TestSpeedReport$$' -count 1 -report $(CURDIR)/docs/bench/simulate.md
 
-bench-console: console/node_modules build ## the console's size, first paint and cost to the gateway → docs/bench/console.md (about 2 min)
+bench-console: console/node_modules build ## the console's size, first paint and cost to the gateway → docs/bench/console.md (about 3 min)
 	cd console && node test/budget.js >../docs/bench/console.md
 
 bench-idle: bench-tools ## 10,000 idle WebSockets and event streams: memory of each → docs/bench/idle.md (about 2 min)

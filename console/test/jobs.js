@@ -82,9 +82,13 @@ runCases('daily work', start, {
     await confirm(/false_alarm.*true/);
     await see('h1 .tag', 'false alarm');
     const open = async () => (await shop.gateways[1].api('anomalies?status=open')).anomalies.length;
-    await until('the mark reaches the others', async () => (await open()) === 0);
-    for (const requests of [6, 6, 6, 150]) await shop.hour(requests);
-    assert.equal(await open(), 0, 'the same traffic raised an alarm again');
+    const firing = async () => (await shop.gateways[2].api('alerts')).alerts.some(a => a.kind === 'anomaly');
+    await shop.settled();
+    await shop.hour(150);
+    assert.equal(await open(), 0, 'the same traffic is still an anomaly');
+    await until('the alert ends', async () => !(await firing()));
+    await shop.hour(400);
+    assert.equal(await open(), 1, 'much more traffic is no anomaly');
   }),
 
   'job: raise a customer’s limit': job(async () => {

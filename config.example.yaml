@@ -189,7 +189,7 @@ pools:                          # sets of endpoints that answer the same request
   #    backoff: 25ms            # delay before the second retry; it doubles, with full jitter. The first retry is immediate
   #  connections:               # to each endpoint
   #    max: 1024                # maximum open connections and requests in progress; further requests wait in the queue
-  #    tunnels: 10000           # extra connections that hold no seat: WebSockets, other tunnels, and responses to slow readers. Further tunnels get 503; 0 allows none
+  #    tunnels: 10000           # extra connections that hold no permit: WebSockets, other tunnels, and responses to slow readers. Further tunnels get 503; 0 allows none
   #    queue: 1024              # how many may wait, instead of backpressure.queue.max_length; 0: none, refused with 503 at once
   #    queue_timeout: 500ms     # how long one of them waits before 503, instead of backpressure.queue.max_wait
   #    idle: 512                # kept open when not in use
@@ -251,7 +251,7 @@ routes:                         # the first match wins; weir explain shows which
     redirect:                   # a redirect, instead of pool
       status: 302               # 301 | 302 | 303 | 307 | 308
       to: /everything${uri}     # URL or path; ${host}, ${path}, ${query}, ${uri} and dimensions
-    usage: false                # true, instead of pool: callers read their own usage and limits here
+    usage: false                # true, instead of pool: clients read their own usage and limits here
 
   - name: limited               # the policy try-me below is for this route
     match:
@@ -317,7 +317,7 @@ routes:                         # the first match wins; weir explain shows which
       remove: [server]
       #json:                    # an invalid, oversized or compressed body becomes a 502: nothing passes unchanged
       #  remove: [user.password]
-    cache:                      # in-memory response cache (RFC 9111); a hit counts against limits but takes no seat
+    cache:                      # in-memory response cache (RFC 9111); a hit counts against limits but takes no permit
       enabled: false
       max_object: 8MiB          # largest body to store; 0 allows any that fits
       ttl: 0s                   # freshness lifetime for responses that state none; 0s doesn't store them
@@ -330,7 +330,7 @@ routes:                         # the first match wins; weir explain shows which
       ignore_client: true       # ignore the client's Cache-Control, except no-store and only-if-cached. With false, any client can bypass the cache with no-cache or max-age
       ignore_cookies: false     # true stores responses with Set-Cookie, and responses without a lifetime to requests with Cookie. Use it only where cookies change nothing
       coalesce: true            # concurrent requests for the same response share one upstream request
-      shared: false             # true: on a route with auth, one caller may get another's response
+      shared: false             # true: on a route with auth, one client may get another's response
     compress:                   # compresses responses for clients that accept it. Avoid it where responses mix secrets with request data (BREACH)
       enabled: false
       algorithms: [zstd, br, gzip] # zstd | br | gzip; the order breaks ties in the client's preference. Put br first for the smallest bodies
@@ -358,13 +358,13 @@ routes:                         # the first match wins; weir explain shows which
     #deny: [10.9.0.0/16]        # these get 403, even if allow has them
     encoded_slash: false        # true: %2F inside a path segment is allowed, and sent on as it came: npm's scoped packages, GitLab, RabbitMQ
     via: false                  # true: add Via to requests and responses; some servers don't compress then
-    #auth:                      # how callers prove who they are; without it, the route is open to all
-    #  require: [key]           # proofs of which a request needs one: key | jwt | mtls | basic | forward
-    #  optional: false          # true: a request without proof passes as anonymous, and is counted by its address
-    #  anonymous_plan: ""       # the plan of anonymous callers
+    #auth:                      # how clients prove who they are; without it, the route is open to all
+    #  require: [key]           # credentials of which a request needs one: key | jwt | mtls | basic | forward
+    #  optional: false          # true: a request without a credential passes as anonymous, and is counted by its address
+    #  anonymous_plan: ""       # the plan of anonymous clients
     #  scopes: []               # scopes that a key or token must all have
     #  unknown_customer: allow  # allow | deny: for a token, certificate, user or service that names no existing customer
-    #  default_plan: ""         # the plan of such callers
+    #  default_plan: ""         # the plan of such clients
     #  keep_credentials: false  # true: the endpoint also gets the API key or password
     #  key: {header: "", query: "", cookie: ""} # where the API key is; default X-Api-Key, or a bearer value
     #  jwt: {issuers: [login], claims: [{name: groups, values: [ops]}], customer: sub}
@@ -457,7 +457,7 @@ policies:                       # limits: every one that applies is charged, all
 #plans:                         # what customers may use, and what that costs (docs/plans.md)
 #  - name: gold                 # unique
 #    limits: {monthly: {limit: unlimited}, per-api-key: {limit: 5000, burst: 10000}} # by policy, instead of its own; also 0
-#    routes: [everything]       # those with auth that its callers may use; default all
+#    routes: [everything]       # those with auth that its clients may use; default all
 #    priority: high             # instead of the route's: critical | high | normal | low
 #    weight: 5                  # each customer's share of a pool's queue, 1 to 1000
 #    fee:                       # charged each month, and prorated by day
@@ -492,7 +492,7 @@ policies:                       # limits: every one that applies is charged, all
 #    default_weight: 1          # weight of all other values, and of requests without one
 #    max_wait: 500ms            # longest wait; longer refuses fewer requests but adds delay; 0s disables queueing
 #    max_length: 1024           # requests that may wait per pool; 0 disables queueing
-#    aging: 125ms               # non-critical priorities whose requests have waited this long share one seat in 16. Must be below max_wait and every queue_timeout; 0s is off. Default: 125ms, or a quarter of the wait if that is less
+#    aging: 125ms               # non-critical priorities whose requests have waited this long share one permit in 16. Must be below max_wait and every queue_timeout; 0s is off. Default: 125ms, or a quarter of the wait if that is less
 #  degrade:                     # features to turn off while load is high, lowest level first
 #    - at: 0.9                  # 0.01 to 1
 #      disable: [mirror]        # mirror | access_log | retries | ratelimit_headers | tracing
@@ -516,11 +516,11 @@ policies:                       # limits: every one that applies is charged, all
 #    total_download: 100MiB     # response bytes per second for all flows together; 0 is unlimited
 #    total_upload: 0            # request bytes per second for all flows together; 0 is unlimited
 
-#switches:                      # feature toggles of your applications; endpoints get those that are on in Weir-Switches
+#switches:                      # feature flags of your applications; endpoints get those that are on in Weir-Switches
 #  - name: new-checkout         # unique
 #    state: on                  # on | off
-#    share: 10%                 # share of callers that have it on; raising it keeps those that already do
-#    by: tenant                 # the dimension that identifies a caller
+#    share: 10%                 # share of clients that have it on; raising it keeps those that already do
+#    by: tenant                 # the dimension that identifies a client
 #    off_above: 0.8             # load at which it turns off, or never
 #    routes: [everything]       # route names; empty means every route
 
@@ -574,22 +574,22 @@ control:                        # where changes made through the API are kept; d
   #seal_keys: []                # keys from weir keygen that encrypt secrets in the store: the first encrypts, all decrypt
   history: 10000                # changes to keep
 
-usage:                          # the books: what each payer has used
+usage:                          # the usage store: what each customer has used
   enabled: true
   by: []                        # dimensions that say who pays, such as [tenant]
   units: ""                     # the policy whose cost is a request's units; default: the highest cost, or 1
-  timezone: UTC                 # of the books' hours, days and months
+  timezone: UTC                 # of the usage store's hours, days and months
   #postgres: "${USAGE_DSN}"     # default: a file in data_dir
   hash: []                      # dimensions of by that are stored as keyed hashes; secret ones always are
   #hash_key: "${USAGE_KEY}"     # the same on all gateways
   keep: {hours: 2232h, days: forever}
-  payers: 100000                # recent payers that a gateway tells apart
+  payers: 100000                # recent customers that a gateway tells apart
   journal: 1GiB                 # disk space for records that wait for a sink
 
 analytics:                      # anomalies and forecasts, learned from the usage counts
   enabled: true
   interval: 5m                  # the time that one value sums up
-  tenants: 50                   # the busiest payers of usage.by are watched
+  tenants: 50                   # the busiest customers of usage.by are watched
   subjects: 200                 # and the busiest routes, policies and pools
   min_count: 20                 # a smaller difference from the usual count is no anomaly
   min_factor: 2                 # nor is a smaller ratio
@@ -621,7 +621,7 @@ redis:                          # the store for policies with scope: strict
 #    price: 0.50
 #    per: 1000
 #    tiers: []                  # instead of price
-#    overrides:                 # other terms for some payers or times
+#    overrides:                 # other terms for some customers or times
 #      - when: tenant == "acme"
 #        included: 50000
 #        tiers: [{up_to: 1000000, price: 0.40}, {price: 0.30}]

@@ -86,8 +86,8 @@ func warnOfGaps(cmd *cobra.Command, gaps []report.Gap) {
 func usageCommand() *cobra.Command {
 	var f booksFlags
 	c := &cobra.Command{
-		Use: "usage", Short: "Show what each payer used, across the fleet", Args: args(cobra.NoArgs),
-		Long: `Show requests, refusals, units, errors and bytes from the books of all gateways. Times are in usage.timezone.
+		Use: "usage", Short: "Show what each customer used, across the fleet", Args: args(cobra.NoArgs),
+		Long: `Show requests, refusals, units, errors and bytes from the usage stores of all gateways. Times are in usage.timezone.
 Gateways whose usage may be missing are named on standard error.`,
 		Example: `  weir usage --month 2026-12 --by tenant
   weir usage --where tenant=acme --by route,day --csv

@@ -25,7 +25,7 @@ func validateCommand() *cobra.Command {
 	var asJSON bool
 	c := &cobra.Command{
 		Use: "validate [FILE]", Short: "Check a configuration file", Args: args(cobra.MaximumNArgs(1)),
-		Long: `Check a configuration file and everything it names. All faults are shown at once, as file:line:col: message.
+		Long: `Check a configuration file and everything it names. All errors are shown at once, as file:line:col: message.
 Warnings, such as an expired certificate or a route that can never match, leave the exit code at 0.`,
 		Example: "  weir validate config.yaml\n  weir validate -c - --json < config.yaml",
 		RunE: func(cmd *cobra.Command, a []string) error {

@@ -228,7 +228,7 @@ Use -c for a file, or --admin for a running gateway. Listener settings such as r
 	gw.add(c)
 	c.Flags().StringArrayVarP(&headers, "header", "H", nil, "header field, as curl takes it")
 	c.Flags().StringVar(&remote, "remote", "", "address of the client (default 127.0.0.1)")
-	c.Flags().StringVar(&customer, "customer", "", "take the request as this customer's, whatever proof it has; -c knows only the file's")
+	c.Flags().StringVar(&customer, "customer", "", "take the request as this customer's, whatever credential it has; -c knows only the file's")
 	c.Flags().StringVar(&apiKey, "api-key", "", "take the request as having this API key; - reads it from standard input")
 	c.MarkFlagsMutuallyExclusive("customer", "api-key")
 	jsonFlag(c, &asJSON)

@@ -30,7 +30,7 @@ type invoiceFlags struct {
 func invoiceCommand() *cobra.Command {
 	var f invoiceFlags
 	c := &cobra.Command{
-		Use: "invoice", Short: "Show what each payer owes for a month, or close the month", Args: args(cobra.NoArgs),
+		Use: "invoice", Short: "Show what each customer owes for a month, or close the month", Args: args(cobra.NoArgs),
 		Long: `Show the stored invoices of a closed month, or apply the gateway's prices to the fleet's usage of an open one.
 Usage without a price, and edits that changed the amounts, are listed on standard error.
 If the amounts may be wrong, the command says why and exits with 1.`,
@@ -44,7 +44,7 @@ If the amounts may be wrong, the command says why and exits with 1.`,
 	f.add(c, "hour or day: show the usage behind each line")
 	c.Flag("format").Usage = "table, csv, json or html (default table)"
 	c.Flags().BoolVar(&f.allowIncomplete, "allow-incomplete", false, "exit with 0 even if usage may be missing")
-	c.Flags().BoolVar(&f.asHTML, "html", false, "print one payer's invoice as a page that can be sent")
+	c.Flags().BoolVar(&f.asHTML, "html", false, "print one customer's invoice as a page that can be sent")
 	c.Flags().StringVar(&f.out, "out", "", "with --html: write a page for each invoice into this directory")
 	c.AddCommand(closeMonthCommand())
 	return c

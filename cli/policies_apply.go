@@ -23,7 +23,7 @@ func policiesApplyCommand() *cobra.Command {
 		Use: "apply -f FILE|DIR|-", Short: "Create or change policies from files", Args: args(cobra.NoArgs),
 		Long: `Create or update policies from JSON or YAML files, one policy per file. For a directory, all .yaml, .yml and .json files are read.
 The order does not matter, applying twice changes nothing, and only --prune deletes.
-All files are one change. If a file fails, its faults are shown with line and column, nothing is applied, and the exit code is 1.
+All files are one change. If a file fails, its errors are shown with line and column, nothing is applied, and the exit code is 1.
 Gateways that share a store get the change once. A gateway too old for weir changes gets one policy at a time.`,
 		Example: `  weir policies apply -f policies/
   weir policies apply -f policies/ --prune --dry-run

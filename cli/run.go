@@ -102,7 +102,7 @@ func runCommand() *cobra.Command {
 		Long: `Start the gateway. Without -c it reads config.yaml, here or in ` + system.ConfigDir() + `. If there is none, it runs a built-in example
 on 127.0.0.1:8000.
 
-It reloads when the file changes, on SIGHUP, and by POST /api/v1/config/reload; a file with faults changes nothing.
+It reloads when the file changes, on SIGHUP, and by POST /api/v1/config/reload; a file with errors changes nothing.
 SIGTERM and SIGINT let requests in flight finish, then stop it.
 
 ` + precedence,

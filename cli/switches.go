@@ -17,8 +17,8 @@ import (
 
 func switchesCommand() *cobra.Command {
 	c := switchesListCommand()
-	c.Use, c.Aliases, c.Short, c.Args = "switches", nil, "Show and change your applications' feature toggles", args(unknownCommand)
-	c.Long = "Show and change your applications' feature toggles. Endpoints get those that are on in the Weir-Switches header."
+	c.Use, c.Aliases, c.Short, c.Args = "switches", nil, "Show and change your applications' feature flags", args(unknownCommand)
+	c.Long = "Show and change your applications' feature flags. Endpoints get those that are on in the Weir-Switches header."
 	c.Example = "  weir switches\n  weir switches set new-checkout --share 10% --by ip"
 	c.AddCommand(switchesListCommand(), switchesSetCommand(), switchesDeleteCommand())
 	return c
@@ -28,7 +28,7 @@ func switchesListCommand() *cobra.Command {
 	var gw apiFlags
 	var asJSON bool
 	c := &cobra.Command{
-		Use: "list [DIMENSION=VALUE...]", Aliases: []string{"ls"}, Short: "List the switches, and whether they are on for a caller",
+		Use: "list [DIMENSION=VALUE...]", Aliases: []string{"ls"}, Short: "List the switches, and whether they are on for a client",
 		Example: "  weir switches list\n  weir switches list tenant=acme route=shop",
 		RunE: func(cmd *cobra.Command, pairs []string) error {
 			caller := url.Values{}
@@ -73,7 +73,7 @@ func switchesSetCommand() *cobra.Command {
 	var routes []string
 	c := &cobra.Command{
 		Use: "set NAME [on|off]", Short: "Create or change a switch", Args: args(cobra.RangeArgs(1, 2)),
-		Long: `Create or change a switch. Settings that you leave out keep their values; a new switch is on for every caller.
+		Long: `Create or change a switch. Settings that you leave out keep their values; a new switch is on for every client.
 The result overrides a switch of that name in the configuration file.`,
 		Example: `  weir switches set new-checkout --share 10% --by tenant --note "first customers"
   weir switches set recommendations --off-above 0.8
@@ -104,8 +104,8 @@ The result overrides a switch of that name in the configuration file.`,
 	}
 	gw.add(c)
 	gw.addNote(c)
-	c.Flags().StringVar(&share, "share", "", "share of callers that have it on, such as 10%")
-	c.Flags().StringVar(&by, "by", "", "the dimension that identifies a caller")
+	c.Flags().StringVar(&share, "share", "", "share of clients that have it on, such as 10%")
+	c.Flags().StringVar(&by, "by", "", "the dimension that identifies a client")
 	c.Flags().StringVar(&offAbove, "off-above", "", "load at which it turns off, such as 0.8, or never")
 	c.Flags().StringSliceVar(&routes, "routes", nil, `route names, separated by commas; "" means every route`)
 	return c

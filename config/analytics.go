@@ -6,7 +6,7 @@ import "time"
 type Analytics struct {
 	Enabled   bool     `yaml:"enabled" default:"true" doc:"false stops anomalies and forecasts; so does usage.enabled: false"`
 	Interval  Duration `yaml:"interval" restart:"true" default:"5m" min:"5m" max:"1h" doc:"time that one value sums up; it must divide an hour. Longer suits little traffic, and alarms later. Needs a restart, and learning starts over"`
-	Tenants   int      `yaml:"tenants" default:"50" min:"0" max:"500" doc:"how many of the busiest payers of usage.by are watched"`
+	Tenants   int      `yaml:"tenants" default:"50" min:"0" max:"500" doc:"how many of the busiest customers of usage.by are watched"`
 	Subjects  int      `yaml:"subjects" default:"200" min:"1" max:"1000" doc:"how many of the busiest routes, policies and pools are watched"`
 	MinCount  int      `yaml:"min_count" default:"20" min:"1" doc:"the smallest difference from the usual count of an interval that can be an anomaly"`
 	MinFactor int      `yaml:"min_factor" default:"2" min:"2" doc:"the smallest ratio between a value and the usual one that can be an anomaly"`

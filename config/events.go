@@ -14,7 +14,7 @@ import (
 type Events struct {
 	Kafka    Kafka     `yaml:"kafka" doc:"a topic that gets the events"`
 	Webhooks []Webhook `yaml:"webhooks" doc:"URLs that get a POST for each event"`
-	Quiet    Duration  `yaml:"quiet" default:"1m" min:"2s" max:"24h" doc:"how long a policy must not refuse a payer before the next refusal is a new limit.reached event"`
+	Quiet    Duration  `yaml:"quiet" default:"1m" min:"2s" max:"24h" doc:"how long a policy must not refuse a customer before the next refusal is a new limit.reached event"`
 	Journal  Size      `yaml:"journal" restart:"true" default:"256MiB" min:"1MiB" doc:"disk for events that wait for Kafka or a webhook; when it is full, the oldest are dropped. Needs a restart"`
 }
 

@@ -10,8 +10,8 @@ import (
 type Switch struct {
 	Name     string   `yaml:"name" required:"true" doc:"unique; letters, digits, _ . -"`
 	State    string   `yaml:"state" default:"on" enum:"on,off,true,false" doc:"off turns it off for every request; true and false mean on and off"`
-	Share    Percent  `yaml:"share" default:"100%" max:"100%" doc:"share of callers that have it on; raising it keeps those that already do"`
-	By       string   `yaml:"by" doc:"the dimension that identifies a caller; needed for a share. Requests without a value are outside any share below 100%"`
+	Share    Percent  `yaml:"share" default:"100%" max:"100%" doc:"share of clients that have it on; raising it keeps those that already do"`
+	By       string   `yaml:"by" doc:"the dimension that identifies a client; needed for a share. Requests without a value are outside any share below 100%"`
 	OffAbove Ratio    `yaml:"off_above" default:"never" min:"0.01" max:"1" words:"never=0" doc:"load at which it turns off, until load has been a tenth lower for 5 seconds"`
 	Routes   []string `yaml:"routes" doc:"route names; empty means every route"`
 

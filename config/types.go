@@ -28,12 +28,12 @@ type Config struct {
 	Customers       []Customer    `yaml:"customers" sparse:"view" doc:"customers and their API keys, besides those made through the API"`
 	Backpressure    *Backpressure `yaml:"backpressure" doc:"queues, shedding and adaptive concurrency. Without it, connections.max limits concurrency, queues order by priority only, and nothing is shed"`
 	Shaping         []Shaping     `yaml:"shaping" doc:"bandwidth per flow"`
-	Switches        []Switch      `yaml:"switches" doc:"feature toggles of your applications; endpoints get those that are on in Weir-Switches"`
+	Switches        []Switch      `yaml:"switches" doc:"feature flags of your applications; endpoints get those that are on in Weir-Switches"`
 	Cache           Cache         `yaml:"cache" doc:"memory shared by all routes with cache: {enabled: true}"`
 	Compress        Compress      `yaml:"compress" doc:"memory shared by all routes with compress: {enabled: true}"`
 	Cluster         Cluster       `yaml:"cluster" doc:"shares the limits of scope: cluster among gateways"`
 	Control         Control       `yaml:"control" doc:"where changes made through the API are kept; default: control.db in data_dir, for this gateway alone"`
-	Usage           Usage         `yaml:"usage" doc:"the books: what each payer has used"`
+	Usage           Usage         `yaml:"usage" doc:"the usage store: what each customer has used"`
 	Analytics       Analytics     `yaml:"analytics" doc:"anomalies and forecasts, learned from the usage counts"`
 	Prices          []Price       `yaml:"prices" doc:"what usage costs, for weir invoice; for each measure and policy, the first match in file order wins"`
 	Invoices        Invoices      `yaml:"invoices" sparse:"hash" doc:"the text of invoices in HTML"`

@@ -37,13 +37,13 @@ func (i *Issuer) Discovers() bool { return i.JWKSURL == "" && i.JWKSFile == "" &
 
 // RouteAuth says how the callers of a route prove who they are.
 type RouteAuth struct {
-	Require       []string `yaml:"require" required:"true" doc:"proofs of which a request needs one: key, jwt, mtls, basic or forward"`
-	Optional      bool     `yaml:"optional" doc:"true: a request without proof passes as anonymous, and is counted by its address. A wrong proof is still 401"`
-	AnonymousPlan string   `yaml:"anonymous_plan" doc:"the plan of anonymous callers; default: none"`
+	Require       []string `yaml:"require" required:"true" doc:"credentials of which a request needs one: key, jwt, mtls, basic or forward"`
+	Optional      bool     `yaml:"optional" doc:"true: a request without a credential passes as anonymous, and is counted by its address. A wrong credential is still 401"`
+	AnonymousPlan string   `yaml:"anonymous_plan" doc:"the plan of anonymous clients; default: none"`
 	Scopes        []string `yaml:"scopes" doc:"scopes that a key or token must all have, or it gets 403"`
 
 	UnknownCustomer string `yaml:"unknown_customer" default:"allow" enum:"allow,deny" doc:"for a token, certificate, user or service that names no existing customer. allow: it passes under that name; deny: 403"`
-	DefaultPlan     string `yaml:"default_plan" doc:"the plan of such callers, and of customers that have none"`
+	DefaultPlan     string `yaml:"default_plan" doc:"the plan of such clients, and of customers that have none"`
 	KeepCredentials bool   `yaml:"keep_credentials" doc:"true: the endpoint also gets the API key or password"`
 
 	Key     KeyAuth      `yaml:"key" doc:"where the API key is; default: X-Api-Key, or a bearer value"`
@@ -95,7 +95,7 @@ type ForwardAuth struct {
 	OnOutage        string   `yaml:"on_outage" default:"closed" enum:"closed,open" doc:"when the service fails or gives 5xx. closed: refuse with 503; open: the request passes as anonymous"`
 	RequestHeaders  []string `yaml:"request_headers" default:"Authorization,Cookie,X-Api-Key,Accept,User-Agent,X-Requested-With" doc:"the client's header fields that the service gets"`
 	ResponseHeaders []string `yaml:"response_headers" doc:"fields of the service's 2xx that the endpoint gets, and that clients can't send"`
-	Customer        string   `yaml:"customer" doc:"the field of the service's 2xx that names the customer; without one, callers are counted by address"`
+	Customer        string   `yaml:"customer" doc:"the field of the service's 2xx that names the customer; without one, clients are counted by address"`
 
 	Headers []OutboundHeader `yaml:"headers" doc:"sent with every call; at most 32"`
 

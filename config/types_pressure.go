@@ -55,7 +55,7 @@ type Queue struct {
 	DefaultWeight int           `yaml:"default_weight" default:"1" min:"1" max:"1000" doc:"weight of all other values, and of requests without one"`
 	MaxWait       Duration      `yaml:"max_wait" default:"500ms" max:"10m" doc:"longest wait; longer refuses fewer requests but adds delay; 0s disables queueing"`
 	MaxLength     int           `yaml:"max_length" default:"1024" min:"0" max:"1000000" doc:"requests that may wait per pool; 0 disables queueing"`
-	Aging         *Duration     `yaml:"aging" max:"10m" doc:"non-critical priorities whose requests have waited this long share one seat in 16. Must be below max_wait and every queue_timeout; 0s is off. Default: 125ms, or a quarter of the wait if that is less"`
+	Aging         *Duration     `yaml:"aging" max:"10m" doc:"non-critical priorities whose requests have waited this long share one permit in 16. Must be below max_wait and every queue_timeout; 0s is off. Default: 125ms, or a quarter of the wait if that is less"`
 }
 
 // QueueWeight is the share of one value of the queue's dimension.

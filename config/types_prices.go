@@ -9,18 +9,18 @@ import (
 // Price says what some usage costs. Amounts stay text, so that no float ever holds them.
 type Price struct {
 	Name           string          `yaml:"name" json:"name,omitempty" required:"true" doc:"unique; shown on the invoice"`
-	When           string          `yaml:"when" json:"when,omitempty" doc:"for whom: CEL over the dimensions of usage.by; default every payer"`
+	When           string          `yaml:"when" json:"when,omitempty" doc:"for whom: CEL over the dimensions of usage.by; default every customer"`
 	Routes         []string        `yaml:"routes" json:"routes,omitempty" doc:"the routes that it prices; default all"`
 	Policy         string          `yaml:"policy" json:"policy,omitempty" doc:"prices what this policy counted, instead of the totals"`
 	FormerRoutes   []string        `yaml:"former_routes" json:"former_routes,omitempty" sparse:"hash" doc:"routes that were renamed or removed; it prices their usage too. Without routes, it prices only these"`
 	FormerPolicies []string        `yaml:"former_policies" json:"former_policies,omitempty" sparse:"hash" doc:"earlier names of policy; it prices what they counted too. Without policy, it prices only these"`
 	Measure        string          `yaml:"measure" json:"measure,omitempty" default:"units" enum:"units,requests,successes,bytes_in,bytes_out" doc:"what is priced; successes are requests less errors"`
 	Currency       string          `yaml:"currency" json:"currency,omitempty" required:"true" doc:"ISO 4217 code, such as EUR"`
-	Included       int64           `yaml:"included" json:"included,omitempty" min:"0" doc:"free each month, for each payer"`
+	Included       int64           `yaml:"included" json:"included,omitempty" min:"0" doc:"free each month, for each customer"`
 	Price          string          `yaml:"price" json:"price,omitempty" doc:"a decimal such as 0.002; or use tiers"`
 	Per            int64           `yaml:"per" json:"per,omitempty" default:"1" min:"1" doc:"the quantity that prices are quoted for; a part of it costs its share"`
 	Tiers          []Tier          `yaml:"tiers" json:"tiers,omitempty" doc:"graduated prices, instead of price"`
-	Overrides      []PriceOverride `yaml:"overrides" json:"overrides,omitempty" doc:"other terms for some payers or times. The first match that sets included decides it, and likewise the price or tiers"`
+	Overrides      []PriceOverride `yaml:"overrides" json:"overrides,omitempty" doc:"other terms for some customers or times. The first match that sets included decides it, and likewise the price or tiers"`
 
 	Plan string `json:"plan,omitempty"` // set by [Config.AllPrices]
 }
@@ -33,7 +33,7 @@ type Tier struct {
 
 // PriceOverride replaces the terms of a price.
 type PriceOverride struct {
-	When     string `yaml:"when" json:"when,omitempty" doc:"for whom; default every payer of the price"`
+	When     string `yaml:"when" json:"when,omitempty" doc:"for whom; default every customer of the price"`
 	From     string `yaml:"from" json:"from,omitempty" doc:"when it begins, in usage.timezone: 2026-12-15, or a full hour such as 2026-12-15T09:00"`
 	Until    string `yaml:"until" json:"until,omitempty" doc:"the first day or hour without it"`
 	Included *int64 `yaml:"included" json:"included,omitempty" min:"0" doc:"instead of the price's"`

@@ -91,7 +91,7 @@ type Retry struct {
 // Connections bounds the connections to each endpoint.
 type Connections struct {
 	Max          int       `yaml:"max" default:"1024" min:"1" max:"1000000" doc:"maximum open connections and requests in progress; further requests wait in the queue"`
-	Tunnels      int       `yaml:"tunnels" default:"10000" min:"0" max:"1000000" doc:"extra connections that hold no seat: WebSockets, other tunnels, and responses to slow readers. Further tunnels get 503; 0 allows none"`
+	Tunnels      int       `yaml:"tunnels" default:"10000" min:"0" max:"1000000" doc:"extra connections that hold no permit: WebSockets, other tunnels, and responses to slow readers. Further tunnels get 503; 0 allows none"`
 	Queue        *int      `yaml:"queue" min:"0" max:"1000000" doc:"requests that may wait for the pool, instead of backpressure.queue.max_length (without backpressure: 1024); 0: none, refused at once"`
 	QueueTimeout *Duration `yaml:"queue_timeout" max:"10m" doc:"longest wait in the queue; overrides backpressure.queue.max_wait (500ms without backpressure)"`
 	Idle         int       `yaml:"idle" default:"512" min:"0" max:"1000000" doc:"kept open when not in use; further ones close after a second without use, or with 0 at once"`
@@ -114,13 +114,13 @@ type Route struct {
 	Split    []Split       `yaml:"split" doc:"several pools by weight"`
 	Respond  *Respond      `yaml:"respond" doc:"a fixed response, instead of pool"`
 	Redirect *Redirect     `yaml:"redirect" doc:"a redirect, instead of pool"`
-	Usage    bool          `yaml:"usage" doc:"true: shows callers their own usage and limits, instead of pool. Only policies that name the route apply"`
+	Usage    bool          `yaml:"usage" doc:"true: shows clients their own usage and limits, instead of pool. Only policies that name the route apply"`
 	Priority Priority      `yaml:"priority" doc:"decides which requests are served first under load; fixed, or taken from the request"`
 	Timeout  Duration      `yaml:"timeout" default:"30s" doc:"from the end of the request to the response's header, all attempts; 0s is unlimited. The default rises to a longer timeout of the pool, unless another route uses that"`
 	Rewrite  Rewrite       `yaml:"rewrite" doc:"method, path, query and host that the upstream sees"`
 	Request  Transform     `yaml:"request" doc:"changes to the request's headers and JSON body"`
 	Response Transform     `yaml:"response" doc:"changes to the response's headers and JSON body"`
-	Cache    RouteCache    `yaml:"cache" doc:"in-memory response cache (RFC 9111); a hit counts against limits but takes no seat"`
+	Cache    RouteCache    `yaml:"cache" doc:"in-memory response cache (RFC 9111); a hit counts against limits but takes no permit"`
 	Compress RouteCompress `yaml:"compress" doc:"compresses responses for clients that accept it. Avoid it where responses mix secrets with request data (BREACH)"`
 	Mirror   Mirror        `yaml:"mirror" doc:"copies requests to another pool and discards its responses"`
 	Fallback Fallback      `yaml:"fallback" doc:"the response to use when the pool can't serve a request"`
@@ -128,7 +128,7 @@ type Route struct {
 	Stream   Stream        `yaml:"stream" doc:"time limits for WebSockets, other tunnels, event streams and responses of unknown length"`
 	Body     *Size         `yaml:"body" min:"0" doc:"request body limit, instead of the listener's; 0 is unlimited"`
 
-	Auth *RouteAuth `yaml:"auth" sparse:"view" doc:"how callers prove who they are; without it, the route is open to all"`
+	Auth *RouteAuth `yaml:"auth" sparse:"view" doc:"how clients prove who they are; without it, the route is open to all"`
 
 	BodyMinRate *Size     `yaml:"body_min_rate" min:"0" doc:"instead of the listener's limits.body_min_rate"`
 	BodyGrace   *Duration `yaml:"body_grace" min:"1s" max:"1h" words:"auto=0" doc:"instead of the listener's limits.body_grace"`
@@ -262,7 +262,7 @@ type RouteCache struct {
 	IgnoreCookies        bool     `yaml:"ignore_cookies" doc:"true stores responses with Set-Cookie, and responses without a lifetime to requests with Cookie. Use it only where cookies change nothing"`
 	Coalesce             bool     `yaml:"coalesce" default:"true" doc:"concurrent requests for the same response share one upstream request"`
 
-	Shared bool `yaml:"shared" sparse:"view" doc:"true: on a route with auth, one caller may get another's response. Otherwise each has its own, unless key names customer or plan"`
+	Shared bool `yaml:"shared" sparse:"view" doc:"true: on a route with auth, one client may get another's response. Otherwise each has its own, unless key names customer or plan"`
 }
 
 // QueryRewrite changes the query that the upstream sees: remove, then set, then add.

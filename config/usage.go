@@ -10,15 +10,15 @@ import (
 
 // Usage says who pays for requests, and where the books are kept.
 type Usage struct {
-	Enabled  bool      `yaml:"enabled" default:"true" doc:"false stops counting; the books stay readable"`
+	Enabled  bool      `yaml:"enabled" default:"true" doc:"false stops counting; the usage store stays readable"`
 	By       []string  `yaml:"by" doc:"dimensions that say who pays, such as [tenant]; default: [customer] with plans, otherwise only route and policy are counted"`
 	Units    string    `yaml:"units" doc:"the policy whose cost is a request's units; default: the highest cost among its policies, or 1"`
-	Timezone string    `yaml:"timezone" restart:"true" default:"UTC" doc:"time zone of the books' hours, days and months, such as Europe/Berlin. Needs a restart"`
-	Postgres Secret    `yaml:"postgres" doc:"connection string of the database for the books: ${VAR} or file:/path; default: a file in data_dir. Another host, database or user needs a restart"`
+	Timezone string    `yaml:"timezone" restart:"true" default:"UTC" doc:"time zone of the usage store's hours, days and months, such as Europe/Berlin. Needs a restart"`
+	Postgres Secret    `yaml:"postgres" doc:"connection string of the database for the usage store: ${VAR} or file:/path; default: a file in data_dir. Another host, database or user needs a restart"`
 	Hash     []string  `yaml:"hash" doc:"dimensions of by that are stored as keyed hashes; secret dimensions always are"`
 	HashKey  Secret    `yaml:"hash_key" unwatched:"true" doc:"key of those hashes, at least 16 characters and the same on all gateways; default for a single gateway: its secret in data_dir"`
-	Keep     UsageKeep `yaml:"keep" restart:"true" doc:"how long the books keep their sums. Needs a restart"`
-	Payers   int       `yaml:"payers" default:"100000" min:"10" max:"10000000" doc:"recent payers that a gateway tells apart; further ones are counted as weir:overflow. More take more memory in a flood"`
+	Keep     UsageKeep `yaml:"keep" restart:"true" doc:"how long the usage store keeps its sums. Needs a restart"`
+	Payers   int       `yaml:"payers" default:"100000" min:"10" max:"10000000" doc:"recent customers that a gateway tells apart; further ones are counted as weir:overflow. More take more memory in a flood"`
 	Journal  Size      `yaml:"journal" restart:"true" default:"1GiB" min:"1MiB" doc:"disk space for records that wait for a sink; more outlasts a longer outage. Needs a restart"`
 }
 

@@ -10,6 +10,7 @@ wanted+=(influxd:influxdb victoria-metrics:victoria-metrics prometheus-alertmana
 wanted+=(prometheus:prometheus)
 wanted+=(gtlsclient:ngtcp2-client)
 wanted+=(htpasswd:apache2-utils)
+wanted+=(nft:nftables openssl:openssl python3:python3)
 wanted+=(buildah:buildah systemd-nspawn:systemd-container logrotate:logrotate)
 wanted+=(node:nodejs npm:npm chromium:chromium)
 

@@ -32,14 +32,14 @@ var (
 	mirrorsDropped = desc("mirrors_dropped_total", "Requests not mirrored because they were too large, or too many were in progress.")
 
 	upstreamRequests = desc("upstream_requests_total", "Attempts at an endpoint, by status class. Code none means no response.", "pool", "endpoint", "code")
-	queueDepth       = desc("queue_depth", "Requests waiting for a seat in a pool.", "pool", "priority")
-	queueWait        = desc("queue_wait_seconds", "Time that queued requests waited for a seat.", "pool")
+	queueDepth       = desc("queue_depth", "Requests waiting for a permit in a pool.", "pool", "priority")
+	queueWait        = desc("queue_wait_seconds", "Time that queued requests waited for a permit.", "pool")
 	queueFlows       = desc("queue_flows", "Distinct values of queue.by that currently share a pool's queue.", "pool")
 	queueDelay       = desc("queue_delay_seconds", "Standing delay of a pool's queue: the shortest recent wait.", "pool")
-	queueRefused     = desc("queue_refused_total", "Requests that got no seat in a pool.", "pool", "priority", "reason")
+	queueRefused     = desc("queue_refused_total", "Requests that got no permit in a pool.", "pool", "priority", "reason")
 
 	concurrencyLimit    = desc("concurrency_limit", "Current limit on a pool's requests in progress. 0 means no limit.", "pool")
-	concurrencyInflight = desc("concurrency_inflight", "Requests that hold a seat in a pool.", "pool")
+	concurrencyInflight = desc("concurrency_inflight", "Requests that hold a permit in a pool.", "pool")
 
 	loadLevel   = desc("load", "Gateway load by signal, where 1 is full. Signal all is the highest load of any signal or pool.", "signal")
 	poolLoad    = desc("pool_load", "Load of a pool's queue, where 1 is full.", "pool")
@@ -55,8 +55,8 @@ var (
 
 	alertsFiring = desc("alerts_firing", "Alerts that are firing in the fleet, including silenced ones.", "kind")
 
-	usagePayers       = desc("usage_payers", "Recent payers in memory, at most `usage.payers`.")
-	usageOverflow     = desc("usage_overflow_total", "Requests counted as `weir:overflow` because there were too many payers.")
+	usagePayers       = desc("usage_payers", "Recent customers in memory, at most `usage.payers`.")
+	usageOverflow     = desc("usage_overflow_total", "Requests counted as `weir:overflow` because there were too many customers.")
 	usageGaps         = desc("usage_gaps", "Gaps in the fleet's usage of this month and the last that nobody has accepted.")
 	usageJournalBytes = desc("usage_journal_bytes", "Size of the usage records that wait for a sink.")
 	usageJournalFull  = desc("usage_journal_full_ratio", "How full the usage journal is. At 1 it drops its oldest records.")
@@ -66,7 +66,7 @@ var (
 	analyticsOpen       = desc("analytics_open_anomalies", "Anomalies in the fleet that go on, and are neither planned nor marked wrong.")
 	analyticsIncomplete = desc("analytics_incomplete_intervals_total", "Intervals that were not learned because a gateway restarted, paused or was unreachable.")
 
-	switchShare    = desc("switch_share", "Share of callers that have a switch on now, from 0 to 1.", "switch")
+	switchShare    = desc("switch_share", "Share of clients that have a switch on now, from 0 to 1.", "switch")
 	switchDegraded = desc("switch_degraded", "Is 1 if a switch is turned off because of load, else 0.", "switch")
 
 	shapingBytes = desc("shaping_bytes_total", "Body bytes that passed through a shaping rule.", "rule", "direction")
@@ -78,7 +78,7 @@ var (
 
 	upstreamHealthy        = desc("upstream_healthy", "Is 1 if an endpoint is healthy, 0 if it is unhealthy, ejected or draining.", "pool", "endpoint")
 	upstreamInflight       = desc("upstream_inflight", "Attempts in progress at an endpoint.", "pool", "endpoint")
-	upstreamTunnels        = desc("upstream_tunnels", "Open WebSockets and other tunnels to an endpoint. Includes slow readers that have given up their seat.", "pool", "endpoint")
+	upstreamTunnels        = desc("upstream_tunnels", "Open WebSockets and other tunnels to an endpoint. Includes slow readers that have given up their permit.", "pool", "endpoint")
 	upstreamPanic          = desc("upstream_panic", "Is 1 if a pool uses all endpoints because too few are healthy, else 0.", "pool")
 	upstreamDiscoveryUp    = desc("upstream_discovery_up", "Is 0 while a pool's host name or discovery source can't be looked up, so that its last endpoints are kept; else 1.", "pool", "source")
 	upstreamRetriesRefused = desc("upstream_retries_refused_total", "Retries that the retry budget did not allow.", "pool")
@@ -116,9 +116,9 @@ var (
 	controlFileOK   = desc("control_file_ok", "Is 0 if control.db cannot be written, else 1.")
 	controlLeader   = desc("control_leader", "Is 1 if this gateway is the Raft leader, else 0.")
 	controlRevision = desc("control_revision", "Latest revision that this gateway knows.")
-	controlApplied  = desc("control_applied_revision", "Revision in force on this gateway, except for its misfits.")
+	controlApplied  = desc("control_applied_revision", "Revision that is active on this gateway, except for its rejected entries.")
 	controlMisfits  = desc("control_misfits", "Entries that do not fit this gateway's configuration file.")
-	controlMisfit   = desc("control_misfit", "Is 1 for each of the first 100 misfits. `weir control status` gives the reasons.", "key")
+	controlMisfit   = desc("control_misfit", "Is 1 for each of the first 100 rejected entries. `weir control status` gives the reasons.", "key")
 	controlEntries  = desc("control_entries", "Policies, settings, drains and switches in the store.")
 	controlRecords  = desc("control_log_records", "Records in the store's log.")
 	controlBytes    = desc("control_log_bytes", "Size of the records in the store's log.")
@@ -128,7 +128,7 @@ var (
 	redisCalls    = desc("redis_calls_total", "Redis calls for strict policies.", "result")
 	redisDuration = desc("redis_call_duration_seconds", "Duration of answered Redis calls.")
 	redisLosses   = desc("redis_data_losses_total", "Times that a Redis server was found to have lost its data, and so the counts of strict policies.")
-	redisDropped  = desc("redis_corrections_dropped_total", "Cost corrections and seat releases that could not be sent to Redis.")
+	redisDropped  = desc("redis_corrections_dropped_total", "Cost corrections and permit releases that could not be sent to Redis.")
 
 	cacheRequests  = desc("cache_requests_total", "Requests on cached routes, by result: hit, coalesced, stale, rescued, miss, revalidated, pass or unavailable.", "route", "result")
 	cacheEntries   = desc("cache_entries", "Cache entries: one for each URL and value of cache.key.")

@@ -85,6 +85,9 @@ func (c *Config) warnOfDecidedRoute(r *Route, path string, warn warnFunc) {
 	if len(idle) > 0 {
 		warn(path, "forward auth only lets a request pass or not, so the route %s can't apply %s: move that to the proxy", r.Name, strings.Join(idle, ", "))
 	}
+	if _, hasCORS := c.source.locate(path + ".cors"); hasCORS && r.Auth != nil {
+		warn(path+".cors", "the proxy sends preflights to the endpoint without a credential or a limit: make sure that it answers OPTIONS without content")
+	}
 	if r.Auth.Accepts("mtls") {
 		warn(path+".auth", "forward auth never sees a client's certificate, so mtls proves nobody: require another proof")
 	}
@@ -112,10 +115,14 @@ func (c *Config) warnOfRLS(warn warnFunc) {
 			warn(fmt.Sprintf("listeners[%d]", i), "whoever reaches %s can spend and refund any limit: write allow: [the CIDR of your proxies], or require client certificates", l.Address)
 		}
 	}
+	billed := len(c.Prices) > 0 || slices.ContainsFunc(c.Plans, func(p Plan) bool { return len(p.Prices) > 0 })
 	var charged nameSet
 	for i := range c.RLS {
-		for _, r := range c.RLS[i].Rules {
+		for j, r := range c.RLS[i].Rules {
 			charged.add(r.Policy)
+			if r.Overdraw && billed {
+				warn(fmt.Sprintf("rls[%d].rules[%d].overdraw", i, j), "a refused call spends from the policy %s, but is not billed: bill a cost that Envoy reports afterwards by a policy with mode: shadow", r.Policy)
+			}
 		}
 	}
 	parents := namesOf(c.Policies, func(p *Policy) string { return p.Parent })

@@ -55,6 +55,7 @@ func (g *Gateway) Compile(c *config.Config) (_ *Snapshot, err error) {
 		return nil, err
 	}
 	s.rls = g.compileRLS(c)
+	s.compileServiceFields()
 	s.descriptor, _ = s.Rules.Lookup(config.DescriptorDimension)
 	var oldSwitches *switches.Set
 	if old := g.Snapshot(); old != nil {

@@ -7,6 +7,7 @@ import (
 
 	"weir/config"
 	"weir/gateway/verdict"
+	"weir/internal/auth"
 	"weir/internal/http1"
 	"weir/tls"
 )
@@ -22,6 +23,31 @@ var (
 	nginxFamily     = family{"x-original-method", "x-original-uri", "host"}
 	forwardedFamily = family{"x-forwarded-method", "x-forwarded-uri", "x-forwarded-host"}
 )
+
+// missingIn returns the name of a field that a proxy's request lacks or repeats, or "". Only X-Forwarded-For may be repeated.
+func (f family) missingIn(h *http1.Head) string {
+	const clients = "x-forwarded-for"
+	for _, name := range [...]string{f.method, f.target, f.host, clients} {
+		i := h.Next(name, 0)
+		if i < 0 || len(h.Value(i)) == 0 {
+			return name
+		}
+		if name != clients && h.Next(name, i+1) >= 0 {
+			return name
+		}
+	}
+	return ""
+}
+
+// compileServiceFields finds the fields in which authentication services tell endpoints who calls. Another proxy's routes have no
+// pool, so those of all routes count.
+func (s *Snapshot) compileServiceFields() {
+	for _, name := range auth.ServiceFields(s.Conf, func(*config.Route) bool { return true }) {
+		name = strings.ToLower(name)
+		s.Rules.GuardName(name)
+		s.serviceFields = append(s.serviceFields, name)
+	}
+}
 
 // described is the memory of a rebuilt request, which its exchange reuses.
 type described struct {
@@ -40,18 +66,13 @@ func (x *exchange) rebuildRequest() verdict.Verdict {
 	if x.client.Listener.Decide == config.DecideNginx {
 		f = nginxFamily
 	}
-	var method, target, host, clients []byte
-	for _, field := range [...]struct {
-		name  string
-		value *[]byte
-	}{{f.method, &method}, {f.target, &target}, {f.host, &host}, {"x-forwarded-for", &clients}} {
-		i := asked.Next(field.name, 0)
-		if i < 0 || len(asked.Value(i)) == 0 || field.value != &clients && asked.Next(field.name, i+1) >= 0 {
-			x.relay.Failure = "the proxy must send one " + field.name + " field, as in the recipe for " + x.client.Listener.Decide
-			return verdict.Verdict{Reason: verdict.Internal, Detail: x.relay.Failure}
-		}
-		*field.value = asked.Value(i)
+	if missing := f.missingIn(asked); missing != "" {
+		x.relay.Failure = "the proxy must send one " + missing + " field, as in the recipe for " + x.client.Listener.Decide
+		return verdict.Verdict{Reason: verdict.Internal, Detail: x.relay.Failure}
 	}
+	method := asked.Value(asked.Next(f.method, 0))
+	target := asked.Value(asked.Next(f.target, 0))
+	host := asked.Value(asked.Next(f.host, 0))
 
 	if x.described == nil {
 		x.described = new(described)
@@ -90,6 +111,11 @@ func (x *exchange) refuseDeception(target []byte) verdict.Verdict {
 	for i := range r.Head.Fields {
 		if r.Deceives(i) {
 			return verdict.Bad("a header field that limits go by is repeated, or spelled in another way")
+		}
+	}
+	for _, name := range x.snapshot.serviceFields {
+		if r.Head.Next(name, 0) >= 0 {
+			return verdict.Bad("only the authentication service may set " + name)
 		}
 	}
 	return verdict.Verdict{}

@@ -41,6 +41,8 @@ type Snapshot struct {
 	rls        map[string]*rlsDomain // by name
 	descriptor int                   // the index of that dimension, if there are domains
 
+	serviceFields []string // in lower case; a request that another proxy describes must not have them
+
 	listeners client.Listeners
 	cache     *cache.Cache // nil: no route has one
 	noRoute   *telemetry.Route

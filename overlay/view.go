@@ -153,6 +153,8 @@ func (l *Layer) RequireUnchanged(revision uint64, values map[string]string) erro
 	switch {
 	case changesAny(commits, written):
 		return &StaleError{Change: l.lastChange(written), problem: fmt.Sprint("it was changed after revision ", revision)}
+	case len(values) == 0 && len(commits) > 0:
+		return &StaleError{problem: fmt.Sprint("it changes nothing now, and the store has changed after revision ", revision)}
 	case !whole:
 		return &StaleError{problem: fmt.Sprintf("the history doesn't lead from revision %d to now: repeat the dry run", revision)}
 	}

@@ -29,11 +29,15 @@ routes:
   - {name: moved, match: {path: /moved}, redirect: {to: "https://new.test/", status: 302}}
   - {name: inside, match: {path: /inside}, deny: [127.0.0.2]}
   - {name: browser, match: {path: /browser}, auth: {require: [key]}, cors: {origins: ["https://app.test"]}}
+  - name: staff
+    match: {path: /staff}
+    auth: {require: [forward], forward: {url: "http://@service/", response_headers: [X-Groups]}}
   - {name: open, match: {path: "/open/*"}}
 policies:
   - {name: logins, routes: [login], dimensions: [ip], limit: 2, window: 1h}
   - {name: monthly, routes: [paid], dimensions: [customer], algorithm: quota, window: month, limit: 1}
   - {name: users, routes: [open], dimensions: [user], limit: 1000}
+switches: [{name: beta}]
 plans: [{name: pro, routes: [paid, browser], limits: {monthly: {limit: 2}}}]
 customers: [{name: acme, plan: pro, keys: [{sha256: "` + sha256Of(decidedKey) + `", scopes: [read]}]}]
 `
@@ -179,15 +183,24 @@ func testRecipe(t *testing.T, proxy string) {
 		t.Error("a 401 has no WWW-Authenticate")
 	}
 	ask(403, "GET", "/gold", key)
-	forged := []string{"Weir-Customer: forged", "Weir-Plan: forged", "Weir-Auth: forged", "Weir-Key-Id: forged", "Weir-Scopes: forged"}
+	forged := []string{"Weir-Customer: forged", "Weir-Plan: forged", "Weir-Auth: forged", "Weir-Key-Id: forged", "Weir-Scopes: forged",
+		"Weir-Switches: forged", "Weir-Limited: forged", "Weir-Degraded: forged", "X-Forwarded-Host: forged"}
 	_, paid := ask(200, "GET", "/paid/a", append(forged, key)...)
-	has("the endpoint", paid, `"Weir-Customer":["acme"]`, `"Weir-Plan":["pro"]`, `"Weir-Auth":["key"]`, `"Weir-Scopes":["read"]`)
+	has("the endpoint", paid, `"Weir-Customer":["acme"]`, `"Weir-Plan":["pro"]`, `"Weir-Auth":["key"]`, `"Weir-Scopes":["read"]`,
+		`"Weir-Switches":["beta"]`)
 	h, open := ask(200, "GET", "/open/a", forged...)
 	if seen := paid + open; strings.Contains(seen, "forged") || strings.Contains(seen, decidedKey) || h.Get("RateLimit") != "" {
 		t.Errorf("the endpoint got %s, and the client %v", seen, h)
 	}
 	ask(200, "GET", "/paid/b", key)
 	ask(429, "GET", "/paid/c", key)
+	ask(400, "GET", "/staff", "X-Groups: admins")
+	ask(400, "GET", "/open/a", "X-Groups: admins")
+	if proxy != "nginx" { // which drops such a name
+		ask(400, "GET", "/open/a", "X_Groups: admins")
+	}
+	h, _ = ask(401, "GET", "/browser", "Origin: https://app.test")
+	has("a refusal for a browser", h.Get("Access-Control-Allow-Origin"), "https://app.test")
 
 	// Only a route with cors lets a preflight pass without a key.
 	preflight := []string{"Origin: https://app.test", "Access-Control-Request-Method: GET"}

@@ -12,6 +12,9 @@ import { loaded } from './parts.js';
 
 const RESOLVED_ROWS = 8;
 
+/** A silence takes a value that ends in * as a prefix, so it would cover other alerts too. @param {Alert} a */
+const hasPattern = a => Object.values(a.labels).some(value => value.endsWith('*'));
+
 /** @param {{item: string}} props */
 export const Alerts = ({ item }) => t('div.inner', item ? h(Anomaly, { key: item, id: item }) : h(Overview, {}));
 
@@ -69,7 +72,11 @@ function alertRow(a) {
   return t(
     'li',
     { key: a.id },
-    t('div.line', t('p.summary', page ? t('a', { href: page }, summary) : summary), !quiet && act(silence(a))),
+    t(
+      'div.line',
+      t('p.summary', page ? t('a', { href: page }, summary) : summary),
+      !quiet && !hasPattern(a) && act(silence(a)),
+    ),
     t(
       'p.why',
       t(

@@ -59,6 +59,7 @@ export const suspendOrResume = c => {
  */
 export const raiseLimit = (c, l, zone) => {
   const nextMonth = dayAfter(`${today(zone).slice(0, 8)}01`, 31).replace(/\d\d$/, '01');
+  const soon = l.window === 'month' ? nextMonth : dayAfter(today(zone), 7);
   const twice = (/** @type {number} */ n) => (n > 0 ? 2 * n : '');
   return {
     label: l.limit < 0 ? 'Set limit' : 'Raise limit',
@@ -67,7 +68,7 @@ export const raiseLimit = (c, l, zone) => {
     fields: [
       { name: 'limit', label: 'Limit', type: 'number', value: twice(l.limit), required: true },
       ...(l.burst === l.limit ? [] : [{ name: 'burst', label: 'Burst', type: 'number', value: twice(l.burst) }]),
-      untilField(zone, l.window === 'month' ? nextMonth : dayAfter(today(zone), 7)),
+      untilField(zone, l.from === 'customer' && !l.until ? '' : soon), // a permanent own limit stays permanent
     ],
     request: ({ limit, burst, until }) =>
       patch(c, { limits: { [l.policy]: { limit: Number(limit), burst: Number(burst ?? 0), until } } }),

@@ -73,7 +73,8 @@ export const untilField = (zone, value) => ({
 const exemptCustomer = (customer, policy, zone) => ({
   label: 'Exempt',
   title: `Exempt ${customer} from ${policy}`,
-  stake: 'This policy refuses none of its requests meanwhile. They are billed as usual.',
+  stake:
+    'This policy refuses none of its requests meanwhile, unless one of its overrides matches. They are billed as usual. Afterwards the plan’s limit applies, even if the customer had its own.',
   fields: [untilField(zone, dayAfter(today(zone), 7))],
   request: ({ until }) => ['PATCH', path`customers/${customer}`, { limits: { [policy]: { limit: -1, until } } }],
   done: `${customer} is exempt from ${policy}.`,
@@ -96,7 +97,8 @@ const exempt = (policy, parts) => {
   }
   return {
     ...action,
-    stake: 'This policy refuses none of its requests, until you undo that. Other policies still apply.',
+    stake:
+      'This policy refuses none of its requests, until you undo that. Nor does a child policy whose limit is a share of it. Other policies still apply.',
     request: () => ['PATCH', path`policies/${policy.name}`, { exempt: when }],
     done: `${key} is exempt from ${policy.name}.`,
   };

@@ -69,7 +69,11 @@ function Keys({ policy }) {
     return t(
       'li',
       { key: k.name },
-      t('div.line', key, t('span.by', spending(k), Number(k.gateways) > 1 && ' at each')),
+      t(
+        'div.line',
+        key,
+        t('span.by', spending(k), Number(k.gateways) > 1 && (isRate(k) ? ' at each' : ' at one gateway')),
+      ),
       keyGauge(k),
       advice(k, actions),
     );

@@ -106,11 +106,18 @@ func (s *Set) Withheld(c *config.Config, route *config.Route) []string {
 
 // vouchedFields returns the fields in which forward-auth services tell a route's endpoints who called. An endpoint can't see by
 // which route a request came, so the fields of all routes to its pool count.
-func vouchedFields(c *config.Config, route *config.Route) (names []string) {
+func vouchedFields(c *config.Config, route *config.Route) []string {
 	own := poolsOf(route)
+	return ServiceFields(c, func(other *config.Route) bool {
+		return slices.ContainsFunc(poolsOf(other), func(p string) bool { return slices.Contains(own, p) })
+	})
+}
+
+// ServiceFields returns the fields in which the forward-auth services of some routes say who called.
+func ServiceFields(c *config.Config, counts func(*config.Route) bool) (names []string) {
 	for i := range c.Routes {
 		other := &c.Routes[i]
-		if !other.Auth.Accepts("forward") || !slices.ContainsFunc(poolsOf(other), func(p string) bool { return slices.Contains(own, p) }) {
+		if !other.Auth.Accepts("forward") || !counts(other) {
 			continue
 		}
 		for _, name := range append([]string{other.Auth.Forward.Customer}, other.Auth.Forward.ResponseHeaders...) {

@@ -56,7 +56,7 @@ func TestChartRenders(t *testing.T) {
 	}{
 		"default": {
 			has:   []string{"kind: StatefulSet", "kind: Secret", "kind: PodDisruptionBudget", "terminationGracePeriodSeconds: 45"},
-			lacks: []string{"kind: Role", "automountServiceAccountToken: true", "kind: ServiceMonitor", "kind: Job"},
+			lacks: []string{"configMap: {name: weir}", "kind: Role", "automountServiceAccountToken: true", "kind: ServiceMonitor", "kind: Job"},
 		},
 		"existing secrets": {
 			values: "{replicas: null, existingSecret: keys, postgres: {existingSecret: db-app}, importUsage: {pods: [3]}, serviceMonitor: {enabled: true}}",
@@ -65,8 +65,8 @@ func TestChartRenders(t *testing.T) {
 		},
 		"one gateway": {
 			values: "{replicas: 1, raft: {members: 1}, restartOnChange: false, importUsage: {pods: [0, 1]}}",
-			has:    []string{"claimName: data-weir-1"},
-			lacks:  []string{"checksum/config", "claimName: data-weir-0"},
+			has:    []string{"claimName: data-weir-1", "configMap: {name: weir}"},
+			lacks:  []string{"claimName: data-weir-0"},
 		},
 		"own listeners and tokens": {
 			values: `
@@ -119,6 +119,8 @@ func TestChartRefusesFaults(t *testing.T) {
 		"config: {shutdown_timeout: 5m}":                     "use the value shutdown",
 		"config: {listeners: [{name: a, address: ':8080'}]}": "uses the port 8080 itself",
 		"config: {listeners: [{name: a, address: '${AT}'}]}": "needs a port",
+
+		"{service: {type: LoadBalancer}, config: {listeners: [{name: a, address: ':1', decide: rls}]}}": "decides for other proxies",
 	} {
 		if _, err := render(t, values); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want an error with %q", values, err, want)

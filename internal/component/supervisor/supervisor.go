@@ -30,6 +30,9 @@ func New(p component.Process, lastReload func() telemetry.ConfigInfo) *Superviso
 // although it can't be ready alone.
 func (s *Supervisor) Run(context.Context) {
 	s.process.AwaitReady()
+	if s.process.Stopping.Err() != nil {
+		return
+	}
 	told := s.status()
 	systemd.Ready(told)
 	for backoff.Sleep(s.process.Stopping, statusEvery) {

@@ -57,6 +57,9 @@ valueFrom:
 {{- if has $port (list "7946" "8080" "8081") }}
 {{- fail (printf "config.listeners: the chart uses the port %s itself: give %v another, such as \":8000\"" $port .name) }}
 {{- end }}
+{{- if and .decide (ne $.Values.service.type "ClusterIP") }}
+{{- fail (printf "config.listeners: %v decides for other proxies, and a Service of type %s would let anybody spend limits there: set service.type to ClusterIP" .name $.Values.service.type) }}
+{{- end }}
 {{- $name := regexReplaceAll "[^a-z0-9]+" (toString .name | lower) "-" | trimAll "-" }}
 {{- $servicePort := get $.Values.service.ports (toString .name) | default $port }}
 - {name: {{ quote $name }}, port: {{ $port }}, servicePort: {{ $servicePort }}, protocol: TCP}
@@ -64,6 +67,14 @@ valueFrom:
 - {name: {{ $name }}-quic, port: {{ $port }}, servicePort: {{ $servicePort }}, protocol: UDP}
 {{- end }}
 {{- end }}
+{{- end -}}
+
+{{/* With restartOnChange, each configuration has a ConfigMap of its own, so pods that wait for their turn don't reload it. */}}
+{{- define "weir.configMap" -}}
+{{- include "weir.name" . -}}
+{{- if .Values.restartOnChange -}}
+-{{ include "weir.config" . | sha256sum | trunc 8 }}
+{{- end -}}
 {{- end -}}
 
 {{/* The namespaces of this cluster in which pools discover a Service, separated by blanks. */}}

@@ -1,17 +1,13 @@
 {{/* The pod template of the StatefulSet and of the Deployment. */}}
 {{- define "weir.pod" -}}
 {{- $postgres := include "weir.postgresSecret" . -}}
-{{- $annotations := deepCopy .Values.podAnnotations -}}
-{{- if .Values.restartOnChange -}}
-{{- $_ := set $annotations "checksum/config" (include "weir.config" . | sha256sum) -}}
-{{- end -}}
 metadata:
   labels:
     {{- include "weir.labels" . | nindent 4 }}
     {{- with .Values.podLabels }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
-  annotations: {{- toYaml $annotations | nindent 4 }}
+  annotations: {{- toYaml .Values.podAnnotations | nindent 4 }}
 spec:
   {{- include "weir.commonPodSpec" . | nindent 2 }}
   automountServiceAccountToken: {{ ne (include "weir.discoveredNamespaces" .) "" }}
@@ -78,7 +74,7 @@ spec:
         {{- end }}
   volumes:
     - name: config
-      configMap: {name: {{ include "weir.name" . }}}
+      configMap: {name: {{ include "weir.configMap" . }}}
     - name: keys
       secret: {secretName: {{ include "weir.secretName" . | quote }}, defaultMode: 288} # 0440
     {{- if $postgres }}

@@ -53,6 +53,11 @@ func TestDecidingWarnings(t *testing.T) {
 		rule + "policies: [{name: p, limit: 1, action: queue, max_wait: 1s}]":      "never wait",
 		rlsListener + rlsRules("{match: [a]}") + onePolicy:                         "limits nothing",
 		strings.Replace(rule, "127.0.0.1", "", 1) + onePolicy:                      "whoever reaches",
+
+		nginxListener + `routes: [{name: r, auth: {require: [key]}, cors: {origins: ["https://a.test"]}}]`: "sends preflights",
+
+		rlsListener + rlsRules("{match: [a], policy: p, overdraw: true}") + onePolicy +
+			"\nprices: [{name: calls, currency: EUR, price: 1}]": "is not billed",
 	} {
 		c, err := Parse("f", []byte(text), noEnv)
 		if err != nil {

@@ -358,3 +358,22 @@ func (f *controlFleet) timeChanges() []*timedChange {
 	}
 	return []*timedChange{create, plan, suspend, revoke}
 }
+
+func TestStatusWarnsOfKeysThatAClusterDoesNotShare(t *testing.T) {
+	t.Parallel()
+	w := startWeir(t, `
+node: {name: test, data_dir: "@dir/data"}
+admin: {address: "@admin"}
+listeners: [{name: web, address: "@web"}]
+cluster: {enabled: true, bind: "@gossip"}
+`+keyedRoutes, nil)
+	warns := func() bool {
+		_, status := w.admin("GET", "/api/v1/status", "")
+		return strings.Contains(status, "don't reach the cluster's other gateways")
+	}
+	if warns() {
+		t.Error("it warns before any change")
+	}
+	w.expectCall(201, "POST customers", `{"name": "acme", "plan": "free"}`)
+	eventually(t, 10*time.Second, "it warns", warns)
+}

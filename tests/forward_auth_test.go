@@ -60,10 +60,14 @@ func TestRecipesInTheManualAreTheFiles(t *testing.T) {
 }
 
 // startRecipe runs a proxy with its recipe, in which only the addresses are changed, and returns where it listens.
+// nginx and Caddy also get a gateway that is stopped.
 func startRecipe(t *testing.T, proxy, weir, endpoint string) (address string) {
 	address = freeAddr(t)
 	_, port, _ := net.SplitHostPort(address)
+	stopped := freeAddr(t)
 	text := strings.NewReplacer(
+		"server 127.0.0.1:8081", "server "+stopped+" max_fails=0; server "+weir,
+		"forward_auth 127.0.0.1:8081", "forward_auth "+stopped+" "+weir,
 		"127.0.0.1:8081", weir,
 		"127.0.0.1:3000", endpoint,
 		"listen 8000", "listen "+address,

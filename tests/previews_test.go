@@ -108,6 +108,10 @@ func TestAChangeSinceThePreviewIsKept(t *testing.T) {
 		w.expectCall(201, "POST blocks", fmt.Sprintf(`{"dimension": "user", "value": "%d"}`, i))
 		w.expectCall(200, fmt.Sprint(call, "?unchanged_since=", revision), mine)
 		w.expectCall(412, call+"?unchanged_since=1000", theirs, "repeat the dry run")
+
+		revision, _ = w.previewOf(call, theirs)
+		w.expectCall(200, call, theirs)
+		w.expectCall(412, fmt.Sprint(call, "?unchanged_since=", revision), theirs) // its Undo would take back the other's change
 	}
 }
 

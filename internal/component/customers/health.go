@@ -114,6 +114,9 @@ func (r *Registry) Warnings() (all []string) {
 		add("cut off from the control store since %s: it learns of new, revoked and suspended API keys and customers only from "+
 			"the gateways that it reaches", since)
 	}
+	if r.keepsKeysToItself() {
+		add("customers and API keys that are made or revoked here don't reach the cluster's other gateways: give all the same control: section")
+	}
 	if text := r.rewind.problem(); text != "" {
 		add("%s", text)
 	}
@@ -129,6 +132,13 @@ func (r *Registry) Warnings() (all []string) {
 		add("a restart forgets when API keys were last used: %v", err)
 	}
 	return all
+}
+
+// keepsKeysToItself reports whether a gateway that verifies clients has taken changes which its cluster doesn't get.
+func (r *Registry) keepsKeysToItself() bool {
+	have := r.applied.Load()
+	hasChanges := have != nil && have.state.Revision > 0
+	return hasChanges && r.conf().Cluster.Enabled && !r.from.Store.Shared() && r.needsStore()
 }
 
 // idleLimits names the customers whose own limits are for a policy that is gone.

@@ -85,10 +85,10 @@ func TestPressureAsShown(t *testing.T) {
 # HELP weir_concurrency_limit Current limit on a pool's requests in progress. 0 means no limit.
 # TYPE weir_concurrency_limit gauge
 weir_concurrency_limit{pool="api"} 20
-# HELP weir_concurrency_inflight Requests that hold a seat in a pool.
+# HELP weir_concurrency_inflight Requests that hold a permit in a pool.
 # TYPE weir_concurrency_inflight gauge
 weir_concurrency_inflight{pool="api"} 20
-# HELP weir_queue_depth Requests waiting for a seat in a pool.
+# HELP weir_queue_depth Requests waiting for a permit in a pool.
 # TYPE weir_queue_depth gauge
 weir_queue_depth{pool="api",priority="critical"} 0
 weir_queue_depth{pool="api",priority="high"} 0
@@ -163,7 +163,7 @@ weir_upstream_healthy{endpoint="127.0.0.1:9003",pool="api"} 0
 weir_upstream_inflight{endpoint="127.0.0.1:9001",pool="api"} 7
 weir_upstream_inflight{endpoint="127.0.0.1:9002",pool="api"} 0
 weir_upstream_inflight{endpoint="127.0.0.1:9003",pool="api"} 0
-# HELP weir_upstream_tunnels Open WebSockets and other tunnels to an endpoint. Includes slow readers that have given up their seat.
+# HELP weir_upstream_tunnels Open WebSockets and other tunnels to an endpoint. Includes slow readers that have given up their permit.
 # TYPE weir_upstream_tunnels gauge
 weir_upstream_tunnels{endpoint="127.0.0.1:9001",pool="api"} 5
 weir_upstream_tunnels{endpoint="127.0.0.1:9002",pool="api"} 0

@@ -182,11 +182,12 @@ func (r *Request) decodeDescriptor(b []byte) error {
 		return f.err
 	}
 	if d.hasLimit {
-		length, times := d.unit.Length(), time.Duration(max(uint32(d.multiplier), 1))
-		if length == 0 || times > math.MaxInt64/length {
+		length := d.unit.Length()
+		times := int64(max(uint32(d.multiplier), 1))
+		if length == 0 || times > math.MaxInt64/int64(length) {
 			return fmt.Errorf("the limit of descriptor %d has no valid unit", len(r.Descriptors))
 		}
-		d.Window = times * length
+		d.Window = time.Duration(times) * length
 	}
 	d.Entries = r.entries[first:]
 	r.Descriptors = append(r.Descriptors, d)

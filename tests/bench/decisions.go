@@ -179,7 +179,7 @@ func (a *asking) allowed() (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	defer resp.Body.Close() //nolint:errcheck // it was only read
+	defer resp.Body.Close()
 	var summary struct {
 		Policies []struct {
 			Policy  string

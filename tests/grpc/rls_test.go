@@ -148,8 +148,8 @@ func startRedis(t *testing.T) string {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		cmd.Process.Kill() //nolint:errcheck // it may have ended
-		cmd.Wait()         //nolint:errcheck // it was killed
+		cmd.Process.Kill()
+		cmd.Wait()
 	})
 	until(t, "Redis listens", func() bool {
 		c, err := net.Dial("tcp", "127.0.0.1:"+port)

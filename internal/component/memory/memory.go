@@ -42,11 +42,10 @@ func (l *Limit) Prepare(conf *config.Config) (component.Change, error) {
 	}
 	b := conf.Budgets()
 	return component.Change{Commit: func() {
-		if b == l.logged {
-			return
+		if b != l.logged {
+			l.logged = b
+			l.log.Info("memory", "limit", l.bytes, "limiter", b.Limiter, "cache", b.Cache, "compress", b.Compress)
 		}
-		l.logged = b
-		l.log.Info("memory", "limit", l.bytes, "limiter", b.Limiter, "cache", b.Cache, "compress", b.Compress)
 		if text := tooLarge(conf, b, l.bytes); text != "" {
 			l.log.Warn(text)
 		}

@@ -17,7 +17,10 @@ import (
 
 func switchesCommand() *cobra.Command {
 	c := switchesListCommand()
-	c.Use, c.Aliases, c.Short, c.Args = "switches", nil, "Show and change your applications' feature flags", args(unknownCommand)
+	c.Use = "switches"
+	c.Aliases = nil
+	c.Short = "Show and change your applications' feature flags"
+	c.Args = args(unknownCommand)
 	c.Long = "Show and change your applications' feature flags. Endpoints get those that are on in the Weir-Switches header."
 	c.Example = "  weir switches\n  weir switches set new-checkout --share 10% --by ip"
 	c.AddCommand(switchesListCommand(), switchesSetCommand(), switchesDeleteCommand())

@@ -52,7 +52,7 @@ func TestDecidingWarnings(t *testing.T) {
 		nginxListener + "routes: [{name: r, timeout: 1s, rewrite: {prefix: /a}}]":  "can't apply timeout, rewrite",
 		rule + "policies: [{name: p, limit: 1, action: queue, max_wait: 1s}]":      "never wait",
 		rlsListener + rlsRules("{match: [a]}") + onePolicy:                         "limits nothing",
-		strings.Replace(rule, "127.0.0.1", "", 1) + onePolicy:                      "whoever reaches",
+		strings.Replace(rule, "127.0.0.1", "", 1) + onePolicy:                      "any client that can connect",
 
 		nginxListener + `routes: [{name: r, auth: {require: [key]}, cors: {origins: ["https://a.test"]}}]`: "sends preflights",
 

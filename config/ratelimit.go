@@ -98,7 +98,8 @@ func (im *importer) add(list *faultList, path, format string, args ...any) {
 }
 
 func (im *importer) readFile(text []byte) {
-	if im.root = readTree(text, im.faults); im.root == nil {
+	im.root = readTree(text, im.faults)
+	if im.root == nil {
 		return
 	}
 	if im.root.Kind != yaml.MappingNode || lookup(im.root, "apiVersion", 0) != nil {

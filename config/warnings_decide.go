@@ -112,7 +112,7 @@ func (c *Config) warnOfRLS(warn warnFunc) {
 		addr, _ := parseAddress(l.Address, false)
 		guarded := addr.isLoopback() || l.Allow != nil || l.TLS && c.TLS.ClientAuth.Mode == "require"
 		if l.Decide == DecideRLS && !guarded {
-			warn(fmt.Sprintf("listeners[%d]", i), "whoever reaches %s can spend and refund any limit: write allow: [the CIDR of your proxies], or require client certificates", l.Address)
+			warn(fmt.Sprintf("listeners[%d]", i), "any client that can connect to %s can spend and refund any limit: write allow: [the CIDR of your proxies], or require client certificates", l.Address)
 		}
 	}
 	billed := len(c.Prices) > 0 || slices.ContainsFunc(c.Plans, func(p Plan) bool { return len(p.Prices) > 0 })

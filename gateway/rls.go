@@ -150,7 +150,8 @@ func (g *Gateway) planHits(x *exchange, domain *rlsDomain) (isBlocked bool, err 
 		d, rule := &c.Descriptors[i], c.rules[i]
 		ask := policy.Ask{Hits: d.Hits, Credit: d.Negative, Overdraw: true}
 		if rule != nil && rule.Policy != "" {
-			ask.Policy, ask.Overdraw = rule.Policy, rule.Overdraw
+			ask.Policy = rule.Policy
+			ask.Overdraw = rule.Overdraw
 		}
 		if domain.RequestLimits && d.HasLimit() {
 			ask.HasLimit, ask.Limit = true, int64(d.Limit)
@@ -163,7 +164,8 @@ func (g *Gateway) planHits(x *exchange, domain *rlsDomain) (isBlocked bool, err 
 
 		h := c.nextHit()
 		if !g.describeHit(x, &h.Request, i, rule != nil) {
-			c.statuses[i].Over, isBlocked = true, true
+			c.statuses[i].Over = true
+			isBlocked = true
 			h.Reset()
 			continue
 		}

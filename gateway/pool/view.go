@@ -126,7 +126,9 @@ func (s *Set) GateStats() []telemetry.GateStats {
 }
 
 func (p *Pool) view() View {
-	s, q, attached := p.stats(), p.queueView(), p.attached()
+	s := p.stats()
+	q := p.queueView()
+	attached := p.attached()
 	v := View{Name: s.Name, Balance: s.Balance.String(), Healthy: s.Healthy, Panic: s.Panic, Seats: q.Limit, InUse: q.InFlight,
 		Waiting: q.Waiting, Tunnels: int(p.tunnels.Load()), MaxTunnels: int(p.maxTunnels.Load()), Queue: q, Endpoints: make([]EndpointView, 0, len(s.Endpoints))}
 	for _, l := range s.Lookups {

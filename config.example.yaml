@@ -157,6 +157,7 @@ pools:                          # sets of endpoints that answer the same request
   #    cert: ""                 # PEM file: certificate shown to the endpoint (mTLS)
   #    key: ""                  # PEM file: its key
   #  slow_start: 0s             # time for a new or returning endpoint to reach its full weight; 30s protects cold caches
+  #  load_metric: cpu_utilization # the ORCA metric that backpressure.signals.endpoints reads; default: application_utilization, or else cpu_utilization
   #  health:
   #    active:                  # probes; none without path or grpc
   #      path: /healthz         # the path that probes GET
@@ -189,6 +190,7 @@ pools:                          # sets of endpoints that answer the same request
   #    backoff: 25ms            # delay before the second retry; it doubles, with full jitter. The first retry is immediate
   #  connections:               # to each endpoint
   #    max: 1024                # maximum open connections and requests in progress; further requests wait in the queue
+  #    scope: cluster           # cluster: the gateways share this pool's permits and queue; local: each has its own, as a sidecar needs. Default: backpressure.concurrency.scope
   #    tunnels: 10000           # extra connections that hold no permit: WebSockets, other tunnels, and responses to slow readers. Further tunnels get 503; 0 allows none
   #    queue: 1024              # how many may wait, instead of backpressure.queue.max_length; 0: none, refused with 503 at once
   #    queue_timeout: 500ms     # how long one of them waits before 503, instead of backpressure.queue.max_wait
@@ -478,6 +480,7 @@ policies:                       # limits: every one that applies is charged, all
 #    inflight: auto             # requests in progress or waiting; auto is the capacity of all pools and their queues
 #    network: off               # bytes per second that the link carries in each direction: 119MiB for 1 Gbit/s
 #    network_interface: ""      # the interface that network measures; default: the busiest
+#    endpoints: 85%             # mean utilization that a pool's endpoints report by ORCA; off by default
 #  load_shedding:               # refuses requests with 503 before they queue, lowest priority first; if omitted, nothing is shed
 #    shedding_rate: 0.1         # how fast the shed share grows and shrinks: higher reacts sooner, lower swings less; 0 is off
 #    priority_levels: [{level: 1, multiplier: 0.1}, {level: 2, multiplier: 0.5}, {level: 3, multiplier: 1}] # high, normal, low; critical is never shed
@@ -486,8 +489,10 @@ policies:                       # limits: every one that applies is charged, all
 #    min: 8                     # lower bound; unused by fixed
 #    max: 4096                  # upper bound, capped by connections.max per endpoint; unused by fixed
 #    initial: auto              # starting value, from min to max; unused by fixed
+#    scope: cluster             # cluster: all gateways share one number of permits and one queue for each pool; local (default): each has its own
 #  queue:                       # where requests wait for a pool: by priority, and fairly within each priority
 #    by: tenant                 # a dimension whose values each get a fair share; if empty, all requests share one queue
+#    share: requests            # requests: the values of by take turns; time: they share the time for which their requests hold permits
 #    weights: [{value: gold, weight: 4}] # weights for specific values of by, 1 to 1000
 #    default_weight: 1          # weight of all other values, and of requests without one
 #    max_wait: 500ms            # longest wait; longer refuses fewer requests but adds delay; 0s disables queueing
@@ -515,6 +520,7 @@ policies:                       # limits: every one that applies is charged, all
 #    guarantee: 1MiB            # bytes per second that a flow gets even when demand exceeds the total
 #    total_download: 100MiB     # response bytes per second for all flows together; 0 is unlimited
 #    total_upload: 0            # request bytes per second for all flows together; 0 is unlimited
+#    scope: cluster             # cluster: the rates hold for all gateways together; local (default): at each gateway
 
 #switches:                      # feature flags of your applications; endpoints get those that are on in Weir-Switches
 #  - name: new-checkout         # unique

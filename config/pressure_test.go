@@ -34,7 +34,7 @@ func TestPressureDefaults(t *testing.T) {
 		LoadThreshold: 0.8, Signals: Signals{CPU: 0.9, Memory: 0.9, QueueDelay: 50 * time.Millisecond},
 		LoadShedding: &LoadShedding{SheddingRate: 0.1, PriorityLevels: []PriorityLevel{{1, 0.1}, {2, 0.5}, {3, 1}}},
 		Concurrency:  Concurrency{Algorithm: "fixed", Min: 8, Max: 4096},
-		Queue:        Queue{DefaultWeight: 1, MaxWait: 500 * time.Millisecond, MaxLength: 1024}, Global: true,
+		Queue:        Queue{Share: "requests", DefaultWeight: 1, MaxWait: 500 * time.Millisecond, MaxLength: 1024}, Global: true,
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Error(diff)
@@ -62,7 +62,7 @@ func TestPressureValues(t *testing.T) {
 	f("threshold", float64(b.LoadThreshold), 0.75)
 	f("signals", b.Signals, Signals{CPU: 0, Memory: 0.875, QueueDelay: 5 * time.Millisecond, InFlight: 10})
 	f("multipliers", []float64{b.LoadShedding.Multiplier(0), b.LoadShedding.Multiplier(1), b.LoadShedding.Multiplier(2), b.LoadShedding.Multiplier(3)}, []float64{0, 0.001, 0, 1})
-	f("concurrency", b.Concurrency, Concurrency{"gradient", 1, 100, 10})
+	f("concurrency", b.Concurrency, Concurrency{Algorithm: "gradient", Min: 1, Max: 100, Initial: 10})
 	f("weights", b.Queue.Weights, []QueueWeight{{"gold", 4}, {"2", 1000}})
 	f("degrade", b.Degrade, []DegradeLevel{{At: 0.5, Disable: []string{"mirror", "access_log"}}, {At: 0.95, Disable: []string{"ratelimit_headers"}}, {At: 1, Disable: []string{"retries"}}})
 	f("global", b.Global, false)
@@ -129,13 +129,13 @@ func TestWithBackpressure(t *testing.T) {
 		}
 		return out
 	}
-	f("{}", "0.8 {vegas 2 4096 0} tenant 50 false", file)
+	f("{}", "0.8 {vegas 2 4096 0 } tenant 50 false", file)
 	changed := f(`{"load_threshold":0.7,"circuit_breaker":{"failure_threshold":10,"recovery_threshold":5,"timeout":"30s"},
 		"load_shedding":{"shedding_rate":0.1,"priority_levels":[{"level":1,"multiplier":0.1},{"level":2,"multiplier":0.5},{"level":3,"multiplier":1.0}]}}`,
-		"0.7 {vegas 2 4096 0} tenant 50 true", "a 10 30s 5m0s 3 b 10 1m0s 5m0s 1 c 0 30s 5m0s 3 d 10 30s 5m0s 3")
-	f(`{"queue": {"by": "ip"}, "concurrency": {"algorithm": "aimd"}}`, "0.8 {aimd 8 4096 0} ip 1024 false", file)
-	f("circuit_breaker:\nconcurrency: null\nqueue: {by: }\n", "0.8 {fixed 8 4096 0}  1024 false", "a 10 30s 5m0s 3 b 10 1m0s 5m0s 1 c 0 30s 5m0s 3 d 10 30s 5m0s 3")
-	f("{circuit_breaker: {<<: {half_open: 7}}}", "0.8 {vegas 2 4096 0} tenant 50 false", "a 10 30s 5m0s 7 b 10 1m0s 5m0s 1 c 0 30s 5m0s 7 d 10 30s 5m0s 7")
+		"0.7 {vegas 2 4096 0 } tenant 50 true", "a 10 30s 5m0s 3 b 10 1m0s 5m0s 1 c 0 30s 5m0s 3 d 10 30s 5m0s 3")
+	f(`{"queue": {"by": "ip"}, "concurrency": {"algorithm": "aimd"}}`, "0.8 {aimd 8 4096 0 } ip 1024 false", file)
+	f("circuit_breaker:\nconcurrency: null\nqueue: {by: }\n", "0.8 {fixed 8 4096 0 }  1024 false", "a 10 30s 5m0s 3 b 10 1m0s 5m0s 1 c 0 30s 5m0s 3 d 10 30s 5m0s 3")
+	f("{circuit_breaker: {<<: {half_open: 7}}}", "0.8 {vegas 2 4096 0 } tenant 50 false", "a 10 30s 5m0s 7 b 10 1m0s 5m0s 1 c 0 30s 5m0s 7 d 10 30s 5m0s 7")
 	c = changed // on top of one another
 	const before = "a 10 30s 5m0s 3 b 10 1m0s 5m0s 1 c 0 30s 5m0s 3 d 10 30s 5m0s 3"
 	out, err := c.WithBackpressure([]byte(`{"circuit_breaker": {"failure_threshold": 4}, "load_shedding": null}`))

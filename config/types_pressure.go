@@ -26,6 +26,8 @@ type Signals struct {
 
 	Network          Size   `yaml:"network" default:"off" min:"1KiB" words:"off=0" sparse:"view" doc:"bytes per second that the link carries in each direction: 119MiB for 1 Gbit/s. Linux only"`
 	NetworkInterface string `yaml:"network_interface" sparse:"view" doc:"the interface that network measures, such as eth0; default: the busiest. Loopback counts only if all listeners are on it"`
+
+	Endpoints Percent `yaml:"endpoints" default:"off" min:"1%" max:"100%" words:"off=0" sparse:"view" doc:"mean utilization that a pool's endpoints report by ORCA, as vLLM and gRPC servers do; a pool's load_metric names the metric"`
 }
 
 // LoadShedding is how requests are shed.
@@ -46,11 +48,13 @@ type Concurrency struct {
 	Min       int    `yaml:"min" default:"8" min:"1" max:"1000000" doc:"lower bound; unused by fixed. Only a server that answers 503 when it is full takes the limit below the default"`
 	Max       int    `yaml:"max" default:"4096" min:"1" max:"1000000" doc:"upper bound, capped by connections.max per endpoint; unused by fixed"`
 	Initial   int    `yaml:"initial" default:"auto" min:"1" max:"1000000" words:"auto=0" doc:"starting value, from min to max; unused by fixed"`
+	Scope     string `yaml:"scope" enum:"local,cluster" sparse:"view" doc:"local (default): each gateway has its own permits and queue. cluster: all gateways share one number of permits and one queue for each pool. A pool's connections.scope overrides it"`
 }
 
 // Queue is where requests wait for a pool.
 type Queue struct {
 	By            string        `yaml:"by" doc:"a dimension whose values each get a fair share; if empty, all requests share one queue"`
+	Share         string        `yaml:"share" default:"requests" enum:"requests,time" sparse:"view" doc:"what the values of by share: requests gives them turns, and time gives them the time for which their requests hold permits"`
 	Weights       []QueueWeight `yaml:"weights" doc:"weights for specific values of by, 1 to 1000"`
 	DefaultWeight int           `yaml:"default_weight" default:"1" min:"1" max:"1000" doc:"weight of all other values, and of requests without one"`
 	MaxWait       Duration      `yaml:"max_wait" default:"500ms" max:"10m" doc:"longest wait; longer refuses fewer requests but adds delay; 0s disables queueing"`
@@ -82,6 +86,7 @@ type Shaping struct {
 	Guarantee     Size     `yaml:"guarantee" default:"0" max:"64GiB" doc:"bytes per second that a flow gets even when demand exceeds the total"`
 	TotalDownload Size     `yaml:"total_download" default:"0" max:"64GiB" doc:"response bytes per second for all flows together; 0 is unlimited"`
 	TotalUpload   Size     `yaml:"total_upload" default:"0" max:"64GiB" doc:"request bytes per second for all flows together; 0 is unlimited"`
+	Scope         string   `yaml:"scope" default:"local" enum:"local,cluster" sparse:"view" doc:"local: the rates hold at each gateway. cluster: they hold for all gateways together"`
 }
 
 // usualAging is the longest time after which a priority ages if the file does not say.
@@ -113,6 +118,19 @@ func (s *Shaping) BurstOf(rate Size) Size {
 		return *s.Burst
 	}
 	return max(rate/10, 8<<10)
+}
+
+// SharesPermits reports whether the gateways of the cluster share the permits and the queue of p.
+func (c *Config) SharesPermits(p *Pool) bool {
+	return c.Cluster.Enabled && c.permitScope(p) == "cluster"
+}
+
+// permitScope returns the scope of p's permits as it is written, or "" if neither p nor backpressure gives one.
+func (c *Config) permitScope(p *Pool) string {
+	if p.Connections.Scope != "" || c.Backpressure == nil {
+		return p.Connections.Scope
+	}
+	return c.Backpressure.Concurrency.Scope
 }
 
 // pressureDefaults returns what backpressure is that gives nothing.

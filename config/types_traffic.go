@@ -11,6 +11,7 @@ type Pool struct {
 	Endpoints   []Endpoint  `yaml:"endpoints" doc:"the upstream servers"`
 	Discovery   *Discovery  `yaml:"discovery" sparse:"view" doc:"finds the upstream servers and follows their changes; replaces endpoints"`
 	SlowStart   Duration    `yaml:"slow_start" default:"0s" max:"1h" doc:"how long a new or returning endpoint takes to reach its full weight"`
+	LoadMetric  string      `yaml:"load_metric" sparse:"view" doc:"the ORCA metric that backpressure.signals.endpoints reads, such as named_metrics.kv_cache_usage_perc; default: application_utilization, or else cpu_utilization"`
 	Health      Health      `yaml:"health" doc:"health checks"`
 	Breaker     Breaker     `yaml:"breaker" doc:"per-endpoint circuit breaker; omitted keys come from backpressure.circuit_breaker"`
 	Retry       Retry       `yaml:"retry" doc:"retries of failed attempts on another endpoint"`
@@ -91,6 +92,7 @@ type Retry struct {
 // Connections bounds the connections to each endpoint.
 type Connections struct {
 	Max          int       `yaml:"max" default:"1024" min:"1" max:"1000000" doc:"maximum open connections and requests in progress; further requests wait in the queue"`
+	Scope        string    `yaml:"scope" enum:"local,cluster" sparse:"view" doc:"cluster: the gateways share this pool's permits and queue, so max is their total for each endpoint. local: each has its own, as a sidecar needs. Default: backpressure.concurrency.scope"`
 	Tunnels      int       `yaml:"tunnels" default:"10000" min:"0" max:"1000000" doc:"extra connections that hold no permit: WebSockets, other tunnels, and responses to slow readers. Further tunnels get 503; 0 allows none"`
 	Queue        *int      `yaml:"queue" min:"0" max:"1000000" doc:"requests that may wait for the pool, instead of backpressure.queue.max_length (without backpressure: 1024); 0: none, refused at once"`
 	QueueTimeout *Duration `yaml:"queue_timeout" max:"10m" doc:"longest wait in the queue; overrides backpressure.queue.max_wait (500ms without backpressure)"`

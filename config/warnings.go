@@ -41,6 +41,7 @@ func (c *Config) Warnings(now time.Time) Faults {
 	c.warnOfPlans(warn)
 	c.warnOfTimeouts(warn)
 	c.warnOfDeciding(warn)
+	c.warnOfPressure(warn)
 	if problems := c.source.otel.warnings; problems != nil {
 		warn("telemetry.tracing.environment", "%s", strings.Join(problems, "; "))
 	}

@@ -98,6 +98,10 @@ type QueueView struct {
 	Load      float64                      `json:"load"`
 	Shed      map[string]load.ShedView     `json:"shed,omitempty"` // from flows that exceed their share
 	Forecast  predict.View                 `json:"forecast,omitzero"`
+	Scope     string                       `json:"scope"`             // cluster if the gateways share the permits, otherwise local
+	Share     string                       `json:"share"`             // requests or time
+	Fleet     *FleetView                   `json:"fleet,omitempty"`   // only with scope cluster
+	Tenants   []TenantView                 `json:"tenants,omitempty"` // the heaviest first; of the fleet with scope cluster
 }
 
 // each maps the pools of s. It never returns nil, so that JSON shows a list.
@@ -220,6 +224,9 @@ type ExplainedQueue struct {
 	Before   int     `json:"before,omitempty"`           // requests that are served first
 	WaitMS   float64 `json:"expected_wait_ms,omitempty"` // -1: not known
 	Refused  string  `json:"refused,omitempty"`
+
+	Fleet *FleetView     `json:"fleet,omitempty"` // only with scope cluster
+	Work  *ExplainedWork `json:"work,omitempty"`  // only with queue.by
 }
 
 // ExplainedCall is how the pool would treat a gRPC call.

@@ -1,0 +1,55 @@
+package config
+
+import (
+	"fmt"
+	"net"
+	"slices"
+)
+
+// warnOfPressure finds overload settings that do less than they seem to.
+func (c *Config) warnOfPressure(warn func(path, format string, args ...any)) {
+	c.warnOfPermitScopes(warn)
+	if b := c.Backpressure; b != nil && b.Queue.Share == "time" && c.QueueBy() == "" {
+		warn("backpressure.queue.share", "all requests are in one queue, so there is nothing to share: add queue.by, for example by: customer")
+	}
+	for i := range c.Shaping {
+		if c.Shaping[i].Scope == "cluster" && !c.Cluster.Enabled {
+			warn(fmt.Sprintf("shaping[%d].scope", i), "there is no cluster, so the rates hold for this gateway alone: write cluster: {enabled: true} to share them")
+		}
+	}
+}
+
+func (c *Config) warnOfPermitScopes(warn func(path, format string, args ...any)) {
+	const noCluster = "there is no cluster, so this gateway has all permits to itself: write cluster: {enabled: true} to share them"
+	b := c.Backpressure
+	if b != nil && b.Concurrency.Scope == "cluster" && !c.Cluster.Enabled {
+		warn("backpressure.concurrency.scope", noCluster)
+	}
+	adaptive := b != nil && b.Concurrency.Algorithm != "fixed"
+	unscoped := slices.ContainsFunc(c.Pools, func(p Pool) bool { return c.permitScope(&p) == "" })
+	if adaptive && unscoped && c.Cluster.Enabled {
+		warn("backpressure.concurrency", "each gateway of the cluster finds its own limit, and together they overload the servers: "+
+			"write scope: cluster for one limit, or scope: local if each gateway has its own servers")
+	}
+	for i := range c.Pools {
+		p := &c.Pools[i]
+		switch {
+		case p.Connections.Scope == "cluster" && !c.Cluster.Enabled:
+			warn(fmt.Sprintf("pools[%d].connections.scope", i), noCluster)
+		case p.Connections.Scope == "" && c.SharesPermits(p) && p.onLoopback() && !isLoopbackAddress(c.Cluster.Bind):
+			warn(fmt.Sprintf("pools[%d]", i), "the pool %s is on loopback, so each gateway probably has its own server, but all share one number of permits: "+
+				"write connections: {scope: local}, or {scope: cluster} if the server is the same", p.Name)
+		}
+	}
+}
+
+// onLoopback reports whether p lists endpoints, and all of them are on the gateway's own machine.
+func (p *Pool) onLoopback() bool {
+	remote := slices.ContainsFunc(p.Endpoints, func(e Endpoint) bool { return !isLoopbackAddress(e.Address) })
+	return len(p.Endpoints) > 0 && !remote
+}
+
+func isLoopbackAddress(text string) bool {
+	host, _, _ := net.SplitHostPort(text)
+	return address{host: host}.isLoopback()
+}

@@ -1,0 +1,61 @@
+package config
+
+import (
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestWarningsOfPressure(t *testing.T) {
+	const (
+		base    = "listeners: [{name: web, address: ':8000'}]\nroutes: [{name: all, pool: api}]\nnode: {name: gw}\n"
+		cluster = "cluster: {enabled: true, bind: '10.0.0.1:7946', key: 'MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY='}\n"
+		remote  = "pools: [{name: api, endpoints: [{address: '10.0.0.9:80'}]}]\n"
+		sidecar = "pools: [{name: api, endpoints: [{address: '127.0.0.1:80'}]}]\n"
+		scoped  = "pools: [{name: api, endpoints: [{address: '127.0.0.1:80'}], connections: {scope: local}}]\n"
+	)
+	for text, want := range map[string]string{
+		cluster + remote + "backpressure: {concurrency: {algorithm: gradient}}":                  "each gateway of the cluster finds its own limit",
+		cluster + remote + "backpressure: {concurrency: {algorithm: gradient, scope: local}}":    "",
+		cluster + remote + "backpressure: {concurrency: {algorithm: gradient, scope: cluster}}":  "",
+		cluster + remote + "backpressure: {concurrency: {algorithm: fixed}}":                     "",
+		cluster + scoped + "backpressure: {concurrency: {algorithm: gradient}}":                  "",
+		cluster + scoped + "backpressure: {concurrency: {scope: cluster}}":                       "",
+		cluster + sidecar + "backpressure: {concurrency: {scope: cluster}}":                      "the pool api is on loopback",
+		"cluster: {enabled: true}\n" + sidecar + "backpressure: {concurrency: {scope: cluster}}": "",
+		remote + "backpressure: {concurrency: {algorithm: gradient}}":                            "",
+		remote + "backpressure: {concurrency: {scope: cluster}}":                                 "there is no cluster",
+		remote + "shaping: [{name: files, download: 1MiB, scope: cluster}]":                      "there is no cluster",
+		remote + "backpressure: {queue: {share: time}}":                                          "there is nothing to share",
+		remote + "backpressure: {queue: {share: time, by: ip}}":                                  "",
+	} {
+		got := warned(t, base+text, time.Now())
+		if !strings.Contains(got, want) || (want == "") != (got == "") {
+			t.Errorf("%s\n got %s\nwant %s", text, got, want)
+		}
+	}
+}
+
+func TestSharesPermits(t *testing.T) {
+	for _, c := range []struct {
+		clustered     bool
+		section, pool string
+		want          bool
+	}{
+		{clustered: true},
+		{clustered: true, section: "cluster", want: true},
+		{clustered: true, section: "cluster", pool: "local"},
+		{clustered: true, section: "local", pool: "cluster", want: true},
+		{clustered: true, pool: "cluster", want: true},
+		{section: "cluster", pool: "cluster"},
+	} {
+		var conf Config
+		conf.Cluster.Enabled = c.clustered
+		if c.section != "" {
+			conf.Backpressure = &Backpressure{Concurrency: Concurrency{Scope: c.section}}
+		}
+		if got := conf.SharesPermits(&Pool{Connections: Connections{Scope: c.pool}}); got != c.want {
+			t.Errorf("%+v: got %v", c, got)
+		}
+	}
+}

@@ -39,7 +39,7 @@ func (g *Registry) Compile(c *config.Config, rules *request.Rules) (s *Set, err 
 			}
 			fleetWide := p.Scope != "local" || p.Counts() // so that a count survives a change of scope
 			if fleetWide {
-				p.hasher = clusterHasher(c.Cluster.Name)
+				p.hasher = request.ClusterHasher(c.Cluster.Name)
 			}
 			p.order = order + 1
 			p.keyGroup = s.keyGroup(p.dims, fleetWide)

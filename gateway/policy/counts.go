@@ -6,7 +6,6 @@ import (
 
 	"weir/gateway/request"
 	"weir/internal/escrow"
-	"weir/internal/identity"
 	"weir/internal/mono"
 	"weir/limiter"
 )
@@ -24,11 +23,6 @@ type counter struct {
 type rehashed struct {
 	table  *escrow.Table
 	hasher limiter.Hasher
-}
-
-// clusterHasher is the same on every gateway of a cluster.
-func clusterHasher(name string) limiter.Hasher {
-	return limiter.NewHasher([16]byte([]byte(identity.Of("weir cluster", name))))
 }
 
 func (g *Registry) time(now mono.Time) escrow.Time { return escrow.Time(g.epoch + int64(now)) }
@@ -88,7 +82,7 @@ func (g *Registry) installCounts(s *Set) {
 
 		c.findRehashed(g, s.tableOf(v, naming{}, hashedBySecret), s.rules.Hasher)
 		for _, name := range clusterNames {
-			c.findRehashed(g, s.tableOf(v, naming{}, hashedByName(name)), clusterHasher(name))
+			c.findRehashed(g, s.tableOf(v, naming{}, hashedByName(name)), request.ClusterHasher(name))
 		}
 	}
 }

@@ -246,6 +246,12 @@ func (r *Request) Hash(value string) limiter.Key {
 	return r.Rules.Hasher.Sum(r.Scratch)
 }
 
+// ClusterHash is like Hash, but gives the same result on every gateway of the cluster. It does not allocate.
+func (r *Request) ClusterHash(value string) limiter.Key {
+	r.Scratch = limiter.AppendPart(r.Scratch[:0], value)
+	return r.Rules.clusterHasher.Sum(r.Scratch)
+}
+
 // Value works out a dimension. An empty value counts as none, or a client could leave its bucket by sending an empty header.
 func (r *Request) Value(d *Dimension) (v string) {
 	switch d.from {

@@ -38,6 +38,28 @@ func get(s *Rules, target, fields string) *Request {
 	return r
 }
 
+func TestClusterHash(t *testing.T) {
+	at := func(cluster string, secret byte) *Request {
+		t.Helper()
+		s, err := NewRules(parse(t, "cluster: {name: "+cluster+"}"), limiter.NewHasher([16]byte{secret}), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return get(s, "/", "")
+	}
+	r := at("east", 1)
+	want := r.ClusterHash("acme")
+	if got := at("east", 2).ClusterHash("acme"); got != want {
+		t.Errorf("another gateway of the cluster has the hash %x, want %x", got, want)
+	}
+	if r.ClusterHash("globex") == want || at("west", 1).ClusterHash("acme") == want {
+		t.Error("another value or another cluster has the same hash")
+	}
+	if n := testing.AllocsPerRun(100, func() { r.ClusterHash("acme") }); n > 0 {
+		t.Errorf("%v allocations, want none", n)
+	}
+}
+
 func TestReadTarget(t *testing.T) {
 	f := func(head, want string) {
 		t.Helper()

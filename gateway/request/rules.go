@@ -9,6 +9,7 @@ import (
 	"weir/config"
 	"weir/gateway/route"
 	"weir/internal/expr"
+	"weir/internal/identity"
 	"weir/jwt"
 	"weir/limiter"
 	"weir/telemetry"
@@ -29,6 +30,8 @@ type Rules struct {
 
 	// AppendHash appends the hash that stands for a secret value in every output. Compiling the policies sets it.
 	AppendHash func(b []byte, value string) []byte
+
+	clusterHasher limiter.Hasher // of dimension values that other gateways must recognize
 
 	index       map[string]int // of Dimensions, by name
 	ofCaller    uint64         // a bit for each dimension that the proof can change
@@ -85,11 +88,17 @@ type Dimension struct {
 	def  string
 }
 
+// ClusterHasher returns the hasher that all gateways of the named cluster use. Stored counts depend on it, so it must never change.
+func ClusterHasher(name string) limiter.Hasher {
+	return limiter.NewHasher([16]byte([]byte(identity.Of("weir cluster", name))))
+}
+
 // NewRules compiles the dimensions and trusted proxies of c.
 func NewRules(c *config.Config, hasher limiter.Hasher, errs *telemetry.Counter) (s *Rules, err error) {
 	s = &Rules{Errors: errs, Hasher: hasher, index: map[string]int{}, trusted: c.Trusted(), tokenField: strings.ToLower(c.JWT.Header),
 		Dimensions: []Dimension{{Name: "ip", from: fromIP}, {Name: "host", from: fromHost}, {Name: "path", from: fromPath},
 			{Name: "method", from: fromMethod}, {Name: "route", from: fromRoute}}}
+	s.clusterHasher = ClusterHasher(c.Cluster.Name)
 	if !slices.ContainsFunc(c.Dimensions, func(d config.Dimension) bool { return d.Name == "key" }) {
 		s.Dimensions = append(s.Dimensions, Dimension{Name: "key", from: fromKey})
 	}

@@ -51,6 +51,8 @@ var floors = map[string][]string{
 
 	"internal/customer": {},
 
+	"internal/orca": {"internal/http1", "internal/mono", "internal/printable", "google.golang.org/protobuf"},
+
 	"internal/discovery": {"internal/backoff", "internal/outbound", "internal/printable", "internal/textfile"},
 
 	"internal/htpasswd":    {"internal/textfile", "golang.org/x/crypto/bcrypt"},

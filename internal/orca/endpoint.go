@@ -1,0 +1,157 @@
+package orca
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"weir/internal/http1"
+	"weir/internal/mono"
+	"weir/internal/printable"
+)
+
+// Lasts is how long a report counts after it has arrived.
+const Lasts = 3 * time.Second
+
+// maxUtilization is the highest value that is believed. ORCA allows values above 1 for a server that exceeds a soft
+// limit. Far higher ones are percentages or counts.
+const maxUtilization = 10
+
+// Endpoint holds the latest report of one server. The zero value is ready. It is safe for concurrent use, but calls of
+// Read must not overlap.
+type Endpoint struct {
+	mu          sync.Mutex // guards the next four fields
+	field       string     // the header that held text; empty once Read has taken it
+	text        []byte
+	reportedAt  mono.Time
+	respondedAt mono.Time
+
+	// These belong to Read.
+	metric  string
+	value   float64
+	valueAt mono.Time // 0 until the metric has had a valid value
+	problem error     // what was wrong with the latest report
+}
+
+// HasReport reports whether a head or trailers hold a report.
+func HasReport(h *http1.Head) bool {
+	return slices.ContainsFunc(Fields, func(field string) bool { return h.Next(field, 0) >= 0 })
+}
+
+// Observe copies the report from a response's head or trailers, if there is one. It allocates only for a report that is
+// longer than all before it.
+func (e *Endpoint) Observe(h *http1.Head, now mono.Time) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.respondedAt = now
+	for _, field := range Fields {
+		if text, ok := h.Lookup(field); ok {
+			e.field = field
+			e.text = append(e.text[:0], text[:min(len(text), maxReport+1)]...)
+			e.reportedAt = now
+			return
+		}
+	}
+}
+
+// Status is what is known about a server's utilization. The zero value means that the server has been quiet.
+type Status struct {
+	Utilization float64 // 1 is full; valid only if Fresh
+	Fresh       bool    // a valid report has arrived within Lasts
+	Problem     error   // why the server's responses give no utilization; it stays until one does
+}
+
+var errNoReport = errors.New("its responses carry no ORCA load report (vLLM sends none with a streamed response)")
+
+// Read returns the utilization by that metric. An empty name means application_utilization, or else cpu_utilization.
+func (e *Endpoint) Read(metric string, now mono.Time) Status {
+	e.mu.Lock()
+	field, text := e.field, string(e.text)
+	reportedAt, respondedAt := e.reportedAt, e.respondedAt
+	e.field = ""
+	e.text = e.text[:0]
+	if metric != e.metric && field == "" { // earlier responses say nothing about another metric
+		e.respondedAt = 0
+		respondedAt = 0
+	}
+	e.mu.Unlock()
+
+	if metric != e.metric {
+		e.metric = metric
+		e.valueAt = 0
+		e.problem = nil
+	}
+	if field != "" {
+		var value float64
+		value, e.problem = e.utilization(field, text)
+		if e.problem == nil {
+			e.value, e.valueAt = value, reportedAt
+		}
+	}
+
+	hadValue := e.valueAt != 0
+	switch {
+	case hadValue && now.Sub(e.valueAt) <= Lasts:
+		return Status{Utilization: e.value, Fresh: true}
+	case e.problem != nil:
+		return Status{Problem: e.problem}
+	case respondedAt != 0 && (!hadValue || respondedAt.Sub(e.valueAt) > Lasts):
+		return Status{Problem: errNoReport}
+	}
+	return Status{}
+}
+
+// utilization returns the value of e.metric in a report.
+func (e *Endpoint) utilization(field, text string) (float64, error) {
+	r, err := parse(field, text)
+	if err != nil {
+		return 0, fmt.Errorf("its ORCA load report is malformed: %w", err)
+	}
+	name := e.metric
+	if name == "" {
+		name = application
+		if _, hasCPU := r.metrics[cpu]; hasCPU && r.metrics[application] == 0 {
+			name = cpu
+		}
+	}
+	value, found := r.metrics[name]
+	fellToZero := r.omitsZeros && e.valueAt != 0 && !strings.Contains(name, ".")
+	if !found && !fellToZero {
+		wanted := cmp.Or(e.metric, application+" or "+cpu)
+		return 0, fmt.Errorf("its ORCA load report has no %s, %s", wanted, r.offer())
+	}
+	if !(value >= 0 && value <= maxUtilization) {
+		return 0, fmt.Errorf("it reports %s=%v, which is not a utilization: 1 means full", name, value)
+	}
+	return value, nil
+}
+
+// A message lists at most this many of a report's metrics, each with at most this many characters.
+const (
+	maxNames      = 12
+	maxNameLength = 80
+)
+
+// offer names the metrics of a report that lacks the wanted one.
+func (r report) offer() string {
+	names := slices.Sorted(maps.Keys(r.metrics))
+	if len(names) == 0 {
+		return "nor any other metric"
+	}
+	advice := ""
+	if slices.ContainsFunc(names, IsUtilization) {
+		advice = ": name a utilization in the pool's load_metric"
+	}
+	if len(names) > maxNames {
+		names = append(names[:maxNames], "and more")
+	}
+	for i, name := range names {
+		names[i] = printable.Cut(name, maxNameLength)
+	}
+	return "only " + strings.Join(names, ", ") + advice
+}

@@ -27,7 +27,11 @@ const (
 // Network is the bytes per second on the link. It has no place in arrays of Signals: see [Meter.SetNetwork] and [Load.All].
 const Network Signal = Signals
 
-var signalNames = [...]string{"cpu", "memory", "queue_delay", "inflight", "peers", "network"}
+// Endpoints is the mean utilization that a pool's endpoints report. Like Network, it has no place in arrays of Signals: see
+// [Meter.SetEndpoints].
+const Endpoints = Network + 1
+
+var signalNames = [...]string{"cpu", "memory", "queue_delay", "inflight", "peers", "network", "endpoints"}
 
 // String is the signal's name in the configuration and in metrics.
 func (s Signal) String() string { return signalNames[s] }
@@ -68,6 +72,7 @@ type LoadConfig struct {
 	InFlight   int           // requests, or InFlightAuto
 	Global     bool          // the fleet's mean pressure counts
 	Network    float64       // bytes per second
+	Endpoints  float64       // share, at most 1
 }
 
 // Validate checks c. Its errors use the configuration's key names.
@@ -80,6 +85,7 @@ func (c LoadConfig) Validate() error {
 	}
 	share("cpu", c.CPU)
 	share("memory", c.Memory)
+	share("endpoints", c.Endpoints)
 	if c.QueueDelay < 0 {
 		errs = append(errs, fmt.Errorf("queue_delay is %v: use a positive duration, or off", c.QueueDelay))
 	}
@@ -104,6 +110,8 @@ func (c LoadConfig) full(s Signal) float64 {
 		return c.Memory
 	case Network:
 		return c.Network
+	case Endpoints:
+		return c.Endpoints
 	case QueueDelay:
 		return c.QueueDelay.Seconds()
 	case InFlight:
@@ -133,10 +141,11 @@ type Load struct {
 	Known bool    // at least one signal is known
 	Parts [Signals]Part
 
-	Network Part
+	Network   Part
+	Endpoints Part
 }
 
-// All returns every signal with its part, including Network.
+// All returns every signal with its part, including Network. Endpoints is included if it is on.
 func (l *Load) All() iter.Seq2[Signal, Part] {
 	return func(yield func(Signal, Part) bool) {
 		for s, p := range &l.Parts {
@@ -144,8 +153,19 @@ func (l *Load) All() iter.Seq2[Signal, Part] {
 				return
 			}
 		}
-		yield(Network, l.Network)
+		if yield(Network, l.Network) && l.Endpoints.On {
+			yield(Endpoints, l.Endpoints)
+		}
 	}
+}
+
+// EndpointsLead reports whether Endpoints is the signal that calls for shedding: it is the highest besides Peers, and above
+// the threshold. While no signal is above the threshold, shedding winds down for the same cause, so the answer stays as before.
+func (l *Load) EndpointsLead(threshold float64, before bool) bool {
+	if l.Own <= threshold {
+		return before
+	}
+	return l.Endpoints.Known && l.Endpoints.Load >= l.Own
 }
 
 // MaxLevel caps Load.Level.
@@ -170,11 +190,16 @@ type Meter struct {
 	parts  [len(signalNames)]Part
 	goodAt [len(signalNames)]mono.Time
 
-	network Reading
+	network   Reading
+	endpoints Reading
 }
 
 // SetNetwork gives the reading of Network to the following ticks.
 func (m *Meter) SetNetwork(r Reading) { m.network = r }
+
+// SetEndpoints gives the reading of Endpoints to the following ticks. An error ends the signal at once, because the caller
+// knows how long a report counts.
+func (m *Meter) SetEndpoints(r Reading) { m.endpoints = r }
 
 // NewMeter returns a meter without readings.
 func NewMeter(c LoadConfig) (*Meter, error) {
@@ -200,7 +225,7 @@ func (m *Meter) Tick(now mono.Time, r *Readings) Load {
 	m.at = now
 	var l Load
 	worst := 0.0
-	for _, s := range [...]Signal{CPU, Memory, QueueDelay, InFlight, Network, Peers} {
+	for _, s := range [...]Signal{CPU, Memory, QueueDelay, InFlight, Network, Endpoints, Peers} {
 		p := &m.parts[s]
 		full := m.config.full(s)
 		if full == 0 {
@@ -208,9 +233,12 @@ func (m *Meter) Tick(now mono.Time, r *Readings) Load {
 			continue
 		}
 		p.On = true
-		if s == Network {
+		switch s {
+		case Network:
 			m.take(s, m.network, elapsed)
-		} else {
+		case Endpoints:
+			m.take(s, m.endpoints, elapsed)
+		default:
 			m.take(s, r[s], elapsed)
 		}
 		p.Load, p.Raw = p.Value/full, p.Raw/full
@@ -228,6 +256,7 @@ func (m *Meter) Tick(now mono.Time, r *Readings) Load {
 	}
 	l.Parts = [Signals]Part(m.parts[:Signals])
 	l.Network = m.parts[Network]
+	l.Endpoints = m.parts[Endpoints]
 	return l
 }
 
@@ -237,7 +266,7 @@ func (m *Meter) take(s Signal, r Reading, elapsed time.Duration) {
 	r = reading(r.Value, r.Err)
 	p.Err = r.Err
 	if r.Err != nil {
-		if m.at.Sub(m.goodAt[s]) > staleAfter {
+		if s == Endpoints || m.at.Sub(m.goodAt[s]) > staleAfter {
 			p.Known, p.Value = false, 0
 		}
 		p.Raw = p.Value

@@ -21,8 +21,8 @@ import (
 // The control is multiplicative, so one gain works from 1.1 to 10 times capacity. PIE (RFC 8033), which is additive, needs a table
 // of gains.
 //
-// For CPU, memory, network, requests in flight and peers, x is the load over its target. The target rises from Threshold to 1 with the share
-// that is shed. A load that does not respond, such as retained memory, settles at a share of (load-Threshold)/(1-Threshold).
+// For CPU, memory, network, endpoints, requests in flight and peers, x is the load over its target. The target rises from Threshold to 1
+// with the share that is shed. A load that does not respond, such as retained memory, settles at a share of (load-Threshold)/(1-Threshold).
 //
 // A queue already integrates the error, and integrating it again would oscillate. If its delay d grows at r seconds per second, 1+r
 // times the capacity is being admitted. To reach the target a in half a second, ln x = ln(1+r) + (d-a)/0.5. Shedding never rises

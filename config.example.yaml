@@ -157,7 +157,7 @@ pools:                          # sets of endpoints that answer the same request
   #    cert: ""                 # PEM file: certificate shown to the endpoint (mTLS)
   #    key: ""                  # PEM file: its key
   #  slow_start: 0s             # time for a new or returning endpoint to reach its full weight; 30s protects cold caches
-  #  load_metric: cpu_utilization # the ORCA metric that backpressure.signals.endpoints reads; default: application_utilization, or else cpu_utilization
+  #  load_metric: cpu_utilization # the ORCA metric that backpressure.signals.endpoints reads, or off; default: application_utilization, or else cpu_utilization
   #  health:
   #    active:                  # probes; none without path or grpc
   #      path: /healthz         # the path that probes GET

@@ -9,6 +9,7 @@ import (
 )
 
 func (k *checker) checkPool(p *Pool, path string) {
+	k.checkLoadMetric(p.LoadMetric, path+".load_metric")
 	switch {
 	case p.Demo != nil && len(p.Endpoints) > 0:
 		k.fault(path+".demo", "a pool has demo or endpoints, not both: remove one")

@@ -68,7 +68,7 @@ func (k *checker) checkSignals(b *Backpressure, path string) {
 	if s.NetworkInterface != "" && s.Network == 0 && !k.faultyBelow(under(path, "signals")) {
 		k.fault(under(path, "signals.network_interface"), "nothing is measured without a capacity: write network: 119MiB for a link of 1 Gbit/s")
 	}
-	anyOn := s.CPU != 0 || s.Memory != 0 || s.QueueDelay != 0 || s.InFlight >= 0 || s.Network != 0
+	anyOn := s.CPU != 0 || s.Memory != 0 || s.QueueDelay != 0 || s.InFlight >= 0 || s.Network != 0 || s.Endpoints != 0
 	if anyOn || (!sheds && len(b.Degrade) == 0) || k.faultyBelow(under(path, "signals")) {
 		return
 	}

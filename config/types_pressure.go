@@ -27,7 +27,7 @@ type Signals struct {
 	Network          Size   `yaml:"network" default:"off" min:"1KiB" words:"off=0" sparse:"view" doc:"bytes per second that the link carries in each direction: 119MiB for 1 Gbit/s. Linux only"`
 	NetworkInterface string `yaml:"network_interface" sparse:"view" doc:"the interface that network measures, such as eth0; default: the busiest. Loopback counts only if all listeners are on it"`
 
-	Endpoints Percent `yaml:"endpoints" default:"off" min:"1%" max:"100%" words:"off=0" sparse:"view" doc:"mean utilization that a pool's endpoints report by ORCA, as vLLM and gRPC servers do; a pool's load_metric names the metric"`
+	Endpoints Percent `yaml:"endpoints" default:"off" min:"1%" max:"100%" words:"off=0" sparse:"view" doc:"mean utilization that a pool's endpoints report by ORCA, as vLLM and gRPC servers do. A pool's load_metric names the metric. Clients then don't see the reports"`
 }
 
 // LoadShedding is how requests are shed.

@@ -11,7 +11,7 @@ type Pool struct {
 	Endpoints   []Endpoint  `yaml:"endpoints" doc:"the upstream servers"`
 	Discovery   *Discovery  `yaml:"discovery" sparse:"view" doc:"finds the upstream servers and follows their changes; replaces endpoints"`
 	SlowStart   Duration    `yaml:"slow_start" default:"0s" max:"1h" doc:"how long a new or returning endpoint takes to reach its full weight"`
-	LoadMetric  string      `yaml:"load_metric" sparse:"view" doc:"the ORCA metric that backpressure.signals.endpoints reads, such as named_metrics.kv_cache_usage_perc; default: application_utilization, or else cpu_utilization"`
+	LoadMetric  string      `yaml:"load_metric" sparse:"view" doc:"the ORCA metric that backpressure.signals.endpoints reads, such as named_metrics.kv_cache_usage_perc for vLLM; off leaves the pool out. Default: application_utilization, or else cpu_utilization"`
 	Health      Health      `yaml:"health" doc:"health checks"`
 	Breaker     Breaker     `yaml:"breaker" doc:"per-endpoint circuit breaker; omitted keys come from backpressure.circuit_breaker"`
 	Retry       Retry       `yaml:"retry" doc:"retries of failed attempts on another endpoint"`

@@ -88,6 +88,9 @@ func (g *Gateway) compileRoute(s *Snapshot, c *config.Route, rule *route.Rule) (
 	}
 	r.Auth = s.Auth.ForRoute(c.Name)
 	r.Transform.Withhold(s.Auth.Withheld(s.Conf, c), s.Rules)
+	if s.Conf.AsksForLoad(c) {
+		r.Transform.AskForLoad(s.Rules)
+	}
 	reads := append([]int{s.Pools.QueueBy}, r.Transform.Dimensions...) // the dimensions that the route depends on
 
 	var matchedBy []int

@@ -89,6 +89,7 @@ func Compile(conf *config.Config) (*Settings, error) {
 		node: shaping.LoadConfig{CPU: float64(b.Signals.CPU), Memory: float64(b.Signals.Memory), InFlight: max(0, b.Signals.InFlight), Global: global},
 		pool: shaping.LoadConfig{QueueDelay: b.Signals.QueueDelay, Global: global}}
 	s.node.Network = float64(b.Signals.Network)
+	s.pool.Endpoints = float64(b.Signals.Endpoints)
 	s.networkInterface = b.Signals.NetworkInterface
 	s.onlyLoopback = onlyLoopback(conf.Listeners)
 	if b.Signals.InFlight == 0 {
@@ -155,7 +156,7 @@ func (m *Monitor) Install(s *Settings, pools []*Pool) {
 	defer m.mu.Unlock()
 	err := m.node.install(s.node, s.shed)
 	for _, p := range pools {
-		err = errors.Join(err, p.gauge.install(s.pool, s.shed))
+		err = errors.Join(err, p.installLocked(s.pool, s.shed))
 	}
 	if s.enabled {
 		if m.degrader == nil {
@@ -200,7 +201,7 @@ func (m *Monitor) Tick(now mono.Time) {
 		return
 	}
 
-	// A pool's load is how long its queue delays newcomers, and how full its seats and queue are.
+	// A pool's load is how long its queue delays newcomers, how full its seats and queue are, and what its endpoints report.
 	requests, worst, signal := 0, 0.0, ""
 	for _, p := range s.pools {
 		var r shaping.Readings
@@ -211,7 +212,10 @@ func (m *Monitor) Tick(now mono.Time) {
 			r[shaping.InFlight].Value = float64(st.InFlight+st.Waiting) / float64(st.Limit+st.MaxLength)
 		}
 		r[shaping.Peers].Value = m.peers.mean(p.name, p.gauge.last().Own)
-		if l := p.gauge.tick(now, &r); l.Level > worst {
+		p.readEndpointsLocked(m.log, now)
+		l := p.gauge.tick(now, &r)
+		p.noteShedCause(&l, s.shed.Threshold)
+		if l.Level > worst {
 			worst, signal = l.Level, l.Worst.String()+" of "+p.name
 		}
 	}

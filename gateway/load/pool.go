@@ -30,10 +30,13 @@ type Pool struct {
 	shed     [shaping.Bands]atomic.Uint64 // requests, by either gauge
 	usual    usualLatency
 	recent   recentLatency
+
+	endpoints endpointSignal
 }
 
 // Shed decides whether to refuse a request for the pool, and when it should come back. The gateway's load may hit any request. The
-// pool's load hits only flows that crowd its queue, so that the others don't pay for them.
+// pool's load hits only flows that crowd its queue, so that the others don't pay for them. crowds says whether the
+// request's flow is one of those. It must allow for [Pool.ShedsForEndpoints], when there may be no queue.
 func (p *Pool) Shed(b shaping.Band, crowds func() bool) (retry time.Duration, shed bool) {
 	s := p.node.shedder.Load()
 	if s == nil || !s.Shed(b, rand.Uint32()) {

@@ -18,6 +18,8 @@ type View struct {
 	Peers    int                   `json:"peers_heard"`
 	Shed     map[string]ShedView   `json:"shed,omitempty"` // for the gateway's load; each queue shows its own
 	Degraded []string              `json:"degraded"`
+
+	Unreported map[string]string `json:"unreported,omitempty"` // by pool: why its responses give no value for the endpoints signal
 }
 
 // SignalView is one load signal.
@@ -43,6 +45,7 @@ func (m *Monitor) View() View {
 	for _, p := range pools {
 		v.add(p.gauge.last(), p.name)
 	}
+	v.addEndpointProblems(pools)
 	return v
 }
 
@@ -57,10 +60,10 @@ func (v *View) add(l shaping.Load, pool string) {
 			continue
 		}
 		one := SignalView{Value: round3(p.Value), Load: round3(p.Load), Known: p.Known}
-		if p.Err != nil && !p.Known {
+		if p.Err != nil && !p.Known && s != shaping.Endpoints { // see addEndpointProblems
 			one.Error = p.Err.Error()
 		}
-		if old, seen := v.Signals[s.String()]; !seen || one.Load > old.Load {
+		if old, seen := v.Signals[s.String()]; !seen || one.Load > old.Load || one.Known && !old.Known {
 			v.Signals[s.String()] = one
 		}
 	}
@@ -93,7 +96,7 @@ func (p *Pool) Odds(c shaping.Class) (odds float64) {
 	if s := p.node.shedder.Load(); s != nil {
 		odds = s.Stats().Odds[c.Band]
 	}
-	if s := p.gauge.shedder.Load(); s != nil && p.gate.Crowds(c) {
+	if s := p.gauge.shedder.Load(); s != nil && (p.ShedsForEndpoints() || p.gate.Crowds(c)) {
 		odds += (1 - odds) * s.Stats().Odds[c.Band]
 	}
 	return round3(odds)

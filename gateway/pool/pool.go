@@ -21,6 +21,7 @@ import (
 	"weir/gateway/upstream"
 	"weir/internal/discovery"
 	"weir/internal/mono"
+	"weir/internal/orca"
 	"weir/predict"
 	"weir/shaping"
 	"weir/telemetry"
@@ -44,6 +45,8 @@ type Pool struct {
 	check    *probe.Check
 	watcher  *discovery.Watcher // nil: the endpoints are configured
 	sourceID string             // identifies the watcher's settings
+
+	readsLoad bool // the endpoints' load reports are a signal
 }
 
 // state is the part of a pool that survives a reload.
@@ -79,6 +82,7 @@ type endpoint struct {
 	address string
 	conns   *upstream.Endpoint
 	metrics *telemetry.Endpoint
+	reports orca.Endpoint
 }
 
 // attached returns a copy of s.endpoints.

@@ -115,6 +115,7 @@ func (r *Registry) Compile(conf *config.Config, rules *request.Rules) (s *Set, e
 // compile works out the settings of p.
 func (p *Pool) compile(conf *config.Config, log *slog.Logger) (err error) {
 	c := p.Conf
+	p.readsLoad = conf.ReadsLoad(c)
 	if p.retryOn, err = parseRetryOn(c.Retry.On); err != nil {
 		return err
 	}
@@ -222,7 +223,7 @@ func (r *Registry) hooks(pool string, s *state) balancer.Hooks {
 		},
 		Attach: func(e *balancer.Endpoint) any {
 			o := upstream.Options{Pool: pool, Name: e.Name(), Address: e.Address(), Dial: &s.liveDial, Log: r.log, Floods: r.floods}
-			made := &endpoint{e.Address(), upstream.NewEndpoint(o), r.hub.Endpoint(pool, e.Address())}
+			made := &endpoint{address: e.Address(), conns: upstream.NewEndpoint(o), metrics: r.hub.Endpoint(pool, e.Address())}
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			s.endpoints[e.ID()] = made
@@ -278,6 +279,7 @@ func (r *Registry) Install(s *Set, now mono.Time) (retire func()) {
 func (p *Pool) install(now mono.Time) error {
 	p.liveDial.Store(p.dial)
 	p.liveCheck.Store(p.check)
+	p.load.ReadEndpointsFrom(p.utilizationSource())
 	p.balancer.SetDrains(p.drains)
 	p.applying.Lock()
 	p.active = p

@@ -65,7 +65,7 @@ func (v *Visit) Enter(p *Pool, sheddable bool) verdict.Verdict {
 	v.Pool = p
 	v.Request.Enter(request.StageBody, v.Begun)
 	if sheddable && p.sheds {
-		crowds := func() bool { return p.gate.Crowds(p.class(v.Request)) }
+		crowds := func() bool { return p.load.ShedsForEndpoints() || p.gate.Crowds(p.class(v.Request)) }
 		if retry, shed := p.load.Shed(load.Band(v.Request.Priority), crowds); shed {
 			return verdict.Verdict{Reason: verdict.Shed, Retry: retry, Detail: "the service is overloaded, and requests of higher priority go first"}
 		}
@@ -190,6 +190,8 @@ func (v *Visit) Report(r Result, response *http1.Head) {
 	v.lease.Endpoint().Value.(*endpoint).metrics.Observe(r.Status, took)
 	if r.Fault != NoFault {
 		v.lease.Done(v.HeadAt)
+	} else if v.Pool.readsLoad {
+		v.observeHead(response)
 	}
 }
 
@@ -299,8 +301,12 @@ func (v *Visit) CallPiece() {
 	}
 }
 
-// CallEnd judges a gRPC call by its trailers, which may be nil, and sets Result.Code.
+// CallEnd judges a gRPC call by its trailers, which may be nil, and sets Result.Code. It takes the load report from the
+// trailers of any response.
 func (v *Visit) CallEnd(trailers *http1.Head) {
+	if trailers != nil && len(trailers.Fields) > 0 && v.Pool.readsLoad {
+		v.observeReport(trailers, mono.Now())
+	}
 	if v.Result.Code != grpc.Awaited {
 		return
 	}

@@ -293,7 +293,7 @@ func (r *Relay) roundTrip() (pool.Result, error) {
 				return r.failed(errSwitched)
 			}
 		case h.Status < 200:
-			if c.Interim(r.copyHead(&transform.Fields{}, false)) != nil {
+			if c.Interim(r.copyHead(&r.Route.Reports, false)) != nil {
 				return r.failed(errClientLeft)
 			}
 			continue

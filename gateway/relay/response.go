@@ -16,7 +16,6 @@ import (
 	"weir/gateway/load"
 	"weir/gateway/recode"
 	"weir/gateway/request"
-	"weir/gateway/transform"
 	"weir/gateway/tunnel"
 	"weir/gateway/verdict"
 	"weir/internal/http1"
@@ -326,6 +325,7 @@ func (r *Relay) arrived() {
 	}
 	r.Bill.Trailers(&r.conn.Body.Trailers)
 	r.Visit.CallEnd(&r.conn.Body.Trailers)
+	r.Route.HideReports(&r.conn.Body.Trailers)
 	r.Code = r.Visit.Result.Code
 	if r.web != nil {
 		r.WebCode = r.web.Code()
@@ -507,7 +507,7 @@ func (r *Relay) place() tunnel.Place {
 func (r *Relay) tunnel() {
 	c, v, stream := r.Client, r.Visit, &r.route.Conf.Stream
 	v.BecomeTunnel(v.HeadAt)
-	head := r.copyHead(&transform.Fields{}, false)
+	head := r.copyHead(&r.Route.Reports, false)
 	r.AddServiceFields(head)
 	near, early, err := c.Switch(head)
 	if !r.sent(err) {

@@ -20,6 +20,7 @@ import (
 type Route struct {
 	Request, Response Fields
 	Refusal           Fields // the part of Response that the gateway's refusals get
+	Reports           Fields // the part of Response that hides load reports; it also applies to 1xx responses
 	CORS              *CORS  // nil: none
 	Redirect          Template
 	Dimensions        []int // that its templates read

@@ -111,20 +111,9 @@ func (r *Rules) pools(after time.Duration) (down map[string]bool) {
 			r.add("pool_down", alerts.Critical, after, alerts.Labels{"pool": p.Name}, "pool %s has no healthy endpoint", p.Name)
 		}
 	}
-	queued := map[string]uint64{}
-	for _, g := range pools.GateStats() {
-		queued[g.Pool] = g.Waited
-		for _, bands := range g.Refused {
-			for _, n := range bands {
-				queued[g.Pool] += n
-			}
-		}
-		if g.Limit > 0 && (g.InFlight >= g.Limit || queued[g.Pool] > r.queued[g.Pool]) {
-			r.add("pool_full", alerts.Warning, after, alerts.Labels{"pool": g.Pool},
-				"pool %s is full: its concurrency limit is %d, with %d waiting", g.Pool, g.Limit, g.Waiting)
-		}
-	}
-	r.queued = queued
+	queues := pools.Queues()
+	r.fullPools(queues, after)
+	r.unsharedPermits(queues, after)
 	return down
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
@@ -44,6 +45,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	collect(s, src.Pools, s.poolStats)
 	collect(s, src.Limiters, s.limiters)
 	collect(s, src.Gates, s.gates)
+	collect(s, src.Permits, func(all []PermitStats) { s.permits(all, &c.hub.tenants, time.Now()) })
 	collect(s, src.Pacings, s.pacings)
 	collect(s, src.Switches, func(all []SwitchStats) {
 		for _, w := range all {

@@ -15,5 +15,6 @@
 // Requests never wait for the output: if it can't keep up, lines are dropped and counted. Client input is escaped and truncated,
 // so every line is valid JSON and safe to show on a terminal.
 //
-// The package doesn't export spans, keep series per client, or rotate files (see [AccessLog.Reopen]).
+// The package doesn't export spans, keep series per client, or rotate files (see [AccessLog.Reopen]). The one exception is a
+// bounded number of heavy tenants (see [PermitStats]).
 package telemetry

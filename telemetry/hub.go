@@ -22,6 +22,7 @@ type Hub struct {
 	panics       Counter
 	exprs        Counter
 	unmirrored   Counter
+	tenants      tenantNames
 	sources      atomic.Pointer[Sources]
 	registry     *prometheus.Registry
 }

@@ -222,6 +222,10 @@ func TestLabelsAreBounded(t *testing.T) {
 			allowed["key"] = f.GetName() == "weir_control_misfit"                 // at most 100 entries of the store, never a client's key
 			allowed["name"] = strings.HasPrefix(f.GetName(), "weir_auth_source_") // from the configuration
 			allowed["source"] = f.GetName() == "weir_upstream_discovery_up"       // likewise
+
+			// TestTenantLabelsAreBounded has the bound on tenants.
+			allowed["tenant"] = strings.HasPrefix(f.GetName(), "weir_queue_tenant_")
+			allowed["scope"] = allowed["tenant"]
 			for _, l := range m.GetLabel() {
 				if strings.HasPrefix(f.GetName(), "weir_") && !allowed[l.GetName()] {
 					t.Errorf("%s has the label %s", f.GetName(), l.GetName())

@@ -38,8 +38,18 @@ var (
 	queueDelay       = desc("queue_delay_seconds", "Standing delay of a pool's queue: the shortest recent wait.", "pool")
 	queueRefused     = desc("queue_refused_total", "Requests that got no permit in a pool.", "pool", "priority", "reason")
 
-	concurrencyLimit    = desc("concurrency_limit", "Current limit on a pool's requests in progress. 0 means no limit.", "pool")
+	concurrencyLimit    = desc("concurrency_limit", "Current limit on a pool's requests in progress. 0 means no limit. With shared permits: those that this gateway holds, which may be none.", "pool")
 	concurrencyInflight = desc("concurrency_inflight", "Requests that hold a permit in a pool.", "pool")
+
+	fleetLimit      = desc("concurrency_fleet_limit", "Permits that the gateways share for a pool. Each gateway reports the same number, so don't add them up.", "pool")
+	fleetInflight   = desc("concurrency_fleet_inflight", "Shared permits of a pool that are in use at all gateways together.", "pool")
+	fleetGateways   = desc("concurrency_fleet_gateways", "Gateways that share a pool's permits.", "pool")
+	fleetDepth      = desc("queue_fleet_depth", "Requests waiting for a shared permit at all gateways together.", "pool", "priority")
+	fleetDelay      = desc("queue_fleet_delay_seconds", "Standing delay of the queue that the gateways share for a pool.", "pool")
+	permitsUnshared = desc("concurrency_unshared", "Is 1 if some gateways don't share a pool's permits although its scope is cluster, else 0.", "pool")
+
+	tenantShare   = desc("queue_tenant_share", "Share of a pool's recent work that went to a heavy value of queue.by, from 0 to 1. With scope cluster it covers all gateways.", "pool", "scope", "tenant")
+	tenantPermits = desc("queue_tenant_permits", "Permits that a heavy value of queue.by has recently held, on average. Add up the gateways only for scope local.", "pool", "scope", "tenant")
 
 	loadLevel   = desc("load", "Gateway load by signal, where 1 is full. Signal all is the highest load of any signal or pool.", "signal")
 	poolLoad    = desc("pool_load", "Load of a pool's queue, where 1 is full.", "pool")

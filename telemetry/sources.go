@@ -23,6 +23,7 @@ type Sources struct {
 	Control          func() ControlStats
 	Cache            func() (stats CacheStats, ok bool)
 	Gates            func() []GateStats
+	Permits          func() []PermitStats
 	Load             func() (stats LoadStats, ok bool)
 	Pacings          func() []PacingStats
 	Sinks            func() []SinkStats

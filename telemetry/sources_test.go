@@ -36,6 +36,7 @@ func someSources() Sources {
 			g.Refused[shaping.TooLate][shaping.Low] = 3
 			return []GateStats{g}
 		},
+		Permits: somePermits,
 		Load: func() (LoadStats, bool) {
 			l := LoadStats{Features: []string{"mirror", "retries"}, Off: []string{"mirror"}}
 			l.Level = 0.9
@@ -82,7 +83,7 @@ func someSources() Sources {
 
 func TestPressureAsShown(t *testing.T) {
 	want := `
-# HELP weir_concurrency_limit Current limit on a pool's requests in progress. 0 means no limit.
+# HELP weir_concurrency_limit Current limit on a pool's requests in progress. 0 means no limit. With shared permits: those that this gateway holds, which may be none.
 # TYPE weir_concurrency_limit gauge
 weir_concurrency_limit{pool="api"} 20
 # HELP weir_concurrency_inflight Requests that hold a permit in a pool.

@@ -94,7 +94,12 @@ groups:
         expr: sum by (pool) (rate(weir_queue_refused_total[3m])) > 0
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: "Requests get no seat in pool {{ $labels.pool }}."}
+        annotations: {summary: "Requests get no permit in pool {{ $labels.pool }}."}
+      - alert: WeirPermitsUnshared
+        expr: max(weir_concurrency_unshared) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "Some gateways do not share their permits. See weir status."}
       - alert: WeirPolicyRefusingMost
         expr: max by (policy) (policy_mode:weir_limiter_refused:ratio_rate3m{mode!="shadow"}) > 0.5
         for: 15m

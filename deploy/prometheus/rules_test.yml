@@ -96,7 +96,20 @@ tests:
         eval_time: 16m
         exp_alerts:
           - exp_labels: {severity: warning, pool: api}
-            exp_annotations: {summary: "Requests get no seat in pool api."}
+            exp_annotations: {summary: "Requests get no permit in pool api."}
+
+  - interval: 1m
+    input_series:
+      - {series: 'weir_concurrency_unshared{instance="a",pool="api"}', values: 0 1 0x7 1x30}
+      - {series: 'weir_concurrency_unshared{instance="b",pool="db"}', values: 0x9 1x30}
+    alert_rule_test:
+      - {alertname: WeirPermitsUnshared, eval_time: 1m}
+      - {alertname: WeirPermitsUnshared, eval_time: 14m}
+      - alertname: WeirPermitsUnshared
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations: {summary: "Some gateways do not share their permits. See weir status."}
 
   - interval: 1m
     input_series:

@@ -50,6 +50,9 @@ type Health struct {
 	ReloadFailed time.Time     // zero if the last one succeeded
 	Conditions   []alerts.Held
 	Warnings     []string // as weir status prints them
+
+	// Tenants are the heaviest at this gateway, by pool. Pools with shared permits are left out: each gateway knows those.
+	Tenants map[string][]pool.TenantView
 }
 
 // traffic is what a gateway tells its peers about requests. Policies and Keys have only the policies that they share.

@@ -13,6 +13,7 @@ import (
 	"weir/alerts"
 	"weir/fleet"
 	"weir/gateway/load"
+	"weir/gateway/pool"
 	"weir/internal/printable"
 )
 
@@ -37,6 +38,9 @@ type Status struct {
 	Headline    string    `json:"headline"`
 	Problems    []Problem `json:"problems"` // the worst first
 	Unreachable []string  `json:"unreachable"`
+
+	// Tenants are the fleet's heaviest values of queue.by, by pool. Gateways that are too old to report them are left out.
+	Tenants map[string][]pool.TenantView `json:"tenants,omitempty"`
 }
 
 // Problem is one thing that is wrong.
@@ -91,10 +95,12 @@ func (f *facts) status() Status {
 	}
 	f.judgeGateways()
 	f.judgeConditions()
+	f.judgeSharing()
 	f.judgeLimits()
 	f.judgeWarnings()
 	slices.SortStableFunc(f.found, func(a, b Problem) int { return b.weight() - a.weight() })
 	s := Status{Node: f.node, Level: Well, Headline: "All is well", Problems: f.found, Unreachable: f.unreachable}
+	s.Tenants = f.tenants()
 	if len(f.found) > 0 && !f.found[0].Routine {
 		s.Level = f.found[0].Level
 		s.Headline = f.found[0].Text
@@ -153,17 +159,17 @@ func (f *facts) judgePool(p busyPool) {
 
 	s, all := subject{"pools", p.Name, "Pool ", p.Name}, len(p.Endpoints)
 	lost, shed, full := count(out, "endpoint is out", "endpoints are out"), shedding(p.Queue.Shed), f.held(f.node, "pool_full", p.Name)
-	isFull := strings.TrimSuffix("is full: "+count(p.Waiting, "request waits", "requests wait"), ": ")
-	seats := "It has " + count(max(1, p.Seats), "seat", "seats")
+	queue := crowdingOf(p.View)
+	isFull := strings.TrimSuffix("is full: "+count(queue.waiting, "request waits", "requests wait"), ": ")
 	switch {
 	case all > 0 && drained == all:
 		f.add(Notable, s, "is drained", since, "No endpoint takes new requests")
 	case out+drained == all:
 		f.add(Serious, s, "has no endpoint left", since, cmp.Or(reason, p.LookupProblem()))
 	case p.refused > 0 && !full.IsZero():
-		f.add(Serious, s, isFull, full, seats+" and refuses "+number(p.refused)+" requests a second", lost, shed)
-	case p.Waiting > 0 && p.Queue.DelayMS > slowQueueMS || shed != "":
-		f.add(Serious, s, isFull, full, seats, lost, shed)
+		f.add(Serious, s, isFull, full, queue.size+queue.refuses+number(p.refused)+" requests a second", lost, shed)
+	case queue.waiting > 0 && queue.delayMS > slowQueueMS || shed != "":
+		f.add(Serious, s, isFull, full, queue.size, lost, shed)
 	case p.Panic:
 		f.add(Serious, s, "uses unhealthy endpoints", since, lost, reason)
 	case p.failures >= 0.5 && p.failures >= failingShare*p.requests:
@@ -173,7 +179,7 @@ func (f *facts) judgePool(p busyPool) {
 	case out > 0:
 		f.add(Notable, s, fmt.Sprintf("has lost %d of %d endpoints", out, all), since, reason)
 	case !full.IsZero() && f.now.Sub(full) >= fullFor:
-		f.add(Notable, s, isFull, full, seats)
+		f.add(Notable, s, isFull, full, queue.size)
 	case len(fullAt) > 0:
 		f.add(Notable, s, "is full at "+strings.Join(fullAt, ", "), f.held(fullAt[0], "pool_full", p.Name), f.node+" still has room")
 	case len(openAt) > 0:
@@ -335,6 +341,8 @@ func describe(c alerts.Condition) (s subject, what string) {
 		return named("", "quota.db"), "cannot be written"
 	case "counts_unshared":
 		return named("Gateway ", l["peer"]), "does not share exact counts"
+	case "permits_unshared":
+		return permitsSubject, permitsUnshared
 	case "usage_gap":
 		return named("The usage of ", l["peer"]), "is incomplete"
 	case "journal":

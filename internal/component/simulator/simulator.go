@@ -149,7 +149,11 @@ func poolEffect(s *gateway.Snapshot, routes []string, morePerS float64) *simulat
 	delete(pools, "")
 	for _, v := range s.Pools.Views() {
 		if len(pools) == 1 && pools[v.Name] {
-			return &simulate.PoolEffect{Name: v.Name, MorePerS: morePerS, Full: v.Waiting > 0}
+			waiting := v.Waiting
+			if shared := v.Queue.Fleet; shared != nil {
+				waiting = shared.Waiting
+			}
+			return &simulate.PoolEffect{Name: v.Name, MorePerS: morePerS, Full: waiting > 0}
 		}
 	}
 	return nil

@@ -1,0 +1,62 @@
+package overview
+
+import (
+	"testing"
+	"time"
+
+	"weir/alerts"
+	"weir/gateway/pool"
+)
+
+// onePool returns the facts of gateway a in a fleet of three, with one pool p.
+func onePool(queue pool.QueueView) *facts {
+	view := pool.View{Name: "p", Seats: queue.Limit, Waiting: queue.Waiting, Queue: queue}
+	view.Endpoints = make([]pool.EndpointView, 1)
+	health := map[string]*Health{"a": {}, "b": {}, "c": {}}
+	return &facts{now: noon, node: "a", health: health, pools: []busyPool{{View: view}}}
+}
+
+func TestSharedPoolIsJudgedByTheFleetsNumbers(t *testing.T) {
+	f := onePool(pool.QueueView{Fleet: &pool.FleetView{Limit: 20, InFlight: 20, Waiting: 300, DelayMS: 80}})
+	s := f.status()
+	expect(t, "2 Pool p is full: 300 requests wait The fleet has 20 permits.\n", s.Level, s.Headline, s.Problems[0].Why)
+
+	full := alerts.Condition{Kind: "pool_full", Labels: alerts.Labels{"pool": "p"}}
+	f.health["a"].Conditions = []alerts.Held{{Condition: full, Since: noon.Add(-time.Minute)}}
+	f.pools[0].refused = 12
+	expect(t, "The fleet has 20 permits, and this gateway refuses 12 requests a second.\n", f.status().Problems[0].Why)
+
+	f = onePool(pool.QueueView{Waiting: 1, DelayMS: 80, Fleet: &pool.FleetView{Limit: 20, InFlight: 3}})
+	expect(t, "All is well", f.status().Headline)
+}
+
+func TestUnsharedPermitsAreNeverWell(t *testing.T) {
+	f := onePool(pool.QueueView{Fleet: &pool.FleetView{Problems: []string{"Gateway c is older"}}})
+	f.pools = append(f.pools, f.pools[0])
+	s := f.status()
+	expect(t, "1 Permits are not shared by all gateways 1 Gateway c is older.\n",
+		s.Level, s.Headline, len(s.Problems), s.Problems[0].Why)
+
+	held := func(summary string) alerts.Held {
+		return alerts.Held{Key: summary, Condition: alerts.Condition{Kind: "permits_unshared", Summary: summary}}
+	}
+	f.health["a"].Conditions = []alerts.Held{held("Gateway c is older")}
+	f.health["b"].Conditions = []alerts.Held{held("Gateway c is older"), held("Gateway d is silent")}
+	s = f.status()
+	expect(t, "2 Gateway c is older. Seen at a, b. Gateway d is silent. Seen at b.\n",
+		len(s.Problems), s.Problems[0].Why, s.Problems[1].Why)
+}
+
+func TestTenantsAreMergedUnlessPermitsAreShared(t *testing.T) {
+	own := []pool.TenantView{{Name: "acme", Share: 0.5, Permits: 1}}
+	f := onePool(pool.QueueView{Tenants: own})
+	f.health["a"].Tenants = map[string][]pool.TenantView{"p": own}
+	f.health["b"].Tenants = map[string][]pool.TenantView{"p": {
+		{Name: "bulk", Share: 0.75, Permits: 6},
+		{Name: "acme", Share: 0.25, Permits: 2},
+	}}
+	expect(t, "map[p:[{bulk 0.6 6} {acme 0.3 3}]]", f.status().Tenants)
+
+	f.pools[0].Queue.Fleet = &pool.FleetView{}
+	expect(t, "map[p:[{acme 0.5 1}]]", f.status().Tenants)
+}

@@ -67,9 +67,9 @@ func printExplanation(out io.Writer, e *explain.Explanation) error {
 			panics = ", panic: all are used"
 		}
 		w.row("pool",
-			fmt.Sprintf("%s (%.0f%%): %d of %d endpoints healthy%s; %d of %d seats in use, %d waiting; %d of %d tunnels",
-				p.Pool, 100*p.Share, p.Healthy, len(p.Endpoints), panics, p.InUse, p.Seats, p.Waiting, p.Tunnels,
-				p.MaxTunnels))
+			fmt.Sprintf("%s (%.0f%%): %d of %d endpoints healthy%s; %s; %d of %d tunnels",
+				p.Pool, 100*p.Share, p.Healthy, len(p.Endpoints), panics, permitsInUse(&p), p.Tunnels, p.MaxTunnels))
+		explainSharing(w, &p)
 		if line := queueLine(&p.Queue); line != "" {
 			w.row("queue", line)
 		}

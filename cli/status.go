@@ -32,6 +32,8 @@ type statusReport struct {
 	Level    *int               `json:"level,omitempty"` // nil if only readiness is known
 	Headline string             `json:"headline,omitempty"`
 	Problems []overview.Problem `json:"problems,omitzero"`
+
+	Tenants map[string][]pool.TenantView `json:"tenants,omitempty"` // the fleet's heaviest, by pool
 }
 
 func statusCommand() *cobra.Command {
@@ -41,6 +43,7 @@ func statusCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "status", Short: "Show a running gateway's health", Args: args(cobra.NoArgs),
 		Long: `Show whether a running gateway is ready, what is wrong, and the state of its pools, sinks, Redis and the control store.
+It also shows the permits that the gateways share, and the tenants that get most of each pool's work.
 Exits 0 if it is ready, else 1. With --fail-on, it also exits 1 if something is wrong.
 Readiness needs no token; the rest does if the gateway has admin.tokens.`,
 		Example: "  weir status --admin http://127.0.0.1:8080\n  weir status --json\n  weir status --fail-on problem",
@@ -115,6 +118,7 @@ func (r *statusReport) fetch(ctx context.Context, gw *apiFlags) error {
 	r.Level = &status.Level
 	r.Headline = status.Headline
 	r.Problems = status.Problems
+	r.Tenants = status.Tenants
 
 	store, err := callOptional(ctx, gw, api.GetControl, api.ControlQuery{Local: true})
 	if err != nil {
@@ -202,6 +206,7 @@ func (r *statusReport) print(out io.Writer) error {
 			w.row(p.Name, e.Name, e.State, e.Breaker, e.InFlight, e.Tunnels, e.Requests, e.Failures)
 		}
 	}
+	r.printPermits(w)
 	if r.Redis != nil && r.Redis.Up {
 		w.linef("redis is up (%s)", r.Redis.Mode)
 	}

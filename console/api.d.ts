@@ -33,7 +33,14 @@ interface Responses {
   policies: Policy[];
   pools: Pool[];
   routes: Route[];
-  status: { node: string; level: number; headline: string; unreachable?: string[]; problems: Problem[] };
+  status: {
+    node: string;
+    level: number;
+    headline: string;
+    unreachable?: string[];
+    problems: Problem[];
+    tenants?: Record<string, Tenant[]>;
+  };
   switches: Switch[];
   usage: UsageReport;
   'usage/gaps': { gaps: Gap[] };
@@ -94,11 +101,20 @@ type Quota = {
   runs_out: string | null;
   hours_watched: number;
 };
-type Seats = { seats: number; seats_in_use: number; healthy: number; endpoints: Endpoint[] };
+type Seats = { seats: number; seats_in_use: number; waiting: number; healthy: number; endpoints: Endpoint[] };
+type FleetPermits = {
+  coordinator: string;
+  gateways: number;
+  limit: number;
+  in_flight: number;
+  waiting: number;
+  waiting_by_priority: Record<string, number> | null;
+  problems?: string[];
+};
+type Tenant = { name: string; share: number; permits: number };
 interface Pool extends Seats {
   name: string;
-  waiting: number;
-  queue?: { delay_ms: number; waiting_by_priority: Record<string, number> };
+  queue?: { delay_ms: number; waiting_by_priority: Record<string, number>; fleet?: FleetPermits };
 }
 interface Endpoint {
   name: string;
@@ -306,5 +322,11 @@ interface ExplainedPolicy extends Limit {
 interface ExplainedPool extends Seats {
   pool: string;
   share: number;
-  queue?: { refused?: string; at_once?: boolean; before?: number };
+  queue?: {
+    refused?: string;
+    at_once?: boolean;
+    before?: number;
+    fleet?: FleetPermits;
+    work?: { tenant: string; tenants?: Tenant[] };
+  };
 }

@@ -5,6 +5,7 @@ import { facts, href, name, nothing, t } from './el.js';
 import { allowance, count, num, percent, sentence, span } from './format.js';
 import { gauge } from './gauge.js';
 import { useEffect, useState } from './lib/hooks.js';
+import { permitsInUse, sharing, tenantName } from './permits.js';
 import { isWell } from './pools.js';
 
 /** @import { Child } from './el.js' */
@@ -139,15 +140,18 @@ function limitStep(policies, passes) {
   );
 }
 
-/** @type {(pool: ExplainedPool, passes: boolean) => Child} */
-const poolStep = ({ pool, share, endpoints, seats, seats_in_use, queue }, passes) =>
-  step(
+/** @type {(explained: ExplainedPool, passes: boolean) => Child} */
+const poolStep = (explained, passes) => {
+  const { pool, share, endpoints, queue } = explained;
+  const work = queue?.work?.tenants?.find(tenant => tenant.name === queue.work?.tenant);
+  const where = queue?.fleet ? 'in the fleet' : 'at this gateway';
+  return step(
     passes ? 'ok' : 'later',
     ['Pool ', name(pool), share < 1 && ` (${percent(share)})`],
-    t(
-      'p',
-      `${endpoints.filter(isWell).length} of ${endpoints.length} endpoints healthy, ${num(seats_in_use)} of ${num(seats)} seats in use.`,
-    ),
+    t('p', `${endpoints.filter(isWell).length} of ${endpoints.length} endpoints healthy, ${permitsInUse(explained)}.`),
+    sharing(explained),
+    queue?.fleet?.problems?.map(problem => t('p.fault', sentence(problem))),
+    work && t('p', 'Its tenant (', tenantName(work.name), `) has ${percent(work.share)} of the recent work ${where}.`),
     queue &&
       !queue.at_once &&
       t(
@@ -157,3 +161,4 @@ const poolStep = ({ pool, share, endpoints, seats, seats_in_use, queue }, passes
           : `It would wait behind ${count(queue.before ?? 0, 'request')}.`,
       ),
   );
+};

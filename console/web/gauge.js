@@ -53,7 +53,3 @@ export const keyGauge = key =>
     kind: key.mode === 'shadow' ? 'shadow' : 'limited',
     mark: elapsed(key.window, key.reset_after_ms),
   });
-
-/** @param {Pool} pool */
-export const poolGauge = pool =>
-  gauge({ used: pool.seats_in_use / pool.seats, over: pool.waiting / pool.seats, kind: 'noroom' });

@@ -4,10 +4,11 @@ import { useData } from './api.js';
 import { LatestChanges, useChanges } from './changes.js';
 import { href, keyName, name, nothing, t, table } from './el.js';
 import { age, count, ms, num, percent, perSecond, sentence, when } from './format.js';
-import { elapsed, gauge, keyGauge, poolGauge, refused } from './gauge.js';
+import { elapsed, gauge, keyGauge, refused } from './gauge.js';
 import { KeyActions, keyHref } from './keyactions.js';
 import { h } from './lib/preact.js';
 import { heading, loaded, problemLink, problemRow, useOrder } from './parts.js';
+import { permitsOf, poolGauge } from './permits.js';
 import { advice } from './policy.js';
 import { isOut, isWell, useRankedPools } from './pools.js';
 import { Strips } from './strips.js';
@@ -113,13 +114,13 @@ function PoolList() {
         { key: pool.name },
         t('th', t('a', { href: href('pools', pool.name) }, name(pool.name))),
         t('td', poolGauge(pool)),
-        t('td.num.rare', `${num(pool.seats_in_use)} of ${num(pool.seats)}`),
+        t('td.num.rare', `${num(permitsOf(pool).in_flight)} of ${num(permitsOf(pool).limit)}`),
         t(`td.num.level${pool.level}`, `${pool.endpoints.filter(isWell).length} of ${pool.endpoints.length}`),
       ),
     );
   const heads = [
     t('th', 'Pool'),
-    t('th.wide', 'Seats and queue'),
+    t('th.wide', 'Permits and queue'),
     t('th.num.rare', 'In use'),
     t('th.num', 'Endpoints'),
   ];

@@ -4,10 +4,11 @@ import { useAdmin, useData } from './api.js';
 import { act } from './dialog.js';
 import { href, name, nothing, path, t, table } from './el.js';
 import { age, count, ms, num, percent, span } from './format.js';
-import { gauge, poolGauge } from './gauge.js';
+import { gauge } from './gauge.js';
 import { useLayoutEffect, useState } from './lib/hooks.js';
 import { h } from './lib/preact.js';
 import { loaded, problemRow, useFocus, useOrder, useSearch } from './parts.js';
+import { permitsInUse, permitsOf, poolGauge, sharing, tenantTable } from './permits.js';
 
 /** @typedef {Pool & {level: number, problem?: Problem}} RankedPool */
 
@@ -37,7 +38,7 @@ export function Pools({ item }) {
     const found = search.matches(pool.name) ? undefined : pool.endpoints.filter(e => search.matches(e.address));
     return found?.length === 0 ? [] : h(PoolSection, { key: pool.name, pool, found, here: pool.name === item });
   });
-  const problems = useData('status').value?.problems.filter(p => p.href === '#/pools') ?? []; // of the gateway's load
+  const problems = useData('status').value?.problems.filter(p => p.href === '#/pools') ?? []; // of no single pool
   const failing = problems.length > 0 && t('ul.problems', problems.map(problemRow));
   const list = [
     t('h1', 'Pools'),
@@ -94,8 +95,10 @@ function PoolSection({ pool, found, here }) {
   );
   const rows = (found?.map(distinct) ?? endpoints.slice(0, length)).map(e => endpointRow(pool, e, admin));
   const hidden = found ? 0 : endpoints.length - rows.length;
-  const queued = Object.entries(pool.queue?.waiting_by_priority ?? {}).flatMap(([priority, n]) =>
-    n ? `${n} ${priority}` : [],
+  const tenants = useData('status').value?.tenants?.[pool.name];
+  const { waiting } = permitsOf(pool);
+  const queued = Object.entries((pool.queue?.fleet ?? pool.queue)?.waiting_by_priority ?? {}).flatMap(
+    ([priority, n]) => (n ? `${n} ${priority}` : []),
   );
   const heads = [
     t('th', 'Endpoint'),
@@ -116,9 +119,10 @@ function PoolSection({ pool, found, here }) {
     poolGauge(pool),
     t(
       'p.seats',
-      `${num(pool.seats_in_use)} of ${num(pool.seats)} seats in use`,
-      pool.waiting > 0 && ['; ', t('strong.noroom', `${num(pool.waiting)} waiting`), ` (${queued.join(', ')})`],
+      permitsInUse(pool),
+      waiting > 0 && ['; ', t('strong.noroom', `${num(waiting)} waiting`), ` (${queued.join(', ')})`],
     ),
+    rows.length > 0 && [sharing(pool), tenants && tenantTable(tenants)],
     rows.length > 0 && table('endpoints', heads, rows),
     hidden > 0 &&
       t(
@@ -167,7 +171,7 @@ const drain = (pool, e) => {
     };
   }
   let stake = 'It gets no new requests.';
-  if (isWell(e) && pool.waiting) stake += ' The pool is already full.';
+  if (isWell(e) && permitsOf(pool).waiting) stake += ' The pool is already full.';
   if (isWell(e) && pool.endpoints.filter(isWell).length === 1) stake += ' It is the last healthy endpoint.';
   return {
     label: 'Drain',

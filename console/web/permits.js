@@ -1,0 +1,57 @@
+// How full is a pool, and which tenants get its work?
+import { name, t, table } from './el.js';
+import { count, num, percent } from './format.js';
+import { gauge } from './gauge.js';
+
+/**
+ * Returns the fleet's numbers if the gateways share the pool's permits. A gateway's own permits follow its demand.
+ * @type {(pool: Pool | ExplainedPool) => {limit: number, in_flight: number, waiting: number}}
+ */
+export const permitsOf = pool =>
+  pool.queue?.fleet ?? { limit: pool.seats, in_flight: pool.seats_in_use, waiting: pool.waiting };
+
+/** @param {Pool} pool */
+export function poolGauge(pool) {
+  const { limit, in_flight, waiting } = permitsOf(pool);
+  const size = Math.max(1, limit);
+  return gauge({ used: in_flight / size, over: waiting / size, kind: 'noroom' });
+}
+
+/** @param {Pool | ExplainedPool} pool */
+export function permitsInUse(pool) {
+  const { limit, in_flight } = permitsOf(pool);
+  return `${num(in_flight)} of ${num(limit)} ${pool.queue?.fleet ? 'shared ' : ''}permits in use`;
+}
+
+/** Says which gateways share a pool's permits. @param {Pool | ExplainedPool} pool */
+export function sharing({ seats, queue }) {
+  const fleet = queue?.fleet;
+  if (!fleet) return null;
+  const coordinator = fleet.coordinator ? ['coordinated by ', name(fleet.coordinator)] : 'without a coordinator';
+  return t(
+    'p.why.sharing',
+    `${count(fleet.gateways, 'gateway')}, `,
+    coordinator,
+    `. This gateway holds ${count(seats, 'permit')}.`,
+  );
+}
+
+/** @param {string} tenant a value of queue.by */
+export const tenantName = tenant => (tenant ? name(tenant, 'key') : t('span.why', 'no value'));
+
+/** @param {Tenant[]} tenants the heaviest first */
+export const tenantTable = tenants =>
+  table(
+    'tenants',
+    [t('th', 'Tenant'), t('th.wide', 'Recent work'), t('th.num', 'Share'), t('th.num', 'Permits')],
+    tenants.map(tenant =>
+      t(
+        'tr',
+        { key: tenant.name },
+        t('th', tenantName(tenant.name)),
+        t('td', gauge({ used: tenant.share })),
+        t('td.num', percent(tenant.share)),
+        t('td.num', num(tenant.permits)),
+      ),
+    ),
+  );

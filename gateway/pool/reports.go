@@ -1,6 +1,7 @@
 package pool
 
 import (
+	"errors"
 	"fmt"
 
 	"weir/balancer"
@@ -91,8 +92,11 @@ func (p *Pool) meanUtilization(stats balancer.PoolStats, statuses map[uint64]orc
 	usualInFlight := inFlight / weight
 	for i := range stats.Endpoints {
 		e := &stats.Endpoints[i]
-		_, heard := statuses[e.ID]
-		if available := e.Reason == "" && inUse[tierOf(e)]; available && !heard {
+		switch s, heard := statuses[e.ID]; {
+		case e.Reason != "" || !inUse[tierOf(e)]: // it gets no requests
+		case errors.Is(s.Problem, orca.ErrZeroOrMissing): // the others report the metric, so it is 0
+			weight += float64(e.Weight)
+		case !heard:
 			busy := min(1, float64(e.InFlight)/max(1, usualInFlight*float64(e.Weight)))
 			sum += float64(e.Weight) * mean * busy
 			weight += float64(e.Weight)

@@ -49,6 +49,7 @@ func (r *rig) tickFor(d time.Duration, h *http1.Head, now mono.Time) mono.Time {
 func TestMeanUtilization(t *testing.T) {
 	const a, b, c = "127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3"
 	three := poolYAML("", a, b, c)
+	empty := response("endpoint-load-metrics", "JSON {}")
 	type responses = map[string]*http1.Head
 	for _, test := range []struct {
 		name      string
@@ -58,6 +59,7 @@ func TestMeanUtilization(t *testing.T) {
 	}{
 		{"all report", three, responses{a: cpuReport(0.9), b: cpuReport(0.6), c: cpuReport(0)}, 0.5},
 		{"one is hot and two are idle", three, responses{a: cpuReport(0.9)}, 0.3},
+		{"two leave out a zero", three, responses{a: cpuReport(0.9), b: empty, c: empty}, 0.3},
 		{"one is far over its limit", three, responses{a: cpuReport(8), b: cpuReport(0.1), c: cpuReport(0.1)}, 0.4},
 		{"two don't tell", three, responses{a: cpuReport(0.9), b: response("", ""), c: cpuReport(-1)}, 0.9},
 		{"weights", poolYAML("", a) + "      - {address: '" + b + "', weight: 3}\n", responses{a: cpuReport(1), b: cpuReport(0.2)}, 0.4},

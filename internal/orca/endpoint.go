@@ -66,6 +66,10 @@ type Status struct {
 	Problem     error   // why the server's responses give no utilization; it stays until one does
 }
 
+// ErrZeroOrMissing is part of the Problem of a server that may be idle. It has never reported the metric, but its format
+// would leave out a value of 0.
+var ErrZeroOrMissing = errors.New("this format also leaves out a metric that is 0")
+
 var errNoReport = errors.New("its responses carry no ORCA load report (vLLM sends none with a streamed response)")
 
 // Read returns the utilization by that metric. An empty name means application_utilization, or else cpu_utilization.
@@ -120,12 +124,14 @@ func (e *Endpoint) utilization(field, text string) (float64, error) {
 		}
 	}
 	value, found := r.metrics[name]
-	fellToZero := r.omitsZeros && e.valueAt != 0 && !strings.Contains(name, ".")
-	if !found && !fellToZero {
-		wanted := cmp.Or(e.metric, application+" or "+cpu)
+	mayBeZero := r.omitsZeros && !strings.Contains(name, ".")
+	wanted := cmp.Or(e.metric, application+" or "+cpu)
+	switch {
+	case !found && !mayBeZero:
 		return 0, fmt.Errorf("its ORCA load report has no %s, %s", wanted, r.offer())
-	}
-	if !(value >= 0 && value <= maxUtilization) {
+	case !found && e.valueAt == 0:
+		return 0, fmt.Errorf("its ORCA load report has no %s, %s (%w)", wanted, r.offer(), ErrZeroOrMissing)
+	case !(value >= 0 && value <= maxUtilization):
 		return 0, fmt.Errorf("it reports %s=%v, which is not a utilization: 1 means full", name, value)
 	}
 	return value, nil

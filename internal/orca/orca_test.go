@@ -46,6 +46,7 @@ var reports = []struct {
 	{name: "vLLM's text", field: "Endpoint-Load-Metrics", metric: kvCache, want: 0.4,
 		text: "TEXT named_metrics.num_requests_waiting=700.0, named_metrics.kv_cache_usage_perc=0.4"},
 	{name: "an exponent", field: plainField, text: "TEXT named_metrics.kv_cache_usage_perc=5e-05", metric: kvCache, want: 0.00005},
+	{name: "two engines", field: plainField, text: "TEXT " + kvCache + "=0.25, " + kvCache + "=1.0", metric: kvCache, want: 0.625},
 	{name: "colons", field: plainField, text: "TEXT cpu_utilization:0.3,eps:2", want: 0.3},
 	{name: "a colon in a name", field: plainField, text: "TEXT named_metrics.a:b=0.3", metric: "named_metrics.a:b", want: 0.3},
 	{name: "the application comes first", field: plainField, text: "TEXT cpu_utilization=0.3,application_utilization=0.2", want: 0.2},

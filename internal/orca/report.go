@@ -83,9 +83,12 @@ func parse(field, value string) (report, error) {
 	return report{}, errors.New("it does not begin with TEXT, JSON or BIN")
 }
 
-// parseText parses a list of name=value. Early senders write name:value. If a name is repeated, its last value counts.
+// parseText parses a list of name=value. Early senders write name:value.
+//
+// A repeated name gets the mean of its values. Some versions of vLLM repeat it for each data-parallel engine.
 func parseText(text string) (report, error) {
 	r := report{metrics: map[string]float64{}}
+	counts := map[string]float64{}
 	for entry := range strings.SplitSeq(text, ",") {
 		if strings.TrimSpace(entry) == "" {
 			continue
@@ -95,7 +98,12 @@ func parseText(text string) (report, error) {
 		if at < 0 || err != nil {
 			return report{}, errors.New("its text is not a list of name=number")
 		}
-		r.metrics[strings.TrimSpace(entry[:at])] = value
+		name := strings.TrimSpace(entry[:at])
+		r.metrics[name] += value
+		counts[name]++
+	}
+	for name, n := range counts {
+		r.metrics[name] /= n
 	}
 	return r, nil
 }

@@ -19,6 +19,7 @@ const (
 type Gate struct {
 	sum   shaping.Served
 	since mono.Time
+	last  need // what the last Step measured
 	guard guard
 	view  atomic.Value
 }
@@ -34,10 +35,9 @@ func (g *Gate) Step(m *Memory, key string, gate *shaping.Gate, at mono.Time) {
 	var v View
 	var e shaping.Expectation
 	served := gate.Served(at)
-	n := g.measure(served, at)
+	g.last = g.measure(served, at)
 	if now, on := m.now(); on {
-		// Throughput over latency peaks where the upstream is busiest without a queue.
-		usual, basis := m.note(key, now, n, func(n need) float32 { return n.Rate * n.Rate / n.Level })
+		usual, basis := m.note(key, now, g.last, power)
 		mean := float64(usual.Level)
 		seats := int(math.Ceil(mean + 3*math.Sqrt(mean))) // random arrivals rarely need more
 		v = View{State: g.guard.step(now, served.Strained, basis), Basis: basis, Seats: seats}
@@ -49,6 +49,29 @@ func (g *Gate) Step(m *Memory, key string, gate *shaping.Gate, at mono.Time) {
 		v = View{}
 	}
 	g.view.Store(v)
+}
+
+// power is throughput over latency, which peaks where the upstream is busiest without a queue.
+func power(n need) float32 { return n.Rate * n.Rate / n.Level }
+
+// Need is one measurement of a gate. The zero value is none.
+type Need struct {
+	Seats float32 `json:"seats"` // in use on average
+	Rate  float32 `json:"rate"`  // requests a second
+}
+
+// Measured returns the measurement that the last Step completed. It must not overlap with Step.
+func (g *Gate) Measured() Need { return Need{Seats: g.last.Level, Rate: g.last.Rate} }
+
+// Learn keeps what another gateway has measured of a gate, as Step would.
+func (m *Memory) Learn(key string, measured Need) {
+	var n need
+	if measured.Seats > 0 && measured.Rate > 0 {
+		n = need{Level: measured.Seats, Rate: measured.Rate}
+	}
+	if now, on := m.now(); on {
+		m.note(key, now, n, power)
+	}
 }
 
 // measure adds s to the measurement. If that completes it, it returns the mean seats in use. A gate that was mostly full may

@@ -39,6 +39,8 @@ type fairQueue struct {
 	debtors int // how many flows that owe a lane remembers
 	closed  int // seats given while more than one band waited, since the last open one; at most openEvery-1
 	opened  int // the openStart of the lane that had the last open seat, or of a later one
+
+	time *timeShare // nil: flows share requests
 }
 
 // lane is a band: v, and the flows that wait there or owe something. What happens in other lanes does not change the order in it.
@@ -49,9 +51,12 @@ type lane struct {
 	order     laneHeap // those that wait, next to be served first
 	longest   laneHeap // the same, greatest backlog for its weight first
 	debt      laneHeap // those that don't wait and have start after floor, least start first
+	unused    []*flow  // for newFlow
 	line      list     // who waits, the oldest first
 	length    int
 	openStart int // of its next open seat, among those of other lanes
+
+	unit, credit virtualTime // a flow of weight w may start credit*unit/w before v
 }
 
 // flow is whoever shares a lane with others.
@@ -63,6 +68,8 @@ type flow struct {
 	length int
 	line   list // in the order in which they came
 	at     [2]int
+
+	holding // only while flows share time
 }
 
 func startsBefore(a, b *flow) bool {
@@ -81,6 +88,8 @@ func (q *fairQueue) init(length int) {
 		l.order.before, l.debt.before, l.longest.before = startsBefore, startsBefore, isLonger
 		l.longest.at = 1
 		l.line.at = byLane
+		l.unit = unit
+		l.credit = credit
 	}
 	q.resize(length)
 }
@@ -129,16 +138,7 @@ func (q *fairQueue) openLane(aged mono.Time) (first *lane) {
 // push puts w, who has not arrived before anybody that waits, last in its flow in the lane of its band.
 func (q *fairQueue) push(w *waiter) {
 	l := &q.lanes[w.band]
-	f := l.flows[w.id]
-	switch {
-	case f == nil:
-		f = &flow{id: w.id, start: l.begin(nil, w.weight)}
-		l.flows[w.id] = f
-	case f.length == 0:
-		l.debt.remove(f)
-		f.start = l.begin(f, w.weight)
-	}
-	f.weight = w.weight
+	f := q.activate(w.class())
 	f.length++
 	l.length++
 	q.length++
@@ -154,13 +154,53 @@ func (q *fairQueue) push(w *waiter) {
 	l.longest.push(f)
 }
 
+// activate returns the flow of c, which is about to wait or to hold a seat.
+func (q *fairQueue) activate(c Class) *flow {
+	l := &q.lanes[c.Band]
+	f := l.flows[c.Flow]
+	switch {
+	case f == nil:
+		f = l.newFlow(c.Flow)
+		f.start = l.begin(nil, c.weight())
+	case f.length == 0:
+		if !f.holds() {
+			l.debt.remove(f)
+		}
+		f.start = l.begin(f, c.weight())
+	}
+	f.weight = c.weight()
+	return f
+}
+
+// newFlow adds a flow. It reuses a forgotten one, because a gate that shares time makes flows for requests that don't wait.
+func (l *lane) newFlow(id uint64) *flow {
+	var f *flow
+	if last := len(l.unused) - 1; last >= 0 {
+		f = l.unused[last]
+		l.unused = l.unused[:last]
+	} else {
+		f = new(flow)
+	}
+	*f = flow{id: id}
+	l.flows[id] = f
+	return f
+}
+
+func (l *lane) forget(f *flow) {
+	delete(l.flows, f.id)
+	if len(l.unused) < leastDebtors {
+		l.unused = append(l.unused, f)
+	}
+}
+
 // begin returns the start of f, or if nil of a flow that is not known, should it begin to wait now with a request of weight w.
 func (l *lane) begin(f *flow, w uint64) virtualTime {
-	start := l.floor
+	start, least := l.floor, l.v-l.credit*(l.unit/virtualTime(w))
 	if f != nil {
 		start = f.start
+		least += f.deposit
 	}
-	if least := l.v - credit*step(w); least.after(start) {
+	if least.after(start) {
 		return least
 	}
 	return start
@@ -171,7 +211,8 @@ func (q *fairQueue) turn() uint64 {
 	return q.turns
 }
 
-// serve takes w out of the queue, which like open is what next has returned, and charges its flow.
+// serve takes w out of the queue, which like open is what next has returned, and charges its flow for a request. Flows that share
+// time are charged through hold.
 func (q *fairQueue) serve(w *waiter, open bool) {
 	l, f := &q.lanes[w.band], w.flow
 	if open {
@@ -181,14 +222,21 @@ func (q *fairQueue) serve(w *waiter, open bool) {
 	} else if q.length > l.length {
 		q.closed = min(q.closed+1, openEvery-1)
 	}
-	if f.start.after(l.v) {
-		l.v = f.start
-		l.forgive()
+	l.reach(f)
+	if q.time == nil {
+		f.start += step(w.weight)
 	}
-	f.start += step(w.weight)
 	f.turn = q.turn()
 	l.order.fix(f)
 	q.remove(w)
+}
+
+// reach moves the lane's virtual time up to what f has been charged.
+func (l *lane) reach(f *flow) {
+	if charged := f.start - f.deposit; charged.after(l.v) {
+		l.v = charged
+		l.forgive()
+	}
 }
 
 // remove takes w out of the queue, from wherever it stands, at no charge.
@@ -206,8 +254,16 @@ func (q *fairQueue) remove(w *waiter) {
 	}
 	l.order.remove(f)
 	l.longest.remove(f)
-	if !f.start.after(l.floor) {
-		delete(l.flows, f.id)
+	if !f.holds() {
+		q.rest(l, f)
+	}
+}
+
+// rest keeps the debt of a flow that neither waits nor holds a seat.
+func (q *fairQueue) rest(l *lane, f *flow) {
+	uncontended := q.time != nil && l.length == 0 && !f.start.after(l.v)
+	if uncontended || !f.start.after(l.floor) {
+		l.forget(f)
 		return
 	}
 	l.debt.push(f)
@@ -219,13 +275,13 @@ func (q *fairQueue) remove(w *waiter) {
 
 // forgive forgets the flows that begin no later than those that are not known.
 func (l *lane) forgive() {
-	if least := l.v - credit*unit; least.after(l.floor) {
+	if least := l.v - l.credit*l.unit; least.after(l.floor) {
 		l.floor = least
 	}
 	for l.debt.len() > 0 && !l.debt.top().start.after(l.floor) {
 		f := l.debt.top()
 		l.debt.remove(f)
-		delete(l.flows, f.id)
+		l.forget(f)
 	}
 }
 
@@ -255,6 +311,9 @@ func (q *fairQueue) victim(c Class) *waiter {
 // open seats given in c's band (with aging 0 there are none). It looks at no more than most flows in that band, and counts too few if there are
 // more.
 func (q *fairQueue) ahead(c Class, aging time.Duration, most int) int {
+	if q.time != nil {
+		most = 0 // the order of flows depends on when their requests end
+	}
 	above, own := 0, q.lanes[c.Band].ahead(c, most)
 	for b := range c.Band {
 		above += q.lanes[b].length

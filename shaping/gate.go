@@ -1,6 +1,7 @@
 package shaping
 
 import (
+	"cmp"
 	"math"
 	"sync"
 	"sync/atomic"
@@ -24,12 +25,14 @@ type GateConfig struct {
 	MaxWait   time.Duration // longest wait; 0 disables the queue
 	Aging     time.Duration // wait after which a lower band shares every 16th seat; 0 is never
 	Floor     int           // refusals by the upstream don't take an adaptive limit below this
+	ShareTime bool          // flows share the time for which they hold seats, instead of the number of requests
 }
 
 // Gate limits concurrent requests and queues the rest fairly. Safe for concurrent use.
 type Gate struct {
 	word  atomic.Uint64         // a gateState
 	tuner atomic.Pointer[tuner] // nil: the limit is fixed
+	timed atomic.Bool           // config.ShareTime
 
 	reshape sync.Mutex // taken before a tuner's mutex, and that before mu
 	waiters sync.Pool  // of *waiter
@@ -43,10 +46,13 @@ type Gate struct {
 	refused [Refusals][Bands]uint64
 	pace    serviceRate
 	delay   standingDelay
+
+	lease      *Lease // nil: the gate owns its seats
+	dispatched bool   // a Dispatcher takes requests from the queue, and the gate grants nothing
 }
 
 // gateState packs what a decision needs: seats in use (bits 0-30), limit (bits 31-61), and bit 62, somebody waits. While bit 62
-// is set only the holder of the mutex changes it.
+// is set only the holder of the mutex changes it. A Lease and a Dispatcher may keep it set while the queue is empty.
 type gateState uint64
 
 const (
@@ -63,7 +69,11 @@ func (w gateState) limit() int { return int(w >> 31 & maxSeats) }
 func (w gateState) room() bool { return w.used() < w.limit() }
 
 // Seat is the right to be in progress. Only one copy may call Leave.
-type Seat struct{ gate *Gate }
+type Seat struct {
+	gate  *Gate
+	class Class // of the request, if timed
+	timed bool  // its time is charged to the request's flow
+}
 
 // NewGate returns a gate with every seat free. A negative number in c, or more than 2^31-1 seats, panics.
 func NewGate(c GateConfig) *Gate {
@@ -85,22 +95,41 @@ func (c *GateConfig) check() {
 // compare-and-swap and no allocation. A refusal returns an empty Seat, which is safe to leave.
 func (g *Gate) Enter(a Ask, now mono.Time) (Seat, Refusal) {
 	if g.tryEnter() {
-		return Seat{g}, OK
+		return g.seat(a.Class, now), OK
 	}
 	w, wait, r := g.enqueue(&a, now)
-	if w != nil {
-		r = g.await(w, wait, a.Client)
-	}
-	if r != OK {
+	switch {
+	case w != nil:
+		return g.await(w, wait, a.Client)
+	case r != OK:
 		return Seat{}, r
 	}
-	return Seat{g}, OK
+	return g.seat(a.Class, now), OK
+}
+
+// TryEnterAs is TryEnter for a request of class c. If the gate shares time, the seat is charged to its flow.
+func (g *Gate) TryEnterAs(c Class, now mono.Time) (Seat, bool) {
+	if g.tryEnter() {
+		return g.seat(c, now), true
+	}
+	return Seat{}, false
+}
+
+// seat returns the seat that a request has taken without waiting.
+func (g *Gate) seat(c Class, now mono.Time) Seat {
+	if !g.timed.Load() {
+		return Seat{gate: g}
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.clockLocked(now)
+	return Seat{gate: g, class: c, timed: g.queue.hold(c, 0, 1)}
 }
 
 // TryEnter takes a seat if one is free and the queue is empty. It never blocks.
 func (g *Gate) TryEnter() (Seat, bool) {
 	if g.tryEnter() {
-		return Seat{g}, true
+		return Seat{gate: g}, true
 	}
 	return Seat{}, false
 }
@@ -137,7 +166,8 @@ func (g *Gate) enqueue(a *Ask, now mono.Time) (*waiter, time.Duration, Refusal) 
 			break
 		}
 	}
-	wait := min(a.Due.Sub(now), g.config.MaxWait)
+	_, longest := g.boundsLocked()
+	wait := min(a.Due.Sub(now), longest)
 	victim, r := g.placeLocked(a.Class, wait)
 	if r == QueueTimeout && a.Due <= now {
 		r = TooLate
@@ -147,32 +177,54 @@ func (g *Gate) enqueue(a *Ask, now mono.Time) (*waiter, time.Duration, Refusal) 
 		g.restLocked()
 		return nil, 0, r
 	}
+	q := g.waiters.Get().(*waiter)
+	g.pushLocked(q, a.Class, wait, victim)
+	if victim != nil {
+		victim.answer <- Displaced
+	}
+	g.lease.arriveLocked(q)
+	return q, wait, OK
+}
+
+// pushLocked puts w into the queue, in place of victim if that isn't nil.
+func (g *Gate) pushLocked(w *waiter, c Class, wait time.Duration, victim *waiter) {
 	if g.queue.length == 0 {
-		g.pace.begin(now)
-		g.delay.note(0, now)
+		g.pace.begin(g.now)
+		g.delay.note(0, g.now)
 	}
 	if victim != nil {
-		g.refuseLocked(victim, Displaced)
+		g.removeLocked(victim, Displaced)
 	}
-	q := g.waiters.Get().(*waiter)
-	q.band, q.weight, q.id = a.Band, a.weight(), a.Flow
-	q.arrived, q.deadline = now, now.Add(wait)
-	g.queue.push(q)
-	return q, wait, OK
+	w.band, w.weight, w.id = c.Band, c.weight(), c.Flow
+	w.arrived, w.deadline = g.now, g.now.Add(wait)
+	g.queue.push(w)
+}
+
+// boundsLocked returns how many requests may wait, and for how long. Under a Lease they can always wait for an answer.
+func (g *Gate) boundsLocked() (length int, wait time.Duration) {
+	if g.lease == nil {
+		return g.config.MaxLength, g.config.MaxWait
+	}
+	return cmp.Or(g.config.MaxLength, LeaseQueue), g.lease.waitLocked()
 }
 
 // placeLocked decides whether a request of class c that can wait as long as wait may do so, and who has to give way to it, if anybody.
 func (g *Gate) placeLocked(c Class, wait time.Duration) (victim *waiter, r Refusal) {
-	if g.config.MaxLength == 0 {
+	length, _ := g.boundsLocked()
+	if length == 0 {
 		return nil, QueueFull
 	}
 	if wait <= 0 {
 		return nil, QueueTimeout
 	}
-	if g.tooLateLocked(c, wait) {
+	if g.lease != nil { // only the dispatcher knows how fast the queue moves
+		if r = g.lease.repeatRefusalLocked(c); r != OK {
+			return nil, r
+		}
+	} else if g.tooLateLocked(c, wait) {
 		return nil, TooLate
 	}
-	if g.queue.length < g.config.MaxLength {
+	if g.queue.length < length {
 		return nil, OK
 	}
 	if victim = g.queue.victim(c); victim == nil {
@@ -188,7 +240,10 @@ func (g *Gate) refuseLocked(w *waiter, r Refusal) {
 }
 
 func (g *Gate) removeLocked(w *waiter, r Refusal) {
-	g.queue.remove(w)
+	if !w.called {
+		g.queue.remove(w)
+	}
+	g.lease.departLocked(w)
 	g.refused[r][w.band]++
 }
 
@@ -196,7 +251,7 @@ func (g *Gate) removeLocked(w *waiter, r Refusal) {
 func (g *Gate) abandon(w *waiter, r Refusal) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if w.flow == nil {
+	if w.flow == nil && !w.called {
 		return false
 	}
 	g.removeLocked(w, r)
@@ -206,9 +261,12 @@ func (g *Gate) abandon(w *waiter, r Refusal) bool {
 
 // restLocked lets everybody change the word again if nobody waits. The word must have its waiting bit.
 func (g *Gate) restLocked() {
-	if g.queue.length == 0 {
-		g.word.Store(g.word.Load() &^ uint64(waiting))
-		g.delay.note(0, g.now)
+	if g.queue.length > 0 {
+		return
+	}
+	g.delay.note(0, g.now)
+	if !g.dispatched && !g.lease.guardsLocked() {
+		g.word.And(^uint64(waiting))
 	}
 }
 
@@ -228,7 +286,12 @@ func (s *Seat) giveBack(k Sample, refused bool, rtt time.Duration, now mono.Time
 		return
 	}
 	s.gate = nil
-	used := g.release(now)
+	var used int
+	if s.timed {
+		used = g.releaseSlow(&s.class, now)
+	} else {
+		used = g.release(now)
+	}
 	if t := g.tuner.Load(); t != nil {
 		g.observe(t, Observation{RTT: rtt, InFlight: used, Sample: k, Now: now, Refused: refused})
 	}
@@ -239,7 +302,7 @@ func (g *Gate) release(now mono.Time) (used int) {
 	for {
 		w := gateState(g.word.Load())
 		if w&waiting != 0 {
-			return g.releaseSlow(now)
+			return g.releaseSlow(nil, now)
 		}
 		if g.word.CompareAndSwap(uint64(w), uint64(w-1)) {
 			return w.used()
@@ -247,13 +310,19 @@ func (g *Gate) release(now mono.Time) (used int) {
 	}
 }
 
-func (g *Gate) releaseSlow(now mono.Time) (used int) {
+// releaseSlow is release under the mutex. timed is the class that the seat was charged to, or nil.
+func (g *Gate) releaseSlow(timed *Class, now mono.Time) (used int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	now = g.clockLocked(now)
+	if timed != nil {
+		g.queue.hold(*timed, 0, -1)
+	}
 	for {
 		w := gateState(g.word.Load()) // the queue may have emptied before the lock was got
 		if g.word.CompareAndSwap(uint64(w), uint64(w-1)) {
-			g.grantLocked(g.clockLocked(now))
+			g.grantLocked(now)
+			g.lease.releasedLocked(w.used())
 			return w.used()
 		}
 	}
@@ -267,6 +336,9 @@ func (g *Gate) limitLocked(now mono.Time) {
 	}
 	if g.config.Estimator != nil {
 		limit = min(limit, max(1, g.learnt))
+	}
+	if g.lease != nil {
+		limit = g.lease.terms.Seats
 	}
 	for {
 		w := gateState(g.word.Load())
@@ -302,18 +374,21 @@ func (g *Gate) Reshape(c GateConfig, now mono.Time) {
 	if t != nil {
 		g.learnt = t.limit
 	}
+	now = g.clockLocked(now)
+	g.timed.Store(c.ShareTime)
 	g.queue.resize(c.MaxLength)
-	g.limitLocked(g.clockLocked(now))
+	g.queue.shareTime(c.ShareTime, now)
+	g.limitLocked(now)
 }
 
 // grantLocked gives free seats to those who wait, in their order. While anybody waits the word is the mutex holder's.
 func (g *Gate) grantLocked(now mono.Time) {
-	if g.queue.length == 0 {
+	w := gateState(g.word.Load())
+	if w&waiting == 0 || g.dispatched {
 		return
 	}
-	w := gateState(g.word.Load())
 	for w.room() {
-		q, open := g.queue.next(now, g.config.Aging)
+		q, open := g.nextLocked(now)
 		if q == nil {
 			break
 		}
@@ -321,10 +396,9 @@ func (g *Gate) grantLocked(now mono.Time) {
 			g.refuseLocked(q, QueueTimeout)
 			continue
 		}
-		g.queue.serve(q, open)
-		g.waited++
-		g.pace.grant(w.limit(), now)
-		g.delay.note(now.Sub(q.arrived), now)
+		q.timed = g.queue.hold(q.class(), 0, 1)
+		g.serveLocked(q, open, w.limit())
+		g.lease.startLocked(q)
 		q.answer <- OK
 		w++
 	}
@@ -332,19 +406,40 @@ func (g *Gate) grantLocked(now mono.Time) {
 	g.restLocked()
 }
 
+// nextLocked returns the request that gets the next seat, or nil, and whether that is an open seat.
+func (g *Gate) nextLocked(now mono.Time) (w *waiter, open bool) {
+	if l := g.lease; l != nil && (l.called.head != nil || l.terms.Ordered) {
+		return l.called.head, false
+	}
+	g.queue.recharge()
+	return g.queue.next(now, g.config.Aging)
+}
+
+// serveLocked ends the wait of w, which nextLocked has returned.
+func (g *Gate) serveLocked(w *waiter, open bool, limit int) {
+	if !w.called {
+		g.queue.serve(w, open)
+	}
+	g.waited++
+	g.pace.grant(limit, g.now)
+	g.delay.note(g.now.Sub(w.arrived), g.now)
+}
+
 // clockLocked returns now, or the latest instant there was if it is later.
 func (g *Gate) clockLocked(now mono.Time) mono.Time {
 	g.now = max(g.now, now)
+	g.queue.advance(g.now)
 	return g.now
 }
 
 // await returns w's answer and forgets w. Whatever comes first is it: a seat, a refusal by another request that took its place, its
 // deadline, that its client is gone. Should c panic, w is taken out of the queue, or the seat it has got given back.
-func (g *Gate) await(w *waiter, wait time.Duration, c Client) Refusal {
+func (g *Gate) await(w *waiter, wait time.Duration, c Client) (seat Seat, answer Refusal) {
 	answered := false
 	defer func() {
 		if !answered && !g.abandon(w, Gone) && <-w.answer == OK {
-			g.release(w.arrived)
+			seat := g.seatOf(w)
+			seat.Leave(Ignore, 0, w.arrived)
 		}
 	}()
 	w.timer.Reset(wait)
@@ -353,7 +448,6 @@ func (g *Gate) await(w *waiter, wait time.Duration, c Client) Refusal {
 		w.poll.Reset(pollEvery)
 		poll = w.poll.C
 	}
-	answer := OK
 	for !answered {
 		select {
 		case answer = <-w.answer:
@@ -368,11 +462,17 @@ func (g *Gate) await(w *waiter, wait time.Duration, c Client) Refusal {
 			}
 		}
 	}
+	if answer == OK {
+		seat = g.seatOf(w)
+	}
 	w.timer.Stop()
 	w.poll.Stop()
 	g.waiters.Put(w)
-	return answer
+	return seat, answer
 }
+
+// seatOf returns the seat that w was granted.
+func (g *Gate) seatOf(w *waiter) Seat { return Seat{gate: g, class: w.class(), timed: w.timed} }
 
 // giveUp takes w out of the queue and returns r, or the answer that was given it meanwhile.
 func (g *Gate) giveUp(w *waiter, r Refusal) Refusal {
@@ -394,57 +494,4 @@ func (g *Gate) tooLateLocked(c Class, wait time.Duration) bool {
 	}
 	d, _ := g.pace.expect(g.queue.ahead(c, g.config.Aging, scan), limit)
 	return d/margin >= wait
-}
-
-// tuner is an estimator and its mutex.
-type tuner struct {
-	mu        sync.Mutex
-	estimator Estimator
-	resume    resume
-	ceiling   ceiling
-	floor     int
-	limit     int
-}
-
-// observe passes o on to t.
-func (g *Gate) observe(t *tuner, o Observation) {
-	if o.Sample == Drop {
-		t.mu.Lock()
-	} else if !t.mu.TryLock() {
-		return
-	}
-	defer t.mu.Unlock()
-	t.ceiling.observe(o)
-	if limit := t.ceiling.limit(t.resume.observe(t.estimator, o, t.limit), t.floor); limit != t.limit {
-		t.limit = limit
-		g.follow(t, o.Now)
-	}
-}
-
-// follow puts t's limit in force, if t is still the gate's. The caller holds t's mutex.
-func (g *Gate) follow(t *tuner, now mono.Time) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.tuner.Load() == t {
-		g.learnt = t.limit
-		g.limitLocked(g.clockLocked(now))
-	}
-}
-
-// Tune calls f with exclusive access to the estimator, then applies its limit. It returns false if there is no estimator.
-func (g *Gate) Tune(f func(Estimator), now mono.Time) bool {
-	return g.withTuner(func(t *tuner) { f(t.estimator) }, now)
-}
-
-func (g *Gate) withTuner(f func(*tuner), now mono.Time) bool {
-	t := g.tuner.Load()
-	if t == nil {
-		return false
-	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	f(t)
-	t.limit = t.ceiling.limit(t.resume.limit(t.estimator.Limit()), t.floor)
-	g.follow(t, now)
-	return true
 }

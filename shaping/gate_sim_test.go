@@ -120,7 +120,7 @@ func (b *bench) settle() {
 
 func (b *bench) answer(q *guest, r Refusal) {
 	if q.answer = r; r == OK {
-		q.seat, q.seated = Seat{b.g}, b.now
+		q.seat, q.seated = Seat{gate: b.g}, b.now
 		b.seated = append(b.seated, q)
 	}
 	if q.done != nil {

@@ -46,6 +46,12 @@ func (g *Gate) Stats() GateStats {
 		Refused:   g.refused,
 		Delay:     g.delayLocked(g.now),
 	}
+	if g.lease != nil {
+		for w := g.lease.called.head; w != nil; w = w.links[byFlow].next {
+			s.Waiting++
+			s.Depth[w.band]++
+		}
+	}
 	if s.Limit == maxSeats {
 		s.Limit = 0
 	}
@@ -94,7 +100,8 @@ func (g *Gate) Peek(c Class, now mono.Time) Forecast {
 	}
 	f := Forecast{Wait: -1}
 	g.clockLocked(now)
-	_, f.Refusal = g.placeLocked(c, g.config.MaxWait)
+	_, wait := g.boundsLocked()
+	_, f.Refusal = g.placeLocked(c, wait)
 	f.Position = g.queue.ahead(c, g.config.Aging, g.queue.length)
 	if d, ok := g.pace.expect(f.Position+1, w.limit()); ok {
 		f.Wait = d
@@ -115,6 +122,11 @@ func (g *Gate) Crowds(c Class) bool {
 	if f == nil || f.length == 0 {
 		return false
 	}
+	return l.crowds(f)
+}
+
+// crowds reports whether f, which waits, is at least half as long for its weight as the longest flow.
+func (l *lane) crowds(f *flow) bool {
 	most := l.longest.top()
 	return 2*uint64(f.length)*most.weight >= uint64(most.length)*f.weight
 }

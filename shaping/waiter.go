@@ -24,11 +24,17 @@ type waiter struct {
 	arrived  mono.Time
 	deadline mono.Time // it is granted before this instant or never
 	links    [2]link
+	timed    bool    // its seat counts for its flow's time
+	number   uint64  // under a Lease; 0 otherwise
+	called   bool    // it has left the queue, and waits in the Lease's list for a seat
+	ticket   *Ticket // only in a Dispatcher, where answer and the timers are nil
 
 	answer chan Refusal // 1 slot; sent to under the mutex, once for every wait
 	timer  *time.Timer  // runs out at the deadline
 	poll   *time.Timer
 }
+
+func (w *waiter) class() Class { return Class{Band: w.band, Weight: uint16(w.weight), Flow: w.id} }
 
 // newWaiter returns one that can be used again after its answer has been received.
 func newWaiter() any {

@@ -1,0 +1,142 @@
+package shaping
+
+import (
+	"time"
+
+	"weir/internal/mono"
+)
+
+// Dispatcher puts the requests that wait at several leased gates into one order, and finds the limit that the gates share. It is a
+// gate's queue and estimator without its seats: the caller takes requests out with Next, and counts the seats itself.
+type Dispatcher struct {
+	// Gate takes settings and forecasts, and gives the limit and the queue's statistics. No request may enter it.
+	Gate *Gate
+}
+
+// Ticket is a request's place in a Dispatcher. The zero value waits nowhere. It must not be copied.
+type Ticket struct {
+	Owner any // for the caller
+
+	waiter waiter
+}
+
+// NewDispatcher returns a dispatcher with an empty queue. It panics like NewGate.
+func NewDispatcher(c GateConfig) Dispatcher {
+	g := NewGate(c)
+	g.dispatched = true
+	g.word.Or(uint64(waiting))
+	return Dispatcher{Gate: g}
+}
+
+// Limit returns the number of seats. It takes no lock.
+func (d Dispatcher) Limit() int { return gateState(d.Gate.word.Load()).limit() }
+
+// Waiting returns the length of the queue.
+func (d Dispatcher) Waiting() int {
+	d.Gate.mu.Lock()
+	defer d.Gate.mu.Unlock()
+	return d.Gate.queue.length
+}
+
+// Add queues a request for at most wait, or refuses it as a gate would. It may displace another one.
+func (d Dispatcher) Add(t *Ticket, c Class, wait time.Duration, now mono.Time) (displaced *Ticket, r Refusal) {
+	g := d.Gate
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.clockLocked(now)
+	victim, r := g.placeLocked(c, wait)
+	if r != OK {
+		return nil, r
+	}
+	t.waiter.ticket = t
+	g.pushLocked(&t.waiter, c, wait, victim)
+	if victim != nil {
+		displaced = victim.ticket
+	}
+	return displaced, OK
+}
+
+// Remove takes t out of the queue, if it is there.
+func (d Dispatcher) Remove(t *Ticket, now mono.Time) {
+	g := d.Gate
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if t.waiter.flow != nil {
+		g.clockLocked(now)
+		g.queue.remove(&t.waiter)
+		g.restLocked()
+	}
+}
+
+// Next calls the request that is to get the next seat, or returns nil if none waits. It drops requests whose wait is over.
+// EndCall must follow once the request has a seat or has left.
+func (d Dispatcher) Next(now mono.Time) *Ticket {
+	g := d.Gate
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	defer g.restLocked()
+	now = g.clockLocked(now)
+	for {
+		w, open := g.nextLocked(now)
+		switch {
+		case w == nil:
+			return nil
+		case w.deadline <= now:
+			g.queue.remove(w)
+		default:
+			g.queue.hold(w.class(), 1, 0)
+			g.serveLocked(w, open, d.Limit())
+			return w.ticket
+		}
+	}
+}
+
+// EndCall ends a call of a request of class c.
+func (d Dispatcher) EndCall(c Class, now mono.Time) { d.hold(c, -1, 0, now) }
+
+// Hold says that c's flow holds n more seats, or fewer if n is negative. It matters only if flows share time.
+func (d Dispatcher) Hold(c Class, n int, now mono.Time) { d.hold(c, 0, n, now) }
+
+func (d Dispatcher) hold(c Class, calls, running int, now mono.Time) {
+	g := d.Gate
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.clockLocked(now)
+	g.queue.hold(c, calls, running)
+}
+
+// Observe tells the estimator of a request that has ended at one of the gates.
+func (d Dispatcher) Observe(o Observation) {
+	if t := d.Gate.tuner.Load(); t != nil {
+		d.Gate.observe(t, o)
+	}
+}
+
+// Crowding returns the flows for which Gate.Crowds is true. Of a band with more than most such flows, it lists most and sets many.
+func (d Dispatcher) Crowding(most int) (flows [Bands][]uint64, many [Bands]bool) {
+	g := d.Gate
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for b := range g.queue.lanes {
+		l := &g.queue.lanes[b]
+		for _, f := range l.longest.flows {
+			if !l.crowds(f) {
+				continue
+			}
+			if len(flows[b]) == most {
+				many[b] = true
+				break
+			}
+			flows[b] = append(flows[b], f.id)
+		}
+	}
+	return flows, many
+}
+
+// Pace returns the time between two calls while requests wait, or 0 if it is not known.
+func (d Dispatcher) Pace() time.Duration {
+	d.Gate.mu.Lock()
+	defer d.Gate.mu.Unlock()
+	each, _ := d.Gate.pace.expect(1, d.Limit())
+	return each
+}

@@ -1,0 +1,201 @@
+package shaping
+
+import (
+	"time"
+
+	"weir/internal/mono"
+)
+
+// timeShare is what a fairQueue needs to share the time for which seats are held. doc.go derives the rules.
+//
+// Virtual time then counts nanoseconds of a seat, divided by the flow's weight.
+type timeShare struct {
+	now       mono.Time
+	contended [Bands]time.Duration // how long each lane has had waiters; flows are charged only for that time
+	horizon   time.Duration        // the longest recent time in which a flow released none of its seats
+	recharged mono.Time
+	holders   []*flow // the flows that hold seats or have calls
+}
+
+// holding is the seats of a flow.
+type holding struct {
+	band    Band
+	running int         // seats that it holds
+	calls   int         // requests that a Dispatcher has called, and that have no seat yet
+	deposit virtualTime // the part of start that stands for them; it is refunded as they end
+	index   int         // in timeShare.holders
+
+	chargedAt mono.Time
+	contended time.Duration // its lane's, at chargedAt
+	released  mono.Time     // its last release, or when it took its first seat
+	spent     time.Duration // seat time and
+	ended     int           // requests, lately
+}
+
+const (
+	leastHorizon  = time.Second
+	horizonFades  = 8  // seconds in which the horizon loses one
+	horizonCredit = 16 // a flow's credit is this part of a horizon
+	mostDebt      = 2  // horizons
+	rememberEnded = 64 // requests in a flow's mean duration
+
+	// All holders are charged this often, and less often if there are many.
+	rechargeEvery = 10 * time.Millisecond
+	rechargeEach  = 10 * time.Microsecond
+)
+
+func (h *holding) holds() bool { return h.running > 0 || h.calls > 0 }
+
+// shareTime says what flows share from now on. A change keeps the waiting requests, and forgets debts and seats.
+func (q *fairQueue) shareTime(on bool, now mono.Time) {
+	if on == (q.time != nil) {
+		return
+	}
+	var waiters []*waiter
+	for b := range q.lanes {
+		for w := q.lanes[b].line.head; w != nil; w = w.links[byLane].next {
+			waiters = append(waiters, w)
+		}
+	}
+	debtors := q.debtors
+	*q = fairQueue{}
+	q.init(debtors)
+	if on {
+		q.time = &timeShare{now: now, recharged: now}
+		q.setHorizon(leastHorizon)
+	}
+	for _, w := range waiters {
+		q.push(w)
+	}
+}
+
+func (q *fairQueue) setHorizon(d time.Duration) {
+	q.time.horizon = d
+	for b := range q.lanes {
+		q.lanes[b].unit = virtualTime(d / horizonCredit)
+		q.lanes[b].credit = 1
+	}
+}
+
+// advance tells the queue the time, which never goes back.
+func (q *fairQueue) advance(now mono.Time) {
+	t := q.time
+	if t == nil {
+		return
+	}
+	for b := range q.lanes {
+		if q.lanes[b].length > 0 {
+			t.contended[b] += now.Sub(t.now)
+		}
+	}
+	t.now = now
+}
+
+// hold adds to the calls and the seats of c's flow. It reports false, and does nothing, unless flows share time.
+func (q *fairQueue) hold(c Class, calls, running int) bool {
+	t, l := q.time, &q.lanes[c.Band]
+	if t == nil {
+		return false
+	}
+	f := l.flows[c.Flow]
+	switch {
+	case f != nil && f.holds():
+		q.charge(f)
+	case calls <= 0 && running <= 0: // the seat was taken before the last shareTime
+		return true
+	default:
+		f = q.activate(c)
+		t.add(f, c.Band)
+	}
+	if running < 0 || f.running == 0 {
+		f.released = t.now
+	}
+	f.calls = max(0, f.calls+calls)
+	f.running = max(0, f.running+running)
+	f.ended += max(0, -calls) - running
+	if f.ended > rememberEnded {
+		f.ended /= 2
+		f.spent /= 2
+	}
+	q.renewDeposit(f)
+	if !f.holds() {
+		t.remove(f)
+		if f.length == 0 {
+			q.rest(l, f)
+		}
+	}
+	return true
+}
+
+func (t *timeShare) add(f *flow, b Band) {
+	f.band = b
+	f.index = len(t.holders)
+	f.chargedAt = t.now
+	f.contended = t.contended[b]
+	t.holders = append(t.holders, f)
+}
+
+func (t *timeShare) remove(f *flow) {
+	last := len(t.holders) - 1
+	t.holders[f.index] = t.holders[last]
+	t.holders[f.index].index = f.index
+	t.holders[last] = nil
+	t.holders = t.holders[:last]
+}
+
+// charge makes f pay for its seats up to now. renewDeposit must follow.
+func (q *fairQueue) charge(f *flow) {
+	t, seats := q.time, time.Duration(f.running)
+	f.start += virtualTime(seats*(t.contended[f.band]-f.contended)) / virtualTime(f.weight)
+	f.spent += seats * t.now.Sub(f.chargedAt)
+	f.contended = t.contended[f.band]
+	f.chargedAt = t.now
+	if held := t.now.Sub(f.released); f.running > 0 && held > t.horizon {
+		q.setHorizon(held)
+	}
+}
+
+// renewDeposit sets the deposit of f to a horizon for each seat and a mean request for each call, and moves f to its place.
+func (q *fairQueue) renewDeposit(f *flow) {
+	horizon := q.time.horizon
+	request := horizon
+	if f.ended > 0 {
+		request = min(horizon, f.spent/time.Duration(f.ended))
+	}
+	deposit := virtualTime(time.Duration(f.running)*horizon+time.Duration(f.calls)*request) / virtualTime(f.weight)
+	f.start += deposit - f.deposit
+	f.deposit = deposit
+	if f.length > 0 {
+		q.lanes[f.band].order.fix(f)
+	}
+}
+
+// recharge charges all flows for the seats that they still hold, and caps their debts. It does nothing if it has run recently.
+func (q *fairQueue) recharge() {
+	t := q.time
+	if t == nil || q.length == 0 {
+		return
+	}
+	passed := t.now.Sub(t.recharged)
+	if passed < rechargeEvery+rechargeEach*time.Duration(len(t.holders)) {
+		return
+	}
+	t.recharged = t.now
+	q.setHorizon(max(leastHorizon, t.horizon-passed/horizonFades))
+	for _, f := range t.holders {
+		q.charge(f)
+		q.renewDeposit(f)
+	}
+	for b := range q.lanes {
+		if l := &q.lanes[b]; l.length > 0 {
+			l.reach(l.order.top())
+		}
+	}
+	for _, f := range t.holders {
+		most := q.lanes[f.band].v + mostDebt*virtualTime(t.horizon)/virtualTime(f.weight) + f.deposit
+		if f.start.after(most) {
+			f.start = most
+		}
+		q.renewDeposit(f)
+	}
+}

@@ -39,9 +39,14 @@ func (c *Cluster) serveCalls() {
 }
 
 func (c *Cluster) serveCall(w http.ResponseWriter, r *http.Request) {
-	status, reply := c.answer(r)
-	if status == http.StatusMisdirectedRequest {
+	status, reply := http.StatusMisdirectedRequest, c.misdirected(r)
+	switch {
+	case reply != nil:
 		w.Header().Set("Connection", "close")
+	case r.Header.Get("Upgrade") == upgrade && c.serveStream(w, r):
+		return
+	default:
+		status, reply = c.answer(r)
 	}
 	w.Header().Set("Content-Type", "application/octet-stream")
 	w.Header().Set("Content-Length", strconv.Itoa(len(reply)))
@@ -49,17 +54,21 @@ func (c *Cluster) serveCall(w http.ResponseWriter, r *http.Request) {
 	_, _ = w.Write(reply)
 }
 
-func (c *Cluster) answer(r *http.Request) (status int, reply []byte) {
+// misdirected says why a call is not for this node, or returns nil.
+func (c *Cluster) misdirected(r *http.Request) []byte {
 	if err := c.credentials.Load().verify(*r.TLS); err != nil { // the key was removed after the handshake
-		return http.StatusMisdirectedRequest, []byte(err.Error())
+		return []byte(err.Error())
 	}
-	query := r.URL.Query()
-	if query.Get("to") != c.cfg.Name {
-		return http.StatusMisdirectedRequest, []byte("its address now belongs to " + c.cfg.Name)
+	if r.URL.Query().Get("to") != c.cfg.Name {
+		return []byte("its address now belongs to " + c.cfg.Name)
 	}
+	return nil
+}
+
+func (c *Cluster) answer(r *http.Request) (status int, reply []byte) {
 	var handle Handler
 	if c.cfg.Handler != nil {
-		handle = c.cfg.Handler(query.Get("topic"))
+		handle = c.cfg.Handler(r.URL.Query().Get("topic"))
 	}
 	if handle == nil {
 		return http.StatusNotFound, nil

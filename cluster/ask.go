@@ -43,6 +43,19 @@ func (c *Cluster) newClient() *http.Transport {
 // Ask sends body to another node's Handler for topic, at most once, and returns the reply. It reuses connections.
 // It also tries a node that counts as dead, at its last address.
 func (c *Cluster) Ask(ctx context.Context, name, topic string, body []byte) ([]byte, error) {
+	req, err := c.newCall(ctx, name, topic, body)
+	if err != nil {
+		return nil, err
+	}
+	resp, err := c.client.RoundTrip(req)
+	if err != nil {
+		return nil, err
+	}
+	defer resp.Body.Close()
+	return readReply(resp)
+}
+
+func (c *Cluster) newCall(ctx context.Context, name, topic string, body []byte) (*http.Request, error) {
 	p, known := c.table.find(name)
 	switch {
 	case !known || p.state == Left:
@@ -53,16 +66,12 @@ func (c *Cluster) Ask(ctx context.Context, name, topic string, body []byte) ([]b
 		return nil, errTooLarge
 	}
 	// The host only names a pool of connections. A restart of the peer or a change of keys starts a new pool.
-	target := fmt.Sprintf("https://%x-%x/?%s", p.meta.instance, c.credentials.Load().id, url.Values{"to": {name}, "topic": {topic}}.Encode())
-	req, err := http.NewRequestWithContext(context.WithValue(ctx, peerKey{}, &p), http.MethodPost, target, bytes.NewReader(body))
-	if err != nil {
-		return nil, err
-	}
-	resp, err := c.client.RoundTrip(req)
-	if err != nil {
-		return nil, err
-	}
-	defer resp.Body.Close()
+	query := url.Values{"from": {c.cfg.Name}, "to": {name}, "topic": {topic}}
+	target := fmt.Sprintf("https://%x-%x/?%s", p.meta.instance, c.credentials.Load().id, query.Encode())
+	return http.NewRequestWithContext(context.WithValue(ctx, peerKey{}, &p), http.MethodPost, target, bytes.NewReader(body))
+}
+
+func readReply(resp *http.Response) ([]byte, error) {
 	switch reply, err := readCall(resp.Body, resp.ContentLength); {
 	case err != nil:
 		return nil, err

@@ -96,7 +96,9 @@ func Start(ctx context.Context, cfg Config, r Replica) (*Cluster, error) {
 		log: newLogs(cfg.Log), changed: make(chan struct{}, 1), rejoinNow: make(chan struct{}, 1), logDone: make(chan struct{}),
 	}
 	c.current.Store(&cfg)
-	c.meta.Store(&meta{calls: cfg.Handler != nil, instance: c.instance, cluster: cfg.Cluster, zone: cfg.Zone, version: cfg.Version})
+	c.meta.Store(&meta{
+		calls: cfg.Handler != nil, streams: cfg.Streams != nil, instance: c.instance, cluster: cfg.Cluster, zone: cfg.Zone, version: cfg.Version,
+	})
 	c.seq.Store(rand.Uint32())
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.logWG.Go(func() { c.log.run(c.logDone) })
@@ -164,12 +166,12 @@ func (c *Cluster) Broadcast(k Kind, frame []byte) {
 func (c *Cluster) Members() []Member {
 	cfg := c.config()
 	self := Member{Name: cfg.Name, ID: ID(cfg.Name), Self: true, Address: c.transport.advertise, Zone: cfg.Zone, Version: cfg.Version,
-		Since: c.started.Wall()}
+		Since: c.started.Wall(), Streams: cfg.Streams != nil}
 	return slices.Insert(c.table.members(mono.Now()), 0, self)
 }
 
 // Update applies new seeds, keys, zone, version and rejoin interval, or nothing on error. It returns the changed fields that need a
-// restart: Name, Cluster, Bind, Advertise, and Keys if encryption is switched on or off. Handler and Log are ignored.
+// restart: Name, Cluster, Bind, Advertise, and Keys if encryption is switched on or off. Handler, Streams and Log are ignored.
 //
 // To rotate a key without losing frames, give all nodes [old, new], then [new, old], then [new].
 func (c *Cluster) Update(cfg Config) (restart []string, err error) {

@@ -45,6 +45,8 @@ type Config struct {
 
 	// Handler returns what answers [Cluster.Ask] for a topic, or nil. A node without it is never asked.
 	Handler func(topic string) Handler
+	// Streams does the same for Open. It may be nil, and needs Handler.
+	Streams func(topic string) StreamHandler
 
 	Log *slog.Logger // nil discards
 }

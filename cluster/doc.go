@@ -22,6 +22,7 @@
 //
 // [Cluster.Ask] sends a request to one node and returns its reply. Calls are HTTP/1.1 over mutual TLS, on memberlist's TCP port. A flag
 // in the meta says that a node answers them. Each side proves that it has a key pair derived from a cluster key and the cluster's name.
+// [Cluster.Open] upgrades such a call to a stream in both directions, which another flag announces.
 //
 // # Membership
 //

@@ -124,6 +124,7 @@ func (q *queue) pop(into *queuedFrame) bool {
 type meta struct {
 	leaving  bool   // it goes on purpose: memberlist itself does not tell a leave from a death
 	calls    bool   // it answers Ask
+	streams  bool   // it accepts streams
 	instance uint64 // drawn at each start: frames and states of another one with that name are refused
 	cluster  string
 	zone     string
@@ -133,6 +134,7 @@ type meta struct {
 const (
 	flagLeaving = 1 << iota
 	flagCalls
+	flagStreams
 )
 
 var errMeta = errors.New("it is not a weir node")
@@ -144,6 +146,9 @@ func (m *meta) encode() []byte {
 	}
 	if m.calls {
 		flags |= flagCalls
+	}
+	if m.streams {
+		flags |= flagStreams
 	}
 	b := binary.BigEndian.AppendUint64([]byte{wireVersion, flags}, m.instance)
 	for _, s := range []string{m.cluster, m.zone, m.version} {
@@ -159,6 +164,7 @@ func decodeMeta(b []byte) (m meta, err error) {
 		return meta{}, errMeta
 	}
 	m.leaving, m.calls = b[1]&flagLeaving != 0, b[1]&flagCalls != 0
+	m.streams = b[1]&flagStreams != 0
 	m.instance = binary.BigEndian.Uint64(b[2:])
 	b = b[10:]
 	for _, s := range []*string{&m.cluster, &m.zone, &m.version} {

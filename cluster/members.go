@@ -50,6 +50,7 @@ type Member struct {
 	Address netip.AddrPort // that it advertises
 	Zone    string
 	Version string // program version
+	Streams bool   // it accepts streams; older versions don't
 	State   State
 	Since   time.Time // when it became a member, died or left, on this node's wall clock; suspicion does not count
 
@@ -315,7 +316,7 @@ func (t *table) members(now mono.Time) []Member {
 	all := make([]Member, 0, len(t.byName)+1)
 	for name, p := range t.byName {
 		m := Member{
-			Name: name, ID: ID(name), Address: p.address(), Zone: p.meta.zone, Version: p.meta.version,
+			Name: name, ID: ID(name), Address: p.address(), Zone: p.meta.zone, Version: p.meta.version, Streams: p.meta.streams,
 			State: p.state, Since: p.since.Wall(), RTT: p.rtt,
 			Silent: now.Sub(p.heard), Frames: p.frames, Lost: p.lost,
 		}

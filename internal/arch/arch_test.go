@@ -96,6 +96,9 @@ var floors = map[string][]string{
 
 	"predict": {"internal/mono", "limiter", "shaping"},
 
+	"internal/work":    {"internal/mono", "shaping"},
+	"internal/permits": {"internal/mono", "internal/work", "predict", "shaping"},
+
 	"internal/sink/...": {"internal/..."},
 	"internal/sink":     {"internal/backoff", "internal/event", "telemetry"},
 

@@ -1,0 +1,297 @@
+package permits
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	"weir/internal/mono"
+	"weir/predict"
+	"weir/shaping"
+)
+
+// absentAfter is how long a member may be without a session before the summaries name it. Joining and leaving take less.
+const absentAfter = 2 * time.Second
+
+// coordinator is the side of a node that hands out permits. It has no state while no member follows it.
+type coordinator struct {
+	node     *Node
+	sessions []*session
+	ledgers  []*ledger
+	byName   map[string]*ledger
+
+	learning   bool // members that are not heard yet may hold permits
+	learnUntil mono.Time
+	cutOff     bool // a member has lost the last coordinator to silence
+
+	missingSince map[string]mono.Time // of the peers without a session
+	absent       []string             // those that have been so for absentAfter
+	nextTick     mono.Time
+}
+
+// session is one member as the coordinator knows it.
+type session struct {
+	name    string
+	link    *Link     // nil: it is lost, and its permits are reserved
+	until   mono.Time // for so long
+	late    bool
+	local   []string // pools that it does not share
+	holders map[uint64]*holder
+	pending []*holder // that have something to be told
+}
+
+func (s *session) reachable() bool { return s.link != nil && !s.late }
+
+func (c *coordinator) receive(l *Link, in *message, now mono.Time) error {
+	if in.flags&hello != 0 {
+		c.open(l, in.flags&cutOff != 0, now)
+	}
+	s := l.session
+	switch {
+	case s == nil:
+		return nil
+	case in.flags&leaving != 0:
+		c.remove(s, now)
+		return nil
+	case in.flags&bye != 0:
+		c.lose(s, now)
+		return nil
+	}
+	if len(in.local) > 0 {
+		s.local = nil
+		if err := json.Unmarshal(in.local, &s.local); err != nil {
+			return fmt.Errorf("permits: read the local pools of %s: %w", s.name, err)
+		}
+		c.touchAll(now)
+	}
+	for i := range in.reports {
+		if err := c.take(s, &in.reports[i], now); err != nil {
+			return fmt.Errorf("permits: read a report of %s: %w", s.name, err)
+		}
+	}
+	return nil
+}
+
+// open begins a session. The first one begins a term, in which nothing from earlier terms counts.
+func (c *coordinator) open(l *Link, cutOff bool, now mono.Time) {
+	if i := slices.IndexFunc(c.sessions, func(s *session) bool { return s.name == l.peer }); i >= 0 {
+		old := c.sessions[i]
+		if old.link != nil && old.link != l {
+			c.node.close(old.link, now)
+		}
+		c.remove(old, now)
+	}
+	if !slices.ContainsFunc(c.sessions, func(s *session) bool { return s.link != nil }) {
+		*c = coordinator{node: c.node, byName: map[string]*ledger{}, learning: true, learnUntil: now.Add(reserveFor)}
+	}
+	c.cutOff = c.cutOff || cutOff
+	l.session = &session{name: l.peer, link: l, holders: map[uint64]*holder{}}
+	c.sessions = append(c.sessions, l.session)
+}
+
+// lose ends a session, and reserves its permits: the member may still use them, or its requests may still be at the server.
+func (c *coordinator) lose(s *session, now mono.Time) {
+	if s.link == nil {
+		return
+	}
+	s.link.session = nil
+	s.link = nil
+	s.until = now.Add(reserveFor)
+	for _, h := range s.holders {
+		h.withdraw(now)
+	}
+}
+
+// remove ends a session, and frees its permits.
+func (c *coordinator) remove(s *session, now mono.Time) {
+	c.lose(s, now)
+	for _, h := range s.holders {
+		h.ledger.remove(h, now)
+	}
+	c.sessions = slices.DeleteFunc(c.sessions, func(other *session) bool { return other == s })
+	c.touchAll(now)
+}
+
+func (c *coordinator) take(s *session, r *report, now mono.Time) error {
+	if len(r.join) > 0 {
+		if err := c.join(s, r, now); err != nil {
+			return err
+		}
+	}
+	h := s.holders[r.pool]
+	switch {
+	case h == nil: // the pool ended before it had joined
+		return nil
+	case r.ends:
+		delete(s.holders, r.pool)
+		h.withdraw(now)
+		h.ledger.remove(h, now)
+		return nil
+	}
+	return h.take(r, now)
+}
+
+func (c *coordinator) join(s *session, r *report, now mono.Time) error {
+	var j join
+	if err := json.Unmarshal(r.join, &j); err != nil {
+		return err
+	}
+	if err := j.Settings.validate(); err != nil {
+		return err
+	}
+	h := s.holders[r.pool]
+	if h == nil {
+		g := c.byName[j.Name]
+		if g == nil {
+			g = newLedger(c, &j, now)
+			c.byName[j.Name] = g
+			c.ledgers = append(c.ledgers, g)
+		}
+		h = g.add(s, r.pool, &j, now)
+		s.holders[r.pool] = h
+	}
+	h.settings = j.Settings
+	h.ledger.chooseSettings(now)
+	return nil
+}
+
+func (c *coordinator) step(now mono.Time) {
+	if len(c.sessions) == 0 {
+		c.ledgers = nil
+		return
+	}
+	c.checkSessions(now)
+	if c.learning && (c.node.due(c.learnUntil) || len(c.missing()) == 0) {
+		c.learning = false
+		c.touchAll(now)
+	}
+	tick := len(c.ledgers) > 0 && c.node.due(c.nextTick)
+	if tick {
+		c.nextTick = now.Add(tickEvery)
+		c.node.due(c.nextTick)
+		c.findAbsent(now)
+		c.dropUnused()
+	}
+	for _, g := range c.ledgers {
+		g.step(tick, now)
+	}
+	for _, s := range c.sessions {
+		c.flush(s, now)
+	}
+}
+
+func (c *coordinator) checkSessions(now mono.Time) {
+	for i := len(c.sessions) - 1; i >= 0; i-- {
+		s := c.sessions[i]
+		if s.link == nil {
+			if c.node.due(s.until) {
+				c.remove(s, now)
+			}
+			continue
+		}
+		if late := c.node.due(s.link.overdueAt(lateAfter)); late != s.late {
+			s.late = late
+			for _, h := range s.holders {
+				h.setLate(late, now)
+			}
+		}
+	}
+}
+
+// missing returns the peers that should have a session, and don't.
+func (c *coordinator) missing() (names []string) {
+	heard := func(name string) bool {
+		return slices.ContainsFunc(c.sessions, func(s *session) bool { return s.name == name && s.link != nil })
+	}
+	for _, p := range c.node.peers {
+		if p.takesPart() && !heard(p.Name) {
+			names = append(names, p.Name)
+		}
+	}
+	if !heard(c.node.name) {
+		names = append(names, c.node.name)
+	}
+	return names
+}
+
+func (c *coordinator) findAbsent(now mono.Time) {
+	var absent []string
+	since := map[string]mono.Time{}
+	for _, name := range c.missing() {
+		at, known := c.missingSince[name]
+		if !known {
+			at = now
+		}
+		since[name] = at
+		if now.Sub(at) >= absentAfter {
+			absent = append(absent, name)
+		}
+	}
+	c.missingSince = since
+	if !slices.Equal(absent, c.absent) {
+		c.absent = absent
+		c.touchAll(now)
+	}
+}
+
+func (c *coordinator) dropUnused() {
+	c.ledgers = slices.DeleteFunc(c.ledgers, func(g *ledger) bool {
+		if len(g.holders) == 0 {
+			delete(c.byName, g.name)
+		}
+		return len(g.holders) == 0
+	})
+}
+
+func (c *coordinator) touchAll(now mono.Time) {
+	for _, g := range c.ledgers {
+		g.changeMembers(now)
+	}
+}
+
+// flush sends a member its orders, if they are due.
+func (c *coordinator) flush(s *session, now mono.Time) {
+	if s.link == nil {
+		s.pending = nil
+		return
+	}
+	canGive := s.link.canMove()
+	urgency := shaping.Unchanged
+	for _, h := range s.pending {
+		urgency = max(urgency, h.urgency(canGive))
+	}
+	if urgency == shaping.Unchanged || urgency == shaping.Soon && !c.node.due(s.link.nextBatch()) {
+		return
+	}
+	out := message{flags: needsAck}
+	s.pending = slices.DeleteFunc(s.pending, func(h *holder) bool {
+		o := h.takeOrder(canGive)
+		if o.given > 0 {
+			out.flags |= moves
+		}
+		out.orders = append(out.orders, o)
+		return !h.pending
+	})
+	c.node.send(s.link, &out, now)
+}
+
+// Predict gives the limits that this gateway coordinates their forecasts. It also learns what the fleet needs of its own pools,
+// so that it can take over. Call it a few times a second.
+func (n *Node) Predict(memory *predict.Memory, now mono.Time) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, p := range n.member.pools {
+		if p.settings.Adaptive {
+			memory.Learn(forecastKey(p.name), p.need)
+			p.need = predict.Need{}
+		}
+	}
+	for _, g := range n.coordinator.ledgers {
+		if g.estimator != nil {
+			g.predict(memory, n.clock(now))
+		}
+	}
+}
+
+func forecastKey(pool string) string { return "fleet pool " + pool }

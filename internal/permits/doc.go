@@ -1,0 +1,51 @@
+// Package permits lets any number of gateways protect a pool as one gateway does: with one number of permits, and one queue.
+//
+// It does no I/O and reads no clock. A gateway has one [Node], and a [Pool] for each pool that it shares. The node's owner opens a
+// reliable stream to each of [Node.Candidates], carries what [Node.Step] returns, and passes on what arrives.
+//
+// # Roles
+//
+// Every gateway is a member. It follows the gateway with the first name among those that it has a stream to, and itself if there is
+// none. That gateway is its coordinator, for all pools. The coordinator needs no configuration and stores nothing: members bring
+// their settings, their permits, and what the last coordinator had learned.
+//
+// # Permits
+//
+// A member starts a request only on a permit that it holds. Permits move in two ways: the coordinator gives free ones, and a member
+// returns idle ones. A member stops using a permit before it says so, and the coordinator counts one from the moment it gives it.
+// So the coordinator's count is never below the truth, and it gives nothing that would take that count above the limit.
+//
+// A pool is calm while no request lacks a permit. Each member then holds what it has needed lately and a part of the spare permits,
+// and takes them with the gate's one compare-and-swap. It reports ten times a second while the pool is in use. Held permits don't
+// expire, so an idle pool causes no messages.
+//
+// # Order
+//
+// A request that finds no permit waits in its own gateway's gate, and the member sends the coordinator a ticket for it. The
+// coordinator puts all tickets into one [shaping.Dispatcher], which is the queue of a single gate. It calls them in that order, each
+// with a free permit if there is one.
+//
+// If there is none, the pool is contended. Members then return every idle permit, and start only requests that are called. A permit
+// would idle for a round trip at each handover, so the coordinator calls ahead by four round trips' worth of requests. Such a request
+// takes the next permit that is released at its own gateway. Returned permits go to the oldest call without one, and no call is made
+// further than that window beyond it. So a request is overtaken by at most one window, and permits follow the demand.
+//
+// # Limit and load
+//
+// Members send the latency of each request. The coordinator merges them by time, adds the other members' requests in flight, and
+// runs the pool's estimator and forecast on them. It also runs the pool's shedder on the fleet's queue, and sends the members its odds.
+//
+// # Failures
+//
+// Each message with content is confirmed. A peer is late after 50 ms and lost after 1 s, each plus three round trips.
+//
+//   - A member whose coordinator is late keeps its permits, and uses them in its own order.
+//   - A coordinator takes the tickets of a late member out of the queue.
+//   - Only one message that moves permits is under way in each direction of a stream, so a peer that stops swallows few.
+//   - The permits of a lost member stay reserved for 1.5 s. It may have gone to another coordinator, or its requests may still run.
+//   - A new coordinator only passes on the permits that members return to it, until it has heard all members or 1.5 s have passed.
+//     If the last coordinator fell silent and nobody holds a permit, it gives one.
+//
+// A failed gateway thus costs its permits for at most 2.5 s. A gateway can't tell a dead peer from one that is cut off. So after that
+// time, each side of a split has a coordinator and the whole limit. When the sides meet again, the excess is recalled.
+package permits

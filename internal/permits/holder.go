@@ -1,0 +1,203 @@
+package permits
+
+import (
+	"cmp"
+	"encoding/json"
+	"maps"
+	"slices"
+
+	"weir/internal/mono"
+	"weir/shaping"
+)
+
+// holder is one member's share in a ledger.
+type holder struct {
+	ledger   *ledger
+	session  *session
+	number   uint64 // the member's number for the pool
+	settings Settings
+	load     *Load // nil until it is reported
+
+	held    int // at least what the member holds, because it returns permits before the coordinator hears of it
+	keep    int // what it should hold; at most held
+	running int
+	demand  float64 // the most permits that it has needed lately
+	flows   map[shaping.Class]int
+
+	tickets map[uint64]*ticket
+	calls   []*ticket // in the order of the calls
+
+	next    order // what to tell it
+	pending bool  // it is in session.pending
+	urge    shaping.Urgency
+}
+
+// ticket is a request that waits at a member.
+type ticket struct {
+	shaping.Ticket
+	holder   *holder
+	number   uint64
+	class    shaping.Class
+	deadline mono.Time
+	call     uint64 // its place among all calls of the pool; 0 until it is called
+}
+
+// take applies a report.
+func (h *holder) take(r *report, now mono.Time) error {
+	g := h.ledger
+	if r.returned > h.held-h.next.given {
+		return errMalformed
+	}
+	if len(r.load) > 0 {
+		load := new(Load)
+		if err := json.Unmarshal(r.load, load); err != nil {
+			return err
+		}
+		g.countShed(h.load, load)
+		h.load = load
+	}
+	g.collect(h, r.samples, now)
+
+	h.addHeld(-r.returned)
+	g.running += r.running - h.running
+	g.started += r.started
+	h.running = r.running
+	for _, f := range r.flows {
+		g.queue.Hold(f.class, f.running-h.flows[f.class], now)
+		h.flows[f.class] = f.running
+		if f.running == 0 {
+			delete(h.flows, f.class)
+		}
+	}
+	for _, number := range r.ended {
+		h.end(h.tickets[number], now)
+	}
+	for _, a := range r.arrived {
+		if h.tickets[a.Number] != nil {
+			return errMalformed
+		}
+		t := &ticket{holder: h, number: a.Number, class: a.Class, deadline: now.Add(a.Wait)}
+		t.Owner = t
+		h.tickets[a.Number] = t
+		if !h.session.late {
+			g.enqueue(t, now)
+		}
+	}
+	h.demand = max(h.demand, float64(h.running+len(h.tickets)))
+	g.touch(now)
+	return nil
+}
+
+func (h *holder) addHeld(n int) {
+	h.held += n
+	h.keep = min(h.keep+max(n, 0), h.held)
+	h.ledger.held += n
+	h.ledger.returned -= n
+}
+
+// give adds permits to the next order.
+func (h *holder) give(n int) {
+	h.addHeld(n)
+	h.next.given += n
+	h.tell(shaping.Unchanged)
+}
+
+// recall asks the member to return what it holds beyond keep.
+func (h *holder) recall(keep int) {
+	h.keep = keep
+	h.tell(shaping.Now)
+}
+
+// unfunded returns the oldest call that has no permit at the member or on its way there, or nil.
+func (h *holder) unfunded() *ticket {
+	idle := max(0, h.keep-h.running)
+	if idle >= len(h.calls) || !h.session.reachable() {
+		return nil
+	}
+	return h.calls[idle]
+}
+
+func (h *holder) refuse(t *ticket, reason shaping.Refusal) {
+	delete(h.tickets, t.number)
+	h.next.refusals = append(h.next.refusals, refusal{t.number, reason})
+	h.tell(shaping.Soon)
+}
+
+// end forgets a ticket, which may be nil.
+func (h *holder) end(t *ticket, now mono.Time) {
+	if t == nil {
+		return
+	}
+	delete(h.tickets, t.number)
+	if t.call == 0 {
+		h.ledger.queue.Remove(&t.Ticket, now)
+		return
+	}
+	i := slices.Index(h.calls, t)
+	h.calls = slices.Delete(h.calls, i, i+1)
+	h.ledger.queue.EndCall(t.class, now)
+}
+
+// setLate takes the requests of a late member out of the queue, so that permits don't drain to it. They return when it answers.
+func (h *holder) setLate(late bool, now mono.Time) {
+	if late {
+		h.addHeld(-h.next.given)
+		h.next.given = 0
+	}
+	for _, t := range h.sortedTickets() {
+		h.ledger.queue.Remove(&t.Ticket, now)
+		if !late && t.call == 0 {
+			h.ledger.enqueue(t, now)
+		}
+	}
+	h.ledger.touch(now)
+}
+
+// withdraw forgets everything but the member's permits.
+func (h *holder) withdraw(now mono.Time) {
+	h.setLate(true, now)
+	for _, t := range h.sortedTickets() {
+		h.end(t, now)
+	}
+	for class, running := range h.flows {
+		h.ledger.queue.Hold(class, -running, now)
+	}
+	clear(h.flows)
+}
+
+func (h *holder) sortedTickets() []*ticket {
+	return slices.SortedFunc(maps.Values(h.tickets), func(a, b *ticket) int { return cmp.Compare(a.number, b.number) })
+}
+
+// tell schedules the next order.
+func (h *holder) tell(u shaping.Urgency) {
+	h.urge = max(h.urge, u)
+	if !h.pending {
+		h.pending = true
+		h.session.pending = append(h.session.pending, h)
+	}
+}
+
+func (h *holder) urgency(canGive bool) shaping.Urgency {
+	if canGive && h.next.given > 0 {
+		return shaping.Now
+	}
+	return h.urge
+}
+
+// takeOrder returns the next order. Permits that can't be given yet stay pending.
+func (h *holder) takeOrder(canGive bool) order {
+	o := h.next
+	h.next = order{}
+	if !canGive {
+		h.next.given = o.given
+		o.given = 0
+	}
+	h.pending = h.next.given > 0
+	h.urge = shaping.Unchanged
+	o.pool = h.number
+	o.keep = h.keep
+	o.ordered = h.ledger.contended
+	o.prompt = h.ledger.prompt
+	return o
+}

@@ -1,0 +1,272 @@
+package permits
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"reflect"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"weir/internal/mono"
+	"weir/predict"
+	"weir/shaping"
+)
+
+// leastWait is how long a request may wait for the coordinator in any case, plus four round trips.
+const leastWait = 20 * time.Millisecond
+
+// Pool is one gateway's share in a pool's permits. Its methods are safe for concurrent use.
+type Pool struct {
+	node    *Node
+	number  uint64
+	name    string
+	gate    *shaping.Gate
+	lease   *shaping.Lease
+	samples recorder
+	summary atomic.Pointer[Summary]
+
+	// The node's mutex guards the rest.
+	settings Settings
+	load     Load
+	shedder  *shaping.Shedder // follows the coordinator's; may be nil
+	need     predict.Need     // from the last summary, until Predict has taken it
+
+	held, keep      int
+	ordered, prompt bool
+
+	// What the coordinator has been told.
+	joined, loadSent bool
+	activity         shaping.Activity
+	flows            map[shaping.Class]int
+}
+
+// Share makes gate draw its permits from the fleet's pool of that name, until End. It panics if s is not valid.
+func (n *Node) Share(name string, gate *shaping.Gate, s Settings, now mono.Time) *Pool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	m := &n.member
+	m.lastNumber++
+	p := &Pool{node: n, number: m.lastNumber, name: name, gate: gate, lease: gate.Lease(n.wake, now)}
+	p.samples.node = n
+	p.held = p.lease.Running()
+	p.keep = p.held
+	m.pools = append(m.pools, p)
+	p.configure(s, now)
+	return p
+}
+
+// Configure changes the settings, also those of the gate. It panics if s is not valid.
+func (p *Pool) Configure(s Settings, now mono.Time) {
+	p.node.mu.Lock()
+	defer p.node.mu.Unlock()
+	if s != p.settings {
+		p.configure(s, now)
+	}
+}
+
+func (p *Pool) configure(s Settings, now mono.Time) {
+	if err := s.validate(); err != nil {
+		panic("BUG: " + err.Error())
+	}
+	p.settings = s
+	p.joined = false
+	conf := s.queue()
+	conf.MaxLength = s.MaxLength
+	if s.Adaptive {
+		conf.Estimator = &p.samples
+	}
+	p.gate.Reshape(conf, now)
+	p.applyTerms(now)
+	p.node.signal()
+}
+
+// End stops sharing. The gate has the whole limit to itself again, until the caller reshapes it.
+func (p *Pool) End(now mono.Time) {
+	p.node.mu.Lock()
+	defer p.node.mu.Unlock()
+	m := &p.node.member
+	if i := slices.Index(m.pools, p); i >= 0 {
+		m.pools = slices.Delete(m.pools, i, i+1)
+		m.ended = append(m.ended, p.number)
+		p.lease.End(now)
+		p.node.signal()
+	}
+}
+
+// SetLoad gives the coordinator this gateway's measurements, and keeps l. shedder may be nil. Otherwise it gets the fleet's odds
+// from now on, and its counts go into l.
+func (p *Pool) SetLoad(l Load, shedder *shaping.Shedder) {
+	p.node.mu.Lock()
+	defer p.node.mu.Unlock()
+	p.shedder = shedder
+	if shedder != nil {
+		l.Shed = shedder.Stats().Shed
+	}
+	if !reflect.DeepEqual(l, p.load) {
+		p.load = l
+		p.loadSent = false
+	}
+}
+
+// Summary returns what the coordinator said last, or nil. It is at most half a second old while the pool is in use.
+func (p *Pool) Summary() *Summary { return p.summary.Load() }
+
+// Crowds is shaping.Gate.Crowds for the fleet's queue.
+func (p *Pool) Crowds(c shaping.Class) bool {
+	s := p.Summary()
+	return s != nil && (slices.Contains(s.Crowding[c.Band], c.Flow) || s.ManyCrowding[c.Band] && p.gate.Crowds(c))
+}
+
+// Peek is shaping.Gate.Peek for the fleet's queue. oneFlow says that all requests of a priority wait in one line.
+func (p *Pool) Peek(c shaping.Class, oneFlow bool, now mono.Time) shaping.Forecast {
+	f, s := p.gate.Peek(c, now), p.Summary()
+	if f.AtOnce || s == nil {
+		return f
+	}
+	if s.Waiting == 0 && s.Running < s.Limit {
+		return shaping.Forecast{AtOnce: true}
+	}
+	ahead := 0
+	for b, depth := range s.Depth[:c.Band+1] {
+		if oneFlow || b < int(c.Band) {
+			ahead += depth
+		}
+	}
+	f.Position = max(f.Position, ahead)
+	f.Wait = cmp.Or(time.Duration(f.Position+1)*s.Pace, -1)
+	return f
+}
+
+// restart prepares for a new coordinator, which knows nothing. Until it answers, the pool uses its permits in its own order.
+func (p *Pool) restart(now mono.Time) {
+	p.joined = false
+	p.loadSent = false
+	p.flows = nil
+	p.keep = p.held
+	p.ordered = false
+	p.prompt = false
+	p.lease.Restart()
+	p.applyTerms(now)
+}
+
+func (p *Pool) applyTerms(now mono.Time) {
+	m := &p.node.member
+	terms := shaping.Terms{Seats: min(p.held, p.keep), Ordered: p.ordered && !m.late, LeastWait: leastWait}
+	if m.link != nil {
+		terms.LeastWait += 4 * m.link.roundTrip
+	}
+	p.lease.SetTerms(terms, now)
+}
+
+// surplus returns how many permits should go back to the coordinator.
+func (p *Pool) surplus(running int) int {
+	if p.ordered {
+		return max(0, p.held-running)
+	}
+	return max(0, p.held-max(running, p.keep))
+}
+
+// urgency says how soon the coordinator needs a report.
+func (p *Pool) urgency(canReturn bool, now mono.Time) shaping.Urgency {
+	running := p.lease.Running()
+	if !p.joined || canReturn && p.surplus(running) > 0 {
+		return shaping.Now
+	}
+	urgency := p.lease.Urgency()
+	if !canReturn {
+		urgency = min(urgency, shaping.Soon)
+	}
+	watched := p.prompt || p.ordered
+	if p.samples.alarming.Load() || watched && (running != p.activity.Running || p.samples.pending.Load()) {
+		urgency = max(urgency, shaping.Soon)
+	}
+	if p.prompt && !p.ordered { // the gate doesn't announce what it does with free permits
+		p.node.due(now.Add(batchGap))
+	}
+	return urgency
+}
+
+// changed reports whether there is anything to tell at a tick. Waiting requests count, so that a silent coordinator is noticed.
+func (p *Pool) changed() bool {
+	running := p.lease.Running()
+	flowsMayDiffer := p.settings.ShareTime && running > 0
+	return running != p.activity.Running || p.activity.Waiting > 0 || flowsMayDiffer || p.samples.pending.Load() || !p.loadSent
+}
+
+func (p *Pool) report(canReturn bool, now mono.Time) report {
+	a := &p.activity
+	p.lease.Read(a, now)
+	r := report{pool: p.number, running: a.Running, started: a.Started, arrived: a.Arrived, ended: a.Ended}
+	if !p.joined {
+		j := join{Name: p.name, Settings: p.settings, Held: p.held}
+		if s := p.Summary(); s != nil {
+			j.Learned = s.Learned
+			j.Shedding = s.Shedding
+		}
+		r.join, _ = json.Marshal(j)
+		p.joined = true
+	}
+	if !p.loadSent {
+		r.load, _ = json.Marshal(p.load)
+		p.loadSent = true
+	}
+	if canReturn {
+		r.returned = p.surplus(a.Running)
+	}
+	if r.returned > 0 {
+		p.held -= r.returned
+		p.applyTerms(now)
+	}
+	r.flows = p.changedFlows()
+	r.samples = p.samples.take(now)
+	return r
+}
+
+// changedFlows returns the flows whose number of permits is not the one that was reported last.
+func (p *Pool) changedFlows() (changed []flowPermits) {
+	if !p.settings.ShareTime && len(p.flows) == 0 {
+		return nil
+	}
+	flows := make(map[shaping.Class]int, len(p.flows))
+	p.lease.Holders(flows)
+	for class, running := range flows {
+		if running != p.flows[class] {
+			changed = append(changed, flowPermits{class, running})
+		}
+	}
+	for class := range p.flows {
+		if flows[class] == 0 {
+			changed = append(changed, flowPermits{class, 0})
+		}
+	}
+	p.flows = flows
+	return changed
+}
+
+func (p *Pool) obey(o *order, now mono.Time) error {
+	if len(o.summary) > 0 {
+		s := new(Summary)
+		if err := json.Unmarshal(o.summary, s); err != nil {
+			return fmt.Errorf("permits: read the summary of pool %s: %w", p.name, err)
+		}
+		p.summary.Store(s)
+		if p.shedder != nil {
+			p.shedder.Follow(s.Shedding)
+		}
+		if s.Need != (predict.Need{}) {
+			p.need = s.Need
+		}
+	}
+	for _, r := range o.refusals {
+		p.lease.Refuse(r.number, r.reason, now)
+	}
+	p.lease.Call(o.calls, now)
+	p.held += o.given
+	p.keep = o.keep
+	p.ordered = o.ordered
+	p.prompt = o.prompt
+	p.applyTerms(now)
+	return nil
+}

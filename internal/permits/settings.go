@@ -1,0 +1,90 @@
+package permits
+
+import (
+	"cmp"
+	"errors"
+	"math"
+	"time"
+
+	"weir/internal/work"
+	"weir/predict"
+	"weir/shaping"
+)
+
+// MaxLimit is the most permits that a pool can have.
+const MaxLimit = math.MaxInt32
+
+// Settings is what the coordinator needs to know about a pool. Members send theirs, so it need not have the pool itself.
+type Settings struct {
+	Limit     int           `json:"limit"` // permits for the fleet; the upper bound if Adaptive
+	MaxLength int           `json:"max_length"`
+	MaxWait   time.Duration `json:"max_wait"`
+	Aging     time.Duration `json:"aging"`
+	ShareTime bool          `json:"share_time"`
+
+	Adaptive bool                    `json:"adaptive"`
+	Tuning   shaping.EstimatorConfig `json:"tuning"`
+	Floor    int                     `json:"floor"` // see shaping.GateConfig
+
+	Signals shaping.LoadConfig `json:"signals"`
+	Shed    shaping.ShedConfig `json:"shed"` // with Rate 0, nothing is shed
+}
+
+func (s *Settings) validate() error {
+	if s.Limit < 1 || s.Limit > MaxLimit || s.MaxLength < 0 || s.MaxWait < 0 || s.Aging < 0 {
+		return errors.New("permits: a pool has an impossible size")
+	}
+	if s.Adaptive {
+		return s.Tuning.Validate()
+	}
+	return nil
+}
+
+// queue returns the configuration of the fleet's queue. A request brings its own wait, which its gateway has bounded.
+func (s *Settings) queue() shaping.GateConfig {
+	return shaping.GateConfig{
+		Limit:     s.Limit,
+		MaxLength: cmp.Or(s.MaxLength, shaping.LeaseQueue),
+		MaxWait:   s.MaxWait,
+		Aging:     s.Aging,
+		Floor:     s.Floor,
+		ShareTime: s.ShareTime,
+	}
+}
+
+// Load is what a member measures of a pool by itself.
+type Load struct {
+	Shed      [shaping.Bands]uint64 `json:"shed"`                // requests that its shedder has picked, ever
+	Endpoints *float64              `json:"endpoints,omitempty"` // the utilization that they report; nil if it is not known
+	Work      work.Summary          `json:"work"`
+}
+
+// Summary is the state of a pool in the whole fleet. It is immutable.
+type Summary struct {
+	Coordinator string `json:"coordinator"`
+	Gateways    int    `json:"gateways"`
+	Learning    bool   `json:"learning,omitempty"` // the coordinator is new, and waits for members
+
+	Limit     int                `json:"limit"`
+	Running   int                `json:"running"`
+	Waiting   int                `json:"waiting"`
+	Depth     [shaping.Bands]int `json:"depth"`
+	MaxLength int                `json:"max_length"`
+	Delay     time.Duration      `json:"delay"`   // see shaping.Gate.Delay
+	Backlog   float64            `json:"backlog"` // the reading of shaping.QueueDelay
+	Pace      time.Duration      `json:"pace"`    // see shaping.Dispatcher.Pace
+
+	Shedding     shaping.ShedStats       `json:"shedding"`
+	Crowding     [shaping.Bands][]uint64 `json:"crowding"` // see shaping.Dispatcher.Crowding
+	ManyCrowding [shaping.Bands]bool     `json:"many_crowding"`
+	Work         work.Summary            `json:"work"`
+
+	Learned  shaping.Learned `json:"learned"`
+	Forecast predict.View    `json:"forecast"`
+	Need     predict.Need    `json:"need"` // the latest measurement for forecasts
+
+	// Gateways that don't share as they should.
+	Absent    []string `json:"absent,omitempty"`    // they don't reach the coordinator
+	Local     []string `json:"local,omitempty"`     // they have the pool with local scope
+	Differing []string `json:"differing,omitempty"` // their settings for it are not the active ones
+}

@@ -1,0 +1,191 @@
+package permits
+
+import (
+	"math"
+	"testing"
+	"time"
+
+	"weir/shaping"
+)
+
+const (
+	ms    = time.Millisecond
+	usual = 100 * ms // of a request
+
+	critical, high, normal, low = shaping.Critical, shaping.High, shaping.Normal, shaping.Low
+)
+
+func fixed(limit int) Settings {
+	return Settings{Limit: limit, MaxLength: 1024, MaxWait: 500 * ms, Aging: 125 * ms}
+}
+
+func byTime(s Settings) Settings {
+	s.ShareTime = true
+	return s
+}
+
+func adaptive(a shaping.Algorithm) Settings {
+	s := fixed(1024)
+	s.Adaptive = true
+	s.Tuning = shaping.EstimatorConfig{Algorithm: a, Min: shaping.DefaultMin, Max: 1024}
+	return s
+}
+
+// scenario is a server and its traffic, which one gate and a fleet must handle alike.
+type scenario struct {
+	name     string
+	settings Settings
+	model    model
+	workers  int
+	flows    []flow
+}
+
+// conditions are what a scenario is tried under. The scenario's times are stretched so that a usual request takes work.
+type conditions struct {
+	seed      uint64
+	gateways  int
+	roundTrip time.Duration
+	loss      float64
+	work      time.Duration
+	alone     bool // each gateway has a gate of its own
+}
+
+// outcome is what a run has measured.
+type outcome struct {
+	*server
+	messages, bytes float64 // per second
+}
+
+func (sc scenario) run(t *testing.T, c conditions) (o outcome) {
+	stretch := func(d time.Duration) time.Duration { return time.Duration(float64(d) * float64(c.work) / float64(usual)) }
+	settings := sc.settings
+	settings.MaxWait = max(settings.MaxWait, stretch(settings.MaxWait))
+	settings.Aging = settings.MaxWait / 4
+	flows := append([]flow{}, sc.flows...)
+	for i := range flows {
+		flows[i].work = stretch(flows[i].work)
+	}
+	length := max(time.Second, stretch(20*time.Second)*time.Duration(max(1, 10/sc.workers)))
+	simulate(t, c.seed, settings, c.roundTrip, func(w *world) {
+		w.alone, w.loss = c.alone, c.loss
+		w.launch(c.gateways)
+		o.server = w.offer(sc.model, sc.workers, flows...)
+		w.run(max(length, 2*time.Second))
+		w.messages, w.bytes = 0, 0
+		o.measure(length)
+		o.messages = float64(w.messages) / length.Seconds()
+		o.bytes = float64(w.bytes) / length.Seconds()
+	})
+	return o
+}
+
+// single runs the scenario with one gate.
+func (sc scenario) single(t *testing.T, c conditions) outcome {
+	return sc.run(t, conditions{seed: c.seed, gateways: 1, work: c.work, alone: true})
+}
+
+// compare returns the fleet's goodput in percent of the single gate's, and the largest difference in a tenant's share.
+func compare(one, fleet outcome) (goodput, shares float64) {
+	for i := range one.flows {
+		shares = max(shares, math.Abs(one.share(i)-fleet.share(i)))
+	}
+	return 100 * fleet.goodput() / one.goodput(), shares
+}
+
+var (
+	flood  = flow{band: normal, load: 3, work: usual}
+	urgent = flow{band: critical, load: 0.15, work: usual, at: []int{0}}
+
+	spreadAndSticky = []flow{{band: normal, load: 2, work: usual}, {band: normal, load: 2, work: usual, at: []int{1}}, urgent}
+	lowAndUrgent    = []flow{{band: low, load: 3, work: usual, at: []int{1, 2, 3, 4}}, urgent}
+
+	fixedSize = scenario{name: "fixed size", settings: fixed(20), workers: 20, flows: spreadAndSticky}
+	database  = scenario{name: "database", settings: adaptive(shaping.Gradient), model: thrashes, workers: 20, flows: lowAndUrgent}
+
+	scenarios = []scenario{
+		fixedSize,
+		database,
+		{name: "two permits", settings: fixed(2), workers: 2, flows: spreadAndSticky},
+		{name: "weights", settings: fixed(20), workers: 20, flows: []flow{
+			{band: normal, weight: 4, load: 1, work: usual, at: []int{2}},
+			{band: normal, weight: 2, load: 1, work: usual, at: []int{1, 2}},
+			{band: normal, weight: 1, load: 1, work: usual}}},
+		{name: "aging", settings: fixed(20), workers: 20, flows: []flow{
+			{band: high, load: 2, work: usual},
+			{band: low, load: 1, work: usual, at: []int{1}}}},
+		{name: "high beside low", settings: fixed(20), workers: 20, flows: []flow{
+			{band: low, load: 3, work: usual, at: []int{1, 2}},
+			{band: high, load: 0.7, work: usual, at: []int{0}}}},
+		{name: "slow and fast", settings: byTime(fixed(20)), workers: 20, flows: []flow{
+			{band: normal, load: 4, work: 10 * usual},
+			{band: normal, load: 1, work: usual, at: []int{1}}}},
+		{name: "gradient", settings: adaptive(shaping.Gradient), workers: 40, flows: spreadAndSticky},
+		{name: "vegas", settings: adaptive(shaping.Vegas), model: thrashes, workers: 20, flows: lowAndUrgent},
+		{name: "refusals", settings: adaptive(shaping.Gradient), model: refuses, workers: 20, flows: lowAndUrgent},
+		{name: "refusals with aimd", settings: adaptive(shaping.AIMD), model: refuses, workers: 20, flows: lowAndUrgent},
+	}
+)
+
+// judge holds a fleet to what the protocol promises on a fast network.
+func judge(t *testing.T, sc scenario, c conditions) {
+	t.Helper()
+	one, fleet := sc.single(t, c), sc.run(t, c)
+	goodput, shares := compare(one, fleet)
+	t.Logf("%s, %+v: goodput %.1f %% of %.1f, shares within %.1f, crowd %.2f and %.2f, last served %.1f and %.1f", sc.name, c, goodput, one.goodput(),
+		shares, one.crowd(), fleet.crowd(), one.served(len(sc.flows)-1), fleet.served(len(sc.flows)-1))
+	if goodput < 95 || shares > 5 {
+		t.Errorf("%s, %+v: goodput is %.1f %% of one gate's, and a share is off by %.1f points", sc.name, c, goodput, shares)
+	}
+	if !sc.settings.Adaptive && fleet.peak > sc.settings.Limit {
+		t.Errorf("%s, %+v: the server had %d requests at once", sc.name, c, fleet.peak)
+	}
+	if fleet.crowd() > one.crowd()+0.25 {
+		t.Errorf("%s, %+v: the server had %.2f requests for each worker, and %.2f with one gate", sc.name, c, fleet.crowd(), one.crowd())
+	}
+	for i, f := range sc.flows {
+		if f.band == critical && fleet.served(i) < one.served(i)-3 {
+			t.Errorf("%s, %+v: %.1f %% of the critical requests were served, and %.1f with one gate", sc.name, c, fleet.served(i), one.served(i))
+		}
+	}
+}
+
+func TestFleetActsAsOneGate(t *testing.T) {
+	for _, sc := range scenarios {
+		judge(t, sc, conditions{seed: 1, gateways: 5, roundTrip: ms, work: 4 * usual})
+	}
+}
+
+// The comparison must be able to fail: gates that share nothing let the database collapse, and reward a tenant that spreads.
+func TestSeparateGatesAreWorse(t *testing.T) {
+	c := conditions{seed: 1, gateways: 5, work: usual, alone: true}
+	if goodput, _ := compare(database.single(t, c), database.run(t, c)); goodput > 80 {
+		t.Errorf("the database keeps %.1f %% of its goodput", goodput)
+	}
+	divided := fixedSize
+	divided.settings.Limit /= c.gateways
+	if _, shares := compare(fixedSize.single(t, c), divided.run(t, c)); shares < 20 {
+		t.Errorf("the shares differ by only %.1f points", shares)
+	}
+}
+
+func TestFleetSimulation(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it simulates hundreds of fleets")
+	}
+	for _, sc := range scenarios {
+		t.Run(sc.name, func(t *testing.T) {
+			t.Parallel()
+			seed := uint64(1)
+			for _, gateways := range []int{1, 2, 5, 30} {
+				for _, work := range []time.Duration{25 * ms, usual, 10 * time.Second} {
+					seed++
+					if gateways > 5 && work > time.Second { // its summaries alone take minutes to simulate
+						work = time.Second
+					}
+					judge(t, sc, conditions{seed: seed, gateways: gateways, roundTrip: ms, work: work})
+				}
+			}
+			judge(t, sc, conditions{seed: 1, gateways: 5, roundTrip: ms, loss: 0.002, work: usual})
+		})
+	}
+}

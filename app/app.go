@@ -98,6 +98,9 @@ func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Optio
 		options.Fleet = cluster.Limits
 	}
 	gw := gateway.New(options)
+	if cluster != nil {
+		gw.Pools.Permits = cluster.Permits
+	}
 	requests := proxy.New(gw, cluster, log)
 	a.requests = requests
 	quotas := quotadir.New(p, gw, cluster, identity)

@@ -1,4 +1,4 @@
-// Package fleet connects a gateway to the others of its cluster. It passes counts, spending, pressure and cache purges between the gateway
+// Package fleet connects a gateway to the others of its cluster. It passes counts, permits, spending, pressure and cache purges between the gateway
 // and package cluster, which carries frames without reading them.
 package fleet
 
@@ -18,12 +18,14 @@ import (
 	"weir/gateway/load"
 	"weir/gateway/policy"
 	"weir/internal/mono"
+	"weir/internal/permits"
 	"weir/limiter"
 )
 
 // Fleet is this gateway's membership in a cluster. A nil Fleet stands for a gateway that runs alone.
 type Fleet struct {
-	Limits *limiter.Fleet // to be passed to the gateway
+	Limits  *limiter.Fleet // to be passed to the gateway
+	Permits *permits.Node  // to be passed to its pools
 
 	conf     cluster.Config // as at startup
 	interval time.Duration
@@ -33,6 +35,7 @@ type Fleet struct {
 	policies       *policy.Registry
 	membersChanged chan struct{} // has room for one
 	older          olderGateways
+	carrier        *permitCarrier
 
 	joined   atomic.Pointer[cluster.Cluster] // node, for calls that may run during Join
 	handlers sync.Map                        // topic → cluster.Handler
@@ -48,9 +51,13 @@ func New(conf *config.Config, version string, log *slog.Logger) *Fleet {
 	limits := limiter.NewFleet(limiter.FleetOptions{
 		Self: cluster.ID(conf.Node.Name), Incarnation: incarnation, Interval: conf.Cluster.Interval, Delay: firstDelay, Start: mono.Now(),
 	})
+	log = log.With("part", "cluster")
+	shared := permits.NewNode(conf.Node.Name)
 	return &Fleet{
 		Limits:         limits,
-		conf:           clusterConfig(conf, version, log.With("part", "cluster")),
+		Permits:        shared,
+		carrier:        newPermitCarrier(shared, log),
+		conf:           clusterConfig(conf, version, log),
 		interval:       conf.Cluster.Interval,
 		membersChanged: make(chan struct{}, 1),
 	}
@@ -72,6 +79,7 @@ func (f *Fleet) Join(ctx, life context.Context, gw *gateway.Gateway) (err error)
 	}
 	conf := f.conf
 	conf.Handler = f.handler
+	conf.Streams = f.carrier.handler
 	f.gw, f.policies = gw, gw.Policies
 	f.Handle(countsTopic, answerCounts(gw.Policies))
 	if f.node, err = cluster.Start(ctx, conf, replica{f}); err != nil {
@@ -80,6 +88,7 @@ func (f *Fleet) Join(ctx, life context.Context, gw *gateway.Gateway) (err error)
 	f.joined.Store(f.node)
 	go f.broadcast(life, gw)
 	f.joinCounts(ctx, life)
+	f.joinPermits(ctx, life)
 	go f.bridgeOlder(life)
 	return nil
 }
@@ -144,11 +153,12 @@ func (f *Fleet) delay() time.Duration {
 	return min(max(sum/time.Duration(n), firstDelay/5), 250*time.Millisecond)
 }
 
-// Leave sends the last spending, then leaves the cluster.
+// Leave hands back the permits and sends the last spending, then leaves the cluster.
 func (f *Fleet) Leave(timeout time.Duration) error {
 	if f == nil || f.node == nil {
 		return nil
 	}
+	f.carrier.leave(timeout / 4)
 	for _, b := range f.Limits.Leave(mono.Now()) {
 		f.node.Broadcast(cluster.KindSpending, b)
 	}
@@ -231,6 +241,7 @@ func (r replica) Merge(state []byte) {
 
 func (r replica) Members(alive, left []uint64) {
 	r.Limits.Members(alive, left, mono.Now())
+	r.carrier.noteMembers()
 	select {
 	case r.membersChanged <- struct{}{}:
 	default:

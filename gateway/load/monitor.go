@@ -117,6 +117,13 @@ func Compile(conf *config.Config) (*Settings, error) {
 	return s, shaping.ValidateDegrade(s.levels)
 }
 
+// ForCoordinator returns the signals and the shedding of a pool whose permits are shared.
+func (s *Settings) ForCoordinator() (shaping.LoadConfig, shaping.ShedConfig) {
+	signals := s.pool
+	signals.Global = false // its readings are the fleet's already
+	return signals, s.shed
+}
+
 // Monitor follows the load across reloads. It is safe for concurrent use.
 type Monitor struct {
 	log      *slog.Logger
@@ -196,6 +203,7 @@ func (m *Monitor) Tick(now mono.Time) {
 	s, gateways := m.current.Load(), 1+m.peers.count(now)
 	for _, p := range s.pools {
 		p.balancer.Budget().Share(gateways)
+		p.reportWork(now)
 	}
 	if !s.enabled {
 		return
@@ -204,16 +212,12 @@ func (m *Monitor) Tick(now mono.Time) {
 	// A pool's load is how long its queue delays newcomers, how full its seats and queue are, and what its endpoints report.
 	requests, worst, signal := 0, 0.0, ""
 	for _, p := range s.pools {
-		var r shaping.Readings
 		st := p.gate.Stats()
 		requests += st.InFlight + st.Waiting
-		r[shaping.QueueDelay] = p.backlog.Tick(now, shaping.QueueState{Standing: p.gate.Delay(now), Waiting: st.Waiting, Waited: st.Waited})
-		if st.Limit > 0 && st.MaxLength > 0 { // a pool without a queue refuses the excess by itself
-			r[shaping.InFlight].Value = float64(st.InFlight+st.Waiting) / float64(st.Limit+st.MaxLength)
-		}
+		r := p.readQueueLocked(&st, now)
 		r[shaping.Peers].Value = m.peers.mean(p.name, p.gauge.last().Own)
 		p.readEndpointsLocked(m.log, now)
-		l := p.gauge.tick(now, &r)
+		l := p.tickLocked(now, &r)
 		p.noteShedCause(&l, s.shed.Threshold)
 		if l.Level > worst {
 			worst, signal = l.Level, l.Worst.String()+" of "+p.name

@@ -10,6 +10,8 @@ import (
 	"weir/balancer"
 	"weir/gateway/request"
 	"weir/internal/mono"
+	"weir/internal/permits"
+	"weir/internal/work"
 	"weir/shaping"
 )
 
@@ -21,6 +23,8 @@ func BandName(b shaping.Band) string { return (request.Critical - request.Priori
 
 // Pool is the load of one pool.
 type Pool struct {
+	Work work.Meter // the caller counts its tenants' permits here
+
 	name     string
 	gate     *shaping.Gate
 	balancer *balancer.Pool
@@ -32,11 +36,12 @@ type Pool struct {
 	recent   recentLatency
 
 	endpoints endpointSignal
+	shared    atomic.Pointer[permits.Pool] // nil: the gate is this gateway's own
 }
 
 // Shed decides whether to refuse a request for the pool, and when it should come back. The gateway's load may hit any request. The
-// pool's load hits only flows that crowd its queue, so that the others don't pay for them. crowds says whether the
-// request's flow is one of those. It must allow for [Pool.ShedsForEndpoints], when there may be no queue.
+// pool's load hits only flows that crowd its queue, so that the others don't pay for them. crowds is [Pool.Crowds] for
+// the request's class.
 func (p *Pool) Shed(b shaping.Band, crowds func() bool) (retry time.Duration, shed bool) {
 	s := p.node.shedder.Load()
 	if s == nil || !s.Shed(b, rand.Uint32()) {
@@ -79,12 +84,18 @@ func (g *gauge) install(signals shaping.LoadConfig, shed shaping.ShedConfig) err
 	return errors.Join(meterErr, shedErr)
 }
 
-func (g *gauge) tick(now mono.Time, r *shaping.Readings) shaping.Load {
+// measure updates the load, and leaves the shedding rate as it is.
+func (g *gauge) measure(now mono.Time, r *shaping.Readings) shaping.Load {
 	if g.meter == nil {
 		return shaping.Load{}
 	}
 	l := g.meter.Tick(now, r)
 	g.load.Store(&l)
+	return l
+}
+
+func (g *gauge) tick(now mono.Time, r *shaping.Readings) shaping.Load {
+	l := g.measure(now, r)
 	if s := g.shedder.Load(); s != nil {
 		s.Tick(now, &l)
 	}
@@ -103,6 +114,9 @@ const (
 // share of unusable endpoints, and how much slower than usual they respond. Calls must not overlap.
 func (p *Pool) Pressure(now mono.Time) float64 {
 	gate := p.gate.Stats()
+	if s := p.fleet(); s != nil {
+		gate = shaping.GateStats{Limit: s.Limit, InFlight: s.Running, Waiting: s.Waiting}
+	}
 	worst := float64(gate.InFlight) / float64(max(gate.Limit, 1))
 	if gate.Waiting > 0 {
 		worst = 1

@@ -22,6 +22,7 @@ import (
 	"weir/internal/discovery"
 	"weir/internal/mono"
 	"weir/internal/orca"
+	"weir/internal/permits"
 	"weir/predict"
 	"weir/shaping"
 	"weir/telemetry"
@@ -45,6 +46,9 @@ type Pool struct {
 	check    *probe.Check
 	watcher  *discovery.Watcher // nil: the endpoints are configured
 	sourceID string             // identifies the watcher's settings
+
+	fleet  *permits.Node    // nil: the permits are this gateway's own
+	shared permits.Settings // what the coordinator needs beyond the gate's settings
 
 	readsLoad bool // the endpoints' load reports are a signal
 }
@@ -97,6 +101,8 @@ type fairness struct {
 	by            int // the dimension that tells flows apart, or -1 for a single flow
 	weights       map[string]uint16
 	defaultWeight uint16
+	measured      bool   // each flow's work is counted
+	naming        string // identifies how flows are named
 }
 
 // class returns the request's band, flow and weight in the queue.
@@ -106,14 +112,26 @@ func (f *fairness) class(r *request.Request) shaping.Class {
 		return c
 	}
 	if v, ok := r.PayerValue(f.by); ok {
-		c.Flow = r.Hash(v).Lo
+		c.Flow = r.ClusterHash(v).Lo
 		if w, ok := f.weights[v]; ok {
 			c.Weight = w
 		}
 	} else if r.Weight > 0 { // anonymous callers share one flow for each plan, or many addresses would outweigh the customers
-		c.Flow = ^r.Hash(r.Caller.Plan).Lo
+		c.Flow = ^r.ClusterHash(r.Caller.Plan).Lo
 	}
 	return c
+}
+
+// appendTenant appends the name under which the request's flow is shown.
+func (f *fairness) appendTenant(b []byte, r *request.Request) []byte {
+	v, ok := r.PayerValue(f.by)
+	switch d := &r.Rules.Dimensions[f.by]; {
+	case !ok:
+		return b
+	case d.Secret || d.Hashed:
+		return r.Rules.AppendHash(b, v)
+	}
+	return append(b, v...)
 }
 
 // hash returns the number by which the balancer picks the request's endpoint.

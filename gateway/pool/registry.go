@@ -20,6 +20,7 @@ import (
 	"weir/internal/discovery"
 	"weir/internal/identity"
 	"weir/internal/mono"
+	"weir/internal/permits"
 	"weir/predict"
 	"weir/shaping"
 	"weir/telemetry"
@@ -29,6 +30,9 @@ import (
 type Registry struct {
 	Load  *load.Monitor   // Compile and Install configure it; the caller ticks it
 	Needs *predict.Memory // of adaptive gates; optional, set it before Tick
+
+	// Permits is where pools with scope cluster get theirs. Set it before the first Compile; without it, they have their own.
+	Permits *permits.Node
 
 	// Changed, if set before the first Install, gets each transition of an endpoint. It must not block.
 	Changed func(balancer.Event)
@@ -87,10 +91,14 @@ func (s *Set) Discard() {
 func (r *Registry) Compile(conf *config.Config, rules *request.Rules) (s *Set, err error) {
 	f, b := fairness{by: rules.Index(conf.QueueBy()), defaultWeight: 1}, conf.Backpressure
 	if b != nil {
-		f = fairness{f.by, map[string]uint16{}, uint16(b.Queue.DefaultWeight)}
+		f = fairness{by: f.by, weights: map[string]uint16{}, defaultWeight: uint16(b.Queue.DefaultWeight), measured: f.by >= 0}
 		for _, w := range b.Queue.Weights {
 			f.weights[w.Value] = uint16(w.Weight)
 		}
+	}
+	if f.measured {
+		d := &rules.Dimensions[f.by]
+		f.naming = identity.Of(d.Name, d.Secret, d.Hashed)
 	}
 	s = &Set{QueueBy: f.by, byName: map[string]*Pool{}}
 	if s.load, err = load.Compile(conf); err != nil {
@@ -107,6 +115,9 @@ func (r *Registry) Compile(conf *config.Config, rules *request.Rules) (s *Set, e
 			return nil, fmt.Errorf("pool %s: %w", c.Name, err)
 		}
 		r.bindWatcher(p, s)
+		if conf.SharesPermits(c) {
+			p.shareWith(r.Permits, s.load)
+		}
 		s.pools, s.byName[c.Name] = append(s.pools, p), p
 	}
 	return s, nil
@@ -129,6 +140,7 @@ func (p *Pool) compile(conf *config.Config, log *slog.Logger) (err error) {
 	// Seats and queue.
 	p.gateConf = shaping.GateConfig{Limit: c.Connections.Max, Aging: conf.Aging(c)}
 	p.gateConf.MaxLength, p.gateConf.MaxWait = conf.Queue(c)
+	p.gateConf.ShareTime = p.by >= 0 && conf.Backpressure != nil && conf.Backpressure.Queue.Share == "time"
 	if b := conf.Backpressure; b != nil && b.Concurrency.Algorithm != "fixed" {
 		p.tuning = &shaping.EstimatorConfig{Min: b.Concurrency.Min, Max: b.Concurrency.Max, Initial: b.Concurrency.Initial}
 		if b.Concurrency.Min != shaping.DefaultMin { // the default must not keep a small server overloaded
@@ -261,6 +273,9 @@ func (r *Registry) Install(s *Set, now mono.Time) (retire func()) {
 		names, loads = append(names, p.Name), append(loads, p.load)
 	}
 	r.Load.Install(s.load, loads)
+	if r.Permits != nil {
+		r.Permits.SetLocal(s.localPools())
+	}
 	s.demos, s.watchers = nil, nil
 	old := r.current.Swap(s)
 	return func() {
@@ -280,6 +295,7 @@ func (p *Pool) install(now mono.Time) error {
 	p.liveDial.Store(p.dial)
 	p.liveCheck.Store(p.check)
 	p.load.ReadEndpointsFrom(p.utilizationSource())
+	p.load.Work.SetNaming(p.naming)
 	p.balancer.SetDrains(p.drains)
 	p.applying.Lock()
 	p.active = p
@@ -312,6 +328,12 @@ func (p *Pool) applyLocked(now mono.Time) error {
 func (p *Pool) resizeLocked(endpoints int, now mono.Time) (err error) {
 	conf, t, tunnels := p.sized(endpoints)
 	p.maxTunnels.Store(tunnels)
+	if p.fleet != nil {
+		p.estimator = nil
+		p.shareLocked(conf, t, now)
+		return nil
+	}
+	defer p.endSharing(now) // once the gate has its own limit
 	switch {
 	case t == nil:
 		p.estimator = nil
@@ -334,6 +356,7 @@ func (p *Pool) retire() {
 		p.watcher.Stop()
 	}
 	p.stop()
+	p.endSharing(mono.Now())
 	for _, e := range p.attached() {
 		e.conns.Close()
 	}
@@ -344,8 +367,11 @@ func (p *Pool) retire() {
 
 // Tick closes the connections that have been idle for too long, and gives adaptive gates their forecasts. Calls must not overlap.
 func (r *Registry) Tick(now mono.Time) {
+	if r.Permits != nil {
+		r.Permits.Predict(r.Needs, now)
+	}
 	for _, p := range r.current.Load().pools {
-		if p.tuning != nil {
+		if p.tuning != nil && p.fleet == nil {
 			p.forecast.Step(r.Needs, "pool "+p.Name, p.gate, now)
 		}
 		p.mu.Lock()

@@ -161,6 +161,7 @@ func (p *Pool) queueView() QueueView {
 		v.Algorithm, v.Forecast = p.tuning.Algorithm.String(), p.forecast.View()
 	}
 	v.Load, v.Shed = p.load.View()
+	p.addSharing(&v)
 	for b := range shaping.Band(shaping.Bands) {
 		v.Depth[load.BandName(b)] = s.Depth[b]
 		for r := shaping.OK + 1; r < shaping.Refusals; r++ {
@@ -244,9 +245,9 @@ func (v *Visit) Explain(p *Pool, hasFallback bool) (Explained, verdict.Verdict) 
 	for _, ep := range s.Endpoints {
 		e.Endpoints = append(e.Endpoints, ExplainedEndpoint{ep.Name, ep.State, ep.Breaker, ep.InFlight, ep.Tunnels})
 	}
-	f := p.gate.Peek(class, r.Start)
+	f := p.peek(class, r.Start)
 	e.Queue = ExplainedQueue{Priority: r.Priority.String(), Shed: p.load.Odds(class), AtOnce: f.AtOnce, Before: f.Position,
-		Refused: queueVerdicts[f.Refusal].Reason.String()}
+		Refused: queueVerdicts[f.Refusal].Reason.String(), Fleet: s.Queue.Fleet, Work: p.explainWork(r, class, s.Queue.Tenants)}
 	if !f.AtOnce {
 		if e.Queue.WaitMS = float64(f.Wait.Milliseconds()); f.Wait < 0 {
 			e.Queue.WaitMS = -1

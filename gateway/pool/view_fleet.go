@@ -1,5 +1,17 @@
 package pool
 
+import (
+	"math"
+
+	"weir/gateway/load"
+	"weir/gateway/request"
+	"weir/internal/work"
+	"weir/shaping"
+)
+
+// shownTenants is how many tenants a view lists.
+const shownTenants = 8
+
 // FleetView is the permits and the queue that the gateways of a cluster share for one pool.
 type FleetView struct {
 	Coordinator string         `json:"coordinator"` // the gateway that hands out the permits
@@ -23,4 +35,58 @@ type TenantView struct {
 type ExplainedWork struct {
 	Tenant  string       `json:"tenant"`            // the request's value of queue.by, as Tenants shows it
 	Tenants []TenantView `json:"tenants,omitempty"` // as in QueueView
+}
+
+// addSharing adds to v who shares the pool: the tenants, and the other gateways.
+func (p *Pool) addSharing(v *QueueView) {
+	v.Scope, v.Share = "local", "requests"
+	if p.gateConf.ShareTime {
+		v.Share = "time"
+	}
+	if p.measured {
+		v.Tenants = tenantViews(p.load.Tenants())
+	}
+	shared := p.load.Shared()
+	if shared == nil {
+		return
+	}
+	v.Scope = "cluster"
+	v.Fleet = &FleetView{Depth: map[string]int{}, Problems: shared.Problems()}
+	s := shared.Summary()
+	if s == nil {
+		return
+	}
+	v.Forecast = s.Forecast
+	f := v.Fleet
+	f.Coordinator = s.Coordinator
+	f.Gateways = s.Gateways
+	f.Limit = s.Limit
+	f.InFlight = s.Running
+	f.Waiting = s.Waiting
+	f.DelayMS = float64(s.Delay.Microseconds()) / 1000
+	for b := range shaping.Band(shaping.Bands) {
+		f.Depth[load.BandName(b)] = s.Depth[b]
+	}
+}
+
+func tenantViews(all work.Summary) (views []TenantView) {
+	round := func(x float64) float64 { return math.Round(1000*x) / 1000 }
+	for _, t := range all.Heaviest(shownTenants).Tenants {
+		views = append(views, TenantView{Name: t.Name, Share: round(min(1, t.Permits/all.Permits)), Permits: round(t.Permits)})
+	}
+	return views
+}
+
+// explainWork names the request's tenant as the list does. A secret's hash there may be another gateway's.
+func (p *Pool) explainWork(r *request.Request, class shaping.Class, tenants []TenantView) *ExplainedWork {
+	if !p.measured {
+		return nil
+	}
+	name := work.Shorten(string(p.appendTenant(nil, r)))
+	for _, t := range p.load.Tenants().Tenants {
+		if t.Flow == class.Flow {
+			name = t.Name
+		}
+	}
+	return &ExplainedWork{Tenant: name, Tenants: tenants}
 }

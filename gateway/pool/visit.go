@@ -17,6 +17,7 @@ import (
 	"weir/gateway/verdict"
 	"weir/internal/http1"
 	"weir/internal/mono"
+	"weir/internal/work"
 	"weir/shaping"
 	"weir/telemetry"
 )
@@ -55,6 +56,7 @@ type Visit struct {
 	response    *http1.Head
 	hash        uint64
 	seat        shaping.Seat
+	work        work.Hold      // counts the seat for its tenant
 	lease, next balancer.Lease // next is held between Retry and Lease
 	tried       balancer.Set
 	slot        *atomic.Int64 // the pool's count of tunnels or of slow readers that includes the request
@@ -65,7 +67,7 @@ func (v *Visit) Enter(p *Pool, sheddable bool) verdict.Verdict {
 	v.Pool = p
 	v.Request.Enter(request.StageBody, v.Begun)
 	if sheddable && p.sheds {
-		crowds := func() bool { return p.load.ShedsForEndpoints() || p.gate.Crowds(p.class(v.Request)) }
+		crowds := func() bool { return p.load.Crowds(p.class(v.Request)) }
 		if retry, shed := p.load.Shed(load.Band(v.Request.Priority), crowds); shed {
 			return verdict.Verdict{Reason: verdict.Shed, Retry: retry, Detail: "the service is overloaded, and requests of higher priority go first"}
 		}
@@ -113,16 +115,49 @@ func (v *Visit) Pace(upload *pace.Body, n int64) verdict.Verdict {
 // TakeSeat takes a seat in the pool, and queues for one if none is free.
 func (v *Visit) TakeSeat() verdict.Verdict {
 	p := v.Pool
+	if p.measured {
+		return v.takeMeasuredSeat()
+	}
 	seat, free := p.gate.TryEnter()
-	if v.seat = seat; free {
+	v.seat = seat
+	if free {
 		return verdict.Verdict{}
 	}
-	since := mono.Now()
+	return v.queue(p.class(v.Request))
+}
+
+// takeMeasuredSeat is TakeSeat in a pool that counts each tenant's work.
+func (v *Visit) takeMeasuredSeat() verdict.Verdict {
+	p, r := v.Pool, v.Request
+	class, now := p.class(r), mono.Now() // Begun may be from before an upload or a backoff
+	seat, free := p.gate.TryEnterAs(class, now)
+	v.seat = seat
+	if !free {
+		if refused := v.queue(class); refused.Refuses() {
+			return refused
+		}
+		now = v.Begun
+	}
+	hold, isNew := p.load.Work.Begin(class, now)
+	v.work = hold
+	if isNew {
+		r.Scratch = p.appendTenant(r.Scratch[:0], r)
+		hold.Name(r.Scratch)
+	}
+	return verdict.Verdict{}
+}
+
+// queue waits for a seat.
+func (v *Visit) queue(class shaping.Class) verdict.Verdict {
+	p, since := v.Pool, mono.Now()
 	v.Request.Enter(request.StageQueue, since)
-	seat, refusal := p.gate.Enter(shaping.Ask{Class: p.class(v.Request), Due: v.latest(), Client: v.Client}, since)
+	seat, refusal := p.gate.Enter(shaping.Ask{Class: class, Due: v.latest(), Client: v.Client}, since)
 	v.seat, v.Begun = seat, mono.Now()
 	v.Queued += v.Begun.Sub(since)
 	p.queueWaits.Waited(v.Begun.Sub(since))
+	if timedOut := refusal == shaping.QueueTimeout || refusal == shaping.TooLate; timedOut && p.gateConf.MaxLength == 0 {
+		refusal = shaping.QueueFull // it has only waited for the coordinator's answer
+	}
 	return queueVerdicts[refusal]
 }
 
@@ -244,6 +279,7 @@ func (v *Visit) Retry(method string) bool {
 	if v.pick(now) != balancer.OK {
 		if wait > 0 { // the last attempt was sampled with the old seat
 			v.seat.Leave(shaping.Ignore, 0, now)
+			v.work.End(now)
 		}
 		return false
 	}
@@ -368,6 +404,7 @@ func (v *Visit) leaveSlot() {
 
 // LeaveSeat gives back the seat, if the request has one.
 func (v *Visit) LeaveSeat(now mono.Time) {
+	v.work.End(now)
 	switch r := &v.Result; {
 	case v.seat == shaping.Seat{}:
 	case (r.Status == http.StatusServiceUnavailable || r.Code == grpc.Unavailable) && v.Client.Replayable(): // uploads are no samples

@@ -1,0 +1,235 @@
+package fleet
+
+import (
+	"bufio"
+	"context"
+	"encoding/binary"
+	"errors"
+	"io"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"weir/cluster"
+	"weir/internal/backoff"
+	"weir/internal/mono"
+	"weir/internal/permits"
+)
+
+const (
+	firstPermits = 3 * time.Second        // Join waits no longer for them
+	redialMost   = 500 * time.Millisecond // between attempts to open a link
+	linkQueue    = 4096                   // messages that may wait for a stream; a peer that reads none is lost long before
+)
+
+// permitCarrier carries the messages of a permits.Node over the cluster's streams. Each follows its length, in four bytes.
+type permitCarrier struct {
+	node           *permits.Node
+	log            *slog.Logger
+	membersChanged chan struct{} // has room for one
+	writing        sync.WaitGroup
+
+	mu     sync.Mutex // keeps the messages of two steps in order
+	timer  *time.Timer
+	due    mono.Time
+	queues map[*permits.Link]chan []byte
+	left   bool
+}
+
+func newPermitCarrier(node *permits.Node, log *slog.Logger) *permitCarrier {
+	return &permitCarrier{
+		node:           node,
+		log:            log,
+		membersChanged: make(chan struct{}, 1),
+		timer:          time.NewTimer(0),
+		queues:         map[*permits.Link]chan []byte{},
+	}
+}
+
+// handler is the cluster's Config.Streams.
+func (c *permitCarrier) handler(topic string) cluster.StreamHandler {
+	if topic != permits.Topic {
+		return nil
+	}
+	return func(from string, stream io.ReadWriteCloser) { c.serve(c.node.Accepted, from, stream) }
+}
+
+func (c *permitCarrier) noteMembers() {
+	select {
+	case c.membersChanged <- struct{}{}:
+	default:
+	}
+}
+
+// joinPermits carries the permits until life ends. It returns once the pools have some, so that the first requests don't wait.
+func (f *Fleet) joinPermits(ctx, life context.Context) {
+	go f.carrier.run(life, f.node)
+	select {
+	case <-f.Permits.Ready():
+	case <-ctx.Done():
+	case <-time.After(firstPermits):
+	}
+}
+
+// run steps the node, and keeps a link open to each of its candidates.
+func (c *permitCarrier) run(ctx context.Context, members *cluster.Cluster) {
+	var running sync.WaitGroup
+	defer running.Wait()
+	dialers := map[string]chan struct{}{}
+	ended := make(chan string)
+	c.noteMembers()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-c.node.Wake():
+		case <-c.timer.C:
+		case name := <-ended:
+			delete(dialers, name)
+			c.noteMembers()
+		case <-c.membersChanged:
+			c.node.SetPeers(peersOf(members))
+			for _, name := range c.node.Candidates() {
+				if dialers[name] == nil {
+					again := make(chan struct{}, 1)
+					dialers[name] = again
+					running.Go(func() { c.dial(ctx, members, name, again, ended) })
+				}
+				select {
+				case dialers[name] <- struct{}{}:
+				default:
+				}
+			}
+		}
+		c.step()
+	}
+}
+
+func peersOf(members *cluster.Cluster) (peers []permits.Peer) {
+	for _, m := range members.Members() {
+		if !m.Self && m.State != cluster.Left {
+			peers = append(peers, permits.Peer{Name: m.Name, Older: !m.Streams, Lost: m.State == cluster.Dead})
+		}
+	}
+	return peers
+}
+
+// dial keeps a link to a gateway for as long as it is a candidate, and then sends its name to ended. again cuts a pause short.
+func (c *permitCarrier) dial(ctx context.Context, members *cluster.Cluster, name string, again <-chan struct{}, ended chan<- string) {
+	pause := backoff.Backoff{Min: redialMost / 8, Max: redialMost}
+	for slices.Contains(c.node.Candidates(), name) {
+		opening, cancel := context.WithTimeout(ctx, callTimeout)
+		stream, err := members.Open(opening, name, permits.Topic)
+		cancel()
+		if err == nil {
+			stop := context.AfterFunc(ctx, func() { stream.Close() })
+			c.serve(c.node.Dialed, name, stream)
+			stop()
+		}
+		if !backoff.SleepOrWake(ctx, pause.Next(), again) {
+			return
+		}
+	}
+	select {
+	case ended <- name:
+	case <-ctx.Done():
+	}
+}
+
+// serve passes a stream's messages to the node until the stream ends. add makes its link.
+func (c *permitCarrier) serve(add func(peer string) *permits.Link, peer string, stream io.ReadWriteCloser) {
+	queue := make(chan []byte, linkQueue)
+	c.mu.Lock()
+	if c.left {
+		c.mu.Unlock()
+		stream.Close()
+		return
+	}
+	link := add(peer)
+	c.queues[link] = queue
+	c.writing.Go(func() { write(stream, queue) })
+	c.mu.Unlock()
+
+	for in := bufio.NewReader(stream); ; {
+		message, err := readMessage(in)
+		if err != nil {
+			break
+		}
+		if err := c.node.Receive(link, message, mono.Now()); err != nil {
+			c.log.Warn("another gateway sent a message about permits that this one cannot use", "node", peer, "error", err)
+			break
+		}
+		c.step()
+	}
+	c.node.Closed(link, mono.Now())
+	c.step()
+	stream.Close()
+}
+
+func readMessage(in *bufio.Reader) ([]byte, error) {
+	var header [4]byte
+	if _, err := io.ReadFull(in, header[:]); err != nil {
+		return nil, err
+	}
+	length := binary.BigEndian.Uint32(header[:])
+	if length > cluster.MaxCall {
+		return nil, errors.New("the message is too large")
+	}
+	message := make([]byte, length)
+	_, err := io.ReadFull(in, message)
+	return message, err
+}
+
+// write sends the queue's messages, and closes the stream after the last one or an error.
+func write(stream io.WriteCloser, queue <-chan []byte) {
+	defer stream.Close()
+	out := bufio.NewWriter(stream)
+	for message := range queue {
+		_, _ = out.Write(binary.BigEndian.AppendUint32(out.AvailableBuffer(), uint32(len(message))))
+		_, _ = out.Write(message) // Flush returns the error
+		if len(queue) == 0 && out.Flush() != nil {
+			return
+		}
+	}
+}
+
+// step lets the node do what is due, and queues its messages.
+func (c *permitCarrier) step() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	sends, due := c.node.Step(mono.Now())
+	for _, s := range sends {
+		queue := c.queues[s.Link]
+		switch {
+		case queue == nil:
+		case s.Message == nil || len(queue) == cap(queue):
+			close(queue)
+			delete(c.queues, s.Link)
+		default:
+			queue <- s.Message
+		}
+	}
+	if due != c.due {
+		c.due = due
+		c.timer.Reset(due.Sub(mono.Now()))
+	}
+}
+
+// leave hands back the permits, and waits until that is sent or the timeout has passed.
+func (c *permitCarrier) leave(timeout time.Duration) {
+	c.mu.Lock()
+	c.left = true
+	c.mu.Unlock()
+	c.node.Leave(mono.Now())
+	c.step()
+	sent := make(chan struct{})
+	go func() {
+		c.writing.Wait() // at the latest, the streams end with the cluster
+		close(sent)
+	}()
+	select {
+	case <-sent:
+	case <-time.After(timeout):
+	}
+}

@@ -1,0 +1,76 @@
+package load
+
+import (
+	"weir/internal/mono"
+	"weir/internal/permits"
+	"weir/internal/work"
+	"weir/shaping"
+)
+
+// The load of a pool whose permits are shared is that of the fleet's queue, and its coordinator decides what is shed.
+
+// SetShared says where the pool's gate gets its permits, or with nil that it has its own. It returns the previous value.
+func (p *Pool) SetShared(shared *permits.Pool) *permits.Pool { return p.shared.Swap(shared) }
+
+// Shared returns the value of SetShared.
+func (p *Pool) Shared() *permits.Pool { return p.shared.Load() }
+
+// fleet returns the pool's state in the fleet, or nil if it is not shared or not known yet.
+func (p *Pool) fleet() *permits.Summary {
+	if shared := p.Shared(); shared != nil {
+		return shared.Summary()
+	}
+	return nil
+}
+
+// Tenants returns the recent work of the heaviest tenants; in the whole fleet if the permits are shared.
+func (p *Pool) Tenants() work.Summary {
+	if s := p.fleet(); s != nil {
+		return s.Work
+	}
+	return p.Work.Summary()
+}
+
+// Crowds reports whether c's flow is one that the pool's load sheds: it crowds the queue, or it does much of the work of endpoints
+// that report overload.
+func (p *Pool) Crowds(c shaping.Class) bool {
+	if p.ShedsForEndpoints() && p.Tenants().IsHeavy(c) {
+		return true
+	}
+	if shared := p.Shared(); shared != nil {
+		return shared.Crowds(c)
+	}
+	return p.gate.Crowds(c)
+}
+
+// reportWork renews the tenants' work, and tells the coordinator what this gateway has measured.
+func (p *Pool) reportWork(now mono.Time) {
+	l := permits.Load{Work: p.Work.Tick(now)}
+	shared := p.Shared()
+	if shared == nil {
+		return
+	}
+	if r := p.Endpoints(); r.Err == nil {
+		l.Endpoints = &r.Value
+	}
+	shared.SetLoad(l, p.gauge.shedder.Load())
+}
+
+// readQueueLocked returns the readings of the pool's queue. own is the state of its gate.
+func (p *Pool) readQueueLocked(own *shaping.GateStats, now mono.Time) (r shaping.Readings) {
+	if s := p.fleet(); s != nil {
+		r[shaping.QueueDelay].Value = s.Backlog
+		r[shaping.InFlight].Value = permits.Occupancy(s.Running+s.Waiting, s.Limit, s.MaxLength)
+		return r
+	}
+	r[shaping.QueueDelay] = p.backlog.Tick(now, shaping.QueueState{Standing: p.gate.Delay(now), Waiting: own.Waiting, Waited: own.Waited})
+	r[shaping.InFlight].Value = permits.Occupancy(own.InFlight+own.Waiting, own.Limit, own.MaxLength)
+	return r
+}
+
+func (p *Pool) tickLocked(now mono.Time, r *shaping.Readings) shaping.Load {
+	if p.Shared() != nil {
+		return p.gauge.measure(now, r)
+	}
+	return p.gauge.tick(now, r)
+}

@@ -1,0 +1,64 @@
+package pool
+
+import (
+	"weir/gateway/load"
+	"weir/internal/mono"
+	"weir/internal/permits"
+	"weir/shaping"
+)
+
+// This file connects a pool with scope cluster to the permits of the fleet.
+
+// shareWith makes p draw its permits from fleet once it is installed. fleet may be nil.
+func (p *Pool) shareWith(fleet *permits.Node, settings *load.Settings) {
+	p.fleet = fleet
+	p.shared.Signals, p.shared.Shed = settings.ForCoordinator()
+	if !p.readsLoad {
+		p.shared.Signals.Endpoints = 0
+	}
+}
+
+// shareLocked gives the coordinator the settings that a gate of this gateway's own would have. tuning may be nil.
+func (p *Pool) shareLocked(gate shaping.GateConfig, tuning *shaping.EstimatorConfig, now mono.Time) {
+	s := p.shared
+	s.Limit = min(gate.Limit, permits.MaxLimit)
+	s.MaxLength = gate.MaxLength
+	s.MaxWait = gate.MaxWait
+	s.Aging = gate.Aging
+	s.ShareTime = gate.ShareTime
+	s.Floor = gate.Floor
+	if tuning != nil {
+		s.Adaptive = true
+		s.Tuning = *tuning
+	}
+	if shared := p.load.Shared(); shared != nil {
+		shared.Configure(s, now)
+	} else {
+		p.load.SetShared(p.fleet.Share(p.Name, p.gate, s, now))
+	}
+}
+
+// endSharing gives the gate its own permits back, if it has been sharing them.
+func (s *state) endSharing(now mono.Time) {
+	if shared := s.load.SetShared(nil); shared != nil {
+		shared.End(now)
+	}
+}
+
+// localPools returns the names of the pools whose permits are not shared.
+func (s *Set) localPools() (names []string) {
+	for _, p := range s.pools {
+		if p.fleet == nil {
+			names = append(names, p.Name)
+		}
+	}
+	return names
+}
+
+// peek forecasts how a request would fare in the queue.
+func (p *Pool) peek(c shaping.Class, now mono.Time) shaping.Forecast {
+	if shared := p.load.Shared(); shared != nil {
+		return shared.Peek(c, p.by < 0, now)
+	}
+	return p.gate.Peek(c, now)
+}

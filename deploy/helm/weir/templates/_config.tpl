@@ -25,6 +25,13 @@
 {{- $_ = unset $config.cluster "key" -}}
 {{- end -}}
 
+{{/* Gateways that each find their own limit would overload the servers together. */}}
+{{- with ($config.backpressure).concurrency -}}
+{{- if and (has .algorithm (list "gradient" "vegas" "aimd")) (not .scope) -}}
+{{- $_ = set . "scope" "cluster" -}}
+{{- end -}}
+{{- end -}}
+
 {{/* Alt-Svc must name the port that clients use. */}}
 {{- range $config.listeners -}}
 {{- if and .http3 (not .http3_port) (hasKey $.Values.service.ports (toString .name)) -}}
@@ -77,6 +84,7 @@ usage:
 {{- define "weir.demoConfig" -}}
 pools: [{name: echo, demo: {}}]
 routes: [{name: echo, pool: echo}]
+backpressure: {concurrency: {scope: cluster}}
 policies: [{name: demo, algorithm: sliding_window, dimensions: [route], limit: 100, window: 1m, scope: cluster}]
 {{- end -}}
 
@@ -85,7 +93,7 @@ policies: [{name: demo, algorithm: sliding_window, dimensions: [route], limit: 1
 {{- if kindIs "slice" . -}}
 {{- range . }}{{ include "weir.restoreWords" . }}{{ end -}}
 {{- else if kindIs "map" . -}}
-{{- $takeOff := list "mode" "output" "ratelimit" "recording" "cpu" "memory" "queue_delay" "inflight" "network" -}}
+{{- $takeOff := list "mode" "output" "ratelimit" "recording" "cpu" "memory" "queue_delay" "inflight" "network" "endpoints" -}}
 {{- range $key, $value := . -}}
 {{- if and (eq $key "true") (kindIs "slice" $value) -}}
 {{- $_ := set (unset $ $key) "on" $value -}}

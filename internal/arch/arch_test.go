@@ -34,6 +34,7 @@ var floors = map[string][]string{
 	"internal/arch":      {},
 	"internal/websocket": {},
 	"internal/escrow":    {},
+	"internal/bandwidth": {"internal/mono"},
 	"internal/identity":  {},
 	"internal/textfile":  {},
 	"internal/event":     {},

@@ -1,0 +1,94 @@
+package bandwidth
+
+import (
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"weir/internal/mono"
+)
+
+// Interval is the time between two calls of Node.Step.
+const Interval = 100 * time.Millisecond
+
+const (
+	flowsPerStep = 512 // the number of flows that the rules in use may report in one step, in equal parts
+	flowsPerRule = 8   // the smallest of these parts
+	maxUnknown   = 32  // the number of unknown rules that are answered at a time
+	answerEvery  = 4   // in steps; often enough that the answer doesn't expire
+)
+
+// Node is one gateway's end of the protocol. The zero value is ready, and it is safe for concurrent use.
+type Node struct {
+	mu       sync.Mutex
+	rules    map[uint64]*Rule // replaced, never changed
+	unknown  []uint64         // rules that other gateways share and this one doesn't
+	sequence uint32
+	sending  int // the number of rules that reported in the last step
+}
+
+// Install sets the shared rules, and returns them by ID. An ID must be the same on all gateways. A rule that stays keeps its flows.
+// The flows of a rule that is removed no longer wait. The caller must not change the result.
+func (n *Node) Install(limits map[uint64]Limits, now mono.Time) map[uint64]*Rule {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	rules := make(map[uint64]*Rule, len(limits))
+	for id, l := range limits {
+		r := n.rules[id]
+		if r == nil {
+			r = &Rule{id: id, flows: map[uint64]*Flow{}, stepped: now}
+		}
+		r.setLimits(l)
+		rules[id] = r
+	}
+	for id, r := range n.rules {
+		if rules[id] == nil {
+			r.retire()
+		}
+	}
+	n.rules = rules
+	n.unknown = nil
+	return rules
+}
+
+// Step gives all flows new rates, and returns the frames to broadcast in the name of this gateway. An idle fleet has none.
+func (n *Node) Step(name string, now mono.Time) (frames [][]byte) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.sequence++
+	var sections []section
+	room := max(flowsPerStep/max(n.sending, 1), flowsPerRule)
+	for _, id := range slices.Sorted(maps.Keys(n.rules)) {
+		if s, ok := n.rules[id].step(room, now); ok {
+			sections = append(sections, s)
+		}
+	}
+	n.sending = len(sections)
+	if n.sequence%answerEvery == 0 {
+		for _, id := range n.unknown {
+			sections = append(sections, section{rule: id})
+		}
+		n.unknown = n.unknown[:0]
+	}
+	return encode(name, n.sequence, sections)
+}
+
+// Receive takes in a frame from another gateway. A frame that causes an error has no effect.
+func (n *Node) Receive(b []byte, now mono.Time) error {
+	f, err := decode(b)
+	if err != nil {
+		return err
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for i := range f.sections {
+		s := &f.sections[i]
+		if r := n.rules[s.rule]; r != nil {
+			r.hear(f.sender, f.sequence, s, now)
+		} else if s.used > 0 && len(n.unknown) < maxUnknown && !slices.Contains(n.unknown, s.rule) {
+			n.unknown = append(n.unknown, s.rule)
+		}
+	}
+	return nil
+}

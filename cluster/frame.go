@@ -10,11 +10,12 @@ import (
 type Kind byte
 
 const (
-	KindSpending Kind = 1 // usage of shared limits
-	KindPressure Kind = 2 // load and open breakers
-	KindPurge    Kind = 3 // cache purges
+	KindSpending  Kind = 1 // usage of shared limits
+	KindPressure  Kind = 2 // load and open breakers
+	KindPurge     Kind = 3 // cache purges
+	KindBandwidth Kind = 4 // usage of shared shaping rules
 
-	kinds = 4 // one more than the highest kind
+	kinds = 5 // one more than the highest kind
 )
 
 func (k Kind) known() bool { return k >= KindSpending && k < kinds }

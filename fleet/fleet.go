@@ -87,6 +87,7 @@ func (f *Fleet) Join(ctx, life context.Context, gw *gateway.Gateway) (err error)
 	}
 	f.joined.Store(f.node)
 	go f.broadcast(life, gw)
+	go f.shareBandwidth(life)
 	f.joinCounts(ctx, life)
 	f.joinPermits(ctx, life)
 	go f.bridgeOlder(life)
@@ -228,6 +229,8 @@ func (r replica) Receive(k cluster.Kind, frame []byte) {
 		r.gw.Pools.Load.Hear(frame, mono.Now()) //nolint:errcheck // what a later version says otherwise is not for this one
 	case cluster.KindPurge:
 		r.gw.Cache.HearPurge(frame) //nolint:errcheck // as above
+	case cluster.KindBandwidth:
+		r.gw.Bandwidth().Receive(frame, mono.Now()) //nolint:errcheck // as above
 	}
 }
 

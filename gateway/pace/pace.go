@@ -1,35 +1,41 @@
 // Package pace holds request and response bodies to the bandwidth that the shaping rules allow. It only says when bytes may go: the
 // caller does the I/O. A rule's flows survive a reload unless its name, its dimension or the directions it limits change.
+//
+// With scope: cluster, bytes first wait for this gateway's part of the fleet's rates, which package bandwidth works out. A flow's
+// own rate also applies locally, so no failure of the cluster lets a flow exceed it at one gateway.
 package pace
 
 import (
 	"cmp"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"sync/atomic"
-	"time"
 
 	"weir/config"
 	"weir/gateway/request"
+	"weir/internal/bandwidth"
 	"weir/internal/identity"
 	"weir/internal/mono"
 	"weir/shaping"
 	"weir/telemetry"
 )
 
-const (
-	maxFlows  = 1 << 16               // that a rule tells apart at once; about 15 MB
-	pollEvery = 50 * time.Millisecond // how often a waiting body checks that it is still wanted
-)
+const maxFlows = 1 << 16 // that a rule tells apart at once; about 15 MB
 
 // Registry keeps flows across reloads. The zero value is ready, and it is safe for concurrent use.
-type Registry struct{ current atomic.Pointer[Set] }
+type Registry struct {
+	Shared bandwidth.Node // paces the rules with scope: cluster
+
+	current atomic.Pointer[Set]
+}
 
 // Set holds the shaping rules of one configuration. It is immutable.
 type Set struct {
 	rules      []*Rule
 	byRoute    map[string]*Rule
 	everywhere *Rule
+	clustered  bool // the gateway is in a cluster
 }
 
 // Rule is a compiled shaping rule.
@@ -37,10 +43,39 @@ type Rule struct {
 	By int // the dimension that tells flows apart, or -1 for a single flow
 
 	name, identity string
-	directions     [2]struct {
-		conf   shaping.PacersConfig
-		pacers *shaping.Pacers // nil: unlimited
+	clusterScope   bool
+	directions     [2]direction
+}
+
+// direction holds a rule's settings for downloads or for uploads.
+type direction struct {
+	conf    shaping.PacersConfig
+	fleetID uint64  // identifies it on all gateways
+	pacers  *pacers // nil: unlimited
+}
+
+// limits returns the settings of a limited direction for the fleet. Equal shares satisfy every guarantee that fits in the total.
+func (d *direction) limits() bandwidth.Limits {
+	t := d.conf.Tiers[0]
+	return bandwidth.Limits{Rate: cmp.Or(t.Rate, d.conf.Total), Burst: t.Burst, Total: d.conf.Total}
+}
+
+// pacers is the state of a direction. It outlives a reload, so that running bodies follow a change of rate or scope.
+type pacers struct {
+	local  *shaping.Pacers
+	shared atomic.Pointer[bandwidth.Rule] // nil unless the gateways share the rule
+
+	sharedWaits atomic.Uint64 // pieces that had to wait for the fleet's rate
+}
+
+// stats adds the waits for the fleet's rate to the local figures.
+func (p *pacers) stats() shaping.PacersStats {
+	st := p.local.Stats()
+	if shared := p.shared.Load(); shared != nil {
+		st.Waiting += shared.Status().Waiting
 	}
+	st.Waits += p.sharedWaits.Load()
+	return st
 }
 
 // Indices of Rule.directions.
@@ -49,13 +84,15 @@ const (
 	upload
 )
 
+var directionNames = [...]string{download: "download", upload: "upload"}
+
 // Compile compiles the shaping rules of conf. It changes nothing that is in force.
 func (r *Registry) Compile(conf *config.Config, rules *request.Rules) (s *Set, err error) {
 	live := map[string]*Rule{}
 	for _, rule := range cmp.Or(r.current.Load(), &Set{}).rules {
 		live[rule.identity] = rule
 	}
-	s = &Set{byRoute: map[string]*Rule{}}
+	s = &Set{byRoute: map[string]*Rule{}, clustered: conf.Cluster.Enabled}
 	for i := range conf.Shaping {
 		c, meaning := &conf.Shaping[i], ""
 		if c.By != "" {
@@ -64,11 +101,15 @@ func (r *Registry) Compile(conf *config.Config, rules *request.Rules) (s *Set, e
 		down, up := pacersConfig(c, c.Download, c.TotalDownload), pacersConfig(c, c.Upload, c.TotalUpload)
 		rule := &Rule{By: rules.Index(c.By), name: c.Name, identity: identity.Of("shaping", c.Name, meaning, down.Flows > 0, up.Flows > 0)}
 		rule.directions[download].conf, rule.directions[upload].conf = down, up
+		rule.clusterScope = c.Scope == "cluster"
 		for j := range rule.directions {
-			if d, old := &rule.directions[j], live[rule.identity]; old != nil {
+			d := &rule.directions[j]
+			d.fleetID = binary.BigEndian.Uint64([]byte(identity.Of("shaping", c.Name, meaning, directionNames[j])))
+			if old := live[rule.identity]; old != nil {
 				d.pacers = old.directions[j].pacers
 			} else if d.conf.Flows > 0 {
-				if d.pacers, err = shaping.NewPacers(d.conf); err != nil {
+				d.pacers = new(pacers)
+				if d.pacers.local, err = shaping.NewPacers(d.conf); err != nil {
 					return nil, fmt.Errorf("shaping %s: %w", c.Name, err)
 				}
 			}
@@ -98,12 +139,19 @@ func pacersConfig(c *config.Shaping, rate, total config.Size) shaping.PacersConf
 
 // Install puts s in force, and gives running flows their new rates. An error means that validation has a bug.
 func (r *Registry) Install(s *Set, now mono.Time) (err error) {
+	shared := r.Shared.Install(s.sharedLimits(), now)
 	for _, rule := range s.rules {
 		for _, d := range rule.directions {
 			if d.pacers == nil {
 				continue
 			}
-			if e := d.pacers.Reshape(d.conf, now); e != nil {
+			d.pacers.shared.Store(shared[d.fleetID])
+			local := d.conf
+			if shared[d.fleetID] != nil { // the fleet divides the total
+				l := d.limits()
+				local = shaping.PacersConfig{Tiers: []shaping.Tier{{Rate: l.Rate, Burst: l.Burst}}, Flows: maxFlows}
+			}
+			if e := d.pacers.local.Reshape(local, now); e != nil {
 				err = errors.Join(err, fmt.Errorf("shaping %s: %w", rule.name, e))
 			}
 		}
@@ -112,37 +160,32 @@ func (r *Registry) Install(s *Set, now mono.Time) (err error) {
 	return err
 }
 
+// sharedLimits returns the limits of the directions that the gateways share, by their fleetID.
+func (s *Set) sharedLimits() map[uint64]bandwidth.Limits {
+	limits := map[uint64]bandwidth.Limits{}
+	for _, rule := range s.rules {
+		for _, d := range rule.directions {
+			if s.clustered && rule.clusterScope && d.pacers != nil {
+				limits[d.fleetID] = d.limits()
+			}
+		}
+	}
+	return limits
+}
+
 // ForRoute returns the rule of a route, or nil.
 func (s *Set) ForRoute(name string) *Rule { return cmp.Or(s.byRoute[name], s.everywhere) }
 
 // Stats returns the metrics of each limited direction of each rule.
 func (s *Set) Stats() (all []telemetry.PacingStats) {
 	for _, rule := range s.rules {
-		for i, name := range [...]string{download: "download", upload: "upload"} {
+		for i, name := range directionNames {
 			if p := rule.directions[i].pacers; p != nil {
-				all = append(all, telemetry.PacingStats{Rule: rule.name, Direction: name, PacersStats: p.Stats()})
+				all = append(all, telemetry.PacingStats{Rule: rule.name, Direction: name, PacersStats: p.stats()})
 			}
 		}
 	}
 	return all
-}
-
-// View is one direction of a rule, as the admin API shows it.
-type View struct {
-	Rule      string `json:"rule"`
-	Direction string `json:"direction"`
-	Flows     int    `json:"flows"`
-	Waiting   int    `json:"waiting"`
-	Bytes     uint64 `json:"bytes"`
-}
-
-// Views is Stats for the admin API. It never returns nil.
-func (s *Set) Views() []View {
-	views := []View{}
-	for _, st := range s.Stats() {
-		views = append(views, View{st.Rule, st.Direction, st.Flows, st.Waiting, st.Bytes})
-	}
-	return views
 }
 
 // LimitsDownload reports whether r slows responses down. A nil rule does not.
@@ -156,59 +199,15 @@ func (r *Rule) Apply(req *request.Request, down, up *Body, now mono.Time) {
 	var key shaping.Key
 	if r.By >= 0 {
 		if v, ok := req.Dimension(r.By); ok {
-			h := req.Hash(v)
+			h := req.ClusterHash(v) // for local rules too, so that flows survive a change of scope
 			key = shaping.Key{Hi: h.Hi, Lo: h.Lo}
 		}
 	}
 	for i, b := range [...]*Body{download: down, upload: up} {
 		if p := r.directions[i].pacers; p != nil {
-			b.flow = p.Hold(key, 0, now)
+			b.pacers = p
+			b.key = key.Lo
+			b.flow = p.local.Hold(key, 0, now)
 		}
-	}
-}
-
-// Body paces one body, or one direction of a tunnel. The zero value never waits. It belongs to one goroutine at a time.
-type Body struct {
-	Waited time.Duration // in Next, so far
-
-	flow *shaping.Flow
-	turn shaping.Turn
-}
-
-// Paced reports whether a rule limits b.
-func (b *Body) Paced() bool { return b.flow != nil }
-
-// Next waits until some of n bytes may go, and returns how many. If it has to wait, it first calls before, which may be nil, and
-// then polls gone. It gives up and returns 0 if before returns false or gone returns true.
-func (b *Body) Next(n int, before, gone func() bool) int {
-	if b.flow == nil {
-		return n
-	}
-	now := mono.Now()
-	n = min(n, b.flow.Chunk(now))
-	wait := b.flow.Reserve(&b.turn, n, now)
-	if wait > 0 && before != nil && !before() {
-		b.turn.Cancel(n, mono.Now())
-		return 0
-	}
-	for ; wait > 0; wait = b.turn.Wait(now) {
-		began := now
-		time.Sleep(min(wait, pollEvery))
-		now = mono.Now()
-		b.Waited += now.Sub(began)
-		if wait > pollEvery && gone() {
-			b.turn.Cancel(n, now)
-			return 0
-		}
-	}
-	return n
-}
-
-// End releases the flow and resets b.
-func (b *Body) End(now mono.Time) {
-	if b.flow != nil {
-		b.turn.Cancel(0, now)
-		b.flow.Release(now)
-		*b = Body{}
 	}
 }

@@ -1,0 +1,29 @@
+package fleet
+
+import (
+	"context"
+	"time"
+
+	"weir/cluster"
+	"weir/internal/bandwidth"
+	"weir/internal/mono"
+)
+
+// A bandwidth frame must fit into a cluster frame, or this doesn't compile.
+const _ = uint(cluster.MaxFrame - bandwidth.MaxFrame)
+
+// shareBandwidth updates the rates of the shared shaping rules and broadcasts their usage, until ctx ends.
+func (f *Fleet) shareBandwidth(ctx context.Context) {
+	ticker := time.NewTicker(bandwidth.Interval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+		}
+		for _, frame := range f.gw.Bandwidth().Step(f.conf.Name, mono.Now()) {
+			f.node.Broadcast(cluster.KindBandwidth, frame)
+		}
+	}
+}

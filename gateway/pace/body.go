@@ -1,0 +1,117 @@
+package pace
+
+import (
+	"time"
+
+	"weir/internal/bandwidth"
+	"weir/internal/mono"
+	"weir/shaping"
+)
+
+const pollEvery = 50 * time.Millisecond // how often a waiting body checks that it is still wanted
+
+// Body paces one body, or one direction of a tunnel. The zero value never waits. It belongs to one goroutine at a time.
+type Body struct {
+	Waited time.Duration // in Next, so far
+
+	flow *shaping.Flow
+	turn shaping.Turn
+
+	pacers     *pacers
+	key        uint64
+	sharedRule *bandwidth.Rule // nil unless the gateways share the rule, like sharedFlow
+	sharedFlow *bandwidth.Flow
+}
+
+// Paced reports whether a rule limits b.
+func (b *Body) Paced() bool { return b.flow != nil }
+
+// Next waits until some of n bytes may go, and returns how many. If it has to wait, it first calls before, which may be nil, and
+// then polls gone. It gives up and returns 0 if before returns false or gone returns true.
+func (b *Body) Next(n int, before, gone func() bool) int {
+	if b.flow == nil {
+		return n
+	}
+	w := waiter{now: mono.Now(), waited: &b.Waited, before: before, gone: gone}
+	n = min(n, b.flow.Chunk(w.now))
+	b.share(b.pacers.shared.Load(), w.now)
+	if b.sharedFlow != nil {
+		if n = b.nextShared(n, &w); n == 0 {
+			return 0
+		}
+	}
+	for wait := b.flow.Reserve(&b.turn, n, w.now); wait > 0; wait = b.turn.Wait(w.now) {
+		if !w.sleep(wait) {
+			b.turn.Cancel(n, w.now)
+			return 0
+		}
+	}
+	return n
+}
+
+// nextShared waits until the fleet's rates allow some of n bytes. It returns how many, or 0 if it gave up.
+func (b *Body) nextShared(n int, w *waiter) int {
+	turn, wait := b.sharedFlow.Reserve(n, w.now)
+	if wait > 0 {
+		b.pacers.sharedWaits.Add(1)
+	}
+	for ; wait > 0; wait = b.sharedFlow.Wait(turn, w.now) {
+		if !w.sleep(wait) {
+			b.sharedFlow.Cancel(turn, w.now)
+			return 0
+		}
+	}
+	for due := w.now.Add(b.sharedRule.Admit(turn.Bytes(), w.now)); w.now < due; {
+		if !w.sleep(due.Sub(w.now)) {
+			return 0
+		}
+	}
+	return turn.Bytes()
+}
+
+// share makes b hold its flow in rule, which may be nil.
+func (b *Body) share(rule *bandwidth.Rule, now mono.Time) {
+	if rule == b.sharedRule {
+		return
+	}
+	if b.sharedFlow != nil {
+		b.sharedFlow.Release(now)
+		b.sharedFlow = nil
+	}
+	if rule != nil {
+		b.sharedFlow = rule.Hold(b.key, now)
+	}
+	b.sharedRule = rule
+}
+
+// End releases the flow and resets b.
+func (b *Body) End(now mono.Time) {
+	if b.flow != nil {
+		b.share(nil, now)
+		b.turn.Cancel(0, now)
+		b.flow.Release(now)
+		*b = Body{}
+	}
+}
+
+// waiter does the sleeping for one call of Next.
+type waiter struct {
+	now          mono.Time
+	waited       *time.Duration
+	before, gone func() bool
+	began        bool
+}
+
+// sleep sleeps for wait, or until it is time to poll. It returns false if the caller should give up.
+func (w *waiter) sleep(wait time.Duration) bool {
+	if !w.began && w.before != nil && !w.before() {
+		w.now = mono.Now()
+		return false
+	}
+	w.began = true
+	since := w.now
+	time.Sleep(min(wait, pollEvery))
+	w.now = mono.Now()
+	*w.waited += w.now.Sub(since)
+	return wait <= pollEvery || !w.gone()
+}

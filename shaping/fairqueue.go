@@ -222,8 +222,8 @@ func (q *fairQueue) serve(w *waiter, open bool) {
 	} else if q.length > l.length {
 		q.closed = min(q.closed+1, openEvery-1)
 	}
-	l.reach(f)
 	if q.time == nil {
+		l.reach(f.start)
 		f.start += step(w.weight)
 	}
 	f.turn = q.turn()
@@ -231,10 +231,10 @@ func (q *fairQueue) serve(w *waiter, open bool) {
 	q.remove(w)
 }
 
-// reach moves the lane's virtual time up to what f has been charged.
-func (l *lane) reach(f *flow) {
-	if charged := f.start - f.deposit; charged.after(l.v) {
-		l.v = charged
+// reach moves the lane's virtual time up to v.
+func (l *lane) reach(v virtualTime) {
+	if v.after(l.v) {
+		l.v = v
 		l.forgive()
 	}
 }

@@ -186,9 +186,9 @@ func (q *fairQueue) recharge() {
 		q.charge(f)
 		q.renewDeposit(f)
 	}
-	for b := range q.lanes {
-		if l := &q.lanes[b]; l.length > 0 {
-			l.reach(l.order.top())
+	for b := range Band(Bands) {
+		if q.lanes[b].length > 0 {
+			q.lanes[b].reach(q.leastCharged(b))
 		}
 	}
 	for _, f := range t.holders {
@@ -198,4 +198,17 @@ func (q *fairQueue) recharge() {
 		}
 		q.renewDeposit(f)
 	}
+}
+
+// leastCharged returns the least that a waiting flow of the band has been charged. Of the flows without a deposit, only the next
+// one to be served can have it.
+func (q *fairQueue) leastCharged(b Band) virtualTime {
+	next := q.lanes[b].order.top()
+	least := next.start - next.deposit
+	for _, f := range q.time.holders {
+		if charged := f.start - f.deposit; f.band == b && f.length > 0 && least.after(charged) {
+			least = charged
+		}
+	}
+	return least
 }

@@ -85,7 +85,10 @@ func (c *coordinator) open(l *Link, cutOff bool, now mono.Time) {
 	if !slices.ContainsFunc(c.sessions, func(s *session) bool { return s.link != nil }) {
 		*c = coordinator{node: c.node, byName: map[string]*ledger{}, learning: true, learnUntil: now.Add(reserveFor)}
 	}
-	c.cutOff = c.cutOff || cutOff
+	if cutOff {
+		c.cutOff = true
+		c.learnUntil = min(c.learnUntil, now.Add(afterSilence))
+	}
 	l.session = &session{name: l.peer, link: l, holders: map[uint64]*holder{}}
 	c.sessions = append(c.sessions, l.session)
 }
@@ -95,9 +98,12 @@ func (c *coordinator) lose(s *session, now mono.Time) {
 	if s.link == nil {
 		return
 	}
+	s.until = now.Add(reserveFor)
+	if s.link.silent {
+		s.until = now.Add(afterSilence)
+	}
 	s.link.session = nil
 	s.link = nil
-	s.until = now.Add(reserveFor)
 	for _, h := range s.holders {
 		h.withdraw(now)
 	}

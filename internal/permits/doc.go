@@ -42,10 +42,11 @@
 //   - A member whose coordinator is late keeps its permits, and uses them in its own order.
 //   - A coordinator takes the tickets of a late member out of the queue.
 //   - Only one message that moves permits is under way in each direction of a stream, so a peer that stops swallows few.
-//   - The permits of a lost member stay reserved for 1.5 s. It may have gone to another coordinator, or its requests may still run.
-//   - A new coordinator only passes on the permits that members return to it, until it has heard all members or 1.5 s have passed.
-//     If the last coordinator fell silent and nobody holds a permit, it gives one.
+//   - The permits of a lost member stay reserved until 1.5 s after its failure. It may have gone to another coordinator, or its
+//     requests may still run.
+//   - A new coordinator only passes on the permits that members return to it, until it has heard all members or the last one's
+//     failure is 1.5 s ago. If the last coordinator fell silent and nobody holds a permit, it gives one.
 //
-// A failed gateway thus costs its permits for at most 2.5 s. A gateway can't tell a dead peer from one that is cut off. So after that
+// A failed gateway thus costs its permits for about 1.5 s. A gateway can't tell a dead peer from one that is cut off. So after that
 // time, each side of a split has a coordinator and the whole limit. When the sides meet again, the excess is recalled.
 package permits

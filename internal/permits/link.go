@@ -13,6 +13,8 @@ const (
 	lateAfter  = 50 * time.Millisecond   // without a confirmation, plus three round trips
 	lostAfter  = time.Second             // likewise
 	reserveFor = 1500 * time.Millisecond // the permits of a gateway that is not heard
+	// afterSilence replaces reserveFor if the gateway was lost to silence, which has taken a second already.
+	afterSilence = reserveFor - lostAfter
 )
 
 // Link is one end of a reliable, ordered stream between a member and a gateway that may coordinate it.
@@ -20,6 +22,7 @@ type Link struct {
 	peer   string
 	twin   *Link // the other end, if both are in this gateway
 	closed bool
+	silent bool // it was closed because the peer did not confirm
 
 	uplink  bool     // this gateway is the member
 	session *session // if it is the coordinator, after the member's hello

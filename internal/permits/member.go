@@ -22,7 +22,6 @@ type member struct {
 	link      *Link  // to the coordinator; nil before the first Step
 	helloAt   uint64 // the number of the session's first message
 	late      bool   // the coordinator is slow to confirm
-	cutOff    bool   // it fell silent, and the next one doesn't know yet
 	testLinks bool
 	nextTick  mono.Time
 }
@@ -100,8 +99,9 @@ func (m *member) elect(now mono.Time) flags {
 	if best == m.link {
 		return 0
 	}
-	if m.link != nil && !m.link.closed {
-		m.node.send(m.link, &message{flags: bye}, now)
+	last := m.link
+	if last != nil && !last.closed {
+		m.node.send(last, &message{flags: bye}, now)
 	}
 	m.link = best
 	m.helloAt = best.sent() + 1
@@ -110,8 +110,7 @@ func (m *member) elect(now mono.Time) flags {
 	for _, p := range m.pools {
 		p.restart(now)
 	}
-	if m.cutOff {
-		m.cutOff = false
+	if last != nil && last.silent {
 		return hello | cutOff
 	}
 	return hello

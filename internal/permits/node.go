@@ -227,7 +227,7 @@ func (n *Node) closeSilent(now mono.Time) {
 		if i < 0 {
 			return
 		}
-		n.member.cutOff = n.member.cutOff || n.links[i] == n.member.link
+		n.links[i].silent = true
 		n.close(n.links[i], now)
 	}
 }

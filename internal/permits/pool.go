@@ -113,10 +113,16 @@ func (p *Pool) SetLoad(l Load, shedder *shaping.Shedder) {
 // Summary returns what the coordinator said last, or nil. It is at most half a second old while the pool is in use.
 func (p *Pool) Summary() *Summary { return p.summary.Load() }
 
-// Crowds is shaping.Gate.Crowds for the fleet's queue.
+// Crowds is shaping.Gate.Crowds for the fleet's queue. This gateway's queue decides if the last summary names no flow or too many.
 func (p *Pool) Crowds(c shaping.Class) bool {
 	s := p.Summary()
-	return s != nil && (slices.Contains(s.Crowding[c.Band], c.Flow) || s.ManyCrowding[c.Band] && p.gate.Crowds(c))
+	switch {
+	case s == nil || len(s.Crowding[c.Band]) == 0:
+		return p.gate.Crowds(c)
+	case slices.Contains(s.Crowding[c.Band], c.Flow):
+		return true
+	}
+	return s.ManyCrowding[c.Band] && p.gate.Crowds(c)
 }
 
 // Peek is shaping.Gate.Peek for the fleet's queue. oneFlow says that all requests of a priority wait in one line.

@@ -57,7 +57,9 @@ type outcome struct {
 }
 
 func (sc scenario) run(t *testing.T, c conditions) (o outcome) {
-	stretch := func(d time.Duration) time.Duration { return time.Duration(float64(d) * float64(c.work) / float64(usual)) }
+	stretch := func(d time.Duration) time.Duration {
+		return time.Duration(float64(d) * float64(c.work) / float64(usual))
+	}
 	settings := sc.settings
 	settings.MaxWait = max(settings.MaxWait, stretch(settings.MaxWait))
 	settings.Aging = settings.MaxWait / 4

@@ -29,7 +29,7 @@ type server struct {
 	at      mono.Time
 	version int // of the jobs; the next completion belongs to one
 
-	// Since the last reset.
+	// Since the last measure.
 	since mono.Time
 	peak  int
 	held  time.Duration // requests × time
@@ -51,8 +51,13 @@ type flow struct {
 	spread float64       // sigma of its lognormal distribution; 0.15 if 0
 	at     []int         // the gateways that it uses; all if empty
 
-	// Since the last reset.
+	tally
+}
+
+// tally is what became of a flow's requests since the last measure.
+type tally struct {
 	served, failed int
+	shed           int     // of those that failed
 	worked         float64 // ns
 	delays         []time.Duration
 }
@@ -75,9 +80,14 @@ func (s *server) send(f *flow, id uint64, random *rand.Rand) {
 	next = func() {
 		w.after(time.Duration(random.ExpFloat64()*gap), next)
 		work := float64(f.work) * math.Exp(sigma*random.NormFloat64()-sigma*sigma/2)
-		if g := w.pick(f.at, random.Float64()); g != nil {
-			sent := w.now()
-			w.enter(g, shaping.Class{Band: f.band, Weight: f.weight, Flow: id}, func(r *request) { s.forward(r, f, work, sent) })
+		class, sent := shaping.Class{Band: f.band, Weight: f.weight, Flow: id}, w.now()
+		switch g := w.pick(f.at, random.Float64()); {
+		case g == nil:
+		case g.shedder != nil && g.shedder.Shed(f.band, w.random.Uint32()) && g.pool.Crowds(class):
+			f.failed++
+			f.shed++
+		default:
+			w.enter(g, class, func(r *request) { s.forward(r, f, work, sent) })
 		}
 	}
 	w.after(0, next)
@@ -179,7 +189,7 @@ func (s *server) measure(d time.Duration) {
 	s.advance()
 	s.since, s.peak, s.held = s.at, len(s.jobs), 0
 	for _, f := range s.flows {
-		f.served, f.failed, f.worked, f.delays = 0, 0, 0, nil
+		f.tally = tally{}
 	}
 	s.world.run(d)
 	s.advance()

@@ -42,7 +42,8 @@ type gateway struct {
 	gate     *shaping.Gate
 	node     *Node // nil if it shares nothing
 	pool     *Pool
-	pipes    map[*Link]*pipe // on which it sends
+	shedder  *shaping.Shedder // nil: nothing is shed
+	pipes    map[*Link]*pipe  // on which it sends
 	dialing  map[string]bool
 	stepAt   mono.Time
 	side     int // of a split
@@ -245,7 +246,7 @@ func (w *world) step(g *gateway) {
 
 // send delivers a message, or the end of the stream if it is nil. A lost one comes late, and holds up those behind it, as in TCP.
 func (w *world) send(p *pipe, message []byte) {
-	if p.from.side != p.to.side {
+	if p.from.side != p.to.side || len(p.stuck) > 0 {
 		p.stuck = append(p.stuck, message)
 		return
 	}
@@ -318,10 +319,11 @@ func (w *world) heal() {
 		g.side = 0
 	}
 	for _, p := range w.pipes {
-		for _, message := range p.stuck {
+		stuck := p.stuck
+		p.stuck = nil
+		for _, message := range stuck {
 			w.send(p, message)
 		}
-		p.stuck = nil
 	}
 	w.gossip(time.Second)
 }

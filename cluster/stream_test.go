@@ -1,0 +1,60 @@
+package cluster
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"testing"
+)
+
+func TestStream(t *testing.T) {
+	t.Parallel()
+	greet := func(from string, stream io.ReadWriteCloser) {
+		for lines := bufio.NewScanner(stream); lines.Scan(); {
+			fmt.Fprintf(stream, "%s said %s\n", from, lines.Text())
+		}
+	}
+	change := func(c *Config) {
+		c.Keys = [][]byte{oldKey}
+		c.Handler = func(string) Handler { return nil }
+		c.Streams = func(topic string) StreamHandler { return map[string]StreamHandler{"greet": greet}[topic] }
+	}
+	a := start(t, "a", change)
+	b := start(t, "b", change, a.addr())
+	start(t, "old", func(c *Config) { c.Keys = [][]byte{oldKey} }, a.addr())
+	eventually(t, "three members", func() bool { return a.sees("a", "b", "old") })
+	for _, m := range a.Cluster.Members() {
+		if m.Streams != (m.Name != "old") {
+			t.Errorf("%s accepts streams: %v", m.Name, m.Streams)
+		}
+	}
+	if _, err := a.Open(t.Context(), "b", "unknown"); !errors.Is(err, ErrNoHandler) {
+		t.Errorf("an unknown topic gives %v", err)
+	}
+
+	opening, cancel := context.WithCancel(t.Context())
+	stream, err := a.Open(opening, "b", "greet")
+	cancel()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer stream.Close()
+	say := func(word string) string {
+		fmt.Fprintln(stream, word)
+		reply, _ := bufio.NewReader(stream).ReadString('\n')
+		return reply
+	}
+	if got := say("hello"); got != "a said hello\n" {
+		t.Errorf("got %q", got)
+	}
+	b.setKeys(t, newKey, oldKey)
+	if got := say("again"); got != "a said again\n" {
+		t.Errorf("with a second key: got %q", got)
+	}
+	b.setKeys(t, newKey)
+	if got := say("more"); got != "" {
+		t.Errorf("after its key was removed, the stream still answers %q", got)
+	}
+}

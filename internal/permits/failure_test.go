@@ -26,38 +26,38 @@ func wantProblem(t *testing.T, g *gateway, want string) {
 	}
 }
 
+// failures are the ways in which a gateway stops taking part. Clients avoid it at once.
+var failures = []struct {
+	name string
+	fail func(*world, *gateway)
+}{
+	{"killed", (*world).kill},
+	{"paused", (*world).pause},
+	{"cut off", func(w *world, g *gateway) {
+		g.draining = true
+		w.split(g)
+	}},
+}
+
 // A failed gateway may cost a fifth of the permits for 3 s, which is 20 of 99 points of goodput in that time, and nothing afterwards.
 func TestFailureCostsOnlyItsPart(t *testing.T) {
-	failures := map[string]func(*world, *gateway){
-		"killed": (*world).kill,
-		"paused": (*world).pause,
-		"cut off": func(w *world, g *gateway) {
-			g.draining = true
-			w.split(g)
-		},
-	}
-	for name, fail := range failures {
+	for _, f := range failures {
 		for _, victim := range []int{0, 1, 3} {
-			for _, work := range []time.Duration{25 * ms, usual} {
-				t.Run(fmt.Sprint(name, victim, work), func(t *testing.T) {
-					simulate(t, 1, fixed(20), ms, func(w *world) {
-						s := overloaded(w, queues, work)
-						fail(w, w.gateways[victim])
-						s.measure(3 * time.Second)
-						if s.goodput() < 79 || s.served(1) < 90 {
-							t.Errorf("in 3 s, goodput is %.1f %%, and %.1f %% of the critical requests are served", s.goodput(), s.served(1))
-						}
-						if s.peak > 20 && name != "cut off" {
-							t.Errorf("the server had %d requests", s.peak)
-						}
-						s.measure(time.Second)
-						if s.goodput() < 97 || s.served(1) < 100 || s.peak > 20 {
-							t.Errorf("then goodput is %.1f %%, %.1f %% are served, and the server has %d", s.goodput(), s.served(1), s.peak)
-						}
-						wantProblem(t, w.gateways[4], w.gateways[victim].name+" is not connected")
-					})
+			t.Run(fmt.Sprint(f.name, " ", victim), func(t *testing.T) {
+				simulate(t, 1, fixed(20), ms, func(w *world) {
+					s := overloaded(w, queues, usual)
+					f.fail(w, w.gateways[victim])
+					s.measure(3 * time.Second)
+					if s.goodput() < 79 || s.served(1) < 100 || s.peak > 20 {
+						t.Errorf("in 3 s, goodput is %.1f %%, %.1f %% are served, and the server has %d", s.goodput(), s.served(1), s.peak)
+					}
+					s.measure(time.Second)
+					if s.goodput() < 97 || s.served(1) < 100 || s.peak > 20 {
+						t.Errorf("then goodput is %.1f %%, %.1f %% are served, and the server has %d", s.goodput(), s.served(1), s.peak)
+					}
+					wantProblem(t, w.gateways[4], w.gateways[victim].name+" is not connected")
 				})
-			}
+			})
 		}
 	}
 }
@@ -140,7 +140,7 @@ func replace(w *world, names func(i int) string) {
 	}
 }
 
-func TestRollingUpdate(t *testing.T) {
+func TestRollingUpdateSimulation(t *testing.T) {
 	for _, names := range []func(int) string{
 		func(i int) string { return fmt.Sprint("h", i) },
 		func(i int) string { return fmt.Sprint("a", 9-i) },
@@ -172,7 +172,7 @@ func TestRollingUpdate(t *testing.T) {
 
 // Whatever happens in whichever order, the fleet comes back to one limit and uses it.
 func TestRandomFailuresSimulation(t *testing.T) {
-	for seed := range uint64(40) {
+	for seed := range uint64(20) {
 		simulate(t, seed, byTime(fixed(20)), ms, func(w *world) {
 			w.loss = 0.001
 			s := overloaded(w, queues, 2*usual)

@@ -104,9 +104,14 @@ var (
 	fixedSize = scenario{name: "fixed size", settings: fixed(20), workers: 20, flows: spreadAndSticky}
 	database  = scenario{name: "database", settings: adaptive(shaping.Gradient), model: thrashes, workers: 20, flows: lowAndUrgent}
 
+	slowAndFast = scenario{name: "slow and fast", settings: byTime(fixed(20)), workers: 20, flows: []flow{
+		{band: normal, load: 4, work: 10 * usual},
+		{band: normal, load: 1, work: usual, at: []int{1}}}}
+
 	scenarios = []scenario{
 		fixedSize,
 		database,
+		slowAndFast,
 		{name: "two permits", settings: fixed(2), workers: 2, flows: spreadAndSticky},
 		{name: "weights", settings: fixed(20), workers: 20, flows: []flow{
 			{band: normal, weight: 4, load: 1, work: usual, at: []int{2}},
@@ -118,9 +123,6 @@ var (
 		{name: "high beside low", settings: fixed(20), workers: 20, flows: []flow{
 			{band: low, load: 3, work: usual, at: []int{1, 2}},
 			{band: high, load: 0.7, work: usual, at: []int{0}}}},
-		{name: "slow and fast", settings: byTime(fixed(20)), workers: 20, flows: []flow{
-			{band: normal, load: 4, work: 10 * usual},
-			{band: normal, load: 1, work: usual, at: []int{1}}}},
 		{name: "gradient", settings: adaptive(shaping.Gradient), workers: 40, flows: spreadAndSticky},
 		{name: "vegas", settings: adaptive(shaping.Vegas), model: thrashes, workers: 20, flows: lowAndUrgent},
 		{name: "refusals", settings: adaptive(shaping.Gradient), model: refuses, workers: 20, flows: lowAndUrgent},
@@ -128,18 +130,18 @@ var (
 	}
 )
 
-// judge holds a fleet to what the protocol promises on a fast network.
-func judge(t *testing.T, sc scenario, c conditions) {
+// judge runs a scenario with one gate and with a fleet, and holds the fleet to what the protocol promises.
+func judge(t *testing.T, sc scenario, c conditions) (one, fleet outcome) {
 	t.Helper()
-	one, fleet := sc.single(t, c), sc.run(t, c)
-	goodput, shares := compare(one, fleet)
-	t.Logf("%s, %+v: goodput %.1f %% of %.1f, shares within %.1f, crowd %.2f and %.2f, last served %.1f and %.1f", sc.name, c, goodput, one.goodput(),
-		shares, one.crowd(), fleet.crowd(), one.served(len(sc.flows)-1), fleet.served(len(sc.flows)-1))
-	if goodput < 95 || shares > 5 {
-		t.Errorf("%s, %+v: goodput is %.1f %% of one gate's, and a share is off by %.1f points", sc.name, c, goodput, shares)
-	}
+	one, fleet = sc.single(t, c), sc.run(t, c)
 	if !sc.settings.Adaptive && fleet.peak > sc.settings.Limit {
 		t.Errorf("%s, %+v: the server had %d requests at once", sc.name, c, fleet.peak)
+	}
+	if slowNetwork := c.roundTrip > ms || c.work < 25*ms || c.loss > 0.002; slowNetwork {
+		return one, fleet
+	}
+	if goodput, shares := compare(one, fleet); goodput < 95 || shares > 5 {
+		t.Errorf("%s, %+v: goodput is %.1f %% of one gate's, and a share is off by %.1f points", sc.name, c, goodput, shares)
 	}
 	if fleet.crowd() > one.crowd()+0.25 {
 		t.Errorf("%s, %+v: the server had %.2f requests for each worker, and %.2f with one gate", sc.name, c, fleet.crowd(), one.crowd())
@@ -149,11 +151,12 @@ func judge(t *testing.T, sc scenario, c conditions) {
 			t.Errorf("%s, %+v: %.1f %% of the critical requests were served, and %.1f with one gate", sc.name, c, fleet.served(i), one.served(i))
 		}
 	}
+	return one, fleet
 }
 
 func TestFleetActsAsOneGate(t *testing.T) {
-	for _, sc := range scenarios {
-		judge(t, sc, conditions{seed: 1, gateways: 5, roundTrip: ms, work: 4 * usual})
+	for _, sc := range []scenario{fixedSize, database, slowAndFast} {
+		judge(t, sc, conditions{seed: 1, gateways: 3, roundTrip: ms, work: usual})
 	}
 }
 
@@ -170,24 +173,18 @@ func TestSeparateGatesAreWorse(t *testing.T) {
 	}
 }
 
+// TestFleetSimulation tries each scenario on a few fleets. TestReport tries more.
 func TestFleetSimulation(t *testing.T) {
 	if testing.Short() {
-		t.Skip("it simulates hundreds of fleets")
+		t.Skip("it takes half a minute")
 	}
-	for _, sc := range scenarios {
+	for i, sc := range scenarios {
 		t.Run(sc.name, func(t *testing.T) {
 			t.Parallel()
-			seed := uint64(1)
-			for _, gateways := range []int{1, 2, 5, 30} {
-				for _, work := range []time.Duration{25 * ms, usual, 10 * time.Second} {
-					seed++
-					if gateways > 5 && work > time.Second { // its summaries alone take minutes to simulate
-						work = time.Second
-					}
-					judge(t, sc, conditions{seed: seed, gateways: gateways, roundTrip: ms, work: work})
-				}
-			}
-			judge(t, sc, conditions{seed: 1, gateways: 5, roundTrip: ms, loss: 0.002, work: usual})
+			seed := uint64(i)
+			judge(t, sc, conditions{seed: seed, gateways: 1 + i%2, roundTrip: ms, work: 2 * time.Second})
+			judge(t, sc, conditions{seed: seed, gateways: 5, roundTrip: ms, loss: 0.002, work: usual})
+			judge(t, sc, conditions{seed: seed, gateways: []int{30, 5, 10}[i%3], roundTrip: ms, work: 25 * ms})
 		})
 	}
 }

@@ -35,6 +35,7 @@ type Endpoint struct {
 	reports  window       // a: all, b: bad ones; only if an error rate is configured
 	deaf     atomic.Int64 // mono.Time before which nobody listens to wishes for a rest
 
+	elsewhere atomic.Int64 // requests of other gateways
 	answering answering
 
 	healthState // guarded by pool.mu

@@ -18,10 +18,22 @@ type picker struct {
 	tried *Set // may be nil
 	now   mono.Time
 	force bool // only breakers that a failed connection opened count
+	alone bool // the requests of other gateways don't count
 }
 
-// pick returns an endpoint that could be taken at this moment, or nil: untried before tried, then tier by tier.
+// pick returns an endpoint that could be taken at this moment, or nil: untried before tried, then tier by tier. One that
+// other gateways have filled comes last.
 func (a *picker) pick() *Endpoint {
+	tried := a.tried
+	if e := a.pickUntriedFirst(); e != nil {
+		return e
+	}
+	a.tried = tried
+	a.alone = true
+	return a.pickUntriedFirst()
+}
+
+func (a *picker) pickUntriedFirst() *Endpoint {
 	for {
 		for r := range a.v.tiers {
 			if e := a.pickFrom(&a.v.tiers[r]); e != nil {
@@ -57,7 +69,7 @@ func (a *picker) pickFrom(t *tier) *Endpoint {
 // only returns e if it could be taken at this moment, else nil.
 func (a *picker) only(e *Endpoint) *Endpoint {
 	if a.tried != nil && a.tried.Has(e) ||
-		a.v.limit != 0 && e.inflight.Load() >= a.v.limit ||
+		a.isFull(e) ||
 		!e.breaker.Ready(a.now) && (!a.force || e.breaker.unreachable.Load()) {
 		return nil
 	}

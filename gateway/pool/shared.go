@@ -22,6 +22,7 @@ func (p *Pool) shareWith(fleet *permits.Node, settings *load.Settings) {
 func (p *Pool) shareLocked(gate shaping.GateConfig, tuning *shaping.EstimatorConfig, now mono.Time) {
 	s := p.shared
 	s.Limit = min(gate.Limit, permits.MaxLimit)
+	s.PerEndpoint = p.Conf.Connections.Max
 	s.MaxLength = gate.MaxLength
 	s.MaxWait = gate.MaxWait
 	s.Aging = gate.Aging
@@ -34,7 +35,7 @@ func (p *Pool) shareLocked(gate shaping.GateConfig, tuning *shaping.EstimatorCon
 	if shared := p.load.Shared(); shared != nil {
 		shared.Configure(s, now)
 	} else {
-		p.load.SetShared(p.fleet.Share(p.Name, p.gate, s, now))
+		p.load.SetShared(p.fleet.Share(p.Name, p.gate, p.balancer, s, now))
 	}
 }
 

@@ -35,6 +35,9 @@
 // Members send the latency of each request. The coordinator merges them by time, adds the other members' requests in flight, and
 // runs the pool's estimator and forecast on them. It also runs the pool's shedder on the fleet's queue, and sends the members its odds.
 //
+// While the fleet has enough requests to fill one of several endpoints, members also report where their requests are. Each balancer
+// then avoids the endpoints that the others have filled.
+//
 // # Failures
 //
 // Each message with content is confirmed. A peer is late after 50 ms and lost after 1 s, each plus three round trips.

@@ -24,6 +24,9 @@ type holder struct {
 	demand  float64 // the most permits that it has needed lately
 	flows   map[shaping.Class]int
 
+	endpoints map[uint64]int  // its requests at each
+	moved     map[uint64]bool // those where the other members' requests have changed since its last order
+
 	tickets map[uint64]*ticket
 	calls   []*ticket // in the order of the calls
 
@@ -64,10 +67,10 @@ func (h *holder) take(r *report, now mono.Time) error {
 	h.running = r.running
 	for _, f := range r.flows {
 		g.queue.Hold(f.class, f.running-h.flows[f.class], now)
-		h.flows[f.class] = f.running
-		if f.running == 0 {
-			delete(h.flows, f.class)
-		}
+		setCount(h.flows, f.class, f.running)
+	}
+	for _, e := range r.placed {
+		g.place(h, e, now)
 	}
 	for _, number := range r.ended {
 		h.end(h.tickets[number], now)
@@ -199,5 +202,7 @@ func (h *holder) takeOrder(canGive bool) order {
 	o.keep = h.keep
 	o.ordered = h.ledger.contended
 	o.prompt = h.ledger.prompt
+	o.placing = h.ledger.placing
+	o.elsewhere = h.takeElsewhere()
 	return o
 }

@@ -43,6 +43,10 @@ type ledger struct {
 	prompt      bool
 	promptUntil mono.Time
 
+	endpoints    map[uint64]int // the members' requests at each, while placing
+	placing      bool
+	placingUntil mono.Time
+
 	lastCall  uint64
 	started   int     // requests that got a permit after a wait, since the last tick
 	rate      float64 // of those, per second
@@ -55,14 +59,25 @@ type ledger struct {
 }
 
 func newLedger(c *coordinator, j *join, now mono.Time) *ledger {
-	g := &ledger{coordinator: c, name: j.Name, queue: shaping.NewDispatcher(j.Settings.queue())}
+	g := &ledger{coordinator: c, name: j.Name, queue: shaping.NewDispatcher(j.Settings.queue()), endpoints: map[uint64]int{}}
 	g.configure(j.Settings, now)
 	return g
 }
 
 // add takes a member in, with the permits that it holds.
 func (g *ledger) add(s *session, number uint64, j *join, now mono.Time) *holder {
-	h := &holder{ledger: g, session: s, number: number, flows: map[shaping.Class]int{}, tickets: map[uint64]*ticket{}}
+	h := &holder{
+		ledger:    g,
+		session:   s,
+		number:    number,
+		flows:     map[shaping.Class]int{},
+		endpoints: map[uint64]int{},
+		moved:     map[uint64]bool{},
+		tickets:   map[uint64]*ticket{},
+	}
+	for endpoint := range g.endpoints {
+		h.moved[endpoint] = true
+	}
 	h.held = min(max(j.Held, 0), math.MaxInt32)
 	h.keep = h.held
 	h.tell(shaping.Now)
@@ -80,6 +95,9 @@ func (g *ledger) add(s *session, number uint64, j *join, now mono.Time) *holder 
 }
 
 func (g *ledger) remove(h *holder, now mono.Time) {
+	for endpoint := range h.endpoints {
+		g.place(h, endpointRequests{endpoint: endpoint}, now)
+	}
 	g.held -= h.held
 	g.running -= h.running
 	g.holders = slices.DeleteFunc(g.holders, func(other *holder) bool { return other == h })
@@ -292,16 +310,20 @@ func (g *ledger) chooseMode(now mono.Time) {
 		g.shortAt = now
 	}
 	contended := g.short || g.contended && (now.Sub(g.shortAt) < tickEvery+2*g.roundTrip || g.free() <= 0)
-	prompt := now < g.promptUntil
-	if contended || prompt {
+	if g.mayCrowd() {
+		g.placingUntil = now.Add(promptFor)
+	}
+	prompt, placing := now < g.promptUntil, now < g.placingUntil
+	if contended || prompt || placing {
 		g.activeUntil = now.Add(activeFor)
 	}
-	if contended == g.contended && prompt == g.prompt {
+	if contended == g.contended && prompt == g.prompt && placing == g.placing {
 		return
 	}
 	g.membersChanged = g.membersChanged || contended != g.contended
 	g.contended = contended
 	g.prompt = prompt
+	g.placing = placing
 	for _, h := range g.holders {
 		h.tell(shaping.Now)
 	}

@@ -40,16 +40,19 @@ type Pool struct {
 	joined, loadSent bool
 	activity         shaping.Activity
 	flows            map[shaping.Class]int
+	placement        placement
 }
 
-// Share makes gate draw its permits from the fleet's pool of that name, until End. It panics if s is not valid.
-func (n *Node) Share(name string, gate *shaping.Gate, s Settings, now mono.Time) *Pool {
+// Share makes gate draw its permits from the fleet's pool of that name, until End. endpoints may be nil. It panics if s
+// is not valid.
+func (n *Node) Share(name string, gate *shaping.Gate, endpoints Endpoints, s Settings, now mono.Time) *Pool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	m := &n.member
 	m.lastNumber++
 	p := &Pool{node: n, number: m.lastNumber, name: name, gate: gate, lease: gate.Lease(n.wake, now)}
 	p.samples.node = n
+	p.placement.balancer = endpoints
 	p.held = p.lease.Running()
 	p.keep = p.held
 	m.pools = append(m.pools, p)
@@ -91,6 +94,7 @@ func (p *Pool) End(now mono.Time) {
 		m.pools = slices.Delete(m.pools, i, i+1)
 		m.ended = append(m.ended, p.number)
 		p.lease.End(now)
+		p.placement.reset()
 		p.node.signal()
 	}
 }
@@ -150,6 +154,7 @@ func (p *Pool) restart(now mono.Time) {
 	p.joined = false
 	p.loadSent = false
 	p.flows = nil
+	p.placement.reset()
 	p.keep = p.held
 	p.ordered = false
 	p.prompt = false
@@ -185,7 +190,8 @@ func (p *Pool) urgency(canReturn bool, now mono.Time) shaping.Urgency {
 		urgency = min(urgency, shaping.Soon)
 	}
 	watched := p.prompt || p.ordered
-	if p.samples.alarming.Load() || watched && (running != p.activity.Running || p.samples.pending.Load()) {
+	moved := running != p.activity.Running || p.samples.pending.Load()
+	if p.samples.alarming.Load() || watched && (moved || p.placement.unplaced) {
 		urgency = max(urgency, shaping.Soon)
 	}
 	if p.prompt && !p.ordered { // the gate doesn't announce what it does with free permits
@@ -197,8 +203,9 @@ func (p *Pool) urgency(canReturn bool, now mono.Time) shaping.Urgency {
 // changed reports whether there is anything to tell at a tick. Waiting requests count, so that a silent coordinator is noticed.
 func (p *Pool) changed() bool {
 	running := p.lease.Running()
-	flowsMayDiffer := p.settings.ShareTime && running > 0
-	return running != p.activity.Running || p.activity.Waiting > 0 || flowsMayDiffer || p.samples.pending.Load() || !p.loadSent
+	countsMayDiffer := p.settings.ShareTime && running > 0 || p.placement.wanted || len(p.placement.reported) > 0
+	unsent := p.samples.pending.Load() || !p.loadSent
+	return running != p.activity.Running || p.activity.Waiting > 0 || countsMayDiffer || unsent
 }
 
 func (p *Pool) report(canReturn bool, now mono.Time) report {
@@ -226,6 +233,7 @@ func (p *Pool) report(canReturn bool, now mono.Time) report {
 		p.applyTerms(now)
 	}
 	r.flows = p.changedFlows()
+	r.placed = p.placement.changes(a.Running)
 	r.samples = p.samples.take(now)
 	return r
 }
@@ -237,15 +245,8 @@ func (p *Pool) changedFlows() (changed []flowPermits) {
 	}
 	flows := make(map[shaping.Class]int, len(p.flows))
 	p.lease.Holders(flows)
-	for class, running := range flows {
-		if running != p.flows[class] {
-			changed = append(changed, flowPermits{class, running})
-		}
-	}
-	for class := range p.flows {
-		if flows[class] == 0 {
-			changed = append(changed, flowPermits{class, 0})
-		}
+	for class, running := range differences(p.flows, flows) {
+		changed = append(changed, flowPermits{class, running})
 	}
 	p.flows = flows
 	return changed
@@ -268,6 +269,7 @@ func (p *Pool) obey(o *order, now mono.Time) error {
 	for _, r := range o.refusals {
 		p.lease.Refuse(r.number, r.reason, now)
 	}
+	p.placement.obey(o.placing, o.elsewhere)
 	p.lease.Call(o.calls, now)
 	p.held += o.given
 	p.keep = o.keep

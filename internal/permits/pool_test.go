@@ -15,7 +15,7 @@ func TestIdlePoolsCauseNoMessages(t *testing.T) {
 		w.launch(3)
 		for _, g := range w.gateways {
 			for i := range 200 {
-				g.node.Share(fmt.Sprint("pool", i), shaping.NewGate(shaping.GateConfig{}), w.settings, w.now())
+				g.node.Share(fmt.Sprint("pool", i), shaping.NewGate(shaping.GateConfig{}), nil, w.settings, w.now())
 			}
 		}
 		s := w.offer(queues, 20, flood)
@@ -114,7 +114,7 @@ func TestEditsAtOneGatewayAfterAnother(t *testing.T) {
 			first.node.SetLocal([]string{"api"})
 		})
 		step("it shares again", 30, "", func() {
-			first.pool = first.node.Share("api", first.gate, byTime(fixed(30)), w.now())
+			first.pool = first.node.Share("api", first.gate, nil, byTime(fixed(30)), w.now())
 			first.node.SetLocal(nil)
 			w.run(time.Second)
 		})
@@ -124,7 +124,7 @@ func TestEditsAtOneGatewayAfterAnother(t *testing.T) {
 func TestOlderGatewayIsNoCandidate(t *testing.T) {
 	simulate(t, 1, fixed(20), ms, func(w *world) {
 		n := NewNode("b")
-		p := n.Share("api", shaping.NewGate(shaping.GateConfig{}), w.settings, 0)
+		p := n.Share("api", shaping.NewGate(shaping.GateConfig{}), nil, w.settings, 0)
 		n.SetPeers([]Peer{{Name: "a", Older: true}})
 		for at := range 3 {
 			n.Step(w.now().Add(time.Duration(at) * batchGap))

@@ -15,7 +15,7 @@ import (
 // maxSamples bounds the samples that wait for a report. It is reached at 650,000 requests a second.
 const maxSamples = 1 << 16
 
-// promptFor is how long members report promptly after an endpoint has refused a request or has failed.
+// promptFor is how long members report promptly after an endpoint was full, has refused a request or has failed.
 const promptFor = time.Second
 
 // recorder stands in for the estimator of a member's gate, and keeps what it is told for the coordinator.

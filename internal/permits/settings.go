@@ -16,11 +16,12 @@ const MaxLimit = math.MaxInt32
 
 // Settings is what the coordinator needs to know about a pool. Members send theirs, so it need not have the pool itself.
 type Settings struct {
-	Limit     int           `json:"limit"` // permits for the fleet; the upper bound if Adaptive
-	MaxLength int           `json:"max_length"`
-	MaxWait   time.Duration `json:"max_wait"`
-	Aging     time.Duration `json:"aging"`
-	ShareTime bool          `json:"share_time"`
+	Limit       int           `json:"limit"`        // permits for the fleet; the upper bound if Adaptive
+	PerEndpoint int           `json:"per_endpoint"` // the most requests that one endpoint should have; 0 is any number
+	MaxLength   int           `json:"max_length"`
+	MaxWait     time.Duration `json:"max_wait"`
+	Aging       time.Duration `json:"aging"`
+	ShareTime   bool          `json:"share_time"`
 
 	Adaptive bool                    `json:"adaptive"`
 	Tuning   shaping.EstimatorConfig `json:"tuning"`

@@ -100,7 +100,7 @@ func (g *ledger) shed(stats *shaping.GateStats, now mono.Time) {
 		return
 	}
 	r[shaping.InFlight].Value = Occupancy(g.running+stats.Waiting, stats.Limit, g.settings.MaxLength)
-	g.meter.SetEndpoints(g.endpoints())
+	g.meter.SetEndpoints(g.utilization())
 	load := g.meter.Tick(now, &r)
 	g.shedder.Tick(now, &load)
 }
@@ -162,8 +162,8 @@ func (g *ledger) summary(stats *shaping.GateStats, now mono.Time) *Summary {
 	return s
 }
 
-// endpoints returns the mean of the utilizations that the members know.
-func (g *ledger) endpoints() shaping.Reading {
+// utilization returns the mean of the utilizations that the members know.
+func (g *ledger) utilization() shaping.Reading {
 	var sum, known float64
 	for _, h := range g.holders {
 		if h.session.link != nil && h.load != nil && h.load.Endpoints != nil {

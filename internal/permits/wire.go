@@ -9,7 +9,7 @@ import (
 	"weir/shaping"
 )
 
-// A message has the fields of its type in order. Numbers are unsigned varints, flows are 8 bytes, and durations count microseconds.
+// A message has the fields of its type in order. Numbers are unsigned varints, hashes are 8 bytes, and durations count microseconds.
 // A list or a text follows its length. What changes rarely is JSON, so that later versions can add to it. An incompatible version
 // uses another Topic.
 
@@ -49,7 +49,8 @@ type report struct {
 	started  int
 	arrived  []shaping.Arrival
 	ended    []uint64
-	flows    []flowPermits // those that changed
+	flows    []flowPermits      // those that changed
+	placed   []endpointRequests // likewise
 	samples  []sample
 }
 
@@ -78,14 +79,16 @@ type sample struct {
 
 // order is what the coordinator tells a member about one pool.
 type order struct {
-	pool     uint64
-	given    int // permits
-	keep     int // the member returns what it holds beyond this
-	ordered  bool
-	prompt   bool // the member reports every change soon
-	calls    []uint64
-	refusals []refusal
-	summary  []byte // a Summary as JSON; empty if unchanged
+	pool      uint64
+	given     int // permits
+	keep      int // the member returns what it holds beyond this
+	ordered   bool
+	prompt    bool               // the member reports every change soon
+	placing   bool               // it reports its requests at each endpoint
+	elsewhere []endpointRequests // those of the other members that changed
+	calls     []uint64
+	refusals  []refusal
+	summary   []byte // a Summary as JSON; empty if unchanged
 }
 
 type refusal struct {
@@ -128,6 +131,7 @@ func (r *report) code(c *codec) {
 	list(c, &r.arrived, codeArrival)
 	list(c, &r.ended, codeNumber)
 	list(c, &r.flows, (*flowPermits).code)
+	list(c, &r.placed, (*endpointRequests).code)
 	list(c, &r.samples, (*sample).code)
 }
 
@@ -137,6 +141,8 @@ func (o *order) code(c *codec) {
 	c.count(&o.keep)
 	c.flag(&o.ordered)
 	c.flag(&o.prompt)
+	c.flag(&o.placing)
+	list(c, &o.elsewhere, (*endpointRequests).code)
 	list(c, &o.calls, codeNumber)
 	list(c, &o.refusals, (*refusal).code)
 	c.text(&o.summary)
@@ -145,6 +151,11 @@ func (o *order) code(c *codec) {
 func (f *flowPermits) code(c *codec) {
 	c.class(&f.class)
 	c.count(&f.running)
+}
+
+func (e *endpointRequests) code(c *codec) {
+	c.hash(&e.endpoint)
+	c.count(&e.requests)
 }
 
 func (s *sample) code(c *codec) {
@@ -246,13 +257,17 @@ func (c *codec) text(b *[]byte) {
 func (c *codec) class(class *shaping.Class) {
 	number(c, &class.Band, shaping.Bands-1)
 	number(c, &class.Weight, math.MaxUint16)
+	c.hash(&class.Flow)
+}
+
+func (c *codec) hash(h *uint64) {
 	switch {
 	case !c.reading:
-		c.data = binary.BigEndian.AppendUint64(c.data, class.Flow)
+		c.data = binary.BigEndian.AppendUint64(c.data, *h)
 	case len(c.data) < 8:
 		c.fail()
 	default:
-		class.Flow = binary.BigEndian.Uint64(c.data)
+		*h = binary.BigEndian.Uint64(c.data)
 		c.data = c.data[8:]
 	}
 }

@@ -20,10 +20,11 @@ func sampleMessages() []*message {
 			arrived: []shaping.Arrival{{Number: 9, Class: class, Wait: 500 * ms}},
 			ended:   []uint64{7, 8},
 			flows:   []flowPermits{{class, 2}},
+			placed:  []endpointRequests{{1 << 60, 2}},
 			samples: []sample{{kind: shaping.Drop, refused: true, latency: ms, age: 2 * ms, inFlight: 3}},
 		}, {pool: 2, ends: true}}},
 		{flags: needsAck | moves, ack: 1, orders: []order{{
-			pool: 1, given: 2, keep: 5, ordered: true, prompt: true,
+			pool: 1, given: 2, keep: 5, ordered: true, prompt: true, placing: true, elsewhere: []endpointRequests{{6, 4}},
 			calls: []uint64{1}, refusals: []refusal{{2, shaping.TooLate}}, summary: []byte(`{"limit":20}`),
 		}}},
 	}
@@ -45,7 +46,7 @@ func TestMessagesSurviveTheWire(t *testing.T) {
 
 // Gateways of two releases must read each other, so these bytes never change.
 func TestWireFormat(t *testing.T) {
-	const want = "\x03\x01\x00\x00\x01" + "\x01\x02\x05\x01\x01\x01\x01\x01\x02\x03\x0c" + `{"limit":20}`
+	const want = "\x03\x01\x00\x00\x01" + "\x01\x02\x05\x01\x01\x01" + "\x01\x00\x00\x00\x00\x00\x00\x00\x06\x04" + "\x01\x01\x01\x02\x03\x0c" + `{"limit":20}`
 	if got := string(sampleMessages()[2].encode()); got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
@@ -71,7 +72,7 @@ func FuzzReceive(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		n := NewNode("b")
-		n.Share("api", shaping.NewGate(shaping.GateConfig{}), fixed(20), 0)
+		n.Share("api", shaping.NewGate(shaping.GateConfig{}), nil, fixed(20), 0)
 		n.SetPeers([]Peer{{Name: "a"}, {Name: "c"}})
 		links := []*Link{n.Dialed("a"), n.Accepted("c")}
 		for now := mono.Time(0); now < mono.Time(3*time.Second); now = now.Add(tickEvery) {

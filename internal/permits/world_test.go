@@ -51,6 +51,8 @@ type gateway struct {
 	draining bool
 	paused   bool
 	deferred []func() // while it is paused
+
+	inFlight, elsewhere map[uint64]int // by endpoint
 }
 
 // pipe is one direction of a stream.
@@ -167,11 +169,11 @@ func (w *world) add(name string) *gateway {
 	if w.settings.Adaptive && w.alone {
 		conf.Estimator, _ = shaping.NewEstimator(w.settings.Tuning)
 	}
-	g := &gateway{name: name, gate: shaping.NewGate(conf), pipes: map[*Link]*pipe{}, dialing: map[string]bool{}}
+	g := &gateway{name: name, gate: shaping.NewGate(conf), pipes: map[*Link]*pipe{}, dialing: map[string]bool{}, inFlight: map[uint64]int{}}
 	w.gateways = append(w.gateways, g)
 	if !w.alone {
 		g.node = NewNode(name)
-		g.pool = g.node.Share("api", g.gate, w.settings, w.now())
+		g.pool = g.node.Share("api", g.gate, g, w.settings, w.now())
 		w.after(0, func() { w.tellPeers(g) })
 		w.gossip(0)
 		w.dial(g)

@@ -1,0 +1,30 @@
+package balancer
+
+import "testing"
+
+func TestEndpointsThatOtherGatewaysFillComeLast(t *testing.T) {
+	const first, other = "10.0.0.1:80", "10.0.0.2:80"
+	for balance := range Maglev + 1 {
+		c := Config{Balance: balance, MaxConnections: 1, Endpoints: []EndpointConfig{{Address: first, Weight: 1}}}
+		peer := newPool(t, c, Hooks{})
+		c.Endpoints = append(c.Endpoints, EndpointConfig{Address: other, Weight: 1})
+		p := newPool(t, c, Hooks{})
+
+		peer.Lease(0, nil, second(1))
+		counts := map[uint64]int{}
+		peer.InFlight(counts)
+		p.SetElsewhere(counts)
+		if got := leased(p); got != other {
+			t.Errorf("%v: requests go to %q", balance, got)
+		}
+		held, _ := p.Lease(0, nil, second(1))
+		if got := leased(p); got != first {
+			t.Errorf("%v: with no other room, requests go to %q", balance, got)
+		}
+		held.Done(second(1))
+		p.SetElsewhere(nil)
+		if got := leased(p); got != first+" "+other {
+			t.Errorf("%v: once the peer's request has ended, requests go to %q", balance, got)
+		}
+	}
+}

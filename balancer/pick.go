@@ -24,13 +24,12 @@ type picker struct {
 // pick returns an endpoint that could be taken at this moment, or nil: untried before tried, then tier by tier. One that
 // other gateways have filled comes last.
 func (a *picker) pick() *Endpoint {
-	tried := a.tried
+	again := *a
 	if e := a.pickUntriedFirst(); e != nil {
 		return e
 	}
-	a.tried = tried
-	a.alone = true
-	return a.pickUntriedFirst()
+	again.alone = true
+	return again.pickUntriedFirst()
 }
 
 func (a *picker) pickUntriedFirst() *Endpoint {

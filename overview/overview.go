@@ -50,9 +50,6 @@ type Health struct {
 	ReloadFailed time.Time     // zero if the last one succeeded
 	Conditions   []alerts.Held
 	Warnings     []string // as weir status prints them
-
-	// Tenants are the heaviest at this gateway, by pool. Pools with shared permits are left out: each gateway knows those.
-	Tenants map[string][]pool.TenantView
 }
 
 // traffic is what a gateway tells its peers about requests. Policies and Keys have only the policies that they share.
@@ -62,6 +59,7 @@ type traffic struct {
 	Policies map[string]policy.Rates
 	Keys     []policy.Activity
 	Local    []policy.Activity // the first keys of the policies with scope: local
+	Pools    map[string]poolTraffic
 }
 
 // Board is one gateway's overview. It is safe for concurrent use.
@@ -78,6 +76,8 @@ type Board struct {
 	policies  meter // by name and mode: allowed, refused
 	endpoints meter // by pool and address: requests, failures
 	queues    meter // by pool: refused
+
+	pools map[string]poolTraffic // as of the last step; immutable
 }
 
 // New returns a board that is empty until Run. Its questions to peers end with ctx.
@@ -123,6 +123,9 @@ func (b *Board) shared() traffic {
 			t.Local = append(t.Local, a)
 		}
 	}
+	b.mu.Lock()
+	t.Pools = b.pools
+	b.mu.Unlock()
 	t.Now = time.Now()
 	return t
 }

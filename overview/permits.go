@@ -15,30 +15,59 @@ var permitsSubject = subject{area: "pools", name: "Permits"}
 
 const permitsUnshared = "are not shared by all gateways"
 
+// poolTraffic is what a gateway tells its peers about a pool. It has only what they can't know from the pool's coordinator.
+type poolTraffic struct {
+	Refused float64           // requests a second that got no shared permit
+	Tenants []pool.TenantView // the heaviest, if the permits are not shared
+}
+
+// trafficOfPools leaves out the pools that have nothing to tell.
+func trafficOfPools(pools []pool.View, queues meter) map[string]poolTraffic {
+	all := map[string]poolTraffic{}
+	for _, p := range pools {
+		refused, _, _ := queues.over(lately, p.Name, "")
+		switch shared := p.Queue.Fleet != nil; {
+		case shared && refused > 0:
+			all[p.Name] = poolTraffic{Refused: refused}
+		case !shared && len(p.Queue.Tenants) > 0:
+			all[p.Name] = poolTraffic{Tenants: p.Queue.Tenants}
+		}
+	}
+	return all
+}
+
 // crowding is how full a pool is. With shared permits the numbers are the fleet's, because a gateway's own permits come
 // and go with its demand.
 type crowding struct {
 	waiting int
 	delayMS float64
-	size    string // a sentence that gives the number of permits
-	refuses string // continues size, up to the rate of this gateway's refusals
+	refused float64  // requests a second
+	size    string   // a sentence that gives the number of permits
+	fullAt  []string // other gateways whose own permits are used up
 }
 
-func crowdingOf(p pool.View) crowding {
-	if f := p.Queue.Fleet; f != nil {
-		return crowding{
-			waiting: f.Waiting,
-			delayMS: f.DelayMS,
-			size:    "The fleet has " + count(max(1, f.Limit), "permit", "permits"),
-			refuses: ", and this gateway refuses ",
-		}
-	}
-	return crowding{
+func (f *facts) crowding(p busyPool) crowding {
+	c := crowding{
 		waiting: p.Waiting,
 		delayMS: p.Queue.DelayMS,
+		refused: p.refused,
 		size:    "It has " + count(max(1, p.Seats), "permit", "permits"),
-		refuses: " and refuses ",
+		fullAt:  f.peersWith("pool_full", p.Name, fullFor),
 	}
+	shared := p.Queue.Fleet
+	if shared == nil {
+		return c
+	}
+	c.waiting = shared.Waiting
+	c.delayMS = shared.DelayMS
+	c.size = "The fleet has " + count(max(1, shared.Limit), "permit", "permits")
+	for _, other := range f.others {
+		c.refused += other.Pools[p.Name].Refused
+	}
+	if len(shared.Problems) == 0 { // the pool is full at all gateways or at none, so the peers' reports are out of date
+		c.fullAt = nil
+	}
+	return c
 }
 
 // judgeSharing reports unshared permits in the moment before the alert rules have found them.
@@ -60,7 +89,7 @@ func (f *facts) tenants() map[string][]pool.TenantView {
 	for _, p := range f.pools {
 		tenants := p.Queue.Tenants
 		if p.Queue.Fleet == nil {
-			tenants = f.mergeTenants(p.Name)
+			tenants = f.mergeTenants(p.View)
 		}
 		if len(tenants) > 0 {
 			all[p.Name] = tenants
@@ -70,11 +99,14 @@ func (f *facts) tenants() map[string][]pool.TenantView {
 }
 
 // mergeTenants adds up the gateways' tenants of a pool whose permits are not shared.
-func (f *facts) mergeTenants(name string) (merged []pool.TenantView) {
+func (f *facts) mergeTenants(p pool.View) (merged []pool.TenantView) {
+	lists := [][]pool.TenantView{p.Queue.Tenants}
+	for _, other := range f.others {
+		lists = append(lists, other.Pools[p.Name].Tenants)
+	}
 	permits := map[string]float64{}
 	total := 0.0 // includes the tenants that are too light to be listed
-	for _, h := range f.health {
-		tenants := h.Tenants[name]
+	for _, tenants := range lists {
 		if len(tenants) == 0 || tenants[0].Share <= 0 || tenants[0].Permits <= 0 {
 			continue
 		}

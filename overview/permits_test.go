@@ -24,10 +24,28 @@ func TestSharedPoolIsJudgedByTheFleetsNumbers(t *testing.T) {
 	full := alerts.Condition{Kind: "pool_full", Labels: alerts.Labels{"pool": "p"}}
 	f.health["a"].Conditions = []alerts.Held{{Condition: full, Since: noon.Add(-time.Minute)}}
 	f.pools[0].refused = 12
-	expect(t, "The fleet has 20 permits, and this gateway refuses 12 requests a second.\n", f.status().Problems[0].Why)
+	f.others = map[string]*traffic{"b": {Pools: map[string]poolTraffic{"p": {Refused: 30}}}, "c": {}}
+	expect(t, "The fleet has 20 permits and refuses 42 requests a second.\n", f.status().Problems[0].Why)
 
 	f = onePool(pool.QueueView{Waiting: 1, DelayMS: 80, Fleet: &pool.FleetView{Limit: 20, InFlight: 3}})
+	f.health["b"].Conditions = []alerts.Held{{Condition: full, Since: noon.Add(-time.Minute)}}
 	expect(t, "All is well", f.status().Headline)
+
+	f.pools[0].Queue.Fleet.Problems = []string{"b has permits of its own"}
+	expect(t, "Pool p is full at b", f.status().Headline)
+}
+
+func TestPeersAreToldWhatTheCoordinatorLacks(t *testing.T) {
+	tenants := []pool.TenantView{{Name: "acme", Share: 1, Permits: 2}}
+	pools := []pool.View{
+		{Name: "idle"},
+		{Name: "local", Queue: pool.QueueView{Tenants: tenants}},
+		{Name: "shared", Queue: pool.QueueView{Tenants: tenants, Fleet: &pool.FleetView{}}},
+	}
+	var queues meter
+	queues.add(noon, counters{{"local"}: {0}, {"shared"}: {0}})
+	queues.add(noon.Add(step), counters{{"local"}: {50}, {"shared"}: {50}})
+	expect(t, "map[local:{0 [{acme 1 2}]} shared:{10 []}]", trafficOfPools(pools, queues))
 }
 
 func TestUnsharedPermitsAreNeverWell(t *testing.T) {
@@ -50,11 +68,8 @@ func TestUnsharedPermitsAreNeverWell(t *testing.T) {
 func TestTenantsAreMergedUnlessPermitsAreShared(t *testing.T) {
 	own := []pool.TenantView{{Name: "acme", Share: 0.5, Permits: 1}}
 	f := onePool(pool.QueueView{Tenants: own})
-	f.health["a"].Tenants = map[string][]pool.TenantView{"p": own}
-	f.health["b"].Tenants = map[string][]pool.TenantView{"p": {
-		{Name: "bulk", Share: 0.75, Permits: 6},
-		{Name: "acme", Share: 0.25, Permits: 2},
-	}}
+	theirs := []pool.TenantView{{Name: "bulk", Share: 0.75, Permits: 6}, {Name: "acme", Share: 0.25, Permits: 2}}
+	f.others = map[string]*traffic{"b": {Pools: map[string]poolTraffic{"p": {Tenants: theirs}}}, "c": {}}
 	expect(t, "map[p:[{bulk 0.6 6} {acme 0.3 3}]]", f.status().Tenants)
 
 	f.pools[0].Queue.Fleet = &pool.FleetView{}

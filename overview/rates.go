@@ -46,7 +46,8 @@ func (b *Board) sampleRates(now time.Time) {
 	for _, t := range b.from.Policies().Tallies() {
 		policies[[2]string{t.Policy, t.Mode}] = [2]uint64{t.Allowed, t.Refused}
 	}
-	for _, p := range b.from.Pools() {
+	pools := b.from.Pools()
+	for _, p := range pools {
 		for _, e := range p.Endpoints {
 			endpoints[[2]string{p.Name, e.Address}] = [2]uint64{e.Requests, e.Failures}
 		}
@@ -63,6 +64,7 @@ func (b *Board) sampleRates(now time.Time) {
 	b.policies.add(now, policies)
 	b.endpoints.add(now, endpoints)
 	b.queues.add(now, queues)
+	b.pools = trafficOfPools(pools, b.queues)
 }
 
 type policyRate struct {

@@ -67,6 +67,7 @@ func (b *Board) Status() Status {
 	health.current[b.from.Node] = new(b.from.Health())
 	f := facts{now: time.Now(), node: b.from.Node, pools: b.busyPools(), load: b.from.Load(), keys: b.withLocalKeys(others),
 		policies: b.policyRates(others.current), members: b.from.Fleet.View(nil).Members, health: health.current, unreachable: others.unreachable}
+	f.others = others.current
 	return f.status()
 }
 
@@ -79,7 +80,8 @@ type facts struct {
 	keys        []Key // the most refused first
 	policies    []policyRate
 	members     []fleet.MemberView
-	health      map[string]*Health // by gateway, including node
+	health      map[string]*Health  // by gateway, including node
+	others      map[string]*traffic // by gateway, without node
 	unreachable []string
 
 	found []Problem
@@ -155,19 +157,19 @@ func (f *facts) judgePool(p busyPool) {
 			}
 		}
 	}
-	downAt, fullAt, openAt := f.peersWith("pool_down", p.Name, 0), f.peersWith("pool_full", p.Name, fullFor), f.peersWith("breaker_open", p.Name, 0)
+	downAt, openAt := f.peersWith("pool_down", p.Name, 0), f.peersWith("breaker_open", p.Name, 0)
 
 	s, all := subject{"pools", p.Name, "Pool ", p.Name}, len(p.Endpoints)
 	lost, shed, full := count(out, "endpoint is out", "endpoints are out"), shedding(p.Queue.Shed), f.held(f.node, "pool_full", p.Name)
-	queue := crowdingOf(p.View)
+	queue := f.crowding(p)
 	isFull := strings.TrimSuffix("is full: "+count(queue.waiting, "request waits", "requests wait"), ": ")
 	switch {
 	case all > 0 && drained == all:
 		f.add(Notable, s, "is drained", since, "No endpoint takes new requests")
 	case out+drained == all:
 		f.add(Serious, s, "has no endpoint left", since, cmp.Or(reason, p.LookupProblem()))
-	case p.refused > 0 && !full.IsZero():
-		f.add(Serious, s, isFull, full, queue.size+queue.refuses+number(p.refused)+" requests a second", lost, shed)
+	case queue.refused > 0 && !full.IsZero():
+		f.add(Serious, s, isFull, full, queue.size+" and refuses "+number(queue.refused)+" requests a second", lost, shed)
 	case queue.waiting > 0 && queue.delayMS > slowQueueMS || shed != "":
 		f.add(Serious, s, isFull, full, queue.size, lost, shed)
 	case p.Panic:
@@ -180,8 +182,9 @@ func (f *facts) judgePool(p busyPool) {
 		f.add(Notable, s, fmt.Sprintf("has lost %d of %d endpoints", out, all), since, reason)
 	case !full.IsZero() && f.now.Sub(full) >= fullFor:
 		f.add(Notable, s, isFull, full, queue.size)
-	case len(fullAt) > 0:
-		f.add(Notable, s, "is full at "+strings.Join(fullAt, ", "), f.held(fullAt[0], "pool_full", p.Name), f.node+" still has room")
+	case len(queue.fullAt) > 0:
+		since := f.held(queue.fullAt[0], "pool_full", p.Name)
+		f.add(Notable, s, "is full at "+strings.Join(queue.fullAt, ", "), since, f.node+" still has room")
 	case len(openAt) > 0:
 		f.add(Notable, s, "has an open breaker at "+strings.Join(openAt, ", "), f.held(openAt[0], "breaker_open", p.Name), f.node+" has none")
 	}

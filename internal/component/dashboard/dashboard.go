@@ -68,12 +68,6 @@ func (d *Dashboard) health() overview.Health {
 	for _, warnings := range d.from.Warnings {
 		h.Warnings = append(h.Warnings, warnings()...)
 	}
-	h.Tenants = map[string][]pool.TenantView{}
-	for _, q := range d.from.Gateway.Snapshot().Pools.Queues() {
-		if q.Fleet == nil && len(q.Tenants) > 0 {
-			h.Tenants[q.Pool] = q.Tenants
-		}
-	}
 	if last := d.from.Config.LastReload(); !last.ReloadOK {
 		h.ReloadFailed = last.ReloadedAt
 	}

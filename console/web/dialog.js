@@ -86,7 +86,7 @@ export function Changing() {
     session.onChange();
   }
   return [
-    open && h(Dialog, open),
+    open && h(Dialog, { ...open, key: open.near }),
     t(
       'div.notices',
       { role: 'status' },
@@ -108,6 +108,7 @@ function Dialog({ action, near }) {
   useLayoutEffect(() => ref.current?.showModal(), []);
   const close = () => ref.current?.close();
   function onClose() {
+    if (open?.near !== near) return; // the event comes late, and another dialog may be open by then
     open = undefined;
     session.onChange();
   }

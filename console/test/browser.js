@@ -1,7 +1,7 @@
 // The console in Chromium, against real gateways. The tests share one page and run in order.
 import assert from 'node:assert/strict';
 import { click, confirm, count, go, inspect, login, page, runCases, see, seeDiff } from './page.js';
-import { ADMIN, load, MARKUP, startFleet, startGateway, startLarge, until, VIEWER } from './rig.js';
+import { ADMIN, load, MARKUP, startFleet, startGateway, startLarge, startOverloaded, until, VIEWER } from './rig.js';
 
 let fleet;
 
@@ -113,6 +113,22 @@ runCases('console', start, {
     assert.equal(await count('.statecell.well'), 19);
     await page.unrouteAll({ behavior: 'wait' });
     await gateway.kill();
+  },
+
+  async 'a gateway without traffic shows the permits and the tenants of the fleet'() {
+    const { gateways, stopLoad } = await startOverloaded();
+    await page.goto(`${gateways[2].url}/#/pools`);
+    await login(VIEWER);
+    await see('.pool h2', 'is full');
+    await see('.seats', /2 of 2 shared permits in use; \d+ waiting/);
+    await see('.sharing', /3 gateways, coordinated by gw-\d/);
+    await see('.tenants', MARKUP);
+    await see('.tenants tr', /acme[45]\d\s%/);
+    await inspect('shared-permits');
+    await go(`explain?url=/&h=${encodeURIComponent('x-tenant: acme')}`);
+    await see('.way', /acme\) has \d+\s% of the recent work in the fleet/);
+    stopLoad();
+    await Promise.all(gateways.map(gateway => gateway.kill()));
   },
 
   async '500 policies and 200 endpoints'() {

@@ -120,7 +120,7 @@ export async function startGateway(name, config, { env, past } = {}) {
 
 /**
  * Sends one request for each entry of tenants, ten times a second, for at most ten minutes. The field carries the
- * entry.
+ * entry. Returns a function that ends the load.
  */
 export function load(gateways, tenants, path, field = 'x-tenant') {
   const agent = new http.Agent({ keepAlive: true, maxSockets: 4 });
@@ -132,7 +132,9 @@ export function load(gateways, tenants, path, field = 'x-tenant') {
       http.get(url, { agent, headers: { [field]: tenant } }, r => r.resume()).on('error', () => {}); // tests kill gateways
     }
   }, 100);
-  cleanups.push(() => clearInterval(timer));
+  const end = () => clearInterval(timer);
+  cleanups.push(end);
+  return end;
 }
 
 const dimensions = [{ name: 'tenant', from: 'header:x-tenant' }];
@@ -182,6 +184,19 @@ export async function startFleet() {
   const gateways = await startMembers(config);
   load(gateways, [...times(4, () => 'globex'), 'acme', MARKUP, MARKUP], () => '/orders/1');
   return gateways;
+}
+
+/** A fleet whose two shared permits are too few for its tenants. Only the first two gateways get requests. */
+export async function startOverloaded() {
+  const slow = http.createServer((_, response) => setTimeout(() => response.end('ok'), 200)).unref();
+  const gateways = await startMembers({
+    dimensions,
+    backpressure: { concurrency: { scope: 'cluster' }, queue: { by: 'tenant', max_wait: '2s' } },
+    pools: [{ name: 'db', endpoints: [{ address: await listen(slow) }], connections: { max: 2 } }],
+    routes: [{ name: 'all', pool: 'db' }],
+  });
+  const stopLoad = load(gateways.slice(0, 2), ['acme', MARKUP], () => '/');
+  return { gateways, stopLoad };
 }
 
 /** One gateway with 500 policies, all in use, and 200 endpoints. */

@@ -128,7 +128,7 @@ function PoolSection({ pool, found, here }) {
       t(
         'button',
         { class: !rows.length && 'fold', onClick: () => setLength(Infinity) },
-        rows.length ? `Show ${hidden} more` : count(hidden, 'healthy endpoint'),
+        rows.length ? `Show ${hidden} more` : count(hidden, 'healthy endpoint') + (tenants ? ' and the tenants' : ''),
       ),
   );
 }

@@ -22,7 +22,7 @@ type Demo struct {
 var All = []Demo{
 	{"distributed", "three gateways enforce one limit", distributed},
 	{"adaptive", "a limit follows what the server can take", adaptive},
-	{"backpressure", "a breaker and load shedding protect the servers", backpressure},
+	{"backpressure", "three gateways protect the servers as one", backpressure},
 	{"tenants", "a noisy tenant hurts only itself", tenants},
 	{"customers", "a customer changes plans, and what it spent stays spent", customers},
 	{"hierarchy", "limits nest: user, tenant, platform", hierarchy},

@@ -68,7 +68,6 @@ func TestLongMonitoring(t *testing.T) {
 	config := filepath.Join(term.dir, "examples/local/gateway.yaml")
 	noError(t, os.WriteFile(config, fmt.Appendf(nil, `%s
 tls: {certificates: [{cert: %q, key: %q}]}
-backpressure: {concurrency: {algorithm: gradient}, queue: {by: tenant}, load_shedding: {}}
 redis: {addresses: ["127.0.0.1:6379"]}
 jwt: {secret: 0123456789abcdef0123456789abcdef}
 auth: {issuers: [{name: login, issuer: login, audience: api, secret: 0123456789abcdef0123456789abcdef}]}
@@ -76,6 +75,7 @@ auth: {issuers: [{name: login, issuer: login, audience: api, secret: 0123456789a
 		"\nlisteners:", "\nlisteners:\n  - {name: secure, address: \"127.0.0.1:1${WEIR_PORT}\", tls: true}",
 		"\ncontrol:", "\n# control:", // saves an election
 		"\ndimensions:", "\ndimensions:\n  - {name: subject, from: \"jwt:sub\"}",
+		"{concurrency: {", "{load_shedding: {}, concurrency: {algorithm: gradient, ",
 		"pool: demo}", "pool: demo, cache: {enabled: true}}",
 		"\npolicies:", `
 policies:

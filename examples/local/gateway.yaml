@@ -30,6 +30,9 @@ cluster:
 # They agree by Raft, so a change through the API of one applies to all three.
 control: {members: [gateway-1, gateway-2, gateway-3]}
 
+# They share the pool's permits and its queue, in which each tenant gets a fair share.
+backpressure: {concurrency: {scope: cluster}, queue: {by: tenant}}
+
 policies:
   - {name: per-user, dimensions: [user_id], algorithm: token_bucket, limit: 50, window: 1s, burst: 100, scope: cluster}
 

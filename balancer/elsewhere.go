@@ -1,5 +1,7 @@
 package balancer
 
+import "weir/internal/mono"
+
 // Gateways that share a pool's permits tell each other where their requests are. Endpoints are then named by a hash of their address.
 
 // InFlight adds the leases of each endpoint that has any to counts.
@@ -17,6 +19,22 @@ func (p *Pool) SetElsewhere(counts map[uint64]int) {
 	for _, e := range p.view.Load().all {
 		e.elsewhere.Store(int64(counts[e.hash]))
 	}
+}
+
+// Usable returns how many endpoints are in use and have no open breaker.
+func (p *Pool) Usable(now mono.Time) (n int) {
+	v := p.view.Load()
+	if now >= v.next {
+		v = p.refresh(now)
+	}
+	for i := range v.tiers {
+		for _, e := range v.tiers[i].ends {
+			if e.breaker.Ready(now) {
+				n++
+			}
+		}
+	}
+	return n
 }
 
 // isFull reports whether e has MaxConnections in flight.

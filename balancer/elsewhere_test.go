@@ -28,3 +28,12 @@ func TestEndpointsThatOtherGatewaysFillComeLast(t *testing.T) {
 		}
 	}
 }
+
+func TestUsableLeavesOutDrainedEndpoints(t *testing.T) {
+	p := newPool(t, Config{Endpoints: []EndpointConfig{{Address: "10.0.0.1:80", Weight: 1}, {Address: "10.0.0.2:80", Weight: 1}}}, Hooks{})
+	before := p.Usable(second(1))
+	p.SetDrains(map[string]bool{"10.0.0.1:80": true})
+	if after := p.Usable(second(1)); before != 2 || after != 1 {
+		t.Errorf("%d endpoints are usable, and then %d", before, after)
+	}
+}

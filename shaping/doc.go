@@ -2,8 +2,9 @@
 //
 // A [Gate] hands out seats, and queues requests for a limited time when none is free. A [Seat] may pass between goroutines and is
 // released exactly once. An [Estimator] finds an upstream's concurrency limit. A [Meter] measures load, a [Shedder] rejects
-// requests under load, and a [Degrader] turns off features. [Pacers] limit bandwidth. Their comments derive each algorithm; the
-// rest of this one is about the gate.
+// requests under load, and a [Degrader] turns off features. [Pacers] limit bandwidth. Several gates can act as one: each
+// runs on a [Lease], and a [Dispatcher] has their common queue and limit. Their comments derive each algorithm; the rest of this one
+// is about the gate.
 //
 // # No wake-up is lost
 //
@@ -52,6 +53,20 @@
 // the lightest flow, which widens their bounds by as much. A flood of one-off flows competes like as many backlogged flows as the
 // lane remembers.
 //
+// # Sharing time
+//
+// With ShareTime, a flow pays for the time that it holds seats, also those that it found free. Durations are not known in advance, so
+// a flow is charged while its requests run, but only while somebody waits in its band. Let W be its seat time, n its seats, and H the
+// horizon: the longest recent time in which a flow released none of its seats, and at least a second. A seat goes to the least
+//
+//	S = W/w + n·H/w
+//
+// The second term is a deposit that is refunded at each release. It makes seats follow the weights at once, so a flow can't take
+// all seats before its requests turn out to be long. The first term evens out the rest over time, also with fewer seats than flows.
+//
+// v is the least W/w of the waiting flows. A flow begins to wait at most H/16w before v, and W/w is capped at v + 2H/w. So history
+// moves a flow by about two seats at most. Early rejection then counts only higher bands and the request's own flow.
+//
 // # Aging
 //
 // While several bands wait, every 16th seat is open. It goes to a band below Critical in which a request has waited for at least
@@ -81,8 +96,8 @@
 //
 // # What this package does not do
 //
-// The gate counts requests, not seat time, so a flow of slow requests holds more than its share. It does not charge requests that
-// find a free seat. It neither preempts nor reserves seats, so even critical requests may wait. It does not verify flow names: a
+// Without ShareTime, a flow of slow requests holds more than its share, and requests that find a free seat are not charged.
+// The gate neither preempts nor reserves seats, so even critical requests may wait. It does not verify flow names: a
 // client that invents names gets a share for each. It knows no HTTP, reads no clock and has no goroutine. It notices a departed
 // client within 50 ms, and only in the queue.
 package shaping

@@ -29,7 +29,7 @@ import (
 //
 // Where it fails. Several gateways before one upstream: more in flight gains one of them a share from the others, which looks like
 // capacity, and only the baseline holds against that. In steady overload two or three together settle at 3 to 15 times what they
-// need, if all began in it; of five or more the limits grow, by 1 to 2 % a second with ten, up to Max: set it. An upstream already
+// need, if all began in it; of five or more the limits grow, by 1 to 2 % a second with ten, up to Max: give them one Dispatcher. An upstream already
 // overloaded by others at the start gives a baseline that is too high until the first quiet moment. After a lasting rise of latency beyond a
 // third, about a tenth of the throughput is lost until the baseline is there, at 2 % a second. With service times of a coefficient
 // of variation around 1 and fewer than 20 workers, the limit can be off by half for a hundred round trips, above all at the start.

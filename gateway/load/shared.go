@@ -50,6 +50,7 @@ func (p *Pool) reportWork(now mono.Time) {
 	if shared == nil {
 		return
 	}
+	l.Usable = p.balancer.Usable(now)
 	if r := p.Endpoints(); r.Err == nil {
 		l.Endpoints = &r.Value
 	}

@@ -1,6 +1,8 @@
 package permits
 
 import (
+	"slices"
+
 	"weir/internal/mono"
 	"weir/shaping"
 )
@@ -96,6 +98,21 @@ func (g *ledger) place(h *holder, e endpointRequests, now mono.Time) {
 			other.tell(urgency)
 		}
 	}
+}
+
+// usableEndpoints returns the median of the members' numbers, and of two the higher. It returns 0 if no member has one.
+func (g *ledger) usableEndpoints() int {
+	var counts []int
+	for _, h := range g.holders {
+		if h.load != nil && h.load.Usable > 0 {
+			counts = append(counts, h.load.Usable)
+		}
+	}
+	if len(counts) == 0 {
+		return 0
+	}
+	slices.Sort(counts)
+	return counts[len(counts)/2]
 }
 
 // mayCrowd reports whether the fleet has enough requests to fill one of several endpoints.

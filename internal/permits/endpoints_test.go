@@ -99,3 +99,25 @@ func TestGatewaysAvoidEndpointsThatOthersHaveFilled(t *testing.T) {
 		}
 	}
 }
+
+func TestEndpointsThatAreOutHaveNoPermits(t *testing.T) {
+	settings := fixed(40)
+	settings.PerEndpoint = 10
+	simulate(t, 1, settings, ms, func(w *world) {
+		w.launch(3)
+		s := w.offer(queues, 40, flood)
+		for _, c := range []struct {
+			usable [3]int // as each gateway sees it
+			want   int
+		}{{[3]int{4, 4, 4}, 40}, {[3]int{1, 4, 4}, 40}, {[3]int{1, 3, 3}, 30}, {[3]int{0, 0, 0}, 40}} {
+			for i, g := range w.gateways {
+				g.pool.SetLoad(Load{Usable: c.usable[i]}, nil)
+			}
+			w.run(time.Second)
+			if s.measure(time.Second); s.peak != c.want {
+				t.Errorf("with %v endpoints, the server has %d requests, want %d", c.usable, s.peak, c.want)
+			}
+		}
+		wantProblem(t, w.gateways[0], "")
+	})
+}

@@ -57,7 +57,11 @@ func (h *holder) take(r *report, now mono.Time) error {
 			return err
 		}
 		g.countShed(h.load, load)
+		usableChanged := h.load == nil || h.load.Usable != load.Usable
 		h.load = load
+		if usableChanged {
+			g.chooseSettings(now)
+		}
 	}
 	g.collect(h, r.samples, now)
 

@@ -26,6 +26,7 @@ type ledger struct {
 	coordinator *coordinator
 	name        string
 	settings    Settings
+	usable      int // endpoints, as most members see it; 0 if that is not known
 	holders     []*holder
 
 	queue     shaping.Dispatcher
@@ -114,7 +115,9 @@ func (g *ledger) chooseSettings(now mono.Time) {
 	byLimit := slices.SortedFunc(slices.Values(g.holders), func(a, b *holder) int {
 		return cmp.Or(cmp.Compare(a.settings.Limit, b.settings.Limit), cmp.Compare(a.session.name, b.session.name))
 	})
-	if s := byLimit[(len(byLimit)-1)/2].settings; s != g.settings {
+	s, usable := byLimit[(len(byLimit)-1)/2].settings, g.usableEndpoints()
+	if s != g.settings || usable != g.usable {
+		g.usable = usable
 		g.configure(s, now)
 	}
 	g.changeMembers(now)
@@ -132,6 +135,9 @@ func (g *ledger) configure(s Settings, now mono.Time) {
 	}
 	conf := s.queue()
 	conf.Estimator = g.estimator
+	if most := s.PerEndpoint * g.usable; most > 0 { // the others' permits would go to those that are left
+		conf.Limit = min(conf.Limit, most)
+	}
 	g.queue.Gate.Reshape(conf, now)
 	if s.ShareTime && !g.settings.ShareTime {
 		for _, h := range g.holders {

@@ -115,10 +115,10 @@ func (g *ledger) usableEndpoints() int {
 	return counts[len(counts)/2]
 }
 
-// mayCrowd reports whether the fleet has enough requests to fill one of several endpoints.
-func (g *ledger) mayCrowd() bool {
+// mayCrowd reports whether so many requests can fill one of several endpoints.
+func (g *ledger) mayCrowd(requests int) bool {
 	most := g.settings.PerEndpoint
-	return most > 0 && most < g.settings.Limit && g.running >= most
+	return most > 0 && most < g.settings.Limit && requests >= most
 }
 
 // takeElsewhere returns the other members' requests at the endpoints where they have changed.

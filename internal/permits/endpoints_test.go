@@ -100,6 +100,20 @@ func TestGatewaysAvoidEndpointsThatOthersHaveFilled(t *testing.T) {
 	}
 }
 
+func TestFirstRequestsFindDifferentEndpoints(t *testing.T) {
+	settings := fixed(8)
+	settings.PerEndpoint = 1
+	simulate(t, 1, settings, ms, func(w *world) {
+		w.launch(2)
+		w.run(10*time.Second + ms)
+		w.enter(w.gateways[1], shaping.Class{}, func(r *request) { r.gateway.inFlight[7] = 1 })
+		w.run(15 * ms)
+		if got := w.gateways[0].elsewhere; got[7] != 1 {
+			t.Errorf("the other gateway counts %v elsewhere", got)
+		}
+	})
+}
+
 func TestEndpointsThatAreOutHaveNoPermits(t *testing.T) {
 	settings := fixed(40)
 	settings.PerEndpoint = 10

@@ -316,7 +316,7 @@ func (g *ledger) chooseMode(now mono.Time) {
 		g.shortAt = now
 	}
 	contended := g.short || g.contended && (now.Sub(g.shortAt) < tickEvery+2*g.roundTrip || g.free() <= 0)
-	if g.mayCrowd() {
+	if g.mayCrowd(g.running) {
 		g.placingUntil = now.Add(promptFor)
 	}
 	prompt, placing := now < g.promptUntil, now < g.placingUntil
@@ -347,6 +347,9 @@ func (g *ledger) spread(now mono.Time) {
 		}
 	}
 	spare, fits := max(0, limit-demand), min(1, max(0, limit)/max(1, demand))
+	if g.mayCrowd(int(members) - 1) { // a request on a spare permit would fill an endpoint without the others knowing
+		spare = 0
+	}
 	for _, h := range g.holders {
 		if !h.session.reachable() {
 			continue

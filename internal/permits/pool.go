@@ -191,7 +191,7 @@ func (p *Pool) urgency(canReturn bool, now mono.Time) shaping.Urgency {
 	}
 	watched := p.prompt || p.ordered
 	moved := running != p.activity.Running || p.samples.pending.Load()
-	if p.samples.alarming.Load() || watched && (moved || p.placement.unplaced) {
+	if p.samples.alarming.Load() || p.placement.unplaced || watched && moved {
 		urgency = max(urgency, shaping.Soon)
 	}
 	if p.prompt && !p.ordered { // the gate doesn't announce what it does with free permits

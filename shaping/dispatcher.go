@@ -69,13 +69,14 @@ func (d Dispatcher) Remove(t *Ticket, now mono.Time) {
 }
 
 // Next calls the request that is to get the next seat, or returns nil if none waits. It drops requests whose wait is over.
-// EndCall must follow once the request has a seat or has left.
-func (d Dispatcher) Next(now mono.Time) *Ticket {
+// The request will start in about lead. EndCall must follow once it has a seat or has left.
+func (d Dispatcher) Next(lead time.Duration, now mono.Time) *Ticket {
 	g := d.Gate
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	defer g.restLocked()
 	now = g.clockLocked(now)
+	g.queue.lead = lead
 	for {
 		w, open := g.nextLocked(now)
 		switch {

@@ -40,7 +40,8 @@ type fairQueue struct {
 	closed  int // seats given while more than one band waited, since the last open one; at most openEvery-1
 	opened  int // the openStart of the lane that had the last open seat, or of a later one
 
-	time *timeShare // nil: flows share requests
+	time *timeShare    // nil: flows share requests
+	lead time.Duration // how long before they start a Dispatcher calls requests
 }
 
 // lane is a band: v, and the flows that wait there or owe something. What happens in other lanes does not change the order in it.

@@ -15,6 +15,8 @@ type timeShare struct {
 	horizon   time.Duration        // the longest recent time in which a flow released none of its seats
 	recharged mono.Time
 	holders   []*flow // the flows that hold seats or have calls
+	calls     int     // of all holders
+	releases  float64 // per second, by all holders
 }
 
 // holding is the seats of a flow.
@@ -30,6 +32,7 @@ type holding struct {
 	released  mono.Time     // its last release, or when it took its first seat
 	spent     time.Duration // seat time and
 	ended     int           // requests, lately
+	releases  float64       // its part of timeShare.releases
 }
 
 const (
@@ -38,6 +41,7 @@ const (
 	horizonCredit = 16 // a flow's credit is this part of a horizon
 	mostDebt      = 2  // horizons
 	rememberEnded = 64 // requests in a flow's mean duration
+	leadVaries    = 4  // times the dispatcher's lead that calls may take to start
 
 	// All holders are charged this often, and less often if there are many.
 	rechargeEvery = 10 * time.Millisecond
@@ -110,7 +114,9 @@ func (q *fairQueue) hold(c Class, calls, running int) bool {
 	if running < 0 || f.running == 0 {
 		f.released = t.now
 	}
-	f.calls = max(0, f.calls+calls)
+	calls = max(calls, -f.calls)
+	f.calls += calls
+	t.calls += calls
 	f.running = max(0, f.running+running)
 	f.ended += max(0, -calls) - running
 	if f.ended > rememberEnded {
@@ -141,6 +147,9 @@ func (t *timeShare) remove(f *flow) {
 	t.holders[f.index].index = f.index
 	t.holders[last] = nil
 	t.holders = t.holders[:last]
+	if last == 0 {
+		t.releases = 0 // without the errors of rounding
+	}
 }
 
 // charge makes f pay for its seats up to now. renewDeposit must follow.
@@ -155,14 +164,33 @@ func (q *fairQueue) charge(f *flow) {
 	}
 }
 
-// renewDeposit sets the deposit of f to a horizon for each seat and a mean request for each call, and moves f to its place.
-func (q *fairQueue) renewDeposit(f *flow) {
-	horizon := q.time.horizon
-	request := horizon
-	if f.ended > 0 {
-		request = min(horizon, f.spent/time.Duration(f.ended))
+// turnover returns how many requests one seat of the flow ends in a second, or 0 if that is not known.
+func (h *holding) turnover() float64 {
+	return float64(max(0, h.ended)) / max(time.Microsecond, h.spent).Seconds()
+}
+
+// expected returns how many seats f will hold when the next request to be called starts. Under a Dispatcher that is in the future:
+// each call waits for a release. So calls of long requests add to a flow's seats, while short ones follow each other on the same seats.
+func (q *fairQueue) expected(f *flow) float64 {
+	if q.lead == 0 {
+		return float64(f.running + f.calls)
 	}
-	deposit := virtualTime(time.Duration(f.running)*horizon+time.Duration(f.calls)*request) / virtualTime(f.weight)
+	t := q.time
+	releases := float64(f.running) * f.turnover()
+	t.releases += releases - f.releases
+	f.releases = releases
+	between := leadVaries * q.lead.Seconds() / float64(t.calls+1) // two releases
+	if t.releases > 0 {
+		between = min(between, 1/t.releases)
+	}
+	ending := float64(t.calls) * between * f.turnover() // on each seat, until all calls have started
+	seats := float64(f.running)*max(0, 1-ending) + float64(f.calls)/max(1, ending)
+	return max(0, seats-releases*between)
+}
+
+// renewDeposit sets the deposit of f to a horizon for each of its seats, and moves f to its place.
+func (q *fairQueue) renewDeposit(f *flow) {
+	deposit := virtualTime(q.expected(f)*float64(q.time.horizon)) / virtualTime(f.weight)
 	f.start += deposit - f.deposit
 	f.deposit = deposit
 	if f.length > 0 {

@@ -108,7 +108,7 @@ func TestDispatcherOrdersAsAGate(t *testing.T) {
 		t.Errorf("crowding: %v, many: %v", flows, many)
 	}
 	var order []any
-	for next := d.Next(mono.Time(time.Millisecond)); next != nil; next = d.Next(0) {
+	for next := d.Next(0, mono.Time(time.Millisecond)); next != nil; next = d.Next(0, 0) {
 		order = append(order, next.Owner)
 	}
 	if !slices.Equal(order, []any{"a1", "b1", "a2"}) || d.Waiting() != 0 {

@@ -268,7 +268,7 @@ func (g *ledger) oldestUnfunded() (oldest *ticket) {
 
 // call calls the next request, and reports whether there was one.
 func (g *ledger) call(now mono.Time) bool {
-	next := g.queue.Next(now)
+	next := g.queue.Next(g.lead(), now)
 	if next == nil {
 		return false
 	}

@@ -188,3 +188,23 @@ func TestFleetSimulation(t *testing.T) {
 		})
 	}
 }
+
+// Requests are called before a permit is free, so a tenant's calls must count as the permits that they will take.
+func TestTimeIsSharedAtAnySpeedSimulation(t *testing.T) {
+	for _, limit := range []int{2, 20} {
+		for _, work := range [][2]time.Duration{{5 * ms, 25 * ms}, {5 * ms, time.Second}, {5 * ms, 5 * time.Minute}, {25 * ms, 250 * ms}} {
+			simulate(t, 1, byTime(fixed(limit)), ms, func(w *world) {
+				w.launch(5)
+				s := w.offer(queues, limit, flow{band: normal, load: 1, work: work[0]})
+				w.run(time.Second)
+				slow := &flow{band: normal, load: max(4, work[1].Seconds()), work: work[1]}
+				s.flows = append(s.flows, slow)
+				s.send(slow, 2, w.random)
+				w.run(3 * time.Second)
+				if s.measure(4 * time.Second); math.Abs(s.share(0)-50) > 5 {
+					t.Errorf("%d permits, requests of %v: the fast tenant does %.1f %% of the work", limit, work, s.share(0))
+				}
+			})
+		}
+	}
+}

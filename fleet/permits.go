@@ -64,7 +64,7 @@ func (c *permitCarrier) noteMembers() {
 
 // joinPermits carries the permits until life ends. It returns once the pools have some, so that the first requests don't wait.
 func (f *Fleet) joinPermits(ctx, life context.Context) {
-	go f.carrier.run(life, f.node)
+	go f.carrier.run(life, f.node, f.Peers)
 	select {
 	case <-f.Permits.Ready():
 	case <-ctx.Done():
@@ -73,7 +73,7 @@ func (f *Fleet) joinPermits(ctx, life context.Context) {
 }
 
 // run steps the node, and keeps a link open to each of its candidates.
-func (c *permitCarrier) run(ctx context.Context, members *cluster.Cluster) {
+func (c *permitCarrier) run(ctx context.Context, members *cluster.Cluster, peers func() []permits.Peer) {
 	var running sync.WaitGroup
 	defer running.Wait()
 	dialers := map[string]chan struct{}{}
@@ -89,7 +89,7 @@ func (c *permitCarrier) run(ctx context.Context, members *cluster.Cluster) {
 			delete(dialers, name)
 			c.noteMembers()
 		case <-c.membersChanged:
-			c.node.SetPeers(peersOf(members))
+			c.node.SetPeers(peers())
 			for _, name := range c.node.Candidates() {
 				if dialers[name] == nil {
 					again := make(chan struct{}, 1)
@@ -106,9 +106,15 @@ func (c *permitCarrier) run(ctx context.Context, members *cluster.Cluster) {
 	}
 }
 
-func peersOf(members *cluster.Cluster) (peers []permits.Peer) {
-	for _, m := range members.Members() {
-		if !m.Self && m.State != cluster.Left {
+// Peers returns the other gateways that may be serving requests: those that are up, and lost ones that none has replaced.
+func (f *Fleet) Peers() (peers []permits.Peer) {
+	members := f.members()
+	if len(members) == 0 {
+		return nil
+	}
+	replaced := Successors(f.View(nil).Members)
+	for _, m := range members {
+		if !m.Self && m.State != cluster.Left && replaced[m.Name] == "" {
 			peers = append(peers, permits.Peer{Name: m.Name, Older: !m.Streams, Lost: m.State == cluster.Dead})
 		}
 	}

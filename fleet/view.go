@@ -62,6 +62,24 @@ func (f *Fleet) View(configs map[string]string) View {
 	return v
 }
 
+// Successors returns, for each dead gateway that has one, a gateway that joined after its death. An orchestrator replaces
+// a gateway under a new name, and the dead one stays listed for ten minutes.
+func Successors(members []MemberView) map[string]string {
+	members = slices.Clone(members)
+	slices.SortFunc(members, func(a, b MemberView) int { return a.Since.Compare(b.Since) })
+	found := map[string]string{}
+	var dead []string
+	for _, m := range members {
+		if m.State == "dead" {
+			dead = append(dead, m.Name)
+		} else if m.State == "alive" && !m.Self && len(dead) > 0 {
+			found[dead[0]] = m.Name
+			dead = dead[1:]
+		}
+	}
+	return found
+}
+
 // Stats returns the fleet's metrics, or false if the gateway runs alone.
 func (f *Fleet) Stats() (telemetry.ClusterStats, bool) {
 	if f == nil || f.node == nil {

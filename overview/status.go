@@ -215,7 +215,7 @@ func (f *facts) judgeGateways() {
 	if len(members) == 0 {
 		members = []fleet.MemberView{{Name: f.node}}
 	}
-	successors := successors(members)
+	successors := fleet.Successors(members)
 	for _, m := range members {
 		switch s, h := (subject{"fleet", "", "Gateway ", m.Name}), f.health[m.Name]; {
 		case successors[m.Name] != "":
@@ -232,24 +232,6 @@ func (f *facts) judgeGateways() {
 			f.add(Notable, s, "runs another configuration", time.Time{}, "Routes or limits may depend on where a request arrives")
 		}
 	}
-}
-
-// successors returns, for each dead gateway that has one, a gateway that joined after its death. An orchestrator replaces
-// a gateway under a new name, and the dead one stays listed for ten minutes.
-func successors(members []fleet.MemberView) map[string]string {
-	members = slices.Clone(members)
-	slices.SortFunc(members, func(a, b fleet.MemberView) int { return a.Since.Compare(b.Since) })
-	found := map[string]string{}
-	var dead []string
-	for _, m := range members {
-		if m.State == "dead" {
-			dead = append(dead, m.Name)
-		} else if m.State == "alive" && !m.Self && len(dead) > 0 {
-			found[dead[0]] = m.Name
-			dead = dead[1:]
-		}
-	}
-	return found
 }
 
 // judgeConditions adds the conditions of package alerts, each once for all gateways that see it.
@@ -346,6 +328,10 @@ func describe(c alerts.Condition) (s subject, what string) {
 		return named("Gateway ", l["peer"]), "does not share exact counts"
 	case "permits_unshared":
 		return permitsSubject, permitsUnshared
+	case "bandwidth_unshared":
+		return subject{area: "pools", name: "Bandwidth"}, "is not shared by all gateways"
+	case "load_unreported":
+		return subject{area: "pools", name: "The endpoints of " + l["pool"]}, "don't report their load"
 	case "usage_gap":
 		return named("The usage of ", l["peer"]), "is incomplete"
 	case "journal":

@@ -52,7 +52,7 @@ var (
 	tenantPermits = desc("queue_tenant_permits", "Permits that a heavy value of queue.by has recently held, on average. Add up the gateways only for scope local.", "pool", "scope", "tenant")
 
 	loadLevel   = desc("load", "Gateway load by signal, where 1 is full. Signal all is the highest load of any signal or pool.", "signal")
-	poolLoad    = desc("pool_load", "Load of a pool's queue, where 1 is full.", "pool")
+	poolLoad    = desc("pool_load", "Load of a pool's queue and endpoints, where 1 is full.", "pool")
 	shedTotal   = desc("shed_total", "Requests refused before queueing because the gateway or the pool was overloaded.", "pool", "priority")
 	degradedOff = desc("degraded", "Is 1 if a feature is turned off because of load, else 0.", "feature")
 

@@ -59,7 +59,7 @@ func (s *Set) localPools() (names []string) {
 // peek forecasts how a request would fare in the queue.
 func (p *Pool) peek(c shaping.Class, now mono.Time) shaping.Forecast {
 	if shared := p.load.Shared(); shared != nil {
-		return shared.Peek(c, p.by < 0, now)
+		return shared.Peek(c, now)
 	}
 	return p.gate.Peek(c, now)
 }

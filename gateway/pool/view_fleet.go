@@ -22,6 +22,7 @@ type FleetView struct {
 	Depth       map[string]int `json:"waiting_by_priority"`
 	DelayMS     float64        `json:"delay_ms"`           // the shortest recent wait
 	Problems    []string       `json:"problems,omitempty"` // why some gateways don't share the permits, and what to do
+	Upgrading   []string       `json:"-"`                  // those of Problems that are about an older version
 }
 
 // TenantView is the recent work of one value of queue.by.
@@ -51,7 +52,13 @@ func (p *Pool) addSharing(v *QueueView) {
 		return
 	}
 	v.Scope = "cluster"
-	v.Fleet = &FleetView{Depth: map[string]int{}, Problems: shared.Problems()}
+	v.Fleet = &FleetView{Depth: map[string]int{}}
+	for _, problem := range shared.Problems() {
+		v.Fleet.Problems = append(v.Fleet.Problems, problem.Text)
+		if problem.Older {
+			v.Fleet.Upgrading = append(v.Fleet.Upgrading, problem.Text)
+		}
+	}
 	s := shared.Summary()
 	if s == nil {
 		return

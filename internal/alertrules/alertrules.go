@@ -114,6 +114,8 @@ func (r *Rules) pools(after time.Duration) (down map[string]bool) {
 	queues := pools.Queues()
 	r.fullPools(queues, after)
 	r.unsharedPermits(queues, after)
+	r.unreportedLoad(r.from.Gateway.Pools.Load.View().Unreported, after)
+	r.unsharedBandwidth(r.from.Gateway.Snapshot().Shaping.Views(), r.from.Fleet.Peers(), after)
 	return down
 }
 

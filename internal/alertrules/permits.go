@@ -43,7 +43,7 @@ func (r *Rules) fullPools(queues []pool.QueueView, after time.Duration) {
 // unsharedPermits adds one condition for each reason why permits are not shared, however many pools it affects.
 // Each reason must last by itself, so the short ones of a rolling update don't add up to an alert.
 func (r *Rules) unsharedPermits(queues []pool.QueueView, after time.Duration) {
-	affected := map[string][]string{}
+	affected, waits := map[string][]string{}, map[string]time.Duration{}
 	for _, q := range queues {
 		if q.Fleet == nil {
 			continue
@@ -51,10 +51,13 @@ func (r *Rules) unsharedPermits(queues []pool.QueueView, after time.Duration) {
 		for _, problem := range q.Fleet.Problems {
 			affected[problem] = append(affected[problem], q.Pool)
 		}
+		for _, problem := range q.Fleet.Upgrading {
+			waits[problem] = upgradeTakes
+		}
 	}
 	for _, problem := range slices.Sorted(maps.Keys(affected)) {
 		labels := alerts.Labels{"cause": fmt.Sprintf("%08x", crc32.ChecksumIEEE([]byte(problem)))}
-		r.add("permits_unshared", alerts.Warning, after, labels,
+		r.add("permits_unshared", alerts.Warning, max(after, waits[problem]), labels,
 			"%s. This affects %s", strings.TrimSuffix(problem, "."), namePools(affected[problem]))
 	}
 }

@@ -153,7 +153,7 @@ var floors = map[string][]string{
 	"fleet":                  {"internal/...", "limiter", "cluster", "config", "gateway", "gateway/load", "gateway/policy", "gateway/quota", "telemetry"},
 	"internal/component":     {"internal/api", "internal/backoff", "internal/systemd", "config", "telemetry"},
 	"internal/component/...": {"internal/...", "internal/blocklist", "internal/billing", "internal/api", "internal/proof", "internal/apiserver", "internal/component/...", "alerts/...", "analytics/...", "balancer", "config", "control/...", "events/...", "fleet", "gateway/...", "overlay", "overview", "shaping", "simulate/...", "store", "strict", "telemetry/...", "tls", "usage/...", "golang.org/x"},
-	"internal/alertrules":    {"internal/...", "internal/api", "internal/billing", "alerts", "analytics/...", "config", "events", "fleet", "gateway", "gateway/pool", "telemetry", "tls", "usage/report"},
+	"internal/alertrules":    {"internal/...", "internal/api", "internal/billing", "alerts", "analytics/...", "config", "events", "fleet", "gateway", "gateway/pace", "gateway/pool", "telemetry", "tls", "usage/report"},
 
 	"app":  {"internal/systemd", "internal/alertrules", "internal/api", "internal/component/...", "config", "fleet", "gateway", "gateway/explain", "telemetry", "usage/report"},
 	"demo": {"internal/system", "internal/api", "loadgen"},

@@ -85,12 +85,22 @@ func (c *coordinator) open(l *Link, cutOff bool, now mono.Time) {
 	if !slices.ContainsFunc(c.sessions, func(s *session) bool { return s.link != nil }) {
 		*c = coordinator{node: c.node, byName: map[string]*ledger{}, learning: true, learnUntil: now.Add(reserveFor)}
 	}
-	if cutOff {
-		c.cutOff = true
-		c.learnUntil = min(c.learnUntil, now.Add(afterSilence))
-	}
 	l.session = &session{name: l.peer, link: l, holders: map[uint64]*holder{}}
 	c.sessions = append(c.sessions, l.session)
+	if cutOff && !c.cutOff {
+		c.cutOff = true
+		c.learnUntil = min(c.learnUntil, now.Add(afterSilence))
+		c.warnIdleMembers(now)
+	}
+}
+
+// warnIdleMembers has the others test their coordinator. An idle member sends nothing, so it would not notice the silence.
+func (c *coordinator) warnIdleMembers(now mono.Time) {
+	for _, l := range c.node.links {
+		if !l.uplink && l.session == nil {
+			c.node.send(l, &message{flags: doubt}, now)
+		}
+	}
 }
 
 // lose ends a session, and reserves its permits: the member may still use them, or its requests may still be at the server.

@@ -20,7 +20,10 @@ func overloaded(w *world, m model, work time.Duration) *server {
 
 func wantProblem(t *testing.T, g *gateway, want string) {
 	t.Helper()
-	got := strings.Join(g.pool.Problems(), "\n")
+	got := ""
+	for _, problem := range g.pool.Problems() {
+		got += problem.Text + "\n"
+	}
 	if !strings.Contains(got, want) || want == "" && got != "" {
 		t.Errorf("%s reports %q, want %q", g.name, got, want)
 	}
@@ -200,4 +203,19 @@ func TestRandomFailuresSimulation(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestIdleGatewaysFollowTheNewCoordinator(t *testing.T) {
+	simulate(t, 1, fixed(20), ms, func(w *world) {
+		w.launch(4)
+		w.offer(queues, 20, flow{band: normal, load: 3, work: usual, at: []int{2}})
+		w.run(10 * time.Second)
+		w.gateways[0].paused = true
+		w.run(3500 * ms)
+		for _, g := range w.gateways[1:] {
+			if s := g.pool.Summary(); s.Coordinator != "g01" || s.Gateways != 3 {
+				t.Errorf("%s follows %s with %d gateways", g.name, s.Coordinator, s.Gateways)
+			}
+		}
+	})
 }

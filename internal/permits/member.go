@@ -151,6 +151,7 @@ func (m *member) checkReady() {
 }
 
 func (m *member) receive(l *Link, in *message, now mono.Time) error {
+	m.testLinks = m.testLinks || in.flags&doubt != 0
 	if l != m.link || in.ack < m.helloAt { // it belongs to an earlier session
 		return nil
 	}

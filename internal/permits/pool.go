@@ -129,8 +129,8 @@ func (p *Pool) Crowds(c shaping.Class) bool {
 	return s.ManyCrowding[c.Band] && p.gate.Crowds(c)
 }
 
-// Peek is shaping.Gate.Peek for the fleet's queue. oneFlow says that all requests of a priority wait in one line.
-func (p *Pool) Peek(c shaping.Class, oneFlow bool, now mono.Time) shaping.Forecast {
+// Peek is shaping.Gate.Peek for the fleet's queue. A flow that crowds it waits for its whole priority, as the flows take turns.
+func (p *Pool) Peek(c shaping.Class, now mono.Time) shaping.Forecast {
 	f, s := p.gate.Peek(c, now), p.Summary()
 	if f.AtOnce || s == nil {
 		return f
@@ -139,10 +139,11 @@ func (p *Pool) Peek(c shaping.Class, oneFlow bool, now mono.Time) shaping.Foreca
 		return shaping.Forecast{AtOnce: true}
 	}
 	ahead := 0
-	for b, depth := range s.Depth[:c.Band+1] {
-		if oneFlow || b < int(c.Band) {
-			ahead += depth
-		}
+	for _, depth := range s.Depth[:c.Band] {
+		ahead += depth
+	}
+	if slices.Contains(s.Crowding[c.Band], c.Flow) {
+		ahead += s.Depth[c.Band]
 	}
 	f.Position = max(f.Position, ahead)
 	f.Wait = cmp.Or(time.Duration(f.Position+1)*s.Pace, -1)

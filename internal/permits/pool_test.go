@@ -79,8 +79,12 @@ func TestQueueLengthHoldsForTheFleet(t *testing.T) {
 		if s.delay(0) > 9*time.Second || s.served(1) < 100 {
 			t.Errorf("the flood waits for %v, and %.1f %% of the other tenant's requests displace it", s.delay(0), s.served(1))
 		}
-		if f := w.gateways[4].pool.Peek(shaping.Class{Band: low}, false, w.now()); f.AtOnce || f.Position < 8 {
+		if f := w.gateways[4].pool.Peek(shaping.Class{Band: low}, w.now()); f.AtOnce || f.Position < 8 {
 			t.Errorf("a low request at the quiet gateway is forecast as %+v", f)
+		}
+		flooding, other := shaping.Class{Band: normal, Flow: 1}, shaping.Class{Band: normal, Flow: 3}
+		if f, o := w.gateways[0].pool.Peek(flooding, w.now()), w.gateways[0].pool.Peek(other, w.now()); f.Position < 8 || o.Position > 1 {
+			t.Errorf("at an idle gateway, the flood is forecast as %+v, and a new tenant as %+v", f, o)
 		}
 	})
 }

@@ -5,13 +5,21 @@ import (
 	"slices"
 )
 
+// Problem is a reason why a gateway doesn't share permits.
+type Problem struct {
+	Text  string
+	Older bool // the gateway is of an older version, which is usual during an upgrade
+}
+
 // Problems says which gateways don't share the pool's permits with this one, why, and what to do. The sentences don't name the
 // pool, so that those of many pools can be merged.
-func (p *Pool) Problems() (problems []string) {
+func (p *Pool) Problems() (problems []Problem) {
 	n := p.node
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	say := func(format string, args ...any) { problems = append(problems, fmt.Sprintf(format, args...)) }
+	say := func(format string, args ...any) {
+		problems = append(problems, Problem{Text: fmt.Sprintf(format, args...)})
+	}
 	var lost []string
 	for _, peer := range n.peers {
 		switch {
@@ -20,6 +28,7 @@ func (p *Pool) Problems() (problems []string) {
 			say("%s has crashed or is cut off. If it still serves requests, it has permits of its own: check that it runs and can be reached", peer.Name)
 		case peer.Older:
 			say("%s runs an older version of weir, which has permits of its own: upgrade it", peer.Name)
+			problems[len(problems)-1].Older = true
 		}
 	}
 	s := p.Summary()

@@ -133,8 +133,8 @@ func (g *ledger) summary(stats *shaping.GateStats, now mono.Time) *Summary {
 	}
 	if g.shedder != nil {
 		s.Shedding = g.shedder.Stats()
-		s.Crowding, s.ManyCrowding = g.queue.Crowding(maxCrowding)
 	}
+	s.Crowding, s.ManyCrowding = g.queue.Crowding(maxCrowding)
 	for _, h := range g.holders {
 		if h.session.link == nil {
 			continue

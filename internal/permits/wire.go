@@ -36,6 +36,7 @@ const (
 	cutOff         // with hello: its last coordinator fell silent
 	bye            // the member ends the session, and keeps its permits
 	leaving        // with bye: it needs no permits any more
+	doubt          // another member has lost its coordinator, so the receiver tests its own
 )
 
 // report is what a member says about one pool.

@@ -1,0 +1,45 @@
+package alertrules
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"weir/alerts"
+	"weir/gateway/pace"
+	"weir/internal/permits"
+)
+
+// unreportedLoad reports the pools whose responses give no value for backpressure.signals.endpoints. reasons is by pool.
+func (r *Rules) unreportedLoad(reasons map[string]string, after time.Duration) {
+	for _, pool := range slices.Sorted(maps.Keys(reasons)) {
+		r.add("load_unreported", alerts.Warning, after, alerts.Labels{"pool": pool},
+			"the load of the endpoints of pool %s is not known, so it sheds nothing (%s): correct its load_metric, or set that to off",
+			pool, reasons[pool])
+	}
+}
+
+// unsharedBandwidth reports why shaping rules with scope cluster don't hold for the whole fleet.
+func (r *Rules) unsharedBandwidth(rules []pace.View, peers []permits.Peer, after time.Duration) {
+	reported := map[string]bool{}
+	for _, rule := range rules {
+		if rule.Unshared != "" && !reported[rule.Rule] {
+			reported[rule.Rule] = true
+			r.add("bandwidth_unshared", alerts.Warning, after, alerts.Labels{"rule": rule.Rule},
+				"shaping rule %s does not hold for the whole fleet, because %s", rule.Rule, rule.Unshared)
+		}
+	}
+	if !slices.ContainsFunc(rules, func(rule pace.View) bool { return rule.Scope == "cluster" }) {
+		return
+	}
+	for _, peer := range peers {
+		switch labels := (alerts.Labels{"peer": peer.Name}); {
+		case peer.Lost:
+			r.add("bandwidth_unshared", alerts.Warning, after, labels,
+				"gateway %s has crashed or is cut off. If it still serves requests, it has the whole bandwidth to itself: check that it runs and can be reached", peer.Name)
+		case peer.Older:
+			r.add("bandwidth_unshared", alerts.Warning, upgradeTakes, labels,
+				"gateway %s runs an older version of weir, which has the whole bandwidth to itself: upgrade it", peer.Name)
+		}
+	}
+}

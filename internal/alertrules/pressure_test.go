@@ -1,0 +1,48 @@
+package alertrules
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"weir/gateway/pace"
+	"weir/gateway/pool"
+	"weir/internal/permits"
+)
+
+func TestUnreportedLoad(t *testing.T) {
+	var r Rules
+	r.unreportedLoad(map[string]string{"model": "it reports only named_metrics.queue"}, time.Minute)
+	if got := summaries(&r); len(got) != 1 || !strings.Contains(got[0], "pool model is not known, so it sheds nothing (it reports only named_metrics.queue)") {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestUnsharedBandwidth(t *testing.T) {
+	peers := []permits.Peer{{Name: "well"}, {Name: "gone", Lost: true}, {Name: "old", Older: true}}
+	var r Rules
+	r.unsharedBandwidth([]pace.View{{Rule: "local"}}, peers, time.Minute)
+	if got := summaries(&r); len(got) > 0 {
+		t.Errorf("a local rule gives %q", got)
+	}
+	edited := pace.View{Rule: "files", Scope: "cluster", Unshared: "the rule has other rates at b"}
+	r.unsharedBandwidth([]pace.View{edited, edited}, peers, time.Minute)
+	got := summaries(&r)
+	for i, want := range []string{"because the rule has other rates at b", "gone has crashed", "old runs an older version"} {
+		if len(got) != 3 || !strings.Contains(got[i], want) {
+			t.Fatalf("got %q, want %q at %d", got, want, i)
+		}
+	}
+	if r.found[1].After != time.Minute || r.found[2].After != upgradeTakes {
+		t.Errorf("the alerts begin after %v and %v", r.found[1].After, r.found[2].After)
+	}
+}
+
+func TestUpgradeMayTakeItsTime(t *testing.T) {
+	older := []string{"b is older"}
+	var r Rules
+	r.unsharedPermits([]pool.QueueView{{Pool: "p", Fleet: &pool.FleetView{Problems: older, Upgrading: older}}}, time.Minute)
+	if len(r.found) != 1 || r.found[0].After != upgradeTakes {
+		t.Errorf("got %+v", r.found)
+	}
+}

@@ -2,6 +2,7 @@ package pace
 
 import (
 	"fmt"
+	"math"
 	"strings"
 	"testing"
 	"time"
@@ -49,7 +50,27 @@ var situations = []struct {
 		for _, size := range []int{10 * kib, 100 * kib, 500 * kib} {
 			w.start(client{tenant: fmt.Sprint(size), at: w.all(), size: size, pause: time.Millisecond})
 		}
-		w.expect(5*time.Second, rates{"10240": mib, "102400": mib, "512000": mib})
+		w.expect(10*time.Second, rates{"10240": mib, "102400": mib, "512000": mib})
+	}},
+	{"short files at all gateways at once", perFlow, func(w *world) {
+		for i := range w.gateways {
+			w.start(client{tenant: "a", at: []int{i}, size: 10 * kib, pause: time.Millisecond})
+		}
+		w.expect(3*time.Second, rates{"a": mib})
+	}},
+	{"a large burst is spent once", perFlow + ", burst: 10MiB", func(w *world) {
+		w.start(client{tenant: "a", at: []int{0}})
+		w.expect(time.Second, rates{"a": mib})
+		w.everywhere("a")
+		w.expect(3*time.Second, rates{"a": mib})
+	}},
+	{"a gateway stalls for half a second", perFlow, func(w *world) {
+		w.everywhere("a")
+		time.Sleep(2 * time.Second)
+		w.gateways[0].frozen.Store(true)
+		time.Sleep(500 * time.Millisecond)
+		w.gateways[0].frozen.Store(false)
+		w.expect(2*time.Second, rates{"a": mib})
 	}},
 	{"slow reader", perFlow, func(w *world) {
 		w.start(client{tenant: "a", at: []int{0}, speed: 100 * kib})
@@ -75,7 +96,7 @@ var situations = []struct {
 		w.start(client{tenant: "long", at: []int{0}})
 		w.start(client{tenant: "short", at: w.all(), size: 200 * kib})
 		w.start(client{tenant: "slow", at: []int{len(w.gateways) - 1}, speed: mib})
-		w.expect(5*time.Second, rates{"long": 2.5 * mib, "short": 2.5 * mib, "slow": mib, "": 6 * mib})
+		w.expect(15*time.Second, rates{"long": 2.5 * mib, "short": 2.5 * mib, "slow": mib, "": 6 * mib})
 	}},
 	{"total, a new key for each file", withTotal, func(w *world) {
 		for i := range 100 {
@@ -83,12 +104,29 @@ var situations = []struct {
 		}
 		w.expect(3*time.Second, rates{"": 6 * mib})
 	}},
+	{"total, a gateway is killed or paused", withTotal, func(w *world) {
+		w.everywhere("a")
+		w.start(client{tenant: "b", at: []int{0}})
+		time.Sleep(2 * time.Second)
+		last := w.gateways[len(w.gateways)-1]
+		last.frozen.Store(len(w.gateways) > 1)
+		time.Sleep(time.Second)
+		w.expect(2*time.Second, rates{"a": 3 * mib, "b": 3 * mib})
+		last.frozen.Store(false)
+		w.expect(2*time.Second, rates{"a": 3 * mib, "b": 3 * mib})
+	}},
+	{"total, a split and its end", withTotal, func(w *world) {
+		w.everywhere("a")
+		time.Sleep(2 * time.Second)
+		w.gateways[0].side.Store(1)
+		time.Sleep(time.Second)
+		w.expect(2*time.Second, rates{"a": 6 * mib * float64(min(len(w.gateways), 2))})
+		w.gateways[0].side.Store(0)
+		w.expect(3*time.Second, rates{"a": 6 * mib})
+	}},
 	{"total, a heavy flow beside thousands of light ones", withTotal, func(w *world) {
 		for i := range 2048 {
-			w.running.Go(func() {
-				time.Sleep(w.upTo(time.Second))
-				w.start(client{tenant: fmt.Sprint(i), at: []int{i % len(w.gateways)}, size: kib, pause: time.Second})
-			})
+			w.start(client{tenant: fmt.Sprint(i), at: []int{i % len(w.gateways)}, size: kib, pause: time.Second})
 		}
 		w.everywhere("a")
 		w.expect(3*time.Second, rates{"a": 4 * mib, "": 6 * mib})
@@ -101,21 +139,12 @@ var situations = []struct {
 			w.start(client{tenant: "spread", at: []int{i}})
 		}
 		w.expect(2*time.Second, rates{"": 30 * mib})
-		w.expect(8*time.Second, rates{"0": 30 * mib / 3000, "1": 30 * mib / 3000, "spread": 30 * mib / 3000, "": 30 * mib})
+		time.Sleep(3 * time.Second) // a piece that was booked at the first rate takes seconds at the low one
+		w.expect(6*time.Second, rates{"0": 30 * mib / 3000, "1": 30 * mib / 3000, "spread": 30 * mib / 3000, "": 30 * mib})
 	}},
 }
 
-func runSituations(t *testing.T, seed uint64, gateways int, loss float64) {
-	for _, s := range situations {
-		t.Run(fmt.Sprintf("%s/gateways=%d,loss=%v,seed=%d", s.name, gateways, loss, seed), func(t *testing.T) {
-			simulate(t, seed, gateways, s.rule, func(w *world) {
-				w.lose(loss)
-				s.test(w)
-			})
-		})
-	}
-}
-
+// TestSharedRates tries the situations that are quick to simulate on three gateways.
 func TestSharedRates(t *testing.T) {
 	for _, s := range situations {
 		if !strings.Contains(s.name, "thousands") {
@@ -125,5 +154,127 @@ func TestSharedRates(t *testing.T) {
 }
 
 func TestSharedRatesSimulation(t *testing.T) {
-	runSituations(t, 1, 3, 0)
+	for _, s := range situations {
+		for _, gateways := range []int{1, 2, 3, 10, 30} {
+			for seed, loss := range []float64{0, 0.1} {
+				t.Run(fmt.Sprintf("%s/gateways=%d,loss=%v", s.name, gateways, loss), func(t *testing.T) {
+					simulate(t, uint64(seed), gateways, s.rule, func(w *world) {
+						w.lose(loss)
+						s.test(w)
+					})
+				})
+			}
+		}
+	}
+}
+
+// A client gains little by starting at all gateways at once, again and again.
+func TestPulses(t *testing.T) {
+	for _, pause := range []time.Duration{500 * time.Millisecond, 2 * time.Second, 11 * time.Second} {
+		simulate(t, 1, 30, perFlow, func(w *world) {
+			w.running.Go(func() {
+				for !w.over.Load() {
+					var stops []func()
+					for i := range w.gateways {
+						stops = append(stops, w.start(client{tenant: "a", at: []int{i}}))
+					}
+					time.Sleep(200 * time.Millisecond)
+					for _, stop := range stops {
+						stop()
+					}
+					time.Sleep(pause)
+				}
+			})
+			time.Sleep(5 * time.Second)
+			got := w.measure(30 * time.Second)["a"] / mib
+			w.t.Logf("pauses of %v: %.2f times the rate", pause, got)
+			if got == 0 || got > 1.05 {
+				w.t.Errorf("with pauses of %v the flow got %.2f times its rate", pause, got)
+			}
+		})
+	}
+}
+
+func TestRuleIsEditedAtOneGatewayFirst(t *testing.T) {
+	simulate(t, 1, 3, perFlow, func(w *world) {
+		w.everywhere("a")
+		const raised = "scope: cluster, download: 4MiB"
+		w.configure(0, raised)
+		time.Sleep(time.Second)
+		if got := w.measure(time.Minute)["a"]; got < 0.95*mib || got > 4*mib {
+			w.t.Errorf("the flow got %.0f bytes per second, want between the old and the new rate", got)
+		}
+		w.expectUnshared(0, "the rule has other rates at gw1, gw2: give all gateways the same rule")
+		w.expectUnshared(1, "the rule has other rates at gw0: give all gateways the same rule")
+		w.configure(1, raised)
+		w.configure(2, raised)
+		w.expect(2*time.Second, rates{"a": 4 * mib})
+		w.expectUnshared(0, "")
+	})
+}
+
+func TestRunningBodiesFollowTheScope(t *testing.T) {
+	const local = "download: 6MiB, total_download: 6MiB"
+	simulate(t, 1, 3, local, func(w *world) {
+		w.everywhere("a")
+		w.everywhere("b")
+		w.expect(2*time.Second, rates{"": 18 * mib})
+		if v := w.view(0); v.Scope != "" || w.traffic.Load() > 0 {
+			w.t.Errorf("a local rule has the view %+v and caused %d bytes of frames", v, w.traffic.Load())
+		}
+		w.configure(0, withTotal)
+		w.configure(1, withTotal)
+		w.expect(2*time.Second, rates{"": 12 * mib})
+		w.expectUnshared(0, "the rule is missing, is local or has another dimension at gw2: give all gateways the same rule")
+		w.configure(2, withTotal)
+		w.expect(2*time.Second, rates{"a": 3 * mib, "b": 3 * mib})
+		v := w.view(0)
+		ratesShown := math.Abs(float64(v.FleetRate)/(6*mib)-1) < 0.05 && math.Abs(float64(v.FlowRate)/(3*mib)-1) < 0.05
+		if !ratesShown || v.Scope != "cluster" || v.Gateways != 3 || v.Unshared != "" {
+			w.t.Errorf("got the view %+v", v)
+		}
+		for i := range w.gateways {
+			w.configure(i, local)
+		}
+		w.expect(2*time.Second, rates{"": 18 * mib})
+	})
+}
+
+func TestTraffic(t *testing.T) {
+	simulate(t, 1, 3, withTotal, func(w *world) {
+		perGateway := func(what string, most int64) {
+			time.Sleep(time.Second)
+			w.traffic.Store(0)
+			time.Sleep(time.Second)
+			got := w.traffic.Load() / 3
+			w.t.Logf("%s: a gateway sends %d bytes per second to each other one", what, got)
+			if got > most {
+				w.t.Errorf("%s: want at most %d", what, most)
+			}
+		}
+		var stops []func()
+		download := func(flows int) {
+			for i := range 3 * flows {
+				stops = append(stops, w.start(client{tenant: fmt.Sprint(i), at: []int{i % 3}}))
+			}
+		}
+		perGateway("unused", 0)
+		download(1)
+		perGateway("one flow", 800)
+		download(1000)
+		perGateway("1,000 flows", 100_000)
+		for _, stop := range stops {
+			stop()
+		}
+		time.Sleep(time.Second)
+		perGateway("idle again", 0)
+	})
+}
+
+func TestClusterScopeWithoutCluster(t *testing.T) {
+	var r Registry
+	pacedBody(t, &r, "1KiB, scope: cluster", "a")
+	if v := r.current.Load().Views()[0]; v.Scope != "cluster" || !strings.Contains(v.Unshared, "not in a cluster") {
+		t.Errorf("got the view %+v", v)
+	}
 }

@@ -45,6 +45,8 @@ type node struct {
 	rules  atomic.Pointer[request.Rules]
 	side   atomic.Int32 // frames reach only the gateways on the same side
 	frozen atomic.Bool  // it is paused or dead
+
+	queued [][]byte // the frames in its socket buffer; guarded by world.mu
 }
 
 // simulate runs test in a world of n gateways with one shaping rule. The seed sets the phases, the delays and the losses.
@@ -118,19 +120,33 @@ func (w *world) broadcast(from *node, phase time.Duration) {
 				}
 			}
 		}
+		w.mu.Lock()
+		queued := from.queued
+		from.queued = nil
+		w.mu.Unlock()
+		for _, frame := range queued {
+			w.receive(frame, from)
+		}
 	}
 }
 
 func (w *world) deliver(frame []byte, to *node, delay time.Duration) {
 	w.running.Go(func() {
 		time.Sleep(delay)
-		if to.frozen.Load() {
-			return
-		}
-		if err := to.Shared.Receive(frame, mono.Now()); err != nil {
-			w.t.Error(err)
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		if to.frozen.Load() || len(to.queued) > 0 {
+			to.queued = append(to.queued, frame)
+		} else {
+			w.receive(frame, to)
 		}
 	})
+}
+
+func (w *world) receive(frame []byte, to *node) {
+	if err := to.Shared.Receive(frame, mono.Now()); err != nil {
+		w.t.Error(err)
+	}
 }
 
 // client is a connection that downloads files.
@@ -147,7 +163,7 @@ type client struct {
 func (w *world) start(c client) (stop func()) {
 	var stopped atomic.Bool
 	gone := func() bool { return stopped.Load() || w.over.Load() }
-	delay := w.upTo(10 * time.Millisecond)
+	delay := w.upTo(max(c.pause, 10*time.Millisecond))
 	w.running.Go(func() {
 		time.Sleep(delay)
 		for i := 0; !gone(); i++ {
@@ -231,5 +247,14 @@ func (w *world) expect(d time.Duration, want rates) {
 		if math.Abs(off) > 0.05 {
 			w.t.Errorf("%q got %.0f bytes per second, want %.0f", tenant, got[tenant], rate)
 		}
+	}
+}
+
+func (w *world) view(i int) View { return w.gateways[i].current.Load().Views()[0] }
+
+func (w *world) expectUnshared(i int, want string) {
+	w.t.Helper()
+	if got := w.view(i).Unshared; got != want {
+		w.t.Errorf("gateway %d says %q, want %q", i, got, want)
 	}
 }

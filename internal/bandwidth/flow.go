@@ -23,9 +23,10 @@ const (
 	maxGain   = 3.0  // a flow with credit gets at most this multiple of its part
 	tolerance = 0.02 // the share of the level that may be forgiven in the long run
 
-	nap       = 5 * time.Millisecond // the shortest wait, so that small pieces share a timer
-	spreading = 3 * Interval         // all gateways know of each other this long after a flow has appeared at one
-	keepIdle  = 10 * time.Second     // an idle flow is remembered for this long
+	nap        = 5 * time.Millisecond // the shortest wait, so that small pieces share a timer
+	spreading  = 3 * Interval         // all gateways know of each other this long after a flow has appeared at one
+	keepCredit = time.Second          // a flow keeps credit beyond its burst for this long after it has waited
+	keepIdle   = 10 * time.Second     // an idle flow is remembered for this long
 
 	minPiece  = 1 << 10  // in bytes; less is not worth a packet and a timer
 	evenPiece = 16 << 10 // in bytes; the smallest piece at high rates
@@ -38,6 +39,7 @@ type Flow struct {
 	held   int
 	active mono.Time // when any gateway last used the flow
 	spread mono.Time // when the flow last appeared at another gateway
+	wanted mono.Time // when the flow last waited at any gateway
 
 	// The pacer is a virtual clock in bytes. A piece may go when served reaches its end.
 	at       mono.Time
@@ -185,15 +187,19 @@ func (f *Flow) hear(from *peer, u usage, now mono.Time) {
 	if i < 0 {
 		i = len(f.remotes)
 		f.remotes = append(f.remotes, remote{peer: from})
-		f.spread = now
 	}
 	m := &f.remotes[i]
 	bytes := float64(u.rate) * u.span.Seconds()
-	if m.span > 0 && u.bytes >= m.bytes {
-		// The count includes the bytes of lost reports. After a split, that would be too much to pay back.
-		bytes = min(float64(u.bytes-m.bytes), bytes+level*f.horizon(now))
+	switch {
+	case m.span == 0 || m.held && !m.current(now):
+		f.spread = now // the flow is new there, or a split has ended, whose bytes are not paid back
+	case u.bytes >= m.bytes:
+		bytes = min(float64(u.bytes-m.bytes), bytes+level*f.horizon(now)) // the count includes the bytes of lost reports
 	}
 	f.charged += bytes
+	if u.waiting {
+		f.wanted = now
+	}
 	changed := m.waiting != u.waiting
 	m.usage = u
 	m.at = now
@@ -227,8 +233,15 @@ func (f *Flow) settle(used, dt float64, now mono.Time) {
 	level, burst := f.rule.level, f.rule.burst()
 	span := level * f.horizon(now)
 	ceiling := burst
-	if len(f.remotes) > 0 && f.wantsMore(now) {
+	if f.waited {
+		f.wanted = now
+	}
+	if len(f.remotes) > 0 && now.Sub(f.wanted) < keepCredit {
 		ceiling = max(burst, span*math.Log(maxGain))
+	}
+	if f.rule.resumed > 0 && now.Sub(f.rule.resumed) < spreading {
+		// The reports that queued up during a pause arrive now, but the balance has not grown to cover them.
+		f.charged = min(f.charged, level*dt)
 	}
 	spent := used + f.charged
 	balance := f.balance + level*dt - spent + f.forgive(spent-max(f.balance, 0)-span/2, dt, now)
@@ -253,11 +266,6 @@ func (f *Flow) forgive(excess, dt float64, now mono.Time) float64 {
 	bytes := max(0, min(excess, level*headStart*float64(len(f.remotes))-f.forgiven))
 	f.forgiven += bytes
 	return bytes
-}
-
-// wantsMore reports whether the flow has lately waited at any gateway.
-func (f *Flow) wantsMore(now mono.Time) bool {
-	return f.waited || slices.ContainsFunc(f.remotes, func(m remote) bool { return m.waiting && m.current(now) })
 }
 
 // setRate works out the rate at this gateway.

@@ -153,6 +153,16 @@ func TestFloodOfKeysSharesOneFlow(t *testing.T) {
 	}
 }
 
+func TestStepRightAfterALateOneIsSkipped(t *testing.T) {
+	n, r := newNode(small)
+	f := r.Hold(1, 0)
+	n.Step("a", ms(199))
+	f.Reserve(100, ms(199))
+	if frames := n.Step("a", ms(200)); frames != nil {
+		t.Errorf("a step of 1 ms reported %v bytes per second", r.own.used)
+	}
+}
+
 func TestCap(t *testing.T) {
 	_, r := newNode(Limits{Rate: 1000, Burst: 100, Total: 8000})
 	if wait := r.Admit(1000, 0); wait != 0 {

@@ -14,12 +14,14 @@ const (
 	overflowKey = 0
 	maxPeers    = 1024
 
-	silence = time.Second // a gateway that sends no report for this long no longer counts
-	repeats = 3           // a gateway that has become idle says so this many times
+	silence     = time.Second  // a gateway that sends no report for this long no longer counts
+	maxLateness = 3 * Interval // a longer step means that this process was paused
+	repeats     = 3            // a gateway that has become idle says so this many times
 
-	correctionTime = 1.0  // in seconds; the correction evens out the total's error over this time
-	maxCorrection  = 0.15 // as a share of the total
-	maxError       = 0.3  // a larger error counts as this much, because Newton's method removes it
+	correctionTime = 0.5  // in seconds; the correction evens out the total's error over this time
+	minCorrection  = -0.3 // as a share of the total
+	maxCorrection  = 0.15 // as a share of the total; it must stay below the cap
+	maxError       = 0.2  // a larger error counts as this much, because Newton's method removes it
 	capFactor      = 1.25 // one gateway never sends faster than this multiple of the total
 	maxGrowth      = 2    // the level grows at most by this factor in one step, unless equal shares allow more
 )
@@ -41,6 +43,7 @@ type Rule struct {
 	flows   map[uint64]*Flow
 	peers   []*peer
 	stepped mono.Time
+	resumed mono.Time // when this process last came back from a pause
 	capped  mono.Time // when the admitted bytes have passed at the rate of the cap
 	waiting int       // pieces of all flows
 	level   float64   // the rate that one flow may have in the fleet
@@ -161,10 +164,14 @@ func (r *Rule) step(room int, now mono.Time) (s section, ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	dt := now.Sub(r.stepped).Seconds()
-	if dt <= 0 {
-		return section{}, false
+	if dt < Interval.Seconds()/2 {
+		return section{}, false // the last step was late, and rates over so short a time are noise
 	}
 	r.stepped = now
+	paused := dt > maxLateness.Seconds()
+	if paused {
+		r.resumed = now
+	}
 	r.peers = slices.DeleteFunc(r.peers, func(p *peer) bool { return now.Sub(p.heard) > keepIdle })
 	r.measureLocked(dt, now)
 	r.setLevelLocked(dt)
@@ -172,6 +179,9 @@ func (r *Rule) step(room int, now mono.Time) (s section, ok bool) {
 	var due []*Flow
 	for _, f := range r.flows {
 		f.setRate(now)
+		if paused {
+			f.reportedAt = now // a pause must not look like a flow that is rarely reported
+		}
 		if f.due() {
 			due = append(due, f)
 		} else {
@@ -252,11 +262,11 @@ func (r *Rule) setLevelLocked(dt float64) {
 		level = weighted / weight
 	}
 	correction := corrections/gateways + min(max(1-used/total, -maxError), maxError)*min(dt/correctionTime, 1)
-	correction = min(max(correction, -maxCorrection), maxCorrection)
+	correction = min(max(correction, minCorrection), maxCorrection)
 	target := total * (1 + correction)
 	level = min(level+(target-used)/max(weight, 1), level*maxGrowth)
 	level = max(level, target/max(flows, 1), 1) // equal shares never exceed the total
-	if level >= r.highest() || weight == 0 {
+	if weight == 0 || level >= r.highest() && used < total*(1-maxError) {
 		correction = min(correction, 0) // bandwidth that no flow wants is not saved up
 	}
 	r.level = min(level, r.highest())

@@ -1,0 +1,13 @@
+package bandwidth
+
+import "testing"
+
+func BenchmarkStepWith10000Flows(b *testing.B) {
+	n, r := newNode(small)
+	for key := range uint64(10_000) {
+		r.Hold(key, 0).Reserve(1000, 0)
+	}
+	for i := 1; b.Loop(); i++ {
+		n.Step("a", ms(100*i))
+	}
+}

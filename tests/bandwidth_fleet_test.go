@@ -64,7 +64,12 @@ func startShapedFleet(t *testing.T) *shapedFleet {
 	f := &shapedFleet{up: serveWide(t), ctx: t.Context()}
 	f.config = fmt.Sprintf(sharedShapingConfig, f.up.addr, ws)
 	f.fleet = startFleetOf(t, nil, f.config, weirBin, weirBin, weirBin)
-	t.Cleanup(f.running.Wait)
+	t.Cleanup(func() {
+		for _, w := range f.nodes {
+			w.kill() // a graceful stop would wait for the uploads in the socket buffers
+		}
+		f.running.Wait()
+	})
 	return f
 }
 

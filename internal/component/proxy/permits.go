@@ -3,12 +3,19 @@ package proxy
 import (
 	"time"
 
+	"weir/gateway/pool"
 	"weir/telemetry"
 )
 
 // permitStats returns the metrics of shared permits and of heavy tenants.
-func (p *Proxy) permitStats() (all []telemetry.PermitStats) {
-	for _, q := range p.gateway.Snapshot().Pools.Queues() {
+func (p *Proxy) permitStats() []telemetry.PermitStats {
+	return permitStats(p.gateway.Snapshot().Pools.Queues())
+}
+
+// permitStats names tenants only for pools that share permits or time. Metrics may be readable without a token, so an upgrade
+// alone must not put clients' names there.
+func permitStats(queues []pool.QueueView) (all []telemetry.PermitStats) {
+	for _, q := range queues {
 		stats := telemetry.PermitStats{Pool: q.Pool}
 		if f := q.Fleet; f != nil {
 			stats.Fleet = &telemetry.FleetPermits{
@@ -20,8 +27,10 @@ func (p *Proxy) permitStats() (all []telemetry.PermitStats) {
 				Unshared: len(f.Problems) > 0,
 			}
 		}
-		for _, t := range q.Tenants {
-			stats.Tenants = append(stats.Tenants, telemetry.TenantWork(t))
+		if q.Fleet != nil || q.Share == "time" {
+			for _, t := range q.Tenants {
+				stats.Tenants = append(stats.Tenants, telemetry.TenantWork(t))
+			}
 		}
 		all = append(all, stats)
 	}

@@ -75,12 +75,14 @@ func (c *coordinator) receive(l *Link, in *message, now mono.Time) error {
 
 // open begins a session. The first one begins a term, in which nothing from earlier terms counts.
 func (c *coordinator) open(l *Link, cutOff bool, now mono.Time) {
-	if i := slices.IndexFunc(c.sessions, func(s *session) bool { return s.name == l.peer }); i >= 0 {
-		old := c.sessions[i]
+	for _, old := range c.sessions {
+		if old.name != l.peer {
+			continue
+		}
 		if old.link != nil && old.link != l {
 			c.node.close(old.link, now)
 		}
-		c.remove(old, now)
+		c.lose(old, now)
 	}
 	if !slices.ContainsFunc(c.sessions, func(s *session) bool { return s.link != nil }) {
 		*c = coordinator{node: c.node, byName: map[string]*ledger{}, learning: true, learnUntil: now.Add(reserveFor)}

@@ -219,3 +219,15 @@ func TestIdleGatewaysFollowTheNewCoordinator(t *testing.T) {
 		}
 	})
 }
+
+func TestRestartDoesNotFreeThePermitsOfRunningRequests(t *testing.T) {
+	simulate(t, 1, fixed(20), ms, func(w *world) {
+		s := overloaded(w, queues, 5*usual)
+		w.kill(w.gateways[4])
+		w.gateways = w.gateways[:4]
+		w.after(50*ms, func() { w.add("g04") })
+		if s.measure(3 * time.Second); s.peak > 20 || s.goodput() < 79 {
+			t.Errorf("the server had %d requests, and goodput is %.1f %%", s.peak, s.goodput())
+		}
+	})
+}

@@ -83,6 +83,7 @@ func (g *ledger) add(s *session, number uint64, j *join, now mono.Time) *holder 
 	h.keep = h.held
 	h.tell(shaping.Now)
 	g.held += h.held
+	g.endReservation(s.name, h.held)
 	g.holders = append(g.holders, h)
 	if g.coordinator.learning && !g.inherited && j.Learned.Seats > 0 {
 		g.inherited = true
@@ -93,6 +94,22 @@ func (g *ledger) add(s *session, number uint64, j *join, now mono.Time) *holder 
 	}
 	g.changeMembers(now)
 	return h
+}
+
+// endReservation is for a lost member that is back with so many permits. The rest stay reserved: if it has restarted, the requests
+// of its last process may still be at the server.
+func (g *ledger) endReservation(name string, permits int) {
+	for _, h := range g.holders {
+		if h.session.name == name && h.session.link == nil {
+			n := min(permits, h.held)
+			permits -= n
+			h.held -= n
+			h.keep = h.held
+			g.held -= n
+			g.running -= max(0, h.running-h.held)
+			h.running = min(h.running, h.held)
+		}
+	}
 }
 
 func (g *ledger) remove(h *holder, now mono.Time) {

@@ -212,11 +212,12 @@ func (w *world) dial(g *gateway) {
 
 func (w *world) dialOnce(g *gateway) {
 	for _, name := range g.node.Candidates() {
-		to := w.gateways[slices.IndexFunc(w.gateways, func(other *gateway) bool { return other.name == name })]
+		i := slices.IndexFunc(w.gateways, func(other *gateway) bool { return other.name == name })
 		linked := slices.ContainsFunc(g.node.links, func(l *Link) bool { return l.uplink && l.peer == name })
-		if linked || g.dialing[name] {
+		if i < 0 || linked || g.dialing[name] {
 			continue
 		}
+		to := w.gateways[i]
 		g.dialing[name] = true
 		w.after(3*w.roundTrip, func() {
 			g.dialing[name] = false

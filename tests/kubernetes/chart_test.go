@@ -79,17 +79,10 @@ config:
 			has:   []string{`"public-api", port: 443, targetPort: 8443`, "port: 9000, targetPort: 9000", "name: reader", "name: helm", "enabled: false"},
 			lacks: []string{"8000", "name: demo"},
 		},
-		"an adaptive limit is the fleet's": {
+		"the demonstration shares its permits": {has: []string{"concurrency:\n        scope: cluster"}},
+		"a limit without a scope keeps its meaning": {
 			values: "config: {backpressure: {concurrency: {algorithm: gradient}, signals: {endpoints: off}}, " + route + "}",
-			has:    []string{"scope: cluster", `endpoints: "off"`},
-		},
-		"an adaptive limit keeps its own scope": {
-			values: "config: {backpressure: {concurrency: {algorithm: gradient, scope: local}}, " + route + "}",
-			has:    []string{"scope: local"},
-			lacks:  []string{"scope: cluster"},
-		},
-		"a fixed limit stays each gateway's": {
-			values: "config: {backpressure: {concurrency: {algorithm: fixed}}, " + route + "}",
+			has:    []string{`endpoints: "off"`},
 			lacks:  []string{"scope:"},
 		},
 		"words that YAML 1.1 changes": {

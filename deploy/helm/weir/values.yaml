@@ -11,8 +11,7 @@ replicas: 3 # with PostgreSQL, null leaves the number to an autoscaler
 
 # weir's configuration (docs/config.md). The chart adds what a fleet needs, and a listener "http" on :8000 unless you list
 # your own. While this is empty, the gateways run a demo: an echo server behind a shared limit of 100 requests a minute.
-# Write backpressure: {concurrency: {scope: cluster}} so that the gateways share each pool's permits and queue. With an
-# adaptive algorithm the chart adds that scope, unless you give one.
+# Write backpressure: {concurrency: {scope: cluster}} so that the gateways share each pool's permits and queue.
 config: {}
 
 # true replaces the pods one at a time when config changes, so `helm upgrade --wait` fails on a faulty one.

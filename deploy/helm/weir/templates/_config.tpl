@@ -25,13 +25,6 @@
 {{- $_ = unset $config.cluster "key" -}}
 {{- end -}}
 
-{{/* Gateways that each find their own limit would overload the servers together. */}}
-{{- with ($config.backpressure).concurrency -}}
-{{- if and (has .algorithm (list "gradient" "vegas" "aimd")) (not .scope) -}}
-{{- $_ = set . "scope" "cluster" -}}
-{{- end -}}
-{{- end -}}
-
 {{/* Alt-Svc must name the port that clients use. */}}
 {{- range $config.listeners -}}
 {{- if and .http3 (not .http3_port) (hasKey $.Values.service.ports (toString .name)) -}}

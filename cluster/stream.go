@@ -28,7 +28,7 @@ func (c *Cluster) Open(ctx context.Context, name, topic string) (io.ReadWriteClo
 		return nil, err
 	}
 	if stream, ok := resp.Body.(io.ReadWriteCloser); ok && resp.StatusCode == http.StatusSwitchingProtocols {
-		return stream, nil
+		return &verifiedStream{ReadWriteCloser: stream, cluster: c, state: resp.TLS}, nil
 	}
 	defer resp.Body.Close()
 	if _, err := readReply(resp); err != nil {
@@ -54,20 +54,20 @@ func (c *Cluster) serveStream(w http.ResponseWriter, r *http.Request) bool {
 	defer conn.Close()
 	_ = conn.SetDeadline(time.Time{})
 	if _, err := io.WriteString(conn, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: "+upgrade+"\r\n\r\n"); err == nil {
-		handle(query.Get("from"), &acceptedStream{ReadWriteCloser: conn, cluster: c, state: r.TLS})
+		handle(query.Get("from"), &verifiedStream{ReadWriteCloser: conn, cluster: c, state: r.TLS})
 	}
 	return true
 }
 
-// acceptedStream ends a stream whose key has been removed since its handshake.
-type acceptedStream struct {
+// verifiedStream ends a stream whose key has been removed since its handshake.
+type verifiedStream struct {
 	io.ReadWriteCloser
 	cluster  *Cluster
 	state    *tls.ConnectionState
 	verified *credentials
 }
 
-func (s *acceptedStream) Read(b []byte) (int, error) {
+func (s *verifiedStream) Read(b []byte) (int, error) {
 	n, err := s.ReadWriteCloser.Read(b)
 	if current := s.cluster.credentials.Load(); current != s.verified {
 		if err := current.verify(*s.state); err != nil {

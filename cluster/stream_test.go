@@ -53,8 +53,18 @@ func TestStream(t *testing.T) {
 	if got := say("again"); got != "a said again\n" {
 		t.Errorf("with a second key: got %q", got)
 	}
+	a.setKeys(t, newKey)
+	if got := say("more"); got != "" {
+		t.Errorf("after the dialing node removed the key, it still reads %q", got)
+	}
+
+	a.setKeys(t, oldKey, newKey)
+	if stream, err = a.Open(t.Context(), "b", "greet"); err != nil {
+		t.Fatal(err)
+	}
+	defer stream.Close()
 	b.setKeys(t, newKey)
 	if got := say("more"); got != "" {
-		t.Errorf("after its key was removed, the stream still answers %q", got)
+		t.Errorf("after the accepting node removed the key, it still answers %q", got)
 	}
 }

@@ -88,8 +88,9 @@ func (f *Fleet) Join(ctx, life context.Context, gw *gateway.Gateway) (err error)
 	f.joined.Store(f.node)
 	go f.broadcast(life, gw)
 	go f.shareBandwidth(life)
+	f.carrier.start(life, f.node, f.Peers)
 	f.joinCounts(ctx, life)
-	f.joinPermits(ctx, life)
+	f.carrier.awaitPermits(ctx)
 	go f.bridgeOlder(life)
 	return nil
 }

@@ -25,16 +25,17 @@ const (
 
 // permitCarrier carries the messages of a permits.Node over the cluster's streams. Each follows its length, in four bytes.
 type permitCarrier struct {
-	node           *permits.Node
-	log            *slog.Logger
-	membersChanged chan struct{} // has room for one
-	writing        sync.WaitGroup
+	node             *permits.Node
+	log              *slog.Logger
+	membersChanged   chan struct{} // has room for one
+	running, writing sync.WaitGroup
+	stop             context.CancelFunc // ends running
 
 	mu     sync.Mutex // keeps the messages of two steps in order
 	timer  *time.Timer
 	due    mono.Time
 	queues map[*permits.Link]chan []byte
-	left   bool
+	open   bool // the node is being stepped, and has not left
 }
 
 func newPermitCarrier(node *permits.Node, log *slog.Logger) *permitCarrier {
@@ -47,12 +48,19 @@ func newPermitCarrier(node *permits.Node, log *slog.Logger) *permitCarrier {
 	}
 }
 
-// handler is the cluster's Config.Streams.
+// handler is the cluster's Config.Streams. Members follow a gateway as soon as it accepts their stream, so it accepts none
+// that it can't serve.
 func (c *permitCarrier) handler(topic string) cluster.StreamHandler {
-	if topic != permits.Topic {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if topic != permits.Topic || !c.open {
 		return nil
 	}
-	return func(from string, stream io.ReadWriteCloser) { c.serve(c.node.Accepted, from, stream) }
+	return func(from string, stream io.ReadWriteCloser) {
+		if from > c.node.Name() {
+			c.serve(c.node.Accepted, from, stream)
+		}
+	}
 }
 
 func (c *permitCarrier) noteMembers() {
@@ -62,11 +70,20 @@ func (c *permitCarrier) noteMembers() {
 	}
 }
 
-// joinPermits carries the permits until life ends. It returns once the pools have some, so that the first requests don't wait.
-func (f *Fleet) joinPermits(ctx, life context.Context) {
-	go f.carrier.run(life, f.node, f.Peers)
+// start carries the permits until ctx ends or leave is called.
+func (c *permitCarrier) start(ctx context.Context, members *cluster.Cluster, peers func() []permits.Peer) {
+	c.node.SetPeers(peers())
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.open = true
+	ctx, c.stop = context.WithCancel(ctx)
+	c.running.Go(func() { c.run(ctx, members, peers) })
+}
+
+// awaitPermits returns once the pools have permits, so that the first requests don't wait for them.
+func (c *permitCarrier) awaitPermits(ctx context.Context) {
 	select {
-	case <-f.Permits.Ready():
+	case <-c.node.Ready():
 	case <-ctx.Done():
 	case <-time.After(firstPermits):
 	}
@@ -130,8 +147,12 @@ func (c *permitCarrier) dial(ctx context.Context, members *cluster.Cluster, name
 		cancel()
 		if err == nil {
 			stop := context.AfterFunc(ctx, func() { stream.Close() })
+			opened := time.Now()
 			c.serve(c.node.Dialed, name, stream)
 			stop()
+			if time.Since(opened) > redialMost {
+				pause.Reset()
+			}
 		}
 		if !backoff.SleepOrWake(ctx, pause.Next(), again) {
 			return
@@ -147,7 +168,7 @@ func (c *permitCarrier) dial(ctx context.Context, members *cluster.Cluster, name
 func (c *permitCarrier) serve(add func(peer string) *permits.Link, peer string, stream io.ReadWriteCloser) {
 	queue := make(chan []byte, linkQueue)
 	c.mu.Lock()
-	if c.left {
+	if !c.open {
 		c.mu.Unlock()
 		stream.Close()
 		return
@@ -225,7 +246,7 @@ func (c *permitCarrier) step() {
 // leave hands back the permits, and waits until that is sent or the timeout has passed.
 func (c *permitCarrier) leave(timeout time.Duration) {
 	c.mu.Lock()
-	c.left = true
+	c.open = false
 	c.mu.Unlock()
 	c.node.Leave(mono.Now())
 	c.step()
@@ -238,4 +259,6 @@ func (c *permitCarrier) leave(timeout time.Duration) {
 	case <-sent:
 	case <-time.After(timeout):
 	}
+	c.stop()
+	c.running.Wait()
 }

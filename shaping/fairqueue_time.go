@@ -28,10 +28,10 @@ type holding struct {
 	index   int         // in timeShare.holders
 
 	chargedAt mono.Time
-	contended time.Duration // its lane's, at chargedAt
+	contended time.Duration // its lane's contended time at chargedAt
 	released  mono.Time     // its last release, or when it took its first seat
-	spent     time.Duration // seat time and
-	ended     int           // requests, lately
+	spent     time.Duration // its recent seat time
+	ended     int           // the requests that ended in that time
 	releases  float64       // its part of timeShare.releases
 }
 
@@ -176,20 +176,20 @@ func (q *fairQueue) expected(f *flow) float64 {
 		return float64(f.running + f.calls)
 	}
 	t := q.time
-	releases := float64(f.running) * f.turnover()
-	t.releases += releases - f.releases
-	f.releases = releases
-	between := leadVaries * q.lead.Seconds() / float64(t.calls+1) // two releases
+	between := leadVaries * q.lead.Seconds() / float64(t.calls+1) // seconds from one release to the next
 	if t.releases > 0 {
 		between = min(between, 1/t.releases)
 	}
 	ending := float64(t.calls) * between * f.turnover() // on each seat, until all calls have started
 	seats := float64(f.running)*max(0, 1-ending) + float64(f.calls)/max(1, ending)
-	return max(0, seats-releases*between)
+	return max(0, seats-f.releases*between)
 }
 
 // renewDeposit sets the deposit of f to a horizon for each of its seats, and moves f to its place.
 func (q *fairQueue) renewDeposit(f *flow) {
+	releases := float64(f.running) * f.turnover()
+	q.time.releases += releases - f.releases
+	f.releases = releases
 	deposit := virtualTime(q.expected(f)*float64(q.time.horizon)) / virtualTime(f.weight)
 	f.start += deposit - f.deposit
 	f.deposit = deposit

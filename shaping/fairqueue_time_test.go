@@ -195,7 +195,7 @@ func TestNoSeatOrRequestIsLost(t *testing.T) {
 			},
 			"lease or end": func(*rapid.T) {
 				if lease == nil {
-					lease = g.Lease(nil, now)
+					lease = g.Lease(func() {}, now)
 					return
 				}
 				lease.End(now)

@@ -1,7 +1,6 @@
 package shaping
 
 import (
-	"cmp"
 	"math"
 	"sync"
 	"sync/atomic"
@@ -205,7 +204,7 @@ func (g *Gate) boundsLocked() (length int, wait time.Duration) {
 	if g.lease == nil {
 		return g.config.MaxLength, g.config.MaxWait
 	}
-	return cmp.Or(g.config.MaxLength, LeaseQueue), g.lease.waitLocked()
+	return max(g.config.MaxLength, LeaseQueue), g.lease.waitLocked()
 }
 
 // placeLocked decides whether a request of class c that can wait as long as wait may do so, and who has to give way to it, if anybody.

@@ -1,13 +1,15 @@
 package shaping
 
 import (
+	"maps"
+	"slices"
 	"sync/atomic"
 	"time"
 
 	"weir/internal/mono"
 )
 
-// LeaseQueue is how many requests may wait under a Lease for the dispatcher's answer, if the gate has no queue.
+// LeaseQueue is how many requests may wait under a Lease for the dispatcher's answer, even if the gate's queue is shorter.
 const LeaseQueue = 1024
 
 // refusalLasts is how long a Lease repeats the dispatcher's refusal of a flow.
@@ -17,7 +19,7 @@ const refusalLasts = 50 * time.Millisecond
 // [Dispatcher], and brings back the calls. Free seats are taken as cheaply as without it. Safe for concurrent use.
 type Lease struct {
 	gate    *Gate
-	wake    chan<- struct{}
+	wake    func()
 	urgency atomic.Uint32
 
 	// The gate's mutex guards the rest.
@@ -69,9 +71,9 @@ type repeatedRefusal struct {
 	until   mono.Time
 }
 
-// Lease takes the gate's seats away until SetTerms grants some. Requests keep their seats and their places. wake gets a value
-// whenever Urgency rises, unless it is full. The gate must not have a lease already.
-func (g *Gate) Lease(wake chan<- struct{}, now mono.Time) *Lease {
+// Lease takes the gate's seats away until SetTerms grants some. Requests keep their seats and their places. wake is called
+// under the gate's mutex whenever Urgency rises, so it must only take note. The gate must not have a lease already.
+func (g *Gate) Lease(wake func(), now mono.Time) *Lease {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.lease != nil {
@@ -201,10 +203,20 @@ func (l *Lease) Holders(seats map[Class]int) {
 	}
 }
 
-// requeueLocked puts the called requests back into the queue.
+// requeueLocked puts the called requests back into the queue. They are the oldest, so the others have to queue behind them again.
 func (l *Lease) requeueLocked() {
-	for w := l.called.head; w != nil; w = l.called.head {
-		l.called.remove(w)
+	if l.called.head == nil {
+		return
+	}
+	l.called = list{}
+	numbers := slices.Sorted(maps.Keys(l.waiters))
+	for _, number := range numbers {
+		if w := l.waiters[number]; !w.called {
+			l.gate.queue.remove(w)
+		}
+	}
+	for _, number := range numbers {
+		w := l.waiters[number]
 		w.called = false
 		l.gate.queue.push(w)
 	}
@@ -230,13 +242,9 @@ func (l *Lease) repeatRefusalLocked(c Class) Refusal {
 }
 
 func (l *Lease) raiseLocked(u Urgency) {
-	if u <= l.Urgency() {
-		return
-	}
-	l.urgency.Store(uint32(u))
-	select {
-	case l.wake <- struct{}{}:
-	default:
+	if u > l.Urgency() {
+		l.urgency.Store(uint32(u))
+		l.wake()
 	}
 }
 

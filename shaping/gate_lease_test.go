@@ -9,9 +9,9 @@ import (
 )
 
 func leasedGate() (*Gate, *Lease, chan struct{}) {
-	wake := make(chan struct{}, 1)
+	wake := make(chan struct{}, 100)
 	g := NewGate(GateConfig{Limit: 100, MaxLength: 100, MaxWait: time.Second})
-	return g, g.Lease(wake, 0), wake
+	return g, g.Lease(func() { wake <- struct{}{} }, 0), wake
 }
 
 func queueAt(t *testing.T, g *Gate, c Class) *waiter {
@@ -67,6 +67,17 @@ func TestOrderedLeaseStartsOnlyCalledRequests(t *testing.T) {
 	lease.SetTerms(Terms{Seats: 1}, 0)
 	if len(first.answer) == 0 {
 		t.Error("without an order, the request still waits")
+	}
+}
+
+func TestCalledRequestsKeepTheirPlacesAfterARestart(t *testing.T) {
+	g, lease, _ := leasedGate()
+	first, second := queueAt(t, g, Class{}), queueAt(t, g, Class{})
+	lease.Call([]uint64{first.number}, 0)
+	lease.Restart()
+	lease.SetTerms(Terms{Seats: 1}, 0)
+	if len(first.answer) == 0 || len(second.answer) > 0 {
+		t.Error("the later request went first")
 	}
 }
 

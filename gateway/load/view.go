@@ -96,7 +96,7 @@ func (p *Pool) Odds(c shaping.Class) (odds float64) {
 	if s := p.node.shedder.Load(); s != nil {
 		odds = s.Stats().Odds[c.Band]
 	}
-	if s := p.gauge.shedder.Load(); s != nil && (p.ShedsForEndpoints() || p.Crowds(c)) {
+	if s := p.gauge.shedder.Load(); s != nil && p.Crowds(c) {
 		odds += (1 - odds) * s.Stats().Odds[c.Band]
 	}
 	return round3(odds)

@@ -101,7 +101,7 @@ type fairness struct {
 	by            int // the dimension that tells flows apart, or -1 for a single flow
 	weights       map[string]uint16
 	defaultWeight uint16
-	measured      bool   // each flow's work is counted
+	measured      bool   // each flow's work is counted, which takes a lock
 	naming        string // identifies how flows are named
 }
 

@@ -91,12 +91,12 @@ func (s *Set) Discard() {
 func (r *Registry) Compile(conf *config.Config, rules *request.Rules) (s *Set, err error) {
 	f, b := fairness{by: rules.Index(conf.QueueBy()), defaultWeight: 1}, conf.Backpressure
 	if b != nil {
-		f = fairness{by: f.by, weights: map[string]uint16{}, defaultWeight: uint16(b.Queue.DefaultWeight), measured: f.by >= 0}
+		f = fairness{by: f.by, weights: map[string]uint16{}, defaultWeight: uint16(b.Queue.DefaultWeight)}
 		for _, w := range b.Queue.Weights {
 			f.weights[w.Value] = uint16(w.Weight)
 		}
 	}
-	if f.measured {
+	if f.by >= 0 {
 		d := &rules.Dimensions[f.by]
 		f.naming = identity.Of(d.Name, d.Secret, d.Hashed)
 	}
@@ -118,6 +118,7 @@ func (r *Registry) Compile(conf *config.Config, rules *request.Rules) (s *Set, e
 		if conf.SharesPermits(c) {
 			p.shareWith(r.Permits, s.load)
 		}
+		p.measured = p.by >= 0 && (p.fleet != nil || p.gateConf.ShareTime || p.readsLoad)
 		s.pools, s.byName[c.Name] = append(s.pools, p), p
 	}
 	return s, nil
@@ -179,7 +180,7 @@ func (p *Pool) compile(conf *config.Config, log *slog.Logger) (err error) {
 func (p *Pool) sized(endpoints int) (gate shaping.GateConfig, tuning *shaping.EstimatorConfig, tunnels int64) {
 	endpoints = max(1, endpoints)
 	gate = p.gateConf
-	gate.Limit *= endpoints
+	gate.Limit = min(gate.Limit*endpoints, permits.MaxLimit)
 	if p.tuning != nil {
 		tuning = new(*p.tuning)
 		tuning.Max = min(tuning.Max, gate.Limit)
@@ -333,7 +334,7 @@ func (p *Pool) resizeLocked(endpoints int, now mono.Time) (err error) {
 		p.shareLocked(conf, t, now)
 		return nil
 	}
-	defer p.endSharing(now) // once the gate has its own limit
+	p.endSharing(now)
 	switch {
 	case t == nil:
 		p.estimator = nil

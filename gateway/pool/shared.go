@@ -21,7 +21,7 @@ func (p *Pool) shareWith(fleet *permits.Node, settings *load.Settings) {
 // shareLocked gives the coordinator the settings that a gate of this gateway's own would have. tuning may be nil.
 func (p *Pool) shareLocked(gate shaping.GateConfig, tuning *shaping.EstimatorConfig, now mono.Time) {
 	s := p.shared
-	s.Limit = min(gate.Limit, permits.MaxLimit)
+	s.Limit = gate.Limit
 	s.PerEndpoint = p.Conf.Connections.Max
 	s.MaxLength = gate.MaxLength
 	s.MaxWait = gate.MaxWait
@@ -39,7 +39,7 @@ func (p *Pool) shareLocked(gate shaping.GateConfig, tuning *shaping.EstimatorCon
 	}
 }
 
-// endSharing gives the gate its own permits back, if it has been sharing them.
+// endSharing leaves the gate with the permits that it holds, if it has been sharing them.
 func (s *state) endSharing(now mono.Time) {
 	if shared := s.load.SetShared(nil); shared != nil {
 		shared.End(now)

@@ -101,7 +101,7 @@ type QueueView struct {
 	Scope     string                       `json:"scope"`             // cluster if the gateways share the permits, otherwise local
 	Share     string                       `json:"share"`             // requests or time
 	Fleet     *FleetView                   `json:"fleet,omitempty"`   // only with scope cluster
-	Tenants   []TenantView                 `json:"tenants,omitempty"` // the heaviest first; of the fleet with scope cluster
+	Tenants   []TenantView                 `json:"tenants,omitempty"` // the heaviest first; counted with scope cluster or share time
 }
 
 // each maps the pools of s. It never returns nil, so that JSON shows a list.
@@ -227,7 +227,7 @@ type ExplainedQueue struct {
 	Refused  string  `json:"refused,omitempty"`
 
 	Fleet *FleetView     `json:"fleet,omitempty"` // only with scope cluster
-	Work  *ExplainedWork `json:"work,omitempty"`  // only with queue.by
+	Work  *ExplainedWork `json:"work,omitempty"`  // only if Tenants are counted
 }
 
 // ExplainedCall is how the pool would treat a gRPC call.

@@ -129,7 +129,8 @@ func (v *Visit) TakeSeat() verdict.Verdict {
 // takeMeasuredSeat is TakeSeat in a pool that counts each tenant's work.
 func (v *Visit) takeMeasuredSeat() verdict.Verdict {
 	p, r := v.Pool, v.Request
-	class, now := p.class(r), mono.Now() // Begun may be from before an upload or a backoff
+	class := p.class(r)
+	now := mono.Now() // Begun may be from before an upload or a backoff
 	seat, free := p.gate.TryEnterAs(class, now)
 	v.seat = seat
 	if !free {

@@ -43,7 +43,8 @@ func (r *Rules) fullPools(queues []pool.QueueView, after time.Duration) {
 // unsharedPermits adds one condition for each reason why permits are not shared, however many pools it affects.
 // Each reason must last by itself, so the short ones of a rolling update don't add up to an alert.
 func (r *Rules) unsharedPermits(queues []pool.QueueView, after time.Duration) {
-	affected, waits := map[string][]string{}, map[string]time.Duration{}
+	affected := map[string][]string{}
+	waits := map[string]time.Duration{}
 	for _, q := range queues {
 		if q.Fleet == nil {
 			continue

@@ -20,6 +20,7 @@ type coordinator struct {
 	sessions []*session
 	ledgers  []*ledger
 	byName   map[string]*ledger
+	dirty    []*ledger // those that need a step before the next tick
 
 	learning   bool // members that are not heard yet may hold permits
 	learnUntil mono.Time
@@ -32,20 +33,21 @@ type coordinator struct {
 
 // session is one member as the coordinator knows it.
 type session struct {
-	name    string
-	link    *Link     // nil: it is lost, and its permits are reserved
-	until   mono.Time // for so long
-	late    bool
-	local   []string // pools that it does not share
-	holders map[uint64]*holder
-	pending []*holder // that have something to be told
+	name     string
+	link     *Link     // nil: it is lost, and its permits are reserved
+	until    mono.Time // when that reservation ends
+	late     bool
+	orphaned bool     // its last coordinator is gone
+	local    []string // pools that it does not share
+	holders  map[uint64]*holder
+	pending  []*holder // that have something to be told
 }
 
 func (s *session) reachable() bool { return s.link != nil && !s.late }
 
 func (c *coordinator) receive(l *Link, in *message, now mono.Time) error {
 	if in.flags&hello != 0 {
-		c.open(l, in.flags&cutOff != 0, now)
+		c.open(l, in.flags, now)
 	}
 	s := l.session
 	switch {
@@ -59,11 +61,16 @@ func (c *coordinator) receive(l *Link, in *message, now mono.Time) error {
 		return nil
 	}
 	if len(in.local) > 0 {
-		s.local = nil
-		if err := json.Unmarshal(in.local, &s.local); err != nil {
+		var local []string
+		if err := json.Unmarshal(in.local, &local); err != nil {
 			return fmt.Errorf("permits: read the local pools of %s: %w", s.name, err)
 		}
-		c.touchAll(now)
+		for _, name := range slices.Concat(s.local, local) {
+			if g := c.byName[name]; g != nil {
+				g.touch(now)
+			}
+		}
+		s.local = local
 	}
 	for i := range in.reports {
 		if err := c.take(s, &in.reports[i], now); err != nil {
@@ -74,7 +81,7 @@ func (c *coordinator) receive(l *Link, in *message, now mono.Time) error {
 }
 
 // open begins a session. The first one begins a term, in which nothing from earlier terms counts.
-func (c *coordinator) open(l *Link, cutOff bool, now mono.Time) {
+func (c *coordinator) open(l *Link, how flags, now mono.Time) {
 	for _, old := range c.sessions {
 		if old.name != l.peer {
 			continue
@@ -87,9 +94,9 @@ func (c *coordinator) open(l *Link, cutOff bool, now mono.Time) {
 	if !slices.ContainsFunc(c.sessions, func(s *session) bool { return s.link != nil }) {
 		*c = coordinator{node: c.node, byName: map[string]*ledger{}, learning: true, learnUntil: now.Add(reserveFor)}
 	}
-	l.session = &session{name: l.peer, link: l, holders: map[uint64]*holder{}}
+	l.session = &session{name: l.peer, link: l, orphaned: how&orphaned != 0, holders: map[uint64]*holder{}}
 	c.sessions = append(c.sessions, l.session)
-	if cutOff && !c.cutOff {
+	if how&cutOff != 0 && !c.cutOff {
 		c.cutOff = true
 		c.learnUntil = min(c.learnUntil, now.Add(afterSilence))
 		c.warnIdleMembers(now)
@@ -176,7 +183,7 @@ func (c *coordinator) join(s *session, r *report, now mono.Time) error {
 
 func (c *coordinator) step(now mono.Time) {
 	if len(c.sessions) == 0 {
-		c.ledgers = nil
+		*c = coordinator{node: c.node}
 		return
 	}
 	c.checkSessions(now)
@@ -191,7 +198,12 @@ func (c *coordinator) step(now mono.Time) {
 		c.findAbsent(now)
 		c.dropUnused()
 	}
-	for _, g := range c.ledgers {
+	due := c.dirty
+	c.dirty = nil
+	if tick {
+		due = c.ledgers
+	}
+	for _, g := range due {
 		g.step(tick, now)
 	}
 	for _, s := range c.sessions {

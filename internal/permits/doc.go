@@ -48,7 +48,8 @@
 //   - The permits of a lost member stay reserved until 1.5 s after its failure. It may have gone to another coordinator, or its
 //     requests may still run.
 //   - A new coordinator only passes on the permits that members return to it, until it has heard all members or the last one's
-//     failure is 1.5 s ago. If the last coordinator fell silent and nobody holds a permit, it gives one.
+//     failure is 1.5 s ago. If the last one is gone, its free permits count as returned. If it fell silent and nobody holds a
+//     permit, the new one gives one.
 //
 // A failed gateway thus costs its permits for about 1.5 s. A gateway can't tell a dead peer from one that is cut off. So after that
 // time, each side of a split has a coordinator and the whole limit. When the sides meet again, the excess is recalled.

@@ -231,3 +231,36 @@ func TestRestartDoesNotFreeThePermitsOfRunningRequests(t *testing.T) {
 		}
 	})
 }
+
+// In a small pool with light traffic, the coordinator has nearly all permits.
+func TestLightTrafficSurvivesTheCoordinator(t *testing.T) {
+	for _, end := range []func(*world, *gateway){(*world).kill, (*world).stop} {
+		simulate(t, 1, fixed(4), ms, func(w *world) {
+			w.launch(5)
+			w.run(5 * time.Second)
+			end(w, w.gateways[0])
+			s := w.offer(queues, 4, flow{band: normal, load: 0.2, work: 10 * ms})
+			if s.measure(2 * time.Second); s.served(0) < 100 || s.delay(0) > 20*ms {
+				t.Errorf("%.1f %% are served, after %v", s.served(0), s.delay(0))
+			}
+		})
+	}
+}
+
+func TestNewGatewaysDontResetTheLearnedLimit(t *testing.T) {
+	simulate(t, 1, adaptive(shaping.Gradient), ms, func(w *world) {
+		w.launch(2)
+		s := w.offer(queues, 100, flow{band: normal, load: 1.5, work: usual, at: []int{0, 1}})
+		w.run(20 * time.Second)
+		late := w.add("b")
+		late.side = 1
+		w.run(300 * ms) // it has followed itself, and has a summary
+		late.side = 0
+		w.add("a")
+		w.after(ms, func() { w.tellPeers(late) })
+		w.run(time.Second)
+		if s.measure(time.Second); s.goodput() < 90 {
+			t.Errorf("goodput is %.1f %%", s.goodput())
+		}
+	})
+}

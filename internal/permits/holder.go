@@ -115,13 +115,15 @@ func (h *holder) recall(keep int) {
 	h.tell(shaping.Now)
 }
 
+// idle returns how many permits the member has, or will get, beyond its running requests.
+func (h *holder) idle() int { return max(0, h.keep-h.running) }
+
 // unfunded returns the oldest call that has no permit at the member or on its way there, or nil.
 func (h *holder) unfunded() *ticket {
-	idle := max(0, h.keep-h.running)
-	if idle >= len(h.calls) || !h.session.reachable() {
+	if h.idle() >= len(h.calls) || !h.session.reachable() {
 		return nil
 	}
-	return h.calls[idle]
+	return h.calls[h.idle()]
 }
 
 func (h *holder) refuse(t *ticket, reason shaping.Refusal) {
@@ -142,6 +144,7 @@ func (h *holder) end(t *ticket, now mono.Time) {
 	}
 	i := slices.Index(h.calls, t)
 	h.calls = slices.Delete(h.calls, i, i+1)
+	h.ledger.calls--
 	h.ledger.queue.EndCall(t.class, now)
 }
 

@@ -32,10 +32,12 @@ type ledger struct {
 	queue     shaping.Dispatcher
 	estimator shaping.Estimator // nil: the limit is fixed
 	timeline  timeline
-	inherited bool // the estimator goes on from an earlier coordinator's
+	inherited int  // the size of the fleet whose estimate this one goes on from; 0 if it began anew
+	tookFree  bool // the permits that an earlier coordinator had left are counted in returned
 
 	held     int // by all holders
 	running  int
+	calls    int
 	returned int // permits that members have returned in this term, less those given
 
 	contended   bool // members return idle permits, and start only the requests that are called
@@ -85,15 +87,26 @@ func (g *ledger) add(s *session, number uint64, j *join, now mono.Time) *holder 
 	g.held += h.held
 	g.endReservation(s.name, h.held)
 	g.holders = append(g.holders, h)
-	if g.coordinator.learning && !g.inherited && j.Learned.Seats > 0 {
-		g.inherited = true
-		g.queue.Adopt(j.Learned, now)
-	}
-	if g.coordinator.learning && g.shedder != nil && j.Shedding.Share > g.shedder.Share() {
-		g.shedder.Follow(j.Shedding)
+	if g.coordinator.learning {
+		g.inherit(j, s.orphaned, now)
 	}
 	g.changeMembers(now)
 	return h
+}
+
+// inherit goes on from what a member knows of the last coordinator. If that one is gone, it can't give its free permits any more.
+func (g *ledger) inherit(j *join, orphaned bool, now mono.Time) {
+	if j.Learned.Seats > 0 && j.Gateways > g.inherited { // a gateway that has been alone knows less
+		g.inherited = j.Gateways
+		g.queue.Adopt(j.Learned, now)
+	}
+	if g.shedder != nil && j.Shedding.Share > g.shedder.Share() {
+		g.shedder.Follow(j.Shedding)
+	}
+	if orphaned && !g.tookFree {
+		g.tookFree = true
+		g.returned += min(max(j.Free, 0), MaxLimit)
+	}
 }
 
 // endReservation is for a lost member that is back with so many permits. The rest stay reserved: if it has restarted, the requests
@@ -124,12 +137,19 @@ func (g *ledger) remove(h *holder, now mono.Time) {
 	g.changeMembers(now)
 }
 
-// chooseSettings goes by the member with the median limit. So one gateway with a stale file or no endpoints changes nothing.
+// chooseSettings goes by the member with the median limit, so that one stale file among several changes nothing. Members that
+// are lost or have no usable endpoint count only if there are no others.
 func (g *ledger) chooseSettings(now mono.Time) {
 	if len(g.holders) == 0 {
 		return
 	}
-	byLimit := slices.SortedFunc(slices.Values(g.holders), func(a, b *holder) int {
+	byLimit := slices.DeleteFunc(slices.Clone(g.holders), func(h *holder) bool {
+		return h.session.link == nil || h.load == nil || h.load.Usable == 0
+	})
+	if len(byLimit) == 0 {
+		byLimit = slices.Clone(g.holders)
+	}
+	slices.SortFunc(byLimit, func(a, b *holder) int {
 		return cmp.Or(cmp.Compare(a.settings.Limit, b.settings.Limit), cmp.Compare(a.session.name, b.session.name))
 	})
 	s, usable := byLimit[(len(byLimit)-1)/2].settings, g.usableEndpoints()
@@ -168,12 +188,16 @@ func (g *ledger) configure(s Settings, now mono.Time) {
 }
 
 func (g *ledger) touch(now mono.Time) {
-	g.dirty = true
+	if !g.dirty {
+		g.dirty = true
+		g.coordinator.dirty = append(g.coordinator.dirty, g)
+	}
 	g.activeUntil = now.Add(activeFor)
 }
 
 func (g *ledger) changeMembers(now mono.Time) {
 	g.membersChanged = true
+	g.outdated = true
 	g.touch(now)
 }
 
@@ -194,8 +218,8 @@ func (g *ledger) step(tick bool, now mono.Time) {
 	if !g.contended && (tick || g.membersChanged) {
 		g.spread(now)
 	}
-	if tick || g.membersChanged {
-		g.summarize(tick, now)
+	if tick {
+		g.summarize(now)
 	}
 	g.dirty = false
 	g.membersChanged = false
@@ -241,6 +265,10 @@ func (g *ledger) lead() time.Duration {
 func (g *ledger) enqueue(t *ticket, now mono.Time) {
 	wait := t.deadline.Sub(now)
 	wait -= min(g.roundTrip+2*g.lead(), wait/2)
+	fits := g.running+g.calls < g.queue.Limit()
+	if fits && g.queue.Waiting() >= g.settings.queue().MaxLength { // one gate would not have queued these requests
+		g.call(now)
+	}
 	displaced, refusal := g.queue.Add(&t.Ticket, t.class, wait, now)
 	if refusal != shaping.OK {
 		t.holder.refuse(t, refusal)
@@ -294,6 +322,7 @@ func (g *ledger) call(now mono.Time) bool {
 	t.call = g.lastCall
 	h := t.holder
 	h.calls = append(h.calls, t)
+	g.calls++
 	h.next.calls = append(h.next.calls, t.number)
 	h.tell(shaping.Soon)
 	return true
@@ -309,12 +338,7 @@ func (g *ledger) shrink() {
 		excess += h.keep
 	}
 	for excess > 0 {
-		var richest *holder
-		for _, h := range g.holders {
-			if h.keep > 0 && h.session.reachable() && (richest == nil || h.slack() > richest.slack()) {
-				richest = h
-			}
-		}
+		richest := g.richest()
 		if richest == nil {
 			return
 		}
@@ -324,15 +348,26 @@ func (g *ledger) shrink() {
 	}
 }
 
-// slack ranks the members for a recall: by their idle permits, and then by all their permits.
-func (h *holder) slack() int { return h.keep + max(0, h.keep-h.running)*math.MaxInt32 }
+// richest returns the reachable member with the most idle permits, or else with the most permits. It returns nil if none has any.
+func (g *ledger) richest() (richest *holder) {
+	for _, h := range g.holders {
+		if h.keep == 0 || !h.session.reachable() {
+			continue
+		}
+		if richest == nil || cmp.Or(cmp.Compare(h.idle(), richest.idle()), cmp.Compare(h.keep, richest.keep)) > 0 {
+			richest = h
+		}
+	}
+	return richest
+}
 
 // chooseMode makes the pool contended when a request finds no permit, and calm when none has for a while.
 func (g *ledger) chooseMode(now mono.Time) {
 	if g.short {
 		g.shortAt = now
 	}
-	contended := g.short || g.contended && (now.Sub(g.shortAt) < tickEvery+2*g.roundTrip || g.free() <= 0)
+	relieved := now.Sub(g.shortAt) >= tickEvery+2*g.roundTrip && g.free() > 0
+	contended := g.short || g.contended && !relieved
 	if g.mayCrowd(g.running) {
 		g.placingUntil = now.Add(promptFor)
 	}
@@ -354,7 +389,8 @@ func (g *ledger) chooseMode(now mono.Time) {
 
 // spread leases each member what it has needed lately, and a part of the spare permits.
 func (g *ledger) spread(now mono.Time) {
-	limit, members, demand := float64(g.queue.Limit()), 0.0, 0.0
+	var members, demand float64
+	limit := float64(g.queue.Limit())
 	for _, h := range g.holders {
 		if h.session.reachable() {
 			members++
@@ -363,7 +399,8 @@ func (g *ledger) spread(now mono.Time) {
 			limit -= float64(h.held)
 		}
 	}
-	spare, fits := max(0, limit-demand), min(1, max(0, limit)/max(1, demand))
+	spare := max(0, limit-demand)
+	fits := min(1, max(0, limit)/max(1, demand))
 	if g.mayCrowd(int(members) - 1) { // a request on a spare permit would fill an endpoint without the others knowing
 		spare = 0
 	}
@@ -373,10 +410,10 @@ func (g *ledger) spread(now mono.Time) {
 		}
 		part := spareEvenly/members + spareByDemand*(h.demand+1)/(demand+members)
 		target := max(int(h.demand*fits+spare*part), min(h.keep, h.running+len(h.calls)))
-		switch slack := h.keep / 8; {
-		case target < h.keep-slack:
+		switch tolerance := h.keep / 8; {
+		case target < h.keep-tolerance:
 			h.recall(target)
-		case target > h.keep+slack && g.free() > 0:
+		case target > h.keep+tolerance && g.free() > 0:
 			h.give(min(target-h.keep, g.free()))
 		default:
 			continue

@@ -3,6 +3,7 @@ package permits
 import (
 	"encoding/json"
 	"slices"
+	"sync"
 
 	"weir/internal/mono"
 	"weir/shaping"
@@ -14,6 +15,7 @@ type member struct {
 	ready chan struct{}
 
 	pools      []*Pool
+	watched    []*Pool // those that may need a report before the next tick
 	lastNumber uint64
 	ended      []uint64 // numbers of the pools that the coordinator still has
 	local      []string // names of the pools that are not shared
@@ -24,6 +26,9 @@ type member struct {
 	late      bool   // the coordinator is slow to confirm
 	testLinks bool
 	nextTick  mono.Time
+
+	wokenMu sync.Mutex // requests take it, so nothing else is locked under it
+	woken   []*Pool    // that are to be watched
 }
 
 // SetLocal names the pools that this gateway does not share, so that the others can report it.
@@ -54,10 +59,7 @@ func (m *member) step(now mono.Time) {
 		m.node.due(m.nextTick)
 	}
 	canReturn := m.link.canMove() && !m.late
-	urgency := shaping.Unchanged
-	for _, p := range m.pools {
-		urgency = max(urgency, p.urgency(canReturn, now))
-	}
+	urgency := m.urgency(canReturn, now)
 	news := out.flags != 0 || !m.localSent || len(m.ended) > 0
 	urgent := urgency == shaping.Now || urgency == shaping.Soon && m.node.due(m.link.nextBatch())
 	if !news && !urgent && !tick {
@@ -72,7 +74,11 @@ func (m *member) step(now mono.Time) {
 		out.local, _ = json.Marshal(m.local)
 		m.localSent = true
 	}
-	for _, p := range m.pools {
+	due := m.watched
+	if tick {
+		due = m.pools
+	}
+	for _, p := range due {
 		if p.urgency(canReturn, now) == shaping.Unchanged && !(tick && p.changed()) {
 			continue
 		}
@@ -86,6 +92,28 @@ func (m *member) step(now mono.Time) {
 		out.flags |= needsAck
 		m.node.send(m.link, &out, now)
 	}
+}
+
+// urgency returns the highest of the pools' urgencies. It looks only at the watched pools, so idle ones cost a step nothing.
+func (m *member) urgency(canReturn bool, now mono.Time) shaping.Urgency {
+	m.wokenMu.Lock()
+	woken := m.woken
+	m.woken = nil
+	m.wokenMu.Unlock()
+	for _, p := range woken {
+		p.watch()
+	}
+	highest := shaping.Unchanged
+	m.watched = slices.DeleteFunc(m.watched, func(p *Pool) bool {
+		if p.ended {
+			return true
+		}
+		urgency := p.urgency(canReturn, now)
+		highest = max(highest, urgency)
+		p.watched = urgency != shaping.Unchanged || p.ordered || p.prompt || p.held > p.keep
+		return !p.watched
+	})
+	return highest
 }
 
 // elect follows the gateway with the first name among those that this one has a link to. It returns the flags of a new session.
@@ -110,10 +138,13 @@ func (m *member) elect(now mono.Time) flags {
 	for _, p := range m.pools {
 		p.restart(now)
 	}
-	if last != nil && last.silent {
-		return hello | cutOff
+	switch {
+	case last == nil || !last.closed:
+		return hello
+	case last.silent:
+		return hello | orphaned | cutOff
 	}
-	return hello
+	return hello | orphaned
 }
 
 // setLate lets the pools go on alone while the coordinator is late. The other links are tested meanwhile, in case it is lost.

@@ -49,6 +49,9 @@ func NewNode(name string) *Node {
 	return n
 }
 
+// Name returns the gateway's name.
+func (n *Node) Name() string { return n.name }
+
 // Wake gets a value when Step is due sooner than it said.
 func (n *Node) Wake() <-chan struct{} { return n.wake }
 
@@ -62,11 +65,16 @@ func (n *Node) signal() {
 	}
 }
 
-// SetPeers says which other gateways the cluster has.
+// SetPeers says which other gateways the cluster has. The node stops following those that are lost or have left.
 func (n *Node) SetPeers(peers []Peer) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.peers = append([]Peer{}, peers...)
+	for _, l := range slices.Clone(n.links) {
+		if l.uplink && l.twin == nil && !slices.Contains(peers, Peer{Name: l.peer}) {
+			n.close(l, n.now)
+		}
+	}
 	n.member.testLinks = true // a peer may have restarted without closing its streams
 	n.signal()
 }

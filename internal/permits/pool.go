@@ -35,6 +35,7 @@ type Pool struct {
 
 	held, keep      int
 	ordered, prompt bool
+	watched, ended  bool
 
 	// What the coordinator has been told.
 	joined, loadSent bool
@@ -50,8 +51,9 @@ func (n *Node) Share(name string, gate *shaping.Gate, endpoints Endpoints, s Set
 	defer n.mu.Unlock()
 	m := &n.member
 	m.lastNumber++
-	p := &Pool{node: n, number: m.lastNumber, name: name, gate: gate, lease: gate.Lease(n.wake, now)}
-	p.samples.node = n
+	p := &Pool{node: n, number: m.lastNumber, name: name, gate: gate}
+	p.lease = gate.Lease(p.wake, now)
+	p.samples.wake = p.wake
 	p.placement.balancer = endpoints
 	p.held = p.lease.Running()
 	p.keep = p.held
@@ -64,7 +66,7 @@ func (n *Node) Share(name string, gate *shaping.Gate, endpoints Endpoints, s Set
 func (p *Pool) Configure(s Settings, now mono.Time) {
 	p.node.mu.Lock()
 	defer p.node.mu.Unlock()
-	if s != p.settings {
+	if s != p.settings && !p.ended {
 		p.configure(s, now)
 	}
 }
@@ -75,8 +77,7 @@ func (p *Pool) configure(s Settings, now mono.Time) {
 	}
 	p.settings = s
 	p.joined = false
-	conf := s.queue()
-	conf.MaxLength = s.MaxLength
+	conf := s.gate()
 	if s.Adaptive {
 		conf.Estimator = &p.samples
 	}
@@ -85,18 +86,39 @@ func (p *Pool) configure(s Settings, now mono.Time) {
 	p.node.signal()
 }
 
-// End stops sharing. The gate has the whole limit to itself again, until the caller reshapes it.
+// wake has the next step look at the pool. Requests call it.
+func (p *Pool) wake() {
+	m := &p.node.member
+	m.wokenMu.Lock()
+	m.woken = append(m.woken, p)
+	m.wokenMu.Unlock()
+	p.node.signal()
+}
+
+func (p *Pool) watch() {
+	if !p.watched {
+		p.watched = true
+		p.node.member.watched = append(p.node.member.watched, p)
+	}
+}
+
+// End stops sharing. The gate keeps the permits that it holds, and at least one, until the caller reshapes it.
 func (p *Pool) End(now mono.Time) {
 	p.node.mu.Lock()
 	defer p.node.mu.Unlock()
-	m := &p.node.member
-	if i := slices.Index(m.pools, p); i >= 0 {
-		m.pools = slices.Delete(m.pools, i, i+1)
-		m.ended = append(m.ended, p.number)
-		p.lease.End(now)
-		p.placement.reset()
-		p.node.signal()
+	if p.ended {
+		return
 	}
+	p.ended = true
+	m := &p.node.member
+	m.pools = slices.DeleteFunc(m.pools, func(other *Pool) bool { return other == p })
+	m.ended = append(m.ended, p.number)
+	conf := p.settings.gate()
+	conf.Limit = min(max(1, p.held), conf.Limit)
+	p.gate.Reshape(conf, now)
+	p.lease.End(now)
+	p.placement.reset()
+	p.node.signal()
 }
 
 // SetLoad gives the coordinator this gateway's measurements, and keeps l. shedder may be nil. Otherwise it gets the fleet's odds
@@ -170,6 +192,7 @@ func (p *Pool) applyTerms(now mono.Time) {
 		terms.LeastWait += 4 * m.link.roundTrip
 	}
 	p.lease.SetTerms(terms, now)
+	p.watch()
 }
 
 // surplus returns how many permits should go back to the coordinator.
@@ -190,9 +213,9 @@ func (p *Pool) urgency(canReturn bool, now mono.Time) shaping.Urgency {
 	if !canReturn {
 		urgency = min(urgency, shaping.Soon)
 	}
-	watched := p.prompt || p.ordered
 	moved := running != p.activity.Running || p.samples.pending.Load()
-	if p.samples.alarming.Load() || p.placement.unplaced || watched && moved {
+	awaited := moved && (p.prompt || p.ordered)
+	if awaited || p.samples.alarming.Load() || p.placement.unplaced {
 		urgency = max(urgency, shaping.Soon)
 	}
 	if p.prompt && !p.ordered { // the gate doesn't announce what it does with free permits
@@ -204,9 +227,11 @@ func (p *Pool) urgency(canReturn bool, now mono.Time) shaping.Urgency {
 // changed reports whether there is anything to tell at a tick. Waiting requests count, so that a silent coordinator is noticed.
 func (p *Pool) changed() bool {
 	running := p.lease.Running()
-	countsMayDiffer := p.settings.ShareTime && running > 0 || p.placement.wanted || len(p.placement.reported) > 0
+	gateChanged := running != p.activity.Running || p.activity.Waiting > 0
+	flowsMayDiffer := p.settings.ShareTime && running > 0
+	placing := p.placement.wanted || len(p.placement.reported) > 0
 	unsent := p.samples.pending.Load() || !p.loadSent
-	return running != p.activity.Running || p.activity.Waiting > 0 || countsMayDiffer || unsent
+	return gateChanged || flowsMayDiffer || placing || unsent
 }
 
 func (p *Pool) report(canReturn bool, now mono.Time) report {
@@ -216,6 +241,8 @@ func (p *Pool) report(canReturn bool, now mono.Time) report {
 	if !p.joined {
 		j := join{Name: p.name, Settings: p.settings, Held: p.held}
 		if s := p.Summary(); s != nil {
+			j.Free = s.Free
+			j.Gateways = s.Gateways
 			j.Learned = s.Learned
 			j.Shedding = s.Shedding
 		}
@@ -235,6 +262,9 @@ func (p *Pool) report(canReturn bool, now mono.Time) report {
 	}
 	r.flows = p.changedFlows()
 	r.placed = p.placement.changes(a.Running)
+	if p.placement.unplaced {
+		p.watch()
+	}
 	r.samples = p.samples.take(now)
 	return r
 }

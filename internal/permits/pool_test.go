@@ -115,6 +115,10 @@ func TestEditsAtOneGatewayAfterAnother(t *testing.T) {
 		first := w.gateways[0]
 		step("the coordinator keeps the pool to itself", 60, "g00 has the pool with scope: local", func() {
 			first.pool.End(w.now())
+			if limit := first.gate.Stats().Limit; limit > 20 {
+				t.Errorf("at the end of sharing, the gate has %d permits", limit)
+			}
+			first.gate.Reshape(first.pool.settings.gate(), w.now())
 			first.node.SetLocal([]string{"api"})
 		})
 		step("it shares again", 30, "", func() {
@@ -131,7 +135,7 @@ func TestOlderGatewayIsNoCandidate(t *testing.T) {
 		p := n.Share("api", shaping.NewGate(shaping.GateConfig{}), nil, w.settings, 0)
 		n.SetPeers([]Peer{{Name: "a", Older: true}})
 		for at := range 3 {
-			n.Step(w.now().Add(time.Duration(at) * batchGap))
+			n.Step(w.now().Add(time.Duration(at) * tickEvery))
 		}
 		select {
 		case <-n.Ready():
@@ -252,4 +256,48 @@ func TestForecastSurvivesTheCoordinator(t *testing.T) {
 	if with, without := rampUp(true), rampUp(false); with < without+15 {
 		t.Errorf("%.1f %% are served with a forecast, and %.1f %% without", with, without)
 	}
+}
+
+func TestShortQueueRefusesNothingThatFits(t *testing.T) {
+	simulate(t, 1, Settings{Limit: 1000, MaxLength: 10, MaxWait: 500 * ms}, ms, func(w *world) {
+		w.launch(5)
+		answers := map[shaping.Refusal]int{}
+		for range 1100 {
+			w.enter(w.gateways[3], shaping.Class{}, func(r *request) { answers[r.refusal]++ })
+		}
+		w.run(50 * ms)
+		if answers[shaping.OK] != 1000 || answers[shaping.QueueFull] < 89 {
+			t.Errorf("a burst of 1,100 requests gets %v", answers)
+		}
+	})
+}
+
+func TestGatewayWithoutEndpointsDoesNotSetTheLimit(t *testing.T) {
+	simulate(t, 1, fixed(40), ms, func(w *world) {
+		w.launch(2)
+		w.gateways[0].pool.Configure(fixed(10), w.now())
+		w.gateways[1].pool.SetLoad(Load{Usable: 4}, nil)
+		w.run(time.Second)
+		if s := w.gateways[1].pool.Summary(); s.Limit != 40 {
+			t.Errorf("the limit is %d", s.Limit)
+		}
+	})
+}
+
+func TestStepsSkipIdlePools(t *testing.T) {
+	simulate(t, 1, fixed(20), ms, func(w *world) {
+		w.launch(2)
+		for _, g := range w.gateways {
+			for i := range 100 {
+				g.node.Share(fmt.Sprint("pool", i), shaping.NewGate(shaping.GateConfig{}), nil, w.settings, w.now())
+			}
+		}
+		w.offer(queues, 20, flood)
+		w.run(3 * time.Second)
+		for _, g := range w.gateways {
+			if n := len(g.node.member.watched); n != 1 {
+				t.Errorf("%s watches %d pools", g.name, n)
+			}
+		}
+	})
 }

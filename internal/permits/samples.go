@@ -20,7 +20,7 @@ const promptFor = time.Second
 
 // recorder stands in for the estimator of a member's gate, and keeps what it is told for the coordinator.
 type recorder struct {
-	node     *Node
+	wake     func()
 	pending  atomic.Bool
 	alarming atomic.Bool // one of them is a sign of overload
 
@@ -46,7 +46,7 @@ func (r *recorder) Observe(o shaping.Observation) int {
 		r.observations = append(r.observations, o)
 	}
 	if alarms(o.Sample, o.Refused) && !r.alarming.Swap(true) {
-		r.node.signal()
+		r.wake()
 	}
 	return r.Limit()
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // MaxLimit is the most permits that a pool can have.
-const MaxLimit = math.MaxInt32
+const MaxLimit = math.MaxInt32 - 1
 
 // Settings is what the coordinator needs to know about a pool. Members send theirs, so it need not have the pool itself.
 type Settings struct {
@@ -41,16 +41,23 @@ func (s *Settings) validate() error {
 	return nil
 }
 
-// queue returns the configuration of the fleet's queue. A request brings its own wait, which its gateway has bounded.
-func (s *Settings) queue() shaping.GateConfig {
+// gate returns the configuration of a member's gate, without an estimator.
+func (s *Settings) gate() shaping.GateConfig {
 	return shaping.GateConfig{
 		Limit:     s.Limit,
-		MaxLength: cmp.Or(s.MaxLength, shaping.LeaseQueue),
+		MaxLength: s.MaxLength,
 		MaxWait:   s.MaxWait,
 		Aging:     s.Aging,
 		Floor:     s.Floor,
 		ShareTime: s.ShareTime,
 	}
+}
+
+// queue returns that of the fleet's queue. Even a pool without a queue needs one, where requests wait for permits to be recalled.
+func (s *Settings) queue() shaping.GateConfig {
+	conf := s.gate()
+	conf.MaxLength = cmp.Or(s.MaxLength, shaping.LeaseQueue)
+	return conf
 }
 
 // Load is what a member measures of a pool by itself.
@@ -68,22 +75,23 @@ type Summary struct {
 	Learning    bool   `json:"learning,omitempty"` // the coordinator is new, and waits for members
 
 	Limit     int                `json:"limit"`
-	Running   int                `json:"running"`
-	Waiting   int                `json:"waiting"`
-	Depth     [shaping.Bands]int `json:"depth"`
+	Free      int                `json:"free,omitzero"` // the permits that no member holds
+	Running   int                `json:"running,omitzero"`
+	Waiting   int                `json:"waiting,omitzero"`
+	Depth     [shaping.Bands]int `json:"depth,omitzero"`
 	MaxLength int                `json:"max_length"`
-	Delay     time.Duration      `json:"delay"`   // see shaping.Gate.Delay
-	Backlog   float64            `json:"backlog"` // the reading of shaping.QueueDelay
-	Pace      time.Duration      `json:"pace"`    // see shaping.Dispatcher.Pace
+	Delay     time.Duration      `json:"delay,omitzero"`   // see shaping.Gate.Delay
+	Backlog   float64            `json:"backlog,omitzero"` // the reading of shaping.QueueDelay
+	Pace      time.Duration      `json:"pace,omitzero"`    // see shaping.Dispatcher.Pace
 
-	Shedding     shaping.ShedStats       `json:"shedding"`
-	Crowding     [shaping.Bands][]uint64 `json:"crowding"` // see shaping.Dispatcher.Crowding
-	ManyCrowding [shaping.Bands]bool     `json:"many_crowding"`
-	Work         work.Summary            `json:"work"`
+	Shedding     shaping.ShedStats       `json:"shedding,omitzero"`
+	Crowding     [shaping.Bands][]uint64 `json:"crowding,omitzero"` // see shaping.Dispatcher.Crowding
+	ManyCrowding [shaping.Bands]bool     `json:"many_crowding,omitzero"`
+	Work         work.Summary            `json:"work,omitzero"`
 
-	Learned  shaping.Learned `json:"learned"`
-	Forecast predict.View    `json:"forecast"`
-	Need     predict.Need    `json:"need"` // the latest measurement for forecasts
+	Learned  shaping.Learned `json:"learned,omitzero"`
+	Forecast predict.View    `json:"forecast,omitzero"`
+	Need     predict.Need    `json:"need,omitzero"` // the latest measurement for forecasts
 
 	// Gateways that don't share as they should.
 	Absent    []string `json:"absent,omitempty"`    // they don't reach the coordinator

@@ -27,8 +27,9 @@ type reporter struct {
 	forecast predict.Gate
 	need     predict.Need // measured since the last summary
 
-	last   []byte
-	lastAt mono.Time
+	last     []byte
+	lastAt   mono.Time
+	outdated bool // the members have changed since the last summary
 }
 
 // configureShedding keeps the shed share across changes. Without a signal or a rate, nothing is shed.
@@ -67,20 +68,20 @@ func (g *ledger) predict(memory *predict.Memory, now mono.Time) {
 }
 
 // summarize sends the members the fleet's state. While the pool is contended it does so at each tick, which also tests the links.
-func (g *ledger) summarize(tick bool, now mono.Time) {
+func (g *ledger) summarize(now mono.Time) {
 	stats := g.queue.Gate.Stats()
 	stats.Delay = g.queue.Gate.Delay(now)
-	if tick {
-		g.shed(&stats, now)
-	}
-	busy := g.contended || g.shedder != nil && g.shedder.Share() > 0
-	if !busy && !g.membersChanged && now.Sub(g.lastAt) < calmSummary {
+	g.shed(&stats, now)
+	shedding := g.shedder != nil && g.shedder.Share() > 0
+	needed := g.contended || shedding || g.outdated
+	if !needed && now.Sub(g.lastAt) < calmSummary {
 		return
 	}
 	text, _ := json.Marshal(g.summary(&stats, now))
-	if !busy && !g.membersChanged && bytes.Equal(text, g.last) {
+	if !needed && bytes.Equal(text, g.last) {
 		return
 	}
+	g.outdated = false
 	g.last = text
 	g.lastAt = now
 	g.need = predict.Need{}
@@ -119,6 +120,7 @@ func (g *ledger) summary(stats *shaping.GateStats, now mono.Time) *Summary {
 		Coordinator: c.node.name,
 		Learning:    c.learning,
 		Limit:       stats.Limit,
+		Free:        max(0, g.free()),
 		Running:     g.running,
 		Waiting:     stats.Waiting,
 		Depth:       stats.Depth,
@@ -126,10 +128,12 @@ func (g *ledger) summary(stats *shaping.GateStats, now mono.Time) *Summary {
 		Delay:       stats.Delay,
 		Backlog:     g.reading,
 		Pace:        g.queue.Pace(),
-		Learned:     g.queue.Learned(now),
 		Forecast:    g.forecast.View(),
 		Need:        g.need,
 		Absent:      c.absent,
+	}
+	if g.inherited > 0 || !c.learning { // the initial limit must not pass for a learned one
+		s.Learned = g.queue.Learned(now)
 	}
 	if g.shedder != nil {
 		s.Shedding = g.shedder.Stats()
@@ -146,7 +150,7 @@ func (g *ledger) summary(stats *shaping.GateStats, now mono.Time) *Summary {
 		if h.settings != g.settings {
 			s.Differing = append(s.Differing, h.session.name)
 		}
-		for _, t := range h.calls[min(len(h.calls), max(0, h.keep-h.running)):] {
+		for _, t := range h.calls[min(len(h.calls), h.idle()):] {
 			s.Waiting++
 			s.Depth[t.class.Band]++
 		}

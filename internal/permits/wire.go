@@ -33,7 +33,8 @@ const (
 	needsAck flags = 1 << iota
 	moves          // it gives or returns permits, so it is confirmed at once
 	hello          // the member begins a session, and all its pools join
-	cutOff         // with hello: its last coordinator fell silent
+	orphaned       // with hello: its last coordinator is gone
+	cutOff         // with orphaned: that one fell silent
 	bye            // the member ends the session, and keeps its permits
 	leaving        // with bye: it needs no permits any more
 	doubt          // another member has lost its coordinator, so the receiver tests its own
@@ -60,8 +61,10 @@ type join struct {
 	Name     string            `json:"name"`
 	Settings Settings          `json:"settings"`
 	Held     int               `json:"held"`
-	Learned  shaping.Learned   `json:"learned"`  // from the last coordinator
-	Shedding shaping.ShedStats `json:"shedding"` // likewise
+	Free     int               `json:"free"`              // the permits that the last coordinator had left
+	Gateways int               `json:"gateways"`          // that it coordinated
+	Learned  shaping.Learned   `json:"learned,omitzero"`  // from the last coordinator
+	Shedding shaping.ShedStats `json:"shedding,omitzero"` // likewise
 }
 
 type flowPermits struct {

@@ -164,8 +164,7 @@ func (w *world) launch(n int) {
 
 // add starts a gateway. It knows the others at once, and they hear of it by gossip.
 func (w *world) add(name string) *gateway {
-	conf := w.settings.queue()
-	conf.MaxLength = w.settings.MaxLength
+	conf := w.settings.gate()
 	if w.settings.Adaptive && w.alone {
 		conf.Estimator, _ = shaping.NewEstimator(w.settings.Tuning)
 	}

@@ -26,7 +26,7 @@ type crowd struct {
 
 	mu   sync.Mutex
 	open int
-	idle []*shooter
+	idle map[entrance][]*shooter
 	wg   sync.WaitGroup
 }
 
@@ -38,6 +38,13 @@ type ask struct {
 	who    string
 	fields []string // "Name: value"
 	rate   func(at time.Duration) float64
+	to     []entrance // each request goes to a random one; without any, to the crowd's addr
+}
+
+// entrance is where a gateway takes requests.
+type entrance struct {
+	addr string
+	in   *space // nil: this process's network
 }
 
 // event is something that happens at a time after the beginning of a load.
@@ -69,6 +76,8 @@ func (c *crowd) run(long time.Duration) {
 		head := append([]string{"GET / HTTP/1.1", "Host: a.test"}, a.fields...)
 		requests[i] = []byte(strings.Join(head, "\r\n") + "\r\n\r\n")
 	}
+	choices := rand.New(rand.NewPCG(2, 0))
+	c.idle = map[entrance][]*shooter{}
 	c.begin = time.Now()
 	for _, e := range c.events {
 		c.wg.Go(func() { time.Sleep(e.at); e.do() })
@@ -93,11 +102,17 @@ func (c *crowd) run(long time.Duration) {
 		if d := time.Until(due); d > 0 {
 			time.Sleep(d)
 		}
-		c.send(call{who: i, due: due}, requests[i])
+		to := entrance{addr: c.addr}
+		if all := c.asks[i].to; len(all) > 0 {
+			to = all[choices.IntN(len(all))]
+		}
+		c.send(call{who: i, due: due}, to, requests[i])
 	}
 	c.wg.Wait()
-	for _, s := range c.idle {
-		s.c.Close()
+	for _, idle := range c.idle {
+		for _, s := range idle {
+			s.c.Close()
+		}
 	}
 	slices.SortFunc(c.calls, func(a, b call) int { return a.sent.Compare(b.sent) })
 }
@@ -111,17 +126,17 @@ func gap(r *rand.Rand, rate float64) time.Duration {
 }
 
 // send has a call sent by a goroutine of its own on a connection that was used last, or a new one.
-func (c *crowd) send(x call, request []byte) {
+func (c *crowd) send(x call, to entrance, request []byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var s *shooter
-	switch n := len(c.idle); {
+	switch n := len(c.idle[to]); {
 	case n > 0:
-		s = c.idle[n-1]
-		c.idle = c.idle[:n-1]
+		s = c.idle[to][n-1]
+		c.idle[to] = c.idle[to][:n-1]
 	case c.open < crowdConns:
 		c.open++
-		s = &shooter{addr: c.addr}
+		s = &shooter{addr: to.addr, in: to.in}
 	default:
 		c.unsent++
 		return
@@ -132,7 +147,7 @@ func (c *crowd) send(x call, request []byte) {
 		defer c.mu.Unlock()
 		c.calls = append(c.calls, x)
 		if ok {
-			c.idle = append(c.idle, s)
+			c.idle[to] = append(c.idle[to], s)
 			return
 		}
 		c.open--
@@ -281,6 +296,11 @@ func (r *trial) expect(ok bool, format string, args ...any) {
 // load runs a crowd, and notes if it could not send what was due when it was due.
 func (r *trial) load(c *crowd, long time.Duration) {
 	c.run(long)
+	r.checkLag(c)
+}
+
+// checkLag notes if a crowd that has run was late.
+func (r *trial) checkLag(c *crowd) {
 	usual, worst := c.lag()
 	r.t.Logf("%d calls; the load was late by %v at most, by less than %v in 99 of 100", len(c.calls), worst.Round(time.Millisecond), usual.Round(10*time.Microsecond))
 	if usual > 50*time.Millisecond || worst > 500*time.Millisecond {

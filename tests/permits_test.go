@@ -1,0 +1,415 @@
+package tests
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"math"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+)
+
+// permitSettings configure gateways in front of one database.
+type permitSettings struct {
+	algorithm   string // the default is fixed
+	scope       string // left out if empty
+	size        int    // connections.max
+	connections string // more keys of connections
+	queue       string // more keys of the queue
+	sheds       bool
+	idlePools   int // further pools, which get no requests
+}
+
+const permitsConfig = `
+node: {name: "@node", data_dir: ""}
+admin: {address: "@admin"}
+telemetry: {access_log: {output: "off"}}
+listeners: [{name: web, address: "@web", limits: {connections: 20000, connections_per_ip: 20000}}]
+cluster: {enabled: true, name: test, bind: "@cluster", join: [@seeds], key: "@key"}
+dimensions: [{name: tenant, from: "header:x-tenant"}]
+routes: [{name: all, pool: db, priority: {from: "header:x-priority", default: normal}}]
+`
+
+func (p permitSettings) config(db *database) string {
+	var b strings.Builder
+	b.WriteString(permitsConfig + "pools:\n")
+	fmt.Fprintf(&b, "  - {name: db, endpoints: [{address: %q}], connections: {max: %d, %s}}\n", db.addr, p.size, p.connections)
+	for i := range p.idlePools {
+		fmt.Fprintf(&b, "  - {name: idle-%d, endpoints: [{address: %q}]}\n", i, db.addr)
+	}
+	concurrency := "algorithm: " + cmp.Or(p.algorithm, "fixed")
+	if p.scope != "" {
+		concurrency += ", scope: " + p.scope
+	}
+	b.WriteString("backpressure:\n  signals: {cpu: \"off\", memory: \"off\"}\n")
+	fmt.Fprintf(&b, "  concurrency: {%s}\n  queue: {by: tenant, %s}\n", concurrency, p.queue)
+	if p.sheds {
+		b.WriteString("  load_shedding: {}\n")
+	}
+	return b.String()
+}
+
+// startSharing starts n gateways in front of db. With scope cluster, it returns when they all share the permits.
+// Gateway 0 is their coordinator.
+func startSharing(t *testing.T, nw *network, n int, db *database, p permitSettings) *fleet {
+	t.Helper()
+	f := startFleetOf(t, nw, p.config(db), slices.Repeat([]string{weirBin}, n)...)
+	if p.scope == "cluster" {
+		f.awaitShared()
+	}
+	return f
+}
+
+func (f *fleet) awaitShared() {
+	f.t.Helper()
+	for i, w := range f.nodes {
+		eventually(f.t, 15*time.Second, fmt.Sprintf("node %d shares all pools with all others", i), func() bool {
+			return !slices.ContainsFunc(w.queues(), func(q queueView) bool {
+				return q.Scope == "cluster" && (q.Fleet.Gateways != len(f.nodes) || len(q.Fleet.Problems) > 0)
+			})
+		})
+	}
+}
+
+// queueView is a pool in GET /api/v1/backpressure, as far as it is looked at here.
+type queueView struct {
+	Scope string
+	Fleet struct {
+		Coordinator     string
+		Gateways, Limit int
+		Problems        []string
+	}
+}
+
+func (w *weir) queues() []queueView {
+	w.t.Helper()
+	var v struct{ Queues []queueView }
+	status, body := w.admin("GET", "/api/v1/backpressure", "")
+	if err := json.Unmarshal([]byte(body), &v); err != nil || status != 200 || len(v.Queues) == 0 {
+		w.t.Fatalf("GET /api/v1/backpressure: %d %v %s", status, err, body)
+	}
+	return v.Queues
+}
+
+// awaitProblem waits until the status of the first pool has a sentence with all the parts.
+func (w *weir) awaitProblem(parts ...string) {
+	w.t.Helper()
+	eventually(w.t, 15*time.Second, fmt.Sprintf("the status says %q", parts), func() bool {
+		return slices.ContainsFunc(w.queues()[0].Fleet.Problems, func(problem string) bool {
+			return !slices.ContainsFunc(parts, func(part string) bool { return !strings.Contains(problem, part) })
+		})
+	})
+}
+
+func (f *fleet) entrances() (all []entrance) {
+	for _, w := range f.nodes {
+		all = append(all, entrance{addr: w.addr("web"), in: w.in})
+	}
+	return all
+}
+
+// bytesSent returns how much the gateways have sent each other, as weir_cluster_bytes_total counts it.
+func (f *fleet) bytesSent() (n int) {
+	for i := range f.nodes {
+		n += f.view(i).Sent.Wire
+	}
+	return n
+}
+
+// stopAtOnce ends all gateways at the same time, which is faster than stop.
+func (f *fleet) stopAtOnce() {
+	f.t.Helper()
+	for _, w := range f.nodes {
+		w.signal(syscall.SIGTERM)
+	}
+	for _, w := range f.nodes {
+		if code := w.wait(20 * time.Second); code != 0 {
+			f.t.Errorf("exit %d after SIGTERM", code)
+		}
+	}
+}
+
+// reloadAll gives each gateway a new configuration, one after the other.
+func reloadAll(gateways []*weir, config string) {
+	for _, w := range gateways {
+		w.writeConfig(config)
+		if status, body := w.admin("POST", "/api/v1/config/reload", ""); status != 200 {
+			w.t.Errorf("reload: %d %s", status, body)
+		}
+	}
+}
+
+// fewWorkers is the size of the database in the short tests. It serves 60 requests a second.
+const fewWorkers = 6
+
+// recovery is how long a failed gateway may cost its permits.
+const recovery = 3 * time.Second
+
+// floodAt returns a crowd that offers each gateway twice what db can do. The tenants are named by the gateways' indexes.
+// Its clients don't leave, because the database would go on working for them without a permit.
+func floodAt(db *database, gateways ...entrance) *crowd {
+	c := &crowd{patience: 20 * time.Second}
+	for i, to := range gateways {
+		c.asks = append(c.asks, db.queriesOf(fmt.Sprint(i), 2, usualWork, to))
+	}
+	return c
+}
+
+// expectPeak expects that the most requests that db had at once, from a to b of c's run, is want.
+// So permits are neither exceeded nor lost.
+func (r *trial) expectPeak(db *database, c *crowd, a, b time.Duration, want int, when string) {
+	got := db.peak(c.begin.Add(a), c.begin.Add(b))
+	r.expect(got == want, "%s: the database had up to %d requests at once, want %d", when, got, want)
+}
+
+// expectServed expects that each tenant got responses from a to b, and no errors other than refusals for overload.
+func (r *trial) expectServed(c *crowd, a, b time.Duration, tenants ...string) {
+	for _, tenant := range tenants {
+		o := c.sent(a, b, tenant)
+		r.expect(o.ok > 0 && o.odd() == 0, "from %v to %v, tenant %s had %d served, and %s", a, b, tenant, o.ok, o.seen())
+	}
+}
+
+// TestPermitsFixedSize floods all gateways. The database gets exactly its number of requests, and each gateway has its turn.
+func TestPermitsFixedSize(t *testing.T) {
+	t.Parallel()
+	for _, x := range []struct {
+		name           string
+		gateways, size int
+	}{{"three gateways", 3, fewWorkers}, {"fewer permits than gateways", 5, 2}} {
+		t.Run(x.name, func(t *testing.T) {
+			t.Parallel()
+			steadily(t, func(r *trial) {
+				const long = 3 * time.Second
+				db := newDatabase(t, nil, x.size)
+				f := startSharing(t, nil, x.gateways, db, permitSettings{scope: "cluster", size: x.size})
+				c := floodAt(db, f.entrances()...)
+				r.load(c, long)
+				r.expectPeak(db, c, 0, long, x.size, "under load")
+				r.expectServed(c, 0, long, numbered("", x.gateways)...)
+				for i, w := range f.nodes {
+					v := w.queues()[0].Fleet
+					r.expect(v.Limit == x.size && v.Coordinator == "node-0", "node %d shows %+v", i, v)
+				}
+				f.stopAtOnce()
+			})
+		})
+	}
+}
+
+// TestPermitsFollowTheDemand floods one gateway, and then another. Each gets all the permits, also if the pool has no queue.
+func TestPermitsFollowTheDemand(t *testing.T) {
+	t.Parallel()
+	for name, connections := range map[string]string{"with a queue": "", "without a queue": "queue: 0"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			steadily(t, func(r *trial) {
+				const long = 2 * time.Second
+				db := newDatabase(t, nil, fewWorkers)
+				f := startSharing(t, nil, 3, db, permitSettings{scope: "cluster", size: fewWorkers, connections: connections})
+				for i, to := range f.entrances()[1:] {
+					c := floodAt(db, to)
+					r.load(c, long)
+					r.expectPeak(db, c, 0, long, fewWorkers, fmt.Sprint("with a flood at node ", i+1))
+					r.expectServed(c, 0, long, "0")
+					o := c.sent(0, long)
+					waited := o.kinds["503 queue_timeout"] > 0
+					r.expect(waited == (connections == ""), "the refusals at node %d are %s", i+1, o.seen())
+				}
+				f.stopAtOnce()
+			})
+		})
+	}
+}
+
+// TestPermitsOfASidecar has a pool leave the fleet's scope. It has its size at each gateway, while another pool is shared.
+func TestPermitsOfASidecar(t *testing.T) {
+	t.Parallel()
+	steadily(t, func(r *trial) {
+		const long = time.Second
+		db := newDatabase(t, nil, fewWorkers)
+		f := startSharing(t, nil, 3, db, permitSettings{scope: "cluster", size: 2, connections: "scope: local", idlePools: 1})
+		c := floodAt(db, f.entrances()...)
+		r.load(c, long)
+		r.expectPeak(db, c, 0, long, 3*2, "under load")
+		queues := f.nodes[1].queues()
+		r.expect(queues[0].Scope == "local" && queues[1].Scope == "cluster", "the status has %+v", queues)
+		f.stopAtOnce()
+	})
+}
+
+// TestPermitsReload changes the scope and the size under load. Each change holds soon, and no request fails.
+func TestPermitsReload(t *testing.T) {
+	t.Parallel()
+	const hold, settle = 2 * time.Second, 1200 * time.Millisecond
+	steps := []struct {
+		permitSettings
+		peak int
+	}{
+		{permitSettings{scope: "local", size: 3}, 9},
+		{permitSettings{scope: "cluster", size: 3}, 3},
+		{permitSettings{scope: "cluster", size: 8}, 8},
+		{permitSettings{scope: "cluster", size: 2}, 2},
+		{permitSettings{scope: "local", size: 2}, 6},
+	}
+	steadily(t, func(r *trial) {
+		db := newDatabase(t, nil, fewWorkers)
+		f := startSharing(t, nil, 3, db, steps[0].permitSettings)
+		c := floodAt(db, f.entrances()...)
+		for i, s := range steps[1:] {
+			c.events = append(c.events, event{hold * time.Duration(i+1), func() { reloadAll(f.nodes, s.config(db)) }})
+		}
+		long := hold * time.Duration(len(steps))
+		r.load(c, long)
+		for i, s := range steps {
+			begin := hold * time.Duration(i)
+			r.expectPeak(db, c, begin+settle, begin+hold, s.peak, fmt.Sprintf("with scope %s and size %d", s.scope, s.size))
+		}
+		r.expectServed(c, 0, long, "0", "1", "2")
+		f.stopAtOnce()
+	})
+}
+
+// TestPermitsCoordinatorFails kills or pauses the coordinator under load. The others go on serving, and soon have all
+// the permits. When a paused coordinator comes back, the fleet keeps its size again.
+func TestPermitsCoordinatorFails(t *testing.T) {
+	t.Parallel()
+	const (
+		fails   = time.Second
+		returns = fails + recovery + time.Second
+	)
+	for name, signal := range map[string]syscall.Signal{"killed": syscall.SIGKILL, "paused": syscall.SIGSTOP} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			steadily(t, func(r *trial) {
+				db := newDatabase(t, nil, fewWorkers)
+				f := startSharing(t, nil, 3, db, permitSettings{scope: "cluster", size: fewWorkers})
+				first := f.nodes[0]
+				c := floodAt(db, f.entrances()...)
+				c.asks[0] = endingAt(fails, c.asks[0])
+				c.events = []event{{fails, func() { first.signal(signal) }}}
+				long := returns
+				if signal == syscall.SIGSTOP {
+					c.events = append(c.events, event{returns, func() { first.signal(syscall.SIGCONT) }})
+					long += recovery + time.Second
+				}
+				r.load(c, long)
+				r.expectPeak(db, c, 0, returns, fewWorkers, "until the coordinator returns")
+				r.expectPeak(db, c, fails+recovery, returns, fewWorkers, "without the coordinator")
+				r.expect(c.goodput(fails+5*usualWork, fails+2*time.Second) > 0, "nothing was served after the failure")
+				r.expectServed(c, fails, long, "1", "2")
+				if signal == syscall.SIGSTOP {
+					r.expectPeak(db, c, returns+recovery, long, fewWorkers, "after the coordinator's return")
+					f.awaitShared()
+				} else {
+					first.kill()
+					f.nodes = f.nodes[1:]
+					coordinator := f.nodes[1].queues()[0].Fleet.Coordinator
+					r.expect(coordinator == "node-1", "the coordinator is %q", coordinator)
+				}
+				f.stopAtOnce()
+			})
+		})
+	}
+}
+
+// TestPermitsSplit cuts one gateway off from the others, but not from the database. Each side then has the whole size,
+// and says so. When they meet again, they have it together.
+func TestPermitsSplit(t *testing.T) {
+	t.Parallel()
+	steadily(t, func(r *trial) {
+		const long = recovery + time.Second
+		nw := newNetwork(t, 4)
+		db := newDatabase(t, nw.spaces[3], 2*fewWorkers)
+		f := startSharing(t, nw, 3, db, permitSettings{scope: "cluster", size: fewWorkers})
+		cut := func(loss float64) {
+			nw.rule(2, 0, rule{loss: loss})
+			nw.rule(2, 1, rule{loss: loss})
+		}
+		c := floodAt(db, f.entrances()[1:]...)
+		c.events = []event{{500 * time.Millisecond, func() { cut(1) }}}
+		r.load(c, 500*time.Millisecond+long)
+		r.expectPeak(db, c, 0, time.Second+long, 2*fewWorkers, "in the split")
+		r.expectServed(c, recovery, long, "0", "1")
+		f.nodes[1].awaitProblem("node-2 ", "it has permits of its own")
+		f.nodes[2].awaitProblem("node-0 ", "it has permits of its own")
+
+		cut(0)
+		f.awaitShared()
+		c = floodAt(db, f.entrances()[1:]...)
+		r.load(c, time.Second)
+		r.expectPeak(db, c, 0, time.Second, fewWorkers, "after the split")
+		f.stopAtOnce()
+	})
+}
+
+// TestPermitsIdlePools checks that a thousand idle pools cause no more traffic between the gateways than one.
+func TestPermitsIdlePools(t *testing.T) {
+	t.Parallel()
+	gateways, seconds := either(3, 5), either(4, 15)
+	db := newDatabase(t, nil, fewWorkers)
+	pools := []int{1, 1000}
+	var fleets []*fleet
+	for _, n := range pools {
+		p := permitSettings{algorithm: "gradient", scope: "cluster", size: fewWorkers, idlePools: n - 1}
+		fleets = append(fleets, startSharing(t, nil, gateways, db, p))
+	}
+	time.Sleep(either(0, 2*time.Second)) // the report leaves out the end of the start
+
+	// Other parts of a cluster send in bursts, so the quietest seconds are compared.
+	quietest := []float64{math.Inf(1), math.Inf(1)}
+	means := make([]float64, len(fleets))
+	var wg sync.WaitGroup
+	for i, f := range fleets {
+		wg.Go(func() {
+			first, begin := f.bytesSent(), time.Now()
+			last, then := first, begin
+			for range seconds {
+				time.Sleep(time.Second)
+				sent, now := f.bytesSent(), time.Now()
+				quietest[i] = min(quietest[i], float64(sent-last)/now.Sub(then).Seconds())
+				last, then = sent, now
+			}
+			means[i] = float64(last-first) / then.Sub(begin).Seconds()
+		})
+	}
+	wg.Wait()
+	for i, n := range pools {
+		fleets[i].stopAtOnce()
+		record(t, "Traffic between idle gateways", "pools | mean | quietest second", n, kb(means[i])+" kB/s", kb(quietest[i])+" kB/s")
+	}
+	// Two bytes a second for each pool and gateway would exceed this margin.
+	if margin := float64(gateways) * 1500; quietest[0] == 0 || quietest[1] > quietest[0]+margin {
+		t.Errorf("the gateways send %.0f B/s with one pool, and %.0f B/s with a thousand", quietest[0], quietest[1])
+	}
+}
+
+// TestPermitsBesideAnOlderGateway has a gateway that knows no shared permits in the cluster, with the first name.
+// It keeps permits of its own, the others share theirs, and their status asks for the upgrade.
+func TestPermitsBesideAnOlderGateway(t *testing.T) {
+	released := os.Getenv("WEIR_RELEASED_BIN")
+	if released == "" {
+		t.Skip("WEIR_RELEASED_BIN names no binary of an earlier release")
+	}
+	t.Parallel()
+	steadily(t, func(r *trial) {
+		const long = 2 * time.Second
+		db := newDatabase(t, nil, fewWorkers)
+		f := startFleetOf(t, nil, permitSettings{size: 3}.config(db), released, weirBin, weirBin)
+		reloadAll(f.nodes[1:], permitSettings{scope: "cluster", size: 3}.config(db))
+		for _, w := range f.nodes[1:] {
+			w.awaitProblem("node-0 runs an older version of weir", "upgrade it")
+			eventually(t, 15*time.Second, "the new gateways share", func() bool { return w.queues()[0].Fleet.Gateways == 2 })
+		}
+		c := floodAt(db, f.entrances()...)
+		r.load(c, long)
+		r.expectPeak(db, c, 0, long, 2*3, "under load")
+		r.expectServed(c, 0, long, "0", "1", "2")
+		f.stopAtOnce()
+	})
+}

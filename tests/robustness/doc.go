@@ -16,5 +16,7 @@
 //
 // The file customers has a run in which the tenants are customers, with keys and plans.
 //
+// The file overload has a run in which the fleet shares the permits of an overloaded server, with its own invariants.
+//
 // README.md says how to run the suite and how to add to it.
 package robustness

@@ -28,6 +28,8 @@ type fleet struct {
 	database *servers.Postgres // nil with the file
 	control  string            // connection string of a shared control store; only a fleet with customers has one
 
+	overloaded bool // the gateways guard an overloaded server, and have no policies
+
 	members []*gateway // those that run, or will again
 	all     []*gateway // also those that are gone
 	retired []*gateway // those that are gone, and not yet imported
@@ -38,6 +40,7 @@ func (f *fleet) create() *gateway {
 	name := fmt.Sprint("g", len(f.all)+1)
 	g := &gateway{name: name, dir: filepath.Join(f.dir, name), web: freeAddr(f.t), admin: freeAddr(f.t), gossip: freeAddr(f.t)}
 	g.control = f.control
+	g.overloaded = f.overloaded
 	if f.database != nil {
 		g.database = f.database.DSN
 	}
@@ -71,7 +74,9 @@ func (f *fleet) start(gateways ...*gateway) {
 	}
 	for _, g := range gateways {
 		g.awaitReady(f.t)
-		g.applyPolicies(f.t, f.plan)
+		if !f.overloaded {
+			g.applyPolicies(f.t, f.plan)
+		}
 	}
 	if len(gateways) == len(f.members) {
 		f.awaitWhole()

@@ -35,6 +35,7 @@ type gateway struct {
 	join               []string
 	database           string // connection string; empty with the file
 	control            string // likewise, of the control store
+	overloaded         bool
 
 	imported []*gateway // whose usage it has taken in
 	mended   []func()   // end the excuses that an import of its data directory ends
@@ -53,15 +54,19 @@ func (g *gateway) writeConfig(t *testing.T, upstream string, p plan) {
 	if g.control != "" {
 		payer, rest = "customer", p.sellingFile(g.control)
 	}
+	connections := "{}"
+	if g.overloaded {
+		connections, rest = fmt.Sprintf("{max: %d}", permits), overloadConfig
+	}
 	text := fmt.Sprintf(`node: {name: %s, data_dir: data}
 admin: {address: %q}
 telemetry: {access_log: {output: "off"}}
 listeners: [{name: web, address: %q, limits: {connections_per_ip: 4000}}]
 cluster: {enabled: true, bind: %q, join: ["%s"], key: c2hhcmVkLWJ5LXRoZS1nYXRld2F5cy1vZi1hLXRlc3Q=}
 dimensions: [{name: tenant, from: "header:x-tenant"}, {name: plan, from: "header:x-plan"}]
-pools: [{name: app, endpoints: [{address: %q}]}]
+pools: [{name: app, endpoints: [{address: %q}], connections: %s}]
 usage: {by: [%s], postgres: %q}
-`, g.name, g.admin, g.web, g.gossip, strings.Join(g.join, `", "`), upstream, payer, g.database)
+`, g.name, g.admin, g.web, g.gossip, strings.Join(g.join, `", "`), upstream, connections, payer, g.database)
 	path := filepath.Join(g.dir, "config.yaml")
 	must(t, os.WriteFile(path+".new", []byte(text+prices+rest), 0o600))
 	must(t, os.Rename(path+".new", path))

@@ -83,9 +83,12 @@ type history struct {
 	events []*event // only the test's goroutine writes them
 	bills  []bill   // likewise
 	ended  endedKeys
+	stalls []span // of the machine; only watchForStalls writes them
 
-	mu    sync.Mutex
-	calls map[counter][]call
+	mu     sync.Mutex
+	calls  map[counter][]call
+	visits []visit // to the overloaded server
+	stays  []span  // of requests at that server
 }
 
 func newHistory() *history { return &history{start: time.Now(), calls: map[counter][]call{}} }

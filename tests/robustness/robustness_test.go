@@ -154,7 +154,7 @@ func (f *fleet) do(o operation) {
 // verdict judges the history and the logs. After a failure it prints what was done, and keeps the files.
 func (f *fleet) verdict(seed uint64) {
 	t := f.t
-	violations := slices.Concat(judgeCustomers(f.history), judgeBills(f.history), judge(f.history))
+	violations := slices.Concat(judgeCustomers(f.history), judgeBills(f.history), judgeOverload(f.history), judge(f.history))
 	for _, v := range violations[:min(len(violations), maxViolations)] {
 		t.Error(v)
 	}
@@ -173,6 +173,9 @@ func (f *fleet) verdict(seed uint64) {
 			lines = append(lines, c.String())
 			outcomes[c.outcome]++
 		}
+	}
+	for _, v := range f.history.visits {
+		lines = append(lines, v.String())
 	}
 	gaps := map[string]int{}
 	for _, b := range f.history.bills {

@@ -46,7 +46,9 @@ func runOverload(ctx context.Context, opt *options) error {
 	if opt.out == "" {
 		return failed
 	}
-	return errors.Join(failed, os.WriteFile(opt.out, []byte(report), 0o644))
+	old, _ := os.ReadFile(opt.out) // without an old report, there is no part to keep
+	_, kept := cutSideBySide(string(old))
+	return errors.Join(failed, os.WriteFile(opt.out, []byte(report+kept), 0o644))
 }
 
 // renderOverload is the report as Markdown.

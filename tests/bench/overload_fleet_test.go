@@ -1,0 +1,64 @@
+package main
+
+import (
+	"encoding/xml"
+	"flag"
+	"strings"
+	"testing"
+
+	"weir/tests/bench/machine"
+)
+
+var overloadChart = flag.String("overload-chart", "", "with -overload-report: measure one gateway and five, and draw this file")
+
+// TestSideBySideReport writes the last part of the overload report, with -overload-report and -overload-chart only.
+func TestSideBySideReport(t *testing.T) {
+	if *overloadReport == "" || *overloadChart == "" {
+		t.Skip("part of make bench-overload-fleet")
+	}
+	opt := &options{repo: "../..", out: *overloadReport, loadBefore: machine.LoadAverage()}
+	if err := runSideBySide(t.Context(), opt, *overloadChart); err != nil {
+		t.Error(err)
+	}
+}
+
+// Each command replaces its own part of the report, so the parts must come apart where they were joined.
+func TestCutSideBySide(t *testing.T) {
+	opt := &options{repo: "../.."}
+	first := renderOverload(opt, nil)
+	last := renderSideBySide(opt, goodputTables())
+	for _, part := range []string{"", last} {
+		if a, b := cutSideBySide(first + part); a != first || b != part {
+			t.Errorf("the report comes apart as %q and %q", a, b)
+		}
+	}
+}
+
+func goodputTables() (tables []*scenarioTable) {
+	for _, name := range []string{evenTable, unevenTable} {
+		t := &scenarioTable{name: name, columns: []string{"offered", "1", "4"}}
+		for _, l := range chartLines {
+			t.rows = append(t.rows, []string{l.row, "100.0 %", "25.0 %"})
+		}
+		tables = append(tables, t)
+	}
+	return tables
+}
+
+func TestDrawGoodput(t *testing.T) {
+	tables := goodputTables()
+	svg, err := drawGoodput(tables)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := xml.Unmarshal([]byte(svg), new(struct{})); err != nil {
+		t.Error(err)
+	}
+	if n := strings.Count(svg, `points="80.0,0.0 320.0,135.0"`); n != 2*len(chartLines) {
+		t.Errorf("%d lines are where the figures put them:\n%s", n, svg)
+	}
+	tables[1].rows = tables[1].rows[1:]
+	if _, err := drawGoodput(tables); err == nil {
+		t.Error("a chart was drawn although a row is missing")
+	}
+}

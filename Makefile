@@ -170,8 +170,19 @@ bench-limiter: ## one decision beside golang.org/x/time/rate and throttled → d
 	cd tests/bench/limiters && $(GO) build -o ../../../bin/limiters .
 	bin/limiters -out docs/bench/limiter.md
 
-bench-overload: ## overload, fairness, priorities and bandwidth before an upstream of known capacity → docs/bench/overload.md (about 9 min)
-	cd tests/bench && $(GO) test -run '^TestOverloadReport$$' -count 1 -timeout 30m -overload-report $(CURDIR)/docs/bench/overload.md
+OVERLOAD = -count 1 -timeout 30m -overload-report $(CURDIR)/docs/bench/overload.md -overload-chart $(CURDIR)/docs/images/overload.svg
+
+bench-overload: ## overload, fairness, priorities and bandwidth before an upstream of known capacity → docs/bench/overload.md (about 13 min)
+	cd tests/bench && $(GO) test -run '^Test(Overload|SideBySide)Report$$' $(OVERLOAD)
+
+bench-overload-fleet: ## only its last part: one gateway and five, beside haproxy, with the chart docs/images/overload.svg (about 5 min)
+	cd tests/bench && $(GO) test -run '^TestSideBySideReport$$' $(OVERLOAD)
+
+bench-permits: bench-tools ## CPU per request with free shared permits, beside BEFORE or 1fe6e86 → docs/bench/permits.md (about 3 min)
+	$(BENCH) permits -rounds 30 -duration 4s -before "$(or $(BEFORE),1fe6e86)" -out docs/bench/permits.md $(BENCHFLAGS)
+
+overload-table: ## permits shared by 1 to 30 gateways beside one gate, in simulation → docs/bench/overload-sim.md
+	$(GO) test ./internal/permits -run '^TestReport$$' -count 1 -timeout 30m -report $(CURDIR)/docs/bench/overload-sim.md
 
 bench-predict: ## adaptive limits and gates with and without a forecast → docs/bench/predict.md (about 4 min)
 	GO=$(GO) scripts/bench-predict.sh

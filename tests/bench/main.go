@@ -10,6 +10,7 @@
 //	bench customers  100,000 API keys: start, memory, and how fast changes hold
 //	bench usage   CPU per request with books, events and traces
 //	bench decisions  CPU per decision for Envoy, forward auth and checks
+//	bench permits  CPU per request with free permits, beside an earlier weir
 //	bench soak    the books beside the clients' counts, through outages
 //	bench idle    what idle WebSockets and event streams take of memory
 //	bench load    weir load beside wrk and vegeta
@@ -68,7 +69,7 @@ func main() {
 	}
 }
 
-var errUsage = errors.New("usage: bench edge|h1|protocols|reload|fleet|control|customers|usage|decisions|soak|idle|pgo|load [flags]; bench h1 -h tells the flags")
+var errUsage = errors.New("usage: bench edge|h1|protocols|reload|fleet|control|customers|usage|decisions|permits|soak|idle|pgo|load [flags]; bench h1 -h tells the flags")
 
 func run(ctx context.Context, args []string) error {
 	if len(args) == 0 {
@@ -81,7 +82,7 @@ func run(ctx context.Context, args []string) error {
 	}
 	flags := flag.NewFlagSet(args[0], flag.ContinueOnError)
 	flags.StringVar(&opt.weir, "weir", "bin/weir", "the weir binary")
-	flags.StringVar(&opt.before, "before", "", "an earlier weir to compare with: a binary, or a commit to build (edge, h1, protocols, usage, decisions)")
+	flags.StringVar(&opt.before, "before", "", "an earlier weir to compare with: a binary, or a commit to build (edge, h1, protocols, usage, decisions, permits)")
 	flags.StringVar(&opt.bare, "bare", "bin/barefasthttp", "the bare fasthttp proxy")
 	flags.Var(&opt.legs, "legs", "gateways to run; weir=PATH is weir from another binary")
 	flags.Var(&opt.scenarios, "scenarios", "what to measure")
@@ -141,6 +142,8 @@ func run(ctx context.Context, args []string) error {
 		return runUsage(ctx, opt)
 	case "decisions":
 		return runDecisions(ctx, opt)
+	case "permits":
+		return runPermits(ctx, opt)
 	case "soak":
 		return runSoak(ctx, opt)
 	case "idle":

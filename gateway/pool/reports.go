@@ -40,7 +40,7 @@ func (p *Pool) utilizationSource() func(mono.Time) shaping.Reading {
 
 // utilization returns the mean utilization of the pool's endpoints. Calls must not overlap.
 func (p *Pool) utilization(now mono.Time) shaping.Reading {
-	var statuses map[uint64]orca.Status // by the balancer's id; quiet endpoints are left out
+	var statuses map[uint64]orca.Status // by the balancer's id; it holds only endpoints with a value or a problem
 	p.mu.Lock()
 	for id, e := range p.endpoints {
 		if s := e.reports.Read(p.Conf.LoadMetric, now); s.Fresh || s.Problem != nil {
@@ -92,11 +92,11 @@ func (p *Pool) meanUtilization(stats balancer.PoolStats, statuses map[uint64]orc
 	usualInFlight := inFlight / weight
 	for i := range stats.Endpoints {
 		e := &stats.Endpoints[i]
-		switch s, heard := statuses[e.ID]; {
+		switch s, listed := statuses[e.ID]; {
 		case e.Reason != "" || !inUse[tierOf(e)]: // it gets no requests
 		case errors.Is(s.Problem, orca.ErrZeroOrMissing): // the others report the metric, so it is 0
 			weight += float64(e.Weight)
-		case !heard:
+		case !listed || s.Quiet:
 			busy := min(1, float64(e.InFlight)/max(1, usualInFlight*float64(e.Weight)))
 			sum += float64(e.Weight) * mean * busy
 			weight += float64(e.Weight)
@@ -113,13 +113,22 @@ type tier struct {
 
 // tiers returns a function that gives an endpoint's tier.
 func (p *Pool) tiers() func(*balancer.EndpointStats) tier {
-	priorities := map[string]int{}
-	for _, e := range p.endpointConfigs() {
-		if e.Priority != 0 {
-			priorities[e.Address] = e.Priority
-		}
-	}
+	priorities := p.standbyPriorities()
 	return func(e *balancer.EndpointStats) tier {
 		return tier{priority: priorities[e.Address], remote: p.balance.Zone != "" && e.Zone != p.balance.Zone}
 	}
+}
+
+// standbyPriorities returns the priorities other than 0, by address. Only discovery gives endpoints a priority.
+func (p *Pool) standbyPriorities() map[string]int {
+	if p.watcher == nil {
+		return nil
+	}
+	priorities := map[string]int{}
+	for _, e := range p.watcher.State().Endpoints {
+		if e.Priority != 0 {
+			priorities[e.Address.String()] = e.Priority
+		}
+	}
+	return priorities
 }

@@ -78,6 +78,23 @@ func TestMeanUtilization(t *testing.T) {
 	}
 }
 
+func TestEndpointIsIdleSoonAfterAResponseWithoutAReport(t *testing.T) {
+	const a, b, c, d = "127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3", "127.0.0.1:4"
+	r, now := newRig(t, byReports+poolYAML("", a, b, c, d)), mono.Now()
+	r.pool.utilization(now)
+	for _, address := range []string{b, c, d} {
+		r.respond(address, response("", ""), now)
+	}
+	now = now.Add(4 * time.Second)
+	r.respond(a, cpuReport(1), now)
+	if got := r.pool.utilization(now); got != (shaping.Reading{Value: 0.25}) {
+		t.Errorf("beside three idle endpoints: %+v", got)
+	}
+	if got := r.pool.utilization(now.Add(time.Minute)); !errors.Is(got.Err, load.ErrNoReports) {
+		t.Errorf("after a quiet minute: %+v", got)
+	}
+}
+
 func TestBusyEndpointIsNotTakenForIdle(t *testing.T) {
 	r := newRig(t, byReports+poolYAML("", "127.0.0.1:1", "127.0.0.1:2"))
 	v := r.visit()

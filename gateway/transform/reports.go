@@ -12,7 +12,7 @@ import (
 // route is compiled, before its cache.
 //
 // A client can't choose the format. Nor can it send a report, which an endpoint that echoes headers would return as its
-// own. A route that sets or removes the request header itself keeps its way.
+// own. If the route itself sets or removes the format header, the route's setting applies.
 func (t *Route) AskForLoad(rules *request.Rules) {
 	t.Withhold(append([]string{orca.FormatField}, orca.Fields...), rules)
 	if !slices.Contains(t.Request.Drop, orca.FormatField) && !t.Request.adds(orca.FormatField) {

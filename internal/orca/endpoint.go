@@ -18,6 +18,10 @@ import (
 // Lasts is how long a report counts after it has arrived.
 const Lasts = 3 * time.Second
 
+// problemLasts is how long a server's last response shows a problem with a metric that has never had a value. It is longer
+// than Lasts, so that a wrong name is noticed in a pool with little traffic.
+const problemLasts = 30 * time.Second
+
 // maxUtilization is the highest value that is believed. ORCA allows values above 1 for a server that exceeds a soft
 // limit. Far higher ones are percentages or counts.
 const maxUtilization = 10
@@ -59,18 +63,22 @@ func (e *Endpoint) Observe(h *http1.Head, now mono.Time) {
 	}
 }
 
-// Status is what is known about a server's utilization. The zero value means that the server has been quiet.
+// Status is what is known about a server's utilization.
 type Status struct {
 	Utilization float64 // 1 is full; valid only if Fresh
 	Fresh       bool    // a valid report has arrived within Lasts
-	Problem     error   // why the server's responses give no utilization; it stays until one does
+	Quiet       bool    // no response has arrived within Lasts
+	Problem     error   // why the server's recent responses give no utilization
 }
 
 // ErrZeroOrMissing is part of the Problem of a server that may be idle. It has never reported the metric, but its format
 // would leave out a value of 0.
 var ErrZeroOrMissing = errors.New("this format also leaves out a metric that is 0")
 
-var errNoReport = errors.New("its responses carry no ORCA load report (vLLM sends none with a streamed response)")
+var (
+	errNoReport      = errors.New("its responses carry no ORCA load report (vLLM sends none with a streamed response)")
+	errNeverReported = fmt.Errorf("%w: if the pool's servers never report, set its load_metric to off", errNoReport)
+)
 
 // Read returns the utilization by that metric. An empty name means application_utilization, or else cpu_utilization.
 func (e *Endpoint) Read(metric string, now mono.Time) Status {
@@ -99,15 +107,22 @@ func (e *Endpoint) Read(metric string, now mono.Time) Status {
 	}
 
 	hadValue := e.valueAt != 0
+	silence := now.Sub(respondedAt)
+	s := Status{Quiet: respondedAt == 0 || silence > Lasts}
+	expired := respondedAt == 0 || silence > problemLasts
 	switch {
 	case hadValue && now.Sub(e.valueAt) <= Lasts:
 		return Status{Utilization: e.value, Fresh: true}
+	case expired, hadValue && s.Quiet:
+		e.problem = nil
 	case e.problem != nil:
-		return Status{Problem: e.problem}
-	case respondedAt != 0 && (!hadValue || respondedAt.Sub(e.valueAt) > Lasts):
-		return Status{Problem: errNoReport}
+		s.Problem = e.problem
+	case !hadValue:
+		s.Problem = errNeverReported
+	case respondedAt.Sub(e.valueAt) > Lasts:
+		s.Problem = errNoReport
 	}
-	return Status{}
+	return s
 }
 
 // utilization returns the value of e.metric in a report.
@@ -126,11 +141,12 @@ func (e *Endpoint) utilization(field, text string) (float64, error) {
 	value, found := r.metrics[name]
 	mayBeZero := r.omitsZeros && !strings.Contains(name, ".")
 	wanted := cmp.Or(e.metric, application+" or "+cpu)
+	neverFound := e.valueAt == 0
 	switch {
 	case !found && !mayBeZero:
-		return 0, fmt.Errorf("its ORCA load report has no %s, %s", wanted, r.offer())
-	case !found && e.valueAt == 0:
-		return 0, fmt.Errorf("its ORCA load report has no %s, %s (%w)", wanted, r.offer(), ErrZeroOrMissing)
+		return 0, fmt.Errorf("its ORCA load report has no %s, %s", wanted, r.offer(neverFound))
+	case !found && neverFound:
+		return 0, fmt.Errorf("its ORCA load report has no %s, %s (%w)", wanted, r.offer(neverFound), ErrZeroOrMissing)
 	case !(value >= 0 && value <= maxUtilization):
 		return 0, fmt.Errorf("it reports %s=%v, which is not a utilization: 1 means full", name, value)
 	}
@@ -143,14 +159,14 @@ const (
 	maxNameLength = 80
 )
 
-// offer names the metrics of a report that lacks the wanted one.
-func (r report) offer() string {
+// offer names the metrics of a report that lacks the wanted one. With advise, it suggests choosing one of them.
+func (r report) offer(advise bool) string {
 	names := slices.Sorted(maps.Keys(r.metrics))
 	if len(names) == 0 {
 		return "nor any other metric"
 	}
 	advice := ""
-	if slices.ContainsFunc(names, IsUtilization) {
+	if advise && slices.ContainsFunc(names, IsUtilization) {
 		advice = ": name a utilization in the pool's load_metric"
 	}
 	if len(names) > maxNames {

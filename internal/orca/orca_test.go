@@ -117,12 +117,16 @@ func TestOverTime(t *testing.T) {
 		{7, head(), "", 0.9}, // not every response has a report
 		{10, nil, "", quiet},
 		{11, head(), "", failing},
-		{99, nil, "", failing},
+		{14, nil, "", failing},
+		{15, nil, "", quiet}, // one response without a report doesn't mark an idle server
+		{99, nil, "", quiet},
 		{100, hot, "", 0.9},
 		{101, head(binaryField, ""), "", 0}, // a protocol buffer leaves out a zero
 		{102, hot, "", 0.9},
 		{103, nil, memory, quiet}, // a reload has changed the metric
 		{104, hot, memory, failing},
+		{134, nil, memory, failing}, // a metric that never had a value is probably wrong
+		{135, nil, memory, quiet},
 	} {
 		now := start.Add(step.second * time.Second)
 		if step.response != nil {
@@ -137,6 +141,23 @@ func TestOverTime(t *testing.T) {
 		}
 		if got != step.want {
 			t.Errorf("second %d: got %+v, want %v", step.second, s, step.want)
+		}
+	}
+}
+
+func TestAdviceEndsWithTheFirstValue(t *testing.T) {
+	for _, lacking := range []*http1.Head{head(), head(plainField, "TEXT mem_utilization=0.5")} {
+		var e Endpoint
+		e.Observe(lacking, start)
+		if s := e.Read("", start); !strings.Contains(s.Problem.Error(), "load_metric") {
+			t.Errorf("no advice before the first value: %v", s.Problem)
+		}
+		e.Observe(head(plainField, "TEXT cpu_utilization=0.9"), start)
+		e.Read("", start)
+		later := start.Add(time.Minute)
+		e.Observe(lacking, later)
+		if s := e.Read("", later); strings.Contains(s.Problem.Error(), "load_metric") {
+			t.Errorf("advice after a value: %v", s.Problem)
 		}
 	}
 }

@@ -14,17 +14,27 @@ import (
 )
 
 // collector reads a hub when it is scraped.
-type collector struct{ hub *Hub }
+type collector struct {
+	hub    *Hub
+	hashed bool // tenants appear as hashes
+}
 
 // NewHub returns a hub that also exports Go runtime (go_) and process (process_) metrics.
 func NewHub() *Hub {
-	h := &Hub{registry: prometheus.NewRegistry()}
-	h.registry.MustRegister(
-		collector{h},
+	h := new(Hub)
+	h.registry = newRegistry(collector{hub: h})
+	h.withoutNames = newRegistry(collector{hub: h, hashed: true})
+	return h
+}
+
+func newRegistry(c collector) *prometheus.Registry {
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(
+		c,
 		collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 	)
-	return h
+	return registry
 }
 
 // Describe is part of prometheus.Collector.
@@ -45,7 +55,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	collect(s, src.Pools, s.poolStats)
 	collect(s, src.Limiters, s.limiters)
 	collect(s, src.Gates, s.gates)
-	collect(s, src.Permits, func(all []PermitStats) { s.permits(all, &c.hub.tenants, time.Now()) })
+	collect(s, src.Permits, func(all []PermitStats) { s.permits(all, &c.hub.tenants, c.hashed, time.Now()) })
 	collect(s, src.Pacings, s.pacings)
 	collect(s, src.Switches, func(all []SwitchStats) {
 		for _, w := range all {

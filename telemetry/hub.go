@@ -25,6 +25,7 @@ type Hub struct {
 	tenants      tenantNames
 	sources      atomic.Pointer[Sources]
 	registry     *prometheus.Registry
+	withoutNames *prometheus.Registry // the same metrics, with hashes for tenants
 }
 
 type policyKey struct{ name, mode string }
@@ -36,11 +37,21 @@ type cacheKey struct{ route, result string }
 type compressKey struct{ route, direction string }
 
 // Handler serves the Prometheus text format and OpenMetrics. It skips unreadable metrics. Beyond four concurrent scrapes it answers 503.
+// Scrapes under [WithoutNames] are counted separately.
 func (h *Hub) Handler() http.Handler {
-	return promhttp.HandlerFor(h.registry, promhttp.HandlerOpts{
+	options := promhttp.HandlerOpts{
 		ErrorHandling:       promhttp.ContinueOnError,
 		MaxRequestsInFlight: 4,
 		EnableOpenMetrics:   true,
+	}
+	named := promhttp.HandlerFor(h.registry, options)
+	hashed := promhttp.HandlerFor(h.withoutNames, options)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Context().Value(withoutNamesKey{}) != nil {
+			hashed.ServeHTTP(w, r)
+			return
+		}
+		named.ServeHTTP(w, r)
 	})
 }
 

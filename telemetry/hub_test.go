@@ -184,7 +184,7 @@ func TestDurationHistogramAsShown(t *testing.T) {
 func TestMetricsPassTheLinter(t *testing.T) {
 	h := observed()
 	h.registry = prometheus.NewPedanticRegistry() // also checks that Describe and Collect agree
-	h.registry.MustRegister(collector{h})
+	h.registry.MustRegister(collector{hub: h})
 	problems, err := testutil.GatherAndLint(h.registry)
 	if err != nil {
 		t.Fatal(err)

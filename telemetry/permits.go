@@ -1,7 +1,10 @@
 package telemetry
 
 import (
+	"context"
+	"encoding/hex"
 	"maps"
+	"strings"
 	"sync"
 	"time"
 
@@ -13,6 +16,9 @@ type PermitStats struct {
 	Pool    string
 	Fleet   *FleetPermits // nil unless the gateways share the pool's permits
 	Tenants []TenantWork  // the heaviest first; of all gateways if Fleet is set
+
+	// HashName returns what a scrape under [WithoutNames] shows for a tenant's name. If it is nil, such a scrape has no tenants.
+	HashName func(name string) string
 }
 
 // FleetPermits are the permits and the queue that the gateways share for a pool.
@@ -32,15 +38,26 @@ type TenantWork struct {
 	Permits float64 // held on average
 }
 
+type withoutNamesKey struct{}
+
+// WithoutNames returns a context for scrapes that need no token. [Hub.Handler] shows them hashes in place of tenants' names.
+func WithoutNames(ctx context.Context) context.Context {
+	return context.WithValue(ctx, withoutNamesKey{}, true)
+}
+
 // Clients choose the names of tenants, so these bound the series that they can create.
 const (
 	maxTenantNames  = 256       // in use at a time, over all pools
 	tenantNameKept  = time.Hour // after its last use
 	maxTenantLength = 100       // characters
-	minTenantShare  = 0.01      // keeps a flood of made-up names from using up the room
 
-	otherTenants = "weir:other"
-	noTenant     = "weir:none"
+	// A new name needs both of these, so that made-up names don't use up the room, even in a quiet pool.
+	minTenantShare   = 0.01
+	minTenantPermits = 0.1
+
+	reserved     = "weir:"
+	otherTenants = reserved + "other"
+	noTenant     = reserved + "none"
 )
 
 // tenantNames are the names that the label tenant has had recently. It is safe for concurrent use.
@@ -56,8 +73,8 @@ func (n *tenantNames) expire(now time.Time) {
 	maps.DeleteFunc(n.lastUsed, func(_ string, used time.Time) bool { return now.Sub(used) > tenantNameKept })
 }
 
-// label returns the value of the label tenant for t.
-func (n *tenantNames) label(t TenantWork, now time.Time) string {
+// label returns the value of the label tenant for t. show turns a name into a label.
+func (n *tenantNames) label(t TenantWork, show func(string) string, now time.Time) string {
 	if t.Name == "" {
 		return noTenant
 	}
@@ -65,18 +82,28 @@ func (n *tenantNames) label(t TenantWork, now time.Time) string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	_, known := n.lastUsed[name]
-	if !known && (t.Share < minTenantShare || len(n.lastUsed) >= maxTenantNames) {
+	heavy := t.Share >= minTenantShare && t.Permits >= minTenantPermits
+	admitted := heavy && len(n.lastUsed) < maxTenantNames
+	if !known && !admitted {
 		return otherTenants
 	}
 	if n.lastUsed == nil {
 		n.lastUsed = map[string]time.Time{}
 	}
 	n.lastUsed[name] = now
-	return name
+	return show(t.Name)
+}
+
+// plainName returns a tenant's name as a label. It escapes a name that could pass for one of weir's own labels.
+func plainName(name string) string {
+	if strings.HasPrefix(name, reserved) {
+		name = reserved + "hex:" + hex.EncodeToString([]byte(name))
+	}
+	return printable.Cut(name, maxTenantLength)
 }
 
 // group returns a pool's work by label. The work of the tenants that are not listed is under otherTenants.
-func (n *tenantNames) group(tenants []TenantWork, now time.Time) map[string]TenantWork {
+func (n *tenantNames) group(tenants []TenantWork, show func(string) string, now time.Time) map[string]TenantWork {
 	if len(tenants) == 0 || tenants[0].Share <= 0 {
 		return nil
 	}
@@ -87,7 +114,7 @@ func (n *tenantNames) group(tenants []TenantWork, now time.Time) map[string]Tena
 	}
 	unlisted := 1.0
 	for _, t := range tenants {
-		add(n.label(t, now), t.Share, t.Permits)
+		add(n.label(t, show, now), t.Share, t.Permits)
 		unlisted -= t.Share
 	}
 	if unlisted >= minTenantShare {
@@ -96,7 +123,7 @@ func (n *tenantNames) group(tenants []TenantWork, now time.Time) map[string]Tena
 	return groups
 }
 
-func (s sink) permits(all []PermitStats, names *tenantNames, now time.Time) {
+func (s sink) permits(all []PermitStats, names *tenantNames, hashed bool, now time.Time) {
 	names.expire(now)
 	for _, p := range all {
 		scope := "local"
@@ -111,7 +138,14 @@ func (s sink) permits(all []PermitStats, names *tenantNames, now time.Time) {
 				s.gauge(fleetDepth, float64(f.Depth[priority]), p.Pool, priority)
 			}
 		}
-		for tenant, work := range names.group(p.Tenants, now) {
+		show := plainName
+		if hashed {
+			show = p.HashName
+		}
+		if show == nil {
+			continue
+		}
+		for tenant, work := range names.group(p.Tenants, show, now) {
 			s.gauge(tenantShare, work.Share, p.Pool, scope, tenant)
 			s.gauge(tenantPermits, work.Permits, p.Pool, scope, tenant)
 		}

@@ -32,7 +32,8 @@ weir_queue_tenant_permits{pool="api",scope="cluster",tenant="weir:none"} 8
 weir_queue_tenant_permits{pool="api",scope="cluster",tenant="weir:other"} 8
 weir_queue_tenant_permits{pool="sidecar",scope="local",tenant="a\\xfe"} 1
 weir_queue_tenant_permits{pool="sidecar",scope="local",tenant="a\\xff"} 2
-weir_queue_tenant_permits{pool="sidecar",scope="local",tenant="weir:other"} 1
+weir_queue_tenant_permits{pool="sidecar",scope="local",tenant="weir:hex:776569723a6f74686572"} 0.5
+weir_queue_tenant_permits{pool="sidecar",scope="local",tenant="weir:other"} 0.5
 `
 	names := []string{"weir_concurrency_fleet_limit", "weir_concurrency_unshared", "weir_queue_tenant_permits"}
 	if err := testutil.GatherAndCompare(observed().registry, strings.NewReader(want), names...); err != nil {
@@ -43,13 +44,16 @@ weir_queue_tenant_permits{pool="sidecar",scope="local",tenant="weir:other"} 1
 func TestTenantLabelsAreBounded(t *testing.T) {
 	var names tenantNames
 	now := time.Unix(1_700_000_000, 0)
+	permits := 0.05 // held in the whole pool
 	f := func(name string, share float64, want string) {
 		t.Helper()
 		names.expire(now)
-		if got := names.label(TenantWork{Name: name, Share: share}, now); got != want {
+		if got := names.label(TenantWork{Name: name, Share: share, Permits: share * permits}, plainName, now); got != want {
 			t.Errorf("%s has the label %q, want %q", name, got, want)
 		}
 	}
+	f("alone in a quiet pool", 1, otherTenants)
+	permits = 1000
 	f("light", 0.001, otherTenants)
 	f("acme", 0.5, "acme")
 	f("acme", 0.001, "acme")

@@ -99,7 +99,7 @@ weir_queue_depth{pool="api",priority="normal"} 0
 # TYPE weir_load gauge
 weir_load{signal="all"} 0.9
 weir_load{signal="cpu"} 0.4
-# HELP weir_pool_load Load of a pool's queue, where 1 is full.
+# HELP weir_pool_load Load of a pool's queue and endpoints, where 1 is full.
 # TYPE weir_pool_load gauge
 weir_pool_load{pool="api"} 0.9
 # HELP weir_shed_total Requests refused before queueing because the gateway or the pool was overloaded.

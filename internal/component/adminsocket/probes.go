@@ -2,9 +2,11 @@ package adminsocket
 
 import (
 	"fmt"
+	"net/http"
 
 	"weir/config"
 	"weir/internal/component"
+	"weir/telemetry"
 )
 
 // prepareProbes opens, moves or closes admin.probe_address.
@@ -26,6 +28,16 @@ func (s *Socket) prepareProbes(conf *config.Config) (change component.Change, er
 		return change, fmt.Errorf("%s: admin: %w", conf.Where("admin.probe_address"), err)
 	}
 	change.Undo = func() { _ = ln.Close() }
-	change.Commit = func() { use(s.serve(ln, s.server.ProbeServer())) }
+	change.Commit = func() { use(s.serve(ln, s.probeServer())) }
 	return change, nil
+}
+
+// probeServer returns the server for the probe address. That address needs no token, so its metrics don't name tenants.
+func (s *Socket) probeServer() *http.Server {
+	server := s.server.ProbeServer()
+	probes := server.Handler
+	server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		probes.ServeHTTP(w, r.WithContext(telemetry.WithoutNames(r.Context())))
+	})
+	return server
 }

@@ -4,19 +4,28 @@ import (
 	"time"
 
 	"weir/gateway/pool"
+	"weir/internal/credential"
 	"weir/telemetry"
+	"weir/usage"
 )
 
 // permitStats returns the metrics of shared permits and of heavy tenants.
 func (p *Proxy) permitStats() []telemetry.PermitStats {
-	return permitStats(p.gateway.Snapshot().Pools.Queues())
+	s := p.gateway.Snapshot()
+	return permitStats(s.Pools.Queues(), s.Policies.Payers)
 }
 
-// permitStats names tenants only for pools that share permits or time. Metrics may be readable without a token, so an upgrade
-// alone must not put clients' names there.
-func permitStats(queues []pool.QueueView) (all []telemetry.PermitStats) {
+// permitStats lists tenants only for pools that share permits or time, so that an upgrade alone adds no clients' names to the
+// metrics. scheme hashes the names as it does secret values.
+func permitStats(queues []pool.QueueView, scheme *usage.Scheme) (all []telemetry.PermitStats) {
+	hashName := func(name string) string {
+		if credential.IsHash(name) {
+			return name
+		}
+		return string(scheme.AppendHash(nil, name))
+	}
 	for _, q := range queues {
-		stats := telemetry.PermitStats{Pool: q.Pool}
+		stats := telemetry.PermitStats{Pool: q.Pool, HashName: hashName}
 		if f := q.Fleet; f != nil {
 			stats.Fleet = &telemetry.FleetPermits{
 				Gateways: f.Gateways,

@@ -29,7 +29,7 @@ import (
 // neither to a flow that is late by less than a quarter of Burst/Total nor by one that asks for less than its share, and bytes
 // over any time differ from the integral of the rate by a lag and a turn of every connection. A turn is 20 ms of the rate at
 // which it was booked: when the rate falls to 1/k, the next turn comes after up to k · 20 ms. The first flow after a pause of
-// all begins with a lag.
+// all begins with a lag. A flow whose last connection has ended usually gets no lag: see waiveLagLocked.
 //
 // Two clocks are exact whatever happens here, and hold a turn back if they must: the tier's ceiling, which every flow books on
 // by itself, and the Pacer of the total. The latter has little to say: all lags make a quarter of its burst, and turns less
@@ -108,7 +108,7 @@ func (p *Pacers) settleLocked() {
 			t := &p.tiers[i]
 			for lag := p.lagLocked(t); len(t.busy) > 0 && t.share.pos-t.busy[0].shared >= lag; {
 				f := heap.Pop(&t.busy).(*Flow)
-				credit := float64(t.share.pos - f.shared)
+				credit := float64(t.share.pos - f.shared - f.waived)
 				p.ahead = p.ahead.Add(time.Duration(credit * 1e9 / float64(p.config.Total)))
 				changed = true
 			}
@@ -132,15 +132,31 @@ func (p *Pacers) shareLocked(f *Flow, n int) int64 {
 		alone := p.idleLocked()
 		f.visit++
 		f.shared = t.share.pos
+		f.waived = 0
 		heap.Push(&t.busy, f)
 		p.fillLocked()
 		if alone {
 			f.shared -= p.lagLocked(t)
 		}
 	}
-	f.shared += int64(n)
+	f.shared += f.waived + int64(n)
+	f.waived = 0
 	heap.Fix(&t.busy, f.index)
 	return f.shared
+}
+
+// waiveLagLocked lets a flow without connections cease to be busy as soon as it has been served. Otherwise thousands of finished
+// requests would each keep a share for a lag, which is more than double speed can give back. A flow whose requests follow each
+// other promptly keeps its lag, because that bridges the gaps between them.
+func (p *Pacers) waiveLagLocked(f *Flow) {
+	if f.index == idle || f.prompt || f.waived > 0 {
+		return
+	}
+	t := &p.tiers[f.tier]
+	f.waived = p.lagLocked(t)
+	f.shared -= f.waived
+	heap.Fix(&t.busy, f.index)
+	p.settleLocked()
 }
 
 // idleLocked reports whether no flow is busy.

@@ -131,6 +131,7 @@ func (p *Pacers) Hold(k Key, tier int, now mono.Time) *Flow {
 		p.flows[k] = f
 	} else if f.held == 0 {
 		p.unheld.remove(f)
+		f.prompt = p.total != nil && p.at.Sub(f.since).Seconds() < float64(p.config.Burst)/float64(p.config.Total)
 	}
 	if f.tier != tier {
 		p.moveLocked(f, tier)
@@ -152,6 +153,7 @@ func (f *Flow) Release(now mono.Time) {
 		return
 	}
 	p.advanceLocked(now)
+	p.waiveLagLocked(f)
 	p.unheld.push(f)
 	f.since = p.at
 	p.forgetLocked()
@@ -293,11 +295,13 @@ type Flow struct {
 	held       int
 	prev, next *Flow // unheld
 	since      mono.Time
+	prompt     bool // after its last release, it was held again within Burst/Total
 
 	tier        int
 	moves       int   // how often the tier changed
 	booked      int64 // where the last piece ends on the tier's ceiling
 	shared      int64 // and on its share, if busy
+	waived      int64 // what waiveLagLocked has taken off shared
 	visit       int   // how often it became busy
 	index       int   // among the tier's busy flows, or idle
 	first, last *Turn // that wait, in order of arrival

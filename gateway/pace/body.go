@@ -32,7 +32,8 @@ func (b *Body) Next(n int, before, gone func() bool) int {
 	if b.flow == nil {
 		return n
 	}
-	w := waiter{now: mono.Now(), waited: &b.Waited, before: before, gone: gone}
+	w := waiter{now: mono.Now(), pacers: b.pacers, waited: &b.Waited, before: before, gone: gone}
+	defer w.end()
 	n = min(n, b.flow.Chunk(w.now))
 	b.share(b.pacers.shared.Load(), w.now)
 	if b.sharedFlow != nil {
@@ -52,9 +53,6 @@ func (b *Body) Next(n int, before, gone func() bool) int {
 // nextShared waits until the fleet's rates allow some of n bytes. It returns how many, or 0 if it gave up.
 func (b *Body) nextShared(n int, w *waiter) int {
 	turn, wait := b.sharedFlow.Reserve(n, w.now)
-	if wait > 0 {
-		b.pacers.sharedWaits.Add(1)
-	}
 	for ; wait > 0; wait = b.sharedFlow.Wait(turn, w.now) {
 		if !w.sleep(wait) {
 			b.sharedFlow.Cancel(turn, w.now)
@@ -97,6 +95,7 @@ func (b *Body) End(now mono.Time) {
 // waiter does the sleeping for one call of Next.
 type waiter struct {
 	now          mono.Time
+	pacers       *pacers
 	waited       *time.Duration
 	before, gone func() bool
 	began        bool
@@ -104,14 +103,25 @@ type waiter struct {
 
 // sleep sleeps for wait, or until it is time to poll. It returns false if the caller should give up.
 func (w *waiter) sleep(wait time.Duration) bool {
-	if !w.began && w.before != nil && !w.before() {
-		w.now = mono.Now()
-		return false
+	if !w.began {
+		w.began = true
+		w.pacers.waits.Add(1)
+		w.pacers.waiting.Add(1)
+		if w.before != nil && !w.before() {
+			w.now = mono.Now()
+			return false
+		}
 	}
-	w.began = true
 	since := w.now
 	time.Sleep(min(wait, pollEvery))
 	w.now = mono.Now()
 	*w.waited += w.now.Sub(since)
 	return wait <= pollEvery || !w.gone()
+}
+
+// end notes that the piece no longer waits.
+func (w *waiter) end() {
+	if w.began {
+		w.pacers.waiting.Add(-1)
+	}
 }

@@ -65,16 +65,15 @@ type pacers struct {
 	local  *shaping.Pacers
 	shared atomic.Pointer[bandwidth.Rule] // nil unless the gateways share the rule
 
-	sharedWaits atomic.Uint64 // pieces that had to wait for the fleet's rate
+	// A piece can wait for the fleet's rate, for the cap and for the local pacer. These count it once.
+	waits   atomic.Uint64
+	waiting atomic.Int64
 }
 
-// stats adds the waits for the fleet's rate to the local figures.
 func (p *pacers) stats() shaping.PacersStats {
 	st := p.local.Stats()
-	if shared := p.shared.Load(); shared != nil {
-		st.Waiting += shared.Status().Waiting
-	}
-	st.Waits += p.sharedWaits.Load()
+	st.Waits = p.waits.Load()
+	st.Waiting = int(p.waiting.Load())
 	return st
 }
 
@@ -139,6 +138,9 @@ func pacersConfig(c *config.Shaping, rate, total config.Size) shaping.PacersConf
 
 // Install puts s in force, and gives running flows their new rates. An error means that validation has a bug.
 func (r *Registry) Install(s *Set, now mono.Time) (err error) {
+	if old := r.current.Load(); old != nil {
+		err = old.unshareDropped(s, now)
+	}
 	shared := r.Shared.Install(s.sharedLimits(), now)
 	for _, rule := range s.rules {
 		for _, d := range rule.directions {
@@ -157,6 +159,28 @@ func (r *Registry) Install(s *Set, now mono.Time) (err error) {
 		}
 	}
 	r.current.Store(s)
+	return err
+}
+
+// unshareDropped makes the shared rules of s local if next doesn't continue them. Their running bodies thus keep a total.
+func (s *Set) unshareDropped(next *Set, now mono.Time) (err error) {
+	kept := map[*pacers]bool{}
+	for _, rule := range next.rules {
+		for _, d := range rule.directions {
+			kept[d.pacers] = true
+		}
+	}
+	for _, rule := range s.rules {
+		for _, d := range rule.directions {
+			if d.pacers == nil || kept[d.pacers] || d.pacers.shared.Load() == nil {
+				continue
+			}
+			if e := d.pacers.local.Reshape(d.conf, now); e != nil {
+				err = errors.Join(err, fmt.Errorf("shaping %s: %w", rule.name, e))
+			}
+			d.pacers.shared.Store(nil)
+		}
+	}
 	return err
 }
 

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"weir/internal/mono"
 )
 
 const (
@@ -168,31 +170,90 @@ func TestSharedRatesSimulation(t *testing.T) {
 	}
 }
 
-// A client gains little by starting at all gateways at once, again and again.
+// Clients gain little by starting at all gateways at once, again and again.
 func TestPulses(t *testing.T) {
-	for _, pause := range []time.Duration{500 * time.Millisecond, 2 * time.Second, 11 * time.Second} {
-		simulate(t, 1, 30, perFlow, func(w *world) {
+	const total = "scope: cluster, download: 1MiB, total_download: 1MiB"
+	oneKey := func(int) client { return client{tenant: "a"} }
+	ownKeys := func(i int) client { return client{tenant: fmt.Sprint(i)} }
+	newKeys := func(i int) client { return client{tenant: fmt.Sprint(i), size: 20 * kib, fresh: true} }
+	for _, c := range []struct {
+		name, rule        string
+		gateways, clients int
+		client            func(i int) client
+		pause, measured   time.Duration
+	}{
+		{"one flow", perFlow, 30, 30, oneKey, 500 * time.Millisecond, 30 * time.Second},
+		{"one flow", perFlow, 30, 30, oneKey, 2 * time.Second, 30 * time.Second},
+		{"one flow", perFlow, 30, 30, oneKey, 11 * time.Second, 30 * time.Second},
+		{"total, a key at each gateway", total, 10, 10, ownKeys, 300 * time.Millisecond, time.Minute},
+		{"total, a key at each gateway", total, 10, 10, ownKeys, time.Second, time.Minute},
+		{"total, new keys", total, 5, 40, newKeys, 300 * time.Millisecond, time.Minute},
+	} {
+		simulate(t, 1, c.gateways, c.rule, func(w *world) {
 			w.running.Go(func() {
 				for !w.over.Load() {
 					var stops []func()
-					for i := range w.gateways {
-						stops = append(stops, w.start(client{tenant: "a", at: []int{i}}))
+					for i := range c.clients {
+						pulse := c.client(i)
+						pulse.at = []int{i % c.gateways}
+						stops = append(stops, w.start(pulse))
 					}
 					time.Sleep(200 * time.Millisecond)
 					for _, stop := range stops {
 						stop()
 					}
-					time.Sleep(pause)
+					time.Sleep(c.pause)
 				}
 			})
 			time.Sleep(5 * time.Second)
-			got := w.measure(30 * time.Second)["a"] / mib
-			w.t.Logf("pauses of %v: %.2f times the rate", pause, got)
-			if got == 0 || got > 1.05 {
-				w.t.Errorf("with pauses of %v the flow got %.2f times its rate", pause, got)
+			got := w.measure(c.measured)[""] / mib
+			w.t.Logf("%s, pauses of %v: %.2f times the rate", c.name, c.pause, got)
+			starved := got == 0 || c.rule == total && got < 0.9
+			if starved || got > 1.05 {
+				w.t.Errorf("%s: with pauses of %v the clients got %.2f times the rate", c.name, c.pause, got)
 			}
 		})
 	}
+}
+
+func TestRunningBodiesKeepTheTotalOfARenamedRule(t *testing.T) {
+	simulate(t, 1, 1, withTotal, func(w *world) {
+		w.everywhere("a")
+		w.everywhere("b")
+		w.expect(time.Second, rates{"": 6 * mib})
+		w.configureNamed(0, "renamed", withTotal)
+		w.expect(2*time.Second, rates{"a": 3 * mib, "b": 3 * mib})
+	})
+}
+
+func TestWaitsCountOnce(t *testing.T) {
+	f := func(rule string, tenants ...string) {
+		simulate(t, 1, 1, rule, func(w *world) {
+			g := w.gateways[0]
+			var waits uint64
+			for _, tenant := range tenants {
+				var down, up Body
+				g.apply(tenant, &down, &up)
+				waiting := func() bool {
+					waits++
+					if got := w.view(0).Waiting; got != 1 {
+						w.t.Errorf("%s: %d pieces wait, want 1", rule, got)
+					}
+					return true
+				}
+				for range 3 {
+					down.Next(64*kib, waiting, func() bool { return false })
+				}
+				down.End(mono.Now())
+			}
+			if got := g.current.Load().Stats()[0]; waits == 0 || got.Waits != waits || got.Waiting != 0 {
+				w.t.Errorf("%s: got %+v after %d waits", rule, got.PacersStats, waits)
+			}
+		})
+	}
+	f("scope: cluster, download: 16KiB, burst: 2KiB", "a", "a", "a", "a")
+	f("scope: cluster, download: 16KiB, total_download: 16KiB, burst: 16KiB", "a", "b", "c") // these wait only at the cap
+	f("download: 16KiB, burst: 2KiB", "a", "a")
 }
 
 func TestRuleIsEditedAtOneGatewayFirst(t *testing.T) {
@@ -237,6 +298,24 @@ func TestRunningBodiesFollowTheScope(t *testing.T) {
 			w.configure(i, local)
 		}
 		w.expect(2*time.Second, rates{"": 18 * mib})
+	})
+}
+
+func TestLocalTotalBesideLightRequests(t *testing.T) {
+	simulate(t, 1, 1, "download: 6MiB, total_download: 6MiB", func(w *world) {
+		for i := range 2048 {
+			w.start(client{tenant: fmt.Sprint(i), at: []int{0}, size: kib, pause: time.Second})
+		}
+		w.everywhere("a")
+		w.expect(2*time.Second, rates{"a": 4 * mib, "": 6 * mib})
+	})
+}
+
+func TestLocalTotalWithShortFilesInTurn(t *testing.T) {
+	simulate(t, 1, 1, "download: 6MiB, total_download: 6MiB", func(w *world) {
+		w.everywhere("long")
+		w.start(client{tenant: "short", at: []int{0}, size: 4 * kib, pause: time.Millisecond})
+		w.expect(2*time.Second, rates{"long": 3 * mib, "short": 3 * mib})
 	})
 }
 

@@ -72,8 +72,13 @@ func simulate(t *testing.T, seed uint64, n int, rule string, test func(w *world)
 
 func (w *world) configure(i int, rule string) {
 	w.t.Helper()
+	w.configureNamed(i, "files", rule)
+}
+
+func (w *world) configureNamed(i int, name, rule string) {
+	w.t.Helper()
 	const rest = "cluster: {enabled: true, bind: '127.0.0.1:7946'}\ndimensions: [{name: tenant, from: 'header:x-tenant'}]\n"
-	conf := parse(w.t, rest+"shaping: [{name: files, by: tenant, "+rule+"}]")
+	conf := parse(w.t, rest+"shaping: [{name: "+name+", by: tenant, "+rule+"}]")
 	rules, err := request.NewRules(conf, limiter.NewHasher([16]byte{byte(i)}), nil)
 	if err != nil {
 		w.t.Fatal(err)
@@ -178,10 +183,15 @@ func (w *world) start(c client) (stop func()) {
 	return func() { stopped.Store(true) }
 }
 
-func (w *world) fetch(c *client, g *node, key string, gone func() bool) {
+// apply puts the bodies of a request with that key under the gateway's rule.
+func (g *node) apply(key string, down, up *Body) {
 	req, _ := request.Parse(g.rules.Load(), &tls.Conn{}, "GET / HTTP/1.1\r\nHost: a\r\nX-Tenant: "+key+"\r\n\r\n")
+	g.current.Load().ForRoute("any").Apply(req, down, up, mono.Now())
+}
+
+func (w *world) fetch(c *client, g *node, key string, gone func() bool) {
 	var down, up Body
-	g.current.Load().ForRoute("any").Apply(req, &down, &up, mono.Now())
+	g.apply(key, &down, &up)
 	defer func() { down.End(mono.Now()) }()
 	left := c.size
 	if left == 0 {

@@ -14,6 +14,18 @@
 // The step uses only sums, so its cost and accuracy don't depend on the number of flows. The correction integrates the error that
 // is left when demand fluctuates. Gateways average their corrections, so that they arrive at the same level.
 //
+// # The total's debt
+//
+// The level needs a few steps to follow, and starts from the top after a pause. Clients that start and stop together would exceed
+// the total for ever. So each gateway adds up what the fleet sends beyond the total and a tolerance of 2 %. One overshoot per
+// gateway is forgiven, and the rest is debt. Unused bandwidth repays the debt first, and then what was forgiven. While there is
+// debt, the correction is at its lowest, the level doesn't rise, and new flows get no burst.
+//
+// # The cap
+//
+// Until the level has followed a flood of new flows, only the cap holds them: one gateway never sends faster than 1.25 times the
+// total. See [Rule.Admit].
+//
 // # A flow's part
 //
 // A flow's level is divided among the gateways by water filling. A gateway at which the flow is not waiting keeps what it uses, and
@@ -22,7 +34,17 @@
 //
 //	rate = part · exp(balance / (level · horizon))
 //
-// The balance is bounded, so the flow's rate is exact in the long run.
+// The balance is bounded, so the flow's rate is exact in the long run. Five details complete it:
+//
+//   - forgive leaves a head start out of the balance. A flow that starts at 30 gateways at once would otherwise stall for seconds.
+//   - limit keeps the copies of the balance together. No copy may be more than one horizon above a copy that was just reported.
+//   - keepCredit lets a flow that has just waited save up more than its burst. It thus makes up for parts that were predicted badly.
+//   - idleRate refills the burst while no connection holds the flow. It is an equal part, because all gateways refill at once.
+//   - trickle is the lowest rate of a flow in debt, so that its connections don't time out.
+//
+// # Cost
+//
+// A step visits only the flows that are held, in debt or recently active. The others sleep until they are used or forgotten.
 //
 // # Failures
 //

@@ -1,6 +1,7 @@
 package bandwidth
 
 import (
+	"container/list"
 	"math"
 	"slices"
 	"time"
@@ -37,9 +38,10 @@ type Flow struct {
 	rule   *Rule // its mutex guards the other fields
 	key    uint64
 	held   int
-	active mono.Time // when any gateway last used the flow
-	spread mono.Time // when the flow last appeared at another gateway
-	wanted mono.Time // when the flow last waited at any gateway
+	asleep *list.Element // its place in rule.asleep; nil while it is awake
+	active mono.Time     // when any gateway last used the flow
+	spread mono.Time     // when the flow last appeared at another gateway
+	wanted mono.Time     // when the flow last waited at any gateway
 
 	// The pacer is a virtual clock in bytes. A piece may go when served reaches its end.
 	at       mono.Time
@@ -52,16 +54,15 @@ type Flow struct {
 	waiting  int     // pieces that wait now
 	waited   bool    // a piece has waited since the last step
 
-	// This is the flow in the fleet.
+	// These fields describe the flow across all gateways.
 	part     float64 // this gateway's share of the level, from 0 to 1
 	balance  float64 // in bytes; negative is debt
 	forgiven float64 // bytes that were recently left out of the balance
 	charged  float64 // bytes that other gateways have reported since the last step
-	limit    float64 // the highest balance that the reports since the last step allow, if limited is set
-	limited  bool
+	limit    float64 // the highest balance that the reports since the last step allow
 	remotes  []remote
 
-	// This is what the other gateways know.
+	// These fields track what this gateway has reported to the others.
 	counted    float64 // bytes used here, up to the last step
 	reported   float64 // counted, at the last report
 	reportedAt mono.Time
@@ -105,7 +106,6 @@ func (f *Flow) Reserve(n int, now mono.Time) (t Turn, wait time.Duration) {
 	wait = f.until(t)
 	if wait > 0 {
 		f.waiting++
-		f.rule.waiting++
 		f.waited = true
 	}
 	return t, wait
@@ -122,7 +122,6 @@ func (f *Flow) Wait(t Turn, now mono.Time) time.Duration {
 	wait := f.until(t)
 	if wait == 0 {
 		f.waiting--
-		f.rule.waiting--
 	}
 	return wait
 }
@@ -133,7 +132,6 @@ func (f *Flow) Cancel(t Turn, now mono.Time) {
 	defer f.rule.mu.Unlock()
 	f.advance(now)
 	f.waiting--
-	f.rule.waiting--
 	before := min(f.served, f.booked)
 	f.served = min(f.served+float64(t.bytes), f.booked+f.depth)
 	f.refunded += min(f.served, f.booked) - before
@@ -190,9 +188,11 @@ func (f *Flow) hear(from *peer, u usage, now mono.Time) {
 	}
 	m := &f.remotes[i]
 	bytes := float64(u.rate) * u.span.Seconds()
+	isNew := m.span == 0
+	splitEnded := m.held && !m.current(now)
 	switch {
-	case m.span == 0 || m.held && !m.current(now):
-		f.spread = now // the flow is new there, or a split has ended, whose bytes are not paid back
+	case isNew || splitEnded:
+		f.spread = now // the bytes that a split has hidden are not paid back
 	case u.bytes >= m.bytes:
 		bytes = min(float64(u.bytes-m.bytes), bytes+level*f.horizon(now)) // the count includes the bytes of lost reports
 	}
@@ -206,11 +206,7 @@ func (f *Flow) hear(from *peer, u usage, now mono.Time) {
 	f.active = now
 
 	// Copies of the balance drift apart if gateways have different settings or have missed reports. The lowest copy wins.
-	limit := float64(u.balance) + level*f.horizon(now)
-	if !f.limited || limit < f.limit {
-		f.limit = limit
-		f.limited = true
-	}
+	f.limit = min(f.limit, float64(u.balance)+level*f.horizon(now))
 	if changed {
 		f.setRate(now)
 	}
@@ -229,7 +225,7 @@ func (f *Flow) horizon(now mono.Time) float64 {
 
 // settle updates the balance after a step of dt seconds, in which this gateway used so many bytes.
 func (f *Flow) settle(used, dt float64, now mono.Time) {
-	f.remotes = slices.DeleteFunc(f.remotes, func(m remote) bool { return now.Sub(m.at) > keepIdle && !m.current(now) })
+	f.forgetRemotes(now)
 	level, burst := f.rule.level, f.rule.burst()
 	span := level * f.horizon(now)
 	ceiling := burst
@@ -239,20 +235,31 @@ func (f *Flow) settle(used, dt float64, now mono.Time) {
 	if len(f.remotes) > 0 && now.Sub(f.wanted) < keepCredit {
 		ceiling = max(burst, span*math.Log(maxGain))
 	}
-	if f.rule.resumed > 0 && now.Sub(f.rule.resumed) < spreading {
+	justResumed := f.rule.resumed > 0 && now.Sub(f.rule.resumed) < spreading
+	if justResumed {
 		// The reports that queued up during a pause arrive now, but the balance has not grown to cover them.
 		f.charged = min(f.charged, level*dt)
 	}
 	spent := used + f.charged
-	balance := f.balance + level*dt - spent + f.forgive(spent-max(f.balance, 0)-span/2, dt, now)
-	if f.limited {
-		balance = min(balance, f.limit)
-	}
+	excess := spent - max(f.balance, 0) - span/2
+	balance := f.balance + level*dt - spent + f.forgive(excess, dt, now)
+	balance = min(balance, f.limit)
 	floor := -span*maxDebt - burst*float64(len(f.remotes))
 	f.balance = min(max(balance, floor), ceiling)
 	f.charged = 0
-	f.limited = false
+	f.limit = math.MaxFloat64
 	f.waited = f.waiting > 0
+}
+
+// forgetRemotes drops the gateways that have not reported the flow for a long time.
+func (f *Flow) forgetRemotes(now mono.Time) {
+	f.remotes = slices.DeleteFunc(f.remotes, func(m remote) bool { return now.Sub(m.at) > keepIdle && !m.current(now) })
+}
+
+// idle reports whether further steps would change nothing for a flow that is not held and has a full balance.
+func (f *Flow) idle(now mono.Time) bool {
+	unused := now.Sub(f.active) > spreading && now.Sub(f.wanted) >= keepCredit
+	return unused && f.forgiven == 0 && !f.due()
 }
 
 // forgive returns how much of a sudden excess is not charged. A flow that starts at many gateways at once has a head start at each,
@@ -326,7 +333,8 @@ func (f *Flow) report(now mono.Time) usage {
 		waiting: f.waiting > 0,
 		held:    f.held > 0,
 	}
-	f.announced = u.waiting || u.held && u.rate > 0
+	sending := u.held && u.rate > 0
+	f.announced = u.waiting || sending
 	f.reported = f.counted
 	f.reportedAt = now
 	return u

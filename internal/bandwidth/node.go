@@ -55,23 +55,34 @@ func (n *Node) Install(limits map[uint64]Limits, now mono.Time) map[uint64]*Rule
 // Step gives all flows new rates, and returns the frames to broadcast in the name of this gateway. An idle fleet has none.
 func (n *Node) Step(name string, now mono.Time) (frames [][]byte) {
 	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.sequence++
-	var sections []section
+	rules := n.rules
 	room := max(flowsPerStep/max(n.sending, 1), flowsPerRule)
-	for _, id := range slices.Sorted(maps.Keys(n.rules)) {
-		if s, ok := n.rules[id].step(room, now); ok {
+	n.mu.Unlock()
+
+	var sections []section
+	for _, id := range slices.Sorted(maps.Keys(rules)) {
+		if s, ok := rules[id].step(room, now); ok {
 			sections = append(sections, s)
 		}
 	}
-	n.sending = len(sections)
-	if n.sequence%answerEvery == 0 {
-		for _, id := range n.unknown {
-			sections = append(sections, section{rule: id})
-		}
-		n.unknown = n.unknown[:0]
+	sequence, unknown := n.endStep(len(sections))
+	for _, id := range unknown {
+		sections = append(sections, section{rule: id})
 	}
-	return encode(name, n.sequence, sections)
+	return encode(name, sequence, sections)
+}
+
+// endStep notes how many rules have reported. It returns the step's sequence number, and the unknown rules to answer.
+func (n *Node) endStep(sending int) (sequence uint32, unknown []uint64) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.sequence++
+	n.sending = sending
+	if n.sequence%answerEvery == 0 {
+		unknown = n.unknown
+		n.unknown = nil
+	}
+	return n.sequence, unknown
 }
 
 // Receive takes in a frame from another gateway. A frame that causes an error has no effect.
@@ -80,15 +91,23 @@ func (n *Node) Receive(b []byte, now mono.Time) error {
 	if err != nil {
 		return err
 	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
 	for i := range f.sections {
 		s := &f.sections[i]
-		if r := n.rules[s.rule]; r != nil {
+		if r := n.ruleOf(s); r != nil {
 			r.hear(f.sender, f.sequence, s, now)
-		} else if s.used > 0 && len(n.unknown) < maxUnknown && !slices.Contains(n.unknown, s.rule) {
-			n.unknown = append(n.unknown, s.rule)
 		}
 	}
 	return nil
+}
+
+// ruleOf returns the rule that s reports on. If this gateway doesn't share it, ruleOf notes that for an answer and returns nil.
+func (n *Node) ruleOf(s *section) *Rule {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	r := n.rules[s.rule]
+	needsAnswer := r == nil && s.used > 0
+	if needsAnswer && len(n.unknown) < maxUnknown && !slices.Contains(n.unknown, s.rule) {
+		n.unknown = append(n.unknown, s.rule)
+	}
+	return r
 }

@@ -48,8 +48,8 @@ func TestFlowPaces(t *testing.T) {
 		t.Errorf("the first piece waits %v, want 500ms", wait)
 	}
 	second, wait := f.Reserve(250, 0)
-	if wait != 750*time.Millisecond || r.Status().Waiting != 2 {
-		t.Errorf("the second piece waits %v, want 750ms; status: %+v", wait, r.Status())
+	if wait != 750*time.Millisecond || f.waiting != 2 {
+		t.Errorf("the second piece waits %v, want 750ms; %d pieces wait", wait, f.waiting)
 	}
 	f.Cancel(first, 0)
 	if wait := f.Wait(second, 0); wait != 250*time.Millisecond {
@@ -59,8 +59,8 @@ func TestFlowPaces(t *testing.T) {
 		t.Errorf("%v bytes count as used, want the burst and half of the second piece", used)
 	}
 	n.Install(nil, ms(125))
-	if wait := f.Wait(second, ms(125)); wait != 0 || r.Status().Waiting != 0 {
-		t.Errorf("a piece of a removed rule waits %v; status: %+v", wait, r.Status())
+	if wait := f.Wait(second, ms(125)); wait != 0 || f.waiting != 0 {
+		t.Errorf("a piece of a removed rule waits %v; %d pieces wait", wait, f.waiting)
 	}
 }
 
@@ -151,6 +151,34 @@ func TestFloodOfKeysSharesOneFlow(t *testing.T) {
 	if len(r.flows) > maxFlows/2 {
 		t.Errorf("%d flows are tracked after a step, although they owe nothing", len(r.flows))
 	}
+}
+
+func TestStepsSkipIdleFlows(t *testing.T) {
+	n, r := newNode(small)
+	for key := range uint64(100) {
+		f := r.Hold(key, 0)
+		f.Reserve(100, 0)
+		f.Release(0)
+	}
+	r.Hold(0, 0)
+	at := 0
+	stepUntil := func(end, awake, tracked int) {
+		t.Helper()
+		for at < end {
+			at += 100
+			n.Step("a", ms(at))
+		}
+		if len(r.awake) != awake || len(r.flows) != tracked {
+			t.Errorf("at %d ms, %d of %d flows are awake, want %d of %d", at, len(r.awake), len(r.flows), awake, tracked)
+		}
+	}
+	stepUntil(1500, 1, 100)
+	if _, wait := r.Hold(1, ms(at)).Reserve(100, ms(at)); wait != 0 {
+		t.Errorf("the burst of a flow that has slept waits %v", wait)
+	}
+	tell(t, n, "b", 1, usage{key: 2, bytes: 100, rate: 1000}, ms(at))
+	stepUntil(1600, 3, 100)
+	stepUntil(13_000, 2, 2)
 }
 
 func TestStepRightAfterALateOneIsSkipped(t *testing.T) {

@@ -2,6 +2,8 @@ package bandwidth
 
 import (
 	"cmp"
+	"container/list"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -10,7 +12,7 @@ import (
 )
 
 const (
-	maxFlows    = 1 << 16 // that a rule tells apart; further keys share overflowKey
+	maxFlows    = 1 << 16 // a rule tells this many keys apart; further keys share overflowKey
 	overflowKey = 0
 	maxPeers    = 1024
 
@@ -19,18 +21,19 @@ const (
 	repeats     = 3            // a gateway that has become idle says so this many times
 
 	correctionTime = 0.5  // in seconds; the correction evens out the total's error over this time
-	minCorrection  = -0.3 // as a share of the total
-	maxCorrection  = 0.15 // as a share of the total; it must stay below the cap
+	minCorrection  = -0.3 // the lowest correction, as a share of the total
+	maxCorrection  = 0.15 // the highest correction, as a share of the total; it must stay below the cap
 	maxError       = 0.2  // a larger error counts as this much, because Newton's method removes it
 	capFactor      = 1.25 // one gateway never sends faster than this multiple of the total
 	maxGrowth      = 2    // the level grows at most by this factor in one step, unless equal shares allow more
+	overshoot      = 0.5  // in seconds of the total; the cap lets one gateway send this much before the level has followed
 )
 
 // Limits are the settings of one direction of a shaping rule. Rates are in bytes per second.
 type Limits struct {
-	Rate  int64 // for each flow; at least 1
-	Burst int64 // for each flow, in bytes; at least 1
-	Total int64 // for all flows together; 0 is unlimited
+	Rate  int64 // the rate of each flow; at least 1
+	Burst int64 // the burst of each flow, in bytes; at least 1
+	Total int64 // the rate of all flows together; 0 is unlimited
 }
 
 // Rule is one direction of a shaping rule that the gateways share. It is safe for concurrent use.
@@ -41,15 +44,20 @@ type Rule struct {
 	limits  Limits
 	retired bool
 	flows   map[uint64]*Flow
+	awake   []*Flow   // the flows that a step visits
+	asleep  list.List // the other flows, the longest idle first
 	peers   []*peer
 	stepped mono.Time
 	resumed mono.Time // when this process last came back from a pause
 	capped  mono.Time // when the admitted bytes have passed at the rate of the cap
-	waiting int       // pieces of all flows
 	level   float64   // the rate that one flow may have in the fleet
-	own     summary   // of the last step
+	own     summary   // what this gateway measured in the last step
 	toSend  int       // the number of steps that will still send a summary
 	rate    float64   // the fleet's usage, smoothed for Status
+
+	// These are amounts that the fleet has sent beyond its total, in seconds of the total.
+	forgiven float64 // head starts, which are not paid back
+	debt     float64 // the rest
 }
 
 // peer is another gateway that has reported on a rule.
@@ -75,16 +83,26 @@ func (r *Rule) Hold(key uint64, now mono.Time) *Flow {
 	return f
 }
 
-// flowLocked finds or creates a flow. It returns nil if the table already has room flows.
+// flowLocked finds or creates a flow, and wakes it. It returns nil if the table already has room flows.
 func (r *Rule) flowLocked(key uint64, room int, now mono.Time) *Flow {
 	f := r.flows[key]
-	if f == nil && len(r.flows) < room {
-		f = &Flow{rule: r, key: key, active: now, at: now, reportedAt: now, balance: r.burst()}
-		f.setRate(now)
-		if r.level == r.highest() { // otherwise the total is used up, and a flood of new keys must not exceed it
-			f.served = f.depth
-		}
+	switch {
+	case f == nil && len(r.flows) < room:
+		f = &Flow{rule: r, key: key, active: now, at: now, reportedAt: now, limit: math.MaxFloat64}
 		r.flows[key] = f
+	case f != nil && f.asleep != nil:
+		r.asleep.Remove(f.asleep)
+		f.asleep = nil
+		f.reportedAt = r.stepped
+		f.forgetRemotes(now)
+	default:
+		return f
+	}
+	r.awake = append(r.awake, f)
+	f.balance = r.burst()
+	f.setRate(now)
+	if !r.usedUp() { // otherwise a flood of new keys would exceed the total
+		f.served = f.booked + f.depth
 	}
 	return f
 }
@@ -108,9 +126,12 @@ func (r *Rule) highest() float64 {
 	return float64(min(r.limits.Rate, cmp.Or(r.limits.Total, r.limits.Rate)))
 }
 
+// usedUp reports whether the total is what limits the flows.
+func (r *Rule) usedUp() bool { return r.level < r.highest() || r.debt > 0 }
+
 // burst returns how many bytes a flow may send at once. It shrinks with the level, or many short flows would exceed the total.
 func (r *Rule) burst() float64 {
-	if r.level < r.highest() {
+	if r.usedUp() {
 		return min(float64(r.limits.Burst), r.level*slack)
 	}
 	return float64(r.limits.Burst)
@@ -177,7 +198,7 @@ func (r *Rule) step(room int, now mono.Time) (s section, ok bool) {
 	r.setLevelLocked(dt)
 
 	var due []*Flow
-	for _, f := range r.flows {
+	for _, f := range r.awake {
 		f.setRate(now)
 		if paused {
 			f.reportedAt = now // a pause must not look like a flow that is rarely reported
@@ -188,6 +209,7 @@ func (r *Rule) step(room int, now mono.Time) (s section, ok bool) {
 			f.reportedAt = now
 		}
 	}
+	r.tidyLocked(now)
 	if r.own.used > 0 || len(due) > 0 {
 		r.toSend = 1 + repeats
 	}
@@ -197,9 +219,11 @@ func (r *Rule) step(room int, now mono.Time) (s section, ok bool) {
 	r.toSend--
 
 	// The flows that don't fit keep their unreported bytes, and so come first in a later step.
-	slices.SortFunc(due, func(a, b *Flow) int {
-		return cmp.Or(cmp.Compare(b.unreported(), a.unreported()), cmp.Compare(a.key, b.key))
-	})
+	if len(due) > room {
+		slices.SortFunc(due, func(a, b *Flow) int {
+			return cmp.Or(cmp.Compare(b.unreported(), a.unreported()), cmp.Compare(a.key, b.key))
+		})
+	}
 	s = section{rule: r.id, summary: r.own}
 	for _, f := range due[:min(len(due), room)] {
 		s.flows = append(s.flows, f.report(now))
@@ -207,10 +231,10 @@ func (r *Rule) step(room int, now mono.Time) (s section, ok bool) {
 	return s, true
 }
 
-// measureLocked sums up the last dt seconds in r.own, settles the flows' balances, and forgets idle flows.
+// measureLocked sums up the last dt seconds in r.own, and settles the flows' balances.
 func (r *Rule) measureLocked(dt float64, now mono.Time) {
 	r.own = summary{limits: r.limits, level: r.level, correction: r.own.correction}
-	for key, f := range r.flows {
+	for _, f := range r.awake {
 		used := f.measure(now)
 		if used > 0 {
 			share := used / dt / r.level
@@ -221,10 +245,30 @@ func (r *Rule) measureLocked(dt float64, now mono.Time) {
 			}
 		}
 		f.settle(used, dt, now)
-		expired := now.Sub(f.active) > keepIdle && f.forgiven == 0 || len(r.flows) > maxFlows/2
-		if expired && f.held == 0 && f.balance >= r.burst() {
-			delete(r.flows, key)
+	}
+}
+
+// tidyLocked takes idle flows out of the steps. It forgets them after keepIdle, or at once if the table is crowded.
+func (r *Rule) tidyLocked(now mono.Time) {
+	r.awake = slices.DeleteFunc(r.awake, func(f *Flow) bool {
+		owesNothing := f.held == 0 && f.balance >= r.burst()
+		if owesNothing && f.idle(now) {
+			f.asleep = r.asleep.PushBack(f)
+			return true
 		}
+		if owesNothing && len(r.flows)-r.asleep.Len() > maxFlows/2 { // forgetting all sleeping flows would not be enough
+			delete(r.flows, f.key)
+			return true
+		}
+		return false
+	})
+	for r.asleep.Len() > 0 {
+		f := r.asleep.Front().Value.(*Flow)
+		if len(r.flows) <= maxFlows/2 && now.Sub(f.active) <= keepIdle {
+			return
+		}
+		r.asleep.Remove(f.asleep)
+		delete(r.flows, f.key)
 	}
 }
 
@@ -252,8 +296,13 @@ func (r *Rule) setLevelLocked(dt float64) {
 	r.rate += (used - r.rate) * min(1, 2*dt)
 
 	total := float64(r.limits.Total)
+	r.settleLocked(used, dt)
+	highest := r.highest()
+	if r.debt > 0 {
+		highest = r.level // a pause must not earn another head start
+	}
 	if total == 0 || gateways == 0 {
-		r.level = r.highest()
+		r.level = highest
 		r.own.correction = 0
 		return
 	}
@@ -263,21 +312,43 @@ func (r *Rule) setLevelLocked(dt float64) {
 	}
 	correction := corrections/gateways + min(max(1-used/total, -maxError), maxError)*min(dt/correctionTime, 1)
 	correction = min(max(correction, minCorrection), maxCorrection)
+	if r.debt > 0 {
+		correction = minCorrection
+	}
 	target := total * (1 + correction)
 	level = min(level+(target-used)/max(weight, 1), level*maxGrowth)
 	level = max(level, target/max(flows, 1), 1) // equal shares never exceed the total
-	if weight == 0 || level >= r.highest() && used < total*(1-maxError) {
+	farBelowTotal := level >= r.highest() && used < total*(1-maxError)
+	if weight == 0 || farBelowTotal {
 		correction = min(correction, 0) // bandwidth that no flow wants is not saved up
 	}
-	r.level = min(level, r.highest())
+	r.level = min(level, highest)
 	r.own.correction = correction
+}
+
+// settleLocked updates the total's debt after dt seconds, in which the fleet sent used bytes per second.
+func (r *Rule) settleLocked(used, dt float64) {
+	if r.limits.Total == 0 {
+		r.debt = 0
+		return
+	}
+	excess := (used/float64(r.limits.Total) - 1 - tolerance) * dt
+	if excess <= 0 {
+		repaid := min(r.debt, -excess)
+		r.debt -= repaid
+		r.forgiven = max(0, r.forgiven+excess+repaid)
+		return
+	}
+	headStarts := overshoot * float64(1+len(r.peers))
+	free := min(excess, max(0, headStarts-r.forgiven))
+	r.forgiven += free
+	r.debt = min(r.debt+excess-free, max(r.debt, headStarts))
 }
 
 // Status describes a rule in the fleet.
 type Status struct {
 	Rate      int64    // bytes per second at all gateways together, over about the last half second
 	Level     int64    // bytes per second that one flow may have now
-	Waiting   int      // pieces that wait at this gateway
 	Gateways  int      // the number of gateways at which bytes flow
 	Unshared  []string // gateways at which the rule is missing, is local, or has another dimension
 	Different []string // gateways at which the rule has other rates
@@ -287,7 +358,7 @@ type Status struct {
 func (r *Rule) Status() Status {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	s := Status{Rate: int64(r.rate), Level: int64(r.level), Waiting: r.waiting}
+	s := Status{Rate: int64(r.rate), Level: int64(r.level)}
 	if r.own.used > 0 {
 		s.Gateways++
 	}

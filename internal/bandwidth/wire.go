@@ -83,11 +83,11 @@ func encode(sender string, sequence uint32, sections []section) (frames [][]byte
 				b = append(b, sender...)
 			}
 			b = s.appendHead(b)
-			count := len(b)
+			countAt := len(b)
 			b = append(b, 0)
 			for len(s.flows) > 0 && len(b)+maxUsage <= MaxFrame {
 				b = s.flows[0].append(b)
-				b[count]++
+				b[countAt]++
 				s.flows = s.flows[1:]
 			}
 		}

@@ -141,8 +141,8 @@ func ParseBackpressure(text []byte) (*Backpressure, error) {
 	return b, nil
 }
 
-// WithBackpressure returns a copy of c with the backpressure keys in text. Each key is replaced whole, and null restores its default. The
-// error is [Faults], whose File is "body". Variables are not expanded.
+// WithBackpressure returns a copy of c with the backpressure keys in text. Each key is replaced whole, and null restores its default.
+// Only concurrency.scope, queue.share and signals.endpoints stay unless text gives them. The error is [Faults], whose File is "body". Variables are not expanded.
 func (c *Config) WithBackpressure(text []byte) (*Config, error) {
 	out, k := *c, pressureChecker(text)
 	k.c, k.known = &out, c.known
@@ -177,10 +177,31 @@ func (k *checker) readPressure(was *Backpressure) *Backpressure {
 			v.Field(f.index).Set(l.defaults.Field(f.index))
 		}
 	}
+	if was != nil {
+		k.keepSharing(&b, was)
+	}
 	d := &decoder{faults: k.faults, verbatim: true}
 	d.value(k.root, v, nil)
 	k.checkPressure(&b, "")
 	return &b
+}
+
+// keepSharing keeps the keys of a replaced mapping that older programs don't know. Otherwise a script that tunes the algorithm
+// would end the sharing of permits.
+func (k *checker) keepSharing(b, was *Backpressure) {
+	replaced := func(key string) bool {
+		n := follow(lookup(k.root, key, 0))
+		return n != nil && !isNull(n)
+	}
+	if replaced("concurrency") {
+		b.Concurrency.Scope = was.Concurrency.Scope
+	}
+	if replaced("queue") {
+		b.Queue.Share = was.Queue.Share
+	}
+	if replaced("signals") {
+		b.Signals.Endpoints = was.Signals.Endpoints
+	}
 }
 
 // fitPools gives pools of their own to the checker's Config, with what they take from its backpressure.

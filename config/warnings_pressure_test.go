@@ -1,6 +1,7 @@
 package config
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -56,6 +57,24 @@ func TestSharesPermits(t *testing.T) {
 		}
 		if got := conf.SharesPermits(&Pool{Connections: Connections{Scope: c.pool}}); got != c.want {
 			t.Errorf("%+v: got %v", c, got)
+		}
+	}
+}
+
+func TestStoredKeysKeepTheSharing(t *testing.T) {
+	c := mustParse(t, "backpressure: {concurrency: {scope: cluster}, queue: {by: ip, share: time}, signals: {endpoints: 50%}}")
+	for text, want := range map[string]string{
+		`{"concurrency": {"algorithm": "aimd"}, "queue": {"by": "path"}, "signals": {"cpu": "off"}}`: "cluster time 0.5",
+		`{"concurrency": {"scope": "local"}, "queue": {"share": "requests"}}`:                        "local requests 0.5",
+		`{"concurrency": null, "queue": null, "signals": null}`:                                      " requests 0",
+	} {
+		out, err := c.WithBackpressure([]byte(text))
+		if err != nil {
+			t.Fatal(err)
+		}
+		b := out.Backpressure
+		if got := fmt.Sprint(b.Concurrency.Scope, " ", b.Queue.Share, " ", float64(b.Signals.Endpoints)); got != want {
+			t.Errorf("%s: got %q, want %q", text, got, want)
 		}
 	}
 }

@@ -270,6 +270,7 @@ func (g *Gateway) ask(x *exchange, p *pool.Pool) (v verdict.Verdict) {
 		return visit.Result.Verdict()
 	}
 	if !route.HoldsSeat {
+		visit.BecomeTunnel(visit.HeadAt) // or long responses would fill the endpoints' connections.max
 		visit.LeaveSeat(visit.HeadAt)
 	}
 

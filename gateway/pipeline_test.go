@@ -4,6 +4,7 @@ import (
 	"io"
 	"net/http"
 	"strconv"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -104,6 +105,19 @@ routes:
 	}
 	f("/events", 0)
 	f("/rest", 1)
+}
+
+func TestStreamWithoutASeatLeavesRoomAtTheEndpoint(t *testing.T) {
+	g := newGateway(t, `pools: [{name: api, endpoints: [{address: "`+obeying(t, "a")+`"}], connections: {max: 1}}]
+routes:
+  - {name: events, match: {path: "/events"}, pool: api, hold: headers}
+  - {name: rest, pool: api}
+`)
+	stream, other := newTrip("GET", "/events", "X-A: long"), newTrip("GET", "/rest")
+	stream.onWrite = sync.OnceFunc(func() { other.run(g) })
+	if stream.run(g); other.status != 200 {
+		t.Errorf("a request beside the stream gets %d", other.status)
+	}
 }
 
 // A route's fallback replaces a refusal for the reasons it names, and for no other.

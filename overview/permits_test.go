@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"weir/alerts"
+	"weir/gateway/load"
 	"weir/gateway/pool"
 )
 
@@ -74,4 +75,12 @@ func TestTenantsAreMergedUnlessPermitsAreShared(t *testing.T) {
 
 	f.pools[0].Queue.Fleet = &pool.FleetView{}
 	expect(t, "map[p:[{acme 0.5 1}]]", f.status().Tenants)
+}
+
+func TestEndpointsAreNamedAsTheCauseOfShedding(t *testing.T) {
+	f := onePool(pool.QueueView{Limit: 12, Shed: map[string]load.ShedView{"low": {Probability: 0.5}}})
+	f.load = load.View{Pool: "p", Worst: "endpoints", Signals: map[string]load.SignalView{"endpoints": {Value: 0.95}}}
+	s := f.status()
+	expect(t, "Pool p has overloaded endpoints They report a utilization of 95 %. It sheds 50 % of requests with low priority.\n",
+		s.Headline, s.Problems[0].Why)
 }

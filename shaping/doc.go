@@ -64,8 +64,9 @@
 // The second term is a deposit that is refunded at each release. It makes seats follow the weights at once, so a flow can't take
 // all seats before its requests turn out to be long. The first term evens out the rest over time, also with fewer seats than flows.
 //
-// v is the least W/w of the waiting flows. A flow begins to wait at most H/16w before v, and W/w is capped at v + 2H/w. So history
-// moves a flow by about two seats at most. Early rejection then counts only higher bands and the request's own flow.
+// v advances as if all active flows shared the seats evenly by weight, and is at least the least W/w of the waiting flows. An idle flow
+// returns at v or later, and one that holds seats stays within 2H/w of v. So history moves a flow by about two seats at most. Early rejection then counts
+// only higher bands and the request's own flow.
 //
 // # Aging
 //

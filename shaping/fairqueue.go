@@ -57,7 +57,7 @@ type lane struct {
 	length    int
 	openStart int // of its next open seat, among those of other lanes
 
-	unit, credit virtualTime // a flow of weight w may start credit*unit/w before v
+	credit virtualTime // requests; see the constant
 }
 
 // flow is whoever shares a lane with others.
@@ -89,7 +89,6 @@ func (q *fairQueue) init(length int) {
 		l.order.before, l.debt.before, l.longest.before = startsBefore, startsBefore, isLonger
 		l.longest.at = 1
 		l.line.at = byLane
-		l.unit = unit
 		l.credit = credit
 	}
 	q.resize(length)
@@ -163,10 +162,10 @@ func (q *fairQueue) activate(c Class) *flow {
 	case f == nil:
 		f = l.newFlow(c.Flow)
 		f.start = l.begin(nil, c.weight())
+	case f.length == 0 && f.holds():
+		q.bound(f)
 	case f.length == 0:
-		if !f.holds() {
-			l.debt.remove(f)
-		}
+		l.debt.remove(f)
 		f.start = l.begin(f, c.weight())
 	}
 	f.weight = c.weight()
@@ -196,10 +195,9 @@ func (l *lane) forget(f *flow) {
 
 // begin returns the start of f, or if nil of a flow that is not known, should it begin to wait now with a request of weight w.
 func (l *lane) begin(f *flow, w uint64) virtualTime {
-	start, least := l.floor, l.v-l.credit*(l.unit/virtualTime(w))
+	start, least := l.floor, l.v-l.credit*step(w)
 	if f != nil {
 		start = f.start
-		least += f.deposit
 	}
 	if least.after(start) {
 		return least
@@ -262,8 +260,7 @@ func (q *fairQueue) remove(w *waiter) {
 
 // rest keeps the debt of a flow that neither waits nor holds a seat.
 func (q *fairQueue) rest(l *lane, f *flow) {
-	uncontended := q.time != nil && l.length == 0 && !f.start.after(l.v)
-	if uncontended || !f.start.after(l.floor) {
+	if !f.start.after(l.floor) {
 		l.forget(f)
 		return
 	}
@@ -276,7 +273,7 @@ func (q *fairQueue) rest(l *lane, f *flow) {
 
 // forgive forgets the flows that begin no later than those that are not known.
 func (l *lane) forgive() {
-	if least := l.v - l.credit*l.unit; least.after(l.floor) {
+	if least := l.v - l.credit*unit; least.after(l.floor) {
 		l.floor = least
 	}
 	for l.debt.len() > 0 && !l.debt.top().start.after(l.floor) {

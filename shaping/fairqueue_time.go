@@ -12,6 +12,7 @@ import (
 type timeShare struct {
 	now       mono.Time
 	contended [Bands]time.Duration // how long each lane has had waiters; flows are charged only for that time
+	evened    [Bands]time.Duration // contended, at the last recharge
 	horizon   time.Duration        // the longest recent time in which a flow released none of its seats
 	recharged mono.Time
 	holders   []*flow // the flows that hold seats or have calls
@@ -38,7 +39,6 @@ type holding struct {
 const (
 	leastHorizon  = time.Second
 	horizonFades  = 8  // seconds in which the horizon loses one
-	horizonCredit = 16 // a flow's credit is this part of a horizon
 	mostDebt      = 2  // horizons
 	rememberEnded = 64 // requests in a flow's mean duration
 	leadVaries    = 4  // times the dispatcher's lead that calls may take to start
@@ -65,19 +65,13 @@ func (q *fairQueue) shareTime(on bool, now mono.Time) {
 	*q = fairQueue{}
 	q.init(debtors)
 	if on {
-		q.time = &timeShare{now: now, recharged: now}
-		q.setHorizon(leastHorizon)
+		q.time = &timeShare{now: now, recharged: now, horizon: leastHorizon}
+		for b := range q.lanes {
+			q.lanes[b].credit = 0 // a flow with few seats goes first anyway
+		}
 	}
 	for _, w := range waiters {
 		q.push(w)
-	}
-}
-
-func (q *fairQueue) setHorizon(d time.Duration) {
-	q.time.horizon = d
-	for b := range q.lanes {
-		q.lanes[b].unit = virtualTime(d / horizonCredit)
-		q.lanes[b].credit = 1
 	}
 }
 
@@ -160,7 +154,7 @@ func (q *fairQueue) charge(f *flow) {
 	f.contended = t.contended[f.band]
 	f.chargedAt = t.now
 	if held := t.now.Sub(f.released); f.running > 0 && held > t.horizon {
-		q.setHorizon(held)
+		t.horizon = held
 	}
 }
 
@@ -205,27 +199,57 @@ func (q *fairQueue) recharge() {
 		return
 	}
 	passed := t.now.Sub(t.recharged)
-	if passed < rechargeEvery+rechargeEach*time.Duration(len(t.holders)) {
+	if passed < rechargeEvery+rechargeEach*time.Duration(len(t.holders)+q.flows()) {
 		return
 	}
 	t.recharged = t.now
-	q.setHorizon(max(leastHorizon, t.horizon-passed/horizonFades))
+	t.horizon = max(leastHorizon, t.horizon-passed/horizonFades)
 	for _, f := range t.holders {
 		q.charge(f)
 		q.renewDeposit(f)
 	}
 	for b := range Band(Bands) {
-		if q.lanes[b].length > 0 {
-			q.lanes[b].reach(q.leastCharged(b))
+		if l := &q.lanes[b]; l.length > 0 {
+			l.reach(l.v + q.evenShare(b, t.contended[b]-t.evened[b]))
+			l.reach(q.leastCharged(b))
 		}
+		t.evened[b] = t.contended[b]
 	}
 	for _, f := range t.holders {
-		most := q.lanes[f.band].v + mostDebt*virtualTime(t.horizon)/virtualTime(f.weight) + f.deposit
-		if f.start.after(most) {
-			f.start = most
-		}
+		q.bound(f)
 		q.renewDeposit(f)
 	}
+}
+
+// bound keeps what a flow that holds seats has been charged within mostDebt horizons of its lane's virtual time.
+func (q *fairQueue) bound(f *flow) {
+	even := q.lanes[f.band].v + f.deposit
+	reach := mostDebt * virtualTime(q.time.horizon) / virtualTime(f.weight)
+	switch {
+	case f.start.after(even + reach):
+		f.start = even + reach
+	case (even - reach).after(f.start):
+		f.start = even - reach
+	}
+}
+
+// evenShare returns what each flow of a band that has waiters would be charged in d, if they shared the band's seats evenly by weight.
+// Without it, a stream of new flows would hold virtual time still, and all others would stay in debt.
+func (q *fairQueue) evenShare(b Band, d time.Duration) virtualTime {
+	var seats, weights uint64
+	for _, f := range q.lanes[b].order.flows {
+		weights += f.weight
+	}
+	for _, f := range q.time.holders {
+		if f.band != b {
+			continue
+		}
+		seats += uint64(f.running)
+		if f.length == 0 {
+			weights += f.weight
+		}
+	}
+	return virtualTime(seats * uint64(d) / weights)
 }
 
 // leastCharged returns the least that a waiting flow of the band has been charged. Of the flows without a deposit, only the next

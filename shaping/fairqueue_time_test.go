@@ -19,6 +19,7 @@ type timedFlow struct {
 	weight uint16
 	takes  time.Duration // on average
 	begins time.Duration
+	hides  bool // it takes a new name for each request
 
 	waiter *waiter
 }
@@ -54,6 +55,9 @@ func shareOut(seats int, from, end time.Duration, flows ...timedFlow) []float64 
 				continue
 			}
 			for f.waiter == nil {
+				if f.hides {
+					class.Flow = random.Uint64()
+				}
 				if seat, free := g.TryEnterAs(class, now); free {
 					start(i, seat)
 				} else {
@@ -118,6 +122,16 @@ func TestNewcomerGetsItsShareAtOnce(t *testing.T) {
 	early := timedFlow{takes: 100 * time.Millisecond}
 	late := timedFlow{takes: 100 * time.Millisecond, begins: time.Minute}
 	wantShares(t, "in its first seconds", shareOut(20, time.Minute, time.Minute+3*time.Second, early, late), 4, 50, 50)
+}
+
+func TestNewNamesGetOnlyTheShareOfThoseInProgress(t *testing.T) {
+	flows := slices.Repeat([]timedFlow{{takes: 100 * time.Millisecond, hides: true}}, 21)
+	for weight, least := range map[uint16]float64{1: 2, 1000: 85} {
+		flows[0] = timedFlow{takes: 100 * time.Millisecond, weight: weight}
+		if got := shareOut(12, 3*time.Second, 13*time.Second, slices.Clone(flows)...)[0]; got < least {
+			t.Errorf("with weight %d, the known tenant gets %.1f %%", weight, got)
+		}
+	}
 }
 
 func TestSharingTimeAllocatesNothingForFreeSeats(t *testing.T) {

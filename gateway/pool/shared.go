@@ -1,7 +1,13 @@
 package pool
 
 import (
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"weir/config"
 	"weir/gateway/load"
+	"weir/internal/identity"
 	"weir/internal/mono"
 	"weir/internal/permits"
 	"weir/shaping"
@@ -12,10 +18,22 @@ import (
 // shareWith makes p draw its permits from fleet once it is installed. fleet may be nil.
 func (p *Pool) shareWith(fleet *permits.Node, settings *load.Settings) {
 	p.fleet = fleet
+	p.shared.Servers = serversID(p.Conf)
 	p.shared.Signals, p.shared.Shed = settings.ForCoordinator()
 	if !p.readsLoad {
 		p.shared.Signals.Endpoints = 0
 	}
+}
+
+// serversID identifies the servers that a pool leads to, whatever their order.
+func serversID(c *config.Pool) string {
+	var addresses []string
+	for _, e := range c.Endpoints {
+		addresses = append(addresses, e.Address)
+	}
+	slices.Sort(addresses)
+	source, _ := json.Marshal(c.Discovery)
+	return fmt.Sprintf("%x", identity.Of(addresses, string(source)))
 }
 
 // shareLocked gives the coordinator the settings that a gate of this gateway's own would have. tuning may be nil.

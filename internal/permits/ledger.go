@@ -137,22 +137,30 @@ func (g *ledger) remove(h *holder, now mono.Time) {
 	g.changeMembers(now)
 }
 
-// chooseSettings goes by the member with the median limit, so that one stale file among several changes nothing. Members that
-// are lost or have no usable endpoint count only if there are no others.
+// chooseSettings goes by the settings that most members have, and in a tie by the lower limit. Members that are lost or have no
+// usable endpoint count only if there are no others.
 func (g *ledger) chooseSettings(now mono.Time) {
 	if len(g.holders) == 0 {
 		return
 	}
-	byLimit := slices.DeleteFunc(slices.Clone(g.holders), func(h *holder) bool {
+	voters := slices.DeleteFunc(slices.Clone(g.holders), func(h *holder) bool {
 		return h.session.link == nil || h.load == nil || h.load.Usable == 0
 	})
-	if len(byLimit) == 0 {
-		byLimit = slices.Clone(g.holders)
+	if len(voters) == 0 {
+		voters = g.holders
 	}
-	slices.SortFunc(byLimit, func(a, b *holder) int {
-		return cmp.Or(cmp.Compare(a.settings.Limit, b.settings.Limit), cmp.Compare(a.session.name, b.session.name))
-	})
-	s, usable := byLimit[(len(byLimit)-1)/2].settings, g.usableEndpoints()
+	votes := map[Settings]int{}
+	for _, h := range voters {
+		votes[h.settings]++
+	}
+	s := slices.MinFunc(voters, func(a, b *holder) int {
+		return cmp.Or(
+			cmp.Compare(votes[b.settings], votes[a.settings]),
+			cmp.Compare(a.settings.Limit, b.settings.Limit),
+			cmp.Compare(a.session.name, b.session.name),
+		)
+	}).settings
+	usable := g.usableEndpoints()
 	if s != g.settings || usable != g.usable {
 		g.usable = usable
 		g.configure(s, now)

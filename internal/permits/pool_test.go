@@ -107,6 +107,7 @@ func TestEditsAtOneGatewayAfterAnother(t *testing.T) {
 		step("one has a lower limit", 20, "g00 has other limits", configure(0, fixed(5)))
 		step("most have it", 5, "g02 has other limits", configure(1, fixed(5)))
 		step("all have it", 5, "", configure(2, fixed(5)))
+		step("the middle one has another queue", 5, "g01 has other limits", configure(1, byTime(fixed(5))))
 		step("all share time", 30, "", func() {
 			for i := range 3 {
 				configure(i, byTime(fixed(30)))()
@@ -126,6 +127,23 @@ func TestEditsAtOneGatewayAfterAnother(t *testing.T) {
 			first.node.SetLocal(nil)
 			w.run(time.Second)
 		})
+	})
+}
+
+func TestRenamedPoolIsReported(t *testing.T) {
+	settings := fixed(20)
+	settings.Servers = "the same"
+	simulate(t, 1, settings, ms, func(w *world) {
+		w.launch(3)
+		renaming := w.gateways[2]
+		renaming.node.Share("its own", shaping.NewGate(shaping.GateConfig{}), nil, fixed(20), w.now())
+		w.run(time.Second)
+		wantProblem(t, w.gateways[0], "")
+		renaming.pool.End(w.now())
+		renaming.pool = renaming.node.Share("api2", renaming.gate, nil, settings, w.now())
+		w.run(time.Second)
+		wantProblem(t, w.gateways[0], "g02 has the pool's servers under another name")
+		wantProblem(t, renaming, "g01 has the pool's servers under another name")
 	})
 }
 

@@ -44,6 +44,9 @@ func (p *Pool) Problems() (problems []Problem) {
 	for _, name := range s.Local {
 		say("%s has the pool with scope: local, so it has permits of its own: give all gateways the same scope", name)
 	}
+	for _, name := range s.Renamed {
+		say("%s has the pool's servers under another name, so it has permits of its own: give the pool one name at all gateways", name)
+	}
 	for _, name := range s.Differing {
 		say("%s has other limits, endpoints or queue settings for the pool, which are not used: give all gateways the same configuration", name)
 	}

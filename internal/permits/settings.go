@@ -16,6 +16,8 @@ const MaxLimit = math.MaxInt32 - 1
 
 // Settings is what the coordinator needs to know about a pool. Members send theirs, so it need not have the pool itself.
 type Settings struct {
+	Servers string `json:"servers"` // identifies the configured endpoints, by which a renamed pool is recognized
+
 	Limit       int           `json:"limit"`        // permits for the fleet; the upper bound if Adaptive
 	PerEndpoint int           `json:"per_endpoint"` // the most requests that one endpoint should have; 0 is any number
 	MaxLength   int           `json:"max_length"`
@@ -96,5 +98,6 @@ type Summary struct {
 	// Gateways that don't share as they should.
 	Absent    []string `json:"absent,omitempty"`    // they don't reach the coordinator
 	Local     []string `json:"local,omitempty"`     // they have the pool with local scope
+	Renamed   []string `json:"renamed,omitempty"`   // they have its servers only in a pool of another name
 	Differing []string `json:"differing,omitempty"` // their settings for it are not the active ones
 }

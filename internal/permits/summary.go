@@ -156,14 +156,32 @@ func (g *ledger) summary(stats *shaping.GateStats, now mono.Time) *Summary {
 		}
 	}
 	for _, member := range c.sessions {
-		if member.link != nil && slices.Contains(member.local, g.name) {
+		switch {
+		case member.link == nil:
+		case slices.Contains(member.local, g.name):
 			s.Local = append(s.Local, member.name)
+		case g.isRenamedAt(member):
+			s.Renamed = append(s.Renamed, member.name)
 		}
 	}
 	s.Work = s.Work.Heaviest(work.Listed)
 	slices.Sort(s.Differing)
 	slices.Sort(s.Local)
+	slices.Sort(s.Renamed)
 	return s
+}
+
+// isRenamedAt reports whether a member lacks the pool, and shares its servers under another name.
+func (g *ledger) isRenamedAt(member *session) bool {
+	if g.settings.Servers == "" || slices.ContainsFunc(g.holders, func(h *holder) bool { return h.session == member }) {
+		return false
+	}
+	for _, h := range member.holders {
+		if h.settings.Servers == g.settings.Servers {
+			return true
+		}
+	}
+	return false
 }
 
 // utilization returns the mean of the utilizations that the members know.

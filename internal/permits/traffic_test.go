@@ -178,12 +178,6 @@ func (s *server) plan() {
 	})
 }
 
-func (s *server) resize(workers int) {
-	s.advance()
-	s.workers = workers
-	s.plan()
-}
-
 // measure lets d pass, and keeps only what happens in that time.
 func (s *server) measure(d time.Duration) {
 	s.advance()

@@ -36,7 +36,7 @@ func TestMessagesSurviveTheWire(t *testing.T) {
 		if got, err := decode(data); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("got %+v and %v, want %+v", got, err, want)
 		}
-		for n := range len(data) {
+		for n := range data {
 			if _, err := decode(data[:n]); err == nil {
 				t.Errorf("%d of %d bytes were taken for a message", n, len(data))
 			}

@@ -21,6 +21,9 @@ const (
 	tracked = 64 // tenants in a Meter
 	periods = 10 // in the window
 	period  = time.Second
+
+	// Each period brings all accounts up to date. A longer step means that the gateway was paused.
+	longestStep = period * 5 / 4
 )
 
 // Summary is how a pool's permits were used in the last ten seconds. It is immutable.
@@ -115,7 +118,7 @@ type account struct {
 // add changes the number of permits.
 func (a *account) add(n, period int, now mono.Time) {
 	if now > a.at {
-		d := time.Duration(a.running) * now.Sub(a.at)
+		d := time.Duration(a.running) * min(now.Sub(a.at), longestStep)
 		a.held[period] += d
 		a.sum += d
 		a.at = now

@@ -73,8 +73,17 @@ func TestTenantsBeyondTheTableCountInTheTotal(t *testing.T) {
 	for i := range 2 * tracked {
 		begin(&m, uint64(i), "tenant", 0)
 	}
-	if got := text(m.Tick(at(10)).Heaviest(1)); got != "128.00: tenant 1.00" {
+	if got := text(m.Tick(at(1)).Heaviest(1)); got != "12.80: tenant 0.10" {
 		t.Error(got)
+	}
+}
+
+func TestPauseOfTheGatewayIsNoWork(t *testing.T) {
+	var m Meter
+	h := begin(&m, 1, "tenant", 0)
+	h.End(at(30))
+	if got := m.Tick(at(30)).Permits; got > 0.2 {
+		t.Errorf("one request counts as %.2f permits", got)
 	}
 }
 

@@ -70,7 +70,7 @@ func newORCARig(t *testing.T, metric string) *orcaRig {
 	r := &orcaRig{t: t, load: orca.NewServerMetricsRecorder(), admin: ports[0]}
 	s := grpc.NewServer(orca.CallMetricsServerOption(r.load))
 	testgrpc.RegisterTestServiceServer(s, reportingServer{})
-	go s.Serve(ln) //nolint:errcheck // it ends with Stop
+	go s.Serve(ln)
 	t.Cleanup(s.Stop)
 
 	conf := filepath.Join(dir, "weir.yaml")

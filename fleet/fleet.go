@@ -36,6 +36,8 @@ type Fleet struct {
 	membersChanged chan struct{} // has room for one
 	older          olderGateways
 	carrier        *permitCarrier
+	sharing        sync.WaitGroup // the goroutines that carry permits and bandwidth
+	stopSharing    context.CancelFunc
 
 	joined   atomic.Pointer[cluster.Cluster] // node, for calls that may run during Join
 	handlers sync.Map                        // topic → cluster.Handler
@@ -87,8 +89,11 @@ func (f *Fleet) Join(ctx, life context.Context, gw *gateway.Gateway) (err error)
 	}
 	f.joined.Store(f.node)
 	go f.broadcast(life, gw)
-	f.carrier.start(life, f.node, f.Peers)
-	f.startBandwidth(life)
+	sharing, stop := context.WithCancel(life)
+	f.stopSharing = stop
+	f.carrier.open(f.Peers())
+	f.sharing.Go(func() { f.carrier.run(sharing, f.node, f.Peers) })
+	f.sharing.Go(func() { f.shareBandwidth(sharing) })
 	f.joinCounts(ctx, life)
 	f.carrier.awaitPermits(ctx)
 	go f.bridgeOlder(life)
@@ -161,6 +166,8 @@ func (f *Fleet) Leave(timeout time.Duration) error {
 		return nil
 	}
 	f.carrier.leave(timeout / 4)
+	f.stopSharing()
+	f.sharing.Wait()
 	for _, b := range f.Limits.Leave(mono.Now()) {
 		f.node.Broadcast(cluster.KindSpending, b)
 	}

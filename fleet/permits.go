@@ -25,17 +25,16 @@ const (
 
 // permitCarrier carries the messages of a permits.Node over the cluster's streams. Each follows its length, in four bytes.
 type permitCarrier struct {
-	node             *permits.Node
-	log              *slog.Logger
-	membersChanged   chan struct{} // has room for one
-	running, writing sync.WaitGroup
-	stop             context.CancelFunc // ends running
+	node           *permits.Node
+	log            *slog.Logger
+	membersChanged chan struct{} // has room for one
+	writing        sync.WaitGroup
 
-	mu     sync.Mutex // keeps the messages of two steps in order
-	timer  *time.Timer
-	due    mono.Time
-	queues map[*permits.Link]chan []byte
-	open   bool // the node is being stepped, and has not left
+	mu      sync.Mutex // keeps the messages of two steps in order
+	timer   *time.Timer
+	due     mono.Time
+	queues  map[*permits.Link]chan []byte
+	serving bool // the node is being stepped, and has not left
 }
 
 func newPermitCarrier(node *permits.Node, log *slog.Logger) *permitCarrier {
@@ -53,7 +52,7 @@ func newPermitCarrier(node *permits.Node, log *slog.Logger) *permitCarrier {
 func (c *permitCarrier) handler(topic string) cluster.StreamHandler {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if topic != permits.Topic || !c.open {
+	if topic != permits.Topic || !c.serving {
 		return nil
 	}
 	return func(from string, stream io.ReadWriteCloser) {
@@ -70,14 +69,12 @@ func (c *permitCarrier) noteMembers() {
 	}
 }
 
-// start carries the permits until ctx ends or leave is called.
-func (c *permitCarrier) start(ctx context.Context, members *cluster.Cluster, peers func() []permits.Peer) {
-	c.node.SetPeers(peers())
+// open lets the carrier accept streams. Call run next.
+func (c *permitCarrier) open(peers []permits.Peer) {
+	c.node.SetPeers(peers)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.open = true
-	ctx, c.stop = context.WithCancel(ctx)
-	c.running.Go(func() { c.run(ctx, members, peers) })
+	c.serving = true
 }
 
 // awaitPermits returns once the pools have permits, so that the first requests don't wait for them.
@@ -168,7 +165,7 @@ func (c *permitCarrier) dial(ctx context.Context, members *cluster.Cluster, name
 func (c *permitCarrier) serve(add func(peer string) *permits.Link, peer string, stream io.ReadWriteCloser) {
 	queue := make(chan []byte, linkQueue)
 	c.mu.Lock()
-	if !c.open {
+	if !c.serving {
 		c.mu.Unlock()
 		stream.Close()
 		return
@@ -246,7 +243,7 @@ func (c *permitCarrier) step() {
 // leave hands back the permits, and waits until that is sent or the timeout has passed.
 func (c *permitCarrier) leave(timeout time.Duration) {
 	c.mu.Lock()
-	c.open = false
+	c.serving = false
 	c.mu.Unlock()
 	c.node.Leave(mono.Now())
 	c.step()
@@ -259,6 +256,4 @@ func (c *permitCarrier) leave(timeout time.Duration) {
 	case <-sent:
 	case <-time.After(timeout):
 	}
-	c.stop()
-	c.running.Wait()
 }

@@ -3,6 +3,7 @@ package fleet
 import (
 	"errors"
 	"log/slog"
+	"sync"
 	"testing"
 	"time"
 
@@ -17,6 +18,7 @@ type sharer struct {
 	*permitCarrier
 	members *cluster.Cluster
 	pool    *permits.Pool
+	running sync.WaitGroup
 }
 
 func (*sharer) Receive(cluster.Kind, []byte) {}
@@ -53,7 +55,8 @@ func joinSharer(t *testing.T, name string, seed *sharer) *sharer {
 }
 
 func (s *sharer) begin(t *testing.T) *sharer {
-	s.start(t.Context(), s.members, s.peers)
+	s.open(s.peers())
+	s.running.Go(func() { s.run(t.Context(), s.members, s.peers) })
 	return s
 }
 

@@ -3,4 +3,4 @@ package gateway
 import "weir/internal/bandwidth"
 
 // Bandwidth returns this gateway's end of the protocol that shares the shaping rules with scope: cluster. Package fleet drives it.
-func (g *Gateway) Bandwidth() *bandwidth.Node { return &g.shaping.Shared }
+func (g *Gateway) Bandwidth() *bandwidth.Node { return g.shaping.Shared() }

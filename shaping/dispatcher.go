@@ -106,10 +106,16 @@ func (d Dispatcher) hold(c Class, calls, running int, now mono.Time) {
 	g.queue.hold(c, calls, running)
 }
 
-// Observe tells the estimator of a request that has ended at one of the gates.
-func (d Dispatcher) Observe(o Observation) {
-	if t := d.Gate.tuner.Load(); t != nil {
-		d.Gate.observe(t, o)
+// Observe tells the estimator of so many requests like o that have ended at the gates.
+func (d Dispatcher) Observe(o Observation, requests int) {
+	t := d.Gate.tuner.Load()
+	if t == nil {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for range requests {
+		d.Gate.observeLocked(t, o)
 	}
 }
 

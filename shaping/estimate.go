@@ -22,7 +22,8 @@ type Observation struct {
 	InFlight int           // seats in use at release, including this one
 	Sample   Sample
 	Now      mono.Time
-	Refused  bool // see Seat.LeaveRefused; estimators go by Sample alone
+	Refused  bool   // see Seat.LeaveRefused; estimators go by Sample alone
+	Flow     uint64 // of the request, if the gate shares time and knows it; otherwise 0
 }
 
 // Estimator finds how many concurrent requests an upstream can handle. It reads no clock. Not safe for concurrent use.

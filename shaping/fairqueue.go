@@ -163,7 +163,7 @@ func (q *fairQueue) activate(c Class) *flow {
 		f = l.newFlow(c.Flow)
 		f.start = l.begin(nil, c.weight())
 	case f.length == 0 && f.holds():
-		q.bound(f)
+		l.resume(f)
 	case f.length == 0:
 		l.debt.remove(f)
 		f.start = l.begin(f, c.weight())
@@ -253,7 +253,9 @@ func (q *fairQueue) remove(w *waiter) {
 	}
 	l.order.remove(f)
 	l.longest.remove(f)
-	if !f.holds() {
+	if f.holds() {
+		l.pause(f)
+	} else {
 		q.rest(l, f)
 	}
 }

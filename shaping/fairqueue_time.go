@@ -26,6 +26,7 @@ type holding struct {
 	running int         // seats that it holds
 	calls   int         // requests that a Dispatcher has called, and that have no seat yet
 	deposit virtualTime // the part of start that stands for them; it is refunded as they end
+	lag     virtualTime // how far it was behind its lane when it stopped waiting
 	index   int         // in timeShare.holders
 
 	chargedAt mono.Time
@@ -129,6 +130,7 @@ func (q *fairQueue) hold(c Class, calls, running int) bool {
 
 func (t *timeShare) add(f *flow, b Band) {
 	f.band = b
+	f.lag = 0
 	f.index = len(t.holders)
 	f.chargedAt = t.now
 	f.contended = t.contended[b]
@@ -218,6 +220,21 @@ func (q *fairQueue) recharge() {
 	for _, f := range t.holders {
 		q.bound(f)
 		q.renewDeposit(f)
+	}
+}
+
+// pause notes that a flow that holds seats has stopped waiting.
+func (l *lane) pause(f *flow) {
+	f.lag = 0
+	if charged := f.start - f.deposit; l.v.after(charged) {
+		f.lag = l.v - charged
+	}
+}
+
+// resume lets it wait again. It keeps its lag, but gains nothing for the time in which it asked for no more.
+func (l *lane) resume(f *flow) {
+	if least := l.v - f.lag + f.deposit; least.after(f.start) {
+		f.start = least
 	}
 }
 

@@ -286,13 +286,15 @@ func (s *Seat) giveBack(k Sample, refused bool, rtt time.Duration, now mono.Time
 	}
 	s.gate = nil
 	var used int
+	var flow uint64
 	if s.timed {
+		flow = s.class.Flow
 		used = g.releaseSlow(&s.class, now)
 	} else {
 		used = g.release(now)
 	}
 	if t := g.tuner.Load(); t != nil {
-		g.observe(t, Observation{RTT: rtt, InFlight: used, Sample: k, Now: now, Refused: refused})
+		g.observe(t, Observation{RTT: rtt, InFlight: used, Sample: k, Now: now, Refused: refused, Flow: flow})
 	}
 }
 
@@ -371,6 +373,7 @@ func (g *Gate) Reshape(c GateConfig, now mono.Time) {
 	g.config = c
 	g.tuner.Store(t)
 	if t != nil {
+		t.relays = g.lease != nil
 		g.learnt = t.limit
 	}
 	now = g.clockLocked(now)

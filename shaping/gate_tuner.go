@@ -10,8 +10,10 @@ import (
 type tuner struct {
 	mu        sync.Mutex
 	estimator Estimator
+	relays    bool // the gate is leased, so the estimator only passes observations on
 	resume    resume
 	ceiling   ceiling
+	mix       *mix // nil until an observation has a flow
 	floor     int
 	limit     int
 }
@@ -24,6 +26,21 @@ func (g *Gate) observe(t *tuner, o Observation) {
 		return
 	}
 	defer t.mu.Unlock()
+	g.observeLocked(t, o)
+}
+
+// observeLocked is observe for a caller that holds t's mutex.
+func (g *Gate) observeLocked(t *tuner, o Observation) {
+	if t.relays {
+		t.estimator.Observe(o)
+		return
+	}
+	if o.Flow != 0 && o.Sample == Success {
+		if t.mix == nil {
+			t.mix = new(mix)
+		}
+		o.RTT = t.mix.even(o.Flow, o.RTT, o.Now)
+	}
 	t.ceiling.observe(o)
 	if limit := t.ceiling.limit(t.resume.observe(t.estimator, o, t.limit), t.floor); limit != t.limit {
 		t.limit = limit

@@ -25,9 +25,16 @@ const maxFlows = 1 << 16 // that a rule tells apart at once; about 15 MB
 
 // Registry keeps flows across reloads. The zero value is ready, and it is safe for concurrent use.
 type Registry struct {
-	Shared bandwidth.Node // paces the rules with scope: cluster
-
 	current atomic.Pointer[Set]
+	shared  atomic.Pointer[bandwidth.Node]
+}
+
+// Shared returns the node that paces the rules with scope: cluster.
+func (r *Registry) Shared() *bandwidth.Node {
+	if r.shared.Load() == nil {
+		r.shared.CompareAndSwap(nil, new(bandwidth.Node))
+	}
+	return r.shared.Load()
 }
 
 // Set holds the shaping rules of one configuration. It is immutable.
@@ -141,7 +148,7 @@ func (r *Registry) Install(s *Set, now mono.Time) (err error) {
 	if old := r.current.Load(); old != nil {
 		err = old.unshareDropped(s, now)
 	}
-	shared := r.Shared.Install(s.sharedLimits(), now)
+	shared := r.Shared().Install(s.sharedLimits(), now)
 	for _, rule := range s.rules {
 		for _, d := range rule.directions {
 			if d.pacers == nil {

@@ -117,7 +117,7 @@ func (w *world) broadcast(from *node, phase time.Duration) {
 		if from.frozen.Load() {
 			continue
 		}
-		for _, frame := range from.Shared.Step(from.name, mono.Now()) {
+		for _, frame := range from.Shared().Step(from.name, mono.Now()) {
 			w.traffic.Add(int64(len(frame)))
 			for _, to := range w.gateways {
 				if to != from && to.side.Load() == from.side.Load() && !w.lost() {
@@ -149,7 +149,7 @@ func (w *world) deliver(frame []byte, to *node, delay time.Duration) {
 }
 
 func (w *world) receive(frame []byte, to *node) {
-	if err := to.Shared.Receive(frame, mono.Now()); err != nil {
+	if err := to.Shared().Receive(frame, mono.Now()); err != nil {
 		w.t.Error(err)
 	}
 }

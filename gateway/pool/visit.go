@@ -130,16 +130,14 @@ func (v *Visit) TakeSeat() verdict.Verdict {
 func (v *Visit) takeMeasuredSeat() verdict.Verdict {
 	p, r := v.Pool, v.Request
 	class := p.class(r)
-	now := mono.Now() // Begun may be from before an upload or a backoff
-	seat, free := p.gate.TryEnterAs(class, now)
+	seat, free := p.gate.TryEnterAs(class, v.Begun)
 	v.seat = seat
 	if !free {
 		if refused := v.queue(class); refused.Refuses() {
 			return refused
 		}
-		now = v.Begun
 	}
-	hold, isNew := p.load.Work.Begin(class, now)
+	hold, isNew := p.load.Work.Begin(class, v.Begun)
 	v.work = hold
 	if isNew {
 		r.Scratch = p.appendTenant(r.Scratch[:0], r)
@@ -271,8 +269,10 @@ func (v *Visit) Retry(method string) bool {
 		v.Request.Enter(request.StageBackoff, now)
 		defer v.Request.EnterNow(request.StageResponse)
 		time.Sleep(wait)
-		if mono.Now() >= v.latest() || v.TakeSeat().Refuses() {
-			v.Begun = begun
+		v.Begun = mono.Now()
+		refused := v.Begun >= v.latest() || v.TakeSeat().Refuses()
+		v.Begun = begun
+		if refused {
 			return false
 		}
 		now = mono.Now()

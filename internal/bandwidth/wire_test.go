@@ -90,7 +90,7 @@ func FuzzReceive(f *testing.F) {
 		flow.Reserve(1000, 0)
 		for i := range 3 {
 			now := mono.Time(i+1) * mono.Time(Interval)
-			n.Receive(b, now) //nolint:errcheck // most inputs are malformed
+			n.Receive(b, now)
 			for _, sent := range n.Step("self", now) {
 				if _, err := decode(sent); err != nil {
 					t.Fatalf("this gateway sent a bad frame: %v", err)

@@ -16,7 +16,7 @@
 // So the coordinator's count is never below the truth, and it gives nothing that would take that count above the limit.
 //
 // A pool is calm while no request lacks a permit. Each member then holds what it has needed lately and a part of the spare permits,
-// and takes them with the gate's one compare-and-swap. It reports ten times a second while the pool is in use. Held permits don't
+// and takes them with the gate's one compare-and-swap. It reports three times a second while the pool is in use. Held permits don't
 // expire, so an idle pool causes no messages.
 //
 // # Order
@@ -32,7 +32,8 @@
 //
 // # Limit and load
 //
-// Members send the latency of each request. The coordinator merges them by time, adds the other members' requests in flight, and
+// Members send the latency of each request, or in a calm pool the mean of those that end together.
+// The coordinator merges them by time, adds the other members' requests in flight, and
 // runs the pool's estimator and forecast on them. It also runs the pool's shedder on the fleet's queue, and sends the members its odds.
 //
 // While the fleet has enough requests to fill one of several endpoints, members also report where their requests are. Each balancer

@@ -79,7 +79,7 @@ func (m *member) step(now mono.Time) {
 		due = m.pools
 	}
 	for _, p := range due {
-		if p.urgency(canReturn, now) == shaping.Unchanged && !(tick && p.changed()) {
+		if p.urgency(canReturn, now) == shaping.Unchanged && !(tick && p.changed(now)) {
 			continue
 		}
 		r := p.report(canReturn, now)

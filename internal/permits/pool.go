@@ -39,6 +39,7 @@ type Pool struct {
 
 	// What the coordinator has been told.
 	joined, loadSent bool
+	reportedAt       mono.Time
 	activity         shaping.Activity
 	flows            map[shaping.Class]int
 	placement        placement
@@ -136,7 +137,7 @@ func (p *Pool) SetLoad(l Load, shedder *shaping.Shedder) {
 	}
 }
 
-// Summary returns what the coordinator said last, or nil. It is at most half a second old while the pool is in use.
+// Summary returns what the coordinator said last, or nil. It is under a second old while the pool is in use.
 func (p *Pool) Summary() *Summary { return p.summary.Load() }
 
 // Crowds is shaping.Gate.Crowds for the fleet's queue. This gateway's queue decides if the last summary names no flow or too many.
@@ -192,6 +193,7 @@ func (p *Pool) applyTerms(now mono.Time) {
 		terms.LeastWait += 4 * m.link.roundTrip
 	}
 	p.lease.SetTerms(terms, now)
+	p.samples.setMerging(!p.ordered && !p.prompt)
 	p.watch()
 }
 
@@ -225,18 +227,21 @@ func (p *Pool) urgency(canReturn bool, now mono.Time) shaping.Urgency {
 }
 
 // changed reports whether there is anything to tell at a tick. Waiting requests count, so that a silent coordinator is noticed.
-func (p *Pool) changed() bool {
-	running := p.lease.Running()
-	gateChanged := running != p.activity.Running || p.activity.Waiting > 0
-	flowsMayDiffer := p.settings.ShareTime && running > 0
+func (p *Pool) changed(now mono.Time) bool {
 	placing := p.placement.wanted || len(p.placement.reported) > 0
-	unsent := p.samples.pending.Load() || !p.loadSent
-	return gateChanged || flowsMayDiffer || placing || unsent
+	if p.activity.Waiting > 0 || placing || !p.loadSent {
+		return true
+	}
+	running := p.lease.Running()
+	flowsMayDiffer := p.settings.ShareTime && running > 0
+	inUse := running != p.activity.Running || flowsMayDiffer || p.samples.pending.Load()
+	return inUse && now.Sub(p.reportedAt) >= calmReport
 }
 
 func (p *Pool) report(canReturn bool, now mono.Time) report {
 	a := &p.activity
 	p.lease.Read(a, now)
+	p.reportedAt = now
 	r := report{pool: p.number, running: a.Running, started: a.Started, arrived: a.Arrived, ended: a.Ended}
 	if !p.joined {
 		j := join{Name: p.name, Settings: p.settings, Held: p.held}

@@ -12,8 +12,14 @@ import (
 	"weir/shaping"
 )
 
-// maxSamples bounds the samples that wait for a report. It is reached at 650,000 requests a second.
-const maxSamples = 1 << 16
+const (
+	// maxSamples bounds the samples that wait for a report.
+	maxSamples = 1 << 16
+
+	// While a pool is calm, up to maxMerged successes that end within mergeWithin become one sample.
+	mergeWithin = 2 * time.Millisecond
+	maxMerged   = 64
+)
 
 // promptFor is how long members report promptly after an endpoint was full, has refused a request or has failed.
 const promptFor = time.Second
@@ -24,9 +30,28 @@ type recorder struct {
 	pending  atomic.Bool
 	alarming atomic.Bool // one of them is a sign of overload
 
-	mu           sync.Mutex
-	observations []shaping.Observation
-	taken        []sample
+	mu      sync.Mutex
+	merges  bool
+	records []record
+	taken   []sample
+}
+
+// record is the sum of one or more observations.
+type record struct {
+	shaping.Observation
+	requests int
+}
+
+// mayJoin reports whether o can be added to r.
+func (r *record) mayJoin(o *shaping.Observation) bool {
+	plain := func(o *shaping.Observation) bool { return o.Sample == shaping.Success && !o.Refused }
+	return plain(&r.Observation) && plain(o) && r.requests < maxMerged && o.Now.Sub(r.Now) < mergeWithin
+}
+
+func (r *recorder) setMerging(on bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.merges = on
 }
 
 // Limit implements shaping.Estimator. The gate goes by its lease instead.
@@ -39,11 +64,18 @@ func (r *recorder) Observe(o shaping.Observation) int {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if len(r.observations) == 0 {
+	switch last := len(r.records) - 1; {
+	case last >= 0 && r.merges && r.records[last].mayJoin(&o):
+		sum := &r.records[last]
+		sum.requests++
+		sum.RTT += o.RTT
+		sum.InFlight += o.InFlight
+		if sum.Flow != o.Flow {
+			sum.Flow = 0
+		}
+	case len(r.records) < maxSamples:
+		r.records = append(r.records, record{o, 1})
 		r.pending.Store(true)
-	}
-	if len(r.observations) < maxSamples {
-		r.observations = append(r.observations, o)
 	}
 	if alarms(o.Sample, o.Refused) && !r.alarming.Swap(true) {
 		r.wake()
@@ -58,10 +90,21 @@ func (r *recorder) take(now mono.Time) []sample {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.taken = r.taken[:0]
-	for _, o := range r.observations {
-		r.taken = append(r.taken, sample{kind: o.Sample, refused: o.Refused, latency: o.RTT, age: now.Sub(o.Now), inFlight: o.InFlight})
+	for _, sum := range r.records {
+		s := sample{
+			requests: sum.requests,
+			kind:     sum.Sample,
+			refused:  sum.Refused,
+			latency:  sum.RTT / time.Duration(sum.requests),
+			age:      now.Sub(sum.Now),
+			inFlight: (sum.InFlight + sum.requests/2) / sum.requests,
+		}
+		if sum.Flow != 0 {
+			s.flow = max(1, uint8(sum.Flow))
+		}
+		r.taken = append(r.taken, s)
 	}
-	r.observations = r.observations[:0]
+	r.records = r.records[:0]
 	r.pending.Store(false)
 	r.alarming.Store(false)
 	return r.taken
@@ -69,9 +112,15 @@ func (r *recorder) take(now mono.Time) []sample {
 
 // timeline merges the members' samples, so that the coordinator's estimator sees them as one gate would have.
 type timeline struct {
-	waiting   []shaping.Observation
+	waiting   []timed
 	latest    mono.Time // of those that the estimator has seen
 	skipUntil mono.Time // a new limit has not reached the members yet
+}
+
+// timed is so many requests that ended at one time.
+type timed struct {
+	shaping.Observation
+	requests int
 }
 
 // collect takes the samples of a report from h.
@@ -86,6 +135,7 @@ func (g *ledger) collect(h *holder, samples []sample, now mono.Time) {
 			Sample:   s.kind,
 			Now:      now.Add(-s.age),
 			Refused:  s.refused,
+			Flow:     uint64(s.flow),
 		}
 		if g.short { // permits on their way between members are in use too
 			o.InFlight = max(o.InFlight, g.held)
@@ -96,7 +146,7 @@ func (g *ledger) collect(h *holder, samples []sample, now mono.Time) {
 		if alarms(s.kind, s.refused) {
 			g.promptUntil = now.Add(promptFor)
 		}
-		g.timeline.waiting = append(g.timeline.waiting, o)
+		g.timeline.waiting = append(g.timeline.waiting, timed{o, s.requests})
 	}
 }
 
@@ -106,11 +156,11 @@ func (g *ledger) estimate(roundTrip time.Duration, now mono.Time) {
 	if len(t.waiting) == 0 {
 		return
 	}
-	until := now.Add(-tickEvery - batchGap)
+	until := now.Add(-calmReport - batchGap)
 	if g.contended || g.prompt {
 		until = now.Add(-batchGap)
 	}
-	slices.SortStableFunc(t.waiting, func(a, b shaping.Observation) int { return cmp.Compare(a.Now, b.Now) })
+	slices.SortFunc(t.waiting, func(a, b timed) int { return cmp.Compare(a.Now, b.Now) })
 	seen := 0
 	for _, o := range t.waiting {
 		if o.Now > until {
@@ -123,7 +173,7 @@ func (g *ledger) estimate(roundTrip time.Duration, now mono.Time) {
 		t.latest = max(t.latest, o.Now)
 		o.Now = t.latest
 		limit := g.queue.Limit()
-		g.queue.Observe(o)
+		g.queue.Observe(o.Observation, o.requests)
 		if g.queue.Limit() != limit && g.contended {
 			t.skipUntil = now.Add(roundTrip)
 		}

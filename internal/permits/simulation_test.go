@@ -189,6 +189,23 @@ func TestFleetSimulation(t *testing.T) {
 	}
 }
 
+// A higher limit goes to the fast tenant first, which must not pass for a faster server.
+func TestAdaptiveLimitWithSlowAndFastTenantsSimulation(t *testing.T) {
+	for _, gateways := range []int{1, 5} {
+		for _, fast := range []time.Duration{usual, 20 * ms} {
+			simulate(t, 1, byTime(adaptive(shaping.Gradient)), ms, func(w *world) {
+				w.alone = gateways == 1
+				w.launch(gateways)
+				s := w.offer(thrashes, 20, flow{band: normal, load: 3, work: time.Second}, flow{band: normal, load: 1.5, work: fast})
+				w.run(20 * time.Second)
+				if s.measure(15 * time.Second); s.goodput() < 80 || math.Abs(s.share(0)-50) > 6 {
+					t.Errorf("%d gateways, %v: goodput is %.1f %%, and the slow tenant does %.1f %%", gateways, fast, s.goodput(), s.share(0))
+				}
+			})
+		}
+	}
+}
+
 // Requests are called before a permit is free, so a tenant's calls must count as the permits that they will take.
 func TestTimeIsSharedAtAnySpeedSimulation(t *testing.T) {
 	for _, limit := range []int{2, 20} {

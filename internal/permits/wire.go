@@ -72,8 +72,10 @@ type flowPermits struct {
 	running int
 }
 
-// sample is a request that has ended.
+// sample is a request that has ended, or the mean of several.
 type sample struct {
+	requests int
+	flow     uint8 // the low byte of the flow, plus one if that is 0; 0 if it is not known
 	kind     shaping.Sample
 	refused  bool
 	latency  time.Duration
@@ -163,6 +165,8 @@ func (e *endpointRequests) code(c *codec) {
 }
 
 func (s *sample) code(c *codec) {
+	number(c, &s.requests, maxMerged)
+	number(c, &s.flow, math.MaxUint8)
 	number(c, &s.kind, uint64(shaping.Drop))
 	c.flag(&s.refused)
 	c.duration(&s.latency)

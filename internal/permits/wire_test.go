@@ -21,7 +21,7 @@ func sampleMessages() []*message {
 			ended:   []uint64{7, 8},
 			flows:   []flowPermits{{class, 2}},
 			placed:  []endpointRequests{{1 << 60, 2}},
-			samples: []sample{{kind: shaping.Drop, refused: true, latency: ms, age: 2 * ms, inFlight: 3}},
+			samples: []sample{{requests: 1, flow: 9, kind: shaping.Drop, refused: true, latency: ms, age: 2 * ms, inFlight: 3}},
 		}, {pool: 2, ends: true}}},
 		{flags: needsAck | moves, ack: 1, orders: []order{{
 			pool: 1, given: 2, keep: 5, ordered: true, prompt: true, placing: true, elsewhere: []endpointRequests{{6, 4}},

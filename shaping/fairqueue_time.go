@@ -82,7 +82,7 @@ func (q *fairQueue) advance(now mono.Time) {
 	if t == nil {
 		return
 	}
-	for b := range q.lanes {
+	for b := 0; b < Bands && q.length > 0; b++ {
 		if q.lanes[b].length > 0 {
 			t.contended[b] += now.Sub(t.now)
 		}
@@ -151,7 +151,9 @@ func (t *timeShare) remove(f *flow) {
 // charge makes f pay for its seats up to now. renewDeposit must follow.
 func (q *fairQueue) charge(f *flow) {
 	t, seats := q.time, time.Duration(f.running)
-	f.start += virtualTime(seats*(t.contended[f.band]-f.contended)) / virtualTime(f.weight)
+	if contended := t.contended[f.band] - f.contended; contended > 0 {
+		f.start += virtualTime(seats*contended) / virtualTime(f.weight)
+	}
 	f.spent += seats * t.now.Sub(f.chargedAt)
 	f.contended = t.contended[f.band]
 	f.chargedAt = t.now
@@ -168,9 +170,6 @@ func (h *holding) turnover() float64 {
 // expected returns how many seats f will hold when the next request to be called starts. Under a Dispatcher that is in the future:
 // each call waits for a release. So calls of long requests add to a flow's seats, while short ones follow each other on the same seats.
 func (q *fairQueue) expected(f *flow) float64 {
-	if q.lead == 0 {
-		return float64(f.running + f.calls)
-	}
 	t := q.time
 	between := leadVaries * q.lead.Seconds() / float64(t.calls+1) // seconds from one release to the next
 	if t.releases > 0 {
@@ -183,10 +182,14 @@ func (q *fairQueue) expected(f *flow) float64 {
 
 // renewDeposit sets the deposit of f to a horizon for each of its seats, and moves f to its place.
 func (q *fairQueue) renewDeposit(f *flow) {
-	releases := float64(f.running) * f.turnover()
-	q.time.releases += releases - f.releases
-	f.releases = releases
-	deposit := virtualTime(q.expected(f)*float64(q.time.horizon)) / virtualTime(f.weight)
+	seats := float64(f.running + f.calls)
+	if q.lead > 0 {
+		releases := float64(f.running) * f.turnover()
+		q.time.releases += releases - f.releases
+		f.releases = releases
+		seats = q.expected(f)
+	}
+	deposit := virtualTime(seats * float64(q.time.horizon) / float64(f.weight))
 	f.start += deposit - f.deposit
 	f.deposit = deposit
 	if f.length > 0 {

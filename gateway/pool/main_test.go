@@ -50,7 +50,7 @@ type rig struct {
 	pool  *Pool
 }
 
-func newRig(t *testing.T, yaml string) *rig {
+func newRig(t testing.TB, yaml string) *rig {
 	t.Helper()
 	r := &rig{Registry: NewRegistry(telemetry.NewHub(), slog.New(slog.DiscardHandler), new(conn.FloodLog), nil)}
 	t.Cleanup(r.Close)
@@ -58,7 +58,7 @@ func newRig(t *testing.T, yaml string) *rig {
 	return r
 }
 
-func reload(t *testing.T, r *rig, yaml string) {
+func reload(t testing.TB, r *rig, yaml string) {
 	t.Helper()
 	conf := parse(t, yaml)
 	rules, err := request.NewRules(conf, limiter.NewHasher([16]byte{}), nil)

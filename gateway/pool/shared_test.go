@@ -19,7 +19,7 @@ func sharedYAML(connections, backpressure string) string {
 }
 
 // sharedRig returns a rig whose gateway is its own coordinator, and the function that lets the coordinator work.
-func sharedRig(t *testing.T, yaml string) (*rig, func()) {
+func sharedRig(t testing.TB, yaml string) (*rig, func()) {
 	r := newRig(t, poolYAML("", "127.0.0.1:1"))
 	r.Permits = permits.NewNode("gw")
 	r.Permits.SetPeers(nil)
@@ -112,5 +112,23 @@ func TestFreeSharedPermitAllocatesNothing(t *testing.T) {
 	})
 	if allocations > 0 {
 		t.Errorf("%v allocations", allocations)
+	}
+}
+
+func BenchmarkFreePermit(b *testing.B) {
+	for name, backpressure := range map[string]string{
+		"local":   "concurrency: {algorithm: gradient, scope: local}, queue: {by: tenant}",
+		"cluster": "concurrency: {algorithm: gradient, scope: cluster}, queue: {by: tenant}",
+		"time":    "concurrency: {algorithm: gradient, scope: cluster}, queue: {by: tenant, share: time}",
+	} {
+		b.Run(name, func(b *testing.B) {
+			r, _ := sharedRig(b, sharedYAML("max: 100", backpressure))
+			v := r.visit("X-Tenant: acme")
+			v.HeadAt, v.Result = v.Begun+1, Result{Status: 200, Sent: true}
+			for b.Loop() {
+				v.TakeSeat()
+				v.LeaveSeat(v.HeadAt)
+			}
+		})
 	}
 }

@@ -16,7 +16,7 @@
 // So the coordinator's count is never below the truth, and it gives nothing that would take that count above the limit.
 //
 // A pool is calm while no request lacks a permit. Each member then holds what it has needed lately and a part of the spare permits,
-// and takes them with the gate's one compare-and-swap. It reports three times a second while the pool is in use. Held permits don't
+// and takes them with the gate's one compare-and-swap. It reports twice a second while the pool is in use. Held permits don't
 // expire, so an idle pool causes no messages.
 //
 // # Order

@@ -15,10 +15,10 @@ const (
 	spareEvenly   = 0.5
 	spareByDemand = 0.25
 
-	demandFades = 0.8         // per tick
-	rateMemory  = 4           // ticks
-	lookAhead   = 4           // round trips for which requests are called in advance
-	activeFor   = time.Second // after the last report
+	demandFades = 0.8             // per tick
+	rateMemory  = 4               // ticks
+	lookAhead   = 4               // round trips for which requests are called in advance
+	activeFor   = 2 * calmSummary // after the last report
 )
 
 // ledger is a pool as the coordinator keeps it.

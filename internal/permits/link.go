@@ -10,7 +10,7 @@ import (
 const (
 	batchGap   = 2 * time.Millisecond    // between the messages of a link, unless they move permits
 	tickEvery  = 100 * time.Millisecond  // for what is not urgent
-	calmReport = 300 * time.Millisecond  // between the reports of a pool that only uses free permits
+	calmReport = 500 * time.Millisecond  // between the reports of a pool that only uses free permits
 	lateAfter  = 50 * time.Millisecond   // without a confirmation, plus three round trips
 	lostAfter  = time.Second             // likewise
 	reserveFor = 1500 * time.Millisecond // the permits of a gateway that is not heard

@@ -39,6 +39,7 @@ type Pool struct {
 
 	// What the coordinator has been told.
 	joined, loadSent bool
+	loadUrgent       bool
 	reportedAt       mono.Time
 	activity         shaping.Activity
 	flows            map[shaping.Class]int
@@ -131,13 +132,16 @@ func (p *Pool) SetLoad(l Load, shedder *shaping.Shedder) {
 	if shedder != nil {
 		l.Shed = shedder.Stats().Shed
 	}
-	if !reflect.DeepEqual(l, p.load) {
-		p.load = l
-		p.loadSent = false
+	if reflect.DeepEqual(l, p.load) {
+		return
 	}
+	p.load.Work = l.Work // it is only shown, so it can wait for the next report
+	p.loadUrgent = p.loadUrgent || !reflect.DeepEqual(l, p.load)
+	p.load = l
+	p.loadSent = false
 }
 
-// Summary returns what the coordinator said last, or nil. It is under a second old while the pool is in use.
+// Summary returns what the coordinator said last, or nil. It is under two seconds old while the pool is in use.
 func (p *Pool) Summary() *Summary { return p.summary.Load() }
 
 // Crowds is shaping.Gate.Crowds for the fleet's queue. This gateway's queue decides if the last summary names no flow or too many.
@@ -229,13 +233,14 @@ func (p *Pool) urgency(canReturn bool, now mono.Time) shaping.Urgency {
 // changed reports whether there is anything to tell at a tick. Waiting requests count, so that a silent coordinator is noticed.
 func (p *Pool) changed(now mono.Time) bool {
 	placing := p.placement.wanted || len(p.placement.reported) > 0
-	if p.activity.Waiting > 0 || placing || !p.loadSent {
+	if p.activity.Waiting > 0 || placing || p.loadUrgent {
 		return true
 	}
 	running := p.lease.Running()
 	flowsMayDiffer := p.settings.ShareTime && running > 0
-	inUse := running != p.activity.Running || flowsMayDiffer || p.samples.pending.Load()
-	return inUse && now.Sub(p.reportedAt) >= calmReport
+	inUse := running != p.activity.Running || flowsMayDiffer
+	unsent := p.samples.pending.Load() || !p.loadSent
+	return (inUse || unsent) && now.Sub(p.reportedAt) >= calmReport
 }
 
 func (p *Pool) report(canReturn bool, now mono.Time) report {
@@ -257,6 +262,7 @@ func (p *Pool) report(canReturn bool, now mono.Time) report {
 	if !p.loadSent {
 		r.load, _ = json.Marshal(p.load)
 		p.loadSent = true
+		p.loadUrgent = false
 	}
 	if canReturn {
 		r.returned = p.surplus(a.Running)

@@ -226,7 +226,7 @@ func TestTenantsAreAddedUp(t *testing.T) {
 			own := work.Tenant{Class: shaping.Class{Flow: uint64(2 + i)}, Name: g.name, Permits: float64(3 + i)}
 			g.pool.SetLoad(Load{Work: work.Summary{Permits: 2 + own.Permits, Tenants: []work.Tenant{own, everywhere}}}, nil)
 		}
-		w.run(time.Second)
+		w.run(calmReport + calmSummary + tickEvery)
 		got := ""
 		all := w.gateways[1].pool.Summary().Work
 		for _, tenant := range all.Tenants {

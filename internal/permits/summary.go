@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	maxCrowding = 32                     // flows that a summary lists for each priority
-	calmSummary = 500 * time.Millisecond // between summaries while nothing waits or is shed
+	maxCrowding = 32          // flows that a summary lists for each priority
+	calmSummary = time.Second // between summaries while nothing waits or is shed
 )
 
 // reporter is the part of a ledger that measures the load, decides what is shed, and tells the members.

@@ -66,8 +66,8 @@ func (c *coordinator) receive(l *Link, in *message, now mono.Time) error {
 			return fmt.Errorf("permits: read the local pools of %s: %w", s.name, err)
 		}
 		for _, name := range slices.Concat(s.local, local) {
-			if g := c.byName[name]; g != nil {
-				g.touch(now)
+			if led := c.byName[name]; led != nil {
+				led.touch(now)
 			}
 		}
 		s.local = local
@@ -167,13 +167,13 @@ func (c *coordinator) join(s *session, r *report, now mono.Time) error {
 	}
 	h := s.holders[r.pool]
 	if h == nil {
-		g := c.byName[j.Name]
-		if g == nil {
-			g = newLedger(c, &j, now)
-			c.byName[j.Name] = g
-			c.ledgers = append(c.ledgers, g)
+		led := c.byName[j.Name]
+		if led == nil {
+			led = newLedger(c, &j, now)
+			c.byName[j.Name] = led
+			c.ledgers = append(c.ledgers, led)
 		}
-		h = g.add(s, r.pool, &j, now)
+		h = led.add(s, r.pool, &j, now)
 		s.holders[r.pool] = h
 	}
 	h.settings = j.Settings
@@ -203,8 +203,8 @@ func (c *coordinator) step(now mono.Time) {
 	if tick {
 		due = c.ledgers
 	}
-	for _, g := range due {
-		g.step(tick, now)
+	for _, led := range due {
+		led.step(tick, now)
 	}
 	for _, s := range c.sessions {
 		c.flush(s, now)
@@ -266,17 +266,17 @@ func (c *coordinator) findAbsent(now mono.Time) {
 }
 
 func (c *coordinator) dropUnused() {
-	c.ledgers = slices.DeleteFunc(c.ledgers, func(g *ledger) bool {
-		if len(g.holders) == 0 {
-			delete(c.byName, g.name)
+	c.ledgers = slices.DeleteFunc(c.ledgers, func(led *ledger) bool {
+		if len(led.holders) == 0 {
+			delete(c.byName, led.name)
 		}
-		return len(g.holders) == 0
+		return len(led.holders) == 0
 	})
 }
 
 func (c *coordinator) touchAll(now mono.Time) {
-	for _, g := range c.ledgers {
-		g.changeMembers(now)
+	for _, led := range c.ledgers {
+		led.changeMembers(now)
 	}
 }
 
@@ -317,9 +317,9 @@ func (n *Node) Predict(memory *predict.Memory, now mono.Time) {
 			p.need = predict.Need{}
 		}
 	}
-	for _, g := range n.coordinator.ledgers {
-		if g.estimator != nil {
-			g.predict(memory, n.clock(now))
+	for _, led := range n.coordinator.ledgers {
+		if led.estimator != nil {
+			led.predict(memory, n.clock(now))
 		}
 	}
 }

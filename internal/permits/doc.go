@@ -32,9 +32,9 @@
 //
 // # Limit and load
 //
-// Members send the latency of each request, or in a calm pool the mean of those that end together.
-// The coordinator merges them by time, adds the other members' requests in flight, and
-// runs the pool's estimator and forecast on them. It also runs the pool's shedder on the fleet's queue, and sends the members its odds.
+// Members send the latency of each request, or in a calm pool the mean of those that end together. The coordinator merges them by
+// time, adds the other members' requests in flight, and runs the pool's estimator and forecast on them. It also runs the pool's shedder
+// on the fleet's queue, and sends the members its odds.
 //
 // While the fleet has enough requests to fill one of several endpoints, members also report where their requests are. Each balancer
 // then avoids the endpoints that the others have filled.

@@ -82,17 +82,17 @@ func (p *placement) reset() {
 }
 
 // place notes that h has so many requests at an endpoint, and has the other members told.
-func (g *ledger) place(h *holder, e endpointRequests, now mono.Time) {
-	before := g.endpoints[e.endpoint]
+func (led *ledger) place(h *holder, e endpointRequests, now mono.Time) {
+	before := led.endpoints[e.endpoint]
 	after := before + e.requests - h.endpoints[e.endpoint]
 	setCount(h.endpoints, e.endpoint, e.requests)
-	setCount(g.endpoints, e.endpoint, after)
+	setCount(led.endpoints, e.endpoint, after)
 	urgency := shaping.Unchanged
-	if max(before, after) >= g.settings.PerEndpoint {
+	if max(before, after) >= led.settings.PerEndpoint {
 		urgency = shaping.Soon
-		g.promptUntil = now.Add(promptFor)
+		led.promptUntil = now.Add(promptFor)
 	}
-	for _, other := range g.holders {
+	for _, other := range led.holders {
 		if other != h {
 			other.moved[e.endpoint] = true
 			other.tell(urgency)
@@ -101,9 +101,9 @@ func (g *ledger) place(h *holder, e endpointRequests, now mono.Time) {
 }
 
 // usableEndpoints returns the median of the members' numbers, and of two the higher. It returns 0 if no member has one.
-func (g *ledger) usableEndpoints() int {
+func (led *ledger) usableEndpoints() int {
 	var counts []int
-	for _, h := range g.holders {
+	for _, h := range led.holders {
 		if h.load != nil && h.load.Usable > 0 {
 			counts = append(counts, h.load.Usable)
 		}
@@ -116,9 +116,9 @@ func (g *ledger) usableEndpoints() int {
 }
 
 // mayCrowd reports whether so many requests can fill one of several endpoints.
-func (g *ledger) mayCrowd(requests int) bool {
-	most := g.settings.PerEndpoint
-	return most > 0 && most < g.settings.Limit && requests >= most
+func (led *ledger) mayCrowd(requests int) bool {
+	most := led.settings.PerEndpoint
+	return most > 0 && most < led.settings.Limit && requests >= most
 }
 
 // takeElsewhere returns the other members' requests at the endpoints where they have changed.

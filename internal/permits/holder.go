@@ -47,7 +47,7 @@ type ticket struct {
 
 // take applies a report.
 func (h *holder) take(r *report, now mono.Time) error {
-	g := h.ledger
+	led := h.ledger
 	if r.returned > h.held-h.next.given {
 		return errMalformed
 	}
@@ -56,25 +56,25 @@ func (h *holder) take(r *report, now mono.Time) error {
 		if err := json.Unmarshal(r.load, load); err != nil {
 			return err
 		}
-		g.countShed(h.load, load)
+		led.countShed(h.load, load)
 		usableChanged := h.load == nil || h.load.Usable != load.Usable
 		h.load = load
 		if usableChanged {
-			g.chooseSettings(now)
+			led.chooseSettings(now)
 		}
 	}
-	g.collect(h, r.samples, now)
+	led.collect(h, r.samples, now)
 
 	h.addHeld(-r.returned)
-	g.running += r.running - h.running
-	g.started += r.started
+	led.running += r.running - h.running
+	led.started += r.started
 	h.running = r.running
 	for _, f := range r.flows {
-		g.queue.Hold(f.class, f.running-h.flows[f.class], now)
+		led.queue.Hold(f.class, f.running-h.flows[f.class], now)
 		setCount(h.flows, f.class, f.running)
 	}
 	for _, e := range r.placed {
-		g.place(h, e, now)
+		led.place(h, e, now)
 	}
 	for _, number := range r.ended {
 		h.end(h.tickets[number], now)
@@ -87,11 +87,11 @@ func (h *holder) take(r *report, now mono.Time) error {
 		t.Owner = t
 		h.tickets[a.Number] = t
 		if !h.session.late {
-			g.enqueue(t, now)
+			led.enqueue(t, now)
 		}
 	}
 	h.demand = max(h.demand, float64(h.running+len(h.tickets)))
-	g.touch(now)
+	led.touch(now)
 	return nil
 }
 

@@ -33,9 +33,12 @@ type Pool struct {
 	shedder  *shaping.Shedder // follows the coordinator's; may be nil
 	need     predict.Need     // from the last summary, until Predict has taken it
 
-	held, keep      int
-	ordered, prompt bool
-	watched, ended  bool
+	held    int  // permits
+	keep    int  // those beyond it are to be returned
+	ordered bool // only called requests may start
+	prompt  bool // the coordinator wants each change soon
+	watched bool // it is in member.watched
+	ended   bool
 
 	// What the coordinator has been told.
 	joined, loadSent bool

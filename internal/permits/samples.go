@@ -124,40 +124,40 @@ type timed struct {
 }
 
 // collect takes the samples of a report from h.
-func (g *ledger) collect(h *holder, samples []sample, now mono.Time) {
-	if g.estimator == nil {
+func (led *ledger) collect(h *holder, samples []sample, now mono.Time) {
+	if led.estimator == nil {
 		return
 	}
 	for _, s := range samples {
 		o := shaping.Observation{
 			RTT:      s.latency,
-			InFlight: s.inFlight + g.running - h.running,
+			InFlight: s.inFlight + led.running - h.running,
 			Sample:   s.kind,
 			Now:      now.Add(-s.age),
 			Refused:  s.refused,
 			Flow:     uint64(s.flow),
 		}
-		if g.short { // permits on their way between members are in use too
-			o.InFlight = max(o.InFlight, g.held)
+		if led.short { // permits on their way between members are in use too
+			o.InFlight = max(o.InFlight, led.held)
 		}
-		if g.contended && s.refused {
+		if led.contended && s.refused {
 			o.RTT += h.session.link.roundTrip
 		}
 		if alarms(s.kind, s.refused) {
-			g.promptUntil = now.Add(promptFor)
+			led.promptUntil = now.Add(promptFor)
 		}
-		g.timeline.waiting = append(g.timeline.waiting, timed{o, s.requests})
+		led.timeline.waiting = append(led.timeline.waiting, timed{o, s.requests})
 	}
 }
 
 // estimate gives the estimator the samples that are old enough for all members to have reported that time.
-func (g *ledger) estimate(roundTrip time.Duration, now mono.Time) {
-	t := &g.timeline
+func (led *ledger) estimate(roundTrip time.Duration, now mono.Time) {
+	t := &led.timeline
 	if len(t.waiting) == 0 {
 		return
 	}
 	until := now.Add(-calmReport - batchGap)
-	if g.contended || g.prompt {
+	if led.contended || led.prompt {
 		until = now.Add(-batchGap)
 	}
 	slices.SortFunc(t.waiting, func(a, b timed) int { return cmp.Compare(a.Now, b.Now) })
@@ -172,9 +172,9 @@ func (g *ledger) estimate(roundTrip time.Duration, now mono.Time) {
 		}
 		t.latest = max(t.latest, o.Now)
 		o.Now = t.latest
-		limit := g.queue.Limit()
-		g.queue.Observe(o.Observation, o.requests)
-		if g.queue.Limit() != limit && g.contended {
+		limit := led.queue.Limit()
+		led.queue.Observe(o.Observation, o.requests)
+		if led.queue.Limit() != limit && led.contended {
 			t.skipUntil = now.Add(roundTrip)
 		}
 	}

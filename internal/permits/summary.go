@@ -33,77 +33,77 @@ type reporter struct {
 }
 
 // configureShedding keeps the shed share across changes. Without a signal or a rate, nothing is shed.
-func (g *ledger) configureShedding() {
-	s := &g.settings
+func (led *ledger) configureShedding() {
+	s := &led.settings
 	if s.Shed.Rate == 0 || s.Shed.Validate() != nil || s.Signals.Validate() != nil {
-		g.shedder = nil
+		led.shedder = nil
 		return
 	}
-	g.meter, _ = shaping.NewMeter(s.Signals)
-	if g.shedder == nil {
-		g.shedder, _ = shaping.NewShedder(s.Shed)
+	led.meter, _ = shaping.NewMeter(s.Signals)
+	if led.shedder == nil {
+		led.shedder, _ = shaping.NewShedder(s.Shed)
 	}
-	_ = g.shedder.Reshape(s.Shed)
+	_ = led.shedder.Reshape(s.Shed)
 }
 
 // countShed tells the shedder what a member has shed between two reports, from which it infers the mix of priorities.
-func (g *ledger) countShed(before, after *Load) {
-	if before == nil || g.shedder == nil {
+func (led *ledger) countShed(before, after *Load) {
+	if before == nil || led.shedder == nil {
 		return
 	}
 	for b := range shaping.Band(shaping.Bands) {
-		g.shedder.Count(b, after.Shed[b]-min(after.Shed[b], before.Shed[b]))
+		led.shedder.Count(b, after.Shed[b]-min(after.Shed[b], before.Shed[b]))
 	}
 }
 
-func (g *ledger) predict(memory *predict.Memory, now mono.Time) {
-	before := g.forecast.View()
-	g.forecast.Step(memory, forecastKey(g.name), g.queue.Gate, now)
-	if need := g.forecast.Measured(); need != (predict.Need{}) {
-		g.need = need
+func (led *ledger) predict(memory *predict.Memory, now mono.Time) {
+	before := led.forecast.View()
+	led.forecast.Step(memory, forecastKey(led.name), led.queue.Gate, now)
+	if need := led.forecast.Measured(); need != (predict.Need{}) {
+		led.need = need
 	}
-	if g.forecast.View() != before {
-		g.touch(now)
+	if led.forecast.View() != before {
+		led.touch(now)
 	}
 }
 
 // summarize sends the members the fleet's state. While the pool is contended it does so at each tick, which also tests the links.
-func (g *ledger) summarize(now mono.Time) {
-	stats := g.queue.Gate.Stats()
-	stats.Delay = g.queue.Gate.Delay(now)
-	g.shed(&stats, now)
-	shedding := g.shedder != nil && g.shedder.Share() > 0
-	needed := g.contended || shedding || g.outdated
-	if !needed && now.Sub(g.lastAt) < calmSummary {
+func (led *ledger) summarize(now mono.Time) {
+	stats := led.queue.Gate.Stats()
+	stats.Delay = led.queue.Gate.Delay(now)
+	led.shed(&stats, now)
+	shedding := led.shedder != nil && led.shedder.Share() > 0
+	needed := led.contended || shedding || led.outdated
+	if !needed && now.Sub(led.lastAt) < calmSummary {
 		return
 	}
-	text, _ := json.Marshal(g.summary(&stats, now))
-	if !needed && bytes.Equal(text, g.last) {
+	text, _ := json.Marshal(led.summary(&stats, now))
+	if !needed && bytes.Equal(text, led.last) {
 		return
 	}
-	g.outdated = false
-	g.last = text
-	g.lastAt = now
-	g.need = predict.Need{}
-	g.activeUntil = now.Add(activeFor)
-	for _, h := range g.holders {
+	led.outdated = false
+	led.last = text
+	led.lastAt = now
+	led.need = predict.Need{}
+	led.activeUntil = now.Add(activeFor)
+	for _, h := range led.holders {
 		h.next.summary = text
 		h.tell(shaping.Soon)
 	}
 }
 
 // shed adjusts the odds as a single gateway does, from the fleet's queue.
-func (g *ledger) shed(stats *shaping.GateStats, now mono.Time) {
+func (led *ledger) shed(stats *shaping.GateStats, now mono.Time) {
 	var r shaping.Readings
-	r[shaping.QueueDelay] = g.backlog.Tick(now, shaping.QueueState{Standing: stats.Delay, Waiting: stats.Waiting, Waited: stats.Waited})
-	g.reading = r[shaping.QueueDelay].Value
-	if g.shedder == nil {
+	r[shaping.QueueDelay] = led.backlog.Tick(now, shaping.QueueState{Standing: stats.Delay, Waiting: stats.Waiting, Waited: stats.Waited})
+	led.reading = r[shaping.QueueDelay].Value
+	if led.shedder == nil {
 		return
 	}
-	r[shaping.InFlight].Value = Occupancy(g.running+stats.Waiting, stats.Limit, g.settings.MaxLength)
-	g.meter.SetEndpoints(g.utilization())
-	load := g.meter.Tick(now, &r)
-	g.shedder.Tick(now, &load)
+	r[shaping.InFlight].Value = Occupancy(led.running+stats.Waiting, stats.Limit, led.settings.MaxLength)
+	led.meter.SetEndpoints(led.utilization())
+	load := led.meter.Tick(now, &r)
+	led.shedder.Tick(now, &load)
 }
 
 // Occupancy returns how full a pool's permits and queue are. A pool without a queue has none, as it refuses the excess by itself.
@@ -114,32 +114,32 @@ func Occupancy(requests, limit, maxLength int) float64 {
 	return float64(requests) / float64(limit+maxLength)
 }
 
-func (g *ledger) summary(stats *shaping.GateStats, now mono.Time) *Summary {
-	c := g.coordinator
+func (led *ledger) summary(stats *shaping.GateStats, now mono.Time) *Summary {
+	c := led.coordinator
 	s := &Summary{
 		Coordinator: c.node.name,
 		Learning:    c.learning,
 		Limit:       stats.Limit,
-		Free:        max(0, g.free()),
-		Running:     g.running,
+		Free:        max(0, led.free()),
+		Running:     led.running,
 		Waiting:     stats.Waiting,
 		Depth:       stats.Depth,
-		MaxLength:   g.settings.MaxLength,
+		MaxLength:   led.settings.MaxLength,
 		Delay:       stats.Delay,
-		Backlog:     g.reading,
-		Pace:        g.queue.Pace(),
-		Forecast:    g.forecast.View(),
-		Need:        g.need,
+		Backlog:     led.reading,
+		Pace:        led.queue.Pace(),
+		Forecast:    led.forecast.View(),
+		Need:        led.need,
 		Absent:      c.absent,
 	}
-	if g.inherited > 0 || !c.learning { // the initial limit must not pass for a learned one
-		s.Learned = g.queue.Learned(now)
+	if led.inherited > 0 || !c.learning { // the initial limit must not pass for a learned one
+		s.Learned = led.queue.Learned(now)
 	}
-	if g.shedder != nil {
-		s.Shedding = g.shedder.Stats()
+	if led.shedder != nil {
+		s.Shedding = led.shedder.Stats()
 	}
-	s.Crowding, s.ManyCrowding = g.queue.Crowding(maxCrowding)
-	for _, h := range g.holders {
+	s.Crowding, s.ManyCrowding = led.queue.Crowding(maxCrowding)
+	for _, h := range led.holders {
 		if h.session.link == nil {
 			continue
 		}
@@ -147,7 +147,7 @@ func (g *ledger) summary(stats *shaping.GateStats, now mono.Time) *Summary {
 		if h.load != nil {
 			s.Work = s.Work.Add(h.load.Work)
 		}
-		if h.settings != g.settings {
+		if h.settings != led.settings {
 			s.Differing = append(s.Differing, h.session.name)
 		}
 		for _, t := range h.calls[min(len(h.calls), h.idle()):] {
@@ -158,9 +158,9 @@ func (g *ledger) summary(stats *shaping.GateStats, now mono.Time) *Summary {
 	for _, member := range c.sessions {
 		switch {
 		case member.link == nil:
-		case slices.Contains(member.local, g.name):
+		case slices.Contains(member.local, led.name):
 			s.Local = append(s.Local, member.name)
-		case g.isRenamedAt(member):
+		case led.isRenamedAt(member):
 			s.Renamed = append(s.Renamed, member.name)
 		}
 	}
@@ -172,12 +172,12 @@ func (g *ledger) summary(stats *shaping.GateStats, now mono.Time) *Summary {
 }
 
 // isRenamedAt reports whether a member lacks the pool, and shares its servers under another name.
-func (g *ledger) isRenamedAt(member *session) bool {
-	if g.settings.Servers == "" || slices.ContainsFunc(g.holders, func(h *holder) bool { return h.session == member }) {
+func (led *ledger) isRenamedAt(member *session) bool {
+	if led.settings.Servers == "" || slices.ContainsFunc(led.holders, func(h *holder) bool { return h.session == member }) {
 		return false
 	}
 	for _, h := range member.holders {
-		if h.settings.Servers == g.settings.Servers {
+		if h.settings.Servers == led.settings.Servers {
 			return true
 		}
 	}
@@ -185,9 +185,9 @@ func (g *ledger) isRenamedAt(member *session) bool {
 }
 
 // utilization returns the mean of the utilizations that the members know.
-func (g *ledger) utilization() shaping.Reading {
+func (led *ledger) utilization() shaping.Reading {
 	var sum, known float64
-	for _, h := range g.holders {
+	for _, h := range led.holders {
 		if h.session.link != nil && h.load != nil && h.load.Endpoints != nil {
 			sum += *h.load.Endpoints
 			known++

@@ -75,7 +75,7 @@ type flowPermits struct {
 // sample is a request that has ended, or the mean of several.
 type sample struct {
 	requests int
-	flow     uint8 // the low byte of the flow, plus one if that is 0; 0 if it is not known
+	flow     uint8 // the low byte of the flow, but at least 1; 0 if it is not known
 	kind     shaping.Sample
 	refused  bool
 	latency  time.Duration

@@ -1,0 +1,83 @@
+package permits
+
+import (
+	"time"
+
+	"weir/internal/mono"
+	"weir/shaping"
+)
+
+// lookAhead is for how many round trips requests are called in advance.
+const lookAhead = 4
+
+// lead returns how long before its turn a request is called.
+func (led *ledger) lead() time.Duration {
+	return min(lookAhead*(led.roundTrip+batchGap), led.settings.MaxWait/4)
+}
+
+// enqueue puts a request into the fleet's queue. It leaves the queue early enough for a call to be of use.
+func (led *ledger) enqueue(t *ticket, now mono.Time) {
+	wait := t.deadline.Sub(now)
+	wait -= min(led.roundTrip+2*led.lead(), wait/2)
+	fits := led.running+led.calls < led.queue.Limit()
+	if fits && led.queue.Waiting() >= led.settings.queue().MaxLength { // one gate would not have queued these requests
+		led.call(now)
+	}
+	displaced, refusal := led.queue.Add(&t.Ticket, t.class, wait, now)
+	if refusal != shaping.OK {
+		t.holder.refuse(t, refusal)
+	}
+	if displaced != nil {
+		loser := displaced.Owner.(*ticket)
+		loser.holder.refuse(loser, shaping.Displaced)
+	}
+}
+
+// dispatch gives free permits to the oldest calls, and calls further requests. A call without a permit gets the next one that is
+// released at its gateway. No call is more than a window ahead of the oldest such call, so members that overtake it run dry and
+// return their permits.
+func (led *ledger) dispatch(now mono.Time) {
+	window := uint64(led.rate * led.lead().Seconds())
+	for {
+		oldest, free := led.oldestUnfunded(), led.free()
+		if oldest != nil && free > 0 {
+			oldest.holder.give(1)
+			continue
+		}
+		ahead := uint64(0)
+		if oldest != nil {
+			ahead = led.lastCall + 1 - oldest.call
+		}
+		mayCall := free > 0 || ahead < window
+		if !mayCall || !led.call(now) {
+			led.short = oldest != nil || led.queue.Waiting() > 0
+			return
+		}
+	}
+}
+
+func (led *ledger) oldestUnfunded() (oldest *ticket) {
+	for _, h := range led.holders {
+		if t := h.unfunded(); t != nil && (oldest == nil || t.call < oldest.call) {
+			oldest = t
+		}
+	}
+	return oldest
+}
+
+// call calls the next request, and reports whether there was one.
+func (led *ledger) call(now mono.Time) bool {
+	next := led.queue.Next(led.lead(), now)
+	if next == nil {
+		return false
+	}
+	t := next.Owner.(*ticket)
+	led.lastCall++
+	t.call = led.lastCall
+	h := t.holder
+	h.calls = append(h.calls, t)
+	led.calls++
+	h.next.calls = append(h.next.calls, t.number)
+	h.tell(shaping.Soon)
+	return true
+}

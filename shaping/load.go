@@ -293,7 +293,19 @@ type Backlog struct {
 	at      mono.Time
 	waited  uint64
 	seats   float64 // given a second, moving average while there is a queue
+
+	// A slow upstream frees no seat in most ticks, so its rate is measured since the older of two marks.
+	older, newer grantMark
 }
+
+// grantMark is how many seats had been given at a time.
+type grantMark struct {
+	at     mono.Time
+	waited uint64
+}
+
+// markGrants is how many seats are given between two marks.
+const markGrants = 8
 
 // Tick returns the QueueDelay reading, which is 0 without a standing queue. Call it every 100 ms, and use the maximum over all
 // gates.
@@ -302,7 +314,14 @@ func (b *Backlog) Tick(now mono.Time, q QueueState) Reading {
 	given := float64(q.Waited - b.waited)
 	first := !b.started || q.Waited < b.waited
 	b.started, b.at, b.waited = true, now, q.Waited
-	if q.Standing <= 0 || q.Waiting <= 0 {
+	idle := q.Standing <= 0 || q.Waiting <= 0
+	switch mark := (grantMark{now, q.Waited}); {
+	case first || idle:
+		b.older, b.newer = mark, mark
+	case q.Waited-b.newer.waited >= markGrants:
+		b.older, b.newer = b.newer, mark
+	}
+	if idle {
 		b.seats = 0
 		return Reading{}
 	}
@@ -314,6 +333,9 @@ func (b *Backlog) Tick(now mono.Time, q QueueState) Reading {
 		rate = (rate + b.seats) / 2
 	}
 	b.seats = rate
+	if given < 2 {
+		rate = float64(q.Waited-b.older.waited) / now.Sub(b.older.at).Seconds()
+	}
 	if rate == 0 {
 		return Reading{Value: q.Standing.Seconds()} // nobody gets a seat
 	}

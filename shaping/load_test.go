@@ -205,3 +205,15 @@ func TestReadGoMemory(t *testing.T) {
 		t.Errorf("%+v", g)
 	}
 }
+
+// A model server frees a seat every few seconds. The ticks between must not count as a stall.
+func TestBacklogOfASlowUpstream(t *testing.T) {
+	var b Backlog
+	for tick := range 600 {
+		now := mono.Time(time.Duration(tick) * 100 * time.Millisecond)
+		got := b.Tick(now, QueueState{Standing: time.Second, Waiting: 2, Waited: uint64(tick / 20)}).Value
+		if tick > 100 && (got < 3.5 || got > 5) {
+			t.Fatalf("at %v, two requests at one seat in 2 s wait %.1f s", now.Sub(0), got)
+		}
+	}
+}

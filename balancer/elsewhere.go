@@ -21,7 +21,8 @@ func (p *Pool) SetElsewhere(counts map[uint64]int) {
 	}
 }
 
-// Usable returns how many endpoints are in use and have no open breaker.
+// Usable returns how many endpoints are in use and have no open breaker. One that could not be reached counts again only after
+// a success, because it gets trials long before that.
 func (p *Pool) Usable(now mono.Time) (n int) {
 	v := p.view.Load()
 	if now >= v.next {
@@ -29,7 +30,7 @@ func (p *Pool) Usable(now mono.Time) (n int) {
 	}
 	for i := range v.tiers {
 		for _, e := range v.tiers[i].ends {
-			if e.breaker.Ready(now) {
+			if e.breaker.Ready(now) && e.suspect.Load() == 0 {
 				n++
 			}
 		}

@@ -37,3 +37,19 @@ func TestUsableLeavesOutDrainedEndpoints(t *testing.T) {
 		t.Errorf("%d endpoints are usable, and then %d", before, after)
 	}
 }
+
+func TestUnreachableEndpointIsUsableOnlyAfterASuccess(t *testing.T) {
+	p := newPool(t, Config{Endpoints: []EndpointConfig{{Address: "10.0.0.1:80", Weight: 1}}}, Hooks{})
+	for i, c := range []struct {
+		outcome Outcome
+		want    int
+	}{{Unreachable, 0}, {Success, 1}} {
+		now := second(float64(100 * i))
+		lease, _ := p.Lease(0, nil, now)
+		lease.Report(c.outcome, 0, now)
+		lease.Done(now)
+		if got := p.Usable(now + second(60)); got != c.want {
+			t.Errorf("a minute after outcome %d, %d endpoints are usable", c.outcome, got)
+		}
+	}
+}

@@ -70,6 +70,12 @@ func (f *facts) crowding(p busyPool) crowding {
 	return c
 }
 
+// hasBusyEndpoints reports whether the load that a pool's endpoints report is the worst of all, and high enough to shed.
+func (f *facts) hasBusyEndpoints(pool string) bool {
+	const high = 0.7
+	return f.load.Pool == pool && f.load.Worst == "endpoints" && f.load.Signals["endpoints"].Load >= high
+}
+
 // judgeSharing reports unshared permits in the moment before the alert rules have found them.
 func (f *facts) judgeSharing() {
 	if slices.ContainsFunc(f.found, func(p Problem) bool { return p.Title[1] == permitsUnshared }) {

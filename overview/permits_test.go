@@ -79,8 +79,12 @@ func TestTenantsAreMergedUnlessPermitsAreShared(t *testing.T) {
 
 func TestEndpointsAreNamedAsTheCauseOfShedding(t *testing.T) {
 	f := onePool(pool.QueueView{Limit: 12, Shed: map[string]load.ShedView{"low": {Probability: 0.5}}})
-	f.load = load.View{Pool: "p", Worst: "endpoints", Signals: map[string]load.SignalView{"endpoints": {Value: 0.95}}}
+	f.load = load.View{Pool: "p", Worst: "endpoints", Signals: map[string]load.SignalView{"endpoints": {Value: 0.95, Load: 1.1}}}
 	s := f.status()
 	expect(t, "Pool p has overloaded endpoints They report a utilization of 95 %. It sheds 50 % of requests with low priority.\n",
 		s.Headline, s.Problems[0].Why)
+
+	f = onePool(pool.QueueView{Limit: 12, Shed: map[string]load.ShedView{"low": {Probability: 0.5}}})
+	f.load = load.View{Pool: "p", Worst: "endpoints", Signals: map[string]load.SignalView{"endpoints": {Value: 0.4, Load: 0.4}}}
+	expect(t, "Pool p is full", f.status().Headline)
 }

@@ -14,7 +14,7 @@ import (
 func (r *Rules) unreportedLoad(reasons map[string]string, after time.Duration) {
 	for _, pool := range slices.Sorted(maps.Keys(reasons)) {
 		r.add("load_unreported", alerts.Warning, after, alerts.Labels{"pool": pool},
-			"the load of the endpoints of pool %s is not known, so it sheds nothing (%s)", pool, reasons[pool])
+			"the load of the endpoints of pool %s is not known, so the endpoints signal has no effect (%s)", pool, reasons[pool])
 	}
 }
 

@@ -150,11 +150,11 @@ func (t *timeShare) remove(f *flow) {
 
 // charge makes f pay for its seats up to now. renewDeposit must follow.
 func (q *fairQueue) charge(f *flow) {
-	t, seats := q.time, time.Duration(f.running)
+	t := q.time
 	if contended := t.contended[f.band] - f.contended; contended > 0 {
-		f.start += virtualTime(seats*contended) / virtualTime(f.weight)
+		f.start += virtualTime(time.Duration(f.running)*contended) / virtualTime(f.weight)
 	}
-	f.spent += seats * t.now.Sub(f.chargedAt)
+	f.spent += time.Duration(f.running) * t.now.Sub(f.chargedAt)
 	f.contended = t.contended[f.band]
 	f.chargedAt = t.now
 	if held := t.now.Sub(f.released); f.running > 0 && held > t.horizon {

@@ -85,7 +85,7 @@ func wantShares(t *testing.T, what string, got []float64, within float64, want .
 	}
 }
 
-func TestTimeIsSharedByWeight(t *testing.T) {
+func TestTimeIsSharedByWeightSimulation(t *testing.T) {
 	const fast, slow = 20 * time.Millisecond, 2 * time.Second
 	for _, seats := range []int{1, 2, 3, 5, 20} {
 		length := 600 * slow / time.Duration(min(seats, 6))

@@ -33,9 +33,10 @@ func TestMixEvensOutFlowsAndKeepsASlowdown(t *testing.T) {
 
 func TestMixLeavesALoneFlowAlone(t *testing.T) {
 	var m mix
-	for i := range time.Duration(3 * mixAnswers) {
-		if got := m.even(7, 1+i*i, mono.Time(i*time.Second)); got != 1+i*i {
-			t.Fatalf("%v counts as %v", 1+i*i, got)
+	for i := range 3 * mixAnswers {
+		latency := time.Duration(1 + i*i)
+		if got := m.even(7, latency, mono.Time(time.Duration(i)*time.Second)); got != latency {
+			t.Fatalf("%v counts as %v", latency, got)
 		}
 	}
 }

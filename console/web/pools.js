@@ -13,7 +13,13 @@ import { permitsInUse, permitsOf, poolGauge, sharing, tenantTable } from './perm
 /** @typedef {Pool & {level: number, problem?: Problem}} RankedPool */
 
 const FIRST_ROWS = 8;
-const SIGNALS = { cpu: 'CPU', memory: 'Memory', inflight: 'In progress', endpoints: 'Endpoints', peers: 'Other gateways' };
+const SIGNALS = {
+  cpu: 'CPU',
+  memory: 'Memory',
+  inflight: 'In progress',
+  endpoints: 'Endpoints',
+  peers: 'Other gateways',
+};
 
 /** @param {Endpoint} e */
 export const isWell = e => e.state === 'healthy' && e.breaker === 'closed';

@@ -113,7 +113,7 @@ func (w *waiter) sleep(wait time.Duration) bool {
 		}
 	}
 	since := w.now
-	time.Sleep(min(wait, pollEvery))
+	time.Sleep(min(wait, pollEvery)) //nolint:forbidigo // pacing waits for time itself
 	w.now = mono.Now()
 	*w.waited += w.now.Sub(since)
 	return wait <= pollEvery || !w.gone()

@@ -103,7 +103,7 @@ func TestOverTime(t *testing.T) {
 	hot := head(plainField, "TEXT cpu_utilization=0.9")
 	var e Endpoint
 	for _, step := range []struct {
-		second   time.Duration
+		second   int
 		response *http1.Head
 		metric   string
 		want     float64
@@ -128,7 +128,7 @@ func TestOverTime(t *testing.T) {
 		{134, nil, memory, failing}, // a metric that never had a value is probably wrong
 		{135, nil, memory, quiet},
 	} {
-		now := start.Add(step.second * time.Second)
+		now := start.Add(time.Duration(step.second) * time.Second)
 		if step.response != nil {
 			e.Observe(step.response, now)
 		}

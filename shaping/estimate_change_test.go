@@ -67,6 +67,22 @@ func TestGradientFollowsTheCapacity(t *testing.T) {
 	}
 }
 
+// Half the workers of a slow upstream go, at any moment of a round. The queue in it is gone within seconds.
+func TestGradientLeavesAShrunkUpstreamQuickly(t *testing.T) {
+	for seed := range uint64(20) {
+		up := simUpstream{service: lognormal(10*ms10, 0.15), capacity: func(now mono.Time) int {
+			if between(now, 0, 15*time.Second) {
+				return 40
+			}
+			return 20
+		}}
+		w := totalOf(simRun{up: up, load: 600, lasts: 40 * time.Second, seed: seed}.windows(t)[200:])
+		if w.goodput() < 0.97 || w.inFlight > 30 {
+			t.Errorf("seed %d: goodput %.3f, %.1f in flight for 20 workers", seed, w.goodput(), w.inFlight)
+		}
+	}
+}
+
 // Everything stands still for 100 ms in each second, as for a garbage collector.
 func TestGradientIgnoresPauses(t *testing.T) {
 	up := simUpstream{workers: 50, service: exponential(ms10), pause: 100 * time.Millisecond, period: time.Second}

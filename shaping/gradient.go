@@ -88,6 +88,7 @@ const (
 	shortTime   = 10 * time.Millisecond // at least, to average over pauses of a scheduler
 	longRound   = 64                    // times its answers, and it ends before shortTime
 	maxPatience = 4                     // times its answers while the knee does not move
+	precise     = 0.05                  // the most noise in a round that is believed by itself
 	fullShare   = 0.8                   // of its answers must have found no seat free for the limit to be what binds
 
 	// The knee.
@@ -122,14 +123,16 @@ type round struct {
 	answers int
 	full    int // of them, when no seat was free
 	rtt     float64
+	squares float64 // of rtt
 	used    float64
 	start   mono.Time
 }
 
 // measure is the mean of a round.
 type measure struct {
-	rtt  float64 // ns
-	used float64 // seats
+	rtt   float64 // ns
+	used  float64 // seats
+	noise float64 // the standard error of rtt, as a share of it
 }
 
 func newGradient(b bounds, initial int) *gradient {
@@ -208,7 +211,9 @@ func (g *gradient) Observe(o Observation) int {
 		r.start = o.Now
 	}
 	r.answers++
-	r.rtt += max(1, float64(o.RTT))
+	rtt := max(1, float64(o.RTT))
+	r.rtt += rtt
+	r.squares += rtt * rtt
 	r.used += float64(max(1, o.InFlight))
 	if o.InFlight >= g.limit {
 		r.full++
@@ -245,7 +250,8 @@ func (g *gradient) drop(inFlight int) {
 // end evaluates a round and begins the next. The limit stays high until it binds: then the low level is due.
 func (g *gradient) end(o Observation) {
 	n := float64(g.round.answers)
-	m := measure{g.round.rtt / n, g.round.used / n}
+	m := measure{rtt: g.round.rtt / n, used: g.round.used / n}
+	m.noise = math.Sqrt(max(0, g.round.squares/n-m.rtt*m.rtt)/n) / m.rtt
 	binds := float64(g.round.full) >= fullShare*n
 	if g.fresh && binds {
 		g.fresh = false
@@ -286,8 +292,12 @@ func (g *gradient) compare(high, low measure, now mono.Time) {
 	elasticity = min(max(elasticity, -1), 2)
 	g.elasticity += learn * (elasticity - g.elasticity)
 	believed := min(elasticity, g.elasticity)
-	if g.starting {
+	shrunk := g.hasShrunk(high, low)
+	switch {
+	case g.starting:
 		believed = 2*elasticity - 1 // half of it may be other gateways
+	case shrunk:
+		believed = 0
 	}
 	g.rebase(low.rtt, believed, (g.lasting-sure)/(1-sure), now)
 	shrink := min(max(tolerance*g.baseline/low.rtt, math.Pow(certain, -veto)), 1)
@@ -296,8 +306,20 @@ func (g *gradient) compare(high, low measure, now mono.Time) {
 	take := g.trial(low.used, lost)
 	aim := low.used * pull * shrink
 	share := g.share(aim > low.used)
+	if shrunk { // long rounds and small steps would leave the queue in the upstream for a long time
+		g.patience = 1
+		if !lost {
+			share = 1
+		}
+	}
 	g.knee = g.within((share*aim + (1-share)*g.knee) * (1 - take))
 	g.search(low.rtt, lost)
+}
+
+// hasShrunk reports whether the upstream seems to have lost capacity: the low level is much slower than the baseline, and a higher
+// limit has lately gained nothing. This pair's elasticity doesn't count, because the change may have come between its rounds.
+func (g *gradient) hasShrunk(high, low measure) bool {
+	return !g.starting && low.rtt > queueing*g.baseline && g.lasting < unsettled && min(high.noise, low.noise) < precise
 }
 
 // restore goes back to the knee that belonged to limit before the trouble, and begins a round. Before the first

@@ -68,6 +68,9 @@ func (sc scenario) run(t *testing.T, c conditions) (o outcome) {
 		flows[i].work = stretch(flows[i].work)
 	}
 	length := max(time.Second, stretch(20*time.Second)*time.Duration(max(1, 10/sc.workers)))
+	if c.loss > 0 { // long stalls are rare, so a short run has either none or far more than its share
+		length = max(length, 20*time.Second)
+	}
 	simulate(t, c.seed, settings, c.roundTrip, func(w *world) {
 		w.alone, w.loss = c.alone, c.loss
 		w.launch(c.gateways)
@@ -83,7 +86,7 @@ func (sc scenario) run(t *testing.T, c conditions) (o outcome) {
 
 // single runs the scenario with one gate.
 func (sc scenario) single(t *testing.T, c conditions) outcome {
-	return sc.run(t, conditions{seed: c.seed, gateways: 1, work: c.work, alone: true})
+	return sc.run(t, conditions{seed: c.seed, gateways: 1, loss: c.loss, work: c.work, alone: true})
 }
 
 // compare returns the fleet's goodput in percent of the single gate's, and the largest difference in a tenant's share.
@@ -223,5 +226,22 @@ func TestTimeIsSharedAtAnySpeedSimulation(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+func TestFleetFollowsALossOfCapacitySimulation(t *testing.T) {
+	for seed := range uint64(4) {
+		simulate(t, seed, adaptive(shaping.Gradient), ms, func(w *world) {
+			w.launch(3)
+			s := w.offer(queues, 40, flow{band: normal, load: 1.5, work: usual})
+			s.measure(15 * time.Second)
+			s.workers = 20
+			s.plan()
+			w.run(5 * time.Second)
+			s.measure(20 * time.Second)
+			if s.crowd() > 1.5 || s.goodput() < 95 {
+				t.Errorf("seed %d: the server has %.2f requests for each worker, and goodput is %.1f %%", seed, s.crowd(), s.goodput())
+			}
+		})
 	}
 }

@@ -17,7 +17,7 @@ const (
 	maxSamples = 1 << 16
 
 	// While a pool is calm, up to maxMerged successes that end within mergeWithin become one sample.
-	mergeWithin = 2 * time.Millisecond
+	mergeWithin = 8 * time.Millisecond
 	maxMerged   = 64
 )
 

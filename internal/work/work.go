@@ -90,41 +90,48 @@ type Meter struct {
 	naming  string
 }
 
+// table keeps what each request touches apart from the rest, so that a request reads few cache lines.
 type table struct {
-	flows  [tracked]uint64
-	slots  [tracked]slot
-	used   int
-	total  account
-	period int // the index of the current one
-	began  mono.Time
+	total account
+	used  int
+	flows [tracked]uint64
+	slots [tracked]slot
+
+	period    int // the index of the current one
+	began     mono.Time
+	totalPast history
+	past      [tracked]history
 }
 
 type slot struct {
 	account
 	class  shaping.Class
-	name   [MaxName]byte
-	length int
 	named  bool
+	length int
+	name   [MaxName]byte
 }
+
+// history is the time for which permits were held in each period of the window.
+type history [periods]time.Duration
 
 // account is the time for which permits were held.
 type account struct {
 	running int
 	at      mono.Time
-	sum     time.Duration // of held
-	held    [periods + 1]time.Duration
+	current time.Duration // in this period
+	earlier time.Duration // the sum of its history
 }
 
 // add changes the number of permits.
-func (a *account) add(n, period int, now mono.Time) {
+func (a *account) add(n int, now mono.Time) {
 	if now > a.at {
-		d := time.Duration(a.running) * min(now.Sub(a.at), longestStep)
-		a.held[period] += d
-		a.sum += d
+		a.current += time.Duration(a.running) * min(now.Sub(a.at), longestStep)
 		a.at = now
 	}
 	a.running += n
 }
+
+func (a *account) sum() time.Duration { return a.current + a.earlier }
 
 // Hold is a permit that a Meter counts. The zero value counts nothing.
 type Hold struct {
@@ -140,7 +147,7 @@ func (m *Meter) Begin(c shaping.Class, now mono.Time) (h Hold, isNew bool) {
 		m.table = &table{began: now}
 	}
 	t := m.table
-	t.total.add(1, t.period, now)
+	t.total.add(1, now)
 	i := slices.Index(t.flows[:t.used], c.Flow)
 	if i < 0 {
 		i = t.vacancy()
@@ -149,6 +156,7 @@ func (m *Meter) Begin(c shaping.Class, now mono.Time) (h Hold, isNew bool) {
 		}
 		t.flows[i] = c.Flow
 		t.slots[i].account = account{}
+		t.past[i] = history{}
 		t.slots[i].named = false
 	}
 	s := &t.slots[i]
@@ -158,7 +166,7 @@ func (m *Meter) Begin(c shaping.Class, now mono.Time) (h Hold, isNew bool) {
 		s.length = 0
 	}
 	s.class = c
-	s.add(1, t.period, now)
+	s.add(1, now)
 	return Hold{meter: m, slot: s}, isNew
 }
 
@@ -170,7 +178,7 @@ func (t *table) vacancy() int {
 	}
 	lightest := -1
 	for i := range t.slots {
-		if s := &t.slots[i]; s.running == 0 && (lightest < 0 || s.sum < t.slots[lightest].sum) {
+		if s := &t.slots[i]; s.running == 0 && (lightest < 0 || s.sum() < t.slots[lightest].sum()) {
 			lightest = i
 		}
 	}
@@ -209,9 +217,9 @@ func (m *Meter) end(s *slot, now mono.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	t := m.table
-	t.total.add(-1, t.period, now)
+	t.total.add(-1, now)
 	if s != nil {
-		s.add(-1, t.period, now)
+		s.add(-1, now)
 	}
 }
 
@@ -224,25 +232,25 @@ func (m *Meter) Tick(now mono.Time) Summary {
 		return m.summary
 	}
 	t.began = max(t.began.Add(period), now.Add(-period/2))
-	all := Summary{Permits: t.turn(&t.total, now)}
+	all := Summary{Permits: t.turn(&t.total, &t.totalPast, now)}
 	for i := range t.slots[:t.used] {
 		s := &t.slots[i]
-		if permits := t.turn(&s.account, now); permits > 0 && s.named {
+		if permits := t.turn(&s.account, &t.past[i], now); permits > 0 && s.named {
 			all.Tenants = append(all.Tenants, Tenant{Class: s.class, Name: Shorten(string(s.name[:s.length])), Permits: permits})
 		}
 	}
-	t.period = (t.period + 1) % (periods + 1)
+	t.period = (t.period + 1) % periods
 	m.summary = all.Heaviest(Listed)
 	return m.summary
 }
 
 // turn ends the current period of a, and returns its mean number of permits in the window.
-func (t *table) turn(a *account, now mono.Time) float64 {
-	a.add(0, t.period, now)
-	oldest := &a.held[(t.period+1)%(periods+1)]
-	a.sum -= *oldest
-	*oldest = 0
-	return float64(a.sum) / float64(periods*period)
+func (t *table) turn(a *account, past *history, now mono.Time) float64 {
+	a.add(0, now)
+	a.earlier += a.current - past[t.period]
+	past[t.period] = a.current
+	a.current = 0
+	return float64(a.earlier) / float64(periods*period)
 }
 
 // Summary returns the result of the last Tick.

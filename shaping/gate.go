@@ -194,8 +194,11 @@ func (g *Gate) pushLocked(w *waiter, c Class, wait time.Duration, victim *waiter
 	if victim != nil {
 		g.removeLocked(victim, Displaced)
 	}
-	w.band, w.weight, w.id = c.Band, c.weight(), c.Flow
-	w.arrived, w.deadline = g.now, g.now.Add(wait)
+	w.band = c.Band
+	w.weight = c.weight()
+	w.id = c.Flow
+	w.arrived = g.now
+	w.deadline = g.now.Add(wait)
 	g.queue.push(w)
 }
 

@@ -4,11 +4,11 @@ import (
 	"log/slog"
 	"time"
 
+	"weir/app/internal/component/listeners"
 	"weir/config"
 	"weir/fleet"
 	"weir/gateway"
 	"weir/gateway/explain"
-	"weir/internal/component/listeners"
 	"weir/telemetry"
 )
 

@@ -9,10 +9,10 @@ import (
 	"syscall"
 	"time"
 
+	"weir/app/internal/component"
+	"weir/app/internal/systemd"
 	"weir/config"
 	"weir/internal/api"
-	"weir/internal/component"
-	"weir/internal/systemd"
 )
 
 // Options configures Run.

@@ -22,33 +22,33 @@ const module = "weir"
 // dir/... for all below dir, and any other name for the module of that path and what is below it.
 // CONTRIBUTING.md has the picture.
 var floors = map[string][]string{
-	"internal/mono":      {},
-	"internal/socket":    {"golang.org/x/sys"},
-	"internal/system":    {"golang.org/x/sys"},
-	"internal/systemd":   {"github.com/coreos/go-systemd/v22"},
-	"internal/filelock":  {"golang.org/x/sys"},
-	"internal/http1":     {},
-	"internal/jsonpick":  {},
-	"internal/iprange":   {},
-	"internal/expr":      {"internal/iprange", "internal/jsonpick", "cel.dev/cel-go"},
-	"internal/arch":      {},
-	"internal/websocket": {},
-	"internal/escrow":    {},
-	"internal/bandwidth": {"internal/mono"},
-	"internal/identity":  {},
-	"internal/textfile":  {},
-	"internal/event":     {},
-	"internal/failover":  {},
-	"internal/postgres":  {"internal/system", "internal/failover", "internal/outbound", "github.com/jackc/pgx/v5"},
-	"internal/rpc":       {},
-	"internal/statefile": {},
-	"internal/backoff":   {},
-	"internal/filewatch": {"github.com/fsnotify/fsnotify"},
-	"internal/pemfile":   {"internal/filewatch"},
-	"internal/outbound":  {"internal/backoff", "internal/filewatch", "internal/pemfile"},
-	"internal/h2":        {"internal/http1", "internal/mono", "internal/socket", "golang.org/x/net"},
-	"internal/h3":        {"internal/h2", "internal/http1", "github.com/quic-go"},
-	"internal/h2/h2test": {"golang.org/x/net"},
+	"internal/mono":        {},
+	"internal/socket":      {"golang.org/x/sys"},
+	"internal/system":      {"golang.org/x/sys"},
+	"app/internal/systemd": {"github.com/coreos/go-systemd/v22"},
+	"internal/filelock":    {"golang.org/x/sys"},
+	"internal/http1":       {},
+	"internal/jsonpick":    {},
+	"internal/iprange":     {},
+	"internal/expr":        {"internal/iprange", "internal/jsonpick", "cel.dev/cel-go"},
+	"internal/arch":        {},
+	"internal/websocket":   {},
+	"internal/escrow":      {},
+	"internal/bandwidth":   {"internal/mono"},
+	"internal/identity":    {},
+	"internal/textfile":    {},
+	"internal/event":       {},
+	"internal/failover":    {},
+	"internal/postgres":    {"internal/system", "internal/failover", "internal/outbound", "github.com/jackc/pgx/v5"},
+	"internal/rpc":         {},
+	"internal/statefile":   {},
+	"internal/backoff":     {},
+	"internal/filewatch":   {"github.com/fsnotify/fsnotify"},
+	"internal/pemfile":     {"internal/filewatch"},
+	"internal/outbound":    {"internal/backoff", "internal/filewatch", "internal/pemfile"},
+	"internal/h2":          {"internal/http1", "internal/mono", "internal/socket", "golang.org/x/net"},
+	"internal/h3":          {"internal/h2", "internal/http1", "github.com/quic-go"},
+	"internal/h2/h2test":   {"golang.org/x/net"},
 
 	"internal/customer": {},
 
@@ -141,7 +141,7 @@ var floors = map[string][]string{
 
 	"internal/rls": {"config", "internal/http1", "google.golang.org/protobuf"},
 
-	"internal/secretwatch": {"config", "internal/backoff", "internal/filewatch", "internal/pemfile"},
+	"app/internal/secretwatch": {"config", "internal/backoff", "internal/filewatch", "internal/pemfile"},
 
 	"console": {},
 
@@ -150,19 +150,19 @@ var floors = map[string][]string{
 	"internal/apiserver": {"internal/api", "internal/textfile", "config", "console"},
 	"admin":              {"internal/...", "internal/api", "internal/apiserver", "analytics", "alerts", "usage/invoice", "usage/report", "config", "control", "overlay"},
 
-	"fleet":                  {"internal/...", "limiter", "cluster", "config", "gateway", "gateway/load", "gateway/policy", "gateway/quota", "telemetry"},
-	"internal/component":     {"internal/api", "internal/backoff", "internal/systemd", "config", "telemetry"},
-	"internal/component/...": {"internal/...", "internal/blocklist", "internal/billing", "internal/api", "internal/proof", "internal/apiserver", "internal/component/...", "alerts/...", "analytics/...", "balancer", "config", "control/...", "events/...", "fleet", "gateway/...", "overlay", "overview", "shaping", "simulate/...", "store", "strict", "telemetry/...", "tls", "usage/...", "golang.org/x"},
-	"internal/alertrules":    {"internal/...", "internal/api", "internal/billing", "alerts", "analytics/...", "config", "events", "fleet", "gateway", "gateway/pace", "gateway/pool", "telemetry", "tls", "usage/report"},
+	"fleet":                      {"internal/...", "limiter", "cluster", "config", "gateway", "gateway/load", "gateway/policy", "gateway/quota", "telemetry"},
+	"app/internal/component":     {"internal/api", "internal/backoff", "app/internal/systemd", "config", "telemetry"},
+	"app/internal/component/...": {"internal/...", "internal/blocklist", "internal/billing", "internal/api", "internal/proof", "internal/apiserver", "app/internal/component/...", "alerts/...", "analytics/...", "balancer", "config", "control/...", "events/...", "fleet", "gateway/...", "overlay", "overview", "shaping", "simulate/...", "store", "strict", "telemetry/...", "tls", "usage/...", "golang.org/x"},
+	"app/internal/alertrules":    {"internal/...", "internal/api", "internal/billing", "alerts", "analytics/...", "config", "events", "fleet", "gateway", "gateway/pace", "gateway/pool", "telemetry", "tls", "usage/report"},
 
-	"app":  {"internal/systemd", "internal/alertrules", "internal/api", "internal/component/...", "config", "fleet", "gateway", "gateway/explain", "telemetry", "usage/report"},
+	"app":  {"app/internal/systemd", "app/internal/alertrules", "internal/api", "app/internal/component/...", "config", "fleet", "gateway", "gateway/explain", "telemetry", "usage/report"},
 	"demo": {"internal/system", "internal/api", "loadgen"},
 	"cli":  {"alerts", "analytics/...", "internal/...", "internal/blocklist", "internal/api", "admin", "app", "cluster", "config", "control", "control/pglog", "usage/pgbooks", "demo", "overlay", "overview", "gateway/explain", "gateway/policy", "gateway/pool", "loadgen", "simulate", "store", "tls", "usage/invoice", "usage/report", "github.com/spf13/cobra"},
 	"":     {"cli"},
 }
 
 // upper are the internal packages that stand above the request path, so internal/... does not include them.
-var upper = []string{"internal/auth", "internal/blocklist", "internal/fastedge", "internal/billing", "internal/api", "internal/apiserver", "internal/component", "internal/alertrules", "internal/proof"}
+var upper = []string{"internal/auth", "internal/blocklist", "internal/fastedge", "internal/billing", "internal/api", "internal/apiserver", "app/internal/component", "app/internal/alertrules", "internal/proof"}
 
 // stages are the floors of the request path, lowest first. Each may import the ones before it, and what the whole path stands on.
 var stages = [][]string{
@@ -361,7 +361,7 @@ func TestBreachesAreSeen(t *testing.T) {
 	f("weir/gateway/pool", "weir/gateway/relay", 1)
 	f("weir/admin", "weir/gateway", 1)
 	f("weir/limiter", "weir/internal/api", 1)
-	f("weir/internal/component/proxy", "weir/app", 1)
+	f("weir/app/internal/component/proxy", "weir/app", 1)
 	f("weir/app", "weir/usage/recorder", 1) // it only wires
 	f("weir/gateway", "weir/admin", 1)
 	f("weir/gateway", "github.com/valyala/fasthttp", 1)

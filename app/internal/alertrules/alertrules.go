@@ -1,0 +1,304 @@
+// Package alertrules finds the conditions that hold at one gateway. Package alerts decides which of them become alerts, and
+// docs/alerts.md lists the kinds.
+package alertrules
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"weir/alerts"
+	"weir/analytics"
+	"weir/analytics/outlook"
+	"weir/app/internal/secretwatch"
+	"weir/config"
+	"weir/events"
+	"weir/fleet"
+	"weir/gateway"
+	"weir/internal/api"
+	"weir/internal/billing"
+	"weir/internal/mono"
+	"weir/telemetry"
+	"weir/tls"
+	"weir/usage/report"
+)
+
+// acmeTimeout is how long a domain may wait for its first certificate without an alert.
+const acmeTimeout = 10 * time.Minute
+
+// lossShownFor is how long a loss of counts is reported. Nothing can bring them back.
+const lossShownFor = 10 * time.Minute
+
+// Sources are what the rules read. None may use the disk or the network.
+type Sources struct {
+	Conf         func() *config.Config
+	Gateway      *gateway.Gateway
+	Fleet        *fleet.Fleet
+	Forecasts    *outlook.Outlook
+	Anomalies    func() []analytics.Anomaly
+	ControlStore func() api.ControlGateway
+	Secrets      func() []secretwatch.Problem
+	Sinks        func() []telemetry.SinkStats
+	HeldEvents   func() []events.Held
+	IsReceiver   func(sink string) bool     // a failing alert receiver can't be told about itself
+	Journals     map[string]func() []string // the warnings of each journal, by its name
+	UsageGaps    func() []report.Gap
+	Certificates func() (served []tls.CertInfo, ok bool)
+	ACMEFailure  func(domain string) string
+	Outcomes     func() map[string]telemetry.Outcomes // by route
+}
+
+// Rules evaluates the rules. It is not safe for concurrent use.
+type Rules struct {
+	from    Sources
+	queued  map[string]uint64       // by pool: requests that had found no free concurrency permit, as of the last evaluation
+	windows map[string]*routeWindow // by route
+	found   []alerts.Condition
+}
+
+// New returns the rules for a gateway.
+func New(from Sources) *Rules { return &Rules{from: from} }
+
+// Conditions returns the conditions that hold now.
+func (r *Rules) Conditions() []alerts.Condition {
+	conf := r.from.Conf()
+	r.found = nil
+	down := r.pools(conf.Alerts.After)
+	r.routes(conf, down)
+	r.tokenKeys(conf.Alerts.After)
+	r.authSources(conf.Alerts.After)
+	r.redis(conf)
+	r.stores(conf.Alerts.After)
+	r.settles(conf.Alerts.After)
+	r.plans(conf.Alerts.After)
+	r.blocks(conf.Alerts.After)
+	r.counts(conf)
+	r.gaps(conf.Alerts.After)
+	r.certificates(conf)
+	r.analytics()
+	return r.found
+}
+
+func (r *Rules) add(kind, severity string, after time.Duration, labels alerts.Labels, format string, args ...any) {
+	summary := fmt.Sprintf(format, args...)
+	r.found = append(r.found, alerts.Condition{Kind: kind, Severity: severity, After: after, Labels: labels, Summary: summary})
+}
+
+// pools returns those that have no healthy endpoint.
+func (r *Rules) pools(after time.Duration) (down map[string]bool) {
+	down = map[string]bool{}
+	pools := r.from.Gateway.Snapshot().Pools
+	for _, p := range pools.Stats() {
+		drained := 0
+		for _, e := range p.Endpoints {
+			if e.State == "draining" {
+				drained++
+			} else if e.BreakerState != "closed" {
+				r.add("breaker_open", alerts.Warning, 0, alerts.Labels{"pool": p.Name, "endpoint": e.Address},
+					"pool %s: the breaker of %s is open", p.Name, e.Address)
+			}
+		}
+		for _, l := range p.Lookups {
+			if l.Stale {
+				r.add("discovery_failing", alerts.Warning, after, alerts.Labels{"pool": p.Name, "source": l.Source},
+					"pool %s keeps the endpoints that it last found, because %s can't be looked up: %s", p.Name, l.Source, l.Problem)
+			}
+		}
+		if p.Healthy == 0 && (drained == 0 || drained < len(p.Endpoints)) {
+			down[p.Name] = true
+			r.add("pool_down", alerts.Critical, after, alerts.Labels{"pool": p.Name}, "pool %s has no healthy endpoint", p.Name)
+		}
+	}
+	queues := pools.Queues()
+	r.fullPools(queues, after)
+	r.unsharedPermits(queues, after)
+	r.unreportedLoad(r.from.Gateway.Pools.Load.View().Unreported, after)
+	r.unsharedBandwidth(r.from.Gateway.Snapshot().Shaping.Views(), r.from.Fleet.Peers(), after)
+	return down
+}
+
+func (r *Rules) tokenKeys(after time.Duration) {
+	verifier := r.from.Gateway.Snapshot().Rules.Tokens
+	if verifier == nil {
+		return
+	}
+	stats := verifier.Stats()
+	severity := alerts.Warning
+	outcome := "the previous keys stay, and tokens signed with a new one are refused"
+	if stats.Keys == 0 {
+		severity = alerts.Critical
+		outcome = "no token can be checked"
+	}
+	for _, source := range [][2]string{{"jwks_file", stats.FileError}, {"jwks_url", stats.URLError}} {
+		if key, failure := source[0], source[1]; failure != "" {
+			r.add("jwks_failing", severity, after, alerts.Labels{"source": key},
+				"jwt.%s gives no keys, so %s: %s", key, outcome, failure)
+		}
+	}
+}
+
+func (r *Rules) authSources(after time.Duration) {
+	kinds := map[string]string{"issuer": "the token issuer", "htpasswd": "the password file", "forward": "the forward-auth service"}
+	for _, s := range r.from.Gateway.Snapshot().Auth.Sources() {
+		severity := alerts.Warning
+		if s.Refuses {
+			severity = alerts.Critical
+		}
+		if s.Error != "" {
+			r.add("auth_failing", severity, after, alerts.Labels{"source": s.Name},
+				"%s %s fails, so %s: %s", kinds[s.Kind], s.Name, s.Outcome, s.Error)
+		}
+	}
+}
+
+func (r *Rules) redis(conf *config.Config) {
+	stats, ok := r.from.Gateway.Policies.StoreStats()
+	if ok && !stats.Up {
+		r.add("redis_down", alerts.Critical, conf.Alerts.After, nil, "Redis is unavailable: %s", stats.Trouble)
+	}
+	if time.Since(stats.Loss.Last) < lossShownFor {
+		r.add("counts_lost", alerts.Critical, 0, nil,
+			"Redis %s was found to have lost data at %s, so strict quotas and windows allow again what was spent: turn on appendonly",
+			stats.Loss.Address, stats.Loss.Last.UTC().Format("15:04:05 MST"))
+	}
+}
+
+func (r *Rules) stores(after time.Duration) {
+	if self := r.from.ControlStore(); self.Error != "" || self.FileError != "" {
+		r.add("control_store", alerts.Critical, after, nil,
+			"%s", cmp.Or(self.Error, "control.db cannot be written: "+self.FileError))
+	}
+	for _, p := range r.from.Secrets() {
+		r.add("secret_stale", alerts.Warning, after, alerts.Labels{"secret": p.Key},
+			"%s keeps its previous value: %s", p.Key, p.Cause)
+	}
+	for _, s := range r.from.Sinks() {
+		if s.Error != "" && !r.from.IsReceiver(s.Name) {
+			r.add("sink_failing", alerts.Warning, after, alerts.Labels{"sink": s.Name}, "sink %s is failing: %s", s.Name, s.Error)
+		}
+		if s.SetAside > 0 {
+			r.add("events_set_aside", alerts.Warning, 0, alerts.Labels{"sink": s.Name},
+				"sink %s has refused events, %d set aside: list them with weir events set-aside, then resend or discard them",
+				s.Name, s.SetAside)
+		}
+	}
+	for _, held := range r.from.HeldEvents() {
+		labels := alerts.Labels{"sink": held.Sink, "cause": "retrying"}
+		if held.Removed {
+			labels["cause"] = "removed"
+		}
+		r.add("events_set_aside", alerts.Warning, 0, labels, "%s", held.Text)
+	}
+	for name, journal := range r.from.Journals {
+		if warnings := journal(); len(warnings) > 0 {
+			r.add("journal", alerts.Critical, after, alerts.Labels{"journal": name}, "%s", strings.Join(warnings, "; "))
+		}
+	}
+}
+
+func (r *Rules) counts(conf *config.Config) {
+	after := conf.Alerts.After
+	now := mono.Now()
+	policies := r.from.Gateway.Policies
+	for _, name := range policies.Crowded(now) {
+		r.add("counts_crowded", alerts.Critical, 0, alerts.Labels{"policy": name},
+			"policy %s has no memory for new keys, so they share a count and are not exact: raise node.limiter_memory", name)
+	}
+	if why := policies.Quotas.Trouble(now); why != "" {
+		r.add("counts_unsaved", alerts.Critical, after, nil,
+			"quota.db cannot be written, so a restart may forget what is spent: %s", why)
+	}
+	if !slices.ContainsFunc(conf.Policies, func(p config.Policy) bool { return p.Counts() && p.Scope == "cluster" }) {
+		return
+	}
+	unshared := r.from.Fleet.Unshared()
+	if unshared.Alone {
+		r.add("counts_unshared", alerts.Warning, after, alerts.Labels{"peer": conf.Node.Name},
+			"gateway %s has reached no address of cluster.join since its start, so it may lack what was spent: start the others, or check the list", conf.Node.Name)
+	}
+	for _, name := range unshared.Twins {
+		r.add("counts_unshared", alerts.Critical, after, alerts.Labels{"peer": name},
+			"two gateways are named %s and don't hear each other, so shared counts may be exceeded: give each its own node.name", name)
+	}
+	for _, name := range unshared.Silent {
+		r.add("counts_unshared", alerts.Critical, after, alerts.Labels{"peer": name},
+			"gateway %s does not answer calls about shared counts, so they may be exceeded: check that it runs, and the TCP port of its cluster.bind", name)
+	}
+	for _, name := range unshared.Older {
+		r.add("counts_unshared", alerts.Warning, upgradeTakes, alerts.Labels{"peer": name},
+			"gateway %s runs an older version of weir, so shared counts are not exact: upgrade it", name)
+	}
+}
+
+// gaps adds one condition for each gateway and kind of gap.
+func (r *Rules) gaps(after time.Duration) {
+	seen := map[[2]string]bool{}
+	for _, g := range r.from.UsageGaps() {
+		if cause := [2]string{g.Gateway, g.Kind}; !seen[cause] {
+			seen[cause] = true
+			r.add("usage_gap", alerts.Critical, after, alerts.Labels{"peer": g.Gateway, "cause": g.Kind},
+				"%s", billing.Describe(g))
+		}
+	}
+}
+
+// upgradeTakes is how long versions may be mixed without an alert.
+const upgradeTakes = 30 * time.Minute
+
+func (r *Rules) settles(after time.Duration) {
+	now := mono.Now()
+	for _, u := range r.from.Gateway.Policies.Unsettled(now) {
+		// The condition outlasts the last failure. That time must not count, or a single failure would begin an alert.
+		r.add("settle_failing", alerts.Warning, after+now.Sub(u.Last), alerts.Labels{"policy": u.Policy},
+			"settle of policy %s failed for %d of the recent requests, last because %s: have the endpoint send the cost, or cover this case in settle",
+			u.Policy, u.Requests, u.Cause)
+	}
+}
+
+func (r *Rules) certificates(conf *config.Config) {
+	served, ok := r.from.Certificates()
+	if !ok {
+		return
+	}
+	for _, c := range served {
+		name := c.File
+		notice := conf.Alerts.Certificate
+		cause := ""
+		if c.Source == "acme" { // renewal begins with a third of the lifetime left
+			name = c.Names[0]
+			notice = min(notice, c.Lifetime/6)
+			if failure := r.from.ACMEFailure(name); failure != "" {
+				cause = "; " + failure
+			}
+		}
+		labels := alerts.Labels{"certificate": name}
+		end := c.NotAfter.UTC().Format("2 January 2006 at 15:04 MST")
+		if time.Until(c.NotAfter) < notice {
+			r.add("certificate_expiring", alerts.Warning, 0, labels, "certificate %s expires on %s%s", name, end, cause)
+		}
+		if time.Until(c.NotAfter) < 0 {
+			r.found[len(r.found)-1].Faint = true // "resolved" would mislead
+			r.add("certificate_invalid", alerts.Critical, 0, labels, "certificate %s expired on %s%s", name, end, cause)
+		}
+	}
+	for _, domain := range conf.TLS.ACME.Domains {
+		has := func(c tls.CertInfo) bool { return c.Source == "acme" && strings.EqualFold(c.Names[0], domain) }
+		if conf.TLS.ACME.Enabled && !slices.ContainsFunc(served, has) {
+			r.add("certificate_invalid", alerts.Critical, acmeTimeout, alerts.Labels{"certificate": domain},
+				"ACME has issued no certificate for %s: %s", domain, cmp.Or(r.from.ACMEFailure(domain), "the first order is under way"))
+		}
+	}
+}
+
+func (r *Rules) analytics() {
+	for _, q := range r.from.Forecasts.AtRisk() {
+		r.add("quota_running_out", alerts.Warning, 0, alerts.Labels{"policy": q.Policy, "key": q.Key, "gateway": q.Node},
+			"quota %s: %s", q.Policy, q.Summary)
+	}
+	for _, x := range r.from.Anomalies() {
+		r.add("anomaly", alerts.Warning, 0, alerts.Labels{"anomaly": x.ID, "tenant": x.Tenant, "route": x.Route, "policy": x.Policy, "pool": x.Pool},
+			"%s", x.Summary)
+	}
+}

@@ -1,0 +1,43 @@
+package adminsocket
+
+import (
+	"fmt"
+	"net/http"
+
+	"weir/app/internal/component"
+	"weir/config"
+	"weir/telemetry"
+)
+
+// prepareProbes opens, moves or closes admin.probe_address.
+func (s *Socket) prepareProbes(conf *config.Config) (change component.Change, err error) {
+	address := conf.Admin.ProbeAddress
+	if address == s.probeAddress {
+		return change, nil
+	}
+	use := func(l *listener) {
+		s.probeAddress = address
+		s.retire(s.probes.Swap(l))
+	}
+	if address == "" {
+		change.Commit = func() { use(nil) }
+		return change, nil
+	}
+	ln, err := s.listen(address)
+	if err != nil {
+		return change, fmt.Errorf("%s: admin: %w", conf.Where("admin.probe_address"), err)
+	}
+	change.Undo = func() { _ = ln.Close() }
+	change.Commit = func() { use(s.serve(ln, s.probeServer())) }
+	return change, nil
+}
+
+// probeServer returns the server for the probe address. That address needs no token, so its metrics don't name tenants.
+func (s *Socket) probeServer() *http.Server {
+	server := s.server.ProbeServer()
+	probes := server.Handler
+	server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		probes.ServeHTTP(w, r.WithContext(telemetry.WithoutNames(r.Context())))
+	})
+	return server
+}

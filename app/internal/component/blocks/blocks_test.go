@@ -1,0 +1,80 @@
+package blocks
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"testing"
+	"time"
+
+	"weir/app/internal/component"
+	"weir/app/internal/component/reloader"
+	"weir/config"
+	"weir/control"
+	"weir/gateway"
+	"weir/gateway/request"
+	"weir/internal/api"
+	"weir/internal/blocklist"
+)
+
+var noon = time.Date(2030, 1, 1, 12, 0, 0, 0, time.UTC)
+
+// addUsers blocks the users prefix0, prefix1 and so on.
+func addUsers(all map[string]*blocklist.Block, prefix string, n int, until time.Time) {
+	for i := range n {
+		b := &blocklist.Block{Dimension: "user", Value: fmt.Sprint(prefix, i), Until: until}
+		all[blocklist.Prefix+b.ID()] = b
+	}
+}
+
+func TestPrune(t *testing.T) {
+	store := control.Open(control.Options{Log: slog.New(slog.DiscardHandler)})
+	defer store.Close()
+	gw := new(gateway.Gateway)
+	b := New(gw, reloader.New(component.Process{Conf: new(config.Config)}, reloader.Options{Store: store}), store)
+
+	all, values := map[string]*blocklist.Block{}, map[string]string{}
+	addUsers(all, "endless", 1, time.Time{})
+	addUsers(all, "recent", 1, noon.Add(time.Second-keptFor))
+	addUsers(all, "old", maxPruned+1, noon.Add(-keptFor))
+	for key, block := range all {
+		values[key] = block.Encode()
+	}
+	if _, err := store.Change(t.Context(), control.Commit{}, func(*control.State) (map[string]string, error) { return values, nil }); err != nil {
+		t.Fatal(err)
+	}
+	b.follow()
+
+	f := func(now time.Time, left int, revision uint64) {
+		t.Helper()
+		err := b.prune(t.Context(), now)
+		b.follow()
+		if got := len(gw.Blocks.All()); err != nil || got != left || store.State().Revision != revision {
+			t.Errorf("%d blocks at revision %d, want %d at %d: %v", got, store.State().Revision, left, revision, err)
+		}
+	}
+	f(noon, 3, 2)
+	f(noon, 2, 3)
+	f(noon, 2, 3)
+	f(noon.AddDate(1, 0, 0), 1, 4)
+}
+
+func TestMaximum(t *testing.T) {
+	rules := &request.Rules{Secrets: new(config.Secrets)}
+	f := func(lasting, ended int, user string, wantValues int, wantErr error) {
+		t.Helper()
+		all := map[string]*blocklist.Block{}
+		addUsers(all, "lasting", lasting, time.Time{})
+		addUsers(all, "ended", ended, noon)
+		values, _, err := add(all, &blocklist.Block{Dimension: "user", Value: user}, rules, noon)
+		if len(values) != wantValues || !errors.Is(err, wantErr) {
+			t.Errorf("%s beside %d and %d ended: %d values, %v", user, lasting, ended, len(values), err)
+		}
+	}
+	const most = blocklist.Max
+	f(most-1, 0, "another", 1, nil)
+	f(most, 0, "another", 0, api.ErrConflict)
+	f(most, 0, "lasting0", 1, nil)                 // it replaces one
+	f(most-1, most, "another", 1, nil)             // ended ones don't count
+	f(most-1, most+1, "another", 1+maxPruned, nil) // but too many of them are removed
+}

@@ -1,0 +1,179 @@
+// Package customers keeps the gateway's directory of customers and API keys equal to the control store, and serves their admin API.
+//
+// The directory follows each commit by its changes. It never waits for a reload, and a commit compiles no configuration.
+package customers
+
+import (
+	"context"
+	"net/url"
+	"runtime/debug"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"weir/app/internal/component"
+	"weir/app/internal/component/controlstore"
+	"weir/app/internal/component/reloader"
+	"weir/config"
+	"weir/control"
+	"weir/events"
+	"weir/fleet"
+	"weir/gateway"
+	"weir/gateway/policy"
+	"weir/internal/api"
+	"weir/internal/customer"
+	"weir/internal/customerstore"
+	"weir/internal/event"
+	"weir/usage/invoice"
+)
+
+// Sources are what the component needs of the others.
+type Sources struct {
+	Gateway  *gateway.Gateway
+	Fleet    *fleet.Fleet
+	Config   *reloader.Reloader
+	Store    *controlstore.Store
+	Invoices func(context.Context, url.Values) (*invoice.Statement, error)
+	Emit     func(event.Event, events.Data)
+}
+
+// Registry is the component.
+type Registry struct {
+	component.Base
+	process   component.Process
+	from      Sources
+	store     *control.Store
+	directory *customer.Directory
+	uses      *lastUses
+	rewind    rewindGuard
+	limits    func(*customer.Customer) []policy.CustomerLimit
+	zone      *time.Location // of usage.timezone, which needs a restart
+
+	// following guards follower and unrevoked. Nothing waits for a disk or the network while it is held.
+	following sync.Mutex
+	follower  customerstore.Follower
+	unrevoked map[string]string // entries of ended keys that a restore elsewhere has brought back; they stay ended here
+
+	applied atomic.Pointer[applied] // nil before the start
+}
+
+// applied is what the directory has.
+type applied struct {
+	state   *control.State
+	damaged []string
+}
+
+// New returns the component.
+func New(p component.Process, from Sources) *Registry {
+	r := &Registry{process: p, from: from, store: from.Store.Control(), directory: from.Gateway.Customers, zone: p.Conf.Usage.Location()}
+	r.follower.Directory = r.directory
+	r.rewind.process = p
+	r.uses = newLastUses(p, r.directory, from.Fleet)
+	from.Config.OnStore(r.follow)
+	return r
+}
+
+// SetLimits says who knows what a customer has left. That needs the component's warnings, so it can't be one of the Sources.
+// Call it once, while the gateway is being built.
+func (r *Registry) SetLimits(limits func(*customer.Customer) []policy.CustomerLimit) {
+	r.limits = limits
+}
+
+// Routes implements component.Component.
+func (r *Registry) Routes() []api.Route {
+	return []api.Route{
+		api.Handle(api.ListCustomers, r.listCustomers),
+		api.Handle(api.GetCustomer, r.showCustomer),
+		api.Handle(api.CreateCustomer, r.createCustomer).WithPreview(),
+		api.Handle(api.ChangeCustomer, r.changeCustomer).WithPreview(),
+		api.Handle(api.DeleteCustomer, r.deleteCustomer),
+		api.Handle(api.ListAPIKeys, r.listKeys),
+		api.Handle(api.GetAPIKey, r.showKey),
+		api.Handle(api.CreateAPIKey, r.createKey).WithPreview(),
+		api.Handle(api.RevokeAPIKey, r.revokeKey).WithPreview(),
+		api.Handle(api.RotateAPIKey, r.rotateKey),
+		api.Handle(api.ImportAPIKeys, r.importKeys),
+	}
+}
+
+// Start fills the directory. It first fetches what this gateway has missed, so that a key revoked meanwhile never passes.
+func (r *Registry) Start(ctx context.Context) error {
+	if r.needsStore() && r.from.Store.Shared() {
+		r.catchUp(ctx)
+	}
+	r.follow()
+	r.directory.SetIncomplete(r.lacksState() != "")
+	component.Within(time.Second, func() { r.uses.load() }) // a disk may hang
+	if r.store.Status().Entries >= rowsAtOnce {
+		debug.FreeOSMemory() // reading so many entries takes several times their memory
+	}
+	return nil
+}
+
+// Run implements component.Component.
+func (r *Registry) Run(ctx context.Context) {
+	var tasks sync.WaitGroup
+	defer tasks.Wait()
+	tasks.Go(func() { r.uses.run(ctx) })
+	tasks.Go(func() { r.watchStore(ctx) })
+	tasks.Go(func() { r.maintain(ctx) })
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-r.state().Replaced():
+			r.follow()
+		}
+	}
+}
+
+// Shutdown hands over and saves when the keys were last used.
+func (r *Registry) Shutdown() []component.Step {
+	return []component.Step{{In: component.Save, Do: r.uses.close}}
+}
+
+// state returns the state that the directory has.
+func (r *Registry) state() *control.State { return r.applied.Load().state }
+
+func (r *Registry) conf() *config.Config { return r.from.Config.Conf() }
+
+// needsStore reports whether requests depend on the store's customers and keys.
+func (r *Registry) needsStore() bool {
+	return slices.ContainsFunc(r.conf().Routes, func(route config.Route) bool { return route.Auth != nil })
+}
+
+// follow brings the directory to the store's state, and reports the commits that this process wrote.
+func (r *Registry) follow() {
+	was, now := r.advance()
+	if was == nil || was == now {
+		return
+	}
+	if was.Revision == 0 {
+		r.directory.SetIncomplete(r.lacksState() != "")
+	}
+	commits, _ := now.Since(was.Position)
+	for _, c := range commits {
+		if r.from.Config.Wrote(c) {
+			r.report(c)
+		}
+	}
+}
+
+func (r *Registry) advance() (was, now *control.State) {
+	r.following.Lock()
+	defer r.following.Unlock()
+	was, now = r.follower.State(), r.store.State()
+	if was == now {
+		return was, now
+	}
+	if was != nil && was.Log != now.Log {
+		r.noticeUnrevokedLocked(was, now)
+	}
+	r.follower.Follow(now)
+	for key, value := range r.unrevoked {
+		r.follower.Put(key, value)
+	}
+	r.applied.Store(&applied{state: now, damaged: r.follower.Damaged()})
+	return was, now
+}

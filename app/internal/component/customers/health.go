@@ -1,0 +1,233 @@
+package customers
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"weir/app/internal/component"
+	"weir/config"
+	"weir/control"
+	"weir/internal/backoff"
+)
+
+const (
+	catchUpTimeout = 1500 * time.Millisecond // at the start
+	watchEvery     = 250 * time.Millisecond
+	// silentAfter is how long a store may fail to confirm the state before this gateway asks its peers. A healthy one
+	// confirms it every 2 seconds.
+	silentAfter = 2500 * time.Millisecond
+)
+
+// catchUp waits briefly until the store or another gateway confirms the copy. With Raft, the gateways are the store, so
+// waiting for an election would bring nothing that they lack.
+func (r *Registry) catchUp(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
+	defer cancel()
+	if r.from.Store.LearnFromPeers(ctx) || r.conf().Control.Backend() == "raft" {
+		return
+	}
+	for {
+		confirmed, err := r.store.Confirmed()
+		if !confirmed.IsZero() || err != nil || !backoff.Sleep(ctx, 10*time.Millisecond) {
+			return
+		}
+	}
+}
+
+// watchStore takes changes from the other gateways while the store is away for this one.
+func (r *Registry) watchStore(ctx context.Context) {
+	for backoff.Sleep(ctx, watchEvery) {
+		confirmed, err := r.store.Confirmed()
+		silent := errors.Is(err, control.ErrAway) || err == nil && time.Since(confirmed) > silentAfter
+		if silent && r.from.Store.Shared() && r.needsStore() {
+			r.from.Store.LearnFromPeers(ctx)
+		}
+		r.directory.SetIncomplete(r.lacksState() != "")
+		if r.needsStore() && !r.from.Store.Shared() {
+			r.rewind.follow(r.store.State().Position)
+		}
+	}
+}
+
+// lacksState says why the directory may lack all stored keys, or returns "".
+func (r *Registry) lacksState() string {
+	const outcome = "this gateway would refuse every stored API key: "
+	if err := errors.Join(r.store.Lost(), r.store.Missing()); err != nil {
+		return outcome + err.Error()
+	}
+	have := r.applied.Load()
+	if have != nil && have.state.Revision > 0 {
+		return ""
+	}
+	if have == nil || r.store.State().Revision > 0 {
+		return "the customers and their keys are being loaded"
+	}
+	confirmed, err := r.store.Confirmed()
+	switch {
+	case !r.from.Store.Shared(), !confirmed.IsZero() && !errors.Is(err, control.ErrRewound): // the store is known to be empty
+		return ""
+	case err != nil:
+		return outcome + "it has no copy of the control store, and no other gateway has supplied one: " + err.Error()
+	}
+	return outcome + "it has no copy of the control store yet"
+}
+
+// Unready says why the gateway can't tell valid keys from others, or returns "". Without routes with auth, it need not.
+func (r *Registry) Unready() string {
+	if why := r.lacksState(); why != "" && r.needsStore() {
+		return why
+	}
+	return ""
+}
+
+// Doubt says why the directory may lack a change of a customer from before a time, or returns "".
+func (r *Registry) Doubt(until time.Time) string {
+	if why := cmp.Or(r.lacksState(), r.rewind.problem()); why != "" {
+		return why
+	}
+	if have := r.applied.Load(); have != nil && len(have.damaged) > 0 {
+		return "stored entries can't be read: " + some(have.damaged)
+	}
+	if confirmed, err := r.store.Confirmed(); err != nil && r.from.Store.Shared() && confirmed.Before(until) {
+		return "it is cut off from the control store"
+	}
+	return ""
+}
+
+// Warnings says what an operator should know about customers and keys at this gateway. It uses no disk and no network.
+func (r *Registry) Warnings() (all []string) {
+	add := func(format string, args ...any) { all = append(all, fmt.Sprintf(format, args...)) }
+	confirmed, err := r.store.Confirmed()
+	if why := r.Unready(); why != "" {
+		add("not ready: %s", why)
+	} else if err != nil && r.from.Store.Shared() && r.needsStore() {
+		since := "its start"
+		if !confirmed.IsZero() {
+			since = confirmed.UTC().Format(time.RFC3339)
+		}
+		add("cut off from the control store since %s: it learns of new, revoked and suspended API keys and customers only from "+
+			"the gateways that it reaches", since)
+	}
+	if r.keepsKeysToItself() {
+		add("customers and API keys that are made or revoked here don't reach the cluster's other gateways: give all the same control: section")
+	}
+	if text := r.rewind.problem(); text != "" {
+		add("%s", text)
+	}
+	all = append(all, r.idleLimits()...)
+	if names := r.directory.Shadowed(); len(names) > 0 {
+		add("the file and the control store both have the customers %s, and the file's apply: weir customers delete NAME removes "+
+			"the stored one and keeps its keys", some(names))
+	}
+	if have := r.applied.Load(); have != nil && len(have.damaged) > 0 {
+		add("stored entries can't be read and don't apply: %s: create them again", some(have.damaged))
+	}
+	if err := r.uses.failure(); err != nil {
+		add("a restart forgets when API keys were last used: %v", err)
+	}
+	return all
+}
+
+// keepsKeysToItself reports whether a gateway that verifies clients has taken changes which its cluster doesn't get.
+func (r *Registry) keepsKeysToItself() bool {
+	have := r.applied.Load()
+	hasChanges := have != nil && have.state.Revision > 0
+	return hasChanges && r.conf().Cluster.Enabled && !r.from.Store.Shared() && r.needsStore()
+}
+
+// idleLimits names the customers whose own limits are for a policy that is gone.
+func (r *Registry) idleLimits() (warnings []string) {
+	gone := r.directory.LimitedPolicies()
+	for i := range r.conf().Policies {
+		delete(gone, r.conf().Policies[i].Name)
+	}
+	if len(gone) == 0 {
+		return nil
+	}
+	names := map[string][]string{} // by policy
+	for c := range r.directory.Billable() {
+		for _, l := range c.Limits {
+			if gone[l.Policy] > 0 && !c.Deleted && !hasEnded(l.Until, time.Now()) {
+				names[l.Policy] = append(names[l.Policy], c.Name)
+			}
+		}
+	}
+	for _, policy := range slices.Sorted(maps.Keys(names)) {
+		slices.Sort(names[policy])
+		warnings = append(warnings, fmt.Sprintf("there is no policy %s, so the own limits of %s have no effect: set them for its "+
+			"new name, and remove these with weir customers set NAME --limit %[1]s=plan", policy, some(names[policy])))
+	}
+	return warnings
+}
+
+func hasPlan(conf *config.Config, name string) bool {
+	return slices.ContainsFunc(conf.Plans, func(p config.Plan) bool { return p.Name == name })
+}
+
+func missingPlan(plan string, customers int) string {
+	return fmt.Sprintf("the file lacks the plan %q of %s, so the policies' own limits apply to them: add it under plans:, "+
+		"or find them with weir customers list --plan %[1]s and give them another", plan, count(customers, "customer"))
+}
+
+func count(n int, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
+}
+
+// some lists the first few names.
+func some(names []string) string {
+	const most = 5
+	if len(names) <= most {
+		return strings.Join(names, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
+}
+
+// Prepare warns of a file that drops a plan in use, or that changes what its customers were billed for until now.
+func (r *Registry) Prepare(file *config.Config) (change component.Change, err error) {
+	active := r.from.Config.Active()
+	if active == nil {
+		return change, nil
+	}
+	warn := func(format string, args ...any) {
+		change.Warnings = append(change.Warnings, config.Fault{Message: "customers: " + fmt.Sprintf(format, args...)})
+	}
+	next := map[string]*config.Customer{}
+	for i := range file.Customers {
+		next[file.Customers[i].Name] = &file.Customers[i]
+	}
+	stored := r.directory.Plans()
+	var repriced, removed []string
+	for _, was := range active.Base.Customers {
+		stored[was.Plan]--
+		switch now := next[was.Name]; {
+		case was.Plan == "":
+		case now == nil:
+			removed = append(removed, was.Name)
+		case now.Plan != was.Plan && len(now.FormerPlans) == 0:
+			repriced = append(repriced, was.Name)
+		}
+	}
+	if repriced != nil {
+		warn("the plan of %s has changed, and invoices that are still open no longer know the old one: list it under former_plans, "+
+			"and write since", some(repriced))
+	}
+	if removed != nil {
+		warn("%s left the file, so invoices that are still open no longer know their plans: until those are closed, keep them "+
+			"without plan and keys, with former_plans and since", some(removed))
+	}
+	for _, plan := range active.Base.Plans {
+		if stored[plan.Name] > 0 && !hasPlan(file, plan.Name) {
+			warn("%s", missingPlan(plan.Name, stored[plan.Name]))
+		}
+	}
+	return change, nil
+}

@@ -1,0 +1,64 @@
+package customers
+
+import (
+	"encoding/json"
+	"fmt"
+	"path/filepath"
+	"sync/atomic"
+
+	"weir/app/internal/component"
+	"weir/control"
+	"weir/internal/statefile"
+)
+
+const positionFile = "control-position"
+
+// rewindGuard notices that a gateway's own control.db was replaced by an older copy, which revives revoked keys and loses
+// customers. It keeps the store's last position in another file. A shared store notices that by itself.
+type rewindGuard struct {
+	process component.Process
+	warning atomic.Pointer[string]
+
+	// Owned by the caller of follow.
+	loaded bool
+	saved  control.Position
+}
+
+// follow takes the store's position. The first call compares it with the saved one.
+func (g *rewindGuard) follow(now control.Position) {
+	dir := g.process.Conf.Node.DataDir
+	if dir == "" {
+		return
+	}
+	path := filepath.Join(dir, positionFile)
+	if !g.loaded {
+		g.loaded = true
+		_ = statefile.Load(path, func(content []byte) error { return json.Unmarshal(content, &g.saved) }) // the next save mends it
+		if now.Log == g.saved.Log && now.Revision < g.saved.Revision {
+			g.warn(now.Revision)
+		}
+	}
+	if now == g.saved || now.Revision == 0 {
+		return
+	}
+	content, _ := json.Marshal(now)              // numbers and text can't fail
+	if statefile.Replace(path, content) == nil { // control.db reports a disk that fails
+		g.saved = now
+	}
+}
+
+func (g *rewindGuard) warn(revision uint64) {
+	text := fmt.Sprintf("control.db is an older copy: it ends at change %d, and this gateway has had change %d. Keys revoked since "+
+		"work again, and later customers are not billed: put the newer file back or repeat those changes, and restart",
+		revision, g.saved.Revision)
+	g.warning.Store(&text)
+	g.process.Log.Error(text)
+}
+
+// problem returns the warning, or "".
+func (g *rewindGuard) problem() string {
+	if text := g.warning.Load(); text != nil {
+		return *text
+	}
+	return ""
+}

@@ -1,0 +1,134 @@
+// Package dashboard serves the fleet's live state: its status, traffic, pools, members and keys.
+package dashboard
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"weir/alerts"
+	"weir/analytics/outlook"
+	"weir/app/internal/component"
+	"weir/app/internal/component/reloader"
+	"weir/config"
+	"weir/fleet"
+	"weir/gateway"
+	"weir/gateway/policy"
+	"weir/gateway/pool"
+	"weir/internal/api"
+	"weir/overlay"
+	"weir/overview"
+	"weir/telemetry"
+)
+
+// Sources are what the dashboard reads.
+type Sources struct {
+	Gateway    *gateway.Gateway
+	Fleet      *fleet.Fleet
+	Hub        *telemetry.Hub
+	Config     *reloader.Reloader
+	Forecasts  *outlook.Outlook
+	Conditions func() []alerts.Held // that hold at this gateway
+	Warnings   []func() []string    // none may use the disk or the network
+}
+
+// Dashboard is the component.
+type Dashboard struct {
+	component.Base
+	from  Sources
+	board *overview.Board
+}
+
+// New returns the component.
+func New(p component.Process, from Sources) *Dashboard {
+	d := &Dashboard{from: from}
+	gw := from.Gateway
+	d.board = overview.New(p.Life, overview.Sources{
+		Node:     p.Conf.Node.Name,
+		Fleet:    from.Fleet,
+		Traffic:  from.Hub.FollowTraffic(),
+		Policies: func() *policy.Set { return gw.Snapshot().Policies },
+		Pools:    func() []pool.View { return gw.Snapshot().Pools.Views() },
+		Load:     gw.Pools.Load.View,
+		Quotas:   from.Forecasts.Followed,
+		Health:   d.health,
+		Cleared:  from.Forecasts.Outdate,
+	})
+	return d
+}
+
+// Board returns the fleet's view.
+func (d *Dashboard) Board() *overview.Board { return d.board }
+
+func (d *Dashboard) health() overview.Health {
+	active := d.from.Config.Active()
+	h := overview.Health{Config: active.FleetHash(), ConfigAge: time.Since(active.Since), Conditions: d.from.Conditions()}
+	for _, warnings := range d.from.Warnings {
+		h.Warnings = append(h.Warnings, warnings()...)
+	}
+	if last := d.from.Config.LastReload(); !last.ReloadOK {
+		h.ReloadFailed = last.ReloadedAt
+	}
+	return h
+}
+
+// Run implements component.Component.
+func (d *Dashboard) Run(ctx context.Context) { d.board.Run(ctx) }
+
+// Routes implements component.Component.
+func (d *Dashboard) Routes() []api.Route {
+	return []api.Route{
+		api.Show(api.GetStatus, d.board.Status),
+		api.Show(api.GetHistory, d.board.History),
+		api.Show(api.ListPools, d.board.Pools),
+		api.Show(api.GetCluster, func() fleet.View { return d.from.Fleet.View(d.board.Configs()) }),
+		api.Handle(api.ListKeys, d.keys),
+		api.Handle(api.GetSpending, d.spending),
+		api.Handle(api.ResetKey, d.resetKey),
+	}
+}
+
+func (d *Dashboard) keys(c *api.Call, q api.KeysQuery) ([]*overview.Key, error) {
+	named := func(p config.Policy) bool { return p.Name == q.Policy }
+	if q.Policy != "" && !slices.ContainsFunc(d.from.Config.Conf().Policies, named) {
+		return nil, fmt.Errorf("%w: there is no policy %.60q; GET /api/v1/policies lists them", api.ErrInvalid, q.Policy)
+	}
+	list := d.board.Keys
+	if q.Fleet {
+		list = d.board.KeysOfFleet
+	}
+	keys, unreachable := list(q.Policy, q.Fullest(), q.Limit.Int())
+	c.SetUnreachable(unreachable)
+	return keys, nil
+}
+
+func (d *Dashboard) spending(_ *api.Call, q api.SpendingQuery) (api.Spending, error) {
+	if q.Key == "" {
+		return api.Spending{Summary: new(d.board.Summary())}, nil
+	}
+	usage, err := d.board.Usage(q.Key)
+	return api.Spending{Usage: usage}, notFoundIfUnknown(err)
+}
+
+func (d *Dashboard) resetKey(c *api.Call, p api.KeyPath) (policy.KeyReset, error) {
+	reset, err := d.board.Reset(p.Key)
+	if errors.Is(err, policy.ErrStoreDown) {
+		c.Audit("key", reset.Key)
+		return reset, fmt.Errorf("%w: %w", api.ErrUnavailable, err)
+	}
+	if err != nil {
+		return reset, notFoundIfUnknown(err)
+	}
+	c.Audit("key", reset.Key) // a secret key appears as its hash
+	d.from.Config.Record(c.Write, overlay.Change{Action: "reset key", Detail: reset.Key}, nil)
+	return reset, nil
+}
+
+func notFoundIfUnknown(err error) error {
+	if errors.Is(err, policy.ErrUnknown) {
+		return fmt.Errorf("%w: %w", api.ErrNotFound, err)
+	}
+	return err
+}

@@ -1,0 +1,114 @@
+package insights
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"weir/analytics/outlook"
+	"weir/app/internal/component/quotadir"
+	"weir/config"
+	"weir/gateway/quota"
+	"weir/internal/api"
+	"weir/internal/backoff"
+	"weir/internal/mono"
+)
+
+const (
+	firstUpdate = 2 * time.Second
+	// outdatedPause lets a change reach the other gateways before the quotas are read again, and makes a burst of changes
+	// cost little.
+	outdatedPause = 500 * time.Millisecond
+)
+
+func (in *Insights) openForecasts(node string) {
+	in.forecasts = outlook.New(outlook.Sources{
+		Node:   node,
+		Fleet:  in.from.Fleet,
+		Routes: in.routeForecasts,
+		Now:    func() time.Time { return mono.Now().Wall() }, // the quotas' own clock
+		Read:   in.readQuotas,
+	})
+	in.engine.Keep("quotas", in.forecasts, true)
+	in.from.Config.OnInstall(in.forecasts.Outdate)
+}
+
+func (in *Insights) readQuotas(ctx context.Context, known []quota.Reading) []quota.Reading {
+	if in.from.Config.Active() == nil || !in.engine.Enabled() {
+		return nil
+	}
+	return in.from.Gateway.Snapshot().Policies.ReadQuotas(ctx, known)
+}
+
+// followQuotas feeds the forecasts until ctx ends.
+func (in *Insights) followQuotas(ctx context.Context) {
+	next := firstUpdate
+	saved := 0 // keys at risk
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(next):
+		case <-in.forecasts.Outdated():
+			if !backoff.Sleep(ctx, outdatedPause) {
+				return
+			}
+		}
+		if in.engine.Enabled() && quotadir.HasQuota(in.from.Config.Conf()) || saved > 0 {
+			next = in.forecasts.Update(ctx)
+		}
+		atRisk := len(in.forecasts.AtRisk())
+		if atRisk > saved { // a key that a crash loses would have its alert resolved
+			in.engine.SaveSoon()
+		}
+		saved = atRisk
+	}
+}
+
+func (in *Insights) routeForecasts(only string) (routes []outlook.Route) {
+	names := []string{only}
+	if only == "" {
+		names = slices.Sorted(slices.Values(in.engine.Routes()))
+	}
+	for _, name := range names {
+		model, _ := in.engine.Forecaster(name)
+		routes = append(routes, outlook.ForRoute(name, model, in.engine.Now()))
+	}
+	return routes
+}
+
+func (in *Insights) forecast(c *api.Call, q api.ForecastQuery) (outlook.Report, error) {
+	s := in.from.Gateway.Snapshot()
+	if err := in.checkForecast(s.Conf, q); err != nil {
+		return outlook.Report{}, fmt.Errorf("%w: %w", api.ErrInvalid, err)
+	}
+	return in.forecasts.Report(c.Context(), outlook.Query{
+		Policy: q.Policy,
+		Key:    q.Key,
+		Route:  q.Route,
+		Hashes: s.Policies.QuotaHashes(q.Key),
+		Limit:  q.Limit.Int(),
+	}), nil
+}
+
+func (in *Insights) checkForecast(conf *config.Config, q api.ForecastQuery) error {
+	var quotas []string
+	for _, p := range conf.Policies {
+		if quotadir.IsQuota(p) {
+			quotas = append(quotas, p.Name)
+		}
+	}
+	switch {
+	case !in.engine.Enabled():
+		return errors.New("forecasts need analytics.enabled and usage.enabled")
+	case q.Policy != "" && !slices.Contains(quotas, q.Policy):
+		return fmt.Errorf("%q is not a quota; the quotas are: %.300s", q.Policy, cmp.Or(strings.Join(quotas, ", "), "none"))
+	case q.Route != "" && !slices.ContainsFunc(conf.Routes, func(r config.Route) bool { return r.Name == q.Route }):
+		return fmt.Errorf("there is no route %q; GET /api/v1/routes lists them", q.Route)
+	}
+	return nil
+}

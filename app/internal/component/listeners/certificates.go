@@ -1,0 +1,130 @@
+package listeners
+
+import (
+	"cmp"
+	cryptotls "crypto/tls"
+	"log/slog"
+	"path/filepath"
+	"slices"
+	"sync/atomic"
+
+	"weir/app/internal/component"
+	"weir/config"
+	"weir/telemetry"
+	"weir/tls"
+)
+
+// Certificates is the component that holds what the listeners serve. It must be the last to prepare, because new
+// certificates can't be undone. It is safe for concurrent use.
+type Certificates struct {
+	component.Base
+	process component.Process
+	store   atomic.Pointer[tls.Store] // nil until a listener speaks TLS
+}
+
+// NewCertificates returns the component, without certificates.
+func NewCertificates(p component.Process) *Certificates { return &Certificates{process: p} }
+
+// CheckCertificates reports why the certificates of conf can't be loaded.
+func CheckCertificates(conf *config.Config) error {
+	if !servesTLS(conf) {
+		return nil
+	}
+	_, err := tls.NewStore(tlsOptions(conf, slog.New(slog.DiscardHandler)))
+	return err
+}
+
+// Prepare loads the certificates, all or none. They are served at once.
+func (c *Certificates) Prepare(conf *config.Config) (change component.Change, err error) {
+	if !servesTLS(conf) || conf.IsRenewal() { // no secret is among their settings, and they follow their files
+		return change, nil
+	}
+	o := tlsOptions(conf, c.process.Log)
+	if s := c.store.Load(); s != nil {
+		return change, s.Reload(o)
+	}
+	s, err := tls.NewStore(o)
+	if err != nil {
+		return change, err
+	}
+	c.store.Store(s)
+	change.Commit = func() { c.process.Tasks.Go(func() { s.Run(c.process.Life) }) }
+	return change, nil
+}
+
+// Observe implements component.Component.
+func (c *Certificates) Observe(s *telemetry.Sources) { s.Certificates = c.Expiries }
+
+// Served describes the certificates. ok is false if no listener has spoken TLS yet.
+func (c *Certificates) Served() (all []tls.CertInfo, ok bool) {
+	s := c.store.Load()
+	if s == nil {
+		return nil, false
+	}
+	return s.Certificates(), true
+}
+
+// ACMEFailure says why the last order for a domain failed, or returns "".
+func (c *Certificates) ACMEFailure(domain string) string {
+	if s := c.store.Load(); s != nil {
+		return s.ACMEFailure(domain)
+	}
+	return ""
+}
+
+// Expiries returns when each certificate expires.
+func (c *Certificates) Expiries() (all []telemetry.CertExpiry) {
+	served, _ := c.Served()
+	for _, cert := range served {
+		name := cert.File
+		if name == "" && len(cert.Names) > 0 {
+			name = cert.Names[0]
+		}
+		all = append(all, telemetry.CertExpiry{Name: name, NotAfter: cert.NotAfter})
+	}
+	return all
+}
+
+// HTTP01 returns the response to an ACME challenge, if path is one.
+func (c *Certificates) HTTP01(path, host string) ([]byte, bool) {
+	if s := c.store.Load(); s != nil {
+		return s.HTTP01(path, host)
+	}
+	return nil, false
+}
+
+func servesTLS(conf *config.Config) bool {
+	return slices.ContainsFunc(conf.Listeners, func(l config.Listener) bool { return l.TLS })
+}
+
+func tlsOptions(conf *config.Config, log *slog.Logger) tls.Options {
+	o := tls.Options{Log: log, ClientCA: conf.TLS.ClientAuth.CA}
+	if conf.TLS.MinVersion == "1.3" {
+		o.MinVersion = cryptotls.VersionTLS13
+	}
+	for _, c := range conf.TLS.Certificates {
+		o.Certificates = append(o.Certificates, tls.Pair{Cert: c.Cert, Key: c.Key})
+	}
+	switch conf.TLS.ClientAuth.Mode {
+	case "request":
+		o.ClientAuth = tls.Request
+	case "require":
+		o.ClientAuth = tls.Require
+	}
+	if acme := conf.TLS.ACME; acme.Enabled {
+		o.ACME = tls.ACMEOptions{
+			Enabled:    true,
+			Email:      acme.Email,
+			Domains:    acme.Domains,
+			Directory:  acme.Directory,
+			CAFile:     cmp.Or(acme.CA, acme.CAFile),
+			Cert:       acme.Cert,
+			Key:        acme.Key,
+			ServerName: acme.ServerName,
+		}
+		if conf.Node.DataDir != "" {
+			o.ACME.CacheDir = filepath.Join(conf.Node.DataDir, "acme")
+		}
+	}
+	return o
+}

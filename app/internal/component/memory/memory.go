@@ -1,0 +1,69 @@
+// Package memory fits a gateway into the memory limit of its container or service.
+package memory
+
+import (
+	"fmt"
+	"log/slog"
+	"math"
+	"os"
+	"runtime/debug"
+	"slices"
+
+	"weir/app/internal/component"
+	"weir/config"
+	"weir/shaping"
+)
+
+// goPercent is the part of a cgroup's limit that Go may use. The rest is for the program's code and the kernel's socket buffers.
+const goPercent = 85
+
+// Limit is the component. It warns of budgets that don't fit.
+type Limit struct {
+	component.Base
+	log    *slog.Logger
+	bytes  config.Size // Go's memory limit
+	logged config.Budgets
+}
+
+// New sets Go's memory limit from the cgroup, unless GOMEMLIMIT has set it. Call it before any use of [config.Config.Budgets].
+func New(log *slog.Logger) *Limit {
+	if os.Getenv("GOMEMLIMIT") == "" {
+		if bytes, limited := shaping.NewMachine(nil).MemoryLimit(); limited {
+			debug.SetMemoryLimit((bytes >> 20 * goPercent / 100) << 20)
+		}
+	}
+	return &Limit{log: log, bytes: config.Size(debug.SetMemoryLimit(-1))}
+}
+
+// Prepare implements component.Component.
+func (l *Limit) Prepare(conf *config.Config) (component.Change, error) {
+	if l.bytes == math.MaxInt64 {
+		return component.Change{}, nil
+	}
+	b := conf.Budgets()
+	return component.Change{Commit: func() {
+		if b != l.logged {
+			l.logged = b
+			l.log.Info("memory", "limit", l.bytes, "limiter", b.Limiter, "cache", b.Cache, "compress", b.Compress)
+		}
+		if text := tooLarge(conf, b, l.bytes); text != "" {
+			l.log.Warn(text)
+		}
+	}}, nil
+}
+
+// tooLarge says why the budgets in use can't all be filled within limit, or returns "".
+func tooLarge(conf *config.Config, b config.Budgets, limit config.Size) string {
+	sum := b.Limiter + b.Recording
+	if slices.ContainsFunc(conf.Routes, func(r config.Route) bool { return r.Cache.Enabled }) {
+		sum += b.Cache
+	}
+	if slices.ContainsFunc(conf.Routes, func(r config.Route) bool { return r.Compress.Enabled }) {
+		sum += b.Compress
+	}
+	if sum <= limit/4*3 {
+		return ""
+	}
+	return fmt.Sprintf("the memory budgets add up to %v of %v, so the gateway may be killed once they fill: give it more memory, "+
+		"or leave out cache.max_size, node.limiter_memory and compress.max_memory, whose defaults fit", sum, limit)
+}

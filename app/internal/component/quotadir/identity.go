@@ -1,0 +1,75 @@
+package quotadir
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"time"
+
+	"weir/app/internal/component"
+	"weir/config"
+	"weir/store"
+	"weir/usage/report"
+)
+
+// diskTimeout bounds a small read or write in node.data_dir.
+const diskTimeout = 5 * time.Second
+
+// Identity is what node.data_dir remembers about its gateway.
+type Identity struct {
+	Secret     [16]byte // keys the gateway's hashes
+	formerName string   // of the gateway that used the directory last, if known
+	secretLost bool     // the directory has a quota.db and no secret
+}
+
+// ReadIdentity reads the node's secret from its directory, or makes a new one. Without quotas it writes nothing and
+// tolerates a bad directory.
+func ReadIdentity(conf *config.Config, log *slog.Logger) (Identity, error) {
+	var fresh Identity
+	_, _ = rand.Read(fresh.Secret[:]) // it never fails
+	dir := conf.Node.DataDir
+	if dir == "" {
+		return fresh, nil
+	}
+	required := HasQuota(conf)
+	var kept Identity
+	var readErr error
+	err := fmt.Errorf("read the node's secret: %s does not answer", dir)
+	if component.Within(diskTimeout, func() { kept, readErr = readIdentity(dir, fresh, required) }) {
+		err = readErr
+	}
+	switch {
+	case err == nil:
+		if kept.secretLost {
+			log.Warn("the node's secret is missing, so hashed payers get other names unless usage.hash_key is set", "file", filepath.Join(dir, "secret"))
+		}
+		return kept, nil
+	case required:
+		return fresh, err
+	}
+	log.Warn("node.data_dir cannot be read: a quota would need it", "error", err)
+	return fresh, nil
+}
+
+// readIdentity returns fresh if dir has no secret. If save is set, it writes that secret there.
+func readIdentity(dir string, fresh Identity, save bool) (Identity, error) {
+	_, err := os.Stat(filepath.Join(dir, "secret"))
+	missing := errors.Is(err, fs.ErrNotExist)
+	if _, noQuotas := os.Stat(filepath.Join(dir, quotaFile)); missing && noQuotas == nil {
+		fresh.secretLost = true
+		fresh.formerName = report.LastName(dir)
+		return fresh, nil // a new secret is saved once the quotas have proved not to need the old one
+	}
+	if missing && !save {
+		return fresh, nil
+	}
+	if err != nil && !save {
+		return fresh, err
+	}
+	secret, err := store.Secret(dir, fresh.Secret)
+	return Identity{Secret: secret, formerName: report.LastName(dir)}, err
+}

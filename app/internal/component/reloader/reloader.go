@@ -1,0 +1,199 @@
+// Package reloader owns the active configuration: the file, with the control store's changes laid over it.
+//
+// A reload is a transaction over all components. If any of them fails to prepare, the previous configuration stays active.
+// A stored change touches only the request path, so it installs a new snapshot and leaves the other components alone.
+package reloader
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"weir/app/internal/component"
+	"weir/app/internal/component/quotadir"
+	"weir/config"
+	"weir/control"
+	"weir/fleet"
+	"weir/gateway"
+	"weir/internal/api"
+	"weir/overlay"
+	"weir/telemetry"
+)
+
+// Options connects a Reloader to the gateway.
+type Options struct {
+	Source  config.Source
+	File    os.FileInfo // of Source, from before it was loaded; may be nil
+	Gateway *gateway.Gateway
+	Fleet   *fleet.Fleet
+	Store   *control.Store
+	Quotas  *quotadir.Dir
+	Secret  [16]byte // the node's
+
+	// PrepareAll prepares every component, including the Reloader.
+	PrepareAll func(*config.Config) (component.Change, error)
+	// Validate returns a configuration's warnings, or the reason why a gateway can't run it.
+	Validate func(*config.Config) (config.Faults, error)
+}
+
+// Reloader is the component. It is safe for concurrent use.
+type Reloader struct {
+	process component.Process
+	options Options
+
+	active     atomic.Pointer[Active] // nil before the first configuration
+	lastReload atomic.Pointer[telemetry.ConfigInfo]
+	journal    overlay.Journal
+	onChange   []func(subject, id string, c overlay.Change)
+	onInstall  []func()
+	onStore    []func()
+	began      time.Time
+
+	beganLost   bool                            // control.db could not be read
+	undecrypted atomic.Pointer[[]control.Entry] // at the start
+
+	// loading allows one configuration to be prepared at a time. It is never held while waiting for the control store.
+	loading  sync.Mutex
+	lastFile [sha256.Size]byte // when it was last read; guarded by loading, like untold
+	untold   config.Faults     // counts that started anew in a reload that nobody waited for
+
+	// committing is held while a configuration becomes active, and never while waiting for quotas.
+	committing chan struct{}
+}
+
+// Active is the active configuration.
+type Active struct {
+	*overlay.Layer
+	Since time.Time
+	// Hash identifies the configuration, and FleetHash the part that all gateways should share. They are slow, so they are
+	// computed on demand.
+	Hash, FleetHash func() string
+}
+
+// New returns a Reloader without an active configuration.
+func New(p component.Process, o Options) *Reloader {
+	r := &Reloader{process: p, options: o, began: time.Now(), committing: make(chan struct{}, 1)}
+	r.beganLost = o.Store.Lost() != nil
+	r.lastReload.Store(new(telemetry.ConfigInfo))
+	return r
+}
+
+// OnChange has f told of each reload that changed something ("file") and of each commit that this process wrote ("store").
+// Call it only while the gateway is being built.
+func (r *Reloader) OnChange(f func(subject, id string, c overlay.Change)) {
+	r.onChange = append(r.onChange, f)
+}
+
+// OnInstall has f called whenever another configuration becomes active. Call it only while the gateway is being built.
+func (r *Reloader) OnInstall(f func()) { r.onInstall = append(r.onInstall, f) }
+
+// OnStore has f called before the store's state is activated, for what follows the store beside the configuration.
+// Call it only while the gateway is being built.
+func (r *Reloader) OnStore(f func()) { r.onStore = append(r.onStore, f) }
+
+// Active returns the active configuration, or nil before the first.
+func (r *Reloader) Active() *Active { return r.active.Load() }
+
+// Conf returns the effective configuration. Before the first one is active, it returns the file at startup.
+func (r *Reloader) Conf() *config.Config {
+	if active := r.Active(); active != nil {
+		return active.Conf
+	}
+	return r.process.Conf
+}
+
+// LastReload describes the last attempt to reload, or else the start.
+func (r *Reloader) LastReload() telemetry.ConfigInfo { return *r.lastReload.Load() }
+
+// Observe implements component.Component.
+func (r *Reloader) Observe(s *telemetry.Sources) {
+	s.Config = func() telemetry.ConfigInfo {
+		info := r.LastReload()
+		info.Hash = r.Active().Hash()
+		return info
+	}
+}
+
+// Routes implements component.Component.
+func (r *Reloader) Routes() []api.Route {
+	return []api.Route{
+		api.Show(api.GetConfig, func() *api.Config { return &api.Config{Keys: r.Conf().Redacted()} }),
+		api.Show(api.ListSources, func() []config.Setting {
+			all, _ := r.Active().Settings()
+			return all
+		}),
+		api.Handle(api.Validate, r.validate),
+		api.Handle(api.Reload, func(c *api.Call, _ api.None) (*api.Reloaded, error) { return r.Reload(c.Write) }),
+	}
+}
+
+func (r *Reloader) validate(_ *api.Call, file api.ConfigFile) (v api.Validated, err error) {
+	conf, err := r.options.Source.Parse(file.Name, file.Body)
+	if err == nil {
+		v.Warnings, err = r.options.Validate(conf)
+	}
+	if err != nil {
+		return v, api.Unprocessable(err)
+	}
+	v.Valid = true
+	return v, nil
+}
+
+// Start activates the stored changes, and waits for the fleet's counts of their policies.
+func (r *Reloader) Start(ctx context.Context) error {
+	r.ApplyStore()
+	ctx, cancel := context.WithTimeout(ctx, reloadTimeout)
+	defer cancel()
+	r.options.Fleet.CatchUp(ctx)
+	return nil
+}
+
+// Run follows the file and the control store.
+func (r *Reloader) Run(ctx context.Context) {
+	var tasks sync.WaitGroup
+	defer tasks.Wait()
+	tasks.Go(func() { r.resealWhenDue(ctx) })
+	if source := r.options.Source; source.Text == nil {
+		tasks.Go(func() { config.Watch(ctx, source.Name, r.options.File, r.fileChanged) })
+	}
+	r.followStore(ctx)
+}
+
+var errStopping = fmt.Errorf("%w: the gateway is stopping", api.ErrUnavailable)
+
+func (r *Reloader) stopping() bool { return r.process.Stopping.Err() != nil }
+
+// commit makes a prepared change active, unless the gateway has begun to stop.
+func (r *Reloader) commit(change component.Change) error {
+	r.committing <- struct{}{}
+	stopping := r.stopping()
+	if !stopping {
+		change.Commit()
+	}
+	<-r.committing
+	if stopping {
+		change.Undo()
+		return errStopping
+	}
+	return nil
+}
+
+// commitGrace is how long a shutdown waits for a commit after shutdown_timeout.
+const commitGrace = 50 * time.Millisecond
+
+// Shutdown waits for a commit that began before the shutdown did. No later one takes place.
+func (r *Reloader) Shutdown() []component.Step {
+	return []component.Step{{In: component.Quiesce, Do: func(d component.Deadline) error {
+		select {
+		case r.committing <- struct{}{}:
+			<-r.committing
+			return nil
+		case <-time.After(max(time.Until(d.Time), commitGrace)):
+			return fmt.Errorf("a reload was under way and %w", component.ErrStuck)
+		}
+	}}}
+}

@@ -1,0 +1,104 @@
+// Package sinks reports the state of everything that the gateway delivers to: stores, brokers, receivers and collectors.
+package sinks
+
+import (
+	"fmt"
+	"sync"
+	"time"
+
+	"weir/app/internal/component"
+	"weir/internal/api"
+	"weir/telemetry"
+)
+
+// Registry is the component. Add to it only while the gateway is being built.
+type Registry struct {
+	component.Base
+	stats    []func() []telemetry.SinkStats
+	warnings []func() []string
+
+	mu    sync.Mutex
+	drops map[string]drops // by sink
+}
+
+// dropsShownFor is how long a warning outlasts a sink's last dropped item. The count stays in the sink's state.
+const dropsShownFor = 10 * time.Minute
+
+// drops is a sink's count of dropped items, and when that was seen to rise.
+type drops struct {
+	count uint64
+	at    time.Time
+}
+
+// Add adds a group of sinks.
+func (r *Registry) Add(stats func() []telemetry.SinkStats) { r.stats = append(r.stats, stats) }
+
+// AddWarnings adds a source of warnings that concern no single sink, such as a journal.
+func (r *Registry) AddWarnings(warnings func() []string) { r.warnings = append(r.warnings, warnings) }
+
+// Stats returns the state of every sink.
+func (r *Registry) Stats() (all []telemetry.SinkStats) {
+	for _, stats := range r.stats {
+		all = append(all, stats()...)
+	}
+	r.noteDrops(all)
+	return all
+}
+
+// noteDrops relies on the alert rules, which read the sinks once a second.
+func (r *Registry) noteDrops(all []telemetry.SinkStats) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	seen := map[string]drops{}
+	for _, s := range all {
+		seen[s.Name] = r.drops[s.Name]
+		if s.Dropped != seen[s.Name].count {
+			seen[s.Name] = drops{s.Dropped, time.Now()}
+		}
+	}
+	r.drops = seen
+}
+
+func (r *Registry) droppedLately(sink string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return time.Since(r.drops[sink].at) < dropsShownFor
+}
+
+// Warnings says what an operator should fix about the sinks and their journals.
+func (r *Registry) Warnings() []string { return r.view().Warnings }
+
+// Observe implements component.Component.
+func (r *Registry) Observe(s *telemetry.Sources) { s.Sinks = r.Stats }
+
+// Routes implements component.Component.
+func (r *Registry) Routes() []api.Route { return []api.Route{api.Show(api.GetSinks, r.view)} }
+
+func (r *Registry) view() api.SinksView {
+	v := api.SinksView{Sinks: []api.SinkView{}, Warnings: []string{}}
+	for _, warnings := range r.warnings {
+		v.Warnings = append(v.Warnings, warnings()...)
+	}
+	for _, s := range r.Stats() {
+		v.Sinks = append(v.Sinks, api.SinkView{
+			Name:        s.Name,
+			LagSeconds:  s.Lag.Round(time.Millisecond).Seconds(),
+			Pending:     s.Pending,
+			Dropped:     s.Dropped,
+			SetAside:    s.SetAside,
+			LastSuccess: s.LastSuccess.UTC(),
+			Error:       s.Error,
+		})
+		if s.Error != "" {
+			v.Warnings = append(v.Warnings, fmt.Sprintf("sink %s is failing: %s", s.Name, s.Error))
+		}
+		if s.SetAside > 0 {
+			v.Warnings = append(v.Warnings,
+				fmt.Sprintf("sink %s has refused events, %d set aside: list them with weir events set-aside", s.Name, s.SetAside))
+		}
+		if s.Dropped > 0 && r.droppedLately(s.Name) {
+			v.Warnings = append(v.Warnings, fmt.Sprintf("sink %s has dropped %d items since the gateway started", s.Name, s.Dropped))
+		}
+	}
+	return v
+}

@@ -9,6 +9,7 @@ import (
 	"weir/config"
 	"weir/gateway/caching"
 	"weir/gateway/client"
+	"weir/gateway/internal/fastedge"
 	"weir/gateway/policy"
 	"weir/gateway/recode"
 	"weir/gateway/relay"
@@ -18,7 +19,6 @@ import (
 	"weir/gateway/transform"
 	"weir/gateway/tunnel"
 	"weir/gateway/verdict"
-	"weir/internal/fastedge"
 	"weir/internal/iprange"
 	"weir/internal/mono"
 )

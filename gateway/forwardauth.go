@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"weir/config"
+	"weir/gateway/internal/auth"
 	"weir/gateway/verdict"
-	"weir/internal/auth"
 	"weir/internal/http1"
 	"weir/tls"
 )

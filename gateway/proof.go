@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
+	"weir/gateway/internal/auth"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
-	"weir/internal/auth"
 	"weir/internal/backoff"
 	"weir/internal/http1"
 )

@@ -10,13 +10,13 @@ import (
 
 	"weir/config"
 	"weir/gateway/grpc"
+	"weir/gateway/internal/rls"
 	"weir/gateway/policy"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
 	"weir/internal/credential"
 	"weir/internal/http1"
 	"weir/internal/mono"
-	"weir/internal/rls"
 	"weir/telemetry"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"weir/balancer"
 	"weir/config"
-	"weir/internal/discovery"
+	"weir/gateway/internal/discovery"
 	"weir/internal/identity"
 	"weir/internal/mono"
 	"weir/internal/outbound"

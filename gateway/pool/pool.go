@@ -15,11 +15,11 @@ import (
 
 	"weir/balancer"
 	"weir/config"
+	"weir/gateway/internal/discovery"
 	"weir/gateway/load"
 	"weir/gateway/probe"
 	"weir/gateway/request"
 	"weir/gateway/upstream"
-	"weir/internal/discovery"
 	"weir/internal/mono"
 	"weir/internal/orca"
 	"weir/internal/permits"

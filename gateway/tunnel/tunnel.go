@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"weir/gateway/conn"
+	"weir/gateway/internal/websocket"
 	"weir/gateway/pace"
 	"weir/internal/http1"
 	"weir/internal/mono"
-	"weir/internal/websocket"
 	"weir/telemetry"
 )
 

@@ -22,39 +22,39 @@ const module = "weir"
 // dir/... for all below dir, and any other name for the module of that path and what is below it.
 // CONTRIBUTING.md has the picture.
 var floors = map[string][]string{
-	"internal/mono":        {},
-	"internal/socket":      {"golang.org/x/sys"},
-	"internal/system":      {"golang.org/x/sys"},
-	"app/internal/systemd": {"github.com/coreos/go-systemd/v22"},
-	"internal/filelock":    {"golang.org/x/sys"},
-	"internal/http1":       {},
-	"internal/jsonpick":    {},
-	"internal/iprange":     {},
-	"internal/expr":        {"internal/iprange", "internal/jsonpick", "cel.dev/cel-go"},
-	"internal/arch":        {},
-	"internal/websocket":   {},
-	"internal/escrow":      {},
-	"internal/bandwidth":   {"internal/mono"},
-	"internal/identity":    {},
-	"internal/textfile":    {},
-	"internal/event":       {},
-	"internal/failover":    {},
-	"internal/postgres":    {"internal/system", "internal/failover", "internal/outbound", "github.com/jackc/pgx/v5"},
-	"internal/rpc":         {},
-	"internal/statefile":   {},
-	"internal/backoff":     {},
-	"internal/filewatch":   {"github.com/fsnotify/fsnotify"},
-	"internal/pemfile":     {"internal/filewatch"},
-	"internal/outbound":    {"internal/backoff", "internal/filewatch", "internal/pemfile"},
-	"internal/h2":          {"internal/http1", "internal/mono", "internal/socket", "golang.org/x/net"},
-	"internal/h3":          {"internal/h2", "internal/http1", "github.com/quic-go"},
-	"internal/h2/h2test":   {"golang.org/x/net"},
+	"internal/mono":              {},
+	"internal/socket":            {"golang.org/x/sys"},
+	"internal/system":            {"golang.org/x/sys"},
+	"app/internal/systemd":       {"github.com/coreos/go-systemd/v22"},
+	"internal/filelock":          {"golang.org/x/sys"},
+	"internal/http1":             {},
+	"internal/jsonpick":          {},
+	"internal/iprange":           {},
+	"internal/expr":              {"internal/iprange", "internal/jsonpick", "cel.dev/cel-go"},
+	"internal/arch":              {},
+	"gateway/internal/websocket": {},
+	"internal/escrow":            {},
+	"internal/bandwidth":         {"internal/mono"},
+	"internal/identity":          {},
+	"internal/textfile":          {},
+	"internal/event":             {},
+	"internal/failover":          {},
+	"internal/postgres":          {"internal/system", "internal/failover", "internal/outbound", "github.com/jackc/pgx/v5"},
+	"internal/rpc":               {},
+	"internal/statefile":         {},
+	"internal/backoff":           {},
+	"internal/filewatch":         {"github.com/fsnotify/fsnotify"},
+	"internal/pemfile":           {"internal/filewatch"},
+	"internal/outbound":          {"internal/backoff", "internal/filewatch", "internal/pemfile"},
+	"internal/h2":                {"internal/http1", "internal/mono", "internal/socket", "golang.org/x/net"},
+	"internal/h3":                {"internal/h2", "internal/http1", "github.com/quic-go"},
+	"internal/h2/h2test":         {"golang.org/x/net"},
 
 	"internal/customer": {},
 
 	"internal/orca": {"internal/http1", "internal/mono", "internal/printable", "google.golang.org/protobuf"},
 
-	"internal/discovery": {"internal/backoff", "internal/outbound", "internal/printable", "internal/textfile"},
+	"gateway/internal/discovery": {"internal/backoff", "internal/outbound", "internal/printable", "internal/textfile"},
 
 	"internal/htpasswd":    {"internal/textfile", "golang.org/x/crypto/bcrypt"},
 	"internal/credential":  {},
@@ -139,7 +139,7 @@ var floors = map[string][]string{
 	"internal/usagearchive": {"internal/filelock"},
 	"internal/proof":        {"internal/filelock", "internal/system", "internal/backoff", "internal/rpc", "internal/statefile", "cluster", "usage", "usage/...", "golang.org/x/sys"},
 
-	"internal/rls": {"config", "internal/http1", "google.golang.org/protobuf"},
+	"gateway/internal/rls": {"config", "internal/http1", "google.golang.org/protobuf"},
 
 	"app/internal/secretwatch": {"config", "internal/backoff", "internal/filewatch", "internal/pemfile"},
 
@@ -162,15 +162,15 @@ var floors = map[string][]string{
 }
 
 // upper are the internal packages that stand above the request path, so internal/... does not include them.
-var upper = []string{"internal/auth", "internal/blocklist", "internal/fastedge", "internal/billing", "internal/api", "internal/apiserver", "app/internal/component", "app/internal/alertrules", "internal/proof"}
+var upper = []string{"gateway/internal/auth", "internal/blocklist", "gateway/internal/fastedge", "internal/billing", "internal/api", "internal/apiserver", "app/internal/component", "app/internal/alertrules", "internal/proof"}
 
 // stages are the floors of the request path, lowest first. Each may import the ones before it, and what the whole path stands on.
 var stages = [][]string{
 	{"gateway/grpc", "gateway/conn", "gateway/quota"},
 	{"gateway/verdict", "gateway/upstream"},
 	{"gateway/request", "gateway/probe"}, {"internal/blocklist"},
-	{"gateway/client", "gateway/policy", "gateway/load", "gateway/pace", "gateway/switches", "internal/auth"},
-	{"gateway/pool", "gateway/tunnel", "internal/fastedge"},
+	{"gateway/client", "gateway/policy", "gateway/load", "gateway/pace", "gateway/switches", "gateway/internal/auth"},
+	{"gateway/pool", "gateway/tunnel", "gateway/internal/fastedge"},
 	{"gateway/transform"}, {"gateway/recode"}, {"gateway/caching"}, {"gateway/relay"}, {"gateway"}, {"gateway/explain"},
 }
 
@@ -183,7 +183,7 @@ func init() {
 		}
 		below = slices.Concat(below, floor)
 	}
-	floors["internal/fastedge"] = []string{"internal/http1", "internal/mono", "gateway/client", "github.com/valyala/fasthttp"}
+	floors["gateway/internal/fastedge"] = []string{"internal/http1", "internal/mono", "gateway/client", "github.com/valyala/fasthttp"}
 }
 
 // owners says which package is the only one to import a big dependency.

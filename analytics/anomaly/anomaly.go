@@ -11,7 +11,7 @@ import (
 	"math"
 	"time"
 
-	"weir/internal/packed"
+	"weir/analytics/internal/packed"
 )
 
 const (

@@ -5,7 +5,7 @@ package forecast
 import (
 	"math"
 
-	"weir/internal/packed"
+	"weir/analytics/internal/packed"
 )
 
 // Horizon is how many hours ahead Next looks.

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"weir/internal/api"
-	"weir/internal/usagearchive"
+	"weir/internal/billing/archive"
 	"weir/usage/report"
 )
 
@@ -111,19 +111,19 @@ Each record counts once, however often you import it. The directory is only read
 }
 
 func importUsage(cmd *cobra.Command, flags *apiFlags, dir string) (api.ImportedUsage, error) {
-	names, err := usagearchive.List(dir)
+	names, err := archive.List(dir)
 	if err != nil {
 		return api.ImportedUsage{}, err
 	}
-	archive, w := io.Pipe()
+	packed, w := io.Pipe()
 	unread := make(chan error, 1)
 	go func() {
-		err := usagearchive.Write(w, dir, names)
+		err := archive.Write(w, dir, names)
 		unread <- err
 		w.CloseWithError(err)
 	}()
-	result, err := call(cmd.Context(), flags, api.ImportUsage, api.UsageArchive{Tar: archive})
-	_ = archive.Close() // ends the writer
+	result, err := call(cmd.Context(), flags, api.ImportUsage, api.UsageArchive{Tar: packed})
+	_ = packed.Close() // ends the writer
 	if bad := <-unread; bad != nil && !errors.Is(bad, io.ErrClosedPipe) {
 		return result, bad
 	}

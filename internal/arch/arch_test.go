@@ -115,13 +115,13 @@ var floors = map[string][]string{
 
 	"telemetry/influx": {"internal/...", "telemetry"},
 
-	"usage/books":           {"usage"},
-	"usage/filebooks":       {"usage", "usage/books", "store"},
-	"usage/pgbooks":         {"usage", "usage/books", "internal/postgres"},
-	"usage/report":          {"internal/statefile", "internal/rpc", "store", "config", "telemetry", "usage", "usage/books"},
-	"internal/subscription": {"internal/customer"},
-	"internal/billing":      {"internal/customer", "internal/subscription", "internal/system", "internal/backoff", "internal/expr", "internal/rpc", "internal/statefile", "cluster", "config", "usage", "usage/books", "usage/invoice", "usage/report"},
-	"usage/invoice":         {"internal/customer", "internal/subscription", "internal/expr", "config", "usage", "usage/report"},
+	"usage/books":                   {"usage"},
+	"usage/filebooks":               {"usage", "usage/books", "store"},
+	"usage/pgbooks":                 {"usage", "usage/books", "internal/postgres"},
+	"usage/report":                  {"internal/statefile", "internal/rpc", "store", "config", "telemetry", "usage", "usage/books"},
+	"internal/billing/subscription": {"internal/customer"},
+	"internal/billing":              {"internal/customer", "internal/billing/subscription", "internal/system", "internal/backoff", "internal/expr", "internal/rpc", "internal/statefile", "cluster", "config", "usage", "usage/books", "usage/invoice", "usage/report"},
+	"usage/invoice":                 {"internal/customer", "internal/billing/subscription", "internal/expr", "config", "usage", "usage/report"},
 
 	"usage":          {"internal/..."},
 	"usage/journal":  {"internal/..."},
@@ -136,8 +136,8 @@ var floors = map[string][]string{
 	"alerts":          {"internal/...", "store"},
 	"alerts/receiver": {"internal/...", "alerts", "events/webhook"},
 
-	"internal/usagearchive": {"internal/filelock"},
-	"internal/proof":        {"internal/filelock", "internal/system", "internal/backoff", "internal/rpc", "internal/statefile", "cluster", "usage", "usage/...", "golang.org/x/sys"},
+	"internal/billing/archive": {"internal/filelock"},
+	"internal/billing/proof":   {"internal/filelock", "internal/system", "internal/backoff", "internal/rpc", "internal/statefile", "cluster", "usage", "usage/...", "golang.org/x/sys"},
 
 	"gateway/internal/rls": {"config", "internal/http1", "google.golang.org/protobuf"},
 
@@ -152,7 +152,7 @@ var floors = map[string][]string{
 
 	"fleet":                      {"internal/...", "limiter", "cluster", "config", "gateway", "gateway/load", "gateway/policy", "gateway/quota", "telemetry"},
 	"app/internal/component":     {"internal/api", "internal/backoff", "app/internal/systemd", "config", "telemetry"},
-	"app/internal/component/...": {"internal/...", "internal/blocklist", "internal/billing", "internal/api", "internal/proof", "internal/apiserver", "app/internal/component/...", "alerts/...", "analytics/...", "balancer", "config", "control/...", "events/...", "fleet", "gateway/...", "overlay", "overview", "shaping", "simulate/...", "store", "strict", "telemetry/...", "tls", "usage/...", "golang.org/x"},
+	"app/internal/component/...": {"internal/...", "internal/blocklist", "internal/billing", "internal/api", "internal/billing/proof", "internal/apiserver", "app/internal/component/...", "alerts/...", "analytics/...", "balancer", "config", "control/...", "events/...", "fleet", "gateway/...", "overlay", "overview", "shaping", "simulate/...", "store", "strict", "telemetry/...", "tls", "usage/...", "golang.org/x"},
 	"app/internal/alertrules":    {"internal/...", "internal/api", "internal/billing", "alerts", "analytics/...", "config", "events", "fleet", "gateway", "gateway/pace", "gateway/pool", "telemetry", "tls", "usage/report"},
 
 	"app":  {"app/internal/systemd", "app/internal/alertrules", "internal/api", "app/internal/component/...", "config", "fleet", "gateway", "gateway/explain", "telemetry", "usage/report"},
@@ -162,7 +162,7 @@ var floors = map[string][]string{
 }
 
 // upper are the internal packages that stand above the request path, so internal/... does not include them.
-var upper = []string{"gateway/internal/auth", "internal/blocklist", "gateway/internal/fastedge", "internal/billing", "internal/api", "internal/apiserver", "app/internal/component", "app/internal/alertrules", "internal/proof"}
+var upper = []string{"gateway/internal/auth", "internal/blocklist", "gateway/internal/fastedge", "internal/billing", "internal/api", "internal/apiserver", "app/internal/component", "app/internal/alertrules", "internal/billing/proof"}
 
 // stages are the floors of the request path, lowest first. Each may import the ones before it, and what the whole path stands on.
 var stages = [][]string{

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"weir/config"
-	"weir/internal/subscription"
+	"weir/internal/billing/subscription"
 	"weir/usage"
 	"weir/usage/books"
 	"weir/usage/invoice"

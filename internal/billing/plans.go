@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"weir/config"
+	"weir/internal/billing/subscription"
 	"weir/internal/customer"
-	"weir/internal/subscription"
 	"weir/usage"
 	"weir/usage/invoice"
 	"weir/usage/report"

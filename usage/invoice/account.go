@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"weir/config"
-	"weir/internal/subscription"
+	"weir/internal/billing/subscription"
 	"weir/usage"
 )
 

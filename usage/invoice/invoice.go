@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"weir/config"
-	"weir/internal/subscription"
+	"weir/internal/billing/subscription"
 	"weir/usage"
 	"weir/usage/report"
 )

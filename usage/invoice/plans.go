@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"weir/config"
+	"weir/internal/billing/subscription"
 	"weir/internal/customer"
-	"weir/internal/subscription"
 	"weir/usage"
 )
 

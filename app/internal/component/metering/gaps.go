@@ -11,7 +11,7 @@ import (
 	"weir/config"
 	"weir/fleet"
 	"weir/internal/api"
-	"weir/internal/proof"
+	"weir/internal/billing/proof"
 	"weir/usage/books"
 	"weir/usage/filebooks"
 	"weir/usage/report"

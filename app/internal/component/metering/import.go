@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"weir/internal/api"
-	"weir/internal/usagearchive"
+	"weir/internal/billing/archive"
 	"weir/usage"
 	"weir/usage/books"
 	"weir/usage/filebooks"
@@ -32,7 +32,7 @@ func removeLeftovers(dataDir string) {
 	}
 }
 
-func (m *Metering) importUsage(c *api.Call, archive api.UsageArchive) (result api.ImportedUsage, err error) {
+func (m *Metering) importUsage(c *api.Call, upload api.UsageArchive) (result api.ImportedUsage, err error) {
 	parent := cmp.Or(m.process.Conf.Node.DataDir, os.TempDir())
 	if err := os.MkdirAll(parent, 0o700); err != nil {
 		return result, api.ReportProblem(err)
@@ -43,8 +43,8 @@ func (m *Metering) importUsage(c *api.Call, archive api.UsageArchive) (result ap
 		return result, api.ReportProblem(err)
 	}
 	defer func() { _ = os.RemoveAll(dir) }() // it is only a copy
-	err = usagearchive.Extract(archive.Tar, dir)
-	if errors.Is(err, usagearchive.ErrInvalid) {
+	err = archive.Extract(upload.Tar, dir)
+	if errors.Is(err, archive.ErrInvalid) {
 		return result, api.BadRequest(err.Error())
 	}
 	if err != nil {

@@ -1,4 +1,4 @@
-package usagearchive
+package archive
 
 import (
 	"archive/tar"

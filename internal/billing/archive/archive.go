@@ -1,6 +1,6 @@
-// Package usagearchive carries the usage and the closed months in a data directory to another gateway, as a tar archive.
+// Package archive carries the usage and the closed months in a data directory to another gateway, as a tar archive.
 // The archive has no secrets, and nothing but plain files with known names.
-package usagearchive
+package archive
 
 import (
 	"archive/tar"

@@ -11,10 +11,10 @@ import (
 
 	"weir/config"
 	"weir/control"
-	"weir/internal/customerstore"
+	"weir/internal/customer/stored"
 )
 
-// Customers and API keys are too many to be a part of the configuration. Package customerstore says what their values hold.
+// Customers and API keys are too many to be a part of the configuration. Package stored says what their values hold.
 // The history shows their diffs, and can undo them.
 const (
 	Customer Kind = "customer"
@@ -44,7 +44,7 @@ func (l *Layer) DiffersOnlyInCustomers(was *Layer) bool {
 	return l.Conf == was.Conf && whole && len(commits) > 0 && !slices.ContainsFunc(commits, goesBeyondCustomers)
 }
 
-func goesBeyondCustomers(c *control.Commit) bool { return !customerstore.Only(c) }
+func goesBeyondCustomers(c *control.Commit) bool { return !stored.Only(c) }
 
 // onlyCustomersSince reports whether nothing but customers and keys has changed since a revision. Sign-ups must not make every
 // conditional change of the configuration fail. An undo may touch customers, so it gets no such leniency.
@@ -56,7 +56,7 @@ func (d *Draft) onlyCustomersSince(revision string) bool {
 
 // sameCustomer reports whether two values of a customer or a key differ at most in the customer's past.
 func sameCustomer(key, a, b string) bool {
-	return customerstore.Holds(key) && customerstore.View(key, a) == customerstore.View(key, b)
+	return stored.Holds(key) && stored.View(key, a) == stored.View(key, b)
 }
 
 func changesAny(commits []*control.Commit, of func(key string) bool) bool {
@@ -68,7 +68,7 @@ func changesAny(commits []*control.Commit, of func(key string) bool) bool {
 func (d *Draft) restoreCustomers(id uint64) error {
 	commits := after(d.l.State, id)
 	if !d.undoing.Customers && (id == 0 || slices.ContainsFunc(after(d.l.State, id-1), goesBeyondCustomers)) {
-		if changesAny(commits, customerstore.Holds) {
+		if changesAny(commits, stored.Holds) {
 			d.warn("customers and API keys stay as they are: --customers undoes their changes too, and deletes those created since")
 		}
 		return nil
@@ -90,7 +90,7 @@ func (d *Draft) restoreCustomers(id uint64) error {
 }
 
 func (d *Draft) undoCustomers(commits ...*control.Commit) error {
-	undone, err := customerstore.Undo(d.l.State, commits, d.undoing.ReviveKeys, time.Now())
+	undone, err := stored.Undo(d.l.State, commits, d.undoing.ReviveKeys, time.Now())
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrConflict, err)
 	}
@@ -107,9 +107,9 @@ func (d *Draft) undoCustomers(commits ...*control.Commit) error {
 		if kind != Customer {
 			continue
 		}
-		c, _ := customerstore.DecodeCustomer(d.customers[key]) // it was just encoded
+		c, _ := stored.DecodeCustomer(d.customers[key]) // it was just encoded
 		defined := slices.ContainsFunc(d.l.Conf.Plans, func(p config.Plan) bool { return p.Name == c.Plan() })
-		if c.Plan() != "" && !defined && c.Plan() != customerstore.CustomerIn(d.l.State, name).Plan() {
+		if c.Plan() != "" && !defined && c.Plan() != stored.CustomerIn(d.l.State, name).Plan() {
 			return fmt.Errorf("%w: the customer %q would get the plan %q, which this gateway's file lacks: put it back first",
 				ErrConflict, name, c.Plan())
 		}
@@ -127,9 +127,9 @@ func (d *Draft) planCustomers(p *Plan) {
 		kind, name := split(key)
 		item := Item{Kind: kind, Name: name, Result: "changed"}
 		switch {
-		case customerstore.View(key, ch.Old) == "":
+		case stored.View(key, ch.Old) == "":
 			item.Result = "created"
-		case customerstore.View(key, ch.New) == "":
+		case stored.View(key, ch.New) == "":
 			item.Result = "deleted"
 		}
 		p.Items = append(p.Items, item)
@@ -143,7 +143,7 @@ func (d *Draft) planCustomers(p *Plan) {
 func customersDiff(changes []control.Change) (all []Difference) {
 	values := func(key, value string) map[string]any {
 		var v any
-		decoder := json.NewDecoder(strings.NewReader(customerstore.View(key, value)))
+		decoder := json.NewDecoder(strings.NewReader(stored.View(key, value)))
 		decoder.UseNumber()
 		_ = decoder.Decode(&v) // an empty view has no values
 		flat := map[string]any{}
@@ -152,7 +152,7 @@ func customersDiff(changes []control.Change) (all []Difference) {
 	}
 	count := 0
 	for _, ch := range changes {
-		if !customerstore.Holds(ch.Key) {
+		if !stored.Holds(ch.Key) {
 			continue
 		}
 		count++

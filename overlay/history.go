@@ -9,7 +9,7 @@ import (
 
 	"weir/control"
 	"weir/control/seal"
-	"weir/internal/customerstore"
+	"weir/internal/customer/stored"
 )
 
 // Change is a commit, or an event at this gateway, as the API shows it.
@@ -101,7 +101,7 @@ func (j *Journal) Changes(l *Layer, limit int, before uint64) []Change {
 
 // ChangesOf is Changes for only the commits of customers and keys, or for all but those.
 func (j *Journal) ChangesOf(l *Layer, customers bool, limit int, before uint64) []Change {
-	commits := slices.DeleteFunc(slices.Clone(l.State.History()), func(c *control.Commit) bool { return customerstore.Only(c) != customers })
+	commits := slices.DeleteFunc(slices.Clone(l.State.History()), func(c *control.Commit) bool { return stored.Only(c) != customers })
 	if customers {
 		return new(Journal).changes(l, commits, limit, before)
 	}

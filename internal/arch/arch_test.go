@@ -108,10 +108,10 @@ var floors = map[string][]string{
 	"analytics/baseline": {},
 	"analytics":          {"internal/credential", "internal/backoff", "internal/statefile", "internal/rpc", "store", "analytics/anomaly", "analytics/baseline", "analytics/forecast", "control", "overlay", "usage"},
 
-	"internal/customerstore": {"control", "internal/customer"},
-	"internal/keycsv":        {"config", "internal/customer"},
+	"internal/customer/stored": {"control", "internal/customer"},
+	"internal/customer/keycsv": {"config", "internal/customer"},
 
-	"overlay": {"internal/blocklist", "internal/credential", "internal/customerstore", "config", "control", "control/seal", "store"},
+	"overlay": {"internal/blocklist", "internal/credential", "internal/customer/stored", "config", "control", "control/seal", "store"},
 
 	"telemetry/influx": {"internal/...", "telemetry"},
 

@@ -16,7 +16,7 @@ import (
 	"weir/internal/api"
 	"weir/internal/backoff"
 	"weir/internal/blocklist"
-	"weir/internal/customerstore"
+	"weir/internal/customer/stored"
 	"weir/overlay"
 	"weir/telemetry"
 )
@@ -57,9 +57,9 @@ func Open(p component.Process, f *fleet.Fleet) (*Store, error) {
 		return nil, err
 	}
 	o := control.Options{Path: b.path("control.db"), History: b.conf.History, Shared: b.external, Log: p.Log, GuardFile: true}
-	o.Routine = func(key string) bool { return customerstore.Holds(key) || blocklist.Holds(key) }
+	o.Routine = func(key string) bool { return stored.Holds(key) || blocklist.Holds(key) }
 	o.Keep = func(known, restored *control.State) map[string]string {
-		return customerstore.Keep(known, restored, time.Now())
+		return stored.Keep(known, restored, time.Now())
 	}
 	if b.conf.Backend() == "raft" {
 		b.raft = raftlog.Open(raftlog.Options{

@@ -10,7 +10,7 @@ import (
 
 	"weir/control"
 	"weir/internal/api"
-	"weir/internal/customerstore"
+	"weir/internal/customer/stored"
 )
 
 // backup returns the latest state. If the store can't confirm it, it returns the gateway's copy.
@@ -45,7 +45,7 @@ func (s *Store) restore(c *api.Call, x api.StoreRestore) (v api.StoreReplaced, e
 	if dropped := droppedChanges(previous, backup); dropped > 0 {
 		v.Warnings = append(v.Warnings, s.droppedWarning(dropped, previous.Revision))
 	}
-	isKey := func(e control.Entry) bool { return strings.HasPrefix(e.Key, customerstore.KeyPrefix) }
+	isKey := func(e control.Entry) bool { return strings.HasPrefix(e.Key, stored.KeyPrefix) }
 	if previous.Revision == 0 && slices.ContainsFunc(backup.Entries, isKey) {
 		v.Warnings = append(v.Warnings, "this gateway knew nothing newer than the backup: revoke again the API keys that were revoked after it was made")
 	}

@@ -23,7 +23,7 @@ import (
 	"weir/gateway/policy"
 	"weir/internal/api"
 	"weir/internal/customer"
-	"weir/internal/customerstore"
+	"weir/internal/customer/stored"
 	"weir/internal/event"
 	"weir/usage/invoice"
 )
@@ -52,7 +52,7 @@ type Registry struct {
 
 	// following guards follower and unrevoked. Nothing waits for a disk or the network while it is held.
 	following sync.Mutex
-	follower  customerstore.Follower
+	follower  stored.Follower
 	unrevoked map[string]string // entries of ended keys that a restore elsewhere has brought back; they stay ended here
 
 	applied atomic.Pointer[applied] // nil before the start

@@ -16,7 +16,7 @@ import (
 	"weir/control"
 	"weir/internal/api"
 	"weir/internal/customer"
-	"weir/internal/customerstore"
+	"weir/internal/customer/stored"
 )
 
 // revokedAtOnce bounds the keys that one commit revokes, so that it fits a record whatever their scopes.
@@ -68,25 +68,25 @@ func (r *Registry) createCustomer(c *api.Call, x api.CustomerCreation) (view api
 	}
 	c.Audit("customer", name)
 	err = r.commit(c, "create customer", name, func(state *control.State, now time.Time) (values, error) {
-		stored := customerstore.CustomerIn(state, name)
+		current := stored.CustomerIn(state, name)
 		if r.directory.InFile(name) {
 			return nil, inFile(name)
 		}
-		if stored.Exists() {
+		if current.Exists() {
 			return nil, fmt.Errorf("%w: the customer %q exists already: weir customers set changes it", api.ErrConflict, name)
 		}
-		stored, err := r.changed(stored, x.Body.CustomerChange, now)
+		current, err := r.changed(current, x.Body.CustomerChange, now)
 		if err != nil {
 			return nil, err
 		}
-		view = r.customerView(stored.Named(name), now)
-		if stored.Plan() == "" && len(r.conf().Plans) > 0 {
+		view = r.customerView(current.Named(name), now)
+		if current.Plan() == "" && len(r.conf().Plans) > 0 {
 			view.Warnings = append(view.Warnings, "the customer has no plan, so only the policies' own limits apply and it pays no fee")
 		}
 		if ids := r.workingKeys(state, name, now); len(ids) > 0 {
 			view.Warnings = append(view.Warnings, inheritedKeys+some(ids))
 		}
-		return values{customerstore.CustomerPrefix + name: stored.Encode()}, nil
+		return values{stored.CustomerPrefix + name: current.Encode()}, nil
 	})
 	if err == nil {
 		c.Header().Set("Location", api.ListCustomers.Path()+"/"+url.PathEscape(name))
@@ -104,25 +104,25 @@ func (r *Registry) changeCustomer(c *api.Call, x api.CustomerUpdate) (view api.C
 		}
 	}
 	err = r.commit(c, action, x.Name, func(state *control.State, now time.Time) (values, error) {
-		stored := customerstore.CustomerIn(state, x.Name)
+		current := stored.CustomerIn(state, x.Name)
 		if r.directory.InFile(x.Name) {
 			return nil, inFile(x.Name)
 		}
-		if !stored.Exists() {
+		if !current.Exists() {
 			return nil, noCustomer(x.Name)
 		}
-		stored, err := r.changed(stored, x.Body, now)
+		current, err := r.changed(current, x.Body, now)
 		if err != nil {
 			return nil, err
 		}
-		view = r.customerView(stored.Named(x.Name), now)
-		return values{customerstore.CustomerPrefix + x.Name: stored.Encode()}, nil
+		view = r.customerView(current.Named(x.Name), now)
+		return values{stored.CustomerPrefix + x.Name: current.Encode()}, nil
 	})
 	return view, err
 }
 
 // changed returns a customer after a change. It creates one that does not exist.
-func (r *Registry) changed(c customerstore.Customer, change api.CustomerChange, now time.Time) (customerstore.Customer, error) {
+func (r *Registry) changed(c stored.Customer, change api.CustomerChange, now time.Time) (stored.Customer, error) {
 	plan := c.Plan()
 	if change.Plan != nil {
 		plan = *change.Plan
@@ -132,9 +132,9 @@ func (r *Registry) changed(c customerstore.Customer, change api.CustomerChange, 
 	}
 	periods := len(c.History)
 	c = c.WithPlan(plan, now)
-	if len(c.History) > max(periods, customerstore.MaxPeriods) {
+	if len(c.History) > max(periods, stored.MaxPeriods) {
 		return c, fmt.Errorf("%w: the customer has changed its plan %d times in two years, which is the limit: check what changes it so often",
-			api.ErrConflict, customerstore.MaxPeriods)
+			api.ErrConflict, stored.MaxPeriods)
 	}
 	if change.Suspended != nil {
 		c.Suspended = *change.Suspended
@@ -221,7 +221,7 @@ func (r *Registry) parseEnd(text string, now time.Time) (time.Time, error) {
 	}
 	end, err := config.ParseTime(text, r.zone)
 	if d, ok := parseSpan(text); ok {
-		end = customerstore.Time(customerstore.Unix(now.Add(d)))
+		end = stored.Time(stored.Unix(now.Add(d)))
 		if d <= 0 {
 			return end, errors.New("the duration must be longer than 0")
 		}
@@ -250,7 +250,7 @@ func parseSpan(text string) (time.Duration, bool) {
 // workingKeys returns the ids of a customer's stored keys that have not ended.
 func (r *Registry) workingKeys(state *control.State, name string, now time.Time) []string {
 	return slices.DeleteFunc(r.directory.KeysOf(name), func(id string) bool {
-		k, ok := customerstore.KeyIn(state, id)
+		k, ok := stored.KeyIn(state, id)
 		return !ok || k.Customer != name || k.EndedBy(now)
 	})
 }
@@ -261,11 +261,11 @@ func (r *Registry) deleteCustomer(c *api.Call, x api.CustomerPath) (done api.Del
 	done.Name = x.Name
 	var ids []string
 	edit := func(state *control.State, now time.Time) (values, error) {
-		stored := customerstore.CustomerIn(state, x.Name)
+		current := stored.CustomerIn(state, x.Name)
 		switch listed := r.directory.InFile(x.Name); {
-		case listed && !stored.Exists():
+		case listed && !current.Exists():
 			return nil, inFile(x.Name)
-		case !stored.Exists():
+		case !current.Exists():
 			return nil, noCustomer(x.Name)
 		case listed:
 			done.Warnings = []string{"the file has a customer of this name, which stays and keeps the keys"}
@@ -278,12 +278,12 @@ func (r *Registry) deleteCustomer(c *api.Call, x api.CustomerPath) (done api.Del
 		}
 		changed := values{}
 		for _, id := range ids[:min(len(ids), revokedAtOnce)] {
-			k, _ := customerstore.KeyIn(state, id)
+			k, _ := stored.KeyIn(state, id)
 			k.Revoked = now.Unix()
-			changed[customerstore.KeyPrefix+id] = k.Encode()
+			changed[stored.KeyPrefix+id] = k.Encode()
 		}
 		if len(ids) <= revokedAtOnce {
-			changed[customerstore.CustomerPrefix+x.Name] = stored.Delete(now).Encode()
+			changed[stored.CustomerPrefix+x.Name] = current.Delete(now).Encode()
 		}
 		return changed, nil
 	}

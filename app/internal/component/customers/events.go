@@ -6,7 +6,7 @@ import (
 
 	"weir/control"
 	"weir/events"
-	"weir/internal/customerstore"
+	"weir/internal/customer/stored"
 	"weir/internal/event"
 )
 
@@ -22,12 +22,12 @@ func (r *Registry) report(c *control.Commit) {
 		r.from.Emit(event.Event{Type: eventType, Subject: subject, ID: id, Time: c.Time}, data)
 	}
 	switch c.Action {
-	case customerstore.PruneAction:
+	case stored.PruneAction:
 		return
 	case importAction:
 		keys := 0
 		for _, ch := range c.Changes {
-			if strings.HasPrefix(ch.Key, customerstore.KeyPrefix) {
+			if strings.HasPrefix(ch.Key, stored.KeyPrefix) {
 				keys++
 			}
 		}
@@ -35,11 +35,11 @@ func (r *Registry) report(c *control.Commit) {
 		return
 	}
 	for i, ch := range c.Changes {
-		if !customerstore.Holds(ch.Key) || customerstore.View(ch.Key, ch.Old) == customerstore.View(ch.Key, ch.New) {
+		if !stored.Holds(ch.Key) || stored.View(ch.Key, ch.Old) == stored.View(ch.Key, ch.New) {
 			continue
 		}
 		describe := keyEvent
-		if strings.HasPrefix(ch.Key, customerstore.CustomerPrefix) {
+		if strings.HasPrefix(ch.Key, stored.CustomerPrefix) {
 			describe = customerEvent
 		}
 		eventType, subject, data := describe(ch)
@@ -48,9 +48,9 @@ func (r *Registry) report(c *control.Commit) {
 }
 
 func customerEvent(ch control.Change) (eventType, name string, data events.Data) {
-	name = strings.TrimPrefix(ch.Key, customerstore.CustomerPrefix)
-	was, _ := customerstore.DecodeCustomer(ch.Old) // a damaged entry was no customer
-	now, _ := customerstore.DecodeCustomer(ch.New)
+	name = strings.TrimPrefix(ch.Key, stored.CustomerPrefix)
+	was, _ := stored.DecodeCustomer(ch.Old) // a damaged entry was no customer
+	now, _ := stored.DecodeCustomer(ch.New)
 	data = events.Data{"customer": name, "plan": now.Plan(), "previous_plan": was.Plan(), "suspended": now.Suspended}
 	switch {
 	case !was.Exists():
@@ -62,15 +62,15 @@ func customerEvent(ch control.Change) (eventType, name string, data events.Data)
 }
 
 func keyEvent(ch control.Change) (eventType, name string, data events.Data) {
-	id := strings.TrimPrefix(ch.Key, customerstore.KeyPrefix)
-	was, _ := customerstore.DecodeKey(id, ch.Old) // an absent or damaged entry is the zero key
-	now, _ := customerstore.DecodeKey(id, ch.New)
+	id := strings.TrimPrefix(ch.Key, stored.KeyPrefix)
+	was, _ := stored.DecodeKey(id, ch.Old) // an absent or damaged entry is the zero key
+	now, _ := stored.DecodeKey(id, ch.New)
 	name = now.Customer
 	eventType = event.KeyChanged
 	switch {
 	case ch.New == "":
 		name = was.Customer
-		if was.Origin != customerstore.FromFile {
+		if was.Origin != stored.FromFile {
 			eventType = event.KeyRevoked
 		}
 	case now.Revoked != 0 && was.Revoked == 0:
@@ -80,7 +80,7 @@ func keyEvent(ch control.Change) (eventType, name string, data events.Data) {
 	}
 	data = events.Data{"customer": name, "key_id": id}
 	if now.Expires != 0 {
-		data["expires"] = customerstore.Time(now.Expires)
+		data["expires"] = stored.Time(now.Expires)
 	}
 	if now.ReplacedBy != "" {
 		data["replaced_by"] = now.ReplacedBy

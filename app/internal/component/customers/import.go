@@ -11,8 +11,8 @@ import (
 	"weir/control"
 	"weir/internal/api"
 	"weir/internal/customer"
-	"weir/internal/customerstore"
-	"weir/internal/keycsv"
+	"weir/internal/customer/keycsv"
+	"weir/internal/customer/stored"
 )
 
 const (
@@ -80,8 +80,8 @@ func (r *Registry) importKeys(c *api.Call, x api.APIKeyImport) (done api.Importe
 // commit writes rows in as few commits as fit.
 func (im *keyImport) commit(c *api.Call, rows []keycsv.Row) error {
 	size := rowsAtOnce
-	for stored := 0; stored < len(rows); {
-		part := rows[stored:min(stored+size, len(rows))]
+	for done := 0; done < len(rows); {
+		part := rows[done:min(done+size, len(rows))]
 		detail := fmt.Sprintf("lines %d to %d", part[0].Line, part[len(part)-1].Line)
 		err := im.registry.commit(c, importAction, detail, func(state *control.State, now time.Time) (values, error) {
 			o := im.plan(state, part, now)
@@ -94,9 +94,9 @@ func (im *keyImport) commit(c *api.Call, rows []keycsv.Row) error {
 		case errors.Is(err, control.ErrTooLarge) && len(part) > 1:
 			size = len(part) / 2
 		case err != nil:
-			return partly(err, stored, "rows were imported before that")
+			return partly(err, done, "rows were imported before that")
 		default:
-			stored += len(part)
+			done += len(part)
 		}
 	}
 	return nil
@@ -156,23 +156,23 @@ func (im *keyImport) addKey(o *importOutcome, state *control.State, row keycsv.R
 	case exists && known.Customer != row.Customer:
 		o.fault(row, "the key %s belongs to the customer %q already", id, known.Customer)
 		return false
-	case exists && (known.Origin != customerstore.FromFile || known.EndedBy(now)): // a working key of the file can move to the store
+	case exists && (known.Origin != stored.FromFile || known.EndedBy(now)): // a working key of the file can move to the store
 		o.Known++
 		if known.EndedBy(now) {
 			o.ended++
 		}
 		return false
 	}
-	k := customerstore.Key{
+	k := stored.Key{
 		Hash:     row.Hash[:],
 		Customer: row.Customer,
 		Name:     row.Name,
 		Scopes:   distinct(row.Scopes),
 		Created:  now.Unix(),
-		Expires:  customerstore.Unix(row.Expires),
-		Origin:   customerstore.Imported,
+		Expires:  stored.Unix(row.Expires),
+		Origin:   stored.Imported,
 	}
-	o.values[customerstore.KeyPrefix+id] = k.Encode()
+	o.values[stored.KeyPrefix+id] = k.Encode()
 	o.Keys++
 	if row.Short {
 		o.short++
@@ -187,14 +187,14 @@ func (im *keyImport) addKey(o *importOutcome, state *control.State, row keycsv.R
 func (im *keyImport) addCustomer(o *importOutcome, state *control.State, row keycsv.Row, now time.Time) (settled bool) {
 	r := im.registry
 	plan, named := im.plans[row.Customer]
-	stored := customerstore.CustomerIn(state, row.Customer)
-	if stored.Exists() || r.directory.InFile(row.Customer) {
+	current := stored.CustomerIn(state, row.Customer)
+	if current.Exists() || r.directory.InFile(row.Customer) {
 		if c := r.directory.Customer(row.Customer); c != nil && named && c.Plan != plan {
 			o.otherPlan = append(o.otherPlan, row.Customer)
 		}
 		return true
 	}
-	if stored.Deleted && !row.HasKey {
+	if current.Deleted && !row.HasKey {
 		o.Warnings = append(o.Warnings[:min(len(o.Warnings), 5)], fmt.Sprintf("line %d: the customer %q stays deleted", row.Line, row.Customer))
 		return false
 	}
@@ -206,7 +206,7 @@ func (im *keyImport) addCustomer(o *importOutcome, state *control.State, row key
 	} else if plan == "" && len(r.conf().Plans) > 0 {
 		o.fault(row, "there is no customer %q: to create it, name its plan in a column plan or with --plan", row.Customer)
 	}
-	o.values[customerstore.CustomerPrefix+row.Customer] = stored.WithPlan(plan, now).Encode()
+	o.values[stored.CustomerPrefix+row.Customer] = current.WithPlan(plan, now).Encode()
 	o.Customers++
 	o.inherited = append(o.inherited, r.workingKeys(state, row.Customer, now)...)
 	return true

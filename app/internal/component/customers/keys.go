@@ -11,8 +11,8 @@ import (
 	"weir/control"
 	"weir/internal/api"
 	"weir/internal/customer"
-	"weir/internal/customerstore"
-	"weir/internal/keycsv"
+	"weir/internal/customer/keycsv"
+	"weir/internal/customer/stored"
 )
 
 const defaultOverlap = "24h"
@@ -32,22 +32,22 @@ func noKey(id string) error {
 }
 
 // keyIn returns the key that applies under an id: the store's, or else the file's.
-func (r *Registry) keyIn(state *control.State, id string) (customerstore.Key, bool) {
-	if k, ok := customerstore.KeyIn(state, id); ok {
+func (r *Registry) keyIn(state *control.State, id string) (stored.Key, bool) {
+	if k, ok := stored.KeyIn(state, id); ok {
 		return k, true
 	}
 	listed, ok := r.directory.FileKey(id)
-	return customerstore.Key{
+	return stored.Key{
 		Hash:     listed.Hash[:],
 		Customer: listed.Customer,
 		Scopes:   listed.Scopes,
-		Expires:  customerstore.Unix(listed.Expires),
-		Origin:   customerstore.FromFile,
+		Expires:  stored.Unix(listed.Expires),
+		Origin:   stored.FromFile,
 	}, ok
 }
 
 // issue completes k with a secret whose id is free.
-func (r *Registry) issue(state *control.State, k customerstore.Key, now time.Time) (issued api.IssuedKey, value string) {
+func (r *Registry) issue(state *control.State, k stored.Key, now time.Time) (issued api.IssuedKey, value string) {
 	for {
 		secret := customer.NewSecret()
 		hash := customer.HashOf(secret)
@@ -62,7 +62,7 @@ func (r *Registry) issue(state *control.State, k customerstore.Key, now time.Tim
 
 // checkOwner returns an error unless a customer can get keys.
 func (r *Registry) checkOwner(state *control.State, name string) error {
-	if r.directory.InFile(name) || customerstore.CustomerIn(state, name).Exists() {
+	if r.directory.InFile(name) || stored.CustomerIn(state, name).Exists() {
 		return nil
 	}
 	return fmt.Errorf("%w: there is no customer %s: create it first, with weir customers create", api.ErrNotFound, api.Quote(name))
@@ -84,14 +84,14 @@ func (r *Registry) createKey(c *api.Call, x api.APIKeyCreation) (issued api.Issu
 	if err != nil {
 		return issued, invalid("expires", err)
 	}
-	k := customerstore.Key{Customer: wanted.Customer, Name: wanted.Name, Scopes: distinct(wanted.Scopes), Expires: customerstore.Unix(expires)}
+	k := stored.Key{Customer: wanted.Customer, Name: wanted.Name, Scopes: distinct(wanted.Scopes), Expires: stored.Unix(expires)}
 	err = r.commit(c, "create api-key", "for "+k.Customer, func(state *control.State, now time.Time) (values, error) {
 		if err := r.checkOwner(state, k.Customer); err != nil {
 			return nil, err
 		}
 		var value string
 		issued, value = r.issue(state, k, now)
-		return values{customerstore.KeyPrefix + issued.ID: value}, nil
+		return values{stored.KeyPrefix + issued.ID: value}, nil
 	})
 	if err != nil {
 		return api.IssuedKey{}, err
@@ -118,7 +118,7 @@ func (r *Registry) revokeKey(c *api.Call, p api.APIKeyPath) (view api.APIKey, er
 		}
 		k.Revoked = cmp.Or(k.Revoked, now.Unix())
 		view = r.keyView(k, now)
-		return values{customerstore.KeyPrefix + id: k.Encode()}, nil
+		return values{stored.KeyPrefix + id: k.Encode()}, nil
 	})
 	return view, err
 }
@@ -148,7 +148,7 @@ func (r *Registry) rotateKey(c *api.Call, x api.APIKeyRotation) (issued api.Issu
 		issued, value = r.issue(state, next, now)
 		old.ReplacedBy = issued.ID
 		issued.Replaces = new(r.keyView(old, now))
-		return values{customerstore.KeyPrefix + issued.ID: value, customerstore.KeyPrefix + id: old.Encode()}, nil
+		return values{stored.KeyPrefix + issued.ID: value, stored.KeyPrefix + id: old.Encode()}, nil
 	})
 	if err != nil {
 		return api.IssuedKey{}, err
@@ -157,13 +157,13 @@ func (r *Registry) rotateKey(c *api.Call, x api.APIKeyRotation) (issued api.Issu
 	return issued, nil
 }
 
-func checkRotation(old customerstore.Key) error {
+func checkRotation(old stored.Key) error {
 	switch {
 	case old.ReplacedBy != "":
 		return fmt.Errorf("%w: the key %s was replaced by %s already: rotate that one", api.ErrConflict, old.ID(), old.ReplacedBy)
 	case old.Revoked != 0:
 		return fmt.Errorf("%w: the key %s is revoked: weir api-keys create makes another", api.ErrConflict, old.ID())
-	case old.Origin == customerstore.FromFile:
+	case old.Origin == stored.FromFile:
 		return fmt.Errorf("%w: the key %s comes from the configuration file: add another there, and give this one expires",
 			api.ErrConflict, old.ID())
 	}
@@ -171,27 +171,27 @@ func checkRotation(old customerstore.Key) error {
 }
 
 // successor describes the key that replaces old. Unless expires says otherwise, it lasts as long as old was meant to.
-func (r *Registry) successor(old customerstore.Key, expires string, now time.Time) (customerstore.Key, error) {
+func (r *Registry) successor(old stored.Key, expires string, now time.Time) (stored.Key, error) {
 	end, err := r.parseEnd(expires, now)
-	next := customerstore.Key{Customer: old.Customer, Name: old.Name, Scopes: old.Scopes, Expires: customerstore.Unix(end)}
+	next := stored.Key{Customer: old.Customer, Name: old.Name, Scopes: old.Scopes, Expires: stored.Unix(end)}
 	if expires != "" || old.Expires == 0 {
 		return next, err
 	}
 	if old.Expires <= old.Created {
 		return next, errors.New("the key had expired when it was imported: say when the new one expires, or never")
 	}
-	next.Expires = min(now.Unix()+old.Expires-old.Created, customerstore.LastSecond)
+	next.Expires = min(now.Unix()+old.Expires-old.Created, stored.LastSecond)
 	return next, nil
 }
 
 // endAfter returns a key that works no longer than the overlap.
-func (r *Registry) endAfter(k customerstore.Key, overlap string, now time.Time) (customerstore.Key, error) {
+func (r *Registry) endAfter(k stored.Key, overlap string, now time.Time) (stored.Key, error) {
 	if d, ok := parseSpan(overlap); ok && d == 0 {
 		k.Revoked = now.Unix()
 		return k, nil
 	}
 	end, err := r.parseEnd(overlap, now)
-	if seconds := customerstore.Unix(end); k.Expires == 0 || seconds != 0 && seconds < k.Expires {
+	if seconds := stored.Unix(end); k.Expires == 0 || seconds != 0 && seconds < k.Expires {
 		k.Expires = seconds
 	}
 	return k, err

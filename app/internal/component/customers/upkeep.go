@@ -8,7 +8,7 @@ import (
 	"weir/control"
 	"weir/internal/api"
 	"weir/internal/backoff"
-	"weir/internal/customerstore"
+	"weir/internal/customer/stored"
 )
 
 const (
@@ -19,7 +19,7 @@ const (
 // noticeUnrevokedLocked finds the keys that a restore has brought back. The gateway that restores keeps all revocations that it
 // knows, but it may know fewer than this one, or be of an older release.
 func (r *Registry) noticeUnrevokedLocked(was, now *control.State) {
-	lost := customerstore.EndedKeys(was, now, time.Now())
+	lost := stored.EndedKeys(was, now, time.Now())
 	maps.Copy(lost, r.unrevoked)
 	r.unrevoked = lost
 }
@@ -70,10 +70,10 @@ func (r *Registry) revokeAgain(ctx context.Context) {
 
 func (r *Registry) prune(ctx context.Context) {
 	outdated := func(state *control.State) (map[string]string, error) {
-		return customerstore.Outdated(state, r.directory, time.Now()), nil
+		return stored.Outdated(state, r.directory, time.Now()), nil
 	}
-	for len(customerstore.Outdated(r.store.State(), r.directory, time.Now())) > 0 {
-		if _, err := r.store.Change(ctx, r.ownCommit(customerstore.PruneAction), outdated); err != nil {
+	for len(stored.Outdated(r.store.State(), r.directory, time.Now())) > 0 {
+		if _, err := r.store.Change(ctx, r.ownCommit(stored.PruneAction), outdated); err != nil {
 			return // the store reports its own failures
 		}
 	}

@@ -15,7 +15,7 @@ import (
 	"weir/gateway/request"
 	"weir/internal/api"
 	"weir/internal/customer"
-	"weir/internal/customerstore"
+	"weir/internal/customer/stored"
 	"weir/internal/mono"
 	"weir/usage/invoice"
 )
@@ -77,16 +77,16 @@ func (r *Registry) customerView(c *customer.Customer, now time.Time) api.Custome
 	return view
 }
 
-func (r *Registry) keyView(k customerstore.Key, now time.Time) api.APIKey {
+func (r *Registry) keyView(k stored.Key, now time.Time) api.APIKey {
 	view := api.APIKey{
 		ID:         k.ID(),
 		Customer:   k.Customer,
 		Name:       k.Name,
 		Scopes:     k.Scopes,
 		State:      stateOf(k, now),
-		Created:    r.local(customerstore.Time(k.Created)),
-		Expires:    r.local(customerstore.Time(k.Expires)),
-		Revoked:    r.local(customerstore.Time(k.Revoked)),
+		Created:    r.local(stored.Time(k.Created)),
+		Expires:    r.local(stored.Time(k.Expires)),
+		Revoked:    r.local(stored.Time(k.Revoked)),
 		LastUsed:   r.local(r.directory.LastUse(k.ID())),
 		ReplacedBy: k.ReplacedBy,
 		Source:     cmp.Or(k.Origin, "api"),
@@ -97,7 +97,7 @@ func (r *Registry) keyView(k customerstore.Key, now time.Time) api.APIKey {
 	return view
 }
 
-func stateOf(k customerstore.Key, now time.Time) string {
+func stateOf(k stored.Key, now time.Time) string {
 	switch {
 	case k.Revoked != 0:
 		return api.KeyRevoked
@@ -108,7 +108,7 @@ func stateOf(k customerstore.Key, now time.Time) string {
 }
 
 // keyViews describes keys with their last use at any gateway.
-func (r *Registry) keyViews(ctx context.Context, keys []customerstore.Key) (views []api.APIKey, warnings []string) {
+func (r *Registry) keyViews(ctx context.Context, keys []stored.Key) (views []api.APIKey, warnings []string) {
 	var ids []string
 	for _, k := range keys {
 		ids = append(ids, k.ID())
@@ -157,8 +157,8 @@ func (r *Registry) listCustomers(c *api.Call, q api.CustomersQuery) (page api.Cu
 func (r *Registry) allIDs(state *control.State) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		listed := r.directory.FileKeys()
-		for e := range state.Entries(customerstore.KeyPrefix) {
-			id := strings.TrimPrefix(e.Key, customerstore.KeyPrefix)
+		for e := range state.Entries(stored.KeyPrefix) {
+			id := strings.TrimPrefix(e.Key, stored.KeyPrefix)
 			for ; len(listed) > 0 && listed[0] <= id; listed = listed[1:] {
 				if listed[0] != id && !yield(listed[0]) {
 					return
@@ -187,7 +187,7 @@ func (r *Registry) listKeys(c *api.Call, q api.APIKeysQuery) (page api.APIKeyPag
 	}
 	search := strings.ToLower(q.Search)
 	now := time.Now()
-	var keys []customerstore.Key
+	var keys []stored.Key
 	for id := range ids {
 		if id <= q.After {
 			continue
@@ -220,7 +220,7 @@ func (r *Registry) showKey(c *api.Call, p api.APIKeyPath) (view api.APIKey, err 
 	if !ok {
 		return view, noKey(id)
 	}
-	views, warnings := r.keyViews(c.Context(), []customerstore.Key{k})
+	views, warnings := r.keyViews(c.Context(), []stored.Key{k})
 	view = views[0]
 	view.Warnings = append(view.Warnings, warnings...)
 	return view, nil
@@ -242,7 +242,7 @@ func (r *Registry) showCustomer(c *api.Call, p api.CustomerPath) (view api.Custo
 		view.History = append(view.History, api.PlanPeriod{From: r.local(period.From), Plan: period.Plan})
 	}
 
-	var working, ended []customerstore.Key
+	var working, ended []stored.Key
 	for _, id := range r.directory.KeysOf(p.Name) {
 		if k, ok := r.keyIn(state, id); ok && k.EndedBy(now) {
 			ended = append(ended, k)

@@ -7,7 +7,7 @@ import (
 
 	"weir/control"
 	"weir/internal/api"
-	"weir/internal/customerstore"
+	"weir/internal/customer/stored"
 	"weir/overlay"
 )
 
@@ -43,7 +43,7 @@ func (r *Reloader) ChangesOf(customers bool, limit int, before uint64) []overlay
 // because a write that times out may still be committed.
 func (r *Reloader) reportCommits(was, now *overlay.Layer) {
 	for _, commit := range now.State.History() {
-		if commit.Revision > was.State.Revision && r.Wrote(commit) && !customerstore.Only(commit) { // those have events of their own
+		if commit.Revision > was.State.Revision && r.Wrote(commit) && !stored.Only(commit) { // those have events of their own
 			change, _ := now.Change(commit.Revision)
 			r.report("store", commit.ID, change)
 		}

@@ -1,9 +1,9 @@
-// Package customerstore says how the control store holds customers and API keys: their entries, what an undo or a restored
+// Package stored says how the control store holds customers and API keys: their entries, what an undo or a restored
 // backup does to them, and how a [customer.Directory] follows them. It does no I/O and reads no clock.
 //
 // Two rules hold throughout. A customer's past periods never change, because invoices are priced by them. A key that has stopped
 // working starts again only if an operator asks for exactly that.
-package customerstore
+package stored
 
 import (
 	"encoding/json"

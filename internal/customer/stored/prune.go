@@ -1,4 +1,4 @@
-package customerstore
+package stored
 
 import (
 	"cmp"

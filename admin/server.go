@@ -5,7 +5,7 @@ import (
 	"net/http"
 
 	"weir/config"
-	"weir/internal/apiserver"
+	"weir/internal/api/server"
 )
 
 // Options configure a Server. All fields may change while it serves.
@@ -17,15 +17,15 @@ type Options struct {
 }
 
 // Server answers the admin API. Safe for concurrent use.
-type Server struct{ server *apiserver.Server }
+type Server struct{ server *server.Server }
 
 // New returns a server for c.
 func New(c Controller, o Options) *Server {
-	return &Server{apiserver.New(routes(c), apiserver.Options(o))}
+	return &Server{server.New(routes(c), server.Options(o))}
 }
 
 // Reconfigure changes the options of requests that begin from now on.
-func (s *Server) Reconfigure(o Options) { s.server.Reconfigure(apiserver.Options(o)) }
+func (s *Server) Reconfigure(o Options) { s.server.Reconfigure(server.Options(o)) }
 
 // HTTPServer returns an http.Server with timeouts. The caller serves it and shuts it down.
 func (s *Server) HTTPServer() *http.Server { return s.server.HTTPServer() }

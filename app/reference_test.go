@@ -15,7 +15,7 @@ import (
 
 	"weir/config"
 	"weir/internal/api"
-	"weir/internal/apiserver"
+	"weir/internal/api/server"
 )
 
 var update = flag.Bool("update", false, "write docs/api.md")
@@ -32,7 +32,7 @@ func TestReference(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = a.stop(0) }()
-	routes := apiserver.New(a.components.Routes(), apiserver.Options{}).Routes()
+	routes := server.New(a.components.Routes(), server.Options{}).Routes()
 	text, err := json.Marshal(api.OpenAPI(routes, ""))
 	if err != nil {
 		t.Fatal(err)

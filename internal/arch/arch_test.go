@@ -147,12 +147,12 @@ var floors = map[string][]string{
 
 	"internal/api": {"internal/...", "internal/blocklist", "alerts", "analytics/...", "config", "control", "fleet", "gateway/...", "overlay", "overview", "simulate", "usage/invoice", "usage/report"},
 
-	"internal/apiserver": {"internal/api", "internal/textfile", "config", "console"},
-	"admin":              {"internal/...", "internal/api", "internal/apiserver", "analytics", "alerts", "usage/invoice", "usage/report", "config", "control", "overlay"},
+	"internal/api/server": {"internal/api", "internal/textfile", "config", "console"},
+	"admin":               {"internal/...", "internal/api", "internal/api/server", "analytics", "alerts", "usage/invoice", "usage/report", "config", "control", "overlay"},
 
 	"fleet":                      {"internal/...", "limiter", "cluster", "config", "gateway", "gateway/load", "gateway/policy", "gateway/quota", "telemetry"},
 	"app/internal/component":     {"internal/api", "internal/backoff", "app/internal/systemd", "config", "telemetry"},
-	"app/internal/component/...": {"internal/...", "internal/blocklist", "internal/billing", "internal/api", "internal/billing/proof", "internal/apiserver", "app/internal/component/...", "alerts/...", "analytics/...", "balancer", "config", "control/...", "events/...", "fleet", "gateway/...", "overlay", "overview", "shaping", "simulate/...", "store", "strict", "telemetry/...", "tls", "usage/...", "golang.org/x"},
+	"app/internal/component/...": {"internal/...", "internal/blocklist", "internal/billing", "internal/api", "internal/billing/proof", "internal/api/server", "app/internal/component/...", "alerts/...", "analytics/...", "balancer", "config", "control/...", "events/...", "fleet", "gateway/...", "overlay", "overview", "shaping", "simulate/...", "store", "strict", "telemetry/...", "tls", "usage/...", "golang.org/x"},
 	"app/internal/alertrules":    {"internal/...", "internal/api", "internal/billing", "alerts", "analytics/...", "config", "events", "fleet", "gateway", "gateway/pace", "gateway/pool", "telemetry", "tls", "usage/report"},
 
 	"app":  {"app/internal/systemd", "app/internal/alertrules", "internal/api", "app/internal/component/...", "config", "fleet", "gateway", "gateway/explain", "telemetry", "usage/report"},
@@ -162,7 +162,7 @@ var floors = map[string][]string{
 }
 
 // upper are the internal packages that stand above the request path, so internal/... does not include them.
-var upper = []string{"gateway/internal/auth", "internal/blocklist", "gateway/internal/fastedge", "internal/billing", "internal/api", "internal/apiserver", "app/internal/component", "app/internal/alertrules", "internal/billing/proof"}
+var upper = []string{"gateway/internal/auth", "internal/blocklist", "gateway/internal/fastedge", "internal/billing", "internal/api", "internal/api/server", "app/internal/component", "app/internal/alertrules", "internal/billing/proof"}
 
 // stages are the floors of the request path, lowest first. Each may import the ones before it, and what the whole path stands on.
 var stages = [][]string{

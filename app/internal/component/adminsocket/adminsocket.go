@@ -14,7 +14,7 @@ import (
 	"weir/app/internal/component"
 	"weir/config"
 	"weir/internal/api"
-	"weir/internal/apiserver"
+	"weir/internal/api/server"
 	"weir/internal/filewatch"
 	"weir/internal/pemfile"
 )
@@ -30,7 +30,7 @@ type Socket struct {
 	process      component.Process
 	metrics      http.Handler
 	localAddress string
-	server       *apiserver.Server
+	server       *server.Server
 	connections  connections // at all addresses
 	calls        turns
 
@@ -55,7 +55,7 @@ func New(p component.Process, metrics http.Handler, localAddress string) *Socket
 }
 
 // SetRoutes says what to serve.
-func (s *Socket) SetRoutes(routes []api.Route) { s.server = apiserver.New(routes, apiserver.Options{}) }
+func (s *Socket) SetRoutes(routes []api.Route) { s.server = server.New(routes, server.Options{}) }
 
 // Address returns the address that the API is served at.
 func (s *Socket) Address() string { return s.current.Load().ln.Addr().String() }
@@ -74,7 +74,7 @@ func (s *Socket) prepareAPI(conf *config.Config) (change component.Change, err e
 		}
 	}
 	reconfigure := func() {
-		s.server.Reconfigure(apiserver.Options{
+		s.server.Reconfigure(server.Options{
 			Tokens:  conf.Admin.Tokens,
 			Log:     s.process.Log,
 			Metrics: s.metrics,

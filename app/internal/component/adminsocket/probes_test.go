@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"weir/internal/apiserver"
+	"weir/internal/api/server"
 	"weir/telemetry"
 )
 
@@ -19,8 +19,8 @@ func TestProbeAddressDoesNotNameTenants(t *testing.T) {
 	}
 	hub := telemetry.NewHub()
 	hub.SetSources(telemetry.Sources{Permits: func() []telemetry.PermitStats { return []telemetry.PermitStats{stats} }})
-	options := apiserver.Options{Log: slog.New(slog.DiscardHandler), Metrics: queueScrapes(hub.Handler())}
-	s := &Socket{server: apiserver.New(nil, options)}
+	options := server.Options{Log: slog.New(slog.DiscardHandler), Metrics: queueScrapes(hub.Handler())}
+	s := &Socket{server: server.New(nil, options)}
 	scrape := func(server *http.Server) string {
 		w := httptest.NewRecorder()
 		r := httptest.NewRequestWithContext(t.Context(), "GET", "http://127.0.0.1/metrics", nil)

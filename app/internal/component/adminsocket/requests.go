@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"weir/internal/api"
-	"weir/internal/apiserver"
+	"weir/internal/api/server"
 )
 
 const (
@@ -44,19 +44,19 @@ func refuseBusy(w http.ResponseWriter, detail string) {
 type connKey struct{}
 
 // admit makes server, whose listener is watched, hold its requests to the limits. Probes and scrapes are exempt from them.
-func admit(server *http.Server, calls turns) {
-	server.ConnContext = func(ctx context.Context, nc net.Conn) context.Context {
+func admit(srv *http.Server, calls turns) {
+	srv.ConnContext = func(ctx context.Context, nc net.Conn) context.Context {
 		if secure, ok := nc.(*tls.Conn); ok {
 			nc = secure.NetConn()
 		}
 		return context.WithValue(ctx, connKey{}, nc)
 	}
-	next := server.Handler
-	server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	next := srv.Handler
+	srv.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		c := r.Context().Value(connKey{}).(*conn)
 		defer c.rest()
 		switch path := r.URL.Path; {
-		case apiserver.IsProbe(path):
+		case server.IsProbe(path):
 			if !c.begin() {
 				c.rest()
 			}

@@ -17,7 +17,7 @@ import (
 	"weir/gateway/caching"
 	"weir/gateway/explain"
 	"weir/internal/api"
-	"weir/internal/apiserver"
+	"weir/internal/api/server"
 	"weir/strict"
 	"weir/telemetry"
 )
@@ -29,20 +29,20 @@ type Proxy struct {
 	fleet   *fleet.Fleet
 	unready func() string
 	log     *slog.Logger
-	checks  *apiserver.Server // answers on listeners with decide: check
+	checks  *server.Server // answers on listeners with decide: check
 }
 
 // New returns the component for gw.
 func New(gw *gateway.Gateway, f *fleet.Fleet, log *slog.Logger) *Proxy {
 	p := &Proxy{gateway: gw, fleet: f, log: log}
-	p.checks = apiserver.New([]api.Route{api.CheckRoute(limits{gw})}, apiserver.Options{})
+	p.checks = server.New([]api.Route{api.CheckRoute(limits{gw})}, server.Options{})
 	gw.SetDeciding(gateway.Deciding{Check: p.checks.HTTPServer().Handler, Unready: p.Unready})
 	return p
 }
 
 // Prepare gives the checks on listeners the admin tokens.
 func (p *Proxy) Prepare(conf *config.Config) (component.Change, error) {
-	return component.Change{Commit: func() { p.checks.Reconfigure(apiserver.Options{Tokens: conf.Admin.Tokens, Log: p.log}) }}, nil
+	return component.Change{Commit: func() { p.checks.Reconfigure(server.Options{Tokens: conf.Admin.Tokens, Log: p.log}) }}, nil
 }
 
 // RequireReady keeps the gateway unready while why returns a reason. Call it once, while the gateway is being built.

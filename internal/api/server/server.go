@@ -1,4 +1,4 @@
-// Package apiserver serves routes of package api over HTTP, with the web console and the endpoints that describe the server.
+// Package server serves routes of package api over HTTP, with the web console and the endpoints that describe the server.
 // It does not listen or speak TLS, and it does not redact what a handler returns.
 //
 // Every request passes these checks in order:
@@ -11,7 +11,7 @@
 //  6. The body needs the right media type (415), size (413), syntax (400) and values (422).
 //
 // Changes, role refusals and panics are logged. A panic gives 500, and the gateway keeps running.
-package apiserver
+package server
 
 import (
 	"cmp"

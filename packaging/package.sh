@@ -13,7 +13,6 @@ umask 022
 version=${1:?usage: packaging/package.sh VERSION}
 systems=${SYSTEMS:-linux darwin windows}
 go=${GO:-go}
-nfpm=github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.47.0
 
 fail() {
   echo "$*" >&2
@@ -22,22 +21,22 @@ fail() {
 
 for system in $systems; do
   case $system in
-    linux | darwin | freebsd) ;;
+    darwin | freebsd) ;;
+    linux) command -v dpkg-deb >/dev/null || fail "the .deb needs dpkg-deb: install dpkg, or set SYSTEMS='darwin windows'" ;;
     windows) command -v zip >/dev/null || fail "the archives for Windows need zip: install it, or set SYSTEMS='linux darwin'" ;;
     *) fail "SYSTEMS names $system: choose among linux, darwin, windows and freebsd" ;;
   esac
 done
 
-export PACKAGE_VERSION PACKAGE_ARCH PACKAGE_MAINTAINER
-PACKAGE_ARCH=$("$go" env GOARCH)
+package_arch=$("$go" env GOARCH)
 unset GOARCH GOOS
-PACKAGE_MAINTAINER=${MAINTAINER:-$(git log -1 --format='%cn <%ce>' 2>/dev/null || echo 'weir maintainers')}
+maintainer=${MAINTAINER:-$(git log -1 --format='%cn <%ce>' 2>/dev/null || echo 'weir maintainers')}
 # dpkg must sort versions correctly: 1.0~rc1 is older than 1.0, and commits without a tag go by their date.
 if [[ $version =~ ^v?[0-9]+\. ]]; then
-  PACKAGE_VERSION=$(sed -E 's/^v//; s/-(alpha|beta|rc)/~\1/; s/-/+/g' <<<"$version")
+  package_version=$(sed -E 's/^v//; s/-(alpha|beta|rc)/~\1/; s/-/+/g' <<<"$version")
 else
   date=$(TZ=UTC git log -1 --format=%cd --date=format-local:%Y%m%d%H%M%S 2>/dev/null || date -u +%Y%m%d%H%M%S)
-  PACKAGE_VERSION=0~$date+${version//[^A-Za-z0-9]/.}
+  package_version=0~$date+${version//[^A-Za-z0-9]/.}
 fi
 
 stage=$PWD/dist/stage
@@ -48,7 +47,7 @@ trap 'rm -rf "$stage"' EXIT
 
 # build SYSTEM PROCESSOR leaves the binary in $stage/weir, and sets the name of its archive.
 build() {
-  name=weir_${PACKAGE_VERSION}_$1_$2
+  name=weir_${package_version}_$1_$2
   rm -f "$stage/weir"
   CGO_ENABLED=0 GOOS=$1 GOARCH=$2 "$go" build -trimpath -ldflags "-X main.version=$version" -o "$stage/weir" .
   if [[ -e $native ]]; then
@@ -67,12 +66,49 @@ tarball() {
   echo "created tarball: dist/$name.tar.gz"
 }
 
+# debian_arch prints Debian's name for a Go processor.
+debian_arch() {
+  case $1 in
+    386) echo i386 ;;
+    arm) echo armhf ;;
+    ppc64le) echo ppc64el ;;
+    mipsle | mips64le) echo "${1%le}el" ;;
+    *) echo "$1" ;;
+  esac
+}
+
 # deb packs the files of the last tarball.
 deb() {
-  mv "$stage/$name" "$stage/usr"
-  mv "$stage"/usr/share/zsh/{site-functions,vendor-completions} # where Debian's zsh looks
+  local root=$stage/deb arch
+  arch=$(debian_arch "$package_arch")
+  mkdir -p "$root"/{DEBIAN,etc/weir,etc/logrotate.d}
+  mv "$stage/$name" "$root/usr"
+  mv "$root"/usr/share/zsh/{site-functions,vendor-completions} # where Debian's zsh looks
+  mkdir -p "$root/usr/lib/systemd/system"
+  install -m 644 packaging/weir.{service,socket} "$root/usr/lib/systemd/system"
+  install -m 644 packaging/logrotate "$root/etc/logrotate.d/weir"
   (cd "$stage" && "$native" init &>/dev/null)
-  "$go" run "$nfpm" package --config packaging/nfpm.yaml --packager deb --target dist/
+  install -m 644 "$stage/config.yaml" "$root/etc/weir"
+
+  install -m 755 packaging/{postinst,prerm,postrm} "$root/DEBIAN"
+  printf '%s\n' /etc/weir/config.yaml /etc/logrotate.d/weir >"$root/DEBIAN/conffiles"
+  (cd "$root" && find usr -type f -exec md5sum {} + >DEBIAN/md5sums)
+  cat >"$root/DEBIAN/control" <<END
+Package: weir
+Version: $package_version
+Section: net
+Priority: optional
+Architecture: $arch
+Maintainer: $maintainer
+Installed-Size: $(du -sk "$root" | cut -f1)
+Depends: passwd, procps
+Recommends: ca-certificates, logrotate
+Description: API gateway with rate limiting and traffic shaping
+ Weir terminates TLS, routes requests to health-checked pools, and rejects
+ over-limit requests before they reach your servers.
+END
+  # Every dpkg reads gzip, whereas Debian 11 can't read Ubuntu's default.
+  dpkg-deb --root-owner-group -Zgzip -z6 --build "$root" "dist/weir_${package_version}_$arch.deb"
 }
 
 zipfile() {
@@ -89,7 +125,7 @@ zipfile() {
 for system in $systems; do
   case $system in
     linux)
-      tarball linux "$PACKAGE_ARCH"
+      tarball linux "$package_arch"
       deb
       ;;
     windows) for processor in amd64 arm64; do zipfile windows $processor; done ;;

@@ -376,7 +376,7 @@ func (g *Gate) Reshape(c GateConfig, now mono.Time) {
 	g.config = c
 	g.tuner.Store(t)
 	if t != nil {
-		t.relays = g.lease != nil
+		t.relays.Store(g.lease != nil)
 		g.learnt = t.limit
 	}
 	now = g.clockLocked(now)

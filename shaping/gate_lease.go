@@ -74,6 +74,7 @@ type repeatedRefusal struct {
 // Lease takes the gate's seats away until SetTerms grants some. Requests keep their seats and their places. wake is called
 // under the gate's mutex whenever Urgency rises, so it must only take note. The gate must not have a lease already.
 // An Estimator that Reshape sets meanwhile gets all observations unchanged, to pass them on to the dispatcher.
+// It must be safe for concurrent use.
 func (g *Gate) Lease(wake func(), now mono.Time) *Lease {
 	g.mu.Lock()
 	defer g.mu.Unlock()

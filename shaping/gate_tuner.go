@@ -2,6 +2,7 @@ package shaping
 
 import (
 	"sync"
+	"sync/atomic"
 
 	"weir/internal/mono"
 )
@@ -10,7 +11,7 @@ import (
 type tuner struct {
 	mu        sync.Mutex
 	estimator Estimator
-	relays    bool // the gate is leased, so the estimator only passes observations on
+	relays    atomic.Bool // the gate is leased, so the estimator only passes observations on
 	resume    resume
 	ceiling   ceiling
 	mix       *mix // nil until an observation has a flow
@@ -20,6 +21,10 @@ type tuner struct {
 
 // observe passes o on to t.
 func (g *Gate) observe(t *tuner, o Observation) {
+	if t.relays.Load() {
+		t.estimator.Observe(o)
+		return
+	}
 	if o.Sample == Drop {
 		t.mu.Lock()
 	} else if !t.mu.TryLock() {
@@ -31,10 +36,6 @@ func (g *Gate) observe(t *tuner, o Observation) {
 
 // observeLocked is observe for a caller that holds t's mutex.
 func (g *Gate) observeLocked(t *tuner, o Observation) {
-	if t.relays {
-		t.estimator.Observe(o)
-		return
-	}
 	if o.Flow != 0 && o.Sample == Success {
 		if t.mix == nil {
 			t.mix = new(mix)

@@ -28,7 +28,7 @@ type coordinator struct {
 
 	missingSince map[string]mono.Time // of the peers without a session
 	absent       []string             // those that have been so for absentAfter
-	nextTick     mono.Time
+	ticker       ticker
 }
 
 // session is one member as the coordinator knows it.
@@ -191,10 +191,8 @@ func (c *coordinator) step(now mono.Time) {
 		c.learning = false
 		c.touchAll(now)
 	}
-	tick := len(c.ledgers) > 0 && c.node.due(c.nextTick)
+	tick := len(c.ledgers) > 0 && c.ticker.tick(now)
 	if tick {
-		c.nextTick = now.Add(tickEvery)
-		c.node.due(c.nextTick)
 		c.findAbsent(now)
 		c.dropUnused()
 	}
@@ -205,6 +203,12 @@ func (c *coordinator) step(now mono.Time) {
 	}
 	for _, led := range due {
 		led.step(tick, now)
+		if led.needsEachTick(now) {
+			c.ticker.want(now)
+		}
+	}
+	if len(c.ledgers) > 0 {
+		c.node.due(c.ticker.next())
 	}
 	for _, s := range c.sessions {
 		c.flush(s, now)

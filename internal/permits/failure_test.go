@@ -42,6 +42,35 @@ var failures = []struct {
 	}},
 }
 
+// awaitEvenPermits runs until each of the five gateways holds four permits. Under overload they move with every request.
+func awaitEvenPermits(w *world) {
+	for range 10_000 {
+		if !slices.ContainsFunc(w.gateways, func(g *gateway) bool { return g.pool.held != 4 }) {
+			return
+		}
+		w.run(ms)
+	}
+	w.t.Fatal("the permits were never spread evenly")
+}
+
+// At any other moment, a gateway's part is the permits that the others don't hold.
+func TestPausedCoordinatorCostsOnlyWhatItHolds(t *testing.T) {
+	for seed := range uint64(6) {
+		simulate(t, seed, fixed(20), ms, func(w *world) {
+			s := overloaded(w, queues, usual)
+			others := 0
+			for _, g := range w.gateways[1:] {
+				others += g.pool.held
+			}
+			w.pause(w.gateways[0])
+			s.measure(3 * time.Second)
+			if least := 5 * float64(min(others, 16)); s.goodput() < least-1 || s.peak > 20 {
+				t.Errorf("seed %d: the others hold %d permits, goodput is %.1f %%, and the server has %d", seed, others, s.goodput(), s.peak)
+			}
+		})
+	}
+}
+
 // A failed gateway may cost a fifth of the permits for 3 s, which is 20 of 99 points of goodput in that time, and nothing afterwards.
 func TestFailureCostsOnlyItsPart(t *testing.T) {
 	for _, f := range failures {
@@ -49,6 +78,7 @@ func TestFailureCostsOnlyItsPart(t *testing.T) {
 			t.Run(fmt.Sprint(f.name, " ", victim), func(t *testing.T) {
 				simulate(t, 1, fixed(20), ms, func(w *world) {
 					s := overloaded(w, queues, usual)
+					awaitEvenPermits(w)
 					f.fail(w, w.gateways[victim])
 					s.measure(3 * time.Second)
 					if s.goodput() < 79 || s.served(1) < 100 || s.peak > 20 {

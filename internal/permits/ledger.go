@@ -54,6 +54,8 @@ type ledger struct {
 	dirty          bool // it is in coordinator.dirty
 	membersChanged bool
 	activeUntil    mono.Time // ticks skip it from then on
+	unsettledUntil mono.Time // it needs each tick until then
+	tickedAt       mono.Time
 
 	reporter
 }
@@ -204,6 +206,13 @@ func (led *ledger) changeMembers(now mono.Time) {
 	led.membersChanged = true
 	led.outdated = true
 	led.touch(now)
+	led.unsettle(now)
+}
+
+// unsettle notes that permits are moving, or may move soon.
+func (led *ledger) unsettle(now mono.Time) {
+	led.activeUntil = now.Add(activeFor)
+	led.unsettledUntil = led.activeUntil
 }
 
 // step acts on the reports since the last one. A tick also does the periodic work.
@@ -213,7 +222,7 @@ func (led *ledger) step(tick bool, now mono.Time) {
 		return
 	}
 	if tick || led.membersChanged {
-		led.measure(tick)
+		led.measure(tick, now)
 	}
 	if tick || led.contended || led.prompt {
 		led.estimate(led.roundTrip, now)
@@ -231,8 +240,17 @@ func (led *ledger) step(tick bool, now mono.Time) {
 	led.membersChanged = false
 }
 
+// needsEachTick reports whether the ledger's state can change between the reports of a calm pool.
+func (led *ledger) needsEachTick(now mono.Time) bool {
+	if now >= led.activeUntil {
+		return false
+	}
+	return now < led.unsettledUntil || led.outdated || led.sheds() || led.utilization().Err == nil
+}
+
 // measure updates the mean round trip, and at a tick also the rate and the demands.
-func (led *ledger) measure(tick bool) {
+func (led *ledger) measure(tick bool, now mono.Time) {
+	ticks := max(1, float64(now.Sub(led.tickedAt)/tickEvery))
 	var sum, links time.Duration
 	for _, h := range led.holders {
 		if l := h.session.link; l != nil && l.twin == nil {
@@ -240,13 +258,14 @@ func (led *ledger) measure(tick bool) {
 			links++
 		}
 		if tick {
-			h.demand = max(demandFades*h.demand, float64(h.running+len(h.tickets)))
+			h.demand = max(math.Pow(demandFades, ticks)*h.demand, float64(h.running+len(h.tickets)))
 		}
 	}
 	led.roundTrip = sum / max(1, links)
 	if tick {
 		led.rate += (float64(led.started)/tickEvery.Seconds() - led.rate) / rateMemory
 		led.started = 0
+		led.tickedAt = now
 	}
 }
 

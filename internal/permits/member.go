@@ -25,7 +25,7 @@ type member struct {
 	helloAt   uint64 // the number of the session's first message
 	late      bool   // the coordinator is slow to confirm
 	testLinks bool
-	nextTick  mono.Time
+	ticker    ticker
 
 	wokenMu sync.Mutex // requests take it, so nothing else is locked under it
 	woken   []*Pool    // that are to be watched
@@ -53,11 +53,15 @@ func (m *member) step(now mono.Time) {
 		m.ping(now)
 	}
 
-	tick := len(m.pools) > 0 && m.node.due(m.nextTick)
-	if tick {
-		m.nextTick = now.Add(tickEvery)
-		m.node.due(m.nextTick)
+	tick := len(m.pools) > 0 && m.ticker.tick(now)
+	m.report(out, tick, now)
+	if len(m.pools) > 0 {
+		m.node.due(m.ticker.next())
 	}
+}
+
+// report adds the pools' reports to out, and sends it, if anything is due.
+func (m *member) report(out message, tick bool, now mono.Time) {
 	canReturn := m.link.canMove() && !m.late
 	urgency := m.urgency(canReturn, now)
 	news := out.flags != 0 || !m.localSent || len(m.ended) > 0
@@ -79,14 +83,14 @@ func (m *member) step(now mono.Time) {
 		due = m.pools
 	}
 	for _, p := range due {
-		if p.urgency(canReturn, now) == shaping.Unchanged && !(tick && p.changed(now)) {
-			continue
+		if p.urgency(canReturn, now) != shaping.Unchanged || tick && p.changed(now) {
+			r := p.report(canReturn, now)
+			if r.returned > 0 {
+				out.flags |= moves
+			}
+			out.reports = append(out.reports, r)
 		}
-		r := p.report(canReturn, now)
-		if r.returned > 0 {
-			out.flags |= moves
-		}
-		out.reports = append(out.reports, r)
+		m.ticker.want(p.nextReport(now))
 	}
 	if news || len(out.reports) > 0 {
 		out.flags |= needsAck
@@ -110,6 +114,7 @@ func (m *member) urgency(canReturn bool, now mono.Time) shaping.Urgency {
 		}
 		urgency := p.urgency(canReturn, now)
 		highest = max(highest, urgency)
+		m.ticker.want(p.nextReport(now))
 		p.watched = urgency != shaping.Unchanged || p.ordered || p.prompt || p.held > p.keep
 		return !p.watched
 	})

@@ -142,6 +142,9 @@ func (p *Pool) SetLoad(l Load, shedder *shaping.Shedder) {
 	p.loadUrgent = p.loadUrgent || !reflect.DeepEqual(l, p.load)
 	p.load = l
 	p.loadSent = false
+	if p.loadUrgent {
+		p.wake()
+	}
 }
 
 // Summary returns what the coordinator said last, or nil. It is under two seconds old while the pool is in use.
@@ -233,10 +236,26 @@ func (p *Pool) urgency(canReturn bool, now mono.Time) shaping.Urgency {
 	return urgency
 }
 
-// changed reports whether there is anything to tell at a tick. Waiting requests count, so that a silent coordinator is noticed.
-func (p *Pool) changed(now mono.Time) bool {
+// reportsEachTick is true while requests wait too, so that a silent coordinator is noticed.
+func (p *Pool) reportsEachTick() bool {
 	placing := p.placement.wanted || len(p.placement.reported) > 0
-	if p.activity.Waiting > 0 || placing || p.loadUrgent {
+	return p.activity.Waiting > 0 || placing || p.loadUrgent
+}
+
+// nextReport returns when the pool may next have something to tell at a tick.
+func (p *Pool) nextReport(now mono.Time) mono.Time {
+	if p.reportsEachTick() {
+		return now
+	}
+	if at := p.reportedAt.Add(calmReport); at > now {
+		return at
+	}
+	return mono.Never
+}
+
+// changed reports whether there is anything to tell at a tick.
+func (p *Pool) changed(now mono.Time) bool {
+	if p.reportsEachTick() {
 		return true
 	}
 	running := p.lease.Running()

@@ -37,6 +37,20 @@ func TestIdlePoolsCauseNoMessages(t *testing.T) {
 	})
 }
 
+// Each step may wake a sleeping process, which costs more than a hundred requests do.
+func TestCalmPoolNeedsFewSteps(t *testing.T) {
+	simulate(t, 1, fixed(200), ms, func(w *world) {
+		w.launch(2)
+		w.offer(queues, 200, flow{band: normal, load: 0.1, work: usual, at: []int{1}})
+		w.run(5 * time.Second)
+		w.steps = 0
+		w.run(10 * time.Second)
+		if perSecond := w.steps / 10; perSecond > 20 {
+			t.Errorf("two gateways take %d steps a second", perSecond)
+		}
+	})
+}
+
 func TestRequestsDontWaitWhilePermitsArePlentiful(t *testing.T) {
 	simulate(t, 1, fixed(200), 50*ms, func(w *world) {
 		w.launch(5)

@@ -58,7 +58,7 @@ func (led *ledger) chooseMode(now mono.Time) {
 	}
 	prompt, placing := now < led.promptUntil, now < led.placingUntil
 	if contended || prompt || placing {
-		led.activeUntil = now.Add(activeFor)
+		led.unsettle(now)
 	}
 	if contended == led.contended && prompt == led.prompt && placing == led.placing {
 		return
@@ -103,6 +103,6 @@ func (led *ledger) spread(now mono.Time) {
 		default:
 			continue
 		}
-		led.activeUntil = now.Add(activeFor)
+		led.unsettle(now)
 	}
 }

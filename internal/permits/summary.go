@@ -72,8 +72,7 @@ func (led *ledger) summarize(now mono.Time) {
 	stats := led.queue.Gate.Stats()
 	stats.Delay = led.queue.Gate.Delay(now)
 	led.shed(&stats, now)
-	shedding := led.shedder != nil && led.shedder.Share() > 0
-	needed := led.contended || shedding || led.outdated
+	needed := led.contended || led.sheds() || led.outdated
 	if !needed && now.Sub(led.lastAt) < calmSummary {
 		return
 	}
@@ -91,6 +90,8 @@ func (led *ledger) summarize(now mono.Time) {
 		h.tell(shaping.Soon)
 	}
 }
+
+func (led *ledger) sheds() bool { return led.shedder != nil && led.shedder.Share() > 0 }
 
 // shed adjusts the odds as a single gateway does, from the fleet's queue.
 func (led *ledger) shed(stats *shaping.GateStats, now mono.Time) {

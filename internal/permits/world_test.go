@@ -30,7 +30,7 @@ type world struct {
 	gateways  []*gateway
 	pipes     []*pipe
 
-	messages, bytes int
+	messages, bytes, steps int
 
 	mu       sync.Mutex
 	answered []*request
@@ -231,6 +231,7 @@ func (w *world) dialOnce(g *gateway) {
 }
 
 func (w *world) step(g *gateway) {
+	w.steps++
 	sends, next := g.node.Step(w.now())
 	for _, s := range sends {
 		w.send(g.pipes[s.Link], s.Message)

@@ -46,14 +46,27 @@ listeners:
   - {name: check, address: "%s", decide: check}
 `
 
-// asking is one way to ask for decisions.
+// entrance is where a gateway is asked.
+type entrance int
+
+const (
+	byAdmin entrance = iota
+	byEnvoy
+	byNginx
+	byListener
+)
+
+// asking is one way to ask for decisions. Each has a gateway of its own.
 type asking struct {
 	name    string
-	gateway *server
-	admin   string   // its address
-	policy  string   // that must count each call
-	load    []string // arguments of h2load
+	earlier bool   // the gateway is the earlier weir
+	policy  string // must count each call
+	by      entrance
 	micros  []float64
+
+	gateway *server
+	admin   string   // the gateway's admin address
+	load    []string // arguments of h2load
 }
 
 // runDecisions measures the CPU of a decision by each interface, beside the check of an earlier weir. It fails if Envoy's call misses
@@ -62,64 +75,17 @@ func runDecisions(ctx context.Context, opt *options) error {
 	if opt.before == "" {
 		return errors.New("-before is missing: name the weir whose check is the yardstick")
 	}
-	dir, err := os.MkdirTemp("", "weir-bench-")
-	if err != nil {
-		return err
-	}
-	defer os.RemoveAll(dir) //nolint:errcheck // a leftover in the temporary directory harms nobody
-	var earlierAdmin, web, admin, rls, auth, check string
-	for _, address := range []*string{&earlierAdmin, &web, &admin, &rls, &auth, &check} {
-		port, err := freePort()
-		if err != nil {
-			return err
-		}
-		*address = local(port)
-	}
-	for name, text := range map[string]string{
-		"earlier.yaml": fmt.Sprintf(decisionsConfig+earlierListeners, earlierAdmin, web),
-		"weir.yaml":    fmt.Sprintf(decisionsConfig+decidingListeners, admin, rls, auth, check),
-		"check.json":   `{"key": "ann", "metadata": {"user": "ann"}}`,
-		"rls.bin":      rateLimitRequest("shop", "client", "ann"),
-	} {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
-			return err
-		}
-	}
-	earlier, err := startServer(ctx, "the earlier weir", opt.gatewayCore, earlierAdmin, nil, opt.before, "run", "-c", filepath.Join(dir, "earlier.yaml"))
-	if err != nil {
-		return err
-	}
-	defer earlier.stop()
-	weir, err := startServer(ctx, "weir", opt.gatewayCore, admin, nil, opt.weir, "run", "-c", filepath.Join(dir, "weir.yaml"))
-	if err != nil {
-		return err
-	}
-	defer weir.stop()
-
-	checkAt := func(address string) []string {
-		return []string{"--h1", "-c", decisionsInFlight, "-d", filepath.Join(dir, "check.json"), "-H", "content-type: application/json",
-			"http://" + address + "/api/v1/check"}
-	}
-	envoy := []string{"-c1", "-m", decisionsInFlight, "-d", filepath.Join(dir, "rls.bin"), "-H", "content-type: application/grpc",
-		"-H", "te: trailers", "-H", "grpc-timeout: 20m", "http://" + rls + "/envoy.service.ratelimit.v3.RateLimitService/ShouldRateLimit"}
-	nginx := []string{"--h1", "-c", decisionsInFlight, "-H", "x-original-method: GET", "-H", "x-original-uri: /orders",
-		"-H", "x-forwarded-for: 192.0.2.1", "-H", "x-user: ann", "http://" + auth + "/"}
 	ways := []*asking{
-		{name: "earlier weir, `check` at the admin address", gateway: earlier, admin: earlierAdmin, policy: "by-user", load: checkAt(earlierAdmin)},
-		{name: "Envoy's rate limit service", gateway: weir, admin: admin, policy: "by-descriptor", load: envoy},
-		{name: "forward auth", gateway: weir, admin: admin, policy: "by-user", load: nginx},
-		{name: "`check` on a listener", gateway: weir, admin: admin, policy: "by-user", load: checkAt(check)},
-		{name: "`check` at the admin address", gateway: weir, admin: admin, policy: "by-user", load: checkAt(admin)},
+		{name: "earlier weir, `check` at the admin address", earlier: true, policy: "by-user", by: byAdmin},
+		{name: "Envoy's rate limit service", policy: "by-descriptor", by: byEnvoy},
+		{name: "control: a second copy of that", policy: "by-descriptor", by: byEnvoy},
+		{name: "forward auth", policy: "by-user", by: byNginx},
+		{name: "`check` on a listener", policy: "by-user", by: byListener},
+		{name: "`check` at the admin address", policy: "by-user", by: byAdmin},
 	}
-	for round := -1; round < opt.rounds; round++ { // the first warms up
-		for _, a := range ways {
-			micros, err := a.measure(ctx, opt)
-			if err != nil {
-				return fmt.Errorf("%s: %w", a.name, err)
-			}
-			if round >= 0 {
-				a.micros = append(a.micros, micros)
-			}
+	for left := opt.rounds; left > 0; left -= roundsPerStart {
+		if err := measureDecisions(ctx, opt, ways, min(left, roundsPerStart)); err != nil {
+			return err
 		}
 	}
 
@@ -131,6 +97,77 @@ func runDecisions(ctx context.Context, opt *options) error {
 		return fmt.Errorf("a decision for Envoy costs %.2f of the earlier check, and the goal is %.2f", ratio, decisionsGoal)
 	}
 	return nil
+}
+
+// measureDecisions starts the gateways, and loads them at the same time for some rounds.
+func measureDecisions(ctx context.Context, opt *options, ways []*asking, rounds int) error {
+	r, err := newRig(ctx, opt, settings{})
+	if r != nil {
+		defer r.close()
+	}
+	if err != nil {
+		return err
+	}
+	for _, a := range ways {
+		if err := a.start(ctx, r); err != nil {
+			return err
+		}
+	}
+	for round := -1; round < rounds; round++ { // the first warms up
+		err := atOnce(ways, func(_ int, a *asking) error {
+			micros, err := a.measure(ctx, opt)
+			if err != nil {
+				return fmt.Errorf("%s: %w", a.name, err)
+			}
+			if round >= 0 {
+				a.micros = append(a.micros, micros)
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// start starts the gateway, and writes the body of its calls.
+func (a *asking) start(ctx context.Context, r *rig) error {
+	ports, err := freePorts(4) // by entrance
+	if err != nil {
+		return err
+	}
+	a.admin = local(ports[byAdmin])
+	binary := r.opt.weir
+	config := fmt.Sprintf(decisionsConfig+decidingListeners, a.admin, local(ports[byEnvoy]), local(ports[byNginx]), local(ports[byListener]))
+	if a.earlier {
+		binary = r.opt.before
+		config = fmt.Sprintf(decisionsConfig+earlierListeners, a.admin, local(ports[byListener]))
+	}
+	if binary, err = r.freshCopy(binary); err != nil {
+		return err
+	}
+	configFile := filepath.Join(filepath.Dir(binary), "weir.yaml")
+	bodyFile := filepath.Join(filepath.Dir(binary), "body")
+
+	url := "http://" + local(ports[a.by])
+	body := `{"key": "ann", "metadata": {"user": "ann"}}`
+	switch a.by {
+	case byEnvoy:
+		body = rateLimitRequest("shop", "client", "ann")
+		a.load = []string{"-c1", "-m", decisionsInFlight, "-d", bodyFile, "-H", "content-type: application/grpc",
+			"-H", "te: trailers", "-H", "grpc-timeout: 1S", url + "/envoy.service.ratelimit.v3.RateLimitService/ShouldRateLimit"}
+	case byNginx:
+		a.load = []string{"--h1", "-c", decisionsInFlight, "-H", "x-original-method: GET", "-H", "x-original-uri: /orders",
+			"-H", "x-forwarded-for: 192.0.2.1", "-H", "x-user: ann", url + "/"}
+	case byAdmin, byListener:
+		a.load = []string{"--h1", "-c", decisionsInFlight, "-d", bodyFile, "-H", "content-type: application/json", url + "/api/v1/check"}
+	}
+	if err := errors.Join(os.WriteFile(configFile, []byte(config), 0o600), os.WriteFile(bodyFile, []byte(body), 0o600)); err != nil {
+		return err
+	}
+	a.gateway, err = r.start(ctx, a.name, r.opt.gatewayCore, ports[byAdmin], nil, binary, "run", "-c", configFile)
+	return err
 }
 
 // rateLimitRequest is the body of a gRPC call with one descriptor of one entry. Its parts must be short.
@@ -210,8 +247,8 @@ func renderDecisions(opt *options, ways []*asking, ratio float64) string {
 		fmt.Fprintf(&b, "| %s | %.1f | %.1f to %.1f | %.2f |\n", a.name, spread.Median, spread.Min, spread.Max, share)
 	}
 	fmt.Fprintf(&b, `
-The figures are medians of %d rounds of %v, and shares are taken within each round. They are the gateway's user and kernel time on one core,
-with h2load on another. One key of a fixed window is asked for, with %s calls in flight: on one HTTP/2 connection for Envoy, and on
+The figures are medians of %d rounds of %v, and shares are taken within each round. They are the gateway's user and kernel time. All gateways
+share one core and are loaded at the same time, with h2load on another. One key of a fixed window is asked for, with %s calls in flight: on one HTTP/2 connection for Envoy, and on
 one HTTP/1.1 connection each for the others. Responses carry the RateLimit fields, the access log is off, and the policy must have counted
 every call.
 `, opt.rounds, opt.duration.Round(time.Second), decisionsInFlight)

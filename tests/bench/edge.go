@@ -3,7 +3,9 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"os/exec"
 	"slices"
 	"strings"
 	"time"
@@ -81,7 +83,8 @@ func runEdge(ctx context.Context, opt *options) error {
 	if err != nil {
 		return err
 	}
-	return publish(opt, heading(opt, "The edge: weir beside nginx and HAProxy")+edgeTable(opt, tables)+connections+edgeMethod(opt))
+	report := heading(opt, "The edge: weir beside nginx and HAProxy") + edgeTable(opt, tables) + "\n" + changes(tables)
+	return errors.Join(publish(opt, report+connections+edgeMethod(opt)), checkNoise(tables))
 }
 
 // wants reports whether -scenarios is absent or has key.
@@ -96,13 +99,13 @@ func (l edgeLoad) measure(ctx context.Context, opt options) (*table, error) {
 		sc.verify = nearlyAllRefused
 	}
 	if l.settings.HTTP2 { // the engine serves only HTTP/1
-		sc.legs = slices.DeleteFunc(slices.Clone(sc.legs), func(leg string) bool { return leg == legFastHTTP })
+		sc.legs = without(sc.legs, legFastHTTP)
 	}
-	if l.settings.Key { // the last release has no customers
-		sc.legs = slices.DeleteFunc(slices.Clone(sc.legs), func(leg string) bool { return leg == legBefore })
+	if l.settings.Key && exec.CommandContext(ctx, opt.before, "customers", "--help").Run() != nil { // it is older than API keys
+		sc.legs = without(sc.legs, legBefore)
 	}
 	if l.settings.HTTP3 { // nginx 1.22 has none
-		sc.legs = []string{"weir"}
+		sc.legs = without(sc.legs, legFastHTTP, "nginx", legBareNginx, "haproxy")
 	}
 	if l.settings.Threads > 1 {
 		opt.gatewayCore, opt.loadCore = -1, -1
@@ -113,17 +116,19 @@ func (l edgeLoad) measure(ctx context.Context, opt options) (*table, error) {
 
 func edgeMethod(opt *options) string {
 	var versions strings.Builder
-	for _, leg := range opt.legs {
-		if leg != legFastHTTP && leg != legBareNginx {
-			fmt.Fprintf(&versions, "- %s\n", versionOfLeg(opt, leg))
-		}
+	for _, leg := range without(opt.legs, legFastHTTP, legBareNginx, legTwin) {
+		fmt.Fprintf(&versions, "- %s\n", versionOfLeg(opt, leg))
 	}
 	return fmt.Sprintf(`
 ## Method
 
-The gateway has one core, and the load and the upstream share the other. All gateways run side by side and are loaded in turn, in %d
-rounds of %s. CPU is the user and kernel time of all a gateway's processes, divided by the completed requests. A ratio is the median of
-the rounds' ratios, with the lowest and highest in brackets. An unexpected response or a socket error fails the run.
+All gateways share one core and are loaded at the same time, so they meet the same noise. Each has a load generator of its own on the other
+core, beside the upstream. This is the cost on a busy host, whose caches are cold. There are %d rounds of %s, and the gateways are
+started again every %d rounds.
+
+CPU is the user and kernel time of all a gateway's processes, divided by the completed requests. A ratio is the median of the rounds'
+ratios, with the lowest and highest in brackets. An unexpected response or a socket error fails the run. So does a difference of more than
+%.0f %% between the two copies of weir.
 
 weir has its defaults and one limit per key. nginx and HAProxy do the same work: they limit by the same key, and add the same request and
 response headers. nginx has buffers that keep every body in memory. "nginx, bare" has `+"`limit_req`"+` and no added headers. Access logs are
@@ -133,5 +138,5 @@ key, only weir checks the key.
 %s- load: %s, h2load, and quic-go's client for HTTP/3
 
 Repeat with `+"`make bench`"+`.
-`, opt.rounds, opt.duration.Round(time.Second), versions.String(), wrkVersion())
+`, opt.rounds, opt.duration.Round(time.Second), roundsPerStart, 100*maxNoise, versions.String(), wrkVersion())
 }

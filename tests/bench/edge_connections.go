@@ -178,12 +178,9 @@ func connectionFigures() []connectionFigure {
 func measureConnections(ctx context.Context, opt *options) (string, error) {
 	var b strings.Builder
 	b.WriteString("\n## Connections\n\n| |")
-	var legs []string
-	for _, leg := range opt.legs {
-		if leg != legBareNginx {
-			legs = append(legs, leg)
-			fmt.Fprintf(&b, " %s |", titleOf(leg))
-		}
+	legs := without(opt.legs, legBareNginx, legTwin)
+	for _, leg := range legs {
+		fmt.Fprintf(&b, " %s |", titleOf(leg))
 	}
 	fmt.Fprintf(&b, "\n|---|%s\n", strings.Repeat("--:|", len(legs)))
 	for _, f := range connectionFigures() {

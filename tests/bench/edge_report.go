@@ -3,7 +3,7 @@ package main
 import (
 	"cmp"
 	"fmt"
-	"slices"
+	"math"
 	"strings"
 
 	"weir/tests/bench/stats"
@@ -15,20 +15,21 @@ func titleOf(leg string) string { return cmp.Or(legTitles[leg], leg) }
 
 // edgeTable has a row for each load: the CPU of weir and nginx, and that of every gateway as a multiple of nginx's.
 func edgeTable(opt *options, tables []*table) string {
-	others := slices.DeleteFunc(slices.Clone(opt.legs), func(leg string) bool { return leg == "nginx" })
+	others := without(opt.legs, "nginx", legTwin)
 	var b strings.Builder
 	b.WriteString("## CPU per request, × nginx\n\n| load | native, µs | nginx, µs |")
 	for _, leg := range others {
 		fmt.Fprintf(&b, " %s |", titleOf(leg))
 	}
-	fmt.Fprintf(&b, "\n|---|%s\n", strings.Repeat("--:|", 2+len(others)))
+	fmt.Fprintf(&b, " two copies differ by |\n|---|%s\n", strings.Repeat("--:|", 3+len(others)))
 	for _, t := range tables {
 		nginx := t.row("nginx")
 		fmt.Fprintf(&b, "| %s | %s | %s |", t.name, medianCPU(t.row("weir")), medianCPU(nginx))
 		for _, leg := range others {
 			fmt.Fprintf(&b, " %s |", ratioCell(t.row(leg), nginx))
 		}
-		b.WriteString("\n")
+		twins, _ := t.excess(legTwin)
+		fmt.Fprintf(&b, " %.1f %% |\n", 100*math.Abs(twins))
 	}
 	return b.String()
 }

@@ -108,7 +108,7 @@ type sharedRow struct {
 	local, shared *figures
 }
 
-// measureShared loads a gateway with local policies and one of a fleet of three in turn. The other two of the fleet run on the core of
+// measureShared loads a gateway with local policies and one of a fleet of three at once. The other two of the fleet run on the core of
 // the load and hear what there is to hear.
 func measureShared(ctx context.Context, opt *options) ([]sharedRow, error) {
 	r, err := newRig(ctx, opt, settings{})
@@ -129,7 +129,7 @@ func measureShared(ctx context.Context, opt *options) ([]sharedRow, error) {
 		if err != nil {
 			return nil, err
 		}
-		limit := int(1.5 * res.RPS())
+		limit := int(1.5 * res.RPS() / 2) // two gateways will share the core
 		limits = append(limits, sharedLimit{name, limit, limit / 10})
 	}
 	probe.server.stop()
@@ -145,23 +145,25 @@ func measureShared(ctx context.Context, opt *options) ([]sharedRow, error) {
 	for _, sc := range sharedScenes {
 		row := sharedRow{sc, &figures{leg: "local"}, &figures{leg: "cluster"}}
 		for round := -1; round < opt.rounds; round++ { // the first one warms up
-			for i, f := range []*figures{row.local, row.shared} {
-				l, long := []*leg{local, shared}[i], opt.duration
-				if round < 0 {
-					f, long = &figures{}, time.Second
+			err := atOnce([]*leg{local, shared}, func(i int, l *leg) error {
+				load := func(d time.Duration) (wrkResult, error) {
+					return runWrk(ctx, opt.loadCore, "http://"+l.address+sc.path, opt.conns, d, "")
 				}
-				res, err := f.add(l, func() (wrkResult, error) {
-					return runWrk(ctx, opt.loadCore, "http://"+l.address+sc.path, opt.conns, long, "")
-				})
-				if err == nil && round >= 0 {
+				if round < 0 {
+					_, err := load(time.Second)
+					return err
+				}
+				res, err := []*figures{row.local, row.shared}[i].add(l, func() (wrkResult, error) { return load(opt.duration) })
+				if err == nil {
 					err = sc.verify(res)
 				}
-				if err == nil && round >= 0 && l == shared {
+				if err == nil && l == shared {
 					err = hasHotKeys(admin, sc.hot)
 				}
-				if err != nil {
-					return rows, fmt.Errorf("%s, %s, round %d: %w", sc.path, l.name, round+1, err)
-				}
+				return err
+			})
+			if err != nil {
+				return rows, fmt.Errorf("%s, round %d: %w", sc.path, round+1, err)
 			}
 		}
 		fmt.Fprintf(os.Stderr, "%-9s local %.2f µs, cluster %.2f µs\n", sc.path, stats.Of(row.local.cpu).Median, stats.Of(row.shared.cpu).Median)

@@ -45,7 +45,7 @@ func renderFleet(opt *options, rows []sharedRow, tables []*scenarioTable) string
 		fmt.Fprintf(&b, "## %s\n\n%s\n\n%s\n", t.name, fleetAbout[t.name], t.markdown())
 	}
 	fmt.Fprintf(&b, "## CPU per request\n\nµs of the gateway's CPU-time clock per answered request with three policies that all apply, of `scope: local` at a gateway by itself and of "+
-		"`scope: cluster` at one of three, loaded in turn: median of %d rounds of %v with the lowest and highest, and the median of the rounds' ratios. Gossip is included. The load is wrk with %d connections; each gateway has one thread, the measured ones on core %d, the load, the upstream (nginx) and the other two gateways on core %d.\n\n"+
+		"`scope: cluster` at one of three, loaded at the same time: median of %d rounds of %v with the lowest and highest, and the median of the rounds' ratios. Gossip is included. The load is wrk with %d connections; each gateway has one thread, the measured ones on core %d, the load, the upstream (nginx) and the other two gateways on core %d.\n\n"+
 		"| requests | local | cluster | ratio |\n|---|---:|---:|---:|\n", opt.rounds, opt.duration, opt.conns, opt.gatewayCore, opt.loadCore)
 	for _, r := range rows {
 		l, s, x := stats.Of(r.local.cpu), stats.Of(r.shared.cpu), stats.Of(pairwise(r.shared.cpu, r.local.cpu, over))

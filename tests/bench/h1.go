@@ -4,47 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"weir/tests/bench/stats"
 )
-
-// figures are the measured values of one gateway in one scenario, one element a round.
-type figures struct {
-	leg      string
-	cpu      []float64 // µs of CPU per request
-	system   []float64 // share of it in the kernel
-	rps      []float64
-	p50, p99 []float64 // µs
-	requests int64
-	resident float64 // MiB after the last round
-}
-
-// table is one scenario's result.
-type table struct {
-	name, about string
-	peer        string // the leg that ratios refer to
-	rows        []*figures
-}
-
-// loader loads a gateway for a while.
-type loader func(ctx context.Context, opt *options, l *leg, d time.Duration) (wrkResult, error)
-
-// scenario is one load on several gateways.
-type scenario struct {
-	name, about string
-	peer        string
-	settings    settings
-	legs        []string              // of options.legs, those that take part
-	variants    map[string]settings   // more weir legs, by name, instead of legs
-	script      string                // wrk script, "" for the one request
-	load        loader                // nil: wrk
-	verify      func(wrkResult) error // what the answers must be
-}
 
 const (
 	passAbout   = "Every request is routed, passes the limits and is answered by the upstream."
@@ -77,14 +41,14 @@ func runH1(ctx context.Context, opt *options) error {
 		var err error
 		switch name {
 		case "pass":
-			t, err = measure(ctx, opt, scenario{name: "Proxied", about: passAbout, peer: "nginx", legs: opt.legs, verify: noErrors})
+			t, err = measure(ctx, opt, scenario{name: "Proxied", about: passAbout, peer: "nginx", legs: opt.legs, verify: noErrors, peak: true})
 			if err == nil {
 				peak = slowest(t)
 			}
 		case "refuse":
 			legs := slices.DeleteFunc(slices.Clone(opt.legs), func(l string) bool { return strings.HasPrefix(l, "barefasthttp") })
 			t, err = measure(ctx, opt, scenario{name: "Refused", about: refuseAbout, peer: "nginx", legs: legs,
-				settings: settings{Refuse: true}, verify: nearlyAllRefused})
+				settings: settings{Refuse: true}, verify: nearlyAllRefused, peak: true})
 		case "latency":
 			t, err = measureLatency(ctx, opt, peak/2)
 		case "policies":
@@ -92,7 +56,7 @@ func runH1(ctx context.Context, opt *options) error {
 				continue
 			}
 			t, err = measure(ctx, opt, scenario{name: "Many policies", about: policiesAbout, peer: "weir, 3 policies", verify: noErrors,
-				script: clientsScript, variants: manyPolicies()})
+				script: clientsScript, variants: manyPolicies(), peak: true})
 		default:
 			return fmt.Errorf("no scenario is called %q: pass, refuse, latency or policies", name)
 		}
@@ -102,12 +66,7 @@ func runH1(ctx context.Context, opt *options) error {
 		}
 		tables = append(tables, t)
 	}
-	report := render(opt, tables, h1Loads(opt))
-	fmt.Print(report)
-	if opt.out == "" {
-		return nil
-	}
-	return os.WriteFile(opt.out, []byte(report), 0o644)
+	return errors.Join(publish(opt, render(opt, tables, h1Loads(opt))), checkNoise(tables))
 }
 
 // manyPolicies are two configurations with the same 120 routes, one with the 3 policies that apply, one with 997 others: half of them are ruled
@@ -137,120 +96,6 @@ func slowest(t *table) float64 {
 	}
 	return low
 }
-
-// measure runs sc: all gateways at once, loaded in turn, so that each round meets the machine in one state.
-func measure(ctx context.Context, opt *options, sc scenario) (*table, error) {
-	r, err := newRig(ctx, opt, sc.settings)
-	if r != nil {
-		defer r.close()
-	}
-	if err != nil {
-		return nil, err
-	}
-	legs, err := sc.start(ctx, r)
-	if err != nil {
-		return nil, err
-	}
-	script := ""
-	if sc.script != "" {
-		script = filepath.Join(r.dir, "requests.lua")
-		if err := os.WriteFile(script, []byte(sc.script), 0o644); err != nil {
-			return nil, err
-		}
-	}
-	load := sc.load
-	if load == nil {
-		load = func(ctx context.Context, opt *options, l *leg, d time.Duration) (wrkResult, error) {
-			url := "http://" + l.address
-			if sc.settings.TLS { // wrk sends the host as the server name, even an address
-				url = "https://" + strings.Replace(l.address, "127.0.0.1", "localhost", 1)
-			}
-			return runWrk(ctx, opt.loadCore, url+requestPath, opt.conns, d, script)
-		}
-	}
-	t := &table{name: sc.name, about: sc.about, peer: sc.peer}
-	for _, l := range legs {
-		t.rows = append(t.rows, &figures{leg: l.name})
-		if _, err := load(ctx, opt, l, time.Second); err != nil {
-			return nil, fmt.Errorf("warm up %s: %w", l.name, err)
-		}
-	}
-	for round := range opt.rounds {
-		for i, l := range legs {
-			res, err := t.rows[i].add(l, func() (wrkResult, error) { return load(ctx, opt, l, opt.duration) })
-			if err == nil {
-				err = sc.verify(res)
-			}
-			if err != nil {
-				return nil, fmt.Errorf("%s, round %d: %w", l.name, round+1, err)
-			}
-			fmt.Fprintf(os.Stderr, "%s %d/%d %-20s %6.2f µs/request %8.0f/s\n", sc.name, round+1, opt.rounds, l.name,
-				t.rows[i].cpu[round], res.RPS())
-		}
-	}
-	for i, l := range legs {
-		if t.rows[i].resident, err = residentMiB(l.server.pid()); err != nil {
-			return nil, err
-		}
-	}
-	return t, nil
-}
-
-// start starts the gateways of the scenario.
-func (sc scenario) start(ctx context.Context, r *rig) ([]*leg, error) {
-	var legs []*leg
-	for _, name := range sc.legs {
-		l, err := r.gateway(ctx, name, sc.settings)
-		if err != nil {
-			return nil, err
-		}
-		legs = append(legs, l)
-	}
-	names := make([]string, 0, len(sc.variants))
-	for name := range sc.variants {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	slices.Reverse(names) // "3 policies" before "1,000 policies"
-	for _, name := range names {
-		l, err := r.gateway(ctx, "weir", sc.variants[name])
-		if err != nil {
-			return nil, err
-		}
-		l.name = name
-		legs = append(legs, l)
-	}
-	if len(legs) == 0 {
-		return nil, errors.New("no gateways to measure")
-	}
-	return legs, nil
-}
-
-// add runs one load on l and appends what it cost.
-func (f *figures) add(l *leg, load func() (wrkResult, error)) (wrkResult, error) {
-	before, err := readCPU(l.server.pid())
-	if err != nil {
-		return wrkResult{}, err
-	}
-	res, err := load()
-	if err != nil {
-		return wrkResult{}, err
-	}
-	after, err := readCPU(l.server.pid())
-	if err != nil {
-		return wrkResult{}, err
-	}
-	used := after.Sub(before)
-	f.requests += res.Requests
-	f.cpu = append(f.cpu, micros(used.Total)/float64(res.Requests))
-	f.system = append(f.system, used.System)
-	f.rps = append(f.rps, res.RPS())
-	f.p50 = append(f.p50, micros(res.P50))
-	f.p99 = append(f.p99, micros(res.P99))
-	return res, nil
-}
-
-func micros(d time.Duration) float64 { return float64(d) / float64(time.Microsecond) }
 
 // clientsScript makes wrk cycle through 10,000 clients in 100 tenants.
 var clientsScript = strings.TrimLeft(`

@@ -26,7 +26,7 @@ func measureLatency(ctx context.Context, opt *options, rate float64) (*table, er
 	if err != nil {
 		return nil, err
 	}
-	legs, err := scenario{legs: opt.legs}.start(ctx, r)
+	legs, err := scenario{legs: without(opt.legs, legTwin)}.start(ctx, r)
 	if err != nil {
 		return nil, err
 	}
@@ -44,6 +44,7 @@ func measureLatency(ctx context.Context, opt *options, rate float64) (*table, er
 			if err != nil {
 				return nil, fmt.Errorf("%s, round %d: %w", l.name, round+1, err)
 			}
+			t.rows[i].addSpeed(res)
 			fmt.Fprintf(os.Stderr, "%s %d/%d %-22s p50 %v p99 %v\n", t.name, round+1, opt.rounds, l.name, res.P50, res.P99)
 		}
 	}

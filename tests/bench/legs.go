@@ -171,6 +171,9 @@ func (r *rig) gateway(ctx context.Context, name string, set settings, env ...str
 	if name == legBefore {
 		kind, binary, other = "weir", r.opt.before, true
 	}
+	if name == legTwin {
+		kind = "weir"
+	}
 	set.Threads = max(1, set.Threads)
 	set.Bare = kind == legBareNginx
 	if kind == legFastHTTP {

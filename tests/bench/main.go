@@ -87,7 +87,7 @@ func run(ctx context.Context, args []string) error {
 	flags.Var(&opt.legs, "legs", "gateways to run; weir=PATH is weir from another binary")
 	flags.Var(&opt.scenarios, "scenarios", "what to measure")
 	flags.IntVar(&opt.rounds, "rounds", 5, "rounds, each with every gateway")
-	flags.DurationVar(&opt.duration, "duration", 5*time.Second, "of one gateway in one round")
+	flags.DurationVar(&opt.duration, "duration", 5*time.Second, "length of one round")
 	flags.IntVar(&opt.conns, "conns", 64, "keep-alive connections of the load")
 	flags.Float64Var(&opt.rate, "rate", 0, "requests per second of constant-rate loads; 0: half of the slowest gateway's peak (latency), 5000 (reload)")
 	flags.IntVar(&opt.gatewayCore, "gateway-core", 0, "core of the gateway")
@@ -100,12 +100,14 @@ func run(ctx context.Context, args []string) error {
 	if err := flags.Parse(args[1:]); err != nil {
 		return errUsage
 	}
+	if at := slices.Index(opt.legs, "weir"); at >= 0 {
+		opt.legs = slices.Insert(opt.legs, at+1, legTwin)
+	}
 	if opt.before != "" {
 		var err error
 		if opt.before, err = earlierBinary(ctx, opt.repo, opt.before); err != nil {
 			return err
 		}
-		// Adjacent legs meet the machine in the most similar state.
 		opt.legs = slices.Insert(opt.legs, slices.Index(opt.legs, "weir")+1, legBefore)
 	}
 	switch args[0] {

@@ -13,18 +13,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"weir/tests/bench/stats"
 )
 
-const (
-	permitsGoal = 1.02 // of the CPU of an earlier weir
-
-	// A process can be faster or slower than its twin for as long as it lives, so the gateways are started several times.
-	roundsPerStart = 6
-)
+const permitsGoal = 1.02 // of the CPU of an earlier weir
 
 // permitsConfig has the defaults, and one limit that never refuses.
 const permitsConfig = `
@@ -149,17 +143,6 @@ func measurePermits(ctx context.Context, opt *options, rounds int, costs []permi
 		}
 	}
 	return nil
-}
-
-// atOnce calls do for all legs at the same time.
-func atOnce(legs []*permitsLeg, do func(int, *permitsLeg) error) error {
-	errs := make([]error, len(legs))
-	var wg sync.WaitGroup
-	for i, l := range legs {
-		wg.Go(func() { errs[i] = do(i, l) })
-	}
-	wg.Wait()
-	return errors.Join(errs...)
 }
 
 // permitsLeg starts a gateway. With backpressure it also starts a partner, whose name sorts first.

@@ -8,6 +8,7 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"math/big"
 	"os"
@@ -47,7 +48,10 @@ func runProtocols(ctx context.Context, opt *options) error {
 		if !ok {
 			return fmt.Errorf("no scenario is called %q: h2c, h2, grpc, cache or large", name)
 		}
-		sc.peer, sc.legs, sc.verify = "nginx", opt.legs, noErrors
+		sc.peer = "nginx"
+		sc.legs = opt.legs
+		sc.verify = noErrors
+		sc.peak = true
 		t, err := measure(ctx, opt, sc)
 		if err != nil {
 			fmt.Print(render(opt, tables, by)) // what is known so far; the file is not written
@@ -55,12 +59,7 @@ func runProtocols(ctx context.Context, opt *options) error {
 		}
 		tables = append(tables, t)
 	}
-	report := render(opt, tables, by)
-	fmt.Print(report)
-	if opt.out == "" {
-		return nil
-	}
-	return os.WriteFile(opt.out, []byte(report), 0o644)
+	return errors.Join(publish(opt, render(opt, tables, by)), checkNoise(tables))
 }
 
 // h2Load is a load over HTTP/2; its requests are gRPC calls if unary is set.

@@ -53,11 +53,14 @@ func render(opt *options, tables []*table, by loads) string {
 	for _, t := range tables {
 		fmt.Fprintf(&b, "## %s\n\n%s\n\n%s\n", t.name, t.about, t.markdown())
 	}
+	if text := changes(tables); text != "" {
+		b.WriteString("## Noise and changes\n\n" + text + "\n")
+	}
 	b.WriteString("## How it is measured\n\n")
-	fmt.Fprintf(&b, "The gateway is pinned to core %d with one thread (GOMAXPROCS=1, `worker_processes 1`, `nbthread 1`); the load and the "+
-		"upstream (nginx, a 110-byte JSON answer) share core %d. All gateways run side by side and are loaded in turn, %d rounds of %v "+
-		"each, after a second of warm-up. Figures are medians of the rounds with the lowest and highest in brackets; a ratio is the median "+
-		"of the rounds' ratios. %s\n\n",
+	fmt.Fprintf(&b, "The gateways are pinned to core %d with one thread each (GOMAXPROCS=1, `worker_processes 1`, `nbthread 1`); the load and the "+
+		"upstream (nginx, a 110-byte JSON answer) share core %d. For CPU per request, all gateways are loaded at the same time, in %d rounds of %v "+
+		"after a second of warm-up. For rates and latencies, each one runs alone. Figures are medians of the rounds with the lowest and highest "+
+		"in brackets; a ratio is the median of the rounds' ratios. %s\n\n",
 		opt.gatewayCore, opt.loadCore, opt.rounds, opt.duration, by.about)
 	b.WriteString("CPU per request is the user and kernel time of all the gateway's processes, divided by the completed requests. It varies less with other load than throughput and latency do. " +
 		"An unexpected response or a socket error fails the run.\n\n")
@@ -65,7 +68,7 @@ func render(opt *options, tables []*table, by loads) string {
 		"retries, metrics, `X-Forwarded-*` and `X-Request-Id`, and an access log of 1 % of the requests to a file. nginx has one `limit_req` and " +
 		"keep-alive to the upstream, haproxy one stick table with a request rate; both without access log and forwarded headers. " +
 		"The bare fasthttp proxy has no features.\n\n")
-	for _, l := range opt.legs {
+	for _, l := range without(opt.legs, legTwin) {
 		fmt.Fprintf(&b, "- %s\n", versionOfLeg(opt, l))
 	}
 	for _, tool := range by.tools {

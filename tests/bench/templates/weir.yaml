@@ -60,7 +60,7 @@ policies:
 {{- end}}
 
 telemetry:
-  access_log: {output: {{if .Refuse}}"off"{{else}}"{{.Dir}}/weir-access.log"{{end}}, sample: 1%}
+  access_log: {output: {{if .Refuse}}"off"{{else}}"{{.Dir}}/weir-{{.Listen}}.log"{{end}}, sample: 1%}
   log: {level: warn}
 {{- if .OTLP}}
   tracing: {otlp: "{{.OTLP}}", sample: 1%}

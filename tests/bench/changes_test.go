@@ -1,0 +1,35 @@
+package main
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestChangesBeyondTheNoise(t *testing.T) {
+	load := func(name string, twin, before float64) *table {
+		return &table{name: name, rows: []*figures{
+			{leg: "weir", cpu: []float64{100, 200, 900}},
+			{leg: legTwin, cpu: []float64{twin, 2 * twin, 100}}, // the last round is an outlier
+			{leg: legBefore, cpu: []float64{before, 2 * before, 100}},
+		}}
+	}
+	tables := []*table{load("slower", 100, 95), load("level", 101, 100.5), load("faster", 100, 110)}
+	got := changes(tables)
+	for _, want := range []string{"at most **1.0 %** (level)", "- slower: +5.3 %", "- faster: -9.1 %"} {
+		if !strings.Contains(got, want) {
+			t.Errorf("%q is missing in:\n%s", want, got)
+		}
+	}
+	if strings.Contains(got, "- level") {
+		t.Errorf("a difference within the noise is listed:\n%s", got)
+	}
+	if got := changes(tables[1:2]); !strings.Contains(got, "No load differs") {
+		t.Error(got)
+	}
+	if err := checkNoise(tables); err != nil {
+		t.Error(err)
+	}
+	if err := checkNoise(append(tables, load("noisy", 103, 100))); err == nil || !strings.Contains(err.Error(), "2.9 % (noisy)") {
+		t.Errorf("got %v for a noisy run", err)
+	}
+}

@@ -1,0 +1,218 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+)
+
+// figures are the measured values of one gateway in one scenario, one element a round.
+type figures struct {
+	leg      string
+	cpu      []float64 // µs of CPU per request
+	system   []float64 // share of it in the kernel
+	rps      []float64
+	p50, p99 []float64 // µs
+	requests int64
+	resident float64 // MiB after the last round
+}
+
+// table is one scenario's result.
+type table struct {
+	name, about string
+	peer        string // the leg that ratios refer to
+	rows        []*figures
+}
+
+// loader loads a gateway for a while.
+type loader func(ctx context.Context, opt *options, l *leg, d time.Duration) (wrkResult, error)
+
+// scenario is one load on several gateways.
+type scenario struct {
+	name, about string
+	peer        string
+	settings    settings
+	legs        []string              // of options.legs, those that take part
+	variants    map[string]settings   // more weir legs, by name, instead of legs
+	script      string                // wrk script, "" for the one request
+	load        loader                // nil: wrk
+	verify      func(wrkResult) error // what the answers must be
+	peak        bool                  // each gateway also runs alone, for its highest rate and latency
+}
+
+// roundsPerStart exists because a process can be faster or slower than its twin for as long as it lives.
+const roundsPerStart = 2
+
+// measure runs sc. All gateways share one core and are loaded at the same time, so they meet the same noise.
+func measure(ctx context.Context, opt *options, sc scenario) (*table, error) {
+	t := &table{name: sc.name, about: sc.about, peer: sc.peer}
+	for left := opt.rounds; left > 0; left -= roundsPerStart {
+		if err := sc.addRounds(ctx, opt, t, min(left, roundsPerStart)); err != nil {
+			return nil, err
+		}
+	}
+	for _, f := range t.rows {
+		fmt.Fprintf(os.Stderr, "%s: %-20s %.2f µs a request\n", sc.name, f.leg, f.cpu)
+	}
+	return t, nil
+}
+
+// addRounds starts the gateways, and adds some rounds to t.
+func (sc scenario) addRounds(ctx context.Context, opt *options, t *table, rounds int) error {
+	r, err := newRig(ctx, opt, sc.settings)
+	if r != nil {
+		defer r.close()
+	}
+	if err != nil {
+		return err
+	}
+	legs, err := sc.start(ctx, r)
+	if err != nil {
+		return err
+	}
+	for _, l := range legs[len(t.rows):] {
+		t.rows = append(t.rows, &figures{leg: l.name})
+	}
+	load, err := sc.loader(r)
+	if err != nil {
+		return err
+	}
+	run := func(l *leg, d time.Duration) (wrkResult, error) {
+		res, err := load(ctx, opt, l, d)
+		if err == nil {
+			err = sc.verify(res)
+		}
+		if err != nil {
+			return res, fmt.Errorf("%s: %w", l.name, err)
+		}
+		return res, nil
+	}
+
+	warmUp := func(_ int, l *leg) error {
+		_, err := load(ctx, opt, l, time.Second)
+		return err
+	}
+	if err := atOnce(legs, warmUp); err != nil {
+		return fmt.Errorf("warm up: %w", err)
+	}
+	round := func(i int, l *leg) error {
+		_, err := t.rows[i].add(l, func() (wrkResult, error) { return run(l, opt.duration) })
+		return err
+	}
+	for range rounds {
+		if err := atOnce(legs, round); err != nil {
+			return err
+		}
+	}
+	for i, l := range legs {
+		if sc.peak {
+			res, err := run(l, opt.duration)
+			if err != nil {
+				return err
+			}
+			t.rows[i].addSpeed(res)
+		}
+		if t.rows[i].resident, err = residentMiB(l.server.pid()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// loader returns the scenario's own load, or else wrk with its script.
+func (sc scenario) loader(r *rig) (loader, error) {
+	if sc.load != nil {
+		return sc.load, nil
+	}
+	script := ""
+	if sc.script != "" {
+		script = filepath.Join(r.dir, "requests.lua")
+		if err := os.WriteFile(script, []byte(sc.script), 0o644); err != nil {
+			return nil, err
+		}
+	}
+	return func(ctx context.Context, opt *options, l *leg, d time.Duration) (wrkResult, error) {
+		url := "http://" + l.address
+		if sc.settings.TLS { // wrk sends the host as the server name, even an address
+			url = "https://" + strings.Replace(l.address, "127.0.0.1", "localhost", 1)
+		}
+		return runWrk(ctx, opt.loadCore, url+requestPath, opt.conns, d, script)
+	}, nil
+}
+
+// atOnce calls do for all legs at the same time.
+func atOnce[Leg any](legs []Leg, do func(int, Leg) error) error {
+	errs := make([]error, len(legs))
+	var wg sync.WaitGroup
+	for i, l := range legs {
+		wg.Go(func() { errs[i] = do(i, l) })
+	}
+	wg.Wait()
+	return errors.Join(errs...)
+}
+
+// start starts the gateways of the scenario.
+func (sc scenario) start(ctx context.Context, r *rig) ([]*leg, error) {
+	var legs []*leg
+	for _, name := range sc.legs {
+		l, err := r.gateway(ctx, name, sc.settings)
+		if err != nil {
+			return nil, err
+		}
+		legs = append(legs, l)
+	}
+	names := make([]string, 0, len(sc.variants))
+	for name := range sc.variants {
+		names = append(names, name)
+	}
+	slices.Sort(names)
+	slices.Reverse(names) // "3 policies" before "1,000 policies"
+	for _, name := range names {
+		l, err := r.gateway(ctx, "weir", sc.variants[name])
+		if err != nil {
+			return nil, err
+		}
+		l.name = name
+		legs = append(legs, l)
+	}
+	if len(legs) == 0 {
+		return nil, errors.New("no gateways to measure")
+	}
+	return legs, nil
+}
+
+// add runs one load on l and appends what it cost.
+func (f *figures) add(l *leg, load func() (wrkResult, error)) (wrkResult, error) {
+	before, err := readCPU(l.server.pid())
+	if err != nil {
+		return wrkResult{}, err
+	}
+	res, err := load()
+	if err != nil {
+		return wrkResult{}, err
+	}
+	after, err := readCPU(l.server.pid())
+	if err != nil {
+		return wrkResult{}, err
+	}
+	used := after.Sub(before)
+	f.requests += res.Requests
+	f.cpu = append(f.cpu, micros(used.Total)/float64(res.Requests))
+	f.system = append(f.system, used.System)
+	return res, nil
+}
+
+// addSpeed appends the rate and latency of a gateway that ran alone.
+func (f *figures) addSpeed(res wrkResult) {
+	f.rps = append(f.rps, res.RPS())
+	f.p50 = append(f.p50, micros(res.P50))
+	f.p99 = append(f.p99, micros(res.P99))
+}
+
+func micros(d time.Duration) float64 { return float64(d) / float64(time.Microsecond) }

@@ -9,6 +9,7 @@ FUZZCOVER   ?= all
 VERSION     ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo devel)
 BENCHFLAGS  ?=
 BEFORE      ?=
+ALSO        ?=
 CHECKOUT    ?= .
 LOADFLAGS   ?= -duration 5s -rate 150
 LINT_TARGETS ?= $(foreach system,darwin windows freebsd,$(system)/amd64 $(system)/arm64)
@@ -56,15 +57,14 @@ package: ## a .deb, and archives for Linux, macOS and Windows, in dist/ (SYSTEMS
 quick: ## short unit tests and a few black-box tests; needs only Go
 	@$(SUITES) quick
 
-test: test-notice deps ## unit and black-box tests; installs the programs they need
-	@$(SUITES) unit blackbox
+test: deps ## unit and black-box tests; installs the programs they need (ALSO="race long" adds suites)
+	@$(SUITES) unit blackbox $(ALSO)
 
-test-notice:
-	@echo "A first run takes about 20 minutes on two cores, much of it to compile. For a short check, run make quick."
-
-race: unit
-unit: deps ## unit and property tests, under the race detector
+unit: deps ## unit and property tests
 	@$(SUITES) unit
+
+race: deps ## those of packages with concurrency, under the race detector
+	@$(SUITES) race
 
 blackbox: deps ## the real binary against real peers
 	@$(SUITES) blackbox
@@ -85,7 +85,7 @@ test-install: deps ## install the last commit from a clone, the tarball and the 
 	@$(SUITES) install
 
 test-kubernetes: ## the Helm chart and discovery in a real cluster on this machine; needs root, and names the programs that it lacks
-	TEST_KUBERNETES=1 $(GO) test -pgo=off ./tests/kubernetes -count 1 -parallel 8 -timeout 20m -v
+	@$(SUITES) kubernetes
 
 test-jaeger: $(if $(JAEGER_BIN),,bin/jaeger) ## find a slow request in Jaeger; building that takes minutes (JAEGER_BIN=path uses yours)
 	JAEGER_BIN="$(abspath $(or $(JAEGER_BIN),bin/jaeger))" $(GO) test ./tests -run '^TestJaeger$$' -count 1 -v
@@ -96,8 +96,8 @@ bin/jaeger: tests/servers/testdata/jaeger/go.mod
 test-console: console/node_modules $(if $(WEIR_BIN),,build) ## the console in Chromium; part of test-long
 	cd console && node --test --test-reporter=spec --test-concurrency=2 test/browser.js test/jobs.js
 
-test-all: deps ## test, test-engines, test-long and test-install, with one summary
-	@$(SUITES) unit blackbox engines long install
+test-all: deps ## test, race, test-engines, test-long, test-install and test-kubernetes, with one summary
+	@$(SUITES) unit blackbox race engines long install kubernetes
 
 fuzz: ## every fuzz target for FUZZTIME (30s) each; FUZZCOVER=weir builds faster, without coverage of dependencies
 	FUZZCOVER=$(FUZZCOVER) ./scripts/fuzz.sh $(FUZZTIME)
@@ -109,8 +109,8 @@ bench-tools: build
 # Benchmarks are built for x86 servers from about 2015 on; the reports say so. `make build` is portable.
 bench bench-h1 bench-protocols bench-reload bench-fleet bench-limiter bench-usage: export GOAMD64 := $(or $(GOAMD64),v3)
 
-bench: bench-tools ## CPU per request of both engines for many loads, beside nginx and haproxy → docs/bench/edge.md (about 20 min; BEFORE=commit or binary adds an earlier weir)
-	$(BENCH) edge -rounds 7 -duration 2s -out docs/bench/edge.md -before "$(BEFORE)" $(BENCHFLAGS)
+bench: bench-tools ## CPU per request of both engines for many loads, beside nginx and haproxy → docs/bench/edge.md (about 10 min; BEFORE=commit or binary says which loads have changed)
+	$(BENCH) edge -rounds 12 -duration 2s -out docs/bench/edge.md -before "$(BEFORE)" $(BENCHFLAGS)
 
 bench-h1: bench-tools ## a large configuration and latency at half load, beside nginx, haproxy and bare fasthttp → docs/bench/h1.md
 	$(BENCH) h1 -out docs/bench/h1.md -before "$(BEFORE)" $(BENCHFLAGS)

@@ -7,6 +7,7 @@ package main
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -52,9 +53,27 @@ func runSuites(r *runner, names []string) error {
 	if err := os.Setenv("GOFLAGS", "-pgo=off "+strings.Join(goflags, " ")); err != nil {
 		return err
 	}
-	packages, err := goOutput("list", "-e", "-f", "{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}", "./...")
+	suites, err := findSuites()
 	if err != nil {
 		return err
+	}
+	if i := slices.Index(names, "due"); i >= 0 {
+		names = slices.Replace(names, i, i+1, dueSuites(r.out)...)
+	}
+	if len(names) == 0 || slices.ContainsFunc(names, func(name string) bool { return suites[name] == nil }) {
+		return fmt.Errorf("name one or more suites: %s, or due (got %q)", strings.Join(slices.Sorted(maps.Keys(suites)), ", "), names)
+	}
+	for _, name := range names {
+		r.runSuite(name, suites[name])
+	}
+	return nil
+}
+
+// findSuites returns the jobs of each suite.
+func findSuites() (map[string][]job, error) {
+	packages, err := goOutput("list", "-e", "-f", "{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}", "./...")
+	if err != nil {
+		return nil, err
 	}
 	var unit, simulations []string
 	for _, pkg := range packages {
@@ -64,55 +83,48 @@ func runSuites(r *runner, names []string) error {
 			unit = append(unit, pkg)
 		}
 	}
-	plain, plainTests, err := findTests(unit, func(test string) bool { return !longSimulations.MatchString(test) })
+	concurrent, err := withConcurrency(unit)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	slow, slowSimulations, err := findTests(unit, longSimulations.MatchString)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	// The quick suite skips those, and the property tests: with -short, rapid draws fewer cases than some of them require.
 	quick := slices.DeleteFunc(slices.Clone(unit), waitingPackages.MatchString)
 	_, slowTests, err := findTests(quick, func(string) bool { return true }, "rapid")
 	if err != nil {
-		return err
+		return nil, err
 	}
 
 	// Black-box tests mostly wait, so more of them run at once than there are cores.
 	blackbox := func(reruns int, flags ...string) job {
-		return job{packages: []string{"./tests"}, flags: append(flags, "-count=1", "-parallel=10"), reruns: reruns}
+		return job{packages: []string{"./tests"}, flags: append(flags, "-count=1", "-parallel=10"), reruns: reruns, binary: true}
 	}
 	fasthttp := blackbox(8, "-run="+connectionTests)
 	fasthttp.env = []string{"WEIR_ENGINE=fasthttp"}
 	portable := blackbox(8, "-run="+smokeTests)
 	portable.env = []string{"WEIR_TAGS=portable"}
-	robustness := job{packages: []string{"./tests/robustness"}, flags: []string{"-count=1"}, env: []string{"SEEDS=3"}}
+	robustness := job{packages: []string{"./tests/robustness"}, flags: []string{"-count=1"}, env: []string{"SEEDS=3"}, binary: true}
 	counts := job{packages: []string{"./internal/escrow"}, flags: []string{"-count=1", "-run=^TestAgainstOneCounter$"}, env: []string{"ESCROW_SEEDS=1000"}}
 	simulated := job{packages: slow, flags: []string{"-run=" + slowSimulations}}
+	kubernetes := job{packages: []string{"./tests/kubernetes"}, flags: []string{"-count=1", "-parallel=8"}, env: []string{"TEST_KUBERNETES=1"}, binary: true}
 	atOnce := fmt.Sprint("-p=", runtime.GOMAXPROCS(0)+1) // some package is always waiting
 	suites := map[string][]job{
-		"quick":    {{packages: quick, flags: []string{"-short", "-skip=" + slowTests, atOnce}}, blackbox(8, "-run="+smokeTests)},
-		"unit":     {{packages: unit, flags: []string{"-race", "-skip=" + simulationTests.String(), atOnce}}, {packages: plain, flags: []string{"-run=" + plainTests}}},
-		"blackbox": {blackbox(8, "-skip="+longTests+"|"+installTests)},
-		"long":     {blackbox(4, "-run="+longTests), {packages: simulations}, simulated, counts, robustness},
-		"engines":  {fasthttp, portable},
-		"install":  {blackbox(0, "-run="+installTests)},
+		"quick":      {{packages: quick, flags: []string{"-short", "-skip=" + slowTests, atOnce}}, blackbox(8, "-run="+smokeTests)},
+		"unit":       {{packages: unit, flags: []string{"-skip=" + longSimulations.String(), atOnce}}},
+		"race":       {{packages: concurrent, flags: []string{"-race", "-skip=" + simulationTests.String(), atOnce}}},
+		"blackbox":   {blackbox(8, "-skip="+longTests+"|"+installTests)},
+		"long":       {blackbox(4, "-run="+longTests), {packages: simulations}, simulated, counts, robustness},
+		"engines":    {fasthttp, portable},
+		"install":    {blackbox(0, "-run="+installTests)},
+		"kubernetes": {kubernetes},
 	}
 	for _, dir := range testModules() {
 		suites["blackbox"] = append(suites["blackbox"], job{dir: dir, packages: []string{"./..."}, flags: []string{"-count=1"}, reruns: 8})
 	}
-
-	if len(names) == 0 || slices.ContainsFunc(names, func(name string) bool { return suites[name] == nil }) {
-		return fmt.Errorf("name one or more suites: quick, unit, blackbox, engines, long, install (got %q)", names)
-	}
-	for _, name := range names {
-		fmt.Fprintf(r.out, "\n== %s tests (%.0fs so far)\n", name, time.Since(r.start).Seconds())
-		for _, j := range suites[name] {
-			r.run(j)
-		}
-	}
-	return nil
+	return suites, nil
 }
 
 // testModules returns the directories under tests/ that have tests and a go.mod of their own.

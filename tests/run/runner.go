@@ -18,7 +18,8 @@ type job struct {
 	dir             string
 	packages, flags []string
 	env             []string
-	reruns          int // how many times in a row a failed test must pass alone; with 0, a failure is final
+	binary          bool // its tests build weir
+	reruns          int  // how many times in a row a failed test must pass alone; with 0, a failure is final
 }
 
 // maxFlaky is how many failures of one job a busy machine may explain. With more, none is run again.
@@ -36,6 +37,37 @@ type runner struct {
 	seconds       map[testID]float64 // of the tests that ran
 	skipped       map[testID]string  // the reason
 	flaky, failed []string
+	times         []string // of each suite
+}
+
+// runSuite compiles and runs each job, and notes how long that took.
+func (r *runner) runSuite(name string, jobs []job) {
+	fmt.Fprintf(r.out, "\n== %s tests (%.0fs so far)\n", name, time.Since(r.start).Seconds())
+	began := time.Now()
+	var compiling time.Duration
+	for _, j := range jobs {
+		compiling += j.compile()
+		r.run(j)
+	}
+	r.times = append(r.times, fmt.Sprintf("%-10s %4.0fs, of which compiling %3.0fs", name, time.Since(began).Seconds(), compiling.Seconds()))
+}
+
+// compile fills the build cache for the job, and returns how long that took. Linking is left to go test, which also reports errors.
+func (j job) compile() time.Duration {
+	began := time.Now()
+	args := []string{"list", "-export", "-test", "-deps"}
+	if slices.Contains(j.flags, "-race") {
+		args = append(args, "-race")
+	}
+	cmd := exec.Command("go", append(args, j.packages...)...)
+	cmd.Dir = j.dir
+	_ = cmd.Run()
+	if j.binary {
+		cmd := exec.Command("sh", "-c", `go list -export -deps -tags="$WEIR_TAGS" weir`)
+		cmd.Env = append(cmd.Environ(), j.env...)
+		_ = cmd.Run()
+	}
+	return time.Since(began)
 }
 
 // run runs a job, then each test that failed, alone.
@@ -159,6 +191,7 @@ func (r *runner) summarize() bool {
 			fmt.Fprintf(r.out, "\n%s:\n  %s\n", title, strings.Join(lines, "\n  "))
 		}
 	}
+	section("Suites", r.times)
 	section("Slowest", slowest)
 	section("Skipped", skipped)
 	section("Needed a second run; please find the cause", r.flaky)

@@ -17,12 +17,44 @@ var longSimulations = regexp.MustCompile(`^Test(.*Simulation|Detector|Forecaster
 	`Gradient(InOtherUpstreams|sShareAnUpstream|UsesTheCapacity|HasNoDips|DoesNotDrift|FollowsSlowWorsening))$`)
 
 // simulationTests are unit tests that compute on one goroutine, the long ones included. The race detector would only
-// slow them down, so they run without it, and not in the quick suite.
+// slow them down, so the race suite leaves them out. So does the quick suite.
 var simulationTests = regexp.MustCompile(longSimulations.String() + `|^Test(Overload|FullQueue|Loop|Priorities|` +
 	`FloodAges|FloodLeavesTheOthersAlone|WithIsNeverLong|RealLogs|Suggest|` +
 	`AgainstOneCounter|ReplacedGatewaysLeaveOneLine)$`)
 
 var withoutRace = regexp.MustCompile(`(?m)^//go:build .*!race`)
+
+// withConcurrency returns the packages whose code or tests start a goroutine, or import sync or sync/atomic.
+func withConcurrency(packages []string) (having []string, err error) {
+	for _, pkg := range packages {
+		paths, _ := filepath.Glob(filepath.Join("."+strings.TrimPrefix(pkg, "weir"), "*.go")) // fails only for a malformed pattern
+		for _, path := range paths {
+			file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
+			if err != nil {
+				return nil, err
+			}
+			if isConcurrent(file) {
+				having = append(having, pkg)
+				break
+			}
+		}
+	}
+	return having, nil
+}
+
+func isConcurrent(file *ast.File) bool {
+	for node := range ast.Preorder(file) {
+		switch node := node.(type) {
+		case *ast.GoStmt:
+			return true
+		case *ast.ImportSpec:
+			if node.Path.Value == `"sync"` || node.Path.Value == `"sync/atomic"` {
+				return true
+			}
+		}
+	}
+	return false
+}
 
 // findTests applies raceSensitive to packages, and keeps the tests for which keep is true. It returns the packages that
 // have such tests, and a pattern for -run or -skip.

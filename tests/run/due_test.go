@@ -1,0 +1,73 @@
+package main
+
+import (
+	"fmt"
+	"go/parser"
+	"go/token"
+	"os/exec"
+	"testing"
+)
+
+func TestWhichSuitesAFileMakesDue(t *testing.T) {
+	t.Chdir("../..")
+	for path, want := range map[string]string{
+		"README.md":                     "[]",
+		"cli/table.go":                  "[]",
+		"tests/jwt_test.go":             "[]",
+		"tests/deleted_test.go":         "[]",
+		"packaging/postinst":            "[install]",
+		"tests/install_test.go":         "[install]",
+		"tests/bandwidth_fleet_test.go": "[long]",
+		"limiter/cell.go":               "[long]",
+		"gateway/client/server.go":      "[engines]",
+		"deploy/helm/values.yaml":       "[kubernetes]",
+		"cluster/cluster.go":            "[kubernetes long]",
+		"go.mod":                        "[kubernetes engines long install]",
+	} {
+		var due []string
+		for _, suite := range optionalSuites {
+			if suite.covers(path) {
+				due = append(due, suite.name)
+			}
+		}
+		if got := fmt.Sprint(due); got != want {
+			t.Errorf("%s: got %s, want %s", path, got, want)
+		}
+	}
+}
+
+func TestChangedFiles(t *testing.T) {
+	dir := t.TempDir()
+	setUp := exec.Command("sh", "-ec", `
+		commit() { git add -A; git -c user.name=test -c user.email=test@example.com -c commit.gpgsign=false commit -qm "$1"; }
+		git init -q; echo a >old; commit base; git tag base
+		git checkout -qb other; echo b >elsewhere; commit other
+		git checkout -qb change base; git mv old 'new name'; commit change`)
+	setUp.Dir = dir
+	if out, err := setUp.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	for _, base := range []string{"base", "other"} {
+		if got, err := changedFiles(dir, base); err != nil || fmt.Sprintf("%q", got) != `["new name" "old"]` {
+			t.Errorf("since %s: got %q, %v", base, got, err)
+		}
+	}
+	for _, base := range []string{"", "HEAD", "0123456"} {
+		if got, err := changedFiles(dir, base); err == nil {
+			t.Errorf("since %q: got %q, but the changes are unknown", base, got)
+		}
+	}
+}
+
+func TestIsConcurrent(t *testing.T) {
+	for source, want := range map[string]bool{
+		`import "sync/atomic"`:          true,
+		`func f() { go f() }`:           true,
+		`import "sort"; func f() {f()}`: false,
+	} {
+		file, err := parser.ParseFile(token.NewFileSet(), "", "package p;"+source, 0)
+		if err != nil || isConcurrent(file) != want {
+			t.Errorf("%s: want %v (%v)", source, want, err)
+		}
+	}
+}

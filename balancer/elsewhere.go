@@ -41,8 +41,9 @@ func (p *Pool) Usable(now mono.Time) (n int) {
 // isFull reports whether e has MaxConnections in flight.
 func (a *picker) isFull(e *Endpoint) bool {
 	n := e.inflight.Load()
-	if !a.alone {
-		n += e.elsewhere.Load()
+	if elsewhere := e.elsewhere.Load(); elsewhere > 0 && !a.alone {
+		n += elsewhere
+		a.crowded = true
 	}
 	return a.v.limit != 0 && n >= a.v.limit
 }

@@ -19,13 +19,15 @@ type picker struct {
 	now   mono.Time
 	force bool // only breakers that a failed connection opened count
 	alone bool // the requests of other gateways don't count
+
+	crowded bool // the search has met an endpoint with requests of other gateways
 }
 
 // pick returns an endpoint that could be taken at this moment, or nil: untried before tried, then tier by tier. One that
 // other gateways have filled comes last.
 func (a *picker) pick() *Endpoint {
 	again := *a
-	if e := a.pickUntriedFirst(); e != nil {
+	if e := a.pickUntriedFirst(); e != nil || !a.crowded {
 		return e
 	}
 	again.alone = true

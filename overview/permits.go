@@ -2,6 +2,7 @@ package overview
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"time"
 
@@ -17,8 +18,21 @@ const permitsUnshared = "are not shared by all gateways"
 
 // poolTraffic is what a gateway tells its peers about a pool. It has only what they can't know from the pool's coordinator.
 type poolTraffic struct {
-	Refused float64           // requests a second that got no shared permit
-	Tenants []pool.TenantView // the heaviest, if the permits are not shared
+	Refused float64    // requests a second that got no shared permit
+	Tenants []flowView // the heaviest, if the permits are not shared
+}
+
+// flowView is a tenant with its flow, which the admin API leaves out.
+type flowView struct {
+	pool.TenantView
+	ID uint64
+}
+
+func withFlows(tenants []pool.TenantView) (views []flowView) {
+	for _, t := range tenants {
+		views = append(views, flowView{t, t.Flow})
+	}
+	return views
 }
 
 // trafficOfPools leaves out the pools that have nothing to tell.
@@ -30,7 +44,7 @@ func trafficOfPools(pools []pool.View, queues meter) map[string]poolTraffic {
 		case shared && refused > 0:
 			all[p.Name] = poolTraffic{Refused: refused}
 		case !shared && len(p.Queue.Tenants) > 0:
-			all[p.Name] = poolTraffic{Tenants: p.Queue.Tenants}
+			all[p.Name] = poolTraffic{Tenants: withFlows(p.Queue.Tenants)}
 		}
 	}
 	return all
@@ -70,12 +84,6 @@ func (f *facts) crowding(p busyPool) crowding {
 	return c
 }
 
-// hasBusyEndpoints reports whether the load that a pool's endpoints report is the worst of all, and high enough to shed.
-func (f *facts) hasBusyEndpoints(pool string) bool {
-	const high = 0.7
-	return f.load.Pool == pool && f.load.Worst == "endpoints" && f.load.Signals["endpoints"].Load >= high
-}
-
 // judgeSharing reports unshared permits in the moment before the alert rules have found them.
 func (f *facts) judgeSharing() {
 	if slices.ContainsFunc(f.found, func(p Problem) bool { return p.Title[1] == permitsUnshared }) {
@@ -106,11 +114,10 @@ func (f *facts) tenants() map[string][]pool.TenantView {
 
 // mergeTenants adds up the gateways' tenants of a pool whose permits are not shared.
 func (f *facts) mergeTenants(p pool.View) (merged []pool.TenantView) {
-	lists := [][]pool.TenantView{p.Queue.Tenants}
-	for _, other := range f.others {
-		lists = append(lists, other.Pools[p.Name].Tenants)
+	lists := [][]flowView{withFlows(p.Queue.Tenants)}
+	for _, name := range slices.Sorted(maps.Keys(f.others)) {
+		lists = append(lists, f.others[name].Pools[p.Name].Tenants)
 	}
-	permits := map[string]float64{}
 	total := 0.0 // includes the tenants that are too light to be listed
 	for _, tenants := range lists {
 		if len(tenants) == 0 || tenants[0].Share <= 0 || tenants[0].Permits <= 0 {
@@ -118,11 +125,15 @@ func (f *facts) mergeTenants(p pool.View) (merged []pool.TenantView) {
 		}
 		total += tenants[0].Permits / tenants[0].Share
 		for _, t := range tenants {
-			permits[t.Name] += t.Permits
+			if i := slices.IndexFunc(merged, func(m pool.TenantView) bool { return m.Flow == t.ID }); i >= 0 {
+				merged[i].Permits += t.Permits
+			} else {
+				merged = append(merged, pool.TenantView{Name: t.Name, Permits: t.Permits, Flow: t.ID})
+			}
 		}
 	}
-	for tenant, held := range permits {
-		merged = append(merged, pool.TenantView{Name: tenant, Share: min(1, held/total), Permits: held})
+	for i := range merged {
+		merged[i].Share = min(1, merged[i].Permits/total)
 	}
 	slices.SortFunc(merged, func(a, b pool.TenantView) int {
 		return cmp.Or(cmp.Compare(b.Permits, a.Permits), cmp.Compare(a.Name, b.Name))

@@ -37,7 +37,7 @@ func TestSharedPoolIsJudgedByTheFleetsNumbers(t *testing.T) {
 }
 
 func TestPeersAreToldWhatTheCoordinatorLacks(t *testing.T) {
-	tenants := []pool.TenantView{{Name: "acme", Share: 1, Permits: 2}}
+	tenants := []pool.TenantView{{Name: "acme", Share: 1, Permits: 2, Flow: 7}}
 	pools := []pool.View{
 		{Name: "idle"},
 		{Name: "local", Queue: pool.QueueView{Tenants: tenants}},
@@ -46,7 +46,7 @@ func TestPeersAreToldWhatTheCoordinatorLacks(t *testing.T) {
 	var queues meter
 	queues.add(noon, counters{{"local"}: {0}, {"shared"}: {0}})
 	queues.add(noon.Add(step), counters{{"local"}: {50}, {"shared"}: {50}})
-	expect(t, "map[local:{0 [{acme 1 2}]} shared:{10 []}]", trafficOfPools(pools, queues))
+	expect(t, "map[local:{0 [{{acme 1 2 7} 7}]} shared:{10 []}]", trafficOfPools(pools, queues))
 }
 
 func TestUnsharedPermitsAreNeverWell(t *testing.T) {
@@ -67,19 +67,21 @@ func TestUnsharedPermitsAreNeverWell(t *testing.T) {
 }
 
 func TestTenantsAreMergedUnlessPermitsAreShared(t *testing.T) {
-	own := []pool.TenantView{{Name: "acme", Share: 0.5, Permits: 1}}
+	own := []pool.TenantView{{Name: "acme", Share: 0.5, Permits: 1, Flow: 1}}
 	f := onePool(pool.QueueView{Tenants: own})
-	theirs := []pool.TenantView{{Name: "bulk", Share: 0.75, Permits: 6}, {Name: "acme", Share: 0.25, Permits: 2}}
+	theirs := []flowView{
+		{pool.TenantView{Name: "bulk", Share: 0.75, Permits: 6}, 2},
+		{pool.TenantView{Name: "another hash of acme", Share: 0.25, Permits: 2}, 1},
+	}
 	f.others = map[string]*traffic{"b": {Pools: map[string]poolTraffic{"p": {Tenants: theirs}}}, "c": {}}
-	expect(t, "map[p:[{bulk 0.6 6} {acme 0.3 3}]]", f.status().Tenants)
+	expect(t, "map[p:[{bulk 0.6 6 2} {acme 0.3 3 1}]]", f.status().Tenants)
 
 	f.pools[0].Queue.Fleet = &pool.FleetView{}
-	expect(t, "map[p:[{acme 0.5 1}]]", f.status().Tenants)
+	expect(t, "map[p:[{acme 0.5 1 1}]]", f.status().Tenants)
 }
 
 func TestEndpointsAreNamedAsTheCauseOfShedding(t *testing.T) {
-	f := onePool(pool.QueueView{Limit: 12, Shed: map[string]load.ShedView{"low": {Probability: 0.5}}})
-	f.load = load.View{Pool: "p", Worst: "endpoints", Signals: map[string]load.SignalView{"endpoints": {Value: 0.95, Load: 1.1}}}
+	f := onePool(pool.QueueView{Limit: 12, Shed: map[string]load.ShedView{"low": {Probability: 0.5}}, Utilization: 0.95})
 	s := f.status()
 	expect(t, "Pool p has overloaded endpoints They report a utilization of 95 %. It sheds 50 % of requests with low priority.\n",
 		s.Headline, s.Problems[0].Why)

@@ -170,8 +170,8 @@ func (f *facts) judgePool(p busyPool) {
 		f.add(Serious, s, "has no endpoint left", since, cmp.Or(reason, p.LookupProblem()))
 	case queue.refused > 0 && !full.IsZero():
 		f.add(Serious, s, isFull, full, queue.size+" and refuses "+number(queue.refused)+" requests a second", lost, shed)
-	case shed != "" && f.hasBusyEndpoints(p.Name):
-		reported := "They report a utilization of " + number(100*f.load.Signals["endpoints"].Value) + " %"
+	case shed != "" && p.Queue.Utilization > 0:
+		reported := "They report a utilization of " + number(100*p.Queue.Utilization) + " %"
 		f.add(Serious, s, "has overloaded endpoints", full, reported, lost, shed)
 	case queue.waiting > 0 && queue.delayMS > slowQueueMS || shed != "":
 		f.add(Serious, s, isFull, full, queue.size, lost, shed)

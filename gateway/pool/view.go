@@ -102,6 +102,8 @@ type QueueView struct {
 	Share     string                       `json:"share"`             // requests or time
 	Fleet     *FleetView                   `json:"fleet,omitempty"`   // only with scope cluster
 	Tenants   []TenantView                 `json:"tenants,omitempty"` // the heaviest first; counted with scope cluster or share time
+
+	Utilization float64 `json:"-"` // what the endpoints report, if the pool sheds because of it
 }
 
 // each maps the pools of s. It never returns nil, so that JSON shows a list.

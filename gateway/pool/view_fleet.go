@@ -30,6 +30,7 @@ type TenantView struct {
 	Name    string  `json:"name"`    // a secret value is shown as its hash; empty for requests without a value
 	Share   float64 `json:"share"`   // of the time for which the pool's permits were held, from 0 to 1
 	Permits float64 `json:"permits"` // held on average
+	Flow    uint64  `json:"-"`       // the same at all gateways, which the hash of a secret value may not be
 }
 
 // ExplainedWork is how the pool's work is divided, and where the request's tenant stands.
@@ -46,6 +47,9 @@ func (p *Pool) addSharing(v *QueueView) {
 	}
 	if p.measured {
 		v.Tenants = tenantViews(p.load.Tenants())
+	}
+	if p.load.ShedsForEndpoints() {
+		v.Utilization = p.load.Endpoints().Value
 	}
 	shared := p.load.Shared()
 	if shared == nil {
@@ -79,7 +83,12 @@ func (p *Pool) addSharing(v *QueueView) {
 func tenantViews(all work.Summary) (views []TenantView) {
 	round := func(x float64) float64 { return math.Round(1000*x) / 1000 }
 	for _, t := range all.Heaviest(shownTenants).Tenants {
-		views = append(views, TenantView{Name: t.Name, Share: round(min(1, t.Permits/all.Permits)), Permits: round(t.Permits)})
+		views = append(views, TenantView{
+			Name:    t.Name,
+			Share:   round(min(1, t.Permits/all.Permits)),
+			Permits: round(t.Permits),
+			Flow:    t.Flow,
+		})
 	}
 	return views
 }

@@ -13,16 +13,15 @@ import (
 // profiledLoads are the rows of bench edge that the compiler optimizes for.
 var profiledLoads = []string{"get", "policies", "key", "log", "post16", "get32", "refused", "close"}
 
-// runPGO runs each of those loads, and writes the sum of the CPU profiles that weir leaves at exit.
+// runPGO runs each of those loads and one with shared permits, and writes the sum of the CPU profiles that weir leaves at exit.
 func runPGO(ctx context.Context, opt *options) error {
 	if opt.out == "" {
 		return errors.New("pgo: -out must name the profile to write")
 	}
 	args := []string{"tool", "pprof", "-proto", "-output", opt.out}
-	for _, l := range edgeLoads() {
-		if !slices.Contains(profiledLoads, l.key) {
-			continue
-		}
+	loads := slices.DeleteFunc(edgeLoads(), func(l edgeLoad) bool { return !slices.Contains(profiledLoads, l.key) })
+	loads = append(loads, edgeLoad{name: "shared permits", settings: settings{Shared: true}})
+	for _, l := range loads {
 		l.settings.Edge = true
 		r, err := newRig(ctx, opt, l.settings)
 		if r != nil {

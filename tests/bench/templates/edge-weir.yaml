@@ -36,6 +36,10 @@ policies:
 {{- range .Others}}
   - {name: other-{{.N}}, dimensions: [api_key], limit: 1000000, window: 1s, {{if .ByValue}}when: "tenant == 'nobody-{{.N}}'"{{else}}routes: [extra-{{.Route}}]{{end}}}
 {{- end}}
+{{- if .Shared}}
+cluster: {enabled: true, bind: "127.0.0.1:0"}
+backpressure: {signals: {cpu: "off"}, concurrency: {algorithm: gradient, min: 256, scope: cluster}, queue: {by: tenant, share: time}}
+{{- end}}
 telemetry:
   access_log: {output: "{{if .Log}}{{.Dir}}/weir-{{.Listen}}.log{{else}}off{{end}}"}
   log: {level: warn}

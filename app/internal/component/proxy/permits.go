@@ -38,7 +38,7 @@ func permitStats(queues []pool.QueueView, scheme *usage.Scheme) (all []telemetry
 		}
 		if q.Fleet != nil || q.Share == "time" {
 			for _, t := range q.Tenants {
-				stats.Tenants = append(stats.Tenants, telemetry.TenantWork(t))
+				stats.Tenants = append(stats.Tenants, telemetry.TenantWork{Name: t.Name, Share: t.Share, Permits: t.Permits})
 			}
 		}
 		all = append(all, stats)

@@ -358,6 +358,7 @@ func (g *Gateway) settle(x *exchange) {
 	x.record(end)
 	g.report(x, end, cached, failed)
 
+	x.client.Ended = end
 	x.relay.Reset(end)
 	x.bill.Reset()
 	visit.Reset()

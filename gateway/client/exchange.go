@@ -43,6 +43,7 @@ type current struct {
 	Peer      *request.PeerText
 	Listener  *Listener
 	Start     mono.Time       // when the head was complete
+	Ended     mono.Time       // when the response was sent; a handler that sets it saves the server a look at the clock
 	HTTP2     bool            // or HTTP/3: the request has a stream of its own
 	Upgrade   bool            // the client asks for a tunnel; an extended CONNECT looks like its HTTP/1 form
 	Refusal   verdict.Verdict // if it refuses, the request must not be served

@@ -45,7 +45,7 @@ func (s *Server) ServeConn(nc *tls.Conn, listener string) {
 	c := s.newConnection(nc, l)
 	s.add(&c.channel)
 	s.open.Add(1)
-	c.expectRequest()
+	c.expectRequest(mono.Now())
 	c.run()
 }
 
@@ -120,7 +120,7 @@ func (c *connection) Read(p []byte) (int, error) {
 }
 
 // expectRequest prepares the wait for the next request.
-func (c *connection) expectRequest() {
+func (c *connection) expectRequest(now mono.Time) {
 	c.number++
 	if string(c.rd.Bytes()) == "\r\n" {
 		c.rd.Discard(2) // an empty line after a request doesn't start another (RFC 9112, section 2.2)
@@ -128,13 +128,13 @@ func (c *connection) expectRequest() {
 	if c.rd.Buffered() == 0 {
 		c.srv.configure(&c.channel)
 		c.enter(phaseIdle)
-		c.limitIdle()
+		c.limitIdle(now)
 	}
 }
 
 // limitIdle sets the deadline for the first byte of a request. A draining connection still serves a request that has arrived.
 // A new one also waits briefly, as its client is about to send.
-func (c *connection) limitIdle() {
+func (c *connection) limitIdle(now mono.Time) {
 	wait := c.listener.Limits.IdleTimeout
 	c.Idle = !c.closing.Load()
 	switch {
@@ -143,8 +143,9 @@ func (c *connection) limitIdle() {
 		wait = min(wait, drainHead)
 	default:
 		wait = time.Millisecond
+		now = mono.Now() // the caller's time may be older than that
 	}
-	c.ReadBy(mono.Now().Add(wait))
+	c.ReadBy(now.Add(wait))
 }
 
 // await waits, without a buffer, until there is a request for the caller to serve. It returns false at the end of the connection,
@@ -159,7 +160,7 @@ func (c *connection) await() bool {
 			err = c.readFirst()
 		}
 		if err == conn.ErrWoken {
-			c.limitIdle()
+			c.limitIdle(mono.Now())
 		} else if err != nil || c.killed.Load() {
 			c.over = true
 		}
@@ -265,13 +266,18 @@ func (c *connection) readRequest() bool {
 // endRequest follows the pipeline, and reports whether another request may come.
 func (c *connection) endRequest() bool {
 	x := c.x
-	if !x.keepAlive || !x.body.Done() && !x.dropBody(lingerTime) {
+	bodyDone := x.body.Done()
+	if !x.keepAlive || !bodyDone && !x.dropBody(lingerTime) {
 		c.over = true
 		return false
 	}
+	now := x.Ended
+	if now == 0 || !bodyDone {
+		now = mono.Now()
+	}
 	c.x = nil
 	x.release()
-	c.expectRequest()
+	c.expectRequest(now)
 	return true
 }
 

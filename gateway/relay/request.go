@@ -371,6 +371,13 @@ func (r *Relay) Abort() { r.release(false) }
 
 // release gives up the endpoint's connection, and whatever still uses it.
 func (r *Relay) release(reuse bool) {
+	if c := r.detach(); c != nil {
+		c.Release(reuse && !r.spoiled)
+	}
+}
+
+// detach ends whatever still uses the endpoint's connection, and returns that connection or nil.
+func (r *Relay) detach() *upstream.Conn {
 	if r.upload != nil {
 		r.stopUpload()
 	}
@@ -380,10 +387,9 @@ func (r *Relay) release(reuse bool) {
 	if r.permit.Held() && r.permit.Release() != tunnel.NotEnded {
 		r.spoiled = true
 	}
-	if r.conn != nil {
-		r.conn.Release(reuse && !r.spoiled)
-	}
+	c := r.conn
 	r.conn, r.Response, r.feed = nil, nil, nil
+	return c
 }
 
 // upload is a request body that streams beside the wait for the response, since an endpoint may answer before it has read

@@ -340,7 +340,8 @@ func (r *Relay) sendWhole(body []byte, trailers *http1.Head, now mono.Time) {
 		r.Bill.End(int64(len(body)))
 		if r.conn != nil {
 			defer http1.ReleaseBuffer(r.conn.LendBuffer())
-			r.release(true)
+			c := r.detach()
+			c.ReleaseAt(!r.spoiled, now)
 			r.Visit.Release(now)
 		}
 		if r.sent(r.Client.Respond(&r.head, body, now)) {

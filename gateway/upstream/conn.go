@@ -233,7 +233,10 @@ func (c *Conn) Shrink() {
 
 // Release ends the exchange. Pass reuse if the whole request was sent, Close was not called, and no other goroutine still uses c.
 // The connection is then kept if the response allows it and has arrived completely, read or not, with nothing after it.
-func (c *Conn) Release(reuse bool) {
+func (c *Conn) Release(reuse bool) { c.ReleaseAt(reuse, mono.Now()) }
+
+// ReleaseAt is Release for a caller that has just read the clock.
+func (c *Conn) ReleaseAt(reuse bool, now mono.Time) {
 	reuse = reuse && c.persistent && !c.Aborted() && c.Body.Here() && int64(c.rd.Buffered()) == c.Body.Left()
 	c.rd.Release()
 	if !reuse {
@@ -248,6 +251,7 @@ func (c *Conn) Release(reuse bool) {
 	}
 	c.ReadBy(0)
 	c.WriteBy(0)
+	c.since = now
 	c.home.put(c)
 }
 
@@ -269,7 +273,6 @@ type idleConns struct {
 }
 
 func (l *idleConns) put(c *Conn) {
-	c.since = mono.Now()
 	l.mu.Lock()
 	keep := !l.closed && l.dial.Load().idle > 0
 	if keep {

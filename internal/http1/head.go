@@ -238,6 +238,17 @@ func (h *Head) field(line []byte, at int) Fault {
 
 const maxName = 1 << 15
 
+// trimBlanks is bytes.Trim for spaces and tabs, without the set that it builds for each call.
+func trimBlanks(b []byte) []byte {
+	for len(b) > 0 && (b[0] == ' ' || b[0] == '\t') {
+		b = b[1:]
+	}
+	for len(b) > 0 && (b[len(b)-1] == ' ' || b[len(b)-1] == '\t') {
+		b = b[:len(b)-1]
+	}
+	return b
+}
+
 // nameBit hashes a name to its bit in Head.seen.
 func nameBit(name []byte) uint64 { return 1 << (uint(11*len(name)+int(ends(name))) & 63) }
 
@@ -340,7 +351,7 @@ func tokens(list []byte) func(func([]byte) bool) {
 			} else {
 				t, list = list, nil
 			}
-			t = bytes.Trim(t, " \t")
+			t = trimBlanks(t)
 			if len(t) > 0 && !yield(t) {
 				return
 			}

@@ -186,7 +186,7 @@ func TestSentinel(t *testing.T) {
 	for range 3 {
 		addrs = append(addrs, newSentinel(t, master).addr())
 	}
-	s := opened(t, Config{Addresses: addrs, Timeout: 500 * time.Millisecond}, nil)
+	s := opened(t, Config{Addresses: addrs}, nil)
 	if s.Stats().Mode != "sentinel" {
 		t.Fatalf("%+v", s.Stats())
 	}

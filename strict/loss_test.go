@@ -10,7 +10,7 @@ import (
 func TestLostDataIsNoticed(t *testing.T) {
 	t.Parallel()
 	r := newServer(t)
-	s := opened(t, Config{Addresses: []string{r.addr()}, Timeout: time.Second}, nil)
+	s := opened(t, Config{Addresses: []string{r.addr()}}, nil)
 	s.Expect([]*Policy{policy(t, 1, windowOf(limiter.FixedWindow, 9, time.Hour))})
 	probeTwice := func() {
 		t.Helper()

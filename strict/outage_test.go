@@ -205,7 +205,7 @@ func TestNonsenseInAKey(t *testing.T) {
 
 func TestKeysVanish(t *testing.T) {
 	r := newServer(t)
-	s := opened(t, Config{Addresses: []string{r.addr()}, Lease: 20 * time.Second, Timeout: time.Second}, nil)
+	s := opened(t, Config{Addresses: []string{r.addr()}, Lease: 20 * time.Second}, nil)
 	for i, spec := range []limiter.Spec{bucketOf(1000, time.Second, 10), windowOf(limiter.FixedWindow, 9, 50*time.Millisecond),
 		windowOf(limiter.SlidingWindow, 9, 50*time.Millisecond)} {
 		take(t, s, Ask{Policy: policy(t, uint64(i), spec), Key: key(1), N: 2})

@@ -1,6 +1,7 @@
 package strict
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -152,7 +153,17 @@ func until(t testing.TB, most time.Duration, what string, cond func() bool) time
 	return time.Since(start)
 }
 
-// opened is a store that is up. The timeout is long, for machines that are busy with other tests.
+// completed fills in the defaults of c. Unless the test sets a timeout, it gets one that no busy machine reaches. That one is
+// set after the validation, which would require a lease of ten timeouts.
+func completed(t testing.TB, c Config) Config {
+	t.Helper()
+	timeout := cmp.Or(c.Timeout, time.Minute)
+	must(t, c.complete())
+	c.Timeout = timeout
+	return c
+}
+
+// opened is a store that is up.
 func opened(t testing.TB, c Config, clock func() int64) *Store {
 	t.Helper()
 	s := started(t, c, clock)
@@ -164,11 +175,8 @@ func opened(t testing.TB, c Config, clock func() int64) *Store {
 
 func started(t testing.TB, c Config, clock func() int64) *Store {
 	t.Helper()
-	if c.Timeout == 0 {
-		c.Timeout = time.Second
-	}
-	s, err := open(c, slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelError})), clock)
-	must(t, err)
+	log := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelError}))
+	s := open(completed(t, c), log, clock)
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 		defer cancel()

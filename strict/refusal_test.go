@@ -18,9 +18,7 @@ func logged(t *testing.T, c Config) (*Store, func() string) {
 	t.Helper()
 	f, err := os.Create(filepath.Join(t.TempDir(), "log"))
 	must(t, err)
-	c.Timeout = 2 * time.Second
-	s, err := Open(c, slog.New(slog.NewTextHandler(f, nil)))
-	must(t, err)
+	s := open(completed(t, c), slog.New(slog.NewTextHandler(f, nil)), nil)
 	t.Cleanup(func() {
 		must(t, s.Close(context.Background()))
 		must(t, f.Close())

@@ -17,8 +17,11 @@ func seatsOf(t *testing.T, n, units int64) Ask {
 // TestSeatsComeBack: those of a gateway that crashed when their lease is over, those of one that lives only when it says so.
 func TestSeatsComeBack(t *testing.T) {
 	r := newServer(t)
-	lease := Config{Addresses: []string{r.addr()}, Timeout: 100 * time.Millisecond, Lease: time.Second}
-	crashed, lives, asks := opened(t, lease, nil), opened(t, lease, nil), seatsOf(t, 5, 1)
+	var clock atomic.Int64
+	clock.Store(time.Now().UnixMicro())
+	c := Config{Addresses: []string{r.addr()}, Lease: time.Hour} // so long that only the test renews
+	crashed, lives := opened(t, c, clock.Load), opened(t, c, clock.Load)
+	asks := seatsOf(t, 5, 1)
 	for range 3 {
 		take(t, crashed, asks)
 	}
@@ -27,15 +30,16 @@ func TestSeatsComeBack(t *testing.T) {
 	if a := take(t, lives, Ask{Policy: asks.Policy, Key: asks.Key}); a.Left != 0 || a.Reset != limiter.Unknown {
 		t.Fatalf("%+v", a)
 	}
-	crashed.held.mu.Lock() // it renews nothing any more
-	clear(crashed.held.seats)
-	crashed.held.mu.Unlock()
-	until(t, 5*time.Second, "the seats of the crashed one are free", func() bool {
-		return take(t, lives, Ask{Policy: asks.Policy, Key: asks.Key}).Left == 3
-	})
-	time.Sleep(2 * lease.Lease)
-	if left := take(t, lives, Ask{Policy: asks.Policy, Key: asks.Key}).Left; left != 3 {
-		t.Errorf("%d seats are free, want 3: what is held was not renewed", left)
+	for passed := lives.renewEvery(); passed <= 3*c.Lease; passed += lives.renewEvery() {
+		clock.Add(lives.renewEvery().Microseconds())
+		want := int64(0)
+		if passed >= c.Lease {
+			want = 3
+		}
+		if left := take(t, lives, Ask{Policy: asks.Policy, Key: asks.Key}).Left; left != want {
+			t.Fatalf("after %v, %d seats are free, want %d", passed, left, want)
+		}
+		lives.view.Load().nodes[0].renew()
 	}
 	settled(t, lives, 1, func() { lives.Release(&asks, &got.Mark); lives.Release(&asks, &got.Mark) })
 	if left := take(t, lives, Ask{Policy: asks.Policy, Key: asks.Key}).Left; left != 4 {
@@ -46,7 +50,7 @@ func TestSeatsComeBack(t *testing.T) {
 // TestSeatsOutliveTheServer: a server that forgets everything is told again what is held.
 func TestSeatsOutliveTheServer(t *testing.T) {
 	r := newServer(t)
-	s := opened(t, Config{Addresses: []string{r.addr()}, Timeout: 100 * time.Millisecond, Lease: time.Second}, nil)
+	s := opened(t, Config{Addresses: []string{r.addr()}, Lease: time.Second}, nil)
 	asks := seatsOf(t, 5, 2)
 	take(t, s, asks)
 	must(t, r.client().FlushAll(context.Background()).Err())

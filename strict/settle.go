@@ -68,7 +68,7 @@ func (n *node) enqueue(c *call) bool {
 // settle writes corrections in their order, and renews what is held. That both are one goroutine's keeps a seat that was given
 // back from being renewed.
 func (n *node) settle() {
-	ticker := time.NewTicker(n.store.config.Lease / 3)
+	ticker := time.NewTicker(n.store.renewEvery())
 	defer ticker.Stop()
 	for {
 		select {
@@ -134,6 +134,9 @@ func (n *node) post(batch []*call) {
 		releaseCall(c)
 	}
 }
+
+// renewEvery returns the time between two renewals of the leases.
+func (s *Store) renewEvery() time.Duration { return s.config.Lease / 3 }
 
 // renew writes anew until when the seats are held that lie on this server. What the server has forgotten is there again then.
 func (n *node) renew() {

@@ -97,20 +97,21 @@ func (v *view) cluster() bool { return v.owner != nil }
 
 // Open starts a store, which connects in the background. An unreachable Redis is not an error; see Up.
 func Open(c Config, log *slog.Logger) (*Store, error) {
-	return open(c, log, nil)
-}
-
-func open(c Config, log *slog.Logger, clock func() int64) (*Store, error) {
 	if err := c.complete(); err != nil {
 		return nil, err
 	}
+	return open(c, log, nil), nil
+}
+
+// open starts a store with a complete configuration.
+func open(c Config, log *slog.Logger, clock func() int64) *Store {
 	s := &Store{config: c, log: log, clock: clock, nodes: map[string]*node{}, kicks: make(chan struct{}, 1), stop: make(chan struct{})}
 	s.password = outbound.NewCredential(c.Password, c.PreviousPassword)
 	s.held.seats = map[uint64]holder{}
 	s.Expect(nil)
 	redis.SetLogger(discardLogger{}) // go-redis would write to stderr; Trouble and our log have what matters
 	s.wg.Go(s.keep)
-	return s, nil
+	return s
 }
 
 // complete fills in what was left out.

@@ -121,16 +121,19 @@ type outcome struct {
 
 func (o *outcome) took() time.Duration { return o.at.Sub(o.sent) }
 
-// together sends n requests, one each gap, and returns how they fared in the order of their answers.
-func together(t *testing.T, n int, gap time.Duration, url string, fields ...string) []outcome {
+// together sends n requests, and returns how they fared in the order of their answers. After it has started a request, it calls
+// await with that request's number and a channel that its answer closes. A nil await sends all at once.
+func together(t *testing.T, n int, url string, await func(i int, answered <-chan struct{})) []outcome {
 	t.Helper()
 	var mu sync.Mutex
 	var all []outcome
 	var wg sync.WaitGroup
 	for i := range n {
+		answered := make(chan struct{})
 		wg.Go(func() {
+			defer close(answered)
 			start := time.Now()
-			resp, _, err := tryFetch(plainClient, "GET", url, "", fields...)
+			resp, _, err := tryFetch(plainClient, "GET", url, "")
 			o := outcome{n: i, sent: start, at: time.Now()}
 			if err == nil {
 				o.status, o.by = resp.StatusCode, violated(resp)
@@ -139,26 +142,44 @@ func together(t *testing.T, n int, gap time.Duration, url string, fields ...stri
 			defer mu.Unlock()
 			all = append(all, o)
 		})
-		time.Sleep(gap)
+		if await != nil {
+			await(i, answered)
+		}
 	}
 	wg.Wait()
 	return all
+}
+
+// inOrder returns an await for together that fixes the order of arrival. It waits for the answers to the first requests, which
+// are not queued. For each later request, it waits until the policy has counted its decision.
+func inOrder(t *testing.T, w *weir, policy string, notQueued int) func(int, <-chan struct{}) {
+	return func(i int, answered <-chan struct{}) {
+		t.Helper()
+		if i < notQueued {
+			<-answered
+			return
+		}
+		eventually(t, 10*time.Second, fmt.Sprintf("%s has decided on request %d", policy, i), func() bool {
+			return w.metric("weir_limiter_decisions_total", `policy="`+policy+`"`) > float64(i)
+		})
+	}
 }
 
 // TestQueue checks how long requests wait with action queue, in which order they go on, and who is refused.
 func TestQueue(t *testing.T) {
 	w := startWeir(t, answers("bucket", "leak", "fixed", "slide", "both")+`
 policies:
-  - {name: bucket, limit: 10, burst: 2, routes: [bucket], action: queue, max_wait: 420ms}
-  - {name: leak, algorithm: leaky_bucket, limit: 10, burst: 4, routes: [leak], action: queue, max_wait: 5s}
+  - {name: bucket, limit: 1, burst: 2, routes: [bucket], action: queue, max_wait: 4s}
+  - {name: leak, algorithm: leaky_bucket, limit: 1, burst: 4, routes: [leak], action: queue, max_wait: 5s}
   - {name: fixed, algorithm: fixed_window, limit: 5, window: 2s, routes: [fixed], action: queue, max_wait: 3s}
   - {name: slide, algorithm: sliding_window, limit: 5, window: 1s, routes: [slide], action: queue, max_wait: 3s}
-  - {name: both-wait, limit: 10, burst: 1, routes: [both], action: queue, max_wait: 5s}
+  - {name: both-wait, limit: 1, burst: 1, routes: [both], action: queue, max_wait: 5s}
   - {name: both-not, limit: 3, window: 24h, routes: [both]}
 `, nil)
 	late := patience(90 * time.Millisecond)
-	t.Run("token-bucket", func(t *testing.T) { // two at once, then one each 100 ms that waits up to 420 ms
-		all := together(t, 9, 4*time.Millisecond, w.url("/bucket"))
+	t.Run("token-bucket", func(t *testing.T) { // two at once, then one each second that waits up to 4 s
+		t.Parallel()
+		all := together(t, 9, w.url("/bucket"), inOrder(t, w, "bucket", 2))
 		waits, refused := 0, 0
 		begin := all[0].sent
 		for _, o := range all {
@@ -172,7 +193,7 @@ policies:
 				t.Errorf("request %d went on as the %dth", o.n, waits)
 				fallthrough
 			default:
-				want := max(0, time.Duration(o.n-1)*100) * time.Millisecond
+				want := max(0, time.Duration(o.n-1)*time.Second)
 				if d := o.at.Sub(begin); d < want || d > want+late {
 					t.Errorf("request %d went on after %v, want %v", o.n, d, want)
 				}
@@ -183,8 +204,9 @@ policies:
 			t.Errorf("%d passed and %d were refused, want 6 and 3: %v", waits, refused, all)
 		}
 	})
-	t.Run("leaky-bucket", func(t *testing.T) { // holds 4, lets one go each 100 ms
-		all := together(t, 7, 2*time.Millisecond, w.url("/leak"))
+	t.Run("leaky-bucket", func(t *testing.T) { // holds 4, lets one go each second
+		t.Parallel()
+		all := together(t, 7, w.url("/leak"), inOrder(t, w, "leak", 1))
 		var passed []outcome
 		for _, o := range all {
 			if o.status == 200 {
@@ -195,16 +217,17 @@ policies:
 			t.Fatalf("%d passed, want 4: %v", len(passed), all)
 		}
 		for i := range passed {
-			want := time.Duration(i) * 100 * time.Millisecond
+			want := time.Duration(i) * time.Second
 			if d := passed[i].at.Sub(passed[0].sent); d < want || d > want+late || passed[i].n != i {
 				t.Errorf("request %d went on as the %dth, after %v, want %v", passed[i].n, i, d, want)
 			}
 		}
 	})
 	t.Run("fixed-window", func(t *testing.T) { // waits for the next window of the clock
+		t.Parallel()
 		time.Sleep(time.Until(time.Now().Truncate(2 * time.Second).Add(2050 * time.Millisecond)))
 		edge := time.Now().Truncate(2 * time.Second).Add(2 * time.Second)
-		all := together(t, 10, 0, w.url("/fixed"))
+		all := together(t, 10, w.url("/fixed"), nil)
 		before, after := 0, 0
 		for _, o := range all {
 			switch {
@@ -221,7 +244,8 @@ policies:
 		}
 	})
 	t.Run("sliding-window", func(t *testing.T) {
-		all := together(t, 10, 0, w.url("/slide"))
+		t.Parallel()
+		all := together(t, 10, w.url("/slide"), nil)
 		n := 0
 		for _, o := range all {
 			if o.status != 200 {
@@ -236,7 +260,8 @@ policies:
 		}
 	})
 	t.Run("another-policy-refuses", func(t *testing.T) { // at once, though the first would have had it wait
-		all := together(t, 5, 2*time.Millisecond, w.url("/both"))
+		t.Parallel()
+		all := together(t, 5, w.url("/both"), inOrder(t, w, "both-not", 1))
 		refused := 0
 		for _, o := range all {
 			if o.status == 429 {

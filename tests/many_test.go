@@ -6,7 +6,8 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"sync"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 )
@@ -122,10 +123,16 @@ func TestManyPolicies(t *testing.T) {
 // TestFlood has 400,000 callers appear, each once, who owe something for a day: four policies count them. Memory has its bound, and
 // who was limited before stays limited.
 func TestFlood(t *testing.T) {
-	const memory = 16 << 20
+	const (
+		memory    = 16 << 20 // node.limiter_memory
+		recording = 1 << 20  // admin.recording
+		trackers  = 8 << 20  // quota forecasts and the busiest callers, which follow a fixed number of keys
+		calls     = 2 << 20  // a call allocates 12 KiB for each check, and a few calls may span a collection
+		perCall   = 50
+	)
 	w := startWeir(t, `
 node: {name: test, data_dir: "", limiter_memory: 16MiB}
-admin: {address: "@admin"}
+admin: {address: "@admin", recording: 1MiB}
 telemetry: {access_log: {output: "off"}}
 listeners: [{name: web, address: "@web"}]
 routes: [{name: all, respond: {body: ok}}]
@@ -160,56 +167,46 @@ policies:
 	if raced {
 		keys = 100_000
 	}
-	before, start := w.rss(), time.Now()
-	most := before
-	next := make(chan int, keys/1000)
-	for n := 0; n < keys; n += 1000 {
-		next <- n
-	}
-	close(next)
-	var mu sync.Mutex
-	var wg sync.WaitGroup
-	for range 2 {
-		wg.Go(func() {
+	// The collector's goal is twice the heap that its last cycle found live.
+	liveHeap := func() int64 { return int64(w.metric("go_memstats_next_gc_bytes")) / 2 }
+	rssBefore := w.rss()
+	liveBefore := liveHeap()
+	var rss, live []int64
+	const rounds = 20
+	for round := range rounds {
+		for n := round * keys / rounds; n < (round+1)*keys/rounds; n += perCall {
 			var body bytes.Buffer
-			for n := range next {
-				body.Reset()
-				for i := range 1000 {
-					fmt.Fprintf(&body, `,{"key":"flood-%d"}`, n+i)
-				}
-				body.WriteString("]}")
-				resp, err := client.Post(w.adminURL("/api/v1/check"), "application/json", io.MultiReader(bytes.NewReader([]byte(`{"checks":[`)), bytes.NewReader(body.Bytes()[1:])))
-				if err != nil {
-					t.Error(err)
-					return
-				}
-				io.Copy(io.Discard, resp.Body)
-				resp.Body.Close()
-				if resp.StatusCode != 200 {
-					t.Errorf("%d", resp.StatusCode)
-					return
-				}
-				if n%20000 == 0 {
-					mu.Lock()
-					most = max(most, w.rss())
-					mu.Unlock()
-				}
+			for i := range perCall {
+				fmt.Fprintf(&body, `,{"key":"flood-%d"}`, n+i)
 			}
-		})
+			resp, err := client.Post(w.adminURL("/api/v1/check"), "application/json", strings.NewReader(`{"checks":[`+body.String()[1:]+`]}`))
+			noError(t, err)
+			io.Copy(io.Discard, resp.Body)
+			resp.Body.Close()
+			if resp.StatusCode != 200 {
+				t.Fatalf("status %d after %d keys", resp.StatusCode, n)
+			}
+		}
+		rss = append(rss, w.rss())
+		live = append(live, liveHeap())
 	}
-	wg.Wait()
-	most = max(most, w.rss())
 	a, _, text := w.api("GET", "/api/v1/metrics", "", 200)
-	used, _ := a["memory_bytes"].(float64)
-	t.Logf("%d keys in %v: VmRSS %d → %d MiB at most; buckets use %.1f MiB of 16", keys, time.Since(start).Round(time.Millisecond), before>>20, most>>20, used/(1<<20))
-	if used > memory || used < memory/2 {
+	if used, _ := a["memory_bytes"].(float64); used > memory || used < memory/2 {
 		t.Errorf("buckets use %v bytes: %s", used, text)
 	}
-	// Live memory counts twice, because the collector may leave as much garbage. The rest is for calls of 1,000 checks,
-	// and for what they allocate while the collector waits for a busy processor.
-	const recording, forecasts = 16 << 20, 8 << 20
-	if allowance := int64(2*(memory+recording+forecasts) + 48<<20); most > before+allowance && !raced {
-		t.Errorf("VmRSS rose from %d to %d bytes, more than %d", before, most, allowance)
+
+	// The buckets are full after about 25,000 keys. A cycle also counts what was allocated while it ran, so the smallest figure
+	// of the last rounds is the closest. The allowance is less than twice the limit.
+	const allowance = memory + recording + trackers + calls
+	liveRise := slices.Min(live[rounds/2:]) - liveBefore
+	rssRise := slices.Max(rss) - rssBefore
+	t.Logf("the live heap rose by %d MiB, and resident memory by %d MiB", liveRise>>20, rssRise>>20)
+	if liveRise > allowance && !raced {
+		t.Errorf("the live heap rose by %d bytes, more than %d", liveRise, allowance)
+	}
+	// The collector leaves as much garbage as there is live memory, and the runtime keeps a tenth more than it uses.
+	if most := 2*(liveBefore+allowance)*11/10 - liveBefore; rssRise > most && !raced {
+		t.Errorf("resident memory rose by %d bytes, more than %d", rssRise, most)
 	}
 	if n := limited(); n != 0 {
 		t.Errorf("after the flood %d of 200 that were limited are allowed", n)

@@ -1,7 +1,6 @@
 package auth
 
 import (
-	"crypto/sha256"
 	"encoding/base64"
 	"fmt"
 	"log/slog"
@@ -30,12 +29,27 @@ import (
 
 const longKey = "a-key-that-nobody-can-guess"
 
-// fixture is a route that accepts the keys "used", "unused" and longKey, and the users ann and bob with the password "right".
+// fixture is the route "api" of a gateway. The customer acme has the keys "used", "unused" and longKey, and the users ann and
+// bob have the password "right".
 type fixture struct {
-	route     *Route
-	rules     *request.Rules
-	guard     *guard
+	t         *testing.T
+	passwords string // the file's path
 	customers *customer.Directory
+	registry  *Registry
+	guard     *guard
+
+	// These belong to the active configuration.
+	conf  *config.Config
+	set   *Set
+	route *Route
+	rules *request.Rules
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
 }
 
 func newFixture(t *testing.T) *fixture {
@@ -43,42 +57,98 @@ func newFixture(t *testing.T) *fixture {
 	return fixtureWith(t, "require: [key, basic]")
 }
 
-// fixtureWith takes the route's auth, except for basic.
-func fixtureWith(t *testing.T, auth string) *fixture {
+// fixtureWith takes the route's auth, except for basic, and further sections of the configuration.
+func fixtureWith(t *testing.T, auth string, sections ...string) *fixture {
 	t.Helper()
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	hash, err := bcrypt.GenerateFromPassword([]byte("right"), bcrypt.MinCost)
-	must(err)
-	file := filepath.Join(t.TempDir(), "users")
-	must(os.WriteFile(file, fmt.Appendf(nil, "ann:%s\nbob:%s\n", hash, hash), 0o600))
-	c, err := config.Parse("test", fmt.Appendf(nil, `
-listeners: [{name: web, address: "127.0.0.1:8000"}]
-customers: [{name: acme, keys: [{sha256: "%x"}, {sha256: "%x"}, {sha256: "%x"}]}]
-routes: [{name: api, respond: {}, auth: {%s, basic: {file: %q}}}]
-`, sha256.Sum256([]byte("used")), sha256.Sum256([]byte("unused")), sha256.Sum256([]byte(longKey)), auth, file), os.LookupEnv)
-	must(err)
-
-	f := &fixture{customers: new(customer.Directory)}
-	f.customers.SetFile(c.FileCustomers())
-	f.rules, err = request.NewRules(c, limiter.Hasher{}, new(telemetry.Counter))
-	must(err)
-	registry := NewRegistry(f.customers, slog.New(slog.DiscardHandler))
-	set, err := registry.Compile(c, f.rules, nil)
-	must(err)
-	registry.Install(set, nil)
-	f.route, f.guard = set.ForRoute("api"), registry.guard
+	f := &fixture{t: t, passwords: filepath.Join(t.TempDir(), "users"), customers: new(customer.Directory)}
+	f.writeUsers("right", "ann", "bob")
+	f.registry = NewRegistry(f.customers, slog.New(slog.DiscardHandler))
+	f.guard = f.registry.guard
+	t.Cleanup(func() { f.registry.Close(f.set) })
+	must(t, f.reload(auth, sections...))
 	return f
 }
 
-func (f *fixture) prove(address, field string) verdict.Verdict {
+func (f *fixture) writeUsers(password string, names ...string) {
+	f.t.Helper()
+	hash, err := bcrypt.GenerateFromPassword([]byte(password), bcrypt.MinCost)
+	must(f.t, err)
+	var text []byte
+	for _, name := range names {
+		text = fmt.Appendf(text, "%s:%s\n", name, hash)
+	}
+	must(f.t, os.WriteFile(f.passwords, text, 0o600))
+}
+
+// reload compiles and installs a configuration. It returns the error of Compile.
+func (f *fixture) reload(auth string, sections ...string) error {
+	f.t.Helper()
+	if strings.Contains(auth, "basic") {
+		auth += fmt.Sprintf(", basic: {file: %q}", f.passwords)
+	}
+	c, err := config.Parse("test", fmt.Appendf(nil, `
+listeners: [{name: web, address: "127.0.0.1:8000"}]
+plans: [{name: free}, {name: pro}]
+customers: [{name: acme, plan: pro, keys: [{sha256: "%x"}, {sha256: "%x"}, {sha256: "%x"}]}]
+pools: [{name: app, endpoints: [{address: "127.0.0.1:8001"}]}]
+routes:
+  - {name: open, match: {path: /open}, pool: app}
+  - {name: api, pool: app, auth: {%s}}
+%s
+`, customer.HashOf("used"), customer.HashOf("unused"), customer.HashOf(longKey), auth, strings.Join(sections, "\n")), os.LookupEnv)
+	must(f.t, err)
+	rules, err := request.NewRules(c, limiter.Hasher{}, new(telemetry.Counter))
+	must(f.t, err)
+	set, err := f.registry.Compile(c, rules, f.set)
+	if err != nil {
+		return err
+	}
+	f.customers.SetFile(c.FileCustomers())
+	f.registry.Install(set, f.set)
+	f.conf = c
+	f.set = set
+	f.route = set.ForRoute("api")
+	f.rules = rules
+	return nil
+}
+
+// request returns a request from an address. line is a method and a target, and empty fields are left out.
+func (f *fixture) request(address, line string, fields ...string) *request.Request {
 	conn := &tls.Conn{Remote: netip.AddrPortFrom(netip.MustParseAddr(address), 1)}
-	r, _ := request.Parse(f.rules, conn, "GET / HTTP/1.1\r\nHost: a\r\n"+field+"\r\n\r\n")
-	return f.route.Prove(r)
+	head := line + " HTTP/1.1\r\nHost: a\r\n"
+	for _, field := range fields {
+		if field != "" {
+			head += field + "\r\n"
+		}
+	}
+	r, _ := request.Parse(f.rules, conn, head+"\r\n")
+	r.Route = "api"
+	return r
+}
+
+func (f *fixture) get(fields ...string) *request.Request {
+	return f.request("192.0.2.1", "GET /", fields...)
+}
+
+func (f *fixture) prove(address, field string) verdict.Verdict {
+	return f.route.Prove(f.request(address, "GET /", field))
+}
+
+// outcome describes a refusal as "status detail", and an admitted caller as "pass name/plan".
+func outcome(r *request.Request, v verdict.Verdict) string {
+	if v.Refuses() {
+		return fmt.Sprint(v.HTTPStatus(), " ", v.Detail)
+	}
+	return "pass " + r.Caller.Name + "/" + r.Caller.Plan
+}
+
+// expect proves a request. want is the outcome, or for a refusal its beginning.
+func (f *fixture) expect(r *request.Request, want string) {
+	f.t.Helper()
+	v := f.route.Prove(r)
+	if got := outcome(r, v); got != want && !(v.Refuses() && strings.HasPrefix(got, want)) {
+		f.t.Errorf("got %q, want %q", got, want)
+	}
 }
 
 func login(user, password string) string {

@@ -1,0 +1,111 @@
+package auth
+
+import (
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/json"
+	"maps"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"weir/internal/customer"
+)
+
+const (
+	ownSecret     = "0123456789abcdef0123456789abcdef-own"
+	partnerSecret = "0123456789abcdef0123456789abcdef-partner"
+
+	issuers = `auth: {issuers: [
+  {name: own, issuer: own, audience: api, secret: ` + ownSecret + `},
+  {name: partner, issuer: partner, audience: api, secret: ` + partnerSecret + `, prefix: partner-, customer: org}]}`
+)
+
+type claims = map[string]any
+
+// bearer returns the field with a token for acme from the issuer own, after changes to its claims. A nil value removes a claim.
+func bearer(secret string, changes claims) string {
+	all := claims{"iss": "own", "aud": "api", "sub": "acme", "exp": time.Now().Add(time.Hour).Unix()}
+	maps.Copy(all, changes)
+	maps.DeleteFunc(all, func(_ string, value any) bool { return value == nil })
+	payload, _ := json.Marshal(all)
+	encode := base64.RawURLEncoding.EncodeToString
+	text := encode([]byte(`{"alg":"HS256"}`)) + "." + encode(payload)
+	mac := hmac.New(sha256.New, []byte(secret))
+	mac.Write([]byte(text))
+	return "Authorization: Bearer " + text + "." + encode(mac.Sum(nil))
+}
+
+func TestTokens(t *testing.T) {
+	own := func(changes claims) string { return bearer(ownSecret, changes) }
+	partner := bearer(partnerSecret, claims{"iss": "partner", "org": "acme"})
+	const (
+		needsRole = ", jwt: {claims: [{name: role, values: [a, b]}]}"
+		badName   = "403 the caller's name can't be a customer's"
+	)
+	for _, c := range []struct{ name, settings, field, want string }{
+		{"valid", "", own(nil), "pass acme/pro"},
+		{"missing", "", "", "401 the request needs a bearer token"},
+		{"not a token", "", "Authorization: Bearer used", "401 the bearer value is no signed JWT"},
+		{"signed by the other issuer", "", bearer(partnerSecret, nil), "401"},
+		{"expired", "", own(claims{"exp": time.Now().Add(-time.Hour).Unix()}), "401"},
+		{"another audience", "", own(claims{"aud": "shop"}), "401"},
+		{"an unknown issuer", "", own(claims{"iss": "other"}), "401 the token is from another issuer"},
+		{"the issuer's claim and prefix", "", partner, "pass partner-acme/"},
+		{"an issuer of other routes", ", jwt: {issuers: [own]}", partner, "401 the token is from another issuer"},
+		{"no subject", "", own(claims{"sub": nil}), "403 the token lacks the claim sub"},
+		{"the route's claim", ", jwt: {customer: org}", own(claims{"sub": "x", "org": "acme"}), "pass acme/pro"},
+		{"suspended", "", own(claims{"sub": "paused"}), "403 the customer is suspended"},
+		{"no customer", ", default_plan: free", own(claims{"sub": "new"}), "pass new/free"},
+		{"no customer, denied", ", unknown_customer: deny", own(claims{"sub": "new"}), "403 the caller is no customer"},
+		{"a long name", "", own(claims{"sub": strings.Repeat("a", maxName+1)}), badName},
+		{"a name with a space at its end", "", own(claims{"sub": "acme "}), badName},
+		{"a name with a line break", "", own(claims{"sub": "ac\nme"}), badName},
+		{"the scope", ", scopes: [write]", own(claims{"scope": "read write"}), "pass acme/pro"},
+		{"another scope", ", scopes: [write]", own(claims{"scope": "read"}), "403 the route needs the scope write"},
+		{"an accepted value", needsRole, own(claims{"role": []string{"b", "c"}}), "pass acme/pro"},
+		{"another value", needsRole, own(claims{"role": "c"}), "403 the token lacks a value of the claim role"},
+		{"an absent claim", ", jwt: {claims: [{name: role}]}", own(nil), "403 the token lacks a value of the claim role"},
+		{"optional and wrong", ", optional: true", bearer(partnerSecret, nil), "401"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			f := fixtureWith(t, "require: [jwt]"+c.settings, issuers)
+			f.customers.PutCustomer(&customer.Customer{Name: "paused", Suspended: true})
+			f.expect(f.get(c.field), c.want)
+			f.expect(f.get(c.field), c.want) // the verifier remembers a valid token
+		})
+	}
+}
+
+func TestRememberedTokenExpires(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := fixtureWith(t, "require: [jwt]", issuers)
+		token := bearer(ownSecret, nil)
+		f.expect(f.get(token), "pass acme/pro")
+		time.Sleep(2 * time.Hour)
+		f.expect(f.get(token), "401")
+	})
+}
+
+func TestReloadWithAnotherSecretEndsTokens(t *testing.T) {
+	f := fixtureWith(t, "require: [key, jwt]", "jwt: {secret: "+ownSecret+"}")
+	token := bearer(ownSecret, nil)
+	f.expect(f.get(token), "pass acme/pro")
+	verifier := f.rules.Tokens
+	must(t, f.reload("require: [jwt]", "jwt: {secret: "+ownSecret+"}"))
+	if f.rules.Tokens != verifier {
+		t.Error("a reload with the same settings replaced the verifier")
+	}
+	must(t, f.reload("require: [jwt]", "jwt: {secret: "+partnerSecret+"}"))
+	f.expect(f.get(token), "401")
+	f.expect(f.get(bearer(partnerSecret, nil)), "pass acme/pro")
+}
+
+func TestUnknownNameWaitsForTheCustomers(t *testing.T) {
+	f := fixtureWith(t, "require: [key, jwt]", issuers)
+	f.customers.SetIncomplete(true)
+	f.expect(f.get(bearer(ownSecret, nil)), "pass acme/pro")
+	f.expect(f.get(bearer(ownSecret, claims{"sub": "stored"})), "503")
+}

@@ -1,0 +1,123 @@
+package customers
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"weir/control"
+	"weir/internal/customer"
+	"weir/internal/customer/stored"
+)
+
+// runFor lets the background work run for a time. Call it in a synctest bubble.
+func (f *fixture) runFor(d time.Duration) {
+	ctx, cancel := context.WithTimeout(f.t.Context(), d)
+	defer cancel()
+	f.Run(ctx)
+}
+
+func TestRestartKeepsKeysAndTheirLastUse(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		f := start(t, dir)
+		key := f.issueKey("listed", "")
+		f.directory.Verify(key.Key, time.Now())
+		f.stop()
+
+		f = start(t, dir)
+		f.expectKey(key.Key, 0, customer.Valid)
+		if f.directory.LastUse(key.ID).IsZero() || f.Warnings() != nil || f.Doubt(time.Now()) != "" {
+			t.Errorf("last use %v, warnings %q", f.directory.LastUse(key.ID), f.Warnings())
+		}
+		f.expectEvents()
+	})
+}
+
+func TestLostStoreIsNotTakenForAnEmptyOne(t *testing.T) {
+	for name, lose := range map[string]func(string) error{
+		"missing": os.Remove,
+		"damaged": func(path string) error { return os.WriteFile(path, []byte(strings.Repeat("damaged", 4096)), 0o600) },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			dir := t.TempDir()
+			f := start(t, dir)
+			f.create("acme", "free")
+			f.runFor(time.Second)
+			f.stop()
+			must(t, lose(filepath.Join(dir, "control.db")))
+
+			f = start(t, dir)
+			if f.Unready() == "" || f.Doubt(time.Now()) == "" || !f.directory.Incomplete() {
+				t.Errorf("%s: the gateway is ready, or does not doubt its customers", name)
+			}
+			expectWarning(t, f.Warnings(), "not ready")
+			f.refuses("GET "+customersPath, "", 503, "")
+			f.refuses(create, `{"name":"beta"}`, 503, "")
+		})
+	}
+}
+
+func TestOlderCopyOfTheStoreIsNoticed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		path := filepath.Join(dir, "control.db")
+		f := start(t, dir)
+		key := f.issueKey("listed", "")
+		f.stop()
+		older, err := os.ReadFile(path)
+		must(t, err)
+
+		f = start(t, dir)
+		f.send(revoke(key.ID), "", 200)
+		f.runFor(time.Second)
+		f.stop()
+		must(t, os.WriteFile(path, older, 0o600))
+
+		f = start(t, dir)
+		f.runFor(time.Second)
+		expectWarning(t, f.Warnings(), "control.db is an older copy")
+	})
+}
+
+func TestUnusableEntriesAreReported(t *testing.T) {
+	f := start(t, "")
+	entry := stored.Customer{Limits: []customer.Limit{{Policy: "former", Limit: 1}}}.WithPlan("free", time.Now()).Encode()
+	_, err := f.store.Change(t.Context(), control.Commit{}, func(*control.State) (values, error) {
+		return values{stored.CustomerPrefix + "acme": entry, stored.CustomerPrefix + "listed": entry, stored.CustomerPrefix + "broken": "{"}, nil
+	})
+	must(t, err)
+	f.follow()
+	expectWarning(t, f.Warnings(), "there is no policy former, so the own limits of acme")
+	expectWarning(t, f.Warnings(), "both have the customers listed")
+	expectWarning(t, f.Warnings(), "can't be read and don't apply")
+
+	// The advice of the warnings works.
+	f.send(changeAcme, `{"limits":{"former":null}}`, 200)
+	f.send("DELETE "+customersPath+"/listed", "", 200)
+	f.create("broken", "free")
+	if got := f.Warnings(); got != nil {
+		t.Errorf("the warnings are still %q", got)
+	}
+	f.expectKey(fileKey, 0, customer.Valid)
+}
+
+func TestReloadWarnsOfWhatInvoicesWouldLose(t *testing.T) {
+	f := start(t, "")
+	f.create("acme", "pro")
+	for _, c := range []struct{ old, new, want string }{
+		{"plan: free,", "plan: pro,", "the plan of listed has changed"},
+		{"name: listed", "name: other", "listed left the file"},
+		{", {name: pro}", "", `lacks the plan "pro" of 1 customer`},
+	} {
+		change, err := f.Prepare(parse(t, strings.Replace(file(""), c.old, c.new, 1)))
+		must(t, err)
+		if len(change.Warnings) != 1 || !strings.Contains(change.Warnings[0].Message, c.want) {
+			t.Errorf("%+v: %v", c, change.Warnings)
+		}
+	}
+}

@@ -1,0 +1,49 @@
+package customers
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"weir/control"
+	"weir/internal/customer"
+	"weir/internal/customer/stored"
+)
+
+func TestRestoreRevivesNoRevokedKey(t *testing.T) {
+	f := withAcme(t)
+	key := f.issueKey("acme", "")
+	backup := f.store.State().Backup()
+	f.send(revoke(key.ID), "", 200)
+	_, err := f.store.Restore(t.Context(), control.Commit{}, backup)
+	must(t, err)
+	f.follow()
+	f.expectKey(key.Key, 0, customer.Revoked)
+}
+
+func TestOnlyGeneratedKeysThatEndedLongAgoArePruned(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := withAcme(t)
+		working := f.issueKey("acme", "").Key
+		old := f.issueKey("acme", "").Key
+		recent := f.issueKey("acme", "").Key
+		f.send(importKeys, table("acme", 1), 200)
+		for secret, daysAgo := range map[string]int{old: 91, recent: 89, importedKey(0): 91, fileKey: 91} {
+			_, err := f.store.Change(t.Context(), control.Commit{}, func(state *control.State) (values, error) {
+				k, _ := f.keyIn(state, idOf(secret))
+				k.Revoked = time.Now().AddDate(0, 0, -daysAgo).Unix()
+				return values{stored.KeyPrefix + k.ID(): k.Encode()}, nil
+			})
+			must(t, err)
+		}
+		f.events = nil
+
+		f.runFor(2 * time.Minute)
+		f.expectKey(working, 0, customer.Valid)
+		f.expectKey(old, 0, customer.Unknown)
+		for _, secret := range []string{recent, importedKey(0), fileKey} {
+			f.expectKey(secret, 0, customer.Revoked)
+		}
+		f.expectEvents()
+	})
+}

@@ -106,6 +106,8 @@ func TestCrowdIsNeverGivenTooMuch(t *testing.T) {
 func FuzzOperations(f *testing.F) {
 	for a := range algorithmNames {
 		f.Add(byte(a), []byte("\x00\x01\x02\x13\x24\x35\x46\x57\x68\x79\x8a\x9b\xac\xbd\xce\xdf\xe0\xf1 take and give \xff\x88\x77"))
+		// Take twice, list the changes, correct, change the spec, settle, restore a key, and retire.
+		f.Add(byte(a), []byte{12, 1, 12, 2, 11, 9, 6, 3, 9, 4, 20, 0, 10, 1, 11, 0})
 	}
 	f.Fuzz(func(t *testing.T, algorithm byte, ops []byte) {
 		spec := func(x byte) Spec {

@@ -77,6 +77,7 @@ func FuzzParsers(f *testing.F) {
 		"0::/a/b\n4:memory:/x", "1 2 0:1 / /sys rw - cgroup2 x rw\n", "1 2 0:1 / /sys rw - cgroup x rw,cpu\n", "18446744073709551615 1"} {
 		f.Add(s, "0-3")
 	}
+	f.Add("0::/a/b\n4:memory:/x", "1 2 0:1 / /sys rw - cgroup2 x rw\n1 2 0:1 / /mem rw - cgroup x rw,memory\n")
 	f.Fuzz(func(t *testing.T, text, other string) {
 		if v, err := parseCPUMax(text); err == nil && !(v >= 0 && v <= math.MaxFloat64) {
 			t.Errorf("%q allows %v", text, v)

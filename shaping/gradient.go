@@ -100,6 +100,9 @@ const (
 	roundUp    = 0.7  // of a seat is enough for the low level to have it
 	multiplier = 0.9  // of the knee is left after a Drop
 
+	// A search doubles the limit, which fills a saturated upstream's queue. So its gain must be this many standard errors.
+	significant = 3
+
 	// Trials.
 	descent   = 0.25 // is taken away at the start, in every pair
 	unsettled = 0.4  // elasticity that ends the descent
@@ -313,7 +316,8 @@ func (g *gradient) compare(high, low measure, now mono.Time) {
 		}
 	}
 	g.knee = g.within((share*aim + (1-share)*g.knee) * (1 - take))
-	g.search(low.rtt, lost)
+	beyondNoise := raw > 1+significant*math.Hypot(high.noise, low.noise)
+	g.search(low.rtt, lost && beyondNoise)
 }
 
 // hasShrunk reports whether the upstream seems to have lost capacity: the low level is much slower than the baseline, and a higher

@@ -209,6 +209,21 @@ func TestAdaptiveLimitWithSlowAndFastTenantsSimulation(t *testing.T) {
 	}
 }
 
+// Response times that vary widely must not pass for a gain in throughput, or the limit doubles and the queue moves into the server.
+func TestAdaptiveLimitWithVeryUnequalRequestsSimulation(t *testing.T) {
+	for seed := range uint64(40) {
+		simulate(t, seed+1, byTime(adaptive(shaping.Gradient)), ms, func(w *world) {
+			w.alone = seed%10 != 0
+			w.launch(map[bool]int{true: 1, false: 3}[w.alone])
+			s := w.offer(queues, 40, flow{band: normal, load: 3, work: 300 * ms, spread: 1}, flow{band: normal, load: 0.1, work: usual})
+			w.run(20 * time.Second)
+			if s.measure(20 * time.Second); s.goodput() < 88 || s.delay(1) > 400*ms {
+				t.Errorf("seed %d: goodput is %.1f %%, and the modest tenant is delayed by %v", seed+1, s.goodput(), s.delay(1))
+			}
+		})
+	}
+}
+
 // Requests are called before a permit is free, so a tenant's calls must count as the permits that they will take.
 func TestTimeIsSharedAtAnySpeedSimulation(t *testing.T) {
 	for _, limit := range []int{2, 20} {

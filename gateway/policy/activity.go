@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"weir/gateway/internal/busiest"
 	"weir/gateway/quota"
 	"weir/internal/mono"
 	"weir/limiter"
@@ -60,70 +61,24 @@ func (r Remainder) MarshalJSON() ([]byte, error) {
 	return strconv.AppendInt(nil, int64(r), 10), nil
 }
 
-// trend is what a bucket remembers beyond its samples.
-type trend struct {
-	decisions      Rates   // sums that fade within about an hour
-	seconds        float64 // likewise
-	limited, until mono.Time
-}
-
-// advance takes the next sample, z, which follows a. A minute without a refusal ends a stretch of being limited.
-func (t *trend) advance(a, z sample) {
-	passed := z.at.Sub(a.at).Seconds()
-	keep := max(0, 1-passed/3600)
-	t.decisions = Rates{t.decisions.Allowed*keep + float64(z.allowed-a.allowed), t.decisions.Refused*keep + float64(z.refused-a.refused)}
-	t.seconds = t.seconds*keep + passed
-	if z.refused > a.refused {
-		if z.at > t.until {
-			t.limited = a.at
-		}
-		t.until = z.at.Add(listedFor)
-	}
-}
-
-// active is a copy of a bucket without its samples.
-type active struct {
-	bucket
-	rate Rates
-}
-
-// active returns the watched buckets that had a request in the last minute.
-func (c *callers) active() []active {
-	all := make([]active, 0, maxCallers) // before the lock, which requests take too
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, w := range c.list {
-		for _, b := range w.buckets {
-			r := cmp.Or(b.over(rateSamples-1), new(Rates))
-			if b.name != "" && (*r != Rates{} || w.idle <= listedFor) {
-				last := b.samples[len(b.samples)-1]
-				part := min(1, last.at.Sub(b.samples[0].at).Seconds()) // a first burst is spread over a whole second
-				all = append(all, active{*b, Rates{r.Allowed * part, r.Refused * part}})
-				all[len(all)-1].samples = nil
-			}
-		}
-	}
-	return all
-}
-
 // Activity returns the buckets of this gateway's busiest keys, the most refused first. It does no I/O, so Remaining is unknown for
 // strict policies until Refresh.
 func (s *Set) Activity(now mono.Time) (all []Activity) {
-	buckets := s.registry.callers.active()
-	slices.SortFunc(buckets, func(a, b active) int {
-		return cmp.Or(cmp.Compare(b.rate.Refused, a.rate.Refused), cmp.Compare(b.rate.Allowed, a.rate.Allowed))
+	buckets := s.registry.callers.Active()
+	slices.SortFunc(buckets, func(a, b busiest.Active[*variant]) int {
+		return cmp.Or(cmp.Compare(b.Rate.Refused, a.Rate.Refused), cmp.Compare(b.Rate.Allowed, a.Rate.Allowed))
 	})
 	index := map[quota.Bucket]int{}
 	for _, b := range buckets {
-		last := s.current(b.v)
+		last := s.current(b.Variant)
 		if last == nil {
 			continue
 		}
-		v, id := s.forCaller(s.applying(last, b.values), b.caller), s.bucketOf(last, b.key)
+		v, id := s.forCaller(s.applying(last, b.Values), b.Caller), s.bucketOf(last, b.Key)
 		if i, ok := index[id]; ok { // several callers of a check may share a bucket
-			if seen := b.seen.Wall(); seen.After(all[i].Seen) {
+			if seen := b.Seen.Wall(); seen.After(all[i].Seen) {
 				all[i].Seen = seen
-				all[i].Caller = b.caller
+				all[i].Caller = b.Caller
 				all[i].setVariant(v)
 			}
 			continue
@@ -131,19 +86,19 @@ func (s *Set) Activity(now mono.Time) (all []Activity) {
 		if v.count != last.count || v.exempt || len(all) == maxActive {
 			continue
 		}
-		a, t := v.activity(id, b.name), b.trend
-		allowed, refused, _ := v.limiter.Counts(b.key)
+		a := v.activity(id, b.Name)
+		allowed, refused, _ := v.limiter.Counts(b.Key)
 		a.Allowed, a.Refused = uint64(allowed), uint64(refused)
-		a.Watched, a.Seen = b.first.Wall(), b.seen.Wall()
-		a.Caller = b.caller
-		a.Cost, a.Spent1m = b.cost, b.rate.Allowed*b.cost
-		a.Rate1m = b.rate
-		a.Rate1h = Rates{t.decisions.Allowed / max(t.seconds, 1), t.decisions.Refused / max(t.seconds, 1)}
-		if b.rate.Refused > 0 {
-			a.LimitedSince = t.limited.Wall().UTC().Truncate(time.Second)
+		a.Watched, a.Seen = b.First.Wall(), b.Seen.Wall()
+		a.Caller = b.Caller
+		a.Cost, a.Spent1m = b.Cost, b.Rate.Allowed*b.Cost
+		a.Rate1m = Rates(b.Rate)
+		a.Rate1h = Rates(b.LastHour())
+		if b.Rate.Refused > 0 {
+			a.LimitedSince = b.LimitedSince().Wall().UTC().Truncate(time.Second)
 		}
 		if !v.inStore() {
-			a.setLeft(v.peek(b.key, 0, now))
+			a.setLeft(v.peek(b.Key, 0, now))
 		}
 		index[id] = len(all)
 		all = append(all, a)

@@ -110,7 +110,7 @@ func (b *Bill) Charge(route *Route, r *request.Request, c Client) verdict.Verdic
 	}
 	ds := b.decisions()
 	b.count(r, ds, refused)
-	b.set.registry.callers.sample(r, b.uses)
+	sampleCaller(b.set.registry.callers, r, b.uses)
 	if refused >= 0 {
 		return b.refusal(refused, ds[refused].Retry)
 	}

@@ -116,7 +116,7 @@ func (s *Set) Check(q CheckQuestion, findRoute func(*request.Request)) CheckAnsw
 	}
 	b.count(r, ds, refused)
 	if q.ByCost || q.Tokens > 0 {
-		s.registry.callers.note(r, b.uses, 1)
+		noteCaller(s.registry.callers, r, b.uses, 1)
 		used := usage.Counts{Requests: 1}
 		if refused >= 0 {
 			used = usage.Counts{Refused: 1}

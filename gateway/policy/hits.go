@@ -304,7 +304,7 @@ func (h *Hit) finish(callRefused bool) {
 	}
 	if h.Spends() && (kept || h.refused >= 0) {
 		b.count(r, h.decisions, h.refused)
-		b.set.registry.callers.sample(r, b.uses)
+		sampleCaller(b.set.registry.callers, r, b.uses)
 	}
 	b.Settle(r.Start)
 

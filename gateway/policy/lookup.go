@@ -138,18 +138,18 @@ func (s *Set) find(key string, now mono.Time) (refs []KeyRef) {
 	callers := s.registry.callers
 	s.eachReading(key, func(v *variant, values []string, ref KeyRef) {
 		if _, _, ok := v.limiter.Counts(ref.Hash); ok {
-			b := callers.follow(ref.Name, v, ref.Hash, now)
-			ref.Seen = wallOrZero(b.seen)
-			ref.Caller = b.caller
-			refs = s.appendRef(refs, cmp.Or(s.current(b.v), v), values, ref)
+			b := callers.Follow(ref.Name, v.tracked(), ref.Hash, now)
+			ref.Seen = wallOrZero(b.Seen)
+			ref.Caller = b.Caller
+			refs = s.appendRef(refs, cmp.Or(s.current(b.Variant), v), values, ref)
 		}
 	})
-	for _, b := range callers.named(key, now) {
-		if v := s.current(b.v); v != nil {
-			refs = s.appendRef(refs, v, b.knownValues(key), KeyRef{Hash: b.key, Name: key, Seen: wallOrZero(b.seen), Caller: b.caller})
+	for _, b := range callers.Named(key, now) {
+		if v := s.current(b.Variant); v != nil {
+			refs = s.appendRef(refs, v, knownValues(&b, key), KeyRef{Hash: b.Key, Name: key, Seen: wallOrZero(b.Seen), Caller: b.Caller})
 		}
 	}
-	for _, r := range s.registry.spenders.named(key) {
+	for _, r := range s.registry.spenders.Named(key) {
 		if v := s.variantOf(r.Policy, r.Variant, r.Identity); v != nil {
 			refs = s.appendRef(refs, v, v.policy.valuesOf(key, r.Hash), KeyRef{Hash: r.Hash, Name: key, Seen: r.Seen, Caller: r.Caller})
 		}

@@ -124,7 +124,7 @@ func TestResetByAnotherGatewaysHashedName(t *testing.T) {
 func TestResetByTheNameOfAForecast(t *testing.T) {
 	all, peers := gateways(t, 3)
 	name := all[1].ReadQuotas(t.Context(), nil)[0].Key
-	all[1].registry.callers.retain(nil)
+	retainCallers(all[1].registry.callers, nil)
 	r, err := all[0].ResetAmong(peers, name)
 	mustDo(t, err)
 	if r.Buckets != 2 || len(r.Warnings) != 1 || len(r.Unreachable) != 1 {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"weir/gateway/internal/busiest"
 	"weir/gateway/quota"
 	"weir/gateway/request"
 	"weir/internal/credential"
@@ -58,7 +59,7 @@ func (s *Set) spenderName(r *request.Request, p *policy) string {
 		}
 	}
 	name := strings.Join(parts, ":")
-	return strings.Clone(strings.ToValidUTF8(name[:min(len(name), maxNameBytes)], "?"))
+	return strings.Clone(strings.ToValidUTF8(name[:min(len(name), busiest.MaxNameBytes)], "?"))
 }
 
 // showsSecret reports whether a spender was named before one of p's dimensions became secret.

@@ -5,7 +5,6 @@ import (
 	"math/bits"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -137,14 +136,6 @@ func (s *Set) callerOf(p *policy, values []string, last quota.Caller) quota.Call
 		return quota.Caller{Customer: values[i]}
 	}
 	return last
-}
-
-// keepCaller returns r's caller in strings that outlive r. It reuses those of last.
-func keepCaller(r *request.Request, last quota.Caller) quota.Caller {
-	if last.Customer == r.Caller.Name && last.Plan == r.Caller.Plan {
-		return last
-	}
-	return quota.Caller{Customer: strings.Clone(r.Caller.Name), Plan: strings.Clone(r.Caller.Plan)}
 }
 
 // setNumbers gives v numbers that are an argument of each charge. v.spec must have the policy's algorithm and window.

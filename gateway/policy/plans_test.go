@@ -180,7 +180,7 @@ plans: [{name: gold, limits: {rate: {limit: 1000000}}}]
 		b.Settle(r.Start)
 		b.Reset()
 	}
-	for range 2 * exactPerTick {
+	for range 512 { // more than the tracker of callers counts one by one
 		serve()
 	}
 	expect(t, "allocations", testing.AllocsPerRun(200, serve), 0)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"weir/config"
+	"weir/gateway/internal/busiest"
 	"weir/gateway/quota"
 	"weir/gateway/request"
 	"weir/internal/customer"
@@ -48,8 +49,8 @@ type Registry struct {
 	kept    atomic.Int64        // bytes of JSON values that bills hold
 	current atomic.Pointer[Set] // empty before the first Install
 
-	spenders  spenders
-	crowding  crowding
+	spenders  busiest.Spenders
+	crowding  busiest.Crowding
 	estimates estimates
 	traffic   traffic.Recorder
 
@@ -104,7 +105,8 @@ type Route struct {
 
 // NewRegistry returns a registry without policies. If fleet is nil, policies with scope: cluster count locally.
 func NewRegistry(hub *telemetry.Hub, log *slog.Logger, fleet *limiter.Fleet) *Registry {
-	g := &Registry{hub: hub, log: log, fleet: fleet, budget: limiter.NewBudget(defaultMemory), epoch: mono.Time(0).Wall().UnixNano(), callers: newCallers()}
+	g := &Registry{hub: hub, log: log, fleet: fleet, budget: limiter.NewBudget(defaultMemory), epoch: mono.Time(0).Wall().UnixNano()}
+	g.callers = busiest.NewCallers[*variant](mono.Now())
 	g.Quotas = quota.New(log, g.budget, g.epoch)
 	g.Counts = escrow.NewNode(rand.Uint64(), g.budget.ForCounts())
 	g.Quotas.Keep(g.Counts)
@@ -193,9 +195,9 @@ func (g *Registry) Install(s *Set) (retire func()) {
 	return func() {
 		g.hub.RetainPolicies(names)
 		if s.hidesMoreThan(old) {
-			g.callers.retain(nil) // their names may be secrets now
+			retainCallers(g.callers, nil) // their names may be secrets now
 		}
-		g.callers.retain(s.variants)
+		retainCallers(g.callers, s.variants)
 		retireCounts(old, s)
 		for _, v := range old.variants {
 			if !inUse[v.limiter] {
@@ -224,10 +226,10 @@ func (g *Registry) Tick(now mono.Time, load float64) {
 		g.adaptedAt = now
 		g.adapt(now, every, min(load, 1))
 	}
-	g.callers.tick(now)
+	g.callers.Tick(now)
 	g.current.Load().copies.tick(now)
 	g.Quotas.Watch(now)
-	g.crowding.tick(g.current.Load(), now)
+	g.crowding.Tick(tablesOf(g.current.Load().counters), now)
 	if g.fleet == nil {
 		g.StepCounts(now)
 	}

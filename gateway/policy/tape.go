@@ -3,6 +3,7 @@ package policy
 import (
 	"strconv"
 
+	"weir/gateway/internal/busiest"
 	"weir/gateway/request"
 	"weir/internal/mono"
 	"weir/limiter"
@@ -59,7 +60,7 @@ func (b *Bill) tapeArrival(r *request.Request, ds []limiter.Decision, refused in
 				v, _ := r.Dimension(dim)
 				r.Scratch = appendName(r.Scratch, j, r.Rules, dim, v)
 			}
-			tape.Begin(u.track(), r.Scratch[:min(len(r.Scratch), maxNameBytes)], &run)
+			tape.Begin(u.track(), r.Scratch[:min(len(r.Scratch), busiest.MaxNameBytes)], &run)
 		}
 	}
 }

@@ -45,6 +45,12 @@ type PolicyUsage struct {
 	Nodes        []NodeUsage `json:"nodes"`
 }
 
+// Rates are decisions per second.
+type Rates struct {
+	Allowed float64 `json:"allowed"`
+	Refused float64 `json:"refused"`
+}
+
 // NodeUsage is one gateway's part.
 type NodeUsage struct {
 	Node    string `json:"node"`
@@ -149,8 +155,8 @@ func (s *Set) read(ref KeyRef, now mono.Time) (part KeyPart) {
 	if part.Allowed, part.Refused, ok = v.limiter.Counts(k); !ok {
 		return part
 	}
-	b := s.registry.callers.follow(ref.Name, v, k, now)
-	part.Rate1s, part.Rate1m = b.over(1), b.over(rateSamples-1)
+	b := s.registry.callers.Follow(ref.Name, v.tracked(), k, now)
+	part.Rate1s, part.Rate1m = (*Rates)(b.LastSecond()), (*Rates)(b.LastMinute())
 	if v.sharesRate() {
 		d := v.peek(k, 0, now)
 		part.Spent, part.Reset = v.limiter.BurstUnder(v.tier)-d.Left, d.Reset
@@ -213,9 +219,8 @@ func (s *Set) Summary() NodeSummary {
 			Allowed: st.Allowed - st.Refunded, Refused: st.Refused, Overflow: st.Overflow, Factor: st.Factor,
 			Forecast: s.registry.forecast(s.policies[i])})
 	}
-	for _, c := range s.registry.callers.busiest(20) {
-		rate := c.weight * math.Ln2 / halfLife.Seconds()
-		sum.Busiest = append(sum.Busiest, BusyKey{c.name, c.count, math.Round(rate*100) / 100})
+	for _, c := range s.registry.callers.Top(20) {
+		sum.Busiest = append(sum.Busiest, BusyKey{c.Name, c.Requests, math.Round(c.Rate*100) / 100})
 	}
 	return sum
 }

@@ -3,7 +3,6 @@ package policy
 import (
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -101,28 +100,6 @@ func TestSplits(t *testing.T) {
 	}
 }
 
-// Whoever was asked about is watched for a while, whoever else comes.
-func TestAskedAboutAreKept(t *testing.T) {
-	g := newRegistry(t, callersYAML)
-	spend(g, 1, map[string]string{"x-tenant": "a"})
-	if _, err := g.current.Load().Usage("a"); err != nil {
-		t.Fatal(err)
-	}
-	now := mono.Now()
-	for i := range 3 * maxCallers {
-		g.callers.watchLocked(fmt.Appendf(nil, "busy-%d", i), now).weight += 1000
-	}
-	if g.callers.all["a"] == nil || len(g.callers.all) != maxCallers {
-		t.Errorf("forgotten, among %d", len(g.callers.all))
-	}
-	for i := range 2 * maxCallers {
-		g.callers.watchLocked(fmt.Appendf(nil, "asked-%d", i), now).asked = now.Add(time.Duration(i))
-	}
-	if g.callers.all["a"] != nil || len(g.callers.all) != maxCallers {
-		t.Errorf("kept for ever, among %d", len(g.callers.all))
-	}
-}
-
 // A check takes no seats, but is refused if there are none; and takes nothing then.
 func TestCheckLooksAtSeats(t *testing.T) {
 	g := newRegistry(t, callersYAML)
@@ -171,34 +148,11 @@ func TestSecretKeysAreHashed(t *testing.T) {
 			t.Errorf("%+v %v", u, err)
 		}
 	}
-	if sum := g.current.Load().Summary(); strings.Contains(fmt.Sprint(sum, g.callers.all), "s3cret") || len(g.callers.all) != 1 {
+	if sum := g.current.Load().Summary(); strings.Contains(fmt.Sprint(sum), "s3cret") || len(g.callers.Named("s3cret", mono.Now())) > 0 {
 		t.Errorf("%+v", sum)
 	}
 	if name, n, err := g.current.Load().Reset("s3cret"); name != alias || n != 1 || err != nil {
 		t.Errorf("%q, %d buckets, %v", name, n, err)
-	}
-}
-
-// Among many that come once, those who come often are found, and memory stays bounded.
-func TestBusiestAreFound(t *testing.T) {
-	g := newRegistry(t, "routes: [{name: all, respond: {body: ok}}]\ndimensions: [{name: user, from: 'header:x-user'}]\npolicies: [{name: p, dimensions: [user], limit: 1, window: 1h}]\n")
-	random := rand.New(rand.NewPCG(1, 2))
-	r := plain.request(g)
-	for i := range 60_000 {
-		user := fmt.Sprintf("once-%d", i)
-		if n := random.IntN(100); n < 5 {
-			user = fmt.Sprintf("often-%d", n)
-		}
-		r.SetDimension(r.Rules.Index("user"), user)
-		g.callers.note(r, g.current.Load().anyRoute.plan(nil, r), 1)
-	}
-	var names []string
-	for _, b := range g.callers.busiest(5) {
-		names = append(names, b.name)
-	}
-	slices.Sort(names)
-	if fmt.Sprint(names) != "[often-0 often-1 often-2 often-3 often-4]" || len(g.callers.all) != maxCallers {
-		t.Errorf("%v of %d", names, len(g.callers.all))
 	}
 }
 
@@ -216,30 +170,23 @@ func TestRates(t *testing.T) {
 	if u := usage(); u.Rate1s != nil || u.Rate1m != nil {
 		t.Errorf("%+v", u)
 	}
-	w := g.callers.all["a"]
-	for _, b := range w.buckets { // the first sample is an hour old
-		b.samples[0].at = mono.Now().Add(-time.Hour)
-	}
 	at := mono.Now()
 	for i := range 100 {
 		spend(g, min(2, 90-i), f)
 		at = at.Add(time.Second)
-		g.callers.tick(at)
+		g.callers.Tick(at)
 	}
 	if u := usage(); u.Rate1s == nil || u.Rate1s.Allowed != 0 || u.Rate1m == nil || u.Rate1m.Allowed > 2 || u.Allowed != 100 {
 		t.Errorf("%+v %+v %+v", u, u.Rate1s, u.Rate1m)
 	}
-	if n := len(w.buckets[0].samples); n != rateSamples {
-		t.Errorf("%d samples", n)
-	}
 	g.current.Load().Reset("a")
 	reload(t, g, strings.Replace(callersYAML, "name: plan,", "name: other,", 1))
-	if _, ok := g.callers.all["a"]; !ok { // seats are still there
+	if len(g.callers.Named("a", at)) == 0 { // seats are still there
 		t.Error("forgotten at a reload")
 	}
 	reload(t, g, "routes: [{name: all, respond: {body: ok}}]\n")
-	if len(g.callers.all) != 0 {
-		t.Errorf("%d callers without a policy", len(g.callers.all))
+	if n := len(g.callers.Named("a", at)); n != 0 {
+		t.Errorf("%d buckets without a policy", n)
 	}
 }
 
@@ -249,7 +196,7 @@ func TestBusiestFollowTheTraffic(t *testing.T) {
 	pass := func(seconds int) {
 		for range seconds {
 			at = at.Add(time.Second)
-			g.callers.tick(at)
+			g.callers.Tick(at)
 		}
 	}
 	expect := func(want string) {
@@ -326,18 +273,4 @@ policies: [{name: monthly, dimensions: [user, token], algorithm: quota, limit: 1
 	if !strings.HasSuffix(before, ":s3cret") || strings.Contains(after, "s3cret") {
 		t.Errorf("%q became %q", before, after)
 	}
-}
-
-func TestOccasionalCallerOutlastsIdleOnes(t *testing.T) {
-	c, now := newCallers(), mono.Now()
-	steady := c.watchLocked([]byte("steady"), now)
-	for i := range 3 * maxCallers {
-		if i%10 == 0 {
-			steady.weight++
-		}
-		c.watchLocked(fmt.Append(nil, i), now).weight++
-		now = now.Add(time.Second)
-		c.tick(now)
-	}
-	expect(t, "the steady caller is watched", c.all["steady"] == steady, true)
 }

@@ -2,8 +2,10 @@ package policy
 
 import (
 	"strconv"
+	"sync"
 	"time"
 
+	"weir/gateway/internal/cost"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
 	"weir/internal/http1"
@@ -25,10 +27,7 @@ type Client interface {
 }
 
 // Fields are the header fields of a response. *http1.Head implements it.
-type Fields interface {
-	// Lookup returns the first field of that lower-case name.
-	Lookup(name string) ([]byte, bool)
-}
+type Fields = cost.Fields
 
 // Bill is what one request spends. The calls come in this order:
 //
@@ -45,7 +44,11 @@ type Bill struct {
 	uses   []use
 	local  limiter.Charge // a step for each use
 	remote *remote        // allocated on first use
-	resp   response       // used only if correctable
+
+	// These are used only if correctable.
+	resp   cost.Response
+	paying sync.Mutex // guards paidAt, and the costs of a running stream
+	paidAt mono.Time
 
 	summary []limiter.Decision // of the uses, after ChargeHits
 }
@@ -92,7 +95,7 @@ func (b *Bill) Charge(route *Route, r *request.Request, c Client) verdict.Verdic
 			b.correctable, b.wantsJSON, b.wantsMessages = true, b.wantsJSON || s.Needs().JSON, b.wantsMessages || s.Needs().Messages
 		}
 	}
-	b.resp.counting = b.wantsMessages && r.IsGRPC()
+	b.resp.Counting = b.wantsMessages && r.IsGRPC()
 	if b.strict {
 		r.TimeStages()
 	}
@@ -320,7 +323,8 @@ func (b *Bill) Reset() {
 	}
 	if b.correctable {
 		b.dropBody()
-		b.resp = response{}
+		b.resp = cost.Response{}
+		b.paidAt = 0
 	}
 	b.local.Reset()
 	b.summary = b.summary[:0]

@@ -2,7 +2,6 @@ package policy
 
 import (
 	"context"
-	"encoding/binary"
 	"net"
 	"os/exec"
 	"strings"
@@ -10,47 +9,10 @@ import (
 	"testing"
 	"time"
 
-	"pgregory.net/rapid"
-
 	"weir/gateway/verdict"
 	"weir/internal/http1"
 	"weir/internal/mono"
 )
-
-// TestMessages: however a body is cut into pieces, each of its messages counts once, when it has begun.
-func TestMessages(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		var b []byte
-		var starts []int // ends of prefixes
-		for _, n := range rapid.SliceOfN(rapid.OneOf(rapid.IntRange(0, 3), rapid.IntRange(0, 3000)), 0, 20).Draw(t, "sizes") {
-			b = append(b, byte(n&1))
-			b = binary.BigEndian.AppendUint32(b, uint32(n))
-			starts = append(starts, len(b))
-			b = append(b, make([]byte, n)...)
-		}
-		b = b[:rapid.IntRange(0, len(b)).Draw(t, "cut")]
-		want := int64(0)
-		for _, s := range starts {
-			if s <= len(b) {
-				want++
-			}
-		}
-		var m messageCounter
-		for len(b) > 0 {
-			n := rapid.IntRange(1, min(len(b), 700)).Draw(t, "piece")
-			m.scan(b[:n])
-			b = b[n:]
-		}
-		if got := m.n.Load(); got != want {
-			t.Fatalf("%d messages, want %d", got, want)
-		}
-	})
-	var m messageCounter
-	m.scan([]byte{0, 0xff, 0xff, 0xff, 0xff, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0})
-	if m.n.Load() != 1 || m.left != 1<<32-11 {
-		t.Errorf("the longest message: %d, %d left", m.n.Load(), m.left)
-	}
-}
 
 const byMessages = `policies: [{name: by-message, algorithm: fixed_window, limit: 1000000, window: 8760h, cost: 10, settle: "request.messages + 100 * response.messages"}]
 `

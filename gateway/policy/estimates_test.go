@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"weir/gateway/internal/cost"
 	"weir/internal/http1"
 	"weir/internal/mono"
 )
@@ -41,14 +42,14 @@ func TestUnsettled(t *testing.T) {
 	answer(g, `{"n":"a secret"}`).End(0)
 	f(0, "the expression gave no cost (status 200)")
 	answer(g, "", "Content-Encoding: gzip").End(0)
-	f(failingIfMended, "the response is compressed (status 200)")
-	f(failingIfIdle, "")
+	f(30*time.Second, "the response is compressed (status 200)")
+	f(5*time.Minute, "")
 
 	answer(g, `{}`).End(0)
 	answer(g, `{"n":1}`).End(0)
 	reload(t, g, config("response.json.n"))
 	f(0, "n is missing (status 200)")
-	f(failingIfMended, "")
+	f(30*time.Second, "")
 
 	answer(g, `{}`).End(0)
 	reload(t, g, config("response.json.m"))
@@ -67,10 +68,10 @@ func TestKeptMemory(t *testing.T) {
 	b.Reset()
 	expect(t, "given back", g.kept.Load(), 0)
 
-	g.kept.Store(maxAllKept)
+	g.kept.Store(cost.MaxKept)
 	answer(g, large).End(0)
 	expect(t, "after a large value", left(t, g, "p", plain), 94)
 	answer(g, `{"n": [1]}`).End(0)
 	expect(t, "after a small one", left(t, g, "p", plain), 93)
-	expect(t, "bytes kept", g.kept.Load(), maxAllKept)
+	expect(t, "bytes kept", g.kept.Load(), cost.MaxKept)
 }

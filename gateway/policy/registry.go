@@ -12,6 +12,7 @@ import (
 
 	"weir/config"
 	"weir/gateway/internal/busiest"
+	"weir/gateway/internal/cost"
 	"weir/gateway/quota"
 	"weir/gateway/request"
 	"weir/internal/customer"
@@ -46,12 +47,12 @@ type Registry struct {
 	budget  *limiter.Budget // of all buckets
 	epoch   int64           // Unix nanoseconds at mono.Time(0), to align windows
 	callers *callers
-	kept    atomic.Int64        // bytes of JSON values that bills hold
+	kept    cost.Memory         // bytes of JSON values that bills hold
 	current atomic.Pointer[Set] // empty before the first Install
 
 	spenders  busiest.Spenders
 	crowding  busiest.Crowding
-	estimates estimates
+	estimates cost.Estimates
 	traffic   traffic.Recorder
 
 	life     context.Context

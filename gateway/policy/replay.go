@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"weir/config"
+	"weir/gateway/internal/cost"
 	"weir/gateway/request"
 	"weir/internal/escrow"
 	"weir/limiter"
@@ -114,13 +115,20 @@ func (pl *Planner) Plan(r *request.Request, named bool, a Answer) []Step {
 		}
 		if a.Cost >= 0 && ReadsContent(u.p.Settle) {
 			steps[i].Settled = a.Cost
-		} else if n, err := u.p.settle.Cost(r, &response{status: a.Status, bytes: a.Bytes}); err == nil {
+		} else if n, err := u.p.settle.Cost(r, responseOf(a.Status, a.Bytes)); err == nil {
 			steps[i].Settled = n
 		} else {
 			r.Rules.Errors.Inc()
 		}
 	}
 	return steps
+}
+
+// responseOf returns a response of which only the status and the size are known.
+func responseOf(status int, bytes int64) *cost.Response {
+	r := &cost.Response{Sent: bytes}
+	r.Begin(status, nil)
+	return r
 }
 
 var content = regexp.MustCompile(`\bresponse\s*\.\s*(json|headers|trailers|messages)|\brequest\s*\.\s*messages`)

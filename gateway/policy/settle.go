@@ -3,6 +3,7 @@ package policy
 import (
 	"time"
 
+	"weir/gateway/internal/cost"
 	"weir/gateway/request"
 	"weir/internal/mono"
 )
@@ -16,14 +17,14 @@ func (b *Bill) WantsResponse() bool { return b.correctable && !b.corrected }
 func (b *Bill) WantsJSON() bool { return b.wantsJSON }
 
 // WantsTrailers reports whether some cost is still to be read from the response's trailers.
-func (b *Bill) WantsTrailers() bool { return b.resp.wantsTrailers && b.WantsResponse() }
+func (b *Bill) WantsTrailers() bool { return b.resp.WantsTrailers() && b.WantsResponse() }
 
 // Keeping reports whether the response's body is being read for its cost. If the client leaves, the caller should pass the rest
 // to Keep, or leaving early would be a way to pay less.
-func (b *Bill) Keeping() bool { return b.resp.keeping }
+func (b *Bill) Keeping() bool { return b.resp.Keeping() }
 
 // WantsPieces reports whether Piece looks at the bytes that it is given.
-func (b *Bill) WantsPieces() bool { return b.resp.keeping || b.resp.counting }
+func (b *Bill) WantsPieces() bool { return b.resp.Keeping() || b.resp.Counting }
 
 // Begin takes the head of a response as the endpoint or the cache gave it. fields must stay valid until End or Correct.
 func (b *Bill) Begin(status int, fields Fields) {
@@ -31,10 +32,10 @@ func (b *Bill) Begin(status int, fields Fields) {
 		return
 	}
 	b.dropBody()
-	b.resp.begin(status, fields)
+	b.resp.Begin(status, fields)
 	for i := range b.uses {
 		if p := b.uses[i].p; p.settle != nil {
-			b.resp.expect(p)
+			b.resp.Expect(p.settleExpression())
 		}
 	}
 }
@@ -42,16 +43,16 @@ func (b *Bill) Begin(status int, fields Fields) {
 // Trailers takes the trailers of a complete response. They must stay valid until End or Correct.
 func (b *Bill) Trailers(trailers Fields) {
 	if b.correctable {
-		b.resp.trailers = trailers
+		b.resp.SetTrailers(trailers)
 	}
 }
 
 // Piece takes a piece of the response's body: it calls Keep and counts gRPC messages. sent is the body bytes passed on so far.
 func (b *Bill) Piece(p []byte, sent int64) {
 	b.Keep(p)
-	if b.resp.counting {
-		b.resp.bytes = sent
-		b.resp.out.scan(p)
+	if b.resp.Counting {
+		b.resp.Sent = sent
+		b.resp.Out.Scan(p)
 		b.Messages(0, 0, mono.Now())
 	}
 }
@@ -59,38 +60,37 @@ func (b *Bill) Piece(p []byte, sent int64) {
 // Keep reads a piece of the response's body if Keeping, and keeps the values that costs depend on. It reports whether more is
 // wanted.
 func (b *Bill) Keep(p []byte) bool {
-	return b.resp.keeping && b.resp.write(p, &b.set.registry.kept)
+	return b.resp.Keeping() && b.resp.Keep(p, &b.set.registry.kept)
 }
 
-func (b *Bill) dropBody() { b.resp.dropReaders(&b.set.registry.kept) }
+func (b *Bill) dropBody() { b.resp.DropBody(&b.set.registry.kept) }
 
 // RequestPiece counts the gRPC messages in a piece of the request's body. It may run in the upload's goroutine.
 func (b *Bill) RequestPiece(p []byte) {
-	if b.resp.counting {
-		b.resp.in.scan(p)
+	if b.resp.Counting {
+		b.resp.In.Scan(p)
 	}
 }
 
 // BeginWebSocket follows Begin for a WebSocket. It reports whether some cost depends on calls to Messages.
 func (b *Bill) BeginWebSocket() bool {
-	b.resp.counting = b.wantsMessages
+	b.resp.Counting = b.wantsMessages
 	return b.wantsMessages
 }
 
 // Messages counts messages from (in) and to (out) the client. It charges for them about once a second, so a long stream does not
 // run on credit. Both directions of a tunnel may call it at once.
 func (b *Bill) Messages(in, out int64, now mono.Time) {
-	r := &b.resp
-	r.in.n.Add(in)
-	r.out.n.Add(out)
-	if !b.WantsResponse() || !r.paying.TryLock() {
+	b.resp.In.Add(in)
+	b.resp.Out.Add(out)
+	if !b.WantsResponse() || !b.paying.TryLock() {
 		return
 	}
-	defer r.paying.Unlock()
-	if r.paidAt == 0 {
-		r.paidAt = now
-	} else if now.Sub(r.paidAt) >= correctEvery {
-		r.paidAt = now
+	defer b.paying.Unlock()
+	if b.paidAt == 0 {
+		b.paidAt = now
+	} else if now.Sub(b.paidAt) >= correctEvery {
+		b.paidAt = now
 		b.reprice(running, now)
 	}
 }
@@ -107,8 +107,7 @@ func (b *Bill) End(sent int64) {
 func (b *Bill) Correct(sent int64, whole bool) {
 	if b.WantsResponse() {
 		b.corrected = true
-		b.resp.bytes = sent
-		b.resp.whole = whole
+		b.resp.End(sent, whole)
 		b.reprice(answered, mono.Now())
 		b.dropBody()
 	}
@@ -118,8 +117,7 @@ func (b *Bill) Correct(sent int64, whole bool) {
 func (b *Bill) Failed(status int, fields Fields, sent int64) {
 	if b.WantsResponse() && !b.refunded {
 		b.dropBody()
-		b.resp.begin(status, fields)
-		b.resp.unreadable = errOwnReply
+		b.resp.BeginOwn(status, fields)
 		b.Correct(sent, true)
 	}
 }
@@ -129,11 +127,11 @@ func (b *Bill) Reopen() { b.corrected = false }
 
 // Unanswered charges for the messages of a gRPC call that reached an endpoint, but gets the gateway's own reply.
 func (b *Bill) Unanswered(status int, sent int64) {
-	if b.resp.counting && b.WantsResponse() {
+	if b.resp.Counting && b.WantsResponse() {
 		b.corrected = true
 		b.dropBody()
-		b.resp.begin(status, nil)
-		b.resp.bytes = sent
+		b.resp.Begin(status, nil)
+		b.resp.Sent = sent
 		b.reprice(unanswered, mono.Now())
 	}
 }
@@ -154,13 +152,14 @@ func (b *Bill) reprice(at stage, now mono.Time) {
 		if u.p.settle == nil || at != answered && !u.p.settle.Needs().Messages {
 			continue
 		}
-		n, err := b.resp.cost(u.p, b.req, u.n)
+		n, err := b.resp.Cost(u.p.settleExpression(), b.req, u.n)
 		switch {
 		case at == running && (err != nil || n <= u.n):
 			continue
 		case err != nil:
 			b.set.rules.Errors.Inc()
-			b.set.registry.estimates.note(u.p, b.resp.status, err, now)
+			u.p.cell.Estimated()
+			b.set.registry.estimates.Note(u.p.settleState(), b.resp.Status(), err, now)
 			continue
 		case at != running:
 			u.p.cell.Settled()
@@ -169,6 +168,37 @@ func (b *Bill) reprice(at stage, now mono.Time) {
 		u.repriced = true
 		b.correctStep(i, n, now)
 	}
+}
+
+func (p *policy) settleExpression() cost.Expression {
+	return cost.Expression{Text: p.Settle, Program: p.settle}
+}
+
+func (p *policy) settleState() cost.Policy {
+	return cost.Policy{Name: p.Name, Expression: p.Settle, Settled: p.cell.Settles()}
+}
+
+// Unsettled describes a policy whose settle expression fails, so that requests pay the estimate.
+type Unsettled struct {
+	Policy   string
+	Requests int64     // since the failures began
+	Last     mono.Time // of the latest one
+	Cause    string    // of the latest one; it quotes neither request nor response
+}
+
+// Unsettled returns the policies whose settle expression has failed lately, by name. It forgets the failures that are over, and
+// those of an expression that was edited or removed.
+func (g *Registry) Unsettled(now mono.Time) (all []Unsettled) {
+	var active []cost.Policy
+	for _, p := range g.current.Load().policies {
+		if p.settle != nil {
+			active = append(active, p.settleState())
+		}
+	}
+	for _, f := range g.estimates.Failing(active, now) {
+		all = append(all, Unsettled(f))
+	}
+	return all
 }
 
 // correctStep changes what the use i has spent to n units.

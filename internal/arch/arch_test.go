@@ -167,7 +167,7 @@ var upper = []string{"gateway/internal/auth", "internal/blocklist", "gateway/int
 // stages are the floors of the request path, lowest first. Each may import the ones before it, and what the whole path stands on.
 var stages = [][]string{
 	{"gateway/grpc", "gateway/conn", "gateway/quota"},
-	{"gateway/verdict", "gateway/upstream", "gateway/internal/busiest"},
+	{"gateway/verdict", "gateway/upstream", "gateway/internal/busiest", "gateway/internal/cost"},
 	{"gateway/request", "gateway/probe"}, {"internal/blocklist"},
 	{"gateway/client", "gateway/policy", "gateway/load", "gateway/pace", "gateway/switches", "gateway/internal/auth"},
 	{"gateway/pool", "gateway/tunnel", "gateway/internal/fastedge"},

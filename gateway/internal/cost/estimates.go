@@ -1,4 +1,4 @@
-package policy
+package cost
 
 import (
 	"errors"
@@ -18,16 +18,23 @@ const (
 	failingIfIdle   = 5 * time.Minute  // otherwise
 )
 
-// Unsettled describes a policy whose settle expression fails, so that requests pay the estimate.
-type Unsettled struct {
-	Policy   string
-	Requests int64     // since the failures began
-	Last     mono.Time // of the latest one
-	Cause    string    // of the latest one; it quotes neither request nor response
+// Policy is the state of a policy with a settle expression.
+type Policy struct {
+	Name       string
+	Expression string
+	Settled    uint64 // how often the expression has succeeded
 }
 
-// estimates remembers the recent failures of settle expressions. The zero value is empty.
-type estimates struct {
+// Failing describes a policy whose settle expression fails.
+type Failing struct {
+	Policy   string
+	Requests int64     // since the failures began
+	Last     mono.Time // when the latest one happened
+	Cause    string    // the latest one's; it quotes neither request nor response
+}
+
+// Estimates remembers the recent failures of settle expressions. The zero value is empty. It is safe for concurrent use.
+type Estimates struct {
 	mu       sync.Mutex
 	byPolicy map[string]*failures
 }
@@ -43,49 +50,48 @@ type failures struct {
 	settled uint64 // the policy's successes until then
 }
 
-// note counts a request that pays the estimate of p.
-func (e *estimates) note(p *policy, status int, err error, now mono.Time) {
-	p.cell.Estimated()
+// Note counts a request that pays the estimate of p.
+func (e *Estimates) Note(p Policy, status int, err error, now mono.Time) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	f := e.byPolicy[p.Name]
-	if f == nil || f.expression != p.Settle {
+	if f == nil || f.expression != p.Expression {
 		if e.byPolicy == nil {
 			e.byPolicy = map[string]*failures{}
 		}
-		f = &failures{expression: p.Settle}
+		f = &failures{expression: p.Expression}
 		e.byPolicy[p.Name] = f
 	}
 	f.requests++
 	f.at = now
 	f.status, f.err = status, err
-	f.settled = p.cell.Settles()
+	f.settled = p.Settled
 }
 
-// Unsettled returns the policies whose settle expression has failed lately, by name. It forgets the failures that are over, and
-// those of an expression that was edited or removed.
-func (g *Registry) Unsettled(now mono.Time) (all []Unsettled) {
-	set, e := g.current.Load(), &g.estimates
+// Failing returns the policies whose settle expression has failed lately, by name. It forgets the failures that are over, and
+// those of an expression that is not among the active policies.
+func (e *Estimates) Failing(active []Policy, now mono.Time) (all []Failing) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for _, name := range slices.Sorted(maps.Keys(e.byPolicy)) {
 		f := e.byPolicy[name]
-		if f.over(set.byName[name], now) {
+		i := slices.IndexFunc(active, func(p Policy) bool { return p.Name == name })
+		if i < 0 || f.over(active[i], now) {
 			delete(e.byPolicy, name)
 			continue
 		}
-		all = append(all, Unsettled{Policy: name, Requests: f.requests, Last: f.at, Cause: f.cause()})
+		all = append(all, Failing{Policy: name, Requests: f.requests, Last: f.at, Cause: f.cause()})
 	}
 	return all
 }
 
-// over reports whether the failures no longer concern p, which may be nil.
-func (f *failures) over(p *policy, now mono.Time) bool {
-	if p == nil || p.off || p.Settle != f.expression {
+// over reports whether the failures no longer concern p.
+func (f *failures) over(p Policy, now mono.Time) bool {
+	if p.Expression != f.expression {
 		return true
 	}
 	quiet := now.Sub(f.at)
-	return quiet >= failingIfIdle || quiet >= failingIfMended && p.cell.Settles() != f.settled
+	return quiet >= failingIfIdle || quiet >= failingIfMended && p.Settled != f.settled
 }
 
 // cause words the error. CEL's errors may quote a request or a response, so only a name that the expression spells is repeated.

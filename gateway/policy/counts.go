@@ -77,6 +77,7 @@ func (g *Registry) installCounts(s *Set) {
 		}
 		if isQuota {
 			g.Quotas.Retain(id, 2*time.Duration(periodSeconds[p.Window.Calendar])*time.Second)
+			g.Quotas.SaveUnits(id, v.spec.Calendar)
 		}
 		c.Install(v.spec, use, now)
 

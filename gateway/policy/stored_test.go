@@ -3,12 +3,14 @@ package policy
 import (
 	"context"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"weir/gateway/quota"
+	"weir/limiter"
 	"weir/store"
 )
 
@@ -29,6 +31,67 @@ func TestCountsSurviveInACallersStore(t *testing.T) {
 		spend(g, 3, acmeGold.fields)
 		mustDo(t, g.Quotas.Close(t.Context()))
 	}
+}
+
+// reportingStore is a caller's store that reads the usage out of the records, as a report would.
+type reportingStore struct {
+	quota.Store
+	records   map[[16]byte]store.Record
+	dropUnits bool // it holds only what 1fe6e86 saved
+}
+
+func (s *reportingStore) Save(batch []store.Change) error {
+	if s.dropUnits {
+		batch = slices.DeleteFunc(batch, func(c store.Change) bool { return strings.HasPrefix(c.Policy, "weir units") })
+	}
+	for _, c := range batch {
+		s.records[c.Key] = c.Record
+	}
+	return s.Store.Save(batch)
+}
+
+// used returns the units of all keys in the period that begins at start.
+func (s *reportingStore) used(start time.Time) (units int64) {
+	for _, r := range s.records {
+		if r.Window == start.Unix() {
+			units += r.Used
+		}
+	}
+	return units
+}
+
+func TestACallersStoreGetsUnits(t *testing.T) {
+	const yaml = tenants + `policies:
+  - {name: p, algorithm: quota, window: month, limit: 10, cost: 2, dimensions: [tenant]}`
+	dir := t.TempDir()
+	disk := &reportingStore{records: map[[16]byte]store.Record{}}
+	month, _ := limiter.Calendar{Period: "month"}.Around(time.Now())
+	run := func(wantLeft, wantUsed int64, do func(*Registry)) {
+		t.Helper()
+		g := newRegistry(t, oneRoute)
+		mustDo(t, g.Quotas.Open(t.Context(), func() (_ quota.Store, err error) {
+			disk.Store, err = store.Open(dir)
+			return disk, err
+		}))
+		reload(t, g, yaml)
+		expect(t, "left after a restart", left(t, g, "p", acmeGold), wantLeft)
+		do(g)
+		mustDo(t, g.Quotas.Close(t.Context()))
+		expect(t, "units in the store", disk.used(month), wantUsed)
+	}
+	request := func(g *Registry) { spend(g, 1, acmeGold.fields) }
+	reset := func(g *Registry) {
+		_, _, err := g.current.Load().Reset("acme")
+		mustDo(t, err)
+	}
+
+	disk.dropUnits = true
+	run(10, 0, request)
+	disk.dropUnits = false
+	run(8, 4, request)
+	run(6, 6, request)
+	run(4, 0, reset)
+	run(10, 2, request)
 }
 
 func TestCountsOfFormat1Open(t *testing.T) {

@@ -45,7 +45,8 @@ type ledger struct {
 	node *escrow.Node
 
 	mu            sync.Mutex
-	retention     map[uint64]time.Duration // by table: how long a period's counts stay on disk after its end
+	retention     map[uint64]time.Duration    // by table: how long a period's counts stay on disk after its end
+	calendars     map[uint64]limiter.Calendar // by table, for those that are quotas
 	origin        fileOrigin
 	originUnsaved bool
 }
@@ -228,6 +229,7 @@ func (w *writer) saveCounts() error {
 		return nil
 	}
 	changes, roster := l.node.Unsaved()
+	w.noteUnits(changes)
 	for _, s := range changes {
 		c.pending[countID{table: s.Table, key: s.Key, until: s.Until}] = s.Lines
 	}

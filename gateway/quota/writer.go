@@ -27,7 +27,11 @@ const (
 )
 
 // Store is where quotas are kept; *store.Store is one. A call may block forever. All calls come from one goroutine.
-// With [Keeper.Keep], a store of your own gets records whose fields are encoded: return them as they were saved.
+//
+// With [Keeper.Keep], a store of your own gets two kinds of records. Return both as they were saved.
+//   - Each key of a quota has one plain record: Window is the start of its period, and Used is its units. In a fleet that includes
+//     what this gateway knows of the others' spending.
+//   - The records of the policies "weir counts 1" and "weir notes 1" have encoded fields. The counts are restored from these.
 type Store interface {
 	Load(policy string, each func(store.Record)) error
 	Save(batch []store.Change) error
@@ -78,16 +82,20 @@ func (c *counts) collect() {
 		// Check first: the last user may charge the limiter right until it lets go.
 		inUse := slices.ContainsFunc(h.users, func(p weak.Pointer[Quota]) bool { return p.Value() != nil })
 		h.limiter.Changed(func(k limiter.Key, window, used int64) {
-			if c.pending[id] == nil {
-				c.pending[id] = map[limiter.Key]tally{}
-			}
-			c.pending[id][k] = tally{window, used}
+			c.pending.put(id, k, tally{window, used})
 		})
 		if !inUse {
 			h.limiter.Retire()
 			delete(c.held, id)
 		}
 	}
+}
+
+func (p pending) put(identity string, k limiter.Key, t tally) {
+	if p[identity] == nil {
+		p[identity] = map[limiter.Key]tally{}
+	}
+	p[identity][k] = t
 }
 
 func (p pending) changes() (list []store.Change) {
@@ -227,7 +235,8 @@ func (w *writer) save() error {
 		return nil
 	}
 	now := mono.Now()
-	err := cmp.Or(errors.Join(w.saveRecords(), w.saveCounts()), w.renewFile())
+	err := w.saveCounts() // first, because it may add records
+	err = cmp.Or(errors.Join(w.saveRecords(), err), w.renewFile())
 	switch {
 	case err == nil && w.failing:
 		w.log.Info("quotas are being saved again")
@@ -304,7 +313,7 @@ func (w *writer) expire(now mono.Time, wall time.Time) {
 	w.counts.mu.Lock()
 	quotas := w.counts.inForce
 	w.counts.mu.Unlock()
-	var ids []string
+	ids := w.expireUnits(own)
 	for _, q := range quotas {
 		ids = append(ids, q.Identity)
 		err := w.disk(func() error {

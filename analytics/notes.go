@@ -67,6 +67,17 @@ func (p *Event) check(set *Settings) error {
 	return nil
 }
 
+// shownInEvent is shown for a tenant that an operator wrote. A name with too few values stands for the first dimensions, and
+// stays as it is if none of those is secret.
+func (set *Settings) shownInEvent(tenant string) string {
+	if missing := len(set.By) - 1 - strings.Count(tenant, ":"); missing > 0 {
+		if whole := tenant + strings.Repeat(":", missing); set.shown(whole) == whole {
+			return tenant
+		}
+	}
+	return set.shown(tenant)
+}
+
 // mark says that an anomaly was a false alarm.
 type mark struct {
 	ID       string    `json:"id"`
@@ -117,7 +128,7 @@ func decodeAll[T any](state *control.State, prefix string) []T {
 // Announce returns the edit that creates or replaces a planned event. It begins now unless it says otherwise.
 func (e *Engine) Announce(p Event) control.Edit {
 	p.From = cmp.Or(p.From, e.Now().Truncate(time.Second))
-	p.Tenant = e.o.Settings().shown(p.Tenant)
+	p.Tenant = e.o.Settings().shownInEvent(p.Tenant)
 	return func(state *control.State) (map[string]string, error) {
 		if err := p.check(e.o.Settings()); err != nil {
 			return nil, fmt.Errorf("%w event: %w", ErrInvalid, err)

@@ -37,8 +37,10 @@ func (e *Engine) Report() Report {
 	s := e.state
 	r := Report{Enabled: set.Enabled, Replay: e.replaying(), Interval: int(s.Interval.Seconds()), Missing: s.Missing, Anomalies: []Anomaly{}}
 	r.Events = slices.Clone(notes.events)
-	for i := range r.Events {
-		r.Events[i].Tenant = set.shown(r.Events[i].Tenant)
+	planned := slices.Clone(notes.events) // with tenants named as those of anomalies are
+	for i, p := range notes.events {
+		r.Events[i].Tenant = set.shownInEvent(p.Tenant)
+		planned[i].Tenant = set.shown(p.Tenant)
 	}
 	if !set.Enabled || s.Version.End == 0 {
 		return r
@@ -57,7 +59,7 @@ func (e *Engine) Report() Report {
 		a := inc.Anomaly
 		a.Status = Open
 		a.Summary = a.Describe(now)
-		switch event := slices.IndexFunc(r.Events, func(p Event) bool { return p.explains(&inc, s.Interval) }); {
+		switch event := slices.IndexFunc(planned, func(p Event) bool { return p.explains(&inc, s.Interval) }); {
 		case slices.ContainsFunc(notes.marks, func(m mark) bool { return m.ID == a.ID && (marks{m}).cover(&first, set) }):
 			a.Status = Wrong
 		case event >= 0:

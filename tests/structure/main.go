@@ -1,5 +1,5 @@
 // Command structure measures how easy a checkout of weir is to read. It prints the files that a request enters, the largest
-// ring of files in each package, and the lines of production code.
+// ring of files in each package, the types with many methods, and the lines of production code.
 //
 //	go run ./tests/structure CHECKOUT
 //

@@ -10,12 +10,16 @@ import (
 	"go/token"
 	"go/types"
 	"io"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 )
+
+// maxMethods is how many methods a type may have; see TestKnots. Types are printed from half of that on.
+const maxMethods = 80
 
 // goCommand runs the go command and returns its output.
 func goCommand(args ...string) ([]byte, error) {
@@ -28,17 +32,30 @@ func goCommand(args ...string) ([]byte, error) {
 	return out, nil
 }
 
-// printPackages prints the size and the largest ring of each package outside tests/.
-func printPackages() error {
-	out, err := goCommand("list", "-pgo=off", "-deps", "-export", "-json", "./...")
-	if err != nil {
-		return err
-	}
-	fset, exports := token.NewFileSet(), map[string]string{}
-	imports := importer.ForCompiler(fset, "gc", func(path string) (io.ReadCloser, error) { return os.Open(exports[path]) })
+// source is a parsed package of production code.
+type source struct {
+	name  string      // its path in the module
+	files []*ast.File // without those for other systems
+	lines int         // with them
+}
 
-	fmt.Print("| package | files | lines | largest ring | files in the ring |\n|---|---:|---:|---:|---|\n")
-	total := 0
+// module is the packages outside tests/, and what is needed to check their types.
+type module struct {
+	fset     *token.FileSet
+	imports  types.Importer
+	packages []source
+}
+
+// load parses the module in the working directory. Imports come from the build cache of an ordinary build without a profile.
+func load() (*module, error) {
+	out, err := goCommand("list", "-pgo=off", "-buildvcs=false", "-deps", "-export",
+		"-json=ImportPath,Dir,Export,GoFiles,IgnoredGoFiles,DepOnly", "./...")
+	if err != nil {
+		return nil, err
+	}
+	exports := map[string]string{}
+	m := &module{fset: token.NewFileSet()}
+	m.imports = importer.ForCompiler(m.fset, "gc", func(path string) (io.ReadCloser, error) { return os.Open(exports[path]) })
 	for list := json.NewDecoder(bytes.NewReader(out)); list.More(); { // a package comes after its imports
 		var pkg struct {
 			ImportPath, Dir, Export string
@@ -46,36 +63,73 @@ func printPackages() error {
 			DepOnly                 bool
 		}
 		if err := list.Decode(&pkg); err != nil {
-			return err
+			return nil, err
 		}
 		exports[pkg.ImportPath] = pkg.Export
 		if pkg.DepOnly || len(pkg.GoFiles) == 0 || strings.HasPrefix(pkg.ImportPath, "weir/tests") {
 			continue
 		}
-		var files []*ast.File
-		lines := 0
+		s := source{name: strings.TrimPrefix(pkg.ImportPath, "weir/")}
 		for i, name := range slices.Concat(pkg.GoFiles, pkg.IgnoredGoFiles) {
 			if strings.HasSuffix(name, "_test.go") {
 				continue
 			}
-			file, err := parser.ParseFile(fset, filepath.Join(pkg.Dir, name), nil, 0)
+			file, err := parser.ParseFile(m.fset, filepath.Join(pkg.Dir, name), nil, parser.SkipObjectResolution)
 			if err != nil {
-				return err
+				return nil, err
 			}
-			lines += fset.File(file.Pos()).LineCount()
-			if i < len(pkg.GoFiles) { // files for other systems count as lines only
-				files = append(files, file)
+			s.lines += m.fset.File(file.Pos()).LineCount()
+			if i < len(pkg.GoFiles) {
+				s.files = append(s.files, file)
 			}
 		}
-		ring, err := largestRing(fset, files, imports)
+		m.packages = append(m.packages, s)
+	}
+	return m, nil
+}
+
+// printPackages prints the size and the largest ring of each package outside tests/, and then the large types.
+func printPackages() error {
+	m, err := load()
+	if err != nil {
+		return err
+	}
+	fmt.Print("| package | files | lines | largest ring | files in the ring |\n|---|---:|---:|---:|---|\n")
+	total := 0
+	for _, p := range m.packages {
+		ring, err := largestRing(m.fset, p.files, m.imports)
 		if err != nil {
 			return err
 		}
-		fmt.Printf("| %s | %d | %d | %d | %s |\n", pkg.ImportPath, len(files), lines, len(ring), strings.Join(ring, " "))
-		total += lines
+		fmt.Printf("| %s | %d | %d | %d | %s |\n", p.name, len(p.files), p.lines, len(ring), strings.Join(ring, " "))
+		total += p.lines
+	}
+	fmt.Print("\n| type | methods |\n|---|---:|\n")
+	for _, p := range m.packages {
+		methods := countMethods(p.files)
+		for _, name := range slices.Sorted(maps.Keys(methods)) {
+			if methods[name] > maxMethods/2 {
+				fmt.Printf("| %s.%s | %d |\n", p.name, name, methods[name])
+			}
+		}
 	}
 	fmt.Printf("\n%d lines of production code, comments and blank lines included\n", total)
 	return nil
+}
+
+// countMethods returns how many methods each type declares. Promoted methods count only for the type that declares them.
+func countMethods(files []*ast.File) map[string]int {
+	counts := map[string]int{}
+	for _, file := range files {
+		for _, decl := range file.Decls {
+			if f, ok := decl.(*ast.FuncDecl); ok && f.Recv != nil {
+				receiver := strings.Trim(types.ExprString(f.Recv.List[0].Type), "(*)")
+				name, _, _ := strings.Cut(receiver, "[")
+				counts[name]++
+			}
+		}
+	}
+	return counts
 }
 
 // largestRing returns the largest set of a package's files that all depend on each other, directly or not. A file depends on

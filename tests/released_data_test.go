@@ -1,15 +1,18 @@
 package tests
 
 import (
+	"cmp"
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -20,7 +23,7 @@ import (
 )
 
 // releases have left their data in testdata/released; write.sh there made it.
-var releases = []string{"b332318", "c28d375"}
+var releases = []string{"b332318", "c28d375", "1fe6e86"}
 
 // releasedCallers is what each caller spent of each policy, at gateways g1 and g2.
 var releasedCallers = []struct {
@@ -78,6 +81,134 @@ func TestReleasedData(t *testing.T) {
 			}
 		})
 	}
+	t.Run("1fe6e86-billing", func(t *testing.T) {
+		t.Parallel()
+		openReleasedBilling(t, "1fe6e86", "2026-12")
+	})
+}
+
+const releasedBillingConfig = `
+node: {name: billing, data_dir: "@data"}
+admin: {address: "@admin"}
+listeners: [{name: web, address: "@web"}]
+events: {webhooks: [{name: billing, url: "http://@hook", types: [limit.reached]}]}
+`
+
+// openReleasedBilling starts a gateway on the data directory that write.sh has filled in that month, and checks what each file holds.
+func openReleasedBilling(t *testing.T, release, month string) {
+	data := t.TempDir()
+	noError(t, os.CopyFS(data, os.DirFS(filepath.Join("testdata", "released", release, "billing"))))
+	noError(t, os.RemoveAll(filepath.Join(data, "usage-journal"))) // it would refill a usage.db that was not understood
+	moveQuotasToThisMonth(t, filepath.Join(data, "quota.db"))
+	moveRunsToYesterday(t, filepath.Join(data, "usage-runs", "ledger.json"))
+	var delivered lockedBuffer
+	hook := serve(t, func(_ http.ResponseWriter, r *http.Request) {
+		if _, err := io.Copy(&delivered, r.Body); err != nil {
+			t.Error(err)
+		}
+	})
+	config := releasedBillingConfig + readPage(t, "testdata/released/billing.yaml")
+	w := startWeir(t, config, map[string]string{"data": data, "hook": hook.addr})
+
+	checkReleasedBilling(t, w, month)
+	w.stop()
+	w = w.again()
+	checkReleasedBilling(t, w, month)
+
+	call := func(customer, tenant string, want int) {
+		t.Helper()
+		req, err := http.NewRequest("GET", w.url("/api"), nil)
+		noError(t, err)
+		req.Header = http.Header{"X-Api-Key": {customer + "-0123456789abcdef"}, "X-Tenant": {tenant}}
+		resp, err := w.client().Do(req)
+		noError(t, err)
+		noError(t, resp.Body.Close())
+		if resp.StatusCode != want {
+			t.Errorf("%s as tenant %s gets %s, want %d", customer, tenant, resp.Status, want)
+		}
+	}
+	call("acme", "alice", 200)
+	call("acme", "mallory", 403) // blocked
+	call("dave", "alice", 403)   // suspended
+	call("carol", "alice", 429)
+	call("nobody", "alice", 401)
+
+	w.ctl(t, "events resend --all", 0, "1 delivered")
+	if !strings.Contains(delivered.String(), `"subject":"bob"`) {
+		t.Errorf("the webhook got %q, want the event of bob", delivered.String())
+	}
+}
+
+// checkReleasedBilling reads the stored data through the admin API, and changes none of it.
+func checkReleasedBilling(t *testing.T, w *weir, month string) {
+	t.Helper()
+	// expect compares some fields of each object in a list of the response. A field may be a path with dots.
+	expect := func(file, path, list, fields, want string) {
+		t.Helper()
+		_, _, text := w.api("GET", "/api/v1/"+path, "", 200)
+		var body any
+		noError(t, json.Unmarshal([]byte(text), &body))
+		objects, _ := valueAt(body, list).([]any)
+		var rows []string
+		for _, object := range objects {
+			var values []string
+			for field := range strings.FieldsSeq(fields) {
+				values = append(values, fmt.Sprint(valueAt(object, field)))
+			}
+			rows = append(rows, strings.Join(values, " "))
+		}
+		slices.Sort(rows)
+		if got := strings.Join(rows, ", "); got != want {
+			t.Errorf("%s: GET %s has %q, want %q", file, path, got, want)
+		}
+	}
+	recently := fmt.Sprintf("from=%s&to=%s",
+		time.Now().AddDate(0, 0, -3).Format(time.DateOnly), time.Now().AddDate(0, 0, 2).Format(time.DateOnly))
+
+	expect("usage.db", "usage?by=customer&month="+month, "rows", "customer requests refused units bytes_out",
+		"acme 8 0 8 16, bob 2 1 2 4, carol 2 1 2 4")
+	expect("quota.db", "customers/acme", "left", "policy limit remaining", "monthly 70 62")
+	expect("quota.db", "customers/bob", "left", "policy limit remaining", "monthly 2 0")
+	expect("control.db", "customers", "customers", "name plan suspended",
+		"acme gold false, bob free false, carol free false, dave free true")
+	expect("control.db", "blocks", "", "dimension value note", "tenant mallory scraper")
+	expect("control.db and key-uses", "api-keys", "keys", "customer state last_used",
+		"acme active 2026-12-26T23:06:23Z, bob active 2026-12-26T23:06:23Z, carol active 2026-12-26T23:06:25Z, dave active <nil>")
+	expect("usage-runs", "usage?"+recently, "accepted", "gateway kind accepted.note", "billing killed killed on purpose")
+	expect("invoices", "invoice?month="+month, "invoices", "payer.customer number total",
+		fmt.Sprintf("acme %[1]s-000001 2.00, bob %[1]s-000002 0.50, carol %[1]s-000003 0.50", month))
+	expect("events", "events/set-aside", "events", "sink event.type event.subject", "webhook:billing weir.limit.reached bob")
+}
+
+// valueAt returns the part of a JSON value at a path with dots, or nil.
+func valueAt(value any, path string) any {
+	for name := range strings.FieldsFuncSeq(path, func(r rune) bool { return r == '.' }) {
+		object, _ := value.(map[string]any)
+		value = object[name]
+	}
+	return value
+}
+
+var storedTime = regexp.MustCompile(`\d{4}-\d\d-\d\dT[\d:.]+Z|\b\d{19}\b`)
+
+// moveRunsToYesterday shifts all times in a ledger by the same whole hours, because weir forgets runs after two years.
+func moveRunsToYesterday(t *testing.T, path string) {
+	var shift time.Duration
+	moved := storedTime.ReplaceAllStringFunc(readPage(t, path), func(text string) string {
+		at, err := time.Parse(time.RFC3339Nano, text)
+		isNumber := err != nil
+		if isNumber {
+			nanoseconds, err := strconv.ParseInt(text, 10, 64)
+			noError(t, err)
+			at = time.Unix(0, nanoseconds)
+		}
+		shift = cmp.Or(shift, time.Since(at).Truncate(time.Hour)-24*time.Hour)
+		if isNumber {
+			return strconv.FormatInt(at.Add(shift).UnixNano(), 10)
+		}
+		return at.Add(shift).Format(time.RFC3339Nano)
+	})
+	noError(t, os.WriteFile(path, []byte(moved), 0o600))
 }
 
 func startOnReleasedData(t *testing.T, data string, redis *redisServer) *fleet {
@@ -156,27 +287,42 @@ func thisMonth() time.Time {
 	return time.Date(now.Year(), now.Month(), 1, 0, 0, 0, 0, time.UTC)
 }
 
-// moveQuotasToThisMonth changes the period of each record in a quota.db of format 1, and nothing else.
+// moveQuotasToThisMonth changes the period of each record and count in a quota.db of format 1, and nothing else.
 func moveQuotasToThisMonth(t *testing.T, path string) {
 	db, err := bbolt.Open(path, 0o600, nil)
 	noError(t, err)
 	defer db.Close()
 	noError(t, db.Update(func(tx *bbolt.Tx) error {
 		return tx.ForEach(func(name []byte, b *bbolt.Bucket) error {
-			if string(name) == "meta" {
+			if string(name) == "meta" || string(name) == "notes" {
 				return nil
 			}
 			moved := map[string][]byte{}
+			var oldKeys [][]byte
 			noError(t, b.ForEach(func(key, value []byte) error {
-				moved[string(key)] = append(binary.BigEndian.AppendUint64(nil, uint64(thisMonth().Unix())), value[8:]...)
+				if string(name) == "counts" { // the key begins with the time of expiry, and the value with the end of the period
+					end := thisMonth().AddDate(0, 1, 0)
+					moved[string(withStart(key, end.AddDate(0, 2, 0).UnixNano()))] = withStart(value, end.UnixNano())
+					oldKeys = append(oldKeys, slices.Clone(key))
+				} else {
+					moved[string(key)] = withStart(value, thisMonth().Unix())
+				}
 				return nil
 			}))
+			for _, key := range oldKeys {
+				noError(t, b.Delete(key))
+			}
 			for key, value := range moved {
 				noError(t, b.Put([]byte(key), value))
 			}
 			return nil
 		})
 	}))
+}
+
+// withStart returns a copy of b whose first eight bytes are n.
+func withStart(b []byte, n int64) []byte {
+	return append(binary.BigEndian.AppendUint64(nil, uint64(n)), b[8:]...)
 }
 
 var (

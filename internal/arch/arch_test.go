@@ -152,17 +152,17 @@ var floors = map[string][]string{
 
 	"fleet":                      {"internal/...", "limiter", "cluster", "config", "gateway", "gateway/load", "gateway/policy", "gateway/quota", "telemetry"},
 	"app/internal/component":     {"internal/api", "internal/backoff", "app/internal/systemd", "config", "telemetry"},
-	"app/internal/component/...": {"internal/...", "internal/blocklist", "internal/billing", "internal/api", "internal/billing/proof", "internal/api/server", "app/internal/component/...", "alerts/...", "analytics/...", "balancer", "config", "control/...", "events/...", "fleet", "gateway/...", "overlay", "overview", "shaping", "simulate/...", "store", "strict", "telemetry/...", "tls", "usage/...", "golang.org/x"},
-	"app/internal/alertrules":    {"internal/...", "internal/api", "internal/billing", "alerts", "analytics/...", "config", "events", "fleet", "gateway", "gateway/pace", "gateway/pool", "telemetry", "tls", "usage/report"},
+	"app/internal/component/...": {"internal/...", "app/internal/systemd", "app/internal/secretwatch", "internal/billing/archive", "internal/blocklist", "internal/billing", "internal/api", "internal/billing/proof", "internal/api/server", "app/internal/component/...", "alerts/...", "analytics/...", "balancer", "config", "control/...", "events/...", "fleet", "gateway/...", "overlay", "overview", "shaping", "simulate/...", "store", "strict", "telemetry/...", "tls", "usage/...", "golang.org/x"},
+	"app/internal/alertrules":    {"internal/...", "app/internal/secretwatch", "internal/api", "internal/billing", "alerts", "analytics/...", "config", "events", "fleet", "gateway", "gateway/pace", "gateway/pool", "telemetry", "tls", "usage/report"},
 
 	"app":  {"app/internal/systemd", "app/internal/alertrules", "internal/api", "app/internal/component/...", "config", "fleet", "gateway", "gateway/explain", "telemetry", "usage/report"},
 	"demo": {"internal/system", "internal/api", "loadgen"},
-	"cli":  {"alerts", "analytics/...", "internal/...", "internal/blocklist", "internal/api", "admin", "app", "cluster", "config", "control", "control/pglog", "usage/pgbooks", "demo", "overlay", "overview", "gateway/explain", "gateway/policy", "gateway/pool", "loadgen", "simulate", "store", "tls", "usage/invoice", "usage/report", "github.com/spf13/cobra"},
+	"cli":  {"alerts", "analytics/...", "internal/...", "internal/billing/archive", "internal/blocklist", "internal/api", "admin", "app", "cluster", "config", "control", "control/pglog", "usage/pgbooks", "demo", "overlay", "overview", "gateway/explain", "gateway/policy", "gateway/pool", "loadgen", "simulate", "store", "tls", "usage/invoice", "usage/report", "github.com/spf13/cobra"},
 	"":     {"cli"},
 }
 
 // upper are the internal packages that stand above the request path, so internal/... does not include them.
-var upper = []string{"gateway/internal/auth", "internal/blocklist", "gateway/internal/fastedge", "internal/billing", "internal/api", "internal/api/server", "app/internal/component", "app/internal/alertrules", "internal/billing/proof"}
+var upper = []string{"internal/blocklist", "internal/billing", "internal/api"}
 
 // stages are the floors of the request path, lowest first. Each may import the ones before it, and what the whole path stands on.
 var stages = [][]string{
@@ -176,7 +176,8 @@ var stages = [][]string{
 
 func init() {
 	below := []string{"internal/...", "usage/report", "limiter", "shaping", "balancer", "gateway/body", "gateway/cache", "gateway/compress", "gateway/route",
-		"config", "jwt", "predict", "simulate/traffic", "store", "strict", "tls", "telemetry", "telemetry/otlp", "usage", "golang.org/x"}
+		"config", "jwt", "predict", "simulate/traffic", "store", "strict", "tls", "telemetry", "telemetry/otlp", "usage", "golang.org/x",
+		"gateway/internal/rls", "gateway/internal/discovery", "gateway/internal/websocket"}
 	for _, floor := range stages {
 		for _, name := range floor {
 			floors[name] = below

@@ -82,6 +82,7 @@ type cell struct {
 	round  int64 // when to look at it, by the agenda
 	tick   int64
 	dirty  bool // it asked to be looked at
+	urgent bool // Step was woken for it; a cell that is only dirty waits for the next Step
 	owe    bool // others may believe that what is spent is not
 	gone   bool // the key is cold again
 }
@@ -211,7 +212,10 @@ func (c *cell) decide(n int64, now mono.Time, d *Decision) {
 
 // borrows reports whether f units that exceed this node's share may be taken from the shares of the others.
 func (c *cell) borrows(f, lim float64, now mono.Time) bool {
-	return f <= c.whole && c.used <= lim-c.slack || c.grantsLarge(f, c.left(now)) || c.shortfall(f, now) <= 0
+	if f <= c.whole && c.used <= lim-c.slack {
+		return true
+	}
+	return c.grantsLarge(f, c.left(now)) || c.shortfall(f, now) <= 0 || c.lends(f, lim, now)
 }
 
 // unspent is the share of a limit that must be left for grantsLarge.
@@ -363,8 +367,9 @@ func (c *cell) note(ok bool, n int64, now mono.Time) {
 
 // call has the fleet look at c as soon as it may.
 func (c *cell) call() {
-	if !c.dirty {
+	if !c.urgent {
 		c.dirty = true
+		c.urgent = true
 		c.of.fleet.call(c)
 	}
 }

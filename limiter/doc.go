@@ -131,6 +131,15 @@
 // The first term dominates when many nodes share few units, and exceeds B below 2½ units per node (docs/bench, zipf with 30 nodes).
 // Half the slack would reject two to three times as much of a demand just below the limit.
 //
+// Bursts. Shares need about 5 ms to follow the demand, and a burst can be over by then. So a node whose share is spent may take a
+// loan: beyond its last report it may spend K/k, where K includes that report. At first k is N. From two delays after a report in
+// its favour until that report applies, k counts only the node and its busy peers, and is at least 2. A peer is busy if its count
+// grew in the last 50 ms, or its demand is a unit in that time. A loan is reported at once, and a peer that it overdraws reports
+// its drift at once. So the units that are spent twice were asked for while frames travelled, which is the bound's second term. No
+// loan exceeds the share by more than B/N, so all loans together are at most B. A burst can be too short to be measured as V, so
+// Excess counts at least N times this node's largest loan for that term. There are no loans while a peer is unheard, and none of a
+// fixed window, which could not repay them. A burst that is over within 4 ms at a single node still gets only a part of B.
+//
 // Large requests. That sum is for requests of one unit. A request for more than a node's part passes if the limit is nearly
 // unspent, all nodes are heard, and what is left covers it. Every other node can do the same until the frame arrives. Excess
 // therefore adds N − 1 times the largest request that this node has granted. A bucket owes that afterwards. A window

@@ -151,6 +151,7 @@ func (f *Fleet) admit() {
 			f.agenda.called = append(f.agenda.called, c)
 		}
 		c.dirty = c.dirty && c.listed // of a limiter that has not joined, or is retired
+		c.urgent = c.urgent && c.listed
 		c.shard.mu.Unlock()
 	}
 }

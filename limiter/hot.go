@@ -104,10 +104,16 @@ func (s *shard) takeHot(c *cell, e *entry, n int64, now mono.Time, d *Decision, 
 		return
 	}
 	e.count(&e.allowed)
-	retried := c.retryFrom != 0 && c.used+float64(n) > c.limit(now) && c.shortfall(float64(n), now) <= 0
+	f, lim := float64(n), c.limit(now)
+	beyond := c.used + f - lim
+	retried := beyond > 0 && c.shortfall(f, now) <= 0
+	lent := beyond > 0 && c.lends(f, lim, now)
+	if lent {
+		raise(&c.limiter.loan, beyond)
+	}
 	mark := c.spend(n, now)
 	c.note(true, n, now)
-	if retried { // it took units from the shares of the others
+	if retried || lent { // it took units from the shares of the others
 		c.owe = true
 		c.call()
 	}

@@ -52,6 +52,7 @@ type Limiter struct {
 	peak  atomic.Int64 // 1/256 units a second: the most that a key of a shared limit was asked for
 	over  atomic.Int64 // 1/256 units: the most that a shared limit was seen to be exceeded by
 	large atomic.Int64 // 1/256 units: the largest request of several units that a hot key was granted here
+	loan  atomic.Int64 // 1/256 units: the most by which a loan has exceeded this node's share
 
 	mu      sync.Mutex // one SetSpec at a time
 	retired bool
@@ -470,7 +471,7 @@ func (l *Limiter) Await(k Key) (back <-chan struct{}, leave func()) {
 }
 
 // Excess returns the worst-case and the largest observed overshoot of a shared limit, in units. The bound assumes a connected
-// fleet, and the peak demand and largest request seen so far. The package comment derives it.
+// fleet, and the peak demand, largest loan and largest request seen so far. The package comment derives it.
 func (l *Limiter) Excess() (bound, seen float64) {
 	if l.count != nil {
 		return 0, float64(l.count.table.Excess())
@@ -486,7 +487,8 @@ func (l *Limiter) Excess() (bound, seen float64) {
 	s.mu.Lock()
 	m := s.meter.(*shares)
 	s.mu.Unlock()
-	return m.bound(float64(l.peak.Load())/256) + l.overlap(m), float64(l.over.Load()) / 256
+	peak, loan := float64(l.peak.Load())/256, float64(l.loan.Load())/256
+	return m.bound(peak, loan) + l.overlap(m), float64(l.over.Load()) / 256
 }
 
 // overlap is what the other nodes grant if each gets this node's largest request before it hears of the rest.

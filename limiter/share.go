@@ -240,13 +240,14 @@ func (m *shares) steepest() float64 {
 func (m *shares) tolerance() float64 { return max(3, idleShare*m.size) }
 
 // bound is the most by which the limit can be exceeded while all nodes are in touch and no key is asked for more than peak units a second.
-func (m *shares) bound(peak float64) float64 {
+// A burst can be too short to show in peak, so the bound also allows every node a loan of that many units.
+func (m *shares) bound(peak, loan float64) float64 {
 	v := m.fleet.view()
 	if v.n == 1 {
 		return 0
 	}
 	n := float64(v.n)
-	flight := min(2*max(m.nominal(), peak)*sec(2*v.delay+minGap), m.size)
+	flight := min(max(2*max(m.nominal(), peak)*sec(2*v.delay+minGap), n*loan), m.size)
 	if m.kind == kindFixed {
 		return n + flight
 	}

@@ -66,6 +66,7 @@ func (f *Fleet) stepCell(c *cell, now mono.Time, regular bool, why reason, w *re
 		return false
 	}
 	c.dirty = false
+	c.urgent = false
 	if c.wants(now, regular) {
 		f.tell(c, now, w)
 	}

@@ -108,6 +108,7 @@ type peerLine struct {
 	line
 	own                  float64 // the count that it told itself
 	d                    float64
+	refundable           float64 // what the level still lacks because of its forecast
 	incarnation, seq     uint32
 	life                 uint16
 	known, stale, rebase bool

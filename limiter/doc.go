@@ -161,7 +161,8 @@
 //
 // Levels. Nodes that join or return have computed different levels. Each moves towards the median of its peers, which an honest
 // majority bounds. With a single peer it rises no further than the counts allow. A lying peer can use up a limit but cannot raise
-// it. Counts only grow, and forecasts and presumed spending return no more than they were charged.
+// it. Counts only grow, and forecasts and presumed spending return no more than they were charged. A bucket that has nearly
+// refilled since would have overflowed without them, so they also return no more than it has lacked ever since.
 //
 // Silence. A peer unheard for four intervals may be spending its whole share, so that share is reserved. Both sides size it by the
 // mean demand before the cut. They agree within a percent or two, and together spend R. A node that most of its peers cannot hear

@@ -102,3 +102,24 @@ func TestFleetThaw(t *testing.T) {
 		t.Errorf("%.0f units came back that nothing had taken off a full bucket", back)
 	}
 }
+
+// An unused forecast returns only what it still costs: the bucket would have overflowed without it, and was spent again since.
+func TestFleetUnusedForecast(t *testing.T) {
+	c := newCrew(t, 3, Spec{Rate: Rate{N: 100, Per: time.Second, Burst: 100}}, Options{})
+	k, now := simKey(1), mono.Time(time.Second)
+	r := record{key: k, life: 1, count: 50 * 256, slope: packLog(50)}
+	if err := c.fleets[0].Receive(says(0, r), now); err != nil {
+		t.Fatal(err)
+	}
+	now = now.Add(900 * time.Millisecond) // the level is 95, and would be 100 without the forecast
+	cell := c.hotCell(0, k)
+	cell.advance(now)
+	cell.charge(95) // another peer spends all of it
+	r.slope = 0
+	if err := c.fleets[0].Receive(says(1, r), now); err != nil {
+		t.Fatal(err)
+	}
+	if cell.level < 4.9 || cell.level > 5.1 {
+		t.Errorf("the level is %.1f, want 5", cell.level)
+	}
+}

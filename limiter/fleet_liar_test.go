@@ -2,6 +2,7 @@ package limiter
 
 import (
 	"encoding/binary"
+	"fmt"
 	"math"
 	"testing"
 	"time"
@@ -92,11 +93,23 @@ func (l *liar) state(t *rapid.T, k Key) []byte {
 // TestFleetLiar: whatever one node says, honest ones admit no more than they would without it, but for the bound.
 func TestFleetLiar(t *testing.T) {
 	for _, n := range []int{2, 3, 4} {
-		rapid.Check(t, func(t *rapid.T) { lie(t, n) })
+		rapid.Check(t, func(t *rapid.T) {
+			if err := lie(t, n); err != nil {
+				t.Fatal(err)
+			}
+		})
 	}
 }
 
-func lie(t *rapid.T, n int) {
+// With this seed, the liar withdraws a forecast after the bucket has nearly refilled and was spent again.
+func TestFleetLiarWithdrawsAnOldForecast(t *testing.T) {
+	seed := uint64(14481249356767473655)
+	if err := rapid.Custom(func(t *rapid.T) error { return lie(t, 4) }).Example(int(seed)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func lie(t *rapid.T, n int) error {
 	const rate, burst = 200, 60
 	c, k := newCrew(t, n, Spec{Rate: Rate{N: rate, Per: time.Second, Burst: burst}}, Options{}), simKey(1)
 	p := &liar{id: nodeID(n - 1), incarnation: 1}
@@ -118,7 +131,7 @@ func lie(t *rapid.T, n int) {
 			b := p.frame(t, k)
 			for _, f := range c.fleets {
 				if err := f.Receive(b, now); err != nil {
-					t.Fatal(err)
+					return err
 				}
 			}
 			if rapid.IntRange(0, 100).Draw(t, "state") == 0 {
@@ -129,7 +142,7 @@ func lie(t *rapid.T, n int) {
 			for i, l := range c.limiters {
 				if busy>>i&1 != 0 && l.Take(k, 1, now).OK {
 					if over := -oracle.Force(int64(now), 1); over > bound {
-						t.Fatalf("%v: %.1f beyond the limit, bound %.1f", time.Duration(now), over, bound)
+						return fmt.Errorf("%v: %.1f beyond the limit, bound %.1f", time.Duration(now), over, bound)
 					}
 				}
 			}
@@ -137,10 +150,11 @@ func lie(t *rapid.T, n int) {
 		c.talk(now)
 		for i := range c.limiters {
 			if x := c.hotCell(i, k); x != nil && !(x.level <= x.of.size) {
-				t.Fatalf("%v: node %d has a level of %v", time.Duration(now), i, x.level)
+				return fmt.Errorf("%v: node %d has a level of %v", time.Duration(now), i, x.level)
 			}
 		}
 	}
+	return nil
 }
 
 // FuzzFleetReceive: no frame and no state makes a node fail, or hold more than there is.

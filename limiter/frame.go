@@ -192,6 +192,7 @@ func (l *Limiter) hear(f *Fleet, i int, r *record, incarnation, seq uint32, now 
 	}
 	*q = peerLine{line: next, own: count, d: d, incarnation: incarnation, seq: seq, life: r.life, known: true, past: past, apart: apart, compared: compared, window: r.window}
 	q.growth = growth
+	q.refundable = next.on(now) - next.c
 	if late {
 		q.window = m.epoch(c)
 	}
@@ -235,7 +236,7 @@ func (c *cell) book(q *peerLine, r *record, next *line, late, same bool, now mon
 	case !same:
 		c.charge(next.on(now)) // it counts from zero again
 	default:
-		c.charge(max(next.on(now)-q.on(now), -c.foretold(q, now)))
+		c.charge(max(next.on(now)-q.on(now), -c.foretold(q)))
 		if q.hearsay && m.kind == kindBucket { // who told of it first may have kept something back
 			c.correct(min(c.level, float64(r.level)/8192*m.size))
 		}
@@ -251,13 +252,12 @@ func (m *shares) levelOf(r *record) float64 {
 	return level
 }
 
-// foretold is what q was charged by its slope since it was told, and since the bucket was last full: no more comes back of what it does not
-// use. (What is foretold while a bucket is full costs nobody anything.)
-func (c *cell) foretold(q *peerLine, now mono.Time) float64 {
+// foretold returns the most that comes back if q has not used its forecast.
+func (c *cell) foretold(q *peerLine) float64 {
 	if c.of.kind != kindBucket {
 		return math.Inf(1)
 	}
-	return q.s * max(0, sec(now.Sub(max(q.t, c.full))))
+	return q.refundable
 }
 
 // followWindow has c follow a clock that is a little ahead. It reports whether the record was written before c's window began.

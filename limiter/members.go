@@ -237,6 +237,7 @@ func (c *cell) thaw(now mono.Time, i int, correct bool) {
 			back = min(back, c.presumed)
 		}
 		c.charge(-back)
+		q.refundable = max(0, q.refundable-back)
 		c.presumed = max(0, c.presumed-max(0, back))
 	}
 	c.unfreeze(q)

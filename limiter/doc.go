@@ -135,8 +135,8 @@
 // loan: beyond its last report it may spend K/k, where K includes that report. At first k is N. From two delays after a report in
 // its favour until that report applies, k counts only the node and its busy peers, and is at least 2. A peer is busy if its count
 // grew in the last 50 ms, or its demand is a unit in that time. A loan is reported at once, and a peer that it overdraws reports
-// its drift at once. So the units that are spent twice were asked for while frames travelled, which is the bound's second term. No
-// loan exceeds the share by more than B/N, so all loans together are at most B. A burst can be too short to be measured as V, so
+// its drift at once. So the units that are spent twice were asked for while frames travelled, which is the bound's second term. A
+// node borrows at most B/N between two reports, so all unreported loans are at most B. A burst can be too short to show in V, so
 // Excess counts at least N times this node's largest loan for that term. There are no loans while a peer is unheard, and none of a
 // fixed window, which could not repay them. A burst that is over within 4 ms at a single node still gets only a part of B.
 //

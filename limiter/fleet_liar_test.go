@@ -157,7 +157,54 @@ func lie(t *rapid.T, n int) error {
 	return nil
 }
 
-// FuzzFleetReceive: no frame and no state makes a node fail, or hold more than there is.
+// deepestDebt returns how far below its size a frame or a state may take the level of a key of l. The input arrives at one instant
+// and counts once for each key, so the debt is the largest of three: what forecasts can reach, a count, and a level that it states.
+func deepestDebt(l *Limiter, b []byte, state bool) float64 {
+	le := binary.LittleEndian
+	s := &l.shards[0]
+	size, debt := s.common.size, s.common.size-s.common.least()
+	tier := func(b []byte) {
+		var r record
+		r.read(b)
+		if t, ok := s.heardTier(r.asTier()); ok {
+			m := s.meterUnder(t).(*shares)
+			size = max(size, m.size)
+			debt = max(debt, m.size-m.least())
+		}
+	}
+	if state {
+		for b = b[min(len(b), stateHead):]; len(b) >= stateKey; {
+			level := math.Float64frombits(le.Uint64(b[24:]))
+			if limit := le.Uint64(b); limit == 7^tierMark {
+				tier(b[8:])
+			} else if limit == 7 && finite(level) {
+				debt = max(debt, size-max(level, -(1<<53)))
+			}
+			b = b[min(len(b), stateKey+int(le.Uint16(b[64:]))*stateLine+4*int(le.Uint16(b[66:]))):]
+		}
+		return debt
+	}
+	if len(b) < frameHead {
+		return debt
+	}
+	for b = b[min(len(b), frameHead+8*int(b[18])):]; len(b) >= sectionHead; {
+		limit, records := le.Uint64(b), int(b[8])
+		b = b[sectionHead:]
+		for i := 0; i < records && len(b) >= recordLen; i++ {
+			var r record
+			r.read(b)
+			if i == 0 && limit == 7^tierMark {
+				tier(b)
+			} else {
+				debt = max(debt, float64(r.count)/256, size*(1-float64(r.level)/8192))
+			}
+			b = b[recordLen:]
+		}
+	}
+	return debt
+}
+
+// FuzzFleetReceive: no frame and no state makes a node fail, hold more than there is, or owe more than the input explains.
 func FuzzFleetReceive(f *testing.F) {
 	c, k := newCrew(f, 2, Spec{Rate: Rate{N: 100, Per: time.Second, Burst: 50}}, Options{}), simKey(1)
 	for i, l := range c.limiters {
@@ -170,6 +217,8 @@ func FuzzFleetReceive(f *testing.F) {
 		f.Add(b, false, int64(1e9))
 	}
 	f.Add(c.fleets[1].State(1<<16, mono.Time(time.Second)), true, int64(1e9))
+	f.Add(says(0, record{key: k, count: 150 * 256, slope: math.MaxUint16}), false, int64(1e9)) // its forecast reaches the floor
+	f.Add(says(0, record{key: k, count: 5000 * 256}), false, int64(1e9))                       // its count goes below the floor
 	f.Fuzz(func(t *testing.T, b []byte, state bool, at int64) {
 		for _, s := range sharedSpecs {
 			c, now := newCrew(t, 2, s, Options{}), mono.Time(at&(1<<40-1))
@@ -184,9 +233,13 @@ func FuzzFleetReceive(f *testing.F) {
 				c.limiters[0].Take(k, 1, now)
 				c.fleets[0].Step(now)
 			}
+			const own = 4 // units that this node has spent
+			debt := (deepestDebt(c.limiters[0], b, state) + own) * (1 + 1e-9)
 			for _, x := range c.fleets[0].cells {
-				// Units that a peer has spent may take the level below least.
-				if !(x.level <= x.of.size) || math.IsInf(x.level, -1) || math.IsNaN(x.used) || math.IsNaN(x.limit(now)) {
+				if !(x.level >= x.of.size-debt) {
+					t.Fatalf("%v: level %v of %v, but the input explains a debt of only %v", s.Algorithm, x.level, x.of.size, debt)
+				}
+				if x.level > x.of.size || math.IsNaN(x.used) || math.IsNaN(x.limit(now)) {
 					t.Fatalf("%v: level %v of %v, used %v, limit %v", s.Algorithm, x.level, x.of.size, x.used, x.limit(now))
 				}
 			}

@@ -120,7 +120,7 @@ func TestSharedQuickBurst(t *testing.T) {
 			nodes                 []int
 			requests, least, most int
 		}{
-			{nodes: []int{0, 1}, requests: 50, least: 43, most: 50},
+			{nodes: []int{0, 1}, requests: 50, least: 49, most: 50},
 			{nodes: []int{0, 1}, requests: 70, least: 49, most: 56},
 			{nodes: []int{0, 1, 2}, requests: 50, least: 48, most: 50},
 			{nodes: []int{0, 1, 2}, requests: 300, least: 49, most: 56},

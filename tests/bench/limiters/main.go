@@ -27,7 +27,7 @@ type options struct {
 
 func main() {
 	opt := &options{loadBefore: machine.LoadAverage()}
-	flag.IntVar(&opt.rounds, "rounds", 15, "rounds, each with every limiter")
+	flag.IntVar(&opt.rounds, "rounds", 11, "rounds, each with every limiter")
 	flag.DurationVar(&opt.slice, "slice", 50*time.Millisecond, "of one limiter in one round")
 	flag.StringVar(&opt.out, "out", "", "file to write the report to as well")
 	flag.StringVar(&opt.repo, "repo", ".", "git tree that the report names")

@@ -167,8 +167,11 @@ const about = `A Charge is three decisions plus settling, and has no budget. The
 - **weir** (Limiter.Take): looks up the bucket in a bounded table, decides exactly, and updates counters. It returns the remainder, retry time and reset time.
   "Key hashed from text" includes SipHash, which a request's policies can share. The other rows are given the hash.
   The sliding window normally stays in one of its 60 parts. "Each time another part" is its worst case, with a ring per key and a 1 GiB bound.
-  The leaky bucket also computes the wait. Adaptive excludes its controller. Quotas track changes for saving.
+  The leaky bucket also computes the wait. Adaptive excludes its controller.
   The Charge is refused by its last level, and refunds the other two.
+- **weir's quotas and concurrency limits** (a settled Charge on a CountTable): the exact counts that gateways use, also for windows of a minute or more.
+  The window rows show the buckets that gateways use for shorter windows. In a fleet, one gateway spends within its allowance, and all keys are active there.
+  The figures are that gateway's memory and request path. They exclude reports to its peers, waits for them, and writes to disk.
 - **golang.org/x/time/rate** (AllowN): one floating-point bucket under a mutex, which answers only yes or no. It has no keys, so we add a map or sync.Map.
   That map is unbounded, and the cost of cleaning it up is not included.
 - **throttled** (GCRARateLimiterCtx over memstore): GCRA in whole nanoseconds, by compare-and-swap, up to 10 attempts and then an error; answers limit, rest, reset and retry.

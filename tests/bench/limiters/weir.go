@@ -77,8 +77,10 @@ func weirs() []*contender {
 		{name: "weir sliding_window of 60 parts", weir: true, open: take(slidingOf, limiter.Options{})},
 		{name: "weir sliding_window, each time another part", weir: true, ring: true, open: take(ringsOf, limiter.Options{MaxBytes: 1 << 30})},
 		{name: "weir fixed_window", weir: true, open: take(fixedOf, limiter.Options{})},
-		{name: "weir quota of a month", weir: true, open: take(quotaOf, limiter.Options{Track: true})},
-		{name: "weir concurrency, taken and given back", weir: true, open: takeSeat},
+		{name: "weir quota of a month", weir: true, open: takeCount(quotaOf, 1)},
+		{name: "weir quota of a month, in a fleet of 3", weir: true, open: takeCount(quotaOf, 3)},
+		{name: "weir concurrency, taken and given back", weir: true, open: takeCount(seatsOf, 1)},
+		{name: "weir concurrency, in a fleet of 3", weir: true, open: takeCount(seatsOf, 3)},
 		{name: "weir Charge of three token buckets", weir: true, chain: true, open: takeChain},
 	}
 }
@@ -122,21 +124,6 @@ func takeHashed(s *scene) (func() decide, error) {
 		return func(i int, at int64) outcome {
 			frame = limiter.AppendPart(frame[:0], s.names[i])
 			return outcomeOf(l.Take(s.hasher.Sum(frame), 1, mono.Time(at)).OK)
-		}
-	}, err
-}
-
-// takeSeat is a Charge of one step that is settled: it gives its seat back. Others of every key stay in use.
-func takeSeat(s *scene) (func() decide, error) {
-	l, err := opened(s, seatsOf(s), limiter.Options{})
-	return func() decide {
-		c := new(limiter.Charge)
-		return func(i int, at int64) outcome {
-			c.Add(l, s.hashed[i], 1)
-			ok := c.Take(mono.Time(at)) < 0
-			c.Settle(mono.Time(at))
-			c.Reset()
-			return outcomeOf(ok)
 		}
 	}, err
 }

@@ -216,7 +216,7 @@ func (c *cell) borrows(f, lim float64, now mono.Time) bool {
 	if f <= c.whole && c.used <= lim-c.slack {
 		return true
 	}
-	return c.grantsLarge(f, c.left(now)) || c.shortfall(f, now) <= 0 || c.lends(f, lim, now)
+	return c.grantsLarge(f, c.left(now)) || c.shortfall(f, now) <= 0 || loan{c, f, lim}.granted(now)
 }
 
 // unspent is the share of a limit that must be left for grantsLarge.

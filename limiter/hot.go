@@ -107,7 +107,7 @@ func (s *shard) takeHot(c *cell, e *entry, n int64, now mono.Time, d *Decision, 
 	f, lim := float64(n), c.limit(now)
 	beyond := c.used + f - lim
 	retried := beyond > 0 && c.shortfall(f, now) <= 0
-	lent := beyond > 0 && c.lends(f, lim, now)
+	lent := beyond > 0 && loan{c, f, lim}.granted(now)
 	if lent {
 		raise(&c.limiter.loan, beyond)
 	}

@@ -100,24 +100,21 @@ func (c *cell) stepTo(now mono.Time, used float64) {
 		c.level = least
 	}
 	c.presumed = min(c.presumed+c.presuming*dt, c.of.size-c.level)
-	c.chargeForecasts(dt, c.of.size-before+lostBefore)
+	if c.of.kind == kindBucket {
+		for i := range c.peers {
+			c.peers[i].chargeForecast(dt, c.of.size-before+lostBefore, c.of.size-c.level+c.lost)
+		}
+	}
 }
 
-// chargeForecasts notes what dt seconds of each peer's forecast have cost a bucket that lacked so many units before them. Without
-// the forecast the bucket would have overflowed earlier, so it never costs more than the bucket lacks.
-func (c *cell) chargeForecasts(dt, lacked float64) {
-	if c.of.kind != kindBucket {
-		return
+// chargeForecast notes what dt seconds of the peer's forecast have cost a bucket, given the units that it lacked before them and
+// lacks now. Without the forecast the bucket would have overflowed earlier, so it never costs more than the bucket lacks.
+func (q *peerLine) chargeForecast(dt, lacked, lacks float64) {
+	slope := q.s
+	if q.stale {
+		slope = q.worst.s
 	}
-	lacks := c.of.size - c.level + c.lost
-	for i := range c.peers {
-		q := &c.peers[i]
-		slope := q.s
-		if q.stale {
-			slope = q.worst.s
-		}
-		q.refundable = min(min(q.refundable, lacked)+slope*dt, lacks)
-	}
+	q.refundable = min(min(q.refundable, lacked)+slope*dt, lacks)
 }
 
 // spill notes what overflows, at that pace until now, while the others count a gain of mine that I do not count yet: not so with them.

@@ -137,8 +137,9 @@
 // grew in the last 50 ms, or its demand is a unit in that time. A loan is reported at once, and a peer that it overdraws reports
 // its drift at once. So the units that are spent twice were asked for while frames travelled, which is the bound's second term. A
 // node borrows at most B/N between two reports, so all unreported loans are at most B. A burst can be too short to show in V, so
-// Excess counts at least N times this node's largest loan for that term. There are no loans while a peer is unheard, and none of a
-// fixed window, which could not repay them. A burst that is over within 4 ms at a single node still gets only a part of B.
+// Excess counts at least N times this node's largest loan for that term. There are no loans while a peer is unheard, none if a
+// round trip takes over 2 ms, and none of a fixed window, which could not repay them.
+// A burst that is over within 4 ms at a single node still gets only a part of B.
 //
 // Large requests. That sum is for requests of one unit. A request for more than a node's part passes if the limit is nearly
 // unspent, all nodes are heard, and what is left covers it. Every other node can do the same until the frame arrives. Excess

@@ -18,6 +18,9 @@ func (l loan) granted(now mono.Time) bool {
 	if m.kind == kindFixed || c.level < f || !c.connected() {
 		return false
 	}
+	if 2*m.fleet.view().delay > minGap {
+		return false // each report would renew the loan before the peers had heard of the last one
+	}
 	told := c.told.on(now)
 	if c.used+f > max(l.limit, told)+m.size/float64(m.n) {
 		return false // all unreported loans together stay below the size

@@ -162,10 +162,13 @@ func TestSharedBurstInASplit(t *testing.T) {
 
 // Bursts that move between nodes at any speed exceed the limit by no more than the highest bound that a node shows.
 func TestSharedBurstsKeepTheBound(t *testing.T) {
-	for seed := range uint64(300) {
+	for seed := range uint64(600) {
 		random := rand.New(rand.NewPCG(seed, 1))
 		nodes, size := 2+random.IntN(7), 20+random.IntN(300)
 		delay := time.Duration(50+random.IntN(1000)) * µs
+		if seed%2 == 1 { // between regions, a node reports many times before its peers hear of it
+			delay *= 25
+		}
 		c := newWiredCrew(t, nodes, Spec{Rate: Rate{N: 1, Per: time.Hour, Burst: int64(size)}}, delay, delay)
 		passed := 0
 		for range 8 {

@@ -65,6 +65,7 @@ type gradient struct {
 	starting   bool // little is known: the anchor follows the baseline freely
 	descending bool // from the start until throughput was lost: every pair is a trial
 	searching  bool // doubles instead of growing by gain
+	sharesTime bool // the last answer had a flow
 	streak     int  // pairs in a row that went up (positive) or down
 	patience   int  // factor of a round's length: more while the knee does not move
 	begun      int  // pairs so far, while starting
@@ -100,7 +101,8 @@ const (
 	roundUp    = 0.7  // of a seat is enough for the low level to have it
 	multiplier = 0.9  // of the knee is left after a Drop
 
-	// A search doubles the limit, which fills a saturated upstream's queue. So its gain must be this many standard errors.
+	// A search doubles the limit, which fills a saturated upstream's queue, where short requests wait behind long ones. If flows share
+	// time, that is worse than a few percent of throughput, so a search then needs a gain of this many standard errors.
 	significant = 3
 
 	// Trials.
@@ -209,6 +211,7 @@ func (g *gradient) Observe(o Observation) int {
 		g.settle--
 		return g.limit
 	}
+	g.sharesTime = o.Flow != 0
 	r := &g.round
 	if r.answers == 0 {
 		r.start = o.Now
@@ -317,7 +320,7 @@ func (g *gradient) compare(high, low measure, now mono.Time) {
 	}
 	g.knee = g.within((share*aim + (1-share)*g.knee) * (1 - take))
 	beyondNoise := raw > 1+significant*math.Hypot(high.noise, low.noise)
-	g.search(low.rtt, lost && beyondNoise)
+	g.search(low.rtt, lost && (beyondNoise || !g.sharesTime))
 }
 
 // hasShrunk reports whether the upstream seems to have lost capacity: the low level is much slower than the baseline, and a higher

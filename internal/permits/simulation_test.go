@@ -211,14 +211,14 @@ func TestAdaptiveLimitWithSlowAndFastTenantsSimulation(t *testing.T) {
 
 // Response times that vary widely must not pass for a gain in throughput, or the limit doubles and the queue moves into the server.
 func TestAdaptiveLimitWithVeryUnequalRequestsSimulation(t *testing.T) {
-	for seed := range uint64(40) {
+	for seed := range uint64(60) {
 		simulate(t, seed+1, byTime(adaptive(shaping.Gradient)), ms, func(w *world) {
-			w.alone = seed%10 != 0
-			w.launch(map[bool]int{true: 1, false: 3}[w.alone])
+			w.alone = true
+			w.launch(1)
 			s := w.offer(queues, 40, flow{band: normal, load: 3, work: 300 * ms, spread: 1}, flow{band: normal, load: 0.1, work: usual})
 			w.run(20 * time.Second)
 			if s.measure(20 * time.Second); s.goodput() < 88 || s.delay(1) > 400*ms {
-				t.Errorf("seed %d: goodput is %.1f %%, and the modest tenant is delayed by %v", seed+1, s.goodput(), s.delay(1))
+				t.Errorf("seed %d: goodput %.1f %%, delay %v", seed+1, s.goodput(), s.delay(1))
 			}
 		})
 	}

@@ -54,20 +54,24 @@ func awaitEvenPermits(w *world) {
 }
 
 // At any other moment, a gateway's part is the permits that the others don't hold.
-func TestPausedCoordinatorCostsOnlyWhatItHolds(t *testing.T) {
-	for seed := range uint64(6) {
-		simulate(t, seed, fixed(20), ms, func(w *world) {
-			s := overloaded(w, queues, usual)
-			others := 0
-			for _, g := range w.gateways[1:] {
-				others += g.pool.held
-			}
-			w.pause(w.gateways[0])
-			s.measure(3 * time.Second)
-			if least := 5 * float64(min(others, 16)); s.goodput() < least-1 || s.peak > 20 {
-				t.Errorf("seed %d: the others hold %d permits, goodput is %.1f %%, and the server has %d", seed, others, s.goodput(), s.peak)
-			}
-		})
+func TestFailureAtAnyMomentCostsOnlyWhatIsHeld(t *testing.T) {
+	for _, f := range failures {
+		for seed := range uint64(6) {
+			simulate(t, seed, fixed(20), ms, func(w *world) {
+				s := overloaded(w, queues, usual)
+				victim := w.gateways[seed%2] // the coordinator, or its successor
+				others := -victim.pool.held
+				for _, g := range w.gateways {
+					others += g.pool.held
+				}
+				f.fail(w, victim)
+				s.measure(3 * time.Second)
+				if least := 5 * float64(min(others, 16)); s.goodput() < least-1 || s.peak > 20 {
+					t.Errorf("%s, seed %d: the others hold %d permits, goodput is %.1f %%, and the server has %d",
+						f.name, seed, others, s.goodput(), s.peak)
+				}
+			})
+		}
 	}
 }
 

@@ -250,7 +250,7 @@ func (led *ledger) needsEachTick(now mono.Time) bool {
 
 // measure updates the mean round trip, and at a tick also the rate and the demands.
 func (led *ledger) measure(tick bool, now mono.Time) {
-	ticks := max(1, float64(now.Sub(led.tickedAt)/tickEvery))
+	ticks := max(1, float64(now.Sub(led.tickedAt))/float64(tickEvery))
 	var sum, links time.Duration
 	for _, h := range led.holders {
 		if l := h.session.link; l != nil && l.twin == nil {
@@ -263,7 +263,7 @@ func (led *ledger) measure(tick bool, now mono.Time) {
 	}
 	led.roundTrip = sum / max(1, links)
 	if tick {
-		led.rate += (float64(led.started)/tickEvery.Seconds() - led.rate) / rateMemory
+		led.rate += (float64(led.started)/(ticks*tickEvery.Seconds()) - led.rate) * min(1, ticks/rateMemory)
 		led.started = 0
 		led.tickedAt = now
 	}

@@ -21,8 +21,9 @@ type optional struct {
 
 var optionalSuites = []optional{
 	{
-		name:  "kubernetes",
-		paths: `deploy/|tests/kubernetes/|docs/.*kubernetes|gateway/internal/discovery/|cluster/|fleet/|control/|app/[^/]*$`,
+		name: "kubernetes",
+		paths: `deploy/|tests/kubernetes/|docs/.*kubernetes|gateway/internal/discovery/|cluster/|fleet/|control/|` +
+			`app/[^/]*$|app/internal/component/(adminsocket|listeners|membership)/`,
 	},
 	{
 		name:  "engines",
@@ -32,7 +33,8 @@ var optionalSuites = []optional{
 	{
 		name: "long",
 		paths: `(limiter|shaping|balancer|predict|fleet|cluster|control|analytics|console|usage|simulate)/|` +
-			`internal/(permits|work|bandwidth|escrow|billing)/|gateway/(load|pace|pool|policy|quota)/|tests/(fleetsim|robustness)/`,
+			`internal/(permits|work|bandwidth|escrow|billing)/|gateway/(load|pace|pool|policy|quota|internal/(busiest|cost))/|` +
+			`tests/(fleetsim|robustness)/`,
 		tests: longTests + "|" + longSimulations.String(),
 	},
 	{
@@ -82,13 +84,15 @@ func (o optional) covers(path string) bool {
 
 // changedFiles returns the files of the checkout in dir that have changed since it branched from base. The default is origin/main.
 func changedFiles(dir, base string) ([]string, error) {
-	base = cmp.Or(base, "origin/main")
-	out, err := exec.Command("git", "-C", dir, "diff", "--name-only", "--no-renames", "-z", "--merge-base", base, "--").Output()
-	if err != nil {
-		return nil, fmt.Errorf("the checkout has no history in common with %s", base)
-	}
-	if len(out) == 0 {
-		return nil, errors.New("CI_BASE names no commit before the submitted ones")
+	since := cmp.Or(base, "origin/main")
+	out, err := exec.Command("git", "-C", dir, "diff", "--name-only", "--no-renames", "-z", "--merge-base", since, "--").Output()
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("the checkout has no history in common with %s", since)
+	case len(out) == 0 && base == "":
+		return nil, errors.New("origin/main has the submitted commits already, and CI_BASE is not set")
+	case len(out) == 0:
+		return nil, nil
 	}
 	return strings.Split(strings.TrimSuffix(string(out), "\x00"), "\x00"), nil
 }

@@ -42,7 +42,8 @@ func TestChangedFiles(t *testing.T) {
 		commit() { git add -A; git -c user.name=test -c user.email=test@example.com -c commit.gpgsign=false commit -qm "$1"; }
 		git init -q; echo a >old; commit base; git tag base
 		git checkout -qb other; echo b >elsewhere; commit other
-		git checkout -qb change base; git mv old 'new name'; commit change`)
+		git checkout -qb change base; git mv old 'new name'; commit change
+		git update-ref refs/remotes/origin/main HEAD`)
 	setUp.Dir = dir
 	if out, err := setUp.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
@@ -52,7 +53,10 @@ func TestChangedFiles(t *testing.T) {
 			t.Errorf("since %s: got %q, %v", base, got, err)
 		}
 	}
-	for _, base := range []string{"", "HEAD", "0123456"} {
+	if got, err := changedFiles(dir, "HEAD"); got != nil || err != nil {
+		t.Errorf("since HEAD: got %q, %v", got, err)
+	}
+	for _, base := range []string{"", "0123456"} {
 		if got, err := changedFiles(dir, base); err == nil {
 			t.Errorf("since %q: got %q, but the changes are unknown", base, got)
 		}

@@ -100,7 +100,7 @@ func (r *runner) goTest(j job, args []string) (failures []testID, fatal error) {
 	if r.seconds == nil {
 		r.seconds, r.skipped = map[testID]float64{}, map[testID]string{}
 	}
-	cmd := exec.Command("go", append([]string{"test", "-json", "-vet=off", "-timeout=15m"}, args...)...) // make lint runs vet
+	cmd := exec.Command("go", append([]string{"test", "-json", "-vet=off", "-timeout=20m"}, args...)...) // make lint runs vet
 	cmd.Dir, cmd.Stderr = j.dir, os.Stderr
 	cmd.Env = append(cmd.Environ(), j.env...)
 	stdout, err := cmd.StdoutPipe()

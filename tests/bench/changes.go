@@ -48,7 +48,7 @@ func checkNoise(tables []*table) error {
 	return nil
 }
 
-// changes says how noisy the run was, and which tables differ from the earlier weir by more than that.
+// changes says how noisy the run was, and which tables differ from the earlier weir by more than noise can explain.
 func changes(tables []*table) string {
 	most, where := noise(tables)
 	if where == "" {
@@ -60,7 +60,7 @@ func changes(tables []*table) string {
 	for _, t := range tables {
 		d, ok := t.excess(legBefore)
 		compared = compared || ok
-		if math.Abs(d) > most {
+		if math.Abs(d) > max(most, maxNoise) {
 			fmt.Fprintf(&changed, "- %s: %+.1f %%\n", t.name, 100*d)
 		}
 	}
@@ -68,7 +68,7 @@ func changes(tables []*table) string {
 	case !compared:
 		return text
 	case changed.Len() == 0:
-		return text + "No load differs from the earlier weir by more than that.\n"
+		return text + fmt.Sprintf("No load differs from the earlier weir by more than %.1f %%.\n", 100*max(most, maxNoise))
 	}
-	return text + "For these loads, the CPU per request differs from the earlier weir's by more than that:\n\n" + changed.String()
+	return text + fmt.Sprintf("These loads differ from the earlier weir by more than %.1f %%:\n\n%s", 100*max(most, maxNoise), &changed)
 }

@@ -125,7 +125,11 @@ func (r *Relay) Deliver() {
 	r.AddFields(h)
 	if held {
 		r.arrived()
-		r.sendWhole(whole, &body.Trailers, r.Visit.HeadAt)
+		now := r.Visit.HeadAt
+		if r.coder.Whole { // the body may have arrived much later
+			now = mono.Now()
+		}
+		r.sendWhole(whole, &body.Trailers, now)
 		return
 	}
 	r.sendStream()

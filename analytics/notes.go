@@ -67,8 +67,8 @@ func (p *Event) check(set *Settings) error {
 	return nil
 }
 
-// shownInEvent is shown for a tenant that an operator wrote. A name with too few values stands for the first dimensions, and
-// stays as it is if none of those is secret.
+// shownInEvent is shown for a tenant that an operator wrote. A name with too few values matches no series, but it is shown
+// as it is unless one of the first dimensions is secret.
 func (set *Settings) shownInEvent(tenant string) string {
 	if missing := len(set.By) - 1 - strings.Count(tenant, ":"); missing > 0 {
 		if whole := tenant + strings.Repeat(":", missing); set.shown(whole) == whole {

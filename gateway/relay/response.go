@@ -126,7 +126,7 @@ func (r *Relay) Deliver() {
 	if held {
 		r.arrived()
 		now := r.Visit.HeadAt
-		if r.coder.Whole { // the body may have arrived much later
+		if r.coder != nil { // the body may have arrived much later
 			now = mono.Now()
 		}
 		r.sendWhole(whole, &body.Trailers, now)

@@ -17,6 +17,14 @@ func (f *Fleet) shareBandwidth(ctx context.Context) {
 	ticker := time.NewTicker(bandwidth.Interval)
 	defer ticker.Stop()
 	for {
+		if needed := f.gw.Bandwidth().Idle(); needed != nil {
+			select {
+			case <-ctx.Done():
+				return
+			case <-needed:
+				ticker.Reset(bandwidth.Interval)
+			}
+		}
 		select {
 		case <-ctx.Done():
 			return

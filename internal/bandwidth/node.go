@@ -26,6 +26,28 @@ type Node struct {
 	unknown  []uint64         // rules that other gateways share and this one doesn't
 	sequence uint32
 	sending  int // the number of rules that reported in the last step
+
+	needed chan struct{} // closed when steps are needed again; nil unless Idle has returned it
+}
+
+// Idle returns nil if the node needs its steps. Otherwise it returns a channel that is closed when it does.
+func (n *Node) Idle() <-chan struct{} {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if len(n.rules) > 0 || len(n.unknown) > 0 {
+		return nil
+	}
+	if n.needed == nil {
+		n.needed = make(chan struct{})
+	}
+	return n.needed
+}
+
+func (n *Node) wakeLocked() {
+	if n.needed != nil {
+		close(n.needed)
+		n.needed = nil
+	}
 }
 
 // Install sets the shared rules, and returns them by ID. An ID must be the same on all gateways. A rule that stays keeps its flows.
@@ -49,6 +71,7 @@ func (n *Node) Install(limits map[uint64]Limits, now mono.Time) map[uint64]*Rule
 	}
 	n.rules = rules
 	n.unknown = nil
+	n.wakeLocked()
 	return rules
 }
 
@@ -108,6 +131,7 @@ func (n *Node) ruleOf(s *section) *Rule {
 	needsAnswer := r == nil && s.used > 0
 	if needsAnswer && len(n.unknown) < maxUnknown && !slices.Contains(n.unknown, s.rule) {
 		n.unknown = append(n.unknown, s.rule)
+		n.wakeLocked()
 	}
 	return r
 }

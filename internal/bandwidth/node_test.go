@@ -224,3 +224,29 @@ func TestStatusNamesGatewaysWithOtherSettings(t *testing.T) {
 		t.Errorf("silent gateways are still in the status %+v", s)
 	}
 }
+
+func TestNodeWithoutRulesNeedsNoSteps(t *testing.T) {
+	for what, wake := range map[string]func(*Node){
+		"a rule": func(n *Node) { n.Install(map[uint64]Limits{1: {}}, 0) },
+		"another gateway's rule": func(n *Node) {
+			s := section{rule: 1}
+			s.used = 1
+			n.ruleOf(&s)
+		},
+	} {
+		var n Node
+		needed := n.Idle()
+		if needed == nil {
+			t.Fatal("a node without rules needs steps")
+		}
+		wake(&n)
+		select {
+		case <-needed:
+		default:
+			t.Errorf("%s does not wake the node", what)
+		}
+		if n.Idle() != nil {
+			t.Errorf("the node is idle after %s", what)
+		}
+	}
+}

@@ -118,9 +118,14 @@ func (h *holder) recall(keep int) {
 // idle returns how many permits the member has, or will get, beyond its running requests.
 func (h *holder) idle() int { return max(0, h.keep-h.running) }
 
+// isFull reports whether the member holds all that its own limit allows, which an edit has made lower than the fleet's.
+func (h *holder) isFull() bool {
+	return h.keep >= h.settings.Limit && h.settings.Limit < h.ledger.settings.Limit
+}
+
 // unfunded returns the oldest call that has no permit at the member or on its way there, or nil.
 func (h *holder) unfunded() *ticket {
-	if h.idle() >= len(h.calls) || !h.session.reachable() {
+	if h.idle() >= len(h.calls) || !h.session.reachable() || h.isFull() {
 		return nil
 	}
 	return h.calls[h.idle()]

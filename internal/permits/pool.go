@@ -198,7 +198,8 @@ func (p *Pool) restart(now mono.Time) {
 
 func (p *Pool) applyTerms(now mono.Time) {
 	m := &p.node.member
-	terms := shaping.Terms{Seats: min(p.held, p.keep), Ordered: p.ordered && !m.late, LeastWait: leastWait}
+	seats := min(p.held, p.keep, p.settings.Limit) // this gateway's balancer would refuse more than its own limit
+	terms := shaping.Terms{Seats: seats, Ordered: p.ordered && !m.late, LeastWait: leastWait}
 	if m.link != nil {
 		terms.LeastWait += 4 * m.link.roundTrip
 	}

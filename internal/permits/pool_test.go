@@ -144,6 +144,23 @@ func TestEditsAtOneGatewayAfterAnother(t *testing.T) {
 	})
 }
 
+func TestGatewayWithALowerLimitStaysBelowIt(t *testing.T) {
+	simulate(t, 1, fixed(20), ms, func(w *world) {
+		w.launch(3)
+		s := w.offer(queues, 20, flood)
+		edited := w.gateways[1]
+		edited.pool.Configure(fixed(3), w.now())
+		w.run(2 * time.Second)
+		most := 0
+		for i := range 400 {
+			w.after(time.Duration(i)*5*ms, func() { most = max(most, edited.gate.Stats().InFlight) })
+		}
+		if s.measure(2 * time.Second); most != 3 || s.goodput() < 95 {
+			t.Errorf("the edited gateway has up to %d requests in flight, and goodput is %.1f %%", most, s.goodput())
+		}
+	})
+}
+
 func TestRenamedPoolIsReported(t *testing.T) {
 	settings := fixed(20)
 	settings.Servers = "the same"

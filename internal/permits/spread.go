@@ -95,6 +95,7 @@ func (led *ledger) spread(now mono.Time) {
 		}
 		part := spareEvenly/members + spareByDemand*(h.demand+1)/(demand+members)
 		target := max(int(h.demand*fits+spare*part), min(h.keep, h.running+len(h.calls)))
+		target = min(target, h.settings.Limit)
 		switch tolerance := h.keep / 8; {
 		case target < h.keep-tolerance:
 			h.recall(target)

@@ -169,7 +169,7 @@ func (f *facts) judgePool(p busyPool) {
 	case out+drained == all:
 		f.add(Serious, s, "has no endpoint left", since, cmp.Or(reason, p.LookupProblem()))
 	case queue.refused > 0 && !full.IsZero():
-		f.add(Serious, s, isFull, full, queue.size+" and refuses "+number(queue.refused)+" requests a second", lost, shed)
+		f.add(Serious, s, isFull, full, queue.size+", and its queue refuses "+number(queue.refused)+" requests a second", lost, shed)
 	case shed != "" && p.Queue.Utilization > 0:
 		reported := "They report a utilization of " + number(100*p.Queue.Utilization) + " %"
 		f.add(Serious, s, "has overloaded endpoints", full, reported, lost, shed)

@@ -251,7 +251,8 @@ func (v *Visit) Explain(p *Pool, hasFallback bool) (Explained, verdict.Verdict) 
 	e.Queue = ExplainedQueue{Priority: r.Priority.String(), Shed: p.load.Odds(class), AtOnce: f.AtOnce, Before: f.Position,
 		Refused: queueVerdicts[f.Refusal].Reason.String(), Fleet: s.Queue.Fleet, Work: p.explainWork(r, class, s.Queue.Tenants)}
 	if !f.AtOnce {
-		if e.Queue.WaitMS = float64(f.Wait.Milliseconds()); f.Wait < 0 {
+		e.Queue.WaitMS = float64(f.Wait.Milliseconds())
+		if f.Wait < 0 || p.gateConf.ShareTime { // the wait then depends on the length of the tenant's requests, not on its position
 			e.Queue.WaitMS = -1
 		}
 	}

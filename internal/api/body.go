@@ -52,8 +52,15 @@ func checkMedia(w http.ResponseWriter, r *http.Request, media []string) error {
 	return &Problem{Status: http.StatusUnsupportedMediaType, Detail: detail}
 }
 
+// maxDiscarded is the largest refused body that is still read. If a connection closes with such a body unread, net/http resets
+// it at once, and the client may never see the response.
+const maxDiscarded = 256 << 10
+
 func readAny(w http.ResponseWriter, r *http.Request, limit int64) ([]byte, error) {
 	if r.ContentLength > limit {
+		if r.ContentLength <= maxDiscarded && r.Header.Get("Expect") == "" {
+			_, _ = io.Copy(io.Discard, r.Body)
+		}
 		return nil, bodyTooLarge(limit)
 	}
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, limit))

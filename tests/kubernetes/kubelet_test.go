@@ -101,6 +101,7 @@ func (r *podRunner) run(wanted context.Context) error {
 	err := runAll(
 		"ip netns add "+r.network,
 		"ip link add "+r.network+" up master "+bridge+" type veth peer eth0 netns "+r.network,
+		"ip link set "+r.network+" type bridge_slave hairpin on", // as a kubelet does, so that a pod reaches itself through a Service
 		inside+" link set lo up",
 		inside+" address add "+r.ip+"/16 dev eth0",
 		inside+" link set eth0 up",

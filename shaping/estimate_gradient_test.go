@@ -174,3 +174,24 @@ func TestGradientBeginsUpwards(t *testing.T) {
 		t.Errorf("it went down to %d", least)
 	}
 }
+
+// Light traffic has shown the latency without a queue, so the first overload needs no descent to find it.
+func TestGradientKeepsGoodputWhenLightLoadGrows(t *testing.T) {
+	const service = 60 * time.Millisecond
+	capacity := 20 / service.Seconds()
+	worst := 1.0
+	for seed := range uint64(100) {
+		s := newSimulation(simUpstream{workers: 20, service: constant(service)}, capacity, mustEstimator(t, EstimatorConfig{Min: 4}))
+		s.random = newSimRandom(seed)
+		for _, load := range []float64{0.5, 1, 1.5, 2, 3} {
+			s.arrivals = func(mono.Time) float64 { return load * capacity }
+			s.run(800 * time.Millisecond)
+			if second := totalOf(s.run(time.Second)); load > 1 {
+				worst = min(worst, second.goodput())
+			}
+		}
+	}
+	if worst < 0.92 {
+		t.Errorf("in the worst second of overload, goodput is %.3f of the capacity", worst)
+	}
+}

@@ -264,6 +264,9 @@ func (g *gradient) end(o Observation) {
 		g.begin(o.InFlight)
 		return
 	}
+	if g.fresh && m.rtt < tolerance*g.baseline {
+		g.descending = false // light traffic has confirmed the baseline, so a descent would only cost throughput
+	}
 	rate := n / max(o.Now.Sub(g.round.start), 1).Seconds()
 	switch {
 	case !binds && g.former > 0 && rate > gain*g.ceiling && m.rtt < queueing*g.baseline:

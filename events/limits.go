@@ -27,6 +27,7 @@ func (ep *episodes) begin(rows []usage.Row, now time.Time, quiet time.Duration) 
 		if row.Refused == 0 {
 			continue
 		}
+		row.Payer, _ = row.Payer.CutPlan()
 		for policy := range row.Policies() {
 			if policy == "" {
 				continue

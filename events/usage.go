@@ -33,8 +33,13 @@ func countsOf(r usage.Row) counts {
 
 // usageEvents splits a minute's sum by payer. The same record always gives the same events.
 func (s *Stream) usageEvents(minute usage.Record) (all []event.Event) {
-	byPayer := map[usage.Payer][]usage.Row{}
+	var sums usage.Adder
 	for _, row := range minute.Rows {
+		row.Payer, _ = row.Payer.CutPlan()
+		sums.Add(row)
+	}
+	byPayer := map[usage.Payer][]usage.Row{}
+	for _, row := range sums.Rows() {
 		byPayer[row.Payer] = append(byPayer[row.Payer], row)
 	}
 	for _, payer := range slices.Sorted(maps.Keys(byPayer)) {

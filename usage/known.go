@@ -56,8 +56,9 @@ func (k *known) places(r rank) int {
 	return len(k.values)
 }
 
-// Digest returns a short hash of p that is the same on all gateways.
+// Digest returns a short hash of p that is the same on all gateways, and under all plans.
 func (p Payer) Digest() uint64 {
+	p, _ = p.CutPlan()
 	sum := sha256.Sum256(append(make([]byte, 0, 256), p...))
 	return binary.BigEndian.Uint64(sum[:])
 }

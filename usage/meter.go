@@ -21,7 +21,7 @@ const (
 // ID stands for a Key, so that counting a request needs none of its strings.
 type ID struct {
 	Payer PayerID
-	Item  uint64 // a hash of the route and the policies
+	Item  uint64 // a hash of the route, the plan and the policies
 }
 
 // PayerID is a hash of a scheme and a payer's values, under a key that clients don't know. Zero is the Payer "", which needs no place.
@@ -145,9 +145,14 @@ func (m *Meter) Add(id ID, used *Counts) bool {
 // Begin is Add with the parts of the row's Key. It calls payer only to name a new one. It returns whom it has counted for,
 // which is the scheme's Overflow if there is no room. The request's other rows must go there too.
 func (m *Meter) Begin(id ID, used *Counts, scheme *Scheme, payer func() Payer, route string, policies []byte) PayerID {
+	return m.BeginWithPlan(id, used, scheme, payer, Plan{}, route, policies)
+}
+
+// BeginWithPlan is Begin for usage under a plan, which must be a part of id.Item. A payer has one place under all plans.
+func (m *Meter) BeginWithPlan(id ID, used *Counts, scheme *Scheme, payer func() Payer, plan Plan, route string, policies []byte) PayerID {
 	key := Key{Payer: scheme.overflow, Route: route, Policy: m.list(policies)}
 	if id.Payer != scheme.overflowID {
-		if name, ok := m.admit(id.Payer, payer, used.Refused > 0); ok {
+		if name, ok := m.admit(id.Payer, payer, plan, used.Refused > 0); ok {
 			key.Payer = name
 		} else {
 			id.Payer = scheme.overflowID
@@ -168,8 +173,8 @@ func (m *Meter) Begin(id ID, used *Counts, scheme *Scheme, payer func() Payer, r
 	return id.Payer
 }
 
-// admit gives a payer a place or renews it, and returns its name. It returns false if there is no room.
-func (m *Meter) admit(id PayerID, name func() Payer, refused bool) (Payer, bool) {
+// admit gives a payer a place or renews it, and returns its name with the plan. It returns false if there is no room.
+func (m *Meter) admit(id PayerID, name func() Payer, plan Plan, refused bool) (Payer, bool) {
 	if id == (PayerID{}) {
 		return "", true
 	}
@@ -186,6 +191,9 @@ func (m *Meter) admit(id PayerID, name func() Payer, refused bool) (Payer, bool)
 	defer m.mu.Unlock()
 	if !placed {
 		return "", false
+	}
+	if payer, last := a.payer.CutPlan(); last != plan {
+		a.payer = payer.WithPlan(plan)
 	}
 	a.last = m.minute
 	m.accounts[id] = a

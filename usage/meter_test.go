@@ -217,3 +217,18 @@ func TestKnownPayersSurviveAFlood(t *testing.T) {
 		}
 	}
 }
+
+func TestPayerHasOnePlaceUnderAllPlans(t *testing.T) {
+	m := NewMeter()
+	m.SetPayers(1)
+	const acme = Payer("customer=acme")
+	scheme := NewScheme([]string{"customer"}, nil, "")
+	for i, plan := range []Plan{{Name: "gold"}, {Name: "gold", Default: true}, {Default: true}, {}} {
+		id := ID{Payer: PayerID{Lo: 1}, Item: uint64(i)}
+		m.BeginWithPlan(id, &Counts{Requests: 1}, scheme, func() Payer { return acme }, plan, "api", nil)
+		stored := m.Flush(nil, time.Time{})[0].Payer
+		if payer, got := stored.Only([]string{ByPlan, "customer"}).CutPlan(); payer != acme || got != plan || stored.Digest() != acme.Digest() {
+			t.Errorf("usage under %+v is stored for %q", plan, stored)
+		}
+	}
+}

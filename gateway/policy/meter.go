@@ -10,9 +10,10 @@ import (
 	"weir/usage"
 )
 
-// The Item of a usage.ID is the sum of the hashes of its route and its policies, where the totals are the policy "".
+// The Item of a usage.ID is the sum of the hashes of its route, its plan and its policies, where the totals are the policy "".
 var (
 	routeSeed, policySeed = maphash.MakeSeed(), maphash.MakeSeed()
+	planSeed              = maphash.MakeSeed()
 	totalsItem            = policyItem("")
 )
 
@@ -28,8 +29,12 @@ func (s *Set) compilePayers() {
 	if u.Enabled {
 		s.meter = s.registry.Meter
 	}
+	s.plannedDim = -1
 	for _, name := range u.By {
 		s.payerDims = append(s.payerDims, s.rules.Index(name))
+		if name == "customer" && len(s.conf.Plans) > 0 {
+			s.plannedDim = s.rules.Index(name)
+		}
 	}
 	s.payerGroup = s.keyGroup(s.payerDims, false)
 }
@@ -49,7 +54,8 @@ func (s *Set) Payer(r *request.Request) usage.Payer {
 type entry struct {
 	meter    *usage.Meter // nil if the books don't count the request
 	payer    usage.PayerID
-	route    uint64 // its hash
+	plan     usage.Plan
+	route    uint64 // its hash, plus that of the plan
 	policies uint64 // the sum of their hashes
 	uneven   bool   // their units differ up front
 	priced   bool   // one of them can set the units of the totals
@@ -69,12 +75,34 @@ func (b *Bill) Open(s *Set, r *request.Request) {
 	}
 }
 
-// FindPayer notes who pays, once. Charge does that too.
+// FindPayer notes who pays and under which plan, once. Charge does that too.
 func (b *Bill) FindPayer() {
 	if b.meter != nil && len(b.set.payerDims) > 0 && b.payer == (usage.PayerID{}) {
 		key := b.payerKey()
 		b.payer = usage.PayerID{Hi: key.Hi ^ b.set.payerSalt, Lo: key.Lo}
+		if b.set.plannedDim >= 0 {
+			b.plan = b.payerPlan()
+			b.route += maphash.Comparable(planSeed, b.plan)
+		}
 	}
+}
+
+// payerPlan returns the plan of the customer that pays. A file's own dimension may name a customer that is not the caller.
+func (b *Bill) payerPlan() usage.Plan {
+	caller := &b.asker.Caller
+	name, _ := b.asker.PayerValue(b.set.plannedDim)
+	if name == "" {
+		return usage.Plan{}
+	}
+	if name == caller.Name {
+		return usage.Plan{Name: caller.Plan, Default: caller.Customer == nil || caller.Customer.Plan != caller.Plan || caller.Plan == ""}
+	}
+	if directory := b.set.registry.Customers; directory != nil {
+		if c := directory.Customer(name); c != nil && c.Plan != "" {
+			return usage.Plan{Name: c.Plan}
+		}
+	}
+	return usage.Plan{Default: caller.Plan == ""} // otherwise invoices look up the route's default plan
 }
 
 // payerKey returns the hash of the payer's values. A local policy with the same dimensions has it already.
@@ -172,7 +200,8 @@ func (b *Bill) beginTotals(id usage.ID, used *usage.Counts) {
 }
 
 func (b *Bill) beginRow(id usage.ID, used *usage.Counts, policies []byte) usage.PayerID {
-	return b.meter.Begin(id, used, b.set.Payers, func() usage.Payer { return b.set.Payer(b.asker) }, b.asker.Route, policies)
+	payer := func() usage.Payer { return b.set.Payer(b.asker) }
+	return b.meter.BeginWithPlan(id, used, b.set.Payers, payer, b.plan, b.asker.Route, policies)
 }
 
 // advance raises *recorded to total, and returns by how much.

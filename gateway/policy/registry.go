@@ -70,6 +70,7 @@ type Set struct {
 	meter        *usage.Meter // nil if usage is off
 	billedPolicy string       // usage.units
 	payerDims    []int        // of usage.by
+	plannedDim   int          // The position of the dimension customer if usage records its plan, or -1.
 	payerGroup   int          // their keyGroup
 	payerSalt    uint64       // equal for schemes that give the same payers
 

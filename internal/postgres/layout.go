@@ -20,7 +20,8 @@ type Layout struct {
 // Table describes a table.
 type Table struct {
 	Readable bool
-	Keys     int // unique indexes, which a restore adds after the data
+	Owned    bool // The user may alter it, and may create others in its schema.
+	Keys     int  // unique indexes, which a restore adds after the data
 	Columns  []string
 }
 
@@ -30,6 +31,7 @@ const readLayout = `SELECT json_build_object(
 	'Tables', (SELECT json_object_agg(nspname, tables) FROM (
 		SELECT nspname, json_object_agg(relname, json_build_object(
 			'Readable', has_table_privilege(c.oid, 'SELECT'),
+			'Owned', pg_has_role(relowner, 'USAGE') AND has_schema_privilege(n.oid, 'CREATE'),
 			'Keys', (SELECT count(*) FROM pg_index WHERE indrelid = c.oid AND indisunique AND indisvalid),
 			'Columns', ARRAY(SELECT attname FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0))) AS tables
 		FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace

@@ -20,6 +20,7 @@ func TestDatabases(t *testing.T) {
 	for name, test := range map[string]func(site){
 		"second fleet":        secondFleet,
 		"restore in sections": restoreInSections,
+		"views":               viewsSumOverPlans,
 		"older dump":          olderDump,
 		"script":              script,
 		"encoding":            encoding,

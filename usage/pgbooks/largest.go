@@ -33,7 +33,7 @@ func (b *Books) LargestPayers(ctx context.Context, from, to time.Time, n int) (m
 		if err := json.Unmarshal(row[0], &dimensions); err != nil {
 			return nil, fmt.Errorf("read weir_usage_payers: %w", err)
 		}
-		requests[usage.NewPayer(dimensions).Digest()] = int64(row.Bigint(1))
+		requests[usage.NewPayer(dimensions).Digest()] += int64(row.Bigint(1))
 	}
 	return requests, nil
 }

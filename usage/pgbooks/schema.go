@@ -86,6 +86,10 @@ func inspect(ctx context.Context, db *postgres.DB) (*contents, error) {
 		choice.Warnings = append(choice.Warnings, fmt.Sprintf("the database has the encoding %s, not UTF-8, so a payer's name can be garbled "+
 			"or stop all deliveries: move the tables to a database created with ENCODING 'UTF8'", layout.Encoding))
 	}
+	if c := all[choice.Schema]; slices.ContainsFunc(steps, c.awaitsOwner) {
+		choice.Warnings = append(choice.Warnings, "the SQL views of usage are outdated, and show a row for each plan of a customer: "+
+			"have their owner run "+c.command())
+	}
 	home.Enter(choice)
 	return all[choice.Schema], nil
 }
@@ -186,8 +190,16 @@ func (c *contents) apply(ctx context.Context, db *postgres.DB) error {
 	return nil
 }
 
+// awaitsOwner reports whether a step is left out because the gateway neither needs it nor has the right to run it.
+func (c *contents) awaitsOwner(s step) bool {
+	return s.onlyViews && !c.has(s) && c.Version > 0 && !c.tables[versionsTable].Owned
+}
+
 // due returns what is left to do of a step.
 func (c *contents) due(s step) (statements []string) {
+	if c.awaitsOwner(s) {
+		return nil
+	}
 	if !c.has(s) {
 		return s.statements
 	}

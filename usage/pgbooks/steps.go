@@ -47,6 +47,7 @@ type step struct {
 	statements []string
 	tables     map[string]int // that it needs, with the number of their unique keys
 	columns    []column       // that it adds to earlier tables
+	onlyViews  bool           // Gateways work without it, so it can wait for the tables' owner.
 }
 
 // column is one that an addition adds. pg_restore --clean of an older dump takes it away, and leaves the addition on record.
@@ -79,6 +80,7 @@ func readSteps(dir string) (all []step) {
 		for _, m := range addColumn.FindAllStringSubmatch(code, -1) {
 			s.columns = append(s.columns, column{table: m[1], name: m[2], definition: m[3]})
 		}
+		s.onlyViews = strings.Contains(code, "REPLACE VIEW") && !strings.Contains(code, "TABLE")
 		if dir == "migrations" {
 			s.version = i + 1
 			s.record(versionsTable, "version integer", fmt.Sprint(s.version), text)

@@ -474,6 +474,7 @@ policies:                       # limits: every one that applies is charged, all
 #    routes: [everything]       # those with auth that its clients may use; default all
 #    priority: high             # instead of the route's: critical | high | normal | low
 #    weight: 5                  # each customer's share of a pool's queue, 1 to 1000
+#    whole_allowance: false     # true gives a customer that joins in mid-month all that the prices include
 #    fee:                       # charged each month, and prorated by day
 #      amount: 49
 #      currency: EUR
@@ -552,10 +553,11 @@ compress:                       # memory shared by all routes with compress: {en
 #customers:                     # besides those made with weir customers create; see docs/customers.md
 #  - name: acme                 # unique; an email address or a token's subject will do
 #    plan: gold                 # one of plans
-#    since: 2026-12-15          # when that plan began; without it, invoices take the plan for every month
+#    since: 2026-12-15          # when that plan begins; it may lie ahead
 #    former_plans:              # the plans before since, oldest first
 #      - plan: free             # one of plans
 #        from: 2026-03-01       # when it began
+#    details: {email: billing@acme.example} # free-form text for its invoices
 #    suspended: false           # true refuses its requests with 403
 #    limits:                    # its own limits, which come before the plan's
 #      monthly:                 # the policy's name
@@ -649,7 +651,8 @@ redis:                          # the store for policies with scope: strict
 
 #invoices:                      # the text of weir invoice --html
 #  seller: "Example Ltd\n1 High Street\nLondon"
-#  footer: Payable within 30 days.
+#  footer: Please quote the invoice number with your payment.
+#  due_days: 30                 # an invoice is due this many days after its month is closed
 
 telemetry:
   access_log:                   # a line of JSON per request

@@ -143,9 +143,12 @@ func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Optio
 		Config:   a.config,
 		Store:    store,
 		Invoices: usage.Invoices,
+		History:  usage.PlanHistory,
 		Emit:     events.Emit,
 	})
 	usage.DoubtCustomers = callers.Doubt
+	usage.SharesCustomers = store.Shared
+	usage.EmitAll = events.EmitAll
 	requests.RequireReady(func() string { return cmp.Or(a.config.Unready(), usage.Unready(), callers.Unready()) })
 	analysis, err := insights.New(p, insights.Sources{
 		Gateway: gw,

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
@@ -27,7 +28,7 @@ func customersCommand() *cobra.Command {
 	c.Example = "  weir customers create acme --plan free\n  weir customers set acme --plan gold\n  weir customers show acme"
 	c.AddCommand(customersCreateCommand(), customersListCommand(), customersShowCommand(), customersSetCommand(),
 		suspensionCommand("suspend", "Refuse a customer's requests with 403; its keys and its fee stay", true),
-		suspensionCommand("resume", "End a customer's suspension", false), customersDeleteCommand())
+		suspensionCommand("resume", "End a customer's suspension", false), customersMoveCommand(), customersDeleteCommand())
 	return c
 }
 
@@ -160,7 +161,7 @@ func ownLimits(c api.Customer) (all []string) {
 func printCustomers(cmd *cobra.Command, rows ...api.Customer) error {
 	w := newTable(cmd.OutOrStdout(), "NAME", "PLAN", "STATE", "SOURCE", "OWN LIMITS")
 	for _, c := range rows {
-		w.row(c.Name, cmp.Or(c.Plan, "-"), customerState(c), c.Source, cmp.Or(strings.Join(ownLimits(c), ", "), "-"))
+		w.row(c.Name, cmp.Or(c.Plan, "-")+nextPlan(c), customerState(c), c.Source, cmp.Or(strings.Join(ownLimits(c), ", "), "-"))
 	}
 	return w.flush()
 }
@@ -198,10 +199,12 @@ func (w *customerWrite) change(cmd *cobra.Command, name string, change api.Custo
 type termsFlags struct {
 	plan, until    string
 	limits, bursts []string
+	details        []string
 }
 
 func (f *termsFlags) add(c *cobra.Command) {
 	c.Flags().StringVar(&f.plan, "plan", "", `one of the file's plans; "" means none`)
+	c.Flags().StringArrayVar(&f.details, "detail", nil, "text for the customer's invoices as NAME=VALUE, or NAME= to remove it; may be repeated")
 	c.Flags().StringSliceVar(&f.limits, "limit", nil, "the customer's own limit as POLICY=NUMBER or POLICY=unlimited, or POLICY=plan to remove it; may be repeated")
 	c.Flags().StringSliceVar(&f.bursts, "burst", nil, "the burst of such a limit as POLICY=NUMBER (default as the limit)")
 	c.Flags().StringVar(&f.until, "until", "", "when these limits end: the start of a day in usage.timezone, a time, or a duration such as 30d")
@@ -210,6 +213,10 @@ func (f *termsFlags) add(c *cobra.Command) {
 func (f *termsFlags) change(cmd *cobra.Command) (change api.CustomerChange, err error) {
 	if cmd.Flags().Changed("plan") {
 		change.Plan = &f.plan
+	}
+	change.Details, err = parseDetails(f.details)
+	if err != nil {
+		return change, err
 	}
 	change.Limits = map[string]*api.LimitChange{}
 	setsLimit := false
@@ -240,6 +247,18 @@ func (f *termsFlags) change(cmd *cobra.Command) (change api.CustomerChange, err 
 		return change, usageError{errors.New("--until ends the customer's own limits, and not its plan: add --limit POLICY=NUMBER")}
 	}
 	return change, nil
+}
+
+func parseDetails(pairs []string) (map[string]string, error) {
+	details := map[string]string{}
+	for _, pair := range pairs {
+		name, value, ok := strings.Cut(pair, "=")
+		if !ok || !utf8.ValidString(pair) {
+			return nil, usageError{fmt.Errorf("--detail %q: write NAME=VALUE in UTF-8, such as email=billing@acme.example", pair)}
+		}
+		details[name] = value
+	}
+	return details, nil
 }
 
 // customerName accepts one argument that is not empty.
@@ -277,10 +296,13 @@ func customersCreateCommand() *cobra.Command {
 func customersSetCommand() *cobra.Command {
 	var w customerWrite
 	var terms termsFlags
+	var from string
 	c := &cobra.Command{
-		Use: "set NAME", Short: "Change a customer's plan or own limits", Args: customerName,
-		Long: "Change a customer's plan or own limits. What you leave out stays as it is, and what the customer has spent stays spent.",
+		Use: "set NAME", Short: "Change a customer's plan, own limits or details", Args: customerName,
+		Long: "Change a customer's plan, own limits or details. What you leave out stays as it is, and what the customer has spent stays spent.",
 		Example: `  weir customers set acme --plan gold
+  weir customers set acme --plan free --from 2027-02-01
+  weir customers set acme --detail tax_number=DE123456789
   weir customers set acme --limit monthly=5000 --until 2027-02-01
   weir customers set acme --limit monthly=plan`,
 		RunE: func(cmd *cobra.Command, a []string) error {
@@ -288,12 +310,14 @@ func customersSetCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if change.Plan == nil && len(change.Limits) == 0 {
-				return usageError{errors.New("nothing to set: add --plan or --limit after the name")}
+			if change.Plan == nil && len(change.Limits)+len(change.Details) == 0 {
+				return usageError{errors.New("nothing to set: add --plan, --limit or --detail after the name")}
 			}
+			change.From = from
 			return w.change(cmd, a[0], change)
 		},
 	}
+	fromFlag(c, &from)
 	w.add(c)
 	terms.add(c)
 	return c

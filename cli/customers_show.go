@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -58,12 +60,15 @@ func printCustomerDetails(out io.Writer, c api.CustomerDetails) error {
 	if !c.Since.IsZero() {
 		plan += ", since " + moment(c.Since, "")
 	}
-	w.row("plan", plan)
+	w.row("plan", plan+nextPlan(c.Customer))
 	for i := len(c.History) - 2; i >= max(0, len(c.History)-1-shownPeriods); i-- {
 		w.row("before", cmp.Or(c.History[i].Plan, "none")+", from "+moment(c.History[i].From, ""))
 	}
 	for _, l := range ownLimits(c.Customer) {
 		w.row("own limit", l)
+	}
+	for _, name := range slices.Sorted(maps.Keys(c.Details)) {
+		w.row("detail", name+": "+oneLine(c.Details[name]))
 	}
 	w.row("source", c.Source)
 

@@ -20,9 +20,12 @@ import (
 // maxUnpriced bounds the warnings about usage without a price.
 const maxUnpriced = 20
 
+const currentPricesHelp = "use today's prices for a month that has ended, instead of those that it had"
+
 type invoiceFlags struct {
 	booksFlags
 	allowIncomplete bool
+	currentPrices   bool
 	asHTML          bool
 	out             string
 }
@@ -31,7 +34,8 @@ func invoiceCommand() *cobra.Command {
 	var f invoiceFlags
 	c := &cobra.Command{
 		Use: "invoice", Short: "Show what each customer owes for a month, or close the month", Args: args(cobra.NoArgs),
-		Long: `Show the stored invoices of a closed month, or apply the gateway's prices to the fleet's usage of an open one.
+		Long: `Show the stored invoices of a closed month, or price the fleet's usage of an open one.
+A month that has ended keeps the prices that it had.
 Usage without a price, and edits that changed the amounts, are listed on standard error.
 If the amounts may be wrong, the command says why and exits with 1.`,
 		Example: `  weir invoice --month 2026-12
@@ -44,6 +48,7 @@ If the amounts may be wrong, the command says why and exits with 1.`,
 	f.add(c, "hour or day: show the usage behind each line")
 	c.Flag("format").Usage = "table, csv, json or html (default table)"
 	c.Flags().BoolVar(&f.allowIncomplete, "allow-incomplete", false, "exit with 0 even if usage may be missing")
+	c.Flags().BoolVar(&f.currentPrices, "current-prices", false, currentPricesHelp)
 	c.Flags().BoolVar(&f.asHTML, "html", false, "print one customer's invoice as a page that can be sent")
 	c.Flags().StringVar(&f.out, "out", "", "with --html: write a page for each invoice into this directory")
 	c.AddCommand(closeMonthCommand())
@@ -64,6 +69,9 @@ func (f *invoiceFlags) show(cmd *cobra.Command) error {
 	query, err := f.query(cmd)
 	if err != nil {
 		return err
+	}
+	if f.currentPrices {
+		query.Parameters.Set("current_prices", "true")
 	}
 	reply, err := send(cmd.Context(), &f.gw, api.GetInvoices, query)
 	if err != nil {
@@ -109,6 +117,8 @@ Later edits leave them alone, and usage that arrives late goes to the next invoi
 	c.Flag("note").Usage = "a remark that is stored with the month"
 	f.addFormats(c)
 	c.Flags().StringVar(&request.Month, "month", "", "a month such as 2026-12, or last")
+	c.Flags().BoolVar(&request.CurrentPrices, "current-prices", false, currentPricesHelp)
+	c.Flags().BoolVar(&request.ResendEvents, "resend-events", false, "if the month is closed already, send its invoices' events again")
 	c.Flags().BoolVar(&request.Early, "early", false, "close a month that is not over; the rest goes to the next invoice")
 	c.Flags().BoolVar(&request.AllowIncomplete, "allow-incomplete", false, "close the month even if usage may be missing")
 	return c

@@ -41,6 +41,9 @@ func (k *checker) checkCustomers() {
 		}
 		cc.checkHistory(c, path)
 		cc.checkLimits(c, path)
+		if err := customer.CheckDetails(c.Details); err != nil {
+			k.fault(path+".details", "%v", err)
+		}
 		for j := range c.Keys {
 			cc.checkKey(&c.Keys[j], fmt.Sprintf("%s.keys[%d]", path, j))
 		}
@@ -107,5 +110,19 @@ func (k *customerChecker) checkKey(key *CustomerKey, path string) {
 		k.fault(path+".sha256", "the key %s is listed twice: %s has it in line %d", hash.ID(), other, k.line(other+".sha256"))
 	default:
 		k.keys[hash.ID()] = path
+	}
+}
+
+// warnOfEarlyPlans finds the customers whose first plan is dated ahead. Nothing would restrict them until then, so it applies at once.
+func (c *Config) warnOfEarlyPlans(warn func(path, format string, args ...any)) {
+	zone := c.Usage.Location()
+	for i, listed := range c.Customers {
+		if listed.Since == "" || len(listed.FormerPlans) > 0 {
+			continue
+		}
+		if since, _ := ParseTime(listed.Since, zone); since.After(time.Now()) {
+			warn(fmt.Sprintf("customers[%d].since", i), "since lies ahead and the file names no earlier plan, so only the fee waits "+
+				"for that date: list the customer's current plan under former_plans")
+		}
 	}
 }

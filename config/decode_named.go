@@ -6,14 +6,22 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// named decodes a mapping whose keys are names that the user chose, into a map of structs.
+// named decodes a mapping whose keys are names that the user chose, into a map of structs or strings.
 func (d *decoder) named(n *yaml.Node, v reflect.Value, f *field) {
 	if n.Kind != yaml.MappingNode {
-		d.fault(n, "%s where keys are wanted: write %s: {name: {%s: …}}", describe(n), f.key, layoutOf(v.Type().Elem()).keys[0])
+		d.fault(n, "%s where keys are wanted: write %s: {name: %s}", describe(n), f.key, exampleValue(v))
 		return
 	}
 	v.Set(reflect.MakeMap(v.Type()))
 	d.namedPairs(n, v, 0)
+}
+
+// exampleValue shows how a value of the map is written.
+func exampleValue(m reflect.Value) string {
+	if element := m.Type().Elem(); isKeys(element) {
+		return "{" + layoutOf(element).keys[0] + ": …}"
+	}
+	return "text"
 }
 
 // namedPairs adds the keys of one mapping that v lacks: its own first, then those that merge keys bring in.
@@ -50,15 +58,15 @@ func (d *decoder) namedPairs(n *yaml.Node, v reflect.Value, depth int) {
 
 // namedValue decodes the value of a name, unless the map has it already.
 func (d *decoder) namedValue(name string, n *yaml.Node, m reflect.Value) {
-	key, l := reflect.ValueOf(name), layoutOf(m.Type().Elem())
+	key := reflect.ValueOf(name)
 	if m.MapIndex(key).IsValid() {
 		return
 	}
 	item := reflect.New(m.Type().Elem()).Elem()
-	item.Set(l.defaults)
+	setDefault(item, &field{typ: item.Type()})
 	d.path = append(d.path, name)
 	if isNull(follow(n)) {
-		d.fault(n, "is empty: write %s: {%s: …}, or remove it", name, l.keys[0])
+		d.fault(n, "is empty: write %s: %s, or remove it", name, exampleValue(m))
 	} else {
 		d.value(n, item, &field{key: name, typ: item.Type()})
 	}

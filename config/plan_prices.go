@@ -35,6 +35,7 @@ func (c *Config) AllPrices() []Price {
 		all = append(all, plan.feeAsPrice())
 		for _, p := range plan.Prices {
 			p.Plan = plan.Name
+			p.WholeAllowance = plan.WholeAllowance
 			p.Name = plan.Name + ": " + p.Name
 			all = append(all, p)
 		}

@@ -36,7 +36,7 @@ type Config struct {
 	Usage           Usage         `yaml:"usage" doc:"the usage store: what each customer has used"`
 	Analytics       Analytics     `yaml:"analytics" doc:"anomalies and forecasts, learned from the usage counts"`
 	Prices          []Price       `yaml:"prices" doc:"what usage costs, for weir invoice; for each measure and policy, the first match in file order wins"`
-	Invoices        Invoices      `yaml:"invoices" sparse:"hash" doc:"the text of invoices in HTML"`
+	Invoices        Invoices      `yaml:"invoices" sparse:"hash" doc:"the text and the due date of invoices"`
 	Redis           Redis         `yaml:"redis" doc:"the store for policies with scope: strict"`
 	Telemetry       Telemetry     `yaml:"telemetry" doc:"logs and traces"`
 	Events          Events        `yaml:"events" doc:"sends what happens to Kafka and webhooks, as CloudEvents"`

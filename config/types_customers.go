@@ -12,11 +12,12 @@ import (
 type Customer struct {
 	Name        string                   `yaml:"name" required:"true" doc:"unique; up to 128 bytes, such as acme, an email address or the subject of a token"`
 	Plan        string                   `yaml:"plan" opens:"no plan restricts the customer" empty:"warn if written" doc:"one of plans"`
-	Since       string                   `yaml:"since" doc:"when that plan began, in usage.timezone, such as 2026-12-15; without it, invoices take the plan for every month"`
-	FormerPlans []FormerPlan             `yaml:"former_plans" doc:"the plans before since, oldest first; invoices need them until their months are closed"`
+	Since       string                   `yaml:"since" doc:"when that plan begins, in usage.timezone, such as 2026-12-15; it may lie ahead. Without it, a new customer pays for the whole month, and a change counts from the reload"`
+	FormerPlans []FormerPlan             `yaml:"former_plans" doc:"the plans before since, oldest first; the last one applies until then"`
 	Suspended   bool                     `yaml:"suspended" opens:"the customer is not suspended" doc:"true refuses its requests with 403"`
 	Limits      map[string]CustomerLimit `yaml:"limits" doc:"by the name of a policy: its own limits, which come before the plan's"`
 	Keys        []CustomerKey            `yaml:"keys" doc:"its API keys"`
+	Details     map[string]string        `yaml:"details" sparse:"view" doc:"free-form text for its invoices, such as address or tax_number; up to 16 entries and 2 KiB"`
 }
 
 // FormerPlan is a plan that a customer had, until the next one began.
@@ -50,7 +51,7 @@ func (c *Config) FileCustomers() (customers []*customer.Customer, keys []custome
 		return t
 	}
 	for _, listed := range c.Customers {
-		one := &customer.Customer{Name: listed.Name, Plan: listed.Plan, Suspended: listed.Suspended}
+		one := &customer.Customer{Name: listed.Name, Plan: listed.Plan, Suspended: listed.Suspended, Details: listed.Details}
 		for _, former := range listed.FormerPlans {
 			one.History = append(one.History, customer.Period{From: at(former.From), Plan: former.Plan})
 		}
@@ -65,7 +66,11 @@ func (c *Config) FileCustomers() (customers []*customer.Customer, keys []custome
 			hash, _ := customer.ParseHash(key.SHA256) // checked at loading
 			keys = append(keys, customer.KeySpec{Hash: hash, Customer: listed.Name, Scopes: key.Scopes, Expires: at(key.Expires)})
 		}
-		customers = append(customers, one)
+		if len(one.History) > 1 { // At finds the plan that applies now
+			one.Plan = one.History[0].Plan
+			one.History, one.Ahead = one.History[:1], one.History[1:]
+		}
+		customers = append(customers, one.At(time.Now()))
 	}
 	return customers, keys
 }

@@ -10,8 +10,9 @@ type Plan struct {
 	Priority string               `yaml:"priority" enum:"critical,high,normal,low" doc:"queue priority instead of the route's; a policy's priority may raise it"`
 	Weight   *int                 `yaml:"weight" min:"1" max:"1000" doc:"each of its customers' share of a pool's queue, instead of backpressure.queue.default_weight"`
 
-	Fee    *Fee    `yaml:"fee" doc:"charged each month, and prorated by day"`
-	Prices []Price `yaml:"prices" doc:"what usage costs under this plan; they come before the top-level prices"`
+	Fee            *Fee    `yaml:"fee" doc:"charged each month, and prorated by day"`
+	Prices         []Price `yaml:"prices" doc:"what usage costs under this plan; they come before the top-level prices"`
+	WholeAllowance bool    `yaml:"whole_allowance" sparse:"view" doc:"true gives a customer that joins in mid-month all that the prices include; the fee is still prorated"`
 }
 
 // PlanLimit is a plan's numbers for one policy.

@@ -22,7 +22,9 @@ type Price struct {
 	Tiers          []Tier          `yaml:"tiers" json:"tiers,omitempty" doc:"graduated prices, instead of price"`
 	Overrides      []PriceOverride `yaml:"overrides" json:"overrides,omitempty" doc:"other terms for some customers or times. The first match that sets included decides it, and likewise the price or tiers"`
 
-	Plan string `json:"plan,omitempty"` // set by [Config.AllPrices]
+	// [Config.AllPrices] sets these from the price's plan.
+	Plan           string `json:"plan,omitempty"`
+	WholeAllowance bool   `json:"whole_allowance,omitempty"`
 }
 
 // Tier is the price of a part of a month's quantity.
@@ -57,10 +59,11 @@ type FeeOverride struct {
 	Amount string `yaml:"amount" json:"amount" required:"true" doc:"instead of the fee's"`
 }
 
-// Invoices is the text around the amounts of an invoice in HTML.
+// Invoices is what an invoice says besides its amounts.
 type Invoices struct {
-	Seller string `yaml:"seller" doc:"your name, address and tax number, on as many lines as you like; at most 4 KiB"`
-	Footer string `yaml:"footer" doc:"text below the total, such as terms of payment; at most 4 KiB"`
+	Seller  string `yaml:"seller" doc:"your name, address and tax number, on as many lines as you like; at most 4 KiB"`
+	Footer  string `yaml:"footer" doc:"text below the total, such as terms of payment; at most 4 KiB"`
+	DueDays int    `yaml:"due_days" sparse:"view" default:"30" min:"0" max:"365" doc:"an invoice is due this many days after its month is closed"`
 }
 
 // MinorUnits returns how many decimals the amounts of a currency have (ISO 4217).

@@ -161,6 +161,7 @@ func (c *Config) warnOfBilling(warn func(path, format string, args ...any)) {
 		warnOfPolicies(fmt.Sprintf("plans[%d].prices", i), c.Plans[i].Prices)
 	}
 	c.warnOfUnbilledFees(warn)
+	c.warnOfEarlyPlans(warn)
 	c.warnOfShiftedQuotas(warn)
 	for i, text := range c.PolicyBillingWarnings() {
 		if !c.Policies[i].api {

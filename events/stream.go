@@ -13,6 +13,7 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"errors"
+	"iter"
 	"net/url"
 	"reflect"
 	"slices"
@@ -59,6 +60,20 @@ func New(gateway string, o journal.Options) *Stream {
 
 // Emit publishes an event, which needs only its Type. It waits for neither the journal's disk nor a sink.
 func (s *Stream) Emit(e event.Event, data Data) { s.publish(s.complete(e, data)) }
+
+// EmitAll publishes any number of events. It waits for the journal's disk, so that they don't overflow its memory.
+func (s *Stream) EmitAll(ctx context.Context, all iter.Seq2[event.Event, Data]) {
+	const batch = 1000
+	n := 0
+	for e, data := range all {
+		s.Emit(e, data)
+		n++
+		if n%batch == 0 {
+			s.journal.Flush(ctx)
+		}
+	}
+	s.journal.Flush(ctx)
+}
 
 // Minute publishes a minute's usage. It waits for the journal's disk, because the caller then forgets the record.
 func (s *Stream) Minute(ctx context.Context, minute usage.Record) error {

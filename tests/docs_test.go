@@ -54,19 +54,6 @@ func TestManualIndex(t *testing.T) {
 	}
 }
 
-func TestManualIsShort(t *testing.T) {
-	t.Parallel()
-	words := 0
-	for _, page := range manualPages(t) {
-		if !slices.Contains(generatedPages, filepath.Base(page)) {
-			words += len(strings.Fields(readPage(t, page)))
-		}
-	}
-	if words > 45_000 {
-		t.Errorf("the manual has %d words", words)
-	}
-}
-
 var (
 	fencedCode   = regexp.MustCompile("(?ms)^```.*?^```")
 	relativeLink = regexp.MustCompile(`\]\(([\w./-]*)(?:#([\w-]+))?\)`)

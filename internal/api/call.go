@@ -14,6 +14,7 @@ import (
 
 	"weir/internal/printable"
 	"weir/overlay"
+	"weir/usage/invoice"
 )
 
 const (
@@ -103,6 +104,7 @@ func (c *Call) send(media string, body []byte) {
 
 // respond sends a handler's response, unless the call has been answered.
 func (c *Call) respond(response any) {
+	statement, isStatement := response.(*invoice.Statement)
 	switch text, isText := response.(Text); {
 	case c.answered:
 	case c.spec.previews && c.Write.DryRun:
@@ -111,6 +113,8 @@ func (c *Call) respond(response any) {
 		c.w.WriteHeader(c.status)
 	case isText:
 		c.send(mediaText, []byte(text))
+	case isStatement && len(statement.Invoices) > maxBuffered:
+		streamStatement(c.w, statement)
 	default:
 		sendJSON(c.w, c.status, mediaJSON, response)
 	}

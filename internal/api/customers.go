@@ -38,7 +38,7 @@ var (
 		Pattern:      "PATCH /api/v1/customers/{name}",
 		Role:         Admin,
 		ForRegistrar: true,
-		Summary:      "Change a customer's plan, own limits or suspension",
+		Summary:      "Change a customer's plan, own limits, details or suspension",
 		Audit:        "change customer",
 		Headers:      revisionHeaders,
 		Media:        []string{mediaJSON, "application/merge-patch+json"},
@@ -98,7 +98,9 @@ type CustomerUpdate struct {
 
 // CustomerChange sets a customer's properties. Those that it leaves out stay as they are.
 type CustomerChange struct {
-	Plan      *string                 `json:"plan,omitempty"` // "": none
+	Plan      *string                 `json:"plan,omitempty"`    // "": none
+	From      string                  `json:"from,omitempty"`    // when the plan begins: a date or time in usage.timezone, or a duration; default: now
+	Details   map[string]string       `json:"details,omitempty"` // for invoices; null or "" removes one, and those left out stay
 	Suspended *bool                   `json:"suspended,omitempty"`
 	Limits    map[string]*LimitChange `json:"limits,omitempty"` // by policy; null removes the customer's own limit
 }
@@ -117,7 +119,9 @@ type Customer struct {
 	Suspended bool                     `json:"suspended"`
 	Limits    map[string]CustomerLimit `json:"limits,omitempty"` // its own, by policy; only those that have not ended
 	Since     time.Time                `json:"since,omitzero"`   // when the plan began
-	Source    string                   `json:"source"`           // file or api
+	Next      *PlanPeriod              `json:"next,omitempty"`   // the next change of plan, if one is dated ahead
+	Details   map[string]string        `json:"details,omitempty"`
+	Source    string                   `json:"source"` // file or api
 	Warnings  []string                 `json:"warnings,omitempty"`
 }
 

@@ -1,6 +1,13 @@
 package api
 
-import "weir/usage/invoice"
+import (
+	"bytes"
+	"encoding/json"
+	"net/http"
+
+	"weir/internal/printable"
+	"weir/usage/invoice"
+)
 
 // CloseMonth stores a month's invoices.
 var CloseMonth = endpoint[CloseRequest, *invoice.Statement](Spec{
@@ -16,6 +23,8 @@ type CloseRequest struct {
 	Month           string `query:"month" doc:"Such as 2026-12, or last. Required."`
 	Early           bool   `query:"early" doc:"Close a month that is not over. The rest of its usage goes to the next invoice."`
 	AllowIncomplete bool   `query:"allow_incomplete" doc:"Close the month even if usage may be missing."`
+	CurrentPrices   bool   `query:"current_prices" doc:"Use today's prices instead of those that the month had when it ended."`
+	ResendEvents    bool   `query:"resend_events" doc:"If the month is closed already, send its invoices' events again, under the same IDs."`
 }
 
 // paged is a report that can be shown as a page.
@@ -31,4 +40,31 @@ func (c *Call) sendPage(p paged) error {
 	c.Header().Set("Content-Security-Policy", "default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'")
 	c.send("text/html; charset=utf-8", page)
 	return nil
+}
+
+// maxBuffered is the most invoices that a response holds in memory as JSON.
+const maxBuffered = 1000
+
+// streamStatement writes a statement as JSON, one invoice at a time.
+func streamStatement(w http.ResponseWriter, s *invoice.Statement) {
+	marshal := func(v any) []byte {
+		text, err := json.Marshal(v)
+		if err != nil {
+			panic("BUG: a statement is not JSON: " + err.Error())
+		}
+		return printable.JSON(text)
+	}
+	rest := *s
+	rest.Invoices = []invoice.Invoice{}
+	parts := bytes.SplitAfterN(marshal(rest), []byte(`"invoices":[`), 2)
+	w.Header().Set("Content-Type", mediaJSON)
+	_, err := w.Write(parts[0])
+	for i := 0; i < len(s.Invoices) && err == nil; i++ {
+		text := marshal(&s.Invoices[i])
+		if i < len(s.Invoices)-1 {
+			text = append(text, ',')
+		}
+		_, err = w.Write(text)
+	}
+	_, _ = w.Write(append(parts[1], '\n')) // it fails only if the client has left
 }

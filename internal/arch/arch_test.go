@@ -121,6 +121,7 @@ var floors = map[string][]string{
 	"usage/filebooks":               {"usage", "usage/books", "store"},
 	"usage/pgbooks":                 {"usage", "usage/books", "internal/postgres"},
 	"usage/report":                  {"internal/statefile", "internal/rpc", "store", "config", "telemetry", "usage", "usage/books"},
+	"internal/billing/billtest":     {},
 	"internal/billing/subscription": {"internal/customer"},
 	"internal/billing":              {"internal/customer", "internal/billing/subscription", "internal/system", "internal/backoff", "internal/expr", "internal/rpc", "internal/statefile", "cluster", "config", "usage", "usage/books", "usage/invoice", "usage/report"},
 	"usage/invoice":                 {"internal/customer", "internal/billing/subscription", "internal/expr", "config", "usage", "usage/report"},

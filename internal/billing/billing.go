@@ -9,9 +9,12 @@
 package billing
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"net/url"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -60,6 +63,10 @@ type Options struct {
 
 	// DoubtCustomers says why Customers may lack a change from before a time, or returns "".
 	DoubtCustomers func(until time.Time) string
+	// SharesCustomers reports whether the gateway has a control store that other gateways can share.
+	SharesCustomers func() bool
+	// Announce gets the invoices of each month that this gateway closes.
+	Announce func(context.Context, *invoice.Statement)
 }
 
 // Biller serves a gateway's invoices. It is safe for concurrent use.
@@ -108,15 +115,28 @@ func monthAfter(month string, n int) string {
 
 // Invoices answers GET /api/v1/invoice: with the stored invoices of a closed month, or with a draft.
 func (b *Biller) Invoices(ctx context.Context, params url.Values) (*invoice.Statement, error) {
+	currentPrices, err := strconv.ParseBool(cmp.Or(params.Get("current_prices"), "false"))
+	if err != nil {
+		return nil, report.Invalid("current_prices must be true or false")
+	}
+	params = maps.Clone(params)
+	params.Del("current_prices")
 	q, err := invoice.Parse(b.schema(), params, time.Now())
 	if err != nil {
 		return nil, err
 	}
 	c := b.refresh(ctx)
 	if len(c.closingsOf(q.From.Format(monthLayout))) > 0 {
+		if currentPrices {
+			return nil, report.Invalid("the month is closed, so its prices can't change: leave out --current-prices")
+		}
 		return b.stored(ctx, c, q)
 	}
-	d, err := b.draft(ctx, c, q, false)
+	m, err := b.basisOf(ctx, c, q, currentPrices)
+	if err != nil {
+		return nil, err
+	}
+	d, err := b.draft(ctx, c, m, q, false)
 	if err != nil {
 		return nil, err
 	}

@@ -20,6 +20,8 @@ type Order struct {
 	Month           string // such as 2026-12, or last
 	Early           bool   // the month need not be over
 	AllowIncomplete bool
+	CurrentPrices   bool // A month that has ended gets today's prices.
+	Resend          bool // A month that is closed already is announced again.
 	By, Note        string
 }
 
@@ -45,7 +47,11 @@ func (b *Biller) Close(ctx context.Context, o Order) (*invoice.Statement, error)
 	for range maxAttempts {
 		c := b.refresh(ctx)
 		if len(c.closingsOf(q.From.Format(monthLayout))) > 0 {
-			return b.stored(ctx, c, q)
+			s, err := b.stored(ctx, c, q)
+			if err == nil && o.Resend {
+				b.Announce(ctx, s)
+			}
+			return s, err
 		}
 		if s, err := b.tryClose(ctx, c, q, o); !errors.Is(err, errOvertaken) {
 			return s, err
@@ -61,7 +67,14 @@ func (b *Biller) tryClose(ctx context.Context, c *catalog, q usage.Query, o Orde
 	if err := b.mayClose(c, q, o); err != nil {
 		return nil, err
 	}
-	d, err := b.draft(ctx, c, q, true)
+	m, err := b.basisOf(ctx, c, q, o.CurrentPrices)
+	if err != nil {
+		return nil, err
+	}
+	if len(m.terms().Prices) == 0 {
+		return nil, Refusal(month + " had no prices when it ended, so it would be closed without invoices: pass --current-prices")
+	}
+	d, err := b.draft(ctx, c, m, q, true)
 	if err != nil {
 		return nil, err
 	}
@@ -70,10 +83,12 @@ func (b *Biller) tryClose(ctx context.Context, c *catalog, q usage.Query, o Orde
 	}
 
 	first := c.nextNumber()
+	at := time.Now().Truncate(time.Millisecond)
+	due := at.In(q.From.Location()).AddDate(0, 0, m.conf.Invoices.DueDays).Format(time.DateOnly)
 	for i := range d.Invoices {
+		d.Invoices[i].Due = due
 		d.Invoices[i].Number = fmt.Sprintf("%s-%06d", month, first+int64(i))
 	}
-	at := time.Now().Truncate(time.Millisecond)
 	d.Closing = &invoice.Closing{At: at.In(q.From.Location()), By: o.By, Note: o.Note, Prices: d.prices}
 	d.header.Statement = *d.Statement
 	d.header.Statement.Invoices = nil
@@ -89,6 +104,7 @@ func (b *Biller) tryClose(ctx context.Context, c *catalog, q usage.Query, o Orde
 		return nil, err
 	}
 
+	b.Announce(ctx, d.Statement)
 	held := b.spread(context.WithoutCancel(ctx))
 	for _, gateway := range slices.Sorted(maps.Keys(held)) {
 		if b.Database == nil && !slices.Contains(held[gateway], name) {

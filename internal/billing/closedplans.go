@@ -69,7 +69,11 @@ func (s *lateSearch) plans(ctx context.Context, h, latest *header) (billedPlans,
 	}
 	q := usage.Query{From: h.Statement.From, To: h.Statement.To, Where: s.where}
 	closed := last.Statement.Closing.At.In(s.schema().Zone)
-	now := s.periodsIn(q)
+	customers, err := s.customersOf(ctx, s.catalog, q)
+	if err != nil {
+		return plans, err
+	}
+	now := customers.during(q)
 	plans.follow(now, closed, q, onlyKnownCustomers(s.Config()))
 	defined := plans.addPrices(h.Statement.Closing.Prices, s.draft.prices)
 	s.findings = append(s.findings, missingPlans(now, defined)...)

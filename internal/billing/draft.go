@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"weir/config"
+	"weir/internal/billing/subscription"
 	"weir/usage"
 	"weir/usage/invoice"
 	"weir/usage/report"
@@ -20,15 +21,10 @@ type draft struct {
 }
 
 // draft prices an open month, adds the late usage of closed months, and says what edits did to it.
-func (b *Biller) draft(ctx context.Context, c *catalog, q usage.Query, closing bool) (*draft, error) {
+func (b *Biller) draft(ctx context.Context, c *catalog, m *basis, q usage.Query, closing bool) (*draft, error) {
 	month := q.From.Format(monthLayout)
-	conf := b.Config()
-	schema := b.schema()
-	current, err := b.versionOf(conf)
-	if err != nil {
-		return nil, err
-	}
-	d := &draft{prices: current.Prices}
+	schema := m.schema
+	d := &draft{prices: m.terms().Prices}
 	d.header = header{By: schema.By, Zone: schema.Zone.String(), Seen: map[string]usage.Counts{}}
 
 	// After a change of usage.timezone, a month still begins where the closed one before it ended.
@@ -50,30 +46,36 @@ func (b *Biller) draft(ctx context.Context, c *catalog, q usage.Query, closing b
 			return nil, err
 		}
 	}
-	history, unread := c.history(ctx, current, q.From)
-	customers, undated := b.subscriptions(history, q)
-	if closing && customers != nil {
-		if err := d.header.storePlans(ctx, month, billedPlans{Customers: customers}); err != nil {
+	if closing && m.plans != nil {
+		if err := d.header.storePlans(ctx, month, billedPlans{Customers: m.plans}); err != nil {
 			return nil, err
 		}
 	}
-	d.Statement, err = invoice.MakeWithPlans(ctx, view, conf.AllPrices(), customers, schema, q, time.Now())
+	watched := &lossWatch{Usage: view, basis: m, lost: map[string]bool{}}
+	d.Statement, err = invoice.MakeWithPlans(ctx, watched, d.prices, m.plans, schema, q, time.Now())
 	if err != nil {
 		return nil, err
 	}
 	d.Month = month
-	d.Seller = conf.Invoices.Seller
-	d.Footer = conf.Invoices.Footer
+	d.Seller = m.conf.Invoices.Seller
+	d.Footer = m.conf.Invoices.Footer
 
-	findings := slices.Concat(c.findings(month), b.planFindings(history, conf, q), undated, b.lostCustomers(conf, d.Statement))
+	findings := slices.Concat(c.findings(month), b.planFindings(m, q), watched.findings(), m.findings)
+	if m.plans != nil {
+		findings = append(findings, b.unsharedCustomers(ctx)...)
+	}
 	if closing {
-		findings = append(findings, stalePrices(history, q)...)
+		findings = append(findings, c.stalePrices(ctx, m.current, q)...)
 	}
 	late, err := b.addLate(ctx, c, view, d, q, closing)
 	if err != nil {
 		return nil, err
 	}
-	edits, err := b.review(ctx, view, history, conf, customers, q)
+	for i := range d.Invoices {
+		in := &d.Invoices[i]
+		in.Details = m.customers.detailsOf(in.Payer[subscription.Dimension])
+	}
+	edits, err := m.review(ctx, view, q)
 	if err != nil {
 		return nil, err
 	}
@@ -82,7 +84,7 @@ func (b *Biller) draft(ctx context.Context, c *catalog, q usage.Query, closing b
 	if len(d.Unreached) > 0 {
 		clear(d.header.Seen)
 	}
-	b.tell(d.Statement, slices.Concat(findings, late, unread, edits)...)
+	b.tell(d.Statement, slices.Concat(findings, late, edits)...)
 	return d, nil
 }
 

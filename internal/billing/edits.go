@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"weir/config"
-	"weir/internal/billing/subscription"
 	"weir/usage"
 	"weir/usage/books"
 	"weir/usage/invoice"
@@ -21,10 +20,9 @@ import (
 const maxCompared = 5
 
 // review says what edits of the configuration did to an open month.
-func (b *Biller) review(
-	ctx context.Context, view Usage, history []version, conf *config.Config, customers *subscription.List, q usage.Query,
-) ([]finding, error) {
-	lost, err := lostPrices(ctx, func() (Usage, error) { return view, nil }, history, conf, q)
+func (m *basis) review(ctx context.Context, view Usage, q usage.Query) ([]finding, error) {
+	history := m.history
+	lost, err := m.lostPrices(ctx, func() (Usage, error) { return view, nil }, q)
 	if err != nil {
 		return nil, err
 	}
@@ -32,9 +30,9 @@ func (b *Biller) review(
 	if err != nil {
 		return nil, err
 	}
-	findings := slices.Concat(lost, unknown, unitChanges(history, q), changedDefaults(history, q), b.forgottenPlans(history, q))
+	findings := slices.Concat(lost, unknown, unitChanges(history, q), changedDefaults(history, q))
 	for _, e := range priceEdits(history, q) {
-		f, err := b.effectOf(ctx, view, e, customers, q)
+		f, err := m.effectOf(ctx, view, e, q)
 		if err != nil {
 			return nil, err
 		}
@@ -97,13 +95,12 @@ func priceEdits(history []version, q usage.Query) (edits []edit) {
 }
 
 // stalePrices keeps a gateway that lags behind an edit of the month's prices from making its own final.
-func stalePrices(history []version, q usage.Query) []finding {
-	last := len(history) - 1
-	if last == 0 || !history[last].since.IsZero() {
+func (c *catalog) stalePrices(ctx context.Context, own *version, q usage.Query) []finding {
+	if len(c.prices) == 0 {
 		return nil
 	}
-	own, fleet := &history[last], &history[last-1]
-	if reflect.DeepEqual(asOf(own.Prices, q.To), asOf(fleet.Prices, q.To)) {
+	fleet, err := c.readVersion(ctx, own, c.prices[len(c.prices)-1])
+	if err != nil || reflect.DeepEqual(asOf(own.Prices, q.To), asOf(fleet.Prices, q.To)) { // refresh warns of the error
 		return nil
 	}
 	return []finding{wrongSum(kindRepriced, "give this gateway the newer file, or restart it if its own is the right one",
@@ -136,8 +133,9 @@ func asOf(prices []config.Price, t time.Time) (earlier []config.Price) {
 }
 
 // effectOf prices the usage from before an edit with and without it.
-func (b *Biller) effectOf(ctx context.Context, view Usage, e edit, customers *subscription.List, q usage.Query) ([]finding, error) {
-	schema := forStoredPrices(b.schema())
+func (m *basis) effectOf(ctx context.Context, view Usage, e edit, q usage.Query) ([]finding, error) {
+	schema := m.schema
+	customers := m.plans
 	usedBefore := usage.Query{From: q.From, To: e.until, Where: q.Where}
 	before, err := invoice.MakeWithPlans(ctx, view, e.before, customers, schema, usedBefore, time.Now())
 	if errors.As(err, new(report.Invalid)) { // its hours are folded

@@ -37,6 +37,7 @@ type fleet struct {
 	by        string // the payers' dimension
 	customers customer.Directory
 	doubt     string // about the customers
+	unshared  bool   // Each gateway has its own control store.
 }
 
 func newFleet(t *testing.T) *fleet {
@@ -45,10 +46,11 @@ func newFleet(t *testing.T) *fleet {
 
 type gateway struct {
 	*Biller
-	fleet    *fleet
-	conf     atomic.Pointer[config.Config]
-	handlers map[string]func(context.Context, []byte) ([]byte, error)
-	silent   bool // it is a member, and does not answer
+	fleet     *fleet
+	conf      atomic.Pointer[config.Config]
+	handlers  map[string]func(context.Context, []byte) ([]byte, error)
+	announced atomic.Int64
+	silent    bool // it is a member, and does not answer
 }
 
 const plainConfig = `
@@ -68,8 +70,10 @@ func (f *fleet) start(name, dataDir, conf string) *gateway {
 		Schema: func() report.Schema {
 			return report.Schema{Zone: time.UTC, By: []string{f.by}, Stored: usage.NewScheme(nil, f.hashed, f.key).Stored}
 		},
-		DoubtCustomers: func(time.Time) string { return f.doubt },
-		Survey:         func(context.Context) (Usage, error) { return f, nil },
+		DoubtCustomers:  func(time.Time) string { return f.doubt },
+		SharesCustomers: func() bool { return !f.unshared },
+		Announce:        func(_ context.Context, s *invoice.Statement) { g.announced.Add(int64(len(s.Invoices))) },
+		Survey:          func(context.Context) (Usage, error) { return f, nil },
 	})
 	f.mu.Lock()
 	f.gateways[name] = g
@@ -148,6 +152,9 @@ func (f *fleet) Scan(ctx context.Context, q usage.Query, visit func(usage.Sum)) 
 		default:
 			if !slices.Contains(q.By, usage.ByDay) {
 				s.Start = time.Time{}
+			}
+			if !slices.Contains(q.By, usage.ByPlan) {
+				s.Payer, _ = s.Payer.CutPlan()
 			}
 			visit(s)
 		}

@@ -30,6 +30,7 @@ const (
 
 func (b *Biller) serve() {
 	rpc.Serve(b.Peers, listMethod, func(ctx context.Context, _ rpc.None) ([]string, error) { return b.dir.Documents(ctx) })
+	rpc.Serve(b.Peers, customersMethod, b.describeCustomers)
 	rpc.Serve(b.Peers, getMethod, b.dir.Document)
 	rpc.Serve(b.Peers, refreshMethod, func(ctx context.Context, _ rpc.None) ([]string, error) {
 		b.refresh(ctx)

@@ -3,12 +3,12 @@ package billing
 import (
 	"maps"
 	"slices"
+	"time"
 
 	"weir/config"
 	"weir/internal/billing/subscription"
 	"weir/internal/customer"
 	"weir/usage"
-	"weir/usage/invoice"
 	"weir/usage/report"
 )
 
@@ -25,39 +25,25 @@ func (t *terms) billsPlans() bool {
 	return slices.ContainsFunc(t.Prices, func(p config.Price) bool { return p.Plan != "" })
 }
 
-// subscriptions returns the plans that customers have in q's month, or nil if no plan costs anything.
-// A route that is gone keeps the default plan that it had.
-func (b *Biller) subscriptions(history []version, q usage.Query) (*subscription.List, []finding) {
-	if !history[len(history)-1].billsPlans() {
-		return nil, nil
+// pricedPlans returns the plans that the prices have.
+func (t *terms) pricedPlans() map[string]bool {
+	plans := map[string]bool{}
+	for i := range t.Prices {
+		plans[t.Prices[i].Plan] = true
 	}
-	list := &subscription.List{Periods: b.periodsIn(q), Defaults: map[string]string{}}
-	for _, v := range history {
-		for _, route := range v.Routes {
-			delete(list.Defaults, route)
-		}
-		maps.Copy(list.Defaults, v.Defaults)
-	}
-	return list, dropLaterCustomers(list, history, q)
+	return plans
 }
 
-// dropLaterCustomers removes the customers without dates that came into the file after q's month.
-func dropLaterCustomers(list *subscription.List, history []version, q usage.Query) []finding {
-	var later []string
-	for name, periods := range list.Periods {
-		hadIt := func(v version) bool { return v.start().Before(q.To) && v.Customers[name] != "" }
-		if periods[0].From.IsZero() && !slices.ContainsFunc(history, hadIt) {
-			later = append(later, name)
-			delete(list.Periods, name)
+// defaultPlans returns the routes' default plans. A route that is gone keeps the one that it had.
+func defaultPlans(history []version) map[string]string {
+	defaults := map[string]string{}
+	for _, v := range history {
+		for _, route := range v.Routes {
+			delete(defaults, route)
 		}
+		maps.Copy(defaults, v.Defaults)
 	}
-	if len(later) == 0 {
-		return nil
-	}
-	slices.Sort(later)
-	f := notice(kindPlan, "no file is known to have had %s in this month, so no plan is billed to them", some(later))
-	f.fix = "give since to any that was a customer then"
-	return []finding{f}
+	return defaults
 }
 
 // onlyKnownCustomers reports whether all usage that names a customer comes from one that the directory had.
@@ -66,63 +52,44 @@ func onlyKnownCustomers(conf *config.Config) bool {
 	return hasAuth && !conf.AdmitsUnknownCustomers() && slices.Contains(conf.CallerDimensions(), subscription.Dimension)
 }
 
-// lostCustomers finds usage of customers that the directory has lost, as it does by a restore.
-func (b *Biller) lostCustomers(conf *config.Config, s *invoice.Statement) []finding {
-	if !conf.BillsPlans() || !onlyKnownCustomers(conf) {
-		return nil
-	}
-	lost := map[string]bool{}
-	for _, in := range s.Invoices {
-		lost[in.Payer[subscription.Dimension]] = true
-	}
-	for _, u := range s.Unpriced {
-		lost[u.Payer[subscription.Dimension]] = true
-	}
-	delete(lost, "")
-	delete(lost, usage.Overflow)
-	stored := b.Schema().Stored
-	for c := range b.Customers.Billable() {
-		delete(lost, stored(subscription.Dimension, c.Name))
-	}
-	if len(lost) == 0 {
-		return nil
-	}
-	return []finding{wrongSum(kindPlan, "restore the control store, or list them in the file with since, and close the month",
-		"there is usage of customers that this gateway doesn't know, so their plans are not billed: %s", some(slices.Sorted(maps.Keys(lost))))}
-}
-
-// periodsIn returns the periods of the customers that have a plan in q's month, by their names in the usage store.
-func (b *Biller) periodsIn(q usage.Query) map[string][]customer.Period {
-	all := map[string][]customer.Period{}
-	stored := b.Schema().Stored
-	wanted, filtered := q.Where[subscription.Dimension]
-	for c := range b.Customers.Billable() {
-		name := stored(subscription.Dimension, c.Name)
-		if filtered && name != wanted {
-			continue
-		}
-		periods := customer.During(c.Periods(), q.From, q.To)
-		if slices.ContainsFunc(periods, func(p customer.Period) bool { return p.Plan != "" }) {
-			all[name] = periods
-		}
-	}
-	return all
-}
-
 // planFindings says why the customers' plans can't be billed as they are.
-func (b *Biller) planFindings(history []version, conf *config.Config, q usage.Query) (findings []finding) {
-	if !slices.ContainsFunc(history, func(v version) bool { return v.billsPlans() }) {
-		return nil
+func (b *Biller) planFindings(m *basis, q usage.Query) (findings []finding) {
+	if m.plans == nil { // the only plan that cost something may have left the file
+		defined := map[string]bool{}
+		for _, plan := range slices.Concat(m.terms().Plans, m.history[0].Plans, m.current.Plans) {
+			defined[plan] = true
+		}
+		return missingPlans(m.customers.during(q), defined)
 	}
 	if why := b.DoubtCustomers(q.To); why != "" {
-		findings = append(findings, wrongSum(kindPlan, "see weir status, mend the cause, and ask again",
+		findings = append(findings, wrongSum(kindPlan, "see weir status, fix the cause, and ask again",
 			"this gateway may not know the customers' plans: %s", why))
 	}
-	defined := map[string]bool{}
-	for _, plan := range conf.Plans {
-		defined[plan.Name] = true
+	return slices.Concat(findings, missingPlans(m.plans.Periods, m.terms().pricedPlans()), m.strandedCustomers(q))
+}
+
+// strandedCustomers finds the customers that would pay for the rest of the month, although their plan has left the file.
+func (m *basis) strandedCustomers(q usage.Query) []finding {
+	if !time.Now().Before(q.To) {
+		return nil
 	}
-	return append(findings, missingPlans(b.periodsIn(q), defined)...)
+	gone := m.terms().pricedPlans()
+	delete(gone, "")
+	for _, plan := range m.conf.Plans {
+		delete(gone, plan.Name)
+	}
+	var names []string
+	for name, periods := range m.plans.Periods {
+		if plan := periods[len(periods)-1].Plan; gone[plan] {
+			names = append(names, name+" on "+plan)
+		}
+	}
+	if names == nil {
+		return nil
+	}
+	slices.Sort(names)
+	return []finding{wrongSum(kindPlan, "put the plan back, or run weir customers move",
+		"customers are billed for a plan that has left the file: %s", some(names))}
 }
 
 // missingPlans finds the plans that customers have and that are not defined.
@@ -143,16 +110,17 @@ func missingPlans(customers map[string][]customer.Period, defined map[string]boo
 	return findings
 }
 
-// notePlans adds the file's customers and the routes' default plans to the terms.
+// notePlans adds the plans, the file's customers and the routes' default plans to the terms.
 func (t *terms) notePlans(conf *config.Config, s report.Schema) {
+	t.By = s.By
+	for _, plan := range conf.Plans {
+		t.Plans = append(t.Plans, plan.Name)
+	}
+	if slices.Contains(s.By, subscription.Dimension) {
+		t.noteCustomers(conf, s)
+	}
 	if !conf.BillsPlans() {
 		return
-	}
-	t.Customers = map[string]string{}
-	for _, c := range conf.Customers {
-		if c.Plan != "" {
-			t.Customers[s.Stored(subscription.Dimension, c.Name)] = c.Plan
-		}
 	}
 	t.Defaults = map[string]string{}
 	for i := range conf.Routes {
@@ -187,34 +155,6 @@ func changedDefaults(history []version, q usage.Query) []finding {
 		return nil
 	}
 	slices.Sort(changed)
-	return []finding{notice(kindRepriced, "default_plan has changed on %s, and the new one prices the whole month", some(slices.Compact(changed)))}
-}
-
-// forgottenPlans finds the customers that an earlier file gave a plan in q's month, and that now seem never to have had it.
-func (b *Biller) forgottenPlans(history []version, q usage.Query) []finding {
-	wanted, filtered := q.Where[subscription.Dimension]
-	forgotten := map[string]bool{} // "NAME on PLAN"
-	for _, v := range earlierVersions(history, q) {
-		for name, plan := range v.Customers {
-			if !filtered || name == wanted {
-				forgotten[name+" on "+plan] = true
-			}
-		}
-	}
-	if len(forgotten) == 0 {
-		return nil
-	}
-	stored := b.Schema().Stored
-	for c := range b.Customers.Billable() {
-		for _, p := range c.Periods() {
-			delete(forgotten, stored(subscription.Dimension, c.Name)+" on "+p.Plan)
-		}
-	}
-	if len(forgotten) == 0 {
-		return nil
-	}
-	f := notice(kindRepriced, "an earlier file had %s, and the month is billed as if it never had",
-		some(slices.Sorted(maps.Keys(forgotten))))
-	f.fix = "unless that was a mistake, give each customer since and former_plans"
-	return []finding{f}
+	return []finding{notice(kindRepriced,
+		"default_plan has changed on %s, and the new one prices any usage that has no recorded plan", some(slices.Compact(changed)))}
 }

@@ -67,7 +67,7 @@ func TestOneInvoiceThroughChangesOfPlan(t *testing.T) {
 		f.use("2000-01-02", "acme", "search", 150)
 		f.use("2000-01-11", "acme", "search", 1200)
 		f.use("2000-01-25", "acme", "search", 100)
-		f.use("2000-01-25", "acme", "other", 7) // no price: the plan covers it
+		f.use("2000-01-25", "acme", "other", 7)
 		f.use("2000-01-25", "steady", "search", 311)
 		f.use("2000-01-25", "stranger", "search", 5)
 		s := g.shows("2000-01", "acme=240.00 steady=1.00")
@@ -80,7 +80,7 @@ func TestOneInvoiceThroughChangesOfPlan(t *testing.T) {
 		if got := strings.Join(lines, ", "); got != want {
 			t.Errorf("got  %s\nwant %s", got, want)
 		}
-		if len(s.Unpriced) != 1 || s.Unpriced[0].Payer["customer"] != "stranger" {
+		if len(s.Unpriced) != 2 || s.Unpriced[0].Route != "other" || s.Unpriced[1].Payer["customer"] != "stranger" {
 			t.Errorf("unpriced: %+v", s.Unpriced)
 		}
 		g.shows("2000-01&by=day", "acme=240.00 steady=1.00")
@@ -146,8 +146,9 @@ func TestFileCustomerWhosePlanChangesWithoutADate(t *testing.T) {
 		}
 		edit("{name: acme, plan: silver}")
 		g.shows("2000-01", "acme=31.00")
+		time.Sleep(10 * 24 * time.Hour)
 		edit("{name: acme, plan: gold}")
-		g.shows("2000-01", "acme=310.00 ?repriced")
+		g.shows("2000-01", "acme=220.00")
 		edit("{name: acme, plan: gold, since: 2000-01-02, former_plans: [{plan: silver, from: 1999-01-01}]}")
 		g.shows("2000-01", "acme=301.00")
 	})
@@ -205,7 +206,8 @@ func TestLosingTheOnlyPaidPlanIsAGap(t *testing.T) {
 		g.edit(rest + "  - {name: gold, fee: {amount: 31, currency: EUR}}\n")
 		f.subscribe("acme", "1999-06-01T00 gold")
 		g.edit(rest)
-		g.shows("2000-01", "!plan")
+		g.shows("2000-01", "acme=31.00 !plan")
+		g.shows("2000-02", "!plan")
 	})
 }
 

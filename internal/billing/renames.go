@@ -66,7 +66,9 @@ func requestsBy(ctx context.Context, view Usage, q usage.Query, by string) (map[
 
 // lostPrices finds usage that lost its price because a route or a policy was renamed or removed.
 // It calls survey only if the history gives a reason.
-func lostPrices(ctx context.Context, survey func() (Usage, error), history []version, conf *config.Config, q usage.Query) ([]finding, error) {
+func (m *basis) lostPrices(ctx context.Context, survey func() (Usage, error), q usage.Query) ([]finding, error) {
+	history := m.history
+	conf := m.conf
 	routes := naming{by: usage.ByRoute, key: "former_routes", named: routesOf, exists: map[string]bool{}}
 	for i := range conf.Routes {
 		routes.exists[conf.Routes[i].Name] = true
@@ -74,6 +76,14 @@ func lostPrices(ctx context.Context, survey func() (Usage, error), history []ver
 	policies := naming{by: usage.ByPolicy, key: "former_policies", named: policiesOf, exists: map[string]bool{}}
 	for i := range conf.Policies {
 		policies.exists[conf.Policies[i].Name] = true
+	}
+	if m.frozen { // what has gone since then was still there in that month
+		for _, name := range m.terms().Routes {
+			routes.exists[name] = true
+		}
+		for name := range m.terms().Policies {
+			policies.exists[name] = true
+		}
 	}
 	findings := missingPolicies(history, policies.exists, q)
 	for _, n := range []naming{routes, policies} {

@@ -71,13 +71,16 @@ func (b *Biller) inspect(ctx context.Context, c *catalog, conf *config.Config) e
 		if len(current.Prices) == 0 || len(c.closingsOf(month)) > 0 {
 			continue
 		}
-		history, _ := c.history(ctx, current, q.From) // refresh warns of a document that can't be read
+		m, err := b.basisOf(ctx, c, q, false)
+		if err != nil {
+			return err
+		}
 		survey := sync.OnceValues(func() (Usage, error) { return b.Survey(ctx) })
-		findings, err := lostPrices(ctx, survey, history, conf, q)
+		findings, err := m.lostPrices(ctx, survey, q)
 		if err != nil && !errors.As(err, new(report.Invalid)) { // a month that is partly deleted has no invoices
 			return err
 		}
-		for _, f := range slices.Concat(findings, b.planFindings(history, conf, q)) {
+		for _, f := range slices.Concat(findings, b.planFindings(m, q)) {
 			if f.wrongSum {
 				doubts.addGap(wrongSum(f.Kind, f.fix, "the invoices of %s are wrong: %s", month, f.Detail))
 			}

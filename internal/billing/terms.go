@@ -23,6 +23,13 @@ type terms struct {
 	Customers map[string]string `json:"customers,omitempty"`
 	// Defaults has the default plans of routes.
 	Defaults map[string]string `json:"defaults,omitempty"`
+
+	// The terms of release 1fe6e86 lack the fields below.
+
+	By    []string `json:"by,omitempty"` // The dimensions that say who gets an invoice.
+	Plans []string `json:"plans,omitempty"`
+	// Listed has the file's customers. It replaces Customers, which only that release reads.
+	Listed map[string]listing `json:"listed,omitempty"`
 }
 
 // version is terms from some time on.
@@ -32,9 +39,10 @@ type version struct {
 	skipped int       // versions before it that were not read
 
 	// Only for this gateway's terms:
-	content []byte // the document
-	conf    *config.Config
-	hashing string
+	content  []byte // the document
+	checksum string
+	conf     *config.Config
+	hashing  string
 }
 
 func termsOf(conf *config.Config) terms {
@@ -94,6 +102,7 @@ func (b *Biller) versionOf(conf *config.Config) (v *version, err error) {
 	if err != nil {
 		return nil, err
 	}
+	v.checksum = checksum(v.content)
 	b.terms.Store(v)
 	return v, nil
 }
@@ -112,7 +121,7 @@ func (b *Biller) record(ctx context.Context, c *catalog) error {
 	if err != nil {
 		return err
 	}
-	sum := checksum(v.content)
+	sum := v.checksum
 	if sum == b.recorded {
 		return nil
 	}
@@ -142,29 +151,37 @@ func (b *Biller) record(ctx context.Context, c *catalog) error {
 // maxVersions bounds the versions that one statement reads: the first, and the latest ones.
 const maxVersions = 32
 
-// history returns the terms from a time on. The last are the current ones.
-func (c *catalog) history(ctx context.Context, current *version, from time.Time) (list []version, unread []finding) {
+// withCurrent is pricesSince. It ends with an entry without a time if the current terms are not the fleet's latest.
+func (c *catalog) withCurrent(current *version, from time.Time) []entry {
 	entries := c.pricesSince(from)
-	skipped := max(len(entries)-maxVersions, 0)
-	if skipped > 0 {
-		entries = slices.Concat(entries[:1], entries[1+skipped:])
+	if len(entries) > 0 && entries[len(entries)-1].checksum == current.checksum {
+		return entries
 	}
-	sum := checksum(current.content)
-	for i, e := range entries {
-		v := version{since: e.at}
-		if i == 1 {
-			v.skipped = skipped
-		}
-		if e.checksum == sum {
-			v.terms = current.terms
-		} else if err := c.read(ctx, e, &v.terms, nil); err != nil {
+	return append(slices.Clip(entries), entry{checksum: current.checksum})
+}
+
+// readVersions reads at most maxVersions of the entries.
+func (c *catalog) readVersions(ctx context.Context, current *version, entries []entry) (list []version, unread []finding) {
+	skipped := max(len(entries)-maxVersions, 0)
+	for i, e := range slices.Concat(entries[:1], entries[1+skipped:]) {
+		v, err := c.readVersion(ctx, current, e)
+		if err != nil {
 			unread = append(unread, notice(kindRepriced, "an edit may have repriced the month: %v", err))
 			continue
 		}
+		if i == 1 {
+			v.skipped = skipped
+		}
 		list = append(list, v)
 	}
-	if len(entries) == 0 || entries[len(entries)-1].checksum != sum {
-		list = append(list, version{terms: current.terms})
-	}
 	return list, unread
+}
+
+func (c *catalog) readVersion(ctx context.Context, current *version, e entry) (version, error) {
+	if e.checksum == current.checksum {
+		return version{terms: current.terms, since: e.at}, nil
+	}
+	v := version{since: e.at}
+	err := c.read(ctx, e, &v.terms, nil)
+	return v, err
 }

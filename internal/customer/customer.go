@@ -18,6 +18,9 @@ type Customer struct {
 	Deleted   bool     // only Billable yields such a customer
 	Limits    []Limit  // its own, which come before the plan's
 	History   []Period // oldest first; empty for a customer of the file that has no dates
+	Ahead     []Period // the changes of plan that are still to come, earliest first
+
+	Details map[string]string // for its invoices, such as its address
 }
 
 // Limit is a customer's own limit for one policy. The control store holds its JSON, and that of Period.
@@ -32,6 +35,11 @@ type Limit struct {
 type Period struct {
 	From time.Time `json:"from,omitzero"`
 	Plan string    `json:"plan,omitempty"` // "": none, or the customer was deleted
+
+	// Undone and SetBack are the Unix times at which the change to this plan was taken back, or 0. Undone is for an undo or a
+	// restore, and SetBack for an ordinary change to the previous plan.
+	Undone  int64 `json:"undone,omitempty"`
+	SetBack int64 `json:"set_back,omitempty"`
 }
 
 // Limits on names, in bytes.

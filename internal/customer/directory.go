@@ -38,9 +38,10 @@ type Directory struct {
 
 	incomplete atomic.Bool
 
-	// writing is held by each change. It guards the accounts' stored and keys, and file. No request waits for it.
-	writing sync.Mutex
-	file    map[string]*Customer
+	// writing is held by each change. It guards the accounts' stored and keys, file and schedule. No request waits for it.
+	writing  sync.Mutex
+	file     map[string]*Customer
+	schedule schedule
 
 	mu       sync.RWMutex // changes of these also hold writing
 	accounts map[string]*account
@@ -173,6 +174,18 @@ func (d *Directory) Billable() iter.Seq[*Customer] {
 		}
 	}
 	return slices.Values(all)
+}
+
+// Stored returns the control store's customers as it has them, in no order. That includes deleted ones, and those that the file overrules.
+func (d *Directory) Stored() (all []*Customer) {
+	d.writing.Lock()
+	defer d.writing.Unlock()
+	for _, a := range d.accounts {
+		if a.stored != nil {
+			all = append(all, a.stored)
+		}
+	}
+	return all
 }
 
 // Plans returns how many customers have each plan. "" counts those without one. Its cost grows only with the plans.

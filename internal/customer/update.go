@@ -134,6 +134,7 @@ func (d *Directory) activateLocked(a *account) {
 	if c == nil {
 		c = a.stored
 	}
+	c = d.schedule.place(a, c)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.countLocked(a.active.Swap(c), -1)

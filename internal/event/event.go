@@ -24,6 +24,7 @@ const (
 	ConfigChanged      = "weir.config.changed"
 	CertificateRenewed = "weir.certificate.renewed"
 	UsageMinute        = "weir.usage.minute"
+	InvoiceClosed      = "weir.invoice.closed"
 	CustomerCreated    = "weir.customer.created"
 	CustomerChanged    = "weir.customer.changed"
 	CustomerDeleted    = "weir.customer.deleted"
@@ -34,7 +35,7 @@ const (
 )
 
 var types = []string{
-	LimitReached, BreakerOpened, BreakerClosed, EndpointOut, EndpointBack, ConfigChanged, CertificateRenewed, UsageMinute,
+	LimitReached, BreakerOpened, BreakerClosed, EndpointOut, EndpointBack, ConfigChanged, CertificateRenewed, UsageMinute, InvoiceClosed,
 	CustomerCreated, CustomerChanged, CustomerDeleted, KeyCreated, KeyChanged, KeyRevoked, KeysImported,
 }
 

@@ -1,6 +1,7 @@
 package invoice
 
 import (
+	"errors"
 	"maps"
 	"math"
 	"math/big"
@@ -10,27 +11,43 @@ import (
 
 	"weir/config"
 	"weir/internal/billing/subscription"
+	"weir/internal/customer"
 	"weir/usage"
 )
 
 // account is what one payer has used so far in a calculation. Routes are numbered by the calculation.
 type account struct {
-	tariff    *tariff
-	reason    string      // why usage is unpriced
-	meters    []*meter    // for each price of the tariff; nil until it takes something
-	priced    big.Int     // the set of routes on which some price took something
-	unclaimed []unclaimed // by route: the totals that no price took
+	payer   usage.Payer
+	plans   []*accountPlan
+	meters  []*meter
+	touched bool // Some meter has pending quantities.
 
-	schedule subscription.Schedule // nil: it has no plan in this month
-	changing bool                  // the plan is not the same on all days
+	periods  []customer.Period     // They are nil if the payer has no plan in this month.
+	schedule subscription.Schedule // See calculation.scheduleOf.
+	pooled   bool                  // Some usage has recorded its plan, so the plans share their allowances.
 }
 
-// meter returns the meter of the tariff's price i.
-func (a *account) meter(i int) *meter {
-	if a.meters[i] == nil {
-		a.meters[i] = &meter{price: &a.tariff.prices[i], schedule: a.schedule}
+// accountPlan is a payer's usage under one plan, or under none.
+type accountPlan struct {
+	*tariff
+	name      string
+	failure   string      // It says why the payer gets no prices at all.
+	used      bool        // Some admitted request has recorded this plan as the customer's own.
+	byDefault bool        // Some usage has it as a route's default plan.
+	claimed   big.Int     // the set of routes on which some price took something
+	unclaimed []unclaimed // by route: the totals that no price took
+}
+
+// meter returns the account's meter for a price.
+func (a *account) meter(r *rate) *meter {
+	for _, m := range a.meters {
+		if m.price.position == r.position {
+			return m
+		}
 	}
-	return a.meters[i]
+	m := &meter{price: r}
+	a.meters = append(a.meters, m)
+	return m
 }
 
 type unclaimed struct{ requests, units int64 }
@@ -45,75 +62,89 @@ func cappedSum(a, b int64) int64 { return a + min(b, math.MaxInt64-a) }
 
 // meter numbers the units of one payer at one price.
 type meter struct {
-	price   *config.Price
+	price   *rate
 	routes  big.Int // a set
 	pending []Part  // of the current period; one without a Start, unless there is a trace
 	used    int64
 	lines   []*Line
-
-	schedule  subscription.Schedule // the account's
-	byDefault bool                  // it took usage under a route's default plan
 }
 
 func (c *calculation) accountOf(payer usage.Payer) *account {
 	a := c.accounts[payer]
-	if a != nil {
-		return a
-	}
-	a = &account{reason: "no price matches"}
-	c.accounts[payer] = a
-	var err error
-	switch {
-	case payer == "" && len(c.By) > 0:
-		a.reason = "the requests name no payer"
-	case slices.ContainsFunc(c.By, func(name string) bool { return payer.Get(name) == usage.Overflow }):
-		a.reason = "there were too many payers to tell apart"
-	default:
-		a.tariff, err = c.tariffOf(payer)
-	}
-	if err != nil {
-		a.reason = err.Error()
-	}
-	if a.tariff != nil {
-		a.meters = make([]*meter, len(a.tariff.prices))
+	if a == nil {
+		a = &account{payer: payer}
+		c.accounts[payer] = a
 	}
 	return a
 }
 
+// under returns the part of an account that is under a plan, which may be "".
+func (c *calculation) under(a *account, plan string) *accountPlan {
+	for _, p := range a.plans {
+		if p.name == plan {
+			return p
+		}
+	}
+	p := &accountPlan{name: plan}
+	a.plans = append(a.plans, p)
+	var err error
+	switch {
+	case a.payer == "" && len(c.By) > 0:
+		err = errors.New("the requests name no payer")
+	case slices.ContainsFunc(c.By, func(name string) bool { return a.payer.Get(name) == usage.Overflow }):
+		err = errors.New("there were too many payers to tell apart")
+	default:
+		p.tariff, err = c.tariffOf(a.payer, plan)
+	}
+	if err != nil {
+		p.failure = err.Error()
+		p.tariff = &tariff{claims: map[label][]*rate{}}
+	}
+	return p
+}
+
+// whyUnpriced says why no price took some usage.
+func (p *accountPlan) whyUnpriced() string {
+	switch {
+	case p.failure != "":
+		return p.failure
+	case p.name == "":
+		return "no price matches"
+	case p.fee == nil:
+		return "the prices of the plan " + p.name + " are not known"
+	}
+	return "the plan " + p.name + " has no price for this route"
+}
+
 // count gives a sum to the first price of each measure.
-func (c *calculation) count(a *account, policy string, s *usage.Sum, traced bool) {
+func (c *calculation) count(a *account, plan usage.Plan, policy string, s *usage.Sum, traced bool) {
 	route, known := c.numbers[s.Route]
 	if !known {
 		route = len(c.routes)
 		c.numbers[s.Route] = route
 		c.routes = append(c.routes, s.Route)
 	}
-	var claims []int
-	var plan string
-	var byDefault bool
-	if a.tariff != nil {
-		plan, byDefault = c.planFor(a, s)
-		claims = a.tariff.claim(label{route, policy, plan}, s.Route)
-	}
-	if len(claims) == 0 && policy == "" && !c.known[plan] { // a plan covers what it has no price for
-		if missing := route + 1 - len(a.unclaimed); missing > 0 {
-			a.unclaimed = append(a.unclaimed, make([]unclaimed, missing)...)
+	p := c.planFor(a, plan, s)
+	claims := p.claim(label{route, policy}, s.Route)
+	if len(claims) == 0 && policy == "" && !c.coversTheRest(p) {
+		if missing := route + 1 - len(p.unclaimed); missing > 0 {
+			p.unclaimed = append(p.unclaimed, make([]unclaimed, missing)...)
 		}
-		a.unclaimed[route].add(s.Requests, s.Units)
+		p.unclaimed[route].add(s.Requests, s.Units)
 	}
 	var start time.Time
 	if traced {
 		start = s.Start
 	}
-	for _, i := range claims {
-		m := a.meter(i)
-		m.byDefault = m.byDefault || byDefault
-		if len(m.pending) == 0 {
-			c.touched = append(c.touched, m)
-		}
-		m.add(start, quantity(s.Counts, m.price.Measure))
+	for _, r := range claims {
+		m := a.meter(r)
+		m.add(start, quantity(s.Counts, r.Measure))
 		m.routes.SetBit(&m.routes, route, 1)
-		a.priced.SetBit(&a.priced, route, 1)
+		p.claimed.SetBit(&p.claimed, route, 1)
+	}
+	if !a.touched {
+		a.touched = true
+		c.touched = append(c.touched, a)
 	}
 }
 
@@ -126,15 +157,16 @@ func (m *meter) add(start time.Time, n int64) {
 	m.pending[at].Quantity = cappedSum(m.pending[at].Quantity, n)
 }
 
-// fill moves the pending quantities into the tiers that held between from and to.
-func (m *meter) fill(tiers []config.Tier, from, to time.Time, zone *time.Location) {
+// fill moves the pending quantities into the tiers that held between from and to. Their numbers follow counted.
+func (m *meter) fill(tiers []config.Tier, counted int64, from, to time.Time, zone *time.Location) {
 	for _, part := range m.pending {
-		end := cappedSum(m.used, part.Quantity)
+		end := cappedSum(counted, part.Quantity)
 		for i, tier := range tiers {
-			n := min(end, tier.UpTo) - m.used
+			n := min(end, tier.UpTo) - counted
 			if n <= 0 {
 				continue
 			}
+			counted += n
 			m.used += n
 			l := m.lineFor(i, tier.Price, from)
 			l.Quantity += n
@@ -163,8 +195,9 @@ func (m *meter) lineFor(tier int, price string, from time.Time) *Line {
 // invoicesOf returns an account's invoices without their amounts, sorted by currency.
 func (c *calculation) invoicesOf(a *account, payer map[string]string) []Invoice {
 	byCurrency := map[string][]*Line{}
+	slices.SortFunc(a.meters, func(m, other *meter) int { return m.price.position - other.price.position })
 	for _, m := range a.meters {
-		if m == nil || len(m.lines) == 0 {
+		if len(m.lines) == 0 {
 			continue
 		}
 		routes := c.routesIn(&m.routes)

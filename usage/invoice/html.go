@@ -8,8 +8,10 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
+	"unicode/utf8"
 
 	"weir/usage/report"
 )
@@ -18,7 +20,7 @@ import (
 var pageSource string
 
 var page = sync.OnceValue(func() *template.Template {
-	functions := template.FuncMap{"period": period, "grouped": grouped}
+	functions := template.FuncMap{"period": period, "grouped": grouped, "caption": caption}
 	return template.Must(template.New("invoice").Funcs(functions).Parse(pageSource))
 })
 
@@ -44,6 +46,12 @@ func firstDimension(invoices []Invoice) string {
 		}
 	}
 	return ""
+}
+
+// caption writes the name of a detail, such as tax_number, as "Tax number".
+func caption(name string) string {
+	_, size := utf8.DecodeRuneInString(name)
+	return strings.ToUpper(name[:size]) + strings.ReplaceAll(name[size:], "_", " ")
 }
 
 // period writes a span as people read it: whole days include the last one.

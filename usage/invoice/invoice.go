@@ -54,7 +54,7 @@ type calculation struct {
 	routes   []string
 	numbers  map[string]int      // the positions in routes
 	lists    map[string][]string // sorted routes, by the bytes of their set; lines share them
-	touched  []*meter            // those with pending quantities
+	touched  []*account          // those with pending quantities
 }
 
 // Make returns the invoices for a query from Parse. It stops when ctx ends.
@@ -98,8 +98,8 @@ func MakeWithPlans(
 				return nil, err
 			}
 		}
-		for _, m := range c.touched {
-			c.fill(m, cuts[i], cuts[i+1])
+		for _, a := range c.touched {
+			c.fill(a, cuts[i], cuts[i+1])
 		}
 		c.touched = c.touched[:0]
 	}
@@ -112,26 +112,40 @@ func MakeWithPlans(
 }
 
 // read gives the sums of one policy, in a period of constant prices, to the payers' accounts.
-// Only the customers whose plan changes are read by day.
+// Usage without a recorded plan is read again by day, if its customer's plan changes.
 func (c *calculation) read(ctx context.Context, books Books, q usage.Query, policy string, traced bool) error {
-	var payer usage.Payer
+	if c.Pooled {
+		q.By = append(slices.Clip(q.By), usage.ByPlan)
+	}
+	var stored usage.Payer
 	var a *account
+	var plan usage.Plan
+	again := map[usage.Payer]bool{}
 	byDay := false
 	visit := func(s usage.Sum) {
-		if a == nil || s.Payer != payer {
-			payer = s.Payer
+		if a == nil || s.Payer != stored {
+			stored = s.Payer
+			var payer usage.Payer
+			payer, plan = stored.CutPlan()
 			a = c.accountOf(payer)
+			if !traced && !byDay && c.needsDay(a, plan) {
+				again[stored] = true
+			}
 		}
-		if traced || a.changing == byDay {
-			c.count(a, policy, &s, traced)
+		if again[stored] == byDay {
+			c.count(a, plan, policy, &s, traced)
 		}
 	}
-	if err := scan(ctx, books, q, visit); err != nil || traced || len(c.changing) == 0 {
+	if err := scan(ctx, books, q, visit); err != nil || len(again) == 0 {
 		return err
+	}
+	var names []string
+	for payer := range again {
+		names = append(names, payer.Get(subscription.Dimension))
 	}
 	byDay = true
 	q.By = append(slices.Clip(q.By), usage.ByDay)
-	q.Among = map[string][]string{subscription.Dimension: c.changing}
+	q.Among = map[string][]string{subscription.Dimension: names}
 	return scan(ctx, books, q, visit)
 }
 
@@ -159,18 +173,24 @@ func (c *calculation) bill(ctx context.Context) error {
 		a := c.accounts[payer]
 		delete(c.accounts, payer)
 		names := maps.Collect(payer.All())
+		if failure := c.chargeFees(a); failure != "" {
+			c.Unpriced = append(c.Unpriced, Unpriced{Payer: names, Reason: "its fee is not billed: " + failure})
+		}
 		c.Invoices = append(c.Invoices, c.invoicesOf(a, names)...)
-		for route := range a.unclaimed {
-			if a.priced.Bit(route) == 1 {
-				a.unclaimed[route] = unclaimed{}
+		slices.SortFunc(a.plans, func(p, other *accountPlan) int { return strings.Compare(p.name, other.name) })
+		for _, p := range a.plans {
+			for route := range p.unclaimed {
+				if p.claimed.Bit(route) == 1 {
+					p.unclaimed[route] = unclaimed{}
+				}
 			}
-		}
-		if len(c.Unpriced) < maxUnpriced {
-			c.listUnpriced(a.unclaimed, names, a.reason)
-			continue
-		}
-		for route, u := range a.unclaimed {
-			rest[route].add(u.requests, u.units)
+			if len(c.Unpriced) < maxUnpriced {
+				c.listUnpriced(p.unclaimed, names, p.whyUnpriced())
+				continue
+			}
+			for route, u := range p.unclaimed {
+				rest[route].add(u.requests, u.units)
+			}
 		}
 	}
 	c.listUnpriced(rest, map[string]string{}, "the sum of all further payers: filter by payer to see one")

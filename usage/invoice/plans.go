@@ -1,14 +1,10 @@
 package invoice
 
 import (
-	"math"
 	"math/big"
-	"math/bits"
-	"slices"
 	"strings"
 	"time"
 
-	"weir/config"
 	"weir/internal/billing/subscription"
 	"weir/internal/customer"
 	"weir/usage"
@@ -18,123 +14,106 @@ import (
 type plans struct {
 	subscription.List
 	month     subscription.Month
-	known     map[string]bool                  // the plans that the prices have
 	schedules map[string]subscription.Schedule // by their text; accounts share them
-	changing  []string                         // the customers whose plan is not the same on all days
 }
 
-// subscribe opens an account for each customer that q selects, and charges its fees.
+// subscribe opens an account for each customer that q selects.
 func (c *calculation) subscribe(list subscription.List, q usage.Query) {
-	c.plans = plans{
-		List:      list,
-		month:     subscription.MonthOf(q.From, c.Zone),
-		known:     map[string]bool{},
-		schedules: map[string]subscription.Schedule{},
-	}
-	for i := range c.prices {
-		c.known[c.prices[i].Plan] = c.prices[i].Plan != ""
-	}
+	c.plans = plans{List: list, month: subscription.MonthOf(q.From, c.Zone), schedules: map[string]subscription.Schedule{}}
 	wanted, filtered := q.Where[subscription.Dimension]
 	for name, periods := range list.Periods {
-		if filtered && name != wanted {
-			continue
+		if !filtered || name == wanted {
+			c.accountOf(usage.NewPayer(map[string]string{subscription.Dimension: name})).periods = periods
 		}
-		a := c.accountOf(usage.NewPayer(map[string]string{subscription.Dimension: name}))
-		if a.tariff == nil {
-			payer := map[string]string{subscription.Dimension: name}
-			c.Unpriced = append(c.Unpriced, Unpriced{Payer: payer, Reason: "its fee is not billed: " + a.reason})
-			continue
-		}
-		a.schedule = c.scheduleOf(a.tariff, periods)
-		a.changing = !a.schedule.Steady()
-		if a.changing {
-			c.changing = append(c.changing, name)
-		}
-		c.chargeFees(a, q.To)
 	}
 }
 
-func (c *calculation) scheduleOf(t *tariff, periods []customer.Period) subscription.Schedule {
-	schedule := c.month.Schedule(periods, func(plan string, day time.Time) subscription.Cost {
-		cost := subscription.Cost{Fee: new(big.Rat)}
-		for i := range t.prices {
-			switch p := &t.prices[i]; {
-			case p.Plan != plan:
-			case p.Measure == config.FeeMeasure:
-				cost.Fee = decimal(c.termsAt(p, day).Price)
-			default:
-				cost.HasPrices = true
-			}
-		}
-		return cost
+// keptPeriods returns an account's periods without the changes that were taken back.
+func (c *calculation) keptPeriods(a *account) []customer.Period {
+	return c.month.Kept(a.periods, func(plan string) bool { return c.under(a, plan).used })
+}
+
+// scheduleOf returns the plans whose fees an account pays on each day, or nil if it has no plan in this month.
+func (c *calculation) scheduleOf(a *account) subscription.Schedule {
+	if a.schedule != nil || a.periods == nil {
+		return a.schedule
+	}
+	schedule := c.month.Schedule(c.keptPeriods(a), func(plan string, day time.Time) subscription.Cost {
+		p := c.under(a, plan)
+		return subscription.Cost{Fee: c.feeAt(p, day), HasPrices: p.priced}
 	})
 	text := strings.Join(schedule, " ")
 	if c.schedules[text] == nil {
 		c.schedules[text] = schedule
 	}
-	return c.schedules[text]
+	a.schedule = c.schedules[text]
+	return a.schedule
 }
 
-// chargeFees gives an account a line for each run of days with one plan and one fee, up to a time.
-func (c *calculation) chargeFees(a *account, until time.Time) {
-	for i := range a.tariff.prices {
-		p := &a.tariff.prices[i]
-		if p.Measure != config.FeeMeasure || p.Price == "" {
+func (c *calculation) feeAt(p *accountPlan, day time.Time) *big.Rat {
+	if p.fee == nil {
+		return new(big.Rat)
+	}
+	return decimal(c.termsAt(&p.fee.Price, day).Price)
+}
+
+// chargeFees gives an account a line for each run of days with one plan and one fee. It says why some fee is not billed, or returns "".
+func (c *calculation) chargeFees(a *account) (failure string) {
+	var l *Line
+	for day, plan := range c.scheduleOf(a) {
+		start := c.month[day]
+		if plan == "" || !start.Before(c.To) {
 			continue
 		}
-		var l *Line
-		for day, plan := range a.schedule {
-			start := c.month[day]
-			if plan != p.Plan || !start.Before(until) {
-				continue
-			}
-			if amount := c.termsAt(p, start).Price; l == nil || l.Price != amount || !l.To.Equal(start) {
-				l = &Line{Name: p.Name, Plan: plan, Measure: p.Measure, Tier: 1, From: start, Price: amount, Per: int64(c.month.Days())}
-				a.meter(i).lines = append(a.meter(i).lines, l)
-			}
-			l.Quantity++
-			l.To = c.month[day+1]
+		p := c.under(a, plan)
+		if p.failure != "" {
+			failure = p.failure
 		}
+		if p.fee == nil || p.fee.Price.Price == "" {
+			continue
+		}
+		amount := c.termsAt(&p.fee.Price, start).Price
+		continues := l != nil && l.Plan == plan && l.Price == amount && l.To.Equal(start)
+		if !continues {
+			l = &Line{Name: p.fee.Name, Plan: plan, Measure: p.fee.Measure, Tier: 1, From: start, Price: amount, Per: int64(c.month.Days())}
+			m := a.meter(p.fee)
+			m.lines = append(m.lines, l)
+		}
+		l.Quantity++
+		l.To = c.month[day+1]
 	}
+	return failure
 }
 
-// planFor returns the plan that prices a sum, or "", and whether that is the route's default. A changing account's sum has its day.
-func (c *calculation) planFor(a *account, s *usage.Sum) (plan string, byDefault bool) {
-	if a.schedule != nil {
-		plan = a.schedule[c.month.DayOf(s.Start)]
-	}
-	if plan == "" {
-		return c.Defaults[s.Route], true
-	}
-	return plan, false
+// needsDay reports whether some usage can be priced only if its day is known.
+func (c *calculation) needsDay(a *account, recorded usage.Plan) bool {
+	changes := len(a.periods) > 1 || len(a.periods) == 1 && a.periods[0].From.After(c.month[0])
+	return changes && recorded == usage.Plan{}
 }
 
-// fill prices a meter's pending quantities. A plan's price holds only on the plan's days, and its tiers shrink in proportion.
-// A route's default plan also has the days on which the customer had no plan.
-func (c *calculation) fill(m *meter, from, to time.Time) {
-	tiers := c.tiers(m.price, from)
-	if plan := m.price.Plan; plan != "" && m.schedule != nil {
-		days, first, last := m.schedule.Span(plan)
-		if m.byDefault {
-			without, _, _ := m.schedule.Span("")
-			days += without
-		} else {
-			from = slices.MaxFunc([]time.Time{from, c.month[first]}, time.Time.Compare)
-			to = slices.MinFunc([]time.Time{to, c.month[last+1]}, time.Time.Compare)
-		}
-		for i := range tiers {
-			tiers[i].UpTo = prorated(tiers[i].UpTo, days, c.month.Days())
-		}
+// planFor returns the plan that prices a sum: the one that it has recorded, or else that of its day, or else the route's default.
+func (c *calculation) planFor(a *account, recorded usage.Plan, s *usage.Sum) *accountPlan {
+	plan := recorded
+	switch {
+	case recorded != usage.Plan{}:
+		a.pooled = true
+	case a.periods != nil:
+		plan.Name = c.scheduleOf(a)[c.month.DayOf(s.Start)]
 	}
-	m.fill(tiers, from, to, c.Zone)
+	if plan == (usage.Plan{}) {
+		plan = usage.Plan{Name: c.Defaults[s.Route], Default: true}
+	}
+	p := c.under(a, plan.Name)
+	if plan.Default {
+		p.byDefault = true
+	} else if plan == recorded && s.Requests > 0 && !p.used {
+		p.used = true
+		a.schedule = nil // a plan that was set back now counts
+	}
+	return p
 }
 
-// prorated returns the part of a month's quantity that falls on some of its days, rounded up. No end stays no end.
-func prorated(quantity int64, days, of int) int64 {
-	if quantity == math.MaxInt64 {
-		return quantity
-	}
-	hi, lo := bits.Mul64(uint64(quantity), uint64(days))
-	part, rest := bits.Div64(hi, lo, uint64(of))
-	return int64(part + min(rest, 1))
+// coversTheRest reports whether the usage that no price takes is free under a plan. That is so if the plan has no prices at all.
+func (c *calculation) coversTheRest(p *accountPlan) bool {
+	return p.fee != nil && (len(c.groups[p.name].positions) == 1 || !c.Pooled)
 }

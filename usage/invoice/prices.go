@@ -3,7 +3,6 @@ package invoice
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
 	"fmt"
 	"math"
 	"math/big"
@@ -20,17 +19,25 @@ import (
 type priceList struct {
 	report.Schema
 	prices    []config.Price
-	index     conditionIndex            // of the prices
+	groups    map[string]*priceGroup    // by plan; "" has the top-level prices
 	overrides []conditionIndex          // of each price's overrides
 	times     map[string]time.Time      // by text
 	clear     map[dimensionValue]string // the values that conditions name, by stored value
 	tariffs   map[string]*tariff        // by the positions of their prices and overrides
 }
 
+// priceGroup is the prices of one plan, or the top-level ones.
+type priceGroup struct {
+	positions  []int // in priceList.prices
+	conditions []*condition
+	index      conditionIndex
+}
+
 func compile(ctx context.Context, prices []config.Price, s report.Schema) (*priceList, error) {
 	l := &priceList{
 		Schema:  s,
 		prices:  prices,
+		groups:  map[string]*priceGroup{},
 		times:   map[string]time.Time{"": {}},
 		clear:   map[dimensionValue]string{},
 		tariffs: map[string]*tariff{},
@@ -40,8 +47,7 @@ func compile(ctx context.Context, prices []config.Price, s report.Schema) (*pric
 		return nil, err
 	}
 	compiled := map[string]*condition{"": nil}
-	var ofPrices []*condition
-	for _, p := range prices {
+	for i, p := range prices {
 		var conditions []*condition
 		for _, o := range append([]config.PriceOverride{{When: p.When}}, p.Overrides...) {
 			if err := ctx.Err(); err != nil {
@@ -59,10 +65,15 @@ func compile(ctx context.Context, prices []config.Price, s report.Schema) (*pric
 			}
 			conditions = append(conditions, c)
 		}
-		ofPrices = append(ofPrices, conditions[0])
+		group := cmp.Or(l.groups[p.Plan], new(priceGroup))
+		group.positions = append(group.positions, i)
+		group.conditions = append(group.conditions, conditions[0])
+		l.groups[p.Plan] = group
 		l.overrides = append(l.overrides, indexConditions(conditions[1:]))
 	}
-	l.index = indexConditions(ofPrices)
+	for _, group := range l.groups {
+		group.index = indexConditions(group.conditions)
+	}
 	return l, nil
 }
 
@@ -108,77 +119,6 @@ func countedBy(p *config.Price) []string {
 		return p.FormerPolicies
 	}
 	return append([]string{p.Policy}, p.FormerPolicies...)
-}
-
-// tariff is the prices and overrides whose conditions hold for some payers.
-type tariff struct {
-	prices []config.Price
-	claims map[label][]int
-}
-
-// label is a route, by its number in a calculation, a policy, and the payer's plan at the time.
-type label struct {
-	route  int
-	policy string
-	plan   string
-}
-
-// tariffOf returns a payer's tariff. It fails if a condition does.
-func (l *priceList) tariffOf(payer usage.Payer) (*tariff, error) {
-	values := make([]string, len(l.By))
-	for i, name := range l.By {
-		stored := payer.Get(name)
-		values[i] = cmp.Or(l.clear[dimensionValue{i, stored}], stored)
-	}
-	prices, err := l.index.holding(values)
-	if err != nil {
-		return nil, err
-	}
-	var key []byte
-	overrides := make([][]int, len(prices))
-	for n, i := range prices {
-		if overrides[n], err = l.overrides[i].holding(values); err != nil {
-			return nil, err
-		}
-		key = binary.AppendVarint(key, int64(-1-i))
-		for _, j := range overrides[n] {
-			key = binary.AppendVarint(key, int64(j))
-		}
-	}
-	if known := l.tariffs[string(key)]; known != nil {
-		return known, nil
-	}
-	made := &tariff{claims: map[label][]int{}}
-	for n, i := range prices {
-		p := l.prices[i]
-		p.Overrides = nil
-		for _, j := range overrides[n] {
-			p.Overrides = append(p.Overrides, l.prices[i].Overrides[j])
-		}
-		made.prices = append(made.prices, p)
-	}
-	l.tariffs[string(key)] = made
-	return made, nil
-}
-
-// claim returns the first price of each measure that takes the sums of a label.
-func (t *tariff) claim(l label, route string) []int {
-	claims, known := t.claims[l]
-	if known {
-		return claims
-	}
-	for i := range t.prices {
-		p := &t.prices[i]
-		allRoutes := len(p.Routes)+len(p.FormerRoutes) == 0
-		onRoute := allRoutes || slices.Contains(p.Routes, route) || slices.Contains(p.FormerRoutes, route)
-		taken := slices.ContainsFunc(claims, func(j int) bool { return t.prices[j].Measure == p.Measure })
-		applies := p.Measure != config.FeeMeasure && (p.Plan == "" || p.Plan == l.plan)
-		if applies && onRoute && !taken && slices.Contains(countedBy(p), l.policy) {
-			claims = append(claims, i)
-		}
-	}
-	t.claims[l] = claims
-	return claims
 }
 
 // termsAt returns a payer's price with the overrides that hold at t.

@@ -47,6 +47,8 @@ type Invoice struct {
 	Currency string            `json:"currency"`
 	Lines    []*Line           `json:"lines"`
 	Total    string            `json:"total"`
+	Details  map[string]string `json:"details,omitempty"` // the customer's, such as its address
+	Due      string            `json:"due,omitempty"`     // a date, once the month is closed
 }
 
 // Line is the quantity that fell into one tier while its price stayed the same.
@@ -88,7 +90,8 @@ func (s *Statement) Table() report.Table { return s.table(false) }
 // TableWithTotals is Table with a row for each invoice's total.
 func (s *Statement) TableWithTotals() report.Table { return s.table(true) }
 
-// table has the columns number and late only if some row needs them.
+// table has the columns number and late only if some row needs them. Without totals it is an export, which also has
+// the due date and the details.
 func (s *Statement) table(totals bool) report.Table {
 	all := map[string]string{}
 	anyLate := false
@@ -98,6 +101,11 @@ func (s *Statement) table(totals bool) report.Table {
 	}
 	dimensions := slices.Sorted(maps.Keys(all))
 	var t report.Table
+	var extra extraColumns
+	if !totals {
+		extra = extraColumnsOf(s.Invoices)
+	}
+	extraCells := extra.header()
 	row := func(payer []string, number, late string, cells ...string) {
 		cells = slices.Concat(payer, cells)
 		if s.Closing != nil {
@@ -106,11 +114,12 @@ func (s *Statement) table(totals bool) report.Table {
 		if anyLate {
 			cells = append(cells, late)
 		}
-		t = append(t, cells)
+		t = append(t, append(cells, extraCells...))
 	}
 	row(dimensions, "number", "late", "name", "tier", "from", "to", "quantity", "measure", "price", "per", "amount", "currency")
 	text := func(n int64) string { return strconv.FormatInt(n, 10) }
 	for _, in := range s.Invoices {
+		extraCells = extra.cells(&in)
 		var payer []string
 		for _, name := range dimensions {
 			payer = append(payer, in.Payer[name])

@@ -1,7 +1,8 @@
-// Package subscription says which plan a customer is billed by on each day of a month. It does no I/O and reads no clock.
+// Package subscription says whose fee a customer pays on each day of a month. It does no I/O and reads no clock.
 //
 // A day has one plan: of those that the customer had at some moment of it, the one with the highest fee. With equal
 // fees it is one that has prices, and then the latest. So an upgrade counts from its own day, and a downgrade from the next.
+// A plan that was undone on its first day does not count. Nor does one that was set back on that day, unless it was used.
 package subscription
 
 import (
@@ -19,6 +20,10 @@ const Dimension = "customer"
 type List struct {
 	Periods  map[string][]customer.Period `json:"periods"`            // by the customer's name in the usage store
 	Defaults map[string]string            `json:"defaults,omitempty"` // by route: the plan of a caller that has none
+
+	// Pooled means that usage is priced by the plan that it has recorded, and that plans share their allowances.
+	// It is false in the months that an older release has closed.
+	Pooled bool `json:"pooled,omitempty"`
 }
 
 // Month is the beginnings of a month's days, and then its end.
@@ -84,6 +89,15 @@ func (m Month) Schedule(periods []customer.Period, cost func(plan string, day ti
 	return plans
 }
 
+// Kept returns the periods without those that were taken back on their first day. used reports whether a plan has usage.
+func (m Month) Kept(periods []customer.Period, used func(plan string) bool) []customer.Period {
+	return slices.DeleteFunc(slices.Clone(periods), func(p customer.Period) bool {
+		dayEnd := m[m.DayOf(p.From)+1].Unix()
+		onItsDay := func(unix int64) bool { return unix != 0 && unix < dayEnd && !p.From.Before(m[0]) }
+		return onItsDay(p.Undone) || onItsDay(p.SetBack) && !used(p.Plan)
+	})
+}
+
 // Span returns how many days have a plan, and the first and the last of them.
 func (s Schedule) Span(plan string) (days, first, last int) {
 	for day, name := range s {
@@ -97,9 +111,4 @@ func (s Schedule) Span(plan string) (days, first, last int) {
 		days++
 	}
 	return days, first, last
-}
-
-// Steady reports whether all days have the same plan.
-func (s Schedule) Steady() bool {
-	return !slices.ContainsFunc(s, func(plan string) bool { return plan != s[0] })
 }

@@ -40,6 +40,10 @@ type Customer struct {
 	Dropped   bool              `json:"dropped,omitempty"` // an undo or a restore deleted it, so another may bring it back
 	Limits    []customer.Limit  `json:"limits,omitempty"`  // sorted by policy
 	History   []customer.Period `json:"history"`           // the last period has the current plan
+
+	// Next is a change of plan that is dated ahead. It is kept out of History, where older releases would apply it at once.
+	Next    *customer.Period  `json:"next,omitempty"`
+	Details map[string]string `json:"details,omitempty"`
 }
 
 const (
@@ -95,6 +99,7 @@ func (c Customer) latest() customer.Period {
 
 // WithPlan returns the customer with a plan from now on. It creates one that does not exist.
 func (c Customer) WithPlan(plan string, now time.Time) Customer {
+	c = c.At(now)
 	if !c.Exists() || plan != c.Plan() {
 		c.History = c.historyWith(plan, now)
 	}
@@ -121,7 +126,7 @@ func (c Customer) Delete(now time.Time) Customer {
 	if !c.Exists() {
 		return c
 	}
-	return Customer{Deleted: true, History: c.historyWith("", now)}
+	return Customer{Deleted: true, History: c.At(now).historyWith("", now), Details: c.Details}
 }
 
 // historyWith appends a period. It begins after the last one, even if this gateway's clock is behind that of the last writer.
@@ -134,12 +139,21 @@ func (c Customer) historyWith(plan string, now time.Time) []customer.Period {
 	for len(kept) > 1 && now.Sub(kept[1].From) > keepPeriods {
 		kept = kept[1:]
 	}
-	return append(slices.Clone(kept), customer.Period{From: from, Plan: plan})
+	return customer.WithChange(kept, customer.Period{From: from, Plan: plan})
 }
 
 // Named returns the customer as a directory holds it. The two share their slices, which no change writes to.
 func (c Customer) Named(name string) *customer.Customer {
-	return &customer.Customer{Name: name, Plan: c.Plan(), Suspended: c.Suspended, Deleted: c.Deleted, Limits: c.Limits, History: c.History}
+	return &customer.Customer{
+		Name:      name,
+		Plan:      c.Plan(),
+		Suspended: c.Suspended,
+		Deleted:   c.Deleted,
+		Limits:    c.Limits,
+		History:   c.History,
+		Ahead:     c.ahead(),
+		Details:   c.Details,
+	}
 }
 
 // Key is the value of api-key/ID. Its times are Unix seconds, which keeps 100,000 entries small.
@@ -236,7 +250,9 @@ func View(key, value string) string {
 			Plan      string                    `json:"plan,omitempty"`
 			Suspended bool                      `json:"suspended,omitempty"`
 			Limits    map[string]customer.Limit `json:"limits,omitempty"`
-		}{Name: name, Plan: c.Plan(), Suspended: c.Suspended, Limits: limits})
+			Next      *customer.Period          `json:"next,omitempty"`
+			Details   map[string]string         `json:"details,omitempty"`
+		}{Name: name, Plan: c.Plan(), Suspended: c.Suspended, Limits: limits, Next: c.Next, Details: c.Details})
 	}
 	k, ok := keyOf(key, value)
 	if !ok {

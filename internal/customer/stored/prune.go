@@ -42,6 +42,7 @@ func Outdated(state *control.State, d *customer.Directory, now time.Time) map[st
 		c, _ := DecodeCustomer(e.Value)
 		if c.Deleted && len(c.History) > 1 && now.Sub(c.latest().From) > keepPeriods {
 			c.History = []customer.Period{c.latest()}
+			c.Details = nil
 			values[e.Key] = c.Encode()
 		}
 	}

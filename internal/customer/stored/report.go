@@ -11,7 +11,7 @@ import (
 	"weir/control"
 )
 
-// Replanned names the customers to which the changes give another plan, each with both plans.
+// Replanned names the customers whose bills the changes alter, each with its plans before and after.
 func Replanned(changes []control.Change) (names []string) {
 	for _, ch := range changes {
 		name, ok := strings.CutPrefix(ch.Key, CustomerPrefix)
@@ -20,11 +20,19 @@ func Replanned(changes []control.Change) (names []string) {
 		}
 		was, _ := DecodeCustomer(ch.Old) // a damaged entry is no customer
 		next, _ := DecodeCustomer(ch.New)
-		if was.Exists() && next.Exists() && was.Plan() != next.Plan() {
-			names = append(names, fmt.Sprintf("%s from %s to %s", name, cmp.Or(was.Plan(), "no plan"), cmp.Or(next.Plan(), "no plan")))
+		if before, after := was.describePlans(), next.describePlans(); before != after {
+			names = append(names, fmt.Sprintf("%s from %s to %s", name, before, after))
 		}
 	}
 	return names
+}
+
+func (c Customer) describePlans() string {
+	text := cmp.Or(c.Plan(), "no plan")
+	if c.Next != nil {
+		text += fmt.Sprintf(" (then %s at %s)", cmp.Or(c.Next.Plan, "no plan"), c.Next.From.Format(time.RFC3339))
+	}
+	return text
 }
 
 // Revival is what reverting a commit would do, if it may revive keys.

@@ -19,8 +19,9 @@ func TestReplanned(t *testing.T) {
 	f(free.Delete(now).WithPlan("gold", now), free, "[acme from gold to free]")
 	f(free, free.WithPlan("", now), "[acme from free to no plan]")
 	f(free.WithPlan("gold", now).WithPlan("free", now), free, "[]")
-	f(free, free.Delete(now), "[]")
-	f(Customer{}, free, "[]")
+	f(free, free.Delete(now), "[acme from free to no plan]")
+	f(Customer{}, free, "[acme from no plan to free]")
+	f(free.WithNext("gold", now), free, "[acme from free (then gold at 2001-09-09T01:46:40Z) to free]")
 }
 
 func TestRevivalOfWhatARestoreHasKept(t *testing.T) {

@@ -95,7 +95,8 @@ func TestUndoAndRestoreKeepThePast(t *testing.T) {
 
 			after := w.customer("acme").History
 			added := len(after) - len(before.History)
-			if added < 0 || added > 1 || !slices.Equal(after[:len(before.History)], before.History) || added == 1 && !after[len(after)-1].From.Equal(w.now) {
+			same := func(a, b customer.Period) bool { return a.From.Equal(b.From) && a.Plan == b.Plan }
+			if added < 0 || added > 1 || !slices.EqualFunc(after[:len(before.History)], before.History, same) || added == 1 && !after[len(after)-1].From.Equal(w.now) {
 				t.Fatalf("the history %v became %v", before.History, after)
 			}
 			fresh := Follower{Directory: new(customer.Directory)}

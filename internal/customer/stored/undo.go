@@ -25,7 +25,7 @@ type Undone struct {
 }
 
 // Undo returns customers and keys to what they were before the commits, which are oldest first. A change of plan is undone by
-// a further period.
+// a further period, and invoices leave out its fee if that happens on its day.
 func Undo(state *control.State, commits []*control.Commit, revive Revive, now time.Time) (Undone, error) {
 	before := map[string]string{}
 	for _, c := range slices.Backward(commits) {
@@ -93,11 +93,15 @@ func (u *Undone) undoCustomer(name string, current, wanted Customer, revive bool
 
 // become returns a customer with wanted's settings and c's past.
 func (c Customer) become(wanted Customer, now time.Time) Customer {
+	wanted = wanted.At(now)
+	c = c.At(now).markUndone(wanted, now)
 	switch {
 	case wanted.Exists():
 		c = c.WithPlan(wanted.Plan(), now)
 		c.Suspended = wanted.Suspended
 		c.Limits = wanted.Limits
+		c.Next = wanted.Next
+		c.Details = wanted.Details
 	case c.Exists():
 		suspended := c.Suspended // it applies again if a restore brings the customer back
 		c = c.Delete(now)

@@ -35,6 +35,7 @@ type Sources struct {
 	Config   *reloader.Reloader
 	Store    *controlstore.Store
 	Invoices func(context.Context, url.Values) (*invoice.Statement, error)
+	History  func(ctx context.Context, name string) ([]customer.Period, error)
 	Emit     func(event.Event, events.Data)
 }
 
@@ -89,6 +90,7 @@ func (r *Registry) Routes() []api.Route {
 		api.Handle(api.CreateCustomer, r.createCustomer).WithPreview(),
 		api.Handle(api.ChangeCustomer, r.changeCustomer).WithPreview(),
 		api.Handle(api.DeleteCustomer, r.deleteCustomer),
+		api.Handle(api.MoveCustomers, r.moveCustomers),
 		api.Handle(api.ListAPIKeys, r.listKeys),
 		api.Handle(api.GetAPIKey, r.showKey),
 		api.Handle(api.CreateAPIKey, r.createKey).WithPreview(),
@@ -119,6 +121,8 @@ func (r *Registry) Run(ctx context.Context) {
 	tasks.Go(func() { r.uses.run(ctx) })
 	tasks.Go(func() { r.watchStore(ctx) })
 	tasks.Go(func() { r.maintain(ctx) })
+	tasks.Go(func() { r.applySchedule(ctx) })
+	tasks.Go(func() { r.commitSchedule(ctx) })
 	for {
 		select {
 		case <-ctx.Done():
@@ -171,6 +175,7 @@ func (r *Registry) advance() (was, now *control.State) {
 	if was != nil && was.Log != now.Log {
 		r.noticeUnrevokedLocked(was, now)
 	}
+	r.directory.Advance(time.Now())
 	r.follower.Follow(now)
 	for key, value := range r.unrevoked {
 		r.follower.Put(key, value)

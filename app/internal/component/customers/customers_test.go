@@ -98,6 +98,7 @@ func start(t *testing.T, dataDir string) *fixture {
 		Invoices: func(context.Context, url.Values) (*invoice.Statement, error) {
 			return nil, fmt.Errorf("%w: the usage store is down", api.ErrUnavailable)
 		},
+		History: func(context.Context, string) ([]customer.Period, error) { return nil, nil },
 		Emit: func(e event.Event, _ events.Data) {
 			f.events = append(f.events, e.Type)
 			f.onEmit()

@@ -97,7 +97,7 @@ func (r *Registry) createCustomer(c *api.Call, x api.CustomerCreation) (view api
 func (r *Registry) changeCustomer(c *api.Call, x api.CustomerUpdate) (view api.Customer, err error) {
 	c.Audit("customer", x.Name)
 	action := "change customer"
-	if change := x.Body; change.Suspended != nil && change.Plan == nil && len(change.Limits) == 0 {
+	if change := x.Body; change.Suspended != nil && change.Plan == nil && len(change.Limits)+len(change.Details) == 0 {
 		action = "resume customer"
 		if *change.Suspended {
 			action = "suspend customer"
@@ -116,6 +116,7 @@ func (r *Registry) changeCustomer(c *api.Call, x api.CustomerUpdate) (view api.C
 			return nil, err
 		}
 		view = r.customerView(current.Named(x.Name), now)
+		view.Warnings = append(view.Warnings, r.cancelledChange(stored.CustomerIn(state, x.Name).At(now), current)...)
 		return values{stored.CustomerPrefix + x.Name: current.Encode()}, nil
 	})
 	return view, err
@@ -123,18 +124,13 @@ func (r *Registry) changeCustomer(c *api.Call, x api.CustomerUpdate) (view api.C
 
 // changed returns a customer after a change. It creates one that does not exist.
 func (r *Registry) changed(c stored.Customer, change api.CustomerChange, now time.Time) (stored.Customer, error) {
-	plan := c.Plan()
-	if change.Plan != nil {
-		plan = *change.Plan
-		if err := r.checkPlan(plan); err != nil {
-			return c, invalid("plan", err)
-		}
+	c, err := r.withPlan(c, change, now)
+	if err != nil {
+		return c, err
 	}
-	periods := len(c.History)
-	c = c.WithPlan(plan, now)
-	if len(c.History) > max(periods, stored.MaxPeriods) {
-		return c, fmt.Errorf("%w: the customer has changed its plan %d times in two years, which is the limit: check what changes it so often",
-			api.ErrConflict, stored.MaxPeriods)
+	c.Details, err = withDetails(c.Details, change.Details)
+	if err != nil {
+		return c, invalid("details", err)
 	}
 	if change.Suspended != nil {
 		c.Suspended = *change.Suspended
@@ -158,6 +154,15 @@ func (r *Registry) changed(c stored.Customer, change api.CustomerChange, now tim
 	}
 	slices.SortFunc(c.Limits, func(a, b customer.Limit) int { return cmp.Compare(a.Policy, b.Policy) })
 	return c, nil
+}
+
+// withDetails returns a customer's details after a change, in which an empty value removes one.
+func withDetails(details, change map[string]string) (map[string]string, error) {
+	merged := map[string]string{}
+	maps.Copy(merged, details)
+	maps.Copy(merged, change)
+	maps.DeleteFunc(merged, func(_, value string) bool { return value == "" })
+	return merged, customer.CheckDetails(merged)
 }
 
 func hasEnded(until, now time.Time) bool { return !until.IsZero() && !now.Before(until) }

@@ -58,6 +58,9 @@ func customerEvent(ch control.Change) (eventType, name string, data events.Data)
 	was, _ := stored.DecodeCustomer(ch.Old) // a damaged entry was no customer
 	now, _ := stored.DecodeCustomer(ch.New)
 	data = events.Data{"customer": name, "plan": now.Plan(), "previous_plan": was.Plan(), "suspended": now.Suspended}
+	if now.Next != nil {
+		data["next"] = now.Next
+	}
 	switch {
 	case !was.Exists():
 		return event.CustomerCreated, name, data

@@ -190,10 +190,11 @@ func hasPlan(conf *config.Config, name string) bool {
 
 // missingPlans names the stored customers whose plan conf lacks.
 func (r *Registry) missingPlans(conf *config.Config) (warnings []string) {
+	warnings = r.missingNextPlans(conf)
 	gone := r.directory.Plans()
 	maps.DeleteFunc(gone, func(plan string, _ int) bool { return plan == "" || hasPlan(conf, plan) })
 	if len(gone) == 0 {
-		return nil
+		return warnings
 	}
 	names := map[string][]string{} // by plan
 	for c := range r.directory.Billable() {
@@ -204,7 +205,7 @@ func (r *Registry) missingPlans(conf *config.Config) (warnings []string) {
 	for _, plan := range slices.Sorted(maps.Keys(names)) {
 		slices.Sort(names[plan])
 		warnings = append(warnings, fmt.Sprintf("the file lacks the plan %q of %s (%s), whose requests get 403: add it under plans:, "+
-			"or find them with weir customers list --plan %[1]s and give them another",
+			"or give them another with weir customers move --plan %[1]s --to PLAN",
 			plan, count(len(names[plan]), "customer"), some(names[plan])))
 	}
 	return warnings
@@ -231,7 +232,7 @@ func (r *Registry) isStored(name string) bool {
 	return len(stored.CustomerIn(r.store.State(), name).History) > 0
 }
 
-// Prepare warns of a file that drops a customer or a plan in use, or that changes what its customers were billed for until now.
+// Prepare warns of a file that drops a customer or a plan in use.
 func (r *Registry) Prepare(file *config.Config) (change component.Change, err error) {
 	active := r.from.Config.Active()
 	if active == nil {
@@ -244,26 +245,11 @@ func (r *Registry) Prepare(file *config.Config) (change component.Change, err er
 	for i := range file.Customers {
 		next[file.Customers[i].Name] = &file.Customers[i]
 	}
-	var repriced, removed, unlisted []string
+	var unlisted []string
 	for _, was := range active.Base.Customers {
 		if next[was.Name] == nil && file.AdmitsUnknownCustomers() && !r.isStored(was.Name) {
 			unlisted = append(unlisted, was.Name)
 		}
-		switch now := next[was.Name]; {
-		case was.Plan == "":
-		case now == nil:
-			removed = append(removed, was.Name)
-		case now.Plan != was.Plan && len(now.FormerPlans) == 0:
-			repriced = append(repriced, was.Name)
-		}
-	}
-	if repriced != nil {
-		warn("the plan of %s has changed, and invoices that are still open no longer know the old one: list it under former_plans, "+
-			"and write since", some(repriced))
-	}
-	if removed != nil {
-		warn("%s left the file, so invoices that are still open no longer know their plans: until those are closed, keep them "+
-			"without plan and keys, with former_plans and since", some(removed))
 	}
 	if unlisted != nil {
 		warn("%s left the file, but a token, certificate or password with such a name still passes: keep the customer with "+

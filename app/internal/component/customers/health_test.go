@@ -106,18 +106,18 @@ func TestUnusableEntriesAreReported(t *testing.T) {
 	f.expectKey(fileKey, 0, customer.Valid)
 }
 
-func TestReloadWarnsOfWhatInvoicesWouldLose(t *testing.T) {
-	f := start(t, "")
-	f.create("acme", "pro")
-	for _, c := range []struct{ old, new, want string }{
-		{"plan: free,", "plan: pro,", "the plan of listed has changed"},
-		{"name: listed", "name: other", "listed left the file"},
-		{", {name: pro}", "", `lacks the plan "pro" of 1 customer (acme), whose requests get 403`},
+func TestReloadWarnsOfAPlanInUse(t *testing.T) {
+	f := withAcme(t)
+	for body, want := range map[string]string{
+		`{"plan":"pro"}`:              `lacks the plan "pro" of 1 customer (acme), whose requests get 403`,
+		`{"plan":"pro","from":"30d"}`: `lacks the plan "pro" that is scheduled for acme`,
 	} {
-		change, err := f.Prepare(parse(t, strings.Replace(file(""), c.old, c.new, 1)))
+		f.send("PATCH "+customersPath+"/acme", `{"plan":"free"}`, 200)
+		f.send("PATCH "+customersPath+"/acme", body, 200)
+		change, err := f.Prepare(parse(t, strings.Replace(file(""), ", {name: pro}", "", 1)))
 		must(t, err)
-		if len(change.Warnings) != 1 || !strings.Contains(change.Warnings[0].Message, c.want) {
-			t.Errorf("%+v: %v", c, change.Warnings)
+		if len(change.Warnings) != 1 || !strings.Contains(change.Warnings[0].Message, want) {
+			t.Errorf("%s: %v", body, change.Warnings)
 		}
 	}
 }

@@ -57,6 +57,10 @@ func (r *Registry) customerView(c *customer.Customer, now time.Time) api.Custome
 	if n := len(c.History); n > 0 {
 		view.Since = r.local(c.History[n-1].From)
 	}
+	if len(c.Ahead) > 0 {
+		view.Next = &api.PlanPeriod{From: r.local(c.Ahead[0].From), Plan: c.Ahead[0].Plan}
+	}
+	view.Details = c.Details
 	if err := r.checkPlan(c.Plan); err != nil {
 		view.Warnings = append(view.Warnings, err.Error())
 	}
@@ -237,10 +241,7 @@ func (r *Registry) showCustomer(c *api.Call, p api.CustomerPath) (view api.Custo
 	}
 	now := time.Now()
 	view.Customer = r.customerView(found, now)
-	view.History = []api.PlanPeriod{}
-	for _, period := range found.History {
-		view.History = append(view.History, api.PlanPeriod{From: r.local(period.From), Plan: period.Plan})
-	}
+	view.History = r.historyOf(c.Context(), found)
 
 	var working, ended []stored.Key
 	for _, id := range r.directory.KeysOf(p.Name) {

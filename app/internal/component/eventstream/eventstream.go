@@ -4,6 +4,7 @@ package eventstream
 import (
 	"context"
 	"errors"
+	"iter"
 	"net/http"
 	"path/filepath"
 	"time"
@@ -65,6 +66,11 @@ func New(p component.Process, from Sources, all *sinks.Registry) *Stream {
 
 // Emit publishes an event of another component.
 func (s *Stream) Emit(e event.Event, data events.Data) { s.events.Emit(e, data) }
+
+// EmitAll publishes any number of events, and waits for the journal's disk.
+func (s *Stream) EmitAll(ctx context.Context, all iter.Seq2[event.Event, events.Data]) {
+	s.events.EmitAll(ctx, all)
+}
 
 // JournalWarnings says what an operator should fix before events are lost.
 func (s *Stream) JournalWarnings() []string { return s.events.Warnings() }

@@ -12,6 +12,7 @@ import (
 	"weir/fleet"
 	"weir/internal/api"
 	"weir/internal/billing"
+	"weir/internal/customer"
 	"weir/usage"
 	"weir/usage/books"
 	"weir/usage/invoice"
@@ -30,7 +31,9 @@ func (m *Metering) newBiller(f *fleet.Fleet) *billing.Biller {
 		Schema:    m.schema,
 		Survey:    func(ctx context.Context) (billing.Usage, error) { return m.reader.Survey(ctx) },
 
-		DoubtCustomers: func(until time.Time) string { return m.DoubtCustomers(until) },
+		DoubtCustomers:  func(until time.Time) string { return m.DoubtCustomers(until) },
+		SharesCustomers: func() bool { return m.SharesCustomers() },
+		Announce:        m.announce,
 	}
 	if m.database != nil {
 		o.Database = m.database
@@ -63,22 +66,33 @@ func (m *Metering) handOverInvoices(d component.Deadline) error {
 
 // Invoices returns a month's invoices, for the parameters of GET /api/v1/invoice.
 func (m *Metering) Invoices(ctx context.Context, params url.Values) (*invoice.Statement, error) {
+	if !params.Has("customer") && !params.Has("where.customer") {
+		m.saveMemory(ctx)
+	}
 	return m.biller.Invoices(ctx, params)
+}
+
+// PlanHistory returns a customer's plans as invoices have them.
+func (m *Metering) PlanHistory(ctx context.Context, name string) ([]customer.Period, error) {
+	return m.biller.History(ctx, name)
 }
 
 func (m *Metering) invoiceRoutes() []api.Route {
 	return []api.Route{
-		api.HandleReport(api.GetInvoices, m.biller.Invoices),
+		api.HandleReport(api.GetInvoices, m.Invoices),
 		api.Handle(api.CloseMonth, m.closeMonth),
 	}
 }
 
 func (m *Metering) closeMonth(c *api.Call, r api.CloseRequest) (*invoice.Statement, error) {
-	c.Audit("month", r.Month, "early", r.Early, "allow_incomplete", r.AllowIncomplete)
+	c.Audit("month", r.Month, "early", r.Early, "allow_incomplete", r.AllowIncomplete, "current_prices", r.CurrentPrices)
+	m.saveMemory(c.Context())
 	s, err := m.biller.Close(c.Context(), billing.Order{
 		Month:           r.Month,
 		Early:           r.Early,
 		AllowIncomplete: r.AllowIncomplete,
+		CurrentPrices:   r.CurrentPrices,
+		Resend:          r.ResendEvents,
 		By:              c.Write.Who,
 		Note:            c.Write.Note,
 	})

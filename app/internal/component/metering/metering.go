@@ -4,6 +4,7 @@ package metering
 import (
 	"context"
 	"fmt"
+	"iter"
 	"path/filepath"
 	"sync"
 	"time"
@@ -11,10 +12,12 @@ import (
 	"weir/app/internal/component"
 	"weir/app/internal/component/sinks"
 	"weir/config"
+	"weir/events"
 	"weir/fleet"
 	"weir/gateway"
 	"weir/internal/billing"
 	"weir/internal/billing/proof"
+	"weir/internal/event"
 	"weir/internal/postgres"
 	"weir/telemetry"
 	"weir/usage"
@@ -32,8 +35,10 @@ const journalDir = "usage-journal"
 type Metering struct {
 	component.Base
 
-	// DoubtCustomers must be set before the start. See [billing.Options].
-	DoubtCustomers func(until time.Time) string
+	// These must be set before the start. See [billing.Options].
+	DoubtCustomers  func(until time.Time) string
+	SharesCustomers func() bool
+	EmitAll         func(context.Context, iter.Seq2[event.Event, events.Data])
 
 	process component.Process
 	gateway *gateway.Gateway
@@ -47,6 +52,7 @@ type Metering struct {
 	callers  *report.Callers
 	upkeep   *upkeep
 	biller   *billing.Biller
+	heap     tightHeap
 }
 
 // New connects the meter to the journal and the usage store. It writes nothing, and uses no network.

@@ -1,0 +1,143 @@
+package customers
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"weir/config"
+	"weir/control"
+	"weir/internal/api"
+	"weir/internal/backoff"
+	"weir/internal/customer"
+	"weir/internal/customer/stored"
+)
+
+const (
+	// movedAtOnce bounds the customers whose plan one commit changes, so that it fits a record.
+	movedAtOnce = 100
+	// scheduleEvery is how often the store is searched for new scheduled changes, if it has changed.
+	scheduleEvery = 2 * time.Second
+)
+
+// withPlan applies a change's plan, at once or from its date. It creates a customer that does not exist.
+func (r *Registry) withPlan(c stored.Customer, change api.CustomerChange, now time.Time) (stored.Customer, error) {
+	c = c.At(now)
+	if change.Plan == nil {
+		if change.From != "" {
+			return c, invalid("from", errors.New("only a change of plan can be dated ahead: name the plan too"))
+		}
+		return c.WithPlan(c.Plan(), now), nil
+	}
+	plan := *change.Plan
+	if err := r.checkPlan(plan); err != nil {
+		return c, invalid("plan", err)
+	}
+	from, err := r.parseStart(change.From, now)
+	if err != nil {
+		return c, err
+	}
+	changed := c.WithPlan(plan, now)
+	switch {
+	case len(changed.History) > max(len(c.History), stored.MaxPeriods):
+		return c, fmt.Errorf("%w: the customer has changed its plan %d times in two years, which is the limit: check what changes it so often",
+			api.ErrConflict, stored.MaxPeriods)
+	case from.IsZero():
+		changed.Next = nil
+		return changed, nil
+	case !c.Exists():
+		return c, invalid("from", errors.New("a new customer needs a plan for today: create it first, and then schedule the change"))
+	}
+	return c.WithNext(plan, from), nil
+}
+
+// parseStart reads when a plan begins. "" gives the zero time, which means now.
+func (r *Registry) parseStart(text string, now time.Time) (time.Time, error) {
+	from, err := r.parseEnd(text, now)
+	if err == nil && from.IsZero() && text != "" {
+		err = fmt.Errorf("%s is not a date: write one such as 2027-02-01", api.Quote(text))
+	}
+	if err != nil {
+		return from, invalid("from", fmt.Errorf("%w; leave it out to change the plan now", err))
+	}
+	return from, nil
+}
+
+// cancelledChange returns a warning if an edit has removed or replaced a scheduled change of plan.
+func (r *Registry) cancelledChange(before, after stored.Customer) []string {
+	was := before.Next
+	if was == nil || after.Next != nil && after.Next.Plan == was.Plan && after.Next.From.Equal(was.From) {
+		return nil
+	}
+	return []string{fmt.Sprintf("this cancels the change to %s that was scheduled for %s",
+		cmp.Or(was.Plan, "no plan"), r.local(was.From).Format(time.RFC3339))}
+}
+
+// missingNextPlans names the stored customers that are scheduled to get a plan which conf lacks.
+func (r *Registry) missingNextPlans(conf *config.Config) (warnings []string) {
+	names := map[string][]string{} // by plan
+	for _, c := range r.directory.Scheduled() {
+		if plan := c.Ahead[0].Plan; plan != "" && !hasPlan(conf, plan) && !r.directory.InFile(c.Name) {
+			names[plan] = append(names[plan], c.Name)
+		}
+	}
+	for _, plan := range slices.Sorted(maps.Keys(names)) {
+		slices.Sort(names[plan])
+		warnings = append(warnings, fmt.Sprintf("the file lacks the plan %q that is scheduled for %s, whose requests will then get 403: "+
+			"add it under plans:, or run weir customers move --plan %[1]s --to PLAN", plan, some(names[plan])))
+	}
+	return warnings
+}
+
+// applySchedule changes the customers' plans on time, even while the store is down. It returns when ctx ends.
+func (r *Registry) applySchedule(ctx context.Context) {
+	for pause := time.Duration(0); backoff.Sleep(ctx, pause); {
+		pause = watchEvery
+		if next := r.directory.Advance(time.Now()); !next.IsZero() {
+			pause = min(pause, time.Until(next))
+		}
+	}
+}
+
+// commitSchedule writes the changes of plan that have come due to the store, until ctx ends. That sends their events, and
+// tells the gateways of older releases. Any gateway may do so, since a repetition changes nothing.
+func (r *Registry) commitSchedule(ctx context.Context) {
+	edit := func(state *control.State) (values, error) {
+		due, _ := stored.DueChanges(state, time.Now(), movedAtOnce)
+		return due, nil
+	}
+	var searched *control.State
+	var next time.Time
+	for backoff.Sleep(ctx, scheduleEvery) {
+		if state := r.store.State(); state != searched {
+			searched = state
+			_, next = stored.DueChanges(state, time.Now(), 0)
+		}
+		for !next.IsZero() && next.Before(time.Now()) {
+			if done, err := r.store.Change(ctx, r.ownCommit("apply scheduled plans"), edit); done == nil || err != nil {
+				break // the store reports its own failures
+			}
+		}
+	}
+}
+
+// historyOf returns a customer's plans until now, including those that it had before it moved between the file and the store.
+func (r *Registry) historyOf(ctx context.Context, c *customer.Customer) []api.PlanPeriod {
+	periods, _ := r.from.History(ctx, c.Name) // the customer's bill reports an error
+	if n := len(periods) - len(c.Ahead); n > len(c.History) && periods[n-1].Plan == c.Plan {
+		periods = periods[:n]
+	} else {
+		periods = c.History
+	}
+	history := []api.PlanPeriod{}
+	for _, p := range periods {
+		if !p.From.IsZero() {
+			history = append(history, api.PlanPeriod{From: r.local(p.From), Plan: p.Plan})
+		}
+	}
+	return history
+}

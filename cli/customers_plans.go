@@ -1,0 +1,62 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"weir/internal/api"
+)
+
+// fromFlag dates a change of plan ahead. It refuses an empty value, which would make the change at once.
+func fromFlag(c *cobra.Command, from *string) {
+	c.Flags().StringVar(from, "from", "",
+		"when the plan begins: the start of a day in usage.timezone, a time, or a duration such as 14d (default now)")
+	c.PreRunE = func(cmd *cobra.Command, _ []string) error {
+		if cmd.Flags().Changed("from") && *from == "" {
+			return usageError{errors.New("--from is empty: give a date, or leave it out to change the plan now")}
+		}
+		return nil
+	}
+}
+
+// nextPlan describes a customer's scheduled change, to follow its plan.
+func nextPlan(c api.Customer) string {
+	if c.Next == nil {
+		return ""
+	}
+	return fmt.Sprintf(" (%s from %s)", cmp.Or(c.Next.Plan, "none"), moment(c.Next.From, ""))
+}
+
+func customersMoveCommand() *cobra.Command {
+	var w customerWrite
+	var request api.PlanMoveRequest
+	c := &cobra.Command{
+		Use: "move", Short: "Move all customers of a plan to another plan", Args: args(cobra.NoArgs),
+		Long: "Move all stored customers of a plan to another plan, along with the changes that are scheduled to it. It is safe to repeat.",
+		Example: `  weir customers move --plan gold --to pro
+  weir customers move --plan legacy --to basic --from 2027-02-01`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if request.Name == "" || request.Body.To == "" {
+				return usageError{errors.New("name both plans, such as --plan gold --to pro")}
+			}
+			reply, err := send(cmd.Context(), &w.gw, api.MoveCustomers, request)
+			if err != nil {
+				return withoutPositions(err)
+			}
+			printNotes(cmd, reply.Value.Warnings)
+			if w.asJSON {
+				return writeBody(cmd.OutOrStdout(), reply.Body)
+			}
+			fmt.Fprintf(cmd.OutOrStdout(), "customers moved from %s to %s: %d\n", oneLine(request.Name), request.Body.To, reply.Value.Moved)
+			return nil
+		},
+	}
+	w.add(c)
+	c.Flags().StringVar(&request.Name, "plan", "", "the plan that the customers leave")
+	c.Flags().StringVar(&request.Body.To, "to", "", "the plan that they get")
+	fromFlag(c, &request.Body.From)
+	return c
+}

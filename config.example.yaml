@@ -464,7 +464,8 @@ policies:                       # limits: every one that applies is charged, all
     dimensions: [api_key]
     algorithm: quota            # survives restarts, with node.data_dir
     limit: 1000000
-    window: month               # hour | day | week | month
+    window: month               # hour | day | week | month | year | never
+    status: 429                 # when a quota is used up; 402 tells clients to pay rather than retry
     timezone: UTC               # time zone of a quota's calendar, such as Europe/Berlin
     shared_count: false         # true: a key has one count under all overrides, so it keeps what it spent when its plan changes
 

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"weir/alerts"
@@ -66,7 +67,10 @@ func limitRoutes(c Controller) []api.Route {
 			}
 			return c.Usage(q.Key)
 		}),
-		api.Handle(api.ResetKey.Untyped(), func(call *api.Call, p api.KeyPath) (any, error) {
+		api.Handle(api.ResetKey.Untyped(), func(call *api.Call, p api.ResetRequest) (any, error) {
+			if p.Policy != "" {
+				return nil, fmt.Errorf("%w: this server cannot reset a single policy", api.ErrNotFound)
+			}
 			name, view, err := c.ResetKey(call.Write, p.Key)
 			call.Audit("key", name)
 			return view, err

@@ -150,6 +150,8 @@ func printCheck(out io.Writer, r *api.CheckResult) error {
 		w.row("refused", fmt.Sprintf("%s: next in %d ms", name, r.RetryAfterMS))
 	case !r.Allowed && r.RetryAfterMS == -1:
 		w.row("refused", fmt.Sprintf("%s: until other requests finish", name))
+	case !r.Allowed && r.ResetAfterMS == -2:
+		w.row("refused", fmt.Sprintf("%s: %d left, and the quota never renews", name, r.Remaining))
 	case !r.Allowed && r.RetryAfterMS == -2:
 		w.row("refused", fmt.Sprintf("%s: that much is never allowed at once", name))
 	case !r.Allowed:

@@ -142,7 +142,10 @@ func policyLine(p *policy.Explained) string {
 		return fmt.Sprintf("%s: does not apply: %s", p.Policy, p.Why)
 	}
 	of := fmt.Sprintf("%d per %s", p.Limit, p.Window)
-	if p.Window == "" {
+	switch p.Window {
+	case "never":
+		of = fmt.Sprintf("%d in total", p.Limit)
+	case "":
 		of = fmt.Sprintf("%d at once", p.Limit)
 	}
 	if p.Limit == policy.Unlimited {
@@ -172,6 +175,8 @@ func policyLine(p *policy.Explained) string {
 		return fmt.Sprintf("%s (%s): allows, %d of %d left (%s)", p.Policy, how, p.Remaining, p.Burst, of)
 	case p.RetryAfterMS == -1:
 		return fmt.Sprintf("%s (%s): refuses until other requests finish (%s)", p.Policy, how, of)
+	case p.RetryAfterMS == -2 && p.Window == "never":
+		return fmt.Sprintf("%s (%s): refuses, %d left and it never renews (%s)", p.Policy, how, p.Remaining, of)
 	case p.RetryAfterMS == -2:
 		return fmt.Sprintf("%s (%s): refuses, the cost exceeds the burst (%s)", p.Policy, how, of)
 	}

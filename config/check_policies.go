@@ -142,7 +142,9 @@ func (b *policySet) checkExpressions(i int) {
 func (b *policySet) checkAlgorithm(i int) {
 	p, t, usual := &b.policies[i], b.text(i), policyDefaults()
 	if p.Algorithm == "quota" && p.Window.Calendar == "" {
-		b.fault(i, "window", "a quota is per hour, day, week or month, not per %v: write window: month, or algorithm: fixed_window", p.Window)
+		b.fault(i, "window", "a quota is per hour, day, week, month or year, not per %v: write window: month, window: never, or algorithm: fixed_window", p.Window)
+	} else if p.Algorithm != "quota" && !p.Window.Renews() {
+		b.fault(i, "window", "only a quota can have window: never: write algorithm: quota")
 	} else if p.Algorithm != "quota" && p.Window.Calendar != "" {
 		b.fault(i, "window", "only a quota is per %v: write algorithm: quota, or a duration such as window: 24h", p.Window)
 	}
@@ -162,6 +164,9 @@ func (b *policySet) checkAlgorithm(i int) {
 	}
 	if p.Algorithm != "quota" && p.Timezone != usual.Timezone {
 		b.fault(i, "timezone", "%s does not follow a calendar: leave timezone out, or write algorithm: quota, window: day", p.Algorithm)
+	}
+	if p.Algorithm != "quota" && p.Status != usual.Status {
+		b.fault(i, "status", "only a quota can answer %d: leave status out, or write algorithm: quota", p.Status)
 	}
 	if t.has("timezone") {
 		if _, err := time.LoadLocation(p.Timezone); err != nil || p.Timezone == "" {

@@ -122,7 +122,7 @@ func TestWithFaults(t *testing.T) {
 		`{"name": "root", "limit": 1}`, `{"name": "x", "limit": 1}`, `{"name": "x", "limit": 1}`)
 	f(`body:1:22: parent: there is no policy "rooot": did you mean root?`, `{name: "x", parent:  "rooot"}`)
 	f("body:1:20: parent: the parents go round in a circle, x → y → x: leave one of them out", `{name: x, parent:  y}`, `{name: y, parent: x}`)
-	f("body:1:13: window: a quota is per hour, day, week or month, not per 1s: write window: month, or algorithm: fixed_window",
+	f("body:1:13: window: a quota is per hour, day, week, month or year, not per 1s: write window: month, window: never, or algorithm: fixed_window",
 		`            {name: x, algorithm: quota, limit: 1}`)
 	f(`body:1:19: limit: 5% of what? Write parent: too, the policy that it is a share of, or a number of units`, `{name: x, limit:  5%}`)
 	f(`body:1:28: scope: scope: strict needs a store: write redis: {addresses: ["127.0.0.1:6379"]}`, `{name: x, limit: 1, scope: strict}`)

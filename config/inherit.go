@@ -182,6 +182,7 @@ func (b *policySet) take(i int) {
 	}
 	unless(p.Algorithm == "sliding_window", "granularity", func() { p.Granularity = usual.Granularity })
 	unless(p.Algorithm == "quota", "timezone", func() { p.Timezone = usual.Timezone })
+	unless(p.Algorithm == "quota", "status", func() { p.Status = usual.Status })
 	unless(p.Algorithm != "concurrency", "window", func() { p.Window = usual.Window })
 	unless(p.Algorithm != "concurrency", "settle", func() { p.Settle = usual.Settle })
 	unless(p.Action == "queue", "max_wait", func() { p.MaxWait = usual.MaxWait })
@@ -207,6 +208,9 @@ func (b *policySet) takeFrom(i int, parent *Policy) {
 	for k := range layoutOf(policyType).fields {
 		f := &layoutOf(policyType).fields[k]
 		if t.given&(1<<f.index) != 0 {
+			if own := v.Field(f.index); f.sparse != "" && own.Comparable() && !own.Equal(from.Field(f.index)) {
+				p.differs |= 1 << f.index
+			}
 			continue
 		}
 		switch f.key {
@@ -217,7 +221,6 @@ func (b *policySet) takeFrom(i int, parent *Policy) {
 			v.Field(f.index).Set(from.Field(f.index))
 		}
 	}
-	p.unshared = parent.SharedCount && !p.SharedCount
 	if p.Depth = parent.Depth + 1; p.Depth > maxDepth {
 		t.broken = true
 		b.fault(i, "parent", "the policy has %d ancestors, at most %d can be: name one further up", p.Depth, maxDepth)

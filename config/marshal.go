@@ -110,7 +110,7 @@ func (d dumper) dumpStruct(v reflect.Value) any {
 		if f.key == "burst" && value.Type() == amountType && value.Field(0).Int() < 0 { // it follows a limit that has none
 			continue
 		}
-		if f.sparse == "view" && l.isDefault(v, f) && !policy.unshared {
+		if f.sparse == "view" && l.isDefault(v, f) && policy.differs&(1<<f.index) == 0 {
 			continue
 		}
 		if text := f.wordFor(value); text != "" {

@@ -46,7 +46,7 @@ func TestParseWindow(t *testing.T) {
 	for _, period := range []string{"hour", "day", "week", "month"} {
 		f(period, Window{Calendar: period}, period)
 	}
-	for _, text := range []string{"year", "Month", "days", "", "60", "-1s"} {
+	for _, text := range []string{"decade", "Month", "days", "", "60", "-1s"} {
 		if got, problem := parseWindow(text); problem == "" {
 			t.Errorf("%q: got %+v", text, got)
 		}

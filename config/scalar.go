@@ -30,7 +30,7 @@ type Amount struct {
 	Share Percent
 }
 
-// Window is a limit's period: either a duration, or a calendar hour, day, week or month.
+// Window is a limit's period: either a duration, or a calendar hour, day, week, month or year, or never.
 type Window struct {
 	Every    time.Duration
 	Calendar string
@@ -156,13 +156,14 @@ func parseDuration(text string) (time.Duration, string) {
 
 // unitWords are the names that people give to units of time.
 var unitWords = map[time.Duration]string{
-	time.Millisecond:    "ms msec msecs millis millisecond milliseconds",
-	time.Second:         "s sec secs second seconds",
-	time.Minute:         "m min mins minute minutes",
-	time.Hour:           "h hr hrs hour hours hourly",
-	24 * time.Hour:      "d day days daily",
-	7 * 24 * time.Hour:  "w week weeks weekly",
-	30 * 24 * time.Hour: "mo month months monthly",
+	time.Millisecond:     "ms msec msecs millis millisecond milliseconds",
+	time.Second:          "s sec secs second seconds",
+	time.Minute:          "m min mins minute minutes",
+	time.Hour:            "h hr hrs hour hours hourly",
+	24 * time.Hour:       "d day days daily",
+	7 * 24 * time.Hour:   "w week weeks weekly",
+	30 * 24 * time.Hour:  "mo month months monthly",
+	365 * 24 * time.Hour: "y yr year years yearly annual annually",
 }
 
 // meantDuration reads "10 sec", "minute" or "daily", for advice. It returns 0 for anything else.
@@ -282,7 +283,7 @@ func formatDuration(d time.Duration) string {
 }
 
 // calendar are the periods that a Window can be.
-var calendar = []string{"hour", "day", "week", "month"}
+var calendar = []string{"hour", "day", "week", "month", "year", "never"}
 
 // parseAmount reads 1000 or 5%.
 func parseAmount(text string) (Amount, string) {
@@ -321,7 +322,7 @@ func badAmount(text string) string {
 	return problem
 }
 
-// parseWindow reads 1m, or hour, day, week or month.
+// parseWindow reads a duration such as 1m, or a calendar period such as month.
 func parseWindow(text string) (Window, string) {
 	if slices.Contains(calendar, text) {
 		return Window{Calendar: text}, ""
@@ -329,6 +330,9 @@ func parseWindow(text string) (Window, string) {
 	d, problem := parseDuration(text)
 	if problem == "" {
 		return Window{Every: d}, ""
+	}
+	if nearest(text, []string{"never", "forever", "lifetime", "total"}) != "" {
+		return Window{}, quote(text) + " is not a window: write never, with algorithm: quota"
 	}
 	if meant := cmp.Or(meantDuration(text), meantDuration(nearest(text, calendar))); meant > 0 {
 		problem = fmt.Sprintf("%s is no window: write %s", quote(text), windowAdvice(meant))
@@ -359,6 +363,9 @@ func (a Amount) String() string {
 	}
 	return strconv.FormatInt(a.Units, 10)
 }
+
+// Renews reports whether spent units ever come back.
+func (w Window) Renews() bool { return w.Calendar != "never" }
 
 // String returns the window as people write it: 1m or month.
 func (w Window) String() string {

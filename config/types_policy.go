@@ -13,7 +13,7 @@ type Policy struct {
 	Dimensions  []string   `yaml:"dimensions" doc:"one bucket per distinct combination of values; if empty, all requests share one bucket"`
 	Algorithm   string     `yaml:"algorithm" default:"token_bucket" enum:"token_bucket,sliding_window,leaky_bucket,fixed_window,concurrency,adaptive,quota" doc:"token_bucket: a burst, then a steady rate. leaky_bucket: the same, evenly spaced with action: queue. sliding_window: no burst at the window's edge; limits up to 1000000000. fixed_window: cheapest, but up to twice the limit around the edge. concurrency: requests in progress. adaptive: a token bucket that follows the pools' load. quota: per calendar period"`
 	Limit       Amount     `yaml:"limit" required:"unless parent" min:"1" max:"1000000000000000" doc:"units per window, or a share such as 5% of the parent's; with a parent the default is 100%"`
-	Window      Window     `yaml:"window" default:"1s" min:"1ms" max:"8760h" doc:"the period of limit: a duration, or hour, day, week or month for a quota; unused by concurrency"`
+	Window      Window     `yaml:"window" default:"1s" min:"1ms" max:"8760h" doc:"the period of limit: a duration, or hour, day, week, month, year or never for a quota; unused by concurrency"`
 	Burst       Amount     `yaml:"burst" min:"1" max:"1000000000000000" doc:"bucket size, in units or as a share of the parent's; defaults to limit. For token_bucket, leaky_bucket and adaptive"`
 	Scope       string     `yaml:"scope" default:"local" enum:"local,cluster,strict" doc:"local: each gateway counts alone. cluster: gateways share the limit; exactly for quotas, concurrency and windows of a minute or more, otherwise within a small bound that the API shows. strict: exact, and every request asks Redis"`
 	OnOutage    string     `yaml:"on_outage" default:"cluster" enum:"cluster,local,open,closed" doc:"what scope: strict does while Redis is down. cluster: act as scope: cluster (local without a cluster). local: count per gateway. open: allow everything. closed: refuse everything with 503"`
@@ -30,13 +30,14 @@ type Policy struct {
 	Action      string     `yaml:"action" default:"reject" enum:"reject,queue,tag" doc:"reject: 429; queue: wait up to max_wait, then 429; tag: pass with Weir-Limited to the upstream"`
 	MaxWait     Duration   `yaml:"max_wait" default:"0s" max:"1m" doc:"longest wait with action: queue; longer refuses fewer requests but holds more"`
 	Timezone    string     `yaml:"timezone" default:"UTC" doc:"time zone of a quota's calendar, such as Europe/Berlin"`
+	Status      int        `yaml:"status" default:"429" enum:"429,402" sparse:"view" doc:"status code when a quota is used up; 402 tells clients to pay rather than retry"`
 
 	Depth int // how many ancestors it has: 0 for a policy without parent
 
-	api      bool   // it came by the API
-	unshared bool   // it turns off its parent's shared_count
-	warning  string // about its scope
-	reading  *byte  // shared by copies; see Same
+	api     bool   // it came by the API
+	differs uint64 // a bit for each sparse key whose value is not its parent's
+	warning string // about its scope
+	reading *byte  // shared by copies; see Same
 
 	byDescriptor bool
 }

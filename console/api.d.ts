@@ -98,7 +98,7 @@ type Quota = {
   used: number;
   limit: number;
   exhausted: boolean;
-  resets: string;
+  resets?: string;
   runs_out: string | null;
   hours_watched: number;
 };

@@ -131,6 +131,8 @@ func decisionOf(r *escrow.Request, out *escrow.Result) Decision {
 	case out.Used == 0:
 	case seats:
 		d.Reset = Unknown
+	case r.Until == escrow.Endless:
+		d.Reset = Never
 	default:
 		d.Reset = max(0, out.Reset.Sub(r.Now))
 	}
@@ -142,6 +144,8 @@ func decisionOf(r *escrow.Request, out *escrow.Result) Decision {
 		d.Retry = Soon
 	case seats:
 		d.Retry = Unknown
+	case r.Until == escrow.Endless:
+		d.Retry = Never
 	default:
 		d.Retry = max(1, out.Retry.Sub(r.Now))
 	}

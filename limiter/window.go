@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"weir/internal/escrow"
 	"weir/internal/mono"
 )
 
@@ -34,6 +35,9 @@ func (w *windows) at(b *bucket, now mono.Time) (p period, used int64) {
 func (w *windows) decide(_ *rings, b *bucket, n int64, now mono.Time) Decision {
 	p, used := w.at(b, now)
 	end := p.end.Sub(now)
+	if p.endless {
+		end = Never
+	}
 	d := Decision{OK: n <= w.limit-used || n == 0, Left: max(0, w.limit-used)}
 	if used > 0 {
 		d.Reset = end
@@ -125,21 +129,27 @@ func (s seats) convert(*rings, meter, *bucket, mono.Time) {}
 // Calendar defines a quota's periods in a time zone. Weeks start on Monday. Daylight saving makes a day 23 or 25 hours long; an
 // hour stays 60 minutes.
 type Calendar struct {
-	Period   string         // hour | day | week | month
+	Period   string         // hour | day | week | month | year | never
 	Location *time.Location // nil is UTC
 }
 
+// Renews reports whether the calendar has more than one period. If it has not, decisions have Never in place of the period's end.
+func (c Calendar) Renews() bool { return c.Period != "never" }
+
 func (c Calendar) validate() error {
 	switch c.Period {
-	case "hour", "day", "week", "month":
+	case "hour", "day", "week", "month", "year", "never":
 		return nil
 	}
-	return fmt.Errorf("period %q must be hour, day, week or month", c.Period)
+	return fmt.Errorf("period %q must be hour, day, week, month, year or never", c.Period)
 }
 
 // Around returns the period [start, end) that contains t. If a clock change repeats a period's start, the first occurrence counts.
-// If it skips the start, the next instant does.
+// If it skips the start, the next instant does. A calendar that never renews has one period, from 1970 to 2200.
 func (c Calendar) Around(t time.Time) (start, end time.Time) {
+	if !c.Renews() {
+		return time.Unix(0, 0).UTC(), time.Unix(0, int64(escrow.Endless)).UTC()
+	}
 	loc := c.Location
 	if loc == nil {
 		loc = time.UTC
@@ -156,6 +166,9 @@ func (c Calendar) Around(t time.Time) (start, end time.Time) {
 		days = 7
 	case "month":
 		d, months, days = 1, 1, 0
+	case "year":
+		m, d = time.January, 1
+		months, days = 12, 0
 	}
 	for start = midnight(y, m, d, loc); ; start = end {
 		m, d = m+months, d+days
@@ -205,6 +218,7 @@ func midnight(y int, m time.Month, d int, loc *time.Location) time.Time {
 type period struct {
 	id         int64
 	start, end mono.Time
+	endless    bool
 }
 
 // periods tells the windows of a policy.
@@ -226,7 +240,7 @@ func (f fixedPeriods) at(now mono.Time) period {
 
 func (f fixedPeriods) of(id int64) period {
 	start := id*f.per - f.epoch
-	return period{id, mono.Time(start), mono.Time(saturate(start, f.per))}
+	return period{id: id, start: mono.Time(start), end: mono.Time(saturate(start, f.per))}
 }
 
 func (f fixedPeriods) same(other periods) bool { return f == other }
@@ -273,7 +287,12 @@ func (c *calendarPeriods) of(id int64) period {
 
 func (c *calendarPeriods) around(t time.Time) period {
 	start, end := c.calendar.Around(t)
-	return period{start.Unix(), mono.Time(start.UnixNano() - c.epoch), mono.Time(end.UnixNano() - c.epoch)}
+	return period{
+		id:      start.Unix(),
+		start:   mono.Time(start.UnixNano() - c.epoch),
+		end:     mono.Time(end.UnixNano() - c.epoch),
+		endless: !c.calendar.Renews(),
+	}
 }
 
 func (c *calendarPeriods) same(other periods) bool {

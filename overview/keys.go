@@ -11,6 +11,7 @@ import (
 	"weir/gateway/policy"
 	"weir/gateway/quota"
 	"weir/internal/mono"
+	"weir/limiter"
 )
 
 // Key is an item of GET /api/v1/keys.
@@ -53,7 +54,7 @@ func (b *Board) fleetKeys(others answers[traffic]) []Key {
 		var idle []policy.Activity // a quota matters even while its key is quiet
 		quotas, set := b.from.Quotas(), b.from.Policies()
 		for _, q := range quotas {
-			if a, ok := set.Idle(q.Policy, q.Bucket, q.Key); ok && time.Now().Before(q.Resets) {
+			if a, ok := set.Idle(q.Policy, q.Bucket, q.Key); ok && q.Current(time.Now()) {
 				a.Variant, a.Caller = q.Variant, q.Caller
 				a.Watched, a.Seen = q.Noticed, q.Seen
 				idle = append(idle, a)
@@ -91,7 +92,7 @@ func judgeKeys(all []policy.Activity, quotas []outlook.Followed, now time.Time) 
 		keys[i].Activity, index[a.Bucket] = a, i
 	}
 	for j, q := range quotas {
-		if i, ok := index[q.Bucket]; ok && now.Before(q.Resets) {
+		if i, ok := index[q.Bucket]; ok && q.Current(now) {
 			keys[i].forecast = &quotas[j]
 		}
 	}
@@ -133,6 +134,9 @@ func earlier(a, b time.Time) time.Time {
 func (k *Key) judge(now time.Time) {
 	if q := k.forecast; q != nil && k.Remaining < 0 {
 		k.Remaining, k.ResetAfterMS = policy.Remainder(max(0, k.Limit-q.Used)), q.Resets.Sub(now).Milliseconds()
+		if q.Resets.IsZero() {
+			k.ResetAfterMS = policy.Millis(limiter.Never)
+		}
 	}
 	if k.PerSecond > 0 && k.longWindow() == 0 {
 		k.Used = round(k.Spent1m / k.PerSecond)
@@ -154,6 +158,8 @@ func (k *Key) judge(now time.Time) {
 func (k *Key) judgeQuota() (severity int, advice string) {
 	q := k.forecast
 	switch {
+	case k.Remaining == 0 && k.Window == "never":
+		return Serious, "Used up; it never renews."
 	case k.Remaining == 0:
 		return Serious, "Used up; it resets in " + span(time.Duration(k.ResetAfterMS)*time.Millisecond) + "."
 	case q == nil || q.Exhausted || q.Limit != k.Limit: // no forecast, or an outdated one

@@ -241,6 +241,8 @@ func allows(s limiter.Spec) string {
 		return fmt.Sprintf("%d per %s, burst %d", s.Rate.N, span(s.Rate.Per), s.Rate.Burst)
 	case s.Algorithm == limiter.Concurrency:
 		return fmt.Sprintf("%d at once", s.Rate.N)
+	case !s.Calendar.Renews():
+		return fmt.Sprintf("%d in total", s.Rate.N)
 	case s.Algorithm == limiter.Quota:
 		return fmt.Sprintf("%d per %s", s.Rate.N, s.Calendar.Period)
 	}

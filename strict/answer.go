@@ -52,6 +52,9 @@ func (p *Policy) decide(raw *[stride]int64, n, now int64) limiter.Decision {
 	case 't':
 		return p.decideBucket(span{raw[0], uint64(raw[1])}, n, now)
 	case 'w':
+		if !p.spec.Calendar.Renews() {
+			return decideWindow(p.spec.Rate.N, raw[2], n, limiter.Never)
+		}
 		return decideWindow(p.spec.Rate.N, raw[2], n, time.Duration(raw[1]-now)*time.Microsecond)
 	case 's':
 		return p.decideSliding(raw, n, now)

@@ -9,6 +9,7 @@
 -- Numbers of Lua are exact up to 2^53. Whatever is added here stays below that.
 
 local LONGEST, TOP = 2305843009213693, 9007199254740991 -- microseconds: 2^61 ns, the longest that anything is owed; 2^53 - 1
+local ENDLESS = 7258118400000000 -- the end of a period that never renews: escrow.Endless in microseconds
 
 local mode, now = ARGV[1], tonumber(ARGV[2])
 if not now then
@@ -169,6 +170,7 @@ function window.give(b, s)
   if b.was == s.at and b.start == s.at then b.used = math.max(0, b.used - s.n) end
 end
 function window.save(key, b)
+  if b.stop == ENDLESS then return redis.call('SET', key, text(b.start, b.stop, b.used)) end
   redis.call('SET', key, text(b.start, b.stop, b.used), 'PX', ttl(b.stop - now))
 end
 function window.raw(b, s, ok, first) return b.start, b.stop, first and b.used0 or b.used, 0, 0 end

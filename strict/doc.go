@@ -47,6 +47,7 @@
 // the next renewal.
 //
 // Counts stay below 2^52. A key expires a second after its bucket is full, its window is over, or its lease ends.
+// The keys of a quota that never renews have no expiry.
 //
 // # Former ids
 //

@@ -14,6 +14,9 @@ import (
 const (
 	patternAfter = 72 // hours learned before the model replaces the plain pace
 	earlyChance  = 0.1
+
+	horizonDays = 30 // how far the forecast of a quota that never renews looks ahead
+	provenAfter = 25 // hours watched that suffice for an alert, however long the period is
 )
 
 // Quota is the forecast for one key of one quota. Its times are in the quota's zone.
@@ -26,7 +29,7 @@ type Quota struct {
 	Limit     int64     `json:"limit"`
 	Used      int64     `json:"used"`
 	AsOf      time.Time `json:"as_of"`
-	Resets    time.Time `json:"resets"`
+	Resets    time.Time `json:"resets,omitzero"` // zero if the quota never renews; the forecast then covers 30 days
 	Exhausted bool      `json:"exhausted"`
 	Chance    float64   `json:"chance"` // of running out before Resets
 
@@ -39,6 +42,9 @@ type Quota struct {
 	Basis   string  `json:"basis"`  // pace or pattern
 	Watched float64 `json:"hours_watched"`
 }
+
+// Current reports whether the forecast's period is still running.
+func (q Quota) Current(now time.Time) bool { return q.Resets.IsZero() || now.Before(q.Resets) }
 
 // Range is an expected amount, and bounds that hold the real one 9 times in 10.
 type Range struct {
@@ -66,7 +72,7 @@ func (t *track) byPace() projection {
 
 // byPattern follows the model from At, which lies some way into its first hour.
 func (t *track) byPattern(into float64) projection {
-	totals := t.Model.Totals(int(into+max(0, t.Last.End.Sub(t.At).Hours())) + 2)
+	totals := t.Model.Totals(int(into+t.horizon().Hours()) + 2)
 	until := func(hours float64) float64 {
 		h := int(hours)
 		return totals[h].Median + (hours-float64(h))*(totals[h+1].Median-totals[h].Median)
@@ -81,17 +87,30 @@ func (t *track) byPattern(into float64) projection {
 	}
 }
 
+func (t *track) renews() bool { return t.Last.Period != "never" }
+
+// horizon returns how far the forecast looks ahead.
+func (t *track) horizon() time.Duration {
+	if !t.renews() {
+		return horizonDays * 24 * time.Hour
+	}
+	return max(0, t.Last.End.Sub(t.At))
+}
+
 func (t *track) forecast() Quota {
 	r, zone := t.Last, location(t.Last.Zone)
 	q := Quota{Policy: r.Policy, Key: r.Key, Override: r.Override, Node: r.Node, Limit: r.Limit, Used: t.Used, Exhausted: t.Used >= r.Limit,
-		AsOf: t.At.Truncate(time.Second).In(zone), Resets: r.End.In(zone), Chance: 1, Basis: "pace", Watched: math.Round(t.Watched*100) / 100}
+		AsOf: t.At.Truncate(time.Second).In(zone), Chance: 1, Basis: "pace", Watched: math.Round(t.Watched*100) / 100}
+	if t.renews() {
+		q.Resets = r.End.In(zone)
+	}
 	project := t.byPace()
 	if t.Model != nil && t.Model.Hours() >= patternAfter {
 		if into := t.At.Sub(time.Unix((t.Model.Hour()+1)*3600, 0)).Hours(); into >= 0 && into < forgetAfter.Hours() {
 			project, q.Basis = t.byPattern(into), "pattern"
 		}
 	}
-	left, used, rest := max(0, r.End.Sub(t.At)), float64(t.Used), float64(r.Limit-t.Used)
+	left, used, rest := t.horizon(), float64(t.Used), float64(r.Limit-t.Used)
 	total := project(left.Hours())
 	low, high := total.Range()
 	q.Demand = newRange(used+total.Median, used+low, used+high)
@@ -112,7 +131,7 @@ func (t *track) forecast() Quota {
 // judge updates AtRisk. The bar to begin is higher than the bar to end, so that an alert does not flap. A key's first burst is not
 // enough, unless it takes half of the quota.
 func (t *track) judge(q Quota) {
-	proven := t.Watched >= t.Last.End.Sub(t.Last.Start).Hours()/30 || t.fullness() >= 0.5
+	proven := t.Watched >= min(t.Last.End.Sub(t.Last.Start).Hours()/30, provenAfter) || t.fullness() >= 0.5
 	t.AtRisk = proven && q.Chance >= 0.5 || t.AtRisk && q.Chance >= earlyChance
 }
 
@@ -121,21 +140,29 @@ func (q Quota) sentence() string {
 	if clock := q.Resets.Format("15:04"); clock != "00:00" {
 		reset += " at " + clock
 	}
+	lasts := " lasts until the reset on " + reset
+	if q.Resets.IsZero() {
+		lasts = fmt.Sprintf(" lasts for the next %d days", horizonDays)
+	}
 	switch {
+	case q.Exhausted && q.Resets.IsZero():
+		return s + " has run out; the quota never renews"
 	case q.Exhausted:
 		return s + " has run out; the quota resets on " + reset
 	case q.RunsOut != nil:
 		likely, early := q.rounded(*q.RunsOut), q.rounded(*q.Early)
 		s += " runs out on " + likely.Format("2 January around 15:04")
-		if early.Day() != likely.Day() {
+		if early.Month() != likely.Month() && likely.Sub(early) > 7*24*time.Hour {
+			s += "; with a chance of one in ten already on " + early.Format("2 January")
+		} else if early.Day() != likely.Day() {
 			s += "; with a chance of one in ten already on the " + ordinal(early.Day())
 		} else if early.Before(likely) {
 			s += "; with a chance of one in ten already around " + early.Format("15:04")
 		}
 	case q.Early != nil:
-		s += " probably lasts until the reset on " + reset + "; with a chance of one in ten it runs out by " + q.rounded(*q.Early).Format("2 January around 15:04")
+		s += " probably" + lasts + "; with a chance of one in ten it runs out by " + q.rounded(*q.Early).Format("2 January around 15:04")
 	default:
-		s += " lasts until the reset on " + reset
+		s += lasts
 	}
 	switch {
 	case q.Basis != "pace":

@@ -70,7 +70,7 @@ function Head({ customer: c }) {
 function Limits({ customer: c }) {
   const zone = useData('config').value?.usage.timezone;
   const quotas = useData('forecast', `key=${encodeURIComponent(c.name)}`).value?.quotas;
-  const isQuota = (/** @type {Left} */ l) => +(elapsed(l.window, 0) !== undefined);
+  const isQuota = (/** @type {Left} */ l) => +(l.window === 'never' || elapsed(l.window, 0) !== undefined);
   const rows = c.left
     .toSorted((a, b) => isQuota(b) - isQuota(a))
     .map(l => {
@@ -108,9 +108,10 @@ const terms = l => [
 const outlook = (l, forecast) => {
   if (l.remaining === null || l.limit === 0) return null;
   if (l.remaining === l.limit) return 'Nothing is spent yet.';
-  const resets = `resets in ${span(l.reset_after_ms)}`;
+  const renews = l.window !== 'never';
+  const resets = renews ? `resets in ${span(l.reset_after_ms)}` : 'never renews';
   if (l.remaining === 0) return t('span.limited', `Used up; it ${resets}.`);
-  if (!forecast?.runs_out) return forecast ? `It should last until it ${resets}.` : `It ${resets}.`;
+  if (!forecast?.runs_out) return forecast && renews ? `It should last until it ${resets}.` : `It ${resets}.`;
   const guess = forecast.hours_watched < 24 ? ', by a rough guess' : '';
   return t('span.limited', 'It runs out around ', when(forecast.runs_out, false), `${guess}, and ${resets}.`);
 };

@@ -94,5 +94,6 @@ export function allowance(limit, amount = limit.limit) {
   if (amount === 'unlimited' || amount === -1) return 'unlimited';
   if (typeof amount === 'string') return `${amount} of ${limit.parent}`;
   if (limit.algorithm === 'concurrency' || !limit.window) return `${num(amount)} at once`;
+  if (limit.window === 'never') return `${num(amount)} in total`;
   return num(amount) + (WINDOWS[seconds(limit.window)] ?? ` per ${limit.window}`);
 }

@@ -26,7 +26,7 @@ export function gauge({ used, over = 0, kind = 'limited', mark, full }) {
  * @type {(window: string | undefined, leftMs: number) => number | undefined}
  */
 export const elapsed = (window, leftMs) => {
-  const hours = { hour: 1, day: 24, week: 168, month: 730.5 }[window ?? ''];
+  const hours = { hour: 1, day: 24, week: 168, month: 730.5, year: 8766 }[window ?? ''];
   return hours && clamp(1 - leftMs / (hours * 3600e3));
 };
 

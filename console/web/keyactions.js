@@ -148,13 +148,15 @@ const blockUnclear = dimensions => ({
     'This key does not show its values exactly. Enter one, or the address from the access log. Its requests get 403.',
 });
 
-/** @type {(key: string, spent: string) => Action} */
-export const reset = (key, spent) => ({
+/** @type {(key: string, spent: string, only?: string) => Action} */
+export const reset = (key, spent, only) => ({
   label: 'Reset',
   title: `Reset ${key}`,
-  stake: 'Clears what it has spent in every policy, quotas included. Its usage and its bill stay.',
+  stake: only
+    ? `Clears what it has spent in ${only}, so it can spend all of that again. Its usage and its bill stay.`
+    : 'Clears what it has spent in every policy that renews, quotas included. Its usage and its bill stay.',
   diff: [{ path: 'spent', old: spent, new: 0 }],
-  request: () => ['DELETE', path`keys/${key}`],
+  request: () => ['DELETE', only ? path`keys/${key}?policy=${only}` : path`keys/${key}`],
   final: 'The counts are gone.',
   done: `${key} starts anew.`,
 });

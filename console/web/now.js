@@ -174,7 +174,7 @@ function Quotas() {
       gauge({
         used: q.used / q.limit,
         full: q.exhausted,
-        mark: elapsed(policies?.find(p => p.name === q.policy)?.window, Date.parse(q.resets) - Date.now()),
+        mark: elapsed(policies?.find(p => p.name === q.policy)?.window, Date.parse(q.resets ?? '') - Date.now()),
       }),
       t(
         'p.why',

@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"net/http"
 	"strconv"
 	"sync"
 	"time"
@@ -136,7 +137,15 @@ func (b *Bill) refusal(i int, retry time.Duration) verdict.Verdict {
 	if b.strict && b.remote.closed {
 		return verdict.Verdict{Reason: verdict.NoStore, Detail: "policy " + u.p.Name + " is decided in a store that does not answer"}
 	}
-	return verdict.Verdict{Reason: verdict.Limited, Limit: &u.v.text, Retry: retry}
+	return verdict.Verdict{Reason: verdict.Limited, Status: u.p.refusalStatus(retry), Limit: &u.v.text, Retry: retry}
+}
+
+// refusalStatus returns 402 if p is set to answer that and the key has run out, or else 0 for the usual status.
+func (p *policy) refusalStatus(retry time.Duration) int {
+	if p.Status == http.StatusPaymentRequired && retry != limiter.Soon {
+		return p.Status
+	}
+	return 0
 }
 
 // add plans the next step. If the store decides it, an empty local step keeps its place.
@@ -354,7 +363,7 @@ func (b *Bill) addFields(h *http1.Head, ds []limiter.Decision) {
 		for _, i := range shown {
 			buf = append(append(buf, b.uses[i].v.text.Quoted...), ";r="...)
 			buf = strconv.AppendInt(buf, min(ds[i].Left, maxInteger), 10)
-			if t := resetSeconds(&ds[i]); t >= 0 {
+			if t := resetSeconds(&ds[i]); t >= 0 && b.uses[i].p.Window.Renews() {
 				buf = strconv.AppendInt(append(buf, ";t="...), t, 10)
 			}
 			buf = append(buf, ", "...)
@@ -364,7 +373,9 @@ func (b *Bill) addFields(h *http1.Head, ds []limiter.Decision) {
 	if b.set.conf.Headers.Legacy {
 		h.AddInt("X-RateLimit-Limit", b.uses[tight].v.Limit)
 		h.AddInt("X-RateLimit-Remaining", ds[tight].Left)
-		h.AddInt("X-RateLimit-Reset", max(0, resetSeconds(&ds[tight])))
+		if b.uses[tight].p.Window.Renews() {
+			h.AddInt("X-RateLimit-Reset", max(0, resetSeconds(&ds[tight])))
+		}
 	}
 }
 
@@ -382,10 +393,10 @@ func (b *Bill) tightest(ds []limiter.Decision) int {
 	return t
 }
 
-// resetSeconds returns when a refused request would pass, or else when the bucket is full again; -1 if that is unknown.
+// resetSeconds returns when a refused request would pass, or else when the bucket is full again; -1 if that is unknown or never.
 func resetSeconds(d *limiter.Decision) int64 {
 	switch {
-	case !d.OK && d.Retry == limiter.Unknown, d.Reset == limiter.Unknown:
+	case !d.OK && d.Retry == limiter.Unknown, d.Reset == limiter.Unknown, d.Reset == limiter.Never:
 		return -1
 	case !d.OK && d.Retry != limiter.Never:
 		return verdict.RoundUp(d.Retry, time.Second)

@@ -48,6 +48,7 @@ type CheckAnswer struct {
 	Policy    string            // the one that refused, or else the tightest; "" if none applies
 	Limit     int64             // of that policy
 	Decision  limiter.Decision  // of that policy
+	Status    int               // 402 if that policy refuses with it, or else 0
 	Wait      time.Duration     // how long the caller must wait first
 	Decisions []CheckDecision   // the root of a hierarchy first
 	Unknown   []string          // names in the metadata that mean nothing here, sorted
@@ -133,6 +134,8 @@ func (s *Set) Check(q CheckQuestion, findRoute func(*request.Request)) CheckAnsw
 	if a.Allowed = refused < 0; a.Allowed {
 		shown = b.tightest(ds)
 		a.Wait, _ = b.longestWait(ds)
+	} else {
+		a.Status = b.uses[refused].p.refusalStatus(ds[refused].Retry)
 	}
 	for i, u := range slices.Backward(b.uses) {
 		if i == shown {

@@ -269,6 +269,8 @@ func (p *policy) compileVariant(row int, base *variant) (v *variant, err error) 
 		spec.MaxWait = p.MaxWait
 	case algorithm == limiter.SlidingWindow:
 		spec.Parts = p.Granularity
+	case !p.Window.Renews():
+		spec.Calendar = limiter.Calendar{Period: p.Window.Calendar, Location: time.UTC}
 	case algorithm == limiter.Quota:
 		spec.Calendar.Period = p.Window.Calendar
 		if spec.Calendar.Location, err = location(p.Timezone); err != nil {
@@ -305,7 +307,7 @@ func location(name string) (*time.Location, error) {
 	return kept.(*time.Location), nil
 }
 
-var periodSeconds = map[string]int64{"hour": 3600, "day": 24 * 3600, "week": 7 * 24 * 3600, "month": 30 * 24 * 3600}
+var periodSeconds = map[string]int64{"hour": 3600, "day": 24 * 3600, "week": 7 * 24 * 3600, "month": 30 * 24 * 3600, "year": 365 * 24 * 3600}
 
 // describe says what v allows, for RateLimit-Policy and for people.
 func (v *variant) describe() {
@@ -319,6 +321,13 @@ func (v *variant) describe() {
 			v.text.Allows = fmt.Sprintf("%d at once", q)
 		}
 		v.field = fmt.Sprintf(`%q;q=%d;qu="concurrent-requests"`, p.Name, q)
+		return
+	}
+	if !p.Window.Renews() {
+		if q != 0 {
+			v.text.Allows = fmt.Sprintf("%d in total", q)
+		}
+		v.field = fmt.Sprintf("%q;q=%d", p.Name, min(q, maxInteger))
 		return
 	}
 	if d := p.Window.Every; d > 0 && d < time.Second { // w is in whole seconds, so scale q to one second

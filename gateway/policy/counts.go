@@ -10,6 +10,9 @@ import (
 	"weir/limiter"
 )
 
+// maxRetention bounds how long the counts of a past period stay on disk.
+const maxRetention = 60 * 24 * time.Hour
+
 // counter is one count per key, which the variants of a policy share unless an override counts apart.
 type counter struct {
 	*limiter.CountTable
@@ -76,7 +79,7 @@ func (g *Registry) installCounts(s *Set) {
 			Formers:  c.formers,
 		}
 		if isQuota {
-			g.Quotas.Retain(id, 2*time.Duration(periodSeconds[p.Window.Calendar])*time.Second)
+			g.Quotas.Retain(id, min(2*p.length(), maxRetention))
 			g.Quotas.SaveUnits(id, v.spec.Calendar)
 		}
 		c.Install(v.spec, use, now)

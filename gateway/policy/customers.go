@@ -21,7 +21,7 @@ type CustomerLimit struct {
 	Scope        string    `json:"scope"`          // with local, Remaining is this gateway's
 	Per          []string  `json:"per,omitempty"`  // the dimensions, if the policy has no single count for the customer
 	Remaining    Remainder `json:"remaining"`      // null if unlimited, with Per, or while Redis does not answer
-	ResetAfterMS int64     `json:"reset_after_ms"` // -1: when other requests end
+	ResetAfterMS int64     `json:"reset_after_ms"` // -1: when other requests end; -2: never
 }
 
 // CustomerLimits returns the enforced policies that count by customer, or have other numbers for this one. It spends nothing, and

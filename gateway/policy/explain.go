@@ -34,7 +34,7 @@ type Explained struct {
 	Remaining    int64  `json:"remaining"`
 	WaitMS       int64  `json:"wait_ms,omitempty"`        // how long the request would wait
 	RetryAfterMS int64  `json:"retry_after_ms,omitempty"` // -1: when other requests end; -2: never
-	ResetMS      int64  `json:"reset_after_ms"`           // -1: when other requests end
+	ResetMS      int64  `json:"reset_after_ms"`           // -1: when other requests end; -2: never
 }
 
 // Explain says which policies apply to r, and why the others of its route don't. It spends nothing, but raises r.Priority as Charge does.
@@ -77,6 +77,7 @@ func (s *Set) Explain(r *request.Request) (e Explanation) {
 			first = min(first, i)
 			l := &uses[first].v.text
 			e.Verdict = verdict.Verdict{Reason: verdict.Limited, Limit: l, Detail: "policy " + l.Policy + " allows " + l.Allows, Retry: max(e.Verdict.Retry, d.Retry)}
+			e.Verdict.Status = uses[first].p.refusalStatus(e.Verdict.Retry)
 		}
 	}
 	return e

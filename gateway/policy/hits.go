@@ -72,7 +72,7 @@ func (s *Set) PolicyForLimit(ofRule string, window time.Duration) string {
 	return s.forLimits[window]
 }
 
-// length returns the policy's window, with a month of 30 days. It is 0 for seats.
+// length returns the policy's window, with a month of 30 days. It is 0 for seats, and for a quota that never renews.
 func (p *policy) length() time.Duration {
 	if p.seats {
 		return 0

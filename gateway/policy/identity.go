@@ -56,8 +56,16 @@ func readsOnly(when *expr.Program, dims []int) bool {
 // identify returns the identity of a variant's state in a scope, and its first bytes.
 func (s *Set) identify(v *variant, scope string, n naming) (id string, share uint64) {
 	p := v.policy
-	id = identity.Of(p.Name, p.Algorithm, scope, s.rules.Meaning(p.Dimensions...), p.Timezone, v.spec.Calendar.Period, v.overrides(p, n))
+	id = identity.Of(p.Name, p.Algorithm, scope, s.rules.Meaning(p.Dimensions...), p.identityZone(), v.spec.Calendar.Period, v.overrides(p, n))
 	return id, numberOf(id)
+}
+
+// identityZone returns the time zone in p's identities. Only the periods that older versions know have their own zone there.
+func (p *policy) identityZone() string {
+	if p.Window.Calendar == "year" || !p.Window.Renews() {
+		return "UTC"
+	}
+	return p.Timezone
 }
 
 // ownScope is the scope in which p counts in memory. A strict policy does that only during an outage.

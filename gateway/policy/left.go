@@ -13,7 +13,7 @@ type Left struct {
 	Limit     int64  `json:"limit"`
 	Window    string `json:"window,omitempty"`
 	Remaining int64  `json:"remaining"`
-	ResetMS   int64  `json:"reset_after_ms"` // -1: when other requests end
+	ResetMS   int64  `json:"reset_after_ms"` // -1: when other requests end; -2: never
 }
 
 // Left returns the enforced limits of r's sender on all routes, and spends nothing.

@@ -28,18 +28,40 @@ func (s *Set) Reset(key string) (name string, n int, err error) {
 	return r.Key, r.Buckets, err
 }
 
-// ResetAmong clears what a key has spent at all gateways, except for its seats. The error is ErrUnknown or ErrStoreDown.
+// ResetAmong clears what a key has spent at all gateways, as [Reset.Apply] does without a policy.
 func (s *Set) ResetAmong(peers Peers, key string) (KeyReset, error) {
+	return Reset{Key: key}.Apply(s, peers)
+}
+
+// Reset selects what to clear. Without a Policy it spares the quotas that never renew, because a reset gives their units away again.
+type Reset struct{ Key, Policy string }
+
+// narrow returns the buckets to clear, and a warning for each quota that is spared.
+func (q Reset) narrow(s *Set, found []KeyRef) (refs []KeyRef, warnings []string) {
+	for _, ref := range found {
+		switch {
+		case q.Policy == ref.Policy, q.Policy == "" && s.byName[ref.Policy].Window.Renews():
+			refs = append(refs, ref)
+		case q.Policy == "":
+			warnings = append(warnings, fmt.Sprintf("policy %s never renews, so its count was kept: add ?policy=%[1]s to reset it", ref.Policy))
+		}
+	}
+	return refs, warnings
+}
+
+// Apply clears what the key has spent at all gateways, except for its seats. The error is ErrUnknown or ErrStoreDown.
+func (q Reset) Apply(s *Set, peers Peers) (KeyReset, error) {
 	s.syncCounts() // so that nothing unreported survives the reset
 	defer s.syncCounts()
 	lookup := keyLookup{set: s, peers: peers}
-	name, refs := lookup.find(key, true)
-	if len(refs) == 0 {
+	name, refs := lookup.find(q.Key, true)
+	refs, spared := q.narrow(s, refs)
+	if len(refs) == 0 && len(spared) == 0 {
 		return KeyReset{}, lookup.unknown()
 	}
 	call := KeyCall{Reset: refs}
 	replies := append([]KeyReply{s.Serve(call)}, lookup.askPeers(call)...)
-	r := KeyReset{Key: name, Done: "reset", Unreachable: lookup.unreachable}
+	r := KeyReset{Key: name, Done: "reset", Unreachable: lookup.unreachable, Warnings: spared}
 	var err error
 	for i, ref := range refs {
 		cleared := 0

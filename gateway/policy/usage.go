@@ -37,7 +37,7 @@ type PolicyUsage struct {
 	Window       string      `json:"window,omitempty"`
 	Burst        int64       `json:"burst"`
 	Remaining    int64       `json:"remaining"`
-	ResetAfterMS int64       `json:"reset_after_ms"` // -1: when other requests end
+	ResetAfterMS int64       `json:"reset_after_ms"` // -1: when other requests end; -2: never
 	Allowed      uint32      `json:"allowed"`
 	Refused      uint32      `json:"refused"`
 	Rate1s       *Rates      `json:"rate_1s"`

@@ -76,7 +76,7 @@ type CheckResult struct {
 	Customer string `json:"customer,omitempty"`
 	Plan     string `json:"plan,omitempty"`
 	KeyID    string `json:"key_id,omitempty"`
-	Status   int    `json:"status,omitempty"` // of a caller that may not call at all: the status that a request would get
+	Status   int    `json:"status,omitempty"` // what a request would get, if it is refused with another status than 429
 
 	Block *blocklist.View `json:"block,omitempty"` // that refuses; its note is not for the caller
 }

@@ -36,13 +36,19 @@ var (
 		Summary: "Show what a key has spent or, without a key, the gateway's totals",
 	})
 
-	ResetKey = endpoint[KeyPath, policy.KeyReset](Spec{
+	ResetKey = endpoint[ResetRequest, policy.KeyReset](Spec{
 		Pattern: "DELETE /api/v1/keys/{key}",
 		Role:    Admin,
-		Summary: "Refund everything that a key has spent",
+		Summary: "Refund what a key has spent",
 		Audit:   "reset key",
 	})
 )
+
+// ResetRequest selects what ResetKey clears.
+type ResetRequest struct {
+	Key    string `path:"key"`
+	Policy string `query:"policy" doc:"Only this policy. Default: all, except for quotas that never renew."`
+}
 
 const unreachableHeader = "Weir-Unreachable"
 
@@ -109,8 +115,3 @@ func (s *Spending) UnmarshalJSON(b []byte) error {
 }
 
 func (Spending) alternatives() []any { return []any{policy.Usage{}, policy.NodeSummary{}} }
-
-// KeyPath names a key. It may be a secret, so the handler says what the audit log calls it.
-type KeyPath struct {
-	Key string `path:"key"`
-}

@@ -134,7 +134,7 @@ var floors = map[string][]string{
 	"events/kafka":   {"internal/...", "github.com/twmb/franz-go"},
 	"events/webhook": {"internal/..."},
 
-	"overview": {"internal/customer", "internal/printable", "internal/rpc", "internal/mono", "alerts", "analytics/outlook", "fleet", "gateway/...", "telemetry"},
+	"overview": {"internal/customer", "internal/printable", "internal/rpc", "internal/mono", "alerts", "analytics/outlook", "fleet", "gateway/...", "limiter", "telemetry"},
 
 	"alerts":          {"internal/...", "store"},
 	"alerts/receiver": {"internal/...", "alerts", "events/webhook"},

@@ -9,6 +9,9 @@ import (
 // Time is an instant in nanoseconds since 1970. A node's time never goes back.
 type Time int64
 
+// Endless is the end of a period that never ends. It is the start of the year 2200, which Redis can still hold exactly in microseconds.
+const Endless = Time(7_258_118_400 * time.Second)
+
 // Add returns t+d.
 func (t Time) Add(d time.Duration) Time { return t + Time(d) }
 

@@ -114,8 +114,8 @@ func (d *Dashboard) spending(_ *api.Call, q api.SpendingQuery) (api.Spending, er
 	return api.Spending{Usage: usage}, notFoundIfUnknown(err)
 }
 
-func (d *Dashboard) resetKey(c *api.Call, p api.KeyPath) (policy.KeyReset, error) {
-	reset, err := d.board.Reset(p.Key)
+func (d *Dashboard) resetKey(c *api.Call, p api.ResetRequest) (policy.KeyReset, error) {
+	reset, err := d.board.ResetIn(p.Policy, p.Key)
 	if errors.Is(err, policy.ErrStoreDown) {
 		c.Audit("key", reset.Key)
 		return reset, fmt.Errorf("%w: %w", api.ErrUnavailable, err)
@@ -124,7 +124,12 @@ func (d *Dashboard) resetKey(c *api.Call, p api.KeyPath) (policy.KeyReset, error
 		return reset, notFoundIfUnknown(err)
 	}
 	c.Audit("key", reset.Key) // a secret key appears as its hash
-	d.from.Config.Record(c.Write, overlay.Change{Action: "reset key", Detail: reset.Key}, nil)
+	detail := reset.Key
+	if p.Policy != "" {
+		c.Audit("policy", p.Policy)
+		detail += " in policy " + p.Policy
+	}
+	d.from.Config.Record(c.Write, overlay.Change{Action: "reset key", Detail: detail}, nil)
 	return reset, nil
 }
 

@@ -61,6 +61,7 @@ func (l limits) Check(r api.CheckRequest) api.CheckResult {
 		result.RetryAfterMS = cmp.Or(refusal.RetryAfter()*1000, never)
 	case !answer.Allowed:
 		result.Reason = fmt.Sprintf("limited; policy=%q", answer.Policy)
+		result.Status = answer.Status
 		result.RetryAfterMS = policy.Millis(answer.Decision.Retry)
 	case answer.Policy == "":
 		result.Reason = "no policy applies"

@@ -23,16 +23,17 @@ import (
 var (
 	invoiceReport = flag.String("invoice-report", "", "measure large invoices, and write the report to this file")
 	invoicePayers = flag.Int("invoice-payers", 100_000, "payers in that measurement")
+	invoiceDays   = flag.Int("invoice-days", 1, "days with traffic in that measurement, at most 28")
 )
 
 const invoiceReportHead = `# Invoices: time and memory
 
 Written by ~make bench-invoices~ on %d cores, load average %s at the start.
 
-Each of %d payers uses each of 40 routes on one day of the month. Every further day of such traffic is read as well.
+Each of %d payers uses each of 40 routes on %d of the month's days. Every further day of such traffic is read as well.
 A tenth of the payers have terms of their own: half by a price, and half by an override.
 Time is that of the whole command, with ~--csv~. CPU and the growth of resident memory are those of the gateway that is asked, without PostgreSQL's.
-Memory includes the pages of ~usage.db~ that were read. ~BENCHFLAGS=-invoice-payers=N~ measures another size.
+Memory includes the pages of ~usage.db~ that were read. ~BENCHFLAGS="-invoice-payers=N -invoice-days=N"~ measures another size.
 
 | Usage is in | Step | Time, s | CPU, s | Memory, MB |
 |---|---|--:|--:|--:|
@@ -44,8 +45,13 @@ func TestInvoiceSize(t *testing.T) {
 	}
 	payers := *invoicePayers
 	load, _ := os.ReadFile("/proc/loadavg")
-	report := fmt.Sprintf(invoiceReportHead, runtime.NumCPU(), strings.Fields(string(load))[0], payers)
+	report := fmt.Sprintf(invoiceReportHead, runtime.NumCPU(), strings.Fields(string(load))[0], payers, *invoiceDays)
 	config := manyPrices(payers)
+	measure := func(w *weir, store, step string) (seconds float64) {
+		began := time.Now()
+		report += w.measureInvoices(t, store, step, payers)
+		return time.Since(began).Seconds()
+	}
 
 	dir := t.TempDir()
 	file, err := filebooks.Open(dir, books.Options{})
@@ -59,9 +65,9 @@ cluster: {enabled: true, name: test, bind: "@cluster", join: ["@seed"], key: "` 
 	f := &fleet{t: t, nodes: []*weir{a, b}}
 	eventually(t, time.Minute, "the gateways know each other", func() bool { return f.view(0).complete(2) && f.view(1).complete(2) })
 	report += b.measureInvoices(t, "another gateway's file", "draft", payers)
-	report += a.measureInvoices(t, "the file", "draft", payers)
+	fileDraft := measure(a, "the file", "draft")
 	report += a.measureCancelled(t, "the file")
-	report += a.measureInvoices(t, "the file", "close", payers)
+	fileClose := measure(a, "the file", "close")
 	report += a.measureInvoices(t, "the file", "closed month", payers)
 	a.stop()
 	b.stop()
@@ -72,9 +78,11 @@ cluster: {enabled: true, name: test, bind: "@cluster", join: ["@seed"], key: "` 
 	fillLastMonth(t, database, payers)
 	pg.SQL("ANALYZE")
 	c := startWeir(t, config+fmt.Sprintf("usage: {by: [tenant], postgres: %q}", pg.DSN), map[string]string{"node": "c", "data": t.TempDir()})
-	report += c.measureInvoices(t, "PostgreSQL", "draft", payers)
+	databaseDraft := measure(c, "PostgreSQL", "draft")
 	report += c.measureCancelled(t, "PostgreSQL")
-	report += c.measureInvoices(t, "PostgreSQL", "close", payers)
+	databaseClose := measure(c, "PostgreSQL", "close")
+	report += fmt.Sprintf("\nPostgreSQL takes %.1f times the file's time for a draft, and %.1f times for closing. The target is under 3.\n",
+		databaseDraft/fileDraft, databaseClose/fileClose)
 	noError(t, os.WriteFile(*invoiceReport, []byte(strings.ReplaceAll(report, "~", "`")), 0o644))
 }
 
@@ -101,10 +109,17 @@ routes:
 	return b.String()
 }
 
-// fillLastMonth counts one request of each payer on each route, and closes the store.
+// fillLastMonth counts one request of each payer on each route and day, and closes the store.
 func fillLastMonth(t *testing.T, store usage.Books, payers int) {
 	now := time.Now().UTC()
-	record := usage.Record{Journal: "bench", Minute: time.Date(now.Year(), now.Month()-1, 15, 12, 0, 0, 0, time.UTC)}
+	for day := range *invoiceDays {
+		fillDay(t, store, payers, time.Date(now.Year(), now.Month()-1, 1+day, 12, 0, 0, 0, time.UTC))
+	}
+	noError(t, store.Close())
+}
+
+func fillDay(t *testing.T, store usage.Books, payers int, noon time.Time) {
+	record := usage.Record{Journal: fmt.Sprint("bench-", noon.Day()), Minute: noon}
 	for p := range payers {
 		for r := range 40 {
 			record.Rows = append(record.Rows, usage.Row{
@@ -122,7 +137,6 @@ func fillLastMonth(t *testing.T, store usage.Books, payers int) {
 			record.Rows = record.Rows[:0]
 		}
 	}
-	noError(t, store.Close())
 }
 
 func (w *weir) measureInvoices(t *testing.T, store, step string, payers int) string {
@@ -137,7 +151,8 @@ func (w *weir) measureInvoices(t *testing.T, store, step string, payers int) str
 	cpu := w.cpu()
 	peak := w.peak(func() { out, err = exec.CommandContext(t.Context(), weirBin, args...).Output() })
 	noError(t, err)
-	if own, plain := bytes.Count(out, []byte(",80.00,EUR")), bytes.Count(out, []byte(",40.00,EUR")); own != payers/10 || own+plain != payers {
+	count := func(daily int) int { return bytes.Count(out, fmt.Appendf(nil, ",%d.00,EUR", *invoiceDays*daily)) }
+	if own, plain := count(80), count(40); own != payers/10 || own+plain != payers {
 		t.Errorf("%s, %s: %d invoices at their own price, %d at the general one", store, step, own, plain)
 	}
 	return fmt.Sprintf("| %s | %s | %.1f | %.1f | %d |\n", store, step, time.Since(began).Seconds(), (w.cpu() - cpu).Seconds(), peak/1e6)

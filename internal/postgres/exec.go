@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -68,28 +69,62 @@ func (db *DB) Exec(ctx context.Context, statements ...Statement) ([]Row, error) 
 	return db.execLocked(ctx, statements...)
 }
 
+// Each is Exec for large results. It passes each row to visit, which must not keep the row or call db.
+// After an error, the rows that were visited are not the whole result.
+func (db *DB) Each(ctx context.Context, visit func(Row), statements ...Statement) error {
+	if err := db.acquire(ctx); err != nil {
+		return err
+	}
+	defer db.release()
+	return db.streamLocked(ctx, visit, db.withSettings(statements))
+}
+
+func (db *DB) withSettings(statements []Statement) []Statement {
+	return append([]Statement{SQL(settings, []byte(db.home.path()))}, statements...)
+}
+
 func (db *DB) execLocked(ctx context.Context, statements ...Statement) ([]Row, error) {
-	return db.sendLocked(ctx, append([]Statement{SQL(settings, []byte(db.home.path()))}, statements...)...)
+	return db.sendLocked(ctx, db.withSettings(statements)...)
 }
 
 func (db *DB) sendLocked(ctx context.Context, statements ...Statement) (rows []Row, err error) {
+	keep := func(row Row) {
+		kept := make(Row, len(row))
+		for i, value := range row {
+			kept[i] = bytes.Clone(value)
+		}
+		rows = append(rows, kept)
+	}
+	if err := db.streamLocked(ctx, keep, statements); err != nil {
+		return nil, err
+	}
+	return rows, nil
+}
+
+// streamLocked visits the rows of the last statement.
+func (db *DB) streamLocked(ctx context.Context, visit func(Row), statements []Statement) error {
 	var batch pgconn.Batch
 	inBinary := []int16{1}
 	for _, s := range statements {
 		batch.ExecParams(s.sql, s.args, nil, inBinary, inBinary)
 	}
-	results, err := db.conn.ExecBatch(ctx, &batch).ReadAll()
+	results := db.conn.ExecBatch(ctx, &batch)
+	for n := 1; results.NextResult(); n++ {
+		result := results.ResultReader()
+		for n == len(statements) && result.NextRow() {
+			visit(result.Values())
+		}
+		_, _ = result.Close() // results keeps the error
+	}
+	err := results.Close()
 	// An ERROR rolls back. A FATAL may follow the commit, and so may a pooler's report of a lost connection (class 08).
 	if e, ok := errors.AsType[*pgconn.PgError](err); ok && e.SeverityUnlocalized == "ERROR" && !strings.HasPrefix(e.Code, "08") {
-		return nil, err
+		return err
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrInDoubt, err)
+		return fmt.Errorf("%w: %w", ErrInDoubt, err)
 	}
-	for _, row := range results[len(results)-1].Rows {
-		rows = append(rows, row)
-	}
-	return rows, nil
+	return nil
 }
 
 const (

@@ -2,6 +2,7 @@ package pgbooks
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"strings"
 	"sync/atomic"
@@ -24,6 +25,7 @@ func TestDatabases(t *testing.T) {
 		"older dump":          olderDump,
 		"script":              script,
 		"encoding":            encoding,
+		"SQL_ASCII":           sqlASCII,
 	} {
 		server.SQL("DROP SCHEMA IF EXISTS staging, public CASCADE; CREATE SCHEMA public; GRANT USAGE ON SCHEMA public TO PUBLIC")
 		t.Run(name, func(t *testing.T) { test(site{t, server}) })
@@ -190,4 +192,29 @@ func encoding(s site) {
 		s.Fatal(err)
 	}
 	s.warns(b, "LATIN1, not UTF-8")
+}
+
+func sqlASCII(s site) {
+	s.db.SQL("CREATE DATABASE bytes ENCODING 'SQL_ASCII' LOCALE 'C' TEMPLATE template0")
+	b := s.open(s.db.DSN + "&dbname=bytes")
+	const name = "Müller & 株式会社\u2028\u2029\ufffd \\u2028 \\\u2028"
+	day := time.Date(2026, 12, 1, 0, 0, 0, 0, time.UTC)
+	row := usage.Row{Key: usage.Key{Payer: "tenant=" + name}, Counts: usage.Counts{Requests: 1}}
+	if err := b.Take(s.Context(), []usage.Record{{Journal: "j", Number: 1, Minute: day, Rows: []usage.Row{row}}}); err != nil {
+		s.Fatal(err)
+	}
+	sums, err := b.Query(s.Context(), usage.Query{
+		From:  day,
+		To:    day.AddDate(0, 0, 1),
+		By:    []string{"tenant"},
+		Where: map[string]string{"tenant": name},
+		Among: map[string][]string{"tenant": {name}},
+	})
+	if err != nil || len(sums) != 1 || sums[0].Key != row.Key {
+		s.Errorf("got %+v, %v", sums, err)
+	}
+	if err := b.WriteRuns(s.Context(), map[string]json.RawMessage{"accepted/1": []byte(`{"version":1,"note":"\u2028"}`)}); err != nil {
+		s.Error(err)
+	}
+	s.warns(b, "")
 }

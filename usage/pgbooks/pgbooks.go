@@ -5,8 +5,10 @@
 package pgbooks
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
+	"strings"
 	"time"
 
 	"weir/internal/postgres"
@@ -62,10 +64,22 @@ func sql(text string, args ...any) postgres.Statement {
 		case int64:
 			encoded[i] = postgres.Bigint(uint64(arg))
 		default:
-			encoded[i], _ = json.Marshal(arg) // callers pass only strings and integers, which cannot fail
+			encoded[i] = encodeJSON(arg)
 		}
 	}
 	return postgres.SQL(text, encoded...)
+}
+
+// unescaper undoes the escapes that encoding/json writes for characters outside ASCII. Its first pair skips escaped backslashes.
+var unescaper = strings.NewReplacer(`\\`, `\\`, `\u2028`, "\u2028", `\u2029`, "\u2029", `\ufffd`, "\ufffd")
+
+// encodeJSON returns JSON that a database in SQL_ASCII accepts too. Such a database stores any bytes, but can't decode those escapes.
+func encodeJSON(v any) []byte {
+	text, _ := json.Marshal(v) // callers pass only strings and integers, which cannot fail
+	if !bytes.Contains(text, []byte(`\u`)) {
+		return text
+	}
+	return []byte(unescaper.Replace(string(text)))
 }
 
 // exec bounds one transaction, so that a connection that goes silent during a long fold or import does not hold up records.

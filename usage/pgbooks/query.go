@@ -71,7 +71,7 @@ func (b *Books) Query(ctx context.Context, q usage.Query) (answer []usage.Sum, e
 	if err != nil || len(starts) == 0 {
 		return nil, err
 	}
-	rows, err := b.reader.Exec(ctx, sql(settings), selectSums(q, starts, ""))
+	rows, err := b.reader.Exec(ctx, sql(settings), newSelection(q, starts, "true").sums())
 	if err != nil {
 		return nil, err
 	}
@@ -94,41 +94,77 @@ func (b *Books) Query(ctx context.Context, q usage.Query) (answer []usage.Sum, e
 	return answer, err
 }
 
-// visitRows decodes the result of selectSums.
+// visitRows decodes the result of selection.sums.
 func visitRows(rows []postgres.Row, starts map[int64]time.Time, visit func(usage.Sum)) error {
 	payers := map[string]usage.Payer{}
 	for _, row := range rows {
-		n := func(column int) int64 { return int64(row.Bigint(column)) }
 		stored := row[1]
 		payer, known := payers[string(stored)]
 		if !known {
-			var dimensions map[string]string
-			if err := json.Unmarshal(stored, &dimensions); err != nil {
-				return fmt.Errorf("read weir_usage_payers: %w", err)
+			var err error
+			if payer, err = decodePayer(stored); err != nil {
+				return err
 			}
-			payer = usage.NewPayer(dimensions)
 			payers[string(stored)] = payer
 		}
-		visit(usage.Sum{
-			Key:   usage.Key{Payer: payer, Route: string(row[2]), Policy: string(row[3])},
-			Start: starts[n(0)],
-			Counts: usage.Counts{
-				Requests: n(4), Refused: n(5), Errors: n(6), Units: n(7), BytesIn: n(8), BytesOut: n(9), Time: time.Duration(n(10)),
-			},
-		})
+		sum := decodeSum(row, starts)
+		sum.Payer = payer
+		visit(sum)
 	}
 	return nil
 }
 
-// selectSums returns the statement for q. The names of dimensions and all values are arguments.
-// payers is a further condition on payer_id, or empty.
-func selectSums(q usage.Query, periods map[int64]time.Time, payers string) postgres.Statement {
+func decodePayer(stored []byte) (usage.Payer, error) {
+	var dimensions map[string]string
+	if err := json.Unmarshal(stored, &dimensions); err != nil {
+		return "", fmt.Errorf("read weir_usage_payers: %w", err)
+	}
+	return usage.NewPayer(dimensions), nil
+}
+
+// decodeSum decodes all columns of a row but the payer's.
+func decodeSum(row postgres.Row, starts map[int64]time.Time) usage.Sum {
+	n := func(column int) int64 { return int64(row.Bigint(column)) }
+	return usage.Sum{
+		Key:   usage.Key{Route: string(row[2]), Policy: string(row[3])},
+		Start: starts[n(0)],
+		Counts: usage.Counts{
+			Requests: n(4), Refused: n(5), Errors: n(6), Units: n(7), BytesIn: n(8), BytesOut: n(9), Time: time.Duration(n(10)),
+		},
+	}
+}
+
+// selection is a query as pieces of SQL. The names of dimensions and all values are arguments.
+type selection struct {
+	groups     string   // the period, payer, route and policy, or a constant in place of each
+	dimensions []string // those that the query groups by, which may include usage.ByPayer
+	table      string
+	where      string
+	args       []any
+}
+
+// sums returns the statement that sums the rows by their payers' dimensions.
+func (s selection) sums() postgres.Statement {
+	dimensions := "'{}'::jsonb"
+	for _, name := range s.dimensions {
+		if name == usage.ByPayer {
+			dimensions += " || dimensions"
+			continue
+		}
+		s.args = append(s.args, name)
+		dimensions += fmt.Sprintf(" || jsonb_build_object($%d::text, dimensions->$%[1]d::text)", len(s.args))
+	}
+	return sql(fmt.Sprintf(readSums, dimensions, s.groups, s.table, s.where, books.MaxSums+1), s.args...)
+}
+
+// newSelection translates q. payers is a further condition on payer_id.
+func newSelection(q usage.Query, periods map[int64]time.Time, payers string) selection {
 	var args []any
 	arg := func(value string) string {
 		args = append(args, value)
 		return fmt.Sprintf("$%d::text", len(args))
 	}
-	dimensions := "'{}'::jsonb"
+	var dimensions []string
 	groups := []string{"0::bigint", "NULL::uuid", "''::text", "''::text"}
 	for _, name := range q.By {
 		switch name {
@@ -138,10 +174,9 @@ func selectSums(q usage.Query, periods map[int64]time.Time, payers string) postg
 			groups[2] = "route"
 		case usage.ByPolicy:
 			groups[3] = "policy"
-		case usage.ByPayer:
-			groups[1], dimensions = "payer_id", dimensions+" || dimensions"
 		default:
-			groups[1], dimensions = "payer_id", dimensions+fmt.Sprintf(" || jsonb_build_object(%s, dimensions->%[1]s)", arg(name))
+			groups[1] = "payer_id"
+			dimensions = append(dimensions, name)
 		}
 	}
 	var ids []string
@@ -154,9 +189,8 @@ func selectSums(q usage.Query, periods map[int64]time.Time, payers string) postg
 	} else if books.Names(q, usage.ByRoute) {
 		table, where = "weir_usage_sums", where+" AND policy = ''"
 	}
-	if payers != "" {
-		where += " AND " + payers
-	}
+	where += " AND " + payers
+	withDimension := " AND payer_id IN (SELECT payer_id FROM weir_usage_payers WHERE " + payers + " AND coalesce(dimensions->>"
 	for name, value := range q.Where {
 		switch {
 		case !utf8.ValidString(value) || strings.ContainsRune(value, 0): // PostgreSQL refuses such text, so no row has it
@@ -164,13 +198,13 @@ func selectSums(q usage.Query, periods map[int64]time.Time, payers string) postg
 		case name == usage.ByRoute || name == usage.ByPolicy:
 			where += " AND " + name + " = " + arg(value)
 		default:
-			where += " AND payer_id IN (SELECT payer_id FROM weir_usage_payers WHERE coalesce(dimensions->>" + arg(name) + ", '') = " + arg(value) + ")"
+			where += withDimension + arg(name) + ", '') = " + arg(value) + ")"
 		}
 	}
 	for name, wanted := range q.Among {
-		list, _ := json.Marshal(wanted) // strings cannot fail
-		where += " AND payer_id IN (SELECT payer_id FROM weir_usage_payers WHERE coalesce(dimensions->>" + arg(name) +
+		list := encodeJSON(wanted)
+		where += withDimension + arg(name) +
 			", '') IN (SELECT json_array_elements_text(" + arg(string(list)) + "::json)))"
 	}
-	return sql(fmt.Sprintf(readSums, dimensions, strings.Join(groups, ", "), table, where, books.MaxSums+1), args...)
+	return selection{groups: strings.Join(groups, ", "), dimensions: dimensions, table: table, where: where, args: args}
 }

@@ -23,16 +23,16 @@ func (b *Books) Scan(ctx context.Context, q usage.Query, visit func(usage.Sum)) 
 	if err != nil || len(starts) == 0 {
 		return err
 	}
+	p := &page{db: b.reader, query: q, starts: starts}
 	width := int64(firstPage)
 	for from := int64(0); from < idSpace; {
 		to := min(from+width, idSpace)
 		payers := fmt.Sprintf("payer_id BETWEEN '%08x-0000-0000-0000-000000000000' AND '%08x-ffff-ffff-ffff-ffffffffffff'", from, to-1)
-		rows, err := exec(ctx, b.reader, sql(settings), selectSums(q, starts, payers))
-		switch {
+		switch err := p.read(ctx, payers); {
 		case err != nil:
 			return err
-		case len(rows) <= books.MaxSums:
-			if err := visitRows(rows, starts, visit); err != nil {
+		case len(p.rows) <= books.MaxSums:
+			if err := p.visit(ctx, visit); err != nil {
 				return err
 			}
 			from = to
@@ -40,7 +40,7 @@ func (b *Books) Scan(ctx context.Context, q usage.Query, visit func(usage.Sum)) 
 			return books.ErrTooMany
 		}
 		aim := max(pageRows/int64(len(starts)), pageRows/10) // the server reads a row of each period for each that it returns
-		width = max(1, min(width*maxGrowth, width*aim/int64(len(rows)+1), idSpace))
+		width = max(1, min(width*maxGrowth, width*aim/int64(len(p.rows)+1), idSpace))
 	}
 	_, err = b.plan(ctx, q) // a gateway may have folded the periods meanwhile
 	return err

@@ -82,7 +82,7 @@ func inspect(ctx context.Context, db *postgres.DB) (*contents, error) {
 	if err := all[choice.Schema].check(ctx, home); err != nil {
 		return nil, home.Block(err)
 	}
-	if layout.Encoding != "UTF8" {
+	if layout.Encoding != "UTF8" && layout.Encoding != "SQL_ASCII" {
 		choice.Warnings = append(choice.Warnings, fmt.Sprintf("the database has the encoding %s, not UTF-8, so a payer's name can be garbled "+
 			"or stop all deliveries: move the tables to a database created with ENCODING 'UTF8'", layout.Encoding))
 	}

@@ -173,8 +173,8 @@ type Simulator interface {
 	Simulate(ctx context.Context, policy string, limit, burst int64, last time.Duration) (any, error)
 }
 
-// MaxBackup is the size of the largest backup that the API restores, in bytes.
-const MaxBackup = api.MaxBackup
+// MaxBackup is a size of backup that every version of the API restores, in bytes. This version takes larger ones too.
+const MaxBackup = 256 << 20
 
 // A Controller's errors wrap these to select a status. The client sees the full text.
 var (

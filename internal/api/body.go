@@ -18,8 +18,8 @@ import (
 // Limits on request bodies, in bytes.
 const (
 	MaxJSON   = 64 << 10
-	MaxConfig = 16 << 20  // a configuration file of about 50,000 routes
-	MaxBackup = 256 << 20 // a backup of the control store
+	MaxConfig = 16 << 20        // a configuration file of about 50,000 routes
+	MaxBackup = MaxSlowResponse // a backup of the control store: whatever a client can save
 )
 
 // yamlMedia are the media types of a configuration file: those of YAML, and what clients such as curl -d send by default.

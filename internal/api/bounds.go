@@ -12,6 +12,9 @@ const (
 	maxItems   = 1_000_000 // of all its lists together
 	maxMembers = 100_000   // of one object
 	maxNesting = 10_000    // as in encoding/json
+
+	// A large body may have one item for so many bytes. The entries of a backup are longer, so only its size limits it.
+	bytesPerItem = 32
 )
 
 func tooLarge(format string, args ...any) *Problem {
@@ -25,6 +28,7 @@ func bodyTooLarge(limit int64) *Problem {
 // checkValues refuses JSON with too many values, without decoding it. Syntax errors are left to the decoder.
 func checkValues(body []byte) error {
 	items := 0
+	limit := max(maxItems, len(body)/bytesPerItem)
 	var open []int // for each open bracket, the members so far; -1 for a list
 	for i := 0; i < len(body); i++ {
 		switch c := body[i]; {
@@ -48,8 +52,8 @@ func checkValues(body []byte) error {
 			open[len(open)-1]++
 		}
 		switch {
-		case items > maxItems:
-			return tooLarge("The body has more than %d list items, which is the limit.", maxItems)
+		case items > limit:
+			return tooLarge("The body has more than %d list items, which is the limit.", limit)
 		case len(open) > maxNesting:
 			return BadRequest(fmt.Sprintf("The body is nested more than %d deep, which is the limit.", maxNesting))
 		case len(open) > 0 && open[len(open)-1] > maxMembers:

@@ -23,3 +23,13 @@ func TestCheckValues(t *testing.T) {
 		}
 	}
 }
+
+func TestBackupIsNotRefusedForItsEntries(t *testing.T) {
+	const shortest = `{"key":"k","value":"v","revision":1,"created":1}`
+	if err := checkValues([]byte("[" + strings.Repeat(shortest+",", maxItems) + shortest + "]")); err != nil {
+		t.Error(err)
+	}
+	if !RestoreStore.Slow || RestoreStore.MaxBody < MaxSlowResponse {
+		t.Error("a restore has less time or room than a backup")
+	}
+}

@@ -24,6 +24,8 @@ import (
 const (
 	readTimeout  = 30 * time.Second
 	writeTimeout = 65 * time.Second // outlasts the store's 28 s and the server's 60 s, so the gateway can report the outcome
+
+	maxResponse = 256 << 20 // bytes, unless the endpoint is Slow
 )
 
 // Client calls a gateway's admin API.
@@ -66,7 +68,7 @@ func (e Endpoint[Request, Response]) Send(ctx context.Context, c *Client, reques
 	if e.Method() != http.MethodGet {
 		timeout = writeTimeout
 	}
-	limit := int64(MaxBackup)
+	limit := int64(maxResponse)
 	if e.Slow {
 		timeout = SlowTimeout + writeTimeout
 		limit = MaxSlowResponse

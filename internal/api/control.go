@@ -21,6 +21,7 @@ var (
 		Pattern: "GET /api/v1/control/backup",
 		Role:    Admin,
 		Summary: "Return the control store's content",
+		Slow:    true,
 		Headers: map[string]string{
 			revisionHeader: revisionHeaders[revisionHeader],
 			WarningHeader:  "Set if the store could not confirm the backup.",
@@ -32,6 +33,7 @@ var (
 		Role:    Admin,
 		Summary: "Replace the control store's content with a backup, or with this gateway's copy",
 		Audit:   "restore the control store",
+		Slow:    true,
 		MaxBody: MaxBackup,
 		Media:   []string{mediaJSON, anyMedia},
 		AtOnce:  2, // each may take MaxBackup several times over

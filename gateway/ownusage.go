@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
 	"weir/gateway/policy"
@@ -17,7 +18,7 @@ type OwnUsage func(payer map[string]string, params url.Values) (*report.Report, 
 
 // showUsage answers a route with usage: true. The caller sees its own usage, and what is left of its limits.
 func (g *Gateway) showUsage(x *exchange) verdict.Verdict {
-	r, by := &x.request, x.snapshot.Conf.Usage.By
+	r, by := &x.request, x.ownDimensions()
 	if m := r.Method(); m != http.MethodGet && m != http.MethodHead {
 		h := x.begin(http.StatusMethodNotAllowed)
 		h.Add("Allow", "GET, HEAD")
@@ -55,4 +56,18 @@ func (g *Gateway) showUsage(x *exchange) verdict.Verdict {
 	h.Add("Cache-Control", "no-store")
 	x.relay.AddFields(h)
 	return x.reply(h, append(body, '\n'))
+}
+
+// ownDimensions returns the dimensions that select the caller's usage. A customer that has proven its name gets all of its usage.
+// For any other caller, each dimension of usage.by may be the one that tells it from somebody else.
+func (x *exchange) ownDimensions() []string {
+	const customer = "customer"
+	r, conf := &x.request, x.snapshot.Conf
+	isAccount := r.Caller.Customer != nil || conf.BillsPlans()
+	if isAccount && slices.Contains(conf.Usage.By, customer) {
+		if name, _ := r.PayerValue(r.Rules.Index(customer)); name != "" && name == r.Caller.Name {
+			return []string{customer}
+		}
+	}
+	return conf.Usage.By
 }

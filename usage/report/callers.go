@@ -29,6 +29,8 @@ const (
 	callerTimeout  = 10 * time.Second
 )
 
+const customerDimension = "customer"
+
 // ErrBusy asks a caller to come back after a Round.
 var ErrBusy = errors.New("too many questions about usage")
 
@@ -77,6 +79,7 @@ func NewCallers(r *Reader) *Callers {
 }
 
 // Report answers the payer with these clear values. It ignores parameters other than month, from, to and by.
+// A payer that has only the dimension customer gets that customer's usage under all values of the other dimensions.
 // The report names no gateways, and must not be changed.
 func (c *Callers) Report(ctx context.Context, payer map[string]string, params url.Values) (*Report, error) {
 	schema, asked := c.reader.local.Schema(), maps.Clone(params)
@@ -90,10 +93,14 @@ func (c *Callers) Report(ctx context.Context, payer map[string]string, params ur
 	case q.To.Sub(q.From) > callerDays*24*time.Hour:
 		return nil, Invalid(fmt.Sprintf("ask for at most %d days", callerDays))
 	}
-	for _, name := range schema.By {
+	by := schema.By
+	if len(payer) == 1 && payer[customerDimension] != "" && slices.Contains(by, customerDimension) {
+		by = []string{customerDimension}
+	}
+	for _, name := range by {
 		q.Where[name] = schema.Stored(name, payer[name])
 	}
-	b := c.admit(ctx, q, schema.By)
+	b := c.admit(ctx, q, by)
 	if b == nil {
 		return nil, ErrBusy
 	}

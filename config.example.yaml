@@ -606,6 +606,8 @@ usage:                          # the usage store: what each customer has used
   keep: {hours: 2232h, days: forever}
   payers: 100000                # recent customers that a gateway tells apart
   journal: 1GiB                 # disk space for records that wait for a sink
+  accept_crashes: off           # longest gap of a crash that needs no operator, such as 10m
+  gone_after: never             # silence after which a gateway counts as crashed, such as 1h
 
 analytics:                      # anomalies and forecasts, learned from the usage counts
   enabled: true

@@ -20,6 +20,9 @@ type Usage struct {
 	Keep     UsageKeep `yaml:"keep" restart:"true" doc:"how long the usage store keeps its sums. Needs a restart"`
 	Payers   int       `yaml:"payers" default:"100000" min:"10" max:"10000000" doc:"recent customers that a gateway tells apart; further ones are counted as weir:overflow. More take more memory in a flood"`
 	Journal  Size      `yaml:"journal" restart:"true" default:"1GiB" min:"1MiB" doc:"disk space for records that wait for a sink; more outlasts a longer outage. Needs a restart"`
+
+	AcceptCrashes Duration `yaml:"accept_crashes" default:"off" min:"30s" max:"24h" words:"off=0" sparse:"hash" doc:"longest gap of a crash that is accepted without an operator, from the gateway's last count to its restart; invoices list such gaps"`
+	GoneAfter     Duration `yaml:"gone_after" default:"never" min:"1m" words:"never=0" sparse:"hash" doc:"silence after which a gateway counts as crashed, for pods that never come back; choose more than your longest network outage"`
 }
 
 // UsageKeep says how long the books keep their sums.

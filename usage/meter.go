@@ -46,6 +46,9 @@ type Meter struct {
 	taken    [ranks]int // places
 	known    known
 	minute   int64 // counts the minutes in which Flush ran
+
+	// Activity is kept up to date by the callers of Add and Begin.
+	Activity Activity
 }
 
 // account is a payer's place in the meter.

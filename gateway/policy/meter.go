@@ -65,6 +65,7 @@ type entry struct {
 	reported  int64
 	recorded  struct{ requests, units, bytesIn, bytesOut int64 }
 	asker     *request.Request
+	entered   bool // the meter's Activity has the request
 }
 
 // Open has the books count r, which must stay valid until Record.
@@ -72,6 +73,10 @@ func (b *Bill) Open(s *Set, r *request.Request) {
 	b.set, b.meter, b.asker = s, s.meter, r
 	if b.meter != nil {
 		b.route = maphash.String(routeSeed, r.Route)
+		if !b.entered {
+			b.entered = true
+			b.meter.Activity.Enter()
+		}
 	}
 }
 
@@ -133,6 +138,10 @@ func (b *Bill) Progress(bytesIn, bytesOut int64) {
 func (b *Bill) Record(used *usage.Counts) {
 	if b.meter == nil {
 		return
+	}
+	if b.entered {
+		b.entered = false
+		defer b.meter.Activity.Leave()
 	}
 	// The usual request costs the same at all its policies, and is counted without another look at them.
 	paid := used.Refused == 0 && b.refusedBy == nil && !b.refunded

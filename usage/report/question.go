@@ -30,6 +30,17 @@ type Schema struct {
 	By     []string                             // the dimensions of a payer
 	Stored func(dimension, value string) string // a value as the books keep it, which may be a hash
 	Off    bool                                 // the gateway does not count
+
+	// Account lists the dimensions that say who gets an invoice, if the others only split reports.
+	Account []string
+}
+
+// account returns the part of a probe that invoices depend on.
+func (s Schema) account(probe usage.Payer) usage.Payer {
+	if s.Account == nil {
+		return probe
+	}
+	return probe.Only(s.Account)
 }
 
 // Probe returns a payer that is equal for schemas that store payers alike.

@@ -158,7 +158,7 @@ func (r *Reader) status(ctx context.Context) status {
 		s.Gaps = append(s.Gaps, Gap{Kind: "lost", From: s.Roster.Created, To: s.Roster.Moved,
 			Detail: "its usage before " + s.Roster.Moved.Format(time.RFC3339) + " is in another database or usage.db"})
 	}
-	if at := s.Roster.renamedAt(s.Probe); !at.IsZero() {
+	if at := s.Roster.renamedAt(l.account(s.Probe)); !at.IsZero() {
 		s.Gaps = append(s.Gaps, Gap{Kind: renamed, From: s.Roster.Created, To: at,
 			Detail: "usage.by, hash or hash_key was different before " + at.Format(time.RFC3339) + ", so a payer may get two invoices or miss its own prices"})
 	}

@@ -19,7 +19,11 @@ import (
 	"weir/usage"
 )
 
-var schema = Schema{time.FixedZone("India", 19800), []string{"tenant"}, func(_, v string) string { return strings.ToUpper(v) }, false}
+var schema = Schema{
+	Zone:   time.FixedZone("India", 19800),
+	By:     []string{"tenant"},
+	Stored: func(_, v string) string { return strings.ToUpper(v) },
+}
 
 // cluster is gateways in memory, by name. It forgets a gateway at once.
 type cluster map[string]*gateway

@@ -89,7 +89,7 @@ func (r *Reader) census(ctx context.Context) Census {
 			c.Provers = append(c.Provers, name)
 		}
 		if errs[i] == nil {
-			c.Gaps = append(c.Gaps, all[i].gaps(name, served, all[0])...)
+			c.Gaps = append(c.Gaps, all[i].gaps(name, served, all[0], r.local.Schema())...)
 			continue
 		}
 		c.Failed[name] = errs[i]
@@ -117,12 +117,12 @@ func stores(names []string, all []status) (list []Store) {
 }
 
 // gaps returns the gaps of a gateway that has answered. ours is the status of the gateway that asked.
-func (s status) gaps(name string, served service, ours status) []Gap {
+func (s status) gaps(name string, served service, ours status, schema Schema) []Gap {
 	gaps := s.Gaps
 	if ours.Proves {
 		gaps = slices.DeleteFunc(gaps, func(g Gap) bool { return g.ID != "" }) // the audit finds these itself
 	}
-	differs := s.Zone != ours.Zone || s.Probe != ours.Probe || s.Off != ours.Off
+	differs := s.Zone != ours.Zone || schema.account(s.Probe) != schema.account(ours.Probe) || s.Off != ours.Off
 	unproven := served.Proven.IsZero() || served.Created.Before(served.Proven)
 	switch {
 	case differs:

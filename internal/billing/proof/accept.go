@@ -28,11 +28,7 @@ func (k *Keeper) Accept(ctx context.Context, ids []string, by, note string) ([]r
 			return nil, UnknownGapError(id)
 		}
 		if g.Accepted == nil {
-			g.Accepted = &report.Acceptance{By: by, At: now, Note: note}
-			g.Fix = ""
-			key := acceptedPrefix + id
-			version := max(now.UnixNano(), k.ledger.pick(key)[key].Version+1)
-			news[key] = entry{Version: version, Accepted: &acceptance{Gap: g.Gap, Extent: g.extent}}
+			k.accept(&g, report.Acceptance{By: by, At: now, Note: note}, news)
 		}
 		accepted = append(accepted, g.Gap)
 	}
@@ -40,6 +36,15 @@ func (k *Keeper) Accept(ctx context.Context, ids []string, by, note string) ([]r
 		return nil, fmt.Errorf("the acceptance holds only until this gateway stops, because it was not saved: %w", err)
 	}
 	return accepted, nil
+}
+
+// accept closes a gap, and adds the entry that records it to news.
+func (k *Keeper) accept(g *gap, a report.Acceptance, news entries) {
+	g.Accepted = &a
+	g.Fix = ""
+	key := acceptedPrefix + g.ID
+	version := max(a.At.UnixNano(), k.ledger.pick(key)[key].Version+1)
+	news[key] = entry{Version: version, Accepted: &acceptance{Gap: g.Gap, Extent: g.extent}}
 }
 
 // find returns the gap with an ID. If only its earlier part is accepted, it returns the whole gap, which is open.

@@ -33,6 +33,7 @@ const (
 func (k *Keeper) Audit(ctx context.Context, c report.Census) report.Findings {
 	result := k.audit(ctx, c)
 	if ctx.Err() == nil {
+		k.acceptCrashes(ctx, result.gaps)
 		k.last.Store(result)
 	}
 	found := report.Findings{Skip: result.skip}
@@ -68,10 +69,10 @@ func (k *Keeper) Open() (open []report.Gap) {
 
 func (k *Keeper) audit(ctx context.Context, c report.Census) *audited {
 	e := &evidence{
-		probe:  string(k.own.current().Probe),
-		silent: maps.Clone(c.Failed),
-		alive:  map[string]bool{},
-		unread: map[string]bool{},
+		settings: k.own.current(),
+		silent:   maps.Clone(c.Failed),
+		alive:    map[string]bool{},
+		unread:   map[string]bool{},
 	}
 	if c.Patient {
 		k.lookForStrangers(ctx)
@@ -82,6 +83,8 @@ func (k *Keeper) audit(ctx context.Context, c report.Census) *audited {
 	e.known = k.ledger.all()
 	e.sightings = sightings(e.known)
 	e.now = time.Now().UTC()
+	e.running = k.Peers.Running()
+	e.goneAfter = k.goneAfter()
 	stores, unreadable := k.gatherStores(ctx, c, e)
 	held, skip, copied := countOnce(stores, e.now)
 	e.held = held
@@ -148,6 +151,7 @@ func (k *Keeper) gatherLedgers(ctx context.Context, c report.Census, e *evidence
 		return gaps
 	}
 	if err := k.shared.sync(calling); err != nil {
+		k.noteIsolation()
 		return append(gaps, passing(k.Gateway, "the list of runs in its database can't be read", err))
 	}
 	k.awaitHeartbeats(ctx, c.Patient, e)

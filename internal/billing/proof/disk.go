@@ -86,7 +86,7 @@ func (d *disk) adopt(found []foundRun) {
 		key := endedPrefix + f.name
 		noted := d.ledger.pick(key)[key].EndedBy.After(f.entry.Run.Seen)
 		if !f.alive && !f.entry.Run.Ended && !noted {
-			d.ledger.merge(entries{key: {Version: now.UnixNano(), EndedBy: now}})
+			d.noteDeath(f, now)
 		}
 	}
 }
@@ -136,7 +136,8 @@ func (d *disk) saveLedger(insist bool) error {
 	d.news = news
 	for _, f := range found {
 		if !f.alive && d.file.lock != nil { // the next start needs one file, to see whether the directory is a copy
-			_ = os.Remove(f.path) // one that stays is merged again
+			_ = d.markOf(f.name).discard() // it means nothing without the run's file
+			_ = os.Remove(f.path)          // one that stays is merged again
 		}
 	}
 	return nil
@@ -212,8 +213,12 @@ func (k *Keeper) keepDisk(ctx context.Context, saved chan<- struct{}) {
 	defer k.disk.close()
 	tick := time.NewTicker(heartbeatEvery)
 	defer tick.Stop()
+	idleTick := time.NewTicker(idleAfter)
+	defer idleTick.Stop()
 	announce := sync.OnceFunc(func() { close(saved) })
 	defer announce()
+	k.idle.requests, _ = k.Activity.Idle()
+	markAtStart := sync.OnceFunc(k.markIfIdle)
 	var synced time.Time
 	for ctx.Err() == nil {
 		unread := k.disk.load(k.alone)
@@ -223,21 +228,24 @@ func (k *Keeper) keepDisk(ctx context.Context, saved chan<- struct{}) {
 			synced = time.Now()
 		}
 		unsaved := k.disk.saveCount(due)
+		markAtStart()
 		announce()
 		unsaved = cmp.Or(unsaved, k.disk.saveLedger(false))
 		k.mu.Lock()
 		k.unsaved = unsaved
 		k.mu.Unlock()
-		k.awaitTick(ctx, tick.C)
+		k.awaitTick(ctx, tick.C, idleTick.C)
 	}
 }
 
-// awaitTick saves the count after each record until the next tick.
-func (k *Keeper) awaitTick(ctx context.Context, tick <-chan time.Time) {
+// awaitTick saves the count after each record, and marks the run when it is idle, until the next tick.
+func (k *Keeper) awaitTick(ctx context.Context, tick, idleTick <-chan time.Time) {
 	for {
 		select {
 		case <-k.counted:
 			_ = k.disk.saveCount(false) // the next tick reports the error
+		case <-idleTick:
+			k.markIfIdle()
 		case <-tick:
 			return
 		case <-ctx.Done():

@@ -20,6 +20,7 @@ import (
 //
 //	usage-runs/ledger.json  the ledger
 //	usage-runs/NAME.run     the count of a run, locked while it lives; a later run moves it into the ledger
+//	usage-runs/NAME.idle    exists while that count has all requests of the run
 //	usage-runs/lock         held while the ledger is written, because two gateways may share the directory
 const (
 	dirName    = "usage-runs"

@@ -115,7 +115,16 @@ func (f *fleet) start(name, dir string) *gateway {
 		}
 		return b.Query(ctx, q)
 	}
-	g.keeper = New(Options{Gateway: name, DataDir: g.dir, Clustered: f.clustered, Recorder: rec, Peers: g, Log: log, Held: held})
+	g.keeper = New(Options{
+		Gateway:   name,
+		DataDir:   g.dir,
+		Clustered: f.clustered,
+		Recorder:  rec,
+		Activity:  &g.meter.Activity,
+		Peers:     g,
+		Log:       log,
+		Held:      held,
+	})
 	g.reader = report.NewReader(report.Local{
 		Name:   name,
 		Dir:    g.dir,
@@ -153,7 +162,9 @@ func (f *fleet) start(name, dir string) *gateway {
 // serve counts requests, and waits until they are delivered and known.
 func (g *gateway) serve(tenant string, requests int64) {
 	id := usage.ID{Payer: usage.PayerID{Lo: maphash.String(seed, tenant)}}
+	g.meter.Activity.Enter()
 	g.meter.Begin(id, &usage.Counts{Requests: requests}, byTenant, func() usage.Payer { return usage.Payer("tenant=" + tenant) }, "api", nil)
+	g.meter.Activity.Leave()
 	time.Sleep(2 * heartbeatEvery)
 }
 

@@ -35,7 +35,7 @@ var remedies = map[string]string{
 	kindUndelivered: "see weir status at that gateway, and ask again",
 	kindDropped:     "restore a later backup of the usage store, or " + importBackup,
 	kindLost:        "put its usage store back, or " + importBackup,
-	kindKilled:      "look in its log for the cause",
+	kindKilled:      "look in its log for the cause, and see the setting usage.accept_crashes",
 	kindRestored:    "if a gateway ran in that time, " + importBackup,
 	kindUnproven:    "check that usage.db was not restored or replaced",
 	kindCopied:      "stop the gateway that has the copy, and move its usage.db away",
@@ -53,6 +53,8 @@ type gap struct {
 	extent    int64  // an acceptance holds while this doesn't grow
 	cause     string // begins Detail; empty if Detail is complete
 	uncounted bool   // more than Requests may be missing
+	silence   bool   // it begins when its run was last seen
+	crash     crash
 }
 
 // finish fills in ID, Detail, Fix and Accepted. Of a gap whose cause went on after it was accepted, the later time is open.
@@ -66,6 +68,7 @@ func finish(gaps []gap, known entries) (finished []gap) {
 		lasting := g.source != "" && g.Requests == 0 && (g.Kind == kindOff || g.Kind == kindUnjoined)
 		switch {
 		case a == nil:
+		case g.silence && g.From.After(a.To): // the run came back, and fell silent again
 		case lasting && g.To.After(a.To):
 			finished = append(finished, gap{Gap: a.Gap})
 			g.From = a.To

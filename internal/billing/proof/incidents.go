@@ -90,7 +90,7 @@ func (e *evidence) billingBegan(all []sighting) beginnings {
 func (e *evidence) matters(s *sighting, began beginnings) bool {
 	switch s.Kind {
 	case kindPayers:
-		return !usage.Payer(s.Subject).Includes(usage.Payer(e.probe)) && (s.Subject != "" || s.To.After(began.named))
+		return !e.billsAlike(s) && (s.Subject != "" || s.To.After(began.named))
 	case kindOff:
 		return s.To.After(began.counted)
 	case kindRestored:
@@ -99,6 +99,24 @@ func (e *evidence) matters(s *sighting, began beginnings) bool {
 		return !e.knowsRunAt(s.Subject, s.From) || !e.knowsRunAt(s.Subject, s.To)
 	}
 	return true
+}
+
+// billsAlike reports whether usage that was counted under earlier settings still gets the right invoices.
+func (e *evidence) billsAlike(s *sighting) bool {
+	then := usage.Payer(s.Subject)
+	now := cmp.Or(e.settings.Account, e.settings.Probe)
+	if then.Includes(now) {
+		return true
+	}
+	onlyAdded := dimensions(s.Subject) != "" && now.Includes(then)
+	if !onlyAdded || !e.settings.FlatPrices {
+		return false
+	}
+	// A dimension that was removed and put back is missing from the time between.
+	return !slices.ContainsFunc(e.sightings, func(o sighting) bool {
+		earlier := o.Kind == kindPayers && o.gateway == s.gateway && o.From.Before(s.From)
+		return earlier && usage.Payer(o.Subject).Includes(now)
+	})
 }
 
 // witnessed reports whether the ledger knows more than a restored data directory does. It then has any run that the directory

@@ -36,6 +36,7 @@ type Options struct {
 	DataDir   string // empty: none
 	Clustered bool
 	Recorder  *recorder.Recorder
+	Activity  *usage.Activity // belongs to the recorder's meter
 	Peers     Peers
 	Database  Database // nil if the gateway's store is a file
 	Log       *slog.Logger
@@ -58,6 +59,9 @@ type Keeper struct {
 	started atomic.Bool
 	last    atomic.Pointer[audited]
 
+	idle     idleState    // belongs to keepDisk
+	isolated atomic.Int64 // see noteIsolation
+
 	mu      sync.Mutex
 	unread  error // why the ledger's file is not in the ledger
 	unsaved error
@@ -78,6 +82,7 @@ func New(o Options) *Keeper {
 		cursors: map[string]cursor{},
 	}
 	k.last.Store(new(audited))
+	k.noteIsolation()
 	k.own.run = run{Gateway: o.Gateway, Dir: k.name, Shared: o.Database != nil, Began: time.Now().UTC()}
 	if o.DataDir != "" {
 		dir := filepath.Join(o.DataDir, dirName)
@@ -103,6 +108,8 @@ func (k *Keeper) count(record usage.Record) {
 
 // Configure notes new settings. The counts so far belong to the previous ones.
 func (k *Keeper) Configure(s Settings) {
+	k.Activity.Enter() // removes the idle mark, which requests won't do once counting is off
+	defer k.Activity.Leave()
 	k.Recorder.Flush()
 	k.own.configure(s)
 }
@@ -181,8 +188,8 @@ func (k *Keeper) Run(ctx context.Context) {
 		cancel()
 		telling, cancel := context.WithTimeout(ctx, callTimeout)
 		k.gossip(telling)
-		if k.shared != nil {
-			_ = k.shared.sync(telling) // the next audit reports the error
+		if k.shared != nil && k.shared.sync(telling) != nil {
+			k.noteIsolation() // the next audit reports the error
 		}
 		cancel()
 	}

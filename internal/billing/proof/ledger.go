@@ -14,6 +14,8 @@ const keepEntries = 2 * 366 * 24 * time.Hour
 // The keys of entries that are not runs begin with these. A run's key is the name of its journal.
 const (
 	endedPrefix    = "ended/"
+	crashedPrefix  = "crashed/"  // an ended run whose own file was found, and not a copy
+	idlePrefix     = "idle/"     // see idleKey
 	importedPrefix = "imported/" // a data directory, up to its EndedBy
 	acceptedPrefix = "accepted/"
 )

@@ -22,6 +22,14 @@ type Settings struct {
 	Probe  usage.Payer // equal for settings that name payers alike
 	Off    bool        // usage.enabled is false
 	Billed bool        // somebody depends on the counts, so a gap is worth a warning
+
+	// Account is the part of Probe that says who gets an invoice. Empty means all of it.
+	Account usage.Payer
+	// FlatPrices means that usage costs the same however it is split among payers.
+	FlatPrices bool
+
+	AcceptCrashes time.Duration // usage.accept_crashes; 0 is off
+	GoneAfter     time.Duration // usage.gone_after; 0 is never
 }
 
 // ownRun is the run of this process. It is safe for concurrent use.

@@ -347,3 +347,29 @@ func TestFormat1(t *testing.T) {
 		f.start("a", f.copyOf("testdata/format-1")).expect("2026-12", "15 a:killed:0 (a kill)")
 	})
 }
+
+func TestAddedDimension(t *testing.T) {
+	const wider = "key_id=probe\ttenant=probe"
+	flat := Settings{Probe: wider, FlatPrices: true}
+	for name, c := range map[string]struct {
+		steps []Settings
+		want  string
+	}{
+		"it splits only reports": {[]Settings{billing, {Probe: wider, Account: billing.Probe}}, "2"},
+		"flat prices":            {[]Settings{billing, flat}, "2"},
+		"it splits an allowance": {[]Settings{billing, {Probe: wider}}, "2 a:payers:1"},
+		"removed and put back":   {[]Settings{flat, billing, flat}, "3 a:payers:1"},
+		"another hash too":       {[]Settings{{Probe: "tenant=#1"}, flat}, "2 a:payers:1"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inFleet(t, false, func(f *fleet) {
+				g := f.start("a", "")
+				for _, s := range c.steps {
+					g.keeper.Configure(s)
+					g.serve("acme", 1)
+				}
+				g.expect("", c.want)
+			})
+		})
+	}
+}

@@ -19,7 +19,9 @@ type evidence struct {
 	known      entries
 	sightings  []sighting
 	held       books.Journals
-	probe      string           // how payers are named now
+	settings   Settings
+	goneAfter  time.Duration    // see Keeper.goneAfter
+	running    []string         // members of the cluster that are up
 	answered   map[string]reply // by gateway
 	silent     map[string]error // members of the cluster that did not answer
 	alive      map[string]bool  // runs that have answered, or shown a heartbeat
@@ -79,6 +81,7 @@ func extend(gaps []gap, g gap, adjoins bool) []gap {
 	last.extent += g.extent
 	last.uncounted = last.uncounted || g.uncounted
 	last.cause = g.cause
+	last.crash = crash{}
 	return gaps
 }
 
@@ -129,6 +132,7 @@ func (e *evidence) recordGap(name string, numbers [2]uint64, only, intact bool) 
 	}
 
 	arrived := numbers[0] <= r.Delivered
+	isTail := numbers[1] == r.Records && g.extent <= lastRecords
 	switch {
 	case !arrived && (e.alive[name] || e.waits(name)):
 		g.Kind = kindUndelivered
@@ -139,6 +143,10 @@ func (e *evidence) recordGap(name string, numbers [2]uint64, only, intact bool) 
 	case e.absentImporter(r) != nil:
 		g.Kind = kindUnreached
 		g.cause = "it was imported at " + e.absentImporter(r).Gateway + ", whose data directory is out of reach"
+	case !arrived && isTail && e.provenCrash(name).length > 0:
+		g.Kind = kindDropped
+		g.cause = "it crashed before its last records reached the journal"
+		g.crash = e.provenCrash(name)
 	case !arrived:
 		g.Kind = kindDropped
 		g.cause = "its records reached neither the journal nor the usage store, as when the disk is full or read-only"
@@ -205,10 +213,10 @@ func (e *evidence) absence(r *run) (kind, cause string) {
 // openEnd returns the gap of a run that has neither a final count nor a sign of life.
 func (e *evidence) openEnd(name string) (g gap, open bool) {
 	r := e.known[name].Run
-	if r.Ended || e.alive[name] {
+	if r.Ended || e.alive[name] || e.diedIdle(name) {
 		return g, false
 	}
-	g = gap{source: name + " end", extent: 1, uncounted: true}
+	g = gap{source: name + " end", extent: 1, uncounted: true, silence: true}
 	g.Gateway = r.Gateway
 	g.From = r.Seen
 	g.To = r.Seen.Add(lastWordWithin)
@@ -216,9 +224,19 @@ func (e *evidence) openEnd(name string) (g gap, open bool) {
 		g.Kind = kindKilled
 		g.cause = "it ended without saving its last count, as after kill -9, a power failure or a disk that can't be written"
 		g.To = endedBy
+		g.crash = e.provenCrash(name)
+		return g, true
+	}
+	g.crash = e.presumedCrash(r)
+	if g.crash.length > 0 {
+		g.Kind = kindKilled
+		g.cause = "it has been silent for longer than usage.gone_after, so it counts as crashed"
 		return g, true
 	}
 	g.Kind, g.cause = e.absence(r)
+	if e.settings.AcceptCrashes > 0 && g.Kind != kindUnjoined {
+		g.Fix = remedies[g.Kind] + "; it may still be serving, so it counts as crashed only after usage.gone_after"
+	}
 	if e.silent[r.Gateway] != nil && e.latestOf(r) {
 		g.To = latest(g.To, e.now) // it may be cut off, and still serve
 	}

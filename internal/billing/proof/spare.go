@@ -19,11 +19,15 @@ func spareDir(dir string) string {
 	return filepath.Join(os.TempDir(), fmt.Sprintf("weir-usage-runs-%d-%x", os.Getuid(), sum[:8]))
 }
 
+// makeSpareDir creates the spare directory, and reports whether it is safe to use.
+func makeSpareDir(dir string) bool {
+	_ = os.Mkdir(dir, 0o700) // anybody may have taken the name, so the next line decides
+	return system.IsPrivateDir(dir)
+}
+
 // saveSpareLocked writes the run's file to the spare directory, as far as that is possible.
 func (d *disk) saveSpareLocked(e entry, sync bool) {
-	dir := filepath.Dir(d.spare.path)
-	_ = os.Mkdir(dir, 0o700) // anybody may have taken the name, so the next line decides
-	if system.IsPrivateDir(dir) {
+	if makeSpareDir(filepath.Dir(d.spare.path)) {
 		_ = d.spare.write(e, sync) // the caller reports that the data directory has failed
 	}
 }

@@ -27,6 +27,7 @@ func (m *Metering) newProof(f *fleet.Fleet) *proof.Keeper {
 		DataDir:   conf.Node.DataDir,
 		Clustered: conf.Cluster.Enabled,
 		Recorder:  m.recorder,
+		Activity:  &m.gateway.Policies.Meter.Activity,
 		Peers:     f,
 		Log:       m.process.Log,
 		Held:      m.held,
@@ -54,10 +55,25 @@ func billed(conf *config.Config) bool {
 	return len(conf.AllPrices()) > 0 || conf.Usage.Enabled && len(conf.Usage.By) > 0
 }
 
+// dependsOnPayer reports whether a price can come to another sum when a payer's usage is split into several invoices.
+func dependsOnPayer(p config.Price) bool {
+	conditional := p.Plan != "" || p.When != "" || len(p.Overrides) > 0
+	return conditional || p.Included > 0 || len(p.Tiers) > 0
+}
+
 // configureProof follows the active configuration.
 func (m *Metering) configureProof() {
 	conf := m.gateway.Snapshot().Conf
-	m.proof.Configure(proof.Settings{Probe: m.schema().Probe(), Off: !conf.Usage.Enabled, Billed: billed(conf)})
+	probe := m.schema().Probe()
+	m.proof.Configure(proof.Settings{
+		Probe:         probe,
+		Off:           !conf.Usage.Enabled,
+		Billed:        billed(conf),
+		Account:       probe.Only(conf.InvoiceBy()),
+		FlatPrices:    !slices.ContainsFunc(conf.AllPrices(), dependsOnPayer),
+		AcceptCrashes: conf.Usage.AcceptCrashes,
+		GoneAfter:     conf.Usage.GoneAfter,
+	})
 	retain := time.Duration(0)
 	if m.database != nil || len(conf.AllPrices()) > 0 {
 		retain = replayWindow

@@ -55,7 +55,11 @@ func (m *Metering) sharedID(ctx context.Context) (string, error) {
 
 func (m *Metering) schema() report.Schema {
 	s := m.gateway.Snapshot()
-	return report.Schema{Zone: m.zone, By: s.Conf.Usage.By, Stored: s.Policies.Payers.Stored, Off: !s.Conf.Usage.Enabled}
+	schema := report.Schema{Zone: m.zone, By: s.Conf.Usage.By, Stored: s.Policies.Payers.Stored, Off: !s.Conf.Usage.Enabled}
+	if s.Conf.BillsPlans() {
+		schema.Account = s.Conf.InvoiceBy()
+	}
+	return schema
 }
 
 // OwnUsage reports the usage of one billing account to that account.

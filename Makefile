@@ -94,7 +94,7 @@ bin/jaeger: tests/servers/testdata/jaeger/go.mod
 	CGO_ENABLED=0 $(GO) -C $(<D) build -trimpath -ldflags='-s -w' -o "$(CURDIR)/$@" github.com/jaegertracing/jaeger/cmd/jaeger
 
 test-console: console/node_modules $(if $(WEIR_BIN),,build) ## the console in Chromium; part of test-long
-	cd console && node --test --test-reporter=spec --test-concurrency=2 test/browser.js test/jobs.js
+	cd console && node --test --test-reporter=spec --test-concurrency=2 test/browser.js test/jobs.js test/billing.js
 
 test-all: deps ## test, race, test-engines, test-long, test-install and test-kubernetes, with one summary
 	@$(SUITES) unit blackbox race engines long install kubernetes

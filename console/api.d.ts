@@ -28,8 +28,11 @@ interface Responses {
     'served' | 'limited' | 'no_room' | 'failed' | 'p99_ms',
     Series
   >;
+  invoice: { invoices: Invoice[] };
+  'invoice/top': TopInvoices;
   keys: Key[];
   metrics: { policies: { policy: string; rate_1m?: Rate | null }[] };
+  plans: { plans: Plan[] };
   policies: Policy[];
   pools: Pool[];
   routes: Route[];
@@ -223,7 +226,48 @@ interface Left {
   remaining: number | null;
   reset_after_ms: number;
 }
-type Invoice = { number?: string; currency: string; lines: InvoiceLine[]; total: string };
+type Plan = {
+  name: string;
+  customers: number;
+  fee?: { amount: string; currency: string };
+  prices?: Price[];
+  limits?: Record<string, number>;
+  routes?: string[];
+  special_terms?: boolean;
+};
+type Price = {
+  name: string;
+  measure: string;
+  currency: string;
+  included?: number;
+  price?: string;
+  per: number;
+  tiers?: { up_to?: number; price: string }[];
+  routes?: string[];
+};
+type TopInvoices = {
+  month: string;
+  ended: boolean;
+  closing?: { at: string; by?: string; note?: string };
+  totals: Record<string, string>;
+  count: number;
+  matches: number;
+  invoices: Invoice[];
+  unpriced_requests: number;
+  notices?: { detail: string }[];
+  complete: boolean;
+  gaps?: Gap[];
+  accepted?: Gap[];
+};
+type Invoice = {
+  number?: string;
+  payer: Record<string, string>;
+  details?: Record<string, string>;
+  due?: string;
+  currency: string;
+  lines: InvoiceLine[];
+  total: string;
+};
 type InvoiceLine = {
   name: string;
   measure: string;
@@ -233,6 +277,8 @@ type InvoiceLine = {
   per: number;
   amount: string;
   late?: string;
+  plan?: string;
+  trace?: { start: string; quantity: number }[];
 };
 
 type Measure = 'requests' | 'refused' | 'errors' | 'duration_ms';

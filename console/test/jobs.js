@@ -137,9 +137,9 @@ runCases('daily work', start, {
 
   async 'a month of usage, by day'() {
     await go('customers/acme');
-    await see('.strip-plot');
+    await see('section:not(.billed) .strip-plot');
     await inspect('customer');
-    await page.press('.strip-plot', 'Home');
+    await page.press('section:not(.billed) .strip-plot', 'Home');
     await see('.strip-labels', `Served${usedOn(PAST_DAYS).toLocaleString('en')}Refused`);
     await go('usage');
     await see('.busiest tbody tr:first-child', 'acme');
@@ -282,6 +282,7 @@ runCases('daily work', start, {
   },
 
   async 'the gap that a killed gateway leaves is accepted'() {
+    await shop.gateways[2].status('/status'); // an idle gateway would leave no gap
     await shop.gateways[2].kill();
     await shop.gateways[2].start();
     await until('there is a gap', async () =>

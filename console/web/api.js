@@ -16,13 +16,19 @@ const EVERY = {
   blocks: 15,
   customers: 15,
   anomalies: 15,
+  plans: 15,
+  invoice: 60,
   usage: 60,
   'usage/gaps': 60,
   whoami: 60,
   routes: 60,
   'usage/top': 300,
+  'invoice/top': 300,
   config: 300,
 };
+
+/** Seconds that a call may take, by the first part of its path; the default is 30. @type {Record<string, number>} */
+const TIMEOUTS = { status: 8, invoice: 600 };
 
 /** Responses that are kept after their page was left. */
 const KEPT = 50;
@@ -49,7 +55,7 @@ const request = async (method, path, body) => {
   const headers = new Headers(body && { 'content-type': 'application/json' });
   // Header values are bytes, and the gateway compares the token's UTF-8.
   if (token) headers.set('authorization', `Bearer ${String.fromCharCode(...new TextEncoder().encode(token))}`);
-  const signal = AbortSignal.timeout(path === 'status' ? 8000 : 30000);
+  const signal = AbortSignal.timeout((TIMEOUTS[path.split(/[/?]/)[0]] ?? 30) * 1000);
   const response = await fetch(new URL(`../api/v1/${path}`, import.meta.url), {
     method,
     headers,

@@ -1,6 +1,7 @@
 // One customer: its plan, what it has left, what it used and owes, and its API keys.
 
 import { useData, useItem } from './api.js';
+import { Billed } from './billed.js';
 import { unblock } from './blocks.js';
 import { changePlan, createKey, endOwnLimit, raiseLimit, revokeKey, suspendOrResume } from './customeractions.js';
 import { act } from './dialog.js';
@@ -28,6 +29,7 @@ export function Customer({ id }) {
       'div.two',
       t('section', t('h2', 'What is left'), h(Limits, { customer })),
       h(Bill, { customer }),
+      h(Billed, { customer }),
       h(Used, { id }),
       t('section.all', heading('API keys', act(createKey(customer))), apiKeys(customer)),
     ),

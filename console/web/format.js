@@ -60,6 +60,14 @@ export const dateTime = time => {
 export const day = time =>
   new Date(time.slice(0, 10)).toLocaleDateString('en', { dateStyle: 'medium', timeZone: 'UTC' });
 
+/** Labels a day in a chart. @param {number} time its midnight in UTC */
+export const shortDay = time =>
+  new Date(time).toLocaleDateString('en', { month: 'short', day: 'numeric', timeZone: 'UTC' });
+
+/** @param {string} month such as 2026-12 */
+export const monthName = month =>
+  new Date(month).toLocaleDateString('en', { month: 'long', year: 'numeric', timeZone: 'UTC' });
+
 /** Adds the date beyond 20 hours from now. @param {string} time */
 export const when = (time, withSeconds = true) => {
   const near =

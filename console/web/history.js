@@ -2,7 +2,7 @@
 
 import { useData } from './api.js';
 import { t } from './el.js';
-import { dateTime, dayAfter, ms, num, today } from './format.js';
+import { dateTime, dayAfter, ms, num, shortDay, today } from './format.js';
 import { h } from './lib/preact.js';
 import { loaded } from './parts.js';
 import { Strips } from './strips.js';
@@ -64,14 +64,12 @@ export function UsageChart({ range, where, brief }) {
         overall: sum('duration_ms') / sum('requests'),
         format: ms,
       });
-    const date = (/** @type {number} */ time) =>
-      new Date(time).toLocaleDateString('en', { month: 'short', day: 'numeric', timeZone: 'UTC' });
     return [
       h(Strips, {
         signals,
         stepMs,
         until: first + (steps.length - 1) * stepMs,
-        label: range.by === 'day' ? date : dateTime,
+        label: range.by === 'day' ? shortDay : dateTime,
         bars: true,
         row: 66,
       }),

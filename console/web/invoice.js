@@ -1,36 +1,40 @@
-// What a customer owes for this month so far.
+// One invoice: its lines, its download, and its place on a customer's page.
 
 import { fetchPage } from './api.js';
 import { name, nothing, t, table } from './el.js';
 import { exact, sentence } from './format.js';
 import { useState } from './lib/hooks.js';
+import { h } from './lib/preact.js';
 import { heading } from './parts.js';
 
-/** @param {{customer: CustomerDetails}} props */
-export function Bill({ customer: { name: id, bill } }) {
+/** A button that saves invoices as a file. @param {{label: string, query: Record<string, string>, file: string}} props */
+export function Download({ label, query, file }) {
   const [error, setError] = useState('');
   async function download() {
-    const page = await fetchPage(
-      `invoice?${new URLSearchParams({ month: bill.month, 'where.customer': id, format: 'html' })}`,
-    );
-    const link = Object.assign(document.createElement('a'), {
-      href: URL.createObjectURL(page),
-      download: `invoice-${bill.month}-${id}.html`,
-    });
+    const content = await fetchPage(`invoice?${new URLSearchParams(query)}`);
+    const link = Object.assign(document.createElement('a'), { href: URL.createObjectURL(content), download: file });
     link.click();
     URL.revokeObjectURL(link.href);
     setError('');
   }
+  return [
+    error && t('span.failed', { role: 'alert' }, error),
+    t('button.quiet', { onClick: () => download().catch(e => setError(e.message)) }, label),
+  ];
+}
+
+/** @param {{customer: CustomerDetails}} props */
+export function Bill({ customer: { name: id, bill } }) {
+  const query = { month: bill.month, 'where.customer': id, format: 'html' };
   const month = new Date(bill.month).toLocaleDateString('en', { month: 'long', timeZone: 'UTC' });
   const button =
-    bill.invoices.length > 0 &&
-    t('button.quiet', { onClick: () => download().catch(e => setError(e.message)) }, 'Download');
+    bill.invoices.length > 0 && h(Download, { label: 'Download', query, file: `invoice-${bill.month}-${id}.html` });
   const title = heading([`Invoice for ${month}`, t('span.per', bill.closed ? ' closed' : ' so far')], button);
   if (bill.error) return t('section', title, t('p.missing', sentence(bill.error)));
   return t(
     'section.bill',
     title,
-    bill.invoices.length ? bill.invoices.map(invoice) : nothing('Nothing to pay.'),
+    bill.invoices.length ? bill.invoices.map(invoiceTable) : nothing('Nothing to pay.'),
     !bill.complete &&
       t(
         'p.limited',
@@ -38,12 +42,11 @@ export function Bill({ customer: { name: id, bill } }) {
         t('a', { href: '#/usage' }, 'See the gaps in usage'),
         ', or weir invoice.',
       ),
-    error && t('p.failed', { role: 'alert' }, error),
   );
 }
 
 /** Amounts are shown as the gateway wrote them. @param {Invoice} invoice */
-const invoice = ({ number, currency, lines, total }) =>
+export const invoiceTable = ({ number, currency, lines, total }) =>
   table(
     'invoice',
     [t('th', number ?? 'Item'), t('th.num', currency)],

@@ -9,11 +9,13 @@ import { name, t } from './el.js';
 import { Explain } from './explain.js';
 import { Fleet } from './fleet.js';
 import { clock } from './format.js';
+import { Invoices } from './invoices.js';
 import { useLayoutEffect, useState } from './lib/hooks.js';
 import { h, render } from './lib/preact.js';
 import { Limits } from './limits.js';
 import { Now } from './now.js';
 import { useFocus } from './parts.js';
+import { Plans } from './plans.js';
 import { Pools } from './pools.js';
 import { Routes } from './routes.js';
 import { Search } from './search.js';
@@ -27,6 +29,8 @@ import { Usage } from './usage.js';
 const VIEWS = Object.entries({
   Now,
   Customers,
+  Plans,
+  Invoices,
   Limits,
   Routes,
   Pools,

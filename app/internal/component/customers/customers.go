@@ -85,6 +85,7 @@ func (r *Registry) SetLimits(limits func(*customer.Customer) []policy.CustomerLi
 // Routes implements component.Component.
 func (r *Registry) Routes() []api.Route {
 	return []api.Route{
+		api.Handle(api.ListPlans, r.listPlans),
 		api.Handle(api.ListCustomers, r.listCustomers),
 		api.Handle(api.GetCustomer, r.showCustomer),
 		api.Handle(api.CreateCustomer, r.createCustomer).WithPreview(),

@@ -72,6 +72,7 @@ func (m *Metering) Routes() []api.Route {
 	routes := []api.Route{
 		api.HandleReport(api.GetUsage, m.report),
 		api.Handle(api.GetTopUsage, m.top),
+		api.Handle(api.GetTopInvoices, m.topInvoices),
 	}
 	return slices.Concat(routes, m.gapRoutes(), m.invoiceRoutes())
 }

@@ -26,7 +26,8 @@ func (w *weir) awaitIdle(t *testing.T) {
 		if run := read("*.run"); run != "" && !strings.Contains(run, "birth") {
 			t.Skip("this file system keeps no time of creation")
 		}
-		return read("*.idle") != ""
+		mark := read("*.idle")
+		return mark != "" && !strings.HasSuffix(mark, " 0") // the mark of the start has no records
 	})
 }
 
@@ -48,7 +49,7 @@ func TestKilledDuringARequest(t *testing.T) {
 	}))
 	t.Cleanup(app.Close)
 	config := strings.Replace(gapsConfig, "routes: [", "routes: [{name: slow, match: {path: /slow}, pool: app}, ", 1) +
-		fileUsage + fmt.Sprintf("pools: [{name: app, endpoints: [%q]}]\n", app.URL)
+		fileUsage + fmt.Sprintf("pools: [{name: app, endpoints: [{address: %q}]}]\n", app.Listener.Addr().String())
 	w := startWeir(t, config, map[string]string{"node": "one", "data": t.TempDir()})
 	w.sell(t, 3)
 	w.awaitIdle(t)

@@ -37,8 +37,8 @@ func TestOwnUsageCoversAllKeysAndDimensions(t *testing.T) {
 		fetch(t, "GET", address, "", newKey(customer), "X-Region: eu")
 	}
 	eventually(t, 30*time.Second, "complete invoices for 4 requests", func() bool {
-		_, body := w.admin("GET", "/api/v1/invoice", "")
-		return strings.Contains(body, `"EUR":"4.00"`) && strings.Contains(body, `"complete":true`)
+		out, err := exec.Command(weirBin, "invoice", "--admin", w.adminURL("")).CombinedOutput()
+		return err == nil && strings.Contains(string(out), "total 4.00 EUR")
 	})
 	for customer, want := range map[string]int{"acme": 3, "bolt": 1} {
 		var own struct{ Rows []struct{ Requests int } }

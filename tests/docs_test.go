@@ -22,9 +22,6 @@ func readPage(t *testing.T, path string) string {
 // codeBlocks joins a page's code blocks in one language.
 var codeBlocks = tutorial.CodeBlocks
 
-// generatedPages are written by make reference.
-var generatedPages = []string{"config.md", "metrics.md", "cli.md", "api.md"}
-
 // pagesBelow returns the Markdown files in a directory and those below it.
 func pagesBelow(t *testing.T, dir string) (pages []string) {
 	noError(t, filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {

@@ -3,7 +3,6 @@ package robustness
 import (
 	"encoding/json"
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
@@ -84,7 +83,10 @@ func (p plan) sellingFile(control string) string {
 	return text + fmt.Sprintf(`control: {postgres: %q}
 plans:
   - {name: free}
-  - {name: gold, limits: {%s: {limit: %d}}, fee: {amount: %d, currency: EUR}}
+  - name: gold
+    limits: {%s: {limit: %d}}
+    fee: {amount: %d, currency: EUR}
+    prices: [{name: requests, measure: requests, currency: EUR, included: 100, price: 2}]
 `, control, soldPolicy, sold.higherLimit(), goldFee)
 }
 
@@ -136,6 +138,7 @@ func changePlan(f *fleet) { f.setPlan(f.pick(), f.pickTenant()) }
 func undoPlan(f *fleet) {
 	g, t := f.pick(), f.pickTenant()
 	f.setPlan(g, t)
+	f.history.begin(event{kind: undoesPlan, text: t.name})()
 	var changes []struct{ ID int }
 	must(f.t, g.api("GET", "/api/v1/changes?only=customers&limit=1", nil, &changes))
 	f.switchPlan(t, func(string) {
@@ -261,8 +264,8 @@ func judgeCustomers(h *history) (violations []string) {
 		violations = append(violations, "no revoked key was ever refused")
 	}
 	for _, b := range h.bills {
-		if billed, due := b.fees(), h.feesDue(b); b.err == nil && !maps.Equal(billed, due) {
-			violations = append(violations, fmt.Sprintf("%v\n\tbreaks %q: billed are %v, and due %v", b, "fees are exact", billed, due))
+		if b.err == nil {
+			violations = append(violations, h.judgePlans(b)...)
 		}
 		invoices := map[string]int{}
 		for _, i := range b.Invoices {
@@ -273,37 +276,6 @@ func judgeCustomers(h *history) (violations []string) {
 		}
 	}
 	return violations
-}
-
-// fees returns the amounts of each customer's fees.
-func (b bill) fees() map[string]string {
-	fees := map[string]string{}
-	for _, i := range b.Invoices {
-		for _, l := range i.Lines {
-			if l.Measure == "days" {
-				fees[i.Payer.Customer] += l.Amount
-			}
-		}
-	}
-	return fees
-}
-
-// feesDue is the model of fees. A run lies within one day, on which no plan changes during a bill. A customer pays for that day if it
-// has had gold, and for the rest of the month if it still has.
-func (h *history) feesDue(b bill) map[string]string {
-	year, month, today := h.start.UTC().Date()
-	days := time.Date(year, month+1, 0, 0, 0, 0, 0, time.UTC).Day()
-	due := map[string]string{}
-	for _, e := range h.during(mayApply, span{0, b.from}) {
-		paid := 1
-		if e.overlaps(b.span) {
-			paid += days - today
-		}
-		for _, name := range e.plan.find(soldPolicy).members {
-			due[name] = fmt.Sprintf("%.2f", float64(goldFee*paid)/float64(days))
-		}
-	}
-	return due
 }
 
 // TestJudgeCustomers shows that each invariant of customers can fail. On 21 June, the customer leaves gold after a minute.
@@ -319,8 +291,8 @@ func TestJudgeCustomers(t *testing.T) {
 		{name: "one day", status: 403, at: time.Hour, fees: []string{"1.63"}},
 		{name: "the key passes", status: 200, fees: []string{"16.33"}, broken: "no revoked key passes"},
 		{name: "the key is limited", status: 429, fees: []string{"16.33"}, broken: "no revoked key passes"},
-		{name: "the change is missed", status: 401, at: time.Hour, fees: []string{"16.33"}, broken: "fees are exact"},
-		{name: "no fee", status: 401, broken: "fees are exact"},
+		{name: "the change is missed", status: 401, at: time.Hour, fees: []string{"16.33"}, broken: "equal the model"},
+		{name: "no fee", status: 401, broken: "equal the model"},
 		{name: "two invoices", status: 401, fees: []string{"16.33", ""}, broken: "one invoice a month"},
 	} {
 		gold, free := firstPlan().find(soldPolicy), firstPlan().find(soldPolicy)
@@ -333,7 +305,7 @@ func TestJudgeCustomers(t *testing.T) {
 		}
 		h.bills = []bill{{span: span{c.at, c.at}}}
 		for _, amount := range c.fees {
-			i := invoice{Lines: []line{{Measure: "days", Amount: amount}}}
+			i := invoice{Lines: []line{{Plan: "gold", Measure: "days", Amount: amount}}}
 			i.Payer.Customer = "acme"
 			h.bills[0].Invoices = append(h.bills[0].Invoices, i)
 		}

@@ -32,6 +32,7 @@ type invoice struct {
 }
 
 type line struct {
+	Plan     string
 	Measure  string
 	Quantity int64
 	Amount   string

@@ -25,7 +25,7 @@ func (s *Store) accessWarnings(previous *control.State, done *control.Commit) (w
 	}
 	if names := stored.Replanned(changes); names != nil {
 		warnings = append(warnings, "this changes the plan of "+printable.List(names, maxNamed)+
-			", and with it the bill: weir customers set NAME --plan PLAN changes it again")
+			": their bills change too, and weir customers set NAME --plan PLAN corrects a plan")
 	}
 	for _, kept := range keptBy(state, previous, done) {
 		r, err := stored.RevivalOf(state, kept, time.Now())

@@ -1,0 +1,102 @@
+package tests
+
+import (
+	"encoding/json"
+	"io"
+	"net/http"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+)
+
+const meteredPlans = `
+routes: [{name: api, respond: {body: ok}, auth: {require: [key]}}]
+policies: [{name: rate, dimensions: [customer], limit: 1000}]
+plans:
+  - {name: free}
+  - {name: metered, limits: {rate: {limit: 2000}}, prices: [{name: calls, currency: EUR, price: 1}]}
+  - {name: enterprise, fee: {amount: 9000, currency: EUR}}
+`
+
+// awayFromMidnight waits until the next two minutes lie within one day.
+func awayFromMidnight() {
+	if left := time.Until(time.Now().Truncate(24 * time.Hour).Add(24 * time.Hour)); left < 2*time.Minute {
+		time.Sleep(left + time.Second)
+	}
+}
+
+// awaitTotal waits until this month's invoices are complete and have that total in EUR.
+func awaitTotal(t *testing.T, w *weir, want string) {
+	t.Helper()
+	eventually(t, 30*time.Second, "complete invoices for "+want, func() bool {
+		var s struct {
+			Complete bool
+			Totals   map[string]string
+		}
+		_, body := w.admin("GET", "/api/v1/invoice", "")
+		return json.Unmarshal([]byte(body), &s) == nil && s.Complete && s.Totals["EUR"] == want
+	})
+}
+
+func TestBillFollowsTheChangesOfADay(t *testing.T) {
+	t.Parallel()
+	awayFromMidnight()
+	var delivered lockedBuffer
+	hook := serve(t, func(_ http.ResponseWriter, r *http.Request) { io.Copy(&delivered, r.Body) })
+	w := startWeir(t, strings.Replace(base, `data_dir: ""`, "data_dir: data", 1)+meteredPlans+`
+listeners: [{name: web, address: "@web"}]
+events: {webhooks: [{name: billing, url: "http://@hook", types: [invoice.closed, customer.changed]}]}
+`, map[string]string{"hook": hook.addr})
+	awaitEvent := func(text string) {
+		eventually(t, 30*time.Second, "an event with "+text, func() bool { return strings.Contains(delivered.String(), text) })
+	}
+	key := storeAcme(t, w)
+	w.ctl(t, "customers set acme --plan enterprise", 0)
+	passesWithKey(t, key, "/", 3, w)
+	w.ctl(t, "changes revert 3", 0)
+	passesWithKey(t, key, "/", 50, w)
+
+	w.ctl(t, "customers move --plan free --to metered --from 1s", 0, "free to metered: 1")
+	awaitTerms(t, "/", 2000, w)
+	awaitEvent(`"plan":"metered","previous_plan":"free"`)
+	passesWithKey(t, key, "/", 2, w)
+	w.ctl(t, "customers set acme --plan free --detail tax_number=DE1", 0)
+	awaitTotal(t, w, "2.00")
+
+	month := time.Now().UTC().Format("2006-01")
+	w.ctl(t, "invoice close --early --csv --month "+month, 0, "due,details.tax_number")
+	awaitEvent(`"id":"invoice-` + month + `-000001"`)
+	awaitEvent(`"details":{"tax_number":"DE1"}`)
+}
+
+// buildRelease builds a released commit. It skips the test in a checkout without that commit.
+func buildRelease(t *testing.T, commit string) string {
+	t.Helper()
+	dir := t.TempDir()
+	if exec.Command("git", "-C", "..", "archive", "-o", filepath.Join(dir, "source.tar"), commit).Run() != nil {
+		t.Skip("the checkout lacks the commit " + commit)
+	}
+	build := exec.Command("sh", "-c", "tar -xf source.tar && go build -pgo=off -buildvcs=false -o weir .")
+	build.Dir = dir
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("build %s: %v\n%s", commit, err, out)
+	}
+	return filepath.Join(dir, "weir")
+}
+
+func TestLongInvoiceThroughARollingUpgrade(t *testing.T) {
+	released := buildRelease(t, "1fe6e86")
+	awayFromMidnight()
+	config := strings.NewReplacer(`data_dir: ""`, "data_dir: data", "routes: [{name: all, respond: {body: ok}}]", meteredPlans).Replace(fleetConfig)
+	f := startFleetOf(t, nil, config+"customers:\n"+plannedCustomer("acme", "plan: metered"), released, released)
+	passesWithKey(t, "acme", "/", 10, f.nodes...)
+	for i, total := range []string{"20.00", "30.00"} {
+		f.nodes[i].stop()
+		f.nodes[i] = f.nodes[i].again()
+		passesWithKey(t, "acme", "/", 10, f.nodes...)
+		awaitTotal(t, f.nodes[0], total)
+		awaitTotal(t, f.nodes[1], total)
+	}
+}

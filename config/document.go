@@ -48,6 +48,8 @@ type document struct {
 
 	bypassesOnce sync.Once // each status asks for the warnings, and bypasses are costly to find
 	bypasses     []bypass
+	detoursOnce  sync.Once
+	detours      []detour
 }
 
 // override is a value from a flag or a variable.

@@ -209,6 +209,8 @@ type Rewrite struct {
 
 	Method string       `yaml:"method" doc:"method sent upstream, such as POST; empty keeps the client's. Retry rules use this method"`
 	Query  QueryRewrite `yaml:"query" doc:"query parameters that the upstream sees"`
+
+	SkipGuards bool `yaml:"skip_guards" sparse:"view" doc:"true: the new path is meant to reach what another route guards, so there is no warning"`
 }
 
 // Transform changes header fields: remove, then set, then add; and JSON bodies.

@@ -162,6 +162,7 @@ func (c *Config) warnOfBilling(warn func(path, format string, args ...any)) {
 	}
 	c.warnOfUnbilledFees(warn)
 	c.warnOfEarlyPlans(warn)
+	c.warnOfRequestsReportedTwice(warn)
 	c.warnOfShiftedQuotas(warn)
 	for i, text := range c.PolicyBillingWarnings() {
 		if !c.Policies[i].api {

@@ -38,6 +38,7 @@ func (c *Config) warnOfAccess(warn warnFunc) {
 	c.warnOfCustomersWithoutPlan(warn)
 	c.warnOfSharedNames(warn)
 	c.warnOfBypasses(warn)
+	c.warnOfDetours(warn)
 	c.warnOfChosenDimensions(warn)
 	for i, text := range c.idlePolicies() {
 		if !c.Policies[i].api {

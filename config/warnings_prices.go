@@ -3,6 +3,7 @@ package config
 import (
 	"fmt"
 	"iter"
+	"slices"
 )
 
 // PolicyBillingWarnings yields the position of each policy that may change a bill by accident, with the warning.
@@ -38,6 +39,21 @@ func (c *Config) PolicyBillingWarnings() iter.Seq2[int, string] {
 			}
 			if !yield(i, "the policy "+p.Name+" "+text) {
 				return
+			}
+		}
+	}
+}
+
+// warnOfRequestsReportedTwice finds prices for requests that would also count Envoy's reports of a cost of 0.
+func (c *Config) warnOfRequestsReportedTwice(warn warnFunc) {
+	for i, domain := range c.RLS {
+		for j, rule := range domain.Rules {
+			countsCalls := func(p Price) bool {
+				return (p.Measure == "requests" || p.Measure == "successes") && p.Routes == nil && (p.Policy == "" || p.Policy == rule.Policy)
+			}
+			if rule.AfterResponse && slices.ContainsFunc(c.AllPrices(), countsCalls) {
+				warn(fmt.Sprintf("rls[%d].rules[%d].after_response", i, j), "a price counts requests, and a reported cost of 0 looks like "+
+					"a second request: price units, or give the price the policy of a descriptor that Envoy sends only before the request")
 			}
 		}
 	}

@@ -106,3 +106,27 @@ func TestLongSpellingsAtExpress(t *testing.T) {
 	}
 	t.Logf("Express serves %d other spellings", len(served))
 }
+
+func TestSpellingsOfALimitedPath(t *testing.T) {
+	t.Parallel()
+	w := startWeir(t, base+`
+listeners: [{name: web, address: "@web"}]
+routes:
+  - {name: links, match: {path: "/s/*", exact_spelling: true}, respond: {body: ok}}
+  - {name: files, match: {path: "/files/*"}, respond: {body: ok}}
+  - {name: site, respond: {body: ok}}
+policies:
+  - {name: logins, when: 'request.path == "/signIn"', limit: 1, window: 1h}
+  - {name: exports, when: 'path.startsWith("/export/")', limit: 1, window: 1h}
+  - {name: each, routes: [links, files], dimensions: [path], limit: 1, window: 1h}
+`, nil)
+	expect := func(status int, paths ...string) {
+		for _, path := range paths {
+			if resp, _ := fetch(t, "GET", w.url(path), ""); resp.StatusCode != status {
+				t.Errorf("%s: %s, want %d", path, resp.Status, status)
+			}
+		}
+	}
+	expect(200, "/signin", "/export/a", "/files/A", "/files/b", "/s/ab", "/s/aB", "/Other")
+	expect(429, "/signIn", "/SIGNIN/", "/Export/b", "/export;x/b", "/files/a", "/files/b/", "/files/b;1", "/s/aB")
+}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"weir/config"
+	"weir/gateway/internal/respell"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
 	"weir/internal/expr"
@@ -28,6 +29,7 @@ func (g *Registry) Compile(c *config.Config, rules *request.Rules) (s *Set, err 
 	maps.Copy(s.keyGroups, old.keyGroups)
 	s.compilePayers()
 	s.compilePlans()
+	s.spellings = respell.New(c)
 	rules.GuardName("weir-limited")
 	var fresh []*policy
 	order := 0

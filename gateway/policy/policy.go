@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"weir/config"
+	"weir/gateway/internal/respell"
 	"weir/gateway/internal/skips"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
@@ -194,7 +195,43 @@ func (s *selection) find(uses []use, r *request.Request, countSkips bool) []use 
 	}
 	s.everywhere.each(r, add)
 	s.own.each(r, add)
+	if s.set.spellings != nil {
+		return s.completeLoosely(uses, r)
+	}
 	return s.set.complete(uses, r)
+}
+
+// completeLoosely is complete where policies depend on the path. Another spelling of it neither misses a condition nor gets a new count.
+func (s *selection) completeLoosely(uses []use, r *request.Request) []use {
+	dim := r.Rules.Index("path")
+	sent, _ := r.Dimension(dim)
+	loose, spellings := s.set.spellings.Find(r.Route, sent)
+	path := r.Path()
+	for _, spelling := range spellings {
+		add := func(c candidate) {
+			if p := s.policies[c.item]; p.Name == spelling.Policy && p.indexIn(uses) < 0 {
+				uses = p.apply(uses, r, c.when)
+			}
+		}
+		r.SetPath(spelling.Path)
+		r.SetDimension(dim, spelling.Path)
+		s.everywhere.each(r, add)
+		s.own.each(r, add)
+		r.SetPath(path)
+		r.SetDimension(dim, sent)
+	}
+	uses = s.set.complete(uses, r)
+	if loose == sent && len(spellings) == 0 {
+		return uses
+	}
+	for i, u := range uses {
+		if respell.CountsLoosely(u.p.Policy) {
+			r.SetDimension(dim, loose)
+			uses[i].key = u.p.apply(make([]use, 0, 1), r, nil)[0].key
+			r.SetDimension(dim, sent)
+		}
+	}
+	return uses
 }
 
 // complete adds the ancestors of the uses, sorts all of them, and gives them the caller's numbers.

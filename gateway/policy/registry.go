@@ -13,6 +13,7 @@ import (
 	"weir/config"
 	"weir/gateway/internal/busiest"
 	"weir/gateway/internal/cost"
+	"weir/gateway/internal/respell"
 	"weir/gateway/quota"
 	"weir/gateway/request"
 	"weir/internal/customer"
@@ -80,6 +81,7 @@ type Set struct {
 	policies  []*policy           // without those that are off
 	byName    map[string]*policy  // with them
 	keyGroups map[string]int      // see policy.keyGroup
+	spellings *respell.Index      // It is nil if no policy depends on the path.
 	variants  map[string]*variant // by identity
 	counters  map[uint64]*counter // by table
 	routes    map[string]*Route   // that some policy names

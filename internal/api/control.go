@@ -135,6 +135,7 @@ type ControlGateway struct {
 	Separate bool   `json:"separate,omitempty"` // it does not share the asked gateway's store
 	Health   string `json:"health"`
 	Error    string `json:"error,omitempty"`
+	Rules    int    `json:"rules,omitempty"` // It rises when a release gives stored entries a stricter meaning.
 	control.Position
 	Applied     uint64           `json:"applied"`
 	FileError   string           `json:"file_error,omitempty"`

@@ -170,7 +170,7 @@ var upper = []string{"internal/blocklist", "internal/billing", "internal/api"}
 // stages are the floors of the request path, lowest first. Each may import the ones before it, and what the whole path stands on.
 var stages = [][]string{
 	{"gateway/grpc", "gateway/conn", "gateway/quota"},
-	{"gateway/verdict", "gateway/upstream", "gateway/internal/busiest", "gateway/internal/cost", "gateway/internal/skips"},
+	{"gateway/verdict", "gateway/upstream", "gateway/internal/busiest", "gateway/internal/cost", "gateway/internal/skips", "gateway/internal/respell"},
 	{"gateway/request", "gateway/probe"}, {"internal/blocklist"},
 	{"gateway/client", "gateway/policy", "gateway/load", "gateway/pace", "gateway/switches", "gateway/internal/auth"},
 	{"gateway/pool", "gateway/tunnel", "gateway/internal/fastedge"},

@@ -71,16 +71,22 @@ func (s *Store) peers(ctx context.Context) (all []api.ControlGateway) {
 	return all
 }
 
-// Separate returns the names of the cluster's gateways that use another store. It leaves out those that don't answer promptly.
-func (s *Store) Separate(ctx context.Context) (names []string) {
+// rulesVersion is 1 for gateways that refuse a deleted customer's login, and match blocks as routes do.
+const rulesVersion = 1
+
+// Separate returns the names of the cluster's gateways that use another store, and of those that follow this one by older rules.
+// It leaves out those that don't answer promptly.
+func (s *Store) Separate(ctx context.Context) (names, older []string) {
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout/4)
 	defer cancel()
 	for _, g := range s.peers(ctx) {
 		if g.Separate {
 			names = append(names, g.Name)
+		} else if g.Rules < rulesVersion && g.Health != api.HealthUnreachable {
+			older = append(older, g.Name)
 		}
 	}
-	return names
+	return names, older
 }
 
 // sharingPeers returns the reachable peers that use the same store.

@@ -23,6 +23,7 @@ func (s *Store) self(status control.Status) api.ControlGateway {
 	applied, misfits := s.applier.Applied()
 	g := api.ControlGateway{
 		Name:        s.backend.node,
+		Rules:       rulesVersion,
 		Store:       s.backend.id(),
 		Health:      api.HealthOK,
 		Position:    status.Position,

@@ -21,11 +21,28 @@ func (r *Reloader) warnOfReach(w *api.Write, values map[string]string, commit *c
 		w.Warn(fmt.Sprintf("the change holds only at %s, because it shares no control store with the cluster's other gateways: %s",
 			conf.Node.Name, advice))
 	case commit != nil && r.ShutOut(commit) != "": // a sign-up does not wait for the other gateways
-		if names := r.options.Separate(w.Context); len(names) > 0 {
+		names, older := r.options.Separate(w.Context)
+		if shortfall := olderShortfall(commit); len(older) > 0 && shortfall != "" {
+			w.Warn(fmt.Sprintf("gateways of an older version (%s) %s", strings.Join(older, ", "), shortfall))
+		}
+		if len(names) > 0 {
 			w.Warn(fmt.Sprintf("the change does not reach the gateways that use another control store (%s): %s",
 				strings.Join(names, ", "), advice))
 		}
 	}
+}
+
+// olderShortfall says how the gateways of release 1fe6e86 fall short of a commit, or returns "".
+func olderShortfall(commit *control.Commit) string {
+	for _, ch := range commit.Changes {
+		if blocklist.Holds(ch.Key) {
+			return "match a blocked path or host only as it is written, without wildcards: upgrade them"
+		}
+		if c, _ := stored.DecodeCustomer(ch.New); c.Deleted { // other entries give the zero customer
+			return "still admit a deleted customer's JWT, password or certificate: upgrade them, or block the customer with weir block"
+		}
+	}
+	return ""
 }
 
 func concernsCallers(values map[string]string) bool {

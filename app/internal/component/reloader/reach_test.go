@@ -26,12 +26,26 @@ func TestChangeThatOtherGatewaysLackIsWarnedOf(t *testing.T) {
 		{shared, "", "customer/acme", active, ""},
 	} {
 		f := start(t, openStore(t, nil), t.TempDir(), routes("a")+c.file)
-		f.options.Separate = func(context.Context) []string { return []string{"there"} }
+		f.options.Separate = func(context.Context) (names, older []string) { return []string{"there"}, nil }
 		got := write(c.query, func(w *api.Write) error {
 			return f.Annotate(w, "", "", func(*control.State) (map[string]string, error) { return map[string]string{c.key: c.value}, nil })
 		}).Header().Get(api.WarningHeader)
 		if !strings.Contains(got, c.want) || c.want == "" && strings.Contains(got, "gateways") {
 			t.Errorf("%+v: the warning is %q", c, got)
+		}
+	}
+}
+
+func TestDeletionNamesOlderGateways(t *testing.T) {
+	f := start(t, openStore(t, nil), t.TempDir(), routes("a")+"cluster: {enabled: true}\ncontrol: {postgres: 'postgres://127.0.0.1:1/weir'}\n")
+	f.options.Separate = func(context.Context) (names, older []string) { return nil, []string{"old"} }
+	for state, want := range map[string]bool{"deleted": true, "suspended": false} {
+		values := map[string]string{"customer/" + state: `{"` + state + `":true,"history":[{}]}`}
+		got := write("", func(w *api.Write) error {
+			return f.Annotate(w, "", "", func(*control.State) (map[string]string, error) { return values, nil })
+		}).Header().Get(api.WarningHeader)
+		if strings.Contains(got, "older version (old) still admit") != want {
+			t.Errorf("%s: the warning is %q", state, got)
 		}
 	}
 }

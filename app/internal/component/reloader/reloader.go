@@ -38,8 +38,8 @@ type Options struct {
 	PrepareAll func(*config.Config) (component.Change, error)
 	// Validate returns a configuration's warnings, or the reason why a gateway can't run it.
 	Validate func(*config.Config) (config.Faults, error)
-	// Separate names the cluster's gateways that use another control store.
-	Separate func(context.Context) []string
+	// Separate names the cluster's gateways that use another control store, and those that follow this one by older rules.
+	Separate func(context.Context) (names, older []string)
 }
 
 // Reloader is the component. It is safe for concurrent use.

@@ -1,0 +1,45 @@
+package config
+
+import (
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestWarningsOfARewriteOntoAGuardedPath(t *testing.T) {
+	const pools = "pools: [{name: app, endpoints: [{address: '127.0.0.1:1'}]}, {name: other, endpoints: [{address: '127.0.0.1:2'}]}]\nroutes:\n"
+	const admin = "  - {name: admin, match: {path: '/admin/*'}, pool: app, allow: [10.0.0.0/8]}\n"
+	const hidden = "  - {name: hidden, match: {path: '/admin/*'}, respond: {status: 404}}\n"
+	open := func(path, rewrite string) string {
+		return "  - {name: open, match: {path: '" + path + "'}, pool: app, rewrite: {" + rewrite + "}}\n"
+	}
+	for _, guard := range []string{admin, hidden} {
+		for route, sent := range map[string]string{
+			open("/v1/*", "strip_prefix: /v1, @"):                 "/v1/admin/*",
+			open("/*", "strip_prefix: /v1, @"):                    "/v1/admin/*",
+			open("/v1/*", "strip_prefix: /v1, prefix: /admin, @"): "/v1/*",
+			open("~^/v1/", "regex: '^/v1/(.*)', to: '/$1', @"):    "/v1/admin/*",
+		} {
+			warnsUntil(t, pools+guard+route, "rewrites "+sent+" to /admin/*", "skip_guards: true")
+		}
+	}
+	stripping := open("/v1/*", "strip_prefix: /v1")
+	warnsNot(t, pools+admin+strings.Replace(hidden, "/admin", "/v1/admin", 1)+open("/v1/*", "strip_prefix: /v1"))
+	warnsNot(t, pools+admin+strings.Replace(stripping, "pool: app", "pool: other", 1))
+	warnsNot(t, pools+admin+strings.Replace(stripping, "pool: app", "pool: app, allow: [10.0.0.0/8]", 1))
+	warnsNot(t, pools+admin+open("/v1/*", "strip_prefix: /v1, prefix: /public"))
+}
+
+func TestWarningOfRequestsThatEnvoyMayReportTwice(t *testing.T) {
+	const text = `
+policies: [{name: tokens, dimensions: [descriptor], limit: 10}]
+rls: [{domain: api, rules: [{match: [{key: model}], policy: tokens, after_response: true}]}]
+prices: [{name: calls, measure: requests, currency: EUR, price: 1}]
+`
+	for measure, want := range map[string]bool{"requests": true, "units": false} {
+		got := mustParse(t, strings.Replace(text, "requests", measure, 1)).Warnings(time.Now())
+		if strings.Contains(got.Error(), "a reported cost of 0") != want {
+			t.Errorf("%s: %v", measure, got)
+		}
+	}
+}

@@ -121,8 +121,8 @@ func (c *Config) warnOfEarlyPlans(warn func(path, format string, args ...any)) {
 			continue
 		}
 		if since, _ := ParseTime(listed.Since, zone); since.After(time.Now()) {
-			warn(fmt.Sprintf("customers[%d].since", i), "since lies ahead and the file names no earlier plan, so only the fee waits "+
-				"for that date: list the customer's current plan under former_plans")
+			warn(fmt.Sprintf("customers[%d].since", i), "since lies ahead and the file names no earlier plan, so this plan applies "+
+				"at once, without its fee: list the customer's current plan under former_plans")
 		}
 	}
 }

@@ -161,7 +161,6 @@ func (c *Config) warnOfBilling(warn func(path, format string, args ...any)) {
 		warnOfPolicies(fmt.Sprintf("plans[%d].prices", i), c.Plans[i].Prices)
 	}
 	c.warnOfUnbilledFees(warn)
-	c.warnOfEarlyPlans(warn)
 	c.warnOfRequestsReportedTwice(warn)
 	c.warnOfShiftedQuotas(warn)
 	for i, text := range c.PolicyBillingWarnings() {

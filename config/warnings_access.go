@@ -39,6 +39,7 @@ func (c *Config) warnOfAccess(warn warnFunc) {
 	c.warnOfSharedNames(warn)
 	c.warnOfBypasses(warn)
 	c.warnOfDetours(warn)
+	c.warnOfEarlyPlans(warn)
 	c.warnOfChosenDimensions(warn)
 	for i, text := range c.idlePolicies() {
 		if !c.Policies[i].api {

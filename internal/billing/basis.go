@@ -76,6 +76,7 @@ func (b *Biller) basisOf(ctx context.Context, c *catalog, q usage.Query, current
 	if m.terms().billsPlans() {
 		m.schema.By = []string{subscription.Dimension}
 		m.plans = &subscription.List{Periods: m.customers.during(q), Defaults: defaultPlans(m.history), Pooled: true}
+		m.plans.Changed = m.customers.changedSinceUpgrade(m.plans.Periods)
 		m.findings = append(m.findings, m.customers.findings(m.plans)...)
 	}
 	m.schema = forStoredPrices(m.schema)

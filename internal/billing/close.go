@@ -104,8 +104,8 @@ func (b *Biller) tryClose(ctx context.Context, c *catalog, q usage.Query, o Orde
 		return nil, err
 	}
 
-	b.Announce(ctx, d.Statement)
 	held := b.spread(context.WithoutCancel(ctx))
+	b.Announce(ctx, d.Statement)
 	for _, gateway := range slices.Sorted(maps.Keys(held)) {
 		if b.Database == nil && !slices.Contains(held[gateway], name) {
 			b.tell(d.Statement, notice(kindClosing,

@@ -83,10 +83,14 @@ func (s *lateSearch) plans(ctx context.Context, h, latest *header) (billedPlans,
 	return plans, err
 }
 
-// follow takes the customers' periods from the day after a closing on. So no usage that was billed moves to another plan.
+// follow takes the customers' periods from a closing on. If usage is priced by its day's plan, they count from the next day, so
+// that no usage that was billed moves to another plan.
 // With onlyKnown, a customer that came after the closing has no such usage, and counts from its first day.
 func (p *billedPlans) follow(now map[string][]customer.Period, closed time.Time, q usage.Query, onlyKnown bool) {
-	nextDay := subscription.DayStart(subscription.DayStart(closed).Add(36 * time.Hour))
+	start := closed
+	if !p.Customers.Pooled {
+		start = subscription.DayStart(subscription.DayStart(closed).Add(36 * time.Hour))
+	}
 	for name, periods := range now {
 		switch isNew := p.Customers.Periods[name] == nil; {
 		case isNew && periods[0].From.IsZero(): // the file doesn't say when it came
@@ -95,10 +99,10 @@ func (p *billedPlans) follow(now map[string][]customer.Period, closed time.Time,
 			p.Customers.Periods[name] = periods
 			continue
 		}
-		merged := slices.Clone(customer.During(p.Customers.Periods[name], q.From, nextDay))
-		for _, period := range customer.During(periods, nextDay, q.To) {
-			if period.From.Before(nextDay) {
-				period.From = nextDay
+		merged := slices.Clone(customer.During(p.Customers.Periods[name], q.From, start))
+		for _, period := range customer.During(periods, start, q.To) {
+			if period.From.Before(start) {
+				period.From = start
 			}
 			merged = append(merged, period)
 		}

@@ -1,6 +1,7 @@
 package billing
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"net/url"
@@ -42,9 +43,13 @@ type customers struct {
 	stored  map[string]*customer.Customer
 	listed  map[string]*subscription.History // Some version of the file had these.
 	details map[string]map[string]string     // These are from the last file that had the customer.
-	older   map[string]string                // A file of release 1fe6e86 gave these a plan during the month.
 	later   map[string]bool                  // These came into the file after the month, without a date.
+	redated map[string]bool                  // An edit after the month has changed the plans that these had in it.
 	unread  error
+
+	older    map[string]string // A file of release 1fe6e86 gave these a plan during the month.
+	previous *version          // This is the last version that follow has taken.
+	upgraded time.Time         // The first version of a later release is from this time.
 }
 
 func (b *Biller) storedCustomers(q usage.Query) *customers {
@@ -54,6 +59,7 @@ func (b *Biller) storedCustomers(q usage.Query) *customers {
 		listed:  map[string]*subscription.History{},
 		details: map[string]map[string]string{},
 		older:   map[string]string{},
+		redated: map[string]bool{},
 		later:   map[string]bool{},
 	}
 	stored := b.Schema().Stored
@@ -94,6 +100,7 @@ func (all *customers) selects(name string) bool {
 
 // follow takes the next version of the file.
 func (all *customers) follow(v *version) {
+	defer func() { all.previous = v }()
 	at := v.start().In(all.q.From.Location())
 	if v.By == nil { // release 1fe6e86 has recorded no dates
 		if at.Before(all.q.To) {
@@ -101,25 +108,71 @@ func (all *customers) follow(v *version) {
 		}
 		return
 	}
+	all.upgraded = cmp.Or(all.upgraded, at)
 	for name, entry := range v.Listed {
 		if !all.selects(name) {
 			continue
 		}
 		all.details[name] = entry.Details
-		if all.listed[name] != nil {
-			continue
-		}
-		h := subscription.NewHistory(all.periodsOf(name))
-		all.listed[name] = h
-		isNew := h.Periods == nil && entry.Periods[0].From.IsZero() && all.older[name] == ""
-		if isNew && !at.Before(all.q.To) {
-			all.later[name] = entry.Periods[0].Plan != ""
-			h.Periods = []customer.Period{{}} // it has had no plan until now
+		if all.listed[name] == nil {
+			all.listed[name] = all.newHistory(name, entry.Periods, at)
 		}
 	}
 	for name, h := range all.listed {
+		before := h.Periods
 		h.Follow(v.Listed[name].Periods, at)
+		if !at.Before(all.q.To) && !samePlansIn(all.q, before, h.Periods) {
+			all.redated[name] = true
+		}
 	}
+}
+
+// newHistory returns a customer's history up to the first version that lists it, which is from a time.
+func (all *customers) newHistory(name string, entry []customer.Period, at time.Time) *subscription.History {
+	h := subscription.NewHistory(all.periodsOf(name))
+	undated := entry[0].From.IsZero()
+	switch {
+	case undated && all.older[name] == "" && !at.Before(all.q.To):
+		all.later[name] = entry[0].Plan != ""
+		h.Periods = append([]customer.Period{{}}, h.Periods...) // the entry counts only from its own time
+	case all.previous == nil:
+		h.Begin(entry)
+	case all.previous.By == nil && all.previous.Customers[name] != "":
+		h.Begin(entryBefore(entry, all.previous.Customers[name], all.previous.since))
+	}
+	return h
+}
+
+// entryBefore returns the entry that release 1fe6e86 had since a time, of which only the plan is on record.
+func entryBefore(entry []customer.Period, plan string, since time.Time) []customer.Period {
+	last := len(entry) - 1
+	switch {
+	case slices.ContainsFunc(entry, func(p customer.Period) bool { return p.Plan == plan }):
+		return entry
+	case entry[last].From.After(since): // the date is new too
+		return []customer.Period{{Plan: plan}}
+	}
+	return append(entry[:last:last], customer.Period{From: entry[last].From, Plan: plan})
+}
+
+// samePlansIn reports whether two histories agree on q's month.
+func samePlansIn(q usage.Query, a, b []customer.Period) bool {
+	return slices.EqualFunc(customer.During(a, q.From, q.To), customer.During(b, q.From, q.To), func(a, b customer.Period) bool {
+		return a.Plan == b.Plan && (a.From.Equal(b.From) || !a.From.After(q.From) && !b.From.After(q.From))
+	})
+}
+
+// changedSinceUpgrade returns subscription.List.Changed.
+func (all *customers) changedSinceUpgrade(billed map[string][]customer.Period) map[string]bool {
+	now := time.Now()
+	isNew := func(p customer.Period) bool { return !p.From.Before(all.upgraded) && !p.From.After(now) }
+	changed := map[string]bool{}
+	for name, periods := range billed {
+		if slices.ContainsFunc(periods[1:], isNew) {
+			changed[name] = true
+		}
+	}
+	return changed
 }
 
 // periodsOf returns all plans of a customer, or nil if it is not known.
@@ -185,6 +238,7 @@ func (all *customers) findings(billed *subscription.List) (findings []finding) {
 		"give since to any that was a customer then")
 	add(kindPlan, left, "these customers have left the file, and are billed until that day: %s. "+
 		"To end a fee earlier, list the customer with since and suspended: true, and without a plan")
+	add(kindRepriced, slices.Collect(maps.Keys(all.redated)), "dates that were edited after the month had ended have changed the plans of %s in it")
 	add(kindRepriced, forgotten, "an earlier file had %s, and the month is billed as if it never had: "+
 		"unless that was a mistake, give each customer since and former_plans")
 	if all.unread != nil {

@@ -51,7 +51,7 @@ func (b *Biller) draft(ctx context.Context, c *catalog, m *basis, q usage.Query,
 			return nil, err
 		}
 	}
-	watched := &lossWatch{Usage: view, basis: m, lost: map[string]bool{}}
+	watched := watchLosses(view, m, q)
 	d.Statement, err = invoice.MakeWithPlans(ctx, watched, d.prices, m.plans, schema, q, time.Now())
 	if err != nil {
 		return nil, err

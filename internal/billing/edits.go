@@ -94,17 +94,26 @@ func priceEdits(history []version, q usage.Query) (edits []edit) {
 	return edits
 }
 
-// stalePrices keeps a gateway that lags behind an edit of the month's prices from making its own final.
+// stalePrices keeps a gateway that lags behind an edit of the month's prices or customers from making its own final.
 func (c *catalog) stalePrices(ctx context.Context, own *version, q usage.Query) []finding {
 	if len(c.prices) == 0 {
 		return nil
 	}
 	fleet, err := c.readVersion(ctx, own, c.prices[len(c.prices)-1])
-	if err != nil || reflect.DeepEqual(asOf(own.Prices, q.To), asOf(fleet.Prices, q.To)) { // refresh warns of the error
+	if err != nil {
+		return nil // refresh warns of it
+	}
+	same := reflect.DeepEqual(asOf(own.Prices, q.To), asOf(fleet.Prices, q.To))
+	if own.billsPlans() && fleet.By != nil {
+		for _, name := range slices.AppendSeq(slices.Collect(maps.Keys(own.Listed)), maps.Keys(fleet.Listed)) {
+			same = same && samePlansIn(q, own.Listed[name].Periods, fleet.Listed[name].Periods)
+		}
+	}
+	if same {
 		return nil
 	}
 	return []finding{wrongSum(kindRepriced, "give this gateway the newer file, or restart it if its own is the right one",
-		"this gateway's prices differ from the fleet's last edit, made at %s", fleet.since.In(q.From.Location()).Format(time.RFC3339))}
+		"this gateway's prices or customers differ from the fleet's last edit, made at %s", fleet.since.In(q.From.Location()).Format(time.RFC3339))}
 }
 
 // asOf returns prices without what they say about t and later.

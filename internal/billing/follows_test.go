@@ -151,3 +151,42 @@ func TestClosingFreezesDetailsAndAnnouncesOnce(t *testing.T) {
 		}
 	})
 }
+
+func TestUndoKeepsIncludedCallsIncluded(t *testing.T) {
+	withPlans(t, sellingConfig, func(f *fleet, g *gateway) {
+		f.subscribe("acme", "1999-06-01T00 free", "2000-01-01T01 gold", "2000-01-01T02 free")
+		history := f.customers.Customer("acme").History
+		history[1].Undone = history[2].From.Unix()
+		f.useUnder("gold", 50)
+		g.shows("2000-01", "acme=0.00 ?plan")
+	})
+}
+
+func TestGatewayWithOldCustomersClosesNoMonth(t *testing.T) {
+	withPlans(t, sellingConfig+"customers: [{name: acme, plan: free}]", func(f *fleet, a *gateway) {
+		time.Sleep(aMonth)
+		b := f.start("b", f.TempDir(), sellingConfig+"customers: [{name: acme, plan: flat, since: 2000-01-22}]")
+		a.closes(Order{Month: "2000-01"}, "error: differ from the fleet's last edit")
+		b.closes(Order{Month: "2000-01"}, "2000-01-000001 acme=10.00 ?repriced")
+	})
+}
+
+// The terms and the usage of release 1fe6e86 lack dates and plans. The upgrade comes on 26 January.
+func TestUpgradeInMidMonth(t *testing.T) {
+	for entry, want := range map[string]string{
+		"plan: basic":                   "acme=30.00",
+		"plan: gold":                    "acme=31.93",
+		"plan: gold, since: 1999-06-01": "acme=31.93",
+	} {
+		withPlans(t, "", func(f *fleet, g *gateway) {
+			f.subscribe("acme", "1999-01-01T00 free", "1999-06-01T00") // it has moved into the file
+			g.load(sellingConfig)
+			content, _ := encode(f.Context(), terms{Prices: g.Config().AllPrices(), Customers: map[string]string{"acme": "basic"}}, nil)
+			g.keep(f.Context(), pricesName(time.Now(), content), content)
+			time.Sleep(25 * aDay)
+			f.use("", "acme", "search", 300)
+			g.edit(sellingConfig + "customers: [{name: acme, " + entry + "}]")
+			g.shows("2000-01", want)
+		})
+	}
+}

@@ -290,7 +290,8 @@ func (s *lateSearch) settle(open balance, month string, h *header) (short []stri
 	}
 	if late > 0 {
 		s.draft.header.Late = append(s.draft.header.Late, month)
-		s.findings = append(s.findings, notice(kindLate, "usage arrived after %s was closed: it is billed here, at that month's prices", month))
+		s.findings = append(s.findings, notice(kindLate,
+			"plans changed or usage arrived after %s was closed: that is billed here, at that month's prices", month))
 		for _, g := range s.view.Coverage(h.Statement.From, h.Statement.To).Gaps {
 			if g.Kind == "copied" {
 				s.findings = append(s.findings, wrongSum(kindLate, cmp.Or(g.Fix, "move one copy of usage.db away"),

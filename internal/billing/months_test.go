@@ -123,6 +123,7 @@ func (p *play) reload() {
 				plan.Included, plan.UpTo, cents(plan.Price), cents(plan.Beyond))
 		}
 	}
+	text += `prices: [{name: rest, when: 'customer == "other"', currency: EUR, price: 1, overrides: [{from: 2000-01-15, price: 2}]}]` + "\n"
 	if p.inFile {
 		text += "customers: [{name: acme, plan: " + p.plan() + "}]"
 	}
@@ -193,8 +194,6 @@ func (p *play) mistake(repair func()) {
 	p.call()
 	p.wait()
 	repair()
-	wrong := &p.model.Changes[len(p.model.Changes)-1]
-	wrong.Undone = wrong.At.UTC().Day() == time.Now().UTC().Day()
 	p.model.Changes = append(p.model.Changes, billtest.Change{At: time.Now(), Plan: right})
 }
 
@@ -204,6 +203,8 @@ func (p *play) undo() {
 		undone, err := stored.Undo(p.store.State(), history[len(history)-1:], stored.Revive{}, time.Now())
 		p.must(err)
 		p.commit(undone.Values)
+		wrong := &p.model.Changes[len(p.model.Changes)-1]
+		wrong.Undone = wrong.At.UTC().Day() == time.Now().UTC().Day()
 	})
 }
 

@@ -176,7 +176,7 @@ func TestChangesAfterAnEarlyClosingAreBilledOnce(t *testing.T) {
 		f.subscribe("acme", "1999-06-01T00 silver", "2000-01-21T09 gold")
 		f.subscribe("new", "2000-01-30T09 gold")
 		time.Sleep(2 * aMonth)
-		g.closes(Order{Month: "2000-02"}, "2000-02-000002 acme=400.00 (2000-01: 10 at 310) (2000-01: -10 at 31) "+
+		g.closes(Order{Month: "2000-02"}, "2000-02-000002 acme=409.00 (2000-01: 11 at 310) (2000-01: -11 at 31) "+
 			"2000-02-000003 new=330.00 (2000-01: 2 at 310) ?late")
 		g.shows("2000-03", "acme=310.00 new=310.00")
 	})

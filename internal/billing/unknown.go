@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"weir/internal/billing/subscription"
+	"weir/internal/customer"
 	"weir/internal/rpc"
 	"weir/usage"
 )
@@ -19,8 +20,15 @@ import (
 // lossWatch is the fleet's usage. It notes the usage that the customers' histories don't explain, as after a restore.
 type lossWatch struct {
 	Usage
-	basis *basis
-	lost  map[string]bool
+	basis     *basis
+	month     subscription.Month
+	lost      map[string]bool
+	withdrawn map[string]bool // These have usage under a plan that was undone, or that the file dates otherwise.
+}
+
+func watchLosses(view Usage, m *basis, q usage.Query) *lossWatch {
+	month := subscription.MonthOf(q.From, m.schema.Zone)
+	return &lossWatch{Usage: view, basis: m, month: month, lost: map[string]bool{}, withdrawn: map[string]bool{}}
 }
 
 func (w *lossWatch) Scan(ctx context.Context, q usage.Query, visit func(usage.Sum)) error {
@@ -43,21 +51,32 @@ func (w *lossWatch) check(stored usage.Payer, onlyKnown bool) {
 	payer, plan := stored.CutPlan()
 	switch name := payer.Get(subscription.Dimension); {
 	case name == "", name == usage.Overflow, plan.Default:
-	case all.listed[name] != nil: // the file may correct its customers' past
-	case plan.Name != "" && !all.hasHad(name, plan.Name):
+	case plan.Name != "" && !all.hasHad(name, plan.Name) && all.listed[name] == nil: // the file may correct its customers' past
 		w.lost[name+" on "+plan.Name] = true
-	case onlyKnown && all.stored[name] == nil:
+	case onlyKnown && all.stored[name] == nil && all.listed[name] == nil:
 		w.lost[name] = true
+	case plan.Name != "" && !w.isBilled(name, plan.Name):
+		w.withdrawn[name+" on "+plan.Name] = true
 	}
 }
 
-func (w *lossWatch) findings() []finding {
-	if len(w.lost) == 0 {
-		return nil
+// isBilled reports whether a customer's history has a plan in this month, and has not undone it on its day.
+func (w *lossWatch) isBilled(name, plan string) bool {
+	kept := w.month.Kept(w.basis.plans.Periods[name], func(string) bool { return true })
+	return slices.ContainsFunc(kept, func(p customer.Period) bool { return p.Plan == plan })
+}
+
+func (w *lossWatch) findings() (found []finding) {
+	if len(w.withdrawn) > 0 {
+		found = append(found, notice(kindPlan, "some requests have the prices of a plan whose fee is not billed, because it was undone "+
+			"or has other dates: %s", some(slices.Sorted(maps.Keys(w.withdrawn)))))
 	}
-	return []finding{wrongSum(kindPlan, "restore the control store, or list them in the file with since, and close the month",
+	if len(w.lost) == 0 {
+		return found
+	}
+	return append(found, wrongSum(kindPlan, "restore the control store, or list them in the file with since, and close the month",
 		"there is usage of customers that this gateway doesn't know, or not with that plan, so their fees are not billed: %s",
-		some(slices.Sorted(maps.Keys(w.lost))))}
+		some(slices.Sorted(maps.Keys(w.lost)))))
 }
 
 // customersMethod takes whether the caller shares its control store. Unless both gateways do, it returns storedDigest.

@@ -36,8 +36,8 @@ type Period struct {
 	From time.Time `json:"from,omitzero"`
 	Plan string    `json:"plan,omitempty"` // "": none, or the customer was deleted
 
-	// Undone and SetBack are the Unix times at which the change to this plan was taken back, or 0. Undone is for an undo or a
-	// restore, and SetBack for an ordinary change to the previous plan.
+	// Undone and SetBack are the Unix times at which the change to this plan was taken back, or 0. Undone is for an undo,
+	// and SetBack for any change to the previous plan.
 	Undone  int64 `json:"undone,omitempty"`
 	SetBack int64 `json:"set_back,omitempty"`
 }

@@ -17,14 +17,14 @@ import (
 
 // account is what one payer has used so far in a calculation. Routes are numbered by the calculation.
 type account struct {
-	payer   usage.Payer
-	plans   []*accountPlan
-	meters  []*meter
-	touched bool // Some meter has pending quantities.
+	payer       usage.Payer
+	plans       []*accountPlan
+	meters      []*meter
+	pendingFrom time.Time // It is zero unless some meter has pending quantities.
 
 	periods  []customer.Period     // They are nil if the payer has no plan in this month.
 	schedule subscription.Schedule // See calculation.scheduleOf.
-	pooled   bool                  // Some usage has recorded its plan, so the plans share their allowances.
+	shares   bool                  // Its plans share their allowances. They don't while all of its month is from an older release.
 }
 
 // accountPlan is a payer's usage under one plan, or under none.
@@ -78,7 +78,7 @@ func (c *calculation) accountOf(payer usage.Payer) *account {
 	return a
 }
 
-// under returns the part of an account that is under a plan, which may be "".
+// under returns the part of an account that is under a plan, which may be "". It adds that part if necessary.
 func (c *calculation) under(a *account, plan string) *accountPlan {
 	for _, p := range a.plans {
 		if p.name == plan {
@@ -142,8 +142,8 @@ func (c *calculation) count(a *account, plan usage.Plan, policy string, s *usage
 		m.routes.SetBit(&m.routes, route, 1)
 		p.claimed.SetBit(&p.claimed, route, 1)
 	}
-	if !a.touched {
-		a.touched = true
+	if a.pendingFrom.IsZero() {
+		a.pendingFrom = c.reading
 		c.touched = append(c.touched, a)
 	}
 }

@@ -14,8 +14,19 @@ import (
 // This file works out what a plan's price includes, and where its tiers end, for a customer that has the plan for a part of a month.
 // Each day adds its share of the amounts that the day's plan has for a price of that name.
 
+// isDue reports whether an account's pending quantities must be priced at the end of a period. One with several plans waits
+// until its own prices change, so that other customers' overrides don't affect the order of its units.
+func (c *calculation) isDue(a *account, end time.Time) bool {
+	if !a.shares || len(a.periods) < 2 || end.Equal(c.To) {
+		return true
+	}
+	changes := func(o config.PriceOverride) bool { return c.times[o.From].Equal(end) || c.times[o.Until].Equal(end) }
+	return slices.ContainsFunc(a.meters, func(m *meter) bool { return slices.ContainsFunc(m.price.Overrides, changes) })
+}
+
 // fill prices an account's pending quantities. Plans take their turns in the order in which the customer first had them.
-func (c *calculation) fill(a *account, from, to time.Time) {
+func (c *calculation) fill(a *account, to time.Time) {
+	from := a.pendingFrom
 	periods := c.keptPeriods(a)
 	turn := func(m *meter) int {
 		if c.under(a, m.price.Plan).byDefault {
@@ -33,13 +44,13 @@ func (c *calculation) fill(a *account, from, to time.Time) {
 		switch {
 		case len(m.pending) == 0:
 		case m.price.Plan == "" || a.periods == nil:
-			m.fill(c.tiers(&m.price.Price, from), m.used, from, to, c.Zone)
+			m.fill(c.tiers(&m.price.Price, c.reading), m.used, from, to, c.Zone)
 		default:
 			start, end := c.clip(a, m.price.Plan, from, to)
-			m.fill(c.pooledTiers(a, m.price, from), a.counted(m), start, end, c.Zone)
+			m.fill(c.pooledTiers(a, m.price, c.reading), a.counted(m), start, end, c.Zone)
 		}
 	}
-	a.touched = false
+	a.pendingFrom = time.Time{}
 }
 
 func firstWith(periods []customer.Period, plan string) int {
@@ -49,7 +60,7 @@ func firstWith(periods []customer.Period, plan string) int {
 // counted returns the units that a plan's meter has priced so far, with those of the meters that share its count.
 func (a *account) counted(m *meter) (sum int64) {
 	for _, other := range a.meters {
-		if other == m || a.pooled && other.price.sharesWith(m.price) {
+		if other == m || a.shares && other.price.sharesWith(m.price) {
 			sum = cappedSum(sum, other.used)
 		}
 	}
@@ -63,7 +74,7 @@ func (c *calculation) daysWith(a *account, plan string) (first, last int) {
 	if i < 0 || c.under(a, plan).byDefault {
 		return 0, last
 	}
-	if !a.pooled {
+	if !a.shares {
 		_, first, last = c.scheduleOf(a).Span(plan)
 		return first, last
 	}
@@ -92,11 +103,12 @@ func (c *calculation) pooledTiers(a *account, r *rate, at time.Time) []config.Ti
 	own := c.tiers(&r.Price, at)
 	sums := make([]daySum, len(own)-1) // the last tier has no end
 	first, _ := c.daysWith(a, r.Plan)
+	undone := firstWith(a.periods, r.Plan) >= 0 && firstWith(c.keptPeriods(a), r.Plan) < 0
 	for day, plan := range c.scheduleOf(a) {
 		tiers := own
 		if plan != r.Plan {
 			tiers = c.tiersOfDay(a, r, day, at)
-			if a.pooled && day >= first && c.isUpgrade(a, r.Plan, day) {
+			if a.shares && day >= first && (undone || c.isUpgrade(a, r.Plan, day)) {
 				tiers = keepAllowance(own, tiers)
 			}
 		}
@@ -126,7 +138,7 @@ func (c *calculation) tiersOfDay(a *account, r *rate, day int, at time.Time) []c
 		}
 	}
 	for _, name := range candidates {
-		if other := c.under(a, name).counterpart(r); other != nil && (a.pooled || name == r.Plan) {
+		if other := c.under(a, name).counterpart(r); other != nil && (a.shares || name == r.Plan) {
 			return c.tiers(&other.Price, at)
 		}
 	}
@@ -145,7 +157,7 @@ func (c *calculation) isUpgrade(a *account, earlier string, day int) bool {
 	return plan != "" && c.feeAt(c.under(a, plan), start).Cmp(c.feeAt(c.under(a, earlier), start)) >= 0
 }
 
-// keepAllowance returns the tiers of a day after an upgrade, for the usage before it. What was included then stays included,
+// keepAllowance returns the tiers of a day after an upgrade or an undo, for the usage before it. What was included then stays included,
 // even if the new plan includes less or has no such price.
 func keepAllowance(before, after []config.Tier) []config.Tier {
 	if after == nil {

@@ -2,6 +2,7 @@ package invoice
 
 import (
 	"bytes"
+	"cmp"
 	_ "embed"
 	"fmt"
 	"html/template"
@@ -20,7 +21,7 @@ import (
 var pageSource string
 
 var page = sync.OnceValue(func() *template.Template {
-	functions := template.FuncMap{"period": period, "grouped": grouped, "caption": caption}
+	functions := template.FuncMap{"period": period, "grouped": grouped, "caption": caption, "inOrder": inOrder}
 	return template.Must(template.New("invoice").Funcs(functions).Parse(pageSource))
 })
 
@@ -46,6 +47,12 @@ func firstDimension(invoices []Invoice) string {
 		}
 	}
 	return ""
+}
+
+// inOrder returns the names of details as a letter would begin, and then by the alphabet.
+func inOrder(details map[string]string) []string {
+	weight := map[string]int{"company": -3, "name": -2, "address": -1}
+	return slices.SortedFunc(maps.Keys(details), func(a, b string) int { return cmp.Or(weight[a]-weight[b], cmp.Compare(a, b)) })
 }
 
 // caption writes the name of a detail, such as tax_number, as "Tax number".

@@ -54,6 +54,7 @@ type calculation struct {
 	routes   []string
 	numbers  map[string]int      // the positions in routes
 	lists    map[string][]string // sorted routes, by the bytes of their set; lines share them
+	reading  time.Time           // The period that is being read begins here.
 	touched  []*account          // those with pending quantities
 }
 
@@ -83,6 +84,7 @@ func MakeWithPlans(
 	cuts := list.cuts(q.From, q.To)
 	policies := list.policies()
 	for i := range len(cuts) - 1 {
+		c.reading = cuts[i]
 		for _, policy := range policies {
 			part := usage.Query{
 				From:  cuts[i],
@@ -99,9 +101,11 @@ func MakeWithPlans(
 			}
 		}
 		for _, a := range c.touched {
-			c.fill(a, cuts[i], cuts[i+1])
+			if c.isDue(a, cuts[i+1]) {
+				c.fill(a, cuts[i+1])
+			}
 		}
-		c.touched = c.touched[:0]
+		c.touched = slices.DeleteFunc(c.touched, func(a *account) bool { return a.pendingFrom.IsZero() })
 	}
 	if err := c.bill(ctx); err != nil {
 		return nil, err
@@ -132,7 +136,7 @@ func (c *calculation) read(ctx context.Context, books Books, q usage.Query, poli
 				again[stored] = true
 			}
 		}
-		if again[stored] == byDay {
+		if inThisPass := again[stored] == byDay; inThisPass {
 			c.count(a, plan, policy, &s, traced)
 		}
 	}

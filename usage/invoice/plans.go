@@ -23,7 +23,9 @@ func (c *calculation) subscribe(list subscription.List, q usage.Query) {
 	wanted, filtered := q.Where[subscription.Dimension]
 	for name, periods := range list.Periods {
 		if !filtered || name == wanted {
-			c.accountOf(usage.NewPayer(map[string]string{subscription.Dimension: name})).periods = periods
+			a := c.accountOf(usage.NewPayer(map[string]string{subscription.Dimension: name}))
+			a.periods = periods
+			a.shares = list.Changed[name]
 		}
 	}
 }
@@ -96,7 +98,7 @@ func (c *calculation) planFor(a *account, recorded usage.Plan, s *usage.Sum) *ac
 	plan := recorded
 	switch {
 	case recorded != usage.Plan{}:
-		a.pooled = true
+		a.shares = true
 	case a.periods != nil:
 		plan.Name = c.scheduleOf(a)[c.month.DayOf(s.Start)]
 	}

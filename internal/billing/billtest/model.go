@@ -20,7 +20,7 @@ type Plan struct {
 type Change struct {
 	At   time.Time
 	Plan string
-	// Undone says that an undo or a restore took the change back on its day.
+	// Undone says that an undo took the change back on its day.
 	Undone bool
 }
 
@@ -79,13 +79,14 @@ func (m Month) Fees(plans map[string]Plan) (sum int64) {
 }
 
 // allowance returns where the included calls and the first tier end for the calls under a plan.
-func (m Month) allowance(plans map[string]Plan, name string) (included, upTo int64) {
+func (m Month) allowance(plans map[string]Plan, name string, undone bool) (included, upTo int64) {
 	own := plans[name]
 	got := m.Changes[slices.IndexFunc(m.Changes, func(c Change) bool { return c.Plan == name })].At
 	days := m.days(plans)
 	for i, plan := range days {
 		day := plans[plan]
-		if plan != "" && day.Fee >= own.Fee && got.Before(m.Start.AddDate(0, 0, i+1)) { // an upgrade takes nothing away
+		isUpgrade := plan != "" && day.Fee >= own.Fee
+		if (isUpgrade || undone) && got.Before(m.Start.AddDate(0, 0, i+1)) { // neither takes anything away
 			if day.Price == 0 {
 				day = own
 			}
@@ -116,7 +117,7 @@ func (m Month) Total(plans map[string]Plan) int64 {
 		if plans[name].Price == 0 || slices.Contains(order[:i], name) {
 			continue
 		}
-		included, upTo := m.allowance(plans, name)
+		included, upTo := m.allowance(plans, name, i >= len(kept))
 		for range m.Calls[name] {
 			number++
 			switch {

@@ -24,6 +24,9 @@ type List struct {
 	// Pooled means that usage is priced by the plan that it has recorded, and that plans share their allowances.
 	// It is false in the months that an older release has closed.
 	Pooled bool `json:"pooled,omitempty"`
+	// Changed has the customers that changed plans after the upgrade from such a release. Their plans share their allowances
+	// even if none of their usage has recorded a plan.
+	Changed map[string]bool `json:"changed,omitempty"`
 }
 
 // Month is the beginnings of a month's days, and then its end.

@@ -39,6 +39,8 @@ func (c Customer) ahead() []customer.Period {
 
 // markUndone returns c with a mark on the periods that an undo to wanted ends or passes over.
 func (c Customer) markUndone(wanted Customer, now time.Time) Customer {
+	wanted = wanted.At(now)
+	c = c.At(now)
 	c.History = slices.Clone(c.History)
 	for i := range c.History {
 		p := &c.History[i]
@@ -52,6 +54,18 @@ func (c Customer) markUndone(wanted Customer, now time.Time) Customer {
 
 // longestDay bounds the age of a change that can be undone on its day.
 const longestDay = 26 * time.Hour
+
+// ScheduleAction is the action of a commit that writes what DueChanges returns.
+const ScheduleAction = "apply scheduled plans"
+
+// unschedule takes the scheduled changes out of customers' values. Otherwise they would apply again as soon as they are undone.
+func unschedule(values map[string]string) {
+	for key, value := range values {
+		c, _ := DecodeCustomer(value) // DueChanges has read it
+		c.Next = nil
+		values[key] = c.Encode()
+	}
+}
 
 // DueChanges returns the values that move up to most scheduled changes of plan into their customers' histories.
 // It also returns when the earliest of the others is due, or zero.

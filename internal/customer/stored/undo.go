@@ -35,6 +35,9 @@ func Undo(state *control.State, commits []*control.Commit, revive Revive, now ti
 			}
 		}
 	}
+	if len(commits) == 1 && commits[0].Action == ScheduleAction {
+		unschedule(before)
+	}
 	u := Undone{Values: map[string]string{}}
 	if !revive.Rotations {
 		u.keepRotations(state, before, now)
@@ -86,7 +89,7 @@ func (u *Undone) undoCustomer(name string, current, wanted Customer, revive bool
 		}
 		wanted = kept
 	}
-	if value := current.become(wanted, now).Encode(); value != current.Encode() {
+	if value := current.markUndone(wanted, now).become(wanted, now).Encode(); value != current.Encode() {
 		u.Values[CustomerPrefix+name] = value
 	}
 }
@@ -94,7 +97,7 @@ func (u *Undone) undoCustomer(name string, current, wanted Customer, revive bool
 // become returns a customer with wanted's settings and c's past.
 func (c Customer) become(wanted Customer, now time.Time) Customer {
 	wanted = wanted.At(now)
-	c = c.At(now).markUndone(wanted, now)
+	c = c.At(now)
 	switch {
 	case wanted.Exists():
 		c = c.WithPlan(wanted.Plan(), now)

@@ -274,6 +274,7 @@ func (r *Registry) deleteCustomer(c *api.Call, x api.CustomerPath) (done api.Del
 			return nil, noCustomer(x.Name)
 		case listed:
 			done.Warnings = []string{"the file has a customer of this name, which stays and keeps the keys"}
+			done.Warnings = append(done.Warnings, r.cancelledChange(current.At(now), stored.Customer{})...)
 		default:
 			ids = r.workingKeys(state, x.Name, now)
 		}

@@ -118,7 +118,7 @@ func (r *Registry) commitSchedule(ctx context.Context) {
 			_, next = stored.DueChanges(state, time.Now(), 0)
 		}
 		for !next.IsZero() && next.Before(time.Now()) {
-			if done, err := r.store.Change(ctx, r.ownCommit("apply scheduled plans"), edit); done == nil || err != nil {
+			if done, err := r.store.Change(ctx, r.ownCommit(stored.ScheduleAction), edit); done == nil || err != nil {
 				break // the store reports its own failures
 			}
 		}

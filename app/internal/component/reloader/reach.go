@@ -20,7 +20,7 @@ func (r *Reloader) warnOfReach(w *api.Write, values map[string]string, commit *c
 	case conf.Control.Backend() == "file":
 		w.Warn(fmt.Sprintf("the change holds only at %s, because it shares no control store with the cluster's other gateways: %s",
 			conf.Node.Name, advice))
-	case commit != nil && r.ShutOut(commit) != "": // a sign-up does not wait for the other gateways
+	case commit != nil && (r.ShutOut(commit) != "" || olderShortfall(commit) != ""): // a plain sign-up does not wait for the other gateways
 		names, older := r.options.Separate(w.Context)
 		if shortfall := olderShortfall(commit); len(older) > 0 && shortfall != "" {
 			w.Warn(fmt.Sprintf("gateways of an older version (%s) %s", strings.Join(older, ", "), shortfall))
@@ -35,11 +35,14 @@ func (r *Reloader) warnOfReach(w *api.Write, values map[string]string, commit *c
 // olderShortfall says how the gateways of release 1fe6e86 fall short of a commit, or returns "".
 func olderShortfall(commit *control.Commit) string {
 	for _, ch := range commit.Changes {
-		if blocklist.Holds(ch.Key) {
+		if blocklist.Holds(ch.Key) && ch.New != "" {
 			return "match a blocked path or host only as it is written, without wildcards: upgrade them"
 		}
-		if c, _ := stored.DecodeCustomer(ch.New); c.Deleted { // other entries give the zero customer
+		switch c, _ := stored.DecodeCustomer(ch.New); { // other entries give the zero customer
+		case c.Deleted:
 			return "still admit a deleted customer's JWT, password or certificate: upgrade them, or block the customer with weir block"
+		case c.Next != nil || len(c.Details) > 0:
+			return "drop a customer's details and scheduled plan when they change it: make no changes there until they are upgraded"
 		}
 	}
 	return ""

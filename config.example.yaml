@@ -18,6 +18,7 @@ node:                           # this gateway's identity and local resources
   name: ""                      # default: the host name; shown in metrics and logs
   zone: ""                      # endpoints in this zone are preferred: lower latency, but less even load
   data_dir: ./data              # directory for state that survives a restart (ACME certificates, quotas); "" keeps nothing on disk
+  copy_counts: true             # with PostgreSQL, keeps a copy of the counts there, so that they survive the loss of every disk
   #limiter_memory: 256MiB       # memory for all buckets; one policy or override takes a quarter at most. When it is full, new clients share buckets and limited clients stay limited
 
 admin:                          # API, /metrics, /livez, /readyz: never on a listener
@@ -468,6 +469,8 @@ policies:                       # limits: every one that applies is charged, all
     window: month               # hour | day | week | month | year | never
     status: 429                 # when a quota is used up; 402 tells clients to pay rather than retry
     timezone: UTC               # time zone of a quota's calendar, such as Europe/Berlin
+    former_names: []            # up to 3 earlier names of the policy, whose counts it keeps
+    on_lost_gateway: auto       # if a silent gateway may hold a key's last units: allow | wait. auto waits only for concurrency and window: never
     shared_count: false         # true: a key has one count under all overrides, so it keeps what it spent when its plan changes
 
 #plans:                         # what customers may use, and what that costs (docs/plans.md)

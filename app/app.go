@@ -18,7 +18,9 @@ import (
 	"weir/app/internal/component/alerting"
 	"weir/app/internal/component/blocks"
 	"weir/app/internal/component/changes"
+	"weir/app/internal/component/continuity"
 	"weir/app/internal/component/controlstore"
+	"weir/app/internal/component/countcopy"
 	"weir/app/internal/component/customers"
 	"weir/app/internal/component/dashboard"
 	"weir/app/internal/component/eventstream"
@@ -35,6 +37,7 @@ import (
 	"weir/app/internal/component/secrets"
 	"weir/app/internal/component/simulator"
 	"weir/app/internal/component/sinks"
+	"weir/app/internal/component/slowbuckets"
 	"weir/app/internal/component/supervisor"
 	"weir/app/internal/systemd"
 	"weir/config"
@@ -125,6 +128,20 @@ func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Optio
 	store.SetApplier(a.config)
 	a.service = supervisor.New(p, a.config.LastReload)
 
+	// What keeps limits spent across a restart, besides quota.db.
+	buckets := slowbuckets.New(p, gw.Policies.EachBucket, identity.Secret)
+	countCopy, err := countcopy.New(p, gw)
+	if err != nil {
+		return nil, err
+	}
+	countCheck := continuity.New(p, continuity.Sources{
+		Policies:  gw.Policies,
+		Fleet:     cluster,
+		Store:     store.Control(),
+		Copy:      countCopy.Found,
+		HadCounts: identity.HadCounts,
+	})
+
 	// What the gateway records and reports.
 	allSinks := new(sinks.Registry)
 	exporters := export.New(p, hub, gw.Traces, allSinks)
@@ -176,6 +193,8 @@ func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Optio
 		UsageGaps:    usage.Gaps,
 		Certificates: certificates.Served,
 		ACMEFailure:  certificates.ACMEFailure,
+		CountCopy:    countCopy.Conditions,
+		LostCounts:   countCheck.Conditions,
 		Outcomes:     gw.Outcomes,
 	})
 	alerts := alerting.New(p, alerting.Sources{
@@ -192,7 +211,10 @@ func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Optio
 		Config:     a.config,
 		Forecasts:  analysis.Forecasts(),
 		Conditions: alerts.Holding,
-		Warnings:   []func() []string{store.Warnings, allSinks.Warnings, requests.RedisWarnings, callers.Warnings, a.service.Warnings},
+		Warnings: []func() []string{
+			store.Warnings, allSinks.Warnings, requests.RedisWarnings, callers.Warnings, a.service.Warnings,
+			quotas.Warnings, buckets.Warnings, countCheck.Warnings,
+		},
 	})
 	callers.SetLimits(overview.Board().CustomerLimits)
 
@@ -200,6 +222,7 @@ func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Optio
 	a.admin = adminsocket.New(p, hub.Handler(), o.LocalAdmin)
 	a.listeners = listeners.New(p, gw, certificates)
 	a.components = component.List{
+		countCopy,                      // is read before the join, so that the peers get whole counts
 		membership.New(p, cluster, gw), // joins before the store starts, which may need the peers
 		store,
 		exporters,
@@ -210,6 +233,8 @@ func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Optio
 		a.config, // compiles and loads quotas, so the cheap refusals come before it
 		usage,    // starts after events has subscribed
 		quotas,
+		buckets,
+		countCheck,
 		requests,
 		changes.New(a.config, gw),
 		simulator.New(gw, cluster),

@@ -44,6 +44,7 @@ func (b *policySet) check() {
 			b.checkNumbers(i)
 		}
 	}
+	b.checkFormerNames()
 	b.checkAlways()
 }
 
@@ -179,6 +180,9 @@ func (b *policySet) checkAlgorithm(i int) {
 		b.fault(i, "max_wait", "nothing waits with action: %s: leave max_wait out, or write action: queue", p.Action)
 	} else if p.Action == "queue" && p.MaxWait == 0 {
 		b.fault(i, "max_wait", "is missing: action: queue needs the longest wait, for example max_wait: 500ms")
+	}
+	if p.OnLostGateway != usual.OnLostGateway && !p.Counts() {
+		b.fault(i, "on_lost_gateway", "%s per %v is a rate, which never waits for a gateway: leave on_lost_gateway out", p.Algorithm, p.Window)
 	}
 	if p.SharedCount && !p.Counts() {
 		b.fault(i, "shared_count", "%s per %v is a rate, which has no count to share: leave shared_count out, "+

@@ -186,6 +186,7 @@ func (b *policySet) take(i int) {
 	unless(p.Algorithm != "concurrency", "window", func() { p.Window = usual.Window })
 	unless(p.Algorithm != "concurrency", "settle", func() { p.Settle = usual.Settle })
 	unless(p.Action == "queue", "max_wait", func() { p.MaxWait = usual.MaxWait })
+	unless(p.Counts(), "on_lost_gateway", func() { p.OnLostGateway = usual.OnLostGateway })
 	unless(p.Counts(), "shared_count", func() { p.SharedCount = false })
 	if !p.bursts() {
 		return
@@ -214,7 +215,7 @@ func (b *policySet) takeFrom(i int, parent *Policy) {
 			continue
 		}
 		switch f.key {
-		case "name", "parent", "overrides", "burst":
+		case "name", "former_names", "parent", "overrides", "burst":
 		case "limit":
 			p.Limit = Amount{Share: 1}
 		default:

@@ -43,7 +43,7 @@ func TestParseWindow(t *testing.T) {
 	}
 	f("60s", Window{Every: time.Minute}, "1m")
 	f("24h", Window{Every: 24 * time.Hour}, "24h")
-	for _, period := range []string{"hour", "day", "week", "month"} {
+	for _, period := range []string{"hour", "day", "week", "month", "year", "never"} {
 		f(period, Window{Calendar: period}, period)
 	}
 	for _, text := range []string{"decade", "Month", "days", "", "60", "-1s"} {

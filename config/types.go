@@ -57,6 +57,8 @@ type Node struct {
 	Zone    string `yaml:"zone" doc:"endpoints in this zone are preferred: lower latency, but less even load"`
 	DataDir string `yaml:"data_dir" default:"./data" doc:"directory for state that survives a restart (ACME certificates, quotas, usage); \"\" keeps nothing on disk"`
 
+	CopyCounts bool `yaml:"copy_counts" default:"true" sparse:"hash" restart:"true" doc:"keeps a copy of the counts in the database of usage.postgres, or else of control.postgres, so that they survive the loss of every disk. Needs a restart"`
+
 	LimiterMemory Size `yaml:"limiter_memory" default:"256MiB" min:"1MiB" doc:"memory for all buckets; one policy or override takes a quarter at most. When it is full, new clients share buckets and limited clients stay limited. The default shrinks to fit a container"`
 }
 

@@ -5,6 +5,8 @@ import (
 	"math/bits"
 	"slices"
 	"time"
+
+	"weir/limiter"
 )
 
 // Policy is a named limit, with inherited values and defaults filled in.
@@ -31,6 +33,9 @@ type Policy struct {
 	MaxWait     Duration   `yaml:"max_wait" default:"0s" max:"1m" doc:"longest wait with action: queue; longer refuses fewer requests but holds more"`
 	Timezone    string     `yaml:"timezone" default:"UTC" doc:"time zone of a quota's calendar, such as Europe/Berlin"`
 	Status      int        `yaml:"status" default:"429" enum:"429,402" sparse:"view" doc:"status code when a quota is used up; 402 tells clients to pay rather than retry"`
+
+	FormerNames   []string `yaml:"former_names" sparse:"view" doc:"up to 3 earlier names of the policy, whose counts it keeps. Not inherited"`
+	OnLostGateway string   `yaml:"on_lost_gateway" default:"auto" enum:"auto,allow,wait" sparse:"view" doc:"what a shared count does when a gateway that does not answer may hold a key's last units. allow: grant them, at the risk of a bounded excess. wait: answer 429 for a few seconds. auto: wait for concurrency and window: never, otherwise allow"`
 
 	Depth int // how many ancestors it has: 0 for a policy without parent
 
@@ -84,6 +89,19 @@ func (p *Policy) Counts() bool {
 		return p.Window.Every >= time.Minute
 	}
 	return false
+}
+
+// WaitsForLostGateway reports whether the units that a silent gateway may hold stay reserved.
+func (p *Policy) WaitsForLostGateway() bool {
+	if p.OnLostGateway == "auto" {
+		return p.Algorithm == "concurrency" || !p.Window.Renews()
+	}
+	return p.OnLostGateway != "allow"
+}
+
+// SavesCounts reports whether the policy is a count that a restart must not refill: a quota, or a window of an hour or more.
+func (p *Policy) SavesCounts() bool {
+	return p.Algorithm == "quota" || p.Counts() && p.Algorithm != "concurrency" && p.Window.Every >= limiter.SlowRefill
 }
 
 // FromAPI reports whether the policy was created through the API.

@@ -303,6 +303,9 @@ func describe(c alerts.Condition) (s subject, what string) {
 	case "auth_failing":
 		return named("Authentication by ", l["source"]), "is failing"
 	case "counts_lost":
+		if l["store"] != "" {
+			return named("", "A restart"), "has lost counts"
+		}
 		return named("", "Redis"), "has lost strict counts"
 	case "secret_stale":
 		return named("Secret ", l["secret"]), "could not be renewed"
@@ -332,6 +335,9 @@ func describe(c alerts.Condition) (s subject, what string) {
 	case "counts_crowded":
 		return subject{"limits", l["policy"], "Policy ", l["policy"]}, "has no memory for new keys"
 	case "counts_unsaved":
+		if l["store"] != "" {
+			return named("", "PostgreSQL"), "has no current copy of the counts"
+		}
 		return named("", "quota.db"), "cannot be written"
 	case "counts_unshared":
 		return named("Gateway ", l["peer"]), "does not share exact counts"

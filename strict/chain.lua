@@ -2,7 +2,7 @@
 --
 --   KEYS  for each step its key, the keys under its former ids, and then, for windows that have former ids, the base of each
 --   ARGV  mode, now in microseconds ('' is the server's own), then the steps one after another: kind, flags, n, and what the kind reads
---   flags 1: soft, 2: never fits, plus 4 for each former id
+--   flags 1: soft, 2: never fits, 32: the first former key is created if it is missing, plus 4 for each former id
 --   mode  take | peek | give | charge | renew
 --   gives now, the step that refused (-1: none; -2: now is in no period that was passed), and five numbers a step: see raw
 --
@@ -425,7 +425,7 @@ local function inherit(b, s)
   local kind, counts, formers, baseKeys = s.kind, {b}, {}, {s.bases[1]}
   for i, key in ipairs(s.formers) do
     local f = kind.load(key, s)
-    if exists(f) then
+    if exists(f) or i == 1 and s.mirror then
       counts[#counts + 1] = f
       formers[#formers + 1] = key
       baseKeys[#baseKeys + 1] = s.bases[i + 1]
@@ -472,6 +472,8 @@ while taken < #KEYS do
   local kind = kinds[arg()]
   local flags, n = num(), num()
   local s = {kind = kind, key = KEYS[taken], soft = flags % 2 == 1, never = flags % 4 >= 2, n = n}
+  s.mirror = flags >= 32
+  flags = flags % 32
   if flags >= 4 then
     s.formers = keys(math.floor(flags / 4))
     if kind == window or kind == sliding then s.bases = keys(#s.formers + 1) end

@@ -36,6 +36,13 @@ func (p *Policy) Inherit(ids ...uint64) {
 	})
 }
 
+// Mirror is Inherit for a former id of a quota, whose key is also created if it is missing. Gateways that use that id then see every
+// count from its first unit. Call it before Inherit.
+func (p *Policy) Mirror(id uint64) {
+	p.Inherit(id)
+	p.mirror = id != p.id
+}
+
 // baseSuffix turns a count's key into the key of its base: the value that the count had when it last equalled the others.
 const baseSuffix = ":base"
 

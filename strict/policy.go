@@ -20,6 +20,7 @@ const (
 type Policy struct {
 	id     uint64
 	former []uint64 // see Inherit
+	mirror bool     // see Mirror
 	spec   limiter.Spec
 	kind   byte // of the script: t, w, s, c
 
@@ -64,6 +65,7 @@ func (p *Policy) With(spec limiter.Spec) (*Policy, error) {
 		return nil, err
 	}
 	other.former = p.former
+	other.mirror = p.mirror
 	return other, nil
 }
 

@@ -48,6 +48,9 @@ func (s *step) appendArgs(args []any, mode string, now int64, lease int64) []any
 	if s.Soft {
 		flags++
 	}
+	if p.mirror && mode != modePeek {
+		flags += 32
+	}
 	switch p.kind {
 	case 't':
 		if n > p.spec.Rate.Burst && mode != modeGive && mode != modeCharge {

@@ -1,12 +1,15 @@
 package policy
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
 
 	"weir/config"
+	"weir/gateway/quota"
 	"weir/internal/escrow"
+	"weir/internal/identity"
 	"weir/limiter"
 )
 
@@ -18,11 +21,16 @@ func (s *Set) Anew(old *Set, whole *config.Config) (warnings config.Faults) {
 	}
 	for _, p := range s.policies {
 		was := old.byName[p.Name]
+		for _, name := range p.FormerNames {
+			if was == nil || was.off {
+				was = cmp.Or(old.byName[name], was)
+			}
+		}
 		if was == nil {
 			if from := old.renamedTo(p, whole); from != "" && p.resumes() {
 				warn("policy %s: it continues its earlier counts, without what was spent under the name %s", p.Name, from)
 			} else if from != "" {
-				warn("policy %s: counts start anew, because they belong to the name %s; put that back to keep them", p.Name, from)
+				warn("%s", quota.RenameWarning(p.Name, from))
 			}
 			continue
 		}
@@ -100,8 +108,6 @@ func (s *Set) changeOf(p, was *policy, old *Set) string {
 		return "its window"
 	case p.Scope != was.Scope:
 		return "its scope"
-	case p.Timezone != was.Timezone:
-		return "its time zone"
 	case s.conf.Cluster.Name != old.conf.Cluster.Name:
 		return "cluster.name"
 	}
@@ -123,4 +129,27 @@ func (p *policy) howToKeep() string {
 		return "; shared_count: true gives a key one count in all overrides, and a name keeps an override's own through edits"
 	}
 	return "; a name keeps an override's buckets through edits"
+}
+
+// Outlines describes the active policies that a restart must not refill.
+func (g *Registry) Outlines() (all []quota.Outline) {
+	s := g.current.Load()
+	for _, p := range s.policies {
+		slowBucket := !p.Counts() && p.Window.Every >= limiter.SlowRefill
+		if !p.SavesCounts() && !slowBucket {
+			continue
+		}
+		o := quota.Outline{
+			Name:        p.Name,
+			FormerNames: p.FormerNames,
+			Algorithm:   p.Algorithm,
+			Dimensions:  numberOf(identity.Of(s.rules.Meaning(p.Dimensions...))),
+			Period:      p.Window.Calendar,
+		}
+		if p.Scope == "strict" || slowBucket {
+			o.Scope = p.Scope
+		}
+		all = append(all, o)
+	}
+	return all
 }

@@ -38,7 +38,16 @@ func (s *Set) current(v *variant) *variant {
 }
 
 // hash returns the key of those values of p's dimensions.
-func (p *policy) hash(values []string) limiter.Key { return p.hasher.Sum(framed(values)) }
+func (p *policy) hash(values []string) limiter.Key {
+	var parts []byte
+	for i, v := range values {
+		if i < len(p.dims) { // a peer may know the policy with more dimensions
+			v = p.counted(p.dims[i], v)
+		}
+		parts = limiter.AppendPart(parts, v)
+	}
+	return p.hasher.Sum(parts)
+}
 
 func framed(values []string) (parts []byte) {
 	for _, v := range values {

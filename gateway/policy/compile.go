@@ -45,6 +45,10 @@ func (g *Registry) Compile(c *config.Config, rules *request.Rules) (s *Set, err 
 			}
 			p.order = order + 1
 			p.keyGroup = s.keyGroup(p.dims, fleetWide)
+			if i := slices.Index(p.Dimensions, "key_id"); i >= 0 && rules.IsCallerDimension(p.dims[i]) {
+				p.keys, p.keyIDDim = g.Customers, p.dims[i]
+				p.keyGroup = -p.keyGroup // usage tells a rotated key from the old one, so it can't reuse this hash
+			}
 			fresh = append(fresh, p)
 		}
 		for _, reads := range p.reads {

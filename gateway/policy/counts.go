@@ -46,11 +46,13 @@ func (s *Set) compileCount(v *variant, old *Set) (err error) {
 	}
 	v.counter = c
 	c.variants = append(c.variants, v)
+	namings := v.policy.renamings(naming{})
 	if len(v.policy.table) > 1 {
-		for _, n := range formerNamings {
-			if former := s.tableOf(v, n, hashing); former != id && !slices.Contains(c.formers, former) {
-				c.formers = append(c.formers, former)
-			}
+		namings = append(namings, formerNamings...)
+	}
+	for _, n := range namings {
+		if former := s.tableOf(v, n, hashing); former != id && !slices.Contains(c.formers, former) {
+			c.formers = append(c.formers, former)
 		}
 	}
 	if was := old.variants[v.identity]; was != nil && was.counter != nil && was.counter.CountTable == c.CountTable {
@@ -73,8 +75,9 @@ func (g *Registry) installCounts(s *Set) {
 		p, isQuota := v.policy, v.spec.Algorithm == limiter.Quota
 		use := escrow.Use{
 			Shared:   g.fleet != nil && p.gossips(),
-			Volatile: !isQuota && p.Scope != "cluster",
-			Limit:    s.lowestLimit(v, now), // or a silent gateway's standing allowance could be all of a small plan
+			Volatile: !p.SavesCounts() && p.Scope != "cluster",
+			Lenient:  !p.WaitsForLostGateway(),
+			Limit:    s.lowestLimit(v, now), // keys with a lower limit must ask the peers first
 			MaxBytes: s.countBytes(),
 			Formers:  c.formers,
 		}
@@ -102,7 +105,7 @@ func (u *use) recall(r *request.Request) {
 	r.Scratch = r.Scratch[:0]
 	for _, d := range u.p.dims {
 		value, _ := r.Dimension(d)
-		r.Scratch = limiter.AppendPart(r.Scratch, value)
+		r.Scratch = limiter.AppendPart(r.Scratch, u.p.counted(d, value))
 	}
 	u.v.recall(r.Scratch, u.key, r.Start)
 }

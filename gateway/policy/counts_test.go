@@ -56,7 +56,7 @@ func TestEdits(t *testing.T) {
 		{name: "shared_count adds up", edits: []string{"limit: 10", "limit: 10, " + gold, "limit: 10, shared_count: true, " + gold}, left: 22},
 		{name: "other dimensions", edits: []string{"limit: 10", "limit: 10, dimensions: [plan]"}, left: 10, warning: "its dimensions", buckets: true},
 	}
-	for _, algorithm := range []string{"quota, window: month", "fixed_window, window: 8760h", "sliding_window, window: 1h", "token_bucket, window: 720h"} {
+	for _, algorithm := range []string{"quota, window: month", "quota, window: never", "fixed_window, window: 8760h", "sliding_window, window: 1h", "token_bucket, window: 720h"} {
 		for _, test := range tests {
 			if strings.HasPrefix(algorithm, "token") && !test.buckets {
 				continue
@@ -106,6 +106,12 @@ func TestEditsOfPeriodsAndNames(t *testing.T) {
 	}
 	const month, sliding = "name: p, algorithm: quota, window: month", "name: p, algorithm: sliding_window, window: "
 	f(16, "", month, month+", timezone: Pacific/Auckland")
+	const never = "algorithm: quota, window: never, name: "
+	f(16, "", never+"p", never+"p, timezone: Pacific/Auckland")
+	f(12, "", never+"a", never+"b, former_names: [a]", never+"c, former_names: [a, b]")
+	f(12, "", never+"a", never+"b, former_names: [a]", never+"a, former_names: [b]")
+	f(12, "", never+"a", never+"b", never+"b, former_names: [a]")
+	f(16, "", "name: a, window: 720h", "name: b, window: 720h, former_names: [a]")
 	f(12, "", sliding+"1h", sliding+"2h", sliding+"1h")
 	f(8, "", sliding+"1h", sliding+"2h", sliding+"3h", sliding+"3h, granularity: 10")
 	f(12, "", month, month+"\ncluster: {name: other}", month)

@@ -44,7 +44,7 @@ func (s *Set) CustomerLimits(peers Peers, c *customer.Customer) []CustomerLimit 
 		}
 		v := s.variantFor(listed, e, r.Start)
 		l := CustomerLimit{Policy: p.Name, Limit: v.Limit, Burst: v.Burst, Window: p.window, From: from, Scope: p.Scope, Remaining: notAsked}
-		switch own := e.ownLimit(p.Name, r.Start); {
+		switch own := e.ownLimit(p, r.Start); {
 		case v.row > 0:
 			l.From = "override"
 		case own != nil:

@@ -17,6 +17,26 @@ type naming struct {
 	byCondition bool // ignore the overrides' names, as versions without them did
 	counts      bool // leave out the overrides through which a key keeps its count
 	apart       bool // with counts: ignore shared_count
+	zoneless    bool // ignore a quota's time zone
+	former      int  // from 1: use that former name of each policy, or its last one
+}
+
+func (p *policy) nameUnder(n naming) string {
+	if i := min(n.former, len(p.FormerNames)); i > 0 {
+		return p.FormerNames[i-1]
+	}
+	return p.Name
+}
+
+// renamings returns n under each former name of p and its ancestors.
+func (p *policy) renamings(n naming) (all []naming) {
+	for ; p != nil; p = p.parent {
+		for n.former < len(p.FormerNames) {
+			n.former++
+			all = append(all, n)
+		}
+	}
+	return all
 }
 
 // overrides names a variant's override, and those of the ancestors that it is a share of. of is the policy that wants to know.
@@ -29,7 +49,7 @@ func (v *variant) overrides(of *policy, n naming) (name string) {
 		return name
 	}
 	if base := v.base.overrides(of, n); base != "" {
-		name += " of " + p.Parent + " " + base
+		name += " of " + p.parent.nameUnder(n) + " " + base
 	}
 	return name
 }
@@ -56,13 +76,14 @@ func readsOnly(when *expr.Program, dims []int) bool {
 // identify returns the identity of a variant's state in a scope, and its first bytes.
 func (s *Set) identify(v *variant, scope string, n naming) (id string, share uint64) {
 	p := v.policy
-	id = identity.Of(p.Name, p.Algorithm, scope, s.rules.Meaning(p.Dimensions...), p.identityZone(), v.spec.Calendar.Period, v.overrides(p, n))
+	meaning := s.rules.Meaning(p.Dimensions...)
+	id = identity.Of(p.nameUnder(n), p.Algorithm, scope, meaning, p.identityZone(n), v.spec.Calendar.Period, v.overrides(p, n))
 	return id, numberOf(id)
 }
 
 // identityZone returns the time zone in p's identities. Only the periods that older versions know have their own zone there.
-func (p *policy) identityZone() string {
-	if p.Window.Calendar == "year" || !p.Window.Renews() {
+func (p *policy) identityZone(n naming) string {
+	if n.zoneless || p.Window.Calendar == "year" || !p.Window.Renews() {
 		return "UTC"
 	}
 	return p.Timezone
@@ -86,7 +107,7 @@ func (s *Set) family(v *variant, n naming) string {
 	p := v.policy
 	n.counts = true
 	meaning := s.rules.Meaning(p.Dimensions...)
-	return identity.Of("count", p.Name, p.Algorithm, p.Scope == "strict", meaning, v.spec.Calendar.Period, v.overrides(p, n))
+	return identity.Of("count", p.nameUnder(n), p.Algorithm, p.Scope == "strict", meaning, v.spec.Calendar.Period, v.overrides(p, n))
 }
 
 // tableOf returns the number of a count's table. hashing names what its keys are hashed with.

@@ -53,9 +53,9 @@ func (s *Set) entitlementOf(planName string, c *customer.Customer) (e entitlemen
 }
 
 // ownLimit returns the customer's limit for a policy, or nil if it has none or that has ended.
-func (e entitlement) ownLimit(policy string, now mono.Time) *customer.Limit {
+func (e entitlement) ownLimit(p *policy, now mono.Time) *customer.Limit {
 	for i := range e.own {
-		if l := &e.own[i]; l.Policy == policy && (l.Until.IsZero() || now.Wall().Before(l.Until)) {
+		if l := &e.own[i]; p.AnswersTo(l.Policy) && (l.Until.IsZero() || now.Wall().Before(l.Until)) {
 			return l
 		}
 	}
@@ -66,7 +66,7 @@ func (e entitlement) ownLimit(policy string, now mono.Time) *customer.Limit {
 func (e entitlement) numbers(v *variant, now mono.Time) (n config.Numbers, from string) {
 	p := v.policy
 	if v.row == 0 {
-		if l := e.ownLimit(p.Name, now); l != nil {
+		if l := e.ownLimit(p, now); l != nil {
 			n = config.Numbers{Limit: l.Limit, Burst: l.Burst}
 			if n.Limit == 0 {
 				n.Limit = config.ZeroLimit

@@ -17,6 +17,7 @@ import (
 	"weir/gateway/internal/skips"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
+	"weir/internal/customer"
 	"weir/internal/expr"
 	"weir/internal/mono"
 	"weir/limiter"
@@ -48,6 +49,8 @@ type policy struct {
 
 	dims      []int
 	hasher    limiter.Hasher
+	keys      *customer.Directory // set if one of dims is the built-in key_id
+	keyIDDim  int
 	keyGroup  int           // equal for policies with the same dims and hasher
 	when      *expr.Program // nil: always
 	cost      *expr.Program // nil: fixedCost
@@ -90,6 +93,7 @@ type variant struct {
 	continues   string   // the identity that it had in the configuration before, or ""
 	formerShare uint64   // under which older versions gossip its count; 0 if they don't
 	strictIDs   []uint64 // under which the store may have its keys, the current one first
+	savedAs     []uint64 // the same for its buckets on disk
 
 	limiter *limiter.Limiter
 	counter *counter       // of limiter; nil if that has buckets
@@ -268,7 +272,7 @@ func (p *policy) apply(uses []use, r *request.Request, when *expr.Program) []use
 			if !ok {
 				return uses
 			}
-			r.Scratch = limiter.AppendPart(r.Scratch, v)
+			r.Scratch = limiter.AppendPart(r.Scratch, p.counted(d, v))
 		}
 	}
 	if when != nil && !holds(when, r, true) {
@@ -284,6 +288,14 @@ func (p *policy) apply(uses []use, r *request.Request, when *expr.Program) []use
 		u.recall(r)
 	}
 	return append(uses, u)
+}
+
+// counted returns the value that p counts a dimension's value under. A rotated API key counts as the key that it has replaced.
+func (p *policy) counted(dim int, value string) string {
+	if p.keys == nil || dim != p.keyIDDim {
+		return value
+	}
+	return p.keys.FirstID(value)
 }
 
 // countSkip counts r if the only reason why p does not apply to it is a missing dimension.

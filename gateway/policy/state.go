@@ -39,8 +39,8 @@ func (s *Set) compileState(p *policy, old *Set) error {
 	return nil
 }
 
-// predecessor returns the identity under which old had a variant's buckets, or "". That is another than its own if its override has
-// just got a name, or if a condition that reads only the key was edited.
+// predecessor returns the identity under which old had a variant's buckets, or "". That is another than its own if its policy or
+// override has a new name, or if a condition that reads only the key was edited.
 func (s *Set) predecessor(v *variant, old *Set) string {
 	p := v.policy
 	if old.variants[v.identity] != nil {
@@ -48,6 +48,11 @@ func (s *Set) predecessor(v *variant, old *Set) string {
 	}
 	if unnamed, _ := s.identify(v, p.ownScope(), naming{byCondition: true}); old.variants[unnamed] != nil && s.variants[unnamed] == nil {
 		return unnamed
+	}
+	for _, n := range p.renamings(naming{}) {
+		if former, _ := s.identify(v, p.ownScope(), n); old.variants[former] != nil {
+			return former
+		}
 	}
 	was := old.byName[p.Name]
 	if was == nil || was.off || len(was.table) != len(p.table) {
@@ -66,6 +71,16 @@ func (s *Set) predecessor(v *variant, old *Set) string {
 
 // compileBuckets gives a variant a limiter with buckets of its own.
 func (s *Set) compileBuckets(v *variant, old *Set) (err error) {
+	v.savedAs = []uint64{v.share}
+	namings := v.policy.renamings(naming{})
+	if v.row > 0 {
+		namings = append(namings, naming{byCondition: true})
+	}
+	for _, n := range namings {
+		if former, id := s.identify(v, v.policy.ownScope(), n); s.variants[former] == nil {
+			v.savedAs = append(v.savedAs, id)
+		}
+	}
 	if was := old.variants[v.continues]; was != nil && was.counter == nil {
 		v.limiter = was.limiter
 		return nil
@@ -81,7 +96,7 @@ func (s *Set) compileBuckets(v *variant, old *Set) (err error) {
 
 // compileStrict gives the variants of p their policies in the store. Each inherits what its keys have spent under other ids.
 func (s *Set) compileStrict(p *policy, old *Set) (err error) {
-	current := naming{counts: p.Counts()}
+	current := naming{counts: p.Counts(), zoneless: true}
 	idOf := func(v *variant, n naming) uint64 {
 		_, id := s.identify(v, "strict", n)
 		return id
@@ -94,7 +109,13 @@ func (s *Set) compileStrict(p *policy, old *Set) (err error) {
 		if v.strict, err = strict.NewPolicy(idOf(v, current), v.spec); err != nil {
 			return fmt.Errorf("scope: strict: %w", err)
 		}
-		v.strictIDs = []uint64{idOf(v, current), idOf(v, naming{byCondition: true})}
+		zoned := idOf(v, naming{counts: current.counts}) // where older versions count
+		v.strict.Mirror(zoned)
+		v.strictIDs = []uint64{idOf(v, current), zoned}
+		for _, n := range slices.Concat(p.renamings(current), p.renamings(naming{counts: current.counts})) {
+			v.strictIDs = append(v.strictIDs, idOf(v, n))
+		}
+		v.strictIDs = append(v.strictIDs, idOf(v, naming{byCondition: true}))
 		for _, n := range formerNamings {
 			n.counts = current.counts
 			v.strictIDs = append(v.strictIDs, idOf(v, n))
@@ -125,4 +146,13 @@ func distinct(ids []uint64, most int) (first []uint64) {
 		}
 	}
 	return first
+}
+
+// EachBucket visits the limiters of the active rates. ids are the names that their saved state may have, the current one first.
+func (g *Registry) EachBucket(visit func(l *limiter.Limiter, ids []uint64)) {
+	for _, v := range g.current.Load().variants {
+		if v.counter == nil {
+			visit(v.limiter, v.savedAs)
+		}
+	}
 }

@@ -155,7 +155,7 @@ var floors = map[string][]string{
 
 	"fleet":                      {"internal/...", "limiter", "cluster", "config", "gateway", "gateway/load", "gateway/policy", "gateway/quota", "telemetry"},
 	"app/internal/component":     {"internal/api", "internal/backoff", "app/internal/systemd", "config", "telemetry"},
-	"app/internal/component/...": {"internal/...", "app/internal/systemd", "app/internal/secretwatch", "internal/billing/archive", "internal/blocklist", "internal/billing", "internal/api", "internal/billing/proof", "internal/api/server", "app/internal/component/...", "alerts/...", "analytics/...", "balancer", "config", "control/...", "events/...", "fleet", "gateway/...", "overlay", "overview", "shaping", "simulate/...", "store", "strict", "telemetry/...", "tls", "usage/...", "golang.org/x"},
+	"app/internal/component/...": {"internal/...", "app/internal/systemd", "app/internal/secretwatch", "internal/billing/archive", "internal/blocklist", "internal/billing", "internal/api", "internal/billing/proof", "internal/api/server", "app/internal/component/...", "alerts/...", "analytics/...", "balancer", "config", "control/...", "events/...", "fleet", "gateway/...", "limiter", "overlay", "overview", "shaping", "simulate/...", "store", "strict", "telemetry/...", "tls", "usage/...", "golang.org/x"},
 	"app/internal/alertrules":    {"internal/...", "app/internal/secretwatch", "internal/api", "internal/billing", "alerts", "analytics/...", "config", "events", "fleet", "gateway", "gateway/pace", "gateway/pool", "telemetry", "tls", "usage/report"},
 
 	"app":  {"app/internal/systemd", "app/internal/alertrules", "internal/api", "app/internal/component/...", "config", "fleet", "gateway", "gateway/explain", "telemetry", "usage/report"},

@@ -81,6 +81,7 @@ type terms struct {
 	scopes  []string
 	expires time.Time
 	revoked bool
+	firstID string
 }
 
 var noTerms terms
@@ -117,6 +118,16 @@ func (d *Directory) judge(secret string, now time.Time) (*key, Key, Result) {
 		return k, found, Expired
 	}
 	return k, found, Valid
+}
+
+// FirstID returns the id of the key that a chain of rotations began with, or id itself if no rotation made that key.
+func (d *Directory) FirstID(id string) string {
+	if n, ok := parseID(id); ok {
+		if k := d.find(n); k != nil && k.terms.firstID != "" {
+			return k.terms.firstID
+		}
+	}
+	return id
 }
 
 // find returns the key that applies under an id, or nil.

@@ -10,6 +10,7 @@ type KeySpec struct {
 	Scopes   []string
 	Expires  time.Time // zero: never
 	Revoked  bool
+	FirstID  string // see Directory.FirstID
 }
 
 // SetFile replaces the customers and keys of the file. Those that stay are found at every moment.
@@ -90,8 +91,9 @@ func (d *Directory) attachLocked(spec KeySpec) *key {
 	if k.id == "" {
 		k.id = spec.Hash.ID()
 	}
-	if len(spec.Scopes) > 0 || !spec.Expires.IsZero() || spec.Revoked {
-		k.terms = &terms{scopes: spec.Scopes, expires: spec.Expires, revoked: spec.Revoked}
+	ends := !spec.Expires.IsZero() || spec.Revoked
+	if len(spec.Scopes) > 0 || ends || spec.FirstID != "" {
+		k.terms = &terms{scopes: spec.Scopes, expires: spec.Expires, revoked: spec.Revoked, firstID: spec.FirstID}
 	}
 	if former := d.find(numberAt(spec.Hash[:])); former != nil {
 		k.used.Store(former.used.Load())

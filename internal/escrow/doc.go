@@ -49,6 +49,9 @@
 // passed on. In a split each side therefore spends what it knows to be left, and the lines add up after the heal. A node that was paused
 // grants nothing until it has heard its peers again.
 //
+// A key whose limit is below the table's uses only that fraction of the standing allowance, so only that stays reserved for a silent
+// peer. A lenient table reserves nothing for a peer that has also stopped calling. It may then exceed the limit by that peer's allowance.
+//
 // # Folding
 //
 // The lines of ended runs never change. One node, the lowest origin, replaces them by their sum. The sum's origin is a fold, and the

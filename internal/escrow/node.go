@@ -36,6 +36,8 @@ type Node struct {
 	delivered    atomic.Uint64 // the version up to which all peers have the log
 	ticket       atomic.Uint64 // a Lamport clock
 	saving       atomic.Bool
+	copying      atomic.Bool
+	merging      atomic.Bool // a copy is being read, so the lines of ended runs may be incomplete
 	waited, busy atomic.Uint64
 
 	mu      sync.Mutex

@@ -55,6 +55,7 @@ type stream struct {
 	complete uint64
 	behind   bool // the peer has more
 	silent   bool
+	lost     bool             // it is silent, and does not call this node either
 	standing map[uint64]int64 // by table
 }
 
@@ -160,6 +161,7 @@ func (n *Node) watchPeers(now Time) {
 		p.in.silent = !slices.ContainsFunc(n.links, func(l *link) bool {
 			return l.name == p.name && !l.silent && (l.peer == p || now.Sub(p.heard) < silentAfter)
 		})
+		p.in.lost = p.in.silent && n.unheard(p, now)
 		delivered = min(delivered, p.complete)
 		return false
 	})

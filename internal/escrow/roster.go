@@ -159,6 +159,9 @@ func (n *Node) leads() bool {
 	if n.name == "" || !n.current || n.missesPeer() {
 		return false
 	}
+	if n.merging.Load() {
+		return false
+	}
 	return !slices.ContainsFunc(n.peers, func(p *peer) bool {
 		return p.in.complete == 0 || p.state == serving && p.origin < n.self()
 	})

@@ -42,7 +42,8 @@ func (n *Node) plan(e *entry, tm *terms) (c claim, crowded bool) {
 	}
 
 	// Leave half of the remaining units unclaimed for later requests.
-	rest := max(0, add(left, -add(younger, c.need)))
+	_, heldBySilent := e.reserved(tm, own.latest.Limit)
+	rest := max(0, add(left, -add(add(younger, c.need), heldBySilent)))
 	c.allowance = c.need + min(spare, rest/(2*tm.members))
 	return c, add(c.allowance, b.held) > own.latest.Limit-b.used
 }
@@ -120,7 +121,8 @@ func (n *Node) answer(s *shard, e *entry, w *Waiter) (answered bool) {
 	r := &w.request
 	b := e.balance(tm, r)
 	left := r.Limit - b.used
-	fits := r.Units <= e.share.room && r.Units <= add(left, -b.held)
+	held, heldBySilent := e.reserved(tm, r.Limit)
+	fits := r.Units <= e.share.room && r.Units <= add(left, -held)
 	switch {
 	case n.state >= leaving:
 		s.turnAwayLocked(e, w)
@@ -130,29 +132,13 @@ func (n *Node) answer(s *shard, e *entry, w *Waiter) (answered bool) {
 		return false
 	case r.Units > left:
 		s.refuseLocked(e, tm, r, b, &w.result)
-	case r.Units > add(left, -e.heldBySilent(tm)):
+	case r.Units > add(left, -heldBySilent):
 		s.turnAwayLocked(e, w)
 	default:
 		return false
 	}
 	close(w.Done)
 	return true
-}
-
-// heldBySilent returns the allowances that no round can cut.
-func (e *entry) heldBySilent(tm *terms) (held int64) {
-	for from, allowance := range tm.others {
-		if !from.silent {
-			continue
-		}
-		for _, c := range e.claims {
-			if c.from == from && c.allowance != standingAllowance {
-				allowance = c.allowance
-			}
-		}
-		held = add(held, allowance)
-	}
-	return held
 }
 
 // hear takes in a peer's claim, and reports whether open units were closed.

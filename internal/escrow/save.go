@@ -18,6 +18,7 @@ type Saved struct {
 
 // unsavedLocked notes that a key's lines have changed from a period on.
 func (s *shard) unsavedLocked(e *entry, until Time) {
+	s.uncopiedLocked(e)
 	switch {
 	case e.unsavedFrom != 0:
 		e.unsavedFrom = min(e.unsavedFrom, until)
@@ -63,6 +64,10 @@ func (n *Node) unsavedState() []byte {
 		return nil
 	}
 	n.roster.unsaved = false
+	return n.encodeState()
+}
+
+func (n *Node) encodeState() []byte {
 	return appendRoster(appendFixed([]byte{diskFormat}, uint64(n.self())), n.roster.since(0))
 }
 
@@ -89,7 +94,10 @@ func (t *Table) appendUnsaved(changes []Saved) []Saved {
 }
 
 // RestoreState takes in a state from Unsaved. Call it before Restore.
-func (n *Node) RestoreState(state []byte, now Time) error {
+func (n *Node) RestoreState(state []byte, now Time) error { return n.MergeState(state, true, now) }
+
+// MergeState takes in a state from Uncopied. ended says that the run which wrote it has stopped.
+func (n *Node) MergeState(state []byte, ended bool, now Time) error {
 	r := &reader{rest: state}
 	format, previous, records := r.byte(), origin(r.fixed()), r.roster()
 	if r.failed || format != diskFormat {
@@ -100,8 +108,11 @@ func (n *Node) RestoreState(state []byte, now Time) error {
 	for _, rec := range records {
 		n.note(rec, now)
 	}
-	if previous != n.self() && n.roster.byID[previous] != nil {
+	if ended && previous != n.self() && n.roster.byID[previous] != nil {
 		n.note(record{origin: previous, state: leaving, since: now}, now)
+	}
+	if n.takenForEnded() {
+		n.becomeAnother(now)
 	}
 	return nil
 }
@@ -124,7 +135,7 @@ func (n *Node) adopt(t *Table, k Key, lines []line, onDisk bool, now Time) bool 
 	s := t.shard(k)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	e := s.entryLocked(k)
+	e := s.holderLocked(k, lines)
 	if e == nil {
 		return false
 	}

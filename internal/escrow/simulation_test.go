@@ -37,6 +37,7 @@ type simulation struct {
 	apart     Time // until then, gateways may count without each other
 	paused    bool // no requests arrive
 	resetting bool
+	ownLimit  func(*gateway) int64 // if set, keys have this limit, and it never renews
 	history   []string
 	outcomes  [Waiting]int
 }
@@ -98,6 +99,10 @@ func (s *simulation) request(g *gateway, k Key, units int64) *Request {
 		r.Until = (r.Now/period + 1) * period
 	case Sliding:
 		r.Until = (r.Now/(period/6) + 7) * (period / 6)
+	}
+	if s.ownLimit != nil {
+		r.Limit = s.ownLimit(g)
+		r.Until = Endless
 	}
 	return r
 }

@@ -210,6 +210,7 @@ func (n *Node) receive(p *peer, m *message, now Time) (freed []freedKey) {
 	}
 	p.in.sequence = m.sequence
 	p.heard = now
+	p.in.lost = false
 	p.wantsAll = m.wantsAll
 	p.state = max(p.state, min(m.state, serving)) // the later states count once its last lines are here
 	if m.to != n.self() {
@@ -295,7 +296,7 @@ func (n *Node) apply(from *stream, r *keyRecord, now Time, freed []freedKey) []f
 	defer s.mu.Unlock()
 	e := s.entries[r.key]
 	if e == nil && (len(r.lines) > 0 || r.claim != noClaim) {
-		e = s.entryLocked(r.key)
+		e = s.holderLocked(r.key, r.lines)
 	}
 	if e == nil {
 		return freed

@@ -56,6 +56,7 @@ type Use struct {
 	Shared   bool
 	Volatile bool      // the lines are not saved
 	Limit    int64     // the usual limit of its requests, which sizes the standing allowance
+	Lenient  bool      // requests may spend the allowance of a lost peer
 	MaxBytes int64     // keys beyond this share a count with others; 0 leaves it to the Budget
 	Freed    func(Key) // called without a lock when a peer closes open units; may be nil
 
@@ -77,13 +78,14 @@ type terms struct {
 
 // shard is a part of a table's keys under one lock, which comes after the node's.
 type shard struct {
-	mu      sync.Mutex
-	table   *Table
-	entries map[Key]*entry
-	active  []*entry // those with a share
-	dirty   []*entry // those to publish at the next report
-	unsaved []*entry
-	listed  bool // in the node's list of shards that have active entries
+	mu       sync.Mutex
+	table    *Table
+	entries  map[Key]*entry
+	active   []*entry // those with a share
+	dirty    []*entry // those to publish at the next report
+	unsaved  []*entry
+	uncopied []*entry
+	listed   bool // in the node's list of shards that have active entries
 
 	evictions                  uint64
 	allowed, refused, refunded atomic.Uint64
@@ -102,6 +104,7 @@ type entry struct {
 
 	resets           uint32 // how often a reset has forgiven this node's units
 	bequeathedTo     uint16 // the tag of a table that has the lines as they are
+	uncopied         bool   // it is in its shard's list of that name
 	version          uint64 // its place in the log; 0: it has none
 	unsavedFrom      Time   // the earliest period that has changed since the last save; 0: none
 	allowed, refused uint32
@@ -160,6 +163,20 @@ func (s *shard) entryLocked(k Key) *entry {
 		s.table.overflow.Add(1)
 		return nil
 	}
+	return s.addLocked(k)
+}
+
+// holderLocked is entryLocked for lines from a disk or a peer. Lines that never end get an entry even beyond the budget, because
+// dropping them would refill the key for good. They did fit the budget of the gateway that wrote them.
+func (s *shard) holderLocked(k Key, lines []line) *entry {
+	e := s.entryLocked(k)
+	if e == nil && len(lines) > 0 && lines[0].until == Endless {
+		return s.addLocked(k)
+	}
+	return e
+}
+
+func (s *shard) addLocked(k Key) *entry {
 	if s.entries == nil {
 		s.entries = map[Key]*entry{}
 	}

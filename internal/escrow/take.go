@@ -96,6 +96,9 @@ func (t *Table) Take(r *Request, out *Result) {
 	left := r.Limit - b.used
 	alone := !tm.Shared || tm.members == 1 || r.Soft
 	current := r.Now < Time(t.node.currentUntil.Load())
+	if tm.Shared && r.Limit < tm.Limit && r.Units <= add(left, b.openAtPeer) {
+		s.shareLocked(e, tm).fitTo(r.Limit, tm)
+	}
 	switch {
 	case alone && r.Units <= left:
 		s.grantLocked(e, tm, r, b, out)
@@ -315,7 +318,7 @@ func (s *shard) queueLocked(e *entry, tm *terms, r *Request) *Waiter {
 	return w
 }
 
-// Finish ends a wait and returns its result, which is Busy if there is none yet. Units that it grants are open.
+// Finish ends a wait and returns its result, which is Busy if only the peers could decide. Units that it grants are open.
 func (t *Table) Finish(w *Waiter) Result {
 	s := t.shard(w.request.Key)
 	s.mu.Lock()
@@ -323,7 +326,7 @@ func (t *Table) Finish(w *Waiter) Result {
 	if w.result.Outcome == Waiting {
 		e := s.entries[w.request.Key]
 		e.share.waiters = slices.DeleteFunc(e.share.waiters, func(other *Waiter) bool { return other == w })
-		s.turnAwayLocked(e, w)
+		s.timeOutLocked(e, w)
 		s.hurryLocked(e)
 	}
 	return w.result

@@ -44,6 +44,8 @@ type Sources struct {
 	HeldEvents   func() []events.Held
 	IsReceiver   func(sink string) bool     // a failing alert receiver can't be told about itself
 	Journals     map[string]func() []string // the warnings of each journal, by its name
+	CountCopy    func() []alerts.Condition
+	LostCounts   func() []alerts.Condition
 	UsageGaps    func() []report.Gap
 	Certificates func() (served []tls.CertInfo, ok bool)
 	ACMEFailure  func(domain string) string
@@ -203,6 +205,7 @@ func (r *Rules) counts(conf *config.Config) {
 	after := conf.Alerts.After
 	now := mono.Now()
 	policies := r.from.Gateway.Policies
+	r.found = slices.Concat(r.found, r.from.CountCopy(), r.from.LostCounts())
 	for _, name := range policies.Crowded(now) {
 		r.add("counts_crowded", alerts.Critical, 0, alerts.Labels{"policy": name},
 			"policy %s has no memory for new keys, so they share a count and are not exact: raise node.limiter_memory", name)

@@ -166,6 +166,7 @@ type Key struct {
 	Expires    int64    `json:"expires,omitempty"`
 	Revoked    int64    `json:"revoked,omitempty"`
 	ReplacedBy string   `json:"replaced_by,omitempty"` // the id of the key that a rotation made
+	FirstID    string   `json:"first_id,omitempty"`    // the id that limits count a rotated key under
 	Origin     string   `json:"origin,omitempty"`      // empty if weir generated the key
 }
 

@@ -106,6 +106,7 @@ func (f *Follower) putKey(id, value string) error {
 		Scopes:   k.Scopes,
 		Expires:  Time(k.Expires),
 		Revoked:  k.Revoked != 0,
+		FirstID:  k.FirstID,
 	})
 	return nil
 }

@@ -164,6 +164,9 @@ func (r *Registry) idleLimits() (warnings []string) {
 	gone := r.directory.LimitedPolicies()
 	for i := range r.conf().Policies {
 		delete(gone, r.conf().Policies[i].Name)
+		for _, name := range r.conf().Policies[i].FormerNames {
+			delete(gone, name)
+		}
 	}
 	if len(gone) == 0 {
 		return nil

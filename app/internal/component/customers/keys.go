@@ -177,6 +177,7 @@ func checkRotation(old stored.Key) error {
 // successor describes the key that replaces old. Unless expires says otherwise, it ends when old would have.
 func (r *Registry) successor(old stored.Key, expires string, now time.Time) (stored.Key, error) {
 	next := stored.Key{Customer: old.Customer, Name: old.Name, Scopes: old.Scopes, Expires: old.Expires}
+	next.FirstID = cmp.Or(old.FirstID, old.ID())
 	if expires != "" {
 		end, err := r.parseEnd(expires, now)
 		next.Expires = stored.Unix(end)

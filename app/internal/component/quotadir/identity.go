@@ -22,6 +22,7 @@ const diskTimeout = 5 * time.Second
 // Identity is what node.data_dir remembers about its gateway.
 type Identity struct {
 	Secret     [16]byte // keys the gateway's hashes
+	HadCounts  bool     // the directory had a quota.db at the start
 	formerName string   // of the gateway that used the directory last, if known
 	secretLost bool     // the directory has a quota.db and no secret
 }
@@ -59,7 +60,9 @@ func ReadIdentity(conf *config.Config, log *slog.Logger) (Identity, error) {
 func readIdentity(dir string, fresh Identity, save bool) (Identity, error) {
 	_, err := os.Stat(filepath.Join(dir, "secret"))
 	missing := errors.Is(err, fs.ErrNotExist)
-	if _, noQuotas := os.Stat(filepath.Join(dir, quotaFile)); missing && noQuotas == nil {
+	_, noQuotas := os.Stat(filepath.Join(dir, quotaFile))
+	fresh.HadCounts = noQuotas == nil
+	if missing && fresh.HadCounts {
 		fresh.secretLost = true
 		fresh.formerName = report.LastName(dir)
 		return fresh, nil // a new secret is saved once the quotas have proved not to need the old one
@@ -71,5 +74,5 @@ func readIdentity(dir string, fresh Identity, save bool) (Identity, error) {
 		return fresh, err
 	}
 	secret, err := store.Secret(dir, fresh.Secret)
-	return Identity{Secret: secret, formerName: report.LastName(dir)}, err
+	return Identity{Secret: secret, HadCounts: fresh.HadCounts, formerName: report.LastName(dir)}, err
 }

@@ -30,6 +30,7 @@ type Dir struct {
 	unusable string // a directory that windows alone don't try again
 
 	failure atomic.Pointer[error]
+	unsaved atomic.Pointer[error]  // why the directory is unusable
 	awaited atomic.Pointer[string] // the directory whose emptied file waits for the counts of another gateway
 }
 
@@ -48,11 +49,12 @@ func IsQuota(p config.Policy) bool { return p.Algorithm == "quota" && p.Mode != 
 // HasQuota reports whether conf has a quota that counts.
 func HasQuota(conf *config.Config) bool { return slices.ContainsFunc(conf.Policies, IsQuota) }
 
-// sharesWindow reports whether conf has a long window that the fleet shares. It is saved if it can be, for a restart of
-// all gateways.
-func sharesWindow(conf *config.Config) bool {
-	return conf.Cluster.Enabled && slices.ContainsFunc(conf.Policies, func(p config.Policy) bool {
-		return p.Counts() && p.Algorithm != "concurrency" && p.Scope == "cluster" && p.Mode != "off"
+// hasLongWindow reports whether conf has a window that is saved if it can be: one of an hour or more, or a count that the fleet shares.
+func hasLongWindow(conf *config.Config) bool {
+	return slices.ContainsFunc(conf.Policies, func(p config.Policy) bool {
+		isWindow := p.Counts() && p.Algorithm != "concurrency" && p.Mode != "off"
+		shared := conf.Cluster.Enabled && p.Scope == "cluster"
+		return isWindow && (shared || p.SavesCounts() && p.Scope != "strict")
 	})
 }
 
@@ -85,7 +87,7 @@ func (d *Dir) open(ctx context.Context, conf *config.Config) (opened bool, err e
 	switch {
 	case d.path != "" && (dir == "" || filepath.Clean(dir) != d.path):
 		return false, fmt.Errorf("node.data_dir cannot change while quotas are kept in %s: restart the gateway", d.path)
-	case d.path != "", !required && !sharesWindow(conf):
+	case d.path != "", !required && !hasLongWindow(conf):
 		return false, nil
 	case dir == "" && required:
 		d.process.Log.Warn("quotas are forgotten at a restart: node.data_dir is empty")
@@ -109,13 +111,23 @@ func (d *Dir) open(ctx context.Context, conf *config.Config) (opened bool, err e
 		return false, fmt.Errorf("%w: quotas cannot be kept in %s: %w", api.ErrUnavailable, dir, err)
 	}
 	if err != nil {
-		d.process.Log.Warn("shared windows are forgotten if all gateways restart at once", "error", err)
+		d.process.Log.Warn("long windows cannot be saved, so a restart may refill them", "error", err)
+		d.unsaved.Store(new(err))
 		d.unusable = dir
 		return false, nil
 	}
 	d.path = filepath.Clean(dir)
 	d.failure.Store(nil)
+	d.unsaved.Store(nil)
 	return true, nil
+}
+
+// Warnings says if long windows are not saved.
+func (d *Dir) Warnings() []string {
+	if err := d.unsaved.Load(); err != nil {
+		return []string{fmt.Sprintf("long windows cannot be saved, so a restart may refill them: %v; fix node.data_dir, and restart", *err)}
+	}
+	return nil
 }
 
 // release closes a store that was opened for a configuration that did not become active.

@@ -1,0 +1,213 @@
+// Package continuity reports the counts that a start has not carried over: those that were lost, and those that an edit has left behind.
+package continuity
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"weir/alerts"
+	"weir/app/internal/component"
+	"weir/app/internal/component/countcopy"
+	"weir/control"
+	"weir/fleet"
+	"weir/gateway/policy"
+	"weir/gateway/quota"
+	"weir/internal/backoff"
+	"weir/internal/customer/stored"
+	"weir/internal/mono"
+	"weir/internal/rpc"
+	"weir/internal/statefile"
+)
+
+const (
+	fileName  = "counted-policies.json"
+	shownFor  = time.Hour
+	saveEvery = time.Second
+	timeout   = time.Second // for the peers, and for the disk
+)
+
+// peerReply is a gateway's reply to outlinesMethod.
+type peerReply struct {
+	Started  bool            `json:"started"`
+	Policies []quota.Outline `json:"policies"`
+}
+
+var outlinesMethod = rpc.Method[rpc.None, peerReply]{Topic: "counts.outlines", Request: rpc.Empty(), Response: rpc.JSON[peerReply]()}
+
+// Sources are where a gateway learns of its fleet's past.
+type Sources struct {
+	Policies  *policy.Registry
+	Fleet     *fleet.Fleet
+	Store     *control.Store
+	Copy      func() countcopy.Found
+	HadCounts bool // the disk had a quota.db
+}
+
+// Check is the component.
+type Check struct {
+	component.Base
+	process component.Process
+	from    Sources
+	result  atomic.Pointer[result] // nil before Start
+
+	saving sync.Mutex
+	saved  []byte
+}
+
+// result is what Start has found.
+type result struct {
+	before []quota.Outline
+	anew   []string
+	loss   string
+}
+
+// evidence is what a start knows about earlier counts.
+type evidence struct {
+	disk, peer bool // they have supplied the counts
+	copy       countcopy.Found
+	empty      bool // the gateway has no counts
+	ranBefore  bool
+}
+
+// loss says which counts are lost, or returns "".
+func (e evidence) loss() string {
+	switch {
+	case e.disk, e.peer, e.copy.Stopped, e.copy.Unread:
+		return ""
+	case !e.copy.SavedAt.IsZero():
+		return fmt.Sprintf("the counts were restored from PostgreSQL as of %s, and what was spent after that is lost: weir usage shows how much",
+			e.copy.SavedAt.UTC().Format("2006-01-02 15:04:05 MST"))
+	case e.empty && e.ranBefore:
+		return "the counts were lost, so quotas start from zero: no quota.db, other gateway or copy in PostgreSQL had them; " +
+			"to bring them back, restart with a backup of node.data_dir"
+	}
+	return ""
+}
+
+// New returns the component.
+func New(p component.Process, from Sources) *Check {
+	c := &Check{process: p, from: from, saved: []byte("null")}
+	rpc.Serve(from.Fleet, outlinesMethod, func(context.Context, rpc.None) (peerReply, error) {
+		return peerReply{Started: c.result.Load() != nil, Policies: from.Policies.Outlines()}, nil
+	})
+	return c
+}
+
+func isOwnQuota(o quota.Outline) bool { return o.Algorithm == "quota" && o.Scope != "strict" }
+
+// Start compares the active policies with those of the disk, or else of the peers, or else of the copy.
+func (c *Check) Start(ctx context.Context) error {
+	r := &result{before: c.load()}
+	defer c.result.Store(r)
+	now := c.from.Policies.Outlines()
+	if len(now) == 0 {
+		return nil
+	}
+	e := evidence{disk: c.from.HadCounts, copy: c.from.Copy(), empty: c.from.Policies.Counts.Empty()}
+	e.ranBefore = slices.ContainsFunc(r.before, isOwnQuota) || c.hasSharedCustomers()
+	if !e.disk {
+		ctx, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
+		for _, reply := range rpc.CallAll(ctx, c.from.Fleet, outlinesMethod, rpc.None{}) {
+			e.peer = e.peer || reply.Err != nil || reply.Value.Started // an older version does not know the call
+			if len(quota.Anew(r.before, now)) == 0 && reply.Value.Started {
+				r.before = reply.Value.Policies
+			}
+		}
+	}
+	if r.before == nil {
+		r.before = e.copy.Policies
+	}
+	r.anew = quota.Anew(r.before, now)
+	for _, warning := range r.anew {
+		c.process.Log.Warn("the configuration has changed since the last run", "warning", warning)
+	}
+	if slices.ContainsFunc(now, isOwnQuota) {
+		r.loss = e.loss()
+	}
+	if r.loss != "" {
+		c.process.Log.Warn("some counts are missing", "warning", r.loss)
+	}
+	return nil
+}
+
+// hasSharedCustomers reports whether a control store that outlives this gateway's disk has customers.
+func (c *Check) hasSharedCustomers() bool {
+	if backend := c.process.Conf.Control.Backend(); backend != "postgres" && backend != "etcd" {
+		return false
+	}
+	for range c.from.Store.State().Entries(stored.CustomerPrefix) {
+		return true
+	}
+	return false
+}
+
+// Warnings names the policies whose counts an edit has left behind, for an hour or until that is fixed.
+func (c *Check) Warnings() []string {
+	r := c.result.Load()
+	if r == nil || len(r.anew) == 0 || mono.Now().Sub(0) > shownFor {
+		return nil
+	}
+	byReload := func(warning string) bool { return !slices.Contains(r.anew, warning) }
+	return slices.DeleteFunc(quota.Anew(r.before, c.from.Policies.Outlines()), byReload)
+}
+
+// Conditions reports a loss of counts for an hour.
+func (c *Check) Conditions() []alerts.Condition {
+	r := c.result.Load()
+	if r == nil || r.loss == "" || mono.Now().Sub(0) > shownFor {
+		return nil
+	}
+	return []alerts.Condition{{Kind: "counts_lost", Severity: alerts.Warning, Labels: alerts.Labels{"store": "disk"}, Summary: r.loss}}
+}
+
+// load returns the policies of the last run. The file serves only for warnings, so its errors are ignored.
+func (c *Check) load() (policies []quota.Outline) {
+	dir := c.process.Conf.Node.DataDir
+	var content []byte
+	read := func() { content, _ = os.ReadFile(filepath.Join(dir, fileName)) }
+	if dir == "" || !component.Within(timeout, read) || json.Unmarshal(content, &policies) != nil {
+		return nil
+	}
+	c.saved = content
+	return policies
+}
+
+// save writes the active policies if they have changed. A failure is retried; the files of the counts report a bad disk.
+func (c *Check) save() {
+	dir := c.process.Conf.Node.DataDir
+	if dir == "" || c.result.Load() == nil || !c.saving.TryLock() {
+		return
+	}
+	content, _ := json.Marshal(c.from.Policies.Outlines()) // strings and numbers always marshal
+	component.Within(component.DiskGrace, func() {
+		defer c.saving.Unlock()
+		if !bytes.Equal(content, c.saved) && statefile.Replace(filepath.Join(dir, fileName), content) == nil {
+			c.saved = content
+		}
+	})
+}
+
+// Run keeps the file up to date.
+func (c *Check) Run(ctx context.Context) {
+	c.save()
+	for backoff.Sleep(ctx, saveEvery) {
+		c.save()
+	}
+}
+
+// Shutdown saves the last change.
+func (c *Check) Shutdown() []component.Step {
+	return []component.Step{{In: component.Save, Through: component.Leave, Do: func(component.Deadline) error {
+		c.save()
+		return nil
+	}}}
+}

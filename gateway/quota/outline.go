@@ -1,0 +1,59 @@
+package quota
+
+import (
+	"fmt"
+	"slices"
+)
+
+// Outline is what a policy's counts depend on. Comparing it with that of an earlier run shows the edits that have arrived by a restart.
+type Outline struct {
+	Name        string   `json:"name"`
+	FormerNames []string `json:"-"`
+	Algorithm   string   `json:"algorithm"`
+	Dimensions  uint64   `json:"dimensions"` // a hash of them and their sources
+	Period      string   `json:"period,omitempty"`
+	Scope       string   `json:"scope,omitempty"` // empty for the scopes local and cluster of a count, which share their state
+}
+
+// RenameWarning says that a policy has lost its counts to a new name.
+func RenameWarning(name, former string) string {
+	return fmt.Sprintf("policy %s: counts start anew, because they belong to the name %s; add former_names: [%[2]s] to keep them", name, former)
+}
+
+// Anew returns a warning for each policy of now that does not continue the counts that it had before.
+func Anew(before, now []Outline) (warnings []string) {
+	added := slices.DeleteFunc(slices.Clone(now), func(is Outline) bool {
+		return slices.ContainsFunc(before, func(was Outline) bool { return was.precedes(is) })
+	})
+	for _, was := range before {
+		if i := slices.IndexFunc(now, was.precedes); i >= 0 {
+			if change := was.changeTo(now[i]); change != "" {
+				warnings = append(warnings, fmt.Sprintf("policy %s: counts start anew, because of the change of %s", now[i].Name, change))
+			}
+			continue
+		}
+		if i := slices.IndexFunc(added, func(is Outline) bool { return was.changeTo(is) == "" }); i >= 0 {
+			warnings = append(warnings, RenameWarning(added[i].Name, was.Name))
+			added = slices.Delete(added, i, i+1)
+		}
+	}
+	return warnings
+}
+
+func (o Outline) precedes(next Outline) bool {
+	return o.Name == next.Name || slices.Contains(next.FormerNames, o.Name)
+}
+
+func (o Outline) changeTo(next Outline) string {
+	switch {
+	case o.Algorithm != next.Algorithm:
+		return "its algorithm"
+	case o.Dimensions != next.Dimensions:
+		return "its dimensions or their sources"
+	case o.Period != next.Period:
+		return "its window"
+	case o.Scope != next.Scope:
+		return "its scope"
+	}
+	return ""
+}

@@ -1,0 +1,72 @@
+package escrow
+
+import (
+	"math/bits"
+	"slices"
+)
+
+// This file says how much of a key a peer may hold while it does not answer.
+
+// scaled returns the part of a standing allowance that a node uses for a key with that limit.
+func (tm *terms) scaled(standing, limit int64) int64 {
+	if limit >= tm.Limit {
+		return standing
+	}
+	hi, lo := bits.Mul64(uint64(standing), uint64(limit))
+	part, _ := bits.Div64(hi, lo, uint64(tm.Limit))
+	return int64(part)
+}
+
+// fitTo keeps a key with a lower limit than its table's within the scaled standing allowance, until it has a claim.
+func (own *share) fitTo(limit int64, tm *terms) {
+	if own.published.allowance == standingAllowance {
+		own.lower(tm.scaled(tm.announced, limit))
+		own.tight = true
+	}
+}
+
+// allowanceOf returns what a peer has claimed of a key, or else standing.
+func (e *entry) allowanceOf(from *stream, standing int64) int64 {
+	for _, c := range e.claims {
+		if c.from == from && c.allowance != standingAllowance {
+			return c.allowance
+		}
+	}
+	return standing
+}
+
+// reserved returns the units that a request must leave to the peers, and the part of them that no round can cut. The allowance of
+// a peer that answers is not scaled, because it may know another limit. The caller holds the node's lock.
+func (e *entry) reserved(tm *terms, limit int64) (all, bySilent int64) {
+	for from, standing := range tm.others {
+		switch {
+		case !from.silent:
+			all = add(all, e.allowanceOf(from, standing))
+		case !from.lost || !tm.Lenient:
+			bySilent = add(bySilent, e.allowanceOf(from, tm.scaled(standing, limit)))
+		}
+	}
+	return add(all, bySilent), bySilent
+}
+
+// unheard reports whether a peer has sent nothing since a call to it failed, or for a second.
+func (n *Node) unheard(p *peer, now Time) bool {
+	failedSince := func(l *link) bool { return l.peer == p && l.failed > p.heard }
+	return now.Sub(p.heard) >= silentAfter || slices.ContainsFunc(n.links, failedSince)
+}
+
+// timeOutLocked answers a request whose round has not ended. It is granted if it fits beside the peers' scaled allowances.
+func (s *shard) timeOutLocked(e *entry, w *Waiter) {
+	tm, r := s.table.terms.Load(), &w.request
+	b := e.balance(tm, r)
+	free := r.Limit - b.used
+	for from, standing := range tm.others {
+		free = add(free, -e.allowanceOf(from, tm.scaled(standing, r.Limit)))
+	}
+	current := r.Now < Time(s.table.node.currentUntil.Load())
+	if r.Limit < tm.Limit && current && r.Units <= min(free, e.share.room) {
+		s.grantLocked(e, tm, r, b, &w.result)
+		return
+	}
+	s.turnAwayLocked(e, w)
+}

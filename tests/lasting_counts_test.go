@@ -1,0 +1,237 @@
+package tests
+
+import (
+	"encoding/json"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"weir/tests/servers"
+)
+
+const lastingConfig = `
+node: {name: "@node", data_dir: data}
+admin: {address: "@admin"}
+telemetry: {access_log: {output: "off"}}
+listeners: [{name: web, address: "@web"}]
+dimensions: [{name: user, from: "header:x-user"}, {name: counted, from: "header:x-counted"}]
+routes: [{name: all, respond: {body: ok}}]
+`
+
+const lastingCluster = "cluster: {enabled: true, bind: '@cluster', join: [@seeds], max_wait: 10s}\n"
+
+// expectLeft waits until acme has so many units left of a policy.
+func (w *weir) expectLeft(policy string, want int) {
+	w.t.Helper()
+	w.expectAbout(policy, want, 0)
+}
+
+func (w *weir) expectAbout(policy string, want, tolerance int) {
+	w.t.Helper()
+	question := `{"url": "/", "headers": {"x-user": "acme"}}`
+	got := 0
+	defer func() {
+		if got != want {
+			w.t.Logf("%d are left", got)
+		}
+	}()
+	eventually(w.t, 10*time.Second, fmt.Sprintf("%d are left of %s at %s", want, policy, w.vars["node"]), func() bool {
+		got = w.explainedRemaining(question, policy)
+		return max(got-want, want-got) <= tolerance
+	})
+}
+
+func TestQuotaThatNeverRenews(t *testing.T) {
+	t.Parallel()
+	for _, scope := range []string{"local", "strict"} {
+		t.Run(scope, func(t *testing.T) {
+			t.Parallel()
+			redis := startRedis(t)
+			w := startWeir(t, lastingConfig+`
+redis: {addresses: ["@redis"], timeout: 5s}
+headers: {legacy: true}
+policies: [{name: credit, dimensions: [user], algorithm: quota, limit: 3, window: never, status: 402, scope: @scope}]
+`, map[string]string{"node": "a", "scope": scope, "redis": redis.addr})
+			eventually(t, 10*time.Second, "Redis is up", func() bool { return scope == "local" || w.metric("weir_redis_up") == 1 })
+			w.passes("", "acme", 3)
+			resp, body := fetch(t, "GET", w.url("/"), "", "X-User: acme")
+			if resp.StatusCode != 402 || !strings.Contains(body, "allows 3 in total") || strings.Contains(body, "retry") {
+				t.Errorf("%s: %s", resp.Status, body)
+			}
+			fields := map[string]string{"Retry-After": "", "X-RateLimit-Reset": "", "RateLimit": `"credit";r=0`, "RateLimit-Policy": `"credit";q=3`}
+			for name, want := range fields {
+				if got := resp.Header.Get(name); got != want {
+					t.Errorf("%s: got %q, want %q", name, got, want)
+				}
+			}
+			if scope == "strict" {
+				_, port, _ := net.SplitHostPort(redis.addr)
+				const script = `return redis.call('PTTL', redis.call('KEYS', 'weir:{' .. string.rep('?', 32) .. '}:w*')[1])`
+				if out, err := exec.Command("redis-cli", "-h", "127.0.0.1", "-p", port, "eval", script, "0").Output(); string(out) != "-1\n" {
+					t.Errorf("the key expires: %s, %v", out, err)
+				}
+			}
+			if _, body := w.admin("DELETE", "/api/v1/keys/acme", ""); !strings.Contains(body, "?policy=credit") {
+				t.Errorf("a broad reset: %s", body)
+			}
+			w.expectLeft("credit", 0)
+			w.api("DELETE", "/api/v1/keys/acme?policy=credit", "", 200)
+			w.stop()
+			w.again().expectLeft("credit", 3)
+		})
+	}
+}
+
+func TestRestartAndRenameRefillNothing(t *testing.T) {
+	t.Parallel()
+	if left := time.Until(time.Now().Truncate(24 * time.Hour).Add(24 * time.Hour)); left < time.Minute {
+		time.Sleep(left + time.Second) // the periods must last for the test
+	}
+	kinds := []string{"token_bucket, window: 2400h", "leaky_bucket, window: 2400h", "fixed_window, window: 8760h", "sliding_window, window: 1h",
+		"quota, window: month, timezone: @zone", "quota, window: year, timezone: @zone", "quota, window: never, timezone: @zone"}
+	scopes := []string{"local", "cluster", "strict"}
+	config := func(prefix, former, zone string) string {
+		text := lastingConfig + lastingCluster + "redis: {addresses: ['@redis'], timeout: 5s}\npolicies:\n"
+		for i := range len(kinds) * len(scopes) {
+			text += fmt.Sprintf("- {name: %s%d, former_names: [%s%[2]d], dimensions: [user], limit: 10, algorithm: %[4]s, scope: %s}\n",
+				prefix, i, former, kinds[i/len(scopes)], scopes[i%len(scopes)])
+		}
+		return strings.ReplaceAll(text, "@zone", zone)
+	}
+	// These zones have the same midnight as UTC.
+	w := startWeir(t, config("a", "x", "Africa/Abidjan"), map[string]string{"node": "a", "seeds": "", "redis": startRedis(t).addr})
+	for round, edit := range [][3]string{{"a", "x", "Atlantic/Reykjavik"}, {"b", "a", "UTC"}, {"b", "a", "Africa/Abidjan"}} {
+		eventually(t, 10*time.Second, "Redis is up", func() bool { return w.metric("weir_redis_up") == 1 })
+		w.passes("", "acme", 2)
+		w.stop()
+		w.writeConfig(config(edit[0], edit[1], edit[2]))
+		w = w.again()
+		for i := range len(kinds) * len(scopes) {
+			w.expectLeft(fmt.Sprint(edit[0], i), 8-2*round)
+		}
+		w.warns("anew", false)
+	}
+	w.stop()
+	w.writeConfig(config("c", "x", "UTC"))
+	noError(t, os.Truncate(filepath.Join(w.dir, "data", "buckets.state"), 10))
+	w = w.again()
+	w.warns("policy c0: counts start anew, because they belong to the name b0", true)
+	w.warns("slow buckets were refilled", true)
+}
+
+// joinLasting starts a gateway with an empty disk, which joins seed unless that is nil.
+func joinLasting(t *testing.T, config, name string, seed *weir) *weir {
+	t.Helper()
+	vars := map[string]string{"node": name, "seeds": ""}
+	if seed != nil {
+		vars["seeds"] = fmt.Sprintf("%q", seed.addr("cluster"))
+	}
+	return startWeir(t, lastingConfig+lastingCluster+config, vars)
+}
+
+func TestSharedSlowBucketOutlastsItsGateways(t *testing.T) {
+	t.Parallel()
+	const config = "policies: [{name: slow, dimensions: [user], limit: 1000, window: 8760h, scope: cluster}]\n"
+	const tolerance = 15 // shared rates are not exact
+	a := joinLasting(t, config, "a", nil)
+	b := joinLasting(t, config, "b", a)
+	f := &fleet{t: t, nodes: []*weir{a, b}}
+	eventually(t, 15*time.Second, "the gateways hear each other", func() bool { return f.view(0).complete(2) && f.view(1).complete(2) })
+	b.passes("", "acme", 40) // too few for the gateways to tell each other
+	b.stop()
+	a.expectAbout("slow", 960, tolerance)
+	b = b.again()
+	b.expectAbout("slow", 960, tolerance)
+	a.passes("", "acme", 60)
+	b.expectAbout("slow", 900, tolerance)
+	b.stop()
+	a.stop()
+	a = a.again()
+	b.again().expectAbout("slow", 900, tolerance)
+	a.expectAbout("slow", 900, tolerance)
+	joinLasting(t, config, "c", a).expectAbout("slow", 900, tolerance)
+}
+
+func TestCountsSurviveTheLossOfEveryDisk(t *testing.T) {
+	t.Parallel()
+	for _, store := range []string{"usage", "control"} {
+		t.Run(store, func(t *testing.T) {
+			t.Parallel()
+			pg := servers.StartPostgres(t)
+			config := store + ": {postgres: '" + pg.DSN + "'}\n" +
+				"policies: [{name: credit, dimensions: [user], algorithm: quota, limit: 100, window: never, scope: cluster}]\n"
+			holds := func(condition string) {
+				t.Helper()
+				eventually(t, 30*time.Second, condition, func() bool { return strings.TrimSpace(pg.SQL("SELECT "+condition)) == "t" })
+			}
+			a := joinLasting(t, config, "a", nil)
+			b := joinLasting(t, config, "b", a)
+			a.api("POST", "/api/v1/customers", `{"name": "acme"}`, 201)
+			a.passes("", "acme", 3)
+			b.passes("", "acme", 4)
+			holds("to_regclass('weir_counts') IS NOT NULL")
+			a.stop()
+			b.stop()
+
+			c := joinLasting(t, config, "c", nil)
+			c.expectLeft("credit", 93)
+			c.warns("has lost counts", false)
+			c.passes("", "acme", 3)
+			pg.SQL("DELETE FROM weir_counts; DELETE FROM weir_count_writers") // as an old dump does
+			holds("count(*) > 0 FROM weir_count_writers WHERE saves > 2")
+			c.signal(syscall.SIGKILL)
+			c.wait(10 * time.Second)
+
+			d := joinLasting(t, config, "d", nil)
+			d.expectLeft("credit", 90)
+			d.warns("has lost counts", true)
+			d.stop()
+			a = a.again() // its disk and the copy have some of the same units
+			a.expectLeft("credit", 90)
+			a.stop()
+
+			if store == "control" {
+				pg.SQL("DROP TABLE weir_counts, weir_count_writers")
+				joinLasting(t, config, "e", nil).warns("has lost counts", true)
+			}
+		})
+	}
+}
+
+func TestRotatedKeysShareTheirQuota(t *testing.T) {
+	t.Parallel()
+	w := startWeir(t, strings.Replace(lastingConfig, "respond:", "auth: {require: [key]}, respond:", 1)+`
+policies:
+  - {name: per-key, dimensions: [key_id], algorithm: quota, limit: 3, window: never}
+  - {name: credit, dimensions: [customer], algorithm: quota, limit: 100, window: never}
+`, map[string]string{"node": "a"})
+	w.api("POST", "/api/v1/customers", `{"name": "acme"}`, 201)
+	var key struct{ ID, Key string }
+	issue := func(path, body string, want int) {
+		t.Helper()
+		_, answer := w.admin("POST", "/api/v1/api-keys"+path, body)
+		noError(t, json.Unmarshal([]byte(answer), &key))
+		if resp, _ := fetch(t, "GET", w.url("/"), "", "X-Api-Key: "+key.Key); resp.StatusCode != want {
+			t.Fatalf("%s after %s, want %d", resp.Status, answer, want)
+		}
+	}
+	issue("", `{"customer": "acme"}`, 200)
+	for _, want := range []int{200, 200, 429} {
+		issue("/"+key.ID+"/rotate", "{}", want)
+	}
+	w.api("DELETE", "/api/v1/keys/"+key.ID+"?policy=per-key", "", 200)
+	issue("/"+key.ID+"/rotate", "{}", 200)
+
+	w.api("DELETE", "/api/v1/customers/acme", "", 200)
+	var reset struct{ Buckets int }
+	w.decodeAdmin("DELETE", "keys/acme?policy=credit", &reset)
+	if reset.Buckets != 1 {
+		t.Errorf("%d counts of the deleted customer were dropped", reset.Buckets)
+	}
+}

@@ -727,6 +727,7 @@ events:                         # CloudEvents; the log and GET /api/v1/events al
   #    key: ""
   #    server_name: ""
   #    timeout: 15s
+  quota_thresholds: []          # such as [80%, 100%]: a customer that has used this much of a quota is a quota.threshold
   quiet: 1m                     # a refusal after this long without one is a new limit.reached
   journal: 256MiB               # disk for events that wait
 

@@ -162,6 +162,7 @@ func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Optio
 		Invoices: usage.Invoices,
 		History:  usage.PlanHistory,
 		Emit:     events.Emit,
+		EmitAll:  events.EmitAll,
 	})
 	usage.DoubtCustomers = callers.Doubt
 	usage.SharesCustomers = store.Shared

@@ -168,6 +168,7 @@ func apiKeysCreateCommand() *cobra.Command {
 }
 
 func apiKeysRevokeCommand() *cobra.Command {
+	var how api.Revocation
 	var gw apiFlags
 	c := &cobra.Command{
 		Use: "revoke ID", Short: "Revoke an API key", Args: args(cobra.ExactArgs(1)),
@@ -178,7 +179,11 @@ func apiKeysRevokeCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			reply, err := sendCustomers(cmd.Context(), &gw, api.RevokeAPIKey, api.APIKeyPath{ID: id})
+			revocation := api.APIKeyRevocation{APIKeyPath: api.APIKeyPath{ID: id}}
+			if how.Customer != "" { // Older gateways take no body.
+				revocation.Body = &how
+			}
+			reply, err := sendCustomers(cmd.Context(), &gw, api.RevokeAPIKey, revocation)
 			if err != nil {
 				return err
 			}
@@ -189,7 +194,12 @@ func apiKeysRevokeCommand() *cobra.Command {
 	}
 	gw.add(c)
 	gw.addNote(c)
+	ownerFlag(c, &how.Customer)
 	return c
+}
+
+func ownerFlag(c *cobra.Command, owner *api.NonEmpty) {
+	nonEmptyFlag(c, owner, "customer", "refuse unless the key belongs to the customer of this `name`")
 }
 
 func apiKeysRotateCommand() *cobra.Command {
@@ -215,6 +225,7 @@ func apiKeysRotateCommand() *cobra.Command {
 	gw.add(c)
 	gw.addNote(c)
 	jsonFlag(c, &asJSON)
+	ownerFlag(c, &how.Customer)
 	c.Flags().StringVar(&how.Overlap, "overlap", "", "how long the old key works on, or until when; 0 revokes it (default 24h)")
 	c.Flags().StringVar(&how.Expires, "expires", "", "when the new key ends, or never (default: when the old one would have ended)")
 	return c

@@ -28,7 +28,8 @@ func customersCommand() *cobra.Command {
 	c.Example = "  weir customers create acme --plan free\n  weir customers set acme --plan gold\n  weir customers show acme"
 	c.AddCommand(customersCreateCommand(), customersListCommand(), customersShowCommand(), customersSetCommand(),
 		suspensionCommand("suspend", "Refuse a customer's requests with 403; its keys and its fee stay", true),
-		suspensionCommand("resume", "End a customer's suspension", false), customersMoveCommand(), customersDeleteCommand())
+		suspensionCommand("resume", "End a customer's suspension", false), customersMoveCommand(), customersDeleteCommand(),
+		customersCancelTopUpCommand())
 	return c
 }
 
@@ -37,11 +38,22 @@ func sendCustomers[In, Out any](ctx context.Context, f *apiFlags, e api.Endpoint
 	reply, err := send(ctx, f, e, request)
 	switch {
 	case api.HasStatus(err, http.StatusNotFound) && strings.Contains(err.Error(), "GET / lists all paths"):
-		err = errors.New("this gateway's version has no customers: upgrade it, or name another with --admin")
+		err = errors.New("this gateway's version has no customers, or lacks this command: upgrade it, or name another with --admin")
 	case e.Method() != http.MethodGet && lostReply(err):
 		err = fmt.Errorf("%w\nthe change may have been made: check with weir changes", err)
 	}
 	return reply, err
+}
+
+// nonEmptyFlag adds a flag that refuses an empty value, such as that of an unset shell variable.
+func nonEmptyFlag(c *cobra.Command, value *api.NonEmpty, name, usage string) {
+	c.Flags().Func(name, usage, func(text string) error {
+		if text == "" {
+			return errors.New("it must not be empty")
+		}
+		*value = api.NonEmpty(text)
+		return nil
+	})
 }
 
 func printNotes(cmd *cobra.Command, warnings []string) {
@@ -142,20 +154,26 @@ func customerState(c api.Customer) string {
 
 func ownLimits(c api.Customer) (all []string) {
 	for _, policy := range slices.Sorted(maps.Keys(c.Limits)) {
-		l := c.Limits[policy]
-		text := fmt.Sprint(policy, "=", l.Limit)
-		if l.Limit == config.Unlimited {
-			text = policy + "=unlimited"
-		}
-		if l.Burst > 0 {
-			text += fmt.Sprint(" with burst ", l.Burst)
-		}
-		if !l.Until.IsZero() {
-			text += " until " + moment(l.Until, "")
-		}
-		all = append(all, text)
+		all = append(all, policy+"="+ownLimit(c.Limits[policy]))
 	}
 	return all
+}
+
+func ownLimit(l api.CustomerLimit) string {
+	text := fmt.Sprint(l.Limit)
+	if l.Limit == config.Unlimited {
+		text = "unlimited"
+	}
+	if l.Burst > 0 {
+		text += fmt.Sprint(" with burst ", l.Burst)
+	}
+	if !l.Until.IsZero() {
+		text += " until " + moment(l.Until, "")
+	}
+	if l.Then != nil {
+		text += " and then " + ownLimit(*l.Then)
+	}
+	return text
 }
 
 func printCustomers(cmd *cobra.Command, rows ...api.Customer) error {
@@ -221,6 +239,9 @@ func (f *termsFlags) change(cmd *cobra.Command) (change api.CustomerChange, err 
 	change.Limits = map[string]*api.LimitChange{}
 	setsLimit := false
 	for _, pair := range f.limits {
+		if isTopUp(pair) {
+			return change, errTopUpAlone
+		}
 		policy, text, _ := strings.Cut(pair, "=")
 		if strings.EqualFold(text, "plan") {
 			change.Limits[policy] = nil
@@ -238,7 +259,7 @@ func (f *termsFlags) change(cmd *cobra.Command) (change api.CustomerChange, err 
 	for _, pair := range f.bursts {
 		policy, text, _ := strings.Cut(pair, "=")
 		n, err := strconv.ParseInt(text, 10, 64)
-		if err != nil || n < 1 || change.Limits[policy] == nil {
+		if err != nil || n < 1 || isTopUp(pair) || change.Limits[policy] == nil {
 			return change, usageError{fmt.Errorf("--burst %q: write POLICY=NUMBER, together with --limit for that policy", pair)}
 		}
 		change.Limits[policy].Burst = n
@@ -297,15 +318,21 @@ func customersSetCommand() *cobra.Command {
 	var w customerWrite
 	var terms termsFlags
 	var from string
+	var id api.NonEmpty
 	c := &cobra.Command{
 		Use: "set NAME", Short: "Change a customer's plan, own limits or details", Args: customerName,
-		Long: "Change a customer's plan, own limits or details. What you leave out stays as it is, and what the customer has spent stays spent.",
+		Long: "Change a customer's plan, own limits or details. What you leave out stays as it is, and what the customer has spent stays spent.\n" +
+			"--limit POLICY=+NUMBER is a top-up: it adds to a quota until that renews.",
 		Example: `  weir customers set acme --plan gold
   weir customers set acme --plan free --from 2027-02-01
   weir customers set acme --detail tax_number=DE123456789
   weir customers set acme --limit monthly=5000 --until 2027-02-01
-  weir customers set acme --limit monthly=plan`,
+  weir customers set acme --limit monthly=plan
+  weir customers set acme --limit credit=+50000 --id payment-8812`,
 		RunE: func(cmd *cobra.Command, a []string) error {
+			if id != "" || slices.ContainsFunc(terms.limits, isTopUp) {
+				return w.topUp(cmd, a[0], terms.limits, id)
+			}
 			change, err := terms.change(cmd)
 			if err != nil {
 				return err
@@ -318,6 +345,7 @@ func customersSetCommand() *cobra.Command {
 		},
 	}
 	fromFlag(c, &from)
+	nonEmptyFlag(c, &id, "id", "the `ID` of a top-up, which then adds only once, however often it is sent")
 	w.add(c)
 	terms.add(c)
 	return c

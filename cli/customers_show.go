@@ -89,6 +89,10 @@ func printCustomerDetails(out io.Writer, c api.CustomerDetails) error {
 	for _, l := range c.Left {
 		addLimitRow(w, l)
 	}
+	if len(c.TopUps) > 0 {
+		w.linef("")
+		addTopUpRows(w, c.TopUps...)
+	}
 
 	w.linef("")
 	addBillRows(w, c.Bill)
@@ -108,6 +112,9 @@ func addLimitRow(w *table, l policy.CustomerLimit) {
 	full := "-"
 	if l.ResetAfterMS > 0 {
 		full = (time.Duration(l.ResetAfterMS+999) * time.Millisecond).Truncate(time.Second).String()
+	}
+	if l.ToppedUp > 0 {
+		l.From += " and top-ups"
 	}
 	w.row(l.Policy, limit, cmp.Or(l.Window, "-"), l.From, left, full)
 }

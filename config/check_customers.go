@@ -88,6 +88,10 @@ func (k *customerChecker) checkLimits(c *Customer, path string) {
 	for _, policy := range slices.Sorted(maps.Keys(c.Limits)) {
 		at := path + ".limits." + policy
 		k.time(at+".until", c.Limits[policy].Until)
+		neverRenews := func(p Policy) bool { return p.Name == policy && !p.Window.Renews() }
+		if c.Limits[policy].Until != "" && slices.ContainsFunc(k.c.Policies, neverRenews) {
+			k.fault(at+".until", "%s never renews, so units spent under a temporary limit would count against later top-ups: leave out until", policy)
+		}
 		k.checkReference(at, "policy", policy, &k.policies)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/url"
 	"regexp"
+	"slices"
 	"strings"
 
 	"weir/internal/event"
@@ -16,6 +17,8 @@ type Events struct {
 	Webhooks []Webhook `yaml:"webhooks" doc:"URLs that get a POST for each event"`
 	Quiet    Duration  `yaml:"quiet" default:"1m" min:"2s" max:"24h" doc:"how long a policy must not refuse a customer before the next refusal is a new limit.reached event"`
 	Journal  Size      `yaml:"journal" restart:"true" default:"256MiB" min:"1MiB" doc:"disk for events that wait for Kafka or a webhook; when it is full, the oldest are dropped. Needs a restart"`
+
+	QuotaThresholds []Percent `yaml:"quota_thresholds" sparse:"hash" doc:"shares of a customer's quota whose use is a quota.threshold event, such as [80%, 100%]; at most 10; default: none"`
 }
 
 // Kafka is a topic and the way to its brokers.
@@ -74,7 +77,12 @@ func (c *Events) findFiles(find fileFinder) {
 	}
 }
 
+const maxQuotaThresholds = 10
+
 func (k *checker) checkEvents() {
+	if shares := k.c.Events.QuotaThresholds; len(shares) > maxQuotaThresholds || slices.Contains(shares, 0) {
+		k.fault("events.quota_thresholds", "write up to %d shares above 0%%, such as [80%%, 100%%]", maxQuotaThresholds)
+	}
 	k.checkKafka(&k.c.Events.Kafka)
 	hooks := k.c.Events.Webhooks
 	k.checkNames("events.webhooks", len(hooks), func(i int) string { return hooks[i].Name })

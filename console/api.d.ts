@@ -203,8 +203,10 @@ interface CustomerDetails extends CustomerSummary {
   keys: APIKey[];
   key_count: number;
   left: Left[];
+  top_ups?: TopUp[];
   bill: { month: string; invoices: Invoice[]; complete: boolean; closed: boolean; error?: string };
 }
+type TopUp = { id: string; policy: string; units: number; state: string; created: string; until?: string };
 type APIKey = {
   id: string;
   customer: string;
@@ -215,6 +217,7 @@ type APIKey = {
   last_used?: string;
 };
 interface Left {
+  topped_up?: number;
   policy: string;
   limit: number;
   burst: number;

@@ -59,7 +59,7 @@ plans:
 	s.awaitVerdict(key.Key, "blocked")
 	_, err = api.DeleteBlock.Call(s.ctx, first, api.IDPath{ID: block.ID})
 	s.must(err)
-	_, err = api.RevokeAPIKey.Call(s.ctx, second, api.APIKeyPath{ID: key.ID})
+	_, err = api.RevokeAPIKey.Call(s.ctx, second, api.APIKeyRevocation{APIKeyPath: api.APIKeyPath{ID: key.ID}})
 	s.must(err)
 	s.awaitVerdict(key.Key, "unauthenticated")
 }

@@ -20,6 +20,7 @@ import (
 const (
 	Customer Kind = "customer"
 	APIKey   Kind = "api-key"
+	TopUp    Kind = "top-up"
 )
 
 // maxCustomerDiffs bounds the customers and keys whose differences one commit shows. An import has thousands.
@@ -101,6 +102,9 @@ func (d *Draft) undoCustomers(revive stored.Revive, commits ...*control.Commit) 
 	d.customers = undone.Values
 	if len(undone.Ended) > 0 {
 		d.warn("revoked, rotated, expired or removed API keys stay so (" + printable.List(undone.Ended, 5) + "): --revive-keys lets them work again")
+	}
+	if len(undone.TopUps) > 0 {
+		d.warn("top-ups and their cancellations stay (" + printable.List(undone.TopUps, 5) + "): weir customers cancel-top-up takes one back")
 	}
 	if len(undone.ShutOut) > 0 {
 		d.warn("suspended or deleted customers stay so (" + printable.List(undone.ShutOut, 5) + "): --revive-customers lets them in again")

@@ -112,6 +112,7 @@ func (j *Journal) changes(l *Layer, commits []*control.Commit, limit int, before
 	j.mu.Lock()
 	events := slices.DeleteFunc(slices.Clone(j.events), func(e Change) bool { return before > 0 && e.after >= before })
 	j.mu.Unlock()
+	commits = slices.DeleteFunc(slices.Clone(commits), func(c *control.Commit) bool { return c.Action == stored.SendAction })
 	all := []Change{}
 	c, e := len(commits)-1, len(events)-1
 	for before > 0 && c >= 0 && commits[c].Revision >= before {
@@ -179,7 +180,8 @@ func (d *Draft) Revert(id uint64) error {
 	if d.undoing.Annotations {
 		d.undoAnnotations(c)
 	}
-	return d.undoCustomers(stored.Revive{Keys: d.undoing.ReviveKeys, Rotations: true, Customers: true}, c)
+	revive := stored.Revive{Keys: d.undoing.ReviveKeys, Rotations: true, Customers: true, TopUps: c.Action != control.KeepAction}
+	return d.undoCustomers(revive, c)
 }
 
 // undo drafts the values from before the commits.

@@ -19,6 +19,7 @@ var kinds = []*kindSpec{
 	{prefix: Block, section: "blocks"},
 	{prefix: Customer, section: "customers"},
 	{prefix: APIKey, section: "api-keys"},
+	{prefix: TopUp, section: "top-ups"},
 }
 
 // Kind is the part of a key before the first slash.

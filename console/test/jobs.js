@@ -107,6 +107,22 @@ runCases('daily work', start, {
     assert.equal(await shop.order('initech', 15), 10);
   }),
 
+  'job: top up a customer': job(async () => {
+    await find('initech');
+    await press('.left li', 'monthly', 'Top up');
+    await page.fill('[name=units]', '7');
+    await confirm(/unitsunset7/);
+    await see('.left li', /7 left.*includes 7 from top-ups/);
+    await inspect('top-up');
+  }),
+
+  'job: take back a top-up': job(async () => {
+    await find('initech');
+    await press('.top-ups tr', 'monthly', 'Take back');
+    await confirm(/units7/);
+    await see('.top-ups tr', /canceled/);
+  }),
+
   'job: see a customer’s bill': job(async () => {
     assert.equal(await shop.order('ada@example.com', 120), 120);
     await find('ada@example.com');

@@ -12,6 +12,7 @@ import { MONTH, UsageChart, usePeriod } from './history.js';
 import { Bill } from './invoice.js';
 import { h } from './lib/preact.js';
 import { heading, loaded, useFocus } from './parts.js';
+import { topUp, topUps } from './topups.js';
 
 /** @type {Record<string, string>} */
 const SET_BY = {
@@ -31,6 +32,7 @@ export function Customer({ id }) {
       h(Bill, { customer }),
       h(Billed, { customer }),
       h(Used, { id }),
+      topUps(customer),
       t('section.all', heading('API keys', act(createKey(customer))), apiKeys(customer)),
     ),
   ]);
@@ -89,6 +91,7 @@ function Limits({ customer: c }) {
             t('a', { href: href('limits', l.policy) }, name(l.policy)),
             l.remaining !== null && t('strong.left', `${num(l.remaining)} left`),
           ),
+          !!isQuota(l) && !l.per && l.from !== 'override' && l.limit >= 0 && act(topUp(c, l)),
           changeable && [l.from === 'customer' && act(endOwnLimit(c, l.policy)), act(raiseLimit(c, l, zone))],
         ),
         used !== false && gauge({ used, full: l.remaining === 0, mark: elapsed(l.window, l.reset_after_ms) }),
@@ -103,6 +106,7 @@ const terms = l => [
   sentence(
     `${allowance(l)}${l.per ? ` for each ${l.per.join(' and ')}` : ''}, ${SET_BY[l.from]}${l.until ? ` until ${day(l.until)}` : ''}`,
   ),
+  !!l.topped_up && ` That includes ${num(l.topped_up)} from top-ups.`,
   l.scope === 'local' && ' Each gateway counts alone.',
 ];
 

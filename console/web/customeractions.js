@@ -60,15 +60,16 @@ export const suspendOrResume = c => {
 export const raiseLimit = (c, l, zone) => {
   const nextMonth = dayAfter(`${today(zone).slice(0, 8)}01`, 31).replace(/\d\d$/, '01');
   const soon = l.window === 'month' ? nextMonth : dayAfter(today(zone), 7);
+  const end = l.from === 'customer' && !l.until ? '' : soon; // a permanent own limit stays permanent
   const twice = (/** @type {number} */ n) => (n > 0 ? 2 * n : '');
   return {
     label: l.limit < 0 ? 'Set limit' : 'Raise limit',
     title: `Set the limit ${l.policy} of ${c.name}`,
-    stake: `It is ${allowance(l)} now. The plan’s limit returns when this one ends, and what it has spent stays spent.`,
+    stake: `It is ${allowance(l)} now. The present limit returns when this one ends. Top-ups are added to it, and what it has spent stays spent.`,
     fields: [
-      { name: 'limit', label: 'Limit', type: 'number', value: twice(l.limit), required: true },
+      { name: 'limit', label: 'Limit', type: 'number', value: twice(l.limit - (l.topped_up ?? 0)), required: true },
       ...(l.burst === l.limit ? [] : [{ name: 'burst', label: 'Burst', type: 'number', value: twice(l.burst) }]),
-      untilField(zone, l.from === 'customer' && !l.until ? '' : soon), // a permanent own limit stays permanent
+      ...(l.window === 'never' ? [] : [untilField(zone, end)]),
     ],
     request: ({ limit, burst, until }) =>
       patch(c, { limits: { [l.policy]: { limit: Number(limit), burst: Number(burst ?? 0), until } } }),

@@ -22,6 +22,8 @@ type CustomerLimit struct {
 	Per          []string  `json:"per,omitempty"`  // the dimensions, if the policy has no single count for the customer
 	Remaining    Remainder `json:"remaining"`      // null if unlimited, with Per, or while Redis does not answer
 	ResetAfterMS int64     `json:"reset_after_ms"` // -1: when other requests end; -2: never
+
+	ToppedUp int64 `json:"topped_up,omitempty"` // This part of Limit comes from top-ups.
 }
 
 // CustomerLimits returns the enforced policies that count by customer, or have other numbers for this one. It spends nothing, and
@@ -44,6 +46,9 @@ func (s *Set) CustomerLimits(peers Peers, c *customer.Customer) []CustomerLimit 
 		}
 		v := s.variantFor(listed, e, r.Start)
 		l := CustomerLimit{Policy: p.Name, Limit: v.Limit, Burst: v.Burst, Window: p.window, From: from, Scope: p.Scope, Remaining: notAsked}
+		if v.row == 0 && !v.exempt {
+			l.ToppedUp = e.credit(p, r.Start).Units
+		}
 		switch own := e.ownLimit(p, r.Start); {
 		case v.row > 0:
 			l.From = "override"

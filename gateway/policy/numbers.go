@@ -23,6 +23,8 @@ import (
 //  3. the limit of the caller's plan
 //  4. the policy's own
 //
+// Top-ups add to all but an override.
+//
 // A share is taken of what the parent has for the same caller. Only an override may count apart: under the others a key has one
 // bucket, and the numbers are an argument of each charge.
 
@@ -36,10 +38,11 @@ const (
 	fromCustomer = "customer"
 )
 
-// entitlement is what may give a caller other numbers. Both parts may be nil.
+// entitlement is what may give a caller other numbers. All parts may be nil.
 type entitlement struct {
-	plan *plan
-	own  []customer.Limit
+	plan    *plan
+	own     []customer.Limit
+	credits []customer.Credit
 }
 
 func (s *Set) entitlementOf(planName string, c *customer.Customer) (e entitlement) {
@@ -48,6 +51,7 @@ func (s *Set) entitlementOf(planName string, c *customer.Customer) (e entitlemen
 	}
 	if c != nil {
 		e.own = c.Limits
+		e.credits = c.Credits
 	}
 	return e
 }
@@ -62,8 +66,31 @@ func (e entitlement) ownLimit(p *policy, now mono.Time) *customer.Limit {
 	return nil
 }
 
+// credit returns the sum of the customer's top-ups for a policy's current period.
+func (e entitlement) credit(p *policy, now mono.Time) (sum customer.Credit) {
+	for i := range e.credits {
+		if c := &e.credits[i]; c.Window == p.Window.Calendar && p.AnswersTo(c.Policy) && !c.EndedBy(now.Wall()) {
+			sum = sum.Plus(*c)
+		}
+	}
+	return sum
+}
+
 // numbers returns what a variant of a policy's table has for this caller.
 func (e entitlement) numbers(v *variant, now mono.Time) (n config.Numbers, from string) {
+	n, from = e.agreed(v, now)
+	if len(e.credits) == 0 || v.row > 0 || n.Limit == config.Unlimited {
+		return n, from
+	}
+	if credit := e.credit(v.policy, now); credit.Units > 0 {
+		n.Limit = credit.Raise(max(n.Limit, 0))
+		n.Burst = n.Limit
+	}
+	return n, from
+}
+
+// agreed is numbers without the top-ups of v's policy.
+func (e entitlement) agreed(v *variant, now mono.Time) (n config.Numbers, from string) {
 	p := v.policy
 	if v.row == 0 {
 		if l := e.ownLimit(p, now); l != nil {
@@ -80,7 +107,7 @@ func (e entitlement) numbers(v *variant, now mono.Time) (n config.Numbers, from 
 		}
 	}
 	if v.base != nil {
-		if parent, from := e.numbers(v.base, now); from != fromPolicy {
+		if parent, from := e.numbers(v.base, now); from != fromPolicy || parent != v.base.declared {
 			return p.Numbers(v.row-1, parent), from
 		}
 	}
@@ -101,7 +128,7 @@ func (s *Set) lowestLimit(v *variant, now mono.Time) int64 {
 // entitle gives the uses the numbers of r's caller.
 func (s *Set) entitle(uses []use, r *request.Request) {
 	e := s.entitlementOf(r.Caller.Plan, r.Caller.Customer)
-	if e.plan == nil && len(e.own) == 0 {
+	if e.plan == nil && len(e.own)+len(e.credits) == 0 {
 		return
 	}
 	for i := range uses {

@@ -54,7 +54,9 @@ type Registry struct {
 	spenders  busiest.Spenders
 	crowding  busiest.Crowding
 	estimates cost.Estimates
-	traffic   traffic.Recorder
+
+	reservations cost.Reservations
+	traffic      traffic.Recorder
 
 	life     context.Context
 	stop     context.CancelFunc

@@ -34,7 +34,7 @@ var (
 		Headers:      revisionHeaders,
 	})
 
-	RevokeAPIKey = endpoint[APIKeyPath, APIKey](Spec{
+	RevokeAPIKey = endpoint[APIKeyRevocation, APIKey](Spec{
 		Pattern:      "POST /api/v1/api-keys/{key}/revoke",
 		Role:         Admin,
 		ForRegistrar: true,
@@ -100,6 +100,25 @@ type NewAPIKey struct {
 	Expires  string   `json:"expires,omitempty"` // a date or time in usage.timezone, or a duration such as 90d
 }
 
+// APIKeyRevocation asks to revoke a key.
+type APIKeyRevocation struct {
+	APIKeyPath
+	Body *Revocation `body:"json"`
+}
+
+// Revocation restricts a revocation.
+type Revocation struct {
+	Customer NonEmpty `json:"customer,omitempty"` // Another customer's key gets 404.
+}
+
+// validate refuses an owner in the query, where it would protect nothing.
+func (*APIKeyPath) validate(c *Call) error {
+	if c.Write != nil && c.r.URL.Query().Has("customer") {
+		return BadRequest(`Name the key's owner in the body: {"customer": "NAME"}.`)
+	}
+	return nil
+}
+
 // APIKeyRotation asks to replace a key.
 type APIKeyRotation struct {
 	APIKeyPath
@@ -110,6 +129,8 @@ type APIKeyRotation struct {
 type Rotation struct {
 	Overlap string `json:"overlap,omitempty"` // of the old key; default: 24h; 0 revokes it
 	Expires string `json:"expires,omitempty"` // of the new key, or never; default: when the old one would have ended
+
+	Customer NonEmpty `json:"customer,omitempty"` // Another customer's key gets 404.
 }
 
 // APIKeyImport is a table of keys.

@@ -127,9 +127,10 @@ type Customer struct {
 
 // CustomerLimit is a customer's own limit for a policy.
 type CustomerLimit struct {
-	Limit int64     `json:"limit"` // -1: unlimited
-	Burst int64     `json:"burst,omitempty"`
-	Until time.Time `json:"until,omitzero"`
+	Limit int64          `json:"limit"` // -1: unlimited
+	Burst int64          `json:"burst,omitempty"`
+	Until time.Time      `json:"until,omitzero"`
+	Then  *CustomerLimit `json:"then,omitempty"` // This own limit applies after Until.
 }
 
 // CustomerPage is a part of the list of customers.
@@ -146,6 +147,7 @@ type CustomerDetails struct {
 	Keys     []APIKey               `json:"keys"` // at most 100, those that work first
 	KeyCount int                    `json:"key_count"`
 	Left     []policy.CustomerLimit `json:"left"`
+	TopUps   []TopUp                `json:"top_ups,omitempty"` // These are the latest 100, newest first.
 	Bill     CustomerBill           `json:"bill"`
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -15,11 +16,12 @@ import (
 // The endpoints that read the fleet's usage.
 var (
 	GetUsage = endpoint[ReportQuery, *report.Report](Spec{
-		Pattern:  "GET /api/v1/usage",
-		Role:     Viewer,
-		Summary:  "Report the fleet's usage",
-		Headers:  coverageHeaders,
-		AlsoText: tableMedia,
+		Pattern:      "GET /api/v1/usage",
+		ForRegistrar: true,
+		Role:         Viewer,
+		Summary:      "Report the fleet's usage",
+		Headers:      coverageHeaders,
+		AlsoText:     tableMedia,
 	})
 
 	GetTopUsage = endpoint[TopQuery, TopUsage](Spec{
@@ -29,12 +31,13 @@ var (
 	})
 
 	GetInvoices = endpoint[ReportQuery, *invoice.Statement](Spec{
-		Pattern:  "GET /api/v1/invoice",
-		Role:     Viewer,
-		Summary:  "Show a closed month's invoices, or price an open month",
-		Slow:     true,
-		Headers:  coverageHeaders,
-		AlsoText: append([]string{"text/html"}, tableMedia...),
+		Pattern:      "GET /api/v1/invoice",
+		ForRegistrar: true,
+		Role:         Viewer,
+		Summary:      "Show a closed month's invoices, or price an open month",
+		Slow:         true,
+		Headers:      coverageHeaders,
+		AlsoText:     append([]string{"text/html"}, tableMedia...),
 	})
 )
 
@@ -52,10 +55,14 @@ const maxUnreached = 50
 // ReportQuery selects usage.
 type ReportQuery struct {
 	Format     string     `query:"format" doc:"json, csv, table, or html for one payer's invoice. Accept: text/csv also selects CSV."`
-	Parameters url.Values `query:"*" doc:"The period, the grouping and the filters: see docs/billing.md and docs/invoices.md."`
+	Parameters url.Values `query:"*" doc:"The period, the grouping and the filters: see docs/billing.md and docs/invoices.md. The role customers must give customer=NAME."`
 }
 
 func (q *ReportQuery) validate(c *Call) error {
+	customers := slices.Concat(q.Parameters["customer"], q.Parameters["where.customer"])
+	if c.who.Role == Registrar && (len(customers) != 1 || customers[0] == "") {
+		return c.forbid("may read only one customer at a time, with customer=NAME; this", Viewer.String())
+	}
 	q.Parameters.Del("format")
 	q.Format = strings.ToLower(q.Format)
 	switch q.Format {

@@ -27,6 +27,8 @@ func warningsOf(response any) *[]string {
 		return &r.Warnings
 	case *ImportedKeys:
 		return &r.Warnings
+	case *TopUp:
+		return &r.Warnings
 	case *Customer:
 		return &r.Warnings
 	case *DeletedCustomer:

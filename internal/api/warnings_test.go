@@ -8,7 +8,7 @@ import (
 )
 
 func TestWarningsAreInTheHeaderAndTheBody(t *testing.T) {
-	route := Handle(RevokeAPIKey, func(c *Call, _ APIKeyPath) (APIKey, error) {
+	route := Handle(RevokeAPIKey, func(c *Call, _ APIKeyRevocation) (APIKey, error) {
 		for _, text := range []string{"first", "second", "first"} {
 			c.Write.Warn(text)
 		}
@@ -18,7 +18,7 @@ func TestWarningsAreInTheHeaderAndTheBody(t *testing.T) {
 		w.Header().Set(AdminHeader, "1")
 		route.Serve(w, r, Caller{Role: Admin}, slog.New(slog.DiscardHandler))
 	})
-	reply, err := RevokeAPIKey.Send(t.Context(), &Client{Address: address}, APIKeyPath{ID: "a"})
+	reply, err := RevokeAPIKey.Send(t.Context(), &Client{Address: address}, APIKeyRevocation{APIKeyPath: APIKeyPath{ID: "a"}})
 	const want = "first; also, second"
 	if err != nil || reply.Header.Get(WarningHeader) != want || !strings.Contains(string(reply.Body), want) {
 		t.Errorf("%v, %v, %s", err, reply.Header, reply.Body)

@@ -17,6 +17,7 @@ type Customer struct {
 	Suspended bool
 	Deleted   bool     // only Billable yields such a customer
 	Limits    []Limit  // its own, which come before the plan's
+	Credits   []Credit // Its top-ups, which a Directory fills in.
 	History   []Period // oldest first; empty for a customer of the file that has no dates
 	Ahead     []Period // the changes of plan that are still to come, earliest first
 

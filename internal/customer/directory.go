@@ -60,10 +60,11 @@ type shard struct {
 
 // account is what the directory has under a customer's name. Keys point to it, so a change of the customer leaves them alone.
 type account struct {
-	name   string
-	active atomic.Pointer[Customer] // the file's, or else stored; nil if only keys name it
-	stored *Customer
-	keys   []*key // of both sources
+	name    string
+	active  atomic.Pointer[Customer] // the file's, or else stored; nil if only keys name it
+	stored  *Customer
+	credits []Credit
+	keys    []*key // of both sources
 }
 
 // key is immutable, except for used and position.
@@ -250,6 +251,21 @@ func (d *Directory) KeysOf(name string) (ids []string) {
 	d.writing.Unlock()
 	slices.Sort(ids)
 	return slices.Compact(ids)
+}
+
+// ExpiredKeys returns the keys that expired after one time and by another, in no order. It leaves out revoked keys.
+func (d *Directory) ExpiredKeys(after, by time.Time) (all []KeySpec) {
+	d.writing.Lock()
+	defer d.writing.Unlock()
+	for _, a := range d.accounts {
+		for _, k := range a.keys {
+			expired := k.terms.expires.After(after) && !k.terms.expires.After(by)
+			if expired && !k.terms.revoked && d.find(numberAt(k.hash[:])) == k {
+				all = append(all, KeySpec{ID: k.id, Customer: a.name, Expires: k.terms.expires})
+			}
+		}
+	}
+	return all
 }
 
 // FileKeys returns the sorted ids of the file's keys.

@@ -136,12 +136,12 @@ func (d *Directory) activateLocked(a *account) {
 	if c == nil {
 		c = a.stored
 	}
-	c = d.schedule.place(a, c)
+	c = d.schedule.place(a, a.withCredits(c))
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.countLocked(a.active.Swap(c), -1)
 	d.countLocked(c, +1)
-	if c == nil && len(a.keys) == 0 {
+	if c == nil && len(a.keys) == 0 && len(a.credits) == 0 {
 		delete(d.accounts, a.name)
 	}
 }

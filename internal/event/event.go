@@ -32,11 +32,17 @@ const (
 	KeyChanged         = "weir.key.changed"
 	KeyRevoked         = "weir.key.revoked"
 	KeysImported       = "weir.key.imported"
+	KeyExpired         = "weir.key.expired"
+	LimitEnded         = "weir.limit.ended"
+	QuotaThreshold     = "weir.quota.threshold"
+	TopUpCreated       = "weir.topup.created"
+	TopUpCanceled      = "weir.topup.canceled"
 )
 
 var types = []string{
 	LimitReached, BreakerOpened, BreakerClosed, EndpointOut, EndpointBack, ConfigChanged, CertificateRenewed, UsageMinute, InvoiceClosed,
 	CustomerCreated, CustomerChanged, CustomerDeleted, KeyCreated, KeyChanged, KeyRevoked, KeysImported,
+	KeyExpired, LimitEnded, QuotaThreshold, TopUpCreated, TopUpCanceled,
 }
 
 // Event is a CloudEvent 1.0 with the partitioning extension.

@@ -23,9 +23,9 @@ const (
 	KeyPrefix      = "api-key/"
 )
 
-// Holds reports whether an entry's key is that of a customer or an API key.
+// Holds reports whether an entry's key is that of a customer, an API key or a top-up, or records their events.
 func Holds(key string) bool {
-	return strings.HasPrefix(key, KeyPrefix) || strings.HasPrefix(key, CustomerPrefix)
+	return strings.HasPrefix(key, KeyPrefix) || strings.HasPrefix(key, CustomerPrefix) || IsTopUp(key) || isAboutSending(key)
 }
 
 // Only reports whether a commit changes customers or keys, and nothing else.
@@ -237,6 +237,9 @@ const LastSecond = 253402300799
 
 // View returns what the history shows of an entry's value, as JSON. It is empty for what is absent or deleted.
 func View(key, value string) string {
+	if IsTopUp(key) {
+		return topUpView(key, value)
+	}
 	if name, ok := strings.CutPrefix(key, CustomerPrefix); ok {
 		c, _ := DecodeCustomer(value)
 		if !c.Exists() {
@@ -244,7 +247,11 @@ func View(key, value string) string {
 		}
 		limits := map[string]customer.Limit{}
 		for _, l := range c.Limits {
-			limits[l.Policy] = l
+			path := l.Policy
+			for limits[path].Policy != "" {
+				path += ".then"
+			}
+			limits[path] = l
 		}
 		return encode(struct {
 			Name      string                    `json:"name"`

@@ -14,7 +14,8 @@ import (
 type Follower struct {
 	Directory *customer.Directory
 
-	state *control.State
+	state    *control.State
+	toppedUp map[string]bool // Follow adds up the top-ups of these customers again.
 
 	mu      sync.Mutex // guards damaged while Follow compares
 	damaged map[string]bool
@@ -31,6 +32,8 @@ func (f *Follower) Damaged() []string { return slices.Sorted(maps.Keys(f.damaged
 func (f *Follower) Follow(state *control.State) {
 	was := f.state
 	f.state = state
+	f.toppedUp = map[string]bool{}
+	defer f.sumTopUps()
 	if was != nil {
 		if commits, whole := state.Since(was.Position); whole {
 			for _, c := range commits {
@@ -44,7 +47,14 @@ func (f *Follower) Follow(state *control.State) {
 	var tasks sync.WaitGroup // decoding all entries is a good part of a gateway's start
 	tasks.Go(func() { f.compare(was, state, CustomerPrefix) })
 	f.compare(was, state, KeyPrefix)
+	f.compare(was, state, TopUpPrefix)
 	tasks.Wait()
+}
+
+func (f *Follower) sumTopUps() {
+	for name := range f.toppedUp {
+		f.Directory.SetCredits(name, creditsOf(TopUpsOf(f.state, name)))
+	}
 }
 
 // compare puts the entries with a prefix that differ between two states. was may be nil.
@@ -65,12 +75,17 @@ func (f *Follower) compare(was, state *control.State, prefix string) {
 }
 
 // Put gives the directory one entry, until the store changes it. An empty value removes it. Other kinds of entries are ignored.
+// A top-up takes effect only through Follow.
 func (f *Follower) Put(key, value string) {
 	var err error
 	if name, ok := strings.CutPrefix(key, CustomerPrefix); ok {
 		err = f.putCustomer(name, value)
 	} else if id, ok := strings.CutPrefix(key, KeyPrefix); ok {
 		err = f.putKey(id, value)
+	} else if IsTopUp(key) {
+		var t TopUp
+		t, err = DecodeTopUp(key, value)
+		f.toppedUp[t.Customer] = true
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()

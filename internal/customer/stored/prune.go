@@ -20,6 +20,7 @@ const (
 // Outdated returns the values that remove what nothing needs any more: the plans of deleted customers that can't be billed, and
 // generated keys that ended long ago. Other keys stay, because a file or a repeated import would bring them back. So do those that
 // d's file lists. A deleted customer's name stays too, because its login may still work.
+// Top-ups and the records of sent events go some time after their period.
 func Outdated(state *control.State, d *customer.Directory, now time.Time) map[string]string {
 	values := map[string]string{}
 	for e := range state.Entries(KeyPrefix) {
@@ -44,6 +45,18 @@ func Outdated(state *control.State, d *customer.Directory, now time.Time) map[st
 			c.History = []customer.Period{c.latest()}
 			c.Details = nil
 			values[e.Key] = c.Encode()
+		}
+	}
+	for e := range state.Entries(TopUpPrefix) {
+		t, err := DecodeTopUp(e.Key, e.Value)
+		if err == nil && t.Credit().EndedBy(now.Add(-keepEndedTopUps)) && len(values) < maxPruned {
+			values[e.Key] = ""
+		}
+	}
+	for e := range state.Entries(SentPrefix) {
+		until, err := time.Parse(time.RFC3339, e.Value)
+		if err == nil && now.After(until) && len(values) < maxPruned {
+			values[e.Key] = ""
 		}
 	}
 	return values

@@ -1,6 +1,7 @@
 package stored
 
 import (
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -10,9 +11,11 @@ import (
 )
 
 // Keep returns the values that must survive when a backup, or a store that has lost changes, replaces the known state: the keys
-// that have ended, rotations, suspensions, deletions, and the customers' past. It is a control.Options.Keep.
+// that have ended, rotations, suspensions, deletions, top-ups, sent events, and the customers' past. It is a control.Options.Keep.
 func Keep(known, restored *control.State, now time.Time) map[string]string {
 	values := EndedKeys(known, restored, now)
+	maps.Copy(values, LostTopUps(known, restored))
+	keepSent(values, known, restored)
 	sameLog := known.Log == restored.Log
 	isNewer := sameLog && restored.Revision > known.Revision || restored.Epoch > known.Epoch
 	for e := range known.Entries(CustomerPrefix) {

@@ -15,6 +15,7 @@ type Revive struct {
 	Keys      bool // that are revoked, expired or removed
 	Rotations bool // the old key loses the end of its overlap, and the new key is removed
 	Customers bool // that are suspended or deleted
+	TopUps    bool // Top-ups are canceled, and canceled ones apply again.
 }
 
 // Undone is the outcome of Undo.
@@ -22,6 +23,7 @@ type Undone struct {
 	Values  map[string]string // for a control.Edit
 	Ended   []string          // sorted ids of the keys that would work again or for longer, and were left as they are
 	ShutOut []string          // sorted names of the customers that stay suspended or deleted
+	TopUps  []string          // These top-ups stay as they are.
 }
 
 // Undo returns customers and keys to what they were before the commits, which are oldest first. A change of plan is undone by
@@ -47,6 +49,8 @@ func Undo(state *control.State, commits []*control.Commit, revive Revive, now ti
 		value := state.Get(key).Value
 		switch name, isCustomer := strings.CutPrefix(key, CustomerPrefix); {
 		case View(key, value) == View(key, before[key]):
+		case IsTopUp(key):
+			u.undoTopUp(state, key, before[key], revive.TopUps)
 		case isCustomer:
 			wanted, _ := DecodeCustomer(before[key]) // a damaged entry was no customer
 			u.undoCustomer(name, CustomerIn(state, name), wanted, revive.Customers, now)

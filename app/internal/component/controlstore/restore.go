@@ -47,7 +47,8 @@ func (s *Store) restore(c *api.Call, x api.StoreRestore) (v api.StoreReplaced, e
 	isCaller := func(e control.Entry) bool { return stored.Holds(e.Key) }
 	if previous.Revision == 0 && slices.ContainsFunc(backup.Entries, isCaller) {
 		v.Warnings = append(v.Warnings, "this gateway knew nothing newer than the backup: revoke again the API keys that were revoked or "+
-			"rotated after it was made, and repeat later suspensions, deletions and blocks")
+			"rotated after it was made, and repeat later suspensions, deletions and blocks; later top-ups are lost too, so send "+
+			"them again under their IDs")
 	}
 	return v, nil
 }
@@ -71,7 +72,7 @@ func droppedChanges(state *control.State, backup *control.Backup) (n int) {
 func (s *Store) droppedWarning(changes int, revision uint64) string {
 	text := fmt.Sprintf("the backup lacks the latest changes, %d in all, so they have left the store and its history", changes)
 	if len(s.process.Conf.CallerDimensions()) > 0 {
-		text += "; that includes later customers, changes of plan and blocks"
+		text += "; that includes later customers, changes of plan and blocks, but not top-ups"
 	}
 	saved := s.backend.path(fmt.Sprintf("control-%d.json", revision))
 	if _, err := os.Stat(saved); err != nil {

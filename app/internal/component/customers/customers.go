@@ -5,6 +5,7 @@ package customers
 
 import (
 	"context"
+	"iter"
 	"net/url"
 	"runtime/debug"
 	"slices"
@@ -25,6 +26,7 @@ import (
 	"weir/internal/customer"
 	"weir/internal/customer/stored"
 	"weir/internal/event"
+	"weir/internal/rpc"
 	"weir/usage/invoice"
 )
 
@@ -37,7 +39,11 @@ type Sources struct {
 	Invoices func(context.Context, url.Values) (*invoice.Statement, error)
 	History  func(ctx context.Context, name string) ([]customer.Period, error)
 	Emit     func(event.Event, events.Data)
+	EmitAll  emitAll
 }
+
+// emitAll publishes events, and waits until they are in the journal.
+type emitAll = func(context.Context, iter.Seq2[event.Event, events.Data])
 
 // Registry is the component.
 type Registry struct {
@@ -57,7 +63,8 @@ type Registry struct {
 	unrevoked  map[string]string // entries of keys and customers that a restore elsewhere has let in again; they stay shut out here
 	restoredAt uint64            // the revision of that restore
 
-	applied atomic.Pointer[applied] // nil before the start
+	applied atomic.Pointer[applied]  // nil before the start
+	older   atomic.Pointer[[]string] // These gateways ignore top-ups.
 }
 
 // applied is what the directory has.
@@ -73,6 +80,9 @@ func New(p component.Process, from Sources) *Registry {
 	r.rewind.process = p
 	r.uses = newLastUses(p, r.directory, from.Fleet)
 	from.Config.OnStore(r.follow)
+	rpc.Serve(from.Fleet, reservedMethod, func(_ context.Context, q reservedQuery) (map[string]int64, error) {
+		return r.reserved(q), nil
+	})
 	return r
 }
 
@@ -92,6 +102,8 @@ func (r *Registry) Routes() []api.Route {
 		api.Handle(api.ChangeCustomer, r.changeCustomer).WithPreview(),
 		api.Handle(api.DeleteCustomer, r.deleteCustomer),
 		api.Handle(api.MoveCustomers, r.moveCustomers),
+		api.Handle(api.CreateTopUp, r.createTopUp).WithPreview(),
+		api.Handle(api.CancelTopUp, r.cancelTopUp).WithPreview(),
 		api.Handle(api.ListAPIKeys, r.listKeys),
 		api.Handle(api.GetAPIKey, r.showKey),
 		api.Handle(api.CreateAPIKey, r.createKey).WithPreview(),
@@ -122,6 +134,8 @@ func (r *Registry) Run(ctx context.Context) {
 	tasks.Go(func() { r.uses.run(ctx) })
 	tasks.Go(func() { r.watchStore(ctx) })
 	tasks.Go(func() { r.maintain(ctx) })
+	tasks.Go(func() { r.announce(ctx) })
+	tasks.Go(func() { r.watchOlder(ctx) })
 	tasks.Go(func() { r.applySchedule(ctx) })
 	tasks.Go(func() { r.commitSchedule(ctx) })
 	for {

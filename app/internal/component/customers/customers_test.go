@@ -78,9 +78,14 @@ func parse(t *testing.T, text string) *config.Config {
 // start starts a gateway. With an empty dataDir it keeps nothing on disk.
 func start(t *testing.T, dataDir string) *fixture {
 	t.Helper()
+	return startWith(t, file(dataDir))
+}
+
+func startWith(t *testing.T, text string) *fixture {
+	t.Helper()
 	f := &fixture{t: t, mux: http.NewServeMux(), onEmit: func() {}}
 	log := slog.New(slog.DiscardHandler)
-	p := component.Process{Conf: parse(t, file(dataDir)), Log: log, Life: t.Context(), Stopping: t.Context(), Tasks: new(sync.WaitGroup)}
+	p := component.Process{Conf: parse(t, text), Log: log, Life: t.Context(), Stopping: t.Context(), Tasks: new(sync.WaitGroup)}
 	gw := gateway.New(gateway.Options{Hub: telemetry.NewHub(), Log: log})
 	store, err := controlstore.Open(p, nil)
 	must(t, err)
@@ -116,6 +121,7 @@ func start(t *testing.T, dataDir string) *fixture {
 	f.stop = sync.OnceFunc(func() {
 		must(t, f.Shutdown()[0].Do(component.Deadline{Time: time.Now().Add(time.Minute)}))
 		must(t, f.store.Close())
+		must(t, gw.Policies.Quotas.Close(context.Background()))
 		gw.Close()
 	})
 	t.Cleanup(f.stop)

@@ -1,7 +1,6 @@
 package customers
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -21,9 +20,6 @@ import (
 
 // revokedAtOnce bounds the keys that one commit revokes, so that it fits a record whatever their scopes.
 const revokedAtOnce = 1000
-
-// maxOwnLimit is the most that gateways can count together.
-const maxOwnLimit = 1 << 46
 
 // inheritedKeys begins the warning for a new customer whose name still has stored keys. That lets a customer move out of the file.
 const inheritedKeys = "keys of a former customer of the same name in the file work again: "
@@ -86,6 +82,7 @@ func (r *Registry) createCustomer(c *api.Call, x api.CustomerCreation) (view api
 		if ids := r.workingKeys(state, name, now); len(ids) > 0 {
 			view.Warnings = append(view.Warnings, inheritedKeys+some(ids))
 		}
+		view.Warnings = append(view.Warnings, inheritedTopUps(state, name, now)...)
 		return values{stored.CustomerPrefix + name: current.Encode()}, nil
 	})
 	if err == nil {
@@ -117,6 +114,7 @@ func (r *Registry) changeCustomer(c *api.Call, x api.CustomerUpdate) (view api.C
 		}
 		view = r.customerView(current.Named(x.Name), now)
 		view.Warnings = append(view.Warnings, r.cancelledChange(stored.CustomerIn(state, x.Name).At(now), current)...)
+		view.Warnings = append(view.Warnings, r.limitWarnings(current.Named(x.Name), x.Body, now)...)
 		return values{stored.CustomerPrefix + x.Name: current.Encode()}, nil
 	})
 	return view, err
@@ -135,24 +133,10 @@ func (r *Registry) changed(c stored.Customer, change api.CustomerChange, now tim
 	if change.Suspended != nil {
 		c.Suspended = *change.Suspended
 	}
-	replaced := func(l customer.Limit) bool {
-		_, given := change.Limits[l.Policy]
-		return given || hasEnded(l.Until, now)
+	c.Limits, err = r.withLimits(c.Limits, change.Limits, now)
+	if err != nil {
+		return c, invalid("limits", err)
 	}
-	had := c.Limits
-	c.Limits = slices.DeleteFunc(slices.Clone(had), replaced)
-	for _, policy := range slices.Sorted(maps.Keys(change.Limits)) {
-		l, err := r.limitOf(policy, change.Limits[policy], now)
-		isOwn := slices.ContainsFunc(had, func(l customer.Limit) bool { return l.Policy == policy })
-		switch {
-		case change.Limits[policy] == nil && (isOwn || err == nil): // it can be removed after its policy was
-		case err != nil:
-			return c, invalid("limits", err)
-		default:
-			c.Limits = append(c.Limits, l)
-		}
-	}
-	slices.SortFunc(c.Limits, func(a, b customer.Limit) int { return cmp.Compare(a.Policy, b.Policy) })
 	return c, nil
 }
 
@@ -194,7 +178,7 @@ func undefined(what, name string, known []string, otherwise string) error {
 // limitOf validates a customer's own limit. Of a nil change, it checks only the policy.
 func (r *Registry) limitOf(policy string, change *api.LimitChange, now time.Time) (l customer.Limit, err error) {
 	policies := r.conf().Policies
-	i := slices.IndexFunc(policies, func(p config.Policy) bool { return p.Name == policy })
+	i := slices.IndexFunc(policies, func(p config.Policy) bool { return p.AnswersTo(policy) })
 	if i < 0 {
 		var names []string
 		for _, p := range policies {
@@ -207,14 +191,18 @@ func (r *Registry) limitOf(policy string, change *api.LimitChange, now time.Time
 		return l, nil
 	case change.Limit == nil:
 		return l, fmt.Errorf(`%s has no limit: write {"limit": 5000}, or null to remove it`, policy)
-	case *change.Limit < config.Unlimited || change.Burst < 0 || max(*change.Limit, change.Burst) > maxOwnLimit:
-		return l, fmt.Errorf("%s: a limit or burst is a number from 0 to %d; a limit of -1 is unlimited", policy, int64(maxOwnLimit))
+	case *change.Limit < config.Unlimited || change.Burst < 0 || max(*change.Limit, change.Burst) > customer.MaxLimit:
+		return l, fmt.Errorf("%s: a limit or burst is a number from 0 to %d; a limit of -1 is unlimited", policy, int64(customer.MaxLimit))
 	case change.Burst > 0 && policies[i].Replaced(config.Numbers{Limit: *change.Limit, Burst: change.Burst}).Burst != change.Burst:
 		return l, fmt.Errorf("%s: %s has no burst: leave it out", policy, policies[i].Algorithm)
 	}
 	l = customer.Limit{Policy: policy, Limit: *change.Limit, Burst: change.Burst}
 	if l.Until, err = r.parseEnd(change.Until, now); err != nil {
 		return l, fmt.Errorf("%s: until: %w", policy, err)
+	}
+	if !l.Until.IsZero() && !policies[i].Window.Renews() {
+		return l, fmt.Errorf("%s never renews, so units spent under a temporary limit would count against later top-ups: "+
+			"top it up with --limit %[1]s=+NUMBER, or leave out until", policy)
 	}
 	return l, nil
 }

@@ -58,8 +58,8 @@ func TestChangeKeepsWhatItLeavesOut(t *testing.T) {
 			{"", `{"suspended":true}`, "free true daily=-1 rate=5"},
 			{"", `{"plan":"pro"}`, "pro true daily=-1 rate=5"},
 			{"", `{"limits":{"daily":null}}`, "pro true rate=5"},
-			{"", `{"limits":{"rate":{"limit":6,"until":"30m"}}}`, "pro true rate=6"},
-			{"", `{"suspended":false}`, "pro false"}, // the own limit has ended
+			{"", `{"limits":{"rate":{"limit":6,"until":"30m"}}}`, "pro true rate=6 rate=5"},
+			{"", `{"suspended":false}`, "pro false rate=6 rate=5"}, // the limit that has ended stays for its event
 		} {
 			time.Sleep(time.Hour)
 			f.send(changeAcme+c.query, c.body, 200)

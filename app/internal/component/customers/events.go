@@ -29,6 +29,9 @@ func (r *Registry) report(c *control.Commit) {
 		if !stored.Holds(ch.Key) {
 			continue
 		}
+		if c.Action == control.KeepAction && stored.IsTopUp(ch.Key) { // It was reported when it was made.
+			continue
+		}
 		was := stored.View(ch.Key, ch.Old)
 		if c.Action == importAction && was == "" {
 			if strings.HasPrefix(ch.Key, stored.KeyPrefix) {
@@ -44,6 +47,8 @@ func (r *Registry) report(c *control.Commit) {
 		describe := keyEvent
 		if strings.HasPrefix(ch.Key, stored.CustomerPrefix) {
 			describe = customerEvent
+		} else if stored.IsTopUp(ch.Key) {
+			describe = topUpEvent
 		}
 		eventType, subject, data := describe(ch)
 		emit(fmt.Sprint(c.ID, "-", i), eventType, subject, data)
@@ -68,6 +73,15 @@ func customerEvent(ch control.Change) (eventType, name string, data events.Data)
 		return event.CustomerDeleted, name, data
 	}
 	return event.CustomerChanged, name, data
+}
+
+func topUpEvent(ch control.Change) (eventType, name string, data events.Data) {
+	t, _ := stored.DecodeTopUp(ch.Key, ch.New) // This process has just written it.
+	data = events.Data{"customer": t.Customer, "id": t.ID, "policy": t.Policy, "units": t.Units}
+	if t.Canceled {
+		return event.TopUpCanceled, t.Customer, data
+	}
+	return event.TopUpCreated, t.Customer, data
 }
 
 func keyEvent(ch control.Change) (eventType, name string, data events.Data) {

@@ -46,6 +46,18 @@ func (r *Registry) keyIn(state *control.State, id string) (stored.Key, bool) {
 	}, ok
 }
 
+// ownedKey is keyIn for a change. If the call names an owner, another customer's key gets the same error as an unknown one.
+func (r *Registry) ownedKey(state *control.State, id, owner string) (stored.Key, error) {
+	k, ok := r.keyIn(state, id)
+	switch {
+	case owner != "" && k.Customer != owner:
+		return k, fmt.Errorf("%w: the customer %s has no API key with the id %s", api.ErrNotFound, api.Quote(owner), id)
+	case !ok:
+		return k, noKey(id)
+	}
+	return k, nil
+}
+
 // issue completes k with a secret whose id is free.
 func (r *Registry) issue(state *control.State, k stored.Key, now time.Time) (issued api.IssuedKey, value string) {
 	for {
@@ -106,15 +118,16 @@ func (r *Registry) createKey(c *api.Call, x api.APIKeyCreation) (issued api.Issu
 func distinct(scopes []string) []string { return slices.Compact(slices.Sorted(slices.Values(scopes))) }
 
 // revokeKey also revokes a key of the file, so that a leak need not wait for a deployment.
-func (r *Registry) revokeKey(c *api.Call, p api.APIKeyPath) (view api.APIKey, err error) {
-	id, err := keyID(c, p)
+func (r *Registry) revokeKey(c *api.Call, x api.APIKeyRevocation) (view api.APIKey, err error) {
+	owner := cmp.Or(x.Body, new(api.Revocation)).Customer
+	id, err := keyID(c, x.APIKeyPath)
 	if err != nil {
 		return view, err
 	}
 	err = r.commit(c, "revoke api-key", id, func(state *control.State, now time.Time) (values, error) {
-		k, ok := r.keyIn(state, id)
-		if !ok {
-			return nil, noKey(id)
+		k, err := r.ownedKey(state, id, string(owner))
+		if err != nil {
+			return nil, err
 		}
 		k.Revoked = cmp.Or(k.Revoked, now.Unix())
 		view = r.keyView(k, now)
@@ -130,9 +143,9 @@ func (r *Registry) rotateKey(c *api.Call, x api.APIKeyRotation) (issued api.Issu
 	}
 	how := *cmp.Or(x.Body, new(api.Rotation))
 	err = r.commit(c, "rotate api-key", id, func(state *control.State, now time.Time) (values, error) {
-		old, ok := r.keyIn(state, id)
-		if !ok {
-			return nil, noKey(id)
+		old, err := r.ownedKey(state, id, string(how.Customer))
+		if err != nil {
+			return nil, err
 		}
 		if err := cmp.Or(checkRotation(old), r.checkOwner(state, old.Customer)); err != nil {
 			return nil, err

@@ -96,6 +96,9 @@ func (r *Registry) moveCustomers(c *api.Call, x api.PlanMoveRequest) (done api.M
 	if skipped != nil {
 		done.Warnings = append(done.Warnings, "these customers keep the change of plan that was already scheduled: "+some(skipped))
 	}
+	if names := r.withLowerLimits(inStore, m); names != nil {
+		done.Warnings = append(done.Warnings, "these customers keep an own limit that is lower than the plan's: "+some(names))
+	}
 	if inFile != nil {
 		done.Warnings = append(done.Warnings, "these customers come from the configuration file, so move them there: "+some(inFile))
 	}

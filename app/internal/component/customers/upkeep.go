@@ -23,6 +23,7 @@ func (r *Registry) noticeUnrevokedLocked(was, now *control.State) {
 	lost := stored.EndedKeys(was, now, time.Now())
 	customers, revision := stored.ShutOutAgain(was, now, time.Now())
 	maps.Copy(lost, customers)
+	maps.Copy(lost, stored.LostTopUps(was, now))
 	maps.Copy(lost, r.unrevoked)
 	r.restoredAt = revision
 	r.unrevoked = lost
@@ -61,7 +62,10 @@ func (r *Registry) revokeAgain(ctx context.Context) {
 	}
 	done, err := r.store.Change(ctx, r.ownCommit(control.KeepAction), func(state *control.State) (map[string]string, error) {
 		due := maps.Clone(values)
-		maps.DeleteFunc(due, func(key, _ string) bool { // a later change of a customer wins
+		maps.DeleteFunc(due, func(key, value string) bool { // a later change of a customer wins
+			if stored.IsTopUp(key) {
+				return !stored.LacksTopUp(state, key, value)
+			}
 			return strings.HasPrefix(key, stored.CustomerPrefix) && state.Get(key).Revision > restoredAt
 		})
 		return due, nil
@@ -70,7 +74,7 @@ func (r *Registry) revokeAgain(ctx context.Context) {
 		return
 	}
 	if done != nil {
-		r.process.Log.Warn("a restore of the control store had let API keys or customers in again; they stay shut out", "entries", len(done.Changes))
+		r.process.Log.Warn("a restore of the control store had let API keys or customers in again, or lost top-ups; that is corrected", "entries", len(done.Changes))
 	}
 	r.follow()
 	r.following.Lock()

@@ -50,7 +50,7 @@ func (r *Registry) local(t time.Time) time.Time {
 }
 
 func (r *Registry) customerView(c *customer.Customer, now time.Time) api.Customer {
-	view := api.Customer{Name: c.Name, Plan: c.Plan, Suspended: c.Suspended, Source: "api", Limits: map[string]api.CustomerLimit{}}
+	view := api.Customer{Name: c.Name, Plan: c.Plan, Suspended: c.Suspended, Source: "api", Limits: r.limitViews(c.Limits, now)}
 	if r.directory.InFile(c.Name) {
 		view.Source = "file"
 	}
@@ -68,7 +68,6 @@ func (r *Registry) customerView(c *customer.Customer, now time.Time) api.Custome
 		if hasEnded(l.Until, now) {
 			continue
 		}
-		view.Limits[l.Policy] = api.CustomerLimit{Limit: l.Limit, Burst: l.Burst, Until: r.local(l.Until)}
 		if _, err := r.limitOf(l.Policy, &api.LimitChange{Limit: &l.Limit, Burst: l.Burst}, now); err != nil {
 			view.Warnings = append(view.Warnings, "an own limit has no effect: "+err.Error())
 		}
@@ -257,6 +256,7 @@ func (r *Registry) showCustomer(c *api.Call, p api.CustomerPath) (view api.Custo
 	view.Keys, warnings = r.keyViews(c.Context(), keys[:min(len(keys), maxShownKeys)])
 	view.Warnings = append(view.Warnings, warnings...)
 	view.Warnings = append(view.Warnings, r.blocked(found)...)
+	view.TopUps = r.topUpViews(state, p.Name, now)
 	view.Left = r.limits(found)
 	view.Bill = r.bill(c.Context(), p.Name, now)
 	return view, nil

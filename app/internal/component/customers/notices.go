@@ -1,0 +1,212 @@
+package customers
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"weir/config"
+	"weir/events"
+	"weir/gateway/policy"
+	"weir/internal/customer"
+	"weir/internal/customer/stored"
+	"weir/internal/event"
+	"weir/internal/mono"
+	"weir/internal/rpc"
+)
+
+// This file finds the events that no commit causes. It derives them from the customers and their counts, so every gateway finds
+// the same ones under the same IDs, also after a restart.
+
+const (
+	// announceEndsFor is how long after the end of a limit or a key its event is still sent.
+	announceEndsFor = 7 * 24 * time.Hour
+	// readAtOnce bounds the balances that are read together.
+	readAtOnce = 100
+)
+
+// notice is an event that the fleet sends once.
+type notice struct {
+	event event.Event
+	data  events.Data
+	until time.Time // It can't come due after this time. Zero means that it always can.
+	local bool      // Only this gateway can find it.
+	muted bool      // Another gateway sends it, so this one only records it.
+}
+
+// newNotice returns a notice whose ID depends only on the arguments.
+func newNotice(eventType, name string, identity ...any) notice {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%s %q %v", eventType, name, identity))
+	return notice{event: event.Event{Type: eventType, ID: hex.EncodeToString(sum[:16]), Source: "/weir", Subject: name}}
+}
+
+func (n notice) key() string { return stored.SentPrefix + n.event.ID }
+
+func (r *Registry) wasSent(n notice) bool { return r.store.State().Get(n.key()).Value != "" }
+
+// dueNotices returns the events that are due and that no gateway has sent.
+func (r *Registry) dueNotices(ctx context.Context, now time.Time) []notice {
+	customers := slices.DeleteFunc(slices.Collect(r.directory.Billable()), func(c *customer.Customer) bool { return c.Deleted })
+	due := slices.DeleteFunc(append(endedLimits(customers, now), r.expiredKeys(now)...), r.wasSent)
+	if len(r.conf().Events.QuotaThresholds) == 0 {
+		return due
+	}
+	quotas := r.quotas()
+	for _, name := range slices.Sorted(maps.Keys(quotas)) {
+		if q := quotas[name]; q.Config().Mode == "enforce" {
+			due = append(due, r.crossedThresholds(ctx, q, customers)...)
+		}
+	}
+	return due
+}
+
+func endedLimits(customers []*customer.Customer, now time.Time) (all []notice) {
+	for _, c := range customers {
+		for _, l := range c.Limits {
+			if !hasEnded(l.Until, now) || now.Sub(l.Until) >= announceEndsFor {
+				continue
+			}
+			n := newNotice(event.LimitEnded, c.Name, l.Policy, l.Until.Unix())
+			n.event.Time = l.Until
+			n.until = l.Until.Add(announceEndsFor)
+			n.data = events.Data{"customer": c.Name, "plan": c.Plan, "policy": l.Policy, "limit": l.Limit, "until": l.Until.UTC()}
+			all = append(all, n)
+		}
+	}
+	return all
+}
+
+func (r *Registry) expiredKeys(now time.Time) (all []notice) {
+	for _, k := range r.directory.ExpiredKeys(now.Add(-announceEndsFor), now) {
+		n := newNotice(event.KeyExpired, k.Customer, k.ID, k.Expires.Unix())
+		n.event.Time = k.Expires
+		n.until = k.Expires.Add(announceEndsFor)
+		n.data = events.Data{"customer": k.Customer, "key_id": k.ID, "expires": k.Expires.UTC()}
+		if entry, _ := stored.KeyIn(r.store.State(), k.ID); entry.ReplacedBy != "" {
+			n.data["replaced_by"] = entry.ReplacedBy
+		}
+		all = append(all, n)
+	}
+	return all
+}
+
+// crossedThresholds returns the unsent events of one quota.
+func (r *Registry) crossedThresholds(ctx context.Context, q policy.CustomerQuota, customers []*customer.Customer) (all []notice) {
+	p := q.Config()
+	shares := slices.Compact(slices.Sorted(slices.Values(r.conf().Events.QuotaThresholds)))
+	for batch := range slices.Chunk(customers, readAtOnce) {
+		now := mono.Now()
+		end := q.End(now.Wall())
+		balances := q.Balances(now, batch...)
+		if !slices.ContainsFunc(balances, func(b policy.Balance) bool { return b.Spent >= 0 }) || ctx.Err() != nil {
+			break // Redis is down, and each further batch would wait for it.
+		}
+		find := func() (found []notice) {
+			for i, b := range balances {
+				found = append(found, r.thresholdsOf(p, batch[i], b, end, shares)...)
+			}
+			return found
+		}
+		found := find()
+		if len(found) > 0 && p.Scope == "strict" && p.Settle != "" {
+			if !r.subtractReserved(ctx, p.Name, batch, balances) {
+				break
+			}
+			found = find()
+		}
+		all = append(all, found...)
+	}
+	return all
+}
+
+// thresholdsOf returns the unsent events of one balance, whose period has that end.
+func (r *Registry) thresholdsOf(p *config.Policy, c *customer.Customer, b policy.Balance, end time.Time, shares []config.Percent) (all []notice) {
+	for _, share := range shares {
+		if !hasUsed(b, share) {
+			break
+		}
+		under := func(name string) notice {
+			return newNotice(event.QuotaThreshold, c.Name, name, end.Unix(), b.Limit, b.Credit.Spent, share)
+		}
+		n := under(p.Name)
+		if r.wasSent(n) || slices.ContainsFunc(p.FormerNames, func(name string) bool { return r.wasSent(under(name)) }) {
+			continue
+		}
+		n.until = end
+		n.local = p.Scope == "local"
+		n.data = events.Data{
+			"customer":  c.Name,
+			"plan":      c.Plan,
+			"policy":    p.Name,
+			"percent":   math.Round(float64(share)*1e11) / 1e9,
+			"limit":     b.Limit,
+			"used":      b.Spent,
+			"remaining": max(0, b.Limit-b.Spent),
+		}
+		if !end.IsZero() {
+			n.data["resets"] = end
+		}
+		all = append(all, n)
+	}
+	return all
+}
+
+// hasUsed reports whether a customer has used a share of its quota. After a top-up, that is a share of what it then had left.
+// A share of all that it ever bought would soon be reached right after each payment.
+func hasUsed(b policy.Balance, share config.Percent) bool {
+	const rounding = 1e-15
+	if b.Limit <= 0 {
+		return false
+	}
+	before := min(b.Credit.Spent, b.Limit-1)
+	return float64(b.Spent-before)/float64(b.Limit-before) >= float64(share)-rounding
+}
+
+type reservedQuery struct {
+	Policy    string
+	Customers []string
+}
+
+// reservedMethod returns policy.CustomerQuota.Reserved for some customers, by name.
+var reservedMethod = rpc.JSONMethod[reservedQuery, map[string]int64]("customers.reserved")
+
+func (r *Registry) reserved(query reservedQuery) map[string]int64 {
+	units := map[string]int64{}
+	if r.applied.Load() == nil { // The gateway is still starting.
+		return units
+	}
+	if q, ok := r.quotaNamed(query.Policy); ok {
+		for _, name := range query.Customers {
+			units[name] = q.Reserved(name)
+		}
+	}
+	return units
+}
+
+// subtractReserved takes the fleet's reservations out of balances from Redis. It reports false if a running gateway is silent.
+func (r *Registry) subtractReserved(ctx context.Context, name string, customers []*customer.Customer, balances []policy.Balance) bool {
+	query := reservedQuery{Policy: name}
+	for _, c := range customers {
+		query.Customers = append(query.Customers, c.Name)
+	}
+	subtract := func(units map[string]int64) {
+		for i, c := range customers {
+			balances[i].Spent -= units[c.Name]
+		}
+	}
+	subtract(r.reserved(query))
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	for _, reply := range rpc.CallAll(ctx, r.from.Fleet, reservedMethod, query) {
+		if reply.Err != nil && !isOlder(reply.Err) && slices.Contains(r.from.Fleet.Running(), reply.Node) {
+			return false
+		}
+		subtract(reply.Value)
+	}
+	return true
+}

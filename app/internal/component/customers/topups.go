@@ -1,0 +1,219 @@
+package customers
+
+import (
+	"cmp"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"time"
+
+	"weir/config"
+	"weir/control"
+	"weir/gateway/policy"
+	"weir/internal/api"
+	"weir/internal/customer"
+	"weir/internal/customer/stored"
+	"weir/internal/mono"
+)
+
+const (
+	maxTopUps      = 10_000 // The store keeps at most this many for one customer.
+	maxShownTopUps = 100
+)
+
+var topUpID = regexp.MustCompile(`^\w[\w.:@#/+=|-]{0,127}$`)
+
+// quotas returns the policies that can be topped up, by name.
+func (r *Registry) quotas() map[string]policy.CustomerQuota {
+	return policy.CustomerQuotas(r.from.Gateway.Snapshot().Policies)
+}
+
+// quotaNamed returns the quota that has or had a name.
+func (r *Registry) quotaNamed(name string) (policy.CustomerQuota, bool) {
+	for _, q := range r.quotas() {
+		if q.Config().AnswersTo(name) {
+			return q, true
+		}
+	}
+	return policy.CustomerQuota{}, false
+}
+
+func (r *Registry) createTopUp(c *api.Call, x api.TopUpCreation) (view api.TopUp, err error) {
+	id := cmp.Or(string(x.Body.ID), rand.Text())
+	if !topUpID.MatchString(id) {
+		return view, invalid("id", errors.New("write up to 128 letters, digits and _.:@#/+=|-, beginning with a letter or digit"))
+	}
+	if x.Body.Units < 1 || x.Body.Units > customer.MaxLimit {
+		return view, invalid("units", fmt.Errorf("a top-up is a number from 1 to %d", int64(customer.MaxLimit)))
+	}
+	c.Audit("customer", x.Name, "id", id, "units", x.Body.Units)
+	key := stored.TopUpKey(x.Name, id)
+	err = r.commit(c, "top up", x.Name, func(state *control.State, now time.Time) (_ values, err error) {
+		if known, ok := stored.TopUpIn(state, key); ok {
+			view, err = r.repeated(known, x.Body, now)
+			return nil, err
+		}
+		t, warnings, err := r.newTopUp(state, x)
+		if err != nil {
+			return nil, err
+		}
+		t.ID = id
+		view = r.topUpView(t, now)
+		view.Warnings = warnings
+		return values{key: t.Encode()}, nil
+	})
+	if err == nil && !c.Write.DryRun {
+		r.findOlder(c.Context())
+		view.Warnings = append(view.Warnings, r.olderWarnings()...)
+	}
+	return view, err
+}
+
+// repeated answers a call whose ID is taken.
+func (r *Registry) repeated(known stored.TopUp, wanted api.NewTopUp, now time.Time) (api.TopUp, error) {
+	q, exists := r.quotaNamed(known.Policy)
+	samePolicy := wanted.Policy == known.Policy || exists && q.Config().AnswersTo(wanted.Policy)
+	if !samePolicy || wanted.Units != known.Units {
+		return api.TopUp{}, fmt.Errorf("%w: this id belongs to the top-up %s: a different top-up needs another id", api.ErrConflict, known)
+	}
+	view := r.topUpView(known, now)
+	view.Repeated = true
+	if known.Canceled {
+		view.Warnings = []string{"this top-up was canceled, and stays so: use another id to add the units again"}
+	}
+	return view, nil
+}
+
+// newTopUp checks that a top-up can take effect, and describes it.
+func (r *Registry) newTopUp(state *control.State, x api.TopUpCreation) (t stored.TopUp, warnings []string, err error) {
+	owner := r.directory.Customer(x.Name)
+	if owner == nil {
+		return t, nil, noCustomer(x.Name)
+	}
+	now := mono.Now()
+	q, ok := r.quotaNamed(x.Body.Policy)
+	if !ok {
+		_, unknown := r.limitOf(x.Body.Policy, nil, now.Wall())
+		return t, nil, invalid("policy", cmp.Or(unknown, fmt.Errorf("%s is not an active quota with dimensions: [customer], so it "+
+			"can't be topped up: set the whole limit instead, with --limit %[1]s=NUMBER", x.Body.Policy)))
+	}
+	p := q.Config()
+	b := q.Balances(now, owner)[0]
+	earlier := stored.TopUpsOf(state, x.Name)
+	switch {
+	case b.Overridden:
+		return t, nil, fmt.Errorf("%w: an override of %s sets this customer's limit, so a top-up would have no effect: "+
+			"move that limit to a plan or to the customer", api.ErrConflict, p.Name)
+	case b.Spent < 0:
+		return t, nil, fmt.Errorf("%w: Redis does not say what the customer has spent: repeat the top-up later", api.ErrUnavailable)
+	case max(b.Limit, b.Credit.Units)+x.Body.Units > customer.MaxLimit:
+		return t, nil, invalid("units", fmt.Errorf("the limit would exceed %d", int64(customer.MaxLimit)))
+	case len(earlier) >= maxTopUps:
+		return t, nil, fmt.Errorf("%w: the customer has %d top-ups, which is the limit: raise its own limit instead",
+			api.ErrConflict, maxTopUps)
+	}
+	t = stored.TopUp{
+		Policy:  p.Name,
+		Window:  p.Window.Calendar,
+		Units:   x.Body.Units,
+		Spent:   b.Spent,
+		Created: now.Wall().UTC(),
+		Until:   q.End(now.Wall()),
+	}
+	t.Floor = r.spentOfBase(p, owner, b, canceledUnits(p, t, earlier))
+	return t, r.topUpWarnings(p, owner, b, t), nil
+}
+
+// canceledUnits adds up the canceled top-ups of t's period.
+func canceledUnits(p *config.Policy, t stored.TopUp, earlier []stored.TopUp) (units int64) {
+	for _, other := range earlier {
+		if other.Canceled && p.AnswersTo(other.Policy) && other.Window == t.Window && other.Until.Equal(t.Until) {
+			units += other.Units
+		}
+	}
+	return units
+}
+
+// spentOfBase returns the units that a customer has spent of its present or former limits. It leaves out a debt: units that
+// none of the customer's plans allowed, and that settle or a canceled top-up can explain.
+func (r *Registry) spentOfBase(p *config.Policy, owner *customer.Customer, b policy.Balance, canceled int64) int64 {
+	var highest int64
+	for _, period := range owner.History {
+		highest = max(highest, finite(r.planLimit(p.Name, period.Plan)))
+	}
+	beyondTopUps := b.Spent - b.Credit.Units
+	debt := max(0, max(0, beyondTopUps)-highest)
+	if p.Settle == "" {
+		debt = min(debt, canceled)
+	}
+	ofPresent := min(b.Spent, finite(b.Base))
+	return min(max(ofPresent, beyondTopUps-debt), customer.MaxLimit)
+}
+
+func (r *Registry) topUpWarnings(p *config.Policy, owner *customer.Customer, b policy.Balance, t stored.TopUp) (all []string) {
+	if b.Limit == config.Unlimited {
+		all = append(all, p.Name+" is unlimited for this customer, so the top-up has no effect for now")
+	} else if owed := b.Spent - b.Credit.Raise(max(b.Base, t.Floor)); owed > 0 {
+		all = append(all, fmt.Sprintf("the customer had overdrawn %s by %d, which the top-up pays for first", p.Name, owed))
+	}
+	if owner.Suspended {
+		all = append(all, "the customer is suspended, so its requests get 403 until it is resumed")
+	}
+	if p.Scope == "local" && r.conf().Cluster.Enabled {
+		all = append(all, p.Name+" has scope: local, so the customer gets these units at each gateway: write scope: cluster")
+	}
+	return all
+}
+
+func (r *Registry) cancelTopUp(c *api.Call, x api.TopUpPath) (view api.TopUp, err error) {
+	c.Audit("customer", x.Name, "id", x.ID)
+	key := stored.TopUpKey(x.Name, x.ID)
+	err = r.commit(c, "cancel top-up", x.Name, func(state *control.State, now time.Time) (values, error) {
+		t, ok := stored.TopUpIn(state, key)
+		if !ok {
+			return nil, fmt.Errorf("%w: the customer %s has no top-up %s: weir customers show lists the latest",
+				api.ErrNotFound, api.Quote(x.Name), api.Quote(x.ID))
+		}
+		t = t.WithCanceled(true)
+		view = r.topUpView(t, now)
+		return values{key: t.Encode()}, nil
+	})
+	return view, err
+}
+
+func (r *Registry) topUpView(t stored.TopUp, now time.Time) api.TopUp {
+	view := api.TopUp{
+		ID:      t.ID,
+		Policy:  t.Policy,
+		Units:   t.Units,
+		State:   "active",
+		Created: r.local(t.Created),
+		Until:   r.local(t.Until),
+	}
+	if t.Canceled {
+		view.State = "canceled"
+	} else if hasEnded(t.Until, now) {
+		view.State = "ended"
+	}
+	return view
+}
+
+// topUpViews describes a customer's latest top-ups.
+func (r *Registry) topUpViews(state *control.State, name string, now time.Time) (views []api.TopUp) {
+	all := stored.TopUpsOf(state, name)
+	for _, t := range all[:min(len(all), maxShownTopUps)] {
+		views = append(views, r.topUpView(t, now))
+	}
+	return views
+}
+
+// inheritedTopUps returns a warning if a new customer's name has top-ups. They go with the name, as its counts do.
+func inheritedTopUps(state *control.State, name string, now time.Time) []string {
+	applies := func(t stored.TopUp) bool { return !t.Canceled && !hasEnded(t.Until, now) }
+	if !slices.ContainsFunc(stored.TopUpsOf(state, name), applies) {
+		return nil
+	}
+	return []string{"the top-ups of a former customer of this name apply again: weir customers show lists them"}
+}

@@ -1,0 +1,90 @@
+package customers
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"weir/config"
+	"weir/fleet"
+	"weir/internal/backoff"
+	"weir/internal/customer"
+	"weir/internal/customer/stored"
+	"weir/internal/rpc"
+)
+
+const findOlderEvery = 5 * time.Second
+
+func (r *Registry) hasTopUps() bool {
+	for range r.store.State().Entries(stored.TopUpPrefix) {
+		return true
+	}
+	return false
+}
+
+func isOlder(err error) bool { return errors.Is(err, rpc.ErrNoHandler) || errors.Is(err, fleet.ErrOld) }
+
+// findOlder notes the gateways whose release has no top-ups. They are those that lack reservedMethod.
+func (r *Registry) findOlder(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	var names []string
+	for _, reply := range rpc.CallAll(ctx, r.from.Fleet, reservedMethod, reservedQuery{}) {
+		if isOlder(reply.Err) {
+			names = append(names, reply.Node)
+		}
+	}
+	r.older.Store(&names)
+}
+
+// watchOlder keeps olderWarnings up to date until ctx ends.
+func (r *Registry) watchOlder(ctx context.Context) {
+	for backoff.Sleep(ctx, findOlderEvery) {
+		if r.hasTopUps() {
+			r.findOlder(ctx)
+		}
+	}
+}
+
+func (r *Registry) olderWarnings() []string {
+	names := r.older.Load()
+	if names == nil || len(*names) == 0 || !r.hasTopUps() {
+		return nil
+	}
+	return []string{"gateways of an older release ignore top-ups, and may refuse customers that have paid: upgrade " + some(*names)}
+}
+
+// idleTopUps names the customers whose top-ups are for a quota that is not among the policies.
+func (r *Registry) idleTopUps(policies []config.Policy) (warnings []string) {
+	if !r.hasTopUps() {
+		return nil
+	}
+	now := time.Now()
+	names := map[string][]string{} // The keys describe the quotas.
+	for c := range r.directory.Billable() {
+		for _, credit := range c.Credits {
+			if !c.Deleted && !credit.EndedBy(now) && !hasQuotaFor(policies, credit) {
+				quota := credit.Policy + " with window: " + credit.Window
+				names[quota] = append(names[quota], c.Name)
+			}
+		}
+	}
+	for _, quota := range slices.Sorted(maps.Keys(names)) {
+		slices.Sort(names[quota])
+		warnings = append(warnings, fmt.Sprintf("there is no quota %s, so the top-ups of %s have no effect: put it back, "+
+			"list its old name under former_names, or run weir customers cancel-top-up", quota, some(names[quota])))
+	}
+	return warnings
+}
+
+func hasQuotaFor(policies []config.Policy, c customer.Credit) bool {
+	for i := range policies {
+		if p := &policies[i]; p.AnswersTo(c.Policy) && p.Window.Calendar == c.Window {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,145 @@
+package customers
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"weir/control"
+	"weir/internal/api"
+	"weir/internal/customer/stored"
+	"weir/internal/event"
+	"weir/internal/mono"
+)
+
+const topUpAcme = "POST " + customersPath + "/acme/top-ups"
+
+// withQuotas is withAcme with quotas, of which the plan pro raises two.
+func withQuotas(t *testing.T) *fixture {
+	t.Helper()
+	f := startWith(t, strings.NewReplacer("policies:\n", `policies:
+  - {name: credit, dimensions: [customer], algorithm: quota, limit: 10, window: never}
+  - {name: half, parent: credit, limit: 50%}
+  - {name: yearly, dimensions: [customer], algorithm: quota, limit: 10, window: year, timezone: Asia/Tokyo}
+  - {name: special, parent: yearly, overrides: [{when: 'customer == "acme"', limit: 5}]}
+`, "{name: pro}", "{name: pro, limits: {credit: {limit: 100}, yearly: {limit: 100}}}").Replace(file("")))
+	f.create("acme", "free")
+	f.events = nil
+	return f
+}
+
+func (f *fixture) expectLimit(name, quota string, after time.Duration, want int64) {
+	f.t.Helper()
+	if got := f.quotas()[quota].Balances(mono.Now().Add(after), f.directory.Customer(name))[0].Limit; got != want {
+		f.t.Errorf("after %v, %s has %s=%d, want %d", after, name, quota, got, want)
+	}
+}
+
+func TestTopUpAddsOnceAndOutlastsChanges(t *testing.T) {
+	f := withQuotas(t)
+	const payment = `{"policy":"credit","units":6,"id":"a"}`
+	f.send(topUpAcme, payment, 200)
+	f.send(topUpAcme, payment, 200)
+	f.expectEvents(event.TopUpCreated)
+	f.expectLimit("acme", "credit", 0, 16)
+	f.expectLimit("acme", "half", 0, 8)
+	f.send(changeAcme, `{"plan":"pro"}`, 200)
+	f.expectLimit("acme", "credit", 0, 106)
+	f.send(changeAcme, `{"limits":{"credit":{"limit":0}}}`, 200)
+	f.expectLimit("acme", "credit", 0, 6)
+
+	f.send("DELETE "+customersPath+"/acme", "", 200)
+	f.refuses(topUpAcme, `{"policy":"credit","units":1}`, 404, "no customer")
+	expectWarning(t, call[api.Customer](f, "POST "+customersPath, `{"name":"acme"}`, 201).Warnings, "top-ups of a former customer")
+	f.send(topUpAcme, payment, 200)
+	f.expectLimit("acme", "credit", 0, 16)
+
+	f.send("POST "+customersPath+"/listed/top-ups", payment, 200)
+	f.expectLimit("listed", "credit", 0, 16)
+}
+
+func TestTopUpRefusals(t *testing.T) {
+	f := withQuotas(t)
+	f.send(topUpAcme, `{"policy":"credit","units":6,"id":"a"}`, 200)
+	f.refuses(topUpAcme, `{"policy":"credit","units":7,"id":"a"}`, 409, "credit=+6")
+	f.refuses(topUpAcme, `{"policy":"yearly","units":6,"id":"a"}`, 409, "credit=+6")
+	f.refuses(topUpAcme, `{"policy":"credit","units":6,"id":null}`, 400, "malformed")
+	f.refuses(topUpAcme, `{"policy":"credit","units":6,"id":".."}`, 422, "128")
+	f.refuses(topUpAcme, `{"policy":"credit"}`, 422, "from 1")
+	f.refuses(topUpAcme, `{"policy":"credit","units":70368744177664}`, 422, "exceed")
+	f.refuses(topUpAcme, `{"policy":"rate","units":1}`, 422, "not an active quota")
+	f.refuses(topUpAcme, `{"policy":"credits","units":1}`, 422, "no policy")
+	f.refuses(topUpAcme, `{"policy":"special","units":1}`, 409, "override")
+	f.refuses(topUpAcme+"/b/cancel", "", 404, "no top-up")
+	f.refuses(changeAcme, `{"limits":{"credit":{"limit":99,"until":"1d"}}}`, 422, "top it up")
+}
+
+func TestTopUpEndsWithThePeriodOfItsQuota(t *testing.T) {
+	f := withQuotas(t)
+	f.send(topUpAcme, `{"policy":"credit","units":1}`, 200)
+	made := call[api.TopUp](f, topUpAcme, `{"policy":"yearly","units":6}`, 200)
+	if got := made.Until.UTC().Format("01-02 15:04"); got != "12-31 15:00" {
+		t.Errorf("it ends at %s UTC, want New Year in Tokyo", got)
+	}
+	f.expectLimit("acme", "yearly", time.Until(made.Until)-time.Minute, 16)
+	f.expectLimit("acme", "yearly", time.Until(made.Until)+time.Minute, 10)
+	for days, want := range map[int]int{89: 0, 91: 1} {
+		if got := stored.Outdated(f.state(), f.directory, made.Until.AddDate(0, 0, days)); len(got) != want {
+			t.Errorf("%d days later, %v is pruned, want %d entries", days, got, want)
+		}
+	}
+}
+
+func TestRestoreKeepsTheLatestVersionOfATopUp(t *testing.T) {
+	f := withQuotas(t)
+	states := []*control.State{f.state()}
+	f.send(topUpAcme, `{"policy":"credit","units":6,"id":"a"}`, 200)
+	states = append(states, f.state())
+	f.send(topUpAcme+"/a/cancel", "", 200)
+	states = append(states, f.state())
+	for i, known := range states {
+		for j, restored := range states {
+			if kept := stored.Keep(known, restored, time.Now()); (len(kept) == 1) != (i > j) {
+				t.Errorf("restoring state %d over state %d keeps %v", j, i, kept)
+			}
+		}
+	}
+}
+
+func TestTemporaryLimitEndsInThePreviousOne(t *testing.T) {
+	f := withQuotas(t)
+	for _, step := range []struct {
+		limit int
+		until string
+		want  []int64 // These hold now, and after each further two hours.
+	}{
+		{20, "", []int64{20, 20}},
+		{50, "3h", []int64{50, 50, 20}},
+		{90, "1h", []int64{90, 50, 20}},
+		{70, "5h", []int64{70, 70, 70, 20}},
+		{70, "1h", []int64{70, 20}},
+		{30, "", []int64{30, 30}},
+	} {
+		f.send(changeAcme, fmt.Sprintf(`{"limits":{"yearly":{"limit":%d,"until":%q}}}`, step.limit, step.until), 200)
+		for i, want := range step.want {
+			f.expectLimit("acme", "yearly", time.Duration(2*i)*time.Hour, want)
+		}
+	}
+	expectWarning(t, call[api.Customer](f, changeAcme, `{"plan":"pro"}`, 200).Warnings, "yearly=30 is lower")
+	if got := call[api.Customer](f, changeAcme, `{"plan":"free"}`, 200).Warnings; strings.Contains(fmt.Sprint(got), "lower") {
+		t.Errorf("a higher own limit gets the warnings %q", got)
+	}
+}
+
+func TestChangeOfAKeyCanNameItsOwner(t *testing.T) {
+	f := withAcme(t)
+	for verb, status := range map[string]int{"rotate": 201, "revoke": 200} {
+		line := "POST " + keysPath + "/" + f.issueKey("acme", "").ID + "/" + verb
+		f.refuses(line, `{"customer":"listed"}`, 404, "has no API key")
+		f.refuses(line, `{"customer":""}`, 400, "malformed")
+		f.refuses(line, `{"customer":null}`, 400, "malformed")
+		f.refuses(line+"?customer=listed", "", 400, "in the body")
+		f.send(line, `{"customer":"acme"}`, status)
+	}
+}

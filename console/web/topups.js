@@ -1,0 +1,54 @@
+// A customer's top-ups: add one, list them, and take one back.
+
+import { act } from './dialog.js';
+import { name, path, t, table } from './el.js';
+import { day, num } from './format.js';
+
+/** @import { Action } from './dialog.js' */
+
+/** The dialog proposes an ID, so that confirming twice adds once. @type {(c: CustomerSummary, l: Left) => Action} */
+export const topUp = (c, l) => ({
+  label: 'Top up',
+  title: `Top up ${l.policy} of ${c.name}`,
+  stake: `The units are added at once, and last until ${l.window === 'never' ? 'they are spent' : `this ${l.window} ends`}.`,
+  fields: [
+    { name: 'units', label: 'Units', type: 'number', required: true },
+    { name: 'id', label: 'ID', value: `console-${Date.now()}`, required: true, hint: 'An ID adds only once.' },
+  ],
+  request: ({ units, id }) => ['POST', path`customers/${c.name}/top-ups`, { policy: l.policy, units: +units, id }],
+  done: `${c.name} is topped up.`,
+});
+
+/** @type {(c: CustomerSummary, one: TopUp) => Action} */
+const takeBack = (c, one) => ({
+  label: 'Take back',
+  title: `Take back the top-up ${one.id}`,
+  stake: `${c.name} loses ${num(one.units)} units. What it has spent stays spent.`,
+  request: () => ['POST', path`customers/${c.name}/top-ups/${one.id}/cancel`],
+  done: 'The top-up is canceled.',
+});
+
+/** @param {CustomerDetails} c */
+export function topUps(c) {
+  const heads = [
+    t('th', 'ID'),
+    t('th.rare', 'Policy'),
+    t('th.num', 'Units'),
+    t('th.rare', 'Added'),
+    t('th', 'State'),
+    t('th', t('span.unseen', 'Change')),
+  ];
+  const rows = c.top_ups?.map(one =>
+    t(
+      'tr',
+      { key: one.id, class: one.state !== 'active' && 'why' },
+      t('th', name(one.id)),
+      t('td.rare', name(one.policy)),
+      t('td.num', num(one.units)),
+      t('td.rare', day(one.created)),
+      t('td', one.state, one.state === 'active' && one.until && ` until ${day(one.until)}`),
+      t('td.num', one.state === 'active' && act(takeBack(c, one))),
+    ),
+  );
+  return rows && t('section.all', t('h2', 'Top-ups'), table('top-ups', heads, rows));
+}

@@ -1,0 +1,120 @@
+package policy
+
+import (
+	"slices"
+	"time"
+
+	"weir/config"
+	"weir/gateway/internal/cost"
+	"weir/gateway/request"
+	"weir/internal/customer"
+	"weir/internal/escrow"
+	"weir/internal/mono"
+)
+
+// CustomerQuota reads a quota that has one count for each customer. It spends nothing.
+type CustomerQuota struct {
+	set    *Set
+	policy *policy
+}
+
+// Balance is a customer's standing in the current period of a quota.
+type Balance struct {
+	Limit      int64 // It includes the top-ups, and may be Unlimited.
+	Base       int64 // This is the limit without the top-ups.
+	Credit     customer.Credit
+	Overridden bool // An override sets the limit, so top-ups don't apply.
+
+	// Spent may exceed Limit, and is -1 if Redis did not answer. It leaves out what settle may still refund, except with
+	// scope: strict. There, subtract what Reserved returns at each gateway.
+	Spent int64
+}
+
+// CustomerQuotas returns the quotas of s whose only dimension is the customer, by name.
+func CustomerQuotas(s *Set) map[string]CustomerQuota {
+	all := map[string]CustomerQuota{}
+	for _, p := range s.policies {
+		if p.Algorithm == "quota" && slices.Equal(p.dims, []int{s.customerDim}) {
+			all[p.Name] = CustomerQuota{s, p}
+		}
+	}
+	return all
+}
+
+// Config returns the quota's configuration, which the caller must not change.
+func (q CustomerQuota) Config() *config.Policy { return q.policy.Policy }
+
+// End returns the end of the period around now, by the quota's time zone. It is zero if the quota never renews.
+func (q CustomerQuota) End(now time.Time) time.Time {
+	if !q.policy.Window.Renews() {
+		return time.Time{}
+	}
+	_, end := q.policy.table[0].spec.Calendar.Around(now)
+	return end.UTC()
+}
+
+// Reserved returns the estimates that a customer's running requests at this gateway have been charged in Redis.
+func (q CustomerQuota) Reserved(name string) int64 {
+	return q.set.registry.reservations.Of(cost.Account{Policy: q.policy.Name, Customer: name})
+}
+
+// Balances returns a balance for each customer.
+func (q CustomerQuota) Balances(now mono.Time, customers ...*customer.Customer) []Balance {
+	s, p := q.set, q.policy
+	balances := make([]Balance, len(customers))
+	var inStore []use
+	var storeAt []int // These are indexes of balances.
+	for i, c := range customers {
+		listed := q.variantOf(c, now)
+		e := s.entitlementOf(c.Plan, c)
+		base, _ := e.agreed(listed, now)
+		total, _ := e.numbers(listed, now)
+		balances[i] = Balance{Limit: unitsOf(total), Base: unitsOf(base), Overridden: listed.row > 0, Spent: -1}
+		if listed.row == 0 {
+			balances[i].Credit = e.credit(p, now)
+		}
+		key := p.hash([]string{c.Name})
+		if listed.strict != nil {
+			widest := s.copies.get(listed, config.Numbers{Limit: customer.MaxLimit, Burst: customer.MaxLimit})
+			inStore = append(inStore, use{v: widest, key: key})
+			storeAt = append(storeAt, i)
+		} else if listed.counter != nil {
+			listed.recall(framed([]string{c.Name}), key, now)
+			period := listed.limiter.Period(now)
+			period.Key = escrow.Key(key)
+			balances[i].Spent = listed.counter.Settled(&period)
+		}
+	}
+	for i, d := range s.peekStore(inStore) {
+		balances[storeAt[i]].Spent = inStore[i].v.Limit - d.Left
+	}
+	return balances
+}
+
+// variantOf returns the row of the policy's table that applies to all of a customer's requests.
+func (q CustomerQuota) variantOf(c *customer.Customer, now mono.Time) *variant {
+	s, p := q.set, q.policy
+	if len(p.table) == 1 {
+		return p.table[0]
+	}
+	r := request.Blank(s.rules, "GET", now)
+	r.Caller = request.Caller{Name: c.Name, Customer: c, Plan: c.Plan}
+	return p.table[s.pickByKey(p, r, s.callerDims(), 0)]
+}
+
+// PlanLimit returns the limit that a policy of s has under a plan. It may be Unlimited, and is 0 if there is no such policy.
+func PlanLimit(s *Set, policy, plan string) int64 {
+	p := s.byName[policy]
+	if p == nil || len(p.table) == 0 {
+		return 0
+	}
+	n, _ := s.entitlementOf(plan, nil).numbers(p.table[0], mono.Now())
+	return unitsOf(n)
+}
+
+func unitsOf(n config.Numbers) int64 {
+	if n.Limit == config.ZeroLimit {
+		return 0
+	}
+	return n.Limit
+}

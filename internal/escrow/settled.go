@@ -1,0 +1,14 @@
+package escrow
+
+// Settled returns the count of r.Key that this node knows, without the open units of any node. It may exceed every limit.
+func (t *Table) Settled(r *Request) int64 {
+	s := t.shard(r.Key)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	e := s.entries[r.Key]
+	if e == nil {
+		return 0
+	}
+	b := e.balance(t.terms.Load(), r)
+	return max(0, b.used-add(e.open, b.openAtPeer))
+}

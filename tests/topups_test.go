@@ -1,0 +1,164 @@
+package tests
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"weir/tests/servers"
+)
+
+const creditConfig = `
+node: {name: g, data_dir: data}
+admin: {address: "@admin"}
+telemetry: {access_log: {output: "off"}}
+listeners: [{name: web, address: "@web"}]
+routes: [{name: api, respond: {body: ok}, auth: {require: [key]}}]
+policies: [{name: credit, dimensions: [customer], algorithm: quota, limit: 5, window: never, status: 402}]
+plans: [{name: trial}, {name: prepaid, limits: {credit: {limit: 0}}}]
+`
+
+// hasCredit spends all that a key has left, and checks how much that was.
+func (w *weir) hasCredit(t *testing.T, key string, units int) {
+	t.Helper()
+	w.keyGets(t, 200, slices.Repeat([]string{key}, units)...)
+	w.keyGets(t, 402, key)
+}
+
+func TestTopUpsGiveWhatWasBought(t *testing.T) {
+	t.Parallel()
+	w := startWeir(t, creditConfig, nil)
+	w.ctl(t, "customers create acme --plan trial", 0)
+	key := w.output(t, "api-keys create --customer acme")
+	w.ctl(t, "control backup backup.json", 0)
+	w.hasCredit(t, key, 5)
+
+	w.ctl(t, "customers set acme --limit credit=+100 --id mistake", 0)
+	w.ctl(t, "changes revert 3", 0)
+	w.ctl(t, "customers set acme --limit credit=+100 --id mistake", 0, "was canceled")
+	w.ctl(t, "customers set acme --limit credit=+3 --id ''", 2, "empty")
+	w.ctl(t, "customers set acme --limit credit=+3 --plan prepaid", 2, "of its own")
+	w.ctl(t, "customers set acme --limit credit=3 --id a/1", 2, "=+NUMBER")
+	w.ctl(t, "customers set acme --limit credit=+3 --id a/1", 0, "credit=+3")
+	w.ctl(t, "changes restore 2", 0, "a/1 of acme")
+	w.ctl(t, "control restore backup.json", 0)
+	w.ctl(t, "customers set acme --plan prepaid", 0)
+	w.stop()
+	w = w.again()
+	w.ctl(t, "customers set acme --limit credit=+3 --id a/1", 0, "nothing was added")
+	w.hasCredit(t, key, 3)
+
+	w.ctl(t, "customers cancel-top-up acme a/1", 0, "canceled")
+	w.ctl(t, "customers set acme --limit credit=+4", 0, "overdrawn credit by 3")
+	w.hasCredit(t, key, 1)
+}
+
+func TestTopUpAfterALoweredLimit(t *testing.T) {
+	t.Parallel()
+	w := startWeir(t, creditConfig, nil)
+	w.ctl(t, "customers create acme --plan prepaid --limit credit=unlimited", 0)
+	key := w.output(t, "api-keys create --customer acme")
+	w.keyGets(t, 200, key, key, key, key)
+	w.ctl(t, "customers set acme --limit credit=plan", 0)
+	w.ctl(t, "customers set acme --limit credit=+3", 0)
+	w.ctl(t, "customers set acme --plan trial", 0)
+	w.keyGets(t, 200, key)
+	w.ctl(t, "customers set acme --plan prepaid", 0, "uses up 1 units")
+	w.hasCredit(t, key, 2)
+	w.rewrite(t, "window: never", "window: month")
+	w.ctl(t, "reload", 0)
+	w.apiShows("GET", "status", "", 200, "top-ups of acme have no effect")
+	w.hasCredit(t, key, 0)
+}
+
+func TestTopUpsAndOwnLimitsFollowARename(t *testing.T) {
+	t.Parallel()
+	w := startWeir(t, strings.Replace(creditConfig, ", limits: {credit: {limit: 0}}", "", 1), nil)
+	w.ctl(t, "customers create acme --plan trial --limit credit=1", 0)
+	key := w.output(t, "api-keys create --customer acme")
+	w.ctl(t, "customers set acme --limit credit=+3 --id a", 0)
+	w.keyGets(t, 200, key, key)
+	w.rewrite(t, "name: credit,", "name: wallet, former_names: [credit],")
+	w.ctl(t, "reload", 0)
+	w.ctl(t, "customers set acme --limit wallet=+3 --id a", 0, "nothing was added")
+	w.hasCredit(t, key, 2)
+	w.ctl(t, "customers set acme --limit wallet=2", 0)
+	w.hasCredit(t, key, 1)
+}
+
+// startCreditFleet starts three gateways with a quota of 10, whose events are written to the returned buffer.
+// A request for /slow is estimated at 9 units, and costs 1.
+func startCreditFleet(t *testing.T, scope string, upstream http.HandlerFunc) (*controlFleet, *lockedBuffer) {
+	received := new(lockedBuffer)
+	hook := serve(t, func(_ http.ResponseWriter, r *http.Request) {
+		var e struct {
+			Type, Subject string
+			Data          struct{ Used int }
+		}
+		json.NewDecoder(r.Body).Decode(&e)
+		fmt.Fprintln(received, e.Type, e.Subject, e.Data.Used)
+	})
+	config := fmt.Sprintf(`routes: [{name: all, pool: app, auth: {require: [key]}}]
+pools: [{name: app, endpoints: [{address: %q}]}]
+policies:
+  - {name: credit, dimensions: [customer], algorithm: quota, limit: 10, window: never, scope: %s,
+     cost: 'request.path == "/slow" ? 9 : 1', settle: "1"}
+events: {quota_thresholds: [80%%], webhooks: [{name: shop, url: "http://%s", types: [quota.threshold, key.expired]}]}
+control: {postgres: %q}`, serve(t, upstream).addr, scope, hook.addr, servers.StartPostgres(t).DSN)
+	if scope == "strict" {
+		config += fmt.Sprintf("\nredis: {addresses: [%q], timeout: 5s}", startRedis(t).addr)
+	}
+	config = strings.NewReplacer(`data_dir: ""`, "data_dir: data", "routes: [{name: all, respond: {body: ok}}]", config).Replace(fleetConfig)
+	return &controlFleet{fleet: startFleetOf(t, nil, config, weirBin, weirBin, weirBin), t: t}, received
+}
+
+func TestThresholdsAreSentOnceForTheFleet(t *testing.T) {
+	t.Parallel()
+	for _, scope := range []string{"cluster", "strict"} {
+		t.Run(scope, func(t *testing.T) {
+			t.Parallel()
+			var upstreamSaw lockedBuffer
+			slow := make(chan struct{})
+			release := sync.OnceFunc(func() { close(slow) })
+			defer release()
+			f, received := startCreditFleet(t, scope, func(_ http.ResponseWriter, r *http.Request) {
+				if r.URL.Path == "/slow" {
+					fmt.Fprint(&upstreamSaw, "slow")
+					<-slow
+				}
+			})
+			var want string
+			expect := func(line string) {
+				t.Helper()
+				want += line + "\n"
+				eventually(t, time.Minute, line, func() bool { return len(received.String()) >= len(want) })
+				if got := received.String(); got != want {
+					t.Fatalf("the events are\n%swant\n%s", got, want)
+				}
+			}
+			f.write(0, "POST", "customers", `{"name": "acme"}`)
+			key := f.write(0, "POST", "api-keys", `{"customer": "acme"}`).Key
+
+			var request sync.WaitGroup
+			request.Go(func() { tryFetch(http.DefaultClient, "GET", f.nodes[0].url("/slow"), "", "X-Api-Key: "+key) })
+			eventually(t, time.Minute, "the estimate is charged", func() bool { return upstreamSaw.String() != "" })
+			f.write(0, "POST", "api-keys", `{"customer": "acme", "expires": "1s"}`)
+			expect("weir.key.expired acme 0")
+			release()
+			request.Wait()
+
+			f.keyGets(200, key, 0, 1, 2, 0, 1, 2, 0)
+			expect("weir.quota.threshold acme 8")
+			f.nodes[0].stop()
+			f.nodes[0] = f.nodes[0].again()
+			f.write(0, "POST", "customers/acme/top-ups", `{"policy": "credit", "units": 3}`)
+			f.keyGets(200, key, 0, 1, 2, 0)
+			expect("weir.quota.threshold acme 12")
+		})
+	}
+}

@@ -3,6 +3,7 @@ package escrow
 import (
 	"errors"
 	"slices"
+	"sync/atomic"
 )
 
 // A copy of the counts is a heap of batches that several nodes add to, and the latest state of each node. Batches may be merged
@@ -10,52 +11,56 @@ import (
 //
 //	batch   format (1) · for each key: table, key, and its lines as in a message
 
+// Copy is a node's side of such a copy: it tracks what the copy lacks, and merges what the copy has.
+type Copy struct {
+	node    *Node
+	copying atomic.Bool
+	merging atomic.Bool // the copy is being read, so the lines of ended runs may be incomplete
+}
+
 // ErrNoRoom says that some keys of a batch did not fit into memory.
 var ErrNoRoom = errors.New("some counts do not fit into memory")
 
 func (s *shard) uncopiedLocked(e *entry) {
-	if !e.uncopied && s.table.node.copying.Load() && !s.table.terms.Load().Volatile {
+	if !e.uncopied && s.table.node.Copy.copying.Load() && !s.table.terms.Load().Volatile {
 		e.uncopied = true
 		s.uncopied = append(s.uncopied, e)
 	}
 }
 
 // SetCopying starts or stops noting changes for Uncopied. With on, all that is in memory counts as changed.
-func (n *Node) SetCopying(on bool) {
-	n.copying.Store(on)
+func (c *Copy) SetCopying(on bool) {
+	c.copying.Store(on)
 	if on {
-		for _, t := range n.allTables() {
+		for _, t := range c.allTables() {
 			t.each((*shard).uncopiedLocked)
 		}
 	}
 }
 
-func (n *Node) allTables() []*Table {
+func (c *Copy) allTables() []*Table {
+	n := c.node
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return slices.Clone(n.tables)
 }
 
-// Empty reports whether the node has no keys.
-func (n *Node) Empty() bool {
-	return !slices.ContainsFunc(n.allTables(), func(t *Table) bool { return !t.Empty() })
-}
-
 // Uncopied passes the keys that have changed to save, in batches of about size bytes, each with the state that it needs. It calls
 // save at least once, and without a lock; a batch without keys is nil. A member of a fleet leaves out what it does not share.
 // After an error the changes are forgotten, so call SetCopying again.
-func (n *Node) Uncopied(size int, save func(batch, state []byte) error) error {
+func (c *Copy) Uncopied(size int, save func(batch, state []byte) error) error {
+	n := c.node
 	n.mu.Lock()
 	alone := n.name == ""
 	n.mu.Unlock()
 	var batch []byte
 	flush := func() error {
 		n.mu.Lock()
-		state := n.encodeState() // after the lines, so that it has their folds
+		state := n.roster.encode(n.self()) // after the lines, so that it has their folds
 		n.mu.Unlock()
 		return save(batch, state)
 	}
-	for _, t := range n.allTables() {
+	for _, t := range c.allTables() {
 		for i := range t.shards {
 			batch = t.shards[i].appendUncopied(batch, alone)
 			if len(batch) < size {
@@ -93,10 +98,11 @@ func (s *shard) appendUncopied(batch []byte, alone bool) []byte {
 }
 
 // SetMerging keeps the node from folding while it has only some batches of a copy.
-func (n *Node) SetMerging(on bool) { n.merging.Store(on) }
+func (c *Copy) SetMerging(on bool) { c.merging.Store(on) }
 
 // Merge takes in a batch from Uncopied, and passes what is new on to the peers. After ErrNoRoom it has the keys that did fit.
-func (n *Node) Merge(batch []byte, now Time) (err error) {
+func (c *Copy) Merge(batch []byte, now Time) (err error) {
+	n := c.node
 	r := &reader{rest: batch}
 	if r.byte() != diskFormat {
 		return errMalformed

@@ -139,8 +139,8 @@ func TestMillionKeysThatNeverRenew(t *testing.T) {
 func TestLessMemoryDropsNoCountThatNeverRenews(t *testing.T) {
 	large, _ := endlessNode(1000, new(testBudget))
 	small, table := endlessNode(0, &testBudget{most: 10_000})
-	large.SetCopying(true)
-	err := large.Uncopied(1<<20, func(batch, _ []byte) error { return small.Merge(batch, firstTime) })
+	large.Copy.SetCopying(true)
+	err := large.Copy.Uncopied(1<<20, func(batch, _ []byte) error { return small.Copy.Merge(batch, firstTime) })
 	expect(t, "error", err, nil)
 	expect(t, "keys", table.Stats().Keys, 1000)
 	expect(t, "the lack of memory shows", table.Overflow() > 0, true)

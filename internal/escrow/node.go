@@ -27,6 +27,8 @@ const (
 
 // Node holds a gateway's tables and keeps them in step with its peers. It is safe for concurrent use.
 type Node struct {
+	Copy Copy
+
 	run    atomic.Uint64 // this run's origin
 	home   atomic.Uint64 // the origin of what is spent in tables that are not shared
 	budget Budget
@@ -36,8 +38,6 @@ type Node struct {
 	delivered    atomic.Uint64 // the version up to which all peers have the log
 	ticket       atomic.Uint64 // a Lamport clock
 	saving       atomic.Bool
-	copying      atomic.Bool
-	merging      atomic.Bool // a copy is being read, so the lines of ended runs may be incomplete
 	waited, busy atomic.Uint64
 
 	mu      sync.Mutex
@@ -90,6 +90,7 @@ func NewNode(seed uint64, budget Budget) *Node {
 		byID:       map[uint64]*Table{},
 		maxMessage: messageBytes,
 	}
+	n.Copy.node = n
 	n.inbox.wake = make(chan struct{}, 1)
 	n.delivered.Store(math.MaxUint64)
 	n.run.Store(uint64(derive(0, seed)))

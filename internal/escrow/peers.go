@@ -161,7 +161,7 @@ func (n *Node) watchPeers(now Time) {
 		p.in.silent = !slices.ContainsFunc(n.links, func(l *link) bool {
 			return l.name == p.name && !l.silent && (l.peer == p || now.Sub(p.heard) < silentAfter)
 		})
-		p.in.lost = p.in.silent && n.unheard(p, now)
+		p.in.lost = p.in.silent && p.unheard(n.links, now)
 		delivered = min(delivered, p.complete)
 		return false
 	})

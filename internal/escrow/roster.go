@@ -159,7 +159,7 @@ func (n *Node) leads() bool {
 	if n.name == "" || !n.current || n.missesPeer() {
 		return false
 	}
-	if n.merging.Load() {
+	if n.Copy.merging.Load() {
 		return false
 	}
 	return !slices.ContainsFunc(n.peers, func(p *peer) bool {

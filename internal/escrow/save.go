@@ -64,11 +64,12 @@ func (n *Node) unsavedState() []byte {
 		return nil
 	}
 	n.roster.unsaved = false
-	return n.encodeState()
+	return n.roster.encode(n.self())
 }
 
-func (n *Node) encodeState() []byte {
-	return appendRoster(appendFixed([]byte{diskFormat}, uint64(n.self())), n.roster.since(0))
+// encode returns the state that a run saves.
+func (r *roster) encode(run origin) []byte {
+	return appendRoster(appendFixed([]byte{diskFormat}, uint64(run)), r.since(0))
 }
 
 func (t *Table) appendUnsaved(changes []Saved) []Saved {
@@ -94,10 +95,11 @@ func (t *Table) appendUnsaved(changes []Saved) []Saved {
 }
 
 // RestoreState takes in a state from Unsaved. Call it before Restore.
-func (n *Node) RestoreState(state []byte, now Time) error { return n.MergeState(state, true, now) }
+func (n *Node) RestoreState(state []byte, now Time) error { return n.Copy.MergeState(state, true, now) }
 
 // MergeState takes in a state from Uncopied. ended says that the run which wrote it has stopped.
-func (n *Node) MergeState(state []byte, ended bool, now Time) error {
+func (c *Copy) MergeState(state []byte, ended bool, now Time) error {
+	n := c.node
 	r := &reader{rest: state}
 	format, previous, records := r.byte(), origin(r.fixed()), r.roster()
 	if r.failed || format != diskFormat {

@@ -50,9 +50,9 @@ func (e *entry) reserved(tm *terms, limit int64) (all, bySilent int64) {
 }
 
 // unheard reports whether a peer has sent nothing since a call to it failed, or for a second.
-func (n *Node) unheard(p *peer, now Time) bool {
+func (p *peer) unheard(links []*link, now Time) bool {
 	failedSince := func(l *link) bool { return l.peer == p && l.failed > p.heard }
-	return now.Sub(p.heard) >= silentAfter || slices.ContainsFunc(n.links, failedSince)
+	return now.Sub(p.heard) >= silentAfter || slices.ContainsFunc(links, failedSince)
 }
 
 // timeOutLocked answers a request whose round has not ended. It is granted if it fits beside the peers' scaled allowances.

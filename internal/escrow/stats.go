@@ -91,6 +91,7 @@ func (e *entry) note(allowed bool) {
 // Status describes a node's part in its fleet.
 type Status struct {
 	Ready  bool
+	Empty  bool     // it has no keys
 	Silent []string // members that don't answer
 	Twins  []string // names under which two runs call at once
 	Unsure bool     // it has met no gateway since its start, and its disk is new or knows of runs that have not ended
@@ -103,6 +104,7 @@ func (n *Node) Status() Status {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	st := Status{Ready: n.ready, Waited: n.waited.Load(), Busy: n.busy.Load()}
+	st.Empty = !slices.ContainsFunc(n.tables, func(t *Table) bool { return !t.Empty() })
 	for _, l := range n.links {
 		if l.silent && l.member && !l.peer.final() {
 			st.Silent = append(st.Silent, l.name)

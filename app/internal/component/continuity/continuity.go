@@ -111,7 +111,7 @@ func (c *Check) Start(ctx context.Context) error {
 	if len(now) == 0 {
 		return nil
 	}
-	e := evidence{disk: c.from.HadCounts, copy: c.from.Copy(), empty: c.from.Policies.Counts.Empty()}
+	e := evidence{disk: c.from.HadCounts, copy: c.from.Copy(), empty: c.from.Policies.Counts.Status().Empty}
 	e.ranBefore = slices.ContainsFunc(r.before, isOwnQuota) || c.hasSharedCustomers()
 	if !e.disk {
 		ctx, cancel := context.WithTimeout(ctx, timeout)

@@ -43,8 +43,8 @@ type copier struct {
 
 // load merges the copy into the node. It returns the batches that the node now has in full, and the latest writer or nil.
 func (c *copier) load(ctx context.Context) (tokens []uint64, latest *writer, err error) {
-	c.node.SetMerging(true)
-	defer c.node.SetMerging(false)
+	c.node.Copy.SetMerging(true)
+	defer c.node.Copy.SetMerging(false)
 	c.skipped = nil
 	for after := uint64(0); ; {
 		batches, writers, err := c.db.read(ctx, after)
@@ -56,7 +56,7 @@ func (c *copier) load(ctx context.Context) (tokens []uint64, latest *writer, err
 			if len(w.state) == 0 { // its row was lost, and it is about to rewrite the copy
 				continue
 			}
-			if err := c.node.MergeState(w.state, w.stopped, c.now()); err != nil {
+			if err := c.node.Copy.MergeState(w.state, w.stopped, c.now()); err != nil {
 				c.skipped = err
 			}
 		}
@@ -65,7 +65,7 @@ func (c *copier) load(ctx context.Context) (tokens []uint64, latest *writer, err
 		}
 		for _, b := range batches {
 			after = b.id
-			if err := c.node.Merge(b.data, c.now()); err != nil {
+			if err := c.node.Copy.Merge(b.data, c.now()); err != nil {
 				c.skipped = err
 			} else {
 				tokens = append(tokens, b.token)
@@ -86,7 +86,7 @@ func (c *copier) update(ctx context.Context, self writer) (err error) {
 		c.complete = err == nil
 	}
 	if err != nil {
-		c.node.SetCopying(false) // the list of changes must not grow during an outage
+		c.node.Copy.SetCopying(false) // the list of changes must not grow during an outage
 	}
 	return err
 }
@@ -104,7 +104,7 @@ func (c *copier) rewrite(ctx context.Context, self writer) error {
 		c.state = nil
 	}
 	c.added = 0
-	c.node.SetCopying(true)
+	c.node.Copy.SetCopying(true)
 	if err := c.saveChanges(ctx, self); err != nil {
 		return err
 	}
@@ -114,7 +114,7 @@ func (c *copier) rewrite(ctx context.Context, self writer) error {
 }
 
 func (c *copier) saveChanges(ctx context.Context, self writer) error {
-	return c.node.Uncopied(batchBytes, func(data, state []byte) error {
+	return c.node.Copy.Uncopied(batchBytes, func(data, state []byte) error {
 		w := self
 		w.stopped = self.stopped && len(data) < batchBytes // only the last batch is smaller
 		if !bytes.Equal(state, c.state) {

@@ -53,3 +53,5 @@ type TopUp struct {
 	Repeated bool      `json:"repeated,omitempty"` // The id was known, so this call added nothing.
 	Warnings []string  `json:"warnings,omitempty"`
 }
+
+func (t *TopUp) warnings() *[]string { return &t.Warnings }

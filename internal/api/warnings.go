@@ -27,8 +27,8 @@ func warningsOf(response any) *[]string {
 		return &r.Warnings
 	case *ImportedKeys:
 		return &r.Warnings
-	case *TopUp:
-		return &r.Warnings
+	case interface{ warnings() *[]string }:
+		return r.warnings()
 	case *Customer:
 		return &r.Warnings
 	case *DeletedCustomer:

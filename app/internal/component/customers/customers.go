@@ -63,8 +63,11 @@ type Registry struct {
 	unrevoked  map[string]string // entries of keys and customers that a restore elsewhere has let in again; they stay shut out here
 	restoredAt uint64            // the revision of that restore
 
-	applied atomic.Pointer[applied]  // nil before the start
-	older   atomic.Pointer[[]string] // These gateways ignore top-ups.
+	applied atomic.Pointer[applied] // nil before the start
+
+	allowances *allowances
+	notices    *noticeFinder
+	topUps     *topUpHealth
 }
 
 // applied is what the directory has.
@@ -79,9 +82,18 @@ func New(p component.Process, from Sources) *Registry {
 	r.follower.Directory = r.directory
 	r.rewind.process = p
 	r.uses = newLastUses(p, r.directory, from.Fleet)
+	r.allowances = &allowances{gateway: from.Gateway, directory: r.directory}
+	r.topUps = &topUpHealth{store: r.store, directory: r.directory, fleet: from.Fleet}
+	r.notices = &noticeFinder{
+		store:      r.store,
+		shared:     from.Store.Shared,
+		directory:  r.directory,
+		fleet:      from.Fleet,
+		allowances: r.allowances,
+	}
 	from.Config.OnStore(r.follow)
 	rpc.Serve(from.Fleet, reservedMethod, func(_ context.Context, q reservedQuery) (map[string]int64, error) {
-		return r.reserved(q), nil
+		return r.notices.reserved(q), nil
 	})
 	return r
 }
@@ -135,7 +147,7 @@ func (r *Registry) Run(ctx context.Context) {
 	tasks.Go(func() { r.watchStore(ctx) })
 	tasks.Go(func() { r.maintain(ctx) })
 	tasks.Go(func() { r.announce(ctx) })
-	tasks.Go(func() { r.watchOlder(ctx) })
+	tasks.Go(func() { r.topUps.watchOlder(ctx) })
 	tasks.Go(func() { r.applySchedule(ctx) })
 	tasks.Go(func() { r.commitSchedule(ctx) })
 	for {

@@ -114,7 +114,7 @@ func (r *Registry) changeCustomer(c *api.Call, x api.CustomerUpdate) (view api.C
 		}
 		view = r.customerView(current.Named(x.Name), now)
 		view.Warnings = append(view.Warnings, r.cancelledChange(stored.CustomerIn(state, x.Name).At(now), current)...)
-		view.Warnings = append(view.Warnings, r.limitWarnings(current.Named(x.Name), x.Body, now)...)
+		view.Warnings = append(view.Warnings, r.allowances.limitWarnings(current.Named(x.Name), x.Body, now)...)
 		return values{stored.CustomerPrefix + x.Name: current.Encode()}, nil
 	})
 	return view, err

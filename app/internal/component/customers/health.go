@@ -127,8 +127,8 @@ func (r *Registry) Warnings() (all []string) {
 	}
 	all = append(all, r.missingPlans(r.conf())...)
 	all = append(all, r.idleLimits()...)
-	all = append(all, r.idleTopUps(r.conf().Policies)...)
-	all = append(all, r.olderWarnings()...)
+	all = append(all, r.topUps.idleTopUps(r.conf().Policies)...)
+	all = append(all, r.topUps.olderWarnings()...)
 	if names := r.directory.Shadowed(); len(names) > 0 {
 		add("the file and the control store both have the customers %s, and the file's apply: weir customers delete NAME removes "+
 			"the stored one and keeps its keys", some(names))

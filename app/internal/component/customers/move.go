@@ -96,7 +96,7 @@ func (r *Registry) moveCustomers(c *api.Call, x api.PlanMoveRequest) (done api.M
 	if skipped != nil {
 		done.Warnings = append(done.Warnings, "these customers keep the change of plan that was already scheduled: "+some(skipped))
 	}
-	if names := r.withLowerLimits(inStore, m); names != nil {
+	if names := r.allowances.withLowerLimits(inStore, m); names != nil {
 		done.Warnings = append(done.Warnings, "these customers keep an own limit that is lower than the plan's: "+some(names))
 	}
 	if inFile != nil {

@@ -11,7 +11,9 @@ import (
 	"time"
 
 	"weir/config"
+	"weir/control"
 	"weir/events"
+	"weir/fleet"
 	"weir/gateway/policy"
 	"weir/internal/customer"
 	"weir/internal/customer/stored"
@@ -47,19 +49,28 @@ func newNotice(eventType, name string, identity ...any) notice {
 
 func (n notice) key() string { return stored.SentPrefix + n.event.ID }
 
-func (r *Registry) wasSent(n notice) bool { return r.store.State().Get(n.key()).Value != "" }
+// noticeFinder finds the notices that are due.
+type noticeFinder struct {
+	store      *control.Store
+	shared     func() bool // It reports whether other gateways have the same store.
+	directory  *customer.Directory
+	fleet      *fleet.Fleet
+	allowances *allowances
+}
+
+func (f *noticeFinder) wasSent(n notice) bool { return f.store.State().Get(n.key()).Value != "" }
 
 // dueNotices returns the events that are due and that no gateway has sent.
-func (r *Registry) dueNotices(ctx context.Context, now time.Time) []notice {
-	customers := slices.DeleteFunc(slices.Collect(r.directory.Billable()), func(c *customer.Customer) bool { return c.Deleted })
-	due := slices.DeleteFunc(append(endedLimits(customers, now), r.expiredKeys(now)...), r.wasSent)
-	if len(r.conf().Events.QuotaThresholds) == 0 {
+func (f *noticeFinder) dueNotices(ctx context.Context, now time.Time) []notice {
+	customers := slices.DeleteFunc(slices.Collect(f.directory.Billable()), func(c *customer.Customer) bool { return c.Deleted })
+	due := slices.DeleteFunc(append(endedLimits(customers, now), f.expiredKeys(now)...), f.wasSent)
+	if len(f.allowances.conf().Events.QuotaThresholds) == 0 {
 		return due
 	}
-	quotas := r.quotas()
+	quotas := f.allowances.quotas()
 	for _, name := range slices.Sorted(maps.Keys(quotas)) {
 		if q := quotas[name]; q.Config().Mode == "enforce" {
-			due = append(due, r.crossedThresholds(ctx, q, customers)...)
+			due = append(due, f.crossedThresholds(ctx, q, customers)...)
 		}
 	}
 	return due
@@ -81,13 +92,13 @@ func endedLimits(customers []*customer.Customer, now time.Time) (all []notice) {
 	return all
 }
 
-func (r *Registry) expiredKeys(now time.Time) (all []notice) {
-	for _, k := range r.directory.ExpiredKeys(now.Add(-announceEndsFor), now) {
+func (f *noticeFinder) expiredKeys(now time.Time) (all []notice) {
+	for _, k := range f.directory.ExpiredKeys(now.Add(-announceEndsFor), now) {
 		n := newNotice(event.KeyExpired, k.Customer, k.ID, k.Expires.Unix())
 		n.event.Time = k.Expires
 		n.until = k.Expires.Add(announceEndsFor)
 		n.data = events.Data{"customer": k.Customer, "key_id": k.ID, "expires": k.Expires.UTC()}
-		if entry, _ := stored.KeyIn(r.store.State(), k.ID); entry.ReplacedBy != "" {
+		if entry, _ := stored.KeyIn(f.store.State(), k.ID); entry.ReplacedBy != "" {
 			n.data["replaced_by"] = entry.ReplacedBy
 		}
 		all = append(all, n)
@@ -96,9 +107,9 @@ func (r *Registry) expiredKeys(now time.Time) (all []notice) {
 }
 
 // crossedThresholds returns the unsent events of one quota.
-func (r *Registry) crossedThresholds(ctx context.Context, q policy.CustomerQuota, customers []*customer.Customer) (all []notice) {
+func (f *noticeFinder) crossedThresholds(ctx context.Context, q policy.CustomerQuota, customers []*customer.Customer) (all []notice) {
 	p := q.Config()
-	shares := slices.Compact(slices.Sorted(slices.Values(r.conf().Events.QuotaThresholds)))
+	shares := slices.Compact(slices.Sorted(slices.Values(f.allowances.conf().Events.QuotaThresholds)))
 	for batch := range slices.Chunk(customers, readAtOnce) {
 		now := mono.Now()
 		end := q.End(now.Wall())
@@ -108,13 +119,13 @@ func (r *Registry) crossedThresholds(ctx context.Context, q policy.CustomerQuota
 		}
 		find := func() (found []notice) {
 			for i, b := range balances {
-				found = append(found, r.thresholdsOf(p, batch[i], b, end, shares)...)
+				found = append(found, f.thresholdsOf(p, batch[i], b, end, shares)...)
 			}
 			return found
 		}
 		found := find()
 		if len(found) > 0 && p.Scope == "strict" && p.Settle != "" {
-			if !r.subtractReserved(ctx, p.Name, batch, balances) {
+			if !f.subtractReserved(ctx, p.Name, batch, balances) {
 				break
 			}
 			found = find()
@@ -125,7 +136,7 @@ func (r *Registry) crossedThresholds(ctx context.Context, q policy.CustomerQuota
 }
 
 // thresholdsOf returns the unsent events of one balance, whose period has that end.
-func (r *Registry) thresholdsOf(p *config.Policy, c *customer.Customer, b policy.Balance, end time.Time, shares []config.Percent) (all []notice) {
+func (f *noticeFinder) thresholdsOf(p *config.Policy, c *customer.Customer, b policy.Balance, end time.Time, shares []config.Percent) (all []notice) {
 	for _, share := range shares {
 		if !hasUsed(b, share) {
 			break
@@ -134,7 +145,7 @@ func (r *Registry) thresholdsOf(p *config.Policy, c *customer.Customer, b policy
 			return newNotice(event.QuotaThreshold, c.Name, name, end.Unix(), b.Limit, b.Credit.Spent, share)
 		}
 		n := under(p.Name)
-		if r.wasSent(n) || slices.ContainsFunc(p.FormerNames, func(name string) bool { return r.wasSent(under(name)) }) {
+		if f.wasSent(n) || slices.ContainsFunc(p.FormerNames, func(name string) bool { return f.wasSent(under(name)) }) {
 			continue
 		}
 		n.until = end
@@ -175,12 +186,12 @@ type reservedQuery struct {
 // reservedMethod returns policy.CustomerQuota.Reserved for some customers, by name.
 var reservedMethod = rpc.JSONMethod[reservedQuery, map[string]int64]("customers.reserved")
 
-func (r *Registry) reserved(query reservedQuery) map[string]int64 {
+func (f *noticeFinder) reserved(query reservedQuery) map[string]int64 {
 	units := map[string]int64{}
-	if r.applied.Load() == nil { // The gateway is still starting.
+	if f.allowances.gateway.Snapshot() == nil { // The gateway is still starting.
 		return units
 	}
-	if q, ok := r.quotaNamed(query.Policy); ok {
+	if q, ok := f.allowances.quotaNamed(query.Policy); ok {
 		for _, name := range query.Customers {
 			units[name] = q.Reserved(name)
 		}
@@ -189,7 +200,7 @@ func (r *Registry) reserved(query reservedQuery) map[string]int64 {
 }
 
 // subtractReserved takes the fleet's reservations out of balances from Redis. It reports false if a running gateway is silent.
-func (r *Registry) subtractReserved(ctx context.Context, name string, customers []*customer.Customer, balances []policy.Balance) bool {
+func (f *noticeFinder) subtractReserved(ctx context.Context, name string, customers []*customer.Customer, balances []policy.Balance) bool {
 	query := reservedQuery{Policy: name}
 	for _, c := range customers {
 		query.Customers = append(query.Customers, c.Name)
@@ -199,11 +210,11 @@ func (r *Registry) subtractReserved(ctx context.Context, name string, customers 
 			balances[i].Spent -= units[c.Name]
 		}
 	}
-	subtract(r.reserved(query))
+	subtract(f.reserved(query))
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	for _, reply := range rpc.CallAll(ctx, r.from.Fleet, reservedMethod, query) {
-		if reply.Err != nil && !isOlder(reply.Err) && slices.Contains(r.from.Fleet.Running(), reply.Node) {
+	for _, reply := range rpc.CallAll(ctx, f.fleet, reservedMethod, query) {
+		if reply.Err != nil && !isOlder(reply.Err) && slices.Contains(f.fleet.Running(), reply.Node) {
 			return false
 		}
 		subtract(reply.Value)

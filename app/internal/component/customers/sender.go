@@ -50,24 +50,24 @@ func (r *Registry) announce(ctx context.Context) {
 			continue
 		}
 		began := time.Now()
-		due := r.dueNotices(ctx, began)
+		due := r.notices.dueNotices(ctx, began)
 		took := time.Since(began)
 		pause = min(max(pauseFactor*min(took, previous), minSearchPause), maxSearchPause) // One slow search may be a stall.
 		previous = took
-		r.muteUnlessFirst(due)
+		r.notices.muteUnlessFirst(due)
 		s.send(ctx, due, time.Now())
 	}
 }
 
 // muteUnlessFirst is for a cluster whose gateways share no store. There, the first by name sends the events that all can find.
-func (r *Registry) muteUnlessFirst(due []notice) {
-	running := r.from.Fleet.Running()
-	if r.from.Store.Shared() || len(running) == 0 || slices.Min(running) == r.process.Conf.Node.Name {
+func (f *noticeFinder) muteUnlessFirst(due []notice) {
+	running := f.fleet.Running()
+	if f.shared() || len(running) == 0 || slices.Min(running) == f.allowances.conf().Node.Name {
 		return
 	}
 	for i := range due {
 		n := &due[i]
-		n.muted = !n.local && r.directory.InFile(n.event.Subject)
+		n.muted = !n.local && f.directory.InFile(n.event.Subject)
 	}
 }
 

@@ -21,7 +21,7 @@ func TestEndsAreSentOnceAlthoughTheSenderCrashes(t *testing.T) {
 	f.send(changeAcme, `{"limits":{"daily":{"limit":5,"until":"1h"}}}`, 200)
 	f.events = nil
 	backup := f.state().Backup()
-	if due := f.dueNotices(t.Context(), time.Now()); len(due) > 0 {
+	if due := f.notices.dueNotices(t.Context(), time.Now()); len(due) > 0 {
 		t.Fatalf("%v is due before its time", due)
 	}
 	f.from.EmitAll = func(_ context.Context, all iter.Seq2[event.Event, events.Data]) {
@@ -32,10 +32,10 @@ func TestEndsAreSentOnceAlthoughTheSenderCrashes(t *testing.T) {
 	now := time.Now().Add(2 * time.Hour)
 	crashed := f.newSender()
 	crashed.node = "crashed"
-	claimed := crashed.claim(t.Context(), f.dueNotices(t.Context(), now), now)
+	claimed := crashed.claim(t.Context(), f.notices.dueNotices(t.Context(), now), now)
 
 	s := f.newSender()
-	due := f.dueNotices(t.Context(), now.Add(time.Hour))
+	due := f.notices.dueNotices(t.Context(), now.Add(time.Hour))
 	if !slices.EqualFunc(claimed, due, func(a, b notice) bool { return a.event.ID == b.event.ID }) {
 		t.Errorf("the events %v have become %v", claimed, due)
 	}

@@ -11,7 +11,6 @@ import (
 
 	"weir/config"
 	"weir/control"
-	"weir/gateway/policy"
 	"weir/internal/api"
 	"weir/internal/customer"
 	"weir/internal/customer/stored"
@@ -24,21 +23,6 @@ const (
 )
 
 var topUpID = regexp.MustCompile(`^\w[\w.:@#/+=|-]{0,127}$`)
-
-// quotas returns the policies that can be topped up, by name.
-func (r *Registry) quotas() map[string]policy.CustomerQuota {
-	return policy.CustomerQuotas(r.from.Gateway.Snapshot().Policies)
-}
-
-// quotaNamed returns the quota that has or had a name.
-func (r *Registry) quotaNamed(name string) (policy.CustomerQuota, bool) {
-	for _, q := range r.quotas() {
-		if q.Config().AnswersTo(name) {
-			return q, true
-		}
-	}
-	return policy.CustomerQuota{}, false
-}
 
 func (r *Registry) createTopUp(c *api.Call, x api.TopUpCreation) (view api.TopUp, err error) {
 	id := cmp.Or(string(x.Body.ID), rand.Text())
@@ -65,15 +49,15 @@ func (r *Registry) createTopUp(c *api.Call, x api.TopUpCreation) (view api.TopUp
 		return values{key: t.Encode()}, nil
 	})
 	if err == nil && !c.Write.DryRun {
-		r.findOlder(c.Context())
-		view.Warnings = append(view.Warnings, r.olderWarnings()...)
+		r.topUps.findOlder(c.Context())
+		view.Warnings = append(view.Warnings, r.topUps.olderWarnings()...)
 	}
 	return view, err
 }
 
 // repeated answers a call whose ID is taken.
 func (r *Registry) repeated(known stored.TopUp, wanted api.NewTopUp, now time.Time) (api.TopUp, error) {
-	q, exists := r.quotaNamed(known.Policy)
+	q, exists := r.allowances.quotaNamed(known.Policy)
 	samePolicy := wanted.Policy == known.Policy || exists && q.Config().AnswersTo(wanted.Policy)
 	if !samePolicy || wanted.Units != known.Units {
 		return api.TopUp{}, fmt.Errorf("%w: this id belongs to the top-up %s: a different top-up needs another id", api.ErrConflict, known)
@@ -93,7 +77,7 @@ func (r *Registry) newTopUp(state *control.State, x api.TopUpCreation) (t stored
 		return t, nil, noCustomer(x.Name)
 	}
 	now := mono.Now()
-	q, ok := r.quotaNamed(x.Body.Policy)
+	q, ok := r.allowances.quotaNamed(x.Body.Policy)
 	if !ok {
 		_, unknown := r.limitOf(x.Body.Policy, nil, now.Wall())
 		return t, nil, invalid("policy", cmp.Or(unknown, fmt.Errorf("%s is not an active quota with dimensions: [customer], so it "+
@@ -122,8 +106,8 @@ func (r *Registry) newTopUp(state *control.State, x api.TopUpCreation) (t stored
 		Created: now.Wall().UTC(),
 		Until:   q.End(now.Wall()),
 	}
-	t.Floor = r.spentOfBase(p, owner, b, canceledUnits(p, t, earlier))
-	return t, r.topUpWarnings(p, owner, b, t), nil
+	t.Floor = r.allowances.spentOfBase(p, owner, b, canceledUnits(p, t, earlier))
+	return t, r.allowances.topUpWarnings(p, owner, b, t), nil
 }
 
 // canceledUnits adds up the canceled top-ups of t's period.
@@ -134,37 +118,6 @@ func canceledUnits(p *config.Policy, t stored.TopUp, earlier []stored.TopUp) (un
 		}
 	}
 	return units
-}
-
-// spentOfBase returns the units that a customer has spent of its present or former limits. It leaves out a debt: units that
-// none of the customer's plans allowed, and that settle or a canceled top-up can explain.
-func (r *Registry) spentOfBase(p *config.Policy, owner *customer.Customer, b policy.Balance, canceled int64) int64 {
-	var highest int64
-	for _, period := range owner.History {
-		highest = max(highest, finite(r.planLimit(p.Name, period.Plan)))
-	}
-	beyondTopUps := b.Spent - b.Credit.Units
-	debt := max(0, max(0, beyondTopUps)-highest)
-	if p.Settle == "" {
-		debt = min(debt, canceled)
-	}
-	ofPresent := min(b.Spent, finite(b.Base))
-	return min(max(ofPresent, beyondTopUps-debt), customer.MaxLimit)
-}
-
-func (r *Registry) topUpWarnings(p *config.Policy, owner *customer.Customer, b policy.Balance, t stored.TopUp) (all []string) {
-	if b.Limit == config.Unlimited {
-		all = append(all, p.Name+" is unlimited for this customer, so the top-up has no effect for now")
-	} else if owed := b.Spent - b.Credit.Raise(max(b.Base, t.Floor)); owed > 0 {
-		all = append(all, fmt.Sprintf("the customer had overdrawn %s by %d, which the top-up pays for first", p.Name, owed))
-	}
-	if owner.Suspended {
-		all = append(all, "the customer is suspended, so its requests get 403 until it is resumed")
-	}
-	if p.Scope == "local" && r.conf().Cluster.Enabled {
-		all = append(all, p.Name+" has scope: local, so the customer gets these units at each gateway: write scope: cluster")
-	}
-	return all
 }
 
 func (r *Registry) cancelTopUp(c *api.Call, x api.TopUpPath) (view api.TopUp, err error) {

@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"weir/config"
+	"weir/control"
 	"weir/fleet"
 	"weir/internal/backoff"
 	"weir/internal/customer"
@@ -18,8 +20,16 @@ import (
 
 const findOlderEvery = 5 * time.Second
 
-func (r *Registry) hasTopUps() bool {
-	for range r.store.State().Entries(stored.TopUpPrefix) {
+// topUpHealth finds the reasons why stored top-ups may have no effect.
+type topUpHealth struct {
+	store     *control.Store
+	directory *customer.Directory
+	fleet     *fleet.Fleet
+	older     atomic.Pointer[[]string] // These gateways ignore top-ups.
+}
+
+func (h *topUpHealth) hasTopUps() bool {
+	for range h.store.State().Entries(stored.TopUpPrefix) {
 		return true
 	}
 	return false
@@ -28,43 +38,43 @@ func (r *Registry) hasTopUps() bool {
 func isOlder(err error) bool { return errors.Is(err, rpc.ErrNoHandler) || errors.Is(err, fleet.ErrOld) }
 
 // findOlder notes the gateways whose release has no top-ups. They are those that lack reservedMethod.
-func (r *Registry) findOlder(ctx context.Context) {
+func (h *topUpHealth) findOlder(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	var names []string
-	for _, reply := range rpc.CallAll(ctx, r.from.Fleet, reservedMethod, reservedQuery{}) {
+	for _, reply := range rpc.CallAll(ctx, h.fleet, reservedMethod, reservedQuery{}) {
 		if isOlder(reply.Err) {
 			names = append(names, reply.Node)
 		}
 	}
-	r.older.Store(&names)
+	h.older.Store(&names)
 }
 
 // watchOlder keeps olderWarnings up to date until ctx ends.
-func (r *Registry) watchOlder(ctx context.Context) {
+func (h *topUpHealth) watchOlder(ctx context.Context) {
 	for backoff.Sleep(ctx, findOlderEvery) {
-		if r.hasTopUps() {
-			r.findOlder(ctx)
+		if h.hasTopUps() {
+			h.findOlder(ctx)
 		}
 	}
 }
 
-func (r *Registry) olderWarnings() []string {
-	names := r.older.Load()
-	if names == nil || len(*names) == 0 || !r.hasTopUps() {
+func (h *topUpHealth) olderWarnings() []string {
+	names := h.older.Load()
+	if names == nil || len(*names) == 0 || !h.hasTopUps() {
 		return nil
 	}
 	return []string{"gateways of an older release ignore top-ups, and may refuse customers that have paid: upgrade " + some(*names)}
 }
 
 // idleTopUps names the customers whose top-ups are for a quota that is not among the policies.
-func (r *Registry) idleTopUps(policies []config.Policy) (warnings []string) {
-	if !r.hasTopUps() {
+func (h *topUpHealth) idleTopUps(policies []config.Policy) (warnings []string) {
+	if !h.hasTopUps() {
 		return nil
 	}
 	now := time.Now()
 	names := map[string][]string{} // The keys describe the quotas.
-	for c := range r.directory.Billable() {
+	for c := range h.directory.Billable() {
 		for _, credit := range c.Credits {
 			if !c.Deleted && !credit.EndedBy(now) && !hasQuotaFor(policies, credit) {
 				quota := credit.Policy + " with window: " + credit.Window

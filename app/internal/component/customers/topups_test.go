@@ -31,7 +31,7 @@ func withQuotas(t *testing.T) *fixture {
 
 func (f *fixture) expectLimit(name, quota string, after time.Duration, want int64) {
 	f.t.Helper()
-	if got := f.quotas()[quota].Balances(mono.Now().Add(after), f.directory.Customer(name))[0].Limit; got != want {
+	if got := f.allowances.quotas()[quota].Balances(mono.Now().Add(after), f.directory.Customer(name))[0].Limit; got != want {
 		f.t.Errorf("after %v, %s has %s=%d, want %d", after, name, quota, got, want)
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"regexp"
+	"regexp/syntax"
+	"slices"
 	"strings"
 
 	"weir/gateway/route"
@@ -23,8 +25,8 @@ type detour struct {
 func (c *Config) warnOfDetours(warn warnFunc) {
 	c.source.detoursOnce.Do(func() { c.source.detours = c.findDetours() })
 	for _, d := range c.source.detours {
-		warn(fmt.Sprintf("routes[%d].rewrite", d.open), "the route %s rewrites %s to %s, which skips the guards of the route %s: "+
-			"put a route with those guards for that path before it, or write skip_guards: true in its rewrite if that is meant",
+		warn(fmt.Sprintf("routes[%d].rewrite", d.open), "the route %s rewrites %s to %s, which skips the guards or limits of the route %s: "+
+			"put a route that has them before it, for all such paths and methods, or write skip_guards: true in its rewrite if that is meant",
 			c.Routes[d.open].Name, d.sent, d.reached, c.Routes[d.guarded].Name)
 	}
 }
@@ -32,6 +34,7 @@ func (c *Config) warnOfDetours(warn warnFunc) {
 // findDetours returns at most one detour for each rewriting route.
 func (c *Config) findDetours() (all []detour) {
 	var rewriting, guarded []int
+	limits := c.limitsByRoute()
 	rules := make([]route.Rule, len(c.Routes))
 	for i := range c.Routes {
 		r := &c.Routes[i]
@@ -39,7 +42,7 @@ func (c *Config) findDetours() (all []detour) {
 		if w := &r.Rewrite; w.StripPrefix+w.Prefix+w.Regex != "" && !w.SkipGuards {
 			rewriting = append(rewriting, i)
 		}
-		if r.isGuarded() && r.Match.samplePath() != "/*" { // a catch-all is meant to have exceptions
+		if (r.isGuarded() || limits[r.Name] != nil) && r.Match.samplePath() != "/*" { // a catch-all is meant to have exceptions
 			guarded = append(guarded, i)
 		}
 	}
@@ -59,12 +62,14 @@ func (c *Config) findDetours() (all []detour) {
 		open := &c.Routes[i]
 		rewrite := open.Rewrite.compile()
 		for _, j := range guarded {
-			isItsOwnGuard := c.Routes[j].onlyRefuses() && rewrite(reached[j]) != reached[j] && table.Matches(i, sampleRequest{&open.Match, reached[j]})
-			if isItsOwnGuard || !open.maySkip(&c.Routes[j], pools) {
+			isItsOwnGuard := c.Routes[j].onlyRefuses() && rewrite(reached[j]) != reached[j] &&
+				table.Matches(i, sampleRequest{match: &open.Match, path: reached[j]})
+			if isItsOwnGuard || !open.maySkip(&c.Routes[j], pools, limits) {
 				continue
 			}
 			sent := open.pathTo(reached[j], rewrite)
-			if sent != "" && table.Match(sampleRequest{&open.Match, sent}) == i {
+			takes := func(method string) bool { return table.Match(sampleRequest{&open.Match, method, sent}) == i }
+			if sent != "" && slices.ContainsFunc(c.Routes[j].Match.sampleMethods(), takes) {
 				all = append(all, detour{open: i, guarded: j, sent: sent, reached: reached[j]})
 				break
 			}
@@ -74,26 +79,76 @@ func (c *Config) findDetours() (all []detour) {
 }
 
 // maySkip reports whether r lacks a guard with which another route protects r's endpoints.
-func (r *Route) maySkip(guarded *Route, pools map[string]int) bool {
+func (r *Route) maySkip(guarded *Route, pools map[string]int, limits map[string][]string) bool {
 	own := r.answeringPools(pools)
 	if guarded.onlyRefuses() {
 		return len(own) > 0 && (guarded.Match.Hosts == nil || r.Match.Hosts == nil || intersect(guarded.Match.Hosts, r.Match.Hosts))
 	}
-	return intersect(own, guarded.answeringPools(pools)) && !r.hasGuardsOf(guarded)
+	lacks := func(limit string) bool { return !slices.Contains(limits[r.Name], limit) }
+	return intersect(own, guarded.answeringPools(pools)) && (!r.hasGuardsOf(guarded) || slices.ContainsFunc(limits[guarded.Name], lacks))
 }
 
-// samplePath returns a path that m matches, in which * and :name stand for themselves. Of a regular expression it takes the start.
+// limitsByRoute names the policies that list each route, and the plans that exclude it.
+func (c *Config) limitsByRoute() map[string][]string {
+	limits := map[string][]string{}
+	for i := range c.Policies {
+		for _, name := range c.Policies[i].Routes {
+			limits[name] = append(limits[name], "policy "+c.Policies[i].Name)
+		}
+	}
+	for _, plan := range c.Plans {
+		for i := range c.Routes {
+			if r := &c.Routes[i]; len(plan.Routes) > 0 && r.Auth != nil && !slices.Contains(plan.Routes, r.Name) {
+				limits[r.Name] = append(limits[r.Name], "plan "+plan.Name)
+			}
+		}
+	}
+	return limits
+}
+
+func (m *Match) sampleMethods() []string {
+	if len(m.Methods) > 0 {
+		return m.Methods
+	}
+	return []string{"GET", "POST", "PUT", "PATCH", "DELETE"}
+}
+
+// samplePath returns a path that m matches, in which * and :name stand for themselves.
 func (m *Match) samplePath() string {
 	expression, isRegex := strings.CutPrefix(m.Path, "~")
 	if !isRegex {
 		return cmp.Or(m.Path, "/*")
 	}
-	start := strings.TrimPrefix(expression, "^")
-	start = start[:strings.IndexAny(start+"$", `\.[(*+?{|$`)]
-	if strings.HasSuffix(start, "/") || start == "" {
-		return cmp.Or(start, "/") + "*"
+	tree, err := syntax.Parse(expression, syntax.Perl)
+	if err != nil {
+		return "/*"
 	}
-	return start
+	path := "/" + strings.TrimPrefix(sampleOf(tree), "/")
+	if strings.HasSuffix(path, "/") {
+		return path + "*"
+	}
+	return path
+}
+
+// sampleOf returns a short text that a regular expression matches. It prefers one that goes on below a slash.
+func sampleOf(re *syntax.Regexp) string {
+	var parts []string
+	for _, sub := range re.Sub {
+		parts = append(parts, sampleOf(sub))
+	}
+	switch re.Op {
+	case syntax.OpLiteral:
+		return string(re.Rune)
+	case syntax.OpCharClass:
+		if n := len(re.Rune); n > 0 {
+			return string(min(re.Rune[n-1], 'z'))
+		}
+	case syntax.OpAlternate:
+		return cmp.Or(parts...)
+	case syntax.OpRepeat:
+		return strings.Repeat(parts[0], re.Min)
+	}
+	return strings.Join(parts, "")
 }
 
 // pathTo returns a path of r that its rewrite turns into target, or "". It tries each end of target after r's own prefix.
@@ -126,11 +181,11 @@ func (w *Rewrite) compile() func(string) string {
 
 // sampleRequest is a request with the host, method and fields that a route asks for.
 type sampleRequest struct {
-	match *Match
-	path  string
+	match        *Match
+	method, path string
 }
 
-func (s sampleRequest) Method() string                    { return cmp.Or(cmp.Or(s.match.Methods...), "GET") }
+func (s sampleRequest) Method() string                    { return cmp.Or(s.method, cmp.Or(s.match.Methods...), "GET") }
 func (s sampleRequest) Host() string                      { return strings.ToLower(cmp.Or(s.match.Hosts...)) }
 func (s sampleRequest) Path() string                      { return s.path }
 func (s sampleRequest) Header(name string) (string, bool) { return wantedValue(s.match.Headers, name) }

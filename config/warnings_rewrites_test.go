@@ -24,6 +24,13 @@ func TestWarningsOfARewriteOntoAGuardedPath(t *testing.T) {
 		}
 	}
 	stripping := open("/v1/*", "strip_prefix: /v1")
+	versions := open("~^/v[0-9]+/", "regex: '^/v[0-9]+/(.*)', to: '/$1'")
+	onlyGets := strings.Replace(hidden, "'/admin/*'", "'/v1/admin/*', methods: [GET]", 1)
+	limited := "  - {name: login, match: {path: /login}, pool: app}\n" + stripping + "policies: [{name: logins, routes: [login], limit: 1}]"
+	warnsUntil(t, pools+admin+versions, "rewrites /v9/admin/*")
+	warnsUntil(t, pools+strings.Replace(admin, "/admin/*", "~^/admin(/|$)", 1)+stripping, "rewrites /v1/admin/*")
+	warnsUntil(t, pools+admin+onlyGets+stripping, "rewrites /v1/admin/*")
+	warnsUntil(t, pools+limited, "rewrites /v1/login")
 	warnsNot(t, pools+admin+strings.Replace(hidden, "/admin", "/v1/admin", 1)+open("/v1/*", "strip_prefix: /v1"))
 	warnsNot(t, pools+admin+strings.Replace(stripping, "pool: app", "pool: other", 1))
 	warnsNot(t, pools+admin+strings.Replace(stripping, "pool: app", "pool: app, allow: [10.0.0.0/8]", 1))

@@ -72,6 +72,7 @@ func (x *Index) Find(routeName, path string) (loose string, found []Spelling) {
 			found = slices.DeleteFunc(found, func(s Spelling) bool { return s.Policy == named.Policy })
 			switch {
 			case path == named.Path, rest != "" && strings.HasPrefix(path, named.Path): // the policy has seen this spelling
+			case rest == "" && strings.HasSuffix(named.Path, "/") && !strings.HasSuffix(path, "/"): // /items is not below /items/
 			case rest == "":
 				found = append(found, named)
 			default:

@@ -19,6 +19,7 @@ func TestFind(t *testing.T) {
 		"/signIn":        "[]",
 		"/signin":        "[{login /signIn}]",
 		"/signIn;a/":     "[{login /signIn}]",
+		"/api":           "[]",
 		"/signing":       "[]",
 		"/api/Users":     "[]",
 		"/API/Users":     "[{api /api/users}]",

@@ -21,6 +21,9 @@ func Replanned(changes []control.Change) (names []string) {
 		was, _ := DecodeCustomer(ch.Old) // a damaged entry is no customer
 		next, _ := DecodeCustomer(ch.New)
 		if before, after := was.describePlans(), next.describePlans(); before != after {
+			if !next.Exists() {
+				after += " (deleted until you create it again)"
+			}
 			names = append(names, fmt.Sprintf("%s from %s to %s", name, before, after))
 		}
 	}

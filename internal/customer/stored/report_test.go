@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"weir/control"
+	"weir/internal/customer"
 )
 
 func TestReplanned(t *testing.T) {
@@ -19,7 +20,7 @@ func TestReplanned(t *testing.T) {
 	f(free.Delete(now).WithPlan("gold", now), free, "[acme from gold to free]")
 	f(free, free.WithPlan("", now), "[acme from free to no plan]")
 	f(free.WithPlan("gold", now).WithPlan("free", now), free, "[]")
-	f(free, free.Delete(now), "[acme from free to no plan]")
+	f(free, free.Delete(now), "[acme from free to no plan (deleted until you create it again)]")
 	f(Customer{}, free, "[acme from no plan to free]")
 	f(free.WithNext("gold", now), free, "[acme from free (then gold at 2001-09-09T01:46:40Z) to free]")
 }
@@ -45,4 +46,16 @@ func TestRevivalOfWhatARestoreHasKept(t *testing.T) {
 	}
 	f(w.now, idOf("second"), idOf("third"))
 	f(w.now.Add(day), idOf("third"))
+}
+
+func TestKeysThatGainRightsAreNamed(t *testing.T) {
+	hash := customer.HashOf("secret")
+	wide := Key{Hash: hash[:], Customer: "acme", Scopes: []string{"write"}}
+	for _, narrow := range []Key{{Hash: hash[:]}, {Hash: hash[:], Scopes: wide.Scopes, Expires: 2e9}} {
+		names := func(was, next Key) []string {
+			return Readmitted([]control.Change{{Key: KeyPrefix + hash.ID(), Old: was.Encode(), New: next.Encode()}}, time.Unix(1e9, 0))
+		}
+		expect(t, "widened", names(narrow, wide), "[the key "+hash.ID()+" of acme]")
+		expect(t, "narrowed", names(wide, narrow), "[]")
+	}
 }

@@ -148,7 +148,7 @@ func Readmitted(changes []control.Change, now time.Time) (names []string) {
 	return append(names, keys...)
 }
 
-// worksAgain reports whether a change brings a key back, or takes away the end that a rotation gave it.
+// worksAgain reports whether a change brings a key back, lets it work for longer, or gives it a further scope.
 func worksAgain(ch control.Change, now time.Time) (owner string, again bool) {
 	was, existed := keyOf(ch.Key, ch.Old)
 	next, exists := keyOf(ch.Key, ch.New)
@@ -156,5 +156,8 @@ func worksAgain(ch control.Change, now time.Time) (owner string, again bool) {
 		return was.Customer, was.Origin == FromFile // the file's key applies again
 	}
 	unrotated := was.ReplacedBy != "" && next.ReplacedBy == ""
-	return next.Customer, !next.EndedBy(now) && (!existed || was.EndedBy(now) || unrotated)
+	extended := was.Expires != 0 && (next.Expires == 0 || next.Expires > was.Expires)
+	widened := slices.ContainsFunc(next.Scopes, func(scope string) bool { return !slices.Contains(was.Scopes, scope) })
+	gainsRights := unrotated || extended || widened
+	return next.Customer, !next.EndedBy(now) && (!existed || was.EndedBy(now) || gainsRights)
 }

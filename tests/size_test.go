@@ -61,7 +61,7 @@ func TestFilesBeyondTheirLimit(t *testing.T) {
 		"anomalies --csv rows.csv":                 "more than 2000000 lines",
 		"anomalies --csv huge":                     "limit of 64 MiB",
 		"anomalies --csv /dev/zero":                "limit of 64 MiB",
-		"control restore huge" + nobody:            "limit of 256 MiB",
+		"control restore huge" + nobody:            "limit of 2 GiB",
 		"policies apply -f huge" + nobody:          "limit of 1 MiB",
 	} {
 		argv := append(capped(t, 512, 2), strings.Fields(command)...)

@@ -198,3 +198,7 @@ type KeyTableDifference struct {
 	Needs    string `json:"needs,omitempty"` // update, extend or revoke_missing; absent if no import applies it
 	Applied  bool   `json:"applied"`
 }
+
+func (k *APIKey) warnings() *[]string { return &k.Warnings }
+
+func (k *ImportedKeys) warnings() *[]string { return &k.Warnings }

@@ -172,3 +172,7 @@ type DeletedCustomer struct {
 	RevokedKeys int      `json:"revoked_keys"`
 	Warnings    []string `json:"warnings,omitempty"`
 }
+
+func (c *Customer) warnings() *[]string { return &c.Warnings }
+
+func (c *DeletedCustomer) warnings() *[]string { return &c.Warnings }

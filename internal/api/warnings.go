@@ -21,18 +21,8 @@ func (x *Write) Warn(text string) {
 // warningsOf returns the list of warnings in the body that response points to, or nil if it is not about callers.
 func warningsOf(response any) *[]string {
 	switch r := response.(type) {
-	case *APIKey:
-		return &r.Warnings
-	case *IssuedKey:
-		return &r.Warnings
-	case *ImportedKeys:
-		return &r.Warnings
 	case interface{ warnings() *[]string }:
 		return r.warnings()
-	case *Customer:
-		return &r.Warnings
-	case *DeletedCustomer:
-		return &r.Warnings
 	case *blocklist.View: // it has a pointer, so that it stays comparable
 		r.Warnings = cmp.Or(r.Warnings, new([]string))
 		return r.Warnings

@@ -58,15 +58,20 @@ func (g *Gateway) showUsage(x *exchange) verdict.Verdict {
 	return x.reply(h, append(body, '\n'))
 }
 
-// ownDimensions returns the dimensions that select the caller's usage. A customer that has proven its name gets all of its usage.
-// For any other caller, each dimension of usage.by may be the one that tells it from somebody else.
+// ownDimensions returns the dimensions that select the caller's usage. A customer that has proven its name gets that of all
+// its keys and plans. Any other dimension of usage.by may be the one that tells a caller from somebody else.
 func (x *exchange) ownDimensions() []string {
 	const customer = "customer"
 	r, conf := &x.request, x.snapshot.Conf
 	isAccount := r.Caller.Customer != nil || conf.BillsPlans()
 	if isAccount && slices.Contains(conf.Usage.By, customer) {
 		if name, _ := r.PayerValue(r.Rules.Index(customer)); name != "" && name == r.Caller.Name {
-			return []string{customer}
+			return slices.DeleteFunc(slices.Clone(conf.Usage.By), func(name string) bool {
+				d := r.Rules.Index(name)
+				_, given := r.PayerValue(d)
+				leftOpen := !given && r.Caller.KeyID != "" // a key speaks for the whole customer, and a token may not
+				return name != customer && (r.Rules.IsCallerDimension(d) || leftOpen)
+			})
 		}
 	}
 	return conf.Usage.By

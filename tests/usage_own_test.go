@@ -40,6 +40,9 @@ func TestOwnUsageCoversAllKeysAndDimensions(t *testing.T) {
 		out, err := exec.Command(weirBin, "invoice", "--admin", w.adminURL("")).CombinedOutput()
 		return err == nil && strings.Contains(string(out), "total 4.00 EUR")
 	})
+	if resp, body := fetch(t, "GET", address+"/usage", "", newKey("acme"), "X-Region: us"); resp.StatusCode != 200 || strings.Contains(body, `"eu"`) {
+		t.Errorf("a caller in another region gets %s: %s", resp.Status, body)
+	}
 	for customer, want := range map[string]int{"acme": 3, "bolt": 1} {
 		var own struct{ Rows []struct{ Requests int } }
 		_, body := fetch(t, "GET", address+"/usage?customer=acme", "", newKey(customer))

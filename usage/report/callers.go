@@ -79,7 +79,7 @@ func NewCallers(r *Reader) *Callers {
 }
 
 // Report answers the payer with these clear values. It ignores parameters other than month, from, to and by.
-// A payer that has only the dimension customer gets that customer's usage under all values of the other dimensions.
+// A payer that names a customer gets that customer's usage under all values of the dimensions that it leaves out.
 // The report names no gateways, and must not be changed.
 func (c *Callers) Report(ctx context.Context, payer map[string]string, params url.Values) (*Report, error) {
 	schema, asked := c.reader.local.Schema(), maps.Clone(params)
@@ -94,8 +94,11 @@ func (c *Callers) Report(ctx context.Context, payer map[string]string, params ur
 		return nil, Invalid(fmt.Sprintf("ask for at most %d days", callerDays))
 	}
 	by := schema.By
-	if len(payer) == 1 && payer[customerDimension] != "" && slices.Contains(by, customerDimension) {
-		by = []string{customerDimension}
+	if payer[customerDimension] != "" && slices.Contains(by, customerDimension) {
+		by = slices.DeleteFunc(slices.Clone(by), func(name string) bool {
+			_, given := payer[name]
+			return !given
+		})
 	}
 	for _, name := range by {
 		q.Where[name] = schema.Stored(name, payer[name])

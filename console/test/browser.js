@@ -175,7 +175,7 @@ runCases('console', start, {
     await page.focus('.skip');
     await page.keyboard.press('Tab');
     await see('.search :focus');
-    for (const label of 'Pause Now Customers Limits Routes Pools Switches Alerts Usage Changes Fleet Explain'.split(
+    for (const label of 'Pause Now Customers Plans Invoices Limits Routes Pools Switches Alerts Usage Changes Fleet Explain'.split(
       ' ',
     )) {
       await page.keyboard.press('Tab');

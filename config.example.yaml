@@ -470,6 +470,7 @@ policies:                       # limits: every one that applies is charged, all
     status: 429                 # when a quota is used up; 402 tells clients to pay rather than retry
     timezone: UTC               # time zone of a quota's calendar, such as Europe/Berlin
     former_names: []            # up to 3 earlier names of the policy, whose counts it keeps
+    path_spellings: auto        # whether /a, /A and /a/ have one count by path: together | apart. auto is together, except in a quota
     on_lost_gateway: auto       # if a silent gateway may hold a key's last units: allow | wait. auto waits only for concurrency and window: never
     shared_count: false         # true: a key has one count under all overrides, so it keeps what it spent when its plan changes
 

@@ -35,6 +35,7 @@ type Policy struct {
 	Status      int        `yaml:"status" default:"429" enum:"429,402" sparse:"view" doc:"status code when a quota is used up; 402 tells clients to pay rather than retry"`
 
 	FormerNames   []string `yaml:"former_names" sparse:"view" doc:"up to 3 earlier names of the policy, whose counts it keeps. Not inherited"`
+	PathSpellings string   `yaml:"path_spellings" default:"auto" enum:"auto,together,apart" sparse:"view" doc:"whether /a, /A and /a/ have one count in a policy by path. auto counts them together, except in a quota, which gets a warning"`
 	OnLostGateway string   `yaml:"on_lost_gateway" default:"auto" enum:"auto,allow,wait" sparse:"view" doc:"what a shared count does when a gateway that does not answer may hold a key's last units. allow: grant them, at the risk of a bounded excess. wait: answer 429 for a few seconds. auto: wait for concurrency and window: never, otherwise allow"`
 
 	Depth int // how many ancestors it has: 0 for a policy without parent

@@ -1,10 +1,8 @@
 package config
 
 import (
-	"cmp"
 	"fmt"
 	"regexp"
-	"regexp/syntax"
 	"slices"
 	"strings"
 
@@ -15,6 +13,9 @@ import (
 
 // maxDetourTrials bounds the pairs of routes that are compared.
 const maxDetourTrials = 100_000
+
+// maxDetoursShown bounds the warnings for one rewriting route.
+const maxDetoursShown = 5
 
 // detour is a path by which a rewriting route reaches a guarded route's path without its guards.
 type detour struct {
@@ -31,7 +32,7 @@ func (c *Config) warnOfDetours(warn warnFunc) {
 	}
 }
 
-// findDetours returns at most one detour for each rewriting route.
+// findDetours returns the detours of all rewriting routes.
 func (c *Config) findDetours() (all []detour) {
 	var rewriting, guarded []int
 	limits := c.limitsByRoute()
@@ -42,7 +43,7 @@ func (c *Config) findDetours() (all []detour) {
 		if w := &r.Rewrite; w.StripPrefix+w.Prefix+w.Regex != "" && !w.SkipGuards {
 			rewriting = append(rewriting, i)
 		}
-		if (r.isGuarded() || limits[r.Name] != nil) && r.Match.samplePath() != "/*" { // a catch-all is meant to have exceptions
+		if (r.isGuarded() || limits[r.Name] != nil) && r.Match.samplePaths()[0] != "/*" { // a catch-all is meant to have exceptions
 			guarded = append(guarded, i)
 		}
 	}
@@ -53,29 +54,90 @@ func (c *Config) findDetours() (all []detour) {
 	if err != nil {
 		return nil // the gateway says why when it compiles the same
 	}
-	reached := make([]string, len(c.Routes))
+	reached := make([][]string, len(c.Routes))
 	for _, j := range guarded {
-		reached[j] = c.Routes[j].Rewrite.compile()(c.Routes[j].Match.samplePath())
+		rewrite := c.Routes[j].Rewrite.compile()
+		for _, path := range c.Routes[j].Match.samplePaths() {
+			reached[j] = append(reached[j], rewrite(path))
+		}
 	}
 	pools := c.poolIndexes()
 	for _, i := range rewriting[:min(len(rewriting), 1+maxDetourTrials/len(guarded))] {
-		open := &c.Routes[i]
-		rewrite := open.Rewrite.compile()
+		search := newDetourSearch(c.Routes, table, i)
 		for _, j := range guarded {
-			isItsOwnGuard := c.Routes[j].onlyRefuses() && rewrite(reached[j]) != reached[j] &&
-				table.Matches(i, sampleRequest{match: &open.Match, path: reached[j]})
-			if isItsOwnGuard || !open.maySkip(&c.Routes[j], pools, limits) {
-				continue
+			if c.Routes[i].maySkip(&c.Routes[j], pools, limits) {
+				search.try(j, reached[j])
 			}
-			sent := open.pathTo(reached[j], rewrite)
-			takes := func(method string) bool { return table.Match(sampleRequest{&open.Match, method, sent}) == i }
-			if sent != "" && slices.ContainsFunc(c.Routes[j].Match.sampleMethods(), takes) {
-				all = append(all, detour{open: i, guarded: j, sent: sent, reached: reached[j]})
-				break
+		}
+		all = append(all, search.detours()...)
+	}
+	return all
+}
+
+// detourSearch finds the detours through one rewriting route.
+type detourSearch struct {
+	routes  []Route
+	table   *route.Table
+	open    int
+	rewrite func(string) string
+	starts  []string // The route's paths can begin with these.
+
+	found   []detour
+	shields map[int]bool // These routes only refuse paths of the open route, so they name no path of its endpoints.
+}
+
+func newDetourSearch(routes []Route, table *route.Table, open int) *detourSearch {
+	r := &routes[open]
+	s := &detourSearch{routes: routes, table: table, open: open, rewrite: r.Rewrite.compile(), shields: map[int]bool{}}
+	for _, path := range slices.Concat(r.Match.samplePaths(), []string{r.Rewrite.StripPrefix}, pathsLike(r.Rewrite.Regex)) {
+		if start := strings.TrimRight(path, "/*"); !slices.Contains(s.starts, start) {
+			s.starts = append(s.starts, start)
+		}
+	}
+	return s
+}
+
+// try notes the first path by which the open route reaches one of a guarded route's targets.
+func (s *detourSearch) try(guarded int, targets []string) {
+	match := &s.routes[s.open].Match
+	for _, target := range targets {
+		isPathOfOpen := s.rewrite(target) != target && s.table.Matches(s.open, sampleRequest{match: match, path: target})
+		if isPathOfOpen && s.routes[guarded].onlyRefuses() {
+			continue
+		}
+		for _, sent := range s.pathsTo(target) {
+			for _, method := range s.routes[guarded].Match.sampleMethods() {
+				taker := s.table.Match(sampleRequest{match, method, sent})
+				if taker == s.open {
+					s.found = append(s.found, detour{open: s.open, guarded: guarded, sent: sent, reached: target})
+					return
+				}
+				if taker >= 0 && taker != guarded && s.routes[taker].onlyRefuses() {
+					s.shields[taker] = true
+				}
+			}
+		}
+	}
+}
+
+// pathsTo returns paths that the rewrite turns into target. It tries each end of target after each start.
+func (s *detourSearch) pathsTo(target string) (all []string) {
+	for i, c := range target + "/" {
+		if c != '/' {
+			continue
+		}
+		for _, start := range s.starts {
+			if sent := start + target[i:]; sent != target && s.rewrite(sent) == target {
+				all = append(all, sent)
 			}
 		}
 	}
 	return all
+}
+
+func (s *detourSearch) detours() []detour {
+	all := slices.DeleteFunc(s.found, func(d detour) bool { return s.shields[d.guarded] })
+	return all[:min(len(all), maxDetoursShown)]
 }
 
 // maySkip reports whether r lacks a guard with which another route protects r's endpoints.
@@ -106,67 +168,6 @@ func (c *Config) limitsByRoute() map[string][]string {
 	return limits
 }
 
-func (m *Match) sampleMethods() []string {
-	if len(m.Methods) > 0 {
-		return m.Methods
-	}
-	return []string{"GET", "POST", "PUT", "PATCH", "DELETE"}
-}
-
-// samplePath returns a path that m matches, in which * and :name stand for themselves.
-func (m *Match) samplePath() string {
-	expression, isRegex := strings.CutPrefix(m.Path, "~")
-	if !isRegex {
-		return cmp.Or(m.Path, "/*")
-	}
-	tree, err := syntax.Parse(expression, syntax.Perl)
-	if err != nil {
-		return "/*"
-	}
-	path := "/" + strings.TrimPrefix(sampleOf(tree), "/")
-	if strings.HasSuffix(path, "/") {
-		return path + "*"
-	}
-	return path
-}
-
-// sampleOf returns a short text that a regular expression matches. It prefers one that goes on below a slash.
-func sampleOf(re *syntax.Regexp) string {
-	var parts []string
-	for _, sub := range re.Sub {
-		parts = append(parts, sampleOf(sub))
-	}
-	switch re.Op {
-	case syntax.OpLiteral:
-		return string(re.Rune)
-	case syntax.OpCharClass:
-		if n := len(re.Rune); n > 0 {
-			return string(min(re.Rune[n-1], 'z'))
-		}
-	case syntax.OpAlternate:
-		return cmp.Or(parts...)
-	case syntax.OpRepeat:
-		return strings.Repeat(parts[0], re.Min)
-	}
-	return strings.Join(parts, "")
-}
-
-// pathTo returns a path of r that its rewrite turns into target, or "". It tries each end of target after r's own prefix.
-func (r *Route) pathTo(target string, rewrite func(string) string) string {
-	prefix := strings.TrimSuffix(r.Match.samplePath(), "/*")
-	for i, c := range target + "/" {
-		if c != '/' {
-			continue
-		}
-		for _, start := range []string{prefix, strings.TrimSuffix(r.Rewrite.StripPrefix, "/")} {
-			if sent := start + target[i:]; sent != target && rewrite(sent) == target {
-				return sent
-			}
-		}
-	}
-	return ""
-}
-
 // compile returns what w makes of a path.
 func (w *Rewrite) compile() func(string) string {
 	re, err := regexp.Compile(w.Regex)
@@ -177,25 +178,4 @@ func (w *Rewrite) compile() func(string) string {
 		}
 		return "/" + strings.TrimPrefix(path, "/")
 	}
-}
-
-// sampleRequest is a request with the host, method and fields that a route asks for.
-type sampleRequest struct {
-	match        *Match
-	method, path string
-}
-
-func (s sampleRequest) Method() string                    { return cmp.Or(s.method, cmp.Or(s.match.Methods...), "GET") }
-func (s sampleRequest) Host() string                      { return strings.ToLower(cmp.Or(s.match.Hosts...)) }
-func (s sampleRequest) Path() string                      { return s.path }
-func (s sampleRequest) Header(name string) (string, bool) { return wantedValue(s.match.Headers, name) }
-func (s sampleRequest) Query(name string) (string, bool)  { return wantedValue(s.match.Query, name) }
-
-func wantedValue(fields []FieldMatch, name string) (string, bool) {
-	for _, f := range fields {
-		if strings.EqualFold(f.Name, name) {
-			return f.Value, true
-		}
-	}
-	return "", false
 }

@@ -30,11 +30,23 @@ func TestWarningsOfARewriteOntoAGuardedPath(t *testing.T) {
 	warnsUntil(t, pools+admin+versions, "rewrites /v9/admin/*")
 	warnsUntil(t, pools+strings.Replace(admin, "/admin/*", "~^/admin(/|$)", 1)+stripping, "rewrites /v1/admin/*")
 	warnsUntil(t, pools+admin+onlyGets+stripping, "rewrites /v1/admin/*")
+	shield := func(path string) string { return strings.Replace(hidden, "/admin/*", path, 1) }
+	warnsUntil(t, pools+admin+shield("/v9/admin/*")+versions, "rewrites /v999/admin/*")
+	warnsUntil(t, pools+admin+shield("/old/admin/*")+open("/*", "regex: '^/(old|new)/(.*)', to: '/$2'"), "rewrites /new/admin/*")
+	warnsUntil(t, pools+strings.Replace(admin, "/admin/*", "~^/(admin|ops)/", 1)+shield("/v1/admin/*")+stripping, "rewrites /v1/ops/*")
+	warnsNot(t, pools+admin+shield("/:version/admin/*")+versions)
+	warnsNot(t, pools+admin+shield("~^/v[0-9]+/admin/")+versions)
 	warnsUntil(t, pools+limited, "rewrites /v1/login")
 	warnsNot(t, pools+admin+strings.Replace(hidden, "/admin", "/v1/admin", 1)+open("/v1/*", "strip_prefix: /v1"))
 	warnsNot(t, pools+admin+strings.Replace(stripping, "pool: app", "pool: other", 1))
 	warnsNot(t, pools+admin+strings.Replace(stripping, "pool: app", "pool: app, allow: [10.0.0.0/8]", 1))
 	warnsNot(t, pools+admin+open("/v1/*", "strip_prefix: /v1, prefix: /public"))
+}
+
+func TestWarningOfAQuotaByPath(t *testing.T) {
+	const text = "routes: [{name: all, respond: {}}]\n" +
+		"policies: [{name: each, dimensions: [ip, path], algorithm: quota, window: day, limit: 1, @}]"
+	warnsUntil(t, text, "clients can multiply it", "path_spellings: together", "path_spellings: apart")
 }
 
 func TestWarningOfRequestsThatEnvoyMayReportTwice(t *testing.T) {

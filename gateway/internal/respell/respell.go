@@ -47,9 +47,11 @@ func New(c *config.Config) *Index {
 	return x
 }
 
-// CountsLoosely reports whether a policy has one count for all spellings of a path. Quotas are stored under the exact path.
+// CountsLoosely reports whether a policy has one count for all spellings of a path.
+// A quota must ask for that, because its stored counts are under the exact path.
 func CountsLoosely(p *config.Policy) bool {
-	return p.Algorithm != "quota" && slices.Contains(p.Dimensions, "path")
+	together := p.PathSpellings == "together" || p.PathSpellings != "apart" && p.Algorithm != "quota"
+	return together && slices.Contains(p.Dimensions, "path")
 }
 
 // maxDepth bounds the segments of a path that are compared.

@@ -37,3 +37,15 @@ func TestFind(t *testing.T) {
 		t.Error("policies that ignore the path need no index")
 	}
 }
+
+func TestPathSpellingsChoosesTheCount(t *testing.T) {
+	for _, c := range []struct {
+		algorithm, spellings string
+		want                 bool
+	}{{"quota", "auto", false}, {"quota", "together", true}, {"token_bucket", "auto", true}, {"token_bucket", "apart", false}} {
+		p := &config.Policy{Algorithm: c.algorithm, PathSpellings: c.spellings, Dimensions: []string{"path"}}
+		if got := CountsLoosely(p); got != c.want {
+			t.Errorf("%+v: got %v", c, got)
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package reloader
 
 import (
+	"encoding/json"
 	"fmt"
 	"strings"
 
@@ -35,7 +36,7 @@ func (r *Reloader) warnOfReach(w *api.Write, values map[string]string, commit *c
 // olderShortfall says how the gateways of release 1fe6e86 fall short of a commit, or returns "".
 func olderShortfall(commit *control.Commit) string {
 	for _, ch := range commit.Changes {
-		if blocklist.Holds(ch.Key) && ch.New != "" {
+		if blocklist.Holds(ch.Key) && blocksByPattern(ch.New) {
 			return "match a blocked path or host only as it is written, without wildcards: upgrade them"
 		}
 		switch c, _ := stored.DecodeCustomer(ch.New); { // other entries give the zero customer
@@ -46,6 +47,12 @@ func olderShortfall(commit *control.Commit) string {
 		}
 	}
 	return ""
+}
+
+// blocksByPattern reports whether an entry's value is the block of a path or a host.
+func blocksByPattern(value string) bool {
+	var b blocklist.Block
+	return json.Unmarshal([]byte(value), &b) == nil && (b.Dimension == "host" || strings.IndexAny(b.Value, "/*") == 0)
 }
 
 func concernsCallers(values map[string]string) bool {

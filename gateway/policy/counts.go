@@ -87,9 +87,11 @@ func (g *Registry) installCounts(s *Set) {
 		}
 		c.Install(v.spec, use, now)
 
-		c.findRehashed(g, s.tableOf(v, naming{}, hashedBySecret), s.rules.Hasher)
-		for _, name := range clusterNames {
-			c.findRehashed(g, s.tableOf(v, naming{}, hashedByName(name)), request.ClusterHasher(name))
+		for _, n := range append(p.renamings(naming{}), naming{}) {
+			c.findRehashed(g, s.tableOf(v, n, hashedBySecret), s.rules.Hasher)
+			for _, name := range clusterNames {
+				c.findRehashed(g, s.tableOf(v, n, hashedByName(name)), request.ClusterHasher(name))
+			}
 		}
 	}
 }

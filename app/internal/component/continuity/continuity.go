@@ -3,12 +3,15 @@ package continuity
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -75,6 +78,7 @@ type evidence struct {
 	copy       countcopy.Found
 	empty      bool // the gateway has no counts
 	ranBefore  bool
+	knownDisk  bool // An earlier run has listed its policies there.
 }
 
 // loss says which counts are lost, or returns "".
@@ -85,11 +89,32 @@ func (e evidence) loss() string {
 	case !e.copy.SavedAt.IsZero():
 		return fmt.Sprintf("the counts were restored from PostgreSQL as of %s, and what was spent after that is lost: weir usage shows how much",
 			e.copy.SavedAt.UTC().Format("2006-01-02 15:04:05 MST"))
+	case e.empty && e.copy.OtherNode != "":
+		return fmt.Sprintf("quotas start from zero, because PostgreSQL has no counts under this gateway's name: "+
+			"if it replaces %s, restart it with node.name: %[1]s", e.copy.OtherNode)
 	case e.empty && e.ranBefore:
 		return "the counts were lost, so quotas start from zero: no quota.db, other gateway or copy in PostgreSQL had them; " +
 			"to bring them back, restart with a backup of node.data_dir"
 	}
 	return ""
+}
+
+// refilledBuckets names the slow buckets among the policies if nothing has carried them over, or returns "".
+func (e evidence) refilledBuckets(policies []quota.Outline) string {
+	if e.disk || e.peer || e.knownDisk || !e.ranBefore && e.copy.SavedAt.IsZero() {
+		return ""
+	}
+	var names []string
+	for _, o := range policies {
+		if o.Scope != "" && o.Scope != "strict" { // Only a bucket has such a scope in its outline.
+			names = append(names, o.Name)
+		}
+	}
+	if names == nil {
+		return ""
+	}
+	return "the buckets of " + strings.Join(names, ", ") + " are full again, because no disk or other gateway had them: " +
+		"use algorithm: quota for a limit that PostgreSQL should keep"
 }
 
 // New returns the component.
@@ -112,12 +137,14 @@ func (c *Check) Start(ctx context.Context) error {
 		return nil
 	}
 	e := evidence{disk: c.from.HadCounts, copy: c.from.Copy(), empty: c.from.Policies.Counts.Status().Empty}
+	e.knownDisk = r.before != nil
 	e.ranBefore = slices.ContainsFunc(r.before, isOwnQuota) || c.hasSharedCustomers()
 	if !e.disk {
 		ctx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
 		for _, reply := range rpc.CallAll(ctx, c.from.Fleet, outlinesMethod, rpc.None{}) {
-			e.peer = e.peer || reply.Err != nil || reply.Value.Started // an older version does not know the call
+			isOlder := errors.Is(reply.Err, rpc.ErrNoHandler) || errors.Is(reply.Err, fleet.ErrOld)
+			e.peer = e.peer || reply.Value.Started || isOlder || reply.Err != nil && !e.empty
 			if len(quota.Anew(r.before, now)) == 0 && reply.Value.Started {
 				r.before = reply.Value.Policies
 			}
@@ -133,6 +160,7 @@ func (c *Check) Start(ctx context.Context) error {
 	if slices.ContainsFunc(now, isOwnQuota) {
 		r.loss = e.loss()
 	}
+	r.loss = cmp.Or(r.loss, e.refilledBuckets(now))
 	if r.loss != "" {
 		c.process.Log.Warn("some counts are missing", "warning", r.loss)
 	}

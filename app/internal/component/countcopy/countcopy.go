@@ -38,6 +38,8 @@ type Found struct {
 	SavedAt  time.Time // zero: there was no copy
 	Stopped  bool      // the gateway that wrote last has stopped in order
 	Policies []quota.Outline
+
+	OtherNode string // A lone gateway without a copy has found one under this name.
 }
 
 // Copy is the component.
@@ -46,6 +48,7 @@ type Copy struct {
 	process component.Process
 	gateway *gateway.Gateway
 	db      *postgres.DB // nil: there is no copy
+	tables  *tables
 	found   Found
 	trouble atomic.Pointer[alerts.Condition]
 
@@ -66,6 +69,9 @@ func databaseOf(conf *config.Config) (dsn string, isUsage bool) {
 	return string(conf.Control.Postgres), false
 }
 
+// nodePrefix begins the names of lone gateways' copies.
+func nodePrefix(conf *config.Config) string { return conf.Control.Name + "/node/" }
+
 // New returns the component. It does not use the network.
 func New(p component.Process, gw *gateway.Gateway) (c *Copy, err error) {
 	c = &Copy{process: p, gateway: gw}
@@ -76,7 +82,7 @@ func New(p component.Process, gw *gateway.Gateway) (c *Copy, err error) {
 	if c.db, err = postgres.Open(dsn); err != nil {
 		return nil, err
 	}
-	fleet := p.Conf.Control.Name + "/node/" + p.Conf.Node.Name
+	fleet := nodePrefix(p.Conf) + p.Conf.Node.Name
 	if p.Conf.Cluster.Enabled {
 		fleet = p.Conf.Control.Name + "/cluster/" + p.Conf.Cluster.Name
 	}
@@ -85,6 +91,7 @@ func New(p component.Process, gw *gateway.Gateway) (c *Copy, err error) {
 		t.host = "weir_usage_totals"
 		t.expectsHost = true // the control store creates its table only for the first change
 	}
+	c.tables = t
 	c.copier = copier{db: t, node: gw.Policies.Counts, now: gw.Policies.CountsNow}
 	c.running, c.stop = context.WithCancel(p.Life)
 	return c, nil
@@ -142,6 +149,8 @@ func (c *Copy) loadLocked(ctx context.Context) error {
 	if latest != nil {
 		c.found = Found{SavedAt: latest.savedAt, Stopped: latest.stopped}
 		_ = json.Unmarshal(latest.policies, &c.found.Policies) // they serve only for warnings
+	} else if conf := c.process.Conf; err == nil && !conf.Cluster.Enabled {
+		c.found.OtherNode, err = c.tables.latestBelow(loading, nodePrefix(conf))
 	}
 	return err
 }

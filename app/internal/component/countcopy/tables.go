@@ -35,8 +35,9 @@ const (
 		) AS page WHERE start <= 8388608 ORDER BY id`
 	readWriters = `SELECT extract(epoch FROM saved_at)::bigint, stopped, state, policies FROM weir_count_writers
 		WHERE fleet = $1::text ORDER BY saved_at`
-	dropBatches = `DELETE FROM weir_counts WHERE fleet = $1::text AND token = ANY (string_to_array($2::text, ' ')::bigint[])`
-	dropWriters = `DELETE FROM weir_count_writers WHERE fleet = $1::text AND saved_at < now() - interval '1 hour'`
+	readLatestName = `SELECT fleet FROM weir_count_writers WHERE starts_with(fleet, $1::text) ORDER BY saved_at DESC LIMIT 1`
+	dropBatches    = `DELETE FROM weir_counts WHERE fleet = $1::text AND token = ANY (string_to_array($2::text, ' ')::bigint[])`
+	dropWriters    = `DELETE FROM weir_count_writers WHERE fleet = $1::text AND saved_at < now() - interval '1 hour'`
 
 	statementTimeout = 10 * time.Second
 )
@@ -126,6 +127,15 @@ func (t *tables) read(ctx context.Context, after uint64) (batches []batch, write
 		writers = append(writers, writer{savedAt: savedAt, stopped: string(r[1]) == "\x01", state: r[2], policies: r[3]})
 	}
 	return batches, writers, err
+}
+
+// latestBelow returns the rest of the name of the last written copy whose name has a prefix, or "".
+func (t *tables) latestBelow(ctx context.Context, prefix string) (string, error) {
+	rows, err := t.exec(ctx, postgres.SQL(readLatestName, []byte(prefix)))
+	if len(rows) == 0 {
+		return "", err
+	}
+	return string(rows[0][0][len(prefix):]), err
 }
 
 // save adds a batch, unless it is nil, and updates this run's row. It returns how many saves of this run the database has.

@@ -211,6 +211,12 @@ func (s *Stream) Shutdown() []component.Step {
 		if err := s.events.Close(ctx); err != nil {
 			s.process.Log.Error("some events were neither delivered nor saved", "error", err)
 		}
+		for _, sink := range s.events.Stats() {
+			if sink.Pending > 0 {
+				s.process.Log.Warn("some events were not delivered: start weir with the same node.data_dir to send them",
+					"sink", sink.Name, "events", sink.Pending)
+			}
+		}
 		return nil
 	}}}
 }

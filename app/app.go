@@ -211,6 +211,7 @@ func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Optio
 		Hub:        hub,
 		Config:     a.config,
 		Forecasts:  analysis.Forecasts(),
+		TopUps:     callers.Checkpoints,
 		Conditions: alerts.Holding,
 		Warnings: []func() []string{
 			store.Warnings, allSinks.Warnings, requests.RedisWarnings, callers.Warnings, a.service.Warnings,

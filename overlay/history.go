@@ -112,7 +112,9 @@ func (j *Journal) changes(l *Layer, commits []*control.Commit, limit int, before
 	j.mu.Lock()
 	events := slices.DeleteFunc(slices.Clone(j.events), func(e Change) bool { return before > 0 && e.after >= before })
 	j.mu.Unlock()
-	commits = slices.DeleteFunc(slices.Clone(commits), func(c *control.Commit) bool { return c.Action == stored.SendAction })
+	commits = slices.DeleteFunc(slices.Clone(commits), func(c *control.Commit) bool {
+		return c.Action == stored.SendAction || c.Action == stored.CheckpointAction
+	})
 	all := []Change{}
 	c, e := len(commits)-1, len(events)-1
 	for before > 0 && c >= 0 && commits[c].Revision >= before {

@@ -28,11 +28,13 @@ func (b *Board) CustomerLimits(c *customer.Customer) []policy.CustomerLimit {
 }
 
 // Reset clears what a key has spent at all gateways, as [policy.Set.ResetAmong] does. It asks the peers twice.
-func (b *Board) Reset(key string) (policy.KeyReset, error) { return b.ResetIn("", key) }
+func (b *Board) Reset(key string) (policy.KeyReset, error) {
+	return b.ApplyReset(policy.Reset{Key: key})
+}
 
-// ResetIn is Reset for the policy of that name, which may be one that never renews.
-func (b *Board) ResetIn(name, key string) (policy.KeyReset, error) {
-	r, err := policy.Reset{Key: key, Policy: name}.Apply(b.from.Policies(), b.callPeers)
+// ApplyReset is Reset with a selection, which may be a policy that never renews.
+func (b *Board) ApplyReset(reset policy.Reset) (policy.KeyReset, error) {
+	r, err := reset.Apply(b.from.Policies(), b.callPeers)
 	if r.Key != "" {
 		b.cleared()
 	}

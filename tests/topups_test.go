@@ -68,12 +68,49 @@ func TestTopUpAfterALoweredLimit(t *testing.T) {
 	w.ctl(t, "customers set acme --limit credit=+3", 0)
 	w.ctl(t, "customers set acme --plan trial", 0)
 	w.keyGets(t, 200, key)
-	w.ctl(t, "customers set acme --plan prepaid", 0, "uses up 1 units")
-	w.hasCredit(t, key, 2)
+	w.ctl(t, "customers set acme --plan prepaid", 0)
+	w.hasCredit(t, key, 3)
 	w.rewrite(t, "window: never", "window: month")
 	w.ctl(t, "reload", 0)
 	w.apiShows("GET", "status", "", 200, "top-ups of acme have no effect")
 	w.hasCredit(t, key, 0)
+}
+
+func TestCallsUnderAHigherLimitLeaveTopUpsAlone(t *testing.T) {
+	t.Parallel()
+	w := startWeir(t, creditConfig, nil)
+	w.ctl(t, "customers create acme --plan prepaid", 0)
+	key := w.output(t, "api-keys create --customer acme")
+	w.ctl(t, "customers set acme --limit credit=+3", 0)
+	w.keyGets(t, 200, key, key)
+
+	w.ctl(t, "customers set acme --limit credit=unlimited --until 1d", 0)
+	w.keyGets(t, 200, key, key, key, key)
+	w.ctl(t, "customers set acme --limit credit=+1", 0)
+	w.keyGets(t, 200, key)
+	w.ctl(t, "customers set acme --limit credit=plan", 0)
+	w.hasCredit(t, key, 2)
+
+	w.ctl(t, "customers set acme --limit credit=+3", 0)
+	w.ctl(t, "customers set acme --limit credit=100", 0)
+	w.rewrite(t, "{limit: 0}", "{limit: 100}")
+	w.ctl(t, "reload", 0)
+	w.ctl(t, "customers set acme --limit credit=plan", 0)
+	w.keyGets(t, 200, key, key)
+	w.rewrite(t, "{limit: 100}", "{limit: 0}")
+	w.ctl(t, "reload", 0)
+	eventually(t, time.Minute, "the file's lower limit applies", func() bool {
+		var c struct{ Left []struct{ Remaining int } }
+		w.decodeAdmin("GET", "customers/acme", &c)
+		return c.Left[0].Remaining == 3
+	})
+	w.keyGets(t, 200, key)
+
+	// A reset gives a new trial, and only the top-ups that were left.
+	w.api("DELETE", "/api/v1/customers/acme", "", 200)
+	w.api("DELETE", "/api/v1/keys/acme?policy=credit", "", 200)
+	w.ctl(t, "customers create acme --plan trial", 0)
+	w.hasCredit(t, w.output(t, "api-keys create --customer acme"), 5+2)
 }
 
 func TestTopUpsAndOwnLimitsFollowARename(t *testing.T) {

@@ -100,8 +100,18 @@ def sign_up(form: Object) -> Object:
     email = form["email"]
     payer = stripe_post("customers", {"name": name, "email": email}, f"sign-up {name} {email}")
     details = {"email": email, "stripe_customer": payer["id"]}
-    weir("POST", "customers", {"name": name, "plan": "prepaid", "details": details})
+    try:
+        weir("POST", "customers", {"name": name, "plan": "prepaid", "details": details})
+    except Refusal as refusal:
+        if refusal.status != 409 or not is_unfinished(name, email):
+            raise
     return {"key": weir("POST", "api-keys", {"customer": name})["key"]}
+
+
+def is_unfinished(name: str, email: str) -> bool:
+    """Reports whether an earlier sign-up with this address failed before its key was created."""
+    customer = weir("GET", customer_path(name))
+    return customer["key_count"] == 0 and customer.get("details", {}).get("email") == email
 
 
 def upgrade(form: Object) -> Object:

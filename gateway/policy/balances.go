@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -14,14 +15,14 @@ import (
 
 // CustomerQuota reads a quota that has one count for each customer. It spends nothing.
 type CustomerQuota struct {
-	set    *Set
-	policy *policy
+	set         *Set
+	policy      *policy
+	defaultPlan string
 }
 
 // Balance is a customer's standing in the current period of a quota.
 type Balance struct {
 	Limit      int64 // It includes the top-ups, and may be Unlimited.
-	Base       int64 // This is the limit without the top-ups.
 	Credit     customer.Credit
 	Overridden bool // An override sets the limit, so top-ups don't apply.
 
@@ -35,7 +36,7 @@ func CustomerQuotas(s *Set) map[string]CustomerQuota {
 	all := map[string]CustomerQuota{}
 	for _, p := range s.policies {
 		if p.Algorithm == "quota" && slices.Equal(p.dims, []int{s.customerDim}) {
-			all[p.Name] = CustomerQuota{s, p}
+			all[p.Name] = CustomerQuota{s, p, defaultPlanOf(s.conf, p.Policy)}
 		}
 	}
 	return all
@@ -66,10 +67,9 @@ func (q CustomerQuota) Balances(now mono.Time, customers ...*customer.Customer) 
 	var storeAt []int // These are indexes of balances.
 	for i, c := range customers {
 		listed := q.variantOf(c, now)
-		e := s.entitlementOf(c.Plan, c)
-		base, _ := e.agreed(listed, now)
+		e := s.entitlementOf(q.planOf(c), c)
 		total, _ := e.numbers(listed, now)
-		balances[i] = Balance{Limit: unitsOf(total), Base: unitsOf(base), Overridden: listed.row > 0, Spent: -1}
+		balances[i] = Balance{Limit: unitsOf(total), Overridden: listed.row > 0, Spent: -1}
 		if listed.row == 0 {
 			balances[i].Credit = e.credit(p, now)
 		}
@@ -91,6 +91,48 @@ func (q CustomerQuota) Balances(now mono.Time, customers ...*customer.Customer) 
 	return balances
 }
 
+// Credit returns a customer's top-ups for the current period, and its limit without them as a checkpoint has it. It reads no count.
+func (q CustomerQuota) Credit(c *customer.Customer, now mono.Time) (credit customer.Credit, base int64) {
+	e := q.set.entitlementOf(q.planOf(c), c)
+	credit = e.credit(q.policy, now)
+	listed := q.variantOf(c, now)
+	if listed.count != q.policy.table[0].count { // The override has its own count, so that of the top-ups stands still.
+		return credit, credit.Base
+	}
+	n, _ := e.agreed(listed, now)
+	if n.Limit == config.Unlimited {
+		return credit, customer.MaxLimit
+	}
+	return credit, min(unitsOf(n), customer.MaxLimit)
+}
+
+// Sync waits until the other gateways have reported what they have spent, for at most cluster.max_wait.
+func (q CustomerQuota) Sync() {
+	if q.policy.Scope == "cluster" {
+		q.set.syncCounts()
+	}
+}
+
+// Counts reports whether ref is the count from which a customer's top-ups are spent.
+func (q CustomerQuota) Counts(name string, ref KeyRef) bool {
+	p := q.policy
+	return ref.Policy == p.Name && ref.Count == p.table[0].count && ref.Hash == p.hash([]string{name})
+}
+
+// planOf returns the plan under which a customer's requests are counted.
+func (q CustomerQuota) planOf(c *customer.Customer) string { return cmp.Or(c.Plan, q.defaultPlan) }
+
+// defaultPlanOf returns the first default_plan among a policy's routes, or "".
+func defaultPlanOf(conf *config.Config, p *config.Policy) string {
+	for i := range conf.Routes {
+		r := &conf.Routes[i]
+		if r.Auth != nil && r.Auth.DefaultPlan != "" && (len(p.Routes) == 0 || slices.Contains(p.Routes, r.Name)) {
+			return r.Auth.DefaultPlan
+		}
+	}
+	return ""
+}
+
 // variantOf returns the row of the policy's table that applies to all of a customer's requests.
 func (q CustomerQuota) variantOf(c *customer.Customer, now mono.Time) *variant {
 	s, p := q.set, q.policy
@@ -98,7 +140,7 @@ func (q CustomerQuota) variantOf(c *customer.Customer, now mono.Time) *variant {
 		return p.table[0]
 	}
 	r := request.Blank(s.rules, "GET", now)
-	r.Caller = request.Caller{Name: c.Name, Customer: c, Plan: c.Plan}
+	r.Caller = request.Caller{Name: c.Name, Customer: c, Plan: q.planOf(c)}
 	return p.table[s.pickByKey(p, r, s.callerDims(), 0)]
 }
 

@@ -47,7 +47,7 @@ func (s *Set) CustomerLimits(peers Peers, c *customer.Customer) []CustomerLimit 
 		v := s.variantFor(listed, e, r.Start)
 		l := CustomerLimit{Policy: p.Name, Limit: v.Limit, Burst: v.Burst, Window: p.window, From: from, Scope: p.Scope, Remaining: notAsked}
 		if v.row == 0 && !v.exempt {
-			l.ToppedUp = e.credit(p, r.Start).Units
+			l.ToppedUp = e.credit(p, r.Start).Added()
 		}
 		switch own := e.ownLimit(p, r.Start); {
 		case v.row > 0:

@@ -34,7 +34,12 @@ func (s *Set) ResetAmong(peers Peers, key string) (KeyReset, error) {
 }
 
 // Reset selects what to clear. Without a Policy it spares the quotas that never renew, because a reset gives their units away again.
-type Reset struct{ Key, Policy string }
+type Reset struct {
+	Key, Policy string
+
+	// Before may be nil. It is called with the buckets that are about to be cleared, and its error cancels the reset.
+	Before func([]KeyRef) error
+}
 
 // narrow returns the buckets to clear, and a warning for each quota that is spared.
 func (q Reset) narrow(s *Set, found []KeyRef) (refs []KeyRef, warnings []string) {
@@ -49,7 +54,7 @@ func (q Reset) narrow(s *Set, found []KeyRef) (refs []KeyRef, warnings []string)
 	return refs, warnings
 }
 
-// Apply clears what the key has spent at all gateways, except for its seats. The error is ErrUnknown or ErrStoreDown.
+// Apply clears what the key has spent at all gateways, except for its seats. The error is ErrUnknown, ErrStoreDown or Before's.
 func (q Reset) Apply(s *Set, peers Peers) (KeyReset, error) {
 	s.syncCounts() // so that nothing unreported survives the reset
 	defer s.syncCounts()
@@ -58,6 +63,11 @@ func (q Reset) Apply(s *Set, peers Peers) (KeyReset, error) {
 	refs, spared := q.narrow(s, refs)
 	if len(refs) == 0 && len(spared) == 0 {
 		return KeyReset{}, lookup.unknown()
+	}
+	if q.Before != nil {
+		if err := q.Before(refs); err != nil {
+			return KeyReset{}, err
+		}
 	}
 	call := KeyCall{Reset: refs}
 	replies := append([]KeyReply{s.Serve(call)}, lookup.askPeers(call)...)

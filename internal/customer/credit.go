@@ -12,23 +12,59 @@ type Credit struct {
 	Until  time.Time // It is zero for a quota that never renews.
 	Units  int64
 
-	// Floor is the lowest limit that Units are added to. It covers what the customer had spent of a limit that was lowered
-	// later, so that those units never count against a top-up.
-	Floor int64
-	// Spent is what the customer had spent at the latest top-up.
-	Spent int64
+	Canceled int64 // These units were bought and taken back, so they are not among Units.
+	Checkpoint
+}
+
+// Checkpoint divides a customer's count into what its limit has covered, and what came out of its top-ups. The limit is spent
+// first, so a new checkpoint is needed only when the limit or the top-ups change. The control store holds its JSON.
+type Checkpoint struct {
+	Number  int64 `json:"checkpoint,omitempty"` // It grows with each checkpoint of a credit. 0 means that there is none yet.
+	Base    int64 `json:"base,omitempty"`       // This is the limit without top-ups from now on. MaxLimit is unlimited.
+	Spent   int64 `json:"spent,omitempty"`      // This was the count.
+	Covered int64 `json:"covered,omitempty"`    // The customer's limits had covered this part of Spent.
+	Retired int64 `json:"retired,omitempty"`    // These units of top-ups were spent before the count was reset.
 }
 
 // Plus returns c together with another credit of the same period.
 func (c Credit) Plus(other Credit) Credit {
 	c.Units = min(c.Units+other.Units, MaxLimit)
-	c.Floor = max(c.Floor, other.Floor)
-	c.Spent = max(c.Spent, other.Spent)
+	c.Canceled = min(c.Canceled+other.Canceled, MaxLimit)
+	if other.Number > c.Number {
+		c.Checkpoint = other.Checkpoint
+	}
 	return c
 }
 
-// Raise returns a limit with the credit added.
-func (c Credit) Raise(limit int64) int64 { return max(limit, c.Floor) + c.Units }
+// Added returns the units that the credit adds to the limit of the present count.
+func (c Credit) Added() int64 { return max(c.Units-c.Retired, 0) }
+
+// Raise returns a limit with the credit added. A lower limit takes effect with its checkpoint, because until then nobody knows
+// how much the higher one has covered.
+func (c Credit) Raise(limit int64) int64 {
+	return min(max(limit, c.Base, c.Covered)+c.Added(), MaxLimit)
+}
+
+// Owed returns the units that the customer had spent beyond its limits and top-ups at the checkpoint.
+func (c Credit) Owed() int64 { return max(c.Spent-c.Covered+c.Retired-c.Units, 0) }
+
+// Next returns the checkpoint at a count, from which on base is the limit. overdraws says that requests can cost more than is
+// left. Any other excess is forgiven, since it is not the customer's doing.
+func (c Credit) Next(spent, base int64, overdraws bool) Checkpoint {
+	next := Checkpoint{Number: c.Number + 1, Base: base, Spent: spent, Retired: c.Retired}
+	room := max(c.Base-c.Covered, 0)
+	next.Covered = c.Covered + min(max(spent-c.Spent, 0), room)
+	if c.Number == 0 || !overdraws || base > c.Base {
+		bought := max(c.Units+c.Canceled-c.Retired, c.Spent-c.Covered, 0)
+		next.Covered = max(next.Covered, spent-bought)
+	}
+	return next
+}
+
+// Reset returns the checkpoint for a count that was set to zero right after p. Spent top-ups stay spent.
+func (p Checkpoint) Reset() Checkpoint {
+	return Checkpoint{Number: p.Number + 1, Base: p.Base, Retired: p.Retired + max(p.Spent-p.Covered, 0)}
+}
 
 // EndedBy reports whether the credit's period is over.
 func (c Credit) EndedBy(now time.Time) bool { return !c.Until.IsZero() && !now.Before(c.Until) }

@@ -68,12 +68,28 @@ func (b *buyer) operations() []operation {
 		{name: "change the plan", run: func(f *fleet) {
 			must(f.t, f.pick().api("PATCH", "/api/v1/customers/buyer", map[string]string{"plan": "gold"}, nil))
 		}},
+		{name: "call without a limit for a while", run: func(*fleet) {
+			b.spendAll() // Free calls would use up what is left of the trial.
+			b.buy()
+			b.setLimit(`{"limit": -1}`)
+			for range 30 {
+				b.expect(b.pick(), http.StatusOK)
+			}
+			b.setLimit("null")
+		}},
 		{name: "top up and restore a backup", run: func(f *fleet) {
 			var backup json.RawMessage
 			must(f.t, f.pick().api("GET", "/api/v1/control/backup", nil, &backup))
 			b.buy()
 			must(f.t, f.pick().api("POST", "/api/v1/control/restore", backup, nil))
 		}},
+	}
+}
+
+// setLimit sets the buyer's own limit at each gateway, so that all have it.
+func (b *buyer) setLimit(limit string) {
+	for _, g := range b.members {
+		must(b.t, g.api("PATCH", "/api/v1/customers/buyer", json.RawMessage(`{"limits": {"credit": `+limit+`}}`), nil))
 	}
 }
 

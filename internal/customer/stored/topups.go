@@ -17,6 +17,9 @@ import (
 // customer's entry, so no change of the customer can drop it, not even one by a release that has no top-ups.
 const TopUpPrefix = "top-up/"
 
+// CheckpointAction is the action of the commits that only record checkpoints. The list of changes leaves them out.
+const CheckpointAction = "checkpoint top-ups"
+
 // keepEndedTopUps is how long a top-up's ID stays taken after its period.
 const keepEndedTopUps = 90 * 24 * time.Hour
 
@@ -28,10 +31,10 @@ type TopUp struct {
 	Policy  string    `json:"policy"`
 	Window  string    `json:"window"`
 	Units   int64     `json:"units"`
-	Floor   int64     `json:"floor,omitempty"`
-	Spent   int64     `json:"spent,omitempty"`
 	Created time.Time `json:"created"`
 	Until   time.Time `json:"until,omitzero"`
+
+	customer.Checkpoint // The newest top-up of a period holds the latest one.
 
 	Canceled bool `json:"canceled,omitempty"` // The entry stays, so that a repeated call adds nothing.
 	Version  int  `json:"version,omitempty"`  // It counts the changes of Canceled, so that a restore can keep the latest.
@@ -53,7 +56,7 @@ func DecodeTopUp(key, value string) (t TopUp, err error) {
 	if err := json.Unmarshal([]byte(value), &t); err != nil {
 		return t, err
 	}
-	if t.Units < 1 || t.Floor < 0 || max(t.Units, t.Floor) > customer.MaxLimit {
+	if t.Units < 1 || min(t.Base, t.Covered, t.Retired) < 0 || max(t.Units, t.Base, t.Covered) > customer.MaxLimit {
 		return t, errors.New("its units are out of range")
 	}
 	return t, nil
@@ -93,15 +96,21 @@ func (t TopUp) WithCanceled(canceled bool) TopUp {
 	return t
 }
 
-// Credit returns what the top-up adds unless it is canceled.
+// Credit returns what the top-up adds to its period.
 func (t TopUp) Credit() customer.Credit {
-	return customer.Credit{Policy: t.Policy, Window: t.Window, Until: t.Until, Units: t.Units, Floor: t.Floor, Spent: t.Spent}
+	c := customer.Credit{Policy: t.Policy, Window: t.Window, Until: t.Until, Checkpoint: t.Checkpoint}
+	if t.Canceled {
+		c.Canceled = t.Units
+	} else {
+		c.Units = t.Units
+	}
+	return c
 }
 
 // creditsOf adds up top-ups, which are newest first. It leaves out the periods that were over when the newest was made.
 func creditsOf(topUps []TopUp) (credits []customer.Credit) {
 	for _, t := range topUps {
-		if t.Canceled || t.Credit().EndedBy(topUps[0].Created) {
+		if t.Credit().EndedBy(topUps[0].Created) {
 			continue
 		}
 		i := slices.IndexFunc(credits, func(c customer.Credit) bool {
@@ -134,7 +143,7 @@ func LacksTopUp(state *control.State, key, value string) bool {
 	}
 	t, err := DecodeTopUp(key, value)
 	there, present := TopUpIn(state, key)
-	return err == nil && (!present || there.Version < t.Version)
+	return err == nil && (!present || there.Version < t.Version || there.Version == t.Version && there.Number < t.Number)
 }
 
 // undoTopUp cancels a top-up, or takes back its cancellation. Unless that is allowed, it only notes that the top-up stays.

@@ -11,8 +11,6 @@ import (
 	"weir/gateway/policy"
 	"weir/internal/api"
 	"weir/internal/customer"
-	"weir/internal/customer/stored"
-	"weir/internal/mono"
 )
 
 // allowances works out what the active policies allow a customer, and what a change does to that. It writes nothing.
@@ -38,26 +36,10 @@ func (a *allowances) quotaNamed(name string) (policy.CustomerQuota, bool) {
 	return policy.CustomerQuota{}, false
 }
 
-// spentOfBase returns the units that a customer has spent of its present or former limits. It leaves out a debt: units that
-// none of the customer's plans allowed, and that settle or a canceled top-up can explain.
-func (a *allowances) spentOfBase(p *config.Policy, owner *customer.Customer, b policy.Balance, canceled int64) int64 {
-	var highest int64
-	for _, period := range owner.History {
-		highest = max(highest, finite(a.planLimit(p.Name, period.Plan)))
-	}
-	beyondTopUps := b.Spent - b.Credit.Units
-	debt := max(0, max(0, beyondTopUps)-highest)
-	if p.Settle == "" {
-		debt = min(debt, canceled)
-	}
-	ofPresent := min(b.Spent, finite(b.Base))
-	return min(max(ofPresent, beyondTopUps-debt), customer.MaxLimit)
-}
-
-func (a *allowances) topUpWarnings(p *config.Policy, owner *customer.Customer, b policy.Balance, t stored.TopUp) (all []string) {
+func (a *allowances) topUpWarnings(p *config.Policy, owner *customer.Customer, b policy.Balance, owed int64) (all []string) {
 	if b.Limit == config.Unlimited {
 		all = append(all, p.Name+" is unlimited for this customer, so the top-up has no effect for now")
-	} else if owed := b.Spent - b.Credit.Raise(max(b.Base, t.Floor)); owed > 0 {
+	} else if owed > 0 {
 		all = append(all, fmt.Sprintf("the customer had overdrawn %s by %d, which the top-up pays for first", p.Name, owed))
 	}
 	if owner.Suspended {
@@ -72,7 +54,7 @@ func (a *allowances) topUpWarnings(p *config.Policy, owner *customer.Customer, b
 // presentName returns what a policy that may have been renamed is called now.
 func (a *allowances) presentName(name string) string {
 	policies := a.conf().Policies
-	if i := slices.IndexFunc(policies, func(p config.Policy) bool { return p.AnswersTo(name) }); i >= 0 {
+	if i := slices.IndexFunc(policies, func(p config.Policy) bool { return slices.Contains(p.FormerNames, name) }); i >= 0 {
 		return policies[i].Name
 	}
 	return name
@@ -93,26 +75,7 @@ func (a *allowances) lowerLimits(limits []customer.Limit, plan string, from time
 	return warnings
 }
 
-// reducedTopUps returns a warning for each quota in which a change makes spent units count against the customer's top-ups.
-func (a *allowances) reducedTopUps(changed customer.Customer) (warnings []string) {
-	current := a.directory.Customer(changed.Name)
-	if current == nil || len(current.Credits) == 0 {
-		return nil
-	}
-	changed.Credits = current.Credits
-	unspent := func(b policy.Balance) int64 { return min(max(finite(b.Limit)-max(b.Spent, 0), 0), b.Credit.Units) }
-	for name, q := range a.quotas() {
-		b := q.Balances(mono.Now(), current, &changed)
-		if lost := unspent(b[0]) - unspent(b[1]); lost > 0 {
-			warnings = append(warnings, fmt.Sprintf("the customer has spent more of %s than its new limit, which uses up %d units "+
-				"of its top-ups: set an own limit, or top it up again", name, lost))
-		}
-	}
-	slices.Sort(warnings)
-	return warnings
-}
-
-// limitWarnings says where a changed customer gets less than its plan or its top-ups suggest.
+// limitWarnings says where a changed customer gets less than its plan suggests.
 func (a *allowances) limitWarnings(c *customer.Customer, change api.CustomerChange, now time.Time) (warnings []string) {
 	if change.From != "" && len(c.Ahead) > 0 {
 		now = c.Ahead[0].From
@@ -120,7 +83,7 @@ func (a *allowances) limitWarnings(c *customer.Customer, change api.CustomerChan
 	if change.Plan != nil {
 		warnings = a.lowerLimits(c.Limits, *change.Plan, now)
 	}
-	return append(warnings, a.reducedTopUps(*c.At(now))...)
+	return warnings
 }
 
 // withLowerLimits returns those of the named customers that an own limit keeps below the plan to which they move.

@@ -48,6 +48,8 @@ type emitAll = func(context.Context, iter.Seq2[event.Event, events.Data])
 // Registry is the component.
 type Registry struct {
 	component.Base
+	Checkpoints *Checkpoints
+
 	process   component.Process
 	from      Sources
 	store     *control.Store
@@ -91,7 +93,15 @@ func New(p component.Process, from Sources) *Registry {
 		fleet:      from.Fleet,
 		allowances: r.allowances,
 	}
+	r.Checkpoints = &Checkpoints{
+		store:      r.store,
+		allowances: r.allowances,
+		follow:     r.follow,
+		commit:     r.ownCommit,
+		changed:    make(chan struct{}, 1),
+	}
 	from.Config.OnStore(r.follow)
+	from.Config.OnInstall(r.Checkpoints.wake)
 	rpc.Serve(from.Fleet, reservedMethod, func(_ context.Context, q reservedQuery) (map[string]int64, error) {
 		return r.notices.reserved(q), nil
 	})
@@ -147,6 +157,7 @@ func (r *Registry) Run(ctx context.Context) {
 	tasks.Go(func() { r.watchStore(ctx) })
 	tasks.Go(func() { r.maintain(ctx) })
 	tasks.Go(func() { r.announce(ctx) })
+	tasks.Go(func() { r.Checkpoints.run(ctx) })
 	tasks.Go(func() { r.topUps.watchOlder(ctx) })
 	tasks.Go(func() { r.applySchedule(ctx) })
 	tasks.Go(func() { r.commitSchedule(ctx) })
@@ -181,6 +192,7 @@ func (r *Registry) follow() {
 	if was == nil || was == now {
 		return
 	}
+	r.Checkpoints.wake()
 	if was.Revision == 0 {
 		r.directory.SetIncomplete(r.lacksState() != "")
 	}

@@ -87,6 +87,7 @@ func (r *Registry) createCustomer(c *api.Call, x api.CustomerCreation) (view api
 	})
 	if err == nil {
 		c.Header().Set("Location", api.ListCustomers.Path()+"/"+url.PathEscape(name))
+		view.Warnings = append(view.Warnings, r.Checkpoints.recordFor(c, name)...)
 	}
 	return view, err
 }
@@ -117,6 +118,9 @@ func (r *Registry) changeCustomer(c *api.Call, x api.CustomerUpdate) (view api.C
 		view.Warnings = append(view.Warnings, r.allowances.limitWarnings(current.Named(x.Name), x.Body, now)...)
 		return values{stored.CustomerPrefix + x.Name: current.Encode()}, nil
 	})
+	if err == nil {
+		view.Warnings = append(view.Warnings, r.Checkpoints.recordFor(c, x.Name)...)
+	}
 	return view, err
 }
 
@@ -199,10 +203,6 @@ func (r *Registry) limitOf(policy string, change *api.LimitChange, now time.Time
 	l = customer.Limit{Policy: policy, Limit: *change.Limit, Burst: change.Burst}
 	if l.Until, err = r.parseEnd(change.Until, now); err != nil {
 		return l, fmt.Errorf("%s: until: %w", policy, err)
-	}
-	if !l.Until.IsZero() && !policies[i].Window.Renews() {
-		return l, fmt.Errorf("%s never renews, so units spent under a temporary limit would count against later top-ups: "+
-			"top it up with --limit %[1]s=+NUMBER, or leave out until", policy)
 	}
 	return l, nil
 }

@@ -129,6 +129,7 @@ func (r *Registry) Warnings() (all []string) {
 	all = append(all, r.idleLimits()...)
 	all = append(all, r.topUps.idleTopUps(r.conf().Policies)...)
 	all = append(all, r.topUps.olderWarnings()...)
+	all = append(all, r.Checkpoints.warnings()...)
 	if names := r.directory.Shadowed(); len(names) > 0 {
 		add("the file and the control store both have the customers %s, and the file's apply: weir customers delete NAME removes "+
 			"the stored one and keeps its keys", some(names))

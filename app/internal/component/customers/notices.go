@@ -142,7 +142,7 @@ func (f *noticeFinder) thresholdsOf(p *config.Policy, c *customer.Customer, b po
 			break
 		}
 		under := func(name string) notice {
-			return newNotice(event.QuotaThreshold, c.Name, name, end.Unix(), b.Limit, b.Credit.Spent, share)
+			return newNotice(event.QuotaThreshold, c.Name, name, end.Unix(), b.Limit, b.Credit.Spent, b.Credit.Retired, share)
 		}
 		n := under(p.Name)
 		if f.wasSent(n) || slices.ContainsFunc(p.FormerNames, func(name string) bool { return f.wasSent(under(name)) }) {
@@ -167,7 +167,7 @@ func (f *noticeFinder) thresholdsOf(p *config.Policy, c *customer.Customer, b po
 	return all
 }
 
-// hasUsed reports whether a customer has used a share of its quota. After a top-up, that is a share of what it then had left.
+// hasUsed reports whether a customer has used a share of its quota. With top-ups, that is a share of what it had left at the checkpoint.
 // A share of all that it ever bought would soon be reached right after each payment.
 func hasUsed(b policy.Balance, share config.Percent) bool {
 	const rounding = 1e-15

@@ -62,7 +62,7 @@ func TestThresholdIsReachedAtItsUnit(t *testing.T) {
 		{limit: 10, spentAtTopUp: 30, share: 0.8, first: 10},
 	} {
 		for _, spent := range []int64{c.first - 1, c.first} {
-			b := policy.Balance{Limit: c.limit, Spent: spent, Credit: customer.Credit{Spent: c.spentAtTopUp}}
+			b := policy.Balance{Limit: c.limit, Spent: spent, Credit: customer.Credit{Checkpoint: customer.Checkpoint{Spent: c.spentAtTopUp}}}
 			if got := hasUsed(b, c.share); got != (spent == c.first) {
 				t.Errorf("%+v with %d spent: reached is %v", c, spent, got)
 			}

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"time"
 
-	"weir/config"
 	"weir/control"
 	"weir/internal/api"
 	"weir/internal/customer"
@@ -34,6 +33,9 @@ func (r *Registry) createTopUp(c *api.Call, x api.TopUpCreation) (view api.TopUp
 	}
 	c.Audit("customer", x.Name, "id", id, "units", x.Body.Units)
 	key := stored.TopUpKey(x.Name, id)
+	if q, ok := r.allowances.quotaNamed(x.Body.Policy); ok {
+		q.Sync()
+	}
 	err = r.commit(c, "top up", x.Name, func(state *control.State, now time.Time) (_ values, err error) {
 		if known, ok := stored.TopUpIn(state, key); ok {
 			view, err = r.repeated(known, x.Body, now)
@@ -84,40 +86,31 @@ func (r *Registry) newTopUp(state *control.State, x api.TopUpCreation) (t stored
 			"can't be topped up: set the whole limit instead, with --limit %[1]s=NUMBER", x.Body.Policy)))
 	}
 	p := q.Config()
+	credit, err := creditAt(q, owner, now)
+	if err != nil {
+		return t, nil, err
+	}
 	b := q.Balances(now, owner)[0]
 	earlier := stored.TopUpsOf(state, x.Name)
 	switch {
 	case b.Overridden:
 		return t, nil, fmt.Errorf("%w: an override of %s sets this customer's limit, so a top-up would have no effect: "+
 			"move that limit to a plan or to the customer", api.ErrConflict, p.Name)
-	case b.Spent < 0:
-		return t, nil, fmt.Errorf("%w: Redis does not say what the customer has spent: repeat the top-up later", api.ErrUnavailable)
-	case max(b.Limit, b.Credit.Units)+x.Body.Units > customer.MaxLimit:
+	case credit.Covered+credit.Units+x.Body.Units >= customer.MaxLimit:
 		return t, nil, invalid("units", fmt.Errorf("the limit would exceed %d", int64(customer.MaxLimit)))
 	case len(earlier) >= maxTopUps:
 		return t, nil, fmt.Errorf("%w: the customer has %d top-ups, which is the limit: raise its own limit instead",
 			api.ErrConflict, maxTopUps)
 	}
 	t = stored.TopUp{
-		Policy:  p.Name,
-		Window:  p.Window.Calendar,
-		Units:   x.Body.Units,
-		Spent:   b.Spent,
-		Created: now.Wall().UTC(),
-		Until:   q.End(now.Wall()),
+		Policy:     p.Name,
+		Window:     p.Window.Calendar,
+		Units:      x.Body.Units,
+		Created:    now.Wall().UTC(),
+		Until:      q.End(now.Wall()),
+		Checkpoint: credit.Checkpoint,
 	}
-	t.Floor = r.allowances.spentOfBase(p, owner, b, canceledUnits(p, t, earlier))
-	return t, r.allowances.topUpWarnings(p, owner, b, t), nil
-}
-
-// canceledUnits adds up the canceled top-ups of t's period.
-func canceledUnits(p *config.Policy, t stored.TopUp, earlier []stored.TopUp) (units int64) {
-	for _, other := range earlier {
-		if other.Canceled && p.AnswersTo(other.Policy) && other.Window == t.Window && other.Until.Equal(t.Until) {
-			units += other.Units
-		}
-	}
-	return units
+	return t, r.allowances.topUpWarnings(p, owner, b, credit.Owed()), nil
 }
 
 func (r *Registry) cancelTopUp(c *api.Call, x api.TopUpPath) (view api.TopUp, err error) {
@@ -168,5 +161,5 @@ func inheritedTopUps(state *control.State, name string, now time.Time) []string 
 	if !slices.ContainsFunc(stored.TopUpsOf(state, name), applies) {
 		return nil
 	}
-	return []string{"the top-ups of a former customer of this name apply again: weir customers show lists them"}
+	return []string{"the unspent top-ups of a former customer of this name apply again: weir customers show lists them"}
 }

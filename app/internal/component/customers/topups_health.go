@@ -28,8 +28,8 @@ type topUpHealth struct {
 	older     atomic.Pointer[[]string] // These gateways ignore top-ups.
 }
 
-func (h *topUpHealth) hasTopUps() bool {
-	for range h.store.State().Entries(stored.TopUpPrefix) {
+func hasTopUps(store *control.Store) bool {
+	for range store.State().Entries(stored.TopUpPrefix) {
 		return true
 	}
 	return false
@@ -53,7 +53,7 @@ func (h *topUpHealth) findOlder(ctx context.Context) {
 // watchOlder keeps olderWarnings up to date until ctx ends.
 func (h *topUpHealth) watchOlder(ctx context.Context) {
 	for backoff.Sleep(ctx, findOlderEvery) {
-		if h.hasTopUps() {
+		if hasTopUps(h.store) {
 			h.findOlder(ctx)
 		}
 	}
@@ -61,7 +61,7 @@ func (h *topUpHealth) watchOlder(ctx context.Context) {
 
 func (h *topUpHealth) olderWarnings() []string {
 	names := h.older.Load()
-	if names == nil || len(*names) == 0 || !h.hasTopUps() {
+	if names == nil || len(*names) == 0 || !hasTopUps(h.store) {
 		return nil
 	}
 	return []string{"gateways of an older release ignore top-ups, and may refuse customers that have paid: upgrade " + some(*names)}
@@ -69,14 +69,15 @@ func (h *topUpHealth) olderWarnings() []string {
 
 // idleTopUps names the customers whose top-ups are for a quota that is not among the policies.
 func (h *topUpHealth) idleTopUps(policies []config.Policy) (warnings []string) {
-	if !h.hasTopUps() {
+	if !hasTopUps(h.store) {
 		return nil
 	}
 	now := time.Now()
 	names := map[string][]string{} // The keys describe the quotas.
 	for c := range h.directory.Billable() {
 		for _, credit := range c.Credits {
-			if !c.Deleted && !credit.EndedBy(now) && !hasQuotaFor(policies, credit) {
+			isActive := !c.Deleted && credit.Units > 0 && !credit.EndedBy(now)
+			if isActive && !hasQuotaFor(policies, credit) {
 				quota := credit.Policy + " with window: " + credit.Window
 				names[quota] = append(names[quota], c.Name)
 			}
@@ -92,9 +93,13 @@ func (h *topUpHealth) idleTopUps(policies []config.Policy) (warnings []string) {
 
 func hasQuotaFor(policies []config.Policy, c customer.Credit) bool {
 	for i := range policies {
-		if p := &policies[i]; p.AnswersTo(c.Policy) && p.Window.Calendar == c.Window {
+		if isFor(&policies[i], c) {
 			return true
 		}
 	}
 	return false
+}
+
+func isFor(p *config.Policy, c customer.Credit) bool {
+	return p.AnswersTo(c.Policy) && p.Window.Calendar == c.Window
 }

@@ -72,7 +72,26 @@ func TestTopUpRefusals(t *testing.T) {
 	f.refuses(topUpAcme, `{"policy":"credits","units":1}`, 422, "no policy")
 	f.refuses(topUpAcme, `{"policy":"special","units":1}`, 409, "override")
 	f.refuses(topUpAcme+"/b/cancel", "", 404, "no top-up")
-	f.refuses(changeAcme, `{"limits":{"credit":{"limit":99,"until":"1d"}}}`, 422, "top it up")
+}
+
+func TestGatewaysWithDifferentLimitsDontRecordInTurns(t *testing.T) {
+	f := withQuotas(t)
+	f.send(topUpAcme, `{"policy":"credit","units":6,"id":"a"}`, 200)
+	f.send(changeAcme, `{"plan":"pro"}`, 200)
+	key := stored.TopUpKey("acme", "a")
+	_, err := f.store.Change(t.Context(), f.ownCommit(stored.CheckpointAction), func(state *control.State) (values, error) {
+		other, _ := stored.TopUpIn(state, key)
+		other.Checkpoint = other.Credit().Next(0, 500, false)
+		return values{key: other.Encode()}, nil
+	})
+	must(t, err)
+	f.follow()
+	k := f.Checkpoints
+	k.recordAll(t.Context(), k.due(k.toppedUp()))
+	f.expectLimit("acme", "credit", 0, 506)
+	k.written.Clear()
+	k.recordAll(t.Context(), k.due(k.toppedUp()))
+	f.expectLimit("acme", "credit", 0, 106)
 }
 
 func TestTopUpEndsWithThePeriodOfItsQuota(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"weir/alerts"
 	"weir/analytics/outlook"
 	"weir/app/internal/component"
+	"weir/app/internal/component/customers"
 	"weir/app/internal/component/reloader"
 	"weir/config"
 	"weir/fleet"
@@ -30,6 +31,7 @@ type Sources struct {
 	Hub        *telemetry.Hub
 	Config     *reloader.Reloader
 	Forecasts  *outlook.Outlook
+	TopUps     *customers.Checkpoints
 	Conditions func() []alerts.Held // that hold at this gateway
 	Warnings   []func() []string    // none may use the disk or the network
 }
@@ -115,7 +117,7 @@ func (d *Dashboard) spending(_ *api.Call, q api.SpendingQuery) (api.Spending, er
 }
 
 func (d *Dashboard) resetKey(c *api.Call, p api.ResetRequest) (policy.KeyReset, error) {
-	reset, err := d.board.ResetIn(p.Policy, p.Key)
+	reset, err := d.from.TopUps.Reset(c.Context(), policy.Reset{Key: p.Key, Policy: p.Policy}, d.board.ApplyReset)
 	if errors.Is(err, policy.ErrStoreDown) {
 		c.Audit("key", reset.Key)
 		return reset, fmt.Errorf("%w: %w", api.ErrUnavailable, err)

@@ -19,6 +19,7 @@ node:                           # this gateway's identity and local resources
   zone: ""                      # endpoints in this zone are preferred: lower latency, but less even load
   data_dir: ./data              # directory for state that survives a restart (ACME certificates, quotas); "" keeps nothing on disk
   copy_counts: true             # with PostgreSQL, keeps a copy of the counts there, so that they survive the loss of every disk
+  #json_memory: 256MiB          # memory for all JSON bodies that are read or changed
   #limiter_memory: 256MiB       # memory for all buckets; one policy or override takes a quarter at most. When it is full, new clients share buckets and limited clients stay limited
 
 admin:                          # API, /metrics, /livez, /readyz: never on a listener
@@ -106,6 +107,10 @@ dimensions:                     # request properties that identify a client, for
     default: anonymous          # value when the request has none; without a default the dimension is absent
   #- name: version
   #  from: 'expr: request.path.split("/")[1]' # CEL giving a string; may use the dimensions above it
+  #- name: model
+  #  from: "json:model"         # a member of the request's body
+  #  values: [small, large]     # any other value becomes the default
+  #  default: other
 
 jwt:                            # token verification for jwt: dimensions, which need secret, jwks_file or jwks_url; a bad token gets 401
   header: authorization         # header field that carries the token, with or without Bearer before it
@@ -282,11 +287,13 @@ routes:                         # the first match wins; weir explain shows which
       #when: request.method != "GET" && tenant != "internal" # CEL condition on request.{method,host,path,headers,query} and dimensions
       #exact_spelling: false    # true: guards and limits do not extend to paths that differ by case, a trailing slash or ;parameters
     pool: echo                  # the pool to proxy to; or use split, respond or redirect
+    #pool_by: model             # a dimension whose value chooses among the pools of split
     #split:                     # several pools by weight
     #  - pool: echo
     #    weight: 95             # 0 to 1000000, in proportion to the others
     #  - pool: echo-next
     #    weight: 5
+    #    for: [large]           # with pool_by: the values that go to this pool
     priority: normal            # critical | high | normal | low: higher priorities are served first and shed last
     #priority:                  # or take it from the request
     #  from: header:x-priority  # like a dimension's from. Clients can forge headers: have a trusted proxy set it
@@ -369,6 +376,7 @@ routes:                         # the first match wins; weir explain shows which
     #body_timeout: 5m
     #allow: [10.0.0.0/8]        # client addresses and CIDR ranges; all others get 403 (docs/blocks.md)
     #deny: [10.9.0.0/16]        # these get 403, even if allow has them
+    ignore_body: false          # true: limits and usage don't read the body, so it need not be JSON
     encoded_slash: false        # true: %2F inside a path segment is allowed, and sent on as it came: npm's scoped packages, GitLab, RabbitMQ
     via: false                  # true: add Via to requests and responses; some servers don't compress then
     #auth:                      # how clients prove who they are; without it, the route is open to all

@@ -7,6 +7,7 @@ import (
 	"io"
 	"maps"
 	"net/http"
+	"os"
 	"slices"
 	"strings"
 
@@ -184,7 +185,7 @@ func policyLine(p *policy.Explained) string {
 }
 
 func explainCommand() *cobra.Command {
-	var remote, customer, apiKey string
+	var remote, customer, apiKey, data string
 	var headers []string
 	var asJSON bool
 	var gw apiFlags
@@ -202,6 +203,10 @@ Use -c for a file, or --admin for a running gateway. Listener settings such as r
 			if apiKey, err = readAPIKey(cmd, apiKey); err != nil {
 				return err
 			}
+			body, err := readData(cmd, data)
+			if err != nil {
+				return err
+			}
 			var e *explain.Explanation
 			if cmd.Flags().Changed("admin") && cmd.Flags().Changed("config") {
 				return usageError{errors.New("explain: -c reads a file and --admin asks a running gateway: give one of them")}
@@ -211,12 +216,14 @@ Use -c for a file, or --admin for a running gateway. Listener settings such as r
 					return usageError{fmt.Errorf("explain: %s overrides a file and --admin asks a running gateway: give one of them", flag)}
 				}
 				request := api.ExplainRequest{Method: a[0], URL: a[1], Headers: headerValues(header), Remote: remote}
+				request.Body = string(body)
 				request.Customer, request.APIKey = customer, apiKey
 				e, err = call(cmd.Context(), &gw, api.Explain, api.ExplainCall{Body: request})
 			} else {
 				var conf *config.Config
 				if conf, _, err = loadConfig(cmd); err == nil {
 					q := explain.Question{Method: a[0], URL: a[1], Header: header, Remote: remote, Customer: customer, APIKey: apiKey}
+					q.Body = body
 					e, err = app.Explain(conf, q)
 				}
 			}
@@ -232,12 +239,31 @@ Use -c for a file, or --admin for a running gateway. Listener settings such as r
 	configFlag(c)
 	gw.add(c)
 	c.Flags().StringArrayVarP(&headers, "header", "H", nil, "header field, as curl takes it")
+	c.Flags().StringVarP(&data, "data", "d", "", "JSON body; @FILE reads a file, and @- standard input")
 	c.Flags().StringVar(&remote, "remote", "", "address of the client (default 127.0.0.1)")
 	c.Flags().StringVar(&customer, "customer", "", "take the request as this customer's, whatever credential it has; -c knows only the file's")
 	c.Flags().StringVar(&apiKey, "api-key", "", "take the request as having this API key; - reads it from standard input")
 	c.MarkFlagsMutuallyExclusive("customer", "api-key")
 	jsonFlag(c, &asJSON)
 	return c
+}
+
+// readData returns the body that --data stands for. It reads one byte more than any route takes.
+func readData(cmd *cobra.Command, data string) ([]byte, error) {
+	name, isFile := strings.CutPrefix(data, "@")
+	if !isFile {
+		return []byte(data), nil
+	}
+	from := cmd.InOrStdin()
+	if name != "-" {
+		file, err := os.Open(name)
+		if err != nil {
+			return nil, fmt.Errorf("--data: %w", err)
+		}
+		defer file.Close()
+		from = file
+	}
+	return io.ReadAll(io.LimitReader(from, config.MaxJSON+1))
 }
 
 func parseHeaders(lines []string) (http.Header, error) {

@@ -129,6 +129,9 @@ func (k *checker) checkRule(r *RLSRule, path string, ruleNames *nameSet) {
 
 // checkRulePolicy checks that the descriptors of a rule have all that its policy counts by.
 func (k *checker) checkRulePolicy(r *RLSRule, p *Policy, path string) {
+	if withoutDimensions := (bodyUse{c: k.c}); withoutDimensions.inPolicy(p) {
+		k.fault(path, "the policy %s reads request.json, and Envoy sends no body: use a dimension that the descriptor has", p.Name)
+	}
 	for _, name := range p.Dimensions {
 		isEntry := slices.ContainsFunc(r.Match, func(e RLSEntry) bool { return RLSDimension(e.Key) == name })
 		isDerived := slices.ContainsFunc(k.c.Dimensions, func(d Dimension) bool {

@@ -53,6 +53,7 @@ func (k *checker) checkDimensions() {
 		k.checkDimensionName(path+".name", d.Name, first, i)
 		k.checkFrom(path+".from", d)
 		k.checkText(path+".default", d.Default)
+		k.checkValues(path+".values", d)
 		if d.Public && (d.Secret || slices.Contains(k.c.Usage.Hash, d.Name)) {
 			k.fault(path+".public", "the dimension is also secret, or in usage.hash: remove one of the two")
 		}
@@ -113,10 +114,10 @@ func (k *checker) checkDimensionName(path, name string, first map[string]int, in
 // sourcesAlone and sourcesOf are what a dimension may be taken from: by itself, or with a name after a colon.
 var (
 	sourcesAlone = []string{"client_ip", "host", "path", "method", "route"}
-	sourcesOf    = []string{"header", "cookie", "query", "cert", "expr", "jwt"}
+	sourcesOf    = []string{"header", "cookie", "query", "cert", "expr", "jwt", "json"}
 )
 
-const fromForms = "client_ip, header:NAME, cookie:NAME, query:NAME, jwt:CLAIM, cert:cn, host, path, method, route or \"expr: CEL\""
+const fromForms = "client_ip, header:NAME, cookie:NAME, query:NAME, json:PATH, jwt:CLAIM, cert:cn, host, path, method, route or \"expr: CEL\""
 
 // checkFrom checks the source of a dimension. Expressions may name the dimensions above them.
 func (k *checker) checkFrom(path string, d *Dimension) {
@@ -149,6 +150,8 @@ func (k *checker) checkFrom(path string, d *Dimension) {
 		k.fault(path, "%s is no source: of a certificate there is cert:cn", quote(d.From))
 	case kind == "cert" && k.c.TLS.ClientAuth.Mode == "none":
 		k.fault(path, "no client ever shows a certificate: write tls: {client_auth: {mode: request, ca: …}} too")
+	case kind == "json":
+		k.checkJSONPath(path, arg)
 	case kind == "expr":
 		e := expressions{env: newEnv(k.known.dimensions.list)}
 		k.report(path, e.compile(arg, expr.String))

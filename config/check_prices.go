@@ -35,10 +35,11 @@ func (k *checker) checkBilling() {
 // checkPrices checks the prices of one list.
 func (k *checker) checkPrices(list string, prices []Price) {
 	k.checkNames(list, len(prices), func(i int) string { return prices[i].Name })
+	ofBody := k.c.bodyUse().dimensions
 	earlier := map[priceScope]map[string][]int{} // by their condition
 	for i, p := range prices {
 		path := fmt.Sprintf("%s[%d]", list, i)
-		k.checkPayerCondition(path+".when", p.When)
+		k.checkPayerCondition(path+".when", p.When, ofBody)
 		k.checkTiers(path, p.Price, p.Tiers)
 		k.checkPriceOverrides(path, p.Overrides)
 		if p.Price == "" && len(p.Tiers) == 0 && !k.faultyBelow(path) {
@@ -116,7 +117,8 @@ func (k *checker) checkPricedNames(path string, p *Price) {
 }
 
 // checkPayerCondition checks a condition that sees only what the books know about a payer.
-func (k *checker) checkPayerCondition(path, when string) {
+// With plans, it may use only the customer and the dimensions in items.
+func (k *checker) checkPayerCondition(path, when string, items []string) {
 	if when == "" || k.known.exprs.env == nil {
 		return
 	}
@@ -132,7 +134,9 @@ func (k *checker) checkPayerCondition(path, when string) {
 		switch name := k.known.dimensions.list[i]; {
 		case name == "route":
 			k.fault(path, "the condition chooses payers: list routes under the price's routes")
-		case k.c.BillsPlans() && name != customerDimension:
+		case k.c.BillsPlans() && items == nil && name != customerDimension && k.c.bodyUse().inDimensions(name):
+			k.fault(path, "an override is for a whole customer, so it can't use %s: write a price of its own with this condition", name)
+		case k.c.BillsPlans() && name != customerDimension && !slices.Contains(items, name):
 			k.fault(path, "with plans, invoices are by customer, so a condition can't use %s: put the price under a plan", name)
 		case !slices.Contains(k.c.Usage.By, name):
 			k.fault(path, "the books don't keep %s: add it to usage.by", name)
@@ -170,7 +174,7 @@ func (k *checker) checkPriceOverrides(path string, overrides []PriceOverride) {
 		earlier := covering(byCondition, o.When)
 		byCondition[o.When] = append(byCondition[o.When], i)
 		path := fmt.Sprintf("%s.overrides[%d]", path, i)
-		k.checkPayerCondition(path+".when", o.When)
+		k.checkPayerCondition(path+".when", o.When, nil)
 		k.checkTiers(path, o.Price, o.Tiers)
 		from[i], until[i] = k.checkHour(path+".from", o.From), k.checkHour(path+".until", o.Until)
 		switch {

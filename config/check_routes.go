@@ -13,6 +13,7 @@ import (
 
 func (k *checker) checkRoute(r *Route, path string) {
 	k.checkMatch(&r.Match, path+".match")
+	k.checkPoolBy(r, path)
 	k.checkTarget(r, path)
 	k.checkPriority(&r.Priority, path+".priority")
 	k.checkRewrite(&r.Rewrite, path+".rewrite")
@@ -231,7 +232,7 @@ func (k *checker) checkPriority(p *Priority, path string) {
 	case slices.Contains(sourcesOf, kind):
 		k.checkFrom(path, &Dimension{From: p.From})
 	default:
-		advice := "write header:NAME, cookie:NAME, query:NAME, jwt:CLAIM, cert:cn or expr: CEL"
+		advice := "write header:NAME, cookie:NAME, query:NAME, json:PATH, jwt:CLAIM, cert:cn or expr: CEL"
 		if meant := nearest(kind, sourcesOf); meant != "" && !slices.Contains(sourcesAlone, kind) {
 			advice = fmt.Sprintf("did you mean %s?", strings.Replace(p.From, kind, meant, 1))
 		}

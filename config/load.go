@@ -102,6 +102,7 @@ func check(c *Config, root *yaml.Node, faults *faultList) {
 	k.checkDimensions()
 	k.checkJWT()
 	k.checkAuth()
+	k.checkBodyUse()
 	k.checkAdmin()
 	k.checkCluster()
 	k.checkInflux()

@@ -107,6 +107,8 @@ func (s *Secrets) holdsCredential(d *Dimension) bool {
 		return d.Secret
 	case credential.Named(d.Name) || kind == "cookie":
 		return true
+	case kind == "json":
+		return credential.Named(strings.TrimSpace(arg[strings.LastIndexByte(arg, '.')+1:]))
 	case kind == "expr":
 		return s.readIn(arg) && !yieldsLiterals(arg)
 	}

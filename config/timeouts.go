@@ -62,9 +62,6 @@ func (k *checker) stretchTimeouts() {
 			if !k.given(fmt.Sprintf("pools[%d].timeout.response_header", p)) {
 				t.ResponseHeader = longer(t.ResponseHeader, r.Timeout)
 			}
-			if !k.given(fmt.Sprintf("pools[%d].timeout.idle", p)) {
-				t.Idle = max(t.Idle, r.Timeout) // a route without a timeout still notices a stalled response
-			}
 		}
 	}
 
@@ -75,6 +72,11 @@ func (k *checker) stretchTimeouts() {
 			need := c.headTime(&c.Pools[p])
 			if !hasSlowRoute[p] && shorter(r.Timeout, need) && !k.given(fmt.Sprintf("routes[%d].timeout", i)) {
 				r.Timeout = need
+			}
+		}
+		for _, p := range r.answeringPools(byName) {
+			if t := &c.Pools[p].Timeout; t.Idle < r.Timeout && !k.given(fmt.Sprintf("pools[%d].timeout.idle", p)) {
+				t.Idle = r.Timeout // a route without a timeout still notices a stalled response
 			}
 		}
 	}

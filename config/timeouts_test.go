@@ -46,7 +46,7 @@ func TestDefaultsFollowLongerTimeouts(t *testing.T) {
 	f(", timeout: {response_header: 1m}, retry: {on: [timeout]}", slow, "head 1m0s, idle 5m0s, routes 5m0s", "")
 
 	// The route's default follows the pool, unless another route accounts for the pool's timeout.
-	f(", timeout: {response_header: 5m}", "pool: a, timeout: 30s"+rest, "head 5m0s, idle 1m0s, routes 30s 5m0s", "")
+	f(", timeout: {response_header: 5m}", "pool: a, timeout: 30s"+rest, "head 5m0s, idle 5m0s, routes 30s 5m0s", "")
 	f(", timeout: {response_header: 5m}", slow+rest, "head 5m0s, idle 5m0s, routes 5m0s 30s", "")
-	f(", connections: {queue_timeout: 2m}", "pool: a", "head 30s, idle 1m0s, routes 2m30s", "")
+	f(", connections: {queue_timeout: 2m}", "pool: a", "head 30s, idle 2m30s, routes 2m30s", "")
 }

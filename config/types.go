@@ -59,6 +59,8 @@ type Node struct {
 
 	CopyCounts bool `yaml:"copy_counts" default:"true" sparse:"hash" restart:"true" doc:"keeps a copy of the counts in the database of usage.postgres, or else of control.postgres, so that they survive the loss of every disk. Needs a restart"`
 
+	JSONMemory Size `yaml:"json_memory" default:"256MiB" min:"8MiB" sparse:"view" doc:"memory for all JSON bodies that are read or changed; when it is full, further ones get 503. Bodies that are still arriving take half at most"`
+
 	LimiterMemory Size `yaml:"limiter_memory" default:"256MiB" min:"1MiB" doc:"memory for all buckets; one policy or override takes a quarter at most. When it is full, new clients share buckets and limited clients stay limited. The default shrinks to fit a container"`
 }
 
@@ -162,11 +164,13 @@ type ClientAuth struct {
 // Dimension is a named property of a request.
 type Dimension struct {
 	Name    string `yaml:"name" required:"true" doc:"unique; small letters, digits, _"`
-	From    string `yaml:"from" required:"true" doc:"client_ip | client_ip:V4,V6 (prefix lengths) | header:N | cookie:N | query:N | jwt:CLAIM | cert:cn | host | path | method | route | descriptor | expr: CEL"`
+	From    string `yaml:"from" required:"true" doc:"client_ip | client_ip:V4,V6 (prefix lengths) | header:N | cookie:N | query:N | json:PATH | jwt:CLAIM | cert:cn | host | path | method | route | descriptor | expr: CEL"`
 	Default string `yaml:"default" doc:"value when the request has none; without it the dimension is absent"`
 	Secret  bool   `yaml:"secret" doc:"true: every output shows a hash of the value, also the usage store. Outside the usage store, so it does for a dimension that looks like a credential"`
 	Public  bool   `yaml:"public" sparse:"view" doc:"true: the value is shown, although the dimension or its source looks like a credential"`
 	Trusted bool   `yaml:"trusted" sparse:"view" opens:"any client can set the dimension" doc:"true: only requests from trusted_proxies have a value. Those proxies must replace what their clients send"`
+
+	Values *[]string `yaml:"values" sparse:"view" opens:"clients can invent values" doc:"up to 10,000 values that the dimension may have; any other becomes default"`
 }
 
 // JWT configures token verification. Keys may come from several sources at once.

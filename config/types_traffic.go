@@ -130,6 +130,9 @@ type Route struct {
 	Stream   Stream        `yaml:"stream" doc:"time limits for WebSockets, other tunnels, event streams and responses of unknown length"`
 	Body     *Size         `yaml:"body" min:"0" doc:"request body limit, instead of the listener's; 0 is unlimited"`
 
+	PoolBy     string `yaml:"pool_by" sparse:"view" doc:"a dimension, such as plan or a model's name, whose value chooses among the pools of split"`
+	IgnoreBody bool   `yaml:"ignore_body" sparse:"view" doc:"true: limits and usage don't read the body, so it need not be JSON. json: dimensions have their default, and request.json is empty"`
+
 	Auth *RouteAuth `yaml:"auth" sparse:"view" opens:"the route is open to all" doc:"how clients prove who they are; without it, the route is open to all"`
 
 	BodyMinRate *Size     `yaml:"body_min_rate" min:"0" doc:"instead of the listener's limits.body_min_rate"`
@@ -183,6 +186,8 @@ type FieldMatch struct {
 type Split struct {
 	Pool   string `yaml:"pool" required:"true" doc:"a pool's name"`
 	Weight int    `yaml:"weight" min:"0" max:"1000000" doc:"share of requests, in proportion to the others"`
+
+	For *[]string `yaml:"for" sparse:"view" opens:"the pool takes all other values" doc:"the values of pool_by that go to this pool; without it, all values that no pool lists"`
 }
 
 // Respond is a fixed response. In a demo pool it replaces the echo.
@@ -243,7 +248,7 @@ type Fallback struct {
 
 // Priority ranks a route's requests: critical, high, normal or low. From reads it from the request, falling back to Default.
 type Priority struct {
-	From    string `yaml:"from" required:"true" doc:"header:N | cookie:N | query:N | jwt:CLAIM | cert:cn | expr: CEL giving one of the priorities. A client may write what it likes in a header: let only what you trust set it"`
+	From    string `yaml:"from" required:"true" doc:"header:N | cookie:N | query:N | json:PATH | jwt:CLAIM | cert:cn | expr: CEL giving one of the priorities. A client may write what it likes in a header: let only what you trust set it"`
 	Default string `yaml:"default" default:"normal" enum:"critical,high,normal,low" alone:"true" doc:"used when the request has no valid priority"`
 }
 
@@ -289,7 +294,7 @@ type JSONTransform struct {
 	Set    []JSONValue  `yaml:"set" doc:"replaces or creates members, and any missing parent objects"`
 	Rename []JSONRename `yaml:"rename" doc:"renames members in place, replacing any that have the new name"`
 	Remove []string     `yaml:"remove" doc:"paths: user.password, items[0], items[].price, [].id, user[\"first.name\"]"`
-	Max    Size         `yaml:"max" default:"1MiB" min:"1KiB" max:"16MiB" doc:"largest body, held in memory; a larger request gets 413, a larger response 502"`
+	Max    Size         `yaml:"max" default:"1MiB" min:"1KiB" max:"16MiB" doc:"largest body that is changed, or read for limits; a larger request gets 413, a larger response 502"`
 }
 
 // JSONValue is a value in a JSON document. One of Value and JSON is given.

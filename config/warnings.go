@@ -42,6 +42,7 @@ func (c *Config) warnOfFile(now time.Time, warn warnFunc) {
 	c.warnOfAccess(warn)
 	c.warnOfPlans(warn)
 	c.warnOfTimeouts(warn)
+	c.warnOfBodies(warn)
 	c.warnOfDeciding(warn)
 	c.warnOfPressure(warn)
 	if problems := c.source.otel.warnings; problems != nil {

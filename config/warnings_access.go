@@ -223,6 +223,8 @@ func (c *Config) isChosenByClient(d *Dimension, chosen []string) bool {
 	case d.Trusted:
 	case kind == "header" || kind == "query" || kind == "cookie":
 		return isGuessable(arg)
+	case kind == "json": // beside the customer, it only itemizes usage
+		return slices.Contains(callerDimensions, d.Name) || len(c.Usage.By) == 1
 	case kind == "expr":
 		return slices.ContainsFunc(fieldsIn(arg), isGuessable) || c.firstRead(arg, expr.String, chosen) != ""
 	}

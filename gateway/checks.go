@@ -75,6 +75,9 @@ func (c *check) screen(r *request.Request) (v verdict.Verdict) {
 	if !v.Refuses() {
 		v, c.Block = c.snapshot.AdmitCaller(r)
 	}
+	if !v.Refuses() {
+		v = c.admitBody(r)
+	}
 	return v
 }
 
@@ -122,7 +125,10 @@ func (c *check) admitAddress(r *request.Request) verdict.Verdict {
 func (c *check) authorize(r *request.Request) verdict.Verdict {
 	v := c.snapshot.authorize(r, &c.Admission)
 	if !v.Refuses() && c.Route == nil && c.snapshot.Policies.ForRoute("").WantsToken {
-		return r.Authenticate()
+		v = r.Authenticate()
+	}
+	if !v.Refuses() {
+		v = c.admitBody(r)
 	}
 	return v
 }

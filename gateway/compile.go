@@ -54,6 +54,9 @@ func (g *Gateway) Compile(c *config.Config) (_ *Snapshot, err error) {
 	if s.cache, err = g.Cache.Compile(c); err != nil {
 		return nil, err
 	}
+	s.bodyReaders = policy.FindBodyReaders(s.Policies)
+	s.bodyReader = recode.Reader(&g.recoding)
+	s.unroutedBody = s.newBodyRules(s.bodyReaders.OfRoute("", false), nil, true)
 	s.rls = g.compileRLS(c)
 	s.compileServiceFields()
 	s.descriptor, _ = s.Rules.Lookup(config.DescriptorDimension)
@@ -115,6 +118,10 @@ func (g *Gateway) compileRoute(s *Snapshot, c *config.Route, rule *route.Rule) (
 			pools, reads = append(pools, p), append(reads, p.HashOn)
 		}
 	}
+	if c.PoolBy != "" {
+		r.choice = compilePoolChoice(c, r.Targets, s.Rules)
+		reads = append(reads, r.choice.dimension)
+	}
 	r.onlyDecides = c.OnlyDecides()
 
 	// A switch's dimension is not added to reads: a new switch must not make a public route refuse bad tokens.
@@ -151,6 +158,10 @@ func (g *Gateway) compileRoute(s *Snapshot, c *config.Route, rule *route.Rule) (
 		r.WantsToken = s.Rules.ReadsToken(r.priorityFrom)
 	}
 	r.WantsToken = r.WantsToken || r.policies.WantsToken || s.Rules.FromToken(reads...) || c.Usage && s.Rules.UsesTokens
+	if r.Targets == nil {
+		reads = reads[1:] // the route has no queue
+	}
+	s.compileBody(r, reads)
 	return r, nil
 }
 
@@ -166,6 +177,7 @@ func (g *Gateway) Install(s *Snapshot) {
 		g.log.Error("BUG: a shaping rule passed validation and cannot be changed", "error", err)
 	}
 	g.Cache.Install(s.cache, s.Conf)
+	g.recoding.Limit.Store(int64(s.Conf.Node.JSONMemory))
 	g.installCustomers(s.Conf)
 	g.auth.Install(s.Auth, g.activeAuth())
 

@@ -35,6 +35,8 @@ type exchange struct {
 	head http1.Head // of a response of the gateway's own
 	body []byte
 
+	json *request.Body // nil until a route reads a body
+
 	// Of listeners that decide; nil until they are needed.
 	described *described
 	call      *rlsCall

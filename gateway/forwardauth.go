@@ -27,6 +27,10 @@ func (x *exchange) serveForwardAuth() verdict.Verdict {
 	if v := x.admit(by); v.Refuses() {
 		return v
 	}
+	if body := x.Route.body; body != nil && body.Enforced && !x.Preflight {
+		x.relay.Failure = noBodyToDecide.Detail
+		return noBodyToDecide
+	}
 	if v := x.bill.Charge(x.Route.policies, r, x.client); v.Refuses() {
 		return v
 	}

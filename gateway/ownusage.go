@@ -59,7 +59,8 @@ func (g *Gateway) showUsage(x *exchange) verdict.Verdict {
 }
 
 // ownDimensions returns the dimensions that select the caller's usage. A customer that has proven its name gets that of all
-// its keys and plans. Any other dimension of usage.by may be the one that tells a caller from somebody else.
+// its keys and plans. Any other dimension of usage.by may be the one that tells a caller from somebody else,
+// unless it comes from the body, as a model does.
 func (x *exchange) ownDimensions() []string {
 	const customer = "customer"
 	r, conf := &x.request, x.snapshot.Conf
@@ -70,9 +71,15 @@ func (x *exchange) ownDimensions() []string {
 				d := r.Rules.Index(name)
 				_, given := r.PayerValue(d)
 				leftOpen := !given && r.Caller.KeyID != "" // a key speaks for the whole customer, and a token may not
-				return name != customer && (r.Rules.IsCallerDimension(d) || leftOpen)
+				return name != customer && (r.Rules.IsCallerDimension(d) || r.Rules.OnlyFromBody(d) || leftOpen)
 			})
 		}
+	}
+	ofCaller := slices.DeleteFunc(slices.Clone(conf.Usage.By), func(name string) bool {
+		return name != customer && r.Rules.OnlyFromBody(r.Rules.Index(name))
+	})
+	if len(ofCaller) > 0 {
+		return ofCaller
 	}
 	return conf.Usage.By
 }

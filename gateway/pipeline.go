@@ -94,8 +94,18 @@ func (g *Gateway) serve(x *exchange) (v verdict.Verdict) {
 		return x.answerItself()
 	}
 
-	// May the caller spend this? Every policy that applies is charged, or none. (package policy)
+	// What does the body ask for, and is there a pool for that? (jsonbody.go, poolby.go)
 	route := x.Route
+	if route.body != nil {
+		if v = x.readJSON(); v.Refuses() {
+			return v
+		}
+	}
+	if v = route.RequirePool(req); v.Refuses() {
+		return v
+	}
+
+	// May the caller spend this? Every policy that applies is charged, or none. (package policy)
 	if v = x.bill.Charge(route.policies, req, x.client); v.Refuses() {
 		if v.Reason == verdict.Limited && route.FallsBack[v.Reason] && route.fallback == nil {
 			return x.answerByFallback(v)
@@ -113,7 +123,7 @@ func (g *Gateway) serve(x *exchange) (v verdict.Verdict) {
 
 	// The route's timeout and its bandwidth count from the end of any wait for the proof or at a limit. (package pace)
 	relay.WantsJSON = x.bill.WantsJSON()
-	visit.Begun = req.Start
+	visit.Begun = req.Arrived()
 	if route.Auth != nil || x.bill.Waited() > 0 {
 		visit.Begun = mono.Now()
 	}
@@ -136,7 +146,7 @@ func (g *Gateway) serve(x *exchange) (v verdict.Verdict) {
 	}
 
 	// Ask a pool. The loop runs again only for a fallback pool, or after a 304 that the cache can't use.
-	for p := route.pick(); ; visit.Begun = mono.Now() {
+	for p := route.pick(req); ; visit.Begun = mono.Now() {
 		if !v.Refuses() { // the wait for the cache may have failed already
 			v = g.ask(x, p)
 		}
@@ -151,6 +161,7 @@ func (g *Gateway) serve(x *exchange) (v verdict.Verdict) {
 				next = x.cache.Received(g.Cache, &relay.Outgoing, relay.Response)
 			}
 			if next == caching.Deliver {
+				x.dropJSON()
 				relay.Deliver()
 				return v
 			}
@@ -253,7 +264,7 @@ func (g *Gateway) serveStored(x *exchange) verdict.Verdict {
 		head := new(http1.Head)
 		x.relay.BuildRequest(head)
 		refresh := x.cache.HandOver()
-		g.Pools.Revalidate(x.Route.pick(), &x.request, &pool.Background{Head: head, Receiver: refresh, Done: refresh.Done})
+		g.Pools.Revalidate(x.Route.pick(&x.request), &x.request, &pool.Background{Head: head, Receiver: refresh, Done: refresh.Done})
 	}
 	v := x.relay.DeliverStored()
 	x.fromCache = !v.Refuses()
@@ -264,7 +275,7 @@ func (g *Gateway) serveStored(x *exchange) verdict.Verdict {
 func (g *Gateway) mirror(x *exchange) {
 	body, stored := x.relay.Stored()
 	held := int64(0)
-	if len(body) > relay.SmallBody { // changed JSON, whose memory is bounded
+	if len(body) > relay.SmallBody { // JSON that was read or changed, whose memory is bounded
 		held = int64(len(body))
 	}
 	if stored && !x.request.Upgrade && g.recoding.Hold(held) {
@@ -327,6 +338,9 @@ func (g *Gateway) settle(x *exchange) {
 	x.relay.Reset(end)
 	x.bill.Reset()
 	visit.Reset()
+	if req.Body != nil {
+		req.Body.Clear()
+	}
 	req.Reset()
 	if x.usesCall {
 		x.call.reset()

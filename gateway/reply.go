@@ -125,6 +125,9 @@ func (x *exchange) refuse(v verdict.Verdict) {
 	if seconds := v.RetryAfter(); seconds > 0 {
 		h.AddInt("Retry-After", seconds)
 	}
+	if x.sleepsInVain(v) {
+		h.Add("X-Should-Retry", "false")
+	}
 	x.addChallenge(h, v)
 	if out.Code == grpc.NoCall {
 		x.addServiceFields(h)
@@ -141,6 +144,13 @@ func (x *exchange) refuse(v verdict.Verdict) {
 	}
 	x.body = b
 	x.reply(h, b)
+}
+
+// sleepsInVain reports whether the client is an SDK like OpenAI's or Anthropic's, and should not retry. Those sleep for all of
+// Retry-After within the call, even until next month.
+func (x *exchange) sleepsInVain(v verdict.Verdict) bool {
+	isLong := v.Retry == limiter.Never || v.Retry != limiter.Unknown && v.Retry > time.Minute
+	return v.Reason == verdict.Limited && isLong && x.request.Next("x-stainless-retry-count", 0) >= 0
 }
 
 func appendAll(b []byte, parts ...string) []byte {

@@ -12,6 +12,7 @@ import (
 	"weir/gateway/pace"
 	"weir/gateway/policy"
 	"weir/gateway/pool"
+	"weir/gateway/recode"
 	"weir/gateway/relay"
 	"weir/gateway/request"
 	"weir/gateway/route"
@@ -43,6 +44,10 @@ type Snapshot struct {
 
 	serviceFields []string // in lower case; a request that another proxy describes must not have them
 
+	bodyReaders  policy.BodyReaders
+	bodyReader   *recode.Route // gives the memory for bodies
+	unroutedBody *bodyRules    // for checks without a route; may be nil
+
 	listeners client.Listeners
 	cache     *cache.Cache // nil: no route has one
 	noRoute   *telemetry.Route
@@ -71,6 +76,9 @@ type Route struct {
 	priorityFrom     *request.Dimension // nil: all requests have the route's
 	mirror, fallback *pool.Pool         // may be nil
 
+	body   *bodyRules  // nil: nothing reads the body
+	choice *poolChoice // nil: the route has no pool_by
+
 	judged *atomic.Uint64 // see Gateway.Outcomes
 }
 
@@ -86,17 +94,18 @@ func (r *Route) fallsBackOn(reason verdict.Reason) bool {
 }
 
 // pick chooses a pool by share.
-func (r *Route) pick() *pool.Pool {
-	last := len(r.Targets) - 1
+func (r *Route) pick(req *request.Request) *pool.Pool {
+	targets := r.TargetsFor(req)
+	last := len(targets) - 1
 	if last > 0 {
 		n := rand.Float64()
-		for _, t := range r.Targets {
+		for _, t := range targets {
 			if n -= t.Share; n < 0 {
 				return t.Pool
 			}
 		}
 	}
-	return r.Targets[last].Pool
+	return targets[last].Pool
 }
 
 // Priority returns what the route, and the request if the route lets it, say of a request's priority. Policies may raise it.

@@ -83,7 +83,8 @@ func (n needs) dimension(name string) []field {
 			return nil
 		}
 	}
-	if from == "key" || slices.Contains(n.conf.CallerDimensions(), name) || strings.HasPrefix(from, "jwt:") || strings.HasPrefix(from, "cert:") {
+	isOfBody := strings.HasPrefix(from, "json:") || strings.Contains(from, "request.json")
+	if isOfBody || from == "key" || slices.Contains(n.conf.CallerDimensions(), name) || strings.HasPrefix(from, "jwt:") || strings.HasPrefix(from, "cert:") {
 		return n.oneOf(logged)
 	}
 	return n.source(from)
@@ -158,6 +159,9 @@ var variable = regexp.MustCompile(`\b(?:request|response)\s*\.\s*(method|host|pa
 func (n needs) expression(src string, reads expr.Reads, dims []int) (missing []field) {
 	for _, m := range variable.FindAllStringSubmatch(src, -1) {
 		missing = append(missing, n.source(m[1])...)
+	}
+	if reads.Body {
+		missing = append(missing, "request.json") // no log has it
 	}
 	for _, name := range reads.Headers {
 		missing = append(missing, n.source("header:"+name)...)

@@ -93,14 +93,18 @@ func remainingFor(w *weir, tenant, path string) int {
 	return number(explainFor(w, tenant, path), `"remaining":\s*(\d+)`)
 }
 
+// recipeOf returns the configuration on a page of the manual, with the endpoint @up.
+func recipeOf(t *testing.T, page string) string {
+	return base + strings.NewReplacer("127.0.0.1:8000", "@web", "127.0.0.1:9000", "@up").Replace(codeBlocks(readPage(t, "../docs/"+page), "yaml"))
+}
+
 // TestModelRecipe runs the manual's configuration against each API.
 func TestModelRecipe(t *testing.T) {
 	t.Parallel()
 	goOn := make(chan struct{})
 	up := serve(t, modelServer(goOn))
 	t.Cleanup(func() { close(goOn) })
-	recipe := strings.NewReplacer("127.0.0.1:8000", "@web", "127.0.0.1:9000", "@up").Replace(codeBlocks(readPage(t, "../docs/models.md"), "yaml"))
-	w := startWeir(t, base+"\n"+recipe, map[string]string{"up": up.addr})
+	w := startWeir(t, recipeOf(t, "models.md"), map[string]string{"up": up.addr})
 	tenants := 0
 	f := func(path, body, want string, status, tokens int) {
 		t.Helper()
@@ -108,10 +112,10 @@ func TestModelRecipe(t *testing.T) {
 		tenant := fmt.Sprint(tenants)
 		resp, _, err := tryFetch(plainClient, "POST", w.url(path), body, "Content-Type: application/json", "X-Tenant: "+tenant, "Want: "+want)
 		if want != "cut" && (err != nil || resp.StatusCode != status) {
-			t.Errorf("%s %s %s: %v, %v", path, body, want, resp, err)
+			t.Errorf("%s %.99s %s: %v, %v", path, body, want, resp, err)
 		}
 		if got := 1_000_000 - remainingFor(w, tenant, path); got != tokens {
-			t.Errorf("%s %s %s: %d tokens, want %d", path, body, want, got, tokens)
+			t.Errorf("%s %.99s %s: %d tokens, want %d", path, body, want, got, tokens)
 		}
 	}
 	const chat = "/v1/chat/completions"
@@ -142,15 +146,34 @@ func TestModelRecipe(t *testing.T) {
 	f(chat, `{"Stream":true}`, "", 200, 900)
 	f(chat, `{"stream_options":{}}`, "", 400, 0)
 	f(chat, `{}`, "reset", 502, 0)
-	if resp, _ := fetch(t, "POST", w.url(chat), `{"stream":true}`, "Content-Type: text/plain"); resp.StatusCode != 404 {
-		t.Errorf("JSON as text: %d", resp.StatusCode)
+	fetch(t, "POST", w.url(chat), `{"stream":true}`, "Content-Type: text/plain", "X-Tenant: text")
+	if got := 1_000_000 - remainingFor(w, "text", chat); got != 900 {
+		t.Errorf("JSON as text: %d tokens", got)
 	}
+	f(chat, `{"stream":true,"image":"`+strings.Repeat("A", 12<<20)+`"}`, "", 200, 900)
+
+	reserves := func(path, body string, output int) {
+		t.Helper()
+		_, got := w.admin("POST", "/api/v1/explain", fmt.Sprintf(`{"method":"POST","url":%q,"body":%q}`, path, body))
+		if want := len(body)/3 + output; number(got, `"cost":\s*(\d+)`) != want {
+			t.Errorf("%s %s: want a cost of %d in %s", path, body, want, got)
+		}
+	}
+	reserves(chat, `{"max_tokens":1,"max_completion_tokens":9000,"n":2}`, 18_000)
+	reserves(chat, `{"max_tokens":null,"max_output_tokens":1}`, 4096)
+	reserves("/v1/completions", `{"prompt":["a","b"],"max_tokens":10,"best_of":3}`, 60)
+	reserves("/v1/completions", `{"prompt":[1,2],"max_tokens":10}`, 10)
+	reserves("/v1/responses", `{"max_output_tokens":70}`, 70)
+	reserves("/v1/embeddings", `{"input":"a"}`, 0)
+	reserves("/v1/messages", `{"max_tokens":70}`, 70)
+	reserves("/v1beta/models/m:generateContent", `{"generation_config":{"maxOutputTokens":70,"candidate_count":2}}`, 140)
+	reserves("/api/chat", `{"options":{"num_predict":-1}}`, 4096)
 	if n := w.metric("weir_expression_errors_total"); n != 0 {
 		t.Errorf("%v expressions failed", n)
 	}
 
-	f("/v1/messages", `{"stream":true}`, "cut", 200, 500)
-	f(chat, `{"stream":true}`, "no usage", 200, 500)
+	f("/v1/messages", `{"stream":true}`, "cut", 200, 5+4096)
+	f(chat, `{"stream":true}`, "no usage", 200, 5+4096)
 	if n := w.metric("weir_limiter_settles_total", `policy="openai"`, `result="estimated"`); n != 1 {
 		t.Errorf("%v requests paid the estimate", n)
 	}

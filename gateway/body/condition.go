@@ -4,15 +4,17 @@ import (
 	"bytes"
 	"errors"
 	"slices"
+
+	"weir/internal/jsondoc"
 )
 
 // parseCondition returns the steps of Op.If; nil if it is empty.
-func parseCondition(path string) ([]step, error) {
+func parseCondition(path string) ([]jsondoc.Step, error) {
 	if path == "" {
 		return nil, nil
 	}
-	steps, err := parsePath(path)
-	if slices.ContainsFunc(steps, func(s step) bool { return s.element }) {
+	steps, err := jsondoc.ParsePath(path)
+	if slices.ContainsFunc(steps, func(s jsondoc.Step) bool { return s.Element }) {
 		return nil, errors.New("write a path of names, without [] or an index")
 	}
 	return steps, err
@@ -20,7 +22,7 @@ func parseCondition(path string) ([]step, error) {
 
 // holds reports whether the path leads from the value at i to one that is neither false nor null. Some servers take 1 for true,
 // ignore the case of names, or read another duplicate, so any such member counts. The pass itself reports invalid JSON.
-func (r *rewriter) holds(i int, path []step, depth int) bool {
+func (r *rewriter) holds(i int, path []jsondoc.Step, depth int) bool {
 	switch {
 	case i >= len(r.src):
 		return false
@@ -35,10 +37,10 @@ func (r *rewriter) holds(i int, path []step, depth int) bool {
 		if err != nil {
 			return false
 		}
-		if bytes.EqualFold(r.meant(raw), []byte(path[0].name)) && r.holds(value, path[1:], depth+1) {
+		if bytes.EqualFold(r.meant(raw), []byte(path[0].Name)) && r.holds(value, path[1:], depth+1) {
 			return true
 		}
-		end, err := skipValue(r.src, value, depth+1)
+		end, err := jsondoc.SkipValue(r.src, value, depth+1)
 		if err != nil {
 			return false
 		}

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"weir/internal/jsondoc"
 )
 
 // The model is a tree of what was written, changed one operation at a time.
@@ -53,20 +55,20 @@ func (v *tree) String() string {
 	return b.String()
 }
 
-func names(path []step) bool {
-	return !slices.ContainsFunc(path, func(s step) bool { return s.element })
+func names(path []jsondoc.Step) bool {
+	return !slices.ContainsFunc(path, func(s jsondoc.Step) bool { return s.Element })
 }
 
 // made returns the value at the end of path, in new objects.
-func made(path []step, value string) *tree {
+func made(path []jsondoc.Step, value string) *tree {
 	if len(path) == 0 {
 		return &tree{scalar: value}
 	}
-	return &tree{object: true, items: []item{{string(quote(path[0].name)), path[0].name, made(path[1:], value)}}}
+	return &tree{object: true, items: []item{{string(quote(path[0].Name)), path[0].Name, made(path[1:], value)}}}
 }
 
 // do returns v with op done to it, of which the rest of the path is given.
-func (v *tree) do(op Op, path []step, value string) *tree {
+func (v *tree) do(op Op, path []jsondoc.Step, value string) *tree {
 	if len(path) == 0 {
 		return &tree{scalar: value}
 	}
@@ -74,11 +76,11 @@ func (v *tree) do(op Op, path []step, value string) *tree {
 	if op.Kind == Set && v.scalar == "null" && names(path) {
 		return made(path, value)
 	}
-	if v.scalar != "" || v.object == s.element {
+	if v.scalar != "" || v.object == s.Element {
 		return v
 	}
 	hit := func(i int) bool {
-		return s.element && (s.index == all || s.index == i) || !s.element && v.items[i].meant == s.name
+		return s.Element && (s.Index == jsondoc.All || s.Index == i) || !s.Element && v.items[i].meant == s.Name
 	}
 	out := &tree{object: v.object}
 	found := false
@@ -179,11 +181,11 @@ func TestModel(t *testing.T) {
 		want := doc
 		for range rapid.IntRange(0, 5).Draw(t, "ops") {
 			op := drawOp(t)
-			path, err := parsePath(op.Path)
+			path, err := jsondoc.ParsePath(op.Path)
 			if err != nil {
 				t.Fatal(err)
 			}
-			if op.Kind == Rename && path[len(path)-1].name == op.Name {
+			if op.Kind == Rename && path[len(path)-1].Name == op.Name {
 				continue
 			}
 			ops = append(ops, op)

@@ -1,6 +1,10 @@
 package body
 
-import "slices"
+import (
+	"slices"
+
+	"weir/internal/jsondoc"
+)
 
 // node is a place in the tree of steps that one pass follows down the document. In each object one member at most leads
 // on by a name, and in each array one element at most by an index, since operations that meet are in different passes.
@@ -11,7 +15,7 @@ type node struct {
 	makes    bool // a set below is reached by names alone: what is missing here is made
 	renames  bool // a member of this object may get another name
 
-	condition []step // at the top: the pass applies only if this holds; nil: always
+	condition []jsondoc.Step // at the top: the pass applies only if this holds; nil: always
 }
 
 type member struct {
@@ -36,13 +40,13 @@ type edit struct {
 // add adds an operation that meets none of the tree's.
 func (n *node) add(o *operation) {
 	made := len(o.path) // from here on the path is names
-	for made > 0 && !o.path[made-1].element {
+	for made > 0 && !o.path[made-1].Element {
 		made--
 	}
 	for i, s := range o.path {
 		if o.kind == Set && i >= made {
 			n.makes = true
-			n.makeLast(s.name)
+			n.makeLast(s.Name)
 		}
 		if o.kind == Rename && i == len(o.path)-1 {
 			n.renames = true
@@ -62,24 +66,24 @@ func (n *node) makeLast(name string) {
 }
 
 // child returns the node that a step leads to, a new one if need be.
-func (n *node) child(s step) *node {
-	if s.element {
+func (n *node) child(s jsondoc.Step) *node {
+	if s.Element {
 		for _, e := range n.elements {
-			if e.index == s.index {
+			if e.index == s.Index {
 				return e.node
 			}
 		}
 		c := &node{}
-		n.elements = append(n.elements, element{s.index, c})
+		n.elements = append(n.elements, element{s.Index, c})
 		return c
 	}
 	for _, m := range n.names {
-		if m.name == s.name {
+		if m.name == s.Name {
 			return m.node
 		}
 	}
 	c := &node{}
-	n.names = append(n.names, member{s.name, quote(s.name), c})
+	n.names = append(n.names, member{s.Name, quote(s.Name), c})
 	return c
 }
 
@@ -96,7 +100,7 @@ func (n *node) member(name []byte) int {
 // element returns the node for an element, or nil.
 func (n *node) element(index int) *node {
 	for i := range n.elements {
-		if e := &n.elements[i]; e.index == index || e.index == all {
+		if e := &n.elements[i]; e.index == index || e.index == jsondoc.All {
 			return e.node
 		}
 	}

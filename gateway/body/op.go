@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"weir/internal/jsondoc"
 )
 
 // MaxDepth limits nesting, both before and after editing.
-const MaxDepth = 64
+const MaxDepth = jsondoc.MaxDepth
 
 // MaxOps is how many operations a program may have.
 const MaxOps = 64
@@ -47,8 +49,8 @@ type Op struct {
 
 // Errors returned by Apply.
 var (
-	ErrInvalid  = errors.New("not a JSON document")
-	ErrDepth    = errors.New("JSON is nested too deep")
+	ErrInvalid  = jsondoc.ErrInvalid
+	ErrDepth    = jsondoc.ErrDepth
 	ErrTooLarge = errors.New("JSON document is too large")
 	ErrNoRoom   = errors.New("no room to change a JSON document")
 )
@@ -83,7 +85,7 @@ func Compile(ops []Op, limit int) (*Program, error) {
 		pass = append(pass, o)
 		p.longest = max(p.longest, len(o.edit.name))
 		for _, s := range slices.Concat(o.path, o.condition) {
-			p.longest = max(p.longest, len(s.name))
+			p.longest = max(p.longest, len(s.Name))
 		}
 		p.passes[len(p.passes)-1].add(&o)
 	}
@@ -93,13 +95,13 @@ func Compile(ops []Op, limit int) (*Program, error) {
 // operation is a compiled Op.
 type operation struct {
 	kind      Kind
-	path      []step
+	path      []jsondoc.Step
 	edit      edit
-	condition []step
+	condition []jsondoc.Step
 }
 
 func (p *Program) compile(op *Op) (operation, error) {
-	path, err := parsePath(op.Path)
+	path, err := jsondoc.ParsePath(op.Path)
 	if err != nil {
 		return operation{}, err
 	}
@@ -139,7 +141,7 @@ func (p *Program) compileValue(op *Op, o *operation) error {
 		return nil
 	}
 	o.edit.value = []byte(strings.TrimSpace(op.JSON))
-	switch end, err := skipValue(o.edit.value, 0, len(o.path)); {
+	switch end, err := jsondoc.SkipValue(o.edit.value, 0, len(o.path)); {
 	case err == ErrDepth:
 		return fmt.Errorf("path and value nest deeper than %d", MaxDepth)
 	case err != nil || end < len(o.edit.value):
@@ -151,14 +153,14 @@ func (p *Program) compileValue(op *Op, o *operation) error {
 func (o *operation) compileName(name string) error {
 	last := o.path[len(o.path)-1]
 	switch {
-	case last.element:
+	case last.Element:
 		return errors.New("an element of an array has no name")
 	case name == "":
 		return errors.New("needs a new name")
-	case name == last.name:
+	case name == last.Name:
 		return errors.New("this is its name already")
 	}
-	if err := checkName(name); err != nil {
+	if err := jsondoc.CheckName(name); err != nil {
 		return err
 	}
 	o.edit.name, o.edit.value = name, quote(name)
@@ -183,26 +185,26 @@ func (o *operation) meets(b operation) bool {
 }
 
 // touched returns the paths whose values are others after o than before.
-func (o *operation) touched() [][]step {
+func (o *operation) touched() [][]jsondoc.Step {
 	last := len(o.path) - 1
 	switch {
-	case o.kind == Remove && o.path[last].element: // those behind move up
-		return [][]step{append(slices.Clone(o.path[:last]), step{element: true, index: all})}
+	case o.kind == Remove && o.path[last].Element: // those behind move up
+		return [][]jsondoc.Step{append(slices.Clone(o.path[:last]), jsondoc.Step{Element: true, Index: jsondoc.All})}
 	case o.kind == Rename:
-		return [][]step{o.path, append(slices.Clone(o.path[:last]), step{name: o.edit.name})}
+		return [][]jsondoc.Step{o.path, append(slices.Clone(o.path[:last]), jsondoc.Step{Name: o.edit.name})}
 	}
-	return [][]step{o.path}
+	return [][]jsondoc.Step{o.path}
 }
 
 // meet reports whether one path leads to or through what the other one finds, or both ask an array for elements in
 // different manners, which one node of the tree cannot answer.
-func meet(p, q []step) bool {
+func meet(p, q []jsondoc.Step) bool {
 	for i := range min(len(p), len(q)) {
 		a, b := p[i], q[i]
 		if a == b {
 			continue
 		}
-		return a.element && b.element && (a.index == all || b.index == all)
+		return a.Element && b.Element && (a.Index == jsondoc.All || b.Index == jsondoc.All)
 	}
 	return true
 }
@@ -255,8 +257,8 @@ func (p *Program) Apply(dst, src []byte, fill func(name string) (string, bool), 
 
 // check returns an error if src is not a JSON document.
 func check(src []byte) error {
-	end, err := skipValue(src, skipSpace(src, 0), 0)
-	if err == nil && skipSpace(src, end) < len(src) {
+	end, err := jsondoc.SkipValue(src, jsondoc.SkipSpace(src, 0), 0)
+	if err == nil && jsondoc.SkipSpace(src, end) < len(src) {
 		err = ErrInvalid
 	}
 	return err

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"math"
 	"sync"
+
+	"weir/internal/jsondoc"
 )
 
 // rewriter carries one pass over a document.
@@ -21,14 +23,14 @@ func (r *rewriter) document(top *node) error {
 	if cap(r.dst)-len(r.dst) < len(r.src) { // changes add little, mostly
 		r.fits(min(len(r.src)+len(r.src)/8+64, r.most-len(r.dst)))
 	}
-	if top.condition != nil && !r.holds(skipSpace(r.src, 0), top.condition, 0) {
+	if top.condition != nil && !r.holds(jsondoc.SkipSpace(r.src, 0), top.condition, 0) {
 		top = nil
 	}
-	end, err := r.value(skipSpace(r.src, 0), top, 0)
+	end, err := r.value(jsondoc.SkipSpace(r.src, 0), top, 0)
 	switch {
 	case err != nil:
 		return err
-	case skipSpace(r.src, end) < len(r.src):
+	case jsondoc.SkipSpace(r.src, end) < len(r.src):
 		return ErrInvalid
 	}
 	r.replace(len(r.src), len(r.src), nil)
@@ -74,11 +76,11 @@ func (r *rewriter) replace(start, end int, b []byte) {
 // A node is as deep as its path, so what recurses is never deeper than MaxDepth.
 func (r *rewriter) value(i int, n *node, depth int) (int, error) {
 	if n == nil || i >= len(r.src) {
-		return skipValue(r.src, i, depth)
+		return jsondoc.SkipValue(r.src, i, depth)
 	}
 	switch c := r.src[i]; {
 	case n.edit.kind == Set:
-		end, err := skipValue(r.src, i, depth)
+		end, err := jsondoc.SkipValue(r.src, i, depth)
 		if err == nil {
 			r.replace(i, end, r.filled(&n.edit))
 		}
@@ -88,14 +90,14 @@ func (r *rewriter) value(i int, n *node, depth int) (int, error) {
 	case c == '[' && len(n.elements) > 0:
 		return r.array(i, n, depth)
 	case c == 'n' && n.makes:
-		end, err := skipWord(r.src, i, "null")
+		end, err := jsondoc.SkipWord(r.src, i, "null")
 		if err == nil {
 			r.replace(i, end, nil)
 			r.make(n)
 		}
 		return end, err
 	}
-	return skipValue(r.src, i, depth)
+	return jsondoc.SkipValue(r.src, i, depth)
 }
 
 // items is the state of a walk through an object's members or an array's elements.
@@ -110,20 +112,20 @@ func (r *rewriter) remove(l *items, start, end int) {
 		r.replace(l.sep, end, nil)
 		return
 	}
-	if i := skipSpace(r.src, end); i < len(r.src) && r.src[i] == ',' {
-		end = skipSpace(r.src, i+1)
+	if i := jsondoc.SkipSpace(r.src, end); i < len(r.src) && r.src[i] == ',' {
+		end = jsondoc.SkipSpace(r.src, i+1)
 	}
 	r.replace(start, end, nil)
 }
 
 // next goes from the end of an item to the next one, or behind the bracket that closes.
 func (r *rewriter) next(l *items, end int, closing byte) (_ int, more bool, err error) {
-	i := skipSpace(r.src, end)
+	i := jsondoc.SkipSpace(r.src, end)
 	switch {
 	case i >= len(r.src):
 	case r.src[i] == ',':
 		l.sep = i
-		return skipSpace(r.src, i+1), true, nil
+		return jsondoc.SkipSpace(r.src, i+1), true, nil
 	case r.src[i] == closing:
 		return i + 1, false, nil
 	}
@@ -132,17 +134,17 @@ func (r *rewriter) next(l *items, end int, closing byte) (_ int, more bool, err 
 
 // name reads the name of the member at i: the inside of the string, and where the value begins.
 func (r *rewriter) name(i int) (raw []byte, value int, err error) {
-	end, err := skipString(r.src, i)
+	end, err := jsondoc.SkipString(r.src, i)
 	if err != nil {
 		return nil, end, err
 	}
-	value, err = skipColon(r.src, end)
+	value, err = jsondoc.SkipColon(r.src, end)
 	return r.src[i+1 : end-1], value, err
 }
 
 // enter goes from an object's or array's opening bracket to its first item, or behind the bracket that closes.
 func (r *rewriter) enter(i int, closing byte) (_ int, more bool) {
-	i = skipSpace(r.src, i+1)
+	i = jsondoc.SkipSpace(r.src, i+1)
 	if i < len(r.src) && r.src[i] == closing {
 		return i + 1, false
 	}
@@ -208,7 +210,7 @@ func (r *rewriter) renamed(i int, n *node, depth int) (found uint64, err error) 
 		if k := n.member(r.meant(raw)); k >= 0 && n.names[k].edit.kind == Rename {
 			found |= 1 << k
 		}
-		end, err := skipValue(r.src, value, depth+1)
+		end, err := jsondoc.SkipValue(r.src, value, depth+1)
 		if err != nil {
 			return 0, err
 		}
@@ -363,6 +365,6 @@ func (s *scratch) meant(raw []byte) []byte {
 	if len(raw) > 6*s.longest || bytes.IndexByte(raw, '\\') < 0 {
 		return raw
 	}
-	s.name = appendMeant(s.name[:0], raw)
+	s.name = jsondoc.AppendUnescaped(s.name[:0], raw)
 	return s.name
 }

@@ -1,6 +1,7 @@
 package caching
 
 import (
+	"encoding/json"
 	"slices"
 	"strings"
 	"time"
@@ -65,11 +66,16 @@ func NewRoute(store *cache.Cache, c *config.Route, rules *request.Rules, t *tran
 	r.private = c.Auth != nil && !k.Shared && !slices.ContainsFunc(r.Key, groupsCallers)
 	r.Key = append(r.Key, t.QueryDimensions...) // another query gets another response
 
+	if c.PoolBy != "" { // and so does another pool
+		r.Key = append(r.Key, rules.Index(c.PoolBy))
+	}
+	split, _ := json.Marshal(c.Split) // by value, since it has pointers
+
 	changeable := int64(0) // a route that changes JSON stores only what it can change
 	if re.ChangesResponse() {
 		changeable = re.Response.Limit
 	}
-	r.identity = identity.Of(c.Name, c.Pool, c.Split, c.Rewrite, c.Request, t.Response.Drop, changeable, k.IgnoreCookies, rules.Meaning(k.Key...),
+	r.identity = identity.Of(c.Name, c.Pool, c.PoolBy, split, c.Rewrite, c.Request, t.Response.Drop, changeable, k.IgnoreCookies, rules.Meaning(k.Key...),
 		c.Auth != nil, r.private)[:16]
 	for i, name := range resultNames {
 		r.results[i] = hub.CacheRequests(c.Name, name)

@@ -33,6 +33,7 @@ type Question struct {
 	Method string
 	URL    string // absolute, or a path
 	Header http.Header
+	Body   []byte
 	Remote string // address of the client; empty is 127.0.0.1
 
 	// One of these, if set, stands in for the request's proof.
@@ -182,6 +183,9 @@ func (e *Explanation) follow(s *gateway.Snapshot, q *Question, visit *pool.Visit
 	}
 	var m gateway.Admission
 	v := s.Admit(r, auth.Entrance{Customer: q.Customer, APIKey: q.APIKey, Explains: true}, &m)
+	if !v.Refuses() && !m.Preflight {
+		v = cmp.Or(s.AdmitBody(r, q.Body, &m), m.Route.RequirePool(r))
+	}
 	e.Route = r.Route
 	if path, ok := m.Respelled(); ok {
 		e.describeSpelling(s.Rules.Secrets.Hider(&m.Route.Conf.Match)(path))
@@ -243,10 +247,11 @@ func (e *Explanation) follow(s *gateway.Snapshot, q *Question, visit *pool.Visit
 		e.Cache = rt.Cache.Explain(out)
 	}
 	v = cmp.Or(v, visit.SetDeadline(c.Timeout))
-	for _, t := range rt.Targets {
+	targets := rt.TargetsFor(r)
+	for _, t := range targets {
 		p, miss := visit.Explain(t.Pool, rt.FallsBack[verdict.BreakerOpen])
 		p.Share = t.Share
-		if len(rt.Targets) == 1 {
+		if len(targets) == 1 {
 			v = cmp.Or(v, miss)
 		}
 		e.Pools = append(e.Pools, p)
@@ -265,7 +270,7 @@ func (e *Explanation) follow(s *gateway.Snapshot, q *Question, visit *pool.Visit
 	}
 
 	// How long the response may go on.
-	e.Stream = &Stream{"until the answer is sent", orNone(rt.Targets[0].Pool.Conf.Timeout.Idle) + ", as its pool says", orNone(c.Stream.MaxLifetime)}
+	e.Stream = &Stream{"until the answer is sent", orNone(targets[0].Pool.Conf.Timeout.Idle) + ", as its pool says", orNone(c.Stream.MaxLifetime)}
 	if r.Upgrade {
 		e.Stream.Seat, e.Stream.Idle = "until the 101; then one of the pool's tunnels", "as its listener's limits.idle_timeout"
 	} else if !rt.HoldsSeat {

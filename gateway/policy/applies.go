@@ -166,7 +166,7 @@ func (s *Set) overrideText(v *variant) string {
 
 // perRequest reports whether a dimension differs between the requests of one caller.
 func (s *Set) perRequest(dim int) bool {
-	return slices.Contains([]string{"route", "path", "method"}, s.rules.Dimensions[dim].Name)
+	return s.rules.FromBody(dim) != 0 || slices.Contains([]string{"route", "path", "method"}, s.rules.Dimensions[dim].Name)
 }
 
 // sighting is when requests used a bucket.

@@ -1,7 +1,10 @@
 package policy
 
 import (
+	"cmp"
+	"math"
 	"net/http"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -74,13 +77,15 @@ type charged struct {
 
 	settled, refunded bool // whichever came first
 	refusedBy         *policy
+
+	calls []batchCall // of a batch; uses has their sums
 	entry
 }
 
 // Charge takes the request's cost from every policy that applies, or from none. It waits if a policy says so, and raises r.Priority
 // to that of the policies. r must stay valid until the costs are corrected.
 func (b *Bill) Charge(route *Route, r *request.Request, c Client) verdict.Verdict {
-	b.uses = route.find(b.uses[:0], r, true)
+	b.planCalls(r, func(uses []use, call *request.Request) []use { return estimate(route.find(uses, call, true), call) })
 	b.FindPayer()
 	if len(b.uses) == 0 {
 		return verdict.Verdict{}
@@ -88,9 +93,7 @@ func (b *Bill) Charge(route *Route, r *request.Request, c Client) verdict.Verdic
 	b.set, b.req = route.set, r
 	for i := range b.uses {
 		u := &b.uses[i]
-		u.estimate(r)
 		b.add(u)
-		r.Priority = max(r.Priority, u.p.priority)
 		b.seated = b.seated || u.p.seats
 		if s := u.p.settle; s != nil {
 			b.correctable, b.wantsJSON, b.wantsMessages = true, b.wantsJSON || s.Needs().JSON, b.wantsMessages || s.Needs().Messages
@@ -102,7 +105,7 @@ func (b *Bill) Charge(route *Route, r *request.Request, c Client) verdict.Verdic
 	}
 
 	// Ask. Windows and seats can't schedule a turn, so a request that may queue there asks again.
-	refused := b.take(r.Start)
+	refused := b.take(r.Arrived())
 	if refused >= 0 && b.uses[refused].p.retriesFor > 0 {
 		cell := b.uses[refused].p.cell
 		b.delayedBy = b.uses[refused].p.Name
@@ -129,6 +132,41 @@ func (b *Bill) Charge(route *Route, r *request.Request, c Client) verdict.Verdic
 		}
 	}
 	return verdict.Verdict{}
+}
+
+// batchCall is one call of a batch, with what it costs by itself.
+type batchCall struct {
+	request *request.Request
+	uses    []use
+}
+
+// planCalls sets b.uses to what plan appends for r. For a batch it adds up the calls by bucket, so that all are charged or none.
+func (b *Bill) planCalls(r *request.Request, plan func([]use, *request.Request) []use) {
+	b.uses = b.uses[:0]
+	if r.Batch() == nil {
+		b.uses = plan(b.uses, r)
+		return
+	}
+	type bucket struct {
+		v   *variant
+		key limiter.Key
+	}
+	places := map[bucket]int{}
+	for _, call := range r.Batch() {
+		uses := plan(nil, call)
+		b.calls = append(b.calls, batchCall{call, uses})
+		r.Priority = min(r.Priority, call.Priority)
+		for _, u := range uses {
+			at := bucket{u.v.listed, u.key}
+			if i, ok := places[at]; ok {
+				b.uses[i].n += min(u.n, math.MaxInt64-b.uses[i].n)
+				continue
+			}
+			places[at] = len(b.uses)
+			u.call = call
+			b.uses = append(b.uses, u)
+		}
+	}
 }
 
 // refusal returns the verdict of use i, which has refused.
@@ -215,7 +253,7 @@ func (b *Bill) count(r *request.Request, ds []limiter.Decision, refused int) {
 	for i := range b.uses {
 		p := b.uses[i].p
 		if v := b.uses[i].v; v.spec.Algorithm == limiter.Quota && v.Limit > 0 {
-			b.set.noteSpender(r, &b.uses[i], &ds[i])
+			b.set.noteSpender(cmp.Or(b.uses[i].call, r), &b.uses[i], &ds[i])
 		}
 		switch counts := refused < 0 || p.shadow; {
 		case i == refused || counts && p.soft && !ds[i].OK:
@@ -354,9 +392,21 @@ func (b *Bill) addFields(h *http1.Head, ds []limiter.Decision) {
 		shown := append(make([]int, 0, maxShown), tight)
 		buf := append(h.Open("RateLimit-Policy"), b.uses[tight].v.field...)
 		for i := range ds {
-			if i != tight && !b.uses[i].v.soft && ds[i].Left != notAsked && len(shown) < maxShown {
-				shown, buf = append(shown, i), append(append(buf, ", "...), b.uses[i].v.field...)
+			if i == tight || b.uses[i].v.soft || ds[i].Left == notAsked {
+				continue
 			}
+			same := -1
+			if b.calls != nil { // of a batch's keys at one policy, the tightest is shown
+				same = slices.IndexFunc(shown, func(j int) bool { return b.uses[j].p == b.uses[i].p })
+			}
+			if same < 0 && len(shown) < maxShown {
+				shown = append(shown, i)
+			} else if same > 0 && ds[i].Left < ds[shown[same]].Left {
+				shown[same] = i
+			}
+		}
+		for _, i := range shown[1:] {
+			buf = append(append(buf, ", "...), b.uses[i].v.field...)
 		}
 		h.End(buf)
 		buf = h.Open("RateLimit")
@@ -411,18 +461,31 @@ func (b *Bill) AddTags(h *http1.Head) {
 	}
 	buf, sep := h.Open("Weir-Limited"), ""
 	for i, d := range b.decisions() {
-		if u := &b.uses[i]; u.p.tag && !d.OK {
+		if u := &b.uses[i]; u.p.tag && b.firstOver(i, d) {
 			buf, sep = append(append(buf, sep...), u.v.text.Quoted...), ", "
 		}
 	}
 	h.End(buf)
 }
 
+// firstOver reports whether use i is over its limit, and the first such use of its policy. A batch may have several.
+func (b *Bill) firstOver(i int, d limiter.Decision) bool {
+	if d.OK {
+		return false
+	}
+	for j, earlier := range b.decisions()[:i] {
+		if !earlier.OK && b.uses[j].p == b.uses[i].p {
+			return false
+		}
+	}
+	return true
+}
+
 // AppendViolated appends the members of a JSON array: the name of first, then the other policies that would have refused too.
 func (b *Bill) AppendViolated(buf []byte, first *verdict.Limit) []byte {
 	buf = append(buf, first.Quoted...)
 	for i, d := range b.decisions() {
-		if u := &b.uses[i]; !d.OK && !u.v.soft && u.p.Name != first.Policy {
+		if u := &b.uses[i]; b.firstOver(i, d) && !u.v.soft && u.p.Name != first.Policy {
 			buf = append(append(buf, ','), u.v.text.Quoted...)
 		}
 	}

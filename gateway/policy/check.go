@@ -29,6 +29,7 @@ type CheckQuestion struct {
 	Tokens   int64             // units; 0 peeks
 	Metadata map[string]string // values of dimensions by name; endpoint: the path; method, host
 	Headers  map[string]string // the request's header fields, which CheckHeaders has accepted
+	Body     []byte            // the request's JSON, which Screen reads
 	ByCost   bool              // pay each policy's cost, and ignore Tokens
 	Policies []string          // charge only these and their ancestors; empty: all that apply
 
@@ -98,20 +99,24 @@ func (s *Set) Check(q CheckQuestion, findRoute func(*request.Request)) CheckAnsw
 		}
 	}
 	b := &Bill{charged: charged{set: s, req: r}}
-	if len(q.Policies) > 0 {
-		b.uses, a.Skipped = s.planNamed(r, q.Policies, q.Metadata["endpoint"] != "")
-	} else {
-		b.uses = s.routeOf(r).plan(nil, r)
-	}
+	b.planCalls(r, func(uses []use, call *request.Request) []use {
+		if len(q.Policies) > 0 {
+			uses, a.Skipped = s.planNamed(call, q.Policies, q.Metadata["endpoint"] != "")
+		} else {
+			uses = s.routeOf(call).plan(uses, call)
+		}
+		for i := range uses {
+			uses[i].n = q.Tokens
+			if q.ByCost || uses[i].p.seats {
+				uses[i].estimate(call)
+			}
+		}
+		return uses
+	})
 	costs := make([]int64, len(b.uses))
 	for i, u := range b.uses {
-		costs[i] = q.Tokens
-		if q.ByCost || u.p.seats {
-			costs[i] = u.p.units(r)
-			b.uses[i].probes = u.p.probes(costs[i])
-		}
+		costs[i] = u.n
 	}
-
 	ds, refused := b.takeWithoutSeats(costs, now)
 	for i, u := range b.uses {
 		if u.p.seats && !q.ByCost && q.Tokens == 0 { // a look takes no seat either
@@ -216,8 +221,7 @@ func (b *Bill) takeWithoutSeats(costs []int64, now mono.Time) (ds []limiter.Deci
 		u := &b.uses[i]
 		if u.p.seats {
 			ds[i] = b.set.peek(*u, costs[i], now)
-		} else {
-			u.n = costs[i]
+			u.n = 0
 		}
 		if refused < 0 && u.p.seats && !u.v.soft && !ds[i].OK {
 			refused = i

@@ -223,6 +223,7 @@ func compilePolicy(c *config.Policy, rules *request.Rules) (p *policy, err error
 		p.repeats = append(p.repeats, seen[o.When])
 		seen[o.When]++
 	}
+	p.used = used
 	p.wantsToken = rules.FromToken(used...)
 	return p, nil
 }

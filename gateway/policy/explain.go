@@ -39,7 +39,9 @@ type Explained struct {
 
 // Explain says which policies apply to r, and why the others of its route don't. It spends nothing, but raises r.Priority as Charge does.
 func (s *Set) Explain(r *request.Request) (e Explanation) {
-	uses := s.routeOf(r).plan(nil, r)
+	var b Bill
+	b.planCalls(r, func(uses []use, call *request.Request) []use { return estimate(s.routeOf(call).plan(uses, call), call) })
+	uses := b.uses
 	entitled := s.entitlementOf(r.Caller.Plan, r.Caller.Customer)
 	first := len(uses) // that refuses
 	ofRoute := s.Names(r.Route)
@@ -48,7 +50,13 @@ func (s *Set) Explain(r *request.Request) (e Explanation) {
 		if i < 0 && !slices.Contains(ofRoute, p.Name) {
 			continue
 		}
-		entry := p.pick(r)
+		call := r
+		for j, u := range uses { // of a batch's keys, one that refuses is shown
+			if u.p == p && u.call != nil && (j == i || !s.peek(u, u.needs(), r.Start).OK) {
+				i, call = j, u.call
+			}
+		}
+		entry := p.pick(call)
 		v := s.variantFor(p.table[entry], entitled, r.Start)
 		x := Explained{Policy: p.Name, Level: p.Depth, Applies: i >= 0, Algorithm: p.Algorithm, Mode: p.Mode, Action: p.Action,
 			Limit: v.Limit, Window: p.window, Burst: v.Burst}
@@ -61,7 +69,6 @@ func (s *Set) Explain(r *request.Request) (e Explanation) {
 		if row := entry / p.columns; row > 0 {
 			x.Override = s.rules.Secrets.Expression(p.Overrides[row-1].When)
 		}
-		uses[i].estimate(r)
 		x.Cost = uses[i].n
 		d := s.peek(uses[i], uses[i].needs(), r.Start)
 		x.Allowed = d.OK
@@ -71,7 +78,6 @@ func (s *Set) Explain(r *request.Request) (e Explanation) {
 		x.ResetMS = Millis(d.Reset)
 		e.Policies = append(e.Policies, x)
 
-		r.Priority = max(r.Priority, p.priority)
 		e.WantsJSON = e.WantsJSON || p.settle != nil && p.settle.Needs().JSON
 		if queues := p.retriesFor > 0 && d.Retry <= p.retriesFor && d.Retry != limiter.Never; !d.OK && !v.soft && !queues {
 			first = min(first, i)

@@ -10,6 +10,7 @@ import (
 // Left is what a caller has left of a limit.
 type Left struct {
 	Policy    string `json:"policy"`
+	For       string `json:"for,omitempty"` // such as model=large, if the limit counts by a value of the body
 	Limit     int64  `json:"limit"`
 	Window    string `json:"window,omitempty"`
 	Remaining int64  `json:"remaining"`
@@ -18,32 +19,47 @@ type Left struct {
 
 // Left returns the enforced limits of r's sender on all routes, and spends nothing.
 // It omits limits that all callers share, those with a bucket for each route, path or method, and those that the
-// sender is exempt from.
+// sender is exempt from. A limit by a dimension of the body is shown for each value that the dimension lists.
 func (s *Set) Left(r *request.Request) []Left {
 	all := []Left{}
 	for _, p := range s.policies {
-		if p.soft || len(p.dims) == 0 && p.when == nil || slices.ContainsFunc(p.dims, s.perRequest) {
+		varying := slices.DeleteFunc(slices.Clone(p.dims), func(d int) bool { return !s.perRequest(d) })
+		switch {
+		case p.soft, len(p.dims) == 0 && p.when == nil:
+		case len(varying) == 0:
+			all = p.appendLeft(all, s, r, "")
+		case len(varying) == 1 && len(p.dims) > 1 && !s.rules.Dimensions[varying[0]].Secret:
+			d := &s.rules.Dimensions[varying[0]]
+			for _, value := range d.Values() {
+				call := *r
+				call.SetDimension(varying[0], value)
+				all = p.appendLeft(all, s, &call, d.Name+"="+value)
+			}
+		}
+	}
+	return all
+}
+
+// appendLeft appends what r's sender has left of p, if p limits it.
+func (p *policy) appendLeft(all []Left, s *Set, r *request.Request, label string) []Left {
+	uses := p.apply(nil, r, nil)
+	s.entitle(uses, r)
+	for _, u := range uses {
+		if u.v.exempt {
 			continue
 		}
-		uses := p.apply(nil, r, nil)
-		s.entitle(uses, r)
-		for _, u := range uses {
-			if u.v.exempt {
+		d := s.peek(u, 0, mono.Now())
+		if p.when != nil && !holds(p.when, r, true) {
+			// The condition may hold for the caller's other requests. Its bucket shows that it has.
+			_, _, used := u.v.limiter.Counts(u.key)
+			if p.Scope == "strict" || p.Scope == "cluster" && p.Counts() { // all gateways must agree
+				used = d.Left < u.v.Burst
+			}
+			if !used || len(p.dims) == 0 || !p.when.ReadsRequest() && !slices.ContainsFunc(p.when.Uses(), s.perRequest) {
 				continue
 			}
-			d := s.peek(u, 0, mono.Now())
-			if p.when != nil && !holds(p.when, r, true) {
-				// The condition may hold for the caller's other requests. Its bucket shows that it has.
-				_, _, used := u.v.limiter.Counts(u.key)
-				if p.Scope == "strict" || p.Scope == "cluster" && p.Counts() { // all gateways must agree
-					used = d.Left < u.v.Burst
-				}
-				if !used || len(p.dims) == 0 || !p.when.ReadsRequest() && !slices.ContainsFunc(p.when.Uses(), s.perRequest) {
-					continue
-				}
-			}
-			all = append(all, Left{p.Name, u.v.Limit, p.window, max(0, d.Left), Millis(d.Reset)})
 		}
+		all = append(all, Left{Policy: p.Name, For: label, Limit: u.v.Limit, Window: p.window, Remaining: max(0, d.Left), ResetMS: Millis(d.Reset)})
 	}
 	return all
 }

@@ -3,6 +3,7 @@ package policy
 import (
 	"encoding/binary"
 	"hash/maphash"
+	"slices"
 
 	"weir/gateway/request"
 	"weir/internal/identity"
@@ -131,7 +132,9 @@ func (b *Bill) payerKey() limiter.Key {
 // Progress counts a running stream with its bytes so far, so that each part belongs to its own minute and survives a crash.
 // Calls must not overlap with each other or with Messages.
 func (b *Bill) Progress(bytesIn, bytesOut int64) {
-	b.record(&usage.Counts{Requests: 1, BytesIn: bytesIn, BytesOut: bytesOut}, false)
+	if b.calls == nil {
+		b.record(&usage.Counts{Requests: 1, BytesIn: bytesIn, BytesOut: bytesOut}, false)
+	}
 }
 
 // Record counts a request that has ended, less what Progress has counted. It fills in the units.
@@ -143,6 +146,10 @@ func (b *Bill) Record(used *usage.Counts) {
 		b.entered = false
 		defer b.meter.Activity.Leave()
 	}
+	if b.calls != nil {
+		b.recordCalls(*used)
+		return
+	}
 	// The usual request costs the same at all its policies, and is counted without another look at them.
 	paid := used.Refused == 0 && b.refusedBy == nil && !b.refunded
 	if paid && b.priced && !b.uneven && !b.correctable && b.recorded.requests == 0 {
@@ -152,6 +159,26 @@ func (b *Bill) Record(used *usage.Counts) {
 		}
 	}
 	b.record(used, true)
+}
+
+// recordCalls counts each call of a batch as a request with its own dimensions. The first has the bytes and the time.
+func (b *Bill) recordCalls(used usage.Counts) {
+	for _, call := range b.calls {
+		own := b.billOf(call)
+		own.Open(b.set, call.request)
+		own.FindPayer()
+		own.Record(new(used))
+		used.BytesIn, used.BytesOut = 0, 0
+		used.Time = 0
+	}
+}
+
+// billOf returns a bill that counts one call of a batch. It can't charge.
+func (b *Bill) billOf(call batchCall) *Bill {
+	own := &Bill{uses: call.uses, charged: charged{set: b.set, refunded: b.refunded, refusedBy: b.refusedBy}}
+	own.uneven = true // so that Record looks at each use
+	own.priced = slices.ContainsFunc(call.uses, func(u use) bool { return b.set.prices(u.p) })
+	return own
 }
 
 // jointRow returns the row of the totals and all the request's policies.
@@ -229,7 +256,15 @@ func (b *Bill) owed(u *use, final bool) int64 {
 }
 
 // Units returns the request's units in the books' totals. It is valid from Settle or Refund until Reset.
-func (b *Bill) Units() int64 { return b.units(true) }
+func (b *Bill) Units() (sum int64) {
+	if b.calls == nil || b.set == nil {
+		return b.units(true)
+	}
+	for _, call := range b.calls {
+		sum += b.billOf(call).units(true)
+	}
+	return sum
+}
 
 func (b *Bill) units(final bool) (most int64) {
 	if b.set == nil || b.refunded || b.refusedBy != nil {
@@ -260,7 +295,17 @@ func (s *Set) prices(p *policy) bool {
 // Charges yields what each policy charged. It is valid as long as Units.
 func (b *Bill) Charges(yield func(policy string, units int64) bool) {
 	for i := range b.uses {
-		if u := &b.uses[i]; b.refusedBy != nil || !yield(u.p.Name, b.owed(u, true)) {
+		u := &b.uses[i]
+		if b.calls != nil && u.p.indexIn(b.uses) < i {
+			continue
+		}
+		units := b.owed(u, true)
+		for j := i + 1; b.calls != nil && j < len(b.uses); j++ { // a batch may have several keys at a policy
+			if b.uses[j].p == u.p {
+				units += b.owed(&b.uses[j], true)
+			}
+		}
+		if b.refusedBy != nil || !yield(u.p.Name, units) {
 			return
 		}
 	}

@@ -56,6 +56,7 @@ type policy struct {
 	cost      *expr.Program // nil: fixedCost
 	fixedCost int64
 	settle    *expr.Settle
+	used      []int        // the dimensions of its key and its expressions
 	reads     []expr.Reads // of all its expressions
 
 	overrides  index
@@ -108,6 +109,8 @@ type use struct {
 	v   *variant
 	key limiter.Key
 	n   int64 // units
+
+	call *request.Request // in a batch, the first call with this key; otherwise nil
 
 	recorded int64 // units that the books have
 	inTotals bool  // its last count equals the request's totals, and shares their row

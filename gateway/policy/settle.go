@@ -222,6 +222,15 @@ func (u *use) estimate(r *request.Request) {
 	u.probes = u.p.probes(u.n)
 }
 
+// estimate sets the costs of r's uses, and raises its priority to that of their policies.
+func estimate(uses []use, r *request.Request) []use {
+	for i := range uses {
+		uses[i].estimate(r)
+		r.Priority = max(r.Priority, uses[i].p.priority)
+	}
+	return uses
+}
+
 // needs returns the units that must be left for the request to pass.
 func (u *use) needs() int64 {
 	if u.probes {

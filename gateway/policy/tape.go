@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"cmp"
 	"strconv"
 
 	"weir/gateway/internal/busiest"
@@ -57,7 +58,7 @@ func (b *Bill) tapeArrival(r *request.Request, ds []limiter.Decision, refused in
 		if !tape.Add(u.track(), &run) {
 			r.Scratch = r.Scratch[:0]
 			for j, dim := range u.p.dims {
-				v, _ := r.Dimension(dim)
+				v, _ := cmp.Or(u.call, r).Dimension(dim)
 				r.Scratch = appendName(r.Scratch, j, r.Rules, dim, v)
 			}
 			tape.Begin(u.track(), r.Scratch[:min(len(r.Scratch), busiest.MaxNameBytes)], &run)

@@ -42,7 +42,7 @@ func noteCaller(c *callers, r *request.Request, uses []use, n uint64) {
 	names := r.Scratch[:0]
 	for _, u := range uses {
 		start := len(names)
-		names = appendCallerName(names, r, u.p)
+		names = appendCallerName(names, cmp.Or(u.call, r), u.p)
 		if len(names) > start {
 			noted = append(noted, busiest.Use[*variant]{Caller: names[start:], Limit: u.v.tracked(), Key: u.key, Units: u.n})
 		}
@@ -54,9 +54,13 @@ func noteCaller(c *callers, r *request.Request, uses []use, n uint64) {
 			continue
 		}
 		p := u.Limit.Variant.policy
-		if values := secretValues(r, p.dims); values != nil || isNamedByKey(r, p) {
+		call := r
+		if i := slices.IndexFunc(uses, func(of use) bool { return of.call != nil && of.key == u.Key }); i >= 0 {
+			call = uses[i].call
+		}
+		if values := secretValues(call, p.dims); values != nil || isNamedByKey(call, p) {
 			start := len(names)
-			names = appendValues(names, r, p.dims)
+			names = appendValues(names, call, p.dims)
 			c.Describe(u, names[start:], values)
 		}
 	}

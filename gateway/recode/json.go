@@ -1,10 +1,8 @@
 package recode
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"strconv"
 	"strings"
 
@@ -16,9 +14,11 @@ import (
 	"weir/internal/http1"
 )
 
-var noRoom = verdict.Verdict{Reason: verdict.QueueFull, Detail: "too many JSON bodies are being changed", Close: true}
+// NoRoom refuses a request for whose JSON there is no memory.
+var NoRoom = verdict.Verdict{Reason: verdict.QueueFull, Detail: "too many JSON bodies are being changed or read, and node.json_memory is used up", Close: true}
 
-func tooLargeToChange(bound int64) verdict.Verdict {
+// TooLarge refuses a request whose JSON has more bytes than bound.
+func TooLarge(bound int64) verdict.Verdict {
 	return verdict.Verdict{Reason: verdict.TooLarge, Detail: "JSON may have " + strconv.FormatInt(bound, 10) + " bytes here, as sent and as it is passed on", Close: true}
 }
 
@@ -48,36 +48,29 @@ func (r *Route) ChangesRequest(req *request.Request) bool {
 // ChangeRequest reads a request's JSON whole, and appends the changed body to dst. It corrects the request's head to match.
 func (c *Coder) ChangeRequest(dst []byte, from *client.Exchange, req *request.Request) ([]byte, verdict.Verdict) {
 	if encoded(req.Head) {
-		return dst, verdict.Verdict{Reason: verdict.BadRequest, Status: 415, Detail: "JSON is taken without a Content-Encoding here: send it as it is", Close: true}
+		return dst, compressed
 	}
+	if v := c.ReadRequest(from, c.route.Request.Limit); v.Refuses() {
+		return dst, v
+	}
+	return c.ChangeBody(dst, c.Plain, from, req)
+}
+
+// ChangeBody is ChangeRequest for a body that has been read.
+func (c *Coder) ChangeBody(dst, plain []byte, from *client.Exchange, req *request.Request) ([]byte, verdict.Verdict) {
 	d := c.route.Request
-	bound := min(cmp.Or(from.BodyLimit(), d.Limit), d.Limit)
-	from.SetBodyLimit(bound)
-	if from.Left() > bound { // before a read sends 100 Continue
-		return dst, tooLargeToChange(bound)
-	}
-	for !from.Done() {
-		switch piece, err := from.Next(); {
-		case errors.Is(err, http1.BodyTooLarge):
-			return dst, tooLargeToChange(bound)
-		case err != nil && err != io.EOF:
-			return dst, from.Fault(err)
-		case !c.take(piece, bound):
-			return dst, noRoom
-		}
-	}
-	if len(c.Plain) == 0 {
+	if len(plain) == 0 {
 		return dst, verdict.Verdict{}
 	}
 	if !c.Hold(cap(dst)) {
-		return dst, noRoom
+		return dst, NoRoom
 	}
-	dst, err := c.apply(d, dst, c.Plain, req)
+	dst, err := c.apply(d, dst, plain, req)
 	switch {
 	case errors.Is(err, jsonbody.ErrTooLarge):
-		return dst, tooLargeToChange(d.Limit)
+		return dst, TooLarge(d.Limit)
 	case errors.Is(err, jsonbody.ErrNoRoom), err == nil && !c.Hold(len(dst)): // it is copied behind its head to be sent
-		return dst, noRoom
+		return dst, NoRoom
 	case err != nil:
 		return dst, verdict.Bad("the body cannot be read: " + err.Error())
 	}
@@ -115,7 +108,7 @@ func (c *Coder) Take(piece []byte) verdict.Verdict {
 		return d.tooLong()
 	}
 	if !c.take(piece, d.Limit) {
-		return noRoom
+		return NoRoom
 	}
 	return verdict.Verdict{}
 }
@@ -139,14 +132,14 @@ func (c *Coder) ChangeResponse(plain []byte, req *request.Request) verdict.Verdi
 		return verdict.Verdict{}
 	}
 	if !c.Hold(0) {
-		return noRoom
+		return NoRoom
 	}
 	var err error
 	switch c.made, err = c.apply(c.route.Response, c.made[:0], plain, req); {
 	case errors.Is(err, jsonbody.ErrTooLarge):
 		return c.route.Response.tooLong()
 	case errors.Is(err, jsonbody.ErrNoRoom):
-		return noRoom
+		return NoRoom
 	case err != nil:
 		return unchangeable(err.Error())
 	}

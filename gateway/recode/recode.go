@@ -5,6 +5,7 @@
 package recode
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -42,15 +43,22 @@ type Document struct {
 }
 
 // Memory counts the bytes that all requests together use for changing bodies. The zero value is ready.
-type Memory struct{ Documents, Encoders atomic.Int64 }
+type Memory struct {
+	Documents, Encoders atomic.Int64
+	Limit               atomic.Int64 // of Documents; 0 is MaxDocuments
 
-// MaxDocuments bounds the memory for JSON bodies: as they came, between passes, and as they go. A buffer counts before it is made,
+	uploads uploads
+}
+
+func (m *Memory) limit() int64 { return cmp.Or(m.Limit.Load(), MaxDocuments) }
+
+// MaxDocuments is the default memory for JSON bodies: as they came, between passes, and as they go. A buffer counts before it is made,
 // with its whole capacity, and so does the smaller one that it replaces.
 const MaxDocuments = 256 << 20
 
 // Hold counts n bytes of documents if there is room for them. A negative n gives bytes back.
 func (m *Memory) Hold(n int64) bool {
-	if m.Documents.Add(n) > MaxDocuments && n > 0 {
+	if m.Documents.Add(n) > m.limit() && n > 0 {
 		m.Documents.Add(-n)
 		return false
 	}

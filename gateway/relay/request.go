@@ -39,6 +39,7 @@ type Route struct {
 
 // Relay moves the bytes of one exchange. It belongs to one goroutine, and can be reused after Reset. The calls come in this order:
 //
+//	ReadAhead, if the limits need the body
 //	Prepare
 //	Attempt, and Discard before the next one
 //	ChangeResponse, then Deliver or Discard
@@ -71,6 +72,7 @@ type transfer struct {
 	spoiled  bool // conn can't carry another exchange
 	upload   *upload
 	coder    *recode.Coder
+	reader   *recode.Coder // holds the body from ReadAhead, unless that is small
 	feed     *tunnel.Feed
 	web      *grpc.WebStatus // of a gRPC-Web response
 }
@@ -110,6 +112,9 @@ func (r *Relay) Reset(now mono.Time) {
 	if r.coder != nil {
 		r.coder.Release()
 	}
+	if r.reader != nil {
+		r.reader.Release()
+	}
 	r.kept = r.kept[:0]
 	if cap(r.kept)+cap(r.head.Buf) > 2*http1.LargeBuffer {
 		r.kept, r.head.Buf = nil, nil
@@ -132,6 +137,9 @@ func (r *Relay) Prepare() (v verdict.Verdict) {
 		return v
 	}
 	r.prepared, r.stored = true, c.Done()
+	if len(r.body) > 0 {
+		return r.changeAhead()
+	}
 	if r.stored {
 		return v
 	}

@@ -49,7 +49,7 @@ func (r *Request) Assume(i int, value string) {
 	case fromIP, fromClientIP:
 		value = r.assumeAddress(d, value)
 	}
-	r.SetDimension(i, value)
+	r.SetDimension(i, r.Rules.Dimensions[i].orDefault(value))
 }
 
 // assumeAddress returns d's value for an address or a network. Any other text is its own value.

@@ -15,7 +15,7 @@ func (s *Rules) findOverruled() {
 			reads := d.prog.Reads()
 			chosen[i] = len(reads.Headers)+len(reads.Query) > 0 || slices.ContainsFunc(d.prog.Uses(), func(used int) bool { return chosen[used] })
 		}
-		chosen[i] = chosen[i] && !d.trusted
+		chosen[i] = (chosen[i] || d.readsJSON) && !d.trusted
 		if chosen[i] && d.Name == "customer" {
 			s.overruled = new(*d)
 			d.yields = true

@@ -67,6 +67,7 @@ type Facts struct {
 	// Set by the pipeline.
 	Route    string // "" until it is known
 	Caller   Caller
+	Body     *Body // nil unless it was read
 	Priority Priority
 	Weight   uint16 // in a pool's fair queue; 0: the default
 
@@ -226,7 +227,8 @@ func (r *Request) Dimension(i int) (string, bool) {
 	}
 	d := &r.Rules.Dimensions[i]
 	v := r.Value(d)
-	if r.Route != "" || d.from < fromPath || d.from > fromExpr {
+	isFinal := r.Route != "" || d.from < fromPath || d.from > fromExpr
+	if isFinal && !r.AwaitsBody(i) {
 		r.SetDimension(i, v)
 	}
 	return v, v != ""
@@ -254,10 +256,12 @@ func (r *Request) ClusterHash(value string) limiter.Key {
 
 // Value works out a dimension. An empty value counts as none, or a client could leave its bucket by sending an empty header.
 func (r *Request) Value(d *Dimension) (v string) {
-	if d.trusted && !r.Trusted {
+	if d.trusted && !r.Trusted || d.readsJSON && r.Body == nil {
 		return d.def
 	}
 	switch r.sourceOf(d) {
+	case fromJSON:
+		v = r.Body.label(d)
 	case fromClientIP:
 		if v = r.Peer.of(r.Client).full; d.bits != [2]int{32, 128} {
 			v = prefixText(r.Client, d.bits)
@@ -298,10 +302,7 @@ func (r *Request) Value(d *Dimension) (v string) {
 			r.Rules.Errors.Inc()
 		}
 	}
-	if v == "" {
-		return d.def
-	}
-	return v
+	return d.orDefault(v)
 }
 
 // bearer is the result of checking a request's token.

@@ -11,6 +11,7 @@ import (
 	"weir/gateway/route"
 	"weir/internal/expr"
 	"weir/internal/identity"
+	"weir/internal/jsondoc"
 	"weir/jwt"
 	"weir/limiter"
 	"weir/telemetry"
@@ -36,6 +37,7 @@ type Rules struct {
 
 	index       map[string]int // of Dimensions, by name
 	ofCaller    uint64         // a bit for each dimension that the proof can change
+	ofBody      uint64         // a bit for each dimension that depends on the body
 	overruled   *Dimension     // what the client says of the dimension that yields; nil: none does
 	trusted     []netip.Prefix
 	tokenField  string
@@ -53,11 +55,12 @@ type Rules struct {
 // maxDimensions lets a request remember its dimensions without a map.
 const maxDimensions = 64
 
-type source uint8
+type source int8
 
 const (
-	fromClientIP source = iota
-	fromIP              // the built-in ip: IPv6 by /64
+	fromJSON source = iota - 1 // Meaning has fixed the numbers of the others
+	fromClientIP
+	fromIP // the built-in ip: IPv6 by /64
 	fromHeader
 	fromCookie
 	fromQuery
@@ -76,7 +79,7 @@ const (
 
 var sources = map[string]source{"client_ip": fromClientIP, "header": fromHeader, "cookie": fromCookie, "query": fromQuery, "cert": fromCertCN,
 	"host": fromHost, "path": fromPath, "method": fromMethod, "route": fromRoute, "expr": fromExpr, "jwt": fromJWT,
-	config.DescriptorDimension: fromKey}
+	"json": fromJSON, config.DescriptorDimension: fromKey}
 
 var callerSources = map[string]source{"customer": fromCustomer, "plan": fromPlan, "key_id": fromKeyID}
 
@@ -91,6 +94,10 @@ type Dimension struct {
 	prog *expr.Program
 	bits [2]int // fromClientIP: the prefix lengths that count, for IPv4 and IPv6
 	def  string
+
+	path      *[]jsondoc.Step // fromJSON
+	listed    *[]string       // sorted; nil: any value
+	readsJSON bool            // by itself, rather than through another dimension
 
 	yields  bool // to the owner of the request's API key
 	trusted bool // only requests from a trusted proxy have a value
@@ -132,6 +139,9 @@ func NewRules(c *config.Config, hasher limiter.Hasher, errs *telemetry.Counter) 
 		if err != nil {
 			return nil, fmt.Errorf("dimension %s: %w", d.Name, err)
 		}
+		if s.ReadsBody(d) {
+			s.ofBody |= 1 << (builtIn + i)
+		}
 		switch s.Dimensions[builtIn+i] = *d; d.from {
 		case fromHeader:
 			s.GuardHeader(d.arg)
@@ -164,6 +174,9 @@ func (s *Rules) NewDimension(c *config.Dimension) (d *Dimension, err error) {
 	kind, arg, _ := strings.Cut(c.From, ":")
 	d = &Dimension{Name: c.Name, Secret: c.Secret, from: sources[kind], arg: strings.TrimSpace(arg), def: c.Default}
 	d.trusted = c.Trusted
+	if c.Values != nil {
+		d.listed = new(slices.Sorted(slices.Values(*c.Values)))
+	}
 	switch d.from {
 	case fromClientIP:
 		d.bits = [2]int{32, 128}
@@ -174,6 +187,11 @@ func (s *Rules) NewDimension(c *config.Dimension) (d *Dimension, err error) {
 		d.arg = strings.ToLower(d.arg)
 	case fromExpr:
 		d.prog, err = s.Env.Compile(d.arg, expr.String)
+		d.readsJSON = err == nil && d.prog.Reads().Body
+	case fromJSON:
+		d.readsJSON = true
+		d.path = new([]jsondoc.Step)
+		*d.path, err = jsondoc.ParsePath(d.arg)
 	}
 	return d, err
 }

@@ -6,12 +6,18 @@ import "weir/internal/http1"
 type Saved struct {
 	facts Facts
 	head  http1.Head
+
+	ofBody []Field // the dimensions from the body; saving a restored request keeps them
 }
 
 // Save copies r into s. It does not allocate.
 func (s *Saved) Save(r *Request) {
 	s.facts = r.Facts
 	s.head = *r.Head
+	if r.Body != nil {
+		s.ofBody = r.Body.fixed
+		s.facts.Body = nil // its text belongs to the request's goroutine
+	}
 }
 
 // Caller returns the saved request's caller.
@@ -26,5 +32,10 @@ func (r *Request) Restore(s *Saved, rules *Rules) {
 	r.Peer = peer
 	r.Rules = rules
 	r.known, r.has = 0, 0
+	for _, f := range s.ofBody {
+		if i, ok := rules.Lookup(f.Name); ok && r.AwaitsBody(i) {
+			r.SetDimension(i, f.Value)
+		}
+	}
 	r.token.checked = true // a first check could wait for the issuer
 }

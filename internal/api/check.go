@@ -44,6 +44,7 @@ type CheckRequest struct {
 	Tokens   *int64            `json:"tokens,omitempty"` // 0 to 1,000,000,000; nil: each policy's cost; 0 spends nothing and tells what is left
 	Metadata map[string]string `json:"metadata,omitempty"`
 	Headers  map[string]string `json:"headers,omitempty"`  // up to 100 header fields of the request, read as at a listener
+	Body     string            `json:"body,omitempty"`     // the request's JSON, as text
 	Policies []string          `json:"policies,omitempty"` // up to 64; only these and their ancestors are charged
 
 	// One of these names a customer, whose plan then applies.

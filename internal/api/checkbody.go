@@ -38,6 +38,7 @@ type sentCheck struct {
 	Tokens   *int64             `json:"tokens"`
 	Metadata map[string]*scalar `json:"metadata"`
 	Headers  map[string]string  `json:"headers"`
+	Body     string             `json:"body"`
 	Policies []string           `json:"policies"`
 	Customer callerField        `json:"customer"`
 	APIKey   callerField        `json:"api_key"`
@@ -62,6 +63,7 @@ func parseChecks(body []byte) (checks []CheckRequest, many bool, err error) {
 		Tokens   *int64             `json:"tokens"`
 		Metadata map[string]*scalar `json:"metadata"`
 		Headers  map[string]string  `json:"headers"`
+		Body     string             `json:"body"`
 		Policies []string           `json:"policies"`
 		Customer callerField        `json:"customer"`
 		APIKey   callerField        `json:"api_key"`
@@ -71,10 +73,11 @@ func parseChecks(body []byte) (checks []CheckRequest, many bool, err error) {
 		return nil, false, BadRequest(malformed, place(body, err))
 	}
 	sent := []sentCheck{{Key: form.Key, Tokens: form.Tokens, Metadata: form.Metadata, Policies: form.Policies, Customer: form.Customer, APIKey: form.APIKey}}
+	sent[0].Body = form.Body
 	sent[0].Headers = form.Headers
 	many = form.Checks != nil
 	if many {
-		if form.Key != nil || form.Tokens != nil || form.Metadata != nil || form.Headers != nil || form.Policies != nil || form.Customer.value+form.APIKey.value != "" {
+		if form.Key != nil || form.Tokens != nil || form.Metadata != nil || form.Headers != nil || form.Policies != nil || form.Customer.value+form.APIKey.value+form.Body != "" {
 			return nil, true, BadRequest("Send one check, with key, or a list of them in checks, not both.")
 		}
 		if sent, err = listOf(*form.Checks); err != nil {
@@ -154,6 +157,7 @@ func (b *sentCheck) request(path string) (c CheckRequest, faults []config.Fault)
 		faults = append(faults, config.Fault{Path: path + "policies", Message: message})
 	}
 	c.Tokens = b.Tokens
+	c.Body = b.Body
 	c.Headers = b.Headers
 	c.Policies = b.Policies
 	c.Metadata = make(map[string]string, len(b.Metadata))

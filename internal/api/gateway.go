@@ -96,6 +96,7 @@ type ExplainRequest struct {
 	URL     string            `json:"url"`
 	Headers map[string]Values `json:"headers"`
 	Remote  string            `json:"remote"`
+	Body    string            `json:"body,omitempty"` // the request's JSON, as text
 
 	// One of these, if set, stands in for the request's proof.
 	Customer string `json:"customer,omitempty"`

@@ -7,6 +7,7 @@ import (
 	"weir/config"
 	"weir/internal/expr"
 	"weir/usage"
+	"weir/usage/invoice"
 	"weir/usage/report"
 )
 
@@ -14,11 +15,15 @@ import (
 // so no document has one. Such prices also keep their meaning if usage.hash_key changes.
 func withHashes(prices []config.Price, s report.Schema) ([]config.Price, error) {
 	const probe = "probe"
-	hashed := slices.DeleteFunc(slices.Clone(s.By), func(name string) bool { return s.Stored(name, probe) == probe })
+	dimensions, err := invoice.Dimensions(s.By, prices)
+	if err != nil {
+		return nil, err
+	}
+	hashed := slices.DeleteFunc(slices.Clone(dimensions), func(name string) bool { return s.Stored(name, probe) == probe })
 	if len(hashed) == 0 {
 		return prices, nil
 	}
-	env, err := expr.NewEnv(s.By)
+	env, err := expr.NewEnv(dimensions)
 	if err != nil {
 		return nil, err
 	}

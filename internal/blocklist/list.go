@@ -107,7 +107,7 @@ func (l *List) OfValues(r *request.Request) *Block {
 func (t *table) find(r *request.Request, addresses bool) *Block {
 	for _, d := range t.dimensions {
 		i, ok := r.Rules.Lookup(d.name)
-		if !ok || r.Rules.Dimensions[i].IsAddress() != addresses {
+		if !ok || r.Rules.Dimensions[i].IsAddress() != addresses || r.AwaitsBody(i) {
 			continue
 		}
 		value, ok := r.Dimension(i)

@@ -101,3 +101,20 @@ func compared(checked *cel.Ast, dimension string) (literals []ast.Expr, only boo
 	}
 	return literals, true
 }
+
+// Variables returns the plain names that an expression uses, apart from those of its loops. A malformed expression has none.
+func (e *Env) Variables(src string) (found []string) {
+	parsed, issues := e.cel.Parse(src)
+	if issues.Err() != nil {
+		return nil
+	}
+	var local []string
+	ast.PreOrderVisit(parsed.NativeRep().Expr(), ast.NewExprVisitor(func(n ast.Expr) {
+		if n.Kind() == ast.ComprehensionKind {
+			local = append(local, n.AsComprehension().IterVar(), n.AsComprehension().AccuVar())
+		} else if name := n.AsIdent(); checkName(name) == nil && !slices.Contains(local, name) {
+			found = append(found, name)
+		}
+	}))
+	return found
+}

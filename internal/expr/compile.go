@@ -38,10 +38,11 @@ func (e *Env) Compile(src string, k Kind) (p *Program, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("estimate the expression's cost: %w", err)
 	}
-	if estimate.Max > maxStatic {
+	reads := readsOf(checked)
+	if estimate.Max > maxStatic && !reads.Body { // the shape of JSON is unknown, so only the meter can tell
 		return nil, fmt.Errorf("column 1: the expression may cost %d units on a long request, more than %d: avoid loops within loops over strings that were split", estimate.Max, maxStatic)
 	}
-	limited := estimate.Max > maxCost
+	limited := estimate.Max > maxCost || reads.Body
 	if limited { // what can never cost more needs no meter, which would cost more than most expressions
 		opts = append(opts, metered...)
 	}
@@ -49,7 +50,7 @@ func (e *Env) Compile(src string, k Kind) (p *Program, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("column 1: %s", oneLine(err.Error()))
 	}
-	p = &Program{env: e, cel: prg, kind: k, dims: e.dimensions(checked), reads: readsOf(checked), request: readsRequest(checked), src: src, metered: limited}
+	p = &Program{env: e, cel: prg, kind: k, dims: e.dimensions(checked), reads: reads, request: readsRequest(checked), src: src, metered: limited}
 	if k == Bool {
 		p.implied, p.exact = e.implied(checked.NativeRep().Expr(), limited)
 	}
@@ -73,11 +74,17 @@ func (e *Env) check(src string, k Kind) (*cel.Ast, error) {
 	if issues.Err() != nil {
 		return nil, e.issue(issues, src)
 	}
-	if t := checked.OutputType(); !k.fits(t) {
+	ofBody := readsBody(checked)
+	if t := checked.OutputType(); !k.fits(t) && (!ofBody || !t.IsExactType(cel.DynType)) {
 		return nil, fmt.Errorf("column 1: the expression gives a %s, but a %v is needed here: write one such as %s", cel.FormatCELType(t), k, examples[k])
 	}
 	if f, ok := firstFault(ast.NavigateAST(checked.NativeRep())); ok {
 		return nil, errors.New(position(checked, src, f.id) + f.msg)
+	}
+	if ofBody {
+		if checked, issues = e.guardOperands(checked); issues.Err() != nil {
+			return nil, e.issue(issues, src)
+		}
 	}
 	return checked, nil
 }
@@ -169,6 +176,7 @@ func (e *Env) dimensions(checked *cel.Ast) []int {
 
 // readsOf returns the literal names by which the expression asks for header fields and parameters.
 func readsOf(checked *cel.Ast) (r Reads) {
+	r.Body = readsBody(checked)
 	for _, n := range ast.MatchDescendants(ast.NavigateAST(checked.NativeRep()), ast.KindMatcher(ast.IdentKind)) {
 		parent, ok := n.Parent()
 		if name := n.AsIdent(); !ok || name != varHeaders && name != varQuery {

@@ -135,7 +135,7 @@ func TestCompileErrors(t *testing.T) {
 	f(`tenant == "x"`, String, `column 1: the expression gives a bool, but a string is needed here`)
 	f(`1.5`, Int, `gives a double, but a int`)
 	f(`dyn(true)`, Bool, `gives a dyn`)
-	f(`tennant == "a"`, Bool, `column 1: nothing is called "tennant": known are request.method, request.host, request.path, request.headers, request.query, tenant, user_id`)
+	f(`tennant == "a"`, Bool, `column 1: nothing is called "tennant": known are request.method, request.host, request.path, request.headers, request.json, request.query, tenant, user_id`)
 	f(`request.body == "a"`, Bool, `nothing is called "request.body"`)
 	f(`true && foo()`, Bool, `column 12: nothing is called "foo"`)
 	f("true &&\n  foo", Bool, `line 2, column 3: nothing is called "foo"`)

@@ -5,6 +5,7 @@
 //	request.method, request.host, request.path     strings
 //	request.headers["name"]                        first value of a field, its name in any case
 //	request.query["name"]                          first value of a parameter, decoded
+//	request.json, request.json_bytes               the JSON body and its size; see [Body]
 //	tenant, user_id, …                             the dimensions by name, as strings
 //
 // A missing header or parameter is an evaluation error. Guard it with "x-a" in request.headers, has(request.query.page), or
@@ -47,6 +48,6 @@
 //
 // # What this package does not do
 //
-// It has no clock, randomness or state. Expressions cannot list headers or parameters, see repeated values, or read the request
-// body. The caller decides what an error means.
+// It has no clock, randomness or state. Expressions cannot list headers or parameters, or see repeated values.
+// The caller decides what an error means.
 package expr

@@ -45,6 +45,9 @@ const (
 	varHeaders = "request.headers"
 	varQuery   = "request.query"
 
+	varBody      = "request.json"
+	varBodyBytes = "request.json_bytes"
+
 	varStatus          = "response.status"
 	varBytes           = "response.bytes"
 	varResponseHeaders = "response.headers"
@@ -87,7 +90,7 @@ func NewEnv(dimensions []string) (*Env, error) {
 	if e := known(dimensions); e != nil {
 		return e, nil
 	}
-	e := &Env{given: slices.Clone(dimensions), dims: make(map[string]int, len(dimensions)), names: []string{varMethod, varHost, varPath, varHeaders, varQuery}}
+	e := &Env{given: slices.Clone(dimensions), dims: make(map[string]int, len(dimensions)), names: []string{varMethod, varHost, varPath, varHeaders, varBody, varQuery}}
 	opts := []cel.EnvOption{
 		ext.Strings(),
 		cel.OptionalTypes(),
@@ -101,6 +104,7 @@ func NewEnv(dimensions []string) (*Env, error) {
 		cel.Variable(varHeaders, fieldsType),
 		cel.Variable(varQuery, fieldsType),
 	}
+	opts = append(opts, bodyOptions()...)
 	var errs []error
 	for i, name := range dimensions {
 		if _, twice := e.dims[name]; twice {

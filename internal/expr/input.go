@@ -20,6 +20,7 @@ type input struct {
 	request        Request
 	response       Response // nil but in an outcome
 	headers, query fields
+	body           *bodyReader // nil until the expression reads the body
 }
 
 func newInput() *input {
@@ -47,6 +48,10 @@ func (in *input) ResolveName(name string) (any, bool) {
 		return &in.headers, true
 	case varQuery:
 		return &in.query, true
+	case varBody:
+		return in.bodyReader().root(), true
+	case varBodyBytes:
+		return types.Int(len(in.bodyReader().body.Root())), true
 	}
 	i, ok := in.env.dims[name]
 	if !ok {
@@ -54,6 +59,13 @@ func (in *input) ResolveName(name string) (any, bool) {
 	}
 	s, _ := in.request.Dimension(i)
 	return value(s), true
+}
+
+func (in *input) bodyReader() *bodyReader {
+	if in.body == nil {
+		in.body = newBodyReader(in.request)
+	}
+	return in.body
 }
 
 // Parent implements cel.Activation.

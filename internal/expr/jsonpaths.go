@@ -10,10 +10,10 @@ import (
 	"weir/internal/jsonpick"
 )
 
-// jsonPaths returns the paths that an expression reads of response.json.
-func jsonPaths(checked *cel.Ast) (paths []jsonpick.Path) {
+// jsonPaths returns the paths that an expression reads of a JSON variable.
+func jsonPaths(checked *cel.Ast, variable string) (paths []jsonpick.Path) {
 	for _, n := range ast.MatchDescendants(ast.NavigateAST(checked.NativeRep()), ast.KindMatcher(ast.IdentKind)) {
-		if strings.TrimPrefix(n.AsIdent(), ".") == varJSON {
+		if strings.TrimPrefix(n.AsIdent(), ".") == variable {
 			paths = appendPaths(paths, n)
 		}
 	}

@@ -9,6 +9,8 @@ import (
 	"cel.dev/cel-go/cel"
 	"cel.dev/cel-go/common/types"
 	"cel.dev/cel-go/common/types/ref"
+
+	"weir/internal/jsondoc"
 )
 
 // Request is an expression's input, which is read lazily. Its strings need only be valid until the request ends.
@@ -41,7 +43,10 @@ type Program struct {
 func (p *Program) Uses() (dims []int) { return p.dims }
 
 // Reads lists the lower-case headers and the parameters that an expression reads by literal name.
-type Reads struct{ Headers, Query []string }
+type Reads struct {
+	Headers, Query []string
+	Body           bool // it reads request.json, or its size
+}
 
 // Reads returns what the expression asks for. The caller must not change it.
 func (p *Program) Reads() Reads { return p.reads }
@@ -80,6 +85,9 @@ func (p *Program) Int(r Request) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
+	if _, ok := v.(types.Double); ok { // only JSON gives one
+		return amount(v)
+	}
 	n, ok := v.(types.Int)
 	switch {
 	case !ok:
@@ -102,12 +110,30 @@ func (p *Program) eval(r Request, k Kind) (v ref.Val, err error) {
 	in := inputs.Get().(*input)
 	in.env, in.request = p.env, r
 	v, _, err = p.cel.Eval(in)
+	if in.body != nil && k.isUnfit(v, err) {
+		in.body.fail(errUnfitValue)
+		err = errUnfitValue
+	}
+	in.body = nil
 	in.env, in.request = nil, nil
 	inputs.Put(in)
 	if err != nil {
 		return nil, errors.New(oneLine(err.Error()))
 	}
 	return v, nil
+}
+
+// isUnfit reports whether a condition or a dimension has failed for another reason than a missing member.
+// Any failure of a cost is for the caller to report.
+func (k Kind) isUnfit(v ref.Val, err error) bool {
+	if err != nil {
+		return k != Int && !isMissing(err)
+	}
+	if k == String {
+		text, ok := v.(types.String)
+		return !ok || len(text) > jsondoc.MaxLabel
+	}
+	return k == Bool && v.Type() != types.BoolType
 }
 
 // oneLine folds white space, and bounds what of a request an error may repeat.

@@ -14,6 +14,7 @@ import (
 	"cel.dev/cel-go/common/types"
 	"cel.dev/cel-go/common/types/ref"
 
+	"weir/internal/jsondoc"
 	"weir/internal/jsonpick"
 )
 
@@ -49,6 +50,8 @@ type Settle struct {
 	dims  []int
 	reads Reads
 	src   string
+
+	bodyPaths [][]jsondoc.Step
 }
 
 // CompileSettle compiles a settle expression. It checks like Compile, except that it makes no worst-case estimate. It also rejects
@@ -83,8 +86,11 @@ func (e *Env) CompileSettle(src string) (s *Settle, err error) {
 			s.needs.Trailers = true
 		}
 	}
+	if s.bodyPaths, err = bodyPaths(checked); err != nil {
+		return nil, err
+	}
 	if s.needs.JSON {
-		s.paths = jsonpick.Compile(jsonPaths(checked))
+		s.paths = jsonpick.Compile(jsonPaths(checked, varJSON))
 	}
 	return s, nil
 }
@@ -142,6 +148,7 @@ func (s *Settle) Cost(r Request, resp Response) (int64, error) {
 	v, _, err := s.cel.Eval(out)
 	out.env, out.request, out.response = nil, nil, nil
 	out.json, out.jsonErr, out.decoded = nil, nil, false
+	out.body = nil
 	outcomes.Put(out)
 	if err != nil {
 		return 0, errors.New(oneLine(err.Error()))

@@ -207,7 +207,7 @@ func TestCompileSettleErrors(t *testing.T) {
 	f(`[1]`, `gives a list(int)`)
 	f(`5u`, `gives a uint`)
 	f(`null`, `gives a null`)
-	f(`response.size`, `column 9: nothing is called "response.size": known are request.method, request.host, request.path, request.headers, request.query, request.messages, response.status, response.bytes, response.headers, response.json, response.messages, response.trailers, tenant, user_id`)
+	f(`response.size`, `column 9: nothing is called "response.size": known are request.method, request.host, request.path, request.headers, request.json, request.query, request.messages, response.status, response.bytes, response.headers, response.json, response.messages, response.trailers, tenant, user_id`)
 	f("1 +\n  foo", `line 2, column 3: nothing is called "foo"`)
 	f(`response.headers.size()`, `response.headers can only be asked by name: write response.headers["name"]`)
 	f(`response.headers == request.headers ? 1 : 2`, `can only be asked by name`)

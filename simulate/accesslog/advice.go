@@ -22,6 +22,8 @@ func (f *Format) Advice(field Field) string {
 	nginx, apache := strings.Replace(v[0], "NAME", strings.ReplaceAll(name, "-", "_"), 1), strings.Replace(v[1], "NAME", name, 1)
 	server, _, _ := strings.Cut(f.Name, "-")
 	switch {
+	case field == "request.json":
+		return "no log has bodies, so try the policy in shadow mode"
 	case f.joined[field] != "":
 		return fmt.Sprintf("the format has it in %s, whose parts can't be told apart: log a space between them", f.joined[field])
 	case server == "weir":

@@ -33,6 +33,8 @@ func edgeLoads() []edgeLoad {
 		{key: "log", name: "GET with a JSON access log", settings: settings{Log: true}},
 		{key: "tls", name: "TLS keep-alive, 1.3 kB of browser headers", settings: settings{TLS: true}, script: browserScript},
 		{key: "policies", name: "10,000 keys, 1,000 policies", settings: policies, script: clientsScript},
+		{key: "post4", name: "4 kB POST of JSON", script: chatScript},
+		{key: "json", name: "the same with a json: dimension", settings: settings{JSON: true}, script: chatScript},
 		{key: "post16", name: "16 kB POST", script: postScript(16_000)},
 		{key: "post64", name: "64 kB POST", script: postScript(64_000)},
 		{key: "get32", name: "32 kB response", settings: settings{Bytes: 32_000}},
@@ -51,6 +53,15 @@ func edgeLoads() []edgeLoad {
 func postScript(bytes int) string {
 	return fmt.Sprintf("wrk.method = \"POST\"\nwrk.body = string.rep(\"x\", %d)\n", bytes)
 }
+
+// chatScript posts a conversation of 4 kB, with the model's name at its end.
+const chatScript = `
+local paragraph = string.rep("The quick brown fox jumps over the lazy dog. ", 5) .. "Is that so?\\n"
+local message = '{"role":"user","content":"' .. string.rep(paragraph, 4) .. '"}'
+wrk.method = "POST"
+wrk.headers["Content-Type"] = "application/json"
+wrk.body = '{"messages":[' .. string.rep(message .. ",", 3) .. message .. '],"max_tokens":1024,"temperature":0.7,"model":"large"}'
+`
 
 var browserScript = `
 wrk.headers["User-Agent"] = "Mozilla/5.0 (X11; Linux x86_64) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/140.0.0.0 Safari/537.36"
@@ -123,6 +134,12 @@ func (l edgeLoad) measure(ctx context.Context, opt options) (*table, error) {
 	if l.settings.Key && exec.CommandContext(ctx, opt.before, "customers", "--help").Run() != nil { // it is older than API keys
 		sc.legs = without(sc.legs, legBefore)
 	}
+	if l.settings.JSON {
+		help, _ := exec.CommandContext(ctx, opt.before, "explain", "--help").Output()
+		if !strings.Contains(string(help), "--data") { // it is too old to read bodies
+			sc.legs = without(sc.legs, legBefore)
+		}
+	}
 	if l.settings.HTTP3 { // nginx 1.22 has none
 		sc.legs = without(sc.legs, legFastHTTP, "nginx", legBareNginx, "haproxy")
 	}
@@ -152,7 +169,7 @@ gateways. A second failure fails the run. So does a difference of more than %.0f
 weir has its defaults and one limit per key. nginx and HAProxy do the same work: they limit by the same key, and add the same request and
 response headers. nginx has buffers that keep every body in memory, and `+"`multi_accept`"+` for 1,000 connections.
 "nginx, bare" has `+"`limit_req`"+` and no added headers. Access logs are off outside their row. In the row of 1,000
-policies, the peers have only the one that applies. In the row with an API key, only weir checks the key.
+policies, the peers have only the one that applies. In the row with an API key, only weir checks the key. In the row with a json: dimension, only weir reads the body.
 
 %s- load: %s, h2load, and quic-go's client for HTTP/3
 

@@ -50,6 +50,7 @@ type settings struct {
 	Engine  string // of weir's listener
 	HTTP3   bool   // weir's listener has it
 	Bare    bool   // nginx adds no headers
+	JSON    bool   // weir's limit also counts by a member of the body
 	Key     bool   // weir checks the API key, and takes the limit from its customer's plan
 	Shared  bool   // weir is a cluster of one, whose tenants share the pool's time
 	Log     bool   // every request is logged

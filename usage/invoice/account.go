@@ -104,7 +104,7 @@ func (c *calculation) under(a *account, plan string) *accountPlan {
 }
 
 // whyUnpriced says why no price took some usage.
-func (p *accountPlan) whyUnpriced() string {
+func (p *accountPlan) whyUnpriced(itemDimensions []string) string {
 	switch {
 	case p.failure != "":
 		return p.failure
@@ -113,19 +113,19 @@ func (p *accountPlan) whyUnpriced() string {
 	case p.fee == nil:
 		return "the prices of the plan " + p.name + " are not known"
 	}
-	return "the plan " + p.name + " has no price for this route"
+	return "the plan " + p.name + " has no price for this " + strings.Join(append([]string{"route"}, itemDimensions...), " and ")
 }
 
 // count gives a sum to the first price of each measure.
-func (c *calculation) count(a *account, plan usage.Plan, policy string, s *usage.Sum, traced bool) {
-	route, known := c.numbers[s.Route]
+func (c *calculation) count(a *account, plan usage.Plan, policy string, it item, s *usage.Sum, traced bool) {
+	route, known := c.numbers[routeItem{s.Route, it}]
 	if !known {
 		route = len(c.routes)
-		c.numbers[s.Route] = route
+		c.numbers[routeItem{s.Route, it}] = route
 		c.routes = append(c.routes, s.Route)
 	}
 	p := c.planFor(a, plan, s)
-	claims := p.claim(label{route, policy}, s.Route)
+	claims := p.claim(label{route, policy}, s.Route, it)
 	if len(claims) == 0 && policy == "" && !c.coversTheRest(p) {
 		if missing := route + 1 - len(p.unclaimed); missing > 0 {
 			p.unclaimed = append(p.unclaimed, make([]unclaimed, missing)...)
@@ -224,7 +224,7 @@ func (c *calculation) routesIn(set *big.Int) []string {
 			}
 		}
 		slices.SortFunc(list, strings.Compare)
-		list = slices.Clip(list)
+		list = slices.Clip(slices.Compact(list))
 		c.lists[key] = list
 	}
 	return list

@@ -52,7 +52,7 @@ type calculation struct {
 	Statement
 	accounts map[usage.Payer]*account
 	routes   []string
-	numbers  map[string]int      // the positions in routes
+	numbers  map[routeItem]int   // the positions in routes
 	lists    map[string][]string // sorted routes, by the bytes of their set; lines share them
 	reading  time.Time           // The period that is being read begins here.
 	touched  []*account          // those with pending quantities
@@ -67,14 +67,21 @@ func Make(ctx context.Context, books Books, prices []config.Price, s report.Sche
 func MakeWithPlans(
 	ctx context.Context, books Books, prices []config.Price, customers *subscription.List, s report.Schema, q usage.Query, now time.Time,
 ) (*Statement, error) {
-	list, err := compile(ctx, prices, s)
+	dimensions := s.By
+	if customers != nil {
+		var err error
+		if dimensions, err = Dimensions(s.By, prices); err != nil {
+			return nil, err
+		}
+	}
+	list, err := compile(ctx, prices, s, dimensions)
 	if err != nil {
 		return nil, err
 	}
 	c := &calculation{
 		priceList: list,
 		accounts:  map[usage.Payer]*account{},
-		numbers:   map[string]int{},
+		numbers:   map[routeItem]int{},
 		lists:     map[string][]string{},
 	}
 	c.Statement = Statement{From: q.From, To: q.To, Closed: !now.Before(q.To), Invoices: []Invoice{}, Unpriced: []Unpriced{}}
@@ -89,7 +96,7 @@ func MakeWithPlans(
 			part := usage.Query{
 				From:  cuts[i],
 				To:    cuts[i+1],
-				By:    slices.Concat(s.By, []string{usage.ByRoute}, q.By),
+				By:    slices.Concat(dimensions, []string{usage.ByRoute}, q.By),
 				Where: map[string]string{},
 			}
 			maps.Copy(part.Where, q.Where)
@@ -124,6 +131,7 @@ func (c *calculation) read(ctx context.Context, books Books, q usage.Query, poli
 	var stored usage.Payer
 	var a *account
 	var plan usage.Plan
+	var it item
 	again := map[usage.Payer]bool{}
 	byDay := false
 	visit := func(s usage.Sum) {
@@ -131,13 +139,17 @@ func (c *calculation) read(ctx context.Context, books Books, q usage.Query, poli
 			stored = s.Payer
 			var payer usage.Payer
 			payer, plan = stored.CutPlan()
+			if len(c.items) > 0 {
+				it = c.itemOf(payer)
+				payer = payer.Only(c.By)
+			}
 			a = c.accountOf(payer)
 			if !traced && !byDay && c.needsDay(a, plan) {
 				again[stored] = true
 			}
 		}
 		if inThisPass := again[stored] == byDay; inThisPass {
-			c.count(a, plan, policy, &s, traced)
+			c.count(a, plan, policy, it, &s, traced)
 		}
 	}
 	if err := scan(ctx, books, q, visit); err != nil || len(again) == 0 {
@@ -189,7 +201,7 @@ func (c *calculation) bill(ctx context.Context) error {
 				}
 			}
 			if len(c.Unpriced) < maxUnpriced {
-				c.listUnpriced(p.unclaimed, names, p.whyUnpriced())
+				c.listUnpriced(p.unclaimed, names, p.whyUnpriced(c.dimensions[len(c.By):]))
 				continue
 			}
 			for route, u := range p.unclaimed {

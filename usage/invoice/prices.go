@@ -18,12 +18,14 @@ import (
 // priceList is the validated prices, with their conditions and times compiled.
 type priceList struct {
 	report.Schema
-	prices    []config.Price
-	groups    map[string]*priceGroup    // by plan; "" has the top-level prices
-	overrides []conditionIndex          // of each price's overrides
-	times     map[string]time.Time      // by text
-	clear     map[dimensionValue]string // the values that conditions name, by stored value
-	tariffs   map[string]*tariff        // by the positions of their prices and overrides
+	prices     []config.Price
+	dimensions []string                  // By, and then those that only items read
+	items      map[int]*condition        // by position: the conditions that choose a part of a payer's usage
+	groups     map[string]*priceGroup    // by plan; "" has the top-level prices
+	overrides  []conditionIndex          // of each price's overrides
+	times      map[string]time.Time      // by text
+	clear      map[dimensionValue]string // the values that conditions name, by stored value
+	tariffs    map[string]*tariff        // by the positions of their prices and overrides
 }
 
 // priceGroup is the prices of one plan, or the top-level ones.
@@ -33,16 +35,18 @@ type priceGroup struct {
 	index      conditionIndex
 }
 
-func compile(ctx context.Context, prices []config.Price, s report.Schema) (*priceList, error) {
+func compile(ctx context.Context, prices []config.Price, s report.Schema, dimensions []string) (*priceList, error) {
 	l := &priceList{
-		Schema:  s,
-		prices:  prices,
-		groups:  map[string]*priceGroup{},
-		times:   map[string]time.Time{"": {}},
-		clear:   map[dimensionValue]string{},
-		tariffs: map[string]*tariff{},
+		Schema:     s,
+		prices:     prices,
+		dimensions: dimensions,
+		items:      map[int]*condition{},
+		groups:     map[string]*priceGroup{},
+		times:      map[string]time.Time{"": {}},
+		clear:      map[dimensionValue]string{},
+		tariffs:    map[string]*tariff{},
 	}
-	env, err := expr.NewEnv(s.By)
+	env, err := expr.NewEnv(dimensions)
 	if err != nil {
 		return nil, err
 	}
@@ -57,13 +61,17 @@ func compile(ctx context.Context, prices []config.Price, s report.Schema) (*pric
 			l.addTime(o.Until)
 			c, known := compiled[o.When]
 			if !known {
-				if c, err = compileCondition(env, s.By, o.When); err != nil {
+				if c, err = compileCondition(env, dimensions, o.When); err != nil {
 					return nil, fmt.Errorf("price %s: %w", p.Name, err)
 				}
 				compiled[o.When] = c
 				l.addValues(c)
 			}
 			conditions = append(conditions, c)
+		}
+		if l.choosesItems(conditions[0]) {
+			l.items[i] = conditions[0]
+			conditions[0] = nil
 		}
 		group := cmp.Or(l.groups[p.Plan], new(priceGroup))
 		group.positions = append(group.positions, i)
@@ -86,7 +94,7 @@ func (l *priceList) addTime(text string) {
 func (l *priceList) addValues(c *condition) {
 	for dimension, values := range c.named {
 		for _, value := range values {
-			l.clear[dimensionValue{dimension, l.Stored(l.By[dimension], value)}] = value
+			l.clear[dimensionValue{dimension, l.Stored(l.dimensions[dimension], value)}] = value
 		}
 	}
 }

@@ -40,11 +40,7 @@ type label struct {
 
 // tariffOf returns a payer's tariff under a plan, which may be "". It fails if a condition does.
 func (l *priceList) tariffOf(payer usage.Payer, plan string) (*tariff, error) {
-	values := make([]string, len(l.By))
-	for i, name := range l.By {
-		stored := payer.Get(name)
-		values[i] = cmp.Or(l.clear[dimensionValue{i, stored}], stored)
-	}
+	values := l.valuesOf(payer)
 	prices, err := l.holding(values, plan)
 	if err != nil {
 		return nil, err
@@ -81,6 +77,16 @@ func (l *priceList) tariffOf(payer usage.Payer, plan string) (*tariff, error) {
 	return made, nil
 }
 
+// valuesOf returns a payer's values as conditions read them.
+func (l *priceList) valuesOf(payer usage.Payer) []string {
+	values := make([]string, len(l.dimensions))
+	for i, name := range l.dimensions {
+		stored := payer.Get(name)
+		values[i] = cmp.Or(l.clear[dimensionValue{i, stored}], stored)
+	}
+	return values
+}
+
 // holding returns the positions of the prices whose conditions hold: first the plan's, and then the top-level ones.
 func (l *priceList) holding(values []string, plan string) (positions []int, err error) {
 	for _, name := range slices.Compact([]string{plan, ""}) {
@@ -100,12 +106,19 @@ func (l *priceList) holding(values []string, plan string) (positions []int, err 
 }
 
 // claim returns the first price of each measure that takes the sums of a label.
-func (t *tariff) claim(l label, route string) []*rate {
+func (t *tariff) claim(l label, route string, it item) []*rate {
 	claims, known := t.claims[l]
 	if known {
 		return claims
 	}
 	for _, r := range t.rates {
+		if it.is(failed, r) {
+			claims = nil
+			break
+		}
+		if it.is(excluded, r) {
+			continue
+		}
 		allRoutes := len(r.Routes)+len(r.FormerRoutes) == 0
 		onRoute := allRoutes || slices.Contains(r.Routes, route) || slices.Contains(r.FormerRoutes, route)
 		taken := slices.ContainsFunc(claims, func(other *rate) bool { return other.Measure == r.Measure })

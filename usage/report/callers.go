@@ -80,6 +80,7 @@ func NewCallers(r *Reader) *Callers {
 
 // Report answers the payer with these clear values. It ignores parameters other than month, from, to and by.
 // A payer that names a customer gets that customer's usage under all values of the dimensions that it leaves out.
+// Any payer may leave out the schema's Items.
 // The report names no gateways, and must not be changed.
 func (c *Callers) Report(ctx context.Context, payer map[string]string, params url.Values) (*Report, error) {
 	schema, asked := c.reader.local.Schema(), maps.Clone(params)
@@ -93,13 +94,11 @@ func (c *Callers) Report(ctx context.Context, payer map[string]string, params ur
 	case q.To.Sub(q.From) > callerDays*24*time.Hour:
 		return nil, Invalid(fmt.Sprintf("ask for at most %d days", callerDays))
 	}
-	by := schema.By
-	if payer[customerDimension] != "" && slices.Contains(by, customerDimension) {
-		by = slices.DeleteFunc(slices.Clone(by), func(name string) bool {
-			_, given := payer[name]
-			return !given
-		})
-	}
+	isCustomer := payer[customerDimension] != "" && slices.Contains(schema.By, customerDimension)
+	by := slices.DeleteFunc(slices.Clone(schema.By), func(name string) bool {
+		_, given := payer[name]
+		return !given && (isCustomer || slices.Contains(schema.Items, name))
+	})
 	for _, name := range by {
 		q.Where[name] = schema.Stored(name, payer[name])
 	}

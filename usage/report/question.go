@@ -33,6 +33,9 @@ type Schema struct {
 
 	// Account lists the dimensions that say who gets an invoice, if the others only split reports.
 	Account []string
+
+	// Items lists the dimensions that describe a request rather than its sender, such as a model.
+	Items []string
 }
 
 // account returns the part of a probe that invoices depend on.

@@ -17,6 +17,9 @@ tls: {certificates: [{cert: "{{.Dir}}/cert.pem", key: "{{.Dir}}/key.pem"}]}
 dimensions:
   - {name: api_key, from: "header:x-api-key"}
   - {name: tenant, from: "header:x-tenant"}
+{{- if .JSON}}
+  - {name: model, from: "json:model", default: other}
+{{- end}}
 pools: [{name: api, endpoints: [{address: "127.0.0.1:{{.Upstream}}"}]{{if .GRPC}}, protocol: h2c{{end}}}]
 routes:
 {{- range .Extra}}
@@ -31,7 +34,7 @@ policies:
 {{- else}}
   - {name: api, pool: api}
 policies:
-  - {name: key, dimensions: [api_key], limit: {{if .Refuse}}1, window: 1h{{else}}1000000, window: 1s{{end}}}
+  - {name: key, dimensions: [api_key{{if .JSON}}, model{{end}}], limit: {{if .Refuse}}1, window: 1h{{else}}1000000, window: 1s{{end}}}
 {{- end}}
 {{- range .Others}}
   - {name: other-{{.N}}, dimensions: [api_key], limit: 1000000, window: 1s, {{if .ByValue}}when: "tenant == 'nobody-{{.N}}'"{{else}}routes: [extra-{{.Route}}]{{end}}}

@@ -56,6 +56,11 @@ func (m *Metering) sharedID(ctx context.Context) (string, error) {
 func (m *Metering) schema() report.Schema {
 	s := m.gateway.Snapshot()
 	schema := report.Schema{Zone: m.zone, By: s.Conf.Usage.By, Stored: s.Policies.Payers.Stored, Off: !s.Conf.Usage.Enabled}
+	for _, name := range schema.By {
+		if s.Rules.OnlyFromBody(s.Rules.Index(name)) {
+			schema.Items = append(schema.Items, name)
+		}
+	}
 	if s.Conf.BillsPlans() {
 		schema.Account = s.Conf.InvoiceBy()
 	}

@@ -1,4 +1,4 @@
-package body
+package jsondoc
 
 import (
 	"encoding/json"
@@ -9,29 +9,29 @@ import (
 	"unicode/utf8"
 )
 
-// step is one step of a path: a member's name, or an element's index.
-type step struct {
-	name    string
-	element bool
-	index   int
+// Step is one step of a path: a member's name, or an element's index.
+type Step struct {
+	Name    string
+	Element bool
+	Index   int
 }
 
-// all is the index of every element.
-const all = -1
+// All is the index of every element.
+const All = -1
 
 // maxIndex keeps indexes within what a document can hold.
 const maxIndex = 1 << 30
 
 var errDots = errors.New("a name is missing at a dot")
 
-// parsePath returns the steps of a path, at least one.
-func parsePath(path string) ([]step, error) {
+// ParsePath returns the steps of a path, at least one.
+func ParsePath(path string) ([]Step, error) {
 	if path == "" {
 		return nil, errors.New("needs a path")
 	}
-	var steps []step
+	var steps []Step
 	for rest := path; rest != ""; {
-		var s step
+		var s Step
 		var err error
 		switch {
 		case rest[0] == '[':
@@ -57,49 +57,50 @@ func parsePath(path string) ([]step, error) {
 }
 
 // parseName takes a plain name off the front of s.
-func parseName(s string) (step, string, error) {
+func parseName(s string) (Step, string, error) {
 	end := strings.IndexAny(s, ".[")
 	if end < 0 {
 		end = len(s)
 	}
 	name := s[:end]
 	if name == "" {
-		return step{}, "", errDots
+		return Step{}, "", errDots
 	}
 	if strings.ContainsAny(name, "]\"\\ \t") {
-		return step{}, "", fmt.Errorf(`write the name %s as ["name"]`, name)
+		return Step{}, "", fmt.Errorf(`write the name %s as ["name"]`, name)
 	}
-	return step{name: name}, s[end:], checkName(name)
+	return Step{Name: name}, s[end:], CheckName(name)
 }
 
 // parseBracket takes [], [index] or ["name"] off the front of s.
-func parseBracket(s string) (step, string, error) {
+func parseBracket(s string) (Step, string, error) {
 	if strings.HasPrefix(s, `["`) {
-		end, err := skipString([]byte(s), 1)
+		end, err := SkipString([]byte(s), 1)
 		if err != nil || !strings.HasPrefix(s[end:], "]") {
-			return step{}, "", fmt.Errorf("the name in %s does not end", s)
+			return Step{}, "", fmt.Errorf("the name in %s does not end", s)
 		}
 		var name string
 		if err := json.Unmarshal([]byte(s[1:end]), &name); err != nil {
-			return step{}, "", fmt.Errorf("%s is not a JSON string", s[1:end])
+			return Step{}, "", fmt.Errorf("%s is not a JSON string", s[1:end])
 		}
-		return step{name: name}, s[end+1:], checkName(name)
+		return Step{Name: name}, s[end+1:], CheckName(name)
 	}
 	text, rest, ok := strings.Cut(s[1:], "]")
 	if !ok {
-		return step{}, "", fmt.Errorf("a bracket is not closed in %q", s)
+		return Step{}, "", fmt.Errorf("a bracket is not closed in %q", s)
 	}
 	if text == "" {
-		return step{element: true, index: all}, rest, nil
+		return Step{Element: true, Index: All}, rest, nil
 	}
 	n, err := strconv.Atoi(text)
 	if err != nil || n < 0 || n > maxIndex || text != strconv.Itoa(n) {
-		return step{}, "", fmt.Errorf(`[%s] is none of [], [0], ["name"]`, text)
+		return Step{}, "", fmt.Errorf(`[%s] is none of [], [0], ["name"]`, text)
 	}
-	return step{element: true, index: n}, rest, nil
+	return Step{Element: true, Index: n}, rest, nil
 }
 
-func checkName(name string) error {
+// CheckName returns an error unless name can be a member's.
+func CheckName(name string) error {
 	if !utf8.ValidString(name) {
 		return fmt.Errorf("the name %q is not UTF-8", name)
 	}

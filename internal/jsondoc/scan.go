@@ -1,4 +1,4 @@
-package body
+package jsondoc
 
 import (
 	"encoding/binary"
@@ -10,8 +10,8 @@ import (
 // The scanner checks the grammar of RFC 8259. Each function takes the place in src to begin at and returns the first one
 // behind what it read, or an error.
 
-// skipSpace returns the first place at or behind i that is not white space.
-func skipSpace(src []byte, i int) int {
+// SkipSpace returns the first place at or behind i that is not white space.
+func SkipSpace(src []byte, i int) int {
 	for i < len(src) {
 		switch src[i] {
 		case ' ', '\t', '\n', '\r':
@@ -23,8 +23,8 @@ func skipSpace(src []byte, i int) int {
 	return i
 }
 
-// skipValue skips the value that begins at i, which stands in depth containers. It does not recurse.
-func skipValue(src []byte, i, depth int) (int, error) {
+// SkipValue skips the value that begins at i, which stands in depth containers. It does not recurse.
+func SkipValue(src []byte, i, depth int) (int, error) {
 	outer, objects := depth, uint64(0) // bit d-1 of objects: the container at depth d is one
 	for {
 		var err error
@@ -36,7 +36,7 @@ func skipValue(src []byte, i, depth int) (int, error) {
 				return i, ErrDepth
 			}
 			depth++
-			i = skipSpace(src, i+1)
+			i = SkipSpace(src, i+1)
 			if c == '[' {
 				objects &^= 1 << (depth - 1)
 				if i < len(src) && src[i] != ']' {
@@ -75,13 +75,13 @@ func skipValue(src []byte, i, depth int) (int, error) {
 // next goes from behind a value, or from the end of an empty container, to the container's next value (more), or
 // behind the container.
 func next(src []byte, i int, object bool) (_ int, more bool, err error) {
-	i = skipSpace(src, i)
+	i = SkipSpace(src, i)
 	if i >= len(src) {
 		return i, false, ErrInvalid
 	}
 	switch {
 	case src[i] == ',':
-		i = skipSpace(src, i+1)
+		i = SkipSpace(src, i+1)
 		if object {
 			i, err = skipName(src, i)
 		}
@@ -94,39 +94,41 @@ func next(src []byte, i int, object bool) (_ int, more bool, err error) {
 
 // skipName skips a member's name and its colon, to its value.
 func skipName(src []byte, i int) (int, error) {
-	i, err := skipString(src, i)
+	i, err := SkipString(src, i)
 	if err != nil {
 		return i, err
 	}
-	return skipColon(src, i)
+	return SkipColon(src, i)
 }
 
-func skipColon(src []byte, i int) (int, error) {
-	i = skipSpace(src, i)
+// SkipColon skips a colon and the white space around it.
+func SkipColon(src []byte, i int) (int, error) {
+	i = SkipSpace(src, i)
 	if i >= len(src) || src[i] != ':' {
 		return i, ErrInvalid
 	}
-	return skipSpace(src, i+1), nil
+	return SkipSpace(src, i+1), nil
 }
 
 // skipScalar skips a value that is no container.
 func skipScalar(src []byte, i int) (int, error) {
 	switch c := src[i]; {
 	case c == '"':
-		return skipString(src, i)
+		return SkipString(src, i)
 	case c == '-' || digit(c):
 		return skipNumber(src, i)
 	case c == 't':
-		return skipWord(src, i, "true")
+		return SkipWord(src, i, "true")
 	case c == 'f':
-		return skipWord(src, i, "false")
+		return SkipWord(src, i, "false")
 	case c == 'n':
-		return skipWord(src, i, "null")
+		return SkipWord(src, i, "null")
 	}
 	return i, ErrInvalid
 }
 
-func skipWord(src []byte, i int, word string) (int, error) {
+// SkipWord skips true, false or null.
+func SkipWord(src []byte, i int, word string) (int, error) {
 	if len(src)-i < len(word) || string(src[i:i+len(word)]) != word {
 		return i, ErrInvalid
 	}
@@ -170,8 +172,8 @@ func skipNumber(src []byte, i int) (int, error) {
 	return i, nil
 }
 
-// skipString skips the string at i, which must be one.
-func skipString(src []byte, i int) (int, error) {
+// SkipString skips the string at i, which must be one.
+func SkipString(src []byte, i int) (int, error) {
 	if i >= len(src) || src[i] != '"' {
 		return i, ErrInvalid
 	}
@@ -194,22 +196,32 @@ func skipString(src []byte, i int) (int, error) {
 
 // skipPlain returns the first place at or behind i that is a quote, a backslash or a control byte.
 func skipPlain(src []byte, i int) int {
-	// Fast path: eight bytes at once. The high bit of a byte in (x-lo)&^x is set if x has a zero byte there, or above a
-	// byte that is one ("Bit Twiddling Hacks", S. E. Anderson); the lowest set bit is always right.
-	const lo, hi = 0x0101010101010101, 0x8080808080808080
-	for i+8 <= len(src) {
-		w := binary.LittleEndian.Uint64(src[i:])
-		q, b := w^lo*'"', w^lo*'\\'
-		if m := ((q-lo)&^q | (b-lo)&^b | (w-lo*' ')&^w) & hi; m != 0 {
-			return i + bits.TrailingZeros64(m)/8
+	for ; i+16 <= len(src); i += 16 {
+		words := src[i : i+16 : i+16]
+		first := specialBytes(binary.LittleEndian.Uint64(words))
+		second := specialBytes(binary.LittleEndian.Uint64(words[8:]))
+		if first|second == 0 {
+			continue
 		}
-		i += 8
+		if first != 0 {
+			return i + bits.TrailingZeros64(first)/8
+		}
+		return i + 8 + bits.TrailingZeros64(second)/8
 	}
 	// Slow path: the end of the document.
 	for i < len(src) && src[i] != '"' && src[i] != '\\' && src[i] >= ' ' {
 		i++
 	}
 	return i
+}
+
+// specialBytes sets the high bit of the first byte in w that is a quote, a backslash or a control byte. Higher bits mean nothing.
+// Subtracting n from an ASCII byte sets that bit if the byte is below n. Flipping bit 1 puts the quote next to the control bytes.
+func specialBytes(w uint64) uint64 {
+	const ones, highBits = 0x0101010101010101, 0x8080808080808080
+	quoteOrControl := (w ^ ones*2) - ones*0x21
+	backslash := (w ^ ones*'\\') - ones
+	return (quoteOrControl | backslash) &^ w & highBits
 }
 
 // escape returns the length of the escape that s begins with, 0 if it is none.
@@ -248,8 +260,8 @@ func unit(s []byte) rune {
 	return r
 }
 
-// appendMeant appends what the inside of a JSON string means. A surrogate without its partner is U+FFFD.
-func appendMeant(dst, s []byte) []byte {
+// AppendUnescaped appends what the inside of a JSON string means. A surrogate without its partner is U+FFFD.
+func AppendUnescaped(dst, s []byte) []byte {
 	for i := 0; i < len(s); i++ {
 		if s[i] != '\\' {
 			dst = append(dst, s[i])

@@ -1,0 +1,162 @@
+package config
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"weir/internal/expr"
+	"weir/internal/jsondoc"
+)
+
+// MaxJSON is the highest value of a route's request.json.max.
+const MaxJSON = 16 << 20
+
+// maxListedValues is how many values a dimension, or an entry of a split, may list.
+const maxListedValues = 10_000
+
+// checkJSONPath checks the path of a json: source.
+func (k *checker) checkJSONPath(path, text string) {
+	steps, err := jsondoc.ParsePath(text)
+	switch {
+	case err != nil:
+		k.fault(path, "%s is not a valid path: %v: write for example json:params.name", quote(text), err)
+	case steps[0].Element:
+		k.fault(path, "each call of a batch is read by itself: begin the path with a name, such as json:method")
+	case slices.ContainsFunc(steps, func(s jsondoc.Step) bool { return s.Index == jsondoc.All }):
+		k.fault(path, "a dimension has one value, and [] selects many: write an index such as [0]")
+	}
+}
+
+// checkValues checks the values that a dimension lists.
+func (k *checker) checkValues(path string, d *Dimension) {
+	if d.Values == nil {
+		return
+	}
+	k.checkValueList(path, *d.Values)
+	if d.Default == "" {
+		k.fault(path, "requests with any other value would skip the dimension's limits: write default: other too")
+	}
+}
+
+func (k *checker) checkValueList(path string, values []string) {
+	if len(values) == 0 || len(values) > maxListedValues {
+		k.fault(path, "has %d values: write 1 to %d, or leave it out", len(values), maxListedValues)
+	}
+	seen := map[string]bool{"": true}
+	for i, value := range values {
+		if seen[value] {
+			k.fault(fmt.Sprintf("%s[%d]", path, i), "%s is empty or given twice: remove it", quote(value))
+		}
+		seen[value] = true
+	}
+}
+
+// bodyUse tells what depends on the request's body.
+type bodyUse struct {
+	c          *Config
+	dimensions []string
+}
+
+func (c *Config) bodyUse() bodyUse {
+	b := bodyUse{c: c}
+	for _, d := range c.Dimensions {
+		if b.inSource(d.From) {
+			b.dimensions = append(b.dimensions, d.Name)
+		}
+	}
+	return b
+}
+
+func (b bodyUse) inSource(from string) bool {
+	kind, arg, _ := strings.Cut(from, ":")
+	return kind == "json" || kind == "expr" && b.inExpression(strings.TrimSpace(arg), expr.String)
+}
+
+func (b bodyUse) inDimensions(names ...string) bool {
+	return slices.ContainsFunc(names, func(name string) bool { return slices.Contains(b.dimensions, name) })
+}
+
+func (b bodyUse) inExpression(source string, kind expr.Kind) bool {
+	if env := b.c.known.exprs.env; env != nil && strings.Contains(source, "json") {
+		if program, err := env.Compile(source, kind); err == nil && program.Reads().Body {
+			return true
+		}
+	}
+	return b.c.firstRead(source, kind, b.dimensions) != ""
+}
+
+func (b bodyUse) inPolicy(p *Policy) bool {
+	inOverride := slices.ContainsFunc(p.Overrides, func(o Override) bool { return b.inExpression(o.When, expr.Bool) })
+	return inOverride || b.inDimensions(p.Dimensions...) || b.inExpression(p.When, expr.Bool) || b.inExpression(p.Cost, expr.Int)
+}
+
+// checkBodyUse finds what needs a body where none is read.
+func (k *checker) checkBodyUse() {
+	body := k.c.bodyUse()
+	for i := range k.c.Routes {
+		r := &k.c.Routes[i]
+		if body.inExpression(r.Match.When, expr.Bool) {
+			k.fault(fmt.Sprintf("routes[%d].match.when", i), "the body is read only after the route is chosen: use pool_by, or the condition in a policy")
+		}
+		if r.IgnoreBody && (body.inDimensions(r.PoolBy) || body.inSource(r.Priority.From)) {
+			k.fault(fmt.Sprintf("routes[%d].ignore_body", i), "the route's pool or priority comes from the body: remove ignore_body")
+		}
+	}
+}
+
+// warnOfBodies finds routes that can't read the bodies that they are meant to.
+func (c *Config) warnOfBodies(warn warnFunc) {
+	body := c.bodyUse()
+	everywhere := c.Usage.Enabled && body.inDimensions(c.Usage.By...)
+	named := map[string]bool{}
+	for i := range c.Policies {
+		if p := &c.Policies[i]; p.Mode == "enforce" && !p.byDescriptor && body.inPolicy(p) {
+			everywhere = everywhere || len(p.Routes) == 0
+			for _, route := range p.Routes {
+				named[route] = true
+			}
+		}
+	}
+	for i := range c.Routes {
+		r, path := &c.Routes[i], fmt.Sprintf("routes[%d]", i)
+		c.warnOfPoolPlans(r, path, warn)
+		reads := everywhere || named[r.Name] || body.inDimensions(r.PoolBy) || body.inSource(r.Priority.From)
+		if reads || !r.Request.JSON.Empty() {
+			c.warnOfJSONLimit(r, path+".request.json.max", warn)
+		}
+		switch {
+		case r.IgnoreBody && named[r.Name]:
+			warn(path+".ignore_body", "a policy of this route reads the body, and will find it empty: remove ignore_body")
+		case r.IgnoreBody || !reads:
+		case r.OnlyDecides() && c.hasForwardAuth():
+			warn(path, "the route's limits or usage read the body, which forward auth does not send, so those requests get 500: write ignore_body: true, or proxy the route")
+		case len(r.Request.JSON.Rename) > 0:
+			warn(path+".request.json.rename", "limits read the body as the client sent it: make sure that they read a renamed member under both names")
+		}
+	}
+}
+
+// warnOfJSONLimit finds a lower limit that makes a route's request.json.max ineffective.
+func (c *Config) warnOfJSONLimit(r *Route, path string, warn warnFunc) {
+	const copies = 6 // of a body that is read, changed and sent, with the buffers that it has outgrown
+	limit := r.Request.JSON.Max
+	if _, given := c.source.locate(path); !given {
+		return
+	}
+	if copies*limit > c.Node.JSONMemory {
+		warn(path, "a body of %v may not fit into node.json_memory: raise that to %v", limit, copies*limit)
+	}
+	if r.Body != nil {
+		if *r.Body != 0 && *r.Body < limit {
+			warn(path, "the route's body limit of %v refuses such a request first: write body: %v", *r.Body, limit)
+		}
+		return
+	}
+	for i := range c.Listeners {
+		if l := &c.Listeners[i]; l.Decide == "" && l.Limits.Body != 0 && l.Limits.Body < limit {
+			warn(path, "the listener %s refuses a body over %v first: write body: %v in the route", l.Name, l.Limits.Body, limit)
+			return
+		}
+	}
+}

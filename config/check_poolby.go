@@ -1,0 +1,79 @@
+package config
+
+import (
+	"fmt"
+	"slices"
+)
+
+// checkPoolBy checks a split that goes by a dimension. An entry that shares its requests with no other needs no weight.
+func (k *checker) checkPoolBy(r *Route, path string) {
+	if r.PoolBy == "" {
+		if i := slices.IndexFunc(r.Split, func(s Split) bool { return s.For != nil }); i >= 0 {
+			k.fault(fmt.Sprintf("%s.split[%d].for", path, i), "the route does not say which dimension has these values: write pool_by: NAME")
+		}
+		return
+	}
+	k.checkReference(path+".pool_by", "dimension", r.PoolBy, &k.known.dimensions)
+	if !slices.ContainsFunc(r.Split, func(s Split) bool { return s.For != nil }) && !k.faultyBelow(path+".split") {
+		k.fault(path+".pool_by", "no pool lists values of %s: write split: [{pool: a, for: [VALUE]}, {pool: b}]", r.PoolBy)
+	}
+	if r.Auth == nil && slices.Contains(k.c.CallerDimensions(), r.PoolBy) {
+		k.fault(path+".pool_by", "the route has no auth, so its requests have no %s: add auth", r.PoolBy)
+	}
+
+	entries := map[string]int{}
+	for i, s := range r.Split {
+		if s.For != nil {
+			k.checkPoolValues(fmt.Sprintf("%s.split[%d].for", path, i), r.PoolBy, *s.For)
+		}
+		for _, value := range s.values() {
+			entries[value]++
+		}
+	}
+	for i := range r.Split {
+		s, at := &r.Split[i], fmt.Sprintf("%s.split[%d].weight", path, i)
+		if s.Weight > 0 || k.given(at) {
+			continue
+		}
+		s.Weight = 1
+		if slices.ContainsFunc(s.values(), func(value string) bool { return entries[value] > 1 }) {
+			k.fault(at, "is missing: another pool takes the same requests, so give each a weight")
+		}
+	}
+}
+
+// values returns For, where "" stands for all other values.
+func (s *Split) values() []string {
+	if s.For == nil {
+		return []string{""}
+	}
+	return *s.For
+}
+
+func (k *checker) checkPoolValues(path, dimension string, values []string) {
+	k.checkValueList(path, values)
+	for _, d := range k.c.Dimensions {
+		if d.Name != dimension || d.Values == nil {
+			continue
+		}
+		for i, value := range values {
+			if value != d.Default && !slices.Contains(*d.Values, value) {
+				k.fault(fmt.Sprintf("%s[%d]", path, i), "%s is never %s: add that to the dimension's values", d.Name, quote(value))
+			}
+		}
+	}
+}
+
+// warnOfPoolPlans finds pools for plans that the file lacks. That is no error, because the control store may have them.
+func (c *Config) warnOfPoolPlans(r *Route, path string, warn warnFunc) {
+	if r.PoolBy != "plan" || !slices.Contains(c.CallerDimensions(), r.PoolBy) {
+		return
+	}
+	for i, s := range r.Split {
+		for _, name := range s.values() {
+			if name != "" && !slices.ContainsFunc(c.Plans, func(p Plan) bool { return p.Name == name }) {
+				warn(fmt.Sprintf("%s.split[%d].for", path, i), "the file has no plan %s: check the name", quote(name))
+			}
+		}
+	}
+}

@@ -1,0 +1,132 @@
+package policy
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"weir/gateway/request"
+	"weir/internal/expr"
+)
+
+// BodyNeeds is what some policies read of a request's body. It is immutable.
+type BodyNeeds struct {
+	Any        bool   // some policy reads it
+	Enforced   bool   // one of those is not in shadow mode
+	AtSettle   bool   // a settle expression reads it
+	Dimensions uint64 // a bit for each dimension of the body that an enforced policy reads
+	Shadowed   uint64 // the same for the policies in shadow mode
+
+	set       *Set
+	evaluated []*policy // the enforced policies that have an expression which the body can make fail
+}
+
+// BodyReaders is the policies of a set that read the body, or whose ancestors do.
+type BodyReaders struct {
+	set      *Set
+	policies []*policy
+}
+
+// FindBodyReaders returns those policies of s.
+func FindBodyReaders(s *Set) BodyReaders {
+	readers := BodyReaders{set: s}
+	for _, p := range s.policies {
+		needs := BodyNeeds{set: s}
+		needs.add(p)
+		if needs.Any {
+			readers.policies = append(readers.policies, p)
+		}
+	}
+	return readers
+}
+
+// OfRoute returns the needs of a route. With onlyNamed, the policies for all routes don't count.
+func (b BodyReaders) OfRoute(route string, onlyNamed bool) BodyNeeds {
+	return b.needs(func(p *policy) bool { return p.covers(route) && (!onlyNamed || len(p.Routes) > 0) })
+}
+
+// OfPolicies returns the needs of the policies that a check names.
+func (b BodyReaders) OfPolicies(names []string) BodyNeeds {
+	return b.needs(func(p *policy) bool { return slices.Contains(names, p.Name) })
+}
+
+func (b BodyReaders) needs(applies func(*policy) bool) BodyNeeds {
+	needs := BodyNeeds{set: b.set}
+	for _, p := range b.policies {
+		if applies(p) {
+			needs.add(p)
+		}
+	}
+	return needs
+}
+
+// add adds a policy and its ancestors. An ancestor that is off still chooses its children's shares.
+func (n *BodyNeeds) add(child *policy) {
+	rules := n.set.rules
+	enforced := false
+	for p := child; p != nil; p = p.parent {
+		enforced = enforced || !p.shadow && !p.off
+	}
+	for p := child; p != nil; p = p.parent {
+		dims := rules.FromBody(p.used...)
+		readsJSON := slices.ContainsFunc(p.reads, func(r expr.Reads) bool { return r.Body })
+		if dims == 0 && !readsJSON {
+			continue
+		}
+		n.Any = true
+		n.AtSettle = n.AtSettle || p.settle != nil && p.settle.Reads().Body
+		if !enforced {
+			n.Shadowed |= dims
+			continue
+		}
+		n.Enforced = true
+		n.Dimensions |= dims
+		if (readsJSON || costsByBody(p, rules)) && !slices.Contains(n.evaluated, p) {
+			n.evaluated = append(n.evaluated, p)
+		}
+	}
+}
+
+func costsByBody(p *policy, rules *request.Rules) bool {
+	return p.cost != nil && (p.cost.Reads().Body || rules.FromBody(p.cost.Uses()...) != 0)
+}
+
+var errSettledBatch = errors.New("the cost of a call is read from its response here, so send the calls of a batch one by one")
+
+// Vet returns why the policies can't charge a call as its body demands, or nil. q is nil unless the call is a check's.
+func (n *BodyNeeds) Vet(r *request.Request, inBatch bool, q *CheckQuestion) error {
+	if len(n.evaluated) == 0 && !inBatch {
+		return nil
+	}
+	var uses []use
+	if q != nil && len(q.Policies) > 0 {
+		uses, _ = n.set.planNamed(r, q.Policies, r.Route != "")
+	} else {
+		uses = n.set.ForRoute(r.Route).plan(make([]use, 0, 8), r)
+	}
+	if inBatch && slices.ContainsFunc(uses, func(u use) bool { return u.p.settle != nil && !u.p.shadow }) {
+		return errSettledBatch
+	}
+
+	body := r.JSON()
+	doubtful := body.Fault != nil // a policy in shadow mode may have caused that
+	body.Fault = nil
+	for _, p := range n.evaluated {
+		if doubtful {
+			p.apply(nil, r, p.when)
+		}
+		if p.indexIn(uses) < 0 || q != nil && !q.ByCost {
+			continue
+		}
+		if p.settle != nil {
+			p.settle.Vet(body)
+		}
+		if !costsByBody(p, r.Rules) {
+			continue
+		}
+		if cost, err := p.cost.Int(r); err != nil || cost > maxHitUnits {
+			body.Fail(fmt.Errorf("policy %s finds no cost in it: a number is missing, negative, too large or written as text", p.Name))
+		}
+	}
+	return body.Fault
+}

@@ -1,0 +1,103 @@
+package recode
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"io"
+	"net/http"
+	"strings"
+
+	"weir/gateway/client"
+	"weir/gateway/verdict"
+	"weir/internal/http1"
+	"weir/internal/mono"
+)
+
+// Reader returns a route that changes nothing. Its coders only read requests.
+func Reader(memory *Memory) *Route { return &Route{memory: memory} }
+
+// ReadRequest reads a request's body whole into Plain. Memory is counted as the bytes arrive, whatever length is announced.
+func (c *Coder) ReadRequest(from *client.Exchange, limit int64) (v verdict.Verdict) {
+	limit = min(cmp.Or(from.BodyLimit(), limit), limit)
+	from.SetBodyLimit(limit)
+	if from.Left() > limit { // before a read sends 100 Continue
+		return TooLarge(limit)
+	}
+	longest := limit
+	if from.Left() > 0 {
+		longest = from.Left()
+	}
+
+	memory, u := c.route.memory, &upload{abort: from.AbortRead}
+	defer func() {
+		if memory.uploads.end(u) {
+			from.ResumeRead()
+			v = from.Fault(client.ErrTooSlow)
+			v.Detail = "the body arrived slowly, and other requests needed its memory"
+		}
+	}()
+	for !from.Done() {
+		held := c.held
+		switch piece, err := from.Next(); {
+		case errors.Is(err, http1.BodyTooLarge):
+			return TooLarge(limit)
+		case err != nil && err != io.EOF:
+			return from.Fault(err)
+		case !c.take(piece, longest):
+			return NoRoom
+		}
+		if c.held > held && !from.Done() && !memory.uploads.grow(u, c.held, memory.limit()/2, mono.Now()) {
+			return NoRoom
+		}
+	}
+	return v
+}
+
+// HoldCopy makes sure that Plain is counted twice, because it is copied behind its head to be sent.
+func (c *Coder) HoldCopy() bool { return c.Hold(max(0, cap(c.Plain)+len(c.Plain)-int(c.held))) }
+
+func unsupported(detail string) verdict.Verdict {
+	return verdict.Verdict{Reason: verdict.BadRequest, Status: http.StatusUnsupportedMediaType, Detail: detail, Close: true}
+}
+
+var (
+	compressed = unsupported("JSON is taken without a Content-Encoding here: send it as it is")
+	otherType  = unsupported("the body must be JSON in UTF-8 here: send Content-Type: application/json")
+)
+
+// CheckType refuses a request whose head tells a server to read the body as anything but plain JSON in UTF-8.
+// If it reports a form, call CheckForm too.
+func CheckType(h *http1.Head) (isForm bool, v verdict.Verdict) {
+	if encoded(h) {
+		return false, compressed
+	}
+	contentType := joined(h, "content-type")
+	if contentType == "application/json" {
+		return false, v
+	}
+	mediaType, parameters, _ := strings.Cut(strings.ToLower(contentType), ";")
+	mediaType = strings.TrimSpace(mediaType)
+	for parameter := range strings.SplitSeq(parameters, ";") {
+		name, value, _ := strings.Cut(parameter, "=")
+		if value = strings.Trim(value, "\" \t"); strings.Contains(name, "charset") && value != "utf-8" && value != "utf8" {
+			return false, otherType
+		}
+	}
+	switch {
+	case strings.Contains(contentType, ","), isGRPC(mediaType), strings.HasPrefix(mediaType, "multipart/"):
+	case mediaType == "", mediaType == "application/x-www-form-urlencoded": // curl's default; Rack assumes it if there is none
+		return true, v
+	case mediaType == "text/plain", strings.Contains(mediaType, "json"):
+		return false, v
+	}
+	return false, otherType
+}
+
+// CheckForm refuses JSON that has fields when it is read as a form, such as {"a":"&model=large&"}.
+func CheckForm(body []byte) verdict.Verdict {
+	if i := bytes.IndexAny(body, "&;"); i >= 0 && bytes.IndexByte(body[i:], '=') >= 0 {
+		return otherType
+	}
+	return verdict.Verdict{}
+}

@@ -1,0 +1,31 @@
+package recode
+
+import (
+	"testing"
+	"time"
+
+	"weir/internal/mono"
+)
+
+func TestSlowUploadsGiveWay(t *testing.T) {
+	var all uploads
+	aborted := ""
+	named := func(name string) *upload { return &upload{abort: func() { aborted += name }} }
+	f := func(u *upload, bytes int64, at time.Duration, want bool, wantAborted string) {
+		t.Helper()
+		if got := all.grow(u, bytes, 100, mono.Time(at)); got != want || aborted != wantAborted {
+			t.Fatalf("got %v with %q aborted, want %v with %q", got, aborted, want, wantAborted)
+		}
+	}
+	a, b, c := named("a"), named("b"), named("c")
+	f(a, 50, 0, true, "")
+	f(b, 50, 0, true, "")
+	f(named("early"), 1, slowAfter-1, false, "")
+	f(c, 10, slowAfter, true, "a")
+	f(a, 51, slowAfter, false, "a")
+	f(b, 95, 3*slowAfter, false, "a") // an older upload never ends a newer one
+	f(c, 200, 3*slowAfter, true, "a")
+	if !all.end(a) || all.end(b) || all.end(c) || all.bytes != 0 || all.byAge.Len() != 0 {
+		t.Errorf("%d bytes of %d uploads are left", all.bytes, all.byAge.Len())
+	}
+}

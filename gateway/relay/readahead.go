@@ -1,0 +1,72 @@
+package relay
+
+import (
+	"weir/gateway/recode"
+	"weir/gateway/verdict"
+	"weir/internal/http1"
+)
+
+// ReadAhead reads the whole request body before Prepare, for the limits. A small body stays in the connection's buffer. Any other
+// counts in the memory of reader. The result is valid until DropBody or Reset.
+func (r *Relay) ReadAhead(reader *recode.Route, limit int64) (body []byte, v verdict.Verdict) {
+	c := r.Client
+	if left := c.Left(); 0 <= left && left <= min(SmallBody, limit) {
+		var err error
+		if body, err = c.Buffer(); err != nil {
+			return nil, c.Fault(err)
+		}
+	} else {
+		r.reader = reader.Acquire()
+		if v = r.reader.ReadRequest(c, limit); v.Refuses() {
+			return nil, v
+		}
+		if !r.reader.HoldCopy() {
+			return nil, recode.NoRoom
+		}
+		body = r.reader.Plain
+	}
+	r.body = body
+	return body, v
+}
+
+// Hold counts n more bytes in the memory of reader, for as long as the body.
+func (r *Relay) Hold(reader *recode.Route, n int) bool {
+	if r.reader == nil {
+		r.reader = reader.Acquire()
+	}
+	return r.reader.Hold(n)
+}
+
+// changeAhead applies the route's changes to a body from ReadAhead. What the limits have read as JSON is changed whatever its
+// Content-Type is.
+func (r *Relay) changeAhead() (v verdict.Verdict) {
+	changes := r.route.Recode
+	if changes == nil || changes.Request == nil {
+		return v
+	}
+	if len(r.Request.Body.Root()) == 0 && !changes.ChangesRequest(r.Request) {
+		return v
+	}
+	r.kept, v = r.recoder().ChangeBody(r.kept, r.body, r.Client, r.Request)
+	r.body = r.kept
+	r.stored = !v.Refuses()
+	r.touched = true
+	return v
+}
+
+// DropBody frees a large body from ReadAhead once no further attempt can need it, because the response may stream for minutes.
+// It reports whether it did.
+func (r *Relay) DropBody() bool {
+	if r.reader == nil || len(r.reader.Plain) <= 2*http1.LargeBuffer {
+		return false
+	}
+	r.reader.Release()
+	r.reader = nil
+	if r.coder != nil && !r.route.Recode.ChangesResponse() {
+		r.coder.Release()
+		r.coder = nil
+	}
+	r.body, r.kept = nil, nil
+	r.head.Buf = nil
+	return true
+}

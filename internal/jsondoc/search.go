@@ -1,0 +1,65 @@
+package jsondoc
+
+import (
+	"bytes"
+	"fmt"
+	"unicode"
+	"unicode/utf8"
+)
+
+// search looks for one member among all those of an object.
+type search struct {
+	object    Value
+	name      string
+	found     Value
+	ambiguous bool
+}
+
+func (s *search) consider(m member) {
+	name := []byte(s.object[m.name+1 : m.nameEnd-1])
+	if len(name) > 0 && s.name != "" && differ(name[0], s.name[0]) {
+		return
+	}
+	if bytes.IndexByte(name, '\\') >= 0 {
+		name = AppendUnescaped(make([]byte, 0, 64), name)
+	}
+	if string(name) == s.name {
+		s.ambiguous = s.ambiguous || s.found != nil
+		s.found = s.object[m.value:m.end]
+	} else if resembles(name, s.name) {
+		s.ambiguous = true
+	}
+}
+
+// differ reports whether the first bytes of two names already tell them apart.
+func differ(sent, wanted byte) bool {
+	return sent|wanted < utf8.RuneSelf && sent != '\\' && sent|0x20 != wanted|0x20
+}
+
+func (s *search) result() (Value, error) {
+	if s.ambiguous {
+		return nil, fmt.Errorf("the member %+.64q is repeated, or spelled in another way", s.name)
+	}
+	if s.found.Kind() == Null {
+		return nil, nil
+	}
+	return s.found, nil
+}
+
+// resembles reports whether some parser takes sent for wanted. Go and .NET ignore letter case, parsers in C end a name at a zero
+// byte, and some decoders drop invalid characters.
+func resembles(sent []byte, wanted string) bool {
+	for len(sent) > 0 && sent[0] != 0 {
+		c, n := utf8.DecodeRune(sent)
+		sent = sent[n:]
+		w, n := utf8.DecodeRuneInString(wanted)
+		if fold(c) == fold(w) {
+			wanted = wanted[n:]
+		} else if c != utf8.RuneError {
+			return false
+		}
+	}
+	return wanted == ""
+}
+
+func fold(c rune) rune { return unicode.ToLower(unicode.ToUpper(c)) }

@@ -570,3 +570,31 @@ func (f writerFunc) Write(p []byte) (int, error) {
 	f(p)
 	return len(p), nil
 }
+
+// narrowPath drops the datagrams that don't fit 1,280 bytes with the headers of IPv6 and UDP.
+type narrowPath struct{ net.PacketConn }
+
+func (p narrowPath) ReadFrom(b []byte) (int, net.Addr, error) {
+	for {
+		if n, from, err := p.PacketConn.ReadFrom(b); err != nil || n <= 1232 {
+			return n, from, err
+		}
+	}
+}
+
+func TestHTTP3ThroughATunnel(t *testing.T) {
+	t.Parallel()
+	want := strings.Repeat("x", 100_000)
+	r := startH3(t, "http3: true", say(want))
+	socket, err := net.ListenPacket("udp", "127.0.0.1:0")
+	noError(t, err)
+	defer socket.Close()
+	to, err := net.ResolveUDPAddr("udp", r.addr("web"))
+	noError(t, err)
+	c, err := quic.Dial(t.Context(), narrowPath{socket}, to, r.clientTLS(), &quic.Config{HandshakeIdleTimeout: 30 * time.Second})
+	noError(t, err)
+	defer c.CloseWithError(0x100, "")
+	if _, got, err := tryFetch(h3Client(c), "GET", "https://a.test/", ""); err != nil || got != want {
+		t.Errorf("got %d bytes: %v", len(got), err)
+	}
+}

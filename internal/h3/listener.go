@@ -14,6 +14,10 @@ import (
 	"github.com/quic-go/quic-go"
 )
 
+// initialPacketSize fits a path of 1,280 bytes, with the headers of IPv6 and UDP. Path MTU discovery raises the size after
+// the handshake.
+const initialPacketSize = 1280 - 40 - 8
+
 // Protocol is HTTP/3's name in ALPN and Alt-Svc.
 const Protocol = "h3"
 
@@ -142,6 +146,7 @@ func (l *Listener) quicConfig(*quic.ClientInfo) (*quic.Config, error) {
 	credit := uint64(o.Streams)*streamWindow + 4*maxStreamWindow
 	return &quic.Config{
 		Allow0RTT:                      false, // early data can be replayed
+		InitialPacketSize:              initialPacketSize,
 		HandshakeIdleTimeout:           o.HandshakeTimeout,
 		MaxIdleTimeout:                 max(o.IdleTimeout, minSilence),
 		KeepAlivePeriod:                keepAlive,

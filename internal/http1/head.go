@@ -1,6 +1,9 @@
 package http1
 
-import "bytes"
+import (
+	"bytes"
+	"unicode/utf8"
+)
 
 // Limits bounds a head.
 type Limits struct {
@@ -143,7 +146,7 @@ func (h *Head) requestLine(line []byte, at int) Fault {
 	if j <= 0 {
 		return BadLine
 	}
-	if !allOf(rest[:j], isTarget) {
+	if !allOf(rest[:j], isTarget) && !hasUTF8Query(rest[:j]) {
 		return BadTarget
 	}
 	minor, ok := version(rest[j+1:])
@@ -357,4 +360,16 @@ func tokens(list []byte) func(func([]byte) bool) {
 			}
 		}
 	}
+}
+
+// hasUTF8Query reports whether a target is valid apart from raw UTF-8 in its query. RFC 3986 does not allow that, but curl
+// sends it and servers accept it.
+func hasUTF8Query(target []byte) bool {
+	path, query, _ := bytes.Cut(target, []byte("?"))
+	for _, c := range query {
+		if c < utf8.RuneSelf && class[c]&isTarget == 0 {
+			return false
+		}
+	}
+	return allOf(path, isTarget) && utf8.Valid(query)
 }

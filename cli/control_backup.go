@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"slices"
+	"strings"
 
 	"weir/control"
 	"weir/internal/api"
@@ -13,7 +15,8 @@ import (
 // checkReplaces refuses to put an empty backup over one with content. A store whose entries were all deleted is not empty,
 // because it has their history.
 func checkReplaces(path string, next *control.Backup) error {
-	if info, err := os.Stat(path); len(next.Entries) > 0 || err != nil || !info.Mode().IsRegular() {
+	isListed := func(e control.Entry) bool { return !strings.HasPrefix(e.Key, control.UnlistedPrefix) }
+	if info, err := os.Stat(path); slices.ContainsFunc(next.Entries, isListed) || err != nil || !info.Mode().IsRegular() {
 		return nil //nolint:nilerr // there is no file to protect
 	}
 	const advice = "check `weir control status`, then name another file or add --force"

@@ -31,23 +31,7 @@ type Edit func(*State) (map[string]string, error)
 //
 // An error is edit's own, or wraps ErrAway, ErrRewound, ErrTooLarge or ErrUncertain. Only after the last may the change take effect.
 func (s *Store) Change(ctx context.Context, c Commit, edit Edit) (*Commit, error) {
-	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
-	defer cancel()
-	if err := s.failFast(ctx); err != nil {
-		return nil, err
-	}
-	if err := s.lock(ctx); err != nil {
-		return nil, err
-	}
-	defer s.unlock()
-	for lost := 0; ; lost++ {
-		if err := s.failFast(ctx); err != nil {
-			return nil, err
-		}
-		state, err := s.sync(ctx, true)
-		if err != nil {
-			return nil, err
-		}
+	err := s.appendNext(ctx, func(state *State) (*content, error) {
 		values, err := edit(state)
 		if err != nil {
 			return nil, err
@@ -56,23 +40,55 @@ func (s *Store) Change(ctx context.Context, c Commit, edit Edit) (*Commit, error
 		if c.Changes, err = state.changes(values); err != nil || len(c.Changes) == 0 {
 			return nil, err
 		}
-		next := content{header: state.header, Commits: []*Commit{&c}}
-		if next.Revision = c.Revision; next.Log == "" {
+		next := &content{header: state.header, Commits: []*Commit{&c}}
+		next.Revision = c.Revision
+		return next, nil
+	})
+	if err != nil || len(c.Changes) == 0 {
+		return nil, err
+	}
+	return &c, nil
+}
+
+// appendNext writes the record that build makes of the latest state, unless that is nil. It repeats if another writer was first.
+func (s *Store) appendNext(ctx context.Context, build func(*State) (*content, error)) error {
+	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
+	defer cancel()
+	if err := s.failFast(ctx); err != nil {
+		return err
+	}
+	if err := s.lock(ctx); err != nil {
+		return err
+	}
+	defer s.unlock()
+	for lost := 0; ; lost++ {
+		if err := s.failFast(ctx); err != nil {
+			return err
+		}
+		state, err := s.sync(ctx, true)
+		if err != nil {
+			return err
+		}
+		next, err := build(state)
+		if err != nil || next == nil {
+			return err
+		}
+		if next.Log == "" {
 			next.Log, next.Floor = rand.Text(), 1
 		}
-		if err = s.write(ctx, state, next); errors.Is(err, ErrBehind) {
+		if err = s.write(ctx, state, *next); errors.Is(err, ErrBehind) {
 			if lost < maxYields {
 				backoff.Sleep(ctx, yieldFor)
 			}
 			continue
 		} else if err != nil {
-			return nil, err
+			return err
 		}
 		select {
 		case s.trimDue <- struct{}{}:
 		default:
 		}
-		return &c, nil
+		return nil
 	}
 }
 

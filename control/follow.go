@@ -126,6 +126,10 @@ func (s *Store) catchUp(ctx context.Context) (*State, error) {
 		if page, err = s.read(ctx, page.Last, readTimeout); err != nil {
 			return nil, err
 		}
+		if len(page.Records) == 0 && was.Revision == 0 { // only unlisted entries are lost, and their owners write them again
+			s.replace(was, emptyState())
+			return s.State(), nil
+		}
 		if len(page.Records) == 0 {
 			return nil, fmt.Errorf("%w: it is empty, and this gateway knows revision %d", ErrRewound, was.Revision)
 		}

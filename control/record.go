@@ -58,7 +58,7 @@ type Position struct {
 
 // ahead reports whether a gateway at p knows changes that one at q lacks.
 func (p Position) ahead(q Position) bool {
-	return p.Epoch > q.Epoch || p.Revision > q.Revision && (p.Log == q.Log || q.Log == "")
+	return p.Epoch > q.Epoch || p.Revision > q.Revision && (p.Log == q.Log || q.Revision == 0)
 }
 
 // header describes the log as of a record.
@@ -75,7 +75,7 @@ type content struct {
 	header
 	Previous string    `json:"previous,omitempty"` // hash of the record before
 	Commits  []*Commit `json:"commits,omitempty"`
-	Carried  []Entry   `json:"carried,omitempty"` // unchanged entries, repeated so that older records can go
+	Carried  []Entry   `json:"carried,omitempty"` // unchanged entries, repeated so that older records can go; and unlisted writes
 }
 
 const (

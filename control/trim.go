@@ -54,7 +54,7 @@ func (s *State) nextFloor(o *Options) uint64 {
 // The log is whole after each step.
 func (s *Store) trim(ctx context.Context) error {
 	began := s.State()
-	floor := began.nextFloor(&s.options)
+	floor := max(began.nextFloor(&s.options), began.unlistedFloor())
 	if floor <= began.Floor {
 		return nil
 	}

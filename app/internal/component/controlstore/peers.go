@@ -107,7 +107,7 @@ func (s *Store) positions(ctx context.Context) map[string]control.Position {
 func (s *Store) seed(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, seedTimeout)
 	defer cancel()
-	peers := slices.DeleteFunc(s.sharingPeers(ctx), func(g api.ControlGateway) bool { return g.Revision == 0 })
+	peers := slices.DeleteFunc(s.sharingPeers(ctx), func(g api.ControlGateway) bool { return g.Revision == 0 && g.Log == "" })
 	follows := func(g api.ControlGateway) bool { return g.Health == api.HealthOK || g.Health == api.HealthRefusing }
 	if i := slices.IndexFunc(peers, follows); i >= 0 {
 		log := peers[i].Log // a peer with another log has brought a copy from elsewhere

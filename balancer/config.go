@@ -7,6 +7,8 @@ import (
 	"net/netip"
 	"strconv"
 	"time"
+
+	"weir/internal/socket"
 )
 
 // Balance is a load-balancing algorithm.
@@ -59,9 +61,9 @@ type Config struct {
 	Resolved map[string][]netip.Addr
 }
 
-// EndpointConfig is an IP address, or a host name that expands to one endpoint per address.
+// EndpointConfig is an IP address, a Unix socket, or a host name that expands to one endpoint per address.
 type EndpointConfig struct {
-	Address string // host:port
+	Address string // host:port, or unix:/path
 	Weight  int    // 1 to 1000; every address of a host name has it
 	Zone    string
 
@@ -93,12 +95,18 @@ func (c *PassiveConfig) enabled() bool { return c.ConsecutiveFailures > 0 || c.E
 // parsedEndpoint is a checked EndpointConfig.
 type parsedEndpoint struct {
 	EndpointConfig
-	host string     // "" for a literal
-	addr netip.Addr // of a literal
-	port uint16
+	host    string // "" for a literal
+	literal string // the address of an endpoint that needs no lookup
+	port    uint16
 }
 
 func parseSite(c EndpointConfig) (parsedEndpoint, error) {
+	if c.Weight < 1 || c.Weight > 1000 {
+		return parsedEndpoint{}, fmt.Errorf("endpoint %q: weight %d must be between 1 and 1000", c.Address, c.Weight)
+	}
+	if _, ok := socket.UnixPath(c.Address); ok {
+		return parsedEndpoint{EndpointConfig: c, literal: c.Address}, nil
+	}
 	host, portText, err := net.SplitHostPort(c.Address)
 	if err != nil {
 		return parsedEndpoint{}, fmt.Errorf("endpoint %q: want host:port", c.Address)
@@ -110,12 +118,9 @@ func parseSite(c EndpointConfig) (parsedEndpoint, error) {
 	if host == "" {
 		return parsedEndpoint{}, fmt.Errorf("endpoint %q: the host is missing", c.Address)
 	}
-	if c.Weight < 1 || c.Weight > 1000 {
-		return parsedEndpoint{}, fmt.Errorf("endpoint %q: weight %d must be between 1 and 1000", c.Address, c.Weight)
-	}
 	s := parsedEndpoint{EndpointConfig: c, port: uint16(port)}
 	if a, err := netip.ParseAddr(host); err == nil {
-		s.addr = a.Unmap()
+		s.literal = netip.AddrPortFrom(a.Unmap(), s.port).String()
 	} else {
 		s.host = host
 	}

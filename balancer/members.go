@@ -146,8 +146,7 @@ func (p *Pool) gather(c *Config, slowly bool, now mono.Time) (m membership) {
 	}
 	changed := c.Balance != p.cfg.Balance || p.lookup == nil
 	m.index = make(map[string]*Endpoint, len(p.members))
-	add := func(s *parsedEndpoint, a netip.Addr) {
-		address := netip.AddrPortFrom(a, s.port).String()
+	add := func(s *parsedEndpoint, address string) {
 		e, known := have[address]
 		switch {
 		case known && e == nil: // two names for one address: the first counts
@@ -171,11 +170,11 @@ func (p *Pool) gather(c *Config, slowly bool, now mono.Time) (m membership) {
 	for i := range p.sites {
 		s := &p.sites[i]
 		if s.host == "" {
-			add(s, s.addr)
+			add(s, s.literal)
 			continue
 		}
 		for _, a := range p.answers[s.host].addrs {
-			add(s, a)
+			add(s, netip.AddrPortFrom(a, s.port).String())
 		}
 	}
 	for _, e := range p.members {

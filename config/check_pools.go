@@ -3,9 +3,12 @@ package config
 import (
 	"cmp"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
+
+	"weir/internal/socket"
 )
 
 func (k *checker) checkPool(p *Pool, path string) {
@@ -29,12 +32,11 @@ func (k *checker) checkPool(p *Pool, path string) {
 		if e.Address == "" {
 			continue // recorded as missing
 		}
-		addr, problem := parseAddress(e.Address, true)
+		name, problem := canonicalEndpoint(e.Address)
 		if problem != "" {
 			k.fault(at, "%s", problem)
 			continue
 		}
-		name := addr.ip() + ":" + strconv.Itoa(addr.port)
 		if j, twice := first[name]; twice {
 			k.fault(at, "%s is given twice, first in line %d: remove one, or give one a weight", quote(e.Address), k.line(fmt.Sprintf("%s.endpoints[%d].address", path, j)))
 			continue
@@ -66,6 +68,24 @@ func (k *checker) checkPool(p *Pool, path string) {
 	if at := path + ".connections.idle"; p.Connections.Idle > p.Connections.Max && k.given(at) {
 		k.fault(at, "%d is more than max, %d: no more than max are ever open", p.Connections.Idle, p.Connections.Max)
 	}
+}
+
+// canonicalEndpoint returns one spelling for all addresses of the same endpoint, or says what is wrong with the address.
+func canonicalEndpoint(text string) (name, problem string) {
+	if file, ok := socket.UnixPath(text); ok {
+		if len(file) > socket.MaxUnixPath {
+			return "", fmt.Sprintf("the socket's path has %d bytes: use one of at most %d", len(file), socket.MaxUnixPath)
+		}
+		return filepath.Clean(file), ""
+	}
+	addr, problem := parseAddress(text, true)
+	switch {
+	case problem == "":
+		return addr.ip() + ":" + strconv.Itoa(addr.port), ""
+	case strings.HasPrefix(text, "unix:"), strings.HasPrefix(text, "/"), strings.HasSuffix(text, ".sock"):
+		return "", quote(text) + " is not an address: write \"unix:/run/app.sock\" for a Unix socket, with its absolute path"
+	}
+	return "", problem
 }
 
 func (k *checker) checkPoolTLS(t *PoolTLS, path string) {

@@ -23,7 +23,7 @@ type Pool struct {
 
 // Endpoint is one server of a pool.
 type Endpoint struct {
-	Address string `yaml:"address" required:"true" doc:"host:port; a host name is re-resolved"`
+	Address string `yaml:"address" required:"true" doc:"host:port, or unix:/path for a Unix socket; a host name is re-resolved"`
 	Weight  int    `yaml:"weight" default:"1" min:"1" max:"1000" doc:"share of requests"`
 	Zone    string `yaml:"zone" doc:"preferred by gateways of the same node.zone"`
 }

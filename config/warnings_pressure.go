@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"net"
 	"slices"
+
+	"weir/internal/socket"
 )
 
 // warnOfPressure finds overload settings that do less than they seem to.
@@ -50,6 +52,9 @@ func (p *Pool) onLoopback() bool {
 }
 
 func isLoopbackAddress(text string) bool {
+	if _, ok := socket.UnixPath(text); ok {
+		return true
+	}
 	host, _, _ := net.SplitHostPort(text)
 	return address{host: host}.isLoopback()
 }

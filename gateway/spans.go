@@ -12,6 +12,7 @@ import (
 	"weir/gateway/request"
 	"weir/gateway/verdict"
 	"weir/internal/mono"
+	"weir/internal/socket"
 	"weir/telemetry"
 	"weir/telemetry/otlp"
 )
@@ -137,7 +138,7 @@ func (x *exchange) addAttemptSpan(s *otlp.Spans, span otlp.Span, a *request.Stag
 	addResponse(s, a.Status, a.Code, failure)
 	addServer(s, a.Address, a.TLS)
 	x.request.Scratch = x.relay.AppendPath(x.request.Scratch[:0])
-	s.Text("url.full", scheme+a.Address+string(x.request.Scratch))
+	s.Text("url.full", scheme+socket.Authority(a.Address)+string(x.request.Scratch))
 	if earlier > 0 {
 		s.Int("http.request.resend_count", int64(earlier))
 	}
@@ -171,6 +172,10 @@ func addResponse(s *otlp.Spans, status int, code grpc.Code, failure string) {
 }
 
 func addServer(s *otlp.Spans, authority string, secure bool) {
+	if path, ok := socket.UnixPath(authority); ok {
+		s.Text("server.address", path)
+		return
+	}
 	u, usual := url.URL{Host: authority}, 80
 	if secure {
 		usual = 443

@@ -17,6 +17,7 @@ import (
 	"weir/internal/identity"
 	"weir/internal/mono"
 	"weir/internal/outbound"
+	"weir/internal/socket"
 )
 
 // lookUpTimeout is how long a configuration waits for the first look-ups of its endpoints.
@@ -172,6 +173,9 @@ func (p *Pool) newHosts() []string {
 // hosts returns the host names among the configured endpoints, each once.
 func (p *Pool) hosts() (hosts []string) {
 	for _, e := range p.Conf.Endpoints {
+		if _, ok := socket.UnixPath(e.Address); ok {
+			continue
+		}
 		host, _, _ := net.SplitHostPort(e.Address) // it is validated
 		if _, err := netip.ParseAddr(host); err != nil {
 			hosts = append(hosts, host)

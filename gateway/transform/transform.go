@@ -14,6 +14,7 @@ import (
 	"weir/gateway/pool"
 	"weir/gateway/request"
 	"weir/internal/http1"
+	"weir/internal/socket"
 )
 
 // Route is what one route changes in heads. It is immutable.
@@ -208,7 +209,7 @@ func (o *Outgoing) Build(h *http1.Head, without Fields) {
 	} else if r.HasQuery {
 		b = append(append(b, '?'), r.RawQuery...)
 	}
-	h.EndTarget(b, cmp.Or(t.conf.Rewrite.Host, r.Authority, o.Visit.Endpoint))
+	h.EndTarget(b, cmp.Or(t.conf.Rewrite.Host, r.Authority, socket.Authority(o.Visit.Endpoint)))
 
 	// The client's fields.
 	for i := range in.Fields {

@@ -8,11 +8,14 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"syscall"
 	"time"
 
 	"weir/config"
+	"weir/internal/backoff"
 	"weir/internal/identity"
 	"weir/internal/outbound"
+	"weir/internal/socket"
 )
 
 // Dial says how to connect to a pool's endpoints. It is immutable; a reload replaces it.
@@ -68,10 +71,10 @@ var ErrHandshake = errors.New("tls handshake")
 func (d *Dial) connect(name, address string, offer []string) (nc net.Conn, http2 bool, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), d.timeout)
 	defer cancel()
-	if nc, err = new(net.Dialer).DialContext(ctx, "tcp", address); err != nil || d.tls == nil {
+	if nc, err = dialEndpoint(ctx, address); err != nil || d.tls == nil {
 		return nc, false, err
 	}
-	cfg := outbound.ForHost(d.tls, name)
+	cfg := outbound.ForHost(d.tls, socket.Authority(name))
 	if offer != nil {
 		cfg.NextProtos = offer
 	}
@@ -85,10 +88,11 @@ func (d *Dial) connect(name, address string, offer []string) (nc net.Conn, http2
 
 // Transport returns a transport for health probes, and the base URL of its requests. Each request gets a new connection.
 func (d *Dial) Transport(name, address string) (t *http.Transport, base string) {
+	name = socket.Authority(name)
 	t = &http.Transport{
 		DisableKeepAlives: true, DisableCompression: true,
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-			return new(net.Dialer).DialContext(ctx, "tcp", address)
+			return dialEndpoint(ctx, address)
 		},
 	}
 	if d.protocol == "h2c" {
@@ -104,4 +108,22 @@ func (d *Dial) Transport(name, address string) (t *http.Transport, base string) 
 		t.TLSNextProto = map[string]func(string, *cryptotls.Conn) http.RoundTripper{}
 	}
 	return t, "https://" + name
+}
+
+// backlogRetry is the pause before another attempt to connect to a Unix socket whose backlog is full.
+const backlogRetry = 5 * time.Millisecond
+
+// dialEndpoint connects by TCP or to a Unix socket. TCP waits for room in the server's backlog, whereas a Unix socket
+// fails at once, so that case is retried until ctx ends.
+func dialEndpoint(ctx context.Context, address string) (net.Conn, error) {
+	path, ok := socket.UnixPath(address)
+	if !ok {
+		return new(net.Dialer).DialContext(ctx, "tcp", address)
+	}
+	for {
+		nc, err := new(net.Dialer).DialContext(ctx, "unix", path)
+		if !errors.Is(err, syscall.EAGAIN) || !backoff.Sleep(ctx, backlogRetry) {
+			return nc, err
+		}
+	}
 }

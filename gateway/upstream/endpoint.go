@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"weir/gateway/conn"
@@ -121,13 +122,13 @@ func (e *Endpoint) GetForTunnel() (*Conn, error) {
 
 // newConn wraps an HTTP/1 connection.
 func (e *Endpoint) newConn(d *Dial, nc net.Conn) (*Conn, error) {
-	tcp := nc
+	plain := nc
 	if d.tls != nil {
-		tcp = nc.(*tls.Conn).NetConn()
+		plain = nc.(*tls.Conn).NetConn()
 	}
-	raw, err := tcp.(*net.TCPConn).SyscallConn()
+	raw, err := plain.(syscall.Conn).SyscallConn()
 	if err != nil {
-		tcp.Close() //nolint:errcheck // the first error matters
+		plain.Close() //nolint:errcheck // the first error matters
 		return nil, err
 	}
 	c := &Conn{Conn: conn.Conn{Conn: nc, Final: d.tls != nil}, home: &e.idle, peeker: conn.NewPeeker(raw), identity: d.identity}

@@ -76,17 +76,26 @@ tls:                            # for listeners with tls: true
   #certificates:                # names come from the certificate; changed files are picked up
   #  - cert: /etc/weir/api.pem  # PEM file: certificate and chain
   #    key: /etc/weir/api.key   # PEM file: private key
-  acme:                         # certificates from an ACME authority by HTTP-01 and TLS-ALPN-01: port 80 or 443 must reach us
+  acme:                         # certificates from an ACME authority: see docs/acme.md
     enabled: false              # true obtains certificates and accepts the authority's terms of service
     email: ""                   # contact address given to the authority
-    domains: []                 # exact host names, no wildcards
+    domains: []                 # host names; a wildcard needs dns
     directory: ""               # directory URL; default Let's Encrypt
     ca: ""                      # PEM file of roots trusted for the directory; default the system's
     ca_file: ""                 # another name for ca
     cert: ""                    # PEM file; with key: the client certificate for the directory
     key: ""
     server_name: ""             # name to verify in the certificate; default the host
-    storage: dir                # dir: node.data_dir/acme; redis is not available in this version
+    storage: dir                # dir: node.data_dir/acme, and also the control store if gateways share one
+    generation: 0               # raise it to replace all certificates and their keys now
+    #dns:                       # proves the domains by DNS-01; without it, port 80 or 443 must reach the gateway
+    #  nameserver: ns1.example.com:53 # the zone's primary server, which takes dynamic updates (RFC 2136)
+    #  key_name: weir           # the TSIG key that signs them
+    #  key_secret: ZXhhbXBsZS1vbmx5 # in base64; better from a variable or a file
+    #  key_algorithm: hmac-sha256
+    #  command: []              # replaces the keys above: a program that gets present or cleanup, a name and a value
+    #  check_servers: []        # DNS servers that must have a record before it is validated; default the zone's
+    #  timeout: 2m              # to publish a record, and then again for it to reach those servers
   client_auth:                  # client certificates (mTLS)
     mode: none                  # none | request (verified if given) | require (refused without)
     ca: ""                      # PEM file of roots that sign client certificates

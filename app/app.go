@@ -126,6 +126,7 @@ func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Optio
 		Separate:   store.Separate,
 	})
 	store.SetApplier(a.config)
+	certificates.ShareThrough(store.Control())
 	a.service = supervisor.New(p, a.config.LastReload)
 
 	// What keeps limits spent across a restart, besides quota.db.
@@ -215,7 +216,7 @@ func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Optio
 		Conditions: alerts.Holding,
 		Warnings: []func() []string{
 			store.Warnings, allSinks.Warnings, requests.RedisWarnings, callers.Warnings, a.service.Warnings,
-			quotas.Warnings, buckets.Warnings, countCheck.Warnings,
+			quotas.Warnings, buckets.Warnings, countCheck.Warnings, certificates.Warnings,
 		},
 	})
 	callers.SetLimits(overview.Board().CustomerLimits)

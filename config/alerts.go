@@ -66,14 +66,19 @@ func (k *checker) checkAlerts() {
 		case len(r.Command) == 0:
 			k.fault(path+"command", "is missing: write a list such as [/usr/local/bin/page, --team, ops]")
 		default:
-			if _, err := exec.LookPath(r.Command[0]); err != nil {
-				k.fault(path+"command", "%s is not an executable file: write the program's path, then each argument as an item of its own", quote(r.Command[0]))
-			}
+			k.checkProgram(path+"command", r.Command[0])
 		}
 		for _, kind := range r.Kinds {
 			if err := event.CheckAlertKind(kind); err != nil {
 				k.fault(path+"kinds", "%v", err)
 			}
 		}
+	}
+}
+
+// checkProgram checks the first item of a command.
+func (k *checker) checkProgram(path, program string) {
+	if _, err := exec.LookPath(program); err != nil {
+		k.fault(path, "%s is not an executable file: write the program's path, then each argument as an item of its own", quote(program))
 	}
 }

@@ -10,7 +10,6 @@ import (
 	"strconv"
 	"strings"
 
-	"weir/gateway/route"
 	"weir/internal/pemfile"
 	"weir/internal/textfile"
 )
@@ -141,37 +140,6 @@ func (k *checker) checkTLS() {
 	if t.ClientAuth.Mode != "none" && t.ClientAuth.CA == "" {
 		k.fault("tls.client_auth.ca", "is missing: mode: %s needs the PEM file of roots that sign client certificates", t.ClientAuth.Mode)
 	}
-}
-
-func (k *checker) checkACME() {
-	a := &k.c.TLS.ACME
-	if a.Enabled && len(a.Domains) == 0 {
-		k.fault("tls.acme.domains", "is missing: write domains: [api.example.com], the host names to obtain certificates for")
-	}
-	if a.Enabled && k.c.Node.DataDir == "" {
-		k.fault("node.data_dir", "certificates from acme must outlive a restart: write a directory, for example ./data")
-	}
-	for i, d := range a.Domains {
-		path := fmt.Sprintf("tls.acme.domains[%d]", i)
-		if strings.HasPrefix(d, "*.") {
-			k.fault(path, "%s has a wildcard, which HTTP-01 and TLS-ALPN-01 cannot prove: write each host name", quote(d))
-		} else if err := route.ParseHost(d); err != nil {
-			k.fault(path, "%v", err)
-		}
-	}
-	if u, err := url.Parse(a.Directory); a.Directory != "" && (err != nil || u.Scheme != "https" || u.Host == "") {
-		k.fault("tls.acme.directory", "%s is not the URL of a directory: write for example https://acme-v02.api.letsencrypt.org/directory", quote(a.Directory))
-	}
-	if at := strings.IndexByte(a.Email, '@'); a.Email != "" && (at <= 0 || strings.ContainsAny(a.Email, " \t<>")) {
-		k.fault("tls.acme.email", "%s is not an e-mail address: write for example ops@example.com", quote(a.Email))
-	}
-	if a.CA != "" && a.CAFile != "" {
-		k.fault("tls.acme.ca_file", "ca and ca_file are both given: write only ca")
-	}
-	k.checkRoots("tls.acme.ca_file", a.CAFile)
-	k.checkRoots("tls.acme.ca", a.CA)
-	k.checkPair("tls.acme.cert", a.Cert, "tls.acme.key", a.Key)
-	k.checkServerName("tls.acme.server_name", a.ServerName)
 }
 
 // checkServerName checks the name that a client verifies in a server's certificate.

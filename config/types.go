@@ -96,7 +96,7 @@ type Listener struct {
 	HTTP3         bool           `yaml:"http3" doc:"also serve HTTP/3, on the same address by UDP, and announce it in Alt-Svc; needs tls"`
 	HTTP3Port     int            `yaml:"http3_port" default:"auto" min:"1" max:"65535" words:"auto=0" sparse:"hash" doc:"UDP port that Alt-Svc sends clients to. auto: the port that the connection came to"`
 	ProxyProtocol bool           `yaml:"proxy_protocol" doc:"PROXY protocol v1 and v2, required from trusted_proxies and refused from others"`
-	RedirectHTTPS bool           `yaml:"redirect_https" opens:"clients need no certificate here" doc:"redirect requests to https:// with 308, except ACME challenges and requests that reached a trusted proxy over HTTPS"`
+	RedirectHTTPS bool           `yaml:"redirect_https" opens:"clients need no certificate here" doc:"redirect requests to https:// with 308, except weir's own ACME challenges and requests that reached a trusted proxy over HTTPS"`
 	RedirectPort  int            `yaml:"redirect_port" default:"443" min:"1" max:"65535" doc:"port that redirect_https sends clients to"`
 	Limits        ListenerLimits `yaml:"limits" doc:"limits on connections and requests"`
 
@@ -130,7 +130,7 @@ type ListenerLimits struct {
 type TLS struct {
 	MinVersion   string        `yaml:"min_version" default:"1.2" enum:"1.2,1.3" doc:"lowest TLS version"`
 	Certificates []Certificate `yaml:"certificates" doc:"names come from the certificate; changed files are picked up"`
-	ACME         ACME          `yaml:"acme" doc:"certificates from an ACME authority, HTTP-01 and TLS-ALPN-01"`
+	ACME         ACME          `yaml:"acme" doc:"certificates from an ACME authority, such as Let's Encrypt"`
 	ClientAuth   ClientAuth    `yaml:"client_auth" opens:"clients need no certificate" empty:"warn if written" doc:"client certificates (mTLS)"`
 }
 
@@ -138,21 +138,6 @@ type TLS struct {
 type Certificate struct {
 	Cert string `yaml:"cert" required:"true" doc:"PEM file: certificate and chain"`
 	Key  string `yaml:"key" required:"true" doc:"PEM file: private key"`
-}
-
-// ACME obtains certificates for Domains.
-type ACME struct {
-	Enabled   bool     `yaml:"enabled" doc:"true obtains certificates and accepts the authority's terms of service"`
-	Email     string   `yaml:"email" doc:"contact address given to the authority"`
-	Domains   []string `yaml:"domains" doc:"exact host names"`
-	Directory string   `yaml:"directory" doc:"directory URL; default Let's Encrypt"`
-	CAFile    string   `yaml:"ca_file" doc:"another name for ca"`
-	Storage   string   `yaml:"storage" default:"dir" enum:"dir,redis" later:"storage in redis is not available in this version: write storage: dir" doc:"dir: node.data_dir/acme; redis: shared by several gateways"`
-
-	CA         string `yaml:"ca" sparse:"hash" doc:"PEM file to verify the directory with; default: the system's roots"`
-	Cert       string `yaml:"cert" sparse:"hash" doc:"PEM file; with key: the client certificate for the directory"`
-	Key        string `yaml:"key" sparse:"hash" doc:"PEM file"`
-	ServerName string `yaml:"server_name" sparse:"hash" doc:"name to verify in the certificate; default: the host"`
 }
 
 // ClientAuth configures client certificates.

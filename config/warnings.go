@@ -35,6 +35,7 @@ func (c *Config) warnOfFile(now time.Time, warn warnFunc) {
 		warn("redis.ca", "the certificates are not used, and the connection is in clear text: write tls: true too")
 	}
 	c.warnOfStores(warn)
+	c.warnOfACME(warn)
 	c.warnOfSecrets(warn)
 	c.warnOfBilling(warn)
 	c.warnOfRoutes(warn)

@@ -9,6 +9,7 @@ wanted=(make:make gcc:gcc curl:curl git:git nginx:nginx-light haproxy:haproxy re
 wanted+=(influxd:influxdb victoria-metrics:victoria-metrics prometheus-alertmanager:prometheus-alertmanager)
 wanted+=(prometheus:prometheus)
 wanted+=(gtlsclient:ngtcp2-client)
+wanted+=(knotd:knot)
 wanted+=(htpasswd:apache2-utils)
 wanted+=(nft:nftables openssl:openssl python3:python3)
 wanted+=(buildah:buildah systemd-nspawn:systemd-container logrotate:logrotate)

@@ -1,53 +1,41 @@
 package tls
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	stdtls "crypto/tls"
 	"fmt"
-	"io"
 	"log/slog"
-	"net"
 	"net/http"
-	"os"
-	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
-	"golang.org/x/crypto/acme"
-	"golang.org/x/crypto/acme/autocert"
-
-	"weir/internal/backoff"
 	"weir/internal/outbound"
+	"weir/tls/internal/dns01"
 )
 
-const (
-	challengePath = "/.well-known/acme-challenge/"
-	maxAnswer     = 1 << 20                // bytes of an ACME answer
-	maxPoll       = 5 * time.Second        // between two looks at an order; an authority may ask for more
-	minPause      = 500 * time.Millisecond // between two looks at a certificate that is about to expire
-	failureMemory = 65 * time.Second       // a Manager repeats a failed order's error for a minute
-	callTimeout   = 30 * time.Second       // of one call to the authority
-)
+// maxOrders is how many orders a gateway makes at once.
+const maxOrders = 4
 
-// acmeClient obtains and renews the certificates of its domains. Methods that only read are fine on nil: no ACME.
-//
-// It drives autocert.Manager, which keeps the account, orders, challenges and renewal timers, but never from a handshake:
-// the Manager would hold the handshake for as long as an order takes. keep asks it ahead of time and publishes what it gets.
-// The Manager cannot be stopped, so all it does over the network ends when life does.
+// acmeClient obtains and renews the certificates of its domains, never from a handshake. A nil client has no domains.
 type acmeClient struct {
-	o       ACMEOptions
-	log     *slog.Logger
-	manager *autocert.Manager
-	handler http.Handler
-	net     *cancelTransport
-	end     context.CancelFunc
-	certs   map[string]*atomic.Pointer[stdtls.Certificate] // by domain; the map never changes
+	o   ACMEOptions
+	log *slog.Logger
+	net *cancelTransport
+	end context.CancelFunc // ends all calls to the authority
+	dns *dns01.Publisher   // nil without DNS-01
 
-	failures sync.Map // by domain: why the last order failed, as a string
+	dir   cacheDir
+	alone memoryStore
+	store SharedStore // o.Shared, or else alone
+
+	// These maps are by domain, and never change.
+	keepers map[string]*keeper
+	interim map[string]*issued // is served until the keeper has a certificate, as after a wildcard was added to a name
+
+	places      chan struct{} // holds a token for each order in progress
+	registering sync.Mutex
 }
 
 // openAuthority returns former if the options are unchanged, or else a new client with the certificates that its cache
@@ -72,263 +60,107 @@ func openAuthority(o ACMEOptions, log *slog.Logger, former *acmeClient) (*acmeCl
 		TLSHandshakeTimeout: callTimeout,
 		IdleConnTimeout:     time.Minute,
 	}, secure)
-	life, end := context.WithCancel(context.Background())
-	a := &acmeClient{o: o, log: log, net: &cancelTransport{base: transport, life: life}, end: end}
-	a.manager = a.newManager(a.net)
-	a.manager.Cache = new(memoryCache)
 	if o.CacheDir != "" {
 		if err := checkCacheDir(o.CacheDir); err != nil {
-			end()
 			return nil, err
 		}
-		a.manager.Cache = autocert.DirCache(o.CacheDir)
 	}
-	a.handler = a.manager.HTTPHandler(http.NotFoundHandler()) // from here on HTTP-01 is tried as well
-	a.certs = make(map[string]*atomic.Pointer[stdtls.Certificate], len(o.Domains))
-	for _, d := range o.Domains {
-		a.certs[d] = new(atomic.Pointer[stdtls.Certificate])
-		a.certs[d].Store(a.cached(d))
+	life, end := context.WithCancel(context.Background())
+	a := &acmeClient{
+		o:       o,
+		log:     log,
+		net:     &cancelTransport{base: transport, life: life},
+		end:     end,
+		dir:     cacheDir{path: o.CacheDir},
+		store:   o.Shared,
+		keepers: map[string]*keeper{},
+		interim: map[string]*issued{},
+		places:  make(chan struct{}, maxOrders),
+	}
+	if a.store == nil {
+		a.store = &a.alone
+	}
+	if o.DNS != nil {
+		a.dns = dns01.New(*o.DNS, log)
+	}
+	for _, domain := range o.Domains {
+		if a.keepers[domain] == nil {
+			a.addKeeper(subjectOf(domain, o.Domains), former)
+		}
 	}
 	return a, nil
 }
 
-// checkCacheDir makes the directory and shows that it can be written: autocert ignores it when it cannot keep a
-// certificate, and a gateway that orders anew at every start soon meets the authority's limits.
-func checkCacheDir(dir string) error {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return fmt.Errorf("acme: cache directory: %w: give this user permission to create it", err)
+// addKeeper loads the best certificates that are at hand for a subject. former may be nil.
+func (a *acmeClient) addKeeper(names subject, former *acmeClient) {
+	k := &keeper{acmeClient: a, certCopies: &certCopies{owner: a, names: names}}
+	k.adopt(a.stored(names))
+	if cert := former.issuedFor(names[0]); cert != nil { // it may not have been saved
+		k.adopt(parseIssued(cert.text, names, cert.source))
 	}
-	f, err := os.CreateTemp(dir, ".write-check-*")
-	if err != nil {
-		return fmt.Errorf("acme: cache directory %s cannot be written: %w", dir, err)
+	if k.current.Load() == nil {
+		k.adopt(a.stored(subject{names.base(), "*." + names.base()}))
 	}
-	f.Close()
-	return os.Remove(f.Name())
+	for _, domain := range names {
+		a.keepers[domain] = k
+		if k.current.Load() == nil {
+			a.interim[domain] = a.stored(subject{domain})
+		}
+	}
 }
 
-// cached returns the domain's certificate from the cache if it is there and good, or nil.
-func (a *acmeClient) cached(domain string) *stdtls.Certificate {
-	text, err := a.manager.Cache.Get(context.Background(), domain)
-	if err != nil {
-		return nil
+// wildcardOf returns the wildcard that covers a host name, or "".
+func wildcardOf(name string) string {
+	if dot := strings.IndexByte(name, '.'); dot > 0 {
+		return "*" + name[dot:]
 	}
-	cert, err := stdtls.X509KeyPair(text, text)
-	if err != nil || expired(&cert, time.Now()) || cert.Leaf.VerifyHostname(domain) != nil {
-		return nil
-	}
-	return &cert
+	return ""
 }
 
-func (a *acmeClient) has(name string) bool { return a != nil && a.certs[name] != nil }
+// has reports whether one of the domains covers a host name.
+func (a *acmeClient) has(name string) bool {
+	return a != nil && (a.keepers[name] != nil || a.keepers[wildcardOf(name)] != nil)
+}
 
-// only returns the one domain, or "" if there are none or several.
+// only returns a domain of the only certificate, or "" if there are none or several.
 func (a *acmeClient) only() string {
-	if a == nil || len(a.o.Domains) != 1 {
+	if a == nil || len(a.o.Domains) != len(a.keepers[a.o.Domains[0]].names) {
 		return ""
 	}
 	return a.o.Domains[0]
 }
 
-// certificate returns what is in force for the domain, or nil.
-func (a *acmeClient) certificate(domain string) *stdtls.Certificate {
-	if !a.has(domain) {
+// issuedFor returns the certificate of one of the domains, or nil.
+func (a *acmeClient) issuedFor(domain string) *issued {
+	if a == nil || a.keepers[domain] == nil {
 		return nil
 	}
-	return a.certs[domain].Load()
+	return cmp.Or(a.keepers[domain].current.Load(), a.interim[domain])
 }
 
-// run obtains and keeps the certificates of all domains until ctx is done, and leaves no goroutine behind. An order in
-// progress is given up; that takes maxPoll at most. An authority that ran does not run again.
+// certificate returns what is served for a host name, or nil.
+func (a *acmeClient) certificate(name string) *stdtls.Certificate {
+	cert := a.issuedFor(name)
+	if cert.left() <= 0 {
+		cert = cmp.Or(a.issuedFor(wildcardOf(name)), cert)
+	}
+	if cert == nil {
+		return nil
+	}
+	return &cert.Certificate
+}
+
+// run keeps all certificates until ctx ends, and leaves no goroutine behind. An order in progress is given up. A client that
+// has run does not run again.
 func (a *acmeClient) run(ctx context.Context, t timing) {
 	stop := context.AfterFunc(ctx, a.end)
 	defer stop()
-	places := make(chan struct{}, 4) // orders at once
 	var wg sync.WaitGroup
-	for _, d := range a.o.Domains {
-		wg.Go(func() { a.keep(ctx, d, places, t) })
+	for domain, k := range a.keepers {
+		if domain == k.names[0] {
+			wg.Go(func() { k.run(ctx, t) })
+		}
 	}
 	wg.Wait()
 	a.net.base.CloseIdleConnections()
-}
-
-// keep publishes the domain's certificate, now and whenever it has been renewed. The less time the certificate has left, the
-// more often keep looks and retries.
-func (a *acmeClient) keep(ctx context.Context, domain string, places chan struct{}, t timing) {
-	retry := newOrderRetry(t)
-	var blockedUntil time.Time // the Manager makes no new order before then
-	for first := true; ctx.Err() == nil; first = false {
-		places <- struct{}{}
-		var err error
-		if time.Now().After(blockedUntil) {
-			var cert *stdtls.Certificate
-			if cert, err = obtain(a.manager, domain); err == nil {
-				a.publish(domain, cert)
-			} else {
-				blockedUntil = time.Now().Add(failureMemory)
-			}
-		}
-		// The first look has only just started autocert's own renewal.
-		if cert := a.certificate(domain); err == nil && !first && (cert == nil || overdue(cert, time.Now())) {
-			err = a.reorder(domain)
-		}
-		<-places
-		var left time.Duration
-		if cert := a.certificate(domain); cert != nil {
-			left = time.Until(cert.Leaf.NotAfter)
-		}
-		pause := min(t.acmePoll, max(left/20, minPause))
-		switch {
-		case ctx.Err() != nil:
-			return
-		case err != nil:
-			failure := explainOrder(err)
-			pause = retry.next(failure, left)
-			a.failures.Store(domain, fmt.Sprintf("%s (%v)", failure.advice, err))
-			a.log.Error("no certificate from the acme authority: "+failure.advice, "domain", domain, "error", err, "retry", pause)
-		default:
-			retry = newOrderRetry(t)
-			a.failures.Delete(domain)
-		}
-		backoff.Sleep(ctx, pause)
-	}
-}
-
-// overdue reports whether half of the renewal period has passed. autocert renews with a third of the lifetime left, or 30 days
-// if that is less.
-func overdue(c *stdtls.Certificate, now time.Time) bool {
-	return c.Leaf.NotAfter.Sub(now) < min(c.Leaf.NotAfter.Sub(c.Leaf.NotBefore)/6, 15*24*time.Hour)
-}
-
-// reorder orders and publishes a certificate now. autocert waits a minute after a failed order, and 30 to 60 minutes after a
-// failed renewal, and cannot be hurried. So a second Manager makes the order; the first finds its challenges and its
-// result in the cache.
-func (a *acmeClient) reorder(domain string) error {
-	life, end := context.WithCancel(a.net.life)
-	defer end()
-	m := a.newManager(&cancelTransport{base: a.net.base, life: life})
-	m.Cache = cacheWithout{a.manager.Cache, domain}
-	m.HTTPHandler(nil) // enables HTTP-01
-	cert, err := obtain(m, domain)
-	if err == nil {
-		a.publish(domain, cert)
-	}
-	return err
-}
-
-func (a *acmeClient) newManager(transport *cancelTransport) *autocert.Manager {
-	client := &acme.Client{
-		DirectoryURL: cmp.Or(a.o.Directory, autocert.DefaultACMEDirectory),
-		HTTPClient:   &http.Client{Transport: transport, Timeout: callTimeout},
-		UserAgent:    "weir",
-		RetryBackoff: a.backoff,
-	}
-	return &autocert.Manager{Prompt: autocert.AcceptTOS, Email: a.o.Email, HostPolicy: autocert.HostWhitelist(a.o.Domains...), Client: client}
-}
-
-// obtain asks a Manager, which answers from memory or cache or orders a certificate.
-func obtain(m *autocert.Manager, domain string) (*stdtls.Certificate, error) {
-	return m.GetCertificate(&stdtls.ClientHelloInfo{
-		ServerName:       domain,
-		CipherSuites:     []uint16{stdtls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256}, // asks for an ECDSA certificate
-		SignatureSchemes: []stdtls.SignatureScheme{stdtls.ECDSAWithP256AndSHA256},
-		SupportedCurves:  []stdtls.CurveID{stdtls.CurveP256},
-	})
-}
-
-func (a *acmeClient) publish(domain string, cert *stdtls.Certificate) {
-	old := a.certs[domain].Load()
-	if old != nil && cert.Leaf.NotAfter.Before(old.Leaf.NotAfter) && !cert.Leaf.NotBefore.After(old.Leaf.NotBefore) {
-		cert = old // the Manager has not yet seen what reorder obtained
-	}
-	if old != nil && bytes.Equal(old.Certificate[0], cert.Certificate[0]) {
-		if overdue(cert, time.Now()) {
-			a.log.Warn("acme certificate is overdue for renewal", "domain", domain, "not_after", cert.Leaf.NotAfter)
-			return
-		}
-		a.log.Debug("acme certificate is current", "domain", domain, "not_after", cert.Leaf.NotAfter)
-		return
-	}
-	a.certs[domain].Store(cert)
-	a.log.Info("certificate from the acme authority", "domain", domain, "not_after", cert.Leaf.NotAfter)
-}
-
-// http01 adapts autocert's handler, which wants net/http's types and a host without a port.
-func (a *acmeClient) http01(path, host string) ([]byte, bool) {
-	token, ok := strings.CutPrefix(path, challengePath)
-	if a == nil || !ok || !isToken(token) {
-		return nil, false
-	}
-	if h, _, err := net.SplitHostPort(host); err == nil {
-		host = h
-	}
-	r, err := http.NewRequest(http.MethodGet, "http://challenge.invalid"+path, nil)
-	if err != nil {
-		return nil, false
-	}
-	r.Host = strings.ToLower(host)
-	w := responseRecorder{header: http.Header{}, status: http.StatusOK}
-	a.handler.ServeHTTP(&w, r)
-	return w.body.Bytes(), w.status == http.StatusOK
-}
-
-// isToken reports whether s may be a challenge token: base64url (RFC 8555, section 8.3), and so harmless as a file name.
-func isToken(s string) bool {
-	for _, c := range []byte(s) {
-		if !(c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || c == '-' || c == '_') {
-			return false
-		}
-	}
-	return len(s) > 0 && len(s) <= 128
-}
-
-// responseRecorder collects what a handler writes.
-type responseRecorder struct {
-	header http.Header
-	status int
-	body   bytes.Buffer
-}
-
-func (w *responseRecorder) Header() http.Header         { return w.header }
-func (w *responseRecorder) WriteHeader(status int)      { w.status = status }
-func (w *responseRecorder) Write(b []byte) (int, error) { return w.body.Write(b) }
-
-// cancelTransport makes calls until life ends; then calls in flight are cut and further ones fail.
-type cancelTransport struct {
-	base *outbound.Transport
-	life context.Context
-}
-
-// RoundTrip reads the whole answer, so that no body outlives the call, and bounds how long its reader is told to wait.
-func (t *cancelTransport) RoundTrip(r *http.Request) (*http.Response, error) {
-	if err := t.life.Err(); err != nil {
-		return nil, err
-	}
-	ctx, cancel := context.WithCancel(r.Context())
-	defer cancel()
-	defer context.AfterFunc(t.life, cancel)()
-	res, err := t.base.RoundTrip(r.WithContext(ctx))
-	if err != nil {
-		return nil, err
-	}
-	body, err := io.ReadAll(io.LimitReader(res.Body, maxAnswer))
-	res.Body.Close()
-	if err != nil {
-		return nil, err
-	}
-	res.Body = io.NopCloser(bytes.NewReader(body))
-	if s := res.Header.Get("Retry-After"); s != "" && res.StatusCode != http.StatusTooManyRequests {
-		if n, err := strconv.Atoi(s); err != nil || n > int(maxPoll/time.Second) {
-			res.Header.Set("Retry-After", strconv.Itoa(int(maxPoll/time.Second)))
-		}
-	}
-	return res, nil
-}
-
-// backoff says how long the client waits before it repeats a call that the authority could not answer; negative gives up,
-// and keep tries again later.
-func (a *acmeClient) backoff(n int, _ *http.Request, res *http.Response) time.Duration {
-	if n > 4 || res != nil && res.StatusCode == http.StatusTooManyRequests || a.net.life.Err() != nil {
-		return -1
-	}
-	return min(time.Duration(n)*time.Second, maxPoll)
 }

@@ -201,28 +201,6 @@ func TestCachedCertificateMustBeGood(t *testing.T) {
 	f(ask{names: []string{"a.example"}, notAfter: time.Now().Add(-time.Minute)}, false)
 }
 
-func TestPublishReplacesOnlyWhatChanged(t *testing.T) {
-	c, log := newCA(t, "root"), newJournal()
-	a := acmeStore(t, ACMEOptions{Domains: []string{"a.example"}}, log.logger()).view.Load().acme
-	load := func(left time.Duration) *stdtls.Certificate {
-		certPEM, keyPEM := c.pem(ask{names: []string{"a.example"}, notAfter: time.Now().Add(left)})
-		cert, err := stdtls.X509KeyPair(certPEM, keyPEM)
-		must(t, err)
-		return &cert
-	}
-	first := load(10 * time.Minute) // of 130
-	a.publish("a.example", first)
-	log.wait(t, `msg="certificate from the acme authority"`)
-	a.publish("a.example", first)
-	log.wait(t, "overdue")
-	second := load(time.Hour)
-	a.publish("a.example", second)
-	log.wait(t, `msg="certificate from the acme authority"`)
-	if a.certificate("a.example") != second {
-		t.Error("a renewed certificate is not in force")
-	}
-}
-
 func TestTransportEndsWithItsLife(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)

@@ -25,6 +25,23 @@ const (
 	maxRateLimit   = 24 * time.Hour // of a Retry-After that is honoured
 )
 
+const storeAdvice = "the order needs the control store: see `weir control status`"
+
+var errUnusable = errors.New("the new certificate lacks a name, or is already due for renewal")
+
+// storeError is a failure of the shared store.
+type storeError struct{ error }
+
+func (e storeError) Unwrap() error { return e.error }
+
+// challengeError is the failure of one challenge type, after which another may succeed.
+type challengeError struct {
+	kind  string
+	cause error
+}
+
+func (e challengeError) Error() string { return e.kind + ": " + e.cause.Error() }
+
 // orderFailure explains why an order failed.
 type orderFailure struct {
 	advice     string
@@ -36,7 +53,14 @@ type orderFailure struct {
 func explainOrder(err error) orderFailure {
 	refusal, refused := errors.AsType[*acme.Error](err)
 	call, unanswered := errors.AsType[*url.Error](err)
+	challenge, unproven := errors.AsType[challengeError](err)
 	switch {
+	case errors.As(err, new(storeError)):
+		return orderFailure{advice: storeAdvice, outage: true, responded: true}
+	case errors.Is(err, errUnusable):
+		return orderFailure{advice: "check this machine's clock"}
+	case challenge.kind == challengeDNS:
+		return orderFailure{advice: "check tls.acme.dns, and that the authority can see the zone's TXT records"}
 	case refused && isRateLimit(refusal):
 		wait, _ := acme.RateLimit(refusal)
 		return orderFailure{advice: "the authority's rate limit is reached", retryAfter: min(wait, maxRateLimit)}
@@ -47,7 +71,7 @@ func explainOrder(err error) orderFailure {
 		return orderFailure{advice: "the authority refuses the request: check tls.acme.directory, email and domains"}
 	case unanswered:
 		return orderFailure{advice: explainCall(call), outage: true}
-	case errors.As(err, new(*acme.OrderError)), strings.Contains(err.Error(), "no viable challenge"): // autocert has no type for it
+	case errors.As(err, new(*acme.OrderError)), unproven:
 		return orderFailure{advice: "check that the domain's DNS leads here and ports 80 or 443 are reachable"}
 	}
 	return orderFailure{advice: "the order failed: check that tls.acme.directory is an ACME directory"}
@@ -77,12 +101,20 @@ func explainCall(err *url.Error) string {
 type orderRetry struct {
 	outage, refusal backoff.Backoff
 	errorsSince     time.Time
+	refusals        int
 }
 
 func newOrderRetry(t timing) orderRetry {
 	return orderRetry{
 		outage:  backoff.Backoff{Min: min(firstOutageRetry, t.acmeRetry)},
 		refusal: backoff.Backoff{Min: t.acmeRetry},
+	}
+}
+
+// catchUp counts the refusals that other gateways have had, so that a fleet backs off as one gateway does.
+func (r *orderRetry) catchUp(refusals int) {
+	for r.refusals < refusals {
+		r.next(orderFailure{}, 0)
 	}
 }
 
@@ -95,6 +127,7 @@ func (r *orderRetry) next(f orderFailure, left time.Duration) time.Duration {
 	if !f.outage {
 		r.outage.Reset()
 		r.errorsSince = time.Time{}
+		r.refusals++
 		r.refusal.Max = longest
 		return max(r.refusal.Next(), f.retryAfter)
 	}
@@ -111,10 +144,28 @@ func (r *orderRetry) next(f orderFailure, left time.Duration) time.Duration {
 // ACMEFailure says why the last order for a domain failed, and what to check. It is empty if none has, or after a success.
 func (s *Store) ACMEFailure(domain string) string {
 	a := s.view.Load().acme
-	if a == nil {
+	domain = strings.ToLower(domain)
+	if a == nil || a.keepers[domain] == nil {
 		return ""
 	}
-	cause, _ := a.failures.Load(strings.ToLower(domain))
-	text, _ := cause.(string)
+	text, _ := a.keepers[domain].failure.Load().(string)
 	return text
+}
+
+// ACMEWarnings names the certificates that are served but could not be saved, shared or replaced, with the cause.
+func (s *Store) ACMEWarnings() (all []string) {
+	v := s.view.Load()
+	for _, domain := range v.o.ACME.Domains {
+		k := v.acme.keepers[domain]
+		if domain != k.names[0] {
+			continue
+		}
+		if text, _ := k.warning.Load().(string); text != "" {
+			all = append(all, text)
+		}
+		if failure := s.ACMEFailure(domain); failure != "" && k.current.Load() != nil {
+			all = append(all, fmt.Sprintf("the certificate for %s could not be replaced: %s", k.names, failure))
+		}
+	}
+	return all
 }

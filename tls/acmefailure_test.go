@@ -36,7 +36,10 @@ func TestOrderFailuresAreExplainedAndSpaced(t *testing.T) {
 		{&acme.Error{StatusCode: http.StatusBadGateway}, "status 502", 80, 180},
 		{limited, "rate limit", 1, 1},
 		{&acme.Error{StatusCode: http.StatusForbidden}, "refuses the request", 5, 6},
-		{errors.New("acme/autocert: no viable challenge type found"), "the domain's DNS", 5, 6},
+		{challengeError{challengeHTTP, errors.New("404")}, "the domain's DNS", 5, 6},
+		{challengeError{challengeDNS, errors.New("no record")}, "tls.acme.dns", 5, 6},
+		{storeError{call(syscall.ECONNREFUSED)}, "control store", 80, 180},
+		{errUnusable, "clock", 5, 6},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			failure := explainOrder(c.err)
@@ -52,7 +55,6 @@ func TestOrderFailuresAreExplainedAndSpaced(t *testing.T) {
 	}
 }
 
-// autocert remembers a failed order for a minute. The gateway must not wait for that, even without a cache directory.
 func TestFirstCertificateFollowsAnOutageAtOnce(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds and runs an ACME authority")

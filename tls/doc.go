@@ -31,11 +31,14 @@
 //
 // # ACME
 //
-// [Store.Run] obtains certificates in the background, by TLS-ALPN-01 and then HTTP-01. Handshakes never wait for the CA. A
-// TLS-ALPN-01 handshake needs no client certificate and ends in the Mux.
+// [Store.Run] obtains certificates in the background, by DNS-01 if it is configured, then TLS-ALPN-01, then HTTP-01. Handshakes
+// never wait for the CA. A TLS-ALPN-01 handshake needs no client certificate and ends in the Mux.
+//
+// Gateways with one [SharedStore] share the account and the certificates. The gateway that holds a certificate's lease orders it,
+// and puts the challenge's response into the store, so that any gateway can give it.
 //
 // # What this package does not do
 //
-// It does not staple OCSP, check revocation lists, or obtain wildcard or RSA certificates by ACME. It reads no PROXY v2 TLV except
+// It does not staple OCSP, check revocation lists, or obtain RSA certificates by ACME. It reads no PROXY v2 TLV except
 // the SSL flag, and does not parse HTTP.
 package tls

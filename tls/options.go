@@ -1,16 +1,21 @@
 package tls
 
 import (
+	"cmp"
 	stdtls "crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net/url"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
 
+	"golang.org/x/crypto/acme"
 	"golang.org/x/net/idna"
+
+	"weir/tls/internal/dns01"
 )
 
 // ClientAuth is the client certificate mode.
@@ -30,13 +35,30 @@ type Pair struct{ Cert, Key string }
 type ACMEOptions struct {
 	Enabled   bool
 	Email     string   // contact at the authority; may be empty
-	Domains   []string // exact host names
+	Domains   []string // host names; wildcards need DNS
 	Directory string   // directory URL; empty is Let's Encrypt
 	CAFile    string   // PEM roots trusted for the directory; empty is the system's
 	CacheDir  string   // where account key and certificates are kept (mode 0700); empty keeps them in memory only
 
 	Cert, Key  string // PEM files of the client certificate for the directory; both or none
 	ServerName string // verified in the directory's certificate; empty is its host
+
+	DNS        *DNSOptions // enables DNS-01
+	Shared     SharedStore // nil makes this gateway order alone
+	Generation int         // certificates that were ordered under another number are replaced
+}
+
+// DNSOptions says how the TXT records of DNS-01 are published.
+type DNSOptions = dns01.Options
+
+func (o ACMEOptions) directory() string { return cmp.Or(o.Directory, acme.LetsEncryptURL) }
+
+// source identifies where certificates must come from. One from another source is served only until it is replaced.
+func (o ACMEOptions) source() string {
+	if o.Generation == 0 {
+		return o.directory()
+	}
+	return fmt.Sprintf("%s generation %d", o.directory(), o.Generation)
 }
 
 // Options configures a [Store].
@@ -101,12 +123,16 @@ func (o ACMEOptions) normalize() (ACMEOptions, error) {
 	}
 	domains := make([]string, 0, len(o.Domains))
 	for _, d := range o.Domains {
-		if strings.Contains(d, "*") {
-			return o, fmt.Errorf("acme: domain %q: wildcards need DNS-01, which is not available; list exact names or use a certificate file", d)
+		host, wildcard := strings.CutPrefix(d, "*.")
+		if wildcard && o.DNS == nil {
+			return o, fmt.Errorf("acme: domain %q: a wildcard needs DNS-01: configure that, or list exact names", d)
 		}
-		name, err := idna.Lookup.ToASCII(strings.TrimSuffix(d, "."))
+		name, err := idna.Lookup.ToASCII(strings.TrimSuffix(host, "."))
 		if err != nil || !strings.Contains(name, ".") {
 			return o, fmt.Errorf("acme: domain %q is not a public host name", d)
+		}
+		if wildcard {
+			name = "*." + name
 		}
 		if !slices.Contains(domains, name) {
 			domains = append(domains, name)
@@ -119,5 +145,6 @@ func (o ACMEOptions) normalize() (ACMEOptions, error) {
 func (o ACMEOptions) equal(p ACMEOptions) bool {
 	return o.Enabled == p.Enabled && o.Email == p.Email && slices.Equal(o.Domains, p.Domains) &&
 		o.Directory == p.Directory && o.CAFile == p.CAFile && o.CacheDir == p.CacheDir &&
-		o.Cert == p.Cert && o.Key == p.Key && o.ServerName == p.ServerName
+		o.Cert == p.Cert && o.Key == p.Key && o.ServerName == p.ServerName &&
+		o.Shared == p.Shared && o.Generation == p.Generation && reflect.DeepEqual(o.DNS, p.DNS)
 }

@@ -26,8 +26,10 @@ func TestShortCertificatesSurviveAFailedRenewal(t *testing.T) {
 	api, log, cache := newCA(t, "api"), newJournal(), t.TempDir()
 	authority := startPebble(t, api, httpListener.Addr().(*net.TCPAddr).Port, tlsListener.Addr().(*net.TCPAddr).Port)
 	domains := []string{"first.weir.test", "second.weir.test"}
+	stale := map[string]*issued{}
 	for _, d := range domains {
 		cert, key := api.pem(ask{names: []string{d}, notAfter: time.Now().Add(20 * time.Second)})
+		stale[d] = parseIssued(string(key)+string(cert), subject{d}, authority.directory)
 		must(t, os.WriteFile(filepath.Join(cache, d), append(key, cert...), 0o600))
 	}
 	store := acmeStore(t, ACMEOptions{Domains: domains, Directory: authority.directory, CAFile: api.file, CacheDir: cache}, log.logger())
@@ -49,9 +51,7 @@ func TestShortCertificatesSurviveAFailedRenewal(t *testing.T) {
 	}
 	a := store.view.Load().acme
 	for _, d := range domains {
-		stale, err := obtain(a.manager, d)
-		must(t, err)
-		a.publish(d, stale) // the next look must not bring the old one back
+		a.keepers[d].adopt(stale[d]) // another gateway's copy must not bring the old one back
 		if got := visit(t, tlsListener.Addr().String(), &stdtls.Config{RootCAs: authority.roots, ServerName: d}); got.err != nil {
 			t.Errorf("%s: %v", d, got.err)
 		}

@@ -151,7 +151,7 @@ func (v *view) configure() {
 			MinVersion:             stdtls.VersionTLS12,
 			NextProtos:             []string{acme.ALPNProto},
 			SessionTicketsDisabled: true,
-			GetCertificate:         v.acme.manager.GetCertificate,
+			GetCertificate:         v.acme.alpn01,
 		}
 	}
 }
@@ -161,7 +161,7 @@ func (v *view) choose(hello *stdtls.ClientHelloInfo) (*stdtls.Config, error) {
 	name := strings.ToLower(hello.ServerName)
 	ours := v.acme.has(name)
 	if len(hello.SupportedProtos) == 1 && hello.SupportedProtos[0] == acme.ALPNProto {
-		if ours {
+		if v.acme != nil {
 			return v.challenge, nil
 		}
 		return v.refusal, nil

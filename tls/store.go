@@ -158,7 +158,7 @@ func (s *Store) Certificates() []CertInfo {
 		out = append(out, p.info())
 	}
 	for _, d := range v.o.ACME.Domains {
-		if c := v.acme.certificate(d); c != nil {
+		if c := v.acme.issuedFor(d); c != nil {
 			out = append(out, CertInfo{Names: []string{d}, NotAfter: c.Leaf.NotAfter, Source: "acme", Lifetime: c.Leaf.NotAfter.Sub(c.Leaf.NotBefore)})
 		}
 	}

@@ -15,7 +15,7 @@ import (
 // timing is how often the Store does what it does by itself.
 type timing struct {
 	rotate    time.Duration // between two ticket keys
-	acmePoll  time.Duration // longest time between two looks at what autocert renewed
+	acmePoll  time.Duration // longest time between two looks at a certificate
 	acmeRetry time.Duration // after the first order that the authority refuses; doubles up to an hour
 }
 

@@ -55,6 +55,9 @@ var floors = map[string][]string{
 
 	"internal/customer": {},
 
+	"internal/program":   {"internal/system"},
+	"tls/internal/dns01": {"internal/backoff", "internal/program", "github.com/miekg/dns"},
+
 	"internal/orca": {"internal/http1", "internal/mono", "internal/printable", "google.golang.org/protobuf"},
 
 	"gateway/internal/discovery": {"internal/backoff", "internal/outbound", "internal/printable", "internal/textfile"},
@@ -78,7 +81,7 @@ var floors = map[string][]string{
 	"gateway/cache":    {"internal/...", "golang.org/x", "github.com/maypok86/otter/v2"},
 
 	"config":    {"internal/...", "limiter", "shaping", "balancer", "gateway/body", "gateway/compress", "gateway/route", "golang.org/x", "go.yaml.in/yaml/v3", "github.com/spf13/viper", "github.com/spf13/pflag"},
-	"tls":       {"internal/...", "limiter", "shaping", "balancer", "gateway/route", "golang.org/x", "github.com/pires/go-proxyproto"},
+	"tls":       {"internal/...", "limiter", "shaping", "balancer", "gateway/route", "tls/internal/dns01", "golang.org/x", "github.com/pires/go-proxyproto"},
 	"telemetry": {"internal/...", "limiter", "shaping", "balancer", "gateway/route", "golang.org/x", "github.com/prometheus/client_golang"},
 	"jwt":       {"internal/...", "golang.org/x", "github.com/golang-jwt/jwt/v5", "github.com/MicahParks/jwkset"},
 	"store":     {"internal/...", "golang.org/x", "go.etcd.io/bbolt"},
@@ -197,6 +200,7 @@ var owners = map[string]string{
 	"github.com/fsnotify/fsnotify":        "internal/filewatch",
 	"github.com/prometheus/client_golang": "telemetry",
 	"golang.org/x/crypto/acme":            "tls",
+	"github.com/miekg/dns":                "tls/internal/dns01",
 	"github.com/quic-go":                  "internal/h3",
 	"github.com/pires/go-proxyproto":      "tls",
 	"github.com/klauspost/compress":       "gateway/compress",

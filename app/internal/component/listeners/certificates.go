@@ -2,6 +2,7 @@ package listeners
 
 import (
 	"cmp"
+	"context"
 	cryptotls "crypto/tls"
 	"log/slog"
 	"path/filepath"
@@ -9,7 +10,10 @@ import (
 	"sync/atomic"
 
 	"weir/app/internal/component"
+	"weir/app/internal/component/listeners/internal/acmestore"
 	"weir/config"
+	"weir/control"
+	"weir/control/seal"
 	"weir/telemetry"
 	"weir/tls"
 )
@@ -20,10 +24,18 @@ type Certificates struct {
 	component.Base
 	process component.Process
 	store   atomic.Pointer[tls.Store] // nil until a listener speaks TLS
+	shared  *acmestore.Store
+	dnsKey  config.Secret // the active TSIG key; only Prepare uses it
 }
 
 // NewCertificates returns the component, without certificates.
 func NewCertificates(p component.Process) *Certificates { return &Certificates{process: p} }
+
+// ShareThrough names the control store. Call it before Prepare.
+func (c *Certificates) ShareThrough(s *control.Store) { c.shared = acmestore.New(s) }
+
+// Run implements component.Component.
+func (c *Certificates) Run(ctx context.Context) { c.shared.Run(ctx) }
 
 // CheckCertificates reports why the certificates of conf can't be loaded.
 func CheckCertificates(conf *config.Config) error {
@@ -36,10 +48,33 @@ func CheckCertificates(conf *config.Config) error {
 
 // Prepare loads the certificates, all or none. They are served at once.
 func (c *Certificates) Prepare(conf *config.Config) (change component.Change, err error) {
-	if !servesTLS(conf) || conf.IsRenewal() { // no secret is among their settings, and they follow their files
+	if !servesTLS(conf) {
 		return change, nil
 	}
 	o := tlsOptions(conf, c.process.Log)
+	keys := seal.New(slices.Concat(conf.Control.Keys(), conf.Cluster.ClusterKeys())...)
+	if o.ACME.Enabled && keys != nil && conf.Control.Backend() != "file" {
+		o.ACME.Shared = c.shared
+	}
+	var dnsKey config.Secret
+	if dns := conf.TLS.ACME.DNS; dns != nil {
+		dnsKey = dns.KeySecret
+	}
+	previous := c.shared.SwapKeys(keys)
+	if !conf.IsRenewal() || dnsKey != c.dnsKey { // certificates follow their files by themselves
+		if change, err = c.load(o); err != nil {
+			c.shared.SwapKeys(previous)
+			return change, err
+		}
+	}
+	c.dnsKey = dnsKey
+	if o.ACME.Shared != nil {
+		c.shared.Reseal()
+	}
+	return change, nil
+}
+
+func (c *Certificates) load(o tls.Options) (change component.Change, err error) {
 	if s := c.store.Load(); s != nil {
 		return change, s.Reload(o)
 	}
@@ -70,6 +105,14 @@ func (c *Certificates) ACMEFailure(domain string) string {
 		return s.ACMEFailure(domain)
 	}
 	return ""
+}
+
+// Warnings names the certificates from ACME that could not be saved, shared or replaced.
+func (c *Certificates) Warnings() []string {
+	if s := c.store.Load(); s != nil {
+		return s.ACMEWarnings()
+	}
+	return nil
 }
 
 // Expiries returns when each certificate expires.
@@ -121,6 +164,18 @@ func tlsOptions(conf *config.Config, log *slog.Logger) tls.Options {
 			Cert:       acme.Cert,
 			Key:        acme.Key,
 			ServerName: acme.ServerName,
+			Generation: acme.Generation,
+		}
+		if dns := acme.DNS; dns != nil {
+			o.ACME.DNS = &tls.DNSOptions{
+				Nameserver:   dns.Nameserver,
+				KeyName:      dns.KeyName,
+				KeySecret:    string(dns.KeySecret),
+				KeyAlgorithm: dns.KeyAlgorithm,
+				Command:      dns.Command,
+				CheckServers: dns.CheckServers,
+				Timeout:      dns.Timeout,
+			}
 		}
 		if conf.Node.DataDir != "" {
 			o.ACME.CacheDir = filepath.Join(conf.Node.DataDir, "acme")

@@ -1,0 +1,135 @@
+package tests
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"weir/tests/servers"
+)
+
+const acmeGateway = `
+node: {name: "@node", data_dir: data}
+admin: {address: "@admin"}
+listeners: [{name: web, address: "@web"}, {name: secure, address: "@secure", tls: true}]
+routes: [{name: all, respond: {body: routed}}]
+`
+
+// balanceOver starts HAProxy at front. It passes each connection to that listener of the next running gateway.
+func balanceOver(t *testing.T, front, listener string, gateways []*weir) {
+	config := "defaults\n mode tcp\n timeout connect 10s\n timeout client 30s\n timeout server 30s\n retries 10\n option redispatch 1\n" +
+		"listen front\n balance roundrobin\n bind " + front + "\n"
+	for i, w := range gateways {
+		config += fmt.Sprintf(" server gateway%d %s\n", i, w.addr(listener))
+	}
+	startHAProxy(t, front, config)
+}
+
+func reloadACME(w *weir, config string) {
+	w.t.Helper()
+	w.writeConfig(config)
+	if status, body := w.admin("POST", "/api/v1/config/reload", ""); status != 200 {
+		w.t.Fatalf("the reload got %d: %s", status, body)
+	}
+}
+
+// startACMEFleet runs three gateways behind HAProxy. Pebble reaches only one of their listeners, which decides the challenge type.
+func startACMEFleet(t *testing.T, ca *pebble, control, listener string) []*weir {
+	config := acmeGateway + `cluster: {enabled: true, bind: "@cluster", join: [@seeds], key: "@key"}` + "\ncontrol: " + control + "\n"
+	cert, key := newAuthority(t).issue("other", "other.test")
+	gateways := startFleetOf(t, nil, config+fmt.Sprintf("tls: {certificates: [{cert: %q, key: %q}]}", cert, key), weirBin, weirBin, weirBin).nodes
+	balanceOver(t, map[string]string{"web": ca.plain, "secure": ca.secure}[listener], listener, gateways)
+	for _, w := range gateways {
+		reloadACME(w, config+"tls: {acme: {"+ca.settings+", domains: [api.weir.test]}}")
+	}
+	return gateways
+}
+
+func TestACMEFleetRenewsWhenTheOrderingGatewayIsKilled(t *testing.T) {
+	t.Parallel()
+	ca := startPebble(t, servers.StartKnot(t), 15*time.Second)
+	gateways := startACMEFleet(t, ca, raftMembers, "secure")
+	first := ca.served("api.weir.test", nil, gateways...)
+
+	ordering := -1
+	eventually(t, acmeTimeout, "a gateway is in the middle of a renewal", func() bool {
+		ordering = slices.IndexFunc(gateways, func(w *weir) bool {
+			log := w.log.String()
+			return strings.LastIndex(log, "ordering a certificate") > strings.LastIndex(log, "certificate from the acme authority")
+		})
+		return ordering >= 0
+	})
+	gateways[ordering].kill()
+	killed := time.Now()
+	ca.served("api.weir.test", first, slices.Delete(gateways, ordering, ordering+1)...)
+	t.Logf("the others had the new certificate after %v; Pebble has issued %d", time.Since(killed), ca.issued())
+}
+
+func TestACMEFleetSharesOneCertificate(t *testing.T) {
+	t.Parallel()
+	for name, control := range map[string]func(*testing.T) string{
+		"raft": func(*testing.T) string { return raftMembers },
+		"etcd": func(t *testing.T) string { return `{etcd: ["http://` + servers.StartEtcd(t, 1)[0].Addr + `"]}` },
+		"postgres": func(t *testing.T) string {
+			return fmt.Sprintf("{postgres: %q}", servers.DSN(servers.StartPostgres(t).Addr))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			ca := startPebble(t, servers.StartKnot(t), time.Hour)
+			gateways := startACMEFleet(t, ca, control(t), "web")
+			first := ca.served("api.weir.test", nil, gateways...)
+
+			gateways[0].kill()
+			noError(t, os.RemoveAll(filepath.Join(gateways[0].dir, "data")))
+			gateways[0] = gateways[0].again()
+			if !ca.served("api.weir.test", nil, gateways...).Equal(first) || ca.issued() != 1 {
+				t.Errorf("Pebble has issued %d certificates, want one, also for a gateway with an empty disk", ca.issued())
+			}
+			var backup string
+			eventually(t, acmeTimeout, "a backup has the certificate", func() bool {
+				_, backup = gateways[1].admin("GET", "/api/v1/control/backup", "")
+				return strings.Contains(backup, "acme/certificate/api.weir.test")
+			})
+			if strings.Contains(backup, "PRIVATE KEY") || strings.Contains(backup, `"changes"`) {
+				t.Errorf("the store has a key in clear text, or a history: %s", backup)
+			}
+			if _, body := fetch(t, "GET", gateways[1].url("/.well-known/acme-challenge/foreign"), "", "Host: api.weir.test"); body != "routed" {
+				t.Errorf("an endpoint's own challenge got %q", body)
+			}
+		})
+	}
+}
+
+func TestACMEWildcard(t *testing.T) {
+	t.Parallel()
+	knot := servers.StartKnot(t, `_acme-challenge TXT "foreign"`)
+	staging := startPebble(t, knot, time.Hour)
+	secret := filepath.Join(t.TempDir(), "tsig")
+	noError(t, os.WriteFile(secret, []byte("d3Jvbmc=\n"), 0o600))
+	config := func(ca *pebble, generation int) string {
+		return acmeGateway + fmt.Sprintf(`tls: {acme: {%s, generation: %d, domains: ["*.weir.test", weir.test],
+  dns: {key_name: weir, key_secret: "file:%s", nameserver: %q, check_servers: [%[4]q]}}}`, ca.settings, generation, secret, knot.Addr)
+	}
+	w := startWeir(t, config(staging, 0), map[string]string{"node": "one"})
+	eventually(t, acmeTimeout, "the wrong key is reported", func() bool { return strings.Contains(w.log.String(), "BADSIG: check key_name") })
+	noError(t, os.WriteFile(secret, []byte(servers.KnotSecret+"\n"), 0o600))
+
+	cert := staging.served("shop.weir.test", nil, w)
+	if !staging.served("weir.test", nil, w).Equal(cert) || staging.issued() != 1 {
+		t.Errorf("Pebble has issued %d certificates, want one for the name and its wildcard", staging.issued())
+	}
+	if left := knot.TXT("_acme-challenge.weir.test"); !slices.Equal(left, []string{"foreign"}) {
+		t.Errorf("the TXT records are %q afterwards", left)
+	}
+
+	production := startPebble(t, knot, time.Hour)
+	reloadACME(w, config(production, 0))
+	cert = production.served("shop.weir.test", nil, w)
+	reloadACME(w, config(production, 1))
+	production.served("shop.weir.test", cert, w)
+}

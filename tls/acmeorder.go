@@ -1,0 +1,219 @@
+package tls
+
+import (
+	"context"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"golang.org/x/crypto/acme"
+
+	"weir/internal/backoff"
+	"weir/tls/internal/dns01"
+)
+
+// The challenge types.
+const (
+	challengeDNS  = "dns-01"
+	challengeALPN = "tls-alpn-01"
+	challengeHTTP = "http-01"
+)
+
+const (
+	// spreadDelay lets a proof reach every gateway, even one that has missed the shared store's notification.
+	spreadDelay = 3 * time.Second
+	// authorityTimeout bounds the wait for a validation, and the wait for the certificate.
+	authorityTimeout = 5 * time.Minute
+	maxCommonName    = 64
+)
+
+// order is one attempt to obtain a certificate (RFC 8555, section 7.4).
+type order struct {
+	*acmeClient
+	client *acme.Client
+	lease  *orderLease
+	names  subject
+}
+
+// obtain tries the challenge types in turn. Each needs a new order at the authority, because a failed challenge is final.
+func (o *order) obtain(ctx context.Context) (*issued, error) {
+	o.withdraw(ctx, o.lease.previous.proofs)
+	if err := o.signIn(ctx, o.client, o.lease.store); err != nil {
+		return nil, err
+	}
+	var kinds []string
+	if o.dns != nil {
+		kinds = append(kinds, challengeDNS)
+	}
+	if !o.names.hasWildcard() {
+		kinds = append(kinds, challengeALPN, challengeHTTP)
+	}
+	var failures error
+	for _, kind := range kinds {
+		placed, err := o.client.AuthorizeOrder(ctx, acme.DomainIDs(o.names...))
+		if err != nil {
+			return nil, err
+		}
+		switch err := o.prove(ctx, placed, kind); {
+		case err == nil:
+			return o.finalize(ctx, placed)
+		case !errors.As(err, new(challengeError)):
+			return nil, err
+		case failures == nil:
+			failures = err
+		default:
+			failures = fmt.Errorf("%w; %w", failures, err)
+		}
+	}
+	return nil, failures
+}
+
+// prove has all pending authorizations validated. It publishes their proofs together, because a name and its wildcard share one
+// DNS name, which resolvers cache.
+func (o *order) prove(ctx context.Context, placed *acme.Order, kind string) error {
+	var all proofs
+	pending := map[string]*acme.Challenge{} // by the authorization's URL
+	for _, url := range placed.AuthzURLs {
+		authorization, err := o.client.GetAuthorization(ctx, url)
+		if err != nil {
+			return err
+		}
+		if authorization.Status == acme.StatusValid {
+			continue
+		}
+		i := slices.IndexFunc(authorization.Challenges, func(c *acme.Challenge) bool { return c.Type == kind && isToken(c.Token) })
+		if i < 0 {
+			return challengeError{kind, errors.New("the authority does not offer this challenge")}
+		}
+		pending[url] = authorization.Challenges[i]
+		if err := o.addProof(ctx, &all, pending[url]); err != nil {
+			return err
+		}
+	}
+	if len(pending) == 0 {
+		return nil
+	}
+	defer o.withdraw(ctx, all)
+	if err := o.publish(ctx, all); err != nil {
+		return err
+	}
+	return o.validate(ctx, pending)
+}
+
+func (o *order) addProof(ctx context.Context, p *proofs, c *acme.Challenge) error {
+	switch c.Type {
+	case challengeDNS:
+		value, err := o.client.DNS01ChallengeRecord(c.Token)
+		p.Records = append(p.Records, dns01.Record{Name: o.dns.RecordName(ctx, o.names.base()), Value: value})
+		return err
+	case challengeALPN:
+		cert, err := o.client.TLSALPN01ChallengeCert(c.Token, o.names.base())
+		if err == nil {
+			p.ALPN, err = encodePEM(cert.PrivateKey, cert.Certificate)
+		}
+		return err
+	default:
+		response, err := o.client.HTTP01ChallengeResponse(c.Token)
+		p.Token = c.Token
+		p.Response = response
+		return err
+	}
+}
+
+// publish returns once the authority can find the proofs.
+func (o *order) publish(ctx context.Context, p proofs) error {
+	if err := o.lease.write(ctx, func(s *orderState) { s.proofs = p }); err != nil {
+		return storeError{err}
+	}
+	if p.Token != "" {
+		_ = o.dir.write(p.Token+tokenSuffix, p.Response) // this gateway responds from the order
+	}
+	if p.Records != nil {
+		if err := o.dns.Publish(ctx, p.Records); err != nil {
+			return challengeError{challengeDNS, err}
+		}
+	} else if o.lease.store == o.o.Shared {
+		backoff.Sleep(ctx, spreadDelay)
+	}
+	return ctx.Err()
+}
+
+// withdraw removes the proofs that are outside the order's state.
+func (o *order) withdraw(ctx context.Context, p proofs) {
+	if isToken(p.Token) {
+		o.dir.remove(p.Token + tokenSuffix)
+	}
+	if o.dns != nil {
+		ctx, cancel := withGrace(ctx)
+		defer cancel()
+		o.dns.Remove(ctx, p.Records)
+	}
+}
+
+func (o *order) validate(ctx context.Context, pending map[string]*acme.Challenge) error {
+	ctx, cancel := context.WithTimeout(ctx, authorityTimeout)
+	defer cancel()
+	for _, c := range pending {
+		if c.Status != acme.StatusPending { // the gateway that had the order before has accepted it
+			continue
+		}
+		if _, err := o.client.Accept(ctx, c); err != nil {
+			return err
+		}
+	}
+	for url, c := range pending {
+		_, err := o.client.WaitAuthorization(ctx, url)
+		if errors.As(err, new(*acme.AuthorizationError)) || err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+			return challengeError{c.Type, err}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// finalize has the certificate issued, for a new key.
+func (o *order) finalize(ctx context.Context, placed *acme.Order) (*issued, error) {
+	ctx, cancel := context.WithTimeout(ctx, authorityTimeout)
+	defer cancel()
+	if _, err := o.client.WaitOrder(ctx, placed.URI); err != nil {
+		return nil, err
+	}
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		return nil, err
+	}
+	request := &x509.CertificateRequest{DNSNames: o.names}
+	if len(o.names[0]) <= maxCommonName {
+		request.Subject.CommonName = o.names[0]
+	}
+	csr, err := x509.CreateCertificateRequest(rand.Reader, request, key)
+	if err != nil {
+		return nil, err
+	}
+	chain, _, err := o.client.CreateOrderCert(ctx, placed.FinalizeURL, csr, true)
+	if err != nil {
+		// The authority may have issued it all the same, and a second order would count against its limits.
+		final, waitErr := o.client.WaitOrder(ctx, placed.URI)
+		if waitErr != nil || final.CertURL == "" {
+			return nil, err
+		}
+		if chain, err = o.client.FetchCert(ctx, final.CertURL, true); err != nil {
+			return nil, err
+		}
+	}
+	text, err := encodePEM(key, chain)
+	if err != nil {
+		return nil, err
+	}
+	if cert := parseIssued(text, o.names, o.o.source()); cert != nil {
+		return cert, nil
+	}
+	return nil, errUnusable
+}

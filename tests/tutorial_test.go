@@ -18,16 +18,21 @@ func followTutorial(t *testing.T, path string, prepare ...func(terminal)) {
 	for _, f := range prepare {
 		f(term)
 	}
-	term.run("weir validate --json", 0, `"warnings": []`)
 	follow := tutorial.Session(t, func(script string) { term.run(script, 0) })
 	for _, step := range tutorial.Steps(t, page) {
 		if step.Command == "weir run" {
+			term.run("weir validate --json", 0, `"warnings": []`)
 			log, _ := term.start(step.Command, "msg=ready")
 			step.Check(t, log)
 		} else {
 			follow(step)
 		}
 	}
+}
+
+func TestTutorialFrontDoor(t *testing.T) {
+	t.Parallel()
+	followTutorial(t, "../docs/tutorials/front-door.md")
 }
 
 func TestTutorialSellAnAPI(t *testing.T) {

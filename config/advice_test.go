@@ -63,9 +63,9 @@ func TestAdviceCanBePasted(t *testing.T) {
 		}
 	}
 	addresses := []string{"8000", "99999", "localhost", "'::1'", "'[::1]'", "'a b'", "'*:80'", "'http://[::1]'", "'http://[::1]:81/'", "http://a/b",
-		"'http://'", "'redis://me:pw@a:6379/0'", "unix:a.sock", "/run/a.sock", "a/b", "'http://a?b'"}
+		"'http://'", "'redis://me:pw@a:6379/0'", "/run/a.sock", "a/b", "'http://a?b'"}
 	f("listeners: [{name: a, address: @}]", append(addresses, "unix:///run/a.sock")...)
-	f("pools: [{name: a, endpoints: [{address: @}]}]", addresses...)
+	f("pools: [{name: a, endpoints: [{address: @}]}]", append(addresses, "unix:a.sock")...)
 	f("redis: {addresses: [@]}", append(addresses, "unix:///run/a.sock")...)
 	f("redis: {addresses: @}", "a:1", "'[::1]:1'", "'a:1, b:1'", "'${SET}:1'")
 	f("pools: [{name: a, endpoints: [@]}]", "a:1")

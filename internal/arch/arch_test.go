@@ -150,6 +150,8 @@ var floors = map[string][]string{
 
 	"app/internal/secretwatch": {"config", "internal/backoff", "internal/filewatch", "internal/pemfile"},
 
+	"app/internal/component/listeners/internal/acmestore": {"internal/backoff", "control", "control/seal"},
+
 	"console": {},
 
 	"internal/api": {"internal/...", "internal/blocklist", "alerts", "analytics/...", "config", "control", "fleet", "gateway/...", "overlay", "overview", "simulate", "usage/invoice", "usage/report"},

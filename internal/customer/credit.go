@@ -48,16 +48,24 @@ func (c Credit) Raise(limit int64) int64 {
 // Owed returns the units that the customer had spent beyond its limits and top-ups at the checkpoint.
 func (c Credit) Owed() int64 { return max(c.Spent-c.Covered+c.Retired-c.Units, 0) }
 
-// Next returns the checkpoint at a count, from which on base is the limit. overdraws says that requests can cost more than is
-// left. Any other excess is forgiven, since it is not the customer's doing.
-func (c Credit) Next(spent, base int64, overdraws bool) Checkpoint {
-	next := Checkpoint{Number: c.Number + 1, Base: base, Spent: spent, Retired: c.Retired}
+// Next returns the checkpoint at a count, from which on base is the limit. The units since the last checkpoint go to the
+// previous limit as far as that had room, and the rest to the top-ups. Whatever was spent before the first top-up is covered.
+func (c Credit) Next(spent, base int64) Checkpoint {
+	spent = min(max(spent, c.Spent), MaxLimit) // A lower count is stale.
 	room := max(c.Base-c.Covered, 0)
-	next.Covered = c.Covered + min(max(spent-c.Spent, 0), room)
-	if c.Number == 0 || !overdraws || base > c.Base {
-		bought := max(c.Units+c.Canceled-c.Retired, c.Spent-c.Covered, 0)
-		next.Covered = max(next.Covered, spent-bought)
+	if c.Number == 0 {
+		room = MaxLimit
 	}
+	covered := c.Covered + min(spent-c.Spent, room)
+	return Checkpoint{Number: c.Number + 1, Base: base, Spent: spent, Covered: covered, Retired: c.Retired}
+}
+
+// NextWithoutDebt is Next for a count that may have passed the limit through no fault of the customer. What it has spent beyond
+// all that it ever bought counts as covered, unless it owed that before.
+func (c Credit) NextWithoutDebt(spent, base int64) Checkpoint {
+	next := c.Next(spent, base)
+	chargeable := max(c.Units+c.Canceled-c.Retired, c.Spent-c.Covered)
+	next.Covered = max(next.Covered, next.Spent-chargeable)
 	return next
 }
 

@@ -22,18 +22,18 @@ func TestCreditEqualsTwoPurses(t *testing.T) {
 			},
 			"top up": func(t *rapid.T) {
 				units := rapid.Int64Range(1, 50).Draw(t, "units")
-				c = c.Plus(Credit{Units: units, Checkpoint: c.Next(count, base, true)})
+				c = c.Plus(Credit{Units: units, Checkpoint: c.Next(count, base)})
 				wallet += units
 			},
 			"change the limit": func(t *rapid.T) {
 				base = rapid.Int64Range(0, 200).Draw(t, "limit")
 				if c.Number > 0 {
-					c.Checkpoint = c.Next(count, base, true)
+					c.Checkpoint = c.Next(count, base)
 				}
 			},
 			"reset": func(*rapid.T) {
 				if c.Number > 0 {
-					c.Checkpoint = c.Next(count, base, true).Reset()
+					c.Checkpoint = c.Next(count, base).Reset()
 				}
 				count, ofLimit = 0, 0
 			},
@@ -46,22 +46,21 @@ func TestCreditEqualsTwoPurses(t *testing.T) {
 	})
 }
 
-func TestOnlyOverdraftsAndCanceledTopUpsAreOwed(t *testing.T) {
-	for _, x := range []struct {
-		name           string
-		canceled, base int64
-		overdraws      bool
-		want           int64
-	}{
-		{name: "an excess in shadow mode", base: 10},
-		{name: "settle", base: 10, overdraws: true, want: 5},
-		{name: "calls just after an upgrade", base: 100, overdraws: true},
-		{name: "a canceled top-up", base: 10, canceled: 3, want: 3},
-	} {
-		c := Credit{Units: 5, Canceled: x.canceled, Checkpoint: Checkpoint{Number: 1, Base: 10}}
-		c.Checkpoint = c.Next(20, x.base, x.overdraws)
-		if got := c.Owed(); got != x.want {
-			t.Errorf("%s: %d units are owed, want %d", x.name, got, x.want)
+func TestWhatIsOwed(t *testing.T) {
+	c := Credit{Units: 5, Canceled: 3, Checkpoint: Checkpoint{Number: 1, Base: 10}}
+	for want, next := range map[int64]Checkpoint{5: c.Next(20, 10), 3: c.NextWithoutDebt(20, 10)} {
+		if got := c.Plus(Credit{Checkpoint: next}).Owed(); got != want {
+			t.Errorf("after %+v, %d units are owed, want %d", next, got, want)
 		}
+	}
+}
+
+func TestStaleCountCoversNothingTwice(t *testing.T) {
+	c := Credit{Units: 5}
+	for _, count := range []int64{600, 0, 600} {
+		c.Checkpoint = c.Next(count, 1000)
+	}
+	if c.Covered != 600 {
+		t.Errorf("the limit has covered %d of 600 units", c.Covered)
 	}
 }

@@ -91,7 +91,7 @@ func (e evidence) loss() string {
 			e.copy.SavedAt.UTC().Format("2006-01-02 15:04:05 MST"))
 	case e.empty && e.copy.OtherNode != "":
 		return fmt.Sprintf("quotas start from zero, because PostgreSQL has no counts under this gateway's name: "+
-			"if it replaces %s, restart it with node.name: %[1]s", e.copy.OtherNode)
+			"that is right for an additional gateway, but if it replaces %s, restart it with node.name: %[1]s", e.copy.OtherNode)
 	case e.empty && e.ranBefore:
 		return "the counts were lost, so quotas start from zero: no quota.db, other gateway or copy in PostgreSQL had them; " +
 			"to bring them back, restart with a backup of node.data_dir"

@@ -36,11 +36,15 @@ func (a *allowances) quotaNamed(name string) (policy.CustomerQuota, bool) {
 	return policy.CustomerQuota{}, false
 }
 
-func (a *allowances) topUpWarnings(p *config.Policy, owner *customer.Customer, b policy.Balance, owed int64) (all []string) {
+func (a *allowances) topUpWarnings(p *config.Policy, owner *customer.Customer, b policy.Balance, next customer.Checkpoint) (all []string) {
+	owed := b.Credit.Plus(customer.Credit{Checkpoint: next}).Owed()
 	if b.Limit == config.Unlimited {
 		all = append(all, p.Name+" is unlimited for this customer, so the top-up has no effect for now")
 	} else if owed > 0 {
 		all = append(all, fmt.Sprintf("the customer had overdrawn %s by %d, which the top-up pays for first", p.Name, owed))
+	} else if beyond := next.Spent - next.Base; next.Number == 1 && beyond > 0 {
+		all = append(all, fmt.Sprintf("the customer has spent %d units more than its present limit, and keeps the whole top-up: "+
+			"if they came from top-ups that a restore has lost, cancel this one and add only the rest", beyond))
 	}
 	if owner.Suspended {
 		all = append(all, "the customer is suspended, so its requests get 403 until it is resumed")

@@ -1,8 +1,10 @@
 package customers
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -18,11 +20,13 @@ import (
 )
 
 const (
-	checkpointEvery = 250 * time.Millisecond
+	checkpointsAtOnce = 1000
+	checkpointEvery   = 250 * time.Millisecond
 	// insistAfter keeps gateways whose files differ from overwriting each other's checkpoints without a pause.
 	insistAfter = time.Minute
 	// checkpointPauseFactor is pauseFactor for the search of changed limits.
 	checkpointPauseFactor = 20
+	maxCheckpointPause    = 2 * time.Second
 )
 
 var errCountUnknown = fmt.Errorf("%w: Redis does not say what the customer has spent: try again later", api.ErrUnavailable)
@@ -37,11 +41,14 @@ type Checkpoints struct {
 
 	changed chan struct{}
 	written sync.Map // It has the limit that this gateway has lately recorded for a wallet.
-	failure atomic.Pointer[string]
+	failure atomic.Pointer[[]string]
 }
 
 // wallet names a customer's top-ups for one quota.
 type wallet struct{ customer, quota string }
+
+// checkpoints has the next checkpoint of some wallets.
+type checkpoints = map[wallet]customer.Checkpoint
 
 // wake says that limits may have changed.
 func (k *Checkpoints) wake() {
@@ -54,8 +61,9 @@ func (k *Checkpoints) wake() {
 // run records the checkpoints that come due, until ctx ends.
 func (k *Checkpoints) run(ctx context.Context) {
 	forget := time.Tick(insistAfter)
+	var earlier checkpoints
 	var took, previous time.Duration
-	for backoff.Sleep(ctx, checkpointPauseFactor*min(took, previous)) { // One slow search may be a stall.
+	for backoff.Sleep(ctx, min(checkpointPauseFactor*min(took, previous), maxCheckpointPause)) { // One slow search may be a stall.
 		select {
 		case <-ctx.Done():
 			return
@@ -67,7 +75,9 @@ func (k *Checkpoints) run(ctx context.Context) {
 		began := time.Now()
 		due := k.due(k.toppedUp())
 		took, previous = time.Since(began), took
-		k.recordAll(ctx, due)
+		k.keepRaises(due, earlier)
+		earlier = due
+		k.failure.Store(new(k.record(ctx, due)))
 	}
 }
 
@@ -84,57 +94,90 @@ func (k *Checkpoints) toppedUp() (all []*customer.Customer) {
 	return all
 }
 
-// due returns the wallets whose limit is neither that of their checkpoint, nor one that another gateway has just overruled.
-func (k *Checkpoints) due(customers []*customer.Customer) (all []wallet) {
+// due returns a checkpoint for each wallet whose limit has changed. It is the zero value if the count is unknown.
+func (k *Checkpoints) due(customers []*customer.Customer) checkpoints {
+	due := checkpoints{}
 	if len(customers) == 0 {
-		return nil
+		return due
 	}
-	now := mono.Now()
 	for name, q := range k.allowances.quotas() {
-		for _, c := range customers {
-			credit, base := q.Credit(c, now)
-			w := wallet{c.Name, name}
-			if isOutdated(credit, base) && !c.Deleted && !k.wrote(w, base) {
-				all = append(all, w)
+		now := mono.Now()
+		changed := slices.DeleteFunc(slices.Clone(customers), func(c *customer.Customer) bool { return !k.isDue(q, c, now) })
+		if len(changed) > 0 {
+			q.Sync()
+		}
+		for batch := range slices.Chunk(changed, readAtOnce) {
+			for i, b := range q.Balances(now, batch...) {
+				due[wallet{batch[i].Name, name}] = nextCheckpoint(q, batch[i], b.Spent, now)
 			}
 		}
 	}
-	return all
+	return due
 }
 
-func (k *Checkpoints) wrote(w wallet, base int64) bool {
-	last, _ := k.written.Load(w)
-	return last == base
+// isDue reports whether a customer's limit differs from that of its checkpoint. Of gateways whose files differ, the one with
+// the highest limit has the last word, so that no call which it allows comes out of a top-up.
+func (k *Checkpoints) isDue(q policy.CustomerQuota, c *customer.Customer, now mono.Time) bool {
+	credit, base := q.Credit(c, now)
+	if c.Deleted || credit.Number == 0 || base == credit.Base {
+		return false
+	}
+	written, _ := k.written.Load(wallet{c.Name, q.Config().Name})
+	return base > credit.Base || written != base
 }
 
-func isOutdated(credit customer.Credit, base int64) bool {
-	return credit.Number > 0 && credit.Base != base
+// nextCheckpoint returns a customer's checkpoint at a count, or the zero value if that is unknown.
+func nextCheckpoint(q policy.CustomerQuota, c *customer.Customer, spent int64, now mono.Time) customer.Checkpoint {
+	p := q.Config()
+	credit, base := q.Credit(c, now)
+	refusesNothing := p.Mode != "enforce" || p.Action == "tag"
+	wasJustRaised := base > credit.Base && p.Settle == ""
+	switch {
+	case spent < 0:
+		return customer.Checkpoint{}
+	case refusesNothing, wasJustRaised:
+		return credit.NextWithoutDebt(spent, base)
+	}
+	return credit.Next(spent, base)
 }
 
-// recordAll records the checkpoints of any number of wallets, and keeps a failure for the status.
-func (k *Checkpoints) recordAll(ctx context.Context, due []wallet) {
-	for batch := range slices.Chunk(due, readAtOnce) {
-		if err := k.record(ctx, batch); err != nil {
-			k.failure.Store(new(unrecordedWarning(batch, err)))
-			return
+// keepRaises replaces the checkpoints of raised limits by those of an earlier attempt. A higher limit applies at once, so the
+// calls since then are covered.
+func (k *Checkpoints) keepRaises(due, earlier checkpoints) {
+	if len(earlier) == 0 {
+		return
+	}
+	quotas := k.allowances.quotas()
+	for w, first := range earlier {
+		q, exists := quotas[w.quota]
+		if !exists || due[w].Number != first.Number || due[w].Base != first.Base {
+			continue
+		}
+		if t, ok := latestTopUp(k.store.State(), w.customer, q, mono.Now()); ok && first.Base > t.Base {
+			due[w] = first
 		}
 	}
-	k.failure.Store(nil)
 }
 
-func unrecordedWarning(due []wallet, err error) string {
-	var names []string
-	for _, w := range due {
-		names = append(names, w.customer)
+// record commits checkpoints, and returns a warning unless all of them are known and the store takes them.
+func (k *Checkpoints) record(ctx context.Context, due checkpoints) (warnings []string) {
+	err := k.write(ctx, due)
+	names := map[string]bool{}
+	for w, point := range due {
+		if err != nil || point.Number == 0 {
+			names[w.customer] = true
+		}
 	}
-	slices.Sort(names)
-	return fmt.Sprintf("the limits of %s have changed, and weir cannot record what is left of their top-ups, so a lower limit "+
-		"does not apply yet: %v", some(slices.Compact(names)), err)
+	if len(names) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("the limits of %s have changed, and weir cannot record what is left of their top-ups, so the higher "+
+		"limit applies for now: %v", some(slices.Sorted(maps.Keys(names))), cmp.Or(err, errCountUnknown))}
 }
 
 func (k *Checkpoints) warnings() []string {
-	if text := k.failure.Load(); text != nil {
-		return []string{*text}
+	if all := k.failure.Load(); all != nil {
+		return *all
 	}
 	return nil
 }
@@ -148,83 +191,49 @@ func (k *Checkpoints) recordFor(call *api.Call, name string) (warnings []string)
 	for quota := range k.allowances.quotas() {
 		k.written.Delete(wallet{name, quota})
 	}
-	due := k.due([]*customer.Customer{c})
-	if err := k.record(call.Context(), due); err != nil {
-		return []string{unrecordedWarning(due, err)}
+	return k.record(call.Context(), k.due([]*customer.Customer{c}))
+}
+
+// write commits those checkpoints that no other has overtaken.
+func (k *Checkpoints) write(ctx context.Context, due checkpoints) error {
+	for batch := range slices.Chunk(slices.Collect(maps.Keys(due)), checkpointsAtOnce) {
+		var written []wallet
+		next := func(w wallet, latest customer.Checkpoint) customer.Checkpoint {
+			if due[w].Number != latest.Number+1 {
+				return latest
+			}
+			written = append(written, w)
+			return due[w]
+		}
+		if err := k.update(ctx, batch, next); err != nil {
+			return err
+		}
+		for _, w := range written {
+			k.written.Store(w, due[w].Base)
+		}
 	}
 	return nil
 }
 
-// record commits a checkpoint for those of the wallets that still need one.
-func (k *Checkpoints) record(ctx context.Context, due []wallet) error {
+// update replaces the latest checkpoint of each wallet in one commit.
+func (k *Checkpoints) update(ctx context.Context, wallets []wallet, next func(wallet, customer.Checkpoint) customer.Checkpoint) error {
+	defer k.follow()
 	quotas := k.allowances.quotas()
-	for name, q := range quotas {
-		if slices.ContainsFunc(due, func(w wallet) bool { return w.quota == name }) {
-			q.Sync()
-		}
-	}
-	return k.write(ctx, due, func(w wallet, q policy.CustomerQuota, now mono.Time) (none customer.Checkpoint, _ error) {
-		c := k.allowances.directory.Customer(w.customer)
-		if c == nil || !isOutdated(q.Credit(c, now)) {
-			return none, nil
-		}
-		credit, err := creditAt(q, c, now)
-		return credit.Checkpoint, err
-	})
-}
-
-// creditAt returns a customer's credit with a new checkpoint.
-func creditAt(q policy.CustomerQuota, c *customer.Customer, now mono.Time) (customer.Credit, error) {
-	credit, base := q.Credit(c, now)
-	spent := q.Balances(now, c)[0].Spent
-	if spent < 0 {
-		return credit, errCountUnknown
-	}
-	credit.Checkpoint = credit.Next(min(spent, customer.MaxLimit), base, q.Config().Settle != "")
-	return credit, nil
-}
-
-// checkpointOf returns a wallet's next checkpoint, or the zero value if it needs none.
-type checkpointOf func(wallet, policy.CustomerQuota, mono.Time) (customer.Checkpoint, error)
-
-// write puts each wallet's next checkpoint into its newest top-up, in one commit.
-func (k *Checkpoints) write(ctx context.Context, wallets []wallet, next checkpointOf) error {
-	if len(wallets) == 0 {
-		return nil
-	}
-	bases := map[wallet]int64{}
 	_, err := k.store.Change(ctx, k.commit(stored.CheckpointAction), func(state *control.State) (values, error) {
-		k.follow()
-		clear(bases)
 		changed := values{}
-		quotas := k.allowances.quotas()
-		now := mono.Now()
 		for _, w := range wallets {
 			q, exists := quotas[w.quota]
 			if !exists {
 				continue
 			}
-			point, err := next(w, q, now)
-			if err != nil {
-				return nil, err
-			}
-			if t, ok := latestTopUp(state, w.customer, q, now); ok && point.Number > 0 {
-				point.Number = t.Number + 1
-				t.Checkpoint = point
+			if t, ok := latestTopUp(state, w.customer, q, mono.Now()); ok {
+				t.Checkpoint = next(w, t.Checkpoint)
 				changed[stored.TopUpKey(t.Customer, t.ID)] = t.Encode()
-				bases[w] = point.Base
 			}
 		}
 		return changed, nil
 	})
-	if err != nil {
-		return err
-	}
-	k.follow()
-	for w, base := range bases {
-		k.written.Store(w, base)
-	}
-	return nil
+	return err
 }
 
 // latestTopUp returns the top-up that holds the latest checkpoint of a quota's current period.

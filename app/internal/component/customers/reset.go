@@ -2,6 +2,7 @@ package customers
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -17,54 +18,48 @@ type resetter = func(policy.Reset) (policy.KeyReset, error)
 
 // Reset applies a reset of counts so that it refills a customer's limit, and not the top-ups that it has spent.
 func (k *Checkpoints) Reset(ctx context.Context, reset policy.Reset, apply resetter) (policy.KeyReset, error) {
-	var points map[wallet]customer.Checkpoint
-	write := func() error {
-		next := func(w wallet, _ policy.CustomerQuota, _ mono.Time) (customer.Checkpoint, error) {
-			return points[w], nil
-		}
-		return k.write(context.WithoutCancel(ctx), slices.Collect(maps.Keys(points)), next)
-	}
+	var before checkpoints
 	reset.Before = func(refs []policy.KeyRef) (err error) {
-		if points, err = k.checkpointsOf(refs); err != nil {
+		if before, err = k.checkpointsOf(refs); err != nil {
 			return err
 		}
-		if err := write(); err != nil { // This finds a failing store while nothing is lost.
+		if err := k.write(ctx, before); err != nil {
 			return fmt.Errorf("%w: the count was not reset, because the customer's top-ups cannot be updated: %w", api.ErrUnavailable, err)
 		}
 		return nil
 	}
 	done, err := apply(reset)
-	if err != nil {
+	if errors.Is(err, policy.ErrStoreDown) { // Only the counts in Redis are still there.
+		for name, q := range k.allowances.quotas() {
+			maps.DeleteFunc(before, func(w wallet, _ customer.Checkpoint) bool { return w.quota == name && q.Config().Scope == "strict" })
+		}
+	} else if err != nil {
 		return done, err
 	}
-	for w, point := range points {
-		points[w] = point.Reset()
+	if len(before) == 0 {
+		return done, err
 	}
-	if err := write(); err != nil {
-		done.Warnings = append(done.Warnings, fmt.Sprintf("the control store failed after the reset, so the customer can spend its "+
-			"top-ups again: cancel those that it had used up (%v)", err))
+	retire := func(_ wallet, latest customer.Checkpoint) customer.Checkpoint { return latest.Reset() }
+	if err := k.update(context.WithoutCancel(ctx), slices.Collect(maps.Keys(before)), retire); err != nil {
+		done.Warnings = append(done.Warnings, fmt.Sprintf("the customer can spend its top-ups again until you repeat the reset: %v", err))
 	}
-	return done, nil
+	return done, err
 }
 
 // checkpointsOf returns a new checkpoint for each wallet whose count is among refs.
-func (k *Checkpoints) checkpointsOf(refs []policy.KeyRef) (map[wallet]customer.Checkpoint, error) {
-	points := map[wallet]customer.Checkpoint{}
-	quotas := k.allowances.quotas()
-	for _, ref := range refs {
-		q, ok := quotas[ref.Policy]
-		if !ok {
-			continue
-		}
+func (k *Checkpoints) checkpointsOf(refs []policy.KeyRef) (checkpoints, error) {
+	points := checkpoints{}
+	now := mono.Now()
+	for name, q := range k.allowances.quotas() {
 		for _, c := range k.toppedUp() {
-			if !q.Counts(c.Name, ref) {
+			if !slices.ContainsFunc(refs, func(ref policy.KeyRef) bool { return q.Counts(c.Name, ref) }) {
 				continue
 			}
-			credit, err := creditAt(q, c, mono.Now())
-			if err != nil {
-				return nil, err
+			spent := q.Balances(now, c)[0].Spent
+			if spent < 0 {
+				return nil, errCountUnknown
 			}
-			points[wallet{c.Name, ref.Policy}] = credit.Checkpoint
+			points[wallet{c.Name, name}] = nextCheckpoint(q, c, spent, now)
 		}
 	}
 	return points, nil

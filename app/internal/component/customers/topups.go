@@ -86,17 +86,15 @@ func (r *Registry) newTopUp(state *control.State, x api.TopUpCreation) (t stored
 			"can't be topped up: set the whole limit instead, with --limit %[1]s=NUMBER", x.Body.Policy)))
 	}
 	p := q.Config()
-	credit, err := creditAt(q, owner, now)
-	if err != nil {
-		return t, nil, err
-	}
 	b := q.Balances(now, owner)[0]
 	earlier := stored.TopUpsOf(state, x.Name)
 	switch {
 	case b.Overridden:
 		return t, nil, fmt.Errorf("%w: an override of %s sets this customer's limit, so a top-up would have no effect: "+
 			"move that limit to a plan or to the customer", api.ErrConflict, p.Name)
-	case credit.Covered+credit.Units+x.Body.Units >= customer.MaxLimit:
+	case b.Spent < 0:
+		return t, nil, errCountUnknown
+	case b.Credit.Covered+b.Credit.Units+x.Body.Units >= customer.MaxLimit:
 		return t, nil, invalid("units", fmt.Errorf("the limit would exceed %d", int64(customer.MaxLimit)))
 	case len(earlier) >= maxTopUps:
 		return t, nil, fmt.Errorf("%w: the customer has %d top-ups, which is the limit: raise its own limit instead",
@@ -108,9 +106,9 @@ func (r *Registry) newTopUp(state *control.State, x api.TopUpCreation) (t stored
 		Units:      x.Body.Units,
 		Created:    now.Wall().UTC(),
 		Until:      q.End(now.Wall()),
-		Checkpoint: credit.Checkpoint,
+		Checkpoint: nextCheckpoint(q, owner, b.Spent, now),
 	}
-	return t, r.allowances.topUpWarnings(p, owner, b, credit.Owed()), nil
+	return t, r.allowances.topUpWarnings(p, owner, b, t.Checkpoint), nil
 }
 
 func (r *Registry) cancelTopUp(c *api.Call, x api.TopUpPath) (view api.TopUp, err error) {

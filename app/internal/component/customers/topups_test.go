@@ -81,16 +81,16 @@ func TestGatewaysWithDifferentLimitsDontRecordInTurns(t *testing.T) {
 	key := stored.TopUpKey("acme", "a")
 	_, err := f.store.Change(t.Context(), f.ownCommit(stored.CheckpointAction), func(state *control.State) (values, error) {
 		other, _ := stored.TopUpIn(state, key)
-		other.Checkpoint = other.Credit().Next(0, 500, false)
+		other.Checkpoint = other.Credit().Next(0, 500)
 		return values{key: other.Encode()}, nil
 	})
 	must(t, err)
 	f.follow()
 	k := f.Checkpoints
-	k.recordAll(t.Context(), k.due(k.toppedUp()))
+	k.record(t.Context(), k.due(k.toppedUp()))
 	f.expectLimit("acme", "credit", 0, 506)
 	k.written.Clear()
-	k.recordAll(t.Context(), k.due(k.toppedUp()))
+	k.record(t.Context(), k.due(k.toppedUp()))
 	f.expectLimit("acme", "credit", 0, 106)
 }
 
@@ -160,5 +160,30 @@ func TestChangeOfAKeyCanNameItsOwner(t *testing.T) {
 		f.refuses(line, `{"customer":null}`, 400, "malformed")
 		f.refuses(line+"?customer=listed", "", 400, "in the body")
 		f.send(line, `{"customer":"acme"}`, status)
+	}
+}
+
+func TestRaiseKeepsTheCountOfTheFirstAttempt(t *testing.T) {
+	f := withQuotas(t)
+	f.send(topUpAcme, `{"policy":"credit","units":6}`, 200)
+	w := wallet{"acme", "credit"}
+	for base, want := range map[int64]int64{100: 3, 5: 50} {
+		due := checkpoints{w: {Number: 2, Base: base, Spent: 50}}
+		f.Checkpoints.keepRaises(due, checkpoints{w: {Number: 2, Base: base, Spent: 3}})
+		if due[w].Spent != want {
+			t.Errorf("the change from 10 to %d is recorded at %d, want %d", base, due[w].Spent, want)
+		}
+	}
+}
+
+func TestUnknownCountDelaysOnlyItsOwnCheckpoint(t *testing.T) {
+	f := withQuotas(t)
+	f.send(topUpAcme, `{"policy":"credit","units":6}`, 200)
+	backup := f.state()
+	due := checkpoints{{"acme", "credit"}: {Number: 2, Base: 10, Spent: 40, Covered: 40}, {"listed", "credit"}: {}}
+	expectWarning(t, f.Checkpoints.record(t.Context(), due), "the limits of listed have changed")
+	f.expectLimit("acme", "credit", 0, 46)
+	if kept := stored.LostTopUps(f.state(), backup); len(kept) != 1 {
+		t.Errorf("a restore keeps %v, want the later checkpoint", kept)
 	}
 }

@@ -310,7 +310,7 @@ routes:                         # the first match wins; weir explain shows which
     timeout: 30s                # from the end of the request to the response's header, all attempts; 0s is unlimited
     rewrite:                    # what the upstream sees; prefixes first, then the regex
       strip_prefix: ""          # taken off the front of the path: /v1
-      skip_guards: false        # true: the new path is meant to reach what another route guards
+      #judge: new_path          # policies, blocks and other routes' guards apply to the rewritten path; client_path: they don't
       prefix: ""                # added to the front of the path, such as /api
       regex: ""                 # RE2 on the path: ^/u/([0-9]+)
       to: ""                    # its replacement: /users/$1

@@ -46,10 +46,12 @@ type document struct {
 	emptyGuards map[string]string // the warning for each of them
 	weakHashes  map[string]string // the warning about each password file that has some
 
-	bypassesOnce sync.Once // each status asks for the warnings, and bypasses are costly to find
-	bypasses     []bypass
-	detoursOnce  sync.Once
-	detours      []detour
+	bypassesOnce     sync.Once // each status asks for the warnings, and bypasses are costly to find
+	bypasses         []bypass
+	hiddenGuardsOnce sync.Once
+	hiddenGuards     Faults
+	detoursOnce      sync.Once
+	detours          []detour
 }
 
 // override is a value from a flag or a variable.

@@ -215,7 +215,7 @@ type Rewrite struct {
 	Method string       `yaml:"method" doc:"method sent upstream, such as POST; empty keeps the client's. Retry rules use this method"`
 	Query  QueryRewrite `yaml:"query" doc:"query parameters that the upstream sees"`
 
-	SkipGuards bool `yaml:"skip_guards" sparse:"view" doc:"true: the new path is meant to reach what another route guards, so there is no warning"`
+	Judge string `yaml:"judge" enum:"new_path,client_path" sparse:"view" doc:"new_path: policies and blocks see the rewritten path, which gets 403 if another route has further guards or limits for it. Default: client_path, with a warning where that matters"`
 }
 
 // Transform changes header fields: remove, then set, then add; and JSON bodies.

@@ -14,7 +14,8 @@ import (
 
 // AccessWarnings returns those of [Config.Warnings] that say where more requests pass than the configuration suggests.
 func (c *Config) AccessWarnings() Faults {
-	all := c.collectWarnings(c.warnOfAccess)
+	c.source.hiddenGuardsOnce.Do(func() { c.source.hiddenGuards = c.collectWarnings(c.warnOfHiddenGuards) })
+	all := append(c.collectWarnings(c.warnOfAccess), c.source.hiddenGuards...)
 	for i, text := range c.idlePolicies() {
 		if p := &c.Policies[i]; p.api {
 			all = append(all, Fault{File: "policy " + p.Name, Message: text})
@@ -47,6 +48,16 @@ func (c *Config) warnOfAccess(warn warnFunc) {
 			warn(fmt.Sprintf("policies[%d].dimensions", i), "%s", text)
 		}
 	}
+}
+
+// warnOfHiddenGuards is warnOfRoutes for the routes with guards.
+func (c *Config) warnOfHiddenGuards(warn warnFunc) {
+	c.warnOfRoutes(func(path, format string, args ...any) {
+		var i int
+		if _, err := fmt.Sscanf(path, "routes[%d]", &i); err == nil && c.Routes[i].isGuarded() {
+			warn(path, format, args...)
+		}
+	})
 }
 
 // warnOfQuotasByPath finds the quotas that a client can renew by spelling a path differently.

@@ -14,29 +14,30 @@ func TestWarningsOfARewriteOntoAGuardedPath(t *testing.T) {
 		return "  - {name: open, match: {path: '" + path + "'}, pool: app, rewrite: {" + rewrite + "}}\n"
 	}
 	for _, guard := range []string{admin, hidden} {
-		for route, sent := range map[string]string{
-			open("/v1/*", "strip_prefix: /v1, @"):                 "/v1/admin/*",
-			open("/*", "strip_prefix: /v1, @"):                    "/v1/admin/*",
-			open("/v1/*", "strip_prefix: /v1, prefix: /admin, @"): "/v1/*",
-			open("~^/v1/", "regex: '^/v1/(.*)', to: '/$1', @"):    "/v1/admin/*",
+		for _, route := range []string{
+			open("/v1/*", "strip_prefix: /v1, @"),
+			open("/*", "strip_prefix: /v1, @"),
+			open("/v1/*", "strip_prefix: /v1, prefix: /admin, @"),
+			open("~^/v1/", "regex: '^/v1/(.*)', to: '/$1', @"),
+			open(`~^/v1/.*\.pdf$`, "strip_prefix: /v1, @"),
+			open("/files/*", `regex: '^/files/(\d+)$', to: '/Admin/$1.pdf', @`),
+			open("/old/*", "regex: '^/old/([^/]+)/([^/]+)$', to: '/$2/$1', @"),
 		} {
-			warnsUntil(t, pools+guard+route, "rewrites "+sent+" to /admin/*", "skip_guards: true")
+			warnsUntil(t, pools+guard+route, "may rewrite a path to /admin/*", "judge: new_path", "judge: client_path")
 		}
 	}
 	stripping := open("/v1/*", "strip_prefix: /v1")
-	versions := open("~^/v[0-9]+/", "regex: '^/v[0-9]+/(.*)', to: '/$1'")
 	onlyGets := strings.Replace(hidden, "'/admin/*'", "'/v1/admin/*', methods: [GET]", 1)
-	limited := "  - {name: login, match: {path: /login}, pool: app}\n" + stripping + "policies: [{name: logins, routes: [login], limit: 1}]"
-	warnsUntil(t, pools+admin+versions, "rewrites /v9/admin/*")
-	warnsUntil(t, pools+strings.Replace(admin, "/admin/*", "~^/admin(/|$)", 1)+stripping, "rewrites /v1/admin/*")
-	warnsUntil(t, pools+admin+onlyGets+stripping, "rewrites /v1/admin/*")
-	shield := func(path string) string { return strings.Replace(hidden, "/admin/*", path, 1) }
-	warnsUntil(t, pools+admin+shield("/v9/admin/*")+versions, "rewrites /v999/admin/*")
-	warnsUntil(t, pools+admin+shield("/old/admin/*")+open("/*", "regex: '^/(old|new)/(.*)', to: '/$2'"), "rewrites /new/admin/*")
-	warnsUntil(t, pools+strings.Replace(admin, "/admin/*", "~^/(admin|ops)/", 1)+shield("/v1/admin/*")+stripping, "rewrites /v1/ops/*")
-	warnsNot(t, pools+admin+shield("/:version/admin/*")+versions)
-	warnsNot(t, pools+admin+shield("~^/v[0-9]+/admin/")+versions)
-	warnsUntil(t, pools+limited, "rewrites /v1/login")
+	login := "  - {name: login, match: {path: /login}, pool: app}\n" + stripping
+	shield := strings.Replace(hidden, "/admin", "/v1/admin", 1)
+	warnsUntil(t, pools+admin+shield+open("~^/v[0-9]+/", "regex: '^/v[0-9]+/(.*)', to: '/$1'"), "skips the allow list")
+	warnsUntil(t, pools+admin+shield+open("/*", "strip_prefix: /v1"), "skips the allow list") // by /v1admin
+	warnsUntil(t, pools+strings.Replace(admin, "/admin/*", "~^/admin(/|$)", 1)+stripping, "skips the allow list")
+	warnsUntil(t, pools+admin+onlyGets+stripping, "skips the allow list")
+	warnsUntil(t, pools+login+"policies: [{name: logins, routes: [login], limit: 1}]", "skips the policy logins")
+	warnsUntil(t, pools+login+"policies: [{name: each, dimensions: [path], limit: 1}]", "skips the policy each")
+	warnsNot(t, pools+admin+open("/files/*", "regex: '^/files/(.*)', to: '/public/$1'"))
+	warnsNot(t, pools+strings.Replace(admin, "'/admin/*'}", "'/v1/admin/*'}, rewrite: {strip_prefix: /v1}", 1)+stripping)
 	warnsNot(t, pools+admin+strings.Replace(hidden, "/admin", "/v1/admin", 1)+open("/v1/*", "strip_prefix: /v1"))
 	warnsNot(t, pools+admin+strings.Replace(stripping, "pool: app", "pool: other", 1))
 	warnsNot(t, pools+admin+strings.Replace(stripping, "pool: app", "pool: app, allow: [10.0.0.0/8]", 1))
@@ -60,5 +61,12 @@ prices: [{name: calls, measure: requests, currency: EUR, price: 1}]
 		if strings.Contains(got.Error(), "a reported cost of 0") != want {
 			t.Errorf("%s: %v", measure, got)
 		}
+	}
+}
+
+func TestHiddenGuardIsAnAccessWarning(t *testing.T) {
+	c := mustParse(t, "routes: [{name: all, respond: {}}, {name: spare, respond: {}}, {name: staff, respond: {}, allow: [10.0.0.1]}]")
+	if got := c.AccessWarnings(); len(got) != 1 || !strings.Contains(got.Error(), "no request reaches the route staff") {
+		t.Errorf("the warnings are %v", got)
 	}
 }

@@ -81,7 +81,7 @@ func (s *Snapshot) identify(r *request.Request, by auth.Entrance, a *Admission) 
 
 // authorize applies what follows from the caller: its blocks, its token and its plan. The request need not have a route.
 func (s *Snapshot) authorize(r *request.Request, a *Admission) (v verdict.Verdict) {
-	if v, a.Block = s.AdmitCaller(r); v.Refuses() || a.Preflight {
+	if v, a.Block = s.admitPaths(r, &a.Match); v.Refuses() || a.Preflight {
 		return v
 	}
 	if v, a.Block = s.admitSpareName(r); v.Refuses() {

@@ -73,7 +73,7 @@ func (c *check) screen(r *request.Request) (v verdict.Verdict) {
 		v = c.snapshot.admitAddress(r, &c.Admission)
 	}
 	if !v.Refuses() {
-		v, c.Block = c.snapshot.AdmitCaller(r)
+		v, c.Block = c.snapshot.admitPaths(r, &c.Match)
 	}
 	if !v.Refuses() {
 		v = c.admitBody(r)

@@ -161,3 +161,29 @@ policies: [{name: each, dimensions: [route], limit: 100}]
 		t.Errorf("/App/users: %s", got)
 	}
 }
+
+func TestNewPathIsJudged(t *testing.T) {
+	g := newGateway(t, withAcme+poolYAML("", "127.0.0.1:1")+`
+routes:
+  - {name: login, match: {path: /staff/login}, pool: api}
+  - {name: staff, match: {path: "/staff/*"}, pool: api, allow: [192.0.2.1]}
+  - {name: ops, match: {path: "/ops/*"}, pool: api, allow: [192.0.2.1], rewrite: {strip_prefix: /ops, prefix: /internal}}
+  - {name: metrics, match: {path: /metrics}, respond: {status: 404}}
+  - {name: files, match: {path: "/files/*"}, pool: api, auth: {require: [key]}}
+  - {name: old, pool: api, auth: {require: [key], unknown_customer: deny}, rewrite: {regex: '^/v[0-9]+', to: /, judge: new_path}}
+policies: [{name: each, routes: [files, old], dimensions: [path], algorithm: quota, window: never, limit: 2}]
+`)
+	for _, step := range []struct {
+		endpoint string
+		allowed  bool
+	}{
+		{"/v1/staff/a", false}, {"/v7staff/a", false}, {"/v1/STAFF;x/a", false}, {"/v1/internal/a", false}, {"/v1/metrics/", false},
+		{"/v1/staff/login", true}, {"/v1/other", true},
+		{"/files/a", true}, {"/v1/files/a", true}, {"/v2/files/a", false},
+	} {
+		got := checked(g, policy.CheckQuestion{APIKey: acmesKey, Metadata: fields{"endpoint": step.endpoint}})
+		if (got == "allowed acme") != step.allowed {
+			t.Errorf("%s: %s", step.endpoint, got)
+		}
+	}
+}

@@ -76,6 +76,9 @@ func (g *Gateway) Compile(c *config.Config) (_ *Snapshot, err error) {
 		return nil, err
 	}
 	s.compileSpellings()
+	if err = s.compileNewPathGuards(rules); err != nil {
+		return nil, err
+	}
 	return s, nil
 }
 

@@ -15,6 +15,7 @@ type Match struct {
 	LastHop   bool   // Max-Forwards has run out, so the gateway answers
 
 	respelling *respelling // nil: Route matches the path as it is spelled
+	paths      *[2]string  // The client's path and the rewritten one, if both are judged.
 }
 
 // Match finds the route of a request. A refusal has a route too if one matches, for its fields and metrics.
@@ -62,6 +63,9 @@ func (s *Snapshot) match(r *request.Request, by auth.Entrance, m *Match) (v verd
 	default:
 		left, counts := r.MaxForwards()
 		m.LastHop = counts && left == 0
+		if m.Route.newPathGuard != nil {
+			v = m.judgeNewPath(r)
+		}
 	}
 	return v
 }

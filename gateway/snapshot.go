@@ -70,6 +70,7 @@ type Route struct {
 
 	onlyDecides      bool            // it has no target
 	ranges           *iprange.Filter // nil: every address
+	newPathGuard     *newPathGuard   // nil: only the client's path is judged
 	policies         *policy.Route
 	shaping          *pace.Rule // nil: none
 	priority         request.Priority

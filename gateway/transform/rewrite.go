@@ -31,6 +31,9 @@ func (r *rewrite) Climbs(normal string) bool {
 	return strings.Contains(rewritten+"/", "/../")
 }
 
+// NewPath returns what the rewrite makes of a normalised path.
+func (r *rewrite) NewPath(normal string) []byte { return r.appendPath(nil, normal) }
+
 // appendSentPath appends the path that the endpoint gets. The normalised path decides what a rewrite does, and the client's
 // spelling is kept wherever rewriting it leads to the same.
 func (r *rewrite) appendSentPath(dst []byte, normal, sent string) []byte {

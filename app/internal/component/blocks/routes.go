@@ -14,6 +14,7 @@ import (
 	"weir/internal/api"
 	"weir/internal/blocklist"
 	"weir/internal/customer"
+	"weir/internal/printable"
 )
 
 // Routes implements component.Component.
@@ -121,6 +122,11 @@ func (b *Blocks) warnIfUnmatched(w *api.Write, rules *request.Rules, block *bloc
 	case strings.Contains(text, "*") && !blocklist.IsPattern(&rules.Dimensions[i], text):
 		w.Warn("only a path or a host takes a pattern, so this blocks the value with the * itself and no other")
 	case block.Hashed():
+	case rules.Dimensions[i].IsPath():
+		if names := conf.RoutesRewritingOnto(block.Value); names != nil {
+			w.Warn("the block misses paths that these routes rewrite to this one, unless their rewrite has judge: new_path: " +
+				printable.List(names, 5))
+		}
 	case isRange && slices.ContainsFunc(conf.Trusted(), p.Overlaps):
 		w.Warn("the range has trusted proxies: requests that they forward count by their client's address")
 	case builtIn && block.Dimension == "customer" && b.gateway.Customers.Customer(block.Value) == nil:

@@ -1,0 +1,208 @@
+package config
+
+import (
+	"cmp"
+	"reflect"
+	"regexp/syntax"
+	"slices"
+	"strings"
+
+	"weir/gateway/route"
+)
+
+// This file works out which paths each route sends to its endpoints, and which of them a rewrite must not lead to.
+
+// EndpointPaths compares the routes of a configuration by the paths that their endpoints get. It belongs to one goroutine.
+type EndpointPaths struct {
+	routes   []Route
+	patterns []string // They are by route, as are pools.
+	pools    [][]int
+	byPool   map[int][]int // The values are indexes of routes, as in refusing.
+	refusing []int
+	limits   map[string][]string // See limitsByRoute.
+	compared int                 // Neighbors has looked at this many pairs.
+}
+
+// Neighbor is a route that has a say in some paths of a rewriting route's endpoints.
+type Neighbor struct {
+	Route int
+	Path  string // This is the pattern of those paths.
+	Lacks string // It names what the rewriting route lacks of this one's guards and limits, and may be empty.
+}
+
+// EndpointPaths returns the comparison for c.
+func (c *Config) EndpointPaths() *EndpointPaths {
+	e := &EndpointPaths{routes: c.Routes, byPool: map[int][]int{}, limits: c.limitsByRoute()}
+	byName := c.poolIndexes()
+	for i := range c.Routes {
+		r := &c.Routes[i]
+		e.patterns = append(e.patterns, r.endpointPattern())
+		e.pools = append(e.pools, r.answeringPools(byName))
+		for _, pool := range e.pools[i] {
+			e.byPool[pool] = append(e.byPool[pool], i)
+		}
+		if r.onlyRefuses() && e.patterns[i] != "/*" { // A last route that refuses is meant to have exceptions.
+			e.refusing = append(e.refusing, i)
+		}
+	}
+	return e
+}
+
+// Neighbors returns, in order, the routes whose paths a route's rewrite may lead to.
+func (e *EndpointPaths) Neighbors(i int) (all []Neighbor) {
+	if e.pools[i] == nil {
+		return nil
+	}
+	others := slices.Clone(e.refusing)
+	for _, pool := range e.pools[i] {
+		others = append(others, e.byPool[pool]...)
+	}
+	slices.Sort(others)
+	e.compared += len(others)
+	for _, j := range slices.Compact(others) {
+		if j != i && e.mayMeet(i, j) {
+			all = append(all, Neighbor{Route: j, Path: e.patterns[j], Lacks: e.lacks(&e.routes[i], &e.routes[j])})
+		}
+	}
+	return all
+}
+
+// mayMeet reports whether the route i may send a path that the route j has a say in.
+func (e *EndpointPaths) mayMeet(i, j int) bool {
+	r, other := &e.routes[i], &e.routes[j]
+	if e.patterns[j] == "/*" { // A narrower path is a deliberate exception, and a regular expression's result is unknown.
+		return e.patterns[i] == "/*" && other.Rewrite.Regex == ""
+	}
+	if other.onlyRefuses() {
+		own := fixedStart(r.Match.Path)
+		refusesOwnPath := own != "/" && strings.HasPrefix(fixedStart(other.Match.Path), own) && r.Rewrite.StripPrefix != ""
+		sameHosts := other.Match.Hosts == nil || r.Match.Hosts == nil || intersect(other.Match.Hosts, r.Match.Hosts)
+		if refusesOwnPath || !sameHosts {
+			return false
+		}
+	}
+	return mayInclude(e.patterns[i], e.patterns[j]) || mayInclude(e.patterns[j], e.patterns[i])
+}
+
+// lacks names the first guard or limit that another route has and r has not, or returns "".
+func (e *EndpointPaths) lacks(r, other *Route) string {
+	switch {
+	case other.onlyRefuses():
+		return "refusal"
+	case !r.Auth.demandsAllOf(other.Auth):
+		return "auth"
+	case other.Allow != nil && !reflect.DeepEqual(r.Allow, other.Allow):
+		return "allow list"
+	case other.Deny != nil && !reflect.DeepEqual(r.Deny, other.Deny):
+		return "deny list"
+	}
+	for _, limit := range e.limits[other.Name] {
+		if !slices.Contains(e.limits[r.Name], limit) {
+			return limit
+		}
+	}
+	return ""
+}
+
+// demandsAllOf reports whether a admits nobody whom other refuses. Both may be nil.
+func (a *RouteAuth) demandsAllOf(other *RouteAuth) bool {
+	if a == nil || other == nil {
+		return other == nil
+	}
+	eased := *a
+	eased.Key = other.Key
+	eased.KeepCredentials = other.KeepCredentials
+	if !slices.ContainsFunc(other.Scopes, func(scope string) bool { return !slices.Contains(a.Scopes, scope) }) {
+		eased.Scopes = other.Scopes
+	}
+	if !slices.ContainsFunc(a.Require, func(proof string) bool { return !other.Accepts(proof) }) {
+		eased.Require = other.Require
+	}
+	if a.UnknownCustomer == "deny" {
+		eased.UnknownCustomer = other.UnknownCustomer
+	}
+	return reflect.DeepEqual(&eased, other)
+}
+
+// limitsByRoute names the policies that list each route, and the plans that exclude it.
+func (c *Config) limitsByRoute() map[string][]string {
+	limits := map[string][]string{}
+	for i := range c.Policies {
+		for _, name := range c.Policies[i].Routes {
+			limits[name] = append(limits[name], "policy "+c.Policies[i].Name)
+		}
+	}
+	for _, plan := range c.Plans {
+		for i := range c.Routes {
+			if r := &c.Routes[i]; len(plan.Routes) > 0 && r.Auth != nil && !slices.Contains(plan.Routes, r.Name) {
+				limits[r.Name] = append(limits[r.Name], "plan "+plan.Name)
+			}
+		}
+	}
+	return limits
+}
+
+// ChangesPath reports whether endpoints may get another path than the client sent.
+func (w *Rewrite) ChangesPath() bool { return w.StripPrefix != "" || w.Prefix != "" || w.Regex != "" }
+
+// endpointPattern returns a pattern that matches at least the paths which r's rewrite makes.
+func (r *Route) endpointPattern() string {
+	w := &r.Rewrite
+	pattern := cmp.Or(r.Match.Path, "/*")
+	strip, prefix := strings.TrimSuffix(w.StripPrefix, "/"), strings.TrimSuffix(w.Prefix, "/")
+	switch {
+	case !w.ChangesPath():
+	case w.Regex != "":
+		pattern = w.patternOfResult()
+	case r.replacesPrefix():
+		pattern = cmp.Or(prefix+pattern[len(strip):], "/")
+	case strings.HasPrefix(pattern, "~^"+strip+"/"):
+		pattern = "~^" + prefix + pattern[len("~^"+strip):]
+	default:
+		pattern = prefix + "/*"
+	}
+	if route.ParsePath(pattern) != nil {
+		return "/*"
+	}
+	return pattern
+}
+
+// replacesPrefix reports whether r only replaces whole first segments. Then each new path comes from exactly one.
+func (r *Route) replacesPrefix() bool {
+	strip := strings.TrimSuffix(r.Rewrite.StripPrefix, "/")
+	return r.Rewrite.Regex == "" && strings.HasPrefix(cmp.Or(r.Match.Path, "/*")+"/", strip+"/")
+}
+
+// patternOfResult returns a pattern for the paths that w's regular expression makes.
+func (w *Rewrite) patternOfResult() string {
+	fixed, _, hasGroups := strings.Cut("/"+strings.TrimPrefix(w.To, "/"), "$")
+	switch {
+	case !strings.HasPrefix(w.Regex, "^"), w.StripPrefix+w.Prefix != "":
+		return "/*"
+	case !hasGroups && strings.HasSuffix(w.Regex, "$"):
+		return fixed
+	}
+	return fixed[:strings.LastIndex(fixed, "/")] + "/*"
+}
+
+// mayInclude reports whether a pattern may match paths that begin as those of another do.
+func mayInclude(pattern, other string) bool {
+	start, otherStart := fixedStart(pattern), fixedStart(other)
+	return start == otherStart || strings.ContainsAny(pattern, "~*:{") && strings.HasPrefix(otherStart, start)
+}
+
+// fixedStart returns, in lower case, the text with which all paths of a pattern begin once they have a trailing slash.
+func fixedStart(pattern string) string {
+	if expression, isRegex := strings.CutPrefix(pattern, "~"); isRegex {
+		re, err := syntax.Parse(expression, syntax.Perl)
+		isAnchored := err == nil && re.Op == syntax.OpConcat && re.Sub[0].Op == syntax.OpBeginText
+		if !isAnchored || re.Sub[1].Op != syntax.OpLiteral {
+			return "/"
+		}
+		return strings.ToLower(string(re.Sub[1].Rune))
+	}
+	if i := strings.IndexAny(pattern, "*:{"); i >= 0 {
+		return strings.ToLower(pattern[:i])
+	}
+	return strings.ToLower(strings.TrimSuffix(pattern, "/")) + "/"
+}

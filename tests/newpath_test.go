@@ -1,0 +1,29 @@
+package tests
+
+import (
+	"fmt"
+	"net/http"
+	"testing"
+)
+
+func TestBlocksSeeARewrittenPath(t *testing.T) {
+	t.Parallel()
+	app := serve(t, func(http.ResponseWriter, *http.Request) {})
+	w := startWeir(t, fmt.Sprintf(`
+node: {data_dir: data}
+admin: {address: "@admin"}
+listeners: [{name: web, address: "@web"}]
+pools: [{name: app, endpoints: [{address: %q}]}]
+routes:
+  - {name: api, match: {path: "/api/*"}, pool: app}
+  - {name: judged, match: {path: "/v1/*"}, pool: app, rewrite: {strip_prefix: /v1, judge: new_path}}
+  - {name: undecided, match: {path: "/v2/*"}, pool: app, rewrite: {strip_prefix: /v2}}
+`, app.addr), nil)
+	w.ctl(t, "block path=/api/a", 0, "new_path: undecided")
+	w.ctl(t, "block path=/v1/api/b", 0)
+	for path, want := range map[string]int{"/api/a": 403, "/v1/api/a": 403, "/v1/api/b": 403, "/v1/api/c": 200, "/v2/api/a": 200} {
+		if resp, _ := fetch(t, "GET", w.url(path), ""); resp.StatusCode != want {
+			t.Errorf("%s gets %d, want %d", path, resp.StatusCode, want)
+		}
+	}
+}

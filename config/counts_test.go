@@ -90,3 +90,19 @@ func TestNewKeysSuitOlderGateways(t *testing.T) {
 		}
 	}
 }
+
+func TestStrictCreditIsClosedDuringAnOutage(t *testing.T) {
+	c := mustParse(t, `
+redis: {addresses: ["127.0.0.1:1"]}
+policies:
+  - {name: credit, algorithm: quota, window: never, limit: 2, scope: strict}
+  - {name: half, parent: credit, limit: 50%}
+  - {name: chosen, algorithm: quota, window: never, limit: 1, scope: strict, on_outage: cluster}
+  - {name: yearly, algorithm: quota, window: year, limit: 1, scope: strict}
+`)
+	for i, want := range []string{"closed", "closed", "cluster", "cluster"} {
+		if p := c.Policies[i]; p.OnOutage != want {
+			t.Errorf("%s has on_outage: %s, want %s", p.Name, p.OnOutage, want)
+		}
+	}
+}

@@ -18,7 +18,7 @@ type Policy struct {
 	Window      Window     `yaml:"window" default:"1s" min:"1ms" max:"8760h" doc:"the period of limit: a duration, or hour, day, week, month, year or never for a quota; unused by concurrency"`
 	Burst       Amount     `yaml:"burst" min:"1" max:"1000000000000000" doc:"bucket size, in units or as a share of the parent's; defaults to limit. For token_bucket, leaky_bucket and adaptive"`
 	Scope       string     `yaml:"scope" default:"local" enum:"local,cluster,strict" doc:"local: each gateway counts alone. cluster: gateways share the limit; exactly for quotas, concurrency and windows of a minute or more, otherwise within a small bound that the API shows. strict: exact, and every request asks Redis"`
-	OnOutage    string     `yaml:"on_outage" default:"cluster" enum:"cluster,local,open,closed" doc:"what scope: strict does while Redis is down. cluster: act as scope: cluster (local without a cluster). local: count per gateway. open: allow everything. closed: refuse everything with 503"`
+	OnOutage    string     `yaml:"on_outage" default:"cluster" enum:"cluster,local,open,closed" doc:"what scope: strict does while Redis is down. cluster: act as scope: cluster (local without a cluster). local: count per gateway. open: allow everything. closed: refuse everything with 503, which is the default with window: never"`
 	Routes      []string   `yaml:"routes" doc:"route names; empty means every route"`
 	When        string     `yaml:"when" doc:"CEL condition; the policy applies only to requests that meet it"`
 	Mode        string     `yaml:"mode" default:"enforce" enum:"enforce,shadow,off" doc:"shadow: counted and reported, never refused"`

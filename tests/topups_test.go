@@ -53,7 +53,7 @@ func TestTopUpsGiveWhatWasBought(t *testing.T) {
 	w.ctl(t, "customers set acme --limit credit=+3 --id a/1", 0, "nothing was added")
 	w.hasCredit(t, key, 3)
 
-	w.ctl(t, "customers cancel-top-up acme a/1", 0, "canceled")
+	w.ctl(t, "customers cancel-top-up acme a/1", 0, "canceled", "already spent 3")
 	w.ctl(t, "customers set acme --limit credit=+4", 0, "overdrawn credit by 3")
 	w.hasCredit(t, key, 1)
 }
@@ -196,6 +196,39 @@ func TestThresholdsAreSentOnceForTheFleet(t *testing.T) {
 			f.write(0, "POST", "customers/acme/top-ups", `{"policy": "credit", "units": 3}`)
 			f.keyGets(200, key, 0, 1, 2, 0)
 			expect("weir.quota.threshold acme 12")
+		})
+	}
+}
+
+func TestRequestDuringADowngradeLeavesTopUpsAlone(t *testing.T) {
+	t.Parallel()
+	for _, scope := range []string{"cluster", "strict"} {
+		t.Run(scope, func(t *testing.T) {
+			t.Parallel()
+			var upstreamSaw lockedBuffer
+			slow := make(chan struct{})
+			release := sync.OnceFunc(func() { close(slow) })
+			defer release()
+			f, _ := startCreditFleet(t, scope, func(http.ResponseWriter, *http.Request) {
+				fmt.Fprint(&upstreamSaw, "slow")
+				<-slow
+			})
+			f.write(0, "POST", "customers", `{"name": "acme"}`)
+			key := f.write(0, "POST", "api-keys", `{"customer": "acme"}`).Key
+			f.write(0, "POST", "customers/acme/top-ups", `{"policy": "credit", "units": 3}`)
+			var request sync.WaitGroup
+			request.Go(func() { tryFetch(http.DefaultClient, "GET", f.nodes[0].url("/slow"), "", "X-Api-Key: "+key) })
+			eventually(t, time.Minute, "the estimate is charged", func() bool { return upstreamSaw.String() != "" })
+			f.write(0, "PATCH", "customers/acme", `{"limits": {"credit": {"limit": 0}}}`)
+			release()
+			request.Wait()
+			eventually(t, time.Minute, "the old limit has covered the request", func() bool {
+				var c struct {
+					Left []struct{ Limit, Remaining int }
+				}
+				f.nodes[0].decodeAdmin("GET", "customers/acme", &c)
+				return c.Left[0].Limit == 4 && c.Left[0].Remaining == 3
+			})
 		})
 	}
 }

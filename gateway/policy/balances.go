@@ -2,6 +2,7 @@ package policy
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"time"
 
@@ -36,7 +37,7 @@ func CustomerQuotas(s *Set) map[string]CustomerQuota {
 	all := map[string]CustomerQuota{}
 	for _, p := range s.policies {
 		if p.Algorithm == "quota" && slices.Equal(p.dims, []int{s.customerDim}) {
-			all[p.Name] = CustomerQuota{s, p, defaultPlanOf(s.conf, p.Policy)}
+			all[p.Name] = CustomerQuota{s, p, defaultPlanOf(s, p)}
 		}
 	}
 	return all
@@ -122,15 +123,19 @@ func (q CustomerQuota) Counts(name string, ref KeyRef) bool {
 // planOf returns the plan under which a customer's requests are counted.
 func (q CustomerQuota) planOf(c *customer.Customer) string { return cmp.Or(c.Plan, q.defaultPlan) }
 
-// defaultPlanOf returns the first default_plan among a policy's routes, or "".
-func defaultPlanOf(conf *config.Config, p *config.Policy) string {
-	for i := range conf.Routes {
-		r := &conf.Routes[i]
-		if r.Auth != nil && r.Auth.DefaultPlan != "" && (len(p.Routes) == 0 || slices.Contains(p.Routes, r.Name)) {
-			return r.Auth.DefaultPlan
+// defaultPlanOf returns that default_plan of a policy's routes which allows the least. It may be "".
+func defaultPlanOf(s *Set, p *policy) (plan string) {
+	lowest := uint64(math.MaxUint64) // So is Unlimited.
+	for i := range s.conf.Routes {
+		r := &s.conf.Routes[i]
+		if r.Auth == nil || r.Usage || len(p.Routes) > 0 && !slices.Contains(p.Routes, r.Name) {
+			continue
+		}
+		if limit := uint64(PlanLimit(s, p.Name, r.Auth.DefaultPlan)); limit <= lowest {
+			plan, lowest = r.Auth.DefaultPlan, limit
 		}
 	}
-	return ""
+	return plan
 }
 
 // variantOf returns the row of the policy's table that applies to all of a customer's requests.

@@ -40,7 +40,8 @@ type Registry struct {
 	HashKey string          // stands in for usage.hash_key; set it before Compile
 	Needs   *predict.Memory // of adaptive limits; optional, set it before Tick
 
-	Customers *customer.Directory // tells views which plan a customer has; set it before Install
+	Customers  *customer.Directory     // tells views which plan a customer has; set it before Install
+	OnLateCost func(customer.LateCost) // It is optional, and must not wait. Set it before the first request.
 
 	hub     *telemetry.Hub
 	log     *slog.Logger

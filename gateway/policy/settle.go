@@ -5,6 +5,7 @@ import (
 
 	"weir/gateway/internal/cost"
 	"weir/gateway/request"
+	"weir/internal/customer"
 	"weir/internal/mono"
 )
 
@@ -167,6 +168,22 @@ func (b *Bill) reprice(at stage, now mono.Time) {
 		u.n = n
 		u.repriced = true
 		b.correctStep(i, n, now)
+		if c := b.req.Caller.Customer; c != nil && len(c.Credits) > 0 && !u.p.settle.Needs().Messages {
+			u.reportIfLate(b.set.registry, c, now)
+		}
+	}
+}
+
+// reportIfLate reports a settled cost if the customer's limit was lowered since the request began. then is the customer of that time.
+func (u *use) reportIfLate(g *Registry, then *customer.Customer, now mono.Time) {
+	current := g.Customers.Customer(then.Name)
+	if current == then || current == nil || u.n == 0 || g.OnLateCost == nil {
+		return
+	}
+	was := entitlement{credits: then.Credits}.credit(u.p, now)
+	is := entitlement{credits: current.Credits}.credit(u.p, now)
+	if is.Base < was.Base {
+		g.OnLateCost(customer.LateCost{Customer: then.Name, Policy: u.p.Name, Base: was.Base, Units: u.n})
 	}
 }
 

@@ -69,6 +69,21 @@ func (c Credit) NextWithoutDebt(spent, base int64) Checkpoint {
 	return next
 }
 
+// LateCost is the cost of a request that began under a higher limit, and was settled after the checkpoint of a lower one.
+type LateCost struct {
+	Customer, Policy string
+	Base, Units      int64
+}
+
+// Cover returns the checkpoint as if a late cost had come before it.
+func (p Checkpoint) Cover(late LateCost) Checkpoint {
+	units := min(late.Units, max(late.Base-p.Covered, 0))
+	p.Number++
+	p.Spent += units
+	p.Covered += units
+	return p
+}
+
 // Reset returns the checkpoint for a count that was set to zero right after p. Spent top-ups stay spent.
 func (p Checkpoint) Reset() Checkpoint {
 	return Checkpoint{Number: p.Number + 1, Base: p.Base, Retired: p.Retired + max(p.Spent-p.Covered, 0)}

@@ -11,6 +11,7 @@ import (
 	"weir/gateway/policy"
 	"weir/internal/api"
 	"weir/internal/customer"
+	"weir/internal/mono"
 )
 
 // allowances works out what the active policies allow a customer, and what a change does to that. It writes nothing.
@@ -53,6 +54,21 @@ func (a *allowances) topUpWarnings(p *config.Policy, owner *customer.Customer, b
 		all = append(all, p.Name+" has scope: local, so the customer gets these units at each gateway: write scope: cluster")
 	}
 	return all
+}
+
+// debtWarnings says how many units a customer has spent beyond its limit and its top-ups.
+func (a *allowances) debtWarnings(name, quota string) []string {
+	c := a.directory.Customer(name)
+	q, ok := a.quotaNamed(quota)
+	if c == nil || !ok {
+		return nil
+	}
+	b := q.Balances(mono.Now(), c)[0]
+	b.Credit.Checkpoint = b.Credit.Next(b.Spent, b.Credit.Base)
+	if owed := b.Credit.Owed(); owed > 0 {
+		return []string{fmt.Sprintf("the customer had already spent %d of these units, which its next top-up or higher limit pays for", owed)}
+	}
+	return nil
 }
 
 // presentName returns what a policy that may have been renamed is called now.

@@ -36,9 +36,11 @@ var errCountUnknown = fmt.Errorf("%w: Redis does not say what the customer has s
 type Checkpoints struct {
 	store      *control.Store
 	allowances *allowances
+	notices    *noticeFinder
 	follow     func() // It brings the directory to the store's state.
 	commit     func(action string) control.Commit
 
+	late    lateCosts
 	changed chan struct{}
 	written sync.Map // It has the limit that this gateway has lately recorded for a wallet.
 	failure atomic.Pointer[[]string]
@@ -72,8 +74,9 @@ func (k *Checkpoints) run(ctx context.Context) {
 		case <-k.changed:
 		case <-time.After(checkpointEvery):
 		}
+		k.coverLateCosts(ctx)
 		began := time.Now()
-		due := k.due(k.toppedUp())
+		due := k.due(ctx, k.toppedUp())
 		took, previous = time.Since(began), took
 		k.keepRaises(due, earlier)
 		earlier = due
@@ -95,7 +98,7 @@ func (k *Checkpoints) toppedUp() (all []*customer.Customer) {
 }
 
 // due returns a checkpoint for each wallet whose limit has changed. It is the zero value if the count is unknown.
-func (k *Checkpoints) due(customers []*customer.Customer) checkpoints {
+func (k *Checkpoints) due(ctx context.Context, customers []*customer.Customer) checkpoints {
 	due := checkpoints{}
 	if len(customers) == 0 {
 		return due
@@ -107,12 +110,21 @@ func (k *Checkpoints) due(customers []*customer.Customer) checkpoints {
 			q.Sync()
 		}
 		for batch := range slices.Chunk(changed, readAtOnce) {
-			for i, b := range q.Balances(now, batch...) {
+			for i, b := range k.balances(ctx, q, now, batch...) {
 				due[wallet{batch[i].Name, name}] = nextCheckpoint(q, batch[i], b.Spent, now)
 			}
 		}
 	}
 	return due
+}
+
+// balances returns the customers' balances without the estimates of running requests, as far as their gateways answer.
+func (k *Checkpoints) balances(ctx context.Context, q policy.CustomerQuota, now mono.Time, customers ...*customer.Customer) []policy.Balance {
+	all := q.Balances(now, customers...)
+	if p := q.Config(); p.Scope == "strict" && p.Settle != "" {
+		k.notices.subtractReserved(ctx, p.Name, customers, all)
+	}
+	return all
 }
 
 // isDue reports whether a customer's limit differs from that of its checkpoint. Of gateways whose files differ, the one with
@@ -191,7 +203,7 @@ func (k *Checkpoints) recordFor(call *api.Call, name string) (warnings []string)
 	for quota := range k.allowances.quotas() {
 		k.written.Delete(wallet{name, quota})
 	}
-	return k.record(call.Context(), k.due([]*customer.Customer{c}))
+	return k.record(call.Context(), k.due(call.Context(), []*customer.Customer{c}))
 }
 
 // write commits those checkpoints that no other has overtaken.

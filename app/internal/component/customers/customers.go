@@ -96,10 +96,12 @@ func New(p component.Process, from Sources) *Registry {
 	r.Checkpoints = &Checkpoints{
 		store:      r.store,
 		allowances: r.allowances,
+		notices:    r.notices,
 		follow:     r.follow,
 		commit:     r.ownCommit,
 		changed:    make(chan struct{}, 1),
 	}
+	from.Gateway.Policies.OnLateCost = r.Checkpoints.noteLateCost
 	from.Config.OnStore(r.follow)
 	from.Config.OnInstall(r.Checkpoints.wake)
 	rpc.Serve(from.Fleet, reservedMethod, func(_ context.Context, q reservedQuery) (map[string]int64, error) {

@@ -142,7 +142,7 @@ func (f *noticeFinder) thresholdsOf(p *config.Policy, c *customer.Customer, b po
 			break
 		}
 		under := func(name string) notice {
-			return newNotice(event.QuotaThreshold, c.Name, name, end.Unix(), b.Limit, b.Credit.Spent, b.Credit.Retired, share)
+			return newNotice(event.QuotaThreshold, c.Name, name, end.Unix(), b.Limit, b.Credit.Canceled, b.Credit.Retired, share)
 		}
 		n := under(p.Name)
 		if f.wasSent(n) || slices.ContainsFunc(p.FormerNames, func(name string) bool { return f.wasSent(under(name)) }) {

@@ -20,7 +20,7 @@ type resetter = func(policy.Reset) (policy.KeyReset, error)
 func (k *Checkpoints) Reset(ctx context.Context, reset policy.Reset, apply resetter) (policy.KeyReset, error) {
 	var before checkpoints
 	reset.Before = func(refs []policy.KeyRef) (err error) {
-		if before, err = k.checkpointsOf(refs); err != nil {
+		if before, err = k.checkpointsOf(ctx, refs); err != nil {
 			return err
 		}
 		if err := k.write(ctx, before); err != nil {
@@ -47,7 +47,7 @@ func (k *Checkpoints) Reset(ctx context.Context, reset policy.Reset, apply reset
 }
 
 // checkpointsOf returns a new checkpoint for each wallet whose count is among refs.
-func (k *Checkpoints) checkpointsOf(refs []policy.KeyRef) (checkpoints, error) {
+func (k *Checkpoints) checkpointsOf(ctx context.Context, refs []policy.KeyRef) (checkpoints, error) {
 	points := checkpoints{}
 	now := mono.Now()
 	for name, q := range k.allowances.quotas() {
@@ -55,7 +55,7 @@ func (k *Checkpoints) checkpointsOf(refs []policy.KeyRef) (checkpoints, error) {
 			if !slices.ContainsFunc(refs, func(ref policy.KeyRef) bool { return q.Counts(c.Name, ref) }) {
 				continue
 			}
-			spent := q.Balances(now, c)[0].Spent
+			spent := k.balances(ctx, q, now, c)[0].Spent
 			if spent < 0 {
 				return nil, errCountUnknown
 			}

@@ -2,6 +2,7 @@ package customers
 
 import (
 	"cmp"
+	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -41,7 +42,7 @@ func (r *Registry) createTopUp(c *api.Call, x api.TopUpCreation) (view api.TopUp
 			view, err = r.repeated(known, x.Body, now)
 			return nil, err
 		}
-		t, warnings, err := r.newTopUp(state, x)
+		t, warnings, err := r.newTopUp(c.Context(), state, x)
 		if err != nil {
 			return nil, err
 		}
@@ -73,7 +74,7 @@ func (r *Registry) repeated(known stored.TopUp, wanted api.NewTopUp, now time.Ti
 }
 
 // newTopUp checks that a top-up can take effect, and describes it.
-func (r *Registry) newTopUp(state *control.State, x api.TopUpCreation) (t stored.TopUp, warnings []string, err error) {
+func (r *Registry) newTopUp(ctx context.Context, state *control.State, x api.TopUpCreation) (t stored.TopUp, warnings []string, err error) {
 	owner := r.directory.Customer(x.Name)
 	if owner == nil {
 		return t, nil, noCustomer(x.Name)
@@ -86,7 +87,7 @@ func (r *Registry) newTopUp(state *control.State, x api.TopUpCreation) (t stored
 			"can't be topped up: set the whole limit instead, with --limit %[1]s=NUMBER", x.Body.Policy)))
 	}
 	p := q.Config()
-	b := q.Balances(now, owner)[0]
+	b := r.Checkpoints.balances(ctx, q, now, owner)[0]
 	earlier := stored.TopUpsOf(state, x.Name)
 	switch {
 	case b.Overridden:
@@ -124,6 +125,9 @@ func (r *Registry) cancelTopUp(c *api.Call, x api.TopUpPath) (view api.TopUp, er
 		view = r.topUpView(t, now)
 		return values{key: t.Encode()}, nil
 	})
+	if err == nil {
+		view.Warnings = r.allowances.debtWarnings(x.Name, view.Policy)
+	}
 	return view, err
 }
 

@@ -87,10 +87,10 @@ func TestGatewaysWithDifferentLimitsDontRecordInTurns(t *testing.T) {
 	must(t, err)
 	f.follow()
 	k := f.Checkpoints
-	k.record(t.Context(), k.due(k.toppedUp()))
+	k.record(t.Context(), k.due(t.Context(), k.toppedUp()))
 	f.expectLimit("acme", "credit", 0, 506)
 	k.written.Clear()
-	k.record(t.Context(), k.due(k.toppedUp()))
+	k.record(t.Context(), k.due(t.Context(), k.toppedUp()))
 	f.expectLimit("acme", "credit", 0, 106)
 }
 

@@ -118,8 +118,8 @@ bench-h1: bench-tools ## a large configuration and latency at half load, beside 
 bench-protocols: bench-tools ## HTTP/2, gRPC and cache hits beside nginx and haproxy → docs/bench/protocols.md (about 5 min)
 	$(BENCH) protocols -legs weir,nginx,haproxy -scenarios h2c,h2,grpc,cache,large -rounds 7 -duration 2s -title "HTTP/2, gRPC and the cache: weir beside its peers" -out docs/bench/protocols.md -before "$(BEFORE)" $(BENCHFLAGS)
 
-bench-reload: bench-tools ## 10,000 routes and 1,000 policies reloaded under load → docs/bench/reload.md
-	$(BENCH) reload -rounds 4 -duration 4s -out docs/bench/reload.md $(BENCHFLAGS)
+bench-reload: bench-tools ## 10,000 routes and 1,000 policies reloaded under load, from one file and from 1,000 → docs/bench/reload.md
+	$(BENCH) reload -rounds 8 -duration 4s -out docs/bench/reload.md $(BENCHFLAGS)
 
 bench-fleet: bench-tools ## gateways that share limits: error, excess, failures, traffic, CPU per request → docs/bench/fleet.md (about 17 min)
 	$(BENCH) fleet -rounds 9 -duration 2s -out docs/bench/fleet.md $(BENCHFLAGS)

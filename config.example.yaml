@@ -257,6 +257,9 @@ pools:                          # sets of endpoints that answer the same request
   #  retry:
   #    on: [connect, reset, grpc-unavailable]
 
+#include: [teams/*.yaml]        # files that add routes, pools, policies, plans and customers; see docs/include.md
+#route_settings: {keyed: {auth: {require: [key]}}}  # named settings, which a route takes with use: [keyed]
+
 routes:                         # the first match wins; weir explain shows which route matches, and why
   - name: about                 # unique; shown in metrics and logs
     match:                      # conditions that must all hold; with none, every request matches

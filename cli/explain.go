@@ -35,6 +35,12 @@ func printExplanation(out io.Writer, e *explain.Explanation) error {
 		}
 		w.row("route", fmt.Sprintf("%s: %s", r.Route, why))
 	}
+	if e.DefinedIn != "" {
+		w.row("file", e.DefinedIn)
+	}
+	for _, shared := range e.Uses {
+		w.row("uses", shared.Name+": "+strings.Join(shared.Keys, ", "))
+	}
 	if c := e.Caller; c != nil {
 		w.row("auth", fmt.Sprintf("%s; the route accepts %s", cmp.Or(c.Proof, "no valid proof"), strings.Join(c.Accepted, ", ")))
 		if c.Customer != "" {

@@ -56,10 +56,10 @@ func (k *checker) faultyBelow(path string) bool {
 	return false
 }
 
-// line returns the line on which the value at path stands.
-func (k *checker) line(path string) int {
+// line returns the line on which the value at path stands, for a message.
+func (k *checker) line(path string) string {
 	n, _ := locate(k.root, path)
-	return placeOf(n).line
+	return k.faults.line(placeOf(n).line)
 }
 
 var nameForm = regexp.MustCompile(`^([A-Za-z0-9_.-]{3,128}|[A-Za-z0-9_-][A-Za-z0-9_.-]?|\.[A-Za-z0-9_-])$`) // but not . and .., which URLs swallow
@@ -76,7 +76,7 @@ func (k *checker) checkNames(list string, n int, name func(int) string) {
 			k.fault(path, "%s is no name: write up to 128 letters, digits, _ . -", quote(s))
 		}
 		if j, twice := first[s]; twice {
-			k.fault(path, "the name %s is taken: %s[%d] has it in line %d: choose another", quote(s), list, j, k.line(fmt.Sprintf("%s[%d].name", list, j)))
+			k.fault(path, "the name %s is taken: %s[%d] has it in line %s: choose another", quote(s), list, j, k.line(fmt.Sprintf("%s[%d].name", list, j)))
 			continue
 		}
 		first[s] = i

@@ -35,7 +35,7 @@ func (k *checker) checkCustomers() {
 		if err := customer.CheckName(c.Name); err != nil {
 			k.fault(path+".name", "%v", err)
 		} else if other, twice := first[c.Name]; twice {
-			k.fault(path+".name", "the name %s is taken: %s has it in line %d: choose another", quote(c.Name), other, k.line(other+".name"))
+			k.fault(path+".name", "the name %s is taken: %s has it in line %s: choose another", quote(c.Name), other, k.line(other+".name"))
 		} else {
 			first[c.Name] = path
 		}
@@ -111,7 +111,7 @@ func (k *customerChecker) checkKey(key *CustomerKey, path string) {
 	case hash.IsPlaceholder():
 		k.fault(path+".sha256", "this is the hash of a placeholder such as NULL or ****, which anybody can guess: hash the real key")
 	case twice:
-		k.fault(path+".sha256", "the key %s is listed twice: %s has it in line %d", hash.ID(), other, k.line(other+".sha256"))
+		k.fault(path+".sha256", "the key %s is listed twice: %s has it in line %s", hash.ID(), other, k.line(other+".sha256"))
 	default:
 		k.keys[hash.ID()] = path
 	}

@@ -69,7 +69,7 @@ func (k *checker) checkListeners() {
 			return false
 		}
 		if i := slices.IndexFunc(all, func(t taken) bool { return addr.collides(t.addr) }); i >= 0 {
-			k.fault(path, "%s is taken by %s in line %d: choose another port", quote(text), all[i].owner, k.line(all[i].path))
+			k.fault(path, "%s is taken by %s in line %s: choose another port", quote(text), all[i].owner, k.line(all[i].path))
 		}
 		all = append(all, taken{addr, owner, path})
 		return true

@@ -97,7 +97,7 @@ func (k *checker) checkDimensionName(path, name string, first map[string]int, in
 	case slices.Contains(templateNames, name):
 		k.fault(path, "the name %s is taken: ${%s} in templates is the request's own: choose another", quote(name), name)
 	case twice:
-		k.fault(path, "the name %s is taken: dimensions[%d] has it in line %d: choose another", quote(name), j, k.line(fmt.Sprintf("dimensions[%d].name", j)))
+		k.fault(path, "the name %s is taken: dimensions[%d] has it in line %s: choose another", quote(name), j, k.line(fmt.Sprintf("dimensions[%d].name", j)))
 	case !dimensionForm.MatchString(name):
 		advice := "write up to 64 small letters, digits and _, not a digit first"
 		if low := strings.ReplaceAll(strings.ToLower(name), "-", "_"); dimensionForm.MatchString(low) {

@@ -65,7 +65,7 @@ func (b *policySet) checkName(i int) {
 		where = "another policy of the API has it"
 	} else if t := b.text(j); t != nil {
 		n, _ := locate(t.node, "name")
-		where = fmt.Sprintf("%s has it in line %d", cmp.Or(t.path, "another policy"), placeOf(n).line)
+		where = fmt.Sprintf("%s has it in line %s", cmp.Or(t.path, "another policy"), t.faults.line(placeOf(n).line))
 	}
 	b.fault(i, "name", "the name %s is taken: %s: choose another", quote(name), where)
 }

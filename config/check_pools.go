@@ -38,7 +38,7 @@ func (k *checker) checkPool(p *Pool, path string) {
 			continue
 		}
 		if j, twice := first[name]; twice {
-			k.fault(at, "%s is given twice, first in line %d: remove one, or give one a weight", quote(e.Address), k.line(fmt.Sprintf("%s.endpoints[%d].address", path, j)))
+			k.fault(at, "%s is given twice, first in line %s: remove one, or give one a weight", quote(e.Address), k.line(fmt.Sprintf("%s.endpoints[%d].address", path, j)))
 			continue
 		}
 		first[name] = i

@@ -106,7 +106,7 @@ func (k *checker) checkLevels(s *LoadShedding, path string) {
 		case l.Level < 0 || l.Level > 3:
 			k.fault(level, "%d is no priority level: %s", l.Level, levels)
 		case twice:
-			k.fault(level, "level %d is given twice, first in line %d: remove one", l.Level, k.line(fmt.Sprintf("%s[%d].level", path, j)))
+			k.fault(level, "level %d is given twice, first in line %s: remove one", l.Level, k.line(fmt.Sprintf("%s[%d].level", path, j)))
 		default:
 			first[l.Level] = i
 		}
@@ -158,7 +158,7 @@ func (k *checker) checkQueue(q *Queue, path string) {
 			continue // recorded as missing
 		}
 		if j, twice := first[w.Value]; twice {
-			k.fault(fmt.Sprintf("%s.weights[%d].value", path, i), "the value %s is given twice, first in line %d: remove one", quote(w.Value), k.line(fmt.Sprintf("%s.weights[%d].value", path, j)))
+			k.fault(fmt.Sprintf("%s.weights[%d].value", path, i), "the value %s is given twice, first in line %s: remove one", quote(w.Value), k.line(fmt.Sprintf("%s.weights[%d].value", path, j)))
 			continue
 		}
 		first[w.Value] = i
@@ -295,7 +295,7 @@ func (k *checker) checkShapedRoutes(rules []Shaping) {
 			if i < everywhere {
 				at, other = everywhere, i
 			}
-			k.fault(fmt.Sprintf("shaping[%d].routes", at), "the rule and that of line %d hold for the same routes, as one of them has no routes: and so holds for every route: give both routes that the other does not have",
+			k.fault(fmt.Sprintf("shaping[%d].routes", at), "the rule and that of line %s hold for the same routes, as one of them has no routes: and so holds for every route: give both routes that the other does not have",
 				k.line(fmt.Sprintf("shaping[%d]", other)))
 		}
 		for j, name := range rules[i].Routes {

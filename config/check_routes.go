@@ -78,7 +78,7 @@ func (k *checker) checkSplit(split []Split, path string) {
 		}
 		k.checkReference(at, "pool", s.Pool, &k.pools)
 		if j, twice := first[s.Pool]; twice {
-			k.fault(at, "the pool %s is in this split twice, first in line %d: add the weights up", quote(s.Pool), k.line(fmt.Sprintf("%s[%d].pool", path, j)))
+			k.fault(at, "the pool %s is in this split twice, first in line %s: add the weights up", quote(s.Pool), k.line(fmt.Sprintf("%s[%d].pool", path, j)))
 		}
 		first[s.Pool] = i
 	}

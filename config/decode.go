@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"reflect"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -122,7 +123,7 @@ func (d *decoder) pairs(n *yaml.Node, v reflect.Value, l *layout, given map[stri
 			continue
 		}
 		if first, twice := lines[key.Value]; twice {
-			d.fault(key, "the key %s is given twice, first in line %d: remove one", quote(key.Value), first)
+			d.fault(key, "the key %s is given twice, first in line %s: remove one", quote(key.Value), d.faults.line(first))
 			continue
 		}
 		lines[key.Value] = key.Line
@@ -132,7 +133,9 @@ func (d *decoder) pairs(n *yaml.Node, v reflect.Value, l *layout, given map[stri
 		given[key.Value] = true
 		f := l.byKey[key.Value]
 		if f == nil {
-			d.unknownKey(key, l, given)
+			if !isComposingKey(v.Type(), key.Value) {
+				d.unknownKey(key, l, given)
+			}
 			continue
 		}
 		d.path = append(d.path, f.key)
@@ -165,7 +168,7 @@ func (d *decoder) merges(n *yaml.Node, v reflect.Value, l *layout, given map[str
 
 // unknownKey records a key that the schema does not have. The key that was meant counts as given.
 func (d *decoder) unknownKey(key *yaml.Node, l *layout, given map[string]bool) {
-	meant := nearest(key.Value, l.keys)
+	meant := nearest(key.Value, slices.Concat(l.keys, composingKeys[l.defaults.Type()]))
 	known := "the keys here are " + strings.Join(l.keys, ", ")
 	if meant != "" {
 		known = "did you mean " + meant + "?"

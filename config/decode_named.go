@@ -38,7 +38,7 @@ func (d *decoder) namedPairs(n *yaml.Node, v reflect.Value, depth int) {
 		case !nameForm.MatchString(key.Value):
 			d.fault(key, "%s is no name: write up to 128 letters, digits, _ . -", quote(key.Value))
 		case lines[key.Value] > 0:
-			d.fault(key, "the key %s is given twice, first in line %d: remove one", quote(key.Value), lines[key.Value])
+			d.fault(key, "the key %s is given twice, first in line %s: remove one", quote(key.Value), d.faults.line(lines[key.Value]))
 		default:
 			lines[key.Value] = placeOf(key).line
 			d.namedValue(key.Value, value, v)

@@ -3,7 +3,8 @@
 //
 // [Source.Load] takes four steps:
 //
-//  1. Parse YAML or JSON into a tree with positions (syntax.go). A syntax error ends the load.
+//  1. Parse YAML or JSON into a tree with positions (syntax.go), and add included files, shared settings and address lists
+//     (compose*.go). An error here ends the load.
 //  2. Put the values of flags and WEIR_ variables into the tree (source.go).
 //  3. Decode the tree into the structs, whose tags are the schema (decode.go). Decoding continues after a fault.
 //  4. Let policies inherit from their parents, then check names, references, addresses, files and expressions (check*.go).
@@ -24,5 +25,5 @@
 //
 // # What this package does not do
 //
-// It opens no sockets, resolves no names and does not compare configurations. It reads certificates only to check them.
+// It opens no sockets and resolves no names. It reads certificates only to check them.
 package config

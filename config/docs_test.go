@@ -99,6 +99,8 @@ Durations are written ` + "`250ms`, `5s`, `1m`, `24h`" + `; sizes ` + "`512`, `1
 ` + "`${NAME:-default}`" + ` are environment variables if the name is in capital letters; ` + "`$${`" + ` is a plain ` + "`${`" + `. Secrets may be
 ` + "`file:/path`" + `. An input file is looked for in the working directory, then beside the configuration ([files.md](files.md)). A key marked *later* is known and refused, unless it holds its
 default. Flags and variables override single values ([files.md](files.md#where-settings-come-from)).
+
+` + "`include`, `route_settings`, a route's `use` and `x-` keys" + ` are described in [several files and shared settings](include.md).
 `)
 	var section func(t reflect.Type, path string)
 	section = func(t reflect.Type, path string) {

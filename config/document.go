@@ -23,6 +23,8 @@ type document struct {
 	once sync.Once // fills root, for Pos
 	root *yaml.Node
 
+	composition
+
 	expanded map[string]string // text of the file by what variables made of it
 	written  map[string]string // paths as the file has them, by where they were found
 
@@ -62,8 +64,19 @@ type override struct {
 
 // locate finds a path in the text. The first call parses the text again, so that the tree takes no memory otherwise.
 func (s *document) locate(path string) (n *yaml.Node, given bool) {
-	s.once.Do(func() { s.root = readTree(s.text, &faultList{}) })
+	s.once.Do(func() {
+		p := &parser{name: s.name, env: s.env}
+		p.inputs = s.inputs.clone()
+		_ = p.read(s.text) // it has passed before
+		s.root = p.root
+	})
 	return locate(s.root, path)
+}
+
+// place returns where the value at path is in the tree, or its nearest ancestor.
+func (s *document) place(path string) place {
+	n, _ := s.locate(path)
+	return placeOf(n)
 }
 
 // findFile returns where an input file is: at path as seen from the working directory, or else beside the configuration.

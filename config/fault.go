@@ -49,7 +49,8 @@ func (fs Faults) Error() string {
 // faultList collects the faults of one file.
 type faultList struct {
 	file  string
-	lines int // of the file; 0 until they are counted
+	lines int       // of the file; 0 until they are counted
+	spans fileSpans // set if the tree has nodes of other files
 	list  Faults
 	paths map[string]bool // that have a fault already
 	body  *body           // what the text is to hold if it comes by the API; nil for a file
@@ -61,14 +62,24 @@ func (l *faultList) add(p place, path, format string, args ...any) {
 	if l.full() {
 		return
 	}
-	if l.lines > 0 && p.line > l.lines { // the library places what is missing at the end behind it
+	if l.spans == nil && l.lines > 0 && p.line > l.lines { // the library places what is missing at the end behind it
 		p = place{l.lines, 1}
 	}
 	message := strings.Join(strings.Fields(fmt.Sprintf(format, args...)), " ")
 	if path != "" {
 		message = path + ": " + message
 	}
-	l.list = append(l.list, Fault{File: l.file, Line: p.line, Col: p.col, Path: path, Message: message})
+	file, line := l.spans.resolve(l.file, p.line)
+	l.list = append(l.list, Fault{File: file, Line: line, Col: p.col, Path: path, Message: message})
+}
+
+// line returns what follows the word "line" in a message: "12", or "12 of teams/a.yaml" if there are several files.
+func (l *faultList) line(inTree int) string {
+	if l.spans == nil {
+		return strconv.Itoa(inTree)
+	}
+	file, line := l.spans.resolve(l.file, inTree)
+	return fmt.Sprintf("%d of %s", line, file)
 }
 
 // empty says what to do about a text with nothing in it.
@@ -114,7 +125,11 @@ func (l *faultList) err() error {
 	if len(l.list) == 0 {
 		return nil
 	}
-	slices.SortStableFunc(l.list, func(a, b Fault) int { return cmp.Or(a.Line-b.Line, a.Col-b.Col) })
+	order := make(map[string]int, len(l.spans))
+	for i, span := range l.spans {
+		order[span.name] = i
+	}
+	slices.SortStableFunc(l.list, func(a, b Fault) int { return cmp.Or(order[a.File]-order[b.File], a.Line-b.Line, a.Col-b.Col) })
 	return l.list
 }
 

@@ -35,7 +35,12 @@ func ParseLimits(files []Source, implied []Dimension) (*Config, error) {
 	for _, f := range files {
 		faults := &faultList{file: f.Name, body: policyBody}
 		lists = append(lists, faults)
-		nodes, rest := splitLimits(readTree(f.Text, faults), faults)
+		root := readTree(f.Text, faults)
+		if root != nil {
+			parts := newComposer(f.Text, newInputs(f.Name), os.LookupEnv, faults)
+			root = parts.shareSettings(parts.includeFiles(root))
+		}
+		nodes, rest := splitLimits(root, faults)
 		if rest != nil && len(k.root.Content) > 0 {
 			faults.add(start, "", "%s has dimensions or routes too: keep them in one file", k.faults.file)
 		} else if rest != nil {
@@ -47,7 +52,7 @@ func ParseLimits(files []Source, implied []Dimension) (*Config, error) {
 			return nil, faults.err()
 		}
 		for _, n := range nodes {
-			p, t := policyDefaults(), policyText{node: cmp.Or(follow(n), n), faults: &faultList{file: f.Name}}
+			p, t := policyDefaults(), policyText{node: cmp.Or(follow(n), n), faults: &faultList{file: f.Name, spans: faults.spans}}
 			if t.node.Kind != yaml.MappingNode {
 				faults.add(placeOf(n), "", "%s where the keys of a policy are wanted: %s", describe(t.node), policyBody.example)
 				continue

@@ -11,10 +11,11 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// Parse reads a configuration from data alone, without overrides; [Source.Load] applies those. name is the file's path, or stands
+// Parse reads a configuration from data and the files that it names, without overrides; [Source.Load] applies those. name is the file's path, or stands
 // for it in messages. env resolves ${NAME}. data must not change afterwards. The error is [Faults].
 func Parse(name string, data []byte, env func(string) (string, bool)) (*Config, error) {
 	p := &parser{path: name, name: name, env: env}
+	p.inputs = newInputs(name)
 	if err := p.read(data); err != nil {
 		return nil, err
 	}
@@ -31,18 +32,24 @@ type parser struct {
 	secrets  map[string]SecretFile // by key; their files are not read again
 	previous *document             // set for a renewal of its secrets
 
+	composition // its inputs must be set before read
+
 	text  []byte
 	lines int
 	root  *yaml.Node
 }
 
-// read checks the syntax and keeps the tree.
+// read checks the syntax and keeps the tree, with all that it includes.
 func (p *parser) read(data []byte) error {
 	faults := &faultList{file: p.name}
 	p.root = readTree(data, faults)
 	p.text, p.lines = data, faults.lines
 	if p.root != nil && p.root.Kind != yaml.MappingNode {
 		faults.add(placeOf(p.root), "", "%s where keys are wanted: write listeners: …", describe(p.root))
+	} else if p.root != nil {
+		c := newComposer(data, p.inputs, p.env, faults)
+		p.root = c.compose(p.root)
+		p.composition = c.composition
 	}
 	return faults.err()
 }
@@ -68,15 +75,17 @@ func (p *parser) build(overrides map[string]override) (*Config, *faultList) {
 		bodies:    map[string]string{},
 		untrimmed: map[string]Secret{},
 
+		composition: p.composition,
 		emptyGuards: map[string]string{},
 		weakHashes:  map[string]string{},
 	}
+	c.source.substitutions = map[string][]Substitution{"routes": slices.Clone(p.variables)}
 	c.source.given = givenKeys(root)
 	maps.Copy(c.source.secrets, p.secrets)
 	if p.previous != nil {
 		c.source.renew(p.previous)
 	}
-	faults := &faultList{file: p.name, lines: p.lines}
+	faults := &faultList{file: p.name, lines: p.lines, spans: p.spans}
 	d := &decoder{env: p.env, source: c.source, faults: faults, expanded: c.source.expanded}
 	d.value(root, reflect.ValueOf(&c).Elem(), nil)
 	if c.Node.Name == "" {
@@ -86,6 +95,7 @@ func (p *parser) build(overrides map[string]override) (*Config, *faultList) {
 		faults.hideSecrets(c.Secrets().Hider(&c))
 		return nil, faults
 	}
+	maps.Copy(c.source.emptyGuards, p.emptyFiles)
 	return &c, faults
 }
 

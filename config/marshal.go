@@ -203,7 +203,8 @@ func (c *Config) origin(path string, over func(string) string, policies map[stri
 		return o.from
 	}
 	if n, given := c.source.locate(path); given {
-		from := fmt.Sprintf("%s:%d", c.source.name, n.Line)
+		file, line := c.source.spans.resolve(c.source.name, n.Line)
+		from := fmt.Sprintf("%s:%d", file, line)
 		expand(n.Value, func(name string) (string, bool) {
 			from += " ${" + name + "}"
 			return "", true

@@ -16,6 +16,7 @@ type schema = map[string]any
 func Schema() []byte {
 	defs := schema{}
 	root := structSchema(reflect.TypeFor[Config](), defs)
+	addComposingKeys(root, defs)
 	root["$schema"] = "https://json-schema.org/draft/2020-12/schema"
 	root["title"] = "weir configuration"
 	defs["variable"] = schema{"type": "string", "pattern": `\$\{[A-Z_][A-Z0-9_]*(:-[^}]*)?\}`}

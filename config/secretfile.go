@@ -46,6 +46,7 @@ func (f SecretFile) Reread() (now SecretFile, changed bool, err error) {
 func (c *Config) WithSecrets(files ...SecretFile) (*Config, error) {
 	s := c.source
 	p := &parser{path: s.dir, name: s.name, env: s.env, secrets: maps.Clone(s.secrets), previous: s}
+	p.inputs = s.inputs.clone()
 	for _, f := range files {
 		p.secrets[f.Key] = f
 	}

@@ -80,19 +80,44 @@ func ChangedFlag(flags *pflag.FlagSet) (name string) {
 
 // Load reads the configuration, and the secrets and files that it names. The error is [Faults].
 func (s Source) Load() (*Config, error) {
+	c, _, err := s.LoadWithInputs()
+	return c, err
+}
+
+// maxReads bounds how often a load starts again because files changed while it read them.
+const maxReads = 5
+
+// LoadWithInputs is Load for a caller that watches the files. It returns the Inputs even with an error.
+func (s Source) LoadWithInputs() (c *Config, inputs *Inputs, err error) {
+	for range maxReads {
+		inputs = newInputs(s.Name)
+		c, err = s.load(inputs)
+		if !inputs.Changed() { // otherwise c may mix two versions of a directory
+			return c, inputs, err
+		}
+	}
+	return nil, inputs, Faults{{File: s.Name, Message: "the included files or address lists keep changing while they are read: try again"}}
+}
+
+func (s Source) load(inputs *Inputs) (*Config, error) {
 	if s.Text != nil {
-		return s.Parse(s.Name, s.Text)
+		return s.parse(s.Name, s.Text, inputs)
 	}
 	data, problem := readBounded(s.Name, maxFile)
 	if problem != "" {
 		return nil, Faults{{File: s.Name, Line: 1, Col: 1, Message: problem}}
 	}
-	return s.Parse(s.Name, data)
+	return s.parse(s.Name, data, inputs)
 }
 
 // Parse returns what Load would if the file held data. Messages call the file name.
 func (s Source) Parse(name string, data []byte) (*Config, error) {
+	return s.parse(name, data, newInputs(s.Name))
+}
+
+func (s Source) parse(name string, data []byte, inputs *Inputs) (*Config, error) {
 	p := &parser{path: s.Name, name: name, env: os.LookupEnv}
+	p.inputs = inputs
 	v := viper.NewWithOptions(viper.WithDecoderRegistry(codec{p}))
 	v.SetConfigType("yaml")
 	if err := v.ReadConfig(bytes.NewReader(data)); err != nil {

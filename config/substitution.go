@@ -28,22 +28,23 @@ func (d *decoder) noteVariables(t reflect.Type, written, text string) {
 	if d.source == nil || t == secretType || t.Kind() != reflect.String {
 		return
 	}
+	d.source.substitutions[d.path[0]] = append(d.source.substitutions[d.path[0]], substitutionsIn(written, text, d.env)...)
+}
+
+func substitutionsIn(written, text string, env func(string) (string, bool)) []Substitution {
 	var found []Substitution
 	for _, m := range variable.FindAllStringSubmatch(written, -1) {
-		value, _ := d.env(m[1])
+		value, _ := env(m[1])
 		if value == "" {
 			value = strings.TrimPrefix(m[2], ":-")
 		}
 		found = append(found, Substitution{Value: value, Written: "${" + m[1] + "}"})
 	}
 	if found == nil {
-		return
+		return nil
 	}
 	if withoutDefaults := variable.ReplaceAllString(written, "$${$1}"); withoutDefaults != found[0].Written {
 		found = append(found, Substitution{Value: text, Written: withoutDefaults})
 	}
-	if d.source.substitutions == nil {
-		d.source.substitutions = map[string][]Substitution{}
-	}
-	d.source.substitutions[d.path[0]] = append(d.source.substitutions[d.path[0]], found...)
+	return found
 }

@@ -104,8 +104,8 @@ type Listener struct {
 
 	RefusePreflights bool `yaml:"refuse_preflights" sparse:"view" opens:"preflights need no credential" doc:"with forward auth. true: a CORS preflight needs a credential like any request, for a proxy that answers preflights itself"`
 
-	Allow *[]string `yaml:"allow" sparse:"view" opens:"every address is allowed" doc:"client addresses and CIDR ranges; all others get 403"`
-	Deny  *[]string `yaml:"deny" sparse:"view" opens:"no address is denied" empty:"warn" doc:"client addresses and CIDR ranges that get 403, even if allow has them"`
+	Allow *[]string `yaml:"allow" sparse:"view" opens:"every address is allowed" doc:"client addresses and CIDR ranges, or file:PATH for a file of them; all others get 403"`
+	Deny  *[]string `yaml:"deny" sparse:"view" opens:"no address is denied" empty:"warn" doc:"client addresses and CIDR ranges that get 403, even if allow has them; file:PATH names a file of them"`
 }
 
 // ListenerLimits bounds a listener's connections and requests.
@@ -248,9 +248,9 @@ func (c *Config) Trusted() []netip.Prefix {
 // Pos returns the line and column, from 1, of a path like routes[2].match.path. An omitted key has its nearest ancestor's position. It is
 // safe for concurrent use.
 func (c *Config) Pos(path string) (line, col int) {
-	n, _ := c.source.locate(path)
-	p := placeOf(n)
-	return p.line, p.col
+	p := c.source.place(path)
+	_, line = c.source.spans.resolve(c.source.name, p.line)
+	return line, p.col
 }
 
 // Given reports whether the file, a flag or a variable sets a key that has a single value and is not inside a list.
@@ -258,8 +258,9 @@ func (c *Config) Given(key string) bool { return c.source != nil && c.source.giv
 
 // Where returns the position of the value at path as file:line:col, or the flag or variable that gave it.
 func (c *Config) Where(path string) string {
-	line, col := c.Pos(path)
-	return cmp.Or(c.source.overrides[path].from, fmt.Sprintf("%s:%d:%d", c.source.name, line, col))
+	p := c.source.place(path)
+	file, line := c.source.spans.resolve(c.source.name, p.line)
+	return cmp.Or(c.source.overrides[path].from, fmt.Sprintf("%s:%d:%d", file, line, p.col))
 }
 
 // Queue returns the queue length and longest wait of pool p. The pool's own values override backpressure.queue.

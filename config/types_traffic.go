@@ -139,8 +139,8 @@ type Route struct {
 	BodyGrace   *Duration `yaml:"body_grace" min:"1s" max:"1h" words:"auto=0" doc:"instead of the listener's limits.body_grace"`
 	BodyTimeout *Duration `yaml:"body_timeout" min:"10ms" max:"24h" words:"auto=0" doc:"instead of the listener's limits.body_timeout"`
 
-	Allow *[]string `yaml:"allow" sparse:"view" opens:"every address is allowed" doc:"client addresses and CIDR ranges; all others get 403"`
-	Deny  *[]string `yaml:"deny" sparse:"view" opens:"no address is denied" empty:"warn" doc:"client addresses and CIDR ranges that get 403, even if allow has them"`
+	Allow *[]string `yaml:"allow" sparse:"view" opens:"every address is allowed" doc:"client addresses and CIDR ranges, or file:PATH for a file of them; all others get 403"`
+	Deny  *[]string `yaml:"deny" sparse:"view" opens:"no address is denied" empty:"warn" doc:"client addresses and CIDR ranges that get 403, even if allow has them; file:PATH names a file of them"`
 
 	EncodedSlash bool  `yaml:"encoded_slash" doc:"true: %2F inside a path segment is allowed, and the endpoint gets it as it was sent (npm's scoped packages, GitLab, RabbitMQ, object stores). Otherwise such a path is 400"`
 	CORS         *CORS `yaml:"cors" doc:"lets scripts from other origins use the route. The gateway answers preflights itself, and no limit counts them"`

@@ -58,10 +58,9 @@ func (c *Config) warnOfFile(now time.Time, warn warnFunc) {
 
 // collectWarnings returns the warnings that find gives, in file order and without secrets.
 func (c *Config) collectWarnings(find func(warnFunc)) Faults {
-	w := &faultList{file: c.source.name}
+	w := &faultList{file: c.source.name, spans: c.source.spans}
 	find(func(path, format string, args ...any) {
-		line, col := c.Pos(path)
-		w.add(place{line, col}, path, format, args...)
+		w.add(c.source.place(path), path, format, args...)
 	})
 	if w.err() != nil { // it also sorts them
 		w.hideSecrets(c.Secrets().Hider(c))
@@ -193,12 +192,16 @@ func (c *Config) warnOfRoutes(warn func(path, format string, args ...any)) {
 			continue // some of its requests are refused by the other, not taken
 		}
 		unreachable[r.Name] = true
-		line, _ := c.Pos(fmt.Sprintf("routes[%d]", by))
+		line := (&faultList{spans: c.source.spans}).line(c.source.place(fmt.Sprintf("routes[%d]", by)).line)
 		why := fmt.Sprintf("takes them all, as the first match wins; move %s above it", r.Name)
+		ownFile, _ := c.source.fileOf("routes", i)
+		if file, _ := c.source.fileOf("routes", by); file != ownFile {
+			why = fmt.Sprintf("takes them all, as the first match wins; narrow %s, or move it to a file that is included later", first.Name)
+		}
 		if swapped, err := route.Compile([]route.Rule{rules[i], rules[by]}); err == nil && len(swapped.Unreachable()) > 0 {
 			why = "matches the same, and the first match wins; remove one, or add a condition to " + first.Name
 		}
-		warn(fmt.Sprintf("routes[%d]", i), "no request reaches the route %s: %s in line %d %s", r.Name, first.Name, line, why)
+		warn(fmt.Sprintf("routes[%d]", i), "no request reaches the route %s: %s in line %s %s", r.Name, first.Name, line, why)
 	}
 	parents := namesOf(c.Policies, func(p *Policy) string { return p.Parent })
 	for i := range c.Policies {

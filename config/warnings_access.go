@@ -50,11 +50,12 @@ func (c *Config) warnOfAccess(warn warnFunc) {
 	}
 }
 
-// warnOfHiddenGuards is warnOfRoutes for the routes with guards.
+// warnOfHiddenGuards is warnOfRoutes for the routes with guards. With include it covers all routes, because a team cannot see
+// in its own file that another file hides them.
 func (c *Config) warnOfHiddenGuards(warn warnFunc) {
 	c.warnOfRoutes(func(path, format string, args ...any) {
 		var i int
-		if _, err := fmt.Sscanf(path, "routes[%d]", &i); err == nil && c.Routes[i].isGuarded() {
+		if _, err := fmt.Sscanf(path, "routes[%d]", &i); err == nil && (c.Routes[i].isGuarded() || c.source.itemLines != nil) {
 			warn(path, format, args...)
 		}
 	})

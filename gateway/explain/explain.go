@@ -50,6 +50,8 @@ type Explanation struct {
 	Path       string                    `json:"path"` // normalised
 	Client     string                    `json:"client"`
 	Route      string                    `json:"route,omitempty"`
+	DefinedIn  string                    `json:"defined_in,omitempty"` // the route's file:line, if the configuration has include
+	Uses       []config.SharedUse        `json:"uses,omitempty"`       // the route's shared settings
 	Considered []Rule                    `json:"considered,omitempty"` // routes whose host and path match, in order
 	Caller     *Caller                   `json:"caller,omitempty"`     // on a route with auth
 	Block      *blocklist.View           `json:"block,omitempty"`      // that refuses the request
@@ -187,6 +189,7 @@ func (e *Explanation) follow(s *gateway.Snapshot, q *Question, visit *pool.Visit
 		v = cmp.Or(s.AdmitBody(r, q.Body, &m), m.Route.RequirePool(r))
 	}
 	e.Route = r.Route
+	e.DefinedIn, e.Uses = s.Conf.RouteOrigin(r.Route)
 	if path, ok := m.Respelled(); ok {
 		e.describeSpelling(s.Rules.Secrets.Hider(&m.Route.Conf.Match)(path))
 	}

@@ -8,13 +8,20 @@ import (
 // SpellingOverlap returns a function that reports whether the rule other may match a path that differs only by its spelling from
 // one of the rule guarded: see [Loosen]. It takes a When to hold, and knows only the literal prefix of a regular expression.
 func (t *Table) SpellingOverlap() func(guarded, other int) bool {
+	overlap := t.Overlap()
+	return func(guarded, other int) bool {
+		return overlap(guarded, other) && !t.rules[guarded].path.covers(&t.rules[other].path)
+	}
+}
+
+// Overlap returns a function that reports whether two rules may match the same request, in any spelling of its path.
+func (t *Table) Overlap() func(a, b int) bool {
 	outlines := make([]outline, len(t.rules))
 	for n := range t.rules {
 		outlines[n] = t.rules[n].path.outline()
 	}
-	return func(guarded, other int) bool {
-		g, o := &t.rules[guarded], &t.rules[other]
-		return outlines[guarded].overlaps(&outlines[other]) && !g.path.covers(&o.path) && g.sharesRequests(o)
+	return func(a, b int) bool {
+		return outlines[a].overlaps(&outlines[b]) && t.rules[a].sharesRequests(&t.rules[b])
 	}
 }
 

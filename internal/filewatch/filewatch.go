@@ -58,18 +58,31 @@ func IsStream(path string) bool {
 
 // version identifies a file at one moment. It holds no content, which may be secret.
 type version struct {
-	info     os.FileInfo // nil if the file is missing or a stream
+	info     os.FileInfo // nil if the file is missing, a stream or a directory
 	readable bool
 	sum      [sha256.Size]byte
 }
 
 func versionOf(path string) version {
 	info, err := os.Stat(path)
+	if err == nil && info.IsDir() {
+		return versionOfDir(path)
+	}
 	if err != nil || !info.Mode().IsRegular() {
 		return version{}
 	}
 	data, err := readBounded(path)
 	return version{info: info, readable: err == nil, sum: sha256.Sum256(data)}
+}
+
+// versionOfDir takes the names in a directory as its content.
+func versionOfDir(path string) version {
+	entries, err := os.ReadDir(path)
+	var names []byte
+	for _, entry := range entries {
+		names = append(append(names, entry.Name()...), 0)
+	}
+	return version{readable: err == nil, sum: sha256.Sum256(names)}
 }
 
 func versionsOf(paths []string) []version {
@@ -85,7 +98,7 @@ func sameContent(a, b version) bool { return a.readable == b.readable && a.sum =
 // sameVersion also tells apart a file that was touched, or replaced by an equal one.
 func sameVersion(a, b version) bool {
 	if a.info == nil || b.info == nil {
-		return a.info == nil && b.info == nil
+		return a.info == nil && b.info == nil && sameContent(a, b)
 	}
 	return sameContent(a, b) && SameFile(a.info, b.info)
 }

@@ -17,10 +17,11 @@ const (
 	// Poll is the time between two checks without a notification. Network file systems send none.
 	Poll = 2 * time.Second
 
-	maxSettle = 5 * time.Second // a file that never rests delays a report no longer than this
+	gather    = 10 * time.Millisecond // notifications within this time cause one check
+	maxSettle = 5 * time.Second       // a file that never rests delays a report no longer than this
 )
 
-// Watcher reports changes of a set of files.
+// Watcher reports changes of a set of files. A path that ends in "/." is a directory, whose list of names is watched.
 type Watcher struct {
 	// PollOnly turns notifications off, which testing/synctest cannot wait for. Set it before Run.
 	PollOnly bool
@@ -57,7 +58,8 @@ func (w *Watcher) Run(ctx context.Context, changed func()) {
 	poll := time.NewTicker(Poll)
 	defer poll.Stop()
 	var paths []string
-	var reported []version // nil until the first report for paths
+	var reported []version        // nil until the first report for paths
+	var gathered <-chan time.Time // nil unless a notification is waiting
 	for {
 		select {
 		case <-ctx.Done():
@@ -66,9 +68,12 @@ func (w *Watcher) Run(ctx context.Context, changed func()) {
 			paths = *w.paths.Load()
 			reported = nil
 		case event := <-dirs.events:
-			if !concerns(paths, event) {
-				continue
+			if gathered == nil && concerns(paths, event) {
+				gathered = time.After(gather)
 			}
+			continue
+		case <-gathered:
+			gathered = nil
 		case <-dirs.errors: //nolint:errcheck // notifications were lost, so look at all files
 		case <-poll.C:
 		}
@@ -107,7 +112,10 @@ func settle(ctx context.Context, paths []string, last []version) []version {
 // concerns reports whether an event may be about one of paths. Kubernetes swaps a link whose name starts with "..".
 func concerns(paths []string, event fsnotify.Event) bool {
 	name := filepath.Base(event.Name)
-	named := func(path string) bool { return filepath.Base(path) == name }
+	named := func(path string) bool {
+		base := filepath.Base(path)
+		return base == name || base == "." && !event.Has(fsnotify.Write) && filepath.Dir(path) == filepath.Dir(event.Name)
+	}
 	return strings.HasPrefix(name, "..") || slices.ContainsFunc(paths, named)
 }
 

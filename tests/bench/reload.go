@@ -22,6 +22,7 @@ const (
 
 // reloadFigures is what one reload under load did.
 type reloadFigures struct {
+	files         int           // that hold the routes
 	took          time.Duration // of the admin call
 	before, after time.Duration // p99 in the seconds before, and from the call until a second after its end
 }
@@ -124,8 +125,17 @@ func (l reloadLoad) run(ctx context.Context) ([]reloadFigures, error) {
 // reload puts version n in place of the file and asks for a reload. Version n must answer then, also on the connection that the
 // last look left idle.
 func (l reloadLoad) reload(ctx context.Context, n int) (reloadFigures, error) {
+	text := l.version(n)
+	files := 1
+	if n > l.opt.rounds/2 { // the second half of the rounds includes the routes
+		var err error
+		if text, err = spreadRoutes(text, fmt.Sprint(l.path, ".", n)); err != nil {
+			return reloadFigures{}, err
+		}
+		files = reloadFiles
+	}
 	next := l.path + ".next"
-	if err := os.WriteFile(next, []byte(l.version(n)), 0o644); err != nil {
+	if err := os.WriteFile(next, []byte(text), 0o644); err != nil {
 		return reloadFigures{}, err
 	}
 	if err := os.Rename(next, l.path); err != nil {
@@ -147,7 +157,7 @@ func (l reloadLoad) reload(ctx context.Context, n int) (reloadFigures, error) {
 	if want := fmt.Sprintf("version %d", n); body != want {
 		return reloadFigures{}, fmt.Errorf("the gateway says %q after the reload, want %q", body, want)
 	}
-	return reloadFigures{took: took}, nil
+	return reloadFigures{files: files, took: took}, nil
 }
 
 func call(ctx context.Context, method, url string) (int, string, error) {
@@ -198,9 +208,9 @@ func renderReload(opt *options, rate float64, startUp time.Duration, rounds []re
 		"called. Each version changes every tenth route and every policy. No request failed, and each version was active as soon as the call returned. Start to the "+
 		"first accepted connection with this file: %v. Nothing is pinned: gateway, load and upstream share the machine.\n\n", reloadRoutes,
 		reloadPolicies, rate, opt.conns, startUp.Round(time.Millisecond))
-	b.WriteString("| reload | took | p99 in the 2 s before | p99 from the call to 1 s after it |\n|---:|---:|---:|---:|\n")
+	b.WriteString("| reload | files with routes | took | p99 in the 2 s before | p99 from the call to 1 s after it |\n|---:|---:|---:|---:|---:|\n")
 	for i, f := range rounds {
-		fmt.Fprintf(&b, "| %d | %v | %s | %s |\n", i+1, f.took.Round(time.Millisecond), inMicros(micros(f.before)), inMicros(micros(f.after)))
+		fmt.Fprintf(&b, "| %d | %d | %v | %s | %s |\n", i+1, f.files, f.took.Round(time.Millisecond), inMicros(micros(f.before)), inMicros(micros(f.after)))
 	}
 	b.WriteString("\nRepeat with `make bench-reload`.\n")
 	return b.String()

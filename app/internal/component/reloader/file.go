@@ -28,6 +28,7 @@ func (r *Reloader) Activate() error {
 	_ = r.logWarnings(r.process.Conf) // nobody waits for them
 	r.loading.Lock()
 	defer r.loading.Unlock()
+	r.included.follow(r.process.Conf.Inputs())
 	_, err := r.applyLocked(r.process.Conf)
 	return err
 }
@@ -76,7 +77,8 @@ func (r *Reloader) reloadLocked(w *api.Write) (*api.Reloaded, error) {
 	previousFile := r.Active().Base
 	previousPolicies := r.options.Gateway.Snapshot().Policies
 	var deferred config.Faults
-	file, err := source.Load()
+	asked := w.From != byWatcher
+	file, opened, err := r.included.load(source, previousFile, asked)
 	if err == nil {
 		deferred, err = r.applyLocked(file)
 	}
@@ -84,6 +86,8 @@ func (r *Reloader) reloadLocked(w *api.Write) (*api.Reloaded, error) {
 		r.reloadFailed(w, err)
 		return nil, err
 	}
+	r.included.remember(opened, previousFile, asked)
+	deferred = append(deferred, opened...)
 
 	done := &api.Reloaded{Hash: r.LastReload().Hash, Routes: len(file.Routes), Pools: len(file.Pools), Policies: len(file.Policies)}
 	r.process.Log.Info("reloaded", "by", cmp.Or(w.Who, w.From), "config", done.Hash,
@@ -94,7 +98,7 @@ func (r *Reloader) reloadLocked(w *api.Write) (*api.Reloaded, error) {
 	anew := r.options.Gateway.Snapshot().Policies.Anew(previousPolicies, r.Conf())
 	r.logEach(deferred)
 	r.logEach(anew)
-	done.Warnings = append(done.Warnings, r.withUntoldLocked(anew, w.From == byWatcher)...)
+	done.Warnings = append(done.Warnings, r.withUntoldLocked(anew, !asked)...)
 	if source.Text != nil {
 		message := "the configuration came from " + source.Name + " and is unchanged: restart the gateway to use another"
 		done.Warnings = append(done.Warnings, config.Fault{Message: message})

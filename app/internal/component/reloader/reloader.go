@@ -20,6 +20,7 @@ import (
 	"weir/fleet"
 	"weir/gateway"
 	"weir/internal/api"
+	"weir/internal/filewatch"
 	"weir/overlay"
 	"weir/telemetry"
 )
@@ -63,6 +64,8 @@ type Reloader struct {
 	lastFile [sha256.Size]byte // when it was last read; guarded by loading, like untold
 	untold   config.Faults     // counts that started anew in a reload that nobody waited for
 
+	included included
+
 	// committing is held while a configuration becomes active, and never while waiting for quotas.
 	committing chan struct{}
 }
@@ -75,12 +78,13 @@ type Active struct {
 	// computed on demand.
 	Hash, FleetHash func() string
 
-	AccessWarnings func() config.Faults // remembers the result of Conf.AccessWarnings
+	AccessWarnings func() config.Faults // those of Conf, and the guards that automatic reloads have removed
 }
 
 // New returns a Reloader without an active configuration.
 func New(p component.Process, o Options) *Reloader {
 	r := &Reloader{process: p, options: o, began: time.Now(), committing: make(chan struct{}, 1)}
+	r.included.watcher = filewatch.New()
 	r.beganLost = o.Store.Lost() != nil
 	r.lastReload.Store(new(telemetry.ConfigInfo))
 	return r
@@ -161,6 +165,7 @@ func (r *Reloader) Run(ctx context.Context) {
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
 	tasks.Go(func() { r.resealWhenDue(ctx) })
+	tasks.Go(func() { r.followIncluded(ctx) })
 	if source := r.options.Source; source.Text == nil {
 		tasks.Go(func() { config.Watch(ctx, source.Name, r.options.File, r.fileChanged) })
 	}

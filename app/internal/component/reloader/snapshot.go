@@ -134,7 +134,7 @@ func (r *Reloader) publish(l *overlay.Layer) {
 		Hash:      sync.OnceValue(l.Conf.Hash),
 		FleetHash: sync.OnceValue(func() string { return fleetHash(l.Conf) }),
 
-		AccessWarnings: sync.OnceValue(l.Conf.AccessWarnings),
+		AccessWarnings: r.included.withOpened(sync.OnceValue(l.Conf.AccessWarnings)),
 	})
 	if was == nil {
 		r.logNews(nil, nil, l)

@@ -1,0 +1,254 @@
+package config
+
+import (
+	"reflect"
+	"slices"
+	"sort"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+)
+
+// Included files, shared settings and address lists are written out in one tree before anything is decoded. So every check,
+// and the hash, treat them like a single file that says the same.
+
+const (
+	includeKey  = "include"
+	settingsKey = "route_settings"
+	useKey      = "use"
+	freePrefix  = "x-" // top-level keys that start with it only hold anchors
+
+	maxInputs   = 10_000    // included files and address lists
+	maxComposed = 4_000_000 // keys and values that they and shared settings add
+)
+
+// composingKeys has the keys that the composer consumes, by the type that they stand in.
+var composingKeys = map[reflect.Type][]string{
+	reflect.TypeFor[Config](): {includeKey, settingsKey},
+	reflect.TypeFor[Route]():  {useKey},
+}
+
+// isComposingKey reports whether the decoder must skip a key of type t.
+func isComposingKey(t reflect.Type, key string) bool {
+	return slices.Contains(composingKeys[t], key) || t == reflect.TypeFor[Config]() && strings.HasPrefix(key, freePrefix)
+}
+
+// fileSpan is one file's range of lines in the tree. Lines are numbered through all files, so a node's line tells its file.
+type fileSpan struct {
+	name   string
+	offset int
+	lines  int
+}
+
+// fileSpans starts with the main file. It is empty if there is no other.
+type fileSpans []fileSpan
+
+// resolve returns the file, and the line in it, for a line of the tree. main is the name of the main file.
+func (spans fileSpans) resolve(main string, line int) (string, int) {
+	if len(spans) == 0 {
+		return main, line
+	}
+	span := spans[max(sort.Search(len(spans), func(i int) bool { return spans[i].offset >= line })-1, 0)]
+	return span.name, min(line-span.offset, span.lines)
+}
+
+// composition is what a Config remembers of how its tree was put together.
+type composition struct {
+	inputs     *Inputs
+	spans      fileSpans
+	emptyFiles map[string]string   // warnings, by the path of the key
+	denyFiles  map[string]bool     // the address lists that some deny names
+	variables  []Substitution      // in the names of files and of shared settings
+	itemLines  map[string][]int    // the line of each item, by section; nil without include
+	shared     map[int][]SharedUse // by the index of the route
+}
+
+// composer builds the tree. It copies the nodes that it changes, because aliases may share them.
+type composer struct {
+	composition
+	env    func(string) (string, bool)
+	faults *faultList
+	main   []byte
+	bytes  int // read so far
+	values int // added so far
+}
+
+func newComposer(main []byte, inputs *Inputs, env func(string) (string, bool), faults *faultList) *composer {
+	c := &composer{env: env, faults: faults, main: main}
+	c.composition = composition{
+		inputs:     inputs,
+		emptyFiles: map[string]string{},
+		denyFiles:  map[string]bool{},
+		shared:     map[int][]SharedUse{},
+	}
+	return c
+}
+
+// compose returns the whole tree for the root of the main file.
+func (c *composer) compose(root *yaml.Node) *yaml.Node {
+	return c.readAddressLists(c.shareSettings(c.includeFiles(root)))
+}
+
+func (c *composer) fault(n *yaml.Node, path, format string, args ...any) {
+	c.faults.add(placeOf(n), path, format, args...)
+}
+
+// open reads the file that node n names, and returns the offset of its lines in the tree.
+func (c *composer) open(file string, n *yaml.Node, path string) (text []byte, offset int, ok bool) {
+	if c.bytes > maxFile || len(c.spans) > maxInputs+1 || c.values > maxComposed {
+		return nil, 0, false // the limit has been reported
+	}
+	f := c.inputs.read(file)
+	if f.problem != "" {
+		c.fault(n, path, "%s", f.problem)
+		return nil, 0, false
+	}
+	if c.spans == nil {
+		c.addSpan(c.faults.file, c.main)
+	}
+	offset = c.addSpan(file, f.text)
+	if c.bytes > maxFile || len(c.spans) > maxInputs+1 {
+		c.fault(n, path, "with %s, the configuration has more than %d files or %v, which is the limit", file, maxInputs, Size(maxFile))
+		return nil, 0, false
+	}
+	return f.text, offset, true
+}
+
+func (c *composer) addSpan(name string, text []byte) (offset int) {
+	if n := len(c.spans); n > 0 {
+		offset = c.spans[n-1].offset + c.spans[n-1].lines + 1 // the parser places a missing last value after the last line
+	}
+	plain, _ := plainText(text, &faultList{}) // whoever parses the text reports its faults
+	c.spans = append(c.spans, fileSpan{name: name, offset: offset, lines: countLines(plain)})
+	c.faults.spans = c.spans
+	c.bytes += len(text)
+	return offset
+}
+
+// admit counts the values of added, which node n brings into the tree. It reports false beyond the limit.
+func (c *composer) admit(added, n *yaml.Node, path string) bool {
+	if c.values > maxComposed {
+		return false
+	}
+	c.values += weigh(added)
+	if c.values > maxComposed {
+		c.fault(n, path, "included files, shared settings and address lists add more than %d keys and values, which is the limit: "+
+			"each use counts, so put a long address list on the listener", maxComposed)
+	}
+	return c.values <= maxComposed
+}
+
+// weigh counts the nodes that n stands for. A long text counts as several.
+func weigh(n *yaml.Node) int {
+	n = follow(n)
+	total := 1 + len(n.Value)/(maxAliasedBytes/maxComposed)
+	for _, child := range n.Content {
+		total += weigh(child)
+	}
+	return total
+}
+
+// text returns a name or a path with its variables expanded. It refuses an empty one.
+func (c *composer) text(n *yaml.Node, path string) (text string, ok bool) {
+	text, problem := (&decoder{env: c.env}).resolve(n.Value, false, &field{})
+	switch empty := emptyVariable(n.Value, c.env); {
+	case n.Kind != yaml.ScalarNode:
+		problem = describe(n) + " where a single value is wanted"
+	case problem != "":
+	case empty != "":
+		problem = "the variable " + empty + " is empty: give it a value"
+	case text == "" || isNull(n):
+		problem = "is empty: write a value, or remove it if that is meant"
+	}
+	if problem != "" {
+		c.fault(n, path, "%s", problem)
+	}
+	if text != n.Value {
+		c.variables = append(c.variables, substitutionsIn(n.Value, text, c.env)...)
+	}
+	return text, problem == ""
+}
+
+// oneOrMore returns the items of a list, or a single value as a list of one. It refuses an empty list.
+func (c *composer) oneOrMore(n *yaml.Node, path string) (items []*yaml.Node) {
+	if n.Kind != yaml.SequenceNode {
+		return []*yaml.Node{n}
+	}
+	if len(n.Content) == 0 {
+		c.fault(n, path, "is empty: write a value, or remove it if that is meant")
+	}
+	for _, item := range n.Content {
+		items = append(items, follow(item))
+	}
+	return items
+}
+
+// keysOf returns the keys of a mapping, then those that it merges. It reports keys that are given twice.
+func (c *composer) keysOf(m *yaml.Node, path string) (keys []*yaml.Node) {
+	first := map[string]*yaml.Node{}
+	var merged []*yaml.Node
+	for i := 0; i+1 < len(m.Content); i += 2 {
+		switch key := follow(m.Content[i]); {
+		case isMerge(key):
+			merged = append(merged, mergeSources(m.Content[i+1])...)
+		case first[key.Value] != nil:
+			c.fault(key, path, "the key %s is given twice, first in line %s: remove one", quote(key.Value), c.faults.line(first[key.Value].Line))
+		default:
+			first[key.Value] = key
+			keys = append(keys, key)
+		}
+	}
+	for _, from := range merged {
+		if follow(from).Kind != yaml.MappingNode {
+			c.fault(from, path, "<< wants an alias of keys: write <<: *name")
+			continue
+		}
+		for _, key := range c.keysOf(follow(from), path) {
+			if valueAt(m, key.Value) == nil {
+				c.fault(from, path, "merge keys are nested more than %d deep, which is the limit", maxMerge)
+			} else if first[key.Value] == nil {
+				first[key.Value] = key
+				keys = append(keys, key)
+			}
+		}
+	}
+	return keys
+}
+
+// valueAt returns what a key of a mapping stands for, or nil.
+func valueAt(m *yaml.Node, key string) *yaml.Node { return follow(lookup(m, key, 0)) }
+
+// withContent returns a copy of n with other children.
+func withContent(n *yaml.Node, content []*yaml.Node) *yaml.Node {
+	out := *n
+	out.Content = content
+	return &out
+}
+
+// withPair returns a copy of a mapping in which key has value.
+func withPair(m *yaml.Node, key string, value *yaml.Node) *yaml.Node {
+	content := slices.Clone(m.Content)
+	for i := 0; i+1 < len(content); i += 2 {
+		if follow(content[i]).Value == key {
+			content[i+1] = value
+			return withContent(m, content)
+		}
+	}
+	name := &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: key, Line: value.Line, Column: value.Column}
+	return withContent(m, append(content, name, value))
+}
+
+// withEachItem returns a copy of root in which change has replaced each item of a section.
+func withEachItem(root *yaml.Node, section string, change func(i int, item *yaml.Node) *yaml.Node) *yaml.Node {
+	list := valueAt(root, section)
+	if list == nil || list.Kind != yaml.SequenceNode {
+		return root
+	}
+	items := slices.Clone(list.Content)
+	for i, item := range items {
+		if follow(item).Kind == yaml.MappingNode {
+			items[i] = change(i, follow(item))
+		}
+	}
+	return withPair(root, section, withContent(list, items))
+}

@@ -1,0 +1,177 @@
+package config
+
+import (
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+)
+
+// joinedLists are the lists of a route that add up, so that a route can't drop a shared item by adding its own.
+var joinedLists = []string{
+	"deny", "match.headers", "match.query",
+	"request.set", "request.add", "request.remove", "request.json.remove",
+	"response.set", "response.add", "response.remove", "response.json.remove",
+}
+
+// SharedUse is an entry of route_settings that a route uses.
+type SharedUse struct {
+	Name string   `json:"name"`
+	Keys []string `json:"keys"` // the keys of a route that it sets
+}
+
+// RouteOrigin returns the shared settings of a route. If the configuration has include, it also returns the route's file:line.
+func (c *Config) RouteOrigin(name string) (where string, uses []SharedUse) {
+	i := slices.IndexFunc(c.Routes, func(r Route) bool { return r.Name == name })
+	if i < 0 || c.source == nil {
+		return "", nil
+	}
+	if file, line := c.source.fileOf("routes", i); file != "" {
+		where = fmt.Sprintf("%s:%d", file, line)
+	}
+	return where, c.source.shared[i]
+}
+
+// sharedSettings is one entry of route_settings.
+type sharedSettings struct {
+	SharedUse
+	node *yaml.Node
+}
+
+// shareSettings writes into each route the settings that it uses.
+func (c *composer) shareSettings(root *yaml.Node) *yaml.Node {
+	before := len(c.faults.list)
+	defined := c.readSettings(valueAt(root, settingsKey))
+	if len(c.faults.list) > before {
+		return root // each route would repeat the fault
+	}
+	var suggest hints
+	names := slices.Sorted(maps.Keys(defined))
+	return withEachItem(root, "routes", func(i int, route *yaml.Node) *yaml.Node {
+		use := valueAt(route, useKey)
+		if use == nil {
+			return route
+		}
+		m := merger{composer: c, route: route, use: use, path: fmt.Sprintf("routes[%d]", i)}
+		path := under(m.path, useKey)
+		var shared *yaml.Node
+		for _, n := range c.oneOrMore(use, path) {
+			name, ok := c.text(n, path)
+			switch s, exists := defined[name]; {
+			case !ok:
+			case !exists:
+				c.fault(n, path, "%s", suggest.undefined("route_setting", name, names))
+			case slices.ContainsFunc(c.shared[i], func(u SharedUse) bool { return u.Name == name }):
+				c.fault(n, path, "%s is given twice: remove one", quote(name))
+			case c.admit(s.node, n, path):
+				shared = m.merge(shared, s.node, "")
+				c.shared[i] = append(c.shared[i], s.SharedUse)
+			}
+		}
+		m.overrides = true
+		return m.merge(shared, route, "")
+	})
+}
+
+// readSettings returns the entries of route_settings by name.
+func (c *composer) readSettings(section *yaml.Node) map[string]sharedSettings {
+	if section == nil || isNull(section) {
+		return nil
+	}
+	if section.Kind != yaml.MappingNode {
+		c.fault(section, settingsKey, "%s where keys are wanted: write %s: {name: {auth: …}}", describe(section), settingsKey)
+		return nil
+	}
+	defined := map[string]sharedSettings{}
+	for _, name := range c.keysOf(section, settingsKey) {
+		s := sharedSettings{SharedUse: SharedUse{Name: name.Value}, node: valueAt(section, name.Value)}
+		path := under(settingsKey, s.Name)
+		if !nameForm.MatchString(s.Name) {
+			c.fault(name, settingsKey, "%s is no name: write up to 128 letters, digits, _ . -", quote(s.Name))
+		}
+		if s.node.Kind == yaml.MappingNode {
+			s.Keys = c.checkSharedKeys(s.node, path)
+		}
+		if len(s.Keys) == 0 {
+			c.fault(name, path, "has no settings, so it would guard nothing: write keys of a route, such as auth or cors")
+		}
+		defined[s.Name] = s
+	}
+	return defined
+}
+
+// checkSharedKeys returns the keys of an entry. Their values are checked in the routes that use them.
+func (c *composer) checkSharedKeys(entry *yaml.Node, path string) (keys []string) {
+	l := layoutOf(reflect.TypeFor[Route]())
+	for _, key := range c.keysOf(entry, path) {
+		keys = append(keys, key.Value)
+		switch value := valueAt(entry, key.Value); {
+		case key.Value == "name" || key.Value == useKey:
+			c.fault(key, path, "%s cannot be shared: write it in the route", key.Value)
+		case l.byKey[key.Value] == nil:
+			c.fault(key, path, "a route has no key %s%s", quote(key.Value), didYouMean(key.Value, l.keys))
+		case isNull(value) || value.Kind != yaml.ScalarNode && len(value.Content) == 0:
+			c.fault(key, under(path, key.Value), "is empty: write a value, or remove the key if that is meant")
+		}
+	}
+	return keys
+}
+
+// merger combines the settings of one route.
+type merger struct {
+	*composer
+	route, use *yaml.Node
+	path       string
+	overrides  bool // the later value is the route's own, which may replace a shared one
+}
+
+// merge returns the value at key, a path within the route, given an earlier and a later one. Either may be nil.
+func (m merger) merge(earlier, later *yaml.Node, key string) *yaml.Node {
+	switch {
+	case earlier == nil:
+		return later
+	case later == nil:
+		return earlier
+	case isNull(later):
+		m.fault(later, under(m.path, key), "is empty, which would drop the shared value in line %s: write a value, or remove the key",
+			m.faults.line(earlier.Line))
+	case earlier.Kind == yaml.MappingNode && later.Kind == yaml.MappingNode:
+		for _, k := range m.keysOf(earlier, m.path) {
+			later = withPair(later, k.Value, m.merge(valueAt(earlier, k.Value), valueAt(later, k.Value), under(key, k.Value)))
+		}
+	case slices.Contains(joinedLists, key):
+		return joinLists(earlier, later, key)
+	case !m.overrides && !sameValue(earlier, later):
+		if _, settled := locate(m.route, key); !settled {
+			m.fault(m.use, under(m.path, useKey), "the shared settings give %s two values, in line %s and in line %s: "+
+				"remove one, or set it in the route", key, m.faults.line(earlier.Line), m.faults.line(later.Line))
+		}
+	}
+	return later
+}
+
+// joinLists returns the items of both lists. A header that both set gets the later value.
+func joinLists(earlier, later *yaml.Node, key string) *yaml.Node {
+	for _, list := range []*yaml.Node{earlier, later} {
+		if list.Kind != yaml.SequenceNode && !isNull(list) {
+			return list // the decoder reports it
+		}
+	}
+	header := func(item *yaml.Node) string {
+		if name := valueAt(item, "name"); name != nil && strings.HasSuffix(key, ".set") {
+			return strings.ToLower(name.Value)
+		}
+		return ""
+	}
+	replaced := namesOf(later.Content, func(item **yaml.Node) string { return header(*item) })
+	kept := slices.DeleteFunc(slices.Clone(earlier.Content), func(item *yaml.Node) bool { return replaced.has(header(item)) })
+	return withContent(later, append(kept, later.Content...))
+}
+
+func sameValue(a, b *yaml.Node) bool {
+	a, b = follow(a), follow(b)
+	return a.Kind == b.Kind && a.Value == b.Value && slices.EqualFunc(a.Content, b.Content, sameValue)
+}

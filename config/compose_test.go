@@ -1,0 +1,241 @@
+package config
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+// folder holds texts by their path. The text "-" removes a file.
+type folder map[string]string
+
+const (
+	doorBase = "listeners: [{name: web, address: ':8000'}]\npools: [{name: p, endpoints: [{address: '127.0.0.1:9'}]}]\n"
+	doorMain = doorBase + "include: [teams/*.yaml]\n"
+	routeA   = "routes: [{name: a, match: {path: /a}, pool: p}]\n"
+)
+
+// load writes the files into the working directory, and loads main.yaml.
+func (f folder) load(t *testing.T) (*Config, error) {
+	t.Helper()
+	for name, text := range f {
+		os.MkdirAll(filepath.Dir(name), 0o755)
+		if save(t, ".", name, text); text == "-" {
+			os.Remove(name)
+		}
+	}
+	return Source{Name: "main.yaml"}.Load()
+}
+
+func (f folder) mustLoad(t *testing.T) *Config {
+	t.Helper()
+	c, err := f.load(t)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
+
+func TestComposedEqualsOneFile(t *testing.T) {
+	t.Chdir(t.TempDir())
+	c := folder{
+		"main.yaml": doorBase + `include: [teams/*.yaml, "*/*.yaml", "*.yaml"]
+x-auth: &auth {require: [key], scopes: [read]}
+route_settings:
+  keyed: {auth: *auth, deny: ["file:bad.txt"], timeout: 5s}
+  web: {timeout: 6s, response: {set: [{name: X-A, value: a}, {name: X-B, value: b}]}}
+routes: [{name: first, match: {path: /first}, pool: p, use: keyed}]`,
+		"bad.txt": "\ufeff# scanners\r\n192.0.2.0/24 ; one\r\n\r\n2001:db8::1\r\n",
+		"teams/b.yaml": `x-own: &own {pool: p, use: [keyed, web], auth: {require: [key]}}
+routes:
+  - {<<: *own, name: b, match: {path: /b}, timeout: 7s, deny: [10.0.0.1], response: {set: [{name: x-b, value: c}]}}`,
+		"teams/a.yaml":  routeA + "policies: [{name: l, limit: 5}]\nplans: [{name: free}]\ncustomers: [{name: acme, plan: free}]",
+		"teams/.a.yaml": routeA,
+		"teams/a.yaml~": routeA,
+		"..data/a.yaml": routeA,
+		"last.yaml":     `{"routes": [{"name": "last", "pool": "p"}]}`,
+	}.mustLoad(t)
+	want := mustParse(t, `
+pools: [{name: p, endpoints: [{address: "127.0.0.1:9"}]}]
+policies: [{name: l, limit: 5}]
+plans: [{name: free}]
+customers: [{name: acme, plan: free}]
+routes:
+  - {name: first, match: {path: /first}, pool: p, auth: &k {require: [key], scopes: [read]}, timeout: 5s, deny: [192.0.2.0/24, "2001:db8::1"]}
+  - {name: a, match: {path: /a}, pool: p}
+  - {name: b, match: {path: /b}, pool: p, auth: *k, timeout: 7s, deny: [192.0.2.0/24, "2001:db8::1", 10.0.0.1],
+     response: {set: [{name: X-A, value: a}, {name: x-b, value: c}]}}
+  - {name: last, pool: p}`)
+	if c.Hash() != want.Hash() {
+		t.Errorf("got %+v, want %+v", c.Routes, want.Routes)
+	}
+	limits, err := ParseLimits([]Source{{Name: "main.yaml", Text: c.source.text}}, nil)
+	if err != nil || len(limits.Policies) != 1 || len(limits.Routes) != 4 {
+		t.Errorf("a simulation must see the included files: %v", err)
+	}
+
+	// Positions and renewals of secrets don't depend on the disk.
+	os.RemoveAll("teams")
+	os.Remove("bad.txt")
+	if renewed, err := c.WithSecrets(); err != nil || renewed.Hash() != c.Hash() {
+		t.Errorf("a renewal changed the configuration: %v", err)
+	}
+	settings, _ := c.Settings()
+	for key, source := range map[string]string{"timeout": "teams/b.yaml:3", "deny[1]": "bad.txt:4", "auth.scopes[0]": "main.yaml:4"} {
+		if !slices.ContainsFunc(settings, func(s Setting) bool { return s.Key == "routes[2]."+key && s.Source == source }) {
+			t.Errorf("%s comes from %s, want %s", key, c.Where("routes[2]."+key), source)
+		}
+	}
+}
+
+func TestComposeMessages(t *testing.T) {
+	t.Setenv("NOTHING", "")
+	team := func(text string) folder {
+		return folder{"main.yaml": doorMain, "teams/a.yaml": routeA, "teams/b.yaml": text}
+	}
+	twice := func(text string) folder {
+		return folder{"main.yaml": doorMain + routeA, "teams/a.yaml": text, "teams/b.yaml": text}
+	}
+	main := func(text string) folder { return folder{"main.yaml": doorBase + text} }
+	shared := func(settings, own string) folder {
+		return main("route_settings: {" + settings + "}\nroutes: [{name: r, pool: p, " + own + "}]")
+	}
+	list := func(key, text string) folder {
+		f := shared("", key+": ['file:l.txt']")
+		f["l.txt"] = text
+		return f
+	}
+	var many strings.Builder
+	for i := range 1000 {
+		fmt.Fprintf(&many, "\n- {name: r%d, pool: p, use: s}", i)
+	}
+	for _, c := range []struct {
+		files folder
+		want  string
+	}{
+		{team("\n" + routeA), `teams/b.yaml:2:17: routes[1].name: the name "a" is taken: routes[0] has it in line 1 of teams/a.yaml`},
+		{team("pools: [{name: p, demo: {}}]"), "has it in line 2 of main.yaml"},
+		{twice("policies: [{name: x, limit: 1}]"), "policies[0] has it in line 1 of teams/a.yaml"},
+		{twice("plans: [{name: x}]"), "plans[0] has it in line 1 of teams/a.yaml"},
+		{twice("customers: [{name: x}]"), "customers[0] has it in line 1 of teams/a.yaml"},
+		{team(""), "teams/b.yaml:1:1: the text is empty"},
+		{team("# routes\n"), "teams/b.yaml:1:1: the text is empty"},
+		{team("x-a: 1"), "the file has none of"},
+		{team("rou"), "must start with a key"},
+		{team("routes:"), "may be incomplete"},
+		{team("routes: ["), "teams/b.yaml:1:1: the text is not YAML"},
+		{team("routes: []\nroutes: []"), "given twice"},
+		{team("routes:\n- name: b\n  pool: p\n  auth:"), "teams/b.yaml:4:8: routes[1].auth: is empty"},
+		{team("include: [x.yaml]"), "cannot include others"},
+		{team("admin: {}"), `cannot have the key "admin"`},
+		{main("include: [a.yaml]"), "main.yaml:3:11: include[0]: there is no file a.yaml"},
+		{main("include: [teams/*.yaml]"), "there is no directory teams/"},
+		{main("include: ['**/a.yaml']"), "not a valid pattern"},
+		{main("include: ['${NOTHING}*.yaml']"), "NOTHING is empty"},
+		{main("include:"), "is empty"},
+		{main("includes: [a]"), "did you mean include?"},
+		{main("include: ['*.yml']"), "warning: main.yaml:3:11: include[0]: no file matches"},
+		{folder{"main.yaml": doorMain + "routes: [{name: all, pool: p}]", "teams/a.yaml": routeA},
+			"warning: teams/a.yaml:1:10: routes[1]: no request reaches the route a: all in line 4 of main.yaml"},
+		{shared("staff: {via: true}", "use: [staf]"), "did you mean staff?"},
+		{shared("", "use: []"), "use: is empty"},
+		{shared("", "use: "), "use: is empty"},
+		{shared("s: ", "use: s"), "has no settings"},
+		{shared("s: {auth: }", "use: s"), "route_settings.s.auth: is empty"},
+		{shared("s: {auth: {require: [key], scopes: }}", "use: s"), "auth.scopes: is empty"},
+		{shared("s: {auht: 1}", "via: true"), `a route has no key "auht"`},
+		{shared("s: {use: s}", "use: s"), "cannot be shared"},
+		{shared("s: {auth: {require: [key]}}", "use: s, auth: "), "would drop the shared value"},
+		{shared("s: {allow: [10.0.0.1]}, t: {allow: [10.0.0.2]}", "use: [s, t]"), "give allow two values"},
+		{main("route_settings: {s: {deny: [" + strings.Repeat("a,", 5000) + "]}}\nroutes:" + many.String()), "which is the limit"},
+		{list("deny", "-"), "there is no file l.txt"},
+		{list("deny", "\n"), "l.txt is empty"},
+		{list("deny", "10.0.0.1\n10.0."), "l.txt:2:1: routes[0].deny: this line is not an address"},
+		{list("allow", "10.1.0.0/1"), "bits beyond its length"},
+		{list("allow", "# none"), "l.txt has no address"},
+		{list("deny", "# none"), "warning: main.yaml:4:35: routes[0].deny: the file l.txt has no address"},
+	} {
+		t.Chdir(t.TempDir())
+		conf, err := c.files.load(t)
+		got := fmt.Sprint(err)
+		if err == nil {
+			got = "warning: " + conf.AccessWarnings().Error()
+			if !strings.Contains(conf.Warnings(time.Time{}).Error(), strings.TrimPrefix(c.want, "warning: ")) {
+				t.Errorf("validate does not say %q", c.want)
+			}
+		}
+		if !strings.Contains(got, c.want) || (err == nil) != strings.HasPrefix(c.want, "warning") {
+			t.Errorf("got %s\nwant %s", got, c.want)
+		}
+	}
+}
+
+const guardedTeam = `routes:
+  - name: staff
+    pool: p
+    match:
+      hosts: [staff.test]
+    auth:
+      require: [key]
+      scopes:
+        - read
+        - write
+    deny: ["file:l.txt"]
+policies:
+  - {name: all, limit: 5}
+`
+
+func loadGuardedTeam(t *testing.T) *Config {
+	t.Chdir(t.TempDir())
+	return folder{
+		"main.yaml":    doorMain,
+		"l.txt":        "10.0.0.1\n10.0.0.2\n",
+		"teams/a.yaml": guardedTeam,
+		"teams/z.yaml": "routes: [{name: rest, pool: p}]",
+	}.mustLoad(t)
+}
+
+func TestIncludedFileCutAtEveryByte(t *testing.T) {
+	whole := loadGuardedTeam(t)
+	for n := range len(guardedTeam) - 1 {
+		cut, err := folder{"teams/a.yaml": guardedTeam[:n]}.load(t)
+		if err != nil {
+			continue
+		}
+		all, suspect := cut.OpenedSince(whole)
+		if opensRoute := n < strings.Index(guardedTeam, "\npolicies"); len(all) == 0 || opensRoute != (len(suspect) > 0) {
+			t.Errorf("got %v and %v for\n%s", all, suspect, guardedTeam[:n])
+		}
+	}
+}
+
+func TestOpenedSince(t *testing.T) {
+	edit := func(old, with string) folder {
+		return folder{"teams/a.yaml": strings.Replace(guardedTeam, old, with, 1)}
+	}
+	for _, c := range []struct {
+		change  folder
+		want    string
+		suspect bool
+	}{
+		{folder{"teams/a.yaml": "-"}, "removed route staff can pass through the route rest", true},
+		{folder{"teams/a.yaml": "-", "teams/z.yaml": "routes: [{name: no, respond: {status: 404}}]"}, "policy all no longer", false},
+		{folder{"teams/a.yaml": "-", "teams/b.yaml": guardedTeam}, "", false},
+		{folder{"l.txt": "10.0.0.1\n"}, "no longer denied", false},
+		{edit("name: staff", "name: crew"), "", false},
+		{edit("deny:", "#"), "lost its deny list", false},
+	} {
+		before := loadGuardedTeam(t)
+		all, suspect := c.change.mustLoad(t).OpenedSince(before)
+		if !strings.Contains(all.Error(), c.want) || (c.want == "") != (all == nil) || c.suspect != (suspect != nil) {
+			t.Errorf("%v: got %v and %v", c.change, all, suspect)
+		}
+		if !before.Inputs().Changed() {
+			t.Errorf("%v is not seen as a change", c.change)
+		}
+	}
+}

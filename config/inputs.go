@@ -1,0 +1,113 @@
+package config
+
+import (
+	"bytes"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"weir/config/internal/fileglob"
+)
+
+// Inputs records the included files and address lists that one load has read, or has failed to read. Positions and renewals
+// of secrets use the record instead of the disk. It does not change after the load.
+type Inputs struct {
+	main     string                     // the path of the main file
+	searches map[string]fileglob.Result // by pattern
+	files    map[string]inputFile       // by path
+	lists    map[string]string          // where address lists were found, by their path as it is written
+}
+
+type inputFile struct {
+	text    []byte
+	problem string
+}
+
+func newInputs(main string) *Inputs {
+	return &Inputs{
+		main:     main,
+		searches: map[string]fileglob.Result{},
+		files:    map[string]inputFile{},
+		lists:    map[string]string{},
+	}
+}
+
+func (in *Inputs) clone() *Inputs {
+	return &Inputs{main: in.main, searches: maps.Clone(in.searches), files: maps.Clone(in.files), lists: maps.Clone(in.lists)}
+}
+
+// Inputs returns what c was read from, besides its main file.
+func (c *Config) Inputs() *Inputs { return c.source.inputs }
+
+// Paths returns the sorted files and directories to watch. It includes files that have appeared since the load.
+func (in *Inputs) Paths() []string {
+	paths := slices.Collect(maps.Keys(in.files))
+	for pattern := range in.searches {
+		found := in.searchDisk(pattern)
+		paths = slices.Concat(paths, found.Dirs, found.Files)
+	}
+	slices.Sort(paths)
+	return slices.Compact(paths)
+}
+
+// Changed reports whether a file has appeared, changed or gone since the load.
+func (in *Inputs) Changed() bool {
+	for pattern, was := range in.searches {
+		if now := in.searchDisk(pattern); !slices.Equal(now.Files, was.Files) || (now.Err == nil) != (was.Err == nil) {
+			return true
+		}
+	}
+	for path, was := range in.files {
+		if text, problem := readBounded(path, maxFile); problem != was.problem || !bytes.Equal(text, was.text) {
+			return true
+		}
+	}
+	return false
+}
+
+// searchDisk returns what a pattern matches now, without the main file.
+func (in *Inputs) searchDisk(pattern string) fileglob.Result {
+	dir, name := filepath.Split(in.main)
+	found := fileglob.Find(dir, pattern)
+	main, _ := os.Stat(in.main) // a text from standard input has no file
+	found.Files = slices.DeleteFunc(found.Files, func(path string) bool {
+		if filepath.Base(path) != name {
+			return false
+		}
+		info, err := os.Stat(path)
+		return err == nil && os.SameFile(info, main)
+	})
+	return found
+}
+
+func (in *Inputs) search(pattern string) fileglob.Result {
+	if _, known := in.searches[pattern]; !known {
+		in.searches[pattern] = in.searchDisk(pattern)
+	}
+	return in.searches[pattern]
+}
+
+func (in *Inputs) read(path string) inputFile {
+	f, known := in.files[path]
+	if !known {
+		f.text, f.problem = readBounded(path, maxFile)
+		in.files[path] = f
+	}
+	return f
+}
+
+// findList returns where an address list is, by the rule for all input files.
+func (in *Inputs) findList(written string) string {
+	if path, known := in.lists[written]; known {
+		return path
+	}
+	dir, _ := filepath.Split(in.main)
+	path, problem := (&document{dir: dir, written: map[string]string{}}).searchFile(written)
+	if problem != "" {
+		in.read(written) // it may appear in either place
+		path = dir + written
+	}
+	in.lists[written] = path
+	return path
+}

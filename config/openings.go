@@ -1,0 +1,214 @@
+package config
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+
+	"weir/gateway/route"
+)
+
+// A file that has gone, or that ends early at a line's end, leaves a valid configuration. Only the previous one shows what is
+// missing from it.
+
+// maxOpenings bounds each list that [Config.OpenedSince] returns.
+const maxOpenings = 20
+
+// OpenedSince returns the guards and limits that previous had from included files, address lists and shared settings, and that c
+// lacks. suspect has those that open a route because its file has gone or is cut short. Neither Config may have stored changes.
+func (c *Config) OpenedSince(previous *Config) (all, suspect Faults) {
+	if len(previous.source.spans) == 0 && len(previous.source.shared) == 0 {
+		return nil, nil
+	}
+	o := &openings{was: previous, now: c, damage: c.Inputs().damageSince(previous.Inputs())}
+	o.findInRoutes()
+	o.findInLimits()
+	o.findInLists()
+	return o.all, o.suspect
+}
+
+const (
+	fileGone = "is no longer included"
+	fileCut  = "is cut short"
+)
+
+// damageSince returns fileGone or fileCut for the files that they apply to.
+func (in *Inputs) damageSince(previous *Inputs) map[string]string {
+	damage := map[string]string{}
+	for path, was := range previous.files {
+		if now, exists := in.files[path]; !exists {
+			damage[path] = fileGone
+		} else if rest, isPrefix := bytes.CutPrefix(was.text, now.text); isPrefix && len(bytes.TrimSpace(rest)) > 0 {
+			damage[path] = fileCut
+		}
+	}
+	return damage
+}
+
+// openings compares two configurations.
+type openings struct {
+	was, now     *Config
+	damage       map[string]string
+	all, suspect Faults
+}
+
+func (o *openings) add(list *Faults, file, message string) {
+	if cause := o.damage[file]; cause != "" {
+		message = file + " " + cause + ", so " + message
+	} else if file != "" {
+		message = "in " + file + ", " + message
+	}
+	if len(*list) < maxOpenings {
+		*list = append(*list, Fault{Message: message})
+	}
+}
+
+// addRoute reports the previous route i.
+func (o *openings) addRoute(i int, format string, args ...any) {
+	file, _ := o.was.source.fileOf("routes", i)
+	o.add(&o.all, file, fmt.Sprintf(format, args...))
+	if o.damage[file] != "" {
+		o.add(&o.suspect, file, fmt.Sprintf(format, args...))
+	}
+}
+
+func routeIndexes(c *Config) map[string]int {
+	indexes := make(map[string]int, len(c.Routes))
+	for i := range c.Routes {
+		indexes[c.Routes[i].Name] = i
+	}
+	return indexes
+}
+
+func (o *openings) findInRoutes() {
+	current := routeIndexes(o.now)
+	var gone []int
+	for i := range o.was.Routes {
+		was := &o.was.Routes[i]
+		file, _ := o.was.source.fileOf("routes", i)
+		isComposed := file != "" && file != o.was.source.name || o.was.source.shared[i] != nil
+		if !isComposed {
+			continue
+		}
+		if j, exists := current[was.Name]; !exists {
+			if was.isGuarded() {
+				gone = append(gone, i)
+			}
+		} else if lost := lostGuard(was, &o.now.Routes[j], o.damage[file] == fileCut); lost != "" {
+			o.addRoute(i, "the route %s has lost %s", was.Name, lost)
+		}
+	}
+	if len(gone) > 0 {
+		o.findFallThroughs(gone)
+	}
+}
+
+// lostGuard names what a route no longer has, or returns "". In a file that is cut short, any change of a guard is a loss.
+func lostGuard(was, now *Route, isCut bool) string {
+	switch {
+	case now.onlyRefuses():
+	case was.Auth != nil && now.Auth == nil:
+		return "its auth"
+	case was.Auth != nil && len(was.Auth.Scopes) > 0 && len(now.Auth.Scopes) == 0:
+		return "its scopes"
+	case was.Allow != nil && now.Allow == nil:
+		return "its allow list"
+	case was.Deny != nil && now.Deny == nil:
+		return "its deny list"
+	case isCut && !now.hasGuardsOf(was):
+		return "a part of its guards"
+	case isCut && !reflect.DeepEqual(was.Match, now.Match):
+		return "a part of its match"
+	}
+	return ""
+}
+
+// findFallThroughs reports the guarded routes that have gone, if another route now takes their requests to the same servers.
+func (o *openings) findFallThroughs(gone []int) {
+	var rules []route.Rule
+	for _, i := range gone {
+		rules = append(rules, o.was.Routes[i].Match.rule())
+	}
+	for j := range o.now.Routes {
+		rules = append(rules, o.now.Routes[j].Match.rule())
+	}
+	table, err := route.Compile(rules)
+	if err != nil {
+		return // the gateway says why when it compiles the same
+	}
+	overlap := table.Overlap()
+	previous := routeIndexes(o.was)
+	oldTargets, newTargets := o.was.routeTargets(), o.now.routeTargets()
+	decides := o.now.hasForwardAuth() || o.now.decides(DecideCheck)
+	for rule, i := range gone {
+		was := &o.was.Routes[i]
+		for j := range o.now.Routes {
+			if !overlap(rule, len(gone)+j) {
+				continue
+			}
+			next := &o.now.Routes[j]
+			if at, existed := previous[next.Name]; existed && at < i {
+				continue // it already came first
+			}
+			isClosed := next.onlyRefuses() || !was.onlyRefuses() && next.hasGuardsOf(was)
+			reaches := decides || was.onlyRefuses() && len(newTargets[j]) > 0 || intersect(oldTargets[i], newTargets[j])
+			if !isClosed && reaches {
+				o.addRoute(i, "requests for the removed route %s can pass through the route %s without its guards", was.Name, next.Name)
+				break
+			}
+			if reflect.DeepEqual(was.Match, next.Match) {
+				break // it was renamed
+			}
+		}
+	}
+}
+
+// routeTargets returns the pools and servers that each route reaches, as texts to compare.
+func (c *Config) routeTargets() [][]string {
+	byName := c.poolIndexes()
+	targets := make([][]string, len(c.Routes))
+	for i := range c.Routes {
+		for _, p := range c.Routes[i].answeringPools(byName) {
+			targets[i] = slices.Concat(targets[i], c.Pools[p].servers(), []string{"pool " + c.Pools[p].Name})
+		}
+	}
+	return targets
+}
+
+// findInLimits reports the policies and suspensions that were lost with a file or its end.
+func (o *openings) findInLimits() {
+	policies := namesOf(o.now.Policies, func(p *Policy) string { return p.Name })
+	for i := range o.was.Policies {
+		p := &o.was.Policies[i]
+		file, _ := o.was.source.fileOf("policies", i)
+		hasRoutes := len(p.Routes) == 0 || slices.ContainsFunc(p.Routes, o.now.known.routes.has)
+		if o.damage[file] != "" && hasRoutes && !policies.has(p.Name) {
+			o.add(&o.all, file, "the policy "+p.Name+" no longer limits requests")
+		}
+	}
+	refused := map[string]bool{}
+	for i := range o.now.Customers {
+		refused[o.now.Customers[i].Name] = o.now.Customers[i].Suspended
+	}
+	admitsUnknown := o.now.AdmitsUnknownCustomers()
+	for i := range o.was.Customers {
+		was := &o.was.Customers[i]
+		file, _ := o.was.source.fileOf("customers", i)
+		isRefused, exists := refused[was.Name]
+		passes := !isRefused && (exists || admitsUnknown)
+		if o.damage[file] != "" && was.Suspended && passes {
+			o.add(&o.all, file, "the customer "+was.Name+" is no longer suspended")
+		}
+	}
+}
+
+// findInLists reports the deny lists that are cut short.
+func (o *openings) findInLists() {
+	for _, file := range slices.Sorted(maps.Keys(o.now.source.denyFiles)) {
+		if o.damage[file] == fileCut {
+			o.add(&o.all, file, "its last addresses are no longer denied")
+		}
+	}
+}

@@ -133,17 +133,7 @@ func (s *Store) catchUp(ctx context.Context) (*State, error) {
 		if len(page.Records) == 0 {
 			return nil, fmt.Errorf("%w: it is empty, and this gateway knows revision %d", ErrRewound, was.Revision)
 		}
-		head, err := decode(last(page.Records))
-		if err == nil {
-			err = s.mayReplace(was, head.header)
-		}
-		var state *State
-		if err == nil {
-			state, err = s.readAll(ctx, head.Floor)
-		}
-		if err == nil {
-			err = s.mayReplace(was, state.header) // the log may have changed again
-		}
+		state, err := s.readReplacement(ctx, was, last(page.Records))
 		if err != nil {
 			return nil, err
 		}
@@ -152,6 +142,24 @@ func (s *Store) catchUp(ctx context.Context) (*State, error) {
 			return state, nil
 		}
 	}
+}
+
+// readReplacement returns the state of a log that ends in the record end and does not continue was, if it may replace was.
+// A log that has lost only unlisted writes may do so, because their owners repeat them.
+func (s *Store) readReplacement(ctx context.Context, was *State, end Record) (*State, error) {
+	head, err := decode(end)
+	if err != nil {
+		return nil, err
+	}
+	commit := was.lastCommit()
+	if err := s.mayReplace(was, head.header); err != nil && (commit.N < head.Floor || !s.logHolds(ctx, commit)) {
+		return nil, err
+	}
+	state, err := s.readAll(ctx, head.Floor)
+	if err == nil && !holds(state.records, commit) {
+		err = s.mayReplace(was, state.header) // the log may have changed again
+	}
+	return state, err
 }
 
 // mayReplace returns nil if a log that does not continue was may replace it.

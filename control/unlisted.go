@@ -41,3 +41,18 @@ func (s *State) unlistedFloor() uint64 {
 	}
 	return s.records[len(s.records)/2].N
 }
+
+// lastCommit returns the record of the latest commit, which is zero if a trim has removed it. Records are chained, so a log
+// that has this record lacks no commit of s.
+func (s *State) lastCommit() Record {
+	if s.liveCommits == 0 {
+		return Record{}
+	}
+	return since(s.records, s.history[len(s.history)-1].record)[0]
+}
+
+// logHolds reports whether the log can be read and has r.
+func (s *Store) logHolds(ctx context.Context, r Record) bool {
+	page, err := s.read(ctx, r.N, readTimeout)
+	return err == nil && holds(page.Records, r)
+}

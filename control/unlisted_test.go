@@ -55,3 +55,36 @@ func TestLosingOnlyUnlistedEntriesNeedsNoOperator(t *testing.T) {
 	_, err := s.Sync(t.Context())
 	wantErr(t, err, ErrRewound)
 }
+
+func TestRewindPastUnlistedWrites(t *testing.T) {
+	for name, c := range map[string]struct {
+		kept  int      // of the records a, b and an unlisted one
+		later []string // what another gateway then commits
+		want  error
+		keys  string
+	}{
+		"no commit is lost":     {kept: 2, keys: "ab"},
+		"the log has moved on":  {kept: 2, later: []string{"c"}, keys: "abc"},
+		"a commit is lost":      {kept: 1, want: ErrRewound, keys: "abunlisted/n"},
+		"a commit was replaced": {kept: 1, later: []string{"c"}, want: ErrRewound, keys: "abunlisted/n"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			log := newBackend()
+			s := open(log, "")
+			set(t, s, "a", "b")
+			count(t, s)
+			log.rewind(c.kept)
+			set(t, open(log, ""), c.later...)
+			wantKeys(t, s, c.want, c.keys)
+		})
+	}
+}
+
+func TestRestoreKeepsUnlistedEntries(t *testing.T) {
+	s := open(newBackend(), "")
+	count(t, s)
+	restored := open(newBackend(), "")
+	_, err := restored.Restore(t.Context(), Commit{}, s.State().Backup())
+	wantErr(t, err, nil)
+	wantKeys(t, restored, nil, "unlisted/n")
+}

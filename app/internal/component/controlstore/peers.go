@@ -107,7 +107,10 @@ func (s *Store) positions(ctx context.Context) map[string]control.Position {
 func (s *Store) seed(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, seedTimeout)
 	defer cancel()
-	peers := slices.DeleteFunc(s.sharingPeers(ctx), func(g api.ControlGateway) bool { return g.Revision == 0 && g.Log == "" })
+	// A copy at revision 0 has only unlisted entries. It helps only a gateway that has no copy at all.
+	hasCopy := s.store.State().Log != ""
+	addsNothing := func(g api.ControlGateway) bool { return g.Revision == 0 && (hasCopy || g.Log == "") }
+	peers := slices.DeleteFunc(s.sharingPeers(ctx), addsNothing)
 	follows := func(g api.ControlGateway) bool { return g.Health == api.HealthOK || g.Health == api.HealthRefusing }
 	if i := slices.IndexFunc(peers, follows); i >= 0 {
 		log := peers[i].Log // a peer with another log has brought a copy from elsewhere

@@ -32,7 +32,7 @@ type acmeClient struct {
 
 	// These maps are by domain, and never change.
 	keepers map[string]*keeper
-	interim map[string]*issued // is served until the keeper has a certificate, as after a wildcard was added to a name
+	interim map[string]*issued // is served until the keeper has a certificate, as after a wildcard was added
 
 	places      chan struct{} // holds a token for each order in progress
 	registering sync.Mutex
@@ -86,6 +86,11 @@ func openAuthority(o ACMEOptions, log *slog.Logger, former *acmeClient) (*acmeCl
 	for _, domain := range o.Domains {
 		if a.keepers[domain] == nil {
 			a.addKeeper(subjectOf(domain, o.Domains), former)
+		}
+	}
+	for _, name := range a.dir.list() { // a wildcard may have replaced these names
+		if k := a.keepers[wildcardOf(name)]; k != nil && k.current.Load() == nil {
+			a.interim[name] = a.stored(subject{name})
 		}
 	}
 	return a, nil
@@ -142,7 +147,7 @@ func (a *acmeClient) issuedFor(domain string) *issued {
 func (a *acmeClient) certificate(name string) *stdtls.Certificate {
 	cert := a.issuedFor(name)
 	if cert.left() <= 0 {
-		cert = cmp.Or(a.issuedFor(wildcardOf(name)), cert)
+		cert = cmp.Or(a.issuedFor(wildcardOf(name)), cert, a.interim[name])
 	}
 	if cert == nil {
 		return nil

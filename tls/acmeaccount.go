@@ -35,7 +35,7 @@ func (a *acmeClient) accountKey(ctx context.Context, store SharedStore) (crypto.
 		return nil, storeError{err}
 	}
 	if parseAccountKey(own) == nil {
-		if err := a.dir.write(accountFile, text); err != nil {
+		if err := a.dir.create(accountFile, text); err != nil {
 			a.log.Warn("the acme account key was not saved", "error", err)
 		}
 	}

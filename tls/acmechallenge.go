@@ -8,9 +8,21 @@ import (
 
 const (
 	challengePath = "/.well-known/acme-challenge/"
-	// tokenSuffix names the file with an HTTP-01 response, for gateways that share only their cache directory.
-	tokenSuffix = "+http-01"
+	tokenSuffix   = "+http-01" // follows the token in the name of an HTTP-01 response's file
+	alpnSuffix    = "+token"   // follows the domain in the name of a TLS-ALPN-01 certificate's file
 )
+
+// files returns the proofs by file name, for gateways that share only their cache directory.
+func (p proofs) files(domain string) map[string]string {
+	files := map[string]string{}
+	if isToken(p.Token) {
+		files[p.Token+tokenSuffix] = p.Response
+	}
+	if p.ALPN != "" {
+		files[domain+alpnSuffix] = p.ALPN
+	}
+	return files
+}
 
 // proofsFor returns the responses of this gateway's own order, and of the fleet's. The host need not be one of this gateway's
 // domains, because another gateway may have been reloaded first.
@@ -46,7 +58,12 @@ func (a *acmeClient) http01(path, host string) ([]byte, bool) {
 
 // alpn01 is GetCertificate for TLS-ALPN-01. It returns nil without a current order, which refuses the name.
 func (a *acmeClient) alpn01(hello *stdtls.ClientHelloInfo) (*stdtls.Certificate, error) {
-	for _, p := range a.proofsFor(strings.ToLower(hello.ServerName)) {
+	host := strings.ToLower(hello.ServerName)
+	all := a.proofsFor(host)
+	if a.keepers[host] != nil { // only a configured name is safe as a file name
+		all = append(all, proofs{ALPN: a.dir.read(host + alpnSuffix)})
+	}
+	for _, p := range all {
 		if p.ALPN != "" {
 			cert, err := stdtls.X509KeyPair([]byte(p.ALPN), []byte(p.ALPN))
 			return &cert, err

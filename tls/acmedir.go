@@ -35,6 +35,24 @@ func (d *cacheDir) write(name, text string) error {
 	return statefile.Replace(filepath.Join(d.path, name), []byte(text))
 }
 
+// create is write for a file that must not be replaced, because an operator may be able to repair it.
+func (d *cacheDir) create(name, text string) error {
+	path := filepath.Join(d.path, name)
+	if _, err := os.Lstat(path); d.path != "" && err == nil {
+		return fmt.Errorf("%s is unreadable or damaged: repair or remove it", path)
+	}
+	return d.write(name, text)
+}
+
+// list returns the names of the files.
+func (d *cacheDir) list() (names []string) {
+	entries, _ := os.ReadDir(d.path) // an empty path has none
+	for _, e := range entries {
+		names = append(names, e.Name())
+	}
+	return names
+}
+
 func (d *cacheDir) remove(name string) {
 	if d.path != "" {
 		_ = os.Remove(filepath.Join(d.path, name))

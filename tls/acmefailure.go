@@ -27,7 +27,10 @@ const (
 
 const storeAdvice = "the order needs the control store: see `weir control status`"
 
-var errUnusable = errors.New("the new certificate lacks a name, or is already due for renewal")
+var (
+	errUnusable    = errors.New("the new certificate lacks a name, or is already due for renewal")
+	errUndelivered = errors.New("the certificate was requested but not delivered")
+)
 
 // storeError is a failure of the shared store.
 type storeError struct{ error }
@@ -59,6 +62,8 @@ func explainOrder(err error) orderFailure {
 		return orderFailure{advice: storeAdvice, outage: true, responded: true}
 	case errors.Is(err, errUnusable):
 		return orderFailure{advice: "check this machine's clock"}
+	case errors.Is(err, errUndelivered): // it may have been issued, so the next order waits as after a refusal
+		return orderFailure{advice: "check the authority's status, and this machine's connection to it"}
 	case challenge.kind == challengeDNS:
 		return orderFailure{advice: "check tls.acme.dns, and that the authority can see the zone's TXT records"}
 	case refused && isRateLimit(refusal):

@@ -2,6 +2,7 @@ package tls
 
 import (
 	"context"
+	stdtls "crypto/tls"
 	"errors"
 	"os"
 	"path/filepath"
@@ -140,4 +141,71 @@ func TestFleetBacksOffAsOneGateway(t *testing.T) {
 	if pause := retry.next(orderFailure{}, 0); pause < 30*time.Minute {
 		t.Errorf("the pause after the fleet's sixth refusal is %v", pause)
 	}
+}
+
+func TestNameIsServedUntilItsWildcardArrives(t *testing.T) {
+	const name = "shop.a.example"
+	dir := t.TempDir()
+	cert, key := newCA(t, "root").pem(ask{names: []string{name}})
+	must(t, os.WriteFile(filepath.Join(dir, name), append(key, cert...), 0o600))
+	dns := &DNSOptions{Nameserver: "127.0.0.1:1"}
+	a := acmeStore(t, ACMEOptions{Domains: []string{"*.a.example"}, Directory: noAuthority, CacheDir: dir, DNS: dns}, nil).view.Load().acme
+	if a.certificate(name) == nil {
+		t.Error("the name has lost its certificate")
+	}
+	cert, key = newCA(t, "root").pem(ask{names: []string{"*.a.example"}})
+	wildcard := parseIssued(string(key)+string(cert), subject{"*.a.example"}, noAuthority)
+	a.keepers["*.a.example"].adopt(wildcard)
+	if a.certificate(name) != &wildcard.Certificate {
+		t.Error("the wildcard has not taken over")
+	}
+}
+
+func TestBusyGatewayAdoptsTheFleetsCertificate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		shared := new(memoryStore)
+		_, busy := fleetMember(t, shared, 0)
+		for range maxOrders {
+			busy.places <- struct{}{}
+		}
+		go busy.run(t.Context(), defaultTiming)
+		synctest.Wait()
+		_, other := fleetMember(t, shared, 10*time.Hour)
+		other.synchronize(t.Context())
+		time.Sleep(2 * storeRetry)
+		if busy.current.Load() == nil {
+			t.Error("the certificate waits for the orders of other domains")
+		}
+	})
+}
+
+func TestUnreadableAccountKeyIsNotOverwritten(t *testing.T) {
+	_, k := fleetMember(t, nil, 0)
+	must(t, k.dir.write(accountFile, "damaged"))
+	_, err := k.accountKey(t.Context(), k.store)
+	must(t, err)
+	if k.dir.read(accountFile) != "damaged" {
+		t.Error("the account key was overwritten")
+	}
+}
+
+func TestChallengesAreSharedThroughTheDirectory(t *testing.T) {
+	_, k := fleetMember(t, nil, 0)
+	other := acmeStore(t, k.o, nil).view.Load().acme
+	expect := func(answered bool) {
+		t.Helper()
+		cert, err := other.alpn01(&stdtls.ClientHelloInfo{ServerName: "a.example"})
+		must(t, err)
+		_, found := other.http01(challengePath+"token", "a.example")
+		if (cert != nil) != answered || found != answered {
+			t.Errorf("TLS-ALPN-01 is answered: %v, and HTTP-01: %v; want %v", cert != nil, found, answered)
+		}
+	}
+	cert, key := newCA(t, "root").pem(ask{names: k.names})
+	p := proofs{Token: "token", Response: "response", ALPN: string(key) + string(cert)}
+	o := order{acmeClient: k.acmeClient, lease: k.acquire(t.Context(), orderState{}), names: k.names}
+	must(t, o.publish(t.Context(), p))
+	expect(true)
+	o.withdraw(t.Context(), p)
+	expect(false)
 }

@@ -60,8 +60,14 @@ func (k *keeper) run(ctx context.Context, t timing) {
 
 // renew orders the certificate if it is this gateway's turn, and returns how long to wait before the next look.
 func (k *keeper) renew(ctx context.Context) time.Duration {
-	k.places <- struct{}{}
-	defer func() { <-k.places }()
+	select {
+	case k.places <- struct{}{}:
+		defer func() { <-k.places }()
+	case <-time.After(storeRetry): // another gateway may have obtained the certificate meanwhile
+		return 0
+	case <-ctx.Done():
+		return 0
+	}
 	seen := parseOrder(k.store.Get(orderName(k.names.base())))
 	if seen.Failure != "" && seen.Version != k.watch.version {
 		k.failure.Store(seen.Failure)

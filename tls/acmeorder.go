@@ -130,8 +130,8 @@ func (o *order) publish(ctx context.Context, p proofs) error {
 	if err := o.lease.write(ctx, func(s *orderState) { s.proofs = p }); err != nil {
 		return storeError{err}
 	}
-	if p.Token != "" {
-		_ = o.dir.write(p.Token+tokenSuffix, p.Response) // this gateway responds from the order
+	for name, text := range p.files(o.names.base()) {
+		_ = o.dir.write(name, text) // this gateway responds from the order
 	}
 	if p.Records != nil {
 		if err := o.dns.Publish(ctx, p.Records); err != nil {
@@ -145,8 +145,8 @@ func (o *order) publish(ctx context.Context, p proofs) error {
 
 // withdraw removes the proofs that are outside the order's state.
 func (o *order) withdraw(ctx context.Context, p proofs) {
-	if isToken(p.Token) {
-		o.dir.remove(p.Token + tokenSuffix)
+	for name := range p.files(o.names.base()) {
+		o.dir.remove(name)
 	}
 	if o.dns != nil {
 		ctx, cancel := withGrace(ctx)
@@ -180,11 +180,6 @@ func (o *order) validate(ctx context.Context, pending map[string]*acme.Challenge
 
 // finalize has the certificate issued, for a new key.
 func (o *order) finalize(ctx context.Context, placed *acme.Order) (*issued, error) {
-	ctx, cancel := context.WithTimeout(ctx, authorityTimeout)
-	defer cancel()
-	if _, err := o.client.WaitOrder(ctx, placed.URI); err != nil {
-		return nil, err
-	}
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, err
@@ -197,16 +192,9 @@ func (o *order) finalize(ctx context.Context, placed *acme.Order) (*issued, erro
 	if err != nil {
 		return nil, err
 	}
-	chain, _, err := o.client.CreateOrderCert(ctx, placed.FinalizeURL, csr, true)
+	chain, err := o.issue(ctx, placed, csr)
 	if err != nil {
-		// The authority may have issued it all the same, and a second order would count against its limits.
-		final, waitErr := o.client.WaitOrder(ctx, placed.URI)
-		if waitErr != nil || final.CertURL == "" {
-			return nil, err
-		}
-		if chain, err = o.client.FetchCert(ctx, final.CertURL, true); err != nil {
-			return nil, err
-		}
+		return nil, err
 	}
 	text, err := encodePEM(key, chain)
 	if err != nil {
@@ -216,4 +204,41 @@ func (o *order) finalize(ctx context.Context, placed *acme.Order) (*issued, erro
 		return cert, nil
 	}
 	return nil, errUnusable
+}
+
+// issue sends the certificate request, and returns the chain. After an error the authority may have issued the certificate
+// all the same, and a second one would count against its limits. So issue keeps asking for it during an outage.
+func (o *order) issue(ctx context.Context, placed *acme.Order, csr []byte) ([][]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, authorityTimeout)
+	defer cancel()
+	if _, err := o.client.WaitOrder(ctx, placed.URI); err != nil {
+		return nil, err
+	}
+	chain, _, cause := o.client.CreateOrderCert(ctx, placed.FinalizeURL, csr, true)
+	if cause == nil {
+		return chain, nil
+	}
+	retry := backoff.Backoff{Min: firstOutageRetry, Max: lastOutageRetry}
+	for {
+		chain, err := o.download(ctx, placed)
+		switch {
+		case err == nil:
+			return chain, nil
+		case ctx.Err() == nil && !explainOrder(err).outage:
+			return nil, cause
+		case !backoff.Sleep(ctx, retry.Next()):
+			return nil, fmt.Errorf("%w: %w", errUndelivered, cause)
+		}
+	}
+}
+
+func (o *order) download(ctx context.Context, placed *acme.Order) ([][]byte, error) {
+	final, err := o.client.WaitOrder(ctx, placed.URI)
+	if err != nil {
+		return nil, err
+	}
+	if final.CertURL == "" {
+		return nil, errors.New("the order has no certificate")
+	}
+	return o.client.FetchCert(ctx, final.CertURL, true)
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"weir/gateway/route"
+	"weir/internal/iprange"
 )
 
 // This file works out which paths each route sends to its endpoints, and which of them a rewrite must not lead to.
@@ -34,10 +35,15 @@ type Neighbor struct {
 func (c *Config) EndpointPaths() *EndpointPaths {
 	e := &EndpointPaths{routes: c.Routes, byPool: map[int][]int{}, limits: c.limitsByRoute()}
 	byName := c.poolIndexes()
+	twins := c.firstPoolsOfServers()
 	for i := range c.Routes {
 		r := &c.Routes[i]
 		e.patterns = append(e.patterns, r.endpointPattern())
-		e.pools = append(e.pools, r.answeringPools(byName))
+		pools := r.answeringPools(byName)
+		for _, pool := range pools {
+			pools = append(pools, twins[pool]...)
+		}
+		e.pools = append(e.pools, pools)
 		for _, pool := range e.pools[i] {
 			e.byPool[pool] = append(e.byPool[pool], i)
 		}
@@ -46,6 +52,22 @@ func (c *Config) EndpointPaths() *EndpointPaths {
 		}
 	}
 	return e
+}
+
+// firstPoolsOfServers returns, by pool, the earlier pools in which its servers first appear.
+func (c *Config) firstPoolsOfServers() map[int][]int {
+	earlier := map[int][]int{}
+	first := map[string]int{}
+	for i := range c.Pools {
+		for _, server := range c.Pools[i].servers() {
+			if j, known := first[server]; !known {
+				first[server] = i
+			} else if !slices.Contains(earlier[i], j) {
+				earlier[i] = append(earlier[i], j)
+			}
+		}
+	}
+	return earlier
 }
 
 // Neighbors returns, in order, the routes whose paths a route's rewrite may lead to.
@@ -71,7 +93,12 @@ func (e *EndpointPaths) Neighbors(i int) (all []Neighbor) {
 func (e *EndpointPaths) mayMeet(i, j int) bool {
 	r, other := &e.routes[i], &e.routes[j]
 	if e.patterns[j] == "/*" { // A narrower path is a deliberate exception, and a regular expression's result is unknown.
-		return e.patterns[i] == "/*" && other.Rewrite.Regex == ""
+		isSibling := other.Rewrite.ChangesPath() && lackedGuard(r, other) == "" // Two prefixes may have different limits.
+		isOtherSite := other.Match.Hosts != nil && r.Rewrite.Host == "" && !intersect(other.Match.Hosts, r.Match.Hosts)
+		if r.Match.Hosts == nil && (i < j || other.Rewrite.ChangesPath()) { // It takes requests for that site too.
+			isOtherSite = false
+		}
+		return e.patterns[i] == "/*" && other.Rewrite.Regex == "" && !isSibling && !isOtherSite
 	}
 	if other.onlyRefuses() {
 		own := fixedStart(r.Match.Path)
@@ -86,20 +113,46 @@ func (e *EndpointPaths) mayMeet(i, j int) bool {
 
 // lacks names the first guard or limit that another route has and r has not, or returns "".
 func (e *EndpointPaths) lacks(r, other *Route) string {
-	switch {
-	case other.onlyRefuses():
-		return "refusal"
-	case !r.Auth.demandsAllOf(other.Auth):
-		return "auth"
-	case other.Allow != nil && !reflect.DeepEqual(r.Allow, other.Allow):
-		return "allow list"
-	case other.Deny != nil && !reflect.DeepEqual(r.Deny, other.Deny):
-		return "deny list"
+	if guard := lackedGuard(r, other); guard != "" {
+		return guard
 	}
 	for _, limit := range e.limits[other.Name] {
 		if !slices.Contains(e.limits[r.Name], limit) {
 			return limit
 		}
+	}
+	return ""
+}
+
+// isWithin reports whether each of some address ranges lies within one of the others.
+func isWithin(ranges, others []string) bool {
+	if slices.Equal(ranges, others) {
+		return true
+	}
+	for _, text := range ranges {
+		inner, _ := iprange.Parse(text) // Both lists are validated.
+		contains := func(other string) bool {
+			outer, _ := iprange.Parse(other)
+			return outer.Bits() <= inner.Bits() && outer.Contains(inner.Addr())
+		}
+		if !slices.ContainsFunc(others, contains) {
+			return false
+		}
+	}
+	return true
+}
+
+// lackedGuard is lacks without the limits.
+func lackedGuard(r, other *Route) string {
+	switch {
+	case other.onlyRefuses():
+		return "refusal"
+	case !r.Auth.demandsAllOf(other.Auth):
+		return "auth"
+	case other.Allow != nil && (r.Allow == nil || !isWithin(*r.Allow, *other.Allow)):
+		return "allow list"
+	case other.Deny != nil && !reflect.DeepEqual(r.Deny, other.Deny):
+		return "deny list"
 	}
 	return ""
 }
@@ -117,6 +170,9 @@ func (a *RouteAuth) demandsAllOf(other *RouteAuth) bool {
 	}
 	if !slices.ContainsFunc(a.Require, func(proof string) bool { return !other.Accepts(proof) }) {
 		eased.Require = other.Require
+	}
+	if other.DefaultPlan == "" {
+		eased.DefaultPlan = ""
 	}
 	if a.UnknownCustomer == "deny" {
 		eased.UnknownCustomer = other.UnknownCustomer

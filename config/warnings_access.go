@@ -40,6 +40,7 @@ func (c *Config) warnOfAccess(warn warnFunc) {
 	c.warnOfSharedNames(warn)
 	c.warnOfBypasses(warn)
 	c.warnOfDetours(warn)
+	c.warnOfOldPaths(warn)
 	c.warnOfQuotasByPath(warn)
 	c.warnOfEarlyPlans(warn)
 	c.warnOfChosenDimensions(warn)

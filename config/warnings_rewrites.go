@@ -3,6 +3,7 @@ package config
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -27,6 +28,53 @@ func (c *Config) warnOfDetours(warn warnFunc) {
 			"write judge: new_path in its rewrite to prevent that, or judge: client_path if it is meant",
 			c.Routes[d.open].Name, d.Path, d.Lacks, c.Routes[d.Route].Name)
 	}
+}
+
+// warnOfOldPaths finds the policies that name a path as clients send it, on a route that judges the rewritten one.
+func (c *Config) warnOfOldPaths(warn warnFunc) {
+	var judging []*Route
+	for i := range c.Routes {
+		if c.Routes[i].Rewrite.Judge == "new_path" {
+			judging = append(judging, &c.Routes[i])
+		}
+	}
+	for i := 0; i < len(c.Policies) && judging != nil; i++ {
+		p := &c.Policies[i]
+		for _, path := range p.namedPaths() {
+			hides := func(r *Route) bool {
+				return (len(p.Routes) == 0 || slices.Contains(p.Routes, r.Name)) && r.rewritesAway(path)
+			}
+			if j := slices.IndexFunc(judging, hides); j >= 0 {
+				warn(fmt.Sprintf("policies[%d]", i), "the policy %s names the path %s, but sees only the rewritten paths of the route %s: "+
+					"write the path as the endpoint gets it", p.Name, path, judging[j].Name)
+				break
+			}
+		}
+	}
+}
+
+var quotedPath = regexp.MustCompile(`["']\^?(/[^"']+)["']`)
+
+// namedPaths returns the paths that a policy's expressions compare with.
+func (p *Policy) namedPaths() (paths []string) {
+	expressions := []string{p.When, p.Cost, p.Settle}
+	for _, o := range p.Overrides {
+		expressions = append(expressions, o.When)
+	}
+	for _, m := range quotedPath.FindAllStringSubmatch(strings.Join(expressions, " "), -1) {
+		paths = append(paths, m[1])
+	}
+	return paths
+}
+
+// rewritesAway reports whether a path is one that r takes and changes.
+func (r *Route) rewritesAway(path string) bool {
+	w := &r.Rewrite
+	if result := r.endpointPattern(); result != "/*" && mayInclude(result, path) || !mayInclude(cmp.Or(r.Match.Path, "/*"), path) {
+		return false
+	}
+	matches, _ := regexp.MatchString(w.Regex, path) // The expression is validated.
+	return w.Prefix != "" || route.TrimPrefix(path, w.StripPrefix) != path || w.Regex != "" && matches
 }
 
 // skippedAt names what a rewrite onto a neighbor's paths skips: a guard, a limit, or a policy that goes by the path.

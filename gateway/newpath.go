@@ -40,7 +40,8 @@ func (s *Snapshot) compileNewPathGuards(rules []route.Rule) (err error) {
 			if !isClosed && other.Rewrite.ChangesPath() { // Its pattern may be too wide for an exception.
 				continue
 			}
-			if isClosed { // The endpoint serves the path for any host.
+			isWholeSite := n.Path == "/*" && r.Conf.Rewrite.Host == ""
+			if isClosed && !isWholeSite { // The endpoint may serve the path for any host.
 				rule.Hosts = nil
 			}
 			rule.Path = n.Path

@@ -202,7 +202,7 @@ func TestThresholdsAreSentOnceForTheFleet(t *testing.T) {
 
 func TestRequestDuringADowngradeLeavesTopUpsAlone(t *testing.T) {
 	t.Parallel()
-	for _, scope := range []string{"cluster", "strict"} {
+	for scope, buysFirst := range map[string]bool{"cluster": false, "strict": true} {
 		t.Run(scope, func(t *testing.T) {
 			t.Parallel()
 			var upstreamSaw lockedBuffer
@@ -215,11 +215,15 @@ func TestRequestDuringADowngradeLeavesTopUpsAlone(t *testing.T) {
 			})
 			f.write(0, "POST", "customers", `{"name": "acme"}`)
 			key := f.write(0, "POST", "api-keys", `{"customer": "acme"}`).Key
-			f.write(0, "POST", "customers/acme/top-ups", `{"policy": "credit", "units": 3}`)
+			buy := sync.OnceFunc(func() { f.write(0, "POST", "customers/acme/top-ups", `{"policy": "credit", "units": 3}`) })
+			if buysFirst {
+				buy()
+			}
 			var request sync.WaitGroup
 			request.Go(func() { tryFetch(http.DefaultClient, "GET", f.nodes[0].url("/slow"), "", "X-Api-Key: "+key) })
 			eventually(t, time.Minute, "the estimate is charged", func() bool { return upstreamSaw.String() != "" })
 			f.write(0, "PATCH", "customers/acme", `{"limits": {"credit": {"limit": 0}}}`)
+			buy()
 			release()
 			request.Wait()
 			eventually(t, time.Minute, "the old limit has covered the request", func() bool {

@@ -168,7 +168,7 @@ func (b *Bill) reprice(at stage, now mono.Time) {
 		u.n = n
 		u.repriced = true
 		b.correctStep(i, n, now)
-		if c := b.req.Caller.Customer; c != nil && len(c.Credits) > 0 && !u.p.settle.Needs().Messages {
+		if c := b.req.Caller.Customer; c != nil && !u.p.settle.Needs().Messages {
 			u.reportIfLate(b.set.registry, c, now)
 		}
 	}
@@ -182,7 +182,10 @@ func (u *use) reportIfLate(g *Registry, then *customer.Customer, now mono.Time) 
 	}
 	was := entitlement{credits: then.Credits}.credit(u.p, now)
 	is := entitlement{credits: current.Credits}.credit(u.p, now)
-	if is.Base < was.Base {
+	if was.Number == 0 { // The first top-up came meanwhile, so the request's limit had none.
+		was.Base = min(u.v.spec.Rate.N, customer.MaxLimit)
+	}
+	if is.Number > 0 && is.Base < was.Base {
 		g.OnLateCost(customer.LateCost{Customer: then.Name, Policy: u.p.Name, Base: was.Base, Units: u.n})
 	}
 }

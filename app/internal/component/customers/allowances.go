@@ -45,7 +45,7 @@ func (a *allowances) topUpWarnings(p *config.Policy, owner *customer.Customer, b
 		all = append(all, fmt.Sprintf("the customer had overdrawn %s by %d, which the top-up pays for first", p.Name, owed))
 	} else if beyond := next.Spent - next.Base; next.Number == 1 && beyond > 0 {
 		all = append(all, fmt.Sprintf("the customer has spent %d units more than its present limit, and keeps the whole top-up: "+
-			"if they came from top-ups that a restore has lost, cancel this one and add only the rest", beyond))
+			"to make it pay for them, as after an overdraft or a restore that lost top-ups, cancel this one and add only the rest", beyond))
 	}
 	if owner.Suspended {
 		all = append(all, "the customer is suspended, so its requests get 403 until it is resumed")

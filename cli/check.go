@@ -21,6 +21,7 @@ func checkCommand() *cobra.Command {
 	var tokens int64
 	var metadata, policies []string
 	var asJSON bool
+	var data string
 	c := &cobra.Command{
 		Use: "check --key KEY | --customer NAME | --api-key KEY", Short: "Charge a key against a running gateway's limits", Args: args(cobra.NoArgs),
 		Long: `Charge a key against a running gateway's limits, like POST /api/v1/check.
@@ -46,6 +47,11 @@ Set dimensions with -m; policies that need other dimensions do not apply. Exits 
 			if check.APIKey, err = readAPIKey(cmd, apiKey); err != nil {
 				return err
 			}
+			body, err := readData(cmd, data)
+			if err != nil {
+				return err
+			}
+			check.Body = string(body)
 			if cmd.Flags().Changed("tokens") {
 				check.Tokens = &tokens
 			}
@@ -77,6 +83,7 @@ Set dimensions with -m; policies that need other dimensions do not apply. Exits 
 	c.Flags().StringArrayVar(&policies, "policy", nil, "charge only this policy and its ancestors; repeatable")
 	c.Flags().StringArrayVarP(&metadata, "metadata", "m", nil, "value of a dimension, name=value; repeatable")
 	c.Flags().StringVar(&endpoint, "endpoint", "", "request path, for matching routes and policies")
+	c.Flags().StringVarP(&data, "data", "d", "", "JSON body; @FILE reads a file, and @- standard input")
 	jsonFlag(c, &asJSON)
 	gw.add(c) // after --key, which keeps its meaning
 	return c

@@ -41,6 +41,7 @@ func (c *Config) warnOfAccess(warn warnFunc) {
 	c.warnOfBypasses(warn)
 	c.warnOfDetours(warn)
 	c.warnOfOldPaths(warn)
+	c.warnOfUnlistedValues(warn)
 	c.warnOfQuotasByPath(warn)
 	c.warnOfEarlyPlans(warn)
 	c.warnOfChosenDimensions(warn)

@@ -32,6 +32,9 @@ func (c *Config) PolicyBillingWarnings() iter.Seq2[int, string] {
 			case maySetUnits:
 				text = "has a cost, and the highest cost among a request's policies is billed: " +
 					"name the policy that you bill in usage.units, or give the prices measure: requests"
+			case billsUnits && p.Settle != "" && !off && !priced[p.Name] && c.isBesideBilledUnits(p):
+				text = "settles a cost on routes that the policy of usage.units does not cover, so their requests are billed as 0 units: " +
+					"add a price with policy: " + p.Name
 			case former[p.Name] && !off:
 				text = "still counts, though a price has it in former_policies, so a request may be billed twice: remove one"
 			default:
@@ -57,4 +60,10 @@ func (c *Config) warnOfRequestsReportedTwice(warn warnFunc) {
 			}
 		}
 	}
+}
+
+// isBesideBilledUnits reports whether a policy has none of the routes of the policy that usage.units names.
+func (c *Config) isBesideBilledUnits(p *Policy) bool {
+	i := slices.IndexFunc(c.Policies, func(billed Policy) bool { return billed.Name == c.Usage.Units })
+	return i >= 0 && len(p.Routes) > 0 && len(c.Policies[i].Routes) > 0 && !intersect(p.Routes, c.Policies[i].Routes)
 }

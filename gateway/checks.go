@@ -130,6 +130,9 @@ func (c *check) authorize(r *request.Request) verdict.Verdict {
 	if !v.Refuses() {
 		v = c.admitBody(r)
 	}
+	if !v.Refuses() && c.Route != nil {
+		v = c.Route.RequirePool(r)
+	}
 	return v
 }
 

@@ -110,6 +110,9 @@ func (x *exchange) refuse(v verdict.Verdict) {
 		if v.Limit != nil {
 			b = appendAll(b, `,"detail":"policy `, v.Limit.Policy, " allows ", v.Limit.Allows, `","violated-policies":[`)
 			b = append(x.bill.AppendViolated(b, v.Limit), ']')
+			if x.isModelSDK() { // It shows only this member.
+				b = appendAll(b, `,"error":{"message":"policy `, v.Limit.Policy, " allows ", v.Limit.Allows, `"}`)
+			}
 			if v.Retry != limiter.Never && v.Retry != limiter.Unknown {
 				b = strconv.AppendInt(append(b, `,"retry_after_ms":`...), verdict.RoundUp(v.Retry, time.Millisecond), 10)
 			}
@@ -150,8 +153,10 @@ func (x *exchange) refuse(v verdict.Verdict) {
 // Retry-After within the call, even until next month.
 func (x *exchange) sleepsInVain(v verdict.Verdict) bool {
 	isLong := v.Retry == limiter.Never || v.Retry != limiter.Unknown && v.Retry > time.Minute
-	return v.Reason == verdict.Limited && isLong && x.request.Next("x-stainless-retry-count", 0) >= 0
+	return v.Reason == verdict.Limited && isLong && x.isModelSDK()
 }
+
+func (x *exchange) isModelSDK() bool { return x.request.Next("x-stainless-retry-count", 0) >= 0 }
 
 func appendAll(b []byte, parts ...string) []byte {
 	for _, s := range parts {

@@ -172,17 +172,18 @@ func TestModelRecipe(t *testing.T) {
 		t.Errorf("%v expressions failed", n)
 	}
 
-	f("/v1/messages", `{"stream":true}`, "cut", 200, 5+4096)
-	f(chat, `{"stream":true}`, "no usage", 200, 5+4096)
-	if n := w.metric("weir_limiter_settles_total", `policy="openai"`, `result="estimated"`); n != 1 {
-		t.Errorf("%v requests paid the estimate", n)
-	}
 	says := func(text string) bool {
 		_, status := w.admin("GET", "/api/v1/status", "")
 		return strings.Contains(status, text)
 	}
+	f("/v1/messages", `{"stream":true}`, "cut", 200, 5+4096)
+	eventually(t, 10*time.Second, "the cut stream in the status", func() bool { return says("was cut off") })
+	f(chat, `{"stream":true}`, "no usage", 200, 5+4096)
+	if n := w.metric("weir_limiter_settles_total", `policy="tokens"`, `result="estimated"`); n != 2 {
+		t.Errorf("%v requests paid the estimate", n)
+	}
 	eventually(t, 10*time.Second, "the problems in the status", func() bool {
-		return says("Policy openai cannot settle") && says("usage is missing (status 200)") && says("was cut off")
+		return says("Policy tokens cannot settle") && says("usage is missing (status 200)")
 	})
 }
 

@@ -57,8 +57,7 @@ func TestLongSDKs(t *testing.T) {
 			t.Helper()
 			eventually(t, 5*time.Second, "the tokens of "+tenant+" at "+path, func() bool { return remainingFor(w, tenant, path) == 1_000_000-900*calls })
 		}
-		f("anonymous", "/v1/responses", 5)
-		f("anonymous", "/v1/messages", 2)
+		f("anonymous", "/v1/responses", 5+2) // Two of the calls are Anthropic's.
 		f("crowd", "/v1/responses", 9)
 		if n := w.metric("weir_expression_errors_total"); n != 0 {
 			t.Errorf("%v expressions failed", n)

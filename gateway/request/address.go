@@ -2,6 +2,7 @@ package request
 
 import (
 	"errors"
+	"fmt"
 	"net/netip"
 	"strings"
 )
@@ -43,6 +44,10 @@ func (s *Rules) Canonical(i int, text string) (string, error) {
 			return "", errors.New("the value is no path: write one such as /v1/export, without a query")
 		}
 		return strings.Clone(r.Path()), nil
+	}
+	if d := &s.Dimensions[i]; d.listed != nil && d.orDefault(text) != text {
+		return "", fmt.Errorf("the dimension %s does not list this value, so it can't be told from %q: add it to the dimension's values",
+			d.Name, d.def)
 	}
 	r.Assume(i, text)
 	value, _ := r.Dimension(i)

@@ -1,0 +1,22 @@
+package config
+
+import "testing"
+
+func TestWarningOfAValueThatIsNotListed(t *testing.T) {
+	const text = `
+routes: [{name: all, respond: {}}]
+dimensions: [{name: tool, from: "json:name", default: other, values: [search, @]}]
+`
+	warnsUntil(t, text+`policies: [{name: tools, limit: 9, overrides: [{when: 'tool in ["other", "deploy"]', limit: 2}]}]`,
+		`compares tool with "deploy"`, "deploy")
+}
+
+func TestWarningOfACostBesideTheBilledUnits(t *testing.T) {
+	const text = `
+routes: [{name: a, match: {path: /a}, respond: {}}, {name: b, respond: {}}]
+usage: {units: a}
+policies: [{name: a, limit: 9, settle: "2", routes: [a, @]}, {name: b, limit: 9, settle: "2", routes: [b]}]
+prices: [{name: tokens, currency: EUR, price: 1}]
+`
+	warnsUntil(t, text, "billed as 0 units", "b")
+}

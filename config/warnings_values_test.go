@@ -1,6 +1,10 @@
 package config
 
-import "testing"
+import (
+	"strings"
+	"testing"
+	"time"
+)
 
 func TestWarningOfAValueThatIsNotListed(t *testing.T) {
 	const text = `
@@ -18,5 +22,8 @@ usage: {units: a}
 policies: [{name: a, limit: 9, settle: "2", routes: [a, @]}, {name: b, limit: 9, settle: "2", routes: [b]}]
 prices: [{name: tokens, currency: EUR, price: 1}]
 `
-	warnsUntil(t, text, "billed as 0 units", "b")
+	if got := mustParse(t, strings.Replace(text, "@", "", 1)).Warnings(time.Now()); !strings.Contains(got.Error(), "billed as 0 units") {
+		t.Errorf("the warnings are %v", got)
+	}
+	warnsNot(t, strings.Replace(text, "@", "b", 1))
 }

@@ -60,7 +60,7 @@ func (g *Gateway) showUsage(x *exchange) verdict.Verdict {
 
 // ownDimensions returns the dimensions that select the caller's usage. A customer that has proven its name gets that of all
 // its keys and plans. Any other dimension of usage.by may be the one that tells a caller from somebody else,
-// unless it comes from the body, as a model does.
+// unless it comes from the body and lists its values, as a model does.
 func (x *exchange) ownDimensions() []string {
 	const customer = "customer"
 	r, conf := &x.request, x.snapshot.Conf
@@ -76,7 +76,8 @@ func (x *exchange) ownDimensions() []string {
 		}
 	}
 	ofCaller := slices.DeleteFunc(slices.Clone(conf.Usage.By), func(name string) bool {
-		return name != customer && r.Rules.OnlyFromBody(r.Rules.Index(name))
+		d := r.Rules.Index(name)
+		return name != customer && r.Rules.OnlyFromBody(d) && r.Rules.Dimensions[d].Values() != nil
 	})
 	if len(ofCaller) > 0 {
 		return ofCaller

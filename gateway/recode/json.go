@@ -50,7 +50,7 @@ func (c *Coder) ChangeRequest(dst []byte, from *client.Exchange, req *request.Re
 	if encoded(req.Head) {
 		return dst, compressed
 	}
-	if v := c.ReadRequest(from, c.route.Request.Limit); v.Refuses() {
+	if v := c.ReadRequest(from, req, c.route.Request.Limit); v.Refuses() {
 		return dst, v
 	}
 	return c.ChangeBody(dst, c.Plain, from, req)

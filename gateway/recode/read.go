@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"weir/gateway/client"
+	"weir/gateway/request"
 	"weir/gateway/verdict"
 	"weir/internal/http1"
 	"weir/internal/mono"
@@ -18,7 +19,7 @@ import (
 func Reader(memory *Memory) *Route { return &Route{memory: memory} }
 
 // ReadRequest reads a request's body whole into Plain. Memory is counted as the bytes arrive, whatever length is announced.
-func (c *Coder) ReadRequest(from *client.Exchange, limit int64) (v verdict.Verdict) {
+func (c *Coder) ReadRequest(from *client.Exchange, req *request.Request, limit int64) (v verdict.Verdict) {
 	limit = min(cmp.Or(from.BodyLimit(), limit), limit)
 	from.SetBodyLimit(limit)
 	if from.Left() > limit { // before a read sends 100 Continue
@@ -29,7 +30,7 @@ func (c *Coder) ReadRequest(from *client.Exchange, limit int64) (v verdict.Verdi
 		longest = from.Left()
 	}
 
-	memory, u := c.route.memory, &upload{abort: from.AbortRead}
+	memory, u := c.route.memory, &upload{abort: from.AbortRead, sender: strings.Clone(cmp.Or(req.Caller.Name, req.ClientText()))}
 	defer func() {
 		if memory.uploads.end(u) {
 			from.ResumeRead()
@@ -52,6 +53,12 @@ func (c *Coder) ReadRequest(from *client.Exchange, limit int64) (v verdict.Verdi
 		}
 	}
 	return v
+}
+
+// HoldSpare is Hold that leaves half of the memory free. It is for what a few bytes of a request can take much of.
+func (c *Coder) HoldSpare(n int) bool {
+	memory := c.route.memory
+	return memory.Documents.Load()+int64(n) <= memory.limit()/2 && c.Hold(n)
 }
 
 // HoldCopy makes sure that Plain is counted twice, because it is copied behind its head to be sent.

@@ -11,17 +11,19 @@ import (
 // slowAfter is how long an upload is safe from being ended for another's sake.
 const slowAfter = time.Second
 
-// uploads is the request bodies that are still arriving. They share a part of the memory. When that is full, the oldest give way,
-// so a client can't keep others out by sending most of a body and then stalling.
+// uploads is the request bodies that are still arriving. They share a part of the memory. When that is full, the sender that
+// holds the most gives way, so a client can't keep others out by sending most of a body and then stalling.
 type uploads struct {
-	mu    sync.Mutex
-	byAge list.List // of *upload, the oldest first
-	bytes int64
+	mu       sync.Mutex
+	byAge    list.List // of *upload, the oldest first
+	bytes    int64
+	bySender map[string]int64
 }
 
 // upload is one of them. The mutex of uploads guards it.
 type upload struct {
 	abort   func() // ends its read without waiting; it is called under the mutex, so never after end
+	sender  string
 	began   mono.Time
 	bytes   int64
 	place   *list.Element // nil until it has memory
@@ -39,19 +41,41 @@ func (all *uploads) grow(u *upload, n, room int64, now mono.Time) bool {
 		u.began = now
 		u.place = all.byAge.PushBack(u)
 	}
+	if all.bySender == nil {
+		all.bySender = map[string]int64{}
+	}
+	all.bySender[u.sender] += n - u.bytes
 	all.bytes += n - u.bytes
 	u.bytes = n
 	for all.bytes > room && all.byAge.Len() > 1 {
-		oldest := all.byAge.Front().Value.(*upload)
-		if oldest == u || now.Sub(oldest.began) < slowAfter {
-			all.removeLocked(u)
+		victim := all.victimLocked(u, now)
+		all.removeLocked(victim)
+		if victim == u {
 			return false
 		}
-		all.removeLocked(oldest)
-		oldest.evicted = true
-		oldest.abort()
+		victim.evicted = true
+		victim.abort()
 	}
 	return true
+}
+
+// victimLocked returns the upload that ends because u needs room. That may be u.
+func (all *uploads) victimLocked(u *upload, now mono.Time) *upload {
+	oldest := all.byAge.Front().Value.(*upload)
+	victim := oldest
+	for e := all.byAge.Front(); e != nil; e = e.Next() {
+		if other := e.Value.(*upload); all.bySender[other.sender] > all.bySender[victim.sender] {
+			victim = other
+		}
+	}
+	hasSeveral := all.bySender[victim.sender] > victim.bytes
+	if !hasSeveral {
+		victim = oldest
+	}
+	if hasSeveral && victim.sender != u.sender || now.Sub(victim.began) >= slowAfter {
+		return victim
+	}
+	return u
 }
 
 // end forgets u, and reports whether it was aborted.
@@ -66,6 +90,10 @@ func (all *uploads) removeLocked(u *upload) {
 	if u.place != nil {
 		all.byAge.Remove(u.place)
 		all.bytes -= u.bytes
+		all.bySender[u.sender] -= u.bytes
+		if all.bySender[u.sender] == 0 {
+			delete(all.bySender, u.sender)
+		}
 		u.place, u.bytes = nil, 0
 	}
 }

@@ -29,3 +29,15 @@ func TestSlowUploadsGiveWay(t *testing.T) {
 		t.Errorf("%d bytes of %d uploads are left", all.bytes, all.byAge.Len())
 	}
 }
+
+func TestOneSenderCannotEndTheUploadsOfOthers(t *testing.T) {
+	var all uploads
+	honest := &upload{sender: "honest", abort: func() { t.Error("the honest upload was ended") }}
+	for i := range int64(30) {
+		now := mono.Time(time.Duration(i) * slowAfter / 10)
+		if !all.grow(honest, 1+i, 100, now) {
+			t.Fatalf("the honest upload is refused at step %d", i)
+		}
+		all.grow(&upload{sender: "flood", abort: func() {}}, 24, 100, now)
+	}
+}

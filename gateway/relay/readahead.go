@@ -17,7 +17,7 @@ func (r *Relay) ReadAhead(reader *recode.Route, limit int64) (body []byte, v ver
 		}
 	} else {
 		r.reader = reader.Acquire()
-		if v = r.reader.ReadRequest(c, limit); v.Refuses() {
+		if v = r.reader.ReadRequest(c, r.Request, limit); v.Refuses() {
 			return nil, v
 		}
 		if !r.reader.HoldCopy() {
@@ -29,10 +29,13 @@ func (r *Relay) ReadAhead(reader *recode.Route, limit int64) (body []byte, v ver
 	return body, v
 }
 
-// Hold counts n more bytes in the memory of reader, for as long as the body.
+// Hold counts n more bytes in the memory of reader, for as long as the body. A large n must leave half of it free.
 func (r *Relay) Hold(reader *recode.Route, n int) bool {
 	if r.reader == nil {
 		r.reader = reader.Acquire()
+	}
+	if n > 4*SmallBody {
+		return r.reader.HoldSpare(n)
 	}
 	return r.reader.Hold(n)
 }

@@ -83,6 +83,8 @@ func (r *bodyReader) value(v jsondoc.Value) ref.Val {
 		return bodyList{compound{r, v}}
 	case kind == jsondoc.Object:
 		return bodyObject{compound{r, v}, false}
+	case len(v) > maxBodyString && kind == jsondoc.String:
+		return longString{r}
 	case len(v) > maxBodyString:
 		return r.fail(errLongString)
 	case !r.mayScan(v):
@@ -96,6 +98,31 @@ func (r *bodyReader) value(v jsondoc.Value) ref.Val {
 func (r *bodyReader) mayScan(v jsondoc.Value) bool {
 	r.left -= len(v)
 	return r.left >= 0
+}
+
+// longString is a string that is too long to decode. An expression may ask only for its type.
+type longString struct{ reader *bodyReader }
+
+var longStringType = types.NewOpaqueType("long string") // No function of strings takes it.
+
+// Type implements ref.Val.
+func (longString) Type() ref.Type { return longStringType }
+
+// Value implements ref.Val.
+func (s longString) Value() any { return s }
+
+// Equal implements ref.Val.
+func (s longString) Equal(ref.Val) ref.Val { return s.reader.fail(errLongString) }
+
+// ConvertToNative implements ref.Val.
+func (longString) ConvertToNative(reflect.Type) (any, error) { return nil, errLongString }
+
+// ConvertToType implements ref.Val.
+func (s longString) ConvertToType(t ref.Type) ref.Val {
+	if t == types.TypeType {
+		return types.StringType
+	}
+	return s.reader.fail(errLongString)
 }
 
 // compound is what lists and objects have in common.

@@ -65,16 +65,24 @@ func TestRequestJSON(t *testing.T) {
 	f(Bool, `$.a > 5`, `{}`, "error")
 	f(Bool, `$.a[0] > 5`, `{"a":[]}`, "error")
 	f(Bool, `$.a == ""`, `{"a":"`+strings.Repeat("x", maxBodyString)+`"}`, "fault")
+	long := `{"a":"` + strings.Repeat("x", maxBodyString) + `"}`
+	f(Bool, `type($.?a.orValue("")) == string`, long, "true")
+	f(Bool, `$.a.contains("x")`, long, "fault")
+	f(Int, `size($.a)`, long, "error")
+	f(Bool, `$.a in [5, 6]`, `{"a":"5"}`, "true")
+	f(Bool, `$.a in [5, 6]`, `{"a":7}`, "false")
 	f(Bool, `$.a.all(x, size($.a) > 0)`, `{"a":[`+strings.Repeat("1,", 5000)+`1]}`, "fault")
 
 	settle, err := env.CompileSettle(`response.status * request.json.a.n`)
 	if err != nil {
 		t.Fatal(err)
 	}
-	var body Body
-	body.Parse([]byte(`{"a":{"n":1,"n":2}}`))
-	if settle.Vet(&body); body.Fault == nil {
-		t.Error("settle accepts a repeated member")
+	for n, accepted := range map[string]bool{`1`: true, `1,"n":2`: false, `"50"`: false, `-1`: false, `1e30`: false} {
+		var body Body
+		body.Parse([]byte(`{"a":{"n":` + n + `}}`))
+		if settle.Vet(&body); (body.Fault == nil) != accepted {
+			t.Errorf("settle gives %v for %s", body.Fault, n)
+		}
 	}
 	if _, err := env.CompileSettle(`size(request.json.a.filter(x, x.b))`); err == nil {
 		t.Error("settle accepts a loop")

@@ -3,6 +3,7 @@ package expr
 import (
 	"errors"
 	"slices"
+	"strconv"
 	"strings"
 
 	"cel.dev/cel-go/cel"
@@ -97,6 +98,10 @@ func (e *Env) guardOperands(checked *cel.Ast) (*cel.Ast, *cel.Issues) {
 	}
 	ast.PostOrderVisit(tree.Expr(), ast.NewExprVisitor(func(n ast.Expr) {
 		operator := n.AsCall().FunctionName()
+		if args := n.AsCall().Args(); operator == operators.In && isSent(args[0]) && isListOfInts(tree.GetType(args[1].ID())) {
+			number := wrap(overloads.TypeConvertDyn, wrap(overloads.TypeConvertDouble, args[0]))
+			n.SetKindCase(factory.NewCall(n.ID(), operator, number, args[1]))
+		}
 		computes := operator == operators.Add || operator == operators.Multiply || operator == operators.Divide
 		if !computes && operator != operators.Equals && operator != operators.NotEquals {
 			return
@@ -118,6 +123,8 @@ func (e *Env) guardOperands(checked *cel.Ast) (*cel.Ast, *cel.Issues) {
 	}))
 	return e.cel.Check(checked)
 }
+
+func isListOfInts(t *types.Type) bool { return t.IsExactType(cel.ListType(cel.IntType)) }
 
 // isMissing reports whether an evaluation has failed only for lack of a member or an element.
 func isMissing(err error) bool {
@@ -146,11 +153,32 @@ func bodyPaths(checked *cel.Ast) (paths [][]jsondoc.Step, err error) {
 	return paths, nil
 }
 
-// Vet sets the body's Fault if a member that the expression will read is ambiguous.
+// Vet sets the body's Fault if a member that the expression will read is ambiguous, or would make it fail.
 func (s *Settle) Vet(b *Body) {
 	for _, path := range s.bodyPaths {
-		if _, err := b.Find(path); err != nil {
+		v, err := b.Find(path)
+		if err != nil {
 			b.Fail(err)
+		} else if !isFitToSettle(v) {
+			b.Fail(errUnfitValue)
 		}
+	}
+}
+
+// isFitToSettle reports whether v is neither a negative or huge number, nor a number in a string, nor too long a string.
+func isFitToSettle(v jsondoc.Value) bool {
+	const huge = 1e15
+	switch v.Kind() {
+	case jsondoc.Number:
+		n, _ := strconv.ParseFloat(string(v), 64) // A number out of range is infinite.
+		return 0 <= n && n <= huge
+	case jsondoc.String:
+		if len(v) > maxBodyString {
+			return false
+		}
+		_, err := strconv.ParseFloat(strings.TrimSpace(v.Unquote()), 64)
+		return errors.Is(err, strconv.ErrSyntax)
+	default:
+		return true
 	}
 }

@@ -23,8 +23,9 @@ var (
 )
 
 var (
-	errNoObject      = errors.New("it must be a JSON object, or a list of objects")
-	errByteOrderMark = errors.New("it begins with a byte order mark")
+	errOtherContainer = errors.New("it has a list where an object is read, or an object where a list is read")
+	errNoObject       = errors.New("it must be a JSON object, or a list of objects")
+	errByteOrderMark  = errors.New("it begins with a byte order mark")
 )
 
 // maxNoted is how many members a Document notes. An object with more is scanned for each look-up.
@@ -161,6 +162,8 @@ func (d *Document) Find(path []Step) (Value, error) {
 		switch {
 		case v == nil:
 			return nil, err
+		case (v.Kind() == Object && step.Element || v.Kind() == Array && !step.Element) && v.Len() > 0:
+			return nil, errOtherContainer // JSON-RPC takes parameters by name or by position.
 		case step.Element:
 			v = v.Element(step.Index)
 		default:

@@ -76,7 +76,9 @@ func TestFind(t *testing.T) {
 	}
 	f(`{"a":[ 1 , {"b":true} ]}`, "a[1].b", "true")
 	f(`{"a":[ ]}`, "a[0].b", "")
-	f(`{"a":[1]}`, "a.b", "")
+	f(`{"a":[]}`, "a.b", "")
+	f(`{"a":[1]}`, "a.b", refused)
+	f(`{"a":{"0":1}}`, "a[0]", refused)
 	f(`{"a":{"b":1},"a":{}}`, "a.b", refused)
 	f(`{"a":{"b":1,"B":2}}`, "a.b", refused)
 	f(`{"to\u212aenſ":1}`, "tokens", refused)

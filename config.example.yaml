@@ -297,8 +297,11 @@ routes:                         # the first match wins; weir explain shows which
       #query:
       #  - name: page
       #when: request.method != "GET" && tenant != "internal" # CEL condition on request.{method,host,path,headers,query} and dimensions
+      #listeners: [web]         # only these listeners serve the route
       #exact_spelling: false    # true: guards and limits do not extend to paths that differ by case, a trailing slash or ;parameters
     pool: echo                  # the pool to proxy to; or use split, respond or redirect
+    #refusals: [{status: 401, body: Please sign in.}] # your own wording of a 401 or 403
+    #sticky: ip                 # requests with the same value of this dimension go to the same pool of split
     #pool_by: model             # a dimension whose value chooses among the pools of split
     #split:                     # several pools by weight
     #  - pool: echo
@@ -313,6 +316,8 @@ routes:                         # the first match wins; weir explain shows which
     timeout: 30s                # from the end of the request to the response's header, all attempts; 0s is unlimited
     rewrite:                    # what the upstream sees; prefixes first, then the regex
       strip_prefix: ""          # taken off the front of the path: /v1
+      #forward_prefix: true     # send the stripped prefix in X-Forwarded-Prefix
+      #fix_location: true       # put it back into the Location header of responses
       #judge: new_path          # policies, blocks and other routes' guards apply to the rewritten path; client_path: they don't
       prefix: ""                # added to the front of the path, such as /api
       regex: ""                 # RE2 on the path: ^/u/([0-9]+)

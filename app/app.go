@@ -198,6 +198,7 @@ func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Optio
 		CountCopy:    countCopy.Conditions,
 		LostCounts:   countCheck.Conditions,
 		Outcomes:     gw.Outcomes,
+		PoolOutcomes: gw.SplitOutcomes,
 	})
 	alerts := alerting.New(p, alerting.Sources{
 		Conditions: rules.Conditions,

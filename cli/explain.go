@@ -191,7 +191,7 @@ func policyLine(p *policy.Explained) string {
 }
 
 func explainCommand() *cobra.Command {
-	var remote, customer, apiKey, data string
+	var listener, remote, customer, apiKey, data string
 	var headers []string
 	var asJSON bool
 	var gw apiFlags
@@ -222,6 +222,7 @@ Use -c for a file, or --admin for a running gateway. Listener settings such as r
 					return usageError{fmt.Errorf("explain: %s overrides a file and --admin asks a running gateway: give one of them", flag)}
 				}
 				request := api.ExplainRequest{Method: a[0], URL: a[1], Headers: headerValues(header), Remote: remote}
+				request.Listener = listener
 				request.Body = string(body)
 				request.Customer, request.APIKey = customer, apiKey
 				e, err = call(cmd.Context(), &gw, api.Explain, api.ExplainCall{Body: request})
@@ -229,6 +230,7 @@ Use -c for a file, or --admin for a running gateway. Listener settings such as r
 				var conf *config.Config
 				if conf, _, err = loadConfig(cmd); err == nil {
 					q := explain.Question{Method: a[0], URL: a[1], Header: header, Remote: remote, Customer: customer, APIKey: apiKey}
+					q.Listener = listener
 					q.Body = body
 					e, err = app.Explain(conf, q)
 				}
@@ -246,6 +248,7 @@ Use -c for a file, or --admin for a running gateway. Listener settings such as r
 	gw.add(c)
 	c.Flags().StringArrayVarP(&headers, "header", "H", nil, "header field, as curl takes it")
 	c.Flags().StringVarP(&data, "data", "d", "", "JSON body; @FILE reads a file, and @- standard input")
+	c.Flags().StringVar(&listener, "listener", "", "listener that gets the request (default: the one with the URL's port, or else the first)")
 	c.Flags().StringVar(&remote, "remote", "", "address of the client (default 127.0.0.1)")
 	c.Flags().StringVar(&customer, "customer", "", "take the request as this customer's, whatever credential it has; -c knows only the file's")
 	c.Flags().StringVar(&apiKey, "api-key", "", "take the request as having this API key; - reads it from standard input")

@@ -16,9 +16,10 @@ type checker struct {
 	faults *faultList
 	over   bool // root is a section that is laid over one that is right: what it does not give need not be checked
 
-	hints hints
-	pools nameSet
-	known *known // filled by checkDimensions and before; nil: the names are not known
+	hints     hints
+	pools     nameSet
+	routePath string // This is the pattern of the route that is being checked.
+	known     *known // filled by checkDimensions and before; nil: the names are not known
 }
 
 // fault records a fault of the value at path, or of its nearest ancestor in the file.
@@ -144,6 +145,9 @@ func (k *checker) findFiles() {
 		r := &c.Routes[i]
 		if r.Respond != nil {
 			find(&r.Respond.File, "routes[%d].respond.file", i)
+		}
+		for j := range r.Refusals {
+			find(&r.Refusals[j].File, "routes[%d].refusals[%d].file", i, j)
 		}
 		if r.Fallback.Respond != nil {
 			find(&r.Fallback.Respond.File, "routes[%d].fallback.respond.file", i)

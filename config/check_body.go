@@ -99,7 +99,7 @@ func (k *checker) checkBodyUse() {
 		if body.inExpression(r.Match.When, expr.Bool) {
 			k.fault(fmt.Sprintf("routes[%d].match.when", i), "the body is read only after the route is chosen: use pool_by, or the condition in a policy")
 		}
-		if r.IgnoreBody && (body.inDimensions(r.PoolBy) || body.inSource(r.Priority.From)) {
+		if r.IgnoreBody && (body.inDimensions(r.PoolBy, r.Sticky) || body.inSource(r.Priority.From)) {
 			k.fault(fmt.Sprintf("routes[%d].ignore_body", i), "the route's pool or priority comes from the body: remove ignore_body")
 		}
 	}
@@ -121,7 +121,7 @@ func (c *Config) warnOfBodies(warn warnFunc) {
 	for i := range c.Routes {
 		r, path := &c.Routes[i], fmt.Sprintf("routes[%d]", i)
 		c.warnOfPoolPlans(r, path, warn)
-		reads := everywhere || named[r.Name] || body.inDimensions(r.PoolBy) || body.inSource(r.Priority.From)
+		reads := everywhere || named[r.Name] || body.inDimensions(r.PoolBy, r.Sticky) || body.inSource(r.Priority.From)
 		if reads || !r.Request.JSON.Empty() {
 			c.warnOfJSONLimit(r, path+".request.json.max", warn)
 		}

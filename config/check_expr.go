@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"weir/gateway/route"
 	"weir/internal/expr"
 )
 
@@ -183,8 +184,15 @@ func (k *checker) checkTemplate(path, text string) {
 			k.fault(path, "%s has no closing }: write ${dimension}, or $${ for the text itself", quote(text[i:]))
 			return
 		}
-		if !k.known.dimensions.has(name) && !slices.Contains(templateNames, name) {
+		if param, ok := strings.CutPrefix(name, "path."); ok {
+			if route.Param(k.routePath, param) == nil {
+				k.fault(path, "the route's path has no parameter %s: add a segment {%s} to match.path", quote(param), param)
+			}
+		} else if !k.known.dimensions.has(name) && !slices.Contains(templateNames, name) {
 			advice := cmp.Or(didYouMean(name, slices.Concat(k.known.dimensions.list, templateNames)), ": define it under dimensions:, or write $${ for the text itself")
+			if route.Param(k.routePath, name) != nil {
+				advice = ": write ${path." + name + "} for the path parameter"
+			}
 			k.fault(path, "${%s} is no dimension%s", name, advice)
 			return
 		}

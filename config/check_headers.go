@@ -88,6 +88,9 @@ func (k *checker) checkCORS(r *Route, path string) {
 			own = append(own, fixed.Headers...)
 		}
 	}
+	for _, refusal := range r.Refusals {
+		own = append(own, refusal.Headers...)
+	}
 	for _, h := range own {
 		if name := strings.ToLower(h.Name); name == "access-control-allow-origin" || name == "access-control-allow-credentials" {
 			k.fault(path, "the route also sets %s, and browsers refuse a response that has it twice: remove that field", h.Name)

@@ -13,6 +13,11 @@ import (
 
 func (k *checker) checkRoute(r *Route, path string) {
 	k.checkMatch(&r.Match, path+".match")
+	k.routePath = r.Match.Path
+	k.checkRouteListeners(r.Match.Listeners, path+".match.listeners")
+	k.checkSticky(r, path+".sticky")
+	k.checkPrefixSettings(r, path+".rewrite")
+	k.checkRefusals(r.Refusals, path+".refusals")
 	k.checkPoolBy(r, path)
 	k.checkTarget(r, path)
 	k.checkPriority(&r.Priority, path+".priority")

@@ -70,6 +70,21 @@ func (c *Config) firstPoolsOfServers() map[int][]int {
 	return earlier
 }
 
+// Pattern returns a pattern that matches at least the paths which a route sends to its endpoints.
+func (e *EndpointPaths) Pattern(i int) string { return e.patterns[i] }
+
+// ServersByRoute returns texts for each route's pools and servers. Routes that share a text may reach the same application.
+func (c *Config) ServersByRoute() [][]string {
+	byName := c.poolIndexes()
+	all := make([][]string, len(c.Routes))
+	for i := range c.Routes {
+		for _, pool := range c.Routes[i].answeringPools(byName) {
+			all[i] = slices.Concat(all[i], []string{"pool " + c.Pools[pool].Name}, c.Pools[pool].servers())
+		}
+	}
+	return all
+}
+
 // Neighbors returns, in order, the routes whose paths a route's rewrite may lead to.
 func (e *EndpointPaths) Neighbors(i int) (all []Neighbor) {
 	if e.pools[i] == nil {
@@ -92,6 +107,9 @@ func (e *EndpointPaths) Neighbors(i int) (all []Neighbor) {
 // mayMeet reports whether the route i may send a path that the route j has a say in.
 func (e *EndpointPaths) mayMeet(i, j int) bool {
 	r, other := &e.routes[i], &e.routes[j]
+	if r.Match.Listeners != nil && other.Match.Listeners != nil && !intersect(r.Match.Listeners, other.Match.Listeners) {
+		return false
+	}
 	if e.patterns[j] == "/*" { // A narrower path is a deliberate exception, and a regular expression's result is unknown.
 		isSibling := other.Rewrite.ChangesPath() && lackedGuard(r, other) == "" // Two prefixes may have different limits.
 		isOtherSite := other.Match.Hosts != nil && r.Rewrite.Host == "" && !intersect(other.Match.Hosts, r.Match.Hosts)

@@ -133,7 +133,7 @@ func (c *Config) isOpenedBy(g emptyGuard, lastGuarded int) bool {
 	case *Route:
 		return (g.key != "match" || widens) && (g.key != "respond" || decides && owner.Pool == "")
 	case *Match:
-		return widens
+		return widens || g.key == "listeners"
 	case *FieldMatch:
 		return owner.Value == "" && owner.Regex == "" && !route.onlyRefuses()
 	case *Respond:

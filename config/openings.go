@@ -93,7 +93,7 @@ func (o *openings) findInRoutes() {
 			continue
 		}
 		if j, exists := current[was.Name]; !exists {
-			if was.isGuarded() {
+			if was.isGuarded() || was.Match.Listeners != nil {
 				gone = append(gone, i)
 			}
 		} else if lost := lostGuard(was, &o.now.Routes[j], o.damage[file] == fileCut); lost != "" {
@@ -113,6 +113,8 @@ func lostGuard(was, now *Route, isCut bool) string {
 		return "its auth"
 	case was.Auth != nil && len(was.Auth.Scopes) > 0 && len(now.Auth.Scopes) == 0:
 		return "its scopes"
+	case was.Match.Listeners != nil && now.Match.Listeners == nil:
+		return "its listeners"
 	case was.Allow != nil && now.Allow == nil:
 		return "its allow list"
 	case was.Deny != nil && now.Deny == nil:
@@ -140,7 +142,7 @@ func (o *openings) findFallThroughs(gone []int) {
 	}
 	overlap := table.Overlap()
 	previous := routeIndexes(o.was)
-	oldTargets, newTargets := o.was.routeTargets(), o.now.routeTargets()
+	oldTargets, newTargets := o.was.ServersByRoute(), o.now.ServersByRoute()
 	decides := o.now.hasForwardAuth() || o.now.decides(DecideCheck)
 	for rule, i := range gone {
 		was := &o.was.Routes[i]
@@ -163,18 +165,6 @@ func (o *openings) findFallThroughs(gone []int) {
 			}
 		}
 	}
-}
-
-// routeTargets returns the pools and servers that each route reaches, as texts to compare.
-func (c *Config) routeTargets() [][]string {
-	byName := c.poolIndexes()
-	targets := make([][]string, len(c.Routes))
-	for i := range c.Routes {
-		for _, p := range c.Routes[i].answeringPools(byName) {
-			targets[i] = slices.Concat(targets[i], c.Pools[p].servers(), []string{"pool " + c.Pools[p].Name})
-		}
-	}
-	return targets
 }
 
 // findInLimits reports the policies and suspensions that were lost with a file or its end.

@@ -131,9 +131,12 @@ type Route struct {
 	Body     *Size         `yaml:"body" min:"0" doc:"request body limit, instead of the listener's; 0 is unlimited"`
 
 	PoolBy     string `yaml:"pool_by" sparse:"view" doc:"a dimension, such as plan or a model's name, whose value chooses among the pools of split"`
+	Sticky     string `yaml:"sticky" sparse:"view" doc:"a dimension, such as customer or ip; requests with the same value go to the same pool of split, at every gateway"`
 	IgnoreBody bool   `yaml:"ignore_body" sparse:"view" doc:"true: limits and usage don't read the body, so it need not be JSON. json: dimensions have their default, and request.json is empty"`
 
 	Auth *RouteAuth `yaml:"auth" sparse:"view" opens:"the route is open to all" doc:"how clients prove who they are; without it, the route is open to all"`
+
+	Refusals []Respond `yaml:"refusals" sparse:"view" doc:"responses that replace the gateway's own 401 and 403, one for each status"`
 
 	BodyMinRate *Size     `yaml:"body_min_rate" min:"0" doc:"instead of the listener's limits.body_min_rate"`
 	BodyGrace   *Duration `yaml:"body_grace" min:"1s" max:"1h" words:"auto=0" doc:"instead of the listener's limits.body_grace"`
@@ -166,11 +169,13 @@ type Stream struct {
 // Match holds a route's conditions. A request must meet all of them.
 type Match struct {
 	Hosts   []string     `yaml:"hosts" opens:"the route matches every host" empty:"warn" doc:"api.example.com or *.example.org (any depth below, not itself)"`
-	Path    string       `yaml:"path" template:"text" opens:"the route matches every path" empty:"warn" doc:"/exact, /prefix/*, /users/:id/orders, or ~^/regex"`
+	Path    string       `yaml:"path" template:"text" opens:"the route matches every path" empty:"warn" doc:"/exact, /prefix/*, /users/:id/orders, /users/{id}/orders, or ~^/regex"`
 	Methods []string     `yaml:"methods" opens:"the route matches every method" empty:"warn" doc:"GET, POST and so on; GET also matches HEAD; empty matches every method"`
 	Headers []FieldMatch `yaml:"headers" opens:"the route matches without a header field" empty:"warn" doc:"header fields"`
 	Query   []FieldMatch `yaml:"query" opens:"the route matches without a parameter" empty:"warn" doc:"query parameters"`
 	When    string       `yaml:"when" opens:"the route matches without a condition" empty:"warn" doc:"CEL condition on request.{method,host,path,headers,query} and dimensions"`
+
+	Listeners []string `yaml:"listeners" sparse:"view" opens:"the route is served at every listener" doc:"names of the listeners that serve the route. At the others, no broader route sends its paths to the same servers"`
 
 	ExactSpelling bool `yaml:"exact_spelling" sparse:"view" doc:"true: the route's guards and limits don't extend to paths that differ by letter case, a trailing slash or ;parameters"`
 }
@@ -214,6 +219,9 @@ type Rewrite struct {
 
 	Method string       `yaml:"method" doc:"method sent upstream, such as POST; empty keeps the client's. Retry rules use this method"`
 	Query  QueryRewrite `yaml:"query" doc:"query parameters that the upstream sees"`
+
+	ForwardPrefix bool `yaml:"forward_prefix" sparse:"view" doc:"true: send the stripped prefix in X-Forwarded-Prefix"`
+	FixLocation   bool `yaml:"fix_location" sparse:"view" doc:"true: undo strip_prefix, prefix and host in the Location header of responses"`
 
 	Judge string `yaml:"judge" enum:"new_path,client_path" sparse:"view" doc:"new_path: policies and blocks see the rewritten path, which gets 403 if another route has further guards or limits for it. Default: client_path, with a warning where that matters"`
 }

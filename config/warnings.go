@@ -222,7 +222,7 @@ func (m *Match) rule() route.Rule {
 	for _, f := range m.Query {
 		r.Query = append(r.Query, route.FieldMatch{Name: f.Name, Value: f.Value, Regex: f.Regex, Exact: f.Value != ""})
 	}
-	if m.When != "" {
+	if m.When != "" || len(m.Listeners) > 0 {
 		r.When = func(route.Head) bool { return false }
 	}
 	return r

@@ -42,6 +42,8 @@ func (c *Config) warnOfAccess(warn warnFunc) {
 	c.warnOfDetours(warn)
 	c.warnOfOldPaths(warn)
 	c.warnOfUnlistedValues(warn)
+	c.warnOfPublishedPools(warn)
+	c.warnOfMissingWeights(warn)
 	c.warnOfQuotasByPath(warn)
 	c.warnOfEarlyPlans(warn)
 	c.warnOfChosenDimensions(warn)

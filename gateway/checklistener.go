@@ -45,6 +45,7 @@ func (g *Gateway) serveCheck(x *exchange) verdict.Verdict {
 	for i := range r.Head.Fields {
 		call.Header.Add(string(r.Head.Name(i)), http1.View(r.Head.Value(i)))
 	}
+	call.Header.Set("Weir-Listener", r.Listener)
 	answer := bufferedResponse{header: http.Header{}, status: http.StatusOK}
 	g.deciding.Check.ServeHTTP(&answer, call)
 

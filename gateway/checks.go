@@ -53,7 +53,11 @@ func (s *Snapshot) Check(q policy.CheckQuestion) policy.CheckAnswer {
 func (c *check) findRoute(r *request.Request) {
 	s := c.snapshot
 	dots := refuseDots(r, c.question.Metadata["endpoint"])
+	r.Listener = c.question.Listener
 	c.unrouted = s.match(r, c.by, &c.Match)
+	if c.Internal != nil {
+		return
+	}
 	if c.Route == nil {
 		s.respell(&c.Match, r.Lookalikes(s.spellings, -1, ""))
 	}
@@ -69,6 +73,9 @@ func (c *check) findRoute(r *request.Request) {
 
 // screen applies ranges and blocks to a check without a credential.
 func (c *check) screen(r *request.Request) (v verdict.Verdict) {
+	if c.Internal != nil {
+		return c.unrouted
+	}
 	if r.Client.IsValid() {
 		v = c.snapshot.admitAddress(r, &c.Admission)
 	}

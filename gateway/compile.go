@@ -76,6 +76,9 @@ func (g *Gateway) Compile(c *config.Config) (_ *Snapshot, err error) {
 		return nil, err
 	}
 	s.compileSpellings()
+	if err = s.compileInternalPaths(rules); err != nil {
+		return nil, err
+	}
 	if err = s.compileNewPathGuards(rules); err != nil {
 		return nil, err
 	}
@@ -125,6 +128,13 @@ func (g *Gateway) compileRoute(s *Snapshot, c *config.Route, rule *route.Rule) (
 		r.choice = compilePoolChoice(c, r.Targets, s.Rules)
 		reads = append(reads, r.choice.dimension)
 	}
+	if c.Sticky != "" {
+		r.stickyBy = s.Rules.Index(c.Sticky)
+		reads = append(reads, r.stickyBy)
+	}
+	if len(c.Split) > 0 {
+		s.countSplit(r, g.Snapshot())
+	}
 	r.onlyDecides = c.OnlyDecides()
 
 	// A switch's dimension is not added to reads: a new switch must not make a public route refuse bad tokens.
@@ -139,6 +149,9 @@ func (g *Gateway) compileRoute(s *Snapshot, c *config.Route, rule *route.Rule) (
 		}
 		if r.Cache = caching.NewRoute(s.cache, c, s.Rules, r.Transform, r.Recode, g.hub); r.Cache != nil {
 			reads = append(reads, r.Cache.Key...)
+			if c.Sticky != "" {
+				r.Cache.Pool = r.certainPool
+			}
 		}
 	}
 	for reason := range verdict.Reasons {

@@ -47,6 +47,7 @@ type progress struct {
 	Admission
 	snapshot    *Snapshot
 	limit       *verdict.Limit // that refused
+	picked      *pool.Pool     // the route's first choice, or nil
 	fellBack    bool           // to another pool
 	substituted bool           // a stale or fixed response stood in for the pool's
 	fromCache   bool           // a stored response was sent, or part of it
@@ -70,6 +71,7 @@ func (g *Gateway) open(c *client.Exchange) *exchange {
 	x.snapshot, x.relay.Server, x.relay.Tunnels = g.snapshot.Load(), g.clients, &g.tunnels
 	r := &x.request
 	r.Rules, r.Head, r.Conn, r.Peer, r.Start = x.snapshot.Rules, c.Head, c.Conn, c.Peer, c.Start
+	r.Listener = c.Listener.Name
 	r.HTTP2, r.Upgrade, r.Bodiless = c.HTTP2, c.Upgrade, c.Done()
 	if t := &x.snapshot.Conf.Telemetry.Tracing; t.OTLP != "" {
 		r.Tracing, r.NoSpans = t, g.Pools.Load.Degraded()&load.Tracing != 0

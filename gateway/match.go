@@ -14,6 +14,9 @@ type Match struct {
 	Preflight bool   // a CORS preflight, which needs no proof. The gateway answers it, unless it only decides
 	LastHop   bool   // Max-Forwards has run out, so the gateway answers
 
+	// Internal is the route that the path belongs to, if only other listeners serve that. Route is nil then.
+	Internal *Route
+
 	respelling *respelling // nil: Route matches the path as it is spelled
 	paths      *[2]string  // The client's path and the rewritten one, if both are judged.
 }
@@ -47,12 +50,18 @@ func (s *Snapshot) match(r *request.Request, by auth.Entrance, m *Match) (v verd
 	if !v.Refuses() && m.respelling != nil {
 		v = m.respelling.apply(r, m.Route.Conf)
 	}
+	if s.internal != nil {
+		if owner := s.internal.owner(r, m.Route); owner != nil {
+			*m = Match{Internal: owner}
+			r.Route = ""
+		}
+	}
 	switch {
 	case v.Refuses():
 	case slashed && (m.Route == nil || !m.Route.Conf.EncodedSlash):
 		v = verdict.Verdict{Reason: verdict.BadRequest, Detail: "path has an encoded slash (%2F), which only a route with encoded_slash: true allows", Close: true}
 	case m.Route == nil:
-		v = verdict.Verdict{Reason: verdict.NoRoute, Detail: "no route matches this host, path and method"}
+		v = unrouted
 	case m.Route.onlyDecides && !by.Decides && !by.Explains:
 		v = notProxied
 	case m.Preflight, m.Route.Targets == nil: // nothing is forwarded, so hops don't matter

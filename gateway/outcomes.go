@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"sync/atomic"
 
 	"weir/gateway/verdict"
@@ -38,4 +39,53 @@ func (s *Snapshot) judgedCounter(route string, previous *Snapshot) *atomic.Uint6
 // showsRouteWorks reports whether a request that did not fail went to an endpoint, or got the route's own response.
 func (x *exchange) showsRouteWorks() bool {
 	return x.visit.Tries > 0 || x.relay.Reason == verdict.Pass && x.cache.Route == nil
+}
+
+// splitCounters count the requests that a route sends to one pool of its split.
+type splitCounters struct {
+	judged atomic.Uint64
+	failed [len(telemetry.Failures{})]atomic.Uint64
+}
+
+// countSplit gives a route of s its counters by pool. They go on from the previous snapshot, which may be nil.
+func (s *Snapshot) countSplit(r *Route, previous *Snapshot) {
+	r.byPool = map[string]*splitCounters{}
+	for _, t := range r.Targets {
+		counters := new(splitCounters)
+		if previous != nil {
+			counters = cmp.Or(previous.splits[r.Conf.Name][t.Pool.Name], counters)
+		}
+		r.byPool[t.Pool.Name] = counters
+	}
+	if s.splits == nil {
+		s.splits = map[string]map[string]*splitCounters{}
+	}
+	s.splits[r.Conf.Name] = r.byPool
+}
+
+// countAtPool counts a judged request for the pool that its route's split chose, if any.
+func (x *exchange) countAtPool(cause telemetry.Failure, failed bool) {
+	if x.picked == nil || x.Route.byPool == nil {
+		return
+	}
+	counters := x.Route.byPool[x.picked.Name]
+	counters.judged.Add(1)
+	if failed {
+		counters.failed[cause].Add(1)
+	}
+}
+
+// SplitOutcomes is like Outcomes for one pool of a route's split.
+func (g *Gateway) SplitOutcomes(route, pool string) (o telemetry.Outcomes) {
+	s := g.Snapshot()
+	if s == nil {
+		return o
+	}
+	if counters := s.splits[route][pool]; counters != nil {
+		for cause := range o.Failed {
+			o.Failed[cause] = counters.failed[cause].Load()
+		}
+		o.Requests = counters.judged.Load()
+	}
+	return o
 }

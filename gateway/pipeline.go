@@ -146,7 +146,8 @@ func (g *Gateway) serve(x *exchange) (v verdict.Verdict) {
 	}
 
 	// Ask a pool. The loop runs again only for a fallback pool, or after a 304 that the cache can't use.
-	for p := route.pick(req); ; visit.Begun = mono.Now() {
+	x.picked = route.pick(req)
+	for p := x.picked; ; visit.Begun = mono.Now() {
 		if !v.Refuses() { // the wait for the cache may have failed already
 			v = g.ask(x, p)
 		}
@@ -250,6 +251,10 @@ func (g *Gateway) ask(x *exchange, p *pool.Pool) (v verdict.Verdict) {
 		visit.LeaveSeat(visit.HeadAt)
 	}
 
+	if route.Conf.Rewrite.FixLocation {
+		relay.FixLocation(relay.Response)
+	}
+
 	// JSON is changed before any of it is sent. (package recode)
 	if route.Recode != nil && route.Recode.Response != nil {
 		return relay.ChangeResponse()
@@ -264,7 +269,8 @@ func (g *Gateway) serveStored(x *exchange) verdict.Verdict {
 		head := new(http1.Head)
 		x.relay.BuildRequest(head)
 		refresh := x.cache.HandOver()
-		g.Pools.Revalidate(x.Route.pick(&x.request), &x.request, &pool.Background{Head: head, Receiver: refresh, Done: refresh.Done})
+		receiver := x.relay.FixingLocation(refresh)
+		g.Pools.Revalidate(x.Route.pick(&x.request), &x.request, &pool.Background{Head: head, Receiver: receiver, Done: refresh.Done})
 	}
 	v := x.relay.DeliverStored()
 	x.fromCache = !v.Refuses()
@@ -324,6 +330,7 @@ func (g *Gateway) settle(x *exchange) {
 	cause, counts := x.failure()
 	if x.Route != nil && (counts || works) {
 		x.Route.judged.Add(1)
+		x.countAtPool(cause, counts)
 	}
 	if counts {
 		metrics.Fail(cause)

@@ -47,6 +47,14 @@ func rescale(group []Target) {
 
 // TargetsFor returns the pools that may get a request. The caller must not change them.
 func (r *Route) TargetsFor(req *request.Request) []Target {
+	if r.Conf.Sticky != "" {
+		return r.stick(req, r.group(req))
+	}
+	return r.group(req)
+}
+
+// group returns the pools that pool_by leaves for a request.
+func (r *Route) group(req *request.Request) []Target {
 	if r.choice == nil {
 		return r.Targets
 	}
@@ -62,7 +70,7 @@ func (r *Route) TargetsFor(req *request.Request) []Target {
 
 // RequirePool refuses a request for which pool_by finds no pool.
 func (r *Route) RequirePool(req *request.Request) verdict.Verdict {
-	if r.choice == nil || len(r.TargetsFor(req)) > 0 {
+	if r.choice == nil || len(r.group(req)) > 0 {
 		return verdict.Verdict{}
 	}
 	return verdict.Verdict{Reason: verdict.NoRoute, Detail: "the route has no pool for this " + r.Conf.PoolBy}

@@ -46,7 +46,7 @@ func (s *Snapshot) judgeStream(r *request.Request, listener string) tunnel.Endin
 	var a Admission
 	r.Route = ""
 	a.Match, _ = s.Match(r)
-	if s.AdmitAtListener(r, listener).Refuses() || s.admitAddress(r, &a).Refuses() {
+	if a.Internal != nil || s.AdmitAtListener(r, listener).Refuses() || s.admitAddress(r, &a).Refuses() {
 		return tunnel.Blocked
 	}
 	if !s.Auth.Holds(r, a.provingAuth()) {
@@ -118,6 +118,9 @@ func (x *exchange) title(v verdict.Verdict) string {
 // addChallenge adds WWW-Authenticate to a refusal that needs it, unless the route sets its own.
 func (x *exchange) addChallenge(h *http1.Head, v verdict.Verdict) {
 	if x.Route != nil && slices.Contains(x.Route.Transform.Refusal.Drop, "www-authenticate") {
+		return
+	}
+	if h.Next("www-authenticate", 0) >= 0 {
 		return
 	}
 	found := &x.request.Credentials

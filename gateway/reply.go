@@ -68,6 +68,7 @@ func (x *exchange) refuse(v verdict.Verdict) {
 	accept, _ := r.Known(http1.Accept)
 	asked, _ := r.Header("content-type")
 	isCall := r.HTTP2 && grpc.IsType(asked) || strings.HasPrefix(asked, "application/grpc-web")
+	own := x.ownRefusal(v)
 	switch {
 	case isCall && !x.forwardAuth: // another proxy would take this 200 for consent
 		h, out.Code = x.begin(http.StatusOK), v.GRPCStatus()
@@ -88,6 +89,9 @@ func (x *exchange) refuse(v verdict.Verdict) {
 	case r.Credentials.Service.Refuses():
 		h = x.begin(r.Credentials.Service.Status)
 		b = append(b, r.Credentials.Service.Body...)
+	case own != nil:
+		h = x.beginOwnRefusal(own)
+		b = append(b, own.Body...)
 	case strings.HasPrefix(accept, "text/plain") && !x.forNginx():
 		h = x.begin(v.HTTPStatus())
 		h.Add("Content-Type", "text/plain; charset=utf-8")
@@ -225,9 +229,8 @@ func (x *exchange) answerByFallback(v verdict.Verdict) verdict.Verdict {
 	return x.respond(x.Route.Conf.Fallback.Respond, v.RetryAfter())
 }
 
-// respond sends a response that the configuration spells out. An error gets a Retry-After of retryAfter seconds, unless that
-// is 0 or the route sets its own.
-func (x *exchange) respond(c *config.Respond, retryAfter int64) verdict.Verdict {
+// beginFixed starts the head of a response that the configuration spells out.
+func (x *exchange) beginFixed(c *config.Respond) *http1.Head {
 	h := x.begin(c.Status)
 	for _, f := range c.Headers {
 		h.Add(f.Name, f.Value)
@@ -235,6 +238,13 @@ func (x *exchange) respond(c *config.Respond, retryAfter int64) verdict.Verdict 
 	if c.Body != "" && h.Next("content-type", 0) < 0 {
 		h.Add("Content-Type", "text/plain; charset=utf-8")
 	}
+	return h
+}
+
+// respond sends a response that the configuration spells out. An error gets a Retry-After of retryAfter seconds, unless that
+// is 0 or the route sets its own.
+func (x *exchange) respond(c *config.Respond, retryAfter int64) verdict.Verdict {
+	h := x.beginFixed(c)
 	x.relay.AddFields(h)
 	if retryAfter > 0 && c.Status >= http.StatusBadRequest && h.Next("retry-after", 0) < 0 {
 		h.AddInt("Retry-After", retryAfter)

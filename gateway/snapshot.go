@@ -37,6 +37,7 @@ type Snapshot struct {
 	Blocks   *blocklist.List // the gateway's, which changes without a new snapshot
 
 	spellings      *route.Spellings           // of the routes that are guarded or limited; nil: none is
+	internal       *internalPaths             // nil: no route is tied to listeners
 	listenerRanges map[string]*iprange.Filter // by name; nil if no listener has any
 
 	rls        map[string]*rlsDomain // by name
@@ -52,6 +53,8 @@ type Snapshot struct {
 	cache     *cache.Cache // nil: no route has one
 	noRoute   *telemetry.Route
 	judged    map[string]*atomic.Uint64 // by route: see Gateway.Outcomes
+
+	splits map[string]map[string]*splitCounters // by route and pool
 }
 
 // Discard frees a snapshot that will not be installed.
@@ -79,6 +82,9 @@ type Route struct {
 
 	body   *bodyRules  // nil: nothing reads the body
 	choice *poolChoice // nil: the route has no pool_by
+
+	stickyBy int                       // the index of the dimension, if the split is sticky
+	byPool   map[string]*splitCounters // nil: the route has no split
 
 	judged *atomic.Uint64 // see Gateway.Outcomes
 }

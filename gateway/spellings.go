@@ -121,6 +121,7 @@ func (s *Snapshot) respell(m *Match, found []route.Lookalike) {
 // misses could leave the request outside its prefix.
 func (p *respelling) apply(r *request.Request, c *config.Route) verdict.Verdict {
 	r.SetPath(p.path)
+	r.Respelled = p.path
 	if c.Rewrite.StripPrefix == "" && c.Rewrite.Regex == "" {
 		return verdict.Verdict{}
 	}

@@ -72,6 +72,9 @@ func (rd *reader) plan(r *accesslog.Record) int32 {
 	req, named := &rd.req, false
 	ok := rd.rebuild(r)
 	if ok && rd.matches {
+		if len(rd.conf.Listeners) > 0 { // Logs don't name the listener.
+			req.Listener = rd.conf.Listeners[0].Name
+		}
 		n, slashed := req.Match(rd.table, "")
 		if ok = n >= 0 && (!slashed || rd.conf.Routes[n].EncodedSlash); ok {
 			req.Route, named = rd.conf.Routes[n].Name, rd.conf.Routes[n].Usage

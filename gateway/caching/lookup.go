@@ -99,6 +99,12 @@ func (l *Lookup) open(route *Route, out *transform.Outgoing) bool {
 	for _, d := range route.Key {
 		l.key.Add(r.Dimension(d))
 	}
+	if route.Pool != nil {
+		l.key.Add(route.Pool(r), true)
+	}
+	if prefix := out.ForwardedPrefix(); prefix != "" {
+		l.key.Add(prefix, true)
+	}
 	if len(r.Switches) > 0 {
 		l.key.Add(http1.View(r.Switches), true)
 	}

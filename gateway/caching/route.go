@@ -20,6 +20,9 @@ import (
 
 // Route is the cache of one route. It is immutable.
 type Route struct {
+	// Pool, if set, names the pool that a request sticks to. Each pool's responses are stored apart.
+	Pool func(*request.Request) string
+
 	Key []int // dimensions that tell callers apart
 
 	private  bool // each proven caller has its own responses

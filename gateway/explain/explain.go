@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"net/url"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -35,6 +36,8 @@ type Question struct {
 	Header http.Header
 	Body   []byte
 	Remote string // address of the client; empty is 127.0.0.1
+
+	Listener string // default: the one with the URL's port, or else the first
 
 	// One of these, if set, stands in for the request's proof.
 	Customer, APIKey string
@@ -101,6 +104,9 @@ func Request(g *gateway.Gateway, s *gateway.Snapshot, q Question) (*Explanation,
 		return nil, err
 	}
 	r, v := request.Parse(s.Rules, from, head)
+	if r.Listener, err = q.listener(s.Conf.Listeners); err != nil {
+		return nil, err
+	}
 	r.Upgrade = q.Header.Get("Upgrade") != ""
 	e := &Explanation{Verdict: "pass", Method: cmp.Or(q.Method, "GET"), Host: r.Host(), Path: r.NormalPath, Client: r.Client.String()}
 	for i := range s.Conf.Listeners {
@@ -171,6 +177,20 @@ func (q *Question) wire() (string, *tls.Conn, error) {
 	return head + "\r\n", &tls.Conn{Remote: netip.AddrPortFrom(remote, 0), Secure: u.Scheme == "https"}, nil
 }
 
+// listener returns the name of the listener that the question is about.
+func (q *Question) listener(all []config.Listener) (string, error) {
+	if q.Listener != "" && !slices.ContainsFunc(all, func(l config.Listener) bool { return l.Name == q.Listener }) {
+		return "", fmt.Errorf("there is no listener %q", q.Listener)
+	}
+	u, err := url.Parse(q.URL)
+	if err != nil || q.Listener != "" || len(all) == 0 {
+		return q.Listener, err
+	}
+	port := ":" + cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme])
+	i := slices.IndexFunc(all, func(l config.Listener) bool { return strings.HasSuffix(l.Address, port) })
+	return all[max(0, i)].Name, nil
+}
+
 // unsendable finds what can't stand in a request line.
 var unsendable = regexp.MustCompile(`[^!-~]`)
 
@@ -181,6 +201,9 @@ func (e *Explanation) follow(s *gateway.Snapshot, q *Question, visit *pool.Visit
 	// Route.
 	for _, step := range s.Table.Explain(r) {
 		c := s.Routes[step.Rule].Conf
+		if names := c.Match.Listeners; len(names) > 0 && !slices.Contains(names, r.Listener) {
+			step.Why = fmt.Sprintf("listener %s is not one of %s", r.Listener, strings.Join(names, ", "))
+		}
 		e.Considered = append(e.Considered, Rule{c.Name, step.Matched, whyNot(s, &c.Match, step.Why)})
 	}
 	var m gateway.Admission
@@ -190,10 +213,16 @@ func (e *Explanation) follow(s *gateway.Snapshot, q *Question, visit *pool.Visit
 	}
 	e.Route = r.Route
 	e.DefinedIn, e.Uses = s.Conf.RouteOrigin(r.Route)
+	if m.Internal != nil {
+		v.Detail = fmt.Sprintf("the path belongs to the route %s, which the listener %s does not serve", m.Internal.Conf.Name, r.Listener)
+	}
 	if path, ok := m.Respelled(); ok {
 		e.describeSpelling(s.Rules.Secrets.Hider(&m.Route.Conf.Match)(path))
 	}
 	if denied := e.admitAtListeners(s, r); denied.Refuses() {
+		return denied
+	}
+	if denied := s.AdmitAtListener(r, q.Listener); denied.Refuses() {
 		return denied
 	}
 
@@ -255,6 +284,7 @@ func (e *Explanation) follow(s *gateway.Snapshot, q *Question, visit *pool.Visit
 		p, miss := visit.Explain(t.Pool, rt.FallsBack[verdict.BreakerOpen])
 		p.Share = t.Share
 		if len(targets) == 1 {
+			p.Share = 1
 			v = cmp.Or(v, miss)
 		}
 		e.Pools = append(e.Pools, p)
@@ -285,7 +315,7 @@ func (e *Explanation) follow(s *gateway.Snapshot, q *Question, visit *pool.Visit
 	return v
 }
 
-// admitAtListeners applies the listeners' ranges. A question names no listener, so they refuse only if all do.
+// admitAtListeners applies the listeners' ranges. A question need not name one, so they refuse only if all do.
 func (e *Explanation) admitAtListeners(s *gateway.Snapshot, r *request.Request) (v verdict.Verdict) {
 	for i := range s.Conf.Listeners {
 		name := s.Conf.Listeners[i].Name

@@ -30,6 +30,7 @@ type CheckQuestion struct {
 	Metadata map[string]string // values of dimensions by name; endpoint: the path; method, host
 	Headers  map[string]string // the request's header fields, which CheckHeaders has accepted
 	Body     []byte            // the request's JSON, which Screen reads
+	Listener string            // the listener whose routes apply, besides those of all listeners
 	ByCost   bool              // pay each policy's cost, and ignore Tokens
 	Policies []string          // charge only these and their ancestors; empty: all that apply
 

@@ -153,6 +153,8 @@ func (c *Coder) apply(d *Document, dst, src []byte, req *request.Request) ([]byt
 		switch {
 		case req == nil:
 			return "", false
+		case d.params.byName[name] != nil:
+			return d.params.byName[name](req), true
 		case name == "uri", name == "path", name == "query":
 			return http1.View(transform.NewTemplate("${"+name+"}", nil).Append(nil, req)), true
 		}

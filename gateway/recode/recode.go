@@ -40,6 +40,12 @@ type Document struct {
 	Limit   int64 // bytes, before and after
 	program *jsonbody.Program
 	ops     int
+	params  *pathParams
+}
+
+// pathParams reads the path parameters that templates name.
+type pathParams struct {
+	byName map[string]func(*request.Request) string
 }
 
 // Memory counts the bytes that all requests together use for changing bodies. The zero value is ready.
@@ -71,19 +77,25 @@ func Compile(conf *config.Config, c *config.Route, rules *request.Rules, memory 
 		return nil, nil
 	}
 	r = &Route{memory: memory, maxEncoders: int64(conf.Budgets().Compress)}
+	pattern := c.Match.Path
+	params := &pathParams{byName: map[string]func(*request.Request) string{}}
 	document := func(c *config.JSONTransform) *Document {
 		if c.Empty() {
 			return nil
 		}
 		for _, v := range c.Set {
 			transform.NewTemplate(v.Value, func(name string) int {
-				r.Dimensions = append(r.Dimensions, rules.Index(name))
+				if read := transform.PathParam(pattern, name); read != nil {
+					params.byName[name] = read
+				} else {
+					r.Dimensions = append(r.Dimensions, rules.Index(name))
+				}
 				return 0
 			})
 		}
 		program, fault := jsonbody.Compile(c.Ops(), int(c.Max))
 		err = errors.Join(err, fault)
-		return &Document{Limit: int64(c.Max), program: program, ops: len(c.Ops())}
+		return &Document{Limit: int64(c.Max), program: program, ops: len(c.Ops()), params: params}
 	}
 	r.Request, r.Response = document(&c.Request.JSON), document(&c.Response.JSON)
 	if k := &c.Compress; k.Enabled && err == nil {

@@ -47,6 +47,7 @@ type Facts struct {
 	Conn     *tls.Conn // only its addresses and TLS state are used
 	Peer     *PeerText
 	Start    mono.Time
+	Listener string // its name; "" for a check at the admin address
 	HTTP2    bool
 	Upgrade  bool // the client asks for a tunnel
 	Bodiless bool
@@ -65,11 +66,12 @@ type Facts struct {
 	Trace      Trace
 
 	// Set by the pipeline.
-	Route    string // "" until it is known
-	Caller   Caller
-	Body     *Body // nil unless it was read
-	Priority Priority
-	Weight   uint16 // in a pool's fair queue; 0: the default
+	Route     string // "" until it is known
+	Respelled string // the path as the route spells it, if it matches only that way
+	Caller    Caller
+	Body      *Body // nil unless it was read
+	Priority  Priority
+	Weight    uint16 // in a pool's fair queue; 0: the default
 
 	host, path string
 	sentQuery  string // RawQuery before RemoveParams changed it, or ""

@@ -208,6 +208,13 @@ func (s *Rules) CompileMatch(m *config.Match) (rule route.Rule, dims []int, err 
 		rule.Query = append(rule.Query, route.FieldMatch{Name: f.Name, Value: f.Value, Regex: f.Regex, Exact: f.Value != ""})
 		s.GuardParam(f.Name, f.Value != "" || f.Regex != "")
 	}
+	atListener := func(h route.Head) bool {
+		return len(m.Listeners) == 0 || slices.Contains(m.Listeners, h.(*Request).Listener)
+	}
+	if len(m.Listeners) > 0 {
+		rule.When = atListener
+		rule.Exempts = true
+	}
 	if m.When == "" {
 		return rule, nil, nil
 	}
@@ -218,6 +225,9 @@ func (s *Rules) CompileMatch(m *config.Match) (rule route.Rule, dims []int, err 
 	s.Guard(when.Reads())
 	rule.Exempts = negatesPath.MatchString(m.When)
 	rule.When = func(h route.Head) bool {
+		if !atListener(h) {
+			return false
+		}
 		holds, err := when.Bool(h.(*Request))
 		if err != nil {
 			s.Errors.Inc()

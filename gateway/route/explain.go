@@ -94,6 +94,9 @@ func (f *field) refuses(value string, ok bool) string {
 	return fmt.Sprintf("%s is not %q", f.name, f.value)
 }
 
+// Covers reports whether the rule broad matches every request that the rule narrow does, leaving When aside.
+func (t *Table) Covers(broad, narrow int) bool { return t.rules[broad].covers(&t.rules[narrow]) }
+
 // covers reports whether every request that o takes is one that r, which has no when, would take.
 func (r *rule) covers(o *rule) bool {
 	for i := range o.hosts {

@@ -53,17 +53,25 @@ func parsePath(s string) (pattern, error) {
 			if err := p.addParam(s, text[1:]); err != nil {
 				return pattern{}, err
 			}
+		case strings.ContainsAny(text, "{}"):
+			if err := p.addBraced(s, text); err != nil {
+				return pattern{}, err
+			}
 		default:
 			p.segments = append(p.segments, segment{text: Fold(text)})
 		}
 	}
-	return p, checkNormal(s)
+	return p, checkNormal(strings.ReplaceAll(strings.ReplaceAll(s, "{", ":"), "}", ""))
 }
 
 func (p *pattern) addParam(s, name string) error {
 	if !isIdentifier(name) {
 		return fmt.Errorf(`path %q: parameter ":%s" needs a name of letters, digits and _; write "%%3A" for a segment that begins with a colon`, s, name)
 	}
+	return p.addNamed(s, name)
+}
+
+func (p *pattern) addNamed(s, name string) error {
 	for _, seg := range p.segments {
 		if seg.param && seg.text == name {
 			return fmt.Errorf(`path %q has two parameters ":%s": give each its own name`, s, name)

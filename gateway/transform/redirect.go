@@ -13,7 +13,7 @@ func (t *Route) AppendLocation(dst []byte, r *request.Request) ([]byte, verdict.
 	if t.redirectsByHost && r.Host() == "" {
 		return dst, verdict.Bad("this route redirects, and the request has no Host to redirect to")
 	}
-	with := t.Redirect.Append(dst, r)
+	with := t.Redirect.appendAs(dst, r, escaped)
 	if lacksHost(http1.View(with[len(dst):])) {
 		return dst, verdict.Bad("this route redirects, and the request lacks the value that names the host to redirect to")
 	}
@@ -24,6 +24,10 @@ func (t *Route) AppendLocation(dst []byte, r *request.Request) ([]byte, verdict.
 // the start of the path for the host. Other schemes, such as those of apps, need none.
 func lacksHost(url string) bool {
 	scheme, rest, found := strings.Cut(url, "//")
-	isWeb := scheme == "" || strings.EqualFold(scheme, "http:") || strings.EqualFold(scheme, "https:")
-	return found && isWeb && (rest == "" || strings.IndexByte("/?#:.", rest[0]) >= 0)
+	return found && isWebScheme(scheme) && (rest == "" || strings.IndexByte("/?#:.", rest[0]) >= 0)
+}
+
+// isWebScheme reports whether the text before a URL's // stands for HTTP or HTTPS.
+func isWebScheme(scheme string) bool {
+	return scheme == "" || strings.EqualFold(scheme, "http:") || strings.EqualFold(scheme, "https:")
 }

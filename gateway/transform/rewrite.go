@@ -84,7 +84,7 @@ func (r *rewrite) appendQuery(dst []byte, req *request.Request) []byte {
 		}
 	}
 	for _, p := range r.addParams {
-		req.Scratch = p.value.Append(req.Scratch[:0], req)
+		req.Scratch = p.value.appendAs(req.Scratch[:0], req, decoded)
 		dst = append(append(append(dst, mark), p.name...), '=')
 		dst, mark = appendQueryEscaped(dst, http1.View(req.Scratch)), '&'
 	}

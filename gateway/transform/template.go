@@ -1,17 +1,21 @@
 package transform
 
 import (
+	"cmp"
+	"net/url"
 	"strings"
 
 	"weir/gateway/request"
+	"weir/gateway/route"
 )
 
 // Template is text with ${names} in it, compiled to parts.
 type Template []part
 
 type part struct {
-	text string
-	dim  int // dimension, or one of the below
+	text  string
+	dim   int // dimension, or one of the below
+	param func(path string) string
 }
 
 const (
@@ -19,10 +23,51 @@ const (
 	partURI   = -2 // path and query as sent
 	partQuery = -3
 	partPath  = -4 // normalised
+	partParam = -5
 )
 
+// paramForm says how a path parameter is written.
+type paramForm int
+
+const (
+	asInPath paramForm = iota
+	decoded
+	escaped // It is safe in any part of a URL.
+)
+
+// PathParam returns a function that gives the decoded value of a name such as path.id, or nil for any other name.
+func PathParam(pattern, name string) func(*request.Request) string {
+	p, ok := paramPart(pattern, name)
+	if !ok {
+		return nil
+	}
+	return func(r *request.Request) string { return string(p.appendParam(nil, r, decoded)) }
+}
+
+func paramPart(pattern, name string) (part, bool) {
+	p := part{dim: partParam}
+	if param, ok := strings.CutPrefix(name, "path."); ok {
+		p.param = route.Param(pattern, param)
+	}
+	return p, p.param != nil
+}
+
+func (p *part) appendParam(dst []byte, r *request.Request, form paramForm) []byte {
+	value := p.param(cmp.Or(r.Respelled, r.NormalPath))
+	if form != asInPath {
+		value, _ = url.PathUnescape(value) // A normalised path has only valid escapes.
+	}
+	if form == escaped {
+		return appendQueryEscaped(dst, value)
+	}
+	return append(dst, value...)
+}
+
 // NewTemplate splits s at its ${names}. $${ stands for ${. dim returns the index of a dimension.
-func NewTemplate(s string, dim func(name string) int) Template {
+func NewTemplate(s string, dim func(name string) int) Template { return newTemplate(s, "", dim) }
+
+// newTemplate is NewTemplate with the parameters of a path pattern.
+func newTemplate(s, pattern string, dim func(name string) int) Template {
 	var t Template
 	text := func(v string) {
 		if v == "" {
@@ -59,18 +104,26 @@ func NewTemplate(s string, dim func(name string) int) Template {
 		case "query":
 			t = append(t, part{dim: partQuery})
 		default:
-			t = append(t, part{dim: dim(name)})
+			p, isParam := paramPart(pattern, name)
+			if !isParam {
+				p.dim = dim(name)
+			}
+			t = append(t, p)
 		}
 		s = rest
 	}
 }
 
 // Append appends the text for r. A dimension that r doesn't have is empty.
-func (t Template) Append(dst []byte, r *request.Request) []byte {
+func (t Template) Append(dst []byte, r *request.Request) []byte { return t.appendAs(dst, r, asInPath) }
+
+func (t Template) appendAs(dst []byte, r *request.Request, form paramForm) []byte {
 	for i := range t {
 		switch p := &t[i]; p.dim {
 		case partText:
 			dst = append(dst, p.text...)
+		case partParam:
+			dst = p.appendParam(dst, r, form)
 		case partPath:
 			dst = append(dst, r.NormalPath...)
 		case partURI:

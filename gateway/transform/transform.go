@@ -60,7 +60,7 @@ var refusalsOwn = []string{"cache-control", "cdn-cache-control", "surrogate-cont
 func Compile(c *config.Route, rules *request.Rules) (t *Route, err error) {
 	t = &Route{conf: c, rewrite: rewrite{strip: c.Rewrite.StripPrefix, prefix: c.Rewrite.Prefix, to: c.Rewrite.To}}
 	template := func(s string) Template {
-		return NewTemplate(s, func(name string) int {
+		return newTemplate(s, c.Match.Path, func(name string) int {
 			t.Dimensions = append(t.Dimensions, rules.Index(name))
 			return rules.Index(name)
 		})
@@ -101,6 +101,9 @@ func Compile(c *config.Route, rules *request.Rules) (t *Route, err error) {
 	if !c.Response.JSON.Empty() { // only a whole, unencoded response can be changed
 		t.Request.Drop = append(t.Request.Drop, "accept-encoding", "range", "if-range")
 		t.Request.add = append(t.Request.add, field{"Accept-Encoding", template("identity")})
+	}
+	if c.Rewrite.ForwardPrefix {
+		t.Request.Drop = append(t.Request.Drop, forwardedPrefix)
 	}
 	for i, name := range ours {
 		t.unwanted[i] = slices.Contains(t.Request.Drop, name)
@@ -240,6 +243,9 @@ func (o *Outgoing) Build(h *http1.Head, without Fields) {
 	}
 	if !t.unwanted[forwardedHost] && r.Authority != "" && (!r.Trusted || in.First(http1.XForwardedHost) < 0) {
 		h.Add("X-Forwarded-Host", r.Authority)
+	}
+	if prefix := o.ForwardedPrefix(); prefix != "" {
+		h.Add("X-Forwarded-Prefix", prefix)
 	}
 	if !t.unwanted[requestID] {
 		h.Add("X-Request-Id", r.ID())

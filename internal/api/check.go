@@ -51,7 +51,8 @@ type CheckRequest struct {
 	Customer string `json:"customer,omitempty"`
 	APIKey   string `json:"api_key,omitempty"`
 
-	EmptyCredential bool `json:"-"` // one of them was sent, but empty or null
+	Listener        string `json:"-"` // from the header Weir-Listener
+	EmptyCredential bool   `json:"-"` // one of them was sent, but empty or null
 }
 
 // spends reports whether the answer may change what is left.
@@ -118,6 +119,7 @@ func CheckRoute(limits Limits) Route {
 		}
 		results := make([]CheckResult, len(checks))
 		for i, check := range checks {
+			check.Listener = c.r.Header.Get("Weir-Listener")
 			results[i] = limits.Check(check)
 			results[i].Key = check.Key
 			if results[i].Decisions == nil {

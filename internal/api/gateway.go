@@ -98,6 +98,8 @@ type ExplainRequest struct {
 	Remote  string            `json:"remote"`
 	Body    string            `json:"body,omitempty"` // the request's JSON, as text
 
+	Listener string `json:"listener,omitempty"` // default: the one with the URL's port, or else the first
+
 	// One of these, if set, stands in for the request's proof.
 	Customer string `json:"customer,omitempty"`
 	APIKey   string `json:"api_key,omitempty"`

@@ -53,6 +53,14 @@ func (h *Head) End(b []byte) {
 // Add adds a field.
 func (h *Head) Add(name, value string) { h.End(append(h.Open(name), value...)) }
 
+// SetValue replaces the value of field i. It copies Buf, which may be followed by a body in the same buffer.
+func (h *Head) SetValue(i int, value string) {
+	f, end := &h.Fields[i], len(h.Buf)
+	f.value, f.valueLen = uint32(end), uint32(len(value))
+	f.neat = false
+	h.Buf = append(h.Buf[:end:end], value...)
+}
+
 // AddInt adds a field whose value is a number.
 func (h *Head) AddInt(name string, n int64) { h.End(strconv.AppendInt(h.Open(name), n, 10)) }
 

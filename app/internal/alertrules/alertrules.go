@@ -50,13 +50,14 @@ type Sources struct {
 	Certificates func() (served []tls.CertInfo, ok bool)
 	ACMEFailure  func(domain string) string
 	Outcomes     func() map[string]telemetry.Outcomes // by route
+	PoolOutcomes func(route, pool string) telemetry.Outcomes
 }
 
 // Rules evaluates the rules. It is not safe for concurrent use.
 type Rules struct {
 	from    Sources
 	queued  map[string]uint64       // by pool: requests that had found no free concurrency permit, as of the last evaluation
-	windows map[string]*routeWindow // by route
+	windows map[string]*routeWindow // by route, and by route/pool for splits
 	found   []alerts.Condition
 }
 

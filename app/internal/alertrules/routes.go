@@ -1,7 +1,9 @@
 package alertrules
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"weir/alerts"
@@ -105,27 +107,50 @@ func (r *Rules) routes(conf *config.Config, down map[string]bool) {
 	now := time.Now()
 	outcomes := r.from.Outcomes()
 	windows := make(map[string]*routeWindow, len(r.windows))
-	for i := range conf.Routes {
-		route := &conf.Routes[i]
-		w := r.windows[route.Name]
+	// judge describes the failures in the window of that key, or returns "".
+	judge := func(key string, counters telemetry.Outcomes, isDown bool) string {
+		w := r.windows[key]
 		if w == nil {
 			w = new(routeWindow)
 		}
-		windows[route.Name] = w
-		w.observe(outcomes[route.Name], now)
-		inSplit := slices.ContainsFunc(route.Split, func(s config.Split) bool { return s.Weight > 0 && down[s.Pool] })
-		unanswered := 2*w.sum.Failed[telemetry.NoResponse] > w.sum.Failed.Total()
-		if (down[route.Pool] || inSplit) && unanswered {
+		windows[key] = w
+		w.observe(counters, now)
+		if isDown && 2*w.sum.Failed[telemetry.NoResponse] > w.sum.Failed.Total() {
 			w.drop(len(w.samples))
 		}
 		if !w.failing(float64(conf.Alerts.FailedShare), now) {
-			continue
+			return ""
 		}
-		failed := min(w.sum.Failed.Total(), w.sum.Requests)
-		commonest := slices.Index(w.sum.Failed[:], slices.Max(w.sum.Failed[:]))
-		r.add("route_failing", alerts.Critical, conf.Alerts.After, alerts.Labels{"route": route.Name},
-			"route %s failed %.0f %% of its last %d requests, because %s",
-			route.Name, max(1, 100*float64(failed)/float64(w.sum.Requests)), w.sum.Requests, failureAdvice[commonest])
+		return w.describe()
+	}
+	for i := range conf.Routes {
+		route := &conf.Routes[i]
+		var pools []string
+		isDown := down[route.Pool]
+		for _, part := range route.Split {
+			if part.Weight == 0 {
+				continue
+			}
+			isDown = isDown || down[part.Pool]
+			if text := judge(route.Name+"/"+part.Pool, r.from.PoolOutcomes(route.Name, part.Pool), down[part.Pool]); text != "" {
+				pools = append(pools, "pool "+part.Pool+" "+text)
+			}
+		}
+		text := judge(route.Name, outcomes[route.Name], isDown)
+		if pools != nil {
+			text = "is failing: " + strings.Join(pools, "; ")
+		}
+		if text != "" {
+			r.add("route_failing", alerts.Critical, conf.Alerts.After, alerts.Labels{"route": route.Name}, "route %s %s", route.Name, text)
+		}
 	}
 	r.windows = windows
+}
+
+// describe says how many requests failed, and why.
+func (w *routeWindow) describe() string {
+	failed := min(w.sum.Failed.Total(), w.sum.Requests)
+	commonest := slices.Index(w.sum.Failed[:], slices.Max(w.sum.Failed[:]))
+	return fmt.Sprintf("failed %.0f %% of its last %d requests, because %s",
+		max(1, 100*float64(failed)/float64(w.sum.Requests)), w.sum.Requests, failureAdvice[commonest])
 }

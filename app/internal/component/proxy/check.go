@@ -32,6 +32,7 @@ func (l limits) CheckFault(r api.CheckRequest) error {
 func (l limits) Check(r api.CheckRequest) api.CheckResult {
 	q := policy.CheckQuestion{Key: r.Key, Metadata: r.Metadata, Policies: r.Policies, ByCost: r.Tokens == nil}
 	q.Body = []byte(r.Body)
+	q.Listener = r.Listener
 	q.Headers = r.Headers
 	q.Customer, q.APIKey = r.Customer, r.APIKey
 	q.EmptyCredential = r.EmptyCredential

@@ -134,6 +134,7 @@ func (p *Proxy) redis() api.RedisView {
 
 func (p *Proxy) explain(c *api.Call, x api.ExplainCall) (*explain.Explanation, error) {
 	q := explain.Question{Method: x.Body.Method, URL: x.Body.URL, Header: http.Header{}, Remote: x.Body.Remote}
+	q.Listener = x.Body.Listener
 	q.Body = []byte(x.Body.Body)
 	q.Customer, q.APIKey = x.Body.Customer, x.Body.APIKey
 	for name, values := range x.Body.Headers {

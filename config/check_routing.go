@@ -1,0 +1,99 @@
+package config
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+)
+
+// This file checks a route's listeners, its split, its prefix settings and its own refusals.
+
+func (k *checker) checkRouteListeners(names []string, path string) {
+	for i, name := range names {
+		at := fmt.Sprintf("%s[%d]", path, i)
+		known := namesOf(k.c.Listeners, func(l *Listener) string { return l.Name })
+		k.checkReference(at, "listener", name, &known)
+		if slices.ContainsFunc(k.c.Listeners, func(l Listener) bool { return l.Name == name && l.Decide == DecideRLS }) {
+			k.fault(at, "the listener %s serves Envoy's calls, which have no route: name another listener", name)
+		}
+	}
+}
+
+func (k *checker) checkSticky(r *Route, path string) {
+	if r.Sticky == "" {
+		return
+	}
+	k.checkReference(path, "dimension", r.Sticky, &k.known.dimensions)
+	if len(r.Split) == 0 {
+		k.fault(path, "the route has no split: to keep a client at one endpoint, write hash_on in the pool")
+	}
+	if r.Auth == nil && slices.Contains(k.c.CallerDimensions(), r.Sticky) {
+		k.fault(path, "the route has no auth, so its requests have no %s: add auth", r.Sticky)
+	}
+}
+
+func (k *checker) checkPrefixSettings(r *Route, path string) {
+	w := &r.Rewrite
+	if w.ForwardPrefix && w.StripPrefix == "" {
+		k.fault(path+".forward_prefix", "the route strips no prefix: add strip_prefix")
+	}
+	isPrefix := func(h HeaderValue) bool { return strings.EqualFold(h.Name, "x-forwarded-prefix") }
+	if w.ForwardPrefix && slices.ContainsFunc(slices.Concat(r.Request.Set, r.Request.Add), isPrefix) {
+		k.fault(path+".forward_prefix", "the route also sets X-Forwarded-Prefix under request: remove one")
+	}
+	if w.FixLocation && w.Regex != "" {
+		k.fault(path+".fix_location", "a regular expression cannot be undone: use strip_prefix and prefix")
+	}
+}
+
+func (k *checker) checkRefusals(all []Respond, path string) {
+	for i := range all {
+		own, at := &all[i], fmt.Sprintf("%s[%d]", path, i)
+		if own.Status != http.StatusUnauthorized && own.Status != http.StatusForbidden {
+			k.fault(at+".status", "must be 401 or 403: for limits and failures, use fallback")
+		}
+		if slices.ContainsFunc(all[:i], func(other Respond) bool { return other.Status == own.Status }) {
+			k.fault(at+".status", "the route already has a response for %d: remove one", own.Status)
+		}
+		k.checkRespond(own, at)
+	}
+}
+
+// warnOfMissingWeights finds the pools of splits that get no requests although the file doesn't say weight: 0.
+func (c *Config) warnOfMissingWeights(warn warnFunc) {
+	for i := range c.Routes {
+		for j, part := range c.Routes[i].Split {
+			if part.Weight > 0 {
+				continue
+			}
+			path := fmt.Sprintf("routes[%d].split[%d]", i, j)
+			if n, given := c.source.locate(path + ".weight"); !given || isNull(n) {
+				warn(path, "the pool %s has no weight, so it gets no requests: give it one, or write weight: 0 if that is meant", part.Pool)
+			}
+		}
+	}
+}
+
+// warnOfPublishedPools finds routes that are tied to listeners and may rewrite to any path of a pool that is open to all.
+// The gateway can't tell which of that pool's paths are internal.
+func (c *Config) warnOfPublishedPools(warn warnFunc) {
+	open := map[string]*Route{}
+	for i := range c.Routes {
+		if r := &c.Routes[i]; !r.isGuarded() && cmp.Or(r.Match.Path, "/*") == "/*" && r.Pool != "" {
+			open[r.Pool] = r
+		}
+	}
+	for i := range c.Routes {
+		r := &c.Routes[i]
+		other := open[r.Pool]
+		if other == nil || len(r.Match.Listeners) == 0 || slices.Equal(r.Match.Listeners, other.Match.Listeners) {
+			continue
+		}
+		if r.Rewrite.ChangesPath() && r.endpointPattern() == "/*" {
+			warn(fmt.Sprintf("routes[%d].match.listeners", i), "the route %s serves the rewritten paths of %s at other listeners too: "+
+				"give %[1]s a narrower path, or auth", other.Name, r.Name)
+		}
+	}
+}

@@ -1,0 +1,40 @@
+package route
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// braced matches a parameter as OpenAPI writes it.
+var braced = regexp.MustCompile(`^\{[A-Za-z_][\w-]*\}$`)
+
+// addBraced adds a segment of the pattern s that has a brace.
+func (p *pattern) addBraced(s, text string) error {
+	if !braced.MatchString(text) {
+		return fmt.Errorf(`path %q: a parameter is a whole segment, such as {id} or :id: for anything else, write "/prefix/*" or a regular expression after "~"`, s)
+	}
+	return p.addNamed(s, text[1:len(text)-1])
+}
+
+// Param returns a function that reads a pattern's parameter from a normalised path, or nil if there is no such parameter.
+// The value keeps the escapes that [Fold] keeps.
+func Param(pathPattern, name string) func(path string) string {
+	p, _ := parsePath(pathPattern) // An invalid pattern is reported when its rule is compiled.
+	index := slices.Index(p.segments, segment{text: name, param: true})
+	if index < 0 {
+		return nil
+	}
+	return func(path string) (value string) {
+		path = Fold(path)
+		if strings.Contains(path, EncodedSlash) && !p.matches(path) {
+			path = DecodeSlashes(path)
+		}
+		path = strings.TrimPrefix(path, "/")
+		for range index + 1 {
+			value, path, _ = strings.Cut(path, "/")
+		}
+		return value
+	}
+}

@@ -1,0 +1,118 @@
+package transform
+
+import (
+	"strings"
+
+	"weir/gateway/pool"
+	"weir/gateway/route"
+	"weir/internal/http1"
+	"weir/internal/mono"
+)
+
+// This file lets an application work below a prefix that the route strips.
+
+const forwardedPrefix = "x-forwarded-prefix"
+
+// strippedPrefix returns what the route takes off this request's path, without a trailing slash.
+func (o *Outgoing) strippedPrefix() string {
+	if path := o.Request.NormalPath; route.TrimPrefix(path, o.Route.strip) == path {
+		return ""
+	}
+	return strings.TrimSuffix(o.Route.strip, "/")
+}
+
+// ForwardedPrefix returns the X-Forwarded-Prefix that the route sends, or "". It begins with that of a trusted proxy.
+func (o *Outgoing) ForwardedPrefix() string {
+	if !o.Route.conf.Rewrite.ForwardPrefix {
+		return ""
+	}
+	outer := ""
+	if o.Request.Trusted {
+		outer, _ = o.Request.Header(forwardedPrefix)
+	}
+	return strings.TrimSuffix(outer, "/") + o.strippedPrefix()
+}
+
+// mount says where an application's paths are for one client.
+type mount struct {
+	clientHost, sentHost string
+	stripped, added      string
+	forwarded            string
+}
+
+func (o *Outgoing) mount() mount {
+	return mount{
+		clientHost: o.Request.Authority,
+		sentHost:   o.Route.conf.Rewrite.Host,
+		stripped:   o.strippedPrefix(),
+		added:      strings.TrimSuffix(o.Route.prefix, "/"),
+		forwarded:  o.ForwardedPrefix(),
+	}
+}
+
+// FixingLocation returns a receiver that applies FixLocation, if the route asks for that. It may outlive the request.
+func (o *Outgoing) FixingLocation(next pool.Receiver) pool.Receiver {
+	if !o.Route.conf.Rewrite.FixLocation {
+		return next
+	}
+	m := o.mount()
+	m.clientHost = strings.Clone(m.clientHost)
+	m.forwarded = strings.Clone(m.forwarded)
+	return locationFixer{next, m}
+}
+
+type locationFixer struct {
+	pool.Receiver
+	mount mount
+}
+
+func (f locationFixer) Head(h *http1.Head, at mono.Time) {
+	f.mount.fix(h)
+	f.Receiver.Head(h, at)
+}
+
+// FixLocation undoes the route's prefixes in the Location of an endpoint's response.
+func (o *Outgoing) FixLocation(response *http1.Head) { o.mount().fix(response) }
+
+func (m mount) fix(response *http1.Head) {
+	if i := response.Next("location", 0); i >= 0 {
+		response.SetValue(i, m.publicLocation(string(response.Value(i))))
+	}
+}
+
+// publicLocation returns a URL of the endpoint as the client must ask for it. Relative paths and other sites' URLs stay.
+func (m mount) publicLocation(location string) string {
+	origin, host, path := splitOrigin(location)
+	switch {
+	case origin == "" && !strings.HasPrefix(path, "/"):
+		return location
+	case origin == "", strings.EqualFold(host, m.clientHost):
+	case host != "" && strings.EqualFold(host, m.sentHost):
+		origin = ""
+	default:
+		return location
+	}
+	if m.forwarded == "" || !isBelow(path, m.forwarded) {
+		if !isBelow(path, m.added) {
+			return location
+		}
+		path = m.stripped + path[len(m.added):]
+	}
+	return origin + "/" + strings.TrimLeft(path, "/\\\t") // Browsers would read two slashes as the start of a host.
+}
+
+// splitOrigin splits a web URL before its path. Any other text is returned as rest.
+func splitOrigin(url string) (origin, host, rest string) {
+	scheme, after, found := strings.Cut(url, "//")
+	if !found || !isWebScheme(scheme) {
+		return "", "", url
+	}
+	end := strings.IndexAny(after+"/", "/?#")
+	return scheme + "//" + after[:end], after[:end], after[end:]
+}
+
+// isBelow reports whether a path, which may have a query, begins with the whole segments of prefix.
+func isBelow(path, prefix string) bool {
+	rest, ok := strings.CutPrefix(path, prefix)
+	return ok && (rest == "" || strings.IndexByte("/?#", rest[0]) >= 0)
+}

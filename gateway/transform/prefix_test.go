@@ -1,0 +1,31 @@
+package transform
+
+import "testing"
+
+func TestPublicLocation(t *testing.T) {
+	plain := mount{clientHost: "a.test", sentHost: "inner", stripped: "/wiki"}
+	told := mount{stripped: "/wiki", forwarded: "/wiki"}
+	added := mount{added: "/app"}
+	for _, c := range []struct {
+		mount      mount
+		sent, want string
+	}{
+		{plain, "/login?next=//x", "/wiki/login?next=//x"},
+		{plain, "/", "/wiki/"},
+		{plain, "/wiki/page", "/wiki/wiki/page"},
+		{plain, "https://A.test/x", "https://A.test/wiki/x"},
+		{plain, "http://inner/x", "/wiki/x"},
+		{plain, "//other.test/x", "//other.test/x"},
+		{plain, "../x", "../x"},
+		{plain, "app://a.test/x", "app://a.test/x"},
+		{told, "/wiki/page", "/wiki/page"},
+		{told, "/wikipedia", "/wiki/wikipedia"},
+		{added, "/app?x", "/?x"},
+		{added, "/apple", "/apple"},
+		{added, "/app//other.test", "/other.test"},
+	} {
+		if got := c.mount.publicLocation(c.sent); got != c.want {
+			t.Errorf("%+v makes %s of %s, want %s", c.mount, got, c.sent, c.want)
+		}
+	}
+}

@@ -1,0 +1,124 @@
+package tests
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+)
+
+func TestRoutingKeepsInternalPathsInside(t *testing.T) {
+	t.Parallel()
+	app := serve(t, func(http.ResponseWriter, *http.Request) {})
+	w := startWeir(t, fmt.Sprintf(`
+admin: {address: "@admin"}
+trusted_proxies: [127.0.0.1/32]
+listeners:
+  - {name: web, address: "@web"}
+  - {name: inner, address: "@inner"}
+  - {name: asked, address: "@asked", decide: traefik}
+  - {name: checks, address: "@checks", decide: check}
+pools: [{name: app, endpoints: [{address: %[1]q}]}, {name: twin, endpoints: [{address: %[1]q}]}, {name: other, demo: {}}]
+routes:
+  - {name: ops, match: {path: "/ops/*", listeners: [inner, checks]}, pool: app}
+  - {name: health, match: {path: /ops/health}, pool: app}
+  - {name: stats, match: {path: /stats, listeners: [inner]}, pool: other}
+  - {name: v1, match: {path: "/v1/*"}, pool: twin, rewrite: {strip_prefix: /v1}}
+  - {name: inside, match: {listeners: [inner]}, pool: app}
+  - {name: site, pool: app, encoded_slash: true}
+`, app.addr), nil)
+	allows := func(at, path string) bool {
+		_, body := fetch(t, "POST", "http://"+w.addr(at)+"/api/v1/check", fmt.Sprintf(`{"key":"k","metadata":{"endpoint":%q}}`, path),
+			"Content-Type: application/json")
+		return strings.Contains(strings.ReplaceAll(body, " ", ""), `"allowed":true`)
+	}
+	for path, want := range map[string]int{
+		"/": 200, "/ops/health": 200, "/stats": 200, "/v1/x": 200,
+		"/ops": 404, "/ops/x": 404, "/OPS/x/": 404, "/ops;a/x": 404, "/v1/ops/x": 404, "/v1/Ops/x": 404, "/ops%2Fx": 400,
+	} {
+		direct, _ := fetch(t, "GET", w.url(path), "")
+		asked, _ := fetch(t, "GET", "http://"+w.addr("asked"), "",
+			"X-Forwarded-Method: GET", "X-Forwarded-Uri: "+path, "X-Forwarded-Host: a.test", "X-Forwarded-For: 127.0.0.1")
+		if direct.StatusCode != want || asked.StatusCode/100 != want/100 || allows("admin", path) != (want == 200) {
+			t.Errorf("%s: listener %d, forward auth %d, check %v; want %d", path, direct.StatusCode, asked.StatusCode, allows("admin", path), want)
+		}
+	}
+	if resp, _ := fetch(t, "GET", "http://"+w.addr("inner")+"/ops/x", ""); resp.StatusCode != 200 || !allows("checks", "/ops/x") {
+		t.Errorf("the route's own listeners refuse it: %d", resp.StatusCode)
+	}
+	w.apiShows("POST", "explain", `{"url":"/v1/ops/x"}`, 200, "belongs to the route ops")
+	w.apiShows("POST", "explain", `{"url":"/ops/x","listener":"inner"}`, 200, `"pass"`)
+}
+
+func TestRoutingPrefixesParametersAndRefusals(t *testing.T) {
+	t.Parallel()
+	app := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		w.Header().Set("Location", "/login")
+		fmt.Fprintf(w, "%s %s %s %s", r.RequestURI, r.Header["X-Forwarded-Prefix"], r.Header["X-Id"], body)
+	})
+	w := startWeir(t, fmt.Sprintf(`
+admin: {address: "@admin"}
+listeners: [{name: web, address: "@web"}]
+customers: [{name: acme, keys: [{sha256: "%x"}]}]
+pools: [{name: app, endpoints: [{address: %q}]}, {name: other, demo: {}}]
+routes:
+  - name: wiki
+    match: {path: "/wiki/*"}
+    pool: app
+    cache: {enabled: true, ttl: 1h}
+    rewrite: {strip_prefix: /wiki/, forward_prefix: true, fix_location: true, judge: new_path}
+  - name: place
+    match: {path: "/places/{place-id}"}
+    auth: {require: [key]}
+    refusals: [{status: 401, body: Get a key.}]
+    pool_by: customer
+    split: [{pool: app, for: [acme]}, {pool: other}]
+    rewrite: {query: {set: [{name: id, value: "${path.place-id}"}]}}
+    request:
+      set: [{name: X-Id, value: "${path.place-id}"}]
+      json: {set: [{path: id, value: "${path.place-id}"}]}
+`, sha256.Sum256([]byte("the-key-of-acme-for-routing")), app.addr), nil)
+	for _, path := range []string{"/a", "/a", "/b"} {
+		resp, body := fetch(t, "GET", w.url("/wiki"+path), "", "X-Forwarded-Prefix: /mine")
+		if resp.Header.Get("Location") != "/wiki/login" || body != path+" [/wiki] [] " {
+			t.Errorf("%s: %v, %q", path, resp.Header, body)
+		}
+	}
+	resp, body := fetch(t, "GET", w.url("/places/1"), "")
+	if resp.StatusCode != 401 || body != "Get a key." || resp.Header.Get("WWW-Authenticate") == "" {
+		t.Errorf("without a key: %d, %v, %q", resp.StatusCode, resp.Header, body)
+	}
+	_, body = fetch(t, "POST", w.url("/places/a%20&b"), "{}", "X-Api-Key: the-key-of-acme-for-routing", "Content-Type: application/json")
+	if want := `/places/a%20&b?id=a%20%26b [] [a%20&b] {"id":"a &b"}`; body != want {
+		t.Errorf("got %s, want %s", body, want)
+	}
+}
+
+func TestRoutingReportsTheTroubleOfASplit(t *testing.T) {
+	t.Parallel()
+	canary := serve(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusInternalServerError) })
+	w := startWeir(t, fmt.Sprintf(`
+admin: {address: "@admin"}
+listeners: [{name: web, address: "@web"}]
+alerts: {after: 0s}
+dimensions: [{name: user, from: "header:x-user"}]
+pools: [{name: stable, demo: {body: ok}}, {name: canary, endpoints: [{address: %q}]}, {name: idle, demo: {}}]
+routes:
+  - {name: ops, match: {path: "/ops/*", listeners: [web]}, pool: idle, rewrite: {strip_prefix: /ops}}
+  - name: api
+    match: {path: /api}
+    sticky: user
+    cache: {enabled: true, ttl: 1h}
+    split: [{pool: stable, weight: 9}, {pool: canary, weight: 1}, {pool: idle}]
+  - {name: site, pool: idle}
+`, canary.addr), nil)
+	for user := range 100 { // The stable pool's stored response must not hide the canary.
+		fetch(t, "GET", w.url("/api"), "", "X-User: "+fmt.Sprint(user))
+	}
+	w.awaitStatus("route api is failing: pool canary failed 100 %", true)
+	w.awaitStatus("the pool idle has no weight", true)
+	w.awaitStatus("the route site serves the rewritten paths of ops", true)
+}

@@ -1,11 +1,13 @@
 package config
 
 import (
-	"cmp"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
+
+	"weir/gateway/route"
 )
 
 // This file checks a route's listeners, its split, its prefix settings and its own refusals.
@@ -79,21 +81,75 @@ func (c *Config) warnOfMissingWeights(warn warnFunc) {
 // warnOfPublishedPools finds routes that are tied to listeners and may rewrite to any path of a pool that is open to all.
 // The gateway can't tell which of that pool's paths are internal.
 func (c *Config) warnOfPublishedPools(warn warnFunc) {
-	open := map[string]*Route{}
+	mayReachAll := func(r Route) bool {
+		return len(r.Match.Listeners) > 0 && r.Rewrite.ChangesPath() && r.endpointPattern() == "/*"
+	}
+	if !slices.ContainsFunc(c.Routes, mayReachAll) {
+		return
+	}
+	servers := c.ServersByRoute()
+	var open []int
 	for i := range c.Routes {
-		if r := &c.Routes[i]; !r.isGuarded() && cmp.Or(r.Match.Path, "/*") == "/*" && r.Pool != "" {
-			open[r.Pool] = r
+		if r := &c.Routes[i]; r.Auth == nil && r.Allow == nil && r.endpointPattern() == "/*" {
+			open = append(open, i)
 		}
 	}
 	for i := range c.Routes {
 		r := &c.Routes[i]
-		other := open[r.Pool]
-		if other == nil || len(r.Match.Listeners) == 0 || slices.Equal(r.Match.Listeners, other.Match.Listeners) {
+		if !mayReachAll(*r) {
 			continue
 		}
-		if r.Rewrite.ChangesPath() && r.endpointPattern() == "/*" {
+		publishes := func(j int) bool { return intersect(servers[i], servers[j]) && !c.Routes[j].keepsListenersOf(r) }
+		if j := slices.IndexFunc(open, publishes); j >= 0 {
 			warn(fmt.Sprintf("routes[%d].match.listeners", i), "the route %s serves the rewritten paths of %s at other listeners too: "+
-				"give %[1]s a narrower path, or auth", other.Name, r.Name)
+				"give %[1]s a narrower path, or auth", c.Routes[open[j]].Name, r.Name)
 		}
 	}
+}
+
+// isServedAt reports whether a listener may use the route.
+func (r *Route) isServedAt(listener string) bool {
+	return len(r.Match.Listeners) == 0 || slices.Contains(r.Match.Listeners, listener)
+}
+
+// keepsListenersOf reports whether r is served only where another route is.
+func (r *Route) keepsListenersOf(other *Route) bool {
+	if len(r.Match.Listeners) == 0 {
+		return len(other.Match.Listeners) == 0
+	}
+	return !slices.ContainsFunc(r.Match.Listeners, func(name string) bool { return !other.isServedAt(name) })
+}
+
+// hiddenAtListeners returns the routes that an earlier one hides at each of their listeners, with such a route for each.
+// It returns nil unless some route is tied to listeners.
+func (c *Config) hiddenAtListeners() map[int]int {
+	if !slices.ContainsFunc(c.Routes, func(r Route) bool { return len(r.Match.Listeners) > 0 }) {
+		return nil
+	}
+	hidden, reached := map[int]int{}, map[int]bool{}
+	for l := range c.Listeners {
+		var rules []route.Rule
+		var served []int
+		for i := range c.Routes {
+			if match := c.Routes[i].Match; c.Routes[i].isServedAt(c.Listeners[l].Name) {
+				match.Listeners = nil
+				rules = append(rules, match.rule())
+				served = append(served, i)
+			}
+		}
+		table, err := route.Compile(rules)
+		if err != nil {
+			return nil // The gateway says why when it compiles the same.
+		}
+		unreachable := table.Unreachable()
+		for n, i := range served {
+			if by, isHidden := unreachable[n]; isHidden {
+				hidden[i] = served[by]
+			} else {
+				reached[i] = true
+			}
+		}
+	}
+	maps.DeleteFunc(hidden, func(i, _ int) bool { return reached[i] })
+	return hidden
 }

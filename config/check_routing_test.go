@@ -3,6 +3,7 @@ package config
 import (
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestRoutingMistakes(t *testing.T) {
@@ -24,6 +25,28 @@ func TestRoutingMistakes(t *testing.T) {
 		faults := faultsIn(oneListener + "pools: [{name: p, demo: {}}]\nroutes: [{name: r, pool: p, " + keys + "}]")
 		if faults == nil || !strings.Contains(faults.Error(), want) {
 			t.Errorf("%s: got %v, want %q", keys, faults, want)
+		}
+	}
+}
+
+func TestWarningsOfTiedRoutes(t *testing.T) {
+	const head = `
+listeners: [{name: web, address: "127.0.0.1:1"}, {name: inner, address: "127.0.0.1:2"}]
+pools: [{name: p, endpoints: [{address: "127.0.0.1:3"}]}]
+routes:
+  - {name: ops, match: {path: "/ops/*", listeners: [inner]}, pool: p, rewrite: {strip_prefix: /ops}}
+  - `
+	for route, want := range map[string]string{
+		"{name: b, match: {path: /ops/b, listeners: [inner]}, respond: {}}":        "no request reaches the route b",
+		"{name: b, match: {path: /ops/b}, respond: {}}":                            "",
+		"{name: b, match: {path: '/v1/*'}, pool: p, rewrite: {strip_prefix: /v1}}": "at other listeners too",
+	} {
+		c, err := Parse("test.yaml", []byte(head+route), func(string) (string, bool) { return "", false })
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := c.Warnings(time.Now()); !strings.Contains(got.Error(), want) || want == "" && got != nil {
+			t.Errorf("%s: got %v, want %q", route, got, want)
 		}
 	}
 }

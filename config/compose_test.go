@@ -239,3 +239,24 @@ func TestOpenedSince(t *testing.T) {
 		}
 	}
 }
+
+func TestOpenedSinceAtOtherListeners(t *testing.T) {
+	loadGuardedTeam(t)
+	tied := folder{"teams/a.yaml": "routes: [{name: a, match: {path: /a, listeners: [web]}, pool: p}]"}.mustLoad(t)
+	for text, want := range map[string]string{routeA: "lost its listeners", "-": "through the route rest"} {
+		if all, _ := (folder{"teams/a.yaml": text}).mustLoad(t).OpenedSince(tied); !strings.Contains(all.Error(), want) {
+			t.Errorf("got %v, want %q", all, want)
+		}
+	}
+}
+
+func TestRemovalBeforeAnEqualGuardOpensNothing(t *testing.T) {
+	loadGuardedTeam(t)
+	before := folder{
+		"teams/a.yaml": "routes: [{name: a, match: {path: /admin/a}, pool: p, allow: [10.0.0.1]}]",
+		"teams/b.yaml": "routes: [{name: b, match: {path: '/admin/*'}, pool: p, allow: [10.0.0.1]}]",
+	}.mustLoad(t)
+	if all, _ := (folder{"teams/a.yaml": "-"}).mustLoad(t).OpenedSince(before); all != nil {
+		t.Error(all)
+	}
+}

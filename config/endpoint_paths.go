@@ -16,9 +16,9 @@ import (
 // EndpointPaths compares the routes of a configuration by the paths that their endpoints get. It belongs to one goroutine.
 type EndpointPaths struct {
 	routes   []Route
-	patterns []string // They are by route, as are pools.
-	pools    [][]int
-	byPool   map[int][]int // The values are indexes of routes, as in refusing.
+	patterns []string // They are by route, as are servers.
+	servers  [][]string
+	byServer map[string][]int // The values are indexes of routes, as in refusing.
 	refusing []int
 	limits   map[string][]string // See limitsByRoute.
 	compared int                 // Neighbors has looked at this many pairs.
@@ -33,41 +33,18 @@ type Neighbor struct {
 
 // EndpointPaths returns the comparison for c.
 func (c *Config) EndpointPaths() *EndpointPaths {
-	e := &EndpointPaths{routes: c.Routes, byPool: map[int][]int{}, limits: c.limitsByRoute()}
-	byName := c.poolIndexes()
-	twins := c.firstPoolsOfServers()
+	e := &EndpointPaths{routes: c.Routes, servers: c.ServersByRoute(), byServer: map[string][]int{}, limits: c.limitsByRoute()}
 	for i := range c.Routes {
 		r := &c.Routes[i]
 		e.patterns = append(e.patterns, r.endpointPattern())
-		pools := r.answeringPools(byName)
-		for _, pool := range pools {
-			pools = append(pools, twins[pool]...)
-		}
-		e.pools = append(e.pools, pools)
-		for _, pool := range e.pools[i] {
-			e.byPool[pool] = append(e.byPool[pool], i)
+		for _, server := range e.servers[i] {
+			e.byServer[server] = append(e.byServer[server], i)
 		}
 		if r.onlyRefuses() && e.patterns[i] != "/*" { // A last route that refuses is meant to have exceptions.
 			e.refusing = append(e.refusing, i)
 		}
 	}
 	return e
-}
-
-// firstPoolsOfServers returns, by pool, the earlier pools in which its servers first appear.
-func (c *Config) firstPoolsOfServers() map[int][]int {
-	earlier := map[int][]int{}
-	first := map[string]int{}
-	for i := range c.Pools {
-		for _, server := range c.Pools[i].servers() {
-			if j, known := first[server]; !known {
-				first[server] = i
-			} else if !slices.Contains(earlier[i], j) {
-				earlier[i] = append(earlier[i], j)
-			}
-		}
-	}
-	return earlier
 }
 
 // Pattern returns a pattern that matches at least the paths which a route sends to its endpoints.
@@ -87,12 +64,12 @@ func (c *Config) ServersByRoute() [][]string {
 
 // Neighbors returns, in order, the routes whose paths a route's rewrite may lead to.
 func (e *EndpointPaths) Neighbors(i int) (all []Neighbor) {
-	if e.pools[i] == nil {
+	if e.servers[i] == nil {
 		return nil
 	}
 	others := slices.Clone(e.refusing)
-	for _, pool := range e.pools[i] {
-		others = append(others, e.byPool[pool]...)
+	for _, server := range e.servers[i] {
+		others = append(others, e.byServer[server]...)
 	}
 	slices.Sort(others)
 	e.compared += len(others)

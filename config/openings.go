@@ -151,7 +151,7 @@ func (o *openings) findFallThroughs(gone []int) {
 				continue
 			}
 			next := &o.now.Routes[j]
-			if at, existed := previous[next.Name]; existed && at < i {
+			if at, existed := previous[next.Name]; existed && at < i && (was.Match.Listeners == nil || table.Covers(rule, len(gone)+j)) {
 				continue // it already came first
 			}
 			isClosed := next.onlyRefuses() || !was.onlyRefuses() && next.hasGuardsOf(was)
@@ -160,8 +160,9 @@ func (o *openings) findFallThroughs(gone []int) {
 				o.addRoute(i, "requests for the removed route %s can pass through the route %s without its guards", was.Name, next.Name)
 				break
 			}
-			if reflect.DeepEqual(was.Match, next.Match) {
-				break // it was renamed
+			takesAll := next.Match.When == "" && next.Match.Listeners == nil && table.Covers(len(gone)+j, rule)
+			if isClosed && takesAll || reflect.DeepEqual(was.Match, next.Match) {
+				break // No later route gets its requests.
 			}
 		}
 	}

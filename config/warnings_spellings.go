@@ -80,7 +80,7 @@ func (c *Config) findBypasses() (all []bypass) {
 // hasGuardsOf reports whether r has each guard that other has.
 func (r *Route) hasGuardsOf(other *Route) bool {
 	return (other.Auth == nil || reflect.DeepEqual(r.Auth, other.Auth)) &&
-		(other.Match.Listeners == nil || slices.Equal(r.Match.Listeners, other.Match.Listeners)) &&
+		r.keepsListenersOf(other) &&
 		(other.Allow == nil || reflect.DeepEqual(r.Allow, other.Allow)) &&
 		(other.Deny == nil || reflect.DeepEqual(r.Deny, other.Deny))
 }

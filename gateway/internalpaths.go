@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"slices"
+	"strings"
 
 	"weir/gateway/request"
 	"weir/gateway/route"
@@ -60,6 +61,9 @@ func (s *Snapshot) compileInternalPaths(rules []route.Rule) (err error) {
 	for i, r := range s.Routes {
 		p.byName[r.Conf.Name] = i
 		rewritten[i].Path = paths.Pattern(i)
+		if rewritten[i].Path == "/*" && r.Conf.Rewrite.ChangesPath() { // Its paths can't be told from others', so validate warns.
+			rewritten[i].When = func(route.Head) bool { return false }
+		}
 		if method := r.Conf.Rewrite.Method; method != "" && rewritten[i].Methods != nil {
 			rewritten[i].Methods = []string{method}
 		}
@@ -104,13 +108,23 @@ func (p *internalPaths) closes(all *route.Table, tied int, r *request.Request) b
 		return true
 	}
 	hasCondition := match.When == "" || match.When == p.routes[taken].Conf.Match.When
-	if p.routes[taken].turnsAway() || hasCondition && all.Covers(tied, taken) {
+	hasHosts := len(p.routes[taken].Conf.Match.Hosts) > 0 || !namesHost(match.Hosts, r.Host())
+	if p.routes[taken].turnsAway() || hasCondition && hasHosts && all.Covers(tied, taken) {
 		return false
 	}
 	if p.servers[tied] == nil || p.servers[taken] == nil { // Another proxy may send both to the same place.
 		return !p.proxying[r.Listener]
 	}
 	return slices.ContainsFunc(p.servers[tied], func(server string) bool { return slices.Contains(p.servers[taken], server) })
+}
+
+// namesHost reports whether one of a route's host patterns matches a host.
+func namesHost(patterns []string, host string) bool {
+	host = strings.TrimSuffix(host, ".")
+	return slices.ContainsFunc(patterns, func(pattern string) bool {
+		rest, isWildcard := strings.CutPrefix(strings.ToLower(strings.TrimSuffix(pattern, ".")), "*")
+		return host == rest || isWildcard && strings.HasSuffix(host, rest)
+	})
 }
 
 // owner returns the tied route that keeps a request from the route it has matched, or nil. taken may be nil.

@@ -25,6 +25,9 @@ routes:
   - {name: ops, match: {path: "/ops/*", listeners: [inner, checks]}, pool: app}
   - {name: health, match: {path: /ops/health}, pool: app}
   - {name: stats, match: {path: /stats, listeners: [inner]}, pool: other}
+  - {name: staff, match: {hosts: ["*.corp"], path: "/api/*", listeners: [inner]}, pool: app}
+  - {name: api, match: {path: "/api/*"}, pool: app}
+  - {name: reads, match: {path: "/reads/*", methods: [GET], listeners: [inner]}, pool: app, rewrite: {strip_prefix: /reads}}
   - {name: v1, match: {path: "/v1/*"}, pool: twin, rewrite: {strip_prefix: /v1}}
   - {name: inside, match: {listeners: [inner]}, pool: app}
   - {name: site, pool: app, encoded_slash: true}
@@ -35,7 +38,7 @@ routes:
 		return strings.Contains(strings.ReplaceAll(body, " ", ""), `"allowed":true`)
 	}
 	for path, want := range map[string]int{
-		"/": 200, "/ops/health": 200, "/stats": 200, "/v1/x": 200,
+		"/": 200, "/ops/health": 200, "/stats": 200, "/api/x": 200, "/v1/x": 200,
 		"/ops": 404, "/ops/x": 404, "/OPS/x/": 404, "/ops;a/x": 404, "/v1/ops/x": 404, "/v1/Ops/x": 404, "/ops%2Fx": 400,
 	} {
 		direct, _ := fetch(t, "GET", w.url(path), "")
@@ -48,6 +51,7 @@ routes:
 	if resp, _ := fetch(t, "GET", "http://"+w.addr("inner")+"/ops/x", ""); resp.StatusCode != 200 || !allows("checks", "/ops/x") {
 		t.Errorf("the route's own listeners refuse it: %d", resp.StatusCode)
 	}
+	w.apiShows("POST", "explain", `{"url":"http://admin.corp/api/x"}`, 200, "belongs to the route staff")
 	w.apiShows("POST", "explain", `{"url":"/v1/ops/x"}`, 200, "belongs to the route ops")
 	w.apiShows("POST", "explain", `{"url":"/ops/x","listener":"inner"}`, 200, `"pass"`)
 }
@@ -121,4 +125,21 @@ routes:
 	w.awaitStatus("route api is failing: pool canary failed 100 %", true)
 	w.awaitStatus("the pool idle has no weight", true)
 	w.awaitStatus("the route site serves the rewritten paths of ops", true)
+}
+
+func TestRoutingTakesOnlyAPathAsAnOuterPrefix(t *testing.T) {
+	t.Parallel()
+	app := serve(t, func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, r.Header["X-Forwarded-Prefix"]) })
+	w := startWeir(t, fmt.Sprintf(`
+admin: {address: "@admin"}
+trusted_proxies: [127.0.0.1/32]
+listeners: [{name: web, address: "@web"}]
+pools: [{name: app, endpoints: [{address: %q}]}]
+routes: [{name: wiki, match: {path: "/wiki/*"}, pool: app, rewrite: {strip_prefix: /wiki, forward_prefix: true}}]
+`, app.addr), nil)
+	for outer, want := range map[string]string{"/eu/": "[/eu/wiki]", "//other.test": "[/wiki]", "/..": "[/wiki]"} {
+		if _, got := fetch(t, "GET", w.url("/wiki/a"), "", "X-Forwarded-Prefix: "+outer); got != want {
+			t.Errorf("after %s, the prefix is %s, want %s", outer, got, want)
+		}
+	}
 }

@@ -1,6 +1,7 @@
 package transform
 
 import (
+	"regexp"
 	"strings"
 
 	"weir/gateway/pool"
@@ -21,6 +22,8 @@ func (o *Outgoing) strippedPrefix() string {
 	return strings.TrimSuffix(o.Route.strip, "/")
 }
 
+var plainPrefix = regexp.MustCompile(`^(/[\w~-][\w.~%-]*)+/?$`)
+
 // ForwardedPrefix returns the X-Forwarded-Prefix that the route sends, or "". It begins with that of a trusted proxy.
 func (o *Outgoing) ForwardedPrefix() string {
 	if !o.Route.conf.Rewrite.ForwardPrefix {
@@ -29,6 +32,9 @@ func (o *Outgoing) ForwardedPrefix() string {
 	outer := ""
 	if o.Request.Trusted {
 		outer, _ = o.Request.Header(forwardedPrefix)
+	}
+	if !plainPrefix.MatchString(outer) { // The proxy may have passed on a client's, such as //evil.example.
+		outer = ""
 	}
 	return strings.TrimSuffix(outer, "/") + o.strippedPrefix()
 }

@@ -111,6 +111,9 @@ func (e *EndpointPaths) lacks(r, other *Route) string {
 	if guard := lackedGuard(r, other); guard != "" {
 		return guard
 	}
+	if edits := &other.Request.JSON; !edits.Empty() && !reflect.DeepEqual(edits.Ops(), r.Request.JSON.Ops()) {
+		return "JSON changes"
+	}
 	for _, limit := range e.limits[other.Name] {
 		if !slices.Contains(e.limits[r.Name], limit) {
 			return limit
@@ -175,12 +178,19 @@ func (a *RouteAuth) demandsAllOf(other *RouteAuth) bool {
 	return reflect.DeepEqual(&eased, other)
 }
 
-// limitsByRoute names the policies that list each route, and the plans that exclude it.
+// limitsByRoute names the policies and prices that list each route, and the plans that exclude it.
 func (c *Config) limitsByRoute() map[string][]string {
 	limits := map[string][]string{}
 	for i := range c.Policies {
 		for _, name := range c.Policies[i].Routes {
 			limits[name] = append(limits[name], "policy "+c.Policies[i].Name)
+		}
+	}
+	for _, price := range c.AllPrices() {
+		for _, name := range price.Routes {
+			if !slices.Contains(limits[name], "price") { // Any price will do.
+				limits[name] = append(limits[name], "price")
+			}
 		}
 	}
 	for _, plan := range c.Plans {

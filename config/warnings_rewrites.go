@@ -25,7 +25,7 @@ func (c *Config) warnOfDetours(warn warnFunc) {
 	c.source.detoursOnce.Do(func() { c.source.detours = c.findDetours(c.skippedAt) })
 	for _, d := range c.source.detours {
 		warn(fmt.Sprintf("routes[%d].rewrite", d.open), "the route %s may rewrite a path to %s, which skips the %s of the route %s: "+
-			"write judge: new_path in its rewrite to prevent that, or judge: client_path if it is meant",
+			"write judge: new_path in its rewrite to refuse such requests, or judge: client_path if it is meant",
 			c.Routes[d.open].Name, d.Path, d.Lacks, c.Routes[d.Route].Name)
 	}
 }

@@ -37,6 +37,8 @@ func TestWarningsOfARewriteOntoAGuardedPath(t *testing.T) {
 	warnsUntil(t, pools+login+"policies: [{name: logins, routes: [login], limit: 1}]", "skips the policy logins")
 	warnsUntil(t, pools+login+"policies: [{name: each, dimensions: [path], limit: 1}]", "skips the policy each")
 	warnsUntil(t, strings.Replace(pools, ":2", ":1", 1)+admin+strings.Replace(stripping, "pool: app", "pool: other", 1), "skips the allow list")
+	warnsUntil(t, pools+login+"prices: [{name: logins, routes: [login], currency: EUR, price: 1}]", "skips the price")
+	warnsUntil(t, pools+strings.Replace(login, "pool: app", "pool: app, request: {json: {remove: [admin]}}", 1), "skips the JSON changes")
 	judged := pools + open("/v1/*", "strip_prefix: /v1, judge: new_path")
 	warnsUntil(t, judged+`policies: [{name: sends, when: 'request.path == "/v1/send"', limit: 1}]`, "names the path /v1/send")
 	warnsNot(t, judged+`policies: [{name: sends, when: 'request.path == "/send"', limit: 1}]`)

@@ -60,6 +60,10 @@ func modelServer(goOn <-chan struct{}) http.HandlerFunc {
 		if want == "no usage" || name == "/v1/chat/completions stream" && (asked.Options == nil || !asked.Options.Usage) {
 			pieces = pieces[:1]
 		}
+		if want == "timeout" {
+			w.WriteHeader(504)
+			return
+		}
 		if want == "reset" {
 			panic(http.ErrAbortHandler)
 		}
@@ -185,6 +189,7 @@ func TestModelRecipe(t *testing.T) {
 	eventually(t, 10*time.Second, "the problems in the status", func() bool {
 		return says("Policy tokens cannot settle") && says("usage is missing (status 200)")
 	})
+	f(chat, `{}`, "timeout", 504, 4096)
 }
 
 // TestSettleAfterwards: with cost: 0, a used-up limit refuses in every scope, and a request spends only what is settled.

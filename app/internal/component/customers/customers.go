@@ -97,6 +97,7 @@ func New(p component.Process, from Sources) *Registry {
 		store:      r.store,
 		allowances: r.allowances,
 		notices:    r.notices,
+		late:       lateCosts{process: p},
 		follow:     r.follow,
 		commit:     r.ownCommit,
 		changed:    make(chan struct{}, 1),
@@ -145,6 +146,7 @@ func (r *Registry) Start(ctx context.Context) error {
 	r.follow()
 	r.directory.SetIncomplete(r.lacksState() != "")
 	component.Within(time.Second, func() { r.uses.load() }) // a disk may hang
+	component.Within(time.Second, r.Checkpoints.late.load)
 	if r.store.Status().Entries >= rowsAtOnce {
 		debug.FreeOSMemory() // reading so many entries takes several times their memory
 	}
@@ -173,9 +175,9 @@ func (r *Registry) Run(ctx context.Context) {
 	}
 }
 
-// Shutdown hands over and saves when the keys were last used.
+// Shutdown hands over and saves when the keys were last used, and saves the late costs.
 func (r *Registry) Shutdown() []component.Step {
-	return []component.Step{{In: component.Save, Do: r.uses.close}}
+	return []component.Step{{In: component.Save, Do: r.uses.close}, {In: component.Save, Do: r.Checkpoints.late.close}}
 }
 
 // state returns the state that the directory has.

@@ -8,6 +8,7 @@ import (
 
 	"weir/control"
 	"weir/internal/api"
+	"weir/internal/customer"
 	"weir/internal/customer/stored"
 	"weir/internal/event"
 	"weir/internal/mono"
@@ -185,5 +186,19 @@ func TestUnknownCountDelaysOnlyItsOwnCheckpoint(t *testing.T) {
 	f.expectLimit("acme", "credit", 0, 46)
 	if kept := stored.LostTopUps(f.state(), backup); len(kept) != 1 {
 		t.Errorf("a restore keeps %v, want the later checkpoint", kept)
+	}
+}
+
+func TestLateCostsSurviveARestartOnce(t *testing.T) {
+	process := start(t, t.TempDir()).process
+	cost := customer.LateCost{Customer: "acme", Policy: "credit", Base: 100, Units: 7}
+	stopping := lateCosts{process: process}
+	stopping.add(cost)
+	stopping.save()
+	next := lateCosts{process: process}
+	next.load()
+	next.load()
+	if got := next.take(2); len(got) != 1 || got[0] != cost {
+		t.Errorf("the next run has %v, want %v", got, cost)
 	}
 }

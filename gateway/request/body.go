@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"weir/internal/expr"
+	"weir/internal/jsondoc"
 	"weir/internal/mono"
 )
 
@@ -16,6 +17,8 @@ type Body struct {
 	Calls  []*Request // all calls of a batch, beginning with the request itself; otherwise nil
 
 	fixed []Field // the dimensions that Fix has worked out
+
+	lastLabel string // It outlasts Clear, so that a repeated value is neither checked nor copied again.
 }
 
 // JSON implements expr.JSONRequest.
@@ -78,7 +81,13 @@ func (b *Body) label(d *Dimension) string {
 	if err != nil {
 		b.Fail(err)
 	}
+	if v.Kind() == jsondoc.String && string(v[1:len(v)-1]) == b.lastLabel {
+		return b.lastLabel
+	}
 	text, err := v.Label()
+	if len(text) == len(v)-len(`""`) { // It has no escapes.
+		b.lastLabel = text
+	}
 	if err != nil {
 		b.Fail(fmt.Errorf("%s %w", d.arg, err))
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 // profiledLoads are the rows of bench edge that the compiler optimizes for.
-var profiledLoads = []string{"get", "policies", "key", "log", "post16", "get32", "refused", "close"}
+var profiledLoads = []string{"get", "policies", "key", "log", "json", "post16", "get32", "refused", "close"}
 
 // runPGO runs each of those loads and one with shared permits, and writes the sum of the CPU profiles that weir leaves at exit.
 func runPGO(ctx context.Context, opt *options) error {

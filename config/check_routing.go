@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -78,6 +79,36 @@ func (c *Config) warnOfMissingWeights(warn warnFunc) {
 	}
 }
 
+var bracedName = regexp.MustCompile(`\$?\{(path\.)?([\w-]+)\}`)
+
+// warnOfLiteralParameters finds path parameters in places where they stay text.
+func (c *Config) warnOfLiteralParameters(warn warnFunc) {
+	for i := range c.Routes {
+		r := &c.Routes[i]
+		if !strings.Contains(r.Match.Path, "/{") && !strings.Contains(r.Match.Path, "/:") {
+			continue
+		}
+		check := func(key, text string, isTemplate bool, advice string) {
+			for _, m := range bracedName.FindAllStringSubmatch(text, -1) {
+				isParameter := strings.Contains(r.Match.Path, "/{"+m[2]+"}") || strings.Contains(r.Match.Path+"/", "/:"+m[2]+"/")
+				isFilledIn := m[0][0] == '$' && (isTemplate || m[1] == "")
+				if isParameter && !isFilledIn {
+					warn(fmt.Sprintf("routes[%d].%s", i, key), "%s is not replaced by the path's parameter here: %s", m[0], advice)
+				}
+			}
+		}
+		const useGroups = `use a group, as in rewrite: {regex: "^/old/([^/]+)", to: "/new/$1"}`
+		check("rewrite.strip_prefix", r.Rewrite.StripPrefix, false, useGroups)
+		check("rewrite.to", r.Rewrite.To, false, useGroups)
+		if r.Redirect != nil {
+			check("redirect.to", r.Redirect.To, true, "write ${path.NAME}")
+		}
+		if r.Respond != nil {
+			check("respond.body", r.Respond.Body, false, "put it in a header under response")
+		}
+	}
+}
+
 // warnOfPublishedPools finds routes that are tied to listeners and may rewrite to any path of a pool that is open to all.
 // The gateway can't tell which of that pool's paths are internal.
 func (c *Config) warnOfPublishedPools(warn warnFunc) {
@@ -120,11 +151,11 @@ func (r *Route) keepsListenersOf(other *Route) bool {
 	return !slices.ContainsFunc(r.Match.Listeners, func(name string) bool { return !other.isServedAt(name) })
 }
 
-// hiddenAtListeners returns the routes that an earlier one hides at each of their listeners, with such a route for each.
-// It returns nil unless some route is tied to listeners.
-func (c *Config) hiddenAtListeners() map[int]int {
+// hiddenRoutes returns the routes that an earlier one hides at each of their listeners, with such a route for each.
+// all is the table of all routes.
+func (c *Config) hiddenRoutes(all *route.Table) map[int]int {
 	if !slices.ContainsFunc(c.Routes, func(r Route) bool { return len(r.Match.Listeners) > 0 }) {
-		return nil
+		return all.Unreachable()
 	}
 	hidden, reached := map[int]int{}, map[int]bool{}
 	for l := range c.Listeners {

@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -34,6 +35,7 @@ func (c *composer) includeFiles(root *yaml.Node) *yaml.Node {
 			}
 		}
 	}
+	c.noteOtherExtensions(seen)
 	c.itemLines = map[string][]int{}
 	for _, section := range includedSections {
 		list := valueAt(root, section)
@@ -49,6 +51,22 @@ func (c *composer) includeFiles(root *yaml.Node) *yaml.Node {
 		}
 	}
 	return root
+}
+
+// noteOtherExtensions warns of a file that is left out only because it ends in .yml and not .yaml, or the reverse.
+func (c *composer) noteOtherExtensions(included map[string]bool) {
+	other := map[string]string{".yaml": ".yml", ".yml": ".yaml"}
+	for _, pattern := range slices.Sorted(maps.Keys(c.inputs.searches)) {
+		extension := filepath.Ext(pattern)
+		if other[extension] == "" || !strings.Contains(pattern, "*") {
+			continue
+		}
+		for _, file := range c.inputs.search(strings.TrimSuffix(pattern, extension) + other[extension]).Files {
+			if !included[filepath.Clean(file)] {
+				c.emptyFiles[includeKey] = file + " is not included, because the pattern asks for " + extension + ": rename it"
+			}
+		}
+	}
 }
 
 // matches returns the files that the pattern in node n names.

@@ -12,7 +12,7 @@ import (
 
 // joinedLists are the lists of a route that add up, so that a route can't drop a shared item by adding its own.
 var joinedLists = []string{
-	"deny", "match.headers", "match.query",
+	"deny", "refusals", "match.headers", "match.query",
 	"request.set", "request.add", "request.remove", "request.json.remove",
 	"response.set", "response.add", "response.remove", "response.json.remove",
 }
@@ -153,7 +153,7 @@ func (m merger) merge(earlier, later *yaml.Node, key string) *yaml.Node {
 	return later
 }
 
-// joinLists returns the items of both lists. A header that both set gets the later value.
+// joinLists returns the items of both lists. A header that both set, or a refusal that both word, gets the later value.
 func joinLists(earlier, later *yaml.Node, key string) *yaml.Node {
 	for _, list := range []*yaml.Node{earlier, later} {
 		if list.Kind != yaml.SequenceNode && !isNull(list) {
@@ -163,6 +163,9 @@ func joinLists(earlier, later *yaml.Node, key string) *yaml.Node {
 	header := func(item *yaml.Node) string {
 		if name := valueAt(item, "name"); name != nil && strings.HasSuffix(key, ".set") {
 			return strings.ToLower(name.Value)
+		}
+		if status := valueAt(item, "status"); status != nil && key == "refusals" {
+			return status.Value
 		}
 		return ""
 	}

@@ -260,3 +260,39 @@ func TestRemovalBeforeAnEqualGuardOpensNothing(t *testing.T) {
 		t.Error(all)
 	}
 }
+
+func TestWarningsAboutAnotherTeamsFile(t *testing.T) {
+	const orders = "routes: [{name: orders, match: {path: '/orders/*'}, pool: p, allow: [10.0.0.1]}]"
+	const takesSome = "takes some requests of the route orders in teams/b.yaml"
+	for keys, want := range map[string]string{
+		"match: {methods: [GET]}":       takesSome,
+		"match: {hosts: [a.test]}":      takesSome,
+		"match: {path: '/{t}/users'}":   takesSome,
+		"match: {path: /orders/public}": "",
+		"match: {methods: [OPTIONS]}":   "",
+
+		"match: {path: '/x/{id}'}, rewrite: {regex: '^/x/.*', to: '/y/{id}'}": "{id} is not replaced",
+	} {
+		t.Chdir(t.TempDir())
+		c := folder{"main.yaml": doorMain, "teams/a.yaml": "routes: [{name: a, pool: p, " + keys + "}]", "teams/b.yaml": orders}.mustLoad(t)
+		if got := c.AccessWarnings(); !strings.Contains(got.Error(), want) || want == "" && len(got) > 0 {
+			t.Errorf("%s: got %v, want %q", keys, got, want)
+		}
+	}
+	if got := (folder{"teams/c.yml": orders}).mustLoad(t).AccessWarnings(); !strings.Contains(got.Error(), "teams/c.yml is not included") {
+		t.Errorf("the warnings are %v", got)
+	}
+}
+
+func TestSharedRefusalsJoinByStatus(t *testing.T) {
+	t.Chdir(t.TempDir())
+	c := folder{"main.yaml": doorBase + `
+route_settings:
+  a: {refusals: [{status: 401, body: a}]}
+  b: {refusals: [{status: 403, body: b}]}
+routes: [{name: r, pool: p, use: [a, b], refusals: [{status: 401, body: own}]}]
+`}.mustLoad(t)
+	if got := c.Routes[0].Refusals; len(got) != 2 || got[0].Body != "b" || got[1].Body != "own" {
+		t.Errorf("the refusals are %v", got)
+	}
+}

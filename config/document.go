@@ -52,6 +52,8 @@ type document struct {
 	bypasses         []bypass
 	hiddenGuardsOnce sync.Once
 	hiddenGuards     Faults
+	overlapsOnce     sync.Once
+	overlaps         []overlap
 	detoursOnce      sync.Once
 	detours          []detour
 }

@@ -186,11 +186,7 @@ func (c *Config) warnOfRoutes(warn func(path, format string, args ...any)) {
 		return // the gateway says why when it compiles the same
 	}
 	unreachable := map[string]bool{}
-	hidden := c.hiddenAtListeners()
-	if hidden == nil {
-		hidden = table.Unreachable()
-	}
-	for i, by := range hidden {
+	for i, by := range c.hiddenRoutes(table) {
 		r, first := &c.Routes[i], &c.Routes[by]
 		if r.EncodedSlash && !first.EncodedSlash {
 			continue // some of its requests are refused by the other, not taken

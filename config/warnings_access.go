@@ -44,6 +44,8 @@ func (c *Config) warnOfAccess(warn warnFunc) {
 	c.warnOfUnlistedValues(warn)
 	c.warnOfPublishedPools(warn)
 	c.warnOfMissingWeights(warn)
+	c.warnOfLiteralParameters(warn)
+	c.warnOfOverlaps(warn)
 	c.warnOfQuotasByPath(warn)
 	c.warnOfEarlyPlans(warn)
 	c.warnOfChosenDimensions(warn)

@@ -44,6 +44,7 @@ type mount struct {
 	clientHost, sentHost string
 	stripped, added      string
 	forwarded            string
+	endpoint             string // It is empty before one is chosen.
 }
 
 func (o *Outgoing) mount() mount {
@@ -78,7 +79,11 @@ func (f locationFixer) Head(h *http1.Head, at mono.Time) {
 }
 
 // FixLocation undoes the route's prefixes in the Location of an endpoint's response.
-func (o *Outgoing) FixLocation(response *http1.Head) { o.mount().fix(response) }
+func (o *Outgoing) FixLocation(response *http1.Head) {
+	m := o.mount()
+	m.endpoint = o.Visit.Endpoint
+	m.fix(response)
+}
 
 func (m mount) fix(response *http1.Head) {
 	if i := response.Next("location", 0); i >= 0 {
@@ -93,7 +98,7 @@ func (m mount) publicLocation(location string) string {
 	case origin == "" && !strings.HasPrefix(path, "/"):
 		return location
 	case origin == "", strings.EqualFold(host, m.clientHost):
-	case host != "" && strings.EqualFold(host, m.sentHost):
+	case host != "" && (strings.EqualFold(host, m.sentHost) || host == m.endpoint):
 		origin = ""
 	default:
 		return location

@@ -29,3 +29,10 @@ func TestPublicLocation(t *testing.T) {
 		}
 	}
 }
+
+func TestLocationWithTheEndpointsAddress(t *testing.T) {
+	m := mount{stripped: "/wiki", endpoint: "10.0.0.1:80"}
+	if got := m.publicLocation("http://10.0.0.1:80/login"); got != "/wiki/login" {
+		t.Errorf("got %s", got)
+	}
+}

@@ -17,7 +17,7 @@ type uploads struct {
 	mu       sync.Mutex
 	byAge    list.List // of *upload, the oldest first
 	bytes    int64
-	bySender map[string]int64
+	bySender *map[string]int64 // The pointer keeps Memory comparable.
 }
 
 // upload is one of them. The mutex of uploads guards it.
@@ -42,9 +42,9 @@ func (all *uploads) grow(u *upload, n, room int64, now mono.Time) bool {
 		u.place = all.byAge.PushBack(u)
 	}
 	if all.bySender == nil {
-		all.bySender = map[string]int64{}
+		all.bySender = &map[string]int64{}
 	}
-	all.bySender[u.sender] += n - u.bytes
+	(*all.bySender)[u.sender] += n - u.bytes
 	all.bytes += n - u.bytes
 	u.bytes = n
 	for all.bytes > room && all.byAge.Len() > 1 {
@@ -64,11 +64,11 @@ func (all *uploads) victimLocked(u *upload, now mono.Time) *upload {
 	oldest := all.byAge.Front().Value.(*upload)
 	victim := oldest
 	for e := all.byAge.Front(); e != nil; e = e.Next() {
-		if other := e.Value.(*upload); all.bySender[other.sender] > all.bySender[victim.sender] {
+		if other := e.Value.(*upload); (*all.bySender)[other.sender] > (*all.bySender)[victim.sender] {
 			victim = other
 		}
 	}
-	hasSeveral := all.bySender[victim.sender] > victim.bytes
+	hasSeveral := (*all.bySender)[victim.sender] > victim.bytes
 	if !hasSeveral {
 		victim = oldest
 	}
@@ -90,9 +90,9 @@ func (all *uploads) removeLocked(u *upload) {
 	if u.place != nil {
 		all.byAge.Remove(u.place)
 		all.bytes -= u.bytes
-		all.bySender[u.sender] -= u.bytes
-		if all.bySender[u.sender] == 0 {
-			delete(all.bySender, u.sender)
+		(*all.bySender)[u.sender] -= u.bytes
+		if (*all.bySender)[u.sender] == 0 {
+			delete(*all.bySender, u.sender)
 		}
 		u.place, u.bytes = nil, 0
 	}

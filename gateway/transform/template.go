@@ -14,8 +14,8 @@ type Template []part
 
 type part struct {
 	text  string
-	dim   int // dimension, or one of the below
-	param func(path string) string
+	dim   int                       // dimension, or one of the below
+	param *func(path string) string // The pointer keeps the type comparable.
 }
 
 const (
@@ -47,13 +47,15 @@ func PathParam(pattern, name string) func(*request.Request) string {
 func paramPart(pattern, name string) (part, bool) {
 	p := part{dim: partParam}
 	if param, ok := strings.CutPrefix(name, "path."); ok {
-		p.param = route.Param(pattern, param)
+		if find := route.Param(pattern, param); find != nil {
+			p.param = &find
+		}
 	}
 	return p, p.param != nil
 }
 
 func (p *part) appendParam(dst []byte, r *request.Request, form paramForm) []byte {
-	value := p.param(cmp.Or(r.Respelled, r.NormalPath))
+	value := (*p.param)(cmp.Or(r.Respelled, r.NormalPath))
 	if form != asInPath {
 		value, _ = url.PathUnescape(value) // A normalised path has only valid escapes.
 	}

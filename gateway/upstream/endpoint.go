@@ -128,7 +128,7 @@ func (e *Endpoint) newConn(d *Dial, nc net.Conn) (*Conn, error) {
 	}
 	raw, err := plain.(syscall.Conn).SyscallConn()
 	if err != nil {
-		plain.Close() //nolint:errcheck // the first error matters
+		plain.Close() // the first error matters
 		return nil, err
 	}
 	c := &Conn{Conn: conn.Conn{Conn: nc, Final: d.tls != nil}, home: &e.idle, peeker: conn.NewPeeker(raw), identity: d.identity}

@@ -29,7 +29,7 @@ func TestRenderReload(t *testing.T) {
 	got := renderReload(&options{weir: "none"}, 5000, time.Second, []reloadFigures{
 		{took: 321 * time.Millisecond, before: 200 * time.Microsecond, after: 1500 * time.Microsecond},
 		{took: 300 * time.Millisecond}})
-	for _, want := range []string{"| 1 | 321ms | 200 µs | 1.50 ms |\n", "| 2 | 300ms | 0 µs | 0 µs |\n"} {
+	for _, want := range []string{"| 1 | 0 | 321ms | 200 µs | 1.50 ms |\n", "| 2 | 0 | 300ms | 0 µs | 0 µs |\n"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("report lacks %q:\n%s", want, got)
 		}

@@ -12,7 +12,7 @@ import (
 func TestContenders(t *testing.T) {
 	for _, s := range scenes() {
 		s.keys = min(s.keys, 300)
-		tab, err := measure(s, contenders(), 5, time.Millisecond)
+		tab, err := measure(s, contenders(), 5, 5*time.Millisecond)
 		if err != nil {
 			t.Errorf("%s: %v", s.name, err)
 			continue

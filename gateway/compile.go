@@ -5,11 +5,13 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 
 	"weir/config"
 	"weir/gateway/caching"
 	"weir/gateway/client"
 	"weir/gateway/internal/fastedge"
+	"weir/gateway/internal/newpath"
 	"weir/gateway/policy"
 	"weir/gateway/recode"
 	"weir/gateway/relay"
@@ -214,4 +216,18 @@ func (g *Gateway) Install(s *Snapshot) {
 	g.hub.RetainListeners(slices.Collect(maps.Keys(s.listeners)))
 	retirePools()
 	retirePolicies()
+}
+
+// compileNewPathGuards gives each route with judge: new_path its guard. rules are those of all routes.
+func (s *Snapshot) compileNewPathGuards(rules []route.Rule) (err error) {
+	paths := sync.OnceValue(s.Conf.EndpointPaths)
+	for i, r := range s.Routes {
+		if r.Conf.Rewrite.Judge != "new_path" || !r.Conf.Rewrite.ChangesPath() {
+			continue
+		}
+		if r.newPathGuard, err = newpath.Compile(&r.Conf.Rewrite, paths().Neighbors(i), s.Conf.Routes, rules); err != nil {
+			return fmt.Errorf("route %s: %w", r.Conf.Name, err)
+		}
+	}
+	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"weir/gateway/caching"
 	"weir/gateway/client"
 	"weir/gateway/internal/auth"
+	"weir/gateway/internal/newpath"
 	"weir/gateway/pace"
 	"weir/gateway/policy"
 	"weir/gateway/pool"
@@ -74,7 +75,7 @@ type Route struct {
 
 	onlyDecides      bool            // it has no target
 	ranges           *iprange.Filter // nil: every address
-	newPathGuard     *newPathGuard   // nil: only the client's path is judged
+	newPathGuard     *newpath.Guard  // nil: only the client's path is judged
 	policies         *policy.Route
 	shaping          *pace.Rule // nil: none
 	priority         request.Priority

@@ -129,7 +129,7 @@ func TestTopUpsAndOwnLimitsFollowARename(t *testing.T) {
 }
 
 // startCreditFleet starts three gateways with a quota of 10, whose events are written to the returned buffer.
-// A request for /slow is estimated at 9 units, and costs 1.
+// A request for /slow is estimated at 9 units, and costs 1. Only a 200 can be settled.
 func startCreditFleet(t *testing.T, scope string, upstream http.HandlerFunc) (*controlFleet, *lockedBuffer) {
 	received := new(lockedBuffer)
 	hook := serve(t, func(_ http.ResponseWriter, r *http.Request) {
@@ -144,7 +144,7 @@ func startCreditFleet(t *testing.T, scope string, upstream http.HandlerFunc) (*c
 pools: [{name: app, endpoints: [{address: %q}]}]
 policies:
   - {name: credit, dimensions: [customer], algorithm: quota, limit: 10, window: never, scope: %s,
-     cost: 'request.path == "/slow" ? 9 : 1', settle: "1"}
+     cost: 'request.path == "/slow" ? 9 : 1', settle: "response.status == 200 ? 1 : response.json.cost"}
 events: {quota_thresholds: [80%%], webhooks: [{name: shop, url: "http://%s", types: [quota.threshold, key.expired]}]}
 control: {postgres: %q}`, serve(t, upstream).addr, scope, hook.addr, servers.StartPostgres(t).DSN)
 	if scope == "strict" {
@@ -191,6 +191,9 @@ func TestThresholdsAreSentOnceForTheFleet(t *testing.T) {
 
 			f.keyGets(200, key, 0, 1, 2, 0, 1, 2, 0)
 			expect("weir.quota.threshold acme 8")
+			f.write(0, "DELETE", "keys/acme?policy=credit", "")
+			f.keyGets(200, key, 0, 1, 2, 0, 1, 2, 0, 1)
+			expect("weir.quota.threshold acme 8")
 			f.nodes[0].stop()
 			f.nodes[0] = f.nodes[0].again()
 			f.write(0, "POST", "customers/acme/top-ups", `{"policy": "credit", "units": 3}`)
@@ -202,21 +205,30 @@ func TestThresholdsAreSentOnceForTheFleet(t *testing.T) {
 
 func TestRequestDuringADowngradeLeavesTopUpsAlone(t *testing.T) {
 	t.Parallel()
-	for scope, buysFirst := range map[string]bool{"cluster": false, "strict": true} {
-		t.Run(scope, func(t *testing.T) {
+	for _, row := range []struct {
+		scope        string
+		buysFirst    bool
+		status, cost int
+	}{
+		{scope: "cluster", status: 200, cost: 1},
+		{scope: "strict", buysFirst: true, status: 200, cost: 1},
+		{scope: "cluster", buysFirst: true, status: 202, cost: 9},
+	} {
+		t.Run(fmt.Sprint(row.scope, row.status), func(t *testing.T) {
 			t.Parallel()
 			var upstreamSaw lockedBuffer
 			slow := make(chan struct{})
 			release := sync.OnceFunc(func() { close(slow) })
 			defer release()
-			f, _ := startCreditFleet(t, scope, func(http.ResponseWriter, *http.Request) {
+			f, _ := startCreditFleet(t, row.scope, func(w http.ResponseWriter, _ *http.Request) {
 				fmt.Fprint(&upstreamSaw, "slow")
 				<-slow
+				w.WriteHeader(row.status)
 			})
 			f.write(0, "POST", "customers", `{"name": "acme"}`)
 			key := f.write(0, "POST", "api-keys", `{"customer": "acme"}`).Key
 			buy := sync.OnceFunc(func() { f.write(0, "POST", "customers/acme/top-ups", `{"policy": "credit", "units": 3}`) })
-			if buysFirst {
+			if row.buysFirst {
 				buy()
 			}
 			var request sync.WaitGroup
@@ -231,7 +243,7 @@ func TestRequestDuringADowngradeLeavesTopUpsAlone(t *testing.T) {
 					Left []struct{ Limit, Remaining int }
 				}
 				f.nodes[0].decodeAdmin("GET", "customers/acme", &c)
-				return c.Left[0].Limit == 4 && c.Left[0].Remaining == 3
+				return c.Left[0].Limit == 3+row.cost && c.Left[0].Remaining == 3
 			})
 		})
 	}

@@ -335,6 +335,9 @@ func (b *Bill) DelayedBy() string {
 
 // Settle keeps what was spent and frees the seats. Only the first Settle or Refund counts.
 func (b *Bill) Settle(now mono.Time) {
+	if hasEnded := b.settled || b.refunded; b.correctable && !hasEnded && !b.gone && b.refusedBy == nil {
+		b.reportLateEstimates(now)
+	}
 	b.settled = !b.refunded
 	if b.seated || b.correctable {
 		b.tapeEnd(now)

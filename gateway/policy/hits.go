@@ -274,6 +274,9 @@ func (h *Hit) credit(now mono.Time) {
 	h.refused = -1
 	for i, u := range b.uses {
 		d, n := &h.decisions[i], h.cost(u.p)
+		if c := h.Request.Caller.Customer; c != nil && u.v.row == 0 {
+			n = entitlement{credits: c.Credits}.credit(u.p, now).Refundable(n, d.Left)
+		}
 		switch {
 		case u.v.uncounted:
 		case u.v.inStore() && b.remote.chargedBy == byStore:

@@ -168,14 +168,24 @@ func (b *Bill) reprice(at stage, now mono.Time) {
 		u.n = n
 		u.repriced = true
 		b.correctStep(i, n, now)
-		if c := b.req.Caller.Customer; c != nil && !u.p.settle.Needs().Messages {
-			u.reportIfLate(b.set.registry, c, now)
+		u.reportIfLate(b.set.registry, b.req.Caller.Customer, now)
+	}
+}
+
+// reportLateEstimates is for the estimates that become final because nothing has corrected them.
+func (b *Bill) reportLateEstimates(now mono.Time) {
+	for i := range b.uses {
+		if u := &b.uses[i]; u.p.settle != nil && !u.repriced {
+			u.reportIfLate(b.set.registry, b.req.Caller.Customer, now)
 		}
 	}
 }
 
-// reportIfLate reports a settled cost if the customer's limit was lowered since the request began. then is the customer of that time.
+// reportIfLate reports a final cost if the customer's limit was lowered since the request began. then is the customer of that time.
 func (u *use) reportIfLate(g *Registry, then *customer.Customer, now mono.Time) {
+	if then == nil || u.p.settle.Needs().Messages { // Messages are paid for as they pass.
+		return
+	}
 	current := g.Customers.Customer(then.Name)
 	if current == then || current == nil || u.n == 0 || g.OnLateCost == nil {
 		return

@@ -48,6 +48,14 @@ func (c Credit) Raise(limit int64) int64 {
 // Owed returns the units that the customer had spent beyond its limits and top-ups at the checkpoint.
 func (c Credit) Owed() int64 { return max(c.Spent-c.Covered+c.Retired-c.Units, 0) }
 
+// Refundable returns how much of a refund a customer with left units gets. What a former, higher limit has covered never becomes credit.
+func (c Credit) Refundable(refund, left int64) int64 {
+	if c.Covered <= c.Base {
+		return refund
+	}
+	return min(refund, max(c.Added()-left, 0))
+}
+
 // Next returns the checkpoint at a count, from which on base is the limit. The units since the last checkpoint go to the
 // previous limit as far as that had room, and the rest to the top-ups. Whatever was spent before the first top-up is covered.
 func (c Credit) Next(spent, base int64) Checkpoint {

@@ -64,3 +64,17 @@ func TestStaleCountCoversNothingTwice(t *testing.T) {
 		t.Errorf("the limit has covered %d of 600 units", c.Covered)
 	}
 }
+
+func TestRefundAfterADowngradeCreatesNoCredit(t *testing.T) {
+	for _, row := range []struct{ base, left, want int64 }{
+		{base: 0, left: 10, want: 0},
+		{base: 0, left: 7, want: 3},
+		{base: 0, left: 0, want: 5},
+		{base: 100, left: 70, want: 5},
+	} {
+		c := Credit{Units: 10, Checkpoint: Checkpoint{Number: 2, Base: row.base, Spent: 40, Covered: 40}}
+		if got := c.Refundable(5, row.left); got != row.want {
+			t.Errorf("%+v: %d units are refunded", row, got)
+		}
+	}
+}

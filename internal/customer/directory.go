@@ -240,6 +240,24 @@ func (d *Directory) Shadowed() (names []string) {
 	return names
 }
 
+// OwnerlessKeys returns, by name, the ids of the keys that would work if a customer had that name.
+func (d *Directory) OwnerlessKeys(now time.Time) map[string][]string {
+	d.writing.Lock()
+	defer d.writing.Unlock()
+	ids := map[string][]string{}
+	for _, a := range d.accounts {
+		if a.active.Load() != nil {
+			continue
+		}
+		for _, k := range a.keys {
+			if !k.terms.revoked && (k.terms.expires.IsZero() || now.Before(k.terms.expires)) {
+				ids[a.name] = append(ids[a.name], k.id)
+			}
+		}
+	}
+	return ids
+}
+
 // KeysOf returns the sorted ids of the keys that name a customer, whether they are valid or not.
 func (d *Directory) KeysOf(name string) (ids []string) {
 	d.writing.Lock()

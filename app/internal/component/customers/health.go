@@ -125,6 +125,12 @@ func (r *Registry) Warnings() (all []string) {
 	if ids := r.placeholderKeys(); len(ids) > 0 {
 		add("the API keys %s are placeholders such as NULL, which anybody can guess: end them with weir api-keys revoke ID", some(ids))
 	}
+	if keys := r.directory.OwnerlessKeys(time.Now()); len(keys) > 0 {
+		ids := slices.Concat(slices.Collect(maps.Values(keys))...)
+		slices.Sort(ids)
+		add("the customers %s are no longer in the file, but their stored API keys %s would work for a new customer of the same name: "+
+			"revoke them with weir api-keys revoke ID", some(slices.Sorted(maps.Keys(keys))), some(ids))
+	}
 	all = append(all, r.missingPlans(r.conf())...)
 	all = append(all, r.idleLimits()...)
 	all = append(all, r.topUps.idleTopUps(r.conf().Policies)...)
@@ -238,7 +244,7 @@ func (r *Registry) isStored(name string) bool {
 	return len(stored.CustomerIn(r.store.State(), name).History) > 0
 }
 
-// Prepare warns of a file that drops a customer or a plan in use.
+// Prepare warns of a file that drops a customer or a plan in use, or that revives stored keys.
 func (r *Registry) Prepare(file *config.Config) (change component.Change, err error) {
 	active := r.from.Config.Active()
 	if active == nil {
@@ -260,6 +266,11 @@ func (r *Registry) Prepare(file *config.Config) (change component.Change, err er
 	if unlisted != nil {
 		warn("%s left the file, but a token, certificate or password with such a name still passes: keep the customer with "+
 			"suspended: true, or write unknown_customer: deny on the routes", some(unlisted))
+	}
+	for name, ids := range r.directory.OwnerlessKeys(time.Now()) {
+		if next[name] != nil {
+			warn("%s: %s%s", name, inheritedKeys, some(ids))
+		}
 	}
 	for _, text := range r.missingPlans(file) {
 		warn("%s", text)

@@ -163,3 +163,17 @@ func TestCustomersOfAMissingPlanAreNamed(t *testing.T) {
 	f.follow()
 	expectWarning(t, f.Warnings(), `lacks the plan "former" of 2 customers (ada, bolt)`)
 }
+
+func TestKeysThatOutlastTheirCustomerAreReported(t *testing.T) {
+	f := start(t, "")
+	key := f.issueKey("listed", "")
+	f.directory.SetFile(nil, nil)
+	expectWarning(t, f.Warnings(), "their stored API keys "+key.ID)
+	change, err := f.Prepare(parse(t, file("")))
+	must(t, err)
+	expectWarning(t, []string{change.Warnings.Error()}, inheritedKeys+key.ID)
+	f.send("POST /api/v1/api-keys/"+key.ID+"/revoke", "", 200)
+	if warnings := f.Warnings(); warnings != nil {
+		t.Errorf("after the revocation: %q", warnings)
+	}
+}

@@ -113,13 +113,14 @@ func (f *noticeFinder) crossedThresholds(ctx context.Context, q policy.CustomerQ
 	for batch := range slices.Chunk(customers, readAtOnce) {
 		now := mono.Now()
 		end := q.End(now.Wall())
+		resets := resetLog{state: f.store.State(), policy: p, end: end} // It must not be newer than the balances.
 		balances := q.Balances(now, batch...)
 		if !slices.ContainsFunc(balances, func(b policy.Balance) bool { return b.Spent >= 0 }) || ctx.Err() != nil {
 			break // Redis is down, and each further batch would wait for it.
 		}
 		find := func() (found []notice) {
 			for i, b := range balances {
-				found = append(found, f.thresholdsOf(p, batch[i], b, end, shares)...)
+				found = append(found, f.thresholdsOf(batch[i], b, resets, shares)...)
 			}
 			return found
 		}
@@ -135,14 +136,15 @@ func (f *noticeFinder) crossedThresholds(ctx context.Context, q policy.CustomerQ
 	return all
 }
 
-// thresholdsOf returns the unsent events of one balance, whose period has that end.
-func (f *noticeFinder) thresholdsOf(p *config.Policy, c *customer.Customer, b policy.Balance, end time.Time, shares []config.Percent) (all []notice) {
+// thresholdsOf returns the unsent events of one balance.
+func (f *noticeFinder) thresholdsOf(c *customer.Customer, b policy.Balance, resets resetLog, shares []config.Percent) (all []notice) {
+	p, end := resets.policy, resets.end
 	for _, share := range shares {
 		if !hasUsed(b, share) {
 			break
 		}
 		under := func(name string) notice {
-			return newNotice(event.QuotaThreshold, c.Name, name, end.Unix(), b.Limit, b.Credit.Canceled, b.Credit.Retired, share)
+			return newNotice(event.QuotaThreshold, c.Name, name, end.Unix(), b.Limit, b.Credit.Canceled, resets.total(c.Name), share)
 		}
 		n := under(p.Name)
 		if f.wasSent(n) || slices.ContainsFunc(p.FormerNames, func(name string) bool { return f.wasSent(under(name)) }) {

@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
+	"time"
 
+	"weir/control"
 	"weir/gateway/policy"
 	"weir/internal/api"
 	"weir/internal/customer"
+	"weir/internal/customer/stored"
 	"weir/internal/mono"
 )
 
@@ -18,9 +20,11 @@ type resetter = func(policy.Reset) (policy.KeyReset, error)
 
 // Reset applies a reset of counts so that it refills a customer's limit, and not the top-ups that it has spent.
 func (k *Checkpoints) Reset(ctx context.Context, reset policy.Reset, apply resetter) (policy.KeyReset, error) {
+	var cleared []wallet
 	var before checkpoints
 	reset.Before = func(refs []policy.KeyRef) (err error) {
-		if before, err = k.checkpointsOf(ctx, refs); err != nil {
+		cleared = k.walletsOf(refs)
+		if before, err = k.checkpointsOf(ctx, cleared); err != nil {
 			return err
 		}
 		if err := k.write(ctx, before); err != nil {
@@ -31,28 +35,43 @@ func (k *Checkpoints) Reset(ctx context.Context, reset policy.Reset, apply reset
 	done, err := apply(reset)
 	if errors.Is(err, policy.ErrStoreDown) { // Only the counts in Redis are still there.
 		for name, q := range k.allowances.quotas() {
-			maps.DeleteFunc(before, func(w wallet, _ customer.Checkpoint) bool { return w.quota == name && q.Config().Scope == "strict" })
+			cleared = slices.DeleteFunc(cleared, func(w wallet) bool { return w.quota == name && q.Config().Scope == "strict" })
 		}
 	} else if err != nil {
 		return done, err
 	}
-	if len(before) == 0 {
-		return done, err
+	ctx = context.WithoutCancel(ctx)
+	if len(before) > 0 {
+		retire := func(_ wallet, latest customer.Checkpoint) customer.Checkpoint { return latest.Reset() }
+		if err := k.update(ctx, cleared, retire); err != nil {
+			done.Warnings = append(done.Warnings, fmt.Sprintf("the customer can spend its top-ups again until you repeat the reset: %v", err))
+		}
 	}
-	retire := func(_ wallet, latest customer.Checkpoint) customer.Checkpoint { return latest.Reset() }
-	if err := k.update(context.WithoutCancel(ctx), slices.Collect(maps.Keys(before)), retire); err != nil {
-		done.Warnings = append(done.Warnings, fmt.Sprintf("the customer can spend its top-ups again until you repeat the reset: %v", err))
+	if err := k.armThresholds(ctx, cleared); err != nil {
+		done.Warnings = append(done.Warnings, fmt.Sprintf("quota.threshold events are not sent again until you repeat the reset: %v", err))
 	}
 	return done, err
 }
 
-// checkpointsOf returns a new checkpoint for each wallet whose count is among refs.
-func (k *Checkpoints) checkpointsOf(ctx context.Context, refs []policy.KeyRef) (checkpoints, error) {
+// walletsOf returns the wallets whose counts are among refs, including those without top-ups.
+func (k *Checkpoints) walletsOf(refs []policy.KeyRef) (all []wallet) {
+	for name, q := range k.allowances.quotas() {
+		for c := range k.allowances.directory.Billable() {
+			if slices.ContainsFunc(refs, func(ref policy.KeyRef) bool { return q.Counts(c.Name, ref) }) {
+				all = append(all, wallet{c.Name, name})
+			}
+		}
+	}
+	return all
+}
+
+// checkpointsOf returns a new checkpoint for each of the wallets whose customer has top-ups.
+func (k *Checkpoints) checkpointsOf(ctx context.Context, wallets []wallet) (checkpoints, error) {
 	points := checkpoints{}
 	now := mono.Now()
 	for name, q := range k.allowances.quotas() {
 		for _, c := range k.toppedUp() {
-			if !slices.ContainsFunc(refs, func(ref policy.KeyRef) bool { return q.Counts(c.Name, ref) }) {
+			if !slices.Contains(wallets, wallet{c.Name, name}) {
 				continue
 			}
 			spent := k.balances(ctx, q, now, c)[0].Spent
@@ -63,4 +82,26 @@ func (k *Checkpoints) checkpointsOf(ctx context.Context, refs []policy.KeyRef) (
 		}
 	}
 	return points, nil
+}
+
+// armThresholds records the resets of some counts in the [resetLog].
+func (k *Checkpoints) armThresholds(ctx context.Context, wallets []wallet) error {
+	if len(wallets) == 0 || len(k.allowances.conf().Events.QuotaThresholds) == 0 {
+		return nil
+	}
+	if err := k.store.Missing(); err != nil { // A commit would hide that the store's file is missing.
+		return err
+	}
+	quotas := k.allowances.quotas()
+	_, err := k.store.Change(ctx, k.commit(stored.SendAction), func(state *control.State) (values, error) {
+		entries := values{}
+		for _, w := range wallets {
+			if q, exists := quotas[w.quota]; exists {
+				key, value := resetLog{state: state, policy: q.Config(), end: q.End(time.Now())}.next(w.customer)
+				entries[key] = value
+			}
+		}
+		return entries, nil
+	})
+	return err
 }

@@ -1,0 +1,69 @@
+// Package newpath keeps a rewrite from leading past another route's guards. It serves routes with judge: new_path.
+package newpath
+
+import (
+	"weir/config"
+	"weir/gateway/request"
+	"weir/gateway/route"
+	"weir/gateway/verdict"
+)
+
+// Guard knows which paths of a route's endpoints belong to other routes. It is immutable.
+type Guard struct {
+	table     *route.Table
+	spellings *route.Spellings
+	closed    []bool // It says, by rule, that the other route has guards or limits which this one lacks.
+	method    string // It is empty unless the rewrite sets the method.
+}
+
+var guardedElsewhere = verdict.Verdict{
+	Reason: verdict.Forbidden,
+	Detail: "this path is rewritten to one that another route guards or limits",
+}
+
+// Compile returns the guard of a rewrite. The neighbors have indexes of routes and of rules.
+func Compile(rewrite *config.Rewrite, neighbors []config.Neighbor, routes []config.Route, rules []route.Rule) (*Guard, error) {
+	g := &Guard{method: rewrite.Method}
+	var own []route.Rule
+	var loose []bool
+	for _, n := range neighbors {
+		rule, other := rules[n.Route], &routes[n.Route]
+		isClosed := n.Lacks != ""
+		if !isClosed && other.Rewrite.ChangesPath() { // Its pattern may be too wide for an exception.
+			continue
+		}
+		isWholeSite := n.Path == "/*" && rewrite.Host == ""
+		if isClosed && !isWholeSite { // The endpoint may serve the path for any host.
+			rule.Hosts = nil
+		}
+		rule.Path = n.Path
+		own = append(own, rule)
+		g.closed = append(g.closed, isClosed)
+		loose = append(loose, isClosed && !other.Match.ExactSpelling)
+	}
+	var err error
+	if g.table, err = route.Compile(own); err != nil {
+		return nil, err
+	}
+	g.spellings = g.table.Spellings(func(rule int) bool { return loose[rule] })
+	return g, nil
+}
+
+// Judge refuses a request whose rewritten path another route guards. It returns the client's path and the new one.
+func (g *Guard) Judge(r *request.Request, rewritten []byte) (*[2]string, verdict.Verdict) {
+	normalized, err := route.Normalize(nil, rewritten)
+	if err != nil {
+		return nil, verdict.Bad("the route's rewrite turns this path into an invalid one")
+	}
+	normal, path := r.NormalPath, r.Path()
+	r.NormalPath = string(normalized)
+	n, _ := r.Match(g.table, g.method)
+	isClosed := n >= 0 && g.closed[n] || r.Lookalikes(g.spellings, n, g.method) != nil
+	paths := &[2]string{path, r.Path()}
+	r.NormalPath = normal
+	r.SetPath(path)
+	if isClosed {
+		return paths, guardedElsewhere
+	}
+	return paths, verdict.Verdict{}
+}

@@ -41,6 +41,14 @@ func TestRetryAllocates(t *testing.T) {
 	}
 }
 
+func TestJSONDimensionAllocates(t *testing.T) {
+	k := dial(t, chatGateway(t, "ip,model"))
+	request, end := chatRequest(), []byte("{}")
+	if n := allocations(500, func() { k.roundTrip(request, end) }); n > 0.05 && !raceEnabled {
+		t.Errorf("%v allocations per request", n)
+	}
+}
+
 func TestSwitchesAllocate(t *testing.T) {
 	wantNoAllocation(t, "switches: [{name: a}, {name: b, share: 99%, by: ip}]\n")
 }

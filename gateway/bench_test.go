@@ -104,3 +104,34 @@ func BenchmarkHit(b *testing.B) {
 		k.roundTrip(request, end)
 	}
 }
+
+// chatRequest is the request of the json row in tests/bench: a conversation of 4 kB, with the model's name at its end.
+func chatRequest() []byte {
+	paragraph := strings.Repeat("The quick brown fox jumps over the lazy dog. ", 5) + `Is that so?\n`
+	message := `{"role":"user","content":"` + strings.Repeat(paragraph, 4) + `"}`
+	body := `{"messages":[` + strings.Repeat(message+",", 3) + message + `],"max_tokens":1024,"temperature":0.7,"model":"large"}`
+	body += "\r\n\r\n" // plainUpstream answers after an empty line.
+	return fmt.Appendf(nil, "POST / HTTP/1.1\r\nHost: a\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s", len(body), body)
+}
+
+// chatGateway has one limit, which counts by the given dimensions.
+func chatGateway(tb testing.TB, dimensions string) *Gateway {
+	return newGateway(tb, poolYAML("", plainUpstream(tb, "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}"))+`
+dimensions: [{name: model, from: "json:model"}]
+routes: [{name: all, pool: api}]
+policies: [{name: rate, limit: 100000000, dimensions: [`+dimensions+`]}]`)
+}
+
+// BenchmarkJSON is BenchmarkProxy for chatRequest, without and with a json: dimension.
+func BenchmarkJSON(b *testing.B) {
+	for _, dimensions := range []string{"ip", "ip,model"} {
+		b.Run(dimensions, func(b *testing.B) {
+			k := dial(b, chatGateway(b, dimensions))
+			request, end := chatRequest(), []byte("{}")
+			b.ReportAllocs()
+			for b.Loop() {
+				k.roundTrip(request, end)
+			}
+		})
+	}
+}

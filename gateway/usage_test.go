@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"weir/gateway/policy"
+	"weir/gateway/request"
+	"weir/tls"
 	"weir/usage"
 )
 
@@ -175,4 +177,29 @@ func TestUsageOfARunningTunnel(t *testing.T) {
 	eventually(t, func() bool { return booked(g, sums) == ":1/0/0/3/7 p:1/0/0/3/7 q:1/0/0/0/7" })
 	c.Close()
 	eventually(t, func() bool { return booked(g, sums) == ":1/0/0/7/7 p:1/0/0/3/7 q:1/0/0/7/7" })
+}
+
+func TestUsageOfAStreamingBatch(t *testing.T) {
+	g := newGateway(t, fmt.Sprintf(tenantPays, "")+poolYAML("", "127.0.0.1:1")+
+		"routes: [{name: r, pool: api}]\npolicies: [{name: p, limit: 99, cost: request.json.n}]")
+	s := g.Snapshot()
+	r, _ := request.Parse(s.Rules, new(tls.Conn), "POST /"+benchHead)
+	m, _ := s.Match(r)
+	s.AdmitBody(r, []byte(`[{"n":3},{"n":4}]`), &Admission{Match: m})
+	var bill policy.Bill
+	bill.Open(s.Policies, r)
+	bill.Charge(m.Route.policies, r, nil)
+	sums := usage.Tally{}
+	f := func(want string) {
+		t.Helper()
+		if got := booked(g, sums); got != ":"+want+" p:"+want {
+			t.Errorf("got %q, want %q in both rows", got, want)
+		}
+	}
+	bill.Progress(0, 5)
+	f("2/0/0/7/5")
+	bill.Progress(0, 8)
+	f("2/0/0/7/8")
+	bill.Record(&usage.Counts{Requests: 1, BytesOut: 9})
+	f("2/0/0/7/9")
 }

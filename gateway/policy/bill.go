@@ -136,8 +136,9 @@ func (b *Bill) Charge(route *Route, r *request.Request, c Client) verdict.Verdic
 
 // batchCall is one call of a batch, with what it costs by itself.
 type batchCall struct {
-	request *request.Request
-	uses    []use
+	request  *request.Request
+	uses     []use
+	recorded recordedCounts
 }
 
 // planCalls sets b.uses to what plan appends for r. For a batch it adds up the calls by bucket, so that all are charged or none.
@@ -154,7 +155,7 @@ func (b *Bill) planCalls(r *request.Request, plan func([]use, *request.Request) 
 	places := map[bucket]int{}
 	for _, call := range r.Batch() {
 		uses := plan(nil, call)
-		b.calls = append(b.calls, batchCall{call, uses})
+		b.calls = append(b.calls, batchCall{request: call, uses: uses})
 		r.Priority = min(r.Priority, call.Priority)
 		for _, u := range uses {
 			at := bucket{u.v.listed, u.key}

@@ -64,10 +64,13 @@ type entry struct {
 	// Envoy's cost after the response sets those units too, even if its policy is a shadow or doesn't apply.
 	paysAfter bool
 	reported  int64
-	recorded  struct{ requests, units, bytesIn, bytesOut int64 }
+	recorded  recordedCounts
 	asker     *request.Request
 	entered   bool // the meter's Activity has the request
 }
+
+// recordedCounts is what the meter has of a request so far.
+type recordedCounts struct{ requests, units, bytesIn, bytesOut int64 }
 
 // Open has the books count r, which must stay valid until Record.
 func (b *Bill) Open(s *Set, r *request.Request) {
@@ -132,8 +135,11 @@ func (b *Bill) payerKey() limiter.Key {
 // Progress counts a running stream with its bytes so far, so that each part belongs to its own minute and survives a crash.
 // Calls must not overlap with each other or with Messages.
 func (b *Bill) Progress(bytesIn, bytesOut int64) {
+	used := usage.Counts{Requests: 1, BytesIn: bytesIn, BytesOut: bytesOut}
 	if b.calls == nil {
-		b.record(&usage.Counts{Requests: 1, BytesIn: bytesIn, BytesOut: bytesOut}, false)
+		b.record(&used, false)
+	} else if b.meter != nil {
+		b.recordCalls(used, false)
 	}
 }
 
@@ -147,7 +153,7 @@ func (b *Bill) Record(used *usage.Counts) {
 		defer b.meter.Activity.Leave()
 	}
 	if b.calls != nil {
-		b.recordCalls(*used)
+		b.recordCalls(*used, true)
 		return
 	}
 	// The usual request costs the same at all its policies, and is counted without another look at them.
@@ -162,12 +168,18 @@ func (b *Bill) Record(used *usage.Counts) {
 }
 
 // recordCalls counts each call of a batch as a request with its own dimensions. The first has the bytes and the time.
-func (b *Bill) recordCalls(used usage.Counts) {
-	for _, call := range b.calls {
+func (b *Bill) recordCalls(used usage.Counts, final bool) {
+	for i, call := range b.calls {
+		if !final && i > 0 && call.recorded.requests > 0 {
+			return // Only the first call's counts grow during a stream.
+		}
 		own := b.billOf(call)
+		own.entered = true // The batch has entered for all its calls.
+		own.recorded = call.recorded
 		own.Open(b.set, call.request)
 		own.FindPayer()
-		own.Record(new(used))
+		own.record(new(used), final)
+		b.calls[i].recorded = own.recorded
 		used.BytesIn, used.BytesOut = 0, 0
 		used.Time = 0
 	}
@@ -176,7 +188,6 @@ func (b *Bill) recordCalls(used usage.Counts) {
 // billOf returns a bill that counts one call of a batch. It can't charge.
 func (b *Bill) billOf(call batchCall) *Bill {
 	own := &Bill{uses: call.uses, charged: charged{set: b.set, refunded: b.refunded, refusedBy: b.refusedBy}}
-	own.uneven = true // so that Record looks at each use
 	own.priced = slices.ContainsFunc(call.uses, func(u use) bool { return b.set.prices(u.p) })
 	return own
 }

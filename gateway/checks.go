@@ -7,6 +7,7 @@ import (
 
 	"weir/config"
 	"weir/gateway/internal/auth"
+	"weir/gateway/internal/jsoncall"
 	"weir/gateway/policy"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
@@ -163,4 +164,16 @@ func headersOnlyProve(c *config.Config) bool {
 		}
 	}
 	return len(c.Routes) > 0 && !slices.ContainsFunc(c.Dimensions, readsHeaders)
+}
+
+// admitBody reads the body of a check.
+func (c *check) admitBody(r *request.Request) verdict.Verdict {
+	s, q := c.snapshot, c.question
+	rules := s.unroutedBody
+	if c.Route != nil {
+		rules = c.Route.body
+	} else if len(q.Policies) > 0 {
+		rules = jsoncall.NewRules(s.bodyReaders.OfPolicies(q.Policies), s.billedByBody(), nil)
+	}
+	return s.admitText(r, q.Body, rules, &c.Admission, q)
 }

@@ -11,6 +11,7 @@ import (
 	"weir/gateway/caching"
 	"weir/gateway/client"
 	"weir/gateway/internal/fastedge"
+	"weir/gateway/internal/jsoncall"
 	"weir/gateway/internal/newpath"
 	"weir/gateway/policy"
 	"weir/gateway/recode"
@@ -58,7 +59,7 @@ func (g *Gateway) Compile(c *config.Config) (_ *Snapshot, err error) {
 	}
 	s.bodyReaders = policy.FindBodyReaders(s.Policies)
 	s.bodyReader = recode.Reader(&g.recoding)
-	s.unroutedBody = s.newBodyRules(s.bodyReaders.OfRoute("", false), nil, true)
+	s.unroutedBody = jsoncall.NewRules(s.bodyReaders.OfRoute("", false), s.billedByBody(), nil)
 	s.rls = g.compileRLS(c)
 	s.compileServiceFields()
 	s.descriptor, _ = s.Rules.Lookup(config.DescriptorDimension)
@@ -127,7 +128,7 @@ func (g *Gateway) compileRoute(s *Snapshot, c *config.Route, rule *route.Rule) (
 		}
 	}
 	if c.PoolBy != "" {
-		r.choice = compilePoolChoice(c, r.Targets, s.Rules)
+		r.choice = newPoolChoice(s.Rules.Index(c.PoolBy), c.Split, r.Targets)
 		reads = append(reads, r.choice.dimension)
 	}
 	if c.Sticky != "" {
@@ -181,6 +182,32 @@ func (g *Gateway) compileRoute(s *Snapshot, c *config.Route, rule *route.Rule) (
 	}
 	s.compileBody(r, reads)
 	return r, nil
+}
+
+// compileBody sets r.body. reads is the dimensions that the route itself depends on.
+func (s *Snapshot) compileBody(r *Route, reads []int) {
+	c := r.Conf
+	if c.IgnoreBody || c.Respond != nil && r.turnsAway() {
+		return
+	}
+	needs := s.bodyReaders.OfRoute(c.Name, c.Usage)
+	needs.Enforced = needs.Enforced || r.priorityFrom != nil && s.Rules.ReadsBody(r.priorityFrom)
+	dims := s.Rules.FromBody(reads...)
+	if !c.Usage && c.Redirect == nil {
+		dims |= s.billedByBody()
+	}
+	r.body = jsoncall.NewRules(needs, dims, &c.Request.JSON)
+}
+
+// billedByBody returns a bit for each dimension of the body by which usage is recorded.
+func (s *Snapshot) billedByBody() (dims uint64) {
+	if !s.Conf.Usage.Enabled {
+		return 0
+	}
+	for _, name := range s.Conf.Usage.By {
+		dims |= s.Rules.FromBody(s.Rules.Index(name))
+	}
+	return dims
 }
 
 // Install puts a snapshot in force. It can't fail, as Compile has tried everything that could.

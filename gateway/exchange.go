@@ -10,9 +10,11 @@ import (
 	"weir/gateway/caching"
 	"weir/gateway/client"
 	"weir/gateway/internal/auth"
+	"weir/gateway/internal/jsoncall"
 	"weir/gateway/load"
 	"weir/gateway/policy"
 	"weir/gateway/pool"
+	"weir/gateway/recode"
 	"weir/gateway/relay"
 	"weir/gateway/request"
 	"weir/gateway/transform"
@@ -111,6 +113,48 @@ func (x *exchange) admit(by auth.Entrance) verdict.Verdict {
 		x.relay.Use(&x.Route.Route)
 	}
 	return v
+}
+
+// readJSON reads the body of an admitted request, and admits its calls.
+func (x *exchange) readJSON() verdict.Verdict {
+	r, rules, reader := &x.request, x.Route.body, x.snapshot.bodyReader
+	if r.Caller.Proof == request.Preflight {
+		return verdict.Verdict{}
+	}
+	isForm, v := rules.CheckHead(r, x.client.Left())
+	if !rules.Enforced && (v.Refuses() || x.client.Left() < 0) {
+		return verdict.Verdict{}
+	}
+	if v.Refuses() {
+		return v
+	}
+	waits := !x.client.Here()
+	text, v := x.relay.ReadAhead(reader, rules.Limit)
+	if v.Refuses() {
+		return v
+	}
+
+	if x.json == nil {
+		x.json = new(request.Body)
+	}
+	r.Body = x.json
+	if waits {
+		r.Body.ReadAt = mono.Now()
+	}
+	if v = rules.Parse(r, text, isForm); v.Refuses() {
+		return v
+	}
+	if n := len(r.Batch()); n > 0 && !x.relay.Hold(reader, n*jsoncall.Bytes) {
+		return recode.NoRoom
+	}
+	return x.snapshot.admitCalls(r, rules, &x.Admission, nil)
+}
+
+// dropJSON frees a large body when its response begins, unless something may still read it.
+func (x *exchange) dropJSON() {
+	if b := x.request.Body; b != nil && b.Calls == nil && !x.Route.body.AtSettle && x.relay.DropBody() {
+		b.Reset()
+	}
 }
 
 // owesNothing reports whether the request was charged, and then refused before an endpoint or the cache served it.

@@ -28,8 +28,8 @@ func (x *exchange) serveForwardAuth() verdict.Verdict {
 		return v
 	}
 	if body := x.Route.body; body != nil && body.Enforced && !x.Preflight {
-		x.relay.Failure = noBodyToDecide.Detail
-		return noBodyToDecide
+		x.relay.Failure = "the route reads the request's body, which forward auth does not send: see ignore_body"
+		return verdict.Verdict{Reason: verdict.Internal, Detail: x.relay.Failure}
 	}
 	if v := x.bill.Charge(x.Route.policies, r, x.client); v.Refuses() {
 		return v

@@ -94,7 +94,7 @@ func (g *Gateway) serve(x *exchange) (v verdict.Verdict) {
 		return x.answerItself()
 	}
 
-	// What does the body ask for, and is there a pool for that? (admit.go, snapshot.go)
+	// What does the body ask for, and is there a pool for that? (package jsoncall, poolby.go)
 	route := x.Route
 	if route.body != nil {
 		if v = x.readJSON(); v.Refuses() {

@@ -2,7 +2,6 @@ package gateway
 
 import (
 	"math/rand/v2"
-	"slices"
 	"sync/atomic"
 
 	"weir/config"
@@ -10,6 +9,7 @@ import (
 	"weir/gateway/caching"
 	"weir/gateway/client"
 	"weir/gateway/internal/auth"
+	"weir/gateway/internal/jsoncall"
 	"weir/gateway/internal/newpath"
 	"weir/gateway/pace"
 	"weir/gateway/policy"
@@ -48,8 +48,8 @@ type Snapshot struct {
 	serviceFields []string // in lower case; a request that another proxy describes must not have them
 
 	bodyReaders  policy.BodyReaders
-	bodyReader   *recode.Route // gives the memory for bodies
-	unroutedBody *bodyRules    // for checks without a route; may be nil
+	bodyReader   *recode.Route   // gives the memory for bodies
+	unroutedBody *jsoncall.Rules // for checks without a route; may be nil
 
 	listeners client.Listeners
 	cache     *cache.Cache // nil: no route has one
@@ -82,19 +82,13 @@ type Route struct {
 	priorityFrom     *request.Dimension // nil: all requests have the route's
 	mirror, fallback *pool.Pool         // may be nil
 
-	body   *bodyRules  // nil: nothing reads the body
-	choice *poolChoice // nil: the route has no pool_by
+	body   *jsoncall.Rules // nil: nothing reads the body
+	choice *poolChoice     // nil: the route has no pool_by
 
 	stickyBy int                       // the index of the dimension, if the split is sticky
 	byPool   map[string]*splitCounters // nil: the route has no split
 
 	judged *atomic.Uint64 // see Gateway.Outcomes
-}
-
-// Target is a pool of a route, with its share of the requests.
-type Target struct {
-	Pool  *pool.Pool
-	Share float64
 }
 
 // fallsBackOn is FallsBack for any reason. A caller who may not call gets no fallback.
@@ -127,43 +121,6 @@ func (r *Route) Priority(req *request.Request) request.Priority {
 	return r.priority
 }
 
-// poolChoice narrows a route's pools by the value of a dimension.
-type poolChoice struct {
-	dimension int
-	byValue   map[string][]Target
-	others    []Target // for all other values; may be empty
-}
-
-// compilePoolChoice groups the targets of a route with pool_by. The shares of each group add up to 1.
-func compilePoolChoice(c *config.Route, targets []Target, rules *request.Rules) *poolChoice {
-	choice := &poolChoice{dimension: rules.Index(c.PoolBy), byValue: map[string][]Target{}}
-	for _, t := range targets {
-		part := c.Split[slices.IndexFunc(c.Split, func(s config.Split) bool { return s.Pool == t.Pool.Name })]
-		if part.For == nil {
-			choice.others = append(choice.others, t)
-			continue
-		}
-		for _, value := range *part.For {
-			choice.byValue[value] = append(choice.byValue[value], t)
-		}
-	}
-	rescale(choice.others)
-	for _, group := range choice.byValue {
-		rescale(group)
-	}
-	return choice
-}
-
-func rescale(group []Target) {
-	sum := 0.0
-	for _, t := range group {
-		sum += t.Share
-	}
-	for i := range group {
-		group[i].Share /= sum
-	}
-}
-
 // TargetsFor returns the pools that may get a request. The caller must not change them.
 func (r *Route) TargetsFor(req *request.Request) []Target {
 	if r.Conf.Sticky != "" {
@@ -178,13 +135,11 @@ func (r *Route) group(req *request.Request) []Target {
 		return r.Targets
 	}
 	value, _ := req.Dimension(r.choice.dimension)
-	if group, ok := r.choice.byValue[value]; ok {
-		return group
-	}
-	if r.choice.others == nil && req.Caller.Proof == request.Preflight { // it has neither a caller nor a body
+	group := r.choice.groupOf(value)
+	if group == nil && req.Caller.Proof == request.Preflight { // it has neither a caller nor a body
 		return r.Targets
 	}
-	return r.choice.others
+	return group
 }
 
 // RequirePool refuses a request for which pool_by finds no pool.

@@ -123,6 +123,7 @@ func TestBodyLimits(t *testing.T) {
 	g.leaves(`[{"model":"small","n":20},{"n":8},{"model":"small","n":30}]`, "a", 50)
 	g.gets(429, `[{"n":1},{"model":"small","n":30},{"model":"small","n":30}]`)
 	g.gets(400, `[{"model":"small"},{"model":"large"}]`)
+	g.gets(400, `[]`)
 	g.gets(400, `[{},[{}]]`)
 	g.gets(400, `[{},{"n":-1}]`)
 	g.gets(400, "["+strings.Repeat("{},", 1000)+"{}]")

@@ -147,6 +147,10 @@ func TestModelRecipe(t *testing.T) {
 	f(chat, `{}`, "", 200, 900)
 	f(chat, `{"stream":true,"stream_options":{"include_usage":false}}`, "", 200, 900)
 	f(chat, `{"stream":false,"stream":true,"stream_options":null}`, "", 200, 900)
+	f(chat, `{"stream":true,"stream_options":{},"Stream_Options":null}`, "", 400, 0)
+	if _, got := fetch(t, "POST", w.url(chat), `{"stream":true,"stream_options":[]}`, jsonHeader); !strings.Contains(got, "must be an object") {
+		t.Errorf("stream_options of the wrong type: %s", got)
+	}
 	f(chat, `{"Stream":true}`, "", 200, 900)
 	f(chat, `{"stream_options":{}}`, "", 400, 0)
 	f(chat, `{}`, "reset", 502, 0)
@@ -167,6 +171,7 @@ func TestModelRecipe(t *testing.T) {
 	reserves(chat, `{"max_tokens":null,"max_output_tokens":1}`, 4096)
 	reserves("/v1/completions", `{"prompt":["a","b"],"max_tokens":10,"best_of":3}`, 60)
 	reserves("/v1/completions", `{"prompt":[1,2],"max_tokens":10}`, 10)
+	reserves("/v1/completions", `{"prompt":[],"max_tokens":10}`, 10)
 	reserves("/v1/responses", `{"max_output_tokens":70}`, 70)
 	reserves("/v1/embeddings", `{"input":"a"}`, 0)
 	reserves("/v1/messages", `{"max_tokens":70}`, 70)

@@ -182,7 +182,7 @@ var stages = [][]string{
 	{"gateway/request", "gateway/probe"}, {"internal/blocklist", "gateway/internal/newpath"},
 	{"gateway/client", "gateway/policy", "gateway/load", "gateway/pace", "gateway/switches", "gateway/internal/auth"},
 	{"gateway/pool", "gateway/tunnel", "gateway/internal/fastedge"},
-	{"gateway/transform"}, {"gateway/recode"}, {"gateway/caching"}, {"gateway/relay"}, {"gateway"}, {"gateway/explain"},
+	{"gateway/transform"}, {"gateway/recode"}, {"gateway/caching", "gateway/internal/jsoncall"}, {"gateway/relay"}, {"gateway"}, {"gateway/explain"},
 }
 
 func init() {

@@ -32,7 +32,11 @@ func (d *Document) tooLong() verdict.Verdict {
 
 // encoded reports whether a message has a content coding.
 func encoded(h *http1.Head) bool {
-	for v := range strings.SplitSeq(joined(h, "content-encoding"), ",") {
+	codings := joined(h, "content-encoding")
+	if codings == "" {
+		return false
+	}
+	for v := range strings.SplitSeq(codings, ",") {
 		if v = strings.Trim(v, " \t"); v != "" && !strings.EqualFold(v, "identity") {
 			return true
 		}

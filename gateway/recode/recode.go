@@ -195,10 +195,11 @@ func (c *Coder) Hold(n int) bool {
 // joined returns the values of all fields of a lower-case name, as one list.
 func joined(h *http1.Head, name string) (list string) {
 	for i := h.Next(name, 0); i >= 0; i = h.Next(name, i+1) {
-		if list != "" {
-			list += ", "
+		if list == "" {
+			list = http1.View(h.Value(i))
+		} else {
+			list += ", " + http1.View(h.Value(i))
 		}
-		list += http1.View(h.Value(i))
 	}
 	return list
 }

@@ -17,7 +17,7 @@ type search struct {
 
 func (s *search) consider(m member) {
 	name := []byte(s.object[m.name+1 : m.nameEnd-1])
-	if len(name) > 0 && s.name != "" && differ(name[0], s.name[0]) {
+	if differ(name, s.name) {
 		return
 	}
 	if bytes.IndexByte(name, '\\') >= 0 {
@@ -31,9 +31,17 @@ func (s *search) consider(m member) {
 	}
 }
 
-// differ reports whether the first bytes of two names already tell them apart.
-func differ(sent, wanted byte) bool {
-	return sent|wanted < utf8.RuneSelf && sent != '\\' && sent|0x20 != wanted|0x20
+// differ reports whether two names can be told apart before their first escape or byte outside of ASCII.
+func differ(sent []byte, wanted string) bool {
+	for i := range min(len(sent), len(wanted)) {
+		if sent[i]|wanted[i] >= utf8.RuneSelf || sent[i] == '\\' {
+			return false
+		}
+		if sent[i]|0x20 != wanted[i]|0x20 {
+			return true
+		}
+	}
+	return false
 }
 
 func (s *search) result() (Value, error) {

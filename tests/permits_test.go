@@ -344,8 +344,16 @@ func TestPermitsSplit(t *testing.T) {
 
 		cut(0)
 		f.awaitShared()
-		c = floodAt(permitted, f.entrances()[1:]...)
-		r.load(c, time.Second)
+
+		// Gateway 2 still gossips that the coordinator is dead. Gateway 1 may reconnect because of that, and its permits are
+		// then reserved for a while. So the load goes on until all permits are in use. They must never be exceeded.
+		for healed := time.Now(); ; {
+			c = floodAt(permitted, f.entrances()[1:]...)
+			r.load(c, time.Second)
+			if db.peak(healed, time.Now()) >= fewWorkers || time.Since(healed) >= recovery {
+				break
+			}
+		}
 		r.expectPeak(db, c, 0, time.Since(c.begin), fewWorkers, "after the split")
 		f.stopAtOnce()
 	})

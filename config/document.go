@@ -11,6 +11,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"weir/gateway/route"
 	"weir/internal/textfile"
 )
 
@@ -48,6 +49,8 @@ type document struct {
 	emptyGuards map[string]string // the warning for each of them
 	weakHashes  map[string]string // the warning about each password file that has some
 
+	tableOnce        sync.Once
+	table            *route.Table
 	bypassesOnce     sync.Once // each status asks for the warnings, and bypasses are costly to find
 	bypasses         []bypass
 	hiddenGuardsOnce sync.Once

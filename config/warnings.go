@@ -177,13 +177,9 @@ func (c *Config) warnOfRoutes(warn func(path, format string, args ...any)) {
 		warn("routes", "there is no route, so every request is answered with 404: write routes: [{name: all, pool: …}]")
 		return
 	}
-	rules := make([]route.Rule, len(c.Routes))
-	for i := range c.Routes {
-		rules[i] = c.Routes[i].Match.rule()
-	}
-	table, err := route.Compile(rules)
-	if err != nil {
-		return // the gateway says why when it compiles the same
+	table := c.routeTable()
+	if table == nil {
+		return
 	}
 	unreachable := map[string]bool{}
 	for i, by := range c.hiddenRoutes(table) {
@@ -198,7 +194,7 @@ func (c *Config) warnOfRoutes(warn func(path, format string, args ...any)) {
 		if file, _ := c.source.fileOf("routes", by); file != ownFile {
 			why = fmt.Sprintf("takes them all, as the first match wins; narrow %s, or move it to a file that is included later", first.Name)
 		}
-		if swapped, err := route.Compile([]route.Rule{rules[i], rules[by]}); err == nil && len(swapped.Unreachable()) > 0 {
+		if r.Match.rule().When == nil && table.Covers(i, by) {
 			why = "matches the same, and the first match wins; remove one, or add a condition to " + first.Name
 		}
 		warn(fmt.Sprintf("routes[%d]", i), "no request reaches the route %s: %s in line %s %s", r.Name, first.Name, line, why)
@@ -211,6 +207,20 @@ func (c *Config) warnOfRoutes(warn func(path, format string, args ...any)) {
 			warn(fmt.Sprintf("policies[%d].routes", i), "the policy %s limits nothing: no request reaches its routes", p.Name)
 		}
 	}
+}
+
+// routeTable returns the table that all warnings share. It is nil if the routes don't compile, which the gateway reports.
+func (c *Config) routeTable() *route.Table {
+	c.source.tableOnce.Do(func() {
+		rules := make([]route.Rule, len(c.Routes))
+		for i := range c.Routes {
+			rules[i] = c.Routes[i].Match.rule()
+		}
+		if table, err := route.Compile(rules); err == nil {
+			c.source.table = table
+		}
+	})
+	return c.source.table
 }
 
 // rule returns m for the route table. A condition stands in it as one that may hold or not.

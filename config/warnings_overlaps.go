@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-
-	"weir/gateway/route"
 )
 
 // maxOverlapTrials bounds the pairs of routes that are compared.
@@ -33,13 +31,9 @@ func (c *Config) findOverlaps() (all []overlap) {
 	if pairs == nil {
 		return nil
 	}
-	rules := make([]route.Rule, len(c.Routes))
-	for i := range c.Routes {
-		rules[i] = c.Routes[i].Match.rule()
-	}
-	table, err := route.Compile(rules)
-	if err != nil {
-		return nil // The gateway says why when it compiles the same.
+	table := c.routeTable()
+	if table == nil {
+		return nil
 	}
 	overlaps, servers, unreachable := table.Overlap(), c.ServersByRoute(), c.hiddenRoutes(table)
 	reported := map[int]bool{}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"weir/gateway/route"
+	"weir/internal/expr"
 )
 
 // This file finds the rewrites that may lead to a path which another route guards, and that don't say whether they are meant to.
@@ -53,18 +54,13 @@ func (c *Config) warnOfOldPaths(warn warnFunc) {
 	}
 }
 
-var quotedPath = regexp.MustCompile(`["']\^?(/[^"']+)["']`)
-
 // namedPaths returns the paths that a policy's expressions compare with.
-func (p *Policy) namedPaths() (paths []string) {
+func (p *Policy) namedPaths() []string {
 	expressions := []string{p.When, p.Cost, p.Settle}
 	for _, o := range p.Overrides {
 		expressions = append(expressions, o.When)
 	}
-	for _, m := range quotedPath.FindAllStringSubmatch(strings.Join(expressions, " "), -1) {
-		paths = append(paths, m[1])
-	}
-	return paths
+	return expr.PathLiterals(strings.Join(expressions, " "))
 }
 
 // rewritesAway reports whether a path is one that r takes and changes.
@@ -113,13 +109,9 @@ func (c *Config) findDetours(skipped func(Neighbor) string) (all []detour) {
 	if !slices.ContainsFunc(c.Routes, isUndecided) {
 		return nil
 	}
-	rules := make([]route.Rule, len(c.Routes))
-	for i := range c.Routes {
-		rules[i] = c.Routes[i].Match.rule()
-	}
-	table, err := route.Compile(rules)
-	if err != nil {
-		return nil // The gateway says why when it compiles the same.
+	table := c.routeTable()
+	if table == nil {
+		return nil
 	}
 	paths := c.EndpointPaths()
 	for i := 0; i < len(c.Routes) && paths.compared < maxDetourTrials; i++ {

@@ -5,8 +5,6 @@ import (
 	"reflect"
 	"slices"
 	"strings"
-
-	"weir/gateway/route"
 )
 
 // A route's guards extend to other spellings of its paths only where those would reach the same pool. This file finds where
@@ -39,13 +37,9 @@ func (c *Config) findBypasses() (all []bypass) {
 		return nil
 	}
 	byName := c.poolIndexes()
-	rules := make([]route.Rule, len(c.Routes))
-	for i := range c.Routes {
-		rules[i] = c.Routes[i].Match.rule()
-	}
-	table, err := route.Compile(rules)
-	if err != nil {
-		return nil // the gateway says why when it compiles the same
+	table := c.routeTable()
+	if table == nil {
+		return nil
 	}
 	overlap, unreachable := table.SpellingOverlap(), table.Unreachable()
 

@@ -13,6 +13,7 @@ import (
 	"weir/gateway/internal/fastedge"
 	"weir/gateway/internal/jsoncall"
 	"weir/gateway/internal/newpath"
+	"weir/gateway/internal/tied"
 	"weir/gateway/policy"
 	"weir/gateway/recode"
 	"weir/gateway/relay"
@@ -86,6 +87,19 @@ func (g *Gateway) Compile(c *config.Config) (_ *Snapshot, err error) {
 		return nil, err
 	}
 	return s, nil
+}
+
+// compileInternalPaths sets s.internal if a route is tied to listeners. rules are those of all routes.
+func (s *Snapshot) compileInternalPaths(rules []route.Rule) (err error) {
+	routes := make([]tied.Route, len(s.Routes))
+	for i, r := range s.Routes {
+		routes[i] = tied.Route{Conf: r.Conf, TurnsAway: r.turnsAway()}
+		if r.Conf.Rewrite.ChangesPath() {
+			routes[i].NewPath = r.Transform.NewPath
+		}
+	}
+	s.internal, err = tied.Compile(s.Conf, s.Rules, routes, rules, s.Table)
+	return err
 }
 
 // compileRoute compiles a route, and its conditions into rule.

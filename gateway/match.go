@@ -52,8 +52,8 @@ func (s *Snapshot) match(r *request.Request, by auth.Entrance, m *Match) (v verd
 		v = m.respelling.apply(r, m.Route.Conf)
 	}
 	if s.internal != nil {
-		if owner := s.internal.owner(r, m.Route); owner != nil {
-			*m = Match{Internal: owner}
+		if owner := s.internal.Owner(r); owner >= 0 {
+			*m = Match{Internal: s.Routes[owner]}
 			r.Route = ""
 		}
 	}

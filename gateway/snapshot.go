@@ -11,6 +11,7 @@ import (
 	"weir/gateway/internal/auth"
 	"weir/gateway/internal/jsoncall"
 	"weir/gateway/internal/newpath"
+	"weir/gateway/internal/tied"
 	"weir/gateway/pace"
 	"weir/gateway/policy"
 	"weir/gateway/pool"
@@ -39,7 +40,7 @@ type Snapshot struct {
 	Blocks   *blocklist.List // the gateway's, which changes without a new snapshot
 
 	spellings      *route.Spellings           // of the routes that are guarded or limited; nil: none is
-	internal       *internalPaths             // nil: no route is tied to listeners
+	internal       *tied.Paths                // nil: no route is tied to listeners
 	listenerRanges map[string]*iprange.Filter // by name; nil if no listener has any
 
 	rls        map[string]*rlsDomain // by name

@@ -97,6 +97,11 @@ func (f *field) refuses(value string, ok bool) string {
 // Covers reports whether the rule broad matches every request that the rule narrow does, leaving When aside.
 func (t *Table) Covers(broad, narrow int) bool { return t.rules[broad].covers(&t.rules[narrow]) }
 
+// NamesHost reports whether rule n has a host pattern that matches a request's host.
+func (t *Table) NamesHost(n int, host string) bool {
+	return len(t.rules[n].hosts) > 0 && t.rules[n].hasHost(strings.TrimSuffix(host, "."))
+}
+
 // covers reports whether every request that o takes is one that r, which has no when, would take.
 func (r *rule) covers(o *rule) bool {
 	for i := range o.hosts {

@@ -2,12 +2,12 @@
 package respell
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
 	"weir/config"
 	"weir/gateway/route"
+	"weir/internal/expr"
 )
 
 // Index has the paths that policies name. It is immutable.
@@ -19,8 +19,6 @@ type Index struct {
 // Spelling is a path as a policy's condition writes it.
 type Spelling struct{ Policy, Path string }
 
-var pathLiteral = regexp.MustCompile(`["'](/[^"']+)["']`)
-
 // New returns the index of a configuration, or nil if no policy depends on the path.
 func New(c *config.Config) *Index {
 	x := &Index{named: map[string][]Spelling{}, exact: map[string]bool{}}
@@ -31,9 +29,9 @@ func New(c *config.Config) *Index {
 		if !strings.Contains(p.When, "path") {
 			continue
 		}
-		for _, m := range pathLiteral.FindAllStringSubmatch(p.When, -1) {
-			loose := route.Loosen(m[1])
-			x.named[loose] = append(x.named[loose], Spelling{Policy: p.Name, Path: m[1]})
+		for _, path := range expr.PathLiterals(p.When) {
+			loose := route.Loosen(path)
+			x.named[loose] = append(x.named[loose], Spelling{Policy: p.Name, Path: path})
 		}
 	}
 	if !countsPaths && len(x.named) == 0 {

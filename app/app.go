@@ -168,7 +168,9 @@ func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Optio
 	usage.DoubtCustomers = callers.Doubt
 	usage.SharesCustomers = store.Shared
 	usage.EmitAll = events.EmitAll
-	requests.RequireReady(func() string { return cmp.Or(a.config.Unready(), usage.Unready(), callers.Unready()) })
+	requests.RequireReady(func() string {
+		return cmp.Or(a.config.Unready(), usage.Unready(), callers.Unready(), certificates.Unready())
+	})
 	analysis, err := insights.New(p, insights.Sources{
 		Gateway: gw,
 		Fleet:   cluster,

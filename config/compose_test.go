@@ -225,7 +225,6 @@ func TestOpenedSince(t *testing.T) {
 		{folder{"teams/a.yaml": "-"}, "removed route staff can pass through the route rest", true},
 		{folder{"teams/a.yaml": "-", "teams/z.yaml": "routes: [{name: no, respond: {status: 404}}]"}, "policy all no longer", false},
 		{folder{"teams/a.yaml": "-", "teams/b.yaml": guardedTeam}, "", false},
-		{folder{"l.txt": "10.0.0.1\n"}, "no longer denied", false},
 		{edit("name: staff", "name: crew"), "", false},
 		{edit("deny:", "#"), "lost its deny list", false},
 	} {
@@ -242,7 +241,10 @@ func TestOpenedSince(t *testing.T) {
 
 func TestOpenedSinceAtOtherListeners(t *testing.T) {
 	loadGuardedTeam(t)
-	tied := folder{"teams/a.yaml": "routes: [{name: a, match: {path: /a, listeners: [web]}, pool: p}]"}.mustLoad(t)
+	tied := folder{
+		"main.yaml":    withListener("address: ':8001'"),
+		"teams/a.yaml": "routes: [{name: a, match: {path: /a, listeners: [web]}, pool: p}]",
+	}.mustLoad(t)
 	for text, want := range map[string]string{routeA: "lost its listeners", "-": "through the route rest"} {
 		if all, _ := (folder{"teams/a.yaml": text}).mustLoad(t).OpenedSince(tied); !strings.Contains(all.Error(), want) {
 			t.Errorf("got %v, want %q", all, want)
@@ -294,5 +296,19 @@ routes: [{name: r, pool: p, use: [a, b], refusals: [{status: 401, body: own}]}]
 `}.mustLoad(t)
 	if got := c.Routes[0].Refusals; len(got) != 2 || got[0].Body != "b" || got[1].Body != "own" {
 		t.Errorf("the refusals are %v", got)
+	}
+}
+
+func TestBeforeDamage(t *testing.T) {
+	whole := loadGuardedTeam(t)
+	saved := whole.Inputs().Save()
+	for text, isDamaged := range map[string]bool{"-": true, guardedTeam[:strings.Index(guardedTeam, "    auth")]: true, routeA: false} {
+		before, err := folder{"teams/a.yaml": text, "teams/b.yaml": "routes: [{name: b, pool: p, deny: ['file:l.txt']}]"}.mustLoad(t).BeforeDamage(saved)
+		if err != nil || (before != nil) != isDamaged || isDamaged && before.Hash() != whole.Hash() {
+			t.Errorf("%q: the files are restored: %v, with the error %v", text, before != nil, err)
+		}
+	}
+	if _, err := whole.BeforeDamage(saved[:len(saved)/2]); err == nil {
+		t.Error("half of a copy is accepted")
 	}
 }

@@ -146,18 +146,28 @@ func (o *openings) findFallThroughs(gone []int) {
 	decides := o.now.hasForwardAuth() || o.now.decides(DecideCheck)
 	for rule, i := range gone {
 		was := &o.was.Routes[i]
+		untied := *was
+		untied.Match.Listeners = nil
 		for j := range o.now.Routes {
 			if !overlap(rule, len(gone)+j) {
 				continue
 			}
 			next := &o.now.Routes[j]
-			if at, existed := previous[next.Name]; existed && at < i && (was.Match.Listeners == nil || table.Covers(rule, len(gone)+j)) {
-				continue // it already came first
+			at, existed := previous[next.Name]
+			keepsListeners := !o.now.isMoreExposed(next, was)
+			isException := existed && was.Match.When == "" && table.Covers(rule, len(gone)+j) && reflect.DeepEqual(o.was.Routes[at].Match, next.Match)
+			cameFirst := existed && at < i
+			if (cameFirst || !was.isGuarded()) && isException || cameFirst && keepsListeners {
+				continue // It already took these requests.
 			}
-			isClosed := next.onlyRefuses() || !was.onlyRefuses() && next.hasGuardsOf(was)
+			isClosed := next.onlyRefuses() || !was.onlyRefuses() && keepsListeners && next.hasGuardsOf(&untied)
 			reaches := decides || was.onlyRefuses() && len(newTargets[j]) > 0 || intersect(oldTargets[i], newTargets[j])
 			if !isClosed && reaches {
-				o.addRoute(i, "requests for the removed route %s can pass through the route %s without its guards", was.Name, next.Name)
+				how := "without its guards"
+				if !was.isGuarded() {
+					how = "at listeners that did not serve them"
+				}
+				o.addRoute(i, "requests for the removed route %s can pass through the route %s %s", was.Name, next.Name, how)
 				break
 			}
 			takesAll := next.Match.When == "" && next.Match.Listeners == nil && table.Covers(len(gone)+j, rule)
@@ -195,10 +205,19 @@ func (o *openings) findInLimits() {
 	}
 }
 
-// findInLists reports the deny lists that are cut short.
+// maxRemovedLines is how many whole lines an edit may remove from the end of a deny list without a warning.
+const maxRemovedLines = 10
+
+// findInLists reports the deny lists that now end in the middle of a line, or that have lost many lines at their end.
 func (o *openings) findInLists() {
 	for _, file := range slices.Sorted(maps.Keys(o.now.source.denyFiles)) {
-		if o.damage[file] == fileCut {
+		if o.damage[file] != fileCut {
+			continue
+		}
+		kept := o.now.Inputs().files[file].text
+		lost := o.was.Inputs().files[file].text[len(kept):]
+		endsWithLine := bytes.HasSuffix(kept, []byte("\n")) || lost[0] == '\n' || lost[0] == '\r'
+		if !endsWithLine || bytes.Count(lost, []byte("\n")) > maxRemovedLines {
 			o.add(&o.all, file, "its last addresses are no longer denied")
 		}
 	}

@@ -96,7 +96,7 @@ type Listener struct {
 	HTTP3         bool           `yaml:"http3" doc:"also serve HTTP/3, on the same address by UDP, and announce it in Alt-Svc; needs tls"`
 	HTTP3Port     int            `yaml:"http3_port" default:"auto" min:"1" max:"65535" words:"auto=0" sparse:"hash" doc:"UDP port that Alt-Svc sends clients to. auto: the port that the connection came to"`
 	ProxyProtocol bool           `yaml:"proxy_protocol" doc:"PROXY protocol v1 and v2, required from trusted_proxies and refused from others"`
-	RedirectHTTPS bool           `yaml:"redirect_https" opens:"clients need no certificate here" doc:"redirect requests to https:// with 308, except weir's own ACME challenges and requests that reached a trusted proxy over HTTPS"`
+	RedirectHTTPS bool           `yaml:"redirect_https" opens:"clients need no certificate here" doc:"redirect requests to https:// with 308, except ACME challenges and requests that reached a trusted proxy over HTTPS"`
 	RedirectPort  int            `yaml:"redirect_port" default:"443" min:"1" max:"65535" doc:"port that redirect_https sends clients to"`
 	Limits        ListenerLimits `yaml:"limits" doc:"limits on connections and requests"`
 

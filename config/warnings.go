@@ -36,6 +36,7 @@ func (c *Config) warnOfFile(now time.Time, warn warnFunc) {
 	}
 	c.warnOfStores(warn)
 	c.warnOfACME(warn)
+	c.warnOfUncoveredHosts(warn)
 	c.warnOfSecrets(warn)
 	c.warnOfBilling(warn)
 	c.warnOfRoutes(warn)

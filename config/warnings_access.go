@@ -46,6 +46,8 @@ func (c *Config) warnOfAccess(warn warnFunc) {
 	c.warnOfMissingWeights(warn)
 	c.warnOfLiteralParameters(warn)
 	c.warnOfOverlaps(warn)
+	c.warnOfPlansAcrossFiles(warn)
+	c.warnOfPathsClosedAtOtherHosts(warn)
 	c.warnOfQuotasByPath(warn)
 	c.warnOfEarlyPlans(warn)
 	c.warnOfChosenDimensions(warn)

@@ -2,6 +2,8 @@ package gateway
 
 import (
 	"fmt"
+	"net/http"
+	"regexp"
 
 	"weir/gateway/request"
 	"weir/gateway/verdict"
@@ -43,6 +45,17 @@ func (s *Snapshot) AdmitAtListener(r *request.Request, listener string) verdict.
 		return deniedAtListener
 	}
 	return verdict.Verdict{}
+}
+
+var challengePath = regexp.MustCompile(`^/\.well-known/acme-challenge/[\w-]+$`)
+
+// admitsChallenge reports whether a request is an endpoint's own HTTP-01 challenge, which redirect_https lets through.
+func (s *Snapshot) admitsChallenge(r *request.Request) bool {
+	if r.Method() != http.MethodGet || r.RawQuery != "" || !challengePath.MatchString(r.SentPath) {
+		return false
+	}
+	n, _ := r.Match(s.Table, "")
+	return n >= 0 && s.Conf.TakesChallenges(s.Routes[n].Conf)
 }
 
 // AdmitAddress applies the route's ranges and the blocks of addresses. route may be nil. The block is nil unless one refuses.

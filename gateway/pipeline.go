@@ -82,7 +82,7 @@ func (g *Gateway) serve(x *exchange) (v verdict.Verdict) {
 	if v = x.snapshot.AdmitAtListener(req, listener.Name); v.Refuses() {
 		return v
 	}
-	if listener.RedirectHTTPS && cleartext && !req.HTTPS {
+	if listener.RedirectHTTPS && cleartext && !req.HTTPS && !x.snapshot.admitsChallenge(req) {
 		return x.redirectToHTTPS()
 	}
 

@@ -1,6 +1,8 @@
 package gateway
 
 import (
+	"maps"
+	"slices"
 	"strconv"
 	"testing"
 
@@ -26,6 +28,10 @@ routes: [{name: api, sticky: user, split: `+split+"}]\n").Snapshot()
 	many := atCanary("[{pool: canary, weight: 1}, {pool: stable, weight: 1}]")
 	if len(few) < 160 || len(few) > 240 || len(many) < 930 || len(many) > 1070 {
 		t.Errorf("the canary has %d and then %d of 2000 users", len(few), len(many))
+	}
+	// Another hash would move clients back and forth during a rolling upgrade.
+	if first := slices.Sorted(maps.Keys(few))[:8]; !slices.Equal(first, []int{3, 7, 16, 17, 28, 30, 50, 52}) {
+		t.Errorf("the canary's first users have changed to %v", first)
 	}
 	for user := range few {
 		if !many[user] {

@@ -52,6 +52,7 @@ type Health struct {
 	Config       string        // a hash of the settings that gateways should agree on
 	ConfigAge    time.Duration // since the last reload or change
 	ReloadFailed time.Time     // zero if the last one succeeded
+	ReloadError  string        // Older releases don't send it.
 	Conditions   []alerts.Held
 	Warnings     []string // as weir status prints them
 }

@@ -231,7 +231,11 @@ func (f *facts) judgeGateways() {
 			f.add(Notable, s, "does not report", time.Time{}, "It is slow, unreachable or of an older version", "The numbers here lack its traffic")
 		case h == nil:
 		case !h.ReloadFailed.IsZero():
-			f.add(Notable, s, "could not reload its configuration", h.ReloadFailed, "It keeps the previous one", "Its log names the fault")
+			cause := "The cause is in its log"
+			if h.ReloadError != "" {
+				cause = "Cause: " + h.ReloadError
+			}
+			f.add(Notable, s, "could not reload its configuration", h.ReloadFailed, "It keeps the previous one", cause)
 		case h.Config != own.Config && min(h.ConfigAge, own.ConfigAge) > usableFor: // a change takes a moment to reach all
 			f.add(Notable, s, "runs another configuration", time.Time{}, "Routes or limits may depend on where a request arrives")
 		}

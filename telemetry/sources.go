@@ -101,6 +101,8 @@ type ConfigInfo struct {
 	Hash       string
 	ReloadOK   bool
 	ReloadedAt time.Time
+
+	ReloadError string // It says why the last reload failed.
 }
 
 // ClusterStats is this gateway's view of the cluster.

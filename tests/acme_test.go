@@ -1,6 +1,7 @@
 package tests
 
 import (
+	"crypto/tls"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -87,6 +88,11 @@ func TestACMEFleetSharesOneCertificate(t *testing.T) {
 			gateways[0].kill()
 			noError(t, os.RemoveAll(filepath.Join(gateways[0].dir, "data")))
 			gateways[0] = gateways[0].again()
+			conn, err := tls.Dial("tcp", gateways[0].addr("secure"), &tls.Config{RootCAs: ca.roots, ServerName: "api.weir.test"})
+			if err != nil {
+				t.Fatalf("a gateway with an empty disk is ready without the certificate: %v", err)
+			}
+			conn.Close()
 			if !ca.served("api.weir.test", nil, gateways...).Equal(first) || ca.issued() != 1 {
 				t.Errorf("Pebble has issued %d certificates, want one, also for a gateway with an empty disk", ca.issued())
 			}
@@ -132,4 +138,35 @@ func TestACMEWildcard(t *testing.T) {
 	cert = production.served("shop.weir.test", nil, w)
 	reloadACME(w, config(production, 1))
 	production.served("shop.weir.test", cert, w)
+}
+
+func TestACMEChallengeOfAnEndpointIsNotRedirected(t *testing.T) {
+	t.Parallel()
+	cert, key := newAuthority(t).issue("keyed", "keyed.test")
+	w := startWeir(t, base+`
+listeners: [{name: web, address: "@web", redirect_https: true}, {name: secure, address: "@secure", tls: true}]
+tls: {certificates: [{cert: "@cert", key: "@key"}]}
+pools: [{name: up, endpoints: [{address: "@up"}]}]
+routes:
+  - {name: keyed, match: {hosts: [keyed.test]}, pool: up, auth: {require: [key]}}
+  - {name: mail, match: {hosts: [mail.test]}, pool: up}
+`, map[string]string{"up": serve(t, say("proof")).addr, "cert": cert, "key": key})
+	for request, want := range map[string]int{
+		"GET mail.test a_B-1":    200,
+		"POST mail.test a":       308,
+		"GET mail.test a?page=1": 308,
+		"GET mail.test a/b":      308,
+		"GET keyed.test a":       308,
+		"GET other.test a":       308,
+	} {
+		parts := strings.Fields(request)
+		if resp, _ := fetch(t, parts[0], w.url("/.well-known/acme-challenge/"+parts[2]), "", "Host: "+parts[1]); resp.StatusCode != want {
+			t.Errorf("%s got %d, want %d", request, resp.StatusCode, want)
+		}
+	}
+	w.awaitStatus("no certificate covers the host mail.test", true)
+	w.awaitStatus("the host keyed.test", false)
+	if log := w.log.String(); !strings.Contains(log, "the host mail.test") || strings.Contains(log, "the host keyed.test") {
+		t.Error("the log must warn of mail.test only")
+	}
 }

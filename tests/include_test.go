@@ -25,7 +25,8 @@ type frontDoor struct {
 func startFrontDoor(t *testing.T) frontDoor {
 	d := frontDoor{teams: t.TempDir()}
 	noError(t, os.WriteFile(filepath.Join(d.teams, "z.yaml"), []byte("routes: [{name: rest, pool: up}]"), 0o644))
-	d.weir = startWeir(t, includingConfig, map[string]string{"up": serve(t, say("ok")).addr, "teams": d.teams})
+	config := strings.Replace(includingConfig, `data_dir: ""`, "data_dir: data", 1)
+	d.weir = startWeir(t, config, map[string]string{"up": serve(t, say("ok")).addr, "teams": d.teams})
 	return d
 }
 
@@ -95,9 +96,18 @@ func TestIncludedGuardIsNotLostInSilence(t *testing.T) {
 	noError(t, os.Remove(filepath.Join(d.teams, "a.yaml")))
 	d.awaitLog("is no longer included")
 	d.awaitStatus("/a", 401)
+	for range 2 {
+		d.kill()
+		d.weir = d.again()
+		d.awaitStatus("/a", 401)
+	}
+	d.weir.awaitStatus("a.yaml is no longer included", true)
 	if status, body := d.admin("POST", "/api/v1/config/reload", ""); status != 200 || !strings.Contains(body, "without its guards") {
 		t.Errorf("a requested reload must apply the change and warn: %d %s", status, body)
 	}
+	d.awaitStatus("/a", 200)
+	d.kill()
+	d.weir = d.again()
 	d.awaitStatus("/a", 200)
 }
 

@@ -74,6 +74,11 @@ routes:
     pool: app
     cache: {enabled: true, ttl: 1h}
     rewrite: {strip_prefix: /wiki/, forward_prefix: true, fix_location: true, judge: new_path}
+  - name: office
+    match: {path: /office}
+    allow: [192.0.2.0/24]
+    respond: {}
+    refusals: [{status: 403, body: Use the VPN., headers: [{name: X-Help, value: vpn}]}]
   - name: place
     match: {path: "/places/{place-id}"}
     auth: {require: [key]}
@@ -94,6 +99,10 @@ routes:
 	resp, body := fetch(t, "GET", w.url("/places/1"), "")
 	if resp.StatusCode != 401 || body != "Get a key." || resp.Header.Get("WWW-Authenticate") == "" {
 		t.Errorf("without a key: %d, %v, %q", resp.StatusCode, resp.Header, body)
+	}
+	resp, body = fetch(t, "GET", w.url("/office"), "")
+	if resp.StatusCode != 403 || body != "Use the VPN." || resp.Header.Get("X-Help") != "vpn" {
+		t.Errorf("from outside the office: %d, %v, %q", resp.StatusCode, resp.Header, body)
 	}
 	_, body = fetch(t, "POST", w.url("/places/a%20&b"), "{}", "X-Api-Key: the-key-of-acme-for-routing", "Content-Type: application/json")
 	if want := `/places/a%20&b?id=a%20%26b [] [a%20&b] {"id":"a &b"}`; body != want {
@@ -142,4 +151,22 @@ routes: [{name: wiki, match: {path: "/wiki/*"}, pool: app, rewrite: {strip_prefi
 			t.Errorf("after %s, the prefix is %s, want %s", outer, got, want)
 		}
 	}
+}
+
+func TestRoutingEndsStreamsOfARouteThatBecomesInternal(t *testing.T) {
+	t.Parallel()
+	const config = base + `
+listeners: [{name: web, address: "@web"}, {name: inner, address: "@inner"}]
+pools: [{name: up, endpoints: [{address: "@up"}]}]
+routes:
+  - {name: ops, match: {headers: [{name: x-ops}]}, pool: up}
+  - {name: feed, match: {headers: [{name: x-feed}]}, pool: up}
+  - {name: site, pool: up}
+`
+	w := startWeir(t, config, map[string]string{"up": serve(t, endless(nil)).addr})
+	ending := w.openStreams(t, "X-Ops: 1")
+	staying := w.openStreams(t, "X-Feed: 1")
+	w.writeConfig(strings.NewReplacer("x-ops}]", "x-ops}], listeners: [inner]", "x-feed}]", "x-feed}], listeners: [web]").Replace(config))
+	w.api("POST", "/api/v1/config/reload", "", 200)
+	expectEnds(t, ending, staying)
 }

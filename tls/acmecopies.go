@@ -9,7 +9,7 @@ import (
 )
 
 // certCopies keeps the best certificate of a subject in memory, in the cache directory and in the shared store. So each of the
-// three repairs the others. Its methods belong to one goroutine; the atomic fields may be read by any.
+// three repairs the others. Only one goroutine may write the copies; any may call load and read the atomic fields.
 type certCopies struct {
 	owner   *acmeClient
 	names   subject
@@ -35,11 +35,15 @@ func (a *acmeClient) stored(names subject) *issued {
 
 // adopt serves cert if it is better than the current one, and reports whether it is.
 func (c *certCopies) adopt(cert *issued) bool {
-	better := cert.replaces(c.current.Load(), c.owner.o.source())
-	if better {
-		c.current.Store(cert)
+	for {
+		current := c.current.Load()
+		if !cert.replaces(current, c.owner.o.source()) {
+			return false
+		}
+		if c.current.CompareAndSwap(current, cert) {
+			return true
+		}
 	}
-	return better
 }
 
 // load adopts what another gateway has stored.

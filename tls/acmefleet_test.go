@@ -209,3 +209,16 @@ func TestChallengesAreSharedThroughTheDirectory(t *testing.T) {
 	o.withdraw(t.Context(), p)
 	expect(false)
 }
+
+func TestLoadSharedDoesNotWaitForRun(t *testing.T) {
+	shared := new(memoryStore)
+	joining, _ := fleetMember(t, shared, 0)
+	if !joining.LoadShared() {
+		t.Error("no certificate is missing, although the store is empty")
+	}
+	_, other := fleetMember(t, shared, 10*time.Hour)
+	other.synchronize(t.Context())
+	if joining.LoadShared() || len(joining.Certificates()) != 1 {
+		t.Error("the fleet's certificate is not served")
+	}
+}

@@ -169,3 +169,19 @@ func (s *Store) Certificates() []CertInfo {
 func (s *Store) HTTP01(path, host string) (body []byte, ok bool) {
 	return s.view.Load().acme.http01(path, host)
 }
+
+// LoadShared takes the ACME certificates that are missing or expired from the shared store, without waiting for [Store.Run].
+// It reports whether some are still missing. Without a shared store, it returns false.
+func (s *Store) LoadShared() (missing bool) {
+	a := s.view.Load().acme
+	if a == nil || a.o.Shared == nil {
+		return false
+	}
+	for _, k := range a.keepers {
+		if k.current.Load().left() <= 0 {
+			k.load()
+			missing = missing || k.current.Load().left() <= 0
+		}
+	}
+	return missing
+}

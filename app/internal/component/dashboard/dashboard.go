@@ -74,6 +74,7 @@ func (d *Dashboard) health() overview.Health {
 	h.Warnings = append(h.Warnings, d.accessWarnings()...)
 	if last := d.from.Config.LastReload(); !last.ReloadOK {
 		h.ReloadFailed = last.ReloadedAt
+		h.ReloadError = last.ReloadError
 	}
 	return h
 }

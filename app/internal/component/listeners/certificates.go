@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"weir/app/internal/component"
 	"weir/app/internal/component/listeners/internal/acmestore"
@@ -25,14 +26,51 @@ type Certificates struct {
 	process component.Process
 	store   atomic.Pointer[tls.Store] // nil until a listener speaks TLS
 	shared  *acmestore.Store
-	dnsKey  config.Secret // the active TSIG key; only Prepare uses it
+	dnsKey  config.Secret                 // the active TSIG key; only Prepare uses it
+	conf    atomic.Pointer[config.Config] // It is the last one that was prepared.
+
+	control  *control.Store
+	began    time.Time
+	wasReady atomic.Bool
 }
 
 // NewCertificates returns the component, without certificates.
-func NewCertificates(p component.Process) *Certificates { return &Certificates{process: p} }
+func NewCertificates(p component.Process) *Certificates {
+	return &Certificates{process: p, began: time.Now()}
+}
 
 // ShareThrough names the control store. Call it before Prepare.
-func (c *Certificates) ShareThrough(s *control.Store) { c.shared = acmestore.New(s) }
+func (c *Certificates) ShareThrough(s *control.Store) {
+	c.control = s
+	c.shared = acmestore.New(s)
+}
+
+// Start takes the fleet's certificates before the first handshake, if the control store has been read by then.
+func (c *Certificates) Start(context.Context) error {
+	c.wasReady.Store(!c.awaitsStore())
+	return nil
+}
+
+// Unready says that a gateway which has just started may lack certificates that its fleet has, or returns "".
+// It never waits for an order, because a load balancer sends the authority's challenge only to a ready gateway.
+func (c *Certificates) Unready() string {
+	if !c.wasReady.Load() && c.awaitsStore() {
+		return "the fleet's certificates have not arrived from the control store yet"
+	}
+	c.wasReady.Store(true)
+	return ""
+}
+
+// storeTimeout is how long a gateway stays unready for the control store. After that, it orders its certificates alone.
+const storeTimeout = 30 * time.Second
+
+// awaitsStore loads the fleet's certificates, and reports whether the control store may still supply a missing one.
+func (c *Certificates) awaitsStore() bool {
+	confirmed, _ := c.control.Confirmed() // This comes first, so that LoadShared sees the confirmed state.
+	s := c.store.Load()
+	isMissing := s != nil && s.LoadShared()
+	return isMissing && confirmed.IsZero() && time.Since(c.began) < storeTimeout
+}
 
 // Run implements component.Component.
 func (c *Certificates) Run(ctx context.Context) { c.shared.Run(ctx) }
@@ -49,6 +87,7 @@ func CheckCertificates(conf *config.Config) error {
 // Prepare loads the certificates, all or none. They are served at once.
 func (c *Certificates) Prepare(conf *config.Config) (change component.Change, err error) {
 	if !servesTLS(conf) {
+		c.conf.Store(conf)
 		return change, nil
 	}
 	o := tlsOptions(conf, c.process.Log)
@@ -68,6 +107,7 @@ func (c *Certificates) Prepare(conf *config.Config) (change component.Change, er
 		}
 	}
 	c.dnsKey = dnsKey
+	c.conf.Store(conf)
 	if o.ACME.Shared != nil {
 		c.shared.Reseal()
 	}
@@ -107,12 +147,17 @@ func (c *Certificates) ACMEFailure(domain string) string {
 	return ""
 }
 
-// Warnings names the certificates from ACME that could not be saved, shared or replaced.
+// Warnings names the certificates from ACME that could not be saved, shared or replaced, and the hosts without a certificate.
 func (c *Certificates) Warnings() []string {
-	if s := c.store.Load(); s != nil {
-		return s.ACMEWarnings()
+	s, conf := c.store.Load(), c.conf.Load()
+	if s == nil || conf == nil {
+		return nil
 	}
-	return nil
+	var names []string // A file may have been replaced since conf was loaded.
+	for _, cert := range s.Certificates() {
+		names = append(names, cert.Names...)
+	}
+	return append(s.ACMEWarnings(), conf.UncoveredHostWarnings(names)...)
 }
 
 // Expiries returns when each certificate expires.

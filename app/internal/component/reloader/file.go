@@ -11,6 +11,7 @@ import (
 	"weir/config"
 	"weir/internal/api"
 	"weir/internal/filewatch"
+	"weir/internal/printable"
 	"weir/internal/textfile"
 	"weir/overlay"
 	"weir/telemetry"
@@ -20,7 +21,8 @@ const (
 	byWatcher = "file change"
 	bySecret  = "secret file"
 
-	maxFile = filewatch.MaxSize // a larger file is refused when it is loaded
+	maxFile  = filewatch.MaxSize // a larger file is refused when it is loaded
+	maxCause = 500               // The status shows this much of a failed reload's error.
 )
 
 // Activate makes the file that the gateway was started with its first configuration.
@@ -29,8 +31,7 @@ func (r *Reloader) Activate() error {
 	r.loading.Lock()
 	defer r.loading.Unlock()
 	r.included.follow(r.process.Conf.Inputs())
-	_, err := r.applyLocked(r.process.Conf)
-	return err
+	return r.activateLocked(r.process.Conf)
 }
 
 // applyLocked activates a file with the store's changes, as a transaction.
@@ -86,6 +87,7 @@ func (r *Reloader) reloadLocked(w *api.Write) (*api.Reloaded, error) {
 		r.reloadFailed(w, err)
 		return nil, err
 	}
+	r.saveIncludedLocked()
 	r.included.remember(opened, previousFile, asked)
 	deferred = append(deferred, opened...)
 
@@ -109,7 +111,9 @@ func (r *Reloader) reloadLocked(w *api.Write) (*api.Reloaded, error) {
 func (r *Reloader) reloadFailed(w *api.Write, err error) {
 	r.process.Log.Error("reload failed, keeping the previous configuration", "by", cmp.Or(w.Who, w.From), "error", err)
 	r.Record(w, overlay.Change{Action: "reload"}, err)
-	r.lastReload.Store(&telemetry.ConfigInfo{Hash: r.LastReload().Hash, ReloadedAt: time.Now()})
+	firstLine, _, _ := strings.Cut(err.Error(), "\n")
+	cause := printable.Cut(firstLine, maxCause)
+	r.lastReload.Store(&telemetry.ConfigInfo{Hash: r.LastReload().Hash, ReloadError: cause, ReloadedAt: time.Now()})
 }
 
 // withUntoldLocked returns the counts that started anew, for a reload's caller. Saving the file reloads it before

@@ -10,6 +10,8 @@ import (
 	"weir/internal/filewatch"
 )
 
+const restoreAdvice = "restore the file, or run weir reload if that is meant"
+
 // included follows the included files and address lists. Reloader.loading guards all fields but opened.
 type included struct {
 	watcher *filewatch.Watcher
@@ -39,7 +41,7 @@ func (in *included) load(source config.Source, previous *config.Config, asked bo
 	}
 	opened, suspect := file.OpenedSince(previous)
 	if len(suspect) > 0 && !asked {
-		return nil, nil, withAdvice(suspect, "restore the file, or run weir reload if that is meant")
+		return nil, nil, withAdvice(suspect, restoreAdvice)
 	}
 	if in.confirmed != nil {
 		earlier, _ := file.OpenedSince(in.confirmed)

@@ -1,0 +1,95 @@
+package config
+
+import (
+	"strings"
+	"testing"
+)
+
+// withListener returns doorMain with a second listener, which is named other.
+func withListener(keys string) string {
+	return strings.Replace(doorMain, "listeners: [", "listeners: [{name: other, "+keys+"}, ", 1)
+}
+
+func TestRemovalOfATiedRoute(t *testing.T) {
+	for _, c := range []struct {
+		other, tiedTo, rest string
+		opens               bool
+	}{
+		{other: "address: '127.0.0.1:1'", tiedTo: "other", rest: "/*", opens: true},
+		{other: "address: ':1'", tiedTo: "web", rest: "/*", opens: true},
+		{other: "address: '127.0.0.1:1'", tiedTo: "web", rest: "/*"},
+		{other: "address: ':1', redirect_https: true", tiedTo: "web", rest: "/*"},
+		{other: "address: ':1'", tiedTo: "web, other", rest: "/*"},
+		{other: "address: ':1'", tiedTo: "other", rest: "/a/health"},
+	} {
+		t.Chdir(t.TempDir())
+		before := folder{
+			"main.yaml":    withListener(c.other),
+			"teams/a.yaml": "routes: [{name: a, match: {path: '/a/*', listeners: [" + c.tiedTo + "]}, pool: p}]",
+			"teams/z.yaml": "routes: [{name: rest, match: {path: '" + c.rest + "'}, pool: p}]",
+		}.mustLoad(t)
+		if _, suspect := (folder{"teams/a.yaml": "-"}).mustLoad(t).OpenedSince(before); (suspect != nil) != c.opens {
+			t.Errorf("%+v: got %v", c, suspect)
+		}
+	}
+}
+
+func TestDenyFileThatLosesItsEnd(t *testing.T) {
+	const line = "10.0.0.12\n"
+	list := strings.Repeat(line, 20)
+	loadGuardedTeam(t)
+	before := folder{"l.txt": list}.mustLoad(t)
+	for lost, warns := range map[int]bool{len(line): false, len(line) + 1: false, 2: true, 11 * len(line): true} {
+		all, _ := folder{"l.txt": list[:len(list)-lost]}.mustLoad(t).OpenedSince(before)
+		if strings.Contains(all.Error(), "no longer denied") != warns {
+			t.Errorf("without its last %d bytes: got %v", lost, all)
+		}
+	}
+}
+
+func TestUncoveredHosts(t *testing.T) {
+	secure, plain, redirecting := Listener{Name: "s", TLS: true}, Listener{Name: "p"}, Listener{Name: "r", RedirectHTTPS: true}
+	expect := func(want int, match Match, listeners ...Listener) {
+		t.Helper()
+		c := Config{Listeners: listeners, Routes: []Route{{Match: match}}}
+		c.TLS.ACME = ACME{Enabled: true, Domains: []string{"*.b.test"}}
+		if got := c.UncoveredHostWarnings([]string{"a.test"}); len(got) != want {
+			t.Errorf("got %q, want %d warnings", got, want)
+		}
+	}
+	uncovered := []string{"b.test", "x.y.b.test", "*.a.test"}
+	expect(0, Match{Hosts: []string{"A.test", "x.b.test", "*.b.test", "*.test", "[::1]"}}, secure)
+	expect(3, Match{Hosts: uncovered}, secure)
+	expect(0, Match{Hosts: uncovered}, secure, plain)
+	expect(3, Match{Hosts: uncovered}, secure, plain, redirecting)
+	expect(3, Match{Hosts: uncovered, Listeners: []string{"s"}}, secure, plain)
+	expect(0, Match{Hosts: uncovered, Path: "/.well-known/acme-challenge/*"}, secure, redirecting)
+}
+
+func TestChallengesDoNotSkipClientCertificates(t *testing.T) {
+	var c Config
+	c.TLS.ClientAuth.Mode = "require"
+	if c.TakesChallenges(&Route{Pool: "p"}) || !c.TakesChallenges(&Route{Match: Match{Path: "/.well-known/acme-challenge/*"}}) {
+		t.Error("only a route that is written for challenges may get them without a client certificate")
+	}
+}
+
+func TestWarningsOfReach(t *testing.T) {
+	const staff = "routes:\n- {name: staff, match: {hosts: [staff.test], path: '/api/*', listeners: [other]}, pool: p}\n"
+	const shop = "- {name: shop, match: {hosts: [shop.test]}, pool: p}\n"
+	const published = "- {name: api, match: {hosts: [shop.test], path: '/api/*'}, pool: p}\n"
+	const keyed = "routes: [{name: keyed, match: {path: /k}, pool: p, auth: {require: [key]}}]"
+	for text, want := range map[string]string{
+		routeA + "plans: [{name: free}]":              "such as keyed in teams/a.yaml",
+		routeA + "plans: [{name: free, routes: [a]}]": "",
+		"plans: [{name: free}]":                       "",
+		staff + shop:                                  "for the hosts of the route shop too",
+		staff + published + shop:                      "",
+	} {
+		t.Chdir(t.TempDir())
+		c := folder{"main.yaml": withListener("address: '127.0.0.1:1'"), "teams/a.yaml": keyed, "teams/b.yaml": text}.mustLoad(t)
+		if got := c.AccessWarnings(); !strings.Contains(got.Error(), want) || want == "" && len(got) > 0 {
+			t.Errorf("%s: got %v, want %q", text, got, want)
+		}
+	}
+}

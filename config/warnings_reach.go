@@ -1,0 +1,84 @@
+package config
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// This file finds plans and internal routes that affect more routes than their authors may expect.
+
+// warnOfPlansAcrossFiles finds a team's plans that include other files' routes only by default.
+// A plan in the main file, or in a file without routes, is meant for all.
+func (c *Config) warnOfPlansAcrossFiles(warn warnFunc) {
+	if c.source.itemLines == nil || len(c.Plans) == 0 {
+		return
+	}
+	type example struct{ file, route string }
+	var examples []example // Each file has at most one.
+	hasRoutes := map[string]bool{}
+	for i := range c.Routes {
+		file, _ := c.source.fileOf("routes", i)
+		hasRoutes[file] = true
+		isFirst := len(examples) == 0 || examples[len(examples)-1].file != file
+		if r := &c.Routes[i]; isFirst && r.Auth != nil && !r.Usage {
+			examples = append(examples, example{file, r.Name})
+		}
+	}
+	for i := range c.Plans {
+		own, _ := c.source.fileOf("plans", i)
+		if len(c.Plans[i].Routes) > 0 || own == c.source.name || !hasRoutes[own] {
+			continue
+		}
+		if j := slices.IndexFunc(examples, func(e example) bool { return e.file != own }); j >= 0 {
+			warn(fmt.Sprintf("plans[%d]", i), "the plan %s lists no routes, so it also includes those of other files, such as %s in %s: "+
+				"list its routes, or move it to the main file if that is meant", c.Plans[i].Name, examples[j].route, examples[j].file)
+		}
+	}
+}
+
+// warnOfPathsClosedAtOtherHosts finds the internal routes that name hosts, and whose paths another host loses.
+// The gateway closes those paths for every host, because many endpoints ignore the Host header.
+func (c *Config) warnOfPathsClosedAtOtherHosts(warn warnFunc) {
+	var servers [][]string
+	for i, trials := 0, 0; i < len(c.Routes) && trials < maxOverlapTrials; i++ {
+		r := &c.Routes[i]
+		hasPath := r.Match.Path != "" && r.Match.Path != "/*"
+		if len(r.Match.Listeners) == 0 || len(r.Match.Hosts) == 0 || !hasPath {
+			continue
+		}
+		if servers == nil {
+			servers = c.ServersByRoute()
+		}
+		trials += len(c.Routes)
+		if other := c.routeLosingPaths(servers, i); other != nil {
+			warn(fmt.Sprintf("routes[%d].match.hosts", i), "the route %s is tied to listeners, so %s gets 404 at the other listeners for the hosts of "+
+				"the route %s too, which has the same servers: before %[3]s, add a route for that path that serves or refuses it",
+				r.Name, r.Match.Path, other.Name)
+		}
+	}
+}
+
+// routeLosingPaths returns a broader route that would send the paths of route i to the same servers for other hosts, or nil.
+func (c *Config) routeLosingPaths(servers [][]string, i int) *Route {
+	tied := &c.Routes[i]
+	settled := slices.Clone(tied.Match.Hosts) // These hosts have a route for exactly this path.
+	isUnsettled := func(host string) bool { return !slices.Contains(settled, host) }
+	for j := range c.Routes {
+		r := &c.Routes[j]
+		isBroad := r.Match.Path == "" || strings.HasSuffix(r.Match.Path, "/*")
+		isSame := r.Match.Path == tied.Match.Path
+		isRival := isBroad && intersect(servers[i], servers[j]) && mayInclude(cmp.Or(r.Match.Path, "/*"), tied.Match.Path)
+		switch {
+		case !isSame && !isRival, !c.isMoreExposed(r, tied):
+		case isSame && len(r.Match.Hosts) == 0:
+			return nil
+		case isSame:
+			settled = append(settled, r.Match.Hosts...)
+		case len(r.Match.Hosts) == 0 || slices.ContainsFunc(r.Match.Hosts, isUnsettled):
+			return r
+		}
+	}
+	return nil
+}

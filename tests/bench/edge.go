@@ -29,7 +29,7 @@ func edgeLoads() []edgeLoad {
 	policies := manyPolicies()["weir, 1,000 policies"]
 	return []edgeLoad{
 		{key: "get", name: "GET, 64 connections"},
-		{key: "key", name: "the same with an API key and a plan", settings: settings{Key: true}},
+		{key: "key", name: "the same with an API key, a plan and a shared quota", settings: settings{Key: true}},
 		{key: "log", name: "GET with a JSON access log", settings: settings{Log: true}},
 		{key: "tls", name: "TLS keep-alive, 1.3 kB of browser headers", settings: settings{TLS: true}, script: browserScript},
 		{key: "policies", name: "10,000 keys, 1,000 policies", settings: policies, script: clientsScript},
@@ -91,6 +91,13 @@ func runEdge(ctx context.Context, opt *options) error {
 			return fmt.Errorf("%s: %w", l.name, err)
 		}
 		tables = append(tables, t)
+	}
+	if opt.before != "" { // The comparison is for the terminal. The report has only today's figures.
+		fmt.Println(edgeTable(opt, tables) + "\n" + changes(tables))
+		opt.legs = without(opt.legs, legBefore)
+		for _, t := range tables {
+			t.rows = slices.DeleteFunc(t.rows, func(f *figures) bool { return f.leg == legBefore })
+		}
 	}
 	connections, err := measureConnections(ctx, opt)
 	if err != nil {
@@ -169,7 +176,8 @@ gateways. A second failure fails the run. So does a difference of more than %.0f
 weir has its defaults and one limit per key. nginx and HAProxy do the same work: they limit by the same key, and add the same request and
 response headers. nginx has buffers that keep every body in memory, and `+"`multi_accept`"+` for 1,000 connections.
 "nginx, bare" has `+"`limit_req`"+` and no added headers. Access logs are off outside their row. In the row of 1,000
-policies, the peers have only the one that applies. In the row with an API key, only weir checks the key. In the row with a json: dimension, only weir reads the body.
+policies, the peers have only the one that applies. In the row with an API key, only weir checks the key, and it is a cluster of one.
+In the row with a json: dimension, only weir reads the body.
 
 %s- load: %s, h2load, and quic-go's client for HTTP/3
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 
 	"weir/tests/bench/stats"
@@ -27,6 +28,14 @@ func measureLatency(ctx context.Context, opt *options, rate float64) (*table, er
 	legs, err := scenario{legs: without(opt.legs, legTwin)}.start(ctx, r)
 	if err != nil {
 		return nil, err
+	}
+	if slices.Contains(opt.legs, "weir") {
+		selling, err := r.gateway(ctx, "weir", settings{Edge: true, Key: true})
+		if err != nil {
+			return nil, err
+		}
+		selling.name = "weir with a key, a plan and a shared quota"
+		legs = slices.Insert(legs, 1, selling)
 	}
 	legs = append([]*leg{{name: direct, address: local(r.upstream), server: r.servers[0]}}, legs...)
 	t := &table{name: "Latency at half load", peer: direct, about: fmt.Sprintf(

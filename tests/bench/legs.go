@@ -51,7 +51,7 @@ type settings struct {
 	HTTP3   bool   // weir's listener has it
 	Bare    bool   // nginx adds no headers
 	JSON    bool   // weir's limit also counts by a member of the body
-	Key     bool   // weir checks the API key, and takes the limit from its customer's plan
+	Key     bool   // weir checks the API key, and takes a shared quota from its customer's plan
 	Shared  bool   // weir is a cluster of one, whose tenants share the pool's time
 	Log     bool   // every request is logged
 	Bytes   int    // of the upstream's responses; 0: a short one

@@ -27,10 +27,11 @@ routes:
 {{- end}}
 {{- if .Key}}
   - {name: api, pool: api, auth: {require: [key]}}
-plans: [{name: gold, limits: {key: {limit: 1000000}}}]
+plans: [{name: gold, limits: {key: {limit: 1000000000}}}]
 customers: [{name: acme, plan: gold, keys: [{sha256: 1bf20fcf05331220a6460816e31453196070783e2a9b5555982d57cbe6c57b58}]}] # of the load's key
+cluster: {enabled: true, bind: "127.0.0.1:0"}
 policies:
-  - {name: key, dimensions: [customer], limit: 1, window: 1s}
+  - {name: key, dimensions: [customer], algorithm: quota, limit: 1, window: month, scope: cluster}
 {{- else}}
   - {name: api, pool: api}
 policies:

@@ -5,11 +5,13 @@ import (
 	"crypto/x509"
 	"net"
 	"net/netip"
+
+	"weir/internal/socket"
 )
 
 // Conn is a connection that is ready for its first request. The handler that got it must close it.
 type Conn struct {
-	// Conn is a *net.TCPConn in clear text or a *crypto/tls.Conn, never a wrapper, if the listener is TCP's.
+	// Conn is the listener's own connection in clear text, or a *crypto/tls.Conn. It is never a wrapper.
 	net.Conn
 	// Remote and Local come from a trusted PROXY header, or else from the socket. They are unmapped and have no zone. They are invalid
 	// on a non-TCP listener.
@@ -20,8 +22,9 @@ type Conn struct {
 	Protocol   string            // by ALPN: "", "http/1.1", "h2" or "h3"
 	ServerName string            // by SNI, as sent; "" if none or in clear text
 	ClientCert *x509.Certificate // verified leaf, or nil
-	Raw        *net.TCPConn      // the underlying connection; nil on a non-TCP listener
+	Raw        *net.TCPConn      // the underlying connection, if the listener returns that type; see Socket
 
+	tcp      socket.TCP
 	mux      *Mux
 	opts     *MuxOptions
 	client   netip.Addr // whom the connection counts for
@@ -38,17 +41,20 @@ func (c *Conn) Detach() { *c.detached = true }
 // Resume runs another handler for a detached connection, in another goroutine.
 func (c *Conn) Resume(handle func(*Conn)) { c.mux.start(job{c, handle}) }
 
-func newConn(c net.Conn) *Conn {
-	raw, _ := c.(*net.TCPConn)
-	return &Conn{Conn: c, Raw: raw, Remote: addrPort(c.RemoteAddr()), Local: addrPort(c.LocalAddr())}
+// Socket returns the underlying connection, or nil on a non-TCP listener.
+func (c *Conn) Socket() socket.TCP {
+	if c.Raw != nil {
+		return c.Raw
+	}
+	return c.tcp
 }
 
-func addrPort(a net.Addr) netip.AddrPort {
-	t, ok := a.(*net.TCPAddr)
-	if !ok {
-		return netip.AddrPort{}
-	}
-	return plain(t.AddrPort())
+func newConn(nc net.Conn) *Conn {
+	remote, local := socket.Addresses(nc)
+	c := &Conn{Conn: nc, Remote: plain(remote), Local: plain(local)}
+	c.Raw, _ = nc.(*net.TCPConn)
+	c.tcp, _ = nc.(socket.TCP)
+	return c
 }
 
 // plain gives an address the one spelling that it is compared and counted by.

@@ -4,7 +4,7 @@
 // atomic pointer, so it never mixes two configurations. Reloads don't affect open connections.
 //
 // A [Mux] applies connection limits, reads the PROXY header and runs the handshake. It never reads past the header, so a cleartext
-// connection stays a bare *net.TCPConn. That keeps zero-copy paths available and idle connections cheap.
+// connection stays a bare socket. That keeps zero-copy paths available and idle connections cheap.
 //
 // # Certificate selection
 //

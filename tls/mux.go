@@ -286,11 +286,11 @@ func (m *Mux) unwrap(c *Conn, o *MuxOptions, key *netip.Addr) bool {
 
 // refuseHeader reports whether the first bytes of a peer that is not trusted are no PROXY header. It takes none of them.
 func (m *Mux) refuseHeader(c *Conn, o *MuxOptions) bool {
-	if c.Raw == nil {
+	if c.tcp == nil {
 		return true
 	}
 	var first [12]byte
-	n, err := peek(c.Raw, first[:])
+	n, err := peek(c.tcp, first[:])
 	if err != nil {
 		m.handshake.Add(1)
 		return false
@@ -322,8 +322,8 @@ func (m *Mux) shake(c *Conn, o *MuxOptions) bool {
 		}
 		return false
 	}
-	if c.Raw != nil {
-		socket.AckNow(c.Raw) // nothing answers the client's Finished, so its first request would wait 40 ms for a delayed ACK
+	if c.tcp != nil {
+		socket.AckNow(c.tcp) // nothing answers the client's Finished, so its first request would wait 40 ms for a delayed ACK
 	}
 	c.secure(t)
 	return c.Protocol != acme.ALPNProto

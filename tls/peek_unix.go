@@ -4,12 +4,11 @@ package tls
 
 import (
 	"io"
-	"net"
 	"syscall"
 )
 
 // peek waits for bytes to arrive on c and copies them into b without taking them. It honours c's read deadline.
-func peek(c *net.TCPConn, b []byte) (int, error) {
+func peek(c syscall.Conn, b []byte) (int, error) {
 	raw, err := c.SyscallConn()
 	if err != nil {
 		return 0, err

@@ -79,10 +79,10 @@ func (c *channel) gone() bool {
 		return true
 	case c.Raw() != nil:
 		return conn.NewPeeker(c.Raw()).Gone()
-	case c.nc.Raw == nil:
+	case c.nc.Socket() == nil:
 		return false
 	}
-	return socket.HungUp(c.nc.Raw) // a peek would find TLS's close_notify alert, not the end of the stream
+	return socket.HungUp(c.nc.Socket()) // a peek would find TLS's close_notify alert, not the end of the stream
 }
 
 // kill ends the channel at once. It bypasses TLS, whose goodbye would look like a clean end. With reset, unsent bytes are dropped
@@ -92,17 +92,17 @@ func (c *channel) kill(reset bool) {
 	case c.stream != nil:
 		c.stream.Reset()
 		return
-	case c.nc.Raw == nil:
+	case c.nc.Socket() == nil:
 		c.nc.Close()
 		return
 	case reset:
-		c.nc.Raw.SetLinger(0) //nolint:errcheck // a plain close is the next best thing
+		c.nc.Socket().SetLinger(0) //nolint:errcheck // a plain close is the next best thing
 	}
 	c.killed.Store(true) // first: the channel's goroutine checks this after it sets polling
 	if c.polling.Load() {
 		c.Raw().Control(func(fd uintptr) { socket.Disconnect(fd, reset) }) //nolint:errcheck // it is closed already
 	} else {
-		c.nc.Raw.Close()
+		c.nc.Socket().Close()
 	}
 }
 

@@ -342,7 +342,7 @@ func (x *Exchange) lingerIfNeeded() {
 			return
 		}
 		s.Renew()
-	} else if c.nc.Raw == nil || c.nc.Raw.CloseWrite() != nil {
+	} else if c.nc.Socket() == nil || c.nc.Socket().CloseWrite() != nil {
 		return
 	}
 	a, within := x.slowest().forUpload(x.Listener.Limits.IdleTimeout), lingerTime

@@ -27,7 +27,7 @@ func (s *Server) serveHTTP2(nc *tls.Conn, l *Listener, from *channel) {
 		read = bytes.Clone(from.rd.Bytes())
 		from.rd.Release()
 	}
-	sess := &session{transport: nc.Raw, nc: nc, listener: l}
+	sess := &session{transport: nc.Socket(), nc: nc, listener: l}
 	hc := h2.New(nc.Conn, read, &h2.Options{
 		Handle:  func(st *h2.Stream) { s.serveStream(sess, st.Owner.(*channel)) },
 		Acquire: func() *h2.Stream { return streams.Get().(*h2.Stream) },

@@ -182,7 +182,7 @@ func (c *connection) readFirst() error {
 	if err != nil {
 		return err
 	}
-	if c.nc.Raw != nil {
+	if c.nc.Socket() != nil {
 		c.srv.turnstile.Pass(c.srv.open.Load())
 	}
 	c.rd.Grew(copy(c.rd.Room(), c.first[:n]))

@@ -93,8 +93,8 @@ func (x *Exchange) lookAtReader() {
 	}
 	var acked, framed, moved int64
 	starved := false // of window: what the socket carries then belongs to other streams
-	if x.Conn.Raw != nil {
-		acked = conn.BytesAcked(x.Conn.Raw)
+	if x.Conn.Socket() != nil {
+		acked = conn.BytesAcked(x.Conn.Socket())
 	}
 	if x.HTTP2 {
 		framed, starved = x.ch.stream.Progress()

@@ -180,7 +180,7 @@ func (c *Conn) Read(p []byte) (int, error) {
 }
 
 // Poll calls try at once, and again whenever the socket becomes readable, until it returns true or the read deadline passes.
-// It needs UseRaw. Close and other reads block while try runs. If try moves the deadline, it must call ArmRead.
+// It needs UseRaw. Close and other reads may block while try runs. If try moves the deadline, it must call ArmRead.
 func (c *Conn) Poll(try func(fd uintptr) bool) error {
 	for {
 		if err := c.ArmRead(); err != nil {

@@ -38,7 +38,7 @@ var (
 // begin reads nc, of which already was read.
 func (in *input) begin(nc net.Conn, already []byte) {
 	in.nc, in.try = nc, in.attempt
-	if t, ok := nc.(*net.TCPConn); ok && socket.Direct {
+	if t, ok := nc.(socket.TCP); ok && socket.Direct {
 		if raw, err := t.SyscallConn(); err == nil {
 			in.raw = raw
 		}

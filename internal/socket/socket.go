@@ -5,7 +5,35 @@
 // On other systems, and on Linux with the build tag portable, [Direct] is false, and callers use their net.Conn.
 package socket
 
-import "syscall"
+import (
+	"net"
+	"net/netip"
+	"syscall"
+)
+
+// TCP is a *net.TCPConn, or a connection that [Listen] has accepted.
+type TCP interface {
+	net.Conn
+	syscall.Conn
+	CloseWrite() error
+	// SetLinger takes only 0, after which Close resets the connection.
+	SetLinger(seconds int) error
+}
+
+// addressed is a connection that knows its addresses without allocating.
+type addressed interface {
+	addresses() (remote, local netip.AddrPort)
+}
+
+// Addresses returns the addresses of a connection. They are invalid unless it uses TCP.
+func Addresses(c net.Conn) (remote, local netip.AddrPort) {
+	if a, ok := c.(addressed); ok {
+		return a.addresses()
+	}
+	from, _ := c.RemoteAddr().(*net.TCPAddr)
+	to, _ := c.LocalAddr().(*net.TCPAddr)
+	return from.AddrPort(), to.AddrPort()
+}
 
 // State is what a read would find.
 type State uint8

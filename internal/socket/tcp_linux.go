@@ -17,12 +17,14 @@ const (
 	keepAliveProbes  = 9
 )
 
-// Listen listens for TCP connections. They inherit the listener's keep-alive settings, which saves four system calls for each.
+// Listen listens for TCP connections. They inherit the listener's settings, which saves five system calls for each.
+// They implement [TCP], but are not of package net.
 func Listen(address string) (net.Listener, error) {
 	config := net.ListenConfig{KeepAlive: -1, Control: func(_, _ string, raw syscall.RawConn) error {
 		var refused error
 		err := raw.Control(func(fd uintptr) {
 			refused = errors.Join(
+				unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NODELAY, 1),
 				unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_KEEPALIVE, 1),
 				unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_KEEPIDLE, keepAliveSeconds),
 				unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_KEEPINTVL, keepAliveSeconds),
@@ -32,7 +34,11 @@ func Listen(address string) (net.Listener, error) {
 		return errors.Join(err, refused)
 	}}
 	config.SetMultipathTCP(false) // older kernels refuse these settings for it
-	return config.Listen(context.Background(), "tcp", address)
+	ln, err := config.Listen(context.Background(), "tcp", address)
+	if err != nil {
+		return nil, err
+	}
+	return takeOver(ln.(*net.TCPListener))
 }
 
 // AckNow acknowledges what has arrived at once. A peer with Nagle's algorithm waits for that before it sends more.

@@ -1,0 +1,132 @@
+//go:build !portable
+
+package socket
+
+import (
+	"encoding/binary"
+	"errors"
+	"net"
+	"net/netip"
+	"os"
+	"sync"
+	"syscall"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+
+	"weir/internal/mono"
+)
+
+// listener accepts connections with one system call, or with two on a wildcard address. Package net needs four.
+type listener struct {
+	file    *os.File
+	raw     syscall.RawConn
+	address *net.TCPAddr
+	try     func(fd uintptr) bool // This is attempt, bound once.
+
+	mu       sync.Mutex // Accept holds it. It guards the following fields.
+	accepted uintptr
+	errno    syscall.Errno
+	peer     rawAddress
+	rate     acceptRate
+}
+
+// takeOver returns a listener on the socket of ln, and closes ln.
+func takeOver(ln *net.TCPListener) (net.Listener, error) {
+	file, err := ln.File()
+	if err = errors.Join(err, ln.Close()); err != nil {
+		return nil, err
+	}
+	l := &listener{file: file, address: ln.Addr().(*net.TCPAddr)}
+	l.raw, _ = file.SyscallConn() // It fails only for a nil file.
+	l.try = l.attempt
+	return l, nil
+}
+
+func (l *listener) Addr() net.Addr { return l.address }
+
+func (l *listener) Close() error { return l.file.Close() }
+
+func (l *listener) Accept() (net.Conn, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.raw.Read(l.try) != nil {
+		return nil, net.ErrClosed // The file has no deadline.
+	}
+	if l.errno != 0 {
+		return nil, os.NewSyscallError("accept4", l.errno)
+	}
+	if l.rate.note(mono.Now()) {
+		l.deferAccept(l.rate.isHigh)
+	}
+	c := &lazyConn{fd: l.accepted, remote: l.peer.addrPort(), local: l.address.AddrPort()}
+	if l.address.IP.IsUnspecified() {
+		var own rawAddress
+		if _, errno := own.fill(unix.SYS_GETSOCKNAME, c.fd, 0); errno == 0 {
+			c.local = own.addrPort()
+		}
+	}
+	return c, nil
+}
+
+// deferAccept has the kernel keep new connections until their first bytes arrive, for about a second at most. They then need no
+// poller. It is for busy times only, because closing the listener resets the connections that the kernel still keeps.
+func (l *listener) deferAccept(on bool) {
+	seconds := 0
+	if on {
+		seconds = 1
+	}
+	control(l.file, func(fd uintptr) {
+		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_DEFER_ACCEPT, seconds) // It only saves time.
+	})
+}
+
+// manyPerSecond is the rate of new connections at which a listener is busy.
+const manyPerSecond = 500
+
+// acceptRate tells whether a listener was busy in the last second.
+type acceptRate struct {
+	since  mono.Time
+	count  int
+	isHigh bool
+}
+
+// note counts a connection, and reports whether isHigh has changed.
+func (r *acceptRate) note(now mono.Time) bool {
+	r.count++
+	seconds := now.Sub(r.since).Seconds()
+	if seconds < 1 {
+		return false
+	}
+	wasHigh := r.isHigh
+	*r = acceptRate{since: now, isHigh: float64(r.count) >= manyPerSecond*seconds}
+	return r.isHigh != wasHigh
+}
+
+// attempt returns false to wait for a connection.
+func (l *listener) attempt(fd uintptr) bool {
+	for {
+		l.accepted, l.errno = l.peer.fill(unix.SYS_ACCEPT4, fd, unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC)
+		if l.errno != syscall.EINTR && l.errno != syscall.ECONNABORTED {
+			return l.errno != syscall.EAGAIN
+		}
+	}
+}
+
+// rawAddress holds a sockaddr_in or a sockaddr_in6.
+type rawAddress [unix.SizeofSockaddrInet6]byte
+
+// fill makes a system call that takes a socket, and returns an address. ADR 005 says what the direct call saves.
+func (a *rawAddress) fill(call, fd, flags uintptr) (uintptr, syscall.Errno) {
+	size := uint32(len(a))
+	result, _, errno := syscall.RawSyscall6(call, fd, uintptr(unsafe.Pointer(a)), uintptr(unsafe.Pointer(&size)), flags, 0, 0)
+	return result, errno
+}
+
+func (a *rawAddress) addrPort() netip.AddrPort {
+	port := binary.BigEndian.Uint16(a[2:])
+	if binary.NativeEndian.Uint16(a[:]) == unix.AF_INET {
+		return netip.AddrPortFrom(netip.AddrFrom4([4]byte(a[4:8])), port)
+	}
+	return netip.AddrPortFrom(netip.AddrFrom16([16]byte(a[8:24])), port)
+}

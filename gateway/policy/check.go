@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"golang.org/x/net/http/httpguts"
@@ -99,7 +100,10 @@ func (s *Set) Check(q CheckQuestion, findRoute func(*request.Request)) CheckAnsw
 			return a
 		}
 	}
-	b := &Bill{charged: charged{set: s, req: r}}
+	b := bills.Get().(*Bill)
+	defer bills.Put(b)
+	defer b.Reset()
+	b.set, b.req = s, r
 	b.planCalls(r, func(uses []use, call *request.Request) []use {
 		if len(q.Policies) > 0 {
 			uses, a.Skipped = s.planNamed(call, q.Policies, q.Metadata["endpoint"] != "")
@@ -249,11 +253,14 @@ func (b *Bill) takeWithoutSeats(costs []int64, now mono.Time) (ds []limiter.Deci
 	return ds, refused
 }
 
+var spareHeads = sync.Pool{New: func() any { return new(http1.Head) }}
+
 // fields returns what AddFields would add for these decisions, by name.
 func (b *Bill) fields(ds []limiter.Decision) map[string]string {
-	var h http1.Head
+	h := spareHeads.Get().(*http1.Head)
+	defer spareHeads.Put(h)
 	h.BeginResponse(200, "")
-	b.addFields(&h, ds)
+	b.addFields(h, ds)
 	fields := make(map[string]string, len(h.Fields))
 	for i := range h.Fields {
 		fields[string(h.Name(i))] = string(h.Value(i))

@@ -42,6 +42,9 @@ func read(w http.ResponseWriter, r *http.Request, limit int64, media []string) (
 // checkMedia refuses a body that has none of the media types. The type "" allows a missing Content-Type.
 func checkMedia(w http.ResponseWriter, r *http.Request, media []string) error {
 	sent := r.Header.Get("Content-Type")
+	if slices.Contains(media, sent) {
+		return nil
+	}
 	got, _, err := mime.ParseMediaType(sent)
 	readable := err == nil || sent == ""
 	if slices.Contains(media, anyMedia) || readable && slices.Contains(media, got) {
@@ -64,7 +67,7 @@ func readAny(w http.ResponseWriter, r *http.Request, limit int64) ([]byte, error
 		return nil, bodyTooLarge(limit)
 	}
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, limit))
-	if errors.As(err, new(*http.MaxBytesError)) {
+	if _, isTooLarge := errors.AsType[*http.MaxBytesError](err); isTooLarge {
 		return nil, bodyTooLarge(limit)
 	}
 	if err == nil {
@@ -98,6 +101,9 @@ func decodeJSON(body []byte, v any) error {
 	d.DisallowUnknownFields()
 	if err := d.Decode(v); err != nil {
 		return err
+	}
+	if d.InputOffset() == int64(len(body)) { // Token would grow the decoder's buffer to find that out.
+		return nil
 	}
 	if _, err := d.Token(); err != io.EOF {
 		return trailingError{d.InputOffset()}

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"sync"
 	"unicode"
 	"unicode/utf8"
 
@@ -120,18 +121,30 @@ func (c *Call) respond(response any) {
 	}
 }
 
+// jsonBuffers holds the two forms of a response.
+type jsonBuffers struct {
+	compact  bytes.Buffer
+	indented []byte
+}
+
+var spareJSONBuffers = sync.Pool{New: func() any { return new(jsonBuffers) }}
+
 // sendJSON marshals v first, so that a value that can't be marshalled panics with nothing sent, which gives 500.
 func sendJSON(w http.ResponseWriter, status int, media string, v any) {
-	body, err := json.Marshal(v)
-	if err != nil {
+	b := spareJSONBuffers.Get().(*jsonBuffers)
+	b.compact.Reset()
+	if err := json.NewEncoder(&b.compact).Encode(v); err != nil {
 		panic("BUG: answer: " + err.Error())
 	}
-	if len(body) <= maxIndented {
-		var indented bytes.Buffer
-		_ = json.Indent(&indented, body, "", "  ") // it is valid
-		body = indented.Bytes()
+	body := b.compact.Bytes()
+	if len(body) <= MaxJSON {
+		defer spareJSONBuffers.Put(b)
 	}
-	sendBytes(w, status, media, append(printable.JSON(body), '\n'))
+	if len(body) <= maxIndented {
+		b.indented = appendIndented(b.indented[:0], body)
+		body = b.indented
+	}
+	sendBytes(w, status, media, printable.JSON(body))
 }
 
 func sendBytes(w http.ResponseWriter, status int, media string, body []byte) {

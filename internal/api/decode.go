@@ -17,9 +17,8 @@ type bodyParser interface{ parseBody(body []byte) error }
 type validator interface{ validate(*Call) error }
 
 // decode fills the request that target points to, and c.Write.
-func (c *Call) decode(target any) error {
+func (c *Call) decode(target any, fields []field) error {
 	request := reflect.ValueOf(target).Elem()
-	fields := fieldsOf(request.Type())
 	query, err := c.query(fields)
 	if err != nil {
 		return err

@@ -135,6 +135,7 @@ func (route Route) Serve(w http.ResponseWriter, r *http.Request, who Caller, log
 
 // Handle returns the route that decodes and validates a request, calls handler, and sends its response or its error.
 func Handle[Request, Response any](e Endpoint[Request, Response], handler func(*Call, Request) (Response, error)) Route {
+	fields := fieldsOf(reflect.TypeFor[Request]())
 	permits := make(chan struct{}, e.AtOnce)
 	return Route{e.Spec, func(c *Call) error {
 		if e.AtOnce > 0 {
@@ -146,7 +147,7 @@ func Handle[Request, Response any](e Endpoint[Request, Response], handler func(*
 			}
 		}
 		var request Request
-		if err := c.decode(&request); err != nil {
+		if err := c.decode(&request, fields); err != nil {
 			return err
 		}
 		if e.Slow {

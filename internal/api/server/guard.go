@@ -39,11 +39,19 @@ func (s *Server) guard(next http.Handler) http.Handler {
 	})
 }
 
+// The values of the common headers are shared by all responses.
+var (
+	isAdmin   = []string{"1"}
+	noStore   = []string{"no-store"}
+	noSniff   = []string{"nosniff"}
+	noContent = []string{"default-src 'none'; frame-ancestors 'none'"}
+)
+
 func setCommonHeaders(h http.Header) {
-	h.Set(api.AdminHeader, "1")
-	h.Set("Cache-Control", "no-store")
-	h.Set("X-Content-Type-Options", "nosniff")
-	h.Set("Content-Security-Policy", "default-src 'none'; frame-ancestors 'none'")
+	h[api.AdminHeader] = isAdmin
+	h["Cache-Control"] = noStore
+	h["X-Content-Type-Options"] = noSniff
+	h["Content-Security-Policy"] = noContent
 }
 
 // foreign says why r must not be answered whoever sent it, or "".

@@ -56,6 +56,9 @@ func (k *Checkpoints) Reset(ctx context.Context, reset policy.Reset, apply reset
 // walletsOf returns the wallets whose counts are among refs, including those without top-ups.
 func (k *Checkpoints) walletsOf(refs []policy.KeyRef) (all []wallet) {
 	for name, q := range k.allowances.quotas() {
+		if !slices.ContainsFunc(refs, func(ref policy.KeyRef) bool { return ref.Policy == name }) {
+			continue
+		}
 		for c := range k.allowances.directory.Billable() {
 			if slices.ContainsFunc(refs, func(ref policy.KeyRef) bool { return q.Counts(c.Name, ref) }) {
 				all = append(all, wallet{c.Name, name})

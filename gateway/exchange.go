@@ -37,7 +37,8 @@ type exchange struct {
 	head http1.Head // of a response of the gateway's own
 	body []byte
 
-	json *request.Body // nil until a route reads a body
+	json    *request.Body // nil until a route reads a body
+	refusal *refusalStart // nil until a limit refuses a request
 
 	// Of listeners that decide; nil until they are needed.
 	described *described
@@ -194,7 +195,8 @@ func (g *Gateway) report(x *exchange, end mono.Time, cached string, failed bool)
 // entry describes a request that has ended.
 type entry struct {
 	telemetry.Entry
-	text []byte // holds the trace id and the hashes
+	text   []byte // holds the trace id and the hashes
+	hashes hashCache
 }
 
 var entries = sync.Pool{New: func() any { return new(entry) }}
@@ -237,7 +239,7 @@ func (x *exchange) describe(e *entry, end mono.Time, cached string) {
 		d := &r.Rules.Dimensions[i]
 		value, _ := r.Dimension(i)
 		if at := len(e.text); d.Hashed {
-			e.text = x.snapshot.Policies.Payers.AppendHash(e.text, value)
+			e.text = e.hashes.appendHash(e.text, x.snapshot.Policies.Payers, value)
 			value = http1.View(e.text[at:])
 		}
 		e.Dimensions = append(e.Dimensions, telemetry.EntryDimension{Name: d.Name, Value: value})

@@ -64,70 +64,33 @@ func (x *exchange) refuse(v verdict.Verdict) {
 	}
 
 	var h *http1.Head
-	b := x.body[:0]
+	var b []byte
 	accept, _ := r.Known(http1.Accept)
 	asked, _ := r.Header("content-type")
 	isCall := r.HTTP2 && grpc.IsType(asked) || strings.HasPrefix(asked, "application/grpc-web")
 	own := x.ownRefusal(v)
 	switch {
 	case isCall && !x.forwardAuth: // another proxy would take this 200 for consent
-		h, out.Code = x.begin(http.StatusOK), v.GRPCStatus()
-		asked, _, _ = strings.Cut(asked, ";")
-		h.Add("Content-Type", asked)
-		h.AddInt("Grpc-Status", int64(out.Code.Number()))
-		if ms, ok := pushback(v, pool.ClientDeadline(r).Sub(mono.Now())); ok {
-			h.AddInt("Grpc-Retry-Pushback-Ms", ms)
-		}
-		b = append(b, x.title(v)...)
-		if v.Limit != nil {
-			b = appendAll(b, ": policy ", v.Limit.Policy, " allows ", v.Limit.Allows)
-		} else if v.Detail != "" {
-			b = appendAll(b, ": ", v.Detail)
-		}
-		h.End(grpc.AppendMessage(h.Open("Grpc-Message"), http1.View(b)))
-		b = b[:0]
+		h = x.refuseCall(v, asked)
 	case r.Credentials.Service.Refuses():
 		h = x.begin(r.Credentials.Service.Status)
-		b = append(b, r.Credentials.Service.Body...)
+		x.addReason(h, v)
+		b = append(x.body[:0], r.Credentials.Service.Body...)
 	case own != nil:
 		h = x.beginOwnRefusal(own)
-		b = append(b, own.Body...)
+		x.addReason(h, v)
+		b = append(x.body[:0], own.Body...)
 	case strings.HasPrefix(accept, "text/plain") && !x.forNginx():
-		h = x.begin(v.HTTPStatus())
-		h.Add("Content-Type", "text/plain; charset=utf-8")
-		b = append(b, x.title(v)...)
-		if v.Limit != nil {
-			b = appendAll(b, " (policy ", v.Limit.Policy, ")")
-		} else if v.Detail != "" {
-			b = appendAll(b, ": ", v.Detail)
-		}
-		b = append(b, '\n')
-	default: // RFC 9457; for limits with the type and member that the RateLimit draft defines
-		h = x.begin(v.HTTPStatus())
-		h.Add("Content-Type", "application/problem+json")
-		kind := "about:blank"
-		if v.Reason == verdict.Limited {
-			kind = "https://iana.org/assignments/http-problem-types#quota-exceeded"
-		}
-		b = strconv.AppendInt(appendAll(b, `{"type":"`, kind, `","title":"`, x.title(v), `","status":`), int64(x.status), 10)
-		b = appendAll(b, `,"reason":"`, v.Reason.String(), `"`)
-		if v.Limit != nil {
-			b = appendAll(b, `,"detail":"policy `, v.Limit.Policy, " allows ", v.Limit.Allows, `","violated-policies":[`)
-			b = append(x.bill.AppendViolated(b, v.Limit), ']')
-			if x.isModelSDK() { // It shows only this member.
-				b = appendAll(b, `,"error":{"message":"policy `, v.Limit.Policy, " allows ", v.Limit.Allows, `"}`)
-			}
-			if v.Retry != limiter.Never && v.Retry != limiter.Unknown {
-				b = strconv.AppendInt(append(b, `,"retry_after_ms":`...), verdict.RoundUp(v.Retry, time.Millisecond), 10)
-			}
-		} else if v.Detail != "" {
-			b = strconv.AppendQuote(append(b, `,"detail":`...), v.Detail)
-		}
-		b = appendAll(b, `,"request_id":"`, r.ID(), "\"}\n")
+		h, b = x.refuseInText(v)
+	case v.Reason == verdict.Limited && v.Limit != nil && !x.forNginx():
+		h, b = x.resumeProblem(&v)
+		b = x.endProblem(b, &v)
+	default:
+		h, b = x.beginProblem(v)
+		b = x.endProblem(b, &v)
 		x.addBodyField(h, b)
 	}
 
-	h.Add("Cache-Control", "no-store")
 	x.relay.AddLimits(h)
 	if seconds := v.RetryAfter(); seconds > 0 {
 		h.AddInt("Retry-After", seconds)
@@ -135,10 +98,24 @@ func (x *exchange) refuse(v verdict.Verdict) {
 	if x.sleepsInVain(v) {
 		h.Add("X-Should-Retry", "false")
 	}
-	x.addChallenge(h, v)
-	if out.Code == grpc.NoCall {
+	if v.Reason != verdict.Limited || r.Credentials.Challenge != nil {
+		x.addChallenge(h, v)
+	}
+	if r.Credentials.Service != nil && out.Code == grpc.NoCall {
 		x.addServiceFields(h)
 	}
+	if x.Route != nil {
+		x.addRouteFields(h)
+	}
+	if b != nil {
+		x.body = b
+	}
+	x.reply(h, b)
+}
+
+// addReason adds the fields that mark a response as a refusal.
+func (x *exchange) addReason(h *http1.Head, v verdict.Verdict) {
+	h.Add("Cache-Control", "no-store")
 	if x.snapshot.Conf.Headers.Reason {
 		reason := append(h.Open("Weir-Reason"), v.Reason.String()...)
 		if v.Limit != nil {
@@ -146,11 +123,96 @@ func (x *exchange) refuse(v verdict.Verdict) {
 		}
 		h.End(reason)
 	}
-	if x.Route != nil {
-		x.addRouteFields(h)
+}
+
+// refuseCall starts the head that refuses a gRPC call.
+func (x *exchange) refuseCall(v verdict.Verdict, contentType string) *http1.Head {
+	h := x.begin(http.StatusOK)
+	x.relay.Code = v.GRPCStatus()
+	contentType, _, _ = strings.Cut(contentType, ";")
+	h.Add("Content-Type", contentType)
+	h.AddInt("Grpc-Status", int64(x.relay.Code.Number()))
+	if ms, ok := pushback(v, pool.ClientDeadline(&x.request).Sub(mono.Now())); ok {
+		h.AddInt("Grpc-Retry-Pushback-Ms", ms)
+	}
+	b := append(x.body[:0], x.title(v)...)
+	if v.Limit != nil {
+		b = appendAll(b, ": policy ", v.Limit.Policy, " allows ", v.Limit.Allows)
+	} else if v.Detail != "" {
+		b = appendAll(b, ": ", v.Detail)
 	}
 	x.body = b
-	x.reply(h, b)
+	h.End(grpc.AppendMessage(h.Open("Grpc-Message"), http1.View(b)))
+	x.addReason(h, v)
+	return h
+}
+
+// refuseInText starts the head of a refusal in one line of text, and returns its body.
+func (x *exchange) refuseInText(v verdict.Verdict) (*http1.Head, []byte) {
+	h := x.begin(v.HTTPStatus())
+	h.Add("Content-Type", "text/plain; charset=utf-8")
+	x.addReason(h, v)
+	b := append(x.body[:0], x.title(v)...)
+	if v.Limit != nil {
+		b = appendAll(b, " (policy ", v.Limit.Policy, ")")
+	} else if v.Detail != "" {
+		b = appendAll(b, ": ", v.Detail)
+	}
+	return h, append(b, '\n')
+}
+
+// beginProblem starts the head and the body of a refusal by RFC 9457. A limit's has the type and the member that the RateLimit
+// draft defines.
+func (x *exchange) beginProblem(v verdict.Verdict) (*http1.Head, []byte) {
+	h := x.begin(v.HTTPStatus())
+	h.Add("Content-Type", "application/problem+json")
+	x.addReason(h, v)
+	kind := "about:blank"
+	if v.Reason == verdict.Limited {
+		kind = "https://iana.org/assignments/http-problem-types#quota-exceeded"
+	}
+	b := appendAll(x.body[:0], `{"type":"`, kind, `","title":"`, x.title(v), `","status":`)
+	b = strconv.AppendInt(b, int64(x.status), 10)
+	b = appendAll(b, `,"reason":"`, v.Reason.String(), `"`)
+	if v.Limit != nil {
+		b = appendAll(b, `,"detail":"policy `, v.Limit.Policy, " allows ", v.Limit.Allows, `","violated-policies":[`)
+	} else if v.Detail != "" {
+		b = strconv.AppendQuote(append(b, `,"detail":`...), v.Detail)
+	}
+	return h, b
+}
+
+// resumeProblem is beginProblem for a limit. It renders nothing if the exchange has just refused another request for the same one.
+func (x *exchange) resumeProblem(v *verdict.Verdict) (*http1.Head, []byte) {
+	if x.refusal == nil {
+		x.refusal = new(refusalStart)
+	}
+	kind := refusalKind{limit: v.Limit, status: v.Status, showsReason: x.snapshot.Conf.Headers.Reason}
+	now := x.request.Arrived().Add(x.bill.Waited())
+	if h := x.refusal.resume(kind, now); h != nil {
+		x.request.EnterNow(request.StageResponse)
+		x.status = h.Status
+		return h, append(x.body[:0], x.refusal.body...)
+	}
+	h, b := x.beginProblem(*v)
+	x.refusal.keep(kind, now, h, b)
+	return h, b
+}
+
+// endProblem completes the body with what differs from request to request.
+func (x *exchange) endProblem(b []byte, v *verdict.Verdict) []byte {
+	if v.Limit != nil {
+		b = append(x.bill.AppendViolated(b, v.Limit), ']')
+		if x.isModelSDK() { // It shows only this member.
+			b = appendAll(b, `,"error":{"message":"policy `, v.Limit.Policy, " allows ", v.Limit.Allows, `"}`)
+		}
+		if v.Retry != limiter.Never && v.Retry != limiter.Unknown {
+			b = strconv.AppendInt(append(b, `,"retry_after_ms":`...), verdict.RoundUp(v.Retry, time.Millisecond), 10)
+		}
+	}
+	b = append(b, `,"request_id":"`...)
+	b = append(b, x.request.ID()...)
+	return append(b, "\"}\n"...)
 }
 
 // sleepsInVain reports whether the client is an SDK like OpenAI's or Anthropic's, and should not retry. Those sleep for all of

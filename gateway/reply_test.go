@@ -195,3 +195,26 @@ func TestPushback(t *testing.T) {
 	f("what an endpoint may have done", verdict.Verdict{Reason: verdict.UpstreamError}, "", 0, 0, false)
 	f("what an endpoint may do still", verdict.Verdict{Reason: verdict.UpstreamTimeout}, "", 0, 0, false)
 }
+
+func TestRepeatedRefusalsShareOnlyWhatIsCommon(t *testing.T) {
+	g := newGateway(t, `
+routes: [{name: a, match: {path: /a}, respond: {body: x}}, {name: b, respond: {body: x}}]
+policies:
+  - {name: a, routes: [a], limit: 1, window: 1h}
+  - {name: b, routes: [b], algorithm: quota, limit: 1, window: never, status: 402}
+`)
+	newTrip("GET", "/a").run(g)
+	newTrip("GET", "/b").run(g)
+	bodies := map[string]bool{}
+	for _, name := range []string{"a", "a", "a", "b", "b", "a"} {
+		c := newTrip("GET", "/"+name).run(g)
+		want := map[string]struct{ status, retryAfters int }{"a": {429, 1}, "b": {402, 0}}[name]
+		if c.status != want.status || len(c.header["Retry-After"]) != want.retryAfters || len(c.header["Ratelimit"]) != 1 {
+			t.Errorf("the head for %s is wrong: %q", name, &c.out)
+		}
+		if bodies[c.body] || !json.Valid([]byte(c.body)) || !strings.Contains(c.body, "policy "+name+" allows") {
+			t.Errorf("the body for %s is wrong: %s", name, c.body)
+		}
+		bodies[c.body] = true
+	}
+}

@@ -32,7 +32,7 @@ func (x *Exchange) Reply(head *http1.Head, body []byte, reason verdict.Reason) (
 		return int64(len(body)), nil
 	}
 	x.blame, x.linger = reason, true
-	err := x.Respond(head, body, mono.Now())
+	err := x.Respond(head, body, 0)
 	if x.keepAlive && !x.body.Done() && x.body.Here() {
 		x.body.Max = 0
 		x.body.Next() //nolint:errcheck // it is in memory; taken now so that BytesRead counts it
@@ -41,6 +41,7 @@ func (x *Exchange) Reply(head *http1.Head, body []byte, reason verdict.Reason) (
 }
 
 // Respond sends a whole response in one write. head.Length counts only if the response has no body, as for HEAD.
+// now is 0 if the caller doesn't have the time at hand.
 func (x *Exchange) Respond(head *http1.Head, body []byte, now mono.Time) error {
 	if x.isHEAD || http1.NoBody(head.Status) {
 		body = nil
@@ -60,6 +61,9 @@ func (x *Exchange) Respond(head *http1.Head, body []byte, now mono.Time) error {
 		}
 	}
 	x.out = append(x.out, body...)
+	if now == 0 {
+		now = mono.Now()
+	}
 	why := x.limitWrite(now)
 	return timeoutAs(why, x.send(nil))
 }

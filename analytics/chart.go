@@ -41,7 +41,7 @@ func (e *Engine) Chart(id string) (Chart, error) {
 	defer e.mu.RUnlock()
 	kept := slices.IndexFunc(e.state.Incidents, func(inc *incident) bool { return inc.ID == id })
 	if shown < 0 || kept < 0 {
-		return Chart{}, fmt.Errorf("anomaly %.60q %w: weir anomalies --all lists them", id, ErrNotFound)
+		return Chart{}, fmt.Errorf("anomaly %.60q %w: run weir anomalies --all for a list", id, ErrNotFound)
 	}
 	inc := e.state.Incidents[kept]
 	first := inc.Began.Unix()/3600 - chartBefore

@@ -65,7 +65,7 @@ func (e *Engine) encode(sharedOnly bool) (data []byte, err error) {
 func (e *Engine) decode(data []byte) error {
 	data, ok := bytes.CutPrefix(data, []byte(header))
 	if !ok {
-		return errors.New("the format is unknown")
+		return errors.New("unknown file format")
 	}
 	z, err := gzip.NewReader(bytes.NewReader(data))
 	if err != nil {
@@ -79,12 +79,12 @@ func (e *Engine) decode(data []byte) error {
 		return err
 	}
 	if was := snap.State.Interval; was != e.o.Interval {
-		return fmt.Errorf("it was learned with an analytics.interval of %s", was)
+		return fmt.Errorf("the saved baselines were learned with an analytics.interval of %s", was)
 	}
 	for name, data := range snap.Parts {
 		if p, ok := e.parts[name]; ok {
 			if err := p.UnmarshalBinary(data); err != nil {
-				e.o.Log.Warn("a part of analytics starts over", "part", name, "error", err)
+				e.o.Log.Warn("cannot load part of the analytics state; resetting that part", "part", name, "error", err)
 			}
 		}
 	}
@@ -106,7 +106,7 @@ func (e *Engine) load() {
 	}
 	if err := statefile.Load(e.path(), e.decode); err != nil {
 		err = statefile.SetAside(e.path(), ".old", err)
-		e.o.Log.Warn("analytics starts over, and keeps its file with the ending .old", "file", e.path(), "error", err)
+		e.o.Log.Warn("cannot load the analytics state; starting over and keeping the file with an .old suffix", "file", e.path(), "error", err)
 	}
 }
 
@@ -118,7 +118,7 @@ func (e *Engine) Save() {
 		return
 	}
 	if err := e.write(); err != nil {
-		e.o.Log.Warn("analytics was not saved: check node.data_dir", "error", err)
+		e.o.Log.Warn("cannot save the analytics state: check node.data_dir", "error", err)
 	}
 }
 

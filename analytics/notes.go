@@ -51,17 +51,17 @@ func (p *Event) explains(inc *incident, interval time.Duration) bool {
 func (p *Event) check(set *Settings) error {
 	switch {
 	case !eventName.MatchString(p.Name):
-		return errors.New("its name must have 1 to 64 letters, digits, dots, dashes or underscores")
+		return errors.New("the name must be 1 to 64 letters, digits, dots, dashes or underscores")
 	case !p.Until.After(p.From):
-		return fmt.Errorf("until must be a time after from, which is %s", p.From.Format(time.RFC3339))
+		return fmt.Errorf("until must be later than from (%s)", p.From.Format(time.RFC3339))
 	case p.Route != "" && !set.has(Subject{route, p.Route}):
-		return fmt.Errorf("there is no route %q: GET /api/v1/routes lists them", p.Route)
+		return fmt.Errorf("unknown route %q: see GET /api/v1/routes for a list", p.Route)
 	case p.Tenant != "" && len(set.By) == 0:
-		return errors.New("this gateway knows no tenants: set usage.by")
+		return errors.New("this gateway does not track usage by tenant: set usage.by")
 	}
 	for _, metric := range p.Metrics {
 		if !slices.Contains(metrics[:], metric) {
-			return fmt.Errorf("there is no metric %q: use %s", metric, strings.Join(metrics[:], ", "))
+			return fmt.Errorf("unknown metric %q: use %s", metric, strings.Join(metrics[:], ", "))
 		}
 	}
 	return nil
@@ -145,7 +145,7 @@ func (e *Engine) MarkWrong(id string) control.Edit {
 				return e.put(state, markPrefix, id, mark{id, e.Now(), a.Findings})
 			}
 		}
-		return nil, fmt.Errorf("anomaly %q %w: weir anomalies --all lists them", id, ErrNotFound)
+		return nil, fmt.Errorf("anomaly %q %w: run weir anomalies --all for a list", id, ErrNotFound)
 	}
 }
 
@@ -153,12 +153,12 @@ func (e *Engine) MarkWrong(id string) control.Edit {
 func Cancel(name string) control.Edit { return remove(eventPrefix+name, "planned event "+name) }
 
 // Unmark returns the edit that undoes MarkWrong.
-func Unmark(id string) control.Edit { return remove(markPrefix+id, "mark of anomaly "+id) }
+func Unmark(id string) control.Edit { return remove(markPrefix+id, "false alarm mark for anomaly "+id) }
 
 func remove(key, what string) control.Edit {
 	return func(state *control.State) (map[string]string, error) {
 		if state.Get(key).Value == "" {
-			return nil, fmt.Errorf("%s %w: weir anomalies --all lists them", what, ErrNotFound)
+			return nil, fmt.Errorf("%s %w: run weir anomalies --all for a list", what, ErrNotFound)
 		}
 		return map[string]string{key: ""}, nil
 	}
@@ -176,7 +176,7 @@ func (e *Engine) put(state *control.State, prefix, name string, note any) (map[s
 		}
 	}
 	if others >= maxNotes {
-		return nil, fmt.Errorf("%w: there are %d of these already: delete some", ErrInvalid, maxNotes)
+		return nil, fmt.Errorf("%w: the limit of %d entries has been reached: delete some first", ErrInvalid, maxNotes)
 	}
 	text, err := json.Marshal(note)
 	values[prefix+name] = string(text)

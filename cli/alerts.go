@@ -20,7 +20,7 @@ func alertsCommand() *cobra.Command {
 	var all, asJSON bool
 	c := &cobra.Command{
 		Use: "alerts", Short: "Show, test and silence alerts", Args: args(unknownCommand),
-		Long:    "List the fleet's firing alerts and its silences. This needs no receiver. Times are local.",
+		Long:    "List the fleet's firing alerts and silences. This works even if no receiver is configured. Times are local.",
 		Example: "  weir alerts\n  weir alerts test\n  weir alerts silence pool=api --for 2h",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			reply, err := send(cmd.Context(), &gw, api.GetAlerts, api.None{})
@@ -38,7 +38,7 @@ func alertsCommand() *cobra.Command {
 		},
 	}
 	gw.add(c)
-	c.Flags().BoolVar(&all, "all", false, "list resolved alerts too")
+	c.Flags().BoolVar(&all, "all", false, "include resolved alerts")
 	jsonFlag(c, &asJSON)
 	c.AddCommand(alertsTestCommand(), silenceCommand(), unsilenceCommand())
 	return c
@@ -47,7 +47,7 @@ func alertsCommand() *cobra.Command {
 func printAlerts(out io.Writer, v alerts.View) error {
 	w := newTable(out)
 	if len(v.Alerts) == 0 {
-		w.linef("no alert is firing")
+		w.linef("no alerts are firing")
 	} else {
 		w.row("BEGAN", "STATE", "SEVERITY", "KIND", "LABELS", "SUMMARY")
 	}
@@ -67,7 +67,7 @@ func printAlerts(out io.Writer, v alerts.View) error {
 		}
 	}
 	if len(v.Receivers) == 0 {
-		w.linef("no messages are sent, because alerts.receivers is empty")
+		w.linef("no notifications are sent because alerts.receivers is empty")
 	}
 	return w.flush()
 }
@@ -89,7 +89,7 @@ func labelPairs(labels alerts.Labels) string {
 func alertsTestCommand() *cobra.Command {
 	var gw apiFlags
 	c := &cobra.Command{
-		Use: "test [RECEIVER]", Short: "Send a test message to one receiver, or to all", Args: args(cobra.MaximumNArgs(1)),
+		Use: "test [RECEIVER]", Short: "Send a test notification to one or all receivers", Args: args(cobra.MaximumNArgs(1)),
 		Example: "  weir alerts test\n  weir alerts test chat",
 		RunE: func(cmd *cobra.Command, names []string) error {
 			var query api.ReceiverQuery
@@ -115,13 +115,13 @@ func silenceCommand() *cobra.Command {
 	var gw apiFlags
 	request := alerts.SilenceRequest{Match: alerts.Labels{}}
 	c := &cobra.Command{
-		Use: "silence LABEL=VALUE...", Short: "Hold back the alerts that have all these labels", Args: args(cobra.MinimumNArgs(1)),
+		Use: "silence LABEL=VALUE...", Short: "Silence alerts that match all the given labels", Args: args(cobra.MinimumNArgs(1)),
 		Example: "  weir alerts silence pool=api --for 2h --note maintenance\n  weir alerts silence 'kind=*'",
 		RunE: func(cmd *cobra.Command, pairs []string) error {
 			for _, pair := range pairs {
 				name, value, _ := strings.Cut(pair, "=")
 				if value == "" || request.Match[name] != "" {
-					return usageError{fmt.Errorf("%q needs exactly one value: write LABEL=VALUE, such as kind=breaker_open", name)}
+					return usageError{fmt.Errorf("%q needs exactly one value: use LABEL=VALUE, such as kind=breaker_open", name)}
 				}
 				request.Match[name] = value
 			}
@@ -141,12 +141,12 @@ func silenceCommand() *cobra.Command {
 func unsilenceCommand() *cobra.Command {
 	var gw apiFlags
 	c := &cobra.Command{
-		Use: "unsilence ID", Short: "End a silence early", Args: args(cobra.ExactArgs(1)), Example: "  weir alerts unsilence k3x7q2mfa5zd",
+		Use: "unsilence ID", Short: "Remove a silence before it expires", Args: args(cobra.ExactArgs(1)), Example: "  weir alerts unsilence k3x7q2mfa5zd",
 		RunE: func(cmd *cobra.Command, ids []string) error {
 			if _, err := call(cmd.Context(), &gw, api.DeleteSilence, api.IDPath{ID: ids[0]}); err != nil {
 				return err
 			}
-			fmt.Fprintln(cmd.OutOrStdout(), "ended silence", ids[0])
+			fmt.Fprintln(cmd.OutOrStdout(), "removed silence", ids[0])
 			return nil
 		},
 	}

@@ -19,9 +19,9 @@ func anomaliesCommand() *cobra.Command {
 	var gw apiFlags
 	var all, asJSON bool
 	c := &cobra.Command{
-		Use: "anomalies", Short: "Show what is unusual in the traffic", Args: args(cobra.NoArgs),
-		Long: `List the anomalies that go on or ended in the last week, oldest first, with the numbers behind them.
-Times are local. All gateways of a fleet give the same answer.`,
+		Use: "anomalies", Short: "Show traffic anomalies", Args: args(cobra.NoArgs),
+		Long: `List anomalies that are ongoing or ended in the last week, oldest first, with the numbers behind them.
+Times are local. All gateways in a fleet return the same list.`,
 		Example: "  weir anomalies\n  weir anomalies --all --json",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			r, err := call(cmd.Context(), &gw, api.ListAnomalies, api.AnomaliesQuery{Status: []string{"all"}})
@@ -41,21 +41,21 @@ Times are local. All gateways of a fleet give the same answer.`,
 		},
 	}
 	gw.add(c)
-	c.Flags().BoolVar(&all, "all", false, "also list older and planned anomalies, and those marked wrong")
+	c.Flags().BoolVar(&all, "all", false, "include older anomalies, planned ones and false alarms")
 	jsonFlag(c, &asJSON)
 	byName := func(name string) api.EventPath { return api.EventPath{Name: name} }
 	byID := func(id string) api.IDPath { return api.IDPath{ID: id} }
 	c.AddCommand(planEventCommand(),
 		annotateCommand("unplan NAME", "Delete a planned event", api.CancelEvent, byName, "is no longer planned"),
 		annotateCommand("wrong ID", "Mark an anomaly as a false alarm", api.MarkAnomaly, byID,
-			"is marked wrong: its series need a stronger deviation for 90 days"),
-		annotateCommand("right ID", "Remove an anomaly's mark as a false alarm", api.UnmarkAnomaly, byID, "is no longer marked wrong"))
+			"is marked as a false alarm: for the next 90 days, its series must deviate further to raise an alert"),
+		annotateCommand("right ID", "Remove the false alarm mark from an anomaly", api.UnmarkAnomaly, byID, "is no longer marked as a false alarm"))
 	return c
 }
 
 func printAnomalies(out io.Writer, r *analytics.Report) error {
 	if !r.Enabled {
-		return errors.New("analytics is off at this gateway: set analytics.enabled and usage.enabled")
+		return errors.New("analytics is off on this gateway: set analytics.enabled and usage.enabled")
 	}
 	w := newTable(out)
 	for _, a := range slices.Backward(r.Anomalies) {
@@ -74,9 +74,9 @@ func printAnomalies(out io.Writer, r *analytics.Report) error {
 		summary = "No anomalies. " + summary
 	}
 	if r.Learning > 0 {
-		summary += fmt.Sprintf(" %d are in their first two days, and raise no alarm yet.", r.Learning)
+		summary += fmt.Sprintf(" %d are in their two-day learning period and don't raise alerts yet.", r.Learning)
 	} else if r.Series == 0 {
-		summary += fmt.Sprintf(" They appear within %d minutes of the first request, and learn for two days.", r.Interval/60)
+		summary += fmt.Sprintf(" A series appears within %d minutes of its first request, then has a two-day learning period.", r.Interval/60)
 	}
 	w.linef("%s", summary)
 	if r.Replay {
@@ -96,7 +96,7 @@ func printAnomalies(out io.Writer, r *analytics.Report) error {
 func annotateCommand[In any](use, short string, e api.Endpoint[In, api.None], request func(string) In, done string) *cobra.Command {
 	var gw apiFlags
 	c := &cobra.Command{
-		Use: use, Short: short, Long: short + ", for the whole fleet.", Example: "  weir anomalies " + use, Args: args(cobra.ExactArgs(1)),
+		Use: use, Short: short, Long: short + ". This applies to the whole fleet.", Example: "  weir anomalies " + use, Args: args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, names []string) error {
 			_, err := call(cmd.Context(), &gw, e, request(names[0]))
 			if err == nil {
@@ -115,12 +115,12 @@ func planEventCommand() *cobra.Command {
 	var event analytics.Event
 	var length time.Duration
 	c := &cobra.Command{
-		Use: "plan NAME", Short: "Announce an event, so that it raises no alarm", Args: args(cobra.ExactArgs(1)),
-		Long:    "Announce a holiday, launch or load test to the whole fleet. An anomaly that outlasts the event raises an alarm after all.",
+		Use: "plan NAME", Short: "Register a planned event so that it doesn't raise an alert", Args: args(cobra.ExactArgs(1)),
+		Long:    "Register a holiday, launch or load test for the whole fleet. An anomaly that outlasts the event still raises an alert.",
 		Example: "  weir anomalies plan christmas --from 2026-12-24 --for 72h --metric requests\n  weir anomalies plan load-test --for 2h --tenant acme",
 		RunE: func(cmd *cobra.Command, names []string) error {
 			if (length > 0) != event.Until.IsZero() {
-				return usageError{errors.New("anomalies plan: give either --until or --for, such as --for 2h")}
+				return usageError{errors.New("anomalies plan: specify either --until or --for, such as --for 2h")}
 			}
 			event.Name, event.From = names[0], cmp.Or(event.From, time.Now().Truncate(time.Second))
 			event.Until = cmp.Or(event.Until, event.From.Add(length))
@@ -134,12 +134,12 @@ func planEventCommand() *cobra.Command {
 	}
 	gw.add(c)
 	gw.addNote(c)
-	c.Flags().Func("from", "the local `time` at which it begins, such as 2026-12-24 or '2026-12-24 18:00' (default now)", setLocalTime(&event.From))
-	c.Flags().Func("until", "the local `time` at which it ends", setLocalTime(&event.Until))
-	c.Flags().DurationVar(&length, "for", 0, "how long it lasts")
-	c.Flags().StringVar(&event.Tenant, "tenant", "", "only anomalies of this tenant")
-	c.Flags().StringVar(&event.Route, "route", "", "only anomalies of this route")
-	c.Flags().StringSliceVar(&event.Metrics, "metric", nil, "only anomalies of requests, refusals, errors or latency")
+	c.Flags().Func("from", "local start `time` of the event, such as 2026-12-24 or '2026-12-24 18:00' (default now)", setLocalTime(&event.From))
+	c.Flags().Func("until", "local end `time` of the event", setLocalTime(&event.Until))
+	c.Flags().DurationVar(&length, "for", 0, "duration of the event")
+	c.Flags().StringVar(&event.Tenant, "tenant", "", "cover only this tenant's anomalies")
+	c.Flags().StringVar(&event.Route, "route", "", "cover only this route's anomalies")
+	c.Flags().StringSliceVar(&event.Metrics, "metric", nil, "cover only these metrics: requests, refusals, errors or latency")
 	return c
 }
 
@@ -150,6 +150,6 @@ func setLocalTime(t *time.Time) func(string) error {
 				return nil
 			}
 		}
-		return errors.New("write a time such as 2026-12-24, '2026-12-24 18:00' or 2026-12-24T18:00:00Z")
+		return errors.New("use a time such as 2026-12-24, '2026-12-24 18:00' or 2026-12-24T18:00:00Z")
 	}
 }

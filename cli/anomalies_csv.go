@@ -25,8 +25,8 @@ type csvFlags struct {
 // withCSV lets the anomalies command judge a file instead of asking a gateway.
 func withCSV(c *cobra.Command) *cobra.Command {
 	var f csvFlags
-	c.Flags().StringVar(&f.file, "csv", "", "judge a CSV `FILE` of times and numbers, and print a JSON line for each value; - is standard input")
-	c.Flags().StringVar(&f.Column, "column", "", "with --csv: the name or number of the values' column, if there are several")
+	c.Flags().StringVar(&f.file, "csv", "", "analyze a CSV `FILE` of timestamps and values, and print one JSON line per value (- for standard input)")
+	c.Flags().StringVar(&f.Column, "column", "", "with --csv: the name or number of the value column, if there are several")
 	c.Flags().StringVar(&f.Dates, "dates", "", "with --csv: dmy or mdy, for dates such as 01/02/2026")
 	c.Flags().DurationVar(&f.warmUp, "warm-up", 48*time.Hour, "with --csv: hide alarms for this long after the first value")
 	c.Example += "\n  weir anomalies --csv requests.csv"
@@ -58,7 +58,7 @@ func (f *csvFlags) run(cmd *cobra.Command) (err error) {
 	}
 	values, hidden := judgeSeries(points, f.warmUp)
 	if hidden > 0 {
-		notes = append(notes, fmt.Sprintf("alarms hidden while the detector learns: %d; --warm-up 0 shows them", hidden))
+		notes = append(notes, fmt.Sprintf("alarms hidden during warm-up: %d; use --warm-up 0 to show them", hidden))
 	}
 	for _, note := range notes {
 		fmt.Fprintf(cmd.ErrOrStderr(), "%s: %s\n", name, note)

@@ -42,7 +42,7 @@ func idOf(cmd *cobra.Command, text string) (string, error) {
 		}
 	}
 	if text == "" {
-		return "", usageError{errors.New("name a key by its id, or give the key itself")}
+		return "", usageError{errors.New("specify a key ID or the API key itself")}
 	}
 	if customer.IsID(text) {
 		return strings.ToLower(text), nil
@@ -77,7 +77,7 @@ func apiKeysListCommand() *cobra.Command {
 	var pages pageFlags
 	var asJSON bool
 	c := &cobra.Command{
-		Use: "list", Aliases: []string{"ls"}, Short: "List API keys by their ids, with their last use", Args: args(cobra.NoArgs),
+		Use: "list", Aliases: []string{"ls"}, Short: "List API keys with their IDs and when they were last used", Args: args(cobra.NoArgs),
 		Example: "  weir api-keys list --customer acme\n  weir api-keys list --state active --all",
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			if strings.HasPrefix(q.Search, customer.Prefix) && customer.Generated(q.Search) {
@@ -107,9 +107,9 @@ func apiKeysListCommand() *cobra.Command {
 	gw.add(c)
 	pages.add(c)
 	jsonFlag(c, &asJSON)
-	c.Flags().StringVar(&q.Customer, "customer", "", "only this customer's keys")
-	c.Flags().StringVar(&q.Search, "search", "", "only keys whose id, name or customer contains this")
-	c.Flags().StringVar(&q.State, "state", "", "only keys that are active, expired or revoked")
+	c.Flags().StringVar(&q.Customer, "customer", "", "list only this customer's keys")
+	c.Flags().StringVar(&q.Search, "search", "", "list only keys whose ID, name or customer contains this text")
+	c.Flags().StringVar(&q.State, "state", "", "list only keys in this state: active, expired or revoked")
 	return c
 }
 
@@ -123,16 +123,16 @@ func printIssued(cmd *cobra.Command, reply api.Reply[api.IssuedKey], asJSON bool
 		_, err = fmt.Fprintln(cmd.OutOrStdout(), k.Key)
 	}
 	if err != nil {
-		return fmt.Errorf("the key was created and can't be shown: run weir api-keys revoke %s: %w", k.ID, err)
+		return fmt.Errorf("the key was created but could not be printed: run weir api-keys revoke %s: %w", k.ID, err)
 	}
-	cmd.PrintErrf("created the key %s for %s; it is not shown again\n", k.ID, oneLine(k.Customer))
+	cmd.PrintErrf("created key %s for %s; it will not be shown again\n", k.ID, oneLine(k.Customer))
 	if !k.Expires.IsZero() {
-		cmd.PrintErrf("the key %s works until %s\n", k.ID, moment(k.Expires, ""))
+		cmd.PrintErrf("key %s is valid until %s\n", k.ID, moment(k.Expires, ""))
 	}
 	if old := k.Replaces; old != nil && old.State == api.KeyActive {
-		cmd.PrintErrf("the key %s works until %s\n", old.ID, moment(old.Expires, "it is revoked"))
+		cmd.PrintErrf("key %s is valid until %s\n", old.ID, moment(old.Expires, "it is revoked"))
 	} else if old != nil {
-		cmd.PrintErrf("the key %s is %s\n", old.ID, old.State)
+		cmd.PrintErrf("key %s is %s\n", old.ID, old.State)
 	}
 	return nil
 }
@@ -142,13 +142,13 @@ func apiKeysCreateCommand() *cobra.Command {
 	var key api.NewAPIKey
 	var asJSON bool
 	c := &cobra.Command{
-		Use: "create --customer NAME", Short: "Create an API key, and print it once", Args: args(cobra.NoArgs),
-		Long: "Create an API key. Standard output gets the key alone. Gateways keep only its hash, so it can't be shown again.",
+		Use: "create --customer NAME", Short: "Create an API key and print it once", Args: args(cobra.NoArgs),
+		Long: "Create an API key. Only the key is printed to standard output. Gateways store just its hash, so it can't be shown again.",
 		Example: `  weir api-keys create --customer acme
   weir api-keys create --customer acme --name ci --scopes orders:read --expires 90d`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if key.Customer == "" {
-				return usageError{errors.New("create: say whose key it is, with --customer NAME")}
+				return usageError{errors.New("create: specify the key's owner with --customer NAME")}
 			}
 			reply, err := sendCustomers(cmd.Context(), &gw, api.CreateAPIKey, api.APIKeyCreation{Body: key})
 			if err != nil {
@@ -161,9 +161,9 @@ func apiKeysCreateCommand() *cobra.Command {
 	gw.addNote(c)
 	jsonFlag(c, &asJSON)
 	c.Flags().StringVar(&key.Customer, "customer", "", "the customer that the key belongs to")
-	c.Flags().StringVar(&key.Name, "name", "", "a label that tells the customer's keys apart")
-	c.Flags().StringSliceVar(&key.Scopes, "scopes", nil, "what the key may do, separated by commas")
-	c.Flags().StringVar(&key.Expires, "expires", "", "the start of a day in usage.timezone, a time, or a duration such as 90d (default never)")
+	c.Flags().StringVar(&key.Name, "name", "", "label to distinguish this key from the customer's other keys")
+	c.Flags().StringSliceVar(&key.Scopes, "scopes", nil, "comma-separated scopes to grant to the key")
+	c.Flags().StringVar(&key.Expires, "expires", "", "when the key expires: a date (00:00 in usage.timezone), a timestamp, or a duration such as 90d (default never)")
 	return c
 }
 
@@ -172,7 +172,8 @@ func apiKeysRevokeCommand() *cobra.Command {
 	var gw apiFlags
 	c := &cobra.Command{
 		Use: "revoke ID", Short: "Revoke an API key", Args: args(cobra.ExactArgs(1)),
-		Long:    "Revoke an API key, also one of the file. Instead of its id you can give the key itself, or - to read that from standard input.",
+		Long: "Revoke an API key, even one defined in the configuration file. Pass the " +
+			"key's ID, the key itself, or - to read the key from standard input.",
 		Example: "  weir api-keys revoke 3f2a9c01b7de --note 'found in a public repository'\n  weir api-keys revoke - < leaked.txt",
 		RunE: func(cmd *cobra.Command, a []string) error {
 			id, err := idOf(cmd, a[0])
@@ -188,7 +189,7 @@ func apiKeysRevokeCommand() *cobra.Command {
 				return err
 			}
 			printNotes(cmd, reply.Value.Warnings)
-			fmt.Fprintf(cmd.OutOrStdout(), "revoked the key %s of %s\n", id, oneLine(reply.Value.Customer))
+			fmt.Fprintf(cmd.OutOrStdout(), "revoked key %s for %s\n", id, oneLine(reply.Value.Customer))
 			return nil
 		},
 	}
@@ -199,7 +200,7 @@ func apiKeysRevokeCommand() *cobra.Command {
 }
 
 func ownerFlag(c *cobra.Command, owner *api.NonEmpty) {
-	nonEmptyFlag(c, owner, "customer", "refuse unless the key belongs to the customer of this `name`")
+	nonEmptyFlag(c, owner, "customer", "fail unless the key belongs to the customer with this `name`")
 }
 
 func apiKeysRotateCommand() *cobra.Command {
@@ -207,8 +208,9 @@ func apiKeysRotateCommand() *cobra.Command {
 	var how api.Rotation
 	var asJSON bool
 	c := &cobra.Command{
-		Use: "rotate ID", Short: "Replace an API key, and let the old one work for a while", Args: args(cobra.ExactArgs(1)),
-		Long:    "Create a key with the customer, name and scopes of another, and print it once. The old key ends after the overlap.",
+		Use: "rotate ID", Short: "Replace an API key, with a grace period for the old one", Args: args(cobra.ExactArgs(1)),
+		Long: "Create a key with the same customer, name and scopes as an existing key, " +
+			"and print it once. The old key expires after the overlap period.",
 		Example: "  weir api-keys rotate 3f2a9c01b7de --overlap 7d",
 		RunE: func(cmd *cobra.Command, a []string) error {
 			id, err := idOf(cmd, a[0])
@@ -226,8 +228,8 @@ func apiKeysRotateCommand() *cobra.Command {
 	gw.addNote(c)
 	jsonFlag(c, &asJSON)
 	ownerFlag(c, &how.Customer)
-	c.Flags().StringVar(&how.Overlap, "overlap", "", "how long the old key works on, or until when; 0 revokes it (default 24h)")
-	c.Flags().StringVar(&how.Expires, "expires", "", "when the new key ends, or never (default: when the old one would have ended)")
+	c.Flags().StringVar(&how.Overlap, "overlap", "", "how long the old key stays valid, as a duration or an expiry time; 0 revokes it immediately (default 24h)")
+	c.Flags().StringVar(&how.Expires, "expires", "", "when the new key expires, or never (default: the old key's original expiry)")
 	return c
 }
 
@@ -237,27 +239,28 @@ func apiKeysImportCommand() *cobra.Command {
 	var asJSON bool
 	c := &cobra.Command{
 		Use: "import FILE", Short: "Import keys or their SHA-256 hashes from CSV", Args: args(cobra.ExactArgs(1)),
-		Long: `Import API keys from CSV, or from standard input with -. Customers that don't exist are created.
-The first row names the columns, in any letter case and order. Only customer is required.
+		Long: `Import API keys from a CSV file (- for standard input). Customers that don't exist are created.
+The first row contains the column names (case-insensitive, in any order). Only customer is required.
 
-  ROLE      OTHER HEADINGS              CELLS
-  customer  consumer, username, tenant  its name
-  key       api_key                     any text, but no masked key such as sk_...abcd
+  ROLE      OTHER HEADINGS              VALUES
+  customer  consumer, username, tenant  the customer's name
+  key       api_key                     any text except a masked key such as sk_...abcd
   sha256    hash                        the key's hash, in place of key
-  plan      plan_name                   --plan gives a default
+  plan      plan_name                   the plan's name; --plan sets the default
   name      label                       the key's label
   scopes    scope                       words, or an array such as {a,b} or ["a","b"]
-  expires   valid_until, ttl            a date, a time with any offset, or Unix time; in ttl also seconds from now
+  expires   valid_until, ttl            a date, a time with any offset, or Unix time; ttl also accepts seconds from now
   disabled  revoked, deleted_at         true, false or a time
   enabled   active                      true or false
   status    state                       a word such as active or revoked
 
-Other columns are ignored with a warning, or refused if they may restrict the keys. --column gives a column a role, or ignore.
-NULL and \N are empty cells. A disabled key is stored as revoked, and creates no customer.
-A scheme before a key, such as Bearer, is removed unless all routes read their keys from elsewhere than Authorization.
+Other columns are ignored with a warning, or refused if they might restrict the keys.
+Use --column to assign a role to a column, or the role ignore to skip it.
+NULL and \N are treated as empty. A disabled key is stored as revoked and does not create a customer.
+A scheme prefix such as Bearer is removed unless all routes read their keys from somewhere other than the Authorization header.
 
-If any row is wrong, nothing is imported. An import is safe to repeat: it lists how the table differs from what is stored, and
-applies only what --update, --extend and --revoke-missing ask for. A revoked key never works again.`,
+If any row is invalid, nothing is imported. An import is safe to repeat: it lists how the file differs from what is stored, and
+applies only the changes you select with --update, --extend and --revoke-missing. An import never reactivates a revoked key.`,
 		Example: "  weir api-keys import keys.csv --dry-run\n  weir api-keys import keys.csv --plan free --column owner=customer\n" +
 			"  weir api-keys import keys.csv --update",
 		RunE: func(cmd *cobra.Command, a []string) (err error) {
@@ -280,7 +283,7 @@ applies only what --update, --extend and --revoke-missing ask for. A revoked key
 			if asJSON {
 				return writeBody(cmd.OutOrStdout(), reply.Body)
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "new keys: %d, new customers: %d, keys known already: %d\n", done.Keys, done.Customers, done.Known)
+			fmt.Fprintf(cmd.OutOrStdout(), "new keys: %d, new customers: %d, existing keys: %d\n", done.Keys, done.Customers, done.Known)
 			if err := printKeyDifferences(cmd.OutOrStdout(), done); err != nil {
 				return err
 			}
@@ -293,11 +296,11 @@ applies only what --update, --extend and --revoke-missing ask for. A revoked key
 	gw.add(c)
 	gw.addNote(c)
 	jsonFlag(c, &asJSON)
-	c.Flags().StringVar(&table.Plan, "plan", "", "the plan of new customers whose rows name none")
-	c.Flags().StringArrayVar(&table.Columns, "column", nil, "what a column means, as HEADING=ROLE or NUMBER=ROLE; repeat it for more")
-	c.Flags().BoolVar(&table.Update, "update", false, "apply the table's plans, scopes, names and earlier expiries, and revoke the keys that it disables")
-	c.Flags().BoolVar(&table.Extend, "extend", false, "apply the table's later expiries, also to expired keys")
-	c.Flags().BoolVar(&table.RevokeMissing, "revoke-missing", false, "permanently revoke the keys that this table lacks, from every table ever imported")
+	c.Flags().StringVar(&table.Plan, "plan", "", "plan for new customers whose rows don't specify one")
+	c.Flags().StringArrayVar(&table.Columns, "column", nil, "assign a role to a column, as HEADING=ROLE or NUMBER=ROLE; repeatable")
+	c.Flags().BoolVar(&table.Update, "update", false, "apply plans, scopes, names and earlier expiry dates from the CSV file, and revoke keys that it marks as disabled")
+	c.Flags().BoolVar(&table.Extend, "extend", false, "apply later expiry dates from the CSV file, even to expired keys")
+	c.Flags().BoolVar(&table.RevokeMissing, "revoke-missing", false, "permanently revoke keys from any previous import that are missing from this CSV file")
 	c.Flags().BoolVar(&table.DryRun, "dry-run", false, dryRunUsage)
 	return c
 }
@@ -326,8 +329,9 @@ func printKeyDifferences(out io.Writer, done api.ImportedKeys) error {
 
 func apiKeysGenerateCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "generate", Short: "Print a key and its hash, for a customer in the configuration file", Args: args(cobra.NoArgs),
-		Long:    "Print a random key on standard output, and the line for the file on standard error. It needs no gateway.",
+		Use: "generate", Short: "Generate an API key and its hash for a customer in the configuration file", Args: args(cobra.NoArgs),
+		Long: "Print a random API key to standard output, and the line to add to the " +
+			"configuration file to standard error. No running gateway is required.",
 		Example: "  weir api-keys generate > acme.key",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			secret := customer.NewSecret()

@@ -20,18 +20,18 @@ import (
 // defaultFiles are tried in order when the command line names no configuration.
 var defaultFiles = []string{"config.yaml", filepath.Join(system.ConfigDir(), "config.yaml")}
 
-var errNoConfig = fmt.Errorf("there is no file config.yaml here or in %s: name one with -c FILE, or create one with weir init",
+var errNoConfig = fmt.Errorf("no config.yaml found in the current directory or in %s: specify a file with -c FILE, or create one with weir init",
 	system.ConfigDir())
 
 // maxStdin bounds a configuration on standard input.
 const maxStdin = 64 << 20
 
 // precedence is the help on overrides.
-const precedence = `A setting comes from a flag (--node.name), else a variable (WEIR_NODE_NAME), else the file, else its default.
-Every key with a single value outside a list has such a flag and variable.`
+const precedence = `Flags (--node.name) override environment variables (WEIR_NODE_NAME), which override the configuration file and the defaults.
+Every single-value key that is not inside a list has a flag and an environment variable.`
 
 func configFlag(c *cobra.Command) {
-	c.Flags().StringP("config", "c", "", "configuration file, or - for standard input (default config.yaml, here or in "+system.ConfigDir()+")")
+	c.Flags().StringP("config", "c", "", "configuration file, or - for standard input (default config.yaml in the current directory or "+system.ConfigDir()+")")
 	config.AddFlags(c.Flags(), "node.name", "node.data_dir", "admin.address", "telemetry.log.level")
 }
 
@@ -50,9 +50,9 @@ func findConfig(cmd *cobra.Command, named ...string) (config.Source, error) {
 		}
 		return config.Source{Flags: cmd.Flags()}, errNoConfig
 	case len(named) > 1:
-		return config.Source{}, usageError{fmt.Errorf("%s: name the file as an argument or with -c, not both", cmd.Name())}
+		return config.Source{}, usageError{fmt.Errorf("%s: specify the configuration file as an argument or with -c, not both", cmd.Name())}
 	case named[0] == "":
-		return config.Source{}, errors.New("the name of the configuration file is empty")
+		return config.Source{}, errors.New("the configuration file name is empty")
 	case named[0] != "-":
 		return config.Source{Name: named[0], Flags: cmd.Flags()}, nil
 	}
@@ -63,7 +63,7 @@ func findConfig(cmd *cobra.Command, named ...string) (config.Source, error) {
 	case len(text) == 0:
 		return config.Source{}, errors.New("standard input is empty: pipe a configuration into it")
 	case len(text) > maxStdin:
-		return config.Source{}, fmt.Errorf("standard input has more than %d MiB", maxStdin>>20)
+		return config.Source{}, fmt.Errorf("standard input exceeds the limit of %d MiB", maxStdin>>20)
 	}
 	return config.Source{Name: "<stdin>", Text: text, Flags: cmd.Flags()}, nil
 }

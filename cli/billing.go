@@ -22,14 +22,14 @@ type booksFlags struct {
 
 func (f *booksFlags) add(c *cobra.Command, by string) {
 	f.gw.add(c)
-	c.Flags().String("month", "", "a month such as 2026-12, or last (default this month)")
+	c.Flags().String("month", "", "month to report, such as 2026-12 or last (default this month)")
 	c.Flags().StringSliceVar(&f.by, "by", nil, by)
 	c.Flags().StringArrayVar(&f.where, "where", nil, "filter, such as tenant=acme; repeatable")
 	f.addFormats(c)
 }
 
 func (f *booksFlags) addFormats(c *cobra.Command) {
-	c.Flags().StringVar(&f.format, "format", "", "table, csv or json (default table)")
+	c.Flags().StringVar(&f.format, "format", "", "output format: table, csv or json (default table)")
 	jsonFlag(c, &f.asJSON)
 	c.Flags().BoolVar(&f.asCSV, "csv", false, "print CSV")
 }
@@ -53,7 +53,7 @@ func (f *booksFlags) query(cmd *cobra.Command) (api.ReportQuery, error) {
 	for _, filter := range f.where {
 		name, value, ok := strings.Cut(filter, "=")
 		if !ok {
-			return api.ReportQuery{}, usageError{fmt.Errorf("%s: --where takes NAME=VALUE, such as tenant=acme", cmd.Name())}
+			return api.ReportQuery{}, usageError{fmt.Errorf("%s: --where must be NAME=VALUE, such as tenant=acme", cmd.Name())}
 		}
 		params.Add("where."+strings.ToLower(name), value)
 	}
@@ -78,7 +78,7 @@ func warnOfGaps(cmd *cobra.Command, gaps []report.Gap) {
 	for _, g := range gaps {
 		cmd.PrintErrf("incomplete: %s (%s): %s\n", g.Gateway, g.Kind, g.Detail)
 		if g.Fix != "" {
-			cmd.PrintErrf("  to do: %s\n", g.Fix)
+			cmd.PrintErrf("  to fix: %s\n", g.Fix)
 		}
 	}
 }
@@ -88,7 +88,7 @@ func usageCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "usage", Short: "Show what each customer used, across the fleet", Args: args(cobra.NoArgs),
 		Long: `Show requests, refusals, units, errors and bytes from the usage stores of all gateways. Times are in usage.timezone.
-Gateways whose usage may be missing are named on standard error.`,
+Gateways whose usage may be missing are listed on standard error.`,
 		Example: `  weir usage --month 2026-12 --by tenant
   weir usage --where tenant=acme --by route,day --csv
   weir usage --from 2026-12-24 --to 2026-12-27 --by policy,hour --json`,
@@ -105,9 +105,9 @@ Gateways whose usage may be missing are named on standard error.`,
 			return f.print(cmd, reply.Body, r.Table(), r.Gaps)
 		},
 	}
-	f.add(c, "dimensions, route, policy, hour or day; or total (default usage.by)")
+	f.add(c, "group by dimensions, route, policy, hour or day; use total for no grouping (default usage.by)")
 	c.AddCommand(gapsCommand(), acceptCommand(), importCommand(), usageMigrationsCommand())
-	c.Flags().String("from", "", "the first day or hour, such as 2026-12-15 or 2026-12-15T09:00")
-	c.Flags().String("to", "", "the first day or hour that is left out")
+	c.Flags().String("from", "", "first day or hour to include, such as 2026-12-15 or 2026-12-15T09:00")
+	c.Flags().String("to", "", "day or hour at which the report ends (exclusive)")
 	return c
 }

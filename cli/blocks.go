@@ -22,14 +22,14 @@ const maxBlockedValue = 16 << 10
 func blockTarget(cmd *cobra.Command, pair string) (dimension, value string, err error) {
 	dimension, value, ok := strings.Cut(pair, "=")
 	if !ok || dimension == "" || value == "" {
-		return "", "", usageError{errors.New("write DIMENSION=VALUE, such as ip=203.0.113.0/24 or customer=acme")}
+		return "", "", usageError{errors.New("expected DIMENSION=VALUE, such as ip=203.0.113.0/24 or customer=acme")}
 	}
 	if value != "-" {
 		return dimension, value, nil
 	}
 	data, err := io.ReadAll(io.LimitReader(cmd.InOrStdin(), maxBlockedValue+1))
 	if err == nil && len(data) > maxBlockedValue {
-		err = fmt.Errorf("the value has more than %d bytes, which is the limit", maxBlockedValue)
+		err = fmt.Errorf("the value exceeds the limit of %d bytes", maxBlockedValue)
 	}
 	if err == nil {
 		value, err = textfile.Secret(string(data))
@@ -45,11 +45,11 @@ func blockCommand() *cobra.Command {
 	var request api.BlockRequest
 	var asJSON bool
 	c := &cobra.Command{
-		Use: "block DIMENSION=VALUE", Short: "Refuse an address range or a dimension's value at all gateways", Args: args(cobra.ExactArgs(1)),
-		Long: `Refuse the requests of an address range, or those with a dimension's value, at all gateways. They get 403.
-A path or a host may be a pattern, as in a route's match. A path is blocked in any letter case, and with a trailing slash or ;parameters.
-For a secret dimension, write the hash that logs show, or - to read the value from standard input.
-Without --for or --until, the block lasts until weir unblock. Blocking the same again replaces its end and note.`,
+		Use: "block DIMENSION=VALUE", Short: "Block an IP range or a dimension value on all gateways", Args: args(cobra.ExactArgs(1)),
+		Long: `Block requests from an IP range, or with a given dimension value, on all gateways. Blocked requests get a 403 response.
+Paths and hosts can be patterns, as in a route's match. Path blocks ignore case, a trailing slash and ;parameters.
+For a secret dimension, pass the hash shown in the logs, or - to read the value from standard input.
+Without --for or --until, the block lasts until you run weir unblock. Repeating a block replaces its expiry and note.`,
 		Example: `  weir block ip=203.0.113.0/24 --for 1h --note scraper
   weir block customer=acme --until 2027-02-01
   weir block 'path=/export/*'
@@ -59,7 +59,7 @@ Without --for or --until, the block lasts until weir unblock. Blocking the same 
 				return err
 			}
 			if cmd.Flags().Changed("for") && request.For == "" {
-				return usageError{errors.New("--for is empty: write a duration such as 1h, or leave it out")}
+				return usageError{errors.New("--for is empty: specify a duration such as 1h, or omit the flag")}
 			}
 			reply, err := send(cmd.Context(), &gw, api.CreateBlock, api.NewBlock{Body: request})
 			if err != nil {
@@ -76,7 +76,7 @@ Without --for or --until, the block lasts until weir unblock. Blocking the same 
 	gw.addNote(c)
 	jsonFlag(c, &asJSON)
 	c.Flags().StringVar(&request.For, "for", "", "how long the block lasts, such as 30m or 7d")
-	c.Flags().Func("until", "the `time` at which it ends, such as 2027-02-01 or '2027-02-01 18:00' in your time zone", setLocalTime(&request.Until))
+	c.Flags().Func("until", "local `time` when the block expires, such as 2027-02-01 or '2027-02-01 18:00'", setLocalTime(&request.Until))
 	return c
 }
 
@@ -84,7 +84,7 @@ Without --for or --until, the block lasts until weir unblock. Blocking the same 
 func blockLine(b *blocklist.View) string {
 	line := b.Dimension + "=" + b.Value
 	if b.Until.IsZero() {
-		line += " without an end"
+		line += " with no expiry"
 	} else {
 		line += " until " + b.Until.Local().Format(time.DateTime)
 	}
@@ -97,7 +97,7 @@ func blockLine(b *blocklist.View) string {
 func unblockCommand() *cobra.Command {
 	var gw apiFlags
 	c := &cobra.Command{
-		Use: "unblock DIMENSION=VALUE | ID", Short: "End a block", Args: args(cobra.ExactArgs(1)),
+		Use: "unblock DIMENSION=VALUE | ID", Short: "Remove a block", Args: args(cobra.ExactArgs(1)),
 		Example: "  weir unblock ip=203.0.113.0/24\n  weir unblock 5d1f0c9a77b2e3c4",
 		RunE: func(cmd *cobra.Command, a []string) error {
 			ended, err := unblock(cmd, &gw, a[0])
@@ -127,7 +127,7 @@ func blocksCommand() *cobra.Command {
 	var gw apiFlags
 	var asJSON bool
 	c := &cobra.Command{
-		Use: "blocks", Short: "List the blocks", Args: args(cobra.NoArgs), Example: "  weir blocks",
+		Use: "blocks", Short: "List blocks", Args: args(cobra.NoArgs), Example: "  weir blocks",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			reply, err := send(cmd.Context(), &gw, api.ListBlocks, api.None{})
 			switch {
@@ -147,7 +147,7 @@ func blocksCommand() *cobra.Command {
 				}
 				w.row(b.ID, oneLine(b.Dimension+"="+b.Value), b.Since.Local().Format(time.DateTime), until, oneLine(b.Who), cmp.Or(oneLine(b.Note), "-"))
 				if b.Problem != "" {
-					gw.warnOnce(fmt.Sprintf("the block %s has no effect at this gateway: %s", b.ID, oneLine(b.Problem)))
+					gw.warnOnce(fmt.Sprintf("block %s has no effect on this gateway: %s", b.ID, oneLine(b.Problem)))
 				}
 			}
 			return w.flush()

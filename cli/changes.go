@@ -20,9 +20,9 @@ func changesCommand() *cobra.Command {
 	var limit int
 	var only string
 	c := &cobra.Command{
-		Use: "changes", Short: "Show who changed what, and take changes back", Args: args(unknownCommand),
-		Long: `List the changes made through the API, newest first. They cover policies, backpressure, drains, switches, customers and keys.
-Times are local. Rows without an ID are events at this gateway, such as reloads. They can't be undone.`,
+		Use: "changes", Short: "Show the change history and undo changes", Args: args(unknownCommand),
+		Long: `List the changes made through the API, newest first. They cover policies, backpressure, drains, feature flags, customers and API keys.
+Times are local. Rows without an ID are events on this gateway, such as reloads. They can't be undone.`,
 		Example: "  weir changes --limit 50\n  weir changes show 12\n  weir changes revert 12 --note 'too strict'",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if limit < 1 {
@@ -42,15 +42,15 @@ Times are local. Rows without an ID are events at this gateway, such as reloads.
 	jsonFlag(c, &asJSON)
 	c.Flag("json").Usage = "print JSON, with old and new values"
 	c.Flags().IntVar(&limit, "limit", 20, "list at most this many changes")
-	c.Flags().StringVar(&only, "only", "", "customers: only changes of customers and their keys; config: all others")
+	c.Flags().StringVar(&only, "only", "", "filter by type: customers (changes to customers and API keys) or config (all other changes)")
 	c.AddCommand(changesShowCommand(), undoCommand(api.RestoreChange, &cobra.Command{
-		Use: "restore N", Short: "Go back to the state right after change N",
-		Long: `Undo every change after N, as one new change. Change N itself stays. N = 0 leaves only the configuration file's values.
-Customers and their keys stay as they are, unless N and all later changes are theirs or you add --customers.`,
+		Use: "restore N", Short: "Roll back to the state right after change N",
+		Long: `Undo all changes after N in a single new change. Change N itself is kept. Use 0 to return to the configuration file's values.
+Customers and API keys are rolled back only if you pass --customers, or if N and all later changes affect nothing else.`,
 		Example: "  weir changes restore 11 --dry-run\n  weir changes restore 11 --note 'back to this morning'",
 	}), undoCommand(api.RevertChange, &cobra.Command{
 		Use: "revert N", Short: "Undo change N and keep the later ones",
-		Long:    "Undo only change N, as a new change. It fails if one of its policies or settings has changed since.",
+		Long:    "Undo only change N, and record that as a new change. This fails if any affected policy or setting has been modified since.",
 		Example: "  weir changes revert 12 --note 'too strict'",
 	}))
 	return c
@@ -87,7 +87,7 @@ func printChanges(out io.Writer, rows []overlay.Change) error {
 func changeNumber(id *uint64) cobra.PositionalArgs {
 	return args(cobra.MatchAll(cobra.ExactArgs(1), func(_ *cobra.Command, a []string) (err error) {
 		if *id, err = strconv.ParseUint(a[0], 10, 64); err != nil {
-			return fmt.Errorf("%q is not a change's number: use an ID that weir changes lists", a[0])
+			return fmt.Errorf("%q is not a valid change ID: run weir changes to list the IDs", a[0])
 		}
 		return nil
 	}))
@@ -164,10 +164,10 @@ func undoCommand(e api.Endpoint[api.Undo, *overlay.Result], c *cobra.Command) *c
 	gw.add(c)
 	gw.addNote(c)
 	c.Flags().BoolVar(&dryRun, "dry-run", false, dryRunUsage)
-	c.Flags().BoolVar(&undo.ReviveKeys, "revive-keys", false, "let API keys work again that were revoked, rotated out or removed")
+	c.Flags().BoolVar(&undo.ReviveKeys, "revive-keys", false, "reactivate API keys that were revoked, rotated out or removed")
 	if c.Name() == "restore" {
-		c.Flags().BoolVar(&undo.Customers, "customers", false, "undo the changes of customers and keys too, which deletes those created since")
-		c.Flags().BoolVar(&undo.ReviveCustomers, "revive-customers", false, "end suspensions, and bring deleted customers back")
+		c.Flags().BoolVar(&undo.Customers, "customers", false, "also undo changes to customers and API keys, deleting any that were created after change N")
+		c.Flags().BoolVar(&undo.ReviveCustomers, "revive-customers", false, "allow the undo to lift suspensions and restore deleted customers")
 	}
 	return c
 }

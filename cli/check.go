@@ -25,8 +25,8 @@ func checkCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "check --key KEY | --customer NAME | --api-key KEY", Short: "Charge a key against a running gateway's limits", Args: args(cobra.NoArgs),
 		Long: `Charge a key against a running gateway's limits, like POST /api/v1/check.
-Each policy is paid its cost, or else --tokens; --tokens 0 only shows what is left.
-With --customer or --api-key, that customer is charged, under its plan.
+Each policy charges its own cost unless you set --tokens. Use --tokens 0 to see what is left without charging.
+With --customer or --api-key, that customer is charged under its plan.
 Set dimensions with -m; policies that need other dimensions do not apply. Exits 0 if allowed, otherwise 1.`,
 		Example: `  weir check --key user:12345 -m user_id=12345 -m tenant=acme
   weir check --customer acme --endpoint /api/data
@@ -34,10 +34,10 @@ Set dimensions with -m; policies that need other dimensions do not apply. Exits 
   weir check --key user:12345 --tokens 0 -m user_id=12345 --endpoint /api/data --json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if key+customer+apiKey == "" {
-				return usageError{errors.New("check: the key is missing. Write --key, for example --key user:12345")}
+				return usageError{errors.New("check: the key is missing: pass --key, for example --key user:12345")}
 			}
 			if customer+apiKey == "" && (cmd.Flags().Changed("customer") || cmd.Flags().Changed("api-key")) {
-				return usageError{errors.New("check: --customer or --api-key is empty. Give it a value, or leave it out")}
+				return usageError{errors.New("check: --customer or --api-key is empty: specify a value or omit the flag")}
 			}
 			values, err := parseMetadata(metadata, endpoint)
 			if err != nil {
@@ -69,21 +69,21 @@ Set dimensions with -m; policies that need other dimensions do not apply. Exits 
 				err = printCheck(cmd.OutOrStdout(), result)
 			}
 			if err == nil && result.Status != 0 {
-				err = fmt.Errorf("%s may not call: %s", checked(result), result.Reason)
+				err = fmt.Errorf("request refused for %s: %s", checked(result), result.Reason)
 			} else if err == nil && !result.Allowed {
-				err = fmt.Errorf("%s may not spend %d: %s", checked(result), cmp.Or(tokens, refusedCost(result)), result.Reason)
+				err = fmt.Errorf("%s cannot spend %d: %s", checked(result), cmp.Or(tokens, refusedCost(result)), result.Reason)
 			}
 			return err
 		},
 	}
 	c.Flags().StringVar(&key, "key", "", "the key to charge, such as user:12345")
 	c.Flags().StringVar(&customer, "customer", "", "the customer to charge")
-	c.Flags().StringVar(&apiKey, "api-key", "", "an API key whose customer is charged; - reads it from standard input")
+	c.Flags().StringVar(&apiKey, "api-key", "", "charge the customer that owns this API key (- for standard input)")
 	c.Flags().Int64Var(&tokens, "tokens", 0, "units to spend instead of each policy's cost; 0 only shows what is left")
 	c.Flags().StringArrayVar(&policies, "policy", nil, "charge only this policy and its ancestors; repeatable")
-	c.Flags().StringArrayVarP(&metadata, "metadata", "m", nil, "value of a dimension, name=value; repeatable")
+	c.Flags().StringArrayVarP(&metadata, "metadata", "m", nil, "dimension value as name=value; repeatable")
 	c.Flags().StringVar(&endpoint, "endpoint", "", "request path, for matching routes and policies")
-	c.Flags().StringVarP(&data, "data", "d", "", "JSON body; @FILE reads a file, and @- standard input")
+	c.Flags().StringVarP(&data, "data", "d", "", "JSON request body; use @FILE to read a file or @- for standard input")
 	jsonFlag(c, &asJSON)
 	gw.add(c) // after --key, which keeps its meaning
 	return c
@@ -107,7 +107,7 @@ func readAPIKey(cmd *cobra.Command, flag string) (string, error) {
 }
 
 // checked names whom a check was about.
-func checked(r *api.CheckResult) string { return cmp.Or(r.Key, r.Customer, "the caller") }
+func checked(r *api.CheckResult) string { return cmp.Or(r.Key, r.Customer, "the client") }
 
 // callerLine describes a customer for people.
 func callerLine(customer, plan, keyID string) string {
@@ -137,10 +137,10 @@ func parseMetadata(pairs []string, endpoint string) (map[string]string, error) {
 	for _, pair := range pairs {
 		name, value, ok := strings.Cut(pair, "=")
 		if !ok || name == "" {
-			return nil, usageError{fmt.Errorf("check: -m %q: write name=value", pair)}
+			return nil, usageError{fmt.Errorf("check: -m %q: use name=value", pair)}
 		}
 		if _, twice := values[name]; twice {
-			return nil, usageError{fmt.Errorf("check: %s is given twice", name)}
+			return nil, usageError{fmt.Errorf("check: %s is specified twice", name)}
 		}
 		values[name] = value
 	}
@@ -154,13 +154,13 @@ func printCheck(out io.Writer, r *api.CheckResult) error {
 	case r.Status != 0:
 		w.row("refused", fmt.Sprintf("%s: %d, %s", name, r.Status, r.Reason))
 	case !r.Allowed && r.RetryAfterMS > 0:
-		w.row("refused", fmt.Sprintf("%s: next in %d ms", name, r.RetryAfterMS))
+		w.row("refused", fmt.Sprintf("%s: retry in %d ms", name, r.RetryAfterMS))
 	case !r.Allowed && r.RetryAfterMS == -1:
-		w.row("refused", fmt.Sprintf("%s: until other requests finish", name))
+		w.row("refused", fmt.Sprintf("%s: retry when other requests finish", name))
 	case !r.Allowed && r.ResetAfterMS == -2:
 		w.row("refused", fmt.Sprintf("%s: %d left, and the quota never renews", name, r.Remaining))
 	case !r.Allowed && r.RetryAfterMS == -2:
-		w.row("refused", fmt.Sprintf("%s: that much is never allowed at once", name))
+		w.row("refused", fmt.Sprintf("%s: the cost is more than the limit ever allows at once", name))
 	case !r.Allowed:
 		w.row("refused", name)
 	case len(r.Decisions) == 0:
@@ -177,7 +177,7 @@ func printCheck(out io.Writer, r *api.CheckResult) error {
 		w.row("block", blockLine(r.Block))
 	}
 	if r.WaitMS > 0 {
-		w.row("wait", fmt.Sprintf("%d ms first", r.WaitMS))
+		w.row("wait", fmt.Sprintf("%d ms before proceeding", r.WaitMS))
 	}
 	for _, d := range r.Decisions {
 		verdict := "allows"
@@ -201,7 +201,7 @@ func printCheck(out io.Writer, r *api.CheckResult) error {
 		w.row("note", fmt.Sprintf("%s does not apply: %s", name, r.Skipped[name]))
 	}
 	if len(r.Unknown) > 0 {
-		w.row("note", fmt.Sprintf("no dimension is called %s", strings.Join(r.Unknown, ", ")))
+		w.row("note", fmt.Sprintf("unknown dimensions: %s", strings.Join(r.Unknown, ", ")))
 	}
 	return w.flush()
 }

@@ -23,12 +23,12 @@ func TestPrintCheck(t *testing.T) {
 	const lines = "policy   plan (enforce): allows, 99 left, limit 50\npolicy     user (shadow): refuses, 0 left, limit 5\n"
 	f(admin.CheckResult{Allowed: true}, "allowed  k: no policy applies\n")
 	f(admin.CheckResult{Allowed: true, Remaining: 99, Decisions: plan}, "allowed  k: 99 left\n"+lines)
-	f(admin.CheckResult{Allowed: true, WaitMS: 7, Decisions: plan[:1]}, "allowed  k: 0 left\nwait     7 ms first\npolicy   plan (enforce): allows, 99 left, limit 50\n")
-	f(admin.CheckResult{RetryAfterMS: 12}, "refused  k: next in 12 ms\n")
-	f(admin.CheckResult{RetryAfterMS: -1}, "refused  k: until other requests finish\n")
-	f(admin.CheckResult{RetryAfterMS: -2}, "refused  k: that much is never allowed at once\n")
+	f(admin.CheckResult{Allowed: true, WaitMS: 7, Decisions: plan[:1]}, "allowed  k: 0 left\nwait     7 ms before proceeding\npolicy   plan (enforce): allows, 99 left, limit 50\n")
+	f(admin.CheckResult{RetryAfterMS: 12}, "refused  k: retry in 12 ms\n")
+	f(admin.CheckResult{RetryAfterMS: -1}, "refused  k: retry when other requests finish\n")
+	f(admin.CheckResult{RetryAfterMS: -2}, "refused  k: the cost is more than the limit ever allows at once\n")
 	f(admin.CheckResult{Allowed: true, Unknown: []string{"usr"}, Decisions: []admin.CheckDecision{{Policy: "plan", Limit: 5, Mode: "enforce", Action: "tag"}}},
-		"allowed  k: 0 left\npolicy   plan (enforce, tag): refuses, 0 left, limit 5\nnote     no dimension is called usr\n")
+		"allowed  k: 0 left\npolicy   plan (enforce, tag): refuses, 0 left, limit 5\nnote     unknown dimensions: usr\n")
 	f(admin.CheckResult{}, "refused  k\n")
 }
 
@@ -56,8 +56,8 @@ func TestParseMetadata(t *testing.T) {
 	f("a=1;b==2;endpoint=/x;", "", "/x", "a=1", "b==2")
 	f("a=;", "", "", "a=")
 	f("endpoint=/y;", "", "", "endpoint=/y")
-	f("", "write name=value", "", "a")
-	f("", "write name=value", "", "=1")
-	f("", "a is given twice", "", "a=1", "a=1")
-	f("", "endpoint is given twice", "/x", "endpoint=/y")
+	f("", "use name=value", "", "a")
+	f("", "use name=value", "", "=1")
+	f("", "a is specified twice", "", "a=1", "a=1")
+	f("", "endpoint is specified twice", "/x", "endpoint=/y")
 }

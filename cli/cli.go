@@ -52,7 +52,7 @@ func Execute(version string, args []string) int {
 func rootCommand(version string) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "weir",
-		Short: "An API gateway with limits that hold",
+		Short: "An API gateway with fleet-wide rate limits",
 		Long: `Weir is an API gateway. It terminates TLS, routes requests to health-checked pools and enforces rate limits.
 
 ` + precedence,

@@ -18,12 +18,12 @@ import (
 )
 
 const (
-	dryRunUsage = "show what would change, and change nothing"
+	dryRunUsage = "show what would change without applying it"
 	dryRunDone  = "dry run: nothing was changed"
 )
 
 var (
-	errNoChanges      = errors.New("this gateway's version keeps no history of changes: upgrade it")
+	errNoChanges      = errors.New("this gateway's version does not support change history: upgrade the gateway")
 	errNothingChanged = errors.New("nothing was changed")
 )
 

@@ -25,8 +25,8 @@ func validateCommand() *cobra.Command {
 	var asJSON bool
 	c := &cobra.Command{
 		Use: "validate [FILE]", Short: "Check a configuration file", Args: args(cobra.MaximumNArgs(1)),
-		Long: `Check a configuration file and everything it names. All errors are shown at once, as file:line:col: message.
-Warnings, such as an expired certificate or a route that can never match, leave the exit code at 0.`,
+		Long: `Check a configuration file and everything it references. All errors are shown at once, as file:line:col: message.
+Warnings, such as an expired certificate or a route that can never match, don't affect the exit code.`,
 		Example: "  weir validate config.yaml\n  weir validate -c - --json < config.yaml",
 		RunE: func(cmd *cobra.Command, a []string) error {
 			var faults, warnings config.Faults
@@ -63,7 +63,7 @@ func printWarnings(w io.Writer, warnings config.Faults) {
 func reloadCommand() *cobra.Command {
 	var gw apiFlags
 	c := &cobra.Command{
-		Use: "reload", Short: "Make a running gateway read its file again", Args: args(cobra.NoArgs),
+		Use: "reload", Short: "Reload a running gateway's configuration file", Args: args(cobra.NoArgs),
 		Example: "  weir reload --admin http://127.0.0.1:8080",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			answer, err := call(cmd.Context(), &gw, api.Reload, api.None{})
@@ -91,7 +91,7 @@ func schemaCommand() *cobra.Command {
 
 func keygenCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "keygen", Short: "Make a key for cluster.key", Args: args(cobra.NoArgs),
+		Use: "keygen", Short: "Generate a key for cluster.key", Args: args(cobra.NoArgs),
 		Long:    "Print 32 random bytes in base64. A cluster's gateways encrypt their traffic with this key.",
 		Example: "  export WEIR_CLUSTER_KEY=$(weir keygen)",
 		RunE: func(cmd *cobra.Command, _ []string) error {

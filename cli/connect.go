@@ -34,10 +34,10 @@ type accessFlags struct {
 func (f *accessFlags) addTLS(c *cobra.Command) {
 	f.command = c
 	add := func(value *string, name, usage string) { c.Flags().StringVar(value, f.tlsPrefix+name, "", usage) }
-	add(&f.tls.CA, "cacert", "PEM file with the authorities to trust at the admin address (default $WEIR_CACERT)")
-	add(&f.tls.Cert, "cert", "PEM file with a client certificate for the admin address (default $WEIR_CLIENT_CERT)")
-	add(&f.tls.Key, "cert-key", "PEM file with that certificate's key (default $WEIR_CLIENT_KEY)")
-	add(&f.tls.ServerName, "server-name", "name to verify in the admin address's certificate (default $WEIR_SERVER_NAME)")
+	add(&f.tls.CA, "cacert", "PEM file with the CA certificates to trust for the admin API (default $WEIR_CACERT)")
+	add(&f.tls.Cert, "cert", "PEM file with a client certificate for the admin API (default $WEIR_CLIENT_CERT)")
+	add(&f.tls.Key, "cert-key", "PEM file with the client certificate's private key (default $WEIR_CLIENT_KEY)")
+	add(&f.tls.ServerName, "server-name", "host name to verify in the admin API's certificate (default $WEIR_SERVER_NAME)")
 	if c.Flags().Lookup("key") == nil {
 		add(&f.tls.Key, "key", "same as --cert-key")
 	}
@@ -78,7 +78,7 @@ func (f *apiFlags) connect() (*api.Client, error) {
 	}
 	token, err := textfile.Secret(cmp.Or(f.token, os.Getenv("WEIR_TOKEN")))
 	if err != nil || strings.ContainsAny(token, "\r\n") {
-		return nil, errors.New("the admin token must be one line of text: check --token or WEIR_TOKEN, and save its file as UTF-8")
+		return nil, errors.New("the admin token must be one line of text: check --token or WEIR_TOKEN, and make sure the token file is saved as UTF-8")
 	}
 	client := &api.Client{Address: f.admin, Token: token, Note: f.note}
 	if options := f.tlsOptions(); options != (outbound.TLSOptions{}) && !strings.HasPrefix(client.URL(), "http://") {
@@ -117,9 +117,9 @@ func send[In, Out any](ctx context.Context, f *apiFlags, e api.Endpoint[In, Out]
 	case errors.Is(err, api.ErrAddress):
 		return reply, usageError{err}
 	case errors.As(err, new(x509.UnknownAuthorityError)):
-		err = fmt.Errorf("%w\nto trust a private authority, pass its certificate with --%scacert", err, f.tlsPrefix)
+		err = fmt.Errorf("%w\nto trust a private CA, pass its certificate with --%scacert", err, f.tlsPrefix)
 	case errors.As(err, new(x509.HostnameError)):
-		err = fmt.Errorf("%w\npass a name that the certificate has with --%sserver-name", err, f.tlsPrefix)
+		err = fmt.Errorf("%w\nset --%sserver-name to a name listed in the certificate", err, f.tlsPrefix)
 	case err != nil && strings.Contains(err.Error(), "tls: certificate required"): // crypto/tls exports no type for an alert
 		err = fmt.Errorf("%w\npass a client certificate with --%scert and --%[2]scert-key", err, f.tlsPrefix)
 	}

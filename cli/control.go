@@ -17,7 +17,7 @@ import (
 
 func controlCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "control", Short: "Inspect, back up and repair the store of API changes", Args: unknownCommand,
+		Use: "control", Short: "Inspect, back up and repair the control store", Args: unknownCommand,
 		Example: "  weir control status\n  weir control backup control.json",
 		RunE:    func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
@@ -29,8 +29,8 @@ func controlStatusCommand() *cobra.Command {
 	var gw apiFlags
 	var asJSON bool
 	c := &cobra.Command{
-		Use: "status", Short: "Show the store's health and each gateway's revision", Args: args(cobra.NoArgs),
-		Long:    "Show the store's health and each gateway's revision. Exits 0 if this gateway can make changes, else 1.",
+		Use: "status", Short: "Show the control store's health and each gateway's revision", Args: args(cobra.NoArgs),
+		Long:    "Show the control store's health and each gateway's revision. Exits 0 if this gateway can make changes, otherwise 1.",
 		Example: "  weir control status --admin http://10.0.0.1:8080",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			reply, err := send(cmd.Context(), &gw, api.GetControl, api.ControlQuery{})
@@ -38,7 +38,7 @@ func controlStatusCommand() *cobra.Command {
 				return err
 			}
 			if reply.Value.Health != api.HealthOK {
-				err = errors.New("this gateway refuses changes")
+				err = errors.New("this gateway is not accepting changes")
 			}
 			if asJSON {
 				return errors.Join(err, writeBody(cmd.OutOrStdout(), reply.Body))
@@ -73,7 +73,7 @@ func printControl(out io.Writer, v *api.ControlView) error {
 	w.row("trimmed", trimmed)
 
 	w.linef("")
-	w.row("GATEWAY", "STORE", "REVISION", "IN FORCE", "MISFITS")
+	w.row("GATEWAY", "STORE", "REVISION", "ACTIVE", "REJECTED")
 	for _, g := range v.Gateways {
 		if g.Health == api.HealthUnreachable {
 			w.row(g.Name, g.Health, "-", "-", "-")
@@ -96,7 +96,8 @@ func controlBackupCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "backup [FILE]", Short: "Save all API changes and their history", Args: args(cobra.MaximumNArgs(1)),
 		Long: `Save all API changes and their history to a file, or to standard output. Secrets stay encrypted.
-If the store is away or has lost changes, the backup holds the gateway's copy. An empty backup never replaces a file with entries.`,
+If the control store is unavailable or has lost changes, the backup contains the gateway's local copy.
+An empty backup never overwrites a non-empty one unless you pass --force.`,
 		Example: "  weir control backup control.json",
 		RunE: func(cmd *cobra.Command, files []string) error {
 			reply, err := send(cmd.Context(), &gw, api.BackupStore, api.None{})
@@ -126,7 +127,7 @@ If the store is away or has lost changes, the backup holds the gateway's copy. A
 		},
 	}
 	gw.add(c)
-	c.Flags().BoolVar(&force, "force", false, "replace a backup with entries although the store is empty")
+	c.Flags().BoolVar(&force, "force", false, "overwrite a non-empty backup even if the control store is empty")
 	return c
 }
 
@@ -151,11 +152,12 @@ func controlRestoreCommand() *cobra.Command {
 	var gw apiFlags
 	var force bool
 	c := &cobra.Command{
-		Use: "restore [FILE]", Short: "Fill the store from a gateway's copy or a backup", Args: args(cobra.MaximumNArgs(1)),
-		Long: `Replace everything in the store with a backup (- reads standard input). Without a file, use the gateway's own copy,
-which repairs a store that was emptied or rewound. All gateways follow. To undo a change, use weir changes instead.
-Changes that the backup lacks leave the history too. Each gateway saves what it had as control-REVISION.json in its node.data_dir.
-Revocations, rotations, suspensions and deletions of customers stay. The command names those whom it lets in again.`,
+		Use: "restore [FILE]", Short: "Restore the control store from a backup or a gateway's local copy", Args: args(cobra.MaximumNArgs(1)),
+		Long: `Replace the contents of the control store with a backup (- for standard input). Without a file, the gateway's local copy is used,
+which repairs a store that was emptied or rolled back. All gateways apply the result. To undo a change, use weir changes instead.
+Changes that are not in the backup are also removed from the history.
+Each gateway saves its previous state as control-REVISION.json in its node.data_dir.
+Key revocations and rotations, and customer suspensions and deletions, are preserved. The command lists anyone who regains access.`,
 		Example: "  weir control restore --note 'etcd was rebuilt'\n  weir control restore control.json",
 		RunE: func(cmd *cobra.Command, files []string) (err error) {
 			var backup []byte
@@ -165,7 +167,7 @@ Revocations, rotations, suspensions and deletions of customers stay. The command
 					return err
 				}
 				if len(backup) == 0 { // the API would take the gateway's copy instead
-					return errors.New("the backup is empty: name a file that weir control backup wrote")
+					return errors.New("the backup is empty: specify a file created by weir control backup")
 				}
 			}
 			return replaceStore(cmd, &gw, api.RestoreStore, api.StoreRestore{Force: force, File: backup})
@@ -173,16 +175,16 @@ Revocations, rotations, suspensions and deletions of customers stay. The command
 	}
 	gw.add(c)
 	gw.addNote(c)
-	c.Flags().BoolVar(&force, "force", false, "use this gateway's copy although another gateway knows changes that it lacks")
+	c.Flags().BoolVar(&force, "force", false, "use this gateway's copy even if it is missing changes that another gateway has")
 	return c
 }
 
 func controlAcceptCommand() *cobra.Command {
 	var gw apiFlags
 	c := &cobra.Command{
-		Use: "accept", Short: "Make all gateways follow a store that was emptied or rewound", Args: args(cobra.NoArgs),
-		Long: `Make all gateways follow a store that was emptied or rewound. They drop the changes that the store lacks.
-Each gateway saves what it had as control-REVISION.json in its node.data_dir.`,
+		Use: "accept", Short: "Make all gateways accept a control store that was emptied or rolled back", Args: args(cobra.NoArgs),
+		Long: `Make all gateways accept a control store that was emptied or rolled back. They discard any changes that are not in the store.
+Each gateway saves its previous state as control-REVISION.json in its node.data_dir.`,
 		Example: "  weir control accept --note 'the database was rolled back on purpose'",
 		RunE:    func(cmd *cobra.Command, _ []string) error { return replaceStore(cmd, &gw, api.AcceptStore, api.None{}) },
 	}
@@ -199,6 +201,6 @@ func replaceStore[In any](cmd *cobra.Command, gw *apiFlags, e api.Endpoint[In, a
 	for _, warning := range done.Warnings {
 		fmt.Fprintln(cmd.ErrOrStderr(), "warning:", oneLine(warning))
 	}
-	_, err = fmt.Fprintf(cmd.OutOrStdout(), "the store is at revision %d (entries: %d)\n", done.Revision, done.Entries)
+	_, err = fmt.Fprintf(cmd.OutOrStdout(), "the control store is at revision %d (entries: %d)\n", done.Revision, done.Entries)
 	return err
 }

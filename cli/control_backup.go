@@ -19,13 +19,13 @@ func checkReplaces(path string, next *control.Backup) error {
 	if info, err := os.Stat(path); slices.ContainsFunc(next.Entries, isListed) || err != nil || !info.Mode().IsRegular() {
 		return nil //nolint:nilerr // there is no file to protect
 	}
-	const advice = "check `weir control status`, then name another file or add --force"
+	const advice = "check `weir control status`, then choose another file or add --force"
 	text, err := textfile.ReadFile(path, api.MaxBackup)
 	if err == nil {
 		text, err = textfile.Decode(text)
 	}
 	if err != nil {
-		return fmt.Errorf("the store is empty, and the file that it would replace cannot be checked: %w: %s", err, advice)
+		return fmt.Errorf("the control store is empty, and the file that it would replace cannot be checked: %w: %s", err, advice)
 	}
 	var old struct {
 		control.Position
@@ -34,7 +34,7 @@ func checkReplaces(path string, next *control.Backup) error {
 	_ = json.Unmarshal(text, &old) // what is no backup has no revision
 	losesHistory := old.Revision > 0 && next.Revision == 0
 	if losesHistory || len(old.Entries) > 0 && old.Log != next.Log {
-		return fmt.Errorf("%s was not replaced: it holds revision %d (entries: %d), and the store is empty: %s",
+		return fmt.Errorf("%s was not replaced: it contains revision %d (entries: %d), but the control store is empty: %s",
 			path, old.Revision, len(old.Entries), advice)
 	}
 	return nil

@@ -27,8 +27,8 @@ func customersCommand() *cobra.Command {
 	c.Args = args(unknownCommand)
 	c.Example = "  weir customers create acme --plan free\n  weir customers set acme --plan gold\n  weir customers show acme"
 	c.AddCommand(customersCreateCommand(), customersListCommand(), customersShowCommand(), customersSetCommand(),
-		suspensionCommand("suspend", "Refuse a customer's requests with 403; its keys and its fee stay", true),
-		suspensionCommand("resume", "End a customer's suspension", false), customersMoveCommand(), customersDeleteCommand(),
+		suspensionCommand("suspend", "Suspend a customer: its requests get 403, but it keeps its API keys and is still charged its fee", true),
+		suspensionCommand("resume", "Resume a suspended customer", false), customersMoveCommand(), customersDeleteCommand(),
 		customersCancelTopUpCommand())
 	return c
 }
@@ -38,7 +38,7 @@ func sendCustomers[In, Out any](ctx context.Context, f *apiFlags, e api.Endpoint
 	reply, err := send(ctx, f, e, request)
 	switch {
 	case api.HasStatus(err, http.StatusNotFound) && strings.Contains(err.Error(), "GET / lists all paths"):
-		err = errors.New("this gateway's version has no customers, or lacks this command: upgrade it, or name another with --admin")
+		err = errors.New("this gateway's version does not support this command: upgrade it, or use --admin to select another gateway")
 	case e.Method() != http.MethodGet && lostReply(err):
 		err = fmt.Errorf("%w\nthe change may have been made: check with weir changes", err)
 	}
@@ -49,7 +49,7 @@ func sendCustomers[In, Out any](ctx context.Context, f *apiFlags, e api.Endpoint
 func nonEmptyFlag(c *cobra.Command, value *api.NonEmpty, name, usage string) {
 	c.Flags().Func(name, usage, func(text string) error {
 		if text == "" {
-			return errors.New("it must not be empty")
+			return errors.New("the value must not be empty")
 		}
 		*value = api.NonEmpty(text)
 		return nil
@@ -78,9 +78,9 @@ type pageFlags struct {
 }
 
 func (p *pageFlags) add(c *cobra.Command) {
-	c.Flags().IntVar(&p.limit, "limit", 100, "list at most this many")
-	c.Flags().StringVar(&p.after, "after", "", "begin after this one, as the previous page says")
-	c.Flags().BoolVar(&p.all, "all", false, "list all, however many")
+	c.Flags().IntVar(&p.limit, "limit", 100, "maximum number of results to list")
+	c.Flags().StringVar(&p.after, "after", "", "start after this entry; use the value printed with the previous page")
+	c.Flags().BoolVar(&p.all, "all", false, "list all results without paging")
 }
 
 // each calls fetch for one page after the other, and returns where the list goes on. fetch returns the page's size and next.
@@ -105,7 +105,7 @@ func (p *pageFlags) each(fetch func(api.Paging) (n int, next string, err error))
 
 func printMore(cmd *cobra.Command, next string) {
 	if next != "" {
-		cmd.PrintErrf("there are more: add --after %q for the next page, or --all\n", next)
+		cmd.PrintErrf("more results are available: add --after %q for the next page, or --all\n", next)
 	}
 }
 
@@ -115,7 +115,7 @@ func customersListCommand() *cobra.Command {
 	var pages pageFlags
 	var asJSON bool
 	c := &cobra.Command{
-		Use: "list", Aliases: []string{"ls"}, Short: "List the customers", Args: args(cobra.NoArgs),
+		Use: "list", Aliases: []string{"ls"}, Short: "List customers", Args: args(cobra.NoArgs),
 		Example: "  weir customers list --plan gold\n  weir customers list --search example.com --all",
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			all := api.CustomerPage{Customers: []api.Customer{}}
@@ -139,9 +139,9 @@ func customersListCommand() *cobra.Command {
 	gw.add(c)
 	pages.add(c)
 	jsonFlag(c, &asJSON)
-	c.Flags().StringVar(&q.Search, "search", "", "only names that contain this, in any letter case")
-	c.Flags().StringVar(&q.Plan, "plan", "", "only customers with this plan")
-	c.Flags().BoolVar(&q.Suspended, "suspended", false, "only suspended customers")
+	c.Flags().StringVar(&q.Search, "search", "", "list only customers whose name contains this text (case-insensitive)")
+	c.Flags().StringVar(&q.Plan, "plan", "", "list only customers on this plan")
+	c.Flags().BoolVar(&q.Suspended, "suspended", false, "list only suspended customers")
 	return c
 }
 
@@ -177,7 +177,7 @@ func ownLimit(l api.CustomerLimit) string {
 }
 
 func printCustomers(cmd *cobra.Command, rows ...api.Customer) error {
-	w := newTable(cmd.OutOrStdout(), "NAME", "PLAN", "STATE", "SOURCE", "OWN LIMITS")
+	w := newTable(cmd.OutOrStdout(), "NAME", "PLAN", "STATE", "SOURCE", "CUSTOM LIMITS")
 	for _, c := range rows {
 		w.row(c.Name, cmp.Or(c.Plan, "-")+nextPlan(c), customerState(c), c.Source, cmp.Or(strings.Join(ownLimits(c), ", "), "-"))
 	}
@@ -221,11 +221,11 @@ type termsFlags struct {
 }
 
 func (f *termsFlags) add(c *cobra.Command) {
-	c.Flags().StringVar(&f.plan, "plan", "", `one of the file's plans; "" means none`)
-	c.Flags().StringArrayVar(&f.details, "detail", nil, "text for the customer's invoices as NAME=VALUE, or NAME= to remove it; may be repeated")
-	c.Flags().StringSliceVar(&f.limits, "limit", nil, "the customer's own limit as POLICY=NUMBER or POLICY=unlimited, or POLICY=plan to remove it; may be repeated")
-	c.Flags().StringSliceVar(&f.bursts, "burst", nil, "the burst of such a limit as POLICY=NUMBER (default as the limit)")
-	c.Flags().StringVar(&f.until, "until", "", "when these limits end: the start of a day in usage.timezone, a time, or a duration such as 30d")
+	c.Flags().StringVar(&f.plan, "plan", "", `name of a plan in the configuration file, or "" for no plan`)
+	c.Flags().StringArrayVar(&f.details, "detail", nil, "text for the customer's invoices as NAME=VALUE, or NAME= to remove it; repeatable")
+	c.Flags().StringSliceVar(&f.limits, "limit", nil, "custom limit as POLICY=NUMBER or POLICY=unlimited, or POLICY=plan to remove it; repeatable")
+	c.Flags().StringSliceVar(&f.bursts, "burst", nil, "burst for a custom limit, as POLICY=NUMBER (default: same as the limit)")
+	c.Flags().StringVar(&f.until, "until", "", "when the custom limits expire: a date (00:00 in usage.timezone), a timestamp, or a duration such as 30d")
 }
 
 func (f *termsFlags) change(cmd *cobra.Command) (change api.CustomerChange, err error) {
@@ -251,7 +251,7 @@ func (f *termsFlags) change(cmd *cobra.Command) (change api.CustomerChange, err 
 		if strings.EqualFold(text, "unlimited") {
 			n = config.Unlimited
 		} else if err != nil || n < 0 {
-			return change, usageError{fmt.Errorf("--limit %q: write POLICY=NUMBER such as monthly=5000, or POLICY=plan to remove it", pair)}
+			return change, usageError{fmt.Errorf("--limit %q: use POLICY=NUMBER such as monthly=5000, or POLICY=plan to remove the custom limit", pair)}
 		}
 		change.Limits[policy] = &api.LimitChange{Limit: &n, Until: f.until}
 		setsLimit = true
@@ -260,12 +260,12 @@ func (f *termsFlags) change(cmd *cobra.Command) (change api.CustomerChange, err 
 		policy, text, _ := strings.Cut(pair, "=")
 		n, err := strconv.ParseInt(text, 10, 64)
 		if err != nil || n < 1 || isTopUp(pair) || change.Limits[policy] == nil {
-			return change, usageError{fmt.Errorf("--burst %q: write POLICY=NUMBER, together with --limit for that policy", pair)}
+			return change, usageError{fmt.Errorf("--burst %q: use POLICY=NUMBER, together with --limit for that policy", pair)}
 		}
 		change.Limits[policy].Burst = n
 	}
 	if f.until != "" && !setsLimit {
-		return change, usageError{errors.New("--until ends the customer's own limits, and not its plan: add --limit POLICY=NUMBER")}
+		return change, usageError{errors.New("--until applies to custom limits, not to the plan: add --limit POLICY=NUMBER")}
 	}
 	return change, nil
 }
@@ -275,7 +275,7 @@ func parseDetails(pairs []string) (map[string]string, error) {
 	for _, pair := range pairs {
 		name, value, ok := strings.Cut(pair, "=")
 		if !ok || !utf8.ValidString(pair) {
-			return nil, usageError{fmt.Errorf("--detail %q: write NAME=VALUE in UTF-8, such as email=billing@acme.example", pair)}
+			return nil, usageError{fmt.Errorf("--detail %q: use NAME=VALUE in UTF-8, such as email=billing@acme.example", pair)}
 		}
 		details[name] = value
 	}
@@ -288,7 +288,7 @@ var customerName = args(cobra.MatchAll(cobra.ExactArgs(1), func(_ *cobra.Command
 		return errors.New("the customer's name is empty")
 	}
 	if strings.Trim(a[0], "./") == "" { // a URL would swallow it
-		return fmt.Errorf("%q is no customer's name", a[0])
+		return fmt.Errorf("%q is not a valid customer name", a[0])
 	}
 	return nil
 }))
@@ -320,9 +320,9 @@ func customersSetCommand() *cobra.Command {
 	var from string
 	var id api.NonEmpty
 	c := &cobra.Command{
-		Use: "set NAME", Short: "Change a customer's plan, own limits or details", Args: customerName,
-		Long: "Change a customer's plan, own limits or details. What you leave out stays as it is, and what the customer has spent stays spent.\n" +
-			"--limit POLICY=+NUMBER is a top-up: it adds to a quota until that renews.",
+		Use: "set NAME", Short: "Change a customer's plan, custom limits or details", Args: customerName,
+		Long: "Change a customer's plan, custom limits or details. Settings that you omit are unchanged, and usage is not reset.\n" +
+			"--limit POLICY=+NUMBER is a top-up: it adds to a quota until the quota renews.",
 		Example: `  weir customers set acme --plan gold
   weir customers set acme --plan free --from 2027-02-01
   weir customers set acme --detail tax_number=DE123456789
@@ -345,7 +345,7 @@ func customersSetCommand() *cobra.Command {
 		},
 	}
 	fromFlag(c, &from)
-	nonEmptyFlag(c, &id, "id", "the `ID` of a top-up, which then adds only once, however often it is sent")
+	nonEmptyFlag(c, &id, "id", "idempotency `ID` for a top-up, so that it is applied only once even if you repeat the command")
 	w.add(c)
 	terms.add(c)
 	return c
@@ -367,8 +367,8 @@ func customersDeleteCommand() *cobra.Command {
 	var gw apiFlags
 	c := &cobra.Command{
 		Use: "delete NAME", Aliases: []string{"rm"}, Short: "Delete a customer and revoke its keys", Args: customerName,
-		Long: `Delete a customer and revoke its keys. Its fee ends, and what it owes stays on the invoices.
-A token, certificate or password with its name gets 403, until you create the customer again.`,
+		Long: `Delete a customer and revoke its API keys. Its plan fee stops, but existing charges stay on its invoices.
+Requests that authenticate as this customer with a JWT, certificate or password get 403 until you create the customer again.`,
 		Example: "  weir customers delete acme --note 'contract ended'",
 		RunE: func(cmd *cobra.Command, a []string) error {
 			reply, err := sendCustomers(cmd.Context(), &gw, api.DeleteCustomer, api.CustomerPath{Name: a[0]})

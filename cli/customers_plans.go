@@ -13,10 +13,10 @@ import (
 // fromFlag dates a change of plan ahead. It refuses an empty value, which would make the change at once.
 func fromFlag(c *cobra.Command, from *string) {
 	c.Flags().StringVar(from, "from", "",
-		"when the plan begins: the start of a day in usage.timezone, a time, or a duration such as 14d (default now)")
+		"when the plan takes effect: a date (00:00 in usage.timezone), a timestamp, or a duration such as 14d (default now)")
 	c.PreRunE = func(cmd *cobra.Command, _ []string) error {
 		if cmd.Flags().Changed("from") && *from == "" {
-			return usageError{errors.New("--from is empty: give a date, or leave it out to change the plan now")}
+			return usageError{errors.New("--from is empty: specify a date, or omit the flag to change the plan now")}
 		}
 		return nil
 	}
@@ -34,13 +34,14 @@ func customersMoveCommand() *cobra.Command {
 	var w customerWrite
 	var request api.PlanMoveRequest
 	c := &cobra.Command{
-		Use: "move", Short: "Move all customers of a plan to another plan", Args: args(cobra.NoArgs),
-		Long: "Move all stored customers of a plan to another plan, along with the changes that are scheduled to it. It is safe to repeat.",
+		Use: "move", Short: "Move all customers from one plan to another", Args: args(cobra.NoArgs),
+		Long: "Move all customers in the control store from one plan to another. Scheduled " +
+			"moves to the old plan are updated too. The command is safe to repeat.",
 		Example: `  weir customers move --plan gold --to pro
   weir customers move --plan legacy --to basic --from 2027-02-01`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if request.Name == "" || request.Body.To == "" {
-				return usageError{errors.New("name both plans, such as --plan gold --to pro")}
+				return usageError{errors.New("specify both plans, for example --plan gold --to pro")}
 			}
 			reply, err := send(cmd.Context(), &w.gw, api.MoveCustomers, request)
 			if err != nil {
@@ -55,8 +56,8 @@ func customersMoveCommand() *cobra.Command {
 		},
 	}
 	w.add(c)
-	c.Flags().StringVar(&request.Name, "plan", "", "the plan that the customers leave")
-	c.Flags().StringVar(&request.Body.To, "to", "", "the plan that they get")
+	c.Flags().StringVar(&request.Name, "plan", "", "plan to move customers from")
+	c.Flags().StringVar(&request.Body.To, "to", "", "plan to move customers to")
 	fromFlag(c, &request.Body.From)
 	return c
 }

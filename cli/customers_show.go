@@ -20,7 +20,7 @@ func customersShowCommand() *cobra.Command {
 	var gw apiFlags
 	var asJSON bool
 	c := &cobra.Command{
-		Use: "show NAME", Short: "Show a customer's plan, keys, what is left, and this month's bill", Args: customerName,
+		Use: "show NAME", Short: "Show a customer's plan, API keys, remaining limits and bill for this month", Args: customerName,
 		Example: "  weir customers show acme",
 		RunE: func(cmd *cobra.Command, a []string) error {
 			reply, err := sendCustomers(cmd.Context(), &gw, api.GetCustomer, api.CustomerPath{Name: a[0]})
@@ -65,7 +65,7 @@ func printCustomerDetails(out io.Writer, c api.CustomerDetails) error {
 		w.row("before", cmp.Or(c.History[i].Plan, "none")+", from "+moment(c.History[i].From, ""))
 	}
 	for _, l := range ownLimits(c.Customer) {
-		w.row("own limit", l)
+		w.row("custom limit", l)
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.Details)) {
 		w.row("detail", name+": "+oneLine(c.Details[name]))
@@ -74,12 +74,12 @@ func printCustomerDetails(out io.Writer, c api.CustomerDetails) error {
 
 	w.linef("")
 	if c.KeyCount == 0 {
-		w.linef("no keys: weir api-keys create --customer NAME makes one")
+		w.linef("no API keys: create one with weir api-keys create --customer NAME")
 	} else {
 		addKeyRows(w, c.Keys, false)
 	}
 	if more := c.KeyCount - len(c.Keys); more > 0 {
-		w.linef("and %d more: weir api-keys list --customer NAME lists all", more)
+		w.linef("and %d more: run weir api-keys list --customer NAME to list them", more)
 	}
 
 	if len(c.Left) > 0 {
@@ -125,7 +125,7 @@ func addBillRows(w *table, bill api.CustomerBill) {
 		w.linef("no bill for %s: %s", bill.Month, oneLine(bill.Error))
 		return
 	case len(bill.Invoices) == 0:
-		w.linef("bill for %s: nothing so far", bill.Month)
+		w.linef("bill for %s: no charges so far", bill.Month)
 	default:
 		w.row("BILL FOR "+bill.Month, "QUANTITY", "AMOUNT")
 	}
@@ -136,9 +136,9 @@ func addBillRows(w *table, bill api.CustomerBill) {
 		w.row("total so far", "", fmt.Sprint(invoice.Total, " ", invoice.Currency))
 	}
 	if bill.Closed {
-		w.linef("the month is closed: what has been added since is on the next month's invoice")
+		w.linef("the month is closed: later charges appear on next month's invoice")
 	}
 	if !bill.Complete {
-		w.linef("the bill may lack usage: weir invoice says why")
+		w.linef("some usage may be missing from this bill: run weir invoice for details")
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"weir/internal/api"
 )
 
-var errTopUpAlone = usageError{errors.New("a top-up is a command of its own: weir customers set NAME --limit POLICY=+NUMBER --id ID")}
+var errTopUpAlone = usageError{errors.New("a top-up can't be combined with other changes: run weir customers set NAME --limit POLICY=+NUMBER --id ID")}
 
 func isTopUp(pair string) bool { return strings.Contains(pair, "=+") }
 
@@ -25,7 +25,7 @@ func (w *customerWrite) topUp(cmd *cobra.Command, name string, limits []string, 
 	policy, text, _ := strings.Cut(limits[0], "=")
 	units, err := strconv.ParseInt(text, 10, 64)
 	if err != nil {
-		return usageError{fmt.Errorf("--limit %q: write a whole number after the plus sign, such as credit=+5000", limits[0])}
+		return usageError{fmt.Errorf("--limit %q: use a whole number after the plus sign, such as credit=+5000", limits[0])}
 	}
 	reply, err := sendCustomers(cmd.Context(), &w.gw, api.CreateTopUp, api.TopUpCreation{
 		CustomerPath: api.CustomerPath{Name: name},
@@ -37,8 +37,8 @@ func (w *customerWrite) topUp(cmd *cobra.Command, name string, limits []string, 
 func customersCancelTopUpCommand() *cobra.Command {
 	var w customerWrite
 	c := &cobra.Command{
-		Use: "cancel-top-up NAME ID", Short: "Take back a top-up", Args: args(cobra.ExactArgs(2)),
-		Long:    "Take back a top-up. What the customer has spent stays spent, and repeating the top-up with this ID adds nothing.",
+		Use: "cancel-top-up NAME ID", Short: "Cancel a top-up", Args: args(cobra.ExactArgs(2)),
+		Long:    "Cancel a top-up. Units that the customer has already used still count. Repeating the top-up with the same ID has no effect.",
 		Example: "  weir customers cancel-top-up acme payment-8812 --note refunded",
 		RunE: func(cmd *cobra.Command, a []string) error {
 			path := api.TopUpPath{CustomerPath: api.CustomerPath{Name: a[0]}, ID: a[1]}
@@ -59,7 +59,7 @@ func (w *customerWrite) printTopUp(cmd *cobra.Command, reply api.Reply[api.TopUp
 		return writeBody(cmd.OutOrStdout(), reply.Body)
 	}
 	if reply.Value.Repeated {
-		cmd.PrintErrln("this top-up was made before, so nothing was added")
+		cmd.PrintErrln("this top-up was already applied, so nothing was added")
 	}
 	t := newTable(cmd.OutOrStdout())
 	addTopUpRows(t, reply.Value)

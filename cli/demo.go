@@ -25,10 +25,10 @@ func demoCommand() *cobra.Command {
 	}
 	names = append(names, "all")
 	c := &cobra.Command{
-		Use: "demo [NAME]", Short: "Watch real gateways keep a promise", Args: args(cobra.MaximumNArgs(1)), ValidArgs: names,
-		Long: `Start gateways, servers and clients on free local ports, and show what happens. Each demonstration takes under a minute
+		Use: "demo [NAME]", Short: "Run a live demo with real gateways", Args: args(cobra.MaximumNArgs(1)), ValidArgs: names,
+		Long: `Start gateways, servers and clients on free local ports, and show what happens. Each demo takes under a minute
 and leaves nothing behind. The exit code is 0 if all its checks pass.
-` + list.String() + "\n  all           each in turn, then a table",
+` + list.String() + "\n  all           run every demo, then print a summary",
 		Example: "  weir demo distributed\n  weir demo tenants --keep\n  weir demo all",
 		RunE: func(cmd *cobra.Command, a []string) error {
 			if sweep {
@@ -40,11 +40,11 @@ and leaves nothing behind. The exit code is 0 if all its checks pass.
 			chosen := demo.All
 			switch i := slices.Index(names, strings.ToLower(a[0])); {
 			case i < 0:
-				return usageError{fmt.Errorf("demo: there is no demonstration %q; choose one of %s", a[0], strings.Join(names, ", "))}
+				return usageError{fmt.Errorf("demo: unknown demo %q; choose one of %s", a[0], strings.Join(names, ", "))}
 			case i < len(chosen):
 				chosen = chosen[i : i+1]
 			case keep:
-				return usageError{errors.New("demo: --keep needs a single demonstration, as in weir demo tenants --keep")}
+				return usageError{errors.New("demo: --keep requires a single demo, as in weir demo tenants --keep")}
 			}
 			self, err := os.Executable()
 			if err != nil {
@@ -57,7 +57,7 @@ and leaves nothing behind. The exit code is 0 if all its checks pass.
 			})
 		},
 	}
-	c.Flags().BoolVar(&keep, "keep", false, "afterwards, keep the gateways and the load running for a look at the console")
+	c.Flags().BoolVar(&keep, "keep", false, "keep the gateways and traffic running after the demo so that you can explore the console")
 	c.Flags().BoolVar(&sweep, "sweep", false, "clean up after the parent process")
 	c.Flag("sweep").Hidden = true
 	return c

@@ -20,7 +20,7 @@ func eventsCommand() *cobra.Command {
 	var asJSON bool
 	var limit int
 	c := &cobra.Command{
-		Use: "events", Short: "Show what has happened at a running gateway", Args: args(cobra.NoArgs),
+		Use: "events", Short: "Show recent events on a running gateway", Args: args(cobra.NoArgs),
 		Long: `List a gateway's latest events, oldest first: limits reached, breakers, endpoints, configuration changes, certificates and usage.
 Times are local. The gateway keeps the last 1,000 events of each type until it stops.`,
 		Example: "  weir events\n  weir events --type limit.reached --limit 200\n  weir events --type 'breaker.*,endpoint.*' --json",
@@ -52,7 +52,7 @@ Times are local. The gateway keeps the last 1,000 events of each type until it s
 	gw.add(c)
 	c.Flags().StringSliceVar(&types, "type", nil, "list only these types, such as limit.reached or 'breaker.*'")
 	jsonFlag(c, &asJSON)
-	c.Flag("json").Usage = "print CloudEvents, one a line"
+	c.Flag("json").Usage = "print CloudEvents, one per line"
 	c.Flags().IntVar(&limit, "limit", 50, "list at most this many events")
 	return c
 }

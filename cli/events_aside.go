@@ -12,7 +12,7 @@ import (
 	"weir/internal/api"
 )
 
-const sinkUsage = "only the events of this sink: kafka or webhook:NAME"
+const sinkUsage = "include only events for this sink: kafka or webhook:NAME"
 
 func setAsideCommand() *cobra.Command {
 	var flags apiFlags
@@ -22,9 +22,9 @@ func setAsideCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "set-aside [ID...]",
 		Short: "List the events that a webhook or Kafka refused",
-		Long: `List the events that a sink refused while it took others, oldest first for each sink. Times are local.
-Each gateway keeps its own until you resend or discard them. Events in the state "retrying" have failed, but the receiver
-may be at fault. The gateway goes on sending them, unless you discard them by id.`,
+		Long: `List events that a sink refused while it was accepting others, oldest first for each sink. Times are local.
+Each gateway keeps its set-aside events until you resend or discard them. Events in the "retrying" state have also failed,
+but the problem may be with the receiver. The gateway keeps retrying them unless you discard them by ID.`,
 		Example: "  weir events set-aside\n  weir events set-aside --sink webhook:billing --json",
 		Args:    args(cobra.ArbitraryArgs),
 		RunE: func(cmd *cobra.Command, ids []string) error {
@@ -39,7 +39,7 @@ may be at fault. The gateway goes on sending them, unless you discard them by id
 			case asJSON:
 				return writeJSON(cmd.OutOrStdout(), list)
 			case list.Total == 0:
-				fmt.Fprintln(cmd.OutOrStdout(), "no events are set aside at this gateway")
+				fmt.Fprintln(cmd.OutOrStdout(), "no events are set aside on this gateway")
 				if list.RetryingTotal == 0 {
 					return nil
 				}
@@ -57,9 +57,9 @@ may be at fault. The gateway goes on sending them, unless you discard them by id
 func resendCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "resend {ID... | --all}",
-		Short: "Send set-aside events again",
-		Long: `Give set-aside events one more attempt, and wait up to 20 seconds for the outcome.
-Exits 0 if all are delivered, else 1. The others stay set aside.`,
+		Short: "Resend set-aside events",
+		Long: `Retry set-aside events once, and wait up to 20 seconds for the result.
+Exits 0 if all events are delivered, otherwise 1. Undelivered events stay set aside.`,
 		Example: "  weir events resend 4QJ6TX2ZLBN7YV3KD5RWHC2MPA\n  weir events resend --all --sink webhook:billing",
 	}
 	return withChoice(c, func(gw *apiFlags, choice api.SetAsideChoice) error {
@@ -81,7 +81,7 @@ Exits 0 if all are delivered, else 1. The others stay set aside.`,
 func discardCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:     "discard {ID... | --all}",
-		Short:   "Delete set-aside events for good",
+		Short:   "Permanently delete set-aside events",
 		Example: "  weir events discard 4QJ6TX2ZLBN7YV3KD5RWHC2MPA\n  weir events discard --all --sink kafka",
 	}
 	return withChoice(c, func(gw *apiFlags, choice api.SetAsideChoice) error {
@@ -99,7 +99,7 @@ func withChoice(c *cobra.Command, run func(*apiFlags, api.SetAsideChoice) error)
 	var choice api.SetAsideChoice
 	c.Args = args(func(_ *cobra.Command, ids []string) error {
 		if choice.All == (len(ids) > 0) {
-			return errors.New("give either the ids that weir events set-aside lists, or --all")
+			return errors.New("specify either event IDs (see weir events set-aside) or --all")
 		}
 		return nil
 	})
@@ -108,9 +108,9 @@ func withChoice(c *cobra.Command, run func(*apiFlags, api.SetAsideChoice) error)
 		return run(&flags, choice)
 	}
 	flags.add(c)
-	c.Flags().StringVar(&flags.note, "note", "", "reason, for the gateway's audit log")
+	c.Flags().StringVar(&flags.note, "note", "", "reason to record in the gateway's audit log")
 	c.Flags().StringVar(&choice.Sink, "sink", "", sinkUsage)
-	c.Flags().BoolVar(&choice.All, "all", false, "every set-aside event, instead of ids")
+	c.Flags().BoolVar(&choice.All, "all", false, "select all set-aside events instead of listing IDs")
 	return c
 }
 
@@ -134,10 +134,10 @@ func printSetAside(out io.Writer, list api.SetAsideList) error {
 		row(e, "retrying")
 	}
 	if more := list.Total + list.RetryingTotal - len(list.Events) - len(list.Retrying); more > 0 {
-		t.linef("and %d more: weir events set-aside --limit %d lists them", more, max(list.Total, list.RetryingTotal))
+		t.linef("and %d more: run weir events set-aside --limit %d to list them", more, max(list.Total, list.RetryingTotal))
 	}
 	if list.RetryingTotal > 0 {
-		t.linef("retrying: the gateway goes on sending these; weir events discard ID gives one up, and --all does not")
+		t.linef("retrying: the gateway keeps retrying these events; to drop one, run weir events discard ID (--all skips them)")
 	}
 	return t.flush()
 }

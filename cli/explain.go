@@ -26,7 +26,7 @@ func printExplanation(out io.Writer, e *explain.Explanation) error {
 	w := newTable(out)
 	w.row("request", fmt.Sprintf("%s %s%s from %s", e.Method, e.Host, e.Path, e.Client))
 	for _, name := range e.HTTP3 {
-		w.row("protocol", fmt.Sprintf("listener %s also serves HTTP/3, and announces it in Alt-Svc", name))
+		w.row("protocol", fmt.Sprintf("listener %s also serves HTTP/3 and advertises it in Alt-Svc", name))
 	}
 	for _, r := range e.Considered {
 		why := "matches"
@@ -42,7 +42,7 @@ func printExplanation(out io.Writer, e *explain.Explanation) error {
 		w.row("uses", shared.Name+": "+strings.Join(shared.Keys, ", "))
 	}
 	if c := e.Caller; c != nil {
-		w.row("auth", fmt.Sprintf("%s; the route accepts %s", cmp.Or(c.Proof, "no valid proof"), strings.Join(c.Accepted, ", ")))
+		w.row("auth", fmt.Sprintf("%s; the route accepts %s", cmp.Or(c.Proof, "no valid credential"), strings.Join(c.Accepted, ", ")))
 		if c.Customer != "" {
 			w.row("customer", callerLine(c.Customer, c.Plan, c.KeyID))
 		}
@@ -51,7 +51,7 @@ func printExplanation(out io.Writer, e *explain.Explanation) error {
 		}
 	}
 	if len(e.DeniedBy) > 0 {
-		w.row("denied", "by the listeners "+strings.Join(e.DeniedBy, ", "))
+		w.row("denied", "by listeners "+strings.Join(e.DeniedBy, ", "))
 	}
 	if e.Block != nil {
 		w.row("block", blockLine(e.Block))
@@ -71,7 +71,7 @@ func printExplanation(out io.Writer, e *explain.Explanation) error {
 	for _, p := range e.Pools {
 		panics := ""
 		if p.Panic {
-			panics = ", panic: all are used"
+			panics = ", panic mode: using all endpoints"
 		}
 		w.row("pool",
 			fmt.Sprintf("%s (%.0f%%): %d of %d endpoints healthy%s; %s; %d of %d tunnels",
@@ -90,7 +90,7 @@ func printExplanation(out io.Writer, e *explain.Explanation) error {
 		}
 	}
 	if st := e.Stream; st != nil {
-		w.row("stream", fmt.Sprintf("seat %s; idle timeout %s; longest life %s", st.Seat, st.Idle, st.Lifetime))
+		w.row("stream", fmt.Sprintf("permit %s; idle timeout %s; maximum lifetime %s", st.Seat, st.Idle, st.Lifetime))
 	}
 	if e.Cache != "" {
 		w.row("cache", e.Cache)
@@ -138,7 +138,7 @@ func queueLine(q *pool.ExplainedQueue) string {
 		if line != "" {
 			line += "; "
 		}
-		line += fmt.Sprintf("%.0f%% of its priority are shed", 100*q.Shed)
+		line += fmt.Sprintf("%.0f%% of requests at this priority are shed", 100*q.Shed)
 	}
 	return line
 }
@@ -159,10 +159,10 @@ func policyLine(p *policy.Explained) string {
 		of = "unlimited"
 	}
 	if p.LimitFrom != "" {
-		of += ", by the " + p.LimitFrom
+		of += ", set by the " + p.LimitFrom
 	}
 	if p.Override != "" {
-		of += ", as " + p.Override
+		of += ", because " + p.Override
 	}
 	if p.Cost != 1 {
 		of += fmt.Sprintf("; costs %d", p.Cost)
@@ -175,7 +175,7 @@ func policyLine(p *policy.Explained) string {
 	case p.Limit == policy.Unlimited:
 		return fmt.Sprintf("%s (%s): allows (%s)", p.Policy, how, of)
 	case p.Limit == 0 && !p.Allowed:
-		return fmt.Sprintf("%s (%s): refuses always (%s)", p.Policy, how, of)
+		return fmt.Sprintf("%s (%s): always refuses (%s)", p.Policy, how, of)
 	case p.Allowed && p.WaitMS > 0:
 		return fmt.Sprintf("%s (%s): allows after %d ms, %d of %d left (%s)", p.Policy, how, p.WaitMS, p.Remaining, p.Burst, of)
 	case p.Allowed:
@@ -183,11 +183,11 @@ func policyLine(p *policy.Explained) string {
 	case p.RetryAfterMS == -1:
 		return fmt.Sprintf("%s (%s): refuses until other requests finish (%s)", p.Policy, how, of)
 	case p.RetryAfterMS == -2 && p.Window == "never":
-		return fmt.Sprintf("%s (%s): refuses, %d left and it never renews (%s)", p.Policy, how, p.Remaining, of)
+		return fmt.Sprintf("%s (%s): refuses, %d left and the quota never renews (%s)", p.Policy, how, p.Remaining, of)
 	case p.RetryAfterMS == -2:
 		return fmt.Sprintf("%s (%s): refuses, the cost exceeds the burst (%s)", p.Policy, how, of)
 	}
-	return fmt.Sprintf("%s (%s): refuses, next in %d ms (%s)", p.Policy, how, p.RetryAfterMS, of)
+	return fmt.Sprintf("%s (%s): refuses, retry in %d ms (%s)", p.Policy, how, p.RetryAfterMS, of)
 }
 
 func explainCommand() *cobra.Command {
@@ -215,11 +215,11 @@ Use -c for a file, or --admin for a running gateway. Listener settings such as r
 			}
 			var e *explain.Explanation
 			if cmd.Flags().Changed("admin") && cmd.Flags().Changed("config") {
-				return usageError{errors.New("explain: -c reads a file and --admin asks a running gateway: give one of them")}
+				return usageError{errors.New("explain: use either -c (a configuration file) or --admin (a running gateway), not both")}
 			}
 			if cmd.Flags().Changed("admin") {
 				if flag := config.ChangedFlag(cmd.Flags()); flag != "" {
-					return usageError{fmt.Errorf("explain: %s overrides a file and --admin asks a running gateway: give one of them", flag)}
+					return usageError{fmt.Errorf("explain: %s overrides the configuration file, so it can't be used with --admin, which queries a running gateway", flag)}
 				}
 				request := api.ExplainRequest{Method: a[0], URL: a[1], Headers: headerValues(header), Remote: remote}
 				request.Listener = listener
@@ -246,12 +246,13 @@ Use -c for a file, or --admin for a running gateway. Listener settings such as r
 	}
 	configFlag(c)
 	gw.add(c)
-	c.Flags().StringArrayVarP(&headers, "header", "H", nil, "header field, as curl takes it")
-	c.Flags().StringVarP(&data, "data", "d", "", "JSON body; @FILE reads a file, and @- standard input")
-	c.Flags().StringVar(&listener, "listener", "", "listener that gets the request (default: the one with the URL's port, or else the first)")
-	c.Flags().StringVar(&remote, "remote", "", "address of the client (default 127.0.0.1)")
-	c.Flags().StringVar(&customer, "customer", "", "take the request as this customer's, whatever credential it has; -c knows only the file's")
-	c.Flags().StringVar(&apiKey, "api-key", "", "take the request as having this API key; - reads it from standard input")
+	c.Flags().StringArrayVarP(&headers, "header", "H", nil, "request header as 'Name: value'; repeatable")
+	c.Flags().StringVarP(&data, "data", "d", "", "JSON request body; use @FILE to read a file or @- for standard input")
+	c.Flags().StringVar(&listener, "listener", "", "listener that receives the request (default: the one on the URL's port, otherwise the first)")
+	c.Flags().StringVar(&remote, "remote", "", "client IP address (default 127.0.0.1)")
+	c.Flags().StringVar(&customer, "customer", "", "treat the request as coming from this customer, regardless of its "+
+		"credentials; with -c, the customer must be in the configuration file")
+	c.Flags().StringVar(&apiKey, "api-key", "", "treat the request as if it carried this API key (- for standard input)")
 	c.MarkFlagsMutuallyExclusive("customer", "api-key")
 	jsonFlag(c, &asJSON)
 	return c
@@ -280,7 +281,7 @@ func parseHeaders(lines []string) (http.Header, error) {
 	for _, l := range lines {
 		name, value, ok := strings.Cut(l, ":")
 		if !ok || strings.TrimSpace(name) == "" {
-			return nil, usageError{fmt.Errorf("header %q: write 'Name: value'", l)}
+			return nil, usageError{fmt.Errorf("header %q: use 'Name: value'", l)}
 		}
 		h.Add(strings.TrimSpace(name), strings.TrimSpace(value))
 	}

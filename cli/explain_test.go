@@ -15,9 +15,9 @@ func TestQueueLine(t *testing.T) {
 		}
 	}
 	f(pool.ExplainedQueue{AtOnce: true}, "")
-	f(pool.ExplainedQueue{AtOnce: true, Shed: 0.25}, "25% of its priority are shed")
+	f(pool.ExplainedQueue{AtOnce: true, Shed: 0.25}, "25% of requests at this priority are shed")
 	f(pool.ExplainedQueue{Before: 3, WaitMS: 41}, "would wait about 41 ms: 3 ahead in the queue")
-	f(pool.ExplainedQueue{Before: 3, WaitMS: -1, Shed: 1}, "would wait: 3 ahead in the queue; 100% of its priority are shed")
+	f(pool.ExplainedQueue{Before: 3, WaitMS: -1, Shed: 1}, "would wait: 3 ahead in the queue; 100% of requests at this priority are shed")
 	f(pool.ExplainedQueue{Before: 9, Refused: "queue_full"}, "would be refused: queue_full, 9 ahead in the queue")
 }
 

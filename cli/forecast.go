@@ -18,8 +18,8 @@ func forecastCommand() *cobra.Command {
 	var limit int
 	var asJSON bool
 	c := &cobra.Command{
-		Use: "forecast", Short: "Show when quotas run out, and what demand routes can expect", Args: args(cobra.NoArgs),
-		Long: `List the quotas in use, the fullest first, and then the routes. CHANCE is that of running out before the quota resets.
+		Use: "forecast", Short: "Forecast when quotas will run out and how much traffic routes will receive", Args: args(cobra.NoArgs),
+		Long: `List the quotas in use, fullest first, followed by the routes. CHANCE is the probability that a quota runs out before it resets.
 Times are in each quota's time zone.`,
 		Example: "  weir forecast\n  weir forecast --policy monthly --key acme\n  weir forecast --route orders",
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -49,14 +49,14 @@ Times are in each quota's time zone.`,
 	c.Flags().StringVar(&q.Route, "route", "", "show only this route, hour by hour")
 	c.Flags().IntVar(&limit, "limit", 100, "list at most this many keys")
 	jsonFlag(c, &asJSON)
-	c.Flag("json").Usage = "print the API's answer"
+	c.Flag("json").Usage = "print the API response as JSON"
 	gw.add(c) // after --key, which keeps its meaning
 	return c
 }
 
 func printQuotaForecasts(w *table, report outlook.Report) {
 	if len(report.Quotas) == 0 {
-		w.linef("found no quota in use")
+		w.linef("no quotas are in use")
 	} else {
 		w.row("POLICY", "USED", "LIMIT", "CHANCE", "FORECAST")
 	}
@@ -67,10 +67,10 @@ func printQuotaForecasts(w *table, report outlook.Report) {
 		w.row(q.Policy, q.Used, q.Limit, fmt.Sprintf("%.0f %%", 100*q.Chance), q.Summary)
 	}
 	if report.Omitted > 0 {
-		w.linef("and %d more; --limit shows them", report.Omitted)
+		w.linef("and %d more; raise --limit to show them", report.Omitted)
 	}
 	if len(report.Unreached) > 0 {
-		w.linef("no answer from %s: the last known counts stand in", strings.Join(report.Unreached, ", "))
+		w.linef("no response from %s: using the last known counts", strings.Join(report.Unreached, ", "))
 	}
 }
 

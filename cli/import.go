@@ -12,7 +12,7 @@ import (
 
 func translateCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "import", Short: "Translate another program's configuration", Args: unknownCommand,
+		Use: "import", Short: "Convert another program's configuration", Args: unknownCommand,
 		Example: "  weir import ratelimit limits.yaml > config.yaml",
 		RunE:    func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
@@ -23,15 +23,15 @@ func translateCommand() *cobra.Command {
 func importRatelimitCommand() *cobra.Command {
 	var scope string
 	c := &cobra.Command{
-		Use: "ratelimit FILE...", Short: "Print a configuration for the limits of envoyproxy/ratelimit", Args: args(cobra.MinimumNArgs(1)),
-		Long: `Print a configuration that gives Envoy the answers that envoyproxy/ratelimit gives under these files.
-A directory stands for the files in it and below it, and - for standard input. Files with the same domain are merged.
-A Kubernetes manifest stands for the files in its ConfigMaps.
-Whatever can't be carried over is named on standard error.`,
+		Use: "ratelimit FILE...", Short: "Convert envoyproxy/ratelimit files to a weir configuration", Args: args(cobra.MinimumNArgs(1)),
+		Long: `Print a weir configuration that gives Envoy the same responses as envoyproxy/ratelimit would with these files.
+Directories are read recursively, and - reads standard input. Files with the same domain are merged.
+For a Kubernetes manifest, the files in its ConfigMaps are imported.
+Anything that can't be converted is reported on standard error.`,
 		Example: "  weir import ratelimit /data/ratelimit/config > config.yaml\n  weir import ratelimit --scope strict shop.yaml search.yaml",
 		RunE: func(cmd *cobra.Command, paths []string) error {
 			if !slices.Contains([]string{"local", "cluster", "strict"}, scope) {
-				return usageError{fmt.Errorf("--scope %q: write local, cluster or strict", scope)}
+				return usageError{fmt.Errorf("--scope %q: use local, cluster or strict", scope)}
 			}
 			found, err := findRatelimitFiles(paths)
 			printWarnings(cmd.ErrOrStderr(), found.leftOut)

@@ -32,7 +32,7 @@ func findRatelimitFiles(paths []string) (*ratelimitFiles, error) {
 			return found, err
 		}
 		if len(found.files) == before && !hasRatelimitFiles(path) {
-			return found, fmt.Errorf("%s: there is no file of ratelimit in it or below it", path)
+			return found, fmt.Errorf("%s: no ratelimit files found in this directory or its subdirectories", path)
 		}
 	}
 	return found, nil
@@ -68,7 +68,7 @@ func (found *ratelimitFiles) visit(path string) error {
 		}
 		child := filepath.Join(path, e.Name())
 		if reason := reasonToSkip(child); reason != "" {
-			found.leftOut = append(found.leftOut, config.Fault{File: child, Message: "it is left out: " + reason})
+			found.leftOut = append(found.leftOut, config.Fault{File: child, Message: "skipped: " + reason})
 		} else if err := found.visit(child); err != nil {
 			return err
 		}
@@ -88,11 +88,11 @@ func reasonToSkip(path string) string {
 	info, err := os.Stat(path)
 	switch {
 	case scratchName.MatchString(name):
-		return "its name is that of a backup or a temporary file"
+		return "the name looks like a backup or temporary file"
 	case err != nil:
 		return "" // reading it reports the error
 	case info.IsDir() && strings.HasPrefix(name, "."):
-		return "the directory is hidden; name it to import it"
+		return "the directory is hidden; pass it as an argument to import it"
 	case info.IsDir():
 		return ""
 	case !info.Mode().IsRegular():
@@ -108,7 +108,7 @@ func reasonToSkip(path string) string {
 	case err != nil:
 		return err.Error()
 	case !domainKey.Match(text):
-		return "it has neither domain nor descriptors"
+		return "the file has no domain or descriptors key"
 	}
 	return ""
 }

@@ -50,7 +50,7 @@ func TestImportRatelimitReadsAllFilesBelowADirectory(t *testing.T) {
 	empty := t.TempDir()
 	for _, paths := range [][]string{{empty}, {empty, dir}, {dir, empty}, {filepath.Join(dir, "shop.yaml"), empty}} {
 		_, err := weir(append([]string{"import", "ratelimit"}, paths...)...)
-		if err == nil || !strings.Contains(err.Error(), empty+": there is no file of ratelimit") {
+		if err == nil || !strings.Contains(err.Error(), empty+": no ratelimit files found") {
 			t.Errorf("an empty directory in %q: %v", paths, err)
 		}
 	}

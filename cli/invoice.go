@@ -20,7 +20,7 @@ import (
 // maxUnpriced bounds the warnings about usage without a price.
 const maxUnpriced = 20
 
-const currentPricesHelp = "use today's prices for a month that has ended, instead of those that it had"
+const currentPricesHelp = "use current prices for a past month instead of the prices that applied at the time"
 
 type invoiceFlags struct {
 	booksFlags
@@ -34,8 +34,8 @@ func invoiceCommand() *cobra.Command {
 	var f invoiceFlags
 	c := &cobra.Command{
 		Use: "invoice", Short: "Show what each customer owes for a month, or close the month", Args: args(cobra.NoArgs),
-		Long: `Show the stored invoices of a closed month, or price the fleet's usage of an open one.
-A month that has ended keeps the prices that it had.
+		Long: `Show the stored invoices for a closed month, or calculate them from the fleet's usage for an open month.
+Past months use the prices that applied at the time.
 Usage without a price, and edits that changed the amounts, are listed on standard error.
 If the amounts may be wrong, the command says why and exits with 1.`,
 		Example: `  weir invoice --month 2026-12
@@ -45,11 +45,11 @@ If the amounts may be wrong, the command says why and exits with 1.`,
   weir invoice --month last --where tenant=acme --html >acme.html`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.show(cmd) },
 	}
-	f.add(c, "hour or day: show the usage behind each line")
-	c.Flag("format").Usage = "table, csv, json or html (default table)"
+	f.add(c, "break down the usage behind each invoice line by hour or day")
+	c.Flag("format").Usage = "output format: table, csv, json or html (default table)"
 	c.Flags().BoolVar(&f.allowIncomplete, "allow-incomplete", false, "exit with 0 even if usage may be missing")
 	c.Flags().BoolVar(&f.currentPrices, "current-prices", false, currentPricesHelp)
-	c.Flags().BoolVar(&f.asHTML, "html", false, "print one customer's invoice as a page that can be sent")
+	c.Flags().BoolVar(&f.asHTML, "html", false, "print one customer's invoice as a ready-to-send HTML page")
 	c.Flags().StringVar(&f.out, "out", "", "with --html: write a page for each invoice into this directory")
 	c.AddCommand(closeMonthCommand())
 	return c
@@ -64,7 +64,7 @@ func (f *invoiceFlags) show(cmd *cobra.Command) error {
 		return usageError{errors.New("invoice: choose one format: table, csv, json or html")}
 	}
 	if f.out != "" && !f.asHTML {
-		return usageError{errors.New("invoice: --out needs --html")}
+		return usageError{errors.New("invoice: --out requires --html")}
 	}
 	query, err := f.query(cmd)
 	if err != nil {
@@ -84,23 +84,23 @@ func (f *invoiceFlags) show(cmd *cobra.Command) error {
 	case s.Complete || f.allowIncomplete:
 		return nil
 	case s.Closing != nil:
-		return errors.New("the month was closed though amounts may be wrong: pass --allow-incomplete to exit with 0")
+		return errors.New("the month was closed with amounts that may be wrong: pass --allow-incomplete to exit with 0")
 	}
-	return errors.New("the books are incomplete, so amounts may be wrong: fix what is listed above, or pass --allow-incomplete")
+	return errors.New("usage data is incomplete, so amounts may be wrong: fix the problems listed above, or pass --allow-incomplete")
 }
 
 func closeMonthCommand() *cobra.Command {
 	var f invoiceFlags
 	var request api.CloseRequest
 	c := &cobra.Command{
-		Use: "close", Short: "Number a month's invoices, and store them for good", Args: args(cobra.NoArgs),
-		Long: `Store a month's invoices with their numbers and prices. This can't be undone: look at weir invoice first.
-Later edits leave them alone, and usage that arrives late goes to the next invoice. Closing again only shows them.`,
+		Use: "close", Short: "Finalize a month's invoices and assign invoice numbers", Args: args(cobra.NoArgs),
+		Long: `Store a month's invoices with their numbers and prices. This can't be undone, so review them with weir invoice first.
+Later edits don't affect closed invoices, and late usage goes on the next invoice. Closing a month again only shows its invoices.`,
 		Example: `  weir invoice close --month last
   weir invoice close --month 2026-12 --allow-incomplete --note "gw-3 lost its disk"`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if request.Month == "" {
-				return usageError{errors.New("invoice close: name the month, such as --month 2026-12 or --month last")}
+				return usageError{errors.New("invoice close: specify the month, such as --month 2026-12 or --month last")}
 			}
 			if _, err := f.query(cmd); err != nil {
 				return err
@@ -114,12 +114,12 @@ Later edits leave them alone, and usage that arrives late goes to the next invoi
 	}
 	f.gw.add(c)
 	f.gw.addNote(c)
-	c.Flag("note").Usage = "a remark that is stored with the month"
+	c.Flag("note").Usage = "note to store with the closed month"
 	f.addFormats(c)
-	c.Flags().StringVar(&request.Month, "month", "", "a month such as 2026-12, or last")
+	c.Flags().StringVar(&request.Month, "month", "", "month to close, such as 2026-12 or last")
 	c.Flags().BoolVar(&request.CurrentPrices, "current-prices", false, currentPricesHelp)
-	c.Flags().BoolVar(&request.ResendEvents, "resend-events", false, "if the month is closed already, send its invoices' events again")
-	c.Flags().BoolVar(&request.Early, "early", false, "close a month that is not over; the rest goes to the next invoice")
+	c.Flags().BoolVar(&request.ResendEvents, "resend-events", false, "resend the invoice events if the month is already closed")
+	c.Flags().BoolVar(&request.Early, "early", false, "close the month before it ends; later usage goes on the next invoice")
 	c.Flags().BoolVar(&request.AllowIncomplete, "allow-incomplete", false, "close the month even if usage may be missing")
 	return c
 }
@@ -214,6 +214,6 @@ func warnUnpriced(cmd *cobra.Command, all []invoice.Unpriced) {
 		cmd.PrintErrf("route=%s requests=%d units=%d: %s\n", u.Route, u.Requests, u.Units, u.Reason)
 	}
 	if len(all) > maxUnpriced {
-		cmd.PrintErrf("unpriced: %d more; --json lists all\n", len(all)-maxUnpriced)
+		cmd.PrintErrf("unpriced: %d more; use --json to list all\n", len(all)-maxUnpriced)
 	}
 }

@@ -29,9 +29,9 @@ type loadFlags struct {
 func loadCommand() *cobra.Command {
 	var f loadFlags
 	c := &cobra.Command{
-		Use: "load URL...", Short: "Send requests at a constant rate, and show what was admitted", Args: args(cobra.MinimumNArgs(1)),
-		Long: `Send requests at a constant rate, and show who was admitted, limited or shed. Several URLs share the rate equally.
-Latency counts from the time a request was due. Nothing is retried. Ctrl-C prints the results so far.
+		Use: "load URL...", Short: "Send requests at a constant rate and report how many were admitted", Args: args(cobra.MinimumNArgs(1)),
+		Long: `Send requests at a constant rate and report how many were admitted, limited or shed. Multiple URLs share the rate equally.
+Latency is measured from each request's scheduled send time. Requests are not retried. Ctrl-C prints the results so far.
 The exit code is 1 if a URL never responded.`,
 		Example: `  weir load http://127.0.0.1:8000/
   weir load http://127.0.0.1:8001/ http://127.0.0.1:8002/ --rate 2000 --duration 30s --admin 127.0.0.1:8081
@@ -39,23 +39,23 @@ The exit code is 1 if a URL never responded.`,
 		RunE: f.run,
 	}
 	flags, o := c.Flags(), &f.options
-	flags.StringVarP(&f.rate, "rate", "r", strconv.Itoa(loadgen.DefaultRate), "requests per second over all URLs, or max")
-	flags.DurationVarP(&o.Duration, "duration", "d", loadgen.DefaultDuration, "how long to send")
-	flags.DurationVar(&o.Timeout, "timeout", loadgen.DefaultTimeout, "how long one request may take")
-	flags.IntVarP(&o.Connections, "connections", "c", loadgen.DefaultConnections, "most connections to each URL")
+	flags.StringVarP(&f.rate, "rate", "r", strconv.Itoa(loadgen.DefaultRate), "total requests per second across all URLs, or max")
+	flags.DurationVarP(&o.Duration, "duration", "d", loadgen.DefaultDuration, "how long to send requests")
+	flags.DurationVar(&o.Timeout, "timeout", loadgen.DefaultTimeout, "timeout for each request")
+	flags.IntVarP(&o.Connections, "connections", "c", loadgen.DefaultConnections, "maximum number of connections per URL")
 	flags.StringVarP(&o.Method, "method", "X", "", "request method (default GET, or POST with --body)")
-	flags.StringArrayVarP(&f.headers, "header", "H", nil, "header field, as curl takes it")
+	flags.StringArrayVarP(&f.headers, "header", "H", nil, "request header as 'Name: value'; repeatable")
 	flags.StringVar(&f.body, "body", "", "request body, or @FILE")
-	flags.StringVar(&f.tenants, "tenants", "", "a number of tenants, or names with weights: acme=8,globex")
+	flags.StringVar(&f.tenants, "tenants", "", "number of tenants, or tenant names with weights, such as acme=8,globex")
 	flags.StringVar(&o.TenantHeader, "tenant-header", loadgen.DefaultTenantHeader, "header that carries the tenant")
 	flags.IntVar(&o.Keys, "keys", 0, "number of keys per tenant")
 	flags.StringVar(&o.KeyHeader, "key-header", loadgen.DefaultKeyHeader, "header that carries the key")
-	flags.StringVar(&f.distribution, "distribution", "uniform", "of keys and numbered tenants: uniform, zipf or zipf:EXPONENT")
-	flags.StringVar(&f.tls.CA, "cacert", "", "PEM file with the authorities to trust")
+	flags.StringVar(&f.distribution, "distribution", "uniform", "distribution of keys and numbered tenants: uniform, zipf or zipf:EXPONENT")
+	flags.StringVar(&f.tls.CA, "cacert", "", "PEM file with the CA certificates to trust")
 	flags.StringVar(&f.tls.Cert, "cert", "", "PEM file with the client certificate")
 	flags.StringVar(&f.tls.Key, "key", "", "PEM file with the client certificate's key")
 	flags.StringVar(&f.tls.ServerName, "server-name", "", "name to verify in the servers' certificates (default: each URL's host)")
-	flags.BoolVarP(&f.tls.Insecure, "insecure", "k", false, "accept any certificate from the URLs")
+	flags.BoolVarP(&f.tls.Insecure, "insecure", "k", false, "skip TLS certificate verification for the target URLs")
 	flags.StringVar(&f.gw.admin, "admin", "", "admin address of a gateway, to compare the results with its policies")
 	flags.StringVar(&f.gw.token, "token", "", "admin token (default $WEIR_TOKEN)")
 	f.gw.tlsPrefix = "admin-" // the plain names are for the URLs
@@ -110,7 +110,7 @@ func (f *loadFlags) parse() (err error) {
 	}
 	if o.Unpaced = f.rate == "max"; !o.Unpaced {
 		if o.Rate, err = strconv.ParseFloat(strings.TrimSuffix(f.rate, "/s"), 64); err != nil || o.Rate <= 0 {
-			return fmt.Errorf("--rate %q: write a number of requests per second above 0, or max", f.rate)
+			return fmt.Errorf("--rate %q: use a number of requests per second above 0, or max", f.rate)
 		}
 	}
 	switch f.distribution {
@@ -119,7 +119,7 @@ func (f *loadFlags) parse() (err error) {
 		o.Skew = 1
 	default:
 		if o.Skew, err = strconv.ParseFloat(strings.TrimPrefix(f.distribution, "zipf:"), 64); err != nil || !(o.Skew >= 0 && o.Skew <= 10) {
-			return fmt.Errorf("--distribution %q: write uniform, zipf, or zipf:1.5 with an exponent from 0 to 10", f.distribution)
+			return fmt.Errorf("--distribution %q: use uniform, zipf, or zipf:1.5 with an exponent from 0 to 10", f.distribution)
 		}
 	}
 	if o.Tenants, err = loadgen.ParseTenants(f.tenants, o.Skew); err != nil {

@@ -62,7 +62,7 @@ func modelLimit(s api.PolicyKeys, p *policy.Explained, dimensions map[string]str
 	for _, name := range s.Dimensions {
 		value := dimensions[name]
 		if value == "[redacted]" {
-			value, l.Caveat = fmt.Sprint(header), "assumes that each caller has its own "+name
+			value, l.Caveat = fmt.Sprint(header), "assumes that each client has its own "+name
 		}
 		l.Bucket += "\x00" + value
 	}
@@ -74,7 +74,7 @@ func modelLimit(s api.PolicyKeys, p *policy.Explained, dimensions map[string]str
 	case p.Action == "queue":
 		l.Caveat = "assumes that no request waits"
 	case s.Settle != "":
-		l.Caveat = "assumes that settle changes no cost"
+		l.Caveat = "assumes that settle does not change any costs"
 	}
 	return l
 }

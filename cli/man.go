@@ -18,7 +18,7 @@ func manCommand() *cobra.Command {
 			fmt.Fprintf(w, ".TH WEIR 1 \"\" \"weir %s\" \"User Commands\"\n.SH NAME\nweir \\- %s\n", root.Version, root.Short)
 			fmt.Fprintf(w, ".SH SYNOPSIS\n.B weir\nCOMMAND [flags]\n.SH DESCRIPTION\n%s\n.SH COMMANDS\n", roff(root.Long))
 			manCommands(w, root)
-			fmt.Fprint(w, ".SH FILES\n./config.yaml, /etc/weir/config.yaml\n.SH EXIT STATUS\n0 on success, 1 on failure, 2 for a wrong command line.\n")
+			fmt.Fprint(w, ".SH FILES\n./config.yaml, /etc/weir/config.yaml\n.SH EXIT STATUS\n0 on success, 1 on failure, 2 for an invalid command line.\n")
 			return w.Flush()
 		},
 	}

@@ -20,8 +20,8 @@ func migrationsCommand(store string, script func(schema string, roles []string) 
 	c := &cobra.Command{
 		Use:   "migrations",
 		Short: "Print the SQL that creates or updates the tables in PostgreSQL",
-		Long: `Print the SQL that creates or updates the tables of ` + store + `.postgres, for a DBA to review and run. It needs no gateway.
-The script is one transaction. It skips what the database has already, so it may be run again, and beside running gateways.`,
+		Long: `Print the SQL that creates or updates the tables for ` + store + `.postgres, for a DBA to review and run. No running gateway is required.
+The script runs in one transaction and skips steps that were already applied. It is safe to repeat, even while gateways are running.`,
 		Example: "  weir " + store + " migrations --grant weir | psql -v ON_ERROR_STOP=1 postgres://dba@db.example.com/weir",
 		Args:    args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -29,7 +29,7 @@ The script is one transaction. It skips what the database has already, so it may
 			return err
 		},
 	}
-	c.Flags().StringVar(&schema, "schema", "", "the schema of the tables, which must exist (default the first of psql's search_path)")
-	c.Flags().StringArrayVar(&roles, "grant", nil, "a role that gets the rights that a gateway needs on the tables; repeatable")
+	c.Flags().StringVar(&schema, "schema", "", "existing schema to create the tables in (default: the first schema in psql's search_path)")
+	c.Flags().StringArrayVar(&roles, "grant", nil, "grant this role the table privileges that a gateway needs; repeatable")
 	return c
 }

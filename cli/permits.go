@@ -57,7 +57,7 @@ func permitsInUse(p *pool.Explained) string {
 
 // explainSharing writes who shares a pool's permits: the gateways, and the tenants.
 func explainSharing(w *table, p *pool.Explained) {
-	where := "at this gateway"
+	where := "on this gateway"
 	if f := p.Queue.Fleet; f != nil {
 		where = "in the fleet"
 		w.row("permits", fmt.Sprintf("gateways: %d; coordinator: %s; this gateway holds %d and uses %d",

@@ -57,5 +57,5 @@ func TestExplainShowsTheFleetsPermitsAndTenants(t *testing.T) {
 		"permits gateways: 3; coordinator: gw-2; this gateway holds 0 and uses 0",
 		"warning Gateway gw-4 is older.",
 		`work acme has 75% of the work in the fleet; others: \u001b[2J\u0009x 20%, (no value) <1%`,
-		"work tiny is not among the heaviest tenants at this gateway; others: acme 75%")
+		"work tiny is not among the heaviest tenants on this gateway; others: acme 75%")
 }

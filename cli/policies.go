@@ -20,7 +20,7 @@ func policiesCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "policies", Short: "Show and change the policies of running gateways",
 		Long: `Show and change the policies of running gateways. Policies from the configuration file can only be changed there.
-One address is enough for gateways that share a store. Repeat --admin to reach others.`,
+One address is enough for gateways that share a control store. Repeat --admin to reach other gateways.`,
 		Example: `  weir policies ls
   weir policies apply -f policies/ --admin http://10.0.0.1:8080 --admin http://10.0.0.2:8080`,
 		Args: args(unknownCommand),
@@ -35,7 +35,7 @@ func policiesLsCommand() *cobra.Command {
 	var asJSON bool
 	c := &cobra.Command{
 		Use: "ls", Aliases: []string{"list"}, Short: "List the active policies", Args: args(cobra.NoArgs),
-		Long: "List the active policies: first those from the file, then those created through the API.",
+		Long: "List the active policies: first those from the configuration file, then those created through the API.",
 		Example: `  weir policies ls --admin http://127.0.0.1:8080
   weir policies ls --json | jq -r '.[].name'`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -65,7 +65,7 @@ func printPolicies(out io.Writer, rows []api.Policy) error {
 	w := newTable(out, "NAME", "ALGORITHM", "LIMIT", "WINDOW", "BURST", "DIMENSIONS", "MODE", "SOURCE", "SCOPE")
 	for _, r := range rows {
 		if r.Misfit != nil {
-			r.Source += " (does not fit: see weir control status)"
+			r.Source += " (rejected: see weir control status)"
 		}
 		window := r.Window
 		if r.Algorithm == "concurrency" {
@@ -147,7 +147,7 @@ func policiesDeleteCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "delete NAME...", Aliases: []string{"rm"}, Short: "Delete policies created through the API", Args: args(cobra.MinimumNArgs(1)),
 		Long: `Delete policies created through the API, along with their counters. The order does not matter.
-If one can't be deleted, the others still are, and the exit code is 1.`,
+If a policy can't be deleted, the others are still deleted and the exit code is 1.`,
 		Example: "  weir policies delete user-in-tenant tenant-plan",
 		RunE: func(cmd *cobra.Command, names []string) error {
 			made := map[string][]revision{} // at earlier gateways, by policy

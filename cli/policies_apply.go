@@ -22,16 +22,17 @@ func policiesApplyCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "apply -f FILE|DIR|-", Short: "Create or change policies from files", Args: args(cobra.NoArgs),
 		Long: `Create or update policies from JSON or YAML files, one policy per file. For a directory, all .yaml, .yml and .json files are read.
-The order does not matter, applying twice changes nothing, and only --prune deletes.
-All files are one change. If a file fails, its errors are shown with line and column, nothing is applied, and the exit code is 1.
-Gateways that share a store get the change once. A gateway too old for weir changes gets one policy at a time.`,
+File order does not matter, and the command is safe to repeat. Policies are deleted only with --prune.
+All files are applied as one change. If a file is invalid, its errors are shown with line and column,
+nothing is applied, and the exit code is 1.
+Gateways that share a control store receive the change once. Older gateways without change history receive one policy at a time.`,
 		Example: `  weir policies apply -f policies/
   weir policies apply -f policies/ --prune --dry-run
   weir policies apply -f plan.yaml -f users.yaml --admin http://10.0.0.1:8080 --admin http://10.0.0.2:8080
   echo '{"name": "per-client", "dimensions": ["ip"], "limit": 100, "window": "1m"}' | weir policies apply -f -`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if len(paths) == 0 {
-				return usageError{errors.New("policies apply: no file given. Write -f FILE, -f DIR or -f - for stdin")}
+				return usageError{errors.New("policies apply: no file given: use -f FILE, -f DIR, or -f - for standard input")}
 			}
 			b.warnings = cmd.ErrOrStderr()
 			b.sources, b.unread = readPolicies(paths, cmd.InOrStdin(), maxSource)
@@ -39,7 +40,7 @@ Gateways that share a store get the change once. A gateway too old for weir chan
 				return errors.Join(b.unread...)
 			}
 			if b.prune && len(b.unread) == 0 && !slices.ContainsFunc(paths, isDir) {
-				return usageError{errors.New("policies apply: --prune deletes every policy that is not given, so it needs a directory: write -f DIR")}
+				return usageError{errors.New("policies apply: --prune deletes every policy that is not in the input, so it requires a directory: use -f DIR")}
 			}
 			err := fleet.each(func(gw *apiFlags, prefix string) error {
 				return b.apply(cmd.Context(), gw, cmd.OutOrStdout(), prefix)
@@ -49,9 +50,9 @@ Gateways that share a store get the change once. A gateway too old for weir chan
 	}
 	fleet.add(c)
 	fleet.addNote(c)
-	c.Flags().StringArrayVarP(&paths, "file", "f", nil, "file or directory of policies, - is stdin; repeatable")
+	c.Flags().StringArrayVarP(&paths, "file", "f", nil, "policy file or directory (- for standard input); repeatable")
 	c.Flags().BoolVar(&b.dryRun, "dry-run", false, dryRunUsage)
-	c.Flags().BoolVar(&b.prune, "prune", false, "delete the policies created through the API that the files do not have")
+	c.Flags().BoolVar(&b.prune, "prune", false, "delete API-created policies that are not in the files")
 	return c
 }
 

@@ -43,12 +43,12 @@ func readPolicies(paths []string, stdin io.Reader, maxBytes int64) (sources []po
 			r.failed = append(r.failed, err)
 		}
 		if len(r.read)+len(files) > maxSourceFiles {
-			return nil, []error{fmt.Errorf("%s: there are more than %d files, which is the limit", p, maxSourceFiles)}
+			return nil, []error{fmt.Errorf("%s: too many files (the limit is %d)", p, maxSourceFiles)}
 		}
 		for _, f := range files {
 			r.add(f, func() (io.ReadCloser, error) { return os.Open(f) })
 			if r.size > maxSources {
-				return nil, []error{fmt.Errorf("%s: the files together are larger than the limit of %s", p, textfile.FormatSize(maxSources))}
+				return nil, []error{fmt.Errorf("%s: the combined files are larger than the limit of %s", p, textfile.FormatSize(maxSources))}
 			}
 		}
 	}
@@ -89,7 +89,7 @@ func (r *policyReader) add(name string, open func() (io.ReadCloser, error)) {
 	case !utf8.Valid(text): // JSON would carry replacement characters to the gateway
 		r.failed = append(r.failed, config.CheckBytes(name, text))
 	case taken && policy != "":
-		r.failed = append(r.failed, fmt.Errorf("%s: the policy %s is in %s too: each needs a name of its own", name, policy, twin))
+		r.failed = append(r.failed, fmt.Errorf("%s: policy %s is also defined in %s: policy names must be unique", name, policy, twin))
 	default:
 		r.fileOf[policy] = name
 		r.sources = append(r.sources, policySource{name, policy, text})
@@ -100,7 +100,7 @@ func (r *policyReader) add(name string, open func() (io.ReadCloser, error)) {
 func policyFiles(name string) ([]string, error) {
 	info, err := os.Stat(name)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%s: there is no file of that name", name)
+		return nil, fmt.Errorf("%s: no such file or directory", name)
 	}
 	if err != nil || !info.IsDir() {
 		return []string{filepath.Clean(name)}, err
@@ -119,7 +119,7 @@ func policyFiles(name string) ([]string, error) {
 		}
 	}
 	if len(files) == 0 {
-		return nil, fmt.Errorf("%s: there is no .yaml, .yml or .json in it", name)
+		return nil, fmt.Errorf("%s: the directory contains no .yaml, .yml or .json files", name)
 	}
 	return files, nil
 }

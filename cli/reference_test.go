@@ -65,7 +65,7 @@ func reference(root *cobra.Command) string {
 
 	var b strings.Builder
 	b.WriteString("# Command reference\n\nMade from the commands' help by `make reference`. `weir COMMAND --help` and `man weir` say the same.\n" +
-		"A command exits with 0 on success, 1 on failure, and 2 for a wrong command line, unless it says otherwise.\n\n" +
+		"A command exits with 0 on success, 1 on failure, and 2 for an invalid command line, unless it says otherwise.\n\n" +
 		"| Command | Purpose |\n|---|---|\n")
 	for _, c := range root.Commands() {
 		if c.IsAvailableCommand() {

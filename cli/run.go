@@ -41,7 +41,7 @@ func printNextSteps(admin string) {
 		flag = " --admin " + admin
 	}
 	fmt.Fprintf(os.Stderr, `
-There is no config.yaml here or in %[3]s, so the built-in example is running. In another terminal, try:
+No config.yaml was found here or in %[3]s, so the built-in example is running. In another terminal, try:
 
   curl -i http://127.0.0.1:8000/hello        # echoes your request
   curl -i http://127.0.0.1:8000/limited/x    # repeat it: over 5 requests in 10 s get 429
@@ -60,8 +60,8 @@ To put your own API behind it, stop it with Ctrl-C, then:
 
 func initCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "init [FILE]", Short: "Write a first configuration file", Args: args(cobra.MaximumNArgs(1)),
-		Long:    "Write a short, commented configuration to config.yaml, to FILE, or with - to standard output. It never overwrites a file.",
+		Use: "init [FILE]", Short: "Create a starter configuration file", Args: args(cobra.MaximumNArgs(1)),
+		Long:    "Write a short, commented configuration to config.yaml or to FILE (- for standard output). Existing files are never overwritten.",
 		Example: "  weir init\n  weir init gateway.yaml",
 		RunE: func(cmd *cobra.Command, a []string) error {
 			path, next := defaultFiles[0], "run"
@@ -74,7 +74,7 @@ func initCommand() *cobra.Command {
 			}
 			f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
 			if errors.Is(err, fs.ErrExist) {
-				return fmt.Errorf("%s already exists and was left alone: weir init FILE writes to another file", path)
+				return fmt.Errorf("%s already exists and was not changed: run weir init FILE to write to another file", path)
 			}
 			if err != nil {
 				return err
@@ -95,15 +95,15 @@ func runCommand() *cobra.Command {
 		Use: "run", Short: "Start the gateway",
 		Args: args(func(_ *cobra.Command, a []string) error {
 			if len(a) > 0 {
-				return fmt.Errorf("unexpected argument %q: name the configuration with -c FILE", a[0])
+				return fmt.Errorf("unexpected argument %q: specify the configuration file with -c FILE", a[0])
 			}
 			return nil
 		}),
-		Long: `Start the gateway. Without -c it reads config.yaml, here or in ` + system.ConfigDir() + `. If there is none, it runs a built-in example
-on 127.0.0.1:8000.
+		Long: `Start the gateway. Without -c, it reads config.yaml from the current directory or ` + system.ConfigDir() + `.
+If neither file exists, it runs a built-in example on 127.0.0.1:8000.
 
-It reloads when the file changes, on SIGHUP, and by POST /api/v1/config/reload; a file with errors changes nothing.
-SIGTERM and SIGINT let requests in flight finish, then stop it.
+The gateway reloads when the file changes, on SIGHUP, and on POST /api/v1/config/reload. An invalid file is not applied.
+On SIGTERM or SIGINT, the gateway finishes in-flight requests and then exits.
 
 ` + precedence,
 		Example: "  weir run\n  weir run -c config.yaml",

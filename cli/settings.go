@@ -30,7 +30,7 @@ func configCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "config [FILE]", Short: "Print the effective configuration and the source of each value", Args: args(cobra.MaximumNArgs(1)),
 		Long: `Print the configuration that weir run would use, and the source of each value. Secrets are hidden.
-Changes made through the API are included. They come from control.db, or from the file's gateway while it runs.
+Changes made through the API are included. They are read from control.db, or from the gateway if it is running.
 With --admin, print what a running gateway uses instead.
 
 ` + precedence,
@@ -41,7 +41,7 @@ With --admin, print what a running gateway uses instead.
 			case !cmd.Flags().Changed("admin"):
 				settings, err = fileSettings(cmd, a, gw.token)
 			case len(a) > 0 || cmd.Flags().Changed("config") || config.ChangedFlag(cmd.Flags()) != "":
-				err = usageError{errors.New("config: --admin asks a running gateway: leave out the file and the flags that override it")}
+				err = usageError{errors.New("config: --admin queries a running gateway, so it can't be used with a configuration file or override flags")}
 			default:
 				settings, err = gatewaySettings(cmd.Context(), &gw)
 			}
@@ -65,7 +65,7 @@ With --admin, print what a running gateway uses instead.
 	configFlag(c)
 	gw.add(c)
 	c.Flag("admin").DefValue = "" // the default is the file
-	c.Flags().BoolVar(&changed, "changed", false, "leave out the defaults")
+	c.Flags().BoolVar(&changed, "changed", false, "omit default values")
 	jsonFlag(c, &asJSON)
 	return c
 }
@@ -73,7 +73,7 @@ With --admin, print what a running gateway uses instead.
 func gatewaySettings(ctx context.Context, gw *apiFlags) (settings []config.Setting, err error) {
 	reply, err := sendRecent(ctx, gw, api.ListSources, api.None{})
 	if errors.Is(err, errNoChanges) {
-		return nil, errors.New("this gateway's version does not report its sources: run weir config with its file")
+		return nil, errors.New("this gateway's version does not report where its settings come from: run weir config on its configuration file")
 	} else if err != nil {
 		return nil, err
 	}
@@ -98,7 +98,7 @@ func fileSettings(cmd *cobra.Command, named []string, token string) ([]config.Se
 	}
 	state, err := storedState(cmd, conf, token)
 	if err != nil {
-		cmd.PrintErrln("warning: the store's values could not be read and are left out:", err)
+		cmd.PrintErrln("warning: cannot read the control store, so its values are omitted:", err)
 	}
 	if state == nil {
 		return settings, nil
@@ -106,7 +106,7 @@ func fileSettings(cmd *cobra.Command, named []string, token string) ([]config.Se
 	layer := overlay.Offline(conf, state)
 	settings, _ = layer.Settings()
 	for _, m := range layer.Misfits() {
-		cmd.PrintErrf("warning: %s of change %d does not fit this file: %s\n", m.Key, m.Revision, m.Reason)
+		cmd.PrintErrf("warning: %s from change %d is incompatible with this configuration file: %s\n", m.Key, m.Revision, m.Reason)
 	}
 	return settings, nil
 }
@@ -120,14 +120,14 @@ func storedState(cmd *cobra.Command, conf *config.Config, token string) (state *
 	switch {
 	case errors.Is(err, store.ErrLocked):
 		if state, err = askForState(cmd.Context(), conf, token); err != nil {
-			err = fmt.Errorf("a gateway has %s open, so use --admin with its address. Asking %s gave: %w", path, conf.Admin.Address, err)
+			err = fmt.Errorf("a running gateway has %s open, so use --admin with its address; the request to %s failed: %w", path, conf.Admin.Address, err)
 		}
 	case errors.Is(err, fs.ErrNotExist) && shared:
-		err = errors.New("node.data_dir has no copy of the store: use --admin to ask a running gateway")
+		err = errors.New("node.data_dir has no copy of the control store: use --admin to query a running gateway")
 	case errors.Is(err, fs.ErrNotExist):
 		err = nil
 	case err == nil && shared:
-		cmd.PrintErrf("note: the store's values come from %s, a copy that ends at change %d\n", path, state.Revision)
+		cmd.PrintErrf("note: control store values come from %s, a local copy as of change %d\n", path, state.Revision)
 	}
 	return state, err
 }
@@ -155,7 +155,7 @@ func askForState(ctx context.Context, conf *config.Config, token string) (*contr
 		gw.admin = "https://" + gw.admin
 		pinned = &cryptotls.Config{InsecureSkipVerify: true, VerifyConnection: func(s cryptotls.ConnectionState) error {
 			if !s.PeerCertificates[0].Equal(pair.Leaf) {
-				return errors.New("its certificate is not the one in admin.cert")
+				return errors.New("the gateway's certificate does not match admin.cert")
 			}
 			return nil
 		}}

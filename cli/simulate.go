@@ -28,15 +28,15 @@ type replayFlags struct {
 
 func (f *replayFlags) addTo(c *cobra.Command) {
 	flags := c.Flags()
-	flags.StringArrayVar(&f.Logs, "log", nil, "access log: a file, directory or pattern, or - for standard input; may be repeated")
-	flags.StringVar(&f.Options.Format, "format", "", "a format's name, or a pasted log_format or LogFormat (default: detected)")
-	flags.StringToStringVar(&f.Options.Map, "map", nil, "the columns of fields and dimensions: time=ts,ip=addr,api_key=key")
-	flags.StringVar(&f.zone, "timezone", "UTC", "zone of the report, and of logged times that have none")
-	flags.StringSliceVar(&f.By, "by", nil, "the dimensions that name a client")
-	flags.StringP("config", "c", "", "a configuration with dimensions, routes and other policies")
+	flags.StringArrayVar(&f.Logs, "log", nil, "access log: a file, directory or pattern, or - for standard input; repeatable")
+	flags.StringVar(&f.Options.Format, "format", "", "log format name, or an nginx log_format or Apache LogFormat line (default: auto-detect)")
+	flags.StringToStringVar(&f.Options.Map, "map", nil, "map fields and dimensions to log columns, such as time=ts,ip=addr,api_key=key")
+	flags.StringVar(&f.zone, "timezone", "UTC", "time zone for the report, and for log timestamps without one")
+	flags.StringSliceVar(&f.By, "by", nil, "dimensions that identify a client")
+	flags.StringP("config", "c", "", "configuration file that provides dimensions, routes and other policies")
 	jsonFlag(c, &f.json)
 	flags.StringVar(&f.html, "html", "", "also write the report to this HTML file")
-	flags.IntVar(&f.top, "top", 10, "clients to list in the text")
+	flags.IntVar(&f.top, "top", 10, "number of clients to list in the text report")
 }
 
 // read reads the policies and the logs. Arguments are more logs, so that the shell may expand a pattern after --log.
@@ -46,15 +46,15 @@ func (f *replayFlags) read(cmd *cobra.Command, logs []string, more ...config.Sou
 	}
 	switch f.Logs = append(f.Logs, logs...); {
 	case len(f.Logs) == 0:
-		return nil, errors.New("name an access log with --log FILE, or --log - for standard input")
+		return nil, errors.New("specify an access log with --log FILE, or --log - for standard input")
 	case len(f.files)+len(more) == 0:
-		return nil, errors.New("name the limits to try with --policy FILE, or let weir suggest propose one")
+		return nil, errors.New("specify the limits to simulate with --policy FILE, or run weir suggest to get a recommendation")
 	case slices.Contains(f.Logs, "-") && slices.Contains(f.files, "-"):
-		return nil, errors.New("standard input can hold the log or the policy, not both")
+		return nil, errors.New("cannot read both the log and the policy from standard input")
 	}
 	if f.Options.Stdin = cmd.InOrStdin(); cmd.Flags().Changed("timezone") {
 		if f.Options.Location, err = time.LoadLocation(f.zone); err != nil {
-			return nil, fmt.Errorf("--timezone: %q is no time zone: write a name such as Europe/Berlin", f.zone)
+			return nil, fmt.Errorf("--timezone: %q is not a valid time zone: use a name such as Europe/Berlin", f.zone)
 		}
 	}
 	sources, failed := readPolicies(f.files, cmd.InOrStdin(), maxStdin)
@@ -108,10 +108,10 @@ func simulateCommand() *cobra.Command {
 	var f replayFlags
 	var conditions []string
 	c := &cobra.Command{
-		Use: "simulate --log FILE... --policy FILE", Short: "Show what limits would have refused in an access log",
-		Long: `Simulate replays access logs through the gateway's limiter. It needs no running gateway.
+		Use: "simulate --log FILE... --policy FILE", Short: "Show which requests in an access log your limits would have refused",
+		Long: `Replay access logs through the gateway's limiter. No running gateway is required.
 
-Exit codes: 0 done; 1 a --fail-if condition holds; 2 the log or policy was not understood; 3 less than 95 % of the lines were read.`,
+Exit codes: 0 success; 1 a --fail-if condition is true; 2 invalid log or policy; 3 less than 95% of the lines could be parsed.`,
 		Example: `  weir simulate --log 'access.log*' --policy new.yaml
   weir simulate --log access.log --policy config.yaml --html report.html --fail-if 'good_clients > 0'`,
 		RunE: func(cmd *cobra.Command, logs []string) (err error) {
@@ -133,7 +133,7 @@ Exit codes: 0 done; 1 a --fail-if condition holds; 2 the log or policy was not u
 				return noResult(err)
 			}
 			if !f.json && f.html != "-" && report.GoodClients > 0 {
-				fmt.Fprintln(cmd.OutOrStdout(), "next       weir suggest, on the same logs, proposes a limit that good clients would not have noticed")
+				fmt.Fprintln(cmd.OutOrStdout(), "next       run weir suggest on the same logs to find a limit that would not have affected good clients")
 			}
 			for _, b := range bounds {
 				err = errors.Join(err, b.Check(report))
@@ -142,9 +142,9 @@ Exit codes: 0 done; 1 a --fail-if condition holds; 2 the log or policy was not u
 		},
 	}
 	f.addTo(c)
-	c.Flags().StringArrayVar(&f.files, "policy", nil, "a policy, a list, a configuration or a directory of them; may be repeated")
-	c.Flags().StringSliceVar(&f.Only, "only", nil, "try only these policies, with their ancestors")
-	c.Flags().StringArrayVar(&conditions, "fail-if", nil, "exit with 1 if this holds, such as 'refused > 0.1%'; may be repeated")
+	c.Flags().StringArrayVar(&f.files, "policy", nil, "file with a policy, a list of policies or a full configuration, or a directory of such files; repeatable")
+	c.Flags().StringSliceVar(&f.Only, "only", nil, "simulate only these policies and their ancestors")
+	c.Flags().StringArrayVar(&conditions, "fail-if", nil, "exit with 1 if this condition is true, such as 'refused > 0.1%'; repeatable")
 	return c
 }
 
@@ -152,7 +152,7 @@ func suggestCommand() *cobra.Command {
 	var f replayFlags
 	var share float64
 	c := &cobra.Command{
-		Use: "suggest --log FILE...", Short: "Propose a limit that the good clients of an access log would not have noticed",
+		Use: "suggest --log FILE...", Short: "Suggest a limit that would not have affected the good clients in an access log",
 		Example: `  weir suggest --log 'access.log*'
   weir suggest --log access.log --by api_key --share 1`,
 		RunE: func(cmd *cobra.Command, logs []string) error {
@@ -176,6 +176,6 @@ func suggestCommand() *cobra.Command {
 		},
 	}
 	f.addTo(c)
-	c.Flags().Float64Var(&share, "share", 0.99, "the share of good clients that must never notice the limit")
+	c.Flags().Float64Var(&share, "share", 0.99, "fraction of good clients that must never hit the limit")
 	return c
 }

@@ -1,4 +1,4 @@
-# A first configuration. Check it with `weir validate`; a running gateway reloads it when you save.
+# A starter configuration. Check it with `weir validate`; a running gateway reloads it when you save.
 # `weir schema` describes every key.
 
 listeners:

@@ -44,12 +44,12 @@ func statusCommand() *cobra.Command {
 		Use: "status", Short: "Show a running gateway's health", Args: args(cobra.NoArgs),
 		Long: `Show whether a running gateway is ready, what is wrong, and the state of its pools, sinks, Redis and the control store.
 It also shows the permits that the gateways share, and the tenants that get most of each pool's work.
-Exits 0 if it is ready, else 1. With --fail-on, it also exits 1 if something is wrong.
-Readiness needs no token; the rest does if the gateway has admin.tokens.`,
+Exits 0 if it is ready, otherwise 1. With --fail-on, it also exits 1 if something is wrong.
+If admin.tokens is set, everything except readiness requires a token.`,
 		Example: "  weir status --admin http://127.0.0.1:8080\n  weir status --json\n  weir status --fail-on problem",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if _, ok := failLevels[failOn]; !ok && failOn != "" {
-				return usageError{errors.New("--fail-on is problem or notice")}
+				return usageError{errors.New("--fail-on must be problem or notice")}
 			}
 			report := statusReport{Warnings: []string{}}
 			err := report.fetch(cmd.Context(), &gw)
@@ -70,7 +70,7 @@ Readiness needs no token; the rest does if the gateway has admin.tokens.`,
 	}
 	gw.add(c)
 	jsonFlag(c, &asJSON)
-	c.Flags().StringVar(&failOn, "fail-on", "", "exit 1 also at this `level`: problem (requests suffer), or notice (anything but routine)")
+	c.Flags().StringVar(&failOn, "fail-on", "", "also exit 1 at this `level`: problem (requests are affected) or notice (anything that is not routine)")
 	return c
 }
 
@@ -88,7 +88,7 @@ func (r *statusReport) heedWarnings() {
 // check returns an error if the status has reached a level, or is unknown.
 func (r *statusReport) check(level int) error {
 	if r.Level == nil {
-		return errors.New("--fail-on needs more than readiness: " + r.Note)
+		return errors.New("--fail-on requires the full status, but only readiness is available: " + r.Note)
 	}
 	if *r.Level >= level {
 		return errors.New(r.Headline)
@@ -103,7 +103,7 @@ func (r *statusReport) fetch(ctx context.Context, gw *apiFlags) error {
 	}
 	pools, err := call(ctx, gw, api.ListPools, api.None{})
 	if api.HasStatus(err, http.StatusUnauthorized) && gw.client.Token == "" {
-		r.Note = "pools and Redis need a token: pass --token or set WEIR_TOKEN"
+		r.Note = "pool and Redis status requires a token: pass --token or set WEIR_TOKEN"
 		return nil
 	}
 	if err != nil {
@@ -139,7 +139,7 @@ func (r *statusReport) fetch(ctx context.Context, gw *apiFlags) error {
 	}
 	r.Redis = &redis
 	if !redis.Up {
-		r.Warnings = append(r.Warnings, "redis is down, so the strict limits that it cannot serve follow on_outage: "+redis.Error)
+		r.Warnings = append(r.Warnings, "redis is down, so the affected strict limits follow their on_outage setting: "+redis.Error)
 	}
 	r.Warnings = append(r.Warnings, redis.EvictionWarnings()...)
 	return nil
@@ -157,7 +157,8 @@ func (r *statusReport) fetchReadiness(ctx context.Context, gw *apiFlags) error {
 			u.Scheme = "https"
 			unverified := &api.Client{Address: u.String(), HTTP: singleUseClient(&cryptotls.Config{InsecureSkipVerify: true})}
 			reply, err = api.Ready.Send(ctx, unverified, api.None{})
-			r.Note = "pools and Redis need a verified connection: use --admin https://NAME:PORT with a name in the certificate, and --cacert for a private CA"
+			r.Note = "pool and Redis status requires a verified connection: use --admin " +
+				"https://NAME:PORT with a name in the certificate, and --cacert for a private CA"
 		}
 	}
 	if err != nil {

@@ -21,7 +21,7 @@ func switchesCommand() *cobra.Command {
 	c.Aliases = nil
 	c.Short = "Show and change your applications' feature flags"
 	c.Args = args(unknownCommand)
-	c.Long = "Show and change your applications' feature flags. Endpoints get those that are on in the Weir-Switches header."
+	c.Long = "Show and change your applications' feature flags. Endpoints receive the enabled flags in the Weir-Switches header."
 	c.Example = "  weir switches\n  weir switches set new-checkout --share 10% --by ip"
 	c.AddCommand(switchesListCommand(), switchesSetCommand(), switchesDeleteCommand())
 	return c
@@ -31,14 +31,14 @@ func switchesListCommand() *cobra.Command {
 	var gw apiFlags
 	var asJSON bool
 	c := &cobra.Command{
-		Use: "list [DIMENSION=VALUE...]", Aliases: []string{"ls"}, Short: "List the switches, and whether they are on for a client",
+		Use: "list [DIMENSION=VALUE...]", Aliases: []string{"ls"}, Short: "List feature flags and whether they are on for a client",
 		Example: "  weir switches list\n  weir switches list tenant=acme route=shop",
 		RunE: func(cmd *cobra.Command, pairs []string) error {
 			caller := url.Values{}
 			for _, pair := range pairs {
 				name, value, ok := strings.Cut(pair, "=")
 				if !ok {
-					return usageError{fmt.Errorf("%q has no value: write DIMENSION=VALUE, such as tenant=acme", pair)}
+					return usageError{fmt.Errorf("%q has no value: use DIMENSION=VALUE, such as tenant=acme", pair)}
 				}
 				caller.Set(name, value)
 			}
@@ -75,9 +75,9 @@ func switchesSetCommand() *cobra.Command {
 	var share, by, offAbove string
 	var routes []string
 	c := &cobra.Command{
-		Use: "set NAME [on|off]", Short: "Create or change a switch", Args: args(cobra.RangeArgs(1, 2)),
-		Long: `Create or change a switch. Settings that you leave out keep their values; a new switch is on for every client.
-The result overrides a switch of that name in the configuration file.`,
+		Use: "set NAME [on|off]", Short: "Create or change a feature flag", Args: args(cobra.RangeArgs(1, 2)),
+		Long: `Create or change a feature flag. Settings that you omit are unchanged. By default, a new flag is on for all clients.
+The result overrides any flag with the same name in the configuration file.`,
 		Example: `  weir switches set new-checkout --share 10% --by tenant --note "first customers"
   weir switches set recommendations --off-above 0.8
   weir switches set new-checkout off`,
@@ -107,9 +107,9 @@ The result overrides a switch of that name in the configuration file.`,
 	}
 	gw.add(c)
 	gw.addNote(c)
-	c.Flags().StringVar(&share, "share", "", "share of clients that have it on, such as 10%")
+	c.Flags().StringVar(&share, "share", "", "percentage of clients to enable the feature flag for, such as 10%")
 	c.Flags().StringVar(&by, "by", "", "the dimension that identifies a client")
-	c.Flags().StringVar(&offAbove, "off-above", "", "load at which it turns off, such as 0.8, or never")
+	c.Flags().StringVar(&offAbove, "off-above", "", "load at which the feature flag turns off, such as 0.8, or never")
 	c.Flags().StringSliceVar(&routes, "routes", nil, `route names, separated by commas; "" means every route`)
 	return c
 }
@@ -136,10 +136,10 @@ func setSwitch(cmd *cobra.Command, gw *apiFlags, name string, edit func(*api.Swi
 		return withoutPositions(err)
 	}
 	if !after.Durable { // an older gateway sends no warning
-		gw.warnOnce("this gateway cannot store changes, so a restart loses this one: see weir control status")
+		gw.warnOnce("this gateway cannot store changes, so this change will be lost on restart: see weir control status")
 	}
 	if isNew { // or a misspelled name would look like success
-		fmt.Fprintf(cmd.OutOrStdout(), "created a new switch, %s\n", name)
+		fmt.Fprintf(cmd.OutOrStdout(), "created feature flag %s\n", name)
 	}
 	return printSwitches(cmd, false, after)
 }
@@ -160,8 +160,9 @@ func withoutPositions(err error) error {
 func switchesDeleteCommand() *cobra.Command {
 	var gw apiFlags
 	c := &cobra.Command{
-		Use: "delete NAME", Aliases: []string{"rm"}, Short: "Delete a switch set through the API", Args: args(cobra.ExactArgs(1)),
-		Long:    "Delete a switch set through the API. If the configuration file has a switch of that name, that one applies again.",
+		Use: "delete NAME", Aliases: []string{"rm"}, Short: "Delete a feature flag set through the API", Args: args(cobra.ExactArgs(1)),
+		Long: "Delete a feature flag set through the API. If the configuration file " +
+			"defines a flag with the same name, that definition applies again.",
 		Example: `  weir switches delete new-checkout --note "the old checkout is gone"`,
 		RunE: func(cmd *cobra.Command, a []string) error {
 			_, err := call(cmd.Context(), &gw, api.Switches.Delete, api.ItemPath{Name: a[0]})

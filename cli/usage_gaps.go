@@ -21,9 +21,9 @@ func gapsCommand() *cobra.Command {
 	var asJSON bool
 	c := &cobra.Command{
 		Use:   "gaps",
-		Short: "List what the fleet's usage may lack, and what to do",
-		Long: `Compare the usage stores with what the gateways have served, and list each difference with what to do about it.
-An invoice is complete if no open gap touches its month.`,
+		Short: "List gaps in the fleet's usage data and how to fix them",
+		Long: `Compare the usage stores with what the gateways have served, and list each difference and how to fix it.
+An invoice is complete if no open gap overlaps its month.`,
 		Example: "  weir usage gaps\n  weir usage gaps --month last --all --json",
 		Args:    args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -34,7 +34,7 @@ An invoice is complete if no open gap touches its month.`,
 			case asJSON:
 				return writeJSON(cmd.OutOrStdout(), list)
 			case len(list.Gaps) == 0:
-				fmt.Fprintln(cmd.OutOrStdout(), "no gaps are open")
+				fmt.Fprintln(cmd.OutOrStdout(), "no open gaps")
 			}
 			printGaps(cmd.OutOrStdout(), list.Gaps)
 			return nil
@@ -42,7 +42,7 @@ An invoice is complete if no open gap touches its month.`,
 	}
 	flags.add(c)
 	jsonFlag(c, &asJSON)
-	c.Flags().StringVar(&query.Month, "month", "", "a month such as 2026-12, or last (default all months)")
+	c.Flags().StringVar(&query.Month, "month", "", "month to check, such as 2026-12 or last (default all months)")
 	c.Flags().BoolVar(&query.All, "all", false, "also list accepted gaps")
 	return c
 }
@@ -51,14 +51,14 @@ func acceptCommand() *cobra.Command {
 	var flags apiFlags
 	c := &cobra.Command{
 		Use:   "accept ID... --note TEXT",
-		Short: "Close gaps, and bill without their usage",
-		Long: `Close gaps for the whole fleet. Reports and invoices are then complete, and list the gaps with your name and note.
-A gap that grows is open again. Usage that turns up later still counts.`,
+		Short: "Accept gaps and bill without the missing usage",
+		Long: `Accept gaps for the whole fleet. Reports and invoices then count as complete, and list the gaps with your name and note.
+A gap reopens if it grows. Usage that arrives later is still counted.`,
 		Example: `  weir usage accept 3fa9c2e1d0 --note "gw-2 ran out of memory; one second is not billed"`,
 		Args:    args(cobra.MinimumNArgs(1)),
 		RunE: func(cmd *cobra.Command, ids []string) error {
 			if strings.TrimSpace(flags.note) == "" {
-				return usageError{errors.New("accept: say with --note why the usage is given up")}
+				return usageError{errors.New("accept: use --note to record why the missing usage is being written off")}
 			}
 			list, err := call(cmd.Context(), &flags, api.AcceptGaps, api.GapChoice{IDs: ids})
 			printGaps(cmd.OutOrStdout(), list.Gaps)
@@ -66,7 +66,7 @@ A gap that grows is open again. Usage that turns up later still counts.`,
 		},
 	}
 	flags.add(c)
-	c.Flags().StringVar(&flags.note, "note", "", "why the usage is given up; it stays with the gap")
+	c.Flags().StringVar(&flags.note, "note", "", "reason for writing off the missing usage, stored with the gap")
 	return c
 }
 
@@ -75,9 +75,9 @@ func importCommand() *cobra.Command {
 	var asJSON bool
 	c := &cobra.Command{
 		Use:   "import DATA_DIR",
-		Short: "Take in the usage of a gateway that is gone",
+		Short: "Import usage from a retired gateway's data directory",
 		Long: `Send the usage in a data directory on this machine to a running gateway, which adds it to its usage store.
-Each record counts once, however often you import it. The directory is only read, and no gateway may be running on it.`,
+Each record is counted once, even if you import it again. The directory is not modified, and must not be in use by a gateway.`,
 		Example: "  weir usage import /mnt/gw-2/data --admin https://gw-1:8080",
 		Args:    args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, dirs []string) error {
@@ -90,12 +90,12 @@ Each record counts once, however often you import it. The directory is only read
 				return writeJSON(out, result)
 			}
 			if result.Records == 0 {
-				fmt.Fprintf(out, "the fleet already has all usage of %s\n", cmp.Or(result.Gateway, dirs[0]))
+				fmt.Fprintf(out, "the fleet already has all usage from %s\n", cmp.Or(result.Gateway, dirs[0]))
 			} else {
-				fmt.Fprintf(out, "imported the usage of %s; new records: %d\n", cmp.Or(result.Gateway, dirs[0]), result.Records)
+				fmt.Fprintf(out, "imported usage from %s; new records: %d\n", cmp.Or(result.Gateway, dirs[0]), result.Records)
 			}
 			for _, month := range result.Closed {
-				fmt.Fprintf(out, "imported the closed invoices of %s\n", month)
+				fmt.Fprintf(out, "imported the closed invoices for %s\n", month)
 			}
 			if len(result.Gaps) > 0 {
 				fmt.Fprintln(out, "these gaps are still open:")
@@ -106,7 +106,7 @@ Each record counts once, however often you import it. The directory is only read
 	}
 	flags.add(c)
 	jsonFlag(c, &asJSON)
-	c.Flags().StringVar(&flags.note, "note", "", "reason, for the gateway's audit log")
+	c.Flags().StringVar(&flags.note, "note", "", "reason to record in the gateway's audit log")
 	return c
 }
 
@@ -140,7 +140,7 @@ func printGaps(out io.Writer, gaps []report.Gap) {
 		if a := g.Accepted; a != nil {
 			fmt.Fprintf(out, "  accepted by %s at %s: %s\n", a.By, a.At.Format(time.RFC3339), a.Note)
 		} else {
-			fmt.Fprintf(out, "  to do: %s\n", g.Fix)
+			fmt.Fprintf(out, "  to fix: %s\n", g.Fix)
 		}
 	}
 }

@@ -20,13 +20,13 @@ policies: [{name: adaptive, algorithm: adaptive, limit: 60, window: 1s, burst: 1
 	})
 	demand := load{URLs: urls("", g), Rate: 150}
 
-	s.say("The limit is 60 requests a second, and clients send 150. The server has room, so the limit grows.")
+	s.say("The limit is 60 requests per second, and clients send 150. The server has spare capacity, so the limit grows.")
 	s.send(4, demand)
 	s.sendUntil(demand, "the limit rises above 80", func() bool { return limit() > 80 })
 	r := s.send(2, demand)
 	s.checkRange("admitted in 2 s", float64(r.Admitted), 2*60+10, 120*r.elapsed+20)
 
-	s.say("The server slows down from 60 ms to a second. The gateway notices, and admits less.")
+	s.say("The server slows down from 60 ms to 1 s. The gateway detects this and admits fewer requests.")
 	api.setDelay(time.Second)
 	lowest = limit()
 	r = s.send(8, demand)
@@ -35,7 +35,7 @@ policies: [{name: adaptive, algorithm: adaptive, limit: 60, window: 1s, burst: 1
 	for _, second := range r.Seconds[5:8] {
 		passed += second.Sent - second.Limited
 	}
-	s.checkRange("requests a second that passed the limit in the last 3 s", float64(passed)/3, 10, 50)
+	s.checkRange("requests per second that passed the limit in the last 3 s", float64(passed)/3, 10, 50)
 
 	s.say("The server recovers, and so does the limit.")
 	api.setDelay(60 * time.Millisecond)

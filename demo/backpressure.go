@@ -33,36 +33,36 @@ backpressure:
 	})
 	calm := load{URLs: urls("", fleet...), Rate: 60}
 
-	s.say("Two servers can take 160 requests a second together. Clients send 60, through three gateways.")
+	s.say("Together, two servers can handle 160 requests per second. Clients send 60 through three gateways.")
 	s.checkServed("requests", s.send(2, calm).Counts)
 
-	s.say("One server starts to answer 503. Each gateway's breaker opens, and the other server takes over.")
+	s.say("One server starts returning 503. Each gateway's breaker opens, and the other server takes over.")
 	flaky.broken.Store(true)
 	s.sendUntil(calm, "the breakers open", func() bool { return breakersAre(breakerOpen) })
 	flaky.requests.Store(0)
 	s.checkServed("requests", s.send(3, calm).Counts)
 	s.checkRange("trial requests to the broken server", float64(flaky.requests.Load()), 0, float64(9*len(fleet)))
 
-	s.say("The server is repaired. A few trial requests succeed, and it is back in use.")
+	s.say("The server recovers. After a few successful trial requests, it receives traffic again.")
 	flaky.broken.Store(false)
 	s.sendUntil(calm, "the breakers close", func() bool { return breakersAre(breakerClosed) })
 
-	s.say("Clients send 400 a second, and a tenth of that is critical. The fleet sheds the low priority.")
+	s.say("Clients send 400 requests per second, and a tenth of them are critical. The fleet sheds low-priority requests.")
 	r := s.send(5, load{URLs: calm.URLs, Rate: 400,
 		TenantHeader: "X-Priority", Tenants: mix{{Name: "critical"}, {Name: "low", Weight: 9}}})
 	s.checkServed("critical requests", r.Tenants["critical"].Counts)
 	s.checkRange("requests shed without waiting", float64(r.Reasons["shed"]), 100, float64(r.Tenants["low"].Sent))
 	s.checkRange("requests that the servers completed", float64(r.Admitted), 60*r.SendingSeconds, 160*r.elapsed)
 
-	s.say("The tenant wide floods all three gateways, and narrow floods only gateway-3. Each gets half of the permits.\n" +
-		"The bars are those of narrow.")
+	s.say("Tenant 'wide' floods all three gateways, and 'narrow' floods only gateway-3. Each gets half of the permits.\n" +
+		"The bars show the traffic from 'narrow'.")
 	wide := s.begin(load{URLs: calm.URLs, Rate: 240, Duration: 5 * time.Second,
 		TenantHeader: "X-Tenant", Tenants: mix{{Name: "wide"}}})
 	narrow := s.send(5, load{URLs: urls("", fleet[2]), Rate: 240, TenantHeader: "X-Tenant", Tenants: mix{{Name: "narrow"}}})
 	both := narrow.Admitted + wide().Admitted
 	s.checkRange("narrow's percentage of the served requests", 100*float64(narrow.Admitted)/float64(max(1, both)), 40, 60)
 
-	s.say("The rush ends, and shedding stops by itself.")
+	s.say("The spike ends, and load shedding stops automatically.")
 	calm.TenantHeader, calm.Tenants = "X-Priority", mix{{Name: "low"}}
 	s.send(2, calm)
 	s.sendUntil(calm, "nothing is shed", func() bool { return s.chart.last.Shed == 0 })

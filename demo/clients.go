@@ -33,7 +33,7 @@ func (s *stage) begin(l load) (wait func() seen) {
 	return func() seen {
 		s.must(<-done)
 		if behind := r.Late + r.Unsent; behind*4 > r.Sent {
-			fmt.Fprintf(s.Out, "  note %d requests left late or not at all. This machine is busy, which can fail a check.\n", behind)
+			fmt.Fprintf(s.Out, "  note %d requests were sent late or not at all. This machine is busy, which can cause a check to fail.\n", behind)
 		}
 		for url, group := range r.URLs {
 			for _, g := range s.gateways {
@@ -80,7 +80,7 @@ func (s *stage) sendUntil(l load, claim string, condition func() bool) {
 
 // keep repeats the last load, so that the console has something to show.
 func (s *stage) keep() {
-	s.say("The last load goes on for an hour. Look at %s/console/ and press Ctrl-C when you are done.", s.gateways[0].admin)
+	s.say("Traffic will keep running for an hour. Open %s/console/ and press Ctrl-C when you are done.", s.gateways[0].admin)
 	s.lastLoad.Duration = time.Hour
 	_, s.err = loadgen.Run(s.ctx, s.lastLoad)
 }
@@ -117,5 +117,5 @@ func (s *stage) compareCounts() {
 		fmt.Fprintf(s.Out, row, "  its clients saw", c.all, c.admitted, c.limited, c.errors)
 		agree = agree && r == c && c.all == c.admitted+c.limited+c.errors
 	}
-	s.check(agree, "every request got a response, and gateways and clients count the same")
+	s.check(agree, "every request got a response, and the gateway and client counts match")
 }

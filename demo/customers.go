@@ -27,7 +27,7 @@ plans:
 	}
 
 	s.say("weir customers create acme --plan free; weir api-keys create --customer acme\n" +
-		"acme sends 100 requests a second to all three gateways. Its plan allows 100 a month.")
+		"acme sends 100 requests per second to all three gateways. Its plan allows 100 a month.")
 	signUp := api.NewCustomer{Name: acme.Name, CustomerChange: api.CustomerChange{Plan: new("free")}}
 	_, err := api.CreateCustomer.Call(s.ctx, first, api.CustomerCreation{Body: signUp})
 	s.must(err)
@@ -38,7 +38,7 @@ plans:
 	admitted := s.send(3, calls).Admitted
 	s.check(admitted == 100, "%d requests were admitted (expected exactly 100)", admitted)
 
-	s.say("weir customers set acme --plan gold\nGold allows 300 a month, and what was spent stays spent.")
+	s.say("weir customers set acme --plan gold\nGold allows 300 a month, and earlier usage still counts.")
 	change(api.CustomerChange{Plan: new("gold")})
 	s.awaitVerdict(key.Key, "pass")
 	admitted = s.send(4, calls).Admitted
@@ -74,5 +74,5 @@ func (s *stage) awaitVerdict(key, verdict string) {
 	}
 	began := time.Now()
 	agreed := s.await(patience, func() bool { return !slices.ContainsFunc(s.gateways, differs) })
-	s.check(agreed, "all gateways say %q of the key, after %d ms", verdict, time.Since(began).Milliseconds())
+	s.check(agreed, "all gateways report %q for the API key after %d ms", verdict, time.Since(began).Milliseconds())
 }

@@ -21,14 +21,14 @@ type Demo struct {
 // All lists the demonstrations.
 var All = []Demo{
 	{"distributed", "three gateways enforce one limit", distributed},
-	{"adaptive", "a limit follows what the server can take", adaptive},
-	{"backpressure", "three gateways protect the servers as one", backpressure},
+	{"adaptive", "a limit adapts to the server's capacity", adaptive},
+	{"backpressure", "three gateways work together to protect the servers", backpressure},
 	{"tenants", "a noisy tenant hurts only itself", tenants},
-	{"customers", "a customer changes plans, and what it spent stays spent", customers},
+	{"customers", "a customer changes plans, and its usage carries over", customers},
 	{"hierarchy", "limits nest: user, tenant, platform", hierarchy},
 	{"shaping", "bursts are smoothed, and bandwidth is shared", shaping},
-	{"failure", "a limit survives a lost store, a split and a crash", failure},
-	{"performance", "a request costs the gateway little", performance},
+	{"failure", "a limit survives a store outage, a network partition and a crash", failure},
+	{"performance", "the gateway adds little overhead per request", performance},
 }
 
 // Options configure a run.

@@ -15,11 +15,11 @@ policies:
 		s.serve(0).address)
 	s.plot(300, nil)
 
-	s.say("A user may send 60 requests a second, and sends 300. Gateways that count separately admit 3 × 60.")
+	s.say("A user is allowed 60 requests per second but sends 300. Gateways that count separately admit 3 × 60.")
 	r := s.send(3, load{URLs: urls("separate", fleet...), Rate: 300, Keys: 1})
 	s.checkLimit("admitted", r.Admitted, r, 3*60, 3*30)
 
-	s.say("With scope: cluster, they share the limit by gossip. No request waits for another gateway.")
+	s.say("With scope: cluster, the gateways share the limit by gossip. No request waits for another gateway.")
 	r = s.send(5, load{URLs: urls("shared", fleet...), Rate: 300, Keys: 1})
 	s.checkLimit("admitted", r.Admitted, r, 60, sharedBurst)
 

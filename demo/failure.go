@@ -15,7 +15,7 @@ routes: [{name: api, pool: api}]`, s.serve(0).address)
 	alive := func() float64 { return s.metrics(fleet[0]).sum("weir_cluster_members", "alive") }
 	storeUp := func() bool { return s.metrics(fleet[0]).sum("weir_control_up") == 1 }
 	s.plot(240, func() string {
-		return fmt.Sprintf("%.0f alive, store %s", alive(), map[bool]string{true: "up", false: "gone"}[storeUp()])
+		return fmt.Sprintf("%.0f alive, store %s", alive(), map[bool]string{true: "up", false: "down"}[storeUp()])
 	})
 	demand := load{URLs: urls("", fleet...), Rate: 240, Keys: 1}
 	checkLimit := func() seen {
@@ -24,28 +24,28 @@ routes: [{name: api, pool: api}]`, s.serve(0).address)
 		return r
 	}
 
-	s.say("A shared limit of 60 requests a second is created by API, and kept in the gateways' control store.")
+	s.say("A shared limit of 60 requests per second is created through the API and saved in the gateways' control store.")
 	s.createPolicy(fleet, "shared", `"dimensions": ["user"], "limit": 60, "window": "1s", "burst": 30, "scope": "cluster"`)
 
-	s.say("The store is gone: its connections are blocked. The gateways enforce the limit from their copies.")
+	s.say("The control store becomes unreachable. The gateways keep enforcing the limit from their local copies.")
 	began := time.Now()
 	network.blockTCP()
 	checkLimit()
 
 	s.say("Now gateway-3 is cut off from the others, but not from its clients. It hands over most of its share.")
 	network.isolate(2)
-	s.sendUntil(demand, "gateway-3 knows that it is in the minority", func() bool {
+	s.sendUntil(demand, "gateway-3 detects that it is in the minority", func() bool {
 		return s.metrics(fleet[2]).sum("weir_cluster_share") < 0.5
 	})
-	s.sendUntil(demand, "gateway-1 reports the lost store and the lost gateway", func() bool { return !storeUp() && alive() == 2 })
+	s.sendUntil(demand, "gateway-1 reports that the control store and one gateway are down", func() bool { return !storeUp() && alive() == 2 })
 	split := checkLimit()
 	s.checkRange("of those, by gateway-3", float64(split.URLs[demand.URLs[2]].Admitted), 0, 12*split.elapsed)
 
 	s.say("The network is repaired.")
 	network.repair(s.ctx)
-	s.sendUntil(demand, "all three gateways have each other and the store again", s.fleetIsWhole)
+	s.sendUntil(demand, "all three gateways reconnect to each other and to the control store", s.fleetIsWhole)
 
-	s.say("gateway-2 dies by kill -9, and its clients move to the other two. Its share is unused for a while.")
+	s.say("gateway-2 is killed with kill -9, and its clients move to the other two. Its share is unused for a while.")
 	s.kill(fleet[1])
 	survivors := []*gateway{fleet[0], fleet[2]}
 	demand.URLs = urls("", survivors...)
@@ -55,7 +55,7 @@ routes: [{name: api, pool: api}]`, s.serve(0).address)
 	})
 	// A minority keeps a tenth of its share, and healing can add a burst.
 	admitted, seconds := fleet[0].clients.admitted+fleet[1].clients.admitted+fleet[2].clients.admitted, time.Since(began).Seconds()
-	s.checkRange(fmt.Sprintf("admitted in all %.0f s of faults", seconds), float64(admitted), 30*seconds, 62*seconds+sharedBurst+30)
+	s.checkRange(fmt.Sprintf("admitted during %.0f s of failures", seconds), float64(admitted), 30*seconds, 62*seconds+sharedBurst+30)
 	s.createPolicy(survivors, "after-the-crash", `"limit": 1000, "window": "1s"`)
 }
 

@@ -15,15 +15,15 @@ policies:
 	}
 	demand := load{URLs: urls("", g), Rate: 250, Tenants: mix{{Name: "acme"}}, Keys: 1}
 
-	s.say("The platform takes 150 requests a second. A tenant may use 60 of them, and each of its users 15.\n" +
-		"One user sends 250. Refused requests cost the tenant and the platform nothing.")
+	s.say("The platform allows 150 requests per second. A tenant may use 60 of them, and each of its users 15.\n" +
+		"One user sends 250. Refused requests don't count against the tenant or the platform.")
 	checkLevel(s.send(4, demand), "user", 15, 10)
 
 	s.say("The tenant spreads its requests over 25 users. Each is within its limit, but the tenant is not.")
 	demand.Keys = 25
 	checkLevel(s.send(4, demand), "tenant", 60, 30)
 
-	s.say("Five tenants send 50 each. All are within their limits, but the platform is full.")
+	s.say("Five tenants send 50 requests per second each. All are within their limits, but the platform limit is reached.")
 	demand.Tenants = mix{{Name: "acme"}, {Name: "globex"}, {Name: "hooli"}, {Name: "initech"}, {Name: "umbrella"}}
 	checkLevel(s.send(4, demand), "platform", 150, 75)
 }

@@ -14,15 +14,15 @@ policies:
 	cpu := func() float64 { return s.metrics(g).sum("process_cpu_seconds_total") }
 
 	s.say("32 connections send as fast as they can, for 10,000 users. Each request passes two limits.\n" +
-		"Clients, gateway and server share this machine, so the gateway's CPU time says more than the rate.")
+		"Clients, gateway and server share this machine, so the gateway's CPU time is a better measure than throughput.")
 	before := cpu()
 	r := s.send(2, load{URLs: urls("", g), Unpaced: true, Connections: 32, Keys: 10_000})
 	each := (cpu() - before) / float64(r.Sent)
 	s.check(r.Sent > 0 && r.Admitted == r.Sent, "%d of %d requests were served (expected all)", r.Admitted, r.Sent)
-	s.check(each > 0 && each < 250e-6, "CPU per request: %.0f µs, or %.0f requests a second per core (expected under 250 µs)", each*1e6, 1/each)
+	s.check(each > 0 && each < 250e-6, "CPU per request: %.0f µs, or %.0f requests per second per core (expected under 250 µs)", each*1e6, 1/each)
 	s.checkRange("MiB of memory", s.metrics(g).sum("process_resident_memory_bytes")/(1<<20), 1, 200)
 
-	s.say("Clients send 200 requests a second through the gateway, and as many straight to the server.")
+	s.say("Clients send 200 requests per second through the gateway, and another 200 directly to the server.")
 	wait := s.begin(load{URLs: []string{"http://" + api.address}, Rate: 200, Duration: 6 * time.Second})
 	through := s.send(6, load{URLs: urls("", g), Rate: 200, Keys: 10_000})
 	direct := wait()

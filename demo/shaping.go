@@ -22,23 +22,23 @@ shaping:
 		return load{URLs: urls("file", g), Tenants: mix{{Name: tenant}}, Unpaced: true, Connections: connections, Duration: 5 * time.Second}
 	}
 
-	s.say("Clients send 40 jobs a second for 2 s. The gateway refuses none, and passes them on at 20 a second.")
+	s.say("Clients send 40 jobs per second for 2 s. The gateway accepts them all and forwards 20 per second.")
 	r := s.send(2, load{URLs: urls("jobs", g), Rate: 40})
 	s.checkServed("jobs", r.Counts)
-	s.checkRange("jobs a second at the server", float64(api.requests.Load())/r.elapsed, 14, 21)
+	s.checkRange("jobs per second at the server", float64(api.requests.Load())/r.elapsed, 14, 21)
 
-	s.say("A tenant downloads files of %d KiB over 4 connections. Together they get 512 KiB a second.", fileKiB)
+	s.say("A tenant downloads files of %d KiB over 4 connections. Together they get 512 KiB per second.", fileKiB)
 	s.chart.note = func() string {
 		return fmt.Sprintf("%.1f MiB shaped so far", s.metrics(g).sum("weir_shaping_bytes_total")/(1<<20))
 	}
 	r = s.send(4, download("acme", 4))
 	s.checkLimit("KiB", r.Admitted*fileKiB, r, 512, 64+fileKiB)
 
-	s.say("A second tenant opens 12 connections. Each tenant gets half of the total of 640 KiB a second.\n" +
+	s.say("A second tenant opens 12 connections. Each tenant gets half of the total of 640 KiB per second.\n" +
 		"The bars still show the first tenant.")
 	wait := s.begin(download("greedy", 12))
 	r = s.send(5, download("acme", 4))
 	greedy := wait()
-	s.checkRange("KiB a second over 4 connections", float64(r.Admitted*fileKiB)/r.elapsed, 240, 400)
-	s.checkRange("KiB a second over 12 connections", float64(greedy.Admitted*fileKiB)/greedy.elapsed, 240, 400)
+	s.checkRange("KiB per second over 4 connections", float64(r.Admitted*fileKiB)/r.elapsed, 240, 400)
+	s.checkRange("KiB per second over 12 connections", float64(greedy.Admitted*fileKiB)/greedy.elapsed, 240, 400)
 }

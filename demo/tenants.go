@@ -28,8 +28,8 @@ backpressure: {queue: {by: tenant, weights: [{value: gold, weight: 3}], max_wait
 	s.checkLimit("admitted for gold", r.Tenants["gold"].Admitted, r, 80, 40)
 	s.checkServed("quiet", r.Tenants["quiet"].Counts)
 
-	s.say("They move to a route without limits, whose server can take only 100 a second.\n" +
-		"The queue is fair: quiet gets all it asks for, and gold gets three turns for each of noisy's.")
+	s.say("The tenants move to a route without limits, whose server can handle only 100 requests per second.\n" +
+		"The queue is fair: all of quiet's requests are served, and gold gets three turns for each of noisy's.")
 	r = s.send(6, load{URLs: urls("reports", g), Rate: 310, Tenants: everyone})
 	s.checkServed("quiet", r.Tenants["quiet"].Counts)
 	gold, noisy := r.Tenants["gold"].Admitted, r.Tenants["noisy"].Admitted

@@ -85,21 +85,21 @@ func (o Options) Check() error {
 	o = o.withDefaults()
 	switch {
 	case len(o.URLs) == 0:
-		return errors.New("name at least one URL")
+		return errors.New("specify at least one URL")
 	case !(o.Rate > 0 && o.Rate <= maxRate):
 		return fmt.Errorf("the rate must be above 0 and at most %d requests per second", maxRate)
 	case o.Duration < 0 || o.Duration > maxDuration || o.Timeout < 0:
-		return errors.New("the duration must be between 0 and 24h, and the timeout above 0")
+		return errors.New("the duration must be between 0 and 24h, and the timeout must be above 0")
 	case o.Connections < 0 || o.Connections > maxConnections:
 		return fmt.Errorf("connections must be between 1 and %d", maxConnections)
 	case o.Keys < 0 || o.Keys > maxKeys/max(1, len(o.Tenants)):
-		return fmt.Errorf("keys must be between 0 and %d, over all tenants", maxKeys)
+		return fmt.Errorf("the total number of keys across all tenants must be between 0 and %d", maxKeys)
 	case !httpguts.ValidHeaderFieldName(o.Method):
 		return fmt.Errorf("%q is not an HTTP method", o.Method)
 	}
 	for _, text := range o.URLs {
 		if u, err := url.Parse(text); err != nil || u.Hostname() == "" || u.Scheme != "http" && u.Scheme != "https" {
-			return fmt.Errorf("%q is not a URL such as http://127.0.0.1:8000/path", text)
+			return fmt.Errorf("%q is not a valid URL: use one such as http://127.0.0.1:8000/path", text)
 		}
 	}
 	return o.checkHeaders()
@@ -122,7 +122,7 @@ func (o *Options) checkHeaders() error {
 		for name, values := range header {
 			for _, value := range values {
 				if !httpguts.ValidHeaderFieldName(name) || !httpguts.ValidHeaderFieldValue(value) {
-					return fmt.Errorf("header %q has a character that HTTP forbids in its name or value", name)
+					return fmt.Errorf("header %q has an invalid character in its name or value", name)
 				}
 			}
 		}

@@ -29,7 +29,7 @@ func (r *Result) Print(out io.Writer) error {
 		if r.Saturated {
 			cause = "All connections were busy: raise --connections or lower --rate."
 		}
-		fmt.Fprintf(w, "Could not keep %.10g per second: %d requests left over %v late, and %d were never sent.\n%s\n", r.Rate, r.Late, lateAfter, r.Unsent, cause)
+		fmt.Fprintf(w, "Could not sustain %.10g requests per second: %d were sent more than %v late, and %d were never sent.\n%s\n", r.Rate, r.Late, lateAfter, r.Unsent, cause)
 	}
 	r.printCounts(w)
 	r.Latency.print(w)
@@ -103,7 +103,7 @@ func printBusiest[V interface{ sent() int }](w io.Writer, heading string, all ma
 		fmt.Fprintf(w, "%s\t%s\n", name, row(name))
 	}
 	if len(all) > maxRows {
-		fmt.Fprintf(w, "and %d more; --json lists all\n", len(all)-maxRows)
+		fmt.Fprintf(w, "and %d more; use --json to list all\n", len(all)-maxRows)
 	}
 }
 

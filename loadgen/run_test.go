@@ -91,7 +91,7 @@ func TestRequestOverTLS(t *testing.T) {
 
 func TestStallCountsAgainstWaitingRequests(t *testing.T) {
 	url := serve(t, httptest.NewServer, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
-	r := load(t.Context(), t, Options{URLs: []string{url}, Connections: 1, Timeout: 200 * time.Millisecond}, "Could not keep", "--connections", "error: timeout")
+	r := load(t.Context(), t, Options{URLs: []string{url}, Connections: 1, Timeout: 200 * time.Millisecond}, "Could not sustain", "--connections", "error: timeout")
 	if longest := r.Latency.Quantile(1); longest < time.Duration(r.Sent)*190*time.Millisecond || r.Sent+r.Unsent != 100 {
 		t.Errorf("longest latency %v, %d sent, %d unsent", longest, r.Sent, r.Unsent)
 	}

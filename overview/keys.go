@@ -144,7 +144,7 @@ func (k *Key) judge(now time.Time) {
 		k.Used = round(1 - float64(k.Remaining)/float64(max(1, k.Limit)))
 	}
 	if k.Limit == 0 && k.PerSecond == 0 {
-		k.Severity, k.Advice = Notable, "Its limit is 0, so it is always refused."
+		k.Severity, k.Advice = Notable, "The limit for this key is 0, so all its requests are refused."
 	} else if k.Algorithm == "quota" {
 		k.Severity, k.Advice = k.judgeQuota()
 	} else if k.Rate1m.Refused > 0 {
@@ -159,9 +159,9 @@ func (k *Key) judgeQuota() (severity int, advice string) {
 	q := k.forecast
 	switch {
 	case k.Remaining == 0 && k.Window == "never":
-		return Serious, "Used up; it never renews."
+		return Serious, "The quota is used up and never renews."
 	case k.Remaining == 0:
-		return Serious, "Used up; it resets in " + span(time.Duration(k.ResetAfterMS)*time.Millisecond) + "."
+		return Serious, "The quota is used up and resets in " + span(time.Duration(k.ResetAfterMS)*time.Millisecond) + "."
 	case q == nil || q.Exhausted || q.Limit != k.Limit: // no forecast, or an outdated one
 		return Well, ""
 	case q.AtRisk:
@@ -189,26 +189,26 @@ func (k *Key) advise(now time.Time) string {
 		return k.adviseOnSuspect()
 	}
 	if k.PerSecond == 0 {
-		return fmt.Sprintf("Wants more than its limit of %d at once.", k.Limit)
+		return fmt.Sprintf("Demand exceeds the concurrency limit of %d.", k.Limit)
 	}
 	times, age := (k.Spent1m+k.Rate1m.Refused*k.Cost)/k.PerSecond, now.Sub(k.LimitedSince)
 	if window := k.longWindow(); window > 0 && now.Sub(k.Watched) < time.Minute { // a rate of a few seconds says little about such a window
 		times = float64(k.Allowed+k.Refused) * k.Cost / float64(k.Limit)
 	}
-	asks := "Asks for " + number(times) + "× its limit"
+	asks := "Demand is " + number(times) + "× the limit"
 	switch {
 	case times > 10:
-		return asks + ": that looks like a loop or an attack."
+		return asks + ", which suggests a loop or an attack."
 	case times < 1 && k.Algorithm == "adaptive":
-		return "Fits the configured limit on average: it sends bursts, or load has lowered the limit."
+		return "Average demand is within the configured limit. Either the traffic is bursty, or high load has lowered the limit."
 	case times < 1 && strings.HasSuffix(k.Algorithm, "_bucket"):
-		return "Fits on average, but not in bursts: a larger burst would do."
+		return "Average demand is within the limit, but bursts exceed it. Consider a larger burst."
 	case times < 1:
-		return "Fits on average, but not in every window."
+		return "Average demand is within the limit, but some windows exceed it."
 	case age >= 30*time.Minute:
-		return asks + ", and has been limited for " + span(age) + ": the limit is too small for it."
+		return asks + ", and the key has been limited for " + span(age) + ". The limit is too low for this key."
 	case k.LimitedSince.Sub(k.Watched) > time.Minute:
-		return asks + ", for " + span(age) + " now. Before that, it fitted."
+		return asks + ", and the key has been limited for " + span(age) + ". Before that, it was within the limit."
 	}
-	return asks + ", for " + span(age) + " now."
+	return asks + ", and the key has been limited for " + span(age) + "."
 }

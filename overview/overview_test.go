@@ -55,7 +55,7 @@ func TestMeterSurvivesARestartedCounter(t *testing.T) {
 }
 
 func TestKeysAreJudgedByTheFleetsTraffic(t *testing.T) {
-	for refused, want := range map[float64]string{1: "Fits on average", 60: "Asks for 2× its limit, for 2 min", 960: "Asks for 20× its limit: that looks"} {
+	for refused, want := range map[float64]string{1: "Average demand is within the limit", 60: "Demand is 2× the limit, and the key has been limited for 2 min", 960: "Demand is 20× the limit, which suggests"} {
 		a := policy.Activity{Mode: "enforce", Algorithm: "token_bucket", PerSecond: 100, Cost: 1, Spent1m: 40,
 			Rate1m: policy.Rates{Allowed: 40, Refused: refused}, LimitedSince: noon, Watched: noon}
 		keys := judgeKeys(mergeActivity([][]policy.Activity{{a}, {a}}, nil), nil, noon.Add(2*time.Minute))
@@ -66,21 +66,21 @@ func TestKeysAreJudgedByTheFleetsTraffic(t *testing.T) {
 func TestHeadlines(t *testing.T) {
 	out := pool.EndpointView{State: "ejected", Reason: "5 failures in a row"}
 	for want, change := range map[string]func(*facts){
-		"0 All is well":                          func(f *facts) { f.health["b"].Config, f.health["b"].ConfigAge = "new", 0 },
-		"1 Gateway b runs another configuration": func(f *facts) { f.health["b"].Config = "new" },
-		"1 Gateway b could not reload":           func(f *facts) { f.health["b"].ReloadFailed = noon },
-		"1 Pool p has lost 1 of 2 endpoints":     func(f *facts) { f.pools[0].Endpoints[0] = out },
-		"2 Gateway b has crashed":                func(f *facts) { f.pools[0].Endpoints[0], f.members[0].State = out, "dead" },
-		"2 Pool p has no endpoint left":          func(f *facts) { f.pools[0].Endpoints = []pool.EndpointView{out} },
-		"2 Pool p is full: 1,200 requests wait":  func(f *facts) { f.pools[0].Waiting, f.pools[0].Queue.DelayMS = 1200, 80 },
-		"2 Pool p fails 25 %":                    func(f *facts) { f.pools[0].requests, f.pools[0].failures = 8, 2 },
-		"1 \\u001b[2J is over its limit":         func(f *facts) { f.keys = []Key{{Activity: policy.Activity{Key: "\x1b[2J"}, Severity: Notable}} },
+		"0 All is well": func(f *facts) { f.health["b"].Config, f.health["b"].ConfigAge = "new", 0 },
+		"1 Gateway b is running a different configuration": func(f *facts) { f.health["b"].Config = "new" },
+		"1 Gateway b could not reload":                     func(f *facts) { f.health["b"].ReloadFailed = noon },
+		"1 Pool p has lost 1 of 2 endpoints":               func(f *facts) { f.pools[0].Endpoints[0] = out },
+		"2 Gateway b has crashed":                          func(f *facts) { f.pools[0].Endpoints[0], f.members[0].State = out, "dead" },
+		"2 Pool p has no available endpoints":              func(f *facts) { f.pools[0].Endpoints = []pool.EndpointView{out} },
+		"2 Pool p is full: 1,200 requests are waiting":     func(f *facts) { f.pools[0].Waiting, f.pools[0].Queue.DelayMS = 1200, 80 },
+		"2 Pool p is failing 25%":                          func(f *facts) { f.pools[0].requests, f.pools[0].failures = 8, 2 },
+		"1 \\u001b[2J is over its limit":                   func(f *facts) { f.keys = []Key{{Activity: policy.Activity{Key: "\x1b[2J"}, Severity: Notable}} },
 		"1 Pool p is full at b": func(f *facts) {
 			f.health["b"].Conditions = []alerts.Held{{Condition: alerts.Condition{Kind: "pool_full", Labels: map[string]string{"pool": "p"}}, Since: f.now.Add(-time.Minute)}}
 		},
-		"0 All is well [acme has used up its quota q]": func(f *facts) { f.keys = usedUp("acme") },
-		"2 The fleet has used up its quota q":          func(f *facts) { f.keys = usedUp("acme", "") },
-		"1 Quota q is used up by most of its keys":     func(f *facts) { f.keys = usedUp("a", "b", "c", "d", "e") },
+		"0 All is well [acme has used up its quota q]":   func(f *facts) { f.keys = usedUp("acme") },
+		"2 The fleet has used up its quota q":            func(f *facts) { f.keys = usedUp("acme", "") },
+		"1 Quota q has been used up by most of its keys": func(f *facts) { f.keys = usedUp("a", "b", "c", "d", "e") },
 		"0 All is well [a has used up its quota q]": func(f *facts) {
 			f.keys = usedUp("a", "b", "c", "d", "e")
 			f.keys = append(f.keys, slices.Repeat([]Key{{Activity: policy.Activity{Policy: "q"}}}, 5)...)
@@ -159,7 +159,7 @@ func TestBurstInALongWindowIsJudgedByItsCount(t *testing.T) {
 	k := Key{Activity: policy.Activity{Algorithm: "sliding_window", Mode: "enforce", Limit: 30, PerSecond: 0.1, Cost: 1,
 		Allowed: 30, Refused: 30, Spent1m: 30, Rate1m: policy.Rates{Allowed: 30, Refused: 30}, Watched: now, LimitedSince: now}}
 	k.judge(now)
-	if k.Used != 1 || !strings.HasPrefix(k.Advice, "Asks for 2× its limit") {
+	if k.Used != 1 || !strings.HasPrefix(k.Advice, "Demand is 2× the limit") {
 		t.Errorf("used %v: %s", k.Used, k.Advice)
 	}
 }

@@ -20,13 +20,13 @@ func onePool(queue pool.QueueView) *facts {
 func TestSharedPoolIsJudgedByTheFleetsNumbers(t *testing.T) {
 	f := onePool(pool.QueueView{Fleet: &pool.FleetView{Limit: 20, InFlight: 20, Waiting: 300, DelayMS: 80}})
 	s := f.status()
-	expect(t, "2 Pool p is full: 300 requests wait The fleet has 20 permits.\n", s.Level, s.Headline, s.Problems[0].Why)
+	expect(t, "2 Pool p is full: 300 requests are waiting The fleet has 20 permits.\n", s.Level, s.Headline, s.Problems[0].Why)
 
 	full := alerts.Condition{Kind: "pool_full", Labels: alerts.Labels{"pool": "p"}}
 	f.health["a"].Conditions = []alerts.Held{{Condition: full, Since: noon.Add(-time.Minute)}}
 	f.pools[0].refused = 12
 	f.others = map[string]*traffic{"b": {Pools: map[string]poolTraffic{"p": {Refused: 30}}}, "c": {}}
-	expect(t, "The fleet has 20 permits, and its queue refuses 42 requests a second.\n", f.status().Problems[0].Why)
+	expect(t, "The fleet has 20 permits, and its queue is refusing 42 requests per second.\n", f.status().Problems[0].Why)
 
 	f = onePool(pool.QueueView{Waiting: 1, DelayMS: 80, Fleet: &pool.FleetView{Limit: 20, InFlight: 3}})
 	f.health["b"].Conditions = []alerts.Held{{Condition: full, Since: noon.Add(-time.Minute)}}
@@ -62,7 +62,7 @@ func TestUnsharedPermitsAreNeverWell(t *testing.T) {
 	f.health["a"].Conditions = []alerts.Held{held("Gateway c is older")}
 	f.health["b"].Conditions = []alerts.Held{held("Gateway c is older"), held("Gateway d is silent")}
 	s = f.status()
-	expect(t, "2 Gateway c is older. Seen at a, b. Gateway d is silent. Seen at b.\n",
+	expect(t, "2 Gateway c is older. Reported by a, b. Gateway d is silent. Reported by b.\n",
 		len(s.Problems), s.Problems[0].Why, s.Problems[1].Why)
 }
 
@@ -83,7 +83,7 @@ func TestTenantsAreMergedUnlessPermitsAreShared(t *testing.T) {
 func TestEndpointsAreNamedAsTheCauseOfShedding(t *testing.T) {
 	f := onePool(pool.QueueView{Limit: 12, Shed: map[string]load.ShedView{"low": {Probability: 0.5}}, Utilization: 0.95})
 	s := f.status()
-	expect(t, "Pool p has overloaded endpoints They report a utilization of 95 %. It sheds 50 % of requests with low priority.\n",
+	expect(t, "Pool p has overloaded endpoints They report a utilization of 95%. It is shedding 50% of requests with low priority.\n",
 		s.Headline, s.Problems[0].Why)
 
 	f = onePool(pool.QueueView{Limit: 12, Shed: map[string]load.ShedView{"low": {Probability: 0.5}}})

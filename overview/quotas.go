@@ -41,7 +41,7 @@ func (f *facts) judgeQuotas(short []*Key) {
 		}
 		usedUp[k.Policy]++
 		if n := usedUp[k.Policy]; n == max(manyKeys, known[k.Policy]/2+1) {
-			f.add(Notable, subject{"limits", k.Policy, "Quota ", k.Policy}, "is used up by most of its keys",
+			f.add(Notable, subject{"limits", k.Policy, "Quota ", k.Policy}, "has been used up by most of its keys",
 				k.LimitedSince, "Check its limit and its cost")
 		}
 	}
@@ -57,7 +57,7 @@ func (f *facts) addQuota(quotas []*Key) {
 	if k.Severity == Serious {
 		what = "has used up its quota "
 	}
-	more := count(len(quotas)-1, "more quota is short", "more quotas are short")
+	more := count(len(quotas)-1, "more quota is running low", "more quotas are running low")
 	f.add(k.Severity, aboutKey(k), what+k.Policy, k.LimitedSince, k.Advice, more)
 }
 

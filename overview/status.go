@@ -161,36 +161,36 @@ func (f *facts) judgePool(p busyPool) {
 	downAt, openAt := f.peersWith("pool_down", p.Name, 0), f.peersWith("breaker_open", p.Name, 0)
 
 	s, all := subject{"pools", p.Name, "Pool ", p.Name}, len(p.Endpoints)
-	lost, shed, full := count(out, "endpoint is out", "endpoints are out"), shedding(p.Queue.Shed), f.held(f.node, "pool_full", p.Name)
+	lost, shed, full := count(out, "endpoint is unavailable", "endpoints are unavailable"), shedding(p.Queue.Shed), f.held(f.node, "pool_full", p.Name)
 	queue := f.crowding(p)
-	isFull := strings.TrimSuffix("is full: "+count(queue.waiting, "request waits", "requests wait"), ": ")
+	isFull := strings.TrimSuffix("is full: "+count(queue.waiting, "request is waiting", "requests are waiting"), ": ")
 	switch {
 	case all > 0 && drained == all:
-		f.add(Notable, s, "is drained", since, "No endpoint takes new requests")
+		f.add(Notable, s, "is drained", since, "No endpoints are accepting new requests")
 	case out+drained == all:
-		f.add(Serious, s, "has no endpoint left", since, cmp.Or(reason, p.LookupProblem()))
+		f.add(Serious, s, "has no available endpoints", since, cmp.Or(reason, p.LookupProblem()))
 	case queue.refused > 0 && !full.IsZero():
-		f.add(Serious, s, isFull, full, queue.size+", and its queue refuses "+number(queue.refused)+" requests a second", lost, shed)
+		f.add(Serious, s, isFull, full, queue.size+", and its queue is refusing "+number(queue.refused)+" requests per second", lost, shed)
 	case shed != "" && p.Queue.Utilization > 0:
-		reported := "They report a utilization of " + number(100*p.Queue.Utilization) + " %"
+		reported := "They report a utilization of " + number(100*p.Queue.Utilization) + "%"
 		f.add(Serious, s, "has overloaded endpoints", full, reported, lost, shed)
 	case queue.waiting > 0 && queue.delayMS > slowQueueMS || shed != "":
 		f.add(Serious, s, isFull, full, queue.size, lost, shed)
 	case p.Panic:
-		f.add(Serious, s, "uses unhealthy endpoints", since, lost, reason)
+		f.add(Serious, s, "is using unhealthy endpoints", since, lost, reason)
 	case p.failures >= 0.5 && p.failures >= failingShare*p.requests:
-		f.add(Serious, s, "fails "+number(100*p.failures/max(p.requests, p.failures))+" % of its requests", since, lost, reason)
+		f.add(Serious, s, "is failing "+number(100*p.failures/max(p.requests, p.failures))+"% of its requests", since, lost, reason)
 	case len(downAt) > 0:
-		f.add(Serious, s, "has no endpoint left at "+strings.Join(downAt, ", "), f.held(downAt[0], "pool_down", p.Name), f.node+" still reaches it")
+		f.add(Serious, s, "has no available endpoints at "+strings.Join(downAt, ", "), f.held(downAt[0], "pool_down", p.Name), f.node+" can still reach the pool")
 	case out > 0:
 		f.add(Notable, s, fmt.Sprintf("has lost %d of %d endpoints", out, all), since, reason)
 	case !full.IsZero() && f.now.Sub(full) >= fullFor:
 		f.add(Notable, s, isFull, full, queue.size)
 	case len(queue.fullAt) > 0:
 		since := f.held(queue.fullAt[0], "pool_full", p.Name)
-		f.add(Notable, s, "is full at "+strings.Join(queue.fullAt, ", "), since, f.node+" still has room")
+		f.add(Notable, s, "is full at "+strings.Join(queue.fullAt, ", "), since, f.node+" still has capacity")
 	case len(openAt) > 0:
-		f.add(Notable, s, "has an open breaker at "+strings.Join(openAt, ", "), f.held(openAt[0], "breaker_open", p.Name), f.node+" has none")
+		f.add(Notable, s, "has an open breaker at "+strings.Join(openAt, ", "), f.held(openAt[0], "breaker_open", p.Name), f.node+" has no open breakers for this pool")
 	}
 }
 
@@ -208,7 +208,7 @@ func (f *facts) peersWith(kind, pool string, long time.Duration) (nodes []string
 func shedding(byPriority map[string]load.ShedView) (text string) {
 	for _, priority := range []string{"high", "normal", "low"} {
 		if p := byPriority[priority].Probability; p > 0 {
-			text = sentences(text, "It sheds "+number(100*p)+" % of requests with "+priority+" priority")
+			text = sentences(text, "It is shedding "+number(100*p)+"% of requests with "+priority+" priority")
 		}
 	}
 	return text
@@ -223,21 +223,21 @@ func (f *facts) judgeGateways() {
 	for _, m := range members {
 		switch s, h := (subject{"fleet", "", "Gateway ", m.Name}), f.health[m.Name]; {
 		case successors[m.Name] != "":
-			f.add(Notable, s, "has crashed or is cut off", m.Since, successors[m.Name]+" has joined since")
+			f.add(Notable, s, "has crashed or is unreachable", m.Since, successors[m.Name]+" has joined since then")
 			f.found[len(f.found)-1].Routine = true
 		case m.State == "dead":
-			f.add(Serious, s, "has crashed or is cut off", m.Since, "The numbers here lack its traffic")
+			f.add(Serious, s, "has crashed or is unreachable", m.Since, "Its traffic is not included in these numbers")
 		case slices.Contains(f.unreachable, m.Name):
-			f.add(Notable, s, "does not report", time.Time{}, "It is slow, unreachable or of an older version", "The numbers here lack its traffic")
+			f.add(Notable, s, "is not reporting", time.Time{}, "It is slow, unreachable or running an older version", "Its traffic is not included in these numbers")
 		case h == nil:
 		case !h.ReloadFailed.IsZero():
-			cause := "The cause is in its log"
+			cause := "See its log for the error"
 			if h.ReloadError != "" {
 				cause = "Cause: " + h.ReloadError
 			}
-			f.add(Notable, s, "could not reload its configuration", h.ReloadFailed, "It keeps the previous one", cause)
+			f.add(Notable, s, "could not reload its configuration", h.ReloadFailed, "It is still using the previous configuration", cause)
 		case h.Config != own.Config && min(h.ConfigAge, own.ConfigAge) > usableFor: // a change takes a moment to reach all
-			f.add(Notable, s, "runs another configuration", time.Time{}, "Routes or limits may depend on where a request arrives")
+			f.add(Notable, s, "is running a different configuration", time.Time{}, "Routes or limits may differ depending on which gateway receives a request")
 		}
 	}
 }
@@ -266,7 +266,7 @@ func (f *facts) judgeConditions() {
 			level = Serious
 		}
 		if len(c.nodes) < len(f.health) && c.Kind != "anomaly" {
-			where = "Seen at " + strings.Join(c.nodes, ", ")
+			where = "Reported by " + strings.Join(c.nodes, ", ")
 		}
 		f.add(level, s, what, c.Since, c.Summary, where)
 		if href := ownPage(c.Condition); href != "" {
@@ -303,14 +303,14 @@ func describe(c alerts.Condition) (s subject, what string) {
 	case "discovery_failing":
 		return subject{"pools", l["pool"], "Pool ", l["pool"]}, "can't look up its endpoints"
 	case "jwks_failing":
-		return named("", "jwt."+l["source"]), "gives no keys"
+		return named("", "jwt."+l["source"]), "is not providing signing keys"
 	case "auth_failing":
-		return named("Authentication by ", l["source"]), "is failing"
+		return named("Authentication with ", l["source"]), "is failing"
 	case "counts_lost":
 		if l["store"] != "" {
-			return named("", "A restart"), "has lost counts"
+			return named("", "A restart"), "caused counts to be lost"
 		}
-		return named("", "Redis"), "has lost strict counts"
+		return named("", "Redis"), "has lost the counts for strict policies"
 	case "secret_stale":
 		return named("Secret ", l["secret"]), "could not be renewed"
 	case "sink_failing":
@@ -321,38 +321,38 @@ func describe(c alerts.Condition) (s subject, what string) {
 		}
 		return named("Sink ", l["sink"]), "has events set aside"
 	case "plan_missing":
-		return subject{"limits", l["plan"], "Plan ", l["plan"]}, "is missing from the file, so its customers get 403"
+		return subject{"limits", l["plan"], "Plan ", l["plan"]}, "is missing from the configuration file, so its customers get 403"
 	case "plan_limit_idle":
-		return subject{"limits", l["plan"], "Plan ", l["plan"]}, "names the policy " + l["policy"] + ", which does not exist"
+		return subject{"limits", l["plan"], "Plan ", l["plan"]}, "refers to policy " + l["policy"] + ", which does not exist"
 	case "blocks_inactive":
 		if l["peer"] != "" {
 			return subject{"limits", "", "Gateway ", l["peer"]}, "runs an older version, which ignores blocks"
 		}
-		return subject{"limits", "", "A block", ""}, "has no effect; weir blocks says why"
+		return subject{"limits", "", "A block", ""}, "has no effect; run weir blocks for details"
 	case "settle_failing":
-		return subject{"limits", l["policy"], "Policy ", l["policy"]}, "cannot settle, and charges the estimate"
+		return subject{"limits", l["policy"], "Policy ", l["policy"]}, "cannot settle costs and is charging the estimate"
 	case "rls_failing":
 		if l["domain"] != "" {
-			return subject{"limits", "", "Envoy's domain ", l["domain"]}, "is unknown, so nothing limits it"
+			return subject{"limits", "", "Envoy domain ", l["domain"]}, "is unknown, so its requests are not limited"
 		}
 		return subject{"limits", "", "Envoy's rate limit service", ""}, "is failing"
 	case "counts_crowded":
-		return subject{"limits", l["policy"], "Policy ", l["policy"]}, "has no memory for new keys"
+		return subject{"limits", l["policy"], "Policy ", l["policy"]}, "is out of memory for new keys"
 	case "counts_unsaved":
 		if l["store"] != "" {
 			return named("", "PostgreSQL"), "has no current copy of the counts"
 		}
 		return named("", "quota.db"), "cannot be written"
 	case "counts_unshared":
-		return named("Gateway ", l["peer"]), "does not share exact counts"
+		return named("Gateway ", l["peer"]), "is not sharing exact counts"
 	case "permits_unshared":
 		return permitsSubject, permitsUnshared
 	case "bandwidth_unshared":
 		return subject{area: "pools", name: "Bandwidth"}, "is not shared by all gateways"
 	case "load_unreported":
-		return subject{area: "pools", name: "The endpoints of " + l["pool"]}, "don't report their load"
+		return subject{area: "pools", name: "Endpoints in pool " + l["pool"]}, "are not reporting their load"
 	case "usage_gap":
-		return named("The usage of ", l["peer"]), "is incomplete"
+		return named("Usage data from ", l["peer"]), "is incomplete"
 	case "journal":
 		return named("The ", l["journal"]), "journal needs attention"
 	case "certificate_expiring":
@@ -360,7 +360,7 @@ func describe(c alerts.Condition) (s subject, what string) {
 	case "certificate_invalid":
 		return named("Certificate ", l["certificate"]), "is missing or has expired"
 	case "anomaly":
-		return subject{"limits", l["policy"], "The traffic of ", cmp.Or(l["tenant"], l["route"], l["policy"], l["pool"], "the fleet")}, "is unusual"
+		return subject{"limits", l["policy"], "Traffic for ", cmp.Or(l["tenant"], l["route"], l["policy"], l["pool"], "the fleet")}, "is unusual"
 	}
 	return s, ""
 }
@@ -393,7 +393,7 @@ func (f *facts) judgeLimits() {
 	rest := slices.DeleteFunc(f.policies, func(p policyRate) bool { return !p.Refuses || p.rate.Refused == 0 || explained[p.Policy] })
 	if len(rest) > 0 {
 		p := slices.MaxFunc(rest, func(a, b policyRate) int { return cmp.Compare(a.rate.Refused, b.rate.Refused) })
-		f.add(Notable, subject{"limits", p.Policy, "Policy ", p.Policy}, "refuses "+number(p.rate.Refused)+"/s", time.Time{},
-			count(len(rest)-1, "more policy refuses requests", "more policies refuse requests"))
+		f.add(Notable, subject{"limits", p.Policy, "Policy ", p.Policy}, "is refusing "+number(p.rate.Refused)+"/s", time.Time{},
+			count(len(rest)-1, "more policy is refusing requests", "more policies are refusing requests"))
 	}
 }

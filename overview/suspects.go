@@ -34,17 +34,17 @@ func (f *facts) judgeSuspects() {
 	}
 	more := count(len(others), "more address is limited", "more addresses are limited")
 	if len(others) >= namedSuspects {
-		more += ", among them " + strings.Join(others[:namedSuspects-1], ", ")
+		more += ", including " + strings.Join(others[:namedSuspects-1], ", ")
 	} else if len(others) > 0 {
 		more += ": " + strings.Join(others, ", ")
 	}
-	f.add(Notable, subject{area: "limits", name: worst.Key}, "sends wrong credentials: "+number(refused)+"/s refused",
+	f.add(Notable, subject{area: "limits", name: worst.Key}, "is sending invalid credentials: "+number(refused)+"/s refused",
 		worst.LimitedSince, worst.Advice, more)
 }
 
 // adviseOnSuspect says what to do about an address that is limited for wrong credentials.
 func (k *Key) adviseOnSuspect() string {
-	const cause = "It is guessing, or its API key, token or password is misconfigured."
+	const cause = "The client is guessing credentials, or its API key, token or password is misconfigured."
 	if _, err := netip.ParseAddr(k.Key); err != nil { // it is a hash, because addresses are secret
 		return cause
 	}

@@ -134,15 +134,15 @@ func (m *Memory) MarshalBinary() ([]byte, error) {
 func (m *Memory) UnmarshalBinary(data []byte) error {
 	var s stored
 	if err := json.Unmarshal(data, &s); err != nil {
-		return fmt.Errorf("read hourly needs: %w", err)
+		return fmt.Errorf("read hourly concurrency history: %w", err)
 	}
 	if s.Version != version {
-		return fmt.Errorf("hourly needs have version %d, and this weir reads version %d", s.Version, version)
+		return fmt.Errorf("the hourly concurrency history has version %d, but this release of weir reads version %d", s.Version, version)
 	}
 	for key, p := range s.Profiles {
 		for _, n := range p {
 			if n != (need{}) && (n.Level <= 0 || n.Rate <= 0) {
-				return fmt.Errorf("hourly needs of %q are damaged: level %g at rate %g", key, n.Level, n.Rate)
+				return fmt.Errorf("the hourly concurrency history for %q is damaged: level %g at rate %g", key, n.Level, n.Rate)
 			}
 		}
 	}

@@ -31,7 +31,7 @@ func (r *Report) measures() map[string][2]int {
 func ParseBound(text string) (Bound, error) {
 	m, names := boundForm.FindStringSubmatch(strings.ToLower(text)), slices.Sorted(maps.Keys(new(Report).measures()))
 	if m == nil || !slices.Contains(names, m[1]) {
-		return Bound{}, fmt.Errorf("%q is not a condition: write for example 'refused > 0.1%%', with one of %s", text, strings.Join(names, ", "))
+		return Bound{}, fmt.Errorf("%q is not a valid condition: use the form 'refused > 0.1%%' with one of %s", text, strings.Join(names, ", "))
 	}
 	value, err := strconv.ParseFloat(m[3], 64)
 	return Bound{text, m[1], m[2], value, m[4] != ""}, err
@@ -45,7 +45,7 @@ func (b Bound) Check(r *Report) error {
 		v = 100 * v / float64(max(1, m[1]))
 	}
 	if map[string]bool{">": v > b.value, ">=": v >= b.value, "<": v < b.value, "<=": v <= b.value, "==": v == b.value, "!=": v != b.value}[b.op] {
-		return fmt.Errorf("failed: %s: it is %s (%s)", b.text, number(m[0]), percent(m[0], m[1]))
+		return fmt.Errorf("failed: %s: the actual value is %s (%s)", b.text, number(m[0]), percent(m[0], m[1]))
 	}
 	return nil
 }

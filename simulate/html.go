@@ -37,7 +37,7 @@ func (r *Report) WriteHTML(w io.Writer) error {
 	}
 	p.line("</ul>")
 	for _, warning := range r.Warnings {
-		p.line(`<p class="careful">Careful: %s</p>`, warning)
+		p.line(`<p class="careful">Warning: %s</p>`, warning)
 	}
 	p.line("<fieldset><legend>Multiply every limit and burst by</legend>")
 	for i, o := range r.WhatIf {
@@ -77,7 +77,7 @@ func (p page) chart(r *Report, timeline []Period) {
 		p.line(`<rect x="%d" width=".85" height="%d"/>`, x, height(t.Requests, most, 200))
 		p.line(`<rect class="refused" x="%d" width=".85" height="%d"/></g>`, x, height(t.Refused, most, 200))
 	}
-	p.line(`</svg><p class="axis"><span>%s</span><span>Requests, with refusals in red. Most in %s: %s</span><span>%s</span></p>`,
+	p.line(`</svg><p class="axis"><span>%s</span><span>Requests, with refusals in red. Peak per %s: %s</span><span>%s</span></p>`,
 		r.From.Format(toMinute), r.step(), number(most), r.To.Format(toMinute))
 }
 
@@ -85,8 +85,8 @@ func (p page) clients(section int, all []Client) {
 	p.line(`<table><thead><tr><th>client</th>
 <th><label><input type="radio" name="sort%[1]d" checked> refused</label></th>
 <th><label><input type="radio" name="sort%[1]d" class="requests"> requests</label></th>
-<th><label><input type="radio" name="sort%[1]d" class="answered"> answered well</label></th>
-<th>first refusal</th><th>what</th></tr></thead><tbody>`, section)
+<th><label><input type="radio" name="sort%[1]d" class="answered"> success rate</label></th>
+<th>first refusal</th><th>activity</th></tr></thead><tbody>`, section)
 	shown := all[:min(len(all), maxRows)]
 	for _, c := range shown {
 		p.line(`<tr style="--requests: -%d; --answered: -%d">`, c.Requests, height(c.Answered, c.Requests, 1000))

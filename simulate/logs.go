@@ -44,7 +44,7 @@ type Log struct {
 }
 
 // ErrUnread means that too many lines were not understood to claim anything.
-var ErrUnread = errors.New("less than 95 % of the lines were understood, so there is no result")
+var ErrUnread = errors.New("less than 95% of the lines could be parsed, so there is no result")
 
 // maxRemembered bounds the distinct requests whose Ask is looked up instead of planned again.
 const maxRemembered = 1 << 20
@@ -121,7 +121,7 @@ func Read(in Input) (*Log, error) {
 		return nil, err
 	}
 	if sum.Share() < 0.95 {
-		err = fmt.Errorf("%w (%s of %s): name or paste the format with --format", ErrUnread, number(sum.Requests), number(sum.Requests+sum.Unread))
+		err = fmt.Errorf("%w (%s of %s): specify the log format with --format", ErrUnread, number(sum.Requests), number(sum.Requests+sum.Unread))
 		for _, e := range sum.Examples {
 			err = fmt.Errorf("%w\n%s:%d: %s", err, e.File, e.Line, e.Text)
 		}
@@ -138,10 +138,11 @@ func Read(in Input) (*Log, error) {
 		rd.warn("%s", w.Text)
 	}
 	if rd.skipped > 0 {
-		rd.warn("no limit counts %s: malformed, or without a matching route", count(rd.skipped, "request"))
+		rd.warn("skipped %s: malformed, or no matching route", count(rd.skipped, "request"))
 	}
 	if rd.rules.Errors.Value() > 0 {
-		rd.warn("an expression failed for some requests: as in the gateway, when then holds, an override does not, and cost is 1")
+		rd.warn("an expression failed for some requests: as in the gateway, a failed when counts " +
+			"as true, a failed override is skipped, and a failed cost counts as 1")
 	}
 	for i, h := range rd.habits {
 		product, _, _ := bytes.Cut(h.agent, []byte("/"))
@@ -162,7 +163,7 @@ func (l *Log) Simulate() (*Report, error) {
 	r.Source, r.Warnings = &l.read, slices.Insert(r.Warnings, 0, l.warnings...)
 	for _, p := range r.Policies {
 		if p.Requests == 0 {
-			r.Warnings = append(r.Warnings, "policy "+p.Name+" applies to no request: check its dimensions, routes and when")
+			r.Warnings = append(r.Warnings, "policy "+p.Name+" does not apply to any request: check its dimensions, routes and when settings")
 		}
 	}
 	return r, nil

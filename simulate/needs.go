@@ -61,7 +61,7 @@ func (n needs) policy(p *config.Policy) (parts []part) {
 	add("when", n.program(p.When, expr.Bool))
 	add("cost", n.program(p.Cost, expr.Int))
 	if len(p.Routes) > 0 {
-		add("finding the route", n.source("route"))
+		add("route matching", n.source("route"))
 	}
 	if p.Algorithm == "concurrency" {
 		add("concurrency", n.oneOf(accesslog.Duration))

@@ -43,7 +43,7 @@ func (rd *reader) compile(in Input) (err error) {
 		rd.planner.AddPlans()
 	}
 	if rd.Limits = rd.planner.Limits; len(rd.Limits) == 0 {
-		return errors.New("there is no policy to try, or all have mode: off: write for example {name: per-client, dimensions: [ip], limit: 60, window: 1m}")
+		return errors.New("there are no policies to simulate, or all have mode: off; add one such as {name: per-client, dimensions: [ip], limit: 60, window: 1m}")
 	}
 	rd.unseen = map[int]bool{}
 	for _, l := range rd.Limits {
@@ -74,7 +74,7 @@ func checkSize(conf *config.Config) error {
 		}
 	}
 	if limits > maxLimits {
-		return fmt.Errorf("there are %d policies and overrides to try, and the limit is %d: name some with --only", limits, maxLimits)
+		return fmt.Errorf("there are %d policies and overrides to simulate, but the limit is %d: select some with --only", limits, maxLimits)
 	}
 	return nil
 }
@@ -86,7 +86,7 @@ func (rd *reader) choosePolicies(only []string) error {
 		for name != "" {
 			i := slices.IndexFunc(all, func(p config.Policy) bool { return p.Name == name })
 			if i < 0 {
-				return fmt.Errorf("--only: there is no policy %q", name)
+				return fmt.Errorf("--only: unknown policy %q", name)
 			}
 			chosen[name], name = true, all[i].Parent
 		}
@@ -98,10 +98,10 @@ func (rd *reader) choosePolicies(only []string) error {
 		}
 		if p.Mode == "shadow" {
 			p.Mode = "enforce"
-			rd.warn("policy %s has mode: shadow, and is replayed as if it were enforced", p.Name)
+			rd.warn("policy %s is in shadow mode, but is replayed as if it were enforced", p.Name)
 		}
 		if p.Mode != "off" && p.Algorithm == "adaptive" {
-			rd.warn("policy %s is adaptive, but a log does not show the load: it is replayed at its configured rate", p.Name)
+			rd.warn("policy %s is adaptive, but logs don't record load, so the policy is replayed at its configured rate", p.Name)
 		}
 	}
 	return nil
@@ -120,7 +120,7 @@ func (rd *reader) chooseClients(given []string) error {
 		for _, name := range names {
 			d, ok := rd.rules.Lookup(name)
 			if !ok {
-				return fmt.Errorf("--by: %q is no name of a dimension: write for example ip, user or api_key", name)
+				return fmt.Errorf("--by: %q is not a valid dimension name: use one such as ip, user or api_key", name)
 			}
 			dims = append(dims, d)
 		}
@@ -164,10 +164,10 @@ func (rd *reader) readsPlans() bool {
 func (rd *reader) begin(file string, f *accesslog.Format, by []string) error {
 	rd.has, rd.formats, rd.files = f.Has, append(rd.formats, f), append(rd.files, nil)
 	if !f.Has(accesslog.Status) {
-		rd.warn("the log has no statuses, so every request counts as answered well")
+		rd.warn("the log has no status codes, so every request counts as successful")
 	}
 	if rd.readsPlans() && !f.Open && !f.Has(accesslog.Dimension("plan")) {
-		rd.warn("the log names no plans, so every request gets the policies' own limits: add --map plan=COLUMN")
+		rd.warn("the log has no plans, so every request gets the policies' default limits: add --map plan=COLUMN")
 	}
 	mustMatch := len(rd.conf.Routes) > 0 && slices.Contains(rd.want, accesslog.Route) && !f.Has(accesslog.Route)
 	if matches, hasPath := mustMatch || len(rd.routes()) == 0, f.Has(accesslog.Path); matches != rd.matches || hasPath != rd.hasPath {
@@ -189,7 +189,7 @@ func (rd *reader) checkFields(file string, by []string, formats ...*accesslog.Fo
 	var lacks []error
 	check := func(user string, missing []field) {
 		if len(missing) > 0 {
-			lacks = append(lacks, fmt.Errorf("%s needs %s, which %s (%s) lacks: %s", user, missing[0], file, f.Name, f.Advice(missing[0])))
+			lacks = append(lacks, fmt.Errorf("%s needs %s, which is missing from %s (%s): %s", user, missing[0], file, f.Name, f.Advice(missing[0])))
 		}
 	}
 	for i := range rd.conf.Policies {
@@ -198,7 +198,7 @@ func (rd *reader) checkFields(file string, by []string, formats ...*accesslog.Fo
 		}
 	}
 	if len(lacks) > 0 && len(rd.conf.Policies) > 1 {
-		lacks = append(lacks, errors.New("to try the other policies, name them with --only"))
+		lacks = append(lacks, errors.New("to simulate the other policies, select them with --only"))
 	}
 	for _, name := range by {
 		if len(lacks) == 0 {
@@ -214,7 +214,7 @@ func (rd *reader) checkValues() error {
 	for _, l := range rd.Limits {
 		for _, name := range l.Dimensions {
 			if missing := rd.dimension(name); rd.unseen[rd.rules.Index(name)] && len(missing) > 0 {
-				return fmt.Errorf("policy %s: no request in the log has a value for the dimension %s: count by another, or %s", l.Policy, name, rd.formats[0].Advice(missing[0]))
+				return fmt.Errorf("policy %s: no request in the log has a value for the dimension %s: use another dimension, or %s", l.Policy, name, rd.formats[0].Advice(missing[0]))
 			}
 		}
 	}

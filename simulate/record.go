@@ -185,7 +185,7 @@ func (rd *reader) sender() int {
 		rd.senders[strings.Clone(key)] = s
 		for i, v := range values {
 			if v == "[redacted]" {
-				rd.warn("the log hides the values of %s, so its clients count as one", rd.rules.Dimensions[dims[i]].Name)
+				rd.warn("the values of %s are redacted in the log, so they all count as one client", rd.rules.Dimensions[dims[i]].Name)
 			}
 			values[i] = shown(&rd.rules.Dimensions[dims[i]], v)
 		}

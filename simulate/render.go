@@ -31,14 +31,14 @@ func (s *Suggestion) Text(top int) string {
 	b.add("read", "%s", s.summary())
 	b.add("suggested", "%s", s.Bucket)
 	b.add("policy", "%s\n", s.Policy)
-	b.add("evidence", "%.4g %% of the %s needed at most %s; the suggestion is twice that, rounded up", 100*s.Share, count(s.AllGoodClients, "good client"), s.Needed)
+	b.add("evidence", "%.4g%% of the %s needed at most %s; the suggestion is twice that, rounded up", 100*s.Share, count(s.AllGoodClients, "good client"), s.Needed)
 	label := "without"
 	for _, w := range s.Without {
-		b.add(label, "%s it would be %s", w.Client, w.Bucket)
+		b.add(label, "%s the suggestion would be %s", w.Client, w.Bucket)
 		label = "  and"
 	}
 	for _, h := range s.Halves {
-		b.add("halves", "the %s half of the days gives %s; in the other, that refuses %d of %s (%s of their requests)",
+		b.add("halves", "the %s half of the days suggests %s; in the other half, that limit refuses %d of %s (%s of their requests)",
 			h.Fitted, h.Bucket, h.RefusedClients, count(h.Clients, "good client"), percent(h.Refused, h.Requests))
 	}
 	s.results(&b, top)
@@ -53,10 +53,10 @@ func (b *lines) add(label, format string, args ...any) {
 }
 
 func (r *Report) summary() string {
-	s := fmt.Sprintf("%s of %s, %s to %s", count(r.Requests, "request"), count(r.AllClients, "client"), r.From.Format("2 Jan 2006 15:04"), r.To.Format("2 Jan 2006 15:04 MST"))
+	s := fmt.Sprintf("%s from %s, %s to %s", count(r.Requests, "request"), count(r.AllClients, "client"), r.From.Format("2 Jan 2006 15:04"), r.To.Format("2 Jan 2006 15:04 MST"))
 	if r.Source != nil {
 		if s = count(len(r.Source.Files), "file") + ", " + s; r.Source.Continued > 0 {
-			s += "; " + number(r.Source.Continued) + " lines are the ends of others"
+			s += "; " + number(r.Source.Continued) + " lines are continuations of other lines"
 		}
 	}
 	return s
@@ -71,7 +71,7 @@ func (r *Report) refusals(t Totals) string {
 	if t.Refused == 0 {
 		return "none"
 	}
-	return fmt.Sprintf("%s (%s) of %s (%s); %s of them had been answered well; %s", count(t.Refused, "request"), percent(t.Refused, r.Requests),
+	return fmt.Sprintf("%s (%s) from %s (%s); %s of these requests originally succeeded; %s affected", count(t.Refused, "request"), percent(t.Refused, r.Requests),
 		count(t.RefusedClients, "client"), percent(t.RefusedClients, r.AllClients), number(t.RefusedAnswered), count(t.GoodClients, "good client"))
 }
 
@@ -90,15 +90,15 @@ func (r *Report) results(b *lines, top int) {
 	for _, p := range r.Timeline {
 		requests, refused = append(requests, bars[height(p.Requests, most.Requests, 8)]), append(refused, bars[height(p.Refused, most.Refused, 8)])
 	}
-	b.add("requests", "%s   most in %s: %s", string(requests), r.step(), number(most.Requests))
-	b.add("refused", "%s   most in %s: %s", string(refused), r.step(), number(most.Refused))
+	b.add("requests", "%s   peak per %s: %s", string(requests), r.step(), number(most.Requests))
+	b.add("refused", "%s   peak per %s: %s", string(refused), r.step(), number(most.Refused))
 	from := r.From.Format("2 Jan 2006 15:04")
 	b.add("", "%s  %*s\n", from, max(0, len(requests)-len(from)-2), r.To.Format("2 Jan 2006 15:04"))
 	if top = min(top, len(r.Clients)); top > 0 {
 		w := tabwriter.NewWriter(b, 0, 0, 3, ' ', 0)
-		fmt.Fprintln(w, "client\trefused\tof requests\tanswered well\tfirst\twhat")
+		fmt.Fprintln(w, "client\trefused\tof requests\tsuccess rate\tfirst refusal\tactivity")
 		for _, c := range r.Clients[:top] {
-			fmt.Fprintf(w, "%s\t%7s\t%11s\t%13s\t%s\t%s\t%s\n", c.Name, number(c.Refused), number(c.Requests), percent(c.Answered, c.Requests), c.First.Format("2 Jan 15:04:05"), c.What, c.Note)
+			fmt.Fprintf(w, "%s\t%7s\t%11s\t%12s\t%s\t%s\t%s\n", c.Name, number(c.Refused), number(c.Requests), percent(c.Answered, c.Requests), c.First.Format("2 Jan 15:04:05"), c.What, c.Note)
 		}
 		_ = w.Flush() // into memory
 		if top < len(r.Clients) {
@@ -116,7 +116,7 @@ func (r *Report) results(b *lines, top int) {
 	}
 	b.add("what if", "%s", strings.Join(steps, "  â”‚  "))
 	for _, w := range r.Warnings {
-		b.add("careful", "%s", w)
+		b.add("warning", "%s", w)
 	}
 }
 
@@ -144,9 +144,9 @@ func times(factor float64) string { return strings.Replace(fmt.Sprint(factor, "Ã
 
 func percent(n, of int) string {
 	if n > 0 && 2000*n < of {
-		return "< 0.1 %"
+		return "< 0.1%"
 	}
-	return fmt.Sprintf("%.1f %%", 100*float64(n)/float64(max(1, of)))
+	return fmt.Sprintf("%.1f%%", 100*float64(n)/float64(max(1, of)))
 }
 
 func number(n int) string {

@@ -145,7 +145,7 @@ func (rec *Recording) replay(factor float64, skip []bool, refuse func(r *Request
 		p.ask(f, now)
 	}
 	if p.advance(mono.Never); p.exhausted() {
-		return nil, errors.New("too many requests would wait: ask for fewer minutes or a higher limit")
+		return nil, errors.New("too many requests would be queued: use a shorter period or a higher limit")
 	}
 	return p, nil
 }

@@ -139,7 +139,7 @@ func (rec *Recording) Simulate(zone *time.Location) (*Report, error) {
 		}
 	}
 	if rec.brief() {
-		r.Warnings = append(r.Warnings, "the requests cover a day or less, so clients count as good without returning on a second day")
+		r.Warnings = append(r.Warnings, "the requests cover a day or less, so clients count as good even if they were seen on only one day")
 	}
 	timeline, step := rec.timeline(r.From, r.To)
 	r.StepSeconds = int64(step / time.Second)
@@ -182,9 +182,9 @@ func (rec *Recording) Simulate(zone *time.Location) (*Report, error) {
 func (a *Activity) note(days int) string {
 	switch {
 	case a.Good && a.Days == days && days > 2:
-		return "← comes every day"
+		return "← seen every day"
 	case a.Good && a.Days > 1:
-		return fmt.Sprintf("← came on %d days", a.Days)
+		return fmt.Sprintf("← seen on %d days", a.Days)
 	case a.Good:
 		return "← good client"
 	case a.Requests >= minRequests && 10*a.Answered < a.Requests:

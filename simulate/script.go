@@ -48,7 +48,7 @@ func join(p policy.Recorded, excerpts []traffic.Excerpt, c *Coverage) (keys []*r
 			if k == nil {
 				variant, known := p.Index[t.ID.Variant]
 				if !known {
-					c.Lacks("Requests under an override that has since changed are replayed with the policy's own limit.")
+					c.Lacks("Requests under an override that has since changed are replayed with the policy's default limit.")
 				}
 				k = &recordedKey{KeyEffect: KeyEffect{Key: t.Name}, id: t.ID, variant: variant}
 				byID[t.ID], keys = k, append(keys, k)
@@ -61,7 +61,7 @@ func join(p policy.Recorded, excerpts []traffic.Excerpt, c *Coverage) (keys []*r
 		}
 	}
 	if late := time.Duration(latest - from); late > time.Minute {
-		c.Lacks("One gateway's recording lacks the first %.0f min.", late.Minutes())
+		c.Lacks("One gateway's recording is missing the first %.0f min.", late.Minutes())
 	}
 	for perKey := int64(MaxReplayed); shift < 64; {
 		keys = slices.DeleteFunc(keys, func(k *recordedKey) bool { return !k.id.Sampled(shift) || k.Requests == 0 })
@@ -81,10 +81,10 @@ func join(p policy.Recorded, excerpts []traffic.Excerpt, c *Coverage) (keys []*r
 		}
 	}
 	if merged || slices.ContainsFunc(keys, func(k *recordedKey) bool { return k.every > 1 }) {
-		c.Lacks("The busiest keys are replayed coarsely, which hides their short bursts.")
+		c.Lacks("The busiest keys are replayed at a lower resolution, which hides their short bursts.")
 	}
 	if c.Keys, c.KeyShare = len(keys), math.Ldexp(1, -int(shift)); shift > 0 {
-		c.Lacks("The numbers count a sample of one key in %.0f, which may lack the busiest.", 1/c.KeyShare)
+		c.Lacks("The numbers are based on a sample of one in %.0f keys, which may not include the busiest keys.", 1/c.KeyShare)
 	}
 	return keys, from
 }

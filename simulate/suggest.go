@@ -83,7 +83,8 @@ func (l *Log) Suggest(share float64) (s *Suggestion, err error) {
 	l.sort()
 	good := l.demands()
 	if len(good) < minGood {
-		return nil, fmt.Errorf("the log has %s, too few to suggest a limit: it takes %d with %d requests each, half of them answered well, on two days. Use a longer, unsampled log%s",
+		return nil, fmt.Errorf("the log has %s, too few to suggest a limit: at least %d are required, each seen on two days with "+
+			"%d or more requests, at least half of them successful. Use a longer, unsampled log%s",
 			count(len(good), "good client"), minGood, minRequests, strings.Join(append([]string{""}, l.warnings...), "\n"))
 	}
 	s = &Suggestion{Window: "1m", Share: share}

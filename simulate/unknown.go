@@ -21,15 +21,15 @@ func (rd *reader) checkUnknown(sum *accesslog.Summary, mapsCost bool) error {
 		switch u := sum.Unknown[f]; {
 		case u == nil:
 		case 20*u.Unreadable > sum.Requests:
-			return fmt.Errorf("the %s of %s can't be read; the first is %s", f, count(u.Unreadable, "request"), u.First)
+			return fmt.Errorf("cannot parse the %s of %s; the first is %s", f, count(u.Unreadable, "request"), u.First)
 		case u.Absent > 0 && f == accesslog.Cost:
-			rd.warn("the log has no cost for %s, so each pays the policy's estimate", count(u.Absent, "request"))
+			rd.warn("the log has no cost for %s, so the policy's estimate is charged", count(u.Absent, "request"))
 		case u.Absent > 0 && f == accesslog.Duration:
-			rd.warn("the log has no duration for %s, so each counts as 0", count(u.Absent, "request"))
+			rd.warn("the log has no duration for %s, so a duration of 0 is assumed", count(u.Absent, "request"))
 		}
 	}
 	if mapsCost && !slices.Contains(rd.want, accesslog.Cost) && !slices.Contains(rd.want, accesslog.Dimension("cost")) {
-		rd.warn("no policy uses the log's cost: it stands in for a settle that reads the response")
+		rd.warn("no policy uses the log's cost column: it applies only to policies whose settle expression reads the response")
 	}
 	return nil
 }

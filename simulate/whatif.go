@@ -20,7 +20,7 @@ const (
 )
 
 // ErrNoTraffic means that there is nothing to replay.
-var ErrNoTraffic = errors.New("no request of this policy is recorded in that time")
+var ErrNoTraffic = errors.New("no requests were recorded for this policy in that period")
 
 // WhatIf compares a policy's limit with another on recorded traffic. docs/simulate.md describes the fields.
 type WhatIf struct {
@@ -88,7 +88,7 @@ func Try(p policy.Recorded, excerpts []traffic.Excerpt, limit, burst int64, unti
 		return nil, ErrNoTraffic
 	}
 	if p.Limits[0].Spec.Algorithm == limiter.Adaptive {
-		w.Covered.Lacks("The replay holds the adaptive limit at its configured value.")
+		w.Covered.Lacks("The replay keeps the adaptive limit at its configured value.")
 	}
 	s := newScript(keys, until.UnixNano())
 	now, err := s.refusals(p.Limits)

@@ -290,7 +290,7 @@ func (w *logWriter) lost(lines uint64, err error) {
 	w.log.dropped.Add(lines)
 	if !w.failing {
 		w.failing = true
-		w.report.Error("access log can't be written; lines are dropped", "output", w.output, "error", err)
+		w.report.Error("cannot write the access log; dropping lines", "output", w.output, "error", err)
 	}
 }
 

@@ -25,7 +25,7 @@ var referenceSections = []struct{ title, words string }{
 	{"Control store", "control"},
 	{"Pools and endpoints", "upstream breaker mirrors"},
 	{"Backpressure", "concurrency queue load pool shed degraded shaping"},
-	{"Switches", "switch"},
+	{"Feature flags", "switch"},
 	{"Usage and sinks", "usage sink"},
 	{"Analytics", "analytics"},
 	{"Alerts", "alerts"},

@@ -15,17 +15,17 @@ const (
 	maxLine  = 64 << 10
 )
 
-const shorten = "export a shorter time, or fewer columns"
+const shorten = "export a shorter time range or fewer columns"
 
 func checkLines(text string) error {
 	number := 0
 	for line := range strings.Lines(text) {
 		number++
 		if len(line) > maxLine {
-			return fmt.Errorf("line %d is longer than the limit of %d KiB: write a time and a number in each line", number, maxLine>>10)
+			return fmt.Errorf("line %d is longer than the limit of %d KiB: put one timestamp and one number on each line", number, maxLine>>10)
 		}
 		if number > maxLines {
-			return fmt.Errorf("there are more than %d lines, which is the limit: %s", maxLines, shorten)
+			return fmt.Errorf("the file exceeds the limit of %d lines: %s", maxLines, shorten)
 		}
 	}
 	return nil
@@ -33,7 +33,7 @@ func checkLines(text string) error {
 
 func checkCells(text string, comma rune) error {
 	if strings.Count(text, string(comma)) > maxCells {
-		return fmt.Errorf("there are more than %d cells, which is the limit: %s", maxCells, shorten)
+		return fmt.Errorf("the file exceeds the limit of %d cells: %s", maxCells, shorten)
 	}
 	return nil
 }

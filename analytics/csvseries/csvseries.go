@@ -73,7 +73,7 @@ func Read(data []byte, o Options) (points []Point, notes []string, err error) {
 		}
 	}
 	if t == nil {
-		return nil, nil, errors.New(`no row has a time and a number: write rows such as "2026-03-02 14:05:00,17"`)
+		return nil, nil, errors.New(`no row has a time and a number: use rows such as "2026-03-02 14:05:00,17"`)
 	}
 	column, err := t.valueColumn(o.Column)
 	if err != nil {
@@ -81,7 +81,7 @@ func Read(data []byte, o Options) (points []Point, notes []string, err error) {
 	}
 	all := len(t.rows)
 	if t.rows = slices.DeleteFunc(t.rows, func(r row) bool { return isMissing(r.cell(column)) }); len(t.rows) < all {
-		t.notes = append(t.notes, fmt.Sprintf("skipped %d of %d rows, which have no value", all-len(t.rows), all))
+		t.notes = append(t.notes, fmt.Sprintf("skipped %d of %d rows because they have no value", all-len(t.rows), all))
 	}
 	times, badTime := t.readTimes(o.Dates)
 	values, badValue := t.readValues(column)
@@ -171,7 +171,7 @@ func (t *table) valueColumn(name string) (int, error) {
 		}
 	}
 	if name != "" || len(numeric) != 1 {
-		return 0, fmt.Errorf("line %d: choose the values with --column, from: %s", t.rows[0].line, strings.Join(choices, ", "))
+		return 0, fmt.Errorf("line %d: use --column to choose the value column from: %s", t.rows[0].line, strings.Join(choices, ", "))
 	}
 	return numeric[0], nil
 }
@@ -195,12 +195,12 @@ func (t *table) readTimes(order string) ([]time.Time, error) {
 		if len(other) > len(times) {
 			times = other
 		} else if len(other) == len(t.rows) && !slices.EqualFunc(times, other, time.Time.Equal) {
-			return nil, fmt.Errorf("line %d: %q may begin with the day or the month: add --dates dmy or --dates mdy", t.rows[0].line, t.rows[0].cell(t.times))
+			return nil, fmt.Errorf("line %d: %q could be day-first or month-first: add --dates dmy or --dates mdy", t.rows[0].line, t.rows[0].cell(t.times))
 		}
 	}
 	if len(times) < len(t.rows) {
 		r := t.rows[len(times)]
-		return nil, fmt.Errorf("line %d: %.60q is not a time: write it as 2026-03-02 14:05:00", r.line, r.cell(t.times))
+		return nil, fmt.Errorf("line %d: %.60q is not a time: use the format 2026-03-02 14:05:00", r.line, r.cell(t.times))
 	}
 	return times, nil
 }
@@ -208,7 +208,7 @@ func (t *table) readTimes(order string) ([]time.Time, error) {
 func (t *table) readValues(column int) ([]float64, error) {
 	if width := len(t.header.cells); t.comma == ',' && width > 1 && column == width-1 {
 		if i := slices.IndexFunc(t.rows, func(r row) bool { return isNumber(r.cell(width)) }); i >= 0 {
-			return nil, fmt.Errorf("line %d has more columns than the header: put quotes around a number with a comma", t.rows[i].line)
+			return nil, fmt.Errorf("line %d has more columns than the header: put quotes around numbers that contain a comma", t.rows[i].line)
 		}
 	}
 	values, other := parseColumn(t.rows, column, decimalPoint.parse), parseColumn(t.rows, column, decimalComma.parse)
@@ -218,7 +218,7 @@ func (t *table) readValues(column int) ([]float64, error) {
 	}
 	if len(values) < len(t.rows) {
 		r := t.rows[len(values)]
-		return nil, fmt.Errorf("line %d: %.60q is not a number like those above it: correct it, or leave the cell empty", r.line, r.cell(column))
+		return nil, fmt.Errorf("line %d: %.60q is not a number in the format of the previous rows: correct it or leave the cell empty", r.line, r.cell(column))
 	}
 	for i, r := range t.rows {
 		if len(other) == len(values) && other[i] != values[i] && (t.comma != ',' || hasComma(r)) {

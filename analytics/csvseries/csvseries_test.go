@@ -34,7 +34,7 @@ func TestDoubtsAreNamed(t *testing.T) {
 		{text: "", want: "no row has"},
 		{text: "01/02/2026,1", want: "--dates"},
 		{"01/02/2026,1", "2026-01-02", Options{Dates: "mdy"}},
-		{text: "t,a,b\n2026-01-01,1,2", want: "--column, from: a, b"},
+		{text: "t,a,b\n2026-01-01,1,2", want: "--column to choose the value column from: a, b"},
 		{"t,a,b\n2026-01-01,1,2", "UTC 2}", Options{Column: "B"}},
 		{text: "t,value\n2026-01-01,1,5", want: "more columns"},
 		{text: "2026-01-01;1,234", want: `read "1,234" as 1.234`},

@@ -187,7 +187,7 @@ func (h *history) MarshalBinary() ([]byte, error) {
 // UnmarshalBinary adds a stored history, or another gateway's. Of two tracks for one bucket, the longer stays.
 func (h *history) UnmarshalBinary(data []byte) error {
 	if len(data) == 0 || data[0] != version {
-		return errors.New("the history of quotas has an unknown version")
+		return errors.New("the quota history has an unknown version")
 	}
 	var s state
 	if err := gob.NewDecoder(bytes.NewReader(data[1:])).Decode(&s); err != nil {

@@ -134,9 +134,9 @@ func TestFirstMinutesAndTheAlert(t *testing.T) {
 		want   string
 		atRisk int
 	}{
-		{5 * time.Minute, 50, "acme runs out on 10 December around 16:00; with a chance of one in ten already around 05:42 (a rough guess after 5 min)", 0},
-		{48 * time.Hour, 0, "acme lasts until the reset on 1 January (at its recent pace)", 0},
-		{48 * time.Hour, 2000, "acme runs out on 23 December around 00:00; with a chance of one in ten already on the 19th (at its recent pace)", 1},
+		{5 * time.Minute, 50, "acme will probably run out on 10 December around 16:00, with a 10% chance by 05:42 (rough estimate based on 5 min of data)", 0},
+		{48 * time.Hour, 0, "acme should last until the reset on 1 January (at its recent pace)", 0},
+		{48 * time.Hour, 2000, "acme will probably run out on 23 December around 00:00, with a 10% chance by the 19th (at its recent pace)", 1},
 		{time.Hour, 9000, "acme has run out; the quota resets on 1 January", 1},
 	} {
 		c.spend(step.after, step.units)

@@ -140,9 +140,9 @@ func (q Quota) sentence() string {
 	if clock := q.Resets.Format("15:04"); clock != "00:00" {
 		reset += " at " + clock
 	}
-	lasts := " lasts until the reset on " + reset
+	lasts := " last until the reset on " + reset
 	if q.Resets.IsZero() {
-		lasts = fmt.Sprintf(" lasts for the next %d days", horizonDays)
+		lasts = fmt.Sprintf(" last for the next %d days", horizonDays)
 	}
 	switch {
 	case q.Exhausted && q.Resets.IsZero():
@@ -151,23 +151,23 @@ func (q Quota) sentence() string {
 		return s + " has run out; the quota resets on " + reset
 	case q.RunsOut != nil:
 		likely, early := q.rounded(*q.RunsOut), q.rounded(*q.Early)
-		s += " runs out on " + likely.Format("2 January around 15:04")
+		s += " will probably run out on " + likely.Format("2 January around 15:04")
 		if early.Month() != likely.Month() && likely.Sub(early) > 7*24*time.Hour {
-			s += "; with a chance of one in ten already on " + early.Format("2 January")
+			s += ", with a 10% chance by " + early.Format("2 January")
 		} else if early.Day() != likely.Day() {
-			s += "; with a chance of one in ten already on the " + ordinal(early.Day())
+			s += ", with a 10% chance by the " + ordinal(early.Day())
 		} else if early.Before(likely) {
-			s += "; with a chance of one in ten already around " + early.Format("15:04")
+			s += ", with a 10% chance by " + early.Format("15:04")
 		}
 	case q.Early != nil:
-		s += " probably" + lasts + "; with a chance of one in ten it runs out by " + q.rounded(*q.Early).Format("2 January around 15:04")
+		s += " will probably" + lasts + ", with a 10% chance of running out by " + q.rounded(*q.Early).Format("2 January around 15:04")
 	default:
-		s += lasts
+		s += " should" + lasts
 	}
 	switch {
 	case q.Basis != "pace":
 	case q.Watched < 2:
-		s += fmt.Sprintf(" (a rough guess after %.0f min)", max(1, q.Watched*60))
+		s += fmt.Sprintf(" (rough estimate based on %.0f min of data)", max(1, q.Watched*60))
 	default:
 		s += " (at its recent pace)"
 	}

@@ -24,7 +24,7 @@ type Hour struct {
 
 // ForRoute returns a route's next 24 hours, beginning with the current one.
 func ForRoute(name string, f forecast.Forecaster, now time.Time) Route {
-	r := Route{Route: name, Learned: f.Hours(), Hours: []Hour{}, Summary: name + " gets a forecast after its first full hour"}
+	r := Route{Route: name, Learned: f.Hours(), Hours: []Hour{}, Summary: name + " will have a forecast after its first full hour of traffic"}
 	if r.Learned == 0 {
 		return r
 	}
@@ -40,11 +40,11 @@ func ForRoute(name string, f forecast.Forecaster, now time.Time) Route {
 	total := f.Totals(forecast.Horizon)[forecast.Horizon]
 	low, high := total.Range()
 	r.Day = new(newRange(total.Median, low, high))
-	r.Summary = fmt.Sprintf("%s expects %.0f requests in the next 24 hours (%.0f to %.0f)", name, r.Day.Expected, r.Day.Low, r.Day.High)
+	r.Summary = fmt.Sprintf("%s is expected to receive %.0f requests in the next 24 hours (%.0f to %.0f)", name, r.Day.Expected, r.Day.Low, r.Day.High)
 	if r.Learned < forecast.Horizon {
-		r.Summary += fmt.Sprintf("; a rough guess after %d h", r.Learned)
+		r.Summary += fmt.Sprintf("; rough estimate based on %d h of data", r.Learned)
 	} else {
-		r.Summary += fmt.Sprintf("; the busiest hour begins at %s UTC, with %.0f", peak.Start.Format("15:04"), peak.Expected)
+		r.Summary += fmt.Sprintf("; the busiest hour begins at %s UTC, with %.0f requests", peak.Start.Format("15:04"), peak.Expected)
 	}
 	return r
 }

@@ -23,9 +23,9 @@ func (f *Format) Advice(field Field) string {
 	server, _, _ := strings.Cut(f.Name, "-")
 	switch {
 	case field == "request.json":
-		return "no log has bodies, so try the policy in shadow mode"
+		return "access logs don't contain bodies, so try the policy in shadow mode"
 	case f.joined[field] != "":
-		return fmt.Sprintf("the format has it in %s, whose parts can't be told apart: log a space between them", f.joined[field])
+		return fmt.Sprintf("the value is part of %s, which can't be split: add a space between the variables in the log format", f.joined[field])
 	case server == "weir":
 		return `record the log while a policy uses that dimension, for example in shadow mode: weir then writes it under "dimensions"`
 	case server == "haproxy" && (kind == "header" || field == Host):
@@ -35,9 +35,9 @@ func (f *Format) Advice(field Field) string {
 	case server == "traefik" && kind == "header":
 		return fmt.Sprintf("set Traefik's accessLog.format to json and accessLog.fields.headers.names.%s to keep", name)
 	case !known, server == "alb", server == "cloudfront", server == "w3c", server == "apigateway", server == "haproxy", server == "envoy":
-		return "log it, and name its column with " + mapping
+		return "add the value to the log, and specify its column with " + mapping
 	case f.pattern == nil, server == "guessed":
-		return fmt.Sprintf("log it (%s in nginx), or name its column with %s", nginx, mapping)
+		return fmt.Sprintf("add the value to the log (%s in nginx), or specify its column with %s", nginx, mapping)
 	}
 	return fmt.Sprintf("add %s to nginx's log_format or %s to Apache's LogFormat, and pass that line with --format", nginx, apache)
 }

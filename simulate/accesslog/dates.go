@@ -47,9 +47,9 @@ var timeFlaws = []struct {
 	why  flaw
 }{
 	{regexp.MustCompile(`^\d[.,]\d+E\+?\d+$`), "was rounded by a spreadsheet: export the column as text, or with all its digits"},
-	{regexp.MustCompile(`^\d{1,2}[/-]\d{1,2}[/-]\d{2,4}\b`), "is in a form that has the day or the month first, by country: write dates as 2026-03-14 or 14.03.2026"},
-	{regexp.MustCompile(`^\d{1,2}\.\d{1,2}\.\d\d\b`), "has a year of two digits: write dates as 2026-03-14 or 14.03.2026"},
-	{regexp.MustCompile(`(?i)[ap]m$`), "is on a 12-hour clock: write hours from 0 to 23"},
+	{regexp.MustCompile(`^\d{1,2}[/-]\d{1,2}[/-]\d{2,4}\b`), "could be day-first or month-first: write dates as 2026-03-14 or 14.03.2026"},
+	{regexp.MustCompile(`^\d{1,2}\.\d{1,2}\.\d\d\b`), "has a two-digit year: write dates as 2026-03-14 or 14.03.2026"},
+	{regexp.MustCompile(`(?i)[ap]m$`), "uses a 12-hour clock: use 24-hour times"},
 	{regexp.MustCompile(`^[\d./-]{8,10}(?:[ T,]+\d\d?:\d\d)?$`), "has no seconds: format the column as yyyy-mm-dd hh:mm:ss.000 before you export it"},
 	{regexp.MustCompile(`^\d\d?:\d\d`), "has no date: add a column named date"},
 }
@@ -61,5 +61,5 @@ func timeFlaw(b []byte) flaw {
 			return f.why
 		}
 	}
-	return "is no time such as 2026-12-18T16:19:48Z, and no Unix time"
+	return "is not a valid time: expected a timestamp such as 2026-12-18T16:19:48Z or a Unix time"
 }

@@ -247,22 +247,24 @@ func guesses(sample [][]byte, o *Options) (all []*Format) {
 func undetected(all []*Format, sample [][]byte, o *Options) error {
 	line := excerpt(sample[len(sample)/2])
 	if first := sample[0]; string(first) == "{" || hasPrefix(first, "[{") {
-		return errors.New("JSON needs one object a line: convert the file with jq -c '.[]' for an array, or with jq -c . otherwise")
+		return errors.New("JSON logs must have one object per line: convert the file with jq -c '.[]' for an array, or with jq -c . otherwise")
 	}
 	for _, f := range all {
 		f.prefix = 0
 		switch {
 		case f.pattern != nil || len(f.cells) == 0:
 		case len(f.time) == 0:
-			return fmt.Errorf("no column is known to be the time: name it with --map time=COLUMN (the log has %s)", f.names())
+			return fmt.Errorf("cannot find the time column: specify it with --map time=COLUMN (the log has %s)", f.names())
 		case f.parse(sample[len(sample)/2], new(Record)) == unread && len(f.flaws) > 0:
-			return fmt.Errorf("%s. A row is: %s", f.flaws[0], line)
+			return fmt.Errorf("%s. Example row: %s", f.flaws[0], line)
 		default:
-			return fmt.Errorf("no row fits the columns and has a time such as 2026-12-18T16:19:48Z or a Unix time: convert the times, or name their column with --map time=COLUMN. A row is: %s", line)
+			return fmt.Errorf("no row matches the columns and has a time such as 2026-12-18T16:19:48Z or a Unix time: "+
+				"convert the times, or specify their column with --map time=COLUMN. Example row: %s", line)
 		}
 	}
 	if o.Format != "" {
-		return fmt.Errorf("no line matches --format: correct it, or leave it out to have the format detected. A line is: %s", line)
+		return fmt.Errorf("no line matches --format: correct it, or omit it to auto-detect the format. Example line: %s", line)
 	}
-	return fmt.Errorf("unknown log format: pass the server's log_format or LogFormat line with --format, or name a table's columns with --map time=COLUMN,ip=COLUMN. The first line is: %s", excerpt(sample[0]))
+	return fmt.Errorf("unknown log format: pass the server's log_format or LogFormat line with --format, or "+
+		"specify the columns with --map time=COLUMN,ip=COLUMN. The first line is: %s", excerpt(sample[0]))
 }

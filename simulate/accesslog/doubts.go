@@ -114,7 +114,7 @@ func (d *doubts) finishFile(f *Format, requests int) {
 		return
 	}
 	file := &d.file
-	const sampled = "%s is sampled or filtered, and holds about %.3g %% of the requests: a limit would refuse far more than it shows"
+	const sampled = "%s is sampled or filtered, and contains about %.3g%% of the requests: a limit would refuse far more requests than this report shows"
 	if file.rate > 0 {
 		d.warn("sampled", sampled, file.name, float64(file.rate)/1e7)
 	}
@@ -122,22 +122,22 @@ func (d *doubts) finishFile(f *Format, requests int) {
 		d.warn("sampled", sampled, file.name, 100*float64(requests)/float64(served))
 	}
 	if file.repeats >= min(3, max(1, file.landmarks)) && file.repeats*20 >= file.landmarks {
-		d.warn("repeated", "%s has repeated lines of %s: requests that count twice inflate the refusals, so leave out copies", file.name, file.repeatsOf)
+		d.warn("repeated", "%s has lines repeated from %s: duplicate requests inflate the refusals, so exclude any copies", file.name, file.repeatsOf)
 	}
 	switch minutes, length := bits.OnesCount64(file.minutes), time.Duration(file.times.high-file.times.low); {
 	case minutes < 4 && length > 3*time.Hour && requests > 1000:
-		d.warn("made_up_times", "the times in %s look made up: every request is in %d of an hour's 60 minutes, so do not choose limits from them", file.name, minutes)
+		d.warn("made_up_times", "the timestamps in %s look synthetic: all requests fall in only %d of the 60 minutes of the hour, so don't base limits on this log", file.name, minutes)
 	case length == 0 && requests > 1000:
-		d.warn("made_up_times", "the times in %s look made up: they are all the same", file.name)
+		d.warn("made_up_times", "the timestamps in %s look synthetic: they are all the same", file.name)
 	case time.Unix(0, file.times.high).Year() < 1990:
-		d.warn("made_up_times", "the times in %s look made up: they are before 1990, with numbers read as seconds since 1970", file.name)
+		d.warn("made_up_times", "the timestamps in %s look synthetic: they are before 1990 (numbers are read as Unix seconds)", file.name)
 	}
 	if !f.fractions {
 		d.summary.WholeSeconds = true
-		d.warn("whole_seconds", "times are whole seconds: results for limits per second and for small bursts are rough")
+		d.warn("whole_seconds", "timestamps are in whole seconds, so results for per-second limits and small bursts are approximate")
 	}
 	if f.clock.zoneless {
-		d.warn("no_zone", "the times in %s have no zone and were read as UTC: pass --timezone if they are local", file.name)
+		d.warn("no_zone", "the timestamps in %s have no time zone and were read as UTC: pass --timezone if they are local", file.name)
 	}
 	if f.Name == "guessed" {
 		d.warn("guessed", "the format of %s was guessed as %s: pass the server's log_format or LogFormat line with --format to be sure", file.name, f.names())
@@ -150,11 +150,11 @@ func (d *doubts) finish() {
 		d.warn("one_address", "nearly all requests come from one address, %s: if that is a load balancer, log X-Forwarded-For and pass --map ip=http_x_forwarded_for", excerpt(d.leader))
 	}
 	if d.anonymous*20 > d.votes {
-		d.warn("no_address", "about %d %% of the requests have no client address: limits by ip cannot tell them apart", 100*d.anonymous/d.votes)
+		d.warn("no_address", "about %d%% of the requests have no client address: limits by ip cannot tell them apart", 100*d.anonymous/d.votes)
 	}
 	d.warnOfFlaws()
 	if s.Unread > 0 {
 		e := s.Examples[0]
-		d.warn("unread", "%d of %d lines were not understood; the first is %s:%d: %s", s.Unread, s.Unread+s.Requests, e.File, e.Line, e.Text)
+		d.warn("unread", "%d of %d lines could not be parsed; the first is %s:%d: %s", s.Unread, s.Unread+s.Requests, e.File, e.Line, e.Text)
 	}
 }

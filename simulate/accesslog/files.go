@@ -69,7 +69,7 @@ func asText(r *bufio.Reader) ([]byte, error) {
 	}
 	for magic, tool := range unpackers {
 		if hasPrefix(head, magic) {
-			return nil, fmt.Errorf("weir unpacks only gzip and zstd: pipe the file through %s, and pass --log -", tool)
+			return nil, fmt.Errorf("weir can decompress only gzip and zstd: pipe the file through %s, and pass --log -", tool)
 		}
 	}
 	onlyCR := bytes.IndexByte(head, '\n') < 0 && bytes.IndexByte(head, '\r') >= 0

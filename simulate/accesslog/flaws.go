@@ -73,7 +73,7 @@ func (d *doubts) warnOfFlaws() {
 	s := d.summary
 	for _, field := range slices.Sorted(maps.Keys(s.Unknown)) {
 		if u := s.Unknown[field]; u.Unreadable > 0 {
-			d.warn("bad_value", "%d of %d requests count without their %s; the first is %s", u.Unreadable, s.Requests, field, u.First)
+			d.warn("bad_value", "%d of %d requests were counted without their %s, which could not be parsed; the first is %s", u.Unreadable, s.Requests, field, u.First)
 		}
 	}
 }

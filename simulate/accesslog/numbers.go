@@ -11,13 +11,13 @@ import (
 type flaw string
 
 const (
-	notANumber   flaw = "is no number"
-	notADuration flaw = "is no duration such as 2.5, 2.5 s, 250ms or 00:00:02.5"
-	notAStatus   flaw = "is no status such as 200"
-	twoReadings  flaw = "may have decimals or a thousands separator: export numbers without thousands separators"
+	notANumber   flaw = "is not a number"
+	notADuration flaw = "is not a valid duration: expected a value such as 2.5, 2.5 s, 250ms or 00:00:02.5"
+	notAStatus   flaw = "is not a valid status code: expected a value such as 200"
+	twoReadings  flaw = "could contain either a decimal separator or a thousands separator: export numbers without thousands separators"
 	noHours      flaw = "may be hours and minutes, or minutes and seconds: export durations in seconds"
 	dayFraction  flaw = "looks like a spreadsheet's fraction of a day: export seconds, or pass --map duration_s=COLUMN if it is in seconds"
-	tooLong      flaw = "is more than a year: name the column's unit, as in --map duration_ms=COLUMN"
+	tooLong      flaw = "is more than a year: specify the column's unit, as in --map duration_ms=COLUMN"
 )
 
 const longestDuration = 365 * 24 * time.Hour

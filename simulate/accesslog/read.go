@@ -112,7 +112,7 @@ func (r *reader) stream(name string, packed io.Reader) error {
 		}
 	}
 	if source.err != nil && source.err != io.EOF {
-		r.doubts.warn("truncated", "%s is cut off or damaged (%v): only the lines before that count", name, source.err)
+		r.doubts.warn("truncated", "%s is truncated or damaged (%v): only the lines before that point are counted", name, source.err)
 	} else if err != nil && !errors.Is(err, errNoRequests) {
 		return fmt.Errorf("%s: %w", name, err)
 	}
@@ -159,7 +159,7 @@ func (r *reader) lines(name string, text *bufio.Reader, start uint64, source *sa
 		first = &original{name: name}
 		r.starts[start] = first
 	} else {
-		r.doubts.warn("repeated", "%s is a repeated copy of %s: the lines that they share count once, not twice", name, first.name)
+		r.doubts.warn("repeated", "%s is a copy of %s: repeated lines are counted only once", name, first.name)
 	}
 	record := Record{format: f}
 	had, number, inTitle := r.Requests, 0, f.header != ""

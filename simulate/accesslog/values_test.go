@@ -109,8 +109,8 @@ func TestFractionsOfADayAreRefused(t *testing.T) {
 
 func TestTimesThatAreRefused(t *testing.T) {
 	for text, want := range map[string]string{
-		"46095,4167": "serial date", "1,79761E+12": "rounded by a spreadsheet", "03/04/2026 10:00:00": "day or the month first",
-		"14.03.2026 10:00": "no seconds", "14.03.26 10:00:00": "two digits", "10:00:00": "no date", "31.02.2026 10:00:00": "is no time",
+		"46095,4167": "serial date", "1,79761E+12": "rounded by a spreadsheet", "03/04/2026 10:00:00": "day-first or month-first",
+		"14.03.2026 10:00": "no seconds", "14.03.26 10:00:00": "two-digit year", "10:00:00": "no date", "31.02.2026 10:00:00": "is not a valid time",
 	} {
 		_, _, err := readText("time;ip\n"+strings.Repeat(text+";::1\n", 3), Options{})
 		if err == nil || !strings.Contains(err.Error(), want) {

@@ -69,11 +69,11 @@ func (t *target) write(ctx context.Context, gzipped []byte) outcome {
 	}
 	if resp.OK() {
 		if len(resp.Body) > 0 && strings.HasPrefix(resp.Header.Get("Content-Type"), "text/html") {
-			return outcome{err: fmt.Errorf("%s answered with a web page: check the path in the url", t.host)}
+			return outcome{err: fmt.Errorf("%s returned a web page: check the path in the url", t.host)}
 		}
 		return outcome{}
 	}
-	err = fmt.Errorf("%s answered %d %s", t.host, resp.Status, t.poster.Excerpt(string(resp.Body)))
+	err = fmt.Errorf("%s returned %d %s", t.host, resp.Status, t.poster.Excerpt(string(resp.Body)))
 	switch {
 	case resp.Status/100 == 3, resp.Status == http.StatusNotFound:
 		err = fmt.Errorf("%w: check the url, and that the database or bucket exists", err)

@@ -102,7 +102,7 @@ func (c *Collector) send(ctx context.Context, spans []byte) outcome {
 		return outcome{err: c.notFound(resp)}
 	case !resp.OK():
 		return outcome{
-			err:   c.explained(fmt.Sprint("the collector answered with status ", resp.Status), reason(resp)),
+			err:   c.explained(fmt.Sprint("the collector returned status ", resp.Status), reason(resp)),
 			retry: resp.Status == 429 || resp.Status >= 502 && resp.Status <= 504,
 			after: resp.RetryAfter,
 		}
@@ -130,11 +130,11 @@ func (c *Collector) send(ctx context.Context, spans []byte) outcome {
 
 // notFound explains a 404, which usually means that the URL's path is incomplete.
 func (c *Collector) notFound(resp outbound.Response) error {
-	err := c.explained("the collector answered with status 404", reason(resp))
+	err := c.explained("the collector returned status 404", reason(resp))
 	if strings.HasSuffix(c.o.URL, tracesPath) {
-		return fmt.Errorf("%w; is this its OTLP port, usually 4318, and does it take traces?", err)
+		return fmt.Errorf("%w; check that this is the collector's OTLP port (usually 4318) and that it accepts traces", err)
 	}
-	return fmt.Errorf("%w; the URL's path is used as it is written, and most collectors want it to end in %s", err, tracesPath)
+	return fmt.Errorf("%w; the URL path is used as written, and most collectors expect it to end in %s", err, tracesPath)
 }
 
 // reason returns why a call failed. A collector sends a Status message, but a proxy before it sends text.
@@ -175,7 +175,7 @@ func (c *Collector) accepted(response message) outcome {
 func (c *Collector) grpcFailure(h http.Header) outcome {
 	code := cmp.Or(h.Get("Grpc-Status"), "none")
 	text, _ := url.PathUnescape(h.Get("Grpc-Message"))
-	o := outcome{err: c.explained(fmt.Sprintf("the collector answered with gRPC status %.8s", code), text)}
+	o := outcome{err: c.explained(fmt.Sprintf("the collector returned gRPC status %.8s", code), text)}
 	status, _ := base64.RawStdEncoding.DecodeString(strings.TrimRight(h.Get("Grpc-Status-Details-Bin"), "="))
 	for detail, rest := message(status).next(3); detail != nil; detail, rest = rest.next(3) {
 		if bytes.HasSuffix(detail.get(1), []byte("/google.rpc.RetryInfo")) {

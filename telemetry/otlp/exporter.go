@@ -129,7 +129,7 @@ func (e *Exporter) Close(ctx context.Context) {
 	stop()
 	e.sender.Wait()
 	if stats := e.Stats(); stats != nil && stats[0].Pending > 0 {
-		e.log.Warn("some spans were not exported before stopping", "spans", stats[0].Pending, "error", stats[0].Error)
+		e.log.Warn("some spans were not exported before shutdown", "spans", stats[0].Pending, "error", stats[0].Error)
 	}
 }
 

@@ -22,7 +22,7 @@ func Marshal(version byte, fields []any) (data []byte, err error) {
 // Unmarshal fills fields from what Marshal returned. Damaged data leaves them unchanged.
 func Unmarshal(data []byte, version byte, fields []any) error {
 	if len(data) > 0 && data[0] != version {
-		return fmt.Errorf("the stored state has version %d, and this weir reads version %d", data[0], version)
+		return fmt.Errorf("the stored state has version %d, but this release of weir reads version %d", data[0], version)
 	}
 	end := len(data) - crc32.Size
 	if len(data) != size(fields) || binary.LittleEndian.Uint32(data[end:]) != crc32.ChecksumIEEE(data[:end]) {

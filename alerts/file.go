@@ -38,7 +38,7 @@ func (n *Notifier) load() {
 		return nil
 	})
 	if err != nil {
-		n.options.Log.Warn("earlier alerts cannot be read, so their messages may repeat", "file", path, "error", err)
+		n.options.Log.Warn("cannot read saved alerts, so notifications may be sent again", "file", path, "error", err)
 	}
 }
 
@@ -53,7 +53,7 @@ func (n *Notifier) save() {
 	if err == nil {
 		n.saved = text
 	} else if !n.unsaved {
-		n.options.Log.Warn("alerts cannot be saved, so a restart may repeat their messages", "error", err)
+		n.options.Log.Warn("cannot save alerts, so notifications may be sent again after a restart", "error", err)
 	}
 	n.unsaved = err != nil
 }

@@ -47,8 +47,8 @@ func (n *Notifier) mirrorSilences(w *worker) {
 	}
 	err := tell(n.ctx, silences)
 	if err != nil {
-		err = fmt.Errorf("silences are not passed on: %w", err)
-		w.status.Warn("a receiver does not get the silences", "error", err)
+		err = fmt.Errorf("cannot forward silences: %w", err)
+		w.status.Warn("cannot forward silences to an alert receiver", "error", err)
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -195,13 +195,13 @@ func TestSavedFiles(t *testing.T) {
 func TestBadSilences(t *testing.T) {
 	all := Labels{"kind": "*"}
 	for want, r := range map[string]SilenceRequest{
-		"match is empty": {For: "1h"},
-		`label "pol"`:    {Match: Labels{"pol": "api"}},
-		"needs a value":  {Match: Labels{"pool": "\n"}},
-		"needs one end":  {Match: all},
-		"not a duration": {Match: all, For: "5"},
-		"in the future":  {Match: all, For: "-1h"},
-		"within a year":  {Match: all, For: "400d"},
+		"match is empty":   {For: "1h"},
+		`label "pol"`:      {Match: Labels{"pol": "api"}},
+		"needs a value":    {Match: Labels{"pool": "\n"}},
+		"needs an expiry":  {Match: all},
+		"not a duration":   {Match: all, For: "5"},
+		"in the future":    {Match: all, For: "-1h"},
+		"at most one year": {Match: all, For: "400d"},
 	} {
 		if _, err := r.Silence(time.Now()); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("got %v, want %q", err, want)
@@ -239,7 +239,7 @@ func TestReceiverGetsTheSilences(t *testing.T) {
 			w.refuse = "forbidden"
 		})
 		w.expect("web, 0", 4, full("web")) // b reports the silence for another second
-		if got := a.View().Receivers[0].Error; got != "silences are not passed on: forbidden" {
+		if got := a.View().Receivers[0].Error; got != "cannot forward silences: forbidden" {
 			w.Errorf("the receiver's error is %q", got)
 		}
 		w.do(func() { w.refuse = "" })

@@ -43,35 +43,35 @@ type SilenceRequest struct {
 // Silence validates r and returns a silence with a new ID.
 func (r SilenceRequest) Silence(now time.Time) (s Silence, err error) {
 	if len(r.Match) == 0 {
-		return s, errors.New(`match is empty: name a label such as {"pool": "api"}, or write {"kind": "*"} for every alert`)
+		return s, errors.New(`match is empty: specify a label such as {"pool": "api"}, or use {"kind": "*"} to match every alert`)
 	}
 	for name, value := range r.Match {
 		switch {
 		case !slices.Contains(labelNames, name):
-			err = fmt.Errorf("no alert has the label %.60q: write one of %s", name, strings.Join(labelNames, ", "))
+			err = fmt.Errorf("unknown alert label %.60q: use one of %s", name, strings.Join(labelNames, ", "))
 		case value == "" || value != bounded(value):
 			err = fmt.Errorf("%s needs a value of 1 to %d printable characters", name, maxText)
 		case name == "kind" && !strings.HasSuffix(value, "*"):
 			err = event.CheckAlertKind(value)
 		case name == "severity" && !matches(value, Warning) && !matches(value, Critical):
-			err = errors.New("severity is warning or critical")
+			err = errors.New("severity must be warning or critical")
 		}
 		if err != nil {
 			return s, fmt.Errorf("match: %w", err)
 		}
 	}
 	if (r.For == "") == r.Until.IsZero() {
-		return s, errors.New(`a silence needs one end: give either "for", such as 2h, or "until"`)
+		return s, errors.New(`a silence needs an expiry: set either "for" (such as 2h) or "until", but not both`)
 	}
 	if days, err := strconv.ParseUint(strings.TrimSuffix(r.For, "d"), 10, 16); err == nil && strings.HasSuffix(r.For, "d") {
 		r.Until = now.Add(time.Duration(days) * 24 * time.Hour)
 	} else if d, err := time.ParseDuration(r.For); err == nil {
 		r.Until = now.Add(d)
 	} else if r.For != "" {
-		return s, fmt.Errorf("for: %.60q is not a duration: write one such as 30m, 2h or 7d", r.For)
+		return s, fmt.Errorf("for: %.60q is not a duration: use a value such as 30m, 2h or 7d", r.For)
 	}
 	if left := r.Until.Sub(now); left <= 0 || left > maxSilence {
-		return s, errors.New("a silence must end in the future, and within a year")
+		return s, errors.New("a silence must expire in the future, at most one year from now")
 	}
 	return Silence{ID: newID(), Match: r.Match, Until: r.Until.UTC()}, nil
 }

@@ -153,7 +153,7 @@ func (a *app) delayStop(signals <-chan os.Signal) {
 	if delay <= 0 {
 		return
 	}
-	a.process.Log.Info("serving on while unready", "shutdown_delay", delay)
+	a.process.Log.Info("marked not ready; still serving requests during the shutdown delay", "shutdown_delay", delay)
 	a.requests.Leave()
 	for over := time.After(delay); ; {
 		select {
@@ -189,12 +189,12 @@ func (a *app) stopOn(signals <-chan os.Signal, endLife func()) error {
 		case err := <-done:
 			return err
 		case <-late:
-			err := errors.New("stopped after shutdown_timeout, before everything had ended: a disk or a peer does not answer")
-			a.process.Log.Error("stopped too early", "error", err)
+			err := errors.New("shutdown did not finish within shutdown_timeout: a disk or another gateway is not responding")
+			a.process.Log.Error("shutdown was incomplete", "error", err)
 			return err
 		case s := <-signals:
 			if s == syscall.SIGINT {
-				return errors.New("stopped before requests in flight had finished")
+				return errors.New("stopped before in-flight requests finished")
 			}
 		}
 	}

@@ -59,7 +59,7 @@ func (c *Cluster) newCall(ctx context.Context, name, topic string, body []byte) 
 	p, known := c.table.find(name)
 	switch {
 	case !known || p.state == Left:
-		return nil, fmt.Errorf("%w: no gateway of this name is in the cluster", ErrUnreachable)
+		return nil, fmt.Errorf("%w: no gateway with this name is in the cluster", ErrUnreachable)
 	case !p.meta.calls:
 		return nil, ErrOld
 	case len(body) > MaxCall:
@@ -105,7 +105,7 @@ func (c *Cluster) dialCall(ctx context.Context, _, _ string) (net.Conn, error) {
 	case p.dialing <- struct{}{}:
 		defer func() { <-p.dialing }()
 	case <-ctx.Done():
-		return nil, fmt.Errorf("%w: %s does not answer", ErrUnreachable, p.address())
+		return nil, fmt.Errorf("%w: %s is not responding", ErrUnreachable, p.address())
 	}
 	for wait := 10 * time.Millisecond; ; wait *= 2 {
 		conn, err := c.transport.DialTimeout(p.address().String(), dialTimeout)

@@ -182,7 +182,7 @@ func (c *Cluster) Update(cfg Config) (restart []string, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.ended {
-		return nil, errors.New("cluster: this node has left")
+		return nil, errors.New("cluster: this gateway has left the cluster")
 	}
 	cfg = cfg.clone()
 	now := *c.config()

@@ -56,11 +56,11 @@ func (c Config) Check() error {
 	var errs []error
 	no := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 	if c.Name == "" || len(c.Name) > maxName || strings.ContainsFunc(c.Name, func(r rune) bool { return r <= ' ' || r == 0x7f || r == '/' }) {
-		no("node name %q: give 1 to %d bytes without spaces, control characters and slashes", c.Name, maxName)
+		no("gateway name %q: use 1 to %d bytes with no spaces, control characters or slashes", c.Name, maxName)
 	}
 	for what, word := range map[string]string{"zone": c.Zone, "version": c.Version, "cluster name": c.Cluster} {
 		if len(word) > maxWord {
-			no("%s has %d bytes, at most %d are allowed", what, len(word), maxWord)
+			no("%s is %d bytes long; the maximum is %d", what, len(word), maxWord)
 		}
 	}
 	bind, err := parseBind(c.Bind)
@@ -68,14 +68,14 @@ func (c Config) Check() error {
 	case err != nil:
 		errs = append(errs, err)
 	case !bind.Addr().IsLoopback() && len(c.Keys) == 0:
-		no("bind %s is not on loopback: give a key (weir keygen), or anyone on the network could join", c.Bind)
+		no("bind %s is not a loopback address: set a key (weir keygen), or anyone on the network could join", c.Bind)
 	}
 	if _, err := parseAdvertise(c.Advertise, 1); err != nil {
 		errs = append(errs, err)
 	}
 	for i, k := range c.Keys {
 		if !goodKey(k) {
-			no("key %d has %d bytes, it must have 16, 24 or 32", i+1, len(k))
+			no("key %d is %d bytes long; it must be 16, 24 or 32 bytes", i+1, len(k))
 		}
 	}
 	for _, s := range c.Join {
@@ -105,7 +105,7 @@ func (c Config) clone() Config {
 }
 
 func parseBind(s string) (netip.AddrPort, error) {
-	fail := fmt.Errorf("bind %q: give IP:port, such as 10.0.0.5:7946", s)
+	fail := fmt.Errorf("bind %q: use IP:port, such as 10.0.0.5:7946", s)
 	host, port, err := splitHostPort(s)
 	if err != nil || port < 0 {
 		return netip.AddrPort{}, fail
@@ -134,7 +134,8 @@ func parseAdvertise(s string, port uint16) (netip.AddrPort, error) {
 	}
 	ip, ipErr := netip.ParseAddr(host)
 	if err != nil || ipErr != nil || p == 0 || ip.IsUnspecified() || ip.IsMulticast() {
-		return netip.AddrPort{}, fmt.Errorf("advertise %q: use an IP address that other nodes can reach, with :port if it differs from the bind port", s)
+		return netip.AddrPort{}, fmt.Errorf("advertise %q: use an IP address that other gateways can reach, "+
+			"with :port if it differs from the bind port", s)
 	}
 	return netip.AddrPortFrom(ip.Unmap(), uint16(p)), nil
 }
@@ -146,7 +147,7 @@ func splitSeed(s string, port uint16) (string, uint16, error) {
 		p = int(port)
 	}
 	if err != nil || host == "" || p == 0 || strings.ContainsAny(host, " /") {
-		return "", 0, fmt.Errorf("join %q: give host or host:port", s)
+		return "", 0, fmt.Errorf("join %q: use host or host:port", s)
 	}
 	return host, uint16(p), nil
 }

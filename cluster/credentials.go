@@ -17,7 +17,7 @@ type credentials struct {
 	tls      *tls.Config // for both ends
 }
 
-var errOtherKey = errors.New("the other node has another cluster key or cluster name")
+var errOtherKey = errors.New("the other gateway has a different cluster key or cluster name")
 
 func newCredentials(cluster string, keys [][]byte) *credentials {
 	if len(keys) == 0 { // only on loopback

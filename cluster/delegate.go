@@ -50,7 +50,7 @@ func (d delegate) LocalState(bool) []byte {
 	state := c.replica.State()
 	if len(state) > MaxState {
 		c.count.bigStates.Add(1)
-		c.log.once("state", slog.LevelError, "the state is too big to be sent to other nodes", "bytes", len(state), "limit", MaxState)
+		c.log.once("state", slog.LevelError, "the cluster state is too large to send to other gateways", "bytes", len(state), "limit", MaxState)
 		state = nil
 	}
 	if len(state) == 0 {
@@ -70,7 +70,7 @@ func (d delegate) MergeRemoteState(b []byte, _ bool) {
 	switch {
 	case !ok || version != wireVersion:
 		c.count.badStates.Add(1)
-		c.log.once("bad state", slog.LevelWarn, "rejected another node's state", "bytes", len(b), "limit", MaxState)
+		c.log.once("bad state", slog.LevelWarn, "rejected another gateway's state", "bytes", len(b), "limit", MaxState)
 	case !c.table.knows(instance):
 		c.count.strangers.Add(1)
 	default:
@@ -104,7 +104,7 @@ func (d delegate) NotifyAlive(n *memberlist.Node) error {
 	}
 	if n.Name != d.c.cfg.Name && !d.c.table.room(n.Name) {
 		d.c.count.refused.Add(1)
-		return fmt.Errorf("there are %d nodes already", maxMembers)
+		return fmt.Errorf("the cluster already has the maximum of %d gateways", maxMembers)
 	}
 	return nil
 }
@@ -115,7 +115,7 @@ func (d delegate) welcome(n *memberlist.Node) error {
 	switch {
 	case err != nil:
 	case m.cluster != c.cfg.Cluster:
-		err = fmt.Errorf("it belongs to cluster %q, and this node to %q", m.cluster, c.cfg.Cluster)
+		err = fmt.Errorf("it belongs to cluster %q, but this gateway belongs to %q", m.cluster, c.cfg.Cluster)
 	case len(n.Name) > maxName:
 		err = errors.New("its name is too long")
 	case len(n.Addr) != net.IPv4len && len(n.Addr) != net.IPv6len || n.Port == 0:
@@ -125,8 +125,8 @@ func (d delegate) welcome(n *memberlist.Node) error {
 	}
 	c.count.refused.Add(1)
 	name := n.Name[:min(len(n.Name), maxName)]
-	c.log.once("refused "+name, slog.LevelWarn, "rejected a node", "node", name, "address", net.JoinHostPort(net.IP(n.Addr).String(), fmt.Sprint(n.Port)), "why", err)
-	return fmt.Errorf("node %q: %w", name, err)
+	c.log.once("refused "+name, slog.LevelWarn, "rejected a gateway", "node", name, "address", net.JoinHostPort(net.IP(n.Addr).String(), fmt.Sprint(n.Port)), "why", err)
+	return fmt.Errorf("gateway %q: %w", name, err)
 }
 
 // NotifyConflict is told that a name comes with another address than that of its living bearer. memberlist keeps the old one.
@@ -136,11 +136,12 @@ func (d delegate) NotifyConflict(old, other *memberlist.Node) {
 	c.strangers.note(addrPort(other.Addr, other.Port), old.Name)
 	if old.Name == c.cfg.Name {
 		c.contest()
-		c.log.once("conflict "+old.Name, slog.LevelError, "the name of this node is taken: it cannot join until the other node with that name is gone. Give each node its own name",
+		c.log.once("conflict "+old.Name, slog.LevelError, "this gateway's name is already in use, so it cannot join until the other "+
+			"gateway leaves: give each gateway a unique node.name",
 			"node", old.Name, "mine", addrPort(old.Addr, old.Port), "other", addrPort(other.Addr, other.Port))
 		return
 	}
-	c.log.once("conflict "+old.Name, slog.LevelError, "two nodes have the same name: the second is rejected while the first is alive",
+	c.log.once("conflict "+old.Name, slog.LevelError, "two gateways have the same name: the second is rejected while the first is alive",
 		"node", old.Name, "first", addrPort(old.Addr, old.Port), "second", addrPort(other.Addr, other.Port))
 }
 
@@ -159,7 +160,7 @@ func (d delegate) put(n *memberlist.Node, joined bool) {
 		d.c.rejoinSoon()
 	}
 	if joined {
-		d.c.log.say(slog.LevelInfo, "node joined the cluster", "node", n.Name, "address", addrPort(n.Addr, n.Port), "zone", m.zone)
+		d.c.log.say(slog.LevelInfo, "gateway joined the cluster", "node", n.Name, "address", addrPort(n.Addr, n.Port), "zone", m.zone)
 	}
 	d.c.change()
 }
@@ -173,10 +174,10 @@ func (d delegate) NotifyLeave(n *memberlist.Node) {
 		return
 	}
 	if state == Left {
-		d.c.log.say(slog.LevelInfo, "node left the cluster", "node", n.Name)
+		d.c.log.say(slog.LevelInfo, "gateway left the cluster", "node", n.Name)
 	} else {
 		d.c.deaths.Add(1)
-		d.c.log.say(slog.LevelWarn, "node is lost: it crashed or is unreachable", "node", n.Name, "address", addrPort(n.Addr, n.Port))
+		d.c.log.say(slog.LevelWarn, "lost contact with a gateway: it crashed or is unreachable", "node", n.Name, "address", addrPort(n.Addr, n.Port))
 	}
 	d.c.change()
 }

@@ -19,10 +19,10 @@ func (c *Cluster) Address() netip.AddrPort { return c.transport.advertise }
 func ParseKey(s string) ([]byte, error) {
 	key, err := base64.StdEncoding.DecodeString(strings.TrimSpace(s))
 	if err != nil {
-		return nil, errors.New("the key is not base64: make one with weir keygen")
+		return nil, errors.New("the key is not base64: generate one with weir keygen")
 	}
 	if !goodKey(key) {
-		return nil, fmt.Errorf("the key has %d bytes, it must have 16, 24 or 32: make one with weir keygen", len(key))
+		return nil, fmt.Errorf("the key is %d bytes long, but must be 16, 24 or 32 bytes: generate one with weir keygen", len(key))
 	}
 	return key, nil
 }

@@ -35,7 +35,7 @@ func TestWrongKey(t *testing.T) {
 	right := start(t, "right", keyed(key(1)), a.addr())
 	eventually(t, "the right key is let in", func() bool { return a.sees("a", "right") && right.sees("a", "right") })
 	for _, n := range []*node{wrong, clear} {
-		eventually(t, "it is said why", func() bool { return n.logged.has("cannot join a node") })
+		eventually(t, "it is said why", func() bool { return n.logged.has("cannot join a gateway") })
 		if !n.sees(n.cfg.Name) || len(n.merges()) != 0 {
 			t.Errorf("%s is in: merged %q", n.cfg.Name, n.merges())
 		}
@@ -94,14 +94,14 @@ func TestOtherCluster(t *testing.T) {
 	a := start(t, "a", nil)
 	other := start(t, "other", func(c *Config) { c.Cluster = "another" }, a.addr())
 	for _, n := range []*node{a, other} {
-		eventually(t, "it is said why", func() bool { return n.logged.has("rejected a node") })
+		eventually(t, "it is said why", func() bool { return n.logged.has("rejected a gateway") })
 		if got := n.logged.String(); !strings.Contains(got, `another`) {
 			t.Errorf("log:\n%s", got)
 		}
 		eventually(t, "it is counted", func() bool { return n.Stats().Refused > 0 })
 	}
 	eventually(t, "it goes on asking", func() bool { return other.Stats().Rejoins > 2 })
-	if n := strings.Count(a.logged.String(), `msg="rejected a node"`); n != 1 {
+	if n := strings.Count(a.logged.String(), `msg="rejected a gateway"`); n != 1 {
 		t.Errorf("logged %d times", n)
 	}
 	if !a.sees("a") || !other.sees("other") || len(a.merges())+len(other.merges()) != 0 {
@@ -115,8 +115,8 @@ func TestDuplicateName(t *testing.T) {
 	a, b, _ := three(t, nil)
 	b2 := start(t, "b", nil, a.addr())
 	b2.setState([]byte("state of the second b"))
-	eventually(t, "the second one says it", func() bool { return b2.logged.has("the name of this node is taken") })
-	eventually(t, "so does one of the others", func() bool { return a.logged.has("two nodes have the same name") })
+	eventually(t, "the second one says it", func() bool { return b2.logged.has("this gateway's name is already in use") })
+	eventually(t, "so does one of the others", func() bool { return a.logged.has("two gateways have the same name") })
 	eventually(t, "it goes on asking, and is heard of no more than this", func() bool {
 		b2.Broadcast(KindSpending, []byte("from the second"))
 		return b2.Stats().Rejoins > 3 && a.Stats().Strangers > 0
@@ -267,7 +267,7 @@ func TestBigState(t *testing.T) {
 	if m := b.merges(); len(m) != 0 {
 		t.Errorf("merged %d bytes", len(m[0]))
 	}
-	eventually(t, "it is logged", func() bool { return a.logged.has("the state is too big") })
+	eventually(t, "it is logged", func() bool { return a.logged.has("the cluster state is too large") })
 	a.setState(append([]byte("just right"), make([]byte, MaxState-10)...))
 	c := start(t, "c", nil, a.addr())
 	eventually(t, "the largest one arrives", func() bool {

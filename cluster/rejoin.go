@@ -116,7 +116,7 @@ func (r *rejoiner) join(a netip.AddrPort) (reached bool) {
 		return !attempt.unreachable
 	}
 	c.count.rejoinErrors.Add(1)
-	c.log.once("join "+a.String(), slog.LevelWarn, "cannot join a node", "address", a, "error", err)
+	c.log.once("join "+a.String(), slog.LevelWarn, "cannot join a gateway", "address", a, "error", err)
 	if attempt.answered.Load() {
 		c.strangers.note(a, "")
 	} else {

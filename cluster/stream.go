@@ -34,7 +34,7 @@ func (c *Cluster) Open(ctx context.Context, name, topic string) (io.ReadWriteClo
 	if _, err := readReply(resp); err != nil {
 		return nil, err
 	}
-	return nil, fmt.Errorf("%s answers %s as a call, not as a stream", name, topic)
+	return nil, fmt.Errorf("%s handles %s as a call, not as a stream", name, topic)
 }
 
 // serveStream turns an authorized call into a stream. It reports false if there is no handler for its topic.

@@ -287,7 +287,7 @@ func (s *stream) Read(b []byte) (int, error) {
 	}
 	left := s.left.Load()
 	if left <= 0 {
-		return 0, fmt.Errorf("the other node sent more than %d bytes: %w", maxStream, io.ErrUnexpectedEOF)
+		return 0, fmt.Errorf("the other gateway sent more than %d bytes: %w", maxStream, io.ErrUnexpectedEOF)
 	}
 	n, err := s.Conn.Read(b[:min(int64(len(b)), left)])
 	s.left.Add(-int64(n))

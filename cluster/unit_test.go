@@ -36,19 +36,19 @@ func TestCheck(t *testing.T) {
 	f("", func(c *Config) {
 		c.Advertise, c.Join = "10.1.2.3", []string{"seed", "seed:1", "::1", "[::1]:5", "10.0.0.1:7"}
 	})
-	f("node name", func(c *Config) { c.Name = "" })
-	f("node name", func(c *Config) { c.Name = "a/b" })
-	f("node name", func(c *Config) { c.Name = "a b" })
-	f("node name", func(c *Config) { c.Name = strings.Repeat("x", 129) })
-	f("zone has 65", func(c *Config) { c.Zone = strings.Repeat("x", 65) })
-	f("cluster name has 65", func(c *Config) { c.Cluster = strings.Repeat("x", 65) })
-	f("not on loopback", func(c *Config) { c.Bind = "0.0.0.0:7946" })
-	f("not on loopback", func(c *Config) { c.Bind = ":7946" })
-	f("not on loopback", func(c *Config) { c.Bind = "10.0.0.5:7946" })
-	f("give IP:port", func(c *Config) { c.Bind = "" })
-	f("give IP:port", func(c *Config) { c.Bind = "127.0.0.1" })
-	f("give IP:port", func(c *Config) { c.Bind = "gateway:7946" })
-	f("give IP:port", func(c *Config) { c.Bind = "127.0.0.1:99999" })
+	f("gateway name", func(c *Config) { c.Name = "" })
+	f("gateway name", func(c *Config) { c.Name = "a/b" })
+	f("gateway name", func(c *Config) { c.Name = "a b" })
+	f("gateway name", func(c *Config) { c.Name = strings.Repeat("x", 129) })
+	f("zone is 65 bytes", func(c *Config) { c.Zone = strings.Repeat("x", 65) })
+	f("cluster name is 65 bytes", func(c *Config) { c.Cluster = strings.Repeat("x", 65) })
+	f("not a loopback", func(c *Config) { c.Bind = "0.0.0.0:7946" })
+	f("not a loopback", func(c *Config) { c.Bind = ":7946" })
+	f("not a loopback", func(c *Config) { c.Bind = "10.0.0.5:7946" })
+	f("use IP:port", func(c *Config) { c.Bind = "" })
+	f("use IP:port", func(c *Config) { c.Bind = "127.0.0.1" })
+	f("use IP:port", func(c *Config) { c.Bind = "gateway:7946" })
+	f("use IP:port", func(c *Config) { c.Bind = "127.0.0.1:99999" })
 	f("advertise", func(c *Config) { c.Advertise = "0.0.0.0:1" })
 	f("advertise", func(c *Config) { c.Advertise = "gateway:1" })
 	f("advertise", func(c *Config) { c.Advertise = "10.0.0.1:0" })
@@ -56,10 +56,10 @@ func TestCheck(t *testing.T) {
 	f(`join ":7946"`, func(c *Config) { c.Join = []string{":7946"} })
 	f(`join "a:0"`, func(c *Config) { c.Join = []string{"a:0"} })
 	f(`join "name/a:1"`, func(c *Config) { c.Join = []string{"name/a:1"} })
-	f("key 2 has 5 bytes", func(c *Config) { c.Keys = [][]byte{key(1), []byte("short")} })
+	f("key 2 is 5 bytes", func(c *Config) { c.Keys = [][]byte{key(1), []byte("short")} })
 	f("negative", func(c *Config) { c.RejoinEvery = -1 })
 	f("negative", func(c *Config) { c.RejoinEvery, c.Name = -1, "" }) // all mistakes at once
-	if _, err := Start(context.Background(), Config{Name: "a", Bind: "0.0.0.0:0"}, &replica{}); err == nil || !strings.Contains(err.Error(), "not on loopback") {
+	if _, err := Start(context.Background(), Config{Name: "a", Bind: "0.0.0.0:0"}, &replica{}); err == nil || !strings.Contains(err.Error(), "not a loopback") {
 		t.Errorf("Start: %v", err)
 	}
 }

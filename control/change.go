@@ -131,7 +131,7 @@ func (s *Store) lock(ctx context.Context) error {
 	case s.writing <- struct{}{}:
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("%w: earlier changes are still waiting for it", ErrAway)
+		return fmt.Errorf("%w: earlier changes are still pending", ErrAway)
 	}
 }
 

@@ -20,7 +20,7 @@ import (
 // diskPatience is how long a change waits for a disk that does not answer.
 const diskPatience = 2 * time.Second
 
-const afterLoss = "changes made through the API are then lost, unless a shared store or a backup has them"
+const afterLoss = "changes made through the API will then be lost, unless a shared store or a backup has them"
 
 // File is the Log of a single gateway, and every gateway's copy of a shared log. The file is created by the first record.
 // If it cannot be opened, or the disk hangs, the records live in memory and Err says why.
@@ -126,7 +126,7 @@ func (f *File) Append(_ context.Context, n uint64, data []byte) error {
 			}
 			f.refused.Store(0)
 		case <-time.After(diskPatience):
-			err = fmt.Errorf("%s: the disk has not answered for %v", f.path, diskPatience)
+			err = fmt.Errorf("%s: the disk has not responded for %v", f.path, diskPatience)
 		}
 		f.behind = err != nil
 		f.setErr(err)
@@ -220,7 +220,8 @@ func (f *File) write(records []Record) error {
 			return openError{err}
 		}
 		if f.saved.N > 0 && !holds(records, f.saved) { // perhaps the only copy of another gateway's changes
-			err := errors.Join(fmt.Errorf("%s has changes that this gateway has not read: restart it, or move the file away", f.path), f.disk.Close())
+			err := errors.Join(fmt.Errorf("%s has changes that this gateway has not read: restart the gateway, "+
+				"or move the file aside", f.path), f.disk.Close())
 			f.disk = nil
 			return openError{err}
 		}

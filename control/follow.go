@@ -50,7 +50,7 @@ func (s *Store) sync(ctx context.Context, toWrite bool) (*State, error) {
 		state, err = s.catchUp(ctx)
 		for name, p := range peers {
 			if err == nil && p.ahead(state.Position) {
-				err = fmt.Errorf("%w: it is at revision %d, and the gateway %s knows revision %d", ErrRewound, state.Revision, name, p.Revision)
+				err = fmt.Errorf("%w: it is at revision %d, but gateway %s has seen revision %d", ErrRewound, state.Revision, name, p.Revision)
 			}
 		}
 		if err == nil {
@@ -93,10 +93,11 @@ func (s *Store) report(err error) {
 	case err == nil:
 		log.Info("the control store is available", "revision", revision)
 	case errors.Is(err, ErrRewound):
-		log.Error("the control store was emptied or rewound: this gateway keeps its state until you run `weir control restore` or `weir control accept`",
+		log.Error("the control store was emptied or rolled back: this gateway keeps its state until you run `weir control restore` "+
+			"or `weir control accept`",
 			"revision", revision, "error", err)
 	default:
-		log.Warn("the control store is away: requests are served, changes are refused", "revision", revision, "error", err)
+		log.Warn("the control store is unavailable: requests are still served, but changes are refused", "revision", revision, "error", err)
 	}
 }
 
@@ -131,7 +132,7 @@ func (s *Store) catchUp(ctx context.Context) (*State, error) {
 			return s.State(), nil
 		}
 		if len(page.Records) == 0 {
-			return nil, fmt.Errorf("%w: it is empty, and this gateway knows revision %d", ErrRewound, was.Revision)
+			return nil, fmt.Errorf("%w: it is empty, but this gateway has seen revision %d", ErrRewound, was.Revision)
 		}
 		state, err := s.readReplacement(ctx, was, last(page.Records))
 		if err != nil {
@@ -168,12 +169,12 @@ func (s *Store) mayReplace(was *State, h header) error {
 	case was.Revision == 0, h.Epoch > was.Epoch:
 		return nil
 	case h.Log != was.Log:
-		return fmt.Errorf("%w: it holds another log, at revision %d, and this gateway knows revision %d", ErrRewound, h.Revision, was.Revision)
+		return fmt.Errorf("%w: it contains a different log at revision %d, but this gateway has seen revision %d", ErrRewound, h.Revision, was.Revision)
 	case h.Floor > last(was.records).N && s.contradicted.Load() != was: // trimmed while this gateway was away
 		return nil
 	}
 	s.contradicted.Store(was)
-	return fmt.Errorf("%w: it is at revision %d, which does not follow this gateway's revision %d", ErrRewound, h.Revision, was.Revision)
+	return fmt.Errorf("%w: it is at revision %d, which has diverged from this gateway's revision %d", ErrRewound, h.Revision, was.Revision)
 }
 
 func (s *Store) read(ctx context.Context, from uint64, timeout time.Duration) (Page, error) {

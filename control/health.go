@@ -58,8 +58,8 @@ func (s *Store) reportWrite(err error) {
 	switch {
 	case !changed:
 	case err == nil:
-		s.options.Log.Info("the control store takes changes again")
+		s.options.Log.Info("the control store is accepting changes again")
 	default:
-		s.options.Log.Error("the control store refuses changes: requests are served with the limits that it has", "error", err)
+		s.options.Log.Error("the control store is refusing changes: requests are still served with the current limits", "error", err)
 	}
 }

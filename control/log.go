@@ -39,7 +39,7 @@ const (
 
 var (
 	// ErrBehind means that the number given to Append is not the next one. This call wrote nothing.
-	ErrBehind = errors.New("another writer was first")
+	ErrBehind = errors.New("another writer committed first")
 	// ErrAway means that the store cannot be used now. This call wrote nothing, and never will.
 	ErrAway = errors.New("the control store is unavailable")
 	// ErrRestoring is the ErrAway of a log that ends in the middle of a restore.

@@ -26,14 +26,14 @@ func (s *Store) noticeLoss() {
 	}
 	var err error
 	if s.options.Shared == nil {
-		err = fmt.Errorf("%w, so its limits are not in force: %w. Run `weir control restore FILE` with a backup, "+
-			"or `weir control accept` to go on without them", ErrRewound, cause)
+		err = fmt.Errorf("%w, so its limits are not active: %w. Run `weir control restore FILE` with a backup, "+
+			"or `weir control accept` to continue without them", ErrRewound, cause)
 		s.trouble = err
 	} else {
-		err = fmt.Errorf("the stored limits are not in force until the control store or another gateway supplies them: %w", cause)
+		err = fmt.Errorf("the stored limits are not active until the control store or another gateway supplies them: %w", cause)
 	}
 	s.lost.Store(&err)
-	s.options.Log.Error("control.db cannot be read, and this gateway is not ready", "error", err)
+	s.options.Log.Error("control.db cannot be read, so this gateway is not ready", "error", err)
 }
 
 // recovered ends a loss, and makes room for a new file. One that is unreadable but not damaged stays, unless an operator has
@@ -42,7 +42,7 @@ func (s *Store) recovered(decided bool) {
 	if s.lost.Swap(nil) == nil {
 		return
 	}
-	s.options.Log.Info("this gateway has the control store's state again")
+	s.options.Log.Info("this gateway has recovered the control store's state")
 	if decided || errors.Is(s.file.unread, store.ErrDamaged) {
 		s.replaceFile.Store(true)
 		select {
@@ -58,9 +58,9 @@ func (s *Store) setAsideIfDue() {
 		return
 	}
 	if kept, err := s.file.setAside(); err != nil {
-		s.options.Log.Error("the unusable control.db cannot be moved away", "error", err)
+		s.options.Log.Error("cannot move the unusable control.db aside", "error", err)
 	} else if kept != "" {
-		s.options.Log.Warn("the unusable control.db was moved away", "to", kept)
+		s.options.Log.Warn("moved the unusable control.db aside", "to", kept)
 	}
 }
 

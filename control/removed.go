@@ -18,8 +18,8 @@ func (s *Store) Missing() error {
 	if !s.beganMissing || s.State().Revision > 0 {
 		return nil
 	}
-	return fmt.Errorf("%s is missing, so the changes that it held are not in force: run `weir control restore FILE` with a backup, "+
-		"or `weir control accept` to go on without them", s.options.Path)
+	return fmt.Errorf("%s is missing, so its stored changes are not active: run `weir control restore FILE` with a backup, "+
+		"or `weir control accept` to continue without them", s.options.Path)
 }
 
 // marksUse reports whether the file is the only copy of the log, and is guarded.
@@ -57,7 +57,7 @@ func (s *Store) markUse(state *State) {
 func (s *Store) watchFile() {
 	for backoff.Sleep(s.life, pollEvery) {
 		if s.file.renew() {
-			s.options.Log.Warn("control.db was removed while in use, and has been written again")
+			s.options.Log.Warn("control.db was removed while in use and has been recreated")
 		}
 	}
 }

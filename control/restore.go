@@ -28,7 +28,7 @@ func (s *State) Backup() *Backup {
 // Check returns an error unless b is a backup whose entries agree with its history.
 func (b *Backup) Check() error {
 	if b.Format != format || slices.Contains(b.History, nil) {
-		return errors.New("this is not a backup that `weir control backup` of this version wrote")
+		return errors.New("the file is not a backup created by this version of `weir control backup`")
 	}
 	values := map[string]string{}
 	for _, e := range b.Entries {
@@ -39,7 +39,7 @@ func (b *Backup) Check() error {
 	for _, c := range slices.Backward(b.History) {
 		for _, ch := range c.Changes {
 			if values[ch.Key] != ch.New {
-				return fmt.Errorf("the backup's value of %s does not agree with change %d", ch.Key, c.Revision)
+				return fmt.Errorf("the backup's value for %s does not match change %d", ch.Key, c.Revision)
 			}
 			values[ch.Key] = ch.Old
 		}
@@ -139,7 +139,7 @@ func (s *Store) startEpoch(ctx context.Context, c Commit, b *Backup, end Record)
 		err := s.append(ctx, h.Floor+uint64(i), data)
 		cancel()
 		if errors.Is(err, ErrBehind) || errors.Is(err, ErrAway) {
-			return nil, fmt.Errorf("%w: the restore was interrupted, run it again: %w", ErrAway, err)
+			return nil, fmt.Errorf("%w: the restore was interrupted; run it again: %w", ErrAway, err)
 		} else if err != nil {
 			return nil, fmt.Errorf("%w: run the restore again: %w", ErrUncertain, err)
 		}

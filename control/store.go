@@ -154,9 +154,10 @@ func (s *Store) save() {
 		switch {
 		case !failing || warned || s.Lost() != nil:
 		case s.Durable():
-			s.options.Log.Warn("control.db is not written: after a restart, this gateway needs the control store or another gateway", "error", err)
+			s.options.Log.Warn("control.db is not being saved: after a restart, this gateway must load its state from the control "+
+				"store or another gateway", "error", err)
 		default:
-			s.options.Log.Warn("control.db is not written: changes made through the API are lost at a restart", "error", err)
+			s.options.Log.Warn("control.db is not being saved: changes made through the API will be lost on restart", "error", err)
 		}
 		s.file.flush() // after the warning, because a disk may hang
 		s.markUse(state)

@@ -19,7 +19,7 @@ func (s *Store) trimWhenDue() {
 		case <-s.trimDue:
 		}
 		if err := s.trim(s.life); err != nil && s.life.Err() == nil {
-			s.options.Log.Warn("the control log was not trimmed; a later change tries again", "error", err)
+			s.options.Log.Warn("cannot trim the control log; will retry on a later change", "error", err)
 		}
 	}
 }

@@ -65,7 +65,7 @@ func (f *asideFiles) do(ctx context.Context, work func() error) error {
 
 // run runs one piece of I/O at a time. It stops waiting if ctx ends or the disk hangs, and the work then goes on alone.
 func (f *asideFiles) run(ctx context.Context, work func() error) error {
-	bounded, cancel := context.WithTimeoutCause(ctx, diskTimeout, fmt.Errorf("%s does not answer", f.dir))
+	bounded, cancel := context.WithTimeoutCause(ctx, diskTimeout, fmt.Errorf("%s is not responding", f.dir))
 	defer cancel()
 	select {
 	case f.busy <- struct{}{}:
@@ -134,12 +134,12 @@ func (f *asideFiles) read(path string) []SetAside {
 		err = json.Unmarshal(text, &content)
 	}
 	if err == nil && content.Version != asideVersion {
-		err = fmt.Errorf("it has format version %d, and this weir reads %d", content.Version, asideVersion)
+		err = fmt.Errorf("it has format version %d, but this version of weir supports %d", content.Version, asideVersion)
 	}
 	if err == nil {
 		return content.Events
 	}
-	f.log.Error("set-aside events cannot be read, and are left as they are", "file", path, "error", err)
+	f.log.Error("cannot read set-aside events; leaving them in place", "file", path, "error", err)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.unreadable = append(f.unreadable, path)

@@ -96,7 +96,7 @@ func TestRemovedSinkKeepsItsEvents(t *testing.T) {
 	dir := t.TempDir()
 	r := &receiver{rule: picky(sink.Refused)}
 	other := new(inbox).as("kafka")
-	const warning = "sink webhook:x is removed, but has undelivered events, 201 in all"
+	const warning = "sink webhook:x was removed but has undelivered events (201 in total)"
 	session(t, dir, func(t *testing.T, s *Stream) {
 		emit(s, "bad", "", 1)
 		emit(s, "good", "", 1)

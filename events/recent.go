@@ -55,7 +55,7 @@ func (r *recent) add(e event.Event) {
 	case line <= linesPerMinute:
 		level = slog.LevelInfo
 	case line == linesPerMinute+1:
-		r.log.Info("many events: for up to a minute, this type is logged at debug level; weir events lists it", "type", e.Type)
+		r.log.Info("high event rate: logging this event type at debug level for up to a minute; run weir events to see the events", "type", e.Type)
 	}
 	r.log.Log(context.Background(), level, "event", "type", e.Type, "subject", e.Subject, "id", e.ID, "data", e.Data)
 }

@@ -44,7 +44,7 @@ func (s *Stream) resolve(sel Selection, withRetrying bool) (all []selected, _ er
 	}
 	all = slices.DeleteFunc(all, func(part selected) bool { return sel.Sink != "" && sel.Sink != part.aside.sink })
 	if sel.Sink != "" && len(all) == 0 {
-		return nil, fmt.Errorf("%w: there is no event sink %.80q: write kafka, or webhook:NAME", ErrNoSuchItem, sel.Sink)
+		return nil, fmt.Errorf("%w: there is no event sink %.80q: use kafka or webhook:NAME", ErrNoSuchItem, sel.Sink)
 	}
 	named := map[string]bool{}
 	for _, id := range sel.IDs {
@@ -55,7 +55,7 @@ func (s *Stream) resolve(sel Selection, withRetrying bool) (all []selected, _ er
 	}
 	for _, id := range sel.IDs {
 		if !slices.ContainsFunc(all, func(part selected) bool { return part.ids[id] }) {
-			return nil, fmt.Errorf("%w: no event with the id %.80q is set aside at this gateway", ErrNoSuchItem, id)
+			return nil, fmt.Errorf("%w: this gateway has no set-aside event with ID %.80q", ErrNoSuchItem, id)
 		}
 	}
 	return all, nil
@@ -138,7 +138,7 @@ func (s *Stream) Discard(ctx context.Context, sel Selection) (discarded int, _ e
 		n, err := part.aside.edit(ctx, func(e *asideEntry) verdict { return removeIf(part.ids[e.Event.ID]) })
 		discarded += n
 		if err != nil {
-			failure = fmt.Errorf("the events are discarded, but will return after a restart: %w", err)
+			failure = fmt.Errorf("the events were discarded, but will reappear after a restart: %w", err)
 		}
 	}
 	return discarded, failure

@@ -45,8 +45,8 @@ func (s *Stream) RemovalWarnings(targets []Target) (all []string) {
 }
 
 func removedText(name string, events int64) string {
-	return fmt.Sprintf("sink %s is removed, but has undelivered events, %d in all: "+
-		"put it back under that name, or list them with weir events set-aside and discard them", name, events)
+	return fmt.Sprintf("sink %s was removed but has undelivered events (%d in total): add it back under the same name, "+
+		"or list the events with weir events set-aside and discard them", name, events)
 }
 
 // leftBehind returns the stores that have events and no sink.

@@ -69,7 +69,7 @@ func (w *worker) stuck() string {
 	if len(stuck) > 1 {
 		what += fmt.Sprintf(" and %d more", len(stuck)-1)
 	}
-	return fmt.Sprintf("sink %s takes other events, but not %s: %v; see weir events set-aside", w.name, what, stuck[0].err)
+	return fmt.Sprintf("sink %s accepts other events, but not %s: %v; see weir events set-aside", w.name, what, stuck[0].err)
 }
 
 // overflow returns why the sink is down if an event waits for room among the set-aside ones, or else "".
@@ -77,8 +77,8 @@ func (w *worker) stuck() string {
 func (w *worker) overflow() string {
 	for _, f := range *w.failing.Load() {
 		if f.noRoom {
-			return fmt.Sprintf("no more events can be set aside, so refused ones wait in the journal: "+
-				"make room with weir events resend or discard; %v", f.err)
+			return fmt.Sprintf("no more events can be set aside, so refused events remain in the journal: "+
+				"free up space with weir events resend or discard; %v", f.err)
 		}
 	}
 	return ""

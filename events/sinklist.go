@@ -91,14 +91,14 @@ func (s *Stream) loadList(ctx context.Context) map[string]event.Filter {
 			if err := json.Unmarshal(text, &list); err != nil || list.Version == sinkListVersion {
 				return err
 			}
-			return fmt.Errorf("it has format version %d, and this weir reads %d", list.Version, sinkListVersion)
+			return fmt.Errorf("it has format version %d, but this version of weir supports %d", list.Version, sinkListVersion)
 		})
 	})
 	if err == nil {
 		return list.Sinks
 	}
 	if ctx.Err() == nil {
-		s.log.Warn("the previous sinks are unknown, so one that was removed loses its pending events",
+		s.log.Warn("cannot read the previous list of sinks, so pending events for any removed sink will be lost",
 			"file", s.keeper.path, "error", err)
 	}
 	return nil

@@ -11,7 +11,7 @@ import (
 )
 
 func TestSinkRemovedByARestartKeepsItsEvents(t *testing.T) {
-	const warning = "sink gone is removed, but has undelivered events, 2 in all"
+	const warning = "sink gone was removed but has undelivered events (2 in total)"
 	for _, others := range [][]Target{nil, {new(inbox).as("stays")}} {
 		dir := t.TempDir()
 		session(t, dir, func(_ *testing.T, s *Stream) {
@@ -37,7 +37,7 @@ func TestSinkRemovedByARestartKeepsItsEvents(t *testing.T) {
 }
 
 func TestStoredListOfSinks(t *testing.T) {
-	for text, want := range map[string]string{"": "sink kafka is removed", `{"version":`: "previous sinks are unknown"} {
+	for text, want := range map[string]string{"": "sink kafka was removed", `{"version":`: "cannot read the previous list of sinks"} {
 		dir := t.TempDir()
 		err := os.CopyFS(dir, os.DirFS("testdata/sinks-1"))
 		if text != "" && err == nil {

@@ -150,7 +150,7 @@ func (s *Stream) Use(targets []Target) {
 // retire sets a removed sink's pending events aside, and logs those that it cannot.
 func (s *Stream) retire(w *worker) {
 	if lost, err := w.retire(); lost > 0 {
-		s.log.Error("a removed sink's pending events cannot all be set aside, and the journal no longer keeps them for it",
+		s.log.Error("cannot set aside all pending events for a removed sink, and the journal no longer retains them",
 			"sink", w.name, "pending", lost, "error", err)
 	}
 }

@@ -135,7 +135,7 @@ func (w *worker) catchUp(ctx context.Context) (result sink.Result) {
 		w.applyDiscard()
 		w.publishFailing()
 		if all := warnings(w.journal.Stats()); all != nil {
-			w.status.Warn("events are at risk", "warnings", all)
+			w.status.Warn("events are at risk of being lost", "warnings", all)
 		}
 		resent, pause := w.resend(ctx)
 		if pause > 0 {
@@ -195,7 +195,7 @@ func withListHint(failure sink.Outcome) error {
 	if failure.Kind != sink.Refused {
 		return failure.Err
 	}
-	return fmt.Errorf("%w; weir events set-aside lists the refused events", failure.Err)
+	return fmt.Errorf("%w; run weir events set-aside to list the refused events", failure.Err)
 }
 
 // fill reads the journal until the window has that many events to send, or is full.
@@ -218,7 +218,7 @@ func (w *worker) fill(events int) error {
 func (w *worker) wanted(it *item, err error) bool {
 	if err != nil {
 		w.status.Dropped(1)
-		w.status.Warn("dropping a damaged entry of the event journal", "error", err)
+		w.status.Warn("dropping a damaged entry from the event journal", "error", err)
 		return false
 	}
 	if w.previous && it.series == w.journal.Series() {
@@ -283,14 +283,14 @@ func (w *worker) setAside(ctx context.Context, items []*item) {
 	}
 	added, err := w.aside.add(ctx, refused)
 	if errors.Is(err, errAsideFull) {
-		w.status.Warn("no more events can be set aside, so refused ones stay in the journal")
+		w.status.Warn("no more events can be set aside, so refused events remain in the journal")
 	} else if err != nil {
 		w.saveAt = time.Now().Add(saveRetry)
-		w.status.Warn("refused events cannot be set aside, and stay in the journal", "error", err)
+		w.status.Warn("refused events cannot be set aside, so they remain in the journal", "error", err)
 		return
 	}
 	if added > 0 {
-		w.status.Warn("setting aside events that the receiver refuses",
+		w.status.Warn("setting aside events that the receiver refused",
 			"type", items[0].Type, "id", items[0].ID, "error", items[0].last.Err)
 	}
 	w.tally.setAside += added
@@ -348,10 +348,11 @@ func (w *worker) stats() telemetry.SinkStats {
 
 func warnings(st journal.Stats) (all []string) {
 	if st.Full >= warnAt {
-		all = append(all, fmt.Sprintf("the event journal is %.0f%% full, and drops its oldest events when it is full: fix the sink that lags, or raise events.journal", 100*st.Full))
+		all = append(all, fmt.Sprintf("the event journal is %.0f%% full and will drop its oldest events when it fills up: "+
+			"fix the lagging sink, or raise events.journal", 100*st.Full))
 	}
 	if st.Err != nil {
-		all = append(all, fmt.Sprintf("the event journal cannot be written, so a restart loses the events that wait: %v", st.Err))
+		all = append(all, fmt.Sprintf("the event journal cannot be written, so pending events will be lost on restart: %v", st.Err))
 	}
 	return all
 }

@@ -196,7 +196,7 @@ func (f *Fleet) Prepare(conf *config.Config) (apply func(), err error) {
 	}
 	switch {
 	case conf.Cluster.Enabled != (f != nil):
-		return nil, errors.New("cluster.enabled needs a restart of the gateway to change")
+		return nil, errors.New("changing cluster.enabled requires a gateway restart")
 	case f == nil || f.node == nil:
 		return func() {}, nil
 	}
@@ -208,14 +208,14 @@ func (f *Fleet) Prepare(conf *config.Config) (apply func(), err error) {
 	}{
 		{"node.name", was.Name != is.Name}, {"cluster.name", was.Cluster != is.Cluster}, {"cluster.bind", was.Bind != is.Bind},
 		{"cluster.advertise", was.Advertise != is.Advertise}, {"cluster.interval", f.interval != conf.Cluster.Interval},
-		{"cluster.key (from none, or to none)", (len(was.Keys) == 0) != (len(is.Keys) == 0)},
+		{"cluster.key (adding or removing it)", (len(was.Keys) == 0) != (len(is.Keys) == 0)},
 	} {
 		if s.differs {
 			restart = append(restart, s.key)
 		}
 	}
 	if len(restart) > 0 {
-		return nil, fmt.Errorf("%s: a change needs a restart of the gateway", strings.Join(restart, ", "))
+		return nil, fmt.Errorf("changing %s requires a gateway restart", strings.Join(restart, ", "))
 	}
 	return func() {
 		if _, err := f.node.Update(is); err != nil {

@@ -75,7 +75,7 @@ func (d *Draft) restoreBlocks(id uint64) {
 	case whole && !changesAny(commits, known) && len(d.customers) == 0:
 		d.undoBlocks(commits...)
 	default:
-		d.warn("blocks stay as they are: weir unblock ends one, and weir changes revert undoes one change")
+		d.warn("blocks are left unchanged: use weir unblock to remove a block, or weir changes revert to undo a single change")
 	}
 }
 

@@ -14,7 +14,7 @@ const maxBatch = maxPolicies
 
 func (b *Batch) checkSize() error {
 	if max(len(b.Policies), len(b.DeletePolicies), len(b.Switches), len(b.Drains)) > maxBatch {
-		return fmt.Errorf("%w: one change takes at most %d policies, deletions, switches or drains", ErrConflict, maxBatch)
+		return fmt.Errorf("%w: a single change can include at most %d policies, deletions, feature flags or drains", ErrConflict, maxBatch)
 	}
 	return nil
 }
@@ -31,7 +31,7 @@ func (l *Layer) rejectSurplus(keys []string) []string {
 	}
 	byAge := func(a, b control.Entry) int { return cmp.Compare(a.Created, b.Created) }
 	last := slices.SortedStableFunc(l.State.Entries(Policy.key("")), byAge)[maxPolicies-1]
-	err := fmt.Errorf("the store has %d policies, and the limit is %d: delete some, or put them in the file", count, maxPolicies)
+	err := fmt.Errorf("the store has %d policies, and the limit is %d: delete some, or put them in the configuration file", count, maxPolicies)
 	return slices.DeleteFunc(keys, func(key string) bool {
 		e := l.State.Get(key)
 		kind, _ := split(key)
@@ -85,7 +85,7 @@ func (e *effort) charging(try Trial) Trial {
 
 // rejectAll makes misfits of entries that have failed together with cause.
 func (l *Layer) rejectAll(entries []control.Entry, cause error) {
-	err := fmt.Errorf("too many entries do not fit to try each of them; it was tried with others: %.200s", cause.Error())
+	err := fmt.Errorf("too many entries are invalid to validate each separately; this entry was in a batch that failed: %.200s", cause.Error())
 	for _, e := range entries {
 		l.misfits[e.Key] = misfit{kept: l.inForce(e.Key), err: err}
 	}

@@ -73,7 +73,7 @@ func (d *Draft) restoreCustomers(id uint64) error {
 	commits := after(d.l.State, id)
 	if !d.undoing.Customers && (id == 0 || slices.ContainsFunc(after(d.l.State, id-1), goesBeyondCustomers)) {
 		if changesAny(commits, stored.Holds) {
-			d.warn("customers and API keys stay as they are: --customers undoes their changes too, and deletes those created since")
+			d.warn("customers and API keys are left unchanged: pass --customers to also undo their changes and delete any created since then")
 		}
 		return nil
 	}
@@ -82,11 +82,11 @@ func (d *Draft) restoreCustomers(id uint64) error {
 		isRestoreOfStore := len(c.Changes) == 0 // revisions skip there
 		if c.Revision != previous+1 && !isRestoreOfStore {
 			if !d.undoing.Customers {
-				d.warn("customers and API keys stay as they are: the history no longer has all their changes since then")
+				d.warn("customers and API keys are left unchanged: the history no longer has all their changes since then")
 				return nil
 			}
-			return fmt.Errorf("%w: the history no longer has the changes of customers and keys before change %d: leave out --customers, "+
-				"or restore a backup", ErrConflict, c.Revision)
+			return fmt.Errorf("%w: the history no longer has changes to customers and keys before change %d: "+
+				"omit --customers, or restore a backup", ErrConflict, c.Revision)
 		}
 		previous = c.Revision
 	}
@@ -101,13 +101,13 @@ func (d *Draft) undoCustomers(revive stored.Revive, commits ...*control.Commit) 
 	}
 	d.customers = undone.Values
 	if len(undone.Ended) > 0 {
-		d.warn("revoked, rotated, expired or removed API keys stay so (" + printable.List(undone.Ended, 5) + "): --revive-keys lets them work again")
+		d.warn("revoked, rotated, expired or removed API keys remain inactive (" + printable.List(undone.Ended, 5) + "): pass --revive-keys to reactivate them")
 	}
 	if len(undone.TopUps) > 0 {
-		d.warn("top-ups and their cancellations stay (" + printable.List(undone.TopUps, 5) + "): weir customers cancel-top-up takes one back")
+		d.warn("top-ups and their cancellations are left unchanged (" + printable.List(undone.TopUps, 5) + "): use weir customers cancel-top-up to cancel a top-up")
 	}
 	if len(undone.ShutOut) > 0 {
-		d.warn("suspended or deleted customers stay so (" + printable.List(undone.ShutOut, 5) + "): --revive-customers lets them in again")
+		d.warn("suspended or deleted customers remain inactive (" + printable.List(undone.ShutOut, 5) + "): pass --revive-customers to restore their access")
 	}
 	for _, key := range slices.Sorted(maps.Keys(d.customers)) {
 		kind, name := split(key)
@@ -117,7 +117,7 @@ func (d *Draft) undoCustomers(revive stored.Revive, commits ...*control.Commit) 
 		c, _ := stored.DecodeCustomer(d.customers[key]) // it was just encoded
 		defined := slices.ContainsFunc(d.l.Conf.Plans, func(p config.Plan) bool { return p.Name == c.Plan() })
 		if c.Plan() != "" && !defined && c.Plan() != stored.CustomerIn(d.l.State, name).Plan() {
-			return fmt.Errorf("%w: the customer %q would get the plan %q, which this gateway's file lacks: put it back first",
+			return fmt.Errorf("%w: the customer %q would get the plan %q, which is not in this gateway's configuration file: add the plan back first",
 				ErrConflict, name, c.Plan())
 		}
 	}

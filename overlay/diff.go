@@ -106,7 +106,7 @@ func DiffFiles(old, conf *config.Config) []Difference {
 		all = append(all, Difference{Path: d.Path, Old: config.Redact(d.Path, was[d.Path]), New: config.Redact(d.Path, now[d.Path])})
 	}
 	if len(all) > maxFileDiff {
-		all = append(all[:maxFileDiff:maxFileDiff], Difference{Path: "…", New: "more differences are not listed"})
+		all = append(all[:maxFileDiff:maxFileDiff], Difference{Path: "…", New: "additional differences are not listed"})
 	}
 	return all
 }

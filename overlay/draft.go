@@ -174,7 +174,7 @@ func (d *Draft) value(key string) (_ string, err error) {
 		return "", nil
 	}
 	if bytes.Contains(text, []byte("[redacted]")) {
-		return "", errors.New("the text has [redacted] in place of a secret: write the secret itself")
+		return "", errors.New("the text contains [redacted] in place of a secret: replace it with the actual secret")
 	}
 	kind, _ := split(key)
 	spec := kind.spec()

@@ -10,11 +10,11 @@ import (
 // Create adds an item whose text has the given name.
 func (d *Draft) Create(kind Kind, name string, text []byte) error {
 	if kind.reservedBy(d.l.Base, name) {
-		return fmt.Errorf("%w: the name %s is taken by a %s of the configuration file: change it there, or choose another name",
+		return fmt.Errorf("%w: the name %s is taken by a %s in the configuration file: change it there, or choose another name",
 			ErrConflict, name, kind)
 	}
 	if _, err := d.l.Get(kind, name); err == nil {
-		return fmt.Errorf("%w: the name %s is taken: PUT %s/%s changes the %s", ErrConflict, name, kind.url(), name, kind)
+		return fmt.Errorf("%w: the name %s is taken: use PUT %s/%s to change the %s", ErrConflict, name, kind.url(), name, kind)
 	}
 	d.files[label(kind.key(name))] = "body"
 	return d.Put(kind, name, text)
@@ -24,7 +24,7 @@ func (d *Draft) Create(kind Kind, name string, text []byte) error {
 func (d *Draft) Put(kind Kind, name string, text []byte) error {
 	if own := config.ExtraName(text); own != "" && own != name {
 		return config.Faults{{File: "body", Line: 1, Col: 1, Path: "name",
-			Message: fmt.Sprintf("the name is %q but the path says %q: leave it out, or make them the same", own, name)}}
+			Message: fmt.Sprintf("the name is %q but the path says %q: omit the name, or make them match", own, name)}}
 	}
 	if kind.reservedBy(d.l.Base, name) {
 		return fromFile(kind, name)
@@ -44,7 +44,7 @@ func (d *Draft) Delete(kind Kind, name string) error {
 }
 
 func fromFile(kind Kind, name string) error {
-	return fmt.Errorf("%w: the %s %s comes from the configuration file: change it there", ErrConflict, kind, name)
+	return fmt.Errorf("%w: the %s %s is defined in the configuration file: change it there", ErrConflict, kind, name)
 }
 
 // Prune deletes the stored entries of a kind that the draft does not have.

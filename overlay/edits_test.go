@@ -99,7 +99,7 @@ func TestSecretsFollowTheKeys(t *testing.T) {
 		equal(t, a.Reseal(a.State), "map[]")
 	}
 	_, err := a.Rebase(file(t, shared("c")), nil)
-	contains(t, err, "a key that this gateway lacks")
+	contains(t, err, "a key that this gateway does not have")
 	a = a.peer(shared("b"))
 	equal(t, a.do(restore(2)).Items, "[]")
 	a.has("p=1")

@@ -77,9 +77,9 @@ func (l *Layer) Rebase(base *config.Config, try Trial) (*Layer, error) {
 	if err := next.admit(kept, try); err != nil {
 		kind, name := split(kept[0].Key)
 		if kind.isSection() {
-			return nil, fmt.Errorf("%w (%s was also set through the API: DELETE %s removes it)", err, kind, kind.url())
+			return nil, fmt.Errorf("%w (%s was also set through the API: use DELETE %s to remove it)", err, kind, kind.url())
 		}
-		return nil, fmt.Errorf("%w (the %s %s was set through the API: DELETE %s/%s removes it)", err, kind, name, kind.url(), name)
+		return nil, fmt.Errorf("%w (the %s %s was set through the API: use DELETE %s/%s to remove it)", err, kind, name, kind.url(), name)
 	}
 	return next, nil
 }
@@ -249,7 +249,7 @@ func (l *Layer) misfit(key string) *Misfit {
 	}
 	reason := m.err.Error()
 	if kind, name := split(key); kind.reservedBy(l.Base, name) {
-		reason = fmt.Sprintf("the configuration file has a %s of this name, which applies instead: DELETE %s/%s removes the stored one",
+		reason = fmt.Sprintf("the configuration file has a %s with this name, which takes precedence: use DELETE %s/%s to remove the stored one",
 			kind, kind.url(), name)
 	} else if faults, ok := errors.AsType[config.Faults](m.err); ok {
 		reason = faults[0].Message // positions in a canonical text don't help

@@ -44,10 +44,10 @@ func TestPolicyMovesIntoTheFile(t *testing.T) {
 	a.do(put("child", "{parent: p, limit: 2}"))
 	a = a.peer("policies: [{name: p, limit: 9}]")
 	a.has("p=9 child=2 !policy/p")
-	a.refuses(put("p", "limit: 3"), "comes from the configuration file")
+	a.refuses(put("p", "limit: 3"), "is defined in the configuration file")
 	a.do(remove("p"))
 	a.has("p=9 child=2")
-	a.refuses(remove("p"), "comes from the configuration file")
+	a.refuses(remove("p"), "is defined in the configuration file")
 }
 
 func TestForeignValuesAffectOnlyTheirKeys(t *testing.T) {

@@ -66,7 +66,7 @@ func (l *Layer) commit(id uint64) (*control.Commit, error) {
 	if rest := after(l.State, id-1); len(rest) > 0 && rest[0].Revision == id {
 		return rest[0], nil
 	}
-	return nil, fmt.Errorf("%w: the history has no change %d; GET /api/v1/changes lists it", ErrNotFound, id)
+	return nil, fmt.Errorf("%w: the history has no change %d; see GET /api/v1/changes", ErrNotFound, id)
 }
 
 // Change returns the commit with that revision.

@@ -38,7 +38,7 @@ func TestKindsOutsideTheConfigurationAreLeftAlone(t *testing.T) {
 			}
 		}
 		kind, name := split(key)
-		n.refuses(func(d *Draft) error { return d.Put(kind, name, []byte("{}")) }, "no part of the configuration")
+		n.refuses(func(d *Draft) error { return d.Put(kind, name, []byte("{}")) }, "not part of the configuration")
 		if !slices.Equal(n.Names(kind), []string{name}) {
 			t.Errorf("%s: the names are %q", key, n.Names(kind))
 		}

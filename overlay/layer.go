@@ -81,7 +81,7 @@ func (l *Layer) with(changed texts) (conf *config.Config, err error) {
 	for key, text := range changed {
 		kind, name := split(key)
 		if !kind.configures() {
-			return nil, fault(key, "this kind of entry is no part of the configuration")
+			return nil, fault(key, "this kind of entry is not part of the configuration")
 		}
 		if byKind[kind] == nil {
 			byKind[kind] = texts{}

@@ -102,7 +102,7 @@ func checkOrphans(d *Draft) error {
 	}
 	for _, c := range children {
 		if _, edited := d.texts[Policy.key(c[0])]; !edited {
-			return fmt.Errorf("%w: the policy %s is the parent of %s: delete that first", ErrConflict, c[1], c[0])
+			return fmt.Errorf("%w: the policy %s is the parent of %s: delete the child policy first", ErrConflict, c[1], c[0])
 		}
 	}
 	return nil
@@ -112,7 +112,7 @@ func checkOrphans(d *Draft) error {
 func checkPolicies(d *Draft, p *Plan) error {
 	planned := p.Next.Conf.Policies
 	if n := len(planned); n > len(d.l.Conf.Policies) && n-len(d.l.Base.Policies) > maxPolicies {
-		return fmt.Errorf("%w: the API allows at most %d policies: put more in the file", ErrConflict, maxPolicies)
+		return fmt.Errorf("%w: the API allows at most %d policies: define additional policies in the configuration file", ErrConflict, maxPolicies)
 	}
 	for i := range planned {
 		policy := &planned[i]
@@ -177,7 +177,7 @@ func (d *Draft) putFiles(files []File) {
 		key := Policy.key(name)
 		if _, twice := d.texts[key]; twice {
 			d.faults = append(d.faults, config.Fault{File: file,
-				Message: fmt.Sprintf("the policy %s is also in %s: keep one", name, cmp.Or(d.files[label(key)], "delete_policies"))})
+				Message: fmt.Sprintf("the policy %s is also in %s: remove one of the two", name, cmp.Or(d.files[label(key)], "delete_policies"))})
 		} else if name == "" {
 			_, err := d.l.Conf.With([]config.Extra{{Text: text}})
 			faults, _ := errors.AsType[config.Faults](err)

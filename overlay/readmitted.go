@@ -38,6 +38,6 @@ func (l *Layer) Readmitted(changes []control.Change, now time.Time) string {
 func (d *Draft) warnOfReadmitted() {
 	changes := append(d.l.changesTo(d.customers), d.l.changesTo(d.blocks)...)
 	if names := d.l.Readmitted(changes, time.Now()); names != "" {
-		d.warn("this lets in again: " + names)
+		d.warn("this restores access for: " + names)
 	}
 }

@@ -91,7 +91,7 @@ func (l *Layer) Get(kind Kind, name string) (Resource, error) {
 	if found := l.list(kind, func(s string) bool { return s == name }); found != nil {
 		return found[0], nil
 	}
-	return Resource{}, fmt.Errorf("%w: there is no %s %q; GET %s lists them", ErrNotFound, kind, name, kind.url())
+	return Resource{}, fmt.Errorf("%w: there is no %s %q; use GET %s to list them", ErrNotFound, kind, name, kind.url())
 }
 
 // StaleError is a failed If-Match. It wraps ErrPrecondition.
@@ -154,9 +154,9 @@ func (l *Layer) RequireUnchanged(revision uint64, values map[string]string) erro
 	case changesAny(commits, written):
 		return &StaleError{Change: l.lastChange(written), problem: fmt.Sprint("it was changed after revision ", revision)}
 	case len(values) == 0 && len(commits) > 0:
-		return &StaleError{problem: fmt.Sprint("it changes nothing now, and the store has changed after revision ", revision)}
+		return &StaleError{problem: fmt.Sprint("the request no longer changes anything, and the store has changed since revision ", revision)}
 	case !whole:
-		return &StaleError{problem: fmt.Sprintf("the history doesn't lead from revision %d to now: repeat the dry run", revision)}
+		return &StaleError{problem: fmt.Sprintf("the history does not cover all changes since revision %d: repeat the dry run", revision)}
 	}
 	return nil
 }

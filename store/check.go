@@ -198,7 +198,7 @@ func (c *checker) tree(id uint64, depth int, keys keyRange, root bool) error {
 func (c *checker) branch(p page, depth int, keys keyRange, root bool) error {
 	n := p.count()
 	if n == 0 {
-		return errors.New("a branch without leaves")
+		return errors.New("a branch page has no children")
 	}
 	key, err := p.branchKey(0)
 	for i := 0; err == nil && i < n; i++ {

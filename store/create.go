@@ -20,7 +20,7 @@ func (s *database) create() error {
 	if !missing() {
 		return nil
 	}
-	fresh := &database{path: s.path + ".new", name: s.name, lost: "nothing is lost by that"}
+	fresh := &database{path: s.path + ".new", name: s.name, lost: "no data will be lost"}
 	if err := fresh.open(); err != nil {
 		if CheckNotEmptied(fresh.path) != nil {
 			_ = os.Remove(fresh.path) // the next attempt would overwrite it anyway

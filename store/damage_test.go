@@ -174,7 +174,7 @@ func TestDamaged(t *testing.T) {
 			t.Errorf("%s: no error", name)
 			return
 		}
-		for _, part := range append(parts, path, "move it away") {
+		for _, part := range append(parts, path, "move it aside") {
 			if !strings.Contains(err.Error(), part) {
 				t.Errorf("%s: %v: does not say %q", name, err, part)
 			}
@@ -187,7 +187,7 @@ func TestDamaged(t *testing.T) {
 	for i := range garbage {
 		garbage[i] = byte(rand.Uint32())
 	}
-	f("garbage", garbage, "is damaged", "no valid header", "restarts from zero")
+	f("garbage", garbage, "is damaged", "no valid header", "reset to zero")
 	f("text", []byte("hello"), "too short")
 	f("one page", good[:pageSize], "too short")
 	f("zeros", make([]byte, len(good)), "no valid header")
@@ -221,7 +221,7 @@ func TestDamaged(t *testing.T) {
 	f("a later version's", foreign(func(tx *bbolt.Tx) error {
 		b, _ := tx.CreateBucket(metaName)
 		return b.Put(versionKey, number(2))
-	}), "start the version that wrote it", "restarts from zero")
+	}), "run the version that wrote it", "reset to zero")
 }
 
 // TestCutWhileOpen: a file that somebody empties under us is an error, not the end of the process.
@@ -231,10 +231,10 @@ func TestCutWhileOpen(t *testing.T) {
 	must(t, s.Save([]Change{change("p", 1, 1, 1)}))
 	must(t, os.Truncate(filepath.Join(dir, fileName), 0))
 	for range 2 {
-		if err := s.Save([]Change{change("p", 2, 1, 1)}); err == nil || !strings.Contains(err.Error(), "move it away") {
+		if err := s.Save([]Change{change("p", 2, 1, 1)}); err == nil || !strings.Contains(err.Error(), "move it aside") {
 			t.Errorf("Save: %v", err)
 		}
-		if err := s.Load("p", func(Record) {}); err == nil || !strings.Contains(err.Error(), "move it away") {
+		if err := s.Load("p", func(Record) {}); err == nil || !strings.Contains(err.Error(), "move it aside") {
 			t.Errorf("Load: %v", err)
 		}
 	}

@@ -81,7 +81,7 @@ func (s *database) open() error {
 		s.abandon()
 	}
 	if errors.Is(err, ErrLocked) {
-		return fmt.Errorf("another gateway uses %s: give each its own node.data_dir", s.path)
+		return fmt.Errorf("another gateway is using %s: give each gateway its own node.data_dir", s.path)
 	}
 	return fmt.Errorf("open %s: %w", s.name, err)
 }
@@ -146,7 +146,7 @@ func (s *database) begun(tx *bbolt.Tx) (bool, error) {
 	meta := tx.Bucket(metaName)
 	if meta == nil {
 		if k, _ := tx.Cursor().First(); k != nil {
-			return false, fmt.Errorf("%s belongs to another program: move it away, or give the gateway another node.data_dir", s.path)
+			return false, fmt.Errorf("%s belongs to another program: move it aside, or give the gateway another node.data_dir", s.path)
 		}
 		return false, nil
 	}
@@ -157,7 +157,8 @@ func (s *database) begun(tx *bbolt.Tx) (bool, error) {
 			return true, nil
 		}
 	}
-	return false, fmt.Errorf("%s has the format %x, this gateway knows %d: start the version that wrote it, or move it away; %s", s.path, v, newest, s.lost)
+	return false, fmt.Errorf("%s has format %x, but this gateway supports format %d: "+
+		"run the version that wrote it, or move it aside; %s", s.path, v, newest, s.lost)
 }
 
 func begin(tx *bbolt.Tx) error {
@@ -235,7 +236,7 @@ func (s *database) doubt(id int, err error) error {
 }
 
 func (s *database) damaged(err error) error {
-	return fmt.Errorf("%s is %w (%w): move it away and restart the gateway to create a new one; %s", s.path, ErrDamaged, err, s.lost)
+	return fmt.Errorf("%s is %w (%w): move it aside and restart the gateway to create a new one; %s", s.path, ErrDamaged, err, s.lost)
 }
 
 func number(n int64) []byte { return binary.BigEndian.AppendUint64(nil, uint64(n)) }

@@ -63,7 +63,7 @@ func (s *Store) Save(batch []Change) error {
 	}
 	for i := range batch {
 		if batch[i].Used < 0 {
-			return fmt.Errorf("save quotas: %d units used: a count is never negative", batch[i].Used)
+			return fmt.Errorf("save quotas: %d units used: a count cannot be negative", batch[i].Used)
 		}
 	}
 	err := s.update(func(tx *bbolt.Tx) error {
@@ -202,7 +202,7 @@ func (s *Store) Retain(policies []string) error {
 		err = s.update(func(tx *bbolt.Tx) error { return s.forget(tx, stale[i]) })
 	}
 	if err != nil {
-		return fmt.Errorf("forget quotas of old policies: %w", err)
+		return fmt.Errorf("delete quotas of old policies: %w", err)
 	}
 	return nil
 }

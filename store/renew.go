@@ -42,13 +42,14 @@ func (s *database) renewLocked() error {
 	}
 	found, err := os.Stat(s.path)
 	if err == nil && !os.SameFile(held, found) {
-		return fmt.Errorf("%s was replaced while in use: remove it to keep what the gateway has, or restart the gateway to use it", s.path)
+		return fmt.Errorf("%s was replaced while in use: remove it to keep the gateway's current data, "+
+			"or restart the gateway to use the new file", s.path)
 	}
 	if !errors.Is(err, fs.ErrNotExist) {
 		return nil // a directory that cannot be searched does not keep the open file from being written
 	}
 	if err := s.moveToCopy(held.Size()); err != nil {
-		return fmt.Errorf("%s was removed while in use, and cannot be written again: %w", s.path, err)
+		return fmt.Errorf("%s was removed while in use and cannot be recreated: %w", s.path, err)
 	}
 	return nil
 }

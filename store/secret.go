@@ -16,7 +16,7 @@ import (
 // alone. Record keys are hashed with the secret, so they are useless without it.
 func Secret(dir string, fresh [16]byte) (secret [16]byte, err error) {
 	if dir == "" {
-		return secret, errors.New("read the node's secret: no directory given")
+		return secret, errors.New("read the gateway's secret: no directory given")
 	}
 	path := filepath.Join(dir, "secret")
 	secret, err = readSecret(path)
@@ -26,7 +26,7 @@ func Secret(dir string, fresh [16]byte) (secret [16]byte, err error) {
 		}
 	}
 	if err != nil {
-		return secret, fmt.Errorf("read the node's secret: %w", err)
+		return secret, fmt.Errorf("read the gateway's secret: %w", err)
 	}
 	return secret, nil
 }
@@ -37,8 +37,8 @@ func readSecret(path string) (secret [16]byte, err error) {
 		return secret, err
 	}
 	if !info.Mode().IsRegular() || info.Size() != int64(len(secret)) {
-		return secret, fmt.Errorf("%s is not a file of %d bytes: restore it, or remove it and restart the gateway; "+
-			"that keeps the counts in %s, and the gateway says if anything else needs the old secret", path, len(secret), fileName)
+		return secret, fmt.Errorf("%s is not a %d-byte file: restore it, or remove it and restart the gateway; "+
+			"removing it preserves the counts in %s, and the gateway will report if anything else needs the old secret", path, len(secret), fileName)
 	}
 	b, err := os.ReadFile(path)
 	if err != nil {

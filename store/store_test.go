@@ -254,7 +254,7 @@ func TestLocked(t *testing.T) {
 	}
 	begin := time.Now()
 	_, err := Open(dir)
-	if err == nil || !strings.Contains(err.Error(), "another gateway uses "+dir) || !strings.Contains(err.Error(), "node.data_dir") {
+	if err == nil || !strings.Contains(err.Error(), "another gateway is using "+dir) || !strings.Contains(err.Error(), "node.data_dir") {
 		t.Errorf("error %v", err)
 	}
 	if d := time.Since(begin); d < lockWait || d > lockWait+2*time.Second {

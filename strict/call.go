@@ -16,7 +16,7 @@ import (
 )
 
 // ErrAway means that Redis gave no usable reply in time. The chain was charged at most once.
-var ErrAway = errors.New("strict: no answer from redis")
+var ErrAway = errors.New("strict: no response from redis")
 
 // unavailableError is an ErrAway with its cause.
 type unavailableError struct{ cause error }
@@ -31,7 +31,7 @@ var errGaveUp = errors.New("timeout")
 // These need no allocation.
 var (
 	errOpen     error = unavailableError{errors.New("it is down")}
-	errNoServer error = unavailableError{errors.New("no server is known yet")}
+	errNoServer error = unavailableError{errors.New("no server has been discovered yet")}
 	errFull     error = unavailableError{errors.New("too many requests are waiting for it")}
 	errTimeout  error = unavailableError{errGaveUp}
 	errNonsense error = unavailableError{errors.New("the script returned an invalid reply")}
@@ -172,4 +172,4 @@ func withHost(addr, from string) string {
 }
 
 // answered is the error of a call to which the server said no.
-func answered(err error) error { return unavailableError{fmt.Errorf("it answered %w", err)} }
+func answered(err error) error { return unavailableError{fmt.Errorf("it returned %w", err)} }

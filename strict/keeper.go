@@ -159,7 +159,7 @@ func (s *Store) lookAt(addr string) error {
 		return s.sentinels(addr, name)
 	case "standalone", "":
 		if len(s.config.Addresses) > 1 {
-			return errors.New("there are several addresses, but this server is neither a cluster node nor a sentinel: leave one address")
+			return errors.New("multiple addresses are configured, but this server is neither a cluster node nor a sentinel: configure only one address")
 		}
 		s.single("standalone", addr, func() *redis.Client { return redis.NewClient(s.options(addr)) })
 		return nil
@@ -196,7 +196,7 @@ func onlyMaster(masters []any) (string, error) {
 		}
 	}
 	if len(names) != 1 {
-		return "", fmt.Errorf("the sentinel knows %d masters %q: name one in redis.master", len(names), names)
+		return "", fmt.Errorf("the sentinel monitors %d masters %q: select one with redis.master", len(names), names)
 	}
 	return names[0], nil
 }
@@ -364,7 +364,7 @@ func (s *Store) probe() {
 				}
 				n.fails.Store(0)
 				if !n.down.Load() && n.outages.ended(time.Now()) {
-					s.log.Info("redis answers", "address", n.addr)
+					s.log.Info("redis is available", "address", n.addr)
 				}
 			case refusal(err) == commandDenied:
 				n.trouble.Store(new(err.Error()))

@@ -38,9 +38,9 @@ func (s *Store) withTLSHint(err error) error {
 	case s.config.TLS == nil && hungUp:
 		hint = "if this Redis expects TLS, set redis.tls: true"
 	case errors.As(err, new(x509.UnknownAuthorityError)):
-		hint = "set redis.ca to the file of the CA that signed its certificate"
+		hint = "set redis.ca to the certificate file of the CA that signed the server's certificate"
 	case errors.As(err, new(x509.HostnameError)):
-		hint = "set redis.server_name to a name in its certificate"
+		hint = "set redis.server_name to a name in the server's certificate"
 	case strings.Contains(err.Error(), "tls: certificate required"): // crypto/tls exports no type for an alert
 		hint = "set redis.cert and redis.key"
 	case hungUp && s.config.TLS.GetClientCertificate == nil && len(s.config.TLS.Certificates) == 0: // a reset can overtake that alert

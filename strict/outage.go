@@ -71,9 +71,9 @@ func (o *outageLog) warn(log *slog.Logger, addr string, err error) {
 	case cause == "":
 		log.Warn("redis is unreachable: strict limits follow on_outage", "address", addr, "error", err.Error())
 	case cause == commandDenied:
-		log.Warn("redis refuses a command: strict limits that need it follow on_outage", "address", addr, "cause", cause, "error", err.Error())
+		log.Warn("redis is refusing a command: strict limits that need it follow on_outage", "address", addr, "cause", cause, "error", err.Error())
 	default:
-		log.Warn("redis refuses: strict limits follow on_outage", "address", addr, "cause", cause, "error", err.Error())
+		log.Warn("redis is refusing requests: strict limits follow on_outage", "address", addr, "cause", cause, "error", err.Error())
 	}
 }
 

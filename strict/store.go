@@ -131,7 +131,7 @@ func (c *Config) complete() error {
 	case c.Timeout < time.Millisecond || c.Timeout > time.Minute:
 		return fmt.Errorf("redis: timeout of %v: must be between 1ms and 1m", c.Timeout)
 	case c.Lease < 10*c.Timeout || c.Lease > time.Hour:
-		return fmt.Errorf("redis: lease of %v: must be between ten timeouts and 1h", c.Lease)
+		return fmt.Errorf("redis: lease of %v: must be between 10 times the timeout and 1h", c.Lease)
 	case strings.ContainsAny(c.Prefix, "{}"):
 		return fmt.Errorf("redis: prefix %q must not contain braces, which select the cluster slot", c.Prefix)
 	}
@@ -201,14 +201,14 @@ func (s *Store) Trouble() string {
 		if t := s.trouble.Load(); t != nil {
 			return *t
 		}
-		return "no answer yet"
+		return "no response yet"
 	}
 	for _, n := range v.nodes {
 		if !n.up() {
 			if t := n.trouble.Load(); t != nil {
 				return n.addr + ": " + *t
 			}
-			return n.addr + ": no answer yet"
+			return n.addr + ": no response yet"
 		}
 	}
 	return ""

@@ -171,7 +171,7 @@ alerts: {after: 0s}
 		eventually(t, 20*time.Second, kind, w.alertsShow(kind))
 	}
 	stuck.kill()
-	w.ctl(t, "alerts test", 1, "there is no receiver")
+	w.ctl(t, "alerts test", 1, "no receivers are configured")
 	w.ctl(t, "alerts silence kind=redis", 1, "redis_down")
 	w.ctl(t, "alerts silence pool=de* --for 7d --note moving", 0, "pool=de*")
 	silence, _, _ := w.api("POST", "/api/v1/silences", `{"match": {"kind": "journal"}, "for": "1h"}`, 201)

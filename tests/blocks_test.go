@@ -83,10 +83,10 @@ func TestBlocks(t *testing.T) {
 	}
 	w.ctl(t, "explain GET / --remote 203.0.113.9", 0, "ip=203.0.113.0/24 until", "scraper", "blocked: 403")
 	w.ctl(t, "check --key x -m ip=203.0.113.9", 1, "ip=203.0.113.0/24 until")
-	w.ctl(t, "unblock ip=203.0.113.9", 1, "a part of the blocked range 203.0.113.0/24")
+	w.ctl(t, "unblock ip=203.0.113.9", 1, "part of the blocked range 203.0.113.0/24")
 	w.ctl(t, "block ip=203.0.113.9/2", 1, "bits beyond its length")
 	w.ctl(t, "block usr=eve", 1, "there is no dimension")
-	w.ctl(t, "block user=eve --for -1h", 1, "must end in the future")
+	w.ctl(t, "block user=eve --for -1h", 1, "must expire in the future")
 
 	// A customer, and a secret by its value and by the hash that outputs show.
 	w.ctl(t, "block key_id=acme", 1, "is an API key")
@@ -126,7 +126,7 @@ func TestBlocks(t *testing.T) {
 	w.ctl(t, "block user=eve", 0)
 	w.rewrite(t, "name: user,", "name: person,")
 	w.ctl(t, "reload", 0)
-	w.ctl(t, "blocks", 0, "has no effect at this gateway")
+	w.ctl(t, "blocks", 0, "has no effect on this gateway")
 	eventually(t, 20*time.Second, "the alert", w.alertsShow("blocks_inactive"))
 	w.ctl(t, "unblock user=eve", 0)
 }
@@ -168,7 +168,7 @@ func TestBlocksHoldInAFleet(t *testing.T) {
 	everywhere("200")
 	f.nodes[0].ctl(t, "block customer=acme", 0)
 	everywhere("403 blocked")
-	f.nodes[1].ctl(t, "check --customer acme", 1, "customer=acme without an end")
+	f.nodes[1].ctl(t, "check --customer acme", 1, "customer=acme with no expiry")
 	f.nodes[2].ctl(t, "unblock customer=acme", 0)
 	everywhere("200")
 }

@@ -223,7 +223,7 @@ func (f *controlFleet) breakStore(backend string, server storeServer) {
 		t.Error("the metrics do not show the emptied store")
 	}
 	f.nodes[0].ctl(t, "control status", 1, "rewound", "weir control restore")
-	f.nodes[2].ctl(t, "control restore", 1, "knows changes", "--force")
+	f.nodes[2].ctl(t, "control restore", 1, "has changes", "--force")
 	f.nodes[1].ctl(t, "control restore", 0)
 	f.took(backend+": emptied and restored, until all agree", f.agree(), 0)
 	f.has(names...)

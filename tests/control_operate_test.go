@@ -36,11 +36,11 @@ func TestControlBackup(t *testing.T) {
 	w.ctl(t, "control backup", 0, "drill")
 
 	w.rewrite(t, "control: {}", "control: {history: 50}")
-	w.ctl(t, "reload", 0, "after a restart")
+	w.ctl(t, "reload", 0, "after a gateway restart")
 	w.rewrite(t, "history: 50", `postgres: "postgres://127.0.0.1:x/weir"`)
 	terminal{t: t, dir: w.dir}.run("weir validate", 1, "config.yaml:6", "control.postgres")
 	w.rewrite(t, "127.0.0.1:x", freeAddr(t))
-	w.ctl(t, "reload", 1, "needs a restart")
+	w.ctl(t, "reload", 1, "requires a gateway restart")
 }
 
 // A store that accepts connections and never answers delays neither the start nor the stop for long.

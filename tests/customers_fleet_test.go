@@ -76,7 +76,7 @@ func TestLongCustomersCutOff(t *testing.T) {
 	f.keyGets(401, keys[0].Key, leader, second)
 	f.until(controlPatience, "the gateway says that it is cut off", func() bool {
 		_, text := f.nodes[third].admin("GET", "/api/v1/status", "")
-		return strings.Contains(text, "cut off from the control store since")
+		return strings.Contains(text, "disconnected from the control store since")
 	})
 	f.nodes[third].keyGets(t, 200, keys[0].Key, keys[1].Key)
 
@@ -369,7 +369,7 @@ cluster: {enabled: true, bind: "@gossip"}
 `+keyedRoutes, nil)
 	warns := func() bool {
 		_, status := w.admin("GET", "/api/v1/status", "")
-		return strings.Contains(status, "don't reach the cluster's other gateways")
+		return strings.Contains(status, "are not shared with the rest of the cluster")
 	}
 	if warns() {
 		t.Error("it warns before any change")

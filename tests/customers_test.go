@@ -81,10 +81,10 @@ func (w *weir) hasPlans(t *testing.T, name, want string) {
 func TestCustomerFromSignUpToDeletion(t *testing.T) {
 	t.Parallel()
 	w := startWeir(t, customersConfig, nil)
-	w.ctl(t, "customers create acme --plan silver", 1, `no plan "silver": there are free, gold`)
+	w.ctl(t, "customers create acme --plan silver", 1, `no plan "silver": use one of free, gold`)
 	w.ctl(t, "api-keys create --customer acme", 1, `no customer "acme"`)
 	w.ctl(t, "customers create acme --plan free", 0)
-	w.ctl(t, "customers create acme --plan gold", 1, "exists already")
+	w.ctl(t, "customers create acme --plan gold", 1, "already exists")
 	w.apiShows("GET", "customers/acme", "", 200, `"remaining": 100`, `"keys": []`)
 
 	key := w.output(t, "api-keys create --customer acme --name ci --scopes read")
@@ -92,8 +92,8 @@ func TestCustomerFromSignUpToDeletion(t *testing.T) {
 	w.keyGets(t, 401, key+"x")
 	w.ctl(t, "customers set acme --plan gold", 0)
 	w.apiShows("GET", "customers/acme", "", 200, `"remaining": 997`, `"last_used"`)
-	w.ctl(t, "customers set acme --limit montly=5000", 1, `no policy "montly": there are monthly`)
-	w.ctl(t, "customers set acme --limit monthly=5000 --until 2020-02-01", 1, "has passed")
+	w.ctl(t, "customers set acme --limit montly=5000", 1, `no policy "montly": use one of monthly`)
+	w.ctl(t, "customers set acme --limit monthly=5000 --until 2020-02-01", 1, "is in the past")
 	w.ctl(t, "customers set acme --limit monthly=5000 --until 2127-02-01", 0, "monthly=5000 until 2127-02-01 00:00:00 +01:00")
 	w.ctl(t, "customers show acme", 0, "4997", keyIDOf(key), "1.50 EUR")
 	w.apiShows("PATCH", "customers/acme", `{"limits": {"monthly": null}}`, 200, `"plan": "gold"`)
@@ -134,7 +134,7 @@ func TestCustomerFromSignUpToDeletion(t *testing.T) {
 	w.rewrite(t, "{name: free}, ", "")
 	w.apiShows("POST", "config/reload", "", 200)
 	eventually(t, 10*time.Second, "the status counts the customers of the missing plan", func() bool {
-		return strings.Contains(w.output(t, "status"), "lacks the plan free, so its customers (1)")
+		return strings.Contains(w.output(t, "status"), "plan free is not in the configuration file, so its customers (1)")
 	})
 }
 
@@ -221,7 +221,7 @@ func TestImportOfKeys(t *testing.T) {
 		noError(t, os.WriteFile(filepath.Join(w.dir, "keys.csv"), wide, 0o600))
 	}
 	save(table + "bob;" + first + ";;free\r\neve;another-0123456789;;silver\r\n")
-	w.ctl(t, "api-keys import keys.csv", 1, "keys.csv:3:1: there is no customer", "keys.csv:5:1: line 2 has the key", "keys.csv:6:1: plan:")
+	w.ctl(t, "api-keys import keys.csv", 1, "keys.csv:3:1: there is no customer", "keys.csv:5:1: line 2 lists the same key", "keys.csv:6:1: plan:")
 	save(table)
 	w.ctl(t, "api-keys import keys.csv --plan free --dry-run", 0, "new keys: 2, new customers: 2")
 	w.apiShows("GET", "customers", "", 200, `"total": 0`)
@@ -234,7 +234,7 @@ func TestImportOfKeys(t *testing.T) {
 	w.ctl(t, "api-keys revoke "+first, 0)
 	w.ctl(t, "customers set 'auth0|1/2' --plan free", 0)
 	w.ctl(t, "customers delete ada@example.com", 0)
-	w.ctl(t, "api-keys import keys.csv --plan free", 0, "new keys: 0, new customers: 0, keys known already: 2", "without effect: 2 keys")
+	w.ctl(t, "api-keys import keys.csv --plan free", 0, "new keys: 0, new customers: 0, existing keys: 2", "without effect: 2 keys")
 	w.keyGets(t, 401, first, second)
 	w.hasPlans(t, "'auth0|1/2'", "gold,free")
 }
@@ -280,11 +280,11 @@ func TestCustomersInTheFile(t *testing.T) {
 	w.rewrite(t, "customers: []", fmt.Sprintf(
 		"customers: [{name: acme, plan: gold, since: 2026-03-01, former_plans: [{plan: free, from: 2026-01-10}], keys: [{sha256: %q}]}]", keyHashOf(key)))
 	w.apiShows("POST", "config/reload", "", 200)
-	w.apiShows("GET", "status", "", 200, "both have the customers acme")
+	w.apiShows("GET", "status", "", 200, "the customers acme are in both")
 	w.hasPlans(t, "acme", "free,gold")
-	w.ctl(t, "customers set acme --plan free", 1, "comes from the configuration file")
-	w.ctl(t, "customers delete acme", 0, "keeps the keys")
-	w.ctl(t, "customers delete acme", 1, "comes from the configuration file")
+	w.ctl(t, "customers set acme --plan free", 1, "is defined in the configuration file")
+	w.ctl(t, "customers delete acme", 0, "keeps the API keys")
+	w.ctl(t, "customers delete acme", 1, "is defined in the configuration file")
 	w.keyGets(t, 200, key, stored)
 
 	w.ctl(t, "api-keys revoke "+keyIDOf(key), 0)
@@ -314,7 +314,7 @@ func TestCustomersInTheFile(t *testing.T) {
 	w.apiShows("GET", "changes", "", 200, `"customers.other"`)
 	w.keyGets(t, 401, stored)
 	noError(t, os.WriteFile(filepath.Join(w.dir, "keys.csv"), []byte("customer,key\nacme,a-further-key-0123456789"), 0o600))
-	w.ctl(t, "api-keys import keys.csv --plan free", 0, "work again: "+keyIDOf(stored))
+	w.ctl(t, "api-keys import keys.csv --plan free", 0, "was removed from the configuration file: "+keyIDOf(stored))
 	w.keyGets(t, 200, stored)
 }
 
@@ -330,7 +330,7 @@ func TestUnreadyWithoutTheKeys(t *testing.T) {
 	w.keyGets(t, 503, key)
 	w.ctl(t, "customers list", 1, "control.db is missing")
 	w.ctl(t, "customers create late --plan free", 1, "control.db is missing")
-	w.ctl(t, "control restore backup.json", 0, "revoke again")
+	w.ctl(t, "control restore backup.json", 0, "repeat any later API key revocations")
 	w.waitReady()
 	w.keyGets(t, 200, key)
 
@@ -371,7 +371,7 @@ func TestOlderControlFileIsReported(t *testing.T) {
 	w.stop()
 	noError(t, os.WriteFile(w.dataFile("control.db"), older, 0o600))
 	w = w.again()
-	w.awaitStatus("control.db is an older copy", true)
+	w.awaitStatus("control.db is out of date", true)
 }
 
 func TestWhatKeepsACustomerFromItsLimitsShows(t *testing.T) {
@@ -382,5 +382,5 @@ func TestWhatKeepsACustomerFromItsLimitsShows(t *testing.T) {
 	w.ctl(t, "customers show acme", 0, "customer=acme is blocked")
 	w.writeConfig(strings.ReplaceAll(customersConfig, "monthly", "renamed"))
 	w.output(t, "reload")
-	w.awaitStatus("there is no policy monthly, so the own limits of acme have no effect", true)
+	w.awaitStatus("there is no policy monthly, so the custom limits of acme have no effect", true)
 }

@@ -133,7 +133,7 @@ func TestRetriedEventsAreDiscardedOrOutliveTheirSink(t *testing.T) {
 	})
 	w.ctl(t, "events discard "+list.Retrying[0].Event.ID, 0, "1 discarded")
 
-	const warning = "sink webhook:billing is removed, but has undelivered events, 1 in all"
+	const warning = "sink webhook:billing was removed but has undelivered events (1 in total)"
 	w.rewrite(t, "name: billing", "name: other")
 	w.ctl(t, "reload", 0, warning)
 	w.ctl(t, "status", 0, warning)

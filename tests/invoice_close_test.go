@@ -93,7 +93,7 @@ func TestInvoiceAfterRouteRename(t *testing.T) {
 	w.stop()
 	w.writeConfig(strings.ReplaceAll(config, "search", "find"))
 	w = w.again()
-	w.ctl(t, "invoice", 1, "give that price former_routes: [search]", "from 2.00 EUR to 0.01 EUR")
+	w.ctl(t, "invoice", 1, "set former_routes: [search]", "from 2.00 EUR to 0.01 EUR")
 	warned := func() bool {
 		_, body := w.admin("GET", "/api/v1/sinks", "")
 		return strings.Contains(body, "former_routes: [search]")

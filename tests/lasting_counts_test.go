@@ -122,7 +122,7 @@ func TestRestartAndRenameRefillNothing(t *testing.T) {
 	noError(t, os.Truncate(filepath.Join(w.dir, "data", "buckets.state"), 10))
 	w = w.again()
 	w.warns("policy c0: counts start anew, because they belong to the name b0", true)
-	w.warns("slow buckets were refilled", true)
+	w.warns("slow-refilling buckets were reset", true)
 }
 
 // joinLasting starts a gateway with an empty disk, which joins seed unless that is nil.
@@ -181,7 +181,7 @@ func TestCountsSurviveTheLossOfEveryDisk(t *testing.T) {
 
 			c := joinLasting(t, config, "c", nil)
 			c.expectLeft("credit", 93)
-			c.warns("has lost counts", false)
+			c.warns("caused counts to be lost", false)
 			c.passes("", "acme", 3)
 			pg.SQL("DELETE FROM weir_counts; DELETE FROM weir_count_writers") // as an old dump does
 			holds("count(*) > 0 FROM weir_count_writers WHERE saves > 2")
@@ -190,7 +190,7 @@ func TestCountsSurviveTheLossOfEveryDisk(t *testing.T) {
 
 			d := joinLasting(t, config, "d", nil)
 			d.expectLeft("credit", 90)
-			d.warns("has lost counts", true)
+			d.warns("caused counts to be lost", true)
 			d.stop()
 			a = a.again() // its disk and the copy have some of the same units
 			a.expectLeft("credit", 90)
@@ -198,7 +198,7 @@ func TestCountsSurviveTheLossOfEveryDisk(t *testing.T) {
 
 			if store == "control" {
 				pg.SQL("DROP TABLE weir_counts, weir_count_writers")
-				joinLasting(t, config, "e", nil).warns("has lost counts", true)
+				joinLasting(t, config, "e", nil).warns("caused counts to be lost", true)
 			}
 		})
 	}

@@ -215,10 +215,10 @@ func TestQuotaFrozenStart(t *testing.T) {
 	noError(t, w.cmd.Start())
 	go func() { w.cmd.Wait(); close(w.exited) }()
 	// Wait for the message first: a process that is still being read from disk looks like one that has ended.
-	eventually(t, 8*time.Second, "the error", func() bool { return strings.Contains(w.log.String(), "does not answer") })
+	eventually(t, 8*time.Second, "the error", func() bool { return strings.Contains(w.log.String(), "is not responding") })
 	w.endsWithin(2 * time.Second)
 	d.thaw()
-	if code := w.wait(10 * time.Second); code != 1 || !strings.Contains(w.log.String(), "does not answer") {
+	if code := w.wait(10 * time.Second); code != 1 || !strings.Contains(w.log.String(), "is not responding") {
 		t.Errorf("exit %d after %v: %s", code, time.Since(begin), w.log.String())
 	}
 }

@@ -89,7 +89,7 @@ func TestQuotaCutAtStop(t *testing.T) {
 				if code := w.wait(5 * time.Second); code != 1 && upgrade == "" {
 					t.Errorf("exit %d, though answers were cut", code)
 				}
-				if try < 3 && strings.Contains(w.log.String(), "the disk has not answered") {
+				if try < 3 && strings.Contains(w.log.String(), "the disk has not responded") {
 					continue // others keep it busy
 				}
 				if w = w.again(); 100_000_000-quotaLeft(w) != holders*pieces {

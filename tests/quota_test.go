@@ -267,7 +267,7 @@ func TestQuotaDirectory(t *testing.T) {
 	f(quotaConfig("@dir/rejected", 10)+"admin: {address: \""+busy.Addr().String()+"\"}\n", "admin") // a fault of the file
 	f(strings.Replace(quotaConfig("@dir/rejected", 10), "@admin", busy.Addr().String(), 1), "address already in use")
 	f(quotaConfig("@dir/data", 10)) // that is, data_dir is not what the rejected file said
-	f(quotaConfig("@dir/rejected", 10), "cannot change while quotas are kept in @dir/data")
+	f(quotaConfig("@dir/rejected", 10), "cannot change while quotas are stored in @dir/data")
 	f(quotaConfig("@dir/data", 12))
 	if n := quotaLeft(w); n != 8 { // four while there was a quota
 		t.Errorf("%d left, want 8", n)

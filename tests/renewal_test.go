@@ -100,15 +100,15 @@ policies: [{name: all, dimensions: [user], limit: 1000}]
 	v.set("jwt", tokenSecret+"2")
 	answersWith(t, 200, w.url("/"), signedWith("2"))
 	answersWith(t, 401, w.url("/"), signedWith("1"))
-	w.statusSays("admin.tokens[0].token keeps its previous value", true, asFirst)
+	w.statusSays("admin.tokens[0].token is still using its previous value", true, asFirst)
 
 	v.set("token", second+"\n")
 	answersWith(t, 200, w.adminURL("/api/v1/policies"), asSecond)
 	answersWith(t, 401, w.adminURL("/api/v1/policies"), asFirst)
-	w.statusSays("keeps its previous value", false, asSecond)
+	w.statusSays("is still using its previous value", false, asSecond)
 	w.statusSays("could not reload", true, asSecond)
 	w.ctl(t, "changes --token "+second, 0, "secret file: jwt.secret", "secret file: admin.tokens[0].token")
-	if log := w.log.String(); strings.Contains(log, second) || !strings.Contains(log, "changed secret is not used") {
+	if log := w.log.String(); strings.Contains(log, second) || !strings.Contains(log, "cannot use the changed secret") {
 		t.Errorf("log: %s", log)
 	}
 }
@@ -169,9 +169,9 @@ routes: [{name: all, pool: app}]
 	// An unusable root is reported, though no connection has needed it yet.
 	roots := readPage(t, filepath.Join(v.dir, "ca.pem"))
 	v.set("ca.pem", "")
-	w.statusSays("pools[0].tls.ca keeps its previous value", true)
+	w.statusSays("pools[0].tls.ca is still using its previous value", true)
 	v.set("ca.pem", roots)
-	w.statusSays("keeps its previous value", false)
+	w.statusSays("is still using its previous value", false)
 }
 
 func TestKeySetAndLoadOverMutualTLS(t *testing.T) {
@@ -233,11 +233,11 @@ policies: [{name: all, limit: 100000, scope: strict, on_outage: closed}]
 
 	// The file changes before the server does.
 	v.set("password", "second\n")
-	w.statusSays("redis.password keeps its previous value", true)
+	w.statusSays("redis.password is still using its previous value", true)
 	answersWith(t, 200, w.url("/"))
 	restart("second")
 	answersWith(t, 200, w.url("/"))
-	w.statusSays("keeps its previous value", false)
+	w.statusSays("is still using its previous value", false)
 }
 
 // storesPolicy waits until the control store takes a change.
@@ -290,15 +290,15 @@ control: {postgres: "file:@volume/dsn"}
 
 	// The file changes first.
 	v.set("dsn", dsn("third", "postgres"))
-	w.statusSays("control.postgres keeps its previous value", true)
+	w.statusSays("control.postgres is still using its previous value", true)
 	works()
-	w.statusSays("usage.postgres keeps its previous value", true)
+	w.statusSays("usage.postgres is still using its previous value", true)
 	rotate("third")
 	works()
-	w.statusSays("keeps its previous value", false)
+	w.statusSays("is still using its previous value", false)
 
 	v.set("dsn", dsn("third", "template1"))
-	w.statusSays("needs a restart", true)
+	w.statusSays("requires a gateway restart", true)
 	w.ctl(t, "reload", 1, "usage.postgres cannot change")
 	works()
 }
@@ -315,13 +315,13 @@ func TestRenewedEtcdPassword(t *testing.T) {
 		map[string]string{"volume": v.dir, "etcd": e.URL})
 	w.storesPolicy("one")
 	v.set("password", "second\n")
-	w.statusSays("control.password keeps its previous value", true)
+	w.statusSays("control.password is still using its previous value", true)
 	w.storesPolicy("two")
 	for _, command := range []string{"user delete weir", "user add weir:second", "user grant-role weir root"} {
 		e.Ctl(strings.Fields("--user=root:root " + command)...)
 	}
 	w.storesPolicy("three")
-	w.statusSays("keeps its previous value", false)
+	w.statusSays("is still using its previous value", false)
 }
 
 func TestBrokenFilesHoldUpNoSecret(t *testing.T) {
@@ -359,8 +359,8 @@ policies: [{name: all, dimensions: [user], limit: 1000}]
 	user := "Authorization: Bearer " + signerHS(tokenSecret+"2").token(t, map[string]any{"sub": "ann"})
 	answersWith(t, 200, w.url("/"), user)
 	answersWith(t, 200, w.url("/fixed"), user)
-	w.statusSays("pools[0].tls.ca keeps its previous value", true, asSecond)
-	w.statusSays("tls.certificates[0].cert keeps its previous value", true, asSecond)
+	w.statusSays("pools[0].tls.ca is still using its previous value", true, asSecond)
+	w.statusSays("tls.certificates[0].cert is still using its previous value", true, asSecond)
 	res, body, err := tryFetch(plainClient, "PUT", w.adminURL("/api/v1/policies/new"), `{"limit":5}`, asSecond,
 		"Content-Type: application/json")
 	if err != nil || res.StatusCode != http.StatusCreated {

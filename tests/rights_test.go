@@ -37,27 +37,27 @@ func TestNoWayBackLetsInUnasked(t *testing.T) {
 	w.output(t, "control backup backup.json")
 	w.output(t, "customers suspend late")
 	w.output(t, "customers delete gone")
-	w.ctl(t, "api-keys rotate "+leaked, 0, "inherits the old key's end, 2127-02-01")
+	w.ctl(t, "api-keys rotate "+leaked, 0, "inherits the old key's expiry (2127-02-01")
 	allStaySo := func() {
 		t.Helper()
 		w.ctl(t, "api-keys list --search "+leaked, 0, "replaced by")
 		w.loginsGet(t, 403, "late", "gone")
 	}
-	w.ctl(t, "changes restore 4", 0, "stay so (gone, late): --revive-customers", "stay so ("+keyIDOf(leaked)+"): --revive-keys")
+	w.ctl(t, "changes restore 4", 0, "remain inactive (gone, late): --revive-customers", "remain inactive ("+keyIDOf(leaked)+"): pass --revive-keys")
 	allStaySo()
-	w.ctl(t, "changes restore 4 --revive-customers --dry-run", 0, "lets in again: the customer gone, the customer late")
+	w.ctl(t, "changes restore 4 --revive-customers --dry-run", 0, "restores access for: the customer gone, the customer late")
 
 	w.output(t, "block ip=203.0.113.7")
-	w.ctl(t, "control restore backup.json", 0, "lets in again: ip=203.0.113.7",
-		"stay for the customer gone, the customer late, the key "+keyIDOf(leaked)+" of acme: weir changes revert 5 --revive-keys",
-		"lets all of these in again, and removes the new keys of the rotations (")
+	w.ctl(t, "control restore backup.json", 0, "restores access for: ip=203.0.113.7",
+		"still apply to the customer gone, the customer late, the key "+keyIDOf(leaked)+" of acme: weir changes revert 5 --revive-keys",
+		"restores access for all of them, and removes the keys that the rotations created (")
 	w.stop()
 	w = w.again()
 	allStaySo()
 	w.loginsGet(t, 200, "acme", "stranger")
 
 	// The restore's advice works, and so does creating a customer again.
-	w.ctl(t, "changes revert 5 --revive-keys", 0, "lets in again: the customer gone")
+	w.ctl(t, "changes revert 5 --revive-keys", 0, "restores access for: the customer gone")
 	w.loginsGet(t, 200, "late", "gone")
 	w.output(t, "customers delete gone")
 	w.loginsGet(t, 403, "gone")
@@ -78,12 +78,12 @@ func TestRestoreNamesEarlierPlans(t *testing.T) {
 	w.output(t, "customers create again --plan free")
 	w.output(t, "customers suspend late")
 	w.ctl(t, "control restore backup.json", 0, "changes the plan of again from free to platinum, down from free to platinum:",
-		"warning: suspensions and deletions stay for the customer late: weir changes revert 5 lets all of these in again\n")
+		"warning: suspensions and deletions still apply to the customer late: weir changes revert 5 restores access for all of them\n")
 
 	w.output(t, "customers resume late")
 	w.output(t, "api-keys revoke "+key)
 	w.ctl(t, "control restore backup.json", 0, "warning: revocations and rotations stay for the key "+keyIDOf(key)+" of down: ",
-		" --revive-keys lets all of these in again\n")
+		" --revive-keys restores access for all of them\n")
 }
 
 func TestSuccessOfACommandMeansItsEffect(t *testing.T) {
@@ -98,9 +98,9 @@ func TestSuccessOfACommandMeansItsEffect(t *testing.T) {
 	w.send(t, "GET", "/Export;v=1/all/", "X-Api-Key: "+acmeKey).has("status 403")
 	w.send(t, "GET", "/exports", "X-Api-Key: "+acmeKey).has("status 200")
 	w.ctl(t, "block 'path=/export*'", 1, "use one such as /export/*")
-	w.ctl(t, "block 'customer=ac*'", 0, alone, "only a path or a host takes a pattern")
+	w.ctl(t, "block 'customer=ac*'", 0, alone, "only for paths and hosts")
 	w.ctl(t, "block route=nope", 0, alone, "file has no such route")
-	w.ctl(t, "unblock path=/export/all", 1, "the block of /export/* covers it")
+	w.ctl(t, "unblock path=/export/all", 1, "the block on /export/* covers it")
 	w.ctl(t, "customers suspend bolt", 0, alone)
 
 	application := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -117,6 +117,6 @@ func TestSuccessOfACommandMeansItsEffect(t *testing.T) {
 	w.apiShows("POST", "api-keys/"+keyIDOf(acmeKey)+"/revoke", "", 200, "holds only at g")
 
 	w.rewrite(t, "{name: free}, ", "")
-	w.ctl(t, "reload", 0, `lacks the plan "free" of 2 customers (acme, bolt)`)
-	w.ctl(t, "status", 0, `lacks the plan "free" of 2 customers (acme, bolt)`)
+	w.ctl(t, "reload", 0, `the plan "free" is not in the configuration file, so requests from 2 customers (acme, bolt)`)
+	w.ctl(t, "status", 0, `the plan "free" is not in the configuration file, so requests from 2 customers (acme, bolt)`)
 }

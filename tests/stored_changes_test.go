@@ -103,7 +103,7 @@ func TestStoredQuotaWithoutItsFile(t *testing.T) {
 	noError(t, os.Mkdir(db, 0o700))
 
 	w = w.again()
-	w.apiShows("GET", "policies/q", "", 200, "quotas cannot be kept", `"in_force": false`)
+	w.apiShows("GET", "policies/q", "", 200, "quotas cannot be stored", `"in_force": false`)
 	w.apiShows("PUT", "policies/r", quota, 503)
 	w.apiShows("PUT", "policies/r", `{"limit":5}`, 201)
 	noError(t, os.Remove(db))

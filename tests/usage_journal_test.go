@@ -106,7 +106,7 @@ func TestLongUsageOnABadDisk(t *testing.T) {
 			stopped.signal(syscall.SIGTERM)
 			stopped.endsWithin(5 * time.Second)
 			c.mend(d)
-			if code := stopped.wait(10 * time.Second); code != 1 || !strings.Contains(stopped.log.String(), "usage is lost") {
+			if code := stopped.wait(10 * time.Second); code != 1 || !strings.Contains(stopped.log.String(), "usage was lost") {
 				t.Errorf("exit code %d\n%s", code, stopped.log.String())
 			}
 			stopMetered(w)

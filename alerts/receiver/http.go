@@ -30,7 +30,7 @@ func poster(o webhook.Options, mediaType string, format func([]alerts.Alert) any
 	return func(ctx context.Context, batch []alerts.Alert) error {
 		defer hook.Close() // messages are too rare to keep a connection
 		if wait := hook.Wait(); wait > 0 {
-			err := fmt.Errorf("the receiver asked for a pause, which ends in %v", wait.Round(time.Second))
+			err := fmt.Errorf("the receiver asked weir to back off for another %v", wait.Round(time.Second))
 			return sink.WithRetryAfter(err, wait)
 		}
 		body, _ := json.Marshal(format(batch)) // strings and times

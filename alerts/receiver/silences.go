@@ -72,7 +72,7 @@ func (m *silenceMirror) sync(ctx context.Context, silences []alerts.Silence) err
 	}
 	var copies []managerSilence
 	if json.Unmarshal(list, &copies) != nil {
-		return errors.New("the list of silences is not Alertmanager's, or is larger than 16 MiB")
+		return errors.New("the response is not an Alertmanager silence list, or is larger than 16 MiB")
 	}
 	copies = slices.DeleteFunc(copies, func(c managerSilence) bool {
 		return c.CreatedBy != m.author() || c.Status.State == "expired"

@@ -132,7 +132,7 @@ func (c *client) call(ctx context.Context, endpoint, method string, request obje
 		return r, fmt.Errorf("%s: %w", endpoint, err)
 	}
 	if json.Unmarshal(text, &r) != nil || r.Header.Revision == 0 {
-		return r, fmt.Errorf("%s does not answer like etcd: check control.etcd", endpoint)
+		return r, fmt.Errorf("%s does not appear to be an etcd server: check control.etcd", endpoint)
 	}
 	return r, nil
 }

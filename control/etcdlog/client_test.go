@@ -48,7 +48,7 @@ func TestCertificatesAndPasswords(t *testing.T) {
 	}
 	conform.Refuses(t, open(t, Options{}, e.URL), 1, "unknown authority")
 	conform.Refuses(t, as("", "right"), 1, e.URL)
-	conform.Refuses(t, open(t, Options{}, strings.Replace(e.URL, "https:", "http:", 1)), 1, "write https://")
+	conform.Refuses(t, open(t, Options{}, strings.Replace(e.URL, "https:", "http:", 1)), 1, "use https://")
 	conform.Appends(t, as(named, "unused"), 1)
 
 	for _, command := range []string{"user add root:root", "user grant-role root root", "user add weir:right", "role add weir",
@@ -85,9 +85,9 @@ func TestLikelyCause(t *testing.T) {
 		{"https://e", "", "remote error: tls: bad certificate", "set control.cert"},
 		{"https://e", "", "remote error: tls: certificate required", "set control.cert"},
 		{"https://e", "c.pem", "remote error: tls: bad certificate", "--trusted-ca-file"},
-		{"http://e", "", `malformed HTTP response "\x15\x03\x01\x00\x02"`, "write https://"},
+		{"http://e", "", `malformed HTTP response "\x15\x03\x01\x00\x02"`, "use https://"},
 		{"http://e", "", `malformed HTTP response "\x00\x00\x06\x04"`, "--listen-client-http-urls"},
-		{"https://e", "", "tls: first record does not look like a TLS handshake", "write http://"},
+		{"https://e", "", "tls: first record does not look like a TLS handshake", "use http://"},
 	} {
 		client := &client{options: Options{Cert: c.cert}}
 		if got := client.likelyCause(c.endpoint, errors.New(c.err)); !strings.Contains(got, c.want) {

@@ -78,7 +78,7 @@ func (l *Log) head(ctx context.Context) (head, error) {
 	for _, kv := range replies[winner].KVs {
 		h.value = kv.Value
 		if h.last, err = strconv.ParseUint(string(kv.Value), 10, 63); err != nil {
-			return h, fmt.Errorf("%w: the etcd key %s does not hold a number: delete it, or choose another control.name", control.ErrAway, l.lastKey)
+			return h, fmt.Errorf("%w: the etcd key %s does not contain a number: delete it, or choose another control.name", control.ErrAway, l.lastKey)
 		}
 	}
 	return h, nil
@@ -136,7 +136,7 @@ func (l *Log) page(ctx context.Context, h head, from uint64) (control.Page, erro
 	for _, kv := range r.KVs {
 		n, err := strconv.ParseUint(strings.TrimPrefix(string(kv.Key), l.records), 10, 64)
 		if err != nil {
-			return control.Page{}, fmt.Errorf("the etcd key %q is not a record: delete it", kv.Key)
+			return control.Page{}, fmt.Errorf("the etcd key %q is not a weir record: delete it", kv.Key)
 		}
 		page.Records, largest = append(page.Records, control.Record{N: n, Data: kv.Value}), max(largest, len(kv.Value))
 	}

@@ -102,7 +102,7 @@ func TestNoSpace(t *testing.T) {
 }
 
 func TestOtherServersAreNoEmptyLog(t *testing.T) {
-	for status, advice := range map[int]string{200: "does not answer like etcd", 404: "enable-grpc-gateway", 502: "502 Bad Gateway"} {
+	for status, advice := range map[int]string{200: "does not appear to be an etcd", 404: "enable-grpc-gateway", 502: "502 Bad Gateway"} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "{}", status) }))
 		conform.Refuses(t, open(t, Options{}, server.URL), 1, advice)
 		server.Close()

@@ -52,7 +52,7 @@ func (e *refusal) Error() string {
 	case e.says("permission denied"):
 		return e.Message + ": control.username needs readwrite on the prefix /weir/NAME/, where NAME is control.name"
 	case e.says("CommonName"):
-		return e.Message + ": use a client certificate without a common name, and control.username"
+		return e.Message + ": use a client certificate without a common name, and set control.username"
 	case e.status == http.StatusNotFound:
 		return e.Message + ": use the client URL of etcd 3.4 or later, with enable-grpc-gateway: true"
 	}
@@ -69,21 +69,21 @@ func (c *client) likelyCause(endpoint string, err error) string {
 	refusesCertificate := says("tls: bad certificate", "tls: certificate required", "tls: unknown certificate", "tls: expired certificate")
 	switch {
 	case refusesCertificate && c.options.Cert == "":
-		return ": etcd wants a client certificate: set control.cert and control.key"
+		return ": etcd requires a client certificate: set control.cert and control.key"
 	case refusesCertificate:
-		return ": etcd refuses the client certificate in control.cert: it must be valid now, allow client authentication, " +
-			"and come from an authority in etcd's --trusted-ca-file"
+		return ": etcd rejected the client certificate in control.cert: it must be currently valid, allow client authentication, " +
+			"and be signed by a CA in etcd's --trusted-ca-file"
 	case says("malformed HTTP") && plain && says(`"\x15\x03`):
-		return ": etcd speaks TLS there: write https:// in control.etcd"
+		return ": this etcd port uses TLS: use https:// in control.etcd"
 	case says("malformed HTTP"):
-		return ": this port speaks only gRPC, TLS or another protocol: check the scheme in control.etcd, and name etcd's client port, " +
-			"or that of --listen-client-http-urls if it is set"
+		return ": this port speaks only gRPC, TLS or another protocol: check the scheme in control.etcd, and use etcd's client port, " +
+			"or the port in --listen-client-http-urls if it is set"
 	case says("does not look like a TLS handshake"):
-		return ": etcd speaks no TLS there: write http:// in control.etcd"
+		return ": this etcd port does not use TLS: use http:// in control.etcd"
 	case says("x509: certificate signed by unknown authority"):
-		return ": put the authority of etcd's certificate in control.ca"
+		return ": set control.ca to the CA that signed etcd's certificate"
 	case plain && says("EOF", "connection reset", "forcibly closed"):
-		return ": if etcd is running, it may speak TLS there: write https:// in control.etcd"
+		return ": if etcd is running, this port may require TLS: use https:// in control.etcd"
 	}
 	return ""
 }

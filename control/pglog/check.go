@@ -13,11 +13,11 @@ const (
 	// obstacle writes nothing, and leaves no error in the server's log.
 	obstacle = `SELECT reason FROM (SELECT CASE
 		WHEN current_setting('transaction_read_only') = 'on'
-			THEN 'PostgreSQL is read-only: name the primary in control.postgres, or turn default_transaction_read_only off'
+			THEN 'PostgreSQL is read-only: point control.postgres at the primary, or turn default_transaction_read_only off'
 		WHEN NOT has_any_column_privilege(to_regclass('weir_control'), 'INSERT')
-			THEN 'the role may not insert into weir_control: have a DBA run what ` + "`weir control migrations`" + ` prints'
+			THEN 'the role may not insert into weir_control: ask a DBA to run the SQL that ` + "`weir control migrations`" + ` prints'
 		WHEN to_regclass('weir_control') IS NULL AND NOT has_schema_privilege(current_schema(), 'CREATE')
-			THEN 'the role may not create the table weir_control: have a DBA run what ` + "`weir control migrations`" + ` prints'
+			THEN 'the role may not create the table weir_control: ask a DBA to run the SQL that ` + "`weir control migrations`" + ` prints'
 		END) AS found (reason) WHERE reason IS NOT NULL`
 
 	nameFleet = `SELECT set_config('weir.fleet', $1::text, true)`

@@ -31,8 +31,7 @@ func Migrations(inSchema string, roles []string) string {
 // Home says which schema the log uses, and what is amiss about it. A place's ID is a control.Position's Log.
 func (l *Log) Home() *postgres.Home { return l.db.Home() }
 
-var errRestoring = errors.New("waiting for a restore: the table weir_control lacks its primary key: " +
-	"finish the restore, or drop the table to start afresh")
+var errRestoring = errors.New("waiting for a restore: the table weir_control has no primary key: finish the restore, or drop the table to start over")
 
 // location is where the log is, or will be created.
 type location struct {
@@ -77,7 +76,7 @@ func (l *Log) locate(ctx context.Context) (location, error) {
 		home.Use(postgres.Place{ID: id, Schema: choice.Schema})
 	} else if slices.ContainsFunc(home.Own(), func(p postgres.Place) bool { return p.ID != "" }) {
 		choice.Warnings = append(choice.Warnings, "the schema "+choice.Schema+" has none of this fleet's changes: "+
-			"if a dump is being restored, wait for it; otherwise start afresh with `weir control restore` or `weir control accept`")
+			"if a dump is being restored, wait for it; otherwise start over with `weir control restore` or `weir control accept`")
 	}
 	home.Enter(choice)
 	l.hasTable.Store(exists)

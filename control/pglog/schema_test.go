@@ -39,7 +39,7 @@ func secondFleet(t *testing.T, pg *servers.Postgres) {
 	production := storeOn(open(t, pg.DSN, "weir"))
 	change(t, production, "production", nil)
 	log := open(t, dsn, "weir")
-	conform.Refuses(t, log, 1, "the schema staging, the first of search_path, does not exist")
+	conform.Refuses(t, log, 1, "the first schema in search_path, staging, does not exist")
 	pg.SQL("CREATE SCHEMA staging")
 	defer pg.SQL("DROP SCHEMA staging CASCADE")
 	staging := storeOn(log)

@@ -84,7 +84,7 @@ func (l *Log) do(ctx context.Context, c call) (result, error) {
 		l.refresh.fire()
 		why := s.obstacle()
 		if why != "" && try > 0 && !s.pending() || !backoff.Sleep(ctx, retryEvery) { // the first survey may be outdated
-			return result{}, fmt.Errorf("%w: %s", control.ErrAway, cmp.Or(why, "no leader has the support of a majority of the members"))
+			return result{}, fmt.Errorf("%w: %s", control.ErrAway, cmp.Or(why, "no leader has been elected by a majority of the members"))
 		}
 	}
 	return result{}, fmt.Errorf("%w: %w", control.ErrAway, errStopping)

@@ -23,7 +23,7 @@ const (
 	logFile      = "log.db"
 	snapshotsDir = "snapshots" // the library's choice
 	entryHeader  = 13
-	afterLoss    = "this member then gets the log from the others"
+	afterLoss    = "this member will then copy the log from the other members"
 )
 
 // position identifies a Raft entry.
@@ -69,12 +69,12 @@ type disk struct {
 }
 
 func damaged(dir string, err error) error {
-	return fmt.Errorf("%s cannot be used (%w): repair it or move it away; %s", dir, err, afterLoss)
+	return fmt.Errorf("%s cannot be used (%w): repair it or move it aside; %s", dir, err, afterLoss)
 }
 
 func openDisk(dir, name string) (*disk, error) {
 	if dir == "" {
-		return nil, errors.New("a member needs node.data_dir")
+		return nil, errors.New("a Raft member requires node.data_dir")
 	}
 	file, err := store.OpenLog(filepath.Join(dir, logFile), afterLoss)
 	if err != nil {
@@ -102,7 +102,7 @@ func (d *disk) load() error {
 		return err
 	}
 	if json.Unmarshal(records[0].Data, &d.state) != nil || d.state.Format != format || d.state.Numbers == nil || d.state.Values == nil {
-		return errors.New("this version of weir does not know its format")
+		return errors.New("this version of weir does not support its format")
 	}
 	var entries []*raft.Log
 	for _, r := range records[1:] {

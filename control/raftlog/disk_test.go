@@ -37,7 +37,7 @@ func TestEmptyMemberElectsNoStaleOne(t *testing.T) {
 		f.kill(leader + empty)
 		f.wipe(empty)
 		f.start(stale+empty, "abc")
-		f.refuses(stale, "must hear all others before it votes: waiting for "+leader)
+		f.refuses(stale, "must reach all other members before it can vote: waiting for "+leader)
 
 		f.start(leader, "abc") // long enough to be heard, but not to be elected
 		time.Sleep(electionTimeout - retryEvery)

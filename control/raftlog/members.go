@@ -15,7 +15,7 @@ func (s *survey) holdup() string {
 		return ""
 	}
 	enough := majority(s.members, s.joined)
-	return explain("the members change when all have the same control.members", union(s.members, s.voters), func(name string) string {
+	return explain("membership will change once all members have the same control.members", union(s.members, s.voters), func(name string) string {
 		// A voter that is down has no say, as long as the new members have a majority without it.
 		if !s.usable(name) && slices.Contains(s.voters, name) && (enough || !slices.Contains(s.members, name)) {
 			return ""

@@ -48,7 +48,7 @@ type raftLines struct{ log *slog.Logger }
 func (w raftLines) Write(line []byte) (int, error) {
 	_, text, _ := strings.Cut(strings.TrimSpace(string(line)), " ") // drops the time
 	if strings.Contains(text, "failed to take snapshot") {
-		w.log.Warn("the Raft log grows because a snapshot failed", "error", text)
+		w.log.Warn("the Raft log is growing because a snapshot failed", "error", text)
 	} else {
 		w.log.Debug(text)
 	}
@@ -133,7 +133,7 @@ func (n *node) serve(ctx context.Context, c call) (result, error) {
 	case c.Op == opRead:
 		return result{Page: n.fsm.page(c.N)}, nil
 	case !c.writes():
-		return result{}, fmt.Errorf("this version of weir does not know operation %d", c.Op)
+		return result{}, fmt.Errorf("this version of weir does not support operation %d", c.Op)
 	case c.Op == opAppend && c.N <= n.fsm.last():
 		return result{Behind: true}, nil
 	}

@@ -61,7 +61,7 @@ func (l *Log) enter(s *survey) {
 	var err error
 	switch {
 	case s.group == "" && s.members[0] == s.self && s.obstacle() == "":
-		l.options.Log.Info("no gateway has a Raft log, so this member starts one", "members", s.members)
+		l.options.Log.Info("no gateway has a Raft log, so this member is creating one", "members", s.members)
 		err = l.disk.begin(l.options, identity{Name: s.self, Group: rand.Text(), Term: 1}, s.members)
 	case s.leader != "" && s.peers[s.leader].Term == s.term && !s.pending(),
 		s.leader == "" && len(s.voters) > 0 && slices.Equal(filter(s.voters, s.usable), s.voters):
@@ -77,7 +77,7 @@ func (l *Log) enter(s *survey) {
 
 // retire deletes a removed member's log, which would only grow stale.
 func (l *Log) retire(n *node) {
-	l.options.Log.Info("this gateway is no longer a member of the control store, and follows it")
+	l.options.Log.Info("this gateway is no longer a member of the control store, but still receives its changes")
 	l.node.Store(nil)
 	n.close()
 	path := filepath.Join(l.options.Dir, logFile)
@@ -145,7 +145,7 @@ func (l *Log) setDiskErr(err error) {
 		return
 	}
 	if time.Since(l.retryAt) > time.Minute { // a full disk fails again after each reopening
-		l.options.Log.Error("the raft directory is unusable: this gateway serves requests and follows changes, but does not vote", "error", err)
+		l.options.Log.Error("the raft directory is unusable: this gateway serves requests and receives changes, but does not vote", "error", err)
 	}
 	l.retryAt = time.Now().Add(diskRetry)
 	if l.disk != nil {

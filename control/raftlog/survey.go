@@ -82,7 +82,7 @@ func (s *survey) problem(name string) string {
 	case p.Opening:
 		return "it is opening its directory"
 	case p.Group != "" && p.Group != s.group:
-		return "it has the log of another Raft group: stop it and move its raft directory away"
+		return "it has the log of another Raft group: stop it and move its raft directory aside"
 	default:
 		return p.DiskErr
 	}
@@ -102,7 +102,7 @@ func (s *survey) obstacle() string {
 	case s.leader != "" && majority(s.voters, s.usable):
 		return ""
 	case s.group == "":
-		return explain("no reachable gateway has the log, and a first start needs all members", slices.Sorted(maps.Keys(s.peers)), func(name string) string {
+		return explain("no reachable gateway has the log, and all members must be up for the first start", slices.Sorted(maps.Keys(s.peers)), func(name string) string {
 			if slices.Contains(s.members, name) {
 				return s.dissent(name)
 			}
@@ -116,7 +116,7 @@ func (s *survey) obstacle() string {
 	case !majority(s.voters, s.usable):
 		return explain(fmt.Sprintf("a majority needs %d of the %d members", len(s.voters)/2+1, len(s.voters)), s.voters, s.problem)
 	case !majority(s.voters, s.joined):
-		return explain("a member with an empty directory must hear all others before it votes", s.voters, s.problem)
+		return explain("a member with an empty directory must reach all other members before it can vote", s.voters, s.problem)
 	}
 	return ""
 }

@@ -157,7 +157,7 @@ func (t *transport) permit(m message) error {
 	return t.node.disk.err()
 }
 
-var errForgotten = errors.New("the candidate may lack entries that this member had before its directory was emptied")
+var errForgotten = errors.New("the candidate may be missing entries that this member had before its directory was emptied")
 
 // receive passes another member's request to the node.
 func (l *Log) receive(ctx context.Context, m message) (any, error) {

@@ -25,11 +25,12 @@ const (
 
 var (
 	// ErrNoKey means that there is no key to seal with.
-	ErrNoKey = errors.New("the value may hold a secret, and there is no key to encrypt it: set control.seal_keys on every gateway to a key from weir keygen")
+	ErrNoKey = errors.New("the value may contain a secret, but there is no key to encrypt it: " +
+		"set control.seal_keys on every gateway to a key from weir keygen")
 
-	errOtherKey = errors.New("the value is encrypted with a key that this gateway lacks: add that key to control.seal_keys")
+	errOtherKey = errors.New("the value is encrypted with a key that this gateway does not have: add that key to control.seal_keys")
 	errFormat   = errors.New("the value is encrypted in a newer format: upgrade this gateway")
-	errDamaged  = errors.New("the encrypted value is damaged or belongs to another entry: write it again")
+	errDamaged  = errors.New("the encrypted value is damaged or belongs to another entry: set it again")
 )
 
 // Keys seals with its first key and opens with any. It is safe for concurrent use. A nil Keys has no key.

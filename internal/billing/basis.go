@@ -44,8 +44,8 @@ func (b *Biller) basisOf(ctx context.Context, c *catalog, q usage.Query, current
 	}
 	if _, err := c.readVersion(ctx, current, entries[len(entries)-1]); err != nil {
 		entries = all
-		m.findings = append(m.findings, wrongSum(kindRepriced, "pass --current-prices if those are right for it",
-			"the prices that the month had can't be read: %v", err))
+		m.findings = append(m.findings, wrongSum(kindRepriced, "pass --current-prices if today's prices are correct for that month",
+			"cannot read the prices that applied during the month: %v", err))
 	}
 	history, unread := c.readVersions(ctx, current, entries)
 	if len(history) == 0 {
@@ -102,7 +102,7 @@ func (m *basis) freeze(current *version, q usage.Query) {
 	if !reflect.DeepEqual(asOf(v.Prices, q.To), asOf(current.Prices, q.To)) {
 		v.Prices = followRenames(v, current.Prices)
 		m.findings = append(m.findings, notice(kindRepriced,
-			"the prices were edited after the month had ended, and it keeps those that it had: --current-prices applies today's"))
+			"prices were edited after the month ended, so the month keeps its original prices: pass --current-prices to apply today's prices"))
 	}
 }
 

@@ -128,7 +128,7 @@ func (b *Biller) Invoices(ctx context.Context, params url.Values) (*invoice.Stat
 	c := b.refresh(ctx)
 	if len(c.closingsOf(q.From.Format(monthLayout))) > 0 {
 		if currentPrices {
-			return nil, report.Invalid("the month is closed, so its prices can't change: leave out --current-prices")
+			return nil, report.Invalid("the month is closed, so its prices can't change: omit --current-prices")
 		}
 		return b.stored(ctx, c, q)
 	}

@@ -146,7 +146,7 @@ func (c *catalog) fetch(ctx context.Context, e entry) ([]byte, error) {
 		}
 		first = cmp.Or(first, err)
 	}
-	return nil, fmt.Errorf("no intact copy of invoices/%s is at hand: restore it from a backup of any data_dir: %w", e.name, first)
+	return nil, fmt.Errorf("no intact copy of invoices/%s is available: restore it from a backup of any data_dir: %w", e.name, first)
 }
 
 // read is fetch and decode.
@@ -189,14 +189,14 @@ func (c *catalog) flaws() (found []flaw) {
 			case other.month == e.month:
 				what = e.month + " was closed twice"
 			case e.count > 0 && e.first < other.first+other.count:
-				what = other.month + " and " + e.month + " were closed with the same running numbers"
+				what = other.month + " and " + e.month + " were closed with the same invoice numbers"
 			default:
 				continue
 			}
 			found = append(found, flaw{
 				months: []string{other.month, e.month},
 				twice:  other.month == e.month,
-				detail: fmt.Sprintf("%s, at %s and at %s, by gateways that did not know of each other",
+				detail: fmt.Sprintf("%s, at %s and at %s, by gateways that were not aware of each other",
 					what, other.at.Format(time.RFC3339), e.at.Format(time.RFC3339)),
 				fix: "look for customers that were billed twice",
 			})
@@ -262,7 +262,7 @@ func (b *Biller) copy(ctx context.Context, c *catalog, e entry) error {
 		err = errors.Join(err, b.Database.PutDocument(ctx, e.name, content))
 	}
 	if err != nil {
-		return fmt.Errorf("keep a copy of %s: %w", e.name, err)
+		return fmt.Errorf("save a copy of %s: %w", e.name, err)
 	}
 	return nil
 }

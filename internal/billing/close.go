@@ -38,7 +38,7 @@ const (
 // Close stores a month's invoices under their numbers, and returns them. For a closed month it only returns them.
 func (b *Biller) Close(ctx context.Context, o Order) (*invoice.Statement, error) {
 	if o.Month == "" {
-		return nil, report.Invalid("name the month to close, such as 2026-12 or last")
+		return nil, report.Invalid("specify the month to close, such as 2026-12 or last")
 	}
 	q, err := invoice.Parse(b.schema(), url.Values{"month": {o.Month}}, time.Now())
 	if err != nil {
@@ -57,10 +57,10 @@ func (b *Biller) Close(ctx context.Context, o Order) (*invoice.Statement, error)
 			return s, err
 		}
 	}
-	return nil, fmt.Errorf("%w, %d times: close it again", errOvertaken, maxAttempts)
+	return nil, fmt.Errorf("%w (%d attempts): try closing the month again", errOvertaken, maxAttempts)
 }
 
-var errOvertaken = errors.New("another month was closed meanwhile")
+var errOvertaken = errors.New("another month was closed concurrently")
 
 func (b *Biller) tryClose(ctx context.Context, c *catalog, q usage.Query, o Order) (*invoice.Statement, error) {
 	month := q.From.Format(monthLayout)
@@ -97,7 +97,7 @@ func (b *Biller) tryClose(ctx context.Context, c *catalog, q usage.Query, o Orde
 		return nil, err
 	}
 	if len(content) > maxDocument {
-		return nil, Refusal(fmt.Sprintf("the invoices of %s take more than %d MiB compressed", month, maxDocument>>20))
+		return nil, Refusal(fmt.Sprintf("the invoices for %s exceed %d MiB when compressed", month, maxDocument>>20))
 	}
 	name := closedName(month, first, len(d.Invoices), at, content)
 	if err := b.commit(ctx, c, name, content, o.AllowIncomplete); err != nil {
@@ -109,7 +109,7 @@ func (b *Biller) tryClose(ctx context.Context, c *catalog, q usage.Query, o Orde
 	for _, gateway := range slices.Sorted(maps.Keys(held)) {
 		if b.Database == nil && !slices.Contains(held[gateway], name) {
 			b.tell(d.Statement, notice(kindClosing,
-				"%s has no copy of these invoices yet: it does not answer, has no room or data_dir, or runs an older version", gateway))
+				"%s has no copy of these invoices yet: it is not responding, is out of disk space, has no data_dir, or runs an older version", gateway))
 		}
 	}
 	return d.Statement, nil
@@ -124,10 +124,10 @@ func (b *Biller) mayClose(c *catalog, q usage.Query, o Order) error {
 	case len(b.Config().AllPrices()) == 0:
 		return Refusal("this gateway has no prices, so the month would be closed without invoices: add them under prices:, or give a plan a fee")
 	case now.Before(q.To) && !o.Early:
-		return Refusal(fmt.Sprintf("%s is not over until %s: wait, or pass --early, which leaves the rest to the next invoice",
+		return Refusal(fmt.Sprintf("%s is not over until %s: wait, or pass --early to bill the remaining usage on the next invoice",
 			month, q.To.Format(time.RFC3339)))
 	case now.Before(q.From) && len(c.closingsOf(monthAfter(month, -1))) == 0:
-		return Refusal(fmt.Sprintf("%s has not begun, and the month before it is open: check the month", month))
+		return Refusal(fmt.Sprintf("%s has not started, and the previous month is still open: check that you specified the right month", month))
 	}
 	return nil
 }
@@ -137,11 +137,11 @@ func refuseIncomplete(month string, gaps []report.Gap) error {
 	for _, g := range gaps[:min(len(gaps), maxReasons)] {
 		lines = append(lines, fmt.Sprintf("incomplete: %s (%s): %s", g.Gateway, g.Kind, g.Detail))
 		if g.Fix != "" {
-			lines = append(lines, "  to do: "+g.Fix)
+			lines = append(lines, "  to fix: "+g.Fix)
 		}
 	}
 	if len(gaps) > maxReasons {
-		lines = append(lines, fmt.Sprintf("incomplete: %d more; weir invoice lists all", len(gaps)-maxReasons))
+		lines = append(lines, fmt.Sprintf("incomplete: %d more; run weir invoice to list them all", len(gaps)-maxReasons))
 	}
 	return Refusal(strings.Join(lines, "\n"))
 }
@@ -170,7 +170,7 @@ func (b *Biller) commit(ctx context.Context, c *catalog, name string, content []
 	}
 	added, err := b.Database.AddDocument(ctx, name, content, closedPrefix, c.closingNames())
 	if err != nil {
-		return fmt.Errorf("store the invoices: %w; the month may be closed or not, so close it again", err)
+		return fmt.Errorf("store the invoices: %w; the month may or may not be closed, so close it again", err)
 	}
 	if !added {
 		return errOvertaken

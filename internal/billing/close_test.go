@@ -24,8 +24,8 @@ func TestClosedMonthNeverChanges(t *testing.T) {
 		f.use("", "acme", "search", 30)
 		f.use("", "zeta", "search", 110)
 		a.closes(january, "error: is not over")
-		a.closes(Order{Month: "2062-01", Early: true}, "error: has not begun")
-		a.closes(Order{}, "error: name the month")
+		a.closes(Order{Month: "2062-01", Early: true}, "error: has not started")
+		a.closes(Order{}, "error: specify the month")
 		f.start("diskless", "", plainConfig).closes(january, "error: node.data_dir")
 		delete(f.gateways, "diskless")
 		time.Sleep(aMonth)
@@ -136,7 +136,7 @@ func TestSilentGatewayHoldsUpClosing(t *testing.T) {
 		f.start("b", f.TempDir(), plainConfig).silent = true
 		f.use("", "acme", "search", 11)
 		time.Sleep(aMonth)
-		a.closes(january, "error: may be closed already")
+		a.closes(january, "error: may already be closed")
 		a.closes(Order{Month: "2000-01", AllowIncomplete: true}, "2000-01-000001 acme=1.00 !closing ?closing")
 	})
 }

@@ -234,16 +234,16 @@ func (all *customers) findings(billed *subscription.List) (findings []finding) {
 			findings = append(findings, notice(kind, format, some(names)))
 		}
 	}
-	add(kindPlan, later, "no file is known to have had %s in this month, so no plan is billed to them: "+
-		"give since to any that was a customer then")
-	add(kindPlan, left, "these customers have left the file, and are billed until that day: %s. "+
-		"To end a fee earlier, list the customer with since and suspended: true, and without a plan")
-	add(kindRepriced, slices.Collect(maps.Keys(all.redated)), "dates that were edited after the month had ended have changed the plans of %s in it")
-	add(kindRepriced, forgotten, "an earlier file had %s, and the month is billed as if it never had: "+
-		"unless that was a mistake, give each customer since and former_plans")
+	add(kindPlan, later, "no known version of the configuration file listed %s during this month, so no plan is billed to them: "+
+		"set since on any that were customers at the time")
+	add(kindPlan, left, "these customers were removed from the configuration file and are billed up to the day of removal: %s. "+
+		"To stop a fee earlier, list the customer with since, suspended: true and no plan")
+	add(kindRepriced, slices.Collect(maps.Keys(all.redated)), "dates edited after the month ended changed that month's plans for %s")
+	add(kindRepriced, forgotten, "an earlier configuration file listed %s, but the month is billed without those entries: "+
+		"if they were correct, set since and former_plans on each customer")
 	if all.unread != nil {
-		findings = append(findings, wrongSum(kindPlan, "pass --allow-incomplete if that file changed no customer",
-			"an earlier file's customers can't be read: %v", all.unread))
+		findings = append(findings, wrongSum(kindPlan, "pass --allow-incomplete if that file did not change any customers",
+			"cannot read the customers from an earlier configuration file: %v", all.unread))
 	}
 	return findings
 }

@@ -69,7 +69,7 @@ func checksum(content []byte) string {
 
 func (e entry) verify(content []byte) error {
 	if checksum(content) != e.checksum {
-		return fmt.Errorf("%s has a wrong checksum", e.name)
+		return fmt.Errorf("%s has a checksum mismatch", e.name)
 	}
 	return nil
 }

@@ -91,13 +91,13 @@ func (b *Biller) draft(ctx context.Context, c *catalog, m *basis, q usage.Query,
 // findings returns what an open month must say about the closed ones.
 func (c *catalog) findings(month string) (found []finding) {
 	for _, err := range c.failures {
-		found = append(found, wrongSum(kindClosing, "see weir status there, and ask again when it answers",
-			"the month may be closed already, or have late usage: %v", err))
+		found = append(found, wrongSum(kindClosing, "check weir status on that gateway, and try again when it responds",
+			"the month may already be closed or have late usage: %v", err))
 	}
 	for _, f := range c.flaws() {
 		switch {
 		case f.hole && month < f.months[0]:
-			found = append(found, wrongSum(kindClosing, f.fix, "the month may be closed already: %s", f.detail))
+			found = append(found, wrongSum(kindClosing, f.fix, "the month may already be closed: %s", f.detail))
 		case c.concernsLatest(f):
 			found = append(found, notice(kindClosing, "%s: %s", f.detail, f.fix))
 		}

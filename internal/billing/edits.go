@@ -56,7 +56,7 @@ func editOf(v *version, zone *time.Location) string {
 	case v.skipped > 0:
 		return fmt.Sprintf("%d edits up to %s", v.skipped+1, v.since.In(zone).Format(time.RFC3339))
 	}
-	return "the edit of " + v.since.In(zone).Format(time.RFC3339)
+	return "the edit at " + v.since.In(zone).Format(time.RFC3339)
 }
 
 func (v *version) start() time.Time {
@@ -88,7 +88,7 @@ func priceEdits(history []version, q usage.Query) (edits []edit) {
 	}
 	if merged := len(edits) - maxCompared; merged > 0 {
 		edits[merged].before = edits[0].before
-		edits[merged].what += fmt.Sprintf(", with %d before it,", merged)
+		edits[merged].what += fmt.Sprintf(", together with %d before it,", merged)
 		edits = edits[merged:]
 	}
 	return edits
@@ -112,7 +112,8 @@ func (c *catalog) stalePrices(ctx context.Context, own *version, q usage.Query) 
 	if same {
 		return nil
 	}
-	return []finding{wrongSum(kindRepriced, "give this gateway the newer file, or restart it if its own is the right one",
+	return []finding{wrongSum(kindRepriced, "deploy the newer configuration file to this gateway, "+
+		"or restart the gateway if its current file is correct",
 		"this gateway's prices or customers differ from the fleet's last edit, made at %s", fleet.since.In(q.From.Location()).Format(time.RFC3339))}
 }
 
@@ -164,10 +165,10 @@ func (m *basis) effectOf(ctx context.Context, view Usage, e edit, q usage.Query)
 	}
 	what := "usage"
 	if customers != nil {
-		what = "usage and the fees of the days"
+		what = "usage and daily fees"
 	}
 	return []finding{notice(kindRepriced,
-		"%s repriced the %s before %s from %s to %s (invoices changed: %d); an override with from changes only later usage",
+		"%s repriced the %s before %s from %s to %s (invoices changed: %d); to change only later usage, use an override with a from date",
 		e.what, what, usedBefore.To.In(schema.Zone).Format(time.RFC3339), amounts(before), amounts(after), changed)}, nil
 }
 
@@ -217,7 +218,7 @@ func unitChanges(history []version, q usage.Query) (findings []finding) {
 		}
 		if names := changedPolicies(&history[i-1].terms, &v.terms); len(names) > 0 {
 			findings = append(findings, notice(kindUnits,
-				"%s changed what requests count for from then on: see %s", editOf(v, zone), some(names)))
+				"%s changed how later requests are counted: see %s", editOf(v, zone), some(names)))
 		}
 	}
 	for _, text := range slices.Sorted(maps.Keys(warnings)) {

@@ -114,10 +114,10 @@ func (b *Biller) addLate(ctx context.Context, c *catalog, view Usage, d *draft, 
 		case ctx.Err() != nil:
 			return nil, ctx.Err()
 		case !errors.As(err, new(report.Invalid)):
-			s.findings = append(s.findings, wrongSum(kindLate, "see weir status, mend the cause, and ask again",
-				"late usage of %s can't be found: %v", month, err))
+			s.findings = append(s.findings, wrongSum(kindLate, "check weir status, fix the cause, and try again",
+				"cannot determine late usage for %s: %v", month, err))
 		case !isDeleted(err) || month == months[len(months)-1]: // older months are expected to be deleted
-			s.findings = append(s.findings, notice(kindLate, "late usage of %s can't be found any more: %v", month, err))
+			s.findings = append(s.findings, notice(kindLate, "late usage for %s can no longer be determined: %v", month, err))
 		}
 	}
 	addLines(d.Statement, s.lines)
@@ -184,10 +184,10 @@ func (s *lateSearch) search(ctx context.Context, month string) error {
 	}
 	if short := s.settle(open, month, h); len(short) > 0 && !missing { // a gap says it better
 		s.findings = append(s.findings, notice(kindShort,
-			"the usage store has less of %s than was billed, and nothing is credited: %s", month, some(short)))
+			"the usage store shows less usage for %s than was billed, and no credit is issued: %s", month, some(short)))
 	}
 	if n := s.unpriced(again.Unpriced) - s.unpriced(h.Statement.Unpriced); n > 0 {
-		s.findings = append(s.findings, notice(kindLate, "%d requests arrived late for %s, and its prices don't cover them", n, month))
+		s.findings = append(s.findings, notice(kindLate, "%d requests arrived late for %s, but that month's prices don't cover them", n, month))
 	}
 	s.draft.header.Seen[month] = total
 	return nil
@@ -214,14 +214,14 @@ func (s *lateSearch) cannotPrice(ctx context.Context, month string, total usage.
 	s.draft.header.Seen[month] = total
 	switch {
 	case !known:
-		s.findings = append(s.findings, notice(kindLate, "late usage of %s can't be found any more: %v", month, refusal))
+		s.findings = append(s.findings, notice(kindLate, "late usage for %s can no longer be determined: %v", month, refusal))
 	case total.Requests > billed.Requests || total.Units > billed.Units:
-		fix := "bill it by hand from weir usage --month " + month + ", and close this month with --allow-incomplete"
+		fix := "bill it manually using weir usage --month " + month + ", and close this month with --allow-incomplete"
 		s.findings = append(s.findings, wrongSum(kindLate, fix, "%d requests and %d units arrived late for %s, and can't be priced: %v",
 			max(total.Requests-billed.Requests, 0), max(total.Units-billed.Units, 0), month, refusal))
 	case total != billed:
 		s.draft.header.Seen[month] = billed // what comes back is not late
-		s.findings = append(s.findings, notice(kindShort, "the usage store has less of %s than was billed, and nothing is credited", month))
+		s.findings = append(s.findings, notice(kindShort, "the usage store shows less usage for %s than was billed, and no credit is issued", month))
 	}
 	return nil
 }
@@ -275,7 +275,7 @@ func (s *lateSearch) settle(open balance, month string, h *header) (short []stri
 		changedPlan := l.Plan != "" && (l.Measure == config.FeeMeasure || net[key.meterKey] == 0)
 		if net[key.meterKey] <= 0 && !changedPlan {
 			if l.Quantity < 0 {
-				short = append(short, fmt.Sprintf("%q lacks %d %s at %s", key.payer, -l.Quantity, l.Measure, key.name))
+				short = append(short, fmt.Sprintf("%q is short by %d %s for %s", key.payer, -l.Quantity, l.Measure, key.name))
 			}
 			continue
 		}
@@ -291,17 +291,17 @@ func (s *lateSearch) settle(open balance, month string, h *header) (short []stri
 	if late > 0 {
 		s.draft.header.Late = append(s.draft.header.Late, month)
 		s.findings = append(s.findings, notice(kindLate,
-			"plans changed or usage arrived after %s was closed: that is billed here, at that month's prices", month))
+			"plans changed or usage arrived after %s was closed: the difference is billed here at that month's prices", month))
 		for _, g := range s.view.Coverage(h.Statement.From, h.Statement.To).Gaps {
 			if g.Kind == "copied" {
-				s.findings = append(s.findings, wrongSum(kindLate, cmp.Or(g.Fix, "move one copy of usage.db away"),
-					"the late usage of %s may be counted twice: %s: %s", month, g.Gateway, g.Detail))
+				s.findings = append(s.findings, wrongSum(kindLate, cmp.Or(g.Fix, "move one copy of usage.db out of its data directory"),
+					"late usage for %s may be counted twice: %s: %s", month, g.Gateway, g.Detail))
 			}
 		}
 	}
 	if moved > 0 {
 		s.findings = append(s.findings, notice(kindLate,
-			"%d late lines of %s are negative: their quantity now falls into another tier or rate, where it is billed instead", moved, month))
+			"%d late-usage lines for %s are negative: their quantity now falls into another tier or rate, where it is billed instead", moved, month))
 	}
 	return short
 }

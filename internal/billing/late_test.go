@@ -41,7 +41,7 @@ func TestMissingLateUsageIsAGapOfTheNextInvoice(t *testing.T) {
 		}
 		f.sums = all
 		a.shows("2000-03", "")
-		a.closes(february, "error: to do: import it")
+		a.closes(february, "error: to fix: import it")
 
 		f.gaps[0].To = time.Time{} // it touches both months
 		a.shows("2000-02", "!unreached")

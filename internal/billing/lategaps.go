@@ -54,7 +54,7 @@ func except(gaps, known []report.Gap) []report.Gap {
 func (d *draft) addLateGaps() {
 	d.Accepted = append(d.Accepted, except(d.late.Accepted, d.Accepted)...)
 	for _, g := range except(d.late.Gaps, d.Gaps) {
-		g.Detail += "; what came after that month was closed belongs on these invoices"
+		g.Detail += "; usage that arrived after that month was closed belongs on these invoices"
 		d.Gaps = append(d.Gaps, g)
 		d.Complete = false
 		if g.Kind == "unreached" && !slices.Contains(d.Unreached, g.Gateway) {

@@ -62,7 +62,7 @@ func (b *Biller) planFindings(m *basis, q usage.Query) (findings []finding) {
 		return missingPlans(m.customers.during(q), defined)
 	}
 	if why := b.DoubtCustomers(q.To); why != "" {
-		findings = append(findings, wrongSum(kindPlan, "see weir status, fix the cause, and ask again",
+		findings = append(findings, wrongSum(kindPlan, "check weir status, fix the cause, and try again",
 			"this gateway may not know the customers' plans: %s", why))
 	}
 	return slices.Concat(findings, missingPlans(m.plans.Periods, m.terms().pricedPlans()), m.strandedCustomers(q))
@@ -88,8 +88,8 @@ func (m *basis) strandedCustomers(q usage.Query) []finding {
 		return nil
 	}
 	slices.Sort(names)
-	return []finding{wrongSum(kindPlan, "put the plan back, or run weir customers move",
-		"customers are billed for a plan that has left the file: %s", some(names))}
+	return []finding{wrongSum(kindPlan, "restore the plan, or run weir customers move",
+		"customers are billed for a plan that is no longer in the configuration file: %s", some(names))}
 }
 
 // missingPlans finds the plans that customers have and that are not defined.
@@ -104,8 +104,8 @@ func missingPlans(customers map[string][]customer.Period, defined map[string]boo
 	}
 	for _, plan := range slices.Sorted(maps.Keys(missing)) {
 		slices.Sort(missing[plan])
-		findings = append(findings, wrongSum(kindPlan, "keep the plan in the file until its last month is closed",
-			"this gateway's file has no plan %s, so its fee and prices are not billed to %s", plan, some(slices.Compact(missing[plan]))))
+		findings = append(findings, wrongSum(kindPlan, "keep the plan in the configuration file until its last month is closed",
+			"this gateway's configuration file has no plan %s, so its fee and prices are not billed to %s", plan, some(slices.Compact(missing[plan]))))
 	}
 	return findings
 }
@@ -156,5 +156,5 @@ func changedDefaults(history []version, q usage.Query) []finding {
 	}
 	slices.Sort(changed)
 	return []finding{notice(kindRepriced,
-		"default_plan has changed on %s, and the new one prices any usage that has no recorded plan", some(slices.Compact(changed)))}
+		"default_plan changed on %s, and usage with no recorded plan is priced with the new default", some(slices.Compact(changed)))}
 }

@@ -114,11 +114,11 @@ func (n naming) lostPrice(history []version, name, price string, requests int64)
 	names := func(p config.Price) bool { return slices.Contains(n.named(&p), name) }
 	if history[last].since.IsZero() && slices.ContainsFunc(history[last-1].Prices, names) {
 		return wrongSum(kindRenamed, "give all gateways the same configuration",
-			"another gateway's configuration has the %s %s and this one lacks it, so its %d requests lack the price %s",
+			"the %s %s is configured on another gateway but not on this one, so its %d requests are not billed at the price %s",
 			n.by, name, requests, price)
 	}
-	return wrongSum(kindRenamed, fmt.Sprintf("give that price %s: [%s]", n.key, name),
-		"the %s %s is gone, so its %d requests lost the price %s", n.by, name, requests, price)
+	return wrongSum(kindRenamed, fmt.Sprintf("set %s: [%s] on that price", n.key, name),
+		"the %s %s no longer exists, so its %d requests are not billed at the price %s", n.by, name, requests, price)
 }
 
 // followRenames returns a version's prices as if the renames that the current prices declare had always been declared.
@@ -163,8 +163,8 @@ func missingPolicies(history []version, exists map[string]bool, q usage.Query) (
 			continue
 		}
 		said[p.Policy] = true
-		f := notice(kindRenamed, "there is no policy %s, so the price %s bills no new requests", p.Policy, p.Name)
-		f.fix = "give that price former_policies: [" + p.Policy + "], with the new name as its policy or with none"
+		f := notice(kindRenamed, "there is no policy %s, so the price %s does not apply to new requests", p.Policy, p.Name)
+		f.fix = "set former_policies: [" + p.Policy + "] on that price, and either set its policy to the new name or omit it"
 		endedLater := false
 		for i := 1; i < len(history); i++ {
 			if history[i-1].Policies[p.Policy] != "" && history[i].Policies[p.Policy] == "" {
@@ -202,6 +202,6 @@ func unknownRoutes(ctx context.Context, view Usage, history []version, q usage.Q
 	if err != nil || len(requests) == 0 {
 		return nil, err
 	}
-	return []finding{notice(kindRenamed, "there is usage on routes that are not in the configuration: %s. "+
-		"If one had a price of its own, list it in that price's former_routes", some(slices.Sorted(maps.Keys(requests))))}, nil
+	return []finding{notice(kindRenamed, "there is usage on routes that are not in the configuration: %s. If a route had its own price, "+
+		"list the route in that price's former_routes", some(slices.Sorted(maps.Keys(requests))))}, nil
 }

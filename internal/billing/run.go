@@ -82,7 +82,7 @@ func (b *Biller) inspect(ctx context.Context, c *catalog, conf *config.Config) e
 		}
 		for _, f := range slices.Concat(findings, b.planFindings(m, q)) {
 			if f.wrongSum {
-				doubts.addGap(wrongSum(f.Kind, f.fix, "the invoices of %s are wrong: %s", month, f.Detail))
+				doubts.addGap(wrongSum(f.Kind, f.fix, "the invoices for %s are wrong: %s", month, f.Detail))
 			}
 		}
 	}

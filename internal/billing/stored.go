@@ -32,7 +32,7 @@ func (b *Biller) stored(ctx context.Context, c *catalog, q usage.Query) (*invoic
 	h := &headers[0]
 	for _, name := range slices.Sorted(maps.Keys(q.Where)) {
 		if !slices.Contains(h.By, name) {
-			return nil, report.Invalid(fmt.Sprintf("the invoices of %s have no %.64q: they are by %v", month, name, h.By))
+			return nil, report.Invalid(fmt.Sprintf("the invoices for %s cannot be filtered by %.64q: they are grouped by %v", month, name, h.By))
 		}
 	}
 	s := h.Statement
@@ -67,7 +67,7 @@ func selects(q usage.Query, payer map[string]string) bool {
 func (b *Biller) priceAgain(ctx context.Context, view Usage, h *header, plans billedPlans, q usage.Query) (*invoice.Statement, error) {
 	schema := b.schema()
 	if plans.Customers != nil && h.Zone != schema.Zone.String() {
-		return nil, report.Invalid("its plans count days in " + h.Zone + ", and usage.timezone has changed since")
+		return nil, report.Invalid("that month's plan days were counted in " + h.Zone + ", and usage.timezone has changed since then")
 	}
 	schema.By = h.By
 	if zone, err := time.LoadLocation(h.Zone); err == nil {
@@ -113,7 +113,7 @@ func (b *Biller) trace(ctx context.Context, s *invoice.Statement, h *header, q u
 		}
 	}
 	if untraced > 0 {
-		b.tell(s, notice(kindLate, "%d lines have no trace, because their usage has changed since the month was closed", untraced))
+		b.tell(s, notice(kindLate, "%d lines cannot be traced because their usage has changed since the month was closed", untraced))
 	}
 	return nil
 }

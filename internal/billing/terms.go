@@ -139,7 +139,7 @@ func (b *Biller) record(ctx context.Context, c *catalog) error {
 		name := pricesName(at, v.content)
 		keeper, err := b.keep(ctx, name, v.content)
 		if err != nil {
-			return fmt.Errorf("record the prices, so that a later edit is noticed: %w", err)
+			return fmt.Errorf("record the prices to detect later edits: %w", err)
 		}
 		c.add(name, keeper)
 		c.sort()

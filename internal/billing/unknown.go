@@ -68,14 +68,15 @@ func (w *lossWatch) isBilled(name, plan string) bool {
 
 func (w *lossWatch) findings() (found []finding) {
 	if len(w.withdrawn) > 0 {
-		found = append(found, notice(kindPlan, "some requests have the prices of a plan whose fee is not billed, because it was undone "+
-			"or has other dates: %s", some(slices.Sorted(maps.Keys(w.withdrawn)))))
+		found = append(found, notice(kindPlan, "some requests are priced under a plan whose fee is not billed, "+
+			"because the plan change was undone or has different dates: %s", some(slices.Sorted(maps.Keys(w.withdrawn)))))
 	}
 	if len(w.lost) == 0 {
 		return found
 	}
-	return append(found, wrongSum(kindPlan, "restore the control store, or list them in the file with since, and close the month",
-		"there is usage of customers that this gateway doesn't know, or not with that plan, so their fees are not billed: %s",
+	return append(found, wrongSum(kindPlan, "restore the control store, or list the customers in the configuration file with "+
+		"since; then close the month",
+		"usage was recorded for customers that are unknown to this gateway or are on a different plan here, so their fees are not billed: %s",
 		some(slices.Sorted(maps.Keys(w.lost)))))
 }
 
@@ -127,6 +128,6 @@ func (b *Biller) unsharedCustomers(ctx context.Context) []finding {
 	if len(names) == 0 {
 		return nil
 	}
-	return []finding{wrongSum(kindPlan, "ask the gateway that has all customers, or give all gateways the same control: section",
-		"this gateway may lack customers that are stored only at %s", some(names))}
+	return []finding{wrongSum(kindPlan, "query the gateway that has all customers, or give all gateways the same control: section",
+		"this gateway may be missing customers that are stored only on %s", some(names))}
 }

@@ -53,7 +53,7 @@ func Decode(value string) (*Block, error) {
 		return nil, err
 	}
 	if b.Dimension == "" || b.Value == "" {
-		return nil, errors.New("the block names no caller")
+		return nil, errors.New("the block does not identify a client")
 	}
 	return b, nil
 }
@@ -108,7 +108,7 @@ func (b *Block) Problem(rules *request.Rules) string {
 		return "the configuration has no dimension " + b.Dimension
 	}
 	if b.HashKey != "" && b.HashKey != hashKeyOf(rules) {
-		return "its hash was made with another key: block the hash that outputs show today, and set usage.hash_key so that hashes last"
+		return "its hash was computed with a different key: block the hash that weir shows now, and set usage.hash_key to keep hashes stable"
 	}
 	return ""
 }
@@ -134,13 +134,13 @@ func New(rules *request.Rules, dimension, value string) (*Block, error) {
 		for _, d := range rules.Dimensions {
 			names = append(names, d.Name)
 		}
-		return nil, fmt.Errorf("there is no dimension %.64q: write one of %s", dimension, strings.Join(names, ", "))
+		return nil, fmt.Errorf("there is no dimension %.64q: use one of %s", dimension, strings.Join(names, ", "))
 	}
 	d := &rules.Dimensions[i]
 	value = strings.TrimSpace(value)
 	switch {
 	case value == "":
-		return nil, fmt.Errorf("the value is missing: write %s=VALUE", dimension)
+		return nil, fmt.Errorf("the value is missing: use %s=VALUE", dimension)
 	case d.Secret && credential.IsHash(value):
 		return &Block{Dimension: dimension, Value: credential.Shorten(value), HashKey: hashKeyOf(rules)}, nil
 	case d.IsAddress():
@@ -156,7 +156,7 @@ func New(rules *request.Rules, dimension, value string) (*Block, error) {
 	case d.Secret:
 		return ofSecret(rules, dimension, value), nil
 	case len(value) > maxValue:
-		return nil, fmt.Errorf("the value has %d bytes, and the limit is %d", len(value), maxValue)
+		return nil, fmt.Errorf("the value is %d bytes long; the limit is %d", len(value), maxValue)
 	case !utf8.ValidString(value):
 		return nil, errors.New("the value is not UTF-8")
 	}

@@ -25,14 +25,14 @@ func ofPattern(d *request.Dimension, value string) (*Block, error) {
 	}
 	switch {
 	case d.Secret:
-		return nil, fmt.Errorf("the dimension %s is secret, so a block takes only one whole value and no pattern", d.Name)
+		return nil, fmt.Errorf("the dimension %s is secret, so a block must use an exact value, not a pattern", d.Name)
 	case len(value) > maxValue:
-		return nil, fmt.Errorf("the value has %d bytes, and the limit is %d", len(value), maxValue)
+		return nil, fmt.Errorf("the value is %d bytes long; the limit is %d", len(value), maxValue)
 	case d.IsHost() && route.ParseHost(value) != nil:
-		return nil, errors.New("not a valid pattern of hosts: use one such as *.example.org, where * is the whole first label")
+		return nil, errors.New("not a valid host pattern: use one such as *.example.org, where * is the whole first label")
 	case d.IsPath() && route.ParsePath(route.Loosen(value)) != nil:
-		return nil, errors.New("not a valid pattern of paths: use one such as /export/* or /users/:id/*, where * is the whole " +
-			"last segment, or write %2A and %3A for the characters themselves")
+		return nil, errors.New("not a valid path pattern: use one such as /export/* or /users/:id/*, where * is the whole last segment; " +
+			"use %2A and %3A for a literal * and :")
 	}
 	return &Block{Dimension: d.Name, Value: value}, nil
 }

@@ -60,17 +60,17 @@ func CheckName(name string) error {
 	case name == "":
 		return errors.New("the customer's name is missing")
 	case len(name) > MaxName:
-		return fmt.Errorf("the name %.40q… has %d bytes, and the limit is %d", name, len(name), MaxName)
+		return fmt.Errorf("the name %.40q… is %d bytes long; the limit is %d", name, len(name), MaxName)
 	case strings.ContainsFunc(name, unfitForName):
-		return fmt.Errorf("%+q is no customer's name: write letters, digits, spaces, punctuation and symbols, except < > { } \\ and `", name)
+		return fmt.Errorf("%+q is not a valid customer name: use letters, digits, spaces, punctuation and symbols, except < > { } \\ and `", name)
 	case strings.ContainsRune(formulaStarts, first):
-		return fmt.Errorf("%q is no customer's name: remove the first %c, with which a spreadsheet begins a formula", name, first)
+		return fmt.Errorf("%q is not a valid customer name: remove the leading %c, which spreadsheets treat as the start of a formula", name, first)
 	case strings.TrimFunc(name, isBlank) != name:
-		return fmt.Errorf("%+q is no customer's name: begin and end without a space", name)
+		return fmt.Errorf("%+q is not a valid customer name: remove leading and trailing spaces", name)
 	case !strings.ContainsFunc(name, isLetterOrNumber) && first != '_' && first != '-':
-		return fmt.Errorf("%q is no customer's name: write at least one letter or digit", name)
+		return fmt.Errorf("%q is not a valid customer name: include at least one letter or digit", name)
 	case strings.HasPrefix(name, "weir:"):
-		return fmt.Errorf("%q is no customer's name: weir: begins the names that usage reports keep for themselves", name)
+		return fmt.Errorf("%q is not a valid customer name: the weir: prefix is reserved for usage reports", name)
 	}
 	return nil
 }
@@ -92,12 +92,12 @@ func isLetterOrNumber(r rune) bool { return unicode.In(r, unicode.Letter, unicod
 // CheckScopes returns an error unless a key can have these scopes. They have the form of OAuth scopes, without commas.
 func CheckScopes(scopes []string) error {
 	if len(scopes) > MaxScopes {
-		return fmt.Errorf("%d scopes are too many: the limit is %d", len(scopes), MaxScopes)
+		return fmt.Errorf("too many scopes (%d): the limit is %d", len(scopes), MaxScopes)
 	}
 	unfit := func(r rune) bool { return r <= ' ' || r > '~' || strings.ContainsRune(`"\,`, r) }
 	for _, scope := range scopes {
 		if scope == "" || len(scope) > maxScope || strings.ContainsFunc(scope, unfit) {
-			return fmt.Errorf("%.40q is no scope: write 1 to %d ASCII characters without spaces, commas or quotes, such as orders:read",
+			return fmt.Errorf("%.40q is not a valid scope: use 1 to %d ASCII characters without spaces, commas or quotes, such as orders:read",
 				scope, maxScope)
 		}
 	}

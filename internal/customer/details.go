@@ -21,14 +21,14 @@ var detailName = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9_.-]{0,39}$`)
 // CheckDetails returns an error unless a customer can have these details.
 func CheckDetails(details map[string]string) error {
 	if len(details) > MaxDetails {
-		return fmt.Errorf("a customer can have %d details, and these are %d", MaxDetails, len(details))
+		return fmt.Errorf("a customer can have at most %d details, but this one has %d", MaxDetails, len(details))
 	}
 	isControl := func(r rune) bool { return unicode.IsControl(r) && r != '\n' && r != '\r' }
 	size := 0
 	for _, name := range slices.Sorted(maps.Keys(details)) {
 		value := details[name]
 		if !detailName.MatchString(name) {
-			return fmt.Errorf("%.50q is not a valid name for a detail: begin with a letter, and use up to 40 letters, digits and _ . -", name)
+			return fmt.Errorf("%.50q is not a valid detail name: begin with a letter, and use up to 40 letters, digits and _ . -", name)
 		}
 		if !utf8.ValidString(value) || strings.ContainsFunc(value, isControl) {
 			return fmt.Errorf("the detail %s must be UTF-8 text, with no control characters except line breaks", name)
@@ -36,7 +36,7 @@ func CheckDetails(details map[string]string) error {
 		size += len(name) + len(value)
 	}
 	if size > MaxDetailBytes {
-		return fmt.Errorf("the details have %d bytes, and the limit is %d", size, MaxDetailBytes)
+		return fmt.Errorf("the details total %d bytes; the limit is %d", size, MaxDetailBytes)
 	}
 	return nil
 }

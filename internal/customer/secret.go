@@ -65,7 +65,7 @@ func HashOf(secret string) Hash {
 func ParseHash(text string) (h Hash, err error) {
 	raw, err := hex.DecodeString(text)
 	if err != nil || len(raw) != len(h) {
-		return h, errors.New("this is no SHA-256 hash: write its 64 hexadecimal digits, and not the key itself")
+		return h, errors.New("not a valid SHA-256 hash: provide the 64 hexadecimal digits of the hash, not the key itself")
 	}
 	return Hash(raw), nil
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // errSyntax replaces pgconn's messages, which may quote a part of a password.
-var errSyntax = errors.New("the connection string is not valid: write postgres://USER:PASSWORD@HOST:5432/DATABASE?sslmode=verify-full, " +
+var errSyntax = errors.New("the connection string is not valid: use postgres://USER:PASSWORD@HOST:5432/DATABASE?sslmode=verify-full, " +
 	"check the values of its options, and percent-encode characters such as @ / ? % in the password")
 
 // host is one server of a connection string.
@@ -26,7 +26,7 @@ func parse(dsn string) ([]*host, error) {
 	dsn = strings.TrimSpace(dsn)
 	all, err := parseConfig(dsn)
 	if file, ok := errors.AsType[*fs.PathError](err); ok {
-		return nil, fmt.Errorf("the connection string names a file that cannot be read: %w", file)
+		return nil, fmt.Errorf("the connection string refers to a file that cannot be read: %w", file)
 	}
 	if misread(dsn) {
 		return nil, errSyntax
@@ -82,7 +82,7 @@ func withoutValues(err error) error {
 		return err
 	}
 	if name := checkedOption.FindString(reason); name != "" && !strings.Contains(reason, "failed to parse as") {
-		return fmt.Errorf("the option %s is refused, so %w", name, errSyntax)
+		return fmt.Errorf("the option %s was rejected, so %w", name, errSyntax)
 	}
 	return errSyntax
 }

@@ -62,9 +62,9 @@ func Check(dsn string) error {
 func unusableFile(reason string) error {
 	switch {
 	case strings.Contains(reason, "unable to add CA"):
-		return errors.New("the file of sslrootcert has no usable certificate")
+		return errors.New("the sslrootcert file contains no usable certificate")
 	case strings.Contains(reason, "decode sslkey"), strings.Contains(reason, "unable to load cert"):
-		return errors.New("the files of sslcert and sslkey are not a certificate and its key")
+		return errors.New("the sslcert and sslkey files are not a valid certificate and key pair")
 	}
 	return nil
 }

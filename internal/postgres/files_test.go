@@ -26,7 +26,7 @@ func TestUnusableRootKeepsThePreviousOne(t *testing.T) {
 		damage func() error
 		want   string
 	}{
-		{func() error { return os.Truncate(root, 0) }, "sslrootcert has no usable certificate"},
+		{func() error { return os.Truncate(root, 0) }, "sslrootcert file contains no usable certificate"},
 		{func() error { return os.Remove(root) }, "root.pem: no such file"},
 	} {
 		if err := c.damage(); err != nil {

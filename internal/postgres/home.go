@@ -109,7 +109,7 @@ type Choice struct {
 // It fails rather than use what may be another fleet's data.
 func (h *Home) Choose(ctx context.Context, l *Layout, held map[string]string) (Choice, error) {
 	if len(l.Usable) == 0 {
-		return Choice{}, fmt.Errorf("no schema of search_path (%s) exists and may be used: create one, and grant USAGE on it to %s", l.Path, l.User)
+		return Choice{}, fmt.Errorf("search_path (%s) has no existing, accessible schema: create one, and grant USAGE on it to %s", l.Path, l.User)
 	}
 	first := l.Usable[0]
 	missing := l.missingFirst()
@@ -118,24 +118,24 @@ func (h *Home) Choose(ctx context.Context, l *Layout, held map[string]string) (C
 	if schema == "" && later >= 0 {
 		schema = l.find(h.Others(ctx), held)
 	}
-	fix := fmt.Sprintf("the schema %s, the first of search_path, does not exist or %s may not use it", missing, l.User)
+	fix := fmt.Sprintf("the first schema in search_path, %s, does not exist or is not accessible to %s", missing, l.User)
 	if schema == "" && missing != "" && held[first] != "" {
-		return Choice{}, fmt.Errorf("%s: create it and grant USAGE and CREATE, or put %s first if the tables there are this fleet's", fix, first)
+		return Choice{}, fmt.Errorf("%s: create it and grant USAGE and CREATE, or put %s first if its tables belong to this fleet", fix, first)
 	}
 	c := Choice{Schema: cmp.Or(schema, first)}
 	warn := func(format string, args ...any) { c.Warnings = append(c.Warnings, fmt.Sprintf(format, args...)) }
 	switch {
 	case !slices.Contains(l.Usable, c.Schema):
-		return Choice{}, fmt.Errorf("the schema %s, which held this gateway's tables, does not exist or %s may not use it: "+
-			"restore it, or create it to start afresh", c.Schema, l.User)
+		return Choice{}, fmt.Errorf("the schema %s, which contained this gateway's tables, does not exist or is not accessible to %s: "+
+			"restore it, or create it to start over", c.Schema, l.User)
 	case missing != "":
 		warn("%s, so this gateway uses the tables in %s: put that schema first, unless another fleet uses it", fix, c.Schema)
 	case c.Schema != first:
 		warn("this gateway keeps using its tables in the schema %s, although search_path begins with %s: put %[1]s first, "+
-			"or remove it from search_path if those tables are another fleet's", c.Schema, first)
+			"or remove it from search_path if those tables belong to another fleet", c.Schema, first)
 	case later >= 0:
 		warn("this gateway uses the schema %s, and ignores the tables in %s, which comes later in search_path: "+
-			"put %[2]s first if they are this fleet's, or else remove it from search_path", first, l.Usable[later])
+			"put %[2]s first if those tables belong to this fleet; otherwise, remove it from search_path", first, l.Usable[later])
 	}
 	return c, nil
 }

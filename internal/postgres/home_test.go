@@ -20,7 +20,7 @@ func TestChoose(t *testing.T) {
 		{path: `"$user", public`, usable: "public", held: inPublic, want: "{public []}"},
 		{path: `"$user", public`, usable: "weir public", want: "{weir []}"},
 		{path: `"$user", public`, usable: "weir public", held: inPublic, own: Place{ID: "p"}, want: "{public [this gateway keeps"},
-		{path: `"$user", public`, usable: "public", held: inPublic, own: Place{ID: "w", Schema: "weir"}, want: "weir, which held"},
+		{path: `"$user", public`, usable: "public", held: inPublic, own: Place{ID: "w", Schema: "weir"}, want: "weir, which contained"},
 		{path: `pg_catalog,"A""b",public`, usable: `A"b public`, want: `{A"b []}`},
 		{path: "Staging,public", usable: "staging public", held: inPublic, want: "{staging [this gateway uses the schema staging, and ignores"},
 		{path: both, usable: "staging public", held: inBoth, own: Place{ID: "p"}, want: "{public [this gateway keeps"},
@@ -28,10 +28,10 @@ func TestChoose(t *testing.T) {
 		{path: both, usable: "staging public", held: inBoth, own: Place{ID: "s"}, peer: Place{ID: "p"}, want: "{staging"},
 		{path: both, usable: "staging public", held: inBoth, own: Place{ID: "s", Schema: "public"}, want: "{staging"}, // they were moved
 		{path: both, usable: "staging public", own: Place{ID: "p", Schema: "public"}, want: "{public"},                // during a restore
-		{path: both, usable: "public", held: inPublic, want: "{ []} the schema staging, the first of search_path, does not exist"},
-		{path: both, usable: "public", held: inPublic, own: Place{ID: "p"}, want: "{public [the schema staging"},
-		{path: both, usable: "public", want: "{public [the schema staging"},
-		{path: "staging", want: "no schema of search_path"},
+		{path: both, usable: "public", held: inPublic, want: "{ []} the first schema in search_path, staging, does not exist"},
+		{path: both, usable: "public", held: inPublic, own: Place{ID: "p"}, want: "{public [the first schema in search_path, staging"},
+		{path: both, usable: "public", want: "{public [the first schema in search_path, staging"},
+		{path: "staging", want: "has no existing, accessible schema"},
 	} {
 		h := &Home{Peers: func(context.Context) []Place { return []Place{c.peer} }}
 		h.Use(c.own)

@@ -187,7 +187,7 @@ func withAddresses(hosts []*host, addresses []string) ([]*host, error) {
 			continue
 		}
 		if _, err := netip.ParseAddr(address); err != nil {
-			return nil, errors.New("the option hostaddr takes IP addresses: give names as host")
+			return nil, errors.New("the option hostaddr accepts only IP addresses: put host names in the host option")
 		}
 		hosts[i].address = address
 		hosts[i].LookupFunc = func(context.Context, string) ([]string, error) { return []string{address}, nil }

@@ -104,8 +104,8 @@ func lifetime(m *model, open opener) {
 		must(m, b.Fold(ctx, m.start.AddDate(0, 0, 12)))
 		must(m, b.Take(ctx, m.next("a", 10))) // late for the folded days
 		m.audit(b)
-		m.refused(b, m.days(0, 5, "hour"), "folded")
-		m.refused(b, usage.Query{From: m.start, To: m.start.Add(time.Hour)}, "folded")
+		m.refused(b, m.days(0, 5, "hour"), "rolled up")
+		m.refused(b, usage.Query{From: m.start, To: m.start.Add(time.Hour)}, "rolled up")
 		must(m, m.ask(b, m.days(2, 5, "hour")))
 	}
 
@@ -124,7 +124,7 @@ func changedZone(m *model, open opener) {
 		must(m, b.Close())
 	}
 	b := open(books.Options{Zone: time.FixedZone("", 1800)})
-	m.refused(b, m.days(0, 5, "hour"), "another usage.timezone")
+	m.refused(b, m.days(0, 5, "hour"), "a different usage.timezone")
 	must(m, m.ask(b, m.days(0, 5, "tenant")))
 }
 
@@ -216,7 +216,7 @@ func move(m *model, server *servers.Postgres) {
 		m.Fatal("the move was not interrupted")
 	}
 	must(m, b.Take(ctx, m.records))
-	m.refused(b, m.days(0, 5, "hour"), "folded")
+	m.refused(b, m.days(0, 5, "hour"), "rolled up")
 	must(m, m.ask(b, m.days(1, 5, "hour", "route")))
 
 	must(m, os.WriteFile(path, copies[1], 0o600))

@@ -106,7 +106,7 @@ func (js Journals) Parts() map[string]Journals {
 }
 
 // ErrOverlap refuses to import sums of which a store has some, because sums can't be split into records again.
-var ErrOverlap = errors.New("the usage store already has some of its records, which would count twice")
+var ErrOverlap = errors.New("the usage store already has some of these records, so they would be counted twice")
 
 // Inventory is a store that can say which records it has, and take in the history of another.
 type Inventory interface {

@@ -21,7 +21,8 @@ func (e *RangeError) Error() string { return e.Reason }
 const MaxSums = 250_000
 
 // ErrTooMany refuses an answer of more than MaxSums.
-var ErrTooMany error = &RangeError{Reason: fmt.Sprintf("the answer has more than %d rows: shorten the range, filter it, or group by less", MaxSums)}
+var ErrTooMany error = &RangeError{Reason: fmt.Sprintf("the result has more than %d rows: shorten the time range, add a filter, "+
+	"or group by fewer dimensions", MaxSums)}
 
 // Scanner is books that answer a query of any size in bounded memory.
 type Scanner interface {
@@ -69,10 +70,11 @@ func (x Index) Plan(q usage.Query, zone *time.Location) (map[time.Time][]Period,
 			continue
 		}
 		start, fits := place(p.Span)
-		reason, whole := "usage from %s to %s is stored as one hour: ask for whole hours", p.Span
+		reason, whole := "usage from %s to %s is stored as an hourly total: query whole hours", p.Span
 		switch {
 		case x.Folded[p.Day]:
-			reason, whole = "usage from %s to %s is folded into one day (usage.keep.hours): ask for whole days, and not by hour", p.Day
+			reason, whole = "usage from %s to %s has been rolled up into a daily total (usage.keep.hours): query whole days, "+
+				"and don't group by hour", p.Day
 		case p.IsDay():
 			continue
 		case fits:
@@ -80,7 +82,8 @@ func (x Index) Plan(q usage.Query, zone *time.Location) (map[time.Time][]Period,
 			continue
 		}
 		if DayOf(time.Unix(p.Start, 0), zone) != p.Day {
-			reason = "usage from %s to %s is one sum, stored under another usage.timezone: ask for a range that holds all of it or none, and not by hour or day"
+			reason = "usage from %s to %s was stored as a single total under a different usage.timezone: " +
+				"query a range that includes all or none of it, and don't group by hour or day"
 		}
 		return nil, &RangeError{fmt.Sprintf(reason, show(whole.Start), show(whole.End)), x.Folded[p.Day]}
 	}

@@ -67,7 +67,7 @@ type Gap struct {
 }
 
 func (g Gap) String() string {
-	return fmt.Sprintf("the books lack records %d to %d of gateway %s (journal %s)", g.First, g.Last, g.Gateway, g.Journal)
+	return fmt.Sprintf("the usage store is missing records %d to %d from gateway %s (journal %s)", g.First, g.Last, g.Gateway, g.Journal)
 }
 
 // Gaps remembers the gaps that were reported. The zero value is ready.

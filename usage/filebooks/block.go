@@ -19,7 +19,7 @@ import (
 
 const usualRow = 20 // bytes
 
-var errDamaged = errors.New(fileName + " has sums with a wrong checksum: restore it from a backup, or move it away; " + lost)
+var errDamaged = errors.New(fileName + " has a checksum mismatch: restore it from a backup, or move it aside; " + lost)
 
 func encode(sums []usage.Row) []byte {
 	var labels, rows []byte

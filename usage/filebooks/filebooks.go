@@ -22,7 +22,7 @@ import (
 const (
 	fileName = "usage.db"
 	version  = 2 // has parts, which version 1 would count twice when it merges blocks
-	lost     = "this gateway's recorded usage is then lost"
+	lost     = "this gateway's recorded usage will then be lost"
 
 	// Take merges the recent blocks when they reach either bound.
 	maxRecentBlocks = 300
@@ -75,7 +75,7 @@ func Open(dir string, options books.Options) (*Books, error) {
 func Exist(dir string) bool { return exists(filepath.Join(dir, fileName)) }
 
 func openFile(path string) (*store.Tables, error) {
-	return store.OpenTablesUpTo(version, path, "usage books", lost)
+	return store.OpenTablesUpTo(version, path, "usage store", lost)
 }
 
 // Close closes the file.

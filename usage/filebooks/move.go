@@ -80,10 +80,10 @@ func (m *mover) step(ctx context.Context) error {
 	case exists(moving):
 		err := export(ctx, moving, m.Importer.Import)
 		if errors.Is(err, books.ErrOverlap) {
-			err = fmt.Errorf("%w: move the file away", err)
+			err = fmt.Errorf("%w: move the file aside", err)
 		}
 		if err != nil {
-			return fmt.Errorf("now named %s: %w", filepath.Base(moving), err)
+			return fmt.Errorf("renamed to %s: %w", filepath.Base(moving), err)
 		}
 		return os.Rename(moving, m.path+".moved-"+time.Now().UTC().Format("20060102T150405.000"))
 	case exists(m.path):

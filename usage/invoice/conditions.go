@@ -145,7 +145,7 @@ func (x *conditionIndex) holding(values []string) ([]int, error) {
 		if c := x.conditions[i]; c != nil {
 			holds, err := c.program.Bool(payerValues{values: values})
 			if err != nil {
-				return nil, fmt.Errorf("the condition %s fails: %w", c.source, err)
+				return nil, fmt.Errorf("the condition %s failed: %w", c.source, err)
 			}
 			if !holds {
 				continue

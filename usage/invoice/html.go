@@ -32,7 +32,7 @@ func (s *Statement) HTML() ([]byte, error) {
 	}
 	payer := s.Invoices[0].Payer
 	if slices.ContainsFunc(s.Invoices, func(in Invoice) bool { return !maps.Equal(in.Payer, payer) }) {
-		return nil, report.Invalid(fmt.Sprintf("a page is for one payer, and there are %d invoices: "+
+		return nil, report.Invalid(fmt.Sprintf("an HTML page covers one billing account, but there are %d invoices: "+
 			"choose one with a filter such as --where %s=NAME, or write all pages with --out DIR", len(s.Invoices), firstDimension(s.Invoices)))
 	}
 	var b bytes.Buffer

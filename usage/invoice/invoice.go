@@ -33,9 +33,10 @@ func Parse(s report.Schema, params url.Values, now time.Time) (usage.Query, erro
 	q.By = slices.DeleteFunc(slices.Clone(q.By), func(name string) bool { return slices.Contains(s.By, name) })
 	switch {
 	case params.Has("from") || params.Has("to") || byRoute || byPolicy:
-		err = report.Invalid("tiers count a payer's whole month: choose a month, and filter only by the dimensions of usage.by")
+		err = report.Invalid("price tiers apply to a billing account's usage for a whole month: choose a month, " +
+			"and filter only by the dimensions in usage.by")
 	case err == nil && !slices.Contains([]string{"", usage.ByHour, usage.ByDay}, strings.Join(q.By, ",")):
-		err = report.Invalid("an invoice is traced by hour or by day")
+		err = report.Invalid("an invoice can be traced only by hour or by day")
 	}
 	return q, err
 }

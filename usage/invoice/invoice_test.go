@@ -199,7 +199,7 @@ func TestMeasuresAndPoliciesAddUp(t *testing.T) {
 	if got := fmt.Sprint(s.Totals); got != "map[EUR:4.01 JPY:90071992547409930000]" {
 		t.Error(got)
 	}
-	if u := s.Unpriced; len(u) != 2 || !strings.Contains(u[0].Reason, "no payer") || !strings.Contains(u[1].Reason, "fails") {
+	if u := s.Unpriced; len(u) != 2 || !strings.Contains(u[0].Reason, "no payer") || !strings.Contains(u[1].Reason, "failed") {
 		t.Error(u)
 	}
 }

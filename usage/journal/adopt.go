@@ -29,7 +29,7 @@ func (j *Journal) adopt(unreadable map[string]bool) {
 			_ = s.lock.Close()
 			if !errors.Is(err, filelock.ErrBusy) && !errors.Is(err, fs.ErrNotExist) && !unreadable[name] {
 				unreadable[name] = true
-				j.options.Log.Error("part of a journal cannot be read, and is left as it is", "error", err)
+				j.options.Log.Error("cannot read part of a journal; leaving it in place", "error", err)
 			}
 			continue
 		}
@@ -75,7 +75,7 @@ func (j *Journal) load(s *series) (segments []*segment, err error) {
 			intact += headerSize + len(e.Data)
 		}
 		if intact < len(data) {
-			j.options.Log.Warn("skipping a torn or damaged part of a journal", "file", j.path(g), "bytes", len(data)-intact)
+			j.options.Log.Warn("skipping an incomplete or damaged part of a journal", "file", j.path(g), "bytes", len(data)-intact)
 		}
 		if len(entries) > 0 {
 			last := entries[len(entries)-1]

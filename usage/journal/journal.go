@@ -211,7 +211,7 @@ func (j *Journal) Stats() Stats {
 	size, memory := j.sizeLocked(false)
 	s := Stats{size, j.options.MaxBytes, max(float64(size)/float64(j.options.MaxBytes), float64(memory)/maxMemory), j.err}
 	if !j.busySince.IsZero() && time.Since(j.busySince) > hangsAfter {
-		s.Err = fmt.Errorf("%s does not answer", j.options.Dir)
+		s.Err = fmt.Errorf("%s is not responding", j.options.Dir)
 	}
 	return s
 }
@@ -240,5 +240,5 @@ func (j *Journal) Close(ctx context.Context) error {
 	case j.options.Dir == "":
 		return errNoDirectory
 	}
-	return fmt.Errorf("%s was not written in time", j.options.Dir)
+	return fmt.Errorf("writing to %s timed out", j.options.Dir)
 }

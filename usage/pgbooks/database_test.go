@@ -85,7 +85,7 @@ func secondFleet(s site) {
 	s.take(production, "")
 	s.warns(production, "")
 	staging := s.open(s.db.DSN + path)
-	s.take(staging, "the schema staging, the first of search_path, does not exist")
+	s.take(staging, "the first schema in search_path, staging, does not exist")
 	s.db.SQL("CREATE SCHEMA staging")
 	s.take(staging, "")
 	s.warns(staging, "ignores the tables in public")
@@ -121,7 +121,7 @@ func restoreInSections(s site) {
 	for _, section := range []string{"pre-data", "data", "post-data"} {
 		for _, b := range all {
 			s.take(b, "waiting for a restore")
-			s.warns(b, "start afresh with `weir usage migrations")
+			s.warns(b, "start over with `weir usage migrations")
 		}
 		s.db.Tool("pg_restore", "--exit-on-error", "--section="+section, "-d", s.db.DSN, dump)
 		all = append(all, s.open(s.db.DSN)) // once there are tables, a stranger waits too

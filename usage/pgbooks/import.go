@@ -25,7 +25,7 @@ const (
 )
 
 // errHeld ends the import of a history whose records the database has.
-var errHeld = errors.New("the database has these records")
+var errHeld = errors.New("the database already has these records")
 
 // Import implements books.Importer. The records that a history holds identify it.
 func (b *Books) Import(ctx context.Context, h books.History) error {

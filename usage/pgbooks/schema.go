@@ -83,12 +83,13 @@ func inspect(ctx context.Context, db *postgres.DB) (*contents, error) {
 		return nil, home.Block(err)
 	}
 	if layout.Encoding != "UTF8" && layout.Encoding != "SQL_ASCII" {
-		choice.Warnings = append(choice.Warnings, fmt.Sprintf("the database has the encoding %s, not UTF-8, so a payer's name can be garbled "+
-			"or stop all deliveries: move the tables to a database created with ENCODING 'UTF8'", layout.Encoding))
+		choice.Warnings = append(choice.Warnings, fmt.Sprintf("the database uses the encoding %s, not UTF-8, "+
+			"so a billing account's name can be garbled or block all usage writes: "+
+			"move the tables to a database created with ENCODING 'UTF8'", layout.Encoding))
 	}
 	if c := all[choice.Schema]; slices.ContainsFunc(steps, c.awaitsOwner) {
-		choice.Warnings = append(choice.Warnings, "the SQL views of usage are outdated, and show a row for each plan of a customer: "+
-			"have their owner run "+c.command())
+		choice.Warnings = append(choice.Warnings, "the SQL usage views are outdated and show a separate row for each of a customer's "+
+			"plans: ask their owner to run "+c.command())
 	}
 	home.Enter(choice)
 	return all[choice.Schema], nil
@@ -126,23 +127,24 @@ func (c *contents) check(ctx context.Context, home *postgres.Home) error {
 		if !slices.ContainsFunc(home.Own(), here) && !slices.ContainsFunc(home.Others(ctx), here) {
 			return nil
 		}
-		return fmt.Errorf("%w: the usage tables are gone from the schema %s: restore a dump, or start afresh with %s",
+		return fmt.Errorf("%w: the usage tables are missing from the schema %s: restore a dump, or start over with %s",
 			errRestoring, c.schema, c.command())
 	}
 	if c.Version > len(migrations) {
-		return fmt.Errorf("the usage tables have schema version %d, and this gateway knows only %d: upgrade it", c.Version, len(migrations))
+		return fmt.Errorf("the usage tables have schema version %d, "+
+			"but this gateway supports only up to %d: upgrade the gateway", c.Version, len(migrations))
 	}
 	lack := c.lack()
 	for _, name := range tableNames {
 		if table, exists := c.tables[name]; exists && !table.Readable && lack == "" {
-			return fmt.Errorf("%s may not read %s: have the tables' owner run %s", c.user, name, c.command())
+			return fmt.Errorf("%s does not have permission to read %s: ask the tables' owner to run %s", c.user, name, c.command())
 		}
 	}
 	if lack == "" && (c.ID == "" || c.Version == 0) {
 		lack = identityTable + " or " + versionsTable + " is empty"
 	}
 	if lack != "" {
-		return fmt.Errorf("%w: in the schema %s, %s: finish the restore, or drop all tables weir_usage_* and start afresh with %s",
+		return fmt.Errorf("%w: in the schema %s, %s: finish the restore, or drop all weir_usage_* tables and start over with %s",
 			errRestoring, c.schema, lack, c.command())
 	}
 	return nil
@@ -155,7 +157,7 @@ func (c *contents) lack() string {
 			keys, needed := s.tables[name]
 			switch table, exists := c.tables[name]; {
 			case needed && exists && table.Keys < keys:
-				return name + " lacks a key"
+				return name + " is missing a key"
 			case needed && !exists && (s.version == 1 || c.has(s)):
 				return name + " is missing"
 			}
@@ -181,7 +183,7 @@ func (c *contents) apply(ctx context.Context, db *postgres.DB) error {
 		}
 		err := write(ctx, db, statements...)
 		if postgres.Code(err) == postgres.InsufficientPrivilege {
-			return db.Home().Block(fmt.Errorf("the usage tables need the migration %s: %w: have their owner run %s", s.name, err, c.command()))
+			return db.Home().Block(fmt.Errorf("the usage tables need the migration %s: %w: ask their owner to run %s", s.name, err, c.command()))
 		}
 		if err != nil {
 			return fmt.Errorf("apply the migration %s to the usage tables: %w", s.name, err)

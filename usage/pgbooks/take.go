@@ -82,7 +82,7 @@ func (b *Books) changeJournals(ctx context.Context, journals books.Journals, cha
 	}
 	err = write(ctx, b.writer, append(swaps, statements...)...)
 	if postgres.Code(err) == notNullViolation {
-		return errors.New("another write of the same journal came first; the next attempt skips its records")
+		return errors.New("a concurrent write from the same journal committed first; the next attempt will skip those records")
 	}
 	return err
 }

@@ -24,7 +24,7 @@ func viewsSumOverPlans(s site) {
 	if err := b.Take(s.Context(), []usage.Record{record}); err != nil {
 		s.Fatal(err)
 	}
-	s.warns(b, "views of usage are outdated")
+	s.warns(b, "usage views are outdated")
 	s.take(s.open(s.db.DSN), "")
 	for _, view := range []string{"hourly", "daily", "policies", "monthly"} {
 		if got := s.db.SQL("SELECT requests FROM weir_usage_" + view + ` WHERE dimensions = '{"customer": "acme"}'`); got != "3" {

@@ -18,7 +18,7 @@ const (
 )
 
 // ErrNoBooks says that the configuration gives the books no place.
-var ErrNoBooks = errors.New("this gateway keeps no books: set node.data_dir or usage.postgres")
+var ErrNoBooks = errors.New("this gateway has no usage store: set node.data_dir or usage.postgres")
 
 // opening is one attempt to open the books.
 type opening struct {
@@ -48,7 +48,7 @@ func (r *Recorder) Books() (usage.Books, error) {
 	case <-r.life.Done():
 		return nil, errors.New("the gateway is stopping")
 	case <-time.After(openPatience):
-		return nil, errors.New("the books are still being opened: their disk is slow or does not answer")
+		return nil, errors.New("the usage store is still opening: its disk is slow or not responding")
 	}
 }
 
@@ -125,7 +125,7 @@ func (r *Recorder) fold() {
 		}
 		if err != nil && r.running.Err() == nil {
 			if wait = foldRetry; !retrying {
-				r.log.Warn("the books cannot be folded; trying again each minute", "error", err)
+				r.log.Warn("cannot roll up old usage in the usage store; retrying every minute", "error", err)
 			}
 		}
 	}

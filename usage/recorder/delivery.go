@@ -54,7 +54,7 @@ func (r *Recorder) deliver(name string, due *atomic.Uint64, send sender) *delive
 		reader: r.journal.Reader(name),
 		due:    due,
 		send:   send,
-		status: sink.NewStatus(name, r.log, "a sink is failing; usage records wait in the journal"),
+		status: sink.NewStatus(name, r.log, "a sink is failing; usage records are queued in the journal"),
 		urgent: make(chan struct{}, 1),
 		cancel: cancel,
 		next:   &round{done: make(chan struct{})},
@@ -137,7 +137,7 @@ func (r *Recorder) catchUp(ctx context.Context, d *delivery) (taken bool, _ erro
 
 func (d *delivery) logLosses(log *slog.Logger) {
 	if n := d.reader.Backlog().Dropped; n > d.logged {
-		log.Error("usage records are lost: the journal is full or damaged", "sink", d.name, "records", n-d.logged)
+		log.Error("usage records were lost: the journal is full or damaged", "sink", d.name, "records", n-d.logged)
 		d.logged = n
 	}
 }

@@ -108,7 +108,7 @@ func (r *Recorder) run() {
 		if warnings, fresh := r.warnings(); fresh && time.Since(warned) >= warnEvery {
 			warned = time.Now()
 			for _, w := range warnings {
-				r.log.Warn("usage is at risk", "warning", w)
+				r.log.Warn("usage is at risk of being lost", "warning", w)
 			}
 		}
 	}
@@ -170,7 +170,8 @@ func (r *Recorder) warnings() (all []string, fresh bool) {
 		r.overflow, r.overflowAt = n, time.Now()
 	}
 	if fresh = len(all) > 0 || time.Since(r.overflowAt) < warnEvery; time.Since(r.overflowAt) < warnFor {
-		all = append(all, fmt.Sprintf("%d requests were counted as %s because there are too many payers: check usage.by, or raise usage.payers", r.overflow, usage.Overflow))
+		all = append(all, fmt.Sprintf("%d requests were counted as %s because there are too many billing accounts: "+
+			"check usage.by, or raise usage.payers", r.overflow, usage.Overflow))
 	}
 	return all, fresh
 }
@@ -193,7 +194,7 @@ func (r *Recorder) Close(patience time.Duration) error {
 		if d.reader.Backlog().Pending > 0 {
 			sinks.Go(func() {
 				if err := d.sync(sending); err != nil {
-					r.log.Warn("usage records wait in the journal for the next start", "sink", d.name, "records", d.reader.Backlog().Pending, "error", err)
+					r.log.Warn("pending usage records remain in the journal until the next start", "sink", d.name, "records", d.reader.Backlog().Pending, "error", err)
 				}
 			})
 		}
@@ -219,10 +220,12 @@ func (r *Recorder) Close(patience time.Duration) error {
 func (r *Recorder) JournalWarnings() (all []string) {
 	j := r.journal.Stats()
 	if j.Err != nil {
-		all = append(all, fmt.Sprintf("the usage journal cannot be written, so a restart loses the records that wait: %v: check node.data_dir", j.Err))
+		all = append(all, fmt.Sprintf("the usage journal cannot be written, so pending records will be lost on restart: "+
+			"%v: check node.data_dir", j.Err))
 	}
 	if j.Full >= warnAt {
-		all = append(all, fmt.Sprintf("the usage journal is %.0f%% full, and drops its oldest records when it is full: fix the sink that lags, or raise usage.journal", 100*j.Full))
+		all = append(all, fmt.Sprintf("the usage journal is %.0f%% full and will drop its oldest records when it fills up: "+
+			"fix the lagging sink, or raise usage.journal", 100*j.Full))
 	}
 	return all
 }

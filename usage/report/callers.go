@@ -32,7 +32,7 @@ const (
 const customerDimension = "customer"
 
 // ErrBusy asks a caller to come back after a Round.
-var ErrBusy = errors.New("too many questions about usage")
+var ErrBusy = errors.New("too many usage queries")
 
 // Callers shows payers their own usage. However many ask, it runs one query at a time.
 // Payers that wait with the same question share the next query. It is safe for concurrent use.
@@ -90,9 +90,9 @@ func (c *Callers) Report(ctx context.Context, payer map[string]string, params ur
 	case err != nil:
 		return nil, err
 	case len(schema.strangers(q)) > 0:
-		return nil, Invalid("by takes route, policy, hour and day")
+		return nil, Invalid("the by parameter accepts only route, policy, hour and day")
 	case q.To.Sub(q.From) > callerDays*24*time.Hour:
-		return nil, Invalid(fmt.Sprintf("ask for at most %d days", callerDays))
+		return nil, Invalid(fmt.Sprintf("the time range can be at most %d days", callerDays))
 	}
 	isCustomer := payer[customerDimension] != "" && slices.Contains(schema.By, customerDimension)
 	by := slices.DeleteFunc(slices.Clone(schema.By), func(name string) bool {
@@ -225,7 +225,7 @@ func (b *batch) answer(ctx context.Context, view *View, payers []usage.Payer, in
 	}
 }
 
-var errCallerRows = Invalid(fmt.Sprintf("the answer has more than %d rows: ask for a shorter time, or group by less", callerRows))
+var errCallerRows = Invalid(fmt.Sprintf("the result has more than %d rows: shorten the time range, or group by fewer dimensions", callerRows))
 
 // queryFor returns the batch's query for some payers. For several, it first groups by the dimensions that the question leaves out.
 func (b *batch) queryFor(payers []usage.Payer) usage.Query {

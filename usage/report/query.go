@@ -13,7 +13,7 @@ import (
 // MaxRows bounds an answer. A larger one is refused, never cut short.
 const MaxRows = 200_000
 
-var errTooMany = Invalid(fmt.Sprintf("the answer has more than %d rows: ask for a shorter time, group by less, or filter", MaxRows))
+var errTooMany = Invalid(fmt.Sprintf("the result has more than %d rows: shorten the time range, add a filter, or group by fewer dimensions", MaxRows))
 
 // Query sums all books, in no particular order. Books that fail become a gap, unless all do.
 func (v *View) Query(ctx context.Context, q usage.Query) (sums []usage.Sum, err error) {
@@ -36,7 +36,7 @@ func (v *View) Query(ctx context.Context, q usage.Query) (sums []usage.Sum, err 
 		if bad != nil {
 			v.gaps = append(v.gaps, Gap{Gateway: name, Kind: unreached, Detail: bad.Error()})
 			if failed++; failed == len(v.keepers) {
-				err = fmt.Errorf("read the books of %s: %w", name, bad)
+				err = fmt.Errorf("read the usage store of %s: %w", name, bad)
 			}
 			return
 		}

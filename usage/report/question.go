@@ -80,7 +80,7 @@ func (s Schema) Parse(params url.Values, now time.Time) (q usage.Query, err erro
 	}
 	for name, values := range params {
 		if len(values) > 1 && name != "by" {
-			return q, Invalid(fmt.Sprintf("%.64q is given %d times: give it once", name, len(values)))
+			return q, Invalid(fmt.Sprintf("%.64q appears %d times: specify it only once", name, len(values)))
 		}
 		if slices.Contains(parameters, name) {
 			continue
@@ -141,18 +141,18 @@ func (s Schema) period(params url.Values, now time.Time) (from, to time.Time, er
 	switch month := params.Get("month"); {
 	case month == "":
 	case params.Get("from")+params.Get("to") != "":
-		return from, to, Invalid("give either month, or from and to")
+		return from, to, Invalid("specify either month, or from and to")
 	case month == "last":
 		now = s.month(now, -1)
 	default:
 		if now = read("month", now); err != nil || len(month) != len(monthLayout) {
-			return from, to, Invalid(fmt.Sprintf("%.64q is not a month: write for example 2026-12, or last", month))
+			return from, to, Invalid(fmt.Sprintf("%.64q is not a month: use a value such as 2026-12, or last", month))
 		}
 	}
 	to = read("to", s.month(now, 1))
 	from = read("from", s.month(to.Add(-1), 0))
 	if err == nil && !from.Before(to) {
-		err = Invalid("from must be before to; to is the first moment that is left out")
+		err = Invalid("from must be before to (to is exclusive)")
 	}
 	return time.Unix(books.HourOf(from, s.Zone).Start, 0).In(s.Zone), time.Unix(books.HourOf(to.Add(-1), s.Zone).End, 0).In(s.Zone), err
 }

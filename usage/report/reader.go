@@ -132,7 +132,7 @@ func (r *Reader) status(ctx context.Context) status {
 	if err := r.local.Sync(flushing); err != nil {
 		st := r.local.Stats()
 		s.Gaps = []Gap{{Kind: "undelivered", From: now.Add(-st.Lag - time.Minute),
-			Detail: fmt.Sprintf("%d records wait for the books: %s", st.Pending, cmp.Or(st.Error, err.Error()))}}
+			Detail: fmt.Sprintf("%d records are waiting to be written to the usage store: %s", st.Pending, cmp.Or(st.Error, err.Error()))}}
 	}
 	r.noteDrops()
 	self := service{Last: now}
@@ -144,7 +144,7 @@ func (r *Reader) status(ctx context.Context) status {
 		defer cancel()
 		var err error
 		if s.Books, err = r.local.SharedID(ctx); err != nil {
-			s.Books, s.Gaps = "", append(s.Gaps, Gap{Kind: unreached, Detail: "its database does not answer: " + err.Error()})
+			s.Books, s.Gaps = "", append(s.Gaps, Gap{Kind: unreached, Detail: "its database is not responding: " + err.Error()})
 		} else {
 			r.noteBooks(s.Books)
 		}
@@ -160,7 +160,8 @@ func (r *Reader) status(ctx context.Context) status {
 	}
 	if at := s.Roster.renamedAt(l.account(s.Probe)); !at.IsZero() {
 		s.Gaps = append(s.Gaps, Gap{Kind: renamed, From: s.Roster.Created, To: at,
-			Detail: "usage.by, hash or hash_key was different before " + at.Format(time.RFC3339) + ", so a payer may get two invoices or miss its own prices"})
+			Detail: "usage.by, hash or hash_key was different before " + at.Format(time.RFC3339) + ", so a billing account may get two " +
+				"invoices or not get its custom prices"})
 	}
 	if r.damage != nil {
 		s.Gaps = append(s.Gaps, Gap{Kind: "lost", Detail: r.damage.Error()})

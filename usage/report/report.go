@@ -174,7 +174,7 @@ func (v *View) Check(ctx context.Context, q usage.Query) error {
 		}
 		if !slices.ContainsFunc(sums, func(s usage.Sum) bool { return s.Payer.Get(name) != "" }) {
 			known := slices.Concat(v.schema.By, []string{usage.ByRoute, usage.ByPolicy, usage.ByHour, usage.ByDay})
-			return Invalid(fmt.Sprintf("the books have no %.64q: use %s, or add a dimension to usage.by", name, strings.Join(known, ", ")))
+			return Invalid(fmt.Sprintf("usage is not recorded by %.64q: use %s, or add a dimension to usage.by", name, strings.Join(known, ", ")))
 		}
 	}
 	return nil

@@ -215,7 +215,7 @@ func TestParse(t *testing.T) {
 		"from=yesterday":                         "not a time",
 		"from=2026-12-05&to=2026-12-05":          "before to",
 		"by=hour,day":                            "not both",
-		"tenant=a&tenant=b":                      "give it once",
+		"tenant=a&tenant=b":                      "specify it only once",
 	} {
 		params, _ := url.ParseQuery(query)
 		q, err := schema.Parse(params, time.Date(2026, 12, 31, 20, 0, 0, 0, time.UTC))

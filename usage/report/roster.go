@@ -124,7 +124,7 @@ func readRoster(dir string) (r roster, err error) {
 	path := filepath.Join(dir, rosterFile)
 	err = statefile.Load(path, func(text []byte) error {
 		if json.Unmarshal(text, &r) != nil || r.Version != 1 {
-			return fmt.Errorf("%s is damaged or from a later version: restore or remove it, and restart the gateway", path)
+			return fmt.Errorf("%s is damaged or was written by a newer version of weir: restore or remove it, and restart the gateway", path)
 		}
 		return nil
 	})

@@ -51,13 +51,13 @@ func (v *View) Scan(ctx context.Context, q usage.Query, visit func(usage.Sum)) e
 		switch err := errs[i]; {
 		case err == nil:
 			if err := unpack(ctx, answers[i], visit); err != nil {
-				return fmt.Errorf("read the books of %s: %w", name, err)
+				return fmt.Errorf("read the usage store of %s: %w", name, err)
 			}
 			answers[i] = nil
 		case errors.As(err, new(Invalid)):
 			return err
 		case failed+1 == len(v.keepers):
-			return fmt.Errorf("read the books of %s: %w", name, err)
+			return fmt.Errorf("read the usage store of %s: %w", name, err)
 		default:
 			failed++
 			v.mu.Lock()
@@ -125,7 +125,7 @@ func (s *scans) page(ctx context.Context, request scanRequest) (scanPage, error)
 	} else if kept, ok := s.rests.LoadAndDelete(request.Next); ok {
 		rest = kept.([]byte)
 	} else {
-		return scanPage{}, errors.New("the rest of its answer has expired: ask again")
+		return scanPage{}, errors.New("the remaining results have expired: run the query again")
 	}
 	if len(rest) <= s.pageSize {
 		return scanPage{Bytes: rest}, nil

@@ -48,7 +48,7 @@ func (r *Reader) survey(ctx context.Context, patient bool) (*View, error) {
 	c.Patient = patient
 	if len(c.Stores) == 0 {
 		g := c.Gaps[slices.IndexFunc(c.Gaps, func(g Gap) bool { return g.Kind == unreached })]
-		return nil, fmt.Errorf("read the books of %s: %s", g.Gateway, g.Detail)
+		return nil, fmt.Errorf("read the usage store of %s: %s", g.Gateway, g.Detail)
 	}
 	v := &View{reader: r, schema: r.local.Schema(), gaps: c.Gaps}
 	for _, s := range c.Stores {
@@ -194,7 +194,7 @@ func copies(all []status, known map[string]service) (gaps []Gap) {
 		gaps = append(gaps, Gap{
 			Gateway: r.Name,
 			Kind:    "copied",
-			Detail:  "it and " + other.Roster.Name + " have copies of one data_dir, so usage from before the copy counts twice",
+			Detail:  "it and " + other.Roster.Name + " have copies of the same data_dir, so usage from before the copy is counted twice",
 			From:    r.Created,
 			To:      later(known[other.Roster.Name].Retired, known[r.Name].Retired),
 		})
@@ -236,7 +236,7 @@ func (v *View) coverage(from, to time.Time, exceptKinds ...string) Coverage {
 
 // String returns the gap as a warning.
 func (g Gap) String() string {
-	return fmt.Sprintf("usage of %s is incomplete (%s): %s: see weir usage gaps", g.Gateway, g.Kind, g.Detail)
+	return fmt.Sprintf("usage from %s is incomplete (%s): %s: see weir usage gaps", g.Gateway, g.Kind, g.Detail)
 }
 
 // Touches reports whether the gap overlaps a period.

@@ -101,13 +101,13 @@ func (r *Rules) pools(after time.Duration) (down map[string]bool) {
 				drained++
 			} else if e.BreakerState != "closed" {
 				r.add("breaker_open", alerts.Warning, 0, alerts.Labels{"pool": p.Name, "endpoint": e.Address},
-					"pool %s: the breaker of %s is open", p.Name, e.Address)
+					"pool %s: the circuit breaker for %s is open", p.Name, e.Address)
 			}
 		}
 		for _, l := range p.Lookups {
 			if l.Stale {
 				r.add("discovery_failing", alerts.Warning, after, alerts.Labels{"pool": p.Name, "source": l.Source},
-					"pool %s keeps the endpoints that it last found, because %s can't be looked up: %s", p.Name, l.Source, l.Problem)
+					"pool %s is using its last known endpoints because the lookup of %s failed: %s", p.Name, l.Source, l.Problem)
 			}
 		}
 		if p.Healthy == 0 && (drained == 0 || drained < len(p.Endpoints)) {
@@ -130,15 +130,15 @@ func (r *Rules) tokenKeys(after time.Duration) {
 	}
 	stats := verifier.Stats()
 	severity := alerts.Warning
-	outcome := "the previous keys stay, and tokens signed with a new one are refused"
+	outcome := "the previous keys remain in use, and tokens signed with a new key are refused"
 	if stats.Keys == 0 {
 		severity = alerts.Critical
-		outcome = "no token can be checked"
+		outcome = "tokens cannot be verified"
 	}
 	for _, source := range [][2]string{{"jwks_file", stats.FileError}, {"jwks_url", stats.URLError}} {
 		if key, failure := source[0], source[1]; failure != "" {
 			r.add("jwks_failing", severity, after, alerts.Labels{"source": key},
-				"jwt.%s gives no keys, so %s: %s", key, outcome, failure)
+				"cannot load keys from jwt.%s, so %s: %s", key, outcome, failure)
 		}
 	}
 }
@@ -152,7 +152,7 @@ func (r *Rules) authSources(after time.Duration) {
 		}
 		if s.Error != "" {
 			r.add("auth_failing", severity, after, alerts.Labels{"source": s.Name},
-				"%s %s fails, so %s: %s", kinds[s.Kind], s.Name, s.Outcome, s.Error)
+				"%s %s is failing, so %s: %s", kinds[s.Kind], s.Name, s.Outcome, s.Error)
 		}
 	}
 }
@@ -164,7 +164,7 @@ func (r *Rules) redis(conf *config.Config) {
 	}
 	if time.Since(stats.Loss.Last) < lossShownFor {
 		r.add("counts_lost", alerts.Critical, 0, nil,
-			"Redis %s was found to have lost data at %s, so strict quotas and windows allow again what was spent: turn on appendonly",
+			"Redis %s lost data (detected at %s), so strict quotas and windows no longer count some earlier usage: turn on appendonly",
 			stats.Loss.Address, stats.Loss.Last.UTC().Format("15:04:05 MST"))
 	}
 }
@@ -176,7 +176,7 @@ func (r *Rules) stores(after time.Duration) {
 	}
 	for _, p := range r.from.Secrets() {
 		r.add("secret_stale", alerts.Warning, after, alerts.Labels{"secret": p.Key},
-			"%s keeps its previous value: %s", p.Key, p.Cause)
+			"%s is still using its previous value: %s", p.Key, p.Cause)
 	}
 	for _, s := range r.from.Sinks() {
 		if s.Error != "" && !r.from.IsReceiver(s.Name) {
@@ -184,7 +184,7 @@ func (r *Rules) stores(after time.Duration) {
 		}
 		if s.SetAside > 0 {
 			r.add("events_set_aside", alerts.Warning, 0, alerts.Labels{"sink": s.Name},
-				"sink %s has refused events, %d set aside: list them with weir events set-aside, then resend or discard them",
+				"sink %s refused events (%d set aside): list them with weir events set-aside, then resend or discard them",
 				s.Name, s.SetAside)
 		}
 	}
@@ -209,11 +209,11 @@ func (r *Rules) counts(conf *config.Config) {
 	r.found = slices.Concat(r.found, r.from.CountCopy(), r.from.LostCounts())
 	for _, name := range policies.Crowded(now) {
 		r.add("counts_crowded", alerts.Critical, 0, alerts.Labels{"policy": name},
-			"policy %s has no memory for new keys, so they share a count and are not exact: raise node.limiter_memory", name)
+			"policy %s is out of memory for new keys, so they share one count and their limits are not exact: raise node.limiter_memory", name)
 	}
 	if why := policies.Quotas.Trouble(now); why != "" {
 		r.add("counts_unsaved", alerts.Critical, after, nil,
-			"quota.db cannot be written, so a restart may forget what is spent: %s", why)
+			"quota.db cannot be written, so a restart may lose quota usage: %s", why)
 	}
 	if !slices.ContainsFunc(conf.Policies, func(p config.Policy) bool { return p.Counts() && p.Scope == "cluster" }) {
 		return
@@ -221,15 +221,17 @@ func (r *Rules) counts(conf *config.Config) {
 	unshared := r.from.Fleet.Unshared()
 	if unshared.Alone {
 		r.add("counts_unshared", alerts.Warning, after, alerts.Labels{"peer": conf.Node.Name},
-			"gateway %s has reached no address of cluster.join since its start, so it may lack what was spent: start the others, or check the list", conf.Node.Name)
+			"gateway %s has not reached any address in cluster.join since it started, so its counts may be incomplete: "+
+				"start the other gateways, or check cluster.join", conf.Node.Name)
 	}
 	for _, name := range unshared.Twins {
 		r.add("counts_unshared", alerts.Critical, after, alerts.Labels{"peer": name},
-			"two gateways are named %s and don't hear each other, so shared counts may be exceeded: give each its own node.name", name)
+			"two gateways are named %s and cannot communicate, so shared limits may be exceeded: give each a unique node.name", name)
 	}
 	for _, name := range unshared.Silent {
 		r.add("counts_unshared", alerts.Critical, after, alerts.Labels{"peer": name},
-			"gateway %s does not answer calls about shared counts, so they may be exceeded: check that it runs, and the TCP port of its cluster.bind", name)
+			"gateway %s is not responding to requests for shared counts, so limits may be exceeded: "+
+				"check that it is running and that its cluster.bind TCP port is reachable", name)
 	}
 	for _, name := range unshared.Older {
 		r.add("counts_unshared", alerts.Warning, upgradeTakes, alerts.Labels{"peer": name},
@@ -257,7 +259,8 @@ func (r *Rules) settles(after time.Duration) {
 	for _, u := range r.from.Gateway.Policies.Unsettled(now) {
 		// The condition outlasts the last failure. That time must not count, or a single failure would begin an alert.
 		r.add("settle_failing", alerts.Warning, after+now.Sub(u.Last), alerts.Labels{"policy": u.Policy},
-			"settle of policy %s failed for %d of the recent requests, last because %s: have the endpoint send the cost, or cover this case in settle",
+			"the settle expression of policy %s failed for %d of the recent requests, most recently because %s: "+
+				"make the endpoint report the cost, or handle this case in settle",
 			u.Policy, u.Requests, u.Cause)
 	}
 }
@@ -268,10 +271,11 @@ func (r *Rules) envoyCalls(after time.Duration) {
 		lasting := after + now.Sub(t.Last) // as for settles
 		if t.Domain != "" {
 			r.add("rls_failing", alerts.Critical, lasting, alerts.Labels{"domain": t.Domain},
-				"%d calls of Envoy named the domain %q, which rls lacks, so they were not limited: add that domain, or correct Envoy's filter", t.Calls, t.Domain)
+				"%d calls from Envoy were not limited because their domain %q is not configured under rls: "+
+					"add the domain, or fix Envoy's filter", t.Calls, t.Domain)
 		} else {
 			r.add("rls_failing", alerts.Critical, lasting, nil,
-				"%d calls of Envoy failed, so by default it limits nothing. The last one got: %s", t.Calls, t.Cause)
+				"%d calls from Envoy failed, and by default Envoy allows those requests. Last error: %s", t.Calls, t.Cause)
 		}
 	}
 }
@@ -306,7 +310,7 @@ func (r *Rules) certificates(conf *config.Config) {
 		has := func(c tls.CertInfo) bool { return c.Source == "acme" && strings.EqualFold(c.Names[0], domain) }
 		if conf.TLS.ACME.Enabled && !slices.ContainsFunc(served, has) {
 			r.add("certificate_invalid", alerts.Critical, acmeTimeout, alerts.Labels{"certificate": domain},
-				"ACME has issued no certificate for %s: %s", domain, cmp.Or(r.from.ACMEFailure(domain), "the first order is under way"))
+				"ACME has not issued a certificate for %s: %s", domain, cmp.Or(r.from.ACMEFailure(domain), "the first order is in progress"))
 		}
 	}
 }

@@ -14,13 +14,13 @@ func (r *Rules) plans(after time.Duration) {
 	missing := policies.MissingPlans()
 	for _, plan := range slices.Sorted(maps.Keys(missing)) {
 		r.add("plan_missing", alerts.Warning, after, alerts.Labels{"plan": plan},
-			"the file lacks the plan %s, so its customers (%d) get 403: add it under plans, "+
-				"or find them with weir customers list --plan %[1]s and give them another", plan, missing[plan])
+			"plan %s is not in the configuration file, so its customers (%d) get 403: add it under plans, "+
+				"or find them with weir customers list --plan %[1]s and move them to another plan", plan, missing[plan])
 	}
 	for _, l := range policies.IdleLimits() {
 		r.add("plan_limit_idle", alerts.Warning, after, alerts.Labels{"plan": l.Plan, "policy": l.Policy},
-			"plan %s has a limit for the policy %s, which neither the file nor the control store has: create the policy, "+
-				"or correct the name in the plan", l.Plan, l.Policy)
+			"plan %s sets a limit for policy %s, which is not in the configuration file or the control store: create the policy, "+
+				"or fix the name in the plan", l.Plan, l.Policy)
 	}
 }
 
@@ -40,6 +40,6 @@ func (r *Rules) blocks(after time.Duration) {
 	}
 	if total > 0 {
 		r.add("blocks_inactive", alerts.Warning, after, alerts.Labels{},
-			"blocks have no effect (%d; weir blocks names them), one because %s", total, slices.Min(slices.Collect(maps.Keys(problems))))
+			"some blocks have no effect (%d in total; see weir blocks), for example because %s", total, slices.Min(slices.Collect(maps.Keys(problems))))
 	}
 }

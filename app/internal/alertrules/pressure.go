@@ -14,7 +14,7 @@ import (
 func (r *Rules) unreportedLoad(reasons map[string]string, after time.Duration) {
 	for _, pool := range slices.Sorted(maps.Keys(reasons)) {
 		r.add("load_unreported", alerts.Warning, after, alerts.Labels{"pool": pool},
-			"the load of the endpoints of pool %s is not known, so the endpoints signal has no effect (%s)", pool, reasons[pool])
+			"endpoint load is unknown for pool %s, so the endpoints signal has no effect (%s)", pool, reasons[pool])
 	}
 }
 
@@ -25,7 +25,7 @@ func (r *Rules) unsharedBandwidth(rules []pace.View, peers []permits.Peer, after
 		if rule.Unshared != "" && !reported[rule.Rule] {
 			reported[rule.Rule] = true
 			r.add("bandwidth_unshared", alerts.Warning, after, alerts.Labels{"rule": rule.Rule},
-				"shaping rule %s does not hold for the whole fleet, because %s", rule.Rule, rule.Unshared)
+				"shaping rule %s is not enforced fleet-wide because %s", rule.Rule, rule.Unshared)
 		}
 	}
 	if !slices.ContainsFunc(rules, func(rule pace.View) bool { return rule.Scope == "cluster" }) {
@@ -35,10 +35,11 @@ func (r *Rules) unsharedBandwidth(rules []pace.View, peers []permits.Peer, after
 		switch labels := (alerts.Labels{"peer": peer.Name}); {
 		case peer.Lost:
 			r.add("bandwidth_unshared", alerts.Warning, after, labels,
-				"gateway %s has crashed or is cut off. If it still serves requests, it has the whole bandwidth to itself: check that it runs and can be reached", peer.Name)
+				"gateway %s has crashed or is unreachable. If it is still serving requests, it can use the full bandwidth limit by itself: "+
+					"check that it is running and reachable", peer.Name)
 		case peer.Older:
 			r.add("bandwidth_unshared", alerts.Warning, upgradeTakes, labels,
-				"gateway %s runs an older version of weir, which has the whole bandwidth to itself: upgrade it", peer.Name)
+				"gateway %s runs an older version of weir, which does not share the bandwidth limit: upgrade it", peer.Name)
 		}
 	}
 }

@@ -26,8 +26,8 @@ const (
 
 // failureAdvice explains each telemetry.Failure.
 var failureAdvice = [len(telemetry.Failures{})]string{
-	telemetry.ErrorResponse: "its endpoints respond with server errors: see the application's log",
-	telemetry.NoResponse:    "its endpoints are unreachable, too slow or break off: see weir status and the access log",
+	telemetry.ErrorResponse: "its endpoints are returning server errors: see the application's log",
+	telemetry.NoResponse:    "its endpoints are unreachable, too slow or dropping connections: see weir status and the access log",
 	telemetry.GatewayError:  "the gateway itself cannot serve them: see the reason in the access log",
 }
 
@@ -151,6 +151,6 @@ func (r *Rules) routes(conf *config.Config, down map[string]bool) {
 func (w *routeWindow) describe() string {
 	failed := min(w.sum.Failed.Total(), w.sum.Requests)
 	commonest := slices.Index(w.sum.Failed[:], slices.Max(w.sum.Failed[:]))
-	return fmt.Sprintf("failed %.0f %% of its last %d requests, because %s",
+	return fmt.Sprintf("failed %.0f%% of its last %d requests, because %s",
 		max(1, 100*float64(failed)/float64(w.sum.Requests)), w.sum.Requests, failureAdvice[commonest])
 }

@@ -38,7 +38,7 @@ type Step struct {
 }
 
 // ErrStuck ends a shutdown after the current phase, because the later steps would hang.
-var ErrStuck = errors.New("did not end within shutdown_timeout")
+var ErrStuck = errors.New("did not finish within shutdown_timeout")
 
 // Deadline is the end of shutdown_timeout.
 type Deadline struct{ time.Time }

@@ -146,7 +146,7 @@ func (w *Watcher) checkTLSFiles() map[string]string {
 		sources[f.Source] = true
 		f, err := f.Reread()
 		if err != nil {
-			causes[f.Key] = err.Error() + "; until it is mended, the gateway cannot reload or start"
+			causes[f.Key] = err.Error() + "; until it is fixed, the gateway cannot reload or start"
 		}
 		if err == nil || !w.kept[f.Source] { // after an error, f has what the configuration was loaded with
 			pemfile.Keep(f.Source, f.Content)
@@ -175,7 +175,7 @@ func (w *Watcher) applyLocked(files ...config.SecretFile) error {
 		return err
 	}
 	for _, f := range files {
-		w.options.Log.Info("secret picked up", "key", f.Key, "file", f.Path)
+		w.options.Log.Info("secret reloaded", "key", f.Key, "file", f.Path)
 	}
 	return nil
 }
@@ -187,13 +187,13 @@ func (w *Watcher) publish(rejected map[string]string) {
 		maps.Copy(now, w.options.Unusable())
 	}
 	for _, key := range w.options.Refused() {
-		now[key] = "the server refuses the new password: set it there, or correct it here"
+		now[key] = "the server rejected the new password: set it on the server, or correct the secret"
 	}
 	maps.Copy(now, rejected)
 	before := *w.problems.Swap(&now)
 	for key, cause := range now {
 		if before[key] != cause {
-			w.options.Log.Error("changed secret is not used, keeping the previous one", "key", key, "error", cause)
+			w.options.Log.Error("cannot use the changed secret; keeping the previous value", "key", key, "error", cause)
 		}
 	}
 	for key := range before {

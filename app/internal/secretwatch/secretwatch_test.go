@@ -114,7 +114,7 @@ func TestBadSecretHoldsUpNoOther(t *testing.T) {
 		g.save("token", "hunter2")
 		g.save("password", "two")
 		g.expect("two", token, "admin.tokens[0].token")
-		if log := g.log.String(); strings.Count(log, "is not used") != 1 || strings.Contains(log, "hunter2") {
+		if log := g.log.String(); strings.Count(log, "cannot use the changed secret") != 1 || strings.Contains(log, "hunter2") {
 			t.Errorf("log: %s", log)
 		}
 		g.save("token", "\n")
@@ -137,7 +137,7 @@ func TestFailedApplyIsRetried(t *testing.T) {
 		g.expect("one", token, "the disk is busy")
 		g.busy.Store(false)
 		g.refused.Store(true)
-		g.expect("two", token, "the server refuses")
+		g.expect("two", token, "the server rejected")
 		g.refused.Store(false)
 		g.expect("two", token, "")
 	})

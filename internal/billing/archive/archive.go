@@ -49,7 +49,7 @@ func List(dataDir string) (names []string, err error) {
 		}
 	}
 	if len(names) == 0 {
-		return nil, fmt.Errorf("%s has no %s, usage-journal or usage-runs: name a gateway's node.data_dir", dataDir, storeFile)
+		return nil, fmt.Errorf("%s has no %s, usage-journal or usage-runs: specify a gateway's node.data_dir", dataDir, storeFile)
 	}
 	return names, nil
 }
@@ -83,7 +83,7 @@ func add(archive *tar.Writer, dataDir, name string) error {
 }
 
 // ErrInvalid marks an archive that can't be read.
-var ErrInvalid = errors.New("the body is not a tar archive of a data directory's usage")
+var ErrInvalid = errors.New("the request body is not a tar archive of usage files from a data directory")
 
 // Extract unpacks an archive into an empty directory. It skips files with other names, and calls a half-moved store usage.db.
 func Extract(r io.Reader, dir string) error {
@@ -95,7 +95,7 @@ func Extract(r io.Reader, dir string) error {
 		case errors.Is(err, io.EOF) && files > 0:
 			return nil
 		case errors.Is(err, io.EOF):
-			return fmt.Errorf("%w: it has no usage", ErrInvalid)
+			return fmt.Errorf("%w: it contains no usage data", ErrInvalid)
 		case err != nil:
 			return fmt.Errorf("%w: %w", ErrInvalid, err)
 		}
@@ -127,7 +127,7 @@ func create(path string, content io.Reader) error {
 	}
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if errors.Is(err, fs.ErrExist) {
-		return fmt.Errorf("%w: it has %s twice", ErrInvalid, filepath.Base(path))
+		return fmt.Errorf("%w: it contains %s twice", ErrInvalid, filepath.Base(path))
 	}
 	if err != nil {
 		return err

@@ -13,7 +13,7 @@ import (
 type UnknownGapError string
 
 func (id UnknownGapError) Error() string {
-	return fmt.Sprintf("there is no gap %.40q: weir usage gaps lists them", string(id))
+	return fmt.Sprintf("there is no gap %.40q: run weir usage gaps to list them", string(id))
 }
 
 // Accept closes gaps of the last audit for the whole fleet, and returns them. One that is accepted already keeps its note.
@@ -33,7 +33,7 @@ func (k *Keeper) Accept(ctx context.Context, ids []string, by, note string) ([]r
 		accepted = append(accepted, g.Gap)
 	}
 	if err := k.recordNow(ctx, news); err != nil {
-		return nil, fmt.Errorf("the acceptance holds only until this gateway stops, because it was not saved: %w", err)
+		return nil, fmt.Errorf("cannot save the acceptance, so it lasts only until this gateway stops: %w", err)
 	}
 	return accepted, nil
 }

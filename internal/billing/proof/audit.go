@@ -133,7 +133,7 @@ func (k *Keeper) gatherLedgers(ctx context.Context, c report.Census, e *evidence
 	calling, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	if err := k.awaitDisk(calling); err != nil {
-		gaps = append(gaps, passing(k.Gateway, "its list of runs can't be read", err))
+		gaps = append(gaps, passing(k.Gateway, "its run history can't be read", err))
 	}
 	var failed map[string]error
 	e.answered, failed = k.exchange(calling, c.Provers[1:], k.ledger.pick(k.name))
@@ -152,7 +152,7 @@ func (k *Keeper) gatherLedgers(ctx context.Context, c report.Census, e *evidence
 	}
 	if err := k.shared.sync(calling); err != nil {
 		k.noteIsolation()
-		return append(gaps, passing(k.Gateway, "the list of runs in its database can't be read", err))
+		return append(gaps, passing(k.Gateway, "the run history in its database can't be read", err))
 	}
 	k.awaitHeartbeats(ctx, c.Patient, e)
 	return gaps
@@ -162,7 +162,7 @@ func (k *Keeper) awaitDisk(ctx context.Context) error {
 	select {
 	case <-k.loaded:
 	case <-ctx.Done():
-		return errors.New("the disk does not answer")
+		return errors.New("the disk is not responding")
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -81,7 +81,7 @@ func (k *Keeper) acceptCrashes(ctx context.Context, gaps []gap) {
 			continue
 		}
 		k.accept(g, report.Acceptance{By: acceptedBySetting, At: time.Now().UTC(), Note: g.crash.note}, news)
-		k.Log.Warn("usage.accept_crashes has accepted a gap in usage", "gap", g.ID, "gateway", g.Gateway, "detail", g.Detail)
+		k.Log.Warn("a usage gap was accepted automatically because of usage.accept_crashes", "gap", g.ID, "gateway", g.Gateway, "detail", g.Detail)
 	}
 	if len(news) > 0 {
 		_ = k.recordNow(ctx, news) // the next heartbeat saves the ledger again, and reports the error

@@ -116,7 +116,7 @@ func (d *disk) saveLedger(insist bool) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if !d.loaded {
-		return fmt.Errorf("%s was not read", d.dir)
+		return fmt.Errorf("%s could not be read", d.dir)
 	}
 	found, err := d.findRunsLocked()
 	if err != nil {
@@ -204,7 +204,7 @@ func (k *Keeper) onDisk(ctx context.Context, work func(*disk) error) error {
 	case err := <-done:
 		return err
 	case <-ctx.Done():
-		return fmt.Errorf("%s does not answer", k.disk.dir)
+		return fmt.Errorf("%s is not responding", k.disk.dir)
 	}
 }
 

@@ -51,7 +51,7 @@ type runFile struct {
 }
 
 // errDamaged marks a ledger that can't be decoded.
-var errDamaged = errors.New("is damaged or from a later version")
+var errDamaged = errors.New("is damaged or was written by a newer version of weir")
 
 // readLedger returns an empty ledger if dir has none.
 func readLedger(dir string) (f ledgerFile, err error) {

@@ -27,22 +27,22 @@ const (
 	kindSettings    = "settings"
 )
 
-const importBackup = "run weir usage import DATA_DIR with a copy of its data directory that has this usage"
+const importBackup = "run weir usage import DATA_DIR with a copy of the gateway's data directory that contains this usage"
 
 // remedies say what to do before a gap is accepted, by kind.
 var remedies = map[string]string{
 	kindUnreached:   "start a gateway on its data directory, or run weir usage import DATA_DIR",
-	kindUndelivered: "see weir status at that gateway, and ask again",
-	kindDropped:     "restore a later backup of the usage store, or " + importBackup,
-	kindLost:        "put its usage store back, or " + importBackup,
-	kindKilled:      "look in its log for the cause, and see the setting usage.accept_crashes",
-	kindRestored:    "if a gateway ran in that time, " + importBackup,
+	kindUndelivered: "check weir status on that gateway, and try again",
+	kindDropped:     "restore a newer backup of the usage store, or " + importBackup,
+	kindLost:        "restore the gateway's usage store, or " + importBackup,
+	kindKilled:      "check the gateway's log for the cause, and see the usage.accept_crashes setting",
+	kindRestored:    "if a gateway was running during that time, " + importBackup,
 	kindUnproven:    "check that usage.db was not restored or replaced",
-	kindCopied:      "stop the gateway that has the copy, and move its usage.db away",
-	kindUnjoined:    "correct its cluster.key, cluster.name or node.name; if it is gone, run weir usage import DATA_DIR",
-	kindOverflow:    "raise usage.payers, or bill by a dimension that clients can't make up",
+	kindCopied:      "stop the gateway that has the copy, and move its usage.db aside",
+	kindUnjoined:    "fix the gateway's cluster.key, cluster.name or node.name; if it is gone, run weir usage import DATA_DIR",
+	kindOverflow:    "raise usage.payers, or bill by a dimension that clients can't forge",
 	kindOff:         "make sure that usage.enabled is true now",
-	kindPayers:      "if that was the right setting, put it back; otherwise look for payers with two invoices",
+	kindPayers:      "if the earlier setting was correct, restore it; otherwise, check for billing accounts with two invoices",
 	kindSettings:    "give all gateways the same usage: settings",
 }
 
@@ -108,7 +108,7 @@ func (g *gap) amount() string {
 	case g.Kind == kindCopied:
 		return "usage " + when + " may be too high"
 	case g.Kind == kindPayers || g.Kind == kindOverflow:
-		return requests + " not under the right payer"
+		return requests + " not attributed to the correct billing account"
 	case g.Requests == 0:
 		return "usage " + when + " may be missing"
 	case g.uncounted:

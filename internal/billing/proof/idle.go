@@ -136,7 +136,7 @@ func (k *Keeper) wake(mark idleMark, written <-chan bool) {
 		return
 	}
 	if err := try(mark.cancel); err != nil {
-		k.Log.Warn("the gateway is still marked as idle, so usage that a crash loses now may go unnoticed: check node.data_dir",
+		k.Log.Warn("the gateway is still marked as idle, so usage lost in a crash may go unnoticed: check node.data_dir",
 			"error", errors.Join(unremoved, err))
 	}
 }

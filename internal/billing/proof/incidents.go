@@ -194,20 +194,19 @@ func (s *sighting) gap() gap {
 	g.Requests = s.Requests
 	switch s.Kind {
 	case kindPayers:
-		g.cause = "usage.by, hash or hash_key was different (usage.by was [" + dimensions(s.Subject) + "]), " +
-			"or the file secret in data_dir was lost"
+		g.cause = "usage.by, hash or hash_key was different (usage.by was [" + dimensions(s.Subject) + "]), or the secret file in data_dir was lost"
 	case kindOverflow:
-		g.cause = "there were more payers than usage.payers, so some were counted as " + usage.Overflow
+		g.cause = "there were more billing accounts than usage.payers allows, so some were counted as " + usage.Overflow
 	case kindOff:
 		g.cause = "usage.enabled was false"
 	case kindRestored:
-		g.cause = "its data directory is a copy, so any gateway that ran after the copy was made is forgotten"
+		g.cause = "its data directory is a copy, so there is no record of gateways that ran after the copy was made"
 	case kindUnproven:
-		g.cause = s.Subject + " was damaged, so nothing proves that the usage store is whole"
+		g.cause = s.Subject + " was damaged, so weir cannot verify that the usage store is complete"
 	case kindUnjoined:
-		g.cause = "the gateway at " + s.Subject + " answers, but has another cluster.key or cluster.name"
+		g.cause = "the gateway at " + s.Subject + " responds, but has a different cluster.key or cluster.name"
 		if s.Twin != "" {
-			g.cause = "a second gateway named " + s.Twin + " runs at " + s.Subject + ", and can't join"
+			g.cause = "a second gateway named " + s.Twin + " is running at " + s.Subject + ", and can't join"
 		}
 	}
 	return g

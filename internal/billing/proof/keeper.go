@@ -225,7 +225,7 @@ func (k *Keeper) record(ctx context.Context, news entries, save func(*disk) erro
 	case published:
 		return nil
 	case k.disk == nil && k.shared != nil:
-		return errors.New("the database does not answer, and there is no data_dir")
+		return errors.New("the database is not responding, and there is no data_dir")
 	}
 	return err
 }

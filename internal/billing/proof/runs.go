@@ -136,23 +136,23 @@ func (e *evidence) recordGap(name string, numbers [2]uint64, only, intact bool) 
 	switch {
 	case !arrived && (e.alive[name] || e.waits(name)):
 		g.Kind = kindUndelivered
-		g.cause = "its records have yet to reach the usage store"
+		g.cause = "its records have not reached the usage store yet"
 		g.source = ""
 	case !e.present(r) && !(r.Shared && arrived):
 		g.Kind, g.cause = e.absence(r)
 	case e.absentImporter(r) != nil:
 		g.Kind = kindUnreached
-		g.cause = "it was imported at " + e.absentImporter(r).Gateway + ", whose data directory is out of reach"
+		g.cause = "it was imported on " + e.absentImporter(r).Gateway + ", whose data directory is unreachable"
 	case !arrived && isTail && e.provenCrash(name).length > 0:
 		g.Kind = kindDropped
 		g.cause = "it crashed before its last records reached the journal"
 		g.crash = e.provenCrash(name)
 	case !arrived:
 		g.Kind = kindDropped
-		g.cause = "its records reached neither the journal nor the usage store, as when the disk is full or read-only"
+		g.cause = "its records reached neither the journal nor the usage store, for example because the disk was full or read-only"
 	case intact:
 		g.Kind = kindDropped
-		g.cause = "the usage store lacks records, as after a restore, or a full or damaged journal"
+		g.cause = "the usage store is missing records, for example because of a restore or a full or damaged journal"
 	default:
 		g.Kind = kindLost
 		g.cause = "the usage store was emptied or replaced"
@@ -222,7 +222,7 @@ func (e *evidence) openEnd(name string) (g gap, open bool) {
 	g.To = r.Seen.Add(lastWordWithin)
 	if endedBy := e.known[endedPrefix+name].EndedBy; endedBy.After(r.Seen) {
 		g.Kind = kindKilled
-		g.cause = "it ended without saving its last count, as after kill -9, a power failure or a disk that can't be written"
+		g.cause = "it stopped without saving its final count, for example because of kill -9, a power failure or an unwritable disk"
 		g.To = endedBy
 		g.crash = e.provenCrash(name)
 		return g, true
@@ -230,12 +230,12 @@ func (e *evidence) openEnd(name string) (g gap, open bool) {
 	g.crash = e.presumedCrash(r)
 	if g.crash.length > 0 {
 		g.Kind = kindKilled
-		g.cause = "it has been silent for longer than usage.gone_after, so it counts as crashed"
+		g.cause = "it has been unreachable for longer than usage.gone_after, so it is treated as crashed"
 		return g, true
 	}
 	g.Kind, g.cause = e.absence(r)
 	if e.settings.AcceptCrashes > 0 && g.Kind != kindUnjoined {
-		g.Fix = remedies[g.Kind] + "; it may still be serving, so it counts as crashed only after usage.gone_after"
+		g.Fix = remedies[g.Kind] + "; it may still be serving requests, so it is treated as crashed only after usage.gone_after"
 	}
 	if e.silent[r.Gateway] != nil && e.latestOf(r) {
 		g.To = latest(g.To, e.now) // it may be cut off, and still serve

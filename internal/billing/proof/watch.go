@@ -71,7 +71,8 @@ func (k *Keeper) Warnings(zone *time.Location) (warnings []string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.unsaved != nil && k.Billed() {
-		warnings = append(warnings, fmt.Sprintf("the count that proves usage complete cannot be saved: %v: check node.data_dir", k.unsaved))
+		warnings = append(warnings, fmt.Sprintf("cannot save the request count used to verify that usage is complete: "+
+			"%v: check node.data_dir", k.unsaved))
 	}
 	return warnings
 }

@@ -36,7 +36,7 @@ func parseScopes(cell string) (scopes []string, err error) {
 	for _, item := range strings.FieldsFunc(strings.Join(inner[1:], ""), isScopeSeparator) {
 		parts := element.FindStringSubmatch(item)
 		if parts == nil {
-			return nil, errors.New(`this is not an array of scopes without spaces: write {read,write}, ["read","write"] or read write`)
+			return nil, errors.New(`expected an array of scopes that contain no spaces: use {read,write}, ["read","write"] or read write`)
 		}
 		if !customer.IsNull(item) && item != "None" { // an outer join makes an array of one NULL
 			scopes = append(scopes, strings.Clone(strings.ReplaceAll(strings.Join(parts[1:], ""), `\/`, "/")))
@@ -73,13 +73,13 @@ func (t *table) readSwitch(r role, cell string) (end time.Time, err error) {
 	case isOff:
 		return t.Now, nil
 	case r == asStatus:
-		return end, errors.New("this is not a known status: write active or disabled, or give the column another role with --column")
+		return end, errors.New("unknown status: use active or disabled, or assign the column a different role with --column")
 	case r == asDisabled:
 		if end, err = t.parseTime(cell); err == nil && !end.IsZero() {
 			return end, nil
 		}
 	}
-	return end, errors.New("this is neither true nor false: write one of the two")
+	return end, errors.New("the value must be true or false")
 }
 
 var (
@@ -99,7 +99,7 @@ func (t *table) readExpiry(row *Row, cell string) (time.Time, error) {
 	if m == nil || squeeze(t.columns[t.find(asExpires)].heading) != "ttl" {
 		return t.parseTime(cell)
 	}
-	t.remark(row, "the seconds in ttl count from this import, so the key ends later by the age of the export")
+	t.remark(row, "ttl is counted from the time of this import, not the export, so the key expires later than it originally would have")
 	left, err := time.ParseDuration(m[1] + "s")
 	return t.Now.Add(left), err
 }
@@ -126,8 +126,8 @@ func (t *table) parseTime(cell string) (time.Time, error) {
 	}
 	at, err := config.ParseTime(toRFC3339(yearFirst.ReplaceAllString(strings.ToUpper(cell), "$1-$2-$3")), t.Zone)
 	if err != nil {
-		return at, errors.New("this is not a time: write 2027-12-31, 2027-12-31T09:00, 2027-12-31 09:00:00+05:30 or seconds since 1970, " +
-			"or nothing for never")
+		return at, errors.New("not a valid time: use 2027-12-31, 2027-12-31T09:00, 2027-12-31 09:00:00+05:30 or a Unix timestamp in " +
+			"seconds, or leave the cell empty for no expiry")
 	}
 	return at, nil
 }

@@ -146,7 +146,7 @@ func (t *table) readHeadings(cells []string) (ok bool) {
 		t.useStandIn(asKey, standIns[asKey]...)
 	}
 	if t.faults == nil && t.find(asCustomer) < 0 {
-		t.fault(0, "there is no column customer: %s. If it has another heading, add --column HEADING=customer", columnsAdvice)
+		t.fault(0, "there is no customer column: %s. If the column has a different heading, add --column HEADING=customer", columnsAdvice)
 	}
 	if t.faults != nil {
 		return false
@@ -158,7 +158,7 @@ func (t *table) readHeadings(cells []string) (ok bool) {
 		case c.heading != "" && c.role == "":
 			t.placeUnknown(i)
 		case c.role != "" && !c.role.mayRepeat() && t.find(c.role) < i:
-			t.fault(i, "column %d is a second column for %s: add --column %[1]d=ignore, or --column %[3]d=ignore", i+1, c.role, t.find(c.role)+1)
+			t.fault(i, "column %d is a duplicate %s column: add --column %[1]d=ignore, or --column %[3]d=ignore", i+1, c.role, t.find(c.role)+1)
 		}
 	}
 	return t.faults == nil
@@ -170,7 +170,7 @@ func (t *table) choose(choice string, hasHeadings bool) {
 	heading := choice[:max(split, 0)]
 	r := role(strings.ToLower(choice[split+1:]))
 	if squeeze(heading) == "" || !slices.Contains(roles, r) {
-		t.fault(0, "--column %.60q: write HEADING=ROLE, where ROLE is one of %s", choice, strings.Trim(fmt.Sprint(roles), "[]"))
+		t.fault(0, "--column %.60q: use HEADING=ROLE, where ROLE is one of %s", choice, strings.Trim(fmt.Sprint(roles), "[]"))
 		return
 	}
 	found := false
@@ -195,7 +195,7 @@ func (t *table) useStandIn(r role, candidates ...string) {
 		})
 		if i >= 0 {
 			t.columns[i].role = r
-			t.warn("the column %q is read as %s: --column HEADING=%[2]s chooses another", t.columns[i].heading, r)
+			t.warn("the column %q is read as %s: use --column HEADING=%[2]s to choose a different column", t.columns[i].heading, r)
 			return
 		}
 	}
@@ -222,10 +222,10 @@ func (t *table) placeUnknown(i int) {
 	c := &t.columns[i]
 	switch {
 	case t.find(asKey) < 0 && t.find(asHash) < 0:
-		t.fault(i, "column %d has an unknown heading, and no column has keys: add --column %[1]d=key, or --column %[1]d=ignore", i+1)
+		t.fault(i, "column %d has an unknown heading, and there is no key column: add --column %[1]d=key, or --column %[1]d=ignore", i+1)
 	case mayRestrict(c.heading):
-		t.fault(i, "column %d has an unknown heading, %.40q, and may restrict the keys: add --column %[1]d=ignore, or give its role "+
-			"in place of ignore: expires, disabled, enabled, status, scopes, plan or key", i+1, c.heading)
+		t.fault(i, "column %d has an unknown heading, %.40q, and may restrict the keys: add --column %[1]d=ignore, "+
+			"or replace ignore with the column's role: expires, disabled, enabled, status, scopes, plan or key", i+1, c.heading)
 	case squeeze(c.heading) == "customid" && t.find(asCustomID) < 0:
 		c.role = asCustomID
 	default:
@@ -243,6 +243,6 @@ func (t *table) warnOfColumns() {
 		}
 	}
 	if names != nil {
-		t.warn("these columns are ignored: %s; if one of them matters, give its role with --column HEADING=ROLE", strings.Join(names, ", "))
+		t.warn("these columns are ignored: %s; to import one, assign it a role with --column HEADING=ROLE", strings.Join(names, ", "))
 	}
 }

@@ -88,8 +88,8 @@ func TestOtherSystemsColumns(t *testing.T) {
 	}
 	expectRefusal(t, "username,custom_id,key\n,acme,"+secret+"\nacme,,other", "keys.csv:2:1: the row has no customer, and its custom_id")
 	expectRefusal(t, "customer,note,key,tags\nacme,one, two,"+secret+",", "column 5 has no heading")
-	expectRefusal(t, "customer,kye\nacme,"+secret, "no column has keys")
-	expectRefusal(t, "tenant,"+secret, "no column has keys")
+	expectRefusal(t, "customer,kye\nacme,"+secret, "no key column")
+	expectRefusal(t, "tenant,"+secret, "no key column")
 	expectRefusal(t, "customer\tkey\tnote\nacme\t\""+secret+"\"\t\"a", "the key is in quotes")
 }
 
@@ -110,7 +110,7 @@ func TestColumnsThatMayRestrictAreNotIgnored(t *testing.T) {
 		}
 	}
 	expectRefusal(t, withCell("a", ""), "no such heading", "b=ignore")
-	expectRefusal(t, withCell("a", ""), "write HEADING=ROLE", "a=expirse")
+	expectRefusal(t, withCell("a", ""), "use HEADING=ROLE", "a=expirse")
 	expectRefusal(t, "acme,"+secret, "must name the columns", "1=customer", "2=key")
 }
 
@@ -154,7 +154,7 @@ func TestTimes(t *testing.T) {
 		}
 	}
 	for _, cell := range []string{"2027-03-01 10:00:00 IST", "2027-02-30 10:00:00+00", "2027-03-01 10:00:00+99", "3600", "20270301", "true"} {
-		expectRefusal(t, withCell("expires", cell), "this is not a time")
+		expectRefusal(t, withCell("expires", cell), "not a valid time")
 	}
 }
 
@@ -192,9 +192,9 @@ func TestKeysWithAScheme(t *testing.T) {
 
 func TestOtherKindsOfFilesAreNamed(t *testing.T) {
 	for text, want := range map[string]string{
-		sample(t, "psql-aligned.txt"):                  "drawn for the screen",
-		sample(t, "mysql-table.txt"):                   "drawn for the screen",
-		"| customer | key |\n|---|---|\n":              "drawn for the screen",
+		sample(t, "psql-aligned.txt"):                  "formatted for display",
+		sample(t, "mysql-table.txt"):                   "formatted for display",
+		"| customer | key |\n|---|---|\n":              "formatted for display",
 		"_format_version: \"3.0\"\nconsumers:\n":       "decK",
 		"# keys\n---\n- customer: acme\n":              "this is YAML",
 		"---\nkeys: []\n":                              "this is YAML",

@@ -85,7 +85,7 @@ func Read(file string, text []byte, o Options) (Table, error) {
 			return Table{}, config.Faults{{File: file, Message: kind}}
 		}
 		if t.faults == nil {
-			return Table{}, config.Faults{{File: file, Message: "it is empty: " + columnsAdvice}}
+			return Table{}, config.Faults{{File: file, Message: "the table is empty: " + columnsAdvice}}
 		}
 		return Table{}, t.faults[:min(len(t.faults), MaxFaults)]
 	}
@@ -133,7 +133,7 @@ func (t *table) next() (cells []string, ok bool) {
 	for {
 		cells, err := t.reader.Read()
 		if parse, broken := errors.AsType[*csv.ParseError](err); broken {
-			message := "a quote is out of place: put the cell in quotes, and double the quotes inside it"
+			message := "misplaced quote: put the cell in quotes, and double the quotes inside it"
 			t.faults = append(t.faults, config.Fault{File: t.file, Line: parse.StartLine, Col: 1, Message: message})
 			return nil, false
 		}
@@ -210,7 +210,7 @@ func (t *table) readRow(cells []string) (row Row) {
 		switch {
 		case r == ignored, cell == "" && !mayBeShifted, r == asRowNumber && strings.Trim(cell, "0123456789") == "":
 		case r == "", r == asRowNumber:
-			t.fault(i, "column %d has no heading: name it, or put a cell that holds a %q in quotes", i+1, t.comma)
+			t.fault(i, "column %d has no heading: add one, or quote any cell that contains %q", i+1, t.comma)
 		case !utf8.ValidString(cell):
 			t.fault(i, "%s: the text is not UTF-8: save the table as \"CSV UTF-8\"", r)
 		default:
@@ -234,20 +234,20 @@ func (t *table) completeRow(row *Row, cells []string) {
 		}
 		row.hasCustomID = true
 		t.byCustomID[row.Customer] = row.Line
-		t.remark(row, "the customer's cell is empty, so its custom_id names it")
+		t.remark(row, "the customer cell is empty, so custom_id is used as the customer's name")
 	}
 	describesKey := row.Name != "" || row.Scopes != nil || !row.Expires.IsZero()
 	switch {
 	case row.Customer == "":
 		t.fault(0, "the row has no customer")
 	case describesKey && !row.HasKey:
-		t.fault(0, "the row describes a key, and has neither key nor sha256")
+		t.fault(0, "the row describes a key but has no key or sha256 value")
 	case row.Disabled && !row.HasKey:
-		t.remark(row, "the row is disabled and has no key, so it is left out; weir customers set suspends a customer")
+		t.remark(row, "the row is disabled and has no key, so it is skipped; to suspend a customer, use weir customers set")
 	case row.HasKey && !row.Disabled:
 		for i, c := range t.columns {
 			if (c.role == asEnabled || c.role == asStatus) && isEmpty(i) && !t.isOnByDefault(c) {
-				t.fault(min(i, len(cells)-1), "%s: the cell is empty, which does not say that the key works: write active or disabled", c.role)
+				t.fault(min(i, len(cells)-1), "%s: the cell is empty, so the key's status is unknown: use active or disabled", c.role)
 			}
 		}
 	}
@@ -260,7 +260,7 @@ func (t *table) isOnByDefault(c column) bool { return squeeze(c.heading) == "ena
 func (t *table) checkCustomIDs() {
 	for _, row := range t.result.Rows {
 		if line, taken := t.byCustomID[row.Customer]; taken && !row.hasCustomID && len(t.faults) < MaxFaults {
-			message := fmt.Sprintf("the row has no customer, and its custom_id is the customer in line %d: give it a name", row.Line)
+			message := fmt.Sprintf("the row has no customer, and its custom_id matches the customer on line %d: add a customer name", row.Line)
 			t.faults = append(t.faults, config.Fault{File: t.file, Line: line, Col: 1, Message: message})
 		}
 	}
@@ -317,21 +317,22 @@ func (t *table) readKey(row *Row, cell string) error {
 		return err
 	}
 	if _, isUnquoted := t.reader.(*unquoted); isUnquoted && strings.HasPrefix(cell, `"`) {
-		return errors.New("the key is in quotes, but a quote elsewhere in the table is out of place: export the table again")
+		return errors.New("the key is in quotes, but a quote elsewhere in the table is misplaced: export the table again")
 	}
 	key, twin := bare, cell
 	switch {
 	case bare != cell && t.KeepScheme:
 		key, twin = cell, bare
-		t.remark(row, "the key keeps the scheme before it, because no route reads keys from Authorization")
+		t.remark(row, "the scheme prefix is stored as part of the key because no route reads keys from the Authorization header")
 	case bare != cell && strings.EqualFold(strings.Fields(cell)[0], "bearer"):
-		t.remark(row, "the scheme Bearer is not stored as part of the key; clients go on sending it in Authorization")
+		t.remark(row, "the Bearer scheme is not stored as part of the key; clients should keep sending it in the Authorization header")
 	case bare != cell:
-		t.remark(row, "the scheme is not stored as part of the key; clients can go on sending it to routes with key: {header: Authorization}")
+		t.remark(row, "the scheme is not stored as part of the key; clients can keep sending it to routes with key: {header: Authorization}")
 	case strings.Contains(cell, " "):
-		t.remark(row, "the key has a space, so it can't be the whole Authorization field, whose first word is a scheme")
+		t.remark(row, "the key contains a space, so it can't be sent as the entire Authorization header, where the first word is read as a scheme")
 	case t.comma == '\t' && strings.Contains(cell, `\\`):
-		t.remark(row, "the key keeps its two backslashes, although the export may have doubled one: CSV has no such escapes")
+		t.remark(row, "the key's double backslash is imported as is, but the export may have escaped a single backslash: "+
+			"export as CSV to avoid escaping")
 	}
 	row.Short = len(bare) < shortKey
 	if key != twin {
@@ -344,7 +345,7 @@ func (t *table) readKey(row *Row, cell string) error {
 // CheckName returns an error unless a key can have this label. It may be empty.
 func CheckName(name string) error {
 	if len(name) > customer.MaxName || strings.ContainsFunc(name, unicode.IsControl) {
-		return fmt.Errorf("a key's name is one line of at most %d bytes", customer.MaxName)
+		return fmt.Errorf("a key name must be a single line of at most %d bytes", customer.MaxName)
 	}
 	return nil
 }
@@ -354,9 +355,9 @@ func (row *Row) setHash(hash customer.Hash) error {
 	case row.Twin != nil && *row.Twin == hash:
 		return nil
 	case row.HasKey && row.Hash != hash:
-		return errors.New("sha256 is not the hash of key: give one of the two")
+		return errors.New("the sha256 value does not match the key: provide only one of them")
 	case hash == customer.HashOf(""):
-		return errors.New("this is the hash of an empty text")
+		return errors.New("this is the hash of an empty string")
 	case hash.IsPlaceholder():
 		return errors.New("this is the hash of a placeholder such as NULL or ****: hash the real key, or leave the cell empty")
 	}
@@ -369,7 +370,7 @@ var rounded = regexp.MustCompile(`^\d([.,]\d+)?E\+\d+$`)
 
 func checkNotRounded(cell string) error {
 	if rounded.MatchString(cell) {
-		return errors.New("a spreadsheet has rounded this to a number: format the column as text, and fill it again")
+		return errors.New("a spreadsheet converted this value to a rounded number: format the column as text, and enter the values again")
 	}
 	return nil
 }
@@ -379,17 +380,17 @@ var generatedLength = len(customer.NewSecret())
 func checkKey(key string) error {
 	switch {
 	case len(key) > maxKey:
-		return fmt.Errorf("the key has %d bytes, and the limit is %d", len(key), maxKey)
+		return fmt.Errorf("the key is %d bytes long; the limit is %d", len(key), maxKey)
 	case strings.ContainsFunc(key, func(r rune) bool { return !unicode.IsPrint(r) }):
-		return errors.New("the key has a line break or an invisible character, which a client would not send")
+		return errors.New("the key contains a line break or an invisible character, which a client would not send")
 	case customer.Generated(key):
 	case strings.EqualFold(key, "bearer"):
 		return errors.New("this is a scheme without a key: export the whole key, or leave the cell empty")
 	case customer.IsPlaceholder(key):
 		return errors.New("this looks like a placeholder, or a masked or truncated key: export the whole key, or leave the cell empty. " +
-			"If it is the whole key, give its hash in the column sha256")
+			"If it is the whole key, put its hash in the sha256 column")
 	case strings.HasPrefix(key, customer.Prefix) && len(key) == generatedLength:
-		return errors.New("the key looks like one of weir's, and its checksum is wrong: copy it again")
+		return errors.New("this looks like a weir API key, but its checksum is wrong: copy it again")
 	}
 	return checkNotRounded(key)
 }

@@ -48,19 +48,19 @@ func TestSpreadsheetsReadTheSame(t *testing.T) {
 func TestFaultsHaveTheirPlaceAndNoKey(t *testing.T) {
 	generated := customer.NewSecret()
 	for text, want := range map[string]string{
-		"":                                     "keys.csv: it is empty",
-		"acme," + secret:                       "keys.csv:1:1: there is no column customer: the first row must name the columns",
-		"key\n" + secret:                       "keys.csv:1:1: there is no column customer",
-		"customer,key,api key\n":               "keys.csv:1:14: column 3 is a second column for key",
+		"":                                     "keys.csv: the table is empty",
+		"acme," + secret:                       "keys.csv:1:1: there is no customer column: the first row must name the columns",
+		"key\n" + secret:                       "keys.csv:1:1: there is no customer column",
+		"customer,key,api key\n":               "keys.csv:1:14: column 3 is a duplicate key column",
 		"customer,key\n\n," + secret:           "keys.csv:3:1: the row has no customer",
-		"customer,sha256\na," + secret:         "keys.csv:2:3: sha256: this is no SHA-256 hash",
+		"customer,sha256\na," + secret:         "keys.csv:2:3: sha256: not a valid SHA-256 hash",
 		"customer,key\na,b," + secret:          "keys.csv:2:5: column 3 has no heading",
-		"customer,key\na,\"" + secret:          "keys.csv:2:1: a quote is out of place",
-		"customer;key\na;1,23457E+19":          "keys.csv:2:3: key: a spreadsheet has rounded",
+		"customer,key\na,\"" + secret:          "keys.csv:2:1: misplaced quote",
+		"customer;key\na;1,23457E+19":          "keys.csv:2:3: key: a spreadsheet converted",
 		"customer,key\nM\xfcller," + secret:    "keys.csv:2:1: customer: the text is not UTF-8",
-		"customer,expires\na,01/02/2027":       "keys.csv:2:3: expires: this is not a time",
+		"customer,expires\na,01/02/2027":       "keys.csv:2:3: expires: not a valid time",
 		"customer,key,scopes\na,,read":         "keys.csv:2:1: the row describes a key",
-		"customer,key\na,\"x\n" + secret + `"`: "keys.csv:2:3: key: the key has a line break",
+		"customer,key\na,\"x\n" + secret + `"`: "keys.csv:2:3: key: the key contains a line break",
 
 		"customer,key\na,sk_live_...abcd": "keys.csv:2:3: key: this looks like a placeholder",
 		"customer,key\nNULL," + secret:    "keys.csv:2:1: the row has no customer",

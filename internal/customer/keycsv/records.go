@@ -84,22 +84,22 @@ func (u *unquoted) FieldPos(cell int) (line, column int) {
 // drawnTable matches the rule above or below the headings of a table for the screen.
 var drawnTable = regexp.MustCompile(`^\s*(.*\n)?[-+|: ]*(-:? ?[+|]|[┌├╭]?─+[┬┼])[-+|: ─┬┼┐┤╮]*\r?\n`)
 
-const drawnAdvice = "this is a table drawn for the screen, not CSV: export it with psql --csv or mysql --batch"
+const drawnAdvice = "this is a table formatted for display, not CSV: export it with psql --csv or mysql --batch"
 
 // otherKinds are the files that people have in place of a table, by how they begin.
 var otherKinds = []struct {
 	start   *regexp.Regexp
 	message string
 }{
-	{regexp.MustCompile(`^PK\x03\x04`), `this is a spreadsheet's workbook or a ZIP archive, not CSV: save the sheet as "CSV UTF-8", or unpack it`},
+	{regexp.MustCompile(`^PK\x03\x04`), `this is a spreadsheet workbook or a ZIP archive, not CSV: save the sheet as "CSV UTF-8", or unpack it`},
 	{regexp.MustCompile(`^.{1,2}\x11.{1,3}\x1a`), `this is an Excel workbook, not CSV: save the sheet as "CSV UTF-8"`},
-	{regexp.MustCompile(`^\x1f.\x08`), "this is compressed with gzip, not CSV: unpack it first"},
+	{regexp.MustCompile(`^\x1f.\x08`), "this is compressed with gzip, not CSV: decompress it first"},
 	{regexp.MustCompile(`^SQLite format 3`), "this is a SQLite database, not CSV: export the table with sqlite3 -csv -header"},
 	{regexp.MustCompile(`^PGDMP`), "this is a PostgreSQL dump, not CSV: restore it, and export the table with psql --csv"},
 	{regexp.MustCompile(`^%PDF-`), "this is a PDF document, not CSV: " + columnsAdvice},
 	{regexp.MustCompile(`\x00`), "this is a binary file, not CSV: " + columnsAdvice},
-	{regexp.MustCompile(`_format_version"?:|(?m)^consumers:`), "this is Kong's configuration, not CSV: have decK dump it with --format json, " +
-		`and convert that at once with jq -r '["customer","key","expires"], (.consumers[] | (.username // .custom_id) as $c | ` +
+	{regexp.MustCompile(`_format_version"?:|(?m)^consumers:`), "this is a Kong configuration, not CSV: dump it using decK with --format json, " +
+		`and immediately convert the output with jq -r '["customer","key","expires"], (.consumers[] | (.username // .custom_id) as $c | ` +
 		`.keyauth_credentials[]? | [$c, .key, (if (.ttl // 0) == 0 then null else now + .ttl | floor end)]) | @csv'`},
 	{regexp.MustCompile(`^\s*(\{|\[\s*[\[{\]"])`), `this is JSON, not CSV: convert it, for example with ` +
 		`jq -r '.data? // .items? // . | (map(keys) | add | unique) as $h | $h, (.[] | [.[$h[]] | if . == null then . else tostring end]) | @csv'`},
@@ -107,7 +107,7 @@ var otherKinds = []struct {
 	{regexp.MustCompile(`^\s*-----BEGIN `), "this is a PEM key or certificate, not CSV: " + columnsAdvice},
 	{regexp.MustCompile(`(?i)^\s*(--\s|/\*|insert into |create table |copy .* from stdin)`), "this is SQL, not CSV: load it into a " +
 		"database, and export the table with psql --csv or mysql --batch"},
-	{regexp.MustCompile(`^[^\s:,]+:(\$\w+\$|\{SHA})`), "this is a password file of htpasswd, not CSV: name it in a route's auth.basic"},
+	{regexp.MustCompile(`^[^\s:,]+:(\$\w+\$|\{SHA})`), "this is an htpasswd file, not CSV: reference it in a route's auth.basic instead"},
 	{regexp.MustCompile(`^(\s*#.*\n)*\s*(---\s|(- )?[\w.-]+:\s)`), "this is YAML, not CSV: " + columnsAdvice},
 }
 

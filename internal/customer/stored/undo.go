@@ -141,7 +141,7 @@ func (u *Undone) checkNoKeysLeft(state *control.State, deleted map[string]bool, 
 			continue
 		}
 		if k, ok := keyOf(e.Key, e.Value); ok && deleted[k.Customer] && !k.EndedBy(now) {
-			return fmt.Errorf("this would delete the customer %q, which has the key %s: weir customers delete also revokes the keys",
+			return fmt.Errorf("this would delete the customer %q, which has the key %s: use weir customers delete, which also revokes its keys",
 				k.Customer, k.ID())
 		}
 	}

@@ -85,7 +85,7 @@ func (s *Socket) prepareAPI(conf *config.Config) (change component.Change, err e
 	}
 	if conf.Admin.Address == s.address {
 		if (cert == nil) != (s.cert.Load() == nil) {
-			return change, errors.New("admin: turning TLS on or off at the same address needs a restart, or another address")
+			return change, errors.New("admin: turning TLS on or off requires a restart or a different address")
 		}
 		return component.Change{Commit: reconfigure}, nil
 	}
@@ -171,7 +171,7 @@ func (s *Socket) serve(ln net.Listener, server *http.Server) *listener {
 			return
 		}
 		if err := l.server.Serve(ln); err != nil && !errors.Is(err, http.ErrServerClosed) {
-			s.process.Log.Error("admin server ended", "error", err)
+			s.process.Log.Error("admin server stopped", "error", err)
 		}
 	}()
 	return l

@@ -31,7 +31,7 @@ func (t turns) serve(w http.ResponseWriter, r *http.Request, next http.Handler) 
 		defer func() { <-t }()
 		next.ServeHTTP(w, r)
 	case <-ctx.Done():
-		refuseBusy(w, "Too many calls of this kind are in progress.")
+		refuseBusy(w, "Too many requests of this type are in progress.")
 	}
 }
 

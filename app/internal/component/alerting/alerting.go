@@ -148,5 +148,5 @@ func (a *Alerting) test(c *api.Call, q api.ReceiverQuery) ([]alerts.TestResult, 
 	case q.Receiver != "":
 		return nil, fmt.Errorf("%w: alerts.receivers has no receiver named %.60q", api.ErrNotFound, q.Receiver)
 	}
-	return nil, fmt.Errorf("%w: there is no receiver: add one to alerts.receivers in the configuration file", api.ErrConflict)
+	return nil, fmt.Errorf("%w: no receivers are configured: add one to alerts.receivers in the configuration file", api.ErrConflict)
 }

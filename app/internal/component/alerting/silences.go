@@ -54,9 +54,9 @@ func (a *Alerting) hideKeys(match alerts.Labels) error {
 	switch {
 	case key == "" || strings.HasPrefix(key, "#") || certain && name == key:
 	case !certain:
-		return fmt.Errorf("%w: some quotas keep their keys secret and some don't: add the label policy", api.ErrInvalid)
+		return fmt.Errorf("%w: only some quotas have secret keys: add a policy label to select one quota", api.ErrInvalid)
 	case isPrefix:
-		return fmt.Errorf("%w: alerts have only the hashes of these keys, so a prefix matches none: name a whole key", api.ErrInvalid)
+		return fmt.Errorf("%w: alerts contain only hashes of these keys, so a prefix cannot match: specify the full key", api.ErrInvalid)
 	default:
 		match["key"] = name
 	}
@@ -71,7 +71,7 @@ func (a *Alerting) silence(c *api.Call, x api.NewSilence) (alerts.Silence, error
 	return s, a.from.Config.Annotate(c.Write, "silence", s.ID, func(state *control.State) (map[string]string, error) {
 		live, values := readSilences(state)
 		if len(live) >= maxSilences {
-			return nil, fmt.Errorf("%w: there are %d silences already: end one first", api.ErrConflict, maxSilences)
+			return nil, fmt.Errorf("%w: the limit of %d silences has been reached: remove one first", api.ErrConflict, maxSilences)
 		}
 		text, err := json.Marshal(s)
 		values[silencePrefix+s.ID] = string(text)

@@ -47,7 +47,7 @@ func (b *Blocks) parse(rules *request.Rules, dimension, value string) (*blocklis
 		return nil, fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
 	if key, result := b.gateway.Customers.Peek(block.Value, time.Now()); result != customer.Unknown {
-		return nil, fmt.Errorf("%w: the value is an API key, which a block would show: write key_id=%s, or revoke the key", api.ErrInvalid, key.ID)
+		return nil, fmt.Errorf("%w: the value is an API key, and a block would expose it: use key_id=%s, or revoke the key", api.ErrInvalid, key.ID)
 	}
 	return block, nil
 }
@@ -64,7 +64,7 @@ func (b *Blocks) block(c *api.Call, x api.NewBlock) (blocklist.View, error) {
 	c.Audit("name", block.ID())
 	if conf := b.config.Conf(); block.Hashed() && conf.NamesKey("") == "" && conf.Node.DataDir != "" { // hashes go by the node's secret
 		if err := b.config.KeepSecret(); err != nil {
-			c.Write.Warn("a restart changes the hash that outputs show, because the gateway can't keep its secret: set usage.hash_key")
+			c.Write.Warn("the displayed hash will change after a restart because the gateway cannot save its secret: set usage.hash_key")
 		}
 	}
 	var replaced *blocklist.Block
@@ -99,8 +99,8 @@ func add(all map[string]*blocklist.Block, block *blocklist.Block, rules *request
 		}
 	}
 	if others >= blocklist.Max {
-		return nil, nil, fmt.Errorf("%w: there are %d blocks, which is the limit: end some, block wider ranges, or list addresses "+
-			"under deny in the file", api.ErrConflict, others)
+		return nil, nil, fmt.Errorf("%w: the limit of %d blocks has been reached: remove some, block wider ranges, "+
+			"or list addresses under deny in the configuration file", api.ErrConflict, others)
 	}
 	if len(all) >= 2*blocklist.Max { // short blocks come faster than Run removes them
 		maps.Copy(values, endedBefore(all, now))
@@ -120,23 +120,23 @@ func (b *Blocks) warnIfUnmatched(w *api.Write, rules *request.Rules, block *bloc
 	p, isRange := block.Range()
 	switch {
 	case strings.Contains(text, "*") && !blocklist.IsPattern(&rules.Dimensions[i], text):
-		w.Warn("only a path or a host takes a pattern, so this blocks the value with the * itself and no other")
+		w.Warn("patterns work only for paths and hosts, so this block matches the * literally")
 	case block.Hashed():
 	case rules.Dimensions[i].IsPath():
 		if names := conf.RoutesRewritingOnto(block.Value); names != nil {
-			w.Warn("the block misses paths that these routes rewrite to this one, unless their rewrite has judge: new_path: " +
+			w.Warn("the block does not cover requests that the following routes rewrite to this path, unless the rewrite sets judge: new_path: " +
 				printable.List(names, 5))
 		}
 	case isRange && slices.ContainsFunc(conf.Trusted(), p.Overlaps):
-		w.Warn("the range has trusted proxies: requests that they forward count by their client's address")
+		w.Warn("the range includes trusted proxies: requests that they forward are matched by the client's address instead")
 	case builtIn && block.Dimension == "customer" && b.gateway.Customers.Customer(block.Value) == nil:
-		w.Warn("there is no such customer: the block applies only if a token, a certificate or a later customer has that name")
+		w.Warn("there is no such customer: the block applies only if a token, a certificate or a future customer uses that name")
 	case builtIn && block.Dimension == "plan" && !b.gateway.Snapshot().Policies.HasPlan(block.Value):
-		w.Warn("this gateway's file has no such plan")
+		w.Warn("this gateway's configuration file has no such plan")
 	case block.Dimension == "route" && !slices.ContainsFunc(conf.Routes, func(r config.Route) bool { return r.Name == block.Value }):
-		w.Warn("this gateway's file has no such route, so the block applies only if a route gets that name")
+		w.Warn("this gateway's configuration file has no such route, so the block has no effect until a route with that name exists")
 	case block.Dimension == "key" && !rules.DefinesKey():
-		w.Warn("only checks have the dimension key: block an API key by its key_id")
+		w.Warn("the key dimension exists only in checks: to block an API key, use key_id")
 	}
 }
 
@@ -153,17 +153,17 @@ func (b *Blocks) unblock(c *api.Call, x api.UnblockCall) (blocklist.View, error)
 			return block.Dimension == x.Body.Dimension && block.Shown(rules) == x.Body.Value
 		})
 	}
-	hint := "weir blocks lists those that are"
+	hint := "run weir blocks to list the active blocks"
 	wider := b.wider(wanted)
 	if wider != nil {
-		hint = "it is a part of the blocked range " + wider.Shown(rules)
+		hint = "it is part of the blocked range " + wider.Shown(rules)
 	} else if wider = b.gateway.Blocks.Covering(wanted, rules); wider != nil {
-		hint = "the block of " + wider.Shown(rules) + " covers it"
+		hint = "the block on " + wider.Shown(rules) + " covers it"
 	}
-	missing := fmt.Errorf("%w: %s=%s is not blocked by itself: %s", api.ErrNotFound, wanted.Dimension, wanted.Value, hint)
+	missing := fmt.Errorf("%w: %s=%s is not blocked individually: %s", api.ErrNotFound, wanted.Dimension, wanted.Value, hint)
 	view, err := b.remove(c, missing, func(block *blocklist.Block) bool { return block.Same(wanted, rules) })
 	if err == nil && wider != nil {
-		c.Write.Warn("it stays blocked: " + hint)
+		c.Write.Warn("the value is still blocked: " + hint)
 	}
 	return view, err
 }

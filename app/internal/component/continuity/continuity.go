@@ -87,14 +87,14 @@ func (e evidence) loss() string {
 	case e.disk, e.peer, e.copy.Stopped, e.copy.Unread:
 		return ""
 	case !e.copy.SavedAt.IsZero():
-		return fmt.Sprintf("the counts were restored from PostgreSQL as of %s, and what was spent after that is lost: weir usage shows how much",
+		return fmt.Sprintf("the counts were restored from PostgreSQL as of %s, and later usage is missing from them: run weir usage to see how much",
 			e.copy.SavedAt.UTC().Format("2006-01-02 15:04:05 MST"))
 	case e.empty && e.copy.OtherNode != "":
-		return fmt.Sprintf("quotas start from zero, because PostgreSQL has no counts under this gateway's name: "+
-			"that is right for an additional gateway, but if it replaces %s, restart it with node.name: %[1]s", e.copy.OtherNode)
+		return fmt.Sprintf("quotas start from zero because PostgreSQL has no counts for this gateway's name. "+
+			"This is expected for a new gateway; if it replaces %s, restart it with node.name: %[1]s", e.copy.OtherNode)
 	case e.empty && e.ranBefore:
-		return "the counts were lost, so quotas start from zero: no quota.db, other gateway or copy in PostgreSQL had them; " +
-			"to bring them back, restart with a backup of node.data_dir"
+		return "the counts were lost, so quotas start from zero: they were not found in quota.db, on another gateway or in PostgreSQL; " +
+			"to recover them, restart with a backup of node.data_dir"
 	}
 	return ""
 }
@@ -113,8 +113,8 @@ func (e evidence) refilledBuckets(policies []quota.Outline) string {
 	if names == nil {
 		return ""
 	}
-	return "the buckets of " + strings.Join(names, ", ") + " are full again, because no disk or other gateway had them: " +
-		"use algorithm: quota for a limit that PostgreSQL should keep"
+	return "the buckets of " + strings.Join(names, ", ") + " were refilled because their state was not found on disk or on another " +
+		"gateway: use algorithm: quota to persist a limit in PostgreSQL"
 }
 
 // New returns the component.

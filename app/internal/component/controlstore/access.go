@@ -21,11 +21,11 @@ func (s *Store) accessWarnings(previous *control.State, done *control.Commit) (w
 	state := s.store.State()
 	changes := differences(previous, state)
 	if names := s.applier.Readmitted(changes); names != "" {
-		warnings = append(warnings, "this lets in again: "+names)
+		warnings = append(warnings, "this restores access for: "+names)
 	}
 	if names := stored.Replanned(changes); names != nil {
 		warnings = append(warnings, "this changes the plan of "+printable.List(names, maxNamed)+
-			": their bills change too, and weir customers set NAME --plan PLAN corrects a plan")
+			". Their invoices change too; to correct a plan, run weir customers set NAME --plan PLAN")
 	}
 	for _, kept := range keptBy(state, previous, done) {
 		r, err := stored.RevivalOf(state, kept, time.Now())
@@ -50,9 +50,9 @@ func keptWarning(r stored.Revival, revision uint64) string {
 		command += " --revive-keys"
 	}
 	names := printable.List(slices.Concat(r.Customers, r.Keys), maxNamed)
-	text := fmt.Sprintf("%s stay for %s: %s lets all of these in again", kinds, names, command)
+	text := fmt.Sprintf("%s still apply to %s: %s restores access for all of them", kinds, names, command)
 	if r.Removed != nil {
-		text += ", and removes the new keys of the rotations (" + printable.List(r.Removed, maxNamed) + ")"
+		text += ", and removes the keys that the rotations created (" + printable.List(r.Removed, maxNamed) + ")"
 	}
 	return text
 }

@@ -86,13 +86,13 @@ func (b *backend) openExternal(conf *config.Config, log *slog.Logger) (err error
 func (s *Store) Prepare(conf *config.Config) (change component.Change, err error) {
 	b := &s.backend
 	if next := storeID(&conf.Control); next != b.id() {
-		return change, fmt.Errorf("control: a change from %s to %s needs a restart of the gateway", b.id(), next)
+		return change, fmt.Errorf("control: changing from %s to %s requires a gateway restart", b.id(), next)
 	}
 	if conf == s.process.Conf { // the store was opened with it
 		return change, nil
 	}
 	if b.waitsForRestart(conf.Control) {
-		message := "control: settings other than members, seal_keys and passwords take effect after a restart of the gateway"
+		message := "control: settings other than members, seal_keys and passwords take effect after a gateway restart"
 		change.Warnings = append(change.Warnings, config.Fault{Message: message})
 	}
 	if b.dir != "" && filepath.Clean(conf.Node.DataDir) != filepath.Clean(b.dir) {
@@ -140,7 +140,7 @@ func (b *backend) follow(c *config.Control) {
 func (s *Store) CheckSecrets(was, next *config.Config) error {
 	dsn := next.Control.Postgres
 	if dsn != was.Control.Postgres && postgres.Target(string(dsn)) != s.backend.target {
-		return errors.New("control.postgres: another host, database or user needs a restart of the gateway")
+		return errors.New("control.postgres: changing the host, database or user requires a gateway restart")
 	}
 	return nil
 }

@@ -80,7 +80,7 @@ func Open(p component.Process, f *fleet.Fleet) (*Store, error) {
 	if component.Within(fileTimeout, func() { opened = control.Open(o) }) {
 		s.store = opened
 	} else {
-		s.hung = fmt.Errorf("%s was not read within %v: check the disk, then restart the gateway", o.Path, fileTimeout)
+		s.hung = fmt.Errorf("reading %s timed out after %v: check the disk, then restart the gateway", o.Path, fileTimeout)
 		p.Log.Error("starting without control.db", "error", s.hung)
 		inMemory := o
 		inMemory.Path = ""
@@ -130,7 +130,7 @@ func (s *Store) Start(ctx context.Context) error {
 	}
 	for !s.getCopy(ctx) {
 		if !backoff.Sleep(ctx, copyTimeout/10) {
-			s.process.Log.Warn("starting without a copy of the control store: only the configuration file applies until the store answers")
+			s.process.Log.Warn("starting without a copy of the control store: only the configuration file applies until the store responds")
 			break
 		}
 	}
@@ -155,7 +155,7 @@ func (s *Store) sync(ctx context.Context) error {
 	case err := <-done:
 		return err
 	case <-ctx.Done():
-		return fmt.Errorf("%w: it did not answer within %v", control.ErrAway, syncTimeout)
+		return fmt.Errorf("%w: it did not respond within %v", control.ErrAway, syncTimeout)
 	}
 }
 
@@ -178,13 +178,13 @@ func (s *Store) Shutdown() []component.Step {
 		return nil
 	}
 	await := func(d component.Deadline) error {
-		err := errors.New("the disk or the store does not answer")
+		err := errors.New("the disk or the store is not responding")
 		select {
 		case err = <-closed:
 		case <-time.After(d.Left(closeGrace, time.Second)):
 		}
 		if err != nil {
-			s.process.Log.Warn("the control store was not closed; committed changes are safe", "error", err)
+			s.process.Log.Warn("the control store did not close cleanly; committed changes are safe", "error", err)
 		}
 		return nil
 	}

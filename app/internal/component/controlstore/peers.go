@@ -129,7 +129,7 @@ func (s *Store) seed(ctx context.Context) error {
 	if err := s.store.Seed(records); err != nil {
 		return err
 	}
-	s.process.Log.Info("took the copy of the control store from another gateway", "gateway", best.Name, "revision", s.store.State().Revision)
+	s.process.Log.Info("copied the control store from another gateway", "gateway", best.Name, "revision", s.store.State().Revision)
 	return nil
 }
 

@@ -46,9 +46,9 @@ func (s *Store) restore(c *api.Call, x api.StoreRestore) (v api.StoreReplaced, e
 	}
 	isCaller := func(e control.Entry) bool { return stored.Holds(e.Key) }
 	if previous.Revision == 0 && slices.ContainsFunc(backup.Entries, isCaller) {
-		v.Warnings = append(v.Warnings, "this gateway knew nothing newer than the backup: revoke again the API keys that were revoked or "+
-			"rotated after it was made, and repeat later suspensions, deletions and blocks; later top-ups are lost too, so send "+
-			"them again under their IDs")
+		v.Warnings = append(v.Warnings, "this gateway has no record of changes made after the backup: "+
+			"repeat any later API key revocations (including those of rotated keys), suspensions, deletions and blocks; "+
+			"later top-ups are also lost, so resend them with the same IDs")
 	}
 	return v, nil
 }
@@ -70,15 +70,15 @@ func droppedChanges(state *control.State, backup *control.Backup) (n int) {
 
 // droppedWarning says what a restore has dropped, and where this gateway has saved it.
 func (s *Store) droppedWarning(changes int, revision uint64) string {
-	text := fmt.Sprintf("the backup lacks the latest changes, %d in all, so they have left the store and its history", changes)
+	text := fmt.Sprintf("the restore discarded the changes made after the backup (%d in total) from the store and its history", changes)
 	if len(s.process.Conf.CallerDimensions()) > 0 {
-		text += "; that includes later customers, changes of plan and blocks, but not top-ups"
+		text += "; this includes newer customers, plan changes and blocks, but not top-ups"
 	}
 	saved := s.backend.path(fmt.Sprintf("control-%d.json", revision))
 	if _, err := os.Stat(saved); err != nil {
-		return text + "; this gateway has saved no copy of them"
+		return text + "; this gateway did not save a copy of them"
 	}
-	return text + "; the previous state is saved at this gateway as " + saved + ": restore that file to go back"
+	return text + "; the previous state was saved on this gateway as " + saved + ": restore that file to roll back"
 }
 
 // ownCopy returns the gateway's copy for a restore. It refuses if the store is healthy or, unless force is set, if a peer
@@ -89,11 +89,13 @@ func (s *Store) ownCopy(ctx context.Context, peers []api.ControlGateway, force b
 	}
 	b := s.store.State().Backup()
 	if b.Revision == 0 {
-		return nil, fmt.Errorf("%w: this gateway has no copy: restore at a gateway that has one, or from a backup", api.ErrConflict)
+		return nil, fmt.Errorf("%w: this gateway has no copy of the control store: "+
+			"restore on a gateway that has one, or from a backup", api.ErrConflict)
 	}
 	for _, g := range peers {
 		if knowsMore(g, b.Position) && !force {
-			return nil, fmt.Errorf("%w: %s (revision %d) knows changes that this gateway (revision %d) lacks: restore there, or drop them with --force",
+			return nil, fmt.Errorf("%w: %s (revision %d) has changes that are missing from this gateway (revision %d): "+
+				"run the restore there, or discard them with --force",
 				api.ErrConflict, g.Name, g.Revision, b.Revision)
 		}
 	}
@@ -126,7 +128,7 @@ func (s *Store) needsDecision(ctx context.Context, peers []api.ControlGateway) e
 	case slices.ContainsFunc(peers, rewound), s.store.Missing() != nil:
 		return nil //nolint:nilerr // a missing file is what the operator decides on
 	}
-	return fmt.Errorf("%w: the control store is healthy, and no reachable gateway knows a change that it lacks", api.ErrConflict)
+	return fmt.Errorf("%w: the control store is healthy, and no reachable gateway has changes that are missing from it", api.ErrConflict)
 }
 
 // knowsMore reports whether restoring a copy at p would drop changes that g has. During a move, g may have the same log in
@@ -145,14 +147,15 @@ func (s *Store) replaced(c *api.Call, previous *control.State, done *control.Com
 	v := api.StoreReplaced{Revision: done.Revision, Entries: s.store.Status().Entries, Durable: s.store.Durable()}
 	v.Warnings = s.accessWarnings(previous, done)
 	if _, misfits := s.applier.Applied(); len(misfits) > 0 {
-		v.Warnings = append(v.Warnings, "some entries do not fit this gateway's file: `weir control status` says why")
+		v.Warnings = append(v.Warnings, "some entries are incompatible with this gateway's configuration file: run `weir control status` for details")
 	}
 	if !v.Durable {
-		v.Warnings = append(v.Warnings, "control.db is not written, so a restart loses all entries")
+		v.Warnings = append(v.Warnings, "control.db is not being saved, so all entries will be lost on restart")
 	}
 	for _, g := range peers {
 		if g.Health == api.HealthUnreachable && s.backend.shared() {
-			v.Warnings = append(v.Warnings, g.Name+" did not answer: if it knows further changes, it saves them as a backup in its node.data_dir when it returns")
+			v.Warnings = append(v.Warnings, g.Name+" did not respond: if it has additional changes, "+
+				"it will save them as a backup in its node.data_dir when it reconnects")
 		}
 	}
 	return v

@@ -94,7 +94,7 @@ func (s *Store) view(c *api.Call, q api.ControlQuery) (api.ControlView, error) {
 		warn(&v, "control.postgres: %s", w)
 	}
 	if slices.ContainsFunc(v.Gateways, rewound) && s.store.Lost() == nil { // that error has its own advice
-		warn(&v, "run `weir control restore` if the gateways are right, or `weir control accept` if the store is")
+		warn(&v, "run `weir control restore` to keep the gateways' state, or `weir control accept` to keep the store's")
 	}
 	return v, nil
 }
@@ -131,23 +131,23 @@ func warn(v *api.ControlView, format string, args ...any) {
 
 func warnAbout(v *api.ControlView, g api.ControlGateway) {
 	if g.Separate {
-		warn(v, "%s does not get this gateway's changes: give all gateways the same control: section", g.Name)
+		warn(v, "%s does not receive this gateway's changes: give all gateways the same control: section", g.Name)
 	}
 	if g.Error != "" {
 		warn(v, "%s: %s", g.Name, g.Error)
 	}
 	if g.FileError != "" && !strings.Contains(g.Error, strings.TrimPrefix(g.FileError, "open log: ")) {
-		warn(v, "%s does not write control.db: %s", g.Name, g.FileError)
+		warn(v, "%s is not saving control.db: %s", g.Name, g.FileError)
 	}
 	for _, m := range g.Misfits {
-		outcome := "is not in force"
+		outcome := "is not active"
 		if m.InForce {
-			outcome = "stays at an earlier version"
+			outcome = "is still at an earlier version"
 		}
 		warn(v, "%s: %s %s: %s", g.Name, m.Key, outcome, m.Reason)
 	}
 	if more := g.MisfitCount - len(g.Misfits); more > 0 {
-		warn(v, "%s: %d more entries are not in force", g.Name, more)
+		warn(v, "%s: %d more entries are not active", g.Name, more)
 	}
 }
 

@@ -209,16 +209,17 @@ func (c *Copy) noteLocked(err error) {
 	case errors.Is(err, errRestoring):
 		return // the other store reports that, unless it is just creating its tables
 	case c.unread:
-		trouble.Summary = fmt.Sprintf("the counts in PostgreSQL cannot be read, so what was spent may be allowed again until they are: %v", err)
+		trouble.Summary = fmt.Sprintf("cannot read the counts in PostgreSQL, so earlier usage may not count toward limits until this is fixed: %v", err)
 	case err != nil:
 		trouble.Summary = fmt.Sprintf("counts cannot be copied to PostgreSQL, so they would not survive the loss of every disk: %v", err)
 	case errors.Is(c.copier.skipped, escrow.ErrNoRoom):
-		trouble.Summary = "some counts in PostgreSQL do not fit into memory: raise node.limiter_memory, and restart"
+		trouble.Summary = "some counts in PostgreSQL do not fit in memory: raise node.limiter_memory and restart"
 	default:
-		trouble.Summary = "some counts in PostgreSQL are damaged: empty weir_counts and weir_count_writers, and the running gateways fill them again"
+		trouble.Summary = "some counts in PostgreSQL are damaged: truncate weir_counts and weir_count_writers, " +
+			"and the running gateways will repopulate them"
 	}
 	if c.trouble.Swap(trouble) == nil {
-		c.process.Log.Warn("the copy of the counts needs attention", "warning", trouble.Summary)
+		c.process.Log.Warn("the PostgreSQL copy of the counts needs attention", "warning", trouble.Summary)
 	}
 }
 

@@ -42,7 +42,7 @@ const (
 	statementTimeout = 10 * time.Second
 )
 
-var errRestoring = errors.New("the database lacks its other tables, so weir waits for them to be created or restored")
+var errRestoring = errors.New("weir's other tables are missing from the database; waiting for them to be created or restored")
 
 // batch is a row of weir_counts.
 type batch struct {
@@ -75,7 +75,7 @@ func (t *tables) exec(ctx context.Context, statements ...postgres.Statement) ([]
 	defer cancel()
 	rows, err := t.db.Exec(ctx, statements...)
 	if postgres.Code(err) == postgres.InsufficientPrivilege {
-		err = fmt.Errorf("%w: create the tables as docs/counts.md shows, or set node.copy_counts: false", err)
+		err = fmt.Errorf("%w: create the tables as described in docs/counts.md, or set node.copy_counts: false", err)
 	}
 	return rows, err
 }

@@ -42,16 +42,16 @@ func (a *allowances) topUpWarnings(p *config.Policy, owner *customer.Customer, b
 	if b.Limit == config.Unlimited {
 		all = append(all, p.Name+" is unlimited for this customer, so the top-up has no effect for now")
 	} else if owed > 0 {
-		all = append(all, fmt.Sprintf("the customer had overdrawn %s by %d, which the top-up pays for first", p.Name, owed))
+		all = append(all, fmt.Sprintf("the customer had overdrawn %s by %d, which is deducted from the top-up", p.Name, owed))
 	} else if beyond := next.Spent - next.Base; next.Number == 1 && beyond > 0 {
-		all = append(all, fmt.Sprintf("the customer has spent %d units more than its present limit, and keeps the whole top-up: "+
-			"to make it pay for them, as after an overdraft or a restore that lost top-ups, cancel this one and add only the rest", beyond))
+		all = append(all, fmt.Sprintf("the customer is %d units over its current limit, and these are not deducted from the top-up: "+
+			"to deduct them (for example, after an overdraft or a restore that lost top-ups), cancel this top-up and add only the difference", beyond))
 	}
 	if owner.Suspended {
 		all = append(all, "the customer is suspended, so its requests get 403 until it is resumed")
 	}
 	if p.Scope == "local" && a.conf().Cluster.Enabled {
-		all = append(all, p.Name+" has scope: local, so the customer gets these units at each gateway: write scope: cluster")
+		all = append(all, p.Name+" has scope: local, so the customer gets these units on every gateway: set scope: cluster")
 	}
 	return all
 }
@@ -66,7 +66,8 @@ func (a *allowances) debtWarnings(name, quota string) []string {
 	b := q.Balances(mono.Now(), c)[0]
 	b.Credit.Checkpoint = b.Credit.Next(b.Spent, b.Credit.Base)
 	if owed := b.Credit.Owed(); owed > 0 {
-		return []string{fmt.Sprintf("the customer had already spent %d of these units, which its next top-up or higher limit pays for", owed)}
+		return []string{fmt.Sprintf("the customer had already spent %d of these units, "+
+			"which will be deducted from its next top-up or limit increase", owed)}
 	}
 	return nil
 }
@@ -88,7 +89,7 @@ func (a *allowances) planLimit(name, plan string) int64 {
 func (a *allowances) lowerLimits(limits []customer.Limit, plan string, from time.Time) (warnings []string) {
 	for _, l := range limits {
 		if !hasEnded(l.Until, from) && finite(l.Limit) < finite(a.planLimit(l.Policy, plan)) {
-			warnings = append(warnings, fmt.Sprintf("the customer's own limit %s=%d is lower than the plan's, and still applies: "+
+			warnings = append(warnings, fmt.Sprintf("the custom limit %s=%d is lower than the plan's limit and still applies: "+
 				"remove it with --limit %[1]s=plan", l.Policy, l.Limit))
 		}
 	}

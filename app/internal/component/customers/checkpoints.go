@@ -29,7 +29,7 @@ const (
 	maxCheckpointPause    = 2 * time.Second
 )
 
-var errCountUnknown = fmt.Errorf("%w: Redis does not say what the customer has spent: try again later", api.ErrUnavailable)
+var errCountUnknown = fmt.Errorf("%w: cannot read the customer's usage from Redis: try again later", api.ErrUnavailable)
 
 // Checkpoints records a [customer.Checkpoint] whenever the limit of a customer with top-ups changes, whatever the cause.
 // Any gateway may do so. The first commit wins, and the others then find nothing to record.
@@ -183,8 +183,8 @@ func (k *Checkpoints) record(ctx context.Context, due checkpoints) (warnings []s
 	if len(names) == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("the limits of %s have changed, and weir cannot record what is left of their top-ups, so the higher "+
-		"limit applies for now: %v", some(slices.Sorted(maps.Keys(names))), cmp.Or(err, errCountUnknown))}
+	return []string{fmt.Sprintf("the limits for %s changed, but weir cannot record their remaining top-up balance, "+
+		"so the higher limit applies for now: %v", some(slices.Sorted(maps.Keys(names))), cmp.Or(err, errCountUnknown))}
 }
 
 func (k *Checkpoints) warnings() []string {

@@ -22,7 +22,7 @@ import (
 const revokedAtOnce = 1000
 
 // inheritedKeys begins the warning for a new customer whose name still has stored keys. That lets a customer move out of the file.
-const inheritedKeys = "keys of a former customer of the same name in the file work again: "
+const inheritedKeys = "this reactivates the API keys of a customer with the same name that was removed from the configuration file: "
 
 // values are the entries that an edit writes.
 type values = map[string]string
@@ -50,11 +50,11 @@ func invalid(field string, err error) error {
 }
 
 func noCustomer(name string) error {
-	return fmt.Errorf("%w: there is no customer %s: weir customers list --search TEXT finds one", api.ErrNotFound, api.Quote(name))
+	return fmt.Errorf("%w: there is no customer %s: search with weir customers list --search TEXT", api.ErrNotFound, api.Quote(name))
 }
 
 func inFile(name string) error {
-	return fmt.Errorf("%w: the customer %q comes from the configuration file: change it there", api.ErrConflict, name)
+	return fmt.Errorf("%w: the customer %q is defined in the configuration file: change it there", api.ErrConflict, name)
 }
 
 func (r *Registry) createCustomer(c *api.Call, x api.CustomerCreation) (view api.Customer, err error) {
@@ -69,7 +69,7 @@ func (r *Registry) createCustomer(c *api.Call, x api.CustomerCreation) (view api
 			return nil, inFile(name)
 		}
 		if current.Exists() {
-			return nil, fmt.Errorf("%w: the customer %q exists already: weir customers set changes it", api.ErrConflict, name)
+			return nil, fmt.Errorf("%w: the customer %q already exists: use weir customers set to change it", api.ErrConflict, name)
 		}
 		current, err := r.changed(current, x.Body.CustomerChange, now)
 		if err != nil {
@@ -77,7 +77,7 @@ func (r *Registry) createCustomer(c *api.Call, x api.CustomerCreation) (view api
 		}
 		view = r.customerView(current.Named(name), now)
 		if current.Plan() == "" && len(r.conf().Plans) > 0 {
-			view.Warnings = append(view.Warnings, "the customer has no plan, so only the policies' own limits apply and it pays no fee")
+			view.Warnings = append(view.Warnings, "the customer has no plan, so only the policies' default limits apply and it pays no fee")
 		}
 		if ids := r.workingKeys(state, name, now); len(ids) > 0 {
 			view.Warnings = append(view.Warnings, inheritedKeys+some(ids))
@@ -164,13 +164,13 @@ func (r *Registry) checkPlan(plan string) error {
 	for _, p := range r.conf().Plans {
 		names = append(names, p.Name)
 	}
-	return undefined("plan", plan, names, "define it under plans: in the file")
+	return undefined("plan", plan, names, "define it under plans: in the configuration file")
 }
 
 // undefined says that this gateway has nothing of that name, and what it has.
 func undefined(what, name string, known []string, otherwise string) error {
 	const most = 30
-	advice := "there are " + strings.Join(known[:min(len(known), most)], ", ")
+	advice := "use one of " + strings.Join(known[:min(len(known), most)], ", ")
 	if len(known) == 0 {
 		advice = otherwise
 	} else if len(known) > most {
@@ -194,11 +194,11 @@ func (r *Registry) limitOf(policy string, change *api.LimitChange, now time.Time
 	case change == nil:
 		return l, nil
 	case change.Limit == nil:
-		return l, fmt.Errorf(`%s has no limit: write {"limit": 5000}, or null to remove it`, policy)
+		return l, fmt.Errorf(`%s has no limit: use {"limit": 5000}, or null to remove it`, policy)
 	case *change.Limit < config.Unlimited || change.Burst < 0 || max(*change.Limit, change.Burst) > customer.MaxLimit:
-		return l, fmt.Errorf("%s: a limit or burst is a number from 0 to %d; a limit of -1 is unlimited", policy, int64(customer.MaxLimit))
+		return l, fmt.Errorf("%s: a limit or burst must be a number from 0 to %d; a limit of -1 means unlimited", policy, int64(customer.MaxLimit))
 	case change.Burst > 0 && policies[i].Replaced(config.Numbers{Limit: *change.Limit, Burst: change.Burst}).Burst != change.Burst:
-		return l, fmt.Errorf("%s: %s has no burst: leave it out", policy, policies[i].Algorithm)
+		return l, fmt.Errorf("%s: %s does not support burst: remove it", policy, policies[i].Algorithm)
 	}
 	l = customer.Limit{Policy: policy, Limit: *change.Limit, Burst: change.Burst}
 	if l.Until, err = r.parseEnd(change.Until, now); err != nil {
@@ -216,13 +216,13 @@ func (r *Registry) parseEnd(text string, now time.Time) (time.Time, error) {
 	if d, ok := parseSpan(text); ok {
 		end = stored.Time(stored.Unix(now.Add(d)))
 		if d <= 0 {
-			return end, errors.New("the duration must be longer than 0")
+			return end, errors.New("the duration must be greater than 0")
 		}
 	} else if err != nil {
-		return end, fmt.Errorf("%s is neither a time nor a duration: write 2027-02-01, 2027-02-01T09:00, 30d or 12h", api.Quote(text))
+		return end, fmt.Errorf("%s is not a valid time or duration: use a value such as 2027-02-01, 2027-02-01T09:00, 30d or 12h", api.Quote(text))
 	}
 	if !end.After(now) {
-		return end, fmt.Errorf("%s has passed: a date means the start of that day in %s", end.In(r.zone).Format(time.DateTime), r.zone)
+		return end, fmt.Errorf("%s is in the past: a date means the start of that day in %s", end.In(r.zone).Format(time.DateTime), r.zone)
 	}
 	if end.UTC().Year() > 9999 { // JSON has no such time
 		return time.Time{}, nil
@@ -261,7 +261,7 @@ func (r *Registry) deleteCustomer(c *api.Call, x api.CustomerPath) (done api.Del
 		case !current.Exists():
 			return nil, noCustomer(x.Name)
 		case listed:
-			done.Warnings = []string{"the file has a customer of this name, which stays and keeps the keys"}
+			done.Warnings = []string{"the configuration file also defines a customer with this name; that customer remains and keeps the API keys"}
 			done.Warnings = append(done.Warnings, r.cancelledChange(current.At(now), stored.Customer{})...)
 		default:
 			ids = r.workingKeys(state, x.Name, now)
@@ -279,7 +279,7 @@ func (r *Registry) deleteCustomer(c *api.Call, x api.CustomerPath) (done api.Del
 	}
 	for {
 		if err := r.commit(c, "delete customer", x.Name, edit); err != nil {
-			return done, partly(err, done.RevokedKeys, "keys were revoked before that")
+			return done, partly(err, done.RevokedKeys, "keys were revoked before the error")
 		}
 		done.RevokedKeys += min(len(ids), revokedAtOnce)
 		if len(ids) <= revokedAtOnce {
@@ -295,6 +295,6 @@ func partly(err error, n int, what string) error {
 	}
 	p := api.ProblemOf(err)
 	p.Faults = nil
-	p.Detail = fmt.Sprintf("%v; %d %s: repeat the call to finish", err, n, what)
+	p.Detail = fmt.Sprintf("%v; %d %s: retry the request to finish", err, n, what)
 	return p
 }

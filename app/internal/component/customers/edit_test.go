@@ -25,10 +25,10 @@ func TestRefusedEditsOfCustomers(t *testing.T) {
 		status     int
 		message    string
 	}{
-		{create, `{"name":"acme"}`, 409, "exists already"},
+		{create, `{"name":"acme"}`, 409, "already exists"},
 		{create, `{"name":"listed"}`, 409, "configuration file"},
 		{create, `{"name":""}`, 422, "name:"},
-		{create, `{"name":"new","plan":"gold"}`, 422, "there are free, pro"},
+		{create, `{"name":"new","plan":"gold"}`, 422, "use one of free, pro"},
 		{"PATCH " + customersPath + "/nobody", `{}`, 404, "no customer"},
 		{"PATCH " + customersPath + "/listed", `{"suspended":true}`, 409, "configuration file"},
 		{"DELETE " + customersPath + "/nobody", "", 404, "no customer"},
@@ -37,10 +37,10 @@ func TestRefusedEditsOfCustomers(t *testing.T) {
 		{changeAcme, `{"limits":{"other":null}}`, 422, "no policy"},
 		{changeAcme, `{"limits":{"rate":{}}}`, 422, "has no limit"},
 		{changeAcme, `{"limits":{"rate":{"limit":-2}}}`, 422, "a number from 0"},
-		{changeAcme, `{"limits":{"daily":{"limit":1,"burst":2}}}`, 422, "has no burst"},
-		{changeAcme, `{"limits":{"rate":{"limit":1,"until":"1999-01-01"}}}`, 422, "has passed"},
-		{changeAcme, `{"limits":{"rate":{"limit":1,"until":"0d"}}}`, 422, "longer than 0"},
-		{changeAcme, `{"limits":{"rate":{"limit":1,"until":"soon"}}}`, 422, "neither a time nor a duration"},
+		{changeAcme, `{"limits":{"daily":{"limit":1,"burst":2}}}`, 422, "does not support burst"},
+		{changeAcme, `{"limits":{"rate":{"limit":1,"until":"1999-01-01"}}}`, 422, "is in the past"},
+		{changeAcme, `{"limits":{"rate":{"limit":1,"until":"0d"}}}`, 422, "greater than 0"},
+		{changeAcme, `{"limits":{"rate":{"limit":1,"until":"soon"}}}`, 422, "not a valid time or duration"},
 		{changeAcme + "?unchanged_since=0", `{"plan":"pro"}`, 412, ""},
 	} {
 		f.refuses(c.line, c.body, c.status, c.message)
@@ -95,7 +95,7 @@ func TestDeletionRevokesTheKeysForGood(t *testing.T) {
 func TestDeletionThatFailsHalfWayCanBeRepeated(t *testing.T) {
 	f := withAcme(t)
 	f.send(importKeys, table("acme", revokedAtOnce+1), 200)
-	if body := f.interrupt(deleteAcme, ""); !strings.Contains(body, "1000 keys were revoked before that") {
+	if body := f.interrupt(deleteAcme, ""); !strings.Contains(body, "1000 keys were revoked before the error") {
 		t.Errorf("the response is %s", body)
 	}
 	if done := call[api.DeletedCustomer](f, deleteAcme, "", 200); done.RevokedKeys != 1 {

@@ -68,7 +68,7 @@ func (r *Registry) lacksState() string {
 		return ""
 	}
 	if have == nil || r.store.State().Revision > 0 {
-		return "the customers and their keys are being loaded"
+		return "customers and API keys are still loading"
 	}
 	confirmed, err := r.store.Confirmed()
 	switch {
@@ -97,7 +97,7 @@ func (r *Registry) Doubt(until time.Time) string {
 		return "stored entries can't be read: " + some(have.damaged)
 	}
 	if confirmed, err := r.store.Confirmed(); err != nil && r.from.Store.Shared() && confirmed.Before(until) {
-		return "it is cut off from the control store"
+		return "it is disconnected from the control store"
 	}
 	return ""
 }
@@ -109,27 +109,27 @@ func (r *Registry) Warnings() (all []string) {
 	if why := r.Unready(); why != "" {
 		add("not ready: %s", why)
 	} else if err != nil && r.from.Store.Shared() && r.needsStore() {
-		since := "its start"
+		since := "startup"
 		if !confirmed.IsZero() {
 			since = confirmed.UTC().Format(time.RFC3339)
 		}
-		add("cut off from the control store since %s: it learns of new, revoked and suspended API keys and customers only from "+
-			"the gateways that it reaches", since)
+		add("disconnected from the control store since %s: this gateway learns about new, "+
+			"revoked and suspended API keys and customers only from other gateways it can reach", since)
 	}
 	if r.keepsKeysToItself() {
-		add("customers and API keys that are made or revoked here don't reach the cluster's other gateways: give all the same control: section")
+		add("customers and API keys created or revoked here are not shared with the rest of the cluster: give all gateways the same control: section")
 	}
 	if text := r.rewind.problem(); text != "" {
 		add("%s", text)
 	}
 	if ids := r.placeholderKeys(); len(ids) > 0 {
-		add("the API keys %s are placeholders such as NULL, which anybody can guess: end them with weir api-keys revoke ID", some(ids))
+		add("the API keys %s are placeholders such as NULL, which anyone can guess: revoke them with weir api-keys revoke ID", some(ids))
 	}
 	if keys := r.directory.OwnerlessKeys(time.Now()); len(keys) > 0 {
 		ids := slices.Concat(slices.Collect(maps.Values(keys))...)
 		slices.Sort(ids)
-		add("the customers %s are no longer in the file, but their stored API keys %s would work for a new customer of the same name: "+
-			"revoke them with weir api-keys revoke ID", some(slices.Sorted(maps.Keys(keys))), some(ids))
+		add("the customers %s are no longer in the configuration file, but their stored API keys %s would work for a new customer of the "+
+			"same name: revoke them with weir api-keys revoke ID", some(slices.Sorted(maps.Keys(keys))), some(ids))
 	}
 	all = append(all, r.missingPlans(r.conf())...)
 	all = append(all, r.idleLimits()...)
@@ -137,14 +137,14 @@ func (r *Registry) Warnings() (all []string) {
 	all = append(all, r.topUps.olderWarnings()...)
 	all = append(all, r.Checkpoints.warnings()...)
 	if names := r.directory.Shadowed(); len(names) > 0 {
-		add("the file and the control store both have the customers %s, and the file's apply: weir customers delete NAME removes "+
-			"the stored one and keeps its keys", some(names))
+		add("the customers %s are in both the configuration file and the control store, and the file takes precedence: "+
+			"run weir customers delete NAME to remove the stored customer and keep its keys", some(names))
 	}
 	if have := r.applied.Load(); have != nil && len(have.damaged) > 0 {
-		add("stored entries can't be read and don't apply: %s: create them again", some(have.damaged))
+		add("ignoring unreadable stored entries (%s): create them again", some(have.damaged))
 	}
 	if err := r.uses.failure(); err != nil {
-		add("a restart forgets when API keys were last used: %v", err)
+		add("last-used times of API keys will be lost on restart: %v", err)
 	}
 	return all
 }
@@ -190,8 +190,9 @@ func (r *Registry) idleLimits() (warnings []string) {
 	}
 	for _, policy := range slices.Sorted(maps.Keys(names)) {
 		slices.Sort(names[policy])
-		warnings = append(warnings, fmt.Sprintf("there is no policy %s, so the own limits of %s have no effect: set them for its "+
-			"new name, and remove these with weir customers set NAME --limit %[1]s=plan", policy, some(names[policy])))
+		warnings = append(warnings, fmt.Sprintf("there is no policy %s, so the custom limits of %s have no effect: "+
+			"set them under the policy's new name, and remove the old ones with weir customers set "+
+			"NAME --limit %[1]s=plan", policy, some(names[policy])))
 	}
 	return warnings
 }
@@ -216,8 +217,8 @@ func (r *Registry) missingPlans(conf *config.Config) (warnings []string) {
 	}
 	for _, plan := range slices.Sorted(maps.Keys(names)) {
 		slices.Sort(names[plan])
-		warnings = append(warnings, fmt.Sprintf("the file lacks the plan %q of %s (%s), whose requests get 403: add it under plans:, "+
-			"or give them another with weir customers move --plan %[1]s --to PLAN",
+		warnings = append(warnings, fmt.Sprintf("the plan %q is not in the configuration file, so requests from %s (%s) get 403: "+
+			"add it under plans:, or run weir customers move --plan %[1]s --to PLAN",
 			plan, count(len(names[plan]), "customer"), some(names[plan])))
 	}
 	return warnings
@@ -264,8 +265,8 @@ func (r *Registry) Prepare(file *config.Config) (change component.Change, err er
 		}
 	}
 	if unlisted != nil {
-		warn("%s left the file, but a token, certificate or password with such a name still passes: keep the customer with "+
-			"suspended: true, or write unknown_customer: deny on the routes", some(unlisted))
+		warn("customers removed from the configuration file (%s) can still authenticate with a token, certificate or password: "+
+			"keep them in the file with suspended: true, or set unknown_customer: deny on the routes", some(unlisted))
 	}
 	for name, ids := range r.directory.OwnerlessKeys(time.Now()) {
 		if next[name] != nil {

@@ -80,7 +80,7 @@ func TestOlderCopyOfTheStoreIsNoticed(t *testing.T) {
 
 		f = start(t, dir)
 		f.runFor(time.Second)
-		expectWarning(t, f.Warnings(), "control.db is an older copy")
+		expectWarning(t, f.Warnings(), "control.db is out of date")
 	})
 }
 
@@ -92,9 +92,9 @@ func TestUnusableEntriesAreReported(t *testing.T) {
 	})
 	must(t, err)
 	f.follow()
-	expectWarning(t, f.Warnings(), "there is no policy former, so the own limits of acme")
-	expectWarning(t, f.Warnings(), "both have the customers listed")
-	expectWarning(t, f.Warnings(), "can't be read and don't apply")
+	expectWarning(t, f.Warnings(), "there is no policy former, so the custom limits of acme")
+	expectWarning(t, f.Warnings(), "the customers listed are in both")
+	expectWarning(t, f.Warnings(), "ignoring unreadable stored entries")
 
 	// The advice of the warnings works.
 	f.send(changeAcme, `{"limits":{"former":null}}`, 200)
@@ -109,8 +109,8 @@ func TestUnusableEntriesAreReported(t *testing.T) {
 func TestReloadWarnsOfAPlanInUse(t *testing.T) {
 	f := withAcme(t)
 	for body, want := range map[string]string{
-		`{"plan":"pro"}`:              `lacks the plan "pro" of 1 customer (acme), whose requests get 403`,
-		`{"plan":"pro","from":"30d"}`: `lacks the plan "pro" that is scheduled for acme`,
+		`{"plan":"pro"}`:              `the plan "pro" is not in the configuration file, so requests from 1 customer (acme) get 403`,
+		`{"plan":"pro","from":"30d"}`: `the plan "pro" is scheduled for acme but is not in`,
 	} {
 		f.send("PATCH "+customersPath+"/acme", `{"plan":"free"}`, 200)
 		f.send("PATCH "+customersPath+"/acme", body, 200)
@@ -133,7 +133,7 @@ func TestReloadWarnsOfALoginThatOutlastsItsCustomer(t *testing.T) {
 		next.Routes[0].Auth.UnknownCustomer = c.unknownCustomer
 		change, err := f.Prepare(next)
 		must(t, err)
-		if strings.Contains(change.Warnings.Error(), "listed left the file, but a token") != c.warns {
+		if strings.Contains(change.Warnings.Error(), "(listed) can still authenticate with a token") != c.warns {
 			t.Errorf("%+v: %v", c, change.Warnings)
 		}
 	}
@@ -161,7 +161,7 @@ func TestCustomersOfAMissingPlanAreNamed(t *testing.T) {
 	})
 	must(t, err)
 	f.follow()
-	expectWarning(t, f.Warnings(), `lacks the plan "former" of 2 customers (ada, bolt)`)
+	expectWarning(t, f.Warnings(), `the plan "former" is not in the configuration file, so requests from 2 customers (ada, bolt)`)
 }
 
 func TestKeysThatOutlastTheirCustomerAreReported(t *testing.T) {

@@ -71,7 +71,7 @@ func (r *Registry) importKeys(c *api.Call, x api.APIKeyImport) (done api.Importe
 	}
 	rows := table.Rows
 	if x.RevokeMissing && !slices.ContainsFunc(rows, func(row keycsv.Row) bool { return row.HasKey }) {
-		return done, invalid("revoke_missing", errors.New("the table has no keys, so this would revoke all imported ones: export it again"))
+		return done, invalid("revoke_missing", errors.New("the table has no keys, so this would revoke all imported keys: export it again"))
 	}
 	if len(rows) > rowsAtOnce {
 		defer debug.FreeOSMemory() // the table takes several times the memory of its keys
@@ -138,7 +138,7 @@ func (im *keyImport) commit(c *api.Call, rows []keycsv.Row) error {
 		case errors.Is(err, control.ErrTooLarge) && len(part) > 1:
 			size = len(part) / 2
 		case err != nil:
-			return partly(err, done, "rows were imported before that")
+			return partly(err, done, "rows were imported before the error")
 		default:
 			done += len(part)
 		}
@@ -157,7 +157,8 @@ func (im *keyImport) reconcile(rows []keycsv.Row) ([]keycsv.Row, config.Faults) 
 			row.Plan = ""
 		}
 		if plan, named := im.plans[row.Customer]; named && row.Plan != "" && row.Plan != plan {
-			o.fault(row, "plan: line %d gives the customer %q the plan %q: make them the same", planLines[row.Customer], row.Customer, plan)
+			o.fault(row, "plan: line %d already puts the customer %q on the plan %q: "+
+				"use the same plan in both rows", planLines[row.Customer], row.Customer, plan)
 		} else if !named && row.Plan != "" {
 			im.plans[row.Customer] = row.Plan
 			planLines[row.Customer] = row.Line
@@ -167,7 +168,7 @@ func (im *keyImport) reconcile(rows []keycsv.Row) ([]keycsv.Row, config.Faults) 
 				first := kept[i]
 				same := first.Customer == row.Customer && first.Expires.Equal(row.Expires) && slices.Equal(first.Scopes, row.Scopes)
 				if !same || first.Hash != row.Hash || first.Disabled != row.Disabled {
-					o.fault(row, "line %d has the key %s too, and says something else of it: keep one of the two", first.Line, row.Hash.ID())
+					o.fault(row, "line %d lists the same key %s with different values: remove one of the rows", first.Line, row.Hash.ID())
 				}
 				kept[i].Twin = cmp.Or(first.Twin, row.Twin)
 				continue
@@ -205,9 +206,9 @@ func (im *keyImport) knownKey(o *importOutcome, state *control.State, row keycsv
 	k, exists = im.registry.keyIn(state, hash.ID())
 	switch {
 	case exists && customer.Hash(k.Hash) != hash:
-		o.fault(row, "by chance, another key has the id %s already: give the customer a new key instead of this one", hash.ID())
+		o.fault(row, "the key's ID %s collides with that of another key: issue the customer a new key instead", hash.ID())
 	case exists && k.Customer != row.Customer:
-		o.fault(row, "the key %s belongs to the customer %q already", hash.ID(), k.Customer)
+		o.fault(row, "the key %s already belongs to the customer %q", hash.ID(), k.Customer)
 	default:
 		ok = true
 	}
@@ -289,7 +290,7 @@ func (im *keyImport) addCustomer(o *importOutcome, state *control.State, row key
 	plan, named := im.plans[row.Customer]
 	current := stored.CustomerIn(state, row.Customer)
 	if current.Deleted && !row.HasKey {
-		o.Warnings = append(o.Warnings[:min(len(o.Warnings), 5)], fmt.Sprintf("line %d: the customer %q stays deleted", row.Line, row.Customer))
+		o.Warnings = append(o.Warnings[:min(len(o.Warnings), 5)], fmt.Sprintf("line %d: the customer %q remains deleted", row.Line, row.Customer))
 		return false
 	}
 	if current.Deleted {
@@ -301,7 +302,7 @@ func (im *keyImport) addCustomer(o *importOutcome, state *control.State, row key
 	if err := r.checkPlan(plan); err != nil {
 		o.fault(row, "plan: %v", err)
 	} else if plan == "" && len(r.conf().Plans) > 0 {
-		o.fault(row, "there is no customer %q: to create it, name its plan in a column plan or with --plan", row.Customer)
+		o.fault(row, "there is no customer %q: to create it, specify its plan in a plan column or with --plan", row.Customer)
 	}
 	o.values[stored.CustomerPrefix+row.Customer] = current.WithPlan(plan, now).Encode()
 	o.Customers++
@@ -312,34 +313,38 @@ func (im *keyImport) addCustomer(o *importOutcome, state *control.State, row key
 func (o *importOutcome) warnings() []string {
 	all := append(o.Warnings, o.pendingWarnings()...)
 	if o.revived != nil {
-		all = append(all, "a new key creates these deleted customers again, so their logins work too: "+printable.List(o.revived, 5))
+		all = append(all, "importing a new key recreates these deleted customers, "+
+			"so their other credentials also work again: "+printable.List(o.revived, 5))
 	}
 	if o.ended > 0 {
-		all = append(all, "revoked or expired, and so without effect: "+count(o.ended, "key"))
+		all = append(all, "already revoked or expired: "+count(o.ended, "key"))
 	}
 	if o.short > 0 {
-		all = append(all, "shorter than 16 characters, and so easy to guess: "+count(o.short, "key")+"; rotate such keys soon")
+		all = append(all, "easy to guess (shorter than 16 characters): "+count(o.short, "key")+"; rotate these keys soon")
 	}
 	if o.otherPlan != nil {
-		all = append(all, "customers of the file keep their plans, although the table names others: "+some(o.otherPlan))
+		all = append(all, "these customers are defined in the configuration file, so the different plans in the table are ignored: "+some(o.otherPlan))
 	}
 	if len(o.notCreated) > 0 {
-		all = append(all, "customers are not created, because all their rows are disabled or expired: "+some(o.notCreated))
+		all = append(all, "these customers are skipped because all their rows are disabled or expired: "+some(o.notCreated))
 	}
 	if o.twins != nil {
-		all = append(all, "keys have two working ids, with and without their scheme, so revoke both to end such a key: "+some(o.twins))
+		all = append(all, "these keys have two active IDs, one with the scheme and one without, "+
+			"so you must revoke both to disable a key: "+some(o.twins))
 	}
 	if o.successors != nil {
-		all = append(all, "the table ends keys that were rotated, and their successors still work: "+some(o.successors))
+		all = append(all, "the table disables or expires these rotated keys, but their replacements still work: "+some(o.successors))
 	}
 	if o.prolonged != nil {
-		all = append(all, "keys of the file move to the store with the table's expiry, which is later or none: "+some(o.prolonged))
+		all = append(all, "these keys move from the configuration file to the control store, "+
+			"and the table extends or removes their expiry: "+some(o.prolonged))
 	}
 	if o.shortened != nil {
-		all = append(all, "keys of the file move to the store with the table's expiry, which is earlier: "+some(o.shortened))
+		all = append(all, "these keys move from the configuration file to the control store, "+
+			"and the table gives them an earlier expiry: "+some(o.shortened))
 	}
 	if o.rescoped != nil {
-		all = append(all, "keys of the file move to the store with the table's scopes, which differ: "+some(o.rescoped))
+		all = append(all, "these keys move from the configuration file to the control store, and the table changes their scopes: "+some(o.rescoped))
 	}
 	if o.inherited != nil {
 		all = append(all, inheritedKeys+some(o.inherited))

@@ -53,18 +53,18 @@ func (im *keyImport) differ(o *importOutcome, d api.KeyTableDifference) (apply b
 func pendingAdvice(d api.KeyTableDifference) string {
 	switch {
 	case d.Needs == needsRevokeMissing:
-		return "keys of earlier imports still work, although this table lacks them: %s; --revoke-missing revokes them permanently. " +
-			"It covers every table ever imported, so use it only if this table lists all imported keys that should work"
+		return "previously imported keys are missing from this table but still work: %s; use --revoke-missing to revoke them permanently. " +
+			"The flag affects keys from all earlier imports, so use it only if this table lists every imported key that should work"
 	case d.Needs == needsExtend:
-		return "keys keep their expiry, although the table has a later one or none: %s; --extend applies it"
+		return "these keys keep their current expiry, although the table extends or removes it: %s; use --extend to apply the change"
 	case d.Field == "state":
-		return "keys still work, although the table disables them: %s; --update revokes them"
+		return "these keys are disabled in the table but still work: %s; use --update to revoke them"
 	case d.Field == "expires":
-		return "keys keep their expiry, although the table has an earlier one: %s; --update applies it"
+		return "these keys keep their current expiry, although the table has an earlier one: %s; use --update to apply it"
 	case d.Field == "plan":
-		return "existing customers keep their plans, although the table names others: %s; --update changes them"
+		return "these existing customers keep their plans, although the table lists different ones: %s; use --update to change them"
 	}
-	return "keys differ from the table in their " + d.Field + ": %s; --update applies that"
+	return "these keys differ from the table in their " + d.Field + ": %s; use --update to apply the table's values"
 }
 
 func (o *importOutcome) pendingWarnings() (warnings []string) {
@@ -255,7 +255,7 @@ func (im *keyImport) revoke(c *api.Call, ids []string) error {
 			return changed, nil
 		})
 		if err != nil {
-			return partly(err, done, "missing keys were revoked before that")
+			return partly(err, done, "missing keys were revoked before the error")
 		}
 		done += len(part)
 	}

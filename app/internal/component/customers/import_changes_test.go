@@ -46,7 +46,7 @@ func TestSecondImportAppliesOnlyWhatIsAskedFor(t *testing.T) {
 			fmt.Sprint("plan update ", update), fmt.Sprint("expires update ", update), fmt.Sprint("state update ", update),
 			fmt.Sprint("expires extend ", extend), fmt.Sprint("state revoke_missing ", missing))
 	}
-	expectWarning(t, expect("", false, false, false).Warnings, "although the table disables them: "+idOf("c"))
+	expectWarning(t, expect("", false, false, false).Warnings, "disabled in the table but still work: "+idOf("c"))
 	expect(allOptions+"&dry_run", true, true, true)
 	f.expectEvents()
 
@@ -88,7 +88,7 @@ func TestNoImportRevivesAKey(t *testing.T) {
 		t.Errorf("the deleted customer or its key is back: %+v", k)
 	}
 	done := f.expectDifferences("?update", "customer,key,disabled\nacme,rotated-key,1\n", "state update true")
-	expectWarning(t, done.Warnings, "successors still work: "+next.ID)
+	expectWarning(t, done.Warnings, "replacements still work: "+next.ID)
 }
 
 func TestDisabledKeyStaysOutAndCreatesNoCustomer(t *testing.T) {
@@ -100,7 +100,7 @@ func TestDisabledKeyStaysOutAndCreatesNoCustomer(t *testing.T) {
 	f.expectKey("a", 0, customer.Revoked)
 	f.expectKey("b", 0, customer.Revoked)
 	f.expectKey("c", 0, customer.Valid)
-	f.refuses(importKeys, "customer,key,active\nacme,d,t\nacme,d,f\n", 422, "line 2 has the key")
+	f.refuses(importKeys, "customer,key,active\nacme,d,t\nacme,d,f\n", 422, "line 2 lists the same key")
 }
 
 func TestExpiredKeyCreatesNoCustomer(t *testing.T) {
@@ -178,7 +178,7 @@ func TestKeyOfTheFileKeepsItsEndUnlessTheTableHasOne(t *testing.T) {
 		t.Errorf("the key is %+v", k)
 	}
 	done := f.expectDifferences("?update", "customer,plan,key,expires\nlisted,pro,b,\n", "plan  false")
-	expectWarning(t, done.Warnings, "later or none: "+idOf("b"))
+	expectWarning(t, done.Warnings, "extends or removes their expiry: "+idOf("b"))
 }
 
 func TestTableRevokesAKeyOfTheFileOnlyWithUpdate(t *testing.T) {
@@ -203,8 +203,8 @@ func TestKeyOfTheFileKeepsItsScopesUnlessTheTableHasSome(t *testing.T) {
 	f.directory.SetFile([]*customer.Customer{{Name: "listed", Plan: "free"}}, keys)
 	f.expectImport("", "customer,key\nlisted,a\nlisted,Bearer b\n", 2, 0, 1)
 	done := f.expectImport("", "customer,key,scopes,expires\nlisted,c,write,2099-01-01\n", 1, 0, 0)
-	expectWarning(t, done.Warnings, "scopes, which differ: "+idOf("c"))
-	expectWarning(t, done.Warnings, "expiry, which is earlier: "+idOf("c"))
+	expectWarning(t, done.Warnings, "changes their scopes: "+idOf("c"))
+	expectWarning(t, done.Warnings, "an earlier expiry: "+idOf("c"))
 	for secret, want := range map[string]string{"a": "read", "b": "read", "c": "write"} {
 		if got := f.keyNamed(secret).Scopes; !slices.Equal(got, []string{want}) {
 			t.Errorf("%s has the scopes %q, want %s", secret, got, want)
@@ -218,6 +218,6 @@ func TestAdviceToRevokeMissingKeysNamesItsReach(t *testing.T) {
 	f.expectDifferences("", first)
 	f.expectDifferences("", "customer,key\nacme,b\n")
 	done := f.expectDifferences("", first, "state revoke_missing false")
-	expectWarning(t, done.Warnings, "every table ever imported")
+	expectWarning(t, done.Warnings, "all earlier imports")
 	expectWarning(t, done.Warnings, "permanently")
 }

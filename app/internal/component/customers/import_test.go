@@ -57,8 +57,8 @@ func TestImport(t *testing.T) {
 	f.expectKey("first", 0, customer.Unknown)
 
 	done := f.expectImport("?plan=free", rows, 3, 2, 0)
-	expectWarning(t, done.Warnings, "easy to guess: 3 keys")
-	expectWarning(t, done.Warnings, "keep their plans, although the table names others: acme")
+	expectWarning(t, done.Warnings, "easy to guess (shorter than 16 characters): 3 keys")
+	expectWarning(t, done.Warnings, "keep their plans, although the table lists different ones: acme")
 	f.expectKey("first", 0, customer.Valid)
 	for name, plan := range map[string]string{"acme": "free", "beta": "pro", "gamma": "free"} {
 		if got := f.directory.Customer(name).Plan; got != plan {
@@ -69,23 +69,23 @@ func TestImport(t *testing.T) {
 
 	// A repetition revives neither a key nor a customer.
 	f.send(deleteAcme, "", 200)
-	expectWarning(t, f.expectImport("?plan=free", rows, 0, 0, 3).Warnings, "without effect: 1 key")
+	expectWarning(t, f.expectImport("?plan=free", rows, 0, 0, 3).Warnings, "revoked or expired: 1 key")
 	if f.directory.Customer("acme") != nil {
 		t.Error("the deleted customer is back")
 	}
 
 	// A new key does, and the import says so.
-	expectWarning(t, f.expectImport("?plan=free", "customer,key\nacme,a-new-key-of-acme-0123456789\n", 1, 1, 0).Warnings, "deleted customers again, so their logins work too: acme")
+	expectWarning(t, f.expectImport("?plan=free", "customer,key\nacme,a-new-key-of-acme-0123456789\n", 1, 1, 0).Warnings, "deleted customers, so their other credentials also work again: acme")
 }
 
 func TestOneBadRowRefusesTheWholeTable(t *testing.T) {
 	f := withAcme(t)
 	for row, message := range map[string]string{
-		"beta,free,other":      "line 2 gives the customer",
-		"acme,,good":           "line 2 has the key",
+		"beta,free,other":      "line 2 already puts the customer",
+		"acme,,good":           "line 2 lists the same key",
 		"acme,," + fileKey:     `belongs to the customer "listed"`,
 		"gamma,gold,other":     "no plan",
-		"gamma,,other":         "name its plan",
+		"gamma,,other":         "specify its plan",
 		`acme,,"never closed,`: "body:3",
 	} {
 		f.refuses(importKeys, "customer,plan,key\nbeta,pro,good\n"+row+"\n", 422, message)
@@ -96,7 +96,7 @@ func TestOneBadRowRefusesTheWholeTable(t *testing.T) {
 func TestImportThatFailsHalfWayCanBeRepeated(t *testing.T) {
 	f := withAcme(t)
 	rows := table("acme", rowsAtOnce+1)
-	if body := f.interrupt(importKeys, rows); !strings.Contains(body, "10000 rows were imported before that") {
+	if body := f.interrupt(importKeys, rows); !strings.Contains(body, "10000 rows were imported before the error") {
 		t.Errorf("the response is %s", body)
 	}
 	f.expectKey(importedKey(0), 0, customer.Valid)

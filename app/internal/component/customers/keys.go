@@ -20,7 +20,7 @@ const defaultOverlap = "24h"
 // keyID returns the id that a request names. It never quotes anything else, which may be a key.
 func keyID(c *api.Call, p api.APIKeyPath) (string, error) {
 	if !customer.IsID(p.ID) {
-		return "", api.BadRequest("A key's id has 12 hexadecimal digits: GET /api/v1/api-keys lists them.")
+		return "", api.BadRequest("An API key ID is 12 hexadecimal digits. Use GET /api/v1/api-keys to list the keys.")
 	}
 	id := strings.ToLower(p.ID)
 	c.Audit("key_id", id)
@@ -28,7 +28,7 @@ func keyID(c *api.Call, p api.APIKeyPath) (string, error) {
 }
 
 func noKey(id string) error {
-	return fmt.Errorf("%w: there is no API key with the id %s: weir api-keys list shows them", api.ErrNotFound, id)
+	return fmt.Errorf("%w: there is no API key with ID %s: see weir api-keys list", api.ErrNotFound, id)
 }
 
 // keyIn returns the key that applies under an id: the store's, or else the file's.
@@ -51,7 +51,7 @@ func (r *Registry) ownedKey(state *control.State, id, owner string) (stored.Key,
 	k, ok := r.keyIn(state, id)
 	switch {
 	case owner != "" && k.Customer != owner:
-		return k, fmt.Errorf("%w: the customer %s has no API key with the id %s", api.ErrNotFound, api.Quote(owner), id)
+		return k, fmt.Errorf("%w: the customer %s has no API key with ID %s", api.ErrNotFound, api.Quote(owner), id)
 	case !ok:
 		return k, noKey(id)
 	}
@@ -77,7 +77,7 @@ func (r *Registry) checkOwner(state *control.State, name string) error {
 	if r.directory.InFile(name) || stored.CustomerIn(state, name).Exists() {
 		return nil
 	}
-	return fmt.Errorf("%w: there is no customer %s: create it first, with weir customers create", api.ErrNotFound, api.Quote(name))
+	return fmt.Errorf("%w: there is no customer %s: create it first with weir customers create", api.ErrNotFound, api.Quote(name))
 }
 
 func (r *Registry) createKey(c *api.Call, x api.APIKeyCreation) (issued api.IssuedKey, err error) {
@@ -168,8 +168,8 @@ func (r *Registry) rotateKey(c *api.Call, x api.APIKeyRotation) (issued api.Issu
 	}
 	c.Audit("new_key_id", issued.ID)
 	if how.Expires == "" && !issued.Expires.IsZero() {
-		issued.Warnings = append(issued.Warnings, fmt.Sprintf("the new key inherits the old key's end, %s: to extend it, rotate the "+
-			"new key with --expires", issued.Expires.Format(time.RFC3339)))
+		issued.Warnings = append(issued.Warnings, fmt.Sprintf("the new key inherits the old key's expiry (%s): to extend it, "+
+			"rotate the new key with --expires", issued.Expires.Format(time.RFC3339)))
 	}
 	return issued, nil
 }
@@ -177,11 +177,11 @@ func (r *Registry) rotateKey(c *api.Call, x api.APIKeyRotation) (issued api.Issu
 func checkRotation(old stored.Key) error {
 	switch {
 	case old.ReplacedBy != "":
-		return fmt.Errorf("%w: the key %s was replaced by %s already: rotate that one", api.ErrConflict, old.ID(), old.ReplacedBy)
+		return fmt.Errorf("%w: the key %s was already replaced by %s: rotate that key instead", api.ErrConflict, old.ID(), old.ReplacedBy)
 	case old.Revoked != 0:
-		return fmt.Errorf("%w: the key %s is revoked: weir api-keys create makes another", api.ErrConflict, old.ID())
+		return fmt.Errorf("%w: the key %s is revoked: create a new one with weir api-keys create", api.ErrConflict, old.ID())
 	case old.Origin == stored.FromFile:
-		return fmt.Errorf("%w: the key %s comes from the configuration file: add another there, and give this one expires",
+		return fmt.Errorf("%w: the key %s is defined in the configuration file: add a new key there, and set expires on this one",
 			api.ErrConflict, old.ID())
 	}
 	return nil
@@ -197,7 +197,7 @@ func (r *Registry) successor(old stored.Key, expires string, now time.Time) (sto
 		return next, err
 	}
 	if old.EndedBy(now) {
-		return next, errors.New("the key has expired: say when the new one expires, or never")
+		return next, errors.New("the key has expired: specify an expiry for the new key (a time, a duration or never)")
 	}
 	return next, nil
 }

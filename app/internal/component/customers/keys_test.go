@@ -49,11 +49,11 @@ func TestRefusedEditsOfKeys(t *testing.T) {
 		{"POST " + keysPath, `{"customer":"nobody"}`, 404, "create it first"},
 		{"POST " + keysPath, `{"customer":""}`, 422, "customer:"},
 		{"POST " + keysPath, `{"customer":"acme","scopes":["a b"]}`, 422, "scopes:"},
-		{"POST " + keysPath, `{"customer":"acme","expires":"1999-01-01"}`, 422, "has passed"},
+		{"POST " + keysPath, `{"customer":"acme","expires":"1999-01-01"}`, 422, "is in the past"},
 		{revoke(idOf("other")), "", 404, "no API key"},
 		{rotate(idOf("other")), "", 404, "no API key"},
 		{rotate(revoked), "", 409, "is revoked"},
-		{rotate(replaced), "", 409, "was replaced"},
+		{rotate(replaced), "", 409, "was already replaced"},
 		{rotate(idOf(fileKey)), "", 409, "configuration file"},
 		{rotate(working), `{"overlap":"-1h"}`, 422, "overlap:"},
 		{rotate(working), `{"expires":"soon"}`, 422, "expires:"},
@@ -117,7 +117,7 @@ func TestRotationKeepsTheEnd(t *testing.T) {
 		next := call[api.IssuedKey](f, rotate(trial.ID), "", 201)
 		f.expectKey(next.Key, time.Hour-time.Second, customer.Valid)
 		f.expectKey(next.Key, time.Hour, customer.Expired)
-		expectWarning(t, next.Warnings, "inherits the old key's end, "+trial.Expires.Format(time.RFC3339))
+		expectWarning(t, next.Warnings, "inherits the old key's expiry ("+trial.Expires.Format(time.RFC3339))
 
 		time.Sleep(time.Hour)
 		f.refuses(rotate(next.ID), "", 422, "the key has expired")

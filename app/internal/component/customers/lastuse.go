@@ -70,7 +70,7 @@ func (u *lastUses) refresh(ctx context.Context, ids []string) (warnings []string
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	if silent := u.exchange(ctx, u.directory.UsesOf(ids)); silent != nil {
-		return []string{some(silent) + " did not answer, so a key may have been used later than shown"}
+		return []string{some(silent) + " did not respond, so a key may have been used more recently than shown"}
 	}
 	return nil
 }
@@ -121,7 +121,7 @@ func (u *lastUses) load() (done bool) {
 		return nil
 	})
 	if err != nil {
-		u.process.Log.Warn("when API keys were last used before this start is known only as far as other gateways know it", "error", err)
+		u.process.Log.Warn("cannot load the last-used times of API keys; only the times known to other gateways are available", "error", err)
 	}
 	return true
 }

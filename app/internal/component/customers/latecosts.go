@@ -48,13 +48,13 @@ func (l *lateCosts) save() {
 	}
 	content, _ := json.Marshal(costs) // Strings and numbers always marshal.
 	log := l.process.Log
-	log.Warn("requests that an earlier limit covers were charged to top-ups: restart with the same node.data_dir, or top up these units",
+	log.Warn("requests covered by an earlier limit were charged to top-ups: restart with the same node.data_dir, or refund these units with a top-up",
 		"costs", string(content))
 	if l.process.Conf.Node.DataDir == "" {
 		return
 	}
 	if err := statefile.Replace(l.path(), content); err != nil {
-		log.Error("those costs cannot be saved", "error", err)
+		log.Error("cannot save the pending top-up corrections", "error", err)
 	}
 }
 
@@ -74,7 +74,7 @@ func (l *lateCosts) load() {
 	}
 	var costs []customer.LateCost
 	if err := errors.Join(json.Unmarshal(content, &costs), os.Remove(l.path())); err != nil {
-		l.process.Log.Error("some top-ups cannot be corrected: the last run's log has the units", "file", l.path(), "error", err)
+		l.process.Log.Error("some top-ups cannot be corrected: see the previous run's log for the amounts", "file", l.path(), "error", err)
 		return
 	}
 	l.add(costs...)

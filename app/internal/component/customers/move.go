@@ -40,7 +40,7 @@ func (m move) apply(c stored.Customer, now time.Time) (_ stored.Customer, ok boo
 
 func (r *Registry) parseMove(x api.PlanMoveRequest) (move, error) {
 	if x.Body.To == "" || x.Body.To == x.Name {
-		return move{}, invalid("to", errors.New("name the other plan, to which the customers move"))
+		return move{}, invalid("to", errors.New("specify a different plan to move the customers to"))
 	}
 	if err := r.checkPlan(x.Body.To); err != nil {
 		return move{}, invalid("to", err)
@@ -88,19 +88,19 @@ func (r *Registry) moveCustomers(c *api.Call, x api.PlanMoveRequest) (done api.M
 			return changed, nil
 		})
 		if err != nil {
-			return done, partly(err, done.Moved, "customers were moved before that")
+			return done, partly(err, done.Moved, "customers were moved before the error")
 		}
 		done.Moved += len(changed)
 		skipped = append(skipped, left...)
 	}
 	if skipped != nil {
-		done.Warnings = append(done.Warnings, "these customers keep the change of plan that was already scheduled: "+some(skipped))
+		done.Warnings = append(done.Warnings, "these customers keep their previously scheduled plan change: "+some(skipped))
 	}
 	if names := r.allowances.withLowerLimits(inStore, m); names != nil {
-		done.Warnings = append(done.Warnings, "these customers keep an own limit that is lower than the plan's: "+some(names))
+		done.Warnings = append(done.Warnings, "these customers keep a custom limit that is lower than the plan's limit: "+some(names))
 	}
 	if inFile != nil {
-		done.Warnings = append(done.Warnings, "these customers come from the configuration file, so move them there: "+some(inFile))
+		done.Warnings = append(done.Warnings, "these customers are defined in the configuration file, so move them there: "+some(inFile))
 	}
 	return done, nil
 }

@@ -29,7 +29,7 @@ func (r *Registry) withPlan(c stored.Customer, change api.CustomerChange, now ti
 	c = c.At(now)
 	if change.Plan == nil {
 		if change.From != "" {
-			return c, invalid("from", errors.New("only a change of plan can be dated ahead: name the plan too"))
+			return c, invalid("from", errors.New("only plan changes can be scheduled: specify a plan as well"))
 		}
 		return c.WithPlan(c.Plan(), now), nil
 	}
@@ -44,13 +44,13 @@ func (r *Registry) withPlan(c stored.Customer, change api.CustomerChange, now ti
 	changed := c.WithPlan(plan, now)
 	switch {
 	case len(changed.History) > max(len(c.History), stored.MaxPeriods):
-		return c, fmt.Errorf("%w: the customer has changed its plan %d times in two years, which is the limit: check what changes it so often",
+		return c, fmt.Errorf("%w: the customer has reached the limit of %d plan changes in two years: check why its plan changes so often",
 			api.ErrConflict, stored.MaxPeriods)
 	case from.IsZero():
 		changed.Next = nil
 		return changed, nil
 	case !c.Exists():
-		return c, invalid("from", errors.New("a new customer needs a plan for today: create it first, and then schedule the change"))
+		return c, invalid("from", errors.New("cannot schedule a plan for a new customer: create the customer first, then schedule the change"))
 	}
 	return c.WithNext(plan, from), nil
 }
@@ -59,10 +59,10 @@ func (r *Registry) withPlan(c stored.Customer, change api.CustomerChange, now ti
 func (r *Registry) parseStart(text string, now time.Time) (time.Time, error) {
 	from, err := r.parseEnd(text, now)
 	if err == nil && from.IsZero() && text != "" {
-		err = fmt.Errorf("%s is not a date: write one such as 2027-02-01", api.Quote(text))
+		err = fmt.Errorf("%s is not a date: use a value such as 2027-02-01", api.Quote(text))
 	}
 	if err != nil {
-		return from, invalid("from", fmt.Errorf("%w; leave it out to change the plan now", err))
+		return from, invalid("from", fmt.Errorf("%w; omit the date to change the plan now", err))
 	}
 	return from, nil
 }
@@ -87,8 +87,9 @@ func (r *Registry) missingNextPlans(conf *config.Config) (warnings []string) {
 	}
 	for _, plan := range slices.Sorted(maps.Keys(names)) {
 		slices.Sort(names[plan])
-		warnings = append(warnings, fmt.Sprintf("the file lacks the plan %q that is scheduled for %s, whose requests will then get 403: "+
-			"add it under plans:, or run weir customers move --plan %[1]s --to PLAN", plan, some(names[plan])))
+		warnings = append(warnings, fmt.Sprintf("the plan %q is scheduled for %s but is not in the configuration file, "+
+			"so their requests will get 403 once it starts: add it under plans:, "+
+			"or run weir customers move --plan %[1]s --to PLAN", plan, some(names[plan])))
 	}
 	return warnings
 }

@@ -21,10 +21,10 @@ func (f *fixture) expectPlan(name string, after time.Duration, want string) {
 func TestChangeOfPlanDatedAhead(t *testing.T) {
 	f := withAcme(t)
 	const change = "PATCH " + customersPath + "/acme"
-	f.refuses(change, `{"from":"1h"}`, 422, "name the plan too")
-	f.refuses(change, `{"plan":"pro","from":"2001-01-01"}`, 422, "has passed")
+	f.refuses(change, `{"from":"1h"}`, 422, "specify a plan as well")
+	f.refuses(change, `{"plan":"pro","from":"2001-01-01"}`, 422, "is in the past")
 	f.refuses(change, `{"plan":"pro","from":"never"}`, 422, "is not a date")
-	f.refuses("POST "+customersPath, `{"name":"new","plan":"pro","from":"1h"}`, 422, "create it first")
+	f.refuses("POST "+customersPath, `{"name":"new","plan":"pro","from":"1h"}`, 422, "create the customer first")
 
 	f.send(change, `{"plan":"pro","from":"1h"}`, 200)
 	expectWarning(t, call[api.Customer](f, change, `{"plan":"free"}`, 200).Warnings, "cancels the change to pro")
@@ -56,11 +56,11 @@ func TestMoveCustomers(t *testing.T) {
 	f.send("PATCH "+customersPath+"/returning", `{"plan":"free","from":"5h"}`, 200)
 	f.send("PATCH "+customersPath+"/acme", `{"plan":"","from":"5h"}`, 200)
 	f.refuses(move, `{"to":"gold"}`, 422, "no plan")
-	f.refuses(move, `{}`, 422, "name the other plan")
+	f.refuses(move, `{}`, 422, "specify a different plan")
 	f.refuses("POST /api/v1/plans/fre/move", `{"to":"pro"}`, 422, "no plan")
 
 	done := call[api.MovedCustomers](f, move, `{"to":"pro","from":"1h"}`, 200)
-	expectWarning(t, done.Warnings, "already scheduled: acme")
+	expectWarning(t, done.Warnings, "previously scheduled plan change: acme")
 	expectWarning(t, done.Warnings, "move them there: listed")
 	f.expectPlan("c99", 0, "free")
 	f.expectPlan("c99", 2*time.Hour, "pro")
@@ -81,7 +81,7 @@ func TestDetailsAreMerged(t *testing.T) {
 	if got := call[api.Customer](f, change, `{"details":{"a":null,"b":"","d":"4"}}`, 200).Details; fmt.Sprint(got) != "map[c:3 d:4]" {
 		t.Errorf("the details are %v", got)
 	}
-	f.refuses(change, `{"details":{"=a":"1"}}`, 422, "not a valid name")
+	f.refuses(change, `{"details":{"=a":"1"}}`, 422, "not a valid detail name")
 	f.refuses(change, `{"details":{"a":"\u001b"}}`, 422, "control characters")
 	f.refuses(change, `{"details":{"a":"`+strings.Repeat("x", 2048)+`"}}`, 422, "the limit is 2048")
 }

@@ -48,8 +48,8 @@ func (g *rewindGuard) follow(now control.Position) {
 }
 
 func (g *rewindGuard) warn(revision uint64) {
-	text := fmt.Sprintf("control.db is an older copy: it ends at change %d, and this gateway has had change %d. Keys revoked since "+
-		"work again, and later customers are not billed: put the newer file back or repeat those changes, and restart",
+	text := fmt.Sprintf("control.db is out of date: it ends at change %d, but this gateway previously reached change %d. "+
+		"Keys revoked since then work again, and newer customers are not billed: restore the newer file or repeat those changes, then restart",
 		revision, g.saved.Revision)
 	g.warning.Store(&text)
 	g.process.Log.Error(text)

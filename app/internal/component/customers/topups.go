@@ -27,10 +27,10 @@ var topUpID = regexp.MustCompile(`^\w[\w.:@#/+=|-]{0,127}$`)
 func (r *Registry) createTopUp(c *api.Call, x api.TopUpCreation) (view api.TopUp, err error) {
 	id := cmp.Or(string(x.Body.ID), rand.Text())
 	if !topUpID.MatchString(id) {
-		return view, invalid("id", errors.New("write up to 128 letters, digits and _.:@#/+=|-, beginning with a letter or digit"))
+		return view, invalid("id", errors.New("use up to 128 letters, digits and _.:@#/+=|-, beginning with a letter or digit"))
 	}
 	if x.Body.Units < 1 || x.Body.Units > customer.MaxLimit {
-		return view, invalid("units", fmt.Errorf("a top-up is a number from 1 to %d", int64(customer.MaxLimit)))
+		return view, invalid("units", fmt.Errorf("a top-up must be a number from 1 to %d", int64(customer.MaxLimit)))
 	}
 	c.Audit("customer", x.Name, "id", id, "units", x.Body.Units)
 	key := stored.TopUpKey(x.Name, id)
@@ -63,12 +63,12 @@ func (r *Registry) repeated(known stored.TopUp, wanted api.NewTopUp, now time.Ti
 	q, exists := r.allowances.quotaNamed(known.Policy)
 	samePolicy := wanted.Policy == known.Policy || exists && q.Config().AnswersTo(wanted.Policy)
 	if !samePolicy || wanted.Units != known.Units {
-		return api.TopUp{}, fmt.Errorf("%w: this id belongs to the top-up %s: a different top-up needs another id", api.ErrConflict, known)
+		return api.TopUp{}, fmt.Errorf("%w: this ID is already used by the top-up %s: use a new ID for a different top-up", api.ErrConflict, known)
 	}
 	view := r.topUpView(known, now)
 	view.Repeated = true
 	if known.Canceled {
-		view.Warnings = []string{"this top-up was canceled, and stays so: use another id to add the units again"}
+		view.Warnings = []string{"this top-up was canceled and remains canceled: use a new ID to add the units again"}
 	}
 	return view, nil
 }
@@ -83,22 +83,22 @@ func (r *Registry) newTopUp(ctx context.Context, state *control.State, x api.Top
 	q, ok := r.allowances.quotaNamed(x.Body.Policy)
 	if !ok {
 		_, unknown := r.limitOf(x.Body.Policy, nil, now.Wall())
-		return t, nil, invalid("policy", cmp.Or(unknown, fmt.Errorf("%s is not an active quota with dimensions: [customer], so it "+
-			"can't be topped up: set the whole limit instead, with --limit %[1]s=NUMBER", x.Body.Policy)))
+		return t, nil, invalid("policy", cmp.Or(unknown, fmt.Errorf("%s is not an active quota with dimensions: [customer], "+
+			"so it can't be topped up: set the total limit instead with --limit %[1]s=NUMBER", x.Body.Policy)))
 	}
 	p := q.Config()
 	b := r.Checkpoints.balances(ctx, q, now, owner)[0]
 	earlier := stored.TopUpsOf(state, x.Name)
 	switch {
 	case b.Overridden:
-		return t, nil, fmt.Errorf("%w: an override of %s sets this customer's limit, so a top-up would have no effect: "+
+		return t, nil, fmt.Errorf("%w: an override in %s sets this customer's limit, so a top-up would have no effect: "+
 			"move that limit to a plan or to the customer", api.ErrConflict, p.Name)
 	case b.Spent < 0:
 		return t, nil, errCountUnknown
 	case b.Credit.Covered+b.Credit.Units+x.Body.Units >= customer.MaxLimit:
 		return t, nil, invalid("units", fmt.Errorf("the limit would exceed %d", int64(customer.MaxLimit)))
 	case len(earlier) >= maxTopUps:
-		return t, nil, fmt.Errorf("%w: the customer has %d top-ups, which is the limit: raise its own limit instead",
+		return t, nil, fmt.Errorf("%w: the customer has reached the limit of %d top-ups: set a higher custom limit instead",
 			api.ErrConflict, maxTopUps)
 	}
 	t = stored.TopUp{
@@ -118,7 +118,7 @@ func (r *Registry) cancelTopUp(c *api.Call, x api.TopUpPath) (view api.TopUp, er
 	err = r.commit(c, "cancel top-up", x.Name, func(state *control.State, now time.Time) (values, error) {
 		t, ok := stored.TopUpIn(state, key)
 		if !ok {
-			return nil, fmt.Errorf("%w: the customer %s has no top-up %s: weir customers show lists the latest",
+			return nil, fmt.Errorf("%w: the customer %s has no top-up %s: run weir customers show to list recent top-ups",
 				api.ErrNotFound, api.Quote(x.Name), api.Quote(x.ID))
 		}
 		t = t.WithCanceled(true)
@@ -163,5 +163,5 @@ func inheritedTopUps(state *control.State, name string, now time.Time) []string 
 	if !slices.ContainsFunc(stored.TopUpsOf(state, name), applies) {
 		return nil
 	}
-	return []string{"the unspent top-ups of a former customer of this name apply again: weir customers show lists them"}
+	return []string{"unspent top-ups from a former customer with this name apply again: run weir customers show to list them"}
 }

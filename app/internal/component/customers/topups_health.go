@@ -64,7 +64,7 @@ func (h *topUpHealth) olderWarnings() []string {
 	if names == nil || len(*names) == 0 || !hasTopUps(h.store) {
 		return nil
 	}
-	return []string{"gateways of an older release ignore top-ups, and may refuse customers that have paid: upgrade " + some(*names)}
+	return []string{"gateways running an older release ignore top-ups and may refuse customers who have paid: upgrade " + some(*names)}
 }
 
 // idleTopUps names the customers whose top-ups are for a quota that is not among the policies.
@@ -85,7 +85,7 @@ func (h *topUpHealth) idleTopUps(policies []config.Policy) (warnings []string) {
 	}
 	for _, quota := range slices.Sorted(maps.Keys(names)) {
 		slices.Sort(names[quota])
-		warnings = append(warnings, fmt.Sprintf("there is no quota %s, so the top-ups of %s have no effect: put it back, "+
+		warnings = append(warnings, fmt.Sprintf("there is no quota %s, so the top-ups of %s have no effect: restore the quota, "+
 			"list its old name under former_names, or run weir customers cancel-top-up", quota, some(names[quota])))
 	}
 	return warnings

@@ -52,7 +52,7 @@ func TestTopUpAddsOnceAndOutlastsChanges(t *testing.T) {
 
 	f.send("DELETE "+customersPath+"/acme", "", 200)
 	f.refuses(topUpAcme, `{"policy":"credit","units":1}`, 404, "no customer")
-	expectWarning(t, call[api.Customer](f, "POST "+customersPath, `{"name":"acme"}`, 201).Warnings, "top-ups of a former customer")
+	expectWarning(t, call[api.Customer](f, "POST "+customersPath, `{"name":"acme"}`, 201).Warnings, "top-ups from a former customer")
 	f.send(topUpAcme, payment, 200)
 	f.expectLimit("acme", "credit", 0, 16)
 
@@ -182,7 +182,7 @@ func TestUnknownCountDelaysOnlyItsOwnCheckpoint(t *testing.T) {
 	f.send(topUpAcme, `{"policy":"credit","units":6}`, 200)
 	backup := f.state()
 	due := checkpoints{{"acme", "credit"}: {Number: 2, Base: 10, Spent: 40, Covered: 40}, {"listed", "credit"}: {}}
-	expectWarning(t, f.Checkpoints.record(t.Context(), due), "the limits of listed have changed")
+	expectWarning(t, f.Checkpoints.record(t.Context(), due), "the limits for listed changed")
 	f.expectLimit("acme", "credit", 0, 46)
 	if kept := stored.LostTopUps(f.state(), backup); len(kept) != 1 {
 		t.Errorf("a restore keeps %v, want the later checkpoint", kept)

@@ -74,7 +74,7 @@ func (r *Registry) revokeAgain(ctx context.Context) {
 		return
 	}
 	if done != nil {
-		r.process.Log.Warn("a restore of the control store had let API keys or customers in again, or lost top-ups; that is corrected", "entries", len(done.Changes))
+		r.process.Log.Warn("reapplied access restrictions or top-ups that were lost when the control store was restored", "entries", len(done.Changes))
 	}
 	r.follow()
 	r.following.Lock()

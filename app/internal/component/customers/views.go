@@ -69,12 +69,12 @@ func (r *Registry) customerView(c *customer.Customer, now time.Time) api.Custome
 			continue
 		}
 		if _, err := r.limitOf(l.Policy, &api.LimitChange{Limit: &l.Limit, Burst: l.Burst}, now); err != nil {
-			view.Warnings = append(view.Warnings, "an own limit has no effect: "+err.Error())
+			view.Warnings = append(view.Warnings, "a custom limit has no effect: "+err.Error())
 		}
 		isShared := func(p config.Policy) bool { return p.Name == l.Policy && len(p.Dimensions) == 0 }
 		if slices.ContainsFunc(r.conf().Policies, isShared) {
 			view.Warnings = append(view.Warnings,
-				"the policy "+l.Policy+" has one count for all callers: write dimensions: [customer] there for one each")
+				"the policy "+l.Policy+" has one count shared by all clients: set dimensions: [customer] on it to count each customer separately")
 		}
 	}
 	return view
@@ -277,7 +277,7 @@ func (r *Registry) blocked(c *customer.Customer) []string {
 func (r *Registry) bill(ctx context.Context, name string, now time.Time) api.CustomerBill {
 	bill := api.CustomerBill{Month: now.In(r.zone).Format("2006-01"), Invoices: []invoice.Invoice{}}
 	if !slices.Contains(r.conf().Usage.By, "customer") {
-		bill.Error = "usage is not counted by customer: write usage: {by: [customer]}"
+		bill.Error = "usage is not recorded by customer: set usage: {by: [customer]}"
 		return bill
 	}
 	ctx, cancel := context.WithTimeout(ctx, billTimeout)

@@ -98,7 +98,7 @@ func (d *Dashboard) Routes() []api.Route {
 func (d *Dashboard) keys(c *api.Call, q api.KeysQuery) ([]*overview.Key, error) {
 	named := func(p config.Policy) bool { return p.Name == q.Policy }
 	if q.Policy != "" && !gateway.IsAuthLimit(q.Policy) && !slices.ContainsFunc(d.from.Config.Conf().Policies, named) {
-		return nil, fmt.Errorf("%w: there is no policy %.60q; GET /api/v1/policies lists them", api.ErrInvalid, q.Policy)
+		return nil, fmt.Errorf("%w: there is no policy %.60q; use GET /api/v1/policies to list them", api.ErrInvalid, q.Policy)
 	}
 	list := d.board.Keys
 	if q.Fleet {

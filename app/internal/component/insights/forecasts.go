@@ -104,11 +104,11 @@ func (in *Insights) checkForecast(conf *config.Config, q api.ForecastQuery) erro
 	}
 	switch {
 	case !in.engine.Enabled():
-		return errors.New("forecasts need analytics.enabled and usage.enabled")
+		return errors.New("forecasts require analytics.enabled and usage.enabled")
 	case q.Policy != "" && !slices.Contains(quotas, q.Policy):
 		return fmt.Errorf("%q is not a quota; the quotas are: %.300s", q.Policy, cmp.Or(strings.Join(quotas, ", "), "none"))
 	case q.Route != "" && !slices.ContainsFunc(conf.Routes, func(r config.Route) bool { return r.Name == q.Route }):
-		return fmt.Errorf("there is no route %q; GET /api/v1/routes lists them", q.Route)
+		return fmt.Errorf("there is no route %q; use GET /api/v1/routes to list them", q.Route)
 	}
 	return nil
 }

@@ -66,10 +66,10 @@ func New(p component.Process, from Sources) (*Insights, error) {
 	if text := os.Getenv(replayClock); text != "" {
 		start, err := time.Parse(time.RFC3339, text)
 		if err != nil || start.Unix() <= 0 {
-			return nil, fmt.Errorf("%s is only for tests: unset it, or write a time such as 2026-01-05T00:00:00Z", replayClock)
+			return nil, fmt.Errorf("%s is only for tests: unset it, or set it to a time such as 2026-01-05T00:00:00Z", replayClock)
 		}
 		o.Replay = start
-		p.Log.Warn("analytics runs on a replay clock, and finds nothing by itself: unset " + replayClock + " in production")
+		p.Log.Warn("analytics is running on a replay clock, so automatic detection is off: unset " + replayClock + " in production")
 	}
 	in.engine = analytics.New(o)
 	from.Usage.OnFlush(in.engine.Count)

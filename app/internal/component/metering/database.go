@@ -96,7 +96,7 @@ func (k *tableKeeper) load() []postgres.Place {
 	var used usedTables
 	path := filepath.Join(k.dir, tablesFile)
 	if err := statefile.Load(path, func(text []byte) error { return json.Unmarshal(text, &used) }); err != nil {
-		k.log.Warn("the note of the usage tables cannot be read, and will be replaced", "file", path, "error", err)
+		k.log.Warn("cannot read the state file for the usage tables; it will be replaced", "file", path, "error", err)
 	}
 	if used.ID == "" {
 		used = k.describe(postgres.Place{ID: report.LastDatabase(k.dir)})

@@ -68,8 +68,8 @@ func (k *hashKey) unready() string {
 	if !k.inUse.Load() || !k.lost.Load() {
 		return ""
 	}
-	return fmt.Sprintf("%s was lost or replaced, so each hashed payer in the usage store would get a second name: "+
-		"put the file back and restart the gateway, or set usage.hash_key to go on with new names", filepath.Join(k.dir, "secret"))
+	return fmt.Sprintf("%s was lost or replaced, so each hashed billing account in the usage store would get a different hash: "+
+		"restore the file and restart the gateway, or set usage.hash_key to continue with new hashes", filepath.Join(k.dir, "secret"))
 }
 
 func (k *hashKey) warnings() []string {
@@ -101,17 +101,17 @@ func (k *hashKey) save() {
 	}
 	kept, err := store.Secret(k.dir, k.secret)
 	if err == nil && kept != k.secret {
-		err = fmt.Errorf("%s has the secret of another gateway", k.dir)
+		err = fmt.Errorf("%s contains another gateway's secret", k.dir)
 	}
 	if err != nil {
-		k.log.Error("hashed payers will get other names after a restart: set usage.hash_key", "error", err)
+		k.log.Error("billing account hashes will change after a restart: set usage.hash_key", "error", err)
 		return
 	}
 	if saved, err := os.ReadFile(path); err == nil && bytes.Equal(saved, k.digest()) {
 		return
 	}
 	if err := statefile.Replace(path, k.digest()); err != nil {
-		k.log.Warn("a start will not notice if the secret that hashes payers is lost", "error", err)
+		k.log.Warn("the gateway will not be able to detect at startup whether the secret for hashing billing accounts was lost", "error", err)
 	}
 }
 

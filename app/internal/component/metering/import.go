@@ -105,7 +105,7 @@ func (in *intake) takePart(ctx context.Context, h books.History) error {
 	}
 	err := in.store.(books.Inventory).Import(ctx, h)
 	if errors.Is(err, books.ErrOverlap) {
-		in.skipped = fmt.Errorf("a part of usage.db was left out, and the rest is imported: %w", err)
+		in.skipped = fmt.Errorf("part of usage.db was skipped, and the rest was imported: %w", err)
 		return nil
 	}
 	if err != nil {

@@ -48,7 +48,7 @@ func (m *Metering) closeRecorder(timeout time.Duration) error {
 	if !m.proof.Billed() {
 		return nil
 	}
-	return fmt.Errorf("usage is lost, because it reached neither its sinks nor the journal: %w", err)
+	return fmt.Errorf("usage was lost because it could not be written to the sinks or the journal: %w", err)
 }
 
 // endRun records the run's final count.
@@ -59,7 +59,7 @@ func (m *Metering) endRun(timeout time.Duration) {
 	defer telling.Wait()
 	telling.Go(func() { m.reader.Retire(ctx) })
 	if err := m.proof.End(ctx); err != nil {
-		m.process.Log.Warn("the last count of this run was not saved, so reports may have a gap", "error", err)
+		m.process.Log.Warn("the final request count was not saved at shutdown, so usage reports may have a gap", "error", err)
 	}
 }
 

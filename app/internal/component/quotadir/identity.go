@@ -39,20 +39,21 @@ func ReadIdentity(conf *config.Config, log *slog.Logger) (Identity, error) {
 	required := HasQuota(conf)
 	var kept Identity
 	var readErr error
-	err := fmt.Errorf("read the node's secret: %s does not answer", dir)
+	err := fmt.Errorf("read the gateway's secret: %s is not responding", dir)
 	if component.Within(diskTimeout, func() { kept, readErr = readIdentity(dir, fresh, required) }) {
 		err = readErr
 	}
 	switch {
 	case err == nil:
 		if kept.secretLost {
-			log.Warn("the node's secret is missing, so hashed payers get other names unless usage.hash_key is set", "file", filepath.Join(dir, "secret"))
+			log.Warn("the gateway's secret is missing, so billing account hashes will change "+
+				"unless usage.hash_key is set", "file", filepath.Join(dir, "secret"))
 		}
 		return kept, nil
 	case required:
 		return fresh, err
 	}
-	log.Warn("node.data_dir cannot be read: a quota would need it", "error", err)
+	log.Warn("cannot read node.data_dir, which is required if you add a quota", "error", err)
 	return fresh, nil
 }
 

@@ -22,7 +22,7 @@ const (
 	// emptiedFile stands beside a quota.db that was found empty, until another gateway has supplied the counts.
 	emptiedFile = "quota.db.emptied"
 
-	reset = "to restart all quota usage from zero, remove it and restart the gateway"
+	reset = "to reset all quota usage to zero, remove the file and restart the gateway"
 
 	askEvery = time.Second
 )
@@ -51,7 +51,7 @@ func (d *Dir) Unready() string {
 	if dir == nil {
 		return ""
 	}
-	return fmt.Sprintf("%s was emptied, and no other gateway has supplied its counts yet: start one that has them; or, %s",
+	return fmt.Sprintf("%s was emptied, and no other gateway has supplied its counts yet: start a gateway that has them; or, %s",
 		filepath.Join(*dir, quotaFile), reset)
 }
 
@@ -83,7 +83,7 @@ func (d *Dir) checkNotEmptied(dir string, conf *config.Config) error {
 	}
 	hasOwn := slices.ContainsFunc(conf.Policies, func(p config.Policy) bool { return IsQuota(p) && p.Scope == "local" })
 	if hasOwn || d.fleet == nil {
-		return lostError{fmt.Errorf("%s has been emptied: put a copy back; or, %s", path, reset)}
+		return lostError{fmt.Errorf("%s has been emptied: restore it from a backup; or, %s", path, reset)}
 	}
 	if err := os.WriteFile(marker, nil, 0o600); err != nil {
 		return err
@@ -98,13 +98,13 @@ func (d *Dir) keepSecret(dir string, s *store.Store) error {
 		if has, err := s.HasRecords(); err != nil {
 			return err
 		} else if has {
-			return lostError{fmt.Errorf("%s is missing, and %s has usage that is useless without it: put the secret back; or, to restart "+
-				"all quota usage from zero, remove %[2]s and restart the gateway", filepath.Join(dir, "secret"), filepath.Join(dir, quotaFile))}
+			return lostError{fmt.Errorf("%s is missing, and the usage in %s cannot be used without it: restore the secret; or, "+
+				"to reset all quota usage to zero, remove %[2]s and restart the gateway", filepath.Join(dir, "secret"), filepath.Join(dir, quotaFile))}
 		}
 	}
 	kept, err := store.Secret(dir, d.identity.Secret)
 	if err == nil && kept != d.identity.Secret {
-		return errors.New("they were saved under another secret than this process uses: restart it")
+		return errors.New("the counts were saved with a different secret than this gateway is using: restart the gateway")
 	}
 	return err
 }
@@ -134,7 +134,7 @@ func (d *Dir) findCounts(ctx context.Context) bool {
 	defer cancel()
 	for _, reply := range rpc.CallAll(ctx, d.fleet, intactMethod, rpc.None{}) {
 		if reply.Value {
-			d.process.Log.Warn("quota.db was emptied: its counts come from the other gateways", "gateway", reply.Node)
+			d.process.Log.Warn("quota.db was emptied: recovering its counts from the other gateways", "gateway", reply.Node)
 			d.awaited.Store(nil)
 			_ = os.Remove(filepath.Join(*dir, emptiedFile)) // if it stays, the next start asks again
 			return true

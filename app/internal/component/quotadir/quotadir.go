@@ -86,11 +86,11 @@ func (d *Dir) open(ctx context.Context, conf *config.Config) (opened bool, err e
 	required := HasQuota(conf)
 	switch {
 	case d.path != "" && (dir == "" || filepath.Clean(dir) != d.path):
-		return false, fmt.Errorf("node.data_dir cannot change while quotas are kept in %s: restart the gateway", d.path)
+		return false, fmt.Errorf("node.data_dir cannot change while quotas are stored in %s: restart the gateway", d.path)
 	case d.path != "", !required && !hasLongWindow(conf):
 		return false, nil
 	case dir == "" && required:
-		d.process.Log.Warn("quotas are forgotten at a restart: node.data_dir is empty")
+		d.process.Log.Warn("quota usage will be lost on restart: node.data_dir is empty")
 		return false, nil
 	case dir == "", d.unusable == dir && !required:
 		return false, nil
@@ -108,10 +108,10 @@ func (d *Dir) open(ctx context.Context, conf *config.Config) (opened bool, err e
 		}
 	}
 	if err != nil && required {
-		return false, fmt.Errorf("%w: quotas cannot be kept in %s: %w", api.ErrUnavailable, dir, err)
+		return false, fmt.Errorf("%w: quotas cannot be stored in %s: %w", api.ErrUnavailable, dir, err)
 	}
 	if err != nil {
-		d.process.Log.Warn("long windows cannot be saved, so a restart may refill them", "error", err)
+		d.process.Log.Warn("cannot save the counts of long windows, so a restart may reset them", "error", err)
 		d.unsaved.Store(new(err))
 		d.unusable = dir
 		return false, nil
@@ -125,7 +125,7 @@ func (d *Dir) open(ctx context.Context, conf *config.Config) (opened bool, err e
 // Warnings says if long windows are not saved.
 func (d *Dir) Warnings() []string {
 	if err := d.unsaved.Load(); err != nil {
-		return []string{fmt.Sprintf("long windows cannot be saved, so a restart may refill them: %v; fix node.data_dir, and restart", *err)}
+		return []string{fmt.Sprintf("cannot save the counts of long windows, so a restart may reset them: %v; fix node.data_dir and restart", *err)}
 	}
 	return nil
 }

@@ -56,7 +56,7 @@ func unusableFiles(conf *config.Config) map[string]string {
 			continue
 		}
 		if err := postgres.Check(string(dsn)); err != nil {
-			causes[key] = err.Error() + "; until it is mended, the gateway cannot reload or start"
+			causes[key] = err.Error() + "; until it is fixed, the gateway cannot reload or start"
 		}
 	}
 	return causes

@@ -72,7 +72,7 @@ func (s *Simulator) simulate(c *api.Call, x api.Simulation) (*simulate.WhatIf, e
 	snap := s.gateway.Snapshot()
 	p, ok := snap.Policies.Recorded(x.Policy)
 	if !ok {
-		return nil, fmt.Errorf("%w: no policy %.100q is in force; GET /api/v1/policies lists them", api.ErrNotFound, x.Policy)
+		return nil, fmt.Errorf("%w: there is no active policy %.100q; use GET /api/v1/policies to list them", api.ErrNotFound, x.Policy)
 	}
 	if snap.Conf.Admin.Recording == 0 {
 		return nil, fmt.Errorf("%w: %w; set it to a size, such as 16MiB", api.ErrConflict, errNotRecording)
@@ -100,7 +100,7 @@ func (s *Simulator) simulate(c *api.Call, x api.Simulation) (*simulate.WhatIf, e
 		return nil, fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
 	for _, name := range missing {
-		w.Covered.Lacks("The traffic of %s is missing.", name)
+		w.Covered.Lacks("Traffic from %s is not included.", name)
 	}
 	if !p.Limits[0].Soft && w.Covered.KeyShare == 1 {
 		w.Pool = poolEffect(snap, p.Routes, w.MorePerS)
@@ -115,7 +115,7 @@ func (s *Simulator) awaitTurn(ctx context.Context) (done func(), err error) {
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	case <-time.After(turnTimeout):
-		return nil, fmt.Errorf("%w: too many simulations are waiting; try again", api.ErrUnavailable)
+		return nil, fmt.Errorf("%w: too many simulations are queued; try again later", api.ErrUnavailable)
 	}
 	began := time.Now()
 	return func() { time.AfterFunc(min(time.Since(began), time.Second), func() { <-s.replaying }) }, nil

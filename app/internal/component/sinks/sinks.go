@@ -94,7 +94,7 @@ func (r *Registry) view() api.SinksView {
 		}
 		if s.SetAside > 0 {
 			v.Warnings = append(v.Warnings,
-				fmt.Sprintf("sink %s has refused events, %d set aside: list them with weir events set-aside", s.Name, s.SetAside))
+				fmt.Sprintf("sink %s refused events (%d set aside): list them with weir events set-aside", s.Name, s.SetAside))
 		}
 		if s.Dropped > 0 && r.droppedLately(s.Name) {
 			v.Warnings = append(v.Warnings, fmt.Sprintf("sink %s has dropped %d items since the gateway started", s.Name, s.Dropped))

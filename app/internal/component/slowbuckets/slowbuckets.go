@@ -29,7 +29,7 @@ const (
 	lossShownFor = time.Hour
 )
 
-var errHung = errors.New("the disk does not answer")
+var errHung = errors.New("the disk is not responding")
 
 // EachBucket is policy.Registry.EachBucket.
 type EachBucket func(visit func(l *limiter.Limiter, ids []uint64))
@@ -85,7 +85,7 @@ func (k *Keeper) Start(context.Context) error {
 }
 
 func (k *Keeper) noteLoss(err error) {
-	k.process.Log.Error("slow buckets were refilled by the restart", "error", err)
+	k.process.Log.Error("slow-refilling buckets were reset by the restart", "error", err)
 	k.lost.Store(&err)
 }
 
@@ -114,7 +114,7 @@ func (k *Keeper) restoreLocked() {
 		return !slices.ContainsFunc(list, func(d limiter.Debt) bool { return d.FullAt > wall.UnixMilli() })
 	})
 	if withoutRoom > 0 {
-		k.noteLoss(fmt.Errorf("%d keys do not fit into node.limiter_memory", withoutRoom))
+		k.noteLoss(fmt.Errorf("%d keys do not fit in node.limiter_memory", withoutRoom))
 	}
 }
 
@@ -141,7 +141,7 @@ func (k *Keeper) save() error {
 		return err
 	}
 	if secret != k.secret {
-		return fmt.Errorf("%s has the secret of another gateway: give each its own node.data_dir", k.dir)
+		return fmt.Errorf("%s contains another gateway's secret: give each gateway its own node.data_dir", k.dir)
 	}
 	if err := statefile.Replace(filepath.Join(k.dir, fileName), file.encode()); err != nil {
 		return err
@@ -169,17 +169,17 @@ func (k *Keeper) noteSave(err error) {
 	if err == nil {
 		k.unsaved.Store(nil)
 	} else if k.unsaved.Swap(&err) == nil {
-		k.process.Log.Warn("slow buckets cannot be saved, so a restart may refill them", "error", err)
+		k.process.Log.Warn("slow-refilling buckets cannot be saved, so a restart may reset them", "error", err)
 	}
 }
 
 // Warnings says if buckets were refilled, or would be.
 func (k *Keeper) Warnings() (all []string) {
 	if err := k.lost.Load(); err != nil && mono.Now().Sub(0) < lossShownFor {
-		all = append(all, fmt.Sprintf("slow buckets were refilled by the restart: %v", *err))
+		all = append(all, fmt.Sprintf("slow-refilling buckets were reset by the restart: %v", *err))
 	}
 	if err := k.unsaved.Load(); err != nil {
-		all = append(all, fmt.Sprintf("slow buckets cannot be saved in node.data_dir, so a restart may refill them: %v", *err))
+		all = append(all, fmt.Sprintf("slow-refilling buckets cannot be saved in node.data_dir, so a restart may reset them: %v", *err))
 	}
 	return all
 }

@@ -56,8 +56,8 @@ func (s *Supervisor) Warnings() []string {
 	if len(unused) == 0 {
 		return nil
 	}
-	return []string{"systemd listens on " + strings.Join(unused, ", ") + ", which no listener has, so clients wait there in vain: " +
-		"give ListenStream in weir.socket the listeners' addresses"}
+	return []string{"systemd listens on " + strings.Join(unused, ", ") + ", which no listener uses, so connections there will hang: " +
+		"set ListenStream in weir.socket to the listeners' addresses"}
 }
 
 func (s *Supervisor) status() string {
@@ -65,7 +65,7 @@ func (s *Supervisor) status() string {
 		return "not ready: " + why
 	}
 	if !s.lastReload().ReloadOK {
-		return "ready, with the previous configuration: the last reload failed"
+		return "ready, but using the previous configuration: the last reload failed"
 	}
 	return strings.Join(append([]string{"ready"}, s.Warnings()...), "; ")
 }

@@ -74,7 +74,10 @@ func (term terminal) occupy(address string) (ln net.Listener) {
 // runDocumentedCalls runs the curl calls of docs/admin.md and docs/policies.md, as printed.
 func (term terminal) runDocumentedCalls() {
 	term.t.Helper()
-	for _, page := range []struct{ file, heading string }{{"../docs/admin.md", "## Three gateways and the admin API"}, {"../docs/policies.md", "## By API"}} {
+	for _, page := range []struct{ file, heading string }{
+		{"../docs/admin.md", "## Three gateways and the admin API"},
+		{"../docs/policies.md", "## Using the API"},
+	} {
 		text, err := os.ReadFile(page.file)
 		noError(term.t, err)
 		_, section, _ := strings.Cut(string(text), page.heading)

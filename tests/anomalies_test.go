@@ -102,15 +102,15 @@ func TestLongAnomaliesOfAFleet(t *testing.T) {
 func TestAnomaliesOnTheFirstDay(t *testing.T) {
 	t.Parallel()
 	w := startWeir(t, fleetConfig[:strings.Index(fleetConfig, "cluster:")], map[string]string{"node": "a"})
-	w.ctl(t, "anomalies", 0, "No anomalies", "two days")
+	w.ctl(t, "anomalies", 0, "No anomalies", "two-day learning period")
 	w.ctl(t, "anomalies wrong 123", 1, "not found")
 	w.expectCall(404, "GET anomalies/123", "")
 	w.ctl(t, "anomalies unplan x", 1, "not found")
 	w.ctl(t, "anomalies plan x", 2, "--until or --for")
-	w.ctl(t, "anomalies plan x --until soon", 2, "write a time")
-	w.ctl(t, "anomalies plan x --until 2001-01-01", 1, "after from")
-	w.ctl(t, "anomalies plan x --for 1h --route nope", 1, "no route")
-	w.ctl(t, "anomalies plan x --for 1h --metric joy", 1, "no metric")
+	w.ctl(t, "anomalies plan x --until soon", 2, "use a time")
+	w.ctl(t, "anomalies plan x --until 2001-01-01", 1, "later than from")
+	w.ctl(t, "anomalies plan x --for 1h --route nope", 1, "unknown route")
+	w.ctl(t, "anomalies plan x --for 1h --metric joy", 1, "unknown metric")
 	if status, body := w.admin("POST", "/api/v1/analytics/step", ""); status != 404 {
 		t.Errorf("the wall clock took a step: %d %s", status, body)
 	}

@@ -19,7 +19,7 @@ routes: [{name: api, respond: {body: ok}, auth: {require: [key]}}]
 	for range 5 {
 		w.send(t, "GET", "/", "X-Api-Key: a-guess", "X-Forwarded-For: 203.0.113.7")
 	}
-	w.awaitStatus("203.0.113.7 sends wrong credentials", true)
+	w.awaitStatus("203.0.113.7 is sending invalid credentials", true)
 	keys := func(query string) string {
 		_, body := w.admin("GET", "/api/v1/keys"+query, "")
 		return body

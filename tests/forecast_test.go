@@ -61,7 +61,7 @@ func TestForecastsOfAFleet(t *testing.T) {
 		w.forecasts(t, "policy=exact&key=acme", " 10/500,")
 		w.forecasts(t, "policy=here", "node-0 6/900,node-1 6/900,")
 	}
-	b.ctl(t, "forecast --limit 1", 0, "acme runs out on ", "a rough guess", "and 5 more")
+	b.ctl(t, "forecast --limit 1", 0, "acme will probably run out on ", "rough estimate", "and 5 more")
 	b.ctl(t, "forecast --key acme --json", 0, `-01T00:00:00+05:30"`, `"override": "tenant ==`)
 	b.ctl(t, "forecast --route api", 0, "after its first full hour")
 	b.ctl(t, "forecast --policy montly", 1, "the quotas are: monthly, exact, here")

@@ -191,7 +191,7 @@ func TestPlansThroughRestartsAndEdits(t *testing.T) {
 	}
 
 	// A plan may name a policy of the control store.
-	eventually(t, 20*time.Second, "the idle limit is reported", w.statusShows("names the policy stored"))
+	eventually(t, 20*time.Second, "the idle limit is reported", w.statusShows("refers to policy stored"))
 	w.api("POST", "/api/v1/policies", `{"name": "stored", "dimensions": ["customer"], "limit": 1, "window": "1h"}`, http.StatusCreated)
 	w.ctl(t, "customers set acme --limit monthly=13", 0)
 	expect("its own limit, and the plan's for the stored policy", 3)
@@ -209,7 +209,7 @@ func TestPlansThroughRestartsAndEdits(t *testing.T) {
 		t.Errorf("a plan that has gone: %d %s", resp.StatusCode, body)
 	}
 	eventually(t, 20*time.Second, "the alert", w.alertsShow("plan_missing"))
-	eventually(t, 20*time.Second, "the status", w.statusShows("is missing from the file"))
+	eventually(t, 20*time.Second, "the status", w.statusShows("is missing from the configuration file"))
 	if n := w.metric("weir_plan_missing_customers", `plan="gold"`); n != 1 {
 		t.Errorf("%v customers lack their plan", n)
 	}

@@ -58,7 +58,7 @@ func TestFilesBeyondTheirLimit(t *testing.T) {
 		"simulate access.log --policy list.yaml":   "more than 1000000 keys and list items",
 		"simulate access.log --policy huge":        "limit of 64 MiB",
 		"simulate access.log --policy many.yaml":   "the limit is 10000",
-		"anomalies --csv rows.csv":                 "more than 2000000 lines",
+		"anomalies --csv rows.csv":                 "limit of 2000000 lines",
 		"anomalies --csv huge":                     "limit of 64 MiB",
 		"anomalies --csv /dev/zero":                "limit of 64 MiB",
 		"control restore huge" + nobody:            "limit of 2 GiB",

@@ -106,7 +106,7 @@ policies: [{name: each, dimensions: [user], limit: 5}]
 routes: [{name: all, respond: {body: ok}}]
 `, file), nil)
 	noError(t, os.WriteFile(file, nil, 0o600))
-	eventually(t, 15*time.Second, "the status names the file", w.statusShows("jwt.jwks_file gives no keys"))
+	eventually(t, 15*time.Second, "the status names the file", w.statusShows("jwt.jwks_file is not providing signing keys"))
 	if w.metric("weir_jwt_keys_stale") != 1 {
 		t.Error("the metric does not show it")
 	}

@@ -125,7 +125,7 @@ func TestSwitchesCommand(t *testing.T) {
 	w := startSwitches(t, "", func(*http.Request) {})
 	for _, step := range []struct{ command, prints, header string }{
 		{"switches set beta --share 10%", "by: is missing", "search"},
-		{"switches set beta --share 99% --by user --off-above 1 --routes all --note trial", "created a new switch", "beta,search"},
+		{"switches set beta --share 99% --by user --off-above 1 --routes all --note trial", "created feature flag", "beta,search"},
 		{"switches list user=1", "on, this user is in the 99% share", "beta,search"},
 		{"switches list usr=1", "there is no dimension", "beta,search"},
 		{"explain GET / -H X-User:1", "beta: on", "beta,search"},

@@ -42,7 +42,7 @@ func TestTopUpsGiveWhatWasBought(t *testing.T) {
 	w.ctl(t, "changes revert 3", 0)
 	w.ctl(t, "customers set acme --limit credit=+100 --id mistake", 0, "was canceled")
 	w.ctl(t, "customers set acme --limit credit=+3 --id ''", 2, "empty")
-	w.ctl(t, "customers set acme --limit credit=+3 --plan prepaid", 2, "of its own")
+	w.ctl(t, "customers set acme --limit credit=+3 --plan prepaid", 2, "can't be combined")
 	w.ctl(t, "customers set acme --limit credit=3 --id a/1", 2, "=+NUMBER")
 	w.ctl(t, "customers set acme --limit credit=+3 --id a/1", 0, "credit=+3")
 	w.ctl(t, "changes restore 2", 0, "a/1 of acme")

@@ -104,7 +104,7 @@ func TestUsageOfTheLastRelease(t *testing.T) {
 	w.ctl(t, invoice, 1, "incomplete: a (", "weir usage import")
 	backup, err := filepath.Abs(stored)
 	noError(t, err)
-	w.ctl(t, "usage import "+backup, 0, "imported the usage of a")
+	w.ctl(t, "usage import "+backup, 0, "imported usage from a")
 	w.ctl(t, invoice, 0, "total 15.00 EUR")
 }
 
@@ -133,8 +133,8 @@ func TestGapIsShownAndAccepted(t *testing.T) {
 	if !strings.Contains(string(status), "100 requests from") {
 		t.Errorf("status: %s", status)
 	}
-	w.ctl(t, "usage gaps", 0, id, "to do: ", "weir usage accept "+id)
-	w.ctl(t, "usage gaps --month last", 0, "no gaps are open")
+	w.ctl(t, "usage gaps", 0, id, "to fix: ", "weir usage accept "+id)
+	w.ctl(t, "usage gaps --month last", 0, "no open gaps")
 	w.ctl(t, "usage accept "+id, 2, "--note")
 	w.ctl(t, "usage accept typo --note why", 1, "there is no gap")
 	w.ctl(t, "usage accept "+id+" --note ticket-4711", 0, "accepted by")

@@ -73,7 +73,7 @@ runCases('daily work', start, {
   },
 
   'job: look into an anomaly': job(async () => {
-    await click('.state a', 'The traffic of globex is unusual');
+    await click('.state a', 'Traffic for globex is unusual');
     await see('h1', /globex.*× the usual requests/);
     await see('.strip-labels', /Seen150Usual\d/);
     assert.match(await page.getAttribute('.band', 'd'), /^M\d/);
@@ -95,7 +95,7 @@ runCases('daily work', start, {
     shop.abuse(); // not before, because it would be an anomaly too
     assert.equal(await shop.order('initech', 25), 20);
     await find('initech');
-    await see('.left li', /monthly0 left.*Used up/);
+    await see('.left li', /monthly0 left.*The quota is used up/);
     await see('.refusals', /monthly5/);
     await press('.left li', 'monthly', 'Raise limit');
     await page.fill('[name=limit]', '30');
@@ -360,7 +360,7 @@ runCases('wrong credentials', startGuarded, {
     await page.goto(`${guarded[2].url}/console/`);
     await login(ADMIN);
     await see('.now .over li', /127\.0\.0\.1.*auth\.failures.*Block/);
-    await click('h1 a', '127.0.0.1 sends wrong credentials');
+    await click('h1 a', '127.0.0.1 is sending invalid credentials');
     await see('.suspects li', 'Seen at 2 gateways');
     await inspect('suspects');
     await press('.suspects li', '127.0.0.1', 'Block');
